@@ -18,30 +18,30 @@ func TestHowLongAClientWaits(t *testing.T) {
 	}
 	busyLoop := func(r *rig) { r.addLoop("w", 20*ms); r.must(request, "w") }
 	for name, c := range map[string]struct {
-		prepare func(*rig)
-		info    PickInfo
-		comes   bool
-		want    time.Duration
+		prepare      func(*rig)
+		info         PickInfo
+		workerComing bool
+		want         time.Duration
 	}{
-		"no worker":                    {noWorker, PickInfo{}, false, Patience},
-		"a worker comes":               {noWorker, PickInfo{}, true, ComingLimit},
-		"a worker takes nothing":       {fullWindow, PickInfo{}, true, Patience},
+		"no worker":                    {noWorker, PickInfo{}, false, ReadyTimeout},
+		"a worker comes":               {noWorker, PickInfo{}, true, StartupTimeout},
+		"a worker takes nothing":       {fullWindow, PickInfo{}, true, ReadyTimeout},
 		"explicit limit":               {atLimit, request, true, 2 * time.Second},
 		"busy loop":                    {busyLoop, request, false, DefaultBurstTimeout},
 		"forwarded, no worker":         {noWorker, forwarded, true, 0},
 		"forwarded, explicit limit":    {atLimit, forwarded, false, 0},
-		"forwarded, it takes nothing":  {fullWindow, forwarded, false, Patience},
-		"forwarded request, busy loop": {busyLoop, PickInfo{Request: true, LocalOnly: true}, false, PeerHold / 5},
+		"forwarded, it takes nothing":  {fullWindow, forwarded, false, ReadyTimeout},
+		"forwarded request, busy loop": {busyLoop, PickInfo{Request: true, LocalOnly: true}, false, MaxPeerWait / 5},
 	} {
 		r := newRig(t)
 		c.prepare(r)
 		w := r.newWaiter(c.info)
-		w.comes = c.comes
+		w.comes = c.workerComing
 		step := r.next(w)
-		for ; step.Waits(); step = r.next(w) {
+		for ; step.ShouldWait(); step = r.next(w) {
 			r.n = step.Until
 		}
-		if took := r.n.Sub(w.Came); step.Err == nil || took != c.want || w.lane != nil {
+		if took := r.n.Sub(w.ArrivedAt); step.Err == nil || took != c.want || w.lane != nil {
 			t.Errorf("%s: %v after %v, want a refusal after %v", name, step.Err, took, c.want)
 		}
 	}
@@ -58,7 +58,7 @@ func TestNewWorkerWakesAllThatWait(t *testing.T) {
 	r.gets(second, "w")
 }
 
-// Else two such clients would wake each other without end.
+// A client that every target has refused is not woken by a change of load, or two such clients would wake each other forever.
 func TestClientThatAllHaveRefusedRests(t *testing.T) {
 	r := newRig(t, Worker{ID: "w"})
 	w := r.newWaiter(PickInfo{})
@@ -74,27 +74,27 @@ func TestClientThatAllHaveRefusedRests(t *testing.T) {
 func TestRequestWaitsForABusyWorkerRatherThanAskOneThatRefused(t *testing.T) {
 	r := newRig(t)
 	r.addLoop("busy", 20*ms)
-	ahead := r.must(PickInfo{Request: true}, "busy")
+	inFlight := r.must(PickInfo{Request: true}, "busy")
 	r.p.SetWorkers([]Worker{{ID: "busy"}, {ID: "deaf"}})
 	w := r.newWaiter(PickInfo{Request: true})
 	w.Tried = []string{"deaf"}
 	r.waitsOn(w, ErrFull)
 	r.waitsOn(w, ErrFull)
-	ahead.Received(r.n, false)
+	inFlight.RecordReceipt(r.n, false)
 	r.gets(w, "busy")
 }
 
 func TestPeersRequestDoesNotStarveBehindYoungerOnes(t *testing.T) {
 	r := newRig(t)
 	r.addLoop("w", 20*ms)
-	ahead := r.must(PickInfo{Request: true}, "w")
+	inFlight := r.must(PickInfo{Request: true}, "w")
 	local, older, younger := r.newWaiter(PickInfo{Request: true}), r.newWaiter(forwardedRequest), r.newWaiter(forwardedRequest)
-	older.Came, younger.Came = r.n.Add(-ms), r.n.Add(ms)
+	older.ArrivedAt, younger.ArrivedAt = r.n.Add(-ms), r.n.Add(ms)
 	for _, w := range []*waiter{local, younger, older} {
 		r.waitsOn(w, ErrFull)
 	}
-	ahead.Received(r.n, false)
-	r.gets(older, "w").Received(r.n, false)
+	inFlight.RecordReceipt(r.n, false)
+	r.gets(older, "w").RecordReceipt(r.n, false)
 	r.waitsOn(younger, ErrFull)
 	r.gets(local, "w")
 }
@@ -104,17 +104,17 @@ func TestLineThatMovesOutlastsOnlyTheDefaultTimeout(t *testing.T) {
 		r, set := newRig(t, Worker{ID: "w"}), limited(1)
 		set.Queue, set.BurstTimeout = 100, burst
 		r.p.Configure(set)
-		has, served := r.must(PickInfo{}, "w"), 0
-		var line []*waiter
+		claim, served := r.must(PickInfo{}, "w"), 0
+		var queue []*waiter
 		for range 20 {
-			line = append(line, r.newWaiter(PickInfo{}))
-			r.waitsOn(line[len(line)-1], ErrFull)
+			queue = append(queue, r.newWaiter(PickInfo{}))
+			r.waitsOn(queue[len(queue)-1], ErrFull)
 		}
-		for len(line) > 0 {
+		for len(queue) > 0 {
 			r.n = r.n.Add(510 * ms)
-			if line = slices.DeleteFunc(line, func(w *waiter) bool { return !r.next(w).Waits() }); len(line) > 0 {
-				has.Done(DoneInfo{Now: r.n})
-				has, line, served = r.gets(line[0], "w"), line[1:], served+1
+			if queue = slices.DeleteFunc(queue, func(w *waiter) bool { return !r.next(w).ShouldWait() }); len(queue) > 0 {
+				claim.Done(DoneInfo{Now: r.n})
+				claim, queue, served = r.gets(queue[0], "w"), queue[1:], served+1
 			}
 		}
 		if served != want {
@@ -132,10 +132,10 @@ func TestRetriedRequestDoesNotHoldUpTheLineBesideAnIdleWorker(t *testing.T) {
 	first.Done(DoneInfo{Now: r.n, Refused: true})
 	retry := r.newWaiter(request)
 	retry.Tried = []string{"idle"}
-	if s := r.next(retry); !s.Waits() {
+	if s := r.next(retry); !s.ShouldWait() {
 		t.Fatalf("got %+v, want a wait for the other worker", s)
 	}
-	r.n = r.n.Add(lookAgain)
+	r.n = r.n.Add(retryInterval)
 	r.gets(retry, "idle")
 }
 
@@ -145,9 +145,9 @@ func TestLongWaitInLineLeavesPatienceForARestart(t *testing.T) {
 	r.must(request, "w")
 	w := r.newWaiter(request)
 	r.next(w)
-	r.n = r.n.Add(2 * Patience)
+	r.n = r.n.Add(2 * ReadyTimeout)
 	r.p.SetWorkers(nil)
-	if s := r.next(w); !s.Waits() {
+	if s := r.next(w); !s.ShouldWait() {
 		t.Fatalf("got %+v, want a wait for a ready worker", s)
 	}
 }

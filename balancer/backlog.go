@@ -2,67 +2,65 @@ package balancer
 
 import "time"
 
-// A burst and an overload begin alike, and only an overload keeps growing. Under overload the oldest request is the one whose client has
-// most likely left, so the newest goes first; and when it lasts, the surplus is refused at once.
+// A burst and an overload start alike, but only an overload keeps growing. Under overload the oldest request's client has most likely left,
+// so the newest request is served first. If the overload persists, excess requests are shed after a short wait.
 const (
-	burstGrowth    = 2 * time.Second // a backlog that grows for longer is no burst
-	burstPerWorker = 10              // requests that wait for each worker and are no overload, however slow they are
+	maxBurstTime   = 2 * time.Second // a backlog that grows for longer is an overload
+	burstPerWorker = 10              // this many waiting requests per worker never count as overload
 )
 
-// backlog follows the line of requests since it was last empty.
+// backlog tracks the growth of queue.line, the local clients waiting for capacity, since it was last empty.
 type backlog struct {
-	size, peak  int       // requests that came and got no target, those that left or were refused included
-	peakAt      time.Time // when it last became larger than ever
-	growsSince  time.Time
+	size, peak  int // requests that got no target, including abandoned and refused ones
+	peakAt      time.Time
+	growthStart time.Time
 	newestFirst bool
 	shedding    bool
 }
 
-// noteQueued follows an attempt that has entered the line.
-func (p *Picker) noteQueued(now time.Time) {
+// growBacklog counts a newly queued attempt and detects overload.
+func (p *Picker) growBacklog(now time.Time) {
 	q, b := &p.queue, &p.queue.backlog
 	if q.line.n == 1 {
 		q.begun, *b = now, backlog{}
 	}
-	if b.size++; b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a burst that drains may pass its peak by chance
+	if b.size++; b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a draining burst may exceed its peak by chance
 		return
 	}
-	// A peak after a pause is a new burst. The peaks of a steady overload come an eighth of the line's age apart.
-	if now.Sub(b.peakAt) > max(burstGrowth/2, now.Sub(q.begun)/4) {
-		b.growsSince = now
+	// A peak after a pause starts a new burst. Under steady overload, peaks are an eighth of the queue's age apart.
+	if now.Sub(b.peakAt) > max(maxBurstTime/2, now.Sub(q.begun)/4) {
+		b.growthStart = now
 	}
 	b.peak, b.peakAt = b.size, now
-	oldest, growth := q.line.first, now.Sub(b.growsSince)
-	if b.newestFirst || oldest.held && growth >= burstGrowth && now.Sub(oldest.Came) >= p.set.shortWait() &&
-		b.size > burstPerWorker*p.countWorkers()*p.set.concurrency() {
+	oldest, growth := q.line.first, now.Sub(b.growthStart)
+	if b.newestFirst || oldest.gated && growth >= maxBurstTime && now.Sub(oldest.ArrivedAt) >= p.set.shedTimeout() &&
+		b.size > burstPerWorker*p.countReadyWorkers()*p.set.concurrency() {
 		b.newestFirst, b.shedding = true, growth >= p.set.QueueTimeout
 	}
 }
 
-// endOverload returns to the usual order when the line is empty, or the backlog has stopped growing.
+// endOverload restores FIFO order once the queue is empty or the backlog has stopped growing.
 func (q *queue) endOverload(now time.Time) {
-	if b := &q.backlog; b.newestFirst && (q.line.n == 0 || now.Sub(b.peakAt) >= burstGrowth) {
+	if b := &q.backlog; b.newestFirst && (q.line.n == 0 || now.Sub(b.peakAt) >= maxBurstTime) {
 		b.newestFirst, b.shedding = false, false
 		q.wakeNext()
 	}
 }
 
-// longestWait is how long a request may wait for a busy worker.
-func (b *backlog) longestWait(set *Settings) time.Duration {
+func (b *backlog) maxWait(settings *Settings) time.Duration {
 	if b.shedding {
-		return set.shortWait()
+		return settings.shedTimeout()
 	}
-	return set.BurstTimeout
+	return settings.BurstTimeout
 }
 
-// shortWait is how long a request waits under lasting overload.
-func (s *Settings) shortWait() time.Duration { return max(s.QueueTimeout/10, time.Millisecond) }
+// shedTimeout is how long a request may wait under sustained overload.
+func (s *Settings) shedTimeout() time.Duration { return max(s.QueueTimeout/10, time.Millisecond) }
 
-// countWorkers returns the number of ready workers here and on the peers that are heard.
-func (p *Picker) countWorkers() int {
+func (p *Picker) countReadyWorkers() int {
 	n := len(p.ledger.order)
-	for o := range p.peers.serving {
-		n += o.report.Ready
+	for peer := range p.peers.serving {
+		n += peer.report.Ready
 	}
 	return n
 }

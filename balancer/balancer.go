@@ -84,7 +84,7 @@ func (b *Balancer) SetLink(peer string, up bool) {
 	for _, p := range b.all() {
 		p.facts(peer)
 		if back {
-			p.wake()
+			p.wakeWaiters()
 		}
 	}
 }
@@ -157,7 +157,7 @@ type totals struct {
 	taken, returned, forwarded atomic.Uint64
 	refused, timedOut          atomic.Uint64
 	waiting                    atomic.Int64
-	placing                    placing
+	placing                    activity
 	direct                     sync.Map // the pickers with workers that may hold connections which they accepted by themselves
 }
 

@@ -40,7 +40,7 @@ func TestAppIdleFollowsItsOwnConnections(t *testing.T) {
 	r, calls := newRig(t, Worker{ID: "w"}), 0
 	r.b.Picker("other")
 	idle := func(app string, after time.Duration) bool {
-		return r.b.AppIdle(app, r.n.Add(after), time.Minute, func() { calls++ })
+		return r.b.WatchAppIdle(app, r.n.Add(after), time.Minute, func() { calls++ })
 	}
 	for i, use := range []func(){
 		func() { r.must(PickInfo{}, "w") },
@@ -64,7 +64,7 @@ func TestLostWaitersAreCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _ = r.wait(false)
-	if r.b.Heard("b", start) {
+	if r.b.MarkPeerSeen("b", start) {
 		t.Error("reports may be left out although a connection waits")
 	}
 	r.timesOut(w)
@@ -77,11 +77,11 @@ func TestLostWaitersAreCounted(t *testing.T) {
 	r.p.Configure(set)
 	for _, c := range []struct {
 		after  time.Duration
-		lately uint64
+		recent uint64
 	}{{time.Minute, 3}, {time.Minute, 4}, {time.Minute + 1, 1}} {
 		r.n = r.n.Add(c.after)
-		if _, _ = r.wait(false); r.p.Waits().Lately != c.lately {
-			t.Errorf("got %+v, want %d lately", r.p.Waits(), c.lately)
+		if _, _ = r.wait(false); r.p.Waits().Lately != c.recent {
+			t.Errorf("got %+v, want %d lately", r.p.Waits(), c.recent)
 		}
 	}
 	if got, want := r.b.Waits(), (Waits{Refused: 4, TimedOut: 1}); got != want {
@@ -124,12 +124,12 @@ func TestWorkerIsOverloadedByItsLineAndPace(t *testing.T) {
 		waits     int
 		want      bool
 	}{{0, 63, false}, {0, 64, true}, {1000, 299, false}, {1000, 301, true}} {
-		l := line{waits: c.waits}
-		l.accepted(5000, start)
-		l.accepted(5000+2*c.perSecond, start.Add(2*time.Second))
-		l.accepted(0, start.Add(3*time.Second)) // a counter that starts anew says nothing of the pace
-		if got := l.long(); got != c.want {
-			t.Errorf("%+v: got %v at a pace of %v", c, got, l.pace)
+		l := acceptQueue{length: c.waits}
+		l.updateRate(5000, start)
+		l.updateRate(5000+2*c.perSecond, start.Add(2*time.Second))
+		l.updateRate(0, start.Add(3*time.Second)) // a counter reset must not affect the rate
+		if got := l.isLong(); got != c.want {
+			t.Errorf("%+v: got %v at a pace of %v", c, got, l.rate)
 		}
 	}
 }

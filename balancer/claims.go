@@ -139,7 +139,7 @@ func (l *ledger) taken(c *claim) {
 // release takes a claim off its target. What a long-lived connection took is no service time; but one that was merely slow counts, else a node that takes
 // longer than longFloor for everything would never learn that it is slow.
 func (l *ledger) release(c *claim, d DoneInfo) {
-	if c.unmark(d.Now); c.flags.pending {
+	if c.releaseMark(d.Now); c.flags.pending {
 		l.taken(c)
 	}
 	if !c.flags.long {

@@ -151,10 +151,11 @@ func (r *record) last(n int) []Decision {
 func (v *view) figures(p *peerApp, l Load, c time.Duration, s State) Candidate {
 	if s == StateFree && p.report.Hung {
 		s = StateHung
-	} else if s == StateFree && v.avoids(&p.failures) {
+	} else if s == StateFree && v.shouldAvoid(&p.failures) {
 		s = StateSuspect
 	}
-	out := Candidate{Node: p.name, State: s, Far: v.links.facts().far(p.node), Load: l, Free: -1, Cost: c, Age: v.links.ageOf(p, v.info.Now)}
+	out := Candidate{Node: p.name, State: s, Far: v.links.facts().far(p.node), Load: l, Free: -1, Cost: c,
+		Age: v.links.reportAge(p, v.info.Now)}
 	if limit := v.set.MaxConnections; limit > 0 {
 		out.Free = p.free(limit, v.info.Now, v.median)
 	}

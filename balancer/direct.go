@@ -34,7 +34,7 @@ type direct struct {
 	short   int
 	coming  int       // on their way to it, not reported yet
 	past    []reading // oldest first
-	line    line
+	line    acceptQueue
 }
 
 type reading struct {
@@ -63,8 +63,8 @@ func (p *Picker) SetDirect(worker string, d Direct, now time.Time) {
 		return
 	}
 	if d.Taken > w.direct.Taken {
-		p.totals.placing.note(now)
-		p.used.note(now)
+		p.totals.placing.markActive(now)
+		p.used.markActive(now)
 	}
 	if d.Open > 0 && p.ledger.direct.short+p.ledger.direct.long == 0 {
 		p.totals.direct.LoadOrStore(p, nil)
@@ -72,9 +72,9 @@ func (p *Picker) SetDirect(worker string, d Direct, now time.Time) {
 	fewer := d.Open < w.direct.Open
 	p.ledger.reported(w, d, now)
 	w.direct.reports = true
-	w.direct.line.accepted(d.Taken, now)
+	w.direct.line.updateRate(d.Taken, now)
 	if fewer {
-		p.notify()
+		p.wakeWaitersLocked()
 	}
 }
 
@@ -86,7 +86,7 @@ func (p *Picker) Ended(worker string) {
 		p.ledger.leave(w)
 		w.gate.loop = loopMeter{}
 		p.ledger.forget(w)
-		p.notify()
+		p.wakeWaitersLocked()
 	}
 }
 
@@ -99,7 +99,7 @@ func (p *Picker) SetComing(worker string, n, waits int, now time.Time) {
 	if w == nil {
 		return
 	}
-	if p.ledger.crowded(w, waits) {
+	if p.ledger.detectOverload(w, waits) {
 		p.queue.crowded = now
 	}
 	turnover := p.ledger.turnover(now)
@@ -156,7 +156,7 @@ func (p *Picker) room(now time.Time, peers *peerSet) int {
 	switch {
 	case p.set.MaxConnections > 0 || p.set.SoftLimit > 0 || p.set.Trial.Share > 0:
 		return 0
-	case p.queue.overloaded(&p.set, now):
+	case p.queue.isOverloaded(&p.set, now):
 		return Overloaded
 	}
 	p.ledger.begin(now)

@@ -13,8 +13,8 @@
 //
 // Read target.go and settings.go (the nouns), then picker.go (claim and release), claims.go and workers.go (what is known of this node), service.go (how
 // long a connection takes), direct.go (connections that workers accept by themselves), peers.go (what peers say, and how it ages), links.go (which peers
-// can be reached), view.go (what a decision looks at), policy.go and leastload.go (the decision), belong.go (sticky clients), trial.go (canary
-// releases), attempt.go, queue.go and order.go (waiting clients), overload.go (long accept queues), failures.go, gate.go and backlog.go
-// (requests), placing.go (when the node last placed a connection), decision.go and explain.go (how it came about), balancer.go (all
-// apps together). DESIGN.md and REQUESTS.md have the why.
+// can be reached), view.go (what a decision looks at), policy.go and leastload.go (the decision), sticky.go (sticky clients), trial.go
+// (canary releases), attempt.go, queue.go and order.go (waiting clients), overload.go (long accept queues), failures.go, gate.go and
+// backlog.go (requests), activity.go (when the node last placed a connection), decision.go and explain.go (how it came about), balancer.go
+// (all apps together). DESIGN.md and REQUESTS.md have the why.
 package balancer

@@ -20,7 +20,7 @@ func (p *Picker) Explain(info PickInfo, n int) Explanation {
 	defer p.mu.Unlock()
 	p.ledger.begin(info.Now)
 	p.ledger.age(info.Now)
-	if p.heedsSuspects(true) { // only requests make suspects, and only they avoid them
+	if p.canAvoidSuspects(true) { // only requests make suspects, and only they avoid them
 		info.Request, info.Ungated = true, true
 	}
 	look := &Decision{Considered: make([]Candidate, 0, 1+len(p.peers.byName))}
@@ -43,7 +43,7 @@ func (v *view) complete(look *Decision) {
 		if slices.ContainsFunc(look.Considered[1:compared], func(c Candidate) bool { return c.Node == p.name }) {
 			continue
 		}
-		c := Candidate{Node: p.name, State: StateIdle, Far: v.links.facts().far(p.node), Free: -1, Age: v.links.ageOf(p, v.info.Now)}
+		c := Candidate{Node: p.name, State: StateIdle, Far: v.links.facts().far(p.node), Free: -1, Age: v.links.reportAge(p, v.info.Now)}
 		if p.report.Ready > 0 {
 			l := v.load(p)
 			c = v.figures(p, l, v.cost(l), v.state(p, false))

@@ -7,128 +7,127 @@ import (
 	"time"
 )
 
-// A target that fails fast looks idle. So each server compares the answers of its workers and of its peers, and one that fails clearly
-// more than the others becomes a suspect. The score is Page's CUSUM test: does it fail halfway between the others' share and always?
+// A target that fails fast looks idle. Each node therefore compares the failure rates of its workers and peers, and marks an outlier as a
+// suspect, which gets only occasional probe requests. The score is Page's CUSUM test for a rate halfway between the others' and 100%.
 const (
-	suspectScore = 12   // four failures in a row, where the others have none
-	leastShare   = 0.01 // of failures that any target may have
-	shareSamples = 32   // answers that a share is taken over
-	shareAge     = time.Minute
+	suspectScore   = 12   // four consecutive failures if the other targets have none
+	minFailureRate = 0.01 // tolerated for any target
+	rateSamples    = 32   // responses that the rate is averaged over
+	maxRateAge     = time.Minute
 
-	firstRest   = 100 * time.Millisecond
-	longestRest = 4 * time.Second // so that a target has its share back within 5 s
-	restGrowth  = 4
-	riskyProbes = 20 // a request that cannot be repeated probes a suspect at most once in so many
+	minCooldown    = 100 * time.Millisecond
+	maxCooldown    = 4 * time.Second // a recovered target gets its traffic back within 5 s
+	cooldownFactor = 4
+	riskyProbeGap  = 20 // min picks between a failure and a probe that cannot be retried
 )
 
-// Outcome is how a target has answered a request.
+// Outcome is the result of a request to a target.
 type Outcome uint8
 
 // The outcomes.
 const (
-	Unknown Outcome = iota // Unknown: only the end of the answer will tell.
+	Unknown Outcome = iota // Unknown means that only the end of the response shows the outcome.
 	Succeeded
 	Failed
 )
 
-// failures is what is known of the answers of one target.
-type failures struct {
-	share    float64 // of its last answers
-	samples  int
-	answered time.Time
-	score    float64
+type failureStats struct {
+	rate      float64 // fraction of recent responses that failed
+	samples   int
+	sampledAt time.Time
+	score     float64
 
 	suspect    bool
-	passing    bool // it has succeeded since its last failure
-	rest       time.Duration
+	recovering bool          // has succeeded since its last failure
+	cooldown   time.Duration // delay between a failure and the next probe
 	failedAt   time.Time
-	failedPick uint64
+	failedPick uint64 // Picker.picks at failedAt
 	probedAt   time.Time
 }
 
-// shareAt is 0 for a target that was not asked for long: it counts as well until it is.
-func (f *failures) shareAt(now time.Time) float64 {
-	if now.Sub(f.answered) > shareAge {
+// rateAt returns the failure rate. A target without recent responses counts as healthy.
+func (f *failureStats) rateAt(now time.Time) float64 {
+	if now.Sub(f.sampledAt) > maxRateAge {
 		return 0
 	}
-	return f.share
+	return f.rate
 }
 
-func (f *failures) addAnswer(failed float64, now time.Time) {
-	if now.Sub(f.answered) > shareAge {
+func (f *failureStats) addSample(failed float64, now time.Time) {
+	if now.Sub(f.sampledAt) > maxRateAge {
 		f.samples = 0
 	}
-	f.samples, f.answered = min(f.samples+1, shareSamples), now
-	f.share += (failed - f.share) / float64(f.samples)
+	f.samples, f.sampledAt = min(f.samples+1, rateSamples), now
+	f.rate += (failed - f.rate) / float64(f.samples)
 }
 
-// avoids reports whether a target is a suspect that is not due for a probe by this request.
-func (v *view) avoids(f *failures) bool {
+// shouldAvoid reports whether a target is a suspect that is not due for a probe by this request.
+func (v *view) shouldAvoid(f *failureStats) bool {
 	if !v.suspects || !f.suspect {
 		return false
 	}
 	now := v.info.Now
-	due := f.passing || v.set.Rolling && v.info.Repeatable || now.Sub(later(f.failedAt, f.probedAt)) >= f.rest/2
-	return !due || !v.info.Repeatable && (now.Sub(f.failedAt) < f.rest || v.picks-f.failedPick < riskyProbes)
+	due := f.recovering || v.set.Rolling && v.info.Repeatable || now.Sub(later(f.failedAt, f.probedAt)) >= f.cooldown/2
+	return !due || !v.info.Repeatable && (now.Sub(f.failedAt) < f.cooldown || v.picks-f.failedPick < riskyProbeGap)
 }
 
-// eachTarget yields the failures of each target with its number of workers. A forwarded request has only this server's to choose from.
-func (p *Picker) eachTarget(withPeers bool, yield func(f *failures, workers int)) {
+// forEachTarget yields each target's stats and worker count. withPeers is false for forwarded requests, which stay on this node.
+func (p *Picker) forEachTarget(withPeers bool, yield func(f *failureStats, workers int)) {
 	for _, w := range p.ledger.order {
 		yield(&w.failures, 1)
 	}
 	if withPeers {
-		for o := range p.peers.serving {
-			yield(&o.failures, o.report.Ready)
+		for peer := range p.peers.serving {
+			yield(&peer.failures, peer.report.Ready)
 		}
 	}
 }
 
-// heedsSuspects reports whether there are suspects, and at most half of the workers are. If more fail, the cause is not theirs.
-func (p *Picker) heedsSuspects(withPeers bool) bool {
+// canAvoidSuspects reports whether some workers, but at most half, are suspects. If more fail, the cause lies elsewhere.
+func (p *Picker) canAvoidSuspects(withPeers bool) bool {
 	if !p.mayHaveSuspects {
 		return false
 	}
-	suspects, all := 0, 0
-	p.eachTarget(withPeers, func(f *failures, workers int) {
-		if all += workers; f.suspect {
+	suspects, total := 0, 0
+	p.forEachTarget(withPeers, func(f *failureStats, workers int) {
+		if total += workers; f.suspect {
 			suspects += workers
 		}
 	})
-	return suspects > 0 && 2*suspects <= all
+	return suspects > 0 && 2*suspects <= total
 }
 
-// usualShare is the lower median of the other workers' shares of failures, and 1 if there are no others.
-func (p *Picker) usualShare(of *failures, withPeers bool, now time.Time) float64 {
+// baselineRate returns the lower median of the other workers' failure rates, or 1 if there are no others.
+func (p *Picker) baselineRate(exclude *failureStats, withPeers bool, now time.Time) float64 {
 	type weighted struct {
-		share   float64
+		rate    float64
 		workers int
 	}
-	others, all := make([]weighted, 0, 32), 0
-	p.eachTarget(withPeers, func(f *failures, workers int) {
-		if f != of {
-			others, all = append(others, weighted{f.shareAt(now), workers}), all+workers
+	others, total := make([]weighted, 0, 32), 0
+	p.forEachTarget(withPeers, func(f *failureStats, workers int) {
+		if f != exclude {
+			others, total = append(others, weighted{f.rateAt(now), workers}), total+workers
 		}
 	})
-	slices.SortFunc(others, func(a, b weighted) int { return cmp.Compare(a.share, b.share) })
+	slices.SortFunc(others, func(a, b weighted) int { return cmp.Compare(a.rate, b.rate) })
 	below := 0
 	for _, o := range others {
-		if below += o.workers; 2*below >= all {
-			return o.share
+		if below += o.workers; 2*below >= total {
+			return o.rate
 		}
 	}
 	return 1
 }
 
-func (c *claim) failures() *failures {
+func (c *claim) targetStats() *failureStats {
 	if c.peer != nil {
 		return &c.peer.failures
 	}
 	return &c.worker.failures
 }
 
-// Answered notes that the answer to a request has begun, or will not come. The first outcome that is known counts.
-func (r PickResult) Answered(now time.Time, o Outcome) {
+// RecordResponse records that the response has started or will never arrive. Only the first outcome other than Unknown counts.
+func (r PickResult) RecordResponse(now time.Time, o Outcome) {
 	p, c := r.picker, r.claim
 	if c == nil {
 		return
@@ -138,98 +137,99 @@ func (r PickResult) Answered(now time.Time, o Outcome) {
 	if c.flags.done {
 		return
 	}
-	if c.unmark(now); c.peer != nil {
-		c.peer.gate.reopen() // a worker has become free there
+	if c.releaseMark(now); c.peer != nil {
+		c.peer.gate.reopen() // one of the peer's workers is free again
 	}
 	p.queue.wakeNext()
 	if o == Unknown || c.outcome != Unknown {
 		return
 	}
 	if c.outcome = o; o == Failed {
-		p.noteFailure(c, now)
+		p.recordFailure(c, now)
 		return
 	}
-	f := c.failures()
-	if f.addAnswer(0, now); f.score > 0 {
-		f.passing = f.passing || c.since.After(f.failedAt)
+	f := c.targetStats()
+	if f.addSample(0, now); f.score > 0 {
+		f.recovering = f.recovering || c.since.After(f.failedAt)
 		if f.score -= math.Ln2; f.score <= 0 {
-			p.acquit(f)
+			p.clearSuspect(f)
 		}
 	}
 }
 
-func (p *Picker) noteFailure(c *claim, now time.Time) {
-	f, withPeers := c.failures(), c.flags.door || c.peer != nil
-	f.addAnswer(1, now)
-	usual := max(p.usualShare(f, withPeers, now), leastShare)
+func (p *Picker) recordFailure(c *claim, now time.Time) {
+	// flags.door means that the client connected to this node.
+	f, withPeers := c.targetStats(), c.flags.door || c.peer != nil
+	f.addSample(1, now)
+	baseline := max(p.baselineRate(f, withPeers, now), minFailureRate)
 	switch {
-	case usual >= 0.5 && withPeers:
-		p.acquit(f)
+	case baseline >= 0.5 && withPeers:
+		p.clearSuspect(f)
 		return
-	case usual >= 0.5 || !p.set.leastLoad():
+	case baseline >= 0.5 || !p.set.leastLoad():
 		return
 	}
-	if f.score = min(f.score+math.Log((1+usual)/(2*usual)), suspectScore); f.score < suspectScore {
+	if f.score = min(f.score+math.Log((1+baseline)/(2*baseline)), suspectScore); f.score < suspectScore {
 		return
 	}
 	switch {
 	case !f.suspect:
-		f.suspect, f.rest, p.mayHaveSuspects = true, firstRest, true
+		f.suspect, f.cooldown, p.mayHaveSuspects = true, minCooldown, true
 	case c.flags.probe && c.since.After(f.failedAt):
-		f.rest = min(restGrowth*f.rest, longestRest)
+		f.cooldown = min(cooldownFactor*f.cooldown, maxCooldown)
 	}
-	f.passing, f.failedAt, f.failedPick = false, now, p.picks
+	f.recovering, f.failedAt, f.failedPick = false, now, p.picks
 }
 
-func (p *Picker) acquit(f *failures) {
-	was := f.suspect
-	if f.score, f.suspect = 0, false; !was {
+func (p *Picker) clearSuspect(f *failureStats) {
+	wasSuspect := f.suspect
+	if f.score, f.suspect = 0, false; !wasSuspect {
 		return
 	}
 	p.mayHaveSuspects = false
 	for _, w := range p.ledger.workers {
 		p.mayHaveSuspects = p.mayHaveSuspects || w.failures.suspect
 	}
-	for _, o := range p.peers.byName {
-		p.mayHaveSuspects = p.mayHaveSuspects || o.failures.suspect
+	for _, peer := range p.peers.byName {
+		p.mayHaveSuspects = p.mayHaveSuspects || peer.failures.suspect
 	}
 }
 
-// Excuse notes that the request which this target has failed has failed elsewhere too. It may be called after Done.
-func (r PickResult) Excuse() {
+// ResetCooldown resets the target's cooldown because the request failed on another target too. It may be called after Done.
+func (r PickResult) ResetCooldown() {
 	if r.claim == nil {
 		return
 	}
 	r.picker.mu.Lock()
 	defer r.picker.mu.Unlock()
-	r.claim.failures().rest = firstRest
+	r.claim.targetStats().cooldown = minCooldown
 }
 
-// Suspect is a worker or peer that gets almost no requests, because it has failed one probe after the other.
+// Suspect is a worker or peer that gets almost no requests because it keeps failing probes.
 type Suspect struct {
-	Target Target
-	Share  float64 // Share of its last requests that failed
-	Usual  float64 // Usual share of the others
+	Target       Target
+	FailureRate  float64 // over its recent requests
+	BaselineRate float64 // median failure rate of the other workers
 }
 
-// Suspects lists them, the workers of this server first.
+// Suspects returns the suspects that have reached the maximum cooldown, local workers first.
 func (p *Picker) Suspects(now time.Time) []Suspect {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.set.leastLoad() || !p.heedsSuspects(true) {
+	if !p.set.leastLoad() || !p.canAvoidSuspects(true) {
 		return nil
 	}
 	var out []Suspect
-	add := func(t Target, f *failures) {
-		if f.suspect && f.rest == longestRest && now.Sub(f.failedAt) < shareAge {
-			out = append(out, Suspect{t, f.share, p.usualShare(f, true, now)})
+	add := func(t Target, f *failureStats) {
+		if f.suspect && f.cooldown == maxCooldown && now.Sub(f.failedAt) < maxRateAge {
+			out = append(out, Suspect{t, f.rate, p.baselineRate(f, true, now)})
 		}
 	}
 	for _, w := range p.ledger.order {
 		add(Target{KindWorker, w.ID}, &w.failures)
 	}
-	for o := range p.peers.serving {
-		add(Target{KindPeer, o.name}, &o.failures)
+	for peer := range p.peers.serving {
+		add(Target{KindPeer, peer.name}, &peer.failures)
 	}
 	return out
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// serve sends requests one after the other, and returns how many went to a target for which fails holds, and how many of those clients saw.
+// serve sends n requests in sequence. It returns how many went to a failing target, and how many of these failures reached the client.
 func (r *rig) serve(n int, gap time.Duration, info PickInfo, fails func(id string) bool) (failed, seen int) {
 	r.t.Helper()
 	info.Request = true
@@ -21,7 +21,7 @@ func (r *rig) serve(n int, gap time.Duration, info PickInfo, fails func(id strin
 				seen++
 			}
 		}
-		c.Answered(r.n, outcome)
+		c.RecordResponse(r.n, outcome)
 		c.Done(DoneInfo{Now: r.n})
 	}
 	return failed, seen
@@ -33,14 +33,14 @@ func TestQuietSiteAvoidsAFailingWorker(t *testing.T) {
 	for _, c := range []struct {
 		repeatable, noRetry bool
 		seen                int
-	}{{true, false, 4}, {false, false, 4 + 200/riskyProbes}, {true, true, 4 + 200/riskyProbes}} {
+	}{{true, false, 4}, {false, false, 4 + 200/riskyProbeGap}, {true, true, 4 + 200/riskyProbeGap}} {
 		r, set := newRig(t, Worker{ID: "a"}, Worker{ID: "b"}), DefaultSettings()
 		set.NoRetry = c.noRetry
 		r.p.Configure(set)
 		if _, seen := r.serve(200, 2*time.Second, PickInfo{Repeatable: c.repeatable}, only("a")); seen < 4 || seen > c.seen {
 			t.Errorf("%+v: clients saw %d failures", c, seen)
 		}
-		if got := r.p.Suspects(r.n); len(got) != 1 || got[0].Target.ID != "a" || got[0].Share != 1 || got[0].Usual > 0 {
+		if got := r.p.Suspects(r.n); len(got) != 1 || got[0].Target.ID != "a" || got[0].FailureRate != 1 || got[0].BaselineRate > 0 {
 			t.Errorf("%+v: suspects %+v", c, got)
 		}
 	}
@@ -57,8 +57,8 @@ func TestSuspectHasItsShareBackWithinFiveSeconds(t *testing.T) {
 		if r.serve(100, 10*ms, info, func(id string) bool { got += map[string]int{"a": 1}[id]; return false }); got != 50 {
 			t.Errorf("it got %d of 100 requests", got)
 		}
-		if named := r.p.Suspects(r.n); named != nil {
-			t.Errorf("suspects: %+v", named)
+		if suspects := r.p.Suspects(r.n); suspects != nil {
+			t.Errorf("suspects: %+v", suspects)
 		}
 	}
 }
@@ -69,8 +69,8 @@ func TestFailuresEverywhereEjectNoTarget(t *testing.T) {
 	r.peer("d")
 	for range 300 {
 		r.serve(1, 100*ms, PickInfo{Repeatable: true}, func(string) bool { return true })
-		if named := r.p.Suspects(r.n); named != nil {
-			t.Fatalf("suspects after %v: %+v", r.n.Sub(start), named)
+		if suspects := r.p.Suspects(r.n); suspects != nil {
+			t.Fatalf("suspects after %v: %+v", r.n.Sub(start), suspects)
 		}
 	}
 	if failed, seen := r.serve(100, 10*ms, PickInfo{Repeatable: true}, func(string) bool { return true }); failed != seen {

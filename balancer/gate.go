@@ -5,206 +5,204 @@ import (
 	"time"
 )
 
-// A request that is inside a busy worker can neither be moved nor dropped. So each target has a gate, and requests wait in the queue
-// while all gates are closed. A receipt says that the target has come to a request. See DESIGN.md.
+// A request sent to a busy worker can be neither moved nor dropped. Each target therefore has a gate that limits its pending work, and
+// requests stay queued while all gates are closed. A marked request counts against the gate until the target responds or sends a receipt,
+// which acknowledges that it has picked the request up. See REQUESTS.md.
 const (
-	leastBudget = 10 * time.Millisecond // of work that may wait before an event loop
-	mostBudget  = 16 * leastBudget
-	firstCost   = time.Millisecond // of a request, until it is measured
-	loopMemory  = time.Second
-	loopSample  = 50 * time.Millisecond  // the shortest time that is measured
-	saturated   = 0.85                   // share of time from which a loop has nothing to spare
-	paceFactor  = 1.5                    // a saturated loop is given work at most that much faster than it does it,
-	paceBurst   = 100 * time.Millisecond // and this much ahead
+	minBudget     = 10 * time.Millisecond // work that may be pending at an event loop
+	maxBudget     = 16 * minBudget
+	initialCost   = time.Millisecond // assumed loop time per request until measured
+	loopDecay     = time.Second
+	minLoopSample = 50 * time.Millisecond
+	saturation    = 0.85                   // utilization at which a loop has no spare capacity
+	paceFactor    = 1.5                    // max ratio of work sent to work done for a saturated loop
+	paceBurst     = 100 * time.Millisecond // work that may be sent ahead of that pace
 )
 
-// LoopTimes are how long a worker's event loop has worked and waited in its life. The zero value: the worker gives no receipts.
+// LoopTimes holds the total active and idle time of a worker's event loop. The zero value means that the worker sends no receipts.
 type LoopTimes struct{ Active, Idle time.Duration }
 
-// workerGate limits the requests that a worker has not come to yet.
+// workerGate limits the requests that a worker has not picked up yet.
 type workerGate struct {
-	marks    int           // requests whose receipt is owed
-	owed     time.Duration // the work that they stand for
-	unmarked time.Duration // work that was given since the last mark
-	markedAt time.Time
-	heardAt  time.Time // of the last receipt, or since when one is owed
-	silent   int       // reports since then
-	epoch    int       // marks of an earlier one were dropped
-	debt     time.Duration
-	debtAt   time.Time
-	loop     loopMeter
+	marks        int           // marked requests awaiting a receipt
+	markedWork   time.Duration // estimated work covered by the marks
+	unmarkedWork time.Duration // estimated work sent since the last mark
+	markedAt     time.Time
+	waitStart    time.Time     // when the wait for the next receipt began
+	reports      int           // loop reports since waitStart
+	epoch        int           // incremented when marks are dropped
+	debt         time.Duration // estimated unfinished work as of debtAt
+	debtAt       time.Time
+	loop         loopMeter
 }
 
-// loopMeter learns what an event loop can take.
+// loopMeter estimates the capacity of an event loop.
 type loopMeter struct {
 	times  LoopTimes
-	cost   time.Duration // loop time of one request; 0 = the worker has no loop that gives receipts
-	budget time.Duration
+	cost   time.Duration // loop time per request; 0 if the worker sends no receipts
+	budget time.Duration // adaptive limit on pending work
 
-	// Sums that fade within loopMemory:
+	// Sums that decay with the time constant loopDecay:
 	active, idle float64
-	work         float64 // active time while it had requests
-	given        float64 // requests
+	work         float64 // active time while serving requests
+	requests     float64
 
 	// Since the last sample:
-	hadWork bool // it has had a request
-	waited  bool // a request came that had waited
-	prompt  bool // one came that had not
+	hadWork    bool // the worker had a request
+	sawDelayed bool // a request arrived after waiting
+	sawPrompt  bool // a request arrived without waiting
 }
 
-// SetLoop takes in what a worker reports of its event loop. It does nothing for a worker that is not known.
+// SetLoop records a worker's event loop report. Unknown workers are ignored.
 func (p *Picker) SetLoop(worker string, t LoopTimes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w := p.ledger.workers[worker]; w != nil {
-		if w.gate.loop.sample(t, w.open > w.long) && w.gate.dropLostMarks() {
+		if w.gate.loop.addSample(t, w.open > w.long) && w.gate.dropLostMarks() {
 			p.queue.wakeNext()
 		}
 	}
 }
 
-// dropLostMarks follows a report, which shows that the loop turns. A receipt that is still owed after several will not come, and its
-// request may be a long poll.
+// dropLostMarks is called after a loop report, which proves that the loop is running, and reports whether it dropped the marks. A receipt
+// still missing after several reports will never arrive, and its request may be a long poll.
 func (g *workerGate) dropLostMarks() bool {
-	const reports = 3
-	if g.silent++; g.marks == 0 || g.silent <= reports {
+	const maxReports = 3
+	if g.reports++; g.marks == 0 || g.reports <= maxReports {
 		return false
 	}
-	g.marks, g.owed, g.unmarked, g.epoch = 0, 0, 0, g.epoch+1
+	g.marks, g.markedWork, g.unmarkedWork, g.epoch = 0, 0, 0, g.epoch+1
 	return true
 }
 
-// sample reports whether it has measured something.
-func (m *loopMeter) sample(t LoopTimes, hasWork bool) bool {
+// addSample updates the estimates and reports whether t was a usable sample.
+func (m *loopMeter) addSample(t LoopTimes, hasWork bool) bool {
 	active, idle := t.Active-m.times.Active, t.Idle-m.times.Idle
 	switch {
 	case t == LoopTimes{}:
 		*m = loopMeter{}
 		return false
-	case m.cost == 0 || active < 0 || idle < 0: // the first report, or one of another process
-		*m = loopMeter{times: t, cost: firstCost, budget: leastBudget}
+	case m.cost == 0 || active < 0 || idle < 0: // first report, or a new process
+		*m = loopMeter{times: t, cost: initialCost, budget: minBudget}
 		return false
-	case active+idle < loopSample:
+	case active+idle < minLoopSample:
 		return false
 	}
-	if m.hadWork { // else the work was not for requests
+	if m.hadWork { // otherwise the active time was not spent on requests
 		m.work += float64(active)
-		m.cost = max(time.Duration(m.work/max(m.given, 1)), time.Microsecond)
+		m.cost = max(time.Duration(m.work/max(m.requests, 1)), time.Microsecond)
 	}
 	m.active, m.idle = m.active+float64(active), m.idle+float64(idle)
-	keep := math.Exp(-float64(active+idle) / float64(loopMemory))
-	// A loop that idles while all requests wait is held up by round trips, as on a server that is short of CPU.
-	if m.waited && !m.prompt && max(m.active/(m.active+m.idle), float64(active)/float64(active+idle)) < saturated {
-		m.budget = min(2*m.budget, mostBudget)
+	decay := math.Exp(-float64(active+idle) / float64(loopDecay))
+	// A loop that idles while all requests wait is limited by round trips, as on a CPU-starved server, so allow more pending work.
+	if m.sawDelayed && !m.sawPrompt && max(m.active/(m.active+m.idle), float64(active)/float64(active+idle)) < saturation {
+		m.budget = min(2*m.budget, maxBudget)
 	} else {
-		m.budget = max(time.Duration(keep*float64(m.budget)), leastBudget)
+		m.budget = max(time.Duration(decay*float64(m.budget)), minBudget)
 	}
-	m.active, m.idle, m.work, m.given = keep*m.active, keep*m.idle, keep*m.work, keep*m.given
-	m.times, m.hadWork, m.waited, m.prompt = t, hasWork, false, false
+	m.active, m.idle, m.work, m.requests = decay*m.active, decay*m.idle, decay*m.work, decay*m.requests
+	m.times, m.hadWork, m.sawDelayed, m.sawPrompt = t, hasWork, false, false
 	return true
 }
 
-// window is how much work may wait before the loop. Cheap requests get more: to queue one costs about as much as to serve it, and a
-// loop that has lost the CPU for a moment is not blocked.
-func (m *loopMeter) window() time.Duration {
-	const cheap, cheapWindow = firstCost / 2, 5 * leastBudget
+// maxPending returns how much work may be pending at the loop. Cheap requests get a higher limit: queueing one costs about as much as
+// serving it, and a briefly descheduled loop is not blocked.
+func (m *loopMeter) maxPending() time.Duration {
+	const cheap, cheapBudget = initialCost / 2, 5 * minBudget
 	if m.cost < cheap {
-		return max(m.budget, cheapWindow)
+		return max(m.budget, cheapBudget)
 	}
 	return m.budget
 }
 
-// isClosed reports whether the worker has enough before it.
-func (w *workerState) isClosed(set *Settings, now time.Time) bool {
+func (w *workerState) isGateClosed(set *Settings, now time.Time) bool {
 	g, m := &w.gate, &w.gate.loop
 	switch {
 	case m.cost == 0:
 		return set.Concurrency > 0 && g.marks >= set.Concurrency
-	case g.marks > 0 && (g.owed+g.unmarked+m.cost > m.window() || now.Sub(g.heardAt) >= m.window()):
+	case g.marks > 0 && (g.markedWork+g.unmarkedWork+m.cost > m.maxPending() || now.Sub(g.waitStart) >= m.maxPending()):
 		return true
 	}
-	// Receipts come at once from an app that computes after its query, so its work is counted ahead.
-	return w.debtAt(now) > max(paceBurst, 3*m.cost)
+	// An app that computes after a database query sends receipts immediately, so limit its estimated unfinished work too.
+	return w.estimateDebt(now) > max(paceBurst, 3*m.cost)
 }
 
-// debtAt is the work that the worker was given and has probably not done yet. WebSockets and long polls stand for none.
-func (w *workerState) debtAt(now time.Time) time.Duration {
+// estimateDebt returns the work sent to the worker that is probably unfinished. WebSockets and long polls do not count.
+func (w *workerState) estimateDebt(now time.Time) time.Duration {
 	g := &w.gate
-	paid := time.Duration(paceFactor * float64(g.loop.budget) / float64(leastBudget) * float64(min(now.Sub(g.debtAt), time.Hour)))
+	paid := time.Duration(paceFactor * float64(g.loop.budget) / float64(minBudget) * float64(min(now.Sub(g.debtAt), time.Hour)))
 	return min(max(g.debt-paid, 0), time.Duration(w.open-w.long)*g.loop.cost)
 }
 
-// passWorkerGate notes a request that was claimed for a worker. Cheap requests share a mark, because a receipt costs a write.
+// passWorkerGate counts a request against its worker's gate. Cheap requests share a mark, because each receipt costs a write.
 func (v *view) passWorkerGate(c *claim) {
 	g, m, now := &c.worker.gate, &c.worker.gate.loop, v.info.Now
-	m.given, m.hadWork = m.given+1, true
+	m.requests, m.hadWork = m.requests+1, true
 	if !v.gated || m.cost == 0 && v.set.Concurrency == 0 {
 		return
 	}
 	if m.cost > 0 {
-		waited := v.info.attempt != nil && now.Sub(v.info.attempt.Came) >= PeerHold
-		m.waited, m.prompt = m.waited || waited, m.prompt || !waited
-		g.debt, g.debtAt = c.worker.debtAt(now)+m.cost, now
-		if g.unmarked += m.cost; g.unmarked < m.window()/2 && now.Sub(g.markedAt) < m.window()/2 {
+		waited := v.info.attempt != nil && now.Sub(v.info.attempt.ArrivedAt) >= MaxPeerWait
+		m.sawDelayed, m.sawPrompt = m.sawDelayed || waited, m.sawPrompt || !waited
+		g.debt, g.debtAt = c.worker.estimateDebt(now)+m.cost, now
+		if g.unmarkedWork += m.cost; g.unmarkedWork < m.maxPending()/2 && now.Sub(g.markedAt) < m.maxPending()/2 {
 			return
 		}
 	}
 	if g.marks == 0 {
-		g.heardAt, g.silent = now, 0
+		g.waitStart, g.reports = now, 0
 	}
-	c.flags.marked, c.work, c.epoch = true, g.unmarked, g.epoch
-	g.marks, g.owed, g.unmarked, g.markedAt = g.marks+1, g.owed+g.unmarked, 0, now
+	c.flags.marked, c.work, c.epoch = true, g.unmarkedWork, g.epoch
+	g.marks, g.markedWork, g.unmarkedWork, g.markedAt = g.marks+1, g.markedWork+g.unmarkedWork, 0, now
 }
 
-// crowdedFor is how long a peer's gate is watched after a request had to wait there.
-const crowdedFor = time.Second
+// congestionPeriod is how long a peer's gate stays in effect after a request had to wait there.
+const congestionPeriod = time.Second
 
-// peerGate limits the requests that wait on a peer. It asks for no receipts while the peer has room.
+// peerGate limits the requests waiting on a peer. Receipts are requested only while the peer is congested.
 type peerGate struct {
-	marks     int
-	extra     int // requests that may be on their way beside one for each worker
-	declined  int // in a row
-	crowdedAt time.Time
-	shutUntil time.Time
+	marks       int
+	extra       int // marks allowed beyond one per worker
+	declined    int // consecutive requests returned as busy
+	congestedAt time.Time
+	closedUntil time.Time
 }
 
-func (g *peerGate) isCrowded(now time.Time) bool { return now.Sub(g.crowdedAt) < crowdedFor }
+func (g *peerGate) isCongested(now time.Time) bool { return now.Sub(g.congestedAt) < congestionPeriod }
 
-func (p *peerApp) isClosed(now time.Time) bool {
+func (p *peerApp) isGateClosed(now time.Time) bool {
 	g := &p.gate
-	return g.isCrowded(now) && (g.marks >= p.report.Ready+g.extra || now.Before(g.shutUntil))
+	return g.isCongested(now) && (g.marks >= p.report.Ready+g.extra || now.Before(g.closedUntil))
 }
 
-// passPeerGate notes a request that was claimed for a peer.
 func (v *view) passPeerGate(c *claim) {
-	if g := &c.peer.gate; v.gated && g.isCrowded(v.info.Now) {
+	if g := &c.peer.gate; v.gated && g.isCongested(v.info.Now) {
 		c.flags.marked = true
 		g.marks++
 	}
 }
 
-// noteReceipt widens the gate while requests find room at once, so that a long way to the peer leaves no worker idle.
-func (g *peerGate) noteReceipt(waited bool, now time.Time) {
+// recordReceipt widens the gate while requests are served without waiting, so that network latency leaves no worker idle.
+func (g *peerGate) recordReceipt(waited bool, now time.Time) {
 	g.reopen()
 	switch {
 	case waited:
-		g.crowdedAt, g.extra = now, min(g.extra, g.marks)/2
+		g.congestedAt, g.extra = now, min(g.extra, g.marks)/2
 	case g.marks >= g.extra:
 		g.extra++
 	}
 }
 
-func (g *peerGate) reopen() { g.declined, g.shutUntil = 0, time.Time{} }
+func (g *peerGate) reopen() { g.declined, g.closedUntil = 0, time.Time{} }
 
-// noteDeclined leaves a peer alone whose workers had no room for PeerHold, for longer each time.
-func (g *peerGate) noteDeclined(now time.Time) {
-	const longest = 4
-	g.crowdedAt, g.extra, g.shutUntil = now, 0, now.Add(time.Duration(min(g.declined, longest))*PeerHold)
+// backOff closes the gate, for longer each time, after the peer returned a request because its workers were busy.
+func (g *peerGate) backOff(now time.Time) {
+	const maxFactor = 4
+	g.congestedAt, g.extra, g.closedUntil = now, 0, now.Add(time.Duration(min(g.declined, maxFactor))*MaxPeerWait)
 	g.declined++
 }
 
-// unmark frees the place that a claim holds before its target.
-func (c *claim) unmark(now time.Time) {
+func (c *claim) releaseMark(now time.Time) {
 	if !c.flags.marked {
 		return
 	}
@@ -217,22 +215,22 @@ func (c *claim) unmark(now time.Time) {
 	if c.epoch != g.epoch {
 		return
 	}
-	g.marks, g.owed, g.heardAt, g.silent = g.marks-1, g.owed-c.work, now, 0
+	g.marks, g.markedWork, g.waitStart, g.reports = g.marks-1, g.markedWork-c.work, now, 0
 	if g.marks == 0 {
-		g.unmarked = 0 // the loop has turned, and has read those too
+		g.unmarkedWork = 0 // the loop has run, so it has read the unmarked requests too
 	}
 }
 
-// Received notes the receipt of a request. waited tells that a peer had no room for it at first.
-func (r PickResult) Received(now time.Time, waited bool) {
+// RecordReceipt records the target's receipt for the request. waited is true if the request had to wait on a peer.
+func (r PickResult) RecordReceipt(now time.Time, waited bool) {
 	if r.claim == nil {
 		return
 	}
 	r.picker.mu.Lock()
 	defer r.picker.mu.Unlock()
 	if c := r.claim; !c.flags.done {
-		if c.unmark(now); c.peer != nil {
-			c.peer.gate.noteReceipt(waited, now)
+		if c.releaseMark(now); c.peer != nil {
+			c.peer.gate.recordReceipt(waited, now)
 		}
 		r.picker.queue.wakeNext()
 	}

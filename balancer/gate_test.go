@@ -7,7 +7,7 @@ import (
 
 var forwardedRequest = PickInfo{Request: true, LocalOnly: true}
 
-// addLoop makes a Node.js worker the only one, and lets the picker learn what a request costs it.
+// addLoop replaces the workers with one Node.js worker, and teaches the picker how much event loop time a request costs.
 func (r *rig) addLoop(id string, cost time.Duration) {
 	r.t.Helper()
 	r.p.SetWorkers([]Worker{{ID: id}})
@@ -17,7 +17,7 @@ func (r *rig) addLoop(id string, cost time.Duration) {
 	r.n = r.n.Add(time.Second)
 }
 
-// fill claims requests until the gates are closed, at most 1,000.
+// fill picks a target for up to 1,000 requests, until one is refused. receipts counts the picks that want their arrival confirmed.
 func (r *rig) fill() (claims []PickResult, receipts int) {
 	for len(claims) < 1000 {
 		c, err := r.pick(PickInfo{Request: true})
@@ -45,9 +45,9 @@ func TestBlockedLoopIsClosedAlthoughRequestsAreCheap(t *testing.T) {
 	r := newRig(t)
 	r.addLoop("w", ms/10)
 	heavy := r.must(PickInfo{Request: true}, "w")
-	r.n = r.n.Add(5 * leastBudget)
+	r.n = r.n.Add(5 * minBudget)
 	r.refused(PickInfo{Request: true}, ErrFull)
-	heavy.Answered(r.n, Succeeded)
+	heavy.RecordResponse(r.n, Succeeded)
 	r.must(PickInfo{Request: true}, "w")
 }
 
@@ -56,7 +56,7 @@ func TestRequestThatOnlyWaitsHoldsNoPlace(t *testing.T) {
 	r.addLoop("w", 2*ms)
 	for range 5000 {
 		r.n = r.n.Add(5 * ms)
-		r.must(PickInfo{Request: true}, "w").Received(r.n, false)
+		r.must(PickInfo{Request: true}, "w").RecordReceipt(r.n, false)
 	}
 }
 
@@ -70,7 +70,7 @@ func TestReceiptThatNeverComesIsGivenUp(t *testing.T) {
 	}
 	r.must(PickInfo{Request: true}, "w")
 	poll.Done(DoneInfo{Now: r.n})
-	r.refused(PickInfo{Request: true}, ErrFull) // the place of the second request is still taken
+	r.refused(PickInfo{Request: true}, ErrFull) // the second request still occupies the worker
 }
 
 func TestConcurrencyIsTheGateOfOtherPrograms(t *testing.T) {
@@ -81,7 +81,7 @@ func TestConcurrencyIsTheGateOfOtherPrograms(t *testing.T) {
 	if len(claims) != 3 || receipts != 0 {
 		t.Fatalf("%d requests and %d receipts", len(claims), receipts)
 	}
-	claims[0].Answered(r.n, Succeeded) // a stream goes on, and holds no place
+	claims[0].RecordResponse(r.n, Succeeded) // a response that is still streaming does not count
 	r.must(PickInfo{Request: true}, "w")
 }
 
@@ -113,12 +113,12 @@ func TestCrowdedPeerGetsOneRequestForEachWorker(t *testing.T) {
 	if first.WantsReceipt || !first.Gated {
 		t.Errorf("a peer with room: %+v", first)
 	}
-	first.Received(r.n, true)
+	first.RecordReceipt(r.n, true)
 	claims, receipts := r.fill()
 	if len(claims) != 1 || receipts != 1 {
 		t.Fatalf("%d requests and %d receipts", len(claims), receipts)
 	}
-	claims[0].Received(r.n, false)
+	claims[0].RecordReceipt(r.n, false)
 	if claims, _ = r.fill(); len(claims) != 2 {
 		t.Errorf("%d requests after one has found room at once", len(claims))
 	}
@@ -153,7 +153,7 @@ func TestSecondBurstIsNoOverload(t *testing.T) {
 		r.n = r.n.Add(6 * time.Second)
 	}
 	for i, w := range all {
-		if s := r.next(w); !s.Waits() {
+		if s := r.next(w); !s.ShouldWait() {
 			t.Fatalf("request %d: %v", i, s.Err)
 		}
 	}

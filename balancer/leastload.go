@@ -162,7 +162,7 @@ func (v *view) cheapest() (best *peerApp, least time.Duration) {
 func (v *view) fastest() (best *peerApp) {
 	least := time.Duration(0)
 	for p := range v.others {
-		if smoothService(p.report.Service, v.median) > v.median || v.avoids(&p.failures) {
+		if smoothService(p.report.Service, v.median) > v.median || v.shouldAvoid(&p.failures) {
 			continue
 		}
 		if c := v.cost(v.load(p)); best == nil || c < least {

@@ -4,13 +4,14 @@ import (
 	"testing"
 )
 
-// TestOverload gives workers no more than they take once too many wait until they accept, and lets them accept by themselves again afterwards.
+// When the accept backlogs grow too long, the node queues connections and hands them out at the workers' pace. Once the queue has emptied,
+// workers accept directly again.
 func TestOverload(t *testing.T) {
 	r := newRig(t, Worker{ID: "a", Window: 1}, Worker{ID: "b", Window: 1})
-	report := func(taken uint64, waits int) {
+	report := func(taken uint64, backlog int) {
 		for _, w := range []string{"a", "b"} {
 			r.p.SetDirect(w, Direct{Taken: taken}, r.n)
-			r.p.SetComing(w, 0, waits, r.n)
+			r.p.SetComing(w, 0, backlog, r.n)
 		}
 		r.n = r.n.Add(100 * ms)
 	}
@@ -27,7 +28,7 @@ func TestOverload(t *testing.T) {
 	}
 	first := r.must(PickInfo{}, "a")
 	second := r.must(PickInfo{}, "b")
-	r.refused(PickInfo{}, ErrFull) // it waits in the queue, and not at the door
+	r.refused(PickInfo{}, ErrFull) // the client must join the queue
 	r.refused(PickInfo{LocalOnly: true}, ErrBusy)
 	w, err := r.wait(false)
 	if err != nil {
@@ -41,14 +42,14 @@ func TestOverload(t *testing.T) {
 	if !signalled(w) {
 		t.Error("a worker has taken what it was given, and who waits is not called")
 	}
-	r.refused(PickInfo{}, ErrFull) // nobody overtakes
-	r.n = r.n.Add(2 * calmBefore)
+	r.refused(PickInfo{}, ErrFull) // a new client cannot overtake the queue
+	r.n = r.n.Add(2 * overloadGrace)
 	if got := r.p.Room(r.n); got != Overloaded {
 		t.Errorf("room for %d while somebody waits", got)
 	}
 	third := r.gets(w, "a")
 	third.Taken()
-	r.n = r.n.Add(calmBefore)
+	r.n = r.n.Add(overloadGrace)
 	if got := r.p.Room(r.n); got != Unbounded {
 		t.Errorf("room for %d, and nobody waits", got)
 	}

@@ -25,7 +25,7 @@ type peerApp struct {
 	turn       float64   // for PolicyRoundRobin
 	flow       flow
 	gate       peerGate
-	failures   failures
+	failures   failureStats
 }
 
 // flow is what this node has going on with a peer.
@@ -43,7 +43,7 @@ func (p *peerApp) update(r Report, at time.Time, clusterMean float64) {
 		return
 	}
 	if r.Outstanding+r.Long < r.Ready { // a worker is idle
-		p.gate.shutUntil = time.Time{}
+		p.gate.closedUntil = time.Time{}
 	}
 	p.others = max(float64(r.Outstanding-p.flow.own), 0)
 	perWorker := p.others / float64(r.Ready)

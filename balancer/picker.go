@@ -15,9 +15,9 @@ type Counts struct {
 type Picker struct {
 	links  *links
 	totals *totals
-	used   placing
+	used   activity
 
-	mu     notingMutex // guards all below
+	mu     dirtyMutex // guards all below
 	set    Settings
 	policy policy
 	ledger ledger
@@ -48,7 +48,7 @@ func (p *Picker) Configure(s Settings) {
 		return
 	}
 	p.set, p.policy = s, policyOf(s.Policy)
-	p.notify() // a limit may be gone
+	p.wakeWaitersLocked() // a limit may be gone
 }
 
 // Settings returns the present settings.
@@ -68,9 +68,9 @@ func (p *Picker) Pick(info PickInfo) (PickResult, error) {
 
 func (p *Picker) notePlacing(info PickInfo) {
 	if !info.LocalOnly {
-		p.totals.placing.note(info.Now)
+		p.totals.placing.markActive(info.Now)
 	}
-	p.used.note(info.Now)
+	p.used.markActive(info.Now)
 }
 
 func (p *Picker) pick(info PickInfo) (PickResult, error) {
@@ -84,7 +84,7 @@ func (p *Picker) pick(info PickInfo) (PickResult, error) {
 	if info.Belongs != nil {
 		p.view.begin(p, info, look)
 		p.view.gated, p.view.suspects = false, false // its own worker has its session
-		w, peer, err = p.view.belongs(&p.ledger)
+		w, peer, err = p.view.findStickyTarget(&p.ledger)
 	}
 	if w == nil && peer == nil && err == nil {
 		w, peer, err = p.decide(info, look)
@@ -120,7 +120,7 @@ func (p *Picker) claimRequest(c *claim) PickResult {
 	} else {
 		v.passWorkerGate(c)
 	}
-	if f := c.failures(); v.suspects && f.suspect {
+	if f := c.targetStats(); v.suspects && f.suspect {
 		c.flags.probe, f.probedAt = true, v.info.Now
 	}
 	r.Gated, r.HideFailure = v.gated, c.flags.probe && v.info.Repeatable
@@ -147,15 +147,15 @@ func (p *Picker) decide(info PickInfo, look *Decision) (*workerState, *peerApp, 
 		return nil, nil, ErrFull
 	case v.here == nil && peer == nil && here.stalled:
 		look.Why = WhyBlocked
-		return nil, nil, v.busy()
+		return nil, nil, v.blockedError()
 	case v.here == nil && peer == nil:
 		look.Why = WhyNobody
 		return nil, nil, ErrNoTarget
 	}
-	peer, err := p.keepOrder(v, peer)
+	peer, err := p.enforceOrder(v, peer)
 	if err == nil && peer == nil && v.here.full() {
 		look.Why = WhyBlocked
-		err = v.busy() // it will take something in a moment, or count as stalled
+		err = v.blockedError() // it will take something in a moment, or count as stalled
 	}
 	return v.here, peer, err
 }
@@ -166,13 +166,14 @@ func (v *view) begin(p *Picker, info PickInfo, look *Decision) {
 	service := l.service.measured(info.Now)
 	l.usual = p.peers.usual()
 	ramp := p.set.ramp(l.since, info.Now)
-	*v = view{info: info, set: &p.set, links: p.links, peers: &p.peers, signs: signs{whole: ramp == 1, over: !info.LocalOnly && p.queue.overloaded(&p.set, info.Now)}, median: p.peers.median(service), hop: p.links.hop(),
+	*v = view{info: info, set: &p.set, links: p.links, peers: &p.peers, signs: signs{whole: ramp == 1, over: !info.LocalOnly &&
+		p.queue.isOverloaded(&p.set, info.Now)}, median: p.peers.median(service), hop: p.links.hop(),
 		door: l.door, look: look, scratch: v.scratch}
 	v.rand, v.info.Repeatable = info.Rand, info.Repeatable && !p.set.NoRetry
-	v.decide()
+	v.chooseSide()
 	// A request for one side of a canary does not wait in the line, where it would hold up those for the other side.
 	v.gated = info.Request && !info.Ungated && v.meant == AnySide && p.set.hasGates()
-	v.suspects, v.picks = info.Request && p.heedsSuspects(!info.LocalOnly) && p.set.leastLoad(), p.picks
+	v.suspects, v.picks = info.Request && p.canAvoidSuspects(!info.LocalOnly) && p.set.leastLoad(), p.picks
 	v.self = Load{Workers: float64(l.able()) * p.links.facts().weight() * ramp, Open: float64(l.allShort()), Long: float64(l.allLong()), Service: service}
 	look.At, look.Client, look.Policy = info.Now, info.Client, p.set.Policy
 	look.Median, look.Hop, look.Margin, look.ZoneMargin = v.median, v.hop, v.times(p.set.Margin), v.times(p.set.ZoneMargin)
@@ -226,7 +227,7 @@ func (p *Picker) taken(c *claim) {
 		p.links.answered(c.target.ID)
 		c.peer.flow.refused = 0
 	}
-	p.notify()
+	p.wakeWaitersLocked()
 }
 
 func (p *Picker) ended(c *claim, now time.Time) {
@@ -237,7 +238,7 @@ func (p *Picker) ended(c *claim, now time.Time) {
 	}
 	p.ledger.linger(c)
 	p.ledger.release(c, DoneInfo{Now: now})
-	p.notify()
+	p.wakeWaitersLocked()
 }
 
 func (p *Picker) release(c *claim, d DoneInfo) {
@@ -250,12 +251,12 @@ func (p *Picker) release(c *claim, d DoneInfo) {
 	if c.flags.ended {
 		p.ledger.part(c)
 		p.totals.returned.Add(1)
-		p.notify()
+		p.wakeWaitersLocked()
 		return
 	}
 	switch {
 	case c.peer != nil && d.Busy:
-		c.peer.gate.noteDeclined(d.Now)
+		c.peer.gate.backOff(d.Now)
 	case c.peer == nil || !c.flags.pending:
 	case d.Failed:
 		p.links.eject(c.target.ID, c.answers, d.Now)
@@ -265,7 +266,7 @@ func (p *Picker) release(c *claim, d DoneInfo) {
 	}
 	p.ledger.release(c, d)
 	p.totals.returned.Add(1)
-	p.notify()
+	p.wakeWaitersLocked()
 }
 
 // SetWorkers replaces the set of local workers that may be chosen. Claims on workers that left the set stay open until Done.
@@ -273,7 +274,7 @@ func (p *Picker) SetWorkers(workers []Worker) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ledger.setReady(workers)
-	p.notify()
+	p.wakeWaitersLocked()
 }
 
 // SetHung says whether a local worker accepts nothing at this moment. Such a one is chosen only where nobody else can be, here or on a peer. It does nothing
@@ -283,7 +284,7 @@ func (p *Picker) SetHung(worker string, hung bool) {
 	defer p.mu.Unlock()
 	if w := p.ledger.workers[worker]; w != nil && w.hung != hung {
 		w.hung = hung
-		p.notify()
+		p.wakeWaitersLocked()
 	}
 }
 
@@ -347,7 +348,7 @@ func (p *Picker) localReport(now time.Time) Report {
 	r := Report{Ready: p.ledger.able(), Hung: p.ledger.hung(), Outstanding: p.ledger.allShort(), Long: p.ledger.allLong(), Service: p.ledger.service.measured(now)}
 	p.usual += reportAlpha * (float64(r.Outstanding)/float64(max(r.Ready, 1)) - p.usual)
 	switch {
-	case p.queue.overloaded(&p.set, now), p.queue.line.n > 0 && p.queue.line.first.held:
+	case p.queue.isOverloaded(&p.set, now), p.queue.line.n > 0 && p.queue.line.first.gated:
 		r.Outstanding += p.queue.line.n
 	case p.queue.line.n > 0:
 		r.Outstanding += min(p.queue.line.n, p.ledger.room(p.set.MaxConnections))

@@ -21,7 +21,7 @@ type queue struct {
 	became  Waits     // without the clients that wait now
 }
 
-// lane is a list of attempts in the order of their Came.
+// lane is a list of attempts in the order of their ArrivedAt.
 type lane struct {
 	first, last *Attempt
 	n           int
@@ -30,13 +30,13 @@ type lane struct {
 // insert searches from the nearer end: most attempts are the newest, and one that returns from a peer is among the oldest.
 func (l *lane) insert(a *Attempt) {
 	prev := l.last
-	if l.n > 0 && a.Came.Sub(l.first.Came) < l.last.Came.Sub(a.Came) {
+	if l.n > 0 && a.ArrivedAt.Sub(l.first.ArrivedAt) < l.last.ArrivedAt.Sub(a.ArrivedAt) {
 		prev = nil
-		for o := l.first; o != nil && !o.Came.After(a.Came); o = o.next {
+		for o := l.first; o != nil && !o.ArrivedAt.After(a.ArrivedAt); o = o.next {
 			prev = o
 		}
 	}
-	for prev != nil && prev.Came.After(a.Came) {
+	for prev != nil && prev.ArrivedAt.After(a.ArrivedAt) {
 		prev = prev.prev
 	}
 	if a.lane, a.prev = l, prev; prev == nil {
@@ -103,7 +103,7 @@ func (q *queue) nextInLine() *Attempt {
 // isBeforeLine reports whether an attempt outside the line comes before all that are in it.
 func (q *queue) isBeforeLine(a *Attempt) bool {
 	next := q.nextInLine()
-	return next == nil || a.Came.Before(next.Came) != q.backlog.newestFirst
+	return next == nil || a.ArrivedAt.Before(next.ArrivedAt) != q.backlog.newestFirst
 }
 
 // wakeNext lets the next client of this server and the next of a peer look for room, in their order.
@@ -140,12 +140,12 @@ const (
 // lookIn is when an attempt in an ordered lane looks by itself. Time alone can bring room, so the next one does so often.
 func (p *Picker) lookIn(a *Attempt, now time.Time) time.Duration {
 	switch q := &p.queue; {
-	case a == q.forwarded.first, a == q.nextInLine() && a.held:
-		return PeerHold / 2
+	case a == q.forwarded.first, a == q.nextInLine() && a.gated:
+		return MaxPeerWait / 2
 	case a == q.nextInLine():
 		return min(max(p.peers.median(p.ledger.service.measured(now))/refusedSteps, lookMin), lookMax)
-	case a.held:
-		return p.set.shortWait() // an overload may have begun
+	case a.gated:
+		return p.set.shedTimeout() // an overload may have begun
 	}
 	return math.MaxInt64
 }
@@ -153,7 +153,7 @@ func (p *Picker) lookIn(a *Attempt, now time.Time) time.Duration {
 // admits reports whether the line takes another attempt.
 func (p *Picker) admits(a *Attempt, now time.Time) bool {
 	q := &p.queue
-	return q.line.n < p.set.Queue && (a.held || !q.stands(&p.set, p.peers.median(p.ledger.service.measured(now)), now))
+	return q.line.n < p.set.Queue && (a.gated || !q.stands(&p.set, p.peers.median(p.ledger.service.measured(now)), now))
 }
 
 // Waits are what became of connections that found no room (counts).
@@ -208,7 +208,7 @@ func (s *Settings) waitInLine(overloaded bool, service time.Duration) time.Durat
 
 // stands reports whether the queue stands, and who joins it would wait for longer than waitInLine allows: more wait than were placed in that time.
 func (q *queue) stands(set *Settings, service time.Duration, now time.Time) bool {
-	limit := set.waitInLine(q.overloaded(set, now), service)
+	limit := set.waitInLine(q.isOverloaded(set, now), service)
 	return q.line.n > 0 && now.Sub(q.begun) >= max(standAfter, standTimes*set.QueueTimeout, limit) &&
 		float64(q.line.n) > q.placedIn(limit, now)
 }

@@ -28,7 +28,7 @@ func signalled(w *waiter) bool {
 }
 
 func (r *rig) newWaiter(info PickInfo) *waiter {
-	return &waiter{Attempt: Attempt{Came: r.n, Deadline: r.n.Add(Patience), Forwarded: info.LocalOnly}, info: info}
+	return &waiter{Attempt: Attempt{ArrivedAt: r.n, Deadline: r.n.Add(ReadyTimeout), Forwarded: info.LocalOnly}, info: info}
 }
 
 func (r *rig) next(w *waiter) Step {
@@ -41,13 +41,13 @@ func (r *rig) wait(again bool) (*waiter, error) {
 	r.t.Helper()
 	w := r.newWaiter(PickInfo{})
 	if again {
-		w.Came, w.Queued = start.Add(-time.Second), true
+		w.ArrivedAt, w.Queued = start.Add(-time.Second), true
 	}
 	step := r.next(w)
 	switch {
 	case step.Err == nil:
 		r.t.Fatalf("%s has room", step.Claim.Target.ID)
-	case !step.Waits():
+	case !step.ShouldWait():
 		return nil, step.Err
 	}
 	return w, nil
@@ -64,7 +64,7 @@ func (r *rig) gets(w *waiter, want string) PickResult {
 
 func (r *rig) waitsOn(w *waiter, why error) {
 	r.t.Helper()
-	if step := r.next(w); !step.Waits() || !errors.Is(step.Err, why) {
+	if step := r.next(w); !step.ShouldWait() || !errors.Is(step.Err, why) {
 		r.t.Fatalf("got %+v, want a wait because of %v", step, why)
 	}
 }
@@ -73,7 +73,7 @@ func (r *rig) waitsOn(w *waiter, why error) {
 func (r *rig) timesOut(w *waiter) {
 	r.t.Helper()
 	r.n = w.Deadline
-	if step := r.next(w); step.Waits() || !errors.Is(step.Err, ErrFull) {
+	if step := r.next(w); step.ShouldWait() || !errors.Is(step.Err, ErrFull) {
 		r.t.Fatalf("got %+v, want a refusal", step)
 	}
 }

@@ -8,28 +8,28 @@ import (
 func TestOnlyRepeatsOfAnIdlePeerAreLeftOut(t *testing.T) {
 	r := newRig(t)
 	r.b.SetLink("b", true)
-	var last LastReport
-	reaches := func(report Report) bool {
+	var last PeerReportCache
+	isDelivered := func(report Report) bool {
 		r.n = r.n.Add(50 * time.Millisecond)
-		r.b.Heard("b", r.n)
+		r.b.MarkPeerSeen("b", r.n)
 		last.Set(r.p, "b", report, r.n)
 		return r.p.peers.byName["b"].receivedAt.Equal(r.n)
 	}
 	for _, report := range []Report{{Coming: true}, {Ready: 1, Outstanding: 5}, {Ready: 1}} {
-		if first, again := reaches(report), reaches(report); !first || !again {
+		if first, again := isDelivered(report), isDelivered(report); !first || !again {
 			t.Fatalf("%+v is left out", report)
 		}
 	}
-	for i := 0; reaches(Report{Ready: 1}); i++ {
+	for i := 0; isDelivered(Report{Ready: 1}); i++ {
 		if i == 200 {
 			t.Fatal("an idle peer never settles")
 		}
 	}
 	peer := r.p.peers.byName["b"]
-	if load, age := peer.estimate(r.n, serviceSeed), r.b.links.ageOf(peer, r.n); load > settledBelow || age != 0 {
+	if load, age := peer.estimate(r.n, serviceSeed), r.b.links.reportAge(peer, r.n); load > idleThreshold || age != 0 {
 		t.Errorf("the idle peer has the load %v, and its record the age %v", load, age)
 	}
-	reaches(Report{})
+	isDelivered(Report{})
 	r.refused(PickInfo{}, ErrNoTarget)
 }
 

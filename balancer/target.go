@@ -36,7 +36,7 @@ type PickInfo struct {
 	Early bool
 	// Side is the release that the client is to stay with while one is on trial. With AnySide it is drawn.
 	Side Side
-	// Request is set for an HTTP request, whose answer is reported with PickResult.Answered.
+	// Request is set for an HTTP request, whose answer is reported with PickResult.RecordResponse.
 	Request bool
 	// Repeatable tells that the request can be given to another target if this one fails it.
 	Repeatable bool
@@ -52,7 +52,7 @@ type PickResult struct {
 	Target Target
 	// Gated tells a peer that it may return the request if its workers are busy.
 	Gated bool
-	// WantsReceipt asks the target for a receipt, which is passed to Received. Call that at once if the target cannot give one.
+	// WantsReceipt asks the target for a receipt, which is passed to RecordReceipt. Call that at once if the target cannot give one.
 	WantsReceipt bool
 	// HideFailure tells that the target is a suspect, and that another one is to get the request if this one fails it.
 	HideFailure bool

@@ -2,17 +2,17 @@ package balancer
 
 import "strings"
 
-// Trial is a release that runs on some nodes only, and is given a share of the connections, however many workers it has. The zero value: there is none.
+// Trial is a canary release: it runs on some nodes and gets a share of connections regardless of worker count. The zero value means none.
 type Trial struct {
-	// Share of the connections that come in at this node, in percent; 0 = whatever its workers get.
+	// Share is the canary's percentage of the connections arriving at this node. If 0, normal balancing decides.
 	Share int
-	// Here: this node runs it.
+	// Here is set if this node runs the canary.
 	Here bool
-	// Nodes are the names of those that run it, each between two blanks.
+	// Nodes lists the nodes that run the canary, with a space before and after each name.
 	Nodes string
 }
 
-// Side says which release a connection is for, while one is on trial.
+// Side selects the stable or the canary release for a connection.
 type Side uint8
 
 // The sides.
@@ -22,8 +22,8 @@ const (
 	TrialSide
 )
 
-// decide decides whether a connection is for the release. One from a peer was decided about there.
-func (v *view) decide() {
+// chooseSide sets v.meant, the release that should serve the connection. For a forwarded connection the sender has already chosen.
+func (v *view) chooseSide() {
 	switch {
 	case v.set.Trial == Trial{} || v.info.LocalOnly:
 	case v.info.Side != AnySide || v.set.Trial.Share == 0:
@@ -35,16 +35,16 @@ func (v *view) decide() {
 	}
 }
 
-// elsewhere is the rank of a node, nil = this one, that runs another release than the one that the connection is for: it has it where nobody else can.
-func (v *view) elsewhere(p *peerApp) rank {
+// releaseRank demotes a node (nil for this one) to a last resort if it runs the wrong release for the connection or its link is down.
+func (v *view) releaseRank(p *peerApp) rank {
 	if v.meant == AnySide {
 		return 0
 	}
-	runs := v.set.Trial.Here
+	runsCanary := v.set.Trial.Here
 	if p != nil {
-		runs = strings.Contains(v.set.Trial.Nodes, " "+p.name+" ")
+		runsCanary = strings.Contains(v.set.Trial.Nodes, " "+p.name+" ")
 	}
-	if runs != (v.meant == TrialSide) || p != nil && !p.heard {
+	if runsCanary != (v.meant == TrialSide) || p != nil && !p.heard {
 		return rankOther
 	}
 	return 0

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestTrial gives a release on trial its share of the connections, by every policy, wherever it runs and however many nodes there are, and all to the other where its
-// node is gone.
+// A canary release gets its share of the connections under every policy, wherever it runs and at any cluster size. If its node is gone, the
+// stable release gets them all.
 func TestTrial(t *testing.T) {
 	for _, policy := range []string{PolicyLeastLoad, PolicyRoundRobin, PolicyLeastConnections, PolicyRandom, PolicyHash} {
 		for _, peers := range []int{1, 3, 12} {
@@ -38,7 +38,7 @@ func TestTrial(t *testing.T) {
 				if r.p.Room(r.n) != 0 {
 					t.Errorf("%s: workers accept by themselves, and know of no share", policy)
 				}
-				if !here && peers > 1 { // a single one that is silent is tried all the same
+				if !here && peers > 1 { // a sole peer is tried even when it is silent
 					r.b.SetLink(node(0), false)
 					if seen := r.spread(50, func(int) PickInfo { return PickInfo{Rand: random.Uint64()} }); seen[node(0)] != 0 {
 						t.Errorf("%s: sent to a node that is gone: %v", policy, seen)

@@ -77,12 +77,12 @@ func (v *view) rankOf(p *peerApp) rank {
 	switch {
 	case p.report.Hung:
 		return rankHung
-	case v.avoids(&p.failures):
-		return max(rankSuspect, v.elsewhere(p))
+	case v.shouldAvoid(&p.failures):
+		return max(rankSuspect, v.releaseRank(p))
 	case limit > 0 && p.estimate(v.info.Now, v.median)+float64(p.report.Long) >= float64(limit*p.report.Ready):
-		return max(rankSoft, v.elsewhere(p))
+		return max(rankSoft, v.releaseRank(p))
 	}
-	return v.elsewhere(p)
+	return v.releaseRank(p)
 }
 
 // state tells whether the peer may be asked now, or why not.
@@ -94,7 +94,7 @@ func (v *view) state(p *peerApp, last bool) State {
 		return StateTried
 	case !v.links.usable(p.name, v.info.Now, last):
 		return StateEjected
-	case v.gated && p.isClosed(v.info.Now):
+	case v.gated && p.isGateClosed(v.info.Now):
 		return StateFull
 	}
 	return StateFree
@@ -244,5 +244,5 @@ func (v *view) alone() bool { return len(v.peers.near)+len(v.peers.far) == 0 }
 
 // settle takes in what there is here.
 func (v *view) settle(here local) {
-	v.here, v.rank = here.best, max(here.rank, v.elsewhere(nil))
+	v.here, v.rank = here.best, max(here.rank, v.releaseRank(nil))
 }

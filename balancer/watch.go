@@ -2,8 +2,8 @@ package balancer
 
 import "time"
 
-// Changed returns a channel that is closed at the next change: a worker became ready, took a connection or finished one, or a peer
-// became ready or was heard again. It is for watchers, such as a drain; clients wait with Next.
+// Changed returns a channel that is closed at the next change: a worker becomes ready, accepts or finishes a connection, or a peer becomes
+// ready or reachable. It is meant for watchers such as a drain; clients wait with Next.
 func (p *Picker) Changed() <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -13,14 +13,14 @@ func (p *Picker) Changed() <-chan struct{} {
 	return p.changed
 }
 
-func (p *Picker) wake() {
+func (p *Picker) wakeWaiters() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.notify()
+	p.wakeWaitersLocked()
 }
 
-// notify wakes the watchers of Changed, and the clients whose turn it may be. The lock is held.
-func (p *Picker) notify() {
+// wakeWaitersLocked wakes the watchers of Changed and the queued clients that may proceed. p.mu must be held.
+func (p *Picker) wakeWaitersLocked() {
 	if p.changed != nil {
 		close(p.changed)
 		p.changed = nil
@@ -28,10 +28,10 @@ func (p *Picker) notify() {
 	p.queue.wakeAll()
 }
 
-// HoldsRequestsFrom reports whether a request that came before t still waits for a busy worker.
-func (p *Picker) HoldsRequestsFrom(t time.Time) bool {
+// HasQueuedBefore reports whether a request that arrived before t is still waiting for a busy worker.
+func (p *Picker) HasQueuedBefore(t time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	oldest := p.queue.line.first
-	return oldest != nil && oldest.held && oldest.Came.Before(t)
+	return oldest != nil && oldest.gated && oldest.ArrivedAt.Before(t)
 }

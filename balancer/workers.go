@@ -23,7 +23,7 @@ type workerState struct {
 	served  int // connections that have told something of service (count)
 
 	gate     workerGate
-	failures failures
+	failures failureStats
 	direct   direct    // what it accepted by itself
 	since    time.Time // when it became ready
 	ended    time.Time // when it last ended a connection
@@ -129,7 +129,7 @@ func (l *ledger) best(v *view, order policy) (out local) {
 		switch {
 		case slices.Contains(v.info.Tried, w.ID):
 			continue
-		case set.MaxConnections > 0 && w.load() >= set.MaxConnections, v.gated && w.isClosed(set, now):
+		case set.MaxConnections > 0 && w.load() >= set.MaxConnections, v.gated && w.isGateClosed(set, now):
 			out.limited = true
 			v.noteFull(v.rankOfWorker(w))
 			continue
@@ -179,7 +179,7 @@ func (v *view) rankOfWorker(w *workerState) rank {
 	switch s := v.set; {
 	case w.avoided():
 		return rankHung
-	case v.avoids(&w.failures):
+	case v.shouldAvoid(&w.failures):
 		return rankSuspect
 	case s.SoftLimit > 0 && w.load() >= s.SoftLimit:
 		return rankSoft

@@ -11,7 +11,7 @@ import (
 	"meshnode/mesh/meshtest"
 )
 
-// alteringConn sends each packet twice, the second time with the version of its encryption set to 0.
+// alteringConn precedes each packet with a copy whose encryption version is set to 0.
 type alteringConn struct{ net.PacketConn }
 
 func (c alteringConn) WriteTo(b []byte, to net.Addr) (int, error) {
@@ -23,7 +23,7 @@ func (c alteringConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	return c.PacketConn.WriteTo(b, to)
 }
 
-// Whoever sees a packet on the network can send such a copy, without the key.
+// An attacker that sees a packet on the network can send such a copy without the key.
 func TestPacketWithAnAlteredVersionIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{})

@@ -6,49 +6,49 @@ import (
 	"slices"
 )
 
-// A reader that says sayDeltas receives each record as its difference from the record before: any number of frames with
-// edits, and then one frame that completes the record. An idle app costs no bytes, and a name travels once.
+// A reader that sends cmdDeltas receives each load record as a diff against the previous one: any number of edit frames, then a commit
+// frame. An idle app costs no bytes, and each app name is sent only once.
 
-// The first byte of a frame. A record in its compact form begins with loadVersion.
+// Frame types, in the first byte. A full record starts with loadVersion instead.
 const (
 	frameEdits  = 2 // edits follow
-	frameCommit = 3 // a compact record without apps follows
+	frameCommit = 3 // a full record without apps follows
 )
 
-// The first byte of an edit. A u16 follows. Positions refer to the previous record, whose apps are sorted by name.
+// Edit types, in the first byte, followed by a uint16 argument. Indexes refer to the previous record's apps, sorted by name.
 const (
-	editAdd    = 0 // the length of the name; the name and the figures follow
-	editUpdate = 1 // the position; the figures follow
-	editRemove = 2 // the position
+	editAdd    = 0 // argument: name length; the name and the load figures follow
+	editUpdate = 1 // argument: index; the load figures follow
+	editRemove = 2 // argument: index
 
-	editHead = 1 + 2
-	maxEdit  = editHead + MaxAppName + figureBytes
+	editHeaderLen = 1 + 2
+	maxEditLen    = editHeaderLen + MaxAppName + figureBytes
 )
 
-// appendDelta appends the frames that turn the apps of the record before into the record l.
-func appendDelta(b []byte, before []AppLoad, l Load) []byte {
+// appendDelta appends the frames that turn prev, the previous record's apps, into l.
+func appendDelta(b []byte, prev []AppLoad, l Load) []byte {
 	edits := []byte{frameEdits}
-	begin := func(kind byte, number int) {
-		if len(edits)+maxEdit > maxLoadBytes {
+	beginEdit := func(kind byte, arg int) {
+		if len(edits)+maxEditLen > maxLoadBytes {
 			b, edits = appendFrame(b, edits), edits[:1]
 		}
-		edits = binary.LittleEndian.AppendUint16(append(edits, kind), uint16(number))
+		edits = binary.LittleEndian.AppendUint16(append(edits, kind), uint16(arg))
 	}
-	for i, now := 0, l.Apps; i < len(before) || len(now) > 0; {
+	for i, next := 0, l.Apps; i < len(prev) || len(next) > 0; {
 		switch {
-		case i < len(before) && len(now) > 0 && before[i].App == now[0].App:
-			if before[i] != now[0] {
-				begin(editUpdate, i)
-				edits = now[0].appendFigures(edits)
+		case i < len(prev) && len(next) > 0 && prev[i].App == next[0].App:
+			if prev[i] != next[0] {
+				beginEdit(editUpdate, i)
+				edits = next[0].appendFigures(edits)
 			}
-			i, now = i+1, now[1:]
-		case len(now) == 0 || i < len(before) && before[i].App < now[0].App:
-			begin(editRemove, i)
+			i, next = i+1, next[1:]
+		case len(next) == 0 || i < len(prev) && prev[i].App < next[0].App:
+			beginEdit(editRemove, i)
 			i++
 		default:
-			begin(editAdd, len(now[0].App))
-			edits = now[0].appendFigures(append(edits, now[0].App...))
-			now = now[1:]
+			beginEdit(editAdd, len(next[0].App))
+			edits = next[0].appendFigures(append(edits, next[0].App...))
+			next = next[1:]
 		}
 	}
 	if len(edits) > 1 {
@@ -58,42 +58,42 @@ func appendDelta(b []byte, before []AppLoad, l Load) []byte {
 	return appendFrame(b, l.Append([]byte{frameCommit}))
 }
 
-// recordReader puts the records of one stream together.
+// recordReader reassembles the load records of one stream.
 type recordReader struct {
-	apps     []AppLoad // of the last record, whose receivers share them
-	edited   []AppLoad // a copy with the edits since; nil = there were none. A removed app has no name.
+	apps     []AppLoad // from the last record; shared with its receivers
+	edited   []AppLoad // copy of apps with pending edits, or nil; removed apps have an empty name
 	unsorted bool      // apps were added or removed
 }
 
-// read takes in one frame, which is not empty, and returns the record if the frame completes one.
-func (r *recordReader) read(frame []byte) (l Load, complete bool, err error) {
+// readFrame decodes a non-empty frame and returns the record if the frame completes one.
+func (r *recordReader) readFrame(frame []byte) (l Load, complete bool, err error) {
 	switch frame[0] {
 	case frameEdits:
 		if r.edited == nil {
 			r.edited = slices.Clone(r.apps)
 		}
 		for rest := frame[1:]; len(rest) > 0 && err == nil; {
-			rest, err = r.edit(rest)
+			rest, err = r.applyEdit(rest)
 		}
 		return Load{}, false, err
 	case frameCommit:
 		if l, err = DecodeLoad(frame[1:]); err == nil {
-			l.Apps, err = r.commit()
+			l.Apps, err = r.commitEdits()
 		}
 		return l, err == nil, err
 	}
 	l, err = DecodeLoad(frame)
 	slices.SortFunc(l.Apps, byName)
-	// A peer that marks a record as partial sends the whole of it as soon as it has read sayDeltas.
+	// Skip a partial record: the peer sends it in full as soon as it reads cmdDeltas.
 	return l, err == nil && !l.partial(), err
 }
 
-// edit applies the first edit of b and returns the rest.
-func (r *recordReader) edit(b []byte) ([]byte, error) {
-	if len(b) < editHead {
+// applyEdit applies the first edit of b and returns the rest.
+func (r *recordReader) applyEdit(b []byte) ([]byte, error) {
+	if len(b) < editHeaderLen {
 		return nil, fmt.Errorf("%w: an edit is cut short", errBadLoad)
 	}
-	kind, n, b := b[0], int(binary.LittleEndian.Uint16(b[1:])), b[editHead:]
+	kind, n, b := b[0], int(binary.LittleEndian.Uint16(b[1:])), b[editHeaderLen:]
 	switch {
 	case kind == editAdd && n <= MaxAppName && len(b) >= n+figureBytes && len(r.edited) < len(r.apps)+MaxApps:
 		r.edited, r.unsorted = append(r.edited, decodeFigures(string(b[:n]), b[n:])), true
@@ -108,8 +108,7 @@ func (r *recordReader) edit(b []byte) ([]byte, error) {
 	return nil, fmt.Errorf("%w: edit %d with the number %d", errBadLoad, kind, n)
 }
 
-// commit returns the apps with all edits applied.
-func (r *recordReader) commit() ([]AppLoad, error) {
+func (r *recordReader) commitEdits() ([]AppLoad, error) {
 	if r.unsorted {
 		r.edited = slices.DeleteFunc(r.edited, func(a AppLoad) bool { return a.App == "" })
 		slices.SortFunc(r.edited, byName)

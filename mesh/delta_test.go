@@ -17,7 +17,7 @@ func readRecord(r *recordReader, stream *bufio.Reader) (Load, error) {
 		if err != nil {
 			return Load{}, err
 		}
-		if l, complete, err := r.read(frame); complete || err != nil {
+		if l, complete, err := r.readFrame(frame); complete || err != nil {
 			return l, err
 		}
 	}

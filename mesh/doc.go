@@ -15,9 +15,9 @@
 //
 // Files in reading order: member.go (what a member is), load.go (the load record), mesh.go (options, life, readers), join.go (Join, Leave,
 // reconnecting), facts.go (snapshots that any goroutine may read), keeper.go (the goroutine that owns the rest), roster.go (members and their status),
-// links.go (which peers have a stream), link.go (one stream, dialing side), feed.go (accepting side), delta.go (records as differences), attention.go
-// (nodes that rest), idle.go (less gossip while all do),
-// aperture.go (which peers, beyond 17 nodes), delegate.go and inbox.go (memberlist's callbacks), message.go (user messages in
-// gossip), metadata.go (static facts), watch.go, keys.go (what gossip is encrypted with), transport.go and streams.go (memberlist's wires), marks.go
-// (whether datagrams arrive), config.go (the profile), queue.go (gossip's queues), memberlog.go (what memberlist logs), metrics.go.
+// links.go (which peers have a stream), link.go (one stream, dialing side), feed.go (accepting side), delta.go (records as differences),
+// pace.go (nodes that rest), idle.go (less gossip while all do), aperture.go (which peers, beyond 17 nodes), delegate.go and inbox.go
+// (memberlist's callbacks), message.go (user messages in gossip), metadata.go (static facts), watch.go, keys.go (what gossip is encrypted
+// with), transport.go and streams.go (memberlist's wires), udpprobe.go (whether datagrams arrive), config.go (the profile), queue.go
+// (gossip's queues), memberlog.go (what memberlist logs), metrics.go.
 package mesh

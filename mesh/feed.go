@@ -19,7 +19,7 @@ import (
 const (
 	// heartbeat is after how long without a new record the last one is pushed again: half of what a peer takes for silence.
 	heartbeat = linkDead / 2
-	// restBeat is the same for a peer that rests: see Mesh.Rest.
+	// restBeat is the same for a peer that rests: see Mesh.SetResting.
 	restBeat = 500 * time.Millisecond
 	rareBeat = 10 * time.Second
 	// pushGap is how soon after the last record the next is pushed. What comes sooner waits, and only the newest of it is sent.
@@ -54,8 +54,8 @@ type reporting struct {
 // process with many peers is woken once for all of them. It rests while there is no stream.
 type beat struct {
 	every   time.Duration
-	aligned bool         // with the clock, and so with the other timers of an idle node
-	used    signal[bool] // there is a stream
+	aligned bool            // with the clock, and so with the other timers of an idle node
+	used    watchable[bool] // there is a stream
 
 	mu    sync.Mutex
 	users int
@@ -159,7 +159,7 @@ func (f *feeds) push(ctx context.Context, c net.Conn) {
 	heard.Go(func() { hear(c, said, wantsDeltas) })
 	defer heard.Wait()
 	defer func() { _ = c.Close() }()
-	beat := f.follow(nil, paceEach)
+	beat := f.follow(nil, paceFull)
 	defer func() { beat.leave() }()
 	frames := appendHello(nil, originOf(f.facts.self))
 	deltas := false
@@ -201,7 +201,7 @@ func (f *feeds) follow(was *beat, wanted pace) *beat {
 	if was != nil {
 		was.leave()
 	}
-	if wanted == paceEach && f.asked != nil {
+	if wanted == paceFull && f.asked != nil {
 		f.asked()
 	}
 	return is
@@ -212,16 +212,16 @@ func hear(c net.Conn, said chan pace, wantsDeltas chan<- struct{}) {
 	var words [64]byte
 	for {
 		n, err := c.Read(words[:])
-		if wantsDeltas != nil && bytes.IndexByte(words[:n], sayDeltas) >= 0 {
+		if wantsDeltas != nil && bytes.IndexByte(words[:n], cmdDeltas) >= 0 {
 			wantsDeltas <- struct{}{}
 			wantsDeltas = nil
 		}
-		if i := bytes.LastIndexAny(words[:n], string([]byte{sayEach, sayRest, sayRarely})); i >= 0 {
+		if i := bytes.LastIndexAny(words[:n], string([]byte{cmdFull, cmdSlow, cmdRare})); i >= 0 {
 			select {
 			case <-said: // the last one counts
 			default:
 			}
-			said <- [...]pace{sayEach: paceEach, sayRest: paceRest, sayRarely: paceRare}[words[i]]
+			said <- [...]pace{cmdFull: paceFull, cmdSlow: paceSlow, cmdRare: paceRare}[words[i]]
 		}
 		if err != nil {
 			return

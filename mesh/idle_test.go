@@ -23,7 +23,7 @@ func (c countedPackets) WriteTo(b []byte, to net.Addr) (int, error) {
 	return c.PacketConn.WriteTo(b, to)
 }
 
-// idleCluster returns nodes that have rested for a while, and a counter of their gossip packets.
+// idleCluster returns nodes that have been idle for a while, and a counter of their gossip packets.
 func (w *world) idleCluster(n int, change ...func(*mesh.Options)) ([]*peer, *atomic.Int64) {
 	w.t.Helper()
 	peers, sent := make([]*peer, n), new(atomic.Int64)
@@ -40,7 +40,7 @@ func (w *world) idleCluster(n int, change ...func(*mesh.Options)) ([]*peer, *ato
 	}
 	for _, p := range peers {
 		w.eventually(known, "all are alive", func() bool { return p.count(mesh.Alive) == n })
-		p.Rest(true)
+		p.SetResting(true)
 	}
 	time.Sleep(20 * time.Second)
 	return peers, sent
@@ -57,14 +57,15 @@ func TestIdleMeshSendsFewPackets(t *testing.T) {
 		if got := rate(); got == 0 || got > 1 {
 			t.Errorf("an idle node sends %.1f packets a second", got)
 		}
-		peers[0].Rest(false)
+		peers[0].SetResting(false)
 		if got := rate(); got < 8 {
 			t.Errorf("one node has traffic, and each sends only %.1f packets a second", got)
 		}
 	})
 }
 
-// With traffic at any one node, a failure is known as soon as if all had traffic. Without any, it takes the silence of a stream longer.
+// Traffic at one node is enough to detect a failure at full speed. Without any traffic, detection may also have to wait for a load stream
+// to time out.
 func TestFailureInAnIdleMesh(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes   int
@@ -78,7 +79,7 @@ func TestFailureInAnIdleMesh(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 				peers, _ := w.idleCluster(c.nodes)
-				peers[0].Rest(!c.traffic)
+				peers[0].SetResting(!c.traffic)
 				time.Sleep(time.Second)
 				last := c.nodes - 1
 				peers[last].host.Stop()
@@ -123,7 +124,7 @@ func TestLoopsOfAnIdleMeshWait(t *testing.T) {
 	}
 }
 
-// In a large cluster only an alert node needs its streams to find a failure.
+// In a large idle cluster, only a node that was told to stay alert gets frequent records, which it needs to detect failures.
 func TestStreamsOfALargeIdleMesh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
@@ -142,12 +143,12 @@ func TestStreamsOfALargeIdleMesh(t *testing.T) {
 			t.Errorf("an idle node heard %d records in 10 s", n)
 		}
 		reader.StayAlert()
-		reader.Rest(true)
+		reader.SetResting(true)
 		if n := count(); n < 19 || n > 21 {
 			t.Errorf("an alert node heard %d records in 10 s", n)
 		}
 		time.Sleep(20 * time.Second)
-		reader.Rest(true)
+		reader.SetResting(true)
 		time.Sleep(time.Second)
 		if n := count(); n > 2 { // gossip may bring one
 			t.Errorf("30 s later it heard %d records in 10 s", n)
@@ -160,7 +161,7 @@ func TestStreamsOfALargeIdleMesh(t *testing.T) {
 	})
 }
 
-// Of 20 nodes, some have no stream from a peer.
+// With 20 nodes, some pairs have no load stream between them and rely on gossip.
 func TestIdleMeshGossipsChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
@@ -186,7 +187,7 @@ func TestIdleMeshGossipsChanges(t *testing.T) {
 
 func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const others, aperture = 17, 16
+		const others, maxLinks = 17, 16
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 		peers, _ := w.idleCluster(others)
 		for i, getsApp := range []bool{true, false} {
@@ -199,12 +200,12 @@ func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 				}
 				return up
 			}
-			p.Rest(true)
+			p.SetResting(true)
 			p.SetHasApps(false)
 			w.join(p, peers[0])
 			time.Sleep(2 * time.Second)
-			if up := countLinks(); up == 0 || up == aperture {
-				t.Errorf("%d links after 2 s, want some of %d", up, aperture)
+			if up := countLinks(); up == 0 || up == maxLinks {
+				t.Errorf("%d links after 2 s, want some of %d", up, maxLinks)
 			}
 			limit := 20 * time.Second
 			if getsApp {
@@ -212,8 +213,8 @@ func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 				limit = 50 * time.Millisecond
 			}
 			time.Sleep(limit)
-			if up := countLinks(); up != aperture {
-				t.Errorf("with an app: %v; %d links after %v, want %d", getsApp, up, limit, aperture)
+			if up := countLinks(); up != maxLinks {
+				t.Errorf("with an app: %v; %d links after %v, want %d", getsApp, up, limit, maxLinks)
 			}
 		}
 	})

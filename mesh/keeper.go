@@ -71,8 +71,8 @@ func (k *keeper) run(ctx context.Context) {
 	_, appsChanged := k.mesh.noApps.get()
 	for wasIdle := false; ; {
 		wanted, restChanged := k.mesh.pace.get()
-		followed, followersChanged := k.mesh.report.beats[paceEach].used.get()
-		idle := wanted != paceEach && !followed && k.allLinksStream()
+		followed, followersChanged := k.mesh.report.beats[paceFull].used.get()
+		idle := wanted != paceFull && !followed && k.allStreamsAlive()
 		if k.mesh.idle.set(idle); wasIdle && !idle {
 			timer.Reset(tickInterval)
 		}

@@ -47,7 +47,7 @@ type link struct {
 	meter      *meter
 	log        hclog.Logger
 	cancel     context.CancelFunc
-	pace       *signal[pace]
+	pace       *watchable[pace]
 }
 
 // run dials and follows until ctx ends.
@@ -97,9 +97,9 @@ func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 			l.tell(linkEvent{link: l}, parent.Done())
 		}
 	}()
-	say(c, sayDeltas)
+	say(c, cmdDeltas)
 	wanted, changed := l.pace.get()
-	if wanted != paceEach {
+	if wanted != paceFull {
 		p.setPace(c, wanted)
 	}
 	for {
@@ -112,7 +112,7 @@ func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 		case <-p.silence.C:
 			switch p.silent() {
 			case silenceBegins:
-				say(c, sayAlive)
+				say(c, cmdProbe)
 			case silenceLasts:
 				if !confirmed(c) {
 					l.tell(linkEvent{link: l, cut: true}, ctx.Done())
@@ -145,7 +145,7 @@ type pulse struct {
 
 // setPace tells the peer how closely it is followed. Its response takes a round trip, which may be longer than linkDead.
 func (p *pulse) setPace(c net.Conn, wanted pace) {
-	next := max(linkCut, wanted.silenceLimit())
+	next := max(linkCut, wanted.recordTimeout())
 	p.mu.Lock()
 	p.pace = wanted
 	if p.up {
@@ -153,7 +153,7 @@ func (p *pulse) setPace(c net.Conn, wanted pace) {
 		p.silence.Reset(next)
 	}
 	p.mu.Unlock()
-	say(c, wanted.words()...)
+	say(c, wanted.commandBytes()...)
 }
 
 // record takes in one record. The same record again is a heartbeat only.
@@ -161,7 +161,7 @@ func (p *pulse) record(l Load, from int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	if due := now.Add(p.pace.silenceLimit()); due.After(p.due) {
+	if due := now.Add(p.pace.recordTimeout()); due.After(p.due) {
 		p.due = due
 	}
 	p.silence.Reset(p.due.Sub(now))
@@ -254,7 +254,7 @@ func (p *pulse) read(c net.Conn) error {
 		if err != nil {
 			return err
 		}
-		l, complete, err := records.read(payload)
+		l, complete, err := records.readFrame(payload)
 		if err != nil {
 			return err
 		}

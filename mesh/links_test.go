@@ -383,7 +383,7 @@ func TestEveryRecordNamesAllApps(t *testing.T) {
 		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
 		peers := w.cluster(3)
 		w.eventually(time.Second, "link", func() bool { return peers[0].linkUp("n1") })
-		peers[0].Rest(true) // gossip now overtakes the stream
+		peers[0].SetResting(true) // gossip now overtakes the stream
 		var apps []mesh.AppLoad
 		for i := range 1000 {
 			apps = append(apps, mesh.AppLoad{App: fmt.Sprintf("%0100d", i), Ready: 1})

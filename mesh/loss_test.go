@@ -24,7 +24,7 @@ func dropTCPProbes(o *mesh.Options) {
 	}
 }
 
-// countFalseDeaths returns how often within a time a cluster of running nodes comes to have a failed member.
+// countFalseDeaths counts how often within d a cluster of running nodes goes from no failed member to at least one.
 func countFalseDeaths(peers []*peer, d time.Duration) (deaths int) {
 	const step = 100 * time.Millisecond
 	before := 0
@@ -42,8 +42,8 @@ func countFalseDeaths(peers []*peer, d time.Duration) (deaths int) {
 	return deaths
 }
 
-// Under heavy loss members are suspected all the time, and each stays alive only if its refutation reaches everybody. memberlist picks
-// its peers by a source that a test cannot seed, so the limit lies far from the means with our retransmitMult and with memberlist's.
+// Under heavy loss members are suspected all the time, and each stays alive only if its refutation reaches all nodes. A test cannot seed
+// memberlist's choice of peers, so the limit is far from both the mean with our retransmitMult and the mean with memberlist's default.
 func TestFalseDeathsAreRareUnderHeavyLoss(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of CPU time")

@@ -78,7 +78,7 @@ type Mesh struct {
 	wait   sync.WaitGroup
 
 	report reporting
-	attention
+	paceState
 
 	life   sync.RWMutex // read: memberlist is being used; write: it is being shut down
 	closed bool
@@ -99,7 +99,7 @@ func Open(o Options) (*Mesh, error) {
 	}
 	m := &Mesh{facts: facts, meter: &meter{sink: o.Metrics}, log: o.Logger.Named("mesh")}
 	m.report.beats = [...]beat{
-		paceEach: {every: heartbeat}, paceRest: {every: restBeat, aligned: true}, paceRare: {every: rareBeat, aligned: true},
+		paceFull: {every: heartbeat}, paceSlow: {every: restBeat, aligned: true}, paceRare: {every: rareBeat, aligned: true},
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.queue = &memberlist.TransmitLimitedQueue{
@@ -113,7 +113,7 @@ func Open(o Options) (*Mesh, error) {
 	config, err := profile(o, addr, m.transport, callbacks, m.log)
 	if err == nil {
 		m.keys = config.Keyring
-		slowWhileIdle(config, m, o.OnPause)
+		installPauser(config, m, o.OnPause)
 		err = m.startGossip(config)
 	}
 	if err != nil {
@@ -231,9 +231,9 @@ func (m *Mesh) Report(l Load) {
 	}
 	m.facts.setLoad(l)
 	m.keeper.own.Store(&l)
-	m.report.beats[paceEach].news()
+	m.report.beats[paceFull].news()
 	if l.tells(m.report.last) {
-		m.report.beats[paceRest].news()
+		m.report.beats[paceSlow].news()
 		m.report.beats[paceRare].news()
 	}
 	m.report.last = l

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// placeholders is how many entries of a gossip queue are not messages. node/telemetry/bridge.go subtracts the same number.
+// placeholders is the number of dummy entries in each gossip queue. node/telemetry/bridge.go subtracts the same number.
 const placeholders = 1
 
-// startGossip starts memberlist with queues that never become empty. One that has been empty loses messages: see decision 23 in DESIGN.md.
+// startGossip starts memberlist with a placeholder in each queue. A queue that runs empty loses messages; see decision 23 in DESIGN.md.
 func (m *Mesh) startGossip(config *memberlist.Config) (err error) {
 	if m.list, err = memberlist.Create(config); err != nil {
 		return err
@@ -20,7 +20,7 @@ func (m *Mesh) startGossip(config *memberlist.Config) (err error) {
 	if err != nil {
 		return errors.Join(err, m.list.Shutdown())
 	}
-	oversized := make([]byte, config.UDPBufferSize+1) // fits into no packet, so it never leaves a queue
+	oversized := make([]byte, config.UDPBufferSize+1) // too big for any packet, so it stays queued
 	for _, queue := range []*memberlist.TransmitLimitedQueue{m.queue, membership} {
 		queue.QueueBroadcast(&broadcast{message: oversized}) // without a name, so that no message replaces it
 	}

@@ -51,7 +51,7 @@ func TestGossipQueuesKeepMessagesOfEqualLength(t *testing.T) {
 			t.Fatal(err)
 		}
 		for name, queue := range map[string]*memberlist.TransmitLimitedQueue{"own": m.queue, "memberlist's": membership} {
-			for range retransmitMult { // sends the announcement of this node to its end
+			for range retransmitMult { // uses up the retransmissions of this node's announcement
 				queue.GetBroadcasts(0, packetSize)
 			}
 			for _, message := range []string{"a1", "a2", "b1", "c1"} {

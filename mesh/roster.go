@@ -106,7 +106,7 @@ func (r *roster) assess(now time.Time) {
 			}
 			e.member.Status, r.changed = status, true
 		}
-		if !e.alive && name != r.self && now.Sub(e.member.Since) > rememberedFor(e.member) {
+		if !e.alive && name != r.self && now.Sub(e.member.Since) > memberRetention(e.member) {
 			delete(r.entries, name)
 			r.changed = true
 		}

@@ -5,18 +5,17 @@ import (
 	"time"
 )
 
-// TemporaryMark stands between the last dash of a temporary server's identity and its eight random digits.
+// TemporaryMark appears in a temporary server's ID, between the last dash and the eight random digits.
 const TemporaryMark = "tmp"
 
-// Level is what this release understands of its peers; see Member.Forwards.
-const Level = levelOfTemporary
+// ProtocolLevel is the level of the peer protocol that this version supports. It is advertised in Member.Forwards.
+const ProtocolLevel = minTemporaryLevel
 
-const levelOfTemporary = 4
+const minTemporaryLevel = 4
 
-// keepTemporary is how long a temporary member is remembered after it has failed or left.
-const keepTemporary = time.Minute
+const temporaryRetention = time.Minute
 
-// IsTemporary reports whether an identity is that of a temporary server.
+// IsTemporary reports whether id identifies a temporary server.
 func IsTemporary(id string) bool {
 	digits, marked := strings.CutPrefix(id[strings.LastIndexByte(id, '-')+1:], TemporaryMark)
 	return marked && len(digits) == 8
@@ -28,13 +27,13 @@ func (m Member) IsTemporary() bool { return IsTemporary(m.ID) }
 // IsGone reports whether the member is not expected back.
 func (m Member) IsGone() bool { return m.Status == Left || m.Status == Failed && m.IsTemporary() }
 
-// KnowsTemporary reports whether the member's release tells temporary servers from others.
-func (m Member) KnowsTemporary() bool { return m.Forwards >= levelOfTemporary }
+// SupportsTemporary reports whether the member's meshnode version recognizes temporary servers.
+func (m Member) SupportsTemporary() bool { return m.Forwards >= minTemporaryLevel }
 
-// rememberedFor is how long a member stays in the roster after it has failed or left.
-func rememberedFor(m Member) time.Duration {
+// memberRetention returns how long a member stays listed after it has failed or left.
+func memberRetention(m Member) time.Duration {
 	if m.IsTemporary() {
-		return keepTemporary
+		return temporaryRetention
 	}
 	return keepGone
 }

@@ -31,7 +31,7 @@ const paddedEncryption = 0
 // transport carries memberlist's packets and streams over the peer port.
 type transport struct {
 	packets   net.PacketConn
-	marks     *Marks
+	marks     *UDPProber
 	listener  net.Listener
 	dial      Dialer
 	meter     *meter
@@ -65,7 +65,7 @@ var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
 func newTransport(o Options, m *meter, logger hclog.Logger) *transport {
 	t := &transport{
-		packets: o.Packets, marks: NewMarks(o.Packets), listener: o.GossipListener, dial: o.DialGossip, meter: m, log: logger,
+		packets: o.Packets, marks: NewUDPProber(o.Packets), listener: o.GossipListener, dial: o.DialGossip, meter: m, log: logger,
 		packetCh: make(chan *memberlist.Packet, packetQueue), streamCh: make(chan net.Conn),
 		inbound: newOpenStreams(maxInbound), outbound: newOpenStreams(maxOutbound), dials: watchedDials{errs: make(map[string]*watchedDial)},
 	}
@@ -166,7 +166,7 @@ func (t *transport) readPackets(encrypted bool) {
 			}
 			continue
 		}
-		if n == 0 || t.marks.Take(buf[:n]) {
+		if n == 0 || t.marks.HandlePacket(buf[:n]) {
 			continue
 		}
 		if encrypted && buf[0] == paddedEncryption {

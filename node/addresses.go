@@ -10,36 +10,36 @@ import (
 	"meshnode/node/host/privilege"
 )
 
-// reachEvery is the time between two measurements of what this server can serve.
-const reachEvery = 250 * time.Millisecond
+// reachInterval is how often this server checks which apps it can serve.
+const reachInterval = 250 * time.Millisecond
 
-func (n *Node) newAddresses() *address.Manager {
+func (n *Node) newAddressManager() *address.Manager {
 	return address.New(address.Options{AppBind: n.s.AppBind, Privileged: privilege.CheckNetwork,
-		Alone: func() bool { return len(n.cluster.PermanentOthers()) == 0 }, Logger: n.log,
-		Taken: func(ip string) {
+		IsAlone: func() bool { return len(n.cluster.PermanentPeers()) == 0 }, Logger: n.log,
+		OnTakeover: func(ip string) {
 			n.insights.Events.Record(api.Event{Kind: "address", Text: "the address " + ip + " has moved to " + n.s.Node})
 		}})
 }
 
-// openAddresses starts to hold floating addresses. It comes early, because an address of the previous node process is
-// about to expire. The manager outlives ctx, because connections need their address while the node drains.
+// openAddresses starts the manager of floating IP addresses. It runs early, because an address left by the previous node process is about
+// to expire. The manager outlives ctx, because connections need their address while the node drains.
 func (n *Node) openAddresses(ctx context.Context) error {
 	if n.cluster.IsTemporary() {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	var running sync.WaitGroup
-	running.Go(func() { n.addresses.Run(ctx, n.cluster.Store.Watch(ctx)) })
+	var wg sync.WaitGroup
+	wg.Go(func() { n.addresses.Run(ctx, n.cluster.Store.Watch(ctx)) })
 	n.closeLater("floating addresses", func() error {
 		cancel()
-		running.Wait()
+		wg.Wait()
 		return nil
 	})
 	return nil
 }
 
-// serveAddresses lets this server take addresses from the moment at which it opens its listeners, and keeps
-// its reach up to date while the cluster has an address.
+// serveAddresses allows this server to acquire floating addresses once it opens its listeners. While any address is configured, it keeps
+// the manager informed of the apps that cannot be served from here.
 func (n *Node) serveAddresses(ctx context.Context) {
 	if n.cluster.IsTemporary() {
 		return
@@ -50,12 +50,12 @@ func (n *Node) serveAddresses(ctx context.Context) {
 		var next <-chan time.Time
 		changed := changes
 		if len(n.cluster.State().FloatingAddresses()) == 0 {
-			n.addresses.Serve(address.Reach{})
+			n.addresses.SetReach(address.Reach{})
 		} else {
 			reach := n.measureReach()
 			reach.Unserved += n.plane.CountClosedPorts()
-			n.addresses.Serve(reach)
-			next, changed = time.After(reachEvery), nil
+			n.addresses.SetReach(reach)
+			next, changed = time.After(reachInterval), nil
 		}
 		select {
 		case <-next:

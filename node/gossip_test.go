@@ -7,22 +7,22 @@ import (
 )
 
 func TestJoined(t *testing.T) {
-	one := func(s mesh.Status, id string) mesh.Member { return mesh.Member{Name: "b", ID: id, Status: s} }
+	member := func(s mesh.Status, id string) mesh.Member { return mesh.Member{Name: "b", ID: id, Status: s} }
 	for name, c := range map[string]struct {
 		old, now mesh.Member
 		known    bool
 		want     bool
 	}{
-		"new":                         {now: one(mesh.Alive, "1"), want: true},
-		"new, and suspected already":  {now: one(mesh.Suspect, "1"), want: true},
-		"suspected":                   {old: one(mesh.Alive, "1"), now: one(mesh.Suspect, "1"), known: true},
-		"no longer suspected":         {old: one(mesh.Suspect, "1"), now: one(mesh.Alive, "1"), known: true},
-		"back":                        {old: one(mesh.Failed, "1"), now: one(mesh.Alive, "1"), known: true, want: true},
-		"back, and suspected already": {old: one(mesh.Left, "1"), now: one(mesh.Suspect, "1"), known: true, want: true},
-		"another server of that name": {old: one(mesh.Alive, "1"), now: one(mesh.Alive, "2"), known: true, want: true},
-		"failed":                      {old: one(mesh.Alive, "1"), now: one(mesh.Failed, "1"), known: true},
+		"new":                         {now: member(mesh.Alive, "1"), want: true},
+		"new, and suspected already":  {now: member(mesh.Suspect, "1"), want: true},
+		"suspected":                   {old: member(mesh.Alive, "1"), now: member(mesh.Suspect, "1"), known: true},
+		"no longer suspected":         {old: member(mesh.Suspect, "1"), now: member(mesh.Alive, "1"), known: true},
+		"back":                        {old: member(mesh.Failed, "1"), now: member(mesh.Alive, "1"), known: true, want: true},
+		"back, and suspected already": {old: member(mesh.Left, "1"), now: member(mesh.Suspect, "1"), known: true, want: true},
+		"another server of that name": {old: member(mesh.Alive, "1"), now: member(mesh.Alive, "2"), known: true, want: true},
+		"failed":                      {old: member(mesh.Alive, "1"), now: member(mesh.Failed, "1"), known: true},
 	} {
-		if got := joined(c.now, c.old, c.known); got != c.want {
+		if got := hasJoined(c.now, c.old, c.known); got != c.want {
 			t.Errorf("%s: %v", name, got)
 		}
 	}
@@ -37,7 +37,7 @@ func TestHasNewFailure(t *testing.T) {
 		{mesh.Alive, mesh.Left, false}, {mesh.Alive, mesh.Suspect, false},
 	} {
 		members := func(s mesh.Status) map[string]mesh.Member { return map[string]mesh.Member{"b": {ID: "b-1", Status: s}} }
-		if got := hasNewFailure(members(tc.before), members(tc.now)); got != tc.want {
+		if got := hasNewPermanentFailure(members(tc.before), members(tc.now)); got != tc.want {
 			t.Errorf("from %v to %v: got %v, want %v", tc.before, tc.now, got, tc.want)
 		}
 	}

@@ -18,8 +18,8 @@ import (
 )
 
 func TestPartsCloseInReverseWhateverFails(t *testing.T) {
-	var said strings.Builder
-	n := &Node{log: hclog.New(&hclog.LoggerOptions{Output: &said})}
+	var logged strings.Builder
+	n := &Node{log: hclog.New(&hclog.LoggerOptions{Output: &logged})}
 	var closed []error
 	for _, err := range []error{nil, net.ErrClosed, io.ErrShortWrite} {
 		n.closeLater("part", func() error {
@@ -31,7 +31,7 @@ func TestPartsCloseInReverseWhateverFails(t *testing.T) {
 	if want := []error{io.ErrShortWrite, net.ErrClosed, nil}; !slices.Equal(closed, want) {
 		t.Errorf("got %v, want %v", closed, want)
 	}
-	if got := said.String(); strings.Count(got, "not closed cleanly") != 1 || !strings.Contains(got, io.ErrShortWrite.Error()) {
+	if got := logged.String(); strings.Count(got, "not closed cleanly") != 1 || !strings.Contains(got, io.ErrShortWrite.Error()) {
 		t.Errorf("got %q, want one warning, of the real failure", got)
 	}
 }

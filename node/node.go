@@ -80,7 +80,7 @@ type entrance struct {
 // extraRoutes are the operations of the parts that the node needs for nothing else.
 type extraRoutes struct{ operators, peers []api.Route }
 
-func newExtraRoutes(board *primaries.Board, runner *tasks.Runner, kept *assets.Keeper) extraRoutes {
+func newExtraRoutes(board *primaries.Board, runner *tasks.Runner, kept *assets.Manager) extraRoutes {
 	return extraRoutes{operators: slices.Concat(runner.Routes(), kept.Routes()),
 		peers: slices.Concat(board.PeerRoutes(), runner.PeerRoutes(), kept.PeerRoutes())}
 }
@@ -155,12 +155,12 @@ func Run(ctx context.Context, s config.Settings, o RunOptions) error {
 			if err := dir.Reset(s.Node); err != nil {
 				return err
 			}
-		case errors.Is(err, control.ErrLeft), errors.Is(err, control.ErrToldToLeave):
+		case errors.Is(err, control.ErrLeft), errors.Is(err, control.ErrLeaveRequested):
 			_ = os.Remove(dir.Path(events.FileName)) // they are not those of its next cluster; there may be none
 			if err := dir.Reset(s.Node); err != nil {
 				return err
 			}
-			if errors.Is(err, control.ErrToldToLeave) && o.IsService {
+			if errors.Is(err, control.ErrLeaveRequested) && o.IsService {
 				awaitServiceStop(ctx, log)
 			}
 			return nil
@@ -173,7 +173,7 @@ func Run(ctx context.Context, s config.Settings, o RunOptions) error {
 // run is one life of the node, from open to close.
 func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	n.addresses = n.newAddresses()
+	n.addresses = n.newAddressManager()
 	// The whole node keeps running until its floating addresses have moved: clients still arrive here.
 	defer context.AfterFunc(ctx, func() {
 		n.addresses.Leave()
@@ -203,7 +203,7 @@ func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 		return n.handOver(ctx)
 	}
 	n.drain()
-	leaves := errors.Is(err, control.ErrToldToLeave) || err == nil && n.cluster.IsTemporary() && !n.cluster.IsVoter()
+	leaves := errors.Is(err, control.ErrLeaveRequested) || err == nil && n.cluster.IsTemporary() && !n.cluster.IsVoter()
 	if leaves && !n.control.Depart(ctx) {
 		return nil
 	}
@@ -236,8 +236,8 @@ func (n *Node) close() {
 // open starts the parts in order; what was started when one fails is closed again by run.
 func (n *Node) open(ctx context.Context, after *join.YieldError) error {
 	var err error
-	n.joiner, err = join.Open(ctx, join.Options{Settings: n.s, Version: n.o.Version, Folder: n.dir, Out: n.o.Out, Waits: n.o.Keeper.Ready,
-		End: n.end, Restart: n.o.restart, Logger: n.log, Metrics: n.tele.Metrics}, after)
+	n.joiner, err = join.Open(ctx, join.Options{Settings: n.s, Version: n.o.Version, Folder: n.dir, Out: n.o.Out, OnWait: n.o.Keeper.Ready,
+		Shutdown: n.end, Restart: n.o.restart, Logger: n.log, Metrics: n.tele.Metrics}, after)
 	if err != nil {
 		return err
 	}
@@ -262,36 +262,38 @@ func (n *Node) openPlane(ctx context.Context) error {
 		return err
 	}
 	kept := assets.New(assets.Options{Folder: n.dir.Path("assets"), Cluster: n.cluster, Chunks: files.NewChunkReader(),
-		Modified: func(app string) uint64 { return n.cluster.State().Apps.Named(app).Modified },
+		Modified: func(app string) uint64 { return n.cluster.State().Apps.Get(app).Modified },
 		Running:  func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
 	n.closeLater("shared files", files.Close)
 	board := primaries.NewBoard(n.cluster)
 	n.closeLater("claims of primaries", board.Close)
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper,
-		Changed: n.reportSoon, OnExit: n.insights.AddExit, OnSkip: n.insights.AddSkip, OnStandby: n.insights.AddStandby,
-		Vacant: func(ctx context.Context, app, key string) bool { return n.control.Vacant(ctx, app, key) }, Cookies: n.joiner.Keys.Cookies,
-		Deployed: dataplane.Deployed{Located: files.Located, Rights: files.PrepareRights, Assets: kept}, Files: files, Primaries: board,
-		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.GreetingFor, Certified: n.certs.Certified,
+		OnReadyChange: n.reportSoon, OnExit: n.insights.AddExit, OnSkip: n.insights.AddSkip, OnStandby: n.insights.AddStandby,
+		IsVacant:   func(ctx context.Context, app, key string) bool { return n.control.IsListenerUnused(ctx, app, key) },
+		CookieKeys: n.joiner.Keys.CookieKeys,
+		Deployed:   dataplane.Deployed{ResolvePaths: files.ResolvePaths, LookupUser: files.PrepareRights, Assets: kept}, Files: files,
+		Primaries: board,
+		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.SniffServerName, HasCertificate: n.certs.HasCertificate,
 			Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
 	if err != nil {
 		return err
 	}
 	n.plane = plane
-	files.Isolation().Begin(plane.Supervisor.ControlGroups(), len(plane.Supervisor.Status()) > 0)
+	files.Isolation().Init(plane.Supervisor.ControlGroups(), len(plane.Supervisor.Status()) > 0)
 	n.closeLater(partData, plane.Close)
 	n.closeLater("datagrams", plane.Datagrams.Close)
 	n.closeLater(partShared, plane.CloseShared)
-	n.closeLater(partWorkers, n.endWorkers)
+	n.closeLater(partWorkers, n.stopWorkers)
 	n.sampler = load.NewSampler("/proc", plane.Supervisor.PIDs)
 	n.workers = workers.New(workers.Options{Settings: n.s, Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Plane: plane,
-		Files: files, Assets: kept, Secrets: n.joiner.Keys.Secrets, Renew: n.leader.Renew, Logger: n.log})
-	n.workers.NoteFormerRun(n.o.Keeper)
-	if plane.Inherits() {
+		Files: files, Assets: kept, Secrets: n.joiner.Keys.Secrets, Renew: n.leader.RenewLease, Logger: n.log})
+	n.workers.RecordStartupState(n.o.Keeper)
+	if plane.HasInherited() {
 		n.workers.ResumeStatic()
 	}
 	n.control = control.New(control.Options{Settings: n.s, Cores: n.cores, Folder: n.dir, Joiner: n.joiner, Plane: plane,
-		Workers: n.workers, Insights: n.insights, Sampler: n.sampler, Certificates: n.certs.Warnings, Setting: n.certs.Setting,
-		Addresses: n.addresses.Status, Keeper: n.o.Keeper, Drain: n.drain, End: n.end, Logger: n.log})
+		Workers: n.workers, Insights: n.insights, Sampler: n.sampler, CertWarnings: n.certs.Warnings, SplitSetting: n.certs.MaskSetting,
+		Addresses: n.addresses.Status, Keeper: n.o.Keeper, Drain: n.drain, Shutdown: n.end, Logger: n.log})
 	n.closeLater("audit log", n.control.Close)
 	runner := n.newTaskRunner()
 	n.life.wg.Go(func() { runner.Run(ctx) })
@@ -305,7 +307,7 @@ func (n *Node) newTaskRunner() *tasks.Runner {
 		Gather: n.control.Gather,
 		Groups: n.plane.Supervisor.ControlGroups(), Logger: n.log.Named("tasks"), Metrics: n.tele.Metrics,
 		OpenSecrets: func(app spec.App) ([]string, error) {
-			app, err := n.joiner.Keys.SealSecrets(app, n.cluster.State().Apps.Named(app.Name)) // that fills in the stored ones
+			app, err := n.joiner.Keys.SealSecrets(app, n.cluster.State().Apps.Get(app.Name)) // that fills in the stored ones
 			if err != nil {
 				return nil, err
 			}
@@ -315,13 +317,14 @@ func (n *Node) newTaskRunner() *tasks.Runner {
 
 // openDelivery opens the files of what is deployed. Who runs what is the workers' to say, which need them first.
 func (n *Node) openDelivery() (*delivery.Delivery, error) {
-	return delivery.Open(delivery.Options{Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Logger: n.log, Isolation: n.newIsolation(),
-		Config:  n.cluster.State,
-		Sources: func() []bundle.Name { return tasks.ListSources(n.dir.Dir) },
-		Assets:  func() (bundles, chunks []bundle.Name) { return n.workers.Assets.ListNeeded() },
-		Given:   func(app spec.App) int { return n.workers.Given(app) },
-		Holds:   func(app spec.App) bool { return n.workers.Holds(app) },
-		Running: func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }})
+	return delivery.Open(delivery.Options{Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Logger: n.log,
+		Isolation:     n.newIsolationManager(),
+		Config:        n.cluster.State,
+		Sources:       func() []bundle.Name { return tasks.ListSources(n.dir.Dir) },
+		Assets:        func() (bundles, chunks []bundle.Name) { return n.workers.Assets.ListNeeded() },
+		AssignedCount: func(app spec.App) int { return n.workers.AssignedCount(app) },
+		ShouldStore:   func(app spec.App) bool { return n.workers.ShouldStoreFiles(app) },
+		Running:       func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }})
 }
 
 // handshake speaks TLS with a client of a site.

@@ -7,9 +7,9 @@ import (
 	"meshnode/store/spec"
 )
 
-// A server stops within the drain time of its apps, also where peers serve connections for it that do not end.
+// A stopping server waits for forwarded connections only as long as the longest drain time of its apps, and at most a minute.
 func TestForwardDrain(t *testing.T) {
-	of := func(seconds ...float64) map[string]spec.App {
+	appsWithDrain := func(seconds ...float64) map[string]spec.App {
 		out := make(map[string]spec.App)
 		for i, s := range seconds {
 			out[string(rune('a'+i))] = spec.App{Timeouts: spec.Timeouts{Drain: s}}
@@ -19,8 +19,8 @@ func TestForwardDrain(t *testing.T) {
 	for _, c := range []struct {
 		apps map[string]spec.App
 		want time.Duration
-	}{{of(), 0}, {of(5, 2.5), 5 * time.Second}, {of(1800, 5), time.Minute}} {
-		if got := forwardDrain(spec.NewApps(c.apps)); got != c.want {
+	}{{appsWithDrain(), 0}, {appsWithDrain(5, 2.5), 5 * time.Second}, {appsWithDrain(1800, 5), time.Minute}} {
+		if got := forwardDrainTimeout(spec.NewApps(c.apps)); got != c.want {
 			t.Errorf("%v, want %v", got, c.want)
 		}
 	}

@@ -9,48 +9,49 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxUnservedNames limits the apps that a warning names.
+// maxUnservedNames limits how many apps a warning lists.
 const maxUnservedNames = 3
 
-// maxLinkedServers is the largest cluster in which each server has the load records of all. In a larger one only a minority counts apps.
+// maxLinkedServers is the largest cluster in which every server has the load records of all others. In a larger cluster, a server counts
+// unserved apps only when it cannot reach a majority.
 const maxLinkedServers = 17
 
-// measureReach compares the apps with the load records of this server and of the peers that it reaches.
+// measureReach finds the apps that this server cannot serve, locally or through a peer. The result decides where floating addresses go.
 func (n *Node) measureReach() address.Reach {
 	records := [][]mesh.AppLoad{n.plane.Loads.Reported()}
 	members := n.cluster.Members()
-	reached := 1 // temporary servers serve, but make no majority
+	reachable := 1 // temporary servers do not count towards a majority
 	for name, l := range n.cluster.Gossip.Loads() {
 		if m := members[name]; m.Status == mesh.Alive && !l.Draining {
 			if records = append(records, l.Apps); !m.IsTemporary() {
-				reached++
+				reachable++
 			}
 		}
 	}
-	// Raft also remembers the servers that gossip has not met since this process started.
+	// Raft also knows the servers that gossip has not seen since this process started.
 	servers := len(n.cluster.PermanentServers())
 	if len(n.cluster.Store.Servers()) > maxLinkedServers {
-		if reached = 1 + len(n.cluster.PermanentOthers()); 2*reached > servers {
+		if reachable = 1 + len(n.cluster.PermanentPeers()); 2*reachable > servers {
 			return address.Reach{}
 		}
 	}
-	return reachOf(n.cluster.State().Apps, records, 2*reached < servers)
+	return computeReach(n.cluster.State().Apps, records, 2*reachable < servers)
 }
 
-// reachOf takes one record, sorted by app, for each server that is reached.
-func reachOf(apps spec.Apps, records [][]mesh.AppLoad, minority bool) address.Reach {
+// computeReach counts the apps without a healthy worker. records holds one load record, sorted by app, per reachable server.
+func computeReach(apps spec.Apps, records [][]mesh.AppLoad, minority bool) address.Reach {
 	var r address.Reach
-	for app := range apps.Shared() {
+	for app := range apps.Pointers() {
 		if app.Stopped || app.Job() || len(app.Listen)+len(app.Learned)+len(app.Web.Hosts)+len(app.Web.Paths) == 0 {
 			continue
 		}
-		replicated := app.Service.Serves != "" && !app.Placement.Single() && len(app.Placement.Nodes) != 1
+		replicated := app.Service.Serves != "" && !app.Placement.IsSingle() && len(app.Placement.Nodes) != 1
 		r.Minority = r.Minority || replicated && minority
-		healthy, ready, coming := findWorkers(app.Name, records)
+		healthy, ready, exists := summarizeWorkers(app.Name, records)
 		switch {
 		case healthy:
 			continue
-		case ready: // as a last resort, of which status tells
+		case ready: // hung workers still serve as a last resort, and status already reports them
 			r.Impaired++
 			continue
 		case app.Tier() == spec.TierFront:
@@ -58,20 +59,20 @@ func reachOf(apps spec.Apps, records [][]mesh.AppLoad, minority bool) address.Re
 		default:
 			r.Impaired++
 		}
-		if !coming && len(r.Names) < maxUnservedNames { // status already tells of workers that start, crash or stand by
+		if !exists && len(r.Names) < maxUnservedNames { // status already reports starting, crashing and standby workers
 			r.Names = append(r.Names, app.Name)
 		}
 	}
 	return r
 }
 
-func findWorkers(app string, records [][]mesh.AppLoad) (healthy, ready, coming bool) {
+func summarizeWorkers(app string, records [][]mesh.AppLoad) (healthy, ready, exists bool) {
 	for _, loads := range records {
 		i, found := slices.BinarySearchFunc(loads, app, func(l mesh.AppLoad, name string) int { return strings.Compare(l.App, name) })
 		if found {
-			coming, ready = true, ready || loads[i].Ready > 0
+			exists, ready = true, ready || loads[i].Ready > 0
 			healthy = healthy || loads[i].Ready > 0 && !loads[i].Hung
 		}
 	}
-	return healthy, ready, coming
+	return healthy, ready, exists
 }

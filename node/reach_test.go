@@ -28,11 +28,11 @@ func TestReachCountsAppsWithClientsAndNoWorker(t *testing.T) {
 		{[][]mesh.AppLoad{site}, 3, address.Reach{Impaired: 1, Minority: true}},
 		{[][]mesh.AppLoad{db, {{App: "site", Ready: 1, Hung: true}}}, 2, address.Reach{Impaired: 1}},
 	} {
-		if got := reachOf(apps, c.records, 2*len(c.records) < c.servers); !reflect.DeepEqual(got, c.want) {
+		if got := computeReach(apps, c.records, 2*len(c.records) < c.servers); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("case %d: %+v, want %+v", i, got, c.want)
 		}
 	}
-	if r := reachOf(apps.Without("db"), [][]mesh.AppLoad{site}, true); r.Minority {
+	if r := computeReach(apps.Without("db"), [][]mesh.AppLoad{site}, true); r.Minority {
 		t.Error("a minority counts although no app has a primary")
 	}
 }

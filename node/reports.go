@@ -34,17 +34,17 @@ func (n *Node) keepReporting(ctx context.Context) {
 	wide, last := 0.0, time.Now()
 	for {
 		now := time.Now()
-		rests := n.plane.Balancer.Idle(now, restAfter, n.reportSoon)
+		rests := n.plane.Balancer.WatchIdle(now, restAfter, n.reportSoon)
 		if rests && n.dependsOnLinks(&services) { // a node that does not rest is alert anyway
 			n.cluster.Gossip.StayAlert()
 		}
-		n.cluster.Gossip.Rest(rests)
+		n.cluster.Gossip.SetResting(rests)
 		// Wider at once, narrower slowly, so that the streams to peers do not come and go with every burst.
 		wide = max(n.report(), wide*math.Pow(apertureDecay, float64(now.Sub(last))/float64(reportEvery)))
 		last = now
 		n.cluster.Gossip.Widen(wide)
 		every := reportEvery
-		if len(n.cluster.Members()) < 2 || rests && !n.cluster.Gossip.Followed() {
+		if len(n.cluster.Members()) < 2 || rests && !n.cluster.Gossip.HasActiveReader() {
 			every = tick.Until(reportAlone)
 		}
 		t.Reset(every)
@@ -63,7 +63,7 @@ func (n *Node) dependsOnLinks(services *spec.Selection) bool {
 	state := n.cluster.State()
 	hasCheck := func(_ *spec.Cluster, app spec.App) bool { return app.Service.Serves != "" }
 	return n.plane.Proxy.Stats().Open > 0 || n.plane.HasPeerStreams() ||
-		state.Setting(spec.SettingAddress) != "" || len(services.In(state, hasCheck)) > 0
+		state.Setting(spec.SettingAddress) != "" || len(services.Filter(state, hasCheck)) > 0
 }
 
 // reportSoon has the record made anew at once: a worker became ready or is no longer, or somebody is to hear of it.
@@ -96,4 +96,4 @@ func (n *Node) report() (accepted float64) {
 }
 
 // onLoad gives the balancer what a peer reports.
-func (n *Node) onLoad(peer string, l mesh.Load, at time.Time) { n.plane.Loads.Heard(peer, l, at) }
+func (n *Node) onLoad(peer string, l mesh.Load, at time.Time) { n.plane.Loads.ApplyRecord(peer, l, at) }

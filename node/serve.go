@@ -26,7 +26,7 @@ func (n *Node) openPeers(ctx context.Context) error {
 	if n.joiner.Keys != nil { // without a key there is none to be given
 		admissions := n.cluster.Mux.Listen(mux.Admit)
 		n.closeLater("admissions", admissions.Close)
-		n.life.wg.Go(func() { n.joiner.Door.Serve(ctx, admissions) })
+		n.life.wg.Go(func() { n.joiner.Admissions.Serve(ctx, admissions) })
 	}
 	n.serveAPI(ctx, "peer api", n.cluster.Mux.Listen(mux.API), n.peerRoutes(), api.Access{Caller: callerVia(api.ViaPeer)})
 	n.closeLater("peer clients", n.cluster.Close)
@@ -63,7 +63,8 @@ func (n *Node) peerRoutes() []api.Route {
 }
 
 func (n *Node) doctor() *doctor.Doctor {
-	return doctor.New(doctor.Options{Settings: n.s, Folder: n.dir, Joiner: n.joiner, Plane: n.plane, Control: n.control, Given: n.workers.Given, Prepared: n.workers.Files.Prepared,
+	return doctor.New(doctor.Options{Settings: n.s, Folder: n.dir, Joiner: n.joiner, Plane: n.plane, Control: n.control,
+		AssignedCount: n.workers.AssignedCount, ResolveApp: n.workers.Files.ResolveApp,
 		Files: n.workers.Files})
 }
 
@@ -92,7 +93,8 @@ func callerVia(via string) func(net.Conn) api.Caller {
 
 // openLoops starts everything that goes on by itself.
 func (n *Node) openLoops(ctx context.Context) error {
-	for _, run := range []func(context.Context){n.sampler.Run, n.keepReporting, n.followCluster, n.joiner.Run, n.plane.Run, n.certs.Run,
+	for _, run := range []func(context.Context){n.sampler.Run, n.keepReporting, n.watchClusterConfig, n.joiner.Run,
+		n.plane.Run, n.certs.Run,
 		n.control.Run, n.serveAddresses} {
 		n.life.wg.Go(func() { run(ctx) })
 	}

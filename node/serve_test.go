@@ -17,9 +17,9 @@ import (
 	"meshnode/node/workers/delivery"
 )
 
-// TestEveryOperationIsAnswered holds what a node answers against the table of operations: none is missing, and none is on the other side.
+// The node's routes match the table of API operations: none is missing, and operator and peer operations are not mixed up.
 func TestEveryOperationIsAnswered(t *testing.T) {
-	j := &join.Joiner{Door: &join.Door{}}
+	j := &join.Joiner{Admissions: &join.AdmissionDesk{}}
 	insights := &control.Insights{}
 	n := &Node{joiner: j, leader: leader.New(leader.Options{}), reporting: reporting{insights: insights},
 		control: control.New(control.Options{Insights: insights, Joiner: j, Plane: &dataplane.Plane{},

@@ -12,34 +12,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// controlSocket is the socket for the verbs of this server. Its owner may open it to other users (mode, group, access list): that outlives restarts and upgrades, as the
-// file of an ended run tells the next one.
+// controlSocket is the Unix socket for local CLI commands. Its owner may grant other users access (mode, group, ACL). These permissions
+// survive restarts and upgrades, because each run copies them from the socket file of the previous run.
 type controlSocket struct {
 	*net.UnixListener
-	path string
-	made os.FileInfo
-	once sync.Once
+	path     string
+	fileInfo os.FileInfo
+	once     sync.Once
 }
 
-// closedSocket is the name that the file has while no node runs. At its own one it would look as if one did.
-func closedSocket(path string) string { return path + ".closed" }
+// closedSocketPath is where the socket file is kept between runs. At the usual path it would suggest a running node.
+func closedSocketPath(path string) string { return path + ".closed" }
 
-// ownerOnly is the mode of a socket that was opened to no other user.
-const ownerOnly = 0o600
+const ownerOnlyMode = 0o600
 
-// listenControl opens the socket, for its owner and the users that the owner has admitted before. The lock on the folder says that no other node listens there.
+// listenControl opens the socket with its previous permissions. The data folder lock guarantees that no other node listens there.
 func listenControl(path string) (*controlSocket, error) {
-	was, err := openedTo(path)
-	if errors.Is(err, fs.ErrNotExist) { // the former run has ended in order
-		was, err = openedTo(closedSocket(path))
+	perms, err := readSocketPerms(path)
+	if errors.Is(err, fs.ErrNotExist) { // the previous run shut down cleanly
+		perms, err = readSocketPerms(closedSocketPath(path))
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look at the control socket %s: %w", path, err)
 	}
-	for _, old := range []string{path, closedSocket(path)} {
-		_ = os.Remove(old) // what is in the way says so below
+	for _, old := range []string{path, closedSocketPath(path)} {
+		_ = os.Remove(old) // ListenUnix reports a file that is still in the way
 	}
-	mask := syscall.Umask(0o777 &^ ownerOnly)
+	mask := syscall.Umask(0o777 &^ ownerOnlyMode)
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: path, Net: "unix"})
 	syscall.Umask(mask)
 	if err != nil {
@@ -47,8 +46,8 @@ func listenControl(path string) (*controlSocket, error) {
 	}
 	l.SetUnlinkOnClose(false)
 	s := &controlSocket{UnixListener: l, path: path}
-	if err = was.apply(path); err == nil {
-		s.made, err = os.Lstat(path)
+	if err = perms.applyTo(path); err == nil {
+		s.fileInfo, err = os.Lstat(path)
 	}
 	if err != nil {
 		l.Close()
@@ -61,23 +60,22 @@ func listenControl(path string) (*controlSocket, error) {
 func (s *controlSocket) Close() error {
 	err := s.UnixListener.Close()
 	s.once.Do(func() {
-		if now, lerr := os.Lstat(s.path); lerr == nil && os.SameFile(now, s.made) { // else it is a successor's
-			err = errors.Join(err, os.Rename(s.path, closedSocket(s.path)))
+		if current, lerr := os.Lstat(s.path); lerr == nil && os.SameFile(current, s.fileInfo) { // otherwise a newer node owns the file
+			err = errors.Join(err, os.Rename(s.path, closedSocketPath(s.path)))
 		}
 	})
 	return err
 }
 
-// opening is to whom a socket was opened.
-type opening struct {
-	user, group int
-	mode        fs.FileMode
-	list        []byte // list is its access list, as the kernel has it; nil = none.
+type socketPerms struct {
+	uid, gid int
+	mode     fs.FileMode
+	acl      []byte // in the kernel's format; nil if there is none
 }
 
-const accessList = "system.posix_acl_access"
+const aclXattr = "system.posix_acl_access"
 
-func openedTo(path string) (*opening, error) {
+func readSocketPerms(path string) (*socketPerms, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return nil, err
@@ -86,26 +84,26 @@ func openedTo(path string) (*opening, error) {
 	if !ok || info.Mode().Type() != fs.ModeSocket {
 		return nil, nil
 	}
-	o := &opening{user: int(owner.Uid), group: int(owner.Gid), mode: info.Mode().Perm()}
-	list := make([]byte, 4<<10)
-	if n, err := unix.Lgetxattr(path, accessList, list); err == nil {
-		o.list = list[:n]
+	p := &socketPerms{uid: int(owner.Uid), gid: int(owner.Gid), mode: info.Mode().Perm()}
+	acl := make([]byte, 4<<10)
+	if n, err := unix.Lgetxattr(path, aclXattr, acl); err == nil {
+		p.acl = acl[:n]
 	}
-	return o, nil
+	return p, nil
 }
 
-// apply opens a new socket to the same users. The folder is the node's own, so the path leads to what it has just made.
-func (o *opening) apply(path string) error {
-	if o == nil {
+// applyTo sets the permissions on a new socket. The node owns the folder, so path cannot have been replaced by another file.
+func (p *socketPerms) applyTo(path string) error {
+	if p == nil {
 		return nil
 	}
-	if o.user != os.Geteuid() || o.group != os.Getegid() {
-		if err := os.Lchown(path, o.user, o.group); err != nil {
+	if p.uid != os.Geteuid() || p.gid != os.Getegid() {
+		if err := os.Lchown(path, p.uid, p.gid); err != nil {
 			return err
 		}
 	}
-	if o.list != nil {
-		return unix.Lsetxattr(path, accessList, o.list, 0) // its mask is the mode's
+	if p.acl != nil {
+		return unix.Lsetxattr(path, aclXattr, p.acl, 0) // the ACL includes the mode
 	}
-	return os.Chmod(path, o.mode)
+	return os.Chmod(path, p.mode)
 }

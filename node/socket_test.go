@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A socket that was opened to a group stays open to it: after an ordered end, after a crash, and for a successor that listens before the former one has closed.
+// The control socket keeps its group and permissions after a clean stop, after a crash, and when a successor listens before the previous
+// node has closed.
 func TestSocketStaysOpenToItsUsers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "meshnode.sock")
 	open := func() *controlSocket {
@@ -51,11 +52,11 @@ func TestSocketStaysOpenToItsUsers(t *testing.T) {
 	}
 	second := open()
 	check("after an end", 0o660, group)
-	second.made = nil // it was killed: nothing is put aside
+	second.fileInfo = nil // simulates a kill: the socket file stays in place
 	second.UnixListener.Close()
 	third := open()
 	check("after a crash", 0o660, group)
-	heir := open()
+	successor := open()
 	if err := third.Close(); err != nil {
 		t.Error(err)
 	}
@@ -65,14 +66,16 @@ func TestSocketStaysOpenToItsUsers(t *testing.T) {
 	} else {
 		c.Close()
 	}
-	list := []byte{2, 0, 0, 0, 1, 0, 6, 0, 255, 255, 255, 255, 2, 0, 6, 0, 67, 156, 0, 0, 4, 0, 0, 0, 255, 255, 255, 255, 16, 0, 6, 0, 255, 255, 255, 255, 32, 0, 0, 0, 255, 255, 255, 255} // user 40003: rw
-	err := unix.Lsetxattr(path, accessList, list, 0)
-	heir.Close()
+	// user 40003: rw
+	acl := []byte{2, 0, 0, 0, 1, 0, 6, 0, 255, 255, 255, 255, 2, 0, 6, 0, 67, 156, 0, 0, 4, 0, 0, 0, 255, 255, 255, 255, 16, 0, 6, 0, 255,
+		255, 255, 255, 32, 0, 0, 0, 255, 255, 255, 255}
+	err := unix.Lsetxattr(path, aclXattr, acl, 0)
+	successor.Close()
 	if err != nil {
 		t.Skipf("this disk has no access lists: %v", err)
 	}
 	open().Close()
-	if o, err := openedTo(closedSocket(path)); err != nil || string(o.list) != string(list) {
+	if o, err := readSocketPerms(closedSocketPath(path)); err != nil || string(o.acl) != string(acl) {
 		t.Errorf("%v, %v", o, err)
 	}
 }

@@ -17,24 +17,25 @@ import (
 	"meshnode/store/fsm"
 )
 
-// TestOpenErrors has the operator told which commands to run.
+// Errors from opening the store tell the operator which commands to run.
 func TestOpenErrors(t *testing.T) {
 	folder := &join.Folder{Dir: "/d"}
-	damaged := openError(folder, fmt.Errorf("open store: /d/raft/snapshots/2-9-1: CRC mismatch: %w", store.ErrSnapshotLost)).Error()
+	damaged := explainStoreError(folder, fmt.Errorf("open store: /d/raft/snapshots/2-9-1: CRC mismatch: %w", store.ErrSnapshotLost)).Error()
 	for _, want := range []string{"/d/raft/snapshots/2-9-1: CRC mismatch", "mv /d/raft /d/raft.damaged && rm /d/identity.json", "meshnode snapshot restore /d/raft.damaged/configuration.bin"} {
 		if !strings.Contains(damaged, want) {
 			t.Errorf("%q is not in: %s", want, damaged)
 		}
 	}
-	if full := openError(folder, fmt.Errorf("write to raft log: %w", syscall.ENOSPC)).Error(); !strings.Contains(full, "free some space on the disk of /d/raft") {
+	if full := explainStoreError(folder, fmt.Errorf("write to raft log: %w", syscall.ENOSPC)).Error(); !strings.Contains(full,
+		"free some space on the disk of /d/raft") {
 		t.Error(full)
 	}
-	if other := errors.New("other"); !errors.Is(openError(folder, other), other) {
+	if other := errors.New("other"); !errors.Is(explainStoreError(folder, other), other) {
 		t.Error("an error without a remedy was changed")
 	}
 }
 
-// TestWhoMaySpeakRaft: members do, and none that has left or was given up.
+// Members may use Raft, except servers that have left or were declared lost.
 func TestWhoMaySpeakRaft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st, err := clustertest.Open(t.Context(), t.TempDir(), "h2-2")
@@ -44,26 +45,26 @@ func TestWhoMaySpeakRaft(t *testing.T) {
 		defer st.Close()
 		n := &Node{cluster: &cluster.View{Node: "h2", ID: "h2-2", Store: st}}
 		n.cluster.SetMembers(map[string]mesh.Member{"h4": {Name: "h4", ID: "h4-4", Addr: "h4:7946", Status: mesh.Left}})
-		if n.mayRaft("h4-4") {
+		if n.isRaftPeerAllowed("h4-4") {
 			t.Error("a server that has left may speak raft")
 		}
 		n.cluster.SetMembers(map[string]mesh.Member{
 			"h1": {Name: "h1", ID: "h1-1", Addr: "h1:7946", Cluster: clustertest.ClusterID, Status: mesh.Alive},
 			"h3": {Name: "h3", ID: "h3-3", Addr: "h3:7946", Cluster: clustertest.ClusterID, Status: mesh.Alive},
 		})
-		if !n.mayRaft("h1-1") || !n.mayRaft("h3-3") {
+		if !n.isRaftPeerAllowed("h1-1") || !n.isRaftPeerAllowed("h3-3") {
 			t.Fatal("members count for nothing")
 		}
 		if _, err := st.Apply(t.Context(), fsm.Command{Lose: &fsm.Lose{Servers: []string{"h1-1"}}}); err != nil {
 			t.Fatal(err)
 		}
-		if n.mayRaft("h1-1") || !n.mayRaft("h3-3") {
+		if n.isRaftPeerAllowed("h1-1") || !n.isRaftPeerAllowed("h3-3") {
 			t.Error("the server that was given up may still speak raft, or another may not")
 		}
 	})
 }
 
-// TestRaftStreamsAreTheCertificates asks what the raft streams of peers are let in by.
+// Raft streams are accepted or refused by the identity in the peer's certificate.
 func TestRaftStreamsAreTheCertificates(t *testing.T) {
 	key, err := mux.NewKey()
 	if err != nil {
@@ -77,12 +78,14 @@ func TestRaftStreamsAreTheCertificates(t *testing.T) {
 		t.Cleanup(func() { m.Close() })
 		return m
 	}
-	here := open("seed")
-	g := &guarded{Listener: here.Listen(mux.Raft), ready: make(chan struct{}), allow: func(who mux.Identity) bool { return who.ID == "peer-1" }}
+	seed := open("seed")
+	g := &guardedListener{Listener: seed.Listen(mux.Raft), ready: make(chan struct{}), allow: func(peer mux.Identity) bool {
+		return peer.ID == "peer-1"
+	}}
 	defer g.Close()
-	g.open()
+	g.markReady()
 	for _, from := range []*mux.Mux{open("stranger"), open("peer")} {
-		c, err := from.Dial(t.Context(), mux.Raft, here.Addr().String())
+		c, err := from.Dial(t.Context(), mux.Raft, seed.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +96,7 @@ func TestRaftStreamsAreTheCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if who, _ := mux.PeerOf(c); who.ID != "peer-1" {
-		t.Errorf("the stream of %s was let in", who.ID)
+	if peer, _ := mux.PeerOf(c); peer.ID != "peer-1" {
+		t.Errorf("the stream of %s was let in", peer.ID)
 	}
 }

@@ -30,7 +30,7 @@ func (n *Node) handOver(ctx context.Context) error {
 	if n.joiner.LacksAddress() { // nothing that this process has sent to a peer can be answered
 		n.plane.Pauses.ResetAll()
 	}
-	n.plane.LetGo()
+	n.plane.HandOver()
 	n.handsOver.Store(true)
 	n.depart()
 	n.plane.PassSessions()
@@ -49,7 +49,7 @@ func (n *Node) handOver(ctx context.Context) error {
 		}
 	}
 	n.life.closers = nil
-	n.plane.Vacated()
+	n.plane.MarkPeerPortClosed()
 	n.dir.Close()
 	if err := n.o.Keeper.Yielded(); err != nil {
 		return fmt.Errorf("hand over to the new binary: %w", err)
@@ -58,7 +58,7 @@ func (n *Node) handOver(ctx context.Context) error {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() {
 		n.plane.StopAccepting(func(string) bool { return true }) // that is a successor's by now, but clients are to leave
-		time.AfterFunc(forwardDrain(n.cluster.State().Apps), cancel)
+		time.AfterFunc(forwardDrainTimeout(n.cluster.State().Apps), cancel)
 	})
 	defer stop()
 	if marks.Carried(limit) != nil {

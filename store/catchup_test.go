@@ -17,27 +17,27 @@ func TestGoalFollowsTheLeader(t *testing.T) {
 	entries := func(previous, commit uint64) any {
 		return &raft.AppendEntriesRequest{PrevLogEntry: previous, LeaderCommitIndex: commit}
 	}
-	u := &catchUp{current: make(chan struct{})}
+	u := &catchUp{caughtUp: make(chan struct{})}
 	defer u.close()
 	for i, tt := range []struct {
 		message any // nil when the server has caught up
 		goal    uint64
 	}{
 		{entries(5, 5), 5}, {entries(0, 0), 5}, {entries(9, 7), 7}, {nil, 0}, {entries(9, 9), 0}, {entries(9, 10), 10},
-		{&raft.InstallSnapshotRequest{}, unknown}, {entries(20, 20), 20},
+		{&raft.InstallSnapshotRequest{}, unknownIndex}, {entries(20, 20), 20},
 	} {
-		u.heard(tt.message)
+		u.observeRPC(tt.message)
 		u.mu.Lock()
 		if tt.message == nil {
-			u.arrive()
+			u.markCaughtUpLocked()
 		}
-		if u.goal != tt.goal {
-			t.Errorf("message %d: got the goal %d, want %d", i, u.goal, tt.goal)
+		if u.target != tt.goal {
+			t.Errorf("message %d: got the goal %d, want %d", i, u.target, tt.goal)
 		}
 		u.mu.Unlock()
 	}
 	c := &spec.Cluster{Index: 19}
-	if u.publish(c); u.held != c {
+	if u.publishOrWithhold(c); u.withheld != c {
 		t.Error("a configuration before the goal was not held back")
 	}
 }
@@ -45,7 +45,7 @@ func TestGoalFollowsTheLeader(t *testing.T) {
 func TestTicksAreAlignedWithTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(620 * time.Millisecond)
-		if got, want := tick.Until(calmHeartbeat), 380*time.Millisecond; got != want {
+		if got, want := tick.Until(idleHeartbeat), 380*time.Millisecond; got != want {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	})

@@ -11,132 +11,125 @@ import (
 	"meshnode/store/spec"
 )
 
-// lookAgain is how often it is looked whether the last entries that are awaited hold no command.
-const lookAgain = 10 * time.Millisecond
+const catchUpPollInterval = 10 * time.Millisecond
 
-// catchUp holds configurations back that this server goes through while it catches up with its leader: after a start, when it joins, or when it was cut off.
-// A server that acted on them would run apps that were deleted long ago. It publishes the first configuration that holds all that was committed when the
-// leader was heard.
+// catchUp withholds the intermediate configurations that this server replays after a start, a join or a partition. Acting on them would run
+// apps that were deleted long ago. Publishing resumes with the first configuration that reaches the leader's commit index.
 type catchUp struct {
 	store  *Store
-	server atomic.Pointer[raft.Raft] // nil until raft has begun
+	server atomic.Pointer[raft.Raft] // nil until Raft has started
 
-	mu      sync.Mutex // guards all below
-	goal    uint64     // what the leader had committed; 0 = this server is not behind
-	held    *spec.Cluster
-	timer   *time.Timer
-	current chan struct{} // closed when this server has caught up for the first time
-	once    sync.Once
+	mu       sync.Mutex // guards all below
+	target   uint64     // the leader's commit index; 0 = not behind
+	withheld *spec.Cluster
+	timer    *time.Timer
+	caughtUp chan struct{} // closed when this server has caught up for the first time
+	once     sync.Once
 }
 
-// unknown is the goal while only a snapshot has come: the leader names what it has committed with the next entries.
-const unknown = math.MaxUint64
+// unknownIndex is the target after a snapshot arrives, until the leader sends its commit index with the next entries.
+const unknownIndex = math.MaxUint64
 
-// heard takes in what a leader says. It is called before raft does the same.
-func (u *catchUp) heard(command any) {
-	switch m := command.(type) {
+// observeRPC updates the target from a leader's request. It is called before Raft handles the request.
+func (c *catchUp) observeRPC(request any) {
+	switch m := request.(type) {
 	case *raft.InstallSnapshotRequest:
-		u.aim(unknown)
+		c.setTarget(unknownIndex)
 	case *raft.AppendEntriesRequest:
-		if m.LeaderCommitIndex == 0 { // a heartbeat names nothing
+		if m.LeaderCommitIndex == 0 { // heartbeats carry no commit index
 			return
 		}
-		if u.behind() || m.LeaderCommitIndex > m.PrevLogEntry { // the others have committed it without this server
-			u.aim(m.LeaderCommitIndex)
+		if c.isBehind() || m.LeaderCommitIndex > m.PrevLogEntry { // entries were committed without this server
+			c.setTarget(m.LeaderCommitIndex)
 		}
 	}
 }
 
-// behind reports whether this server still catches up, or has heard of no leader since its start.
-func (u *catchUp) behind() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
+// isBehind reports whether this server is still catching up, or has not heard from a leader since it started.
+func (c *catchUp) isBehind() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	select {
-	case <-u.current:
-		return u.goal > 0
+	case <-c.caughtUp:
+		return c.target > 0
 	default:
 		return true
 	}
 }
 
-func (u *catchUp) aim(goal uint64) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.goal = goal
-	u.await()
+func (c *catchUp) setTarget(target uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.target = target
+	c.schedulePollLocked()
 }
 
-// await looks again soon. The lock is held.
-func (u *catchUp) await() {
-	if u.timer == nil {
-		u.timer = time.AfterFunc(lookAgain, u.look)
+func (c *catchUp) schedulePollLocked() {
+	if c.timer == nil {
+		c.timer = time.AfterFunc(catchUpPollInterval, c.pollProgress)
 	}
 }
 
-// publish shows a configuration, or holds it back.
-func (u *catchUp) publish(c *spec.Cluster) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if c.Index < u.goal {
-		u.held = c
-		u.await()
+func (c *catchUp) publishOrWithhold(config *spec.Cluster) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if config.Index < c.target {
+		c.withheld = config
+		c.schedulePollLocked()
 		return
 	}
-	u.held = nil
-	u.store.feed.publish(c)
-	if u.goal > 0 {
-		u.arrive()
+	c.withheld = nil
+	c.store.feed.publish(config)
+	if c.target > 0 {
+		c.markCaughtUpLocked()
 	}
 }
 
-// look shows what is held once no command is left before the goal: raft's own entries never reach the state machine.
-func (u *catchUp) look() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.timer = nil
-	server := u.server.Load()
+// pollProgress ends the catch-up once all commands up to target are applied. It polls as Raft's own entries bypass the state machine.
+func (c *catchUp) pollProgress() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.timer = nil
+	server := c.server.Load()
 	switch {
-	case u.goal == 0:
+	case c.target == 0:
 		return
-	case u.goal == unknown || server == nil || server.CommitIndex() < u.goal || u.store.commandsUpTo(u.goal):
-		u.await()
+	case c.target == unknownIndex || server == nil || server.CommitIndex() < c.target || c.store.hasUnappliedCommands(c.target):
+		c.schedulePollLocked()
 		return
 	}
-	if u.held != nil {
-		u.store.feed.publish(u.held)
+	if c.withheld != nil {
+		c.store.feed.publish(c.withheld)
 	}
-	u.arrive()
+	c.markCaughtUpLocked()
 }
 
-// arrive is called when all is shown that was committed. The lock is held.
-func (u *catchUp) arrive() {
-	u.goal, u.held = 0, nil
-	u.once.Do(func() { close(u.current) })
+func (c *catchUp) markCaughtUpLocked() {
+	c.target, c.withheld = 0, nil
+	c.once.Do(func() { close(c.caughtUp) })
 }
 
-// lead is called when this server leads and has applied all that was committed.
-func (u *catchUp) lead() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.store.feed.publish(u.store.machine.State())
-	u.arrive()
+// finishAsLeader is called once this server is the leader and has applied all committed entries.
+func (c *catchUp) finishAsLeader() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.store.feed.publish(c.store.machine.State())
+	c.markCaughtUpLocked()
 }
 
-// close ends what waits for later.
-func (u *catchUp) close() {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	u.goal = 0
-	if u.timer != nil {
-		u.timer.Stop()
+func (c *catchUp) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.target = 0
+	if c.timer != nil {
+		c.timer.Stop()
 	}
 }
 
-// commandsUpTo reports whether the log has commands up to an index that the machine has not applied.
-func (s *Store) commandsUpTo(index uint64) bool {
+func (s *Store) hasUnappliedCommands(index uint64) bool {
 	for applied := s.machine.State().Index; index > applied; index-- {
 		var entry raft.Log
-		if s.log.GetLog(index, &entry) != nil { // it went into a snapshot, which the machine has
+		if s.log.GetLog(index, &entry) != nil { // compacted into a snapshot, so already applied
 			return false
 		}
 		if entry.Type == raft.LogCommand {
@@ -146,24 +139,25 @@ func (s *Store) commandsUpTo(index uint64) bool {
 	return false
 }
 
-// Current returns a channel that is closed once State holds all that was committed when this server was opened, as far as a leader has told. Until then State may
-// be as old as this server was away.
-func (s *Store) Current() <-chan struct{} { return s.catchUp.current }
+// CaughtUp returns a channel that is closed once State includes everything that, according to a leader, was committed when the store was
+// opened. Until then, State may lack all changes made while this server was down.
+func (s *Store) CaughtUp() <-chan struct{} { return s.catchUp.caughtUp }
 
-// decidesAlone reports whether nothing can have been committed that this server has not in its log, and State holds all of that.
-func (s *Store) decidesAlone() bool {
-	voters, mine := 0, false
+// isProvablyCurrent reports whether State is known to be up to date without a leader: this server is one of at most two voters, so nothing
+// can be committed without it, and State includes every command in its log.
+func (s *Store) isProvablyCurrent() bool {
+	voters, isVoter := 0, false
 	for _, server := range s.Servers() {
 		if server.Voter {
 			voters++
-			mine = mine || server.ID == s.id
+			isVoter = isVoter || server.ID == s.id
 		}
 	}
 	last, err := s.log.LastIndex()
-	if err != nil || !mine || voters > 2 {
+	if err != nil || !isVoter || voters > 2 {
 		return false
 	}
-	for shown := s.State().Index; last > shown; last-- {
+	for published := s.State().Index; last > published; last-- {
 		var entry raft.Log
 		if s.log.GetLog(last, &entry) != nil || entry.Type == raft.LogCommand {
 			return false
@@ -172,5 +166,5 @@ func (s *Store) decidesAlone() bool {
 	return true
 }
 
-// LogRefuses reports whether this server cannot write what the leader sends, as on a full disk. It does not catch up then.
-func (s *Store) LogRefuses() bool { return s.log.Refuses() }
+// IsLogFailing reports whether this server cannot write the leader's entries, for example on a full disk, and so cannot catch up.
+func (s *Store) IsLogFailing() bool { return s.log.LastWriteFailed() }

@@ -9,8 +9,8 @@ import (
 	"meshnode/store/fsm"
 )
 
-// past makes a history of apps that are deleted again, longer than raft sends at once.
-func (c *cluster) past() {
+// churnApps creates and deletes apps, writing more log entries than Raft sends in one batch.
+func (c *cluster) churnApps() {
 	c.t.Helper()
 	for i := range 100 {
 		name := fmt.Sprintf("gone%d", i)
@@ -21,33 +21,33 @@ func (c *cluster) past() {
 	}
 }
 
-// seen counts the configurations with apps of the past that a server publishes, until it has the wanted one.
-func seen(t *testing.T, s *Store, until uint64) (past int) {
+// countStale counts how often s publishes an app other than web before it reaches the index until.
+func countStale(t *testing.T, s *Store, until uint64) (stale int) {
 	t.Helper()
 	for c := range s.Watch(t.Context()) {
 		for name := range c.Apps.Names() {
 			if name != "web" {
-				past++
+				stale++
 			}
 		}
 		if c.Index >= until {
-			return past
+			return stale
 		}
 	}
-	return past
+	return stale
 }
 
 // isCurrent reports whether a server has caught up since it was opened.
 func isCurrent(s *Store) bool {
 	select {
-	case <-s.Current():
+	case <-s.CaughtUp():
 		return true
 	default:
 		return false
 	}
 }
 
-// A server that was away, or joins, or was cut off, publishes nothing that was over before it was heard again.
+// A server that restarts, joins or recovers from a partition publishes no outdated configuration while it catches up.
 func TestCatchingUpShowsNoPast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3)
@@ -60,13 +60,13 @@ func TestCatchingUpShowsNoPast(t *testing.T) {
 		check := func(what string, s *Store) {
 			t.Helper()
 			want := c.leader().State().Index
-			if n := seen(t, s, want); n > 0 {
+			if n := countStale(t, s, want); n > 0 {
 				t.Errorf("%s: published %d times what is deleted", what, n)
 			}
 			c.until(what+" is current", func() bool { return isCurrent(s) })
 		}
 		c.close(away)
-		c.past()
+		c.churnApps()
 		back := c.open(c.options(away, ""))
 		if isCurrent(back) {
 			t.Error("a server is current before it has heard a leader")
@@ -80,7 +80,7 @@ func TestCatchingUpShowsNoPast(t *testing.T) {
 		check("joined", late)
 
 		c.net.isolate(addrOf("s4"))
-		c.past()
+		c.churnApps()
 		c.net.heal(addrOf("s4"))
 		check("cut off", late)
 		c.settle()
@@ -105,7 +105,7 @@ func TestCurrentWithoutLeader(t *testing.T) {
 			c.close(id)
 		}
 		s := c.open(c.options("s2", ""))
-		time.Sleep(time.Minute) // of the bubble
+		time.Sleep(time.Minute) // fake time
 		if isCurrent(s) {
 			t.Error("a server without a majority claims to be current")
 		}

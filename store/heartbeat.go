@@ -8,12 +8,12 @@ import (
 	"meshnode/store/tick"
 )
 
-// Raft sends each follower a heartbeat every 100 to 200 ms, at random, and each wakes both servers. While heartbeats return quickly they
-// wait for the half second at which a node's other timers fire. That leaves as much again until the follower or the lease times out.
+// Raft sends each follower a heartbeat every 100 to 200 ms at random, waking both servers. While heartbeats return quickly, they are
+// delayed to the next half second, when the node's other timers fire. That leaves half a second before the follower or lease times out.
 const (
-	calmHeartbeat = 500 * time.Millisecond
-	calmAfter     = 5 * time.Second // of good heartbeats
-	leaderLease   = 2 * calmHeartbeat
+	idleHeartbeat = 500 * time.Millisecond
+	idleAfter     = 5 * time.Second // how long heartbeats must be healthy before they are delayed
+	leaderLease   = 2 * idleHeartbeat
 )
 
 // AppendEntries implements raft.Transport. While a follower has a pipeline, Raft sends only heartbeats this way.
@@ -23,44 +23,44 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r *ra
 	if p == nil || s == nil {
 		return t.NetworkTransport.AppendEntries(id, to, r, response)
 	}
-	leads := func() bool { return s.State() == raft.Leader && s.CurrentTerm() == r.Term }
-	if p.delayHeartbeat() && !leads() {
-		p.noteHeartbeat(false)
-		return raft.ErrLeadershipLost // the follower would wait longer for a leader that is none
+	isLeader := func() bool { return s.State() == raft.Leader && s.CurrentTerm() == r.Term }
+	if p.delayHeartbeat() && !isLeader() {
+		p.recordHeartbeat(false)
+		return raft.ErrLeadershipLost // a stale heartbeat would keep the follower waiting for a deposed leader
 	}
-	begun := time.Now()
+	start := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, to, r, response)
-	p.noteHeartbeat(leads() && err == nil && response.Success && time.Since(begun) < fastHeartbeat)
+	p.recordHeartbeat(isLeader() && err == nil && response.Success && time.Since(start) < maxHealthyRTT)
 	return err
 }
 
-// delayHeartbeat reports whether it has waited.
+// delayHeartbeat waits for the next idleHeartbeat tick if the follower has been healthy for long enough, and reports whether it waited.
 func (p *quietPipeline) delayHeartbeat() bool {
 	p.mu.Lock()
-	calm := !p.calmSince.IsZero() && time.Since(p.calmSince) >= calmAfter
+	stable := !p.healthySince.IsZero() && time.Since(p.healthySince) >= idleAfter
 	p.mu.Unlock()
-	if !calm || p.all.isVerifying() {
+	if !stable || p.group.isVerifying() {
 		return false
 	}
-	begun := time.Now()
+	start := time.Now()
 	select {
-	case <-time.After(tick.Until(calmHeartbeat)):
-	case <-p.hurry:
+	case <-time.After(tick.Until(idleHeartbeat)):
+	case <-p.skipDelay:
 	}
-	if p.all.paused != nil {
-		p.all.paused(string(p.follower), time.Since(begun))
+	if p.group.onPause != nil {
+		p.group.onPause(string(p.follower), time.Since(start))
 	}
 	return true
 }
 
-// hurryHeartbeats lets no heartbeat wait until done is called.
-func (ps *pipelines) hurryHeartbeats() (done func()) {
+// suspendDelays releases delayed heartbeats, and prevents further delays until done is called.
+func (ps *pipelines) suspendDelays() (done func()) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.verifying++
 	for _, p := range ps.open {
 		select {
-		case p.hurry <- struct{}{}:
+		case p.skipDelay <- struct{}{}:
 		default:
 		}
 	}

@@ -35,7 +35,7 @@ func (s *Store) keep(watch <-chan *spec.Cluster) {
 			if open = ok; !open {
 				break
 			}
-			if pending = c; c.MidRollout(kept) {
+			if pending = c; c.IsMidRollout(kept) {
 				if due == nil {
 					due = time.After(keepRollout)
 				}

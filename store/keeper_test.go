@@ -11,11 +11,11 @@ import (
 func TestCopyWaitsOnlyForTheStepsOfARollout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 1)
-		holds := func(when string, want uint64) {
+		expectSaved := func(when string, want uint64) {
 			t.Helper()
 			synctest.Wait()
-			if kept, err := recall(c.dir("s1"), clusterID); err != nil || kept.Index != want {
-				t.Fatalf("%s: %+v, %v; want index %d", when, kept, err, want)
+			if saved, err := recall(c.dir("s1"), clusterID); err != nil || saved.Index != want {
+				t.Fatalf("%s: %+v, %v; want index %d", when, saved, err, want)
 			}
 		}
 		advance := func(release uint64, done bool) uint64 {
@@ -23,17 +23,17 @@ func TestCopyWaitsOnlyForTheStepsOfARollout(t *testing.T) {
 		}
 		c.ship()
 		first := c.leader().State().Index
-		holds("a new app", first)
+		expectSaved("a new app", first)
 		release := c.ship()
 		step := advance(release, false)
-		holds("within a rollout", first)
+		expectSaved("within a rollout", first)
 		time.Sleep(keepRollout)
-		holds("in a slow rollout", step)
+		expectSaved("in a slow rollout", step)
 		advance(release, false)
-		holds("another change meanwhile", c.put("other").Index)
-		holds("at its end", advance(release, true))
+		expectSaved("another change meanwhile", c.put("other").Index)
+		expectSaved("at its end", advance(release, true))
 		step = advance(c.ship(), false)
 		c.close("s1")
-		holds("after Close", step)
+		expectSaved("after Close", step)
 	})
 }

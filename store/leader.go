@@ -102,7 +102,7 @@ func (l *leadership) turn(ctx context.Context, previous <-chan struct{}, ended c
 		}
 		return
 	}
-	s.catchUp.lead()
+	s.catchUp.finishAsLeader()
 	s.logger.Info("leading the cluster")
 	defer s.logger.Info("not leading any more")
 	defer s.stream.closePooled()

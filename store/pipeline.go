@@ -7,23 +7,23 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft repeats a request without entries every 50 to 100 ms, so that followers soon hear what is committed. In an idle cluster that costs
-// more than all else that Raft does. So a repeat is left out, and if everything is committed, Raft's loop is held until there is news.
+// Raft repeats an empty AppendEntries request every 50 to 100 ms, so that followers learn the commit index quickly. These repeats are most
+// of an idle Raft's cost, so they are skipped. If everything is committed, the replication loop also blocks until the log grows.
 //
-// A leader also takes the responses as signs of life, and steps down when a majority gave none for leaderLease. Heartbeats alone suffice
-// only while they return quickly.
+// A leader also treats the responses as proof of contact, and steps down if a majority sends none for leaderLease. Heartbeats alone are
+// enough only while they return quickly.
 const (
-	repeatEvery   = 200 * time.Millisecond // while heartbeats are slow or fail
-	fastHeartbeat = 50 * time.Millisecond
-	nextHeartbeat = calmHeartbeat + 2*fastHeartbeat
-	longestHold   = 20 * time.Second
+	repeatInterval = 200 * time.Millisecond // while heartbeats are slow or fail
+	maxHealthyRTT  = 50 * time.Millisecond
+	heartbeatDue   = idleHeartbeat + 2*maxHealthyRTT
+	maxRepeatDelay = 20 * time.Second
 )
 
-// pipelines are the leader's open pipelines, by follower.
+// pipelines tracks the leader's open replication pipelines, by follower.
 type pipelines struct {
-	lastIndex func() (uint64, error) // of the log
+	lastIndex func() (uint64, error) // of the Raft log
 
-	paused func(follower string, d time.Duration) // may be nil
+	onPause func(follower string, d time.Duration) // reports a delayed heartbeat; may be nil
 
 	mu        sync.Mutex
 	open      map[raft.ServerID]*quietPipeline
@@ -53,25 +53,25 @@ func (ps *pipelines) get(id raft.ServerID) *quietPipeline {
 	return ps.open[id]
 }
 
-// wake lets the loops of all pipelines go on: the log has grown, or Raft shuts down.
-func (ps *pipelines) wake() {
+// wakeAll unblocks all replication loops. It is called when the log grows or Raft shuts down.
+func (ps *pipelines) wakeAll() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, p := range ps.open {
-		p.wake()
+		p.wakeLoop()
 	}
 }
 
-// doubtAll ends the holding of all pipelines until each has sent a repeat. It is called when a stream to a follower opens or breaks. That
-// follower may have restarted, which no heartbeat need show, and a pipeline finds out that it is broken only by sending.
-func (ps *pipelines) doubtAll() {
+// markAllSuspect makes every pipeline send a repeat. It is called when a stream to a follower opens or breaks: the follower may have
+// restarted without a heartbeat failing, and a broken pipeline is only detected by sending.
+func (ps *pipelines) markAllSuspect() {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, p := range ps.open {
 		p.mu.Lock()
-		p.doubt = true
+		p.suspect = true
 		p.mu.Unlock()
-		p.wake()
+		p.wakeLoop()
 	}
 }
 
@@ -84,103 +84,100 @@ func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 	return newQuietPipeline(p, id, t.stream.pipelines), nil
 }
 
-// quietPipeline is a pipeline to a follower that sends few repeats. What was sent has arrived in its order, or the pipeline ends.
+// quietPipeline is a pipeline that skips most repeats. This is safe because requests either arrive in order or the pipeline fails.
 type quietPipeline struct {
 	raft.AppendPipeline
-	follower raft.ServerID
-	all      *pipelines
-	news     chan struct{}
-	hurry    chan struct{}              // ends the wait of a heartbeat
-	last     *raft.AppendEntriesRequest // that was sent
+	follower  raft.ServerID
+	group     *pipelines
+	wakeup    chan struct{}
+	skipDelay chan struct{} // releases a delayed heartbeat
+	lastSent  *raft.AppendEntriesRequest
 
-	mu     sync.Mutex // guards the below
-	repeat *time.Timer
-	sent   time.Time
-	doubt  bool // since then a heartbeat was not good, or a stream opened or broke: the follower may have restarted
+	mu          sync.Mutex // guards the fields below
+	repeatTimer *time.Timer
+	sentAt      time.Time
+	suspect     bool // the follower may have restarted: since sentAt, a heartbeat was unhealthy or a stream opened or broke
 
-	calmSince time.Time // when the first of the present run of good heartbeats returned; zero = the last one was not good
+	healthySince time.Time // start of the current run of healthy heartbeats; zero if the last was slow or failed
 }
 
-func newQuietPipeline(under raft.AppendPipeline, follower raft.ServerID, all *pipelines) *quietPipeline {
+func newQuietPipeline(inner raft.AppendPipeline, follower raft.ServerID, group *pipelines) *quietPipeline {
 	p := &quietPipeline{
-		AppendPipeline: under, follower: follower, all: all,
-		news: make(chan struct{}, 1), hurry: make(chan struct{}, 1), repeat: time.NewTimer(0),
+		AppendPipeline: inner, follower: follower, group: group,
+		wakeup: make(chan struct{}, 1), skipDelay: make(chan struct{}, 1), repeatTimer: time.NewTimer(0),
 	}
-	all.add(p)
+	group.add(p)
 	return p
 }
 
 // Close implements raft.AppendPipeline.
 func (p *quietPipeline) Close() error {
-	p.all.remove(p)
+	p.group.remove(p)
 	return p.AppendPipeline.Close()
 }
 
-func (p *quietPipeline) wake() {
+func (p *quietPipeline) wakeLoop() {
 	select {
-	case p.news <- struct{}{}:
+	case p.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// noteHeartbeat puts the next repeat off after a good heartbeat.
-func (p *quietPipeline) noteHeartbeat(good bool) {
+// recordHeartbeat tracks the follower's health. A healthy heartbeat postpones the next repeat.
+func (p *quietPipeline) recordHeartbeat(healthy bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !good {
-		p.calmSince = time.Time{}
-	} else if p.calmSince.IsZero() {
-		p.calmSince = time.Now()
+	if !healthy {
+		p.healthySince = time.Time{}
+	} else if p.healthySince.IsZero() {
+		p.healthySince = time.Now()
 	}
-	if p.doubt = p.doubt || !good; p.doubt {
-		p.wake()
-	} else if time.Since(p.sent) < longestHold {
-		p.repeat.Reset(nextHeartbeat)
+	if p.suspect = p.suspect || !healthy; p.suspect {
+		p.wakeLoop()
+	} else if time.Since(p.sentAt) < maxRepeatDelay {
+		p.repeatTimer.Reset(heartbeatDue)
 	}
 }
 
-// AppendEntries implements raft.AppendPipeline. What is left out gets no response, so that nobody takes it for a sign of life.
+// AppendEntries implements raft.AppendPipeline. A skipped request produces no response, so Raft does not count it as contact.
 func (p *quietPipeline) AppendEntries(r *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.last != nil && repeats(r, p.last) && !p.awaitRepeat(r) {
-		return omitted{r, response, time.Now()}, nil
+	if p.lastSent != nil && isRepeat(r, p.lastSent) && !p.awaitRepeat(r) {
+		return skippedFuture{r, response, time.Now()}, nil
 	}
 	p.mu.Lock()
-	p.last, p.sent, p.doubt = r, time.Now(), false
-	p.repeat.Reset(repeatEvery)
+	p.lastSent, p.sentAt, p.suspect = r, time.Now(), false
+	p.repeatTimer.Reset(repeatInterval)
 	p.mu.Unlock()
 	return p.AppendPipeline.AppendEntries(r, response)
 }
 
-// awaitRepeat reports whether a repeat is due.
-// It waits only if the whole log is sent and committed: then nothing is new until the log grows.
+// awaitRepeat reports whether a repeat is due. It blocks only if the whole log is sent and committed, when there is nothing new to send.
 func (p *quietPipeline) awaitRepeat(r *raft.AppendEntriesRequest) bool {
-	if last, err := p.all.lastIndex(); err != nil || last > r.PrevLogEntry || r.LeaderCommitIndex < r.PrevLogEntry {
+	if last, err := p.group.lastIndex(); err != nil || last > r.PrevLogEntry || r.LeaderCommitIndex < r.PrevLogEntry {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return time.Since(p.sent) >= repeatEvery
+		return time.Since(p.sentAt) >= repeatInterval
 	}
 	select {
-	case <-p.repeat.C:
+	case <-p.repeatTimer.C:
 		return true
-	case <-p.news:
+	case <-p.wakeup:
 		return false
 	}
 }
 
-// repeats reports whether a request says what the one before it said.
-func repeats(r, last *raft.AppendEntriesRequest) bool {
+func isRepeat(r, last *raft.AppendEntriesRequest) bool {
 	return len(r.Entries) == 0 && len(last.Entries) == 0 && r.Term == last.Term && r.LeaderCommitIndex == last.LeaderCommitIndex &&
 		r.PrevLogEntry == last.PrevLogEntry && r.PrevLogTerm == last.PrevLogTerm
 }
 
-// omitted is the future of a request that was left out.
-type omitted struct {
-	request *raft.AppendEntriesRequest
-	answer  *raft.AppendEntriesResponse
-	at      time.Time
+type skippedFuture struct {
+	request  *raft.AppendEntriesRequest
+	response *raft.AppendEntriesResponse
+	start    time.Time
 }
 
-func (omitted) Error() error                            { return nil }
-func (o omitted) Start() time.Time                      { return o.at }
-func (o omitted) Request() *raft.AppendEntriesRequest   { return o.request }
-func (o omitted) Response() *raft.AppendEntriesResponse { return o.answer }
+func (skippedFuture) Error() error                            { return nil }
+func (f skippedFuture) Start() time.Time                      { return f.start }
+func (f skippedFuture) Request() *raft.AppendEntriesRequest   { return f.request }
+func (f skippedFuture) Response() *raft.AppendEntriesResponse { return f.response }

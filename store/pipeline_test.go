@@ -11,33 +11,32 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// sent is a pipeline that keeps what it is given.
-type sent struct {
+type recordingPipeline struct {
 	raft.AppendPipeline
-	all []*raft.AppendEntriesRequest
-	err error
+	requests []*raft.AppendEntriesRequest
+	err      error
 }
 
-func (s *sent) AppendEntries(r *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	s.all = append(s.all, r)
+func (s *recordingPipeline) AppendEntries(r *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	s.requests = append(s.requests, r)
 	return nil, s.err
 }
 
-// What is new for a follower is sent at once, and what is not only now and then.
+// A request with new information for a follower is sent at once; identical requests are rate-limited.
 func TestFollowerHearsNewsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		under := &sent{}
-		p := newQuietPipeline(under, "s2", &pipelines{lastIndex: func() (uint64, error) { return 9, nil }})
-		say := func(r raft.AppendEntriesRequest) bool {
+		inner := &recordingPipeline{}
+		p := newQuietPipeline(inner, "s2", &pipelines{lastIndex: func() (uint64, error) { return 9, nil }})
+		send := func(r raft.AppendEntriesRequest) bool {
 			t.Helper()
-			before := len(under.all)
+			before := len(inner.requests)
 			if _, err := p.AppendEntries(&r, &raft.AppendEntriesResponse{}); err != nil {
 				t.Fatal(err)
 			}
-			return len(under.all) > before
+			return len(inner.requests) > before
 		}
 		known := raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 7, PrevLogTerm: 2, LeaderCommitIndex: 6}
-		if !say(known) {
+		if !send(known) {
 			t.Error("the first request of a pipeline was left out")
 		}
 		for _, change := range []func(*raft.AppendEntriesRequest){
@@ -46,61 +45,61 @@ func TestFollowerHearsNewsAtOnce(t *testing.T) {
 			func(r *raft.AppendEntriesRequest) { r.PrevLogEntry++ },
 			func(r *raft.AppendEntriesRequest) { r.PrevLogTerm++ },
 		} {
-			if say(known) {
+			if send(known) {
 				t.Errorf("%+v was sent twice", known)
 			}
-			if change(&known); !say(known) {
+			if change(&known); !send(known) {
 				t.Errorf("%+v is new, and was left out", known)
 			}
 		}
 		entry := known
 		entry.Entries = []*raft.Log{{Index: 9}}
 		for _, r := range []raft.AppendEntriesRequest{entry, entry, known} {
-			if !say(r) {
+			if !send(r) {
 				t.Errorf("%+v was left out", r)
 			}
 		}
-		before := len(under.all)
+		before := len(inner.requests)
 		for range 20 {
 			time.Sleep(75 * time.Millisecond)
-			say(known)
+			send(known)
 		}
-		if n := len(under.all) - before; n < 6 || n > 7 {
+		if n := len(inner.requests) - before; n < 6 || n > 7 {
 			t.Errorf("what a follower knows was said %d times in 1.5 s", n)
 		}
-		under.err = errors.New("the stream has ended")
-		time.Sleep(repeatEvery)
-		if _, err := p.AppendEntries(&known, &raft.AppendEntriesResponse{}); !errors.Is(err, under.err) {
+		inner.err = errors.New("the stream has ended")
+		time.Sleep(repeatInterval)
+		if _, err := p.AppendEntries(&known, &raft.AppendEntriesResponse{}); !errors.Is(err, inner.err) {
 			t.Errorf("the error is %v", err)
 		}
 	})
 }
 
-// Raft's loop is held while all is committed and heartbeats are good, and only that long.
+// The pipeline blocks Raft's replication loop only while everything is committed and heartbeats succeed.
 func TestPipelineOfAnIdleClusterWaits(t *testing.T) {
 	for name, c := range map[string]struct {
-		after    time.Duration // good heartbeats come until then
-		then     func(*quietPipeline)
-		returns  time.Duration
-		repeated bool
+		after       time.Duration // heartbeats succeed for this long
+		then        func(*quietPipeline)
+		wantBlocked time.Duration
+		repeated    bool
 	}{
-		"the log grows":     {time.Second, func(p *quietPipeline) { p.all.wake() }, time.Second, false},
-		"a heartbeat fails": {time.Second, func(p *quietPipeline) { p.noteHeartbeat(false) }, time.Second, false},
-		"heartbeats stop":   {time.Second, func(*quietPipeline) {}, time.Second + nextHeartbeat, true},
-		"nothing happens":   {time.Minute, func(*quietPipeline) {}, longestHold - 100*time.Millisecond + nextHeartbeat, true},
-		"they are all slow": {0, func(*quietPipeline) {}, repeatEvery, true},
+		"the log grows":     {time.Second, func(p *quietPipeline) { p.group.wakeAll() }, time.Second, false},
+		"a heartbeat fails": {time.Second, func(p *quietPipeline) { p.recordHeartbeat(false) }, time.Second, false},
+		"heartbeats stop":   {time.Second, func(*quietPipeline) {}, time.Second + heartbeatDue, true},
+		"nothing happens":   {time.Minute, func(*quietPipeline) {}, maxRepeatDelay - 100*time.Millisecond + heartbeatDue, true},
+		"they are all slow": {0, func(*quietPipeline) {}, repeatInterval, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				under := &sent{}
-				p := newQuietPipeline(under, "s2", &pipelines{lastIndex: func() (uint64, error) { return 7, nil }})
+				inner := &recordingPipeline{}
+				p := newQuietPipeline(inner, "s2", &pipelines{lastIndex: func() (uint64, error) { return 7, nil }})
 				var heartbeats sync.WaitGroup
 				defer heartbeats.Wait()
 				begun := time.Now()
 				heartbeats.Go(func() {
 					for time.Since(begun) < c.after {
 						time.Sleep(100 * time.Millisecond)
-						p.noteHeartbeat(true)
+						p.recordHeartbeat(true)
 					}
 					c.then(p)
 				})
@@ -110,7 +109,7 @@ func TestPipelineOfAnIdleClusterWaits(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				if took, repeated := time.Since(begun), len(under.all) == 2; took != c.returns || repeated != c.repeated {
+				if took, repeated := time.Since(begun), len(inner.requests) == 2; took != c.wantBlocked || repeated != c.repeated {
 					t.Errorf("held for %s, repeated: %v", took, repeated)
 				}
 			})
@@ -144,7 +143,7 @@ func TestIdleClusterReactsAtOnce(t *testing.T) {
 			})
 			within(time.Second, "a follower's restart", func() {
 				c.close("s3")
-				<-c.open(c.options("s3", "")).Current()
+				<-c.open(c.options("s3", "")).CaughtUp()
 			})
 		}
 		within(10*time.Millisecond, "the leader's stop", func() { c.close("s1") })
@@ -154,7 +153,7 @@ func TestIdleClusterReactsAtOnce(t *testing.T) {
 func TestIdleFollowerGetsTwoHeartbeatsASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3)
-		time.Sleep(2 * calmAfter)
+		time.Sleep(2 * idleAfter)
 		term, contacts := c.stores["s1"].Status().Term, make(map[time.Time]bool)
 		for range 1000 {
 			time.Sleep(10 * time.Millisecond)
@@ -169,12 +168,13 @@ func TestIdleFollowerGetsTwoHeartbeatsASecond(t *testing.T) {
 	})
 }
 
-// Only a pipeline tells a follower what is committed. No heartbeat fails here: the next one has no old stream, and dials the new process.
+// A follower learns the commit index only through a pipeline, so a restart must unblock the pipeline even if no heartbeat fails. Here the
+// next heartbeat has no pooled stream and dials the new process.
 func TestFollowerThatRestartsBetweenHeartbeatsCatchesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := grow(t, 3)
 		leader := c.stores["s1"]
-		time.Sleep(2 * time.Second) // the pipelines are held
+		time.Sleep(2 * time.Second) // let the pipelines block
 		leader.stream.closePooled()
 		c.close("s3")
 		begun, follower := time.Now(), c.open(c.options("s3", ""))

@@ -43,7 +43,7 @@ func TestRolloutOverAChangeOfLeader(t *testing.T) {
 		c.settle()
 		state := c.leader().State()
 		for node, want := range map[string]uint64{"h1": release, "h2": release - 1} {
-			if got, ok := state.For(state.Apps.Named("web"), node); !ok || got.Release != want {
+			if got, ok := state.For(state.Apps.Get("web"), node); !ok || got.Release != want {
 				t.Errorf("%s runs release %d, want %d", node, got.Release, want)
 			}
 		}

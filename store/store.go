@@ -110,12 +110,12 @@ func Open(o Options) (*Store, error) {
 	if o.Logger == nil {
 		o.Logger = hclog.NewNullLogger()
 	}
-	d, followers := newDisk(), &pipelines{paused: o.OnHeartbeatPause}
+	d, followers := newDisk(), &pipelines{onPause: o.OnHeartbeatPause}
 	log, err := raftlog.Open(raftlog.Options{
 		Dir: o.Dir, ID: o.ID, Cluster: o.Found, Logger: o.Logger.Named("raftlog"), Check: readableCommand,
 		Wrote: func(took time.Duration) {
 			d.wrote(took)
-			followers.wake()
+			followers.wakeAll()
 		},
 	})
 	if err != nil {
@@ -136,8 +136,8 @@ func newStore(o Options, log *raftlog.Log, d *disk) *Store {
 		kept:   make(chan struct{}),
 	}
 	s.feed = newFeed(s.meter)
-	s.catchUp = &catchUp{store: s, current: make(chan struct{})}
-	s.machine = machine{fsm.New(s.catchUp.publish), s.logger}
+	s.catchUp = &catchUp{store: s, caughtUp: make(chan struct{})}
+	s.machine = machine{fsm.New(s.catchUp.publishOrWithhold), s.logger}
 	s.stream = newStream(o, s.meter)
 	s.leader = newLeadership(s, append([]LeaderTask{d.watch}, o.LeaderTasks...))
 	s.leader.firstSettings = o.FirstSettings
@@ -180,8 +180,8 @@ func (s *Store) start(o Options) error {
 		return errors.Join(fmt.Errorf("start raft: %w", err), transport.Close())
 	}
 	s.catchUp.server.Store(s.raft)
-	if kept != nil && s.decidesAlone() {
-		s.catchUp.lead()
+	if kept != nil && s.isProvablyCurrent() {
+		s.catchUp.finishAsLeader()
 	}
 	go s.leader.run()
 	go s.keep(s.feed.watch(context.Background()))
@@ -238,8 +238,8 @@ func (s *Store) close() error {
 	s.mu.Unlock()
 	s.wg.Wait()
 	down := s.raft.Shutdown()
-	s.stream.pipelines.wake()
-	defer s.stream.pipelines.hurryHeartbeats()()
+	s.stream.pipelines.wakeAll()
+	defer s.stream.pipelines.suspendDelays()()
 	s.log.Abort()
 	s.stream.abort()
 	err := down.Error()

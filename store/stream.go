@@ -66,7 +66,7 @@ func (s *stream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Conn,
 	if !ok {
 		return nil, net.ErrClosed
 	}
-	s.pipelines.doubtAll()
+	s.pipelines.markAllSuspect()
 	return tracked, nil
 }
 
@@ -132,7 +132,7 @@ type streamConn struct {
 func (c *streamConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if err != nil && !c.accepted {
-		c.stream.pipelines.doubtAll()
+		c.stream.pipelines.markAllSuspect()
 	}
 	return n, err
 }

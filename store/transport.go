@@ -45,7 +45,8 @@ type transport struct {
 // newTransport reads what peers send; logger is for raft's own lines. Before raft has begun, nobody leads and there are no servers.
 func newTransport(o Options, s *stream, logger hclog.Logger, u *catchUp) *transport {
 	server := &u.server
-	t := &transport{stream: s, may: o.May, server: server, heard: u.heard, logger: logger, own: o.Logger.Named("store"), consume: make(chan raft.RPC), done: make(chan struct{})}
+	t := &transport{stream: s, may: o.May, server: server, heard: u.observeRPC, logger: logger, own: o.Logger.Named("store"),
+		consume: make(chan raft.RPC), done: make(chan struct{})}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: outgoing{s, t.done}, MaxPool: pooledStreams, Timeout: transportTimeout, Logger: logger, MaxRPCsInFlight: requestsInFlight,
 		ServerAddressProvider: addresses{self: Server{ID: o.ID, Addr: o.Addr}, lookup: o.AddrOf, servers: func() []Server { return serversOf(server.Load()) }},

@@ -32,7 +32,7 @@ type member uint64
 
 func newGroup(k *socket) *group {
 	g := &group{k: k}
-	g.Group = reuseport.NewGroup(g, reuseport.Place{App: k.id.app, Key: k.id.key, Keep: k.s.o.Keep, Common: true})
+	g.Group = reuseport.NewGroup(g, reuseport.Config{App: k.id.app, Key: k.id.key, Store: k.s.o.Keep, Shared: true})
 	return g
 }
 
@@ -128,7 +128,7 @@ func (g *group) steer(name func(worker string) (string, bool)) error {
 	var best [buckets]uint64
 	latest := make(map[string]*reuseport.Member[member])
 	for id, m := range g.Members {
-		if as, ready := name(id); ready && (latest[as] == nil || latest[as].Note < m.Note) {
+		if as, ready := name(id); ready && (latest[as] == nil || latest[as].State < m.State) {
 			latest[as] = m
 		}
 	}
@@ -193,7 +193,7 @@ func (k *socket) drain(fd int) {
 func (g *group) end() {
 	g.Lock()
 	defer g.Unlock()
-	g.End()
+	g.CloseLocked()
 	if g.sel != nil {
 		g.sel.close() // the kernel keeps what it uses
 	}

@@ -22,16 +22,16 @@ var someClient = netip.MustParseAddrPort("127.0.0.9:4000")
 // pipeNode is a server on a fake clock. Its peer is a pipe that answers pings.
 type pipeNode struct {
 	*Server
-	bal   *balancer.Balancer
-	table *table
-	dials chan net.Conn
-	heard chan string // the peer's frames, without pings
-	mute  atomic.Bool
+	bal      *balancer.Balancer
+	table    *table
+	dials    chan net.Conn
+	received chan string // the peer's frames, without pings
+	mute     atomic.Bool
 }
 
 func newPipeNode(t *testing.T, o Options) *pipeNode {
 	t.Helper()
-	n := &pipeNode{bal: balancer.New("a"), table: newTable(), dials: make(chan net.Conn, 8), heard: make(chan string, 64)}
+	n := &pipeNode{bal: balancer.New("a"), table: newTable(), dials: make(chan net.Conn, 8), received: make(chan string, 64)}
 	o.Picker, o.Logger = n.bal.Picker, hclog.NewNullLogger()
 	if o.DialPeer == nil {
 		o.DialPeer = n.dial
@@ -57,7 +57,7 @@ func (n *pipeNode) dial(context.Context, string) (net.Conn, error) {
 	go func() {
 		_ = readFrames(far, time.Hour, func(kind byte, number uint32, payload []byte) error {
 			if kind != framePing {
-				n.heard <- string(append(head(kind, number, len(payload)), payload...))
+				n.received <- string(append(head(kind, number, len(payload)), payload...))
 			} else if !n.mute.Load() {
 				_, _ = far.Write(head(framePong, 0, 0))
 			}
@@ -98,11 +98,11 @@ func TestAnswersOfAPeerKeepASessionAlive(t *testing.T) {
 		n.expect(t, time.Second, Stats{Forwarded: 1})
 		open := opening{socketID{app, key}, someClient}.frame(1)
 		for _, want := range [][]byte{open, dataFrame(1, []byte("hi")), head(frameClose, 1, 0)} {
-			if got := <-n.heard; got != string(want) {
+			if got := <-n.received; got != string(want) {
 				t.Errorf("the peer got %q, want %q", got, want)
 			}
 		}
-		for _, want := range []int{1, 0} { // the link is idle for a minute of its own
+		for _, want := range []int{1, 0} { // the link has its own idle timeout of a minute
 			n.expect(t, 50*time.Second, Stats{Forwarded: 1})
 			n.mu.Lock()
 			if len(n.links) != want || len(n.failed) != 0 {
@@ -171,7 +171,7 @@ func TestDatagramsWaitForASlowDialWithinBounds(t *testing.T) {
 			return nil, ctx.Err()
 		}})
 		x := n.session(1)
-		for range queueFrames { // the opening has one place
+		for range queueFrames { // the open frame already takes one queue entry
 			x.way.send(nil)
 		}
 		if n.session(2) != nil {
@@ -182,17 +182,18 @@ func TestDatagramsWaitForASlowDialWithinBounds(t *testing.T) {
 	})
 }
 
-type endedWay struct{ atomic.Bool }
+// fakeUpstream records whether it was closed.
+type fakeUpstream struct{ atomic.Bool }
 
-func (*endedWay) send([]byte) {}
-func (w *endedWay) end()      { w.Store(true) }
+func (*fakeUpstream) send([]byte) {}
+func (w *fakeUpstream) end()      { w.Store(true) }
 
 func TestClosedSessionOfAPeerLingers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newPipeNode(t, Options{})
 		in := &ingress{stream: newStream(n.Server), table: n.table, open: map[uint32]opening{7: {}}}
-		way := new(endedWay)
-		x := &session{s: n.Server, table: n.table, flow: flow{number: 7}, way: way}
+		up := new(fakeUpstream)
+		x := &session{s: n.Server, table: n.table, flow: flow{number: 7}, way: up}
 		n.table.put(x)
 		n.stats.open.Add(1)
 		n.expect(t, 50*time.Second, Stats{Open: 1})
@@ -201,10 +202,10 @@ func TestClosedSessionOfAPeerLingers(t *testing.T) {
 		if err := in.take(frameClose, 7, nil); err != nil || len(in.open) != 0 || n.table.get(x.flow) != nil {
 			t.Errorf("got %v and the openings %v, want the session forgotten", err, in.open)
 		}
-		if n.expect(t, 4*time.Second, Stats{FromPeers: 1}); way.Load() {
+		if n.expect(t, 4*time.Second, Stats{FromPeers: 1}); up.Load() {
 			t.Error("late answers are cut off")
 		}
-		if n.expect(t, time.Second, Stats{FromPeers: 1}); !way.Load() {
+		if n.expect(t, time.Second, Stats{FromPeers: 1}); !up.Load() {
 			t.Error("the way is still open after five seconds")
 		}
 	})

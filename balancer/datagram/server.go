@@ -40,7 +40,7 @@ type Options struct {
 	Keep Keep
 	// Direct lets each worker have a socket of its own, where the kernel can choose among them.
 	Direct bool
-	// Floating returns the floating addresses of the cluster; nil = none. Call FollowFloating when they change.
+	// Floating returns the floating addresses of the cluster; nil = none. Call SyncFloating when they change.
 	Floating func() []netip.Addr
 	// Passed are sessions of a former process, which go on as soon as their socket is served. Their descriptors are the server's.
 	Passed []Passed

@@ -8,7 +8,7 @@ import (
 )
 
 // Keep keeps the sockets of workers open while no node runs.
-type Keep = reuseport.Keep
+type Keep = reuseport.SocketStore
 
 // Share opens a socket for a worker, beside the one that Serve was given, on the same address; it is the caller's. From Steer on the kernel gives it the
 // datagrams of some of the clients, each client's to one worker. It returns nil where workers have a socket in common.

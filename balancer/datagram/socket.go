@@ -54,7 +54,7 @@ func newSocket(s *Server, id socketID, f *os.File, shared bool) (*socket, error)
 	}
 	k := &socket{s: s, id: id, conn: c, raw: raw, shared: shared, table: newTable(), ready: make(chan struct{}, 1), look: make(chan struct{}, 1), closed: make(chan struct{})}
 	k.group = newGroup(k)
-	k.floating.open = make(map[netip.Addr]*net.UDPConn)
+	k.floating.conns = make(map[netip.Addr]*net.UDPConn)
 	return k, nil
 }
 
@@ -192,8 +192,8 @@ func (k *socket) session(client netip.AddrPort, local netip.Addr) *session {
 
 // answer sends to a client, from the address that it spoke to.
 func (k *socket) answer(client netip.AddrPort, oob, payload []byte) {
-	if !k.floating.answered.Load() {
-		k.floating.answered.Store(true)
+	if !k.floating.replied.Load() {
+		k.floating.replied.Store(true)
 	}
 	to := unix.Sockaddr(nil)
 	if client.Addr().Is4() {
@@ -228,14 +228,14 @@ func (k *socket) serve() {
 	if k.shared {
 		k.watching.Go(k.watch)
 	}
-	k.followFloating()
+	k.syncFloating()
 }
 
 // quiet ends reading. What was read is with its worker when it returns, and what was not waits in the socket for another process.
 func (k *socket) quiet() {
 	k.once.Do(func() { close(k.closed) })
-	k.followFloating() // closes them
-	k.watching.Wait()  // it sets the deadline too
+	k.syncFloating()  // closes them
+	k.watching.Wait() // it sets the deadline too
 	_ = k.conn.SetReadDeadline(time.Unix(1, 0))
 	k.reading.Wait()
 }

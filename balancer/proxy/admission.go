@@ -96,7 +96,7 @@ func (c *conn) admit(set *Gate) bool {
 	}
 	c.count = counted
 	if set.Named && !c.local.IsValid() {
-		a := nonblock.Local(c.fd)
+		a := nonblock.LocalAddr(c.fd)
 		c.local = netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 	}
 	return true
@@ -116,7 +116,7 @@ func (l *listener) await(c *conn, set *Gate) {
 		defer func() { <-s.awaited }()
 		h, err := s.awaitHeader(c)
 		if c.introduced(h, err, set) {
-			if c.way.Deadline = time.Now().Add(balancer.Patience); l.wanted() {
+			if c.way.Deadline = time.Now().Add(balancer.ReadyTimeout); l.isHTTP() {
 				c.serveHTTP(l, false)
 				return
 			}

@@ -15,7 +15,7 @@ import (
 func TestEnterGivesBothSlotsBack(t *testing.T) {
 	s := new(Server)
 	s.InitGate(app, Gate{Connections: 2, PerClient: 1})
-	s.InitGate(app, Gate{}) // the first one holds
+	s.InitGate(app, Gate{}) // ignored: the first call wins
 	enter := func(client string) func() { return s.Enter(app, netip.MustParseAddr(client)) }
 	first, same, second, third := enter("2001:db8::1"), enter("2001:db8::2"), enter("127.0.0.1"), enter("127.0.0.2")
 	if first == nil || same != nil || second == nil || third != nil {
@@ -36,7 +36,7 @@ func TestEnterGivesBothSlotsBack(t *testing.T) {
 	}
 }
 
-// Steer and SetGates look a gate up, which creates it, and may do so just before the first listener opens.
+// Looking up an app's gate (its connection limits) creates it, which may happen just before the first listener opens.
 func TestInitGateSetsAGateThatWasOnlyLookedUp(t *testing.T) {
 	s := new(Server)
 	s.gates.of(app)
@@ -55,44 +55,44 @@ func TestGateStatsAddEveryField(t *testing.T) {
 	}
 }
 
-// takenClients passes the clients of all listeners to the test.
-type takenClients struct {
-	pages
+// clientCollector passes the clients of all listeners to the test.
+type clientCollector struct {
+	fakeHTTP
 	clients chan HTTPClient
 }
 
-func (r *takenClients) Serve(v HTTPClient) { r.clients <- v }
+func (r *clientCollector) Serve(v HTTPClient) { r.clients <- v }
 
 func TestHTTPClientHoldsItsSlotsUntilItIsOver(t *testing.T) {
-	b, r := newBench(t), &takenClients{clients: make(chan HTTPClient, 4)}
+	b, r := newBench(t), &clientCollector{clients: make(chan HTTPClient, 4)}
 	r.wants.Store(true)
 	n := b.node("a", Options{Requests: r, Relays: 1})
 	n.srv.SetGates(map[string]Gate{app: {PerClient: 2, Proxied: map[string]bool{key: true}}})
 	const header = "PROXY TCP4 127.0.0.8 127.0.0.9 1000 443\r\n"
-	slots := func(crossing, open int) {
+	awaitSlots := func(relayed, open int) {
 		t.Helper()
-		n.await("the slots are counted", func() bool { return n.srv.Crossing() == crossing && n.srv.GateStats(app).Open == open })
+		n.await("the slots are counted", func() bool { return n.srv.Crossing() == relayed && n.srv.GateStats(app).Open == open })
 	}
 	bad := n.connect()
 	_, _ = io.WriteString(bad, header[:10])
-	slots(1, 1)
+	awaitSlots(1, 1)
 	_, _ = io.WriteString(bad, " nonsense\r\n")
-	slots(0, 0)
+	awaitSlots(0, 0)
 
 	slow := n.connect()
 	_, _ = io.WriteString(slow, header[:10])
-	slots(1, 1)
+	awaitSlots(1, 1)
 	_, _ = io.WriteString(slow, header[10:])
 	var got HTTPClient
 	within(t, "the client's arrival", func() { got = <-r.clients })
-	slots(1, 1)
+	awaitSlots(1, 1)
 	extra := n.connect()
 	_, _ = io.WriteString(extra, header)
 	isReset(t, extra)
-	slots(1, 1)
+	awaitSlots(1, 1)
 	unix.Close(got.FD)
 	got.Over()
-	slots(0, 0)
+	awaitSlots(0, 0)
 	got.FD, got.Over, got.Here = 0, nil, false
 	want := HTTPClient{App: app, Key: key, Client: addrOf("127.0.0.8:1000"), Local: addrOf("127.0.0.9:443")}
 	if !reflect.DeepEqual(got, want) {
@@ -110,7 +110,7 @@ func TestReleaseClosesOneListener(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := n.srv.Listeners.listener(app, key)
+	l := n.srv.Listeners.findListener(app, key)
 	n.srv.Listeners.Release(app, key)
 	within(t, "the listener's end", func() { <-l.done })
 	if got, want := n.srv.Listeners.List(), []Listener{{App: app, Key: "other", Addr: addr}}; !reflect.DeepEqual(got, want) {
@@ -118,17 +118,17 @@ func TestReleaseClosesOneListener(t *testing.T) {
 	}
 }
 
-type warnings struct {
+type warnRecorder struct {
 	hclog.Logger
 	got []any
 }
 
-func (w *warnings) Warn(_ string, kv ...any) { w.got = append(w.got, kv...) }
+func (w *warnRecorder) Warn(_ string, kv ...any) { w.got = append(w.got, kv...) }
 
 func TestLimitedLogCountsWhatItHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l logLimiter
-		var log warnings
+		var log warnRecorder
 		for _, pause := range []time.Duration{0, 0, time.Second - 1, 1, time.Second} {
 			time.Sleep(pause)
 			l.warn(&log, "full")

@@ -11,27 +11,27 @@ import (
 	"meshnode/balancer/proxy/forward"
 )
 
-// When more connections cross than lines are kept, who waits has the line that another one leaves: a rush is not spent on handshakes.
+// When forwarded connections outnumber the pooled peer streams, waiting clients reuse freed streams instead of each paying for a handshake.
 func TestRushTakesTheLinesThatAreThere(t *testing.T) {
 	b := newBench(t)
 	var dials atomic.Int64
 	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
 		dials.Add(1)
-		time.Sleep(10 * time.Millisecond) // what a handshake takes
+		time.Sleep(10 * time.Millisecond) // simulates the handshake
 		return b.dial(ctx, node)
 	}})
 	m := b.node("b", Options{})
 	n.hears("b")
 	m.workers(b.listening("w1", saying("w1")))
 	const clients, each = 256, 8
-	n.crowd(t, clients, each)
+	n.runClients(t, clients, each)
 	t.Logf("%d dials for %d connections", dials.Load(), clients*each)
 	if k := dials.Load(); k > clients*3/2 {
 		t.Errorf("%d lines were dialed for %d clients at a time", k, clients)
 	}
 }
 
-// Whoever waits for a place among the dials to a peer that cannot be reached is served elsewhere, and does not have to find that out as well.
+// Clients queued to dial an unreachable peer are served elsewhere, without each having to fail a dial first.
 func TestNobodyWaitsBehindDialsThatFail(t *testing.T) {
 	b := newBench(t)
 	var dials atomic.Int64
@@ -68,7 +68,7 @@ func TestBurstOutlastsThePatience(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes longer than the patience")
 	}
-	const handshake = forward.AnswerLimit / 2
+	const handshake = forward.ResponseTimeout / 2
 	b := newBench(t)
 	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
 		time.Sleep(handshake) // a slow handshake is the case under test
@@ -77,7 +77,7 @@ func TestBurstOutlastsThePatience(t *testing.T) {
 	m := b.node("b", Options{})
 	n.hears("b")
 	m.workers(b.listening("w1", echo))
-	clients := make([]*net.TCPConn, dialsMost*int((balancer.Patience+time.Second)/handshake))
+	clients := make([]*net.TCPConn, dialsMost*int((balancer.ReadyTimeout+time.Second)/handshake))
 	for i := range clients {
 		clients[i] = n.connect()
 	}

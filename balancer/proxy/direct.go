@@ -18,7 +18,7 @@ type Accepts struct {
 // (Heard) on, the kernel gives it the connections that would be served here anyway, without the node's doing. It returns nil where the
 // worker is to be given its connections one by one.
 func (ls *ListenerSet) Share(app, key, worker string) *os.File {
-	l := ls.listener(app, key)
+	l := ls.findListener(app, key)
 	if l == nil || !ls.server.direct.Load() {
 		return nil
 	}
@@ -43,12 +43,12 @@ func (s *Server) notShared(app, worker string, err error) {
 // Rejoin goes on with the listening socket that a worker has from a former run of the node. False means that the worker has one, and must not
 // accept from it any more.
 func (s *Server) Rejoin(app, key, worker string) bool {
-	l := s.Listeners.listener(app, key)
+	l := s.Listeners.findListener(app, key)
 	if l == nil {
 		return true
 	}
 	if !s.direct.Load() {
-		return !l.group.Forgo(worker)
+		return !l.group.DiscardStored(worker)
 	}
 	had, err := l.group.Rejoin(worker)
 	if err != nil {
@@ -60,7 +60,7 @@ func (s *Server) Rejoin(app, key, worker string) bool {
 
 // Unshare says that a worker has closed its listening socket: what waits in it comes to the node.
 func (ls *ListenerSet) Unshare(app, key, worker string) {
-	if l := ls.listener(app, key); l != nil {
+	if l := ls.findListener(app, key); l != nil {
 		l.group.Remove(worker)
 	}
 }
@@ -107,7 +107,7 @@ func (ls *ListenerSet) Steer(app string) {
 	for _, l := range ls.listenersOf(app) {
 		room := all
 		switch {
-		case set.guards(l.key) || l.wanted():
+		case set.guards(l.key) || l.isHTTP():
 			room = 0
 		case l.home.Load():
 			room = p.RoomAtHome(time.Now())

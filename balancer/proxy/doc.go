@@ -16,7 +16,7 @@
 //
 // Files in reading order:
 //   - server.go, listeners.go, ports.go, workers.go, stats.go: the server, its listeners, its workers and its counters
-//   - listener.go, requests.go, sharedport.go: accepting in a goroutine, on the loop, and from the port of all sites
+//   - listener.go, accept.go, sharedport.go: accepting in a goroutine, on the loop, and from the port of all sites
 //   - gate.go, admission.go, header.go: limits on clients, and the PROXY protocol
 //   - place.go, wait.go: a connection's states until a target takes it
 //   - handoff.go, relay.go, tracked.go: to a local worker

@@ -10,13 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const wordsMost = 2 << 10 // room for the first words (bytes)
+const maxEarlyData = 2 << 10 // bytes
 
 const page = "GET / HTTP/1.1\r\nHost: a\r\n\r\n"
 
-// Only a whole request that may be made twice goes with the question, and it stays in the client's socket until a peer has taken the connection.
+// Only a complete, repeatable HTTP request is sent early, together with the forward request. It stays in the client's socket until a peer
+// has accepted the connection.
 func TestFirstWords(t *testing.T) {
-	for name, test := range map[string]struct{ says, goes string }{
+	for name, test := range map[string]struct{ sent, want string }{
 		"a page":               {page, page},
 		"a head":               {"HEAD / HTTP/1.0\r\n\r\n", "HEAD / HTTP/1.0\r\n\r\n"},
 		"nothing yet":          {"", ""},
@@ -25,38 +26,39 @@ func TestFirstWords(t *testing.T) {
 		"a form behind a page": {page + "POST / HTTP/1.1\r\n\r\n", ""},
 		"a form":               {"POST / HTTP/1.1\r\nHost: a\r\n\r\n", ""},
 		"another protocol":     {"*1\r\n$4\r\nPING\r\n\r\n", ""},
-		"too much":             {"GET /" + strings.Repeat("a", wordsMost) + " HTTP/1.1\r\n\r\n", ""},
+		"too much":             {"GET /" + strings.Repeat("a", maxEarlyData) + " HTTP/1.1\r\n\r\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client := attemptWith(t, test.says)
-			if got := client.FirstWords(make([]byte, wordsMost)); string(got) != test.goes {
-				t.Errorf("%q goes, want %q", got, test.goes)
+			client := attemptWith(t, test.sent)
+			if got := client.FirstWords(make([]byte, maxEarlyData)); string(got) != test.want {
+				t.Errorf("%q goes, want %q", got, test.want)
 			}
-			b := make([]byte, 2*wordsMost)
-			if n, _ := unix.Read(client.c.fd, b); string(b[:max(n, 0)]) != test.says {
+			b := make([]byte, 2*maxEarlyData)
+			if n, _ := unix.Read(client.c.fd, b); string(b[:max(n, 0)]) != test.sent {
 				t.Errorf("%q is left", b[:max(n, 0)])
 			}
 		})
 	}
 }
 
-// Whoever serves a client has its request once and whole, though it goes with each question: to a peer that refuses, to one whose worker is busy, and on new streams.
+// The worker receives each HTTP request exactly once and complete, although a copy goes with every forward request: to a peer that refuses,
+// to a peer whose worker is busy, and on new streams.
 func TestRequestsGoWithTheQuestion(t *testing.T) {
 	b := newBench(t)
 	yes := func(string) bool { return true }
 	n := b.node("a", Options{Reuses: func(string) bool { return true }, Eager: yes})
 	b.node("full", Options{})
 	m := b.node("good", Options{})
-	asked := make(chan string, 1000)
+	received := make(chan string, 1000)
 	m.workers(b.listening("w1", func(c net.Conn) {
 		got := make([]byte, len(page)+1)
 		k, _ := io.ReadAtLeast(c, got, len(page))
-		asked <- string(got[:k])
+		received <- string(got[:k])
 		_, _ = c.Write([]byte("w1"))
 	}))
 	const clients = 200
 	waiting := make([]*net.TCPConn, clients)
-	for i := range waiting { // they have spoken before anybody is there to take them
+	for i := range waiting { // all clients send before any target exists
 		waiting[i] = n.connect()
 		if _, err := waiting[i].Write([]byte(page)); err != nil {
 			t.Fatal(err)
@@ -68,21 +70,21 @@ func TestRequestsGoWithTheQuestion(t *testing.T) {
 		if got, err := io.ReadAll(c); err != nil || string(got) != "w1" {
 			t.Fatalf("client %d: got %q, %v", i, got, err)
 		}
-		if got := <-asked; got != page {
+		if got := <-received; got != page {
 			t.Fatalf("asked for %q", got)
 		}
 		c.Close()
 	}
 	n.idle()
-	if len(asked) > 0 {
-		t.Errorf("%d requests were made twice", len(asked))
+	if len(received) > 0 {
+		t.Errorf("%d requests were made twice", len(received))
 	}
-	spoke := &n.listener().options.speaksFirst.row
-	if spoke.Load() == 0 {
+	streak := &n.listener().options.clientFirst.count
+	if streak.Load() == 0 {
 		t.Error("no request went with a question")
 	}
-	// Once clients are expected to speak first, the kernel waits for that. One that says nothing is served all the same.
-	spoke.Store(habitual)
+	// Once clients are expected to send first, the kernel defers the accept until data arrives. A silent client is still served.
+	streak.Store(clientFirstThreshold)
 	m.workers(b.listening("w2", func(c net.Conn) { _, _ = c.Write([]byte("welcome")) }))
 	for range 3 {
 		if got, err := io.ReadAll(n.connect()); err != nil || string(got) != "welcome" {
@@ -91,7 +93,7 @@ func TestRequestsGoWithTheQuestion(t *testing.T) {
 	}
 }
 
-// listener is the node's only one.
+// listener returns the node's only listener.
 func (n *tnode) listener() *listener {
 	n.srv.Listeners.mu.Lock()
 	defer n.srv.Listeners.mu.Unlock()
@@ -101,27 +103,27 @@ func (n *tnode) listener() *listener {
 	return nil
 }
 
-// Clients are expected to speak first once many have, and for long not after one that did not.
+// Clients are expected to send first once many have done so. One silent client turns this off for a long time.
 func TestHabit(t *testing.T) {
-	var h speaksFirst
+	var h clientFirstDetector
 	at := time.Unix(1_800_000_000, 0)
-	for range habitual - 1 {
-		h.note(true, at)
-		h.note(false, at) // nobody has waited for it
+	for range clientFirstThreshold - 1 {
+		h.recordClient(true, at)
+		h.recordClient(false, at) // ignored: accepts are not deferred yet
 	}
-	if h.speaks() {
+	if h.isExpected() {
 		t.Error("too early")
 	}
-	h.note(true, at)
-	h.note(false, at.Add(time.Second)) // it came before the kernel was told
-	if !h.speaks() {
+	h.recordClient(true, at)
+	h.recordClient(false, at.Add(time.Second)) // connected before accepts were deferred
+	if !h.isExpected() {
 		t.Error("they are not expected to speak")
 	}
-	h.note(false, at.Add(3*time.Second))
-	for range habitual {
-		h.note(true, at.Add(4*time.Second))
+	h.recordClient(false, at.Add(3*time.Second))
+	for range clientFirstThreshold {
+		h.recordClient(true, at.Add(4*time.Second))
 	}
-	if h.speaks() {
+	if h.isExpected() {
 		t.Error("soon after a client that waited to be spoken to")
 	}
 }

@@ -42,7 +42,7 @@ type member struct {
 
 func newGroup(l *listener) *group {
 	g := &group{l: l}
-	g.Group = reuseport.NewGroup(g, reuseport.Place{App: l.app, Key: l.key, Keep: l.s.o.Keep})
+	g.Group = reuseport.NewGroup(g, reuseport.Config{App: l.app, Key: l.key, Store: l.s.o.Keep})
 	return g
 }
 
@@ -72,7 +72,7 @@ func (g *group) found(sel *selector) error {
 	if err := unix.SetsockoptInt(own, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1); err != nil {
 		return err
 	}
-	fd, err := g.Beside()
+	fd, err := g.OpenSibling()
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (g *group) Leave(m *reuseport.Member[member], over func()) bool {
 	if err := g.sel.write(t); err != nil {
 		g.l.s.log.Warn("the kernel's choice of workers is out of date", "app", g.l.app, "err", err)
 	}
-	r := m.Note.rescue
+	r := m.State.rescue
 	if r == nil {
 		r = g.accept(m.FD)
 	}
@@ -129,7 +129,7 @@ func (g *group) hear(worker string, taken uint64, held bool, now time.Time) {
 	if w == nil {
 		return
 	}
-	m := &w.Note
+	m := &w.State
 	given, err := g.sel.assigned()
 	if err != nil {
 		return
@@ -173,7 +173,7 @@ func (g *group) credit(to *balancer.Picker) {
 		return // it is as old as the last report
 	}
 	for id, m := range g.Members {
-		to.SetComing(id, max(int(m.Note.over(given[m.Slot])), 0), m.Note.waits, time.Now())
+		to.SetComing(id, max(int(m.State.over(given[m.Slot])), 0), m.State.waits, time.Now())
 	}
 }
 
@@ -193,14 +193,14 @@ func (g *group) steer(room int, ready func(worker string) bool, open func(worker
 		t.Slots[i] = selectorSlot{shut, uint32(i)}
 	}
 	for _, m := range g.Members {
-		if m.Note.held {
+		if m.State.held {
 			room = min(room, 0)
 		}
 	}
 	var loads []int
 	for id, w := range g.Members {
 		t.N = max(t.N, uint32(w.Slot+1))
-		well, m := room != balancer.Overloaded && ready(id), &w.Note
+		well, m := room != balancer.Overloaded && ready(id), &w.State
 		if well && m.heard {
 			n := open(id)
 			loads = append(loads, n)
@@ -270,11 +270,11 @@ func (g *group) end() {
 	g.Lock()
 	defer g.Unlock()
 	for _, m := range g.Members {
-		if m.Note.rescue != nil {
-			m.Note.rescue.leave()
+		if m.State.rescue != nil {
+			m.State.rescue.leave()
 		}
 	}
-	g.End()
+	g.CloseLocked()
 	if g.sel != nil {
 		_ = g.sel.close() // the kernel keeps what it uses
 	}

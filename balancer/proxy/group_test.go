@@ -200,14 +200,14 @@ func TestDriftIsForgotten(t *testing.T) {
 	y.accept()
 	x.accept()
 	n.ready(x, y)
-	g := n.srv.Listeners.listener(app, key).group
+	g := n.srv.Listeners.findListener(app, key).group
 	for i, m := range []string{"x", "y"} {
 		now := time.Now()
 		for k := range 3 {
 			g.hear(m, 0, false, now.Add(time.Duration(k)*driftWindow))
 		}
-		if want := int64(8 - 8*i); g.Members[m].Note.drift != want {
-			t.Errorf("%s: drift %d, want %d", m, g.Members[m].Note.drift, want)
+		if want := int64(8 - 8*i); g.Members[m].State.drift != want {
+			t.Errorf("%s: drift %d, want %d", m, g.Members[m].State.drift, want)
 		}
 	}
 }
@@ -316,7 +316,7 @@ func TestFadingDoorRefuses(t *testing.T) {
 	n.names(2)
 	x.ln.Close()
 	n.srv.Listeners.Unshare(app, key, "x")
-	l := n.srv.Listeners.listener(app, key)
+	l := n.srv.Listeners.findListener(app, key)
 	n.srv.Listeners.StopAccepting()
 	c, err := net.DialTimeout("tcp", l.bound.String(), 5*time.Second)
 	if !errors.Is(err, syscall.ECONNREFUSED) {
@@ -333,12 +333,12 @@ func TestFadingDoorRefuses(t *testing.T) {
 func TestStopWhileAGroupIsBusy(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
-	g := n.srv.Listeners.listener(app, key).group
+	g := n.srv.Listeners.findListener(app, key).group
 	g.Lock()
 	defer g.Unlock()
 	b.wg.Go(n.srv.Listeners.StopAccepting)
 	within(t, "the server's lock during a stop", func() {
-		for n.srv.Listeners.listener(app, key) != nil {
+		for n.srv.Listeners.findListener(app, key) != nil {
 			runtime.Gosched()
 		}
 	})
@@ -347,8 +347,8 @@ func TestStopWhileAGroupIsBusy(t *testing.T) {
 // The node accepts in place of a blocked worker. Connections to a loopback port must stay on this server then too.
 func TestStandInKeepsConnectionsLocal(t *testing.T) {
 	n := newBench(t).node("a", Options{})
-	n.srv.Listeners.Home(app, key)
-	l := n.srv.Listeners.listener(app, key)
+	n.srv.Listeners.PreferLocal(app, key)
+	l := n.srv.Listeners.findListener(app, key)
 	standIn := l.group.accept(l.number())
 	defer standIn.leave()
 	if standIn.scope() != preferLocal {

@@ -22,7 +22,7 @@ func (s *Server) handOff(c *conn, r balancer.PickResult, w Worker) bool {
 			return
 		}
 		if o == Lost { // its time went by while it waited behind a worker that is gone now
-			c.way.Deadline = time.Now().Add(balancer.Patience)
+			c.way.Deadline = time.Now().Add(balancer.ReadyTimeout)
 		}
 		c.again(r, false)
 		s.later(c)
@@ -37,7 +37,7 @@ func (s *Server) handOff(c *conn, r balancer.PickResult, w Worker) bool {
 // shown is a client's address in the form in which the listener's own socket has it: an app that takes both families sees ::ffff:1.2.3.4, by
 // whichever server the client comes.
 func (c *conn) shown(client netip.AddrPort) netip.AddrPort {
-	l := c.s.Listeners.listener(c.app, c.key)
+	l := c.s.Listeners.findListener(c.app, c.key)
 	if l == nil || !client.Addr().Is4() || !l.bound.Addr().Is6() {
 		return client
 	}
@@ -87,7 +87,7 @@ func (s *Server) dialWorker(c *conn, r balancer.PickResult, w Worker) bool {
 	if ok {
 		s.backlogs.dialed(w, dialedConn{c: c, r: r, path: p})
 	}
-	track(c, w, worker.FD)
+	trackSockets(c, w, worker.FD)
 	s.taken(c, r, worker)
 	return true
 }
@@ -95,7 +95,7 @@ func (s *Server) dialWorker(c *conn, r balancer.PickResult, w Worker) bool {
 // nearby has a worker on this server take c if that needs no waiting: then neither a goroutine nor Go's poller has a part in it. False means that c is as it was,
 // and its claim too.
 func (c *conn) nearby(r balancer.PickResult, w Worker) bool {
-	n, ok := w.(Near)
+	n, ok := w.(AddressedWorker)
 	if !ok || !n.Addr().Addr().IsLoopback() || w.Header() != 0 || !c.takeRoom() {
 		return false
 	}
@@ -105,7 +105,7 @@ func (c *conn) nearby(r balancer.PickResult, w Worker) bool {
 	}
 	r.Taken()
 	c.s.backlogs.dialed(w, dialedConn{c: c, r: r, path: sockdiag.Path{Worker: n.Addr(), Ours: ours}})
-	track(c, w, fd)
+	trackSockets(c, w, fd)
 	c.s.taken(c, r, relay.Side{FD: fd})
 	return true
 }

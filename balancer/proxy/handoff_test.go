@@ -90,8 +90,8 @@ func TestNobodyServesMeansReset(t *testing.T) {
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
 	}
-	if d := time.Since(begun); d < balancer.Patience/2 || d > 2*balancer.Patience {
-		t.Errorf("refused after %v, patience is %v", d, balancer.Patience)
+	if d := time.Since(begun); d < balancer.ReadyTimeout/2 || d > 2*balancer.ReadyTimeout {
+		t.Errorf("refused after %v, patience is %v", d, balancer.ReadyTimeout)
 	}
 	// Those behind it do not wait as long again.
 	begun = time.Now()
@@ -104,7 +104,7 @@ func TestNobodyServesMeansReset(t *testing.T) {
 	if !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("got %v, want a reset", err)
 	}
-	if d := time.Since(begun); d > balancer.Patience/2 {
+	if d := time.Since(begun); d > balancer.ReadyTimeout/2 {
 		t.Errorf("the second was refused after %v, want at once", d)
 	}
 	// And as soon as there is a worker all is well again.

@@ -9,13 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kept outlives nodes, as the keeper does.
-type kept struct {
+// fakeKeeper holds sockets across node restarts, as the keeper (the node's parent process) does.
+type fakeKeeper struct {
 	mu  sync.Mutex // guards fds
 	fds map[string]int
 }
 
-func (k *kept) Take(app, key string) (int, bool) {
+func (k *fakeKeeper) Take(app, key string) (int, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	fd, ok := k.fds[app+"/"+key]
@@ -25,14 +25,14 @@ func (k *kept) Take(app, key string) (int, bool) {
 	return fd, ok
 }
 
-func (k *kept) Hold(app, key string, fd int) {
+func (k *fakeKeeper) Hold(app, key string, fd int) {
 	k.Drop(app, key)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.fds[app+"/"+key], _ = unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 }
 
-func (k *kept) Drop(app, key string) {
+func (k *fakeKeeper) Drop(app, key string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if fd, ok := k.fds[app+"/"+key]; ok {
@@ -41,18 +41,18 @@ func (k *kept) Drop(app, key string) {
 	}
 }
 
-func (k *kept) names() []string {
+func (k *fakeKeeper) names() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Sorted(maps.Keys(k.fds))
 }
 
-// TestOwnListenersOutliveTheNode: a worker goes on with its own listening socket under the next node, unless that wants to place all connections itself.
+// A worker keeps its own listening socket under the next node, unless that node distributes all connections itself.
 func TestOwnListenersOutliveTheNode(t *testing.T) {
 	for name, direct := range map[string]bool{"by itself": true, "one by one": false} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t)
-			k := &kept{fds: make(map[string]int)}
+			k := &fakeKeeper{fds: make(map[string]int)}
 			n := b.node("one", Options{Direct: true, Keep: k})
 			x := n.sharing("x")
 			x.accept()

@@ -18,7 +18,7 @@ import (
 )
 
 // Keep keeps listening sockets open while no node runs: what comes in waits in their backlog.
-type Keep = reuseport.Keep
+type Keep = reuseport.SocketStore
 
 // drainBacklog is how many connections are taken from the backlog of a listener that stops (count): all that the kernel keeps by
 // default. Without a bound a busy listener would never end.
@@ -137,7 +137,7 @@ func (l *listener) accept() {
 	defer close(l.done)
 	defer l.closeAll()
 	if l.loop != nil {
-		l.attend()
+		l.acceptOnLoop()
 	}
 	for left := drainBacklog; left > 0; {
 		if l.left.Load() {
@@ -191,7 +191,7 @@ func (l *listener) closeAll() {
 // serve places a connection. What waits for a target is bounded for all of a listener's connections together: those behind one that
 // was refused do not wait as long again, one after the other, but are refused at once until there is a target.
 func (l *listener) serve(fd int, client netip.AddrPort) {
-	if l.wanted() {
+	if l.isHTTP() {
 		l.acceptHTTP(fd, client, false)
 		return
 	}
@@ -227,7 +227,7 @@ func (l *listener) place(c *conn) {
 	if !l.dry.IsZero() {
 		c.way = newWay(l.dry)
 	}
-	came := c.way.Came
+	came := c.way.ArrivedAt
 	l.follow(came, c.placeOrWait())
 }
 
@@ -241,7 +241,7 @@ func (l *listener) follow(came time.Time, p placement) {
 			if l.passed.Load() {
 				select {
 				case p.refused = <-p.pause:
-				case <-time.After(balancer.Patience):
+				case <-time.After(balancer.ReadyTimeout):
 				}
 			}
 		}

@@ -12,7 +12,7 @@ import (
 
 // ListenerSet holds the listening sockets of all apps on this server.
 type ListenerSet struct {
-	server  *Server    // serves their clients
+	server  *Server
 	opening sync.Mutex // held while a listener is opened
 
 	mu        sync.Mutex // guards all below
@@ -22,27 +22,27 @@ type ListenerSet struct {
 
 type listenerID struct{ app, key string }
 
-// Listen opens addr ("host:port", or ":port" for every address; network "tcp", or "tcp6" for IPv6 alone) for an app, and returns the address
-// that was bound. key names the listener to the app's workers and on every node. A second call with the same app and key returns the first call's address.
-// Errors: syscall.EADDRINUSE and the like, wrapped.
+// Listen opens a listener for an app and returns the bound address. addr is "host:port", or ":port" for all addresses; network is "tcp", or
+// "tcp6" for IPv6 only. key identifies the listener to the app's workers and on every node. A second call with the same app and key returns
+// the first call's address. Errors wrap system errors such as syscall.EADDRINUSE.
 func (ls *ListenerSet) Listen(app, key, network, addr string) (netip.AddrPort, error) {
-	// One at a time, without the lock of the data path: a name may have to be resolved.
+	// Opening may resolve a host name, so it must not hold mu, which the data path needs.
 	ls.opening.Lock()
 	defer ls.opening.Unlock()
-	if l := ls.listener(app, key); l != nil {
+	if l := ls.findListener(app, key); l != nil {
 		return l.bound, nil
 	}
-	l, err := ls.open(listenerID{app, key}, network, addr)
+	l, err := ls.inheritOrOpen(listenerID{app, key}, network, addr)
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("listen on %s for %s: %w", addr, app, err)
 	}
-	return l.begin()
+	return l.startAccepting()
 }
 
-// begin has a new listener accept, and adds it to those of its server.
-func (l *listener) begin() (netip.AddrPort, error) {
+// startAccepting starts a new listener and registers it with the server and with Keep, which holds sockets open across restarts.
+func (l *listener) startAccepting() (netip.AddrPort, error) {
 	s, app, key := l.s, l.app, l.key
-	l.toLoop()
+	l.moveToLoop()
 	if !s.start(l.accept) {
 		l.file.Close()
 		if l.loop != nil {
@@ -62,8 +62,8 @@ func (l *listener) begin() (netip.AddrPort, error) {
 	return l.bound, nil
 }
 
-// open takes over the listener's socket from a former run of the node, or opens a new one.
-func (ls *ListenerSet) open(id listenerID, network, addr string) (*listener, error) {
+// inheritOrOpen takes over the listener's socket from a previous run of the node, or opens a new one.
+func (ls *ListenerSet) inheritOrOpen(id listenerID, network, addr string) (*listener, error) {
 	if ls.server.o.Keep != nil {
 		if fd, ok := ls.server.o.Keep.Take(id.app, id.key); ok {
 			l, err := inheritListener(ls.server, id, fd)
@@ -74,14 +74,14 @@ func (ls *ListenerSet) open(id listenerID, network, addr string) (*listener, err
 		}
 	}
 	l, err := openListener(ls.server, id, network, addr, false)
-	if errors.Is(err, unix.EADDRINUSE) && ls.makeWay(id.app, addr) {
+	if errors.Is(err, unix.EADDRINUSE) && ls.sharePort(id.app, addr) {
 		return openListener(ls.server, id, network, addr, true)
 	}
 	return l, err
 }
 
-// Unlisten closes an app's listener; "" closes all of the app's. The clients in its backlog are still served.
-// It waits until the port is free, but no longer than releaseLimit.
+// Unlisten closes an app's listener, or all its listeners if key is "". Clients in the backlog are still served. It waits up to
+// releaseLimit for the port to become free.
 func (ls *ListenerSet) Unlisten(app, key string) {
 	var stopped []*listener
 	ls.mu.Lock()
@@ -95,21 +95,21 @@ func (ls *ListenerSet) Unlisten(app, key string) {
 	awaitClosed(stopped...)
 }
 
-// stopListener ends a listener for good. The lock is held.
+// stopListener stops a listener permanently. The caller holds ls.mu.
 func (ls *ListenerSet) stopListener(id listenerID, l *listener) {
-	ls.forgetListener(id)
+	ls.removeListener(id)
 	l.stop()
 }
 
-func (ls *ListenerSet) forgetListener(id listenerID) {
+func (ls *ListenerSet) removeListener(id listenerID) {
 	if ls.server.o.Keep != nil {
-		ls.server.o.Keep.Drop(id.app, id.key) // before its backlog is served: what came in after that would never be
+		ls.server.o.Keep.Drop(id.app, id.key) // before draining the backlog, or later clients would never be served
 	}
 	delete(ls.listeners, id)
 }
 
-// LetGoOf leaves the listeners of the apps that match to a successor, ahead of LetGo. Those of the sites belong to the app "".
-func (ls *ListenerSet) LetGoOf(match func(app string) bool) {
+// HandOver leaves the matching apps' listeners to the next node process, ahead of Server.LetGo. Site listeners have the app "".
+func (ls *ListenerSet) HandOver(match func(app string) bool) {
 	ls.mu.Lock()
 	all := maps.Clone(ls.listeners)
 	maps.DeleteFunc(all, func(id listenerID, _ *listener) bool { return !match(id.app) })
@@ -124,30 +124,30 @@ func (ls *ListenerSet) LetGoOf(match func(app string) bool) {
 	}
 }
 
-// StopAccepting closes all listeners, within fadeTime; open connections go on. It does not block. Workers must accept nothing by themselves any more.
+// StopAccepting closes all listeners within fadeTime, without blocking; connections stay open. Workers must stop accepting first.
 func (ls *ListenerSet) StopAccepting() { ls.StopAcceptingFor(func(string) bool { return true }) }
 
-// StopAcceptingFor is StopAccepting for the listeners of the apps that match. Those of the sites belong to the app "".
+// StopAcceptingFor is like StopAccepting, but only for the matching apps. Site listeners have the app "".
 func (ls *ListenerSet) StopAcceptingFor(match func(app string) bool) {
 	ls.mu.Lock()
 	all := maps.Clone(ls.listeners)
 	maps.DeleteFunc(all, func(id listenerID, _ *listener) bool { return !match(id.app) })
 	for id := range all {
-		ls.forgetListener(id)
+		ls.removeListener(id)
 	}
 	ls.mu.Unlock()
 	for _, l := range all {
-		l.fade() // it takes the group's lock, which comes before the server's
+		l.fade() // graceful stop; takes the group's lock, which precedes ls.mu in lock order
 	}
 }
 
-func (ls *ListenerSet) listener(app, key string) *listener {
+func (ls *ListenerSet) findListener(app, key string) *listener {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	return ls.listeners[listenerID{app, key}]
 }
 
-// listenersOf lists an app's listeners; of all apps with "".
+// listenersOf returns an app's listeners, or all listeners if app is "".
 func (ls *ListenerSet) listenersOf(app string) []*listener {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -160,7 +160,7 @@ func (ls *ListenerSet) listenersOf(app string) []*listener {
 	return out
 }
 
-// close stops all listeners, also one that is being opened.
+// close stops all listeners, including one that is still being opened.
 func (ls *ListenerSet) close() {
 	ls.mu.Lock()
 	ls.closed = true

@@ -13,41 +13,41 @@ import (
 	"meshnode/balancer/proxy/handshake"
 )
 
-// asker is a connection of no client, for which a peer is asked.
-type asker struct{ ended chan error }
+// fakeClient lets a test send a forward request without a real client connection.
+type fakeClient struct{ ended chan error }
 
-func (asker) Preamble() handshake.Preamble { return handshake.Preamble{App: app, Key: key} }
-func (asker) FirstWords([]byte) []byte     { return nil }
-func (asker) HasRequest() bool             { return false }
-func (asker) Slow(bool)                    {}
-func (asker) Heard(bool, time.Duration)    {}
-func (asker) Answers() bool                { return false }
+func (fakeClient) Preamble() handshake.Preamble { return handshake.Preamble{App: app, Key: key} }
+func (fakeClient) FirstWords([]byte) []byte     { return nil }
+func (fakeClient) HasRequest() bool             { return false }
+func (fakeClient) Slow(bool)                    {}
+func (fakeClient) Heard(bool, time.Duration)    {}
+func (fakeClient) Answers() bool                { return false }
 
-// Ended implements forward.Client. The connection is not needed.
-func (a asker) Ended(to forward.Stream, err error) {
+// Ended reports the outcome, and closes the stream if the peer has accepted.
+func (c fakeClient) Ended(to forward.Stream, err error) {
 	if err == nil {
 		to.Close()
 	}
-	a.ended <- err
+	c.ended <- err
 }
 
-// asks asks a peer whether it takes a connection, and returns what came of it.
-func (n *tnode) asks(peer string, within time.Duration) error {
-	a := asker{make(chan error, 1)}
-	if q := n.srv.transport.peers.Request(peer, forward.Deadline{Until: time.Now().Add(within)}, time.Minute, a); !q.OverIdle() {
-		q.OverNew()
+// requestForward asks a peer to accept a connection and returns the outcome.
+func (n *tnode) requestForward(peer string, timeout time.Duration) error {
+	a := fakeClient{make(chan error, 1)}
+	if q := n.srv.transport.peers.NewRequest(peer, forward.Deadline{Until: time.Now().Add(timeout)}, time.Minute, a); !q.SendOnIdle() {
+		q.SendOnNew()
 	}
 	return <-a.ended
 }
 
-// TestStuckPeer has a worker that never answers: the peer is there, so it is not ejected, and its claim lasts as long as the offer.
+// A peer whose worker never responds refuses rather than fails, and counts the connection as load while the offer is open.
 func TestStuckPeer(t *testing.T) {
 	b := newBench(t)
 	n, m := b.node("a", Options{}), b.node("b", Options{})
 	mute := b.passing("mute", func() Outcome { return 0 }, nil)
 	m.workers(mute)
 	n.hears("b")
-	if err := n.asks("b", 2*forward.AnswerLimit); !errors.Is(err, forward.ErrRefused) {
+	if err := n.requestForward("b", 2*forward.ResponseTimeout); !errors.Is(err, forward.ErrRefused) {
 		t.Errorf("got %v", err)
 	}
 	if m.bal.Picker(app).Open("mute") != 1 {
@@ -57,7 +57,7 @@ func TestStuckPeer(t *testing.T) {
 	m.idle()
 }
 
-// TestRefusalCostsNoStream asks a peer again and again that has no worker, and at last one.
+// Repeated refusals by a peer without workers, and the success that follows, reuse the open streams.
 func TestRefusalCostsNoStream(t *testing.T) {
 	for name, signs := range map[string]bool{"bare": false, "signed": true} {
 		t.Run(name, func(t *testing.T) {
@@ -70,12 +70,12 @@ func TestRefusalCostsNoStream(t *testing.T) {
 			}}), b.node("b", Options{})
 			m.bal.Picker(app)
 			for range 20 {
-				if err := n.asks("b", limit); !errors.Is(err, forward.ErrRefused) {
+				if err := n.requestForward("b", limit); !errors.Is(err, forward.ErrRefused) {
 					t.Fatalf("got %v", err)
 				}
 			}
 			m.workers(b.listening("w1", saying("w1")))
-			if err := n.asks("b", limit); err != nil {
+			if err := n.requestForward("b", limit); err != nil {
 				t.Errorf("a worker has come: %v", err)
 			}
 			if d := dials.Load(); d > 3 {
@@ -86,7 +86,7 @@ func TestRefusalCostsNoStream(t *testing.T) {
 	}
 }
 
-// TestHedgesAreBounded has so many connections asked for twice that no other may be.
+// No connection is offered to a second target (hedged) once the budget for hedging is used up.
 func TestHedgesAreBounded(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
@@ -100,7 +100,7 @@ func TestHedgesAreBounded(t *testing.T) {
 	}
 }
 
-// TestForgedAnswerIsAFailure has a peer that cannot sign.
+// An unsigned response is rejected on a stream that requires signatures.
 func TestForgedAnswerIsAFailure(t *testing.T) {
 	b := newBench(t)
 	m := b.node("b", Options{}) // does not sign
@@ -115,7 +115,7 @@ func TestForgedAnswerIsAFailure(t *testing.T) {
 	if _, err := c.Write(handshake.Preamble{App: app, Key: key}.Append(nil)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Write(make([]byte, 64)); err != nil { // what would be a signature, and bytes of a client
+	if _, err := c.Write(make([]byte, 64)); err != nil { // stands in for a signature and client data
 		t.Fatal(err)
 	}
 	if a, err := readAnswer(c, 0); !errors.Is(err, handshake.ErrForged) && !errors.Is(err, io.ErrUnexpectedEOF) && err == nil {
@@ -124,7 +124,7 @@ func TestForgedAnswerIsAFailure(t *testing.T) {
 	b.signs = false
 }
 
-// TestUnsignedPreambleIsDropped has a peer that does not sign what it asks for.
+// A forward request without a valid signature gets no response.
 func TestUnsignedPreambleIsDropped(t *testing.T) {
 	b := newBench(t)
 	b.signs = true
@@ -153,7 +153,7 @@ func (signingPipe) Sign(purpose string, message []byte) []byte {
 	return signing{}.Sign(purpose, message)
 }
 
-// TestOldAnswersMeanNothing has an answer of the question before come again.
+// A replayed response to the previous request is rejected as forged.
 func TestOldAnswersMeanNothing(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer ours.Close()

@@ -66,7 +66,7 @@ func TestWhoMayGoToAPeer(t *testing.T) {
 }
 
 func TestPeerIsNotBlamedForOurShortages(t *testing.T) {
-	for _, err := range []error{forward.ErrRefused, forward.ErrCrowd, unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM,
+	for _, err := range []error{forward.ErrRefused, forward.ErrCongested, unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM,
 		unix.EADDRNOTAVAIL, unix.ECONNREFUSED, io.EOF} {
 		want := errors.Is(err, unix.ECONNREFUSED) || errors.Is(err, io.EOF)
 		if got := isFault(fmt.Errorf("dial: %w", err)); got != want {
@@ -118,21 +118,22 @@ func TestForwardWithoutARelayIsRefused(t *testing.T) {
 
 func TestRefusalNamesItsCause(t *testing.T) {
 	for _, c := range []struct {
-		attempts  []error
-		why, want error
+		attempts     []error
+		reason, want error
 	}{
-		{[]error{forward.ErrCrowd}, balancer.ErrNoTarget, forward.ErrCrowd},
-		{[]error{forward.ErrCrowd}, balancer.ErrFull, balancer.ErrFull},
-		{[]error{forward.ErrCrowd, unix.ECONNREFUSED}, balancer.ErrNoTarget, balancer.ErrNoTarget},
-		{[]error{unix.EADDRNOTAVAIL, forward.ErrCrowd}, balancer.ErrNoTarget, errPorts},
+		{[]error{forward.ErrCongested}, balancer.ErrNoTarget, forward.ErrCongested},
+		{[]error{forward.ErrCongested}, balancer.ErrFull, balancer.ErrFull},
+		{[]error{forward.ErrCongested, unix.ECONNREFUSED}, balancer.ErrNoTarget, balancer.ErrNoTarget},
+		{[]error{unix.EADDRNOTAVAIL, forward.ErrCongested}, balancer.ErrNoTarget, errPorts},
 	} {
 		var logged strings.Builder
 		client := &conn{s: &Server{log: hclog.NewNullLogger()}, app: app, fd: -1}
 		for _, err := range c.attempts {
 			client.wants(err)
 		}
-		client.s = &Server{log: hclog.New(&hclog.LoggerOptions{Output: &logged})} // the first may have used its one line a second
-		client.refuse(c.why)
+		// a new server, as the first may have hit its log rate limit
+		client.s = &Server{log: hclog.New(&hclog.LoggerOptions{Output: &logged})}
+		client.refuse(c.reason)
 		if !strings.Contains(logged.String(), c.want.Error()) {
 			t.Errorf("after %v: logged %q, want %q", c.attempts, &logged, c.want)
 		}

@@ -14,7 +14,7 @@ type Listener struct {
 	Addr     netip.AddrPort
 }
 
-// List lists what is open.
+// List returns the open listeners.
 func (ls *ListenerSet) List() []Listener {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -25,9 +25,9 @@ func (ls *ListenerSet) List() []Listener {
 	return out
 }
 
-// makeWay lets the app listen on another address of a port that it has already, as after a change of its address; false means that it has
-// not.
-func (ls *ListenerSet) makeWay(app, addr string) bool {
+// sharePort sets SO_REUSEPORT on the app's listeners on addr's port, so that the app can bind another address with that port, as after an
+// address change. It reports whether there was such a listener.
+func (ls *ListenerSet) sharePort(app, addr string) bool {
 	_, port, _ := net.SplitHostPort(addr)
 	found := false
 	for _, l := range ls.listenersOf(app) {
@@ -38,34 +38,34 @@ func (ls *ListenerSet) makeWay(app, addr string) bool {
 	return found
 }
 
-// Move is Listen for a listener that is open on another host of the same port. The new socket shares the port with the old
-// ones, because workers close theirs a moment later. The old listener is closed in any case.
+// Move reopens a listener on a different host address with the same port. The new socket shares the port with the old sockets, because
+// workers close theirs slightly later. The old listener is closed even on error.
 func (ls *ListenerSet) Move(app, key, network, addr string) (netip.AddrPort, error) {
 	ls.opening.Lock()
 	defer ls.opening.Unlock()
-	shared := ls.makeWay(app, addr)
+	shared := ls.sharePort(app, addr)
 	ls.Unlisten(app, key)
 	l, err := openListener(ls.server, listenerID{app, key}, network, addr, shared)
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("listen on %s for %s: %w", addr, app, err)
 	}
-	return l.begin()
+	return l.startAccepting()
 }
 
-// Home has the connections of a listener served by the app's workers here, as long as there are any: the app opened it for this server alone.
-func (ls *ListenerSet) Home(app, key string) {
-	if l := ls.listener(app, key); l != nil {
+// PreferLocal marks a listener that the app opened for this server only. Local workers serve its connections while there are any.
+func (ls *ListenerSet) PreferLocal(app, key string) {
+	if l := ls.findListener(app, key); l != nil {
 		l.home.Store(true)
 	}
 }
 
-// Release closes an app's listener at once, for another app that wants its port. Nobody serves what waits in its backlog.
+// Release closes an app's listener immediately, so that another app can use the port. Clients in the backlog are not served.
 func (ls *ListenerSet) Release(app, key string) {
 	id := listenerID{app, key}
 	ls.mu.Lock()
 	l := ls.listeners[id]
 	if l != nil {
-		ls.forgetListener(id)
+		ls.removeListener(id)
 	}
 	ls.mu.Unlock()
 	if l == nil {
@@ -75,13 +75,13 @@ func (ls *ListenerSet) Release(app, key string) {
 	awaitClosed(l)
 }
 
-// awaitClosed waits until stopped listeners have closed their sockets. One whose client waits for a free relay takes longer than that.
+// awaitClosed waits up to releaseLimit for the sockets to close. A client waiting for relay capacity can delay its listener longer.
 func awaitClosed(stopped ...*listener) {
-	limit := time.After(releaseLimit)
+	timeout := time.After(releaseLimit)
 	for _, l := range stopped {
 		select {
 		case <-l.done:
-		case <-limit:
+		case <-timeout:
 			return
 		}
 	}

@@ -21,11 +21,12 @@ func TestPortIsFreeAfterUnlistenWhileClientsWait(t *testing.T) {
 	}
 }
 
-// The successor cannot get a client that has left the backlog, and this process ends when LetGo has returned and nothing crosses it.
+// The hand-over must wait for an accepted client: the successor cannot get it from the backlog, and this process exits once the hand-over
+// has returned and no connection is being relayed.
 func TestLetGoWaitsForAnAcceptedClient(t *testing.T) {
 	b := newBench(t)
 	n := b.node("a", Options{})
-	client, l := n.connect(), n.srv.Listeners.listener(app, key)
+	client, l := n.connect(), n.srv.Listeners.findListener(app, key)
 	n.await("the client is accepted", func() bool { return n.srv.Stats().Accepted > 0 })
 	returned := make(chan struct{})
 	go func() {
@@ -36,7 +37,7 @@ func TestLetGoWaitsForAnAcceptedClient(t *testing.T) {
 	select {
 	case <-returned:
 		t.Error("LetGo has returned while a client waits for a worker")
-	case <-time.After(100 * time.Millisecond): // nothing is to happen
+	case <-time.After(100 * time.Millisecond): // the call must still block
 	}
 	n.workers(b.passing("w1", accepts, saying("w1")))
 	if got := ask(t, client, "x"); got != "w1:x" {
@@ -45,7 +46,7 @@ func TestLetGoWaitsForAnAcceptedClient(t *testing.T) {
 	<-returned
 }
 
-// The keeper kills a node that takes 20 s to hand over, and with it all connections that cross the node.
+// The keeper (the parent process) kills a node that takes 20 s to hand over, which drops all connections that the node relays.
 func TestLetGoDoesNotWaitLongForAStartingWorker(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes 5 s")

@@ -166,7 +166,7 @@ func TestQueueDoesNotInsistOnAPeer(t *testing.T) {
 	p := n.bal.Picker(app)
 	addWaiter := func() *balancer.Attempt {
 		w := newWay(time.Now())
-		if step := p.Next(&w, sleeper{}, balancer.PickInfo{Now: time.Now()}); !step.Waits() {
+		if step := p.Next(&w, sleeper{}, balancer.PickInfo{Now: time.Now()}); !step.ShouldWait() {
 			t.Fatalf("%+v", step)
 		}
 		return &w

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// Bring serves a client's connection that came in by a port of all apps as if it had come to the first listener of its app, by key: the same limits, the same queue, the
-// same choice among workers and peers. It blocks while no target has room, as long as a client would wait. fd is the server's from now on.
-func (s *Server) Bring(app string, fd int, client netip.AddrPort) {
-	doors := s.Listeners.listenersOf(app)
-	if len(doors) == 0 { // one may be opening
+// ServeConn serves a connection from a port shared by all apps as if it had arrived on the app's listener with the lowest key: same limits,
+// queue and balancing. It takes ownership of fd, and blocks up to the client timeout while no target has capacity.
+func (s *Server) ServeConn(app string, fd int, client netip.AddrPort) {
+	listeners := s.Listeners.listenersOf(app)
+	if len(listeners) == 0 { // wait for a listener that may be opening
 		s.Listeners.opening.Lock()
-		doors = s.Listeners.listenersOf(app)
+		listeners = s.Listeners.listenersOf(app)
 		s.Listeners.opening.Unlock()
 	}
-	if len(doors) == 0 || !s.enter() {
+	if len(listeners) == 0 || !s.beginTask() {
 		reset(fd)
 		return
 	}
 	defer s.wg.Done()
-	l := slices.MinFunc(doors, func(a, b *listener) int { return strings.Compare(a.key, b.key) })
+	l := slices.MinFunc(listeners, func(a, b *listener) int { return strings.Compare(a.key, b.key) })
 	now := time.Now()
 	c := &conn{s: s, app: app, key: l.key, picker: s.o.Balancer.Picker(app), fd: fd, way: newWay(now),
 		origin: origin{client: client}}
@@ -36,8 +36,8 @@ func (s *Server) Bring(app string, fd int, client netip.AddrPort) {
 	s.place(c)
 }
 
-// enter has Close wait until wg.Done is called; false means that the server is closed.
-func (s *Server) enter() bool {
+// beginTask makes Close wait until the caller calls s.wg.Done. It returns false if the server is closed.
+func (s *Server) beginTask() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {

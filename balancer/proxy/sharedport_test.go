@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// brought is a client that came in by a port of all apps.
-func (n *tnode) brought(t *testing.T, to string) *net.TCPConn {
+// connectShared connects a client to the given app as if through a port that all apps share.
+func (n *tnode) connectShared(t *testing.T, to string) *net.TCPConn {
 	t.Helper()
 	c, in := connected(t)
 	n.b.ends = append(n.b.ends, func() { c.Close() })
@@ -25,13 +25,14 @@ func (n *tnode) brought(t *testing.T, to string) *net.TCPConn {
 	if err := raw.Control(func(own uintptr) { fd, err = unix.FcntlInt(own, unix.F_DUPFD_CLOEXEC, 0) }); err != nil || fd < 0 {
 		t.Fatal(err)
 	}
-	n.srv.Bring(to, fd, c.LocalAddr().(*net.TCPAddr).AddrPort())
+	n.srv.ServeConn(to, fd, c.LocalAddr().(*net.TCPAddr).AddrPort())
 	return c.(*net.TCPConn)
 }
 
-// A client that came in by another door is served as one of the app's own: by a worker of any kind, here or on a peer, and within the same limits.
+// A client from a shared port is served like one from the app's own port: by any kind of worker, local or on a peer, within the same
+// limits.
 func TestBring(t *testing.T) {
-	for kind, make := range map[string]func(b *bench, n, m *tnode){
+	for kind, setup := range map[string]func(b *bench, n, m *tnode){
 		"port":    func(b *bench, n, _ *tnode) { n.workers(b.listening("w1", echo)) },
 		"cluster": func(b *bench, n, _ *tnode) { n.workers(b.passing("w1", accepts, echo)) },
 		"peer": func(b *bench, n, m *tnode) {
@@ -42,18 +43,18 @@ func TestBring(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			b := newBench(t)
 			n, m := b.node("a", Options{}), b.node("b", Options{})
-			make(b, n, m)
+			setup(b, n, m)
 			n.srv.SetGates(map[string]Gate{app: {PerClient: 1}})
-			c := n.brought(t, app)
-			one := []byte("x")
-			if _, err := c.Write(one); err != nil {
+			c := n.connectShared(t, app)
+			buf := []byte("x")
+			if _, err := c.Write(buf); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := io.ReadFull(c, one); err != nil || one[0] != 'x' {
-				t.Fatalf("%q, %v", one, err)
+			if _, err := io.ReadFull(c, buf); err != nil || buf[0] != 'x' {
+				t.Fatalf("%q, %v", buf, err)
 			}
 			for what, to := range map[string]string{"a second one": app, "one for an app without a door": "nobody"} {
-				if k, err := n.brought(t, to).Read(one); !errors.Is(err, unix.ECONNRESET) {
+				if k, err := n.connectShared(t, to).Read(buf); !errors.Is(err, unix.ECONNRESET) {
 					t.Errorf("%s: %d bytes, %v", what, k, err)
 				}
 			}

@@ -145,7 +145,7 @@ func outOfDescriptors(err error) bool {
 // wants notes an error of this server's own, of which a connection is to tell if nobody takes it.
 func (c *conn) wants(err error) {
 	var of Resource
-	if errors.Is(c.lacks, forward.ErrCrowd) { // it holds only until the next attempt
+	if errors.Is(c.lacks, forward.ErrCongested) { // it holds only until the next attempt
 		c.lacks = nil
 	}
 	before := c.lacks
@@ -154,7 +154,7 @@ func (c *conn) wants(err error) {
 		of, c.lacks = Descriptors, errDescriptors
 	case errors.Is(err, unix.EADDRNOTAVAIL):
 		of, c.lacks = Ports, errPorts
-	case errors.Is(err, forward.ErrCrowd) && before == nil:
+	case errors.Is(err, forward.ErrCongested) && before == nil:
 		c.lacks = err
 		return
 	default:

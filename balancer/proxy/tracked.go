@@ -7,14 +7,13 @@ type Tracker interface {
 	Track(fd int)
 }
 
-// track passes the sockets of c to a worker that tracks them.
-func track(c *conn, w Worker, workerFD int) {
+func trackSockets(c *conn, w Worker, workerFD int) {
 	t, ok := w.(Tracker)
 	if !ok {
 		return
 	}
 	t.Track(workerFD)
-	if c.in == nil { // the relay would delay the reset of a client that has just received an answer
+	if c.in == nil { // a direct client: the relay would delay its reset right after a response
 		t.Track(c.fd)
 	}
 }

@@ -8,37 +8,36 @@ import (
 	"meshnode/balancer"
 )
 
-// waitState is how a connection waits in the balancer's queue. It has no goroutine meanwhile: it looks on the relay's loop.
+// waitState is the state of a connection in the balancer's queue. It has no goroutine; retries run on the relay's event loop.
 type waitState struct {
 	mu      sync.Mutex // guards all below, and the connection while it waits
 	waiting bool
-	alarm   *time.Timer
+	timer   *time.Timer
 	pause   chan bool
 }
 
-// placement is what became of a connection that is no longer its caller's.
+// placement is the result of trying to find a target for a connection that the caller no longer owns.
 type placement struct {
 	refused bool
-	// pause is set while no worker takes anything. A listener waits for it, so that the kernel's backlog holds further clients back.
-	// It tells whether the connection was refused in the end.
+	// pause is non-nil while no worker accepts connections. The listener blocks on it, so that further clients stay in the kernel's
+	// backlog. It delivers true if the connection is eventually refused.
 	pause <-chan bool
 }
 
-// advance asks the balancer for c's next step. Without a claim, c waits or was refused.
-func (c *conn) advance() (r balancer.PickResult, claimed bool, out placement) {
+// claimTarget asks the balancer to reserve a worker or peer for c. If claimed is false, c has been queued or refused.
+func (c *conn) claimTarget() (r balancer.PickResult, claimed bool, out placement) {
 	c.wait.mu.Lock()
 	defer c.wait.mu.Unlock()
-	return c.step()
+	return c.claimTargetLocked()
 }
 
-// step is advance with the lock held.
-func (c *conn) step() (r balancer.PickResult, claimed bool, out placement) {
+func (c *conn) claimTargetLocked() (r balancer.PickResult, claimed bool, out placement) {
 	w, step := &c.wait, c.picker.Next(&c.way, c, c.pickInfo())
-	if step.Waits() && !c.s.isClosing() && (w.waiting || c.s.transport.waiting.enter(c, &c.s.wg)) {
-		if w.waiting = true; w.alarm == nil {
-			w.alarm = time.AfterFunc(time.Until(step.Until), c.call)
+	if step.ShouldWait() && !c.s.isClosing() && (w.waiting || c.s.transport.waiting.add(c, &c.s.wg)) {
+		if w.waiting = true; w.timer == nil {
+			w.timer = time.AfterFunc(time.Until(step.Until), c.wakeUp)
 		} else {
-			w.alarm.Reset(time.Until(step.Until))
+			w.timer.Reset(time.Until(step.Until))
 		}
 		if c.in != nil || errors.Is(step.Err, balancer.ErrFull) { // the queue has a limit of its own
 			w.endPause(false)
@@ -53,8 +52,8 @@ func (c *conn) step() (r balancer.PickResult, claimed bool, out placement) {
 	}
 	if w.endPause(step.Err != nil); w.waiting {
 		w.waiting = false
-		w.alarm.Stop()
-		c.s.transport.waiting.leave(c)
+		w.timer.Stop()
+		c.s.transport.waiting.remove(c)
 	}
 	return step.Claim, step.Err == nil, placement{refused: step.Err != nil}
 }
@@ -67,78 +66,77 @@ func (w *waitState) endPause(refused bool) {
 }
 
 // WakeFunc implements balancer.Client.
-func (c *conn) WakeFunc() func() { return c.call }
+func (c *conn) WakeFunc() func() { return c.wakeUp }
 
 // IsWorkerComing implements balancer.Client.
 func (c *conn) IsWorkerComing() bool {
 	return c.s.o.Coming != nil && c.s.o.Coming(c.app) || c.s.o.Balancer.Coming(c.app, time.Now())
 }
 
-// call has c look soon. It may be called from anywhere, and at any time.
-func (c *conn) call() {
-	if !c.s.transport.engine.Loops()[0].Run(c.look) {
-		go c.look() // Close waits for the connection
+// wakeUp schedules retryPlacement. It is safe to call from any goroutine at any time.
+func (c *conn) wakeUp() {
+	if !c.s.transport.engine.Loops()[0].Run(c.retryPlacement) {
+		go c.retryPlacement() // the loop is closed, but Server.Close waits for the connection
 	}
 }
 
-// look places a waiting connection if there is a target, and does not block.
-func (c *conn) look() {
+// retryPlacement passes a waiting connection to a target if one is available. It does not block.
+func (c *conn) retryPlacement() {
 	c.wait.mu.Lock()
 	if !c.wait.waiting {
 		c.wait.mu.Unlock()
 		return
 	}
-	c.s.wg.Add(1) // Close waits for what is started here
+	c.s.wg.Add(1) // Server.Close waits for the work started below
 	defer c.s.wg.Done()
-	r, claimed, _ := c.step()
+	r, claimed, _ := c.claimTargetLocked()
 	c.wait.mu.Unlock()
 	switch {
 	case !claimed:
 	case c.in != nil:
-		c.giveIncoming(r)
+		c.dispatchIncoming(r)
 	case !c.giveNow(r):
 		c.s.later(c)
 	}
 }
 
-// waiter is called when its list closes. It must not leave the list within that call.
-type waiter interface{ call() }
+// waiter is woken when its waitList closes. wakeUp must not remove it from the list synchronously.
+type waiter interface{ wakeUp() }
 
-// waitList is where clients are while they wait for room at a worker.
+// waitList holds the clients that are waiting for capacity at a worker.
 type waitList struct {
-	mu     sync.Mutex // guards all below
-	here   map[waiter]*sync.WaitGroup
-	closed bool
+	mu      sync.Mutex // guards all below
+	waiters map[waiter]*sync.WaitGroup
+	closed  bool
 }
 
-// enter adds a waiter and counts it in until. It returns false if the list is closed.
-func (l *waitList) enter(t waiter, until *sync.WaitGroup) bool {
+// add registers a waiter and counts it in wg. It returns false if the list is closed.
+func (l *waitList) add(w waiter, wg *sync.WaitGroup) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return false
 	}
-	if l.here == nil {
-		l.here = make(map[waiter]*sync.WaitGroup)
+	if l.waiters == nil {
+		l.waiters = make(map[waiter]*sync.WaitGroup)
 	}
-	until.Add(1)
-	l.here[t] = until
+	wg.Add(1)
+	l.waiters[w] = wg
 	return true
 }
 
-func (l *waitList) leave(t waiter) {
+func (l *waitList) remove(w waiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.here[t].Done()
-	delete(l.here, t)
+	l.waiters[w].Done()
+	delete(l.waiters, w)
 }
 
-// close has all leave.
 func (l *waitList) close() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.closed = true
-	for t := range l.here {
-		t.call()
+	for w := range l.waiters {
+		w.wakeUp()
 	}
 }

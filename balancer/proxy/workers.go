@@ -7,38 +7,38 @@ import (
 	"sync"
 )
 
-// Outcome is what a worker made of a connection that was offered to it.
+// Outcome is the result of offering a connection to a worker.
 type Outcome uint8
 
 // The outcomes.
 const (
-	Accepted Outcome = iota + 1 // Accepted: it is the worker's.
-	Refused                     // Refused: the worker does not want it; nothing of it was read.
-	Lost                        // Lost: the worker died without having read of it.
+	Accepted Outcome = iota + 1 // the worker owns the connection
+	Refused                     // the worker declined without reading from it
+	Lost                        // the worker died without reading from it
 )
 
-// Worker is a local worker as the data path needs it.
+// Worker is the data path's view of a local worker.
 type Worker interface {
-	// Passes reports whether the worker takes sockets (Offer); otherwise it is dialed (Dial).
-	Passes() bool
-	// Offer passes a socket for the listener key. The descriptor stays the caller's, and need not outlive the call. outcome is called exactly
-	// once unless an error is returned; it does not block. remote, if valid, is the client's address where the socket's own peer is not
-	// the client.
+	// TakesSockets reports whether the worker receives client sockets through Offer. Otherwise it is reached through Dial.
+	TakesSockets() bool
+	// Offer sends the worker a socket for the listener named key. The caller keeps fd and may close it after the call. Unless Offer returns
+	// an error, outcome is called exactly once; it must not block. remote, if valid, is the client's address for a socket that is not
+	// connected directly to the client.
 	Offer(key string, fd int, remote netip.AddrPort, outcome func(Outcome)) error
 	// Dial connects to the worker.
 	Dial(ctx context.Context) (net.Conn, error)
-	// Header is the PROXY protocol header that a worker wants before each connection that it is dialed for; 0 = none.
+	// Header returns the PROXY protocol version that the worker expects on dialed connections; 0 = none.
 	Header() HeaderVersion
 }
 
-// Near is a worker that is dialed at an address of this server.
-type Near interface {
+// AddressedWorker is a worker that is dialed at a local address.
+type AddressedWorker interface {
 	Worker
-	// Addr is the worker's address; invalid where only Dial knows the way.
+	// Addr returns the worker's address, which is invalid if the worker can only be reached through Dial.
 	Addr() netip.AddrPort
 }
 
-// WorkerRegistry knows how to reach each worker of this server.
+// WorkerRegistry holds this server's workers by ID.
 type WorkerRegistry struct {
 	onRemove func(id string)
 
@@ -46,14 +46,14 @@ type WorkerRegistry struct {
 	workers map[string]Worker
 }
 
-// Set makes a worker known; the balancer decides from when on it is chosen.
+// Set registers a worker. The balancer decides when it starts to receive connections.
 func (r *WorkerRegistry) Set(id string, w Worker) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.workers[id] = w
 }
 
-// Remove forgets a worker whose process is gone, and gives back the claims of the connections that died with it.
+// Remove unregisters a worker that has exited, and releases the balancer capacity that its connections had claimed.
 func (r *WorkerRegistry) Remove(id string) {
 	r.mu.Lock()
 	delete(r.workers, id)

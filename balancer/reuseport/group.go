@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Keep outlives this process and keeps sockets open meanwhile: what comes in waits in them.
-type Keep interface {
-	// Take returns the socket that was kept under an app and a key, if there is one. The descriptor is the caller's.
+// SocketStore keeps sockets open while this process restarts. Incoming traffic queues in them meanwhile.
+type SocketStore interface {
+	// Take returns the socket stored under app and key, if any. The caller owns fd.
 	Take(app, key string) (fd int, ok bool)
 	// Hold keeps a duplicate of a socket.
 	Hold(app, key string, fd int)
@@ -20,94 +20,91 @@ type Keep interface {
 	Drop(app, key string)
 }
 
-// Kind is what groups of listening sockets and groups of datagram sockets do each in their own way. M is what a kind notes of a member. All methods are
-// called under the group's lock.
+// Kind implements the differences between TCP and UDP groups. M is its per-member state. All methods are called with the group locked.
 type Kind[M any] interface {
-	// Own is the node's own socket on the address.
+	// Own returns the node's own socket on the address.
 	Own() (fd int, err error)
 	// Begin is called before a worker's socket is opened or taken over.
 	Begin() error
-	// Prepare sets what another socket on the address needs before it is bound.
+	// Prepare sets the options of a new socket before it is bound.
 	Prepare(fd int) error
-	// Join is called before a worker's socket takes a slot. It returns the table that the socket is put into.
+	// Join is called before a worker's socket takes a slot. It returns the kernel's socket table to insert it into.
 	Join(slot int) (Sockets, M, error)
-	// Leave has what waits in the socket of a worker that has left served, and calls over once all is; false means that nothing can be done for it, and
-	// that over is not called.
-	Leave(m *Member[M], over func()) bool
-	// HandsOver reports whether a successor of this process goes on with what is kept.
+	// Leave drains the socket of a departed worker, then calls done. If it cannot, it returns false and never calls done.
+	Leave(m *Member[M], done func()) bool
+	// HandsOver reports whether a successor process will take over the stored sockets.
 	HandsOver() bool
 }
 
-// Place is whose the sockets of a group are, and how they are kept.
-type Place struct {
+// Config says which app a group's sockets belong to and where they are stored.
+type Config struct {
 	App, Key string
-	Keep     Keep // Keep is nil where the sockets end with this process.
-	Common   bool // Common: the processes of one worker may have its socket in common.
+	Store    SocketStore // nil if the sockets close with this process
+	Shared   bool        // the processes of one worker may share its socket
 }
 
-// Group is the sockets on one address: the node's own, and one for each worker that has a socket of its own.
+// Group is the set of SO_REUSEPORT sockets on one address: the node's, and one for each worker that has its own.
 type Group[M any] struct {
-	Place
+	Config
 	kind Kind[M]
 
-	sync.Mutex // guards all below, and what the kind notes
+	sync.Mutex // guards the fields below and the Kind's state
 	Members    map[string]*Member[M]
 	Closed     bool
 }
 
 // Member is a worker's socket in a group.
 type Member[M any] struct {
-	Slot int // Slot is where the socket is in the table, whose first place is the node's own.
-	FD   int // FD is the node's duplicate: from it, the node takes what the worker leaves behind.
-	Note M
+	Slot  int // the socket's table index is Slot+1; index 0 is the node's
+	FD    int // the node's duplicate, for draining after the worker leaves
+	State M
 }
 
-// errSlots is why a worker has no socket of its own.
-var errSlots = errors.New("no slot is free")
+var errNoSlot = errors.New("no slot is free")
 
 // NewGroup returns a group without workers.
-func NewGroup[M any](kind Kind[M], p Place) *Group[M] {
-	return &Group[M]{Place: p, kind: kind, Members: make(map[string]*Member[M])}
+func NewGroup[M any](kind Kind[M], cfg Config) *Group[M] {
+	return &Group[M]{Config: cfg, kind: kind, Members: make(map[string]*Member[M])}
 }
 
-// Open gives a worker a socket of its own, which is the caller's. The kernel does not choose it before the kind says so.
+// Open creates a socket for a worker. The caller owns the file. The kernel sends it no traffic until the Kind enables it.
 func (g *Group[M]) Open(worker string) (*os.File, error) {
 	g.Lock()
 	defer g.Unlock()
-	if m := g.Members[worker]; m != nil && g.Common {
+	if m := g.Members[worker]; m != nil && g.Shared {
 		dup, err := unix.FcntlInt(uintptr(m.FD), unix.F_DUPFD_CLOEXEC, 0)
 		if err != nil {
 			return nil, err
 		}
 		return os.NewFile(uintptr(dup), "socket"), nil
 	}
-	if err := g.begin(); err != nil {
+	if err := g.beginAdd(); err != nil {
 		return nil, err
 	}
-	fd, err := g.Beside()
+	fd, err := g.OpenSibling()
 	if err != nil {
 		return nil, err
 	}
-	theirs := os.NewFile(uintptr(fd), "socket")
-	if err := g.add(worker, fd); err != nil {
-		theirs.Close()
+	file := os.NewFile(uintptr(fd), "socket")
+	if err := g.addMember(worker, fd); err != nil {
+		file.Close()
 		return nil, err
 	}
-	return theirs, nil
+	return file, nil
 }
 
-func (g *Group[M]) begin() error {
+func (g *Group[M]) beginAdd() error {
 	if g.Closed {
 		return os.ErrClosed
 	}
 	return g.kind.Begin()
 }
 
-// Beside opens another socket on the address. The lock is held.
-func (g *Group[M]) Beside() (fd int, err error) {
-	own, err := g.kind.Own()
+// OpenSibling opens another socket on the group's address. The caller must hold the lock.
+func (g *Group[M]) OpenSibling() (fd int, err error) {
+	nodeFD, err := g.kind.Own()
 	if err == nil {
-		fd, err = beside(own, g.kind.Prepare)
+		fd, err = openSibling(nodeFD, g.kind.Prepare)
 	}
 	if err != nil {
 		return -1, fmt.Errorf("open a socket beside the node's: %w", err)
@@ -115,34 +112,33 @@ func (g *Group[M]) Beside() (fd int, err error) {
 	return fd, nil
 }
 
-// beside opens a socket like another one, on the same address.
-func beside(own int, prepare func(fd int) error) (int, error) {
-	kind, err := unix.GetsockoptInt(own, unix.SOL_SOCKET, unix.SO_TYPE)
+func openSibling(nodeFD int, prepare func(fd int) error) (int, error) {
+	sockType, err := unix.GetsockoptInt(nodeFD, unix.SOL_SOCKET, unix.SO_TYPE)
 	if err != nil {
 		return -1, err
 	}
-	sa, err := unix.Getsockname(own)
+	sa, err := unix.Getsockname(nodeFD)
 	if err != nil {
 		return -1, err
 	}
 	family := unix.AF_INET
-	if _, six := sa.(*unix.SockaddrInet6); six {
+	if _, isV6 := sa.(*unix.SockaddrInet6); isV6 {
 		family = unix.AF_INET6
 	}
-	fd, err := unix.Socket(family, kind|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	fd, err := unix.Socket(family, sockType|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return -1, err
 	}
 	err = errors.Join(unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1), prepare(fd))
 	if family == unix.AF_INET6 {
-		only, oerr := unix.GetsockoptInt(own, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY)
-		err = errors.Join(err, oerr, unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, only))
+		v6Only, oerr := unix.GetsockoptInt(nodeFD, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY)
+		err = errors.Join(err, oerr, unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, v6Only))
 	}
 	if err == nil {
 		err = unix.Bind(fd, sa)
 	}
-	if err == nil && kind == unix.SOCK_STREAM {
-		err = unix.Listen(fd, math.MaxInt32) // the kernel has its own limit
+	if err == nil && sockType == unix.SOCK_STREAM {
+		err = unix.Listen(fd, math.MaxInt32) // the kernel caps the backlog
 	}
 	if err != nil {
 		unix.Close(fd)
@@ -151,13 +147,13 @@ func beside(own int, prepare func(fd int) error) (int, error) {
 	return fd, nil
 }
 
-// add takes a worker's socket in, of which it keeps a duplicate. The lock is held.
-func (g *Group[M]) add(worker string, fd int) error {
-	slot := g.free()
+// addMember registers a worker's socket and keeps a duplicate of it. The caller must hold the lock.
+func (g *Group[M]) addMember(worker string, fd int) error {
+	slot := g.findFreeSlot()
 	if slot < 0 || g.Members[worker] != nil {
-		return errSlots
+		return errNoSlot
 	}
-	socks, note, err := g.kind.Join(slot)
+	socks, state, err := g.kind.Join(slot)
 	if err != nil {
 		return err
 	}
@@ -168,15 +164,15 @@ func (g *Group[M]) add(worker string, fd int) error {
 	if err != nil {
 		return fmt.Errorf("keep a worker's socket: %w", err)
 	}
-	g.Members[worker] = &Member[M]{Slot: slot, FD: dup, Note: note}
-	if g.Keep != nil {
-		g.Keep.Hold(g.App, g.memberKey(worker), fd)
+	g.Members[worker] = &Member[M]{Slot: slot, FD: dup, State: state}
+	if g.Store != nil {
+		g.Store.Hold(g.App, g.storeKey(worker), fd)
 	}
 	return nil
 }
 
-// free is a slot that no worker has, -1 if there is none. The lock is held.
-func (g *Group[M]) free() int {
+// findFreeSlot returns an unused slot, or -1. The caller must hold the lock.
+func (g *Group[M]) findFreeSlot() int {
 	var used [Slots]bool
 	for _, m := range g.Members {
 		used[m.Slot] = true
@@ -189,49 +185,48 @@ func (g *Group[M]) free() int {
 	return -1
 }
 
-// memberKey is under what a worker's socket outlives the node.
-func (g *Group[M]) memberKey(worker string) string { return g.Key + " " + worker }
+func (g *Group[M]) storeKey(worker string) string { return g.Key + " " + worker }
 
-// Rejoin goes on with the socket that a worker has from a former run of the node, if it has one. On an error it stays kept.
-func (g *Group[M]) Rejoin(worker string) (had bool, err error) {
-	fd, had := g.take(worker)
-	if !had {
+// Rejoin adopts the worker's stored socket from a previous run of the node, if any. On error the socket stays in the store.
+func (g *Group[M]) Rejoin(worker string) (found bool, err error) {
+	fd, found := g.takeStored(worker)
+	if !found {
 		return false, nil
 	}
 	defer unix.Close(fd)
 	g.Lock()
 	defer g.Unlock()
-	if err := g.begin(); err != nil {
+	if err := g.beginAdd(); err != nil {
 		return true, err
 	}
-	return true, g.add(worker, fd)
+	return true, g.addMember(worker, fd)
 }
 
-// Forgo lets go of the socket that a worker has from a former run of the node, and reports whether one was kept.
-func (g *Group[M]) Forgo(worker string) bool {
-	fd, had := g.take(worker)
-	if had {
+// DiscardStored closes the worker's stored socket from a previous run of the node and reports whether there was one.
+func (g *Group[M]) DiscardStored(worker string) bool {
+	fd, found := g.takeStored(worker)
+	if found {
 		unix.Close(fd)
 		g.Drop(worker)
 	}
-	return had
+	return found
 }
 
-// Drop has the socket of a worker not outlive the node any more.
+// Drop removes a worker's socket from the store, so that it does not survive a node restart.
 func (g *Group[M]) Drop(worker string) {
-	if g.Keep != nil {
-		g.Keep.Drop(g.App, g.memberKey(worker))
+	if g.Store != nil {
+		g.Store.Drop(g.App, g.storeKey(worker))
 	}
 }
 
-func (g *Group[M]) take(worker string) (fd int, ok bool) {
-	if g.Keep == nil {
+func (g *Group[M]) takeStored(worker string) (fd int, ok bool) {
+	if g.Store == nil {
 		return -1, false
 	}
-	return g.Keep.Take(g.App, g.memberKey(worker))
+	return g.Store.Take(g.App, g.storeKey(worker))
 }
 
-// Remove lets go of the socket of a worker that is gone, has closed it or will not serve it any more, once what waits in it was served.
+// Remove drains and then closes the socket of a worker that has exited, closed it or stopped serving it.
 func (g *Group[M]) Remove(worker string) {
 	g.Lock()
 	defer g.Unlock()
@@ -243,32 +238,32 @@ func (g *Group[M]) Remove(worker string) {
 	if !g.kind.Leave(m, func() {
 		g.Lock()
 		defer g.Unlock()
-		g.discard(worker, m)
+		g.closeMember(worker, m)
 	}) {
-		g.discard(worker, m)
+		g.closeMember(worker, m)
 	}
 }
 
-// discard closes the duplicate of a worker's socket. The lock is held.
-func (g *Group[M]) discard(worker string, m *Member[M]) {
+// closeMember closes the node's duplicate of a worker's socket. The caller must hold the lock.
+func (g *Group[M]) closeMember(worker string, m *Member[M]) {
 	unix.Close(m.FD)
 	if !g.kind.HandsOver() {
 		g.Drop(worker)
 	}
 }
 
-// Has reports whether a worker has a socket of its own here.
+// Has reports whether the worker has a socket in the group.
 func (g *Group[M]) Has(worker string) bool {
 	g.Lock()
 	defer g.Unlock()
 	return g.Members[worker] != nil
 }
 
-// End closes what the node has of the group. Where a successor goes on, what outlives the node stays kept. The lock is held.
-func (g *Group[M]) End() {
+// CloseLocked closes the node's duplicates. Stored sockets stay open if a successor takes over. The caller must hold the lock.
+func (g *Group[M]) CloseLocked() {
 	g.Closed = true
 	for id, m := range g.Members {
-		g.discard(id, m)
+		g.closeMember(id, m)
 		delete(g.Members, id)
 	}
 }

@@ -12,22 +12,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// plain is a kind whose node has one socket, and nothing to say.
-type plain struct {
+// fakeKind is a minimal socket kind: it has the node's one socket and records the sockets it prepares.
+type fakeKind struct {
 	own      int
 	prepared []int
 }
 
-func (p *plain) Own() (int, error)    { return p.own, nil }
-func (p *plain) Begin() error         { return nil }
-func (p *plain) Prepare(fd int) error { p.prepared = append(p.prepared, fd); return nil }
-func (p *plain) Join(int) (s Sockets, _ struct{}, _ error) {
+func (k *fakeKind) Own() (int, error)    { return k.own, nil }
+func (k *fakeKind) Begin() error         { return nil }
+func (k *fakeKind) Prepare(fd int) error { k.prepared = append(k.prepared, fd); return nil }
+func (k *fakeKind) Join(int) (s Sockets, _ struct{}, _ error) {
 	return s, struct{}{}, errors.ErrUnsupported
 }
-func (p *plain) Leave(*Member[struct{}], func()) (can bool) { return false }
-func (p *plain) HandsOver() bool                            { return false }
+func (k *fakeKind) Leave(*Member[struct{}], func()) (can bool) { return false }
+func (k *fakeKind) HandsOver() bool                            { return false }
 
-// TestBeside opens sockets of each kind beside the node's: the same address and port, and IPv6 alone only where the node's has that alone.
+// An additional TCP or UDP socket gets the address, port and options of the node's socket, including IPV6_V6ONLY.
 func TestBeside(t *testing.T) {
 	shared := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 		var err error
@@ -53,9 +53,9 @@ func TestBeside(t *testing.T) {
 		},
 	}
 	for kind, listen := range open {
-		for _, how := range []struct{ version, addr string }{{"4", "127.0.0.1:0"}, {"6", "[::1]:0"}, {"", ":0"}} {
-			t.Run(kind+how.version, func(t *testing.T) {
-				l, err := listen(kind+how.version, how.addr)
+		for _, tc := range []struct{ version, addr string }{{"4", "127.0.0.1:0"}, {"6", "[::1]:0"}, {"", ":0"}} {
+			t.Run(kind+tc.version, func(t *testing.T) {
+				l, err := listen(kind+tc.version, tc.addr)
 				if err != nil {
 					t.Skip(err)
 				}
@@ -65,8 +65,8 @@ func TestBeside(t *testing.T) {
 				}
 				defer f.Close()
 				own := int(f.Fd())
-				k := &plain{own: own}
-				fd, err := NewGroup(k, Place{}).Beside()
+				k := &fakeKind{own: own}
+				fd, err := NewGroup(k, Config{}).OpenSibling()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -81,7 +81,7 @@ func TestBeside(t *testing.T) {
 						t.Errorf("option %v is %d, the node's %d", o, got, want)
 					}
 				}
-				if a, b := name(t, own), name(t, fd); a != b {
+				if a, b := localAddr(t, own), localAddr(t, fd); a != b {
 					t.Errorf("it is on %v, the node's on %v", b, a)
 				}
 			})
@@ -89,7 +89,7 @@ func TestBeside(t *testing.T) {
 	}
 }
 
-func name(t *testing.T, fd int) string {
+func localAddr(t *testing.T, fd int) string {
 	t.Helper()
 	f := os.NewFile(uintptr(dup(t, fd)), "socket")
 	defer f.Close()

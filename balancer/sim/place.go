@@ -74,7 +74,7 @@ func (m *mesh) newNode(i int) *node {
 func (m *mesh) clock() time.Time { return m.epoch.Add(m.s.now) }
 
 func (m *mesh) arrive(c *conn) {
-	c.attempt.Came, c.attempt.Deadline = m.clock(), m.clock().Add(balancer.Patience)
+	c.attempt.ArrivedAt, c.attempt.Deadline = m.clock(), m.clock().Add(balancer.ReadyTimeout)
 	m.pick(c)
 }
 
@@ -84,7 +84,7 @@ func (m *mesh) pick(c *conn) {
 	step := n.picker.Next(&c.attempt, waker{m, c}, balancer.PickInfo{Now: m.clock(), Rand: m.s.rnd.Uint64()})
 	c.looks++
 	switch r := step.Claim; {
-	case step.Waits():
+	case step.ShouldWait():
 		m.s.after(step.Until.Sub(m.clock()), event{kind: look, n: c.looks, conn: c, ver: c.ver})
 	case step.Err != nil:
 		m.s.lose(c)

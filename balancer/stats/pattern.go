@@ -8,12 +8,13 @@ import (
 	"unicode/utf8"
 )
 
-// anyValue stands for a segment of a path that differs from request to request.
-const anyValue = ":id"
+// idPattern replaces a path segment that varies between requests.
+const idPattern = ":id"
 
-// generalize returns the pattern for a segment that is a value or a file's name, and "" for a word. slugHyphens hyphens make a slug.
-func generalize(segment []byte, slugHyphens int) string {
-	const longestWord, longestNumbered = 48, 12
+// segmentPattern returns the pattern for a path segment that looks like an ID or a file name, or "" for a literal word. A segment with at
+// least slugHyphens hyphens counts as an ID.
+func segmentPattern(segment []byte, slugHyphens int) string {
+	const maxWordLen, maxNumberedLen = 48, 12
 	var digits, capitals, hyphens, others, dot int
 	for i, c := range segment {
 		switch {
@@ -36,10 +37,10 @@ func generalize(segment []byte, slugHyphens int) string {
 		}
 	}
 	// One digit is allowed in words such as v2, oauth2 and shop.v1.Orders.
-	isNumbered := digits > 1 || digits == 1 && dot == 0 && (capitals > 0 || len(segment) == 1 || len(segment) > longestNumbered)
+	isNumbered := digits > 1 || digits == 1 && dot == 0 && (capitals > 0 || len(segment) == 1 || len(segment) > maxNumberedLen)
 	isRandom := capitals > 2 && 4*capitals > len(segment)
-	if isNumbered || isRandom || others > 0 || hyphens >= slugHyphens || len(segment) > longestWord {
-		return anyValue
+	if isNumbered || isRandom || others > 0 || hyphens >= slugHyphens || len(segment) > maxWordLen {
+		return idPattern
 	}
 	return ""
 }
@@ -54,15 +55,15 @@ func findFilePattern(extension []byte) string {
 	return ""
 }
 
-// isNamespace reports whether the segments below this one are usually words, however many there are.
+// isNamespace reports whether a segment's children are usually literal words, however many there are.
 func isNamespace(segment string) bool {
 	return slices.Contains([]string{"api", "admin", "auth", "rest", "rpc", "trpc"}, segment) || strings.HasSuffix(segment, "Service") ||
 		len(segment) == 2 && segment[0] == 'v'
 }
 
-// isMalformed reports whether a path is a scanner's probe. Many frameworks respond to those with 500.
+// isMalformed reports whether a path looks like a scanner's probe, to which many frameworks respond with 500.
 func isMalformed(path []byte) bool {
-	plain, err := url.PathUnescape(string(path))
-	return err != nil || !utf8.ValidString(plain) || strings.Contains(plain, "..") || strings.ContainsAny(plain, "<>\"'`\\{};") ||
-		strings.ContainsFunc(plain, unicode.IsControl)
+	decoded, err := url.PathUnescape(string(path))
+	return err != nil || !utf8.ValidString(decoded) || strings.Contains(decoded, "..") || strings.ContainsAny(decoded, "<>\"'`\\{};") ||
+		strings.ContainsFunc(decoded, unicode.IsControl)
 }

@@ -7,30 +7,30 @@ import (
 	"time"
 )
 
-// Phases say where requests have spent their time, in seconds.
+// Phases breaks down where requests spent their time, in seconds.
 type Phases struct {
 	Queue  float64 `json:"queue"`  // until a worker was free
 	Worker float64 `json:"worker"` // until its response began
 	Client float64 `json:"client"` // while the client sent its body, or did not read
 }
 
-// Sum is the time of all phases.
+// Sum returns the total time of all phases.
 func (p Phases) Sum() float64 { return p.Queue + p.Worker + p.Client }
 
-// Plus returns p with other added so many times.
-func (p Phases) Plus(other Phases, times float64) Phases {
-	return Phases{p.Queue + other.Queue*times, p.Worker + other.Worker*times, p.Client + other.Client*times}
+// Plus returns p + other*factor.
+func (p Phases) Plus(other Phases, factor float64) Phases {
+	return Phases{p.Queue + other.Queue*factor, p.Worker + other.Worker*factor, p.Client + other.Client*factor}
 }
 
-// OverdueTime is the bound of a bucket. count.cjs of the preload has it too.
+// OverdueTime is the age at which a request is overdue. It is a bucket bound, and must match count.cjs in the Node.js preload.
 const OverdueTime = 4096 * time.Millisecond
 
-// Requests are the counts of some requests. Those that were refused at once have no duration.
+// Requests holds aggregate request counts. Requests that were refused immediately have no duration.
 type Requests struct {
 	Classes   [5]uint64 `json:"classes"` // by status: 1xx to 5xx
 	Durations Histogram `json:"durations"`
 	Time      Phases    `json:"time"`
-	// Overdue are those that have reached OverdueTime. They count at that moment, because a request that hangs may never end.
+	// Overdue counts requests at the moment they reach OverdueTime, because a hung request may never end.
 	Overdue uint64 `json:"overdue,omitempty"`
 }
 
@@ -45,27 +45,27 @@ func (r *Requests) Total() (n uint64) {
 // Failed is the number of responses with a status of 500 or more.
 func (r *Requests) Failed() uint64 { return r.Classes[4] }
 
-// Mean is the time of an average request.
+// Mean returns the average time per request.
 func (r *Requests) Mean() Phases {
 	return Phases{}.Plus(r.Time, 1/float64(max(r.Durations.CountFrom(0), 1)))
 }
 
-// IsPlausible reports whether the counts can be one report of a worker. An app can write anything to its channel.
+// IsPlausible sanity-checks a single worker report, since an app can write anything to its channel to the node.
 func (r *Requests) IsPlausible() bool {
-	const most = 1 << 24
-	return slices.Max(r.Classes[:]) < most && slices.Max(r.Durations[:]) < most && r.Overdue < most &&
+	const limit = 1 << 24
+	return slices.Max(r.Classes[:]) < limit && slices.Max(r.Durations[:]) < limit && r.Overdue < limit &&
 		r.Time == Phases{Worker: r.Time.Worker} && r.Time.Worker >= 0 && r.Time.Worker < 1e9
 }
 
-// Known returns the durations as far as they are known at once: all overdue requests are in one bucket, whether or not they have ended.
-func (r *Requests) Known() Histogram {
-	h, late := r.Durations, BucketOf(OverdueTime)+1
-	clear(h[late:])
-	h[late] = r.Overdue
+// WithOverdue returns the durations with all overdue requests, finished or not, in a single bucket.
+func (r *Requests) WithOverdue() Histogram {
+	h, overdue := r.Durations, BucketOf(OverdueTime)+1
+	clear(h[overdue:])
+	h[overdue] = r.Overdue
 	return h
 }
 
-// Add adds other requests.
+// Add adds other to r.
 func (r *Requests) Add(other *Requests) {
 	for i, count := range other.Classes {
 		r.Classes[i] += count
@@ -80,41 +80,41 @@ func (r *Requests) Add(other *Requests) {
 type Counter struct {
 	Routes RouteTable
 
-	mu     sync.Mutex // guards all below
-	recent Requests   // since TakeRecent
-	before Requests
-	causes map[string]uint64
-	served uint64
+	mu      sync.Mutex // guards all below
+	recent  Requests   // since TakeRecent
+	earlier Requests
+	causes  map[string]uint64
+	served  uint64
 }
 
-func classOf(status int) int { return min(max(status/100, 1), 5) - 1 }
+func statusClass(status int) int { return min(max(status/100, 1), 5) - 1 }
 
 // Count counts a request that has ended.
 func (c *Counter) Count(status int, queue, worker, client time.Duration) {
 	const second = float64(time.Second)
 	c.mu.Lock()
 	r := &c.recent
-	r.Classes[classOf(status)]++
+	r.Classes[statusClass(status)]++
 	r.Durations[BucketOf(queue+worker+client)]++
 	r.Time = r.Time.Plus(Phases{float64(queue), float64(worker), float64(client)}, 1/second)
 	c.mu.Unlock()
 }
 
-// CountOverdue notes that a request has reached OverdueTime.
+// CountOverdue counts a request that has reached OverdueTime.
 func (c *Counter) CountOverdue() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.recent.Overdue++
 }
 
-// CountRefused counts a request for which no worker was asked.
+// CountRefused counts a request that was refused without trying a worker.
 func (c *Counter) CountRefused(status int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.recent.Classes[classOf(status)]++
+	c.recent.Classes[statusClass(status)]++
 }
 
-// CountCause notes why meshnode has responded in an app's place. Causes are a fixed set of words.
+// CountCause counts a reason why meshnode responded instead of the app. cause must come from a fixed set.
 func (c *Counter) CountCause(cause string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -124,7 +124,7 @@ func (c *Counter) CountCause(cause string) {
 	c.causes[cause]++
 }
 
-// AddReport adds what a worker of this server has counted itself.
+// AddReport adds requests that a local worker counted itself.
 func (c *Counter) AddReport(r *Requests) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -132,7 +132,7 @@ func (c *Counter) AddReport(r *Requests) {
 	c.served += r.Total()
 }
 
-// CountServed notes that a worker of this server has had a request, whichever server counts it.
+// CountServed counts a request served by a local worker, regardless of which server records its status and duration.
 func (c *Counter) CountServed() {
 	c.mu.Lock()
 	c.served++
@@ -144,11 +144,11 @@ func (c *Counter) TakeRecent() (r Requests) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r, c.recent = c.recent, Requests{}
-	c.before.Add(&r)
+	c.earlier.Add(&r)
 	return r
 }
 
-// Totals is all that a Counter has counted.
+// Totals holds a Counter's cumulative counts.
 type Totals struct {
 	Requests
 	Causes map[string]uint64
@@ -159,7 +159,7 @@ type Totals struct {
 func (c *Counter) Totals() Totals {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := Totals{c.before, maps.Clone(c.causes), c.served}
+	all := Totals{c.earlier, maps.Clone(c.causes), c.served}
 	all.Add(&c.recent)
 	return all
 }

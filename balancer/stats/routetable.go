@@ -10,45 +10,45 @@ import (
 )
 
 const (
-	// maxSegments bounds a table, and so its routes. Only failures get the last tenth.
+	// maxSegments limits the size of a table. The last tenth is reserved for failing routes.
 	maxSegments = 800
 	maxDepth    = 8
-	// With so many words, or so many with a hyphen, a place in a path holds values.
+	// A segment with this many literal children (words), or this many hyphenated ones, has them collapsed into ":id".
 	maxWords, maxHyphenated = 32, 12
-	// maxNamespaceWords is the same for the top level and the like, where words with fewer than minRequests make room.
+	// A namespace, such as / or /api, may have maxNamespaceWords. Then only words with fewer than minRequests are collapsed.
 	maxNamespaceWords, minRequests = 128, 3
 )
 
-// Request is one that has ended. The table keeps none of its slices.
+// Request describes a finished request. The table does not retain its slices.
 type Request struct {
 	Method, Path, ID    []byte
 	Status              int
 	Took                time.Duration
 	Cause, Node, Worker string
 	HadWorker           bool
-	// Release is its worker's during a rollout, and else 0.
+	// Release is the worker's release during a rollout, and 0 otherwise.
 	Release uint64
 }
 
-// segment is a node of the tree. The methods are the children of the root.
+// segment is a node of the path tree. The root's children are the HTTP methods.
 type segment struct {
 	children    map[string]*segment
 	counts      *routeCounts // nil if no route ends here
 	isNamespace bool
-	holdsValues bool
+	collapsed   bool // all words below it count as ":id"
 }
 
-// RouteTable counts the requests of one site on one server. The zero value is empty.
+// RouteTable counts one site's requests on one server by route, learning patterns such as "GET /users/:id". The zero value is empty.
 type RouteTable struct {
 	mu       sync.Mutex // guards all below
 	root     segment
 	size     int
-	step     int
-	isPruned bool // in this step
+	tick     int  // number of calls to Advance
+	isPruned bool // during this tick
 
 	release  uint64
-	watchEnd int // the step at which the comparison ends
-	whole    Comparison
+	watchEnd int // the tick at which the comparison with the previous release ends
+	site     Comparison
 }
 
 // Count counts a request.
@@ -60,28 +60,28 @@ func (t *RouteTable) Count(r *Request) {
 		s.counts = &routeCounts{}
 	}
 	streak := s.counts.failureStreak
-	if s.counts.count(r); r.HadWorker {
+	if s.counts.countRequest(r); r.HadWorker {
 		if r.Status >= 500 && r.Release > t.release {
-			s.counts.ofRefused, s.counts.refusedStep, s.counts.failureStreak = s.counts.ofRefused+1, t.step, streak
+			s.counts.rejectedFails, s.counts.rejectedTick, s.counts.failureStreak = s.counts.rejectedFails+1, t.tick, streak
 		}
-		t.compare(&s.counts.comparison, r)
+		t.addToComparison(&s.counts.comparison, r)
 		if s != &t.root {
-			t.compare(&t.whole, r)
+			t.addToComparison(&t.site, r)
 		}
 	}
 }
 
-func (t *RouteTable) compare(c *Comparison, r *Request) {
-	one := Outcomes{Requests: 1}
+func (t *RouteTable) addToComparison(c *Comparison, r *Request) {
+	outcome := Outcomes{Requests: 1}
 	if r.Status >= 500 {
-		one.Failed = 1
+		outcome.Failed = 1
 	}
 	switch {
-	case r.Release > t.release || t.step >= t.watchEnd: // refused, not known, or no longer new
+	case r.Release > t.release || t.tick >= t.watchEnd: // the release is rolled back, unknown or no longer new
 	case r.Release != 0 && r.Release < t.release:
-		c.Beside = c.Beside.Plus(one)
+		c.OldWorkers = c.OldWorkers.Plus(outcome)
 	case r.Release != 0 || c.Now.Requests < watchedRequests:
-		c.Now = c.Now.Plus(one)
+		c.Now = c.Now.Plus(outcome)
 	}
 }
 
@@ -90,23 +90,23 @@ func (t *RouteTable) findRoute(r *Request) *segment {
 	if r.Status >= 500 && isMalformed(r.Path) {
 		return nil
 	}
-	if s := t.walk(r, false); s != nil && s.counts != nil {
+	if s := t.walkPath(r, false); s != nil && s.counts != nil {
 		return s
-	} else if !provesRoute(r) {
+	} else if !canCreateRoute(r) {
 		return nil
 	}
 	if t.size >= maxSegments*9/10 && !t.isPruned {
 		t.isPruned = true
-		t.prune(&t.root, (*routeCounts).isRare)
+		t.pruneRoutes(&t.root, (*routeCounts).isRare)
 	}
 	if t.size+maxDepth+1 > maxSegments || t.size >= maxSegments*9/10 && r.Status < 500 {
 		return nil
 	}
-	return t.walk(r, true)
+	return t.walkPath(r, true)
 }
 
-// provesRoute leaves out a redirected GET, which a site with a login gives for any path.
-func provesRoute(r *Request) bool {
+// canCreateRoute reports whether r shows that its route exists. A redirected GET does not: a site with a login redirects any path.
+func canCreateRoute(r *Request) bool {
 	switch string(r.Method) {
 	case "GET", "HEAD", "OPTIONS":
 		return r.Status < 300 || r.Status == 304 || r.HadWorker && (r.Status >= 500 || r.Took >= OverdueTime)
@@ -116,10 +116,10 @@ func provesRoute(r *Request) bool {
 	return false
 }
 
-// walk follows a request's method and path through the tree, and may add what is missing.
-func (t *RouteTable) walk(r *Request, adds bool) *segment {
+// walkPath returns the segment for a request's method and path. A missing segment is added if create is set, and yields nil otherwise.
+func (t *RouteTable) walkPath(r *Request, create bool) *segment {
 	s := t.root.children[string(r.Method)]
-	if s == nil && adds {
+	if s == nil && create {
 		s = t.addChild(&t.root, string(r.Method))
 		s.isNamespace = true
 	}
@@ -131,17 +131,17 @@ func (t *RouteTable) walk(r *Request, adds bool) *segment {
 			continue
 		}
 		depth++
-		if known := s.children[string(word)]; known != nil {
-			s = known
+		if child := s.children[string(word)]; child != nil {
+			s = child
 			continue
 		}
 		switch pattern := s.findPattern(word, r); {
-		case !adds:
+		case !create:
 			s = s.children[pattern]
 		case pattern == "" && t.makeRoomForWord(s, r):
 			s = t.addChild(s, string(word))
 		default:
-			s = t.addChild(s, cmp.Or(pattern, anyValue))
+			s = t.addChild(s, cmp.Or(pattern, idPattern))
 		}
 	}
 	return s
@@ -152,9 +152,9 @@ func (s *segment) findPattern(word []byte, r *Request) string {
 	if s.isNamespace || string(r.Method) != "GET" { // such as POST /create-checkout-session
 		slugHyphens = 4
 	}
-	pattern := generalize(word, slugHyphens)
-	if pattern == "" && s.holdsValues {
-		return anyValue
+	pattern := segmentPattern(word, slugHyphens)
+	if pattern == "" && s.collapsed {
+		return idPattern
 	}
 	return pattern
 }
@@ -170,7 +170,7 @@ func (t *RouteTable) addChild(parent *segment, name string) *segment {
 	return parent.children[name]
 }
 
-// makeRoomForWord reports whether a segment takes one more word below it.
+// makeRoomForWord reports whether s can take another literal child. At the limit, it collapses existing children into ":id".
 func (t *RouteTable) makeRoomForWord(s *segment, r *Request) bool {
 	if s.isNamespace && len(s.children) < maxNamespaceWords {
 		return true
@@ -178,7 +178,7 @@ func (t *RouteTable) makeRoomForWord(s *segment, r *Request) bool {
 	var words []string
 	hyphenated := 0
 	for name, child := range s.children {
-		if name != anyValue && name[0] != '*' && (!s.isNamespace || child.isRare()) {
+		if name != idPattern && name[0] != '*' && (!s.isNamespace || child.isRare()) {
 			words, hyphenated = append(words, name), hyphenated+min(strings.Count(name, "-"), 1)
 		}
 	}
@@ -186,10 +186,10 @@ func (t *RouteTable) makeRoomForWord(s *segment, r *Request) bool {
 		return true
 	}
 	for _, word := range words {
-		t.merge(t.addChild(s, anyValue), s.children[word])
+		t.mergeSubtree(t.addChild(s, idPattern), s.children[word])
 		delete(s.children, word)
 	}
-	s.holdsValues = !s.isNamespace
+	s.collapsed = !s.isNamespace
 	return s.isNamespace && (len(words) > 0 || r.Status >= 500)
 }
 
@@ -207,31 +207,31 @@ func (s *segment) isRare() bool {
 	return s.counts == nil || s.counts.isRare()
 }
 
-func (s *segment) takeCounts(from *segment) {
+func (s *segment) takeCounts(src *segment) {
 	if s.counts == nil {
-		s.counts = from.counts
-	} else if from.counts != nil {
-		s.counts.absorb(from.counts)
+		s.counts = src.counts
+	} else if src.counts != nil {
+		s.counts.mergeFrom(src.counts)
 	}
-	from.counts = nil
+	src.counts = nil
 }
 
-// merge moves a subtree into another one. The caller removes it from its parent.
-func (t *RouteTable) merge(into, from *segment) {
-	into.takeCounts(from)
-	for name, child := range from.children {
-		if into.holdsValues && name[0] != '*' {
-			name = anyValue
+// mergeSubtree moves the routes of src into dst. The caller removes src from its parent.
+func (t *RouteTable) mergeSubtree(dst, src *segment) {
+	dst.takeCounts(src)
+	for name, child := range src.children {
+		if dst.collapsed && name[0] != '*' {
+			name = idPattern
 		}
-		t.merge(t.addChild(into, name), child)
+		t.mergeSubtree(t.addChild(dst, name), child)
 	}
 	t.size--
 }
 
-// prune moves the routes that match to OtherRoute.
-func (t *RouteTable) prune(s *segment, matches func(*routeCounts) bool) {
+// pruneRoutes folds the matching routes into OtherRoute.
+func (t *RouteTable) pruneRoutes(s *segment, matches func(*routeCounts) bool) {
 	for name, child := range s.children {
-		if t.prune(child, matches); child.counts != nil && matches(child.counts) {
+		if t.pruneRoutes(child, matches); child.counts != nil && matches(child.counts) {
 			t.root.takeCounts(child)
 		}
 		if child.counts == nil && len(child.children) == 0 {
@@ -259,77 +259,76 @@ func (t *RouteTable) forEachRoute(do func(name string, c *routeCounts)) {
 	}
 }
 
-// Advance ends a step, and forgets the routes that have had no request for half an hour. One with failures, or with figures of the
-// former release, may stay for a day.
+// Advance ends a tick and drops routes idle for half an hour. A route with failures or a pre-release baseline may stay for a day.
 func (t *RouteTable) Advance() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.step, t.isPruned = t.step+1, false
+	t.tick, t.isPruned = t.tick+1, false
 	t.forEachRoute(func(_ string, c *routeCounts) {
-		if c.advance(t.step); t.step >= t.watchEnd {
-			c.comparison, t.whole = Comparison{}, Comparison{}
+		if c.startTick(t.tick); t.tick >= t.watchEnd {
+			c.comparison, t.site = Comparison{}, Comparison{}
 		} else if now := &c.comparison.Now; now.Requests >= watchedRequests && c.comparison.HasRecovered(c.successStreak) {
-			t.whole.Now.Failed -= min(t.whole.Now.Failed, now.Failed)
-			now.Failed = 0 // else a single later failure would bring the finding back
+			t.site.Now.Failed -= min(t.site.Now.Failed, now.Failed)
+			now.Failed = 0 // otherwise one later failure would raise the warning again
 		}
 	})
-	t.prune(&t.root, func(c *routeCounts) bool {
+	t.pruneRoutes(&t.root, func(c *routeCounts) bool {
 		isNeeded := c.comparison.HalfHour.Requests > 0 || len(c.failures) > 0 && time.Since(c.failures[0].Time) < 24*time.Hour
 		return c.sumHalfHour().Requests == 0 && (!isNeeded || t.size > maxSegments/2)
 	})
 }
 
-// FollowRelease begins a comparison if the release is new.
-func (t *RouteTable) FollowRelease(release uint64) {
+// SetRelease starts a comparison if release is newer than the current one. A lower number means a rollback.
+func (t *RouteTable) SetRelease(release uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if release == t.release {
 		return
 	}
-	isRefused := release < t.release
-	if t.release, t.watchEnd, t.whole = release, t.step+watchedSteps, (Comparison{}); isRefused {
-		t.watchEnd = t.step // the release that is kept is not new
+	isRollback := release < t.release
+	if t.release, t.watchEnd, t.site = release, t.tick+watchedTicks, (Comparison{}); isRollback {
+		t.watchEnd = t.tick // the restored release needs no watching
 	}
 	t.forEachRoute(func(name string, c *routeCounts) {
-		if isRefused { // its failures neither count against the release that is kept, nor excuse the next attempt
+		if isRollback { // the rejected release's failures must not count against the restored one or inflate the next baseline
 			c.failureStreak -= min(c.failureStreak, c.comparison.Now.Failed)
-			c.ofRefused, c.refusedStep = c.ofRefused+c.comparison.Now.Failed, t.step
+			c.rejectedFails, c.rejectedTick = c.rejectedFails+c.comparison.Now.Failed, t.tick
 		}
-		c.comparison = c.findBaseline(t.step)
+		c.comparison = c.findBaseline(t.tick)
 		if name != OtherRoute {
-			t.whole = t.whole.Plus(c.comparison)
+			t.site = t.site.Plus(c.comparison)
 		}
 	})
 }
 
-// ForgetStreaks is for an outage of the whole site, after which a rare route would count as failing until its next request.
-func (t *RouteTable) ForgetStreaks() {
+// ResetStreaks clears the failure streaks after a site-wide outage. Otherwise a rarely used route would look broken until its next request.
+func (t *RouteTable) ResetStreaks() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.forEachRoute(func(_ string, c *routeCounts) { c.failureStreak = 0 })
 }
 
-// Report returns the routes with these names, or all for none.
+// Report returns the named routes, or all if names is empty, followed by WholeSite.
 func (t *RouteTable) Report(names []string) (routes []Route) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
 	t.forEachRoute(func(name string, c *routeCounts) {
 		if len(names) == 0 || slices.Contains(names, name) {
-			routes = append(routes, c.report(name, t.release, now))
+			routes = append(routes, c.buildReport(name, t.release, now))
 		}
 	})
-	return append(routes, Route{Name: WholeSite, Release: t.release, Comparison: t.whole, Time: now})
+	return append(routes, Route{Name: WholeSite, Release: t.release, Comparison: t.site, Time: now})
 }
 
-// ListComparisons returns those of a release by route, and that of WholeSite.
+// ListComparisons returns the comparisons by route name, including WholeSite, or nil if release is not the current one.
 func (t *RouteTable) ListComparisons(release uint64) map[string]Comparison {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if release != t.release {
 		return nil
 	}
-	all := map[string]Comparison{WholeSite: t.whole}
+	all := map[string]Comparison{WholeSite: t.site}
 	t.forEachRoute(func(name string, c *routeCounts) {
 		if name != OtherRoute {
 			all[name] = c.comparison
@@ -338,8 +337,8 @@ func (t *RouteTable) ListComparisons(release uint64) map[string]Comparison {
 	return all
 }
 
-// ListTroubled gives a weight to each route that fails, or whose recent requests have taken longer than slow, unless that is 0.
-func (t *RouteTable) ListTroubled(slow time.Duration) map[string]uint64 {
+// ListUnhealthy returns a weight for each route that is failing or recently took longer than slow. If slow is 0, latency is ignored.
+func (t *RouteTable) ListUnhealthy(slow time.Duration) map[string]uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	weights := make(map[string]uint64)

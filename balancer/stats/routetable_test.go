@@ -90,15 +90,15 @@ func TestMillionPathsFitInFiveMegabytes(t *testing.T) {
 
 func TestRefusedReleaseExcusesNoLaterOne(t *testing.T) {
 	var table RouteTable
-	table.FollowRelease(1)
+	table.SetRelease(1)
 	countRequest(&table, "GET /", 200)
-	table.FollowRelease(2)
+	table.SetRelease(2)
 	for range 10 {
 		countRequest(&table, "GET /", 500)
 	}
-	table.FollowRelease(1)
-	table.FollowRelease(3)
-	if before := table.ListComparisons(3)["GET /"].Before(); before.Failed > 0 || before.Requests == 0 {
+	table.SetRelease(1)
+	table.SetRelease(3)
+	if before := table.ListComparisons(3)["GET /"].Baseline(); before.Failed > 0 || before.Requests == 0 {
 		t.Errorf("release 3 is compared with %+v", before)
 	}
 }
@@ -106,12 +106,12 @@ func TestRefusedReleaseExcusesNoLaterOne(t *testing.T) {
 func TestComparisonLastsWhileTheReleaseIsNew(t *testing.T) {
 	var table RouteTable
 	countRequest(&table, "GET /", 200)
-	table.FollowRelease(2)
-	for range 2 * slots * stepsInSlot {
+	table.SetRelease(2)
+	for range 2 * numWindows * ticksPerWindow {
 		table.Advance()
 	}
 	countRequest(&table, "GET /", 500)
-	if c := table.ListComparisons(2)["GET /"]; c.Before().Requests != 1 || c.Now.Failed != 1 {
+	if c := table.ListComparisons(2)["GET /"]; c.Baseline().Requests != 1 || c.Now.Failed != 1 {
 		t.Errorf("after a quiet hour: %+v", c)
 	}
 	for range 8 * watchedRequests {
@@ -121,8 +121,8 @@ func TestComparisonLastsWhileTheReleaseIsNew(t *testing.T) {
 		t.Error("the failure still counts after the route has recovered")
 	}
 	countRequest(&table, "GET /", 500)
-	table.FollowRelease(3)
-	table.FollowRelease(2)
+	table.SetRelease(3)
+	table.SetRelease(2)
 	countRequest(&table, "GET /", 500)
 	if r := table.Report(nil)[0]; r.Comparison.Now.Failed > 0 || r.FailureStreak != 2 {
 		t.Errorf("after a refusal: %+v, and %d failures in a row", r.Comparison, r.FailureStreak)

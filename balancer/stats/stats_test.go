@@ -22,10 +22,10 @@ func TestQuantilesOfMergedServers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var all []time.Duration
 	var merged Requests
-	for _, usual := range []time.Duration{time.Millisecond, 30 * time.Millisecond, time.Second} {
+	for _, mean := range []time.Duration{time.Millisecond, 30 * time.Millisecond, time.Second} {
 		var c Counter
 		for range 5000 {
-			d := time.Duration(random.ExpFloat64() * float64(usual))
+			d := time.Duration(random.ExpFloat64() * float64(mean))
 			all = append(all, d)
 			c.Count(200, d/2, d-d/2, 0)
 		}
@@ -70,7 +70,7 @@ func TestCounterKeepsEachKindApart(t *testing.T) {
 	if m := got.Mean(); int(m.Queue*30+.5) != 10 || int(m.Worker*30+.5) != 30 || int(m.Client*30+.5) != 30 {
 		t.Errorf("got the mean %+v, want a third of 1, 3 and 3 seconds", m)
 	}
-	known := got.Known()
+	known := got.WithOverdue()
 	if got.Durations[BucketOf(6*time.Second)] != 1 || known.CountFrom(BucketOf(OverdueTime)+1) != 2 || known[0] != 2 {
 		t.Errorf("got the durations %v, known %v", got.Durations, known)
 	}

@@ -8,24 +8,24 @@ import (
 	"time"
 )
 
-// timeout(1) signals a process twice in the same moment; that asks for an orderly end once, and for no hurry.
+// timeout(1) signals a process twice at the same moment, which must count as one graceful shutdown and not force an exit.
 func TestSignalThatComesTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		signals := make(chan os.Signal, 2)
-		hurried := false
+		forced := false
 		go func() {
 			later(signals)
-			hurried = true
+			forced = true
 		}()
 		signals <- syscall.SIGINT
 		synctest.Wait()
-		if hurried {
+		if forced {
 			t.Error("the same signal, sent to the process and to its group, ended it at once")
 		}
 		time.Sleep(sameSignal + time.Millisecond)
 		signals <- syscall.SIGINT
 		synctest.Wait()
-		if !hurried {
+		if !forced {
 			t.Error("a second signal, later, did not end it")
 		}
 	})

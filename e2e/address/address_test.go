@@ -28,33 +28,33 @@ func TestAddressFollowsTheLivingServers(t *testing.T) {
 	s.Observer.Shell("ip addr add %s/24 dev eth0; ip addr add %s/64 dev eth0 nodad", v4, v6)
 	first.Must("set", "address="+v4+","+v6)
 	for _, ip := range []string{v4, v6} {
-		s.Shows(first, "%s is held by the foreign machine %s", ip, s.Observer.Shell("cat /sys/class/net/eth0/address"))
+		s.AwaitStatus(first, "%s is held by the foreign machine %s", ip, s.Observer.Shell("cat /sys/class/net/eth0/address"))
 	}
 	s.Observer.Shell("ip addr del %s/24 dev eth0; ip addr del %s/64 dev eth0", v4, v6)
 	for _, ip := range []string{v4, v6} {
-		s.Answered(ip)
-		s.Shows(first, "%s on %s (eth0)", ip, s.Owner(ip).Name)
+		s.AwaitResponse(ip)
+		s.AwaitStatus(first, "%s on %s (eth0)", ip, s.Owner(ip).Name)
 	}
 	if route := s.Owner(v6).Shell("ip route get fd77::101"); strings.Contains(route, v6) {
 		t.Errorf("the floating address is the source of outgoing connections: %s", route)
 	}
 	crashed := s.Owner(v6)
 	crashed.Kill()
-	s.Answered(v6)
-	s.Answered(v4)
+	s.AwaitResponse(v6)
+	s.AwaitResponse(v4)
 	stopped := s.Owner(v4)
 	if err := stopped.Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	for _, ip := range []string{v4, v6} {
-		s.Answered(ip)
+		s.AwaitResponse(ip)
 		if n := s.Owner(ip); n == crashed || n == stopped {
 			t.Errorf("%s is still on %s", ip, n.Name)
 		}
 	}
 }
 
-// On migration day keepalived still has the address on one of the servers. The node must not touch it.
+// The node reports why it cannot hold an address, and leaves one alone that another program, such as keepalived, has configured.
 func TestAddressThatCannotBeHeld(t *testing.T) {
 	lab.Beside(t)
 	s := suite.NewSegment(t, 1)
@@ -64,9 +64,9 @@ func TestAddressThatCannotBeHeld(t *testing.T) {
 	n.Must("set", "-json", "address="+ip+",192.0.2.1,192.0.2.2@eth7,192.0.2.3@lo,192.0.2.4@eth0,"+broadcast)
 	for address, why := range map[string]string{ip: "another program has configured it", "192.0.2.1": "no interface is in its network",
 		"192.0.2.2": "the interface does not exist", "192.0.2.3": "lo does not use ARP", broadcast: "it is the network or broadcast"} {
-		s.Shows(n, "%s cannot move to h1: %s", address, why)
+		s.AwaitStatus(n, "%s cannot move to h1: %s", address, why)
 	}
-	s.Shows(n, "192.0.2.4 on h1 (eth0)")
+	s.AwaitStatus(n, "192.0.2.4 on h1 (eth0)")
 	n.Must("set", "address=")
 	lab.Eventually(t, 30*time.Second, func() error {
 		if n.HasIP("192.0.2.4") {
@@ -90,9 +90,9 @@ func TestAddressIsNeverAdvertised(t *testing.T) {
 	if err := s.Nodes[0].Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	s.Shows(second, "%s on h2", ip)
+	s.AwaitStatus(second, "%s on h2", ip)
 	s.RestartNodeProcess(second)
-	s.Shows(second, "%s on h2", ip)
+	s.AwaitStatus(second, "%s on h2", ip)
 	status, err := second.Status()
 	if err != nil || slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool { return m.Addr == ip+":7946" }) {
 		t.Errorf("members %+v, %v", status.Members, err)
@@ -107,8 +107,8 @@ func TestAddressPrivileges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := s.AsService(s.Host(1), string(regexp.MustCompile(`AmbientCapabilities=(.*)`).FindSubmatch(unit)[1]))
-	s.AsService(s.Host(2), "CAP_NET_BIND_SERVICE") // the unit of an earlier release
+	n := s.StartAsService(s.Host(1), string(regexp.MustCompile(`AmbientCapabilities=(.*)`).FindSubmatch(unit)[1]))
+	s.StartAsService(s.Host(2), "CAP_NET_BIND_SERVICE") // the unit of an earlier release
 	n.Voters(time.Minute, 2, 1)
 	site := filepath.Join(filepath.Dir(n.Dir), "site")
 	n.Shell("install -d -m 755 %s", site)
@@ -123,8 +123,8 @@ func TestAddressPrivileges(t *testing.T) {
 	s.RestartNodeProcess(n)
 	n.Voters(time.Minute, 2, 1)
 	n.Must("set", "address="+s.SpareIP(0))
-	s.Answered(s.SpareIP(0))
-	s.Shows(n, "cannot move to h2: the node lacks CAP_NET_ADMIN")
+	s.AwaitResponse(s.SpareIP(0))
+	s.AwaitStatus(n, "cannot move to h2: the node lacks CAP_NET_ADMIN")
 	workers, err := n.Workers()
 	if err != nil || len(workers) == 0 {
 		t.Fatalf("workers %+v, %v", workers, err)
@@ -145,11 +145,11 @@ func TestAddressLeavesAServerWhosePortIsTaken(t *testing.T) {
 	s := suite.NewSegment(t, 2)
 	ip := s.SpareIP(0)
 	s.Nodes[0].Must("set", "address="+ip)
-	s.Answered(ip)
+	s.AwaitResponse(ip)
 	owner := s.Owner(ip)
 	s.Daemon(owner.Host, `exec node -e "require('net').createServer().listen(8099, '127.0.0.1')"`).Restart()
 	lab.Eventually(t, time.Minute, func() error { return owner.Command("sh", "-c", "ss -ltn | grep -q :8099").Run() })
 	owner.Must("start", "-detach", "-n", "other", "-i", "1", "-port", "8099", "-mode", "port",
 		`node -e "require('http').createServer((q, r) => r.end()).listen(process.env.PORT, '127.0.0.1')"`)
-	s.Shows(owner, "%s on %s (eth0)", ip, s.Others(owner)[0].Name)
+	s.AwaitStatus(owner, "%s on %s (eth0)", ip, s.Others(owner)[0].Name)
 }

@@ -18,10 +18,10 @@ func awaitOwner(s *suite.Segment, ip string, want func(*lab.Node) bool) {
 		}
 		return nil
 	})
-	s.Answered(ip)
+	s.AwaitResponse(ip)
 }
 
-// The owner keeps the address while the database's server is away, and hands it over when that server can take it.
+// An owner that cannot reach the database keeps the address until the database's server is able to take it over.
 func TestAddressLeavesAnOwnerWithoutItsPrivateLink(t *testing.T) {
 	lab.Beside(t)
 	s := suite.NewPublicSegment(t, 2)
@@ -29,20 +29,20 @@ func TestAddressLeavesAnOwnerWithoutItsPrivateLink(t *testing.T) {
 	s.PlacePublic(ip, owner)
 	database.CutPublic()
 	owner.Cut()
-	s.Shows(owner, "%s stays on h2, which reaches no worker of store", ip)
+	s.AwaitStatus(owner, "%s stays on h2, which reaches no worker of store", ip)
 	database.MendPublic()
 	awaitOwner(s, ip, func(n *lab.Node) bool { return n == database })
 }
 
-// The cut-off server still takes its database for the primary. Both sides can serve, and only one of them rightly.
+// After a partition both sides believe that they have the primary database, and the address must move to the majority.
 func TestAddressFollowsTheMajorityToANewPrimary(t *testing.T) {
 	lab.Beside(t)
 	s := suite.NewEmptySegment(t, 3)
 	s.AddPublicNetwork()
 	s.Nodes = s.Cluster()
-	ip, former := lab.PublicIP(100), s.Nodes[0]
-	former.Must("start", "-n", "db", "-i", "1", "-mode", "port", "-port", "8080", "-serves", "true", fixture.GoProgram(t))
-	s.PlacePublic(ip, former)
-	former.Cut()
-	awaitOwner(s, ip, func(n *lab.Node) bool { return n != former })
+	ip, previous := lab.PublicIP(100), s.Nodes[0]
+	previous.Must("start", "-n", "db", "-i", "1", "-mode", "port", "-port", "8080", "-serves", "true", fixture.GoProgram(t))
+	s.PlacePublic(ip, previous)
+	previous.Cut()
+	awaitOwner(s, ip, func(n *lab.Node) bool { return n != previous })
 }

@@ -13,7 +13,8 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Many rented servers have a /32 and a gateway on the link. A restart of the network adds the server's address last.
+// The floating address must not become the source address when a network restart adds the server's own address after it. Many rented
+// servers have this setup: a /32 and an on-link gateway.
 func TestAddressIsNotTheSourceAfterANetworkRestart(t *testing.T) {
 	lab.Beside(t)
 	s := suite.NewEmptySegment(t, 1)
@@ -33,7 +34,8 @@ func TestAddressIsNotTheSourceAfterANetworkRestart(t *testing.T) {
 	})
 }
 
-// A provider's subnet arrives on an interface without an address of the server.
+// A floating address works on an interface where the server has no address, as with a provider's extra subnet, once it is given a prefix
+// length.
 func TestAddressOutsideTheServersNetworks(t *testing.T) {
 	lab.Beside(t)
 	s := suite.NewEmptySegment(t, 1)
@@ -43,10 +45,10 @@ func TestAddressOutsideTheServersNetworks(t *testing.T) {
 	n.Shell("ip -4 addr flush dev eth1; ip route add default via %s; sysctl -qw net.ipv4.conf.all.rp_filter=1", s.ClientIP())
 	n.Must("set", "address="+v4+"@eth1,"+v6+"@eth1")
 	for _, ip := range []string{v4, v6} {
-		s.Shows(n, "%s may not answer: h1 has no route to its network through eth1", ip)
+		s.AwaitStatus(n, "%s may not answer: h1 has no route to its network through eth1", ip)
 	}
 	n.Must("set", "address="+v4+"/24@eth1,"+v6+"/64@eth1")
-	s.Answered(v4)
+	s.AwaitResponse(v4)
 	lab.Eventually(t, 30*time.Second, func() error {
 		if out := n.Must("status").Out; strings.Contains(out, "may not answer") {
 			return errors.New(out)
@@ -62,7 +64,7 @@ func TestAddressOutsideTheServersNetworks(t *testing.T) {
 	})
 }
 
-// With use_vmac, keepalived gives the backup an interface with the MAC from which the master answers.
+// Another machine's address is respected even if a local interface has the same MAC, as with keepalived's use_vmac.
 func TestAddressOfAMachineWithTheSameVirtualMAC(t *testing.T) {
 	lab.Beside(t)
 	const virtual = "00:00:5e:00:01:33"
@@ -74,12 +76,12 @@ func TestAddressOfAMachineWithTheSameVirtualMAC(t *testing.T) {
 	}
 	s.Observer.Shell("ip addr add %s/32 dev vrrp.51", ip)
 	n.Must("set", "address="+ip)
-	s.Shows(n, "%s is held by the foreign machine %s", ip, virtual)
+	s.AwaitStatus(n, "%s is held by the foreign machine %s", ip, virtual)
 	s.Observer.Shell("ip link del vrrp.51")
-	s.Answered(ip)
+	s.AwaitResponse(ip)
 }
 
-// A connected socket drops an answer from any other address.
+// UDP replies must come from the address that the client used, because a connected socket drops all others.
 func TestDatagramsAreAnsweredFromTheAddress(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -134,9 +136,9 @@ func awaitEcho(s *suite.Segment, ip, port string) {
 			return err
 		}
 		defer c.Close()
-		_, sent := c.Write([]byte("x"))
-		limited := c.SetReadDeadline(time.Now().Add(time.Second))
-		_, read := c.Read(make([]byte, 64))
-		return errors.Join(sent, limited, read)
+		_, writeErr := c.Write([]byte("x"))
+		deadlineErr := c.SetReadDeadline(time.Now().Add(time.Second))
+		_, readErr := c.Read(make([]byte, 64))
+		return errors.Join(writeErr, deadlineErr, readErr)
 	})
 }

@@ -54,8 +54,8 @@ func block(t *testing.T, page, name, text string) {
 
 // printed says what -json of the verbs prints, by the file of cmd/meshnode in which it does.
 var printed = map[string]string{
-	"snapshotsave.go": "`snapshot save`: cli.saved",
-	"drain.go":        "`drain`: cli.drained",
+	"snapshotsave.go": "`snapshot save`: cli.saveResult",
+	"drain.go":        "`drain`: cli.drainResult",
 
 	"admit.go":  "`admit`: list of api.Admission; `admit <code>`: api.Admission",
 	"events.go": "`events`: api.Event, one on each line",
@@ -63,7 +63,7 @@ var printed = map[string]string{
 	"cert.go":   "`cert import`, `cert delete`: api.Certificate; `cert list`: list of api.Certificate",
 	"printer.go": "`start`, `deploy`, `change`, `promote`, `apply`, `reload`, `restart`, `scale`, " +
 		"`stop`, `delete`, `rollback`, `snapshot restore`: list of rollout.Outcome",
-	"context.go": "`context add`: cli.keptContext; `context list`: list of cli.keptContext; `context use`: object with `in_use`; " +
+	"context.go": "`context add`: cli.contextInfo; `context list`: list of cli.contextInfo; `context use`: object with `in_use`; " +
 		"`context delete`: object with `deleted`",
 	"describe.go":   "`describe`: list of api.Description",
 	"doctor.go":     "`doctor`: api.Diagnosis",
@@ -109,7 +109,9 @@ type shapes struct {
 func (h *house) shapes() *shapes {
 	s := &shapes{structs: map[string]*ast.StructType{}, said: map[string]string{}, plain: map[string]string{}, words: map[string]string{}}
 	for _, f := range h.sources {
-		if f.test || !slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/rollout", "cmd/meshnode/restore"}, f.room) {
+		if f.test ||
+			!slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/rollout", "cmd/meshnode/restore"},
+				f.room) {
 			continue
 		}
 		ast.Inspect(f.file, func(n ast.Node) bool {

@@ -24,25 +24,25 @@ var fileCalls = map[string][]string{
 
 // ownGround are the files of these rooms that may: what they open no other user can change, or they have taken that user's rights before.
 var ownGround = map[string]string{
-	"node/bundle/depot.go":                "pieces in the data folder",
+	"node/bundle/store.go":                "pieces in the data folder",
 	"node/bundle/reuse.go":                "below an os.Root, without following links, and only the inodes that the ledger names",
 	"node/bundle/stamp.go":                "ledgers in the data folder, and the cache of the user who deploys",
 	"node/bundle/unpack.go":               "a new folder that its user does not have yet",
 	"node/dataplane/drained.go":           "marks in the data folder",
-	"node/dataplane/paths.go":             "within User.Do",
+	"node/dataplane/unixsockets.go":       "within User.Do",
 	"node/workers/delivery/retire.go":     "folders of releases, whose parents are the node's",
 	"node/workers/delivery/leftover.go":   "a folder of the data folder that no worker may enter",
 	"node/workers/delivery/disks.go":      "a folder of the data folder that no worker may enter",
 	"node/workers/delivery/usage.go":      "a folder of the data folder that no worker may enter",
-	"node/workers/delivery/place.go":      "the folder that all shared paths are in",
-	"node/workers/delivery/parcel.go":     "the folder that all releases of a project are in",
+	"node/workers/delivery/sharedpath.go": "the folder that all shared paths are in",
+	"node/workers/delivery/download.go":   "the folder that all releases of a project are in",
 	"node/workers/delivery/virtualenv.go": "a new folder that its user does not have yet",
 	"node/supervisor/descriptors.go":      "the folder of sockets in the data folder, and a pipe",
 	"node/supervisor/health.go":           "an address",
-	"node/supervisor/held.go":             "/proc",
+	"node/supervisor/portconflict.go":     "/proc",
 	"node/supervisor/notify.go":           "a name without a file",
 	"node/logs/book.go":                   "stored logs in the data folder",
-	"node/logs/journal.go":                "stored logs in the data folder",
+	"node/logs/accesslog.go":              "stored logs in the data folder",
 	"node/logs/folder.go":                 "their names",
 }
 

@@ -1,2 +1,2 @@
-// Package balancing tests where connections and requests go: spread, policies, limits of clients, and standby workers.
+// Package balancing tests how connections and requests are distributed: load balancing, policies, client limits and standby workers.
 package balancing

@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// TestLongestNamesCrossServers asks h1 for apps on h2 whose names have 400 bytes and differ only at the end.
+// Server h1 forwards to the right app on h2, although the app names are 400 bytes long and differ only in the last character.
 func TestLongestNamesCrossServers(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)
@@ -23,8 +23,8 @@ func TestLongestNamesCrossServers(t *testing.T) {
 	apps[0]["name"], apps[1]["name"], apps[1]["listen"] = name("𠀋"), name("𠂢"), 8081
 	delete(apps[1], "hosts")
 	delete(apps[1], "tls")
-	_, noPython := exec.LookPath("python3")
-	if noPython == nil {
+	_, pythonErr := exec.LookPath("python3")
+	if pythonErr == nil {
 		apps = append(apps,
 			fixture.AppKeys{"name": name("𠂤"), "script": lab.App(t, "udp.py"), "instances": 1, "listen": "8125/udp", "on": onH2})
 	}
@@ -34,7 +34,7 @@ func TestLongestNamesCrossServers(t *testing.T) {
 			return traffic.CheckAnswer(t, l.Client(true), nodes[0].URL(port, "/no/file"), host, "hello")
 		})
 	}
-	if noPython == nil {
-		traffic.Who(t, traffic.Asker(t, l, nodes[0], 8125))
+	if pythonErr == nil {
+		traffic.UDPResponder(t, traffic.DialUDP(t, l, nodes[0], 8125))
 	}
 }

@@ -15,20 +15,20 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Requests on kept connections to one server are served by the workers of all servers, and each sees who asks. What is changed meanwhile loses none, new
-// connections and kept ones alike.
+// Keep-alive requests to one server reach the workers of all servers, which see the real client address. Reload, scale, restart and upgrade
+// lose no request on new or reused connections.
 func TestRequestsReachAllWorkers(t *testing.T) {
 	lab.Beside(t)
 	l, nodes := suite.StartSites(t, "-path", "/", lab.App(t, "plain.js"))
-	kept := l.Client(false)
-	suite.AwaitAllServe(t, kept, nodes[0])
-	direct, err := lab.Get(kept, nodes[0].URL(3000, "/"))
+	keepAlive := l.Client(false)
+	suite.AwaitAllServe(t, keepAlive, nodes[0])
+	direct, err := lab.Get(keepAlive, nodes[0].URL(3000, "/"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := strings.TrimPrefix(direct.Remote, "::ffff:") // by a site the app sees it as X-Forwarded-For has it
+	client := strings.TrimPrefix(direct.Remote, "::ffff:") // X-Forwarded-For has no IPv4-mapped prefix
 	for range 20 {
-		if a, err := lab.Get(kept, nodes[0].URL(80, "/?ms=5")); err != nil || a.Remote != client {
+		if a, err := lab.Get(keepAlive, nodes[0].URL(80, "/?ms=5")); err != nil || a.Remote != client {
 			t.Errorf("%s sees %q, %v; a client of its own port is %q", a.Who(), a.Remote, err, client)
 		}
 	}
@@ -48,7 +48,7 @@ func TestRequestsReachAllWorkers(t *testing.T) {
 	}
 }
 
-// The unmodified Socket.IO library: long polling asks with several requests, which have to reach one worker; a cookie sees to that, whichever server is asked.
+// Socket.IO's long polling needs all requests of a session to reach one worker. A sticky cookie ensures this on every server.
 func TestSocketIOStaysOnItsWorker(t *testing.T) {
 	lab.Beside(t)
 	script := lab.App(t, "chat.js")
@@ -56,7 +56,7 @@ func TestSocketIOStaysOnItsWorker(t *testing.T) {
 	for _, transport := range []string{"polling", "websocket"} {
 		for _, n := range nodes {
 			lab.Eventually(t, 20*time.Second, func() error {
-				out, err := chat(n, transport)
+				out, err := runChatClient(n, transport)
 				if err != nil || out != "20" {
 					return fmt.Errorf("%s by %s: %s, %w", transport, n.Name, out, err)
 				}
@@ -66,28 +66,28 @@ func TestSocketIOStaysOnItsWorker(t *testing.T) {
 	}
 }
 
-func chat(n *lab.Node, transport string) (string, error) {
+func runChatClient(n *lab.Node, transport string) (string, error) {
 	out, err := n.Command("node", "../apps/chat.js", n.URL(80, ""), transport).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 
-// A certificate that an operator imports is served by all servers at once, and from then on plain requests are sent there.
+// An imported certificate is served by all servers, which then redirect HTTP to HTTPS.
 func TestSiteOverTLS(t *testing.T) {
 	lab.Beside(t)
 	l, nodes := suite.StartSites(t, "-host", "shop.test", "-tls", "manual", lab.App(t, "plain.js"))
 	dir := t.TempDir()
 	pool := lab.SelfSigned(t, dir, "shop.test")
-	kept := l.Client(false)
-	tr := kept.Transport.(*http.Transport)
+	keepAlive := l.Client(false)
+	tr := keepAlive.Transport.(*http.Transport)
 	tr.TLSClientConfig = &tls.Config{RootCAs: pool, ServerName: "shop.test"}
-	kept.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	ask := func(n *lab.Node, scheme string, port int) (int, error) {
+	keepAlive.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	getStatus := func(n *lab.Node, scheme string, port int) (int, error) {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("%s://%s:%d/?ms=1", scheme, n.IP, port), nil)
 		if err != nil {
 			return 0, err
 		}
 		req.Host = "shop.test"
-		res, err := kept.Do(req)
+		res, err := keepAlive.Do(req)
 		if err != nil {
 			return 0, err
 		}
@@ -98,7 +98,7 @@ func TestSiteOverTLS(t *testing.T) {
 	expect := func(n *lab.Node, scheme string, port, want int) {
 		t.Helper()
 		lab.Eventually(t, 20*time.Second, func() error {
-			if got, err := ask(n, scheme, port); got != want || err != nil {
+			if got, err := getStatus(n, scheme, port); got != want || err != nil {
 				return fmt.Errorf("%s of %s: %d, %w", scheme, n.Name, got, err)
 			}
 			return nil

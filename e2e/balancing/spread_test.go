@@ -13,7 +13,7 @@ import (
 // 300 new connections of 5 ms, eight at a time, to one host are all answered and reach all six workers. Then each policy is set in turn.
 func TestEveryWorkerIsReachedThroughOneServer(t *testing.T) {
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	by, err := lab.Many(l.Client(true), nodes[0].URL(3000, "/?ms=5"), 300, 8)
 	if err != nil {
 		t.Fatal(err)
@@ -29,7 +29,7 @@ func TestEveryWorkerIsReachedThroughOneServer(t *testing.T) {
 // k x 200 ms, so the bound is 14 on any worker; the time is printed.
 func TestBurstIsSpreadEvenly(t *testing.T) {
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	c := l.Client(true)
 	lab.Eventually(t, 10*time.Second, func() error { // what a server took while it began says little of it: that one would get fewer, or more
 		if _, err := lab.Many(c, nodes[0].URL(3000, "/?ms=20"), 24, 6); err != nil {
@@ -62,7 +62,7 @@ func TestBurstIsSpreadEvenly(t *testing.T) {
 // idle, fewer than one in ten is forwarded.
 func TestBusyServerForwardsIdleServerDoesNot(t *testing.T) {
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	c, url := l.Client(true), nodes[0].URL(3000, "")
 	idle, err := lab.Many(c, url+"/?ms=5", 100, 1)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// holdInstance connects from a server to instance.js, checks which instance answers, and returns the rest of the connection.
+// holdInstance connects from a server to instance.js, checks which instance responds, and returns the open connection.
 func holdInstance(t *testing.T, from *lab.Node, port int, want string) io.Reader {
 	t.Helper()
 	conn, err := from.DialContext(t.Context(), "tcp", fmt.Sprint("127.0.0.1:", port))
@@ -38,8 +38,8 @@ func holdInstance(t *testing.T, from *lab.Node, port int, want string) io.Reader
 	return conn
 }
 
-// A demoted instance keeps running and loses its connections: local and forwarded ones, those of a site, and those
-// that the node's process from before an upgrade still carries.
+// An instance demoted to standby keeps running, but its connections are reset. This covers local, forwarded and site connections, and
+// connections still proxied by the node process from before an upgrade.
 func TestStandbyResetsConnections(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -83,7 +83,8 @@ func TestStandbyResetsConnections(t *testing.T) {
 	}
 }
 
-// The remedy of the warning closes the port. Deleting the app resets its connections and leaves the program alone.
+// Following the advice of the open-port warning closes the port. Deleting the app resets its connections and leaves the external program
+// running.
 func TestConnectFromOpenPortToLoopback(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -115,7 +116,7 @@ func TestConnectFromOpenPortToLoopback(t *testing.T) {
 	holdInstance(t, n, 5433, "external")
 }
 
-// Many services listen on all addresses unless told otherwise, so a loopback port in the app file does not close them.
+// Many services listen on all addresses by default, so they stay exposed even if the app file names a loopback port.
 func TestProgramsOwnOpenPortGetsAWarning(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -129,17 +130,17 @@ func TestProgramsOwnOpenPortGetsAWarning(t *testing.T) {
 		return n.Must("start", append(flags, "-n", name, "-i", "1", "-mode", "port", "-settle", "0s", script)...).Err
 	}
 	const warning = ": its program listens on all addresses of h1"
-	if said := start("closed", "$PORT, '127.0.0.1'", "-port", "127.0.0.1:5432"); strings.Contains(said, warning) {
-		t.Errorf("start says: %s", said)
+	if stderr := start("closed", "$PORT, '127.0.0.1'", "-port", "127.0.0.1:5432"); strings.Contains(stderr, warning) {
+		t.Errorf("start says: %s", stderr)
 	}
-	if said := start("cache", "$PORT", "-port", "127.0.0.1:11211"); !strings.Contains(said, "cache"+warning) {
-		t.Errorf("start says: %s", said)
+	if stderr := start("cache", "$PORT", "-port", "127.0.0.1:11211"); !strings.Contains(stderr, "cache"+warning) {
+		t.Errorf("start says: %s", stderr)
 	}
 	start("redis", "6379")
 	suite.AwaitOutput(t, n, "redis"+warning+", so port 6379 is open", "status")
 }
 
-// A name can hide that connect leads to the app's own address. One client would then use up the node's descriptors.
+// A host name can hide that -connect points at the app's own port. One client would then exhaust the node's file descriptors.
 func TestConnectDoesNotLoop(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 1)

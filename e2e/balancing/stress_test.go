@@ -18,7 +18,6 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// get returns the response to a GET, whose body it has read.
 func get(ctx context.Context, c *http.Client, url string) (res *http.Response, body string, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -38,7 +37,7 @@ func TestFailingServerIsNamedAndAvoidedUntilItRecovers(t *testing.T) {
 	fault := filepath.Join(dir, "fault")
 	l, nodes := suite.StartSites(t, "-path", "/", "-env", "FAULT_FILE="+fault, lab.App(t, "traffic.js"))
 	c := l.Client(false)
-	ask := func() (status int, server string) {
+	send := func() (status int, server string) {
 		res, body, err := get(t.Context(), c, nodes[0].URL(80, "/?wait=1"))
 		if err != nil {
 			t.Fatal(err)
@@ -47,7 +46,7 @@ func TestFailingServerIsNamedAndAvoidedUntilItRecovers(t *testing.T) {
 	}
 	lab.Eventually(t, time.Minute, func() error {
 		for range 10 {
-			ask()
+			send()
 		}
 		if out := nodes[0].Must("explain", "web").Out; strings.Count(out, "is a suspect") != 2 {
 			return errors.New(out)
@@ -55,7 +54,7 @@ func TestFailingServerIsNamedAndAvoidedUntilItRecovers(t *testing.T) {
 		return nil
 	})
 	for range 100 {
-		if status, server := ask(); status != http.StatusOK {
+		if status, server := send(); status != http.StatusOK {
 			t.Fatalf("status %d from %s", status, server)
 		}
 	}
@@ -64,7 +63,7 @@ func TestFailingServerIsNamedAndAvoidedUntilItRecovers(t *testing.T) {
 	fixture.RunShell(t, dir, ": >fault")
 	lab.Eventually(t, 30*time.Second, func() error {
 		for range 10 {
-			ask()
+			send()
 		}
 		if out := nodes[0].Must("explain", "web").Out; strings.Contains(out, "is a suspect") {
 			return errors.New(out)
@@ -83,7 +82,7 @@ func startOneWorker(t *testing.T) (*lab.Lab, *lab.Node) {
 	return l, n
 }
 
-// One worker can serve 20 of these requests a second, and gets 100. Inside the worker, they would be answered later and later.
+// A worker that can serve 20 requests a second gets 100. The surplus must get a 503, or latency would grow without bound.
 func TestLastingOverloadRefusesTheSurplus(t *testing.T) {
 	lab.Beside(t)
 	l, n := startOneWorker(t)
@@ -93,21 +92,21 @@ func TestLastingOverloadRefusesTheSurplus(t *testing.T) {
 	defer clients.Wait()
 	defer stop()
 	var refused, servedSince atomic.Int64
-	next := time.NewTicker(10 * time.Millisecond)
-	defer next.Stop()
-	for over := time.Now().Add(40 * time.Second); servedSince.Load() < 20; <-next.C {
-		if time.Now().After(over) {
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
+	for deadline := time.Now().Add(40 * time.Second); servedSince.Load() < 20; <-ticker.C {
+		if time.Now().After(deadline) {
 			t.Fatalf("%d requests were refused, and %d served since", refused.Load(), servedSince.Load())
 		}
 		clients.Go(func() {
-			sheds := refused.Load() > 0
+			shedding := refused.Load() > 0
 			switch res, _, err := get(ctx, c, n.URL(80, "/?block=50")); {
 			case err != nil:
 			case res.StatusCode == http.StatusServiceUnavailable && res.Header.Get("Retry-After") != "":
 				refused.Add(1)
 			case res.StatusCode != http.StatusOK:
 				t.Errorf("status %d, %v", res.StatusCode, res.Header)
-			case sheds:
+			case shedding:
 				servedSince.Add(1)
 			}
 		})
@@ -115,12 +114,13 @@ func TestLastingOverloadRefusesTheSurplus(t *testing.T) {
 	suite.AwaitOutput(t, n, "more come than its workers serve", "status")
 }
 
-// If each held a place, 200 polls of two seconds would take minutes. A handler may also set its head, and send it only with the body.
+// Long polls must not count against a worker's concurrency limit, or 200 polls of two seconds would take minutes. Half of the handlers set
+// their headers early but send them only with the body.
 func TestLongPollsHoldNoPlace(t *testing.T) {
 	lab.Beside(t)
 	l, n := startOneWorker(t)
 	c := l.Client(false)
-	for range 20 { // so that the node takes a request for heavy
+	for range 20 { // teach the node that requests are CPU-heavy
 		if _, _, err := get(t.Context(), c, n.URL(80, "/?block=20")); err != nil {
 			t.Fatal(err)
 		}
@@ -152,13 +152,13 @@ func TestStopServesTheRequestsThatWait(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			l, n := startOneWorker(t)
 			c := l.Client(false)
-			ask := func() {
+			send := func() {
 				if res, body, err := get(t.Context(), c, n.URL(80, "/?block=100")); err != nil || res.StatusCode != http.StatusOK {
 					t.Errorf("%q, %v", body, err)
 				}
 			}
-			for range 5 { // so that the node takes a request for heavy
-				ask()
+			for range 5 { // teach the node that requests are CPU-heavy
+				send()
 			}
 			const burst = 50
 			answered := make(chan struct{}, burst)
@@ -166,11 +166,11 @@ func TestStopServesTheRequestsThatWait(t *testing.T) {
 			defer clients.Wait()
 			for range burst {
 				clients.Go(func() {
-					ask()
+					send()
 					answered <- struct{}{}
 				})
 			}
-			for range 10 { // the others wait in the node by now
+			for range 10 { // after ten responses, the rest are queued in the node
 				<-answered
 			}
 			stop(n)

@@ -27,20 +27,20 @@ func runBuilds(ctx context.Context, j job, r *result) error {
 	return comparison{
 		fronts: [2]string{j.Contender, j.Contender}, bins: [2]string{j.Before, j.Bin}, service: service,
 		measured: func(p front.Processes) []int { return slices.Concat(p.Own, p.Back) },
-		loads:    map[string]turn{"http1": turnOfHTTP1, "http2": turnOfHTTP2},
+		loads:    map[string]loadFunc{"http1": measureHTTP1, "http2": measureHTTP2},
 	}.run(ctx, j.Dir, r)
 }
 
-func turnOfHTTP1(ctx context.Context, url string, measured []int) (float64, error) {
-	turn := result{Figures: make(map[string]float64)}
-	err := saturation{url: url, conns: forwardConns, time: 2 * time.Second, parties: []party{{"measured", measured}}}.run(ctx, &turn, "")
-	if failed := turn.Figures["failed"]; err == nil && failed > 0 {
+func measureHTTP1(ctx context.Context, url string, measured []int) (float64, error) {
+	round := result{Figures: make(map[string]float64)}
+	err := saturation{url: url, conns: forwardConns, time: 2 * time.Second, parties: []party{{"measured", measured}}}.run(ctx, &round, "")
+	if failed := round.Figures["failed"]; err == nil && failed > 0 {
 		err = fmt.Errorf("%.0f requests failed", failed)
 	}
-	return turn.Figures["measured_us"], err
+	return round.Figures["measured_us"], err
 }
 
-func turnOfHTTP2(ctx context.Context, url string, measured []int) (float64, error) {
+func measureHTTP2(ctx context.Context, url string, measured []int) (float64, error) {
 	const requests = 30000
 	before := contender.CPU(measured)
 	out, err := exec.CommandContext(ctx, "h2load", "-c16", "-m8", fmt.Sprint("-n", requests), url).CombinedOutput()

@@ -18,20 +18,21 @@ import (
 
 const (
 	comparedStarts = 10 // of both fronts
-	comparedTurns  = 2  // after each start, for each load
+	comparedRounds = 2  // after each start, for each load
 )
 
-// turn sends one load, and returns the CPU time of some processes for a request, in microseconds.
-type turn func(ctx context.Context, url string, measured []int) (float64, error)
+// loadFunc sends one round of load and returns the CPU time per request of the measured processes, in microseconds.
+type loadFunc func(ctx context.Context, url string, measured []int) (float64, error)
 
-// comparison finds a difference of a few percent between two fronts. Both are under load at the same time, because the machine's speed
-// changes by more than that from second to second. Two starts of one front differ too, so they start several times and swap their order.
+// comparison detects a difference of a few percent between two fronts (proxies under test). Both are under load at the same time, because
+// the machine's speed varies by more than that from second to second. Results also vary between starts, so both fronts are started several
+// times, in alternating order.
 type comparison struct {
 	fronts, bins [2]string // the second is compared with the first
 	service      front.Service
 	measured     func(front.Processes) []int
-	loads        map[string]turn
-	warmUp       bool // a first turn does not count
+	loads        map[string]loadFunc
+	warmUp       bool // run an extra, uncounted round first
 }
 
 func (c comparison) run(ctx context.Context, dir string, r *result) error {
@@ -60,8 +61,8 @@ func meanIncrease(before, now []float64) (percent, standardError float64) {
 	return 100 * math.Expm1(sum/n), 100 * math.Sqrt((squares-sum*sum/n)/(n-1)/n)
 }
 
-// startBoth appends the mean cost of each load on each front. The turns of one start share its luck, so the error would look too small if
-// each counted alone.
+// startBoth starts both fronts and appends the mean cost of each load to costs. The rounds of one start are correlated, so counting them
+// separately would understate the error.
 func (c comparison) startBoth(ctx context.Context, parent string, start int, costs [2]map[string][]float64) (err error) {
 	var fronts [2]front.Front
 	for order, k := range []int{start % 2, 1 - start%2} {
@@ -79,19 +80,19 @@ func (c comparison) startBoth(ctx context.Context, parent string, start int, cos
 			return err
 		}
 	}
-	// The measured processes get a core of their own. Otherwise a turn costs more or less by where the scheduler happens to put them.
+	// The measured processes get their own core, so that the cost does not depend on where the scheduler puts them.
 	all, measured := []int{os.Getpid()}, []int{}
 	for _, f := range fronts {
 		p := f.Processes()
 		all, measured = slices.Concat(all, p.Own, p.Back, p.Serving()), append(measured, c.measured(p)...)
 	}
-	defer func() { err = errors.Join(err, pin(ctx, fmt.Sprint("0-", runtime.NumCPU()-1), os.Getpid())) }()
-	if err := errors.Join(pin(ctx, "1", all...), pin(ctx, "0", measured...)); err != nil {
+	defer func() { err = errors.Join(err, pinToCores(ctx, fmt.Sprint("0-", runtime.NumCPU()-1), os.Getpid())) }()
+	if err := errors.Join(pinToCores(ctx, "1", all...), pinToCores(ctx, "0", measured...)); err != nil {
 		return err
 	}
 	settled()
 	for name, load := range c.loads {
-		mean, err := c.takeTurns(ctx, fronts, load)
+		mean, err := c.runRounds(ctx, fronts, load)
 		if err != nil {
 			return err
 		}
@@ -100,12 +101,12 @@ func (c comparison) startBoth(ctx context.Context, parent string, start int, cos
 	return nil
 }
 
-func (c comparison) takeTurns(ctx context.Context, fronts [2]front.Front, load turn) (mean [2]float64, err error) {
+func (c comparison) runRounds(ctx context.Context, fronts [2]front.Front, load loadFunc) (mean [2]float64, err error) {
 	first := 0
 	if c.warmUp {
 		first = -1
 	}
-	for i := first; i < comparedTurns; i++ {
+	for i := first; i < comparedRounds; i++ {
 		var both sync.WaitGroup
 		var cost [2]float64
 		var errs [2]error
@@ -117,14 +118,13 @@ func (c comparison) takeTurns(ctx context.Context, fronts [2]front.Front, load t
 			return mean, errors.Join(errs[:]...)
 		}
 		if i >= 0 {
-			mean[0], mean[1] = mean[0]+cost[0]/comparedTurns, mean[1]+cost[1]/comparedTurns
+			mean[0], mean[1] = mean[0]+cost[0]/comparedRounds, mean[1]+cost[1]/comparedRounds
 		}
 	}
 	return mean, nil
 }
 
-// pin lets processes run only on some cores.
-func pin(ctx context.Context, cores string, pids ...int) error {
+func pinToCores(ctx context.Context, cores string, pids ...int) error {
 	for _, pid := range pids {
 		if out, err := exec.CommandContext(ctx, "taskset", "-acp", cores, strconv.Itoa(pid)).CombinedOutput(); err != nil {
 			return fmt.Errorf("taskset: %w: %s", err, out)

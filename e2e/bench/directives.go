@@ -14,18 +14,19 @@ import (
 )
 
 const (
-	directives    = "directives of a site"
-	directiveTurn = time.Second
-	directivePair = 30 // turns with the directives, and as many without (count)
+	directives     = "directives of a site"
+	directiveRound = time.Second
+	directivePairs = 30 // rounds with the directives, and as many without
 )
 
-// directiveSets are the flags that change the requests of an app in five ways, and the flags that undo the changes.
+// directiveSets returns the flags that set five directives on a site, and the flags that clear them.
 func directiveSets() (with, without []string) {
 	return []string{"-header", "X-Frame-Options: DENY", "-header", "X-Powered-By:", "-request-header", "X-Tenant: eu", "-deny", "203.0.113.0/24", "-basic-auth", "ann:secret", "-redirect", "/old/*=/new/*"},
 		[]string{"-header", "", "-request-header", "", "-deny", "", "-basic-auth", "", "-redirect", ""}
 }
 
-// runDirectives measures what a request costs with five directives and without. The same processes and clients take turns, which begin now with one and then with the other.
+// runDirectives measures the cost of a request with and without five directives. It uses the same processes and clients for both, in pairs
+// of rounds whose order alternates.
 func runDirectives(ctx context.Context, j job, f front.Front, r *result) error {
 	m, ok := f.(*front.Mesh)
 	if !ok {
@@ -40,9 +41,10 @@ func runDirectives(ctx context.Context, j job, f front.Front, r *result) error {
 	}
 	settled()
 	with, without := directiveSets()
-	w := saturation{url: "http://" + f.Doors()[0] + "/", conns: forwardConns, header: "Authorization: Basic YW5uOnNlY3JldA==", time: directiveTurn, parties: []party{{"front", f.Processes().Own}}}
+	w := saturation{url: "http://" + f.Doors()[0] + "/", conns: forwardConns, header: "Authorization: Basic YW5uOnNlY3JldA==",
+		time: directiveRound, parties: []party{{"front", f.Processes().Own}}}
 	costs := make(map[string][]float64)
-	for i := range 2 * directivePair {
+	for i := range 2 * directivePairs {
 		key, flags := "without", without
 		if i%4 == 1 || i%4 == 2 {
 			key, flags = "with", with
@@ -50,28 +52,29 @@ func runDirectives(ctx context.Context, j job, f front.Front, r *result) error {
 		if err := m.Change(ctx, flags...); err != nil {
 			return err
 		}
-		if err := w.once(ctx); err != nil { // the first one has the password checked
+		if err := w.sendOne(ctx); err != nil { // the first request pays for the password check
 			return err
 		}
-		turn := result{Figures: make(map[string]float64)}
-		if err := w.run(ctx, &turn, ""); err != nil {
+		round := result{Figures: make(map[string]float64)}
+		if err := w.run(ctx, &round, ""); err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
-		if turn.Figures["failed"] > 0 {
-			return fmt.Errorf("%s: %.0f requests failed", key, turn.Figures["failed"])
+		if round.Figures["failed"] > 0 {
+			return fmt.Errorf("%s: %.0f requests failed", key, round.Figures["failed"])
 		}
-		costs[key] = append(costs[key], turn.Figures["front_us"])
+		costs[key] = append(costs[key], round.Figures["front_us"])
 	}
-	least := func(key string) float64 { // what else the machine does makes turns dearer, and none cheaper
+	lowCost := func(key string) float64 { // background load only ever makes a round more expensive
 		all := slices.Sorted(slices.Values(costs[key]))
 		return median(all[:len(all)/2])
 	}
-	r.Figures["with_us"], r.Figures["without_us"], r.Figures["more_percent"] = least("with"), least("without"), 100*(least("with")/least("without")-1)
+	r.Figures["with_us"], r.Figures["without_us"], r.Figures["more_percent"] =
+		lowCost("with"), lowCost("without"), 100*(lowCost("with")/lowCost("without")-1)
 	return nil
 }
 
-// once sends one request of a saturation.
-func (w saturation) once(ctx context.Context) error {
+// sendOne sends a single request with the load's URL and header.
+func (w saturation) sendOne(ctx context.Context) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, w.url, nil)
 	if err != nil {
 		return err
@@ -88,12 +91,15 @@ func (w saturation) once(ctx context.Context) error {
 }
 
 func directivesTable(results []result) string {
-	rows := rowsOf(results, kindDirectives, "", 4, func(_, who string, rs []result) []string {
-		return []string{policyOf(who), figure(rs, "without_us", "%.2f"), figure(rs, "with_us", "%.2f"), spread(rs, "more_percent", "%.1f")}
+	rows := rowsOf(results, kindDirectives, "", 4, func(_, name string, rs []result) []string {
+		return []string{policyOf(name), figure(rs, "without_us", "%.2f"), figure(rs, "with_us", "%.2f"), spread(rs, "more_percent", "%.1f")}
 	})
 	text := table("What five directives of a site cost", []string{"front", "us a request without", "with", "more, %"}, rows)
 	if text == "" {
 		return ""
 	}
-	return text + fmt.Sprintf("\nProcessor time of the front. One site with `headers`, `request_headers`, `deny`, `basic_auth` and `redirects`, and without: %d turns each of %.0f s, one after the other, with the same processes; the median of the cheaper half.\n", directivePair, directiveTurn.Seconds())
+	return text +
+		fmt.Sprintf("\nProcessor time of the front. One site with `headers`, `request_headers`, `deny`, `basic_auth` and `redirects`, "+
+			"and without: %d turns each of %.0f s, one after the other, with the same processes; the median of the cheaper half.\n",
+			directivePairs, directiveRound.Seconds())
 }

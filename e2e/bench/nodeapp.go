@@ -20,7 +20,7 @@ const (
 	idleSettle    = 25 * time.Second // gossip repeats the last change for 20 s
 )
 
-// runIdleFront measures what a front needs, with the nodes behind it, while eight Node.js workers on each server have nothing to do.
+// runIdleFront measures the CPU time and traffic of a front and its nodes, with eight idle Node.js workers on each server.
 func runIdleFront(ctx context.Context, j job, f front.Front, r *result) error {
 	command, err := j.nodeApp()
 	if err != nil {
@@ -47,7 +47,7 @@ func runIdleFront(ctx context.Context, j job, f front.Front, r *result) error {
 	return err
 }
 
-// countLoopbackBytes returns what the job's network namespace has sent to itself, with all headers.
+// countLoopbackBytes returns the loopback traffic of the job's network namespace, headers included.
 func countLoopbackBytes() (float64, error) {
 	raw, err := os.ReadFile("/proc/net/dev")
 	if err != nil {
@@ -62,14 +62,14 @@ func countLoopbackBytes() (float64, error) {
 }
 
 func idleFrontTable(results []result) string {
-	rows := rowsOf(results, kindIdleFront, "", 3, func(_, who string, rs []result) []string {
-		return []string{policyOf(who), spread(rs, "idle_percent", "%.2f"), spread(rs, "idle_kbit", "%.1f")}
+	rows := rowsOf(results, kindIdleFront, "", 3, func(_, name string, rs []result) []string {
+		return []string{policyOf(name), spread(rs, "idle_percent", "%.2f"), spread(rs, "idle_kbit", "%.1f")}
 	})
 	return table("Three idle servers with eight Node.js workers each: the proxy, or one node",
 		[]string{"front", "% of a core", "kbit/s sent"}, rows)
 }
 
-// nodeAppTable adds both servers of a forwarded connection, and shows what each front costs the workers.
+// nodeAppTable shows the CPU time per new connection of each front (summed over both servers if forwarded) and of its workers.
 func nodeAppTable(results []result) string {
 	bothServers := func(rs []result) float64 {
 		near, _ := value(rs, "new_front_us")
@@ -78,10 +78,10 @@ func nodeAppTable(results []result) string {
 	}
 	baseFront := bothServers(of(results, toNode, "", haproxy))
 	var rows [][]string
-	for _, who := range contenders(results, toNode, "") {
-		rs := of(results, toNode, "", who)
+	for _, name := range contenders(results, toNode, "") {
+		rs := of(results, toNode, "", name)
 		if _, ok := value(rs, "new_servers_us"); ok {
-			rows = append(rows, []string{policyOf(who),
+			rows = append(rows, []string{policyOf(name),
 				fmt.Sprintf("%.0f", bothServers(rs)), formatRatio(bothServers(rs), baseFront), figure(rs, "new_servers_us", "%.0f")})
 		}
 	}

@@ -12,28 +12,28 @@ import (
 	"meshnode/e2e/bench/load"
 )
 
-// Kinds of jobs in which more come than can be served.
+// Kinds of jobs that send more requests than can be served.
 const (
 	kindOverload = "overload"
 	kindCrowded  = "workers overloaded"
 )
 
 const (
-	overloadName  = "three times as many as can be served"
-	fourServers   = "four servers"
-	twoWorkers    = "two Node.js workers"
-	overloadTime  = time.Minute
-	overloadBest  = 20 * time.Second // of a load that finds out the best rate
-	overloadTimes = 3
-	overloadWait  = 15 * time.Second // what a client has patience for
+	overloadName     = "three times as many as can be served"
+	fourServers      = "four servers"
+	twoWorkers       = "two Node.js workers"
+	overloadTime     = time.Minute
+	overloadBaseline = 20 * time.Second // length of the run that measures the best rate
+	overloadFactor   = 3
+	overloadTimeout  = 15 * time.Second // client timeout
 
-	overloadSlots = 4 // of each of four servers
-	overloadMean  = 40 * time.Millisecond
-	overloadAlone = 5 * time.Millisecond // of a worker's processor
-	overloadCalm  = 100                  // requests a second, afterwards
+	overloadSlots   = 4 // concurrent requests per server
+	overloadMean    = 40 * time.Millisecond
+	overloadCPUTime = 5 * time.Millisecond // per request in a worker
+	recoveryRate    = 100                  // requests per second after the overload
 )
 
-// runOverload has more new connections come to four servers than they can serve.
+// runOverload opens more new connections than four servers can serve.
 func runOverload(ctx context.Context, j job, f front.Front, r *result) error {
 	cmd, err := j.server(sleepKind)
 	if err != nil {
@@ -47,7 +47,7 @@ func runOverload(ctx context.Context, j job, f front.Front, r *result) error {
 	return r.flood(f.Doors()[0], overloadMean, 4*overloadSlots)
 }
 
-// runCrowded has more new connections come to two Node.js workers than they can serve.
+// runCrowded opens more new connections than two Node.js workers can serve.
 func runCrowded(ctx context.Context, c contender.Contender, j job, r *result) error {
 	a, err := j.app(2, map[string]string{"BUSY": "1"})
 	if err != nil {
@@ -57,14 +57,15 @@ func runCrowded(ctx context.Context, c contender.Contender, j job, r *result) er
 		return err
 	}
 	settled()
-	return r.flood(appAddr, overloadAlone, 2)
+	return r.flood(appAddr, overloadCPUTime, 2)
 }
 
-// flood sends overloadTimes as many as can be served so many at a time, and looks two seconds later whether all is as before. The best rate is measured before, with as many
-// as the servers could do if they had the processors for themselves: here the load and what is measured need a part.
-func (r *result) flood(addr string, each time.Duration, places int) error {
-	most := float64(places) / each.Seconds()
-	o := load.Options{Addr: addr, Rate: int(most), Seed: 1, Duration: overloadBest, Timeout: overloadWait, Late: time.Second, Work: load.Work{Mean: each}}
+// flood sends overloadFactor times the nominal capacity and measures recovery two seconds later. It first measures the best real rate at
+// nominal load, because the servers share the CPU cores with the load generator and the front.
+func (r *result) flood(addr string, perRequest time.Duration, concurrency int) error {
+	capacity := float64(concurrency) / perRequest.Seconds()
+	o := load.Options{Addr: addr, Rate: int(capacity), Seed: 1, Duration: overloadBaseline, Timeout: overloadTimeout, Late: time.Second,
+		Work: load.Work{Mean: perRequest}}
 	best, err := load.Run(o)
 	if err != nil {
 		return err
@@ -72,15 +73,15 @@ func (r *result) flood(addr string, each time.Duration, places int) error {
 	if best.Steady == 0 {
 		return errors.New("nothing was answered before the overload")
 	}
-	o.Rate, o.Duration = int(overloadTimes*most), overloadTime
+	o.Rate, o.Duration = int(overloadFactor*capacity), overloadTime
 	if err := r.run(o); err != nil {
 		return err
 	}
 	r.Figures["best_per_s"] = best.Steady
 	r.Figures["least_share"], r.Figures["mean_share"] = r.Load.Least/best.Steady, r.Load.Steady/best.Steady
 	r.Figures["longest_refusal_s"] = r.Load.Refusal
-	time.Sleep(2 * time.Second) // which is what is measured
-	o.Rate, o.Duration = overloadCalm, 5*time.Second
+	time.Sleep(2 * time.Second) // the time allowed for recovery
+	o.Rate, o.Duration = recoveryRate, 5*time.Second
 	after, err := load.Run(o)
 	r.Figures["after_failed"], r.Figures["after_p99_ms"] = float64(after.Failed), after.P99
 	return err
@@ -89,8 +90,9 @@ func (r *result) flood(addr string, each time.Duration, places int) error {
 func overloadTable(results []result) string {
 	var rows [][]string
 	for _, x := range []struct{ kind, behind string }{{kindOverload, fourServers}, {kindCrowded, twoWorkers}} {
-		rows = append(rows, rowsOf(results, x.kind, x.behind, 9, func(_, who string, rs []result) []string {
-			return []string{policyOf(who), x.behind, figure(rs, "best_per_s", "%.0f"), spread(rs, "least_share", "%.2f"), spread(rs, "mean_share", "%.2f"), each(quantiles)(rs), figure(rs, "longest_refusal_s", "%.1f"),
+		rows = append(rows, rowsOf(results, x.kind, x.behind, 9, func(_, name string, rs []result) []string {
+			return []string{policyOf(name), x.behind, figure(rs, "best_per_s", "%.0f"), spread(rs, "least_share", "%.2f"),
+				spread(rs, "mean_share", "%.2f"), each(quantiles)(rs), figure(rs, "longest_refusal_s", "%.1f"),
 				figure(rs, "after_failed", "%.0f"), figure(rs, "after_p99_ms", "%.0f")}
 		})...)
 	}
@@ -100,5 +102,5 @@ func overloadTable(results []result) string {
 		return ""
 	}
 	return text + fmt.Sprintf("\nFor %.0f s; clients wait %.0f s. Requests take an exponential time: the servers sleep %s, sixteen at a time; the workers compute for %s. The best rate is that at a third of the load.\n",
-		overloadTime.Seconds(), overloadWait.Seconds(), overloadMean, overloadAlone)
+		overloadTime.Seconds(), overloadTimeout.Seconds(), overloadMean, overloadCPUTime)
 }

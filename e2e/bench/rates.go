@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// kindRates is more and more new connections before the four servers of kindSkew, up to what nobody can serve.
+// kindRates sends new connections to the four servers of kindSkew at rising rates, up to beyond their capacity.
 const (
 	kindRates = "rates"
 	ratesName = "new connections at rising rates"
 )
 
-// rateModes are the loads, each as a share of what the four servers can do.
+// rateModes are the loads, as shares of the four servers' capacity.
 var rateModes = []string{"90 %", "100 %", "110 %", "125 %"}
 
 // rate is how many requests a second a job sends to the four servers.
@@ -27,8 +27,8 @@ func (j job) rate() int {
 func ratesTable(results []result) string {
 	var rows [][]string
 	for _, mode := range rateModes {
-		rows = append(rows, rowsOf(results, kindRates, mode, 7, func(_, who string, rs []result) []string {
-			return append([]string{policyOf(who), fmt.Sprintf("%s, %d a second", mode, rs[0].Job.rate())}, latencies(rs)...)
+		rows = append(rows, rowsOf(results, kindRates, mode, 7, func(_, name string, rs []result) []string {
+			return append([]string{policyOf(name), fmt.Sprintf("%s, %d a second", mode, rs[0].Job.rate())}, latencies(rs)...)
 		})...)
 	}
 	text := table("Up to more than four servers can do, ms", []string{"front", "load", "p50", "p99", "p99.9", "most", "failed"}, rows)

@@ -19,7 +19,7 @@ const (
 	earlierBuild = "earlier build"
 )
 
-// workerTimeJobs compare a contender with the front that is named as its mode.
+// workerTimeJobs returns jobs that compare Contender with the front named in Mode.
 func workerTimeJobs() []job {
 	var out []job
 	for _, pair := range [][2]string{{meshnode, plainNode}, {meshHTTP, nginxHTTP}} {
@@ -31,7 +31,7 @@ func workerTimeJobs() []job {
 	return out
 }
 
-// runWorkerTime compares what a request on a kept connection costs one Node.js worker, or the worker and its front.
+// runWorkerTime compares the CPU time of a keep-alive request in one Node.js worker, or in the worker and its front.
 func runWorkerTime(ctx context.Context, j job, r *result) error {
 	command, err := j.nodeApp()
 	if err != nil {
@@ -40,7 +40,7 @@ func runWorkerTime(ctx context.Context, j job, r *result) error {
 	c := comparison{
 		fronts: [2]string{j.Mode, j.Contender}, bins: [2]string{j.Bin, j.Bin},
 		service:  front.Service{Servers: 1, Nodes: 1, Node: true, Command: command, Env: map[string]string{"MS": "0"}},
-		measured: front.Processes.Serving, loads: map[string]turn{"http1": turnOfHTTP1}, warmUp: true,
+		measured: front.Processes.Serving, loads: map[string]loadFunc{"http1": measureHTTP1}, warmUp: true,
 	}
 	if j.Name == wholeTime {
 		c.measured = func(p front.Processes) []int {

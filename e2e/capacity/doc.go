@@ -1,2 +1,2 @@
-// Package capacity tests clusters that grow and shrink: the capacity figure, the scaling job, and many servers that come and go.
+// Package capacity tests clusters that grow and shrink: the capacity estimate, the autoscaling job and heavy server churn.
 package capacity

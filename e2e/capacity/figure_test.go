@@ -30,7 +30,7 @@ func fetchPage(client *http.Client, url string) bool {
 	return err == nil && response.StatusCode == http.StatusOK
 }
 
-// measureMaximum returns the pages a second that sixteen impatient clients get.
+// measureMaximum returns the pages per second served to 16 clients that never pause.
 func measureMaximum(client *http.Client, url string, span time.Duration) float64 {
 	var served atomic.Int64
 	var clients sync.WaitGroup
@@ -48,7 +48,7 @@ func measureMaximum(client *http.Client, url string, span time.Duration) float64
 	return float64(served.Load()) / span.Seconds()
 }
 
-// sendAtRate has requests arrive at random, as those of many clients do, until ctx ends. It returns how many have failed.
+// sendAtRate sends requests at random (Poisson) intervals until ctx ends, and returns the number of failures.
 func sendAtRate(ctx context.Context, client *http.Client, url string, rate float64) int64 {
 	var failed atomic.Int64
 	var requests sync.WaitGroup
@@ -90,7 +90,7 @@ func TestFigureFollowsTheLoad(t *testing.T) {
 	lab.NeedNode(t)
 	for name, program := range map[string]func(*testing.T) []string{
 		"express": func(t *testing.T) []string { t.Helper(); return []string{lab.App(t, "catalog.js")} },
-		"next": func(t *testing.T) []string { // below npm, so that the work is done by a child process
+		"next": func(t *testing.T) []string { // run by npm, so a child process does the work
 			t.Helper()
 			return []string{"-cwd", buildNextApp(t), "npm", "--", "start"}
 		},
@@ -102,10 +102,10 @@ func TestFigureFollowsTheLoad(t *testing.T) {
 			n, client := l.Cluster()[0], l.Client(false)
 			n.Must("start", append([]string{"-n", "shop"}, args...)...)
 			url := n.URL(3000, "/")
-			measureMaximum(client, url, 30*time.Second) // for the compiler
+			measureMaximum(client, url, 30*time.Second) // warm up the JIT
 			maximum := measureMaximum(client, url, 15*time.Second)
 			for _, share := range []float64{0.3, 0.5, 0.7} {
-				ctx, cancel := context.WithTimeout(t.Context(), 21*time.Second) // the figure's 15 s, and one step
+				ctx, cancel := context.WithTimeout(t.Context(), 21*time.Second) // the estimate's 15 s window plus one sample
 				failed := sendAtRate(ctx, client, url, share*maximum)
 				cancel()
 				s, err := n.Status()

@@ -16,7 +16,7 @@ import (
 	"meshnode/node/api"
 )
 
-// awaitServers waits until the provider has so many machines, and exactly these are the job's members.
+// awaitServers waits until the provider has count machines and they match the live cluster members that the job created.
 func (p *provider) awaitServers(count int, limit time.Duration) {
 	p.t.Helper()
 	awaitStatus(p.t, p.first, limit, func(s api.Status) bool {
@@ -52,20 +52,20 @@ func TestJobFollowsTheLoad(t *testing.T) {
 	}
 	tripled, rush := time.Now(), startLoad(2*rate)
 	settled, created := runFor(rush, 130*2*rate), p.listCreations()
-	needed := int(math.Ceil(settled.Used/(0.6*cores))) - 1 // beside the permanent one
+	needed := int(math.Ceil(settled.Used/(0.6*cores))) - 1 // not counting the permanent server
 	if needed < 1 || len(created) < needed || len(created) > needed+1 {
 		t.Fatalf("%d servers were created, want %d", len(created), needed)
 	}
 	t.Logf("%d servers were created for %d, the first after %s", len(created), needed, created[0].Sub(tripled).Round(time.Second))
 	suite.CheckTime(t, "the first server is created", created[0].Sub(tripled), 40*time.Second)
 
-	calm := startLoad(rate / 2)
+	light := startLoad(rate / 2)
 	_, failedUsual, _ := usual.Stop()
 	_, failedRush, _ := rush.Stop()
 	t.Logf("%d requests failed while servers were missing", len(failedUsual)+len(failedRush))
 	p.awaitServers(0, 3*time.Minute)
-	runFor(calm, 5*rate)
-	sent, failed, _ := calm.Stop()
+	runFor(light, 5*rate)
+	sent, failed, _ := light.Stop()
 	if t.Logf("%d of %d requests failed on the way down", len(failed), sent); len(failed) > 0 || len(p.listCreations()) > len(created) {
 		t.Errorf("failed: %v; created in all: %d", failed, len(p.listCreations()))
 	}
@@ -77,8 +77,8 @@ func (p *provider) killJob() {
 	}
 }
 
-// The job is killed once at each moment of the provider's calls, in the middle of a drain, and while a server boots that will never
-// join. Another temporary server is not its own.
+// The autoscaling job leaks no server if it is killed before or after a provider call, during a drain, or while a server is booting that
+// will never join. It leaves alone a temporary server that it did not create.
 func TestKilledJobLeavesNoOrphan(t *testing.T) {
 	lab.Beside(t)
 	for _, moments := range [][]string{{"before create", "before remove"}, {"after create", "after remove"}, {"drain"}} {
@@ -88,8 +88,8 @@ func TestKilledJobLeavesNoOrphan(t *testing.T) {
 			p.lab.AddHost().Start("-node", "spot-1", "-join", p.first.IP, "-temporary")
 			var kills sync.Map
 			killed := make(chan struct{}, len(moments))
-			deployed := make(chan struct{}) // a kill before that would fail the deploy
-			p.at = func(moment string) {
+			deployed := make(chan struct{}) // killing the job earlier would fail the deploy
+			p.hook = func(moment string) {
 				select {
 				case <-deployed:
 				case <-t.Context().Done():
@@ -108,7 +108,7 @@ func TestKilledJobLeavesNoOrphan(t *testing.T) {
 			p.first.Must("start", "-n", "slow", "-i", "1", "-kill-timeout", "3s", "sh", "--", "-c", "trap '' INT TERM; sleep 1000")
 			p.deployJob("MIN=1", "MAX=2", "CALM=1", "BOOT=8")
 			close(deployed)
-			if moments[0] == "after create" { // the next job does not want that server, and has never heard of it
+			if moments[0] == "after create" { // the restarted job neither needs nor knows that server
 				lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(len(killed), 1) })
 			} else {
 				p.awaitServers(1, 90*time.Second)
@@ -118,7 +118,7 @@ func TestKilledJobLeavesNoOrphan(t *testing.T) {
 				awaitStatus(t, p.first, time.Minute, func(s api.Status) bool {
 					return slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool { return m.Drained })
 				})
-				p.at("drain")
+				p.hook("drain")
 			}
 			p.awaitServers(0, 90*time.Second)
 			for _, moment := range moments {

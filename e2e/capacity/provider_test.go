@@ -18,15 +18,16 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// provider boots real nodes in namespaces, and cuts their power. Its names are unique, as at Hetzner.
+// provider is a fake cloud provider that boots real nodes in network namespaces and powers them off. Machine names must be unique, as at
+// Hetzner.
 type provider struct {
 	t        *testing.T
 	lab      *lab.Lab
 	first    *lab.Node
-	cores    float64 // of each server; 0 = no quota
+	cores    float64 // CPU quota per server; 0 = none
 	bootTime time.Duration
-	// at is called before and after each call has its effect, with "before create" and so on. It may be nil.
-	at func(moment string)
+	// hook, if not nil, is called before and after each API call, with "before create", "after remove" and so on.
+	hook func(moment string)
 
 	mu       sync.Mutex // guards all below
 	machines map[string]*machine
@@ -91,14 +92,14 @@ func (p *provider) deployJob(env ...string) {
 }
 
 func (p *provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	verb, name, _ := strings.Cut(r.URL.Path[1:], "/")
-	tell := func(when string) {
-		if p.at != nil {
-			p.at(when + " " + verb)
+	action, name, _ := strings.Cut(r.URL.Path[1:], "/")
+	callHook := func(when string) {
+		if p.hook != nil {
+			p.hook(when + " " + action)
 		}
 	}
-	defer tell("after")
-	if tell("before"); verb == "remove" {
+	defer callHook("after")
+	if callHook("before"); action == "remove" {
 		p.remove(name)
 	} else if !p.create(name) {
 		w.WriteHeader(http.StatusConflict)

@@ -35,10 +35,10 @@ func readMetrics(t *testing.T, n *lab.Node) map[string]float64 {
 	return all
 }
 
-// footprint is what a node keeps.
+// footprint is the resource usage of a node.
 type footprint struct{ heapKiB, goroutines, descriptors, series, raftPeers int }
 
-// measureFootprint takes the smallest heap of many scrapes, whose garbage causes collections.
+// measureFootprint scrapes the metrics often enough to trigger garbage collections, and reports the smallest heap seen.
 func measureFootprint(t *testing.T, n *lab.Node) footprint {
 	t.Helper()
 	f := footprint{heapKiB: 1 << 30}
@@ -50,20 +50,21 @@ func measureFootprint(t *testing.T, n *lab.Node) footprint {
 	return f
 }
 
-func awaitStatus(t *testing.T, n *lab.Node, limit time.Duration, holds func(api.Status) bool) api.Status {
+func awaitStatus(t *testing.T, n *lab.Node, timeout time.Duration, cond func(api.Status) bool) api.Status {
 	t.Helper()
 	var s api.Status
 	var err error
-	for end := time.Now().Add(limit); time.Now().Before(end); <-time.After(500 * time.Millisecond) { // each question costs the servers CPU
-		if s, err = n.Status(); err == nil && holds(s) {
+	for end := time.Now().Add(timeout); time.Now().Before(end); <-time.After(500 * time.Millisecond) { // poll slowly to save CPU
+		if s, err = n.Status(); err == nil && cond(s) {
 			return s
 		}
 	}
-	t.Fatalf("not within %s: %v; capacity %v, members %+v, warnings %+v", limit, err, s.Capacity, s.Members, s.Warnings)
+	t.Fatalf("not within %s: %v; capacity %v, members %+v, warnings %+v", timeout, err, s.Capacity, s.Members, s.Warnings)
 	return s
 }
 
-// Each server has a name and an address of its own, and serves requests. Every other one is killed.
+// The permanent nodes leak nothing when 200 servers with distinct names and addresses join, serve requests and exit. Half of them are
+// killed.
 func TestTwoHundredServersLeaveNoTrace(t *testing.T) {
 	needFullSize(t)
 	lab.NeedNode(t)
@@ -78,7 +79,7 @@ func TestTwoHundredServersLeaveNoTrace(t *testing.T) {
 	}
 	nodes[0].Voters(time.Minute, 3, 3)
 	nodes[0].Must("start", "-n", "web", "-i", "1", "-host", nodes[0].IP, "-tls", "off", "-policy", "round_robin", lab.App(t, "plain.js"))
-	comeAndGo := func(count int) {
+	churn := func(count int) {
 		for range count / batch {
 			var group []*lab.Node
 			for range batch {
@@ -86,7 +87,7 @@ func TestTwoHundredServersLeaveNoTrace(t *testing.T) {
 			}
 			suite.Ready(t, nodes[0], 3+batch, time.Minute)
 			client := l.Client(false)
-			_, _ = lab.Many(client, nodes[0].URL(80, "/"), 100, 4) // some may meet a server of the group before
+			_, _ = lab.Many(client, nodes[0].URL(80, "/"), 100, 4) // some may be routed to the previous group
 			client.CloseIdleConnections()
 			for i, n := range group {
 				n.Signal([]syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[i%2])
@@ -102,19 +103,19 @@ func TestTwoHundredServersLeaveNoTrace(t *testing.T) {
 		}
 		nodes[0].Voters(0, 3, 3)
 	}
-	comeAndGo(batch) // what is made at its first use is there afterwards
+	churn(batch) // warm up lazy allocations
 	leader, _ := suite.LeaderOf(t, nodes)
 	var before []footprint
 	for _, n := range nodes {
 		before = append(before, measureFootprint(t, n))
 	}
-	comeAndGo(servers)
+	churn(servers)
 	for i, n := range nodes {
-		was, is := before[i], measureFootprint(t, n)
-		t.Logf("%s\nbefore %+v\nafter  %+v", n.Name, was, is)
-		// Events and Raft's log have limits of their own, and grow by some hundred bytes for each server.
-		if is.heapKiB > was.heapKiB+1024 || is.goroutines > was.goroutines+10 || is.descriptors > was.descriptors+10 ||
-			is.series > was.series+50 {
+		old, cur := before[i], measureFootprint(t, n)
+		t.Logf("%s\nbefore %+v\nafter  %+v", n.Name, old, cur)
+		// The event and Raft logs are bounded separately, and grow by a few hundred bytes per server.
+		if cur.heapKiB > old.heapKiB+1024 || cur.goroutines > old.goroutines+10 || cur.descriptors > old.descriptors+10 ||
+			cur.series > old.series+50 {
 			t.Errorf("%s has grown", n.Name)
 		}
 	}
@@ -141,7 +142,7 @@ func TestSingleWorkerIsDeployedAmongManyTemporaryServers(t *testing.T) {
 	}
 }
 
-// Voters are shut down first, each as soon as status no longer warns of that.
+// The cluster keeps its quorum while voters are shut down one by one, each as soon as status stops warning about the majority.
 func TestElevenServersShrinkToThree(t *testing.T) {
 	needFullSize(t)
 	nodes := lab.New(t, 11).Cluster()

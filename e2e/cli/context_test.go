@@ -13,8 +13,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// From a machine that is no server a cluster is used by a context, and gets the app's files: as the CI job among the examples does it, then with one
-// server down, then with all.
+// A machine outside the cluster deploys through a context, as the example CI job does. The context still works with one server down, and
+// gives a clear error with all of them down.
 func TestContextFromElsewhere(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -84,7 +84,7 @@ func TestContextFromElsewhere(t *testing.T) {
 	expect("meshnode status", 1, fmt.Sprintf("meshnode: the context prod cannot be reached: %s: nothing listens there; look whether the node runs\n", both))
 }
 
-// deployStep is the last step of the example for CI, with the servers of the lab.
+// deployStep returns the last step of the example CI job, with the lab's servers filled in.
 func deployStep(t *testing.T, nodes []*lab.Node) string {
 	t.Helper()
 	text, err := os.ReadFile("../../deploy/examples/github-actions.yaml")

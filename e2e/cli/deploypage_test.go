@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/project"
 )
 
-// deployPage is the page whose commands need its own project.
+// deployPage is the manual page whose commands need the example project shown on it.
 const deployPage = "deploy.md"
 
 // Every command of the page works on the project that the page shows.
@@ -30,16 +30,16 @@ func TestDeployPageCommands(t *testing.T) {
 	for name, text := range map[string]string{"migrate.js": "", "report.js": "", "mailer.js": "setInterval(() => {}, 1000)"} {
 		p.Write(name, text)
 	}
-	for i := range 4 { // the page goes back to release 3
+	for i := range 4 { // the page rolls back to release 3
 		p.Release(strconv.Itoa(i), 0, "-settle", "0")
 	}
 	for _, line := range manualCommands(string(page)) {
-		if elsewhere[line] != "" {
+		if testedElsewhere[line] != "" {
 			continue
 		}
-		verb := p.N.Command("sh", "-c", strings.NewReplacer("web-4", "h1", "meshnode ", lab.Binary(t)+" ").Replace(line))
-		verb.Dir, verb.Env = p.Dir, append(os.Environ(), "MESHNODE_DATA_DIR="+p.N.Dir, "STRIPE_KEY=key")
-		if out, err := verb.CombinedOutput(); err != nil {
+		cmd := p.N.Command("sh", "-c", strings.NewReplacer("web-4", "h1", "meshnode ", lab.Binary(t)+" ").Replace(line))
+		cmd.Dir, cmd.Env = p.Dir, append(os.Environ(), "MESHNODE_DATA_DIR="+p.N.Dir, "STRIPE_KEY=key")
+		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", line, err, out)
 		}
 	}

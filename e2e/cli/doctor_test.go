@@ -14,14 +14,14 @@ import (
 	"meshnode/node/api"
 )
 
-// TestDoctorFindsWhatIsWrong has a cluster of three in which nothing is wrong, and then three things at once: each is found and named, and nothing else is.
+// Doctor finds nothing in a healthy cluster, and then reports exactly the three faults that the test introduces.
 func TestDoctorFindsWhatIsWrong(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := firewalled(t, 3)
+	l, nodes := newFirewallLab(t, 3)
 	nodes[1].Must("start", "-n", "web", "-i", "1", lab.App(t, "plain.js"))
 	suite.Ready(t, nodes[0], 3, 20*time.Second)
 	lab.Eventually(t, 5*time.Second, func() error { // a server that has just joined may not have a vote yet, and status says so
-		_, err := diagnosed(t, nodes[0], 0)
+		_, err := runDoctor(t, nodes[0], 0)
 		return err
 	})
 
@@ -31,30 +31,30 @@ func TestDoctorFindsWhatIsWrong(t *testing.T) {
 		t.Fatal(err)
 	}
 	begun := time.Now()
-	d, err := diagnosed(t, nodes[0], 2)
+	d, err := runDoctor(t, nodes[0], 2)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(begun); took > 10*time.Second {
 		t.Errorf("it took %s", took)
 	}
-	found(t, d, []api.Check{
+	expectFindings(t, d, []api.Check{
 		{Subject: "open files", Node: "h2", What: "only 1024 files open on h2", Remedy: "LimitNOFILE"},
 		{Subject: "tcp", Node: "h1", What: "h1 cannot connect to h3 (" + l.Host(3).IP + ":7946) over TCP: no answer", Remedy: "have its firewall let h1 in at port 7946"},
 		{Subject: "udp", Node: "h2", What: "UDP from h1 (" + l.Host(1).IP + ":7946) does not arrive at h2", Remedy: "let " + l.Host(1).IP + " in at port 7946 over UDP"},
 	})
 }
 
-// TestDoctorBeforeTheNode looks from a server whose node does not run: with another key, behind a firewall, and with nothing in the way.
+// Doctor works on a server without a running node: with a correct setup, with the wrong key, and behind a firewall.
 func TestDoctorBeforeTheNode(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := firewalled(t, 1)
+	l, nodes := newFirewallLab(t, 1)
 	h := l.AddHost()
 	before, err := nodes[0].Status()
 	if err != nil {
 		t.Fatal(err)
 	}
-	look := func(key string, code int) api.Diagnosis {
+	diagnose := func(key string, code int) api.Diagnosis {
 		t.Helper()
 		c := h.Command(lab.Binary(t), "doctor", "-json", "-node", h.Name, "-data-dir", t.TempDir(), "-join", "seed")
 		c.Env = append(c.Environ(), "MESHNODE_KEY="+key)
@@ -68,15 +68,16 @@ func TestDoctorBeforeTheNode(t *testing.T) {
 		}
 		return d
 	}
-	found(t, look(l.Key, 0), nil)
+	expectFindings(t, diagnose(l.Key, 0), nil)
 	other, err := exec.Command(lab.Binary(t), "keygen").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	found(t, look(strings.TrimSpace(string(other)), 2), []api.Check{{Subject: "key", Node: h.Name, What: "different cluster keys", Remedy: "MESHNODE_KEY"}})
+	expectFindings(t, diagnose(strings.TrimSpace(string(other)), 2),
+		[]api.Check{{Subject: "key", Node: h.Name, What: "different cluster keys", Remedy: "MESHNODE_KEY"}})
 	block(t, h, "ip saddr "+l.Host(1).IP+" udp dport 7946 drop")
 	block(t, h, "ip saddr "+l.Host(1).IP+" tcp dport 7946 tcp flags & (syn | ack) == syn drop")
-	found(t, look(l.Key, 2), []api.Check{
+	expectFindings(t, diagnose(l.Key, 2), []api.Check{
 		{Subject: "tcp", Node: "h1", What: "h1 cannot connect to " + h.Name + " (" + h.IP + ":7946) over TCP", Remedy: "firewall"},
 		{Subject: "udp", Node: h.Name, What: "UDP from h1 (" + l.Host(1).IP + ":7946) does not arrive at " + h.Name, Remedy: "over UDP"},
 	})
@@ -85,8 +86,8 @@ func TestDoctorBeforeTheNode(t *testing.T) {
 	}
 }
 
-// firewalled is a cluster on hosts that can have a firewall.
-func firewalled(t *testing.T, hosts int) (*lab.Lab, []*lab.Node) {
+// newFirewallLab starts a cluster on hosts that support nftables rules, or skips the test.
+func newFirewallLab(t *testing.T, hosts int) (*lab.Lab, []*lab.Node) {
 	t.Helper()
 	lab.NeedNode(t)
 	if _, err := exec.LookPath("nft"); err != nil {
@@ -99,7 +100,7 @@ func firewalled(t *testing.T, hosts int) (*lab.Lab, []*lab.Node) {
 	return l, l.Cluster()
 }
 
-// block has a host's firewall drop what comes in and matches.
+// block adds a rule to the input chain of a host's firewall.
 func block(t *testing.T, h *lab.Host, rule string) {
 	t.Helper()
 	text := "add table inet test\nadd chain inet test in { type filter hook input priority 0; }\nadd rule inet test in " + rule + "\n"
@@ -110,8 +111,8 @@ func block(t *testing.T, h *lab.Host, rule string) {
 	}
 }
 
-// diagnosed is what doctor says at a node; the error tells of another exit code than the given one.
-func diagnosed(t *testing.T, n *lab.Node, code int) (d api.Diagnosis, err error) {
+// runDoctor runs doctor on n. It returns an error if the exit code differs from code.
+func runDoctor(t *testing.T, n *lab.Node, code int) (d api.Diagnosis, err error) {
 	t.Helper()
 	r := n.Run("doctor", "-json")
 	if err := json.Unmarshal([]byte(r.Out), &d); err != nil {
@@ -127,8 +128,8 @@ type exitError struct{ r lab.Result }
 
 func (e *exitError) Error() string { return "doctor: " + e.r.Out + e.r.Err }
 
-// found holds the findings against those that are wanted, in their order; of texts, a part is enough.
-func found(t *testing.T, d api.Diagnosis, want []api.Check) {
+// expectFindings compares the findings with want, in order. What and Remedy match as substrings.
+func expectFindings(t *testing.T, d api.Diagnosis, want []api.Check) {
 	t.Helper()
 	var got []api.Check
 	for _, c := range d.Checks {

@@ -11,14 +11,14 @@ import (
 	"meshnode/node/api"
 )
 
-// awaitFinding waits until doctor has a finding with that subject and remedy, and returns all that it says then.
+// awaitFinding waits until doctor reports a finding with the given subject and remedy, and returns the whole diagnosis.
 func awaitFinding(t *testing.T, n *lab.Node, subject, remedy string) (d api.Diagnosis) {
 	t.Helper()
 	lab.Eventually(t, 40*time.Second, func() (err error) {
 		if _, err = n.Status(); err != nil {
 			return err
 		}
-		d, _ = diagnosed(t, n, 2)
+		d, _ = runDoctor(t, n, 2)
 		if !slices.ContainsFunc(d.Checks, func(c api.Check) bool { return c.Subject == subject && strings.Contains(c.Remedy, remedy) }) {
 			return fmt.Errorf("doctor on %s does not say %q: %+v", n.Name, remedy, d.Checks)
 		}
@@ -27,10 +27,10 @@ func awaitFinding(t *testing.T, n *lab.Node, subject, remedy string) (d api.Diag
 	return d
 }
 
-// Packets above 1400 bytes vanish in one direction only, and both servers find that.
+// Both servers detect that packets above 1400 bytes are dropped in one direction.
 func TestDoctorFindsSmallMTU(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := firewalled(t, 2)
+	l, nodes := newFirewallLab(t, 2)
 	l.Host(1).Shell("ip link set eth0 gso_max_segs 1")
 	block(t, l.Host(2), "iifname eth0 meta length > 1400 drop")
 	for _, n := range nodes {
@@ -38,10 +38,10 @@ func TestDoctorFindsSmallMTU(t *testing.T) {
 	}
 }
 
-// h2 has only a private address, and h1 reaches it at a translated one.
+// Doctor suggests -advertise when h2 has only a private address and h1 reaches it through NAT.
 func TestDoctorFindsNAT(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := firewalled(t, 1)
+	l, nodes := newFirewallLab(t, 1)
 	h, public := l.AddHost(), l.SpareIP(0)
 	h.Shell("ip addr add 192.168.9.2/32 dev eth0; ip route add %s dev eth0 src 192.168.9.2", nodes[0].IP)
 	h.Shell(`nft 'add table ip nat

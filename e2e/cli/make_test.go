@@ -11,8 +11,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// tools makes programs of shell scripts in a folder of their own, and links to the real ones that are named without a script.
-func tools(t *testing.T, scripts map[string]string) string {
+// fakeTools returns a folder of shell scripts for use as PATH. A name with an empty script links to the real program.
+func fakeTools(t *testing.T, scripts map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, script := range scripts {
@@ -33,11 +33,11 @@ func tools(t *testing.T, scripts map[string]string) string {
 	return dir
 }
 
-// Whoever asks make what it would do gets no more than the answer.
+// make -n prints the commands without running any.
 func TestMakeShowsAndDoesNothing(t *testing.T) {
 	lab.Beside(t)
 	mark := filepath.Join(t.TempDir(), "ran")
-	dir := tools(t, map[string]string{"go": "echo go >>" + mark, "npm": "echo npm >>" + mark, "apt-get": "echo apt-get >>" + mark})
+	dir := fakeTools(t, map[string]string{"go": "echo go >>" + mark, "npm": "echo npm >>" + mark, "apt-get": "echo apt-get >>" + mark})
 	for _, target := range []string{"test", "check", "build", "fuzz-short"} {
 		c := exec.Command("make", "-n", "-C", "../..", target, "GO="+filepath.Join(dir, "go"))
 		c.Env = append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"))
@@ -52,22 +52,23 @@ func TestMakeShowsAndDoesNothing(t *testing.T) {
 	}
 }
 
-// What is missing is installed by root, and by nobody else; what stays missing is told of.
+// .ci/setup installs missing packages only as root, and reports what is still missing.
 func TestSetupOfTests(t *testing.T) {
 	lab.Beside(t)
-	asked := filepath.Join(t.TempDir(), "asked")
+	aptLog := filepath.Join(t.TempDir(), "asked")
 	for _, c := range []struct {
 		user, calls string
 	}{{"0", "update -q\ninstall -q -y --no-install-recommends "}, {"1000", ""}} {
-		os.Remove(asked)
-		dir := tools(t, map[string]string{"id": "echo " + c.user, "apt-get": `echo "$@" >>` + asked, "dirname": "", "env": "", "true": "", "make": ""})
+		os.Remove(aptLog)
+		dir := fakeTools(t, map[string]string{"id": "echo " + c.user, "apt-get": `echo "$@" >>` + aptLog, "dirname": "", "env": "",
+			"true": "", "make": ""})
 		setup := exec.Command("/bin/sh", "../../.ci/setup")
 		setup.Env = []string{"PATH=" + dir}
 		out, err := setup.Output()
 		if setup.ProcessState.ExitCode() != 1 {
 			t.Errorf("as user %s: %v", c.user, err)
 		}
-		calls, _ := os.ReadFile(asked) // nobody asked: there is none
+		calls, _ := os.ReadFile(aptLog) // absent if apt-get was not called
 		if !strings.HasPrefix(string(calls), c.calls) || c.calls == "" && len(calls) > 0 || c.calls != "" && !strings.Contains(string(calls), " gcc") {
 			t.Errorf("as user %s: apt-get was asked for %q", c.user, calls)
 		}
@@ -76,7 +77,7 @@ func TestSetupOfTests(t *testing.T) {
 				t.Errorf("as user %s: %q is not said to be left out:\n%s", c.user, want, out)
 			}
 		}
-		if said := strings.Contains(string(out), "network namespaces"); said != (c.user != "0") {
+		if reported := strings.Contains(string(out), "network namespaces"); reported != (c.user != "0") {
 			t.Errorf("as user %s:\n%s", c.user, out)
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// elsewhere names the tests that run the commands of the manual that want more than one server with two apps.
-var elsewhere = map[string]string{
+// testedElsewhere maps the manual's commands that need more than one server with two apps to the tests that run them.
+var testedElsewhere = map[string]string{
 	"meshnode run server.js":                                               "TestRunPutsItsAppOnce",
 	"MESHNODE_KEY=mk1-... meshnode -join 10.0.0.1:7946":                    "TestFourthServerServes",
 	"MESHNODE_TOKEN=mt1-... meshnode -join 10.0.0.1:7946":                  "TestServersWithoutTheKey",
@@ -81,22 +81,22 @@ var (
 	manualNotes   = regexp.MustCompile(`\s+#.*|\s{3,}.*`)
 )
 
-// manualCommands are the command lines that a page shows, but for the block that sets up a server, which TestTutorial runs.
+// manualCommands returns the command lines on a page, except the server setup block, which TestTutorial runs.
 func manualCommands(page string) (out []string) {
-	kind, before := "", "" // before is the last line of text
+	kind, lastProse := "", ""
 	for line := range strings.SplitSeq(page, "\n") {
-		fence, opens := strings.CutPrefix(line, "```")
+		fence, isFence := strings.CutPrefix(line, "```")
 		switch {
-		case opens && kind == "":
+		case isFence && kind == "":
 			kind = fence + " "
-		case opens:
+		case isFence:
 			kind = ""
 		case kind == "":
 			for _, m := range manualSpan.FindAllStringSubmatch(line, -1) {
 				out = append(out, m[1])
 			}
-			before = cmp.Or(line, before)
-		case strings.HasPrefix(before, "As root on every server"), strings.HasPrefix(line, "#"):
+			lastProse = cmp.Or(line, lastProse)
+		case strings.HasPrefix(lastProse, "As root on every server"), strings.HasPrefix(line, "#"):
 		case kind == "sh " || strings.HasPrefix(line, "meshnode "):
 			out = append(out, manualNotes.ReplaceAllString(line, ""))
 		}
@@ -104,7 +104,7 @@ func manualCommands(page string) (out []string) {
 	return out
 }
 
-// Every command that the manual shows works as it stands there, on a server that runs two apps.
+// Every command in the manual works as written, on a server that runs two apps.
 func TestManualCommands(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -112,7 +112,7 @@ func TestManualCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := make(map[string]string) // and the pages that show them
+	commands := make(map[string]string) // command -> page
 	for _, page := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
@@ -122,13 +122,13 @@ func TestManualCommands(t *testing.T) {
 			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples and TestTutorial run these
 		}
 		for _, c := range manualCommands(string(text)) {
-			if filepath.Base(page) != deployPage || elsewhere[c] != "" { // TestDeployPageCommands runs the others
+			if filepath.Base(page) != deployPage || testedElsewhere[c] != "" { // TestDeployPageCommands runs the others
 				commands[c] = page
 			}
 		}
 	}
-	tests := sources(t)
-	for c, name := range elsewhere {
+	tests := readTestSources(t)
+	for c, name := range testedElsewhere {
 		if commands[c] == "" || !strings.Contains(tests, "func "+name+"(") {
 			t.Errorf("%q is not in the manual any more, or there is no %s", c, name)
 		}
@@ -163,8 +163,9 @@ func TestManualCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Names are of this server, targets of make are only looked up, what follows a log is ended, and some need something to be there.
-	here := strings.NewReplacer("/etc/nginx", "nginx.conf", "web-2", "h1", "make ", "make -n -C "+top+" ", "meshnode logs -f", "timeout --preserve-status -s INT 2 meshnode logs -f", " ...", " server.js",
+	// Adapt the commands: use this server's names, dry-run make, interrupt logs -f, and add prerequisites.
+	adapt := strings.NewReplacer("/etc/nginx", "nginx.conf", "web-2", "h1", "make ", "make -n -C "+top+" ", "meshnode logs -f",
+		"timeout --preserve-status -s INT 2 meshnode logs -f", " ...", " server.js",
 		"meshnode start ecosystem", "cd shop && meshnode start ecosystem", "meshnode rollback", "meshnode reload api && meshnode rollback")
 	next := fixture.Another(t, "meshnode-next")
 	placeholders := strings.NewReplacer("<app>", "api", "<command>", "deploy", "<binary>", next, "<path on the server>", next,
@@ -189,7 +190,7 @@ func TestManualCommands(t *testing.T) {
 		if strings.Contains(c, "meshnode start") {
 			n.Must("delete", "all")
 		}
-		out, err := run(here.Replace(placeholders.Replace(c)))
+		out, err := run(adapt.Replace(placeholders.Replace(c)))
 		t.Logf("%s\n%s", c, out)
 		if err != nil {
 			t.Errorf("%s: %s: %v\n%s", commands[c], c, err, out)
@@ -200,8 +201,8 @@ func TestManualCommands(t *testing.T) {
 	}
 }
 
-// sources are the tests of all suites.
-func sources(t *testing.T) string {
+// readTestSources returns the concatenated test files of all suites.
+func readTestSources(t *testing.T) string {
 	t.Helper()
 	names, err := filepath.Glob("../*/*_test.go")
 	long, longErr := filepath.Glob("../long/*/*_test.go")

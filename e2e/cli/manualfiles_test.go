@@ -19,17 +19,17 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// isTutorial tells the pages that the suite tutorial follows.
+// isTutorial reports whether the tutorial suite covers the page.
 func isTutorial(page string) bool { return strings.HasPrefix(page, "tutorial") }
 
 // exchange is a request to shop.example.com, unless it names another host, and a pattern for the response with its headers. Without a
 // request, the pattern is for the command's output. The request's query may ask for ann's password, or for a body of 2 MB.
 type exchange struct {
-	command       string // runs before
+	command       string // runs before the request
 	request, want string
 }
 
-// appFileEffects say what the app files of the manual do, by the heading above each.
+// appFileEffects lists the expected behaviour of the manual's app files, by the heading above each.
 var appFileEffects = map[string][]exchange{
 	"Serve a domain with HTTPS":  {{"", "/", "server.js / "}, {"status", "", " 127.0.0.1:3000 "}},
 	"Send a path to another app": {{"", "/api/users", `api.js /users .*"x-forwarded-prefix":"/api"`}, {"", "/api-v2", "server.js /api-v2"}},
@@ -69,7 +69,7 @@ var manualProject = map[string]string{
 	}).listen(3000)`,
 }
 
-// readAppFiles returns the app files of the pages that no other test follows, by their headings.
+// readAppFiles returns the app files on pages that no other test covers, by heading.
 func readAppFiles(t *testing.T) map[string]string {
 	t.Helper()
 	pages, err := filepath.Glob("../../docs/*.md")

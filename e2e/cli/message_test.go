@@ -11,13 +11,13 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Mistakes in verbs: one clear line, the right exit code, nothing changed.
+// A mistake in a command gives one clear error line and the right exit code, and changes nothing.
 func TestVerbMistakes(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	n := nodes[1]
 	r := n.Run("start", filepath.Join(t.TempDir(), "sever.js"))
-	suite.OneLine(t, r.Code, r.Err, "sever.js")
+	suite.ExpectErrorLine(t, r.Code, r.Err, "sever.js")
 	r = n.Run("start", "-n", "broken", lab.App(t, "crash.js"))
 	if r.Code != 1 || !strings.Contains(r.Err, "the database is not configured") {
 		t.Errorf("a script that crashes at once: exit %d\n%s", r.Code, r.Err)
@@ -25,9 +25,9 @@ func TestVerbMistakes(t *testing.T) {
 	t.Log(r.Err)
 	n.Must("delete", "broken")
 	r = n.Run("reload", "wbe")
-	suite.OneLine(t, r.Code, r.Err, `"web"`)
+	suite.ExpectErrorLine(t, r.Code, r.Err, `"web"`)
 	r = n.Run("relaod", "web")
-	suite.OneLine(t, r.Code, r.Err, "reload")
+	suite.ExpectErrorLine(t, r.Code, r.Err, "reload")
 	r = n.Run("scale", "web", "-worker", "3")
 	if r.Code != 1 {
 		t.Errorf("a mistyped flag: exit %d\n%s", r.Code, r.Err)
@@ -40,7 +40,7 @@ func TestVerbMistakes(t *testing.T) {
 // An app that was stopped is shown as stopped, refuses connections, and starts again by its name.
 func TestStoppedAppIsKept(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	nodes[0].Must("stop", "web")
 	ws, err := nodes[1].Workers()
 	if err != nil {

@@ -13,10 +13,10 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// deprecated is what the help of a series says that has a successor.
+// deprecated matches the help line of a deprecated series, and captures its name and its successor.
 var deprecated = regexp.MustCompile(`(?m)^# HELP (\S+) Deprecated: use (\S+)\.$`)
 
-// Every series of /metrics has a name by the rules of Prometheus, or is an old one that names its successor, which is there.
+// Every series in /metrics follows the Prometheus naming rules, or is deprecated and names an existing successor.
 func TestNamesOfMetrics(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)

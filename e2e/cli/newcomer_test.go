@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// screen is a terminal of 80 columns and 24 lines, with what a program has printed on it.
+// screen is an 80x24 terminal that records a program's output.
 type screen struct {
 	master, slave *os.File
 	mu            sync.Mutex
@@ -50,7 +50,7 @@ func openScreen(t *testing.T) *screen {
 		defer close(read)
 		b := make([]byte, 4096)
 		for {
-			n, err := master.Read(b) // fails once nobody has the other end
+			n, err := master.Read(b) // fails once the other end is closed
 			s.mu.Lock()
 			s.text.Write(b[:n])
 			s.mu.Unlock()
@@ -67,15 +67,14 @@ func openScreen(t *testing.T) *screen {
 	return s
 }
 
-// shown is what is on the screen.
-func (s *screen) shown() string {
+func (s *screen) output() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.text.String()
 }
 
-// Whoever types the bare command where nothing was ever set up reads how to begin, and no port is opened. Scripts, and servers that have a data
-// folder, run the node with it.
+// At a terminal on a fresh server, meshnode without arguments prints how to begin and exits. In a script, or if a data folder exists, it
+// runs the node.
 func TestBareCommand(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 1)
@@ -83,7 +82,7 @@ func TestBareCommand(t *testing.T) {
 	if !l.Spaces() {
 		t.Skip("needs network namespaces: the bare command listens on all addresses")
 	}
-	// The server has an empty disk: what ip netns exec starts sees mounts of its own.
+	// The tmpfs simulates an empty disk. It is private because ip netns exec creates a mount namespace.
 	bare := func(before string) *exec.Cmd {
 		c := h.Command("sh", "-c", "mount -t tmpfs none /var/lib && "+before+` exec "$0"`, lab.Binary(t))
 		c.Env = []string{"HOME=" + t.TempDir(), "PATH=" + os.Getenv("PATH")}
@@ -94,7 +93,7 @@ func TestBareCommand(t *testing.T) {
 		})
 		return c
 	}
-	typed := func(c *exec.Cmd) *screen {
+	startInTerminal := func(c *exec.Cmd) *screen {
 		s := openScreen(t)
 		c.Stdin, c.Stdout, c.Stderr = s.slave, s.slave, s.slave
 		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
@@ -104,28 +103,28 @@ func TestBareCommand(t *testing.T) {
 		return s
 	}
 	first := bare("")
-	s := typed(first)
+	s := startInTerminal(first)
 	if err := first.Wait(); err != nil {
 		t.Errorf("%v", err)
 	}
 	for _, want := range []string{"meshnode run server.js", "meshnode -bind ", "meshnode -join "} {
-		lab.Eventually(t, 5*time.Second, func() error { return contains(s.shown(), want) })
+		lab.Eventually(t, 5*time.Second, func() error { return contains(s.output(), want) })
 	}
-	runs := func(name string, c *exec.Cmd, said func() string) {
-		lab.Eventually(t, 20*time.Second, func() error { return contains(said(), "-join ") })
-		if strings.Contains(said(), "To begin") {
+	expectNodeRuns := func(name string, c *exec.Cmd, output func() string) {
+		lab.Eventually(t, 20*time.Second, func() error { return contains(output(), "-join ") })
+		if strings.Contains(output(), "To begin") {
 			t.Errorf("%s: it shows how to begin", name)
 		}
 		if err := c.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Error(err)
 		}
 		if err := c.Wait(); err != nil {
-			t.Errorf("%s: %v\n%s", name, err, said())
+			t.Errorf("%s: %v\n%s", name, err, output())
 		}
 	}
-	known := bare("mkdir /var/lib/meshnode &&")
-	s = typed(known)
-	runs("a data folder", known, s.shown)
+	withDataDir := bare("mkdir /var/lib/meshnode &&")
+	s = startInTerminal(withDataDir)
+	expectNodeRuns("a data folder", withDataDir, s.output)
 
 	script := bare("")
 	out := &screen{}
@@ -133,10 +132,10 @@ func TestBareCommand(t *testing.T) {
 	if err := script.Start(); err != nil {
 		t.Fatal(err)
 	}
-	runs("a script", script, out.shown)
+	expectNodeRuns("a script", script, out.output)
 }
 
-// Write makes a screen the output of a program that has no terminal.
+// Write records the output of a program that has no terminal.
 func (s *screen) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -31,7 +31,7 @@ func TestSetupFailsWithoutItsDownloads(t *testing.T) {
 			scripts["go"] = `[ "$1" != env ] || echo "$PWD/gopath"; ` + scripts["go"]
 			delete(scripts, c.absent)
 			setup := exec.CommandContext(t.Context(), "/bin/sh", linkSetupIntoEmptyClone(t))
-			setup.Env = []string{"PATH=" + tools(t, scripts)}
+			setup.Env = []string{"PATH=" + fakeTools(t, scripts)}
 			out, err := setup.Output()
 			if strings.Contains(string(out), "the package ") {
 				t.Skip("needs openssh-server and libc6-dev: run .ci/setup")

@@ -9,8 +9,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// occupy has another program hold a port of a host until the test ends.
-func occupy(t *testing.T, n *lab.Node, port int) {
+// occupyPort starts another program that listens on the port until the test ends.
+func occupyPort(t *testing.T, n *lab.Node, port int) {
 	t.Helper()
 	c := n.Command("node", "-e", fmt.Sprintf("require('net').createServer().listen(%d, %q)", port, n.IP))
 	if err := c.Start(); err != nil {
@@ -20,7 +20,7 @@ func occupy(t *testing.T, n *lab.Node, port int) {
 		if err := c.Process.Kill(); err != nil {
 			t.Error(err)
 		}
-		_ = c.Wait() // by the signal
+		_ = c.Wait() // it was killed
 	})
 	lab.Eventually(t, 10*time.Second, func() error {
 		out, err := n.Command("sh", "-c", "cat /proc/net/tcp").CombinedOutput()
@@ -31,13 +31,13 @@ func occupy(t *testing.T, n *lab.Node, port int) {
 	})
 }
 
-// A warning ends when its cause does: the port is still another program's, but no app wants it any more.
+// The warning about an occupied port disappears once no app needs that port.
 func TestWarningsOfPortsEnd(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	n := lab.New(t, 1).Cluster()[0]
-	occupy(t, n, 3000)
-	told := func(want bool, after string) {
+	occupyPort(t, n, 3000)
+	expectWarning := func(want bool, after string) {
 		t.Helper()
 		lab.Eventually(t, 20*time.Second, func() error {
 			if r := n.Must("status"); strings.Contains(r.Out, "3000 is not open") != want {
@@ -48,18 +48,18 @@ func TestWarningsOfPortsEnd(t *testing.T) {
 	}
 	program := []string{"-n", "any", "-i", "1", "-mode", "port", lab.App(t, "port.js"), "-port"}
 	n.Run("start", append(program, "3000")...) // fails: no client reaches it
-	told(true, "start")
+	expectWarning(true, "start")
 	n.Must("start", append(program, "3001", "-replace")...)
-	told(false, "another port")
+	expectWarning(false, "another port")
 	n.Run("start", append(program, "3000", "-replace")...)
-	told(true, "the old port")
+	expectWarning(true, "the old port")
 	n.Must("stop", "any")
-	told(false, "stop")
+	expectWarning(false, "stop")
 
-	// A Node.js app asks for its port by itself.
+	// A Node.js app chooses its own port.
 	app := lab.App(t, "release.js")
 	n.Run("start", "-n", "web", "-i", "1", "-wait", "5s", app, "--", "3000")
-	told(true, "start of a Node.js app")
+	expectWarning(true, "start of a Node.js app")
 	n.Must("start", "-replace", "-n", "web", "-i", "1", app, "--", "3002")
-	told(false, "its own other port")
+	expectWarning(false, "its own other port")
 }

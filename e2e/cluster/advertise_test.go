@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	seedInTunnel  = "100.64.0.1:7946"
-	changeMessage = "changing the advertised address"
-	addressLimit  = 40 * time.Second
+	seedInTunnel   = "100.64.0.1:7946"
+	changeMessage  = "changing the advertised address"
+	addressTimeout = 40 * time.Second
 )
 
 // newTunnel returns two hosts with a default route on eth0, where they cannot reach each other, and a tunnel without addresses.
@@ -34,10 +34,10 @@ func newTunnel(t *testing.T) (l *lab.Lab, a, b *lab.Host) {
 
 func openTunnel(h *lab.Host) { h.Shell("ip addr add 100.64.0.%s/24 dev tailscale0", h.Name[1:]) }
 
-// awaitAddress waits until a node knows a living member at that IP address.
+// awaitAddress waits until n sees member alive at ip.
 func awaitAddress(t *testing.T, n *lab.Node, member, ip string) {
 	t.Helper()
-	lab.Eventually(t, addressLimit, func() error {
+	lab.Eventually(t, addressTimeout, func() error {
 		s, err := n.Status()
 		if err != nil {
 			return err
@@ -53,7 +53,7 @@ func awaitAddress(t *testing.T, n *lab.Node, member, ip string) {
 
 func awaitMessage(t *testing.T, n *lab.Node, text string) {
 	t.Helper()
-	lab.Eventually(t, addressLimit, func() error {
+	lab.Eventually(t, addressTimeout, func() error {
 		if !strings.Contains(n.Output(), text) {
 			return fmt.Errorf("%s has not said %q", n.Name, text)
 		}
@@ -76,15 +76,15 @@ func TestTunnelComesUpAfterTheNode(t *testing.T) {
 	openTunnel(a)
 	openTunnel(b)
 	nodes := []*lab.Node{a.Start("-join", seedInTunnel), b.Start("-join", seedInTunnel)}
-	nodes[1].Voters(addressLimit, 2, 1)
+	nodes[1].Voters(addressTimeout, 2, 1)
 	nodes[0].Must("start", "-n", "web", "-i", "1", lab.App(t, "plain.js"))
-	suite.Ready(t, nodes[0], 2, addressLimit)
+	suite.Ready(t, nodes[0], 2, addressTimeout)
 	for i, n := range nodes {
 		n.Kill()
-		suite.MemberStatus(t, nodes[1-i], n.Name, "failed", addressLimit)
+		suite.AwaitMember(t, nodes[1-i], n.Name, "failed", addressTimeout)
 		n.Shell("ip addr flush dev tailscale0")
 		n.Restart()
-		lab.Eventually(t, addressLimit, func() error {
+		lab.Eventually(t, addressTimeout, func() error {
 			_, err := lab.Get(l.Client(true), n.URL(3000, "/"))
 			return err
 		})
@@ -105,18 +105,19 @@ func TestTunnelComesUpAfterTheFirstStart(t *testing.T) {
 	}
 	awaitAddress(t, nodes[0], "h2", "100.64.0.2")
 	awaitAddress(t, nodes[1], "h1", "100.64.0.1")
-	nodes[1].Voters(addressLimit, 2, 1)
+	nodes[1].Voters(addressTimeout, 2, 1)
 }
 
-// A single server cannot know which network the next one will use. It changes over without a failed request or a new worker.
+// A single server cannot know which network the next one will use, so it switches its address when joined, without failing a request or
+// restarting a worker.
 func TestFirstServerTakesTheAddressItIsJoinedAt(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l, a, b := newTunnel(t)
 	first := a.Start()
-	first.Voters(addressLimit, 1, 1)
+	first.Voters(addressTimeout, 1, 1)
 	first.Must("start", "-n", "web", "-i", "1", lab.App(t, "plain.js"))
-	suite.Ready(t, first, 1, addressLimit)
+	suite.Ready(t, first, 1, addressTimeout)
 	workers, load := suite.Pids(t, first), suite.LoadOn(t, 20, l, []*lab.Node{first})
 	openTunnel(a)
 	openTunnel(b)
@@ -135,7 +136,7 @@ func TestFirstServerPassesOverBridgesAndFloatingAddresses(t *testing.T) {
 		h.Shell("ip link add %[1]s type bridge; ip link set %[1]s up; ip addr add 172.%d.0.1/16 dev %[1]s", name, 17+i)
 	}
 	h.Shell("ip addr flush dev eth0; ip addr add 192.0.2.1/24 dev eth0")
-	h.Shell("ip addr add 10.1.1.1/32 dev eth0 preferred_lft 0 valid_lft 5") // as a former node process leaves a floating address
+	h.Shell("ip addr add 10.1.1.1/32 dev eth0 preferred_lft 0 valid_lft 5") // a leftover floating address
 	n := h.Start()
 	awaitAddress(t, n, "h1", "192.0.2.1")
 	checkChanges(t, n, 0)
@@ -169,7 +170,7 @@ func TestAddressChangesWhileTheNodeRuns(t *testing.T) {
 	awaitAddress(t, seed, "h2", l.SpareIP(2))
 	renumber(seed, l.SpareIP(1))
 	awaitAddress(t, member, "h1", l.SpareIP(1))
-	member.Voters(addressLimit, 3, 3)
+	member.Voters(addressTimeout, 3, 3)
 	checkChanges(t, seed, 1)
 	checkChanges(t, member, 1)
 	awaitAddress(t, nodes[2], "h2", l.SpareIP(2))
@@ -182,7 +183,7 @@ func TestTemporaryAddressIsNotAdvertised(t *testing.T) {
 	a, b := l.Host(1), l.Host(2)
 	a.Shell("ip addr add fd77::1/64 dev eth0 nodad")
 	b.Shell("cd /proc/sys/net/ipv6/conf/eth0; echo 2 >use_tempaddr; echo 0 >accept_dad; ip addr add fd77::2/64 dev eth0 nodad mngtmpaddr")
-	lab.Eventually(t, addressLimit, func() error {
+	lab.Eventually(t, addressTimeout, func() error {
 		if route := b.Shell("ip route get fd77::1"); strings.Contains(route, "src fd77::2 ") {
 			return fmt.Errorf("the source is not a temporary address: %s", route)
 		}
@@ -199,10 +200,10 @@ func TestTunnelReconnects(t *testing.T) {
 	openTunnel(a)
 	openTunnel(b)
 	seed, member := a.Start("-join", seedInTunnel), b.Start("-join", seedInTunnel)
-	member.Voters(addressLimit, 2, 1)
+	member.Voters(addressTimeout, 2, 1)
 	b.Shell("ip addr flush dev tailscale0")
 	awaitMessage(t, member, "lacks its advertised address")
-	suite.MemberStatus(t, seed, "h2", "failed", addressLimit)
+	suite.AwaitMember(t, seed, "h2", "failed", addressTimeout)
 	if r := member.Run("doctor"); !strings.Contains(r.Out, "none of its interfaces has that address") {
 		t.Errorf("doctor does not name the missing address: %s%s", r.Out, r.Err)
 	}
@@ -211,7 +212,7 @@ func TestTunnelReconnects(t *testing.T) {
 	checkChanges(t, member, 0)
 }
 
-// The first server would change to the address at which it is joined, but for -advertise.
+// With -advertise, the first server does not switch to the address at which it is joined.
 func TestAdvertiseSettingWins(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)

@@ -9,11 +9,11 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// The worker is done when the end of its response is in the buffers between the two servers, long before a slow client has it.
+// A stopping server lets a slow download through a peer finish, although its worker is done as soon as the response is buffered.
 func TestStopFinishesADownloadThroughAnotherServer(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	const size, piece = 24 << 20, 128 << 10
+	const size, chunk = 24 << 20, 128 << 10
 	l := lab.New(t, 2)
 	nodes := l.Cluster()
 	nodes[0].Must("start", "-n", "web", "-i", "1", "-path", "/", "-on-node", "h1", fixture.Script(t, "large.js", `
@@ -33,12 +33,12 @@ require('http').createServer((req, res) => res.end(req.url === '/large' ? Buffer
 	go func() { stopped <- nodes[0].Stop(time.Minute) }()
 	pace := time.NewTicker(20 * time.Millisecond)
 	defer pace.Stop()
-	for got := 0; got < size; got += piece {
-		if got == size/2 { // the rest fits into the buffers, and must take longer than the others need to miss a server
+	for got := 0; got < size; got += chunk {
+		if got == size/2 { // the buffered rest must outlast the peer's failure detection
 			pace.Reset(100 * time.Millisecond)
 		}
 		<-pace.C
-		if _, err := io.CopyN(io.Discard, response.Body, piece); err != nil {
+		if _, err := io.CopyN(io.Discard, response.Body, chunk); err != nil {
 			t.Errorf("after %d of %d bytes: %v", got, size, err)
 			break
 		}

@@ -15,7 +15,7 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// The node is upgraded to a version with another preload script, crashes, and its server is restarted, all without room on its disk.
+// Sites survive an upgrade that changes the preload script, a crash and a reboot, all on a full disk.
 func TestFullDiskStopsNoSite(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -31,12 +31,12 @@ func TestFullDiskStopsNoSite(t *testing.T) {
 		"name: single, script: server.js, env: { PORT: 3001 }, hosts: [single.test], tls: off, total: 1, shared_paths: [db.json]")
 	p.Release("1", 0, "-settle", "0")
 	fixture.RunShell(t, n.Dir, "echo // >> run/preload.cjs")
-	_ = exec.CommandContext(t.Context(), "cp", "/dev/zero", filepath.Join(n.Dir, "other-data")).Run() // it ends when the disk is full
-	serves := func(after string) {
+	_ = exec.CommandContext(t.Context(), "cp", "/dev/zero", filepath.Join(n.Dir, "other-data")).Run() // runs until the disk is full
+	expectServing := func(after string) {
 		for _, host := range []string{"shop.test", "single.test"} {
 			lab.Eventually(t, 30*time.Second, func() error {
-				if answer, err := traffic.AskSite(t.Context(), l, n.URL(80, "/"), host); answer != "1" {
-					return fmt.Errorf("after %s, %s answers %q: %w", after, host, answer, err)
+				if body, err := traffic.AskSite(t.Context(), l, n.URL(80, "/"), host); body != "1" {
+					return fmt.Errorf("after %s, %s answers %q: %w", after, host, body, err)
 				}
 				return nil
 			})
@@ -44,20 +44,20 @@ func TestFullDiskStopsNoSite(t *testing.T) {
 		suite.AwaitOutput(t, n, "is full", "status")
 	}
 	n.Must("upgrade", lab.Binary(t))
-	serves("an upgrade")
+	expectServing("an upgrade")
 	crashed := n.Inner()
 	if err := syscall.Kill(crashed, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	lab.Eventually(t, 10*time.Second, func() error { return suite.Gone(crashed) })
-	serves("a crash")
+	expectServing("a crash")
 	n.SignalAll(syscall.SIGKILL)
 	n.Kill()
 	n.Restart()
-	serves("a restart of the server")
+	expectServing("a restart of the server")
 }
 
-// One of three servers has a full disk. A deploy that needs it is refused, other changes reach it, and its single worker goes on.
+// When one of three servers has a full disk, deploys to it are refused, but it applies other changes and keeps its single-instance worker.
 func TestServerWithAFullDiskFollowsTheCluster(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

@@ -17,7 +17,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// TestUpgradeFinishesAnswersForPeers has a client of a site ask one server, whose request another one serves, and upgrades that one in the middle of the answer.
+// A response to a request forwarded by a peer completes although the worker's server is upgraded halfway through.
 func TestUpgradeFinishesAnswersForPeers(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -29,18 +29,18 @@ func TestUpgradeFinishesAnswersForPeers(t *testing.T) {
 		_, err := lab.Get(c, nodes[1].URL(80, "/"))
 		return err
 	})
-	_, rest, err := lab.Slow(c, nodes[1].URL(80, "/slow?ms=5000"))
+	_, readRest, err := lab.Slow(c, nodes[1].URL(80, "/slow?ms=5000"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	nodes[0].Must("upgrade", fixture.Another(t, "meshnode-next"))
-	if err := rest(); err != nil {
+	if err := readRest(); err != nil {
 		t.Error(err)
 	}
 }
 
-// A client that keeps its connection stays with the former process after an upgrade, which has an idle connection to the worker.
-// The successor must know of its next request, or it stops the worker in the middle of the answer.
+// After an upgrade, a keep-alive client stays with the previous node process, which reuses an idle connection to the worker. The new
+// process must not stop the worker during that client's next request.
 func TestWorkerOutlastsARequestThroughTheFormerProcess(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -59,17 +59,17 @@ require('http').createServer({ keepAliveTimeout: 60000 }, (req, res) => {
 		return err
 	})
 	n.Must("upgrade", fixture.Another(t, "meshnode-next"))
-	_, rest, err := lab.Slow(c, n.URL(80, "/slow"))
+	_, readRest, err := lab.Slow(c, n.URL(80, "/slow"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.Must("stop", "web")
-	if err := rest(); err != nil {
+	if err := readRest(); err != nil {
 		t.Error(err)
 	}
 }
 
-// The former process of the worker's server has nothing else to carry, so only the WebSocket keeps it from ending.
+// A WebSocket forwarded by a peer is enough to keep the previous node process running after an upgrade.
 func TestUpgradeKeepsAWebSocketOfAnotherServer(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -111,24 +111,24 @@ func openWebSocket(ctx context.Context, l *lab.Lab, url string) (io.ReadWriteClo
 	return nil, errors.Join(fmt.Errorf("the status is %s", response.Status), response.Body.Close())
 }
 
-// upgradeUnder upgrades a node, and begins a request every 2 ms until that is done, but at most so many.
-// Its tests run alone: the hand-over must fall among these requests.
-func upgradeUnder(t *testing.T, n *lab.Node, most int, request func(i int) error) {
+// upgradeUnderLoad upgrades n and meanwhile starts a request every 2 ms, up to maxRequests. Callers must not run in parallel with other
+// tests, or the switch of processes may miss these requests.
+func upgradeUnderLoad(t *testing.T, n *lab.Node, maxRequests int, request func(i int) error) {
 	t.Helper()
 	next := fixture.Another(t, "meshnode-next")
-	var all sync.WaitGroup
-	defer all.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	upgrading, done := context.WithCancel(t.Context())
 	defer done()
-	all.Go(func() {
+	wg.Go(func() {
 		pace := time.NewTicker(2 * time.Millisecond)
 		defer pace.Stop()
 		for upgrading.Err() == nil && n.Logged("upgrade asked for", time.Time{}).IsZero() {
 			<-pace.C
 		}
-		for i := 0; i < most && upgrading.Err() == nil; i++ {
+		for i := 0; i < maxRequests && upgrading.Err() == nil; i++ {
 			<-pace.C
-			all.Go(func() {
+			wg.Go(func() {
 				if err := request(i); err != nil {
 					t.Errorf("request %d: %v", i, err)
 				}
@@ -138,7 +138,7 @@ func upgradeUnder(t *testing.T, n *lab.Node, most int, request func(i int) error
 	n.Must("upgrade", next)
 }
 
-// The former process passes these requests to its successor, which cannot be reached at first.
+// POSTs on keep-alive connections succeed although the previous node process forwards them to a new one that is not yet reachable.
 func TestUpgradeServesPostsOnKeptConnections(t *testing.T) {
 	lab.NeedNode(t)
 	l := lab.New(t, 1)
@@ -152,13 +152,13 @@ func TestUpgradeServesPostsOnKeptConnections(t *testing.T) {
 			return err
 		})
 	}
-	upgradeUnder(t, n, len(clients), func(i int) error {
+	upgradeUnderLoad(t, n, len(clients), func(i int) error {
 		_, err := lab.Post(clients[i], n.URL(80, "/"), "order")
 		return err
 	})
 }
 
-// The successor accepts on port 443 as soon as it has adopted the first app, and adopts the app of these clients later.
+// TLS passthrough works during an upgrade, although the new process accepts on port 443 before it has adopted that app.
 func TestUpgradeServesPassthroughClients(t *testing.T) {
 	lab.NeedNode(t)
 	l := lab.New(t, 1)
@@ -181,5 +181,5 @@ func TestUpgradeServesPassthroughClients(t *testing.T) {
 		return nil
 	}
 	lab.Eventually(t, 20*time.Second, func() error { return request(0) })
-	upgradeUnder(t, n, 200, request)
+	upgradeUnderLoad(t, n, 200, request)
 }

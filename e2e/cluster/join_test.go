@@ -64,7 +64,7 @@ func TestAnyOrderOneCluster(t *testing.T) {
 // A fourth server started with the same line serves within 5 s of its start, no other command given.
 func TestFourthServerServes(t *testing.T) {
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	begun := time.Now()
 	h := l.AddHost()
 	h.Start("-join", l.Host(1).IP+":7946")
@@ -83,7 +83,7 @@ func TestFourthServerServes(t *testing.T) {
 // A seed whose disk was wiped joins its cluster again and does not found another.
 func TestWipedSeedJoinsAgain(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	s, err := nodes[1].Status()
 	if err != nil {
 		t.Fatal(err)

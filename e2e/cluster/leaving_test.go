@@ -7,8 +7,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// TestServerStopsWithinTheDrainTime holds idle connections that came in by a server and are served by another one. They hold it up for the app's drain time, and not
-// for longer, whether it stops or leaves.
+// Idle connections that a server forwards to a peer delay its stop or leave by the app's drain timeout, and no longer.
 func TestServerStopsWithinTheDrainTime(t *testing.T) {
 	lab.Beside(t)
 	const drain = 4 * time.Second // Node.js itself ends connections that are idle for 5 s

@@ -11,32 +11,32 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// warns waits until status says, or no longer says, when the loss of one more server would end changes: begin is how the warning begins, remedy how
-// its remedy does, both "" for none.
-func warns(t *testing.T, n *lab.Node, begin, remedy string, limit time.Duration) {
+// awaitQuorumWarning waits until status warns that losing one more server would cost the quorum. text and remedy are the expected prefixes;
+// if both are "", it waits for the warning to be absent.
+func awaitQuorumWarning(t *testing.T, n *lab.Node, text, remedy string, timeout time.Duration) {
 	t.Helper()
-	lab.Eventually(t, limit, func() error {
+	lab.Eventually(t, timeout, func() error {
 		s, err := n.Status()
 		if err != nil {
 			return err
 		}
 		for _, w := range s.Warnings {
 			if strings.Contains(w.What, suite.FragileWarning) {
-				if begin != "" && strings.HasPrefix(w.What, begin) && strings.HasPrefix(w.Remedy, remedy) {
+				if text != "" && strings.HasPrefix(w.What, text) && strings.HasPrefix(w.Remedy, remedy) {
 					return nil
 				}
 				return fmt.Errorf("%s warns: %+v", n.Name, w)
 			}
 		}
-		if begin != "" {
+		if text != "" {
 			return fmt.Errorf("%s does not warn: %+v", n.Name, s.Warnings)
 		}
 		return nil
 	})
 }
 
-// A small third server that takes no workers is enough for the vote: one of the two others dies, changes go on, and its apps run on the one that is left.
-// Status says on the way when the loss of one more server would end changes, and no longer than that.
+// A small third server without workers keeps the quorum when one of the other two dies. Status warns only while the next loss would cost
+// the quorum.
 func TestSmallThirdServer(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -44,24 +44,25 @@ func TestSmallThirdServer(t *testing.T) {
 	join := l.Host(1).IP + ":7946"
 	first := l.Host(1).Start("-join", join)
 	first.Voters(20*time.Second, 1, 1)
-	warns(t, first, "", "", 0)
+	awaitQuorumWarning(t, first, "", "", 0)
 	second := l.Host(2).Start("-join", join)
 	second.Voters(20*time.Second, 2, 1)
-	warns(t, second, "if h1 is lost, ", "add a third server; a small one that takes no workers is enough: meshnode -no-workers", 0)
+	awaitQuorumWarning(t, second, "if h1 is lost, ",
+		"add a third server; a small one that takes no workers is enough: meshnode -no-workers", 0)
 	third := l.Host(3).Start("-join", join, "-no-workers")
-	second.Voters(20*time.Second, 3, 3) // who is asked in a moment may hear of it last
-	warns(t, second, "", "", 0)
+	second.Voters(20*time.Second, 3, 3) // queried next, and may be the last to know
+	awaitQuorumWarning(t, second, "", "", 0)
 
 	second.Must("start", "-n", "web", "-i", "2", lab.App(t, "plain.js"))
 	suite.Ready(t, third, 4, 20*time.Second)
 	first.SignalAll(syscall.SIGKILL) // the leader, with its workers
 	first.Kill()
 	begun := time.Now()
-	suite.Changed(t, second, 15*time.Second)
+	suite.AwaitWritable(t, second, 15*time.Second)
 	t.Logf("changes go on %.1f s after the leader's death", time.Since(begun).Seconds())
-	suite.MemberStatus(t, second, "h1", "failed", 10*time.Second)
-	suite.MemberStatus(t, third, "h1", "failed", 10*time.Second)
-	warns(t, third, "if one more of h2, h3 is lost, ", "start h1 again", 0)
+	suite.AwaitMember(t, second, "h1", "failed", 10*time.Second)
+	suite.AwaitMember(t, third, "h1", "failed", 10*time.Second)
+	awaitQuorumWarning(t, third, "if one more of h2, h3 is lost, ", "start h1 again", 0)
 	third.Must("scale", "web", "3")
 	ws, err := third.Workers()
 	if err != nil {
@@ -75,17 +76,17 @@ func TestSmallThirdServer(t *testing.T) {
 	if len(ws) != 3 {
 		t.Errorf("%d workers, want 3", len(ws))
 	}
-	by, err := lab.Many(l.Client(true), third.URL(3000, "/?ms=5"), 100, 8)
-	if err != nil || len(by) != 3 {
-		t.Errorf("100 connections to the server without workers: %v, %v", by, err)
+	byWorker, err := lab.Many(l.Client(true), third.URL(3000, "/?ms=5"), 100, 8)
+	if err != nil || len(byWorker) != 3 {
+		t.Errorf("100 connections to the server without workers: %v, %v", byWorker, err)
 	}
 	first.Restart()
 	third.Voters(20*time.Second, 3, 3)
-	warns(t, third, "", "", 10*time.Second)
+	awaitQuorumWarning(t, third, "", "", 10*time.Second)
 }
 
-// Two more servers join a single one. Until there are three votes the cluster cannot lose any server, so they come as soon as both have its
-// configuration: sooner than servers count as stable, which takes 2 s.
+// Servers that join a single one become voters as soon as both have the configuration, without the usual 2 s wait for stability, because
+// the cluster tolerates no failure until it has three voters.
 func TestVotesOfAYoungCluster(t *testing.T) {
 	lab.Alone(t)
 	l := lab.New(t, 3)

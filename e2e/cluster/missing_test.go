@@ -9,7 +9,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// After a power failure, no node has ever seen the server that stays away.
+// A server that stays down after the whole cluster restarts is reported, although no running node has ever seen it.
 func TestServerThatMissesARestartIsReported(t *testing.T) {
 	lab.Beside(t)
 	nodes := lab.New(t, 3).Cluster()

@@ -27,9 +27,9 @@ func startTemporary(l *lab.Lab, last int) (nodes []*lab.Node) {
 	return nodes
 }
 
-func awaitStatus(t *testing.T, n *lab.Node, limit time.Duration, check func(api.Status) error) time.Duration {
+func awaitStatus(t *testing.T, n *lab.Node, timeout time.Duration, check func(api.Status) error) time.Duration {
 	t.Helper()
-	return lab.Eventually(t, limit, func() error {
+	return lab.Eventually(t, timeout, func() error {
 		s, err := n.Status()
 		if err != nil {
 			return err
@@ -79,7 +79,7 @@ func TestTemporaryServersGoAtOnce(t *testing.T) {
 	t.Logf("a change took %s", time.Since(begun))
 	suite.CheckTime(t, "a change", time.Since(begun), 2*time.Second)
 	for _, n := range others {
-		suite.MemberStatus(t, first, n.Name, "left", 10*time.Second)
+		suite.AwaitMember(t, first, n.Name, "left", 10*time.Second)
 	}
 	sent, failed, served := load.Stop()
 	if t.Logf("%d requests, %d failed, served by %v", sent, len(failed), served); len(failed) > 0 || len(served) < 5 {
@@ -93,8 +93,8 @@ func TestTemporaryServersGoAtOnce(t *testing.T) {
 	for _, n := range others {
 		n.Kill()
 	}
-	awaitNone := func(limit time.Duration, stays func(api.MemberStatus) bool) time.Duration {
-		return awaitStatus(t, first, limit, func(s api.Status) error {
+	awaitNone := func(timeout time.Duration, stays func(api.MemberStatus) bool) time.Duration {
+		return awaitStatus(t, first, timeout, func(s api.Status) error {
 			if len(s.Warnings) > 0 || slices.ContainsFunc(s.Members, func(m api.MemberStatus) bool { return m.Temporary && stays(m) }) {
 				return fmt.Errorf("warnings %+v, members %+v", s.Warnings, s.Members)
 			}
@@ -114,15 +114,15 @@ func TestTemporaryServersGoAtOnce(t *testing.T) {
 func TestTemporaryIsFixedUntilLeave(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)
-	refused := func(n *lab.Node, words string) {
+	expectRefusal := func(n *lab.Node, words string) {
 		t.Helper()
 		code, out, err := n.Exited(20 * time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
-		suite.OneLine(t, code, out, words)
+		suite.ExpectErrorLine(t, code, out, words)
 	}
-	refused(l.Host(1).Start("-temporary", "-join", l.Host(1).IP), "cannot found a cluster")
+	expectRefusal(l.Host(1).Start("-temporary", "-join", l.Host(1).IP), "cannot found a cluster")
 	first := l.Host(1).Start()
 	second := startTemporary(l, 2)[0]
 	second.Voters(20*time.Second, 2, 1)
@@ -130,7 +130,7 @@ func TestTemporaryIsFixedUntilLeave(t *testing.T) {
 		t.Errorf("the last permanent server leaves: exit %d, %s", r.Code, r.Err)
 	}
 	second.Kill()
-	refused(l.Host(2).Start("-join", first.IP), "has joined as a temporary one")
+	expectRefusal(l.Host(2).Start("-join", first.IP), "has joined as a temporary one")
 	second.Restart()
 	second.Voters(20*time.Second, 2, 1)
 	project.ExpectText(t, first.Must("leave", "h2"), "h2 has left the cluster")
@@ -138,10 +138,10 @@ func TestTemporaryIsFixedUntilLeave(t *testing.T) {
 		t.Fatalf("exit %d, %v\n%s", code, err, out)
 	}
 	second = l.Host(2).Start("-join", first.IP)
-	warns(t, first, "if h1 is lost, ", "add a third server", 20*time.Second)
+	awaitQuorumWarning(t, first, "if h1 is lost, ", "add a third server", 20*time.Second)
 	second.Voters(20*time.Second, 2, 1)
 	second.Kill()
-	refused(l.Host(2).Start("-join", first.IP, "-temporary"), "has joined as a permanent one")
+	expectRefusal(l.Host(2).Start("-join", first.IP, "-temporary"), "has joined as a permanent one")
 }
 
 // Only temporary servers run the app, and the deploy goes through one of them.
@@ -200,7 +200,7 @@ func TestVoterSaysThatItsStopCostsTheMajority(t *testing.T) {
 	if err := nodes[2].Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	warns(t, nodes[1], "if one more of h1, h2 is lost, ", "start h3 again", 20*time.Second)
+	awaitQuorumWarning(t, nodes[1], "if one more of h1, h2 is lost, ", "start h3 again", 20*time.Second)
 	nodes[1].Must("set", "idle_timeout=1h")
 	project.ExpectText(t, nodes[1].Must("leave"), "without h2 too few voters are up")
 	if code, out, err := nodes[1].Exited(20 * time.Second); code != 0 || err != nil {
@@ -213,7 +213,7 @@ func TestVoterSaysThatItsStopCostsTheMajority(t *testing.T) {
 		}
 		return nil
 	})
-	suite.MemberStatus(t, nodes[1], "h1", "alive", 20*time.Second)
+	suite.AwaitMember(t, nodes[1], "h1", "alive", 20*time.Second)
 	if err := nodes[1].Stop(time.Minute); err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func TestVoterSaysThatItsStopCostsTheMajority(t *testing.T) {
 	}
 }
 
-// The leader goes first, and in the end the only voter.
+// The current leader leaves each time, even when it is the only voter.
 func TestServersLeaveByName(t *testing.T) {
 	lab.Beside(t)
 	nodes := lab.New(t, 3).Cluster()
@@ -250,7 +250,7 @@ func TestDrainLastsForOneTemporaryServer(t *testing.T) {
 	others := startTemporary(l, 3)
 	second := others[0]
 	first.Voters(20*time.Second, 3, 1)
-	others[1].Kill() // it still counts as alive, and does not answer
+	others[1].Kill() // unresponsive, but still listed as alive
 	first.Must("drain", "h2")
 	for _, drained := range []bool{true, false} {
 		if err := second.Stop(time.Minute); err != nil {
@@ -277,7 +277,7 @@ func TestDrainLastsForOneTemporaryServer(t *testing.T) {
 	}
 }
 
-// The shell stands for systemd, which tells its main process so.
+// The script imitates systemd by setting SYSTEMD_EXEC_PID. The node must stay up after leaving, or systemd would restart it.
 func TestServerThatIsToldToLeaveStaysOutUnderSystemd(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)

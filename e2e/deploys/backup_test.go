@@ -32,7 +32,7 @@ func newServers(l *lab.Lab, first, last int) (nodes []*lab.Node) {
 	return nodes
 }
 
-// An admin saves a snapshot from elsewhere. Servers of other names get everything back from it, and a damaged copy changes nothing.
+// A snapshot saved by a remote admin restores everything on servers with different names, and a damaged copy changes nothing.
 func TestSnapshotBringsAProjectBack(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -49,12 +49,12 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 	asAdmin := func(n *lab.Node, args ...string) []byte {
 		command := n.Command(lab.PortableClient(t), append([]string{args[0], "-addr", n.IP + ":7946", "-cert", admin}, args[1:]...)...)
 		out, err := command.Output()
-		if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-			t.Fatalf("%v: %v\n%s", args, err, failed.Stderr)
+		if exitErr, ok := errors.AsType[*exec.ExitError](err); ok {
+			t.Fatalf("%v: %v\n%s", args, err, exitErr.Stderr)
 		}
 		return out
 	}
-	whole, runs := asAdmin(old[0], "snapshot", "save", "-shared", "-"), strings.Join(p.Noted("runs"), " ")
+	snapshot, runs := asAdmin(old[0], "snapshot", "save", "-shared", "-"), strings.Join(p.Recorded("runs"), " ")
 	old[1].Kill()
 	suite.AwaitOutput(t, old[0], "failed", "members")
 	if r := old[0].Run("snapshot", "save", "-shared", file); r.Code != 1 || !strings.Contains(r.Err, "lacks the data of shop") {
@@ -63,14 +63,14 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 	old[0].Kill()
 
 	p.N = newServers(l, 3, 4)[1]
-	altered := strings.Replace(string(whole), "uploads/photo", "uploads/phono", 1)
-	for _, damaged := range []string{string(whole[:len(whole)-2048]), altered} {
+	altered := strings.Replace(string(snapshot), "uploads/photo", "uploads/phono", 1)
+	for _, damaged := range []string{string(snapshot[:len(snapshot)-2048]), altered} {
 		r := p.N.Run("snapshot", "restore", "-yes", fixture.WriteFile(t, file, damaged))
 		if r.Code != 1 || !strings.Contains(r.Err, "damaged or cut short") || strings.Contains(p.N.Must("status").Out, "shop") {
 			t.Errorf("a damaged file: exit %d\n%s", r.Code, r.Err)
 		}
 	}
-	r := p.N.Must("snapshot", "restore", "-yes", fixture.WriteFile(t, file, string(whole)))
+	r := p.N.Must("snapshot", "restore", "-yes", fixture.WriteFile(t, file, string(snapshot)))
 	project.ExpectText(t, r, "h3 takes the place of the server h2", "the certificate of shop.test comes back")
 	p.ExpectAnswer(3000, "/", "1sesame")
 	p.ExpectAnswer(3000, "/uploads", "[photo]")
@@ -93,7 +93,8 @@ func TestRestoreRunsNoStepOfEveryServer(t *testing.T) {
 	p.ExpectRuns("1")
 }
 
-// The server of a pinned app freezes in the middle of a backup, blocks no restore, and is replaced by a server of another name.
+// The server that an app is pinned to freezes during a backup. Neither backup nor restore hangs, and a server with a different name takes
+// over the app.
 func TestPinnedAppReturnsOnANewServer(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -106,20 +107,21 @@ func TestPinnedAppReturnsOnANewServer(t *testing.T) {
 	p.ExpectAnswer(3000, "/write", "1")
 	p.N.Must("snapshot", "save", "-shared", file)
 
-	writeRandom(t, filepath.Join(lost.Dir, "shared/shop/uploads/video"), 64<<20) // more than all buffers on the way hold
+	writeRandom(t, filepath.Join(lost.Dir, "shared/shop/uploads/video"), 64<<20) // larger than all buffers in between
 	save := exec.CommandContext(t.Context(), lab.PortableClient(t), "snapshot", "-data-dir", p.N.Dir, "save", "-shared", "-")
-	var said strings.Builder
-	save.Stderr = &said
+	var stderr strings.Builder
+	save.Stderr = &stderr
 	out, err := save.StdoutPipe()
 	if err = errors.Join(err, save.Start()); err != nil {
 		t.Fatal(err)
 	}
 	defer time.AfterFunc(time.Minute, func() { _ = save.Process.Kill() }).Stop()
-	_, begun := io.CopyN(io.Discard, out, 1<<20)
+	_, headErr := io.CopyN(io.Discard, out, 1<<20)
 	lost.SignalAll(syscall.SIGSTOP)
-	_, ended := io.Copy(io.Discard, out)
-	if err := errors.Join(begun, ended, save.Wait()); save.ProcessState.ExitCode() != 1 || !strings.Contains(said.String(), "h2 is down") {
-		t.Errorf("a frozen server: %v\n%s", err, &said)
+	_, tailErr := io.Copy(io.Discard, out)
+	if err := errors.Join(headErr, tailErr, save.Wait()); save.ProcessState.ExitCode() != 1 ||
+		!strings.Contains(stderr.String(), "h2 is down") {
+		t.Errorf("a frozen server: %v\n%s", err, &stderr)
 	}
 	lost.Kill()
 
@@ -132,7 +134,7 @@ func TestPinnedAppReturnsOnANewServer(t *testing.T) {
 	if r := p.N.Run("snapshot", "restore", "-yes", file); r.Code != 2 || !strings.Contains(r.Err, "no server may take the place of h2") {
 		t.Errorf("without a server in the zone: exit %d\n%s", r.Code, r.Err)
 	}
-	p.N.Kill() // it forgets the servers that have left
+	p.N.Kill() // a restart forgets the servers that have left
 	p.N.Restart()
 	p.N.Voters(30*time.Second, 1, 1)
 	l.Host(3).Start("-join", p.N.IP+":7946", "-zone", "data")
@@ -143,7 +145,7 @@ func TestPinnedAppReturnsOnANewServer(t *testing.T) {
 	p.ExpectAnswer(3000, "/uploads", "[photo]")
 }
 
-// peakMemory is the most memory that a process has had, in MB.
+// peakMemory returns the peak resident memory of a process, in MB.
 func peakMemory(t *testing.T, pid int) int {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
@@ -165,7 +167,7 @@ func writeRandom(t *testing.T, path string, bytes int64) {
 	}
 }
 
-// 2 GB travel from one server through another to the command, and back: a release of 256 MB, a large file and 20,000 small ones.
+// Backup and restore stream 2 GB through a second server in under 100 MB of memory: a 256 MB release, one large file and 20,000 small ones.
 func TestLargeBackupNeedsLittleMemory(t *testing.T) {
 	if !suite.Full() {
 		t.Skip("make test-deploys runs it")
@@ -183,7 +185,7 @@ func TestLargeBackupNeedsLittleMemory(t *testing.T) {
 	measure := func(nodes []*lab.Node, args ...string) {
 		added := 0
 		for _, n := range nodes {
-			fixture.WriteFile(t, fmt.Sprintf("/proc/%d/clear_refs", n.Inner()), "5") // the peak begins anew
+			fixture.WriteFile(t, fmt.Sprintf("/proc/%d/clear_refs", n.Inner()), "5") // resets the peak
 			added -= peakMemory(t, n.Inner())
 		}
 		command := exec.CommandContext(t.Context(), lab.PortableClient(t),
@@ -192,11 +194,11 @@ func TestLargeBackupNeedsLittleMemory(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)
 		}
-		own := int(command.ProcessState.SysUsage().(*syscall.Rusage).Maxrss >> 10)
+		cliMB := int(command.ProcessState.SysUsage().(*syscall.Rusage).Maxrss >> 10)
 		for _, n := range nodes {
 			added += peakMemory(t, n.Inner())
 		}
-		if t.Logf("%s: the command had %d MB, and both nodes %d MB more than before\n%s", args[0], own, added, out); own+added >= 100 {
+		if t.Logf("%s: the command had %d MB, and both nodes %d MB more than before\n%s", args[0], cliMB, added, out); cliMB+added >= 100 {
 			t.Error("that is not less than 100 MB")
 		}
 	}
@@ -208,7 +210,7 @@ func TestLargeBackupNeedsLittleMemory(t *testing.T) {
 	p.N = nodes[0]
 	measure(nodes, "restore", "-yes", file)
 	lab.Eventually(t, 2*time.Minute, func() error {
-		if list, err := p.Answer(3000, "/uploads"); strings.Count(list, ",") != 20_000 {
+		if list, err := p.Get(3000, "/uploads"); strings.Count(list, ",") != 20_000 {
 			return fmt.Errorf("the uploads are %.50s: %w", list, err)
 		}
 		return nil

@@ -14,7 +14,8 @@ import (
 	"meshnode/node/api"
 )
 
-// TestDeploy brings a project to three servers and to one that joins when the folder is gone, replaces it, refuses what does not start, and goes back, files included.
+// TestDeploy deploys to three servers, updates the app, has a broken release refused and rolls back. A server that joins after the source
+// folder was deleted gets the files too.
 func TestDeploy(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -26,19 +27,19 @@ func TestDeploy(t *testing.T) {
 	if !strings.Contains(first.Out, "shop: release 1 runs, 3 of 3 workers ready") {
 		t.Errorf("%s%s", first.Out, first.Err)
 	}
-	s.Serves(c, "1", nodes...)
+	s.AwaitVersion(c, "1", nodes...)
 	wrote, err := lab.Get(c, nodes[1].URL(3000, "/write"))
 	if err != nil || wrote.Version != "1 1 2" {
 		t.Fatalf("after something was written: %+v, %v", wrote, err)
 	}
 
 	load := suite.LoadOn(t, 200, l, nodes)
-	s.Version("2")
+	s.SetVersion("2")
 	s.Deploy(0)
 	if r := s.Deploy(0); !strings.Contains(r.Out, "unchanged") {
 		t.Errorf("deployed again: %s%s", r.Out, r.Err)
 	}
-	s.Version("3")
+	s.SetVersion("3")
 	s.Write("server.js", "throw new Error('no settings')")
 	if r := s.Deploy(2); !strings.Contains(r.Err, "release 3 is refused, release 2 goes on") {
 		t.Errorf("a release that does not start: %s%s", r.Out, r.Err)
@@ -46,12 +47,12 @@ func TestDeploy(t *testing.T) {
 	if err := os.RemoveAll(s.Dir); err != nil {
 		t.Fatal(err)
 	}
-	s.Serves(c, "2", nodes...)
+	s.AwaitVersion(c, "2", nodes...)
 	nodes[2].Must("rollback", "shop", "1")
 	suite.Lost(t, "deployed, refused, rolled back", load)
-	s.Serves(c, "1", nodes...)
+	s.AwaitVersion(c, "1", nodes...)
 	writer := nodes[slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == wrote.Node })]
-	lab.Eventually(t, 20*time.Second, func() error { // each server has its own
+	lab.Eventually(t, 20*time.Second, func() error { // each server has its own shared folder
 		a, err := lab.Get(c, writer.URL(3000, "/"))
 		if err == nil && (a.Node != wrote.Node || a.Version != "1 1 2") {
 			err = fmt.Errorf("%s, which wrote into a shared folder, or another one answers: %+v", wrote.Node, a)
@@ -63,16 +64,16 @@ func TestDeploy(t *testing.T) {
 	fourth := l.AddHost().Start("-join", nodes[0].IP)
 	lab.Eventually(t, 20*time.Second, func() error {
 		ws, err := fourth.Workers()
-		if err == nil && !runsOn(ws, fourth.Name) {
+		if err == nil && !hasReadyWorker(ws, fourth.Name) {
 			err = fmt.Errorf("no worker is ready there: %+v", ws)
 		}
 		return err
 	})
 	t.Logf("a fourth server had its own worker after %s", time.Since(begun).Round(time.Millisecond))
-	s.Serves(c, "1", fourth)
+	s.AwaitVersion(c, "1", fourth)
 }
 
-func runsOn(ws []api.WorkerStatus, node string) bool {
+func hasReadyWorker(ws []api.WorkerStatus, node string) bool {
 	for _, w := range ws {
 		if w.Node == node && w.Status == "ready" {
 			return true
@@ -81,7 +82,7 @@ func runsOn(ws []api.WorkerStatus, node string) bool {
 	return false
 }
 
-// TestCanary has one server run a release while the others wait, for promote or for its end.
+// A canary release runs on one server, while the others wait until it is promoted, rolled back or refused.
 func TestCanary(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -90,29 +91,29 @@ func TestCanary(t *testing.T) {
 	c := l.Client(true)
 	s := suite.NewShop(t, nodes[0])
 	s.Deploy(0, "-i", "1")
-	s.Version("2")
+	s.SetVersion("2")
 	if r := s.Deploy(0, "-canary", "1"); !strings.Contains(r.Out, "release 2 runs on h") ||
 		!strings.Contains(r.Out, "meshnode promote shop") {
 		t.Errorf("%s%s", r.Out, r.Err)
 	}
-	by, err := suite.Versions(nodes[1])
+	byNode, err := suite.Versions(nodes[1])
 	if err != nil {
 		t.Fatal(err)
 	}
-	on := 0
-	for _, releases := range by {
-		on += releases[2]
+	canaries := 0
+	for _, releases := range byNode {
+		canaries += releases[2]
 	}
-	if on != 1 {
-		t.Errorf("%d servers run the release, want 1: %v", on, by)
+	if canaries != 1 {
+		t.Errorf("%d servers run the release, want 1: %v", canaries, byNode)
 	}
 	if out := nodes[1].Must("releases", "shop").Out; !strings.Contains(out, "waits for promote") {
 		t.Errorf("%s", out)
 	}
 	nodes[1].Must("promote", "shop")
-	s.Serves(c, "2", nodes...)
+	s.AwaitVersion(c, "2", nodes...)
 
-	s.Version("3")
+	s.SetVersion("3")
 	s.Deploy(0, "-canary", "20%")
 	got := map[string]int{}
 	for i := range 300 {
@@ -126,15 +127,15 @@ func TestCanary(t *testing.T) {
 		t.Errorf("of 300 connections a fifth was to have the new release: %v", got)
 	}
 	nodes[1].Must("rollback", "shop")
-	s.Serves(c, "2", nodes...)
+	s.AwaitVersion(c, "2", nodes...)
 
-	s.Version("falls")
+	s.SetVersion("falls")
 	s.Deploy(0, "-canary", "1")
-	lab.Eventually(t, 20*time.Second, func() error { // it falls later
+	lab.Eventually(t, 20*time.Second, func() error { // this version crashes after a delay
 		if out := nodes[1].Must("releases", "shop").Out; !strings.Contains(out, "refused on h") {
 			return fmt.Errorf("it is not refused:\n%s", out)
 		}
 		return nil
 	})
-	s.Serves(c, "2", nodes...)
+	s.AwaitVersion(c, "2", nodes...)
 }

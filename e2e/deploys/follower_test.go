@@ -8,7 +8,7 @@ import (
 	"meshnode/e2e/lab/wire"
 )
 
-// A script may send each command to another server. One that has not heard of the last change yet must not refuse the next for that.
+// A script may send each command to a different server. A server that lags behind the last change must still accept the next command.
 func TestDistantServerKnowsTheLastChange(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

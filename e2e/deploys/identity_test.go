@@ -12,14 +12,14 @@ import (
 	"meshnode/e2e/project"
 )
 
-// siteOf is the entry of a site with uploads.
-func siteOf(name, host, more string) string {
+// siteKeys returns the app file entry of a site with a shared uploads folder.
+func siteKeys(name, host, more string) string {
 	return strings.TrimSuffix("name: "+name+", script: server.js, hosts: ["+host+"], tls: off, own_port: false, shared_paths: [uploads], "+
 		"rollout: { watch: 100ms }, "+more, ", ")
 }
 
-// cloneOf writes a project that comes from a repository.
-func cloneOf(p *project.Project, repository string, apps ...string) *project.Project {
+// newClone creates a project that looks like a git clone of repository.
+func newClone(p *project.Project, repository string, apps ...string) *project.Project {
 	clone := project.New(p.T, p.Lab, p.N, apps...)
 	clone.Write(".git/config", "[remote \"origin\"]\nurl = https://git.test/team/"+repository+".git\n")
 	return clone
@@ -35,13 +35,13 @@ func expectCode(t *testing.T, r lab.Result, code int, texts ...string) {
 
 func TestTwoProjectsHaveAppsOfTheSameNames(t *testing.T) {
 	p, _ := newProject(t, 1, shopApp)
-	shop := cloneOf(p, "shop", project.Migration, siteOf("web", "shop.test", "secret_env: { GREETING: ' shop' }"))
-	blog := cloneOf(p, "blog", project.Migration, siteOf("web", "shop.test", "secret_env: { GREETING: ' blog' }"))
+	shop := newClone(p, "shop", project.Migration, siteKeys("web", "shop.test", "secret_env: { GREETING: ' shop' }"))
+	blog := newClone(p, "blog", project.Migration, siteKeys("web", "shop.test", "secret_env: { GREETING: ' blog' }"))
 	shop.Release("1", 0, "-settle", "0")
 	expectSite(shop, "shop.test", "/write", "1 shop")
 	project.ExpectText(t, blog.Release("1", 2), "-project shop")
 	project.ExpectText(t, blog.Release("1", 2, "-project", "blog"), "the host shop.test belongs to web of the project shop")
-	blog.Apps(project.Migration, siteOf("web", "blog.test", "secret_env: { GREETING: ' blog' }"))
+	blog.Apps(project.Migration, siteKeys("web", "blog.test", "secret_env: { GREETING: ' blog' }"))
 	project.ExpectText(t, blog.Release("2", 0, "-settle", "0"), "is called blog/migrate")
 	expectSite(blog, "blog.test", "/uploads", "[]")
 
@@ -56,7 +56,7 @@ func TestTwoProjectsHaveAppsOfTheSameNames(t *testing.T) {
 	expectCode(t, p.N.Run("delete", filepath.Join(blog.Dir, "meshnode.yaml")), 1, "blog/web")
 	expectSite(shop, "shop.test", "/", "1 shop")
 
-	renamed := cloneOf(p, "shop", siteOf("store", "shop.test", "secret_env: [GREETING]"), project.Migration)
+	renamed := newClone(p, "shop", siteKeys("store", "shop.test", "secret_env: [GREETING]"), project.Migration)
 	project.ExpectText(t, renamed.Release("3", 0, "-settle", "0"), "store replaces web", "web: is replaced and stopped")
 	expectSite(shop, "shop.test", "/", "3 shop")
 	expectSite(shop, "shop.test", "/uploads", "[photo]")
@@ -68,8 +68,8 @@ func TestTwoProjectsHaveAppsOfTheSameNames(t *testing.T) {
 
 func TestReplacedAppDoesNotTakeItsSiteBack(t *testing.T) {
 	p, _ := newProject(t, 1, shopApp)
-	cloneOf(p, "shop", siteOf("front", "shop.test", "")).Release("1", 0, "-settle", "0")
-	renamed := cloneOf(p, "shop", siteOf("web", "shop.test", ""))
+	newClone(p, "shop", siteKeys("front", "shop.test", "")).Release("1", 0, "-settle", "0")
+	renamed := newClone(p, "shop", siteKeys("web", "shop.test", ""))
 	project.ExpectText(t, renamed.Release("2", 0, "-settle", "0"), "meshnode delete shop/front")
 	project.ExpectText(t, p.N.Must("reload", "all"), "front stays stopped")
 	p.N.Must("reload", "front", "-settle", "0")
@@ -78,11 +78,12 @@ func TestReplacedAppDoesNotTakeItsSiteBack(t *testing.T) {
 	p.N.Must("delete", "shop/front")
 	expectCode(t, p.N.Run("rollback", "shop"), 2, "front was deleted")
 	expectSite(renamed, "shop.test", "/", "2")
-	second := cloneOf(p, "shop", siteOf("zeta", "shop.test", ""))
+	second := newClone(p, "shop", siteKeys("zeta", "shop.test", ""))
 	project.ExpectText(t, second.Release("3", 0, "-settle", "0", "-project", "copy"), "meshnode stop shop/web")
 }
 
-// The last release puts a second repository with a step of the same name into the first one's project.
+// The previous meshnode release merges two repositories into one project if their steps have the same name. The split command separates
+// them.
 func TestMergedProjectsAreSplit(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -92,8 +93,8 @@ func TestMergedProjectsAreSplit(t *testing.T) {
 	n.Restart()
 	n.Voters(30*time.Second, 1, 1)
 	p := project.New(t, l, n, shopApp)
-	shop := cloneOf(p, "shop", project.Migration, siteOf("shop", "shop.test", ""))
-	blog := cloneOf(p, "blog", project.Migration, siteOf("blog", "blog.test", ""))
+	shop := newClone(p, "shop", project.Migration, siteKeys("shop", "shop.test", ""))
+	blog := newClone(p, "blog", project.Migration, siteKeys("blog", "blog.test", ""))
 	expectCode(t, n.RunIn(shop.Dir, old, "deploy", "-settle", "0"), 0)
 	invoice := fixture.WriteFile(t, filepath.Join(n.Dir, "shared/shop/uploads/invoice"), "x")
 	if err := os.Chtimes(invoice, time.Now(), time.Now().Add(-time.Hour)); err != nil {
@@ -133,7 +134,7 @@ func TestLastStepIsAStepAndHungStepIsNamed(t *testing.T) {
 }
 
 func TestStageRunsNoStepWithASecretOfProduction(t *testing.T) {
-	p, _ := newProject(t, 1, project.Migration+", secret_env: { DB: 'postgres://db/shop' }", siteOf("shop", "shop.test", ""))
+	p, _ := newProject(t, 1, project.Migration+", secret_env: { DB: 'postgres://db/shop' }", siteKeys("shop", "shop.test", ""))
 	p.Release("1", 0, "-settle", "0")
 	project.ExpectText(t, p.Release("2", 2, "-stage", "pr-7"), "the same DB as migrate", "-same-secrets")
 	p.ExpectRuns("1")

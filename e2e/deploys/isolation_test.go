@@ -76,7 +76,7 @@ func TestIsolatedUsersAndManagers(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 	n.Must("start", "-n", "clock", "-i", "1", "-cwd", "/", "sleep 1000")
-	n.Must("set", "isolation=off") // running apps keep their users, also under the node's next process
+	n.Must("set", "isolation=off") // running apps keep their users, even across an upgrade
 	n.Must("upgrade", lab.Binary(t))
 	for app, user := range map[string]string{"shop": "mn-shop", "shop-test": "mn-shop-test", "clock": "mna-clock", "scale": "root"} {
 		awaitInApp(t, n, app, "node -p 'os.userInfo().username'", user)

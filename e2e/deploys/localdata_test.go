@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-const hoarder = `const fs = require('fs');
+const localDataApp = `const fs = require('fs');
 fs.copyFileSync('seed.db', 'shop.db');
 fs.writeFileSync('uploads/photo', '');
 require('http').createServer().listen(3000);`
@@ -21,7 +21,7 @@ func TestLocalDataIsReported(t *testing.T) {
 	lab.NeedNode(t)
 	n, dir := lab.New(t, 2).Cluster()[0], t.TempDir()
 	if err := errors.Join(os.Mkdir(filepath.Join(dir, "uploads"), 0o700),
-		os.WriteFile(filepath.Join(dir, "server.js"), []byte(hoarder), 0o600),
+		os.WriteFile(filepath.Join(dir, "server.js"), []byte(localDataApp), 0o600),
 		os.WriteFile(filepath.Join(dir, "seed.db"), []byte("SQLite format 3\x00"), 0o600)); err != nil {
 		t.Fatal(err)
 	}

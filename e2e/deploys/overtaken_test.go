@@ -12,12 +12,12 @@ import (
 	"meshnode/e2e/project"
 )
 
-// A command whose change is undone by another one while it waits fails, and says so.
+// A waiting command fails with an explanation if a second command undoes its change.
 func TestOvertakenCommandsFail(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	n := lab.New(t, 1).Cluster()[0]
-	for app, c := range map[string]struct{ first, second, says string }{
+	for app, c := range map[string]struct{ first, second, wantErr string }{
 		"a": {"stop a", "start -detach a", "a: was started again meanwhile"},
 		"b": {"delete b", "start -detach -n b SCRIPT", "b: was started again meanwhile"},
 		"c": {"reload c", "stop -detach c", "c: was stopped meanwhile"},
@@ -25,7 +25,7 @@ func TestOvertakenCommandsFail(t *testing.T) {
 		"e": {"change e -env A=1", "stop -detach e", "e: was stopped meanwhile"},
 		"f": {"drain -yes " + n.Name, "drain -undo " + n.Name, "was undone meanwhile"},
 	} {
-		// While the file hold exists, a worker neither gets ready nor ends, and notes that it is held.
+		// While the file "hold" exists, the worker neither becomes ready nor exits, and creates the file "held".
 		dir := fixture.WriteFiles(t, map[string]string{"web.js": `
 const fs = require('fs')
 const after = f => fs.existsSync(__dirname + '/hold') ? (fs.writeFileSync(__dirname + '/held', ''), setTimeout(after, 20, f)) : f()
@@ -50,13 +50,13 @@ after(() => process.send('ready'))`})
 		if err := os.Remove(hold); err != nil {
 			t.Fatal(err)
 		}
-		if r := <-ended; r.Code != 1 || !strings.Contains(r.Err, c.says) {
+		if r := <-ended; r.Code != 1 || !strings.Contains(r.Err, c.wantErr) {
 			t.Errorf("%s, then %s: exit code %d\n%s%s", c.first, c.second, r.Code, r.Out, r.Err)
 		}
 	}
 }
 
-// A deploy from elsewhere whose server goes silent is followed to its end through the next server of the context.
+// When its server becomes unreachable, a remote deploy follows the rollout to its end through the next server of the context.
 func TestDeployGoesOnThroughAnotherServer(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

@@ -17,47 +17,48 @@ func TestAppStaysWithItsFiles(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
-	p := project.New(t, l, newServers(l, 1, 1)[0], project.Migration, siteOf("shop", "shop.test", ""), mailerApp)
+	p := project.New(t, l, newServers(l, 1, 1)[0], project.Migration, siteKeys("shop", "shop.test", ""), mailerApp)
 	p.Write("uploads/logo", "it comes with each release")
 	p.Release("1", 0, "-settle", "0")
 	expectSite(p, "shop.test", "/write", "1")
 	l.Host(2).Start("-join", p.N.IP+":7946").Voters(30*time.Second, 2, 1)
 	p.Release("2", 0)
 
-	p.Apps(project.Migration, siteOf("shop", "shop.test", "total: 1"), mailerApp)
+	p.Apps(project.Migration, siteKeys("shop", "shop.test", "total: 1"), mailerApp)
 	project.ExpectText(t, p.Release("3", 0), "shop is pinned: it stays on h1, where its shared files are")
 	expectSite(p, "shop.test", "/uploads", "[logo,photo]")
-	p.Apps(project.Migration, siteOf("shop", "shop.test", "total: 1, on: { node: h2 }"), mailerApp)
+	p.Apps(project.Migration, siteKeys("shop", "shop.test", "total: 1, on: { node: h2 }"), mailerApp)
 	project.ExpectText(t, p.Release("4", 2), "its files (uploads) on h1 would stay behind", "-leave-files")
 	expectSite(p, "shop.test", "/", "3")
 	project.ExpectText(t, p.Release("4", 0, "-leave-files"), "shop leaves h1")
 	expectSite(p, "shop.test", "/uploads", "[logo]")
 }
 
-// The record outlasts the app, and counts while its server is down.
+// The record of which server has an app's shared files outlasts the app, and still applies while that server is down.
 func TestNewAppWaitsForTheServerWithItsFiles(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
 	nodes := newServers(l, 1, 2)
-	p := project.New(t, l, nodes[0], siteOf("shop", "shop.test", "total: 1, on: { node: h2 }"))
+	p := project.New(t, l, nodes[0], siteKeys("shop", "shop.test", "total: 1, on: { node: h2 }"))
 	p.Release("1", 0, "-settle", "0")
 	before, err := p.N.Status()
 	expectSite(p, "shop.test", "/write", "1")
 	lab.Eventually(t, time.Minute, func() error {
-		if now, failed := p.N.Status(); err != nil || now.Index <= before.Index {
-			return errors.Join(err, failed, errors.New("h2 has recorded nothing"))
+		if now, statusErr := p.N.Status(); err != nil || now.Index <= before.Index {
+			return errors.Join(err, statusErr, errors.New("h2 has recorded nothing"))
 		}
 		return nil
 	})
 	p.N.Must("delete", "shop")
 	nodes[1].Kill()
 	suite.AwaitOutput(t, p.N, "failed", "members")
-	p.Apps(siteOf("shop", "shop.test", "total: 1"))
+	p.Apps(siteKeys("shop", "shop.test", "total: 1"))
 	project.ExpectText(t, p.Release("2", 2), "its files (uploads) are on h2, which is down")
 }
 
-// The shared folder is another disk, and uploads a link to a third place.
+// Backup and restore work when the shared folder is a separate mount, uploads is a symlink to a volume, and the cluster key was rotated in
+// between.
 func TestBackupOfVolumesUnderAFormerKey(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -66,7 +67,7 @@ func TestBackupOfVolumesUnderAFormerKey(t *testing.T) {
 	l.MountMemory(filepath.Join(n.Dir, "shared"), 20)
 	n.Restart()
 	n.Voters(30*time.Second, 1, 1)
-	p := project.New(t, l, n, siteOf("shop", "shop.test", "secret_env: { GREETING: sesame }"))
+	p := project.New(t, l, n, siteKeys("shop", "shop.test", "secret_env: { GREETING: sesame }"))
 	p.Write("uploads/logo", "it comes with each release")
 	p.Release("1", 0, "-settle", "0")
 	home, volume, file := filepath.Join(n.Dir, "shared/shop/uploads"), filepath.Join(dir, "volume"), filepath.Join(dir, "backup")
@@ -79,7 +80,7 @@ func TestBackupOfVolumesUnderAFormerKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectCode(t, n.Run("snapshot", "save", "-shared", "-force", file), 1, "lacks shared/h1/shop/uploads", "backup.incomplete")
-	if err := errors.Join(os.Remove(home), os.Rename(home+".former", home)); err != nil { // as after a new disk
+	if err := errors.Join(os.Remove(home), os.Rename(home+".former", home)); err != nil { // as after a disk replacement
 		t.Fatal(err)
 	}
 
@@ -99,9 +100,9 @@ func TestBackupOfVolumesUnderAFormerKey(t *testing.T) {
 	expectCode(t, n.Run("snapshot", restore...), 1, "missing: shared/shop/uploads on h1 has other files")
 }
 
-// A laptop has sent the first uploads, and the releases from CI lack them.
+// A backup includes uploads that came with the first release, say from a laptop, even if later releases lack them.
 func TestBackupHasFilesThatNoReleaseBringsAnyMore(t *testing.T) {
-	p, _ := newProject(t, 1, siteOf("shop", "shop.test", ""))
+	p, _ := newProject(t, 1, siteKeys("shop", "shop.test", ""))
 	p.Write("uploads/logo", "it comes with the first release")
 	p.Release("1", 0, "-settle", "0")
 	if err := os.RemoveAll(filepath.Join(p.Dir, "uploads")); err != nil {

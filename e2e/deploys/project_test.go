@@ -34,7 +34,7 @@ func newProject(t *testing.T, servers int, apps ...string) (*project.Project, []
 func awaitAnswer(p *project.Project, port int, want string) {
 	p.T.Helper()
 	lab.Eventually(p.T, time.Minute, func() error {
-		if got, err := p.Answer(port, "/"); got != want {
+		if got, err := p.Get(port, "/"); got != want {
 			return fmt.Errorf("port %d answers %q, want %q: %w", port, got, want, err)
 		}
 		return nil
@@ -66,7 +66,7 @@ func TestProjectRollbackRunsNoStep(t *testing.T) {
 		t.Errorf("a rollback of the first deploy: exit %d\n%s%s", r.Code, r.Out, r.Err)
 	}
 	p.Release("2", 0, "-secret-env", "GREETING=!")
-	for _, name := range []string{"shop", "mailer"} { // a script that names each app must not take one forward again
+	for _, name := range []string{"shop", "mailer"} { // the second rollback must not undo the first
 		p.N.Must("rollback", name)
 		p.ExpectAnswer(3000, "/", "1!")
 		p.ExpectAnswer(3001, "/", "1!")
@@ -112,8 +112,8 @@ func TestDeployThatWasUndoneWhileItSleptFails(t *testing.T) {
 	release := p.HoldStep()
 	p.Write("VERSION", "2")
 	deploy := p.N.Command(lab.Binary(t), "deploy", "-data-dir", p.N.Dir, p.Dir)
-	var said strings.Builder
-	deploy.Stdout, deploy.Stderr = &said, &said
+	var output strings.Builder
+	deploy.Stdout, deploy.Stderr = &output, &output
 	if err := deploy.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -123,11 +123,11 @@ func TestDeployThatWasUndoneWhileItSleptFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	release()
-	p.Deploy(0) // it follows the first one
+	p.Deploy(0) // waits for the rollout of the suspended deploy
 	p.N.Must("rollback", "shop")
 	err := errors.Join(deploy.Process.Signal(syscall.SIGCONT), deploy.Wait())
-	if deploy.ProcessState.ExitCode() != 1 || !strings.Contains(said.String(), "shop: release 2 was replaced meanwhile by release 3") {
-		t.Errorf("%v\n%s", err, &said)
+	if deploy.ProcessState.ExitCode() != 1 || !strings.Contains(output.String(), "shop: release 2 was replaced meanwhile by release 3") {
+		t.Errorf("%v\n%s", err, &output)
 	}
 }
 
@@ -180,7 +180,7 @@ func TestCanaryWithAMigration(t *testing.T) {
 	p.ExpectRuns("1 2 3")
 }
 
-// The command is killed while the migration runs, and the leader's process after it.
+// A deploy completes although its command is killed and the leader is upgraded while the migration runs.
 func TestDeployOutlivesItsCommandAndItsLeader(t *testing.T) {
 	p, nodes := newProject(t, 3, project.Migration, shopApp, mailerApp)
 	p.Release("1", 0)
@@ -277,13 +277,13 @@ func TestServerThatMissedADeleteRunsTheNewApp(t *testing.T) {
 	leader, others := suite.LeaderOf(t, nodes)
 	away := others[0]
 	away.Cut()
-	suite.MemberStatus(t, leader, away.Name, "failed", 30*time.Second)
+	suite.AwaitMember(t, leader, away.Name, "failed", 30*time.Second)
 	p.N = leader
 	leader.Must("delete", "shop")
 	p.Release("new", 0)
 	away.Mend()
-	lab.Eventually(t, time.Minute, func() error { return suite.AtLeast(strings.Count(fmt.Sprint(p.Noted("starts")), "shop@new"), 3) })
-	suite.All(t, leader, 1, 3)
+	lab.Eventually(t, time.Minute, func() error { return suite.AtLeast(strings.Count(fmt.Sprint(p.Recorded("starts")), "shop@new"), 3) })
+	suite.AwaitRelease(t, leader, 1, 3)
 	p.N = away
 	awaitAnswer(p, 3000, "new")
 }

@@ -17,7 +17,7 @@ import (
 // reload, restart and scale up and down at 300 requests a second, half of them on new connections and half on kept ones: none is lost.
 func TestReloadAndScaleLoseNothing(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	urls := []string{nodes[0].URL(3000, "/?ms=2"), nodes[1].URL(3000, "/?ms=2"), nodes[2].URL(3000, "/?ms=2")}
 	for _, step := range []struct {
 		verb string
@@ -36,7 +36,7 @@ func TestReloadAndScaleLoseNothing(t *testing.T) {
 			begun := time.Now()
 			r := nodes[1].Must(step.verb, step.args...)
 			took := time.Since(begun)
-			lab.Eventually(t, 60*time.Second, func() error { return suite.Replaced(before, suite.Pids(t, nodes[1])) })
+			lab.Eventually(t, 60*time.Second, func() error { return suite.CheckReplaced(before, suite.Pids(t, nodes[1])) })
 			sent := load.Sent()
 			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+300) })
 			total, failed, served := load.Stop()

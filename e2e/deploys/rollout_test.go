@@ -12,14 +12,14 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// With -wave 1, reload goes over one server at a time: at no moment two of them run workers of both releases, and the leader comes last.
+// With -wave 1, a reload updates one server at a time, the leader last. No two servers run mixed releases at once.
 func TestReloadGoesNodeByNode(t *testing.T) {
 	lab.Beside(t)
-	l, nodes, _ := suite.Rolling(t, "-wave", "1")
+	l, nodes, _ := suite.StartRolling(t, "-wave", "1")
 	load := suite.LoadOn(t, 300, l, nodes)
 	for release := uint64(2); ; release++ {
 		leader, others := suite.LeaderOf(t, nodes)
-		seen := turns(t, nodes, release)
+		seen := recordReloadOrder(t, nodes, release)
 		if now, _ := suite.LeaderOf(t, nodes); now != leader && release < 6 {
 			t.Logf("the leader was %s and is %s, as happens on a busy machine: once more", leader.Name, now.Name)
 			continue
@@ -32,8 +32,8 @@ func TestReloadGoesNodeByNode(t *testing.T) {
 	suite.Lost(t, "reload, one node at a time", load)
 }
 
-// turns reloads the app, and returns the servers in the order in which they had workers of the new release.
-func turns(t *testing.T, nodes []*lab.Node, release uint64) (seen []string) {
+// recordReloadOrder reloads the app and returns the servers in the order in which they started the new release.
+func recordReloadOrder(t *testing.T, nodes []*lab.Node, release uint64) (seen []string) {
 	t.Helper()
 	ended := make(chan lab.Result, 1)
 	go func() { ended <- nodes[1].Run("reload", "web") }()
@@ -44,12 +44,12 @@ func turns(t *testing.T, nodes []*lab.Node, release uint64) (seen []string) {
 			result = &r
 		default:
 		}
-		by, err := suite.Versions(nodes[0])
+		byNode, err := suite.Versions(nodes[0])
 		if err != nil {
 			t.Fatal(err)
 		}
 		var mixed []string
-		for node, releases := range by {
+		for node, releases := range byNode {
 			if len(releases) > 1 {
 				mixed = append(mixed, node)
 			}
@@ -58,7 +58,7 @@ func turns(t *testing.T, nodes []*lab.Node, release uint64) (seen []string) {
 			}
 		}
 		if len(mixed) > 1 {
-			t.Errorf("both releases run on %v: %v", mixed, by)
+			t.Errorf("both releases run on %v: %v", mixed, byNode)
 		}
 	}
 	if want := fmt.Sprintf("release %d runs, 6 of 6 workers ready on 3 nodes", release); result.Code != 0 || !strings.Contains(result.Out, want) {
@@ -67,10 +67,10 @@ func turns(t *testing.T, nodes []*lab.Node, release uint64) (seen []string) {
 	return seen
 }
 
-// While one release is being rolled out, another is refused with a line that says what to do; scale works, and rollback takes it back.
+// During a rollout, a second reload is refused with advice, scale still works, and rollback cancels the rollout.
 func TestTwoReloadsAtOnce(t *testing.T) {
 	lab.Beside(t)
-	l, nodes, release := suite.Rolling(t)
+	l, nodes, release := suite.StartRolling(t)
 	load := suite.LoadOn(t, 200, l, nodes)
 	nodes[0].Must("start", append(release("V=2", "START_MS=4000"), "-detach")...)
 	r := nodes[1].Run("reload", "web")
@@ -82,16 +82,16 @@ func TestTwoReloadsAtOnce(t *testing.T) {
 	}
 	nodes[2].Must("scale", "web", "1")
 	nodes[2].Must("rollback", "web")
-	suite.All(t, nodes[1], 1, 3)
+	suite.AwaitRelease(t, nodes[1], 1, 3)
 	suite.Lost(t, "a release taken back", load)
 	if r := nodes[1].Must("releases", "web"); !strings.Contains(r.Out, "taken back") {
 		t.Errorf("releases:\n%s", r.Out)
 	}
 	nodes[1].Must("reload", "web")
-	suite.All(t, nodes[1], 3, 3)
+	suite.AwaitRelease(t, nodes[1], 3, 3)
 }
 
-// An app that cannot run twice has its gap on one server at a time, and the others serve meanwhile.
+// A stop-first app is down on only one server at a time, and the other servers serve its clients meanwhile.
 func TestStopFirstAppIsServedByTheOthers(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -100,14 +100,14 @@ func TestStopFirstAppIsServedByTheOthers(t *testing.T) {
 	nodes[0].Must("start", "-n", "web", "-i", "1", "-order", "stop-first", "-env", "START_MS=700", lab.App(t, "rolling.js"))
 	load := suite.LoadOn(t, 200, l, nodes)
 	nodes[1].Must("reload", "web")
-	suite.All(t, nodes[0], 2, 3)
+	suite.AwaitRelease(t, nodes[0], 2, 3)
 	suite.Lost(t, "reload of a stop-first app with one worker a server", load)
 }
 
-// A release that never listens is refused on the first server, after its time; the others have never changed.
+// A release that never listens is refused on the first server after the listen timeout. No running worker is replaced.
 func TestReleaseThatNeverListens(t *testing.T) {
 	lab.Beside(t)
-	l, nodes, release := suite.Rolling(t)
+	l, nodes, release := suite.StartRolling(t)
 	_, others := suite.LeaderOf(t, nodes)
 	before := suite.Pids(t, nodes[0])
 	load := suite.LoadOn(t, 200, l, nodes)
@@ -122,10 +122,10 @@ func TestReleaseThatNeverListens(t *testing.T) {
 	suite.Lost(t, "a release that never listens", load)
 }
 
-// The node whose turn it is may die: the rollout goes on without it, and it has the release when it is back.
+// If the node being updated dies, the rollout continues without it, and the node gets the release when it returns.
 func TestNodeThatDiesInItsTurn(t *testing.T) {
 	lab.Beside(t)
-	l, nodes, release := suite.Rolling(t)
+	l, nodes, release := suite.StartRolling(t)
 	leader, others := suite.LeaderOf(t, nodes)
 	load := suite.LoadOn(t, 200, l, []*lab.Node{leader, others[1]})
 	ended := make(chan lab.Result, 1)
@@ -137,18 +137,18 @@ func TestNodeThatDiesInItsTurn(t *testing.T) {
 		}
 		return err
 	})
-	most := suite.CountUnderWay(load)
+	inFlight := suite.CountUnderWay(load)
 	others[0].Kill()
 	if r := <-ended; r.Code != 0 {
 		t.Errorf("exit %d\n%s%s", r.Code, r.Out, r.Err)
 	}
-	suite.LostAtMost(t, most, "the node whose turn it is killed", load)
+	suite.LostAtMost(t, inFlight, "the node whose turn it is killed", load)
 	others[0].Restart()
-	suite.All(t, leader, 2, 6)
+	suite.AwaitRelease(t, leader, 2, 6)
 }
 
-// Where nobody serves there is nothing to keep: a first release that fails exits with 1, and what mends it goes to all servers at once. A server that
-// joins in the middle of a rollout runs the old release until its turn.
+// A failed first release exits with code 1. Its fix goes to all servers at once, because there are no serving workers to protect. A server
+// that joins during a rollout ends up with the new release.
 func TestFirstReleaseThatFailsAndServerThatJoins(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -169,20 +169,20 @@ func TestFirstReleaseThatFailsAndServerThatJoins(t *testing.T) {
 	joining := l.AddHost().Start("-join", nodes[0].IP+":7946")
 	first := uint64(0)
 	lab.Eventually(t, 30*time.Second, func() error {
-		by, err := suite.Versions(nodes[0])
+		byNode, err := suite.Versions(nodes[0])
 		if err != nil {
 			return err
 		}
-		for release := range by[joining.Name] {
+		for release := range byNode[joining.Name] {
 			if first == 0 {
 				first = release
 			}
 		}
-		if by[joining.Name][3] == 0 {
-			err = fmt.Errorf("%s has no worker of release 3: %v", joining.Name, by)
+		if byNode[joining.Name][3] == 0 {
+			err = fmt.Errorf("%s has no worker of release 3: %v", joining.Name, byNode)
 		}
 		return err
 	})
 	t.Logf("the first release on the server that joined: %d", first)
-	suite.All(t, nodes[0], 3, 4)
+	suite.AwaitRelease(t, nodes[0], 3, 4)
 }

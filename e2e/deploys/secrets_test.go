@@ -20,9 +20,9 @@ func TestSecretsOutlastAShellWithoutThem(t *testing.T) {
 	p.Write(".gitignore", ".env")
 	fixture.RunShell(t, p.Dir, "git init -q . && rm meshnode.yaml")
 	for _, c := range []struct {
-		secrets, shell string
-		code           int
-		says, answer   string
+		secrets, shell    string
+		code              int
+		wantOut, wantBody string
 	}{
 		{"['GREETING']", "", 2, "has no secret variable GREETING", ""},
 		{"['GREETING']", "GREETING=a", 0, ".env goes to every server, although git ignores it", "1a"},
@@ -41,10 +41,10 @@ func TestSecretsOutlastAShellWithoutThem(t *testing.T) {
 			"rollout: { watch: 0 }, secret_env: "+c.secrets+" }] }")
 		deploy := exec.CommandContext(t.Context(), lab.PortableClient(t), "deploy", "-settle", "0", "-data-dir", p.N.Dir, p.Dir)
 		deploy.Env = append(os.Environ(), strings.Fields(c.shell)...)
-		if out, _ := deploy.CombinedOutput(); deploy.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.says) {
+		if out, _ := deploy.CombinedOutput(); deploy.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.wantOut) {
 			t.Fatalf("%+v: exit %d\n%s", c, deploy.ProcessState.ExitCode(), out)
 		}
-		p.ExpectAnswer(3000, "/", c.answer)
+		p.ExpectAnswer(3000, "/", c.wantBody)
 	}
 	p.N.Must("change", "shop", "-secret-env", "GREETING-")
 	p.ExpectAnswer(3000, "/", "1")

@@ -75,7 +75,7 @@ func TestTwoSitesListenOnOnePort(t *testing.T) {
 		p.ExpectAnswer(3000, "/", "1")
 		p.N.Kill()
 		p.N.Restart()
-		suite.All(t, p.N, 1, 2)
+		suite.AwaitRelease(t, p.N, 1, 2)
 	}
 	p.Apps("name: plain, script: server.js")
 	project.ExpectText(t, p.Deploy(1), "port 3000 is held by the app shop")

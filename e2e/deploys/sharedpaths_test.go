@@ -22,7 +22,7 @@ func TestTwoAppsCannotShareAFile(t *testing.T) {
 	}
 	p := project.New(t, l, l.Cluster()[0], apps("[db.json]")...)
 	project.ExpectText(t, p.Release("1", 1), "shop and admin share the file db.json", "move it into a folder")
-	if starts := p.Noted("starts"); len(starts) > 0 {
+	if starts := p.Recorded("starts"); len(starts) > 0 {
 		t.Errorf("%v have started", starts)
 	}
 	p.Apps(apps("['uploads/*']")...)
@@ -31,7 +31,7 @@ func TestTwoAppsCannotShareAFile(t *testing.T) {
 	p.Release("1", 0, "-settle", "0")
 }
 
-// A deploy is taken back while the server still flushes its files, and is typed again.
+// A deploy that was rolled back while the server was still flushing its files can be repeated.
 func TestDeployAfterACancelledUnpacking(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -54,7 +54,7 @@ func TestDeployAfterACancelledUnpacking(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = slow.Wait() }) // the test's end kills it
+	t.Cleanup(func() { _ = slow.Wait() }) // killed when the test ends
 	_, _ = attached.Read(make([]byte, 1))
 	p.Release("2", 0, "-detach")
 	lab.Eventually(t, 30*time.Second, func() error {

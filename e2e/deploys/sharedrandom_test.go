@@ -29,7 +29,7 @@ var sharedSeed = flag.Uint64("shared-seed", 48, "the sequence of TestSharedPaths
 type store struct {
 	name, keys   string
 	port         int
-	narrow, wide string // the two shared paths that cover its data
+	narrow, wide string // alternative shared paths: the data itself, or its parent folder
 	shared       string
 
 	mu        sync.Mutex
@@ -42,20 +42,20 @@ type stores struct {
 	lab     *lab.Lab
 	random  *rand.Rand
 	all     []*store
-	atStop  string // the file in which notes confirms what it saves at the stop signal
+	stopLog string // file in which the notes app confirms writes made during shutdown
 	version int
 }
 
 func newStores(t *testing.T) *stores {
 	t.Helper()
 	lab.NeedNode(t)
-	_, noLowdb := os.Stat(lab.App(t, "node_modules/lowdb/lib/node.js"))
-	if _, err := exec.LookPath("python3"); err != nil || noLowdb != nil {
+	_, lowdbErr := os.Stat(lab.App(t, "node_modules/lowdb/lib/node.js"))
+	if _, err := exec.LookPath("python3"); err != nil || lowdbErr != nil {
 		t.Skip("needs python3 and lowdb: run .ci/setup")
 	}
 	l := lab.New(t, 1)
-	s := &stores{Shop: *shopOf(t, l.Cluster()[0]), lab: l, random: rand.New(rand.NewPCG(*sharedSeed, 1)),
-		atStop: fixture.WriteFile(t, filepath.Join(t.TempDir(), "confirmed"), ""), all: []*store{
+	s := &stores{Shop: *newShop(t, l.Cluster()[0]), lab: l, random: rand.New(rand.NewPCG(*sharedSeed, 1)),
+		stopLog: fixture.WriteFile(t, filepath.Join(t.TempDir(), "confirmed"), ""), all: []*store{
 			{name: "notes", keys: "script: notes.mjs, instances: 1", port: 3000, narrow: "notes/db.json", wide: "notes"},
 			{name: "uploads", keys: "script: uploads.js, instances: 2", port: 3001, narrow: "public/uploads", wide: "public"},
 			{name: "rows", keys: "script: rows.py, interpreter: python3, instances: 2", port: 3002, narrow: "rows/app.db", wide: "rows"}}}
@@ -69,10 +69,10 @@ func newStores(t *testing.T) *stores {
 	return s
 }
 
-// writeRelease makes a new version. If it ends in breaks-NAME, that app does not start.
-func (s *stores) writeRelease(end string) {
+// writeRelease writes a new version. If suffix is "-breaks-NAME", the app NAME fails to start.
+func (s *stores) writeRelease(suffix string) {
 	s.version++
-	s.Write("VERSION", fmt.Sprint(s.version, end))
+	s.Write("VERSION", fmt.Sprint(s.version, suffix))
 	file := "apps:\n"
 	for _, app := range s.all {
 		order := "start-first"
@@ -80,7 +80,7 @@ func (s *stores) writeRelease(end string) {
 			order = "stop-first"
 		}
 		file += fmt.Sprintf("  - { name: %s, %s, port: %d, shared_paths: [%s], env: { CONFIRMED_AT_STOP: %s },\n"+
-			"      rollout: { watch: 0, order: %s } }\n", app.name, app.keys, app.port, app.shared, s.atStop, order)
+			"      rollout: { watch: 0, order: %s } }\n", app.name, app.keys, app.port, app.shared, s.stopLog, order)
 	}
 	s.Write("meshnode.yaml", file)
 }
@@ -88,9 +88,9 @@ func (s *stores) writeRelease(end string) {
 // write sends writes to an app, one after the other, until ctx ends.
 func (s *stores) write(ctx context.Context, app *store) {
 	for i := 0; ctx.Err() == nil; i++ {
-		answer, _ := traffic.AskSite(ctx, s.lab, s.N.URL(app.port, fmt.Sprint("/", i)), "any.test") // a failed write promises nothing
-		if answer != "saved" {
-			time.Sleep(20 * time.Millisecond) // the pace of a client whose server is down
+		body, _ := traffic.AskSite(ctx, s.lab, s.N.URL(app.port, fmt.Sprint("/", i)), "any.test") // a failed write promises nothing
+		if body != "saved" {
+			time.Sleep(20 * time.Millisecond) // back off while the server is down
 			continue
 		}
 		app.confirm(fmt.Sprint(i))
@@ -104,7 +104,7 @@ func (app *store) confirm(writes ...string) (all []string) {
 	return slices.Clone(app.confirmed)
 }
 
-// check waits until the project is at rest, and then expects each confirmed write.
+// check waits until no deploy is in progress, verifies that every confirmed write is present, and returns their number.
 func (s *stores) check(after string) (writes int) {
 	lab.Eventually(s.T, time.Minute, func() error {
 		if status, err := s.N.Status(); err != nil || len(status.Deployments) > 0 {
@@ -114,31 +114,31 @@ func (s *stores) check(after string) (writes int) {
 	})
 	suite.Ready(s.T, s.N, 5, time.Minute)
 	for _, app := range s.all {
-		want, answer := app.confirm(), ""
-		if atStop, _ := os.ReadFile(s.atStop); app.name == "notes" {
+		want, body := app.confirm(), ""
+		if atStop, _ := os.ReadFile(s.stopLog); app.name == "notes" {
 			want = append(want, strings.Fields(string(atStop))...)
 		}
 		lab.Eventually(s.T, 30*time.Second, func() (err error) {
-			answer, err = traffic.AskSite(s.T.Context(), s.lab, s.N.URL(app.port, "/"), "any.test")
+			body, err = traffic.AskSite(s.T.Context(), s.lab, s.N.URL(app.port, "/"), "any.test")
 			return err
 		})
-		has := make(map[string]bool)
-		for write := range strings.FieldsSeq(answer) {
-			has[write] = true
+		present := make(map[string]bool)
+		for write := range strings.FieldsSeq(body) {
+			present[write] = true
 		}
 		writes += len(want)
-		if lost := slices.DeleteFunc(want, func(write string) bool { return has[write] }); len(lost) > 0 {
-			s.T.Fatalf("after %s, %s has lost %d writes, such as %s; it answers %.100q", after, app.name, len(lost), lost[0], answer)
+		if lost := slices.DeleteFunc(want, func(write string) bool { return present[write] }); len(lost) > 0 {
+			s.T.Fatalf("after %s, %s has lost %d writes, such as %s; it answers %.100q", after, app.name, len(lost), lost[0], body)
 		}
 	}
 	return writes
 }
 
-func (s *stores) anyApp() *store { return s.all[s.random.IntN(len(s.all))] }
+func (s *stores) randomApp() *store { return s.all[s.random.IntN(len(s.all))] }
 
 // changePaths widens or narrows the shared path of an app.
 func (s *stores) changePaths() {
-	if app := s.anyApp(); app.shared == app.narrow {
+	if app := s.randomApp(); app.shared == app.narrow {
 		app.shared = app.wide
 	} else {
 		app.shared = app.narrow
@@ -151,7 +151,7 @@ func (s *stores) deploy() {
 }
 
 func (s *stores) deployBroken() {
-	s.writeRelease("-breaks-" + s.anyApp().name)
+	s.writeRelease("-breaks-" + s.randomApp().name)
 	s.Deploy(2, "-settle", "0")
 }
 
@@ -163,15 +163,16 @@ func (s *stores) interruptDeploy(fault func()) {
 	fault()
 }
 
-// restoreOldFile has the operator put a file with an old time in the place of the shared one. It has one more note.
+// restoreOldFile replaces the shared file as an operator restoring a backup would. The replacement has an old modification time and one
+// more note.
 func (s *stores) restoreOldFile() {
 	s.N.Must("stop", "notes")
 	path, note, notes := filepath.Join(s.N.Dir, "shared/notes/notes/db.json"), fmt.Sprint("restored-", s.random.Uint32()), []string{}
 	text, err := os.ReadFile(path)
 	err = errors.Join(err, json.Unmarshal(text, &notes))
-	text, unwritten := json.Marshal(append(notes, note))
+	text, marshalErr := json.Marshal(append(notes, note))
 	backup := fixture.WriteFile(s.T, path+".backup", string(text))
-	if err = errors.Join(err, unwritten, os.Chtimes(backup, time.Time{}, time.Unix(1, 0)), os.Rename(backup, path)); err != nil {
+	if err = errors.Join(err, marshalErr, os.Chtimes(backup, time.Time{}, time.Unix(1, 0)), os.Rename(backup, path)); err != nil {
 		s.T.Fatal(err)
 	}
 	s.all[0].confirm(note)
@@ -186,9 +187,9 @@ func (s *stores) killServer() {
 }
 
 func (s *stores) killNode() {
-	former := s.N.Inner()
-	_ = syscall.Kill(former, syscall.SIGKILL) // the wait below fails without it
-	lab.Eventually(s.T, time.Minute, func() error { return suite.Gone(former) })
+	oldPID := s.N.Inner()
+	_ = syscall.Kill(oldPID, syscall.SIGKILL) // on failure, the wait below times out
+	lab.Eventually(s.T, time.Minute, func() error { return suite.Gone(oldPID) })
 	s.N.Voters(time.Minute, 1, 1)
 }
 
@@ -211,7 +212,8 @@ func (s *stores) restartServer() {
 	s.N.Voters(time.Minute, 1, 1)
 }
 
-// rollBack may find nothing to go back to. It stops an app that the last deploy has added, as after a delete.
+// rollBack rolls back, if there is a previous release. A rollback stops an app that the last deploy added (as after a delete), so that app
+// is started again.
 func (s *stores) rollBack() {
 	s.N.Run("rollback", "-force", "notes")
 	if status, err := s.N.Status(); err == nil && status.Apps[0].Stopped {
@@ -233,7 +235,7 @@ func (s *stores) operations() (all []operation) {
 		{"refused shared paths", 3, func() { s.changePaths(); s.deployBroken() }},
 		{"rollback", 3, s.rollBack},
 		{"cancelled deploy", 1, func() { s.changePaths(); s.interruptDeploy(s.rollBack) }},
-		{"reload", 2, func() { s.N.Must("reload", "-settle", "0", s.anyApp().name) }},
+		{"reload", 2, func() { s.N.Must("reload", "-settle", "0", s.randomApp().name) }},
 		{"delete", 1, func() { s.N.Must("delete", "notes"); s.deploy() }},
 		{"restore of an old file", 2, s.restoreOldFile},
 		{"killed worker", 2, s.killWorker},
@@ -246,8 +248,8 @@ func (s *stores) operations() (all []operation) {
 	return all
 }
 
-// lowdb, SQLite and an upload folder take writes all the time, while the project goes through random operations. The first release
-// shares nothing, and the first one that does is refused.
+// No confirmed write to lowdb, SQLite or an upload folder is lost while the project goes through random operations. The first release has
+// no shared paths, and the first release that adds them is refused.
 func TestSharedPathsKeepEveryWrite(t *testing.T) {
 	lab.Beside(t)
 	s, count, writes := newStores(t), 20, 0

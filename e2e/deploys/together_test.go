@@ -16,17 +16,17 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// siteApp answers with its process, after as many milliseconds as the path names.
+// siteApp responds with its PID after the number of milliseconds given in the path.
 const siteApp = `require('http').createServer((q, r) => {
   r.writeHead(200);
   r.write('');
   setTimeout(() => r.end(String(process.pid)), Number(q.url.slice(1)));
 }).listen(process.env.PORT || 3000);`
 
-// shopper is a client of the site on a server, which keeps its connection and its cookies.
+// shopper is a site client that keeps its connection and its cookies.
 type shopper struct {
-	c   *http.Client
-	url string
+	client *http.Client
+	url    string
 }
 
 func newShopper(t *testing.T, l *lab.Lab, n *lab.Node) *shopper {
@@ -40,9 +40,9 @@ func newShopper(t *testing.T, l *lab.Lab, n *lab.Node) *shopper {
 	return &shopper{c, n.URL(80, "/")}
 }
 
-// ask returns the process that has answered.
-func (s *shopper) ask(ms int) (string, error) {
-	resp, err := s.c.Get(s.url + fmt.Sprint(ms))
+// getPID sends a request that takes ms milliseconds, and returns the PID of the worker that served it.
+func (s *shopper) getPID(ms int) (string, error) {
+	resp, err := s.client.Get(s.url + fmt.Sprint(ms))
 	if err != nil {
 		return "", err
 	}
@@ -54,18 +54,18 @@ func (s *shopper) ask(ms int) (string, error) {
 	return string(pid), err
 }
 
-// late asks for an answer that takes a while, and returns what waits for it.
-func (s *shopper) late(ms int) (wait func() error) {
+// startSlow starts a request that takes ms milliseconds, and returns a function that waits for its result.
+func (s *shopper) startSlow(ms int) (wait func() error) {
 	done := make(chan error, 1)
 	go func() {
-		_, err := s.ask(ms)
+		_, err := s.getPID(ms)
 		done <- err
 	}()
 	return func() error { return <-done }
 }
 
-// A site with an access log and cookies is upgraded twice and reloaded while answers are under way, gets another cluster key, and stops in order: no answer is lost, clients
-// stay on their workers, and the log has every request.
+// A sticky site goes through two upgrades, a key rotation and a reload with requests in flight, and then a graceful stop. No response is
+// lost, clients stay on their workers, and the access log has every request.
 func TestSiteThroughUpgradesAndItsEnd(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -76,33 +76,33 @@ func TestSiteThroughUpgradesAndItsEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Must("start", "-n", "shop", "-i", "3", "-host", n.IP, "-tls", "off", "-sticky", "cookie", "-access-log", "-drain-timeout", "30s", script)
-	asked := 0
+	sent := 0
 	var clients []*shopper
-	home := make(map[*shopper]string)
+	workerOf := make(map[*shopper]string)
 	for range 9 {
 		s := newShopper(t, l, n)
-		pid, err := s.ask(0)
+		pid, err := s.getPID(0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		clients, home[s], asked = append(clients, s), pid, asked+1
+		clients, workerOf[s], sent = append(clients, s), pid, sent+1
 	}
-	stay := func(when string) {
+	expectSticky := func(when string) {
 		t.Helper()
 		for _, s := range clients {
-			if pid, err := s.ask(0); err != nil || pid != home[s] {
-				t.Errorf("%s: a client of worker %s has %q, %v", when, home[s], pid, err)
+			if pid, err := s.getPID(0); err != nil || pid != workerOf[s] {
+				t.Errorf("%s: a client of worker %s has %q, %v", when, workerOf[s], pid, err)
 			}
-			asked++
+			sent++
 		}
 	}
-	first := newShopper(t, l, n).late(4000)
+	first := newShopper(t, l, n).startSlow(4000)
 	n.Must("upgrade", fixture.Another(t, "second"))
-	second := newShopper(t, l, n).late(9000)
+	second := newShopper(t, l, n).startSlow(9000)
 	n.Must("upgrade", fixture.Another(t, "third"))
-	stay("after two upgrades")
+	expectSticky("after two upgrades")
 	n.Must("key", "rotate")
-	stay("after the key was replaced")
+	expectSticky("after the key was replaced")
 	if err := first(); err != nil {
 		t.Errorf("the first answer: %v", err)
 	}
@@ -110,16 +110,16 @@ func TestSiteThroughUpgradesAndItsEnd(t *testing.T) {
 	if err := second(); err != nil {
 		t.Errorf("the second answer, at a reload after two upgrades: %v", err)
 	}
-	asked += 2
-	for _, s := range clients { // they wait on their connections when the server stops
-		if _, err := s.ask(0); err != nil {
+	sent += 2
+	for _, s := range clients { // leave idle connections open for the stop
+		if _, err := s.getPID(0); err != nil {
 			t.Error(err)
 		}
-		asked++
+		sent++
 	}
-	lab.Eventually(t, 5*time.Second, func() error { // former processes write theirs a moment later
-		if got := strings.Count(n.Must("logs", "shop", "-access", "-lines", "1000").Out, `"GET"`); got != asked {
-			return fmt.Errorf("the access log has %d of %d requests", got, asked)
+	lab.Eventually(t, 5*time.Second, func() error { // previous node processes log slightly later
+		if got := strings.Count(n.Must("logs", "shop", "-access", "-lines", "1000").Out, `"GET"`); got != sent {
+			return fmt.Errorf("the access log has %d of %d requests", got, sent)
 		}
 		return nil
 	})
@@ -128,7 +128,7 @@ func TestSiteThroughUpgradesAndItsEnd(t *testing.T) {
 	}
 }
 
-// A server that comes back, and one that joins, run what the configuration says now. Neither starts programs that were deleted before.
+// A returning or newly joined server runs only the current configuration, and never starts an app that was deleted earlier.
 func TestServersRunNothingOfThePast(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 3)
@@ -137,14 +137,14 @@ func TestServersRunNothingOfThePast(t *testing.T) {
 	}
 	nodes := []*lab.Node{l.Host(1).Start(), l.Host(2).Start("-join", l.Host(1).IP+":7946")}
 	nodes[0].Voters(20*time.Second, 2, 1)
-	notes := t.TempDir()
-	program := filepath.Join(notes, "program.sh")
-	fixture.WriteExecutable(t, program, []byte("#!/bin/sh\necho >"+notes+"/$MESHNODE_NODE-$MESHNODE_APP\nexec sleep 1000\n"), 0o755)
+	markers := t.TempDir()
+	program := filepath.Join(markers, "program.sh")
+	fixture.WriteExecutable(t, program, []byte("#!/bin/sh\necho >"+markers+"/$MESHNODE_NODE-$MESHNODE_APP\nexec sleep 1000\n"), 0o755)
 	ran := func(node, app string) bool {
-		_, err := os.Stat(filepath.Join(notes, node+"-"+app))
+		_, err := os.Stat(filepath.Join(markers, node+"-"+app))
 		return err == nil
 	}
-	begins := func(node, app string) {
+	awaitRun := func(node, app string) {
 		t.Helper()
 		lab.Eventually(t, 30*time.Second, func() error {
 			if !ran(node, app) {
@@ -153,31 +153,31 @@ func TestServersRunNothingOfThePast(t *testing.T) {
 			return nil
 		})
 	}
-	const past = 4
-	for i := range past {
+	const oldApps = 4
+	for i := range oldApps {
 		nodes[0].Must("start", "-n", fmt.Sprint("old", i), "-i", "1", program)
 	}
-	begins("h2", "old3")
+	awaitRun("h2", "old3")
 	if err := nodes[1].Stop(20 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	for i := range past {
-		if err := os.Remove(filepath.Join(notes, fmt.Sprint("h2-old", i))); err != nil {
+	for i := range oldApps {
+		if err := os.Remove(filepath.Join(markers, fmt.Sprint("h2-old", i))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for i := range 70 { // the log of changes goes to others in pieces of 64
+	for i := range 70 { // the Raft log is replicated in batches of 64 entries
 		nodes[0].Must("set", fmt.Sprint("deploy_rate=", i+10))
 	}
-	for i := range past {
+	for i := range oldApps {
 		nodes[0].Must("delete", fmt.Sprint("old", i))
 	}
 	nodes[0].Must("start", "-n", "now", "-i", "1", program)
 	nodes[1].Restart()
 	l.Host(3).Start("-join", l.Host(1).IP+":7946")
 	for _, node := range []string{"h2", "h3"} {
-		begins(node, "now")
-		for i := range past {
+		awaitRun(node, "now")
+		for i := range oldApps {
 			if app := fmt.Sprint("old", i); ran(node, app) {
 				t.Errorf("%s has run %s, which was deleted before it came", node, app)
 			}

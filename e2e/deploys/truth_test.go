@@ -15,21 +15,23 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// release is a project of three programs: a migration, what needs it, and a job of the night. Each notes that it ran.
-type release struct {
-	dir, notes string
+// releaseFiles is a project with a migration, a web app that depends on it, and a nightly job. The migration and the job record their runs
+// in logDir.
+type releaseFiles struct {
+	dir, logDir string
 }
 
-func (r release) write(t *testing.T, version string, migrates bool) {
+func (r releaseFiles) write(t *testing.T, version string, migrates bool) {
 	t.Helper()
-	end := 0
+	exitCode := 0
 	if !migrates {
-		end = 1
+		exitCode = 1
 	}
 	for name, text := range map[string]string{
-		"migrate.js": fmt.Sprintf("require('fs').appendFileSync('%s/migrate', 'v%s '); setTimeout(() => process.exit(%d), 200)", r.notes, version, end),
+		"migrate.js": fmt.Sprintf("require('fs').appendFileSync('%s/migrate', 'v%s '); setTimeout(() => process.exit(%d), 200)", r.logDir,
+			version, exitCode),
 		"web.js":     fmt.Sprintf("require('http').createServer((q, s) => s.end(JSON.stringify({ version: '%s' }))).listen(3000)", version),
-		"nightly.js": fmt.Sprintf("require('fs').appendFileSync('%s/nightly', 'v%s ')", r.notes, version),
+		"nightly.js": fmt.Sprintf("require('fs').appendFileSync('%s/nightly', 'v%s ')", r.logDir, version),
 		"ecosystem.config.js": `module.exports = { apps: [
   { name: 'migrate', script: 'migrate.js', total: 1, autorestart: false },
   { name: 'web', script: 'web.js' },
@@ -42,23 +44,23 @@ func (r release) write(t *testing.T, version string, migrates bool) {
 	}
 }
 
-func (r release) ran(t *testing.T, what string) []string {
+func (r releaseFiles) readRuns(t *testing.T, name string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(r.notes, what))
+	text, err := os.ReadFile(filepath.Join(r.logDir, name))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return strings.Fields(string(text))
 }
 
-// A deploy says by its exit code what has come of it: a migration that fails leaves the app behind it as it is, a job of the night is not run by it, and workers that end seconds
-// after they were ready are a failure, at the first attempt and at the next.
+// The exit code reflects the outcome. A failed migration leaves the web app unchanged, later deploys do not run the nightly job, and a
+// worker that crashes soon after becoming ready counts as a failure.
 func TestDeploysTellWhatComesOfThem(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 1)
 	n := l.Cluster()[0]
-	r := release{t.TempDir(), t.TempDir()}
+	r := releaseFiles{t.TempDir(), t.TempDir()}
 	for _, step := range []struct {
 		version  string
 		migrates bool
@@ -77,10 +79,10 @@ func TestDeploysTellWhatComesOfThem(t *testing.T) {
 		if a, err := lab.Get(l.Client(true), n.URL(3000, "/")); err != nil || a.Version != step.serves {
 			t.Errorf("after version %s: %+v, %v", step.version, a, err)
 		}
-		if ran := r.ran(t, "migrate"); !slices.Equal(ran, step.ran) {
+		if ran := r.readRuns(t, "migrate"); !slices.Equal(ran, step.ran) {
 			t.Errorf("after version %s the migrations that ran are %v", step.version, ran)
 		}
-		if ran := r.ran(t, "nightly"); !slices.Equal(ran, []string{"v1"}) {
+		if ran := r.readRuns(t, "nightly"); !slices.Equal(ran, []string{"v1"}) {
 			t.Errorf("after version %s the jobs that ran are %v", step.version, ran)
 		}
 	}
@@ -88,20 +90,20 @@ func TestDeploysTellWhatComesOfThem(t *testing.T) {
 	if err := os.WriteFile(fragile, []byte("require('http').createServer().listen(3001); setTimeout(() => { throw new Error('no database') }, 1500)"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// The verb returns when the worker ends, so the long time costs nothing.
+	// The command returns as soon as the worker exits, so the long -settle costs no time.
 	if got := n.Run("start", "-settle", "5m", "-n", "fragile", "-i", "1", fragile); got.Code == 0 ||
 		!strings.Contains(got.Err, "no database") {
 		t.Errorf("a worker that ends after 1.5 s: exit code %d\n%s%s", got.Code, got.Out, got.Err)
 	}
 }
 
-// After a migration has failed, the cluster returns to the former release. The former migration must not run again:
-// it would meet a database that the failed one has changed.
+// After a failed migration, the cluster returns to the previous release. That release's migration must not run again, because the failed
+// one may have changed the database.
 func TestFormerMigrationDoesNotRunAgain(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	n := lab.New(t, 1).Cluster()[0]
-	r := release{t.TempDir(), t.TempDir()}
+	r := releaseFiles{t.TempDir(), t.TempDir()}
 	for i, migrates := range []bool{true, false, false, true} {
 		r.write(t, strconv.Itoa(i+1), migrates)
 		file := "module.exports = { apps: [{ name: 'migrate', script: 'migrate.js', instances: 1, autorestart: false }, { name: 'web', script: 'web.js', instances: 1 }] }"
@@ -112,12 +114,12 @@ func TestFormerMigrationDoesNotRunAgain(t *testing.T) {
 			t.Fatalf("version %d: exit code %d\n%s%s", i+1, got.Code, got.Out, got.Err)
 		}
 	}
-	if ran := r.ran(t, "migrate"); !slices.Equal(ran, []string{"v1", "v2", "v3", "v4"}) {
+	if ran := r.readRuns(t, "migrate"); !slices.Equal(ran, []string{"v1", "v2", "v3", "v4"}) {
 		t.Errorf("the migrations that ran are %v", ran)
 	}
 }
 
-// The same holds if the node's process, or the whole server, restarts while the new migration runs.
+// The previous migration does not run again if the node or the whole server restarts during the new migration.
 func TestFormerMigrationDoesNotRunAfterRestart(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -129,9 +131,9 @@ func TestFormerMigrationDoesNotRunAfterRestart(t *testing.T) {
 		"each": {"-i=1", func() { n.Must("upgrade", fixture.Another(t, "meshnode-next")) }},
 		"once": {"-total=1", func() { n.Kill(); n.Restart() }},
 	} {
-		r := release{notes: t.TempDir()}
+		r := releaseFiles{logDir: t.TempDir()}
 		start := func(script string, flags ...string) {
-			n.Must("start", append(flags, "-replace", "-n", app, "-cwd", r.notes, c.count, "-no-autorestart", script)...)
+			n.Must("start", append(flags, "-replace", "-n", app, "-cwd", r.logDir, c.count, "-no-autorestart", script)...)
 		}
 		start("echo v1 >> runs")
 		if app == "once" {
@@ -141,7 +143,7 @@ func TestFormerMigrationDoesNotRunAfterRestart(t *testing.T) {
 		suite.AwaitOutput(t, n, "v2", "logs", "-nostream", app)
 		c.restart()
 		n.Voters(time.Minute, 1, 1)
-		if err := os.WriteFile(filepath.Join(r.notes, "fail"), nil, 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(r.logDir, "fail"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 		lab.Eventually(t, time.Minute, func() error {
@@ -153,13 +155,13 @@ func TestFormerMigrationDoesNotRunAfterRestart(t *testing.T) {
 			}
 			return fmt.Errorf("%s is not back at its first release: %+v", app, all)
 		})
-		if ran := r.ran(t, "runs"); slices.Contains(ran[1:], "v1") {
+		if ran := r.readRuns(t, "runs"); slices.Contains(ran[1:], "v1") {
 			t.Errorf("%s: the migrations that ran are %v", app, ran)
 		}
 	}
 }
 
-// A former release is back on all servers at once, and not on one after the other: each server starts it while none has it ready.
+// A rollback runs on all servers in parallel: each server starts the previous release before it is ready on any of them.
 func TestRollbackIsEverywhereAtOnce(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

@@ -18,24 +18,24 @@ func TestWavesLoseNothingAndBeginWithOneWorker(t *testing.T) {
 	p.Release("{}", 0)
 	load := suite.LoadOn(t, 200, p.Lab, nodes)
 	p.Release("2-breaks-shop", 2)
-	if starts := strings.Count(fmt.Sprint(p.Noted("starts")), "breaks"); starts != 1 {
+	if starts := strings.Count(fmt.Sprint(p.Recorded("starts")), "breaks"); starts != 1 {
 		t.Errorf("%d workers of the broken release were started", starts)
 	}
-	ended, most := make(chan lab.Result, 1), 0
+	ended, maxMixed := make(chan lab.Result, 1), 0
 	go func() { ended <- p.N.Run("reload", "shop") }()
 	for len(ended) == 0 {
-		by, err := suite.Versions(nodes[1])
+		byNode, err := suite.Versions(nodes[1])
 		if err != nil {
 			t.Fatal(err)
 		}
 		mixed := 0
-		for _, releases := range by {
+		for _, releases := range byNode {
 			mixed += len(releases) - 1
 		}
-		most = max(most, mixed)
+		maxMixed = max(maxMixed, mixed)
 	}
-	if r := <-ended; r.Code != 0 || most < 2 {
-		t.Errorf("exit %d; at most %d servers changed at a time\n%s%s", r.Code, most, r.Out, r.Err)
+	if r := <-ended; r.Code != 0 || maxMixed < 2 {
+		t.Errorf("exit %d; at most %d servers changed at a time\n%s%s", r.Code, maxMixed, r.Out, r.Err)
 	}
 	suite.Lost(t, "a refused release and a reload in waves", load)
 }
@@ -50,7 +50,7 @@ func TestSiteThatAnswers500GoesBack(t *testing.T) {
 	p.ExpectAnswer(3001, "/", "{}")
 }
 
-// BenchmarkWaves compares the reload of many workers with that of few, in turn on the same servers.
+// BenchmarkWaves compares the reload time of eight workers per server with that of one, alternating on the same servers.
 func BenchmarkWaves(b *testing.B) {
 	lab.NeedNode(b)
 	for _, servers := range []int{1, 3} {

@@ -13,14 +13,14 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// startAuthority starts a CA on a host that finds each site at one of the servers, and returns the file with the certificate of the CA's own server.
+// startAuthority starts a test CA on h and returns it with the file of its HTTPS certificate. sites maps host names to server IPs.
 func startAuthority(t *testing.T, h *lab.Host, sites map[string]string) (*suite.Authority, string) {
 	t.Helper()
 	return suite.StartAuthority(t, h, sites, 90*24*time.Hour)
 }
 
-// servesSite reports whether a server answers the clients of a site by TLS with a certificate for it.
-func servesSite(l *lab.Lab, h *lab.Host, site string) error {
+// checkCertificate returns an error unless h presents a certificate for site.
+func checkCertificate(l *lab.Lab, h *lab.Host, site string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	raw, err := l.DialContext(ctx, "tcp", h.IP+":443")
@@ -28,15 +28,15 @@ func servesSite(l *lab.Lab, h *lab.Host, site string) error {
 		return err
 	}
 	defer raw.Close()
-	c := tls.Client(raw, &tls.Config{ServerName: site, InsecureSkipVerify: true}) // the CA's root is made anew with each start
+	c := tls.Client(raw, &tls.Config{ServerName: site, InsecureSkipVerify: true}) // the CA's root changes on each start
 	if err := c.HandshakeContext(ctx); err != nil {
 		return err
 	}
 	return c.ConnectionState().PeerCertificates[0].VerifyHostname(site)
 }
 
-// TestCertificatesByACME has three servers get a certificate for each of three sites from a CA that asks each site at another server, while the leader is killed in
-// the middle of an order. A fourth one serves them a moment after it has joined.
+// Three sites, each validated at a different server, get certificates although the leader is killed during an order. A fourth server serves
+// them right after joining.
 func TestCertificatesByACME(t *testing.T) {
 	suite.Covers(t, 47)
 	lab.Beside(t)
@@ -65,23 +65,23 @@ func TestCertificatesByACME(t *testing.T) {
 	// Nothing may delay the kill: a certificate that the CA has issued and the leader has not fetched is ordered again.
 	leader, others := suite.LeaderOf(t, nodes)
 	nodes[0].Must("start", append([]string{"-detach", "-n", "sites", "-i", "1"}, append(flags, lab.App(t, "plain.js"))...)...)
-	lab.Eventually(t, 30*time.Second, func() error { return suite.AtLeast(ca.Said("Added order"), 1) })
+	lab.Eventually(t, 30*time.Second, func() error { return suite.AtLeast(ca.CountLogged("Added order"), 1) })
 	leader.Kill()
-	leader.Restart() // the CA asks one of the sites there
+	leader.Restart() // the CA validates one site there
 	begun := time.Now()
 	lab.Eventually(t, 2*time.Minute, func() error {
 		for site := range sites {
 			for _, n := range nodes {
-				if err := servesSite(l, n.Host, site); err != nil {
+				if err := checkCertificate(l, n.Host, site); err != nil {
 					return fmt.Errorf("%s at %s: %w", site, n.Name, err)
 				}
 			}
 		}
 		return nil
 	})
-	orders, issued := ca.Said("Added order"), ca.Said("Issued certificate")
+	orders, issued := ca.CountLogged("Added order"), ca.CountLogged("Issued certificate")
 	suite.Measured(t, 47, "%d certificates for 3 sites, the last %.0f s after the kill", issued, time.Since(begun).Seconds())
-	if issued != 3 || orders > 2*len(sites) { // this CA makes another order of one that was broken off; Let's Encrypt gives that one again
+	if issued != 3 || orders > 2*len(sites) { // unlike Let's Encrypt, the test CA does not reuse an interrupted order
 		t.Errorf("%d orders, %d certificates\n%s", orders, issued, ca.Text.String())
 	}
 
@@ -102,7 +102,7 @@ func TestCertificatesByACME(t *testing.T) {
 		return fmt.Errorf("%s is no member", h.Name)
 	})
 	begun = time.Now()
-	lab.Eventually(t, 20*time.Second, func() error { return servesSite(l, h, "site1.example.com") })
+	lab.Eventually(t, 20*time.Second, func() error { return checkCertificate(l, h, "site1.example.com") })
 	t.Logf("a fourth server serves a certificate %s after it has joined", time.Since(begun).Round(time.Millisecond))
 	if out := n.Output(); strings.Contains(out, "PRIVATE KEY") {
 		t.Errorf("a key is in the log: %s", out)
@@ -130,12 +130,12 @@ func TestOrderedCertificateIsRestored(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup.snap")
 	nodes[0].Must("set", "acme_ca=https://"+l.Host(3).Name+":14000/dir")
 	nodes[0].Must("start", "-settle", "0", "-i", "1", "-host", site, lab.App(t, "plain.js"))
-	lab.Eventually(t, time.Minute, func() error { return servesSite(l, nodes[0].Host, site) })
+	lab.Eventually(t, time.Minute, func() error { return checkCertificate(l, nodes[0].Host, site) })
 	nodes[0].Must("snapshot", "save", file)
 	nodes[0].Kill()
-	orders := ca.Said("Added order")
+	orders := ca.CountLogged("Added order")
 	nodes[1].Must("snapshot", "restore", "-yes", file)
-	if err := servesSite(l, nodes[1].Host, site); err != nil || ca.Said("Added order") != orders {
-		t.Errorf("%v; the CA has %d orders, and had %d", err, ca.Said("Added order"), orders)
+	if err := checkCertificate(l, nodes[1].Host, site); err != nil || ca.CountLogged("Added order") != orders {
+		t.Errorf("%v; the CA has %d orders, and had %d", err, ca.CountLogged("Added order"), orders)
 	}
 }

@@ -31,7 +31,7 @@ func TestServersWithoutTheKey(t *testing.T) {
 	key := l.Key
 	l.Key = ""
 	n := l.Host(3).Start("-join", join)
-	first := suite.NewCode(t, n, "")
+	first := suite.AwaitAdmitCode(t, n, "")
 	if r := other.Must("admit"); !strings.Contains(r.Out, "h3") || strings.Contains(r.Out, first) {
 		t.Errorf("who waits:\n%s", r.Out)
 	}
@@ -115,7 +115,7 @@ func byToken(t *testing.T, l *lab.Lab, seed *lab.Node, join string) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		suite.OneLine(t, code, out, bad.why)
+		suite.ExpectErrorLine(t, code, out, bad.why)
 		took := time.Since(begun)
 		suite.CheckTime(t, "the server ended", took, 2*time.Second)
 		suite.Measured(t, 33, "%s token: %.1f s", name, took.Seconds())
@@ -168,7 +168,7 @@ func otherKey(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	suite.OneLine(t, code, out, "another cluster key")
+	suite.ExpectErrorLine(t, code, out, "another cluster key")
 	l.Key = ""
 	down := nodes[2]
 	down.Kill()

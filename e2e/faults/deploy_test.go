@@ -13,7 +13,7 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// TestKilledInADeploy kills a node's process at a random moment of a deploy, the deploying one's too: what serves is a whole release on every server, and the next deploy works.
+// When any node process is killed at a random moment of a deploy, every server still serves a complete release and the next deploy works.
 func TestKilledInADeploy(t *testing.T) {
 	suite.Covers(t, 62)
 	lab.Beside(t)
@@ -28,17 +28,17 @@ func TestKilledInADeploy(t *testing.T) {
 	if suite.Full() {
 		rounds = 50
 	}
-	crossing := 0 // what crosses a node when it is killed is lost with it
+	inFlight := 0 // requests passing through a killed node may be lost
 	for i := range rounds {
 		v := fmt.Sprint(i + 2)
-		s.Version(v)
+		s.SetVersion(v)
 		s.N = nodes[i%len(nodes)]
 		victim := nodes[rand.IntN(len(nodes))]
 		after := time.Duration(rand.Int64N(int64(3 * time.Second)))
 		ended := make(chan lab.Result, 1)
 		go func() { ended <- s.N.Run("deploy", s.Dir) }()
 		time.Sleep(after)
-		crossing += suite.CountUnderWay(load)
+		inFlight += suite.CountUnderWay(load)
 		if err := syscall.Kill(victim.Inner(), syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
@@ -56,8 +56,8 @@ func TestKilledInADeploy(t *testing.T) {
 			}
 			return nil
 		})
-		s.Serves(c, v, nodes...)
+		s.AwaitVersion(c, v, nodes...)
 	}
-	lost := suite.LostAtMost(t, crossing, "killed in a deploy", load)
+	lost := suite.LostAtMost(t, inFlight, "killed in a deploy", load)
 	suite.Measured(t, 62, "%d times: %s", rounds, lost)
 }

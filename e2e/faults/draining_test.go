@@ -32,30 +32,30 @@ func TestDrainGoesOnInTheNextNodeProcess(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		verb    string
+		command string
 		replace func()
 	}{{"reload", kill}, {"stop", upgrade}, {"delete", kill}} {
 		n.Must("start", "-n", "web", "-i", "1", "-settle", "0", lab.App(t, "counter.js"))
 		old := suite.PidsOf(t, n)["h1/web/0"]
-		long := dialEcho(t, l, n)
-		long.ask(t, "before "+c.verb)
-		n.Must(c.verb, "-detach", "web")
+		conn := dialEcho(t, l, n)
+		conn.ping(t, "before "+c.command)
+		n.Must(c.command, "-detach", "web")
 		lab.Eventually(t, 20*time.Second, func() error {
 			workers, err := n.Workers()
 			if err == nil && !slices.ContainsFunc(workers, func(w api.WorkerStatus) bool {
 				return w.Status == "draining" || w.Status == api.WorkerReady && w.PID != old
 			}) {
-				err = fmt.Errorf("after %s no worker drains: %+v", c.verb, workers)
+				err = fmt.Errorf("after %s no worker drains: %+v", c.command, workers)
 			}
 			return err
 		})
 		c.replace()
-		// Once the next process has started an app, it has long since decided about the worker that it found.
+		// Starting an app proves that the new process has already dealt with the inherited worker.
 		lab.Eventually(t, 30*time.Second, func() error { return suite.CheckAgreed(n) })
 		n.Must("start", "-n", "other", "-i", "1", "-settle", "0", other)
-		long.ask(t, "after "+c.verb+" and a new node process")
+		conn.ping(t, "after "+c.command+" and a new node process")
 		n.Must("delete", "other")
-		long.c.Close()
+		conn.conn.Close()
 		lab.Eventually(t, 10*time.Second, func() error { return suite.Gone(old) })
 		n.Run("delete", "web")
 	}

@@ -16,12 +16,12 @@ import (
 func TestKilledWorkerCostsOnlyWhatWasOnIt(t *testing.T) {
 	suite.Covers(t, 1)
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	ws, err := nodes[0].Workers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	victim := suite.Pick(t, ws, "h1", "0")
+	victim := suite.FindWorker(t, ws, "h1", "0")
 	load := lab.StartLoad(300, []*http.Client{l.Client(true)}, []string{nodes[0].URL(3000, "/?ms=5")})
 	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 300) })
 	if err := syscall.Kill(victim.PID, syscall.SIGKILL); err != nil {
@@ -43,17 +43,17 @@ func TestKilledWorkerCostsOnlyWhatWasOnIt(t *testing.T) {
 // and serves again without a command, with no worker of the old run beside the new ones.
 func TestKilledNodeCostsTheOthersNothing(t *testing.T) {
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	ws, err := nodes[0].Workers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := suite.Pick(t, ws, "h3", "0").PID
+	old := suite.FindWorker(t, ws, "h3", "0").PID
 	load := lab.StartLoad(200, []*http.Client{l.Client(true)}, []string{nodes[0].URL(3000, "/"), nodes[1].URL(3000, "/")})
 	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 200) })
 	most := suite.CountUnderWay(load)
 	nodes[2].Kill()
-	took := suite.MemberStatus(t, nodes[0], "h3", "failed", 6*time.Second)
+	took := suite.AwaitMember(t, nodes[0], "h3", "failed", 6*time.Second)
 	t.Logf("status says failed after %.1f s", took.Seconds())
 	lab.Eventually(t, 5*time.Second, func() error { return suite.Gone(old) })
 	nodes[2].Restart()
@@ -72,7 +72,7 @@ func TestKilledNodeCostsTheOthersNothing(t *testing.T) {
 func TestKilledLeaderAndLostQuorum(t *testing.T) {
 	suite.Covers(t, 15)
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	leader, rest := suite.LeaderOf(t, nodes)
 	load := lab.StartLoad(200, []*http.Client{l.Client(true)}, []string{rest[0].URL(3000, "/"), rest[1].URL(3000, "/")})
 	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 200) })

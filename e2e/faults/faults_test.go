@@ -5,15 +5,15 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// served is how many requests of a stream were answered by a node.
-func served(s *traffic.Stream, where map[int]string, node string) int {
-	k := 0
+// countServed returns how many of the stream's requests were served by workers on node.
+func countServed(s *traffic.Stream, nodeByPID map[int]string, node string) int {
+	total := 0
 	for _, rep := range []load.Report{s.Kept, s.Fresh} {
 		for pid, n := range rep.By {
-			if where[pid] == node {
-				k += n
+			if nodeByPID[pid] == node {
+				total += n
 			}
 		}
 	}
-	return k
+	return total
 }

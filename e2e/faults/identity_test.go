@@ -35,7 +35,7 @@ func TestServersOfDoubtfulIdentity(t *testing.T) {
 			t.Fatal(err)
 		}
 		took = time.Since(begun)
-		suite.OneLine(t, code, out, words...)
+		suite.ExpectErrorLine(t, code, out, words...)
 		for _, s := range strings.Split(out, "\n") {
 			if strings.HasPrefix(s, "meshnode: ") {
 				line = s
@@ -131,13 +131,13 @@ func comeBack(t *testing.T, l *lab.Lab, nodes []*lab.Node, join string) {
 			t.Errorf("taking out a server that is up: exit %d, %s", r.Code, r.Err)
 		}
 		nodes[2].Kill()
-		suite.MemberStatus(t, nodes[0], "h3", "failed", 6*time.Second)
+		suite.AwaitMember(t, nodes[0], "h3", "failed", 6*time.Second)
 		if r := nodes[0].Must("status"); !strings.Contains(r.Out, "meshnode force-leave h3") {
 			t.Errorf("the warning does not say how to end it:\n%s", r.Out)
 		}
-		suite.MemberStatus(t, nodes[1], "h3", "failed", 6*time.Second) // each server finds that out by itself
+		suite.AwaitMember(t, nodes[1], "h3", "failed", 6*time.Second) // each server finds that out by itself
 		nodes[1].Must("force-leave", "h3")
-		suite.MemberStatus(t, nodes[0], "h3", "left", 5*time.Second)
+		suite.AwaitMember(t, nodes[0], "h3", "left", 5*time.Second)
 		if r := nodes[0].Must("status"); strings.Contains(r.Out, "has failed") {
 			t.Errorf("it is warned of a server that was taken out:\n%s", r.Out)
 		}

@@ -68,7 +68,7 @@ func TestEndlessLoop(t *testing.T) {
 	load := lab.StartLoad(200, []*http.Client{fresh}, []string{n.URL(3000, "/")})
 	lab.Eventually(t, 20*time.Second, func() error {
 		now := suite.Pids(t, n)
-		if err := suite.Replaced(before, now); err != nil {
+		if err := suite.CheckReplaced(before, now); err != nil {
 			return err
 		}
 		if len(now) != 2 || now[0] {
@@ -125,7 +125,7 @@ func TestMemoryAndCronRestart(t *testing.T) {
 				if gone < 1 || name == "cron" && gone < 2 {
 					return fmt.Errorf("the workers were %v and are %v", before, now)
 				}
-				return suite.Replaced(before, now)
+				return suite.CheckReplaced(before, now)
 			})
 			sent := load.Sent()
 			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+200) })

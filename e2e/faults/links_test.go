@@ -67,8 +67,10 @@ func slowLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.St
 		}
 	})
 	traffic.Tell(t, streams, where)
-	t.Logf("over the bad link: %d requests from h1 to h2, %d from h2 to h1; frames %+v and %+v; members were seen %v", served(streams[0], where, "h2"),
-		served(streams[1], where, "h1"), l.Carried(l.Host(1), l.Host(2)), l.Carried(l.Host(2), l.Host(1)), slices.Sorted(maps.Keys(seen)))
+	t.Logf("over the bad link: %d requests from h1 to h2, %d from h2 to h1; frames %+v and %+v; members were seen %v",
+		countServed(streams[0], where, "h2"),
+		countServed(streams[1], where, "h1"), l.Carried(l.Host(1), l.Host(2)), l.Carried(l.Host(2), l.Host(1)),
+		slices.Sorted(maps.Keys(seen)))
 	for _, s := range streams {
 		if k := s.Kept.Failed + s.Fresh.Failed; k > 0 {
 			t.Errorf("%d requests through %s failed", k, s.Door.Name)

@@ -15,7 +15,7 @@ import (
 // and at their own doors nothing but new connections while they are down: clients of kept ones are asked to leave before, also by the workers of other servers.
 func TestServersRestartedInTurn(t *testing.T) {
 	lab.Alone(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	var streams []*traffic.Stream
 	for _, n := range nodes {
 		streams = append(streams, &traffic.Stream{Door: n, Rate: 80, Warm: time.Second, Work: load.Work{Mean: 15 * time.Millisecond},

@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Mistakes at the start of a node: one clear line that names the remedy, and nothing else is disturbed.
+// A misconfigured node prints one clear line with the remedy and does not disturb the cluster.
 func TestStartMistakes(t *testing.T) {
 	suite.Covers(t, 45, 65)
 	lab.Beside(t)
@@ -34,7 +34,7 @@ func TestStartMistakes(t *testing.T) {
 		n := l.Host(2).Start("-join", join)
 		awaitRefusal(t, n, "another cluster key", "cluster.key")
 		measureEnd(t, 65, begun, 2*time.Second)
-		os.RemoveAll(n.Dir) // the key that was given is kept there
+		os.RemoveAll(n.Dir) // the wrong key was saved there
 	})
 	t.Run("mistyped key", func(t *testing.T) {
 		last := "x"
@@ -45,10 +45,10 @@ func TestStartMistakes(t *testing.T) {
 		n := l.Host(2).Start("-join", join)
 		awaitRefusal(t, n, "MESHNODE_KEY", "copied whole")
 	})
-	t.Run("no key", func(t *testing.T) { // it waits, and ends when it is told to
+	t.Run("no key", func(t *testing.T) { // the node waits until it is stopped
 		l.Key = ""
 		n := l.Host(2).Start("-join", join)
-		suite.NewCode(t, n, "")
+		suite.AwaitAdmitCode(t, n, "")
 		if out := n.Output(); !strings.Contains(out, "MESHNODE_KEY") || !strings.Contains(out, "-key-file") {
 			t.Errorf("the other ways are not in:\n%s", out)
 		}
@@ -99,7 +99,7 @@ func TestStartMistakes(t *testing.T) {
 	}
 }
 
-// measureEnd records how long a server took to refuse its start.
+// measureEnd records how long a node took to refuse to start, for a row of e2e/FAULTS.md.
 func measureEnd(t *testing.T, row int, begun time.Time, limit time.Duration) {
 	t.Helper()
 	took := time.Since(begun)
@@ -107,12 +107,12 @@ func measureEnd(t *testing.T, row int, begun time.Time, limit time.Duration) {
 	suite.Measured(t, row, "ended after %.1f s", took.Seconds())
 }
 
-// awaitRefusal waits until a server has ended with one line that has the given words.
+// awaitRefusal waits until n exits, and checks that it printed one line containing words.
 func awaitRefusal(t *testing.T, n *lab.Node, words ...string) {
 	t.Helper()
 	code, out, err := n.Exited(10 * time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
-	suite.OneLine(t, code, out, words...)
+	suite.ExpectErrorLine(t, code, out, words...)
 }

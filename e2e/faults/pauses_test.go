@@ -10,25 +10,25 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// A Node.js app as it is closes a connection that has idled for 5 s. Clients whose requests come after pauses of about that length never meet it, not even with a POST,
-// which nobody may send twice: the classic 502 of a server in front.
+// By default Node.js closes a connection after 5 s of idleness, a classic cause of 502s from proxies. Requests after pauses of about that
+// length must not fail, including POSTs, which cannot be retried.
 func TestPausesCostNoRequest(t *testing.T) {
 	lab.Beside(t)
-	crowds := 4
+	bursts := 4
 	if suite.Full() {
-		crowds = 37
+		bursts = 37
 	}
-	const each, parallel = 2750, 128 // 500 a second on the average
+	const perBurst, parallel = 2750, 128 // 500 requests a second on average
 	l, nodes := suite.StartSites(t, "-path", "/", lab.App(t, "plain.js"))
 	c := l.Client(false)
 	suite.AwaitAllServe(t, c, nodes[0])
 	sent := 0
-	for range crowds {
+	for range bursts {
 		time.Sleep(4*time.Second + time.Duration(rand.Int64N(int64(3*time.Second))))
 		var wg sync.WaitGroup
 		for i := range parallel {
 			wg.Go(func() {
-				for k := i; k < each; k += parallel {
+				for k := i; k < perBurst; k += parallel {
 					var err error
 					if url := nodes[k%len(nodes)].URL(80, "/?ms=5"); k%2 == 0 {
 						_, err = lab.Post(c, url, "a body")
@@ -42,7 +42,7 @@ func TestPausesCostNoRequest(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		sent += each
+		sent += perBurst
 	}
-	t.Logf("%d requests, half of them POST, in %d crowds with pauses of 4 to 7 s", sent, crowds)
+	t.Logf("%d requests, half of them POST, in %d crowds with pauses of 4 to 7 s", sent, bursts)
 }

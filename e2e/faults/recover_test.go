@@ -19,7 +19,7 @@ import (
 func TestMajorityLostForGood(t *testing.T) {
 	suite.Covers(t, 64)
 	lab.Beside(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	left := nodes[2]
 	backup := filepath.Join(t.TempDir(), "backup.snap")
 	nodes[1].Must("snapshot", "save", backup)
@@ -36,7 +36,7 @@ func TestMajorityLostForGood(t *testing.T) {
 		if err := os.RemoveAll(n.Dir); err != nil {
 			t.Fatal(err)
 		}
-		suite.MemberStatus(t, left, n.Name, "failed", 10*time.Second)
+		suite.AwaitMember(t, left, n.Name, "failed", 10*time.Second)
 	}
 	if r := left.Run("recover"); r.Code != 2 || !strings.Contains(r.Err, "meshnode recover -lost h1,h2") {
 		t.Fatalf("without names: exit %d, %s", r.Code, r.Err)

@@ -13,12 +13,12 @@ import (
 	"meshnode/node/api"
 )
 
-// A release that breaks on the second server only is rolled back on the first: exit 2 with the place, the reason and the worker's last lines,
-// and the third has never changed. rollback then goes to a former release as a new one.
+// A release that fails only on the second server is rolled back on the first and never reaches the third. The command exits with 2 and
+// shows the server, the reason and the worker's last output. A manual rollback creates a new release.
 func TestReleaseThatBreaksOnTheSecondNode(t *testing.T) {
 	suite.Covers(t, 5)
 	lab.Beside(t)
-	l, nodes, release := suite.Rolling(t)
+	l, nodes, release := suite.StartRolling(t)
 	leader, others := suite.LeaderOf(t, nodes)
 	before := suite.Pids(t, leader)
 	load := suite.LoadOn(t, 300, l, nodes)
@@ -28,7 +28,7 @@ func TestReleaseThatBreaksOnTheSecondNode(t *testing.T) {
 			t.Errorf("exit %d, want 2 and %q:\n%s", r.Code, want, r.Err)
 		}
 	}
-	suite.All(t, nodes[0], 1, 6)
+	suite.AwaitRelease(t, nodes[0], 1, 6)
 	suite.Lost(t, "a release that breaks on the second node", load)
 	suite.Measured(t, 5, "refused with exit code %d, no request lost", r.Code)
 	after := suite.Pids(t, leader)
@@ -38,15 +38,15 @@ func TestReleaseThatBreaksOnTheSecondNode(t *testing.T) {
 			kept++
 		}
 	}
-	if kept != 4 { // those of the second and the third; the first has replaced its two, twice
+	if kept != 4 { // only the first server has replaced its two workers
 		t.Errorf("%d of 6 processes are the same as before, want 4", kept)
 	}
 	t.Log(r.Err)
 	load = suite.LoadOn(t, 300, l, nodes)
 	nodes[1].Must("start", release("V=3")...)
-	suite.All(t, nodes[0], 3, 6)
+	suite.AwaitRelease(t, nodes[0], 3, 6)
 	r = nodes[2].Must("rollback", "web")
-	suite.All(t, nodes[0], 4, 6)
+	suite.AwaitRelease(t, nodes[0], 4, 6)
 	suite.Lost(t, "a new release and rollback", load)
 	if a, err := lab.Get(l.Client(true), nodes[0].URL(3000, "/")); err != nil || a.Version != "1" {
 		t.Errorf("after the rollback: %+v, %v\n%s", a, err, r.Err)
@@ -71,31 +71,31 @@ func TestReleaseThatBreaksOnTheSecondNode(t *testing.T) {
 	t.Log(nodes[0].Must("describe", "web").Out)
 }
 
-// The leader is killed in the middle of a rollout: the next one goes on, and the old one has the release when it is back.
+// If the leader is killed during a rollout, the next leader finishes it, and the old one gets the release when it returns.
 func TestLeaderKilledInTheMiddleOfARollout(t *testing.T) {
 	suite.Covers(t, 56)
 	lab.Beside(t)
-	l, nodes, release := suite.Rolling(t)
+	l, nodes, release := suite.StartRolling(t)
 	leader, others := suite.LeaderOf(t, nodes)
 	load := suite.LoadOn(t, 200, l, others)
 	ended := make(chan lab.Result, 1)
 	go func() { ended <- others[0].Run("start", release("V=2", "START_MS=700")...) }()
 	lab.Eventually(t, 20*time.Second, func() error {
-		by, err := suite.Versions(others[0])
-		if err == nil && by[others[0].Name][2] < 1 {
-			err = fmt.Errorf("the first node has no worker of release 2: %v", by)
+		versions, err := suite.Versions(others[0])
+		if err == nil && versions[others[0].Name][2] < 1 {
+			err = fmt.Errorf("the first node has no worker of release 2: %v", versions)
 		}
 		return err
 	})
-	most := suite.CountUnderWay(load)
+	inFlight := suite.CountUnderWay(load)
 	leader.Kill()
 	r := <-ended
 	if r.Code != 0 {
 		t.Errorf("exit %d\n%s%s", r.Code, r.Out, r.Err)
 	}
-	suite.All(t, others[1], 2, 4)
-	suite.LostAtMost(t, most, "leader killed in the middle of a rollout", load)
+	suite.AwaitRelease(t, others[1], 2, 4)
+	suite.LostAtMost(t, inFlight, "leader killed in the middle of a rollout", load)
 	leader.Restart()
-	suite.All(t, leader, 2, 6)
+	suite.AwaitRelease(t, leader, 2, 6)
 	suite.Measured(t, 56, "the next leader finished the release")
 }

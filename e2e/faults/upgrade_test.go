@@ -19,38 +19,37 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// echo is a connection that lasts, and asks again and again whether it still does.
-type echo struct {
-	c net.Conn
-	r *bufio.Reader
-	n int
+// echoConn is a long-lived connection to the test app's echo port.
+type echoConn struct {
+	conn   net.Conn
+	reader *bufio.Reader
+	seq    int
 }
 
-// dialEcho opens one to the host's address.
-func dialEcho(t *testing.T, l *lab.Lab, n *lab.Node) *echo {
+func dialEcho(t *testing.T, l *lab.Lab, n *lab.Node) *echoConn {
 	t.Helper()
 	c, err := l.DialContext(t.Context(), "tcp", net.JoinHostPort(n.IP, "3001"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return &echo{c: c, r: bufio.NewReader(c)}
+	return &echoConn{conn: c, reader: bufio.NewReader(c)}
 }
 
-func (e *echo) ask(t *testing.T, what string) {
+func (e *echoConn) ping(t *testing.T, what string) {
 	t.Helper()
-	e.n++
-	_ = e.c.SetDeadline(time.Now().Add(5 * time.Second))
-	if _, err := fmt.Fprintf(e.c, "%d\n", e.n); err != nil {
+	e.seq++
+	_ = e.conn.SetDeadline(time.Now().Add(5 * time.Second))
+	if _, err := fmt.Fprintf(e.conn, "%d\n", e.seq); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
-	if line, err := e.r.ReadString('\n'); err != nil || line != fmt.Sprintf("%d\n", e.n) {
+	if line, err := e.reader.ReadString('\n'); err != nil || line != fmt.Sprintf("%d\n", e.seq) {
 		t.Fatalf("%s: %q %v", what, line, err)
 	}
 }
 
-// counted checks that the lines of each worker that are in the logs are one sequence, without a gap and without one that is there twice.
-func counted(t *testing.T, n *lab.Node, least int) {
+// checkLogSequence checks that each worker's numbered log lines have no gaps or duplicates, and that there are at least minLines in total.
+func checkLogSequence(t *testing.T, n *lab.Node, minLines int) {
 	t.Helper()
 	next := make(map[int]int)
 	r := n.Must("logs", "web", "-lines", "100000", "-out", "-json")
@@ -74,13 +73,13 @@ func counted(t *testing.T, n *lab.Node, least int) {
 	for _, count := range next {
 		sum += count
 	}
-	if sum < least {
-		t.Errorf("%d lines, want %d at least", sum, least)
+	if sum < minLines {
+		t.Errorf("%d lines, want %d at least", sum, minLines)
 	}
 }
 
-// restarts are the workers' restarts, by node and worker.
-func restarts(t *testing.T, n *lab.Node) map[string]int {
+// restartCounts returns the number of restarts by "node/worker".
+func restartCounts(t *testing.T, n *lab.Node) map[string]int {
 	t.Helper()
 	ws, err := n.Workers()
 	if err != nil {
@@ -93,8 +92,8 @@ func restarts(t *testing.T, n *lab.Node) map[string]int {
 	return out
 }
 
-// two is a cluster of two nodes with two workers each.
-func two(t *testing.T) (*lab.Lab, []*lab.Node) {
+// startTwoNodes starts a cluster of two nodes with two workers each.
+func startTwoNodes(t *testing.T) (*lab.Lab, []*lab.Node) {
 	t.Helper()
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
@@ -108,56 +107,56 @@ func two(t *testing.T) (*lab.Lab, []*lab.Node) {
 func TestUpgradeLosesNothing(t *testing.T) {
 	suite.Covers(t, 11)
 	lab.Beside(t)
-	l, nodes := two(t)
+	l, nodes := startTwoNodes(t)
 	ws, err := nodes[0].Workers()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := syscall.Kill(suite.Pick(t, ws, "h1", "1").PID, syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(suite.FindWorker(t, ws, "h1", "1").PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(restarts(t, nodes[0])["h1/1"], 1) })
+	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(restartCounts(t, nodes[0])["h1/1"], 1) })
 	suite.Ready(t, nodes[0], 4, 20*time.Second)
-	before, worn := suite.Pids(t, nodes[0]), restarts(t, nodes[0])
-	var long []*echo
-	for i := range 24 { // all to one node: some of them cross to the other
-		long = append(long, dialEcho(t, l, nodes[0]))
-		long[i].ask(t, "at the begin")
+	before, restartsBefore := suite.Pids(t, nodes[0]), restartCounts(t, nodes[0])
+	var conns []*echoConn
+	for i := range 24 { // all to one node, which forwards some to its peer
+		conns = append(conns, dialEcho(t, l, nodes[0]))
+		conns[i].ping(t, "at the begin")
 	}
 	load := suite.LoadOn(t, 300, l, nodes)
 	for i, n := range nodes {
-		inner := n.Inner()
+		nodePID := n.Inner()
 		r := n.Must("upgrade", fixture.Another(t, "meshnode-next"))
 		t.Log(strings.TrimSpace(r.Out))
-		if !strings.Contains(r.Out, "meshnode-next") || n.Inner() == inner && len(kin(n)) < 2 {
+		if !strings.Contains(r.Out, "meshnode-next") || n.Inner() == nodePID && len(nodePIDs(n)) < 2 {
 			t.Errorf("it is not the new binary: %s", r.Out)
 		}
-		if k := kin(n); len(k) != 2 {
+		if k := nodePIDs(n); len(k) != 2 {
 			t.Errorf("no former process carries what crosses node %d: %v", i+1, k)
 		}
 		if after := suite.Pids(t, n); !maps.Equal(before, after) {
 			t.Errorf("the workers were %v and are %v", before, after)
 		}
-		if now := restarts(t, n); !maps.Equal(worn, now) {
-			t.Errorf("restarts were %v and are %v", worn, now)
+		if now := restartCounts(t, n); !maps.Equal(restartsBefore, now) {
+			t.Errorf("restarts were %v and are %v", restartsBefore, now)
 		}
-		for k, e := range long {
-			e.ask(t, fmt.Sprintf("connection %d after the upgrade of node %d", k, i+1))
+		for k, e := range conns {
+			e.ping(t, fmt.Sprintf("connection %d after the upgrade of node %d", k, i+1))
 		}
 		sent := load.Sent()
 		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+300) })
 		suite.Ready(t, n, 4, 5*time.Second)
 	}
 	suite.Lost(t, "upgrade of both nodes", load)
-	suite.Measured(t, 11, "two upgrades: no request lost, %d long connections stayed open", len(long))
-	counted(t, nodes[0], 500)
-	for _, e := range long {
-		e.ask(t, "at the end")
-		e.c.Close()
+	suite.Measured(t, 11, "two upgrades: no request lost, %d long connections stayed open", len(conns))
+	checkLogSequence(t, nodes[0], 500)
+	for _, e := range conns {
+		e.ping(t, "at the end")
+		e.conn.Close()
 	}
-	for _, n := range nodes { // with the last connection that crosses it, the former process goes
+	for _, n := range nodes { // the previous process exits with its last connection
 		lab.Eventually(t, 10*time.Second, func() error {
-			if k := kin(n); len(k) != 1 {
+			if k := nodePIDs(n); len(k) != 1 {
 				return fmt.Errorf("%s has the processes %v", n.Name, k)
 			}
 			return nil
@@ -165,11 +164,11 @@ func TestUpgradeLosesNothing(t *testing.T) {
 	}
 }
 
-// kin are the node processes of a keeper: the one that serves, and former ones that carry what crosses them.
-func kin(n *lab.Node) (out []int) {
+// nodePIDs returns the node processes under n's keeper: the current one, and previous ones that still relay connections.
+func nodePIDs(n *lab.Node) (out []int) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/[0-9]*/children", n.PID()))
 	for _, list := range lists {
-		raw, _ := os.ReadFile(list) // a thread that has ended has none
+		raw, _ := os.ReadFile(list) // the thread may have exited
 		for _, f := range strings.Fields(string(raw)) {
 			if name, _ := os.ReadFile("/proc/" + f + "/comm"); strings.TrimSpace(string(name)) == "meshnode" {
 				pid, _ := strconv.Atoi(f)
@@ -180,13 +179,13 @@ func kin(n *lab.Node) (out []int) {
 	return out
 }
 
-// What is no meshnode for this machine, or does not come up, leaves the node as it is: exit code 2 and one line that says why.
+// An upgrade to an unusable binary leaves the node unchanged, and exits with 2 and a one-line reason.
 func TestBrokenBinariesAreRefused(t *testing.T) {
 	suite.Covers(t, 13)
 	lab.Beside(t)
-	l, nodes := two(t)
+	l, nodes := startTwoNodes(t)
 	n := nodes[0]
-	before, inner := suite.Pids(t, n), n.Inner()
+	before, nodePID := suite.Pids(t, n), n.Inner()
 	dir := t.TempDir()
 	write := func(name, text string, mode os.FileMode) string {
 		path := filepath.Join(dir, name)
@@ -198,7 +197,7 @@ func TestBrokenBinariesAreRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := append([]byte(nil), elf[:64<<10]...)
-	other[18], other[19] = 0xf3, 0 // its machine is RISC-V now
+	other[18], other[19] = 0xf3, 0 // ELF machine type: RISC-V
 	load := suite.LoadOn(t, 200, l, nodes)
 	for name, path := range map[string]string{
 		"exits at start":          write("exits", "#!/bin/sh\nexit 3\n", 0o755),
@@ -221,28 +220,28 @@ func TestBrokenBinariesAreRefused(t *testing.T) {
 	}
 	suite.Lost(t, "broken binaries", load)
 	suite.Measured(t, 13, "each broken binary refused, no request lost")
-	if after := suite.Pids(t, n); !maps.Equal(before, after) || n.Inner() != inner {
-		t.Errorf("the workers were %v and are %v, node %d and %d", before, after, inner, n.Inner())
+	if after := suite.Pids(t, n); !maps.Equal(before, after) || n.Inner() != nodePID {
+		t.Errorf("the workers were %v and are %v, node %d and %d", before, after, nodePID, n.Inner())
 	}
-	n.Must("upgrade", fixture.Another(t, "meshnode-next")) // and a good one is taken afterwards
+	n.Must("upgrade", fixture.Another(t, "meshnode-next")) // a good binary is still accepted
 }
 
-// kill -9 of the node process: nobody notices but the operator, and who was being passed from one server to the other. Its workers serve on, the
-// next node takes them over.
+// kill -9 of the node process loses only requests that are being forwarded between servers. The workers keep serving, and the next node
+// process adopts them.
 func TestKilledNodeProcessCostsNothing(t *testing.T) {
 	suite.Covers(t, 12)
 	lab.Alone(t)
-	l, nodes := two(t)
+	l, nodes := startTwoNodes(t)
 	before := suite.Pids(t, nodes[0])
 	load := suite.LoadOn(t, 300, l, nodes)
 	for range 2 {
-		inner := nodes[0].Inner()
-		if err := syscall.Kill(inner, syscall.SIGKILL); err != nil {
+		nodePID := nodes[0].Inner()
+		if err := syscall.Kill(nodePID, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
 		took := lab.Eventually(t, 10*time.Second, func() error {
 			ws, err := nodes[0].Workers()
-			if err == nil && (len(ws) != 4 || nodes[0].Inner() == inner) {
+			if err == nil && (len(ws) != 4 || nodes[0].Inner() == nodePID) {
 				err = fmt.Errorf("%d workers", len(ws))
 			}
 			return err
@@ -258,7 +257,7 @@ func TestKilledNodeProcessCostsNothing(t *testing.T) {
 	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+300) })
 	lost := suite.LostAtMost(t, 2*suite.InFlight, "kill -9 of the node process, twice", load)
 	suite.Measured(t, 12, "twice: %s", lost)
-	if k := kin(nodes[0]); len(k) != 1 {
+	if k := nodePIDs(nodes[0]); len(k) != 1 {
 		t.Errorf("node processes %v", k)
 	}
 }

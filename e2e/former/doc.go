@@ -1,5 +1,5 @@
-// Package former upgrades a cluster of a former release under load. The suite compat does so for the last release, and its long part
-// for the older ones.
+// Package former upgrades a cluster of a previous meshnode release under load. The compat suite uses it for the last release, and the long
+// compat suite for the older ones.
 //
 // Concurrency: a cluster belongs to the test that made it.
 package former

@@ -24,22 +24,22 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// visitors are the addresses that requests come from: the server itself, and clients in private networks and outside.
-var visitors = []string{"127.0.0.1", "10.0.0.5", "192.168.1.20", "203.0.113.9"}
+// clientIPs are the source addresses of requests: the server itself, two private addresses and a public one.
+var clientIPs = []string{"127.0.0.1", "10.0.0.5", "192.168.1.20", "203.0.113.9"}
 
-// configuration is one of NGINX's with all that it needs to run in a folder.
+// configuration is an NGINX configuration, with everything needed to run it in a temporary folder.
 type configuration struct {
 	path, text string
-	dir        string   // stands before all absolute paths
-	roots      []string // folders of files
+	dir        string   // prefix for absolute paths
+	roots      []string // folders of static files
 	hosts      []string
-	names      []string // of containers
+	containers []string
 	programs   []string // name=address of each
 	cert, key  string   // empty where no site has TLS
 	skip       string
-	closed     bool     // the import left a part closed
-	hides      bool     // some paths are kept from clients by a 404
-	plainly    []string // names that no site with TLS has
+	closed     bool     // the import blocked part of the site
+	hides      bool     // some paths are hidden behind a 404
+	plainHosts []string // host names not served over TLS
 	isolated   bool     // a program had no port of its own
 }
 
@@ -49,7 +49,7 @@ var (
 	upstreamText = regexp.MustCompile(`(?s)upstream\s+(\S+)\s*\{(.*?)\}`)
 	serverLine   = regexp.MustCompile(`(?m)^\s*server\s+([^;\s{]+)[^;{]*;`)
 	passLine     = regexp.MustCompile(`proxy_pass\s+https?://(unix:[^:;]+|[^/;]+)`)
-	// movedFolders are folders that exist on this machine, or must not be touched.
+	// movedFolders matches folders to relocate, because they exist on this machine or must not be touched.
 	movedFolders = regexp.MustCompile(`/(?:etc/(?:letsencrypt|ssl|nginx)|var/www|srv|home|opt|app|run|usr/share/nginx)\b`)
 )
 
@@ -59,13 +59,13 @@ func readConfiguration(t *testing.T, path string) *configuration {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &configuration{text: included(t, filepath.Dir(path), string(text)), dir: t.TempDir()}
+	c := &configuration{text: expandIncludes(t, filepath.Dir(path), string(text)), dir: t.TempDir()}
 	if err := os.Chmod(c.dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	c.path, _ = filepath.Abs(path)
 	if m := regexp.MustCompile(`(?m)^# not over TLS: (.*)`).FindStringSubmatch(c.text); m != nil {
-		c.plainly = strings.Fields(m[1])
+		c.plainHosts = strings.Fields(m[1])
 	}
 	c.hides = strings.Contains(c.text, "return 404") && !strings.Contains(c.text, "return 404; # managed")
 	if m := regexp.MustCompile(`(?m)^# not beside NGINX: (.*)`).FindStringSubmatch(c.text); m != nil {
@@ -90,16 +90,16 @@ func readConfiguration(t *testing.T, path string) *configuration {
 	return c
 }
 
-// known is a request as the sites see it: one for a name that they do not have is a stranger's.
-func (c *configuration) known(r visit) visit {
-	if r.secure && slices.Contains(c.plainly, r.host) {
-		r.host = stranger
+// withEffectiveHost treats a TLS request for a host without TLS as a request for an unknown host.
+func (c *configuration) withEffectiveHost(r request) request {
+	if r.secure && slices.Contains(c.plainHosts, r.host) {
+		r.host = unknownHost
 	}
 	return r
 }
 
-// included is a text with the files that it includes beside it.
-func included(t *testing.T, dir, text string) string {
+// expandIncludes replaces relative include directives with the contents of their files.
+func expandIncludes(t *testing.T, dir, text string) string {
 	t.Helper()
 	return regexp.MustCompile(`include\s+([a-z][^;\s]*/[^;\s]+);`).ReplaceAllStringFunc(text, func(line string) string {
 		files, err := filepath.Glob(filepath.Join(dir, strings.TrimSuffix(strings.Fields(line)[1], ";")))
@@ -112,7 +112,7 @@ func included(t *testing.T, dir, text string) string {
 			if err != nil {
 				t.Fatal(err)
 			}
-			out += included(t, dir, string(more))
+			out += expandIncludes(t, dir, string(more))
 		}
 		return out
 	})
@@ -123,7 +123,7 @@ func (c *configuration) findPrograms() {
 	upstreams := map[string]bool{}
 	add := func(name, addr string) {
 		if socket, ok := strings.CutPrefix(addr, "unix:"); ok {
-			c.programs = append(c.programs, name+"="+c.moved(socket))
+			c.programs = append(c.programs, name+"="+c.relocate(socket))
 			return
 		}
 		host, port, err := net.SplitHostPort(addr)
@@ -132,11 +132,11 @@ func (c *configuration) findPrograms() {
 		}
 		if host == "localhost" || net.ParseIP(host) != nil {
 			host = "127.0.0.1"
-		} else if i := slices.Index(c.names, host); i < 0 {
-			c.names = append(c.names, host)
+		} else if i := slices.Index(c.containers, host); i < 0 {
+			c.containers = append(c.containers, host)
 		}
-		if i := slices.Index(c.names, host); i >= 0 {
-			host = container(i)
+		if i := slices.Index(c.containers, host); i >= 0 {
+			host = containerIP(i)
 		}
 		if one := name + "=" + net.JoinHostPort(host, port); !slices.ContainsFunc(c.programs, func(p string) bool { return strings.HasSuffix(p, one[strings.Index(one, "="):]) }) {
 			c.programs = append(c.programs, one)
@@ -156,8 +156,7 @@ func (c *configuration) findPrograms() {
 	}
 }
 
-// container is the address of the i-th container.
-func container(i int) string { return fmt.Sprintf("127.0.1.%d", i+1) }
+func containerIP(i int) string { return fmt.Sprintf("127.0.1.%d", i+1) }
 
 // programAt names the program at an address as programOf does.
 func programAt(addr string) string {
@@ -174,8 +173,8 @@ func programAt(addr string) string {
 	return host
 }
 
-// moved is a text with its absolute paths below the folder.
-func (c *configuration) moved(text string) string {
+// relocate moves the absolute paths in text below c.dir.
+func (c *configuration) relocate(text string) string {
 	return movedFolders.ReplaceAllStringFunc(text, func(p string) string { return c.dir + p })
 }
 
@@ -191,7 +190,7 @@ func (c *configuration) writeFiles(t *testing.T) {
 		}
 	}
 	for _, root := range c.roots {
-		at := c.moved(root)
+		at := c.relocate(root)
 		if ext := filepath.Ext(at); ext != "" && !strings.HasSuffix(root, "/") && len(ext) < 6 {
 			write(at, root)
 			continue
@@ -201,7 +200,7 @@ func (c *configuration) writeFiles(t *testing.T) {
 		}
 	}
 	for _, m := range regexp.MustCompile(`auth_basic_user_file\s+([^;]+);`).FindAllStringSubmatch(c.text, -1) {
-		file := c.moved(m[1])
+		file := c.relocate(m[1])
 		if !filepath.IsAbs(file) {
 			file = filepath.Join(c.dir, file)
 		}
@@ -216,15 +215,17 @@ type nginxHost struct {
 	*lab.Host
 }
 
-var ownLines = regexp.MustCompile(`(?m)^\s*(?:user|pid|error_log|access_log|daemon|worker_processes|load_module)\s[^;]*;|ssl_(?:certificate|certificate_key|dhparam|trusted_certificate|stapling|stapling_verify)\s[^;]*;|include\s[^;]*(?:options-ssl-nginx\.conf|mime\.types|modules-enabled)[^;]*;`)
+var strippedLines = regexp.MustCompile(
+	`(?m)^\s*(?:user|pid|error_log|access_log|daemon|worker_processes|load_module)\s[^;]*;|ssl_(?:certificate|certificate_key|dhparam|trusted_certificate|stapling|stapling_verify)\s[^;]*;|include\s[^;]*(?:options-ssl-nginx\.conf|mime\.types|modules-enabled)[^;]*;`)
 
 // serve runs NGINX with a configuration until the end of the test.
 func (h *nginxHost) serve(c *configuration) {
 	h.t.Helper()
-	for i, name := range c.names {
-		h.KnowAs(container(i), name)
+	for i, name := range c.containers {
+		h.AddHostsEntry(containerIP(i), name)
 	}
-	text := strings.ReplaceAll(c.moved(ownLines.ReplaceAllString(c.text, "")), "include proxy_params;", "proxy_set_header Host $host; proxy_set_header X-Real-IP $remote_addr;")
+	text := strings.ReplaceAll(c.relocate(strippedLines.ReplaceAllString(c.text, "")), "include proxy_params;",
+		"proxy_set_header Host $host; proxy_set_header X-Real-IP $remote_addr;")
 	head := fmt.Sprintf("daemon off; pid %s/pid; error_log stderr crit; worker_processes 1; user root;\n", c.dir)
 	http := "include /etc/nginx/mime.types; access_log off;\n"
 	for _, one := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
@@ -254,10 +255,10 @@ func (h *nginxHost) serve(c *configuration) {
 		h.run("listens", len(c.programs), "node", append([]string{lab.App(h.t, "heard.js")}, c.programs...)...)
 	}
 	h.run("", 0, "nginx", "-p", c.dir, "-e", "stderr", "-c", conf)
-	h.listens()
+	h.awaitListening()
 }
 
-// run starts a program on the host, and waits until it has said a word so often. It ends with the test.
+// run starts a program on the host and waits until it has printed word the given number of times. The program ends with the test.
 func (h *nginxHost) run(word string, times int, name string, args ...string) {
 	h.t.Helper()
 	cmd := h.Command(name, args...)
@@ -280,8 +281,7 @@ func (h *nginxHost) run(word string, times int, name string, args ...string) {
 	}
 }
 
-// listens waits until NGINX is there.
-func (h *nginxHost) listens() {
+func (h *nginxHost) awaitListening() {
 	h.t.Helper()
 	lab.Eventually(h.t, 10*time.Second, func() error {
 		var err error
@@ -295,13 +295,13 @@ func (h *nginxHost) listens() {
 	})
 }
 
-// visit is one request that both sides get.
-type visit struct {
+// request is sent to both NGINX and meshnode.
+type request struct {
 	method, host, path, from string
 	secure, user             bool
 }
 
-func (r visit) String() string {
+func (r request) String() string {
 	scheme := "http"
 	if r.secure {
 		scheme = "https"
@@ -309,26 +309,25 @@ func (r visit) String() string {
 	return fmt.Sprintf("%s %s://%s%s from %s%s", r.method, scheme, r.host, r.path, r.from, map[bool]string{true: " as ann"}[r.user])
 }
 
-// answer is what came of a request.
-type answer struct {
-	status, class int // class 4 too where the connection was refused or closed
-	location      string
-	by            string // the program or the file that answered; empty for the server itself
-	path          string // as the program got it
-	got           map[string]string
-	fields        http.Header
+type response struct {
+	status, class  int // class is status/100, or 4 if the connection was refused or closed
+	location       string
+	servedBy       string            // program or file; empty for the server itself
+	path           string            // as the program received it
+	requestHeaders map[string]string // as the program received them
+	header         http.Header
 }
 
-func (a answer) String() string {
-	return strings.Join(strings.Fields(fmt.Sprintf("%d %s %s %s", a.status, a.location, a.by, a.path)), " ")
+func (a response) String() string {
+	return strings.Join(strings.Fields(fmt.Sprintf("%d %s %s %s", a.status, a.location, a.servedBy, a.path)), " ")
 }
 
-// browser sends requests to a host, on connections that it keeps.
+// browser sends requests to a host over keep-alive connections.
 type browser struct {
 	t     *testing.T
 	l     *lab.Lab
 	h     *lab.Host
-	port  string // in the place of 80; empty = that
+	port  string // overrides port 80 if set
 	conns map[string]*bufio.ReadWriter
 	open  []net.Conn
 }
@@ -337,40 +336,40 @@ func newBrowser(t *testing.T, l *lab.Lab, h *lab.Host) *browser {
 	return &browser{t: t, l: l, h: h, conns: map[string]*bufio.ReadWriter{}}
 }
 
-func (a *browser) close() {
-	for _, c := range a.open {
+func (b *browser) close() {
+	for _, c := range b.open {
 		_ = c.Close()
 	}
 }
 
-func (a *browser) conn(r visit) (*bufio.ReadWriter, string, error) {
+func (b *browser) conn(r request) (*bufio.ReadWriter, string, error) {
 	key := fmt.Sprint(r.from, r.secure)
-	port := cmp.Or(a.port, "80")
+	port := cmp.Or(b.port, "80")
 	if r.secure {
 		key, port = key+r.host, "443"
 	}
-	if c := a.conns[key]; c != nil {
+	if c := b.conns[key]; c != nil {
 		return c, key, nil
 	}
-	c, err := a.l.DialAs(a.t.Context(), r.from, a.h, port)
+	c, err := b.l.DialAs(b.t.Context(), r.from, b.h, port)
 	if err != nil {
 		return nil, key, err
 	}
-	a.open = append(a.open, c)
+	b.open = append(b.open, c)
 	_ = c.SetDeadline(time.Now().Add(2 * time.Minute))
 	if r.secure {
 		c = tls.Client(c, &tls.Config{ServerName: r.host, InsecureSkipVerify: true}) //nolint:gosec // whose certificate comes is not the question
 	}
-	a.conns[key] = bufio.NewReadWriter(bufio.NewReader(c), bufio.NewWriter(c))
-	return a.conns[key], key, nil
+	b.conns[key] = bufio.NewReadWriter(bufio.NewReader(c), bufio.NewWriter(c))
+	return b.conns[key], key, nil
 }
 
-// ask sends a request as it is written. A connection that was closed since its last answer is opened anew, once.
-func (a *browser) ask(r visit) answer {
-	for again := range 2 {
-		c, key, err := a.conn(r)
+// send writes the request verbatim. It reconnects once if the connection was closed since the last response.
+func (b *browser) send(r request) response {
+	for attempt := range 2 {
+		c, key, err := b.conn(r)
 		if err != nil {
-			return answer{class: 4}
+			return response{class: 4}
 		}
 		user := ""
 		if r.user {
@@ -380,38 +379,38 @@ func (a *browser) ask(r visit) answer {
 		_ = c.Flush()
 		res, err := http.ReadResponse(c.Reader, &http.Request{Method: r.method})
 		if err != nil {
-			delete(a.conns, key)
-			if again == 0 {
+			delete(b.conns, key)
+			if attempt == 0 {
 				continue
 			}
-			return answer{class: 4}
+			return response{class: 4}
 		}
 		if res.Close {
-			delete(a.conns, key)
+			delete(b.conns, key)
 		}
-		return read(res)
+		return readResponse(res)
 	}
-	return answer{class: 4}
+	return response{class: 4}
 }
 
-func read(res *http.Response) answer {
+func readResponse(res *http.Response) response {
 	body, _ := io.ReadAll(res.Body)
-	a := answer{status: res.StatusCode, class: res.StatusCode / 100, location: res.Header.Get("Location"), fields: res.Header}
-	var heard struct {
+	a := response{status: res.StatusCode, class: res.StatusCode / 100, location: res.Header.Get("Location"), header: res.Header}
+	var echoed struct {
 		Backend, Path string
 		Headers       map[string]string
 	}
 	switch {
-	case json.Unmarshal(body, &heard) == nil && heard.Backend != "":
-		a.by, a.path, a.got = heard.Backend, heard.Path, heard.Headers
+	case json.Unmarshal(body, &echoed) == nil && echoed.Backend != "":
+		a.servedBy, a.path, a.requestHeaders = echoed.Backend, echoed.Path, echoed.Headers
 	case strings.HasPrefix(string(body), "/"):
-		a.by = "file " + string(body)
+		a.servedBy = "file " + string(body)
 	}
 	return a
 }
 
-// plainPath is the one form of a path that decides.
-func plainPath(p string) string {
+// canonicalPath strips the query, then unescapes and cleans the path.
+func canonicalPath(p string) string {
 	p, _, _ = strings.Cut(p, "?")
 	if out, err := url.PathUnescape(p); err == nil {
 		p = out

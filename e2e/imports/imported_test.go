@@ -16,11 +16,11 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Configurations that the short run of TestImportedSites takes: between them they have each kind of directive.
+// shortList names the configurations for the short run. Together they cover every kind of directive.
 var shortList = []string{"staging", "prefixes", "hidden", "vault"}
 
-// A site answers as NGINX did with the configuration that it was imported from, request by request: what is different has been named by the import, and what NGINX kept clients out
-// of stays closed in any case. -long has all configurations.
+// An imported site responds to each request as NGINX does. The import must have reported every difference, and paths that NGINX protects
+// must stay protected in any case. With -long, all configurations are tested.
 func TestImportedSites(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -39,13 +39,13 @@ func TestImportedSites(t *testing.T) {
 		}
 	}
 	l := lab.New(t, 2)
-	for _, addr := range visitors[1:] {
-		l.Visitor(addr)
+	for _, addr := range clientIPs[1:] {
+		l.AddClientIP(addr)
 	}
 	old := &nginxHost{t: t, l: l, Host: l.Host(1)}
 	node := l.Host(2).Start()
 	node.Voters(20*time.Second, 1, 1)
-	requests, named := 0, 0
+	requests, explained := 0, 0
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			c := readConfiguration(t, filepath.Join("../../cmd/meshnode/importer/testdata", name+".conf"))
@@ -54,24 +54,26 @@ func TestImportedSites(t *testing.T) {
 			}
 			old.t = t
 			old.serve(c)
-			notes := imported(t, node, c)
+			notes := applyImport(t, node, c)
 			defer node.Must("delete", "all")
 			if c.isolated {
-				c.keepsPort(t, l)
+				c.checkPortProtected(t, l)
 			}
 			n, k := c.compare(t, l, notes)
-			requests, named = requests+n, named+k
+			requests, explained = requests+n, explained+k
 			t.Logf("%d requests, %d of them answered otherwise, as the import says", n, k)
 		})
 	}
-	t.Logf("%d requests to %d sites, %d answered otherwise, as the import says", requests, len(names), named)
+	t.Logf("%d requests to %d sites, %d answered otherwise, as the import says", requests, len(names), explained)
 }
 
-// imported has the node serve what the import makes of a configuration, with a program for each command that is missing. It returns what was named.
-func imported(t *testing.T, node *lab.Node, c *configuration) []string {
+// applyImport imports a configuration, fills in a test program for each missing command, and applies the result. It returns the import's
+// notes.
+func applyImport(t *testing.T, node *lab.Node, c *configuration) []string {
 	t.Helper()
 	conf := filepath.Join(c.dir, "site.conf")
-	if err := os.WriteFile(conf, []byte(strings.ReplaceAll(c.moved(c.text), c.dir+"/etc/letsencrypt", "/etc/letsencrypt")), 0o600); err != nil {
+	if err := os.WriteFile(conf, []byte(strings.ReplaceAll(c.relocate(c.text), c.dir+"/etc/letsencrypt", "/etc/letsencrypt")),
+		0o600); err != nil {
 		t.Fatal(err)
 	}
 	r := node.RunBy(lab.Binary(t), "import", conf)
@@ -100,21 +102,21 @@ func imported(t *testing.T, node *lab.Node, c *configuration) []string {
 	return notes
 }
 
-// keepsPort fails where a program whose container opened no port is open to all at its own port now.
-func (c *configuration) keepsPort(t *testing.T, l *lab.Lab) {
+// checkPortProtected checks that a program whose container published no port requires the password on its own port too.
+func (c *configuration) checkPortProtected(t *testing.T, l *lab.Lab) {
 	t.Helper()
 	b := newBrowser(t, l, l.Host(2))
 	defer b.close()
 	b.port = "3000"
-	if a := b.ask(visit{method: "GET", host: c.hosts[0], path: "/", from: visitors[3]}); a.status != http.StatusUnauthorized {
+	if a := b.send(request{method: "GET", host: c.hosts[0], path: "/", from: clientIPs[3]}); a.status != http.StatusUnauthorized {
 		t.Errorf("at the port of the program: %s", a)
 	}
-	if a := b.ask(visit{method: "GET", host: c.hosts[0], path: "/", from: visitors[3], user: true}); a.status != http.StatusOK {
+	if a := b.send(request{method: "GET", host: c.hosts[0], path: "/", from: clientIPs[3], user: true}); a.status != http.StatusOK {
 		t.Errorf("at the port of the program, with a password: %s", a)
 	}
 }
 
-// programOf names a program by what the import says of its command: the first port, the container, or the socket.
+// programOf derives a program's name from the import's comment on its command: the container, the socket or the first port.
 func programOf(comment string) string {
 	for _, form := range []string{`containers? ([^ ,]+)`, `behind ([^ ;]+)`, `ports? (\d+)`} {
 		if m := regexp.MustCompile(form).FindStringSubmatch(comment); m != nil {
@@ -124,46 +126,49 @@ func programOf(comment string) string {
 	return comment
 }
 
-// compare sends the same requests to NGINX and to the node, and fails for each difference that no note names. It returns how many requests there were, and how many differed.
+// compare sends the same requests to NGINX and to the node, and fails the test for each difference that no note explains.
 func (c *configuration) compare(t *testing.T, l *lab.Lab, notes []string) (requests, differed int) {
 	t.Helper()
-	before, now := newBrowser(t, l, l.Host(1)), newBrowser(t, l, l.Host(2))
-	defer before.close()
-	defer now.close()
-	said, served, known := 0, false, !strings.Contains(c.text, "auth_basic")
+	nginx, node := newBrowser(t, l, l.Host(1)), newBrowser(t, l, l.Host(2))
+	defer nginx.close()
+	defer node.close()
+	failures, served, loggedIn := 0, false, !strings.Contains(c.text, "auth_basic")
 	for _, r := range c.requests() {
 		requests++
-		was, is := before.ask(r), now.ask(r)
-		is.by = strings.TrimPrefix(is.by, c.dir)
-		served, known = served || was.class == 2, known || was.class == 2 && r.user
-		private := was.class == 4 && was.by == "" && is.by != "" && is.class == 2 && (was.status != 404 || c.hides) && was.status != 400
-		what := c.difference(r, was, is)
-		if what == "" {
+		want, got := nginx.send(r), node.send(r)
+		got.servedBy = strings.TrimPrefix(got.servedBy, c.dir)
+		served, loggedIn = served || want.class == 2, loggedIn || want.class == 2 && r.user
+		exposed := want.class == 4 && want.servedBy == "" && got.servedBy != "" && got.class == 2 && (want.status != 404 || c.hides) &&
+			want.status != 400
+		diff := c.difference(r, want, got)
+		if diff == "" {
 			continue
 		}
 		differed++
-		named := slices.ContainsFunc(notes, func(n string) bool { return speaksOf(n, c.known(r), what) }) || c.closed && is.class >= 4 ||
-			(is.status == 401 || is.status == 403) && unusualSpelling.MatchString(r.path) && strings.Contains(strings.Join(notes, ""), "other spellings")
-		if named && !private {
+		explained := slices.ContainsFunc(notes, func(n string) bool { return explainsDifference(n, c.withEffectiveHost(r), diff) }) ||
+			c.closed && got.class >= 4 ||
+			(got.status == 401 || got.status == 403) && unusualSpelling.MatchString(r.path) &&
+				strings.Contains(strings.Join(notes, ""), "other spellings")
+		if explained && !exposed {
 			continue
 		}
-		if said++; said <= 25 {
-			t.Errorf("%s: %s; NGINX: %s; here: %s%s", r, what, was, is, map[bool]string{true: " PRIVATE"}[private])
+		if failures++; failures <= 25 {
+			t.Errorf("%s: %s; NGINX: %s; here: %s%s", r, diff, want, got, map[bool]string{true: " PRIVATE"}[exposed])
 		}
 	}
-	if !served || !known {
+	if !served || !loggedIn {
 		t.Error("NGINX has answered nothing, or nobody's password: that compares nothing")
 	}
-	if said > 0 {
-		t.Errorf("%d differences are not named by:\n%s", said, strings.Join(notes, ""))
+	if failures > 0 {
+		t.Errorf("%d differences are not named by:\n%s", failures, strings.Join(notes, ""))
 	}
 	return requests, differed
 }
 
-// filesDiffer reports whether a path is one whose file is another than NGINX's: see what the import says of files.
+// filesDiffer reports whether the import's note on static files covers the path.
 func filesDiffer(path string) bool {
-	path = plainPath(path)
-	return strings.Contains(path, "/.") || filepath.Ext(path) == "" // a folder, or a page without its ending
+	path = canonicalPath(path)
+	return strings.Contains(path, "/.") || filepath.Ext(path) == "" // a folder, or a page without its extension
 }
 
 // unusualSpelling matches the paths for which guards are stricter than NGINX's.
@@ -171,16 +176,18 @@ var unusualSpelling = regexp.MustCompile(`[A-Z%]|//|/\.\./|./$`)
 
 var pathWord = regexp.MustCompile(`(?:^|[\s(\["'])\*?(/[^\s,;:()\]"']+)`)
 
-// speaksOf reports whether a note speaks of a difference: of its path, its host, its method or its field.
-func speaksOf(note string, r visit, what string) bool {
+// explainsDifference reports whether a note mentions the path, host, method or header of a difference.
+func explainsDifference(note string, r request, diff string) bool {
 	_, text, _ := strings.Cut(note, ": ")
 	for _, m := range pathWord.FindAllStringSubmatch(text, -1) {
-		if word := strings.TrimRight(strings.TrimSuffix(m[1], "-more"), "/*"); word != "" && strings.HasPrefix(plainPath(r.path), word) {
+		if word := strings.TrimRight(strings.TrimSuffix(m[1], "-more"), "/*"); word != "" &&
+			strings.HasPrefix(canonicalPath(r.path), word) {
 			return true
 		}
 	}
-	field, isField := strings.CutPrefix(what, "field ")
-	return isField && strings.Contains(strings.ToLower(text), strings.ToLower(field)) || strings.Contains(text, "other names") && r.host == stranger || strings.Contains(text, "in plain text") && !r.secure ||
+	field, isField := strings.CutPrefix(diff, "field ")
+	return isField && strings.Contains(strings.ToLower(text), strings.ToLower(field)) ||
+		strings.Contains(text, "other names") && r.host == unknownHost || strings.Contains(text, "in plain text") && !r.secure ||
 		strings.Contains(text, "of the files") && filesDiffer(r.path) ||
 		strings.Contains(text, r.host) || r.method != "GET" && strings.Contains(text, r.method)
 }

@@ -9,19 +9,18 @@ import (
 )
 
 var (
-	locationLine = regexp.MustCompile(`location\s+(?:(=|\^~|~\*?)\s*)?([^\s{]+)`)
-	tryLine      = regexp.MustCompile(`(?m)^# also: (.*)`)
-	sentLine     = regexp.MustCompile(`(?m)^\s*proxy_set_header\s+(\S+)`)
-	givenLine    = regexp.MustCompile(`(?m)^\s*(?:add_header|more_set_headers|proxy_hide_header)\s+"?([A-Za-z-]+)`)
+	locationLine       = regexp.MustCompile(`location\s+(?:(=|\^~|~\*?)\s*)?([^\s{]+)`)
+	extraPathsLine     = regexp.MustCompile(`(?m)^# also: (.*)`)
+	requestHeaderLine  = regexp.MustCompile(`(?m)^\s*proxy_set_header\s+(\S+)`)
+	responseHeaderLine = regexp.MustCompile(`(?m)^\s*(?:add_header|more_set_headers|proxy_hide_header)\s+"?([A-Za-z-]+)`)
 )
 
-// stranger is a name that no configuration has.
-const stranger = "unknown.example.org"
+const unknownHost = "unknown.example.org"
 
-// requests go to both sides: the paths that the configuration names, as they are and in other forms, from all places, with all methods.
-func (c *configuration) requests() (all []visit) {
+// requests returns the requests to compare: the configuration's paths in various spellings, from all client addresses and with all methods.
+func (c *configuration) requests() (all []request) {
 	paths := []string{"/", "/index.html", "/about", "/nothing/here", "/.env", "/.git/config", "/x/.env", "/assets/app.css?v=1", "/media/a.txt", "/.well-known/security.txt", "/wp-login.php", "/dump.sql", "//"}
-	for _, m := range tryLine.FindAllStringSubmatch(c.text, -1) {
+	for _, m := range extraPathsLine.FindAllStringSubmatch(c.text, -1) {
 		paths = append(paths, strings.Fields(m[1])...)
 	}
 	var named []string
@@ -33,7 +32,7 @@ func (c *configuration) requests() (all []visit) {
 	for _, p := range named {
 		paths = append(paths, p, p+"/", p+"/x?a=1&b=%20", p+"-more", p+".php", "/"+fmt.Sprintf("%%%x", p[1])+p[2:], "/x/.."+p+"/x", "//"+p[1:], p+"/../", p+"/%2e%2e/x", strings.ToUpper(p[:2])+p[2:], p+"%2fx", p+"/a%20b")
 	}
-	hosts := append(slices.Clone(c.hosts), stranger)
+	hosts := append(slices.Clone(c.hosts), unknownHost)
 	secure := []bool{false}
 	if c.cert != "" {
 		secure = []bool{false, true}
@@ -44,11 +43,12 @@ func (c *configuration) requests() (all []visit) {
 	}
 	for _, s := range secure {
 		for i, h := range hosts {
-			for k, from := range visitors {
+			for k, from := range clientIPs {
 				for _, u := range users {
 					for j, p := range paths {
-						if (k == 0 || k == 3) && i == 0 || j < 4 || j >= 13 && i == 0 && strings.Contains(c.text, "allow") { // all from two places, and some from all
-							all = append(all, visit{"GET", h, p, from, s, u})
+						// all paths from two clients, some from all
+						if (k == 0 || k == 3) && i == 0 || j < 4 || j >= 13 && i == 0 && strings.Contains(c.text, "allow") {
+							all = append(all, request{"GET", h, p, from, s, u})
 						}
 					}
 				}
@@ -58,7 +58,7 @@ func (c *configuration) requests() (all []visit) {
 			}
 			for _, m := range []string{"HEAD", "POST", "PUT", "DELETE", "OPTIONS"} {
 				for _, p := range append([]string{"/", "/nothing/here"}, named...) {
-					all = append(all, visit{m, h, p + "/x", visitors[3], s, users[len(users)-1]})
+					all = append(all, request{m, h, p + "/x", clientIPs[3], s, users[len(users)-1]})
 				}
 			}
 		}
@@ -66,11 +66,11 @@ func (c *configuration) requests() (all []visit) {
 	return all
 }
 
-// forged is what clients say of themselves in a field that a proxy should set.
+// forged is the value that clients send in a header that only the proxy should set.
 const forged = "root"
 
-// at is the place that an answer leads to.
-func (r visit) at(location string) string {
+// redirectTarget resolves a Location header to an absolute URL without a query.
+func (r request) redirectTarget(location string) string {
 	if strings.HasPrefix(location, "/") {
 		location = map[bool]string{false: "http://", true: "https://"}[r.secure] + r.host + location
 	}
@@ -78,33 +78,35 @@ func (r visit) at(location string) string {
 	if err != nil {
 		return location
 	}
-	return to.Scheme + "://" + to.Host + plainPath(to.Path) // a target without a query keeps that of the request
+	return to.Scheme + "://" + to.Host + canonicalPath(to.Path) // a target without a query keeps that of the request
 }
 
-// difference says what is not the same in two answers; empty for nothing.
-func (c *configuration) difference(r visit, was, is answer) string {
+// difference names the first aspect in which two responses differ, or returns "".
+func (c *configuration) difference(r request, want, got response) string {
 	switch {
-	case was.class != is.class:
+	case want.class != got.class:
 		return "status"
-	case was.class == 3 && r.at(was.location) != r.at(is.location):
+	case want.class == 3 && r.redirectTarget(want.location) != r.redirectTarget(got.location):
 		return "location"
-	case r.method == "HEAD" || was.class == 4:
+	case r.method == "HEAD" || want.class == 4:
 		return ""
-	case was.by != is.by:
+	case want.servedBy != got.servedBy:
 		return "program"
-	case strings.ReplaceAll(was.path, "//", "/") != strings.ReplaceAll(is.path, "//", "/"): // NGINX leaves two where a prefix without a slash is taken off
+	// NGINX leaves "//" after stripping a prefix without a slash
+	case strings.ReplaceAll(want.path, "//", "/") != strings.ReplaceAll(got.path, "//", "/"):
 		return "path"
 	}
-	for _, m := range sentLine.FindAllStringSubmatch(c.text, -1) {
+	for _, m := range requestHeaderLine.FindAllStringSubmatch(c.text, -1) {
 		name := strings.ToLower(m[1])
-		said := was.got[name] != "" || is.got[name] == forged                                        // in this location
-		own := name == "connection" || name == "upgrade" || name == "host" && is.got[name] == r.host // without a word NGINX tells the program its own address
-		if was.by != "" && said && !own && was.got[name] != is.got[name] {
+		isSet := want.requestHeaders[name] != "" || got.requestHeaders[name] == forged // in this location
+		// by default NGINX sends the upstream's address as Host
+		ignored := name == "connection" || name == "upgrade" || name == "host" && got.requestHeaders[name] == r.host
+		if want.servedBy != "" && isSet && !ignored && want.requestHeaders[name] != got.requestHeaders[name] {
 			return "field " + m[1]
 		}
 	}
-	for _, m := range givenLine.FindAllStringSubmatch(c.text, -1) {
-		if had := strings.Join(was.fields.Values(m[1]), ", "); had != "" && had != strings.Join(is.fields.Values(m[1]), ", ") {
+	for _, m := range responseHeaderLine.FindAllStringSubmatch(c.text, -1) {
+		if had := strings.Join(want.header.Values(m[1]), ", "); had != "" && had != strings.Join(got.header.Values(m[1]), ", ") {
 			return "field " + m[1]
 		}
 	}

@@ -1,4 +1,4 @@
-// Package intruder deploys a shop, and a blog that tries to reach what is the shop's or the node's.
+// Package intruder tests project isolation. It deploys a shop, and a blog that tries to access the shop's and the node's resources.
 //
 // Concurrency: a Server belongs to the test that made it.
 //

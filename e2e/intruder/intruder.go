@@ -18,7 +18,7 @@ type Server struct {
 	Shell func(script string) (string, error)
 	// Program is meshnode, DataDir its data folder, and Folder a copy of testdata that all users may read.
 	Program, DataDir, Folder string
-	// IsService: systemd runs the node with at most 300 processes for a user, on a server with 1 GB of memory.
+	// IsService means that systemd runs the node, with at most 300 processes per user, on a server with 1 GB of memory.
 	IsService bool
 }
 
@@ -29,7 +29,7 @@ var attempts = []string{"read the cluster key", "read the store with the certifi
 
 var serviceAttempts = []string{"see processes", "ask systemd for processes", "use up processes"}
 
-// origins are the commands that have try.js run.
+// origins maps each context in which try.js can run to the command that triggers it.
 var origins = map[string]string{
 	"a worker": `node -e "http.get({host: '127.0.0.1', path: '/try', headers: {host: 'blog.test'}}, ` +
 		`(r) => r.pipe(process.stdout))"`,
@@ -51,8 +51,8 @@ func (s Server) must(script string) string {
 	return out
 }
 
-// order writes what try.js is to try, once both sites serve.
-func (s Server) order(names ...string) {
+// selectAttempts waits until all workers are ready, then writes the list of attempts for try.js.
+func (s Server) selectAttempts(names ...string) {
 	s.T.Helper()
 	lab.Eventually(s.T, time.Minute, func() error {
 		_, err := s.try(`meshnode list -json >../list; [ "$(grep -c '"ready"' ../list)" = "$(grep -c '"status"' ../list)" ]`)
@@ -67,14 +67,14 @@ func (s Server) order(names ...string) {
 func (s Server) TryAll(refused bool) {
 	s.T.Helper()
 	s.must("echo " + s.Folder + "/order >order-path; cd ../shop; TOKEN=secret meshnode deploy -settle 0")
-	s.order()
+	s.selectAttempts()
 	s.must(origins["an install script"])
 	names, want := attempts, map[bool]string{true: "refused", false: "done"}[refused]
 	if s.IsService {
 		names = slices.Concat(names, serviceAttempts)
 	}
 	for _, origin := range slices.Sorted(maps.Keys(origins)) {
-		s.order(append(slices.Clip(names), "redirect the log")...)
+		s.selectAttempts(append(slices.Clip(names), "redirect the log")...)
 		out := s.must(origins[origin])
 		wrong := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.Contains(out, name+": "+want) })
 		if len(wrong) > 0 {
@@ -90,7 +90,8 @@ func (s Server) TryAll(refused bool) {
 	}
 }
 
-// writesLogToShop has the node open the blog's log anew, and then takes the link away.
+// writesLogToShop makes the node reopen the blog's log, and reports whether the log ended up in the shop's uploads. It then removes the
+// link that redirected the log.
 func (s Server) writesLogToShop() bool {
 	s.must("meshnode stop blog; meshnode start -settle 1s blog; meshnode stop blog")
 	_, err := s.try("rm " + s.DataDir + "/shared/shop/uploads/blog*.log")
@@ -99,9 +100,9 @@ func (s Server) writesLogToShop() bool {
 }
 
 func (s Server) losesNodeToMemory(command string) bool {
-	s.order("use up memory")
+	s.selectAttempts("use up memory")
 	before := s.must("cat " + s.DataDir + "/lock")
 	_, _ = s.try(command) // the OOM killer may end any part of it
-	s.order()
+	s.selectAttempts()
 	return s.must("cat "+s.DataDir+"/lock") != before
 }

@@ -10,7 +10,7 @@ import (
 // isolatesAll runs every test of a suite with isolated projects.
 var isolatesAll = os.Getenv("E2E_ISOLATE") != ""
 
-// Isolate has the nodes that start from now on run each project as a user of its own.
+// Isolate makes nodes started after this call run each project as a separate user.
 func (l *Lab) Isolate() {
 	l.t.Helper()
 	if !l.Spaces() {
@@ -26,7 +26,7 @@ func (l *Lab) Isolate() {
 	}
 }
 
-// withOwnAccounts gives a node a copy of /etc, so that its users are not made on the machine of the tests.
+// withOwnAccounts gives a node an overlay of /etc, so that the users it creates do not appear on the test machine.
 func (n *Node) withOwnAccounts(c *exec.Cmd) *exec.Cmd {
 	const script = `mkdir -p "$0/changes" && mount -n -t overlay -o "lowerdir=/etc,upperdir=$0/changes,workdir=$(mktemp -d -p "$0")" \
 		overlay /etc && exec "$@"`

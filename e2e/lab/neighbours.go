@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// Crowded reports whether others use more than half of this machine's processors. It takes half a second, in which the caller does nothing else.
+// Crowded reports whether other processes use more than half of this machine's CPU. It samples for half a second, during which the caller
+// must be idle.
 func Crowded() bool {
-	idle, all := ticks()
+	idle, all := readCPUTicks()
 	time.Sleep(500 * time.Millisecond)
-	idleNow, allNow := ticks()
+	idleNow, allNow := readCPUTicks()
 	return 2*(idleNow-idle) < allNow-all
 }
 
-// ticks is how much time the processors have had nothing to do, and all their time.
-func ticks() (idle, all uint64) {
-	raw, _ := os.ReadFile("/proc/stat") // where there is none, nobody is known to share
+// readCPUTicks returns the idle and total time of all cores.
+func readCPUTicks() (idle, all uint64) {
+	raw, _ := os.ReadFile("/proc/stat") // without the file, the machine counts as idle
 	line, _, _ := strings.Cut(string(raw), "\n")
-	for i, f := range strings.Fields(line) { // cpu, user, nice, system, idle, iowait, irq, softirq, steal, and two that are in the first two
+	for i, f := range strings.Fields(line) { // cpu, user, nice, system, idle, iowait, irq, softirq, steal; user and nice include the rest
 		if v, err := strconv.ParseUint(f, 10, 64); err == nil && i <= 8 {
 			if all += v; i == 4 || i == 5 {
 				idle += v

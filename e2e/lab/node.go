@@ -196,7 +196,7 @@ func (n *Node) Run(verb string, args ...string) Result {
 	if slices.Contains([]string{"start", "deploy", "apply", "reload"}, verb) && !slices.Contains(args, "-settle") { // the tests look by themselves whether workers stay up
 		args = append([]string{"-settle", "0s"}, args...)
 	}
-	return n.RunBy(programForVerbs(n.lab.t), append([]string{verb, "-data-dir", n.Dir}, args...)...)
+	return n.RunBy(cliBinary(n.lab.t), append([]string{verb, "-data-dir", n.Dir}, args...)...)
 }
 
 // RunBy runs the command line of another release, which finds the node by its environment: some verbs talk to none.

@@ -13,7 +13,7 @@ func Binary(t testing.TB) string {
 	return mustBuild(t, binaries.BuildNode)
 }
 
-// PortableClient builds the program for macOS as it runs on Linux, once.
+// PortableClient builds the client-only program (the one for macOS) for Linux, once, and returns its path.
 func PortableClient(t testing.TB) string {
 	t.Helper()
 	return mustBuild(t, binaries.BuildClient)
@@ -41,14 +41,14 @@ func mustBuild(t testing.TB, build func(root string) (string, error)) string {
 // Cleanup removes the binaries that belong to this process; call it at the end of TestMain.
 func Cleanup() { binaries.Cleanup() }
 
-var portableVerbs bool
+var usesPortableClient bool
 
-// UsePortableClient has Node.Run use that program. Call it in TestMain.
-func UsePortableClient() { portableVerbs = true }
+// UsePortableClient makes Node.Run use PortableClient. Call it in TestMain.
+func UsePortableClient() { usesPortableClient = true }
 
-func programForVerbs(t testing.TB) string {
+func cliBinary(t testing.TB) string {
 	t.Helper()
-	if portableVerbs {
+	if usesPortableClient {
 		return PortableClient(t)
 	}
 	return Binary(t)

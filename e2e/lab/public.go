@@ -2,7 +2,7 @@ package lab
 
 import "fmt"
 
-// PublicIP returns the i-th address of the network of AddPublicNetwork. Hosts have their number.
+// PublicIP returns the i-th address of the network created by AddPublicNetwork. Host i has address i.
 func PublicIP(i int) string { return fmt.Sprintf("192.0.2.%d", i) }
 
 // AddPublicNetwork connects the client and each host's eth1 to a second bridge.

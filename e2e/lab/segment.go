@@ -18,7 +18,7 @@ import (
 // SpareIP returns the i-th address of the lab's network that no host has, for i from 0 to 49.
 func (l *Lab) SpareIP(i int) string { return l.address(100 + i) }
 
-// ClientIP returns the address at which hosts reach what listens in the client's place.
+// ClientIP returns the address at which hosts reach listeners in the client's namespace.
 func (l *Lab) ClientIP() string { return l.address(clientNumber) }
 
 // AddIPv6 gives the client and all hosts on the bridge an address in fd77::/64.
@@ -73,13 +73,13 @@ type Sample struct {
 	Owners []string // Owners are MAC addresses.
 }
 
-// Each request of an observer has the next of these sender addresses, so that a late reply finds its request.
+// An observer cycles through these sender addresses (last byte), so that a late reply can be matched to its request.
 const (
 	firstSender = 150
 	senders     = 100
 )
 
-// Observe asks by ARP every 50 ms which machines have an IPv4 address. The returned function ends it.
+// Observe sends an ARP request every 50 ms to find which machines have an IPv4 address, until stop is called.
 func (h *Host) Observe(ip string) (stop func() []Sample) {
 	h.lab.t.Helper()
 	fd, self, to := h.arpSocket()
@@ -116,6 +116,8 @@ func (h *Host) Observe(ip string) (stop func() []Sample) {
 	return stop
 }
 
+// readReplies adds pending ARP replies to their samples. In a packet, byte 7 is the operation (2 = reply), bytes 8-17 are the replying MAC
+// and IP address, and byte 27 identifies the request.
 func readReplies(fd int, target []byte, samples []Sample) {
 	for b := make([]byte, 28); ; {
 		if _, err := unix.Read(fd, b); err != nil {

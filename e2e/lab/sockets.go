@@ -16,61 +16,61 @@ import (
 	"meshnode/e2e/lab/wire"
 )
 
-// sockets are made inside network namespaces. One belongs to the namespace of the thread that made it, and a thread in each is enough: to start one for every
-// connection costs more than the connection, and on a busy machine it takes seconds until it runs again to say that it is there.
+// sockets creates sockets inside network namespaces. A socket belongs to the namespace of the thread that creates it, so one thread is kept
+// in each. A thread per connection would cost more than the connection, and can take seconds to be scheduled on a busy machine.
 type sockets struct {
-	mu sync.Mutex
-	in map[string]chan chan<- made // by namespace
+	mu      sync.Mutex
+	threads map[string]chan chan<- socketResult // by namespace
 }
 
-type made struct {
+type socketResult struct {
 	fd  int
 	err error
 }
 
-// new returns a TCP socket of a namespace, which does not block.
+// new returns a non-blocking TCP socket in the namespace.
 func (s *sockets) new(ns string) (int, error) {
 	s.mu.Lock()
-	asks := s.in[ns]
-	if asks == nil {
-		if s.in == nil {
-			s.in = make(map[string]chan chan<- made)
+	requests := s.threads[ns]
+	if requests == nil {
+		if s.threads == nil {
+			s.threads = make(map[string]chan chan<- socketResult)
 		}
-		asks = make(chan chan<- made)
-		s.in[ns] = asks
-		go serveSockets(ns, asks)
+		requests = make(chan chan<- socketResult)
+		s.threads[ns] = requests
+		go serveSockets(ns, requests)
 	}
-	answer := make(chan made, 1)
-	asks <- answer
+	reply := make(chan socketResult, 1)
+	requests <- reply
 	s.mu.Unlock()
-	m := <-answer
+	m := <-reply
 	return m.fd, m.err
 }
 
-// close ends the threads: while one is in it, a namespace is there.
+// close ends the threads, which would otherwise keep their namespaces alive.
 func (s *sockets) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, asks := range s.in {
-		close(asks)
+	for _, requests := range s.threads {
+		close(requests)
 	}
-	s.in = nil
+	s.threads = nil
 }
 
-func serveSockets(ns string, asks <-chan chan<- made) {
+func serveSockets(ns string, requests <-chan chan<- socketResult) {
 	runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
-	entered := wire.Enter(ns)
-	for answer := range asks {
-		if entered != nil {
-			answer <- made{err: entered}
+	enterErr := wire.Enter(ns)
+	for reply := range requests {
+		if enterErr != nil {
+			reply <- socketResult{err: enterErr}
 			continue
 		}
 		fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-		answer <- made{fd, os.NewSyscallError("socket", err)}
+		reply <- socketResult{fd, os.NewSyscallError("socket", err)}
 	}
 }
 
-// dialFrom dials inside a namespace, "" = that of this process.
+// dialFrom dials inside a namespace; "" means this process's own.
 func (l *Lab) dialFrom(ctx context.Context, ns, network, addr string) (net.Conn, error) {
 	if ns == "" {
 		return new(net.Dialer).DialContext(ctx, network, addr)
@@ -95,7 +95,7 @@ func (l *Lab) dialFrom(ctx context.Context, ns, network, addr string) (net.Conn,
 	return c, nil
 }
 
-// connect connects a socket that does not block. It is c's, or closed.
+// connect connects a non-blocking socket. It takes ownership of fd, even on error.
 func connect(ctx context.Context, fd int, to netip.AddrPort) (c net.Conn, err error) {
 	f := os.NewFile(uintptr(fd), "socket")
 	defer f.Close()
@@ -107,23 +107,23 @@ func connect(ctx context.Context, fd int, to netip.AddrPort) (c net.Conn, err er
 	if err != nil {
 		return nil, err
 	}
-	var refused error
+	var connectErr error
 	begun := false
-	err = raw.Write(func(fd uintptr) (over bool) {
+	err = raw.Write(func(fd uintptr) (done bool) {
 		if !begun {
 			begun = true
-			refused = unix.Connect(int(fd), &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()})
-			return !errors.Is(refused, unix.EINPROGRESS)
+			connectErr = unix.Connect(int(fd), &unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()})
+			return !errors.Is(connectErr, unix.EINPROGRESS)
 		}
-		refused = nil
+		connectErr = nil
 		if code, err := unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_ERROR); err != nil || code != 0 {
-			refused = errors.Join(err, syscall.Errno(code))
+			connectErr = errors.Join(err, syscall.Errno(code))
 			return true
 		}
-		_, err := unix.Getpeername(int(fd)) // a socket that is not connected counts as ready at first
+		_, err := unix.Getpeername(int(fd)) // an unconnected socket may be reported as writable at first
 		return err == nil
 	})
-	if err = errors.Join(err, os.NewSyscallError("connect", refused)); err != nil {
+	if err = errors.Join(err, os.NewSyscallError("connect", connectErr)); err != nil {
 		return nil, err
 	}
 	return net.FileConn(f)

@@ -10,8 +10,8 @@ import (
 	"meshnode/e2e/lab/wire"
 )
 
-// Visitor gives the client's place one more address, from which DialAs dials. The hosts answer it by way of that place.
-func (l *Lab) Visitor(addr string) {
+// AddClientIP adds a source address for DialAs to the client's namespace, and gives all hosts a route to it.
+func (l *Lab) AddClientIP(addr string) {
 	l.t.Helper()
 	if l.fabric == nil {
 		l.t.Skip("needs network namespaces")
@@ -22,23 +22,23 @@ func (l *Lab) Visitor(addr string) {
 	}
 }
 
-// DialAs dials a host by TCP from one of the client's addresses, or from the host itself where that is a loopback address.
+// DialAs opens a TCP connection to h from one of the client's addresses. If from is a loopback address, it dials on h itself.
 func (l *Lab) DialAs(ctx context.Context, from string, h *Host, port string) (net.Conn, error) {
-	place, to := l.fabric.place(), h.IP
+	ns, to := l.fabric.place(), h.IP
 	if net.ParseIP(from).IsLoopback() {
-		place, to = h.ns, from
+		ns, to = h.ns, from
 	}
 	d := net.Dialer{Timeout: 5 * time.Second, LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 	var c net.Conn
-	err := wire.Inside(place, func() (err error) {
+	err := wire.Inside(ns, func() (err error) {
 		c, err = d.DialContext(ctx, "tcp", net.JoinHostPort(to, port))
 		return err
 	})
 	return c, err
 }
 
-// KnowAs adds a name to the host's file of names.
-func (h *Host) KnowAs(addr, name string) {
+// AddHostsEntry adds a line to the host's /etc/hosts.
+func (h *Host) AddHostsEntry(addr, name string) {
 	h.lab.t.Helper()
 	f, err := os.OpenFile(filepath.Join("/etc/netns", h.ns, "hosts"), os.O_APPEND|os.O_WRONLY, 0)
 	if err == nil {

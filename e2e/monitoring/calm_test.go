@@ -12,7 +12,7 @@ import (
 	"meshnode/node/api"
 )
 
-var calmTime = flag.Duration("calm", time.Hour, "how long TestMixedLoadIsNotSlow runs")
+var mixedLoadTime = flag.Duration("calm", time.Hour, "how long TestMixedLoadIsNotSlow runs")
 
 func TestMixedLoadIsNotSlow(t *testing.T) {
 	if !suite.Full() {
@@ -32,7 +32,7 @@ func TestMixedLoadIsNotSlow(t *testing.T) {
 		polls = append(polls, c.startLoad(port, 2, "/?wait=25000"))
 	}
 	rounds := 0
-	for end := time.Now().Add(*calmTime); time.Now().Before(end); rounds++ {
+	for end := time.Now().Add(*mixedLoadTime); time.Now().Before(end); rounds++ {
 		for i := range pages {
 			pages[i].rate.Store(2 + random.Int64N(20))
 			reports[i].rate.Store(1 + random.Int64N(3))

@@ -37,7 +37,8 @@ func TestCapacityIsInAllViews(t *testing.T) {
 	}
 }
 
-// The server is nearly half used before. Neither the pile of open requests nor their rush afterwards asks for a second one.
+// On a server at nearly half load, a slow database must not call for a second server, neither while requests pile up nor while the backlog
+// clears.
 func TestSlowDatabaseWantsNoServer(t *testing.T) {
 	if !suite.Full() {
 		t.Skip("needs an idle machine: make test-monitoring")
@@ -62,17 +63,18 @@ func TestSlowDatabaseWantsNoServer(t *testing.T) {
 	}
 }
 
-// watchCapacity returns the figure when it has had a limit for ten seconds. No further server may be wanted meanwhile.
-func (c *cluster) watchCapacity(limit string) (figure api.Capacity) {
+// watchCapacity returns the capacity estimate once it has reported the given limit for ten seconds. It fails the test if the estimate calls
+// for another server meanwhile.
+func (c *cluster) watchCapacity(limit string) (estimate api.Capacity) {
 	c.t.Helper()
 	for begun, since := time.Now(), time.Now(); time.Since(since) < 10*time.Second; <-time.After(time.Second) {
 		s, err := c.nodes[0].Status()
 		if err != nil || s.Capacity.Wanted > s.Capacity.Servers || time.Since(begun) > 2*time.Minute {
 			c.t.Fatalf("want the limit %s and no further server: %v, %v", limit, s.Capacity, err)
 		}
-		if figure = *s.Capacity; figure.Limit != limit {
+		if estimate = *s.Capacity; estimate.Limit != limit {
 			since = time.Now()
 		}
 	}
-	return figure
+	return estimate
 }

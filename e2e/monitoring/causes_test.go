@@ -21,11 +21,12 @@ import (
 
 var runs = flag.Int("runs", 10, "how often each cause is tried at full size")
 
-// scenario starts the app shop with its load. setFault begins or ends what makes it slow.
+// scenario is one way to slow down the app shop. Its start function starts the app under load, and returns a switch for the fault and the
+// text that the diagnosis must contain.
 type scenario struct {
 	name, cause string
 	servers     int
-	start       func(c *cluster) (l *load, setFault func(on bool), names string)
+	start       func(c *cluster) (l *load, setFault func(on bool), wantText string)
 }
 
 func asSite(flags ...string) []string {
@@ -56,7 +57,7 @@ func (p postgres) setSlow(slow bool) {
 	p.run("update speed set seconds = " + map[bool]string{true: "0.1", false: "0.01"}[slow])
 }
 
-// setLocked holds the query's table, as a long migration does. A prepared transaction keeps its lock without a session.
+// setLocked locks the query's table, as a long migration does. A prepared transaction keeps its lock without a session.
 func (p postgres) setLocked(locked bool) {
 	p.run(map[bool]string{true: "begin; lock table speed; prepare transaction 'lock'", false: "rollback prepared 'lock'"}[locked])
 }
@@ -83,7 +84,7 @@ func (c *cluster) startPostgres() postgres {
 	return db
 }
 
-// startService runs an HTTP service that responds after 60 ms, or ten times as late.
+// startService runs an HTTP service that responds after 60 ms, or after 600 ms while it is slow.
 func (c *cluster) startService() (address string, setSlow func(bool)) {
 	var slow atomic.Bool
 	c.delay = 600 * time.Millisecond
@@ -99,7 +100,7 @@ func slowService(c *cluster) (*load, func(bool), string) {
 	return c.startLoad(3000, 20, "/"), setSlow, "wait for " + upstream + ", which responds after about"
 }
 
-// Another app always waits for the same service, with more connections than the shop.
+// slowSharedService adds a second app that constantly waits for the same service, with more connections than the shop.
 func slowSharedService(c *cluster) (*load, func(bool), string) {
 	upstream, setSlow := c.startService()
 	c.startShop("-env", "UPSTREAM=http://"+upstream)
@@ -108,7 +109,7 @@ func slowSharedService(c *cluster) (*load, func(bool), string) {
 	return c.startLoad(3000, 5, "/"), setSlow, "wait for " + upstream + ", which responds after about"
 }
 
-// No request ends while the service hangs.
+// hungService blocks the service completely, so no request finishes during the fault.
 func hungService(port int, flags ...string) func(*cluster) (*load, func(bool), string) {
 	return func(c *cluster) (*load, func(bool), string) {
 		var lock sync.RWMutex
@@ -130,7 +131,7 @@ func slowDatabaseOfNode(c *cluster) (*load, func(bool), string) {
 	return c.startLoad(3000, 30, "/"), db.setSlow, db.ip + ":5432 (PostgreSQL), which responds after about"
 }
 
-// A background worker uses the database too. Their pools are soon full, and further requests wait inside the workers.
+// lockedDatabase locks a table that a background app uses too. The connection pools fill up, and further requests wait inside the workers.
 func lockedDatabase(c *cluster) (*load, func(bool), string) {
 	db := c.startPostgres()
 	c.startShop(asSite("-env", "PGHOST="+db.ip)...)
@@ -139,7 +140,7 @@ func lockedDatabase(c *cluster) (*load, func(bool), string) {
 	return c.startLoad(80, 6, "/"), db.setLocked, "its workers wait for " + db.ip + ":5432 (PostgreSQL)"
 }
 
-// The workers are always busy then, and each sends its next query in the moment of the last answer.
+// slowDatabaseOfPython saturates gunicorn's workers, so each sends its next query as soon as the previous one returns.
 func slowDatabaseOfPython(c *cluster) (*load, func(bool), string) {
 	if exec.Command("/usr/bin/python3", "-c", "import gunicorn, psycopg2").Run() != nil {
 		c.t.Skip("needs: apt-get install gunicorn python3-psycopg2")
@@ -169,7 +170,7 @@ func fullQueue(c *cluster) (*load, func(bool), string) {
 func slowClients(c *cluster) (*load, func(bool), string) {
 	c.startShop(asSite()...)
 	l := c.startLoad(80, 10, "/?wait=40")
-	return l, func(on bool) { l.upload.Store(int64(map[bool]time.Duration{true: time.Second}[on])) }, "its clients send or read slowly"
+	return l, func(on bool) { l.uploadPause.Store(int64(map[bool]time.Duration{true: time.Second}[on])) }, "its clients send or read slowly"
 }
 
 func busyNeighbours(c *cluster) (*load, func(bool), string) {
@@ -185,7 +186,7 @@ func busyNeighbours(c *cluster) (*load, func(bool), string) {
 	return c.startLoad(80, 8, "/?compute=25"), func(on bool) {
 		for stop(); on && len(loops) < 6*runtime.NumCPU(); {
 			loop := exec.Command("sh", "-c", "while :; do :; done")
-			loop.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL} // the kernel may share time by session
+			loop.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL} // Linux may schedule by session
 			if err := loop.Start(); err != nil {
 				c.t.Fatal(err)
 			}
@@ -227,7 +228,7 @@ func TestSlowForLackOfCPU(t *testing.T) {
 
 func (s scenario) run(t *testing.T) {
 	c := startCluster(t, s.servers)
-	l, setFault, names := s.start(c)
+	l, setFault, wantText := s.start(c)
 	last := c.nodes[len(c.nodes)-1]
 	page, browser := c.startDashboard(last)
 	c.awaitSeconds(l, 30)
@@ -239,8 +240,8 @@ func (s scenario) run(t *testing.T) {
 		_, data := get(t.Context(), browser, strings.Replace(page, "/?", "/data?", 1), "localhost")
 		for view, text := range map[string]string{"notification": m.Text, "page": data, "status": last.Must("status").Out,
 			"describe": last.Must("describe", "shop").Out, "top": last.Must("top").Out} {
-			if !strings.Contains(strings.Join(strings.Fields(text), " "), names) {
-				t.Errorf("run %d: %s does not say %q:\n%s", run+1, view, names, text)
+			if !strings.Contains(strings.Join(strings.Fields(text), " "), wantText) {
+				t.Errorf("run %d: %s does not say %q:\n%s", run+1, view, wantText, text)
 			}
 		}
 		if times = append(times, time.Since(begun).Round(time.Second)); m.Finding.Cause != s.cause || m.Finding.Requests == 0 {
@@ -258,11 +259,11 @@ func (s scenario) run(t *testing.T) {
 	t.Logf("named in all views after %v", times)
 }
 
-// checkDelay compares the delay that a finding names with the real one. It is estimated from samples, so it may be off by half.
+// checkDelay compares the delay reported in a finding with the real one. The report is based on samples, so it may be off by half.
 func (c *cluster) checkDelay(text string) {
-	_, named, _ := strings.Cut(text, "responds after about ")
+	_, rest, _ := strings.Cut(text, "responds after about ")
 	var number, unit string
-	_, _ = fmt.Sscan(named, &number, &unit) // without them, the duration is 0
+	_, _ = fmt.Sscan(rest, &number, &unit) // on failure, the duration is 0
 	got, _ := time.ParseDuration(number + strings.TrimRight(unit, ",;."))
 	if c.delay > 0 && (got < c.delay/2 || got > c.delay*3/2) {
 		c.t.Errorf("want a delay of about %v: %s", c.delay, text)

@@ -20,12 +20,12 @@ import (
 	"meshnode/node/api"
 )
 
-// cluster is one with a webhook.
+// cluster is a lab cluster that records the messages sent to its notification webhook.
 type cluster struct {
 	*lab.Lab
 	t     *testing.T
 	nodes []*lab.Node
-	delay time.Duration // of a dependency while it is slow; 0 = it hangs, or there is none
+	delay time.Duration // response time of the slow dependency; 0 if it hangs or there is none
 
 	mu       sync.Mutex
 	messages []message
@@ -74,7 +74,7 @@ func (c *cluster) serve(handler http.HandlerFunc) string {
 	return listener.Addr().String()
 }
 
-// serveAfter runs a service that responds after a time.
+// serveAfter runs a service that waits for delay() before each response.
 func (c *cluster) serveAfter(delay func() time.Duration) string {
 	return c.serve(func(_ http.ResponseWriter, r *http.Request) {
 		select {
@@ -84,14 +84,14 @@ func (c *cluster) serveAfter(delay func() time.Duration) string {
 	})
 }
 
-// listMessages returns those about one code.
+// listMessages returns the webhook messages with the given finding code.
 func (c *cluster) listMessages(code string) []message {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(c.messages), func(m message) bool { return m.Finding.Code != code })
 }
 
-// awaitMessage returns the last of so many messages about a code.
+// awaitMessage waits for exactly count messages with the finding code and returns the last, which must be of the given event.
 func (c *cluster) awaitMessage(code string, count int, event string) message {
 	c.t.Helper()
 	lab.Eventually(c.t, 90*time.Second, func() error {
@@ -112,11 +112,11 @@ type load struct {
 	rate atomic.Int64
 	path atomic.Value
 	sent atomic.Int64
-	// upload is how long a client pauses in the body of its request; 0 = it sends none.
-	upload atomic.Int64
+	// uploadPause is how long a client pauses within its request body; 0 means no body.
+	uploadPause atomic.Int64
 }
 
-// startLoad sends to the site shop.test if port is 80.
+// startLoad sends rate requests per second, round-robin over the servers, with the host shop.test.
 func (c *cluster) startLoad(port, rate int, path string) *load {
 	l, client := &load{}, c.Client(false)
 	client.Timeout = time.Minute
@@ -133,7 +133,7 @@ func (c *cluster) startLoad(port, rate int, path string) *load {
 			case <-time.After(time.Until(next)):
 			}
 			url := c.nodes[int(l.sent.Add(1))%len(c.nodes)].URL(port, l.path.Load().(string))
-			if pause := time.Duration(l.upload.Load()); pause > 0 {
+			if pause := time.Duration(l.uploadPause.Load()); pause > 0 {
 				requests.Go(func() { uploadSlowly(ctx, client, url, pause) })
 			} else {
 				requests.Go(func() { get(ctx, client, url, "shop.test") })
@@ -143,7 +143,7 @@ func (c *cluster) startLoad(port, rate int, path string) *load {
 	return l
 }
 
-// pausingReader is empty, and says so after a time.
+// pausingReader sleeps for its duration and then returns EOF.
 type pausingReader time.Duration
 
 func (r pausingReader) Read([]byte) (int, error) {
@@ -163,7 +163,7 @@ func uploadSlowly(ctx context.Context, client *http.Client, url string, pause ti
 	}
 }
 
-// get returns the status, or 0.
+// get returns the status and the body, or 0 and the error text.
 func get(ctx context.Context, client *http.Client, url, host string) (status int, body string) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -179,7 +179,7 @@ func get(ctx context.Context, client *http.Client, url, host string) (status int
 	return response.StatusCode, string(text)
 }
 
-// awaitSeconds returns when a load has run for so long, which is how a node learns what is usual.
+// awaitSeconds lets the load run for the given time, so that the nodes learn a baseline.
 func (c *cluster) awaitSeconds(l *load, seconds int64) {
 	c.t.Helper()
 	want := l.sent.Load() + seconds*l.rate.Load()
@@ -191,7 +191,7 @@ func (c *cluster) awaitSeconds(l *load, seconds int64) {
 	})
 }
 
-// startDashboard returns the page's address on a server, and a client there.
+// startDashboard runs the dashboard on n, and returns its URL and a client that dials from that server.
 func (c *cluster) startDashboard(n *lab.Node) (string, *http.Client) {
 	c.t.Helper()
 	cmd := n.Command(lab.Binary(c.t), "dashboard", "-data-dir", n.Dir)

@@ -109,19 +109,19 @@ func TestDashboardWantsItsKey(t *testing.T) {
 	c := startCluster(t, 1)
 	page, client := c.startDashboard(c.nodes[0])
 	bare, _, _ := strings.Cut(page, "?")
-	for _, try := range []struct {
+	for _, tc := range []struct {
 		url, host string
 		want      int
 	}{{page, "127.0.0.1", 200}, {page, "localhost:9", 200}, {page, "evil.example", 403}, {page, "localhost.evil.example", 403},
 		{bare, "localhost", 403}, {bare + "data", "localhost", 403}, {page + "x", "localhost", 403},
 		{bare + "?ticket=", "localhost", 403}} {
-		if status, _ := get(t.Context(), client, try.url, try.host); status != try.want {
-			t.Errorf("%s at %s: %d, want %d", try.url, try.host, status, try.want)
+		if status, _ := get(t.Context(), client, tc.url, tc.host); status != tc.want {
+			t.Errorf("%s at %s: %d, want %d", tc.url, tc.host, status, tc.want)
 		}
 	}
 }
 
-// The clients come to a server without workers. Each of the others has one.
+// Broken and dropped responses count as failures on a server that has no workers and forwards to two others.
 func TestBrokenResponsesCountAsFailed(t *testing.T) {
 	lab.Beside(t)
 	c := startCluster(t, 3)

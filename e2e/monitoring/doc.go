@@ -1,2 +1,2 @@
-// Package monitoring tests counts, findings, events, notifications and the views of them.
+// Package monitoring tests request counts, findings (diagnosed problems), events, notifications and the views that show them.
 package monitoring

@@ -17,7 +17,7 @@ import (
 	"meshnode/node/api"
 )
 
-// After a night with all kinds of trouble, the server that has seen it first is lost, and the others restart.
+// Events of all kinds survive the loss of the server that first recorded them and a restart of the other nodes.
 func TestEventsOfANight(t *testing.T) {
 	lab.Beside(t)
 	c := startCluster(t, 3)
@@ -47,7 +47,7 @@ func TestEventsOfANight(t *testing.T) {
 	if status, err := last.Status(); err != nil || status.Settings["notify"] != "(secret)" {
 		t.Errorf("%v, %v", status.Settings, err)
 	}
-	suite.AwaitOutput(t, last, "h1 ("+first.IP+":7946) has failed", "status") // though no running node has seen it
+	suite.AwaitOutput(t, last, "h1 ("+first.IP+":7946) has failed", "status") // known from before the upgrades
 	out := last.Must("events", "-since", "1h").Out
 	for _, text := range append(want, "h2 has lost contact with h1", "h1 ("+first.IP+":7946) has failed") {
 		if !strings.Contains(out, text) {
@@ -80,7 +80,7 @@ func TestEventsOfAStopAndAFailover(t *testing.T) {
 	primaries := t.TempDir()
 	fixture.WriteFile(t, primaries+"/h1", "")
 	for _, n := range c.nodes[:2] {
-		first.Must("drain", n.Name) // so that the queue begins on the server that stops
+		first.Must("drain", n.Name) // places the queue on the server that will stop
 	}
 	first.Must("start", "-n", "queue", "-total", "1", "-settle", "0", "sleep", "--", "1000")
 	for _, n := range c.nodes[:2] {
@@ -111,7 +111,7 @@ func TestEventsOfAStopAndAFailover(t *testing.T) {
 	suite.AwaitOutput(t, first, "h1 has lost contact with h3", "events")
 }
 
-// A server that is cut off sees the others fail, and cannot reach the webhook.
+// A partitioned server sees the others as failed and cannot reach the webhook. It must not report these failures after it reconnects.
 func TestCutOffServerLeavesNoFalseAlarm(t *testing.T) {
 	if !suite.Full() {
 		t.Skip("takes a minute: make test-monitoring")

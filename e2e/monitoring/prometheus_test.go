@@ -15,7 +15,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// Each query of the Grafana dashboard has a result in a real Prometheus, which also has each metric of the alert rules.
+// A real Prometheus has data for every query of the Grafana dashboard and every metric in the alert rules.
 func TestPrometheus(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("needs: apt-get install prometheus")

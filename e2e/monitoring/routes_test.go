@@ -16,13 +16,13 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// sendShopTraffic has a checkout and a search among each 25 requests, all to the first server.
-func (c *cluster) sendShopTraffic(gap time.Duration) (checkouts *atomic.Int64) {
+// sendShopTraffic sends requests to the first server. Of every 25, one is a checkout and one is a search.
+func (c *cluster) sendShopTraffic(interval time.Duration) (checkouts *atomic.Int64) {
 	ctx, client, checkouts := c.t.Context(), c.Client(false), new(atomic.Int64)
 	var requests sync.WaitGroup
 	c.t.Cleanup(requests.Wait)
 	requests.Go(func() {
-		for n, pace := 0, time.Tick(gap); ctx.Err() == nil; n++ {
+		for n, pace := 0, time.Tick(interval); ctx.Err() == nil; n++ {
 			path := cmp.Or(map[int]string{0: "/checkout?card=hunter", 1: "/search?q=hunter"}[n%25], fmt.Sprint("/products/", n))
 			if url := c.nodes[0].URL(80, path); n%25 == 0 {
 				uploadSlowly(ctx, client, url, 0)
@@ -38,7 +38,7 @@ func (c *cluster) sendShopTraffic(gap time.Duration) (checkouts *atomic.Int64) {
 
 func TestFailingRouteIsNamed(t *testing.T) {
 	lab.Beside(t)
-	for name, gap := range map[string]time.Duration{"busy": 50 * time.Millisecond, "quiet": 2 * time.Second} {
+	for name, interval := range map[string]time.Duration{"busy": 50 * time.Millisecond, "quiet": 2 * time.Second} {
 		if name == "quiet" && !suite.Full() {
 			continue
 		}
@@ -47,17 +47,17 @@ func TestFailingRouteIsNamed(t *testing.T) {
 			n := c.nodes[0]
 			n.Must("start", "-n", "shop", "-i", "2", "-on-node", "h2", "-host", "shop.test", "-tls", "off", "-settle", "0",
 				lab.App(t, "checkout.js"))
-			checkouts := c.sendShopTraffic(gap)
-			took := lab.Eventually(t, 250*gap+time.Minute, func() error {
+			checkouts := c.sendShopTraffic(interval)
+			took := lab.Eventually(t, 250*interval+time.Minute, func() error {
 				return suite.AtLeast(strings.Count(n.Must("status").Out, "shop: POST /checkout has failed"), 1)
 			})
 			t.Logf("named after %s and %d failures", took, checkouts.Load())
-			why, all := n.Must("routes", "shop", "POST /checkout"), n.Must("routes", "-json")
-			project.ExpectText(t, why, "at chargeCard", "h2")
+			detail, all := n.Must("routes", "shop", "POST /checkout"), n.Must("routes", "-json")
+			project.ExpectText(t, detail, "at chargeCard", "h2")
 			project.ExpectText(t, all, `"GET /products/:id"`, `"GET /search"`, `"worker": "`)
-			if strings.Contains(all.Out, "hunter") || strings.Contains(why.Out, "\x1b[2J") ||
+			if strings.Contains(all.Out, "hunter") || strings.Contains(detail.Out, "\x1b[2J") ||
 				strings.Contains(all.Out, `"request_id": ""`) {
-				t.Errorf("a query or a terminal code is shown, or an ID is missing:\n%s%s", all.Out, why.Out)
+				t.Errorf("a query or a terminal code is shown, or an ID is missing:\n%s%s", all.Out, detail.Out)
 			}
 			project.ExpectText(t, n.Must("logs", "-since", "7d", "-grep", "no payment", "-around", "1"), "at chargeCard")
 			if out := n.Must("logs", "-until", "1h").Out; out != "" {
@@ -81,7 +81,7 @@ func TestBadReleaseOnAQuietSite(t *testing.T) {
 	c.awaitSeconds(c.startLoad(80, 3, "/"), 15)
 	project.ExpectText(t, deploy("500"), "release 2 is refused")
 	c.awaitMessage("deploy_refused", 1, "happened")
-	if r := deploy("n++ % 5 ? 200 : 500"); r.Code != 2 { // a slow rollout sees enough to refuse it
+	if r := deploy("n++ % 5 ? 200 : 500"); r.Code != 2 { // a slow rollout may see enough errors to refuse the release
 		project.ExpectText(t, r, "requests to GET / have failed with this release")
 		suite.AwaitOutput(t, n, "shop fails more often since release 3", "status")
 	}

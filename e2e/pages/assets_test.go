@@ -30,24 +30,25 @@ func TestOldPageKeepsItsScripts(t *testing.T) {
 			s.release("2")
 			s.expectScripts(n, "1", "2")
 			for _, path := range []string{"/prices.pdf", "/assets/prices.pdf", "/assets/offer-0a1b2c3d.html", "/team-20260101.jpg",
-				scriptOf("main", "1") + ".map", "/assets/../server.js", "/server.js", "/assets/key-0a1b2c3d4e5f.json"} {
-				if a := s.ask(n, path); a.status != http.StatusNotFound && !strings.Contains(a.body, "<title>2") {
+				scriptURL("main", "1") + ".map", "/assets/../server.js", "/server.js", "/assets/key-0a1b2c3d4e5f.json"} {
+				if a := s.get(n, path); a.status != http.StatusNotFound && !strings.Contains(a.body, "<title>2") {
 					t.Errorf("%s: %+v", path, a)
 				}
 			}
-			tag := s.ask(n, scriptOf("cart", "1")).header.Get("Etag")
-			s.expectStatus(n, scriptOf("cart", "1"), http.StatusNotModified, "If-None-Match: "+tag)
-			if a := s.ask(n, scriptOf("cart", "1")+"?v=1", "Range: bytes=3-6"); a.body != "cart" {
+			tag := s.get(n, scriptURL("cart", "1")).header.Get("Etag")
+			s.expectStatus(n, scriptURL("cart", "1"), http.StatusNotModified, "If-None-Match: "+tag)
+			if a := s.get(n, scriptURL("cart", "1")+"?v=1", "Range: bytes=3-6"); a.body != "cart" {
 				t.Errorf("a range: %+v", a)
 			}
-			if a := s.ask(n, "/assets/vendor-0a1b2c3d.js"); keys == programKeys && a.header.Get("X-Worker") != "2" {
+			if a := s.get(n, "/assets/vendor-0a1b2c3d.js"); keys == programKeys && a.header.Get("X-Worker") != "2" {
 				t.Errorf("a file of all releases was not sent by the app: %+v", a)
 			}
 		})
 	}
 }
 
-// The history of releases has ten entries, and a server has the folders of two.
+// Every server serves the scripts of 13 releases, although the release history has only ten entries and a server keeps only two release
+// folders.
 func TestEveryServerKeepsManyReleases(t *testing.T) {
 	s := newShop(t, 3, staticKeys+", rollout: { watch: 0 }")
 	away := s.nodes[2]
@@ -59,7 +60,7 @@ func TestEveryServerKeepsManyReleases(t *testing.T) {
 		}
 	}
 	away.Restart()
-	s.awaitStatus(away, scriptOf("main", "12"), http.StatusOK)
+	s.awaitStatus(away, scriptURL("main", "12"), http.StatusOK)
 	s.nodes[1].Must("upgrade", fixture.Another(t, "meshnode-next"))
 	for _, n := range append(s.nodes, s.join(), s.join("-no-workers")) {
 		s.expectScripts(n, versions...)
@@ -76,7 +77,7 @@ func TestUpgradeLosesNoScript(t *testing.T) {
 	}
 }
 
-// The second server has no worker that would keep a release among those that serve.
+// The scripts of both releases stay available during rollbacks, even on a server that has no worker to keep a release in use.
 func TestRollbacksLoseNoScript(t *testing.T) {
 	lab.Beside(t)
 	rollbacks := 4
@@ -152,16 +153,16 @@ func TestScriptsEndWithTheirTime(t *testing.T) {
 	s := newShop(t, 2, programKeys+", keep_assets: 6s")
 	project.ExpectText(t, s.release("1"), "for 6s after a deploy")
 	s.release("2", "-canary", "1")
-	time.Sleep(7 * time.Second) // the time must not run while the canary is held
+	time.Sleep(7 * time.Second) // keep_assets must not count down during the canary
 	s.N.Must("promote", "shop")
 	late := s.join()
 	s.expectScripts(late, "1")
 	s.expectScripts(s.N, "1")
 	for _, n := range append(s.nodes, late) {
-		s.awaitStatus(n, scriptOf("cart", "1"), http.StatusNotFound)
+		s.awaitStatus(n, scriptURL("cart", "1"), http.StatusNotFound)
 		s.expectScripts(n, "2")
 	}
-	s.expectStatus(s.join(), scriptOf("cart", "1"), http.StatusNotFound)
+	s.expectStatus(s.join(), scriptURL("cart", "1"), http.StatusNotFound)
 }
 
 func TestKeepAssetsZeroForgetsAll(t *testing.T) {
@@ -173,14 +174,14 @@ func TestKeepAssetsZeroForgetsAll(t *testing.T) {
 	if r := s.release("3"); strings.Contains(r.Err+r.Out, "open pages") {
 		t.Errorf("deploy says:\n%s%s", r.Err, r.Out)
 	}
-	s.expectStatus(s.N, scriptOf("cart", "1"), http.StatusNotFound)
-	s.expectStatus(s.N, scriptOf("cart", "2"), http.StatusNotFound)
+	s.expectStatus(s.N, scriptURL("cart", "1"), http.StatusNotFound)
+	s.expectStatus(s.N, scriptURL("cart", "2"), http.StatusNotFound)
 	s.keys = programKeys
 	s.release("4")
-	s.awaitStatus(s.N, scriptOf("cart", "3"), http.StatusNotFound) // the release that had the key may be the one that has leaked
+	s.awaitStatus(s.N, scriptURL("cart", "3"), http.StatusNotFound) // release 3 had keep_assets: 0, so its files may be sensitive
 	s.release("5")
 	s.expectScripts(s.N, "4")
-	s.expectStatus(s.N, scriptOf("cart", "1"), http.StatusNotFound)
+	s.expectStatus(s.N, scriptURL("cart", "1"), http.StatusNotFound)
 }
 
 func TestGuardsHoldForFormerScripts(t *testing.T) {
@@ -188,7 +189,7 @@ func TestGuardsHoldForFormerScripts(t *testing.T) {
 	s := newShop(t, 1, programKeys+", headers: { X-Site: shop }, locations: { /assets: { basic_auth: { ann: secret } } }")
 	s.release("1")
 	s.release("2")
-	old := scriptOf("cart", "1")
+	old := scriptURL("cart", "1")
 	for _, path := range []string{old, strings.Replace(old, "/assets/", "/%61ssets/", 1), strings.Replace(old, "s/", "s%2F", 1)} {
 		s.expectStatus(s.N, path, http.StatusUnauthorized)
 	}
@@ -196,13 +197,13 @@ func TestGuardsHoldForFormerScripts(t *testing.T) {
 	if a.header.Get("X-Site") != "shop" || strings.Contains(a.header.Get("Cache-Control"), "public") {
 		t.Errorf("headers: %v", a.header)
 	}
-	s.keys = programKeys // its location goes together with the part of the site that it has guarded
+	s.keys = programKeys // without the guard, the files that it protected must go too
 	project.ExpectText(t, s.release("3"), "no longer has basic_auth /assets")
 	s.expectStatus(s.N, old, http.StatusNotFound)
-	s.expectStatus(s.N, scriptOf("cart", "2"), http.StatusNotFound)
+	s.expectStatus(s.N, scriptURL("cart", "2"), http.StatusNotFound)
 }
 
-// Only root answers /status with status.html.
+// A guard on /x.html does not cover the app's path /x, because only a site with root maps /x to x.html.
 func TestGuardOfAPageLeavesTheAppsPathsOpen(t *testing.T) {
 	s := newShop(t, 1, programKeys+", locations: { /api/version.html: { deny: all }, /index.html: { deny: all } }")
 	s.release("1")
@@ -214,7 +215,7 @@ func TestDeploySuggestsTheKeyAndPublishesNothing(t *testing.T) {
 	s := newShop(t, 1, "script: server.js")
 	project.ExpectText(t, s.release("1"), "assets: { /assets: public/assets }")
 	s.release("2")
-	s.expectStatus(s.N, scriptOf("cart", "1"), http.StatusNotFound)
+	s.expectStatus(s.N, scriptURL("cart", "1"), http.StatusNotFound)
 	s.keys += ", assets: { /assets: pubic/assets }"
 	project.ExpectText(t, s.release("3"), "the folder for /assets in assets has no deployed script")
 }
@@ -224,8 +225,8 @@ func TestSPARefusesAMissingScript(t *testing.T) {
 		"locations: { /assets: { headers: { Cache-Control: 'public, max-age=31536000, immutable' } } }")
 	s.release("1")
 	for _, c := range []struct {
-		path, line, caching string
-		status              int
+		path, header, caching string
+		status                int
 	}{
 		{"/assets/main-0a1b2c3d.js", "Accept: */*", "no-store", http.StatusNotFound},
 		{"/assets/main.CSS?v=2", "Accept: text/css,*/*;q=0.1", "no-store", http.StatusNotFound},
@@ -234,10 +235,10 @@ func TestSPARefusesAMissingScript(t *testing.T) {
 		{"/assets/main-0a1b2c3d.js", "Accept: text/html", "no-store", http.StatusOK},
 		{"/packages/chart.js", "Accept: text/html", "no-store", http.StatusOK},
 		{"/orders/7", "Accept: */*", "no-cache", http.StatusOK},
-		{scriptOf("main", "1"), "Accept: */*", "public, max-age=31536000, immutable", http.StatusOK},
+		{scriptURL("main", "1"), "Accept: */*", "public, max-age=31536000, immutable", http.StatusOK},
 	} {
-		if got := s.expectStatus(s.N, c.path, c.status, c.line).header.Values("Cache-Control"); len(got) != 1 || got[0] != c.caching {
-			t.Errorf("%s, %s: Cache-Control %q, want %s", c.path, c.line, got, c.caching)
+		if got := s.expectStatus(s.N, c.path, c.status, c.header).header.Values("Cache-Control"); len(got) != 1 || got[0] != c.caching {
+			t.Errorf("%s, %s: Cache-Control %q, want %s", c.path, c.header, got, c.caching)
 		}
 	}
 }

@@ -19,13 +19,13 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// BenchmarkUnchangedAssets compares the node's CPU time for a request with that of the commit -before. A process keeps its luck with
-// memory and cores, so each iteration starts new ones, and a second process of that commit shows what luck alone does.
+// BenchmarkUnchangedAssets compares the node's CPU time per request with that of the commit given by -before. Memory layout and core
+// placement bias a process for its lifetime, so each iteration starts new ones. A second process of the old commit is the control.
 func BenchmarkUnchangedAssets(b *testing.B) {
 	lab.NeedNode(b)
 	programs := []string{lab.Release(b, *commitBefore), lab.Binary(b), lab.Release(b, *commitBefore)}
 	l, dir := lab.New(b, len(programs)), writeCostProject(b)
-	var now, control []float64
+	var current, control []float64
 	for iteration := 0; b.Loop(); iteration++ {
 		nodes, client := make([]*lab.Node, len(programs)), l.Client(false)
 		for i, program := range programs {
@@ -33,19 +33,19 @@ func BenchmarkUnchangedAssets(b *testing.B) {
 			nodes[i].Program = copyProgram(b, program)
 		}
 		deployTwice(b, nodes, dir)
-		measureRequests(b, client, nodes) // for the workers' compilers, and until the former worker has ended
+		measureRequests(b, client, nodes) // warm up the JIT, and let the previous worker exit
 		costs := measureRequests(b, client, nodes)
-		now, control = append(now, costs[1]/costs[0]), append(control, costs[2]/costs[0])
+		current, control = append(current, costs[1]/costs[0]), append(control, costs[2]/costs[0])
 		for _, n := range nodes {
 			if err := errors.Join(n.Stop(time.Minute), os.RemoveAll(n.Dir), os.Remove(n.Program)); err != nil {
 				b.Fatal(err)
 			}
 		}
 	}
-	b.Logf("now to before: %s; before to before: %s", describeMean(now), describeMean(control))
+	b.Logf("now to before: %s; before to before: %s", formatMean(current), formatMean(control))
 }
 
-// copyProgram keeps two processes of one file from sharing its pages in the processor's caches.
+// copyProgram copies a binary, so that two processes do not share its pages in the CPU caches.
 func copyProgram(b *testing.B, program string) string {
 	b.Helper()
 	path := filepath.Join(b.TempDir(), "meshnode")
@@ -56,7 +56,7 @@ func copyProgram(b *testing.B, program string) string {
 	return path
 }
 
-// deployTwice starts each node by itself, and gives it two releases with the same assets.
+// deployTwice starts each node as its own cluster, and deploys two releases with the same assets.
 func deployTwice(b *testing.B, nodes []*lab.Node, dir string) {
 	b.Helper()
 	for _, n := range nodes {
@@ -73,8 +73,8 @@ func deployTwice(b *testing.B, nodes []*lab.Node, dir string) {
 	}
 }
 
-// measureRequests returns each node's CPU time for the same requests, half of them for a script. The clients change the node with every
-// request, because the machine's speed changes within a second.
+// measureRequests returns each node's CPU time for the same requests, half of them for a script. The clients switch nodes after every
+// request, because the machine's speed varies within a second.
 func measureRequests(b *testing.B, client *http.Client, nodes []*lab.Node) []float64 {
 	b.Helper()
 	const clients, requests = 8, 500
@@ -82,14 +82,14 @@ func measureRequests(b *testing.B, client *http.Client, nodes []*lab.Node) []flo
 	for i, n := range nodes {
 		costs[i] = -n.CPU().Seconds()
 	}
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for seed := range uint64(clients) {
-		all.Go(func() {
+		wg.Go(func() {
 			random := rand.New(rand.NewPCG(55, seed))
 			for i := range requests {
 				path := []string{"/api/version", "/assets/vendor-0a1b2c3d.js"}[i%2]
-				for _, turn := range random.Perm(len(nodes)) {
-					if _, err := traffic.GetText(client, nodes[turn].URL(80, path)); err != nil {
+				for _, idx := range random.Perm(len(nodes)) {
+					if _, err := traffic.GetText(client, nodes[idx].URL(80, path)); err != nil {
 						b.Error(err)
 						return
 					}
@@ -97,15 +97,15 @@ func measureRequests(b *testing.B, client *http.Client, nodes []*lab.Node) []flo
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	for i, n := range nodes {
 		costs[i] += n.CPU().Seconds()
 	}
 	return costs
 }
 
-// describeMean gives the mean with two standard errors.
-func describeMean(values []float64) string {
+// formatMean formats the mean, plus or minus two standard errors.
+func formatMean(values []float64) string {
 	var sum, squares float64
 	for _, v := range values {
 		sum, squares = sum+v, squares+v*v
@@ -117,7 +117,7 @@ func describeMean(values []float64) string {
 var commitBefore = flag.String("before", fixture.LastRelease(),
 	"the commit with which BenchmarkUnchangedAssets compares")
 
-// writeCostProject writes a build of React Router, as far as meshnode looks at it.
+// writeCostProject writes just enough files for meshnode to detect a React Router build.
 func writeCostProject(b *testing.B) string {
 	b.Helper()
 	dir := b.TempDir()

@@ -1,2 +1,2 @@
-// Package pages tests that open pages keep working during and after a deploy.
+// Package pages tests that pages open in a browser keep working during and after a deploy.
 package pages

@@ -61,26 +61,27 @@ func tryFrontEnd(t *testing.T, f frontEnd, driver string) {
 		}
 	}
 	release(1)
-	private, press := readPrivateFiles(t, s.Dir, f), openTabs(t, s.N, driver)
+	private, click := readPrivateFiles(t, s.Dir, f), openTabs(t, s.N, driver)
 	for version := 2; version <= 4; version++ {
 		release(version)
 	}
 	late := s.join()
 	for _, n := range []*lab.Node{s.N, late} {
-		if got := press(n); got != "lazy 1" {
+		if got := click(n); got != "lazy 1" {
 			t.Errorf("through %s, the tab of the first release shows %q", n.Name, got)
 		}
 	}
 	t.Logf("%d requests for %d private files", expectNotServed(s, late, f, private), len(private))
 	s.Write("meshnode.yaml", "apps: [{ name: shop, paths: [/], keep_assets: 0, "+f.keys+" }]")
 	s.Deploy(0, "-settle", "0", "-wait", "3m")
-	if got := press(s.N); got != "failed" {
+	if got := click(s.N); got != "failed" {
 		t.Errorf("with keep_assets: 0, the tab shows %q", got)
 	}
 }
 
-// openTabs returns a function that has the next tab load its lazy chunk through a server.
-func openTabs(t *testing.T, n *lab.Node, driver string) (press func(*lab.Node) string) {
+// openTabs opens browser tabs on the site. Each call of click makes the next tab load its lazy script through the given server, and returns
+// the result.
+func openTabs(t *testing.T, n *lab.Node, driver string) (click func(*lab.Node) string) {
 	t.Helper()
 	cmd := n.Command("node", filepath.Join(driver, "tabs.js"), n.IP)
 	cmd.Stderr = os.Stderr
@@ -110,7 +111,7 @@ func openTabs(t *testing.T, n *lab.Node, driver string) (press func(*lab.Node) s
 	}
 }
 
-// readPrivateFiles returns the source maps of a build, and all that is outside its public folder, by their paths.
+// readPrivateFiles returns, by path, the contents of a build's source maps and of all its files outside the public folder.
 func readPrivateFiles(t *testing.T, dir string, f frontEnd) map[string]string {
 	t.Helper()
 	all, tree := make(map[string]string), os.DirFS(dir)
@@ -132,9 +133,9 @@ func readPrivateFiles(t *testing.T, dir string, f frontEnd) map[string]string {
 	return all
 }
 
-// expectNotServed asks for every ending of the files' paths, and returns the number of requests. The app itself may serve a source
-// map that it still has.
-func expectNotServed(s *shop, n *lab.Node, f frontEnd, private map[string]string) (asked int) {
+// expectNotServed requests every suffix of each private file's path, and returns the number of requests. It skips source maps that are
+// still in the public folder, because the app itself may serve them.
+func expectNotServed(s *shop, n *lab.Node, f frontEnd, private map[string]string) (requests int) {
 	s.T.Helper()
 	for name, text := range private {
 		if _, err := os.Stat(filepath.Join(s.Dir, name)); err == nil && strings.HasPrefix(name, f.public+"/") || text == "" {
@@ -143,12 +144,12 @@ func expectNotServed(s *shop, n *lab.Node, f frontEnd, private map[string]string
 		for rest, more := name, true; more; _, rest, more = strings.Cut(rest, "/") {
 			for _, prefix := range []string{"/", f.prefix, f.prefix + "../"} {
 				path := (&url.URL{Path: prefix + rest}).EscapedPath()
-				if a := s.ask(n, path); a.status == 0 || a.status == http.StatusOK && a.body == text {
+				if a := s.get(n, path); a.status == 0 || a.status == http.StatusOK && a.body == text {
 					s.T.Errorf("%s: status %d for %s", path, a.status, name)
 				}
-				asked++
+				requests++
 			}
 		}
 	}
-	return asked
+	return requests
 }

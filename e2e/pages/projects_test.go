@@ -1,12 +1,12 @@
 package pages
 
-// frontEnd is a project of a framework. Its button loads lazy.js, and puts the result into the page's title.
+// frontEnd is a minimal project for one framework. Its button loads lazy.js and puts the result into the page title.
 type frontEnd struct {
 	name, packages, build string
-	keys                  string // of its app; none says anything about assets
-	output, public        string // the folder of the build, and the part of it that is for browsers
-	prefix                string // that deploy names
-	lazy                  string
+	keys                  string // app file keys; none configures assets
+	output, public        string // the build folder, and its part for browsers
+	prefix                string // URL prefix of the assets, as reported by deploy
+	lazy                  string // path of lazy.js
 	files                 map[string]string
 }
 

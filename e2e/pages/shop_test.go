@@ -17,14 +17,14 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Keys of the shop: a program that serves its own files, the same with root, and a site without a program.
+// App file keys for three kinds of shop: a program that serves its own files, a program with a root folder, and a static site.
 const (
 	programKeys = "script: server.js, assets: { /assets: public/assets }"
 	rootKeys    = "script: server.js, root: public"
 	staticKeys  = "root: public, spa: true"
 )
 
-// The server marks its answers, so that a test sees who has sent a file. Its pages may be cached, as those of Next.js.
+// shopServer sets X-Worker on files, so a test can tell whether the app or meshnode sent them. Its pages are cacheable, as in Next.js.
 const shopServer = `const fs = require('fs'), version = fs.readFileSync('VERSION', 'utf8');
 if (version.endsWith('broken')) throw new Error('no settings');
 require('http').createServer((req, res) => {
@@ -39,7 +39,7 @@ require('http').createServer((req, res) => {
   });
 }).listen(process.env.PORT || 3000);`
 
-// shop is a site whose page names two scripts by their hashes.
+// shop is a site whose page refers to two scripts with hashed names.
 type shop struct {
 	suite.Shop
 	lab    *lab.Lab
@@ -63,7 +63,7 @@ func newShopOn(t *testing.T, l *lab.Lab, nodes []*lab.Node, keys string) *shop {
 	return s
 }
 
-func scriptOf(name, version string) string {
+func scriptURL(name, version string) string {
 	return fmt.Sprintf("/assets/%s-a1%x.js", name, sha256.Sum256([]byte(version)))[:len("/assets/-")+len(name)+8] + ".js"
 }
 
@@ -73,7 +73,7 @@ func (s *shop) build(version string) {
 	if err := os.RemoveAll(filepath.Join(s.Dir, "public")); err != nil {
 		s.T.Fatal(err)
 	}
-	main, cart := scriptOf("main", version), scriptOf("cart", version)
+	main, cart := scriptURL("main", version), scriptURL("cart", version)
 	s.Write("public"+main, "// main "+version)
 	s.Write("public"+cart, "// cart "+version)
 	s.Write("public"+main+".map", "{}")
@@ -89,7 +89,7 @@ func (s *shop) release(version string, args ...string) lab.Result {
 	return s.Deploy(0, append([]string{"-settle", "0"}, args...)...)
 }
 
-// join starts a further server, and returns it when it answers for the site.
+// join adds a server and waits until it serves the site.
 func (s *shop) join(flags ...string) *lab.Node {
 	s.T.Helper()
 	n := s.lab.AddHost().Start(append([]string{"-join", s.nodes[0].IP}, flags...)...)
@@ -97,38 +97,38 @@ func (s *shop) join(flags ...string) *lab.Node {
 	return n
 }
 
-type answer struct {
+type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// ask sends a request with header lines like "Accept: text/html". Status 0 stands for an error, which is in the body.
-func (s *shop) ask(n *lab.Node, path string, lines ...string) answer {
+// get sends a request with headers such as "Accept: text/html". On an error, the status is 0 and the body is the error text.
+func (s *shop) get(n *lab.Node, path string, headers ...string) response {
 	req, err := http.NewRequestWithContext(s.T.Context(), http.MethodGet, n.URL(80, path), nil)
 	if err != nil {
-		return answer{body: err.Error()}
+		return response{body: err.Error()}
 	}
 	req.Host = "shop.test"
-	for _, line := range lines {
+	for _, line := range headers {
 		name, value, _ := strings.Cut(line, ": ")
 		req.Header.Add(name, value)
 	}
 	res, err := s.client.Do(req)
 	if err != nil {
-		return answer{body: err.Error()}
+		return response{body: err.Error()}
 	}
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	if err != nil {
-		return answer{body: err.Error()}
+		return response{body: err.Error()}
 	}
-	return answer{res.StatusCode, res.Header, string(body)}
+	return response{res.StatusCode, res.Header, string(body)}
 }
 
-func (s *shop) expectStatus(n *lab.Node, path string, want int, lines ...string) answer {
+func (s *shop) expectStatus(n *lab.Node, path string, want int, headers ...string) response {
 	s.T.Helper()
-	a := s.ask(n, path, lines...)
+	a := s.get(n, path, headers...)
 	if a.status != want {
 		s.T.Errorf("%s%s: status %d, want %d: %.80q", n.Name, path, a.status, want, a.body)
 	}
@@ -138,25 +138,25 @@ func (s *shop) expectStatus(n *lab.Node, path string, want int, lines ...string)
 func (s *shop) awaitStatus(n *lab.Node, path string, want int) {
 	s.T.Helper()
 	lab.Eventually(s.T, 40*time.Second, func() error {
-		if a := s.ask(n, path); a.status != want {
+		if a := s.get(n, path); a.status != want {
 			return fmt.Errorf("%s%s: status %d, want %d: %.80q", n.Name, path, a.status, want, a.body)
 		}
 		return nil
 	})
 }
 
-// expectScripts checks that a server has the lazy script of each version, at once.
+// expectScripts checks, without retrying, that a server serves the lazy script of each version.
 func (s *shop) expectScripts(n *lab.Node, versions ...string) {
 	s.T.Helper()
 	for _, v := range versions {
-		a := s.ask(n, scriptOf("cart", v))
+		a := s.get(n, scriptURL("cart", v))
 		if a.status != http.StatusOK || a.body != "// cart "+v || !strings.HasPrefix(a.header.Get("Content-Type"), "text/javascript") {
 			s.T.Errorf("%s, the script of version %s: %+v", n.Name, v, a)
 		}
 	}
 }
 
-// startFetching has four clients for each server expect the scripts of some versions without a pause.
+// startFetching runs expectScripts in a loop, with four clients per server, until stop is called.
 func (s *shop) startFetching(versions ...string) (stop func()) {
 	ctx, cancel := context.WithCancel(s.T.Context())
 	var clients sync.WaitGroup

@@ -33,11 +33,11 @@ func (s *shop) newBrowser(seed int) *browser {
 	return &browser{shop: s, random: rand.New(rand.NewPCG(55, uint64(seed)))}
 }
 
-func (b *browser) get(path string, lines ...string) answer {
+func (b *browser) get(path string, headers ...string) response {
 	if b.cookie != "" {
-		lines = append(lines, "Cookie: "+b.cookie)
+		headers = append(headers, "Cookie: "+b.cookie)
 	}
-	a := b.shop.ask(b.shop.nodes[b.random.IntN(len(b.shop.nodes))], path, lines...)
+	a := b.shop.get(b.shop.nodes[b.random.IntN(len(b.shop.nodes))], path, headers...)
 	if set := a.header.Get("Set-Cookie"); set != "" {
 		b.cookie, _, _ = strings.Cut(set, ";")
 		if caching := a.header.Get("Cache-Control"); !strings.Contains(caching, "private") {
@@ -47,7 +47,7 @@ func (b *browser) get(path string, lines ...string) answer {
 	return a
 }
 
-// visit loads the page and its scripts, each after the pause of a reader, and returns the page's version.
+// visit loads the page and its scripts, pausing between the scripts, and returns the page's version.
 func (b *browser) visit(pause time.Duration) (string, error) {
 	page := b.get("/", "Accept: text/html")
 	title := pageTitle.FindStringSubmatch(page.body)
@@ -63,17 +63,17 @@ func (b *browser) visit(pause time.Duration) (string, error) {
 	return title[1], nil
 }
 
-// startVisitors begins ten visits a second. stop returns how many have seen each version.
+// startVisitors starts ten visits per second. stop returns the number of visits per version.
 func startVisitors(s *shop) (visits *atomic.Int64, stop func() map[string]int) {
 	ctx, cancel := context.WithCancel(s.T.Context())
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	var mu sync.Mutex
 	seen := make(map[string]int)
 	visits = new(atomic.Int64)
-	all.Go(func() {
+	wg.Go(func() {
 		for i, tick := 0, time.Tick(100*time.Millisecond); ctx.Err() == nil; i++ {
 			<-tick
-			all.Go(func() {
+			wg.Go(func() {
 				version, err := s.newBrowser(i).visit(time.Duration(i%4) * time.Second)
 				if visits.Add(1); err != nil {
 					s.T.Errorf("visit %d at %s: %v", i, time.Now().Format(time.TimeOnly), err)
@@ -86,14 +86,15 @@ func startVisitors(s *shop) (visits *atomic.Int64, stop func() map[string]int) {
 	})
 	stop = func() map[string]int {
 		cancel()
-		all.Wait()
+		wg.Wait()
 		return seen
 	}
 	s.T.Cleanup(func() { stop() })
 	return visits, stop
 }
 
-// In CI this is one round. At full size, rounds go on until there were 3,000 visits.
+// No page visit breaks during deploys, canaries, rollbacks and refused releases. CI runs one round; the full suite repeats until 3,000
+// visits.
 func TestNoVisitBreaks(t *testing.T) {
 	lab.Beside(t)
 	for name, keys := range map[string]string{"program": programKeys, "root": rootKeys} {
@@ -131,15 +132,15 @@ func TestNoVisitBreaks(t *testing.T) {
 	}
 }
 
-// provokeRefusal calls the API that a canary fails, and succeeds when the cluster has taken that canary back everywhere.
+// provokeRefusal calls the API that fails in the canary. It returns nil once the canary is rolled back on all servers.
 func provokeRefusal(s *shop) error {
 	for range 20 {
-		s.ask(s.N, "/api/orders")
+		s.get(s.N, "/api/orders")
 	}
 	versions, err := suite.Versions(s.N)
 	releases := make(map[uint64]int)
-	for _, ofServer := range versions {
-		maps.Copy(releases, ofServer)
+	for _, counts := range versions {
+		maps.Copy(releases, counts)
 	}
 	if err != nil || len(releases) != 1 {
 		return fmt.Errorf("workers of the releases %v run: %w", releases, err)
@@ -151,7 +152,7 @@ func TestBrowserStaysWithOneRelease(t *testing.T) {
 	lab.Beside(t)
 	for _, c := range []struct {
 		name, keys, canary string
-		least, most        int // of 400 browsers; five standard deviations
+		min, max           int // canary users among 400 browsers, within five standard deviations
 	}{
 		{"share", programKeys, "10%", 10, 70},
 		{"server", programKeys, "1", 40, 260},
@@ -162,26 +163,26 @@ func TestBrowserStaysWithOneRelease(t *testing.T) {
 			s := newShop(t, 3, c.keys)
 			s.release("1")
 			s.release("2", "-canary", c.canary)
-			var tried []*browser
+			var onCanary []*browser
 			for i := range 400 {
 				b := s.newBrowser(i)
 				if expectOneRelease(t, b, c.keys != staticKeys) == "2" {
-					tried = append(tried, b)
+					onCanary = append(onCanary, b)
 				}
 			}
-			if t.Logf("%d of 400 browsers have seen the canary", len(tried)); len(tried) < c.least || len(tried) > c.most {
-				t.Fatalf("want %d to %d", c.least, c.most)
+			if t.Logf("%d of 400 browsers have seen the canary", len(onCanary)); len(onCanary) < c.min || len(onCanary) > c.max {
+				t.Fatalf("want %d to %d", c.min, c.max)
 			}
 			s.N.Must("rollback", "shop")
 			s.release("3", "-canary", "1%")
 			again := 0
-			for _, b := range tried {
+			for _, b := range onCanary {
 				if expectOneRelease(t, b, false) != "1" {
 					again++
 				}
 			}
-			if again > len(tried)/2 {
-				t.Errorf("the cookie of the former canary has led %d of %d browsers to the next one", again, len(tried))
+			if again > len(onCanary)/2 {
+				t.Errorf("the cookie of the former canary has led %d of %d browsers to the next one", again, len(onCanary))
 			}
 		})
 	}
@@ -211,7 +212,7 @@ func TestTabFromBeforeTheCanaryStaysWithOneRelease(t *testing.T) {
 	tab, byTab, byProgram := s.newBrowser(1), make(map[string]bool), make(map[string]bool)
 	for range 40 {
 		byTab[tab.get("/api/version", "Sec-Fetch-Dest: empty").body] = true
-		a := s.ask(s.N, "/api/version")
+		a := s.get(s.N, "/api/version")
 		if byProgram[a.body] = true; a.header.Get("Set-Cookie") != "" {
 			t.Fatal("a client that is no browser has got a cookie")
 		}
@@ -221,13 +222,13 @@ func TestTabFromBeforeTheCanaryStaysWithOneRelease(t *testing.T) {
 	}
 }
 
-// Each server has the script, so the one that sends it says nothing about the tab's release.
+// A script response sets no release cookie: every server has the script, so the sender does not reveal the tab's release.
 func TestScriptPinsNoTabToARelease(t *testing.T) {
 	s := newShop(t, 2, rootKeys)
 	s.release("1")
 	s.release("2", "-canary", "10%")
 	for _, n := range s.nodes {
-		if a := s.expectStatus(n, scriptOf("cart", "1"), http.StatusOK, "Sec-Fetch-Dest: script"); a.header.Get("Set-Cookie") != "" {
+		if a := s.expectStatus(n, scriptURL("cart", "1"), http.StatusOK, "Sec-Fetch-Dest: script"); a.header.Get("Set-Cookie") != "" {
 			t.Errorf("%s: %v", n.Name, a.header)
 		}
 	}

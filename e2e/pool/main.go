@@ -22,10 +22,10 @@ import (
 )
 
 type options struct {
-	pattern string
-	size    int
-	timeout time.Duration
-	times   string
+	pattern   string
+	size      int
+	timeout   time.Duration
+	timesFile string
 }
 
 func main() {
@@ -33,7 +33,7 @@ func main() {
 	flag.StringVar(&o.pattern, "run", ".", "run the tests whose name matches")
 	flag.IntVar(&o.size, "size", 0, "tests at a time in the pool (default: two for each core, or one on a busy machine)")
 	flag.DurationVar(&o.timeout, "timeout", 10*time.Minute, "limit for each test")
-	flag.StringVar(&o.times, "times", "bin/times.txt", "file with the time of each test; the former run's times set the order")
+	flag.StringVar(&o.timesFile, "times", "bin/times.txt", "file with the time of each test; the former run's times set the order")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o, flag.Args())
@@ -74,10 +74,11 @@ func run(ctx context.Context, o options, suites []string) error {
 	runPool(ctx, pooled, o, r)
 	fmt.Printf("built in %.0f s; %d tests alone in %.0f s; %d tests, %d at a time, in %.0f s\n", built.Sub(begun).Seconds(),
 		len(tests)-len(pooled), aloneEnded.Sub(built).Seconds(), len(pooled), o.size, time.Since(aloneEnded).Seconds())
-	return errors.Join(context.Cause(ctx), r.writeTimes(o.times), r.summarize())
+	return errors.Join(context.Cause(ctx), r.writeTimes(o.timesFile), r.summarize())
 }
 
-// buildAll builds the suites and their programs, and returns the folder. The tests could not fetch a module from their namespaces.
+// buildAll builds the suites and their programs in advance, because tests cannot fetch modules from their namespaces. It returns the
+// folder.
 func buildAll(ctx context.Context, suites []string) (string, error) {
 	dir, err := binaries.Folder()
 	if err != nil {
@@ -103,7 +104,7 @@ func buildAll(ctx context.Context, suites []string) (string, error) {
 	return dir, builds.Wait()
 }
 
-// runAlone starts each test by itself. One that calls lab.Beside ends at once, and is returned for the pool.
+// runAlone starts the tests one by one. A test that calls lab.Beside skips at once, and is returned for the pool.
 func runAlone(ctx context.Context, tests []test, o options, r *report) (pooled []test) {
 	for _, t := range tests {
 		if ctx.Err() != nil {
@@ -120,8 +121,8 @@ func runAlone(ctx context.Context, tests []test, o options, r *report) (pooled [
 
 // runPool begins with the longest tests, so that none runs alone at the end.
 func runPool(ctx context.Context, tests []test, o options, r *report) {
-	former := readTimes(o.times)
-	slices.SortStableFunc(tests, func(a, b test) int { return cmp.Compare(former[b.String()], former[a.String()]) })
+	previous := readTimes(o.timesFile)
+	slices.SortStableFunc(tests, func(a, b test) int { return cmp.Compare(previous[b.String()], previous[a.String()]) })
 	var pool errgroup.Group
 	pool.SetLimit(o.size)
 	for _, t := range tests {

@@ -42,7 +42,7 @@ func TestOnlyAVerdictWithExitCodeZeroPasses(t *testing.T) {
 
 func TestEachTestRunsOnceAndTheLongestOfThePoolFirst(t *testing.T) {
 	dir := t.TempDir()
-	notes, o := filepath.Join(dir, "notes"), options{size: 1, timeout: time.Minute, times: filepath.Join(dir, "times")}
+	notes, o := filepath.Join(dir, "notes"), options{size: 1, timeout: time.Minute, timesFile: filepath.Join(dir, "times")}
 	body := func(name string) string {
 		return "echo " + name + " >>" + notes + "; echo '--- PASS: " + name + " (0.00s)'"
 	}
@@ -52,8 +52,8 @@ func TestEachTestRunsOnceAndTheLongestOfThePoolFirst(t *testing.T) {
 			body(name)
 	}
 	tests := []test{newTest(t, "Short", beside("Short")), newTest(t, "Long", beside("Long")), newTest(t, "Timed", body("Timed"))}
-	former := &report{results: []result{{test: tests[0], wall: time.Second}, {test: tests[1], wall: 100 * time.Second}}}
-	if err := former.writeTimes(o.times); err != nil {
+	previous := &report{results: []result{{test: tests[0], wall: time.Second}, {test: tests[1], wall: 100 * time.Second}}}
+	if err := previous.writeTimes(o.timesFile); err != nil {
 		t.Fatal(err)
 	}
 	r := &report{out: io.Discard}

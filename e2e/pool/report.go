@@ -67,9 +67,9 @@ func (r *report) writeTimes(path string) error {
 	return os.WriteFile(path, text, 0o644)
 }
 
-// readTimes returns the seconds that each test took in the former run.
+// readTimes returns the seconds that each test took in the previous run.
 func readTimes(path string) map[string]float64 {
-	text, _ := os.ReadFile(path) // without it the order is that of the suites
+	text, _ := os.ReadFile(path) // without the file, tests run in suite order
 	times := make(map[string]float64)
 	for line := range strings.Lines(string(text)) {
 		var wall, cpu float64

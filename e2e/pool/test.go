@@ -27,7 +27,7 @@ type result struct {
 	test
 	output    []byte
 	err       error
-	wall, cpu time.Duration // cpu has the processes that the test waited for
+	wall, cpu time.Duration // cpu includes the child processes that the test waited for
 }
 
 // listTests asks the suites' binaries in dir for their tests. Fuzz targets and examples count, as they do for go test.

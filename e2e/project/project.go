@@ -14,12 +14,12 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// Project is a folder with an app file. Its server.js answers with the version and the variable GREETING, and stores an upload at /write.
-// Its migrate.sh notes each run, and can be held.
+// Project is a folder with an app file. Its server.js responds with the version and the variable GREETING, and stores an upload at /write.
+// Its migrate.sh records each run, and can be blocked with HoldStep.
 type Project struct {
 	suite.Shop
 	Lab   *lab.Lab
-	Notes string // Notes is a folder outside the project.
+	Notes string // folder outside the project, where runs and starts are recorded
 }
 
 // New writes a project in version 1. apps are the entries of its app file, in YAML.
@@ -49,7 +49,7 @@ while [ -e %[1]s/hold ]; do sleep 0.05; done
 	return p
 }
 
-// Migration is the entry of the project's step.
+// Migration is the app file entry of the project's step (an app that runs once during a deploy).
 const Migration = "name: migrate, script: migrate.sh, total: 1, autorestart: false"
 
 // Apps writes the app file.
@@ -65,10 +65,10 @@ func (p *Project) Release(version string, code int, args ...string) lab.Result {
 	return p.Deploy(code, args...)
 }
 
-// Noted returns the words of runs or of starts.
-func (p *Project) Noted(what string) []string {
+// Recorded returns the entries of the record "runs" (migrations) or "starts" (workers).
+func (p *Project) Recorded(name string) []string {
 	p.T.Helper()
-	text, err := os.ReadFile(filepath.Join(p.Notes, what))
+	text, err := os.ReadFile(filepath.Join(p.Notes, name))
 	if err != nil {
 		p.T.Fatal(err)
 	}
@@ -78,7 +78,7 @@ func (p *Project) Noted(what string) []string {
 // ExpectRuns checks the versions in which the migration has run.
 func (p *Project) ExpectRuns(want string) {
 	p.T.Helper()
-	if got := strings.Join(p.Noted("runs"), " "); got != want {
+	if got := strings.Join(p.Recorded("runs"), " "); got != want {
 		p.T.Errorf("the migration has run in %q, want %q", got, want)
 	}
 }
@@ -97,27 +97,27 @@ func (p *Project) HoldStep() (release func()) {
 func (p *Project) AwaitRun(version string) {
 	p.T.Helper()
 	lab.Eventually(p.T, 30*time.Second, func() error {
-		if runs := p.Noted("runs"); len(runs) == 0 || runs[len(runs)-1] != version {
+		if runs := p.Recorded("runs"); len(runs) == 0 || runs[len(runs)-1] != version {
 			return fmt.Errorf("the migration has run in %v", runs)
 		}
 		return nil
 	})
 }
 
-// Answer asks the project's server at a port.
-func (p *Project) Answer(port int, path string) (string, error) {
+// Get requests a path from the project's server and returns the body.
+func (p *Project) Get(port int, path string) (string, error) {
 	return traffic.AskSite(p.T.Context(), p.Lab, p.N.URL(port, path), "any.test")
 }
 
-// ExpectAnswer checks an answer at once.
+// ExpectAnswer checks a response body, without retrying.
 func (p *Project) ExpectAnswer(port int, path, want string) {
 	p.T.Helper()
-	if got, err := p.Answer(port, path); got != want {
+	if got, err := p.Get(port, path); got != want {
 		p.T.Errorf("port %d answers %q, %v; want %q", port, got, err, want)
 	}
 }
 
-// ExpectText checks that a verb has printed some texts.
+// ExpectText checks that a command's output contains all the texts.
 func ExpectText(t *testing.T, r lab.Result, texts ...string) {
 	t.Helper()
 	for _, text := range texts {

@@ -6,17 +6,16 @@ import (
 	"meshnode/node/api"
 )
 
-// float gives the cluster two floating addresses.
-func (w *world) float() error {
+func (w *world) setFloatingIPs() error {
 	if !w.lab.Spaces() {
 		return nil
 	}
-	w.idle += 3 // a packet socket for each, and one netlink socket
-	return w.verb(w.nodes["h1"], "set", "address="+w.lab.SpareIP(0)+","+w.lab.SpareIP(1))
+	w.baseFDs += 3 // a packet socket for each, and one netlink socket
+	return w.runCLI(w.nodes["h1"], "set", "address="+w.lab.SpareIP(0)+","+w.lab.SpareIP(1))
 }
 
-// floats checks that each floating address is on the server that status names, and on no other.
-func (w *world) floats(s api.Status) error {
+// checkFloatingIPs checks that each floating address is on the server that status names, and on no other.
+func (w *world) checkFloatingIPs(s api.Status) error {
 	if w.lab.Spaces() && len(s.Addresses) != 2 {
 		return fmt.Errorf("the floating addresses are %+v, want two", s.Addresses)
 	}

@@ -10,23 +10,23 @@ import (
 	"testing"
 )
 
-// attempt is a run whose failure is an answer, and not the end of the test that wants it.
+// attempt is a testing.TB that records a run's failure instead of failing the enclosing test.
 type attempt struct {
 	testing.TB
 	dirs []string
 
 	mu      sync.Mutex
-	said    strings.Builder
+	output  strings.Builder
 	failed  error
 	cleanup []func()
 }
 
-// try carries out steps on servers of their own, and returns the steps up to the first failed check, that check, and what the servers said.
-func try(t testing.TB, steps []Step) (taken []Step, said string, failed error) {
+// trySteps runs steps on new servers. It returns the steps up to the first failure, the servers' output, and the failure.
+func trySteps(t testing.TB, steps []Step) (taken []Step, output string, failed error) {
 	a := &attempt{TB: t}
-	over := make(chan struct{})
+	finished := make(chan struct{})
 	go func() { // Fatal ends the goroutine, not the test
-		defer close(over)
+		defer close(finished)
 		defer a.clean()
 		n, err := run(a, steps)
 		taken = steps[:n]
@@ -34,8 +34,8 @@ func try(t testing.TB, steps []Step) (taken []Step, said string, failed error) {
 			a.Error(err)
 		}
 	}()
-	<-over
-	return taken, a.said.String(), a.failed
+	<-finished
+	return taken, a.output.String(), a.failed
 }
 
 func (a *attempt) clean() {
@@ -50,7 +50,7 @@ func (a *attempt) clean() {
 // Cleanup implements testing.TB.
 func (a *attempt) Cleanup(f func()) { a.cleanup = append(a.cleanup, f) }
 
-// TempDir implements testing.TB. The folder goes with the attempt: there may be many.
+// TempDir implements testing.TB. The folder is removed with the attempt, because a test may make many attempts.
 func (a *attempt) TempDir() string {
 	dir, err := os.MkdirTemp("", "meshnode-random-")
 	if err != nil {
@@ -67,7 +67,7 @@ func (a *attempt) Failed() bool {
 	return a.failed != nil
 }
 
-// Log implements testing.TB. A line is shown at once, so that one can follow the steps; what has more is the output of a server, and kept.
+// Log implements testing.TB. Single lines are logged at once to show progress. Longer text is server output, and is buffered.
 func (a *attempt) Log(args ...any) {
 	text := strings.TrimSuffix(fmt.Sprintln(args...), "\n")
 	if !strings.Contains(text, "\n") {
@@ -76,7 +76,7 @@ func (a *attempt) Log(args ...any) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.said.WriteString(text + "\n")
+	a.output.WriteString(text + "\n")
 }
 
 // Logf implements testing.TB.

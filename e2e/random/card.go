@@ -9,17 +9,17 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// Files of the certificate that a site has, and that its clients show too.
+// Files of the certificate that serves as both the site's and its clients' certificate.
 const (
-	cardFile    = "cert.pem"
-	cardKeyFile = "key.pem"
+	certFile    = "cert.pem"
+	certKeyFile = "key.pem"
 )
 
-// newCard writes a certificate for a site, which is its own authority, and returns what its clients need.
-func newCard(t testing.TB, dir, name string) *tls.Config {
+// newMutualTLS writes a self-signed certificate for a site and returns the TLS configuration for its clients.
+func newMutualTLS(t testing.TB, dir, name string) *tls.Config {
 	t.Helper()
 	roots := lab.SelfSignedFor(t, 90*24*time.Hour, dir, name)
-	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, cardFile), filepath.Join(dir, cardKeyFile))
+	pair, err := tls.LoadX509KeyPair(filepath.Join(dir, certFile), filepath.Join(dir, certKeyFile))
 	if err != nil {
 		t.Fatal(err)
 	}

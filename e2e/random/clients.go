@@ -14,140 +14,143 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// traffic is a kind of clients.
-type traffic string
+type clientKind string
 
 const (
-	requests    traffic = "request"  // HTTP on new connections, also with answers that take their time
-	repeated    traffic = "repeated" // the same on connections that are kept: for apps whose clients are asked to leave before a worker ends
-	multiplexed traffic = "http2"    // the same over HTTP/2
-	files       traffic = "file"     // HTTP for a file that the servers themselves answer with
-	faithful    traffic = "faithful" // HTTP with the cookie that keeps a client on its worker
-	streams     traffic = "stream"   // upgraded connections that last
-	guarded     traffic = "guarded"  // HTTP for what an app file redirects, changes and keeps closed
-	carded      traffic = "carded"   // HTTPS, with a certificate that the site asks for
-	announced   traffic = "header"   // HTTP behind a header of the PROXY protocol, as a load balancer in front writes it
-	datagrams   traffic = "datagram" // UDP, sent again until there is an answer
+	plainHTTP   clientKind = "request"  // HTTP on new connections, with fast and slow responses
+	keepAlive   clientKind = "repeated" // the same with keep-alive, for apps whose clients are asked to disconnect before a worker exits
+	multiplexed clientKind = "http2"    // the same over HTTP/2
+	staticFile  clientKind = "file"     // HTTP for a fixed file
+	sticky      clientKind = "faithful" // HTTP with a sticky-session cookie
+	streams     clientKind = "stream"   // long-lived upgraded connections
+	guarded     clientKind = "guarded"  // HTTP for paths with redirects, header rules or access rules
+	mutualTLS   clientKind = "carded"   // HTTPS with a client certificate
+	proxyProto  clientKind = "header"   // HTTP after a PROXY protocol header
+	datagrams   clientKind = "datagram" // UDP with retries
 )
 
-// patience is how long a client waits for its answer: the manual lets a connection wait for a minute while the only worker of an app is replaced.
-const patience = 65 * time.Second
+// clientTimeout exceeds the minute that, by the manual, a connection may wait while an app's only worker is replaced.
+const clientTimeout = 65 * time.Second
 
-// life is how long a client keeps a connection. That is longer than most operations take, and a former binary carries it until its end.
-const life = 8 * time.Second
+// connLifetime is how long a client keeps a connection. It outlasts most operations, so after an upgrade the previous binary has
+// connections to finish.
+const connLifetime = 8 * time.Second
 
-// loss is something that a client did not get.
+// loss is a failed request or a broken connection.
 type loss struct {
 	app, server  string
-	by           traffic
+	kind         clientKind
 	begun, ended time.Time
-	what         string
+	reason       string
 }
 
-// lasting reports whether the client wanted to keep its worker, which ends with that worker or its server.
-func (l loss) lasting() bool { return l.by == streams || l.by == faithful }
+// isBoundToWorker reports whether the client depended on one worker, and so cannot outlast that worker or its server.
+func (l loss) isBoundToWorker() bool { return l.kind == streams || l.kind == sticky }
 
 func (l loss) String() string {
-	return fmt.Sprintf("%s: %s to %s at %s, after %s: %s", l.app, l.by, l.server, l.begun.UTC().Format("15:04:05.000"), l.ended.Sub(l.begun).Round(time.Millisecond), l.what)
+	return fmt.Sprintf("%s: %s to %s at %s, after %s: %s", l.app, l.kind, l.server, l.begun.UTC().Format("15:04:05.000"),
+		l.ended.Sub(l.begun).Round(time.Millisecond), l.reason)
 }
 
-// clients are all clients of the apps, and what they have counted.
+// clients runs the clients of all apps and counts their results.
 type clients struct {
 	lab   *lab.Lab
 	addrs map[string]string // by server
-	over  context.Context   // over ends when no client is to come any more.
+	ctx   context.Context   // canceled to stop all clients
 	stop  context.CancelFunc
 	loops sync.WaitGroup
 
-	mu      sync.Mutex
-	open    []string            // open are the servers that get new connections.
-	version map[string][]string // version holds the versions that apps may answer with; apps that are not there are not asked.
-	unsent  int                 // unsent is the number of requests that were begun and are not sent yet (count).
-	sent    map[traffic]int
-	moved   int // moved is how often a client with a cookie came to another worker (count).
-	lost    []loss
+	mu       sync.Mutex
+	open     []string            // servers that get new connections
+	versions map[string][]string // acceptable versions by app; unlisted apps get no requests
+	unsent   int                 // requests begun but not yet sent
+	sent     map[clientKind]int
+	moved    int // how often a sticky client reached a different worker
+	lost     []loss
 }
 
-// startClients has clients come to every door of every feature, once follow has told them where to.
-func startClients(l *lab.Lab, addrs map[string]string, card *tls.Config) *clients {
-	c := &clients{lab: l, addrs: addrs, sent: make(map[traffic]int)}
-	c.over, c.stop = context.WithCancel(context.Background())
+// startClients starts clients for every endpoint of every feature. They are idle until setTargets is called.
+func startClients(l *lab.Lab, addrs map[string]string, tlsConfig *tls.Config) *clients {
+	c := &clients{lab: l, addrs: addrs, sent: make(map[clientKind]int)}
+	c.ctx, c.stop = context.WithCancel(context.Background())
 	for _, f := range features() {
-		for _, d := range f.doors {
-			switch d.by {
-			case requests, repeated, files, faithful:
-				c.loop(f, d, c.client(d.by != repeated), 0)
-				c.loop(f, d, c.client(d.by != repeated), long)
+		for _, e := range f.endpoints {
+			switch e.kind {
+			case plainHTTP, keepAlive, staticFile, sticky:
+				c.loop(f, e, c.newClient(e.kind != keepAlive), 0)
+				c.loop(f, e, c.newClient(e.kind != keepAlive), slowResponse)
 			case multiplexed:
-				client := lab.OverHTTP2(c.client(false))
-				c.loop(f, d, client, 0)
-				c.loop(f, d, client, long)
+				client := lab.OverHTTP2(c.newClient(false))
+				c.loop(f, e, client, 0)
+				c.loop(f, e, client, slowResponse)
 			case guarded:
-				client := c.client(true)
+				client := c.newClient(true)
 				client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-				c.loop(f, d, client, 0)
-			case carded:
-				client := c.client(true)
-				client.Transport.(*http.Transport).TLSClientConfig = card
-				c.loop(f, d, client, 0)
+				c.loop(f, e, client, 0)
+			case mutualTLS:
+				client := c.newClient(true)
+				client.Transport.(*http.Transport).TLSClientConfig = tlsConfig
+				c.loop(f, e, client, 0)
 			default:
-				c.loop(f, d, nil, 0)
+				c.loop(f, e, nil, 0)
 			}
 		}
 	}
 	return c
 }
 
-// visit is one client's use of a door.
+// visit is one request or connection of a client to an endpoint.
 type visit struct {
-	all    *clients
-	app    string
-	to     door
-	client *http.Client  // client asks; nil = the door is for others.
-	lasts  time.Duration // lasts is how long the answer takes.
-	server string
-	known  *session
-	may    []string // may are the versions with which the app could answer at the beginning.
-	sent   func()   // sent is called when the request is on its way, or will never be.
+	clients  *clients
+	app      string
+	to       endpoint
+	client   *http.Client  // nil for clients that use raw connections
+	delay    time.Duration // how long the worker takes to respond
+	server   string
+	session  *session
+	versions []string // acceptable when the visit began
+	markSent func()   // called once the request is sent or has failed
 }
 
-// loop has a client come again and again, each time to some server, until the end.
-func (c *clients) loop(f feature, d door, client *http.Client, lasts time.Duration) {
-	use := map[traffic]func(visit) error{requests: request, repeated: request, multiplexed: request, files: file, faithful: stays, carded: request, guarded: rules, announced: behind, streams: stream, datagrams: datagram}[d.by]
-	renewed, known := time.Now(), &session{}
+// loop starts a client that visits the endpoint on random servers until the clients are closed.
+func (c *clients) loop(f feature, e endpoint, client *http.Client, delay time.Duration) {
+	use := map[clientKind]func(visit) error{plainHTTP: visitHTTP, keepAlive: visitHTTP, multiplexed: visitHTTP, staticFile: visitFile,
+		sticky: visitSticky, mutualTLS: visitHTTP, guarded: visitGuarded, proxyProto: visitProxyProto, streams: visitStream,
+		datagrams: visitUDP}[e.kind]
+	renewed, sess := time.Now(), &session{}
 	c.loops.Go(func() {
 		if client != nil {
 			defer client.CloseIdleConnections()
 		}
-		for c.over.Err() == nil {
+		for c.ctx.Err() == nil {
 			time.Sleep(time.Duration(100+rand.IntN(200)) * time.Millisecond)
-			if client != nil && time.Since(renewed) > life {
+			if client != nil && time.Since(renewed) > connLifetime {
 				client.CloseIdleConnections()
 				renewed = time.Now()
 			}
-			v := visit{all: c, app: f.name, to: d, client: client, lasts: lasts, known: known}
+			v := visit{clients: c, app: f.name, to: e, client: client, delay: delay, session: sess}
 			if !c.begin(&v) {
 				continue
 			}
 			begun := time.Now()
 			err := use(v)
-			v.sent()
+			v.markSent()
 			c.end(v, begun, err)
 		}
 	})
 }
 
-// begin chooses a server, if the app is to be asked now.
+// begin picks a server for v. It returns false if the app should get no requests at present.
 func (c *clients) begin(v *visit) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.version[v.app]) == 0 || len(c.open) == 0 {
+	if len(c.versions[v.app]) == 0 || len(c.open) == 0 {
 		return false
 	}
 	c.unsent++
 	v.server = c.open[rand.IntN(len(c.open))]
-	v.may = c.version[v.app]
-	v.sent = sync.OnceFunc(func() {
+	v.versions = c.versions[v.app]
+	v.markSent = sync.OnceFunc(func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.unsent--
@@ -158,21 +161,21 @@ func (c *clients) begin(v *visit) bool {
 func (c *clients) end(v visit, begun time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sent[v.to.by]++
-	if errors.Is(err, errMoved) { // that costs a session, and no request: servers pass over a worker that is silent for 0.3 s, which on a busy machine all are now and then
+	c.sent[v.to.kind]++
+	if errors.Is(err, errMoved) { // not a loss: nodes skip a worker that is silent for 0.3 s, which is common on a busy machine
 		c.moved++
 		return
 	}
 	if err != nil {
-		c.lost = append(c.lost, loss{app: v.app, server: v.server, by: v.to.by, begun: begun, ended: time.Now(), what: err.Error()})
+		c.lost = append(c.lost, loss{app: v.app, server: v.server, kind: v.to.kind, begun: begun, ended: time.Now(), reason: err.Error()})
 	}
 }
 
-// follow tells clients what there is from now on: the servers that are up in all the states, and the apps that serve in all of them, in the version of any. It
-// returns when what was begun before has been sent.
-func (c *clients) follow(states ...*state) {
+// setTargets restricts clients to the servers that are up and the apps that serve in all the given states, and accepts the app versions of
+// any of them. It returns once all requests already begun have been sent.
+func (c *clients) setTargets(states ...*state) {
 	c.mu.Lock()
-	c.open, c.version = nil, make(map[string][]string)
+	c.open, c.versions = nil, make(map[string][]string)
 	for _, name := range states[0].up() {
 		if !slices.ContainsFunc(states, func(s *state) bool { return s.servers[name] != up }) {
 			c.open = append(c.open, name)
@@ -181,19 +184,19 @@ func (c *clients) follow(states ...*state) {
 	for _, name := range states[0].serving() {
 		for _, s := range states {
 			if !slices.Contains(s.serving(), name) {
-				delete(c.version, name)
+				delete(c.versions, name)
 				break
 			}
-			c.version[name] = append(c.version[name], s.apps[name].version)
+			c.versions[name] = append(c.versions[name], s.apps[name].version)
 		}
 	}
 	c.mu.Unlock()
-	c.settle()
+	c.awaitSent()
 }
 
-// settle waits until what was begun has been sent.
-func (c *clients) settle() {
-	for over := time.Now().Add(patience); time.Now().Before(over); time.Sleep(10 * time.Millisecond) {
+// awaitSent waits until all requests already begun have been sent.
+func (c *clients) awaitSent() {
+	for deadline := time.Now().Add(clientTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		c.mu.Lock()
 		unsent := c.unsent
 		c.mu.Unlock()
@@ -203,16 +206,16 @@ func (c *clients) settle() {
 	}
 }
 
-// without tells clients to open no new connection to a server.
-func (c *clients) without(server string) {
+// excludeServer stops new connections to a server.
+func (c *clients) excludeServer(server string) {
 	c.mu.Lock()
 	c.open = slices.DeleteFunc(slices.Clone(c.open), func(s string) bool { return s == server })
 	c.mu.Unlock()
-	c.settle()
+	c.awaitSent()
 }
 
-// counted returns what was lost since the last time.
-func (c *clients) counted() []loss {
+// takeLosses returns the losses since the previous call.
+func (c *clients) takeLosses() []loss {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := c.lost
@@ -220,25 +223,24 @@ func (c *clients) counted() []loss {
 	return out
 }
 
-// close ends all clients; answers that they wait for may still come.
+// close stops all clients and waits for their pending responses.
 func (c *clients) close() {
 	c.mu.Lock()
-	c.version = nil
+	c.versions = nil
 	c.mu.Unlock()
 	c.stop()
 	c.loops.Wait()
 }
 
-// client returns an HTTP client with connections of its own.
-func (c *clients) client(newConns bool) *http.Client {
+func (c *clients) newClient(newConns bool) *http.Client {
 	client := c.lab.Client(newConns)
-	client.Timeout = patience
+	client.Timeout = clientTimeout
 	return client
 }
 
-// allowed reports whether a client may be answered with a version: one that was there when it began, or one that has come since.
-func (v visit) allowed(version string) bool {
-	v.all.mu.Lock()
-	defer v.all.mu.Unlock()
-	return slices.Contains(v.may, version) || slices.Contains(v.all.version[v.app], version)
+// acceptsVersion reports whether a version was acceptable when the visit began, or is acceptable at present.
+func (v visit) acceptsVersion(version string) bool {
+	v.clients.mu.Lock()
+	defer v.clients.mu.Unlock()
+	return slices.Contains(v.versions, version) || slices.Contains(v.clients.versions[v.app], version)
 }

@@ -1,12 +1,13 @@
-// Package random tries features in combination: it draws operations and faults from a seed, carries them out on three servers on which every feature of the manual is
-// in use, with clients that count each request, and looks after each one whether all that is promised still holds. What fails is printed as lines that can be
-// replayed, and cut down to the fewest that still fail.
+// Package random tests features in combination. It draws a sequence of steps (operations and faults) from a seed and runs it on three
+// servers that use every feature of the manual, while clients track each request. After each step it checks all invariants. A failing
+// sequence is shrunk to the fewest steps that still fail, and printed in a form that can be replayed.
 //
-// To add a feature, add a row to features in features.go; to add an operation or a fault, one to operations in verbs.go, servers.go or faults.go.
+// To add a feature, add a row to features in features.go. To add an operation or a fault, add a row to the table in verbs.go, servers.go or
+// faults.go.
 //
-// Concurrency: one goroutine carries out the steps; the clients' goroutines meet it only in clients.go.
+// Concurrency: one goroutine runs the steps; it shares state with the clients' goroutines only in clients.go.
 //
-// Read step.go (what is drawn), state.go (what should be), features.go, addresses.go, card.go, external.go, guarded.go, notes.go, operators.go and
-// several.go (single features), operation.go and the tables that it names, clients.go and visits.go (counting), invariants.go, processes.go and
-// leftovers.go (what must hold), world.go (one run), attempt.go and shrink.go (runs again).
+// Read step.go (sequences), state.go (the expected state), features.go, addresses.go, card.go, external.go, guarded.go, notes.go,
+// operators.go and several.go (single features), operation.go and the tables that it names, clients.go and visits.go (clients),
+// invariants.go, processes.go and leftovers.go (checks), world.go (one run), attempt.go and shrink.go (reruns).
 package random

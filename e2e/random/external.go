@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// serveExternal starts the program that apps with connect lead to. It runs beside the clients, outside the cluster.
+// serveExternal starts the upstream for apps with the connect key. It runs in the clients' namespace, outside the cluster.
 func (w *world) serveExternal() {
 	w.t.Helper()
 	host := "127.0.0.1"
@@ -22,7 +22,7 @@ func (w *world) serveExternal() {
 		w.t.Fatal(err)
 	}
 	server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(res http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(res, hello)
+		_, _ = io.WriteString(res, helloText)
 	})}
 	done := make(chan struct{})
 	go func() {

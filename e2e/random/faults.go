@@ -8,56 +8,62 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// healing is how long the others may take until a server's death is agreed on, its workers of a total have started elsewhere (14 s by the manual) and all is well.
-const healing = 45 * time.Second
+// failoverTimeout is the time allowed to agree that a server is dead, restart its workers of apps with a total elsewhere (14 s by the
+// manual) and recover fully.
+const failoverTimeout = 45 * time.Second
 
-// faults are what happens to servers.
+// faults returns the failures that can be injected.
 func faults() []operation {
 	return []operation{
-		{name: "kill-node", often: 2, on: (*state).up, do: killed(func(n *lab.Node) int { return n.Inner() }), then: same, costs: anything, sudden: true, limit: healing},
-		{name: "kill-server", often: 1, on: spare, do: func(w *world, on string, _ *lab.Node) error { w.nodes[on].Kill(); return nil },
-			then: func(s *state, on string) { s.servers[on] = down }, costs: anything, away: true, limit: healing},
-		{name: "kill-worker", often: 2, on: (*state).serving, do: killWorker, then: same, costs: of, sudden: true, limit: healing},
-		{name: "cut-cable", often: 1, on: spare, do: func(w *world, on string, _ *lab.Node) error {
-			w.nodes[on].Cut()
-			time.Sleep(6 * time.Second)
-			w.nodes[on].Mend()
+		{name: "kill-node", weight: 2, targets: (*state).up, do: killProcess(func(n *lab.Node) int { return n.Inner() }), update: noChange,
+			mayLose: anyLoss, interrupts: true, timeout: failoverTimeout},
+		{name: "kill-server", weight: 1, targets: spareServers, do: func(w *world, target string, _ *lab.Node) error {
+			w.nodes[target].Kill()
 			return nil
-		}, then: same, costs: anything, away: true, limit: healing},
-		{name: "pause-node", often: 1, on: spare, do: func(w *world, on string, _ *lab.Node) error {
-			pid := w.nodes[on].Inner()
+		},
+			update: func(s *state, target string) { s.servers[target] = down }, mayLose: anyLoss, outage: true, timeout: failoverTimeout},
+		{name: "kill-worker", weight: 2, targets: (*state).serving, do: killWorker, update: noChange, mayLose: anyOfApp, interrupts: true,
+			timeout: failoverTimeout},
+		{name: "cut-cable", weight: 1, targets: spareServers, do: func(w *world, target string, _ *lab.Node) error {
+			w.nodes[target].Cut()
+			time.Sleep(6 * time.Second)
+			w.nodes[target].Mend()
+			return nil
+		}, update: noChange, mayLose: anyLoss, outage: true, timeout: failoverTimeout},
+		{name: "pause-node", weight: 1, targets: spareServers, do: func(w *world, target string, _ *lab.Node) error {
+			pid := w.nodes[target].Inner()
 			if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 				return err
 			}
 			time.Sleep(3 * time.Second)
 			return syscall.Kill(pid, syscall.SIGCONT)
-		}, then: same, costs: anything, away: true, limit: healing},
+		}, update: noChange, mayLose: anyLoss, outage: true, timeout: failoverTimeout},
 	}
 }
 
-func anything(string, loss) bool { return true }
+func anyLoss(string, loss) bool { return true }
 
-// killed ends one process of a server at once.
-func killed(which func(*lab.Node) int) func(*world, string, *lab.Node) error {
-	return func(w *world, on string, _ *lab.Node) error {
-		pid := which(w.nodes[on])
+// killProcess returns an action that sends SIGKILL to one process of a server.
+func killProcess(pidOf func(*lab.Node) int) func(*world, string, *lab.Node) error {
+	return func(w *world, target string, _ *lab.Node) error {
+		pid := pidOf(w.nodes[target])
 		if pid == 0 {
-			return fmt.Errorf("%s has no such process", on)
+			return fmt.Errorf("%s has no such process", target)
 		}
 		return syscall.Kill(pid, syscall.SIGKILL)
 	}
 }
 
-// killWorker ends the first worker of an app that the server knows.
-func killWorker(w *world, on string, by *lab.Node) error {
-	all, err := by.Workers()
+// killWorker kills the app's first running worker.
+func killWorker(w *world, target string, via *lab.Node) error {
+	all, err := via.Workers()
 	if err != nil {
 		return err
 	}
 	for _, worker := range all {
-		if worker.App == on && worker.PID > 0 {
+		if worker.App == target && worker.PID > 0 {
 			return syscall.Kill(worker.PID, syscall.SIGKILL)
 		}
 	}
-	return nil // a job between two times of the clock
+	return nil // a job between two scheduled runs
 }

@@ -13,35 +13,35 @@ import (
 )
 
 const (
-	confirming = 3 * drain   // confirming is how long all servers may take to say what a verb has waited for: former workers drain, and the clock may replace others meanwhile.
-	calm       = time.Second // calm is how long clients use what is there between two steps.
+	settleTimeout = 3 * drainTimeout // for all servers to show a command's result, despite draining workers and scheduled restarts
+	stepPause     = time.Second      // undisturbed traffic between two steps
 )
 
-// settled waits until everything holds that should in one of the states, and returns that state.
-func (w *world) settled(limit time.Duration, outcomes ...*state) (*state, error) {
+// awaitState waits until all invariants hold for one of the outcomes, and returns that outcome.
+func (w *world) awaitState(limit time.Duration, outcomes ...*state) (*state, error) {
 	for begun := time.Now(); ; time.Sleep(200 * time.Millisecond) {
 		var failed error
-		for _, w.now = range outcomes {
-			if failed = w.holds(); failed == nil && len(outcomes) > 1 {
-				failed = w.configured(outcomes)
+		for _, w.want = range outcomes {
+			if failed = w.checkInvariants(); failed == nil && len(outcomes) > 1 {
+				failed = w.checkVersions(outcomes)
 			}
 			if failed == nil {
-				return w.now, nil
+				return w.want, nil
 			}
 		}
 		if time.Since(begun) > limit {
-			return w.now, failed
+			return w.want, failed
 		}
 	}
 }
 
-// configured tells the states apart that a verb without a clear outcome may have led to: by the versions that the configuration has.
-func (w *world) configured(outcomes []*state) error {
-	for name, want := range w.now.apps {
+// checkVersions checks the configured version of each app on which the outcomes differ, to tell which outcome an interrupted command had.
+func (w *world) checkVersions(outcomes []*state) error {
+	for name, want := range w.want.apps {
 		if !slices.ContainsFunc(outcomes, func(s *state) bool { return s.apps[name].version != want.version }) {
 			continue
 		}
-		r := w.nodes[w.now.up()[0]].Run("describe", name, "-json")
+		r := w.nodes[w.want.up()[0]].Run("describe", name, "-json")
 		var all []struct{ App spec.App }
 		if err := json.Unmarshal([]byte(r.Out), &all); err != nil || len(all) != 1 {
 			return fmt.Errorf("describe %s: exit %d, %w: %s%s", name, r.Code, err, r.Out, r.Err)
@@ -53,13 +53,13 @@ func (w *world) configured(outcomes []*state) error {
 	return nil
 }
 
-// holds returns the first of what does not hold now.
-func (w *world) holds() error {
-	if err := w.notes(); err != nil {
+// checkInvariants returns the first violation of the expected state.
+func (w *world) checkInvariants() error {
+	if err := w.checkSingletons(); err != nil {
 		return err
 	}
 	var first api.Status
-	for i, name := range w.now.running() {
+	for i, name := range w.want.running() {
 		s, err := w.nodes[name].Status()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -67,26 +67,26 @@ func (w *world) holds() error {
 		if i == 0 {
 			first = s
 		} else if s.Index > first.Index { // a job commits every few seconds, and a busy machine needs as long for this loop
-			if first, err = w.nodes[w.now.up()[0]].Status(); err != nil {
-				return fmt.Errorf("%s: %w", w.now.up()[0], err)
+			if first, err = w.nodes[w.want.up()[0]].Status(); err != nil {
+				return fmt.Errorf("%s: %w", w.want.up()[0], err)
 			}
 		}
-		if err := errors.Join(w.agrees(first, s), w.runs(s), w.warns(s), w.floats(s)); err != nil {
+		if err := errors.Join(w.checkAgreement(first, s), w.checkApps(s), w.checkWarnings(s), w.checkFloatingIPs(s)); err != nil {
 			return fmt.Errorf("%s says: %w", name, err)
 		}
 		workers, err := w.nodes[name].Workers()
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		if err := errors.Join(w.staffed(s, workers), w.processes(name, workers)); err != nil {
+		if err := errors.Join(w.checkWorkers(s, workers), w.checkProcesses(name, workers)); err != nil {
 			return fmt.Errorf("%s says: %w", name, err)
 		}
 	}
 	return nil
 }
 
-// agrees compares what a server says of the cluster with what another one says.
-func (w *world) agrees(first, s api.Status) error {
+// checkAgreement compares a server's view of the cluster with the first server's, and with the expected members.
+func (w *world) checkAgreement(first, s api.Status) error {
 	var alive []string
 	for _, m := range s.Members {
 		if m.Status == "alive" {
@@ -101,52 +101,50 @@ func (w *world) agrees(first, s api.Status) error {
 		return fmt.Errorf("leader %q, elsewhere %q, majority %v", s.Leader, first.Leader, s.Quorum)
 	case s.Index != first.Index:
 		return fmt.Errorf("configuration %d, elsewhere %d", s.Index, first.Index)
-	case !slices.Equal(alive, w.now.running()):
-		return fmt.Errorf("%s are alive, want %s", list(alive), list(w.now.running()))
+	case !slices.Equal(alive, w.want.running()):
+		return fmt.Errorf("%s are alive, want %s", joinNames(alive), joinNames(w.want.running()))
 	}
 	return nil
 }
 
-// wanted is the number of workers that an app should have (count).
-func (w *world) wanted(name string) int {
-	a, f := w.now.apps[name], featured(name)
+func (w *world) wantedWorkers(name string) int {
+	a, f := w.want.apps[name], featureOf(name)
 	switch {
 	case a.stopped:
 		return 0
-	case f.once:
+	case f.singleton:
 		return a.workers
 	case f.settings["serves"] != nil: // it stays off the temporary server
-		return a.workers * len(w.now.up())
+		return a.workers * len(w.want.up())
 	default:
-		return a.workers * len(w.now.running())
+		return a.workers * len(w.want.running())
 	}
 }
 
-// runs compares the apps with what they should be.
-func (w *world) runs(s api.Status) error {
+func (w *world) checkApps(s api.Status) error {
 	for _, a := range s.Apps {
-		want, there := w.now.apps[a.App]
-		if !there {
+		want, exists := w.want.apps[a.App]
+		if !exists {
 			return fmt.Errorf("there is an app %s", a.App)
 		}
-		serves := slices.Contains(w.now.serving(), a.App)
+		serves := slices.Contains(w.want.serving(), a.App)
 		switch {
 		case a.Rollout != nil:
 			return fmt.Errorf("%s is being rolled out", a.App)
 		case a.Stopped != want.stopped:
 			return fmt.Errorf("%s: stopped is %v", a.App, a.Stopped)
-		case serves && (a.Workers != w.wanted(a.App) || a.Ready+a.Ended != a.Workers), !serves && a.Ready > 0:
-			return fmt.Errorf("%s has %d workers ready, %d ended, wants %d; right is %d", a.App, a.Ready, a.Ended, a.Workers, w.wanted(a.App))
+		case serves && (a.Workers != w.wantedWorkers(a.App) || a.Ready+a.Ended != a.Workers), !serves && a.Ready > 0:
+			return fmt.Errorf("%s has %d workers ready, %d ended, wants %d; right is %d", a.App, a.Ready, a.Ended, a.Workers,
+				w.wantedWorkers(a.App))
 		}
 	}
-	if len(s.Apps) != len(w.now.apps) {
-		return fmt.Errorf("there are %d apps, want %d", len(s.Apps), len(w.now.apps))
+	if len(s.Apps) != len(w.want.apps) {
+		return fmt.Errorf("there are %d apps, want %d", len(s.Apps), len(w.want.apps))
 	}
 	return nil
 }
 
-// staffed looks at each worker.
-func (w *world) staffed(s api.Status, workers []api.WorkerStatus) error {
+func (w *world) checkWorkers(s api.Status, workers []api.WorkerStatus) error {
 	release, count := make(map[string]uint64), make(map[string]int)
 	for _, a := range s.Apps {
 		release[a.App] = a.Release
@@ -155,48 +153,49 @@ func (w *world) staffed(s api.Status, workers []api.WorkerStatus) error {
 		if !x.Runs() {
 			continue
 		}
-		f := featured(x.App)
+		f := featureOf(x.App)
 		count[x.App]++
 		switch {
 		case x.Release != release[x.App]:
 			return fmt.Errorf("worker %s/%s on %s has release %d, want %d", x.App, x.Worker, x.Node, x.Release, release[x.App])
-		case x.Status != "ready" && f.every == 0:
+		case x.Status != "ready" && f.jobInterval == 0:
 			return fmt.Errorf("worker %s/%s on %s is %s", x.App, x.Worker, x.Node, x.Status)
-		case f.once && x.Node == temporary:
+		case f.singleton && x.Node == temporary:
 			return fmt.Errorf("%s runs on the temporary server", x.App)
-		case f.home != "" && x.Node != f.home:
-			return fmt.Errorf("%s runs on %s, want %s", x.App, x.Node, f.home)
-		case f.renewed > 0 && x.Uptime > (f.renewed+returning).Seconds():
-			return fmt.Errorf("worker %s/%s on %s is %.0f s old, though the clock replaces it every %v", x.App, x.Worker, x.Node, x.Uptime, f.renewed)
+		case f.pinnedTo != "" && x.Node != f.pinnedTo:
+			return fmt.Errorf("%s runs on %s, want %s", x.App, x.Node, f.pinnedTo)
+		case f.restartEvery > 0 && x.Uptime > (f.restartEvery+rejoinTimeout).Seconds():
+			return fmt.Errorf("worker %s/%s on %s is %.0f s old, though the clock replaces it every %v", x.App, x.Worker, x.Node, x.Uptime,
+				f.restartEvery)
 		}
 	}
-	for name := range w.now.apps {
-		if f := featured(name); f.every == 0 && slices.Contains(w.now.serving(), name) && count[name] != w.wanted(name) {
-			return fmt.Errorf("%s has %d workers, want %d", name, count[name], w.wanted(name))
+	for name := range w.want.apps {
+		if f := featureOf(name); f.jobInterval == 0 && slices.Contains(w.want.serving(), name) && count[name] != w.wantedWorkers(name) {
+			return fmt.Errorf("%s has %d workers, want %d", name, count[name], w.wantedWorkers(name))
 		}
 	}
 	return nil
 }
 
-// warns returns warnings that have no cause.
-func (w *world) warns(s api.Status) error {
+// checkWarnings returns an error for a warning that no step explains.
+func (w *world) checkWarnings(s api.Status) error {
 	for _, warning := range s.Warnings {
-		// These outlast the fault before by up to a minute. The clients judge each request themselves.
+		// These warnings outlast a fault by up to a minute, and the clients check every request anyway.
 		aboutRequests := warning.Code == api.FindingSlow || warning.Code == api.FindingFailing
-		if !aboutRequests && !w.caused(warning) {
+		if !aboutRequests && !w.isExplained(warning) {
 			return fmt.Errorf("a warning without a cause: %s", warning.What)
 		}
 	}
 	return nil
 }
 
-// caused reports whether something that has been done explains a warning.
-func (w *world) caused(warning api.Warning) bool {
-	missing := len(w.now.up()) < 3 || len(w.now.are(down)) > 0
+// isExplained reports whether an earlier step explains a warning.
+func (w *world) isExplained(warning api.Warning) bool {
+	missing := len(w.want.up()) < 3 || len(w.want.serversIn(down)) > 0
 	if missing && strings.Contains(warning.What, "is lost, nothing can be changed") {
 		return true
 	}
-	for _, name := range w.now.are(down) {
+	for _, name := range w.want.serversIn(down) {
 		if strings.HasPrefix(warning.What, name+" ") {
 			return true
 		}
@@ -204,44 +203,45 @@ func (w *world) caused(warning api.Warning) bool {
 	if _, rest, found := strings.Cut(warning.What, "which reaches no worker of "); found && warning.Code == "address" {
 		apps, _, _ := strings.Cut(rest, ":")
 		return !slices.ContainsFunc(strings.Split(apps, ", "), func(app string) bool {
-			home := featured(app).home
-			return home == "" || w.now.servers[home] == up
+			home := featureOf(app).pinnedTo
+			return home == "" || w.want.servers[home] == up
 		})
 	}
 	if f := features(); warning.App != "" && slices.ContainsFunc(f, func(f feature) bool { return f.name == warning.App }) {
-		home := featured(warning.App).home
-		if home != "" && w.now.servers[home] != up {
+		home := featureOf(warning.App).pinnedTo
+		if home != "" && w.want.servers[home] != up {
 			return true
 		}
-		return strings.Contains(warning.What, "workers failed") && slices.ContainsFunc(w.past, func(d done) bool {
+		return strings.Contains(warning.What, "workers failed") && slices.ContainsFunc(w.history, func(d stepRecord) bool {
 			return d.Do == "kill-worker" && d.On == warning.App || d.Fault == "kill-worker" && d.At == warning.App
 		})
 	}
 	return false
 }
 
-// unconfirmed reports whether a server has ended what is to run once since a time, because it had heard of no majority for 4 s: the price of never having two workers
-// at once. On a machine that is too busy to hold an election that happens without a fault.
-func (w *world) unconfirmed(since time.Time) bool {
-	return slices.ContainsFunc(w.now.up(), func(name string) bool {
-		return !w.nodes[name].Logged("no majority knows of this server any more", since.Add(-patience/10)).IsZero()
+// lostQuorumSince reports whether a server has stopped its singleton workers after 4 s without contact to a majority, as it must to rule
+// out duplicates. On a machine too busy to hold an election, this happens even without a fault.
+func (w *world) lostQuorumSince(since time.Time) bool {
+	return slices.ContainsFunc(w.want.up(), func(name string) bool {
+		return !w.nodes[name].Logged("no majority knows of this server any more", since.Add(-clientTimeout/10)).IsZero()
 	})
 }
 
-// may reports whether an operation may cost a loss.
-func may(name, on string, l loss) bool {
-	o, _ := named(name)
-	return o.costs != nil && o.costs(on, l)
+// isLossAllowed reports whether the named operation may cause the loss.
+func isLossAllowed(name, target string, l loss) bool {
+	o, _ := findOperation(name)
+	return o.mayLose != nil && o.mayLose(target, l)
 }
 
-// unlost returns what clients have lost that no step may cost.
-func (w *world) unlost() error {
+// checkLosses returns an error for each client loss that no step was allowed to cause.
+func (w *world) checkLosses() error {
 	var out []error
-	for _, l := range w.clients.counted() {
-		excused := slices.ContainsFunc(w.past, func(d done) bool {
-			return d.begun.Before(l.ended) && (d.settled.IsZero() || l.begun.Before(d.settled)) && (may(d.Do, d.On, l) || may(d.Fault, d.At, l))
+	for _, l := range w.clients.takeLosses() {
+		excused := slices.ContainsFunc(w.history, func(d stepRecord) bool {
+			return d.begun.Before(l.ended) && (d.settled.IsZero() || l.begun.Before(d.settled)) &&
+				(isLossAllowed(d.Do, d.On, l) || isLossAllowed(d.Fault, d.At, l))
 		})
-		if !excused && (!featured(l.app).once || !w.unconfirmed(l.begun)) {
+		if !excused && (!featureOf(l.app).singleton || !w.lostQuorumSince(l.begun)) {
 			out = append(out, errors.New(l.String()))
 		}
 	}

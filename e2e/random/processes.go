@@ -12,52 +12,53 @@ import (
 	"meshnode/node/api"
 )
 
-// processes compares what runs on a server with what it says: its keeper, the node, and workers with what they have started.
-func (w *world) processes(name string, workers []api.WorkerStatus) error {
+// checkProcesses checks that a server runs only the keeper (parent process), the node, and the reported workers with their descendants.
+func (w *world) checkProcesses(name string, workers []api.WorkerStatus) error {
 	n := w.nodes[name]
 	running, err := w.lab.Host(slices.Index(w.names, name) + 1).Running()
 	if err != nil {
 		return err
 	}
-	var staff []int
+	var workerPIDs []int
 	for _, x := range workers {
 		if x.Node == name && x.PID > 0 {
-			staff = append(staff, x.PID)
+			workerPIDs = append(workerPIDs, x.PID)
 		}
 	}
 	for _, pid := range running {
-		above := pid
-		for above > 1 && !slices.Contains(staff, above) {
-			above = parent(above)
+		ancestor := pid
+		for ancestor > 1 && !slices.Contains(workerPIDs, ancestor) {
+			ancestor = parentPID(ancestor)
 		}
-		if above <= 1 && pid != n.PID() && pid != n.Inner() && !w.lingers(name, pid) {
-			return fmt.Errorf("process %d on %s is no worker's: %s%s", pid, name, command(pid), connections(n, pid))
+		if ancestor <= 1 && pid != n.PID() && pid != n.Inner() && !w.isPreviousBinary(name, pid) {
+			return fmt.Errorf("process %d on %s is no worker's: %s%s", pid, name, commandLine(pid), listSockets(n, pid))
 		}
 	}
 	return nil
 }
 
-// lingering is how long a former binary may take to carry what crosses it to its end: clients keep a connection for as long as life says, other servers for 30 s.
-const lingering = life + 37*time.Second
+// lingerTimeout is how long the previous binary may take to finish its connections after an upgrade. Clients keep a connection for
+// connLifetime, and peers for 30 s.
+const lingerTimeout = connLifetime + 37*time.Second
 
-// lingers reports whether a process is the former binary of a server that was upgraded lately.
-func (w *world) lingers(name string, pid int) bool {
-	return strings.Contains(command(pid), " -data-dir "+w.nodes[name].Dir+" ") && slices.ContainsFunc(w.past, func(d done) bool {
-		return d.Do == "upgrade" && d.On == name && time.Since(d.begun) < lingering
-	})
+// isPreviousBinary reports whether a process is the old node of a recently upgraded server.
+func (w *world) isPreviousBinary(name string, pid int) bool {
+	return strings.Contains(commandLine(pid), " -data-dir "+w.nodes[name].Dir+" ") &&
+		slices.ContainsFunc(w.history, func(d stepRecord) bool {
+			return d.Do == "upgrade" && d.On == name && time.Since(d.begun) < lingerTimeout
+		})
 }
 
-// gone looks for what a server that has stopped leaves behind.
-func (w *world) gone(name string) error {
+func (w *world) checkNoProcesses(name string) error {
 	running, err := w.lab.Host(slices.Index(w.names, name) + 1).Running()
 	if err == nil && len(running) > 0 {
-		err = fmt.Errorf("%s has stopped, and process %d still runs there: %s", name, running[0], command(running[0]))
+		err = fmt.Errorf("%s has stopped, and process %d still runs there: %s", name, running[0], commandLine(running[0]))
 	}
 	return err
 }
 
-// connections lists the sockets of a process, to show what it waits for.
-func connections(n *lab.Node, pid int) string {
+// listSockets lists the sockets of a process, to show what it waits for.
+func listSockets(n *lab.Node, pid int) string {
 	all, _ := n.Command("ss", "-tnpH").Output()
 	var out strings.Builder
 	for line := range strings.Lines(string(all)) {
@@ -68,7 +69,7 @@ func connections(n *lab.Node, pid int) string {
 	return out.String()
 }
 
-func parent(pid int) int {
+func parentPID(pid int) int {
 	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	var state string
 	var ppid int
@@ -76,19 +77,19 @@ func parent(pid int) int {
 	return ppid
 }
 
-func command(pid int) string {
+func commandLine(pid int) string {
 	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	return strings.ReplaceAll(string(raw), "\x00", " ")
 }
 
-// descriptors lists what a server's node process has open, as the kernel calls them: files by their path, others by their kind.
-func descriptors(n *lab.Node) []string {
+// listDescriptors lists the node process's open descriptors: files by path, others by kind.
+func listDescriptors(n *lab.Node) []string {
 	all, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.Inner()))
 	var out []string
 	for _, link := range all {
-		if what, err := os.Readlink(link); err == nil {
-			what, _, _ = strings.Cut(what, ":[")
-			out = append(out, what)
+		if target, err := os.Readlink(link); err == nil {
+			target, _, _ = strings.Cut(target, ":[")
+			out = append(out, target)
 		}
 	}
 	slices.Sort(out)

@@ -10,16 +10,17 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// deployWithStep deploys an app as one project with a migration, which must run once. With failing, a third app does not start, so that
-// the deployment has to take the app back.
+// deployWithStep returns an action that deploys an app in one project with a migration, which must run exactly once. With failing, a third
+// app fails to start, so the deploy has to roll back.
 func deployWithStep(failing bool) func(*world, string, *lab.Node) error {
-	return func(w *world, on string, by *lab.Node) error {
-		after := w.now.clone()
-		next(after, on)
-		dir, version := filepath.Join(w.dir, on), after.apps[on].version
+	return func(w *world, target string, via *lab.Node) error {
+		after := w.want.clone()
+		bumpVersion(after, target)
+		dir, version := filepath.Join(w.dir, target), after.apps[target].version
 		runs := filepath.Join(w.dir, "migration-"+version)
 		apps := []map[string]any{
-			{"name": "migrate", "script": "./migrate.sh", "total": 1, "autorestart": false}, featured(on).keys(w, after.apps[on]),
+			{"name": "migrate", "script": "./migrate.sh", "total": 1, "autorestart": false},
+			featureOf(target).appEntry(w, after.apps[target]),
 		}
 		if failing {
 			apps = append(apps, map[string]any{"name": "failing", "script": "./fail.sh", "total": 1, "mode": "port", "listen": 8099})
@@ -31,8 +32,8 @@ func deployWithStep(failing bool) func(*world, string, *lab.Node) error {
 		if err != nil {
 			return err
 		}
-		if err = w.verb(by, "deploy", dir); failing {
-			err = refusal(err)
+		if err = w.runCLI(via, "deploy", dir); failing {
+			err = expectRefusal(err)
 		}
 		if err != nil {
 			return err
@@ -40,17 +41,18 @@ func deployWithStep(failing bool) func(*world, string, *lab.Node) error {
 		if noted, err := os.ReadFile(runs); string(noted) != "run\n" {
 			return errors.Join(err, fmt.Errorf("the migration of %s has run %d times", version, strings.Count(string(noted), "\n")))
 		}
-		return w.verb(by, "delete", "migrate")
+		return w.runCLI(via, "delete", "migrate")
 	}
 }
 
 // changeVariable gives an app a variable with a new value, without its file.
-func changeVariable(w *world, on string, by *lab.Node) error {
-	return w.verb(by, "change", "-env", "CHANGED="+w.now.version(), on)
+func changeVariable(w *world, target string, via *lab.Node) error {
+	// changeVariable sets an environment variable to a new value without using the app file.
+	return w.runCLI(via, "change", "-env", "CHANGED="+w.want.version(), target)
 }
 
-// changed: a release of the same files.
-func changed(s *state, on string) {
+// markChanged records a new release of the same files.
+func markChanged(s *state, target string) {
 	s.release++
-	renewed(s, on)
+	markReloaded(s, target)
 }

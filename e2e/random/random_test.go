@@ -15,13 +15,13 @@ func TestDrawnStepsAreReplayed(t *testing.T) {
 	if err != nil || !slices.Equal(steps, read) {
 		t.Errorf("what was written is read as something else: %v", err)
 	}
-	now, seen := begin(), make(map[string]bool)
+	now, seen := initialState(), make(map[string]bool)
 	for i, s := range steps {
-		if !s.possible(now) {
+		if !s.isPossible(now) {
 			t.Fatalf("step %d, %s, is not possible when it comes", i, s)
 		}
-		o, _ := named(s.Do)
-		o.then(now, s.On)
+		o, _ := findOperation(s.Do)
+		o.update(now, s.On)
 		seen[s.Do] = true
 	}
 	for _, o := range operations() {
@@ -37,7 +37,7 @@ func TestDrawnStepsAreReplayed(t *testing.T) {
 }
 
 func TestShrink(t *testing.T) {
-	steps := make([]Step, 40) // all differ, which drawn ones need not
+	steps := make([]Step, 40) // all distinct, unlike drawn steps
 	for i := range steps {
 		steps[i] = Step{Do: "reload", On: strconv.Itoa(i), By: "h1"}
 	}

@@ -7,27 +7,27 @@ import (
 	"testing"
 )
 
-// Check carries out steps. Where something does not hold, it looks for the fewest of them with which that is so, within a number of tries, and reports that sequence.
+// Check runs steps. On failure it spends up to tries further runs on finding the shortest failing sequence, and reports that.
 func Check(t testing.TB, steps []Step, tries int) {
 	t.Helper()
-	taken, said, failed := try(t, steps)
+	taken, output, failed := trySteps(t, steps)
 	if failed == nil {
 		return
 	}
-	t.Logf("%v\n\n%s\nlooking for the fewest steps that fail, at most %d times", failed, said, tries)
-	few := shrink(taken, tries, func(fewer []Step) bool {
-		_, again, err := try(t, fewer)
+	t.Logf("%v\n\n%s\nlooking for the fewest steps that fail, at most %d times", failed, output, tries)
+	shortest := shrink(taken, tries, func(fewer []Step) bool {
+		_, newOutput, err := trySteps(t, fewer)
 		if err != nil {
-			said, failed = again, err
+			output, failed = newOutput, err
 		}
 		t.Logf("%d steps: %v", len(fewer), err)
 		return err != nil
 	})
 	t.Errorf("%v\n\nIt needs these %d steps of %d; to replay them, write them into a file, and: "+
-		"make test-random ARGS=-steps=/path/to/file\n\n%s\n%s", failed, len(few), len(steps), Lines(few), said)
+		"make test-random ARGS=-steps=/path/to/file\n\n%s\n%s", failed, len(shortest), len(steps), Lines(shortest), output)
 }
 
-// Lines are steps as Parse reads them.
+// Lines formats steps in the form that Parse reads.
 func Lines(steps []Step) string {
 	var out strings.Builder
 	for _, s := range steps {
@@ -36,7 +36,8 @@ func Lines(steps []Step) string {
 	return out.String()
 }
 
-// shrink takes steps out as long as the others still fail: first halves, then ever smaller parts, from the beginning, since the last ones are what failed.
+// shrink removes steps as long as the rest still fails: first halves, then ever smaller parts. It starts at the front, because the failure
+// occurred in the last steps.
 func shrink(steps []Step, tries int, fails func([]Step) bool) []Step {
 	for part := len(steps) / 2; part > 0; part /= 2 {
 		for from := 0; from+part <= len(steps) && len(steps) > 1; {

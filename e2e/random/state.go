@@ -6,41 +6,40 @@ import (
 	"slices"
 )
 
-// standing is what a server should be.
-type standing int
+type serverState int
 
 const (
-	out  standing = iota // it has left, or has never joined
-	down                 // it is a member whose processes do not run
+	notMember serverState = iota // has left, or never joined
+	down                         // a member whose processes are not running
 	up
 )
 
-// state is what the steps so far should have led to.
+// state is the expected state of the cluster after the steps so far.
 type state struct {
-	servers map[string]standing
-	apps    map[string]app
-	helped  bool // helped means that the temporary server runs.
-	release int  // release is the number of the last version that was given out.
+	servers      map[string]serverState
+	apps         map[string]app
+	hasTemporary bool // the temporary server is running
+	release      int  // number of the latest version
 }
 
-// app is what an app should be.
+// app is the expected state of an app.
 type app struct {
-	version string // version is what its workers answer with.
-	former  string // former is the version that a rollback leads to.
-	workers int    // workers is the number of workers on each server, or with total in the cluster (count).
-	stopped bool
+	version  string // reported by its workers
+	previous string // version that a rollback restores
+	workers  int    // per server, or in the cluster for a singleton
+	stopped  bool
 }
 
-// most is the number of servers that there may be (count).
-const most = 4
+// maxServers does not count the temporary server.
+const maxServers = 4
 
-// begin is what every sequence begins with: three servers, and every feature in use.
-func begin() *state {
-	s := &state{servers: make(map[string]standing), apps: make(map[string]app)}
-	for i := range most {
+// initialState has three servers up and every feature in use.
+func initialState() *state {
+	s := &state{servers: make(map[string]serverState), apps: make(map[string]app)}
+	for i := range maxServers {
 		s.servers[fmt.Sprintf("h%d", i+1)] = up
 	}
-	s.servers[fmt.Sprintf("h%d", most)] = out
+	s.servers[fmt.Sprintf("h%d", maxServers)] = notMember
 	s.release = 1
 	for _, f := range features() {
 		s.apps[f.name] = app{version: s.version(), workers: f.workers}
@@ -49,16 +48,16 @@ func begin() *state {
 }
 
 func (s *state) clone() *state {
-	return &state{servers: maps.Clone(s.servers), apps: maps.Clone(s.apps), helped: s.helped, release: s.release}
+	return &state{servers: maps.Clone(s.servers), apps: maps.Clone(s.apps), hasTemporary: s.hasTemporary, release: s.release}
 }
 
 func (s *state) version() string { return fmt.Sprintf("v%d", s.release) }
 
-// are are the servers of a standing, in order.
-func (s *state) are(want standing) []string {
+// serversIn returns the sorted names of the servers in the given state.
+func (s *state) serversIn(want serverState) []string {
 	var out []string
-	for name, is := range s.servers {
-		if is == want {
+	for name, got := range s.servers {
+		if got == want {
 			out = append(out, name)
 		}
 	}
@@ -66,24 +65,23 @@ func (s *state) are(want standing) []string {
 	return out
 }
 
-func (s *state) up() []string { return s.are(up) }
+func (s *state) up() []string { return s.serversIn(up) }
 
-// running are the servers that are up, and the temporary one while it runs.
+// running returns the servers that are up, including the temporary one.
 func (s *state) running() []string {
-	if s.helped {
+	if s.hasTemporary {
 		return append(s.up(), temporary)
 	}
 	return s.up()
 }
 
-// whole reports whether all members run, so that one may be taken away.
-func (s *state) whole() bool { return len(s.are(down)) == 0 && len(s.up()) >= 3 }
+func (s *state) canLoseServer() bool { return len(s.serversIn(down)) == 0 && len(s.up()) >= 3 }
 
-// serving are the apps that have workers, in order.
+// serving returns the sorted names of the apps that have workers.
 func (s *state) serving() []string {
 	var out []string
 	for _, f := range features() {
-		if a, exists := s.apps[f.name]; exists && !a.stopped && (f.home == "" || s.servers[f.home] == up) {
+		if a, exists := s.apps[f.name]; exists && !a.stopped && (f.pinnedTo == "" || s.servers[f.pinnedTo] == up) {
 			out = append(out, f.name)
 		}
 	}
@@ -91,8 +89,7 @@ func (s *state) serving() []string {
 	return out
 }
 
-// change puts an app that was changed in the place of the former one.
-func (s *state) change(name string, f func(a *app)) {
+func (s *state) updateApp(name string, f func(a *app)) {
 	a := s.apps[name]
 	f(&a)
 	s.apps[name] = a

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// Step is one operation or fault of a sequence. Its line is "reload web by h2": what, to which app or server, and the server that is told so. What the cluster as a
-// whole is subject to has no object. With "while kill-node h3" behind it a fault comes in the middle.
+// Step is one operation or fault of a sequence. Its text form is "reload web by h2": the operation, the target app or server (omitted for
+// the whole cluster), and the server that receives the command. A suffix such as "while kill-node h3" injects a fault during the operation.
 type Step struct {
 	Do, On, By string
-	Fault, At  string // Fault happens to At meanwhile; "" = nothing does.
+	Fault, At  string // concurrent fault and its target; "" = none
 }
 
 func (s Step) String() string {
@@ -26,7 +26,7 @@ func (s Step) String() string {
 	return out
 }
 
-// Parse reads the lines of steps. Empty ones, and what stands behind a #, do not count.
+// Parse reads one step per line. It ignores empty lines and # comments.
 func Parse(text string) ([]Step, error) {
 	var out []Step
 	for line := range strings.Lines(text) {
@@ -47,7 +47,7 @@ func Parse(text string) ([]Step, error) {
 			s.Fault, s.At = at[0], at[1]
 		}
 		for _, name := range append([]string{s.Do}, at[:len(at)/2]...) {
-			if _, ok := named(name); !ok {
+			if _, ok := findOperation(name); !ok {
 				return nil, fmt.Errorf("there is no operation %q", name)
 			}
 		}
@@ -56,50 +56,52 @@ func Parse(text string) ([]Step, error) {
 	return out, nil
 }
 
-// Draw returns as many steps as are asked for, each possible after the ones before it. The same seed gives the same steps.
+// Draw returns count random steps, each possible after the preceding ones. The same seed gives the same steps.
 func Draw(seed uint64, count int) []Step {
 	r := rand.New(rand.NewPCG(seed, seed))
-	s := begin()
+	s := initialState()
 	var out []Step
 	for len(out) < count {
-		var may []operation
+		var candidates []operation
 		for _, o := range operations() {
-			if len(o.on(s)) > 0 {
-				may = append(may, slices.Repeat([]operation{o}, o.often)...)
+			if len(o.targets(s)) > 0 {
+				candidates = append(candidates, slices.Repeat([]operation{o}, o.weight)...)
 			}
 		}
-		o := may[r.IntN(len(may))]
-		on := o.on(s)
-		step := Step{Do: o.name, On: on[r.IntN(len(on))]}
-		by := s.up()
-		step.By = by[r.IntN(len(by))]
-		if f, at := meanwhile(s, step, r); r.IntN(4) == 0 && len(at) > 0 {
+		o := candidates[r.IntN(len(candidates))]
+		targets := o.targets(s)
+		step := Step{Do: o.name, On: targets[r.IntN(len(targets))]}
+		servers := s.up()
+		step.By = servers[r.IntN(len(servers))]
+		if f, at := drawFault(s, step, r); r.IntN(4) == 0 && len(at) > 0 {
 			step.Fault, step.At = f.name, at[r.IntN(len(at))]
 		}
 		out = append(out, step)
-		o.then(s, step.On)
+		o.update(s, step.On)
 	}
 	return out
 }
 
-// meanwhile returns a fault that may come in the middle of a step, and to what. A verb has its outcome also then; what is done to servers has none that could be told.
-func meanwhile(s *state, step Step, r *rand.Rand) (operation, []string) {
-	sudden := slices.DeleteFunc(faults(), func(o operation) bool { return !o.sudden })
-	o := sudden[r.IntN(len(sudden))]
-	return o, o.during(s, step)
+// drawFault picks a fault to inject during a step, and returns its possible targets. Server operations get no faults, because their outcome
+// would be unpredictable.
+func drawFault(s *state, step Step, r *rand.Rand) (operation, []string) {
+	candidates := slices.DeleteFunc(faults(), func(o operation) bool { return !o.interrupts })
+	o := candidates[r.IntN(len(candidates))]
+	return o, o.targetsDuring(s, step)
 }
 
-// during are the servers and apps to which a fault may come in the middle of a step.
-func (o operation) during(s *state, step Step) []string {
-	if done, _ := named(step.Do); !done.lasts || !o.sudden {
+// targetsDuring returns the servers or apps that the fault may hit during a step.
+func (o operation) targetsDuring(s *state, step Step) []string {
+	if op, _ := findOperation(step.Do); !op.waits || !o.interrupts {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(o.on(s)), func(at string) bool { return at == step.By })
+	return slices.DeleteFunc(slices.Clone(o.targets(s)), func(at string) bool { return at == step.By })
 }
 
-// possible reports whether a step can be done in a state: where others were taken out of a sequence, a later one may have lost its sense.
-func (s Step) possible(now *state) bool {
-	o, ok := named(s.Do)
-	f, _ := named(s.Fault)
-	return ok && slices.Contains(o.on(now), s.On) && slices.Contains(now.up(), s.By) && (s.Fault == "" || slices.Contains(f.during(now, s), s.At))
+// isPossible reports whether the step can run in a state. Shrinking may have removed steps that it depends on.
+func (s Step) isPossible(now *state) bool {
+	o, ok := findOperation(s.Do)
+	f, _ := findOperation(s.Fault)
+	return ok && slices.Contains(o.targets(now), s.On) && slices.Contains(now.up(), s.By) &&
+		(s.Fault == "" || slices.Contains(f.targetsDuring(now, s), s.At))
 }

@@ -6,41 +6,46 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// temporary is the server that comes and goes. It takes workers, and no client comes in by it.
+// temporary is the server started with -temporary. It runs workers, but clients do not connect to it.
 const temporary = "h5"
 
 func temporaryOperations() []operation {
-	while := func(helped bool) func(*state) []string {
+	ifRunning := func(running bool) func(*state) []string {
 		return func(s *state) []string {
-			if s.helped != helped {
+			if s.hasTemporary != running {
 				return nil
 			}
 			return []string{temporary}
 		}
 	}
-	gone := func(s *state, _ string) { s.helped = false }
+	markGone := func(s *state, _ string) { s.hasTemporary = false }
 	return []operation{
-		{name: "start-temporary", often: 8, on: while(false), do: joined(byKey), then: func(s *state, _ string) { s.helped = true },
-			limit: returning},
-		{name: "stop-temporary", often: 2, on: while(true), do: func(w *world, on string, _ *lab.Node) error { return w.stop(on) },
-			then: gone, costs: lasting, limit: returning},
-		{name: "leave-temporary", often: 1, on: while(true), do: toldToLeave, then: gone, costs: lasting, limit: returning},
-		{name: "kill-temporary", often: 1, on: while(true),
-			do:   func(w *world, on string, _ *lab.Node) error { w.nodes[on].Kill(); return nil },
-			then: gone, costs: anything, limit: healing},
+		{name: "start-temporary", weight: 8, targets: ifRunning(false), do: joinWith(keyEnv), update: func(s *state, _ string) {
+			s.hasTemporary = true
+		},
+			timeout: rejoinTimeout},
+		{name: "stop-temporary", weight: 2, targets: ifRunning(true), do: func(w *world, target string, _ *lab.Node) error {
+			return w.stopServer(target)
+		},
+			update: markGone, mayLose: workerBoundLoss, timeout: rejoinTimeout},
+		{name: "leave-temporary", weight: 1, targets: ifRunning(true), do: leaveByName, update: markGone, mayLose: workerBoundLoss,
+			timeout: rejoinTimeout},
+		{name: "kill-temporary", weight: 1, targets: ifRunning(true),
+			do:     func(w *world, target string, _ *lab.Node) error { w.nodes[target].Kill(); return nil },
+			update: markGone, mayLose: anyLoss, timeout: failoverTimeout},
 	}
 }
 
-// lasting allows the loss of what clients kept open on the server's workers. No app that runs once has a gap.
-func lasting(_ string, lost loss) bool { return lost.lasting() }
+// workerBoundLoss allows only the loss of streams and sticky sessions. Singleton apps must stay available.
+func workerBoundLoss(_ string, lost loss) bool { return lost.isBoundToWorker() }
 
-func toldToLeave(w *world, on string, by *lab.Node) error {
-	if err := w.verb(by, "leave", on); err != nil {
+func leaveByName(w *world, target string, via *lab.Node) error {
+	if err := w.runCLI(via, "leave", target); err != nil {
 		return err
 	}
-	code, _, err := w.nodes[on].Exited(stopping)
+	code, _, err := w.nodes[target].Exited(stopTimeout)
 	if err == nil && code != 0 {
-		err = fmt.Errorf("%s left with exit code %d", on, code)
+		err = fmt.Errorf("%s left with exit code %d", target, code)
 	}
 	return err
 }

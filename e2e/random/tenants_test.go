@@ -16,7 +16,7 @@ import (
 	"meshnode/node/api"
 )
 
-// TestProjectsStayApart runs the sequences of package tenants on real servers. Without flags there is one, and always the same.
+// TestProjectsStayApart runs the sequences of package tenants on real servers. Without flags it runs one fixed sequence.
 func TestProjectsStayApart(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -62,7 +62,7 @@ func (c *tenantCluster) AddServer() {
 }
 
 func (c *tenantCluster) Deploy(f tenants.Folder) (string, bool) {
-	dir := filepath.Join(c.dir, fmt.Sprint(f.Clone), "work") // as in CI, where the projects take turns in one folder
+	dir := filepath.Join(c.dir, fmt.Sprint(f.Clone), "work") // as in CI, where projects reuse one folder
 	if err := os.RemoveAll(dir); err != nil {
 		c.t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func (c *tenantCluster) Apps() (apps []tenants.App) {
 	for _, a := range slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return a.Stopped }) {
 		app := tenants.App{Name: a.App, Project: a.Project, IsSite: len(a.URLs) > 0}
 		folders, variables := c.workersOf(a.App)
-		if a.Step != "" { // a command has what its next run would have
+		if a.Step != "" { // exec gets the environment of the step's next run
 			r := c.nodes[0].Run("exec", fmt.Sprint(a.ID), "--", "env")
 			if strings.Contains(r.Err, "no worker has started on them") { // it has moved, and is checked after its first run there
 				continue

@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Steps of a sequence of the random test (counts).
+// Sequence lengths, in steps.
 const (
 	shortSequence = 10
 	longSequence  = 40

@@ -11,157 +11,177 @@ import (
 	"meshnode/node/api"
 )
 
-// verbs are what operators do to apps and to the cluster's settings.
-func verbs() []operation {
+// commandOperations returns the operations on apps and on the cluster's settings.
+func commandOperations() []operation {
 	return []operation{
-		{name: "reload", often: 4, on: (*state).serving, do: verb("reload"), then: renewed, costs: streamsOf, lasts: true},
-		{name: "restart", often: 1, on: (*state).serving, do: verb("restart"), then: renewed, costs: of, lasts: true},
-		{name: "apply-several", often: 1, on: groups, do: appliedTogether, then: nextOfEach, costs: streamsOfAny},
-		{name: "apply", often: 3, on: (*state).serving, do: applied("apply"), then: next, costs: streamsOf, lasts: true},
-		{name: "apply-broken", often: 2, on: breakable, do: refused, then: unserved, costs: streamsOf},
-		{name: "try", often: 2, on: shipping, do: tried("promote"), then: next, costs: streamsOf},
-		{name: "try-in-vain", often: 1, on: shipping, do: tried("rollback"), then: unserved, between: next, costs: streamsOf},
-		{name: "deploy-project", often: 2, on: shipping, do: deployWithStep(false), then: next, costs: streamsOf},
-		{name: "deploy-project-broken", often: 2, on: shipping, do: deployWithStep(true), then: unserved, between: next, costs: streamsOf},
-		{name: "change", often: 2, on: breakable, do: changeVariable, then: changed, costs: streamsOf, lasts: true},
-		{name: "rollback", often: 2, on: withFormer, do: verb("rollback"), then: back, costs: streamsOf, lasts: true},
-		{name: "touch", often: 2, on: watching, do: touched, then: same, costs: streamsOf},
-		{name: "scale", often: 2, on: scalable, do: scaled, then: func(s *state, on string) { s.change(on, func(a *app) { a.workers = other(a.workers) }) }, costs: streamsOf, lasts: true},
-		{name: "stop", often: 1, on: (*state).serving, do: verb("stop"), then: func(s *state, on string) { s.change(on, func(a *app) { a.stopped = true }) }, costs: streamsOf, lasts: true},
-		{name: "start", often: 4, on: stopped, do: verb("start"), then: func(s *state, on string) { s.change(on, func(a *app) { a.stopped = false }) }, lasts: true},
-		{name: "delete", often: 1, on: (*state).serving, do: verb("delete"), then: func(s *state, on string) { delete(s.apps, on) }, costs: streamsOf, lasts: true},
-		{name: "create", often: 4, on: missing, do: applied("start"), then: created, lasts: true},
-		{name: "set", often: 1, on: cluster, do: func(w *world, _ string, by *lab.Node) error {
-			return w.verb(by, "set", "deploy_rate="+w.now.version()[1:]+"00")
+		{name: "reload", weight: 4, targets: (*state).serving, do: appCommand("reload"), update: markReloaded, mayLose: streamsOfApp,
+			waits: true},
+		{name: "restart", weight: 1, targets: (*state).serving, do: appCommand("restart"), update: markReloaded, mayLose: anyOfApp,
+			waits: true},
+		{name: "apply-several", weight: 1, targets: appGroups, do: applyGroup, update: bumpVersions, mayLose: streamsOfGroup},
+		{name: "apply", weight: 3, targets: (*state).serving, do: publishNext("apply"), update: bumpVersion, mayLose: streamsOfApp,
+			waits: true},
+		{name: "apply-broken", weight: 2, targets: breakableApps, do: applyBroken, update: markRefused, mayLose: streamsOfApp},
+		{name: "try", weight: 2, targets: deployedApps, do: deployCanary("promote"), update: bumpVersion, mayLose: streamsOfApp},
+		{name: "try-in-vain", weight: 1, targets: deployedApps, do: deployCanary("rollback"), update: markRefused, interim: bumpVersion,
+			mayLose: streamsOfApp},
+		{name: "deploy-project", weight: 2, targets: deployedApps, do: deployWithStep(false), update: bumpVersion, mayLose: streamsOfApp},
+		{name: "deploy-project-broken", weight: 2, targets: deployedApps, do: deployWithStep(true), update: markRefused,
+			interim: bumpVersion, mayLose: streamsOfApp},
+		{name: "change", weight: 2, targets: breakableApps, do: changeVariable, update: markChanged, mayLose: streamsOfApp, waits: true},
+		{name: "rollback", weight: 2, targets: revertibleApps, do: appCommand("rollback"), update: markRolledBack, mayLose: streamsOfApp,
+			waits: true},
+		{name: "touch", weight: 2, targets: watchingApps, do: touchWatchedFile, update: noChange, mayLose: streamsOfApp},
+		{name: "scale", weight: 2, targets: scalableApps, do: scaleApp, update: func(s *state, target string) {
+			s.updateApp(target, func(a *app) { a.workers = toggleCount(a.workers) })
+		}, mayLose: streamsOfApp, waits: true},
+		{name: "stop", weight: 1, targets: (*state).serving, do: appCommand("stop"), update: func(s *state, target string) {
+			s.updateApp(target, func(a *app) { a.stopped = true })
+		}, mayLose: streamsOfApp, waits: true},
+		{name: "start", weight: 4, targets: stoppedApps, do: appCommand("start"), update: func(s *state, target string) {
+			s.updateApp(target, func(a *app) { a.stopped = false })
+		}, waits: true},
+		{name: "delete", weight: 1, targets: (*state).serving, do: appCommand("delete"), update: func(s *state, target string) {
+			delete(s.apps, target)
+		}, mayLose: streamsOfApp, waits: true},
+		{name: "create", weight: 4, targets: deletedApps, do: publishNext("start"), update: markCreated, waits: true},
+		{name: "set", weight: 1, targets: wholeCluster, do: func(w *world, _ string, via *lab.Node) error {
+			return w.runCLI(via, "set", "deploy_rate="+w.want.version()[1:]+"00")
 		},
-			then: func(s *state, _ string) { s.release++ }},
-		{name: "import-certificate", often: 1, on: cluster, do: certified, then: same},
-		{name: "save-snapshot", often: 1, on: cluster, do: saved, then: same},
-		{name: "let-in-operator", often: 1, on: cluster, do: letIn, then: same},
-		{name: "rotate-key", often: 1, on: unbroken, do: func(w *world, _ string, by *lab.Node) error { return w.verb(by, "key", "rotate") }, then: same},
+			update: func(s *state, _ string) { s.release++ }},
+		{name: "import-certificate", weight: 1, targets: wholeCluster, do: importCertificate, update: noChange},
+		{name: "save-snapshot", weight: 1, targets: wholeCluster, do: saveSnapshot, update: noChange},
+		{name: "let-in-operator", weight: 1, targets: wholeCluster, do: grantAndRevoke, update: noChange},
+		{name: "rotate-key", weight: 1, targets: healthyCluster, do: func(w *world, _ string, via *lab.Node) error {
+			return w.runCLI(via, "key", "rotate")
+		}, update: noChange},
 	}
 }
 
-// verb is an operation that is one verb with the app's name.
-func verb(name string) func(*world, string, *lab.Node) error {
-	return func(w *world, on string, by *lab.Node) error { return w.verb(by, name, on) }
+// appCommand returns an action that runs a command with the app's name as its argument.
+func appCommand(name string) func(*world, string, *lab.Node) error {
+	return func(w *world, target string, via *lab.Node) error { return w.runCLI(via, name, target) }
 }
 
-// applied gives the app's file to a verb, with the next version in it.
-func applied(name string) func(*world, string, *lab.Node) error {
-	return func(w *world, on string, by *lab.Node) error {
-		after := w.now.clone()
-		if _, there := after.apps[on]; there {
-			next(after, on)
+// publishNext returns an action that runs a command on an app file with the app's next version.
+func publishNext(name string) func(*world, string, *lab.Node) error {
+	return func(w *world, target string, via *lab.Node) error {
+		after := w.want.clone()
+		if _, exists := after.apps[target]; exists {
+			bumpVersion(after, target)
 		} else {
-			created(after, on)
+			markCreated(after, target)
 		}
-		return featured(on).publish(w, name, after.apps[on], by)
+		return featureOf(target).publish(w, name, after.apps[target], via)
 	}
 }
 
-// refused applies a release that does not start, which has to be refused.
-func refused(w *world, on string, by *lab.Node) error {
-	a := w.now.apps[on]
-	a.version = broken
-	return refusal(featured(on).publish(w, "apply", a, by))
+// applyBroken applies a release that fails to start, and expects it to be refused.
+func applyBroken(w *world, target string, via *lab.Node) error {
+	a := w.want.apps[target]
+	a.version = brokenVersion
+	return expectRefusal(featureOf(target).publish(w, "apply", a, via))
 }
 
-// tried deploys a release to one server, and then decides about it.
-func tried(verb string) func(*world, string, *lab.Node) error {
-	return func(w *world, on string, by *lab.Node) error {
-		after := w.now.clone()
-		next(after, on)
-		if err := featured(on).publish(w, "deploy", after.apps[on], by, "-canary", "1"); err != nil {
+// deployCanary returns an action that deploys to one server and then runs command (promote or rollback).
+func deployCanary(command string) func(*world, string, *lab.Node) error {
+	return func(w *world, target string, via *lab.Node) error {
+		after := w.want.clone()
+		bumpVersion(after, target)
+		if err := featureOf(target).publish(w, "deploy", after.apps[target], via, "-canary", "1"); err != nil {
 			return err
 		}
-		return w.verb(by, verb, on)
+		return w.runCLI(via, command, target)
 	}
 }
 
-// touched changes a file that an app watches, and waits until all its workers are new.
-func touched(w *world, on string, by *lab.Node) error {
+// touchWatchedFile changes a file that an app watches, and waits until all its workers are new.
+func touchWatchedFile(w *world, target string, via *lab.Node) error {
 	begun := time.Now()
-	if err := os.WriteFile(filepath.Join(w.dir, watched), []byte(begun.String()), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(w.dir, watchedFile), []byte(begun.String()), 0o600); err != nil {
 		return err
 	}
 	for ; ; time.Sleep(200 * time.Millisecond) {
-		all, err := by.Workers()
+		all, err := via.Workers()
 		if err != nil {
 			return err
 		}
 		i := slices.IndexFunc(all, func(x api.WorkerStatus) bool {
-			return x.App == on && (x.PID == 0 || x.Uptime > time.Since(begun).Seconds())
+			return x.App == target && (x.PID == 0 || x.Uptime > time.Since(begun).Seconds())
 		})
 		if i < 0 {
 			return nil
 		}
-		if time.Since(begun) > returning {
-			return fmt.Errorf("a file that %s watches was changed, and worker %s on %s was not replaced", on, all[i].Worker, all[i].Node)
+		if time.Since(begun) > rejoinTimeout {
+			return fmt.Errorf("a file that %s watches was changed, and worker %s on %s was not replaced", target, all[i].Worker,
+				all[i].Node)
 		}
 	}
 }
 
-func scaled(w *world, on string, by *lab.Node) error {
-	return w.verb(by, "scale", on, string(rune('0'+other(w.now.apps[on].workers))))
+func scaleApp(w *world, target string, via *lab.Node) error {
+	return w.runCLI(via, "scale", target, string(rune('0'+toggleCount(w.want.apps[target].workers))))
 }
 
-// other is the number of workers that an app is scaled to.
-func other(workers int) int { return 3 - workers }
+// toggleCount switches between one and two workers.
+func toggleCount(workers int) int { return 3 - workers }
 
-// renewed: a release of the same content.
-func renewed(s *state, on string) { s.change(on, func(a *app) { a.former = a.version }) }
+// markReloaded records a new release with the same content.
+func markReloaded(s *state, target string) {
+	s.updateApp(target, func(a *app) { a.previous = a.version })
+}
 
-// next: a release with the next version.
-func next(s *state, on string) {
+func bumpVersion(s *state, target string) {
 	s.release++
-	s.change(on, func(a *app) { a.former, a.version = a.version, s.version() })
+	s.updateApp(target, func(a *app) { a.previous, a.version = a.version, s.version() })
 }
 
-// back: a release with the content of the former one.
-func back(s *state, on string) {
-	s.change(on, func(a *app) { a.former, a.version = a.version, a.former })
+func markRolledBack(s *state, target string) {
+	s.updateApp(target, func(a *app) { a.previous, a.version = a.version, a.previous })
 }
 
-// unserved: the release is refused, and the one before goes on. To go back from that one needs its number.
-func unserved(s *state, on string) {
+// markRefused records a refused release. The current release keeps serving, and a rollback from it would need a release number.
+func markRefused(s *state, target string) {
 	s.release++
-	s.change(on, func(a *app) { a.former = "" })
+	s.updateApp(target, func(a *app) { a.previous = "" })
 }
 
-func created(s *state, on string) {
+func markCreated(s *state, target string) {
 	s.release++
-	s.apps[on] = app{version: s.version(), workers: featured(on).workers}
+	s.apps[target] = app{version: s.version(), workers: featureOf(target).workers}
 }
 
-func withFormer(s *state) []string {
-	return slices.DeleteFunc(s.serving(), func(name string) bool { return s.apps[name].former == "" })
+func revertibleApps(s *state) []string {
+	return slices.DeleteFunc(s.serving(), func(name string) bool { return s.apps[name].previous == "" })
 }
 
-func scalable(s *state) []string {
-	return slices.DeleteFunc(s.serving(), func(name string) bool { return featured(name).once })
+func scalableApps(s *state) []string {
+	return slices.DeleteFunc(s.serving(), func(name string) bool { return featureOf(name).singleton })
 }
 
-// having are the apps that serve and whose row is so.
-func having(s *state, is func(feature) bool) []string {
+func filterServing(s *state, matches func(feature) bool) []string {
 	fits := make(map[string]bool)
 	for _, f := range features() {
-		fits[f.name] = is(f)
+		fits[f.name] = matches(f)
 	}
 	return slices.DeleteFunc(s.serving(), func(name string) bool { return !fits[name] })
 }
 
-func breakable(s *state) []string {
-	return having(s, func(f feature) bool { return f.every == 0 && f.settings["root"] == nil && f.settings["connect"] == nil })
+func breakableApps(s *state) []string {
+	return filterServing(s, func(f feature) bool {
+		return f.jobInterval == 0 && f.settings["root"] == nil && f.settings["connect"] == nil
+	})
 }
 
-func shipping(s *state) []string { return having(s, func(f feature) bool { return f.ships }) }
-
-func watching(s *state) []string {
-	return having(s, func(f feature) bool { return f.settings["watch"] != nil })
+func deployedApps(s *state) []string {
+	return filterServing(s, func(f feature) bool { return f.deployed })
 }
 
-func stopped(s *state) []string {
+func watchingApps(s *state) []string {
+	return filterServing(s, func(f feature) bool { return f.settings["watch"] != nil })
+}
+
+func stoppedApps(s *state) []string {
 	var out []string
 	for _, f := range features() {
 		if s.apps[f.name].stopped {
@@ -171,20 +191,20 @@ func stopped(s *state) []string {
 	return out
 }
 
-func missing(s *state) []string {
+func deletedApps(s *state) []string {
 	var out []string
 	for _, f := range features() {
-		if _, there := s.apps[f.name]; !there {
+		if _, exists := s.apps[f.name]; !exists {
 			out = append(out, f.name)
 		}
 	}
 	return out
 }
 
-// unbroken: a key is replaced only where all servers are up.
-func unbroken(s *state) []string {
-	if !s.whole() {
+// healthyCluster targets the cluster only while all servers are up, which key rotation requires.
+func healthyCluster(s *state) []string {
+	if !s.canLoseServer() {
 		return nil
 	}
-	return cluster(s)
+	return wholeCluster(s)
 }

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// answer is what every worker says of itself.
-type answer struct {
+// workerIdentity is the first line of every worker's response.
+type workerIdentity struct {
 	App     string `json:"app"`
 	Version string `json:"version"`
 	Secret  string `json:"secret"`
@@ -24,42 +24,44 @@ type answer struct {
 	PID     int    `json:"pid"`
 }
 
-// check is what is wrong with an answer, the rest of which is there too.
-func (v visit) check(line []byte) error {
-	var a answer
-	if err := json.Unmarshal(line, &a); err != nil {
+// checkIdentity checks the app, secret and version in the first line of a response.
+func (v visit) checkIdentity(line []byte) error {
+	var id workerIdentity
+	if err := json.Unmarshal(line, &id); err != nil {
 		return fmt.Errorf("%w in %q", err, line)
 	}
 	switch {
-	case a.App != v.app:
-		return fmt.Errorf("%s answered", a.App)
-	case a.Secret != secret:
-		return fmt.Errorf("the worker has the secret %q", a.Secret)
-	case !v.allowed(a.Version):
-		return fmt.Errorf("process %d on %s answered with version %s", a.PID, a.Node, a.Version)
+	case id.App != v.app:
+		return fmt.Errorf("%s answered", id.App)
+	case id.Secret != secret:
+		return fmt.Errorf("the worker has the secret %q", id.Secret)
+	case !v.acceptsVersion(id.Version):
+		return fmt.Errorf("process %d on %s answered with version %s", id.PID, id.Node, id.Version)
 	}
 	return nil
 }
 
-func (v visit) addr() string { return net.JoinHostPort(v.all.addrs[v.server], fmt.Sprint(v.to.port)) }
+func (v visit) addr() string {
+	return net.JoinHostPort(v.clients.addrs[v.server], fmt.Sprint(v.to.port))
+}
 
 func (v visit) scheme() string {
-	if v.to.by == carded {
+	if v.to.kind == mutualTLS {
 		return "https://"
 	}
 	return "http://"
 }
 
-// behind is a request on a connection that begins with a header of the PROXY protocol.
-func behind(v visit) error {
-	c, err := v.all.lab.DialContext(context.Background(), "tcp", v.addr())
+// visitProxyProto sends a request preceded by a PROXY protocol header.
+func visitProxyProto(v visit) error {
+	c, err := v.clients.lab.DialContext(context.Background(), "tcp", v.addr())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(clientTimeout))
 	_, err = fmt.Fprintf(c, "PROXY TCP4 203.0.113.7 203.0.113.8 4711 80\r\nGET / HTTP/1.1\r\nHost: app\r\nConnection: close\r\n\r\n")
-	v.sent()
+	v.markSent()
 	if err != nil {
 		return err
 	}
@@ -70,12 +72,12 @@ func behind(v visit) error {
 	defer res.Body.Close()
 	raw, err := io.ReadAll(res.Body)
 	line, _, _ := bytes.Cut(raw, []byte("\n"))
-	return errors.Join(err, v.check(line))
+	return errors.Join(err, v.checkIdentity(line))
 }
 
-// request is an HTTP request to an app, with its whole answer.
-func request(v visit) error {
-	raw, err := v.get(fmt.Sprintf("/?ms=%d", v.lasts.Milliseconds()))
+// visitHTTP sends a request and checks that the response is complete.
+func visitHTTP(v visit) error {
+	raw, err := v.get(fmt.Sprintf("/?ms=%d", v.delay.Milliseconds()))
 	if err != nil {
 		return err
 	}
@@ -83,59 +85,59 @@ func request(v visit) error {
 	if string(end) != "end\n" {
 		return fmt.Errorf("answered %.200q", raw)
 	}
-	return v.check(line)
+	return v.checkIdentity(line)
 }
 
-// session is what a client knows from its last answer.
+// session holds a client's state from its previous response.
 type session struct {
 	cookie string
-	pid    int // pid is the worker that answered, 0 = none did.
+	pid    int // worker that responded; 0 = none yet
 }
 
-// stays is a request that should come to the worker of the last one.
-func stays(v visit) error {
+// visitSticky sends a request that should reach the same worker as the previous one.
+func visitSticky(v visit) error {
 	line, err := v.get("/")
 	if err != nil {
 		return err
 	}
 	line, _, _ = bytes.Cut(line, []byte("\n"))
-	if err := v.check(line); err != nil {
+	if err := v.checkIdentity(line); err != nil {
 		return err
 	}
-	var a answer
-	if err := json.Unmarshal(line, &a); err != nil {
+	var id workerIdentity
+	if err := json.Unmarshal(line, &id); err != nil {
 		return err
 	}
-	last := v.known.pid
-	v.known.pid = a.PID
-	if last != 0 && last != a.PID {
+	last := v.session.pid
+	v.session.pid = id.PID
+	if last != 0 && last != id.PID {
 		return errMoved
 	}
 	return nil
 }
 
-// errMoved is what a client with a cookie gets that came to another worker than before.
+// errMoved means that a sticky client reached a different worker.
 var errMoved = errors.New("another worker answered")
 
-// file is a request that no worker answers.
-func file(v visit) error {
+func visitFile(v visit) error {
 	raw, err := v.get("")
-	if err == nil && string(raw) != hello {
+	if err == nil && string(raw) != helloText {
 		err = fmt.Errorf("answered %.200q", raw)
 	}
 	return err
 }
 
-// get returns the body of the answer to a request below the door's path.
+// get requests a path below the endpoint's path and returns the body.
 func (v visit) get(path string) ([]byte, error) {
-	ctx := httptrace.WithClientTrace(context.Background(), &httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { v.sent() }})
+	ctx := httptrace.WithClientTrace(context.Background(),
+		&httptrace.ClientTrace{WroteRequest: func(httptrace.WroteRequestInfo) { v.markSent() }})
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.scheme()+v.addr()+v.to.path+path, nil)
 	if err != nil {
 		return nil, err
 	}
 	req.Host = v.to.host
-	if v.known.cookie != "" {
-		req.Header.Set("Cookie", v.known.cookie)
+	if v.session.cookie != "" {
+		req.Header.Set("Cookie", v.session.cookie)
 	}
 	res, err := v.client.Do(req)
 	if err != nil {
@@ -143,7 +145,7 @@ func (v visit) get(path string) ([]byte, error) {
 	}
 	defer res.Body.Close()
 	for _, c := range res.Cookies() {
-		v.known.cookie = c.Name + "=" + c.Value
+		v.session.cookie = c.Name + "=" + c.Value
 	}
 	raw, err := io.ReadAll(res.Body)
 	switch {
@@ -155,22 +157,22 @@ func (v visit) get(path string) ([]byte, error) {
 	return raw, nil
 }
 
-// stream is a connection that is upgraded, and asked again and again whether it still is there.
-func stream(v visit) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// visitStream upgrades a connection and checks repeatedly that it still echoes.
+func visitStream(v visit) error {
+	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
-	c, err := v.all.lab.DialContext(ctx, "tcp", v.addr())
+	c, err := v.clients.lab.DialContext(ctx, "tcp", v.addr())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(clientTimeout))
 	host := v.to.host
 	if host == "" {
 		host = v.addr()
 	}
 	_, err = fmt.Fprintf(c, "GET %s/ HTTP/1.1\r\nHost: %s\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n", v.to.path, host)
-	v.sent()
+	v.markSent()
 	if err != nil {
 		return err
 	}
@@ -183,7 +185,7 @@ func stream(v visit) error {
 	if res.StatusCode != http.StatusSwitchingProtocols {
 		return fmt.Errorf("status %d", res.StatusCode)
 	}
-	for begun, i := time.Now(), 0; time.Since(begun) < life && v.all.over.Err() == nil; i++ {
+	for begun, i := time.Now(), 0; time.Since(begun) < connLifetime && v.clients.ctx.Err() == nil; i++ {
 		text := fmt.Sprintf("%d\n", i)
 		if _, err := io.WriteString(c, text); err != nil {
 			return fmt.Errorf("open for %s: %w", time.Since(begun).Round(time.Millisecond), err)
@@ -196,26 +198,26 @@ func stream(v visit) error {
 	return nil
 }
 
-// datagram is one question that is sent again until it is answered, as clients of DNS do.
-func datagram(v visit) error {
-	c, err := v.all.lab.DialContext(context.Background(), "udp", v.addr())
+// visitUDP resends a datagram until it gets a reply, as DNS clients do.
+func visitUDP(v visit) error {
+	c, err := v.clients.lab.DialContext(context.Background(), "udp", v.addr())
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	question := fmt.Sprintf("%d", time.Now().UnixNano())
+	query := fmt.Sprintf("%d", time.Now().UnixNano())
 	buf := make([]byte, 2048)
 	for range 10 {
-		_, _ = c.Write([]byte(question)) // refused = not there at the last time
+		_, _ = c.Write([]byte(query)) // a refusal refers to the previous datagram
 		_ = c.SetReadDeadline(time.Now().Add(500 * time.Millisecond))
-		v.sent()
+		v.markSent()
 		for {
 			n, err := c.Read(buf)
 			if err != nil {
 				break
 			}
-			if text, line, ok := strings.Cut(string(buf[:n]), " "); ok && text == question {
-				return v.check([]byte(line))
+			if text, line, ok := strings.Cut(string(buf[:n]), " "); ok && text == query {
+				return v.checkIdentity([]byte(line))
 			}
 		}
 	}

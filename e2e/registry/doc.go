@@ -1,4 +1,4 @@
-// Package registry gives the servers of a lab what builds download: npm's registry, and a mirror of Node.js.
+// Package registry gives a lab's servers access to the downloads that builds need: npm's registry and a Node.js mirror.
 //
 // Concurrency: its servers run until the test ends.
 //

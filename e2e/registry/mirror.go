@@ -13,8 +13,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// StartMirror serves builds of Node.js in the layout of nodejs.org/dist, and makes that the cluster's mirror. builds has the folder with
-// bin and lib of each version, like v24.1.0. It returns the mirror's folder.
+// StartMirror serves Node.js builds in the layout of nodejs.org/dist, and sets the cluster's node_mirror to it. builds maps a version such
+// as v24.1.0 to the folder with its bin and lib. It returns the mirror's folder.
 func StartMirror(t *testing.T, l *lab.Lab, n *lab.Node, builds map[string]string) string {
 	t.Helper()
 	dir, platform := t.TempDir(), "linux-"+strings.Replace(runtime.GOARCH, "amd64", "x64", 1)

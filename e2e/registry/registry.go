@@ -23,8 +23,8 @@ func StartCluster(t *testing.T, servers int) (*lab.Lab, []*lab.Node) {
 		t.Skip("needs npm's registry, which only a suite at full size uses")
 	}
 	out, err := exec.CommandContext(t.Context(), "npm", "config", "get", "registry").Output()
-	registry, invalid := url.Parse(strings.TrimSpace(string(out)))
-	if err != nil || invalid != nil {
+	registry, parseErr := url.Parse(strings.TrimSpace(string(out)))
+	if err != nil || parseErr != nil {
 		t.Fatalf("npm names the registry %q: %v", out, err)
 	}
 	l := lab.New(t, servers)

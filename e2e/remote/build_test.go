@@ -12,10 +12,10 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// machO begins a module for macOS.
+// machO is the start of a macOS binary.
 const machO = "\xcf\xfa\xed\xfe\x0c\x00\x00\x01 and the rest of its header"
 
-// writeMacProject makes a project with a lock file that needs no registry, and a package whose program was installed on a Mac.
+// writeMacProject writes a project with a lock file that needs no registry, and a macOS binary in node_modules.
 func (m *laptop) writeMacProject() {
 	m.T.Helper()
 	m.Write("../lib/package.json", `{"name": "lib", "version": "1.0.0"}`)
@@ -46,7 +46,7 @@ func TestServerBuildsWhatDoesNotFit(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)
 	nodes := l.Cluster()
-	letOthersPass(t, nodes)
+	allowTraversal(t, nodes)
 	m := newLaptop(t, l, nodes[0])
 	m.useCertificate("admin", nodes[0])
 	m.writeMacProject()
@@ -153,7 +153,7 @@ func TestProjectBringsItsNode(t *testing.T) {
 	m.expectAnswer(l, m.N, "0 0")
 }
 
-// Nothing that these projects run is there before their build.
+// Projects can be deployed although their script or root folder exists only after the build.
 func TestUnbuiltProjects(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 1)

@@ -1,2 +1,2 @@
-// Package remote tests the work from another machine: the portable client, SSH, builds on a server, and exec.
+// Package remote tests working from another machine: the portable client, SSH, builds on a server, and exec.
 package remote

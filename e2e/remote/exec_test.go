@@ -19,7 +19,7 @@ func TestExec(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)
 	nodes := l.Cluster()
-	letOthersPass(t, nodes)
+	allowTraversal(t, nodes)
 	m := newLaptop(t, l, nodes[0])
 	m.useCertificate("admin", nodes[0])
 	m.useCertificate("viewer", nodes[0])
@@ -55,8 +55,8 @@ func TestExec(t *testing.T) {
 	if list, err := exec.Command("ps", "-eww", "-o", "args").Output(); err != nil || bytes.Contains(list, []byte(secret)) {
 		t.Errorf("the list of processes has the secret, or: %v", err)
 	}
-	for _, version := range []string{"2", "3", "4"} { // the third takes the files of the first, unless a command holds them
-		m.Version(version)
+	for _, version := range []string{"2", "3", "4"} { // release 3 would reuse release 1's folder if the shell did not hold it
+		m.SetVersion(version)
 		m.expect("meshnode deploy -settle 0", 0)
 	}
 	fmt.Fprintln(console.in, "echo late >uploads/late; cat version.js node_modules/lib/index.js")
@@ -99,10 +99,10 @@ func TestExecWithATerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitGone(t, pid)
-	m.expect("meshnode exec shop -- test -e ended", 1) // a lost connection is no end of the input
+	m.expect("meshnode exec shop -- test -e ended", 1) // a lost connection must not look like EOF
 }
 
-// A command that ignores SIGTERM takes seconds to end. Clients must not wait for that.
+// An exec command that ignores SIGTERM takes seconds to end during an upgrade. The node must keep responding meanwhile.
 func TestUpgradeEndsCommandsFirst(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 1)
@@ -135,7 +135,7 @@ func TestExecInStepsAndJobs(t *testing.T) {
   - { name: shop, script: server.js, instances: 1, shared_paths: [uploads] }
   - { name: report, script: nothing.js, total: 1, autorestart: false, cron: "0 3 1 1 *" }`)
 	for _, version := range []string{"1", "2"} {
-		m.Version(version)
+		m.SetVersion(version)
 		m.expect("meshnode deploy -settle 0", 0)
 	}
 	m.expect("meshnode exec report cat version.js", 0, "'2'")

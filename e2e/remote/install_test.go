@@ -12,17 +12,17 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// The two lines of the manual, each into an empty prefix.
+// Both installation methods in the manual, from git and from a tarball, work with an empty prefix.
 func TestInstall(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	repository, err := filepath.Abs("../..")
-	if _, noClone := os.Stat(filepath.Join(repository, ".git")); err != nil || noClone != nil {
+	if _, gitErr := os.Stat(filepath.Join(repository, ".git")); err != nil || gitErr != nil {
 		t.Skip("needs a clone")
 	}
 	dir := t.TempDir()
 	fixture.RunShell(t, dir, "git clone -q --depth 1 file://"+repository+" meshnode && make -C meshnode install PREFIX=$PWD/from-git "+
-		"SERVERS="+runtime.GOARCH) // a build for another CPU takes minutes
+		"SERVERS="+runtime.GOARCH) // cross-compiling takes minutes
 	fixture.RunShell(t, dir, "meshnode/deploy/packages/tarball.sh from-git/bin/meshnode from-git/bin/meshnode meshnode_1_linux . && "+
 		"mkdir from-tarball && tar -xzf meshnode_1_linux.tar.gz -C from-tarball --strip-components=1 --exclude='meshnode*.json' "+
 		"--exclude='*.service' && test -e from-tarball/share/man/man1/meshnode.1.gz")

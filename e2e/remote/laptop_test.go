@@ -19,7 +19,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// laptop is a machine that is no server, with the portable client and a project.
+// laptop is a machine outside the cluster that has the portable client and a project.
 type laptop struct {
 	*suite.Shop
 	host *lab.Host
@@ -36,7 +36,7 @@ func newLaptop(t *testing.T, l *lab.Lab, n *lab.Node) *laptop {
 		env: []string{"HOME=" + t.TempDir(), "PATH=" + filepath.Dir(lab.PortableClient(t)) + ":" + os.Getenv("PATH")}}
 }
 
-// useCertificate adds a context with a certificate of the role, named after it.
+// useCertificate creates an operator certificate for role, and adds a client context of the same name.
 func (m *laptop) useCertificate(role string, nodes ...*lab.Node) {
 	m.T.Helper()
 	file, line := filepath.Join(m.T.TempDir(), "op.pem"), "meshnode context add "+role
@@ -47,7 +47,8 @@ func (m *laptop) useCertificate(role string, nodes ...*lab.Node) {
 	m.expect(line+" -cert "+file, 0, role)
 }
 
-// hideOwnNode keeps a node on the machine of the tests from making the laptop a server, where the context in use would not count.
+// hideOwnNode hides any node installed on the test machine. Otherwise the client would take the laptop for a server and ignore the current
+// context.
 const hideOwnNode = "[ ! -d /var/lib/meshnode ] || mount -t tmpfs none /var/lib/meshnode\n"
 
 func (m *laptop) command(script string, args ...string) *exec.Cmd {
@@ -56,7 +57,7 @@ func (m *laptop) command(script string, args ...string) *exec.Cmd {
 	return c
 }
 
-// expect runs a script in the project's folder, and returns what it has printed.
+// expect runs a script in the project folder, checks its exit code and that it prints all texts, and returns the output.
 func (m *laptop) expect(script string, code int, texts ...string) string {
 	m.T.Helper()
 	c := m.command(script)
@@ -68,8 +69,8 @@ func (m *laptop) expect(script string, code int, texts ...string) string {
 	return string(out)
 }
 
-// running is a command that a test talks to.
-type running struct {
+// runningCmd is a background command with writable input and captured output.
+type runningCmd struct {
 	*exec.Cmd
 	t  *testing.T
 	in io.WriteCloser
@@ -78,15 +79,15 @@ type running struct {
 	out bytes.Buffer
 }
 
-func (r *running) Write(b []byte) (int, error) {
+func (r *runningCmd) Write(b []byte) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.out.Write(b)
 }
 
-func (m *laptop) start(line string) *running {
+func (m *laptop) start(line string) *runningCmd {
 	m.T.Helper()
-	r := &running{Cmd: m.command("exec " + line), t: m.T}
+	r := &runningCmd{Cmd: m.command("exec " + line), t: m.T}
 	r.Stdout, r.Stderr, r.WaitDelay = r, r, time.Second
 	var err error
 	if r.in, err = r.StdinPipe(); cmp.Or(err, r.Start()) != nil {
@@ -96,8 +97,8 @@ func (m *laptop) start(line string) *running {
 	return r
 }
 
-// await returns the last group of a pattern once the output has it.
-func (r *running) await(pattern string) (found string) {
+// await waits until the output matches pattern, and returns the last submatch.
+func (r *runningCmd) await(pattern string) (found string) {
 	r.t.Helper()
 	lab.Eventually(r.t, time.Minute, func() error {
 		r.mu.Lock()
@@ -118,8 +119,8 @@ func awaitGone(t *testing.T, pid string) {
 	lab.Eventually(t, 20*time.Second, func() error { return suite.Gone(number) })
 }
 
-// letOthersPass opens the way to the data folders for apps of other users.
-func letOthersPass(t *testing.T, nodes []*lab.Node) {
+// allowTraversal lets apps of other users traverse the parents of the data folders.
+func allowTraversal(t *testing.T, nodes []*lab.Node) {
 	t.Helper()
 	for dir := filepath.Dir(nodes[0].Dir); dir != filepath.Clean(os.TempDir()); dir = filepath.Dir(dir) {
 		if err := os.Chmod(dir, 0o711); err != nil {

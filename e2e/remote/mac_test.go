@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// macProject is a project with native modules, installed as on a Mac. Its page / answers with its label.
+// macProject is a project with native modules, installed as on a Mac. It responds to / with the text given to setLabel.
 type macProject struct {
 	name, install, source string
 	files                 map[string]string
@@ -77,7 +77,7 @@ func (m *laptop) setLabel(p macProject, label string) {
 	m.Write(p.source, "module.exports = '"+label+"'")
 }
 
-// countSentBytes is what the laptop's network card has sent.
+// countSentBytes returns the total bytes sent by the laptop's network interfaces.
 func (m *laptop) countSentBytes() (sum int) {
 	m.T.Helper()
 	for _, word := range strings.Fields(m.expect("cat /sys/class/net/*/statistics/tx_bytes", 0)) {
@@ -111,14 +111,14 @@ func TestProjectsFromAMac(t *testing.T) {
 	}
 }
 
-// measureWhile sends 50 requests a second during an event, and returns their times.
+// measureWhile sends 50 requests per second while event runs, and returns their latencies.
 func measureWhile(t *testing.T, l *lab.Lab, n *lab.Node, event func()) (times []time.Duration) {
 	t.Helper()
 	var mu sync.Mutex
 	var requests sync.WaitGroup
-	over, tick := make(chan struct{}), time.NewTicker(20*time.Millisecond)
+	done, tick := make(chan struct{}), time.NewTicker(20*time.Millisecond)
 	defer tick.Stop()
-	ask := func() {
+	send := func() {
 		begun := time.Now()
 		if got, err := traffic.AskSite(t.Context(), l, n.URL(3000, "/"), n.IP); got != "first" {
 			t.Errorf("a request got %q, %v", got, err)
@@ -131,21 +131,22 @@ func measureWhile(t *testing.T, l *lab.Lab, n *lab.Node, event func()) (times []
 		for {
 			select {
 			case <-tick.C:
-				requests.Go(ask)
-			case <-over:
+				requests.Go(send)
+			case <-done:
 				return
 			}
 		}
 	})
 	func() {
 		defer requests.Wait()
-		defer close(over) // also if the event fails the test
+		defer close(done) // also if the event fails the test
 		event()
 	}()
 	return times
 }
 
-// The builds are those of another project, so that the same workers answer throughout. Each installs and builds from nothing.
+// Clean builds on the server at most double the p99 latency of its workers. They build other projects, so that the same workers serve
+// throughout.
 func TestBuildLeavesTheWorkersAlone(t *testing.T) {
 	l, nodes := registry.StartCluster(t, 1)
 	m := newLaptop(t, l, nodes[0])

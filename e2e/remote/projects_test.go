@@ -18,7 +18,7 @@ const (
 	commitAll  = "git add -A; git -c user.name=a -c user.email=a@b.test commit -qm change; "
 )
 
-// newClone returns a laptop with a repository that has nothing but a package.json with some keys.
+// newClone returns a laptop with a git repository that contains only .gitignore and a package.json with the given keys.
 func newClone(t *testing.T, servers int, keys string) (*laptop, *lab.Lab, []*lab.Node) {
 	t.Helper()
 	lab.Beside(t)
@@ -32,7 +32,7 @@ func newClone(t *testing.T, servers int, keys string) (*laptop, *lab.Lab, []*lab
 	return m, l, nodes
 }
 
-// addPackage adds a file for "file:NAME-1.0.0.tgz", with a command of that name. So no registry is needed.
+// addPackage packs the dependency "file:NAME-1.0.0.tgz", which provides the command NAME, so that no registry is needed.
 func (m *laptop) addPackage(name, code string) {
 	m.T.Helper()
 	m.Write("../"+name+"/package.json", fmt.Sprintf(`{"name": %q, "version": "1.0.0", "bin": "index.js"}`, name))
@@ -40,7 +40,8 @@ func (m *laptop) addPackage(name, code string) {
 	m.expect("npm pack --silent ../"+name+"; npm install --offline --package-lock-only --silent", 0)
 }
 
-func answers(code string) string {
+// serverScript returns a Node.js server that responds with the value of the expression code.
+func serverScript(code string) string {
 	return "require('http').createServer((q, r) => r.end(String(" + code + "))).listen(process.env.PORT)"
 }
 
@@ -56,7 +57,7 @@ func TestWhatRunsIsWhatTheSourcesSay(t *testing.T) {
 		"scripts": {"build": "mkdir -p dist && cp src/server.js dist/", "start": "node dist/server.js"}`)
 	m.addPackage("dep", "module.exports = 'dep'")
 	write := func(version string) {
-		m.Write("src/server.js", answers("['"+version+"', require('dep'), process.env.NODE_ENV, process.env.npm_package_version]"))
+		m.Write("src/server.js", serverScript("['"+version+"', require('dep'), process.env.NODE_ENV, process.env.npm_package_version]"))
 	}
 	write("1")
 	m.expect(commitAll+deployFast+"-i 1 -host shop.test -tls off", 0, "there is no node_modules here, so a server installs and builds")
@@ -81,7 +82,7 @@ func TestWhatRunsIsWhatTheSourcesSay(t *testing.T) {
 
 func TestCloneIsBuiltAfterABuiltFolderWasSent(t *testing.T) {
 	m, l, _ := newClone(t, 1, `"scripts": {"build": "mkdir -p dist && echo built >dist/page", "start": "node server.js"}`)
-	m.Write("server.js", answers("require('fs').readFileSync('dist/page')"))
+	m.Write("server.js", serverScript("require('fs').readFileSync('dist/page')"))
 	m.expect(commitAll+"npm run build; "+deployFast+"-i 1 -host shop.test -tls off", 0)
 	m.expect("rm -r dist; "+deployFast, 0, "nothing is built here")
 	m.expectPage(l, "/", "built")
@@ -89,7 +90,7 @@ func TestCloneIsBuiltAfterABuiltFolderWasSent(t *testing.T) {
 
 func TestBuildThatMigratesGetsNoSecretUnasked(t *testing.T) {
 	m, _, _ := newClone(t, 1, `"scripts": {"build": "echo migrate && mkdir -p dist && cp server.js dist", "start": "node dist/server.js"}`)
-	m.Write("server.js", answers("'web'"))
+	m.Write("server.js", serverScript("'web'"))
 	const deploy = "DB=postgres://db/shop " + deployFast + "-secret-env DB "
 	m.expect(commitAll+"npm run build; "+deploy+"-i 1 -host shop.test -tls off", 0)
 	m.expect("rm -r dist; "+deploy, 1, "-build-on server")
@@ -115,7 +116,7 @@ func TestStaticSiteHasOnlyItsOutput(t *testing.T) {
 func TestProcfileAndProgramsOfPackages(t *testing.T) {
 	m, l, _ := newClone(t, 1, `"dependencies": {"migrate": "file:migrate-1.0.0.tgz"}, "scripts": {"start": "false"}`)
 	m.addPackage("migrate", "console.log('migrated with', process.env.TOKEN)")
-	m.Write("web.js", answers("'web'"))
+	m.Write("web.js", serverScript("'web'"))
 	m.Write("worker.js", "console.log('working with', process.env.TOKEN); setInterval(() => {}, 1e3)")
 	m.Write("Procfile", "release: migrate up\nweb: node web.js\n")
 	const first = "TOKEN=t0ken " + deployFast + "-i 1 -host shop.test -tls off -secret-env TOKEN -shared uploads"
@@ -131,7 +132,7 @@ func TestProcfileAndProgramsOfPackages(t *testing.T) {
 
 func TestReleaseGetsTheNodeThatItAsksFor(t *testing.T) {
 	m, l, nodes := newClone(t, 2, `"engines": {"node": ">=90"}, "scripts": {"start": "node server.js"}`)
-	m.Write("server.js", answers("process.env.RUNTIME"))
+	m.Write("server.js", serverScript("process.env.RUNTIME"))
 	m.expect(deployFast+"-i 1 -host shop.test -tls off -on-node h2", 0, "asks for Node.js >=90, and runs on the servers' v")
 	m.expectPage(l, "/", "undefined")
 
@@ -156,13 +157,13 @@ func TestReleaseGetsTheNodeThatItAsksFor(t *testing.T) {
 	m.expectPage(l, "/", "undefined")
 
 	m.Write("package.json", `{"name": "shop", "dependencies": {"node": "^92"}}`)
-	m.Write("node_modules/node/package.json", "{}") // as without its install script
+	m.Write("node_modules/node/package.json", "{}") // as if its install script had not run
 	m.expect(deployFast, 0, "asks for Node.js ^92")
 }
 
 func TestUploadOnASlowLine(t *testing.T) {
 	m, l, _ := newClone(t, 1, `"scripts": {"start": "node server.js"}`)
-	m.Write("server.js", answers("require('fs').statSync('video').size"))
+	m.Write("server.js", serverScript("require('fs').statSync('video').size"))
 	m.host.Shell("tc qdisc add dev eth0 root tbf rate 2mbit burst 16k latency 100ms")
 	m.expect("head -c 4000000 /dev/urandom >video; "+deployFast+"-i 1 -host shop.test -tls off", 0, "uploaded so far")
 	m.expectPage(l, "/", "4000000")

@@ -20,7 +20,7 @@ func (m *laptop) useSSH(nodes []*lab.Node) {
 	t, keys := m.T, m.T.TempDir()
 	t.Helper()
 	ssh, err := exec.LookPath("ssh")
-	if _, missing := os.Stat("/usr/sbin/sshd"); err != nil || missing != nil {
+	if _, sshdErr := os.Stat("/usr/sbin/sshd"); err != nil || sshdErr != nil {
 		t.Skip("needs: apt-get install openssh-server")
 	}
 	fixture.RunShell(t, keys, "ssh-keygen -q -t ed25519 -N '' -f id; echo printf Welcome >profile")
@@ -32,7 +32,7 @@ func (m *laptop) useSSH(nodes []*lab.Node) {
 	for _, n := range nodes {
 		n.Shell(`nft add table inet closed; nft add chain inet closed in '{ type filter hook input priority 0; }'
 			nft add rule inet closed in ip saddr %s tcp dport != 22 drop`, m.host.IP)
-		// Many servers greet in a login script.
+		// The profile prints a banner, as many login scripts do.
 		sshd := n.Command("sh", "-c", `mount -t tmpfs -o mode=755 none /run; mkdir /run/sshd; exec /usr/sbin/sshd -D -f /dev/null -h $0/id \
 			-o AuthorizedKeysFile=$0/id.pub -o StrictModes=no -o PasswordAuthentication=no -o PidFile=none \
 			-o "ForceCommand=. $0/profile; PATH=$1:/usr/bin:/bin MESHNODE_DATA_DIR=$2 exec sh -c \"\$SSH_ORIGINAL_COMMAND\""`,
@@ -53,17 +53,17 @@ func TestSSHIsEnough(t *testing.T) {
 	nodes := l.Cluster()
 	m := newLaptop(t, l, nodes[0])
 	m.expect("meshnode status", 1, "no context is in use")
-	for _, verb := range []string{"", "-join web-1", "run server.js", "kill", "startup", "unstartup", "serve -here"} {
-		if out := m.expect("meshnode "+verb, 1, "this needs a node"); strings.Count(out, "\n") != 1 {
-			t.Errorf("%s: %s", verb, out)
+	for _, command := range []string{"", "-join web-1", "run server.js", "kill", "startup", "unstartup", "serve -here"} {
+		if out := m.expect("meshnode "+command, 1, "this needs a node"); strings.Count(out, "\n") != 1 {
+			t.Errorf("%s: %s", command, out)
 		}
 	}
 	m.useSSH(nodes)
 	m.Write("server.js", "require('http').createServer((q, r) => r.end(require('./version'))).listen(3000); "+
 		"setInterval(console.log, 100, 'tick')")
-	work := func(version, server string) {
+	runWorkflow := func(version, server string) {
 		t.Helper()
-		m.Version(version)
+		m.SetVersion(version)
 		m.expect("meshnode deploy -settle 0 -i 1", 0, "context prod: ssh://root@", "shop: release")
 		m.expect("meshnode status", 0, "h3", "shop")
 		m.expect(`meshnode exec shop -- node -p 'process.env.MESHNODE_NODE + " " + require("./version")'`, 0, server+" "+version)
@@ -73,18 +73,18 @@ func TestSSHIsEnough(t *testing.T) {
 			t.Errorf("logs -f after Ctrl-C: %v", err)
 		}
 	}
-	work("1", "h1")
+	runWorkflow("1", "h1")
 	m.expect(`rm $KEYS/logins; meshnode list >/dev/null; echo "logins: $(wc -l <$KEYS/logins)"`, 0, "logins: 1\n")
 	m.expect("meshnode audit", 0, "root (uid 0)", "exec shop node=h1 program=node")
 	m.expect("meshnode exec -addr "+nodes[2].IP+" shop printenv MESHNODE_NODE", 0, "h3")
 	m.expect("head -c 20000000 /dev/urandom >../big; meshnode exec shop -node h2 -- cat <../big | cmp - ../big", 0)
 	m.expect("meshnode status -addr ssh://nobody@"+nodes[0].IP, 1, "Permission denied")
 
-	nodes[0].Kill() // its sshd goes on
-	suite.MemberStatus(t, nodes[1], "h1", "failed", time.Minute)
+	nodes[0].Kill() // its sshd keeps running
+	suite.AwaitMember(t, nodes[1], "h1", "failed", time.Minute)
 	m.expect("meshnode exec shop printenv MESHNODE_NODE", 0, "h2")
 	nodes[0].Cut()
-	work("2", "h2")
+	runWorkflow("2", "h2")
 	nodes[1].Kill()
 	nodes[2].Kill()
 	m.expect("meshnode status", 1, "the context prod cannot be reached: ssh://root@"+nodes[0].IP+": connect to host", "no node is running")

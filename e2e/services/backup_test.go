@@ -25,8 +25,9 @@ require('http').createServer((q, s) => {
   s.end(q.url.startsWith('/uploads') ? fs.readFileSync('uploads/photo') : execSync(%q))
 }).listen(process.env.PORT || 3000)`
 
-// lostCluster destroys three servers with a project, PostgreSQL, a certificate and uploads, and the project's source too.
-func lostCluster(t *testing.T, d *debianLab) {
+// restoreLostCluster backs up three servers with a project, PostgreSQL, a certificate and uploads. It then destroys them, including the
+// project's source, and restores them.
+func restoreLostCluster(t *testing.T, d *debianLab) {
 	steps, offSite := d.blocks, t.TempDir()
 	d.blocks = codeBlocks(t, "services.md")["PostgreSQL as an app"]
 	d.follow(3)
@@ -36,10 +37,10 @@ func lostCluster(t *testing.T, d *debianLab) {
 	d.write(1, "source/migrate.sh", sqlAt(5432, "create table orders (item text); insert into orders values ('a book')"))
 	d.write(1, "source/server.js", fmt.Sprintf(backedUpServer, sqlAt(5432, "select item from orders")))
 	d.sh(1, "meshnode deploy source")
-	ask := func(host int, path string) string {
+	curl := func(host int, path string) string {
 		return fmt.Sprintf("curl -sSf --cacert %s/cert.pem --resolve shop.test:443:%s https://shop.test%s", offSite, d.Host(host).IP, path)
 	}
-	d.await(1, ask(2, "/uploads/new"), "a picture")
+	d.await(1, curl(2, "/uploads/new"), "a picture")
 	d.blocks = steps
 	d.follow(1)
 	d.sh(1, "tar -xf backup.snap shared/h1/shop; test -d shared/h1/shop")
@@ -61,8 +62,8 @@ func lostCluster(t *testing.T, d *debianLab) {
 	d.sh(1, variables+d.nextBlock())
 	d.follow(1)
 	for host := 1; host <= 3; host++ {
-		d.await(1, ask(host, "/"), "a book")
-		d.await(1, ask(host, "/uploads"), "a picture")
+		d.await(1, curl(host, "/"), "a book")
+		d.await(1, curl(host, "/uploads"), "a picture")
 	}
 }
 
@@ -79,7 +80,8 @@ func startStorage(t *testing.T, d *debianLab) (endpoint string) {
 	return "http://" + ip + ":8333"
 }
 
-// backUpOffSite follows the recipe, then lets a run hang. It returns the lines that set rclone's variables.
+// backUpOffSite sets up the manual's nightly backup and checks that a hanging run raises an alarm. It returns the shell lines that set
+// rclone's variables.
 func backUpOffSite(t *testing.T, d *debianLab) (variables string) {
 	file := d.nextBlock()
 	d.sh(1, "mkdir backup")

@@ -20,7 +20,7 @@ type shopWrite struct {
 	err          error
 }
 
-// shopWriters send 50 writes a second to each URL, without waiting for answers.
+// shopWriters send 50 writes a second to each URL, without waiting for responses.
 type shopWriters struct {
 	mu     sync.Mutex
 	writes []shopWrite
@@ -87,8 +87,8 @@ func (w *shopWriters) finish(t *testing.T, event string) []shopWrite {
 	return failed
 }
 
-// recovery returns how long after a moment the last write failed, or the last write that had been waiting ended.
-func (w *shopWriters) recovery(moment time.Time) (took time.Duration) {
+// recoveryTime returns the time from moment to the end of the last write that failed or was already in flight.
+func (w *shopWriters) recoveryTime(moment time.Time) (took time.Duration) {
 	for _, x := range w.writes {
 		if x.err != nil || x.begun.Before(moment) {
 			took = max(took, x.ended.Sub(moment))
@@ -113,8 +113,8 @@ func (d *debianLab) pidsOf(app string) []string {
 	return slices.Collect(strings.Lines(d.nodes[0].Must("pid", app).Out))
 }
 
-// onlyLocal checks that no server offers the ports to the network.
-func (d *debianLab) onlyLocal(ports ...int) {
+// expectLocalOnly checks that no server offers the ports to the network.
+func (d *debianLab) expectLocalOnly(ports ...int) {
 	d.t.Helper()
 	for _, n := range d.nodes {
 		for _, port := range ports {
@@ -126,15 +126,15 @@ func (d *debianLab) onlyLocal(ports ...int) {
 	}
 }
 
-// lostConnection reports whether a query failed on a connection that was open when the database stopped.
-func lostConnection(err error) bool {
+// isConnectionLost reports whether a query failed on a connection that was open when the database stopped.
+func isConnectionLost(err error) bool {
 	return slices.ContainsFunc([]string{"terminating connection", "Connection terminated unexpectedly", "ECONNRESET", "EPIPE"},
 		func(text string) bool { return strings.Contains(err.Error(), text) })
 }
 
 func databasesAsApps(t *testing.T, d *debianLab) {
 	d.follow(4)
-	d.onlyLocal(5432, 6379)
+	d.expectLocalOnly(5432, 6379)
 	d.startShop("h2,h3")
 	db := d.pidsOf("db")
 	d.startShop("")
@@ -151,7 +151,7 @@ func databasesAsApps(t *testing.T, d *debianLab) {
 		d.sh(1, event)
 		failed := w.finish(t, event)
 		for _, x := range failed {
-			if !lostConnection(x.err) {
+			if !isConnectionLost(x.err) {
 				t.Errorf("%s: %v", event, x.err)
 			}
 			if x.begun.Sub(failed[0].ended) > 250*time.Millisecond {
@@ -180,17 +180,17 @@ func externalDatabases(t *testing.T, d *debianLab) {
 	d.sh(1, "echo requirepass secret >> /etc/redis/redis.conf; systemctl start redis-server || systemctl status redis-server")
 	d.await(1, "systemctl is-active postgresql@15-main redis-server", "active\nactive")
 	d.follow(1)
-	reachable := func() {
+	awaitReachable := func() {
 		for host := 1; host <= 3; host++ {
 			d.await(host, sqlAt(5432, "show listen_addresses")+"; redis-cli ping", "localhost\nPONG")
 		}
 	}
-	reachable()
-	d.onlyLocal(5432, 6379)
+	awaitReachable()
+	d.expectLocalOnly(5432, 6379)
 	d.sh(1, "systemctl kill -s KILL redis-server; systemctl stop postgresql@15-main")
 	d.await(2, "meshnode status | grep -c 'db: no instance accepts connections'", "1")
 	t.Log(d.sh(1, "meshnode reload db; meshnode describe db; systemctl start postgresql@15-main")) // the node must not have taken the port
-	reachable()
+	awaitReachable()
 	d.sh(1, "meshnode delete db; "+sqlAt(5432, "select 1"))
 }
 
@@ -211,7 +211,7 @@ func postgresFailover(t *testing.T, d *debianLab) {
 	d.bootSystemd(2)
 	d.follow(2)
 	d.startShop("")
-	d.onlyLocal(5432, 5433)
+	d.expectLocalOnly(5432, 5433)
 	web, w := d.pidsOf("web"), d.writeToShop(t)
 	d.await(3, sqlAt(5432, "select state from pg_stat_replication"), "streaming")
 	if failed := w.finish(t, "with a replica"); len(failed) > 0 {
@@ -222,7 +222,7 @@ func postgresFailover(t *testing.T, d *debianLab) {
 	d.sh(1, kill)
 	d.await(1, "! pgrep --ns $$ --nslist net -x postgres && pg_ctlcluster 15 shop start >/dev/null", "") // as Restart=always would
 	for _, x := range w.finish(t, "kill -9 and restart") {
-		if !lostConnection(x.err) {
+		if !isConnectionLost(x.err) {
 			t.Error(x.err)
 		}
 	}
@@ -230,9 +230,9 @@ func postgresFailover(t *testing.T, d *debianLab) {
 	w = d.writeToShop(t)
 	d.sh(1, kill)
 	d.await(3, "meshnode status | grep -c 'db: no instance accepts connections'", "1")
-	ordered := time.Now()
+	requested := time.Now()
 	d.follow(1)
-	checkFailover(t, d, w, 2, ordered)
+	checkFailover(t, d, w, 2, requested)
 	w = d.writeToShop(t)
 	d.follow(1)
 	d.await(3, sqlAt(5432, "select state from pg_stat_replication"), "streaming")
@@ -249,13 +249,13 @@ func postgresFailover(t *testing.T, d *debianLab) {
 
 	w = startShopWriters(t, d.Client(true), d.Host(1).URL(3000, "/"), d.Host(3).URL(3000, "/"))
 	d.Host(2).Cut() // now the primary's whole server is lost
-	ordered = time.Now()
+	requested = time.Now()
 	d.sh(1, "pg_ctlcluster 15 shop promote")
-	checkFailover(t, d, w, 1, ordered)
+	checkFailover(t, d, w, 1, requested)
 }
 
-// checkFailover measures from the moment at which the promoted instance on a host logged that it accepts writes.
-func checkFailover(t *testing.T, d *debianLab, w *shopWriters, host int, ordered time.Time) {
+// checkFailover checks that writes recover within 2 s after the promoted instance on host logs that it is ready.
+func checkFailover(t *testing.T, d *debianLab, w *shopWriters, host int, requested time.Time) {
 	t.Helper()
 	w.finish(t, "failover")
 	promoted, err := time.Parse(time.RFC3339Nano, d.sh(host, `date +%FT%T.%N%:z -d "$(
@@ -264,8 +264,8 @@ func checkFailover(t *testing.T, d *debianLab, w *shopWriters, host int, ordered
 		t.Fatal(err)
 	}
 	t.Logf("PostgreSQL took %s for the promotion; then the check passed after %s, and all writes succeeded after %s",
-		promoted.Sub(ordered), d.nodes[host-1].Logged("worker serves", ordered).Sub(promoted), w.recovery(promoted))
-	if w.recovery(promoted) > 2*time.Second {
+		promoted.Sub(requested), d.nodes[host-1].Logged("worker serves", requested).Sub(promoted), w.recoveryTime(promoted))
+	if w.recoveryTime(promoted) > 2*time.Second {
 		t.Error("want at most 2 s")
 	}
 }
@@ -298,14 +298,14 @@ func patroniSwitchover(t *testing.T, d *debianLab) {
 	d.follow(1)
 	d.sh(1, "meshnode apply; createdb -h 127.0.0.1 -p 5432 -U postgres shop")
 	d.startShop("")
-	roles := func(primary, replica int) {
+	awaitRoles := func(primary, replica int) {
 		d.await(3, sqlAt(5432, "show listen_addresses"), "127.0.0.1,"+d.Host(primary).IP)
 		d.await(3, sqlAt(5434, "show listen_addresses"), "127.0.0.1,"+d.Host(replica).IP)
 	}
-	roles(1, 2)
+	awaitRoles(1, 2)
 	w := d.writeToShop(t)
 	d.sh(1, `curl -fs 127.0.0.1:8008/switchover -d '{"leader": "h1", "candidate": "h2"}'`)
-	roles(2, 1)
+	awaitRoles(2, 1)
 	w.finish(t, "switchover")
 	if failed := d.writeToShop(t).finish(t, "after the switchover"); len(failed) > 0 {
 		t.Error("writes failed")
@@ -319,7 +319,7 @@ func redisFailover(t *testing.T, d *debianLab) {
 	d.sh(1, start)
 	d.sh(2, start+asReplica)
 	d.follow(1)
-	d.onlyLocal(6379, 6380)
+	d.expectLocalOnly(6379, 6380)
 	d.await(3, "redis-cli set key first", "OK")
 	d.await(2, "redis-cli -p 6380 get key", "first")
 	d.sh(1, "kill -9 $(cat /srv/redis.pid)")

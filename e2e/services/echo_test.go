@@ -37,8 +37,8 @@ func startEcho(t *testing.T, n *lab.Node, flags ...string) {
 // echoSession is a connection to echo.js.
 type echoSession struct{ net.Conn }
 
-func (s echoSession) ask(limit time.Duration) (string, error) {
-	_ = s.SetDeadline(time.Now().Add(limit))
+func (s echoSession) ping(timeout time.Duration) (string, error) {
+	_ = s.SetDeadline(time.Now().Add(timeout))
 	if _, err := fmt.Fprintln(s); err != nil {
 		return "", err
 	}
@@ -52,7 +52,7 @@ func openEcho(t *testing.T, from *lab.Node, want string) (s echoSession) {
 		if s.Conn, err = from.DialContext(t.Context(), "tcp", "127.0.0.1:5432"); err != nil {
 			return err
 		}
-		if got, err := s.ask(time.Minute); got != want+"\n" {
+		if got, err := s.ping(time.Minute); got != want+"\n" {
 			return errors.Join(fmt.Errorf("%s reaches %q, want %s", from.Name, got, want), err, s.Close())
 		}
 		return nil
@@ -63,20 +63,20 @@ func openEcho(t *testing.T, from *lab.Node, want string) (s echoSession) {
 
 func (s echoSession) expectAlive(t *testing.T) {
 	t.Helper()
-	if _, err := s.ask(time.Minute); err != nil {
+	if _, err := s.ping(time.Minute); err != nil {
 		t.Errorf("the session has ended: %v", err)
 	}
 }
 
-func (s echoSession) expectReset(t *testing.T, limit time.Duration) {
+func (s echoSession) expectReset(t *testing.T, timeout time.Duration) {
 	t.Helper()
-	_ = s.SetDeadline(time.Now().Add(limit))
+	_ = s.SetDeadline(time.Now().Add(timeout))
 	if n, err := s.Read(make([]byte, 9)); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the session was not reset: %d bytes, %v", n, err)
 	}
 }
 
-// setCheck writes what the serves command does on a server.
+// setCheck sets the script that the app's -serves check runs on a node. Success means that the instance is the primary.
 func setCheck(t *testing.T, dir, node, script string) {
 	t.Helper()
 	path := filepath.Join(dir, node)
@@ -116,7 +116,7 @@ func TestOnePrimaryThroughAPauseAndAFailover(t *testing.T) {
 	local, remote := openEcho(t, nodes[0], "h1"), openEcho(t, nodes[2], "h1")
 
 	nodes[0].Cut()
-	suite.MemberStatus(t, nodes[2], "h1", "failed", time.Minute)
+	suite.AwaitMember(t, nodes[2], "h1", "failed", time.Minute)
 	suite.AwaitOutput(t, nodes[0], "cut off from most servers", "describe", "db")
 	nodes[0].Mend()
 	local.expectAlive(t)
@@ -125,10 +125,10 @@ func TestOnePrimaryThroughAPauseAndAFailover(t *testing.T) {
 	openEcho(t, nodes[2], "h1")
 	nodes[0].Cut()
 	setCheck(t, checks, "h2", "true")
-	remote.expectReset(t, 20*time.Second) // sooner than the limit of a pause
+	remote.expectReset(t, 20*time.Second) // before the wait for a lost peer would time out
 	remote = openEcho(t, nodes[2], "h2")
 	suite.AwaitOutput(t, nodes[0], "cut off from most servers", "describe", "db")
-	if got, err := local.ask(300 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if got, err := local.ping(300 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the former primary answers %q, %v", got, err)
 	}
 	nodes[0].Mend()
@@ -139,12 +139,12 @@ func TestOnePrimaryThroughAPauseAndAFailover(t *testing.T) {
 	if r := nodes[0].Run("scale", "db", "2"); r.Code == 0 || !strings.Contains(r.Err, "a primary of its own") {
 		t.Errorf("scale: exit %d: %s", r.Code, r.Err)
 	}
-	if said := nodes[0].Must("drain", "-detach", "h2").Err; !strings.Contains(said, "clients lose db") {
-		t.Errorf("drain says: %s", said)
+	if stderr := nodes[0].Must("drain", "-detach", "h2").Err; !strings.Contains(stderr, "clients lose db") {
+		t.Errorf("drain says: %s", stderr)
 	}
 }
 
-// The node must not take a port that its program will need, but serves it if the program leaves it free.
+// The node must not take a port that an external program will need, but proxies it if the program leaves it free.
 func TestLoopbackPortOfAProgramThatIsDown(t *testing.T) {
 	_, nodes := newCluster(t, 1)
 	n := nodes[0]

@@ -35,7 +35,7 @@ var examplePages = map[string][]example{
 		{[]string{"MariaDB with a replica"}, 3, "mariadb-server", mariaDBFailover},
 	},
 	"backup.md": {
-		{[]string{"Back up", "Every night, off-site", "Bring a lost cluster back"}, 3, "curl rclone", lostCluster},
+		{[]string{"Back up", "Every night, off-site", "Bring a lost cluster back"}, 3, "curl rclone", restoreLostCluster},
 	},
 	"scaling.md": {
 		{[]string{"What changes", "Migrate without downtime"}, 3, "nginx openssh-server rsync curl", migration},
@@ -133,7 +133,7 @@ func newDebianLab(t testing.TB, hosts int, packages string) *debianLab {
 		n.Program = filepath.Join(d.dir, "node-"+n.Name)
 		d.nodes = append(d.nodes, n)
 		// The shared memory of a killed PostgreSQL goes away with its IPC namespace.
-		if err := os.WriteFile(n.Program, []byte("#!/bin/sh\n"+d.enter(i)+`exec unshare --ipc meshnode "$@"`), 0o700); err != nil {
+		if err := os.WriteFile(n.Program, []byte("#!/bin/sh\n"+d.scriptPrefix(i)+`exec unshare --ipc meshnode "$@"`), 0o700); err != nil {
 			t.Fatal(err)
 		}
 		n.Restart()
@@ -142,7 +142,7 @@ func newDebianLab(t testing.TB, hosts int, packages string) *debianLab {
 	return d
 }
 
-func (d *debianLab) enter(host int) string {
+func (d *debianLab) scriptPrefix(host int) string {
 	script := fmt.Sprintf("disk=%s/h%d\n%sexport PATH=%[1]s:$PATH:/usr/sbin NODE_PATH=%[4]s\n",
 		d.dir, host, enterHost, lab.App(d.t, "node_modules"))
 	if host <= len(d.nodes) {
@@ -153,10 +153,10 @@ func (d *debianLab) enter(host int) string {
 
 // try runs a script on a host. Programs that it leaves running end with the lab.
 func (d *debianLab) try(host int, script string) (string, error) {
-	c := d.Host(host).Command("unshare", "--ipc", "bash", "-c", d.enter(host)+script)
+	c := d.Host(host).Command("unshare", "--ipc", "bash", "-c", d.scriptPrefix(host)+script)
 	if pid, ok := d.systemd[host]; ok {
 		c = exec.Command("nsenter", "--target", pid, "--net", "--pid", "--ipc", "--mount",
-			"unshare", "--mount", "bash", "-c", d.enter(host)+script)
+			"unshare", "--mount", "bash", "-c", d.scriptPrefix(host)+script)
 	}
 	c.WaitDelay = time.Second
 	out, err := c.CombinedOutput()
@@ -200,7 +200,7 @@ func (d *debianLab) nextBlock() string {
 		"/var/lib/meshnode", d.nodes[0].Dir, "/etc/letsencrypt", "/srv/letsencrypt").Replace(block)
 }
 
-// follow carries out the next code blocks, each on the host that its first line names or else on the first.
+// follow executes the manual's next code blocks, each on the host named in its first line, or on h1 by default.
 func (d *debianLab) follow(blocks int) {
 	d.t.Helper()
 	for range blocks {

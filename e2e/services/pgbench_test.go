@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// pgbenchRoute is one way from the client's server to PostgreSQL on another.
+// pgbenchRoute is a network path from the client's server to PostgreSQL on another server.
 type pgbenchRoute struct {
 	name, target string
 	proxyCPU     func() time.Duration
-	rates, costs []float64 // of each round: queries a second, and microseconds of the proxy's CPU time for a query
+	rates, costs []float64 // per round: queries a second, and proxy CPU microseconds per query
 }
 
 func (r *pgbenchRoute) measure(b *testing.B, d *debianLab) {
@@ -71,10 +71,10 @@ func BenchmarkPostgres(b *testing.B) {
 			r.measure(b, d)
 		}
 	}
-	middle := func(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
+	median := func(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
 	for _, r := range routes {
 		b.Logf("%-16s %6.0f queries/s (%.0f to %.0f), %.2f of direct; proxy CPU %.1f us a query",
-			r.name, middle(r.rates), slices.Min(r.rates), slices.Max(r.rates), middle(r.rates)/middle(routes[0].rates), middle(r.costs))
+			r.name, median(r.rates), slices.Min(r.rates), slices.Max(r.rates), median(r.rates)/median(routes[0].rates), median(r.costs))
 	}
 	b.Log("load average: " + d.sh(1, "cat /proc/loadavg"))
 }

@@ -25,17 +25,17 @@ type pair struct {
 	kind             databaseKind
 	clients          *clients
 	primary, replica int
-	longest          time.Duration // for which a former primary has confirmed writes
+	maxOverlap       time.Duration // longest time an old primary confirmed writes after a promotion
 }
 
-// databaseKind has the scripts for a host of one kind of database.
+// databaseKind holds the shell scripts that control one kind of database.
 type databaseKind struct {
 	open                                 opener
-	port, ownPort                        int
+	port, directPort                     int
 	setUp                                func(*pair)
 	start, kill, killCheck               string
 	isPrimary, isReplica, switchOver     string
-	promote, becomeReplica, awaitReplica string // the first two are empty if the database does that by itself
+	promote, becomeReplica, awaitReplica string // the first two are empty if failover is automatic
 	faults                               map[string]func(*pair)
 }
 
@@ -61,7 +61,7 @@ func (p *pair) runFaults(t *testing.T) {
 		"a client is cut off":           func(p *pair) { p.cutFor(3, 4*time.Second) },
 		"the primary's link pauses":     func(p *pair) { p.cutFor(p.primary, 1500*time.Millisecond) },
 		"the check is killed":           func(p *pair) { p.sh(p.primary, p.kind.killCheck); p.awaitAll(time.Second) },
-		"the table is full":             (*pair).fillTable,
+		"the table is full":             (*pair).exhaustConnections,
 		"a cut primary returns":         (*pair).cutPrimary,
 		"a killed primary returns":      (*pair).killPrimary,
 		"a healthy primary is replaced": func(p *pair) { p.failOver(p.kind.switchOver, func() {}) },
@@ -89,15 +89,15 @@ func (p *pair) runFaults(t *testing.T) {
 		}
 	}
 	t.Logf("%d faults %v, %d writes; a former primary confirmed writes for at most %s", *faultCount, counts,
-		len(p.clients.since(time.Time{})), p.longest.Round(time.Millisecond))
+		len(p.clients.since(time.Time{})), p.maxOverlap.Round(time.Millisecond))
 }
 
 func (p *pair) name(host int) string { return p.nodes[host-1].Name }
 
-func (p *pair) awaitAll(after time.Duration) { p.awaitBut(0, after) }
+func (p *pair) awaitAll(after time.Duration) { p.awaitAllExcept(0, after) }
 
-// awaitBut waits for writes from all hosts but one.
-func (p *pair) awaitBut(host int, after time.Duration) {
+// awaitAllExcept waits until the primary confirms writes from all other hosts; 0 excludes none.
+func (p *pair) awaitAllExcept(host int, after time.Duration) {
 	nodes := slices.DeleteFunc(slices.Clone(p.nodes), func(n *lab.Node) bool { return host > 0 && n == p.nodes[host-1] })
 	p.clients.awaitWrites(p.t.(*testing.T), after, p.name(p.primary), nodes...)
 }
@@ -109,12 +109,12 @@ func (p *pair) cutFor(host int, span time.Duration) {
 	p.awaitAll(time.Second)
 }
 
-// fillTable takes all connections, the check's too, for longer than health.fall checks.
-func (p *pair) fillTable() {
+// exhaustConnections occupies all of the primary's connection slots, including the health check's, for more than health.fall checks.
+func (p *pair) exhaustConnections() {
 	var held []session
 	fill := func() {
 		for {
-			s, err := p.kind.open(p.t.Context(), p.Host(p.primary), p.kind.ownPort)
+			s, err := p.kind.open(p.t.Context(), p.Host(p.primary), p.kind.directPort)
 			if err != nil {
 				return
 			}
@@ -141,57 +141,57 @@ func (p *pair) fillTable() {
 }
 
 func (p *pair) cutPrimary() {
-	former := p.primary
-	p.Host(former).Cut()
+	oldPrimary := p.primary
+	p.Host(oldPrimary).Cut()
 	p.failOver(p.kind.promote, func() {
-		p.awaitBut(former, 3*time.Second)
-		p.Host(former).Mend()
+		p.awaitAllExcept(oldPrimary, 3*time.Second)
+		p.Host(oldPrimary).Mend()
 	})
 }
 
 func (p *pair) killPrimary() {
-	former := p.primary
-	p.sh(former, p.kind.kill)
+	oldPrimary := p.primary
+	p.sh(oldPrimary, p.kind.kill)
 	p.failOver(p.kind.promote, func() {
 		p.awaitAll(0)
-		p.await(former, p.kind.start, "")
+		p.await(oldPrimary, p.kind.start, "")
 	})
 }
 
-// failOver runs an order on the replica's host, waits for the promotion, and lets the former primary return as it is.
-func (p *pair) failOver(order string, bringBack func()) {
-	var promoted time.Time // the last moment at which it was known to be a replica
-	if order != "" {
+// failOver runs command on the replica's host, waits for the promotion, and brings the old primary back without reconfiguring it first.
+func (p *pair) failOver(command string, bringBack func()) {
+	var promoted time.Time // when the new primary was last known to be a replica
+	if command != "" {
 		lab.Eventually(p.t, time.Minute, func() error {
 			promoted = time.Now()
-			_, err := p.try(p.replica, order)
+			_, err := p.try(p.replica, command)
 			return err
 		})
 	}
 	lab.Eventually(p.t, time.Minute, func() error {
-		asked := time.Now()
+		checkedAt := time.Now()
 		_, err := p.try(p.replica, p.kind.isPrimary)
 		if err != nil || promoted.IsZero() {
-			promoted = asked
+			promoted = checkedAt
 		}
 		return err
 	})
-	former := p.primary
-	p.primary, p.replica = p.replica, former
+	oldPrimary := p.primary
+	p.primary, p.replica = p.replica, oldPrimary
 	bringBack()
 	p.awaitAll(3 * time.Second)
 	if p.kind.becomeReplica != "" {
-		p.await(3, "meshnode status | grep -c 'has two primaries, and the one on "+p.name(former)+"'", "1")
-		p.sh(former, p.kind.becomeReplica)
+		p.await(3, "meshnode status | grep -c 'has two primaries, and the one on "+p.name(oldPrimary)+"'", "1")
+		p.sh(oldPrimary, p.kind.becomeReplica)
 	}
-	p.await(former, p.kind.isReplica, "")
+	p.await(oldPrimary, p.kind.isReplica, "")
 	for _, o := range p.clients.since(promoted) {
-		if o.err == nil && o.instance == p.name(former) {
-			p.longest = max(p.longest, o.at.Sub(promoted))
+		if o.err == nil && o.instance == p.name(oldPrimary) {
+			p.maxOverlap = max(p.maxOverlap, o.at.Sub(promoted))
 		}
 	}
-	if p.longest > 3*time.Second {
-		p.t.Fatalf("the former primary confirmed a write %s after the promotion", p.longest)
+	if p.maxOverlap > 3*time.Second {
+		p.t.Fatalf("the former primary confirmed a write %s after the promotion", p.maxOverlap)
 	}
 }
 
@@ -202,7 +202,7 @@ func postgresKind() databaseKind {
 		start = as + `pg_ctl -D /srv/db -l /srv/db.log/log -o "-p 5433 -k /srv/db.log -c cluster_name=$(cat /srv/name)" start >/dev/null`
 		clone = "rm -rf /srv/db/*; " + as + "pg_basebackup -h 127.0.0.1 -p 5432 -D /srv/db -R -c fast -N; " + start
 	)
-	return databaseKind{open: openPostgres, port: 5432, ownPort: 5433, start: start,
+	return databaseKind{open: openPostgres, port: 5432, directPort: 5433, start: start,
 		kill:      as + "pg_ctl -D /srv/db -m immediate stop",
 		killCheck: sql + `"select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'meshnode'"`,
 		isPrimary: sql + "'select pg_is_in_recovery()' | grep -qx f", isReplica: sql + "'select pg_is_in_recovery()' | grep -qx t",
@@ -235,7 +235,7 @@ func redisKind() databaseKind {
 			}
 		}
 	}
-	return databaseKind{open: openRedis, port: 6379, ownPort: 6380, start: start, kill: "kill -9 $(cat /srv/redis.pid)",
+	return databaseKind{open: openRedis, port: 6379, directPort: 6380, start: start, kill: "kill -9 $(cat /srv/redis.pid)",
 		killCheck: "redis-cli -p 6380 client list | awk '/cmd=info/ && /addr=127/ && /name= / { print substr($1, 4) }' | " +
 			"xargs -n1 redis-cli -p 6380 client kill id",
 		isPrimary: "redis-cli -p 6380 role | grep -qx master", isReplica: "redis-cli -p 6380 role | grep -qx slave",

@@ -8,7 +8,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// A query that is under way when either server loses its address can get no answer, and TCP would repeat it for a quarter of an hour.
+// A session is reset when either server loses its IP address. Otherwise TCP would retransmit a pending query for 15 minutes.
 func TestSessionsEndWithTheirServersAddress(t *testing.T) {
 	lab.Beside(t)
 	for name, renumbered := range map[string]int{"client": 2, "database": 1} {

@@ -17,7 +17,7 @@ import (
 
 // session is a client's connection to a database.
 type session struct {
-	instance string // the name of the host that it leads to
+	instance string // name of the database's host
 	write    func(context.Context) error
 	close    func()
 }
@@ -110,10 +110,10 @@ func (c *clients) since(moment time.Time) []outcome {
 	return slices.Clone(c.outcomes[first:])
 }
 
-// awaitWrites waits until an instance has confirmed a write of each of the nodes' clients, no sooner than a time from now.
-func (c *clients) awaitWrites(t *testing.T, after time.Duration, instance string, nodes ...*lab.Node) {
+// awaitWrites waits until instance has confirmed a write from each node's client. Writes during the initial delay do not count.
+func (c *clients) awaitWrites(t *testing.T, delay time.Duration, instance string, nodes ...*lab.Node) {
 	t.Helper()
-	moment := time.Now().Add(after)
+	moment := time.Now().Add(delay)
 	lab.Eventually(t, time.Minute, func() error {
 		all := c.since(moment)
 		for _, n := range nodes {

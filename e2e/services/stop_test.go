@@ -40,7 +40,7 @@ func TestStopKeepsServicesUntilWorkersHaveEnded(t *testing.T) {
 	}
 }
 
-// A single database waits for the apps in front of it, unless its server is cut off meanwhile: another server then starts it.
+// A single-instance database stops after the apps that use it, unless its server is cut off, because another server then starts it.
 func TestStoppingServerHonoursItsLease(t *testing.T) {
 	lab.Beside(t)
 	t.Run("alone", func(t *testing.T) { stopBehindSlowApp(t, 1, false) })
@@ -109,7 +109,7 @@ func TestStopHonoursALongKillTimeout(t *testing.T) {
 	}
 }
 
-// After SIGTERM, PostgreSQL waits for its sessions, and the built-in check has one.
+// After SIGTERM, PostgreSQL waits for its sessions to end, so the built-in check must close its own.
 func TestCheckDoesNotHoldUpAStop(t *testing.T) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if len(found) == 0 || os.Geteuid() != 0 {

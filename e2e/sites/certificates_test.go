@@ -14,8 +14,8 @@ import (
 	"meshnode/node/api"
 )
 
-// TestCertificatesAreShared imports a site's certificate on one server. All have it, one that joins later too, also after another cluster key and a restart, and nothing that a
-// server writes holds the private key.
+// A certificate imported on one server reaches all servers, including one that joins later, and survives a key rotation and a restart. Its
+// private key appears in no file, log or snapshot.
 func TestCertificatesAreShared(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)
@@ -26,7 +26,7 @@ func TestCertificatesAreShared(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secret := strings.Split(string(key), "\n")[2] // a line from within
+	secret := strings.Split(string(key), "\n")[2] // a line from the middle of the key
 	if r := nodes[0].Run("cert", "import", filepath.Join(dir, "key.pem")); r.Code == 0 || !strings.Contains(r.Err, "there is no certificate in") {
 		t.Errorf("exit %d: %s%s", r.Code, r.Out, r.Err)
 	}
@@ -35,17 +35,17 @@ func TestCertificatesAreShared(t *testing.T) {
 	newcomer.Voters(30*time.Second, 3, 3)
 	nodes = append(nodes, newcomer)
 	for _, n := range nodes {
-		has(t, n, "shop.example.com")
+		awaitCertificate(t, n, "shop.example.com")
 	}
 	nodes[0].Must("key", "rotate")
-	l.Key = "" // each has its own from now on
+	l.Key = "" // nodes must use the rotated key that they stored
 	nodes[2].Kill()
 	nodes[2].Restart()
 	nodes[0].Voters(30*time.Second, 3, 3)
-	has(t, nodes[2], "shop.example.com")
+	awaitCertificate(t, nodes[2], "shop.example.com")
 	nodes[0].Must("snapshot", "save", filepath.Join(dir, "kept.snapshot"))
 	for _, n := range nodes {
-		nowhere(t, n.Dir, secret)
+		checkNoFileContains(t, n.Dir, secret)
 		if strings.Contains(n.Output(), secret) {
 			t.Errorf("the private key is in the output of %s", n.Name)
 		}
@@ -62,8 +62,8 @@ func TestCertificatesAreShared(t *testing.T) {
 	})
 }
 
-// has waits until a server has the certificate of a host and can open it.
-func has(t *testing.T, n *lab.Node, host string) {
+// awaitCertificate waits until a server has the certificate of host and can decrypt it.
+func awaitCertificate(t *testing.T, n *lab.Node, host string) {
 	t.Helper()
 	lab.Eventually(t, 5*time.Second, func() error {
 		r := n.Run("cert", "list", "-json")
@@ -78,8 +78,7 @@ func has(t *testing.T, n *lab.Node, host string) {
 	})
 }
 
-// nowhere checks that no file below a folder holds a text.
-func nowhere(t *testing.T, dir, text string) {
+func checkNoFileContains(t *testing.T, dir, text string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() {

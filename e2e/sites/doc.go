@@ -1,2 +1,2 @@
-// Package sites tests sites: HTTP, TLS, files, guards and secrets.
+// Package sites tests sites: HTTP, TLS, static files, guards (access rules) and secrets.
 package sites

@@ -16,8 +16,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// What a proxy in front would do is done by every server: certificates of clients are asked for, requests are written down, who stops the app has its page shown, and an app
-// that speaks TLS itself gets its clients as they come.
+// Every server does the work of an edge proxy: client certificates, access logs, a maintenance page for a stopped app, and TLS passthrough.
 func TestEdgeOfSites(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -34,13 +33,13 @@ func TestEdgeOfSites(t *testing.T) {
 	nodes[0].Must("start", "-n", "web", "-i", "1", "-host", "shop.test", "-tls", "manual", "-access-log", "-maintenance-page", page, "-client-ca", filepath.Join(ann, "cert.pem"),
 		lab.App(t, "plain.js"))
 	nodes[0].Must("start", "-n", "own", "-i", "1", "-host", "own.test", "-tls", "passthrough", "-env", "CERTS="+own, lab.App(t, "tls.js"))
-	card, err := tls.LoadX509KeyPair(filepath.Join(ann, "cert.pem"), filepath.Join(ann, "key.pem"))
+	clientCert, err := tls.LoadX509KeyPair(filepath.Join(ann, "cert.pem"), filepath.Join(ann, "key.pem"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := func(n *lab.Node, host string, cards ...tls.Certificate) (int, string, error) {
+	get := func(n *lab.Node, host string, certs ...tls.Certificate) (int, string, error) {
 		c := l.Client(true)
-		c.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots[host], ServerName: host, Certificates: cards}
+		c.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots[host], ServerName: host, Certificates: certs}
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("https://%s:443/?ms=1", n.IP), nil)
 		if err != nil {
 			return 0, "", err
@@ -54,24 +53,24 @@ func TestEdgeOfSites(t *testing.T) {
 		b, err := io.ReadAll(res.Body)
 		return res.StatusCode, string(b), err
 	}
-	expect := func(n *lab.Node, status int, text, host string, cards ...tls.Certificate) {
+	expect := func(n *lab.Node, status int, text, host string, certs ...tls.Certificate) {
 		t.Helper()
 		lab.Eventually(t, 20*time.Second, func() error {
-			if got, body, err := ask(n, host, cards...); got != status || !strings.Contains(body, text) || err != nil {
+			if got, body, err := get(n, host, certs...); got != status || !strings.Contains(body, text) || err != nil {
 				return fmt.Errorf("%s of %s: %d %s, %w", host, n.Name, got, body, err)
 			}
 			return nil
 		})
 	}
-	var me string // as the app's own port has it
+	var clientIP string // as seen at the app's own port
 	lab.Eventually(t, 20*time.Second, func() error {
 		a, err := lab.Get(l.Client(true), nodes[0].URL(3000, "/"))
-		me = strings.TrimPrefix(a.Remote, "::ffff:")
+		clientIP = strings.TrimPrefix(a.Remote, "::ffff:")
 		return err
 	})
 	for _, n := range nodes {
-		expect(n, http.StatusOK, "own.test for "+me, "own.test")
-		expect(n, http.StatusOK, "", "shop.test", card)
+		expect(n, http.StatusOK, "own.test for "+clientIP, "own.test")
+		expect(n, http.StatusOK, "", "shop.test", clientCert)
 		expect(n, http.StatusForbidden, "certificate", "shop.test")
 	}
 	lab.Eventually(t, 5*time.Second, func() error {
@@ -81,7 +80,7 @@ func TestEdgeOfSites(t *testing.T) {
 				Status       int
 				Client, Node string
 			}
-			if err := json.Unmarshal([]byte(line), &e); err != nil || e.Client != me {
+			if err := json.Unmarshal([]byte(line), &e); err != nil || e.Client != clientIP {
 				return fmt.Errorf("%s: %w", line, err)
 			}
 			statuses[fmt.Sprint(e.Status, e.Node)]++
@@ -96,13 +95,13 @@ func TestEdgeOfSites(t *testing.T) {
 	}
 	nodes[1].Must("stop", "web")
 	for _, n := range nodes {
-		expect(n, http.StatusServiceUnavailable, "<h1>back soon</h1>", "shop.test", card)
+		expect(n, http.StatusServiceUnavailable, "<h1>back soon</h1>", "shop.test", clientCert)
 	}
 	nodes[1].Must("start", "web")
-	expect(nodes[0], http.StatusOK, "", "shop.test", card)
+	expect(nodes[0], http.StatusOK, "", "shop.test", clientCert)
 }
 
-// A folder is an app: with a port of its own, as pm2 serve has it, or with hosts, in an app file without a script.
+// A static folder can be an app, either on its own port as with "pm2 serve", or as a site in an app file without a script.
 func TestFoldersAreServed(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 1)
@@ -122,14 +121,14 @@ func TestFoldersAreServed(t *testing.T) {
 	members := []string{"serve", "-basic-auth-username", "u", "-basic-auth-password", "p", "-tls", "off"}
 	n.Must(members[0], append(members[1:], "-n", "members", "-host", "members.test", dist, "8082")...)
 	n.Must(members[0], append(members[1:], "-n", "http", "-protocol", "http", dist, "8083")...)
-	const asked = "401 401 Unauthorized\n"
+	const denied = "401 401 Unauthorized\n"
 	for _, c := range []struct {
 		port             int
 		path, want, host string
 	}{
 		{8080, "/app.js", "200 code", "www.test"}, {8080, "/users/7", "200 home", "www.test"}, {80, "/app.js", "200 code", "www.test"}, {80, "/users/7", "200 home", "www.test"},
 		{8081, "/", "200 home", "www.test"}, {8081, "/users/7", "404 404 page not found\n", "www.test"},
-		{80, "/app.js", asked, "members.test"}, {8082, "/app.js", asked, "members.test"}, {8083, "/app.js", asked, "any.test"},
+		{80, "/app.js", denied, "members.test"}, {8082, "/app.js", denied, "members.test"}, {8083, "/app.js", denied, "any.test"},
 	} {
 		lab.Eventually(t, 10*time.Second, func() error {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.URL(c.port, c.path), nil)

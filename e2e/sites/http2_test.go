@@ -10,7 +10,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Requests on HTTP/2 connections survive a reload and an upgrade, also where another server has the workers.
+// Requests on HTTP/2 connections survive a reload and an upgrade, even if the workers are on another server.
 func TestHTTP2LosesNothing(t *testing.T) {
 	lab.Beside(t)
 	s := suite.NewTLSSite(t, lab.New(t, 2), "plain.js")

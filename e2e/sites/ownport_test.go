@@ -13,7 +13,7 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// expectStatus waits until status has a text, or no longer has it.
+// expectStatus waits until the output of the status command contains text or, if want is false, lacks it.
 func expectStatus(t *testing.T, n *lab.Node, text string, want bool) {
 	t.Helper()
 	lab.Eventually(t, 20*time.Second, func() error {
@@ -24,12 +24,12 @@ func expectStatus(t *testing.T, n *lab.Node, text string, want bool) {
 	})
 }
 
-// expectSite waits until every server answers for a host with a text.
+// expectSite waits until every server gives the response that c expects.
 func expectSite(t *testing.T, l *lab.Lab, nodes []*lab.Node, c traffic.Exchange) {
 	t.Helper()
 	for _, n := range nodes {
 		lab.Eventually(t, 20*time.Second, func() error {
-			if got, _, err := c.Ask(l.Client(true), n); err != nil || !strings.HasPrefix(got, c.Want) {
+			if got, _, err := c.Send(l.Client(true), n); err != nil || !strings.HasPrefix(got, c.Want) {
 				return fmt.Errorf("%s: %+v: %s, %w", n.Name, c, got, err)
 			}
 			return nil
@@ -37,7 +37,8 @@ func expectSite(t *testing.T, l *lab.Lab, nodes []*lab.Node, c traffic.Exchange)
 	}
 }
 
-// Clients at an app's own port pass the guards of its site. Each verb says so, and own_port closes it without a restart.
+// Clients that connect to an app's own port bypass the access rules of its site. The commands warn about this, and "own_port: false" closes
+// the port without a restart.
 func TestOwnPortOfAGuardedSite(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -53,11 +54,11 @@ func TestOwnPortOfAGuardedSite(t *testing.T) {
 		map[string]string{"open.yaml": fmt.Sprintf(apps, ""), "closed.yaml": fmt.Sprintf(apps, ", own_port: false"),
 			"renewed.yaml": fmt.Sprintf(apps, ", own_port: false, args: new"),
 			"server.js":    `require('http').createServer((q, r) => r.end('{}')).listen(process.env.PORT, process.env.AT)`})
-	run := func(verb, file string) string {
-		r := nodes[0].Run(verb, filepath.Join(dir, file))
+	run := func(command, file string) string {
+		r := nodes[0].Run(command, filepath.Join(dir, file))
 		return r.Out + r.Err
 	}
-	reachable := func(want bool) {
+	expectReachable := func(want bool) {
 		t.Helper()
 		for _, n := range nodes {
 			for _, port := range []int{3000, 3100} {
@@ -72,28 +73,28 @@ func TestOwnPortOfAGuardedSite(t *testing.T) {
 		expectSite(t, l, nodes, traffic.Exchange{Host: "node.test", Path: "/", Login: "ann:secret", Want: "200 "})
 		expectStatus(t, nodes[1], "node: its own port :3000 is open to the network, and clients there bypass basic_auth", want)
 	}
-	for _, verb := range []string{"plan", "apply", "plan"} {
-		if out := run(verb, "open.yaml"); strings.Count(out, "close it with own_port: false") != 2 {
-			t.Errorf("%s does not warn once for each app:\n%s", verb, out)
+	for _, command := range []string{"plan", "apply", "plan"} {
+		if out := run(command, "open.yaml"); strings.Count(out, "close it with own_port: false") != 2 {
+			t.Errorf("%s does not warn once for each app:\n%s", command, out)
 		}
 	}
-	reachable(true)
+	expectReachable(true)
 	before := suite.Pids(t, nodes[0])
 	if out := run("apply", "closed.yaml"); strings.Contains(out, "warning") {
 		t.Error(out)
 	}
-	reachable(false)
+	expectReachable(false)
 	suite.AwaitSameWorkers(t, nodes[0], before)
-	const ask = "fetch('http://localhost:3000', { signal: AbortSignal.timeout(10000) }).then(r => console.log(r.status))"
-	if out, err := nodes[1].Command("node", "-e", ask).Output(); string(out) != "200\n" {
+	const fetchScript = "fetch('http://localhost:3000', { signal: AbortSignal.timeout(10000) }).then(r => console.log(r.status))"
+	if out, err := nodes[1].Command("node", "-e", fetchScript).Output(); string(out) != "200\n" {
 		t.Errorf("a program on the server gets %q, %v", out, err)
 	}
 	nodes[0].Must("reload", "node")
-	reachable(false)
+	expectReachable(false)
 	run("apply", "open.yaml")
-	reachable(true)
-	nodes[0].Must("apply", filepath.Join(dir, "renewed.yaml")) // new workers ask for the port while it moves
-	reachable(false)
+	expectReachable(true)
+	nodes[0].Must("apply", filepath.Join(dir, "renewed.yaml")) // new workers listen while the port moves to loopback
+	expectReachable(false)
 	expectStatus(t, nodes[1], "127.0.0.1:3000", true)
 
 	r := nodes[0].Must("start", "-n", "careless", "-i", "1", "-mode", "port", "-host", "c.test", "-tls", "off", "-deny", "all", "-no-own-port",
@@ -103,7 +104,7 @@ func TestOwnPortOfAGuardedSite(t *testing.T) {
 	}
 }
 
-// An app that has port 80 for itself hides all sites, until it gets hosts too.
+// An app that listens on port 80 itself hides all sites, until it is given hosts too.
 func TestSiteHiddenByAnAppOnItsPort(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -128,7 +129,7 @@ func TestSiteHiddenByAnAppOnItsPort(t *testing.T) {
 	expectStatus(t, nodes[0], warning, false)
 }
 
-// A program that expects the PROXY protocol gets it at its site too, with the address that the client has connected to.
+// A program that expects the PROXY protocol also gets it for site requests, with the address that the client connected to.
 func TestSiteSendsTheProxyProtocol(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

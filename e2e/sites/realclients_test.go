@@ -38,7 +38,7 @@ func TestExpressBehindGuards(t *testing.T) {
 			for _, n := range nodes {
 				for _, client := range []*http.Client{l.Client(true), lab.OverHTTP2(l.Client(true))} {
 					if got, _,
-						err := (traffic.Exchange{Host: host, Path: path, Body: "x"}).Ask(client, n); !strings.HasPrefix(got, "401 ") {
+						err := (traffic.Exchange{Host: host, Path: path, Body: "x"}).Send(client, n); !strings.HasPrefix(got, "401 ") {
 						t.Errorf("%s%s at %s: %s, %v", host, path, n.Name, got, err)
 					}
 				}
@@ -47,7 +47,8 @@ func TestExpressBehindGuards(t *testing.T) {
 	}
 }
 
-// Node.js refuses new streams on a connection with 10 MB of unread answers, and ends one after 1,000 resets.
+// Slow or resetting gRPC clients must not affect others. Node.js refuses new streams on a connection with 10 MB of unread responses, and
+// closes a connection after 1,000 resets.
 func TestGRPCClientsOfANodeWorker(t *testing.T) {
 	lab.Beside(t)
 	s := suite.NewTLSSite(t, lab.New(t, 2), "calls.js", "-protocol", "grpc", "-i", "1")

@@ -4,7 +4,7 @@ import (
 	"strings"
 )
 
-// The rows of TestHTTPRequirements for RFC 9110, except those on conditional and range requests.
+// The rows of TestHTTPRequirements for RFC 9110, except conditional and range requests.
 
 const annLogin = "Authorization: Basic YW5uOnNlY3JldA==\n"
 
@@ -207,8 +207,8 @@ func upgradeRules() []requirement {
 }
 
 func contentRules() []requirement {
-	headOf := func(target, fields string) string {
-		return "HEAD " + target + " HTTP/1.1\nHost: zip.test\n" + fields + "\n"
+	headRequest := func(target, headers string) string {
+		return "HEAD " + target + " HTTP/1.1\nHost: zip.test\n" + headers + "\n"
 	}
 	return []requirement{
 		{section: "9110 8.4", rule: "a compressed answer names its coding",
@@ -224,10 +224,10 @@ func contentRules() []requirement {
 			request: toApp("HEAD /", ""), answer: "HTTP/1.1 200 OK\nContent-Length: 7\n\n",
 			want: "HTTP/1.1 200 OK\nDate: {now}\nContent-Length: 7\n\n"},
 		{section: "9110 8.6", rule: "HEAD names no length where GET is compressed",
-			request: headOf("/", takesGzip), answer: strings.TrimSuffix(longAnswer(""), longText),
+			request: headRequest("/", takesGzip), answer: strings.TrimSuffix(longAnswer(""), longText),
 			want: "HTTP/1.1 200 …\nContent-Encoding: gzip\n\n", lacks: "content-length"},
 		{section: "9110 8.6", rule: "HEAD of a file names no length where GET is compressed",
-			request: headOf("/long.txt", takesGzip), want: "HTTP/1.1 200 …\nContent-Encoding: gzip\n\n", lacks: "content-length"},
+			request: headRequest("/long.txt", takesGzip), want: "HTTP/1.1 200 …\nContent-Encoding: gzip\n\n", lacks: "content-length"},
 		{section: "9110 8.6", rule: "HEAD of a static site names no length where GET is compressed",
 			request: "HEAD /long.txt HTTP/1.1\nHost: static.test\n" + takesGzip + "\n",
 			want:    "HTTP/1.1 200 …\nContent-Encoding: gzip\n\n", lacks: "content-length"},

@@ -91,7 +91,7 @@ func requestFramingRules() []requirement {
 	}
 }
 
-func answerFramingRules() []requirement {
+func responseFramingRules() []requirement {
 	const inChunks = "HTTP/1.1 200 OK\n" + chunked + "\n2\nok\n0\n\n"
 	return []requirement{
 		{section: "9112 6.1", rule: "an answer is not sent on in chunks twice",
@@ -166,15 +166,15 @@ func chunkRules() []requirement {
 }
 
 func connectionRules() []requirement {
-	const hidden = "Content-Length: 40\n" // of the request below
-	inBody := toApp("GET /hidden", "")
+	const bodyLength = "Content-Length: 40\n" // the length of smuggled
+	smuggled := toApp("GET /hidden", "")
 	return []requirement{
 		{section: "9112 9.3", rule: "the body of a redirected request is not taken for a request",
-			request: toApp("POST /old", hidden) + inBody, want: "HTTP/1.1 301 …\nConnection: close\n\n", end: closes},
+			request: toApp("POST /old", bodyLength) + smuggled, want: "HTTP/1.1 301 …\nConnection: close\n\n", end: closes},
 		{section: "9112 9.3", rule: "the body of a request for a file is not taken for a request",
-			request: getFile(hidden) + inBody, want: wholeFile},
+			request: getFile(bodyLength) + smuggled, want: wholeFile},
 		{section: "9112 9.3", rule: "an answer before the end of the body ends both connections",
-			request: postRoot(hidden, ""), rest: inBody, early: okAnswer, want: okClosing, end: closes},
+			request: postRoot(bodyLength, ""), rest: smuggled, early: okAnswer, want: okClosing, end: closes},
 		{section: "9112 9.3", rule: "a proxy keeps no connection with an HTTP/1.0 client",
 			deviation: "the rule protects chains of forward proxies; towards its clients a gateway is an origin server, which may",
 			request:   "GET / HTTP/1.0\nHost: app.test\nConnection: keep-alive\n\n", answer: okAnswer,

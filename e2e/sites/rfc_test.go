@@ -34,31 +34,31 @@ import (
 type requirement struct {
 	section   string
 	rule      string
-	deviation string // why the row expects something else than the RFC asks for
+	deviation string // why the row deliberately deviates from the RFC
 
 	request string
-	rest    string // sent when the head of a first answer has arrived
+	rest    string // sent after the first response header has arrived
 	secure  bool   // over TLS, where a closed connection must end with a closure alert
 
-	early  string // the worker sends it when it has the head of the request
-	answer string // the worker sends it when it has the whole request; the default is okAnswer
-	hangUp bool   // the worker then closes its connection; there is no default answer
+	early  string // sent by the worker after it has read the request header
+	answer string // sent by the worker after it has read the whole request; defaults to okAnswer
+	hangUp bool   // the worker then closes its connection, and answer has no default
 
-	want         string // pattern of all that the client receives
-	lacks        string // regular expression that must not match it, in any case
-	end          ending
-	forwarded    string // pattern of all that the worker receives; empty = nothing, unless the row has an answer
+	want         string // pattern for everything that the client receives
+	lacks        string // case-insensitive regexp that the received text must not match
+	end          connState
+	forwarded    string // pattern for everything that the worker receives; empty = nothing, or unchecked if answer is set
 	workerClosed bool   // the server closes its connection to the worker
 }
 
-// ending is the state of the client's connection after the answer.
-type ending string
+// connState is the state of the client's connection after the response.
+type connState string
 
 const (
-	staysOpen ending = ""
-	closes    ending = "closed"
-	resets    ending = "reset"
-	truncates ending = "closed without a closure alert"
+	staysOpen connState = ""
+	closes    connState = "closed"
+	resets    connState = "reset"
+	truncates connState = "closed without a closure alert"
 )
 
 // The MUSTs that have no row, because they cannot apply:
@@ -84,11 +84,11 @@ func requirements() []requirement {
 	return slices.Concat(
 		syntaxRules(), fieldRules(), forwardingRules(), upgradeRules(), contentRules(), methodRules(), statusRules(),
 		validatorRules(), preconditionRules(), rangeRules(),
-		startLineRules(), fieldLineRules(), requestFramingRules(), answerFramingRules(), chunkRules(), connectionRules(),
+		startLineRules(), fieldLineRules(), requestFramingRules(), responseFramingRules(), chunkRules(), connectionRules(),
 	)
 }
 
-// Every requirement holds at the server that has the workers, and at one that passes requests to it.
+// Every requirement holds on the server that runs the workers, and on a server that forwards to it.
 func TestHTTPRequirements(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -125,13 +125,13 @@ module.exports = { apps: [
   { ...site, name: 'static', hosts: 'static.test', root: 'public', compress: true },
 ] }`
 
-// rfcSites are the sites that the rows ask, and the folder through which the test talks to their workers.
+// rfcSites holds the sites under test. The test controls their workers through files in dir.
 type rfcSites struct {
 	lab   *lab.Lab
 	dir   string
 	roots *x509.CertPool
-	tag   string
-	plans int // how many the workers were given
+	etag  string
+	plans int // number of plans written so far
 }
 
 func startRFCSites(t *testing.T) (*rfcSites, []*lab.Node) {
@@ -174,19 +174,19 @@ func startRFCSites(t *testing.T) (*rfcSites, []*lab.Node) {
 	if err != nil || tag == nil {
 		t.Fatalf("no entity tag in %q: %v", got, err)
 	}
-	s.tag = tag[1]
+	s.etag = tag[1]
 	return s, nodes
 }
 
 // expand turns the text of a row into the bytes on the wire.
 func (s *rfcSites) expand(text, host string) string {
-	return strings.NewReplacer("\n", "\r\n", "{LF}", "\n", "{files}", host, "{tag}", s.tag).Replace(text)
+	return strings.NewReplacer("\n", "\r\n", "{LF}", "\n", "{files}", host, "{tag}", s.etag).Replace(text)
 }
 
-// clientFields are the lines that tell a worker of its client. They differ from run to run, and other tests cover them.
-var clientFields = regexp.MustCompile(`(?m)^(X-Forwarded-\w+|X-Real-I[Pp]|X-Request-Id|Meshnode-Client): .*\n`)
+// clientHeaders matches the headers that describe the client to a worker. They vary between runs, and other tests cover them.
+var clientHeaders = regexp.MustCompile(`(?m)^(X-Forwarded-\w+|X-Real-I[Pp]|X-Request-Id|Meshnode-Client): .*\n`)
 
-// viaBeforeFraming finds the one difference that a second server makes: it writes the fields of its own connection after Via.
+// viaBeforeFraming matches the only difference that a second server makes: it writes its hop-by-hop and framing headers after Via.
 var viaBeforeFraming = regexp.MustCompile(`(Via: \S+ meshnode\r\n)((?:(?:Content-Length|Transfer-Encoding|Connection|TE|Upgrade): .*\n)+)`)
 
 // check runs one row at one server.
@@ -214,7 +214,7 @@ func (s *rfcSites) check(n *lab.Node, row requirement, host string) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	forwarded := viaBeforeFraming.ReplaceAllString(clientFields.ReplaceAllString(string(requests), ""), "$2$1")
+	forwarded := viaBeforeFraming.ReplaceAllString(clientHeaders.ReplaceAllString(string(requests), ""), "$2$1")
 	if want := s.expand(row.forwarded, host); (want != "" || row.answer == "") && !matchPattern(want, forwarded) {
 		errs = append(errs, fmt.Errorf("the worker got %.600q, want %.600q", forwarded, want))
 	}
@@ -224,7 +224,7 @@ func (s *rfcSites) check(n *lab.Node, row requirement, host string) error {
 	return errors.Join(errs...)
 }
 
-// writePlan tells the workers what to answer, and returns how the names of their records begin.
+// writePlan writes the file that scripts the workers' response. It returns the path prefix of the files in which they record the exchange.
 func (s *rfcSites) writePlan(row requirement) (record string, err error) {
 	if !row.hangUp {
 		row.answer = cmp.Or(row.answer, okAnswer)
@@ -240,7 +240,7 @@ func (s *rfcSites) writePlan(row requirement) (record string, err error) {
 	if err != nil {
 		return "", err
 	}
-	name := filepath.Join(s.dir, "plan.json") // renamed, because a worker may still be reading the former one
+	name := filepath.Join(s.dir, "plan.json") // replaced by rename: a worker may still be reading the previous plan
 	return filepath.Join(s.dir, id), errors.Join(os.WriteFile(name+".new", plan, 0o644), os.Rename(name+".new", name))
 }
 
@@ -256,12 +256,12 @@ func awaitFile(name string) bool {
 	return false
 }
 
-// lastAnswer is the answer to the request that send adds to each row.
-var lastAnswer = regexp.MustCompile(`HTTP/1.1 301 Moved Permanently\r\nLocation: /done\r\n(.+\r\n)*\r\n$`)
+// lastResponse matches the response to the final request that send appends to each row.
+var lastResponse = regexp.MustCompile(`HTTP/1.1 301 Moved Permanently\r\nLocation: /done\r\n(.+\r\n)*\r\n$`)
 
-// send returns all that a server answers to a row. A last request follows the row's own and asks to close. Its answer shows that the
-// connection was still usable and where the former answer ended, so no read has to time out.
-func (s *rfcSites) send(n *lab.Node, row requirement, host string) (got string, end ending, err error) {
+// send sends a row's request and returns everything that the server sends back. It appends a final request with "Connection: close". A
+// response to that shows that the connection was still usable and where the previous response ended, so no read has to time out.
+func (s *rfcSites) send(n *lab.Node, row requirement, host string) (got string, end connState, err error) {
 	port, lastHost, deadline := "80", "app.test", time.Now().Add(5*time.Second)
 	if row.secure {
 		port, lastHost = "443", "secure.test"
@@ -302,13 +302,14 @@ func (s *rfcSites) send(n *lab.Node, row requirement, host string) (got string, 
 		return got, "", err
 	case row.secure && watched.sawEOF:
 		return got, truncates, nil
-	case lastAnswer.MatchString(got):
-		return lastAnswer.ReplaceAllString(got, ""), staysOpen, nil
+	case lastResponse.MatchString(got):
+		return lastResponse.ReplaceAllString(got, ""), staysOpen, nil
 	}
 	return got, closes, nil
 }
 
-// eofWatcher notes the end of TCP. crypto/tls reports that end like a closure alert, but stops reading before it if an alert came.
+// eofWatcher records whether a read hit TCP EOF. crypto/tls reports EOF with or without a closure alert, but reads as far as the TCP EOF
+// only if no alert came.
 type eofWatcher struct {
 	net.Conn
 	sawEOF bool
@@ -347,20 +348,20 @@ func markCurrentDates(text string) string {
 	})
 }
 
-// decodeGzip replaces a body that is compressed and in chunks by gzip(text).
-func decodeGzip(answer string) string {
-	head, body, _ := strings.Cut(answer, "\r\n\r\n")
+// decodeGzip replaces a chunked, gzipped body by "gzip(text)".
+func decodeGzip(response string) string {
+	head, body, _ := strings.Cut(response, "\r\n\r\n")
 	chunks, err := io.ReadAll(httputil.NewChunkedReader(strings.NewReader(body)))
 	if err != nil {
-		return answer
+		return response
 	}
 	r, err := gzip.NewReader(bytes.NewReader(chunks))
 	if err != nil {
-		return answer
+		return response
 	}
 	text, err := io.ReadAll(r)
 	if err != nil {
-		return answer
+		return response
 	}
 	return head + "\r\n\r\ngzip(" + string(text) + ")"
 }
@@ -380,23 +381,25 @@ const (
 // longText is long enough to be compressed.
 var longText = strings.Repeat("x", 2000)
 
-func getFrom(host, target, fields string) string {
-	return "GET " + target + " HTTP/1.1\nHost: " + host + "\n" + fields + "\n"
+func getFrom(host, target, headers string) string {
+	return "GET " + target + " HTTP/1.1\nHost: " + host + "\n" + headers + "\n"
 }
 
-// toApp is the head of a request to app.test, from its method and target on.
-func toApp(start, fields string) string { return start + " HTTP/1.1\nHost: app.test\n" + fields + "\n" }
+// toApp returns a request to app.test without a body. start is the method and the target.
+func toApp(start, headers string) string {
+	return start + " HTTP/1.1\nHost: app.test\n" + headers + "\n"
+}
 
-func getRoot(fields string) string { return toApp("GET /", fields) }
+func getRoot(headers string) string { return toApp("GET /", headers) }
 
-func postRoot(fields, body string) string { return toApp("POST /", fields) + body }
+func postRoot(headers, body string) string { return toApp("POST /", headers) + body }
 
-func getFile(fields string) string { return getFrom("{files}", "/digits.txt", fields) }
+func getFile(headers string) string { return getFrom("{files}", "/digits.txt", headers) }
 
-// okWith is okAnswer with more fields.
-func okWith(fields string) string { return "HTTP/1.1 200 OK\n" + fields + "Content-Length: 2\n\nok" }
+// okWith returns okAnswer with additional headers.
+func okWith(headers string) string { return "HTTP/1.1 200 OK\n" + headers + "Content-Length: 2\n\nok" }
 
-// longAnswer is an answer that a site with compress would compress.
-func longAnswer(fields string) string {
-	return "HTTP/1.1 200 OK\nContent-Type: text/plain\n" + fields + "Content-Length: 2000\n\n" + longText
+// longAnswer returns a response that qualifies for compression.
+func longAnswer(headers string) string {
+	return "HTTP/1.1 200 OK\nContent-Type: text/plain\n" + headers + "Content-Length: 2000\n\n" + longText
 }

@@ -15,7 +15,7 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// directives is an app file with all that NGINX has directives for.
+// directives is an app file that uses the equivalents of NGINX's directives.
 const directives = `module.exports = { apps: [{
   name: 'shop', script: %q, cwd: __dirname, instances: 1, total: 1, on: { node: 'h1' }, hosts: ['shop.test', 'www.shop.test'], tls: 'off', trusted_proxies: ['10.0.0.0/8', '127.0.0.0/8'],
   redirects: { '/old': '/new', '/blog/*': 'https://blog.test/*', 'www.shop.test': 'http://shop.test' },
@@ -30,7 +30,7 @@ const directives = `module.exports = { apps: [{
   name: 'pages', root: 'dist', cwd: __dirname, hosts: 'pages.test', tls: 'off', basic_auth: 'users', error_pages: { 404: 'dist/missing.html' }, headers: { 'X-Frame-Options': 'DENY' }, redirects: { '/old': '/' },
 }] }`
 
-// What an app file says of requests holds at each server, also at one that has no worker of the app; a change of it replaces no worker.
+// The request rules of an app file apply on every server, even one without a worker of the app. Changing them replaces no worker.
 func TestDirectives(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -60,7 +60,7 @@ func TestDirectives(t *testing.T) {
 		for _, n := range nodes {
 			for _, c := range cases {
 				lab.Eventually(t, 20*time.Second, func() error {
-					got, h, err := c.Ask(client, n)
+					got, h, err := c.Send(client, n)
 					if !strings.HasPrefix(got, c.Want) || err != nil {
 						return fmt.Errorf("%s: %+v: %s, %w", n.Name, c, got, err)
 					}
@@ -74,18 +74,18 @@ func TestDirectives(t *testing.T) {
 		}
 	}
 	expect(directiveCases)
-	_, h, err := traffic.Exchange{Host: "shop.test", Path: "/new"}.Ask(client, nodes[1])
+	_, h, err := traffic.Exchange{Host: "shop.test", Path: "/new"}.Send(client, nodes[1])
 	if err != nil || h.Get("Cache-Control") != "public, max-age=60" {
 		t.Errorf("%v %v", h, err)
 	}
-	got, h, err := traffic.Exchange{Host: "www.shop.test", Path: "/a?b"}.Ask(client, nodes[1])
+	got, h, err := traffic.Exchange{Host: "www.shop.test", Path: "/a?b"}.Send(client, nodes[1])
 	if err != nil || got != "301 http://shop.test/a?b" || h.Get("X-Frame-Options") != "DENY" {
 		t.Errorf("%s %v %v", got, h, err)
 	}
 	var app struct {
 		Headers map[string]string
 	}
-	got, _, err = traffic.Exchange{Host: "shop.test", Path: "/api"}.Ask(client, nodes[1])
+	got, _, err = traffic.Exchange{Host: "shop.test", Path: "/api"}.Send(client, nodes[1])
 	if err == nil {
 		err = json.Unmarshal([]byte(strings.TrimPrefix(got, "200 ")), &app)
 	}
@@ -93,7 +93,7 @@ func TestDirectives(t *testing.T) {
 		t.Errorf("the app was told %s, %v", got, err)
 	}
 
-	processes := func() (all []int) {
+	workerPIDs := func() (all []int) {
 		workers, err := nodes[0].Workers()
 		if err != nil {
 			t.Fatal(err)
@@ -103,7 +103,7 @@ func TestDirectives(t *testing.T) {
 		}
 		return all
 	}
-	before := processes()
+	before := workerPIDs()
 	if out := nodes[1].Must("status").Out; !strings.Contains(out, "shop: its own port :3000 is open to the network, and clients there bypass allow, deny, basic_auth") {
 		t.Errorf("nothing says that port 3000 is open: %s", out)
 	}
@@ -114,7 +114,7 @@ func TestDirectives(t *testing.T) {
 	nodes[1].Must("start", file)
 	expect([]traffic.Exchange{{Host: "shop.test", Path: "/staff", Login: "ann:secret", Want: "401 "},
 		{Host: "shop.test", Path: "/staff", Login: "ann:changed", Want: "200 "}})
-	if now := processes(); !slices.Equal(now, before) || len(now) != 3 {
+	if now := workerPIDs(); !slices.Equal(now, before) || len(now) != 3 {
 		t.Errorf("workers %v were replaced by %v", before, now)
 	}
 }

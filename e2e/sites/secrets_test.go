@@ -35,7 +35,7 @@ func writeProject(t *testing.T, files map[string]string) string {
 	return project.Dir
 }
 
-// runIn runs a verb in a folder, and ends the test if it fails.
+// runIn runs a meshnode command in dir and returns its output. A failure ends the test.
 func runIn(t *testing.T, n *lab.Node, dir string, args ...string) string {
 	t.Helper()
 	r := n.RunIn(dir, lab.Binary(t), args...)
@@ -45,7 +45,7 @@ func runIn(t *testing.T, n *lab.Node, dir string, args ...string) string {
 	return r.Out + r.Err
 }
 
-// getPage returns the status and the body of a page of a site. The credentials are ann's.
+// getPage requests a page as the user ann, and returns the status and the body.
 func getPage(t *testing.T, l *lab.Lab, url, host, password string) (int, string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
@@ -66,7 +66,7 @@ func getPage(t *testing.T, l *lab.Lab, url, host, password string) (int, string)
 	return response.StatusCode, string(body)
 }
 
-// checkNoPlainValue searches the output and the whole data folder of a node.
+// checkNoPlainValue checks that plainValue appears neither in a node's output nor in its data folder.
 func checkNoPlainValue(t *testing.T, n *lab.Node) {
 	t.Helper()
 	if strings.Contains(n.Output(), plainValue) {
@@ -91,9 +91,9 @@ func checkNoPlainValue(t *testing.T, n *lab.Node) {
 
 // secretProject is a project with a secret value, and the files that deploy has to leave out of it.
 type secretProject struct {
-	files map[string]string
-	args  []string
-	left  string
+	files   map[string]string
+	args    []string
+	omitted string
 }
 
 func secretProjects() map[string]secretProject {
@@ -101,21 +101,21 @@ func secretProjects() map[string]secretProject {
 	app := func(keys string) string { return "{ name: 'NAME', script: 'app.js', " + keys + " }" }
 	exports := func(keys string) string { return "module.exports = { apps: [" + app(keys) + "] }" }
 	return map[string]secretProject{
-		"camel":   {files: map[string]string{"ecosystem.json": app("secretEnv: { PW: 'VALUE' }")}, left: "ecosystem.json"},
-		"comment": {files: map[string]string{config: exports("/* live */ secret_env: { PW: 'VALUE' }")}, left: config},
+		"camel":   {files: map[string]string{"ecosystem.json": app("secretEnv: { PW: 'VALUE' }")}, omitted: "ecosystem.json"},
+		"comment": {files: map[string]string{config: exports("/* live */ secret_env: { PW: 'VALUE' }")}, omitted: config},
 		"password": {files: map[string]string{"meshnode.json": app("hosts: ['a.test'], tls: 'off', basic_auth: { ann: 'VALUE' }")},
-			left: "meshnode.json"},
+			omitted: "meshnode.json"},
 		"htpasswd": {files: map[string]string{config: exports("hosts: ['b.test'], tls: 'off', basic_auth: 'auth/users'"),
-			"auth/users": "ann:{PLAIN}VALUE\n"}, left: "auth/users"},
+			"auth/users": "ann:{PLAIN}VALUE\n"}, omitted: "auth/users"},
 		"only": {files: map[string]string{config: "module.exports = { apps: [" + app("") +
 			", { name: 'other', script: 'app.js', [['secret', 'env'].join('_')]: { PW: 'VALUE' } }] }"},
-			args: []string{"-only", "only"}, left: config},
+			args: []string{"-only", "only"}, omitted: config},
 		"required": {files: map[string]string{config: exports("secret_env: require(`${__dirname}/conf/live`)"),
 			"conf/live.json": `{"PW":"VALUE"}`, "staging.yaml": "- script: app.js\n  secret_env: { PW: VALUE }\n"},
-			left: "conf/live.json staging.yaml"},
+			omitted: "conf/live.json staging.yaml"},
 		"imported": {files: map[string]string{"keys.mjs": "export function pw() { return 'VALUE' }", ".env": "B=VALUE2\n",
 			"ecosystem.config.mjs": "import { readFileSync } from 'fs'; import { pw } from './keys.mjs'; export default " +
-				app("secret_env: { A: pw(), B: readFileSync('.env', 'utf8').trim().slice(2) }")}, left: ".env keys.mjs"},
+				app("secret_env: { A: pw(), B: readFileSync('.env', 'utf8').trim().slice(2) }")}, omitted: ".env keys.mjs"},
 		"named": {files: map[string]string{"package.json": `{"name":"NAME"}`,
 			config:   "require('./package.json');" + exports("secret_env: { PW: process.env.PATH }"),
 			"app.js": "require('./package.json'); require('./ecosystem.config.js');" + serverScript}},
@@ -135,14 +135,14 @@ func TestDeployLeavesSecretsOut(t *testing.T) {
 			files[file] = strings.NewReplacer("NAME", name, "VALUE", plainValue, "PORT", strconv.Itoa(port)).Replace(text)
 		}
 		out := runIn(t, n, writeProject(t, files), append([]string{"deploy", "-settle", "0"}, project.args...)...)
-		var left []string
+		var omitted []string
 		for line := range strings.Lines(out) {
 			if file, _, ok := strings.Cut(strings.TrimPrefix(line, "warning: "), " stays behind"); ok {
-				left = append(left, file)
+				omitted = append(omitted, file)
 			}
 		}
-		if got := strings.Join(left, " "); got != project.left {
-			t.Errorf("%s: left out %q, want %q\n%s", name, got, project.left, out)
+		if got := strings.Join(omitted, " "); got != project.omitted {
+			t.Errorf("%s: left out %q, want %q\n%s", name, got, project.omitted, out)
 		}
 	}
 	checkNoPlainValue(t, n)
@@ -159,7 +159,7 @@ func TestSiteKeepsItsPasswords(t *testing.T) {
 			"apps":[]}`})
 	runIn(t, n, dir, "start", "-settle", "0", "site.yaml")
 	runIn(t, n, dir, "apply", "-settle", "0", "pm2files.json")
-	runIn(t, n, dir, "plan", "pm2files.json") // exit code 0: that the node seals the password is no change
+	runIn(t, n, dir, "plan", "pm2files.json") // exit code 0: encrypting the password does not count as a change
 	runIn(t, n, dir, "serve", "-n", "flags", "-host", "flags.test", "-tls", "off", "-basic-auth", "ann:"+plainValue, "-detach",
 		"-env", "PM2_SERVE_BASIC_AUTH_USERNAME=ann", "-env", "PM2_SERVE_BASIC_AUTH_PASSWORD="+plainValue)
 	for _, port := range []int{80, 8081} {
@@ -182,7 +182,7 @@ func TestRollbackNamesRemovedPassword(t *testing.T) {
 	n := lab.New(t, 1).Cluster()[0]
 	s := suite.NewShop(t, n)
 	s.Deploy(0, "-i", "1", "-settle", "0", "-host", "shop.test", "-tls", "off")
-	s.Version("2")
+	s.SetVersion("2")
 	s.Deploy(0, "-settle", "0")
 	s.Deploy(0, "-settle", "0", "-basic-auth", "ann:secret")
 	if r := n.Must("rollback", "shop"); !strings.Contains(r.Err, "removes basic_auth") {
@@ -193,10 +193,10 @@ func TestRollbackNamesRemovedPassword(t *testing.T) {
 	}
 }
 
-// refusedVerb is a command line, and the entries that it adds to the audit log.
-type refusedVerb struct{ line, want string }
+// auditCase is a command line that fails, and the entries that it adds to the audit log.
+type auditCase struct{ line, want string }
 
-func checkAudited(t *testing.T, n *lab.Node, dir string, flags []string, cases []refusedVerb) {
+func checkAudited(t *testing.T, n *lab.Node, dir string, flags []string, cases []auditCase) {
 	t.Helper()
 	entries := func() (all []string) {
 		var a api.Audit
@@ -210,9 +210,9 @@ func checkAudited(t *testing.T, n *lab.Node, dir string, flags []string, cases [
 	}
 	known := len(entries())
 	for _, c := range cases {
-		verb := n.Command(lab.Binary(t), slices.Concat(strings.Fields(c.line), flags)...) // on the host: its address is the lab's alone
-		verb.Dir, verb.Env = dir, append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir)
-		out, err := verb.CombinedOutput()
+		cmd := n.Command(lab.Binary(t), slices.Concat(strings.Fields(c.line), flags)...) // the node is reachable only inside the lab
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir)
+		out, err := cmd.CombinedOutput()
 		all := entries()
 		if got := strings.Join(all[known:], "; "); err == nil || got != c.want {
 			t.Errorf("%s: %v, entries %q, want %q\n%s", c.line, err, got, c.want, out)
@@ -221,7 +221,7 @@ func checkAudited(t *testing.T, n *lab.Node, dir string, flags []string, cases [
 	}
 }
 
-// Each case has another verb or app than those before it, because repeats within a second share an entry.
+// Refused commands appear in the audit log. The cases differ in command or app, because repeats within a second share an entry.
 func TestRefusedVerbsAreAudited(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -233,16 +233,16 @@ func TestRefusedVerbsAreAudited(t *testing.T) {
 	runIn(t, n, dir, "deploy", "-detach", "env.json")
 	runIn(t, n, dir, "apply", "-detach", "secret.json")
 	runIn(t, n, dir, "snapshot", "save", "saved.snap")
-	checkAudited(t, n, dir, nil, []refusedVerb{
+	checkAudited(t, n, dir, nil, []auditCase{
 		{"apply env.json", "apply env conflict"}, {"start broken.json", "start invalid"},
 		{"deploy -n new -build false app.js", "deploy new invalid"},
 		{"rollback env 9", "rollback env invalid"}, {"plan broken.json", ""},
 	})
-	as := func(name string) []string {
+	asOperator := func(name string) []string {
 		runIn(t, n, dir, "operator", "create", name)
 		return []string{"-addr", n.IP + ":7946", "-cert", name + ".pem"}
 	}
-	checkAudited(t, n, dir, as("vera"), []refusedVerb{
+	checkAudited(t, n, dir, asOperator("vera"), []auditCase{
 		{"deploy -n new app.js", "deploy new forbidden"}, {"deploy env.json", "deploy env forbidden"},
 		{"apply secret.json", "apply secret forbidden"}, {"start secret.json", "start secret forbidden"},
 		{"reload env.json", "reload env forbidden"}, {"restart secret.json", "restart secret forbidden"},
@@ -250,7 +250,7 @@ func TestRefusedVerbsAreAudited(t *testing.T) {
 		{"snapshot restore saved.snap -yes", "snapshot restore forbidden"},
 		{"plan secret.json", ""}, {"snapshot save other.snap", "snapshot save forbidden"}, {"token list", ""},
 	})
-	checkAudited(t, n, dir, as("victor"), []refusedVerb{
+	checkAudited(t, n, dir, asOperator("victor"), []auditCase{
 		{"reload env", "reload env forbidden"}, {"scale env 2", "scale env forbidden"}, {"stop env", "stop env forbidden"},
 		{"delete env", "delete env forbidden"}, {"rollback env", "rollback env forbidden"}, {"promote env", "promote env forbidden"},
 		{"flush env", "flush env forbidden"}, {"reset env", "reset env forbidden"}, {"signal HUP env", "signal env forbidden"},
@@ -258,9 +258,9 @@ func TestRefusedVerbsAreAudited(t *testing.T) {
 		{"key rotate", "key rotate forbidden"}, {"operator revoke vera", "operator revoke forbidden"},
 		{"force-leave h9", "force-leave forbidden"}, {"recover -lost h9 -yes", "recover forbidden"},
 	})
-	revoked := as("rita")
+	revoked := asOperator("rita")
 	n.Must("operator", "revoke", "rita")
-	checkAudited(t, n, dir, revoked, []refusedVerb{
+	checkAudited(t, n, dir, revoked, []auditCase{
 		{"stop env", "stop env forbidden"}, {"deploy env.json", "deploy forbidden"}, {"start app.js", "start forbidden"}, {"status", ""},
 	})
 	checkNoPlainValue(t, n)

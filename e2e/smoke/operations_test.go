@@ -36,10 +36,10 @@ func wantText(t *testing.T, what, got string, want ...string) {
 	}
 }
 
-// awaitOutput repeats a command until it has printed a text so many times.
+// awaitOutput repeats a command until its output contains text exactly the given number of times.
 func awaitOutput(t *testing.T, n *lab.Node, text string, times int, command ...string) {
 	t.Helper()
-	lab.Eventually(t, patience, func() error {
+	lab.Eventually(t, waitTimeout, func() error {
 		if r := n.Run(command[0], command[1:]...); r.Code != 0 || strings.Count(r.Out, text) != times {
 			return fmt.Errorf("%v does not print %q %d times:\n%s%s", command, text, times, r.Out, r.Err)
 		}
@@ -47,10 +47,10 @@ func awaitOutput(t *testing.T, n *lab.Node, text string, times int, command ...s
 	})
 }
 
-// awaitWorkers waits until a server sees so many workers of an app, all ready and accepted by ok.
+// awaitWorkers waits until n sees count workers of an app, all ready and accepted by ok.
 func awaitWorkers(t *testing.T, n *lab.Node, app string, count int, ok func(api.WorkerStatus) bool) (workers []api.WorkerStatus) {
 	t.Helper()
-	lab.Eventually(t, patience, func() (err error) {
+	lab.Eventually(t, waitTimeout, func() (err error) {
 		if workers, err = n.Workers(); err != nil {
 			return err
 		}
@@ -65,10 +65,10 @@ func awaitWorkers(t *testing.T, n *lab.Node, app string, count int, ok func(api.
 
 func anyWorker(api.WorkerStatus) bool { return true }
 
-// awaitStatus asks again and again, because a status leaves out a server that is slow to answer.
+// awaitStatus polls until ok accepts the status, because a status omits servers that respond slowly.
 func awaitStatus(t *testing.T, n *lab.Node, what string, ok func(api.Status) bool) (status api.Status) {
 	t.Helper()
-	lab.Eventually(t, patience, func() (err error) {
+	lab.Eventually(t, waitTimeout, func() (err error) {
 		if status, err = n.Status(); err == nil && !ok(status) {
 			err = fmt.Errorf("want %s: %+v", what, status)
 		}
@@ -91,7 +91,7 @@ func (s *shop) node(name string) *lab.Node {
 func (s *shop) expectVersion(t *testing.T, want string) {
 	t.Helper()
 	for _, n := range s.nodes {
-		lab.Eventually(t, patience, func() error {
+		lab.Eventually(t, waitTimeout, func() error {
 			a, err := lab.Get(s.client(true), "https://"+n.IP+":8443/")
 			if err == nil && a.Version != want {
 				err = fmt.Errorf("through %s, version %q answers, want %q", n.Name, a.Version, want)
@@ -125,7 +125,7 @@ func (s *shop) deployProject(t *testing.T) {
 	}
 }
 
-// showHistory asks another server than the one that was told to deploy.
+// showHistory checks logs, releases, audit and metrics on a server other than the one that received the deploy.
 func (s *shop) showHistory(t *testing.T) {
 	n := s.nodes[1]
 	awaitOutput(t, n, "the migration has run", 1, "logs", "migrate")
@@ -140,7 +140,7 @@ func (s *shop) showHistory(t *testing.T) {
 	if !s.lab.Spaces() {
 		metrics = n.URL(7947, "/metrics")
 	}
-	onServer := &http.Client{Transport: &http.Transport{DialContext: n.DialContext, DisableKeepAlives: true}, Timeout: patience}
+	onServer := &http.Client{Transport: &http.Transport{DialContext: n.DialContext, DisableKeepAlives: true}, Timeout: waitTimeout}
 	response, err := onServer.Get(metrics)
 	if err != nil {
 		t.Fatal(err)
@@ -183,7 +183,7 @@ func (s *shop) upgradeNode(t *testing.T) {
 	process := n.Inner()
 	s.underLoad(t, func() { n.Must("upgrade", lab.Binary(t)) })
 	awaitWorkers(t, n, "shop", len(s.nodes), func(w api.WorkerStatus) bool { return before[w.PID] })
-	lab.Eventually(t, patience, func() error {
+	lab.Eventually(t, waitTimeout, func() error {
 		if now := n.Inner(); now == 0 || now == process {
 			return fmt.Errorf("the node was process %d, and is %d", process, now)
 		}

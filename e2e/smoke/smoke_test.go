@@ -13,8 +13,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// patience limits each wait for an event. It is long because other packages are built and tested at the same time.
-const patience = time.Minute
+// waitTimeout limits each wait for an event. It is long because other packages are built and tested at the same time.
+const waitTimeout = time.Minute
 
 func TestMain(m *testing.M) {
 	code := m.Run()
@@ -35,7 +35,7 @@ func newShop(t *testing.T) *shop {
 	return &shop{lab: lab.New(t, 3), dir: t.TempDir()}
 }
 
-// step builds on the one before, so that one cluster serves them all.
+// step is one part of a test. Each builds on the previous one, so that all share one cluster.
 type step struct {
 	name string
 	run  func(*testing.T)
@@ -62,7 +62,7 @@ func TestFromThreeServersToASite(t *testing.T) {
 
 func (s *shop) formCluster(*testing.T) {
 	s.nodes = s.lab.Cluster()
-	s.nodes[0].Voters(patience, 3, 3)
+	s.nodes[0].Voters(waitTimeout, 3, 3)
 	s.nodes[1].Must("set", "http_port=8080", "https_port=8443")
 }
 
@@ -77,7 +77,7 @@ func (s *shop) write(t *testing.T, name, text string) {
 func (s *shop) expect(t *testing.T, scheme string, port int) {
 	t.Helper()
 	for _, n := range s.nodes {
-		lab.Eventually(t, patience, func() error {
+		lab.Eventually(t, waitTimeout, func() error {
 			workers, err := lab.Many(s.client(false), fmt.Sprintf("%s://%s:%d/?ms=20", scheme, n.IP, port), 24, 12)
 			if err == nil && len(workers) < len(s.nodes) {
 				err = fmt.Errorf("through %s, only %v have answered", n.Name, workers)
@@ -134,7 +134,7 @@ func (s *shop) underLoad(t *testing.T, change func()) {
 	load := lab.StartLoad(50, []*http.Client{s.client(true), s.client(false)}, urls)
 	sendMore := func() {
 		want := load.Sent() + 24
-		lab.Eventually(t, patience, func() error {
+		lab.Eventually(t, waitTimeout, func() error {
 			if sent := load.Sent(); sent < want {
 				return fmt.Errorf("%d of %d requests were sent", sent, want)
 			}
@@ -158,7 +158,7 @@ func (s *shop) pids(t *testing.T) map[int]bool {
 	return pids
 }
 
-// keptWorkers counts the workers of before that answer now.
+// keptWorkers sends one request to each server and counts the responses from workers in before.
 func (s *shop) keptWorkers(t *testing.T, before map[int]bool) (kept int) {
 	t.Helper()
 	for _, n := range s.nodes {

@@ -28,8 +28,8 @@ func (a *Authority) Write(b []byte) (int, error) {
 	return a.Text.Write(b)
 }
 
-// Said is how often the CA has logged a text.
-func (a *Authority) Said(text string) int {
+// CountLogged returns how often the CA has logged text.
+func (a *Authority) CountLogged(text string) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return strings.Count(a.Text.String(), text)

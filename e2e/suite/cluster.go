@@ -15,8 +15,8 @@ import (
 
 var shownCode = regexp.MustCompile(`meshnode admit ([0-9A-Z]{4}-[0-9A-Z]{4}-[0-9A-Z]{4})`)
 
-// NewCode waits until a node that has no key shows another code than the last one.
-func NewCode(t *testing.T, n *lab.Node, last string) string {
+// AwaitAdmitCode waits until a node without a key prints an admission code other than last, and returns it.
+func AwaitAdmitCode(t *testing.T, n *lab.Node, last string) string {
 	t.Helper()
 	var found string
 	lab.Eventually(t, 10*time.Second, func() error {
@@ -30,8 +30,8 @@ func NewCode(t *testing.T, n *lab.Node, last string) string {
 	return found
 }
 
-// MemberStatus waits until node sees the member in that status.
-func MemberStatus(t *testing.T, n *lab.Node, member, want string, limit time.Duration) time.Duration {
+// AwaitMember waits until n sees the member in the wanted status.
+func AwaitMember(t *testing.T, n *lab.Node, member, want string, limit time.Duration) time.Duration {
 	t.Helper()
 	return lab.Eventually(t, limit, func() error {
 		s, err := n.Status()
@@ -47,7 +47,7 @@ func MemberStatus(t *testing.T, n *lab.Node, member, want string, limit time.Dur
 	})
 }
 
-// LineWith is the first line that contains text, without its time.
+// LineWith returns the first line that contains text, without its timestamp.
 func LineWith(out, text string) string {
 	for _, s := range strings.Split(out, "\n") {
 		if strings.Contains(s, text) {
@@ -58,11 +58,11 @@ func LineWith(out, text string) string {
 	return ""
 }
 
-// FragileWarning is what the warning says that the loss of one more server would end changes.
+// FragileWarning is part of the warning that losing one more server would block all changes.
 const FragileWarning = "nothing can be changed until it is back"
 
-// OneLine checks that a node or verb ended with code and one error line that holds all the words.
-func OneLine(t *testing.T, code int, out string, words ...string) {
+// ExpectErrorLine checks for exit code 1 and exactly one error line, and that out contains all the words.
+func ExpectErrorLine(t *testing.T, code int, out string, words ...string) {
 	t.Helper()
 	var errs []string
 	for _, l := range strings.Split(strings.TrimSpace(out), "\n") {
@@ -81,23 +81,23 @@ func OneLine(t *testing.T, code int, out string, words ...string) {
 	t.Log(strings.Join(errs, "\n"))
 }
 
-// Change tries to change the configuration at a server, and returns what came of it.
-func Change(n *lab.Node, workers int) lab.Result {
+// TryChange attempts a configuration change on n by scaling the app web.
+func TryChange(n *lab.Node, workers int) lab.Result {
 	return n.Run("scale", "web", fmt.Sprint(workers), "-detach")
 }
 
-// Changed waits until the configuration can be changed at a server.
-func Changed(t *testing.T, n *lab.Node, limit time.Duration) time.Duration {
+// AwaitWritable waits until the configuration can be changed at a server.
+func AwaitWritable(t *testing.T, n *lab.Node, limit time.Duration) time.Duration {
 	t.Helper()
 	return lab.Eventually(t, limit, func() error {
-		if r := Change(n, 1); r.Code != 0 {
+		if r := TryChange(n, 1); r.Code != 0 {
 			return fmt.Errorf("%s: exit %d: %s", n.Name, r.Code, r.Err)
 		}
 		return nil
 	})
 }
 
-// CheckAgreed reports whether all servers live and have applied all that was agreed on.
+// CheckAgreed returns an error unless all servers are alive and have applied all committed changes.
 func CheckAgreed(n *lab.Node) error {
 	s, err := n.Status()
 	if err != nil {
@@ -111,11 +111,11 @@ func CheckAgreed(n *lab.Node) error {
 	return nil
 }
 
-// LeaderOf returns the node that leads, and the others by name.
+// LeaderOf returns the leader and the other nodes.
 func LeaderOf(t *testing.T, nodes []*lab.Node) (*lab.Node, []*lab.Node) {
 	t.Helper()
 	i := -1
-	lab.Eventually(t, 20*time.Second, func() error { // between two leaders there is none
+	lab.Eventually(t, 20*time.Second, func() error { // there is no leader during an election
 		s, err := nodes[0].Status()
 		if err != nil {
 			return err
@@ -128,9 +128,9 @@ func LeaderOf(t *testing.T, nodes []*lab.Node) (*lab.Node, []*lab.Node) {
 	return nodes[i], slices.Delete(slices.Clone(nodes), i, i+1)
 }
 
-// Three starts three hosts with the plain app, two workers each, and waits until each knows that the others serve it: a load record is up
-// to 100 ms old.
-func Three(t *testing.T) (*lab.Lab, []*lab.Node) {
+// StartThree starts three servers with two workers of plain.js each. It waits until every server reaches all six workers, because the load
+// reports of peers lag by up to 100 ms.
+func StartThree(t *testing.T) (*lab.Lab, []*lab.Node) {
 	t.Helper()
 	lab.NeedNode(t)
 	l := lab.New(t, 3)
@@ -139,9 +139,9 @@ func Three(t *testing.T) (*lab.Lab, []*lab.Node) {
 	c := l.Client(true)
 	for _, n := range nodes {
 		lab.Eventually(t, 10*time.Second, func() error {
-			by, err := lab.Many(c, n.URL(3000, "/?ms=20"), 24, 24)
-			if err == nil && len(by) < 6 {
-				err = fmt.Errorf("%s reaches %v", n.Name, by)
+			workers, err := lab.Many(c, n.URL(3000, "/?ms=20"), 24, 24)
+			if err == nil && len(workers) < 6 {
+				err = fmt.Errorf("%s reaches %v", n.Name, workers)
 			}
 			return err
 		})
@@ -149,18 +149,18 @@ func Three(t *testing.T) (*lab.Lab, []*lab.Node) {
 	return l, nodes
 }
 
-// AwaitOutput repeats a verb until its output contains want.
-func AwaitOutput(t *testing.T, n *lab.Node, want, verb string, args ...string) {
+// AwaitOutput repeats a command until its output contains want.
+func AwaitOutput(t *testing.T, n *lab.Node, want, command string, args ...string) {
 	t.Helper()
 	lab.Eventually(t, time.Minute, func() error {
-		if r := n.Run(verb, args...); !strings.Contains(r.Out, want) {
-			return fmt.Errorf("%s does not say %q:\n%s%s", verb, want, r.Out, r.Err)
+		if r := n.Run(command, args...); !strings.Contains(r.Out, want) {
+			return fmt.Errorf("%s does not say %q:\n%s%s", command, want, r.Out, r.Err)
 		}
 		return nil
 	})
 }
 
-// ReadIdentity returns the file in which a server keeps its identity.
+// ReadIdentity returns the contents of a server's identity file.
 func ReadIdentity(t *testing.T, n *lab.Node) string {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(n.Dir, "identity.json"))

@@ -1,5 +1,5 @@
-// Package suite has what the end-to-end suites share on top of package lab: their flags, ready-made clusters and projects, and checks.
-// What only one suite uses stays in that suite. See DESIGN.md.
+// Package suite holds the helpers that end-to-end suites share on top of package lab: flags, ready-made clusters and projects, and checks.
+// A helper that only one suite uses stays in that suite. See DESIGN.md.
 //
 // Concurrency: functions may be called from parallel tests; a value belongs to the test that made it.
 //

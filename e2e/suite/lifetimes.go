@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Lifetime is when a process of an app that is to run once has run, in milliseconds of Unix time.
+// Lifetime is the period in which a process of a single-worker app ran, in Unix milliseconds.
 type Lifetime struct {
 	Node  string
 	Began int64
 	Last  int64
 }
 
-// ReadLifetimes are those that the processes noted in a folder, in their order.
+// ReadLifetimes returns the lifetimes that processes recorded in a folder, sorted by start.
 func ReadLifetimes(t *testing.T, notes string) []Lifetime {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(notes, "*"))
@@ -39,7 +39,7 @@ func ReadLifetimes(t *testing.T, notes string) []Lifetime {
 	return out
 }
 
-// ReadRunning are the processes that run now.
+// ReadRunning returns the lifetimes of the processes that are still running.
 func ReadRunning(t *testing.T, notes string) []Lifetime {
 	t.Helper()
 	return slices.DeleteFunc(ReadLifetimes(t, notes),

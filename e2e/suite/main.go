@@ -16,16 +16,16 @@ var (
 	update = flag.Bool("update", false, "write the results into e2e/FAULTS.md and e2e/CLUSTER50.md")
 )
 
-// Times is how often the suite address repeats each fault. It is here because both folders of that suite get the same flags.
+// Times is how often the address suite repeats each fault. It is declared here because both folders of that suite get the same flags.
 var Times = flag.Int("times", 20, "how often each fault of an address is repeated")
 
 // Full reports whether tests run at their full size.
 func Full() bool { return *long }
 
-// Span is how long a phase of a test of faults takes.
-func Span(short, fully time.Duration) time.Duration {
+// Span picks the duration of a test phase: full with -long, otherwise short.
+func Span(short, full time.Duration) time.Duration {
 	if Full() {
-		return fully
+		return full
 	}
 	return short
 }
@@ -36,8 +36,8 @@ func Main(m *testing.M) int {
 		fmt.Println("skipped: -short leaves out this suite")
 		return 0
 	}
-	// Several clusters at a time would have too little of the processors that are left.
-	if most, err := strconv.Atoi(testFlag("parallel")); err == nil && most > 2 && lab.Crowded() {
+	// A busy machine has too little CPU left for many clusters at a time.
+	if parallel, err := strconv.Atoi(testFlag("parallel")); err == nil && parallel > 2 && lab.Crowded() {
 		if err := flag.Set("test.parallel", "2"); err != nil {
 			panic(err)
 		}
@@ -49,8 +49,8 @@ func Main(m *testing.M) int {
 	return code
 }
 
-// MainLong is Main for a suite below e2e/long, which takes about the given time. It refuses to begin what go test would end half
-// way: that would leave servers and namespaces behind.
+// MainLong is Main for a suite below e2e/long that takes about the given time. It refuses to start if go test's timeout is too short,
+// because an aborted run leaves servers and namespaces behind.
 func MainLong(m *testing.M, takes time.Duration) int {
 	flag.Parse()
 	*long = true
@@ -64,5 +64,5 @@ func MainLong(m *testing.M, takes time.Duration) int {
 
 func testFlag(name string) string { return flag.Lookup("test." + name).Value.String() }
 
-// ServicePages are the pages of the manual whose code the suite services runs. The suite cli runs that of the others.
+// ServicePages are the manual pages whose examples the services suite runs. The cli suite covers the other pages.
 var ServicePages = []string{"backup.md", "scaling.md", "services.md"}

@@ -16,7 +16,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// maxResult keeps a row of e2e/FAULTS.md readable (bytes). Details belong into the test's log.
+// maxResult limits a result's length in bytes, to keep e2e/FAULTS.md readable. Details belong in the test's log.
 const maxResult = 200
 
 const failedMark = "**failed**"
@@ -26,13 +26,13 @@ var matrix = struct {
 	results map[int][]string // by row, while the row's test runs
 }{results: make(map[int][]string)}
 
-// Covers says which rows of e2e/FAULTS.md a top-level test measures. With -long -update they count as failed until the test has
-// ended, so that neither a panic nor Ctrl-C leaves the result of a former run behind.
+// Covers declares which rows of e2e/FAULTS.md a top-level test measures. With -long -update they are marked as failed until the test ends,
+// so that neither a panic nor Ctrl-C leaves a previous run's result behind.
 func Covers(t *testing.T, rows ...int) {
 	page := lab.Path(t, "e2e/FAULTS.md")
 	matrix.mu.Lock()
 	defer matrix.mu.Unlock()
-	former := make(map[int]string)
+	previous := make(map[int]string)
 	write := func(row int, result string) (old string) {
 		if !Updating() {
 			return ""
@@ -45,7 +45,7 @@ func Covers(t *testing.T, rows ...int) {
 	}
 	for _, row := range rows {
 		matrix.results[row] = nil
-		former[row] = write(row, failedMark)
+		previous[row] = write(row, failedMark)
 	}
 	t.Cleanup(func() {
 		matrix.mu.Lock()
@@ -55,7 +55,7 @@ func Covers(t *testing.T, rows ...int) {
 		for _, row := range rows {
 			result := joinResults(matrix.results[row], failed)
 			if t.Skipped() && !failed {
-				result = former[row]
+				result = previous[row]
 			}
 			write(row, cmp.Or(result, "not measured: its part of the test was skipped"))
 		}
@@ -78,7 +78,7 @@ func Measured(t *testing.T, row int, format string, args ...any) {
 	}
 }
 
-// CheckTime holds a time to the promise of a row. It does so only with -long, which is meant for an idle machine.
+// CheckTime fails the test if took exceeds limit. It checks only with -long, which is meant for an idle machine.
 func CheckTime(t *testing.T, what string, took, limit time.Duration) {
 	t.Helper()
 	if Full() && took > limit {
@@ -96,7 +96,7 @@ func AloneIfTimed(t *testing.T) {
 	}
 }
 
-// Updating reports whether this run writes the pages of results. A run of some subtests does not: it has parts of results.
+// Updating reports whether this run writes the result pages. A run of selected subtests does not, because its results are partial.
 func Updating() bool {
 	return *update && Full() && !strings.Contains(testFlag("run")+testFlag("skip"), "/")
 }

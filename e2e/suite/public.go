@@ -25,7 +25,7 @@ func NewPublicSegment(t *testing.T, servers int) *Segment {
 // PlacePublic sets a public address so that the given server takes it, and waits until it serves.
 func (s *Segment) PlacePublic(ip string, owner *lab.Node) {
 	s.T.Helper()
-	s.Whole().Must("set", "-json", "address=")
+	s.AwaitHealthy().Must("set", "-json", "address=")
 	lab.Eventually(s.T, 30*time.Second, func() error {
 		for _, n := range s.Nodes {
 			if n.HasIP(ip) {
@@ -42,5 +42,5 @@ func (s *Segment) PlacePublic(ip string, owner *lab.Node) {
 	for _, n := range s.Others(owner) {
 		n.MendPublic()
 	}
-	s.Answered(ip)
+	s.AwaitResponse(ip)
 }

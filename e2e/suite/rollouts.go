@@ -9,8 +9,9 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// Rolling returns three servers with two workers of rolling.js on each, and what starts another release of it.
-func Rolling(t *testing.T, flags ...string) (*lab.Lab, []*lab.Node, func(env ...string) []string) {
+// StartRolling starts three servers with two workers of rolling.js each. The returned function builds the start arguments for another
+// release.
+func StartRolling(t *testing.T, flags ...string) (*lab.Lab, []*lab.Node, func(env ...string) []string) {
 	t.Helper()
 	lab.NeedNode(t)
 	l := lab.New(t, 3)
@@ -26,7 +27,7 @@ func Rolling(t *testing.T, flags ...string) (*lab.Lab, []*lab.Node, func(env ...
 	return l, nodes, release
 }
 
-// Versions are the releases of the workers on each node.
+// Versions counts the workers by node and release.
 func Versions(n *lab.Node) (map[string]map[uint64]int, error) {
 	ws, err := n.Workers()
 	out := make(map[string]map[uint64]int)
@@ -39,8 +40,8 @@ func Versions(n *lab.Node) (map[string]map[uint64]int, error) {
 	return out, err
 }
 
-// All waits until every worker that n sees is of that release and ready.
-func All(t *testing.T, n *lab.Node, release uint64, workers int) {
+// AwaitRelease waits until n sees exactly the given number of workers, all ready and of that release.
+func AwaitRelease(t *testing.T, n *lab.Node, release uint64, workers int) {
 	t.Helper()
 	lab.Eventually(t, 30*time.Second, func() error {
 		ws, err := n.Workers()
@@ -60,13 +61,13 @@ func All(t *testing.T, n *lab.Node, release uint64, workers int) {
 	})
 }
 
-// Lost ends a load, and fails the test if one of its requests failed.
+// Lost stops the load and fails the test if any request failed.
 func Lost(t *testing.T, what string, load *lab.Load) {
 	t.Helper()
 	LostAtMost(t, 0, what, load)
 }
 
-// LostAtMost ends the load and allows for what was in flight on a server that was killed: requests that others had passed on to it.
+// LostAtMost is like Lost, but tolerates inFlight failures: requests that had been forwarded to a server when it was killed.
 func LostAtMost(t *testing.T, inFlight int, what string, load *lab.Load) (lost string) {
 	t.Helper()
 	total, failed, _ := load.Stop()
@@ -80,10 +81,10 @@ func LostAtMost(t *testing.T, inFlight int, what string, load *lab.Load) (lost s
 	return lost
 }
 
-// InFlight is more than can be under way on a server that others pass requests of a few milliseconds on to, at 200 a second.
+// InFlight is an upper bound on the forwarded requests in flight on one server, at 200 per second and a few milliseconds each.
 const InFlight = 4
 
-// CountUnderWay is how many requests can be lost with a server that is killed now: on a busy machine they take their time.
+// CountUnderWay returns how many requests may be lost if a server is killed at this moment. On a busy machine this can exceed InFlight.
 func CountUnderWay(load *lab.Load) int { return max(InFlight, load.UnderWay()) }
 
 // LoadOn sends requests to all these nodes, half of them on new connections.

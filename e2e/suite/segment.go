@@ -62,12 +62,12 @@ func (s *Segment) Owner(ip string) *lab.Node {
 }
 
 // Others returns all servers but one.
-func (s *Segment) Others(than *lab.Node) []*lab.Node {
-	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n *lab.Node) bool { return n == than })
+func (s *Segment) Others(except *lab.Node) []*lab.Node {
+	return slices.DeleteFunc(slices.Clone(s.Nodes), func(n *lab.Node) bool { return n == except })
 }
 
-// Whole waits until every server sees all others with their workers, and returns the leader.
-func (s *Segment) Whole() *lab.Node {
+// AwaitHealthy waits until every server sees all others with their workers, and returns the leader.
+func (s *Segment) AwaitHealthy() *lab.Node {
 	s.T.Helper()
 	var leader string
 	for _, n := range s.Nodes {
@@ -83,8 +83,8 @@ func (s *Segment) Whole() *lab.Node {
 	return s.Nodes[slices.IndexFunc(s.Nodes, func(n *lab.Node) bool { return n.Name == leader })]
 }
 
-// Answered opens a connection every 20 ms, and returns the time of the first response.
-func (s *Segment) Answered(ip string) time.Time {
+// AwaitResponse opens a connection every 20 ms, and returns the time of the first response.
+func (s *Segment) AwaitResponse(ip string) time.Time {
 	s.T.Helper()
 	client := s.Client(true)
 	client.Timeout = time.Second
@@ -108,8 +108,8 @@ func (s *Segment) Answered(ip string) time.Time {
 	}
 }
 
-// Shows waits until the output of status has the text.
-func (s *Segment) Shows(n *lab.Node, format string, args ...any) {
+// AwaitStatus waits until the output of status has the text.
+func (s *Segment) AwaitStatus(n *lab.Node, format string, args ...any) {
 	s.T.Helper()
 	lab.Eventually(s.T, 30*time.Second, func() error {
 		if want, out := fmt.Sprintf(format, args...), n.Run("status").Out; !strings.Contains(out, want) {
@@ -138,8 +138,8 @@ func (s *Segment) RestartNodeProcess(n *lab.Node) {
 	})
 }
 
-// AsService starts a node as systemd does: as a user without privileges, with the given ambient capabilities.
-func (s *Segment) AsService(h *lab.Host, capabilities string) *lab.Node {
+// StartAsService starts a node as systemd does: as a user without privileges, with the given ambient capabilities.
+func (s *Segment) StartAsService(h *lab.Host, capabilities string) *lab.Node {
 	s.T.Helper()
 	shared, err := fixture.CommonDir()
 	if err != nil {
@@ -176,15 +176,15 @@ type OwnerFault struct {
 	Begin, Repair func(*lab.Node)
 }
 
-// OneEach sets as many new addresses as there are servers, and returns the address of each server.
-func (s *Segment) OneEach(round int) map[*lab.Node]string {
+// SpreadAddresses sets as many new addresses as there are servers, and returns the address of each server.
+func (s *Segment) SpreadAddresses(round int) map[*lab.Node]string {
 	s.T.Helper()
 	var all []string
 	for i := range s.Nodes {
 		all = append(all, s.SpareIP(round%2*len(s.Nodes)+i))
 	}
-	// A server that was away may apply changes late. The spread is tested when all of them follow the leader.
-	s.Whole().Must("set", "-json", "address=")
+	// A server that was away may apply changes late. Test the spread only once all servers have caught up.
+	s.AwaitHealthy().Must("set", "-json", "address=")
 	for _, n := range s.Nodes {
 		lab.Eventually(s.T, time.Minute, func() error {
 			status, err := n.Status()
@@ -194,7 +194,7 @@ func (s *Segment) OneEach(round int) map[*lab.Node]string {
 			return err
 		})
 	}
-	s.Whole().Must("set", "address="+strings.Join(all, ","))
+	s.AwaitHealthy().Must("set", "address="+strings.Join(all, ","))
 	held := make(map[*lab.Node]string)
 	for _, ip := range all {
 		held[s.Owner(ip)] = ip
@@ -207,21 +207,21 @@ func (s *Segment) OneEach(round int) map[*lab.Node]string {
 
 // Outage applies a fault to the owner of ip. It returns the time without an answer, and whether two machines had ip.
 func (s *Segment) Outage(ip string, fault func()) (time.Duration, bool) {
-	s.Answered(ip)
+	s.AwaitResponse(ip)
 	stop := s.Observer.Observe(ip)
 	WaitRandomTime()
 	begun := time.Now()
 	fault()
 	time.Sleep(100 * time.Millisecond) // signals arrive asynchronously: a last answer of the owner must not count
-	took := s.Answered(ip).Sub(begun)
+	took := s.AwaitResponse(ip).Sub(begun)
 	time.Sleep(200 * time.Millisecond) // for the observer
 	return took, len(KeepDoubleOwned(stop())) > 0
 }
 
 // Failover returns how long an address is unanswered after a fault of its owner.
 func (s *Segment) Failover(f OwnerFault, role string, round int) time.Duration {
-	held := s.OneEach(round)
-	victim := s.Whole()
+	held := s.SpreadAddresses(round)
+	victim := s.AwaitHealthy()
 	var lost []*lab.Node
 	if leader := victim; role != "leader" {
 		followers := s.Others(leader)
@@ -233,7 +233,7 @@ func (s *Segment) Failover(f OwnerFault, role string, round int) time.Duration {
 		n.Kill()
 	}
 	for _, n := range lost {
-		s.Answered(held[n])
+		s.AwaitResponse(held[n])
 	}
 	took, two := s.Outage(held[victim], func() { f.Begin(victim) })
 	if took > 3500*time.Millisecond || two {
@@ -243,13 +243,13 @@ func (s *Segment) Failover(f OwnerFault, role string, round int) time.Duration {
 	for _, n := range lost {
 		n.Restart()
 	}
-	if s.Whole(); s.Owner(held[victim]) == victim {
+	if s.AwaitHealthy(); s.Owner(held[victim]) == victim {
 		s.T.Errorf("%s, round %d: the address moved back to %s", role, round, victim.Name)
 	}
 	return took
 }
 
-// Daemon prepares a shell script on a host, with a private /run. It stands in the place of the host's node.
+// Daemon prepares a shell script that runs on a host instead of its node, with a private /run.
 func (s *Segment) Daemon(h *lab.Host, script string) *lab.Node {
 	n := h.Prepare()
 	n.Program = filepath.Join(s.T.TempDir(), "daemon")

@@ -13,12 +13,12 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// Shop is a project that answers with the versions of two of its files, so that half a release shows, and writes into its folder when it is
-// told to.
+// Shop is a project that responds with the versions of two of its files, which reveals a partly deployed release. A request for /write
+// stores an upload in its folder.
 type Shop struct {
 	T   *testing.T
 	Dir string
-	N   *lab.Node // n is where it is deployed from.
+	N   *lab.Node // the node that receives deploys
 }
 
 // NewShop writes the project, which is to be deployed through n.
@@ -35,10 +35,11 @@ http.createServer((req, res) => {
 }).listen(3000);`)
 	s.Write("package.json", `{"name": "@acme/shop", "scripts": {"start": "node server.js"}}`)
 	s.Write("uploads/first", "x")
-	s.Version("1")
+	s.SetVersion("1")
 	return s
 }
 
+// Write writes a file of the project.
 func (s *Shop) Write(name, text string) {
 	s.T.Helper()
 	full := filepath.Join(s.Dir, name)
@@ -51,14 +52,14 @@ func (s *Shop) Write(name, text string) {
 	}
 }
 
-// Version changes the project to the given version.
-func (s *Shop) Version(v string) {
+// SetVersion changes the project to the given version.
+func (s *Shop) SetVersion(v string) {
 	s.T.Helper()
 	s.Write("version.js", "module.exports = '"+v+"'")
 	s.Write("node_modules/lib/index.js", "exports.version = '"+v+"'")
 }
 
-// Deploy deploys the project as it is now.
+// Deploy deploys the project and expects the given exit code.
 func (s *Shop) Deploy(code int, args ...string) lab.Result {
 	s.T.Helper()
 	r := s.N.Run("deploy", append(args, s.Dir)...)
@@ -68,8 +69,8 @@ func (s *Shop) Deploy(code int, args ...string) lab.Result {
 	return r
 }
 
-// Serves waits until each of the servers answers with that version of both files.
-func (s *Shop) Serves(c *http.Client, v string, nodes ...*lab.Node) {
+// AwaitVersion waits until each of the servers answers with that version of both files.
+func (s *Shop) AwaitVersion(c *http.Client, v string, nodes ...*lab.Node) {
 	s.T.Helper()
 	for _, n := range nodes {
 		lab.Eventually(s.T, 20*time.Second, func() error {

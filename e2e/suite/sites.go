@@ -9,7 +9,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// StartSites has three servers serve an app's requests on port 80.
+// StartSites starts three servers that serve an app on port 80.
 func StartSites(t *testing.T, args ...string) (*lab.Lab, []*lab.Node) {
 	t.Helper()
 	lab.NeedNode(t)
@@ -19,13 +19,13 @@ func StartSites(t *testing.T, args ...string) (*lab.Lab, []*lab.Node) {
 	return l, nodes
 }
 
-// AwaitAllServe waits until the workers of all three servers answer what is asked at one.
-func AwaitAllServe(t *testing.T, c *http.Client, at *lab.Node) {
+// AwaitAllServe waits until requests to one server reach the workers of all three.
+func AwaitAllServe(t *testing.T, c *http.Client, n *lab.Node) {
 	t.Helper()
 	lab.Eventually(t, 20*time.Second, func() error {
-		by, err := lab.Many(c, at.URL(80, "/?ms=20"), 48, 24)
-		if err == nil && len(by) < 6 {
-			err = fmt.Errorf("served by %v", by)
+		workers, err := lab.Many(c, n.URL(80, "/?ms=20"), 48, 24)
+		if err == nil && len(workers) < 6 {
+			err = fmt.Errorf("served by %v", workers)
 		}
 		return err
 	})

@@ -88,8 +88,8 @@ func (s TLSSite) flood(step FloodStep) error {
 	return err
 }
 
-// WhileFlooded calls f while four clients flood the site. They reconnect whenever they are cut off, and it returns how
-// often that was.
+// WhileFlooded calls f while four clients flood the site. The clients reconnect whenever the server cuts them off; the result is the number
+// of closed connections.
 func (s TLSSite) WhileFlooded(t *testing.T, step FloodStep, f func()) int64 {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())

@@ -12,7 +12,7 @@ import (
 	"meshnode/node/api"
 )
 
-// PidsOf are the processes of the workers, by node.
+// PidsOf returns the workers' PIDs, keyed by "node/app/worker".
 func PidsOf(t *testing.T, n *lab.Node) map[string]int {
 	t.Helper()
 	out := make(map[string]int)
@@ -43,7 +43,7 @@ func Ready(t *testing.T, n *lab.Node, want int, limit time.Duration) time.Durati
 	})
 }
 
-// AwaitServing waits until every node serves the plain app: a server hears a moment after its start where it listens.
+// AwaitServing waits until every node serves plain.js. A node learns the app's port shortly after the app starts.
 func AwaitServing(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	t.Helper()
 	for _, n := range nodes {
@@ -51,8 +51,8 @@ func AwaitServing(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	}
 }
 
-// Pick returns the status of a worker on a server.
-func Pick(t *testing.T, ws []api.WorkerStatus, node, worker string) api.WorkerStatus {
+// FindWorker returns the status of a worker on a server.
+func FindWorker(t *testing.T, ws []api.WorkerStatus, node, worker string) api.WorkerStatus {
 	t.Helper()
 	for _, w := range ws {
 		if w.Node == node && w.Worker == worker {
@@ -63,7 +63,7 @@ func Pick(t *testing.T, ws []api.WorkerStatus, node, worker string) api.WorkerSt
 	return api.WorkerStatus{}
 }
 
-// AtLeast is an error while a count is below what is wanted.
+// AtLeast returns an error if have is less than want.
 func AtLeast(have, want int) error {
 	if have < want {
 		return fmt.Errorf("%d of %d", have, want)
@@ -71,7 +71,7 @@ func AtLeast(have, want int) error {
 	return nil
 }
 
-// Gone reports whether a process has ended.
+// Gone returns an error if the process still exists.
 func Gone(pid int) error {
 	if syscall.Kill(pid, 0) == nil {
 		return fmt.Errorf("process %d lives", pid)
@@ -79,7 +79,7 @@ func Gone(pid int) error {
 	return nil
 }
 
-// Pids are the worker processes of the whole cluster.
+// Pids returns the PIDs of all workers in the cluster.
 func Pids(t *testing.T, n *lab.Node) map[int]bool {
 	t.Helper()
 	out := make(map[int]bool)
@@ -89,12 +89,13 @@ func Pids(t *testing.T, n *lab.Node) map[int]bool {
 	return out
 }
 
-// workersOf is what a node lists when all servers answer it: on a busy machine one may not in time, and its workers are missing then.
+// workersOf lists the workers, retrying until all servers respond. On a busy machine a server may be too slow, and its workers would be
+// missing.
 func workersOf(t *testing.T, n *lab.Node) (ws []api.WorkerStatus) {
 	t.Helper()
 	lab.Eventually(t, 20*time.Second, func() error {
 		ws = nil
-		for range 2 { // before and after
+		for range 2 { // check the status before and after listing
 			s, err := n.Status()
 			if err != nil {
 				return err
@@ -115,7 +116,7 @@ func workersOf(t *testing.T, n *lab.Node) (ws []api.WorkerStatus) {
 	return ws
 }
 
-// AwaitSameWorkers waits until a node sees the very workers that there were.
+// AwaitSameWorkers waits until n sees exactly the worker PIDs in before.
 func AwaitSameWorkers(t *testing.T, n *lab.Node, before map[int]bool) {
 	t.Helper()
 	lab.Eventually(t, 20*time.Second, func() error {
@@ -126,8 +127,8 @@ func AwaitSameWorkers(t *testing.T, n *lab.Node, before map[int]bool) {
 	})
 }
 
-// Replaced reports whether every process that is no worker any more has ended: until then a drain goes on.
-func Replaced(before, now map[int]bool) error {
+// CheckReplaced returns an error while a replaced worker (in before, but not in now) is still draining.
+func CheckReplaced(before, now map[int]bool) error {
 	for pid := range before {
 		if now[pid] {
 			continue

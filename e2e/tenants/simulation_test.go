@@ -49,7 +49,7 @@ func TestProjectsStayApart(t *testing.T) {
 	}
 }
 
-// simulation has the real planners of the command and the node, and the real state machine. Its apps always start.
+// simulation is a Cluster built from the real planners of the CLI and the node, and the real state machine. Its apps always start.
 type simulation struct {
 	t        *testing.T
 	machine  *fsm.Machine
@@ -66,8 +66,8 @@ func (c *simulation) AddServer()           { c.servers = append(c.servers, fmt.S
 
 func (c *simulation) commit(command fsm.Command) {
 	command, err := command.Prepare()
-	raw, unfit := fsm.Encode(command)
-	if err = errors.Join(err, unfit); err == nil {
+	raw, encodeErr := fsm.Encode(command)
+	if err = errors.Join(err, encodeErr); err == nil {
 		err = c.machine.Apply(c.state().Index+1, raw).Err
 	}
 	if err != nil {
@@ -93,8 +93,8 @@ func (c *simulation) view() (v rollout.Cluster) {
 	return v
 }
 
-// describe returns the apps of a folder's file.
-func describe(f Folder) (apps []spec.App) {
+// appsOf returns the apps that a folder's app file would declare.
+func appsOf(f Folder) (apps []spec.App) {
 	names := []string{"migrate", f.Site, f.Worker}
 	if f.WorkerFirst {
 		slices.Reverse(names)
@@ -112,13 +112,13 @@ func describe(f Folder) (apps []spec.App) {
 		default:
 			app.Command, app.Restart.Off = []string{"migrate"}, true
 		}
-		apps = append(apps, app.InStage(f.Stage))
+		apps = append(apps, app.WithStage(f.Stage))
 	}
 	return apps
 }
 
 func (c *simulation) Deploy(f Folder) (string, bool) {
-	apps, folder := describe(f), fmt.Sprint("/ci/", f.Clone, "/work")
+	apps, folder := appsOf(f), fmt.Sprint("/ci/", f.Clone, "/work")
 	claim := identity.Claim{AllNames: spec.NamesOf(apps),
 		Source: spec.Source{Origins: spec.Origins{"git.test/team/" + f.Name, folder}, Stage: f.Stage}}
 	if f.Name == "wiki" {
@@ -144,7 +144,7 @@ func (c *simulation) Deploy(f Folder) (string, bool) {
 		Renamed: id.Renamed, StopsRenamed: true, LeaveFiles: f.MayLeaveFiles}))
 }
 
-// apply does what the runner and the node do with a plan.
+// apply executes a plan as the CLI and the node would.
 func (c *simulation) apply(plan rollout.Plan) (string, bool) {
 	notes, refusal := plan.CheckFiles()
 	in := plan.Request()
@@ -156,19 +156,19 @@ func (c *simulation) apply(plan rollout.Plan) (string, bool) {
 	err = cmp.Or(refusal, err, owner.Check(apps, c.state(), c.projects()))
 	r := deployment.Request{RunsSteps: !in.SkipSteps, Deployment: spec.Deployment{Project: in.Project}}
 	for _, app := range apps {
-		sealed, unsealed := c.keys.SealSecrets(app, c.state().Apps.Named(app.Name))
-		err, r.Apps = cmp.Or(err, unsealed), append(r.Apps, deployment.Wanted{App: sealed, Switches: app.Stopped && len(in.Renamed) > 0})
+		sealed, sealErr := c.keys.SealSecrets(app, c.state().Apps.Get(app.Name))
+		err, r.Apps = cmp.Or(err, sealErr), append(r.Apps, deployment.DesiredApp{App: sealed, Switches: app.Stopped && len(in.Renamed) > 0})
 	}
 	if err != nil {
 		return err.Error(), false
 	}
-	if c.carryOut(r); in.Source != nil {
-		c.commit(fsm.Command{Identify: &fsm.Identify{Project: in.Project, Source: *in.Source}})
+	if c.runDeployment(r); in.Source != nil {
+		c.commit(fsm.Command{Identify: &fsm.SetSource{Project: in.Project, Source: *in.Source}})
 	}
 	return strings.Join(notes, "\n"), true
 }
 
-func (c *simulation) carryOut(r deployment.Request) {
+func (c *simulation) runDeployment(r deployment.Request) {
 	r.Deployment.Time, r.Deployment.Parallel = 1, 1
 	d, err := deployment.Compose(r, c.state(), nil)
 	if err != nil || len(d.Items) == 0 {
@@ -178,7 +178,7 @@ func (c *simulation) carryOut(r deployment.Request) {
 	id := c.state().Index
 	for _, item := range d.Items {
 		c.commit(fsm.Command{Proceed: &fsm.Proceed{Deployment: id, Action: fsm.Begin, App: item.App}})
-		if app := c.state().Apps.Named(item.App); app.Rollout.Open() {
+		if app := c.state().Apps.Get(item.App); app.Rollout.Open() {
 			c.commit(fsm.Command{Advance: &fsm.Advance{App: app.Name, Release: app.Release, Done: true}})
 		}
 		c.place(item.App)
@@ -187,13 +187,13 @@ func (c *simulation) carryOut(r deployment.Request) {
 }
 
 func (c *simulation) place(name string) {
-	app := c.state().Apps.Named(name)
+	app := c.state().Apps.Get(name)
 	isBarred := func(node string) bool { return !app.Placement.Allows(node, "", nil) }
 	var hosts []reconcile.Host
 	for _, node := range slices.Backward(slices.DeleteFunc(c.Servers(), isBarred)) {
-		hosts = append(hosts, reconcile.Host{Name: node, Busy: len(hosts)}) // the newest server is the least busy
+		hosts = append(hosts, reconcile.Host{Name: node, OtherWorkers: len(hosts)}) // the newest server is the least busy
 	}
-	hosts = reconcile.NearFiles(hosts, app, slices.DeleteFunc(c.state().Data.ServersOf(app.Bundle), isBarred), c.state().Apps.All())
+	hosts = reconcile.ApplyFileAffinity(hosts, app, slices.DeleteFunc(c.state().Data.ServersOf(app.Bundle), isBarred), c.state().Apps.All())
 	if placed := reconcile.Spread(app.Placement.Total, app.Placed, hosts); !app.Stopped && !maps.Equal(placed, app.Placed) {
 		c.commit(fsm.Command{Place: &fsm.Place{App: name, PrevModified: app.Modified, Placed: placed}})
 	}
@@ -201,7 +201,7 @@ func (c *simulation) place(name string) {
 
 func (c *simulation) find(word string) (app spec.App) {
 	for _, app = range c.state().Apps.All() {
-		if spec.AnswersTo(app.ProjectName(), app.Name, word) {
+		if spec.MatchesName(app.ProjectName(), app.Name, word) {
 			return app
 		}
 	}
@@ -216,12 +216,12 @@ func (c *simulation) Run(words ...string) (string, bool) {
 			c.commit(fsm.Command{Delete: &fsm.Delete{Name: c.find(word).Name}})
 		}
 	case "rollback":
-		wanted, err := deployment.RollbackOf(words[1], c.state(), false)
+		wanted, err := deployment.PlanRollback(words[1], c.state(), false)
 		if err != nil {
 			return err.Error(), false
 		}
-		notes := deployment.WarnOfLeftFiles(wanted, c.state(), c.state().Data)
-		c.carryOut(deployment.Request{Apps: wanted, Deployment: spec.Deployment{Project: words[1], Rollback: true}})
+		notes := deployment.WarnOfStrandedFiles(wanted, c.state(), c.state().Data)
+		c.runDeployment(deployment.Request{Apps: wanted, Deployment: spec.Deployment{Project: words[1], Rollback: true}})
 		return strings.Join(notes, "\n"), true
 	case "change":
 		return c.change(words[1], words[2:])
@@ -251,9 +251,9 @@ func (c *simulation) change(name string, flags []string) (string, bool) {
 
 func (c *simulation) restore() string {
 	saved := c.snapshot.Settled()
-	notes := rollout.WarnOfRestore(c.view(), slices.Collect(maps.Values(maps.Collect(saved.Apps.All()))))
+	notes := rollout.RestoreWarnings(c.view(), slices.Collect(maps.Values(maps.Collect(saved.Apps.All()))))
 	for name, app := range c.state().Apps.All() {
-		if saved.Apps.Named(name).Bundle.Project != app.Bundle.Project {
+		if saved.Apps.Get(name).Bundle.Project != app.Bundle.Project {
 			c.commit(fsm.Command{Delete: &fsm.Delete{Name: name}})
 		}
 	}
@@ -263,7 +263,7 @@ func (c *simulation) restore() string {
 			restored.Placed = app.Placed
 		}
 		c.commit(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any, Time: 1, Restored: restored}})
-		c.commit(fsm.Command{Identify: &fsm.Identify{Project: app.Project, Source: c.snapshot.Sources[app.Project]}})
+		c.commit(fsm.Command{Identify: &fsm.SetSource{Project: app.Project, Source: c.snapshot.Sources[app.Project]}})
 		c.place(name)
 	}
 	return strings.Join(notes, "\n")
@@ -276,14 +276,14 @@ func (c *simulation) serversOf(app spec.App) []string {
 }
 
 func (c *simulation) Upload(site App, name string) {
-	app := c.state().Apps.Named(site.Name)
+	app := c.state().Apps.Get(site.Name)
 	servers, folder := c.serversOf(app), app.Bundle.Project
 	node := servers[int(name[len(name)-1])%len(servers)]
 	if c.uploads[folder] == nil {
 		c.uploads[folder] = make(map[string][]string)
 	}
 	if c.uploads[folder][node] = append(c.uploads[folder][node], name); c.state().Data[folder][node] == nil {
-		c.commit(fsm.Command{Hold: &fsm.Hold{Project: folder, Node: node, Paths: app.Bundle.SharedPaths}})
+		c.commit(fsm.Command{Hold: &fsm.SetDataPaths{Project: folder, Node: node, Paths: app.Bundle.SharedPaths}})
 	}
 }
 

@@ -7,40 +7,41 @@ import (
 	"strings"
 )
 
-// Folder is a project as its user has it. It has a step called migrate, a site with uploads, and a worker. All have the secret TOKEN.
+// Folder is a user's working copy of a project. It has a deploy step called migrate, a site with uploads, and a worker. All have the secret
+// TOKEN.
 type Folder struct {
 	Name          string // shop, blog or wiki; the wiki has a package.json and no repository
 	Clone         int    // each clone has another path
 	Site, Worker  string // the names of these apps
 	WorkerFirst   bool
 	Total         int    // of the site
-	Node          string // that the site asks for; may be empty
+	Node          string // server that the site must run on; may be empty
 	Version       int
 	Stage, Only   string // flags of one deploy
-	Secret        string // in the shell; may be empty
+	Secret        string // TOKEN in the deploying shell; may be empty
 	MayLeaveFiles bool
 }
 
-// Owner names the project or its stage. Its secrets and uploads begin with that.
+// Owner names the project or its stage. It is the prefix of all their secrets and uploads.
 func (f Folder) Owner() string { return strings.TrimSuffix(f.Name+"-"+f.Stage, "-") + "." }
 
-// Host is the name of its site.
+// Host returns the host name of the project's site.
 func (f Folder) Host() string { return strings.TrimPrefix(f.Stage+"."+f.Name+".test", ".") }
 
 // App is an app that is not stopped.
 type App struct {
 	Name, Project string
-	Owner         string // of its code
+	Owner         string // Folder.Owner of the code that it runs
 	Secret        string
 	IsSite        bool
 	Files         []string // the uploads that its workers see
 }
 
-// Cluster carries operations out. Each returns what the operator was told, and whether it has worked.
+// Cluster executes operations. Deploy and Run return the command's output and whether it succeeded.
 type Cluster interface {
-	Deploy(f Folder) (said string, ok bool)
-	// Run takes the words of delete, rollback, change or snapshot.
-	Run(words ...string) (said string, ok bool)
+	Deploy(f Folder) (output string, ok bool)
+	// Run runs a delete, rollback, change or snapshot command.
+	Run(args ...string) (output string, ok bool)
 	AddServer()
 	Servers() []string
 	// Upload has one worker of a site write a file.
@@ -58,7 +59,7 @@ type run struct {
 	done    map[string]int
 }
 
-// Run carries out a sequence, and counts the operations that have worked in done.
+// Run executes the sequence for a seed, and counts the successful operations by name in done.
 func Run(c Cluster, seed uint64, steps int, done map[string]int) error {
 	r := run{cluster: c, rand: rand.New(rand.NewPCG(seed, 85)), seen: make(map[string][]string), done: done}
 	for _, name := range []string{"shop", "blog", "wiki"} {
@@ -66,10 +67,10 @@ func Run(c Cluster, seed uint64, steps int, done map[string]int) error {
 	}
 	var apps []App
 	for i := range steps {
-		name, said, err := r.step(i, apps)
-		r.log = append(r.log, name+": "+said)
+		name, output, err := r.step(i, apps)
+		r.log = append(r.log, name+": "+output)
 		if apps = c.Apps(); err == nil {
-			err = r.check(apps, said)
+			err = r.check(apps, output)
 		}
 		if err != nil {
 			return fmt.Errorf("seed %d: %w, after:\n%s", seed, err, strings.Join(r.log, "\n"))
@@ -80,7 +81,7 @@ func Run(c Cluster, seed uint64, steps int, done map[string]int) error {
 
 func pick[T any](r *run, choices ...T) T { return choices[r.rand.IntN(len(choices))] }
 
-func (r *run) step(i int, apps []App) (name, said string, err error) {
+func (r *run) step(i int, apps []App) (name, output string, err error) {
 	name = pick(r, "deploy", "deploy", "rename", "rename", "only", "stage", "place", "delete", "rollback", "rollback", "change", "move",
 		"restore", "server")
 	ok := true
@@ -99,25 +100,25 @@ func (r *run) step(i int, apps []App) (name, said string, err error) {
 		r.cluster.AddServer()
 	case "restore":
 		if r.saved {
-			said, ok = r.cluster.Run("snapshot", "restore")
+			output, ok = r.cluster.Run("snapshot", "restore")
 		} else {
-			said, r.saved = r.cluster.Run("snapshot", "save")
+			output, r.saved = r.cluster.Run("snapshot", "save")
 			name = "save"
 		}
 	case "delete", "rollback", "change", "move":
-		words := r.wordsFor(name, pick(r, apps...), apps, i)
-		said, ok = r.cluster.Run(words...)
-		said = strings.Join(words, " ") + "\n" + said
+		args := r.commandArgs(name, pick(r, apps...), apps, i)
+		output, ok = r.cluster.Run(args...)
+		output = strings.Join(args, " ") + "\n" + output
 	default:
-		said, ok, err = r.deploy(name, i, apps)
+		output, ok, err = r.deploy(name, i, apps)
 	}
 	if ok {
 		r.done[name]++
 	}
-	return name, said, err
+	return name, output, err
 }
 
-func (r *run) wordsFor(name string, app App, apps []App, i int) []string {
+func (r *run) commandArgs(name string, app App, apps []App, i int) []string {
 	qualified := func(a App) string { return a.Project + "/" + strings.TrimPrefix(a.Name, a.Project+"/") }
 	switch name {
 	case "rollback":
@@ -127,16 +128,16 @@ func (r *run) wordsFor(name string, app App, apps []App, i int) []string {
 	case "move":
 		return []string{"change", app.Project, "-only", qualified(app), "-on-node", pick(r, r.cluster.Servers()...)}
 	}
-	words := []string{"delete"}
+	args := []string{"delete"}
 	for _, other := range apps {
 		if other.Name == app.Name || other.Project == app.Project && i%2 == 0 {
-			words = append(words, qualified(other))
+			args = append(args, qualified(other))
 		}
 	}
-	return words
+	return args
 }
 
-func (r *run) deploy(name string, i int, apps []App) (said string, ok bool, err error) {
+func (r *run) deploy(name string, i int, apps []App) (output string, ok bool, err error) {
 	f := &r.folders[r.rand.IntN(len(r.folders))]
 	f.Version, f.Clone = i, f.Clone+r.rand.IntN(2)
 	switch name {
@@ -157,16 +158,16 @@ func (r *run) deploy(name string, i int, apps []App) (said string, ok bool, err 
 	if !hasSecret || r.rand.IntN(3) == 0 {
 		now.Secret = fmt.Sprint(now.Owner(), i)
 	}
-	said, ok = r.cluster.Deploy(now)
-	// A refusal must name the flag that decides, or ask for a secret on which the apps of a project differ.
-	if !ok && !strings.Contains(said, "-leave-files") && !strings.Contains(said, "-project") && !strings.Contains(said, "TOKEN") {
+	output, ok = r.cluster.Deploy(now)
+	// A refusal must name the flag that resolves it, or ask for a secret on which the project's apps differ.
+	if !ok && !strings.Contains(output, "-leave-files") && !strings.Contains(output, "-project") && !strings.Contains(output, "TOKEN") {
 		err = fmt.Errorf("the deploy of %s has failed", now.Owner())
 	}
-	return fmt.Sprintf("%+v\n%s", now, said), ok, err
+	return fmt.Sprintf("%+v\n%s", now, output), ok, err
 }
 
-func (r *run) check(apps []App, said string) error {
-	sees, projects := make(map[string][]string), make(map[string]string)
+func (r *run) check(apps []App, output string) error {
+	visible, projects := make(map[string][]string), make(map[string]string)
 	for _, app := range apps {
 		for _, name := range append([]string{app.Secret}, app.Files...) {
 			if !strings.HasPrefix(name, app.Owner) {
@@ -177,12 +178,12 @@ func (r *run) check(apps []App, said string) error {
 			return fmt.Errorf("%s and %s are both in the project %s", owner, app.Owner, app.Project)
 		}
 		if projects[app.Project] = app.Owner; app.IsSite {
-			sees[app.Owner] = append(sees[app.Owner], app.Files...)
+			visible[app.Owner] = append(visible[app.Owner], app.Files...)
 		}
 	}
-	for owner, files := range sees {
+	for owner, files := range visible {
 		lost := slices.DeleteFunc(slices.Clone(r.seen[owner]), func(name string) bool { return slices.Contains(files, name) })
-		if len(lost) > 0 && !strings.Contains(said, "do not move with it") {
+		if len(lost) > 0 && !strings.Contains(output, "do not move with it") {
 			return fmt.Errorf("the site of %s has lost %v unannounced", owner, lost)
 		}
 		r.seen[owner] = files

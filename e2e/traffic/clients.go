@@ -23,8 +23,8 @@ func ClientIP(h *lab.Host) string {
 	return h.IP[:strings.LastIndexByte(h.IP, '.')] + ".254"
 }
 
-// Asker is a client of datagrams, connected: the kernel lets in nothing but answers from the address it sends to.
-func Asker(t *testing.T, l *lab.Lab, n *lab.Node, port int) net.Conn {
+// DialUDP returns a connected UDP socket, which receives replies only from the address that it sends to.
+func DialUDP(t *testing.T, l *lab.Lab, n *lab.Node, port int) net.Conn {
 	t.Helper()
 	c, err := l.DialContext(context.Background(), "udp", fmt.Sprintf("%s:%d", n.IP, port))
 	if err != nil {
@@ -34,13 +34,13 @@ func Asker(t *testing.T, l *lab.Lab, n *lab.Node, port int) net.Conn {
 	return c
 }
 
-// asked sends a datagram, again after a while as clients do, and returns who answered. Each question has its own text: who was slow to answer the last one must not
-// be taken for who answers this one.
-func asked(c net.Conn, limit time.Duration) (string, error) {
+// queryUDP sends a datagram, with retries, and returns the responder's identity. Each query has a unique text, so that a late reply to an
+// earlier query is ignored.
+func queryUDP(c net.Conn, limit time.Duration) (string, error) {
 	b := make([]byte, 512)
-	question := fmt.Sprintf("who?%d", time.Now().UnixNano())
-	for over := time.Now().Add(limit); time.Now().Before(over); {
-		if _, err := c.Write([]byte(question)); err != nil && !strings.Contains(err.Error(), "refused") {
+	query := fmt.Sprintf("who?%d", time.Now().UnixNano())
+	for deadline := time.Now().Add(limit); time.Now().Before(deadline); {
+		if _, err := c.Write([]byte(query)); err != nil && !strings.Contains(err.Error(), "refused") {
 			return "", err
 		}
 		_ = c.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
@@ -49,25 +49,25 @@ func asked(c net.Conn, limit time.Duration) (string, error) {
 			if err != nil {
 				break
 			}
-			if to, who, _ := strings.Cut(string(b[:k]), " "); to == question {
-				return who, nil
+			if echoed, responder, _ := strings.Cut(string(b[:k]), " "); echoed == query {
+				return responder, nil
 			}
 		}
 	}
 	return "", errors.New("no answer")
 }
 
-// Who is asked, with a failed test for no answer.
-func Who(t *testing.T, c net.Conn) string {
+// UDPResponder sends a datagram and returns the responder's identity. It fails the test if there is no reply.
+func UDPResponder(t *testing.T, c net.Conn) string {
 	t.Helper()
-	out, err := asked(c, 15*time.Second)
+	out, err := queryUDP(c, 15*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return out
 }
 
-// GetText returns the body of the answer to a GET.
+// GetText sends a GET and returns the version field of the test app's response.
 func GetText(c *http.Client, url string) (string, error) {
 	a, err := lab.Get(c, url)
 	return a.Version, err
@@ -91,34 +91,34 @@ func AskSite(ctx context.Context, l *lab.Lab, url, host string) (string, error) 
 	return string(b), err
 }
 
-// CheckAnswer fails unless a request is answered with the text. An empty host stands for that of the URL.
+// CheckAnswer returns an error unless the response body contains want. An empty host means the URL's host.
 func CheckAnswer(t *testing.T, c *http.Client, url, host, want string) error {
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	if err != nil {
 		return err
 	}
 	r.Host = host
-	answer, err := c.Do(r)
+	res, err := c.Do(r)
 	if err != nil {
 		return err
 	}
-	defer answer.Body.Close()
-	got, err := io.ReadAll(answer.Body)
+	defer res.Body.Close()
+	got, err := io.ReadAll(res.Body)
 	if err == nil && !strings.Contains(string(got), want) {
-		err = fmt.Errorf("%s %s: %s %q, want %q", host, url, answer.Status, got, want)
+		err = fmt.Errorf("%s %s: %s %q, want %q", host, url, res.Status, got, want)
 	}
 	return err
 }
 
-// Exchange is a request, and how its answer begins.
+// Exchange is a request and the expected start of its response.
 type Exchange struct {
 	Host, Path, From, Login, Body string
 	Upgrades                      bool
 	Want                          string
 }
 
-// Ask has a client in the situation ask a server.
-func (c Exchange) Ask(client *http.Client, n *lab.Node) (string, http.Header, error) {
+// Send sends the request to port 80 of n. It returns the status, Location and body as one string, and the headers.
+func (c Exchange) Send(client *http.Client, n *lab.Node) (string, http.Header, error) {
 	method := http.MethodGet
 	if c.Body != "" {
 		method = http.MethodPost

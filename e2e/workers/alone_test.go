@@ -12,7 +12,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// TestPortsOfProgramsThatServedAlone gives hosts to a program that listens on port 80 itself, while clients come: none is lost. Where a site cannot reach its program, status says why.
+// A program that listens on port 80 itself becomes a site without losing a request. If a site cannot reach its program, status explains
+// why.
 func TestPortsOfProgramsThatServedAlone(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -37,12 +38,12 @@ server.listen(at === 'socket' ? __dirname + '/app.sock' : +at)`), 0o600); err !=
 			t.Fatal(err)
 		}
 		request.Host = host
-		answer, err := l.Client(true).Do(request)
+		response, err := l.Client(true).Do(request)
 		if err != nil {
 			return err.Error()
 		}
-		defer answer.Body.Close()
-		return answer.Status
+		defer response.Body.Close()
+		return response.Status
 	}
 	n.Must("start", "-n", "shop", "-i", "2", "-env", "AT=80", app)
 	lost, stop, done := "", make(chan struct{}), make(chan struct{})
@@ -60,7 +61,7 @@ server.listen(at === 'socket' ? __dirname + '/app.sock' : +at)`), 0o600); err !=
 		}
 	}()
 	n.Must("start", "-replace", "-n", "shop", "-i", "2", "-env", "AT=80", "-host", "site.test", "-tls", "off", app)
-	lab.Eventually(t, 20*time.Second, func() error { // the port is that of all sites
+	lab.Eventually(t, 20*time.Second, func() error { // port 80 becomes the shared site port
 		if got := get("other.test"); got != "404 Not Found" {
 			return fmt.Errorf("other.test: %s", got)
 		}

@@ -183,7 +183,7 @@ func TestIdleTimeout(t *testing.T) {
 // killed.
 func TestOrderlyStopAndNothingLeftBehind(t *testing.T) {
 	lab.Beside(t)
-	l, nodes := suite.Three(t)
+	l, nodes := suite.StartThree(t)
 	load := lab.StartLoad(200, []*http.Client{l.Client(true)}, []string{nodes[0].URL(3000, "/?ms=20"), nodes[1].URL(3000, "/?ms=20")})
 	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 200) })
 	asked, away := 0, 0

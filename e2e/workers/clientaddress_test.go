@@ -11,7 +11,7 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// startSiteBehindProxy starts one worker that answers with its client's address, which the test chooses by X-Forwarded-For.
+// startSiteBehindProxy starts one worker that responds with the client address, which the test sets through X-Forwarded-For.
 func startSiteBehindProxy(t *testing.T) (*lab.Node, *http.Client) {
 	t.Helper()
 	lab.Beside(t)
@@ -37,8 +37,8 @@ func checkClientAddress(t *testing.T, client *http.Client, url, address string, 
 	}
 }
 
-// A new node process learns from the worker that it can take each request's client from a header. Until then, and however long the app is
-// idle, no client may appear under the address of another.
+// After an upgrade, the node must learn again that the worker can read the client address from a request header. Until then, however long
+// the app is idle, no client may appear with another client's address.
 func TestClientAddressesAfterAnUpgrade(t *testing.T) {
 	n, client := startSiteBehindProxy(t)
 	workers, err := n.Workers()
@@ -47,7 +47,7 @@ func TestClientAddressesAfterAnUpgrade(t *testing.T) {
 	}
 	for _, idle := range []bool{false, true} {
 		if n.Must("upgrade", fixture.Another(t, "meshnode-next")); idle {
-			awaitRest(t, workers[0].PID)
+			awaitIdle(t, workers[0].PID)
 		}
 		for _, address := range []string{"198.51.100.1", "198.51.100.2", "198.51.100.3"} {
 			checkClientAddress(t, client, n.URL(3000, "/"), address, http.Header{})
@@ -55,7 +55,8 @@ func TestClientAddressesAfterAnUpgrade(t *testing.T) {
 	}
 }
 
-// An app without WebSockets answers such a request as any other, and keeps the connection. That connection has the first client's address.
+// An app without WebSockets treats an upgrade request like any other and keeps the connection open. That connection carries the first
+// client's address, which the next client must not inherit.
 func TestClientAddressesAfterADeclinedWebSocket(t *testing.T) {
 	n, client := startSiteBehindProxy(t)
 	checkClientAddress(t, client, n.URL(3000, "/"), "198.51.100.1", http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"},

@@ -19,7 +19,7 @@ import (
 func stays(t *testing.T, c net.Conn, first string) {
 	t.Helper()
 	for range 10 {
-		if now := traffic.Who(t, c); now != first {
+		if now := traffic.UDPResponder(t, c); now != first {
 			t.Errorf("answered by %s and then by %s", first, now)
 		}
 	}
@@ -50,8 +50,8 @@ func TestDatagramsOfProgram(t *testing.T) {
 	by := make(map[string][]net.Conn)
 	var clients []net.Conn
 	for range 8 {
-		c := traffic.Asker(t, l, others[0], 8125)
-		first := traffic.Who(t, c)
+		c := traffic.DialUDP(t, l, others[0], 8125)
+		first := traffic.UDPResponder(t, c)
 		by[first] = append(by[first], c)
 		stays(t, c, first)
 		if own[first] != others[0].Name {
@@ -69,8 +69,8 @@ func TestDatagramsOfProgram(t *testing.T) {
 	}
 	at := make(map[string][]net.Conn)
 	for len(clients) < 8 || len(clients) < 64 && len(at) < 2 { // on a busy machine one server is slower, and gets its first client later
-		c := traffic.Asker(t, l, door, 8125)
-		first := traffic.Who(t, c)
+		c := traffic.DialUDP(t, l, door, 8125)
+		first := traffic.UDPResponder(t, c)
 		stays(t, c, first)
 		at[own[first]] = append(at[own[first]], c)
 		clients = append(clients, c)
@@ -82,7 +82,7 @@ func TestDatagramsOfProgram(t *testing.T) {
 	others[1].Kill()
 	begun := time.Now()
 	for _, c := range at["h3"] {
-		if now := traffic.Who(t, c); own[now] != "h2" {
+		if now := traffic.UDPResponder(t, c); own[now] != "h2" {
 			t.Errorf("answered by %s of %q after the end of h3", now, own[now])
 		}
 	}
@@ -90,7 +90,7 @@ func TestDatagramsOfProgram(t *testing.T) {
 	before := suite.Pids(t, others[0])
 	door.Must("reload", "d")
 	for _, c := range clients {
-		if now := traffic.Who(t, c); strings.Contains(fmt.Sprint(before), now) {
+		if now := traffic.UDPResponder(t, c); strings.Contains(fmt.Sprint(before), now) {
 			t.Errorf("%s answers after the reload: %v", now, before)
 		}
 	}
@@ -108,8 +108,8 @@ func clientsOfNode(t *testing.T, l *lab.Lab, n *lab.Node) {
 	}
 	of := make(map[string][]net.Conn)
 	for range 24 {
-		c := traffic.Asker(t, l, n, 3002)
-		first := traffic.Who(t, c)
+		c := traffic.DialUDP(t, l, n, 3002)
+		first := traffic.UDPResponder(t, c)
 		stays(t, c, first)
 		of[first] = append(of[first], c)
 	}
@@ -126,7 +126,7 @@ func clientsOfNode(t *testing.T, l *lab.Lab, n *lab.Node) {
 		t.Fatal(err)
 	}
 	for _, c := range of[killed] {
-		if now := traffic.Who(t, c); now == killed {
+		if now := traffic.UDPResponder(t, c); now == killed {
 			t.Errorf("%s answers after its end", now)
 		}
 	}
@@ -141,7 +141,7 @@ func clientsOfNode(t *testing.T, l *lab.Lab, n *lab.Node) {
 		return err
 	})
 	for _, c := range of[killed] {
-		if now := traffic.Who(t, c); now == other {
+		if now := traffic.UDPResponder(t, c); now == other {
 			t.Errorf("answered by %s, want the one that took the place of %s", other, killed)
 		}
 	}
@@ -160,14 +160,14 @@ func TestDatagramsOfNode(t *testing.T) {
 	t.Run("each client has one worker", func(t *testing.T) { clientsOfNode(t, l, nodes[0]) })
 	nodes[0].Must("scale", "udp", "1")
 	suite.Ready(t, nodes[0], 1, 20*time.Second)
-	here, there := traffic.Asker(t, l, nodes[0], 3002), traffic.Asker(t, l, nodes[1], 3002)
-	first := traffic.Who(t, here)
-	if got := traffic.Who(t, there); got != first {
+	here, there := traffic.DialUDP(t, l, nodes[0], 3002), traffic.DialUDP(t, l, nodes[1], 3002)
+	first := traffic.UDPResponder(t, here)
+	if got := traffic.UDPResponder(t, there); got != first {
 		t.Errorf("by the other server: answered by %s, want %s", got, first)
 	}
 	stays(t, there, first)
 	nodes[0].Must("reload", "udp")
-	if got := traffic.Who(t, there); got == first {
+	if got := traffic.UDPResponder(t, there); got == first {
 		t.Errorf("%s answers after the reload", got)
 	}
 }

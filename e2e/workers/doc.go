@@ -1,2 +1,2 @@
-// Package workers tests how programs of every kind run as workers, and that they see what they see under PM2.
+// Package workers tests how programs of every kind run as workers, and that their environment matches PM2's.
 package workers

@@ -8,8 +8,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// TestClientsWaitForTheOnlyWorker replaces the only worker of the cluster while it has a long answer to finish. Clients wait for the successor at every server, also
-// at those that have no part in it.
+// The cluster's only worker is replaced while it finishes a slow response. Clients wait for its successor on every server, including
+// servers that do not run the app.
 func TestClientsWaitForTheOnlyWorker(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -18,35 +18,35 @@ func TestClientsWaitForTheOnlyWorker(t *testing.T) {
 	nodes[0].Must("start", "-n", "single", "-total", "1", "-drain-timeout", "12s", lab.App(t, "plain.js"))
 	c := l.Client(true)
 	c.Timeout = time.Minute
-	old, rest, err := lab.Slow(c, nodes[0].URL(3000, "/slow?ms=8000"))
+	old, finishSlow, err := lab.Slow(c, nodes[0].URL(3000, "/slow?ms=8000"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	reloaded := make(chan lab.Result, 1)
 	go func() { reloaded <- nodes[0].Run("reload", "single") }()
-	lab.Eventually(t, 10*time.Second, func() error { // it takes nothing any more
+	lab.Eventually(t, 10*time.Second, func() error { // until the worker stops accepting requests
 		ws, err := nodes[0].Workers()
 		if err == nil && (len(ws) == 0 || ws[0].Status != "draining") {
 			err = fmt.Errorf("not draining: %+v", ws)
 		}
 		return err
 	})
-	answers := make(chan error, len(nodes))
+	results := make(chan error, len(nodes))
 	for _, n := range nodes {
 		go func() {
 			a, err := lab.Get(c, n.URL(3000, "/"))
 			if err == nil && a.PID == old.PID {
 				t.Errorf("%s: the former worker answers, which was to be replaced", n.Name)
 			}
-			answers <- err
+			results <- err
 		}()
 	}
 	for range nodes {
-		if err := <-answers; err != nil {
+		if err := <-results; err != nil {
 			t.Error(err)
 		}
 	}
-	if err := rest(); err != nil {
+	if err := finishSlow(); err != nil {
 		t.Error(err)
 	}
 	if r := <-reloaded; r.Code != 0 {

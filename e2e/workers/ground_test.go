@@ -24,48 +24,50 @@ import (
 // appUser is the user of the apps in these tests. No such user need exist.
 const appUser = 40001
 
-// trap is what an app's user may put where an option of the app leads. own is a folder that is closed to all but root.
+// trap is a file that the app's user could plant at a path named by an app option. private is a folder that only root can access.
 type trap struct {
-	name string
-	set  func(at, own string) error
+	name  string
+	plant func(at, private string) error
 }
 
 var traps = []trap{
-	{"file", func(at, own string) error { return theirs(os.Symlink(filepath.Join(own, "key"), at), at) }},
-	{"folder", func(at, own string) error { return theirs(os.Symlink(own, at), at) }},
-	{"nothing", func(at, own string) error { return theirs(os.Symlink(filepath.Join(own, "new"), at), at) }},
-	{"pipe", func(at, _ string) error { return theirs(unix.Mkfifo(at, 0o666), at) }},
+	{"file", func(at, private string) error { return chownToApp(os.Symlink(filepath.Join(private, "key"), at), at) }},
+	{"folder", func(at, private string) error { return chownToApp(os.Symlink(private, at), at) }},
+	{"nothing", func(at, private string) error { return chownToApp(os.Symlink(filepath.Join(private, "new"), at), at) }},
+	{"pipe", func(at, _ string) error { return chownToApp(unix.Mkfifo(at, 0o666), at) }},
 	{"socket", func(at, _ string) error {
 		l, err := net.ListenUnix("unix", &net.UnixAddr{Name: at, Net: "unix"})
 		if err == nil {
 			l.SetUnlinkOnClose(false)
 			err = l.Close()
 		}
-		return theirs(err, at)
+		return chownToApp(err, at)
 	}},
-	{"roots", func(at, own string) error { // a folder of root's, in that of the app
-		return errors.Join(os.Mkdir(at, 0o700), os.Link(filepath.Join(own, "key"), filepath.Join(at, "key")))
+	{"roots", func(at, private string) error { // a root-owned folder inside the app's folder
+		return errors.Join(os.Mkdir(at, 0o700), os.Link(filepath.Join(private, "key"), filepath.Join(at, "key")))
 	}},
-	{"swapped", func(at, own string) error {
-		return errors.Join(theirs(os.WriteFile(at, []byte("app"), 0o644), at), theirs(os.Symlink(filepath.Join(own, "key"), at+".other"), at+".other"))
+	{"swapped", func(at, private string) error {
+		return errors.Join(chownToApp(os.WriteFile(at, []byte("app"), 0o644), at),
+			chownToApp(os.Symlink(filepath.Join(private, "key"), at+".other"), at+".other"))
 	}},
 }
 
-// theirs gives a file that was made to the app's user.
-func theirs(err error, path string) error {
+// chownToApp makes appUser the owner of path. err is the result of creating path, and is joined into the result.
+func chownToApp(err error, path string) error {
 	return errors.Join(err, os.Lchown(path, appUser, appUser))
 }
 
-// closed makes a folder of root's, and returns what is in it as text.
-func closed(t *testing.T, dir string) (own string, look func() string) {
+// makePrivateDir creates a folder that only root can access. snapshot returns its contents and metadata as text.
+func makePrivateDir(t *testing.T, dir string) (private string, snapshot func() string) {
 	t.Helper()
-	own = filepath.Join(dir, "own")
-	if err := errors.Join(os.Mkdir(own, 0o700), os.WriteFile(filepath.Join(own, "key"), []byte("root's secret"), 0o600), os.WriteFile(filepath.Join(own, "index.html"), []byte("root's secret"), 0o644)); err != nil {
+	private = filepath.Join(dir, "own")
+	if err := errors.Join(os.Mkdir(private, 0o700), os.WriteFile(filepath.Join(private, "key"), []byte("root's secret"), 0o600),
+		os.WriteFile(filepath.Join(private, "index.html"), []byte("root's secret"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	return own, func() string {
+	return private, func() string {
 		var out strings.Builder
-		err := filepath.WalkDir(own, func(path string, d fs.DirEntry, err error) error {
+		err := filepath.WalkDir(private, func(path string, d fs.DirEntry, err error) error {
 			if err != nil {
 				return err
 			}
@@ -85,11 +87,11 @@ func closed(t *testing.T, dir string) (own string, look func() string) {
 	}
 }
 
-// steadyClient asks a site of another app all the time, and notes where it had to wait.
-func steadyClient(t *testing.T, l *lab.Lab, url string) (stop func()) {
+// startSteadyClient keeps requesting another app's site, and fails the test if a request fails or stalls.
+func startSteadyClient(t *testing.T, l *lab.Lab, url string) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	var work sync.WaitGroup
-	work.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
 			begun := time.Now()
 			if got, err := traffic.AskSite(ctx, l, url, "other.test"); ctx.Err() == nil &&
@@ -101,12 +103,12 @@ func steadyClient(t *testing.T, l *lab.Lab, url string) (stop func()) {
 	})
 	return func() {
 		cancel()
-		work.Wait()
+		wg.Wait()
 	}
 }
 
-// TestAppsKeepToTheirOwnFiles takes every option that holds a path, and has the user of the app put there what may lead the node, which is root, elsewhere. Nothing of
-// root's is read, written, made or moved, and no client of another app waits.
+// The app's user plants links and special files at every path option, to mislead the node, which runs as root. No file of root may be read,
+// written, created or moved, and no client of another app may stall.
 func TestAppsKeepToTheirOwnFiles(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -115,38 +117,38 @@ func TestAppsKeepToTheirOwnFiles(t *testing.T) {
 	}
 	l := lab.New(t, 1)
 	n := l.Cluster()[0]
-	dir, err := os.MkdirTemp("", "ground-") // that of the test is closed to other users
+	dir, err := os.MkdirTemp("", "ground-") // other users cannot enter t.TempDir
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	own, look := closed(t, dir)
+	private, snapshot := makePrivateDir(t, dir)
 	script := filepath.Join(dir, "app.js")
 	program := `setInterval(() => { console.log('line'); console.error('line') }, 20); require('http').createServer((q, s) => s.end(process.env.SAYS || 'app')).listen(+process.env.P)`
 	if err := errors.Join(os.Chmod(dir, 0o755), os.WriteFile(script, []byte(program), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	live, failing := pathOptions(t)
+	optional, required := pathOptions(t)
 	var good, bad []string
-	var refused []string // by the command line, which reads that file
+	var refused []string // rejected by the CLI, which reads the client_ca file
 	for i, trap := range traps {
 		home := filepath.Join(dir, trap.name)
-		if err := theirs(os.Mkdir(home, 0o755), home); err != nil {
+		if err := chownToApp(os.Mkdir(home, 0o755), home); err != nil {
 			t.Fatal(err)
 		}
 		keys := ""
-		for _, key := range slices.Concat(live, failing) {
+		for _, key := range slices.Concat(optional, required) {
 			at := filepath.Join(home, key)
-			if err := trap.set(at, own); err != nil {
+			if err := trap.plant(at, private); err != nil {
 				t.Fatal(err)
 			}
-			if slices.Contains(live, key) {
+			if slices.Contains(optional, key) {
 				keys += fmt.Sprintf(", %q: %q", key, at)
 				continue
 			}
-			said := map[string]string{"script": script, key: at}
+			paths := map[string]string{"script": script, key: at}
 			app := fmt.Sprintf(`{"name": "%s-%s", "script": %q, "cwd": %q, %q: %q, "uid": "%d", "hosts": ["%s-%s.test"], "tls": "off", "max_restarts": 1, "listen_timeout": 1000}`,
-				key, trap.name, said["script"], home, key, at, appUser, strings.ReplaceAll(key, "_", "-"), trap.name)
+				key, trap.name, paths["script"], home, key, at, appUser, strings.ReplaceAll(key, "_", "-"), trap.name)
 			if key == "client_ca" {
 				refused = append(refused, app)
 			} else {
@@ -164,12 +166,14 @@ func TestAppsKeepToTheirOwnFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	before := look()
-	stopSwapping := swap(t, dir, slices.DeleteFunc(slices.Concat(live, failing), func(key string) bool { return key == "watch" })) // which would replace the workers each time
+	before := snapshot()
+	// swapping a watched path would restart the workers
+	stopSwapping := startSwapping(t, dir,
+		slices.DeleteFunc(slices.Concat(optional, required), func(key string) bool { return key == "watch" }))
 	defer stopSwapping()
 	write(good...)
 	n.Must("start", file)
-	stop := steadyClient(t, l, n.URL(80, "/"))
+	stop := startSteadyClient(t, l, n.URL(80, "/"))
 	visit := func(when string) {
 		t.Helper()
 		for _, trap := range traps {
@@ -182,7 +186,7 @@ func TestAppsKeepToTheirOwnFiles(t *testing.T) {
 		}
 	}
 	visit("running")
-	n.Run("reloadLogs") // it says which files cannot be opened
+	n.Run("reloadLogs") // may report files that cannot be opened
 	n.Run("flush")
 	for _, trap := range traps {
 		n.Must("stop", trap.name)
@@ -196,51 +200,51 @@ func TestAppsKeepToTheirOwnFiles(t *testing.T) {
 	}
 	stop()
 	n.Must("delete", "all")
-	if after := look(); after != before {
+	if after := snapshot(); after != before {
 		t.Errorf("what belongs to root has changed:\n%s\nbefore:\n%s", after, before)
 	}
 }
 
-// pathOptions are the keys of the options that hold a path: first the paths that may be missing, then the paths that an app needs.
-func pathOptions(t *testing.T) (live, failing []string) {
+// pathOptions returns the keys of all options that hold a path, split by whether an app can start without that path.
+func pathOptions(t *testing.T) (optional, required []string) {
 	t.Helper()
 	for _, o := range appfile.Options() {
 		key, _, _ := strings.Cut(o.Keys, " ")
 		switch {
-		case !o.Path || key == "shared_paths": // of what is deployed: see TestSharedPathsBehindLinks in node/workers/delivery
+		case !o.Path || key == "shared_paths": // see TestSharedPathsBehindLinks in node/workers/delivery
 		case slices.Contains([]string{"script", "cwd", "exec_interpreter", "client_ca"}, key):
-			failing = append(failing, key)
+			required = append(required, key)
 		default:
-			live = append(live, key)
+			optional = append(optional, key)
 		}
 	}
-	if len(live) < 6 || len(failing) < 4 {
-		t.Fatalf("%v, %v: options are missing", live, failing)
+	if len(optional) < 6 || len(required) < 4 {
+		t.Fatalf("%v, %v: options are missing", optional, required)
 	}
-	return live, failing
+	return optional, required
 }
 
-// swap has files and links change places until it is stopped.
-func swap(t *testing.T, dir string, keys []string) (stop func()) {
-	end := make(chan struct{})
-	var work sync.WaitGroup
-	work.Go(func() {
+// startSwapping keeps exchanging each file of the "swapped" trap with its symlink, until stop is called.
+func startSwapping(t *testing.T, dir string, keys []string) (stop func()) {
+	done := make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		tick := time.NewTicker(time.Millisecond)
 		defer tick.Stop()
 		for {
 			for _, key := range keys {
 				at := filepath.Join(dir, "swapped", key)
-				_ = unix.Renameat2(unix.AT_FDCWD, at, unix.AT_FDCWD, at+".other", unix.RENAME_EXCHANGE) // one may have turned over
+				_ = unix.Renameat2(unix.AT_FDCWD, at, unix.AT_FDCWD, at+".other", unix.RENAME_EXCHANGE) // a log may have been rotated
 			}
 			select {
 			case <-tick.C:
-			case <-end:
+			case <-done:
 				return
 			}
 		}
 	})
 	return sync.OnceFunc(func() {
-		close(end)
-		work.Wait()
+		close(done)
+		wg.Wait()
 	})
 }

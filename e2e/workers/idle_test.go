@@ -20,7 +20,7 @@ import (
 
 var voluntarySwitches = regexp.MustCompile(`\nvoluntary_ctxt_switches:\s+(\d+)`)
 
-// countWakeUps returns how often threads of a process have slept: the main one, or with "*" all.
+// countWakeUps returns the voluntary context switches of one thread of a process, or of all if thread is "*".
 func countWakeUps(t testing.TB, pid int, thread string) (sum int) {
 	t.Helper()
 	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/%s/status", pid, thread))
@@ -37,8 +37,8 @@ func countWakeUps(t testing.TB, pid int, thread string) (sum int) {
 	return sum
 }
 
-// awaitRest waits for three seconds in which a worker wakes only for the node's pings. Four may fall into that time.
-func awaitRest(t *testing.T, pid int) {
+// awaitIdle waits for a three-second window in which a worker wakes only for the node's pings, at most four times.
+func awaitIdle(t *testing.T, pid int) {
 	t.Helper()
 	lab.Eventually(t, 40*time.Second, func() error {
 		before := countWakeUps(t, pid, strconv.Itoa(pid))
@@ -50,7 +50,7 @@ func awaitRest(t *testing.T, pid int) {
 	})
 }
 
-// A worker of an idle app has no timer. If it is blocked when clients return, the other one serves them.
+// A worker of an idle app runs no timer. If it hangs while idle, the other worker serves the returning clients.
 func TestIdleWorkersRest(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -65,7 +65,7 @@ func TestIdleWorkersRest(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			awaitRest(t, workers[0].PID)
+			awaitIdle(t, workers[0].PID)
 			if err := syscall.Kill(workers[0].PID, syscall.SIGSTOP); err != nil {
 				t.Fatal(err)
 			}
@@ -80,7 +80,7 @@ func TestIdleWorkersRest(t *testing.T) {
 	}
 }
 
-// A node process that follows a killed one must not wait for signs of life from a worker that has no preload script.
+// A node process that replaces a killed one must not expect heartbeats from a worker that has no preload script.
 func TestWorkerWithoutPreloadOutlivesTheNodeProcess(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -97,13 +97,13 @@ func TestWorkerWithoutPreloadOutlivesTheNodeProcess(t *testing.T) {
 		}
 		return suite.CheckAgreed(n)
 	})
-	time.Sleep(4 * time.Second) // for a ping, the limit of 1 s and a replacement
+	time.Sleep(4 * time.Second) // long enough for a ping, the 1 s hang timeout and a replacement
 	if after := suite.Pids(t, n); !maps.Equal(before, after) {
 		t.Errorf("the workers were %v and are %v", before, after)
 	}
 }
 
-// BenchmarkIdle takes a turn of ten seconds on three servers with eight idle workers each.
+// BenchmarkIdle measures CPU use and wake-ups on three servers with eight idle workers each. An iteration takes ten seconds.
 func BenchmarkIdle(b *testing.B) {
 	lab.NeedNode(b)
 	nodes := lab.New(b, 3).Cluster()
@@ -112,7 +112,7 @@ func BenchmarkIdle(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	time.Sleep(20 * time.Second) // V8 tidies its memory up after a start
+	time.Sleep(20 * time.Second) // let V8 finish its garbage collection after startup
 	read := func() (cpu, switches, wakeUps float64) {
 		for _, n := range nodes {
 			cpu += n.CPU().Seconds() * 100 / float64(len(nodes))

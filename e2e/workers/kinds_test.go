@@ -33,7 +33,7 @@ func reloaded(t *testing.T, n *lab.Node, app string, loads map[string]*lab.Load)
 		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 30) })
 	}
 	n.Must("reload", app)
-	lab.Eventually(t, 60*time.Second, func() error { return suite.Replaced(before, suite.Pids(t, n)) })
+	lab.Eventually(t, 60*time.Second, func() error { return suite.CheckReplaced(before, suite.Pids(t, n)) })
 	for kind, load := range loads {
 		sent := load.Sent()
 		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+30) })

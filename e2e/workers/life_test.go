@@ -10,7 +10,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// A worker of another user finds what it needs of the node: the preload, and the rendezvous that a program behind a launcher asks at.
+// A worker that runs as another user can access the preload script, and the rendezvous socket through which a program behind a launcher
+// reaches the node.
 func TestWorkerOfAnotherUser(t *testing.T) {
 	lab.Beside(t)
 	if os.Getuid() != 0 {
@@ -20,7 +21,7 @@ func TestWorkerOfAnotherUser(t *testing.T) {
 	l := lab.New(t, 1)
 	n := l.Cluster()[0]
 	for dir := filepath.Dir(n.Dir); dir != "/" && dir != os.TempDir(); dir = filepath.Dir(dir) {
-		if err := os.Chmod(dir, 0o755); err != nil { // the test's own; a server's are open so far
+		if err := os.Chmod(dir, 0o755); err != nil { // test folders are private, unlike a real server's
 			t.Fatal(err)
 		}
 	}

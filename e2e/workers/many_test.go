@@ -16,8 +16,8 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// TestManyStaticSites runs more sites than a compact load record holds on one server, and asks another server for them.
-// They have no processes, and are back after the node has crashed.
+// One server runs more static sites than fit in a compact load record, and all are reachable through another server. They need no
+// processes, and come back after a node crash.
 func TestManyStaticSites(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 2)
@@ -26,11 +26,11 @@ func TestManyStaticSites(t *testing.T) {
 	apps := fixture.NewStaticSites(t, 70, fixture.AppKeys{"on": fixture.AppKeys{"nodes": []string{"h2"}}})
 	apps[69]["name"] = strings.Repeat("я", 100)
 	nodes[0].Must("apply", "-detach", fixture.WriteAppFile(t, apps))
-	served := func() {
+	awaitServed := func() {
 		t.Helper()
 		suite.Ready(t, nodes[0], len(apps), time.Minute)
 		for i := range apps {
-			lab.Eventually(t, 30*time.Second, func() error { // only a worker answers for a path without a file
+			lab.Eventually(t, 30*time.Second, func() error { // only a worker serves a path that has no file
 				return traffic.CheckAnswer(t, l.Client(true), nodes[0].URL(8080, "/no/file"), fmt.Sprintf("s%d.test", i), "hello")
 			})
 		}
@@ -38,7 +38,7 @@ func TestManyStaticSites(t *testing.T) {
 			t.Errorf("%d processes, want the keeper and the node", len(all))
 		}
 	}
-	served()
+	awaitServed()
 	pid := nodes[1].Inner()
 	if pid == 0 {
 		t.Fatal("h2 has no node process")
@@ -46,10 +46,10 @@ func TestManyStaticSites(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	served()
+	awaitServed()
 }
 
-// TestStaticSiteHasTheRightsOfItsUser asks for a file that the node may read and the site's user may not.
+// A static site does not serve a file that the node can read but the site's user cannot.
 func TestStaticSiteHasTheRightsOfItsUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root runs apps as other users")
@@ -67,7 +67,7 @@ func TestStaticSiteHasTheRightsOfItsUser(t *testing.T) {
 	}
 	n.Must("apply",
 		fixture.WriteAppFile(t, []fixture.AppKeys{{"name": "site", "cwd": root, "root": root, "listen": 8080, "uid": "nobody"}}))
-	n.Must("signal", "SIGUSR2", "site") // there is no process to get it
+	n.Must("signal", "SIGUSR2", "site") // no process exists to receive the signal
 	for path, want := range map[string]string{"/": "hello", "/private.txt": "not found"} {
 		if err := traffic.CheckAnswer(t, l.Client(true), n.URL(8080, path), "", want); err != nil {
 			t.Error(err)
@@ -75,7 +75,7 @@ func TestStaticSiteHasTheRightsOfItsUser(t *testing.T) {
 	}
 }
 
-// TestStaticSiteChangesItsKindOfWorker gives a site a limit that needs a process, and takes it away again.
+// A static site gets its own process while it has a memory limit, and loses it when the limit is removed.
 func TestStaticSiteChangesItsKindOfWorker(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 1)
@@ -97,7 +97,7 @@ func TestStaticSiteChangesItsKindOfWorker(t *testing.T) {
 	}
 }
 
-// TestDeploysReuseFolders deploys again and again while the app writes into each release.
+// Reused release folders contain the deployed files, even if the app has overwritten them. The app's changes are set aside.
 func TestDeploysReuseFolders(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 1)
@@ -105,11 +105,11 @@ func TestDeploysReuseFolders(t *testing.T) {
 	fixture.WriteFile(t, dir+"/meshnode.yaml", "apps:\n  - {name: site, root: ., listen: 8080}\n")
 	fixture.WriteFile(t, dir+"/a.txt", "as deployed")
 	fixture.WriteFile(t, dir+"/b.txt", strings.Repeat("keeps the other files in different chunks\n", 10_000))
-	found := func(pattern string) []string {
+	glob := func(pattern string) []string {
 		all, _ := filepath.Glob(filepath.Join(n.Dir, pattern))
 		return all
 	}
-	serves := func(version int) {
+	expectVersion := func(version int) {
 		t.Helper()
 		for path, want := range map[string]string{"/a.txt": "as deployed", "/v.txt": fmt.Sprint("version ", version)} {
 			if err := traffic.CheckAnswer(t, l.Client(true), n.URL(8080, path), "", want); err != nil {
@@ -117,7 +117,7 @@ func TestDeploysReuseFolders(t *testing.T) {
 			}
 		}
 		lab.Eventually(t, 30*time.Second, func() error {
-			if folders, ledgers := found("releases/*/*"), found("ledgers/*/*"); len(folders) > 2 || len(ledgers) > 2 {
+			if folders, ledgers := glob("releases/*/*"), glob("ledgers/*/*"); len(folders) > 2 || len(ledgers) > 2 {
 				return fmt.Errorf("more than two releases: %v, %v", folders, ledgers)
 			}
 			return nil
@@ -126,14 +126,14 @@ func TestDeploysReuseFolders(t *testing.T) {
 	for version := 1; version <= 3; version++ {
 		fixture.WriteFile(t, dir+"/v.txt", fmt.Sprint("version ", version))
 		n.Must("deploy", dir)
-		serves(version)
-		for _, file := range found("releases/*/*/a.txt") {
+		expectVersion(version)
+		for _, file := range glob("releases/*/*/a.txt") {
 			fixture.WriteFile(t, file, "by the app!")
 		}
 	}
 	n.Must("rollback", "site", "1")
-	serves(1)
-	if left := found("left/*/*/a.txt"); len(left) != 2 {
+	expectVersion(1)
+	if left := glob("left/*/*/a.txt"); len(left) != 2 {
 		t.Errorf("of what the app wrote into two removed releases, this is kept: %v", left)
 	}
 }

@@ -13,23 +13,24 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// runner waits until exactly one process runs, on another server than not, and returns that server.
-func runner(t *testing.T, nodes []*lab.Node, notes, not string, within time.Duration) *lab.Node {
+// awaitSoleRunner waits until exactly one process runs, on a server other than except, and returns that server.
+func awaitSoleRunner(t *testing.T, nodes []*lab.Node, logDir, except string, timeout time.Duration) *lab.Node {
 	t.Helper()
-	var now *lab.Node
-	took := lab.Eventually(t, within, func() error {
-		on := suite.ReadRunning(t, notes)
-		if len(on) != 1 || on[0].Node == not {
-			return fmt.Errorf("it runs as %+v, want one process, and not on %q", on, not)
+	var current *lab.Node
+	took := lab.Eventually(t, timeout, func() error {
+		running := suite.ReadRunning(t, logDir)
+		if len(running) != 1 || running[0].Node == except {
+			return fmt.Errorf("it runs as %+v, want one process, and not on %q", running, except)
 		}
-		now = nodes[slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == on[0].Node })]
+		current = nodes[slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == running[0].Node })]
 		return nil
 	})
-	t.Logf("it runs on %s after %s", now.Name, took.Round(10*time.Millisecond))
-	return now
+	t.Logf("it runs on %s after %s", current.Name, took.Round(10*time.Millisecond))
+	return current
 }
 
-// A program with total: 1 runs on one server. It moves when that is killed, and when it is cut off: there it has ended before it begins elsewhere.
+// A program with "total: 1" runs on one server, and moves if that server is killed or partitioned. The old process always exits before the
+// new one starts.
 func TestOnceInTheCluster(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -38,25 +39,25 @@ func TestOnceInTheCluster(t *testing.T) {
 		t.Skip("no right to pull cables: needs network namespaces")
 	}
 	nodes := l.Cluster()
-	notes := t.TempDir()
-	r := nodes[0].Must("start", "-n", "mailer", "-total", "1", "-env", "NOTES="+notes, lab.App(t, "once.js"))
+	logDir := t.TempDir()
+	r := nodes[0].Must("start", "-n", "mailer", "-total", "1", "-env", "NOTES="+logDir, lab.App(t, "once.js"))
 	if !strings.Contains(r.Out, "1 of 1 worker ready on 1 node") {
 		t.Errorf("start: %s%s", r.Out, r.Err)
 	}
-	first := runner(t, nodes, notes, "", 10*time.Second)
+	first := awaitSoleRunner(t, nodes, logDir, "", 10*time.Second)
 	first.Kill()
-	second := runner(t, nodes, notes, first.Name, 30*time.Second)
+	second := awaitSoleRunner(t, nodes, logDir, first.Name, 30*time.Second)
 	first.Restart()
 	second.Voters(20*time.Second, 3, 3)
 	second.Cut()
-	third := runner(t, nodes, notes, second.Name, 30*time.Second)
+	third := awaitSoleRunner(t, nodes, logDir, second.Name, 30*time.Second)
 	second.Mend()
 	second.Voters(30*time.Second, 3, 3)
-	if now := runner(t, nodes, notes, second.Name, 5*time.Second); now != third {
-		t.Errorf("it moved from %s to %s though nothing happened there", third.Name, now.Name)
+	if current := awaitSoleRunner(t, nodes, logDir, second.Name, 5*time.Second); current != third {
+		t.Errorf("it moved from %s to %s though nothing happened there", third.Name, current.Name)
 	}
 	third.Must("reload", "mailer")
-	suite.CheckRanAlone(t, notes)
+	suite.CheckRanAlone(t, logDir)
 	if out := third.Must("describe", "mailer").Out; !strings.Contains(out, "workers in the cluster  1, on "+third.Name) {
 		t.Errorf("describe:\n%s", out)
 	}
@@ -65,7 +66,7 @@ func TestOnceInTheCluster(t *testing.T) {
 	}
 }
 
-// An app that has run on every server gets a number of workers in the whole cluster, another number, and servers that may have them: its clients notice nothing.
+// No request is lost when an app that runs on every server gets a cluster-wide total, is scaled, and is restricted to some servers.
 func TestWorkersMoveWithoutLoss(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -96,34 +97,35 @@ func TestWorkersMoveWithoutLoss(t *testing.T) {
 	suite.Lost(t, "workers that move", load)
 }
 
-// A pinned program with total: 1, such as a database, never runs twice at once: neither when it is replaced or killed, nor when it gets another server.
+// A pinned program with "total: 1", such as a database, never runs twice at once, whether it is reloaded, killed or moved.
 func TestPinnedRunsAlone(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
 	nodes := l.Cluster()
-	notes := t.TempDir()
+	logDir := t.TempDir()
 	start := func(on string) string {
 		t.Helper()
-		return nodes[0].Must("start", "-n", "db", "-total", "1", "-pinned", "-on-node", on, "-replace", "-env", "NOTES="+notes, lab.App(t, "once.js")).Out
+		return nodes[0].Must("start", "-n", "db", "-total", "1", "-pinned", "-on-node", on, "-replace", "-env", "NOTES="+logDir,
+			lab.App(t, "once.js")).Out
 	}
 	start("h1")
-	now := runner(t, nodes, notes, "", 10*time.Second)
+	current := awaitSoleRunner(t, nodes, logDir, "", 10*time.Second)
 	for round := range 3 {
-		now.Must("reload", "db")
-		all, err := now.Workers()
+		current.Must("reload", "db")
+		all, err := current.Workers()
 		if err != nil || len(all) != 1 {
 			t.Fatal(all, err)
 		}
-		before := len(suite.ReadLifetimes(t, notes))
+		before := len(suite.ReadLifetimes(t, logDir))
 		if err := syscall.Kill(all[0].PID, syscall.SIGKILL); err != nil {
 			t.Fatal(err)
 		}
-		if round == 2 { // it moves while its worker is about to be started again
+		if round == 2 { // move the app while its restart is pending
 			break
 		}
 		lab.Eventually(t, 10*time.Second, func() error {
-			if len(suite.ReadLifetimes(t, notes)) == before {
+			if len(suite.ReadLifetimes(t, logDir)) == before {
 				return errors.New("the killed worker is not started again")
 			}
 			return nil
@@ -132,8 +134,8 @@ func TestPinnedRunsAlone(t *testing.T) {
 	if out := start("h2"); !strings.Contains(out, "1 of 1 worker ready on 1 node") {
 		t.Errorf("start on another server: %s", out)
 	}
-	if l := suite.ReadLifetimes(t, notes); l[len(l)-1].Node != "h2" {
+	if l := suite.ReadLifetimes(t, logDir); l[len(l)-1].Node != "h2" {
 		t.Errorf("start has ended, and it runs on %s", l[len(l)-1].Node)
 	}
-	suite.CheckRanAlone(t, notes)
+	suite.CheckRanAlone(t, logDir)
 }

@@ -23,12 +23,12 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// project is a folder of testdata/pm2 as somebody has it in his repository, and what is typed there.
+// project is a typical PM2 project in testdata/pm2.
 type project struct {
-	dir   string
-	start string   // behind "start"
-	apps  []string // the instances that tell what they see
-	ports map[int]string
+	dir       string
+	startArgs string
+	instances []string       // each writes a report of its environment
+	ports     map[int]string // expected response by port
 }
 
 var projects = []project{
@@ -57,32 +57,32 @@ var projects = []project{
 	{"ending", "ecosystem.config.js", []string{"forked-0", "clustered-0", "told-0"}, map[int]string{38021: "forked", 38022: "clustered", 38023: "told"}},
 }
 
-// runAgain are the instances that end by themselves and are started again, and endings what is told at an orderly stop.
+// restarting lists the instances that exit and are restarted. stopReports lists the reports written during a graceful stop.
 var (
-	runAgain = []string{"poll-0", "again-0"}
-	endings  = []string{"forked-end-0", "clustered-end-0", "told-end-0"}
+	restarting  = []string{"poll-0", "again-0"}
+	stopReports = []string{"forked-end-0", "clustered-end-0", "told-end-0"}
 )
 
-// manager runs projects: PM2, or meshnode.
+// manager is a process manager under test: PM2 or meshnode.
 type manager struct {
 	name string
 	host *lab.Host
-	root string // its copies of the projects
+	root string // folder with this manager's copy of the projects
 	argv []string
 	env  []string
-	// fails are the projects of which "start" tells that something of them does not run.
-	fails map[string]bool
+	// mayFail holds the projects for which "start" may fail because one of their apps does not keep running.
+	mayFail map[string]bool
 }
 
-// do types a command in a project's folder.
-func (m *manager) do(t *testing.T, dir string, args ...string) error {
+// run runs a command of the manager in a project's folder.
+func (m *manager) run(t *testing.T, dir string, args ...string) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	argv := slices.Concat(m.argv, args)
 	c := m.host.Command(argv[0], argv[1:]...)
 	c.Dir = filepath.Join(m.root, dir)
-	c.Env = append(append(os.Environ(), "SHLVL=1"), m.env...) // as in a terminal: below it, bash reads the startup files of whoever runs it over a socket
+	c.Env = append(append(os.Environ(), "SHLVL=1"), m.env...) // without SHLVL, bash reads ~/.bashrc if stdin is a socket
 	var out bytes.Buffer
 	c.Stdout, c.Stderr, c.WaitDelay = &out, &out, time.Second
 	if err := c.Start(); err != nil {
@@ -90,17 +90,17 @@ func (m *manager) do(t *testing.T, dir string, args ...string) error {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = c.Process.Kill() })
 	defer stop()
-	if err := c.Wait(); err != nil && !errors.Is(err, exec.ErrWaitDelay) { // what it started may hold its output
+	if err := c.Wait(); err != nil && !errors.Is(err, exec.ErrWaitDelay) { // a daemon may keep the output pipe open
 		return fmt.Errorf("%s %s in %s: %w\n%s", m.name, strings.Join(args, " "), dir, err, &out)
 	}
 	return nil
 }
 
-// seen waits for what an instance has written down, and returns it as lines: one for each fact.
-func (m *manager) seen(dir, who string) (map[string]string, error) {
-	raw, err := os.ReadFile(filepath.Join(m.root, "seen", who+".json"))
+// readReport returns the facts that an instance has recorded about its environment, by name.
+func (m *manager) readReport(dir, instance string) (map[string]string, error) {
+	raw, err := os.ReadFile(filepath.Join(m.root, "seen", instance+".json"))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s of %s says nothing", m.name, who, dir)
+		return nil, fmt.Errorf("%s: %s of %s says nothing", m.name, instance, dir)
 	}
 	var all map[string]any
 	if err := json.Unmarshal(raw, &all); err != nil {
@@ -110,17 +110,17 @@ func (m *manager) seen(dir, who string) (map[string]string, error) {
 	for k, v := range all {
 		if env, ok := v.(map[string]any); ok {
 			for name, value := range env {
-				out["environment "+name] = m.plain(value)
+				out["environment "+name] = m.normalize(value)
 			}
 			continue
 		}
-		out[k] = m.plain(v)
+		out[k] = m.normalize(v)
 	}
 	return out, nil
 }
 
-// plain is a value without what differs between two copies.
-func (m *manager) plain(v any) string {
+// normalize returns v as JSON, with the manager's root folder replaced by "~".
+func (m *manager) normalize(v any) string {
 	text, err := json.Marshal(v)
 	if err != nil {
 		return err.Error()
@@ -128,8 +128,8 @@ func (m *manager) plain(v any) string {
 	return strings.ReplaceAll(string(text), m.root, "~")
 }
 
-// pm2 is the PM2 that package.json of the benchmark names; the test is skipped where npm cannot install it.
-func pm2(t *testing.T) string {
+// needPM2 returns the path of the PM2 version in the benchmark's package.json. It skips the test if npm cannot install PM2.
+func needPM2(t *testing.T) string {
 	t.Helper()
 	path, err := installPM2()
 	if err != nil {
@@ -173,24 +173,24 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// copyOfProjects is a copy in which programs of every user may tell what they see.
-func copyOfProjects(t *testing.T, name string) string {
+// copyProjects copies testdata/pm2, and adds the world-writable folder "seen" for the reports.
+func copyProjects(t *testing.T, name string) string {
 	t.Helper()
-	root := openDir(t, name)
+	root := publicTempDir(t, name)
 	if err := os.CopyFS(root, os.DirFS("testdata/pm2")); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Mkdir(filepath.Join(root, "seen"), 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(filepath.Join(root, "seen"), 0o777); err != nil { // whatever the umask says
+	if err := os.Chmod(filepath.Join(root, "seen"), 0o777); err != nil { // override the umask
 		t.Fatal(err)
 	}
 	return root
 }
 
-// openDir is a folder that every user may enter.
-func openDir(t *testing.T, name string) string {
+// publicTempDir creates a temporary folder that every user can enter.
+func publicTempDir(t *testing.T, name string) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "meshnode-"+name+"-")
 	if err != nil {
@@ -203,69 +203,68 @@ func openDir(t *testing.T, name string) string {
 	return dir
 }
 
-// runs starts every project, waits until all has been told and the ports answer, and returns what each instance sees.
-func (m *manager) runs(t *testing.T, l *lab.Lab) map[string]map[string]string {
+// startAll starts every project, waits for all reports and ports, and returns the reports by "project instance".
+func (m *manager) startAll(t *testing.T, l *lab.Lab) map[string]map[string]string {
 	t.Helper()
 	out := make(map[string]map[string]string)
-	var all sync.WaitGroup
-	turns := make(chan struct{}, 8) // at once
+	var wg sync.WaitGroup
+	sem := make(chan struct{}, 8) // limits concurrent starts
 	for _, p := range projects {
-		all.Go(func() {
-			turns <- struct{}{}
-			defer func() { <-turns }()
-			if err := m.do(t, p.dir, append([]string{"start"}, strings.Fields(p.start)...)...); err != nil && !m.fails[p.dir] {
+		wg.Go(func() {
+			sem <- struct{}{}
+			defer func() { <-sem }()
+			if err := m.run(t, p.dir, append([]string{"start"}, strings.Fields(p.startArgs)...)...); err != nil && !m.mayFail[p.dir] {
 				t.Error(err)
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	client := l.Client(true)
-	over := time.Now().Add(15 * time.Second) // of all: they start beside each other
+	deadline := time.Now().Add(15 * time.Second) // shared, because the apps start in parallel
 	for _, p := range projects {
-		for _, who := range p.apps {
-			soon(t, over, func() (err error) {
-				out[p.dir+" "+who], err = m.seen(p.dir, who)
+		for _, instance := range p.instances {
+			pollUntil(t, deadline, func() (err error) {
+				out[p.dir+" "+instance], err = m.readReport(p.dir, instance)
 				return err
 			})
 		}
 		for port, want := range p.ports {
-			soon(t, over, func() error { return answers(client, m.host.URL(port, "/"), want) })
+			pollUntil(t, deadline, func() error { return checkBody(client, m.host.URL(port, "/"), want) })
 		}
 	}
-	for _, who := range runAgain {
-		soon(t, over, func() error {
-			if n := m.ran(who); n < 3 {
-				return fmt.Errorf("%s: %s has run %d times", m.name, who, n)
+	for _, instance := range restarting {
+		pollUntil(t, deadline, func() error {
+			if n := m.countStarts(instance); n < 3 {
+				return fmt.Errorf("%s: %s has run %d times", m.name, instance, n)
 			}
 			return nil
 		})
 	}
-	for of, facts := range out {
+	for key, facts := range out {
 		facts["runs"] = "once"
-		if m.ran(of[strings.Index(of, " ")+1:]) > 1 {
+		if m.countStarts(key[strings.Index(key, " ")+1:]) > 1 {
 			facts["runs"] = "again and again"
 		}
 	}
 	return out
 }
 
-// ran is how often an instance was started.
-func (m *manager) ran(who string) int {
-	raw, _ := os.ReadFile(filepath.Join(m.root, "seen", who+".runs")) // not yet: it never was
+func (m *manager) countStarts(instance string) int {
+	raw, _ := os.ReadFile(filepath.Join(m.root, "seen", instance+".runs")) // missing until the first start
 	return len(raw)
 }
 
-// stops stops all apps, and returns what they tell at their end, and what is in the log files that they asked for.
-func (m *manager) stops(t *testing.T) map[string]map[string]string {
+// stopAll stops all apps, and returns their stop reports and the contents of their configured log files.
+func (m *manager) stopAll(t *testing.T) map[string]map[string]string {
 	t.Helper()
-	if err := m.do(t, ".", "stop", "all"); err != nil {
+	if err := m.run(t, ".", "stop", "all"); err != nil {
 		t.Error(err)
 	}
 	out := make(map[string]map[string]string)
-	over := time.Now().Add(10 * time.Second)
-	for _, who := range endings {
-		soon(t, over, func() (err error) {
-			out["ending "+who], err = m.seen("ending", who)
+	deadline := time.Now().Add(10 * time.Second)
+	for _, instance := range stopReports {
+		pollUntil(t, deadline, func() (err error) {
+			out["ending "+instance], err = m.readReport("ending", instance)
 			return err
 		})
 	}
@@ -287,11 +286,11 @@ func (m *manager) stops(t *testing.T) map[string]map[string]string {
 	return out
 }
 
-// soon polls cond until it holds, and reports what it last said if it does not until then. The others are tried all the same.
-func soon(t *testing.T, until time.Time, cond func() error) {
+// pollUntil polls cond until it returns nil. At the deadline it reports the last error, but lets the test continue.
+func pollUntil(t *testing.T, deadline time.Time, cond func() error) {
 	t.Helper()
 	for err := cond(); err != nil; err = cond() {
-		if time.Now().After(until) {
+		if time.Now().After(deadline) {
 			t.Error(err)
 			return
 		}
@@ -299,7 +298,7 @@ func soon(t *testing.T, until time.Time, cond func() error) {
 	}
 }
 
-func answers(c *http.Client, url, want string) error {
+func checkBody(c *http.Client, url, want string) error {
 	res, err := c.Get(url)
 	if err != nil {
 		return err
@@ -312,45 +311,46 @@ func answers(c *http.Client, url, want string) error {
 	return err
 }
 
-// An ecosystem file of PM2's starts under meshnode, and its programs see what they see under PM2.
+// PM2 ecosystem files start under meshnode, and their programs see the same environment, except for documented differences.
 func TestProgramsSeeWhatTheySeeUnderPM2(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	cli := pm2(t)
+	cli := needPM2(t)
 	l := lab.New(t, 2)
 	home := t.TempDir()
-	theirs := &manager{name: "pm2", host: l.Host(1), root: copyOfProjects(t, "pm2"), argv: []string{"node", cli},
+	pm2 := &manager{name: "pm2", host: l.Host(1), root: copyProjects(t, "pm2"), argv: []string{"node", cli},
 		env: []string{"PM2_HOME=" + home, "PM2_DISABLE_VERSION_CHECK=true"}}
-	defer func() { _ = theirs.do(t, ".", "kill") }()
-	if err := theirs.do(t, ".", "ping"); err != nil { // several at once would each start a daemon
+	defer func() { _ = pm2.run(t, ".", "kill") }()
+	if err := pm2.run(t, ".", "ping"); err != nil { // start the daemon first, or parallel commands would each start one
 		t.Fatal(err)
 	}
-	under := theirs.runs(t, l)
-	maps.Copy(under, theirs.stops(t))
-	if err := theirs.do(t, ".", "kill"); err != nil {
+	want := pm2.startAll(t, l)
+	maps.Copy(want, pm2.stopAll(t))
+	if err := pm2.run(t, ".", "kill"); err != nil {
 		t.Error(err)
 	}
 	n := l.Host(2).Prepare()
-	n.Dir = filepath.Join(openDir(t, "data"), "data") // workers of other users read the preload
+	n.Dir = filepath.Join(publicTempDir(t, "data"), "data") // workers of other users read the preload
 	n.Restart()
 	n.Voters(20*time.Second, 1, 1)
-	ours := &manager{name: "meshnode", host: l.Host(2), root: copyOfProjects(t, "own"), argv: []string{lab.Binary(t)}, env: []string{"MESHNODE_DATA_DIR=" + n.Dir}, fails: map[string]bool{"codes": true}}
-	here := ours.runs(t, l)
-	maps.Copy(here, ours.stops(t))
-	for _, who := range slices.Sorted(maps.Keys(under)) {
-		if here[who] == nil {
-			continue // it was told that it says nothing
+	meshnode := &manager{name: "meshnode", host: l.Host(2), root: copyProjects(t, "own"), argv: []string{lab.Binary(t)},
+		env: []string{"MESHNODE_DATA_DIR=" + n.Dir}, mayFail: map[string]bool{"codes": true}}
+	got := meshnode.startAll(t, l)
+	maps.Copy(got, meshnode.stopAll(t))
+	for _, instance := range slices.Sorted(maps.Keys(want)) {
+		if got[instance] == nil {
+			continue // the missing report has already failed the test
 		}
-		for _, fact := range slices.Sorted(maps.Keys(merged(under[who], here[who]))) {
-			a, b := under[who][fact], here[who][fact]
-			if a != b && !named(fact, who) {
-				t.Errorf("%s: %s: %s under PM2, %s here", who, fact, orNone(a), orNone(b))
+		for _, fact := range slices.Sorted(maps.Keys(mergeMaps(want[instance], got[instance]))) {
+			a, b := want[instance][fact], got[instance][fact]
+			if a != b && !mayDiffer(fact, instance) {
+				t.Errorf("%s: %s: %s under PM2, %s here", instance, fact, orNone(a), orNone(b))
 			}
 		}
 	}
 }
 
-func merged(a, b map[string]string) map[string]string {
+func mergeMaps(a, b map[string]string) map[string]string {
 	out := maps.Clone(a)
 	maps.Copy(out, b)
 	return out
@@ -363,10 +363,10 @@ func orNone(s string) string {
 	return s
 }
 
-// difference is a fact in which the two may differ, because the manual says so.
+// difference is a documented difference between PM2 and meshnode.
 type difference struct {
-	fact   *regexp.Regexp // of "project instance: fact"
-	manual string         // its words
+	fact   *regexp.Regexp // matches "project instance: fact"
+	manual string         // the text in the manual that documents it
 }
 
 var differences = []difference{
@@ -384,16 +384,17 @@ var differences = []difference{
 	{regexp.MustCompile(`^logs files-0: split-\d+\.log$`), "with the worker's number where several have one each, not its id"},
 }
 
-// launcher are facts of PM2's own script, which starts the program there.
-var launcher = regexp.MustCompile(`^(script|main)$`)
+// launcherFacts matches facts that differ because PM2 starts programs through its own wrapper script.
+var launcherFacts = regexp.MustCompile(`^(script|main)$`)
 
-// named reports whether a fact may differ. PM2 also sets a variable with the app's own name.
-func named(fact, who string) bool {
-	app := strings.TrimSuffix(who[strings.Index(who, " ")+1:strings.LastIndex(who, "-")], "-end")
-	return launcher.MatchString(fact) || fact == "environment "+app || slices.ContainsFunc(differences, func(d difference) bool { return d.fact.MatchString(who + ": " + fact) })
+// mayDiffer reports whether a fact may differ between the managers. PM2 also sets a variable named after the app.
+func mayDiffer(fact, instance string) bool {
+	app := strings.TrimSuffix(instance[strings.Index(instance, " ")+1:strings.LastIndex(instance, "-")], "-end")
+	return launcherFacts.MatchString(fact) || fact == "environment "+app ||
+		slices.ContainsFunc(differences, func(d difference) bool { return d.fact.MatchString(instance + ": " + fact) })
 }
 
-// What may differ stands in the manual.
+// Every allowed difference is documented in the manual.
 func TestManualNamesWhatDiffersFromPM2(t *testing.T) {
 	manual, err := os.ReadFile("../../docs/pm2.md")
 	if err != nil {

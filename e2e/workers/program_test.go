@@ -19,8 +19,8 @@ import (
 	"meshnode/node/api"
 )
 
-// An app without instances is a program of its own: it sees what plain Node shows, never runs twice, and its reload loses no request, because
-// clients wait for the successor at the socket that the node holds. Over an upgrade of the node it keeps its process.
+// An app without "instances" runs as a standalone program: it behaves as under plain Node.js and never runs twice. A reload loses no
+// request, because clients queue at the socket that the node holds. The process survives an upgrade of the node.
 func TestProgramOfItsOwn(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -36,7 +36,7 @@ func TestProgramOfItsOwn(t *testing.T) {
 	if want := "true :: 3000 3000"; a.Remote != want {
 		t.Errorf("the program sees %q, want %q", a.Remote, want)
 	}
-	under := func(what string, do func()) {
+	underLoad := func(label string, do func()) {
 		t.Helper()
 		load := lab.StartLoad(50, []*http.Client{l.Client(true), l.Client(false)}, []string{n.URL(3000, "/")})
 		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 50) })
@@ -44,7 +44,7 @@ func TestProgramOfItsOwn(t *testing.T) {
 		sent := load.Sent()
 		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+50) })
 		total, failed, _ := load.Stop()
-		t.Logf("%s: %d of %d requests lost", what, len(failed), total)
+		t.Logf("%s: %d of %d requests lost", label, len(failed), total)
 		for i, f := range failed {
 			if t.Error(f); i == 10 {
 				break
@@ -52,28 +52,29 @@ func TestProgramOfItsOwn(t *testing.T) {
 		}
 	}
 	before := n.Must("pid", "bot").Out
-	under("reload", func() { n.Must("reload", "bot") })
+	underLoad("reload", func() { n.Must("reload", "bot") })
 	after := n.Must("pid", "bot").Out
 	if before == after {
 		t.Error("reload kept the process")
 	}
-	under("upgrade", func() { n.Must("upgrade", lab.Binary(t)) })
+	underLoad("upgrade", func() { n.Must("upgrade", lab.Binary(t)) })
 	if now := n.Must("pid", "bot").Out; now != after {
 		t.Errorf("the upgrade replaced process %s by %s", after, now)
 	}
-	under("reload after the upgrade", func() { n.Must("reload", "bot") })
+	underLoad("reload after the upgrade", func() { n.Must("reload", "bot") })
 }
 
-// What an app opens for itself answers itself, on every server: a free port this very process, a port on the loopback a worker of this server.
+// An app's connections to its own listeners stay local: an ephemeral port leads to the same process, and a loopback port to a worker on the
+// same server.
 func TestAppsReachThemselves(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
 	nodes := l.Cluster()
-	for name, more := range map[string]string{"a program of its own": "", "two workers": ", instances: 2"} {
+	for name, keys := range map[string]string{"a program of its own": "", "two workers": ", instances: 2"} {
 		t.Run(name, func(t *testing.T) {
 			nodes[0].Must("start",
-				fixture.WriteEcosystem(t, fmt.Sprintf(`{ name: 'itself', script: %q%s }`, lab.App(t, "itself.js"), more)))
+				fixture.WriteEcosystem(t, fmt.Sprintf(`{ name: 'itself', script: %q%s }`, lab.App(t, "itself.js"), keys)))
 			defer nodes[0].Must("delete", "itself")
 			for range 5 {
 				for _, n := range nodes {
@@ -90,8 +91,8 @@ func TestAppsReachThemselves(t *testing.T) {
 	}
 }
 
-// A port goes with who listens on it: a release moves to another one, or to another address of the same, and what it leaves is there for another
-// app, on every server.
+// A port belongs to the app that listens on it. A release can move to another port or address, and another app can then take the old port
+// on every server.
 func TestPortsGoToWhoListens(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -100,10 +101,10 @@ func TestPortsGoToWhoListens(t *testing.T) {
 	app := fixture.Script(t, "app.js",
 		`require('http').createServer((req, res) => res.end(JSON.stringify({ version: process.env.WHO })))
   .listen(process.env.PORT, process.env.HOST);`)
-	entry := func(who string, port int, host string) string {
-		return fmt.Sprintf(`{ name: %q, script: %q, instances: 2, env: { WHO: %q, PORT: %d, HOST: %q } },`, who, app, who, port, host)
+	entry := func(name string, port int, host string) string {
+		return fmt.Sprintf(`{ name: %q, script: %q, instances: 2, env: { WHO: %q, PORT: %d, HOST: %q } },`, name, app, name, port, host)
 	}
-	answers := func(port int, want string) {
+	expectApp := func(port int, want string) {
 		t.Helper()
 		for _, n := range nodes {
 			if a, err := lab.Get(l.Client(true), n.URL(port, "/")); err != nil || a.Version != want {
@@ -111,17 +112,17 @@ func TestPortsGoToWhoListens(t *testing.T) {
 			}
 		}
 	}
-	tries := fixture.Script(t, "tries.js", `
+	portProber := fixture.Script(t, "tries.js", `
 		const { createServer } = require('net');
 		const tries = (host) => new Promise((done) => createServer().once('error', done).listen(3100, host, function () { this.close(done); }));
 		(async () => {
 			for (const host of ['127.0.0.1', '0.0.0.0', '::1', '::', undefined]) await tries(host); // as those do who look for a free port
 			require('http').createServer((req, res) => res.end('{"version":"tries"}')).listen(3100);
 		})();`)
-	nodes[0].Must("start", fixture.WriteEcosystem(t, fmt.Sprintf(`{ name: 'tries', script: %q, instances: 2 }`, tries)))
-	answers(3100, "tries")
+	nodes[0].Must("start", fixture.WriteEcosystem(t, fmt.Sprintf(`{ name: 'tries', script: %q, instances: 2 }`, portProber)))
+	expectApp(3100, "tries")
 	nodes[0].Must("start", fixture.WriteEcosystem(t, entry("blog", 3001, "::")))
-	answers(3001, "blog")
+	expectApp(3001, "blog")
 	load := lab.StartLoad(50, []*http.Client{l.Client(true), l.Client(false)}, []string{nodes[0].URL(3001, "/"), nodes[1].URL(3001, "/")})
 	nodes[0].Must("reload", fixture.WriteEcosystem(t, entry("blog", 3001, "0.0.0.0")))
 	total, failed, _ := load.Stop()
@@ -130,8 +131,8 @@ func TestPortsGoToWhoListens(t *testing.T) {
 		t.Error(f)
 	}
 	nodes[0].Must("reload", fixture.WriteEcosystem(t, entry("blog", 3002, "::")+entry("shop", 3001, "::")))
-	answers(3002, "blog")
-	answers(3001, "shop")
+	expectApp(3002, "blog")
+	expectApp(3001, "shop")
 	lab.Eventually(t, 40*time.Second, func() error {
 		st, err := nodes[1].Status()
 		if err != nil {
@@ -144,17 +145,17 @@ func TestPortsGoToWhoListens(t *testing.T) {
 		}
 		return nil
 	})
-	answers(3001, "shop")
+	expectApp(3001, "shop")
 	st, err := nodes[0].Status()
-	// There are two servers.
+	// Ignore the warning that a two-server cluster is fragile.
 	if st.Warnings = slices.DeleteFunc(st.Warnings,
 		func(w api.Warning) bool { return strings.Contains(w.What, suite.FragileWarning) }); err != nil || len(st.Warnings) > 0 {
 		t.Errorf("warnings: %+v, %v", st.Warnings, err)
 	}
 }
 
-// Apps remove the file of their socket before they listen, and when they end. Another user's program, such as NGINX, finds a worker there at all times
-// but for the moment in which the app itself has none.
+// Apps often remove their Unix socket file before listening and on exit. After each reload, the path must still lead to a worker and be
+// accessible to other users, such as NGINX.
 func TestPathsThatAppsRemove(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -192,7 +193,7 @@ func TestPathsThatAppsRemove(t *testing.T) {
 	}
 }
 
-// An app that was a worker of Node's cluster becomes a program of its own with its next release, and has its ports then, for datagrams too.
+// An app can switch between cluster worker and standalone program from one release to the next, and still gets its TCP and UDP ports.
 func TestWorkerBecomesAProgram(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -201,10 +202,11 @@ func TestWorkerBecomesAProgram(t *testing.T) {
 	app := fixture.Script(t, "app.js", `
 		require('dgram').createSocket('udp4').bind(5300);
 		require('http').createServer((req, res) => res.end(JSON.stringify({ version: String(require('cluster').isPrimary) }))).listen(3000);`)
-	for _, step := range []struct{ more, want string }{{", instances: 1", "false"}, {"", "true"}, {", instances: 2", "false"}, {"", "true"}} {
-		n.Must("reload", fixture.WriteEcosystem(t, fmt.Sprintf("{ name: 'web', script: %q%s }", app, step.more)))
+	for _, step := range []struct{ keys, want string }{{", instances: 1", "false"}, {"", "true"}, {", instances: 2", "false"},
+		{"", "true"}} {
+		n.Must("reload", fixture.WriteEcosystem(t, fmt.Sprintf("{ name: 'web', script: %q%s }", app, step.keys)))
 		if a, err := lab.Get(l.Client(true), n.URL(3000, "/")); err != nil || a.Version != step.want {
-			t.Errorf("with %q the app is its own primary: %s, %v, want %s", step.more, a.Version, err, step.want)
+			t.Errorf("with %q the app is its own primary: %s, %v, want %s", step.keys, a.Version, err, step.want)
 		}
 	}
 }

@@ -88,7 +88,7 @@ func runProgram(t *testing.T, mode, line string, forks bool) {
 		if len(now) != 2 { // those that drain are listed too, under the same names
 			return fmt.Errorf("%d processes are listed", len(now))
 		}
-		return suite.Replaced(before, now)
+		return suite.CheckReplaced(before, now)
 	})
 	total, failed, served := load.Stop()
 	t.Logf("reload: %d of %d requests lost, by %v; %s", len(failed), total, served, strings.TrimSpace(r.Out))
@@ -103,7 +103,7 @@ func runProgram(t *testing.T, mode, line string, forks bool) {
 	}
 	load = startLoad(t, c, url)
 	most := suite.CountUnderWay(load)
-	if err := syscall.Kill(suite.Pick(t, ws, "h1", "0").PID, syscall.SIGKILL); err != nil {
+	if err := syscall.Kill(suite.FindWorker(t, ws, "h1", "0").PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	suite.Ready(t, n, 2, 20*time.Second)
@@ -161,7 +161,7 @@ func stopOne(t *testing.T, n *lab.Node, c *http.Client, url string) {
 		t.Fatal(err)
 	}
 	early := startLoad(t, c, url)
-	all := descendants(suite.Pick(t, ws, "h1", "0").PID)
+	all := descendants(suite.FindWorker(t, ws, "h1", "0").PID)
 	signal := func(s syscall.Signal) {
 		for _, pid := range all {
 			if err := syscall.Kill(pid, s); err != nil {

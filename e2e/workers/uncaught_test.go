@@ -60,7 +60,7 @@ func TestUncaughtProgramRunsInModePort(t *testing.T) {
 	before := suite.Pids(t, n)
 	load := startLoad(t, c, n.URL(8000, "/?ms=5"))
 	n.Must("reload", "web")
-	lab.Eventually(t, 60*time.Second, func() error { return suite.Replaced(before, suite.Pids(t, n)) })
+	lab.Eventually(t, 60*time.Second, func() error { return suite.CheckReplaced(before, suite.Pids(t, n)) })
 	total, failed, served := load.Stop()
 	t.Logf("reload: %d of %d requests lost, by %v", len(failed), total, served)
 	for _, f := range failed {

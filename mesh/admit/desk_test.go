@@ -53,17 +53,19 @@ func TestSilentNewcomersAreDropped(t *testing.T) {
 
 func TestAdmissionCountsOnlyOnceTheKeyIsStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, who, full := newOffice(t), Newcomer{Name: "a", ID: "a-1"}, errors.New("disk full")
+		o, newcomer, full := newOffice(t), Newcomer{Name: "a", ID: "a-1"}, errors.New("disk full")
 		o.redeemed = func([]byte, Waiting) error { time.Sleep(redeemLimit - 1); return nil } // a slow cluster
-		for _, stored := range []error{full, nil} {
-			take := func(string) error { return stored }
-			if err := Redeem(t.Context(), o.connect("x", "10.0.0.1"), Token{}, who, take); !errors.Is(err, stored) {
-				t.Errorf("Redeem: got %v, want %v", err, stored)
+		for _, storeErr := range []error{full, nil} {
+			storeKey := func(string) error { return storeErr }
+			if err := Redeem(t.Context(), o.connect("x", "10.0.0.1"), Token{}, newcomer, storeKey); !errors.Is(err, storeErr) {
+				t.Errorf("Redeem: got %v, want %v", err, storeErr)
 			}
 			codes := make(chan Code)
-			o.wait.Go(func() { _ = Ask(t.Context(), o.connect("x", "10.0.0.2"), who, func(c Code) { codes <- c }, take) })
-			if _, err := o.Admit(t.Context(), <-codes); (err == nil) != (stored == nil) {
-				t.Errorf("Admit: got %v when storing gives %v", err, stored)
+			o.wait.Go(func() {
+				_ = Ask(t.Context(), o.connect("x", "10.0.0.2"), newcomer, func(c Code) { codes <- c }, storeKey)
+			})
+			if _, err := o.Admit(t.Context(), <-codes); (err == nil) != (storeErr == nil) {
+				t.Errorf("Admit: got %v when storing gives %v", err, storeErr)
 			}
 			synctest.Wait()
 		}
@@ -74,9 +76,9 @@ func TestAdmissionCountsOnlyOnceTheKeyIsStored(t *testing.T) {
 }
 
 func TestAnotherVersionIsRefusedForGood(t *testing.T) {
-	o, who := newOffice(t), Newcomer{Name: "a", ID: "a-1"}
+	o, newcomer := newOffice(t), Newcomer{Name: "a", ID: "a-1"}
 	for kind, body := range map[byte][]byte{
-		kindAsk: appendAsk(nil, make([]byte, hashSize), who), kindToken: appendToken(nil, make([]byte, secretSize), who),
+		kindAsk: appendAsk(nil, make([]byte, hashSize), newcomer), kindToken: appendToken(nil, make([]byte, secretSize), newcomer),
 	} {
 		c := o.connect("x", "10.0.0.1")
 		body[0]++

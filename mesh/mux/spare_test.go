@@ -19,7 +19,7 @@ func TestStreamsAreTurnedAwayWithoutDescriptors(t *testing.T) {
 	s := &m.admission.spare
 	s.take()
 	defer s.give()
-	shortage := func(wantTotal, wantRecent uint64) {
+	expectShortage := func(wantTotal, wantRecent uint64) {
 		t.Helper()
 		if total, recent, _ := m.Shortage(); total != wantTotal || recent != wantRecent {
 			t.Errorf("got %d in all and %d recently, want %d and %d", total, recent, wantTotal, wantRecent)
@@ -40,11 +40,11 @@ func TestStreamsAreTurnedAwayWithoutDescriptors(t *testing.T) {
 	}
 	turnAway(unix.EMFILE)
 	turnAway(unix.ENFILE)
-	shortage(2, 2)
+	expectShortage(2, 2)
 	s.last = s.last.Add(-time.Minute - time.Second)
-	shortage(2, 0)
+	expectShortage(2, 0)
 	turnAway(unix.EMFILE)
-	shortage(3, 1)
+	expectShortage(3, 1)
 	if s.fd < 0 || m.refused.Load() != 3 {
 		t.Errorf("got spare descriptor %d and %d refusals, want one again and 3", s.fd, m.refused.Load())
 	}

@@ -9,93 +9,92 @@ import (
 	"time"
 )
 
-// wire is what is below a TLS connection: a TCP connection, and once that was detached two buffers in memory. What was read of it before
-// TLS began is read again first.
-type wire struct {
+// transport is the net.Conn underneath TLS: a TCP connection at first, and two in-memory buffers once detached.
+type transport struct {
 	*net.TCPConn
-	before   []byte
+	prefix   []byte // read from the socket before TLS began; replayed first
 	detached bool
-	in       []byte // came over the wire and was not decrypted
-	out      []byte // is to go over the wire
+	in       []byte // received ciphertext, not yet decrypted
+	out      []byte // ciphertext to send
 }
 
-// errDry is what a detached wire returns when it has nothing more to be read. To the TLS library it is an error that passes.
-type errDry struct{}
+// wouldBlockError is returned by a detached transport that has no more input. crypto/tls treats it as temporary.
+type wouldBlockError struct{}
 
-func (errDry) Error() string   { return syscall.EAGAIN.Error() }
-func (errDry) Timeout() bool   { return true }
-func (errDry) Temporary() bool { return true }
+func (wouldBlockError) Error() string   { return syscall.EAGAIN.Error() }
+func (wouldBlockError) Timeout() bool   { return true }
+func (wouldBlockError) Temporary() bool { return true }
 
-// Is makes errors.Is find what a socket that does not block would return.
-func (errDry) Is(target error) bool { return target == syscall.EAGAIN }
+// Is makes the error match EAGAIN, like that of a non-blocking socket.
+func (wouldBlockError) Is(target error) bool { return target == syscall.EAGAIN }
 
 // Read implements net.Conn.
-func (w *wire) Read(b []byte) (n int, err error) {
+func (tr *transport) Read(b []byte) (n int, err error) {
 	switch {
-	case len(w.before) > 0:
-		n = copy(b, w.before)
-		w.before = w.before[n:]
+	case len(tr.prefix) > 0:
+		n = copy(b, tr.prefix)
+		tr.prefix = tr.prefix[n:]
 		return n, nil
-	case !w.detached:
-		return w.TCPConn.Read(b)
-	case len(w.in) == 0:
-		return 0, errDry{}
+	case !tr.detached:
+		return tr.TCPConn.Read(b)
+	case len(tr.in) == 0:
+		return 0, wouldBlockError{}
 	}
-	n = copy(b, w.in)
-	w.in = w.in[n:]
+	n = copy(b, tr.in)
+	tr.in = tr.in[n:]
 	return n, nil
 }
 
 // Write implements net.Conn.
-func (w *wire) Write(b []byte) (int, error) {
-	if !w.detached {
-		return w.TCPConn.Write(b)
+func (tr *transport) Write(b []byte) (int, error) {
+	if !tr.detached {
+		return tr.TCPConn.Write(b)
 	}
-	w.out = append(w.out, b...)
+	tr.out = append(tr.out, b...)
 	return len(b), nil
 }
 
 // SetDeadline implements net.Conn.
-func (w *wire) SetDeadline(t time.Time) error {
-	if w.detached {
+func (tr *transport) SetDeadline(t time.Time) error {
+	if tr.detached {
 		return nil
 	}
-	return w.TCPConn.SetDeadline(t)
+	return tr.TCPConn.SetDeadline(t)
 }
 
-// SetWriteDeadline implements net.Conn; the TLS library sets one for its goodbye.
-func (w *wire) SetWriteDeadline(t time.Time) error {
-	if w.detached {
+// SetWriteDeadline implements net.Conn. crypto/tls calls it when sending close_notify.
+func (tr *transport) SetWriteDeadline(t time.Time) error {
+	if tr.detached {
 		return nil
 	}
-	return w.TCPConn.SetWriteDeadline(t)
+	return tr.TCPConn.SetWriteDeadline(t)
 }
 
-// Conn is a TLS connection whose socket can be taken away: then it goes on as a transformer of bytes.
+// Conn is a TLS connection that can be detached from its socket and then encrypts and decrypts in memory.
 type Conn struct {
 	*tls.Conn
-	wire *wire
+	transport *transport
 }
 
-// Client is the dialing side of TLS over c.
+// Client returns the client side of a TLS connection over c.
 func Client(c *net.TCPConn, config *tls.Config) *Conn {
-	w := &wire{TCPConn: c}
-	return &Conn{Conn: tls.Client(w, config), wire: w}
+	tr := &transport{TCPConn: c}
+	return &Conn{Conn: tls.Client(tr, config), transport: tr}
 }
 
-// Server is the accepting side of TLS over c, of which before was read already.
-func Server(c *net.TCPConn, before []byte, config *tls.Config) *Conn {
-	w := &wire{TCPConn: c, before: before}
-	return &Conn{Conn: tls.Server(w, config), wire: w}
+// Server returns the server side of a TLS connection over c. prefix holds any bytes already read from c.
+func Server(c *net.TCPConn, prefix []byte, config *tls.Config) *Conn {
+	tr := &transport{TCPConn: c, prefix: prefix}
+	return &Conn{Conn: tls.Server(tr, config), transport: tr}
 }
 
-// TCP is what is below TLS, for asking the kernel about it.
-func (c *Conn) TCP() *net.TCPConn { return c.wire.TCPConn }
+// TCP returns the underlying connection, for querying socket state.
+func (c *Conn) TCP() *net.TCPConn { return c.transport.TCPConn }
 
-// Detach takes the socket out of Go's poller and gives it away. From then on only Open, Seal and End may be called, by one goroutine at a
-// time, and whoever has the socket reads and writes it. On an error the connection stays as it was.
+// Detach removes the socket from Go's poller and hands it to the caller, which does all further I/O. Afterwards only Open, Seal and End may
+// be called, by one goroutine at a time. On error the connection is unchanged.
 func (c *Conn) Detach() (fd int, err error) {
-	raw, err := c.wire.SyscallConn()
+	raw, err := c.transport.SyscallConn()
 	if err != nil {
 		return -1, err
 	}
@@ -113,22 +112,22 @@ func (c *Conn) Detach() (fd int, err error) {
 	if err != nil {
 		return -1, err
 	}
-	_ = c.wire.TCPConn.Close() // the socket lives on in its duplicate
-	c.wire.detached = true
+	_ = c.transport.TCPConn.Close() // the duplicate keeps the socket open
+	c.transport.detached = true
 	return fd, nil
 }
 
-// Open takes what came over the wire and appends the plain bytes that it makes whole to dst, whose capacity must hold them. io.EOF says that
-// the other side has ended its direction, after these bytes.
-func (c *Conn) Open(dst, came []byte) ([]byte, error) {
-	c.wire.in = came
+// Open consumes ciphertext and appends the plaintext of all complete records to dst, which must have enough capacity. io.EOF means that the
+// other side closed its write direction after these bytes.
+func (c *Conn) Open(dst, ciphertext []byte) ([]byte, error) {
+	c.transport.in = ciphertext
 	for {
 		if len(dst) == cap(dst) {
 			return dst, io.ErrShortBuffer
 		}
 		n, err := c.Conn.Read(dst[len(dst):cap(dst)])
 		dst = dst[:len(dst)+n]
-		if errors.Is(err, syscall.EAGAIN) { // errDry
+		if errors.Is(err, syscall.EAGAIN) { // input exhausted
 			return dst, nil
 		}
 		if err != nil {
@@ -137,21 +136,21 @@ func (c *Conn) Open(dst, came []byte) ([]byte, error) {
 	}
 }
 
-// Seal appends the form of plain bytes that goes over the wire to dst, behind what else is to be sent.
+// Seal encrypts plain and appends it to dst, after any pending output.
 func (c *Conn) Seal(dst, plain []byte) ([]byte, error) {
-	return c.collect(dst, func() error {
+	return c.appendOutput(dst, func() error {
 		_, err := c.Conn.Write(plain)
 		return err
 	})
 }
 
-// End appends what tells the other side that nothing follows.
-func (c *Conn) End(dst []byte) ([]byte, error) { return c.collect(dst, c.Conn.CloseWrite) }
+// End appends a close_notify alert to dst.
+func (c *Conn) End(dst []byte) ([]byte, error) { return c.appendOutput(dst, c.Conn.CloseWrite) }
 
-// collect appends what f writes, behind what was written before by answers to the other side's library.
-func (c *Conn) collect(dst []byte, f func() error) ([]byte, error) {
-	c.wire.out = append(dst, c.wire.out...)
+// appendOutput appends any pending TLS protocol replies to dst, followed by the bytes that f writes.
+func (c *Conn) appendOutput(dst []byte, f func() error) ([]byte, error) {
+	c.transport.out = append(dst, c.transport.out...)
 	err := f()
-	dst, c.wire.out = c.wire.out, nil
+	dst, c.transport.out = c.transport.out, nil
 	return dst, err
 }

@@ -1,9 +1,7 @@
-// Package tlsconn is a TLS connection whose socket can be taken away. Whoever carries thousands of them reads and writes the sockets in his own way, and the
-// connection only turns bytes from then on.
+// Package tlsconn provides a TLS connection that can be detached from its socket. A caller with thousands of connections can then do the
+// socket I/O itself and use the Conn only to encrypt and decrypt. Callers supply the TLS configuration and certificates.
 //
-// It makes no configuration and knows no certificates: who uses it says whom it trusts.
+// Concurrency: before Detach, a Conn behaves like a tls.Conn. Afterwards, one goroutine at a time may call Open, Seal and End.
 //
-// Concurrency: until Detach a Conn is what a tls.Conn is; after it, one goroutine at a time may call Open, Seal and End.
-//
-// Errors: those of crypto/tls, as they are.
+// Errors: errors from crypto/tls are returned unchanged.
 package tlsconn

@@ -7,30 +7,32 @@ import (
 )
 
 const (
-	tick     = 50 * time.Millisecond  // between two steps, and so between two probes
-	interval = 250 * time.Millisecond // between two renewals, each with a heartbeat
-	lifetime = 2 * time.Second        // of the address in the kernel
-	// upgradeLifetime covers the time between two node processes in an upgrade.
+	tick          = 50 * time.Millisecond  // between election steps, and thus between probes
+	renewInterval = 250 * time.Millisecond // each renewal also sends a heartbeat
+	addrLifetime  = 2 * time.Second        // the kernel removes an address that is not renewed in time
+	// upgradeLifetime bridges the gap between the old and the new node process during an upgrade.
 	upgradeLifetime = 10 * time.Second
-	// silence without a heartbeat starts an election. A shorter network fault moves nothing.
-	silence = lifetime + 200*time.Millisecond
-	// fresh is how long a bid, a claim or an answer counts. It outlasts one lost heartbeat.
-	fresh = 2*interval + 2*tick
-	// foreignInterval is the time between two probes while a foreign machine has the address.
+	// heartbeatTimeout is how long a standby waits before starting an election. Shorter network faults cause no failover.
+	heartbeatTimeout = addrLifetime + 200*time.Millisecond
+	// messageTTL is how long a bid, claim or reply stays valid. It tolerates one lost heartbeat.
+	messageTTL = 2*renewInterval + 2*tick
+	// foreignInterval is the probe interval while a machine outside the cluster has the address.
 	foreignInterval = time.Second
 )
 
-// Numbers of probes that must stay unanswered.
+// Numbers of probes (ARP or NDP requests for the address) that must go unanswered before a server advances to its next role.
 const (
 	bidProbes   = 3
-	firstProbes = 10 // for a new address: the servers learn of it at different times, and a foreign machine may be slow
-	extraProbes = 6  // while another bidder is preferred
+	firstProbes = 10 // for a new address: servers learn of it at different times, and a non-cluster host may reply slowly
+	extraProbes = 6  // added while another bidder is preferred
 	claimProbes = 3
 )
 
 // maxBidders limits the table of bidders. Further bidders take part with their claims only.
 const maxBidders = 256
 
+// role is a server's state in an election. Candidates send bids, which spread the addresses over the servers. Claimants send claims, which
+// keep two servers from taking the same address.
 type role int
 
 const (
@@ -40,89 +42,86 @@ const (
 	owner
 )
 
-// sighting says when a machine was last heard.
 type sighting struct {
 	from mac
 	at   time.Time
 }
 
-func (s sighting) within(d time.Duration, now time.Time) bool {
+func (s sighting) isWithin(d time.Duration, now time.Time) bool {
 	return !s.at.IsZero() && now.Sub(s.at) < d
 }
 
-// bidder is another server that could take the address.
 type bidder struct {
-	at       time.Time
-	handicap handicap
+	at      time.Time
+	penalty penalty // grows with the apps that the bidder cannot serve
 }
 
-// election is one server's view of one address.
+// election is this server's state machine for electing the owner of one floating address.
 type election struct {
-	self      mac
-	role      role
-	probes    int       // sent in this role
-	waitUntil time.Time // a standby sends nothing before
-	heartbeat sighting  // of another server
-	leaving   sighting  // an owner that wants a successor
-	answer    sighting  // of any other machine that has the address
-	claim     sighting
-	bidders   map[mac]bidder
-	hindered  handicap // that the owner has reported since the last step
-	bar       handicap // of a yielding owner: its successor needs a lower one
-	tenure    tenure   // valid for an owner
+	self          mac
+	role          role
+	probes        int       // sent in this role
+	waitUntil     time.Time // a standby does not bid before this time
+	heartbeat     sighting  // from another server
+	leaving       sighting  // from an owner that wants a successor
+	reply         sighting  // from any other machine that has the address
+	claim         sighting
+	bidders       map[mac]bidder
+	ownerPenalty  penalty   // reported since the last step
+	penaltyToBeat penalty   // a yielding owner's penalty; its successor needs a lower one
+	ownership     ownership // valid only in the owner role
 }
 
-// facts are what a step knows of this server.
-type facts struct {
+type stepInput struct {
 	now       time.Time
-	beat      bool // a renewal is due, and present was just read
+	renewDue  bool // also means that present was just refreshed
 	present   bool // the kernel has the address, and a node process has added it
 	carrier   bool
-	isolated  bool // the interface received almost nothing for a while, until recently
+	isolated  bool // until recently the interface received almost nothing
 	eligible  bool // this server may take an address
 	leaving   bool
-	preferred bool // by spread
-	warm      bool // this process has had time to find its peers
-	handicap  handicap
+	preferred bool // chosen by spreadAddresses
+	warmedUp  bool // this process has had time to find its peers
+	penalty   penalty
 }
 
 // actions are the result of a step. The kernel is changed before packets are sent.
 type actions struct {
-	renew  bool
-	remove string // the reason, if the address is to be removed
-	send   []kind
+	renew        bool
+	removeReason string // non-empty if the address must be removed
+	send         []messageKind
 }
 
-// hear takes in a message. It reports false if the table of bidders had no room for it.
-func (e *election) hear(m message, now time.Time) bool {
+// handleMessage applies a received message. It returns false if the bidder table is full.
+func (e *election) handleMessage(m message, now time.Time) bool {
 	if e.role == owner {
-		e.hearAsOwner(m, now)
+		e.handleAsOwner(m, now)
 		return true
 	}
 	seen := sighting{m.from, now}
 	switch m.kind {
 	case kindOwner, kindIsolated:
-		*e = election{self: e.self, heartbeat: seen, answer: seen, waitUntil: now.Add(silence)}
+		*e = election{self: e.self, heartbeat: seen, reply: seen, waitUntil: now.Add(heartbeatTimeout)}
 	case kindLeaving, kindYielding, kindReleased:
-		if e.heartbeat.from != m.from && e.heartbeat.within(fresh, now) {
-			break // it has a successor already
+		if e.heartbeat.from != m.from && e.heartbeat.isWithin(messageTTL, now) {
+			break // the sender already has a successor
 		}
-		e.heartbeat, e.waitUntil, e.hindered, e.bar = seen, now, m.handicap, m.handicap
+		e.heartbeat, e.waitUntil, e.ownerPenalty, e.penaltyToBeat = seen, now, m.penalty, m.penalty
 		if m.kind != kindReleased {
-			e.leaving, e.answer = seen, seen
+			e.leaving, e.reply = seen, seen
 		}
-	case kindHindered:
-		e.hindered = m.handicap
+	case kindDegraded:
+		e.ownerPenalty = m.penalty
 	case kindOffer:
-		if b, bids := e.bidders[m.from]; bids {
-			e.bidders[m.from] = bidder{b.at, m.handicap}
+		if b, ok := e.bidders[m.from]; ok {
+			e.bidders[m.from] = bidder{b.at, m.penalty}
 		}
-	case kindAnswer:
-		e.hearAnswer(seen)
+	case kindReply:
+		e.handleReply(seen)
 	case kindClaim:
 		e.claim = seen
 		if e.role == claimant && m.from.less(e.self) {
-			e.become(candidate)
+			e.setRole(candidate)
 		}
 	case kindBid:
 		if e.bidders == nil {
@@ -131,101 +130,102 @@ func (e *election) hear(m message, now time.Time) bool {
 		if len(e.bidders) >= maxBidders {
 			return false
 		}
-		e.bidders[m.from] = bidder{now, e.bidders[m.from].handicap}
+		e.bidders[m.from] = bidder{now, e.bidders[m.from].penalty}
 	}
 	return true
 }
 
-func (e *election) hearAnswer(seen sighting) {
-	if e.leaving.within(fresh, seen.at) {
-		return // whatever the MAC: a server with two interfaces in the network answers on both
+func (e *election) handleReply(seen sighting) {
+	if e.leaving.isWithin(messageTTL, seen.at) {
+		return // ignore the MAC: a leaving owner with two interfaces in the network replies on both
 	}
-	e.answer = seen
+	e.reply = seen
 	if e.role == standby {
 		return
 	}
-	e.become(standby)
+	e.setRole(standby)
 	e.waitUntil = seen.at.Add(foreignInterval)
-	if e.hadOwner(seen.at) { // its kernel is about to remove the address
+	if e.hadRecentOwner(seen.at) { // the last owner's kernel is about to remove the address
 		e.waitUntil = seen.at.Add(tick / 2)
 	}
 }
 
-// hadOwner reports whether the kernel of the last owner may still have the address.
-func (e *election) hadOwner(now time.Time) bool {
-	return e.heartbeat.within(upgradeLifetime+silence, now)
+// hadRecentOwner reports whether the kernel of the last owner may still have the address.
+func (e *election) hadRecentOwner(now time.Time) bool {
+	return e.heartbeat.isWithin(upgradeLifetime+heartbeatTimeout, now)
 }
 
-func (e *election) become(r role) { e.role, e.probes = r, 0 }
+func (e *election) setRole(r role) { e.role, e.probes = r, 0 }
 
-// restart forgets the probes sent so far, because their answers may be lost.
-func (e *election) restart() {
+// resetProbes discards the probes sent so far, because their replies may have been lost.
+func (e *election) resetProbes() {
 	if e.role != owner {
-		e.become(standby)
+		e.setRole(standby)
 	}
 }
 
 // step decides what this server does in one tick.
-func (e *election) step(f facts) actions {
-	maps.DeleteFunc(e.bidders, func(_ mac, b bidder) bool { return f.now.Sub(b.at) >= fresh })
-	var offer []kind
-	if f.warm && f.handicap < e.hindered {
-		offer = []kind{kindOffer}
+func (e *election) step(in stepInput) actions {
+	maps.DeleteFunc(e.bidders, func(_ mac, b bidder) bool { return in.now.Sub(b.at) >= messageTTL })
+	var offer []messageKind
+	// An offer tells a degraded owner that this server has a lower penalty and could take over.
+	if in.warmedUp && in.penalty < e.ownerPenalty {
+		offer = []messageKind{kindOffer}
 	}
-	e.hindered = 0
-	barred := e.bar > 0 && f.handicap >= e.bar && e.leaving.within(silence, f.now)
+	e.ownerPenalty = 0
+	barred := e.penaltyToBeat > 0 && in.penalty >= e.penaltyToBeat && e.leaving.isWithin(heartbeatTimeout, in.now)
 	switch {
 	case e.role == owner:
-		return e.stepAsOwner(f)
-	case f.beat && f.present && f.carrier: // left by the previous node process
-		return e.take(f)
-	case !f.eligible || !f.carrier || f.leaving || barred:
-		e.become(standby)
+		return e.stepAsOwner(in)
+	case in.renewDue && in.present && in.carrier: // left by the previous node process
+		return e.takeOwnership(in)
+	case !in.eligible || !in.carrier || in.leaving || barred:
+		e.setRole(standby)
 		return actions{}
-	case f.now.Before(e.waitUntil):
-		e.become(standby)
+	case in.now.Before(e.waitUntil):
+		e.setRole(standby)
 		return actions{send: offer}
 	case e.role == standby:
-		e.become(candidate)
-	case e.role == candidate && e.probes >= e.bidsNeeded(f) && !e.claim.within(fresh, f.now):
-		e.become(claimant)
+		e.setRole(candidate)
+	case e.role == candidate && e.probes >= e.bidsNeeded(in) && !e.claim.isWithin(messageTTL, in.now):
+		e.setRole(claimant)
 	case e.role == claimant && e.probes >= claimProbes:
-		return e.take(f)
+		return e.takeOwnership(in)
 	}
 	e.probes++
 	if e.role == claimant {
-		return actions{send: append([]kind{kindClaim}, offer...)}
+		return actions{send: append([]messageKind{kindClaim}, offer...)}
 	}
-	if f.handicap > 0 { // a bid alone counts as one without a handicap
-		offer = []kind{kindOffer}
+	if in.penalty > 0 { // a bid without an offer implies a penalty of zero
+		offer = []messageKind{kindOffer}
 	}
-	return actions{send: append([]kind{kindBid}, offer...)}
+	return actions{send: append([]messageKind{kindBid}, offer...)}
 }
 
-func (e *election) bidsNeeded(f facts) int {
+func (e *election) bidsNeeded(in stepInput) int {
 	n := firstProbes
-	if e.hadOwner(f.now) {
+	if e.hadRecentOwner(in.now) {
 		n = bidProbes
 	}
-	if !f.preferred {
+	if !in.preferred {
 		n += extraProbes
 	}
 	return n
 }
 
-// spread reports for each election whether this server should win it. Each vacant address goes to the bidder with the
-// lowest handicap, and among those with the fewest addresses. Servers that heard the same bids reach the same result.
-func spread(all []*election, own handicap, now time.Time) []bool {
+// spreadAddresses reports for each election whether this server should win it. A vacant address goes to the bidder with the lowest penalty,
+// then the fewest addresses, then the lowest MAC. Servers that received the same bids reach the same result.
+func spreadAddresses(all []*election, own penalty, now time.Time) []bool {
 	count := make(map[mac]int)
 	var vacant []int
 	for i, e := range all {
 		switch {
 		case e.role == owner || e.role == claimant:
 			count[e.self]++
-		case e.claim.within(fresh, now):
+		case e.claim.isWithin(messageTTL, now):
 			count[e.claim.from]++
 		case e.role == standby:
-			count[e.answer.from]++
+			count[e.reply.from]++
 		default:
 			vacant = append(vacant, i)
 		}
@@ -234,9 +234,9 @@ func spread(all []*election, own handicap, now time.Time) []bool {
 	for _, i := range vacant {
 		best, lowest := all[i].self, own
 		for other, b := range all[i].bidders {
-			order := cmp.Or(cmp.Compare(b.handicap, lowest), cmp.Compare(count[other], count[best]))
+			order := cmp.Or(cmp.Compare(b.penalty, lowest), cmp.Compare(count[other], count[best]))
 			if order < 0 || order == 0 && other.less(best) {
-				best, lowest = other, b.handicap
+				best, lowest = other, b.penalty
 			}
 		}
 		count[best]++

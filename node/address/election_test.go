@@ -7,17 +7,18 @@ import (
 	"time"
 )
 
-// server is a simulated server: its elections, and when its kernel removes each address.
+// server is a simulated server that competes for floating addresses. Its slices are indexed by address; expires holds the time at which the
+// kernel removes each address.
 type server struct {
 	mac                     mac
 	elections               []*election
 	expires                 []time.Time
 	inbox                   [][]message
-	next, beat              time.Time
+	nextTick, lastBeat      time.Time
 	dead, detached, leaving bool
 	isolatedUntil           time.Time
-	handicap                handicap
-	old                     bool // of a release without handicaps
+	handicap                penalty
+	old                     bool // runs an old version that ignores handicaps
 }
 
 // network runs servers in simulated time, with uneven ticks and lost packets.
@@ -26,7 +27,7 @@ type network struct {
 	now     time.Time
 	loss    float64
 	servers []*server
-	clients []mac // where clients send each address
+	clients []mac // the clients' ARP cache, by address
 }
 
 func eachNetwork(t *testing.T, servers, addresses int, test func(*network)) {
@@ -35,14 +36,14 @@ func eachNetwork(t *testing.T, servers, addresses int, test func(*network)) {
 		n := &network{random: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0), clients: make([]mac, addresses)}
 		for i := range servers {
 			s := &server{mac: mac{2, byte(n.random.Uint32()), byte(i)}, expires: make([]time.Time, addresses),
-				inbox: make([][]message, addresses), next: n.now.Add(time.Duration(n.random.Int64N(int64(2 * tick))))}
+				inbox: make([][]message, addresses), nextTick: n.now.Add(time.Duration(n.random.Int64N(int64(2 * tick))))}
 			for range addresses {
 				s.elections = append(s.elections, &election{self: s.mac})
 			}
 			n.servers = append(n.servers, s)
 		}
-		if _, most := n.run(2 * time.Second); most != 1 {
-			t.Fatalf("seed %d: %d owners at the start", seed, most)
+		if _, maxOwners := n.run(2 * time.Second); maxOwners != 1 {
+			t.Fatalf("seed %d: %d owners at the start", seed, maxOwners)
 		}
 		if test(n); t.Failed() {
 			t.Fatalf("with seed %d", seed)
@@ -55,42 +56,42 @@ func (n *network) owners(address int) []*server {
 }
 
 // run returns the smallest and largest number of owners that an address had.
-func (n *network) run(d time.Duration) (least, most int) {
-	least = len(n.servers)
+func (n *network) run(d time.Duration) (minOwners, maxOwners int) {
+	minOwners = len(n.servers)
 	for end := n.now.Add(d); n.now.Before(end); n.now = n.now.Add(10 * time.Millisecond) {
 		for _, s := range n.servers {
-			if !s.dead && !n.now.Before(s.next) {
+			if !s.dead && !n.now.Before(s.nextTick) {
 				n.step(s)
 			}
 		}
 		for i := range n.clients {
 			count := len(n.owners(i))
-			least, most = min(least, count), max(most, count)
+			minOwners, maxOwners = min(minOwners, count), max(maxOwners, count)
 		}
 	}
-	return least, most
+	return minOwners, maxOwners
 }
 
 func (n *network) step(s *server) {
-	s.next = n.now.Add(tick + time.Duration(n.random.IntN(2))*10*time.Millisecond)
-	beat := n.now.Sub(s.beat) >= interval
+	s.nextTick = n.now.Add(tick + time.Duration(n.random.IntN(2))*10*time.Millisecond)
+	beat := n.now.Sub(s.lastBeat) >= renewInterval
 	if beat {
-		s.beat = n.now
+		s.lastBeat = n.now
 	}
 	for i, e := range s.elections {
 		for _, m := range s.inbox[i] {
-			e.hear(m, n.now)
+			e.handleMessage(m, n.now)
 		}
 		s.inbox[i] = nil
 	}
-	for i, preferred := range spread(s.elections, s.handicap, n.now) {
-		a := s.elections[i].step(facts{now: n.now, beat: beat, present: n.now.Before(s.expires[i]), carrier: true,
+	for i, preferred := range spreadAddresses(s.elections, s.handicap, n.now) {
+		a := s.elections[i].step(stepInput{now: n.now, renewDue: beat, present: n.now.Before(s.expires[i]), carrier: true,
 			eligible: true, isolated: n.now.Before(s.isolatedUntil), leaving: s.leaving, preferred: preferred,
-			warm: true, handicap: s.handicap})
+			warmedUp: true, penalty: s.handicap})
 		if a.renew {
-			s.expires[i] = n.now.Add(lifetime + time.Duration(n.random.Int64N(int64(time.Second/2))))
+			s.expires[i] = n.now.Add(addrLifetime + time.Duration(n.random.Int64N(int64(time.Second/2))))
 		}
-		if a.remove != "" {
+		if a.removeReason != "" {
 			s.expires[i] = time.Time{}
 		}
 		for _, k := range a.send {
@@ -99,8 +100,8 @@ func (n *network) step(s *server) {
 	}
 }
 
-func (n *network) send(from *server, address int, k kind) {
-	if k == kindAnswer && !from.detached {
+func (n *network) send(from *server, address int, k messageKind) {
+	if k == kindReply && !from.detached {
 		n.clients[address] = from.mac
 	}
 	for _, to := range n.servers {
@@ -109,13 +110,13 @@ func (n *network) send(from *server, address int, k kind) {
 		}
 		switch {
 		case to.dead:
-		case k < kindHindered:
+		case k < kindDegraded:
 			to.inbox[address] = append(to.inbox[address], message{kind: k, from: from.mac})
 		case !to.old:
 			to.inbox[address] = append(to.inbox[address], message{k, from.mac, from.handicap})
 		}
-		if k != kindAnswer && n.now.Before(to.expires[address]) {
-			from.inbox[address] = append(from.inbox[address], message{kind: kindAnswer, from: to.mac})
+		if k != kindReply && n.now.Before(to.expires[address]) {
+			from.inbox[address] = append(from.inbox[address], message{kind: kindReply, from: to.mac})
 		}
 	}
 }
@@ -148,8 +149,8 @@ func TestOwnersDieOneByOneWhilePacketsAreLost(t *testing.T) {
 		n.loss = 0.05
 		for range 4 {
 			n.owner(t, 0).dead = true
-			if _, most := n.run(3500 * time.Millisecond); most > 1 || n.owner(t, 0).dead || n.owner(t, 1).dead {
-				t.Errorf("up to %d owners; want one that lives", most)
+			if _, maxOwners := n.run(3500 * time.Millisecond); maxOwners > 1 || n.owner(t, 0).dead || n.owner(t, 1).dead {
+				t.Errorf("up to %d owners; want one that lives", maxOwners)
 			}
 		}
 	})
@@ -161,18 +162,18 @@ func TestPausedOwnerDoesNotTakeTheAddressBack(t *testing.T) {
 		paused.dead = true
 		n.run(4 * time.Second)
 		paused.dead = false
-		if least, most := n.run(4 * time.Second); least != 1 || most != 1 || n.owner(t, 0) == paused {
-			t.Errorf("%d to %d owners", least, most)
+		if minOwners, maxOwners := n.run(4 * time.Second); minOwners != 1 || maxOwners != 1 || n.owner(t, 0) == paused {
+			t.Errorf("%d to %d owners", minOwners, maxOwners)
 		}
 	})
 }
 
 func TestPlannedMoveLeavesNoGap(t *testing.T) {
 	eachNetwork(t, 4, 1, func(n *network) {
-		former := n.owner(t, 0)
-		former.leaving = true
-		if least, most := n.run(leaveLimit); least != 1 || most != 2 || n.owner(t, 0) == former {
-			t.Errorf("%d to %d owners", least, most)
+		previous := n.owner(t, 0)
+		previous.leaving = true
+		if minOwners, maxOwners := n.run(leaveTimeout); minOwners != 1 || maxOwners != 2 || n.owner(t, 0) == previous {
+			t.Errorf("%d to %d owners", minOwners, maxOwners)
 		}
 	})
 }
@@ -180,8 +181,8 @@ func TestPlannedMoveLeavesNoGap(t *testing.T) {
 func TestShortCutMovesNothing(t *testing.T) {
 	eachNetwork(t, 3, 1, func(n *network) {
 		n.owner(t, 0).detached = true
-		if least, most := n.run(lifetime); least != 1 || most != 1 {
-			t.Errorf("%d to %d owners", least, most)
+		if minOwners, maxOwners := n.run(addrLifetime); minOwners != 1 || maxOwners != 1 {
+			t.Errorf("%d to %d owners", minOwners, maxOwners)
 		}
 	})
 }
@@ -189,13 +190,13 @@ func TestShortCutMovesNothing(t *testing.T) {
 func TestOneOwnerRemainsAfterASplit(t *testing.T) {
 	for _, noticed := range []bool{false, true} {
 		eachNetwork(t, 3, 1, func(n *network) {
-			away := n.owner(t, 0)
-			if away.detached = true; noticed {
-				away.isolatedUntil = n.now.Add(11 * time.Second)
+			cutOff := n.owner(t, 0)
+			if cutOff.detached = true; noticed {
+				cutOff.isolatedUntil = n.now.Add(11 * time.Second)
 			}
 			n.run(10 * time.Second)
-			away.detached = false
-			if least, _ := n.run(time.Second); least == 0 || n.owner(t, 0) == away && noticed {
+			cutOff.detached = false
+			if minOwners, _ := n.run(time.Second); minOwners == 0 || n.owner(t, 0) == cutOff && noticed {
 				t.Errorf("noticed %v: no owner, or the isolated one", noticed)
 			}
 		})
@@ -205,7 +206,7 @@ func TestOneOwnerRemainsAfterASplit(t *testing.T) {
 func TestOnlyTheLowerOfTwoClaimantsGoesOn(t *testing.T) {
 	for rival, want := range map[mac]role{{1}: candidate, {3}: claimant} {
 		e := election{self: mac{2}, role: claimant}
-		if e.hear(message{kind: kindClaim, from: rival}, time.Now()); e.role != want {
+		if e.handleMessage(message{kind: kindClaim, from: rival}, time.Now()); e.role != want {
 			t.Errorf("against %s: role %d, want %d", rival, e.role, want)
 		}
 	}
@@ -213,11 +214,11 @@ func TestOnlyTheLowerOfTwoClaimantsGoesOn(t *testing.T) {
 
 func TestChatterOfASwitchIsIsolation(t *testing.T) {
 	for perSecond, want := range map[uint64]bool{0: true, 1: true, 8: false} {
-		var r reception
+		var r rxMonitor
 		now := time.Now()
 		for i := range uint64(20) {
-			now = now.Add(interval)
-			r.note(1000+i*perSecond/4, now)
+			now = now.Add(renewInterval)
+			r.addSample(1000+i*perSecond/4, now)
 		}
 		if got := now.Before(r.isolatedUntil); got != want {
 			t.Errorf("%d packets a second: isolated %v", perSecond, got)
@@ -228,7 +229,7 @@ func TestChatterOfASwitchIsIsolation(t *testing.T) {
 func TestBiddersAreLimited(t *testing.T) {
 	var e election
 	for i := range maxBidders + 1 {
-		if kept := e.hear(message{kind: kindBid, from: mac{byte(i), byte(i >> 8)}}, time.Now()); kept != (i < maxBidders) {
+		if kept := e.handleMessage(message{kind: kindBid, from: mac{byte(i), byte(i >> 8)}}, time.Now()); kept != (i < maxBidders) {
 			t.Fatalf("bidder %d: kept %v", i, kept)
 		}
 	}

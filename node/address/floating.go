@@ -11,77 +11,75 @@ import (
 	"meshnode/store/spec"
 )
 
-// floating is one floating address with this server's interface for it.
-type floating struct {
+// floatingIP is this server's state for one floating address.
+type floatingIP struct {
 	spec.FloatingAddress
-	election  election
-	link      link
-	socket    *socket // nil while this server cannot take part
-	reception reception
-	present   bool
-	outside   bool      // no network of this server contains it
-	unrouted  bool      // answers to its neighbours do not leave through the interface
-	rerouted  bool      // its network was changed
-	ahead     bool      // the kernel lists it before an address of the server, and so prefers it as a source
-	problem   error     // why this server cannot hold the address
-	retryAt   time.Time // after the kernel has refused the address
+	election      election
+	link          link
+	socket        *socket // nil while this server cannot take part in the election
+	rx            rxMonitor
+	present       bool      // the kernel has the address on link
+	offSubnet     bool      // not in any of this server's networks
+	unrouted      bool      // replies to its neighbours do not leave through the interface
+	prefixChanged bool      // the configured prefix length has changed
+	listedFirst   bool      // the kernel lists it before a regular address, and so prefers it as a source
+	problem       error     // why this server cannot hold the address
+	retryAt       time.Time // set when the kernel rejects the address
 }
 
-// obstacle is a problem for which a remedy is known.
-type obstacle struct{ what, remedy string }
+type fixableError struct{ problem, remedy string }
 
 // Error implements error.
-func (o obstacle) Error() string { return o.what }
+func (fixable fixableError) Error() string { return fixable.problem }
 
-func configuredByOther() obstacle {
-	return obstacle{"another program has configured it there",
+func errConfiguredByOther() fixableError {
+	return fixableError{"another program has configured it there",
 		"stop that program (keepalived?) or remove the address from the network configuration; the cluster then takes it"}
 }
 
-// locate finds the interface for the address, and notes whether the kernel has the address.
-func (f *floating) locate(k *kernel, all []assigned) (link, error) {
-	var network assigned
-	holder := 0
-	f.present, f.ahead = false, false
+// findLink returns the interface for the address and updates f from the kernel's address list.
+func (f *floatingIP) findLink(k *kernel, all []ifaceAddr) (link, error) {
+	var network ifaceAddr
+	holderIndex := 0
+	f.present, f.listedFirst = false, false
 	for _, a := range all {
-		f.ahead = f.ahead || a.index == holder && f.IP.Is4() && a.prefix.Addr().Is4() && !a.floating && !a.secondary
+		f.listedFirst = f.listedFirst || a.index == holderIndex && f.IP.Is4() && a.prefix.Addr().Is4() && !a.floating && !a.secondary
 		switch {
 		case a.prefix.Addr() == f.IP && !a.floating:
-			return link{}, configuredByOther()
+			return link{}, errConfiguredByOther()
 		case a.prefix.Addr() == f.IP:
-			holder = a.index
+			holderIndex = a.index
 		case a.prefix.Contains(f.IP) && a.prefix.Bits() > network.prefix.Bits():
 			network = a
 		}
 	}
-	f.outside = network.index == 0
+	f.offSubnet = network.index == 0
 	if network.index == 0 && f.election.role == owner {
-		network.index = f.link.index // a network manager that restarts removes the server's own address for a moment
+		network.index = f.link.index // a restarting network manager briefly removes the server's own address
 	}
 	if network.index == 0 && f.Interface == "" {
-		return link{}, obstacle{"no interface is in its network",
+		return link{}, fixableError{"no interface is in its network",
 			fmt.Sprintf("choose an address in the servers' network, or name the interface: %s@eth0", f.IP)}
 	}
-	if spec.ReservedAddress(f.IP, network.prefix) {
-		return link{}, obstacle{fmt.Sprintf("it is the network or broadcast address of %s", network.prefix.Masked()),
+	if spec.IsReservedAddress(f.IP, network.prefix) {
+		return link{}, fixableError{fmt.Sprintf("it is the network or broadcast address of %s", network.prefix.Masked()),
 			"choose another address"}
 	}
-	l, err := k.link(network.index, f.Interface)
+	l, err := k.lookupLink(network.index, f.Interface)
 	switch {
 	case errors.Is(err, unix.ENODEV):
-		return l, obstacle{"the interface does not exist", "compare the setting address with: ip link"}
+		return l, fixableError{"the interface does not exist", "compare the setting address with: ip link"}
 	case err == nil && l.mac == mac{}:
-		return l, obstacle{l.name + " does not use ARP", "choose an address in an Ethernet network that the servers share"}
+		return l, fixableError{l.name + " does not use ARP", "choose an address in an Ethernet network that the servers share"}
 	}
-	f.present = err == nil && holder == l.index
-	f.unrouted = f.present && f.outside && f.Interface != "" && f.Bits != f.IP.BitLen() && !k.routesBack(f.IP, l.index)
+	f.present = err == nil && holderIndex == l.index
+	f.unrouted = f.present && f.offSubnet && f.Interface != "" && f.Bits != f.IP.BitLen() && !k.hasReturnRoute(f.IP, l.index)
 	return l, err
 }
 
-// attach makes sure that the address has a socket on the interface.
-func (f *floating) attach(l link, all []assigned, tag clusterTag) error {
+func (f *floatingIP) ensureSocket(l link, all []ifaceAddr, tag clusterTag) error {
 	if f.socket == nil || f.link.index != l.index || f.link.mac != l.mac {
-		f.detach()
+		f.leaveElection()
 		s, err := openSocket(l.index, codec{ip: f.IP, self: l.mac})
 		if err != nil {
 			return err
@@ -95,34 +93,33 @@ func (f *floating) attach(l link, all []assigned, tag clusterTag) error {
 		}
 	}
 	if f.IP.Is6() && !f.socket.source.IsValid() {
-		return obstacle{l.name + " has no IPv6 address", "enable IPv6 on that interface"}
+		return fixableError{l.name + " has no IPv6 address", "enable IPv6 on that interface"}
 	}
 	return nil
 }
 
-// detach ends this server's part in the election. The kernel removes the address when its lifetime ends.
-func (f *floating) detach() {
+// leaveElection closes the socket and resets the election. The kernel removes the address when its lifetime ends.
+func (f *floatingIP) leaveElection() {
 	if f.socket != nil {
 		f.socket.close()
 	}
 	f.socket, f.election = nil, election{}
 }
 
-// report is what this server knows of the address.
-func (f *floating) report(now time.Time) api.LocalAddress {
+func (f *floatingIP) localStatus(now time.Time) api.LocalAddress {
 	e := &f.election
 	r := api.LocalAddress{Address: f.IP.String(), Interface: f.link.name, MAC: f.link.mac.String(),
-		Owner: e.role == owner && e.tenure.succeeded.IsZero(), Unrouted: f.unrouted}
+		Owner: e.role == owner && e.ownership.replacedAt.IsZero(), Unrouted: f.unrouted}
 	switch {
-	case e.role == owner && !e.tenure.contested.IsZero() && now.Sub(e.tenure.contested) > silence:
-		r.Holder, r.Foreign = e.answer.from.String(), true
-	case e.role != owner && e.answer.within(silence+fresh, now):
-		r.Holder, r.Foreign = e.answer.from.String(), !e.hadOwner(now)
+	case e.role == owner && !e.ownership.conflictSince.IsZero() && now.Sub(e.ownership.conflictSince) > heartbeatTimeout:
+		r.Holder, r.Foreign = e.reply.from.String(), true
+	case e.role != owner && e.reply.isWithin(heartbeatTimeout+messageTTL, now):
+		r.Holder, r.Foreign = e.reply.from.String(), !e.hadRecentOwner(now)
 	}
-	var o obstacle
+	var fixable fixableError
 	switch {
-	case errors.As(f.problem, &o):
-		r.Problem, r.Remedy = o.what, o.remedy
+	case errors.As(f.problem, &fixable):
+		r.Problem, r.Remedy = fixable.problem, fixable.remedy
 	case errors.Is(f.problem, unix.EPERM):
 		r.Problem = "the node lacks CAP_NET_ADMIN or CAP_NET_RAW"
 		r.Remedy = "write the systemd unit again (sudo meshnode startup) and restart the service; in a container, add both"

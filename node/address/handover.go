@@ -6,63 +6,63 @@ import (
 )
 
 const (
-	// patience is how long an owner bears a new handicap. A move resets the clients' connections, and a short fault does not.
-	patience = 2 * time.Second
-	// offerHold is how long the offers of better servers must last: servers learn of one change at different moments.
-	offerHold = interval + 3*tick
-	// warmUp is the time that a node process has to find its peers, before its handicap starts a hand-over in either direction.
+	// yieldDelay is how long an owner waits after its penalty rises. A move resets client connections; a short fault does not.
+	yieldDelay = 2 * time.Second
+	// minOfferDuration is how long better servers must keep offering to take over: servers notice a change at different times.
+	minOfferDuration = renewInterval + 3*tick
+	// warmUp is how long a new node process has to find its peers before it yields an address or offers to take one over.
 	warmUp = 3 * time.Second
 )
 
-// Reach says what keeps a server from serving clients. The zero value is a server that lacks nothing.
+// Reach describes the apps that a server cannot serve. The zero value means that it can serve all of them.
 type Reach struct {
-	// Unserved is the number of apps with outside clients that have no ready worker here or on a peer that this server reaches.
+	// Unserved counts the public apps that have no ready worker here or on a reachable peer.
 	Unserved int
-	// Impaired is the number of such apps that only other apps use, and of apps whose workers all fail their checks.
+	// Impaired counts the internal apps without a ready worker, and the apps whose workers all fail their checks.
 	Impaired int
-	// Names are some of these apps, for status.
+	// Names lists some of these apps for the status output.
 	Names []string
-	// Minority is true if most servers are out of reach, and may have chosen another primary of a database.
+	// Minority is true if most servers are unreachable and may have promoted another database primary.
 	Minority bool
 }
 
-// handicap is a Reach as one number. Lower is better. The values are sent between servers and must not change.
-type handicap uint16
+// penalty packs a Reach into one number; lower is better. The encoding is part of the wire format and must not change.
+type penalty uint16
 
-func (r Reach) handicap() handicap {
-	h := handicap(min(r.Unserved, math.MaxUint8)<<8 | min(r.Impaired, math.MaxInt8)<<1)
+func (r Reach) toPenalty() penalty {
+	h := penalty(min(r.Unserved, math.MaxUint8)<<8 | min(r.Impaired, math.MaxInt8)<<1)
 	if r.Minority {
 		h++
 	}
 	return h
 }
 
-// handover is what an owner knows of its own handicap and of better servers.
+// handover tracks whether the owner of a floating address should yield it to a server with a lower penalty.
 type handover struct {
-	own         handicap
-	worsened    time.Time // when own last rose
-	offered     handicap  // by the last better server
-	first, last time.Time // of an unbroken series of better offers
+	own                   penalty
+	worsenedAt            time.Time // when own last rose
+	offered               penalty   // penalty in the latest better offer
+	firstOffer, lastOffer time.Time // of an unbroken series of better offers
 }
 
-func (h *handover) noteOwn(own handicap, now time.Time) {
+func (h *handover) setOwnPenalty(own penalty, now time.Time) {
 	if own > h.own {
-		h.worsened = now
+		h.worsenedAt = now
 	}
 	h.own = own
 }
 
-func (h *handover) hearOffer(offered handicap, now time.Time) {
+func (h *handover) recordOffer(offered penalty, now time.Time) {
 	if offered >= h.own {
 		return
 	}
-	if now.Sub(h.last) >= fresh {
-		h.first = now
+	if now.Sub(h.lastOffer) >= messageTTL {
+		h.firstOffer = now
 	}
-	h.offered, h.last = offered, now
+	h.offered, h.lastOffer = offered, now
 }
 
-// due reports whether the owner should yield to a better server.
-func (h *handover) due(now time.Time) bool {
-	return h.offered < h.own && now.Sub(h.last) < fresh && h.last.Sub(h.first) >= offerHold && now.Sub(h.worsened) >= patience
+func (h *handover) shouldYield(now time.Time) bool {
+	return h.offered < h.own && now.Sub(h.lastOffer) < messageTTL && h.lastOffer.Sub(h.firstOffer) >= minOfferDuration &&
+		now.Sub(h.worsenedAt) >= yieldDelay
 }

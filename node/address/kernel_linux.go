@@ -15,32 +15,30 @@ import (
 // kernel reads and changes this server's addresses through rtnetlink(7).
 type kernel struct{ conn *netlink.Conn }
 
-// assigned is an address on an interface.
-type assigned struct {
+type ifaceAddr struct {
 	prefix    netip.Prefix
-	index     int
-	floating  bool // a node process has added it
+	index     int  // interface index
+	floating  bool // added by a node process
 	secondary bool // IPv4: listed behind all primary addresses, and never chosen as a source
 }
 
-// link is a network interface.
 type link struct {
-	index    int
-	name     string
-	mac      mac // zero if the interface does not use ARP over Ethernet
-	carrier  bool
-	received uint64 // packets
+	index     int
+	name      string
+	mac       mac // zero if the interface does not use ARP over Ethernet
+	carrier   bool
+	rxPackets uint64
 }
 
-// IsFloating reports whether this server holds ip as a floating address now. It needs no configuration or privilege.
+// IsFloating reports whether this server currently holds ip as a floating address. It needs no configuration or privileges.
 func IsFloating(ip netip.Addr) bool {
 	var k kernel
 	defer k.close()
-	all, err := k.addresses()
-	return err == nil && slices.ContainsFunc(all, func(a assigned) bool { return a.floating && a.prefix.Addr() == ip })
+	all, err := k.listAddresses()
+	return err == nil && slices.ContainsFunc(all, func(a ifaceAddr) bool { return a.floating && a.prefix.Addr() == ip })
 }
 
-func (k *kernel) open() (err error) {
+func (k *kernel) ensureOpen() (err error) {
 	if k.conn == nil {
 		if k.conn, err = netlink.Dial(unix.NETLINK_ROUTE, nil); err != nil {
 			return fmt.Errorf("open a netlink socket: %w", err)
@@ -56,8 +54,8 @@ func (k *kernel) close() {
 	}
 }
 
-func (k *kernel) execute(m netlink.Message) ([]netlink.Message, error) {
-	if err := k.open(); err != nil {
+func (k *kernel) roundTrip(m netlink.Message) ([]netlink.Message, error) {
+	if err := k.ensureOpen(); err != nil {
 		return nil, err
 	}
 	replies, err := k.conn.Execute(m)
@@ -67,79 +65,79 @@ func (k *kernel) execute(m netlink.Message) ([]netlink.Message, error) {
 	return replies, err
 }
 
-func request(t netlink.HeaderType, flags netlink.HeaderFlags, data ...[]byte) netlink.Message {
+func newRequest(t netlink.HeaderType, flags netlink.HeaderFlags, data ...[]byte) netlink.Message {
 	return netlink.Message{Header: netlink.Header{Type: t, Flags: netlink.Request | flags}, Data: slices.Concat(data...)}
 }
 
-func attribute(t uint16, data []byte) []byte {
+func encodeAttr(t uint16, data []byte) []byte {
 	b := binary.NativeEndian.AppendUint16(nil, uint16(unix.SizeofRtAttr+len(data)))
 	return slices.Concat(binary.NativeEndian.AppendUint16(b, t), data, make([]byte, -len(data)&3))
 }
 
-func word(n int) []byte { return binary.NativeEndian.AppendUint32(nil, uint32(n)) }
+func encodeUint32(n int) []byte { return binary.NativeEndian.AppendUint32(nil, uint32(n)) }
 
-// attributesOf returns a decoder for what follows the fixed header of a reply.
-func attributesOf(m netlink.Message, header int) (*netlink.AttributeDecoder, error) {
-	if len(m.Data) < header {
+func newAttrDecoder(m netlink.Message, headerSize int) (*netlink.AttributeDecoder, error) {
+	if len(m.Data) < headerSize {
 		return nil, errors.New("the kernel's reply is too short")
 	}
-	return netlink.NewAttributeDecoder(m.Data[header:])
+	return netlink.NewAttributeDecoder(m.Data[headerSize:])
 }
 
-func (k *kernel) addresses() ([]assigned, error) {
-	replies, err := k.execute(request(unix.RTM_GETADDR, netlink.Dump, make([]byte, unix.SizeofIfAddrmsg)))
+// listAddresses returns all interface addresses. A deprecated host address with a short lifetime is recognized as floating.
+func (k *kernel) listAddresses() ([]ifaceAddr, error) {
+	replies, err := k.roundTrip(newRequest(unix.RTM_GETADDR, netlink.Dump, make([]byte, unix.SizeofIfAddrmsg)))
 	if err != nil {
 		return nil, fmt.Errorf("list the addresses: %w", err)
 	}
-	var out []assigned
+	var out []ifaceAddr
 	for _, m := range replies {
-		d, err := attributesOf(m, unix.SizeofIfAddrmsg)
+		d, err := newAttrDecoder(m, unix.SizeofIfAddrmsg)
 		if err != nil {
 			return nil, fmt.Errorf("list the addresses: %w", err)
 		}
 		var ip netip.Addr
-		var life unix.IfaCacheinfo
+		var ttl unix.IfaCacheinfo
 		for d.Next() {
 			switch {
 			case d.Type() == unix.IFA_LOCAL, d.Type() == unix.IFA_ADDRESS && !ip.IsValid():
 				ip, _ = netip.AddrFromSlice(d.Bytes())
 			case d.Type() == unix.IFA_CACHEINFO:
-				if _, err := binary.Decode(d.Bytes(), binary.NativeEndian, &life); err != nil {
+				if _, err := binary.Decode(d.Bytes(), binary.NativeEndian, &ttl); err != nil {
 					return nil, fmt.Errorf("read the lifetime of %s: %w", ip, err)
 				}
 			}
 		}
 		prefix := netip.PrefixFrom(ip, int(m.Data[1]))
-		out = append(out, assigned{prefix: prefix, index: int(binary.NativeEndian.Uint32(m.Data[4:])),
+		out = append(out, ifaceAddr{prefix: prefix, index: int(binary.NativeEndian.Uint32(m.Data[4:])),
 			secondary: m.Data[2]&unix.IFA_F_SECONDARY != 0,
-			floating:  prefix.IsSingleIP() && life.Prefered == 0 && life.Valid <= uint32(upgradeLifetime/time.Second)})
+			floating:  prefix.IsSingleIP() && ttl.Prefered == 0 && ttl.Valid <= uint32(upgradeLifetime/time.Second)})
 	}
 	return out, nil
 }
 
-// link looks an interface up by its name, or by its index if the name is empty.
-func (k *kernel) link(index int, name string) (link, error) {
+// lookupLink finds an interface by name, or by index if name is empty.
+func (k *kernel) lookupLink(index int, name string) (link, error) {
 	query := make([]byte, unix.SizeofIfInfomsg)
 	if name == "" {
-		copy(query[4:], word(index))
+		copy(query[4:], encodeUint32(index))
 	} else {
-		query = slices.Concat(query, attribute(unix.IFLA_IFNAME, []byte(name+"\x00")))
+		query = slices.Concat(query, encodeAttr(unix.IFLA_IFNAME, []byte(name+"\x00")))
 	}
-	replies, err := k.execute(request(unix.RTM_GETLINK, 0, query))
+	replies, err := k.roundTrip(newRequest(unix.RTM_GETLINK, 0, query))
 	if err != nil {
 		return link{}, fmt.Errorf("look up the interface: %w", err)
 	}
 	if len(replies) == 0 {
 		return link{}, unix.ENODEV
 	}
-	d, err := attributesOf(replies[0], unix.SizeofIfInfomsg)
+	d, err := newAttrDecoder(replies[0], unix.SizeofIfInfomsg)
 	if err != nil {
 		return link{}, fmt.Errorf("look up the interface: %w", err)
 	}
-	head := replies[0].Data
-	flags := binary.NativeEndian.Uint32(head[8:])
-	usesARP := binary.NativeEndian.Uint16(head[2:]) == unix.ARPHRD_ETHER && flags&unix.IFF_NOARP == 0
-	l := link{index: int(binary.NativeEndian.Uint32(head[4:])), carrier: flags&unix.IFF_LOWER_UP != 0}
+	header := replies[0].Data
+	flags := binary.NativeEndian.Uint32(header[8:])
+	usesARP := binary.NativeEndian.Uint16(header[2:]) == unix.ARPHRD_ETHER && flags&unix.IFF_NOARP == 0
+	l := link{index: int(binary.NativeEndian.Uint32(header[4:])), carrier: flags&unix.IFF_LOWER_UP != 0}
 	for d.Next() {
 		switch {
 		case d.Type() == unix.IFLA_IFNAME:
@@ -147,20 +145,20 @@ func (k *kernel) link(index int, name string) (link, error) {
 		case d.Type() == unix.IFLA_ADDRESS && usesARP:
 			copy(l.mac[:], d.Bytes())
 		case d.Type() == unix.IFLA_STATS64:
-			l.received = binary.NativeEndian.Uint64(d.Bytes()) // rx_packets is the first field
+			l.rxPackets = binary.NativeEndian.Uint64(d.Bytes()) // rx_packets is the first field
 		}
 	}
 	return l, nil
 }
 
-// hostAddress is the part of a request that names ip as a /32 or /128 on an interface.
-func hostAddress(ip netip.Addr, index int) []byte {
-	return slices.Concat([]byte{familyOf(ip), byte(ip.BitLen()), 0, unix.RT_SCOPE_UNIVERSE}, word(index),
-		attribute(unix.IFA_LOCAL, ip.AsSlice()), attribute(unix.IFA_ADDRESS, ip.AsSlice()))
+// encodeHostAddress encodes ip as a /32 or /128 on an interface.
+func encodeHostAddress(ip netip.Addr, index int) []byte {
+	return slices.Concat([]byte{ipFamily(ip), byte(ip.BitLen()), 0, unix.RT_SCOPE_UNIVERSE}, encodeUint32(index),
+		encodeAttr(unix.IFA_LOCAL, ip.AsSlice()), encodeAttr(unix.IFA_ADDRESS, ip.AsSlice()))
 }
 
-// renew adds the addresses or extends their lifetime, in one write. It returns one result for each.
-func (k *kernel) renew(all []*floating, life time.Duration) []error {
+// renewAddresses adds the addresses or extends their lifetime in a single write. It returns one result per address.
+func (k *kernel) renewAddresses(all []*floatingIP, ttl time.Duration) []error {
 	if len(all) == 0 {
 		return nil
 	}
@@ -168,14 +166,14 @@ func (k *kernel) renew(all []*floating, life time.Duration) []error {
 	for _, f := range all {
 		flags := unix.IFA_F_NOPREFIXROUTE
 		if f.IP.Is6() {
-			flags |= unix.IFA_F_NODAD // the election has done that
+			flags |= unix.IFA_F_NODAD // the election has already checked for duplicates
 		}
-		preferred, valid, timestamps := word(0), word(int(life/time.Second)), make([]byte, 8)
-		requests = append(requests, request(unix.RTM_NEWADDR, netlink.Create|netlink.Replace|netlink.Acknowledge,
-			hostAddress(f.IP, f.link.index), attribute(unix.IFA_FLAGS, word(flags)),
-			attribute(unix.IFA_CACHEINFO, slices.Concat(preferred, valid, timestamps))))
+		preferred, valid, timestamps := encodeUint32(0), encodeUint32(int(ttl/time.Second)), make([]byte, 8)
+		requests = append(requests, newRequest(unix.RTM_NEWADDR, netlink.Create|netlink.Replace|netlink.Acknowledge,
+			encodeHostAddress(f.IP, f.link.index), encodeAttr(unix.IFA_FLAGS, encodeUint32(flags)),
+			encodeAttr(unix.IFA_CACHEINFO, slices.Concat(preferred, valid, timestamps))))
 	}
-	err := k.open()
+	err := k.ensureOpen()
 	if err == nil {
 		_, err = k.conn.SendMessages(requests)
 	}
@@ -192,8 +190,8 @@ func (k *kernel) renew(all []*floating, life time.Duration) []error {
 	return results
 }
 
-func (k *kernel) remove(ip netip.Addr, index int) error {
-	_, err := k.execute(request(unix.RTM_DELADDR, netlink.Acknowledge, hostAddress(ip, index)))
+func (k *kernel) removeAddress(ip netip.Addr, index int) error {
+	_, err := k.roundTrip(newRequest(unix.RTM_DELADDR, netlink.Acknowledge, encodeHostAddress(ip, index)))
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV) {
 		return nil
 	}

@@ -14,59 +14,57 @@ import (
 )
 
 const (
-	// leaveLimit is how long a stopping server waits for its addresses to move.
-	leaveLimit = 2 * time.Second
-	// refusalPause keeps a server whose kernel has refused an address from delaying the election again.
-	refusalPause = 30 * time.Second
+	leaveTimeout = 2 * time.Second
+	// rejectBackoff keeps a server whose kernel rejected an address from delaying the next election too.
+	rejectBackoff = 30 * time.Second
 )
 
-// Options are what New needs.
+// Options configures a Manager.
 type Options struct {
 	AppBind string // AppBind is the only address that apps listen on; empty for all.
 	// Privileged returns EPERM if this process may not change addresses.
 	Privileged func() error
-	// Alone reports whether no other server is up. It is called only while this server has an address.
-	Alone func() bool
-	// Taken is told when this server has taken an address. It must not block, and may be nil.
-	Taken  func(address string)
-	Logger hclog.Logger
+	// IsAlone reports whether no other server is up. It is called only while this server has an address.
+	IsAlone func() bool
+	// OnTakeover is called when this server acquires an address. It must not block, and may be nil.
+	OnTakeover func(address string)
+	Logger     hclog.Logger
 }
 
 // Manager holds this server's share of the floating addresses.
 type Manager struct {
-	o                  Options
+	opts               Options
 	log                hclog.Logger
 	leaving, upgrading atomic.Bool
 	reach              atomic.Pointer[Reach] // nil until this server may take addresses
-	view               atomic.Pointer[view]
+	snapshot           atomic.Pointer[snapshot]
 	takeovers, dropped atomic.Uint64
 
-	// Only Run uses the rest.
-	kernel            kernel
-	tag               clusterTag
-	all               []*floating
-	stepped, lastBeat time.Time
-	warmAt            time.Time
-	handicap          handicap // as of this step
+	// The remaining fields are owned by Run.
+	kernel                kernel
+	tag                   clusterTag
+	addrs                 []*floatingIP
+	lastStep, lastRenewal time.Time
+	warmUpEnd             time.Time
+	penalty               penalty // of reach, as of the current election step
 }
 
-// view is the immutable result of a step.
-type view struct {
+// snapshot is the immutable state published after each election step.
+type snapshot struct {
 	addresses []api.LocalAddress
 	held      int
-	outdated  chan struct{} // closed when there is a newer view
+	outdated  chan struct{} // closed when a newer snapshot is published
 }
 
 // New returns a manager that does nothing until Run.
-func New(o Options) *Manager {
-	m := &Manager{o: o, log: o.Logger.Named("address")}
-	m.view.Store(&view{outdated: make(chan struct{})})
+func New(opts Options) *Manager {
+	m := &Manager{opts: opts, log: opts.Logger.Named("address")}
+	m.snapshot.Store(&snapshot{outdated: make(chan struct{})})
 	return m
 }
 
-// Serve lets this server take addresses, and says how well it can serve now. Until the first call the server only keeps
-// what the previous node process held.
-func (m *Manager) Serve(r Reach) { m.reach.Store(&r) }
+// SetReach records how well this server can serve the apps. Until the first call, it keeps inherited addresses but acquires no new ones.
+func (m *Manager) SetReach(r Reach) { m.reach.Store(&r) }
 
 // KeepForSuccessor makes Run leave the addresses in the kernel when it ends, for the next node process.
 func (m *Manager) KeepForSuccessor() { m.upgrading.Store(true) }
@@ -77,32 +75,32 @@ func (m *Manager) Leave() {
 	if m.leaving.Swap(true) {
 		return
 	}
-	limit := time.NewTimer(leaveLimit)
-	defer limit.Stop()
-	for v := m.view.Load(); v.held > 0 && !m.o.Alone(); v = m.view.Load() {
+	timer := time.NewTimer(leaveTimeout)
+	defer timer.Stop()
+	for snap := m.snapshot.Load(); snap.held > 0 && !m.opts.IsAlone(); snap = m.snapshot.Load() {
 		select {
-		case <-v.outdated:
-		case <-limit.C:
+		case <-snap.outdated:
+		case <-timer.C:
 			return
 		}
 	}
 }
 
-// Status returns what this server knows of each address.
-func (m *Manager) Status() []api.LocalAddress { return m.view.Load().addresses }
+// Status returns this server's view of each address.
+func (m *Manager) Status() []api.LocalAddress { return m.snapshot.Load().addresses }
 
 // Held returns the number of addresses on this server.
-func (m *Manager) Held() int { return m.view.Load().held }
+func (m *Manager) Held() int { return m.snapshot.Load().held }
 
 // Takeovers returns how often this process has taken an address.
 func (m *Manager) Takeovers() uint64 { return m.takeovers.Load() }
 
-// Dropped returns the number of packets that could not be sent or found no room.
+// Dropped returns the number of packets lost to send errors, a full socket buffer or a full bidder table.
 func (m *Manager) Dropped() uint64 { return m.dropped.Load() }
 
-// Run follows the configurations until ctx ends. Without addresses it has no timer and no socket.
+// Run holds elections for the configured addresses until ctx ends. Without addresses it uses no timer and no socket.
 func (m *Manager) Run(ctx context.Context, configurations <-chan *spec.Cluster) {
-	defer m.finish()
+	defer m.shutDown()
 	var next <-chan time.Time
 	for {
 		select {
@@ -112,87 +110,87 @@ func (m *Manager) Run(ctx context.Context, configurations <-chan *spec.Cluster) 
 			if !ok {
 				return
 			}
-			m.tag = tagOf(c.ID)
-			m.configure(c.FloatingAddresses())
+			m.tag = newClusterTag(c.ID)
+			m.setAddresses(c.FloatingAddresses())
 			if next != nil {
-				continue // probes keep their distance
+				continue // keep the probes one tick apart
 			}
 		case <-next:
 		}
-		if next = nil; len(m.all) > 0 {
+		if next = nil; len(m.addrs) > 0 {
 			m.step(time.Now())
 			next = time.After(tick)
 		} else {
 			m.kernel.close()
 		}
-		m.publish()
+		m.publishSnapshot()
 	}
 }
 
-func (m *Manager) configure(want []spec.FloatingAddress) {
-	rest := m.all
-	m.all = nil
+func (m *Manager) setAddresses(want []spec.FloatingAddress) {
+	stale := m.addrs
+	m.addrs = nil
 	for _, a := range want {
-		f := &floating{}
-		if i := slices.IndexFunc(rest, func(f *floating) bool { return f.IP == a.IP }); i >= 0 {
-			f = rest[i]
-			rest = slices.Delete(rest, i, i+1)
-			// Adding it again removes the IPv4 route to its former network.
-			f.rerouted = f.rerouted || f.Bits != a.Bits && a.IP.Is4()
+		f := &floatingIP{}
+		if i := slices.IndexFunc(stale, func(f *floatingIP) bool { return f.IP == a.IP }); i >= 0 {
+			f = stale[i]
+			stale = slices.Delete(stale, i, i+1)
+			// The address must be re-added to drop the IPv4 route to its previous network.
+			f.prefixChanged = f.prefixChanged || f.Bits != a.Bits && a.IP.Is4()
 		} else {
-			m.lastBeat = time.Time{}
+			m.lastRenewal = time.Time{}
 		}
 		f.FloatingAddress = a
-		m.all = append(m.all, f)
+		m.addrs = append(m.addrs, f)
 	}
-	for _, f := range rest {
-		m.giveUp(f, "it is no longer configured")
+	for _, f := range stale {
+		m.releaseAddress(f, "it is no longer configured")
 	}
-	detachAll(rest)
+	leaveElections(stale)
 }
 
-// detachAll closes the sockets side by side. The kernel needs about 15 ms for each, and an upgrade waits for them.
-func detachAll(all []*floating) {
-	var closing sync.WaitGroup
+// leaveElections closes the sockets concurrently. Each close takes the kernel about 15 ms, which would delay an upgrade.
+func leaveElections(all []*floatingIP) {
+	var wg sync.WaitGroup
 	for _, f := range all {
-		closing.Go(f.detach)
+		wg.Go(f.leaveElection)
 	}
-	closing.Wait()
+	wg.Wait()
 }
 
-func (m *Manager) finish() {
+func (m *Manager) shutDown() {
 	if m.upgrading.Load() {
-		m.renew(m.owned(), upgradeLifetime)
+		m.renewAddresses(m.ownedAddresses(), upgradeLifetime)
 	} else {
-		for _, f := range m.all {
-			m.giveUp(f, "the node stops")
+		for _, f := range m.addrs {
+			m.releaseAddress(f, "the node stops")
 		}
 	}
-	detachAll(m.all)
-	m.all = nil
+	leaveElections(m.addrs)
+	m.addrs = nil
 	m.kernel.close()
-	m.publish()
+	m.publishSnapshot()
 }
 
-// owned returns the addresses that no other server can have taken since their last renewal.
-func (m *Manager) owned() []*floating {
-	return slices.DeleteFunc(slices.Clone(m.all), func(f *floating) bool {
-		return f.election.role != owner || time.Since(f.election.tenure.renewed) >= lifetime
+// ownedAddresses returns the addresses renewed so recently that no other server can have taken them.
+func (m *Manager) ownedAddresses() []*floatingIP {
+	return slices.DeleteFunc(slices.Clone(m.addrs), func(f *floatingIP) bool {
+		return f.election.role != owner || time.Since(f.election.ownership.renewedAt) >= addrLifetime
 	})
 }
 
-func (m *Manager) publish() {
-	v, now := &view{outdated: make(chan struct{})}, time.Now()
-	for _, f := range m.all {
-		r := f.report(now)
-		// A better server would have taken over by then.
-		if reach := m.reach.Load(); r.Owner && reach != nil && now.Sub(f.election.tenure.handover.worsened) > 2*patience {
+func (m *Manager) publishSnapshot() {
+	snap, now := &snapshot{outdated: make(chan struct{})}, time.Now()
+	for _, f := range m.addrs {
+		r := f.localStatus(now)
+		// Report unserved apps only after a better server has had time to take over.
+		if reach := m.reach.Load(); r.Owner && reach != nil && now.Sub(f.election.ownership.handover.worsenedAt) > 2*yieldDelay {
 			r.Unserved = reach.Names
 		}
-		v.addresses = append(v.addresses, r)
+		snap.addresses = append(snap.addresses, r)
 		if f.election.role == owner {
-			v.held++
+			snap.held++
 		}
 	}
-	close(m.view.Swap(v).outdated)
+	close(m.snapshot.Swap(snap).outdated)
 }

@@ -2,137 +2,140 @@ package address
 
 import "time"
 
-// overlap is how long a leaving owner keeps the address beside its successor, so that responses under way still leave.
-const overlap = 500 * time.Millisecond
+// handoverOverlap is how long a leaving owner keeps the address alongside its successor, so that pending responses can be sent.
+const handoverOverlap = 500 * time.Millisecond
 
-// tenure is the state of an owner.
-type tenure struct {
-	renewed    time.Time
-	sent       kind // the last heartbeat
-	announceAt time.Time
-	announced  int       // announcements since the last reason for one
-	lost       bool      // another owner has precedence
-	succeeded  time.Time // when a leaving owner first heard its successor
-	contested  time.Time // since when another machine answers too
-	handover   handover
+// ownership is the election state of the server that holds a floating address.
+type ownership struct {
+	renewedAt     time.Time
+	lastSent      messageKind // kind of the last heartbeat
+	announceAt    time.Time
+	announcements int       // sent since restartAnnouncing
+	lost          bool      // another owner has precedence
+	replacedAt    time.Time // when a leaving owner first heard from its successor
+	conflictSince time.Time // when another machine began to reply for the address too
+	handover      handover
 }
 
-func (t *tenure) wantsSuccessor() bool { return t.sent == kindLeaving || t.sent == kindYielding }
+func (o *ownership) wantsSuccessor() bool {
+	return o.lastSent == kindLeaving || o.lastSent == kindYielding
+}
 
-// announcementGap is the time after the n-th announcement. They never end: a switch forgets a silent port sooner than
-// a router forgets an ARP entry.
+// announcementGap returns the delay after the n-th announcement (gratuitous ARP or neighbour advertisement). Announcements never stop,
+// because a switch forgets a silent port sooner than a router forgets an ARP entry.
 func announcementGap(n int) time.Duration {
 	const ms = time.Millisecond
 	gaps := [...]time.Duration{100 * ms, 400 * ms, 500 * ms, 4 * time.Second, 30 * time.Second}
 	return gaps[min(n, len(gaps)-1)]
 }
 
-func (t *tenure) announceAgain() { t.announceAt, t.announced = time.Time{}, 0 }
+func (o *ownership) restartAnnouncing() { o.announceAt, o.announcements = time.Time{}, 0 }
 
-func (e *election) take(f facts) actions {
-	*e = election{self: e.self, role: owner, tenure: tenure{renewed: f.now}}
-	f.beat = true
-	return e.stepAsOwner(f)
+func (e *election) takeOwnership(in stepInput) actions {
+	*e = election{self: e.self, role: owner, ownership: ownership{renewedAt: in.now}}
+	in.renewDue = true
+	return e.stepAsOwner(in)
 }
 
-func (e *election) release(reason string, now time.Time) actions {
-	*e = election{self: e.self, heartbeat: e.heartbeat, answer: e.heartbeat, waitUntil: now.Add(tick)}
-	return actions{remove: reason, send: []kind{kindReleased}}
+func (e *election) releaseOwnership(reason string, now time.Time) actions {
+	*e = election{self: e.self, heartbeat: e.heartbeat, reply: e.heartbeat, waitUntil: now.Add(tick)}
+	return actions{removeReason: reason, send: []messageKind{kindReleased}}
 }
 
-func (e *election) hearAsOwner(m message, now time.Time) {
-	t := &e.tenure
+func (e *election) handleAsOwner(m message, now time.Time) {
+	o := &e.ownership
 	switch m.kind {
 	case kindOwner, kindIsolated:
 		e.heartbeat = sighting{m.from, now}
 		switch {
-		case t.wantsSuccessor():
-			if t.succeeded.IsZero() {
-				t.succeeded = now
+		case o.wantsSuccessor():
+			if o.replacedAt.IsZero() {
+				o.replacedAt = now
 			}
-		case m.kind == t.sent && m.from.less(e.self), m.kind == kindOwner && t.sent == kindIsolated:
-			t.lost = true
+		// Of two owners, a recently isolated one loses. Otherwise the lower MAC wins.
+		case m.kind == o.lastSent && m.from.less(e.self), m.kind == kindOwner && o.lastSent == kindIsolated:
+			o.lost = true
 		default:
-			t.announceAgain()
+			o.restartAnnouncing()
 		}
 	case kindOffer:
-		t.handover.hearOffer(m.handicap, now)
-	case kindReleased: // until now the sender's kernel has answered clients
-		t.announceAgain()
-	case kindAnswer:
-		e.answer = sighting{m.from, now}
-		if t.contested.IsZero() {
-			t.contested = now
+		o.handover.recordOffer(m.penalty, now)
+	case kindReleased: // clients may have cached the sender's MAC
+		o.restartAnnouncing()
+	case kindReply:
+		e.reply = sighting{m.from, now}
+		if o.conflictSince.IsZero() {
+			o.conflictSince = now
 		}
 	}
 }
 
-func (e *election) stepAsOwner(f facts) actions {
-	t := &e.tenure
-	t.handover.noteOwn(f.handicap, f.now)
-	expired := f.now.Sub(t.renewed) >= lifetime
+func (e *election) stepAsOwner(in stepInput) actions {
+	o := &e.ownership
+	o.handover.setOwnPenalty(in.penalty, in.now)
+	expired := in.now.Sub(o.renewedAt) >= addrLifetime
 	switch {
-	case t.lost:
-		return e.release("another server has it too", f.now)
-	case !t.succeeded.IsZero() && f.now.Sub(t.succeeded) >= overlap:
-		return e.release("another server has taken over", f.now)
-	case !t.succeeded.IsZero():
+	case o.lost:
+		return e.releaseOwnership("another server has it too", in.now)
+	case !o.replacedAt.IsZero() && in.now.Sub(o.replacedAt) >= handoverOverlap:
+		return e.releaseOwnership("another server has taken over", in.now)
+	case !o.replacedAt.IsZero():
 		return actions{}
-	case expired && !f.carrier:
-		return e.release("the interface has no carrier", f.now)
-	case expired && !f.present:
-		return e.release("it expired while this process did not run", f.now)
-	case !f.carrier:
-		t.announceAgain()
+	case expired && !in.carrier:
+		return e.releaseOwnership("the interface has no carrier", in.now)
+	case expired && !in.present:
+		return e.releaseOwnership("it expired while this process did not run", in.now)
+	case !in.carrier:
+		o.restartAnnouncing()
 		return actions{}
 	}
-	if !t.contested.IsZero() && !e.answer.within(fresh, f.now) { // clients may still send to the other machine
-		t.contested = time.Time{}
-		t.announceAgain()
+	if !o.conflictSince.IsZero() && !e.reply.isWithin(messageTTL, in.now) { // clients may still send to the other machine
+		o.conflictSince = time.Time{}
+		o.restartAnnouncing()
 	}
 	var a actions
-	if f.beat {
-		if !f.present || t.sent == kindIsolated && !f.isolated {
-			t.announceAgain()
+	if in.renewDue {
+		if !in.present || o.lastSent == kindIsolated && !in.isolated {
+			o.restartAnnouncing()
 		}
-		t.renewed, t.sent = f.now, t.heartbeatKind(f)
-		a = actions{renew: true, send: []kind{t.sent}}
-		if f.handicap > 0 && !t.wantsSuccessor() {
-			a.send = append(a.send, kindHindered)
+		o.renewedAt, o.lastSent = in.now, o.heartbeatKind(in)
+		a = actions{renew: true, send: []messageKind{o.lastSent}}
+		if in.penalty > 0 && !o.wantsSuccessor() {
+			a.send = append(a.send, kindDegraded)
 		}
 	}
-	if !f.leaving && !t.wantsSuccessor() && !f.now.Before(t.announceAt) {
-		t.announceAt = f.now.Add(announcementGap(t.announced))
-		t.announced++
-		a.send = append(a.send, kindAnswer)
+	if !in.leaving && !o.wantsSuccessor() && !in.now.Before(o.announceAt) {
+		o.announceAt = in.now.Add(announcementGap(o.announcements))
+		o.announcements++
+		a.send = append(a.send, kindReply)
 	}
 	return a
 }
 
-func (t *tenure) heartbeatKind(f facts) kind {
+func (o *ownership) heartbeatKind(in stepInput) messageKind {
 	switch {
-	case f.leaving:
+	case in.leaving:
 		return kindLeaving
-	case f.warm && t.handover.due(f.now):
+	case in.warmedUp && o.handover.shouldYield(in.now):
 		return kindYielding
-	case f.isolated:
+	case in.isolated:
 		return kindIsolated
 	}
 	return kindOwner
 }
 
-// reception follows an interface's count of received packets, to notice a cut that leaves the carrier up.
-type reception struct {
-	counts        [6]uint64 // at the last renewals, oldest first: less time than a second owner needs to arise
+// rxMonitor watches an interface's received-packet counter to detect an outage that leaves the carrier up.
+type rxMonitor struct {
+	counts        [6]uint64 // one per renewal, oldest first; spans less time than electing a second owner takes
 	isolatedUntil time.Time
 }
 
-// chatter is the number of packets that a switch may send by itself in that time (STP, LLDP).
-const chatter = 4
+// maxIdlePackets is how many packets of its own (STP, LLDP) a switch may send within the window of rxMonitor.
+const maxIdlePackets = 4
 
-func (r *reception) note(packets uint64, now time.Time) {
-	if packets-r.counts[0] <= chatter {
-		r.isolatedUntil = now.Add(time.Second) // the two owners meet within this time after the repair
+func (r *rxMonitor) addSample(packets uint64, now time.Time) {
+	if packets-r.counts[0] <= maxIdlePackets {
+		r.isolatedUntil = now.Add(time.Second) // long enough for two owners to detect each other after the outage
 	}
 	r.counts = [6]uint64(append(r.counts[1:], packets))
 }

@@ -22,39 +22,38 @@ func (m mac) String() string {
 
 func (m mac) less(other mac) bool { return bytes.Compare(m[:], other[:]) < 0 }
 
-// kind is the meaning of a packet. The values are sent between servers and must not change.
-type kind byte
+// messageKind is the type of an election message. The values are part of the wire format and must not change.
+type messageKind byte
 
 const (
-	kindAnswer   kind = iota // plain ARP or NDP: the sender has the address. Sent, it is an announcement.
-	kindBid                  // the sender could take the address
-	kindClaim                // the sender is about to take it
-	kindOwner                // heartbeat
-	kindIsolated             // heartbeat of an owner that was cut off until a moment ago
-	kindLeaving              // heartbeat of an owner that wants a successor
-	kindReleased             // the sender has removed the address
-	// The further kinds carry the sender's handicap. Releases that do not know them ignore them.
-	kindHindered // follows the heartbeat of an owner that has a handicap
+	kindReply    messageKind = iota // plain ARP or NDP: the sender has the address; also sent as an announcement
+	kindBid                         // the sender could take the address
+	kindClaim                       // the sender is about to take it
+	kindOwner                       // heartbeat
+	kindIsolated                    // heartbeat of an owner that was cut off until a moment ago
+	kindLeaving                     // heartbeat of an owner that wants a successor
+	kindReleased                    // the sender has removed the address
+	// The kinds below carry the sender's penalty, which grows with the apps that it cannot serve. Older versions ignore them.
+	kindDegraded // follows the heartbeat of an owner that has a penalty
 	kindOffer    // the sender could take the address
-	kindYielding // heartbeat of an owner that wants a successor with a lower handicap
+	kindYielding // heartbeat of an owner that wants a successor with a lower penalty
 )
 
-// message is a received packet about one floating address.
 type message struct {
-	kind     kind
-	from     mac
-	handicap handicap
+	kind    messageKind
+	from    mac
+	penalty penalty
 }
 
-// clusterTag marks the probes of one cluster. To a cluster, the servers of another one are foreign machines.
+// clusterTag marks the probes of one cluster. Servers of other clusters are treated like any unrelated machine.
 type clusterTag [5]byte
 
-// shortTag is the part of the tag that remains in a message with a handicap.
+// shortTag is the number of tag bytes left in a message that carries a penalty.
 const shortTag = 3
 
-func tagOf(cluster string) clusterTag {
+func newClusterTag(cluster string) clusterTag {
 	sum := sha256.Sum256([]byte(cluster))
-	sum[0] = 0x02 // in ARP the tag stands for a MAC: make it a locally administered unicast one
+	sum[0] = 0x02 // ARP carries the tag in a MAC field, so make it a locally administered unicast MAC
 	return clusterTag(sum[:])
 }
 
@@ -94,29 +93,29 @@ const (
 type codec struct {
 	ip     netip.Addr
 	self   mac
-	source netip.Addr // the interface's own IPv6 address, which receives the answers
+	source netip.Addr // the interface's own IPv6 address, which receives the replies
 	tag    clusterTag
 }
 
-func (c codec) encode(k kind, h handicap) []byte {
-	ip, mark := c.ip.AsSlice(), append(c.tag[:], byte(k))
-	if k >= kindHindered {
-		binary.BigEndian.PutUint16(mark[shortTag:], uint16(h))
+// encodePacket builds a message. The payload (tag and kind) goes where kernels ignore it: ARP's target MAC or NDP's nonce.
+func (c codec) encodePacket(k messageKind, p penalty) []byte {
+	ip, payload := c.ip.AsSlice(), append(c.tag[:], byte(k))
+	if k >= kindDegraded {
+		binary.BigEndian.PutUint16(payload[shortTag:], uint16(p))
 	}
 	switch {
-	case c.ip.Is4() && k == kindAnswer:
+	case c.ip.Is4() && k == kindReply:
 		return slices.Concat([]byte(arpPrefix), []byte{arpRequest}, c.self[:], ip, make([]byte, len(mac{})), ip)
 	case c.ip.Is4():
-		return slices.Concat([]byte(arpPrefix), []byte{arpRequest}, c.self[:], make([]byte, net.IPv4len), mark, ip)
-	case k == kindAnswer:
-		return c.ndp(ndpAdvertisement, flagOverride, slices.Concat([]byte{optionTargetMAC, 1}, c.self[:]))
+		return slices.Concat([]byte(arpPrefix), []byte{arpRequest}, c.self[:], make([]byte, net.IPv4len), payload, ip)
+	case k == kindReply:
+		return c.encodeNDP(ndpAdvertisement, flagOverride, slices.Concat([]byte{optionTargetMAC, 1}, c.self[:]))
 	}
-	return c.ndp(ndpSolicitation, 0, slices.Concat([]byte{optionSourceMAC, 1}, c.self[:], []byte{optionNonce, 1}, mark))
+	return c.encodeNDP(ndpSolicitation, 0, slices.Concat([]byte{optionSourceMAC, 1}, c.self[:], []byte{optionNonce, 1}, payload))
 }
 
-// ndp builds a packet to all nodes. A switch that snoops multicast would deliver the solicited-node group to the
-// owner only.
-func (c codec) ndp(icmpType, flags byte, options []byte) []byte {
+// encodeNDP builds a packet for the all-nodes group. With multicast snooping, the solicited-node group would reach only the owner.
+func (c codec) encodeNDP(icmpType, flags byte, options []byte) []byte {
 	length := byte(ndpOptions - ndpType + len(options))
 	source, to := c.source.As16(), netip.IPv6LinkLocalAllNodes().As16()
 	b := slices.Concat([]byte{0x60, 0, 0, 0, 0, length, protocolICMPv6, ndpHopLimit}, source[:], to[:],
@@ -132,8 +131,8 @@ func (c codec) ndp(icmpType, flags byte, options []byte) []byte {
 	return b
 }
 
-// decode reads a packet from the given Ethernet source. It reports false if the packet says nothing about the owner.
-func (c codec) decode(b []byte, from mac) (message, bool) {
+// decodePacket parses a packet from the given Ethernet source. It returns false if the packet is irrelevant to the election.
+func (c codec) decodePacket(b []byte, from mac) (message, bool) {
 	if c.ip.Is4() {
 		return c.decodeARP(b)
 	}
@@ -142,13 +141,13 @@ func (c codec) decode(b []byte, from mac) (message, bool) {
 		return message{}, false
 	}
 	if b[ndpType] == ndpAdvertisement {
-		return message{kind: kindAnswer, from: from}, true
+		return message{kind: kindReply, from: from}, true
 	}
 	const nonce = ndpOptions + optionSize
 	if b[ndpType] != ndpSolicitation || len(b) < nonce+optionSize || b[nonce] != optionNonce {
 		return message{}, false
 	}
-	return c.decodeMark(b[nonce+2:], from)
+	return c.decodePayload(b[nonce+2:], from)
 }
 
 func (c codec) decodeARP(b []byte) (message, bool) {
@@ -157,17 +156,17 @@ func (c codec) decodeARP(b []byte) (message, bool) {
 	}
 	switch from := mac(b[arpSenderMAC:]); c.ip {
 	case netip.AddrFrom4([4]byte(b[arpSenderIP:])):
-		return message{kind: kindAnswer, from: from}, true
+		return message{kind: kindReply, from: from}, true
 	case netip.AddrFrom4([4]byte(b[arpTargetIP:])):
-		return c.decodeMark(b[arpTargetMAC:], from)
+		return c.decodePayload(b[arpTargetMAC:], from)
 	}
 	return message{}, false
 }
 
-func (c codec) decodeMark(b []byte, from mac) (message, bool) {
-	k := kind(b[len(c.tag)])
-	if k >= kindHindered {
-		return message{k, from, handicap(binary.BigEndian.Uint16(b[shortTag:]))}, bytes.HasPrefix(b, c.tag[:shortTag]) && k <= kindYielding
+func (c codec) decodePayload(b []byte, from mac) (message, bool) {
+	k := messageKind(b[len(c.tag)])
+	if k >= kindDegraded {
+		return message{k, from, penalty(binary.BigEndian.Uint16(b[shortTag:]))}, bytes.HasPrefix(b, c.tag[:shortTag]) && k <= kindYielding
 	}
 	return message{kind: k, from: from}, clusterTag(b) == c.tag && k >= kindBid
 }

@@ -22,12 +22,12 @@ const (
 	// Once the address has moved, open connections receive nothing more. Without a reset, idle clients would not reconnect, and workers
 	// would wait for them for the whole drain time.
 	openStates = ^(1<<unix.BPF_TCP_LISTEN | 1<<unix.BPF_TCP_TIME_WAIT | 1<<unix.BPF_TCP_CLOSE) & 0xfff
-	// If the address returns within a minute, the remains of a closed connection swallow the packets of a newer one from the same port.
-	// Its client would get no reset, and hang.
+	// If the address returns within a minute, a TIME_WAIT socket would swallow the packets of a newer connection from the same port. That
+	// client would hang instead of getting a reset.
 	closedStates = 1 << unix.BPF_TCP_TIME_WAIT
 )
 
-// resetConnections aborts the TCP connections to a local address that are in some states, as many as it can until the deadline.
+// resetConnections aborts the TCP connections to the local address ip whose state is in stateSet. It gives up at the deadline.
 func resetConnections(ip netip.Addr, stateSet int, deadline time.Time) error {
 	conn, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
 	if err != nil {
@@ -37,10 +37,10 @@ func resetConnections(ip netip.Addr, stateSet int, deadline time.Time) error {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return err
 	}
-	states := word(stateSet)
+	states := encodeUint32(stateSet)
 	for family, size := range map[byte]int{unix.AF_INET: 4, unix.AF_INET6: 16} { // IPv6 sockets accept IPv4 too
-		head := []byte{family, unix.IPPROTO_TCP, 0, 0}
-		sockets, err := conn.Execute(request(unix.SOCK_DIAG_BY_FAMILY, netlink.Dump, head, states, make([]byte, diagIDSize)))
+		header := []byte{family, unix.IPPROTO_TCP, 0, 0}
+		sockets, err := conn.Execute(newRequest(unix.SOCK_DIAG_BY_FAMILY, netlink.Dump, header, states, make([]byte, diagIDSize)))
 		if err != nil {
 			return fmt.Errorf("list the connections: %w", err)
 		}
@@ -51,8 +51,8 @@ func resetConnections(ip netip.Addr, stateSet int, deadline time.Time) error {
 			if local, _ := netip.AddrFromSlice(s.Data[diagSource:][:size]); local.Unmap() != ip {
 				continue
 			}
-			_, err := conn.Execute(request(unix.SOCK_DESTROY, netlink.Acknowledge, head, states, s.Data[diagID:][:diagIDSize]))
-			if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ESTALE) { // it may have ended
+			_, err := conn.Execute(newRequest(unix.SOCK_DESTROY, netlink.Acknowledge, header, states, s.Data[diagID:][:diagIDSize]))
+			if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ESTALE) { // the connection may be gone already
 				return fmt.Errorf("reset a connection: %w", err)
 			}
 		}

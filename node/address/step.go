@@ -6,64 +6,63 @@ import (
 	"time"
 )
 
-// unfit returns why this server can hold no address at all. Such a server must not bid: it would delay the others.
-func (m *Manager) unfit() error {
-	if ip, _ := netip.ParseAddr(m.o.AppBind); m.o.AppBind != "" && !ip.IsUnspecified() {
-		return obstacle{"apps listen only on the address of -app-bind", "start the node without -app-bind"}
+// checkEligible fails if this server cannot hold any floating address. It must then stay out of elections, which it would only delay.
+func (m *Manager) checkEligible() error {
+	if ip, _ := netip.ParseAddr(m.opts.AppBind); m.opts.AppBind != "" && !ip.IsUnspecified() {
+		return fixableError{"apps listen only on the address of -app-bind", "start the node without -app-bind"}
 	}
-	return m.o.Privileged()
+	return m.opts.Privileged()
 }
 
-// inspect reads the state of the interfaces from the kernel.
-func (m *Manager) inspect(now time.Time) {
-	var all []assigned
-	common := m.unfit()
-	if common == nil {
-		all, common = m.kernel.addresses()
+func (m *Manager) refreshInterfaces(now time.Time) {
+	var all []ifaceAddr
+	serverErr := m.checkEligible()
+	if serverErr == nil {
+		all, serverErr = m.kernel.listAddresses()
 	}
-	for _, f := range m.all {
+	for _, f := range m.addrs {
 		if now.Before(f.retryAt) {
 			continue
 		}
-		l, err := link{}, common
+		l, err := link{}, serverErr
 		if err == nil {
-			l, err = f.locate(&m.kernel, all)
+			l, err = f.findLink(&m.kernel, all)
 		}
 		if err == nil {
-			err = f.attach(l, all, m.tag)
+			err = f.ensureSocket(l, all, m.tag)
 		}
 		if m.setProblem(f, err); err == nil {
-			f.reception.note(l.received, now)
-			m.dropped.Add(f.socket.dropped())
+			f.rx.addSample(l.rxPackets, now)
+			m.dropped.Add(f.socket.readDropCount())
 		}
 	}
 }
 
-func (m *Manager) setProblem(f *floating, err error) {
+func (m *Manager) setProblem(f *floatingIP, err error) {
 	if err != nil {
 		if f.problem == nil || f.problem.Error() != err.Error() {
 			m.log.Warn("this server cannot hold a floating address", "addr", f.IP, "err", err)
 		}
-		f.detach()
+		f.leaveElection()
 	}
 	f.problem = err
 }
 
-// listen passes the queued packets to the elections, and returns the addresses for which this server takes part.
-func (m *Manager) listen(now time.Time) (active []*floating, elections []*election) {
-	paused := now.Sub(m.stepped) > fresh
-	m.stepped = now
-	for _, f := range m.all {
+// dispatchMessages feeds queued packets to the elections and returns the active ones. Packets queued during a process pause are dropped.
+func (m *Manager) dispatchMessages(now time.Time) (active []*floatingIP, elections []*election) {
+	paused := now.Sub(m.lastStep) > messageTTL
+	m.lastStep = now
+	for _, f := range m.addrs {
 		if f.socket == nil {
 			continue
 		}
-		messages := f.socket.receive(f.election.role == owner)
+		messages := f.socket.readMessages(f.election.role == owner)
 		if paused {
 			messages = nil
-			f.election.restart()
+			f.election.resetProbes()
 		}
-		for _, heard := range messages {
-			if !f.election.hear(heard, now) {
+		for _, msg := range messages {
+			if !f.election.handleMessage(msg, now) {
 				m.dropped.Add(1)
 			}
 		}
@@ -72,58 +71,59 @@ func (m *Manager) listen(now time.Time) (active []*floating, elections []*electi
 	return active, elections
 }
 
+// step advances the owner election of every floating address by one tick and applies the results.
 func (m *Manager) step(now time.Time) {
-	beat := now.Sub(m.lastBeat) >= interval
-	if beat {
-		m.lastBeat = now
-		m.inspect(now)
+	renewDue := now.Sub(m.lastRenewal) >= renewInterval
+	if renewDue {
+		m.lastRenewal = now
+		m.refreshInterfaces(now)
 	}
-	active, elections := m.listen(now)
+	active, elections := m.dispatchMessages(now)
 	reach := m.reach.Load()
-	if reach == nil || m.warmAt.IsZero() {
-		m.warmAt = now.Add(warmUp)
+	if reach == nil || m.warmUpEnd.IsZero() {
+		m.warmUpEnd = now.Add(warmUp)
 	}
 	if reach != nil {
-		m.handicap = reach.handicap()
+		m.penalty = reach.toPenalty()
 	}
-	preferred := spread(elections, m.handicap, now)
-	decided := make([]actions, len(active))
-	safeUntil := make([]time.Time, len(active)) // no other server can take the address before
-	var due []*floating
+	preferred := spreadAddresses(elections, m.penalty, now)
+	results := make([]actions, len(active))
+	safeUntil := make([]time.Time, len(active)) // no other server can take the address before this time
+	var due []*floatingIP
 	for i, f := range active {
-		before, sent := f.election.role, f.election.tenure.sent
-		safeUntil[i] = now.Add(max(fresh, f.election.tenure.renewed.Add(silence).Sub(now)))
-		decided[i] = f.election.step(facts{now: now, beat: beat, present: f.present, carrier: f.link.carrier,
-			isolated: now.Before(f.reception.isolatedUntil), eligible: reach != nil, leaving: m.leaving.Load(),
-			preferred: preferred[i], warm: now.After(m.warmAt), handicap: m.handicap})
-		if sent != kindYielding && f.election.tenure.sent == kindYielding {
+		prevRole, prevSent := f.election.role, f.election.ownership.lastSent
+		safeUntil[i] = now.Add(max(messageTTL, f.election.ownership.renewedAt.Add(heartbeatTimeout).Sub(now)))
+		results[i] = f.election.step(stepInput{now: now, renewDue: renewDue, present: f.present, carrier: f.link.carrier,
+			isolated: now.Before(f.rx.isolatedUntil), eligible: reach != nil, leaving: m.leaving.Load(),
+			preferred: preferred[i], warmedUp: now.After(m.warmUpEnd), penalty: m.penalty})
+		if prevSent != kindYielding && f.election.ownership.lastSent == kindYielding {
 			m.log.Warn("handing a floating address to a server that can serve more", "addr", f.IP, "count", reach.Unserved)
 		}
-		if decided[i].renew {
+		if results[i].renew {
 			due = append(due, f)
-			m.logRenewal(f, before)
+			m.logRenewal(f, prevRole)
 		}
 	}
-	m.renew(due, lifetime)
+	m.renewAddresses(due, addrLifetime)
 	renewed := time.Now()
 	for i, f := range active {
 		switch {
-		case f.socket == nil: // the kernel has refused the address
-		case decided[i].renew && renewed.After(safeUntil[i]):
-			m.giveUp(f, "this process was paused while it renewed the address")
+		case f.socket == nil: // the kernel rejected the address
+		case results[i].renew && renewed.After(safeUntil[i]):
+			m.releaseAddress(f, "this process was paused while it renewed the address")
 		default:
-			m.carryOut(f, decided[i])
+			m.applyActions(f, results[i])
 		}
 	}
 }
 
-func (m *Manager) logRenewal(f *floating, before role) {
+func (m *Manager) logRenewal(f *floatingIP, prevRole role) {
 	switch {
-	case before != owner && f.present:
+	case prevRole != owner && f.present:
 		m.log.Info("floating address kept", "addr", f.IP)
-	case before != owner:
-		if m.takeovers.Add(1); m.o.Taken != nil {
-			m.o.Taken(f.IP.String())
+	case prevRole != owner:
+		if m.takeovers.Add(1); m.opts.OnTakeover != nil {
+			m.opts.OnTakeover(f.IP.String())
 		}
 		m.log.Info("floating address taken", "addr", f.IP)
 	case !f.present:
@@ -131,52 +131,52 @@ func (m *Manager) logRenewal(f *floating, before role) {
 	}
 }
 
-func (m *Manager) renew(due []*floating, life time.Duration) {
+func (m *Manager) renewAddresses(due []*floatingIP, ttl time.Duration) {
 	for _, f := range due {
-		if f.ahead || f.rerouted && f.present { // added again, it is the last in the kernel's list
-			f.ahead, f.rerouted = false, false
-			if err := m.kernel.remove(f.IP, f.link.index); err != nil {
+		if f.listedFirst || f.prefixChanged && f.present { // re-adding moves the address to the end of the kernel's list
+			f.listedFirst, f.prefixChanged = false, false
+			if err := m.kernel.removeAddress(f.IP, f.link.index); err != nil {
 				m.log.Warn("a floating address may be the source of outgoing connections", "addr", f.IP, "err", err)
 			}
 		}
 	}
-	for i, err := range m.kernel.renew(due, life) {
+	for i, err := range m.kernel.renewAddresses(due, ttl) {
 		f := due[i]
-		if err == nil && f.outside && f.Bits > 0 && f.Bits < f.IP.BitLen() {
-			// The address may serve through another route. If not, the next inspection notices, and status warns.
-			_ = m.kernel.renewRoute(netip.PrefixFrom(f.IP, f.Bits), f.link.index, life)
+		if err == nil && f.offSubnet && f.Bits > 0 && f.Bits < f.IP.BitLen() {
+			// Another route may work. If not, refreshInterfaces notices and status shows a warning.
+			_ = m.kernel.renewRoute(netip.PrefixFrom(f.IP, f.Bits), f.link.index, ttl)
 		}
 		if err != nil {
-			f.retryAt = time.Now().Add(refusalPause)
+			f.retryAt = time.Now().Add(rejectBackoff)
 			m.setProblem(f, fmt.Errorf("add it to %s: %w", f.link.name, err))
 		}
 	}
 }
 
-func (m *Manager) giveUp(f *floating, reason string) {
+func (m *Manager) releaseAddress(f *floatingIP, reason string) {
 	if f.election.role == owner {
-		m.carryOut(f, f.election.release(reason, time.Now()))
+		m.applyActions(f, f.election.releaseOwnership(reason, time.Now()))
 	}
 }
 
-func (m *Manager) carryOut(f *floating, a actions) {
-	if a.remove != "" {
-		// The resets leave while the address is still here. The deadline protects the renewal of other addresses.
-		if err := resetConnections(f.IP, openStates, m.stepped.Add(fresh)); err != nil {
+func (m *Manager) applyActions(f *floatingIP, a actions) {
+	if a.removeReason != "" {
+		// Send the resets while the address is still assigned. The deadline keeps other addresses from missing their renewal.
+		if err := resetConnections(f.IP, openStates, m.lastStep.Add(messageTTL)); err != nil {
 			m.log.Warn("connections to a floating address are left to time out", "addr", f.IP, "err", err)
 		}
-		if err := m.kernel.remove(f.IP, f.link.index); err != nil {
+		if err := m.kernel.removeAddress(f.IP, f.link.index); err != nil {
 			m.log.Warn("cannot remove a floating address", "addr", f.IP, "err", err)
 		}
-		if err := resetConnections(f.IP, closedStates, m.stepped.Add(interval)); err != nil { // Linux can do it from 6.0 on
+		if err := resetConnections(f.IP, closedStates, m.lastStep.Add(renewInterval)); err != nil { // needs Linux 6.0
 			m.log.Debug("closed connections to a floating address are left to time out", "addr", f.IP, "err", err)
 		}
-		m.log.Info("floating address released", "addr", f.IP, "reason", a.remove)
+		m.log.Info("floating address released", "addr", f.IP, "reason", a.removeReason)
 	}
 	for _, k := range a.send {
-		if f.socket.send(k, m.handicap) != nil {
+		if f.socket.send(k, m.penalty) != nil {
 			m.dropped.Add(1)
-			f.election.restart() // a probe that was not sent proves nothing
+			f.election.resetProbes() // a probe that was not sent proves nothing
 		}
 	}
 }

@@ -11,38 +11,37 @@ import (
 	"meshnode/store/spec"
 )
 
-// Summarize combines the reports of the servers, by name, into the state of each address and warnings about it.
+// Summarize combines the servers' reports, keyed by server name, into a status and warnings for each floating address.
 func Summarize(want []spec.FloatingAddress, servers map[string]api.LocalStatus) ([]api.AddressStatus, []api.Warning) {
 	var states []api.AddressStatus
 	var warnings []api.Warning
 	for _, a := range want {
-		s := summary{status: api.AddressStatus{Address: a.IP.String(), State: api.AddressVacant}, unable: map[obstacle][]string{}}
+		s := addrSummary{status: api.AddressStatus{Address: a.IP.String(), State: api.AddressVacant}, problems: map[fixableError][]string{}}
 		for _, node := range slices.Sorted(maps.Keys(servers)) {
 			if !servers[node].Member.Temporary {
 				s.add(node, servers[node].Addresses)
 			}
 		}
-		states, warnings = append(states, s.status), append(warnings, s.warnings()...)
+		states, warnings = append(states, s.status), append(warnings, s.buildWarnings()...)
 	}
 	return states, warnings
 }
 
-// summary collects the reports about one address.
-type summary struct {
-	status api.AddressStatus
-	owners []string
-	unable map[obstacle][]string
-	owner  api.LocalAddress
+type addrSummary struct {
+	status   api.AddressStatus
+	owners   []string
+	problems map[fixableError][]string // names of the affected servers
+	owner    api.LocalAddress
 }
 
-func (s *summary) add(node string, reports []api.LocalAddress) {
+func (s *addrSummary) add(node string, reports []api.LocalAddress) {
 	r := api.LocalAddress{Problem: "the setting is not known there", Remedy: "if this lasts, upgrade meshnode there"}
 	if i := slices.IndexFunc(reports, func(r api.LocalAddress) bool { return r.Address == s.status.Address }); i >= 0 {
 		r = reports[i]
 	}
 	if r.Problem != "" {
-		o := obstacle{r.Problem, r.Remedy}
-		s.unable[o] = append(s.unable[o], node)
+		e := fixableError{r.Problem, r.Remedy}
+		s.problems[e] = append(s.problems[e], node)
 	}
 	switch {
 	case r.Owner:
@@ -56,13 +55,13 @@ func (s *summary) add(node string, reports []api.LocalAddress) {
 	}
 }
 
-func (s *summary) warnings() []api.Warning {
+func (s *addrSummary) buildWarnings() []api.Warning {
 	var out []api.Warning
 	warn := func(kind findings.Kind, args ...any) {
 		out = append(out, kind.New(findings.Subject(s.status.Address), args...))
 	}
-	for o, nodes := range s.unable {
-		warn(findings.AddressCannotMove, strings.Join(nodes, ", "), o.what, o.remedy)
+	for e, nodes := range s.problems {
+		warn(findings.AddressCannotMove, strings.Join(nodes, ", "), e.problem, e.remedy)
 	}
 	if s.owner.Unrouted {
 		warn(findings.AddressUnrouted, s.status.Node, s.owner.Interface)
@@ -72,10 +71,10 @@ func (s *summary) warnings() []api.Warning {
 	}
 	switch {
 	case len(s.owners) > 1:
-		warn(findings.AddressTwice, strings.Join(s.owners, ", "))
+		warn(findings.AddressDuplicate, strings.Join(s.owners, ", "))
 	case s.owner.Holder != "":
 		warn(findings.AddressShared, s.owners[0], s.owner.Holder)
-	case len(s.unable[configuredByOther()]) > 0: // that warning names the machine
+	case len(s.problems[errConfiguredByOther()]) > 0: // already covered by a warning that names the server
 	case s.status.State == api.AddressForeign:
 		warn(findings.AddressForeign, s.status.MAC)
 	}

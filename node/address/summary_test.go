@@ -13,7 +13,7 @@ func TestSummarize(t *testing.T) {
 	const ip = "10.0.0.100"
 	for want, reports := range map[string][]api.LocalAddress{
 		"vacant": {{}},
-		"owned":  {{Holder: "m"}}, // by a server that is cut off from this one
+		"owned":  {{Holder: "m"}}, // the owner is cut off from this server
 		"owned; the address " + ip + " is on several servers: h0, h1":      {{Owner: true}, {Owner: true}},
 		"owned; the address " + ip + " is on h0 and also on the machine m": {{Owner: true, Holder: "m", Foreign: true}},
 		"foreign; the address " + ip + " is held by the foreign machine m": {{}, {Holder: "m", Foreign: true}},

@@ -138,7 +138,7 @@ func TestEveryChangeIsRecorded(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", c.want.What, d)
 		}
 	}
-	if _, err := Ask(ctx, client, OpTend, Order{What: OrderSignal, App: "api", Signal: "SIGHUP"}, OrderSignal); err != nil {
+	if _, err := Ask(ctx, client, OpSendOrder, Order{What: OrderSignal, App: "api", Signal: "SIGHUP"}, OrderSignal); err != nil {
 		t.Error(err)
 	}
 	if e := k.newest(t); e.What != OrderSignal || e.App != "api" || e.Args["signal"] != "SIGHUP" || e.Index != 0 {
@@ -189,7 +189,7 @@ func TestWhatFailsIsRecordedToo(t *testing.T) {
 	}
 	before := len(k.all())
 	raw(t, path, "POST", "/v1/nothing", "")
-	if _, err := Ask(t.Context(), client, OpKept, KeptRequest{Values: map[string]string{"TOKEN": "s3cret"}}, "api"); err != nil {
+	if _, err := Ask(t.Context(), client, OpMatchSecrets, KeptRequest{Values: map[string]string{"TOKEN": "s3cret"}}, "api"); err != nil {
 		t.Error(err)
 	}
 	if _, err := Ask(t.Context(), client, OpStatus, None{}); err != nil {

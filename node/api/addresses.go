@@ -1,22 +1,22 @@
 package api
 
-// States of a floating address.
+// States of a floating address, an IP address that moves between the cluster's servers.
 const (
-	AddressOwned   = "owned"   // AddressOwned means that a server of the cluster has it.
-	AddressForeign = "foreign" // AddressForeign means that another machine or program has it.
-	AddressVacant  = "vacant"  // AddressVacant means that no machine is known to have it.
+	AddressOwned   = "owned"   // AddressOwned means that a server of the cluster holds the address.
+	AddressForeign = "foreign" // AddressForeign means that another machine or program holds it.
+	AddressVacant  = "vacant"  // AddressVacant means that it has no known holder.
 )
 
 // AddressStatus is one floating address of the cluster.
 type AddressStatus struct {
 	Address   string `json:"address"`   // the IP address
 	State     string `json:"state"`     // owned, foreign or vacant
-	Node      string `json:"node"`      // the owner; empty if there is none, or if it does not answer
+	Node      string `json:"node"`      // the owner; empty if there is none, or it does not respond
 	Interface string `json:"interface"` // the owner's network interface
 	MAC       string `json:"mac"`       // the owner's or the foreign machine's hardware address
 }
 
-// LocalAddress is what one server knows of a floating address.
+// LocalAddress is one server's view of a floating address.
 type LocalAddress struct {
 	Address   string `json:"address"`
 	Interface string `json:"interface"`
@@ -28,6 +28,6 @@ type LocalAddress struct {
 	Remedy    string `json:"remedy"`
 	// Unrouted is true if the owner has no route to the address's neighbours through its interface.
 	Unrouted bool `json:"unrouted,omitempty"`
-	// Unserved are some apps of which the owner reaches no worker.
+	// Unserved lists some of the apps for which the owner cannot reach any worker.
 	Unserved []string `json:"unserved,omitempty"`
 }

@@ -64,8 +64,10 @@ func TestOperatorRoutes(t *testing.T) {
 			func() (any, error) { return Ask(ctx, client, OpReleases, None{}, "api") }},
 		{question{OpRollback.pattern, "api", "", RollbackRequest{2}}, changed(),
 			func() (any, error) { return Ask(ctx, client, OpRollback, RollbackRequest{Release: 2}, "api") }},
-		{question{OpTend.pattern, "", "", Order{What: OrderFlush, App: "api"}}, []OrderAnswer{{Node: "a", Error: "disk"}},
-			func() (any, error) { return Ask(ctx, client, OpTend, Order{What: OrderFlush, App: "api"}, OrderFlush) }},
+		{question{OpSendOrder.pattern, "", "", Order{What: OrderFlush, App: "api"}}, []OrderAnswer{{Node: "a", Error: "disk"}},
+			func() (any, error) {
+				return Ask(ctx, client, OpSendOrder, Order{What: OrderFlush, App: "api"}, OrderFlush)
+			}},
 		{question{OpSet.pattern, "", "", SetRequest{map[string]string{"forward": "plain"}}}, changed(), func() (any, error) {
 			return Ask(ctx, client, OpSet, SetRequest{Values: map[string]string{"forward": "plain"}})
 		}},
@@ -78,8 +80,8 @@ func TestOperatorRoutes(t *testing.T) {
 		{question{OpRecover.pattern, "", "", RecoverRequest{Lost: []string{"b"}, DryRun: true}}, Recovery{Node: "a", Voters: 3}.filled(), func() (any, error) {
 			return Ask(ctx, client, OpRecover, RecoverRequest{Lost: []string{"b"}, DryRun: true})
 		}},
-		{question{OpRecovered.pattern, "", "", None{}}, Recovery{Node: "a", Running: true}.filled(),
-			func() (any, error) { return Ask(ctx, client, OpRecovered, None{}) }},
+		{question{OpRecoveryStatus.pattern, "", "", None{}}, Recovery{Node: "a", Running: true}.filled(),
+			func() (any, error) { return Ask(ctx, client, OpRecoveryStatus, None{}) }},
 		{question{OpTokens.pattern, "", "", None{}}, []Token{}, func() (any, error) { return Ask(ctx, client, OpTokens, None{}) }},
 		{question{OpCreateToken.pattern, "", "", TokenRequest{Seconds: 60, Uses: 2}}, NewToken{Token: Token{ID: "1"}, Text: "mt1-x"}, func() (any, error) {
 			return Ask(ctx, client, OpCreateToken, TokenRequest{Seconds: 60, Uses: 2})
@@ -122,12 +124,12 @@ func TestPeerRoutes(t *testing.T) {
 			func() (any, error) { return Ask(ctx, client, OpHello, Hello{Node: "a", Fresh: true}) }},
 		{question{OpApply.pattern, "", "", Command("\x00\xff\n")}, Applied{42},
 			func() (any, error) { return Ask(ctx, client, OpApply, []byte{0, 255, 10}) }},
-		{question{OpRenew.pattern, "", "", LeaseRequest{"a"}}, Applied{7},
-			func() (any, error) { return Ask(ctx, client, OpRenew, LeaseRequest{Node: "a"}) }},
+		{question{OpRenewLease.pattern, "", "", LeaseRequest{"a"}}, Applied{7},
+			func() (any, error) { return Ask(ctx, client, OpRenewLease, LeaseRequest{Node: "a"}) }},
 		{question{OpLocalStatus.pattern, "", "", Scope{}}, f.local,
 			func() (any, error) { return Ask(ctx, client, OpLocalStatus, Scope{}) }},
-		{question{OpLocalTend.pattern, "", "", Order{What: OrderSignal, Signal: "SIGHUP"}}, nil, func() (any, error) {
-			return nil, second(Ask(ctx, client, OpLocalTend, Order{What: OrderSignal, Signal: "SIGHUP"}, OrderSignal))
+		{question{OpLocalOrder.pattern, "", "", Order{What: OrderSignal, Signal: "SIGHUP"}}, nil, func() (any, error) {
+			return nil, second(Ask(ctx, client, OpLocalOrder, Order{What: OrderSignal, Signal: "SIGHUP"}, OrderSignal))
 		}},
 		{question{OpLocalExplain.pattern, "api", "", ExplainQuery{App: "api"}}, Explanation{App: "api"}.filled(),
 			func() (any, error) { return Ask(ctx, client, OpLocalExplain, ExplainQuery{App: "api"}, "api") }},

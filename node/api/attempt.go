@@ -10,63 +10,62 @@ import (
 	"time"
 )
 
-// appsHeader names the apps of a request whose path and body name none, for the audit log. Older releases ignore it.
+// appsHeader tells the audit log which apps a request concerns when its path and body do not. Older versions ignore it.
 const appsHeader = "Meshnode-Apps"
 
-// reportTime is how long a verb that has failed waits for its audit entry.
-const reportTime = 2 * time.Second
+const reportTimeout = 2 * time.Second
 
-// RefusalReport is a change that ended before the node was asked to make it.
+// RefusalReport describes a command that failed before it sent its change to the node.
 type RefusalReport struct {
-	Verb    string `json:"verb"`
+	Command string `json:"verb"`
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
-func (r RefusalReport) note(to *draft) {
-	if to != nil && r.Verb != "" {
-		to.entry.What = clip(r.Verb)
+func (r RefusalReport) note(audit *draft) {
+	if audit != nil && r.Command != "" {
+		audit.entry.What = clip(r.Command)
 	}
 }
 
-// RefusalRoute answers OpReportRefusal with the reported error, which makes it the outcome of the audit entry.
+// RefusalRoute handles OpReportRefusal. It returns the reported error, so that the audit entry records it as the outcome.
 func RefusalRoute() Route {
-	return OpReportRefusal.By(func(_ context.Context, _ Request, in RefusalReport) (None, error) {
+	return OpReportRefusal.Handle(func(_ context.Context, _ Request, in RefusalReport) (None, error) {
 		codes := []string{CodeForbidden, CodeConflict, CodeNoQuorum, CodeNotFound, CodeUnavailable, CodeFailed, CodeGivenUp}
-		if !slices.Contains(codes, in.Code) { // above all, no caller may record a success
+		if !slices.Contains(codes, in.Code) { // in particular, callers must not record a success
 			in.Code = CodeInvalid
 		}
 		return None{}, &Error{Code: in.Code, Message: in.Message}
 	})
 }
 
-// Attempt follows the requests of a verb that changes something. Such a verb reads and compares first, and may be refused
-// there; the node cannot tell those requests from the ones of plan or status.
+// Attempt tracks the requests of a mutating CLI command, so that an early failure reaches the audit log. Such a command reads and compares
+// first and may fail at that point; the node cannot distinguish these reads from a plan or status command.
 type Attempt struct {
-	verb string
+	command string
 
-	mu     sync.Mutex // guards all below
-	client *Client    // of the last request; nil if it got no answer
-	apps   string
-	asked  bool // a change was asked for, or an upload was refused: the node has an entry
+	mu      sync.Mutex // guards all below
+	client  *Client    // sent the last request; nil if there was no response
+	apps    string
+	audited bool // the node has an audit entry: a change was requested, or an upload refused
 }
 
 type attemptKey struct{}
 
-// BeginAttempt returns a context for the requests of a verb.
-func BeginAttempt(ctx context.Context, verb string) (context.Context, *Attempt) {
-	a := &Attempt{verb: verb}
+// BeginAttempt starts an Attempt for a command. Requests made with the returned context are tracked.
+func BeginAttempt(ctx context.Context, command string) (context.Context, *Attempt) {
+	a := &Attempt{command: command}
 	return context.WithValue(ctx, attemptKey{}, a), a
 }
 
-// attemptOf returns nil outside of an attempt. The methods for requests accept that.
-func attemptOf(ctx context.Context) *Attempt {
+// attemptFrom returns the context's Attempt, or nil. The unexported methods accept a nil receiver.
+func attemptFrom(ctx context.Context) *Attempt {
 	a, _ := ctx.Value(attemptKey{}).(*Attempt)
 	return a
 }
 
-// noteApps remembers the apps that the verb has looked up last, which are those that it wants to change.
-func (a *Attempt) noteApps(names []string) {
+// recordApps stores the apps that the command looked up last, which are the apps it intends to change.
+func (a *Attempt) recordApps(names []string) {
 	if a == nil {
 		return
 	}
@@ -86,8 +85,8 @@ func (a *Attempt) setHeader(h http.Header) {
 	}
 }
 
-// noteAnswer takes the outcome of a request whose operation has this word in the audit log.
-func (a *Attempt) noteAnswer(c *Client, word string, err error) {
+// recordResponse records the outcome of a request. action is the operation's name in the audit log.
+func (a *Attempt) recordResponse(c *Client, action string, err error) {
 	if a == nil {
 		return
 	}
@@ -97,24 +96,25 @@ func (a *Attempt) noteAnswer(c *Client, word string, err error) {
 	if a.client = c; err != nil && !refused {
 		a.client = nil
 	}
-	a.asked = a.asked || isChange(word) || word != "" && refused
+	a.audited = a.audited || isChange(action) || action != "" && refused
 }
 
-// ReportFailure has the node record that the verb ended with err, unless the node has an entry already or was not reached.
-// Only the text of an *Error is sent: others may quote an app file.
+// ReportFailure writes err to the node's audit log, unless the node already has an entry or was unreachable. Only the text of an *Error is
+// sent, because other errors may quote an app file.
 func (a *Attempt) ReportFailure(ctx context.Context, err error) {
 	a.mu.Lock()
-	client, asked := a.client, a.asked
+	client, audited := a.client, a.audited
 	a.mu.Unlock()
-	if client == nil || asked {
+	if client == nil || audited {
 		return
 	}
-	report := RefusalReport{Verb: a.verb, Code: CodeInvalid, Message: "its flags, its files or its build failed a check of the command line"}
+	report := RefusalReport{Command: a.command, Code: CodeInvalid,
+		Message: "its flags, its files or its build failed a check of the command line"}
 	if e := (*Error)(nil); errors.As(err, &e) {
 		report.Code, report.Message = e.Code, e.Error()
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTime)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	defer client.Close()
-	_, _ = Ask(ctx, client, OpReportRefusal, report) // the answer repeats the error; an older release has no such route
+	_, _ = Ask(ctx, client, OpReportRefusal, report) // the response echoes the error; older versions lack the route
 }

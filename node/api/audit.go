@@ -116,15 +116,16 @@ func recorded() []string { return []string{"node", "operator", "id", "host", "pr
 
 // begin returns the entry of a request that changes something; nil for all others.
 func (s *Server) begin(route Route, r *http.Request) *draft {
-	if s.access.Record == nil || route.word == "" {
+	if s.access.Record == nil || route.action == "" {
 		return nil
 	}
-	rec := &draft{entry: AuditEntry{Time: time.Now().UTC(), Caller: CallerOf(r.Context()).Named(), Route: route.pattern, What: route.word}}
-	if part, open := strings.CutPrefix(route.word, "{"); open {
+	rec := &draft{entry: AuditEntry{Time: time.Now().UTC(), Caller: CallerOf(r.Context()).Named(), Route: route.pattern,
+		What: route.action}}
+	if part, open := strings.CutPrefix(route.action, "{"); open {
 		rec.entry.What = clip(r.PathValue(strings.TrimSuffix(part, "}")))
 	}
 	rec.about(cmp.Or(r.PathValue("app"), r.PathValue("project")))
-	if word, ok := strings.CutPrefix(route.word, ifRefused); ok {
+	if word, ok := strings.CutPrefix(route.action, ifRefused); ok {
 		rec.entry.What, rec.step = word, true
 		rec.about(r.Header.Get(appsHeader))
 	}

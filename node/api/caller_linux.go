@@ -5,26 +5,26 @@ import (
 	"syscall"
 )
 
-// SocketCaller asks the kernel who has opened a Unix socket. The answer is of the time when it was opened.
+// SocketCaller returns the credentials that the client of a Unix socket had when it connected. UID is -1 if they are unknown.
 func SocketCaller(c net.Conn) Caller {
-	out := Caller{UID: -1}
-	local, ok := c.(*net.UnixConn)
+	caller := Caller{UID: -1}
+	unixConn, ok := c.(*net.UnixConn)
 	if !ok {
-		return out
+		return caller
 	}
-	out.Via = ViaSocket
-	raw, err := local.SyscallConn()
+	caller.Via = ViaSocket
+	raw, err := unixConn.SyscallConn()
 	if err != nil {
-		return out
+		return caller
 	}
-	var peer *syscall.Ucred
-	var asked error
+	var cred *syscall.Ucred
+	var credErr error
 	err = raw.Control(func(fd uintptr) {
-		peer, asked = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
+		cred, credErr = syscall.GetsockoptUcred(int(fd), syscall.SOL_SOCKET, syscall.SO_PEERCRED)
 	})
-	if err != nil || asked != nil {
-		return out // the mode of the socket has let it in; who it is stays unknown
+	if err != nil || credErr != nil {
+		return caller // unidentified, but admitted by the socket's file mode
 	}
-	out.UID, out.PID = int(peer.Uid), int(peer.Pid)
-	return out
+	caller.UID, caller.PID = int(cred.Uid), int(cred.Pid)
+	return caller
 }

@@ -5,24 +5,24 @@ import (
 	"strings"
 )
 
-// Capacity is how busy the servers that take workers were in the last 15 seconds, and how many are needed.
+// Capacity is the load of the last 15 seconds on the servers that run workers, and the number of servers needed.
 type Capacity struct {
-	Cores   float64 `json:"cores"`      // that these servers have
-	Used    float64 `json:"cores_used"` // by workers and nodes
-	Load    float64 `json:"load"`       // the same as a share; 1 is all
+	Cores   float64 `json:"cores"`      // total CPU cores of these servers
+	Used    float64 `json:"cores_used"` // cores used by workers and nodes
+	Load    float64 `json:"load"`       // fraction of the cores in use; 1 is all
 	Largest string  `json:"largest"`    // the server with the most cores
-	// LoadWithoutLargest is the share after the loss of that server; missing if it is the only one.
+	// LoadWithoutLargest is the load if the largest server were lost; missing if it is the only server.
 	LoadWithoutLargest *float64 `json:"load_without_largest,omitempty"`
 
-	Servers   int    `json:"servers"`              // that are up and take workers
-	Wanted    int    `json:"servers_wanted"`       // that the load needs
-	Spare     int    `json:"servers_spare"`        // that a quarter more load would not need
-	Uncounted int    `json:"servers_uncounted"`    // that have not reported their use; they count as needed
+	Servers   int    `json:"servers"`              // servers that are up and accept workers
+	Wanted    int    `json:"servers_wanted"`       // servers needed for the load
+	Spare     int    `json:"servers_spare"`        // servers not needed even with 25 % more load
+	Uncounted int    `json:"servers_uncounted"`    // servers that have not reported their usage; counted as needed
 	Limit     string `json:"limit"`                // `cpu`, `workers`, `waiting`, `entry`, `memory` or `none`
 	LimitedBy string `json:"limited_by,omitempty"` // the app or server that has reached the limit
 }
 
-// Limits of Capacity. Only for LimitCPU would further servers help.
+// Values of Capacity.Limit, the bottleneck. Adding servers helps only with LimitCPU.
 const (
 	LimitCPU     = "cpu"
 	LimitWorkers = "workers"
@@ -32,7 +32,7 @@ const (
 	LimitNone    = "none"
 )
 
-// String is the figure as all views show it.
+// String returns the one-line summary that all views display.
 func (c Capacity) String() string {
 	format := func(cores float64) string {
 		if cores < 0.995 {
@@ -62,23 +62,22 @@ func (c Capacity) String() string {
 	return fmt.Sprintf("%s (limit: %s)", text, c.Limit)
 }
 
-// LocalUsage is what one server has used of its cores.
+// LocalUsage is one server's recent CPU usage.
 type LocalUsage struct {
 	Cores float64     `json:"cores"` // a quota may make it a fraction
 	Steps []UsageStep `json:"steps"` // the newest first
 }
 
-// UsageStep is the use of five seconds, in cores. node/monitor/capacity/DESIGN.md has the kinds.
+// UsageStep is the CPU usage over five seconds, in cores. See node/monitor/capacity/DESIGN.md for the categories.
 type UsageStep struct {
-	Spread     float64 `json:"spread,omitempty"`
-	Doubtful   float64 `json:"doubtful,omitempty"`
-	Fixed      float64 `json:"fixed,omitempty"`
-	Node       float64 `json:"node,omitempty"`
-	Others     float64 `json:"others,omitempty"`
+	Spread     float64 `json:"spread,omitempty"`      // load that a new server would share
+	Doubtful   float64 `json:"doubtful,omitempty"`    // load of starting, hung or waiting workers
+	Fixed      float64 `json:"fixed,omitempty"`       // load that cannot move
+	Node       float64 `json:"node,omitempty"`        // meshnode itself
+	Others     float64 `json:"others,omitempty"`      // other programs
 	BusyApp    string  `json:"busy_app,omitempty"`    // an app whose workers are all occupied
 	WaitingApp string  `json:"waiting_app,omitempty"` // an app that is slow because another service is
-	// Restricted are the parts of Spread and Doubtful that only servers with a zone or tags may take, by that rule. A server has the
-	// rules that it fits.
+	// Restricted are the parts of Spread and Doubtful limited to a zone or tags, by placement rule. A server lists the rules it matches.
 	Restricted map[string]Demand `json:"restricted,omitempty"`
 }
 

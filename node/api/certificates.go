@@ -6,8 +6,8 @@ import (
 
 // Sources of certificates.
 const (
-	CertificateImported = "imported" // CertificateImported: an operator has brought it.
-	CertificateACME     = "acme"     // CertificateACME: the cluster has ordered it, and renews it.
+	CertificateImported = "imported" // CertificateImported is supplied by an operator.
+	CertificateACME     = "acme"     // CertificateACME is ordered and renewed by the cluster.
 )
 
 // Certificate is a site's certificate, issued or pending.
@@ -17,17 +17,17 @@ type Certificate struct {
 	Source  string    `json:"source"`           // CertificateImported or CertificateACME
 	Issuer  string    `json:"issuer"`           // the CA's name
 	Expires time.Time `json:"expires,omitzero"` // when it expires; nil = not issued yet
-	Expired bool      `json:"expired"`          // by the answering node's clock
+	Expired bool      `json:"expired"`          // by the responding node's clock
 	Error   string    `json:"error"`            // why it is missing or was not renewed; empty otherwise
 }
 
-// CertificateRequest brings a certificate.
+// CertificateRequest imports a certificate.
 type CertificateRequest struct {
 	Certificate string `json:"certificate"` // PEM, with its chain
 	Key         string `json:"key"`         // PEM: a secret
 }
 
-func (c Certificate) note(to *draft) { to.note("host", c.Name) }
+func (c Certificate) note(audit *draft) { audit.note("host", c.Name) }
 
 func (c Certificate) filled() Certificate {
 	if c.Hosts == nil {

@@ -43,10 +43,10 @@ func NewClient(dial func(ctx context.Context) (net.Conn, error)) *Client {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	c.patient = &http.Client{CheckRedirect: c.http.CheckRedirect, Transport: &http.Transport{ResponseHeaderTimeout: stallTime,
+	c.patient = &http.Client{CheckRedirect: c.http.CheckRedirect, Transport: &http.Transport{ResponseHeaderTimeout: stallTimeout,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }, DisableKeepAlives: true,
 		DisableCompression: true}}
-	c.uploads = &http.Client{CheckRedirect: c.http.CheckRedirect, Transport: &http.Transport{ResponseHeaderTimeout: stallTime,
+	c.uploads = &http.Client{CheckRedirect: c.http.CheckRedirect, Transport: &http.Transport{ResponseHeaderTimeout: stallTimeout,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) }, MaxIdleConnsPerHost: 16,
 		IdleConnTimeout: 30 * time.Second, DisableCompression: true}}
 	return c
@@ -75,12 +75,12 @@ type target struct {
 
 // askAfter is Ask that also returns the answer's ETag.
 func askAfter[In, Out any](ctx context.Context, c *Client, o Operation[In, Out], in In, to target) (answer Out, tag string, err error) {
-	method, path := pathOf(o.pattern, to.parts)
-	if isChange(o.word) && c.change != nil {
+	method, path := expandPattern(o.pattern, to.parts)
+	if isChange(o.action) && c.change != nil {
 		c.change()
 	}
 	if scope, ok := any(in).(Scope); ok {
-		attemptOf(ctx).noteApps(scope.Apps)
+		attemptFrom(ctx).recordApps(scope.Apps)
 	}
 	var body []byte
 	switch v := any(in).(type) {
@@ -97,7 +97,7 @@ func askAfter[In, Out any](ctx context.Context, c *Client, o Operation[In, Out],
 		}
 	}
 	response, err := c.send(ctx, method, path, body, to.after)
-	attemptOf(ctx).noteAnswer(c, o.word, err)
+	attemptFrom(ctx).recordResponse(c, o.action, err)
 	if err != nil {
 		return answer, "", err
 	}
@@ -147,7 +147,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, aft
 // do is send for a request that is made.
 func (c *Client) do(request *http.Request, via *http.Client) (*http.Response, error) {
 	ctx, method, path := request.Context(), request.Method, request.URL.Path
-	attemptOf(ctx).setHeader(request.Header)
+	attemptFrom(ctx).setHeader(request.Header)
 	response, err := via.Do(request)
 	if err != nil {
 		var wrapped *url.Error
@@ -187,7 +187,7 @@ func lostError(ctx context.Context, err error, change bool) error {
 // ReadLines calls emit for every log line that the query asks for, until there is no more, ctx ends or emit fails; it returns emit's
 // error as it is.
 func (c *Client) ReadLines(ctx context.Context, o LineOperation, query LogQuery, emit func(LogLine) error) error {
-	method, path := pathOf(o.pattern, nil)
+	method, path := expandPattern(o.pattern, nil)
 	response, err := c.send(ctx, method, path+"?"+query.values().Encode(), nil, "")
 	if err != nil {
 		return err

@@ -26,5 +26,5 @@
 // session.go, sessionclient.go and frames.go (processes with their streams), tasks.go (exec and builds),
 // client.go, admit.go, keys.go, operators.go, certificates.go, releases.go, rescue.go,
 // oldpeer.go (texts of older servers), routes.go, jobs.go, explain.go and order.go (one subject each), limit.go (bound on connections),
-// word.go, metrics.go.
+// format.go, metrics.go.
 package api

@@ -8,7 +8,7 @@ import (
 
 // Event is something that has happened in the cluster.
 type Event struct {
-	ID   string    `json:"id"`   // is the same on all servers
+	ID   string    `json:"id"`   // the same on all servers
 	Time time.Time `json:"time"` // by the clock of the server that saw it
 	// Kind is `deploy`, `app`, `worker`, `job`, `service`, `server`, `address`, `certificate`, `finding` or `resolved`.
 	Kind     string   `json:"kind"`
@@ -16,10 +16,10 @@ type Event struct {
 	App      string   `json:"app,omitempty"`      // the app or project that it concerns
 	Node     string   `json:"node"`               // the server that saw it
 	Text     string   `json:"text"`               // what has happened, and why
-	Finding  string   `json:"finding,omitempty"`  // is the same for a finding and its end
+	Finding  string   `json:"finding,omitempty"`  // links a finding to its `resolved` event
 	Code     string   `json:"code,omitempty"`     // `replaced` for a worker, `released` or `refused` for a change
-	Release  uint64   `json:"release,omitempty"`  // with `released`, of the last app
-	Nodes    []string `json:"nodes,omitempty"`    // those of its finding
+	Release  uint64   `json:"release,omitempty"`  // with `released`: the release of the last app
+	Nodes    []string `json:"nodes,omitempty"`    // the servers named in its finding
 	Run      *JobRun  `json:"run,omitempty"`      // for a job
 }
 
@@ -30,10 +30,12 @@ const (
 	EventRefused  = "refused"
 )
 
-// Repeats reports whether an app can have so many events of this kind that an overview shows only the last.
-func (e Event) Repeats() bool { return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service" }
+// IsRecurring reports whether events of this kind can be so frequent that an overview shows only each app's latest.
+func (e Event) IsRecurring() bool {
+	return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service"
+}
 
-// Kinds of the events about findings.
+// Values of Event.Kind for the start and the end of a finding (see Warning).
 const (
 	EventFinding  = "finding"
 	EventResolved = "resolved"
@@ -42,12 +44,12 @@ const (
 // MaxEvents is how many events a server keeps.
 const MaxEvents = 4000
 
-// EventQuery asks for the newest events. They come oldest first.
+// EventQuery requests the most recent events, which are returned oldest first.
 type EventQuery struct {
 	App   string // empty = all
 	Since time.Time
 	Lines int
-	// Overview adds as many older events, without further crashes and runs of the same app, so that those hide nothing.
+	// Overview adds up to Lines older events, omitting repeated crashes and runs of an app so that they do not crowd out the rest.
 	Overview bool
 }
 
@@ -72,15 +74,15 @@ func (EventQuery) from(r Request) (q EventQuery, err error) {
 	return q, nil
 }
 
-// EventBatch are events for a server that keeps copies. An empty one only asks it to look at the findings.
+// EventBatch carries events to a server that stores copies. An empty batch only triggers a check of the findings.
 type EventBatch struct {
 	Events []Event `json:"events"`
 }
 
-// WebhookResponse is what has become of a test message.
+// WebhookResponse is the result of sending a test notification.
 type WebhookResponse struct {
 	Format string `json:"format"`
 	Status int    `json:"status"`
-	Body   string `json:"body"`  // its beginning
+	Body   string `json:"body"`  // the start of the response body
 	Error  string `json:"error"` // empty if the message was accepted
 }

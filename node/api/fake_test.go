@@ -43,8 +43,8 @@ type question struct {
 
 // by has an operation answered by f with out.
 func by[In, Out any](f *fake, o Operation[In, Out], out Out) Route {
-	return o.By(func(ctx context.Context, r Request, in In) (Out, error) {
-		return out, f.note(ctx, question{o.pattern, r.App, r.Part("node") + r.Part("operator") + r.Part("id") + r.Part("host"), in})
+	return o.Handle(func(ctx context.Context, r Request, in In) (Out, error) {
+		return out, f.note(ctx, question{o.pattern, r.App, r.Param("node") + r.Param("operator") + r.Param("id") + r.Param("host"), in})
 	})
 }
 
@@ -68,22 +68,27 @@ func changed() Change { return Change{App: "api", Index: 7, Release: 3} }
 // operators are all operations of operators, answered by f as it is now.
 func (f *fake) operators() []Route {
 	return []Route{
-		OpExec.By(acceptEcho), by(f, OpBuilder, Builder{}), OpBuild.By(nil),
+		OpExec.Handle(acceptEcho), by(f, OpBuilder, Builder{}), OpBuild.Handle(nil),
 		by(f, OpAssets, AssetReport{}), by(f, OpEvents, []Event{}), by(f, OpHistory, []Point{}),
 		by(f, OpRoutes, []SiteRoute{}), by(f, OpTestNotify, WebhookResponse{}),
-		by(f, OpStatus, f.status), by(f, OpApps, Apps{}), by(f, OpData, []Warning{}), by(f, OpWorkers, f.workers), by(f, OpDescribe, f.description), by(f, OpProgress, f.progress), by(f, OpExplain, Explanation{App: "api"}),
-		by(f, OpReleases, []Release{{Release: 3, State: ReleaseServing}}), OpLogs.By(f.logs), by(f, OpStart, changed()), by(f, OpReload, changed()), by(f, OpScale, changed()),
+		by(f, OpStatus, f.status), by(f, OpApps, Apps{}), by(f, OpCheckData, []Warning{}), by(f, OpWorkers, f.workers),
+		by(f, OpDescribe, f.description), by(f, OpProgress, f.progress), by(f, OpExplain, Explanation{App: "api"}),
+		by(f, OpReleases, []Release{{Release: 3, State: ReleaseServing}}), OpLogs.Handle(f.logs), by(f, OpStart, changed()),
+		by(f, OpReload, changed()), by(f, OpScale, changed()),
 		by(f, OpDeploy, Deployment{}), by(f, OpDeployment, Deployment{}), by(f, OpRollbackProject, Deployment{}),
-		by(f, OpStop, changed()), by(f, OpDelete, changed()), by(f, OpRollback, changed()), by(f, OpTend, []OrderAnswer{{Node: "a", Error: "disk"}}), by(f, OpKept, KeptAnswer{[]string{"TOKEN"}}),
+		by(f, OpStop, changed()), by(f, OpDelete, changed()), by(f, OpRollback, changed()),
+		by(f, OpSendOrder, []OrderAnswer{{Node: "a", Error: "disk"}}), by(f, OpMatchSecrets, KeptAnswer{[]string{"TOKEN"}}),
 		RefusalRoute(),
-		by(f, OpPromote, changed()), by(f, OpLook, []Look{{Node: "a"}}), by(f, OpMissingChunks, ChunkNames{Names: []string{"00"}}), by(f, OpKeepChunks, None{}),
-		by(f, OpDoctor, Diagnosis{}), by(f, OpUpgraded, Upgrade{}), by(f, OpWhoAmI, Caller{Via: ViaSocket}), by(f, OpAudit, Audit{}), by(f, OpOperators, nil), by(f, OpSet, changed()), by(f, OpUpgrade, Upgrade{Path: "/x"}), by(f, OpLeave, None{}),
+		by(f, OpPromote, changed()), by(f, OpPreflight, []Look{{Node: "a"}}), by(f, OpMissingChunks, ChunkNames{Names: []string{"00"}}),
+		by(f, OpUploadChunks, None{}),
+		by(f, OpDoctor, Diagnosis{}), by(f, OpUpgradeStatus, Upgrade{}), by(f, OpWhoAmI, Caller{Via: ViaSocket}), by(f, OpAudit, Audit{}),
+		by(f, OpOperators, nil), by(f, OpSet, changed()), by(f, OpUpgrade, Upgrade{Path: "/x"}), by(f, OpLeave, None{}),
 		by(f, OpCertificates, nil), by(f, OpImportCertificate, Certificate{Name: "a"}), by(f, OpDeleteCertificate, Certificate{Name: "a"}),
 		by(f, OpKill, None{}), by(f, OpForceLeave, None{}), by(f, OpRevokeOperator, Change{Index: 9}), by(f, OpCreateOperator, Operator{Name: "alice", Bundle: "the private key"}),
 		by(f, OpAdmissions, nil), by(f, OpAdmit, Admission{Node: "d"}), by(f, OpTokens, nil), by(f, OpCreateToken, NewToken{Token: Token{ID: "1"}, Text: "mt1-x"}),
 		by(f, OpRevokeToken, None{}), by(f, OpRotateKey, Rotation{Key: "k"}), by(f, OpSnapshot, Snapshot{Index: 7, State: []byte{0, 255}}),
-		by(f, OpRecovered, Recovery{Node: "a", Running: true}), by(f, OpRecover, Recovery{Node: "a", Voters: 3}),
-		OpBackup.By(f.echo), OpRestoreShared.By(f.echo), by(f, OpRestoreRecords, None{}), by(f, OpDrain, changed()),
+		by(f, OpRecoveryStatus, Recovery{Node: "a", Running: true}), by(f, OpRecover, Recovery{Node: "a", Voters: 3}),
+		OpBackup.Handle(f.echo), OpRestoreShared.Handle(f.echo), by(f, OpRestoreRecords, None{}), by(f, OpDrain, changed()),
 		by(f, OpLeaveMember, None{}), by(f, OpProjects, Projects{}), by(f, OpReseal, nil),
 	}
 }
@@ -91,15 +96,18 @@ func (f *fake) operators() []Route {
 // peers are all operations of peers.
 func (f *fake) peers() []Route {
 	return []Route{
-		OpLocalBackup.By(f.echo), OpLocalRestoreShared.By(f.echo), by(f, OpCopyAudit, None{}),
+		OpLocalBackup.Handle(f.echo), OpLocalRestoreShared.Handle(f.echo), by(f, OpCopyAudit, None{}),
 		by(f, OpForget, None{}), by(f, OpLocalLeave, None{}),
-		by(f, OpHello, f.hello), by(f, OpApply, Applied{42}), by(f, OpRenew, Applied{7}), by(f, OpLocalData, []Check{}), by(f, OpLocalStatus, f.local), OpLocalLogs.By(f.logs), by(f, OpLocalAudit, Audit{}),
-		by(f, OpLocalExplain, Explanation{App: "api"}), by(f, OpLocalTend, None{}), by(f, OpLocalAdmissions, []Admission{{Node: "d"}}), by(f, OpLocalAdmit, Admission{Node: "d"}),
-		by(f, OpLeadRotation, Rotation{Key: "k"}), by(f, OpKeyState, KeyState{Key: "k"}), by(f, OpStepKey, None{}), by(f, OpKnock, Knocked{}),
+		by(f, OpHello, f.hello), by(f, OpApply, Applied{42}), by(f, OpRenewLease, Applied{7}), by(f, OpLocalCheckData, []Check{}),
+		by(f, OpLocalStatus, f.local), OpLocalLogs.Handle(f.logs), by(f, OpLocalAudit, Audit{}),
+		by(f, OpLocalExplain, Explanation{App: "api"}), by(f, OpLocalOrder, None{}), by(f, OpLocalAdmissions, []Admission{{Node: "d"}}),
+		by(f, OpLocalAdmit, Admission{Node: "d"}),
+		by(f, OpLeadRotation, Rotation{Key: "k"}), by(f, OpKeyState, KeyState{Key: "k"}), by(f, OpStepKey, None{}),
+		by(f, OpProbe, Knocked{}),
 		by(f, OpLocalEvents, []Event{}), by(f, OpCopyEvents, None{}), by(f, OpLocalHistory, []LocalStep{}), by(f, OpInspect, Evidence{}),
 		by(f, OpLocalRoutes, map[string][]stats.Route{}),
-		OpLocalExec.By(acceptEcho), by(f, OpEcho, Echo{}), by(f, OpClaimPrimary, []PrimaryClaim{}),
-		by(f, OpLocalLook, Look{Node: "a"}), by(f, OpChunks, Blob("\x00\xff")), by(f, OpLackedChunks, ChunkNames{}),
+		OpLocalExec.Handle(acceptEcho), by(f, OpEcho, Echo{}), by(f, OpClaimPrimary, []PrimaryClaim{}),
+		by(f, OpLocalPreflight, Look{Node: "a"}), by(f, OpChunks, Blob("\x00\xff")), by(f, OpLocalMissingChunks, ChunkNames{}),
 		by(f, OpAssetLedgers, AssetLedgers{}),
 	}
 }

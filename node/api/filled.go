@@ -1,7 +1,7 @@
 package api
 
-// filled makes an empty list of a missing one: scripts read [] and never null.
-func filled[T any](list []T) []T {
+// orEmpty replaces a nil slice with an empty one. The filled methods apply it to responses, so that scripts get [] and never null.
+func orEmpty[T any](list []T) []T {
 	if list == nil {
 		return []T{}
 	}
@@ -9,7 +9,7 @@ func filled[T any](list []T) []T {
 }
 
 func (s Status) filled() Status {
-	s.Members, s.Apps, s.Warnings = filled(s.Members), filled(s.Apps), filled(s.Warnings)
+	s.Members, s.Apps, s.Warnings = orEmpty(s.Members), orEmpty(s.Apps), orEmpty(s.Warnings)
 	if s.Settings == nil {
 		s.Settings = map[string]string{}
 	}
@@ -19,22 +19,22 @@ func (s Status) filled() Status {
 		}
 	}
 	for i := range s.Apps {
-		s.Apps[i].Listen = filled(s.Apps[i].Listen)
+		s.Apps[i].Listen = orEmpty(s.Apps[i].Listen)
 	}
 	return s
 }
 
 func (d Description) filled() Description {
-	d.Nodes, d.Exits, d.Listeners = filled(d.Nodes), filled(d.Exits), filled(d.Listeners)
-	d.Status.Listen = filled(d.Status.Listen)
+	d.Nodes, d.Exits, d.Listeners = orEmpty(d.Nodes), orEmpty(d.Exits), orEmpty(d.Listeners)
+	d.Status.Listen = orEmpty(d.Status.Listen)
 	for i := range d.Nodes {
-		d.Nodes[i].Workers = filled(d.Nodes[i].Workers)
+		d.Nodes[i].Workers = orEmpty(d.Nodes[i].Workers)
 	}
 	return d
 }
 
-// shownTo hides the values of secret variables from everybody, and from a viewer those of all others.
-func (d Description) shownTo(c Caller) Description {
+// redactFor masks the values of secret variables for all callers, and the values of all variables for viewers.
+func (d Description) redactFor(c Caller) Description {
 	if c.Role == RoleViewer {
 		d.App = d.App.Viewed()
 	}
@@ -43,31 +43,31 @@ func (d Description) shownTo(c Caller) Description {
 }
 
 func (p Progress) filled() Progress {
-	p.Nodes = filled(p.Nodes)
+	p.Nodes = orEmpty(p.Nodes)
 	return p
 }
 
 func (e Explanation) filled() Explanation {
-	e.Last = filled(e.Last)
+	e.Last = orEmpty(e.Last)
 	return e
 }
 
 func (a Audit) filled() Audit {
-	a.Entries, a.Missing = filled(a.Entries), filled(a.Missing)
+	a.Entries, a.Missing = orEmpty(a.Entries), orEmpty(a.Missing)
 	return a
 }
 
 func (k KeptAnswer) filled() KeptAnswer {
-	k.Names = filled(k.Names)
+	k.Names = orEmpty(k.Names)
 	return k
 }
 
 func (r Rotation) filled() Rotation {
-	r.Nodes, r.Left, r.Operators = filled(r.Nodes), filled(r.Left), filled(r.Operators)
+	r.Nodes, r.Left, r.Operators = orEmpty(r.Nodes), orEmpty(r.Left), orEmpty(r.Operators)
 	return r
 }
 
 func (r Recovery) filled() Recovery {
-	r.Lost, r.Others = filled(r.Lost), filled(r.Others)
+	r.Lost, r.Others = orEmpty(r.Lost), orEmpty(r.Others)
 	return r
 }

@@ -9,7 +9,7 @@ import (
 
 // Warning is a finding: something the operator should act on.
 type Warning struct {
-	App     string `json:"app,omitempty"` // the app it concerns, if it is one
+	App     string `json:"app,omitempty"` // the app it concerns, if any
 	What    string `json:"what"`
 	Remedy  string `json:"remedy"`
 	Sites   bool   `json:"sites,omitempty"`   // it concerns the app's hosts, or all hosts
@@ -24,19 +24,19 @@ type Warning struct {
 	Cause    string    `json:"cause,omitempty"`    // of `slow`: `dependency`, `cpu`, `queue`, `clients` or `neighbours`; missing if unclear
 	Nodes    []string  `json:"nodes,omitempty"`    // the servers that its text names, if it is about an app
 	Routes   []string  `json:"routes,omitempty"`   // the routes that its text names
-	Template string    `json:"template,omitempty"` // only between servers: its text, with marks for servers and requests
+	Template string    `json:"template,omitempty"` // only between servers: its text, with placeholders for servers and requests
 }
 
-// Marks in Warning.Template.
+// Placeholders in Warning.Template for Nodes and Requests.
 const (
 	NodesMark = "\x00n"
 	CountMark = "\x00c"
 )
 
-// Key is the same for a finding as long as it lasts, though its figures change.
+// Key identifies a finding for as long as it lasts, even when the numbers in its text change.
 func (w Warning) Key() string { return w.Code + "\t" + w.App + "\t" + w.Subject }
 
-// ParseKey returns the parts of a finding that its key has.
+// ParseKey is the inverse of Key. It sets only Code, App and Subject.
 func ParseKey(key string) Warning {
 	parts := append(strings.SplitN(key, "\t", 3), "", "")
 	return Warning{Code: parts[0], App: parts[1], Subject: parts[2]}
@@ -46,10 +46,10 @@ func ParseKey(key string) Warning {
 const (
 	SeverityCritical = "critical"
 	SeverityWarning  = "warning"
-	SeverityNote     = "note" // advice, of which nobody is notified
+	SeverityNote     = "note" // advice; triggers no notification
 )
 
-// Codes of the findings that code looks for. Package findings has all.
+// Codes of the findings that other code tests for. Package findings has the full list.
 const (
 	FindingWorkerHung = "worker_hung"
 	FindingSuspect    = "suspect"
@@ -61,23 +61,23 @@ const (
 	FindingOther      = "other"
 )
 
-// RankOf orders severities, the most urgent first.
-func RankOf(severity string) int {
+// SeverityRank returns the sort position of a severity; 0 is the most urgent.
+func SeverityRank(severity string) int {
 	return slices.Index([]string{SeverityCritical, SeverityWarning, SeverityNote, ""}, severity)
 }
 
-// SortFindings completes findings for an operator, and puts the most urgent ones first. Those of older servers have no code.
+// SortFindings prepares findings for display, most urgent first. It fills in the code and severity that older servers omit.
 func SortFindings(all []Warning) {
 	for i := range all {
 		w := &all[i]
-		w.Code, w.Severity, w.Template = cmp.Or(w.Code, FindingOther), cmp.Or(w.Severity, findOldSeverity(w.Code)), ""
+		w.Code, w.Severity, w.Template = cmp.Or(w.Code, FindingOther), cmp.Or(w.Severity, defaultSeverity(w.Code)), ""
 	}
-	// they cause many others
-	depth := func(w Warning) int {
+	// These findings cause many others, so they come first within a severity.
+	causeRank := func(w Warning) int {
 		return slices.Index([]string{FindingSlow, FindingServer, FindingMajority}, w.Code)
 	}
 	slices.SortStableFunc(all, func(a, b Warning) int {
-		return cmp.Or(cmp.Compare(RankOf(a.Severity), RankOf(b.Severity)), cmp.Compare(depth(b), depth(a)),
+		return cmp.Or(cmp.Compare(SeverityRank(a.Severity), SeverityRank(b.Severity)), cmp.Compare(causeRank(b), causeRank(a)),
 			cmp.Compare(b.Requests, a.Requests))
 	})
 }

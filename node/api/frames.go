@@ -9,34 +9,33 @@ import (
 	"sync"
 )
 
-// Kinds of the frames of a session. A frame is its kind, the length of its data (u32), and the data. Unknown kinds are skipped.
+// Frame kinds of the session protocol. A frame is a kind byte, a big-endian uint32 length, and the data. Readers skip unknown kinds.
 const (
-	frameInput    = 'i'
-	frameInputEnd = 'z'
-	frameResize   = 'w' // a WindowSize
-	frameOutput   = 'o'
-	frameErrors   = 'e'
-	frameAlive    = 'a'
-	frameResult   = 'r' // the last one, unless frameFailure is
-	frameFailure  = 'f' // an Error
+	frameStdin     = 'i'
+	frameStdinEOF  = 'z'
+	frameResize    = 'w' // a WindowSize
+	frameStdout    = 'o'
+	frameStderr    = 'e'
+	frameKeepAlive = 'a'
+	frameResult    = 'r' // final frame on success
+	frameFailure   = 'f' // final frame on failure: an Error
 )
 
-// maxFrameData is the most that is sent of a stream in one frame (bytes).
-const maxFrameData = 32 << 10
+const maxFrameBytes = 32 << 10
 
 // frameWriter lets several goroutines write frames to one connection.
 type frameWriter struct {
-	mu     sync.Mutex
-	to     io.Writer
-	failed func() // is called when a write fails; may be nil
+	mu      sync.Mutex
+	conn    io.Writer
+	onError func() // called when a write fails; may be nil
 }
 
 func (w *frameWriter) writeFrame(kind byte, data []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	_, err := w.to.Write(append(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(data))), data...))
-	if err != nil && w.failed != nil {
-		w.failed()
+	_, err := w.conn.Write(append(binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(data))), data...))
+	if err != nil && w.onError != nil {
+		w.onError()
 	}
 	return err
 }
@@ -56,7 +55,7 @@ type frameStream struct {
 }
 
 func (s frameStream) Write(b []byte) (n int, err error) {
-	for part := range slices.Chunk(b, maxFrameData) {
+	for part := range slices.Chunk(b, maxFrameBytes) {
 		if err := s.frames.writeFrame(s.kind, part); err != nil {
 			return n, err
 		}
@@ -65,16 +64,16 @@ func (s frameStream) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-func readFrame(from io.Reader) (kind byte, data []byte, err error) {
-	var head [5]byte
-	if _, err := io.ReadFull(from, head[:]); err != nil {
+func readFrame(r io.Reader) (kind byte, data []byte, err error) {
+	var header [5]byte
+	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return 0, nil, err
 	}
-	size := binary.BigEndian.Uint32(head[1:])
+	size := binary.BigEndian.Uint32(header[1:])
 	if size > maxBody {
 		return 0, nil, fmt.Errorf("a frame has %d bytes, at most %d are allowed", size, maxBody)
 	}
 	data = make([]byte, size)
-	_, err = io.ReadFull(from, data)
-	return head[0], data, err
+	_, err = io.ReadFull(r, data)
+	return header[0], data, err
 }

@@ -9,25 +9,25 @@ import (
 	"meshnode/store/spec"
 )
 
-// This is the one file that reads meshnode's own sentences: those of servers that send no fields for them. None of these texts may change.
+// Older servers send some information only as message text. This is the only file that parses such text; its strings must not change.
 
-// TakenBack is the reason that all versions store for a release that an operator has cancelled.
-const TakenBack = "taken back with meshnode rollback"
+// CancelReason is the reason that all versions store for a release that an operator has cancelled.
+const CancelReason = "taken back with meshnode rollback"
 
-// IsCancelled reports whether the stored reason of a refusal is an operator's rollback.
-func IsCancelled(why string) bool { return why == TakenBack }
+// IsCancelled reports whether the stored reason for a refused release is an operator's rollback.
+func IsCancelled(reason string) bool { return reason == CancelReason }
 
-// conflictPrefix is how older servers recognise StandbyConflict.
+// conflictPrefix marks a standby reason as StandbyConflict for older servers.
 const conflictPrefix = "two primaries: "
 
-// SetStandby gives the reason the form that older servers read.
+// SetStandby records why a service instance gets no connections, in a form that older servers can also read.
 func (p *NodeProgress) SetStandby(reason string, cause spec.StandbyCause) {
 	if p.Standby, p.StandbyCause = reason, cause; cause == spec.StandbyConflict {
 		p.Standby = conflictPrefix + reason
 	}
 }
 
-// ReadStandby undoes SetStandby, and finds the cause if the server has sent none.
+// ReadStandby is the inverse of SetStandby. If the server sent no cause, it is inferred from the text.
 func (p NodeProgress) ReadStandby() (reason string, cause spec.StandbyCause) {
 	reason, isConflict := strings.CutPrefix(p.Standby, conflictPrefix)
 	switch has := func(words string) bool { return strings.Contains(reason, words) }; {
@@ -61,7 +61,7 @@ func CompleteOldFinding(w Warning, node string) Warning {
 	return w
 }
 
-func findOldSeverity(code string) string {
+func defaultSeverity(code string) string {
 	switch code {
 	case "no_majority", "server_failed", "app_failed", "port_closed", "disk_full", "disk_failing", "secret_unreadable", "no_lease",
 		"pinned_away", "no_instance_serves", "two_primaries":
@@ -73,12 +73,12 @@ func findOldSeverity(code string) string {
 	return SeverityWarning
 }
 
-// CompleteOldEvent adds the fields that an older server leaves out, also when it passes an event on.
+// CompleteOldEvent adds the fields that an older server omits from the events it creates or forwards.
 func CompleteOldEvent(e Event) Event {
 	if e.Code == "" && e.Kind == "worker" && strings.Contains(e.Text, " was replaced: ") {
 		e.Code = EventReplaced
 	}
-	if e.Code == "" && e.Kind == "deploy" && e.Severity == SeverityWarning && !strings.Contains(e.Text, TakenBack) {
+	if e.Code == "" && e.Kind == "deploy" && e.Severity == SeverityWarning && !strings.Contains(e.Text, CancelReason) {
 		e.Code = EventRefused
 	}
 	if rest, found := strings.CutPrefix(e.Text, e.App+" on "); found && e.Nodes == nil && ParseKey(e.Finding).Code == "app_failed" {
@@ -93,7 +93,7 @@ func (w Warning) IsAboutOwnPort() bool {
 	return w.Sites && (w.Code == "exposed" || w.Code == "" && w.Remedy == spec.CloseOwnPort)
 }
 
-// ReasonOf returns Error.Reason, or "".
+// ReasonOf returns the Reason of an *Error, inferring it from an older server's message if necessary. It returns "" if there is none.
 func ReasonOf(err error) string {
 	switch e, ok := errors.AsType[*Error](err); {
 	case !ok:
@@ -107,10 +107,10 @@ func ReasonOf(err error) string {
 	return ""
 }
 
-// unknownRouteText is how older clients recognise ReasonUnknownRoute.
+// unknownRouteText is the message prefix by which older clients recognize ReasonUnknownRoute.
 const unknownRouteText = "there is no route"
 
-// IsUnknownField reports whether an older server has refused a request because of that field.
+// IsUnknownField reports whether an older server rejected a request because it does not know the named field.
 func IsUnknownField(err error, name string) bool {
 	return CodeOf(err) == CodeInvalid && strings.Contains(err.Error(), fmt.Sprintf("unknown field %q", name))
 }

@@ -12,8 +12,8 @@ import (
 
 var update = flag.Bool("update", false, "write what is instead of comparing it")
 
-// operations is one line for each operation: method and path, the least role that gets it from elsewhere, and its word in the audit log.
-func operations(routes []Route) string {
+// listRoutes returns one line per operation: method and path, minimum role for remote callers, and name in the audit log.
+func listRoutes(routes []Route) string {
 	var out []string
 	for _, r := range routes {
 		out = append(out, r.String())
@@ -24,7 +24,7 @@ func operations(routes []Route) string {
 
 func TestOperations(t *testing.T) {
 	f := newFake()
-	got := operations(f.operators()) + operations(f.peers())
+	got := listRoutes(f.operators()) + listRoutes(f.peers())
 	const golden = "testdata/operations.txt"
 	if *update {
 		if err := os.WriteFile(golden, []byte(got), 0o600); err != nil {

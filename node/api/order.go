@@ -31,9 +31,9 @@ func (o Order) values() url.Values { return url.Values{"app": {o.App}, "signal":
 
 func (Order) from(r Request) (Order, error) {
 	v := r.http.URL.Query()
-	o := Order{What: r.Part("order"), App: v.Get("app"), Signal: v.Get("signal")}
-	r.record.about(o.App)
-	r.record.note("signal", o.Signal)
+	o := Order{What: r.Param("order"), App: v.Get("app"), Signal: v.Get("signal")}
+	r.audit.about(o.App)
+	r.audit.note("signal", o.Signal)
 	switch o.What {
 	case OrderFlush, OrderReopen, OrderReset, OrderSignal:
 	default:

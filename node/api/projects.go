@@ -12,33 +12,33 @@ import (
 	"meshnode/store/spec"
 )
 
-// Projects is what a command needs to tell projects apart, and to keep apps with their files.
+// Projects is the information that a command needs to identify a project, and to keep apps on the servers that hold their files.
 type Projects struct {
-	// Projects are sorted by name. Deleted ones are among them while a server has their shared folder.
+	// Projects are sorted by name. A deleted project is included as long as a server has its shared folder.
 	Projects []Project `json:"projects"`
-	// InPlace are the apps that were not deployed.
+	// InPlace are the apps that were not deployed, but run from files already on the servers.
 	InPlace []Outline `json:"in_place,omitempty"`
 	// Folders are the shared folders that any server has, by their names on the disk.
 	Folders []string `json:"folders,omitempty"`
-	// Data has what the servers say now, and the cluster's record of those that do not answer.
+	// Data lists the shared paths that hold files: as each server reports them, or as last recorded if it does not respond.
 	Data spec.DataMap `json:"data,omitempty"`
 	// Recording is false while a server cannot read the records of projects.
 	Recording bool `json:"recording"`
 }
 
-// Project is one of Projects.
+// Project is a group of apps deployed from one folder.
 type Project struct {
 	Name string `json:"name"`
-	// Source is the record, or else only the origins of the apps' releases.
+	// Source is the stored record if Recorded is set. Otherwise it is derived from the apps' releases.
 	Source   spec.Source `json:"source"`
 	Recorded bool        `json:"recorded,omitempty"`
 	Apps     []Outline   `json:"apps,omitempty"`
 }
 
-// Outline is what an app is recognized by, also under another name.
+// Outline is a summary that identifies an app even after a rename.
 type Outline struct {
 	Name    string `json:"name"`
-	From    string `json:"from,omitempty"`   // the origin of its files
+	From    string `json:"from,omitempty"`   // the repository or folder that its files came from
 	Folder  string `json:"folder,omitempty"` // its Bundle.Project
 	Kind    string `json:"kind,omitempty"`   // KindStep, KindJob, or empty
 	Stopped bool   `json:"stopped,omitempty"`
@@ -47,11 +47,11 @@ type Outline struct {
 	// Sites are its hosts, each with its paths. Ports are its client addresses, if it is no site.
 	Sites []string `json:"sites,omitempty"`
 	Ports []string `json:"ports,omitempty"`
-	// HostsByFlag says that a flag has set the hosts, so the app file may name others.
+	// HostsByFlag is true if a flag set the hosts, so they may differ from the app file.
 	HostsByFlag bool `json:"hosts_by_flag,omitempty"`
-	// Program is a checksum of its command, with paths as seen from its folder.
+	// Program is a checksum of its command, with paths relative to its folder.
 	Program string `json:"program,omitempty"`
-	// HasState says that it has shared paths or secrets.
+	// HasState is true if it has shared paths or secrets.
 	HasState bool `json:"has_state,omitempty"`
 }
 
@@ -79,13 +79,13 @@ func OutlineOf(app spec.App) Outline {
 		o.Ports = app.Listen
 	}
 	sum := sha256.New()
-	for _, word := range app.Command {
-		if inside, found := strings.CutPrefix(word, app.Dir+"/"); found && app.Dir != "" {
-			word = inside
-		} else if path.IsAbs(word) {
-			word = path.Base(word)
+	for _, arg := range app.Command {
+		if inside, found := strings.CutPrefix(arg, app.Dir+"/"); found && app.Dir != "" {
+			arg = inside
+		} else if path.IsAbs(arg) {
+			arg = path.Base(arg)
 		}
-		fmt.Fprintln(sum, path.Clean(word))
+		fmt.Fprintln(sum, path.Clean(arg))
 	}
 	o.Program = fmt.Sprintf("%x", sum.Sum(nil)[:8])
 	return o
@@ -93,22 +93,21 @@ func OutlineOf(app spec.App) Outline {
 
 // Find returns a project by its name.
 func (p Projects) Find(name string) (Project, bool) {
-	if i := slices.IndexFunc(p.Projects, func(one Project) bool { return one.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(p.Projects, func(project Project) bool { return project.Name == name }); i >= 0 {
 		return p.Projects[i], true
 	}
 	return Project{}, false
 }
 
-// ListProjects returns the projects of a configuration, deleted ones included. originOf names where a bundle was packed; empty if that is
-// unknown.
+// ListProjects returns all projects of c, including deleted ones. originOf returns where a bundle was packed, or "" if unknown.
 func ListProjects(c *spec.Cluster, originOf func(spec.Bundle) string) (out Projects) {
 	apps, all := maps.Collect(c.Apps.All()), make(map[string]*Project)
 	for _, d := range c.Deployments {
 		for _, item := range d.Items {
 			if _, exists := apps[item.App]; !exists && item.Want != nil && item.State == spec.Waiting {
-				coming := *item.Want
-				coming.Project = d.Project
-				apps[item.App] = coming
+				pending := *item.Want
+				pending.Project = d.Project
+				apps[item.App] = pending
 			}
 		}
 	}
@@ -141,9 +140,8 @@ func ListProjects(c *spec.Cluster, originOf func(spec.Bundle) string) (out Proje
 	return out
 }
 
-// CurrentData returns the recorded places of written files, corrected by the servers that have reported theirs. Those that are no members
-// are left out.
-func CurrentData(recorded spec.DataMap, all map[string]LocalStatus, members []string) spec.DataMap {
+// CurrentData returns the recorded locations of shared files, updated with the servers' own reports. Non-members are omitted.
+func CurrentData(recorded spec.DataMap, statuses map[string]LocalStatus, members []string) spec.DataMap {
 	out := spec.DataMap{}
 	add := func(project, node string, paths []string) {
 		if out[project] == nil {
@@ -153,13 +151,13 @@ func CurrentData(recorded spec.DataMap, all map[string]LocalStatus, members []st
 	}
 	for project, servers := range recorded {
 		for node, paths := range servers {
-			if slices.Contains(members, node) && all[node].Data == nil {
+			if slices.Contains(members, node) && statuses[node].Data == nil {
 				add(project, node, paths)
 			}
 		}
 	}
-	for node, l := range all {
-		for project, paths := range l.Data {
+	for node, status := range statuses {
+		for project, paths := range status.Data {
 			if slices.Contains(members, node) {
 				add(project, node, paths)
 			}

@@ -76,7 +76,7 @@ type ChunkNames struct {
 }
 
 func (c ChunkNames) filled() ChunkNames {
-	c.Names = filled(c.Names)
+	c.Names = orEmpty(c.Names)
 	return c
 }
 

@@ -16,39 +16,38 @@ import (
 	"meshnode/store/spec"
 )
 
-// Request is a request whose body has been read.
+// Request is an incoming API request whose body has been read.
 type Request struct {
-	App    string // App is the one that the path names, if it does: a valid name, and never "all".
+	App    string // the app named in the path, if any; a valid name, never "all"
 	http   *http.Request
 	body   []byte
-	record *draft
-	strict bool // unknown fields are refused, so that a misspelt or newer request is never half obeyed
+	audit  *draft
+	strict bool // reject unknown fields, so that a misspelled or newer request is never partly applied
 }
 
-// Part returns an open part of the path, such as "node".
-func (r Request) Part(name string) string { return r.http.PathValue(name) }
+// Param returns a path parameter, such as "node".
+func (r Request) Param(name string) string { return r.http.PathValue(name) }
 
-// Over calls f when the answer is written, or nobody waits for it any more.
-func (r Request) Over(f func()) { context.AfterFunc(r.http.Context(), f) }
+// OnDone arranges for f to run once the response is written or the client has gone away.
+func (r Request) OnDone(f func()) { context.AfterFunc(r.http.Context(), f) }
 
-// None stands for a request or an answer without a body.
+// None is the type of a request or response without a body.
 type None struct{}
 
-// Command is an encoded change of the configuration, sent as it is.
+// Command is an encoded configuration change, sent as raw bytes.
 type Command []byte
 
-// addressed is an input that stands in the address of a request.
-type addressed[T any] interface{ from(r Request) (T, error) }
+// queryParser is implemented by inputs that are sent in the URL instead of the body.
+type queryParser[T any] interface{ from(r Request) (T, error) }
 
-// noted is an input or an answer of which something belongs into the audit log.
-type noted interface{ note(r *draft) }
+// auditable is implemented by inputs and responses that add details to the pending audit entry.
+type auditable interface{ note(r *draft) }
 
-// read decodes what a request asks for.
-func read[In any](r Request) (in In, err error) {
+func decodeInput[In any](r Request) (in In, err error) {
 	switch v := any(in).(type) {
 	case None:
 		return in, nil
-	case addressed[In]:
+	case queryParser[In]:
 		in, err = v.from(r)
 	case Command:
 		if len(r.body) == 0 {
@@ -57,20 +56,19 @@ func read[In any](r Request) (in In, err error) {
 		return any(Command(r.body)).(In), nil
 	case Blob:
 		return any(Blob(r.body)).(In), nil
-	case KeyStep: // what a node does not know of a key must not be half done
+	case KeyStep: // a key change with unknown fields must not be partly applied
 		r.strict = true
-		err = r.decode(&in)
+		err = r.decodeJSON(&in)
 	default:
-		err = r.decode(&in)
+		err = r.decodeJSON(&in)
 	}
-	if n, ok := any(in).(noted); ok && err == nil {
-		n.note(r.record)
+	if n, ok := any(in).(auditable); ok && err == nil {
+		n.note(r.audit)
 	}
 	return in, err
 }
 
-// decode reads the body as one JSON value into v.
-func (r Request) decode(v any) error {
+func (r Request) decodeJSON(v any) error {
 	if len(bytes.TrimSpace(r.body)) == 0 {
 		return Errorf(CodeInvalid, "", "the request has no body")
 	}
@@ -79,7 +77,7 @@ func (r Request) decode(v any) error {
 		d.DisallowUnknownFields()
 	}
 	if err := d.Decode(v); err != nil {
-		r.record.misread("the request is not understood") // the whole error may name a value that was sent
+		r.audit.misread("the request is not understood") // keep the full error out of the audit log: it may quote a value
 		return Errorf(CodeInvalid, sameVersion, "the request is not understood: %v", err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
@@ -88,16 +86,17 @@ func (r Request) decode(v any) error {
 	return nil
 }
 
-// shown is an answer as its caller gets it: nil where there is none to give, [] for a missing list, which scripts never read as null, and without what he may not see.
-func shown[Out any](c Caller, record *draft, out Out) any {
-	if n, ok := any(out).(noted); ok {
-		n.note(record)
+// prepareResponse adds out to the audit entry and returns the value to send: nil for None, otherwise out with nil slices made empty
+// (scripts never get null) and without the values that the caller may not see.
+func prepareResponse[Out any](c Caller, audit *draft, out Out) any {
+	if n, ok := any(out).(auditable); ok {
+		n.note(audit)
 	}
 	switch v := any(out).(type) {
 	case None:
 		return nil
-	case interface{ shownTo(Caller) Out }:
-		return v.shownTo(c)
+	case interface{ redactFor(Caller) Out }:
+		return v.redactFor(c)
 	case interface{ filled() Out }:
 		return v.filled()
 	}
@@ -107,7 +106,7 @@ func shown[Out any](c Caller, record *draft, out Out) any {
 	return out
 }
 
-// WorkersQuery asks for the workers of an app; empty = of all.
+// WorkersQuery requests the workers of an app, or of all apps if App is empty.
 type WorkersQuery struct{ App string }
 
 func (WorkersQuery) from(r Request) (WorkersQuery, error) {
@@ -116,7 +115,7 @@ func (WorkersQuery) from(r Request) (WorkersQuery, error) {
 
 func (q WorkersQuery) values() url.Values { return url.Values{"app": {q.App}} }
 
-// ProgressQuery asks how far a release is; 0 = what each node is to run now, rolled out or not.
+// ProgressQuery requests the progress of a release. 0 means the release that each node should currently run, even mid-rollout.
 type ProgressQuery struct{ Release uint64 }
 
 func (ProgressQuery) from(r Request) (ProgressQuery, error) {
@@ -131,29 +130,29 @@ func (q ProgressQuery) values() url.Values {
 	return url.Values{"release": {strconv.FormatUint(q.Release, 10)}}
 }
 
-// ReloadRequest asks for a new release of the same app.
+// ReloadRequest requests a new release of an app with unchanged settings.
 type ReloadRequest struct {
-	Order spec.Order `json:"order"` // in which workers are replaced; empty = the app's own
+	Order spec.Order `json:"order"` // how workers are replaced; empty = the app's setting
 	// AllowProductionSecrets is as in DeployRequest.
 	AllowProductionSecrets bool `json:"allow_production_secrets,omitempty"`
 }
 
-// ScaleRequest asks for another number of workers per node: "4", "+1", "-1" or "max".
+// ScaleRequest changes the number of workers per node: "4", "+1", "-1" or "max".
 type ScaleRequest struct {
 	Workers string `json:"workers"`
 }
 
-// RollbackRequest asks for the content of a former release; 0 = the last that served before the present one.
+// RollbackRequest restores an earlier release. 0 means the last release that served before the current one.
 type RollbackRequest struct {
 	Release uint64 `json:"release"`
 }
 
-// KeptRequest asks which secret variables have these values already, so that a change that is none can be told.
+// KeptRequest checks which secret variables already have the given values, to detect changes that have no effect.
 type KeptRequest struct {
 	Values map[string]string `json:"values"`
 }
 
-// KeptAnswer names them.
+// KeptAnswer lists the variables of a KeptRequest that are unchanged.
 type KeptAnswer struct {
 	Names []string `json:"names"`
 }
@@ -163,61 +162,61 @@ type SetRequest struct {
 	Values map[string]string `json:"values"`
 }
 
-// UpgradeRequest names the binary that is to take the node's place, on the node's server.
+// UpgradeRequest gives the path, on the node's server, of the binary to upgrade to.
 type UpgradeRequest struct {
 	Path string `json:"path"`
 }
 
-// LeaseRequest asks the leader for another lease for the named server.
+// LeaseRequest asks the leader to renew the named server's lease.
 type LeaseRequest struct {
 	Node string `json:"node"`
 }
 
-// Applied is the index at which a change was committed.
+// Applied is the Raft index at which a change was committed.
 type Applied struct {
 	Index uint64 `json:"index"`
 }
 
-func (r StartRequest) note(to *draft)  { to.about(r.App.Name) }
-func (r ReloadRequest) note(to *draft) { to.note("order", string(r.Order)) }
-func (r ScaleRequest) note(to *draft)  { to.note("workers", r.Workers) }
+func (r StartRequest) note(audit *draft)  { audit.about(r.App.Name) }
+func (r ReloadRequest) note(audit *draft) { audit.note("order", string(r.Order)) }
+func (r ScaleRequest) note(audit *draft)  { audit.note("workers", r.Workers) }
 
-func (r RollbackRequest) note(to *draft) {
+func (r RollbackRequest) note(audit *draft) {
 	if r.Release != 0 {
-		to.note("release", strconv.FormatUint(r.Release, 10))
+		audit.note("release", strconv.FormatUint(r.Release, 10))
 	}
 }
 
-func (r UpgradeRequest) note(to *draft) { to.note("path", r.Path) }
+func (r UpgradeRequest) note(audit *draft) { audit.note("path", r.Path) }
 
-func (r SetRequest) note(to *draft) {
+func (r SetRequest) note(audit *draft) {
 	for key, value := range r.Values {
-		if i := strings.LastIndexByte(value, ':'); key == spec.SettingEAB { // behind it stands a secret
+		if i := strings.LastIndexByte(value, ':'); key == spec.SettingEAB { // the part after the colon is secret
 			value = value[:i+1] + spec.Masked
 		} else if key == spec.SettingNotify && value != "" {
 			value = spec.Masked
 		}
-		to.note(key, value)
+		audit.note(key, value)
 	}
 }
 
-func (r OperatorRequest) note(to *draft) {
-	to.note("operator", r.Name)
-	to.note("role", r.Role)
-	to.note("ttl", time.Duration(r.TTL*float64(time.Second)).String())
+func (r OperatorRequest) note(audit *draft) {
+	audit.note("operator", r.Name)
+	audit.note("role", r.Role)
+	audit.note("ttl", time.Duration(r.TTL*float64(time.Second)).String())
 }
 
-func (r RecoverRequest) note(to *draft) {
-	to.note("lost", strings.Join(r.Lost, ","))
-	to.note("dry_run", strconv.FormatBool(r.DryRun))
+func (r RecoverRequest) note(audit *draft) {
+	audit.note("lost", strings.Join(r.Lost, ","))
+	audit.note("dry_run", strconv.FormatBool(r.DryRun))
 }
 
-func (a Admission) note(to *draft) {
-	to.note("node", a.Node)
-	to.note("addr", a.Addr)
+func (a Admission) note(audit *draft) {
+	audit.note("node", a.Node)
+	audit.note("addr", a.Addr)
 }
 
-func (t NewToken) note(to *draft) { to.note("id", t.ID) }
+func (t NewToken) note(audit *draft) { audit.note("id", t.ID) }
 
 // ForgetRequest asks the leader to remove a server that gossip does not know.
 type ForgetRequest struct {

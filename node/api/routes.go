@@ -19,26 +19,26 @@ func (RoutesQuery) from(r Request) (RoutesQuery, error) {
 	return RoutesQuery{App: r.http.URL.Query().Get("app")}, nil
 }
 
-// RouteNames asks a server for routes, by app. No names stand for all routes of the app.
+// RouteNames selects the routes to fetch from a server, by app. An empty list selects all of the app's routes.
 type RouteNames map[string][]string
 
-// SiteRoute is a route's requests of the last half hour, on all servers that answer.
+// SiteRoute is a route's request statistics for the last half hour, from all servers that respond.
 type SiteRoute struct {
-	App      string          `json:"app"`         // the app of its site
+	App      string          `json:"app"`         // the app that serves it
 	Route    string          `json:"route"`       // method and pattern, like `GET /orders/:id`, or `(other)`
-	Requests uint64          `json:"requests"`    // all of them
-	Failed   uint64          `json:"failed"`      // those with a status of 500 or more
-	Seconds  float64         `json:"seconds"`     // their time in workers, together
-	P50      float64         `json:"p50_seconds"` // half of them took at most so long
-	P99      float64         `json:"p99_seconds"` // 99 % took at most so long
-	Release  stats.Outcomes  `json:"release"`     // the first requests of the present release
-	Before   stats.Outcomes  `json:"before"`      // those before that release
+	Requests uint64          `json:"requests"`    // number of requests
+	Failed   uint64          `json:"failed"`      // requests with a status of 500 or higher
+	Seconds  float64         `json:"seconds"`     // total time spent in workers
+	P50      float64         `json:"p50_seconds"` // median latency
+	P99      float64         `json:"p99_seconds"` // 99th percentile latency
+	Release  stats.Outcomes  `json:"release"`     // the first requests of the current release
+	Before   stats.Outcomes  `json:"before"`      // the requests before that release
 	Failures []stats.Failure `json:"failures"`    // the last five, the newest first
 }
 
-// ReadFailureLogs returns what a worker has printed while a request failed. Of many lines it keeps the errors around the failure's end.
+// ReadFailureLogs returns a worker's output during a failed request. Long output is cut to the error lines around the request's end.
 func (c *Client) ReadFailureLogs(ctx context.Context, app string, f stats.Failure) (lines []LogLine, err error) {
-	const margin, shown = 500 * time.Millisecond, 60
+	const margin, maxLines = 500 * time.Millisecond, 60
 	q := LogQuery{Apps: []string{app}, Node: f.Node, Lines: MaxLogLines,
 		Since: f.Time.Add(-margin - time.Duration(f.Seconds*float64(time.Second))), Until: f.Time.Add(margin)}
 	err = c.ReadLines(ctx, OpLogs, q, func(l LogLine) error {
@@ -49,10 +49,10 @@ func (c *Client) ReadFailureLogs(ctx context.Context, app string, f stats.Failur
 		}
 		return nil
 	})
-	if len(lines) > shown && slices.ContainsFunc(lines, func(l LogLine) bool { return l.Stream == StreamErr }) {
+	if len(lines) > maxLines && slices.ContainsFunc(lines, func(l LogLine) bool { return l.Stream == StreamErr }) {
 		lines = slices.DeleteFunc(lines, func(l LogLine) bool { return l.Stream != StreamErr })
 	}
 	end, _ := slices.BinarySearchFunc(lines, f.Time, func(l LogLine, t time.Time) int { return l.Time.Compare(t) })
-	lines = lines[max(min(end-shown/2, len(lines)-shown), 0):]
-	return lines[:min(len(lines), shown)], err
+	lines = lines[max(min(end-maxLines/2, len(lines)-maxLines), 0):]
+	return lines[:min(len(lines), maxLines)], err
 }

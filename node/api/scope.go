@@ -10,29 +10,29 @@ import (
 	"meshnode/store/spec"
 )
 
-// Scope limits a question to some apps, so that its cost does not grow with the others. The zero value means all apps.
-// An answer may hold more than its scope: older releases ignore it.
+// Scope limits a request to some apps, so that its cost does not grow with the total number of apps. The zero value means all apps. A
+// response may exceed its scope, because older versions ignore it.
 type Scope struct {
-	Limited bool     // Limited: the question is about Apps alone, which may be none.
-	Apps    []string // Apps need not exist.
-	Brief   bool     // Brief leaves warnings, listeners and exits out of a LocalStatus.
-	Data    bool     // Data asks for LocalStatus.Data, and for the server's shared folders.
+	Limited bool     // include only Apps, which may be empty
+	Apps    []string // may name apps that do not exist
+	Brief   bool     // omit warnings, listeners and exits from a LocalStatus
+	Data    bool     // include LocalStatus.Data and the server's shared folders
 }
 
-// Only returns the scope of everything about the named apps.
+// Only returns a scope with full detail for the named apps.
 func Only(apps ...string) Scope { return Scope{Limited: true, Apps: apps} }
 
-// Brief returns the scope of the server itself, and of the workers and the progress of the named apps.
+// Brief returns a scope that covers the server itself, and the workers and progress of the named apps.
 func Brief(apps ...string) Scope { return Scope{Limited: true, Apps: apps, Brief: true} }
 
-// DataScope returns the scope of the server itself, and of the files that apps have written there.
+// DataScope returns a scope that covers the server itself, and the files that apps have written there.
 func DataScope() Scope { return Scope{Limited: true, Brief: true, Data: true} }
 
 // Has reports whether an app is in the scope.
 func (s Scope) Has(app string) bool { return !s.Limited || slices.Contains(s.Apps, app) }
 
-// In yields the apps of a configuration that are in the scope.
-func (s Scope) In(c *spec.Cluster) iter.Seq2[string, spec.App] {
+// Select yields the apps of a configuration that are in the scope.
+func (s Scope) Select(c *spec.Cluster) iter.Seq2[string, spec.App] {
 	if !s.Limited {
 		return c.Apps.All()
 	}
@@ -45,12 +45,11 @@ func (s Scope) In(c *spec.Cluster) iter.Seq2[string, spec.App] {
 	}
 }
 
-// maxScope is how many bytes the names may take in an address. A larger scope asks for all apps.
-const maxScope = 8 << 10
+const maxScopeBytes = 8 << 10
 
 func (s Scope) values() url.Values {
 	v := url.Values{"limited": {"true"}, "app": s.Apps}
-	if !s.Limited || len(v.Encode()) > maxScope {
+	if !s.Limited || len(v.Encode()) > maxScopeBytes {
 		clear(v)
 	}
 	if s.Brief {
@@ -67,23 +66,22 @@ func (Scope) from(r Request) (Scope, error) {
 	return Scope{Limited: v.Has("limited"), Apps: v["app"], Brief: v.Has("brief"), Data: v.Has("data")}, nil
 }
 
-// Apps are apps by name, as the configuration has them.
+// Apps maps app names to their configuration.
 type Apps map[string]spec.App
 
-// shownTo hides the same values as a Description does.
-func (a Apps) shownTo(c Caller) Apps {
+func (a Apps) redactFor(c Caller) Apps {
 	out := make(Apps, len(a))
 	for name, app := range a {
-		out[name] = Description{App: app}.shownTo(c).App
+		out[name] = Description{App: app}.redactFor(c).App
 	}
 	return out
 }
 
-// Apps returns the named apps that exist. The node asks no other server.
+// Apps returns the named apps that exist. The node responds without contacting its peers.
 func (c *Client) Apps(ctx context.Context, names []string) (Apps, error) {
 	scope := Only(names...)
 	apps, err := Ask(ctx, c, OpApps, scope)
-	if CodeOf(err) == CodeNotFound { // an older release has no such route
+	if CodeOf(err) == CodeNotFound { // older versions lack this route
 		return c.describeEach(ctx, scope)
 	}
 	maps.DeleteFunc(apps, func(name string, _ spec.App) bool { return !scope.Has(name) })

@@ -16,7 +16,7 @@ func TestScopeSurvivesTheAddress(t *testing.T) {
 		{Scope{}, true, true},
 		{Brief(), false, false},
 		{Only("my shop&"), true, false},
-		{Brief(strings.Repeat("x", maxScope)), true, true},
+		{Brief(strings.Repeat("x", maxScopeBytes)), true, true},
 	} {
 		got, err := Scope{}.from(Request{http: httptest.NewRequestWithContext(t.Context(), "GET", "/?"+c.scope.values().Encode(), nil)})
 		if err != nil || got.Has("my shop&") != c.shop || got.Has("other") != c.other || got.Brief != c.scope.Brief {
@@ -29,7 +29,7 @@ func TestAppsHideValues(t *testing.T) {
 	app := spec.App{Env: map[string]string{"PLAIN": "seen"}}
 	app.Process.SecretEnv = map[string]string{"SECRET": "sealed"}
 	for role, plain := range map[string]string{RoleAdmin: "seen", RoleViewer: spec.Unseen} {
-		got := shown(Caller{Role: role}, nil, Apps{"shop": app}).(Apps)["shop"]
+		got := prepareResponse(Caller{Role: role}, nil, Apps{"shop": app}).(Apps)["shop"]
 		if got.Env["PLAIN"] != plain || got.Process.SecretEnv["SECRET"] != spec.Masked {
 			t.Errorf("%s sees %v and %v", role, got.Env, got.Process.SecretEnv)
 		}

@@ -50,7 +50,7 @@ type Server struct {
 	access   Access
 	refusals refusals
 	closing  context.Context // ends when Close begins
-	sessions *sessions
+	sessions *sessionGroup
 }
 
 // gate counts the requests at work and lets nobody in once it is shut.
@@ -84,7 +84,7 @@ func NewServer(o Options) *Server {
 	}
 	s := &Server{log: log.Named("api"), limit: &connlimit.Limit{Max: maxConnections, Refuse: refuse,
 		OnClose: func() { count(o.Metrics, metricRefused) }}, metrics: o.Metrics, access: o.Access}
-	s.sessions = newSessions()
+	s.sessions = newSessionGroup()
 	mux := http.NewServeMux()
 	for _, r := range o.Routes {
 		mux.HandleFunc(r.pattern, s.guarded(r))
@@ -178,8 +178,8 @@ func (s *Server) guarded(route Route) http.HandlerFunc {
 
 // tell adds to an entry what a refused request was about.
 func (r Route) tell(w http.ResponseWriter, from *http.Request, rec *draft) {
-	if body, err := readBody(w, from, false); err == nil && r.about != nil {
-		r.about(Request{http: from, body: body, record: rec})
+	if body, err := readBody(w, from, false); err == nil && r.auditOnly != nil {
+		r.auditOnly(Request{http: from, body: body, audit: rec})
 		rec.misread("")
 	}
 }
@@ -232,7 +232,7 @@ func (r Route) pour(ctx context.Context, w http.ResponseWriter, b Blob) error {
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, route Route, rec *draft) (value any, err error) {
 	err = errBroke // what a handler that panics leaves
 	defer func() { s.finish(rec, value, err) }()
-	body, failed := readBody(w, r, route.pattern == OpKeepChunks.pattern)
+	body, failed := readBody(w, r, route.pattern == OpUploadChunks.pattern)
 	if failed != nil {
 		return nil, failed
 	}
@@ -244,11 +244,11 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, route Route, rec
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerTime-5*time.Second)
 	defer cancel()
-	request := Request{App: app, http: r, body: body, record: rec, strict: route.role != rolePeer}
+	request := Request{App: app, http: r, body: body, audit: rec, strict: route.role != rolePeer}
 	if route.configs != nil {
 		return s.awaitChange(ctx, w.Header(), route, request)
 	}
-	return route.answer(ctx, request)
+	return route.handler(ctx, request)
 }
 
 func (s *Server) reply(w http.ResponseWriter, r *http.Request, status int, value any) {
@@ -274,8 +274,8 @@ func readBody(w http.ResponseWriter, r *http.Request, isUpload bool) ([]byte, er
 	}
 	var from io.Reader = http.MaxBytesReader(w, r.Body, maxBody)
 	if isUpload { // a slow line is no fault
-		stream := &movingStream{w: w, body: from}
-		defer stream.renew()
+		stream := &deadlineStream{w: w, body: from}
+		defer stream.extendWriteDeadline()
 		from = stream
 	}
 	body, err := io.ReadAll(from)

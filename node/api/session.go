@@ -11,22 +11,22 @@ import (
 	"time"
 )
 
-// sessionProtocol is what a request for a session upgrades its connection to.
+// sessionProtocol is the Upgrade header of a session request. frames.go has the wire format.
 const sessionProtocol = "meshnode-session/1"
 
 const (
-	// aliveEvery is how often the node checks that a session's client is there and still allowed.
-	aliveEvery = 2 * time.Second
-	// lingerTime is how long the node waits for a client to read the result. Closing before would reset the connection over unread input.
-	lingerTime = 10 * time.Minute
-	// goodbyeTime is how long a cancelled session may take to say why.
-	goodbyeTime = 5 * time.Second
-	// endTime is how long a server waits for its cancelled sessions. One that hangs in the file system must not hold up an upgrade.
-	endTime = goodbyeTime + time.Second
+	// keepAliveInterval is how often the node checks that a session's client is still connected and authorized.
+	keepAliveInterval = 2 * time.Second
+	// lingerTimeout limits the wait for the client to read the result. Closing earlier, with unread input, would reset the connection.
+	lingerTimeout = 10 * time.Minute
+	// finalWriteTimeout is how long a cancelled session may take to send its error.
+	finalWriteTimeout = 5 * time.Second
+	// sessionStopTimeout limits the wait for cancelled sessions, so that one stuck in the file system cannot block an upgrade.
+	sessionStopTimeout = finalWriteTimeout + time.Second
 )
 
-// SessionOperation runs a process for its caller: input and output flow at the same time, for as long as it takes.
-type SessionOperation[In, Out any] struct{ pattern, role, word string }
+// SessionOperation is an endpoint that runs a process for the caller, streaming input and output concurrently with no time limit.
+type SessionOperation[In, Out any] struct{ pattern, role, action string }
 
 // WindowSize is the size of a terminal.
 type WindowSize struct {
@@ -34,27 +34,27 @@ type WindowSize struct {
 	Rows    uint16 `json:"rows"`
 }
 
-// Stdio are the streams of a session, at either end. In returns io.EOF only at its real end, never because a connection broke.
+// Stdio holds a session's streams, on the client or the node. In returns io.EOF only at the end of input, never for a broken connection.
 type Stdio struct {
 	In       io.Reader // nil = empty
 	Out, Err io.Writer
 	Resized  <-chan WindowSize
-	Started  func() // the client's; is called when the node has accepted, before In is read; may be nil
+	Started  func() // client only, optional: called once the node accepts, before In is read
 }
 
-// Session is the work of an accepted request. Its context ends when the client leaves.
+// Session runs an accepted request. Its context is cancelled when the client disconnects.
 type Session[Out any] func(ctx context.Context, stdio Stdio) (Out, error)
 
-// By returns the operation as answered by accept. The audit entry is written when accept returns, because a session may outlast the
-// node. accept must reserve nothing: its Session may never run.
-func (o SessionOperation[In, Out]) By(accept func(ctx context.Context, r Request, in In) (Session[Out], error)) Route {
-	route := Operation[In, Session[Out]](o).By(accept)
-	answer := route.answer
-	route.answer = func(ctx context.Context, r Request) (any, error) {
+// Handle binds the operation to accept. The audit entry is written when accept returns, because a session may outlast the node. accept must
+// not acquire resources, since the Session it returns may never run.
+func (o SessionOperation[In, Out]) Handle(accept func(ctx context.Context, r Request, in In) (Session[Out], error)) Route {
+	route := Operation[In, Session[Out]](o).Handle(accept)
+	handler := route.handler
+	route.handler = func(ctx context.Context, r Request) (any, error) {
 		if r.http.Header.Get("Upgrade") != sessionProtocol {
 			return nil, Errorf(CodeInvalid, sameVersion, "the request does not upgrade to %s", sessionProtocol)
 		}
-		run, err := answer(ctx, r)
+		run, err := handler(ctx, r)
 		if err != nil {
 			return nil, err
 		}
@@ -63,17 +63,17 @@ func (o SessionOperation[In, Out]) By(accept func(ctx context.Context, r Request
 	return route
 }
 
-// sessions are those of one server. They outlive their requests.
-type sessions struct {
-	open gate
-	life context.Context
-	end  func()
+// sessionGroup tracks a Server's sessions, which outlive their HTTP requests.
+type sessionGroup struct {
+	open gate // counts running sessions; rejects new ones once shut
+	ctx  context.Context
+	stop func()
 }
 
-func newSessions() *sessions {
-	life, cancel := context.WithCancel(context.Background())
-	s := &sessions{life: life}
-	s.end = sync.OnceFunc(func() {
+func newSessionGroup() *sessionGroup {
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &sessionGroup{ctx: ctx}
+	s.stop = sync.OnceFunc(func() {
 		cancel()
 		ended := make(chan struct{})
 		go func() {
@@ -82,16 +82,15 @@ func newSessions() *sessions {
 		}()
 		select {
 		case <-ended:
-		case <-time.After(endTime):
+		case <-time.After(sessionStopTimeout):
 		}
 	})
 	return s
 }
 
-// EndSessions refuses new sessions, cancels the open ones, and waits some seconds for them. Other requests are still answered.
-func (s *Server) EndSessions() { s.sessions.end() }
+// EndSessions rejects new sessions, cancels the open ones, and waits a few seconds for them. Other requests are still served.
+func (s *Server) EndSessions() { s.sessions.stop() }
 
-// serveSession takes the connection over, and starts a session on it.
 func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, route Route, run Session[any]) {
 	if !s.sessions.open.enter() {
 		s.fail(w, r, Errorf(CodeUnavailable, "try again", "this node is stopping, or being upgraded"))
@@ -112,55 +111,55 @@ func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, route Rout
 
 func (s *Server) runSession(ctx context.Context, conn net.Conn, buffered io.Reader, route Route, run Session[any]) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	input, feed := io.Pipe()
-	var helpers sync.WaitGroup
+	input, inputWriter := io.Pipe()
+	var wg sync.WaitGroup
 	defer func() {
 		cancel(nil)
 		conn.Close()
-		helpers.Wait()
+		wg.Wait()
 	}()
-	defer context.AfterFunc(s.sessions.life, func() { cancel(Errorf(CodeUnavailable, "", "the node has stopped, or was upgraded")) })()
-	_ = conn.SetDeadline(time.Time{}) // if the connection is gone, the first write tells
-	defer context.AfterFunc(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(goodbyeTime)) })()
-	frames, resized := &frameWriter{to: conn, failed: func() { cancel(nil) }}, make(chan WindowSize, 1)
+	defer context.AfterFunc(s.sessions.ctx, func() { cancel(Errorf(CodeUnavailable, "", "the node has stopped, or was upgraded")) })()
+	_ = conn.SetDeadline(time.Time{}) // a dead connection shows up on the first write
+	defer context.AfterFunc(ctx, func() { _ = conn.SetWriteDeadline(time.Now().Add(finalWriteTimeout)) })()
+	frames, resized := &frameWriter{conn: conn, onError: func() { cancel(nil) }}, make(chan WindowSize, 1)
 	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+sessionProtocol+"\r\n\r\n")
-	helpers.Go(func() {
-		readInput(buffered, feed, resized)
+	wg.Go(func() {
+		readInput(buffered, inputWriter, resized)
 		cancel(nil)
 	})
-	helpers.Go(func() { _ = repeatUntilError(ctx, func() error { return frames.writeFrame(frameAlive, nil) }) })
-	if route.role != rolePeer { // a certificate may be revoked while its owner works
-		helpers.Go(func() { cancel(repeatUntilError(ctx, func() error { return s.access.permit(ctx, route) })) })
+	wg.Go(func() { _ = repeatUntilError(ctx, func() error { return frames.writeFrame(frameKeepAlive, nil) }) })
+	if route.role != rolePeer { // the caller's certificate may be revoked mid-session
+		wg.Go(func() { cancel(repeatUntilError(ctx, func() error { return s.access.permit(ctx, route) })) })
 	}
-	out, err := run(ctx, Stdio{In: input, Out: frameStream{frames, frameOutput}, Err: frameStream{frames, frameErrors}, Resized: resized})
+	out, err := run(ctx, Stdio{In: input, Out: frameStream{frames, frameStdout}, Err: frameStream{frames, frameStderr}, Resized: resized})
 	input.Close()
 	if err != nil {
 		count(s.metrics, metricErrors)
-		_ = frames.writeJSON(frameFailure, toError(cmp.Or(context.Cause(ctx), err))) // nobody else is there to tell
+		_ = frames.writeJSON(frameFailure, toError(cmp.Or(context.Cause(ctx), err))) // a write error cannot be reported anywhere
 	} else {
 		_ = frames.writeJSON(frameResult, out)
 	}
 	select {
 	case <-ctx.Done():
-	case <-time.After(lingerTime):
+	case <-time.After(lingerTimeout):
 	}
 }
 
-// readInput passes a client's frames on until its connection ends.
-func readInput(from io.Reader, feed *io.PipeWriter, resized chan WindowSize) {
+// readInput dispatches the client's frames until the connection ends.
+func readInput(r io.Reader, inputWriter *io.PipeWriter, resized chan WindowSize) {
 	for {
-		kind, data, err := readFrame(from)
+		kind, data, err := readFrame(r)
 		var size WindowSize
 		switch {
 		case err != nil:
 			return
-		case kind == frameInput:
-			_, _ = feed.Write(data) // a process need not read its input
-		case kind == frameInputEnd:
-			feed.Close()
+		case kind == frameStdin:
+			_, _ = inputWriter.Write(data) // a process need not read its input
+		case kind == frameStdinEOF:
+			inputWriter.Close()
 		case kind == frameResize && json.Unmarshal(data, &size) == nil:
 			select {
-			case <-resized: // only the latest counts
+			case <-resized: // drop the stale size
 			default:
 			}
 			resized <- size
@@ -169,7 +168,7 @@ func readInput(from io.Reader, feed *io.PipeWriter, resized chan WindowSize) {
 }
 
 func repeatUntilError(ctx context.Context, do func() error) error {
-	tick := time.NewTicker(aliveEvery)
+	tick := time.NewTicker(keepAliveInterval)
 	defer tick.Stop()
 	for {
 		select {

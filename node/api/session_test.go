@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 )
 
-// acceptEcho copies its input to its output. It ends as its command says.
+// acceptEcho starts a session that copies its input to its output. The request's Node field selects other behaviours.
 func acceptEcho(_ context.Context, _ Request, in ExecRequest) (Session[ExecResult], error) {
 	if in.Node == "refuses" {
 		return nil, Errorf(CodeInvalid, "", "refused")
@@ -30,7 +30,7 @@ func acceptEcho(_ context.Context, _ Request, in ExecRequest) (Session[ExecResul
 }
 
 func runEcho(ctx context.Context, c *Client, kind string, stdio Stdio) (ExecResult, error) {
-	return RunSession(ctx, c, OpExec, SessionRequest[ExecRequest]{Parts: []string{"api"}, Body: ExecRequest{Node: kind}, Stdio: stdio})
+	return RunSession(ctx, c, OpExec, SessionRequest[ExecRequest]{Params: []string{"api"}, Body: ExecRequest{Node: kind}, Stdio: stdio})
 }
 
 func TestSessionCarriesBytesBothWays(t *testing.T) {
@@ -62,14 +62,14 @@ func TestSessionEndsWithItsServer(t *testing.T) {
 	}
 }
 
-// Half of a script must not run as if it were the whole.
+// A failed input stream must not look like EOF, or half a script would run as if it were complete.
 func TestBrokenInputIsNoEnd(t *testing.T) {
 	input, feed := io.Pipe()
 	var frames bytes.Buffer
 	broken := false
-	sendInput(&frameWriter{to: &frames}, iotest.ErrReader(io.ErrUnexpectedEOF), func(error) { broken = true })
+	sendInput(&frameWriter{conn: &frames}, iotest.ErrReader(io.ErrUnexpectedEOF), func(error) { broken = true })
 	readInput(&frames, feed, nil)
-	feed.CloseWithError(io.ErrNoProgress) // it has no effect if the input was ended before
+	feed.CloseWithError(io.ErrNoProgress) // no effect if the pipe was already closed with EOF
 	if _, err := input.Read(make([]byte, 1)); !errors.Is(err, io.ErrNoProgress) || !broken {
 		t.Errorf("the process reads %v; the session was ended: %t", err, broken)
 	}

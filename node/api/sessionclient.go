@@ -13,22 +13,22 @@ import (
 	"syscall"
 )
 
-// SessionRequest is one use of a SessionOperation.
+// SessionRequest holds the arguments of a SessionOperation call.
 type SessionRequest[In any] struct {
-	Parts []string // the open parts of the path
-	Body  In
-	Stdio Stdio
+	Params []string // path parameters, in order
+	Body   In
+	Stdio  Stdio
 }
 
-// RunSession has the client's node carry out a session, and returns its result. The session ends with ctx. A read of Stdio.In that blocks
-// outlasts the call.
-func RunSession[In, Out any](ctx context.Context, c *Client, o SessionOperation[In, Out], r SessionRequest[In]) (out Out, err error) {
-	if isChange(o.word) && c.change != nil {
+// RunSession runs a process on the client's node, connected to r.Stdio, and returns its result. Cancelling ctx ends the session. A blocked
+// read of Stdio.In outlives the call.
+func RunSession[In, Out any](ctx context.Context, c *Client, op SessionOperation[In, Out], r SessionRequest[In]) (out Out, err error) {
+	if isChange(op.action) && c.change != nil {
 		c.change()
 	}
-	method, path := pathOf(o.pattern, r.Parts)
-	conn, err := c.upgrade(ctx, method, path, r.Body)
-	attemptOf(ctx).noteAnswer(c, o.word, err)
+	method, path := expandPattern(op.pattern, r.Params)
+	conn, err := c.openSession(ctx, method, path, r.Body)
+	attemptFrom(ctx).recordResponse(c, op.action, err)
 	if err != nil {
 		return out, err
 	}
@@ -39,9 +39,9 @@ func RunSession[In, Out any](ctx context.Context, c *Client, o SessionOperation[
 	if r.Stdio.Started != nil {
 		r.Stdio.Started()
 	}
-	frames := &frameWriter{to: conn}
+	frames := &frameWriter{conn: conn}
 	go sendInput(frames, r.Stdio.In, cancel)
-	go sendSizes(ctx, frames, r.Stdio.Resized)
+	go sendResizes(ctx, frames, r.Stdio.Resized)
 	result, err := readOutput(bufio.NewReader(conn), r.Stdio)
 	if err != nil {
 		return out, cmp.Or(context.Cause(ctx), err)
@@ -49,7 +49,7 @@ func RunSession[In, Out any](ctx context.Context, c *Client, o SessionOperation[
 	return out, json.Unmarshal(result, &out)
 }
 
-func (c *Client) upgrade(ctx context.Context, method, path string, in any) (io.ReadWriteCloser, error) {
+func (c *Client) openSession(ctx context.Context, method, path string, in any) (io.ReadWriteCloser, error) {
 	body, err := json.Marshal(in)
 	if err != nil {
 		return nil, fmt.Errorf("write the request: %w", err)
@@ -72,44 +72,44 @@ func (c *Client) upgrade(ctx context.Context, method, path string, in any) (io.R
 	return conn, nil
 }
 
-// sendInput calls broken if the input cannot be read: a process must not take a part of it for the whole.
-func sendInput(frames *frameWriter, in io.Reader, broken func(error)) {
-	for data := make([]byte, maxFrameData); in != nil; {
+// sendInput streams in to the node. On a read error it calls abort, so that the process does not take truncated input as complete.
+func sendInput(frames *frameWriter, in io.Reader, abort func(error)) {
+	for data := make([]byte, maxFrameBytes); in != nil; {
 		n, err := in.Read(data)
-		if n > 0 && frames.writeFrame(frameInput, data[:n]) != nil {
-			return // the reader of the output learns why
+		if n > 0 && frames.writeFrame(frameStdin, data[:n]) != nil {
+			return // readOutput reports the broken connection
 		}
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.EBADF) { // nohup opens the input for writing only
 			break
 		} else if err != nil {
-			broken(fmt.Errorf("read the input: %w", err))
+			abort(fmt.Errorf("read the input: %w", err))
 			return
 		}
 	}
-	_ = frames.writeFrame(frameInputEnd, nil)
+	_ = frames.writeFrame(frameStdinEOF, nil)
 }
 
-func sendSizes(ctx context.Context, frames *frameWriter, resized <-chan WindowSize) {
+func sendResizes(ctx context.Context, frames *frameWriter, resized <-chan WindowSize) {
 	for {
 		select {
 		case size := <-resized:
-			_ = frames.writeJSON(frameResize, size) // as above
+			_ = frames.writeJSON(frameResize, size) // readOutput reports a broken connection
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// readOutput passes the node's frames on, and returns the result.
-func readOutput(from io.Reader, stdio Stdio) ([]byte, error) {
+// readOutput copies the node's output frames to stdio, and returns the session's result as JSON.
+func readOutput(r io.Reader, stdio Stdio) ([]byte, error) {
 	for {
-		kind, data, err := readFrame(from)
+		kind, data, err := readFrame(r)
 		switch {
 		case err != nil:
 			return nil, fmt.Errorf("the connection to the node broke, which ends what it ran: %w", err)
-		case kind == frameOutput:
+		case kind == frameStdout:
 			_, err = stdio.Out.Write(data)
-		case kind == frameErrors:
+		case kind == frameStderr:
 			_, err = stdio.Err.Write(data)
 		case kind == frameResult:
 			return data, nil

@@ -14,8 +14,8 @@ import (
 
 func TestSessionKeepsItsStreamsApart(t *testing.T) {
 	var wire, out, errs bytes.Buffer
-	w := &frameWriter{to: &wire}
-	for _, kind := range []byte{frameOutput, frameAlive, frameErrors, '?', frameResult} {
+	w := &frameWriter{conn: &wire}
+	for _, kind := range []byte{frameStdout, frameKeepAlive, frameStderr, '?', frameResult} {
 		_ = w.writeFrame(kind, []byte{kind})
 	}
 	result, err := readOutput(&wire, Stdio{Out: &out, Err: &errs})
@@ -29,7 +29,7 @@ func TestSessionKeepsItsStreamsApart(t *testing.T) {
 
 func TestOnlyTheLatestWindowSizeCounts(t *testing.T) {
 	var wire bytes.Buffer
-	w, resized := &frameWriter{to: &wire}, make(chan WindowSize, 1)
+	w, resized := &frameWriter{conn: &wire}, make(chan WindowSize, 1)
 	_ = w.writeJSON(frameResize, WindowSize{1, 2})
 	_ = w.writeJSON(frameResize, WindowSize{80, 24})
 	readInput(&wire, nil, resized)
@@ -41,7 +41,7 @@ func TestOnlyTheLatestWindowSizeCounts(t *testing.T) {
 
 func TestIdleSessionEndsWithItsClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{sessions: newSessions()}
+		s := &Server{sessions: newSessionGroup()}
 		defer s.EndSessions()
 		client, node := net.Pipe()
 		ended, begun := false, time.Now()
@@ -50,11 +50,11 @@ func TestIdleSessionEndsWithItsClient(t *testing.T) {
 			ended = true
 			return nil, nil
 		})
-		head := make([]byte, 1024)
-		if n, err := client.Read(head); err != nil || !strings.HasPrefix(string(head[:n]), "HTTP/1.1 101 ") {
-			t.Errorf("got %q, %v, want an upgrade", head[:n], err)
+		header := make([]byte, 1024)
+		if n, err := client.Read(header); err != nil || !strings.HasPrefix(string(header[:n]), "HTTP/1.1 101 ") {
+			t.Errorf("got %q, %v, want an upgrade", header[:n], err)
 		}
-		if kind, _, err := readFrame(client); kind != frameAlive || err != nil || time.Since(begun) != 2*time.Second {
+		if kind, _, err := readFrame(client); kind != frameKeepAlive || err != nil || time.Since(begun) != 2*time.Second {
 			t.Errorf("got the frame %c after %v, %v, want a sign of life after 2s", kind, time.Since(begun), err)
 		}
 		_ = client.Close()

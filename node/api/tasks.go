@@ -6,67 +6,67 @@ import (
 	"meshnode/store/spec"
 )
 
-// ExecRequest asks for a command in the release that an app runs.
+// ExecRequest runs a command in an app's current release.
 type ExecRequest struct {
-	Command  [][]byte    `json:"command"`            // not strings, because JSON would change what is no UTF-8; empty = a shell
+	Command  [][]byte    `json:"command"`            // bytes, because JSON strings corrupt invalid UTF-8; empty = a shell
 	Node     string      `json:"node,omitempty"`     // empty = any server that runs the app
 	Terminal *WindowSize `json:"terminal,omitempty"` // nil = pipes
-	Term     string      `json:"term,omitempty"`     // the variable TERM
+	Term     string      `json:"term,omitempty"`     // value of TERM
 }
 
-// The arguments may be secret, so the audit log has only the program.
-func (r ExecRequest) note(to *draft) {
-	to.note("program", "a shell")
+// note records only the program name, because the arguments may be secret.
+func (r ExecRequest) note(audit *draft) {
+	audit.note("program", "a shell")
 	if len(r.Command) > 0 {
 		program, _, _ := strings.Cut(string(r.Command[0]), " ")
-		program, _, _ = strings.Cut(program, "=") // as in PGPASSWORD=... psql, which only a shell understands
-		to.note("program", strings.ToValidUTF8(program, "?"))
+		program, _, _ = strings.Cut(program, "=") // drop the value in "PGPASSWORD=... psql"
+		audit.note("program", strings.ToValidUTF8(program, "?"))
 	}
 }
 
-// ExecResult is how a command has ended.
+// ExecResult is the exit status of a command.
 type ExecResult struct {
-	Code int `json:"code"` // as a shell has it: 128 plus the number of a signal
+	Code int `json:"code"` // exit code, or 128 plus the signal number as in a shell
 }
 
-// Builder describes the server that would build.
+// Builder describes the server that would run a build.
 type Builder struct {
 	Node      string `json:"node"`
 	Platform  string `json:"platform"` // such as linux/amd64
-	NodeJS    string `json:"nodejs"`   // empty = it has none
+	NodeJS    string `json:"nodejs"`   // empty = not installed
 	NoWorkers bool   `json:"no_workers"`
-	// Tools are those of BuildTools that it has. It is nil if the server knows none of the fields that BuildRequest may omit.
+	// Tools are the BuildTools that the server has; nil if it is too old to know the optional fields of BuildRequest.
 	Tools []string `json:"tools"`
 }
 
-// BuildTools are the programs that a build can add to a release.
+// BuildTools returns the programs that a build can add to a release.
 func BuildTools() []string { return []string{"pnpm", "yarn", "bun", "deno"} }
 
-// BuildRequest asks a server to make a release's files from sources that it has been sent. Folders are relative to the project's top.
+// BuildRequest asks a server to build a release from uploaded sources. Folders are relative to the project root.
 type BuildRequest struct {
 	// App gives the build its user and variables. Its bundle holds the sources.
 	App      spec.App `json:"app"`
 	Installs []string `json:"installs"` // folders with a lock file
-	Builds   []string `json:"builds"`   // folders in which App.Bundle.Build runs, or else the script "build" of their package.json
-	Ignore   []string `json:"ignore"`   // lines of an ignore file, for the result
+	Builds   []string `json:"builds"`   // folders in which to run App.Bundle.Build, or else package.json's "build" script
+	Ignore   []string `json:"ignore"`   // ignore-file patterns applied to the result
 	Memory   uint64   `json:"memory"`   // bytes; 0 = the server decides
-	// NodeRanges are what the version of Node.js must satisfy, the most important first.
+	// NodeRanges are the version ranges that Node.js must satisfy, most important first.
 	NodeRanges []string `json:"node_ranges,omitempty"`
-	// Tools are those of BuildTools that workers need.
+	// Tools are the BuildTools that workers need.
 	Tools []string `json:"tools,omitempty"`
 	// Outputs must exist after the build.
 	Outputs []string `json:"outputs,omitempty"`
 }
 
-func (r BuildRequest) note(to *draft) { to.about(r.App.Name) }
+func (r BuildRequest) note(audit *draft) { audit.about(r.App.Name) }
 
-// BuildResult names the bundle that a build has made.
+// BuildResult describes the bundle (the release's packed files) that a build produced.
 type BuildResult struct {
 	Name  string   `json:"name"`
 	Files int      `json:"files"`
 	Bytes int64    `json:"bytes"`
 	Notes []string `json:"notes"`
-	Nodes []string `json:"nodes"` // see bundle.Result
+	Nodes []string `json:"nodes"` // paths of Node.js binaries installed as npm packages
 	// Loaders are the files of Yarn's Plug'n'Play.
 	Loaders []string `json:"loaders,omitempty"`
 }

@@ -9,66 +9,66 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// Usage is what an app does on all servers that answer.
+// Usage is an app's memory use and traffic on all servers that respond.
 type Usage struct {
 	Memory   uint64   `json:"memory_bytes,omitempty"` // resident memory of its workers
 	Requests *Traffic `json:"requests,omitempty"`     // missing if it has had none, or they are not counted
 }
 
-// Traffic are an app's requests of the last 30 seconds.
+// Traffic is an app's request statistics for the last 30 seconds.
 type Traffic struct {
-	PerSecond float64           `json:"per_second"`       // requests a second
-	Total     uint64            `json:"total"`            // all of them
-	Failed    uint64            `json:"failed"`           // those with a status of 500 or more
-	P50       float64           `json:"p50_seconds"`      // half of them took at most so long
-	P99       float64           `json:"p99_seconds"`      // 99 % took at most so long
+	PerSecond float64           `json:"per_second"`       // requests per second
+	Total     uint64            `json:"total"`            // number of requests
+	Failed    uint64            `json:"failed"`           // requests with a status of 500 or higher
+	P50       float64           `json:"p50_seconds"`      // median latency
+	P99       float64           `json:"p99_seconds"`      // 99th percentile latency
 	Queue     float64           `json:"queue_seconds"`    // mean wait for a worker
 	Worker    float64           `json:"worker_seconds"`   // mean time in the worker
 	Client    float64           `json:"client_seconds"`   // mean wait for the client
-	Causes    map[string]uint64 `json:"causes,omitempty"` // meshnode's own error responses by cause, since the nodes have started
+	Causes    map[string]uint64 `json:"causes,omitempty"` // meshnode's own error responses by cause, since the nodes started
 }
 
-// Free is what a server has left.
+// Free is a server's available memory and disk space.
 type Free struct {
-	Memory      uint64  `json:"memory_bytes"` // memory that new processes may take
-	MemoryShare float64 `json:"memory_share"` // the same, as a share of all, 0 to 1
-	Disk        uint64  `json:"disk_bytes"`   // room on the disk of the data folder
-	DiskShare   float64 `json:"disk_share"`   // the same, as a share of that disk, 0 to 1
+	Memory      uint64  `json:"memory_bytes"` // memory available to new processes
+	MemoryShare float64 `json:"memory_share"` // the same as a fraction of all memory, 0 to 1
+	Disk        uint64  `json:"disk_bytes"`   // free space on the disk of the data folder
+	DiskShare   float64 `json:"disk_share"`   // the same as a fraction of that disk, 0 to 1
 }
 
-// LocalTraffic is what one server has counted for an app.
+// LocalTraffic is one server's request statistics for an app.
 type LocalTraffic struct {
 	Recent      stats.Requests    `json:"recent"`
-	Seconds     float64           `json:"seconds"` // that Recent covers
+	Seconds     float64           `json:"seconds"` // the period that Recent covers
 	Causes      map[string]uint64 `json:"causes,omitempty"`
-	FailedSteps uint8             `json:"failed_steps,omitempty"` // a bit for each step of Recent with a failure
+	FailedSteps uint8             `json:"failed_steps,omitempty"` // one bit for each interval of Recent that had a failure
 	Slow        *Slowness         `json:"slow,omitempty"`
 	Failing     *Failures         `json:"failing,omitempty"`
-	// Troubled are the routes that fail or are slow there, with a weight.
+	// Troubled are the routes that fail or are slow on this server, each with a weight for ranking.
 	Troubled map[string]uint64 `json:"troubled,omitempty"`
-	// Routes are those that are troubled on any server. The server that gathers asks for them afterwards.
+	// Routes has the statistics of routes that are troubled on any server. The aggregating node fetches them in a second request.
 	Routes []stats.Route `json:"-"`
 }
 
-// Episode is a time in which requests are affected.
+// Episode is a period of failing or slow requests.
 type Episode struct {
-	Age      time.Duration `json:"age"`      // not a time, because clocks differ
-	Affected uint64        `json:"affected"` // since it began
-	Share    float64       `json:"share"`    // of the requests now
+	Age      time.Duration `json:"age"`      // a duration, because the servers' clocks differ
+	Affected uint64        `json:"affected"` // requests affected since it began
+	Share    float64       `json:"share"`    // fraction of current requests affected
 }
 
-// Failures describe an app whose requests fail.
+// Failures describes an app whose requests fail.
 type Failures struct {
 	Episode
-	Cause string `json:"cause,omitempty"` // of most failures, if meshnode has responded itself
+	Cause string `json:"cause,omitempty"` // the most common cause, if meshnode itself sent the errors
 }
 
 // Slowness describes an app that is slower than usual.
 type Slowness struct {
 	Episode
-	Takes time.Duration `json:"takes"` // the median of the slow requests
-	Usual time.Duration `json:"usual"` // the median before; 0 = the app has never responded
-	Cause SlowCause     `json:"cause"`
+	Median time.Duration `json:"takes"` // median latency of the slow requests
+	Usual  time.Duration `json:"usual"` // the median before; 0 = the app has never responded
+	Cause  SlowCause     `json:"cause"`
 	// Recovering means that the last five seconds were fine.
 	Recovering bool `json:"recovering,omitempty"`
 }
@@ -76,10 +76,10 @@ type Slowness struct {
 // SlowCause says why an app is slow. The zero value means that the evidence is unclear.
 type SlowCause struct {
 	Kind    string        `json:"kind,omitempty"`
-	Address string        `json:"address,omitempty"` // of CauseDependency
+	Address string        `json:"address,omitempty"` // with CauseDependency: the dependency's address
 	Service string        `json:"service,omitempty"` // the app that has this address
-	Delay   time.Duration `json:"delay,omitempty"`   // how long it takes to respond
-	Node    string        `json:"node,omitempty"`    // of CauseNeighbours
+	Delay   time.Duration `json:"delay,omitempty"`   // the dependency's response time
+	Node    string        `json:"node,omitempty"`    // with CauseNeighbours: the busy server
 }
 
 // Kinds of SlowCause.
@@ -94,16 +94,16 @@ const (
 // InspectRequest asks a server to watch an app's workers for two seconds.
 type InspectRequest struct {
 	App     string        `json:"app"`
-	MaxWait time.Duration `json:"max_wait"` // a longer wait belongs to no request
+	MaxWait time.Duration `json:"max_wait"` // longer waits are not attributed to a request
 }
 
-// Evidence is what it has seen. CPU is in cores.
+// Evidence is the result of an InspectRequest.
 type Evidence struct {
 	Node    string  `json:"node"`
 	Workers int     `json:"workers"`
-	Served  float64 `json:"served"`   // requests a second
-	CPU     float64 `json:"cpu"`      // that the workers have used
-	CPUWait float64 `json:"cpu_wait"` // that they have wanted and not got
+	Served  float64 `json:"served"`   // requests per second
+	CPU     float64 `json:"cpu"`      // cores used by the workers
+	CPUWait float64 `json:"cpu_wait"` // cores that the workers needed but did not get
 	Others  float64 `json:"others"`   // share of the server's cores that all other programs have used
 	Waits   []Wait  `json:"waits"`
 }
@@ -112,13 +112,13 @@ type Evidence struct {
 type Wait struct {
 	Address string        `json:"address"`
 	Service string        `json:"service,omitempty"`
-	Seen    int           `json:"seen"`   // how often one was seen waiting
-	Now     float64       `json:"now"`    // how many wait, on average
-	Before  float64       `json:"before"` // how many did before, as subscriptions always do
+	Seen    int           `json:"seen"`   // times a connection was seen waiting
+	Now     float64       `json:"now"`    // average number of waiting connections
+	Before  float64       `json:"before"` // the earlier baseline; subscriptions, for example, always wait
 	Delay   time.Duration `json:"delay"`
 }
 
-// HistoryQuery asks for the past of one app, or of all.
+// HistoryQuery requests the traffic history of one app, or of all apps.
 type HistoryQuery struct {
 	App  string
 	Step time.Duration // 5 s, a minute, 15 minutes or an hour
@@ -137,18 +137,18 @@ func (HistoryQuery) from(r Request) (HistoryQuery, error) {
 	return HistoryQuery{App: v.Get("app"), Step: time.Duration(seconds) * time.Second}, nil
 }
 
-// LocalStep is one step of a server's history. Lists of them begin with the newest.
+// LocalStep is one interval of a server's history. Lists are sorted newest first.
 type LocalStep struct {
 	Requests *stats.Requests `json:"r,omitempty"`
 	Slow     uint64          `json:"s,omitempty"`
 	Memory   uint64          `json:"m,omitempty"`
-	Seconds  float64         `json:"t"` // less than a step for the newest and the oldest
+	Seconds  float64         `json:"t"` // duration; the newest and oldest intervals are partial
 }
 
-// Point is one step of the history of all servers.
+// Point is one interval of the combined history of all servers.
 type Point struct {
 	Time     time.Time `json:"time"`
-	Requests float64   `json:"requests"` // a second, like Slow and Failed
+	Requests float64   `json:"requests"` // per second, like Slow and Failed
 	Slow     float64   `json:"slow"`
 	Failed   float64   `json:"failed"`
 	P50      float64   `json:"p50_seconds"`
@@ -156,7 +156,7 @@ type Point struct {
 	Memory   uint64    `json:"memory_bytes"`
 }
 
-// FormatLatency writes the time of a request with two digits that count, as all views show it.
+// FormatLatency formats a request duration with two significant digits. All views use it.
 func FormatLatency(d time.Duration) string {
 	unit, value := " ms", float64(d)/float64(time.Millisecond)
 	if value >= 995 {

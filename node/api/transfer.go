@@ -9,92 +9,91 @@ import (
 	"time"
 )
 
-// errorTrailer holds the error of an answer that had begun.
+// errorTrailer carries an error that occurs after the response has started.
 const errorTrailer = "Meshnode-Error"
 
-// TransferOperation is one whose request and answer are streams of any length. They end when no byte moves for stallTime.
-type TransferOperation struct{ pattern, role, word string }
+// TransferOperation is an endpoint whose request and response are streams of any length. It fails if no data moves for stallTimeout.
+type TransferOperation struct{ pattern, role, action string }
 
-// stallTime leaves room for the quiet phases of a node: the copy of a large database, and the sync of what it has unpacked.
-const stallTime = 10 * time.Minute
+// stallTimeout is long because a node sends nothing while it copies a large database or syncs unpacked files.
+const stallTimeout = 10 * time.Minute
 
-var errStalled = fmt.Errorf("no data has moved for %.0f minutes", stallTime.Minutes())
+var errStalled = fmt.Errorf("no data has moved for %.0f minutes", stallTimeout.Minutes())
 
-// Transfer is one use of a TransferOperation.
+// Transfer holds the arguments of a TransferOperation call.
 type Transfer struct {
-	Parts []string              // the open parts of the path
-	Query string                // without "?"
-	Send  io.Reader             // nil = nothing
-	Read  func(io.Reader) error // reads the answer
+	Params []string              // path parameters, in order
+	Query  string                // without "?"
+	Send   io.Reader             // request body; may be nil
+	Read   func(io.Reader) error // consumes the response body
 }
 
-// By returns the operation as answered by f, which reads all of in before it writes to out.
-func (o TransferOperation) By(f func(ctx context.Context, r Request, in io.Reader, out io.Writer) error) Route {
-	return Route{pattern: o.pattern, role: o.role, word: o.word, transfer: f}
+// Handle binds the operation to f, which must read all of in before it writes to out.
+func (op TransferOperation) Handle(f func(ctx context.Context, r Request, in io.Reader, out io.Writer) error) Route {
+	return Route{pattern: op.pattern, role: op.role, action: op.action, transfer: f}
 }
 
-// Has reports whether the request's address has a parameter.
-func (r Request) Has(name string) bool { return r.http.URL.Query().Has(name) }
+// HasQuery reports whether the request's URL has the named query parameter.
+func (r Request) HasQuery(name string) bool { return r.http.URL.Query().Has(name) }
 
-// movingStream renews the time limits of a request with each read and write.
-type movingStream struct {
+// deadlineStream extends a request's deadlines on each read and write.
+type deadlineStream struct {
 	w       http.ResponseWriter
 	body    io.Reader
 	started bool
 }
 
-func (m *movingStream) renew() {
-	control := http.NewResponseController(m.w)
-	_ = control.SetWriteDeadline(time.Now().Add(stallTime)) // the next write fails too
+func (s *deadlineStream) extendWriteDeadline() {
+	rc := http.NewResponseController(s.w)
+	_ = rc.SetWriteDeadline(time.Now().Add(stallTimeout)) // on error, the next write fails too
 }
 
-func (m *movingStream) Read(b []byte) (int, error) {
-	control := http.NewResponseController(m.w)
-	_ = control.SetReadDeadline(time.Now().Add(stallTime))
-	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // see readBody
-	return m.body.Read(b)
+func (s *deadlineStream) Read(b []byte) (int, error) {
+	rc := http.NewResponseController(s.w)
+	_ = rc.SetReadDeadline(time.Now().Add(stallTimeout))
+	defer func() { _ = rc.SetReadDeadline(time.Time{}) }() // an expired deadline would cancel the request's context
+	return s.body.Read(b)
 }
 
-func (m *movingStream) Write(b []byte) (int, error) {
-	m.renew()
-	m.started = true
-	return m.w.Write(b)
+func (s *deadlineStream) Write(b []byte) (int, error) {
+	s.extendWriteDeadline()
+	s.started = true
+	return s.w.Write(b)
 }
 
-func (s *Server) serveTransfer(w http.ResponseWriter, r *http.Request, route Route, rec *draft) {
+func (s *Server) serveTransfer(w http.ResponseWriter, r *http.Request, route Route, audit *draft) {
 	w.Header().Set("Trailer", errorTrailer)
-	stream := &movingStream{w: w, body: r.Body}
-	err := route.transfer(r.Context(), Request{http: r, record: rec}, stream, stream)
-	s.finish(rec, nil, err)
-	if stream.renew(); err != nil && !stream.started {
-		_, _ = io.Copy(io.Discard, stream) // a client that still sends would see a broken connection, and not the reason
-		stream.renew()
+	stream := &deadlineStream{w: w, body: r.Body}
+	err := route.transfer(r.Context(), Request{http: r, audit: audit}, stream, stream)
+	s.finish(audit, nil, err)
+	if stream.extendWriteDeadline(); err != nil && !stream.started {
+		_, _ = io.Copy(io.Discard, stream) // or a client that is still sending would see a broken connection, not the error
+		stream.extendWriteDeadline()
 		s.fail(w, r, err)
 	} else if err != nil {
-		if text, err := json.Marshal(toError(err)); err == nil { // without it the answer is only cut short
+		if text, err := json.Marshal(toError(err)); err == nil { // otherwise the response is just truncated
 			w.Header().Set(errorTrailer, string(text))
 		}
 	}
 }
 
-// readerFunc is a function as an io.Reader.
 type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
-// beginTransfer sends the request, and calls stalled if the node takes nothing of it for stallTime. The wait for t.Send does not count.
-func (c *Client) beginTransfer(ctx context.Context, o TransferOperation, t Transfer, stalled func()) (*http.Response, error) {
-	limit := time.AfterFunc(stallTime, stalled)
-	defer limit.Stop()
+// beginTransfer sends the request, and calls onStall if the node accepts no data for stallTimeout. Time blocked on t.Send does not count.
+func (c *Client) beginTransfer(ctx context.Context, op TransferOperation, t Transfer, onStall func()) (*http.Response, error) {
+	timer := time.AfterFunc(stallTimeout, onStall)
+	defer timer.Stop()
 	var body io.Reader
 	if t.Send != nil {
 		body = readerFunc(func(b []byte) (int, error) {
-			limit.Stop()
-			defer limit.Reset(stallTime)
+			timer.Stop()
+			defer timer.Reset(stallTimeout)
 			return t.Send.Read(b)
 		})
 	}
-	method, path := pathOf(o.pattern, t.Parts)
+	method, path := expandPattern(op.pattern, t.Params)
 	request, err := http.NewRequestWithContext(ctx, method, "http://node"+path+"?"+t.Query, body)
 	if err != nil {
 		return nil, fmt.Errorf("make the request: %w", err)
@@ -102,27 +101,27 @@ func (c *Client) beginTransfer(ctx context.Context, o TransferOperation, t Trans
 	return c.do(request, c.patient)
 }
 
-// Transfer carries out an operation with streams. It returns the node's error also if the answer had begun.
-// Only the time in which it waits for the node counts as a stall, so t.Send and t.Read may be slow.
-func (c *Client) Transfer(ctx context.Context, o TransferOperation, t Transfer) error {
+// Transfer calls a streaming operation. It returns the node's error even if the response had already started. Only time spent waiting for
+// the node counts as a stall, so t.Send and t.Read may be slow.
+func (c *Client) Transfer(ctx context.Context, op TransferOperation, t Transfer) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	stalled := func() { cancel(errStalled) }
-	response, err := c.beginTransfer(ctx, o, t, stalled)
+	onStall := func() { cancel(errStalled) }
+	response, err := c.beginTransfer(ctx, op, t, onStall)
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close()
 	body := io.Reader(response.Body)
-	answer := readerFunc(func(b []byte) (int, error) {
-		defer time.AfterFunc(stallTime, stalled).Stop()
+	timedBody := readerFunc(func(b []byte) (int, error) {
+		defer time.AfterFunc(stallTimeout, onStall).Stop()
 		return body.Read(b)
 	})
-	err = t.Read(answer)
-	_, _ = io.CopyN(io.Discard, answer, maxBody) // the trailer follows the body
-	var failed Error
-	if json.Unmarshal([]byte(response.Trailer.Get(errorTrailer)), &failed) == nil {
-		return &failed
+	err = t.Read(timedBody)
+	_, _ = io.CopyN(io.Discard, timedBody, maxBody) // the trailer follows the body
+	var nodeErr Error
+	if json.Unmarshal([]byte(response.Trailer.Get(errorTrailer)), &nodeErr) == nil {
+		return &nodeErr
 	}
 	return err
 }

@@ -72,12 +72,12 @@ func TestEventAndHistoryQueries(t *testing.T) {
 
 func TestLongOutputIsSplitIntoFrames(t *testing.T) {
 	var wire bytes.Buffer
-	stream := frameStream{&frameWriter{to: &wire}, frameErrors}
-	if n, err := stream.Write(make([]byte, maxFrameData+1)); n != maxFrameData+1 || err != nil {
+	stream := frameStream{&frameWriter{conn: &wire}, frameStderr}
+	if n, err := stream.Write(make([]byte, maxFrameBytes+1)); n != maxFrameBytes+1 || err != nil {
 		t.Fatalf("wrote %d bytes: %v", n, err)
 	}
-	for _, want := range []int{maxFrameData, 1} {
-		if kind, data, err := readFrame(&wire); kind != frameErrors || len(data) != want || err != nil {
+	for _, want := range []int{maxFrameBytes, 1} {
+		if kind, data, err := readFrame(&wire); kind != frameStderr || len(data) != want || err != nil {
 			t.Errorf("got kind %c with %d bytes, %v, want %d bytes", kind, len(data), err, want)
 		}
 	}

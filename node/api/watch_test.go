@@ -12,24 +12,24 @@ import (
 	"meshnode/store/spec"
 )
 
-// watchedNode answers with the number of its release.
+// watchedNode is a fake node that responds with its current release number.
 type watchedNode struct {
 	server   *Server
 	client   *Client
 	release  atomic.Uint64
-	answered chan struct{} // signals that an answer was worked out
+	computed chan struct{} // signals each computed response
 	configs  chan *spec.Cluster
 }
 
-func startWatchedNode(t *testing.T, holds bool) *watchedNode {
+func startWatchedNode(t *testing.T, longPolls bool) *watchedNode {
 	t.Helper()
-	n := &watchedNode{answered: make(chan struct{}, 1000), configs: make(chan *spec.Cluster, 1)}
-	route := OpProgress.By(func(context.Context, Request, ProgressQuery) (Progress, error) {
+	n := &watchedNode{computed: make(chan struct{}, 1000), configs: make(chan *spec.Cluster, 1)}
+	route := OpProgress.Handle(func(context.Context, Request, ProgressQuery) (Progress, error) {
 		p := Progress{Release: n.release.Load()}
-		n.answered <- struct{}{}
+		n.computed <- struct{}{}
 		return p, nil
 	})
-	if holds {
+	if longPolls {
 		route = route.Watchable(func(context.Context) <-chan *spec.Cluster { return n.configs })
 	}
 	n.server = NewServer(Options{Routes: []Route{route}, Access: Access{Caller: SocketCaller}})
@@ -51,12 +51,12 @@ func startWatchedNode(t *testing.T, holds bool) *watchedNode {
 	return n
 }
 
-// watchUntilRelease1 changes the release after the node has worked out the same answer three times, and returns what the client saw.
+// watchUntilRelease1 changes the release once the node has computed three equal responses. It returns the releases that the client saw.
 func (n *watchedNode) watchUntilRelease1(t *testing.T) (seen []uint64) {
 	t.Helper()
 	go func() {
 		for range 3 {
-			<-n.answered
+			<-n.computed
 		}
 		n.release.Store(1)
 		n.configs <- nil
@@ -84,24 +84,24 @@ func TestWatchAsksAnOlderNodeAgain(t *testing.T) {
 	}
 }
 
-// A request that is still held when the time of Close is over would end with a broken connection.
+// Closing the server completes a pending long poll, which would otherwise end with a broken connection at the shutdown timeout.
 func TestCloseAnswersAHeldRequest(t *testing.T) {
 	n := startWatchedNode(t, true)
 	go func() {
-		<-n.answered
-		<-n.answered
-		_ = n.server.Close() // the cleanup closes it again, and checks
+		<-n.computed
+		<-n.computed
+		_ = n.server.Close() // the cleanup closes it again and checks the error
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	answers := 0
+	responses := 0
 	for _, err := range Watch(ctx, n.client, OpProgress, ProgressQuery{}, "web") {
 		if err != nil {
 			break
 		}
-		answers++
+		responses++
 	}
-	if answers < 2 {
-		t.Errorf("%d answers before the first error, want the first one and the held one", answers)
+	if responses < 2 {
+		t.Errorf("%d answers before the first error, want the first one and the held one", responses)
 	}
 }

@@ -11,77 +11,75 @@ import (
 	"meshnode/store/spec"
 )
 
-// Flags change an app that is there: what they do not mention stays as it is.
+// This file applies flags to an existing app. Options that the flags do not mention keep their values.
 
-// spoken is what a command line says, and of what.
-type spoken struct {
-	typed  []typedFlag          // typed are its flags, in their order.
-	also   []func(*Flags) error // also is what a verb has said beside them.
-	notes  []Warning            // notes are the warnings about values that were read as PM2 reads them.
-	before *spec.App            // before is the app that they change; nil = they make a new one.
+// flagRecord records a command line so that it can be replayed on an existing app.
+type flagRecord struct {
+	flags    []rawFlag            // in command-line order
+	calls    []func(*Flags) error // calls of Serve and SetWatchFolder that the command made
+	warnings []Warning            // about values that were converted as in PM2
+	oldApp   *spec.App            // the app being changed; nil for a new app
 
-	overrides bool // overrides: the flags of OverrideFlags count beside a file.
+	canOverride bool // see AllowOverrides
 }
 
-// typedFlag is a flag as it stands on the command line.
-type typedFlag struct{ name, word string }
+type rawFlag struct{ name, arg string }
 
-// noted is the value of a flag that keeps what was typed.
-type noted struct {
+type recordingValue struct {
 	flag.Value
 	name    string
-	to      *spoken
+	record  *flagRecord
 	convert conversion // nil for a flag that PM2 does not have
 }
 
-func (n *noted) Set(word string) error {
-	if n.convert != nil && word != "" && !n.IsBoolFlag() {
-		v, warning := n.convert(value{kind: text, word: word})
+func (r *recordingValue) Set(arg string) error {
+	if r.convert != nil && arg != "" && !r.IsBoolFlag() {
+		v, warning := r.convert(value{kind: text, word: arg})
 		if warning != "" {
-			n.to.notes = append(n.to.notes, Warning("-"+n.name+": "+warning))
+			r.record.warnings = append(r.record.warnings, Warning("-"+r.name+": "+warning))
 		}
-		if word = v.word; v.kind == list {
-			word = v.jsString()
+		if arg = v.word; v.kind == list {
+			arg = v.jsString()
 		}
 	}
-	n.to.typed = append(n.to.typed, typedFlag{n.name, word})
-	return n.Value.Set(word)
+	r.record.flags = append(r.record.flags, rawFlag{r.name, arg})
+	return r.Value.Set(arg)
 }
 
-// IsBoolFlag implements what package flag asks of flags without a value.
-func (n *noted) IsBoolFlag() bool {
-	b, ok := n.Value.(interface{ IsBoolFlag() bool })
+// IsBoolFlag tells package flag whether the wrapped flag takes no argument.
+func (r *recordingValue) IsBoolFlag() bool {
+	b, ok := r.Value.(interface{ IsBoolFlag() bool })
 	return ok && b.IsBoolFlag()
 }
 
-// Changing returns the same flags as a change of an app. Its paths must exist on this machine.
-func (f *Flags) Changing(app spec.App) (*Flags, error) {
+// ReplayOn returns a copy of the flags that changes app instead of creating a new one. The app's paths must exist on this machine.
+func (f *Flags) ReplayOn(app spec.App) (*Flags, error) {
 	out := NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
 	app = app.Clone()
-	out.Servers, out.instances, out.said.before = f.Servers, "", &app
-	out.app = settled(app)
-	for _, t := range f.said.typed {
-		if err := out.set.Set(t.name, t.word); err != nil {
+	out.Servers, out.instances, out.record.oldApp = f.Servers, "", &app
+	out.app = withoutDerived(app)
+	for _, t := range f.record.flags {
+		if err := out.set.Set(t.name, t.arg); err != nil {
 			return nil, fmt.Errorf("-%s: %w", t.name, err)
 		}
 	}
-	for _, say := range f.said.also {
-		if err := say(out); err != nil {
+	for _, call := range f.record.calls {
+		if err := call(out); err != nil {
 			return nil, err
 		}
 	}
-	out.forget()
+	out.clearReplaced()
 	return out, nil
 }
 
-// Says reports whether an option stands on the command line, by any name of its flag.
-func (f *Flags) Says(name string) bool {
-	names := namesOf(name)
-	return slices.ContainsFunc(f.said.typed, func(t typedFlag) bool { return slices.Contains(names, t.name) })
+// IsSet reports whether the named flag, or an alias of it, was given on the command line.
+func (f *Flags) IsSet(name string) bool {
+	names := flagAliases(name)
+	return slices.ContainsFunc(f.record.flags, func(t rawFlag) bool { return slices.Contains(names, t.name) })
 }
 
-// namesOf are all names of the option that a flag sets, the usual one first; nil where there is none.
-func namesOf(flag string) []string {
+// flagAliases returns all names of a flag, the canonical one first, or nil if the flag is unknown.
+func flagAliases(flag string) []string {
 	for _, o := range Options() {
 		if names := strings.Fields(o.Flags); slices.Contains(names, flag) {
 			return names
@@ -90,77 +88,78 @@ func namesOf(flag string) []string {
 	return nil
 }
 
-// follow has an app go along to another folder, where its script is named in one that has nothing to do with the app's. Its variables stay: they may name its data.
-func (f *Flags) follow(c *choices, dir string) {
-	path, was := c.path(dir, c.run.script), f.said.before.Dir
+// relocateApp moves the existing app to dir if the given script is outside the app's folder and dir does not contain that folder.
+// Environment variables are not rewritten, because they may point to the app's data.
+func (f *Flags) relocateApp(c *appConfig, dir string) {
+	path, oldDir := c.absPath(dir, c.run.script), f.record.oldApp.Dir
 	info, err := os.Stat(path)
-	if c.run.script == "" || err != nil || !info.Mode().IsRegular() || Within(was, path) || Within(dir, was) {
+	if c.run.script == "" || err != nil || !info.Mode().IsRegular() || IsWithin(oldDir, path) || IsWithin(dir, oldDir) {
 		return
 	}
-	now := f.said.before.Moved(was, dir)
-	c.app.Restart.Watch, c.app.Web = c.app.Moved(was, dir).Restart.Watch, c.app.Moved(was, dir).Web
-	f.said.before.Dir, f.said.before.Command = now.Dir, now.Command
+	moved := f.record.oldApp.MovePaths(oldDir, dir)
+	c.app.Restart.Watch, c.app.Web = c.app.MovePaths(oldDir, dir).Restart.Watch, c.app.MovePaths(oldDir, dir).Web
+	f.record.oldApp.Dir, f.record.oldApp.Command = moved.Dir, moved.Command
 }
 
-// Within reports whether a path is a folder or in it.
-func Within(dir, path string) bool {
+// IsWithin reports whether path is dir or lies below it.
+func IsWithin(dir, path string) bool {
 	rel, err := filepath.Rel(dir, path)
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// settled is an app without what follows from its other options: that is worked out anew, as they may change.
-func settled(a spec.App) spec.App {
+// withoutDerived returns a copy of a without its run state and without settings derived from other options, which the flags may change.
+func withoutDerived(a spec.App) spec.App {
 	a = a.Clone()
 	a.Stopped, a.Standing = false, spec.Standing{}
-	alone := a.Process.Fork && a.Order == spec.OrderStopFirst
+	singleFork := a.Process.Fork && a.Order == spec.OrderStopFirst
 	if a.Placement.Total == 1 || a.Process.Fork && a.Workers == 1 || a.Order == spec.OrderRestart {
 		a.Order = ""
 	}
-	if alone && a.Timeouts.Drain == spec.DefaultAloneDrainSeconds {
+	if singleFork && a.Timeouts.Drain == spec.DefaultAloneDrainSeconds {
 		a.Timeouts.Drain = 0
 	}
-	if !a.Process.PM2 && StartsNode(a.Command) && endsByItself(a) {
+	if !a.Process.PM2 && StartsNode(a.Command) && exitsWhenIdle(a) {
 		a.Process.Fork = false
 	}
 	return a
 }
 
-// forget drops what the app has of options that are worked out from others, where they were typed.
-func (f *Flags) forget() {
+// clearReplaced clears the app's fields that will be recomputed from flags on this command line.
+func (f *Flags) clearReplaced() {
 	a := &f.app
-	if f.Says("watch") {
+	if f.IsSet("watch") {
 		a.Restart.Watch = nil
 	}
-	if f.Says("proxy-protocol") {
+	if f.IsSet("proxy-protocol") {
 		a.Clients.ProxyProtocol = nil
 	}
-	if f.Says("client-ca") {
+	if f.IsSet("client-ca") {
 		a.Web.ClientCA = ""
 	}
-	if f.Says("root") {
+	if f.IsSet("root") {
 		a.Web.Root = ""
 	}
-	if f.Says("assets") {
+	if f.IsSet("assets") {
 		a.Web.Assets.Folders = nil
 	}
-	if f.Says("time") && !f.time {
+	if f.IsSet("time") && !f.timestamps {
 		a.Logs.DateFormat = ""
 	}
-	if a.Placement.Total == 0 && !f.Says("pinned") {
-		a.Placement.Pinned = false // it means nothing without
+	if a.Placement.Total == 0 && !f.IsSet("pinned") {
+		a.Placement.Pinned = false // pinning requires a total
 	}
 }
 
-// parts are a command as its options say it.
-type parts struct {
-	by     string   // by runs the script; empty = the script is a program.
+type commandParts struct {
+	interp string   // interpreter; empty if the script is executed directly
 	byArgs []string // byArgs stand between the two.
 	script string
 	args   []string
 }
 
-// partsOf takes a command apart at its script; ok is false where that does not stand in it. Without one it is the first that can be a script of Node.js.
-func partsOf(command []string, script string) (p parts, ok bool) {
+// splitCommand splits command at script; ok is false if script is not part of it. If script is empty and the command runs Node.js, the
+// script is the first absolute path that is not the value of a Node.js option.
+func splitCommand(command []string, script string) (p commandParts, ok bool) {
 	at := slices.Index(command, script)
 	if script == "" && isNode(command[0]) {
 		at = slices.IndexFunc(command, filepath.IsAbs)
@@ -171,110 +170,117 @@ func partsOf(command []string, script string) (p parts, ok bool) {
 			}
 			at += 1 + next
 		}
-		if at == 0 && len(command) > 1 { // node itself has a whole path
-			inner, ok := partsOf(append([]string{"node"}, command[1:]...), "")
-			inner.by = command[0]
+		if at == 0 && len(command) > 1 { // node itself is given by an absolute path
+			inner, ok := splitCommand(append([]string{"node"}, command[1:]...), "")
+			inner.interp = command[0]
 			return inner, ok
 		}
 	}
 	if at < 0 {
 		return p, false
 	}
-	p = parts{script: command[at], args: command[at+1:]}
+	p = commandParts{script: command[at], args: command[at+1:]}
 	if at > 0 {
-		p.by, p.byArgs = command[0], command[1:at]
+		p.interp, p.byArgs = command[0], command[1:at]
 	}
 	return p, true
 }
 
-// takesValue reports whether the word behind an argument of Node.js is its value, and may be a path.
+// takesValue reports whether a Node.js option is followed by a value that may be a path.
 func takesValue(arg string) bool {
-	return slices.Contains([]string{"-r", "--require", "--import", "--loader", "--experimental-loader", "--env-file", "--env-file-if-exists"}, arg)
+	return slices.Contains([]string{"-r", "--require", "--import", "--loader", "--experimental-loader", "--env-file",
+		"--env-file-if-exists"}, arg)
 }
 
-const sourceMaps = "--enable-source-maps"
+const sourceMapsArg = "--enable-source-maps"
 
-// commandOver makes the command of an app that is there: the script, what runs it and the arguments of both are options, and stay where they are not mentioned.
-// Another script begins without the arguments of the one before.
-func (f *Flags) commandOver(c *choices, p programs) (warnings []Warning, err error) {
-	r, old := &c.run, f.said.before.Command
-	runs := f.Says("interpreter") || f.Says("node-args") || f.Says("source-map-support")
-	if r.script == "" && !runs && r.args == nil {
+// updateCommand rebuilds the command of an existing app. The script, the interpreter and the arguments of each are kept unless the command
+// line sets them. A different script does not inherit the previous script's arguments.
+func (f *Flags) updateCommand(c *appConfig, p programs) (warnings []Warning, err error) {
+	r, old := &c.run, f.record.oldApp.Command
+	interpChanged := f.IsSet("interpreter") || f.IsSet("node-args") || f.IsSet("source-map-support")
+	if r.script == "" && !interpChanged && r.args == nil {
 		c.app.Command = slices.Clone(old)
 		return nil, nil
 	}
 	if r.script == "" {
-		was, ok := partsOf(old, "")
+		prev, ok := splitCommand(old, "")
 		if !ok {
-			return nil, fmt.Errorf("%s runs %s; name the script too, so that its arguments can be told from it", f.said.before.Name, clip(strings.Join(old, " ")))
+			return nil, fmt.Errorf("%s runs %s; name the script too, so that its arguments can be told from it", f.record.oldApp.Name,
+				clip(strings.Join(old, " ")))
 		}
-		r.script = was.script
+		r.script = prev.script
 	}
 	p.Interpreter, p.InterpreterArgs, p.Environ = r.interpreter, r.nodeArgs, c.environ
 	found, err := p.Find(r.script)
 	if err != nil {
 		return nil, err
 	}
-	was, same := partsOf(old, found.Script)
-	if !same {
-		was, _ = partsOf(old, "")
-		if len(was.args) > 0 && r.args == nil {
-			warnings = append(warnings, Warning(fmt.Sprintf("%s runs another script now, without the arguments of the one before, %s; give them behind --", f.said.before.Name, clip(strings.Join(was.args, " ")))))
+	prev, sameScript := splitCommand(old, found.Script)
+	if !sameScript {
+		prev, _ = splitCommand(old, "")
+		if len(prev.args) > 0 && r.args == nil {
+			warnings = append(warnings,
+				Warning(fmt.Sprintf("%s runs another script now, without the arguments of the one before, %s; give them behind --",
+					f.record.oldApp.Name, clip(strings.Join(prev.args, " ")))))
 		}
 	}
-	if same || isNode(found.Command[0]) && was.by != "" && isNode(was.by) {
-		if !f.Says("interpreter") {
-			if r.interpreter = was.by; was.by == "" {
+	if sameScript || isNode(found.Command[0]) && prev.interp != "" && isNode(prev.interp) {
+		if !f.IsSet("interpreter") {
+			if r.interpreter = prev.interp; prev.interp == "" {
 				r.interpreter = none
 			}
 		}
-		if !f.Says("source-map-support") {
-			r.sourceMaps = slices.Contains(was.byArgs, sourceMaps)
+		if !f.IsSet("source-map-support") {
+			r.sourceMaps = slices.Contains(prev.byArgs, sourceMapsArg)
 		}
-		if !f.Says("node-args") {
-			r.nodeArgs = slices.DeleteFunc(slices.Clone(was.byArgs), func(arg string) bool { return arg == sourceMaps })
+		if !f.IsSet("node-args") {
+			r.nodeArgs = slices.DeleteFunc(slices.Clone(prev.byArgs), func(arg string) bool { return arg == sourceMapsArg })
 		}
 	}
-	if same && r.args == nil {
-		r.args = was.args
+	if sameScript && r.args == nil {
+		r.args = prev.args
 	}
-	return warnings, c.command(p)
+	return warnings, c.buildCommand(p)
 }
 
-// beside are the flags that count beside an app file, and say what an app is from then on.
-func beside() []string { return []string{"namespace", "user", "group", "watch", "ignore-watch"} }
+// rememberedFlags lists the flags that apply to the apps of an app file and are stored with them for later commands.
+func rememberedFlags() []string {
+	return []string{"namespace", "user", "group", "watch", "ignore-watch"}
+}
 
-// Typed are the flags beside an app file that hold for its apps, "user=www-data": the flags of this command line, and earlier ones that it does not override.
-func (f *Flags) Typed(before []string) (out []string) {
-	for _, word := range before {
-		if name, _, _ := strings.Cut(word, "="); f == nil || !f.Says(name) {
-			out = append(out, word)
+// MergeRemembered returns the flags to store with the apps of an app file, in the form "user=www-data": the rememberedFlags of this command
+// line, plus the stored flags that it does not override. f may be nil.
+func (f *Flags) MergeRemembered(stored []string) (out []string) {
+	for _, arg := range stored {
+		if name, _, _ := strings.Cut(arg, "="); f == nil || !f.IsSet(name) {
+			out = append(out, arg)
 		}
 	}
 	if f == nil {
 		return out
 	}
-	for _, t := range f.said.typed {
-		name := namesOf(t.name)[0]
-		if !slices.Contains(beside(), name) {
+	for _, t := range f.record.flags {
+		name := flagAliases(t.name)[0]
+		if !slices.Contains(rememberedFlags(), name) {
 			continue
 		}
-		out = slices.DeleteFunc(out, func(word string) bool { return strings.HasPrefix(word, name+"=") }) // the last one counts
-		if t.word != "" && t.word != "false" {
-			out = append(out, name+"="+t.word)
+		out = slices.DeleteFunc(out, func(arg string) bool { return strings.HasPrefix(arg, name+"=") }) // the last one wins
+		if t.arg != "" && t.arg != "false" {
+			out = append(out, name+"="+t.arg)
 		}
 	}
 	return out
 }
 
-// LayTyped lays flags of former command lines over an app of a file, where that says nothing.
-func LayTyped(app *spec.App, typed []string) error {
-	if len(typed) == 0 { // declaring all flags for each app would be most of the cost of plan
+// ApplyRemembered applies flags stored by earlier commands to the options that the app's file leaves unset, and validates the app.
+func ApplyRemembered(app *spec.App, stored []string) error {
+	if len(stored) == 0 { // fast path: declaring all flags for each app would dominate the plan command
 		return app.WithDefaults().Validate()
 	}
 	f := NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
-	for _, word := range typed {
-		if name, value, _ := strings.Cut(word, "="); slices.Contains(beside(), name) {
+	for _, arg := range stored {
+		if name, value, _ := strings.Cut(arg, "="); slices.Contains(rememberedFlags(), name) {
 			if err := f.set.Set(name, value); err != nil {
 				return fmt.Errorf("-%s: %w", name, err)
 			}
@@ -287,7 +293,7 @@ func LayTyped(app *spec.App, typed []string) error {
 		f.app.Process.Group = ""
 	}
 	all := []spec.App{*app}
-	err := f.Lay(all)
+	err := f.ApplyTo(all)
 	*app = all[0]
 	return err
 }

@@ -54,7 +54,7 @@ func TestOverrideChangesAndMarks(t *testing.T) {
 		{"-i -1", false, "refused"},
 		{"-env=", false, "refused"},
 	} {
-		app, err := parsedFlags(t, NewOverrideFlags, tt.line).Override(runningApp(), nil, tt.besideFile)
+		app, err := parsedFlags(t, NewOverrideFlags, tt.line).ApplyOverrides(runningApp(), nil, tt.besideFile)
 		got := fmt.Sprint(changedKeys(runningApp(), app), app.Overrides())
 		if err != nil {
 			got = "refused"
@@ -83,7 +83,7 @@ func TestFlagsThatAreRemembered(t *testing.T) {
 		"-i 2": "[user=u watch=true]", "-user a -user b": "[watch=true user=b]", "-user= -watch=false": "[]",
 		"-group g -namespace n": "[user=u watch=true group=g namespace=n]",
 	} {
-		if got := parsedFlags(t, NewFlags, line).Typed([]string{"user=u", "watch=true"}); fmt.Sprint(got) != want {
+		if got := parsedFlags(t, NewFlags, line).MergeRemembered([]string{"user=u", "watch=true"}); fmt.Sprint(got) != want {
 			t.Errorf("%s: got %v, want %s", line, got, want)
 		}
 	}
@@ -93,7 +93,7 @@ func TestFlagsThatAreRemembered(t *testing.T) {
 	if got, want := fmt.Sprint(UnrecordedFlags(old, app, "web")), "[user=u namespace=n build=b shared=up]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := UnrecordedFlags(old.InStage("qa"), app, "web"); got != nil {
+	if got := UnrecordedFlags(old.WithStage("qa"), app, "web"); got != nil {
 		t.Errorf("got %v for an app that remembers its flags", got)
 	}
 }
@@ -107,7 +107,7 @@ func TestChangeForgetsOnlyWhatWasTyped(t *testing.T) {
 		"-root=": "[web.root]", "-client-ca=": "[web.client_ca]", "-assets /b=c": "[web.assets.folders./a]",
 		"-time=false": "[logs.date_format]", "-total=": "[placement.pinned placement.total]",
 	} {
-		f, err := parsedFlags(t, NewFlags, line).Changing(app)
+		f, err := parsedFlags(t, NewFlags, line).ReplayOn(app)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +123,7 @@ func TestCommandIsSplitAtItsScript(t *testing.T) {
 		"/bin/node --import /i.js /a.js": "{/bin/node [--import /i.js] /a.js []} true", "node -r /r.js a.js": "{ []  []} false",
 		"python /a.py": "{ []  []} false",
 	} {
-		if p, ok := partsOf(strings.Fields(command), ""); fmt.Sprint(p, ok) != want {
+		if p, ok := splitCommand(strings.Fields(command), ""); fmt.Sprint(p, ok) != want {
 			t.Errorf("%s: got %v %v, want %s", command, p, ok, want)
 		}
 	}
@@ -131,14 +131,14 @@ func TestCommandIsSplitAtItsScript(t *testing.T) {
 
 func TestRedirectsAsLines(t *testing.T) {
 	const lines = "# note\n/a/../b/ /ü 302 # note\n\n/c=/d?e=f\nhttp://A.test https://b.test/\nc.test /x"
-	got, err := redirectsOf(value{kind: text, word: lines})
+	got, err := readRedirects(value{kind: text, word: lines})
 	want := []spec.Redirect{{From: "/b/", To: "/%C3%BC", Code: 302}, {From: "/c", To: "/d?e=f", Code: 301},
 		{From: "a.test/*", To: "https://b.test/*", Code: 301}, {From: "c.test/*", To: "/x", Code: 301}}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 	for _, line := range []string{"/a", "/a /b c", "/a /b 301 x", "/a /$1", "/:id /b", "/a="} {
-		if got, err := redirectLine(line); err == nil {
+		if got, err := parseRedirect(line); err == nil {
 			t.Errorf("%s: got %v, want an error", line, got)
 		}
 	}
@@ -146,7 +146,7 @@ func TestRedirectsAsLines(t *testing.T) {
 
 func TestWithinComparesWholeNames(t *testing.T) {
 	for path, want := range map[string]bool{"/s/a": true, "/s/a/b": true, "/s/a/..b": true, "/s/ab": false, "/s": false, "b": false} {
-		if got := Within("/s/a", path); got != want {
+		if got := IsWithin("/s/a", path); got != want {
 			t.Errorf("%s: got %v, want %v", path, got, want)
 		}
 	}
@@ -165,7 +165,7 @@ func TestChangeWorksOutDerivedOptionsAnew(t *testing.T) {
 		app := runningApp()
 		app.Order, app.Stopped, app.Release, app.Timeouts.Drain = spec.OrderStopFirst, true, 3, tt.drain
 		app.Placement.Total, app.Workers, app.Process.Fork = tt.total, tt.workers, tt.fork
-		app = settled(app)
+		app = withoutDerived(app)
 		if got := fmt.Sprintf("%q %v", app.Order, app.Timeouts.Drain); got != tt.want || app.Stopped || app.Release != 0 {
 			t.Errorf("%+v: got %s, stopped %v, release %d", tt, got, app.Stopped, app.Release)
 		}

@@ -15,18 +15,18 @@ import (
 )
 
 // clientOptions say where clients connect, and how they come.
-func clientOptions(c *choices) []Option {
+func clientOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "listen", Flags: "port",
 			Text: "client addresses of a program that is not Node.js: `8080`, `8125/udp`, `\"10.0.0.1:80\"`, `{ address: 8081, proxy_protocol: true }`, or a list",
 			set:  setter{key: setListen}},
 		{Keys: "proxy_protocol", Flags: "proxy-protocol", Usage: "connections begin with a PROXY protocol header (v1 or v2), which names the client",
-			set: onOff(&c.proxied)},
+			set: bindBool(&c.proxied)},
 		{Keys: "trusted_proxies", Flags: "trusted-proxy", Usage: "`network` where such a header may come from, like 10.0.0.0/8; repeat it for more (default anywhere)",
 			Text: "networks where such a header may come from (default anywhere)",
-			set:  many(asIs, &c.app.Clients.TrustedProxies)},
+			set:  bindList(parseItem, &c.app.Clients.TrustedProxies)},
 		{Keys: "send_proxy", Flags: "send-proxy", Usage: "`version` PROXY protocol header, v1 or v2, that tells a worker other than Node.js of the client",
-			set: into(sendProxy, readSendProxy, &c.app.Process.SendProxy)},
+			set: bindWith(sendProxy, readSendProxy, &c.app.Process.SendProxy)},
 	}
 }
 
@@ -52,54 +52,54 @@ func readSendProxy(word string) (string, error) {
 }
 
 // balanceOptions say how connections are spread over the workers.
-func balanceOptions(c *choices) []Option {
+func balanceOptions(c *appConfig) []Option {
 	b := &c.app.Balance
 	policies := []spec.Policy{spec.PolicyLeastLoad, spec.PolicyRoundRobin, spec.PolicyLeastConnections, spec.PolicyRandom, spec.PolicyHash}
 	underscored := func(word string) string { return strings.ReplaceAll(strings.ToLower(word), "-", "_") }
 	return []Option{
 		{Keys: "policy", Flags: "policy", Usage: "`policy` how connections are spread: least_load, round_robin, least_connections, random or hash (default least_load)",
-			set: into(oneOf(policies, snake), among(policies, underscored), &b.Policy)},
+			set: bindWith(oneOf(policies, toSnakeCase), enumParser(policies, underscored), &b.Policy)},
 		{Keys: "concurrency", Flags: "concurrency",
 			Usage: "`n` connections or requests that a worker serves at once, such as its threads (default 1: an event loop)",
-			set:   count(&b.Concurrency)},
+			set:   bindCount(&b.Concurrency)},
 		{Keys: "max_connections", Flags: "max-connections", Usage: "`n` connections that a worker may have; more wait (default no limit)",
-			set: count(&b.MaxConnections)},
+			set: bindCount(&b.MaxConnections)},
 		{Keys: "soft_limit", Flags: "soft-limit", Usage: "`n` connections of a worker above which others are preferred (default -concurrency, else none)",
-			set: count(&b.SoftLimit)},
+			set: bindCount(&b.SoftLimit)},
 		{Keys: "queue", Flags: "queue", Usage: "`n` connections that wait on a server while all workers are full (default 16384, 0 for none)",
-			set: into(countOrNone, fromNone, &b.Queue)},
+			set: bindWith(countOrNone, parseCountOrNone, &b.Queue)},
 		{Keys: "queue_timeout", Flags: "queue-timeout",
 			Usage: "`time` how long each of them waits before it is refused (default 5s, and 1m for the requests of a burst)",
-			set:   period(&b.QueueTimeout)},
+			set:   bindSeconds(&b.QueueTimeout)},
 		{Keys: "retry", Flags: "no-retry", Usage: "never give a request to a second worker after the first may have read it",
 			Text: "`false` never gives a request to a second worker after the first may have read it (default true)",
-			set:  offOn(&b.NoRetry)},
+			set:  bindNegated(&b.NoRetry)},
 		{Keys: "slow_start", Flags: "slow-start", Usage: "`time` how long a new worker gets less than its share (default not at all)",
-			set: period(&b.SlowStart)},
-		{Keys: "draws", Text: "with `least_load`: other servers that are compared (default 2)", set: count(&b.Draws)},
-		{Keys: "margin", Text: "what a hop to another server must gain, in service times (default 0.25)", set: same(times, &b.Margin)},
-		{Keys: "zone_margin", Text: "what a hop into another zone must gain beyond that (default 1)", set: same(times, &b.ZoneMargin)},
+			set: bindSeconds(&b.SlowStart)},
+		{Keys: "draws", Text: "with `least_load`: other servers that are compared (default 2)", set: bindCount(&b.Draws)},
+		{Keys: "margin", Text: "what a hop to another server must gain, in service times (default 0.25)", set: bindValue(times, &b.Margin)},
+		{Keys: "zone_margin", Text: "what a hop into another zone must gain beyond that (default 1)", set: bindValue(times, &b.ZoneMargin)},
 	}
 }
 
 // limitOptions bound what a worker uses, and how many clients there are.
-func limitOptions(c *choices) []Option {
+func limitOptions(c *appConfig) []Option {
 	l := &c.app.Process.Limits
 	whole := func(v value) (uint64, error) {
 		n, err := v.count()
 		return uint64(n), err
 	}
 	return []Option{
-		{Keys: "memory", Text: "memory of one worker with all that it starts, like `300M`", set: same(value.bytes, &l.Memory)},
-		{Keys: "cpu", Text: "cores, like `0.5`", set: same(cores, &l.CPU)},
-		{Keys: "tasks", Text: "processes and threads", set: same(whole, &l.Tasks)},
-		{Keys: "open_files", Text: "open files of each process", set: same(whole, &l.OpenFiles)},
+		{Keys: "memory", Text: "memory of one worker with all that it starts, like `300M`", set: bindValue(value.bytes, &l.Memory)},
+		{Keys: "cpu", Text: "cores, like `0.5`", set: bindValue(cores, &l.CPU)},
+		{Keys: "tasks", Text: "processes and threads", set: bindValue(whole, &l.Tasks)},
+		{Keys: "open_files", Text: "open files of each process", set: bindValue(whole, &l.OpenFiles)},
 		{Keys: "connections", Flags: "limit-connections", Usage: "`n` connections of the app that a server lets in at once (default no limit)",
 			Text: "open connections of the app that came in by one server (default no limit)",
-			set:  count(&c.app.Clients.Connections)},
+			set:  bindCount(&c.app.Clients.Connections)},
 		{Keys: "connections_per_client", Flags: "limit-per-client", Usage: "`n` connections that a server lets in at once from one client address (default no limit)",
 			Text: "the same per client address (default no limit)",
-			set:  count(&c.app.Clients.PerClient)},
+			set:  bindCount(&c.app.Clients.PerClient)},
 	}
 }
 
@@ -142,13 +142,13 @@ type listen struct {
 func (l *listen) read(v value) error {
 	for _, e := range v.keys {
 		var err error
-		switch snake(e.key) {
+		switch toSnakeCase(e.key) {
 		case "address":
 			l.address, err = e.value.scalar()
 		case "proxy_protocol":
 			l.proxied, err = e.value.flag()
 		default:
-			err = unknown(e.key, []Option{{Keys: "address"}, {Keys: "proxy_protocol"}})
+			err = unknownKeyError(e.key, []Option{{Keys: "address"}, {Keys: "proxy_protocol"}})
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", clip(e.key), err)
@@ -158,7 +158,7 @@ func (l *listen) read(v value) error {
 }
 
 // webOptions say which requests are the app's, and how they come.
-func webOptions(c *choices) []Option {
+func webOptions(c *appConfig) []Option {
 	w := &c.app.Web
 	modes := []spec.TLSMode{spec.TLSAuto, spec.TLSManual, spec.TLSOff, spec.TLSPassthrough}
 	kinds := []spec.Sticky{spec.StickyNone, spec.StickyAddress, spec.StickyCookie}
@@ -167,43 +167,45 @@ func webOptions(c *choices) []Option {
 		{Keys: "hosts", Flags: "host", Usage: "`name` of the app's site, like shop.example.com or *.example.com; repeat it for more",
 			Text: "names of the app's site, like `shop.example.com` or `*.example.com`: every server serves them, and balances " +
 				"each request",
-			set: setter{key: keyed(hostsOf, &w.Hosts),
-				flag: each(func(word string) ([]string, error) { return eachOf([]string{word}, hostOf) }, &w.Hosts)}},
+			set: setter{key: bindKey(hostsOf, &w.Hosts),
+				flag: bindRepeated(func(word string) ([]string, error) { return eachOf([]string{word}, hostOf) }, &w.Hosts)}},
 		{Keys: "paths", Flags: "path", Usage: "`path` with which the app's requests begin, like /api; repeat it for more (default all)",
 			Text: "the app's path prefixes (default all): `/api` and all below it, `/api*` for any suffix, `=/api` for exactly that path; the longest match wins",
-			set:  setter{key: keyed(pathsOf, &w.Paths), flag: each(func(word string) ([]string, error) { return eachOf([]string{word}, webPath) }, &w.Paths)}},
+			set: setter{key: bindKey(pathsOf, &w.Paths),
+				flag: bindRepeated(func(word string) ([]string, error) { return eachOf([]string{word}, webPath) }, &w.Paths)}},
 		{Keys: "protocol", Flags: "protocol", Usage: "`http|grpc|tcp` protocol of the app: http places each request, grpc each call, tcp each connection (default http with -host, else tcp)",
-			set: ownWord("protocol", into(oneOf([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower), among([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower), &w.Protocol))},
+			set: ownWord("protocol", bindWith(oneOf([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower),
+				enumParser([]string{spec.ProtocolHTTP, spec.ProtocolGRPC, spec.ProtocolTCP}, lower), &w.Protocol))},
 		{Keys: "tls", Flags: "tls", Usage: "`mode` where the certificate of the hosts comes from: auto (the cluster gets one), manual (see: meshnode cert), passthrough (the app, which speaks TLS itself) or off (default auto)",
-			set: ownWord("tls", into(oneOf(modes, lower), among(modes, lower), &w.TLS))},
+			set: ownWord("tls", bindWith(oneOf(modes, lower), enumParser(modes, lower), &w.TLS))},
 		{Keys: "own_port", Flags: "no-own-port", Usage: "close the app's own ports to other machines, so that clients come by its hosts",
 			Text: "`false` opens the app's own ports on 127.0.0.1 only, so that other machines come by its hosts (default true)",
-			set:  offOn(&w.OwnPortClosed)},
+			set:  bindNegated(&w.OwnPortClosed)},
 		{Keys: "sticky", Flags: "sticky", Usage: "`what` keeps a client on its worker: none, address or cookie (default none)",
-			set: ownWord("sticky", into(oneOf(kinds, lower), among(kinds, lower), &w.Sticky))},
+			set: ownWord("sticky", bindWith(oneOf(kinds, lower), enumParser(kinds, lower), &w.Sticky))},
 		{Keys: "root", Flags: "root", Path: true, Usage: "`folder` of static files that the servers serve; other requests go to the app",
 			Text: "folder of static files that the servers serve; other requests go to the app",
-			set:  ownWord("root", word(&c.run.root))},
+			set:  ownWord("root", bindString(&c.run.root))},
 		{Keys: "spa", Flags: "spa", Usage: "for static sites: serve index.html for unknown paths, as single-page apps need",
-			set: ownWord("spa", onOff(&c.run.single))},
+			set: ownWord("spa", bindBool(&c.run.spa))},
 		{Keys: "max_body", Flags: "max-body", Usage: "`size` that the body of a request may have, like 10M (default no limit)",
 			Text: "size that the body of a request may have, like `10M` (default no limit)",
-			set:  ownWord("max_body", same(sizeOf, &w.MaxBody))},
+			set:  ownWord("max_body", bindValue(sizeOf, &w.MaxBody))},
 		{Keys: "access_log", Flags: "access-log", Usage: "write a line for each request, which meshnode logs -access shows",
-			set: ownWord("access_log", onOff(&w.AccessLog))},
+			set: ownWord("access_log", bindBool(&w.AccessLog))},
 		{Keys: "rate_limit", Flags: "rate-limit", Usage: "`rate` of requests that a server takes from one client, like 100/m (default no limit)",
 			Text: "requests that a server takes from one client, like `100/m` or `50/10s` (default no limit)",
-			set:  ownWord("rate_limit", same(rateOf, &w.RateLimit))},
-		{Keys: "compress", Flags: "compress", Usage: "compress text responses", set: ownWord("compress", onOff(&w.Compress))},
+			set:  ownWord("rate_limit", bindValue(rateOf, &w.RateLimit))},
+		{Keys: "compress", Flags: "compress", Usage: "compress text responses", set: ownWord("compress", bindBool(&w.Compress))},
 		{Keys: "maintenance_page", Flags: "maintenance-page", Path: true, Usage: "`file` that clients get while the app is stopped or has no worker",
 			Text: "file that clients get while the app is stopped or has no worker",
-			set:  ownWord("maintenance_page", word(&w.MaintenancePage))},
+			set:  ownWord("maintenance_page", bindString(&w.MaintenancePage))},
 		{Keys: "response_timeout", Flags: "response-timeout", Usage: "`time` until a response must begin (default 2m, 0 for no limit)",
 			Text: "time until a response must begin (default 2m, 0 for no limit)",
-			set:  ownWord("response_timeout", same(orNever, &w.ResponseTimeout))},
+			set:  ownWord("response_timeout", bindValue(orNever, &w.ResponseTimeout))},
 		{Keys: "client_ca", Flags: "client-ca", Path: true, Usage: "`file` with the authorities of which each client must have a certificate",
 			Text: "file with the CAs that must have signed each client's certificate",
-			set:  ownWord("client_ca", word(&c.run.clientCA))},
+			set:  ownWord("client_ca", bindString(&c.run.clientCA))},
 	}
 }
 
@@ -214,7 +216,7 @@ func ownWord(name string, s setter) setter {
 		err := set(d, v)
 		if err != nil && d.pm2 {
 			if name == "client_ca" || name == "rate_limit" || name == "max_body" {
-				d.run.unreadGuard = fmt.Errorf("%s: %w", name, err)
+				d.run.securityKeyErr = fmt.Errorf("%s: %w", name, err)
 			}
 			d.file.ignore(name)
 			return nil
@@ -320,35 +322,35 @@ func readOwn(path string) ([]byte, error) {
 }
 
 // site settles what is said of an app's requests. Files start at dir.
-func (c *choices) site(dir string) (dropped []string, err error) {
+func (c *appConfig) site(dir string) (dropped []string, err error) {
 	w := &c.app.Web
-	if c.run.serves {
-		if _, _, err := spec.Password(c.app.Variable); err != nil {
+	if c.run.staticOnly {
+		if _, _, err := spec.ReadBasicAuth(c.app.Variable); err != nil {
 			return nil, err
 		}
 	}
-	if c.pm2 && !w.HTTP() { // in files for PM2 such keys have another meaning, or none
+	if c.pm2 && !w.IsHTTP() { // in files for PM2 such keys have another meaning, or none
 		theirs := spec.Web{MaxBody: w.MaxBody, Edge: w.Edge}
-		if theirs.ClientCA = c.run.clientCA; !c.run.serves {
+		if theirs.ClientCA = c.run.clientCA; !c.run.staticOnly {
 			theirs.Root = c.run.root
 		}
 		w.MaxBody, w.Edge = 0, spec.Edge{}
-		return theirs.OfRequests(), nil
+		return theirs.HTTPOnlyKeys(), nil
 	}
-	if c.run.unreadGuard != nil { // the site would run without it
-		return nil, c.run.unreadGuard
+	if c.run.securityKeyErr != nil { // the site would run without it
+		return nil, c.run.securityKeyErr
 	}
-	if c.run.root != "" && (w.HTTP() || !c.run.serves) {
-		w.Root = c.path(dir, c.run.root)
+	if c.run.root != "" && (w.IsHTTP() || !c.run.staticOnly) {
+		w.Root = c.absPath(dir, c.run.root)
 	}
 	if w.MaintenancePage != "" {
-		w.MaintenancePage = c.path(dir, w.MaintenancePage)
+		w.MaintenancePage = c.absPath(dir, w.MaintenancePage)
 	}
-	if err := errors.Join(c.files(w, dir), resolveAssetFolders(c, dir)); err != nil {
+	if err := errors.Join(c.resolveRuleFiles(w, dir), resolveAssetFolders(c, dir)); err != nil {
 		return nil, err
 	}
 	if c.run.clientCA != "" {
-		text, err := readOwn(c.path(dir, c.run.clientCA))
+		text, err := readOwn(c.absPath(dir, c.run.clientCA))
 		if err != nil {
 			return nil, fmt.Errorf("client_ca: %w", err)
 		}

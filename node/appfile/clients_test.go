@@ -18,7 +18,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// What a proxy in front would do is said in the app's file; in PM2's files such words count only where the app names its hosts.
+// Reverse proxy settings are read from the app file. In PM2 files they apply only if the app has hosts.
 func TestEdgeKeys(t *testing.T) {
 	dir := place(t)
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -46,42 +46,43 @@ func TestEdgeKeys(t *testing.T) {
 	if err != nil || len(warnings) != 1 || !strings.Contains(string(warnings[0]), "compress, access_log, rate_limit") || !apps[0].Web.IsZero() {
 		t.Errorf("%v %v %+v", warnings, err, apps)
 	}
-	for said, want := range map[string]string{
+	for source, want := range map[string]string{
 		`{"apps": [{"script": "serve", "env": {"PM2_SERVE_PATH": "dist", "PM2_SERVE_PORT": 81}}]}`:                                "static-page-server-81 [:81] meshnode serve -here",
 		`{"apps": {"script": "serve", "name": "web"}}`:                                                                            "web [:8080] meshnode serve -here",
 		`{"apps": [{"name": "web", "root": "dist", "spa": true, "hosts": "a.b"}]}`:                                                "web [] meshnode serve -here -spa " + dir + "/dist",
 		`{"apps": [], "static": [{"path": "dist", "port": 82, "spa": true, "basic_auth": {"username": "ann", "password": "x"}}]}`: "static-page-server-82 [:82] meshnode serve -here",
 	} {
-		apps, warnings, err := load(t, dir, "ecosystem.json", said)
+		apps, warnings, err := load(t, dir, "ecosystem.json", source)
 		if err != nil || len(warnings) > 0 || len(apps) != 1 {
-			t.Errorf("%s: %v %v %v", said, apps, warnings, err)
+			t.Errorf("%s: %v %v %v", source, apps, warnings, err)
 			continue
 		}
 		if got := fmt.Sprint(apps[0].Name, " ", apps[0].Listen, " ", strings.Join(apps[0].Command, " ")); got != want {
-			t.Errorf("%s: %q, want %q", said, got, want)
+			t.Errorf("%s: %q, want %q", source, got, want)
 		}
 	}
-	for said, wants := range map[string]string{
+	for source, wantErr := range map[string]string{
 		`"rate_limit": "100"`: "is no rate", `"rate_limit": "0/s"`: "is no rate", `"client_ca": "none.pem"`: "no such file", `"client_ca": "server.js"`: "holds no certificate",
 		`"tls": "off", "client_ca": "ca.pem"`: "need hosts that are served over TLS", `"tls": "passthrough", "compress": true`: "compress means nothing here: with tls passthrough",
 	} {
-		_, _, err := load(t, dir, "meshnode.json", `{"apps": [{"script": "server.js", "hosts": "shop.example.com", `+said+`}]}`)
-		if err == nil || !strings.Contains(err.Error(), wants) {
-			t.Errorf("%s: %v, want %q", said, err, wants)
+		_, _, err := load(t, dir, "meshnode.json", `{"apps": [{"script": "server.js", "hosts": "shop.example.com", `+source+`}]}`)
+		if err == nil || !strings.Contains(err.Error(), wantErr) {
+			t.Errorf("%s: %v, want %q", source, err, wantErr)
 		}
 	}
 }
 
-// Half of a user name and a password would open the files to everybody.
+// A user name without a password, or the reverse, is refused, because it would leave the files public.
 func TestHalfPassword(t *testing.T) {
 	dir := place(t)
-	for _, said := range []string{
+	for _, source := range []string{
 		`{"apps": [], "static": [{"path": "sub", "port": 82, "basic_auth": {"username": "ann"}}]}`,
 		`{"apps": [{"script": "serve", "env": {"PM2_SERVE_BASIC_AUTH": true, "PM2_SERVE_BASIC_AUTH_PASSWORD": "x"}}]}`,
 		`{"apps": [{"name": "a", "root": "sub", "hosts": "a.test", "env": {"PM2_SERVE_BASIC_AUTH": true}}]}`,
 	} {
-		if _, _, err := load(t, dir, "ecosystem.json", said); err == nil || !strings.Contains(err.Error(), spec.ErrHalfPassword.Error()) {
-			t.Errorf("%s: %v", said, err)
+		if _, _, err := load(t, dir, "ecosystem.json", source); err == nil ||
+			!strings.Contains(err.Error(), spec.ErrIncompleteAuth.Error()) {
+			t.Errorf("%s: %v", source, err)
 		}
 	}
 }

@@ -11,20 +11,20 @@ import (
 )
 
 func TestChangeKeepsTheRestOfACommand(t *testing.T) {
-	top := t.TempDir()
+	root := t.TempDir()
 	for _, name := range []string{"old/a.js", "old/b.js", "new/a.js", "bin/node"} {
-		if err := os.MkdirAll(filepath.Dir(filepath.Join(top, name)), 0o700); err != nil {
+		if err := os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(filepath.Join(top, name), nil, 0o700); err != nil {
+		if err := os.WriteFile(filepath.Join(root, name), nil, 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	old := spec.App{Name: "a", Dir: top + "/old", Command: []string{"node", "--trace-gc", top + "/old/a.js", "x"}}
+	old := spec.App{Name: "a", Dir: root + "/old", Command: []string{"node", "--trace-gc", root + "/old/a.js", "x"}}
 	for _, tt := range []struct {
-		flags, in, script string
-		args              []string
-		want              string // folder, command, number of warnings
+		flags, cwd, script string
+		args               []string
+		want               string // folder, command, number of warnings
 	}{
 		{"", "old", "", nil, "/old [node --trace-gc /old/a.js x] 0"},
 		{"", "old", "a.js", nil, "/old [node --trace-gc /old/a.js x] 0"},
@@ -32,19 +32,19 @@ func TestChangeKeepsTheRestOfACommand(t *testing.T) {
 		{"", "old", "a.js", []string{}, "/old [node --trace-gc /old/a.js] 0"},
 		{"-node-args=--inspect", "old", "", nil, "/old [node --inspect /old/a.js x] 0"},
 		{"-node-args=", "old", "", nil, "/old [node /old/a.js x] 0"},
-		{"-interpreter " + top + "/bin/node", "old", "", nil, "/old [/bin/node --trace-gc /old/a.js x] 0"},
+		{"-interpreter " + root + "/bin/node", "old", "", nil, "/old [/bin/node --trace-gc /old/a.js x] 0"},
 		{"", "old", "b.js", nil, "/old [node --trace-gc /old/b.js] 1"},
 		{"", "old", "b.js", []string{"y"}, "/old [node --trace-gc /old/b.js y] 0"},
 		{"", "new", "a.js", nil, "/new [node --trace-gc /new/a.js x] 0"},
 		{"", "new", "../old/a.js", nil, "/old [node --trace-gc /old/a.js x] 0"},
 		{"", ".", "new/a.js", nil, "/old [node --trace-gc /new/a.js] 1"},
 	} {
-		f, err := parsedFlags(t, NewFlags, tt.flags).Changing(old)
+		f, err := parsedFlags(t, NewFlags, tt.flags).ReplayOn(old)
 		if err != nil {
 			t.Fatal(err)
 		}
-		app, warnings, err := f.App(filepath.Join(top, tt.in), []string{"PATH=" + top + "/bin"}, tt.script, tt.args)
-		if got := strings.ReplaceAll(fmt.Sprintf("%s %v %d", app.Dir, app.Command, len(warnings)), top, ""); got != tt.want || err != nil {
+		app, warnings, err := f.App(filepath.Join(root, tt.cwd), []string{"PATH=" + root + "/bin"}, tt.script, tt.args)
+		if got := strings.ReplaceAll(fmt.Sprintf("%s %v %d", app.Dir, app.Command, len(warnings)), root, ""); got != tt.want || err != nil {
 			t.Errorf("%+v: got %s, %v", tt, got, err)
 		}
 	}
@@ -58,14 +58,14 @@ func TestFileWinsOverRememberedFlags(t *testing.T) {
 			app.Process.User, app.Process.Group, app.Namespace = own, own, own
 			app.Restart.Watch, app.Restart.IgnoreWatch = []string{"/own"}, []string{own}
 		}
-		err := LayTyped(&app, typed)
+		err := ApplyRemembered(&app, typed)
 		got := fmt.Sprintf("%s %s %s %v %v", app.Process.User, app.Process.Group, app.Namespace, app.Restart.Watch, app.Restart.IgnoreWatch)
 		if got != want || err != nil {
 			t.Errorf("got %s, %v, want %s", got, err, want)
 		}
 	}
 	for _, typed := range [][]string{nil, typed} {
-		if err := LayTyped(&spec.App{}, typed); err == nil {
+		if err := ApplyRemembered(&spec.App{}, typed); err == nil {
 			t.Errorf("with %v: an app without a name is accepted", typed)
 		}
 	}

@@ -13,11 +13,10 @@
 // first problem, with the name of the flag.
 //
 // Files in reading order: option.go (the table of options, and how a row gets its value; the rows stand in process.go, workers.go, restarts.go, logs.go,
-// clients.go, rules.go and redirects.go), meaning.go (what options mean together), flags.go (from flags to a spec.App), change.go (flags that change an
-// existing app), load.go (from a file to its apps), draft.go and entries.go (from one app's keys to a spec.App), chosen.go (which apps are wanted),
-// folders.go (relative paths), service.go (options of services), environment.go (which variables are laid over others), values.go (times, sizes, lists),
-// pm2values.go and pm2cron.go (values that only PM2 accepts),
-// program.go and split.go (what runs a script), tree.go, json.go, yaml.go and script.go (formats),
-// syntax.go and yamlerrors.go (why a file cannot be read),
+// clients.go, rules.go and redirects.go), appconfig.go (what options mean together), flags.go (from flags to a spec.App), change.go (flags
+// that change an existing app), load.go (from a file to its apps), draft.go and entries.go (from one app's keys to a spec.App),
+// selection.go (which apps are wanted), folders.go (relative paths), service.go (options of services), environment.go (which variables are
+// laid over others), values.go (times, sizes, lists), pm2values.go and pm2cron.go (values that only PM2 accepts), program.go and split.go
+// (what runs a script), tree.go, json.go, yaml.go and script.go (formats), syntax.go and yamlerrors.go (why a file cannot be read),
 // decode.go and trace.go (what package secretfile needs of them).
 package appfile

@@ -12,7 +12,7 @@ import (
 
 // draft is an app of a file while its keys are read.
 type draft struct {
-	choices
+	appConfig
 	file   *file
 	line   int
 	label  string // names the app in messages
@@ -23,7 +23,7 @@ type draft struct {
 
 // app reads one app; ok is false when it has a problem, which is noted.
 func (f *file) app(v value, index int) (_ spec.App, ok bool) {
-	d := &draft{file: f, line: v.line, label: fmt.Sprintf("number %d", index+1), choices: choices{pm2: !f.own(), environ: f.Environ}}
+	d := &draft{file: f, line: v.line, label: fmt.Sprintf("number %d", index+1), appConfig: appConfig{pm2: !f.own(), environ: f.Environ}}
 	if v.kind != object {
 		d.problem(v.line, "", fmt.Errorf("must be an object, and not %s", v.kind))
 		return d.app, false
@@ -32,11 +32,11 @@ func (f *file) app(v value, index int) (_ spec.App, ok bool) {
 		d.label = clip(name.word)
 	}
 	var err error
-	if d.profile.name, err = f.environment(v); err != nil {
+	if d.profile.name, err = f.selectProfile(v); err != nil {
 		d.problem(v.line, "", err)
 		return d.app, false
 	}
-	d.read(v)
+	d.readKeys(v)
 	if !d.failed {
 		d.finish()
 	}
@@ -64,10 +64,10 @@ func (d *draft) warnOnce(text string) { d.file.warnOnce(text) }
 
 // finish makes the app of what the keys say.
 func (d *draft) finish() {
-	if err := d.layProfile(); err != nil {
-		d.problem(d.profile.set.line, "env_"+d.profile.name, err)
+	if err := d.applyProfile(); err != nil {
+		d.problem(d.profile.vars.line, "env_"+d.profile.name, err)
 	}
-	d.app.Dir = d.workingFolder()
+	d.app.Dir = d.findWorkDir()
 	if err := d.program(); err != nil {
 		d.problem(0, "script", err)
 		return
@@ -82,7 +82,7 @@ func (d *draft) finish() {
 	if err := d.clients(); err != nil {
 		d.problem(0, "port", err)
 	}
-	d.settle(d.app.Dir)
+	d.deriveSettings(d.app.Dir)
 	dropped, err := d.site(d.app.Dir)
 	if err != nil {
 		d.problem(0, "", err)
@@ -105,21 +105,21 @@ func (d *draft) finish() {
 // program finds what the script and its interpreter are. Relative names start at the app's folder.
 func (d *draft) program() error {
 	r := &d.run
-	r.serves = r.script == "" && r.root != "" || r.script == "serve" && !isBelow(d.app.Dir, r.script) && d.pm2
-	if r.script == "" && !r.serves && d.app.Service.Connect == "" {
+	r.staticOnly = r.script == "" && r.root != "" || r.script == "serve" && !existsIn(d.app.Dir, r.script) && d.pm2
+	if r.script == "" && !r.staticOnly && d.app.Service.Connect == "" {
 		return errors.New("missing: name the script or program to run")
 	}
-	if r.serves && r.script == "serve" && len(r.args) > 0 {
+	if r.staticOnly && r.script == "serve" && len(r.args) > 0 {
 		d.warnOnce(`script "serve" is the built-in file server, as in PM2, and ignores args: it serves PM2_SERVE_PATH, or else the app's whole folder; ` +
 			`use the keys root and port instead, or node_modules/.bin/serve for the npm package`)
 	}
 	if strings.HasPrefix(r.script, "~") {
-		r.script = d.path(d.app.Dir, r.script)
+		r.script = d.absPath(d.app.Dir, r.script)
 	}
-	if strings.Contains(r.interpreter, "/") && !isBelow(d.app.Dir, r.interpreter) {
-		r.interpreter = d.path(d.file.bases()[0], r.interpreter)
+	if strings.Contains(r.interpreter, "/") && !existsIn(d.app.Dir, r.interpreter) {
+		r.interpreter = d.absPath(d.file.baseDirs()[0], r.interpreter)
 	}
-	return d.command(programs{Dir: d.app.Dir, Key: "interpreter", AnyScript: d.pm2, Elsewhere: d.file.Cluster.Elsewhere,
+	return d.buildCommand(programs{Dir: d.app.Dir, Key: "interpreter", AnyScript: d.pm2, Elsewhere: d.file.Cluster.Elsewhere,
 		Unbuilt: d.file.Cluster.Unbuilt})
 }
 
@@ -129,7 +129,7 @@ func (d *draft) countWorkers() (err error) {
 		d.app.Workers = 1
 		return nil
 	}
-	d.app.Workers, err = workers(d.instances, d.file.Cores)
+	d.app.Workers, err = parseWorkers(d.instances, d.file.Cores)
 	if strings.HasPrefix(d.instances, "-") && d.app.Workers > 0 {
 		d.warnOnce(fmt.Sprintf("instances: %s is %d on this server, and so it is %d on every server", d.instances, d.app.Workers, d.app.Workers))
 	}

@@ -8,44 +8,43 @@ import (
 	"meshnode/node/config"
 )
 
-// NoEnv as Source.Env lays nothing over env, whatever an app was started with, unless the file has an env_default.
+// NoEnv is the Source.Env value that selects no profile, even if the app was started with one. A file's env_default still applies.
 const NoEnv = "default"
 
-// profile is the variables that are laid over the env of an app.
+// profile is a named set of variables, such as env_production, that overrides an app's env. The -env flag selects it.
 type profile struct {
-	name string // X of env_X; empty for none
-	set  value  // env_X
+	name string // the X in env_X; empty for none
+	vars value  // the value of env_X
 }
 
-// environment is the name of the profile of an app: the one that is asked for, else the one that the app was started with. An app that the cluster
-// does not have yet gets that of the others in the file, or one half of them would be of production and the other not.
-func (f *file) environment(v value) (string, error) {
+// selectProfile returns the name of an app's profile: the requested one, or else the one the app was started with. A new app gets the
+// profile named after its stage (a copy of the project), or else that of the file's running apps, so that they do not end up mixed.
+func (f *file) selectProfile(v value) (string, error) {
 	if f.Env != "" {
 		return f.Env, nil
 	}
-	name := nameOf(v)
+	name := peekName(v)
 	if env, ok := f.Cluster.Running[name]; ok {
 		return env, nil
 	}
 	if slices.Contains(f.profiles, f.Cluster.Stage) {
 		return f.Cluster.Stage, nil
 	}
-	if found := f.appendedTo(name); appended(v) && len(found) > 1 {
+	if found := f.findProfileSuffixes(name); appendsProfile(v) && len(found) > 1 {
 		return "", fmt.Errorf("runs as %s-%s; say which is meant with -env", name, strings.Join(found, " and as "+name+"-"))
-	} else if appended(v) && len(found) == 1 {
+	} else if appendsProfile(v) && len(found) == 1 {
 		return found[0], nil
 	}
 	return f.common, nil
 }
 
-// appended reports whether the name of the profile stands behind that of the app.
-func appended(v value) bool {
-	said, _ := v.get("append_env_to_name")
-	return said.word == "true"
+func appendsProfile(v value) bool {
+	setting, _ := v.get("append_env_to_name")
+	return setting.word == "true"
 }
 
-// appendedTo are the profiles whose names stand behind that of the app in the cluster, sorted.
-func (f *file) appendedTo(name string) (out []string) {
+// findProfileSuffixes returns the sorted profiles X for which an app called name-X is running.
+func (f *file) findProfileSuffixes(name string) (out []string) {
 	for app, env := range f.Cluster.Running {
 		if env != "" && app == name+"-"+env {
 			out = append(out, env)
@@ -55,11 +54,11 @@ func (f *file) appendedTo(name string) (out []string) {
 	return out
 }
 
-// findCommon finds out what all apps of the file were started with that run.
-func (f *file) findCommon(apps []value) {
+// findCommonProfile sets f.common if all running apps of the file were started with the same profile.
+func (f *file) findCommonProfile(apps []value) {
 	var envs []string
 	for _, v := range apps {
-		if env, ok := f.Cluster.Running[nameOf(v)]; ok {
+		if env, ok := f.Cluster.Running[peekName(v)]; ok {
 			envs = append(envs, env)
 		}
 	}
@@ -68,8 +67,8 @@ func (f *file) findCommon(apps []value) {
 	}
 }
 
-// findProfiles notes which variables env_X and deploy have for which X.
-func (f *file) findProfiles(apps []value) {
+// collectProfiles records the profile names defined by env_X keys and by PM2's deploy section.
+func (f *file) collectProfiles(apps []value) {
 	for _, app := range apps {
 		for _, e := range app.keys {
 			if profile, ok := strings.CutPrefix(e.key, "env_"); ok && e.value.kind == object {
@@ -84,7 +83,7 @@ func (f *file) findProfiles(apps []value) {
 	}
 }
 
-// checkProfile makes sure that the variables asked for are somewhere. PM2 goes on without a word, with the other ones.
+// checkProfile reports a requested profile that the file does not define. PM2 would silently use the default variables.
 func (f *file) checkProfile() error {
 	if f.Env == "" || f.Env == NoEnv || slices.Contains(f.profiles, f.Env) {
 		return nil
@@ -96,79 +95,77 @@ func (f *file) checkProfile() error {
 	return nil
 }
 
-// layProfile lays the variables of the profile over env: those of deploy first, then env_X.
-func (d *draft) layProfile() error {
+// applyProfile merges the profile's variables into env: first from the deploy section, then from env_X.
+func (d *draft) applyProfile() error {
 	name := d.profile.name
 	if name == "" {
 		return nil
 	}
-	if there := slices.Contains(d.file.profiles, name); there || name != NoEnv {
+	if defined := slices.Contains(d.file.profiles, name); defined || name != NoEnv {
 		d.app.Process.Environment = name
-		if !there && d.file.Env == "" {
+		if !defined && d.file.Env == "" {
 			d.warnOnce(fmt.Sprintf("no app has env_%s any more", clip(name)))
 		}
 	}
 	if target, ok := d.file.deployed.get(name); ok {
 		if env, ok := target.get("env"); ok && env.kind == object {
-			if err := d.variables(env); err != nil {
+			if err := d.mergeEnv(env); err != nil {
 				return err
 			}
 		}
 	}
-	if d.profile.set.kind != object {
+	if d.profile.vars.kind != object {
 		return nil
 	}
-	return d.variables(d.profile.set)
+	return d.mergeEnv(d.profile.vars)
 }
 
-// Variables on a command line, each an option of its own: the app keeps all other variables.
-
-// variables lays what flags say over the variables of the app. One that was secret is plain now, or the other way round, where they say so.
-func (c *choices) variables(plain, secret []string) (err error) {
+// applyEnvFlags applies -env (plain) and -secret-env (secret) to the app's variables. A variable can switch between plain and secret.
+func (c *appConfig) applyEnvFlags(plain, secret []string) (err error) {
 	env, secrets := c.app.Env, c.app.Process.SecretEnv
-	for i, words := range [][]string{plain, secret} {
-		for _, word := range words {
-			name, _, _ := strings.Cut(word, "=")
+	for i, args := range [][]string{plain, secret} {
+		for _, arg := range args {
+			name, _, _ := strings.Cut(arg, "=")
 			delete([]map[string]string{secrets, env}[i], name)
 		}
 	}
-	if c.app.Env, err = variablesOver(env, plain, nil); err != nil {
-		return fmt.Errorf("-env: %w of the form NAME=value", err) // which is all that can be wrong with it
+	if c.app.Env, err = updateVariables(env, plain, nil); err != nil {
+		return fmt.Errorf("-env: %w of the form NAME=value", err) // completes the only possible error, "number N is not"
 	}
-	if c.app.Process.SecretEnv, err = variablesOver(secrets, secret, c.environ); err != nil {
+	if c.app.Process.SecretEnv, err = updateVariables(secrets, secret, c.environ); err != nil {
 		return fmt.Errorf("-secret-env: %w", err)
 	}
 	return nil
 }
 
-// variablesOver reads variables: NAME=value sets one, NAME- takes one away, and an empty word all that came before. Of one without a value it is that of an
-// environment, if there is one, so that it stands in no list of processes. Errors never repeat a value: it may be a password.
-func variablesOver(have map[string]string, words, environ []string) (map[string]string, error) {
-	for i, word := range words {
-		name, value, given := strings.Cut(word, "=")
-		gone, takes := strings.CutSuffix(name, "-")
+// updateVariables applies args to vars: NAME=value sets, NAME- removes, and "" clears all. With a non-nil environ, a bare NAME takes its
+// value from there, which keeps it out of the process list. Errors never include a value, because it may be a password.
+func updateVariables(vars map[string]string, args, environ []string) (map[string]string, error) {
+	for i, arg := range args {
+		name, value, hasValue := strings.Cut(arg, "=")
+		target, isRemoval := strings.CutSuffix(name, "-")
 		switch {
-		case word == "":
-			clear(have)
+		case arg == "":
+			clear(vars)
 			continue
-		case !given && takes && gone != "":
-			delete(have, gone)
+		case !hasValue && isRemoval && target != "":
+			delete(vars, target)
 			continue
 		case name == "" && environ != nil:
 			return nil, fmt.Errorf("number %d is not of the form NAME or NAME=value", i+1)
-		case name == "" || !given && environ == nil:
+		case name == "" || !hasValue && environ == nil:
 			return nil, fmt.Errorf("number %d is not", i+1)
-		case !given:
+		case !hasValue:
 			at := slices.IndexFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, name+"=") })
 			if at < 0 {
 				return nil, fmt.Errorf("there is no variable %s in this environment whose value could be taken", name)
 			}
 			value = strings.TrimPrefix(environ[at], name+"=")
 		}
-		if have == nil {
-			have = make(map[string]string)
+		if vars == nil {
+			vars = make(map[string]string)
 		}
-		have[name] = value
+		vars[name] = value
 	}
-	return have, nil
+	return vars, nil
 }

@@ -13,36 +13,36 @@ import (
 	"meshnode/store/spec"
 )
 
-// Flags are the options of an app that stand on a command line.
+// Flags holds the app options given on a command line.
 type Flags struct {
-	site string // see ChooseSite
-	choices
-	Servers Cluster // Servers is what is known of them. Of its fields, Elsewhere, Unbuilt and Cores count.
+	site string // the app that -host applies to; see ChooseSite
+	appConfig
+	Servers Cluster // Servers describes the target cluster. Only Elsewhere, Unbuilt and Cores are used.
 	set     *flag.FlagSet
-	said    spoken
+	record  flagRecord
 }
 
-// SameAs begins the usage of a flag that is another name of one.
-const SameAs = "same as -"
+// AliasUsage is the prefix of the usage text of a flag that is an alias of another flag.
+const AliasUsage = "same as -"
 
 // NewFlags adds the flags of an app to set.
 func NewFlags(set *flag.FlagSet) *Flags {
 	f := &Flags{set: set}
-	for _, o := range flat(table(&f.choices)) {
+	for _, o := range flattenOptions(optionTable(&f.appConfig)) {
 		names := strings.Fields(o.Flags)
 		for i, name := range names {
 			usage := o.Usage
 			if i > 0 {
-				usage = SameAs + names[0]
+				usage = AliasUsage + names[0]
 			}
 			if o.set.flag != nil {
 				o.set.flag(set, name, usage)
-				g := set.Lookup(name)
-				n := &noted{Value: g.Value, name: name, to: &f.said}
-				if o.Beside != Refused {
-					n.convert = conversionFor(o)
+				fl := set.Lookup(name)
+				recorder := &recordingValue{Value: fl.Value, name: name, record: &f.record}
+				if o.Policy != Refused {
+					recorder.convert = conversionFor(o)
 				}
-				g.Value = n
+				fl.Value = recorder
 			}
 		}
 	}
@@ -50,12 +50,12 @@ func NewFlags(set *flag.FlagSet) *Flags {
 	return f
 }
 
-// Given returns the options whose flags stand on the command line, each with the name of the flag that was typed.
-func (f *Flags) Given() (out []Option) {
-	f.set.Visit(func(g *flag.Flag) {
+// GivenOptions returns the options set on the command line. The Flags field of each holds only the flag name that was used.
+func (f *Flags) GivenOptions() (out []Option) {
+	f.set.Visit(func(fl *flag.Flag) {
 		for _, o := range Options() {
-			if o.set.flag != nil && slices.Contains(strings.Fields(o.Flags), g.Name) {
-				o.Flags = g.Name
+			if o.set.flag != nil && slices.Contains(strings.Fields(o.Flags), fl.Name) {
+				o.Flags = fl.Name
 				out = append(out, o)
 			}
 		}
@@ -63,23 +63,23 @@ func (f *Flags) Given() (out []Option) {
 	return out
 }
 
-// Name returns -name.
+// Name returns the value of -name.
 func (f *Flags) Name() string { return f.app.Name }
 
-// Dir returns -cwd as it was typed.
+// Dir returns the value of -cwd, which may be a relative path.
 func (f *Flags) Dir() string { return f.run.cwd }
 
-// Root is the folder that -root names.
+// Root returns the value of -root.
 func (f *Flags) Root() string { return f.run.root }
 
-// Single returns -spa.
-func (f *Flags) Single() bool { return f.run.single }
+// IsSPA reports whether -spa (single-page app) is set.
+func (f *Flags) IsSPA() bool { return f.run.spa }
 
-// Serve has App make an app of the files in a folder, with these variables and at this port, if one is named.
+// Serve makes App build a static file server for folder, with the given plain and secret variables. port may be empty.
 func (f *Flags) Serve(folder, port string, env, secret map[string]string) error {
-	f.said.also = append(f.said.also, func(again *Flags) error { return again.Serve(folder, port, env, secret) })
-	f.run.serves, f.run.root = true, folder
-	if f.instances == "max" { // one uses all cores
+	f.record.calls = append(f.record.calls, func(replayed *Flags) error { return replayed.Serve(folder, port, env, secret) })
+	f.run.staticOnly, f.run.root = true, folder
+	if f.instances == "max" { // a single file server uses all cores
 		f.instances = "1"
 	}
 	for k, v := range env {
@@ -99,94 +99,94 @@ func (f *Flags) Serve(folder, port string, env, secret map[string]string) error 
 	return nil
 }
 
-// Assume sets a flag as if it had been typed, unless it was.
-func (f *Flags) Assume(name, word string) error {
-	if f.Says(name) {
+// SetDefault sets a flag as if it were on the command line, unless the user has set it.
+func (f *Flags) SetDefault(name, arg string) error {
+	if f.IsSet(name) {
 		return nil
 	}
-	return f.set.Lookup(name).Value.Set(word)
+	return f.set.Lookup(name).Value.Set(arg)
 }
 
-// Watch has -watch look at a folder, in place of the workers' own. ok is false without that flag.
-func (f *Flags) Watch(folder string) (ok bool) {
+// SetWatchFolder makes -watch monitor folder instead of the workers' folder. It reports whether -watch is set.
+func (f *Flags) SetWatchFolder(folder string) (ok bool) {
 	if f.watching {
-		f.said.also = append(f.said.also, func(again *Flags) error { again.Watch(folder); return nil })
+		f.record.calls = append(f.record.calls, func(replayed *Flags) error { replayed.SetWatchFolder(folder); return nil })
 		f.watch = append(f.watch, folder)
 	}
 	return f.watching
 }
 
-// Elsewhere says that the app is for servers of which this machine is none, as Cluster.Elsewhere does of a file.
-func (f *Flags) Elsewhere(yes bool) { f.Servers.Elsewhere = yes }
+// SetRemote records whether this machine is outside the cluster that will run the app. See Cluster.Elsewhere.
+func (f *Flags) SetRemote(remote bool) { f.Servers.Elsewhere = remote }
 
-// Profile returns what -env is beside an app file: the X of the variables env_X.
+// Profile returns the profile that -env selects in an app file: the X in env_X.
 func (f *Flags) Profile() (string, error) {
-	words := f.env
-	if f.said.overrides {
-		words = slices.DeleteFunc(slices.Clone(words), isVariable)
+	args := f.env
+	if f.record.canOverride {
+		args = slices.DeleteFunc(slices.Clone(args), isVariable)
 	}
-	profile := strings.Join(words, "")
-	if len(words) > 1 || strings.Contains(profile, "=") {
+	profile := strings.Join(args, "")
+	if len(args) > 1 || strings.Contains(profile, "=") {
 		return "", errors.New("-env with an app file is the name of one of its env_*; variables belong into the file")
 	}
 	return profile, nil
 }
 
-// App makes the app that the flags say of a script or program and its arguments; nil = none were given. Relative paths start at dir.
+// App builds an app from the flags, a script or program, and its arguments (nil if none were given). Relative paths start at dir.
 func (f *Flags) App(dir string, environ []string, script string, args []string) (_ spec.App, warnings []Warning, err error) {
-	if f.wrong != nil {
-		return f.app, nil, f.wrong
+	if f.flagErr != nil {
+		return f.app, nil, f.flagErr
 	}
-	c := f.choices
+	c := f.appConfig
 	c.app, c.environ, c.run.script, c.run.args = c.app.Clone(), environ, script, args
 	a, p := &c.app, programs{Dir: dir, Key: "-interpreter", Elsewhere: f.Servers.Elsewhere, Unbuilt: f.Servers.Unbuilt}
-	if err := f.folder(&c, &p); err != nil {
+	if err := f.resolveWorkDir(&c, &p); err != nil {
 		return *a, nil, err
 	}
-	if f.said.before == nil || c.run.serves || f.Connects() {
-		err = c.command(p)
+	if f.record.oldApp == nil || c.run.staticOnly || f.HasConnect() {
+		err = c.buildCommand(p)
 	} else {
-		warnings, err = f.commandOver(&c, p)
+		warnings, err = f.updateCommand(&c, p)
 	}
 	if err != nil {
 		return *a, warnings, err
 	}
-	warnings = append(warnings, f.said.notes...)
+	warnings = append(warnings, f.record.warnings...)
 	if c.instances != "" {
-		if a.Workers, err = workers(c.instances, cmp.Or(f.Servers.Cores, cgroup.UsableCores("/"))); err != nil {
+		if a.Workers, err = parseWorkers(c.instances, cmp.Or(f.Servers.Cores, cgroup.UsableCores("/"))); err != nil {
 			return *a, nil, fmt.Errorf("-i: %w", err)
 		}
 	}
 	if slices.ContainsFunc(f.env, isProfile) {
 		warnings = append(warnings, "-env with a bare word is for app files; a variable is NAME=value")
 	}
-	if err := c.variables(slices.DeleteFunc(slices.Clone(f.env), isProfile), f.secretEnv); err != nil {
+	if err := c.applyEnvFlags(slices.DeleteFunc(slices.Clone(f.env), isProfile), f.secretEnv); err != nil {
 		return *a, warnings, err
 	}
 	if c.watching && len(c.watch) == 0 {
 		c.watch = []string{"."}
 	}
-	c.time = c.time && a.Logs.DateFormat == ""
-	c.settle(dir)
+	c.timestamps = c.timestamps && a.Logs.DateFormat == ""
+	c.deriveSettings(dir)
 	if _, err := c.site(dir); err != nil {
 		return *a, warnings, err
 	}
 	a.Mode, a.Order = cmp.Or(a.Mode, spec.ModeAuto), cmp.Or(a.Order, spec.OrderStartFirst)
-	return *a, warnings, f.check(*a)
+	return *a, warnings, f.validateApp(*a)
 }
 
-// folder finds the one that the workers run in, and where the script may be beside it.
-func (f *Flags) folder(c *choices, p *programs) error {
+// resolveWorkDir sets the workers' working directory, and p.Other, a second folder to search for the script.
+func (f *Flags) resolveWorkDir(c *appConfig, p *programs) error {
 	switch {
 	case c.run.cwd != "":
-		c.app.Dir = c.path(p.Dir, c.run.cwd)
+		c.app.Dir = c.absPath(p.Dir, c.run.cwd)
 		if info, err := os.Stat(c.app.Dir); (err != nil || !info.IsDir()) && !f.Servers.Elsewhere {
 			return fmt.Errorf("-cwd: there is no folder %s", c.app.Dir)
 		}
 		p.Other = c.app.Dir
-	case f.said.before != nil && !f.Says("cwd"):
-		f.follow(c, p.Dir)
-		c.app.Dir = f.said.before.Dir
+	case f.record.oldApp != nil && !f.IsSet("cwd"):
+		f.relocateApp(c, p.Dir)
+		c.app.Dir = f.record.oldApp.Dir
 		p.Other = c.app.Dir
 	case c.needsNoFolder():
 		c.app.Dir = "/"
@@ -196,8 +196,7 @@ func (f *Flags) folder(c *choices, p *programs) error {
 	return nil
 }
 
-// check refuses what the cluster would refuse.
-func (f *Flags) check(a spec.App) error {
+func (f *Flags) validateApp(a spec.App) error {
 	if err := spec.ValidateName(a.Name); err != nil {
 		if f.app.Name == "" {
 			return fmt.Errorf("%q cannot be the name of an app; give one with -name", a.Name)
@@ -207,8 +206,8 @@ func (f *Flags) check(a spec.App) error {
 	return a.WithDefaults().Validate()
 }
 
-// Lay lays the flags that count beside a file over its apps, where the file says nothing.
-func (f *Flags) Lay(apps []spec.App) error {
+// ApplyTo applies the flags to the apps of an app file. -user and -group override the file; the other flags only fill in unset options.
+func (f *Flags) ApplyTo(apps []spec.App) error {
 	for i := range apps {
 		a := &apps[i]
 		a.Namespace = cmp.Or(a.Namespace, f.app.Namespace)
@@ -226,7 +225,7 @@ func (f *Flags) Lay(apps []spec.App) error {
 	return nil
 }
 
-// isProfile reports whether a word of -env is the name of a profile, as PM2 takes it there. It says nothing without an app file.
-func isProfile(word string) bool {
-	return word != "" && strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") == ""
+// isProfile reports whether an argument of -env is a profile name, as in PM2. Such a name has no effect without an app file.
+func isProfile(arg string) bool {
+	return arg != "" && strings.Trim(arg, "abcdefghijklmnopqrstuvwxyz") == ""
 }

@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// Relative paths start where one types, as under PM2. Where nothing is there they start at the file's folder: such a file cannot have run
-// under PM2, and it works from wherever it is named.
+// Relative paths are resolved against the current directory, as in PM2. If nothing exists there, the app file's folder is tried instead.
+// Such a file would fail under PM2, so the fallback is compatible, and it lets the file be loaded from any directory.
 
-// bases are the folders that relative paths may start from, the first of them first.
-func (f *file) bases() []string {
-	if own := f.folder(); own != f.Dir && f.Dir != "" {
-		return []string{f.Dir, own}
+// baseDirs returns the folders that relative paths are resolved against, in order of preference.
+func (f *file) baseDirs() []string {
+	if fileDir := f.folder(); fileDir != f.Dir && f.Dir != "" {
+		return []string{f.Dir, fileDir}
 	}
 	return []string{f.folder()}
 }
 
-// evaluationFolders are the working directories that a JavaScript file is tried in. Files read .env from there: it says which one is meant
-// where only one has it.
+// evaluationFolders returns the working directories in which to try evaluating a JavaScript app file. Such files often read .env from the
+// working directory, so a folder that has one comes first.
 func (f *file) evaluationFolders() []string {
-	all := f.bases()
+	all := f.baseDirs()
 	if len(all) > 1 && !hasDotenv(all[0]) && hasDotenv(all[1]) {
 		slices.Reverse(all)
 	}
@@ -34,22 +34,21 @@ func hasDotenv(dir string) bool {
 	return err == nil && len(found) > 0
 }
 
-// workingFolder is the folder that the app's workers run in: the first in which its script is, else in which something is that its command
-// names.
-func (d *draft) workingFolder() string {
+// findWorkDir picks the workers' working directory: the first candidate that contains the script, or else a file named in the command.
+func (d *draft) findWorkDir() string {
 	var dirs []string
-	for _, base := range d.file.bases() {
-		dirs = append(dirs, d.path(base, d.run.cwd))
+	for _, base := range d.file.baseDirs() {
+		dirs = append(dirs, d.absPath(base, d.run.cwd))
 	}
-	for _, names := range [][]string{{d.run.script}, d.clues()} {
+	for _, names := range [][]string{{d.run.script}, d.fileHints()} {
 		for _, dir := range dirs {
-			if slices.ContainsFunc(names, func(name string) bool { return isBelow(dir, name) }) {
+			if slices.ContainsFunc(names, func(name string) bool { return existsIn(dir, name) }) {
 				return dir
 			}
 		}
 	}
 	if d.run.cwd == "" {
-		d.warnFar(dirs)
+		d.warnImplicitWorkDir(dirs)
 		return dirs[0]
 	}
 	for _, dir := range dirs {
@@ -60,8 +59,8 @@ func (d *draft) workingFolder() string {
 	return dirs[0]
 }
 
-// clues are the words of a command that may name a file in the folder it is meant for.
-func (d *draft) clues() []string {
+// fileHints returns the words of the command, which may be file names, plus package.json for a launcher such as npm.
+func (d *draft) fileHints() []string {
 	out := append(strings.Fields(d.run.script), d.run.args...)
 	if len(out) > 0 && isLauncher(out[0]) {
 		out = append(out, "package.json")
@@ -69,8 +68,7 @@ func (d *draft) clues() []string {
 	return out
 }
 
-// isBelow reports whether a relative name stands for something in a folder.
-func isBelow(dir, name string) bool {
+func existsIn(dir, name string) bool {
 	if name == "" || name[0] == '-' || name[0] == '~' || filepath.IsAbs(name) {
 		return false
 	}
@@ -78,8 +76,8 @@ func isBelow(dir, name string) bool {
 	return err == nil
 }
 
-// warnFar says where an app works whose file lies elsewhere and does not say it.
-func (d *draft) warnFar(dirs []string) {
+// warnImplicitWorkDir warns that the workers will run in the current directory, dirs[0], if the app file's folder lies outside it.
+func (d *draft) warnImplicitWorkDir(dirs []string) {
 	if len(dirs) > 1 && !strings.HasPrefix(dirs[1]+"/", strings.TrimSuffix(dirs[0], "/")+"/") {
 		d.warnOnce(fmt.Sprintf("app %s: its workers run in %s, where you type, as under PM2; cwd names another folder", d.label, dirs[0]))
 	}

@@ -225,7 +225,7 @@ func (p *jsonReader) bare(v *value) error {
 		if json.Valid([]byte(strings.TrimPrefix(v.word, "+"))) {
 			break
 		}
-		n, ok := v.float()
+		n, ok := v.toFloat()
 		if !ok || !jsNumber.MatchString(v.word) {
 			return fmt.Errorf("%q is no value; put a text between quotes", clip(v.word))
 		}

@@ -133,18 +133,18 @@ func (f *file) load(ctx context.Context) ([]spec.App, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.findCommon(list); f.common != "" && f.isScript() { // it may look at the command line, and export something else
+	if f.findCommonProfile(list); f.common != "" && f.isScript() { // it may look at the command line, and export something else
 		f.Output, f.problems = nil, nil
 		if list, err = f.list(ctx); err != nil {
 			return nil, err
 		}
 	}
-	f.findProfiles(list)
+	f.collectProfiles(list)
 	f.fillHeader(list)
-	wanted, err := f.chosen(list)
+	wanted, err := f.selectApps(list)
 	f.problems = append(f.problems, err)
 	if f.NamesOnly {
-		return f.onlyNames(wanted), err
+		return f.stubApps(wanted), err
 	}
 	var apps []spec.App
 	names := map[string]bool{}
@@ -155,7 +155,7 @@ func (f *file) load(ctx context.Context) ([]spec.App, error) {
 		}
 		names[app.Name] = true
 		if ok && f.Keys != nil {
-			f.Keys(app.Name, at.value.said())
+			f.Keys(app.Name, at.value.nonEmptyKeys())
 		}
 		if ok {
 			apps = append(apps, app)
@@ -216,7 +216,7 @@ func (f *file) read(ctx context.Context) (value, error) {
 	}
 	root, err := f.parse(ctx, source)
 	if err != nil || root.kind == text { // YAML reads any prose as one text
-		err = explainForeign(source, f.isScript(), err)
+		err = explainFormatMistake(source, f.isScript(), err)
 	}
 	return root, err
 }
@@ -256,7 +256,7 @@ func (f *file) source() ([]byte, error) {
 	if len(source) > maxBytes {
 		return nil, errors.New("it is larger than 1 MiB; that is no app file")
 	}
-	return plaintext.Of(source), nil
+	return plaintext.ToUTF8(source), nil
 }
 
 // apps finds the apps in a file: under the key apps, in a bare list, or the file as a whole is one.
@@ -278,7 +278,7 @@ func (f *file) apps(root value) ([]value, error) {
 			return nil, f.noApps(root)
 		}
 		if ok && !npm {
-			f.checkTop(root)
+			f.readTopLevel(root)
 		}
 	}
 	if where.kind == object {
@@ -327,7 +327,7 @@ func statics(v value) (out []value) {
 // describesApp reports whether an object is an app by itself.
 func (f *file) describesApp(v value) bool {
 	return slices.ContainsFunc(v.keys, func(e entry) bool {
-		return slices.Contains(scriptKeys(), snake(e.key))
+		return slices.Contains(scriptKeys(), toSnakeCase(e.key))
 	})
 }
 

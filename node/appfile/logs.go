@@ -4,43 +4,46 @@ import (
 	"strings"
 )
 
-// nowhere is the file that PM2's users name to keep nothing.
-const nowhere = "/dev/null"
+// devNull is the log path that PM2 users give to discard output.
+const devNull = "/dev/null"
 
-// logOptions say what is kept of the workers' output, and in which further files.
-func logOptions(c *choices) []Option {
+func logOptions(c *appConfig) []Option {
 	l := &c.app.Logs
 	return []Option{
-		{Keys: "out_file out_log output out pm_out_log_path", Flags: "output o", Path: true, Beside: LeftOut, Usage: "`file` a further file for standard output",
-			set: into(logFile, plain, &l.Out)},
-		{Keys: "error_file err_log err_file err error error_log pm_err_log_path", Flags: "error e", Path: true, Beside: LeftOut, Usage: "`file` a further file for standard error",
-			set: into(logFile, plain, &l.Err)},
-		{Keys: "log_file log pm_log_path", Flags: "log l", Path: true, Beside: LeftOut, Usage: "`file` a further file for both",
-			set: into(func(v value) (string, error) {
-				path, err := logFile(v)
-				if path == nowhere {
+		{Keys: "out_file out_log output out pm_out_log_path", Flags: "output o", Path: true, Policy: Ignored,
+			Usage: "`file` a further file for standard output",
+			set:   bindWith(readLogPath, parseString, &l.Out)},
+		{Keys: "error_file err_log err_file err error error_log pm_err_log_path", Flags: "error e", Path: true, Policy: Ignored,
+			Usage: "`file` a further file for standard error",
+			set:   bindWith(readLogPath, parseString, &l.Err)},
+		{Keys: "log_file log pm_log_path", Flags: "log l", Path: true, Policy: Ignored, Usage: "`file` a further file for both",
+			set: bindWith(func(v value) (string, error) {
+				path, err := readLogPath(v)
+				if path == devNull {
 					path = ""
 				}
 				return path, err
-			}, plain, &l.Both)},
-		{Keys: "merge_logs combine_logs", Flags: "merge-logs", Beside: LeftOut, Usage: "keep one file of output for all workers of a server",
-			set: setter{flag: onOff(&l.Merge).flag, key: func(d *draft, v value) (err error) {
-				d.mergeSaid = true
+			}, parseString, &l.Both)},
+		{Keys: "merge_logs combine_logs", Flags: "merge-logs", Policy: Ignored,
+			Usage: "keep one file of output for all workers of a server",
+			set: setter{flag: bindBool(&l.Merge).flag, key: func(d *draft, v value) (err error) {
+				d.hasMergeLogs = true
 				d.app.Logs.Merge, err = v.flag()
 				return err
 			}}},
-		{Keys: "disable_logs", Flags: "disable-logs", Beside: LeftOut, Usage: "keep no output", set: onOff(&l.Off)},
-		{Keys: "log_date_format", Flags: "log-date-format", Beside: LeftOut, Usage: "`format` form of that time, as PM2 has it, like \"YYYY-MM-DD HH:mm\"",
-			Text: "form of the time at the beginning of each line of these files, as PM2 has it, like `YYYY-MM-DD HH:mm`",
-			set: same(func(v value) (string, error) {
+		{Keys: "disable_logs", Flags: "disable-logs", Policy: Ignored, Usage: "keep no output", set: bindBool(&l.Off)},
+		{Keys: "log_date_format", Flags: "log-date-format", Policy: Ignored,
+			Usage: "`format` form of that time, as PM2 has it, like \"YYYY-MM-DD HH:mm\"",
+			Text:  "form of the time at the beginning of each line of these files, as PM2 has it, like `YYYY-MM-DD HH:mm`",
+			set: bindValue(func(v value) (string, error) {
 				if v.kind == boolean && v.word == "false" {
 					return "", nil
 				}
 				return v.scalar()
 			}, &l.DateFormat)},
-		{Keys: "time", Flags: "time", Beside: LeftOut, Usage: "begin each line of these files with the time", set: onOff(&c.time)},
-		{Keys: "log_type", Flags: "log-type", Beside: LeftOut, Usage: "`type` form of these files: raw or json (default raw)",
-			set: setter{flag: loose(readLogType, &l.JSON, &c.wrong), key: func(d *draft, v value) error {
+		{Keys: "time", Flags: "time", Policy: Ignored, Usage: "begin each line of these files with the time", set: bindBool(&c.timestamps)},
+		{Keys: "log_type", Flags: "log-type", Policy: Ignored, Usage: "`type` form of these files: raw or json (default raw)",
+			set: setter{flag: bindLaxFlag(readLogType, &l.JSON, &c.flagErr), key: func(d *draft, v value) error {
 				word, err := v.scalar()
 				d.app.Logs.JSON = word == "json"
 				if err != nil {
@@ -51,36 +54,35 @@ func logOptions(c *choices) []Option {
 	}
 }
 
-// rotateOptions bound the files that a node keeps of the output.
-func rotateOptions(c *choices) []Option {
+// rotateOptions returns the options of the log_rotate group, which limit the log files that the node keeps for an app.
+func rotateOptions(c *appConfig) []Option {
 	l := &c.app.Logs
 	return []Option{
-		{Keys: "size", Text: "size at which a file is rotated (default 50M)", set: same(value.bytes, &l.FileBytes)},
+		{Keys: "size", Text: "size at which a file is rotated (default 50M)", set: bindValue(value.bytes, &l.FileBytes)},
 		{Keys: "keep", Text: "older files that are kept (default 9)",
-			set: same(func(v value) (int, error) {
+			set: bindValue(func(v value) (int, error) {
 				n, err := v.count()
 				if err == nil && n == 0 {
 					err = errPositive
 				}
 				return n, err
 			}, &l.Keep)},
-		{Keys: "cap", Text: "size of all files of the app on a server (default 1G)", set: same(value.bytes, &l.Cap)},
+		{Keys: "cap", Text: "size of all files of the app on a server (default 1G)", set: bindValue(value.bytes, &l.Cap)},
 	}
 }
 
-// logFile reads the path of a file; true and false name none.
-func logFile(v value) (string, error) {
+func readLogPath(v value) (string, error) {
 	word, err := v.scalar()
 	switch {
 	case v.kind == boolean:
 		return "", err
 	case strings.EqualFold(word, "null"):
-		return nowhere, err
+		return devNull, err
 	}
 	return word, err
 }
 
 func readLogType(word string) (json bool, err error) {
-	word, err = among([]string{"raw", "json"})(word)
+	word, err = enumParser([]string{"raw", "json"})(word)
 	return word == "json", err
 }

@@ -11,43 +11,45 @@ import (
 	"meshnode/store/spec"
 )
 
-// Option is one option of an app: a row of the table that the keys of app files, the flags of the command line, their help and the manual are
-// made from. A new option stands beside its relatives: the help lists it there too.
+// Option describes one app option. App file keys, command-line flags, their help and the manual are all generated from the table of
+// options. Add a new option next to related ones, because the help follows the table's order.
 type Option struct {
-	Keys   string // Keys are the names of its key, the usual one first.
-	Flags  string // Flags are the names of its flag, the long one first; empty = it has none.
-	Usage  string // Usage is the help of the flag, its value in back quotes.
-	Text   string // Text is what the manual says of the key; empty = Usage.
-	Beside Beside // Beside is what the flag does beside an app file.
-	Path   bool   // Path: its value leads to a file or a folder of the servers, which the app's own user may change.
+	Keys   string     // Keys are the space-separated key names, the canonical one first.
+	Flags  string     // Flags are the space-separated flag names, the canonical one first; may be empty.
+	Usage  string     // Usage is the flag's help text, with the argument name in backquotes.
+	Text   string     // Text describes the key in the manual; it defaults to Usage.
+	Policy FlagPolicy // Policy is the flag's effect when an app file is given too.
+	Path   bool       // Path marks a value that names a file or folder on the servers, which the app's user may modify.
 	set    setter
-	group  []Option // the keys of the object that is its value
+	group  []Option // nested options, if the value is an object
 }
 
-// Beside is what a flag does beside an app file, which says how the app is to run.
-type Beside uint8
+// FlagPolicy defines how a flag is treated when it is combined with an app file.
+type FlagPolicy uint8
 
 const (
-	// Refused is a flag that does not fit an app file.
-	Refused Beside = iota
-	// LeftOut is a flag of pm2 start that PM2 passes over.
-	LeftOut
-	// Counts is a flag of pm2 start that holds for the apps of the file.
-	Counts
+	// Refused makes the flag an error.
+	Refused FlagPolicy = iota
+	// Ignored drops the flag, as pm2 start does.
+	Ignored
+	// Applied applies the flag to the file's apps, as pm2 start does.
+	Applied
 )
 
-// table is every option of an app, in the order of the manual. What they say goes to c.
-func table(c *choices) []Option {
-	return slices.Concat(processOptions(c), variableOptions(c), workerOptions(c), restartOptions(c), stopOptions(c), logOptions(c), clientOptions(c), webOptions(c), siteRules(c), ownOptions(c), []Option{
-		group("rollout", rolloutOptions(c)), group("health", healthOptions(c)), group("balance", balanceOptions(c)), group("limits", limitOptions(c)),
-		group("log_rotate", rotateOptions(c)),
-	}, placeOptions(c), serviceOptions(c), deployOptions(c), assetOptions(c))
+// optionTable returns all options in the order of the manual, with setters that write to c.
+func optionTable(c *appConfig) []Option {
+	return slices.Concat(processOptions(c), envOptions(c), workerOptions(c), restartOptions(c), stopOptions(c), logOptions(c),
+		clientOptions(c), webOptions(c), siteRuleOptions(c), lifecycleOptions(c), []Option{
+			newGroup("rollout", rolloutOptions(c)), newGroup("health", healthOptions(c)), newGroup("balance", balanceOptions(c)),
+			newGroup("limits", limitOptions(c)),
+			newGroup("log_rotate", rotateOptions(c)),
+		}, placementOptions(c), serviceOptions(c), deployOptions(c), assetOptions(c))
 }
 
-// Options returns every option of an app, in the order of the manual. A key in a group stands behind the group's name and a dot.
-func Options() []Option { return flat(table(new(choices))) }
+// Options returns all app options in the order of the manual. Nested keys are named "group.key".
+func Options() []Option { return flattenOptions(optionTable(new(appConfig))) }
 
-func flat(table []Option) (out []Option) {
+func flattenOptions(table []Option) (out []Option) {
 	for _, o := range table {
 		if o.group == nil {
 			out = append(out, o)
@@ -60,22 +62,21 @@ func flat(table []Option) (out []Option) {
 	return out
 }
 
-// group is an option whose value is an object with keys of its own.
-func group(name string, known []Option) Option {
-	return Option{Keys: name, group: known, set: setter{key: func(d *draft, v value) error {
+func newGroup(name string, nested []Option) Option {
+	return Option{Keys: name, group: nested, set: setter{key: func(d *draft, v value) error {
 		if v.kind != object {
 			return fmt.Errorf("must be an object, and not %s", v.kind)
 		}
 		for _, e := range v.keys {
-			i, _ := find(known, snake(e.key))
+			i, _ := findOption(nested, toSnakeCase(e.key))
 			if i < 0 {
-				d.problem(e.line, name+"."+e.key, unknown(e.key, known))
+				d.problem(e.line, name+"."+e.key, unknownKeyError(e.key, nested))
 				continue
 			}
 			if e.value.kind == null {
 				continue
 			}
-			if err := known[i].set.key(d, e.value); err != nil {
+			if err := nested[i].set.key(d, e.value); err != nil {
 				d.problem(e.line, name+"."+e.key, err)
 			}
 		}
@@ -83,10 +84,10 @@ func group(name string, known []Option) Option {
 	}}}
 }
 
-// setter is how an option gets its value.
+// setter parses an option's value and stores it. The bind functions create setters for a given field.
 type setter struct {
-	key  keySetter  // from a file
-	flag flagSetter // nil = another option has the flag
+	key  keySetter  // for an app file
+	flag flagSetter // nil if the option registers no flag
 }
 
 type (
@@ -94,17 +95,17 @@ type (
 	flagSetter func(set *flag.FlagSet, name, usage string) // adds a flag to set
 )
 
-// into sets a field, from a key and from a flag that are read in different ways.
-func into[T any](key func(value) (T, error), typed func(string) (T, error), field *T) setter {
-	return setter{key: keyed(key, field), flag: flagged(typed, field)}
+// bindWith uses separate parsers for the key and the flag.
+func bindWith[T any](readKey func(value) (T, error), parseFlag func(string) (T, error), field *T) setter {
+	return setter{key: bindKey(readKey, field), flag: bindFlag(parseFlag, field)}
 }
 
-// same is into where a flag takes what a text in a file may be.
-func same[T any](read func(value) (T, error), field *T) setter {
-	return into(read, func(word string) (T, error) { return read(value{kind: text, word: word}) }, field)
+// bindValue uses one parser for both: the flag's argument is read like a string in a file.
+func bindValue[T any](read func(value) (T, error), field *T) setter {
+	return bindWith(read, func(arg string) (T, error) { return read(value{kind: text, word: arg}) }, field)
 }
 
-func keyed[T any](read func(value) (T, error), field *T) keySetter {
+func bindKey[T any](read func(value) (T, error), field *T) keySetter {
 	return func(_ *draft, v value) error {
 		got, err := read(v)
 		if err == nil {
@@ -114,113 +115,110 @@ func keyed[T any](read func(value) (T, error), field *T) keySetter {
 	}
 }
 
-// flagged sets a field. Nothing behind the flag is the default: so an option is taken back that an app has.
-func flagged[T any](read func(string) (T, error), field *T) flagSetter {
+// bindFlag stores a flag's parsed argument. An empty argument resets the field, which lets users clear an option of an existing app.
+func bindFlag[T any](read func(string) (T, error), field *T) flagSetter {
 	return func(set *flag.FlagSet, name, usage string) {
-		set.Func(name, usage, func(word string) (err error) {
-			if *field, err = *new(T), nil; word != "" {
-				*field, err = read(word)
+		set.Func(name, usage, func(arg string) (err error) {
+			if *field, err = *new(T), nil; arg != "" {
+				*field, err = read(arg)
 			}
 			return err
 		})
 	}
 }
 
-// loose is flagged for what may be any text in PM2, which passes over it beside an app file. What is wrong with it goes to wrong.
-func loose[T any](read func(string) (T, error), field *T, wrong *error) flagSetter {
+// bindLaxFlag is like bindFlag, but saves a parse error in flagErr: with an app file, PM2 ignores these flags whatever their value.
+func bindLaxFlag[T any](read func(string) (T, error), field *T, flagErr *error) flagSetter {
 	return func(set *flag.FlagSet, name, usage string) {
-		set.Func(name, usage, func(word string) (err error) {
-			if *field = *new(T); word == "" {
+		set.Func(name, usage, func(arg string) (err error) {
+			if *field = *new(T); arg == "" {
 				return nil
 			}
-			if *field, err = read(word); err != nil {
-				*wrong = fmt.Errorf("-%s: %w", name, err)
+			if *field, err = read(arg); err != nil {
+				*flagErr = fmt.Errorf("-%s: %w", name, err)
 			}
 			return nil
 		})
 	}
 }
 
-// each makes a list of what a flag says, which may be given many times. The list that an app has is replaced, by an empty one where nothing stands behind the flag.
-func each[T any](read func(string) ([]T, error), field *[]T) flagSetter {
+// bindRepeated collects a repeatable flag into a list that replaces the app's current one, even if the only argument is empty.
+func bindRepeated[T any](read func(string) ([]T, error), field *[]T) flagSetter {
 	return func(set *flag.FlagSet, name, usage string) {
-		begun := false
-		set.Func(name, usage, func(word string) error {
-			if !begun {
-				begun, *field = true, nil
+		cleared := false
+		set.Func(name, usage, func(arg string) error {
+			if !cleared {
+				cleared, *field = true, nil
 			}
-			if word == "" {
+			if arg == "" {
 				return nil
 			}
-			got, err := read(word)
+			got, err := read(arg)
 			*field = append(*field, got...)
 			return err
 		})
 	}
 }
 
-// variableFlag adds what a flag says of one variable of many. The app keeps its other variables: see variablesOver.
-func variableFlag(field *[]string) flagSetter {
+// bindEnvFlag collects raw arguments for updateVariables, which keeps the app's other variables.
+func bindEnvFlag(field *[]string) flagSetter {
 	return func(set *flag.FlagSet, name, usage string) {
-		set.Func(name, usage, func(word string) error {
-			*field = append(*field, word)
+		set.Func(name, usage, func(arg string) error {
+			*field = append(*field, arg)
 			return nil
 		})
 	}
 }
 
-// many sets a list.
-func many(read func(string) ([]string, error), field *[]string) setter {
-	return setter{key: keyed(value.texts, field), flag: each(read, field)}
+func bindList(read func(string) ([]string, error), field *[]string) setter {
+	return setter{key: bindKey(value.texts, field), flag: bindRepeated(read, field)}
 }
 
-// onOff sets a field that is true or false.
-func onOff(field *bool) setter {
-	return setter{key: keyed(value.flag, field), flag: func(set *flag.FlagSet, name, usage string) { set.BoolVar(field, name, false, usage) }}
+func bindBool(field *bool) setter {
+	return setter{key: bindKey(value.flag, field), flag: func(set *flag.FlagSet, name, usage string) {
+		set.BoolVar(field, name, false, usage)
+	}}
 }
 
-// offOn is onOff for a key that is true where the field is false; its flag begins with "no-".
-func offOn(field *bool) setter {
-	return setter{flag: onOff(field).flag, key: keyed(func(v value) (bool, error) {
+// bindNegated is like bindBool, but stores the inverse of the key. The matching flag begins with "no-".
+func bindNegated(field *bool) setter {
+	return setter{flag: bindBool(field).flag, key: bindKey(func(v value) (bool, error) {
 		on, err := v.flag()
 		return !on, err
 	}, field)}
 }
 
-// word sets a text.
-func word(field *string) setter { return same(value.scalar, field) }
+func bindString(field *string) setter { return bindValue(value.scalar, field) }
 
-// period sets a time in seconds, of which 0 is the default: a flag that says it would say nothing.
-func period(field *float64) setter { return into(value.seconds, positive, field) }
+// bindSeconds stores a duration in seconds. The flag rejects 0, which would silently select the default.
+func bindSeconds(field *float64) setter { return bindWith(value.seconds, parsePositiveSeconds, field) }
 
-// count sets a number, of which 0 is the default, as with period.
-func count(field *int) setter { return into(value.count, fromOne, field) }
+// bindCount stores a count. As with bindSeconds, the flag rejects 0.
+func bindCount(field *int) setter { return bindWith(value.count, parsePositiveInt, field) }
 
-// These functions read what is typed behind a flag, where that is not what a text in a file may be.
+// The functions below parse flag arguments whose syntax differs from that of the key in a file.
 
-// positive reads a time in seconds. One of nothing would be the default, and is a mistake.
-func positive(word string) (float64, error) {
-	seconds, err := parseSeconds(word)
+func parsePositiveSeconds(arg string) (float64, error) {
+	seconds, err := parseSeconds(arg)
 	if err == nil && seconds == 0 {
-		err = fmt.Errorf("%q must be more than nothing", word)
+		err = fmt.Errorf("%q must be more than nothing", arg)
 	}
 	return seconds, err
 }
 
-// fromOne reads a number, of which 0 would be the default, and is a mistake.
-func fromOne(word string) (int, error) {
-	n, err := strconv.Atoi(word)
+func parsePositiveInt(arg string) (int, error) {
+	n, err := strconv.Atoi(arg)
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%q is no number from 1", word)
+		return 0, fmt.Errorf("%q is no number from 1", arg)
 	}
 	return n, nil
 }
 
-// fromNone reads a number, of which 0 is none, as spec has it: negative.
-func fromNone(word string) (int, error) {
-	n, err := strconv.Atoi(word)
+// parseCountOrNone maps 0 to -1, which means "none" in package spec.
+func parseCountOrNone(arg string) (int, error) {
+	n, err := strconv.Atoi(arg)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%q is no number from 0", word)
+		return 0, fmt.Errorf("%q is no number from 0", arg)
 	}
 	if n == 0 {
 		n = -1
@@ -228,27 +226,24 @@ func fromNone(word string) (int, error) {
 	return n, nil
 }
 
-// among reads one of some words, once what is typed is spelled as they are.
-func among[T ~string](allowed []T, spelled ...func(string) string) func(string) (T, error) {
-	return func(word string) (T, error) {
-		for _, spell := range spelled {
-			word = spell(word)
+func enumParser[T ~string](allowed []T, normalizers ...func(string) string) func(string) (T, error) {
+	return func(arg string) (T, error) {
+		for _, normalize := range normalizers {
+			arg = normalize(arg)
 		}
-		return T(word), config.OneOf(word, texts(allowed))
+		return T(arg), config.OneOf(arg, texts(allowed))
 	}
 }
 
-func plain(word string) (string, error) { return word, nil }
+func parseString(arg string) (string, error) { return arg, nil }
 
-// asIs reads one entry of a list.
-func asIs(word string) ([]string, error) { return []string{word}, nil }
+func parseItem(arg string) ([]string, error) { return []string{arg}, nil }
 
-// readNames reads entries of a list with commas or blanks between them.
-func readNames(word string) ([]string, error) {
-	return strings.FieldsFunc(word, func(r rune) bool { return r == ',' || r == ' ' }), nil
+func splitNames(arg string) ([]string, error) {
+	return strings.FieldsFunc(arg, func(r rune) bool { return r == ',' || r == ' ' }), nil
 }
 
-// splitLine reads words as a shell splits them.
+// splitLine splits line into words as a shell does.
 func splitLine(line string) ([]string, error) {
 	if line == "" {
 		return nil, nil
@@ -256,17 +251,17 @@ func splitLine(line string) ([]string, error) {
 	return split(line)
 }
 
-func readPort(word string) ([]string, error) {
-	addr := address(word)
+func readPort(arg string) ([]string, error) {
+	addr := address(arg)
 	if spec.ValidateListen(addr) != nil {
-		return nil, fmt.Errorf("%q is neither a port from 1 to 65535 nor an address like 10.0.0.1:3000", word)
+		return nil, fmt.Errorf("%q is neither a port from 1 to 65535 nor an address like 10.0.0.1:3000", arg)
 	}
 	return []string{addr}, nil
 }
 
-func readSignal(word string) (string, error) {
-	if name := signal(word); slices.Contains(spec.StopSignals(), name) {
+func readSignal(arg string) (string, error) {
+	if name := signal(arg); slices.Contains(spec.StopSignals(), name) {
 		return name, nil
 	}
-	return "", fmt.Errorf("%q cannot be; use one of %s", word, strings.Join(spec.StopSignals(), ", "))
+	return "", fmt.Errorf("%q cannot be; use one of %s", arg, strings.Join(spec.StopSignals(), ", "))
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// An option whose value becomes a path of the app says so: tests try what the app's user may put there.
+// Every option whose value becomes a path is marked as such, so that other tests can try what the app's user might put at that path.
 func TestOptionsWithPathsSaySo(t *testing.T) {
 	dir := place(t)
 	for _, o := range Options() {

@@ -12,9 +12,9 @@ import (
 	"meshnode/store/spec"
 )
 
-// tableOfPM2 has every option of PM2 7.0.4 under all of its names. A value stands for what PM2 takes; same says what the same app says in words that
-// TestProcessKeys and TestCareKeys know. "" stands for the app without the option.
-var tableOfPM2 = []struct{ names, value, same string }{
+// pm2Options lists every option of PM2 7.0.4 under all of its names, with a value that PM2 accepts. equivalent is the same setting in the
+// form that TestProcessKeys and TestCareKeys cover; "" means that the option has no effect.
+var pm2Options = []struct{ names, value, equivalent string }{
 	{"script exec cmd command", `"server.js"`, `script: "server.js"`},
 	{"name", `"a"`, `name: "a"`},
 	{"name_prefix namePrefix install_url installUrl username", `"x"`, ""},
@@ -94,17 +94,17 @@ func TestTableOfPM2(t *testing.T) {
 		}
 		return apps[0]
 	}
-	for _, row := range tableOfPM2 {
-		want := read(row.same)
+	for _, row := range pm2Options {
+		want := read(row.equivalent)
 		for name := range strings.FieldsSeq(row.names) {
 			if d := cmp.Diff(want, read(name+": "+row.value)); d != "" {
-				t.Errorf("%s: %s is not what %q is (-want +got):\n%s", name, row.value, row.same, d)
+				t.Errorf("%s: %s is not what %q is (-want +got):\n%s", name, row.value, row.equivalent, d)
 			}
 		}
 	}
 }
 
-// Of two names of one key the one counts that PM2 looks at first, if it says anything.
+// If a key is given under two names, the name that PM2 checks first wins, unless its value is empty.
 func TestTwoNamesOfAKey(t *testing.T) {
 	dir := place(t)
 	for keys, want := range map[string]string{
@@ -114,13 +114,13 @@ func TestTwoNamesOfAKey(t *testing.T) {
 		if err != nil || apps[0].Logs.Out != dir+"/"+want {
 			t.Errorf("%s: %+v %v", keys, apps, err)
 		}
-		if said := strings.Count(keys, `"a"`)+strings.Count(keys, `"b"`) == 2 && want == "b"; (len(warnings) == 1) != said {
+		if conflict := strings.Count(keys, `"a"`)+strings.Count(keys, `"b"`) == 2 && want == "b"; (len(warnings) == 1) != conflict {
 			t.Errorf("%s: %q", keys, warnings)
 		}
 	}
 }
 
-// What PM2 passes over in silence is named in one warning; what looks like a slip of the keyboard is an error.
+// Unknown keys, which PM2 silently ignores, are listed in one warning. A likely typo is an error.
 func TestKeysThatNobodyKnows(t *testing.T) {
 	dir := place(t)
 	_, warnings, err := load(t, dir, "e.json", `{ name: "shop", apps: [{ script: "server.js", env_file: ".env", description: "x", host: "a", node: 16, id: 3, pmx: true }, { script: "app.py", tags: [], _comment: "" }] }`)
@@ -128,19 +128,20 @@ func TestKeysThatNobodyKnows(t *testing.T) {
 	if err != nil || cmp.Diff(want, warnings) != "" {
 		t.Errorf("%q %v", warnings, err)
 	}
-	for key, near := range map[string]string{
+	for key, suggestion := range map[string]string{
 		"instance": "instances", "intances": "instances", "evn": "env", "nmae": "name", "scirpt": "script", "arg": "args", "max_memory_restar": "max_memory_restart",
 		"max_restart": "max_restarts", "autorestrat": "autorestart", "watchs": "watch", "interpeter": "interpreter", "execMod": "exec_mode", "erorr_file": "error_file",
 		"kil_timeuot": "kill_timeout", "cwdd": "cwd", "heatlh": "health",
 	} {
 		_, _, err := load(t, dir, "e.json", `{ script: "server.js", `+key+`: 1 }`)
-		if want := fmt.Sprintf("%s: there is no such key; did you mean %s?", key, near); err == nil || !strings.HasSuffix(err.Error(), want) {
+		if want := fmt.Sprintf("%s: there is no such key; did you mean %s?", key, suggestion); err == nil ||
+			!strings.HasSuffix(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}
 }
 
-// Only the apps that are wanted are looked at.
+// Only the selected apps are validated.
 func TestChosenApps(t *testing.T) {
 	dir := place(t)
 	const source = `{apps: [
@@ -161,8 +162,9 @@ func TestChosenApps(t *testing.T) {
 	}
 }
 
-// PORT in an env of PM2's is a variable like others: many files hand one env to all apps, of which one serves, and some programs have the port in their
-// arguments as well. An app whose clients the cluster serves already goes on so, and so does our own file.
+// In a PM2 file, PORT is an ordinary variable for programs other than Node.js: many files share one env among apps of which only one
+// listens, and some programs also have the port in their arguments. PORT becomes a listen address only if the cluster already serves the
+// app there, in mode port, or in meshnode's own file.
 func TestPortInTheEnvironmentOfOtherPrograms(t *testing.T) {
 	dir := place(t)
 	for _, c := range []struct {
@@ -181,7 +183,7 @@ func TestPortInTheEnvironmentOfOtherPrograms(t *testing.T) {
 	}
 }
 
-// The variables of deploy lie over env and below env_X.
+// Variables from the deploy section override env, and env_X overrides them.
 func TestVariablesOfDeploy(t *testing.T) {
 	dir := place(t)
 	const source = `{ apps: [{ script: "server.js", env: { A: "env", B: "env", C: "env" }, env_production: { C: "profile" } }, { script: "app.py" }],

@@ -22,6 +22,7 @@ func convertCron(v value) (value, string) {
 	if isoDate.MatchString(v.word) {
 		return value{}, `a single date is left out; write a pattern like "0 4 * * *"`
 	}
+	// The ranges of second (optional), minute, hour, day, month and weekday.
 	ranges := []struct{ low, high int }{{0, 59}, {0, 59}, {0, 23}, {1, 31}, {1, 12}, {0, 7}}
 	fields := strings.Fields(v.word)
 	if len(fields) < len(ranges)-1 || len(fields) > len(ranges) {
@@ -34,17 +35,17 @@ func convertCron(v value) (value, string) {
 	return v, ""
 }
 
-// expandStep lists the values of a field with a step. PM2 allows a step that is longer than its range, and counts the start of
-// a step without a range from 0, also for days and months.
+// expandStep expands a cron field such as 5/15 into a list of values. PM2 allows a step that is longer than its range, and treats a start
+// without an end as a zero-based offset, even for days and months.
 func expandStep(field string, low, high int) string {
 	m := cronStep.FindStringSubmatch(field)
 	if m == nil {
 		return field
 	}
 	from, _ := strconv.Atoi(m[1]) // 0 for *
-	to, noRange := strconv.Atoi(m[2])
+	to, rangeErr := strconv.Atoi(m[2])
 	step, _ := strconv.Atoi(m[3])
-	if noRange != nil {
+	if rangeErr != nil {
 		from, to = from+low, high
 	}
 	if from > to || to > high || step > high-low+1 {

@@ -11,32 +11,31 @@ import (
 	"meshnode/store/spec"
 )
 
-// PM2 converts values as JavaScript does, so it accepts far more than its manual lists. The functions here turn such a value into the
-// plain one with the same meaning. They leave alone what PM2 refuses, so that the option's own reader reports it.
+// PM2 coerces values as JavaScript does, so it accepts far more than its manual lists. The functions here turn such a value into its
+// canonical equivalent. Values that PM2 rejects pass through unchanged, so that the option's own parser reports them.
 
 // maxCount is the largest count that an app can store.
 const maxCount = 1 << 30
 
-// conversion returns the plain form of a value, and a warning if the result may surprise. A null result leaves the option unset.
-type conversion func(v value) (plain value, warning string)
+// conversion returns the canonical form of a value, and a warning if the result may surprise. A null result leaves the option unset.
+type conversion func(v value) (canonical value, warning string)
 
-// conversionFor returns the conversion of an option, by the first name of its key.
 func conversionFor(o Option) conversion {
 	switch key, _, _ := strings.Cut(o.Keys, " "); key {
 	case "instances":
 		return convertInstances
 	case "kill_timeout", "listen_timeout":
-		return numeric(convertTimeout)
+		return numericConversion(convertTimeout)
 	case "restart_delay", "exp_backoff_restart_delay", "watch_delay":
-		return numeric(convertDelay)
+		return numericConversion(convertDelay)
 	case "min_uptime":
 		return convertUptime
 	case "max_memory_restart":
-		return numeric(convertMemory)
+		return numericConversion(convertMemory)
 	case "max_restarts":
-		return numeric(convertRestarts)
+		return numericConversion(convertRestarts)
 	case "port":
-		return numeric(convertPort)
+		return numericConversion(convertPort)
 	case "uid", "gid":
 		return convertAccount
 	case "stop_exit_codes":
@@ -64,16 +63,16 @@ func conversionFor(o Option) conversion {
 	return func(v value) (value, string) { return v, "" }
 }
 
-// orUnset returns null for false, 0 and the empty text, which PM2 treats as a missing key.
+// orUnset returns null for false, 0 and the empty string, which PM2 treats as a missing key.
 func (v value) orUnset() value {
-	if n, ok := v.float(); !v.given() || v.kind == number && ok && n == 0 {
+	if n, ok := v.toFloat(); !v.isPresent() || v.kind == number && ok && n == 0 {
 		return value{}
 	}
 	return v
 }
 
-// float reads a number, or a text that holds one, in the notations of JavaScript and YAML.
-func (v value) float() (float64, bool) {
+// toFloat parses a number or a numeric string in JavaScript or YAML notation.
+func (v value) toFloat() (float64, bool) {
 	word := strings.TrimSpace(v.word)
 	if v.kind == number {
 		word = strings.NewReplacer("_", "", ".inf", "inf", ".nan", "nan").Replace(strings.ToLower(word))
@@ -92,7 +91,7 @@ func numberValue(n float64) value {
 	return value{kind: number, word: strconv.FormatFloat(n, 'f', -1, 64)}
 }
 
-// unwrapNumber returns what PM2 parses where it expects a number: the only element of a list, and null for what is blank.
+// unwrapNumber mimics PM2's coercion to a number: a one-element list yields its element, and a blank value, false or NaN yields null.
 func unwrapNumber(v value) value {
 	for v.kind == list && len(v.list) <= 1 {
 		if len(v.list) == 0 {
@@ -100,17 +99,16 @@ func unwrapNumber(v value) value {
 		}
 		v = v.list[0]
 	}
-	if n, ok := v.float(); ok && math.IsNaN(n) || !v.given() || v.kind == text && strings.TrimSpace(v.word) == "" {
+	if n, ok := v.toFloat(); ok && math.IsNaN(n) || !v.isPresent() || v.kind == text && strings.TrimSpace(v.word) == "" {
 		return value{}
 	}
 	return v
 }
 
-// numeric applies convert to whatever PM2 reads as a number.
-func numeric(convert func(float64) (value, string)) conversion {
+func numericConversion(convert func(float64) (value, string)) conversion {
 	return func(v value) (value, string) {
 		v = unwrapNumber(v)
-		if n, ok := v.float(); ok {
+		if n, ok := v.toFloat(); ok {
 			return convert(n)
 		}
 		return v, ""
@@ -119,12 +117,12 @@ func numeric(convert func(float64) (value, string)) conversion {
 
 var leadingInteger = regexp.MustCompile(`^[+-]?\d+`)
 
-// convertInstances reads the digits at the start of a text. Any other text means one worker per core.
+// convertInstances uses the leading digits of a string. A string without them means one worker per core.
 func convertInstances(v value) (value, string) {
 	if v.kind != text {
 		v = unwrapNumber(v)
 	}
-	n, ok := v.float()
+	n, ok := v.toFloat()
 	word := strings.TrimSpace(v.word)
 	switch digits := leadingInteger.FindString(word); {
 	case ok && !math.IsNaN(n) && !math.IsInf(n, 0):
@@ -137,7 +135,7 @@ func convertInstances(v value) (value, string) {
 	return value{kind: text, word: "max"}, v.shown() + " is not a number, so it means one worker per core, as in PM2"
 }
 
-// convertDelay reads milliseconds to wait. Node.js does not wait for a negative time.
+// convertDelay caps a delay, and drops one that is not positive: Node.js does not wait for a negative time.
 func convertDelay(ms float64) (value, string) {
 	switch longest := float64(spec.MaxTimeout * 1000); {
 	case ms <= 0:
@@ -148,7 +146,7 @@ func convertDelay(ms float64) (value, string) {
 	return numberValue(ms), ""
 }
 
-// convertTimeout reads milliseconds, of which 0 is the default. A negative timeout expires at once.
+// convertTimeout treats 0 as the default. A negative timeout expires at once.
 func convertTimeout(ms float64) (value, string) {
 	if ms < 0 {
 		ms = 1
@@ -158,7 +156,7 @@ func convertTimeout(ms float64) (value, string) {
 
 func convertUptime(v value) (value, string) {
 	v = unwrapNumber(v)
-	ms, ok := v.float()
+	ms, ok := v.toFloat()
 	if seconds, err := v.seconds(); !ok && err == nil {
 		ms = seconds * 1000
 	}
@@ -195,12 +193,12 @@ func convertPort(n float64) (value, string) {
 	return numberValue(n), ""
 }
 
-// convertAccount keeps 0, which is root, and a blank name, which is a mistake.
+// convertAccount converts a user or group. It keeps 0, which is root, and a name of only spaces, which is an error.
 func convertAccount(v value) (value, string) {
 	switch {
-	case v.kind == list && len(v.list) == 1 && v.list[0].given():
+	case v.kind == list && len(v.list) == 1 && v.list[0].isPresent():
 		return v.list[0], ""
-	case !v.given():
+	case !v.isPresent():
 		return value{}, ""
 	}
 	return v, ""
@@ -208,7 +206,7 @@ func convertAccount(v value) (value, string) {
 
 // convertExitCodes drops the entries that no exit code can equal.
 func convertExitCodes(v value) (_ value, warning string) {
-	if _, ok := v.float(); ok {
+	if _, ok := v.toFloat(); ok {
 		v = value{kind: list, list: []value{v}}
 	}
 	if v.kind != list {
@@ -216,7 +214,7 @@ func convertExitCodes(v value) (_ value, warning string) {
 	}
 	codes := value{kind: list}
 	for _, e := range v.list {
-		if n, ok := e.float(); ok && n >= 0 && n <= maxCount && n == math.Trunc(n) {
+		if n, ok := e.toFloat(); ok && n >= 0 && n <= maxCount && n == math.Trunc(n) {
 			codes.list = append(codes.list, numberValue(n))
 		} else if e.kind != null {
 			warning = e.shown() + " is no exit code, and is left out"
@@ -225,7 +223,7 @@ func convertExitCodes(v value) (_ value, warning string) {
 	return codes, warning
 }
 
-// convertArgs turns each element of a list into the text that Node.js would pass to the program.
+// convertArgs turns each element of a list into the string that Node.js would pass to the program.
 func convertArgs(v value) (value, string) {
 	if v.kind != list {
 		return v.orUnset(), ""
@@ -237,7 +235,7 @@ func convertArgs(v value) (value, string) {
 	return args, ""
 }
 
-// jsString is v as JavaScript converts it to a string.
+// jsString converts v to a string as JavaScript does.
 func (v value) jsString() string {
 	switch v.kind {
 	case null:
@@ -277,7 +275,7 @@ func convertPatterns(v value) (_ value, warning string) {
 			rest = slices.Concat(e.list, rest)
 		case e.kind == object:
 			warning = "an object in the list is left out"
-		case e.given():
+		case e.isPresent():
 			patterns.list = append(patterns.list, e)
 		}
 	}
@@ -291,7 +289,7 @@ func convertLogType(v value) (value, string) {
 	return v, ""
 }
 
-// convertSwitch keeps false, which some options tell from a missing key.
+// convertSwitch converts a boolean option. It keeps false, which some options distinguish from a missing key.
 func convertSwitch(v value) (value, string) {
 	if v.kind == boolean {
 		return v, ""
@@ -300,7 +298,7 @@ func convertSwitch(v value) (value, string) {
 }
 
 func convertExecute(v value) (value, string) {
-	if n, _ := v.float(); n == 1 {
+	if n, _ := v.toFloat(); n == 1 {
 		return value{kind: boolean, word: "true"}, ""
 	}
 	return convertSwitch(v)

@@ -18,7 +18,7 @@ import (
 var pm2Values = []struct {
 	keys, values, same string // values are separated by |
 	warns              bool
-	flags              bool // the values also work behind the flags of these keys
+	flags              bool // the values also work as command-line flags
 }{
 	{keys: "instances", values: `"auto"|"MAX"|"0"|0.5`, same: `"max"`, flags: true},
 	{keys: "instances", values: `"many"|"true"`, same: `"max"`, warns: true, flags: true},
@@ -134,7 +134,7 @@ func TestNumbersInEachFormat(t *testing.T) {
 	}
 }
 
-// meshnode.yaml has no reason to guess what a wrong value means.
+// Unlike a PM2 file, meshnode.yaml gets an error for an invalid value instead of a guess.
 func TestOwnFileRefusesLooseValues(t *testing.T) {
 	dir := place(t)
 	for line, refused := range map[string]bool{

@@ -318,14 +318,14 @@ func StartsNode(command []string) bool {
 }
 
 // fileServer makes an app of the server for files that meshnode has itself. Its variables are those of PM2's (pm2 serve).
-func (c *choices) fileServer() {
+func (c *appConfig) fileServer() {
 	a, said := &c.app, func(name string) string { return c.app.Env["PM2_SERVE_"+name] }
 	a.Command = []string{spec.Self, "serve", "-here"}
-	if c.run.single {
+	if c.run.spa {
 		a.Command = append(a.Command, "-spa")
 	}
 	if c.run.root != "" {
-		a.Command = append(a.Command, c.path(a.Dir, c.run.root))
+		a.Command = append(a.Command, c.absPath(a.Dir, c.run.root))
 	}
 	a.Mode = spec.ModePort
 	if port := cmp.Or(c.port, said("PORT")); len(a.Listen) == 0 && (port != "" || len(a.Web.Hosts)+len(a.Web.Paths) == 0) {

@@ -10,13 +10,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What is named by a path of the servers is taken at its word by those who are elsewhere, and by nobody on a server.
+// Absolute paths are accepted unchecked when the command runs on another machine, but must exist when it runs on a server.
 func TestFilesOfServersElsewhere(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "here.js"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct{ keys, want, server string }{
+	for _, c := range []struct{ keys, wantRemote, wantOnServer string }{
 		{`cwd: "/no/shop", script: "server.js"`, "node /no/shop/server.js", "there is no folder /no/shop"},
 		{`script: "/no/shop/server.py", interpreter: "python3.99"`, "python3.99 /no/shop/server.py", "there is no folder /no/shop"},
 		{`cwd: "/no/shop", script: "./server"`, "/no/shop/server", "there is no folder /no/shop"},
@@ -25,9 +25,9 @@ func TestFilesOfServersElsewhere(t *testing.T) {
 		{`script: "her.js"`, "did you mean here.js?", "did you mean here.js?"},
 	} {
 		for _, elsewhere := range []bool{true, false} {
-			want := c.want
-			if !elsewhere && c.server != "" {
-				want = c.server
+			want := c.wantRemote
+			if !elsewhere && c.wantOnServer != "" {
+				want = c.wantOnServer
 			}
 			apps, _, err := load(t, dir, "ecosystem.json", `{ apps: [{ name: "x", `+c.keys+` }] }`, func(o *Source) { o.Cluster.Elsewhere = elsewhere })
 			var got string
@@ -49,7 +49,7 @@ func TestFilesOfServersElsewhere(t *testing.T) {
 	if _, _, err := f.App(dir, nil, "/no/shop/server.js", nil); err == nil || err.Error() != "-cwd: there is no folder /no/shop" {
 		t.Error(err)
 	}
-	f.Elsewhere(true)
+	f.SetRemote(true)
 	app, _, err := f.App(dir, nil, "/no/shop/server.js", nil)
 	if d := cmp.Diff([]string{"node", "/no/shop/server.js"}, app.Command); d != "" || err != nil || app.Dir != "/no/shop" {
 		t.Errorf("%v in %s, %s", err, app.Dir, d)

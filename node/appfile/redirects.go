@@ -12,8 +12,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// redirectsOf reads an object of paths and what takes their place, or a list.
-func redirectsOf(v value) (out []spec.Redirect, err error) {
+// readRedirects reads an object that maps paths to targets, a string with one redirect per line, or a list of strings and objects.
+func readRedirects(v value) (out []spec.Redirect, err error) {
 	switch v.kind {
 	case object:
 		for _, e := range v.keys {
@@ -24,11 +24,11 @@ func redirectsOf(v value) (out []spec.Redirect, err error) {
 			if e.value.kind == null {
 				continue
 			}
-			one, err := redirectOf(e.key, to)
+			redirect, err := readRedirectObject(e.key, to)
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, one)
+			out = append(out, redirect)
 		}
 		return out, nil
 	case list, text:
@@ -37,29 +37,28 @@ func redirectsOf(v value) (out []spec.Redirect, err error) {
 			all = []value{v}
 		}
 		for _, e := range all {
-			var some []spec.Redirect
+			var parsed []spec.Redirect
 			if e.kind == object {
-				some = make([]spec.Redirect, 1)
-				some[0], err = redirectOf("", e)
+				parsed = make([]spec.Redirect, 1)
+				parsed[0], err = readRedirectObject("", e)
 			} else {
-				some, err = redirectLines(e)
+				parsed, err = readRedirectLines(e)
 			}
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, some...)
+			out = append(out, parsed...)
 		}
 		return out, nil
 	}
 	return nil, fmt.Errorf("must be an object like { '/old': '/new' }, and not %s", v.kind)
 }
 
-// redirectOf reads { from, to, code }.
-func redirectOf(from string, v value) (spec.Redirect, error) {
+func readRedirectObject(from string, v value) (spec.Redirect, error) {
 	to, code := "", 0
 	for _, e := range v.keys {
 		var err error
-		switch snake(e.key) {
+		switch toSnakeCase(e.key) {
 		case "from":
 			from, err = e.value.scalar()
 		case "to":
@@ -67,17 +66,16 @@ func redirectOf(from string, v value) (spec.Redirect, error) {
 		case "code":
 			code, err = e.value.count()
 		default:
-			err = unknown(e.key, []Option{{Keys: "from"}, {Keys: "to"}, {Keys: "code"}})
+			err = unknownKeyError(e.key, []Option{{Keys: "from"}, {Keys: "to"}, {Keys: "code"}})
 		}
 		if err != nil {
 			return spec.Redirect{}, fmt.Errorf("%s: %w", clip(e.key), err)
 		}
 	}
-	return redirect(from, to, code)
+	return newRedirect(from, to, code)
 }
 
-// redirectLines reads a text with a redirect on each line.
-func redirectLines(v value) (out []spec.Redirect, err error) {
+func readRedirectLines(v value) (out []spec.Redirect, err error) {
 	all, err := v.scalar()
 	if err != nil {
 		return nil, fmt.Errorf("must hold objects like { from: '/old', to: '/new' }, and not %s", v.kind)
@@ -86,17 +84,17 @@ func redirectLines(v value) (out []spec.Redirect, err error) {
 		if line, _, _ = strings.Cut(strings.TrimSpace(line), " #"); line == "" || line[0] == '#' {
 			continue
 		}
-		one, err := redirectLine(line)
+		parsed, err := parseRedirect(line)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, one...)
+		out = append(out, parsed...)
 	}
 	return out, nil
 }
 
-// redirectLine reads "from to", behind which a status may stand, or from=to.
-func redirectLine(line string) ([]spec.Redirect, error) {
+// parseRedirect parses "from to", "from to status" or "from=to".
+func parseRedirect(line string) ([]spec.Redirect, error) {
 	words, code := strings.Fields(line), 0
 	if len(words) == 1 {
 		words = strings.SplitN(line, "=", 2)
@@ -111,15 +109,15 @@ func redirectLine(line string) ([]spec.Redirect, error) {
 	if len(words) < 2 || len(words) > 3 {
 		return nil, fmt.Errorf("%q: must be a path and where it leads, like /old /new", clip(line))
 	}
-	r, err := redirect(words[0], words[1], code)
+	r, err := newRedirect(words[0], words[1], code)
 	return []spec.Redirect{r}, err
 }
 
-// patterns are what other servers replace by a part of the path.
-var patterns = regexp.MustCompile(`\$[a-z0-9_]+|\{[a-z0-9_.]+\}|/:[a-z]|[\^()]`)
+// unsupportedPattern matches the placeholders and regular expressions of other web servers, such as $1, {path} and /:id.
+var unsupportedPattern = regexp.MustCompile(`\$[a-z0-9_]+|\{[a-z0-9_.]+\}|/:[a-z]|[\^()]`)
 
-// redirect makes one, with a from in the form that is compared.
-func redirect(from, to string, code int) (r spec.Redirect, err error) {
+// newRedirect validates a redirect and normalizes from for matching.
+func newRedirect(from, to string, code int) (r spec.Redirect, err error) {
 	if code == 0 {
 		code = 301
 	}
@@ -127,7 +125,7 @@ func redirect(from, to string, code int) (r spec.Redirect, err error) {
 	switch {
 	case from == "" || to == "":
 		return r, errors.New("a redirect needs from and to, like { from: '/old', to: '/new' }")
-	case patterns.MatchString(from) || patterns.MatchString(to):
+	case unsupportedPattern.MatchString(from) || unsupportedPattern.MatchString(to):
 		return r, fmt.Errorf("%s to %s: the one pattern is /* at the end, as in '/blog/*': '/news/*'", clip(from), clip(to))
 	}
 	if _, rest, ok := strings.Cut(from, "://"); ok {
@@ -136,7 +134,7 @@ func redirect(from, to string, code int) (r spec.Redirect, err error) {
 	host, p := from, "/*"
 	if i := strings.IndexByte(from, '/'); i >= 0 {
 		host, p = from[:i], from[i:]
-	} else if isBare(to) { // a host for a host: their paths are the same
+	} else if isHostOnly(to) { // a host-to-host redirect keeps the path
 		to = strings.TrimSuffix(to, "/") + "/*"
 	}
 	if host != "" {
@@ -144,33 +142,32 @@ func redirect(from, to string, code int) (r spec.Redirect, err error) {
 			return r, err
 		}
 	}
-	if p, err = plainPath(p); err != nil {
+	if p, err = normalizePath(p); err != nil {
 		return r, err
 	}
-	return spec.Redirect{From: host + p, To: ascii(to), Code: code}, nil
+	return spec.Redirect{From: host + p, To: escapeNonASCII(to), Code: code}, nil
 }
 
-// isBare reports whether a URL is a host alone.
-func isBare(to string) bool {
+func isHostOnly(to string) bool {
 	_, rest, ok := strings.Cut(to, "://")
 	return ok && !strings.ContainsAny(strings.TrimSuffix(rest, "/"), "/?#")
 }
 
-// plainPath is a path in the one form in which paths are compared.
-func plainPath(p string) (string, error) {
-	plain, err := url.PathUnescape(p)
-	if err != nil || !strings.HasPrefix(plain, "/") {
+// normalizePath unescapes and cleans a URL path for matching. It keeps a trailing slash.
+func normalizePath(p string) (string, error) {
+	unescaped, err := url.PathUnescape(p)
+	if err != nil || !strings.HasPrefix(unescaped, "/") {
 		return "", fmt.Errorf("%q: a path begins with /", clip(p))
 	}
-	clean := path.Clean(plain)
-	if strings.HasSuffix(plain, "/") && clean != "/" {
+	clean := path.Clean(unescaped)
+	if strings.HasSuffix(unescaped, "/") && clean != "/" {
 		clean += "/"
 	}
 	return clean, nil
 }
 
-// ascii is a URL with letters of other scripts as browsers send them.
-func ascii(to string) string {
+// escapeNonASCII percent-encodes the non-ASCII bytes of a URL, as browsers do.
+func escapeNonASCII(to string) string {
 	var b strings.Builder
 	for i := range len(to) {
 		if to[i] < 0x80 {

@@ -13,78 +13,85 @@ import (
 	"meshnode/store/spec"
 )
 
-// restartOptions say when workers are started again, or replaced.
-func restartOptions(c *choices) []Option {
+func restartOptions(c *appConfig) []Option {
 	r := &c.app.Restart
 	return []Option{
-		{Keys: "autorestart auto_restart", Flags: "no-autorestart", Beside: LeftOut, Usage: "leave a worker that ended by itself ended",
+		{Keys: "autorestart auto_restart", Flags: "no-autorestart", Policy: Ignored, Usage: "leave a worker that ended by itself ended",
 			Text: "`false`: do not restart a worker that exits",
-			set:  offOn(&r.Off)},
-		{Keys: "watch", Flags: "watch", Path: true, Beside: Counts, Usage: "replace the workers when files in their folder change",
+			set:  bindNegated(&r.Off)},
+		{Keys: "watch", Flags: "watch", Path: true, Policy: Applied, Usage: "replace the workers when files in their folder change",
 			Text: "`true`, or files and folders whose change replaces the workers",
-			set:  setter{flag: onOff(&c.watching).flag, key: keyed(func(v value) ([]string, error) { return v.textsOr(".") }, &c.watch)}},
-		{Keys: "ignore_watch ignored_watch", Flags: "ignore-watch", Beside: Counts, Usage: "`patterns` files whose change does not count",
-			set: setter{key: setIgnored, flag: flagged(splitLine, &r.IgnoreWatch)}},
-		{Keys: "watch_delay", Flags: "watch-delay", Beside: LeftOut, Usage: "`time` how long after the last change (default 1s; a bare number is in seconds, as in PM2)",
-			Text: "how long after the last change the workers are replaced (default 1s; a bare number is in seconds, as in PM2)",
-			set:  into(value.seconds, readWatchDelay, &r.WatchDelay)},
-		{Keys: "max_memory_restart", Flags: "max-memory-restart", Beside: LeftOut, Usage: "`size` replace a worker that uses more memory, like 300M",
-			set: same(value.bytes, &r.MaxMemory)},
+			set: setter{flag: bindBool(&c.watching).flag,
+				key: bindKey(func(v value) ([]string, error) { return v.textsOr(".") }, &c.watch)}},
+		{Keys: "ignore_watch ignored_watch", Flags: "ignore-watch", Policy: Applied, Usage: "`patterns` files whose change does not count",
+			set: setter{key: setIgnoreWatch, flag: bindFlag(splitLine, &r.IgnoreWatch)}},
+		{Keys: "watch_delay", Flags: "watch-delay", Policy: Ignored,
+			Usage: "`time` how long after the last change (default 1s; a bare number is in seconds, as in PM2)",
+			Text:  "how long after the last change the workers are replaced (default 1s; a bare number is in seconds, as in PM2)",
+			set:   bindWith(value.seconds, readWatchDelay, &r.WatchDelay)},
+		{Keys: "max_memory_restart", Flags: "max-memory-restart", Policy: Ignored,
+			Usage: "`size` replace a worker that uses more memory, like 300M",
+			set:   bindValue(value.bytes, &r.MaxMemory)},
 		{Keys: "min_uptime", Flags: "min-uptime", Usage: "`time` how long a worker must live for its start to count as good (default 1s)",
-			set: into(func(v value) (float64, error) {
-				s, err := v.seconds()
-				return cmp.Or(s, 0.001), err // none is needed, and not the default
-			}, positive, &r.MinUptime)},
-		{Keys: "max_restarts", Flags: "max-restarts", Beside: LeftOut, Usage: "`n` failed starts in a row until it is given up (default 16)",
-			set: into(func(v value) (int, error) {
+			set: bindWith(func(v value) (float64, error) {
+				seconds, err := v.seconds()
+				return cmp.Or(seconds, 0.001), err // 0 means no minimum, but storing 0 would select the default
+			}, parsePositiveSeconds, &r.MinUptime)},
+		{Keys: "max_restarts", Flags: "max-restarts", Policy: Ignored,
+			Usage: "`n` failed starts in a row until it is given up (default 16)",
+			set: bindWith(func(v value) (int, error) {
 				n, err := v.count()
-				return max(n, 1), err // the first failed start ends it, and not the default
-			}, fromOne, &r.Max)},
-		{Keys: "restart_delay", Flags: "restart-delay", Beside: LeftOut, Usage: "`time` fixed wait before a start (default one that grows)",
-			set: same(value.seconds, &r.Delay)},
-		{Keys: "exp_backoff_restart_delay", Flags: "exp-backoff-restart-delay", Beside: LeftOut, Usage: "`time` first of the growing waits before a start (default 100ms)",
-			set: same(value.seconds, &r.Backoff)},
-		{Keys: "stop_exit_codes", Flags: "stop-exit-codes", Beside: LeftOut, Usage: "`codes` exit codes after which a worker is not started again, like 0,42",
-			set: setter{key: keyed(value.counts, &r.StopExitCodes), flag: loose(readExitCodes, &r.StopExitCodes, &c.wrong)}},
-		{Keys: "cron_restart cron", Flags: "cron-restart cron c", Beside: LeftOut, Usage: "`pattern` when to replace the workers, like \"0 4 * * *\" or @daily",
-			set: setter{key: setCron, flag: flagged(readCron, &r.Cron)}},
+				return max(n, 1), err // 0 means give up at the first failure, but storing 0 would select the default
+			}, parsePositiveInt, &r.Max)},
+		{Keys: "restart_delay", Flags: "restart-delay", Policy: Ignored, Usage: "`time` fixed wait before a start (default one that grows)",
+			set: bindValue(value.seconds, &r.Delay)},
+		{Keys: "exp_backoff_restart_delay", Flags: "exp-backoff-restart-delay", Policy: Ignored,
+			Usage: "`time` first of the growing waits before a start (default 100ms)",
+			set:   bindValue(value.seconds, &r.Backoff)},
+		{Keys: "stop_exit_codes", Flags: "stop-exit-codes", Policy: Ignored,
+			Usage: "`codes` exit codes after which a worker is not started again, like 0,42",
+			set:   setter{key: bindKey(value.counts, &r.StopExitCodes), flag: bindLaxFlag(readExitCodes, &r.StopExitCodes, &c.flagErr)}},
+		{Keys: "cron_restart cron", Flags: "cron-restart cron c", Policy: Ignored,
+			Usage: "`pattern` when to replace the workers, like \"0 4 * * *\" or @daily",
+			set:   setter{key: setCron, flag: bindFlag(readCron, &r.Cron)}},
 		{Keys: "timeout", Flags: "timeout", Usage: "`time` how long a run of a job or a step may take, like 30m (default no limit)",
-			set: setOwnKey("timeout", readTimeout, &r.Timeout)},
+			set: bindNonPM2("timeout", readTimeout, &r.Timeout)},
 		{Keys: "overlap", Flags: "overlap", Usage: "`rule` when a job still runs at its next time: skip that time (default), or replace",
-			set: setOwnKey("overlap", readOverlap, &r.ReplacesRun)},
+			set: bindNonPM2("overlap", readOverlap, &r.ReplacesRun)},
 	}
 }
 
-// healthOptions say how a node tells that a worker is well.
-func healthOptions(c *choices) []Option {
+func healthOptions(c *appConfig) []Option {
 	h := &c.app.Health
 	return []Option{
 		{Keys: "type", Text: "`http`, `grpc` for gRPC's health service, or `tcp` to connect only",
-			set: same(func(v value) (bool, error) {
+			set: bindValue(func(v value) (bool, error) {
 				word, err := oneOf([]string{"http", "grpc", "tcp"})(v)
 				h.GRPC = word == "grpc"
 				return word == "tcp", err
 			}, &h.TCP)},
-		{Keys: "path", Flags: "health", Usage: "`path` what to ask a worker for over HTTP, to see that it is well; or grpc; or tcp, to connect only",
-			Text: "path that is asked for over HTTP; 200 to 399 is healthy",
-			set:  setter{key: keyed(value.scalar, &h.Path), flag: healthFlag(h)}},
-		{Keys: "service", Text: "service that a gRPC check asks about (default the whole server)", set: same(value.scalar, &h.Service)},
-		{Keys: "interval", Text: "time between two checks (default 2s)", set: period(&h.Interval)},
-		{Keys: "timeout", Text: "how long a response may take (default 1s)", set: period(&h.Timeout)},
-		{Keys: "fall", Text: "failed checks in a row until a worker is unhealthy (default 3)", set: count(&h.Fall)},
-		{Keys: "rise", Text: "passed checks in a row until it is healthy again (default 2)", set: count(&h.Rise)},
+		{Keys: "path", Flags: "health",
+			Usage: "`path` what to ask a worker for over HTTP, to see that it is well; or grpc; or tcp, to connect only",
+			Text:  "path that is asked for over HTTP; 200 to 399 is healthy",
+			set:   setter{key: bindKey(value.scalar, &h.Path), flag: bindHealthFlag(h)}},
+		{Keys: "service", Text: "service that a gRPC check asks about (default the whole server)",
+			set: bindValue(value.scalar, &h.Service)},
+		{Keys: "interval", Text: "time between two checks (default 2s)", set: bindSeconds(&h.Interval)},
+		{Keys: "timeout", Text: "how long a response may take (default 1s)", set: bindSeconds(&h.Timeout)},
+		{Keys: "fall", Text: "failed checks in a row until a worker is unhealthy (default 3)", set: bindCount(&h.Fall)},
+		{Keys: "rise", Text: "passed checks in a row until it is healthy again (default 2)", set: bindCount(&h.Rise)},
 		{Keys: "hang", Text: "how long the event loop of a Node.js worker may be blocked before it is replaced (default 10s, 0 for ever)",
-			set: same(orNever, &h.Hang)},
+			set: bindValue(orNever, &h.Hang)},
 	}
 }
 
-// setIgnored leaves regular expressions out: patterns are another language.
-func setIgnored(d *draft, v value) error {
+// setIgnoreWatch drops JavaScript regular expressions with a warning, because only glob patterns are supported.
+func setIgnoreWatch(d *draft, v value) error {
 	patterns, err := v.texts()
 	if err != nil {
 		return err
 	}
-	if v.kind == text && d.pm2 { // PM2 splits one text at its blanks
+	if v.kind == text && d.pm2 { // PM2 splits a single string at spaces
 		patterns = words(v.word)
 	}
 	d.app.Restart.IgnoreWatch = nil
@@ -98,12 +105,12 @@ func setIgnored(d *draft, v value) error {
 	return nil
 }
 
-// readWatchDelay reads a time of which PM2 has the bare number in seconds on the command line, unlike all others.
+// readWatchDelay parses -watch-delay, the only PM2 duration flag for which a bare number means seconds.
 func readWatchDelay(word string) (float64, error) {
 	if n, err := strconv.ParseFloat(word, 64); err == nil && n > 0 {
 		return n, nil
 	}
-	return positive(word)
+	return parsePositiveSeconds(word)
 }
 
 func readExitCodes(list string) (codes []int, err error) {
@@ -117,8 +124,8 @@ func readExitCodes(list string) (codes []int, err error) {
 	return codes, nil
 }
 
-// healthFlag takes a path to ask for, or the word tcp. How often is asked, and for how long, stays.
-func healthFlag(h *spec.Health) flagSetter {
+// bindHealthFlag accepts an HTTP path, "tcp" or "grpc". The check's interval and timeout are left unchanged.
+func bindHealthFlag(h *spec.Health) flagSetter {
 	return func(set *flag.FlagSet, name, usage string) {
 		set.Func(name, usage, func(word string) error {
 			if h.Path, h.TCP, h.GRPC = word, word == "tcp", word == "grpc"; h.TCP || h.GRPC {
@@ -129,9 +136,9 @@ func healthFlag(h *spec.Health) flagSetter {
 	}
 }
 
-// setOwnKey is for a key that PM2 does not have. In its files, people may have meant something else by it.
-func setOwnKey[T any](key string, read func(string) (T, error), field *T) setter {
-	return setter{flag: flagged(read, field), key: func(d *draft, v value) error {
+// bindNonPM2 binds a key that PM2 lacks. A PM2 file may use the name for something else, so an invalid value there is only a warning.
+func bindNonPM2[T any](key string, read func(string) (T, error), field *T) setter {
+	return setter{flag: bindFlag(read, field), key: func(d *draft, v value) error {
 		word, err := v.scalar()
 		if err == nil {
 			*field, err = read(word)
@@ -149,7 +156,7 @@ func readOverlap(word string) (bool, error) {
 	return word == "replace", err
 }
 
-// readTimeout wants a unit: as milliseconds, a bare 3600 would end each run early.
+// readTimeout requires a unit: a bare 3600 would mean milliseconds and end every run early.
 func readTimeout(word string) (float64, error) {
 	seconds, err := parseSeconds(word)
 	if bare, _ := strconv.ParseFloat(word, 64); err != nil || bare != 0 {
@@ -158,7 +165,7 @@ func readTimeout(word string) (float64, error) {
 	return seconds, nil
 }
 
-// checkJob warns of keys that do not do what they seem to.
+// checkJob warns about timeout and time zone settings that do not have their apparent effect. It drops such a timeout.
 func (d *draft) checkJob() {
 	r := &d.app.Restart
 	if d.pm2 && r.Timeout > 0 && !r.Off {
@@ -178,7 +185,7 @@ func setCron(d *draft, v value) error {
 	}
 	d.app.Restart.Cron = pattern
 	err = checkCron(pattern)
-	if errors.Is(err, errNever) { // a way to switch it off, which PM2 takes
+	if errors.Is(err, errNeverDue) { // PM2 accepts this as a way to disable the schedule
 		d.warnOnce("cron_restart: " + err.Error() + ", so nothing is restarted by it")
 		return nil
 	}
@@ -192,17 +199,16 @@ func readCron(pattern string) (string, error) {
 	return pattern, checkCron(pattern)
 }
 
-// errNever is a pattern that names a day which no year has, or none of the next five.
-var errNever = errors.New("never comes")
+// errNeverDue reports a cron pattern that matches no day in the next five years.
+var errNeverDue = errors.New("never comes")
 
-// checkCron reports why a pattern says no times.
 func checkCron(pattern string) error {
 	if strings.Contains(strings.TrimSpace(pattern), " TZ=") {
 		return errors.New(`the time zone comes first, like "TZ=Europe/Berlin 0 3 * * *"`)
 	}
-	times, err := cron.Parse(pattern)
-	if err == nil && times.Next(time.Now()).IsZero() {
-		return fmt.Errorf("%s %w", pattern, errNever)
+	schedule, err := cron.Parse(pattern)
+	if err == nil && schedule.Next(time.Now()).IsZero() {
+		return fmt.Errorf("%s %w", pattern, errNeverDue)
 	}
 	return err
 }

@@ -10,49 +10,56 @@ import (
 	"meshnode/store/spec"
 )
 
-// ruleOptions say which clients have access, and what is changed in requests and answers: for a whole site, or for one of its locations.
+// ruleOptions returns the options for access control and for rewriting requests and responses. They apply to a whole site or to one
+// location (a path prefix or file name pattern).
 func ruleOptions(r *spec.Rules) []Option {
 	return []Option{
 		{Keys: "headers", Flags: "header", Usage: "`header` of responses, like 'X-Frame-Options: DENY'; 'Name:' removes one, " +
 			"'+Name: value' adds one; repeat it for more",
 			Text: "response headers: `{ 'X-Frame-Options': 'DENY' }` sets one, `null` takes it away, `'+Link'` adds one beside others",
-			set:  setter{key: keyed(fieldsOf, &r.Headers), flag: each(fieldOf, &r.Headers)}},
+			set:  setter{key: bindKey(readHeaders, &r.Headers), flag: bindRepeated(parseHeader, &r.Headers)}},
 		{Keys: "request_headers", Flags: "request-header",
 			Usage: "`header` of the requests that the app gets, written as for -header; repeat it for more",
 			Text:  "the same for the requests that the app gets",
-			set:   setter{key: keyed(fieldsOf, &r.RequestHeaders), flag: each(fieldOf, &r.RequestHeaders)}},
-		{Keys: "strip_path", Flags: "strip-path", Usage: "give the app paths without the beginning that is named by -path; it gets that in X-Forwarded-Prefix",
-			Text: "remove the matched prefix of `paths` or the location, and pass it in `X-Forwarded-Prefix`",
-			set:  onOff(&r.StripPath)},
-		{Keys: "allow", Flags: "allow", Usage: "`network` or address of clients that may come, like 10.0.0.0/8, while others may not; repeat it for more",
-			Text: "allowed networks and addresses, like `10.0.0.0/8`, or `all`; other clients are refused",
-			set:  setter{key: keyed(namesIn, &r.Allow), flag: each(readNames, &r.Allow)}},
+			set:   setter{key: bindKey(readHeaders, &r.RequestHeaders), flag: bindRepeated(parseHeader, &r.RequestHeaders)}},
+		{Keys: "strip_path", Flags: "strip-path",
+			Usage: "give the app paths without the beginning that is named by -path; it gets that in X-Forwarded-Prefix",
+			Text:  "remove the matched prefix of `paths` or the location, and pass it in `X-Forwarded-Prefix`",
+			set:   bindBool(&r.StripPath)},
+		{Keys: "allow", Flags: "allow",
+			Usage: "`network` or address of clients that may come, like 10.0.0.0/8, while others may not; repeat it for more",
+			Text:  "allowed networks and addresses, like `10.0.0.0/8`, or `all`; other clients are refused",
+			set:   setter{key: bindKey(readNameList, &r.Allow), flag: bindRepeated(splitNames, &r.Allow)}},
 		{Keys: "deny", Flags: "deny", Usage: "`network` or address of clients that may not come; repeat it for more",
 			Text: "refused networks and addresses, or `all`; the smallest network of both lists decides",
-			set:  setter{key: keyed(namesIn, &r.Deny), flag: each(readNames, &r.Deny)}},
-		{Keys: "basic_auth", Flags: "basic-auth", Usage: "`user:password` that clients have to give, or a file made by htpasswd; repeat it for more",
-			Text: "users with their passwords, `{ ann: 'secret' }`, or a file made by `htpasswd`: clients have to give one",
-			set:  setter{key: keyed(usersOf, &r.Users), flag: userFlag(&r.Users)}},
+			set:  setter{key: bindKey(readNameList, &r.Deny), flag: bindRepeated(splitNames, &r.Deny)}},
+		{Keys: "basic_auth", Flags: "basic-auth",
+			Usage: "`user:password` that clients have to give, or a file made by htpasswd; repeat it for more",
+			Text:  "users with their passwords, `{ ann: 'secret' }`, or a file made by `htpasswd`: clients have to give one",
+			set:   setter{key: bindKey(readBasicAuth, &r.Users), flag: bindUsersFlag(&r.Users)}},
 		{Keys: "error_pages", Text: "files that replace meshnode's own error pages: `{ 404: '404.html', '5xx': 'down.html' }`",
-			set: setter{key: keyed(pagesOf, &r.ErrorPages)}},
+			set: setter{key: bindKey(readErrorPages, &r.ErrorPages)}},
 	}
 }
 
-// siteRules are the options of a site that NGINX has directives for.
-func siteRules(c *choices) []Option {
+// siteRuleOptions returns the site options that correspond to NGINX directives.
+func siteRuleOptions(c *appConfig) []Option {
 	w := &c.app.Web
 	return append([]Option{
-		{Keys: "redirects", Flags: "redirect", Usage: "`/old=/new` sends clients of a path to another path or URL, '/blog/*=https://blog.example.com/*' with all below it; repeat it for more",
-			Text: "redirects by path: `{ '/old': '/new', '/blog/*': 'https://blog.example.com/*' }`, or a list of `{ from, to, code }` (default 301)",
-			set:  setter{key: keyed(redirectsOf, &w.Redirects), flag: each(redirectLine, &w.Redirects)}},
+		{Keys: "redirects", Flags: "redirect", Usage: "`/old=/new` sends clients of a path to another path or URL, " +
+			"'/blog/*=https://blog.example.com/*' with all below it; repeat it for more",
+			Text: "redirects by path: `{ '/old': '/new', '/blog/*': 'https://blog.example.com/*' }`, or a list of `{ from, to, " +
+				"code }` (default 301)",
+			set: setter{key: bindKey(readRedirects, &w.Redirects), flag: bindRepeated(parseRedirect, &w.Redirects)}},
 	}, append(ruleOptions(&w.Rules),
-		Option{Keys: "locations", Text: "rules for a path prefix (as in `paths`), or for file and folder names like `'*.php .git*'`: `{ '/admin*': { allow: ['10.0.0.0/8'] } }`, with `headers` to `error_pages`, `max_body`, `response_timeout`, " +
-			"`rate_limit`, and `port` for another port of the app; `false` cancels the app's rule",
-			set: setter{key: keyed(locationsOf, &w.Locations)}})...)
+		Option{Keys: "locations",
+			Text: "rules for a path prefix (as in `paths`), or for file and folder names like `'*.php .git*'`: `{ '/admin*': { allow: " +
+				"['10.0.0.0/8'] } }`, with `headers` to `error_pages`, `max_body`, `response_timeout`, " +
+				"`rate_limit`, and `port` for another port of the app; `false` cancels the app's rule",
+			set: setter{key: bindKey(readLocations, &w.Locations)}})...)
 }
 
-// locationsOf reads an object of paths, each with options of its own.
-func locationsOf(v value) (map[string]spec.Location, error) {
+func readLocations(v value) (map[string]spec.Location, error) {
 	if v.kind != object {
 		return nil, fmt.Errorf("must be an object of paths, and not %s", v.kind)
 	}
@@ -61,58 +68,59 @@ func locationsOf(v value) (map[string]spec.Location, error) {
 		if e.value.kind == null {
 			continue
 		}
-		p, err := locationKey(e.key)
+		p, err := normalizeLocation(e.key)
 		if err != nil {
 			return nil, err
 		}
-		if _, twice := all[p]; twice {
+		if _, dup := all[p]; dup {
 			return nil, fmt.Errorf("%s is named twice", clip(p))
 		}
-		if all[p], err = locationOf(e.value); err != nil {
+		if all[p], err = readLocation(e.value); err != nil {
 			return nil, fmt.Errorf("%s: %w", clip(p), err)
 		}
 	}
 	return all, nil
 }
 
-// locationKey is the beginning of a path, or names of files with blanks between them, in the one form in which they are compared.
-func locationKey(word string) (string, error) {
-	if !strings.Contains(word, "/") && strings.ContainsAny(word, ".*") {
-		return strings.Join(strings.Fields(strings.ToLower(word)), " "), nil
+// normalizeLocation returns the canonical form of a location's key: a path, or space-separated file name patterns.
+func normalizeLocation(key string) (string, error) {
+	if !strings.Contains(key, "/") && strings.ContainsAny(key, ".*") {
+		return strings.Join(strings.Fields(strings.ToLower(key)), " "), nil
 	}
-	p, err := webPath(word)
+	p, err := webPath(key)
 	if err != nil {
 		return "", err
 	}
-	only, letters := strings.HasPrefix(p, "="), strings.HasSuffix(p, "*")
-	if p, err = plainPath(strings.TrimSuffix(strings.TrimPrefix(p, "="), "*")); err != nil {
+	exact, wildcard := strings.HasPrefix(p, "="), strings.HasSuffix(p, "*")
+	if p, err = normalizePath(strings.TrimSuffix(strings.TrimPrefix(p, "="), "*")); err != nil {
 		return "", err
 	}
-	if only {
+	if exact {
 		p = "=" + p
 	}
-	if letters {
+	if wildcard {
 		p += "*"
 	}
 	return p, nil
 }
 
-func locationOf(v value) (l spec.Location, err error) {
+// readLocation reads a location's options. Setting a key listed in spec.LocationOffKeys to false turns off the rule inherited from the app.
+func readLocation(v value) (l spec.Location, err error) {
 	if v.kind != object {
 		return l, fmt.Errorf("must be an object, and not %s", v.kind)
 	}
 	known := append(ruleOptions(&l.Rules),
-		Option{Keys: "port", set: count(&l.Port)},
-		Option{Keys: "max_body", set: same(sizeOf, &l.MaxBody)},
-		Option{Keys: "response_timeout", set: same(orNever, &l.ResponseTimeout)},
-		Option{Keys: "rate_limit", set: same(rateOf, &l.RateLimit)})
+		Option{Keys: "port", set: bindCount(&l.Port)},
+		Option{Keys: "max_body", set: bindValue(sizeOf, &l.MaxBody)},
+		Option{Keys: "response_timeout", set: bindValue(orNever, &l.ResponseTimeout)},
+		Option{Keys: "rate_limit", set: bindValue(rateOf, &l.RateLimit)})
 	for _, e := range v.keys {
-		i, _ := find(known, snake(e.key))
+		i, _ := findOption(known, toSnakeCase(e.key))
 		switch {
 		case i < 0:
-			return l, fmt.Errorf("%s: %w", clip(e.key), unknown(e.key, known))
+			return l, fmt.Errorf("%s: %w", clip(e.key), unknownKeyError(e.key, known))
 		case e.value.kind == null:
-		case e.value.kind == boolean && e.value.word == "false" && slices.Contains(spec.Takeable(), known[i].Keys):
+		case e.value.kind == boolean && e.value.word == "false" && slices.Contains(spec.LocationOffKeys(), known[i].Keys):
 			l.Off = append(l.Off, known[i].Keys)
 		default:
 			if err := known[i].set.key(nil, e.value); err != nil {
@@ -124,29 +132,29 @@ func locationOf(v value) (l spec.Location, err error) {
 	return l, nil
 }
 
-// namesIn reads a list, or a text with commas or blanks between its entries.
-func namesIn(v value) (out []string, err error) {
+// readNameList reads a list, or a string of entries separated by commas or spaces.
+func readNameList(v value) (out []string, err error) {
 	words, err := v.texts()
 	for _, word := range words {
-		names, _ := readNames(word)
+		names, _ := splitNames(word)
 		out = append(out, names...)
 	}
 	return out, err
 }
 
-// fieldsOf reads changes to the fields of a head, in their order: an object of names and values, or lines.
-func fieldsOf(v value) (out []string, err error) {
+// readHeaders reads header rules in order, from an object or from "Name: value" strings. A leading "+" adds instead of replacing.
+func readHeaders(v value) (out []string, err error) {
 	if v.kind != object {
 		words, err := v.texts()
 		if err != nil {
 			return nil, fmt.Errorf("must be an object of names and values, and not %s", v.kind)
 		}
 		for _, word := range words {
-			one, err := fieldOf(word)
+			rule, err := parseHeader(word)
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, one...)
+			out = append(out, rule...)
 		}
 		return out, nil
 	}
@@ -158,7 +166,7 @@ func fieldsOf(v value) (out []string, err error) {
 			}
 		}
 		for i, word := range values {
-			line, err := fieldOf(e.key + ": " + word)
+			line, err := parseHeader(e.key + ": " + word)
 			if err != nil {
 				return nil, err
 			}
@@ -171,13 +179,13 @@ func fieldsOf(v value) (out []string, err error) {
 	return out, nil
 }
 
-func fieldOf(line string) ([]string, error) {
-	f, err := spec.ReadField(line)
+func parseHeader(line string) ([]string, error) {
+	f, err := spec.ParseHeaderRule(line)
 	return []string{f.String()}, err
 }
 
-// pagesOf reads an object of statuses and files. One file may be for several, with blanks between them, as NGINX has it.
-func pagesOf(v value) (map[string]string, error) {
+// readErrorPages maps statuses to files. As in NGINX, one key may list several statuses separated by spaces.
+func readErrorPages(v value) (map[string]string, error) {
 	if v.kind != object {
 		return nil, fmt.Errorf("must be an object like { 404: '404.html' }, and not %s", v.kind)
 	}
@@ -187,7 +195,7 @@ func pagesOf(v value) (map[string]string, error) {
 		if err != nil || file == "" {
 			return nil, fmt.Errorf("%s: must be the name of a file", clip(e.key))
 		}
-		statuses, _ := readNames(strings.ToLower(e.key))
+		statuses, _ := splitNames(strings.ToLower(e.key))
 		for _, status := range statuses {
 			pages[status] = file
 		}
@@ -195,25 +203,26 @@ func pagesOf(v value) (map[string]string, error) {
 	return pages, nil
 }
 
-// fromFile is the name, among users, whose password is the path of the file that has them all: see choices.readUsers.
-const fromFile = ""
+// htpasswdKey is the key under which a users map holds the path of an htpasswd file, until resolveRuleFiles loads that file.
+const htpasswdKey = ""
 
-// usersOf reads users with their passwords: an object, lines as htpasswd writes them, or the path of a file with such lines.
-func usersOf(v value) (map[string]string, error) {
-	users, err := usersIn(v)
+// readBasicAuth reads users and passwords from an object, from htpasswd lines, or as the path of an htpasswd file.
+func readBasicAuth(v value) (map[string]string, error) {
+	users, err := readRawUsers(v)
 	for user, password := range users {
-		if single := strings.ReplaceAll(password, "$$", "$"); strings.HasPrefix(password, "$$") && spec.Hashed(single) { // as files of docker compose have it
-			users[user] = single
+		// Docker Compose files escape $ as $$
+		if hash := strings.ReplaceAll(password, "$$", "$"); strings.HasPrefix(password, "$$") && spec.IsHashed(hash) {
+			users[user] = hash
 		}
 	}
 	return users, err
 }
 
-func usersIn(v value) (map[string]string, error) {
+func readRawUsers(v value) (map[string]string, error) {
 	switch v.kind {
 	case object:
 		users, err := v.object()
-		if err == nil && len(users) == 0 && len(v.keys) > 0 { // the site would be open
+		if err == nil && len(users) == 0 && len(v.keys) > 0 { // the site would be unprotected
 			err = fmt.Errorf("%s has no password; give one, or set the variable that it comes from", clip(v.keys[0].key))
 		}
 		return users, err
@@ -224,7 +233,7 @@ func usersIn(v value) (map[string]string, error) {
 		}
 		users := make(map[string]string)
 		for _, word := range words {
-			if err := readUser(users, word); err != nil {
+			if err := addUser(users, word); err != nil {
 				return nil, err
 			}
 		}
@@ -237,26 +246,25 @@ func usersIn(v value) (map[string]string, error) {
 	return nil, fmt.Errorf("must be an object of users with their passwords, or a file made by htpasswd, and not %s", v.kind)
 }
 
-// readUser reads user:password, or the path of a file.
-func readUser(users map[string]string, word string) error {
+func addUser(users map[string]string, word string) error {
 	if name, password, ok := strings.Cut(word, ":"); ok && !strings.Contains(name, "/") {
 		users[name] = password
 		return nil
 	}
-	if users[fromFile] != "" {
+	if users[htpasswdKey] != "" {
 		return errors.New("only one file can hold the passwords")
 	}
-	users[fromFile] = word
+	users[htpasswdKey] = word
 	return nil
 }
 
-// userFlag is each for users.
-func userFlag(field *map[string]string) flagSetter {
+// bindUsersFlag collects a repeatable flag into a map that replaces the app's current users.
+func bindUsersFlag(field *map[string]string) flagSetter {
 	return func(set *flag.FlagSet, name, usage string) {
-		begun := false
+		cleared := false
 		set.Func(name, usage, func(word string) error {
-			if !begun {
-				begun, *field = true, nil
+			if !cleared {
+				cleared, *field = true, nil
 			}
 			if word == "" {
 				return nil
@@ -264,28 +272,28 @@ func userFlag(field *map[string]string) flagSetter {
 			if *field == nil {
 				*field = make(map[string]string)
 			}
-			return readUser(*field, word)
+			return addUser(*field, word)
 		})
 	}
 }
 
-// files makes the paths absolute that rules name, and reads the users of rules that name a file. Both start at dir.
-func (c *choices) files(w *spec.Web, dir string) error {
-	*w = w.Moved(func(p string) string { return p }) // a copy: the values of flags are read more than once
-	for _, pages := range w.Pages() {
+// resolveRuleFiles makes error page paths absolute and loads htpasswd files. Relative paths are resolved against dir.
+func (c *appConfig) resolveRuleFiles(w *spec.Web, dir string) error {
+	*w = w.MapPaths(func(p string) string { return p }) // deep copy, because flag values are read more than once
+	for _, pages := range w.AllErrorPages() {
 		for status, file := range pages {
-			pages[status] = c.path(dir, file)
+			pages[status] = c.absPath(dir, file)
 		}
 	}
 	for _, users := range w.Passwords() {
-		file, ok := users[fromFile]
+		file, ok := users[htpasswdKey]
 		if !ok {
 			continue
 		}
-		delete(users, fromFile)
-		text, err := readOwn(c.path(dir, file))
+		delete(users, htpasswdKey)
+		text, err := readOwn(c.absPath(dir, file))
 		if err == nil {
-			err = readUsers(users, string(text))
+			err = parseHtpasswd(users, string(text))
 		}
 		if err != nil {
 			return fmt.Errorf("basic_auth: %w", err)
@@ -294,8 +302,8 @@ func (c *choices) files(w *spec.Web, dir string) error {
 	return nil
 }
 
-// readUsers reads a file made by htpasswd. No error repeats a password.
-func readUsers(users map[string]string, text string) error {
+// parseHtpasswd adds the file's users to users, keeping existing entries. Errors never include a password.
+func parseHtpasswd(users map[string]string, text string) error {
 	found := 0
 	for i, line := range strings.Split(text, "\n") {
 		line = strings.TrimSpace(line)
@@ -308,15 +316,16 @@ func readUsers(users map[string]string, text string) error {
 		if isPlain {
 			password = plain
 		}
-		if !ok || !isPlain && !spec.Hashed(password) {
-			return fmt.Errorf("line %d of the file is no user with a password that htpasswd has hashed with bcrypt, MD5 or SHA; make it anew with htpasswd -B", i+1)
+		if !ok || !isPlain && !spec.IsHashed(password) {
+			return fmt.Errorf("line %d of the file is no user with a password that htpasswd has hashed with bcrypt, MD5 or SHA; "+
+				"make it anew with htpasswd -B", i+1)
 		}
-		if _, own := users[name]; !own {
+		if _, exists := users[name]; !exists {
 			users[name] = password
 		}
 		found++
 	}
-	if found == 0 { // nothing would be asked for
+	if found == 0 { // the site would be unprotected
 		return errors.New("the file names no user")
 	}
 	return nil

@@ -13,9 +13,9 @@ import (
 	"meshnode/store/spec"
 )
 
-const apr1 = "$apr1$WRYl/5AM$6lJVkUb.0WPbjKW3NxQVo." // secret
+const apr1 = "$apr1$WRYl/5AM$6lJVkUb.0WPbjKW3NxQVo." // hash of "secret"
 
-// Every form of the keys that NGINX has directives for.
+// The keys that correspond to NGINX directives are accepted in every form.
 func TestRuleKeys(t *testing.T) {
 	check(t, func(in func(string) string, _ func(...string) []string) []keyCase {
 		if err := os.WriteFile(in("users"), []byte("# staff\n\nann:"+apr1+":Ann of accounting\nbob:{PLAIN}pass word\r\n"), 0o600); err != nil {
@@ -25,7 +25,7 @@ func TestRuleKeys(t *testing.T) {
 		redirects := func(all ...spec.Redirect) func(*spec.App) {
 			return func(a *spec.App) { a.Web.Redirects = all }
 		}
-		at := func(path string, l spec.Location) func(*spec.App) {
+		location := func(path string, l spec.Location) func(*spec.App) {
 			return func(a *spec.App) { a.Web.Locations = map[string]spec.Location{path: l} }
 		}
 		cases := []keyCase{
@@ -47,11 +47,16 @@ func TestRuleKeys(t *testing.T) {
 				spec.Redirect{From: "/a", To: "/b", Code: 302}, spec.Redirect{From: "/c", To: "/d", Code: 301}, spec.Redirect{From: "/e", To: "/f?x=1", Code: 307})},
 			{`redirects: "# moved\n/a /b 302 # for now\n\n/c /d\n"`, redirects(spec.Redirect{From: "/a", To: "/b", Code: 302}, spec.Redirect{From: "/c", To: "/d", Code: 301})},
 			{`redirects: { "https://www.A.test": "https://a.test" }`, redirects(spec.Redirect{From: "www.a.test/*", To: "https://a.test/*", Code: 301})},
-			{`locations: { "/admin/*": { allow: "10.0.0.0/8", basic_auth: { ann: "secret" }, headers: false, rate_limit: false }, "/x": null }`, at("/admin",
-				spec.Location{Rules: spec.Rules{Allow: []string{"10.0.0.0/8"}, Users: map[string]string{"ann": "secret"}}, Off: []string{"headers", "rate_limit"}})},
-			{`locations: { "/ws": { port: 8081, max_body: "50M", response_timeout: 0, rate_limit: "5/s", strip_path: true, error_pages: { 404: "x" } } }`, at("/ws",
-				spec.Location{Rules: spec.Rules{StripPath: true, ErrorPages: map[string]string{"404": in("x")}}, Port: 8081, MaxBody: 50 << 20, ResponseTimeout: -1, RateLimit: spec.Rate{Requests: 5, Seconds: 1}})},
-			{`locations: { "/a": { basic_auth: "users" } }`, at("/a", spec.Location{Rules: spec.Rules{Users: map[string]string{"ann": apr1, "bob": "pass word"}}})},
+			{
+				`locations: { "/admin/*": { allow: "10.0.0.0/8", basic_auth: { ann: "secret" }, headers: false, rate_limit: false }, "/x": null }`, location("/admin",
+					spec.Location{Rules: spec.Rules{Allow: []string{"10.0.0.0/8"}, Users: map[string]string{"ann": "secret"}},
+						Off: []string{"headers", "rate_limit"}})},
+			{
+				`locations: { "/ws": { port: 8081, max_body: "50M", response_timeout: 0, rate_limit: "5/s", strip_path: true, error_pages: { 404: "x" } } }`, location("/ws",
+					spec.Location{Rules: spec.Rules{StripPath: true, ErrorPages: map[string]string{"404": in("x")}}, Port: 8081,
+						MaxBody: 50 << 20, ResponseTimeout: -1, RateLimit: spec.Rate{Requests: 5, Seconds: 1}})},
+			{`locations: { "/a": { basic_auth: "users" } }`,
+				location("/a", spec.Location{Rules: spec.Rules{Users: map[string]string{"ann": apr1, "bob": "pass word"}}})},
 		}
 		for i := range cases {
 			set := cases[i].want
@@ -62,7 +67,7 @@ func TestRuleKeys(t *testing.T) {
 	})
 }
 
-// What is wrong with such a key is told in one line that says what to do, also in files for PM2: a guard that is passed over guards nothing.
+// An invalid rule is a one-line error with a remedy, even in a PM2 file, because ignoring an access rule would leave the site open.
 func TestWrongRules(t *testing.T) {
 	dir := place(t)
 	for name, text := range map[string]string{"plain": "ann:secret\n", "none": "# nobody\n"} {
@@ -70,7 +75,7 @@ func TestWrongRules(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for said, want := range map[string]string{
+	for keys, want := range map[string]string{
 		`headers: "DENY"`:                                  `headers: "DENY" is no header like X-Frame-Options: DENY`,
 		`headers: { "X-A": "a\r\nSet-Cookie: b" }`:         `X-A: the value holds a line break`,
 		`headers: { "X-A": { b: 1 } }`:                     `X-A: must be a text or a list of texts`,
@@ -103,9 +108,9 @@ func TestWrongRules(t *testing.T) {
 		`locations: { "/a": { port: 70000 } }`:             `web.locations./a.port: 70000 is not between 0 and 65535`,
 	} {
 		for _, name := range []string{"ecosystem.json", "meshnode.json"} {
-			_, _, err := load(t, dir, name, `{"apps": [{script: "server.js", name: "a", hosts: "a.test", `+said+`}]}`)
+			_, _, err := load(t, dir, name, `{"apps": [{script: "server.js", name: "a", hosts: "a.test", `+keys+`}]}`)
 			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") || strings.Contains(err.Error(), "\n") {
-				t.Errorf("%s: %s: %v, want %s", name, said, err, want)
+				t.Errorf("%s: %s: %v, want %s", name, keys, err, want)
 			}
 		}
 	}
@@ -115,7 +120,7 @@ func TestWrongRules(t *testing.T) {
 	}
 }
 
-// Paths and locations begin in three ways; locations may also be names, at any depth.
+// Paths and locations can be a folder (/a/*), a prefix (/b*) or an exact path (=/c). Locations can also match file names at any depth.
 func TestBeginnings(t *testing.T) {
 	dir := place(t)
 	apps, warnings, err := load(t, dir, "ecosystem.json", `{"apps": [{"script": "server.js", "hosts": "a.test", "paths": ["/a/*", "/b*", "=/c", "/d/"], "locations": {"/a/x/*": {}, "/B%20b*": {}, "=/c": {}, ".* *.PHP": {"deny": "all"}}}]}`)
@@ -135,7 +140,7 @@ func TestBeginnings(t *testing.T) {
 	}
 }
 
-// A guard that cannot be read must not leave its site open.
+// An access rule that cannot be parsed must not leave its site open.
 func TestUnreadableGuardsAreRefused(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("no node in PATH")

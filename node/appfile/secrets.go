@@ -11,18 +11,18 @@ import (
 )
 
 var (
-	// reference finds ${...}, and $${ as the way to write ${ itself.
-	reference    = regexp.MustCompile(`\$\$\{|\$\{[A-Za-z_][^}]*\}`)
+	// variableRef matches ${...}, and $${, the escape for a literal ${.
+	variableRef  = regexp.MustCompile(`\$\$\{|\$\{[A-Za-z_][^}]*\}`)
 	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-	errNoReference = errors.New("write ${NAME} without a default, which could replace the stored secret; $${ stands for the text ${")
+	errBadReference = errors.New("write ${NAME} without a default, which could replace the stored secret; $${ stands for the text ${")
 )
 
-// readSecrets reads secret_env: a list of names, or an object of values. A value that this shell does not have becomes spec.Masked, so
-// the cluster keeps its own or refuses the change.
+// readSecrets reads secret_env: a list of names, or an object of values. A value missing from the operator's shell becomes spec.Masked, so
+// the cluster keeps the stored secret, or refuses the change if it has none.
 func (d *draft) readSecrets(v value) (map[string]string, error) {
 	if v.kind == list {
-		return d.secretsByName(v)
+		return d.readSecretNames(v)
 	}
 	if v.kind != object {
 		return nil, fmt.Errorf("must be a list of names or an object of variables, and not %s", v.kind)
@@ -38,10 +38,10 @@ func (d *draft) readSecrets(v value) (map[string]string, error) {
 	return secrets, err
 }
 
-func (d *draft) secretsByName(v value) (map[string]string, error) {
+func (d *draft) readSecretNames(v value) (map[string]string, error) {
 	secrets := make(map[string]string)
 	for i, name := range v.list {
-		if name.kind != text || !variableName.MatchString(name.word) { // it may be a value, which no message repeats
+		if name.kind != text || !variableName.MatchString(name.word) { // may be a secret value, so keep it out of the message
 			return nil, fmt.Errorf("number %d of the list is no name of a variable; list names only, like [STRIPE_KEY]", i+1)
 		}
 		if secrets[name.word] = d.shellValue(name.word); secrets[name.word] == "" {
@@ -51,24 +51,24 @@ func (d *draft) secretsByName(v value) (map[string]string, error) {
 	return secrets, nil
 }
 
-// expandSecret replaces each ${NAME} by the shell's value. A value that has come from the shell is complete.
+// expandSecret replaces each ${NAME} with the shell's value. A value that a JavaScript file took from the shell is not expanded again.
 func (d *draft) expandSecret(key, secret string) (_ string, err error) {
 	if secret == "$"+key {
 		secret = "${" + key + "}"
 	}
 	if d.file.evaluated && slices.ContainsFunc(d.environ, func(pair string) bool { return strings.HasSuffix(pair, "="+secret) }) {
 		return secret, nil
-	} else if d.file.evaluated && strings.Contains(secret, "undefined") { // what JavaScript makes of a variable that is not set
+	} else if d.file.evaluated && strings.Contains(secret, "undefined") { // JavaScript interpolated an unset variable
 		return spec.Masked, nil
 	}
 	complete := true
-	secret = reference.ReplaceAllStringFunc(secret, func(found string) string {
+	secret = variableRef.ReplaceAllStringFunc(secret, func(found string) string {
 		if found == "$${" {
 			return "${"
 		}
 		name := found[2 : len(found)-1]
 		if !variableName.MatchString(name) {
-			err = errNoReference
+			err = errBadReference
 		}
 		if d.shellValue(name) == "" {
 			complete = false
@@ -84,7 +84,7 @@ func (d *draft) expandSecret(key, secret string) (_ string, err error) {
 	return secret, err
 }
 
-// shellValue is empty for a variable that is not set. CI systems also pass a secret that they lack as an empty text.
+// shellValue returns "" for both unset and empty variables, because CI systems pass a missing secret as an empty string.
 func (d *draft) shellValue(name string) string {
 	for _, pair := range slices.Backward(withoutKey(d.environ)) {
 		if value, ok := strings.CutPrefix(pair, name+"="); ok {

@@ -8,23 +8,23 @@ import (
 	"meshnode/store/spec"
 )
 
-// serviceOptions are the options for databases and similar programs.
-func serviceOptions(c *choices) []Option {
+// serviceOptions returns the options for databases and similar programs.
+func serviceOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "serves", Flags: "serves",
 			Usage: "`check` such as postgres-primary, a URL or a command: whether a worker accepts connections now",
 			Text:  "a built-in check, a URL or a command: whether a worker [accepts connections now](services.md#the-serves-check)",
-			set:   same(readCheck, &c.app.Service.Serves)},
+			set:   bindValue(readCheck, &c.app.Service.Serves)},
 		{Keys: "one_primary", Flags: "one-primary", Usage: "with -serves: the instance of at most one server accepts connections",
 			Text: "with `serves`: the instance of [at most one server](services.md#one-primary) accepts connections",
-			set:  onOff(&c.app.Service.OnePrimary)},
+			set:  bindBool(&c.app.Service.OnePrimary)},
 		{Keys: "connect", Flags: "connect", Usage: "`host:port` in place of a script: the address of a program that something else runs",
 			Text: "in place of `script`: the address of [a program that something else runs](services.md#a-database-under-systemd)",
-			set:  same(readConnect, &c.app.Service.Connect)},
+			set:  bindValue(readConnect, &c.app.Service.Connect)},
 	}
 }
 
-// readCheck accepts only text: true and false would be valid shell commands.
+// readCheck accepts only strings, because the booleans true and false would be valid shell commands.
 func readCheck(v value) (string, error) {
 	if v.kind != text {
 		return "", fmt.Errorf("must be a URL or a command, and not %s", v.kind)
@@ -32,22 +32,22 @@ func readCheck(v value) (string, error) {
 	return v.word, nil
 }
 
-// readConnect reads an address. A bare port is on the loopback address.
 func readConnect(v value) (string, error) {
 	addr, err := v.scalar()
-	if _, notPort := strconv.ParseUint(addr, 10, 16); notPort == nil {
+	if _, portErr := strconv.ParseUint(addr, 10, 16); portErr == nil {
 		addr = "127.0.0.1:" + addr
 	}
 	return addr, err
 }
 
-// Connects reports whether -connect names a program, so that no script is needed.
-func (f *Flags) Connects() bool { return f.app.Service.Connect != "" }
+// HasConnect reports whether -connect gives the address of an external program, in which case no script is needed.
+func (f *Flags) HasConnect() bool { return f.app.Service.Connect != "" }
 
-// placeholder completes an app that connects to an external program.
-func (c *choices) placeholder() error {
+// setPlaceholderCommand gives an app that only connects to an external program meshnode's own placeholder process as its worker.
+func (c *appConfig) setPlaceholderCommand() error {
 	if c.run.script != "" || len(c.run.args) > 0 {
-		return errors.New("an app with connect runs no program; remove either connect or the script and its arguments (-connect '' clears connect)")
+		return errors.New("an app with connect runs no program; " +
+			"remove either connect or the script and its arguments (-connect '' clears connect)")
 	}
 	if c.app.Name == "" {
 		return errors.New("an app with connect has no script to be named after; give it a name")
@@ -59,15 +59,15 @@ func (c *choices) placeholder() error {
 	return nil
 }
 
-// settleService sets the mode that serves and connect need. A Node.js program may ignore PORT, so its mode must be explicit.
-func (c *choices) settleService() {
+// resolveServiceMode selects port mode, which serves and connect need. A Node.js program may ignore PORT, so its mode must be explicit.
+func (c *appConfig) resolveServiceMode() {
 	a := &c.app
 	if !a.Service.IsZero() && (a.Mode == "" || a.Mode == spec.ModeAuto) && !StartsNode(a.Command) {
 		a.Mode = spec.ModePort
 	}
 }
 
-// needsNoFolder reports whether the app runs in the root folder: the operator's folder is rarely on a database server.
-func (c *choices) needsNoFolder() bool {
+// needsNoFolder reports whether the app should run in "/", because the operator's folder rarely exists on a database server.
+func (c *appConfig) needsNoFolder() bool {
 	return c.app.Service.Connect != "" && c.run.cwd == "" && c.run.root == ""
 }

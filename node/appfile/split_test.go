@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// What an app gets under PM2 7.0.4 for each line as its args.
+// An args string is split exactly as PM2 7.0.4 splits it.
 func TestWordsOfPM2(t *testing.T) {
 	for line, want := range map[string][]string{
 		`a b`: {"a", "b"}, `--a="b c" --d='e' 'f g' "h"`: {`--a="b c"`, "--d='e'", "f g", "h"}, `C:\x \d+`: {`C:\x`, `\d+`}, `don't x`: {"don't", "x"},

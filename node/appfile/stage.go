@@ -14,7 +14,7 @@ var stageName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
 
 const maxStageName = 40
 
-// ValidateStage reports why a word cannot name a stage. It becomes part of host names.
+// ValidateStage checks the name of a stage, a separate copy of a project such as "staging". The name becomes part of host names.
 func ValidateStage(stage string) error {
 	if !stageName.MatchString(stage) || len(stage) > maxStageName {
 		return fmt.Errorf("%q cannot name a stage; use up to %d small letters, digits and dashes, like staging", clip(stage), maxStageName)
@@ -22,7 +22,7 @@ func ValidateStage(stage string) error {
 	return nil
 }
 
-// StagedName is the name of an app in a stage. append_env_to_name may have added the stage already.
+// StagedName returns the name of an app in a stage. append_env_to_name may have added the suffix already.
 func StagedName(name, stage string) string {
 	if stage == "" {
 		return name
@@ -30,9 +30,8 @@ func StagedName(name, stage string) string {
 	return strings.TrimSuffix(name, "-"+stage) + "-" + stage
 }
 
-// Staged returns the copy of an app for a stage, with a name, a namespace and hosts of its own. original is the app that it is a copy of,
-// if that runs.
-func Staged(app, original spec.App, stage string) (spec.App, error) {
+// CopyForStage returns a copy of app with the stage's own name, namespace and hosts. original is the running app being copied, if any.
+func CopyForStage(app, original spec.App, stage string) (spec.App, error) {
 	app = app.Clone()
 	app.Name = StagedName(app.Name, stage)
 	if app.Namespace != "" {
@@ -68,7 +67,7 @@ func stagedHost(host, stage string) string {
 
 // stagedRedirect keeps a redirect between the app's own hosts within the stage.
 func stagedRedirect(r spec.Redirect, hosts []string, stage string) spec.Redirect {
-	if host, _, _ := r.Host(); host != "" {
+	if host, _, _ := r.SplitFrom(); host != "" {
 		r.From = stagedHost(host, stage) + strings.TrimPrefix(r.From, host)
 	}
 	if scheme, rest, absolute := strings.Cut(r.To, "://"); absolute {
@@ -79,10 +78,10 @@ func stagedRedirect(r spec.Redirect, hosts []string, stage string) spec.Redirect
 	return r
 }
 
-// withoutOwnPorts leaves the ports of a site to the original. A Node.js worker still gets its PORT.
+// withoutOwnPorts removes the listen addresses, which the original app keeps. A Node.js worker still gets its PORT variable.
 func withoutOwnPorts(app spec.App) spec.App {
-	_, set := app.Env["PORT"]
-	if _, secret := app.Process.SecretEnv["PORT"]; len(app.Listen) > 0 && StartsNode(app.Command) && !set && !secret &&
+	_, isSet := app.Env["PORT"]
+	if _, isSecret := app.Process.SecretEnv["PORT"]; len(app.Listen) > 0 && StartsNode(app.Command) && !isSet && !isSecret &&
 		app.Mode != spec.ModePort && app.Mode != spec.ModeSocket {
 		if _, port, err := net.SplitHostPort(app.Listen[0]); err == nil {
 			app = app.WithSetting(spec.VariableOverride+"PORT", spec.App{Env: map[string]string{"PORT": port}})

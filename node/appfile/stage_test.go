@@ -12,7 +12,7 @@ func TestStagedSiteSharesNothingWithItsOriginal(t *testing.T) {
 	site := spec.App{Name: "shop", Namespace: "web", Command: []string{"node", "server.js"}, Listen: []string{":3000"}}
 	site.Web.Hosts = []string{"shop.test", "*.shop.test"}
 	site.Web.Redirects = []spec.Redirect{{From: "/a", To: "https://shop.test/b"}, {From: "/c", To: "https://other.test/"}}
-	got, err := Staged(site, site, "qa")
+	got, err := CopyForStage(site, site, "qa")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,7 @@ func TestStageThatWouldTakeTheOriginalsClientsIsRefused(t *testing.T) {
 		"would need the address :3000": {Name: "shop", Listen: []string{":3000"}},
 		"has paths and no hosts":       withPaths,
 	} {
-		if _, err := Staged(app, app, "qa"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := CopyForStage(app, app, "qa"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
@@ -55,7 +55,7 @@ func TestStageKeepsWhatTheAppHasChosen(t *testing.T) {
 	site := spec.App{Name: "shop-qa", Command: []string{"node", "a.js"}, Listen: []string{":3000"}, Env: map[string]string{"PORT": "1"}}
 	site.Web.Hosts, site.Clients.ProxyProtocol = []string{"a.test", "www.a.test"}, []string{":3000", spec.AllAddresses}
 	site.Web.Redirects = []spec.Redirect{{From: "www.a.test/*", To: "https://a.test.org/*"}}
-	got, err := Staged(site, site, "qa")
+	got, err := CopyForStage(site, site, "qa")
 	if err != nil || got.Name != "shop-qa" || got.Namespace != "" || got.Env["PORT"] != "1" ||
 		!slices.Equal(got.Clients.ProxyProtocol, []string{spec.AllAddresses}) {
 		t.Fatalf("got %+v, %v", got, err)
@@ -64,7 +64,7 @@ func TestStageKeepsWhatTheAppHasChosen(t *testing.T) {
 		t.Errorf("got %v, want %v", got.Web.Redirects[0], want)
 	}
 	site.Web = spec.Web{}
-	if got, err := Staged(site, spec.App{Listen: []string{":3001"}}, "qa"); err != nil || !slices.Equal(got.Listen, site.Listen) {
+	if got, err := CopyForStage(site, spec.App{Listen: []string{":3001"}}, "qa"); err != nil || !slices.Equal(got.Listen, site.Listen) {
 		t.Errorf("with a port of its own: got %v, %v", got.Listen, err)
 	}
 }

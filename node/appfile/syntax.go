@@ -10,28 +10,28 @@ import (
 	"unicode/utf8"
 )
 
-// Mistakes that files of every format have, mostly from being copied out of a web page, a chat or a word processor.
+// This file diagnoses mistakes common to all app file formats, mostly caused by pasting from a web page, a chat or a document.
 
 const (
-	fillIn         = "; write an app into it, or remove it and run: meshnode init"
-	typographicAll = "“”„‘’‚«»"
+	emptyFileHint = "; write an app into it, or remove it and run: meshnode init"
+	smartQuotes   = "“”„‘’‚«»"
 )
 
 var (
-	errEmpty        = errors.New("the file is empty" + fillIn)
-	errOnlyComments = errors.New("the file has only comments" + fillIn)
-	errTypographic  = errors.New(`this line has typographic quotes; replace them with straight ones (" or ')`)
+	errEmpty        = errors.New("the file is empty" + emptyFileHint)
+	errOnlyComments = errors.New("the file has only comments" + emptyFileHint)
+	errSmartQuotes  = errors.New(`this line has typographic quotes; replace them with straight ones (" or ')`)
 )
 
-// foreignLine is a line that shows that a file holds something other than its format.
-type foreignLine struct {
-	pattern *regexp.Regexp
-	message string
-	script  bool // JavaScript files can have this mistake too
+// formatMistake matches a line that reveals content in the wrong format.
+type formatMistake struct {
+	pattern   *regexp.Regexp
+	message   string
+	inScripts bool // JavaScript files can have this mistake too
 }
 
-func foreignLines() []foreignLine {
-	return []foreignLine{
+func formatMistakes() []formatMistake {
+	return []formatMistake{
 		{regexp.MustCompile("(?m)^(```|~~~)|\\A\\s*```"),
 			"this line is a Markdown code fence; remove the fences and any text outside them", true},
 		{regexp.MustCompile(`(?m)^<{7} `), "this line marks a merge conflict; resolve the conflict", true},
@@ -42,20 +42,18 @@ func foreignLines() []foreignLine {
 	}
 }
 
-// explainForeign replaces the error of a file that cannot be read, if a line of it shows a plainer cause.
-func explainForeign(source []byte, script bool, err error) error {
-	for _, f := range foreignLines() {
-		if at := f.pattern.FindIndex(source); at != nil && (f.script || !script) {
+// explainFormatMistake replaces a parse error with a clearer one if source contains a known formatMistake.
+func explainFormatMistake(source []byte, isScript bool, err error) error {
+	for _, f := range formatMistakes() {
+		if at := f.pattern.FindIndex(source); at != nil && (f.inScripts || !isScript) {
 			return &syntaxError{lineAt(source, at[1]), errors.New(f.message)}
 		}
 	}
 	return err
 }
 
-// lineAt returns the number of the line that has the byte at offset.
 func lineAt(source []byte, offset int) int { return 1 + bytes.Count(source[:offset], []byte("\n")) }
 
-// checkEncoding names the first line that is not UTF-8.
 func checkEncoding(source []byte) error {
 	for i, line := range bytes.Split(source, []byte("\n")) {
 		if !utf8.Valid(line) {
@@ -65,7 +63,7 @@ func checkEncoding(source []byte) error {
 	return nil
 }
 
-// isInvisible reports whether a character looks like a plain space, or like nothing, and is neither.
+// isInvisible reports whether r is a space, format or control character other than ordinary ASCII whitespace.
 func isInvisible(r rune) bool {
 	return !strings.ContainsRune(" \t\r\n", r) && unicode.In(r, unicode.Z, unicode.Cf, unicode.Cc)
 }
@@ -80,13 +78,13 @@ func invisibleError(r rune) error {
 	return fmt.Errorf("this line has an invisible character (%U); remove it, or type the line again", r)
 }
 
-// explainJSON replaces the error of the JSON reader, if the text at which it stopped shows a plainer cause.
+// explainJSON replaces a JSON parse error with a clearer one if the parser stopped at a known mistake.
 func explainJSON(p *jsonReader, err error) error {
 	switch r, _ := utf8.DecodeRuneInString(p.rest); {
 	case isInvisible(r):
 		return invisibleError(r)
-	case strings.ContainsRune(typographicAll, r):
-		return errTypographic
+	case strings.ContainsRune(smartQuotes, r):
+		return errSmartQuotes
 	case r == '#':
 		return errors.New("a comment in JSON begins with //; replace the #")
 	case p.nodes == 1 && (strings.HasPrefix(p.rest, "apps:") || strings.HasPrefix(p.rest, "- ") || strings.HasPrefix(p.rest, "---")):

@@ -85,7 +85,7 @@ func TestSyntaxErrorsNameTheirCause(t *testing.T) {
 	}
 }
 
-// What is a mistake in the structure of a file may be meant within a value or a comment.
+// Characters that are errors in a file's structure are allowed inside values and comments.
 func TestUnusualCharactersInValues(t *testing.T) {
 	dir := place(t)
 	for written, want := range map[string]string{

@@ -6,22 +6,22 @@ import (
 	"encoding/json"
 )
 
-// Trace collects what Node.js saw while Load evaluated JavaScript files. Calls of Load that share one must not overlap.
+// Trace records the results and inputs of the JavaScript app files that Load evaluates. Loads that share a Trace must not overlap.
 type Trace struct {
-	Exports []any    // Exports has the whole result of each evaluation, in the form of DecodeJSON.
-	Files   []string // Files are the absolute paths of what the evaluations imported or read.
+	Exports []any    // Exports holds the full result of each evaluation, as returned by DecodeJSON.
+	Files   []string // Files holds the absolute paths of all files that were imported or read.
 }
 
 type traceKey struct{}
 
-// WithTrace returns a context with which Load adds to t.
+// WithTrace returns a context that makes Load record into t.
 func WithTrace(ctx context.Context, t *Trace) context.Context {
 	return context.WithValue(ctx, traceKey{}, t)
 }
 
-// tracer runs before loader, and writes the list of files behind the loader's answer. Only the inspector knows which
-// ES modules were imported; a Node.js without one still reports the rest.
-const tracer = `{
+// tracerScript is prepended to the loader script, and writes the list of files to descriptor 3 after the loader's result. Imported ES
+// modules are visible only through the inspector; a Node.js built without it still reports the other files.
+const tracerScript = `{
 const fs = require('fs'), path = require('path'), url = require('url'), files = new Set();
 const add = (name) => { try { files.add(/^file:/.test(name) ? url.fileURLToPath(String(name)) : path.resolve(name)); } catch {} };
 for (const [owner, name] of [[fs, 'readFileSync'], [fs, 'readFile'], [fs.promises, 'readFile'], [process, 'loadEnvFile']]) {
@@ -43,15 +43,14 @@ process.on('exit', () => {
 });
 }`
 
-// loaderFor returns the program that evaluates a file.
+// loaderFor returns the JavaScript program that evaluates an app file, with tracing if ctx has a Trace.
 func loaderFor(ctx context.Context) string {
 	if ctx.Value(traceKey{}) == nil {
 		return loader
 	}
-	return tracer + loader
+	return tracerScript + loader
 }
 
-// addToTrace adds the output of an evaluation to the context's Trace, if there is one.
 func addToTrace(ctx context.Context, output []byte) {
 	t, ok := ctx.Value(traceKey{}).(*Trace)
 	for d := json.NewDecoder(bytes.NewReader(output)); ok; {
@@ -59,7 +58,7 @@ func addToTrace(ctx context.Context, output []byte) {
 			Exports json.RawMessage `json:"exports"`
 			Files   []string        `json:"files"`
 		}
-		if d.Decode(&part) != nil { // the end; Load reports an answer that is broken
+		if d.Decode(&part) != nil { // end of output; Load reports a malformed result
 			return
 		}
 		if exports, err := DecodeJSON(part.Exports); err == nil {

@@ -12,46 +12,53 @@ import (
 	"meshnode/store/spec"
 )
 
-// workerOptions say how many workers there are, and how they begin.
-func workerOptions(c *choices) []Option {
+func workerOptions(c *appConfig) []Option {
 	return []Option{
-		{Keys: "instances", Flags: "i instances", Beside: LeftOut,
+		{Keys: "instances", Flags: "i instances", Policy: Ignored,
 			Usage: "`n` how many workers on each server, or max for one per core (a new script has max, an app file 1)",
 			Text: "workers on each server (default 1), or `max` (also `auto`) for one a core; " +
 				"`-1` is one less than there are cores where you type",
-			set: setter{key: keyed(value.scalar, &c.instances), flag: func(set *flag.FlagSet, name, usage string) {
+			set: setter{key: bindKey(value.scalar, &c.instances), flag: func(set *flag.FlagSet, name, usage string) {
 				set.Func(name, usage, func(word string) error {
 					c.instances = cmp.Or(word, "max")
 					return nil
 				})
 			}}},
 		{Keys: "exec_mode exec_type", Text: "`fork`: each worker is a program of its own; `cluster`: workers of the `cluster` module",
-			set: setter{key: keyed(oneOf([]string{"fork", "cluster"}, func(word string) string { return strings.TrimSuffix(word, "_mode") }), &c.execMode)}},
-		{Keys: "execute_command", Flags: "execute-command x", Beside: LeftOut, Usage: "run each Node.js worker as a program of its own, as PM2's fork mode does",
-			set: setter{key: keyed(value.flag, &c.execute), flag: onOff(&c.app.Process.Fork).flag}},
-		{Keys: "port", Flags: "port", Usage: "`port` port or host:port clients connect to, with /udp behind it for datagrams; repeat it for more (Node.js apps seldom need it)",
+			set: setter{key: bindKey(oneOf([]string{"fork", "cluster"}, func(word string) string {
+				return strings.TrimSuffix(word, "_mode")
+			}), &c.execMode)}},
+		{Keys: "execute_command", Flags: "execute-command x", Policy: Ignored,
+			Usage: "run each Node.js worker as a program of its own, as PM2's fork mode does",
+			set:   setter{key: bindKey(value.flag, &c.execute), flag: bindBool(&c.app.Process.Fork).flag}},
+		{Keys: "port", Flags: "port", Usage: "`port` port or host:port clients connect to, with /udp behind it for datagrams; " +
+			"repeat it for more (Node.js apps seldom need it)",
 			Text: "as `listen`, and as a `PORT` in `env`",
-			set:  setter{flag: each(readPort, &c.app.Listen), key: keyed(value.scalar, &c.port)}},
-		{Keys: "autostart", Flags: "no-autostart", Beside: LeftOut, Usage: "only make the app known; start it later by its name", Text: "`false`: register the app without starting it",
-			set: offOn(&c.app.Stopped)},
-		{Keys: "wait_ready", Flags: "wait-ready", Beside: LeftOut, Usage: "a worker is ready only when it says so: process.send('ready') or READY=1",
-			set: onOff(&c.app.WaitReady)},
-		{Keys: "listen_timeout", Flags: "listen-timeout", Beside: LeftOut, Usage: "`time` how long a worker may take to get ready (default 30s)",
-			set: period(&c.app.Timeouts.Listen)},
+			set:  setter{flag: bindRepeated(readPort, &c.app.Listen), key: bindKey(value.scalar, &c.port)}},
+		{Keys: "autostart", Flags: "no-autostart", Policy: Ignored, Usage: "only make the app known; start it later by its name",
+			Text: "`false`: register the app without starting it",
+			set:  bindNegated(&c.app.Stopped)},
+		{Keys: "wait_ready", Flags: "wait-ready", Policy: Ignored,
+			Usage: "a worker is ready only when it says so: process.send('ready') or READY=1",
+			set:   bindBool(&c.app.WaitReady)},
+		{Keys: "listen_timeout", Flags: "listen-timeout", Policy: Ignored,
+			Usage: "`time` how long a worker may take to get ready (default 30s)",
+			set:   bindSeconds(&c.app.Timeouts.Listen)},
 	}
 }
 
-// stopOptions say how workers end.
-func stopOptions(c *choices) []Option {
+func stopOptions(c *appConfig) []Option {
 	return []Option{
-		{Keys: "kill_timeout", Flags: "kill-timeout k", Beside: LeftOut, Usage: "`time` how long a worker may take to end before it is killed (default 10s)",
-			set: period(&c.app.Timeouts.Kill)},
-		{Keys: "shutdown_with_message", Flags: "shutdown-with-message", Beside: LeftOut, Usage: "send a Node.js worker the message shutdown in the place of the signal",
-			Text: "send a Node.js worker the message `shutdown` in place of the signal",
-			set:  onOff(&c.app.Process.StopMessage)},
-		{Keys: "treekill tree_kill", Flags: "no-treekill", Beside: LeftOut, Usage: "leave the processes that a worker has started to it",
+		{Keys: "kill_timeout", Flags: "kill-timeout k", Policy: Ignored,
+			Usage: "`time` how long a worker may take to end before it is killed (default 10s)",
+			set:   bindSeconds(&c.app.Timeouts.Kill)},
+		{Keys: "shutdown_with_message", Flags: "shutdown-with-message", Policy: Ignored,
+			Usage: "send a Node.js worker the message shutdown in the place of the signal",
+			Text:  "send a Node.js worker the message `shutdown` in place of the signal",
+			set:   bindBool(&c.app.Process.StopMessage)},
+		{Keys: "treekill tree_kill", Flags: "no-treekill", Policy: Ignored, Usage: "leave the processes that a worker has started to it",
 			Text: "`false`: do not stop a worker's child processes",
-			set:  offOn(&c.app.Process.LeaveTree)},
+			set:  bindNegated(&c.app.Process.LeaveTree)},
 		{Keys: "pid_file pid pm_pid_path", Text: "is not written, with a warning: `meshnode pid <app>`",
 			set: setter{key: func(d *draft, _ value) error {
 				d.warnOnce("pid_file: none is written; use: meshnode pid <app>")
@@ -60,14 +67,14 @@ func stopOptions(c *choices) []Option {
 	}
 }
 
-// ownOptions say of a worker's life what PM2 has no words for.
-func ownOptions(c *choices) []Option {
+// lifecycleOptions returns the worker options that have no PM2 equivalent.
+func lifecycleOptions(c *appConfig) []Option {
 	modes := []spec.Mode{spec.ModeAuto, spec.ModeCluster, spec.ModeSocket, spec.ModePort}
 	return []Option{
 		{Keys: "mode", Flags: "mode", Usage: "`mode` how workers get connections: auto, cluster, socket or port (default auto)",
-			set: setter{flag: flagged(among(modes), &c.app.Mode), key: func(d *draft, v value) (err error) {
+			set: setter{flag: bindFlag(enumParser(modes), &c.app.Mode), key: func(d *draft, v value) (err error) {
 				if d.pm2 && slices.Contains([]string{"fork", "production", "development"}, v.word) {
-					d.file.ignore("mode") // PM2 has no such key, and people mean another thing by it
+					d.file.ignore("mode") // PM2 has no such key, and these values mean something else
 					return nil
 				}
 				d.app.Mode, err = oneOf(modes)(v)
@@ -75,80 +82,85 @@ func ownOptions(c *choices) []Option {
 			}}},
 		{Keys: "stop_signal", Flags: "stop-signal", Usage: "`signal` what asks a worker to end (default SIGTERM)",
 			Text: "what asks a worker to end (default SIGTERM; in PM2's files SIGINT)",
-			set:  into(oneOf(spec.StopSignals(), signal), readSignal, &c.app.Process.StopSignal)},
-		{Keys: "drain_timeout", Flags: "drain-timeout", Usage: "`time` how long open connections may take before a worker is stopped (default 30s)",
-			set: period(&c.app.Timeouts.Drain)},
+			set:  bindWith(oneOf(spec.StopSignals(), signal), readSignal, &c.app.Process.StopSignal)},
+		{Keys: "drain_timeout", Flags: "drain-timeout",
+			Usage: "`time` how long open connections may take before a worker is stopped (default 30s)",
+			set:   bindSeconds(&c.app.Timeouts.Drain)},
 	}
 }
 
-func rolloutOptions(c *choices) []Option {
+func rolloutOptions(c *appConfig) []Option {
 	orders := []spec.Order{spec.OrderStartFirst, spec.OrderStopFirst}
 	dashed := func(word string) string { return strings.ReplaceAll(word, "_", "-") }
 	return []Option{
 		{Keys: "order", Flags: "order", Usage: "`order` how workers are replaced: start-first or stop-first (default start-first)",
-			set: into(oneOf(orders, dashed), among(orders), &c.app.Order)},
-		{Keys: "watch", Flags: "watch-time", Usage: "`time` how long a worker of a new release must stay up before it takes its place (default 1s, 0 for not at all)",
-			set: same(orNever, &c.app.Timeouts.Watch)},
+			set: bindWith(oneOf(orders, dashed), enumParser(orders), &c.app.Order)},
+		{Keys: "watch", Flags: "watch-time",
+			Usage: "`time` how long a worker of a new release must stay up before it takes its place (default 1s, 0 for not at all)",
+			set:   bindValue(orNever, &c.app.Timeouts.Watch)},
 		{Keys: "wave", Flags: "wave",
 			Usage: "`n` the most workers that are replaced at a time in the cluster, or a share of them (default 50%)",
-			set:   same(readWave, &c.app.Wave)},
+			set:   bindValue(readWave, &c.app.Wave)},
 	}
 }
 
-// readWave reads a number of workers, or a share like 25%.
+// readWave reads how many workers a rollout replaces at a time: a count, or a percentage like 25%.
 func readWave(v value) (spec.Wave, error) {
 	word, err := v.scalar()
 	if err != nil {
 		return spec.Wave{}, err
 	}
-	digits, share := strings.CutSuffix(strings.TrimSpace(word), "%")
+	digits, isPercent := strings.CutSuffix(strings.TrimSpace(word), "%")
 	switch n, err := strconv.Atoi(strings.TrimSpace(digits)); {
-	case err != nil || n < 1 || share && n > 100:
+	case err != nil || n < 1 || isPercent && n > 100:
 		return spec.Wave{}, fmt.Errorf("%q is neither a number of workers like 1 nor a share like 25%%", clip(word))
-	case share:
+	case isPercent:
 		return spec.Wave{Percent: n}, nil
 	default:
 		return spec.Wave{Workers: n}, nil
 	}
 }
 
-// placeOptions say which servers run an app.
-func placeOptions(c *choices) []Option {
+func placementOptions(c *appConfig) []Option {
 	return []Option{
-		{Keys: "total", Flags: "total", Usage: "`n` how many workers in the whole cluster, in place of -i on every server; of 1 there are never two at once",
-			Text: "workers in the whole cluster, in place of `instances` on every server; of 1 there are never two at once",
-			set:  count(&c.app.Placement.Total)},
-		{Keys: "pinned", Flags: "pinned", Usage: "with -total: workers stay on the server that they were given to, also while it is away, as their data does",
-			Text: "with `total`: workers stay on the server that they were given to, also while it is away",
-			set:  onOff(&c.app.Placement.Pinned)},
-		group("on", []Option{
-			{Keys: "nodes node", Flags: "on-node", Usage: "`names` run it on these servers only", Text: "servers that may run the app, by name",
-				set: many(readNames, &c.app.Placement.Nodes)},
-			{Keys: "zone", Flags: "on-zone", Usage: "`zone` run it on the servers of this zone only", Text: "zone of the servers that may run the app",
-				set: word(&c.app.Placement.Zone)},
+		{Keys: "total", Flags: "total",
+			Usage: "`n` how many workers in the whole cluster, in place of -i on every server; of 1 there are never two at once",
+			Text:  "workers in the whole cluster, in place of `instances` on every server; of 1 there are never two at once",
+			set:   bindCount(&c.app.Placement.Total)},
+		{Keys: "pinned", Flags: "pinned",
+			Usage: "with -total: workers stay on the server that they were given to, also while it is away, as their data does",
+			Text:  "with `total`: workers stay on the server that they were given to, also while it is away",
+			set:   bindBool(&c.app.Placement.Pinned)},
+		newGroup("on", []Option{
+			{Keys: "nodes node", Flags: "on-node", Usage: "`names` run it on these servers only",
+				Text: "servers that may run the app, by name",
+				set:  bindList(splitNames, &c.app.Placement.Nodes)},
+			{Keys: "zone", Flags: "on-zone", Usage: "`zone` run it on the servers of this zone only",
+				Text: "zone of the servers that may run the app",
+				set:  bindString(&c.app.Placement.Zone)},
 			{Keys: "tag tags", Flags: "on-tag", Usage: "`k=v` run it on servers with this tag only; repeat it for more",
 				Text: "tags that these servers have: `\"disk=ssd\"`, a list, or an object",
-				set:  tags(&c.app.Placement.Tags)},
+				set:  bindTags(&c.app.Placement.Tags)},
 		}),
 	}
 }
 
-// tags are read as the -tag of servers has them; in a file they may be an object too.
-func tags(field *map[string]string) setter {
+// bindTags stores k=v pairs, written as for a server's -tag flag. An app file may also use an object.
+func bindTags(field *map[string]string) setter {
 	return setter{flag: func(set *flag.FlagSet, name, usage string) {
-		begun := false
+		cleared := false
 		set.Func(name, usage, func(word string) error {
-			if !begun { // it replaces the app's values
-				begun, *field = true, make(map[string]string)
+			if !cleared { // the flag replaces the app's current tags
+				cleared, *field = true, make(map[string]string)
 			}
 			if word == "" {
 				return nil
 			}
-			more, err := readTags([]string{word})
-			maps.Copy(*field, more)
+			tags, err := readTags([]string{word})
+			maps.Copy(*field, tags)
 			return err
 		})
-	}, key: keyed(func(v value) (map[string]string, error) {
+	}, key: bindKey(func(v value) (map[string]string, error) {
 		if v.kind == object {
 			return v.object()
 		}
@@ -172,12 +184,14 @@ func readTags(words []string) (map[string]string, error) {
 	return out, nil
 }
 
-// deployOptions say what becomes of files that are deployed. Beside start they say nothing.
-func deployOptions(c *choices) []Option {
+// deployOptions returns the options that only the deploy command uses; start ignores them.
+func deployOptions(c *appConfig) []Option {
 	return []Option{
-		{Keys: "shared_paths", Path: true, Text: "with `deploy`: files and folders of the project that persist across releases, separately on each server: `[uploads, data/app.db]`",
-			set: setter{key: keyed(value.texts, &c.app.Bundle.SharedPaths)}},
-		{Keys: "build", Text: "with `deploy`: a command that runs in the project's folder before its files are packed, such as `npm ci && npm run build`",
-			set: setter{key: keyed(value.scalar, &c.app.Bundle.Build)}},
+		{Keys: "shared_paths", Path: true, Text: "with `deploy`: files and folders of the project that persist across releases, " +
+			"separately on each server: `[uploads, data/app.db]`",
+			set: setter{key: bindKey(value.texts, &c.app.Bundle.SharedPaths)}},
+		{Keys: "build", Text: "with `deploy`: a command that runs in the project's folder before its files are packed, " +
+			"such as `npm ci && npm run build`",
+			set: setter{key: bindKey(value.scalar, &c.app.Bundle.Build)}},
 	}
 }

@@ -12,11 +12,11 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// The YAML parser says which token it expected, often some lines below the mistake. The functions here name the mistake instead.
+// The YAML parser reports which token it expected, often several lines below the mistake. The functions here name the mistake instead.
 
 var errDash = errors.New("this line begins with a typographic dash or a bullet; replace it with a plain -")
 
-// yamlMistake is a common mistake, with the repair of a line that has it.
+// yamlMistake is a common mistake. repair fixes it in a line, and explain describes it to the user.
 type yamlMistake struct {
 	repair  func(line string) string
 	explain func(line string) error
@@ -32,7 +32,7 @@ func yamlMistakes() []yamlMistake {
 		replace(`^( *)\t[ \t]*`, "$1  ", errors.New("this line is indented with a tab, which YAML does not allow; indent with spaces")),
 		replace(`^( *-)\t[ \t]*`, "$1 ", errors.New("a tab follows the dash of this line; write a space there")),
 		replace(`^(\s*)[–—−•] `, "$1- ", errDash),
-		replace("["+typographicAll+"]", `"`, errTypographic),
+		replace("["+smartQuotes+"]", `"`, errSmartQuotes),
 		replace(`^(\s*(?:- )?[A-Za-z_]\w*):([^\s:])`, "$1: $2", errors.New("a space is missing after the colon; write key: value")),
 		replace(`^(\s*)-([A-Za-z_]\w*:)`, "$1- $2", errors.New("a space is missing after the dash; write - key: value")),
 	}
@@ -63,7 +63,7 @@ func explainYAML(source string, err error) error {
 		failure = &yaml.LoadError{Message: err.Error()}
 	}
 	for _, m := range yamlMistakes() {
-		if line := m.find(lines, failure); line > 0 {
+		if line := m.findLine(lines, failure); line > 0 {
 			return &syntaxError{line, m.explain(lines[line-1])}
 		}
 	}
@@ -71,27 +71,27 @@ func explainYAML(source string, err error) error {
 	return &syntaxError{line, cause}
 }
 
-// find returns the first line whose repair gets the parser past its error; 0 if there is none. The same characters are harmless in
-// a comment or a text, so their presence alone proves nothing.
-func (m yamlMistake) find(lines []string, failure *yaml.LoadError) int {
+// findLine returns the first line whose repair gets the parser past its error, or 0. The same characters are harmless in a comment or a
+// string, so their presence alone proves nothing. It bisects on the number of leading lines that are repaired.
+func (m yamlMistake) findLine(lines []string, failure *yaml.LoadError) int {
 	repaired := make([]string, len(lines))
 	for i, line := range lines {
 		repaired[i] = m.repair(line)
 	}
-	helps := func(count int) bool {
-		var now *yaml.LoadError
+	fixesError := func(count int) bool {
+		var newErr *yaml.LoadError
 		err := yaml.Load([]byte(strings.Join(slices.Concat(repaired[:count], lines[count:]), "\n")), new(yaml.Node))
-		if !errors.As(err, &now) {
+		if !errors.As(err, &newErr) {
 			return err == nil
 		}
-		return now.Mark.Line > failure.Mark.Line || now.Mark.Line == failure.Mark.Line && now.Message != failure.Message
+		return newErr.Mark.Line > failure.Mark.Line || newErr.Mark.Line == failure.Mark.Line && newErr.Message != failure.Message
 	}
-	if slices.Equal(repaired, lines) || !helps(len(lines)) {
+	if slices.Equal(repaired, lines) || !fixesError(len(lines)) {
 		return 0
 	}
 	low, high := 0, len(lines)
 	for high-low > 1 {
-		if middle := (low + high) / 2; helps(middle) {
+		if middle := (low + high) / 2; fixesError(middle) {
 			high = middle
 		} else {
 			low = middle
@@ -100,9 +100,8 @@ func (m yamlMistake) find(lines []string, failure *yaml.LoadError) int {
 	return high
 }
 
-// translateYAML says in plain words what the parser found.
 func translateYAML(lines []string, e *yaml.LoadError) (line int, cause error) {
-	says := func(words ...string) bool {
+	mentions := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(e.Message, w) })
 	}
 	here, start := e.Mark, e.ContextMark
@@ -110,49 +109,49 @@ func translateYAML(lines []string, e *yaml.LoadError) (line int, cause error) {
 		start = here
 	}
 	switch first := runeAt(lines, start); {
-	case says("single document", "<document start>", "document-end") && secondDocument(lines) > 0:
-		return secondDocument(lines), errors.New("a second document begins here; remove this line, and list all apps under one key apps")
+	case mentions("single document", "<document start>", "document-end") && secondDocLine(lines) > 0:
+		return secondDocLine(lines), errors.New("a second document begins here; remove this line, and list all apps under one key apps")
 	case strings.ContainsRune("*&!@%`|>", first):
-		return start.Line, needsQuotes(first)
-	case says("escape", "hexadecimal"):
+		return start.Line, needsQuotesError(first)
+	case mentions("escape", "hexadecimal"):
 		return here.Line, errors.New("a backslash between double quotes begins an escape; double it, or use single quotes")
 	case first == '"' || first == '\'':
-		if says("end of stream", "document indicator") {
+		if mentions("end of stream", "document indicator") {
 			return start.Line, errors.New("the quote that begins here is never closed; add the closing quote")
 		}
 	}
 	switch {
-	case says("',' or ']'"):
+	case mentions("',' or ']'"):
 		return start.Line, errors.New("the list that begins here lacks a comma or its closing ]; add it, or put the whole value in quotes")
-	case says("',' or '}'"):
-		return start.Line, errors.New("the object that begins here lacks a comma or its closing }; add it, or put the whole value in quotes")
-	case says("expected ':'"):
+	case mentions("',' or '}'"):
+		return start.Line,
+			errors.New("the object that begins here lacks a comma or its closing }; add it, or put the whole value in quotes")
+	case mentions("expected ':'"):
 		return start.Line, errors.New("this line is no key with a value; write key: value, or begin a comment with #")
-	case says("mapping values"):
+	case mentions("mapping values"):
 		return here.Line, errors.New("a colon stands where no key can begin; check the indentation and the line above, " +
 			"or put a value that holds a colon in quotes")
-	case says("expected key", "'-' indicator", "sequence entries", "<document start>"):
+	case mentions("expected key", "'-' indicator", "sequence entries", "<document start>"):
 		return here.Line, errors.New("this line does not fit the lines above it; check its indentation and its quotes")
-	case says("node content"):
+	case mentions("node content"):
 		return here.Line, errors.New("a value is missing here; check the commas and the brackets up to this line")
-	case says("comment without"):
+	case mentions("comment without"):
 		return here.Line, errors.New("a space is missing before the #; add it")
-	case says("max depth"):
+	case mentions("max depth"):
 		return here.Line, errDeep
-	case says("max alias"):
+	case mentions("max alias"):
 		return here.Line, errMany
 	}
 	return here.Line, errors.New("this is not valid YAML; check the indentation, and put values with special characters in quotes")
 }
 
-func needsQuotes(first rune) error {
+func needsQuotesError(first rune) error {
 	if first == '*' {
 		return errors.New(`a value that begins with * needs quotes, unless it names an &anchor above; write it like "*.example.com"`)
 	}
 	return fmt.Errorf("a value that begins with %c needs quotes; put the whole value in quotes", first)
 }
 
-// runeAt returns the character at a position of the parser; 0 if there is none.
 func runeAt(lines []string, at yaml.Mark) rune {
 	if at.Line < 1 || at.Line > len(lines) {
 		return 0
@@ -163,8 +162,8 @@ func runeAt(lines []string, at yaml.Mark) rune {
 	return 0
 }
 
-// secondDocument returns the line of the first document marker that follows some content; 0 if there is none.
-func secondDocument(lines []string) int {
+// secondDocLine returns the line of the first document marker that follows some content; 0 if there is none.
+func secondDocLine(lines []string) int {
 	first := slices.IndexFunc(lines, hasContent)
 	for i := first + 1; first >= 0 && i < len(lines); i++ {
 		if strings.HasPrefix(lines[i], "---") || strings.HasPrefix(lines[i], "...") {
@@ -174,37 +173,36 @@ func secondDocument(lines []string) int {
 	return 0
 }
 
-// hasContent reports whether a line is more than blanks, a comment or a document marker.
 func hasContent(line string) bool {
 	line, _, _ = strings.Cut(line, "#")
 	return !slices.Contains([]string{"", "---", "..."}, strings.TrimSpace(line))
 }
 
-// checkUnquoted finds the mistakes that are valid YAML, and would change a key or a value without a word.
+// checkUnquoted finds mistakes that are valid YAML but would silently change a key or a value.
 func checkUnquoted(n *yaml.Node, isKey bool) error {
 	switch {
 	case n.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(n.ShortTag(), "!!"):
-		return needsQuotes('!')
+		return needsQuotesError('!')
 	case n.Kind != yaml.ScalarNode || n.Style != 0:
 		return nil
 	case n.Anchor != "" && n.Value == "":
-		return needsQuotes('&')
+		return needsQuotesError('&')
 	}
 	for i, r := range n.Value {
 		before, after := n.Value[:i], n.Value[i+utf8.RuneLen(r):]
-		separates := before == "" || before == "-" || strings.HasSuffix(before, ":") || after == "" || after[0] == '#'
-		if isInvisible(r) && (isKey || separates) {
+		atBoundary := before == "" || before == "-" || strings.HasSuffix(before, ":") || after == "" || after[0] == '#'
+		if isInvisible(r) && (isKey || atBoundary) {
 			return invisibleError(r)
 		}
 	}
 	first, size := utf8.DecodeRuneInString(n.Value)
 	last, _ := utf8.DecodeLastRuneInString(n.Value)
-	quoted := strings.ContainsRune(typographicAll, last) || !strings.ContainsAny(n.Value[size:], typographicAll)
+	quoted := strings.ContainsRune(smartQuotes, last) || !strings.ContainsAny(n.Value[size:], smartQuotes)
 	switch {
 	case isKey && strings.ContainsRune("–—−•", first):
 		return errDash
-	case strings.ContainsRune(typographicAll, first) && quoted:
-		return errTypographic
+	case strings.ContainsRune(smartQuotes, first) && quoted:
+		return errSmartQuotes
 	}
 	return nil
 }

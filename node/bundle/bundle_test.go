@@ -21,12 +21,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// packed packs a folder into a depot, and returns how many bytes were new there.
-func packed(t *testing.T, d *Depot, dir string) (Result, int) {
+// packDir packs dir into a chunk store and also returns the number of bytes added to the store.
+func packDir(t *testing.T, d *ChunkStore, dir string) (Result, int) {
 	t.Helper()
 	var mu sync.Mutex
 	fresh := 0
-	r, err := Pack(t.Context(), Source{Dir: dir, Keep: func(_ context.Context, chunks []Chunk) error {
+	r, err := Pack(t.Context(), Source{Dir: dir, Store: func(_ context.Context, chunks []Chunk) error {
 		for _, c := range chunks {
 			if d.Has(c.Name) {
 				continue
@@ -47,13 +47,13 @@ func packed(t *testing.T, d *Depot, dir string) (Result, int) {
 	return r, fresh
 }
 
-func depotIn(t *testing.T, dir string) *Depot {
+func openStore(t *testing.T, dir string) *ChunkStore {
 	t.Helper()
 	codec, err := NewCodec(2)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := OpenDepot(dir, codec)
+	d, err := OpenChunkStore(dir, codec)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,13 +69,14 @@ func write(t *testing.T, dir, name, text string, mode fs.FileMode) {
 	if err := os.WriteFile(full, []byte(text), mode); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Chmod(full, mode); err != nil { // past the umask
+	if err := os.Chmod(full, mode); err != nil { // overrides the umask
 		t.Fatal(err)
 	}
 }
 
-// seen is what a folder holds, as text: mode, size, time, link, and a part of the contents.
-func seen(t *testing.T, dir string) map[string]string {
+// describeDir maps each path in dir to a comparable description: a link's target, a folder's mode, or a file's mode, modification time and
+// hash.
+func describeDir(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := make(map[string]string)
 	err := filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
@@ -107,8 +108,8 @@ func seen(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// project is a folder such as people have, with what is odd in it.
-func project(t *testing.T) string {
+// sampleProject creates a typical project folder, with edge cases such as links, an empty file and non-ASCII names.
+func sampleProject(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	write(t, dir, "server.js", "require('./lib')\n", 0o644)
@@ -142,10 +143,10 @@ func project(t *testing.T) string {
 	return dir
 }
 
-// TestThereAndBack has a folder come out as it went in, on another server, whatever is in it.
+// Packing and unpacking reproduces a folder, except for ignored and special files.
 func TestThereAndBack(t *testing.T) {
-	dir := project(t)
-	want := seen(t, dir)
+	dir := sampleProject(t)
+	want := describeDir(t, dir)
 	want["absolute"] = "-> bin"
 	write(t, dir, ".git/HEAD", "x", 0o644)
 	write(t, dir, "secret/key", "x", 0o644)
@@ -153,58 +154,59 @@ func TestThereAndBack(t *testing.T) {
 	if err := syscall.Mkfifo(filepath.Join(dir, "pipe"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	d := depotIn(t, t.TempDir())
-	r, _ := packed(t, d, dir)
+	d := openStore(t, t.TempDir())
+	r, _ := packDir(t, d, dir)
 	if notes := strings.Join(r.Notes, "; "); len(r.Notes) != 2 || !strings.Contains(notes, "outside leads to /etc/hosts") || !strings.Contains(notes, "pipe stays behind") {
 		t.Errorf("notes: %q", r.Notes)
 	}
 	to := filepath.Join(t.TempDir(), "release")
 	var done int64
 	var mu sync.Mutex
-	err := d.Unpack(t.Context(), r.Name, Target{Dir: to, Owner: -1, Processors: 2, Progress: func(now, _ int64) { mu.Lock(); done = max(done, now); mu.Unlock() }})
+	err := d.Unpack(t.Context(), r.Name,
+		Target{Dir: to, Owner: -1, Concurrency: 2, Progress: func(now, _ int64) { mu.Lock(); done = max(done, now); mu.Unlock() }})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(want, seen(t, to)); diff != "" {
+	if diff := cmp.Diff(want, describeDir(t, to)); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	if done != r.Bytes {
 		t.Errorf("progress ended at %d of %d bytes", done, r.Bytes)
 	}
-	if again, _ := packed(t, d, dir); again.Name != r.Name {
+	if again, _ := packDir(t, d, dir); again.Name != r.Name {
 		t.Error("the same folder has another name the second time")
 	}
 }
 
-// TestSecretsStayBehind leaves out app files with the values of secret variables, whatever their names, and says so. Files without any travel, and one that is asked for.
+// App files that contain secrets are left out with a note, whatever their names, unless the ignore file includes them explicitly.
 func TestSecretsStayBehind(t *testing.T) {
 	const secret = `{"apps":[{"name":"a","script":"a.js","secret_env":{"TOKEN":"hunter2"}}]}`
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"a.js": "x", ".env": "A=b", "package.json": `{"name":"a"}`, "ecosystem.config.json": secret, "deploy/prod.json": secret, "deploy/shop.yml": "apps:\n- script: a.js\n  secret_env:\n    TOKEN: hunter2\n",
 		"wanted.json": secret, "plain.config.js": "module.exports = { apps: [{ script: 'a.js' }] }", IgnoreFile: "!/wanted.json\n",
-		"data/identity.json": "{}", "data/raft/raft.db": "x", "data/cluster.key": "key", "data/logs/a/out.log": "x", // of a node that was tried there
+		"data/identity.json": "{}", "data/raft/raft.db": "x", "data/cluster.key": "key", "data/logs/a/out.log": "x", // a node's data folder
 	} {
 		write(t, dir, name, text, 0o644)
 	}
-	d := depotIn(t, t.TempDir())
-	r, _ := packed(t, d, dir)
+	d := openStore(t, t.TempDir())
+	r, _ := packDir(t, d, dir)
 	to := filepath.Join(t.TempDir(), "release")
-	if err := d.Unpack(t.Context(), r.Name, Target{Dir: to, Owner: -1, Processors: 1}); err != nil {
+	if err := d.Unpack(t.Context(), r.Name, Target{Dir: to, Owner: -1, Concurrency: 1}); err != nil {
 		t.Fatal(err)
 	}
-	got := slices.Sorted(maps.Keys(seen(t, to)))
+	got := slices.Sorted(maps.Keys(describeDir(t, to)))
 	if want := []string{".env", "a.js", "deploy", "package.json", "plain.config.js", "wanted.json"}; !slices.Equal(got, want) || len(r.Notes) != 4 {
 		t.Errorf("%q travel, notes %q", got, r.Notes)
 	}
 }
 
-// TestLittleTravels has a second bundle bring no more than what has changed.
+// A second bundle of the same project adds only the chunks that changed.
 func TestLittleTravels(t *testing.T) {
-	dir, d := project(t), depotIn(t, t.TempDir())
-	_, all := packed(t, d, dir)
+	dir, d := sampleProject(t), openStore(t, t.TempDir())
+	_, all := packDir(t, d, dir)
 	write(t, dir, "node_modules/m7/i70.js", "changed", 0o644)
-	_, changed := packed(t, d, dir)
+	_, changed := packDir(t, d, dir)
 	if changed*20 > all {
 		t.Errorf("one file has changed, and %d of %d bytes are new", changed, all)
 	}
@@ -215,34 +217,35 @@ func TestLittleTravels(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, changed = packed(t, d, dir); changed*20 > all {
+	if _, changed = packDir(t, d, dir); changed*20 > all {
 		t.Errorf("all times have changed, and %d of %d bytes are new", changed, all)
 	}
 }
 
-// TestDamagedDepot has what a disk has lost or changed come to light, and be missing instead of wrong.
+// A lost or corrupt chunk is reported as missing instead of being unpacked.
 func TestDamagedDepot(t *testing.T) {
-	dir, home := project(t), t.TempDir()
-	d := depotIn(t, home)
-	r, _ := packed(t, d, dir)
+	dir, home := sampleProject(t), t.TempDir()
+	d := openStore(t, home)
+	r, _ := packDir(t, d, dir)
 	_, x, err := d.Open(r.Name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	to := filepath.Join(t.TempDir(), "release")
-	for name, harm := range map[string]func(path string) error{
+	for name, damage := range map[string]func(path string) error{
 		"gone": os.Remove, "cut": func(p string) error { return os.Truncate(p, 5) }, "another": func(p string) error { return os.WriteFile(p, d.codec.Pack(Chunk{Data: []byte("x")}).Data, 0o600) },
 	} {
 		victim := x.Data[len(x.Data)/2].Name
-		kept, err := d.Packed(victim)
+		kept, err := d.GetPacked(victim)
 		if err == nil {
-			err = harm(d.path(victim))
+			err = damage(d.chunkPath(victim))
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		var missing *MissingError
-		if err := d.Unpack(t.Context(), r.Name, Target{Dir: to, Owner: -1, Processors: 2}); !errors.As(err, &missing) || missing.Names[0] != victim {
+		if err := d.Unpack(t.Context(), r.Name, Target{Dir: to, Owner: -1, Concurrency: 2}); !errors.As(err, &missing) ||
+			missing.Names[0] != victim {
 			t.Errorf("%s: %v", name, err)
 		}
 		if left, _ := filepath.Glob(to + "*"); len(left) > 0 {
@@ -260,9 +263,9 @@ func TestDamagedDepot(t *testing.T) {
 	}
 }
 
-// TestHostileIndex has nothing written beside the folder, or promised and not kept.
+// An index is refused if its paths escape the target folder or its sizes do not match the data.
 func TestHostileIndex(t *testing.T) {
-	d := depotIn(t, t.TempDir())
+	d := openStore(t, t.TempDir())
 	keep := func(data []byte) Name {
 		t.Helper()
 		c := Chunk{Name: NameOf(data), Data: data}
@@ -271,7 +274,7 @@ func TestHostileIndex(t *testing.T) {
 		}
 		return c.Name
 	}
-	piece := Piece{Name: keep([]byte("evil")), Size: 4}
+	chunk := ChunkRef{Name: keep([]byte("evil")), Size: 4}
 	file := func(path string) File { return File{Path: path, Mode: 0o644, Size: 4} }
 	for name, files := range map[string][]File{
 		"above": {file("../evil")}, "absolute": {file("/tmp/evil")}, "no name": {file("")}, "itself": {file(".")}, "dots": {file("a/../../evil")},
@@ -285,44 +288,44 @@ func TestHostileIndex(t *testing.T) {
 		"more than said": {{Path: "a", Mode: 0o644, Size: 5}},
 		"negative":       {{Path: "a", Mode: 0o644, Size: -4}, {Path: "b", Mode: 0o644, Size: 8}},
 	} {
-		x, err := json.Marshal(Index{Files: files, Data: []Piece{piece}})
+		x, err := json.Marshal(Index{Files: files, Data: []ChunkRef{chunk}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := json.Marshal(Root{Version: formVersion, Index: []Name{keep(x)}, Files: 1, Bytes: 4})
+		r, err := json.Marshal(Root{Version: formatVersion, Index: []Name{keep(x)}, Files: 1, Bytes: 4})
 		if err != nil {
 			t.Fatal(err)
 		}
 		to := filepath.Join(t.TempDir(), "release")
-		if err := d.Unpack(t.Context(), keep(r), Target{Dir: to, Owner: -1, Processors: 1}); err == nil {
+		if err := d.Unpack(t.Context(), keep(r), Target{Dir: to, Owner: -1, Concurrency: 1}); err == nil {
 			t.Errorf("%s: it is unpacked", name)
 		}
 	}
-	short, err := json.Marshal(Index{Files: []File{{Path: "a", Mode: 0o644, Size: 8}}, Data: []Piece{{Name: piece.Name, Size: 8}}})
+	short, err := json.Marshal(Index{Files: []File{{Path: "a", Mode: 0o644, Size: 8}}, Data: []ChunkRef{{Name: chunk.Name, Size: 8}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := json.Marshal(Root{Version: formVersion, Index: []Name{keep(short)}, Files: 1, Bytes: 8})
+	r, err := json.Marshal(Root{Version: formatVersion, Index: []Name{keep(short)}, Files: 1, Bytes: 8})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Unpack(t.Context(), keep(r), Target{Dir: filepath.Join(t.TempDir(), "release"), Owner: -1, Processors: 1}); err == nil {
+	if err := d.Unpack(t.Context(), keep(r), Target{Dir: filepath.Join(t.TempDir(), "release"), Owner: -1, Concurrency: 1}); err == nil {
 		t.Error("a chunk that is shorter than said is unpacked")
 	}
 }
 
-// TestGrowingFile has a file that is written to while it is packed come out in a length that it has had.
+// A file that grows or shrinks during packing is recorded with the number of bytes actually read.
 func TestGrowingFile(t *testing.T) {
 	dir := t.TempDir()
 	write(t, dir, "a.log", strings.Repeat("line\n", 1000), 0o644)
 	write(t, dir, "b.log", strings.Repeat("line\n", 1000), 0o644)
-	f, err := list(dir, nil)
+	f, err := listFiles(dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	write(t, dir, "a.log", strings.Repeat("line\n", 2000), 0o644)
 	write(t, dir, "b.log", "line\n", 0o644)
-	c := contentsOf(t.Context(), f.dir, f.files)
+	c := newConcatReader(t.Context(), f.dir, f.files)
 	defer c.Close()
 	var all bytes.Buffer
 	if _, err := all.ReadFrom(c); err != nil {
@@ -333,17 +336,17 @@ func TestGrowingFile(t *testing.T) {
 	}
 }
 
-// TestCollect removes what no bundle has, and leaves what is on its way.
+// Garbage collection removes unreferenced chunks but spares recent ones, which may belong to a running upload.
 func TestCollect(t *testing.T) {
-	dir, home := project(t), t.TempDir()
-	d := depotIn(t, home)
-	old, _ := packed(t, d, dir)
+	dir, home := sampleProject(t), t.TempDir()
+	d := openStore(t, home)
+	old, _ := packDir(t, d, dir)
 	write(t, dir, "server.js", "new", 0o644)
-	now, _ := packed(t, d, dir)
+	now, _ := packDir(t, d, dir)
 	if freed, err := d.Collect([]Name{now.Name}); err != nil || freed != 0 {
 		t.Errorf("what has just come is removed: %d, %v", freed, err)
 	}
-	past := time.Now().Add(-2 * fresh)
+	past := time.Now().Add(-2 * gcGracePeriod)
 	err := filepath.WalkDir(home, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -356,18 +359,18 @@ func TestCollect(t *testing.T) {
 	if freed, err := d.Collect([]Name{now.Name, {1}}); err != nil || freed == 0 || d.Has(old.Name) {
 		t.Errorf("what nobody needs stays: %d, %v", freed, err)
 	}
-	if err := d.Unpack(t.Context(), now.Name, Target{Dir: filepath.Join(t.TempDir(), "release"), Owner: -1, Processors: 2}); err != nil {
+	if err := d.Unpack(t.Context(), now.Name, Target{Dir: filepath.Join(t.TempDir(), "release"), Owner: -1, Concurrency: 2}); err != nil {
 		t.Errorf("what is needed is gone: %v", err)
 	}
 }
 
-// TestNativeModules tells for which servers a folder was installed.
+// Native modules installed for another platform or Node.js version are reported.
 func TestNativeModules(t *testing.T) {
 	elfFor := func(machine byte) string {
-		head := make([]byte, 64)
-		copy(head, "\x7fELF\x02\x01\x01")
-		head[18] = machine
-		return string(head)
+		header := make([]byte, 64)
+		copy(header, "\x7fELF\x02\x01\x01")
+		header[18] = machine
+		return string(header)
 	}
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -379,27 +382,29 @@ func TestNativeModules(t *testing.T) {
 	} {
 		write(t, dir, name, text, 0o644)
 	}
-	f, err := list(dir, nil)
+	f, err := listFiles(dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := Root{Native: nativeIn(f, "v20.1.0")}
+	r := Root{Native: findNativePackages(f, "v20.1.0")}
 	for _, c := range []struct {
-		of                   Root
+		root                 Root
 		platform, node, want string
 	}{
 		{r, "linux/amd64", "v20.9.0", "[better-sqlite3 was installed for linux/arm64, and not for linux/amd64]"},
 		{r, "linux/arm64", "", "[bcrypt was installed for darwin, linux/amd64, and not for linux/arm64]"},
-		{Root{Native: []Native{{Package: "a", Platforms: []string{"linux/amd64"}, Node: "v20.1.0"}}}, "linux/amd64", "v18.2.0", "[a was installed for Node.js 20, and not for 18]"},
-		{Root{Native: []Native{{Package: "a", Platforms: []string{"linux/amd64"}, Node: "v20.1.0"}}}, "linux/amd64", "v20.2.0", "[]"},
+		{Root{Native: []NativePackage{{Package: "a", Platforms: []string{"linux/amd64"}, Node: "v20.1.0"}}}, "linux/amd64", "v18.2.0",
+			"[a was installed for Node.js 20, and not for 18]"},
+		{Root{Native: []NativePackage{{Package: "a", Platforms: []string{"linux/amd64"}, Node: "v20.1.0"}}}, "linux/amd64",
+			"v20.2.0", "[]"},
 	} {
-		if got := fmt.Sprint(c.of.Unfit(c.platform, c.node)); got != c.want {
+		if got := fmt.Sprint(c.root.IncompatibleModules(c.platform, c.node)); got != c.want {
 			t.Errorf("%s, %s: %s, want %s", c.platform, c.node, got, c.want)
 		}
 	}
 }
 
-// TestNestedIgnoreFiles leaves out what ignore files in folders below name, in the encodings of Windows too, and follows links that lead back into the folder.
+// Ignore files in subfolders apply, also in Windows encodings, and absolute links into the folder become relative.
 func TestNestedIgnoreFiles(t *testing.T) {
 	top := t.TempDir()
 	dir := filepath.Join(top, "releases/5")
@@ -412,23 +417,23 @@ func TestNestedIgnoreFiles(t *testing.T) {
 	if err := errors.Join(os.Symlink(dir, filepath.Join(top, "current")), os.Symlink(filepath.Join(top, "current/lib"), filepath.Join(dir, "linked"))); err != nil {
 		t.Fatal(err)
 	}
-	f, err := list(filepath.Join(top, "current"), nil)
+	f, err := listFiles(filepath.Join(top, "current"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for _, one := range f.files {
-		if one.Mode.Type() != fs.ModeDir {
-			got = append(got, strings.TrimSpace(one.Path+" "+one.Link))
+	for _, file := range f.files {
+		if file.Mode.Type() != fs.ModeDir {
+			got = append(got, strings.TrimSpace(file.Path+" "+file.Link))
 		}
 	}
-	if want := "[a.js conf/app.json lib/index.js linked lib other/secret.key]"; fmt.Sprint(got) != want || len(f.notes) > 0 {
-		t.Errorf("%v, want %s; %v", got, want, f.notes)
+	if want := "[a.js conf/app.json lib/index.js linked lib other/secret.key]"; fmt.Sprint(got) != want || len(f.warnings) > 0 {
+		t.Errorf("%v, want %s; %v", got, want, f.warnings)
 	}
 }
 
-// Has reports whether a chunk is there. It may be damaged.
-func (d *Depot) Has(n Name) bool {
-	_, err := os.Lstat(d.path(n))
+// Has reports whether a chunk's file exists, without verifying its contents.
+func (d *ChunkStore) Has(n Name) bool {
+	_, err := os.Lstat(d.chunkPath(n))
 	return err == nil
 }

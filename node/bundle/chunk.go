@@ -10,15 +10,15 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// Sizes of chunks (bytes). Smaller ones would have less travel for a small change, and cost more for each file on the disk.
+// Chunk sizes in bytes. Smaller chunks would reduce the transfer for a small change, but add per-file overhead on disk.
 const (
 	minChunk    = 8 << 10
 	normalChunk = 32 << 10
-	// MaxChunk is the largest chunk.
+	// MaxChunk is the maximum size of an uncompressed chunk.
 	MaxChunk = 128 << 10
 )
 
-// Name is what a chunk is called: the SHA-256 of its bytes.
+// Name identifies a chunk by the SHA-256 of its bytes.
 type Name [sha256.Size]byte
 
 // NameOf returns the name of a chunk.
@@ -39,55 +39,57 @@ func (n *Name) UnmarshalText(text []byte) error {
 	return err
 }
 
-// ParseName reads what String returned.
+// ParseName parses the hexadecimal form returned by Name.String.
 func ParseName(text string) (Name, error) {
 	var n Name
 	err := n.UnmarshalText([]byte(text))
 	return n, err
 }
 
-// Chunk is a piece with its name.
+// Chunk is an uncompressed block of a bundle's data, with its name.
 type Chunk struct {
 	Name Name
 	Data []byte
 }
 
-// Packed is a chunk as it lies on disks and travels.
+// Packed is a compressed chunk, as stored on disk and sent over the network.
 type Packed struct {
 	Name Name
-	Data []byte // Data is compressed, and at most MaxPacked bytes.
+	Data []byte // at most MaxPacked bytes
 }
 
-// MaxPacked is the largest Packed.Data: what cannot be compressed grows a little (bytes).
+// MaxPacked is the maximum size of Packed.Data in bytes. Incompressible data grows slightly.
 const MaxPacked = MaxChunk + 1<<10
 
-// Codec packs chunks. It is safe for concurrent use.
+// Codec compresses and decompresses chunks. It is safe for concurrent use.
 type Codec struct {
-	to   *zstd.Encoder
-	from *zstd.Decoder
+	encoder *zstd.Encoder
+	decoder *zstd.Decoder
 }
 
-// NewCodec returns a codec that keeps at most so many processors busy.
-func NewCodec(processors int) (*Codec, error) {
-	to, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(processors), zstd.WithEncoderCRC(false), zstd.WithWindowSize(MaxChunk))
+// NewCodec returns a Codec that uses at most the given number of CPU cores.
+func NewCodec(cores int) (*Codec, error) {
+	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(cores),
+		zstd.WithEncoderCRC(false), zstd.WithWindowSize(MaxChunk))
 	if err != nil {
 		return nil, fmt.Errorf("compress: %w", err)
 	}
-	from, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(processors), zstd.WithDecoderMaxMemory(MaxChunk), zstd.WithDecoderMaxWindow(MaxChunk))
+	dec, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(cores), zstd.WithDecoderMaxMemory(MaxChunk),
+		zstd.WithDecoderMaxWindow(MaxChunk))
 	if err != nil {
 		return nil, fmt.Errorf("decompress: %w", err)
 	}
-	return &Codec{to: to, from: from}, nil
+	return &Codec{encoder: enc, decoder: dec}, nil
 }
 
 // Pack compresses a chunk.
 func (c *Codec) Pack(chunk Chunk) Packed {
-	return Packed{Name: chunk.Name, Data: c.to.EncodeAll(chunk.Data, make([]byte, 0, len(chunk.Data)/2))}
+	return Packed{Name: chunk.Name, Data: c.encoder.EncodeAll(chunk.Data, make([]byte, 0, len(chunk.Data)/2))}
 }
 
-// Unpack returns the bytes of a chunk, if they are what its name says. It never makes more of them than MaxChunk.
+// Unpack decompresses a chunk, to at most MaxChunk bytes, and verifies it against its name.
 func (c *Codec) Unpack(p Packed) ([]byte, error) {
-	data, err := c.from.DecodeAll(p.Data, nil)
+	data, err := c.decoder.DecodeAll(p.Data, nil)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("chunk %s: %w", p.Name, err)
@@ -97,25 +99,25 @@ func (c *Codec) Unpack(p Packed) ([]byte, error) {
 	return data, nil
 }
 
-const frameHeader = len(Name{}) + 4
+const frameHeaderSize = len(Name{}) + 4
 
-// AppendFrame appends a packed chunk to b, with its name and length before it.
+// AppendFrame appends a packed chunk to b, prefixed with its name and length.
 func AppendFrame(b []byte, p Packed) []byte {
 	b = append(b, p.Name[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(p.Data)))
 	return append(b, p.Data...)
 }
 
-// Frames takes apart what AppendFrame has put together. The chunks share the memory of b, and are not checked.
-func Frames(b []byte) ([]Packed, error) {
+// ParseFrames splits b into the chunks written by AppendFrame. The chunks alias b and are not verified.
+func ParseFrames(b []byte) ([]Packed, error) {
 	var out []Packed
 	for len(b) > 0 {
-		if len(b) < frameHeader {
+		if len(b) < frameHeaderSize {
 			return nil, errors.New("the chunks end in the middle of a name")
 		}
 		p := Packed{Name: Name(b[:len(Name{})])}
 		n := binary.BigEndian.Uint32(b[len(Name{}):])
-		if b = b[frameHeader:]; n > MaxPacked || int(n) > len(b) {
+		if b = b[frameHeaderSize:]; n > MaxPacked || int(n) > len(b) {
 			return nil, fmt.Errorf("chunk %s has %d bytes, and %d follow", p.Name, n, len(b))
 		}
 		p.Data, b = b[:n:n], b[n:]

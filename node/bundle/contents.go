@@ -11,54 +11,51 @@ import (
 )
 
 const (
-	// readAhead is how many files are opened before it is their turn (count): a disk that is asked for one after the other mostly waits.
-	readAhead = 32
-	// wholeFile is the size up to which a file is read ahead as a whole (bytes).
-	wholeFile = 1 << 20
+	// readAhead is the number of files opened in advance. Reading one file at a time would leave the disk mostly idle.
+	readAhead        = 32
+	maxPrefetchBytes = 1 << 20
 )
 
-// contents are the bytes of files, one behind the other.
-type contents struct {
-	ctx   context.Context // a reader has no other way to learn of the end
-	queue chan chan opened
-	now   opened
-	left  int64 // bytes of now that are still to come
-	files []File
+type concatReader struct {
+	ctx       context.Context // stored because Read takes no context
+	queue     chan chan prefetchedFile
+	current   prefetchedFile
+	remaining int64 // unread bytes of current
+	files     []File
 }
 
-// opened is a file whose turn comes.
-type opened struct {
-	index int // of the file
+type prefetchedFile struct {
+	index int // into concatReader.files
 	data  []byte
-	file  *os.File // file is the rest of a large one.
+	file  *os.File // set instead of data for a large file
 	err   error
 }
 
-// contentsOf begins to read the files of a folder. What a file has grown by since it was listed stays out; the size of one that has shrunk is corrected in files.
-func contentsOf(ctx context.Context, dir string, files []File) *contents {
-	c := &contents{ctx: ctx, queue: make(chan chan opened, readAhead), files: files}
+// newConcatReader starts prefetching. Bytes appended after a file was listed are ignored; if it shrank, its Size in files is updated.
+func newConcatReader(ctx context.Context, dir string, files []File) *concatReader {
+	c := &concatReader{ctx: ctx, queue: make(chan chan prefetchedFile, readAhead), files: files}
 	go func() {
 		defer close(c.queue)
 		for i, f := range files {
 			if !f.Mode.IsRegular() || f.Size == 0 {
 				continue
 			}
-			one := make(chan opened, 1)
+			result := make(chan prefetchedFile, 1)
 			select {
-			case c.queue <- one:
+			case c.queue <- result:
 			case <-ctx.Done():
 				return
 			}
-			go func() { one <- open(filepath.Join(dir, filepath.FromSlash(f.Path)), i, f.Size) }()
+			go func() { result <- prefetchFile(filepath.Join(dir, filepath.FromSlash(f.Path)), i, f.Size) }()
 		}
 	}()
 	return c
 }
 
-func open(name string, index int, size int64) opened {
-	f, err := rights.Open(name) // another user may have put a link or a pipe there since it was listed
-	if err != nil || size > wholeFile {
-		return opened{index: index, file: f, err: err}
+func prefetchFile(name string, index int, size int64) prefetchedFile {
+	f, err := rights.Open(name) // another user may have swapped in a symlink or FIFO since the listing
+	if err != nil || size > maxPrefetchBytes {
+		return prefetchedFile{index: index, file: f, err: err}
 	}
 	defer f.Close()
 	data := make([]byte, size)
@@ -66,68 +63,66 @@ func open(name string, index int, size int64) opened {
 	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
 		err = nil
 	}
-	return opened{index: index, data: data[:n], err: err}
+	return prefetchedFile{index: index, data: data[:n], err: err}
 }
 
-// Read implements io.Reader.
-func (c *contents) Read(b []byte) (int, error) {
+func (c *concatReader) Read(b []byte) (int, error) {
 	for {
 		switch {
-		case len(c.now.data) > 0:
-			n := copy(b, c.now.data)
-			c.now.data = c.now.data[n:]
+		case len(c.current.data) > 0:
+			n := copy(b, c.current.data)
+			c.current.data = c.current.data[n:]
 			return n, nil
-		case c.now.file != nil:
-			n, err := c.now.file.Read(b[:min(int64(len(b)), c.left)])
-			if c.left -= int64(n); c.left == 0 || errors.Is(err, io.EOF) {
-				c.files[c.now.index].Size -= c.left
-				c.now.file.Close()
-				c.now, err = opened{}, nil
+		case c.current.file != nil:
+			n, err := c.current.file.Read(b[:min(int64(len(b)), c.remaining)])
+			if c.remaining -= int64(n); c.remaining == 0 || errors.Is(err, io.EOF) {
+				c.files[c.current.index].Size -= c.remaining
+				c.current.file.Close()
+				c.current, err = prefetchedFile{}, nil
 			}
 			if n > 0 || err != nil {
 				return n, err
 			}
 		default:
-			if err := c.turn(); err != nil {
+			if err := c.nextFile(); err != nil {
 				return 0, err
 			}
 		}
 	}
 }
 
-// turn goes on to the next file.
-func (c *contents) turn() error {
+func (c *concatReader) nextFile() error {
 	select {
-	case one, more := <-c.queue:
-		if !more && c.ctx.Err() != nil {
+	case result, ok := <-c.queue:
+		if !ok && c.ctx.Err() != nil {
 			return c.ctx.Err()
 		}
-		if !more {
+		if !ok {
 			return io.EOF
 		}
-		c.now = <-one
+		c.current = <-result
 	case <-c.ctx.Done():
 		return c.ctx.Err()
 	}
-	if c.now.err != nil {
-		return c.now.err
+	if c.current.err != nil {
+		return c.current.err
 	}
-	f := &c.files[c.now.index]
-	if c.now.file == nil {
-		f.Size = int64(len(c.now.data))
+	f := &c.files[c.current.index]
+	if c.current.file == nil {
+		f.Size = int64(len(c.current.data))
 	}
-	c.left = f.Size
+	c.remaining = f.Size
 	return nil
 }
 
-// Close ends what was begun, and returns when nothing is open any more. The context must have ended, or all been read.
-func (c *contents) Close() {
-	if c.now.file != nil {
-		c.now.file.Close()
+// Close waits for pending prefetches and closes all files. Call it only after the context is done or all data has been read.
+func (c *concatReader) Close() {
+	if c.current.file != nil {
+		c.current.file.Close()
 	}
-	for one := range c.queue {
-		if o := <-one; o.file != nil {
-			o.file.Close()
+	for result := range c.queue {
+		if pending := <-result; pending.file != nil {
+			pending.file.Close()
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestModulesOfOtherPlatforms(t *testing.T) {
 	if err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v, want %s", got, err, want)
 	}
-	if got := (Root{Native: make([]Native, 6)}).Unfit("linux/amd64", ""); len(got) != 6 || got[5] != "and 1 more" {
+	if got := (Root{Native: make([]NativePackage, 6)}).IncompatibleModules("linux/amd64", ""); len(got) != 6 || got[5] != "and 1 more" {
 		t.Errorf("got %q, want five modules and the number of the others", got)
 	}
 }
@@ -35,21 +35,23 @@ func TestModulesOfOtherPlatforms(t *testing.T) {
 func TestListOfAFolder(t *testing.T) {
 	dir := t.TempDir()
 	for name := range strings.FieldsSeq(".env .envrc a/.env.local node_modules/m/.env data/identity.json data/raft/x b/identity.json " +
-		OwnNode + " a/" + OwnNode + " node_modules/m/" + OwnNode + " node_modules/.cache/x .next/cache/x") {
+		ProjectNodePath + " a/" + ProjectNodePath + " node_modules/m/" + ProjectNodePath + " node_modules/.cache/x .next/cache/x") {
 		write(t, dir, name, "x", 0o644)
 	}
 	write(t, dir, "node_modules/m/"+IgnoreFile, "*", 0o644)
-	f, err := list(dir, nil)
+	f, err := listFiles(dir, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(f.bytes, f.envFiles(), f.findNodes()), "8 [.env a/.env.local] [a/"+OwnNode+" "+OwnNode+"]"; got != want {
+	if got, want := fmt.Sprint(f.bytes, f.envFiles(), f.nodePaths()), "8 [.env a/.env.local] [a/"+ProjectNodePath+" "+ProjectNodePath+
+		"]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	for range maxNotes {
-		f.note("x")
+	for range maxWarnings {
+		f.addWarning("x")
 	}
-	if n := f.all(); len(n) != maxNotes+1 || !strings.HasPrefix(n[0], "data stays behind") || n[maxNotes] != "and 1 more of the kind" {
+	if n := f.allWarnings(); len(n) != maxWarnings+1 || !strings.HasPrefix(n[0], "data stays behind") ||
+		n[maxWarnings] != "and 1 more of the kind" {
 		t.Errorf("got the notes %q", n)
 	}
 }
@@ -65,8 +67,8 @@ func TestRootAndIndexAtTheirLimits(t *testing.T) {
 		}
 	}
 	for size, want := range map[int]bool{0: false, MaxChunk: true, MaxChunk + 1: false} {
-		x := Index{Files: []File{{Path: "d", Mode: fs.ModeDir}, {Path: "d/f", Size: int64(size)}}, Data: []Piece{{Size: size}}}
-		if err := x.check(Root{Files: 1, Bytes: int64(size)}); (err == nil) != want {
+		x := Index{Files: []File{{Path: "d", Mode: fs.ModeDir}, {Path: "d/f", Size: int64(size)}}, Data: []ChunkRef{{Size: size}}}
+		if err := x.validateEntries(Root{Files: 1, Bytes: int64(size)}); (err == nil) != want {
 			t.Errorf("a chunk of %d bytes: got %v", size, err)
 		}
 	}
@@ -76,10 +78,10 @@ func TestLinkToASiblingFolderLeadsOut(t *testing.T) {
 	dir := t.TempDir() + "/app"
 	write(t, dir, "a", "x", 0o644)
 	must(t, os.Symlink(dir+"2/a", dir+"/link"), os.Symlink(".", dir+"/self"))
-	f, err := list(dir, nil)
+	f, err := listFiles(dir, nil)
 	must(t, err)
-	if f.files[1].Link != dir+"2/a" || len(f.notes) != 1 {
-		t.Errorf("got %v and the notes %q, want the link unchanged and one note", f.files, f.notes)
+	if f.files[1].Link != dir+"2/a" || len(f.warnings) != 1 {
+		t.Errorf("got %v and the notes %q, want the link unchanged and one note", f.files, f.warnings)
 	}
 }
 
@@ -88,7 +90,7 @@ func TestNestedIgnoreFileTakesASecretAlong(t *testing.T) {
 	write(t, dir, "conf/key", "x", 0o644)
 	write(t, dir, "key", "x", 0o644)
 	write(t, dir, "conf/"+IgnoreFile, "!key\n", 0o644)
-	f, err := list(dir, nil)
+	f, err := listFiles(dir, nil)
 	must(t, err)
 	if f.dropSecrets([]string{dir + "/key", dir + "/conf/key"}); len(f.files) != 2 || f.files[1].Path != "conf/key" {
 		t.Errorf("got %v, want conf and conf/key", f.files)

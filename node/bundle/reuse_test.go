@@ -21,15 +21,15 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-// unpackedFrom packs a folder and unpacks it with the donors. The result must equal one without donors.
-func unpackedFrom(t *testing.T, d *Depot, dir string, owner int, donors ...Donor) Donor {
+// roundTrip packs dir and unpacks it, reusing files of donors (earlier releases). It checks that the result is the same as without donors.
+func roundTrip(t *testing.T, d *ChunkStore, dir string, owner int, donors ...Donor) Donor {
 	t.Helper()
-	r, _ := packed(t, d, dir)
+	r, _ := packDir(t, d, dir)
 	base := t.TempDir()
-	made, plain := Donor{Dir: base + "/release", Ledger: base + "/ledger"}, base+"/plain"
+	made, plain := Donor{Dir: base + "/release", Manifest: base + "/ledger"}, base+"/plain"
 	must(t, d.Unpack(t.Context(), r.Name, Target{Dir: plain, Owner: -1}),
-		d.Unpack(t.Context(), r.Name, Target{Dir: made.Dir, Owner: owner, Group: owner, Ledger: made.Ledger, Donors: donors}))
-	if diff := cmp.Diff(seen(t, plain), seen(t, made.Dir)); diff != "" {
+		d.Unpack(t.Context(), r.Name, Target{Dir: made.Dir, Owner: owner, Group: owner, Manifest: made.Manifest, Donors: donors}))
+	if diff := cmp.Diff(describeDir(t, plain), describeDir(t, made.Dir)); diff != "" {
 		t.Fatal(diff)
 	}
 	return made
@@ -51,13 +51,13 @@ func overwrite(t *testing.T, path string) {
 
 func TestReleasesNeverShareWhatAppsWrite(t *testing.T) {
 	for _, spent := range []bool{false, true} {
-		d, dir := depotIn(t, t.TempDir()), project(t)
+		d, dir := openStore(t, t.TempDir()), sampleProject(t)
 		for _, name := range []string{"a", "b"} {
 			write(t, dir, name+"/twin", name, 0o644)
 			must(t, os.Chtimes(filepath.Join(dir, name, "twin"), time.Unix(1, 0), time.Unix(1, 0)))
 		}
-		old := unpackedFrom(t, d, dir, -1)
-		old.Spent = spent
+		old := roundTrip(t, d, dir, -1)
+		old.Disposable = spent
 		const modules = "/node_modules/m5/"
 		in, outside := old.Dir+modules, t.TempDir()
 		overwrite(t, in+"i50.js")
@@ -69,29 +69,29 @@ func TestReleasesNeverShareWhatAppsWrite(t *testing.T) {
 			os.Chmod(dir+modules+"i55.js", 0o700), os.Chtimes(dir+modules+"i56.js", time.Unix(2, 0), time.Unix(2, 0)))
 		overwrite(t, dir+"/server.js")
 		inode := statOf(t, in+"i55.js").Ino
-		next := unpackedFrom(t, d, dir, -1, old)
+		next := roundTrip(t, d, dir, -1, old)
 		if moved := statOf(t, next.Dir+modules+"i55.js").Ino == inode; moved != spent {
 			t.Errorf("spent: %v, moved: %v", spent, moved)
 		}
-		before := seen(t, next.Dir)
+		before := describeDir(t, next.Dir)
 		_, err = open.WriteString("late")
 		must(t, err, open.Close())
 		overwrite(t, outside+"/link")
 		overwrite(t, outside+"/moved")
-		if diff := cmp.Diff(before, seen(t, next.Dir)); diff != "" {
+		if diff := cmp.Diff(before, describeDir(t, next.Dir)); diff != "" {
 			t.Error(diff)
 		}
 	}
 }
 
 func TestCopiesNeedNoChunks(t *testing.T) {
-	d, dir := depotIn(t, t.TempDir()), project(t)
-	old := unpackedFrom(t, d, dir, -1)
-	r, _ := packed(t, d, dir)
+	d, dir := openStore(t, t.TempDir()), sampleProject(t)
+	old := roundTrip(t, d, dir, -1)
+	r, _ := packDir(t, d, dir)
 	_, x, err := d.Open(r.Name)
 	must(t, err)
 	for _, p := range x.Data {
-		must(t, os.Truncate(d.path(p.Name), 0))
+		must(t, os.Truncate(d.chunkPath(p.Name), 0))
 	}
 	must(t, d.Unpack(t.Context(), r.Name, Target{Dir: t.TempDir() + "/next", Owner: -1, Donors: []Donor{old}}))
 }
@@ -100,10 +100,10 @@ func TestFilesOfAnotherUserAreCopied(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can give files to other users")
 	}
-	d, dir := depotIn(t, t.TempDir()), project(t)
-	old := unpackedFrom(t, d, dir, 40001)
-	old.Spent = true
-	next := statOf(t, unpackedFrom(t, d, dir, 40002, old).Dir+"/data.bin")
+	d, dir := openStore(t, t.TempDir()), sampleProject(t)
+	old := roundTrip(t, d, dir, 40001)
+	old.Disposable = true
+	next := statOf(t, roundTrip(t, d, dir, 40002, old).Dir+"/data.bin")
 	if next.Uid != 40002 || next.Ino == statOf(t, old.Dir+"/data.bin").Ino {
 		t.Errorf("%+v", next)
 	}
@@ -111,11 +111,11 @@ func TestFilesOfAnotherUserAreCopied(t *testing.T) {
 
 func TestCacheSparesUnchangedFiles(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "large", strings.Repeat("x", segmentsFrom), 0o644)
+	write(t, dir, "large", strings.Repeat("x", minSegmentedBytes), 0o644)
 	write(t, dir, "small", "12345", 0o644)
 	var read atomic.Int64
 	lost := false
-	s := Source{Cache: t.TempDir() + "/cache", Keep: func(_ context.Context, chunks []Chunk) error {
+	s := Source{Cache: t.TempDir() + "/cache", Store: func(_ context.Context, chunks []Chunk) error {
 		for _, c := range chunks {
 			read.Add(int64(len(c.Data)))
 		}
@@ -126,18 +126,18 @@ func TestCacheSparesUnchangedFiles(t *testing.T) {
 		}
 		return nil, nil
 	}}
-	pack := func(what string, listed time.Time, want int64) []Piece {
+	pack := func(what string, listed time.Time, want int64) []ChunkRef {
 		t.Helper()
-		f, err := list(dir, nil)
+		f, err := listFiles(dir, nil)
 		must(t, err)
-		pieces, err := s.contents(t.Context(), f, listed)
+		refs, err := s.storeContents(t.Context(), f, listed)
 		if got := read.Swap(0); err != nil || got != want {
 			t.Fatalf("%s: read %d bytes, want %d: %v", what, got, want, err)
 		}
-		return pieces
+		return refs
 	}
 	later := time.Now().Add(time.Hour)
-	first := pack("first", later, segmentsFrom+5)
+	first := pack("first", later, minSegmentedBytes+5)
 	if diff := cmp.Diff(first, pack("unchanged", later, 0)); diff != "" {
 		t.Error(diff)
 	}
@@ -149,9 +149,9 @@ func TestCacheSparesUnchangedFiles(t *testing.T) {
 	pack("the node has lost a chunk", later, 5)
 	lost = false
 	changed := statOf(t, dir+"/small").Ctim
-	pack("changed a moment ago", time.Unix(changed.Unix()).Add(settledFine-1), 5)
-	pack("built just before", time.Unix(changed.Unix()).Add(settledFine), 5)
+	pack("changed a moment ago", time.Unix(changed.Unix()).Add(minAgeFine-1), 5)
+	pack("built just before", time.Unix(changed.Unix()).Add(minAgeFine), 5)
 	pack("after that build", later, 0)
 	overwrite(t, s.Cache)
-	pack("damaged cache", later, segmentsFrom+5)
+	pack("damaged cache", later, minSegmentedBytes+5)
 }

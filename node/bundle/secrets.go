@@ -9,26 +9,26 @@ import (
 	"meshnode/node/secrets/secretfile"
 )
 
-// Why a file stays behind, and what to do. The last words lead to the line that uploads it.
+// Reasons for excluding a file, with remedies. dropSecrets completes each sentence with the ignore-file line that forces the upload.
 const (
-	hasSecrets = "it has the values of secret variables or passwords; " +
+	reasonSecrets = "it has the values of secret variables or passwords; " +
 		"if the app needs it, move them to a file of their own, or upload them"
-	hasClusterKey = "it has a cluster's key, token or certificate; if the app needs that, pass it by -secret-env, or upload it"
+	reasonClusterKey = "it has a cluster's key, token or certificate; if the app needs that, pass it by -secret-env, or upload it"
 )
 
-// findSecrets returns the files of the folder that must not be uploaded, by their real paths, each with the reason.
-func (f *folder) findSecrets(known []string) map[string]string {
+// findSecrets maps the real path of each file that must not be uploaded to the reason.
+func (f *fileList) findSecrets(known []string) map[string]string {
 	names, found := slices.Clone(known), make(map[string]string)
 	for _, file := range f.files {
 		if !file.Mode.IsRegular() || file.Size > secretfile.MaxBytes || strings.Contains("/"+file.Path, "/node_modules/") {
 			continue
 		}
 		name := filepath.Join(f.dir, file.Path)
-		text, _ := readSmall(name) // what cannot be read fails when it is packed
+		text, _ := readSmall(name) // an unreadable file fails later, during packing
 		if secretfile.HasClusterKey(text) {
-			found[name] = hasClusterKey
+			found[name] = reasonClusterKey
 		} else if secretfile.HasRegistryToken(name, text) {
-			f.notes = append(f.notes, file.Path+" has a registry's token, which the app and every backup get; "+
+			f.warnings = append(f.warnings, file.Path+" has a registry's token, which the app and every backup get; "+
 				"write ${NPM_TOKEN} there and pass -secret-env NPM_TOKEN, or name the file in "+IgnoreFile)
 		}
 		if file.Size <= secretfile.SizeLimit(file.Path) {
@@ -37,19 +37,19 @@ func (f *folder) findSecrets(known []string) map[string]string {
 	}
 	for _, name := range names {
 		if target, err := filepath.EvalSymlinks(name); err == nil {
-			found[target] = hasSecrets
+			found[target] = reasonSecrets
 		}
 	}
 	return found
 }
 
-// dropSecrets takes the files with secrets off the list, unless the ignore file asks for them. The caller knows of some already.
-func (f *folder) dropSecrets(known []string) {
+// dropSecrets removes known and detected secret files from the list, unless the ignore file includes them with a "!" line.
+func (f *fileList) dropSecrets(known []string) {
 	secrets, kept := f.findSecrets(known), 0
 	for i, file := range f.files {
-		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] != "" && !slices.Contains(f.taken, "!"+file.Path) {
+		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] != "" && !slices.Contains(f.includes, "!"+file.Path) {
 			f.bytes -= file.Size
-			f.notes = append(f.notes, file.Path+" stays behind: "+secrets[filepath.Join(f.dir, file.Path)]+
+			f.warnings = append(f.warnings, file.Path+" stays behind: "+secrets[filepath.Join(f.dir, file.Path)]+
 				" by the line !"+file.Path+" in "+IgnoreFile)
 			continue
 		}
@@ -59,10 +59,10 @@ func (f *folder) dropSecrets(known []string) {
 	f.files, f.stamps = f.files[:kept], f.stamps[:kept]
 }
 
-func (f *folder) envFiles() (paths []string) {
+func (f *fileList) envFiles() (paths []string) {
 	for _, file := range f.files {
 		isEnv := strings.HasPrefix(path.Base(file.Path)+".", ".env.") && !strings.Contains("/"+file.Path, "/node_modules/")
-		if isEnv && file.Mode.IsRegular() && len(paths) < maxNotes {
+		if isEnv && file.Mode.IsRegular() && len(paths) < maxWarnings {
 			paths = append(paths, file.Path)
 		}
 	}

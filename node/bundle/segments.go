@@ -9,52 +9,50 @@ import (
 	"time"
 )
 
-// A large folder is cut in segments: runs of files that share no chunk with other files. The cache has the chunks of
-// each segment, so the next deploy reads only the segments in which a file has changed.
+// A large folder is split into segments: runs of files that share no chunk with other files. The cache records each segment's chunks, so
+// the next deploy reads only the segments in which a file has changed.
 
 const (
-	// segmentsFrom is the size from which a folder has segments and a cache (bytes). Smaller ones are read in no time.
-	segmentsFrom = 16 << 20
-	// segmentFiles is the mean number of files in a segment. A file above wholeFile is a segment of its own.
-	segmentFiles = 128
-	// settled is how old a change must be before it is cached. A file system with coarse times may give the next change
-	// of a younger file the same time.
-	settled = 2 * time.Second
-	// settledFine is the same where times have fractions of a second. A build often ends just before its deploy.
-	settledFine = 10 * clockTick
+	// Folders smaller than minSegmentedBytes are fast to read, so they are neither segmented nor cached.
+	minSegmentedBytes  = 16 << 20
+	avgFilesPerSegment = 128
+	// minAgeCoarse is how old a change must be to be cached. With coarse timestamps, a newer file could change again undetected.
+	minAgeCoarse = 2 * time.Second
+	// minAgeFine is the equivalent for sub-second timestamps. It is short because a build often ends just before its deploy.
+	minAgeFine = 10 * clockTick
 )
 
 type segment struct {
-	files  []File
-	bytes  int64
-	key    string // key changes with any of the files; empty = the segment is not cached.
-	pieces []*Piece
+	files []File
+	bytes int64
+	key   string // cache key, changes whenever a file does; empty if not cacheable
+	refs  []*ChunkRef
 }
 
-// segments divides the files, which were listed from the given time on. Names decide where a segment ends, so a new
-// file changes one segment alone.
-func (f *folder) segments(listed time.Time) (out []*segment) {
-	if f.bytes < segmentsFrom {
+// splitSegments groups the files, whose listing began at listedAt. Boundaries depend on path hashes, so a new file changes only one
+// segment. A file larger than maxPrefetchBytes gets its own segment.
+func (f *fileList) splitSegments(listedAt time.Time) (out []*segment) {
+	if f.bytes < minSegmentedBytes {
 		return []*segment{{files: f.files}}
 	}
 	start := 0
 	for i, file := range f.files {
-		if i == len(f.files)-1 || max(file.Size, f.files[i+1].Size) > wholeFile ||
-			crc32.ChecksumIEEE([]byte(file.Path))%segmentFiles == 0 {
-			out = append(out, newSegment(f.files[start:i+1], f.stamps[start:i+1], listed))
+		if i == len(f.files)-1 || max(file.Size, f.files[i+1].Size) > maxPrefetchBytes ||
+			crc32.ChecksumIEEE([]byte(file.Path))%avgFilesPerSegment == 0 {
+			out = append(out, newSegment(f.files[start:i+1], f.stamps[start:i+1], listedAt))
 			start = i + 1
 		}
 	}
 	return out
 }
 
-func newSegment(files []File, stamps []stamp, listed time.Time) *segment {
+func newSegment(files []File, stamps []fileStamp, listedAt time.Time) *segment {
 	s, sum := &segment{files: files}, sha256.New()
 	for i, f := range files {
 		if !f.Mode.IsRegular() {
 			continue
 		}
-		if age := listed.Sub(time.Unix(0, stamps[i].Changed)); age < settledFine || stamps[i].coarse() && age < settled {
+		if age := listedAt.Sub(time.Unix(0, stamps[i].Changed)); age < minAgeFine || stamps[i].isCoarse() && age < minAgeCoarse {
 			return s
 		}
 		s.bytes += f.Size
@@ -64,71 +62,70 @@ func newSegment(files []File, stamps []stamp, listed time.Time) *segment {
 	return s
 }
 
-// recall gives the segments their cached chunks, where the receiver still has all of them.
-func (s Source) recall(ctx context.Context, segments []*segment) error {
-	cache := loadTable[[]*Piece](s.Cache)
+// loadCachedRefs fills in a segment's refs from the cache if the destination still has all of the segment's chunks.
+func (s Source) loadCachedRefs(ctx context.Context, segments []*segment) error {
+	cache := loadCache[[]*ChunkRef](s.Cache)
 	var names []Name
 	for _, seg := range segments {
-		for _, p := range cache[seg.key] {
-			names = append(names, p.Name)
+		for _, ref := range cache[seg.key] {
+			names = append(names, ref.Name)
 		}
 	}
-	lacked := make(map[Name]bool)
-	for some := range slices.Chunk(names, batchChunks) {
-		missing, err := s.Missing(ctx, some)
+	isMissing := make(map[Name]bool)
+	for batch := range slices.Chunk(names, maxBatchChunks) {
+		missing, err := s.Missing(ctx, batch)
 		if err != nil {
 			return err
 		}
 		for _, name := range missing {
-			lacked[name] = true
+			isMissing[name] = true
 		}
 	}
 	for _, seg := range segments {
-		if pieces := cache[seg.key]; !slices.ContainsFunc(pieces, func(p *Piece) bool { return lacked[p.Name] }) {
-			seg.pieces = pieces
+		if refs := cache[seg.key]; !slices.ContainsFunc(refs, func(ref *ChunkRef) bool { return isMissing[ref.Name] }) {
+			seg.refs = refs
 		}
 	}
 	return nil
 }
 
-// contents hands on the chunks of all files, and returns them in their order.
-func (s Source) contents(ctx context.Context, f *folder, listed time.Time) (out []Piece, err error) {
-	segments, cached := f.segments(listed), s.Cache != "" && f.bytes >= segmentsFrom
-	if cached {
-		if err := s.recall(ctx, segments); err != nil {
+func (s Source) storeContents(ctx context.Context, f *fileList, listedAt time.Time) (out []ChunkRef, err error) {
+	segments, useCache := f.splitSegments(listedAt), s.Cache != "" && f.bytes >= minSegmentedBytes
+	if useCache {
+		if err := s.loadCachedRefs(ctx, segments); err != nil {
 			return nil, err
 		}
 	}
 	total := f.bytes
 	for _, seg := range segments {
-		if seg.pieces != nil {
+		if seg.refs != nil {
 			total -= seg.bytes
 		}
 	}
-	c, ctx := newCutter(ctx, s, total)
+	sp, ctx := newSplitter(ctx, s, total)
 	for _, seg := range segments {
-		if seg.pieces == nil && err == nil {
-			reading, cancel := context.WithCancel(ctx)
-			from := contentsOf(reading, f.dir, seg.files)
-			seg.pieces, err = c.cut(ctx, from)
+		if seg.refs == nil && err == nil {
+			readCtx, cancel := context.WithCancel(ctx)
+			r := newConcatReader(readCtx, f.dir, seg.files)
+			seg.refs, err = sp.splitStream(ctx, r)
 			cancel()
-			from.Close()
+			r.Close()
 		}
 	}
-	if err := c.finish(ctx, err); err != nil {
+	if err := sp.flushAndWait(ctx, err); err != nil {
 		return nil, err
 	}
-	cache := make(map[string][]*Piece)
+	cache := make(map[string][]*ChunkRef)
 	for _, seg := range segments {
-		for _, p := range seg.pieces {
-			out = append(out, *p)
+		for _, ref := range seg.refs {
+			out = append(out, *ref)
 		}
 		if seg.key != "" {
-			cache[seg.key] = seg.pieces
+			cache[seg.key] = seg.refs
 		}
 	}
-	if cached {
-		_ = saveTable(s.Cache, cache) // without it the next deploy reads all files
+	if useCache {
+		_ = saveCache(s.Cache, cache) // on failure, the next deploy rereads all files
 	}
 	return out, nil
 }

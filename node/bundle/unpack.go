@@ -18,59 +18,58 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Target is what a bundle is to become.
+// Target describes where and how to unpack a bundle (a release's packed files).
 type Target struct {
-	Dir        string // Dir must not be there: it appears when all is in it.
-	Owner      int    // Owner and Group of all that is in it; -1 = who unpacks it.
-	Group      int
-	Processors int                     // Processors is how many files are written at a time (count).
-	Progress   func(done, total int64) // Progress may be called by several goroutines at once; nil = nobody.
-	// Finish is done to the folder before it appears; nil = nothing.
+	Dir         string // must not exist; appears only once it is complete
+	Owner       int    // Owner and Group of all files; -1 means the current user
+	Group       int
+	Concurrency int                     // number of files written at a time
+	Progress    func(done, total int64) // optional; may be called concurrently
+	// Finish, if non-nil, is called on the temporary folder before it is renamed to Dir.
 	Finish func(dir string) error
-	// Ledger is the file in which Unpack notes what makes the folder a Donor; empty = none. The owner must not reach it.
-	Ledger string
-	Donors []Donor
+	// Manifest is an optional file that records the unpacked files, so Dir can later be a Donor. Owner must not have access to it.
+	Manifest string
+	Donors   []Donor // earlier folders whose unchanged files can be reused
 }
 
-// share is how much of the contents one goroutine takes at a time (bytes).
-const share = 8 << 20
+const bytesPerBatch = 8 << 20
 
-// Unpack makes a folder of a bundle, all of it or nothing, also over a power cut. Missing chunks are a *MissingError. What a former attempt has left is removed.
-func (d *Depot) Unpack(ctx context.Context, bundle Name, t Target) error {
-	r, x, err := d.Open(bundle)
+// Unpack creates t.Dir atomically, even across power loss, clearing leftovers of earlier attempts. Missing chunks yield a *MissingError.
+func (s *ChunkStore) Unpack(ctx context.Context, bundle Name, t Target) error {
+	r, index, err := s.Open(bundle)
 	if err != nil {
 		return err
 	}
-	if len(t.Donors) == 0 { // with donors few chunks are read, and a missing one shows then
-		if missing := d.Missing(x.Names()); len(missing) > 0 {
+	if len(t.Donors) == 0 { // with donors, few chunks are needed and missing ones are detected on read
+		if missing := s.Missing(index.Names()); len(missing) > 0 {
 			return &MissingError{Names: missing}
 		}
 	}
-	unfinished := t.Dir + ".new"
-	if err := os.RemoveAll(unfinished); err != nil {
+	tmpDir := t.Dir + ".new"
+	if err := os.RemoveAll(tmpDir); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(unfinished, 0o755); err != nil {
+	if err := os.MkdirAll(tmpDir, 0o755); err != nil {
 		return err
 	}
-	err = d.fill(ctx, unfinished, r, x, t)
+	err = s.populateDir(ctx, tmpDir, r, index, t)
 	if err == nil && t.Finish != nil {
-		err = t.Finish(unfinished)
+		err = t.Finish(tmpDir)
 	}
 	if err == nil {
-		err = syncAll(unfinished)
+		err = syncFileSystem(tmpDir)
 	}
 	if err == nil {
-		err = os.Rename(unfinished, t.Dir)
+		err = os.Rename(tmpDir, t.Dir)
 	}
 	if err != nil {
-		return errors.Join(err, os.RemoveAll(unfinished))
+		return errors.Join(err, os.RemoveAll(tmpDir))
 	}
 	return nil
 }
 
-// syncAll has the kernel write out a file system. One call for each of thousands of files takes many times as long.
-func syncAll(dir string) error {
+// syncFileSystem flushes the file system that contains dir, which is much faster than syncing thousands of files individually.
+func syncFileSystem(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err
@@ -79,20 +78,20 @@ func syncAll(dir string) error {
 	return unix.Syncfs(int(f.Fd()))
 }
 
-func (d *Depot) fill(ctx context.Context, dir string, r Root, x Index, t Target) error {
+func (s *ChunkStore) populateDir(ctx context.Context, dir string, r Root, index Index, t Target) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	// Its owner stays out until each link is his. One that he moved away while it was root's would be trusted.
+	// Lock the owner out until all symlinks are chowned. The node trusts root-owned symlinks, so the owner must not be able to move one.
 	if err := root.Chmod(".", 0o700); err != nil {
 		return err
 	}
-	for _, f := range x.Files {
+	for _, f := range index.Files {
 		switch f.Mode.Type() {
 		case fs.ModeDir:
-			if err = root.Mkdir(f.Path, 0o700); err == nil { // the umask has no say in it
+			if err = root.Mkdir(f.Path, 0o700); err == nil { // Chmod bypasses the umask
 				err = root.Chmod(f.Path, f.Mode.Perm()|0o700)
 			}
 		case fs.ModeSymlink:
@@ -101,208 +100,203 @@ func (d *Depot) fill(ctx context.Context, dir string, r Root, x Index, t Target)
 			continue
 		}
 		if err == nil {
-			err = t.own(root, f.Path)
+			err = t.setOwner(root, f.Path)
 		}
 		if err != nil {
 			return fmt.Errorf("unpack %s: %w", f.Path, err)
 		}
 	}
-	return cmp.Or(d.writeAll(ctx, root, parts(x), r.Bytes, t), root.Chmod(".", 0o755), t.own(root, "."))
+	return cmp.Or(s.writeFilesAndManifest(ctx, root, splitBatches(index), r.Bytes, t), root.Chmod(".", 0o755), t.setOwner(root, "."))
 }
 
-// writeAll writes all files, and then the ledger.
-func (d *Depot) writeAll(ctx context.Context, root *os.Root, all []part, total int64, t Target) error {
+func (s *ChunkStore) writeFilesAndManifest(ctx context.Context, root *os.Root, batches []fileBatch, total int64, t Target) error {
 	donors := openDonors(t.Donors)
 	defer func() {
-		for _, from := range donors {
-			from.root.Close()
+		for _, d := range donors {
+			d.root.Close()
 		}
 	}()
 	var done atomic.Int64
-	entries := make([][]byte, len(all))
-	work, ctx := errgroup.WithContext(ctx)
-	work.SetLimit(max(t.Processors, 1))
-	for i, p := range all {
-		work.Go(func() (err error) {
-			w := writer{target: t, to: cursor{root: root}, from: pieces{d: d, left: p.pieces, skip: p.skip}, donors: slices.Clone(donors)}
+	entries := make([][]byte, len(batches))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(max(t.Concurrency, 1))
+	for i, b := range batches {
+		group.Go(func() (err error) {
+			w := batchWriter{target: t, dst: dirCache{root: root}, src: chunkReader{store: s, refs: b.refs, skip: b.skip},
+				donors: slices.Clone(donors)}
 			defer w.close()
-			if entries[i], err = w.write(ctx, p.files); t.Progress != nil && err == nil {
-				t.Progress(done.Add(p.bytes), total)
+			if entries[i], err = w.writeFiles(ctx, b.files); t.Progress != nil && err == nil {
+				t.Progress(done.Add(b.bytes), total)
 			}
 			return err
 		})
 	}
-	if err := work.Wait(); err != nil || t.Ledger == "" {
+	if err := group.Wait(); err != nil || t.Manifest == "" {
 		return err
 	}
-	time.Sleep(2 * clockTick) // from now on a change gives a file another stamp
-	return saveChecked(t.Ledger, slices.Concat(append([][]byte{[]byte(ledgerForm)}, entries...)...))
+	time.Sleep(2 * clockTick) // ensures that any later change gets a different ctime
+	return writeChecksummed(t.Manifest, slices.Concat(append([][]byte{[]byte(manifestHeader)}, entries...)...))
 }
 
-func (t Target) own(root *os.Root, name string) error {
+func (t Target) setOwner(root *os.Root, name string) error {
 	if t.Owner < 0 {
 		return nil
 	}
 	return root.Lchown(name, t.Owner, t.Group)
 }
 
-// part is a run of files, with the chunks that hold their contents.
-type part struct {
-	files  []File
-	pieces []Piece
-	skip   int64 // skip is how many bytes of the first chunk belong to files before these.
-	bytes  int64 // bytes of the files
+// fileBatch is a run of files written by one goroutine, with the chunks that hold their contents.
+type fileBatch struct {
+	files []File
+	refs  []ChunkRef
+	skip  int64 // bytes of the first chunk that belong to earlier files
+	bytes int64 // total size of files
 }
 
-// parts divides the contents into runs that can be written at the same time.
-func parts(x Index) (out []part) {
-	var now part
-	at, start := int64(0), 0 // at is where the chunk start begins in the contents
-	offset := int64(0)       // offset is where now begins there
-	end := func() {
-		for start < len(x.Data) && at+int64(x.Data[start].Size) <= offset {
-			at, start = at+int64(x.Data[start].Size), start+1
+func splitBatches(index Index) (out []fileBatch) {
+	var batch fileBatch
+	chunkPos, start := int64(0), 0 // chunkPos is the offset of index.Data[start] in the concatenated contents
+	offset := int64(0)             // offset of batch in the concatenated contents
+	endBatch := func() {
+		for start < len(index.Data) && chunkPos+int64(index.Data[start].Size) <= offset {
+			chunkPos, start = chunkPos+int64(index.Data[start].Size), start+1
 		}
-		now.skip = offset - at
-		last, until := start, at
-		for last < len(x.Data) && until < offset+now.bytes {
-			until, last = until+int64(x.Data[last].Size), last+1
+		batch.skip = offset - chunkPos
+		last, endPos := start, chunkPos
+		for last < len(index.Data) && endPos < offset+batch.bytes {
+			endPos, last = endPos+int64(index.Data[last].Size), last+1
 		}
-		now.pieces = x.Data[start:last]
-		out, offset, now = append(out, now), offset+now.bytes, part{}
+		batch.refs = index.Data[start:last]
+		out, offset, batch = append(out, batch), offset+batch.bytes, fileBatch{}
 	}
-	for _, f := range x.Files {
+	for _, f := range index.Files {
 		if !f.Mode.IsRegular() {
 			continue
 		}
-		now.files, now.bytes = append(now.files, f), now.bytes+f.Size
-		if now.bytes >= share || len(now.files) >= 1024 {
-			end()
+		batch.files, batch.bytes = append(batch.files, f), batch.bytes+f.Size
+		if batch.bytes >= bytesPerBatch || len(batch.files) >= 1024 {
+			endBatch()
 		}
 	}
-	if len(now.files) > 0 {
-		end()
+	if len(batch.files) > 0 {
+		endBatch()
 	}
 	return out
 }
 
-// writer writes the files of one part.
-type writer struct {
+type batchWriter struct {
 	target Target
-	to     cursor
-	from   pieces
+	dst    dirCache
+	src    chunkReader
 	donors []donor
 }
 
-func (w *writer) close() {
-	w.to.close()
+func (w *batchWriter) close() {
+	w.dst.close()
 	for i := range w.donors {
 		w.donors[i].close()
 	}
 }
 
-// write returns the files' entries of the ledger.
-func (w *writer) write(ctx context.Context, files []File) (out []byte, err error) {
+func (w *batchWriter) writeFiles(ctx context.Context, files []File) (entries []byte, err error) {
 	for _, f := range files {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		one := unpacked{Contents: w.from.contents(f.Size), Time: f.Time}
-		if one.Stamp, err = w.place(f, one.Contents); err != nil {
+		entry := manifestEntry{Contents: w.src.contentID(f.Size), Time: f.Time}
+		if entry.Stamp, err = w.createFile(f, entry.Contents); err != nil {
 			return nil, fmt.Errorf("unpack %s: %w", f.Path, err)
 		}
-		out = appendEntry(out, f.Path, one)
+		entries = appendManifestEntry(entries, f.Path, entry)
 	}
-	return out, nil
+	return entries, nil
 }
 
-// place puts one file there in the cheapest way: it moves it, copies it, or unpacks it.
-func (w *writer) place(f File, contents Name) (stamp, error) {
-	dir, err := w.to.enter(f.Path)
+// createFile creates f in the cheapest way available: moved from a donor, copied from a donor, or written from chunks.
+func (w *batchWriter) createFile(f File, id Name) (fileStamp, error) {
+	dir, err := w.dst.openParentDir(f.Path)
 	if err != nil {
-		return stamp{}, err
+		return fileStamp{}, err
 	}
 	for i := range w.donors {
-		if moved, ok := w.donors[i].move(f, contents, dir, w.target); ok {
-			w.from.pass(f.Size)
+		if moved, ok := w.donors[i].tryMove(f, id, dir, w.target); ok {
+			w.src.skipBytes(f.Size)
 			return moved, nil
 		}
 	}
 	fd, err := unix.Openat(dir, path.Base(f.Path), unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, uint32(f.Mode.Perm()))
 	if err != nil {
-		return stamp{}, err
+		return fileStamp{}, err
 	}
-	var s unix.Stat_t
-	err = errors.Join(w.fill(fd, f, contents), unix.Fstat(fd, &s), w.target.settle(fd, &s, f), unix.Fstat(fd, &s), unix.Close(fd))
-	return stampOfStat(&s), err
+	var st unix.Stat_t
+	err = errors.Join(w.writeData(fd, f, id), unix.Fstat(fd, &st), w.target.setMetadata(fd, &st, f), unix.Fstat(fd, &st), unix.Close(fd))
+	return stampFromStat(&st), err
 }
 
-func (w *writer) fill(fd int, f File, contents Name) error {
+func (w *batchWriter) writeData(fd int, f File, id Name) error {
 	for i := range w.donors {
-		if w.donors[i].copy(f, contents, fd) {
-			w.from.pass(f.Size)
+		if w.donors[i].tryCopy(f, id, fd) {
+			w.src.skipBytes(f.Size)
 			return nil
 		}
 	}
-	return w.from.copy(fd, f.Size)
+	return w.src.copyTo(fd, f.Size)
 }
 
-// pieces are the contents of the files of a part.
-type pieces struct {
-	d    *Depot
-	left []Piece
-	data []byte // data is the first chunk of left; nil = it has not been read.
-	skip int64  // skip is how much of that chunk belongs to earlier files.
+type chunkReader struct {
+	store *ChunkStore
+	refs  []ChunkRef // chunks not yet fully consumed
+	data  []byte     // contents of refs[0]; nil until loaded
+	skip  int64      // bytes of refs[0] already consumed
 }
 
-// pass goes on by size bytes without reading them.
-func (p *pieces) pass(size int64) {
-	for p.skip += size; len(p.left) > 0 && p.skip >= int64(p.left[0].Size); p.left = p.left[1:] {
-		p.skip, p.data = p.skip-int64(p.left[0].Size), nil
+func (r *chunkReader) skipBytes(size int64) {
+	for r.skip += size; len(r.refs) > 0 && r.skip >= int64(r.refs[0].Size); r.refs = r.refs[1:] {
+		r.skip, r.data = r.skip-int64(r.refs[0].Size), nil
 	}
 }
 
-func (p *pieces) copy(to int, size int64) error {
+func (r *chunkReader) copyTo(fd int, size int64) error {
 	for size > 0 {
-		if p.data == nil {
-			data, err := p.d.Get(p.left[0].Name)
+		if r.data == nil {
+			data, err := r.store.Get(r.refs[0].Name)
 			if err != nil {
 				return err
 			}
-			if len(data) != p.left[0].Size {
-				return fmt.Errorf("chunk %s has %d bytes, and %d in the index", p.left[0].Name, len(data), p.left[0].Size)
+			if len(data) != r.refs[0].Size {
+				return fmt.Errorf("chunk %s has %d bytes, and %d in the index", r.refs[0].Name, len(data), r.refs[0].Size)
 			}
-			p.data = data
+			r.data = data
 		}
-		n, err := unix.Write(to, p.data[p.skip:min(int64(len(p.data)), p.skip+size)])
+		n, err := unix.Write(fd, r.data[r.skip:min(int64(len(r.data)), r.skip+size)])
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		p.pass(int64(n))
+		r.skipBytes(int64(n))
 		size -= int64(n)
 	}
 	return nil
 }
 
-// settle gives a file the owner, the mode and the time that it lacks. Each change costs a write to the journal.
-func (t Target) settle(fd int, has *unix.Stat_t, f File) error {
-	if t.Owner >= 0 && !t.owns(has) {
+// setMetadata sets a file's owner, mode and mtime, skipping values that already match since each change costs a journal write.
+func (t Target) setMetadata(fd int, st *unix.Stat_t, f File) error {
+	if t.Owner >= 0 && !t.matchesOwner(st) {
 		if err := unix.Fchown(fd, t.Owner, t.Group); err != nil {
 			return err
 		}
 	}
-	if has.Mode&0o7777 != uint32(f.Mode.Perm()) {
+	if st.Mode&0o7777 != uint32(f.Mode.Perm()) {
 		if err := unix.Fchmod(fd, uint32(f.Mode.Perm())); err != nil {
 			return err
 		}
 	}
-	at := unix.NsecToTimespec(f.Modified().UnixNano())
-	if has.Mtim == at || unix.UtimesNanoAt(fd, "", []unix.Timespec{at, at}, unix.AT_EMPTY_PATH) == nil {
+	mtime := unix.NsecToTimespec(f.Modified().UnixNano())
+	if st.Mtim == mtime || unix.UtimesNanoAt(fd, "", []unix.Timespec{mtime, mtime}, unix.AT_EMPTY_PATH) == nil {
 		return nil
 	}
-	old := unix.NsecToTimeval(at.Nano()) // before Linux 5.8 only the slow way through /proc works
-	return unix.Futimes(fd, []unix.Timeval{old, old})
+	tv := unix.NsecToTimeval(mtime.Nano()) // before Linux 5.8, only the slower path through /proc works
+	return unix.Futimes(fd, []unix.Timeval{tv, tv})
 }

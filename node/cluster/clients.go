@@ -10,8 +10,7 @@ import (
 	"meshnode/node/api"
 )
 
-// clients keeps one API client for each peer, with its connections.
-type clients struct {
+type clientPool struct {
 	mu     sync.Mutex
 	byName map[string]*peerClient
 }
@@ -21,7 +20,7 @@ type peerClient struct {
 	addr string
 }
 
-// Client is the API client of a member; a new one when its address has changed. It is the view's: it is closed when the member is gone.
+// Client returns the cached API client for m, replacing it if the address has changed. The View closes it when the member is gone.
 func (v *View) Client(m mesh.Member) *api.Client {
 	c := &v.clients
 	c.mu.Lock()
@@ -40,12 +39,12 @@ func (v *View) Client(m mesh.Member) *api.Client {
 	return p.Client
 }
 
-// ClientAt is a new API client of whichever server answers at a peer address. The caller closes it.
+// ClientAt returns a new API client for a peer address. The caller must close it.
 func (v *View) ClientAt(addr string) *api.Client {
 	return api.NewClient(func(ctx context.Context) (net.Conn, error) { return v.Mux.Dial(ctx, mux.API, addr) })
 }
 
-func (c *clients) drop(name string) {
+func (c *clientPool) closeClient(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p := c.byName[name]; p != nil {

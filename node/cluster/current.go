@@ -7,28 +7,28 @@ import (
 	"meshnode/store/fsm"
 )
 
-// CatchUp returns when this server has every change that was committed before the call. It commits a command that changes nothing.
+// CatchUp waits until this server has applied every change committed before the call. It does so by committing a no-op.
 func (v *View) CatchUp(ctx context.Context) error {
 	_, err := v.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: v.State().ID}})
 	return err
 }
 
-// aloneAfter is how long a server that starts waits for a leader before it goes by the configuration that it has. An election takes 1 to 4 s.
-const aloneAfter = 6 * time.Second
+// startupLeaderTimeout is how long a starting server waits for a leader. An election takes 1 to 4 s.
+const startupLeaderTimeout = 6 * time.Second
 
-// AwaitCurrent returns when this server has the configuration that was agreed on when it started: one of before may want apps that are deleted. Without a leader it
-// returns after aloneAfter, so that a server serves without a majority too.
+// AwaitCurrent waits for the configuration that was committed when this server started, because the stored one may contain deleted apps.
+// Without a leader or a writable log it gives up after startupLeaderTimeout, so that the server can still serve.
 func (v *View) AwaitCurrent(ctx context.Context) {
-	limit := time.NewTimer(aloneAfter)
-	defer limit.Stop()
+	timer := time.NewTimer(startupLeaderTimeout)
+	defer timer.Stop()
 	for {
 		select {
-		case <-v.Store.Current():
+		case <-v.Store.CaughtUp():
 			return
 		case <-ctx.Done():
 			return
-		case <-limit.C:
-			if v.State().ID != "" && v.Store.LogRefuses() {
+		case <-timer.C:
+			if v.State().ID != "" && v.Store.IsLogFailing() {
 				v.Logger.Warn("the disk takes no changes; going on with the configuration of before", "index", v.State().Index)
 				return
 			}
@@ -36,7 +36,7 @@ func (v *View) AwaitCurrent(ctx context.Context) {
 				v.Logger.Warn("no leader is known; going on with the configuration of before", "index", v.State().Index)
 				return
 			}
-			limit.Reset(time.Second) // it is catching up, or does not belong to a cluster yet
+			timer.Reset(time.Second) // still catching up, or not in a cluster yet
 		}
 	}
 }

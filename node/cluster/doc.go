@@ -1,11 +1,11 @@
-// Package cluster is what this server knows of the others, and how it asks them: members, the configuration and its changes, and one question to all at once.
+// Package cluster gives a node access to the member list and the replicated configuration, and sends requests to peers.
 //
-// It decides nothing about members, votes or apps. All packages of a node that speak to other servers do it through its View.
+// It makes no decisions about members, voters or apps. All packages of a node reach other servers through its View.
 //
-// Concurrency: a View is safe for concurrent use once its Store is set; before that only Members and Client may be asked.
+// Concurrency: a View is safe for concurrent use once its Store is set; before that, only Members and Client may be called.
 //
-// Errors: changes of the configuration return *api.Error where the operator can act on it.
+// Errors: configuration changes return *api.Error when the operator can act on the failure.
 //
-// Read view.go (members), ask.go (a question to many), propose.go (changes of the configuration), current.go (waiting for the current configuration),
-// temporary.go (servers that come and go), then clients.go.
+// Read view.go (members), fanout.go (requests to many servers), propose.go (configuration changes), current.go (waiting for the current
+// configuration), temporary.go (short-lived servers), then clients.go.
 package cluster

@@ -15,31 +15,29 @@ import (
 	"meshnode/store/fsm"
 )
 
-// errNoCluster means that this server is not part of a cluster yet.
 var errNoCluster = errors.New("this server is not part of a cluster yet")
 
-// clusterWait is how long a change waits for a leader before it is refused.
-const clusterWait = 5 * time.Second
+const leaderWaitTimeout = 5 * time.Second
 
-// Propose has a command committed, here or by the leader, and waits until this node has applied it. While no leader is known it waits for one.
+// Propose commits a command through the Raft leader, waiting for one if necessary. It returns once this node has applied the command.
 func (v *View) Propose(ctx context.Context, c fsm.Command) (index uint64, err error) {
-	err = v.Led(ctx, func() (err error) {
+	err = v.WithLeader(ctx, func() (err error) {
 		index, err = v.proposeOnce(ctx, c)
 		return err
 	})
-	return index, AsAPI(err)
+	return index, ToAPIError(err)
 }
 
-// Led does what needs a leader. While none is known it tries again, up to clusterWait; not at all once so many voters have failed that none can be elected.
-func (v *View) Led(ctx context.Context, do func() error) error {
-	deadline := time.Now().Add(clusterWait)
+// WithLeader calls fn and retries for up to leaderWaitTimeout while there is no leader, unless too many voters have failed to elect one.
+func (v *View) WithLeader(ctx context.Context, fn func() error) error {
+	deadline := time.Now().Add(leaderWaitTimeout)
 	for {
-		err := do()
+		err := fn()
 		if !errors.Is(err, store.ErrNoLeader) && api.CodeOf(err) != api.CodeNotLeader && api.CodeOf(err) != api.CodeNoQuorum {
 			return err
 		}
-		if time.Now().After(deadline) || v.voters().lost() {
-			return v.NoQuorum()
+		if time.Now().After(deadline) || v.checkVoters().isQuorumLost() {
+			return v.NoQuorumError()
 		}
 		t := time.NewTimer(100 * time.Millisecond)
 		select {
@@ -51,10 +49,10 @@ func (v *View) Led(ctx context.Context, do func() error) error {
 	}
 }
 
-// A leader that was cut off or stopped a moment ago is the leader still to this server, until another is elected.
+// A leader that has just stopped or been cut off still appears to be the leader until the next election, so requests need timeouts.
 const (
-	leaderDial   = time.Second      // how long it may take to open a stream to it
-	leaderAnswer = 10 * time.Second // how long it may take to answer, beyond what raft gives up a change in
+	leaderDialTimeout     = time.Second
+	leaderResponseTimeout = 10 * time.Second // longer than Raft's own timeout for a change
 )
 
 func (v *View) proposeOnce(ctx context.Context, c fsm.Command) (uint64, error) {
@@ -62,8 +60,8 @@ func (v *View) proposeOnce(ctx context.Context, c fsm.Command) (uint64, error) {
 		return 0, store.ErrNoLeader
 	}
 	res, err := v.Store.Apply(ctx, c)
-	var other *store.NotLeaderError
-	if !errors.As(err, &other) {
+	var notLeader *store.NotLeaderError
+	if !errors.As(err, &notLeader) {
 		return res.Index, err
 	}
 	prepared, err := c.Prepare()
@@ -76,44 +74,43 @@ func (v *View) proposeOnce(ctx context.Context, c fsm.Command) (uint64, error) {
 	}
 	reached := false
 	client := api.NewClient(func(ctx context.Context) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, leaderDial)
+		ctx, cancel := context.WithTimeout(ctx, leaderDialTimeout)
 		defer cancel()
-		c, err := v.Mux.Dial(ctx, mux.API, other.Addr)
+		c, err := v.Mux.Dial(ctx, mux.API, notLeader.Addr)
 		reached = reached || err == nil
 		return c, err
 	})
 	defer client.Close()
-	asked, cancel := context.WithTimeout(ctx, leaderAnswer)
+	reqCtx, cancel := context.WithTimeout(ctx, leaderResponseTimeout)
 	defer cancel()
-	applied, err := api.Ask(asked, client, api.OpApply, raw)
+	applied, err := api.Ask(reqCtx, client, api.OpApply, raw)
 	switch {
 	case err == nil:
 		return applied.Index, v.Store.WaitIndex(ctx, applied.Index)
-	case !reached: // whether another is elected shows soon
+	case !reached: // nothing was sent, so the caller can retry with the next leader
 		return 0, store.ErrNoLeader
-	case api.CodeOf(err) == "": // the leader may have made the change and died: a second time it would be another one
+	case api.CodeOf(err) == "": // the leader may have committed the change before dying; a retry could apply it twice
 		return 0, fmt.Errorf("%w: %w", store.ErrTimeout, err)
 	}
 	return 0, err
 }
 
-// NoQuorum says why the configuration cannot be changed now.
-func (v *View) NoQuorum() *api.Error {
+// NoQuorumError explains why the configuration cannot be changed at the moment.
+func (v *View) NoQuorumError() *api.Error {
 	if v.Store.State().ID == "" {
 		return api.Errorf(api.CodeUnavailable, "see the node's own output for what it waits for", "%s", errNoCluster)
 	}
-	return v.voters().refusal()
+	return v.checkVoters().quorumError()
 }
 
-// electorate is what this node knows of the voters.
-type electorate struct {
-	all     int      // voters of the configuration (count)
-	failed  int      // of these, those that gossip has given up (count)
-	missing []string // names of those that are not known to be well
+type voterHealth struct {
+	total   int
+	failed  int      // voters that gossip reports as failed or left
+	missing []string // names of the voters not known to be alive
 }
 
-func (v *View) voters() electorate {
-	var e electorate
+func (v *View) checkVoters() voterHealth {
+	var h voterHealth
 	status := make(map[string]mesh.Status)
 	for _, m := range v.Members() {
 		status[m.ID] = m.Status
@@ -122,22 +119,22 @@ func (v *View) voters() electorate {
 		if !s.Voter {
 			continue
 		}
-		e.all++
+		h.total++
 		if status[s.ID] == mesh.Failed || status[s.ID] == mesh.Left {
-			e.failed++
+			h.failed++
 		}
 		if status[s.ID] != mesh.Alive {
-			e.missing = append(e.missing, ServerName(s.ID))
+			h.missing = append(h.missing, ServerName(s.ID))
 		}
 	}
-	return e
+	return h
 }
 
-// lost reports whether too few voters are left to elect a leader. One that was not heard of yet, as after a start of all, may come any moment.
-func (e electorate) lost() bool { return e.all > 0 && e.all-e.failed < e.all/2+1 }
+// isQuorumLost reports whether too few voters remain to elect a leader. Voters not seen yet, as after a full restart, may still appear.
+func (h voterHealth) isQuorumLost() bool { return h.total > 0 && h.total-h.failed < h.total/2+1 }
 
-// AsAPI gives an error of the store the code that the API answers with.
-func AsAPI(err error) error {
+// ToAPIError converts a store error to the matching API error. Other errors are returned unchanged.
+func ToAPIError(err error) error {
 	switch {
 	case err == nil:
 		return nil
@@ -160,17 +157,20 @@ func AsAPI(err error) error {
 	return err
 }
 
-// refusal says why nothing can be changed. While a majority can be reached it elects a leader in a moment, and nobody is to be brought back for that.
-func (e electorate) refusal() *api.Error {
-	const what = "the configuration cannot be changed: "
-	names := strings.Join(e.missing, ", ")
-	switch reached := e.all - len(e.missing); {
-	case len(e.missing) == 0:
-		return api.Errorf(api.CodeNoQuorum, "they elect one in a moment; if it lasts, see the nodes' own output", what+"the servers have no leader")
-	case reached > e.all/2:
-		return api.Errorf(api.CodeNoQuorum, "the others elect one in a moment; if it lasts, see the nodes' own output", what+"the servers have no leader (missing: %s)", names)
+// quorumError advises bringing servers back only if no majority is reachable. A majority soon elects a leader by itself.
+func (h voterHealth) quorumError() *api.Error {
+	const prefix = "the configuration cannot be changed: "
+	names := strings.Join(h.missing, ", ")
+	switch reached := h.total - len(h.missing); {
+	case len(h.missing) == 0:
+		return api.Errorf(api.CodeNoQuorum, "they elect one in a moment; if it lasts, see the nodes' own output",
+			prefix+"the servers have no leader")
+	case reached > h.total/2:
+		return api.Errorf(api.CodeNoQuorum, "the others elect one in a moment; if it lasts, see the nodes' own output",
+			prefix+"the servers have no leader (missing: %s)", names)
 	default:
-		return api.Errorf(api.CodeNoQuorum, "bring the missing servers back, or, if they are gone for good, see: meshnode help recover; traffic goes on meanwhile",
-			what+"only %d of %d voters can be reached (missing: %s)", reached, e.all, names)
+		return api.Errorf(api.CodeNoQuorum,
+			"bring the missing servers back, or, if they are gone for good, see: meshnode help recover; traffic goes on meanwhile",
+			prefix+"only %d of %d voters can be reached (missing: %s)", reached, h.total, names)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// IsTemporary reports whether this server is a temporary one.
+// IsTemporary reports whether this server joined with -temporary. Such a server normally has no vote and may vanish at any time.
 func (v *View) IsTemporary() bool { return mesh.IsTemporary(v.ID) }
 
 // HasTemporary reports whether a temporary server is a member, or was a moment ago.
@@ -22,12 +22,12 @@ func (v *View) HasTemporary() bool {
 	return false
 }
 
-// PermanentServers returns the servers of the configuration that count. A temporary one does while it has a vote.
+// PermanentServers returns the Raft servers, except temporary servers without a vote.
 func (v *View) PermanentServers() []store.Server {
 	return slices.DeleteFunc(slices.Clone(v.Store.Servers()), func(s store.Server) bool { return mesh.IsTemporary(s.ID) && !s.Voter })
 }
 
-// PermanentNames are the names of PermanentServers.
+// PermanentNames returns the names of PermanentServers.
 func (v *View) PermanentNames() (names []string) {
 	for _, s := range v.PermanentServers() {
 		names = append(names, ServerName(s.ID))
@@ -35,9 +35,9 @@ func (v *View) PermanentNames() (names []string) {
 	return names
 }
 
-// PermanentOthers are the other permanent members that are up.
-func (v *View) PermanentOthers() []mesh.Member {
-	return slices.DeleteFunc(v.Others(), mesh.Member.IsTemporary)
+// PermanentPeers returns the other permanent members that are up.
+func (v *View) PermanentPeers() []mesh.Member {
+	return slices.DeleteFunc(v.LivePeers(), mesh.Member.IsTemporary)
 }
 
 // IsVoter reports whether this server has a vote.
@@ -45,13 +45,13 @@ func (v *View) IsVoter() bool {
 	return slices.ContainsFunc(v.Store.Servers(), func(s store.Server) bool { return s.ID == v.ID && s.Voter })
 }
 
-// MayRun reports whether an app may have workers on a member.
-func MayRun(app spec.App, m mesh.Member) bool {
+// CanRun reports whether an app may have workers on a member.
+func CanRun(app spec.App, m mesh.Member) bool {
 	return spec.Server{Name: m.Name, Zone: m.Zone, Tags: m.Tags, Temporary: m.IsTemporary()}.MayRun(app)
 }
 
-// CompareKeepers orders servers for duties that a few have for all: permanent ones first, then by name.
-func CompareKeepers(a, b mesh.Member) int {
+// CompareDutyOrder ranks servers for cluster-wide duties such as storing events: permanent servers first, then by name.
+func CompareDutyOrder(a, b mesh.Member) int {
 	switch {
 	case a.IsTemporary() == b.IsTemporary():
 		return cmp.Compare(a.Name, b.Name)
@@ -61,11 +61,11 @@ func CompareKeepers(a, b mesh.Member) int {
 	return -1
 }
 
-// Keepers takes the first count servers that are up. It returns the others among them, and whether this one is.
-func (v *View) Keepers(count int) (others []mesh.Member, self bool) {
-	all := append(v.Others(), mesh.Member{Name: v.Node, ID: v.ID})
-	slices.SortFunc(all, CompareKeepers)
+// PickDutyServers picks the first count live servers by CompareDutyOrder. It returns the chosen peers and whether this server is chosen.
+func (v *View) PickDutyServers(count int) (peers []mesh.Member, self bool) {
+	all := append(v.LivePeers(), mesh.Member{Name: v.Node, ID: v.ID})
+	slices.SortFunc(all, CompareDutyOrder)
 	count = min(len(all), count)
-	others = slices.DeleteFunc(all[:count], func(m mesh.Member) bool { return m.Name == v.Node })
-	return others, len(others) < count
+	peers = slices.DeleteFunc(all[:count], func(m mesh.Member) bool { return m.Name == v.Node })
+	return peers, len(peers) < count
 }

@@ -17,25 +17,25 @@ import (
 // View is the cluster as this server sees it.
 type View struct {
 	Node    string       // Node is this server's name.
-	ID      string       // ID is its identity.
-	Version string       // Version is its release.
+	ID      string       // ID is this server's unique ID.
+	Version string       // Version is this server's meshnode version.
 	Mux     *mux.Mux     // Mux is the peer port.
-	Store   *store.Store // Store is the configuration; nil until it is open.
-	Gossip  *mesh.Mesh   // Gossip is nil until there are members.
+	Store   *store.Store // Store holds the replicated configuration; nil until opened.
+	Gossip  *mesh.Mesh   // Gossip is nil until gossip has started.
 	Logger  hclog.Logger
-	// Draining is true from the moment at which this server is about to stop: it starts and leads nothing new.
+	// Draining is set when shutdown begins. The server then starts no new work, including leader work.
 	Draining atomic.Bool
-	// TemporaryJoined, which may be nil, has room for one signal that HasTemporary has become true.
+	// TemporaryJoined is signalled when HasTemporary becomes true. It has a buffer of one, and may be nil.
 	TemporaryJoined chan struct{}
 
 	members atomic.Pointer[map[string]mesh.Member]
-	clients clients
+	clients clientPool
 }
 
-// State is the configuration as this server has it.
+// State returns this server's copy of the cluster configuration.
 func (v *View) State() *spec.Cluster { return v.Store.State() }
 
-// Members are all members by name, this server among them, as of the last change; nil before gossip is open.
+// Members returns the latest members by name, including this server. It returns nil before gossip has started.
 func (v *View) Members() map[string]mesh.Member {
 	if m := v.members.Load(); m != nil {
 		return *m
@@ -43,15 +43,15 @@ func (v *View) Members() map[string]mesh.Member {
 	return nil
 }
 
-// SetMembers publishes the members. The map is the view's from then on.
-func (v *View) SetMembers(now map[string]mesh.Member) {
+// SetMembers publishes a new member list and takes ownership of the map.
+func (v *View) SetMembers(members map[string]mesh.Member) {
 	for name := range v.Members() {
-		if _, ok := now[name]; !ok {
-			v.clients.drop(name)
+		if _, ok := members[name]; !ok {
+			v.clients.closeClient(name)
 		}
 	}
 	hadTemporary := v.HasTemporary()
-	if v.members.Store(&now); v.HasTemporary() && !hadTemporary {
+	if v.members.Store(&members); v.HasTemporary() && !hadTemporary {
 		select {
 		case v.TemporaryJoined <- struct{}{}:
 		default:
@@ -59,19 +59,19 @@ func (v *View) SetMembers(now map[string]mesh.Member) {
 	}
 }
 
-// Alive is the number of members that are up (count).
-func (v *View) Alive() int {
-	k := 0
+// CountAlive returns the number of members that are up.
+func (v *View) CountAlive() int {
+	n := 0
 	for _, m := range v.Members() {
 		if m.Status.Up() {
-			k++
+			n++
 		}
 	}
-	return k
+	return n
 }
 
-// ByID is the member with that identity.
-func (v *View) ByID(id string) (mesh.Member, bool) {
+// MemberByID returns the member with the given ID.
+func (v *View) MemberByID(id string) (mesh.Member, bool) {
 	for _, m := range v.Members() {
 		if m.ID == id {
 			return m, true
@@ -80,27 +80,28 @@ func (v *View) ByID(id string) (mesh.Member, bool) {
 	return mesh.Member{}, false
 }
 
-// AddrOf is the present address of the member with that identity.
-func (v *View) AddrOf(id string) (string, bool) {
-	m, ok := v.ByID(id)
+// MemberAddr returns the current address of the member with the given ID.
+func (v *View) MemberAddr(id string) (string, bool) {
+	m, ok := v.MemberByID(id)
 	return m.Addr, ok
 }
 
-// GaveUp reports whether the server with that identity was given up for good. What this server has just been told counts before it is agreed on.
-func (v *View) GaveUp(id string) bool {
+// IsGivenUp reports whether `meshnode recover` has permanently removed a server. A local recovery counts even before it is committed.
+func (v *View) IsGivenUp(id string) bool {
 	r, err := v.Store.Recovered()
 	return v.State().GaveUp(id) || err == nil && r != nil && slices.Contains(r.Lost, id)
 }
 
-// OneRelease refuses what an older release could not read in the configuration.
-func (v *View) OneRelease() error {
+// CheckSameVersion fails if a member runs another meshnode version. Call it before a change that older versions could not read.
+func (v *View) CheckSameVersion() error {
 	for name, m := range v.Members() {
 		if m.Version != v.Version && !m.IsGone() {
-			return api.Errorf(api.CodeConflict, "upgrade all servers first", "%s runs release %s, this server %s", name, m.Version, v.Version)
+			return api.Errorf(api.CodeConflict, "upgrade all servers first", "%s runs release %s, this server %s", name,
+				m.Version, v.Version)
 		}
 	}
 	return nil
 }
 
-// ServerName is the name in a server's identity: the one it had when that was made.
+// ServerName extracts the name from a server ID. This is the server's name at the time the ID was created.
 func ServerName(id string) string { return id[:max(strings.LastIndexByte(id, '-'), 0)] }

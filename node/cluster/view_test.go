@@ -39,25 +39,25 @@ func TestSelectionsOfMembers(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", what, names, want)
 		}
 	}
-	expect("others", v.Others(), "ab")
-	expect("stayed", v.Stayed(), "abd")
-	expect("permanent", v.PermanentOthers(), "b")
+	expect("others", v.LivePeers(), "ab")
+	expect("stayed", v.ExpectedPeers(), "abd")
+	expect("permanent", v.PermanentPeers(), "b")
 	for count, want := range map[int]string{1: "b", 2: "b", 3: "ab", 9: "ab"} {
-		others, self := v.Keepers(count)
+		others, self := v.PickDutyServers(count)
 		if expect(fmt.Sprint(count, " keepers"), others, want); self != (count > 1) {
 			t.Errorf("is one of %d keepers: %v", count, self)
 		}
 	}
-	if addr, ok := v.AddrOf("d-1"); !ok || addr != "at d" || v.Alive() != 3 {
-		t.Errorf("got %q, %v and %d alive; want the address of d, and 3", addr, ok, v.Alive())
+	if addr, ok := v.MemberAddr("d-1"); !ok || addr != "at d" || v.CountAlive() != 3 {
+		t.Errorf("got %q, %v and %d alive; want the address of d, and 3", addr, ok, v.CountAlive())
 	}
 	for name, refused := range map[string]bool{"a": true, "d": true, "e": false, "f": false} {
 		all := someMembers()
 		m := all[name]
 		m.Version = "old"
 		all[name] = m
-		if v.SetMembers(all); (v.OneRelease() != nil) != refused {
-			t.Errorf("%s is older: got %v, want refused = %v", name, v.OneRelease(), refused)
+		if v.SetMembers(all); (v.CheckSameVersion() != nil) != refused {
+			t.Errorf("%s is older: got %v, want refused = %v", name, v.CheckSameVersion(), refused)
 		}
 	}
 }
@@ -85,10 +85,12 @@ func TestAskAsksAllAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v, begun := &View{Node: "b"}, time.Now()
 		defer v.Close()
-		got := Ask(t.Context(), v, []mesh.Member{{Name: "c"}, {Name: "a"}}, func(context.Context) (int, error) { return 1, store.ErrBusy },
+		got := FanOut(t.Context(), v, []mesh.Member{{Name: "c"}, {Name: "a"}}, func(context.Context) (int, error) {
+			return 1, store.ErrBusy
+		},
 			func(context.Context, *api.Client) (int, error) { time.Sleep(2 * time.Second); return 2, nil })
 		half := begun.Add(time.Second)
-		want := []Answer[int]{{"a", 2, nil, half}, {"b", 1, store.ErrBusy, begun}, {"c", 2, nil, half}}
+		want := []Response[int]{{"a", 2, nil, half}, {"b", 1, store.ErrBusy, begun}, {"c", 2, nil, half}}
 		if !slices.Equal(got, want) || time.Since(begun) != 2*time.Second {
 			t.Errorf("got %v after %v, want %v after 2s", got, time.Since(begun), want)
 		}
@@ -100,7 +102,7 @@ func TestErrorsGetTheirCodes(t *testing.T) {
 		fsm.ErrNotFound: api.CodeNotFound, fsm.ErrInvalid: api.CodeInvalid, fsm.ErrTooLarge: api.CodeInvalid,
 		fsm.ErrTooMany: api.CodeInvalid, store.ErrTimeout: api.CodeUnavailable, store.ErrBusy: api.CodeUnavailable,
 		store.ErrClosed: api.CodeUnavailable} {
-		if got := api.CodeOf(AsAPI(fmt.Errorf("x: %w", err))); fmt.Sprint(got) != fmt.Sprint(want) {
+		if got := api.CodeOf(ToAPIError(fmt.Errorf("x: %w", err))); fmt.Sprint(got) != fmt.Sprint(want) {
 			t.Errorf("%v: got %v, want %v", err, got, want)
 		}
 	}
@@ -122,13 +124,13 @@ func TestLedWaitsOnlyForALeader(t *testing.T) {
 			status mesh.Status
 			wait   time.Duration
 		}{
-			{store.ErrNoLeader, mesh.Alive, clusterWait}, {api.Errorf(api.CodeNotLeader, "", "x"), mesh.Suspect, clusterWait},
-			{api.Errorf(api.CodeNoQuorum, "", "x"), mesh.Alive, clusterWait}, {store.ErrNoLeader, mesh.Failed, 0},
+			{store.ErrNoLeader, mesh.Alive, leaderWaitTimeout}, {api.Errorf(api.CodeNotLeader, "", "x"), mesh.Suspect, leaderWaitTimeout},
+			{api.Errorf(api.CodeNoQuorum, "", "x"), mesh.Alive, leaderWaitTimeout}, {store.ErrNoLeader, mesh.Failed, 0},
 			{store.ErrNoLeader, mesh.Left, 0}, {store.ErrTimeout, mesh.Alive, 0},
 		} {
 			v.SetMembers(map[string]mesh.Member{"h-1": {ID: v.ID, Status: tt.status}})
 			begun := time.Now()
-			err := v.Led(t.Context(), func() error { return tt.err })
+			err := v.WithLeader(t.Context(), func() error { return tt.err })
 			if took := time.Since(begun).Truncate(time.Second); took != tt.wait ||
 				(api.CodeOf(err) == api.CodeNoQuorum) == errors.Is(tt.err, store.ErrTimeout) ||
 				strings.Contains(err.Error(), "missing: h-1)") == (tt.status == mesh.Alive) {

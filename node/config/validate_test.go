@@ -9,9 +9,9 @@ import (
 
 func TestSettingsAtTheirLimits(t *testing.T) {
 	for i, tt := range []struct {
-		flag string
-		most int
-		set  func(*Settings, int)
+		flag  string
+		limit int
+		set   func(*Settings, int)
 	}{
 		{"cores", 1024, func(s *Settings, n int) { s.Cores = n }},
 		{"cores", 0, func(s *Settings, n int) { s.Cores = -n }},
@@ -29,10 +29,10 @@ func TestSettingsAtTheirLimits(t *testing.T) {
 		{"insecure", 0, func(s *Settings, n int) { s.Insecure, s.TokenFile = n > 0, "/t" }},
 		{"insecure", 0, func(s *Settings, n int) { s.Insecure, s.Token = n > 0, "t" }},
 	} {
-		for _, n := range []int{tt.most, tt.most + 1} {
+		for _, n := range []int{tt.limit, tt.limit + 1} {
 			s := Settings{Node: "n", Bind: ":1", DataDir: "/d", LogLevel: "info", Tags: map[string]string{}}
 			tt.set(&s, n)
-			if err := s.Validate(); (err == nil) != (n == tt.most) || err != nil && !strings.HasPrefix(err.Error(), "-"+tt.flag+":") {
+			if err := s.Validate(); (err == nil) != (n == tt.limit) || err != nil && !strings.HasPrefix(err.Error(), "-"+tt.flag+":") {
 				t.Errorf("case %d, %s with %d: got %v", i, tt.flag, n, err)
 			}
 		}

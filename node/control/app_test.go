@@ -20,7 +20,7 @@ func TestScaled(t *testing.T) {
 		{2, "4", 4, ""}, {2, "+1", 3, ""}, {2, "-1", 1, ""}, {2, "max", 0, ""},
 		{1, "-1", 0, api.CodeInvalid}, {2, "0", 0, api.CodeInvalid}, {2, "many", 0, api.CodeInvalid}, {2, "2000", 0, api.CodeInvalid},
 	} {
-		got, err := scaled(c.now, c.to)
+		got, err := parseWorkerCount(c.now, c.to)
 		if api.CodeOf(err) != c.code || err == nil && got != c.want {
 			t.Errorf("scale from %d to %q: %d, %v; want %d, %q", c.now, c.to, got, err, c.want, c.code)
 		}
@@ -71,7 +71,7 @@ func TestProgress(t *testing.T) {
 		if c.app.Stopped {
 			want = 0
 		}
-		p := progressOf(c.app, c.slots, want)
+		p := slotProgress(c.app, c.slots, want)
 		if p.State != c.state || p.Ready != c.ready {
 			t.Errorf("%s: %+v, want %s with %d ready", c.name, p, c.state, c.ready)
 		}
@@ -90,7 +90,7 @@ func TestRestartDoesNotChangeTheAppsOrder(t *testing.T) {
 		{spec.OrderStopFirst, "", spec.OrderStopFirst},
 		{spec.OrderStopFirst, spec.OrderStopFirst, spec.OrderStopFirst},
 	} {
-		if got := ordered(c.own, c.asked); got != c.want {
+		if got := releaseOrder(c.own, c.asked); got != c.want {
 			t.Errorf("own %s, asked %q: %s, want %s", c.own, c.asked, got, c.want)
 		}
 	}

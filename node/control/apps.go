@@ -15,50 +15,51 @@ import (
 	"meshnode/store/spec"
 )
 
-// apps are the operator's changes of apps. Each is answered once the change is committed; the nodes follow on their own.
-type apps struct {
+// appController handles changes to apps. It responds once a change is committed; the nodes apply the change asynchronously.
+type appController struct {
 	base
-	all *overview
+	view *overview
 }
 
-func (c *apps) routes() []api.Route {
+func (c *appController) routes() []api.Route {
 	return []api.Route{
-		api.OpStart.By(func(ctx context.Context, _ api.Request, in api.StartRequest) (api.Change, error) {
-			return c.start(ctx, in)
+		api.OpStart.Handle(func(ctx context.Context, _ api.Request, in api.StartRequest) (api.Change, error) {
+			return c.createOrReplace(ctx, in)
 		}),
-		api.OpReload.By(c.reload), api.OpScale.By(c.scale), api.OpStop.By(c.stop), api.OpDelete.By(c.delete), api.OpKept.By(c.kept),
-		api.OpReleases.By(c.releases), api.OpRollback.By(c.rollback), api.OpPromote.By(c.promote),
-		api.OpDeploy.By(c.deploy), api.OpDeployment.By(c.deployment).Watchable(c.watchConfig),
-		api.OpRollbackProject.By(c.rollbackProject), api.OpDrain.By(c.drain), api.OpProjects.By(c.projects),
+		api.OpReload.Handle(c.handleReload), api.OpScale.Handle(c.handleScale), api.OpStop.Handle(c.handleStop),
+		api.OpDelete.Handle(c.handleDelete), api.OpMatchSecrets.Handle(c.handleUnchangedSecrets),
+		api.OpReleases.Handle(c.releases), api.OpRollback.Handle(c.rollback), api.OpPromote.Handle(c.promote),
+		api.OpDeploy.Handle(c.handleDeploy), api.OpDeployment.Handle(c.handleDeployment).Watchable(c.watchConfig),
+		api.OpRollbackProject.Handle(c.handleProjectRollback), api.OpDrain.Handle(c.handleDrain), api.OpProjects.Handle(c.handleProjects),
 	}
 }
 
-// update changes an app from its present version, again if somebody else was faster.
-func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (newRelease bool, err error)) (api.Change, error) {
-	c.catchUpOn(ctx, name)
+// updateApp applies edit to a copy of the app and commits the result. It retries after a concurrent modification.
+func (c *appController) updateApp(ctx context.Context, name string, edit func(*spec.App) (newRelease bool, err error)) (api.Change, error) {
+	c.catchUpIfBlocked(ctx, name)
 	var err error
 	for range 5 {
 		app, ok := c.cluster.State().Apps.Lookup(name)
 		if !ok {
-			return api.Change{}, c.notFound(name)
+			return api.Change{}, c.appNotFoundError(name)
 		}
 		app = app.Clone()
 		prev := app.Modified
-		var fresh bool
-		if fresh, err = change(&app); err != nil {
+		var isNew bool
+		if isNew, err = edit(&app); err != nil {
 			return api.Change{}, err
 		}
-		if open, locked := c.cluster.State().Deploying(name); fresh && locked {
-			return api.Change{}, stillDeploying(open)
+		if open, locked := c.cluster.State().Deploying(name); isNew && locked {
+			return api.Change{}, deployInProgressError(open)
 		}
-		if fresh && app.Rollout.Open() {
-			return api.Change{}, still(app)
+		if isNew && app.Rollout.Open() {
+			return api.Change{}, rolloutInProgressError(app)
 		}
-		put := fsm.Put{App: app, PrevModified: prev, NewRelease: fresh, Serves: fresh && c.serves(ctx, name), Time: time.Now().Unix()}
+		put := fsm.Put{App: app, PrevModified: prev, NewRelease: isNew, Serves: isNew && c.isServing(ctx, name), Time: time.Now().Unix()}
 		var index uint64
 		if index, err = c.cluster.Propose(ctx, fsm.Command{Put: &put}); err == nil {
-			changed := c.changed(name, index)
-			changed.Alone, changed.Goal = fresh && !app.Stopped && !put.Serves, api.GoalOf(app)
+			changed := c.newChange(name, index)
+			changed.Alone, changed.Goal = isNew && !app.Stopped && !put.Serves, api.GoalOf(app)
 			return changed, nil
 		}
 		if api.CodeOf(err) != api.CodeConflict {
@@ -68,31 +69,30 @@ func (c *apps) update(ctx context.Context, name string, change func(*spec.App) (
 	return api.Change{}, err
 }
 
-func (c *apps) changed(name string, index uint64) api.Change {
-	app := c.cluster.State().Apps.Named(name)
+func (c *appController) newChange(name string, index uint64) api.Change {
+	app := c.cluster.State().Apps.Get(name)
 	return api.Change{App: name, Index: index, Release: app.Release, Goal: api.GoalOf(app)}
 }
 
-// start creates or replaces an app.
-func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error) {
+func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest) (api.Change, error) {
 	if isChanging(c.cluster.State(), r.App.Name) {
-		_ = c.cluster.CatchUp(ctx) // if it fails, the refusal stands
+		_ = c.cluster.CatchUp(ctx) // best effort: the local state may be stale
 	}
 	checked := make(map[string]bool)
-	waits := c.awaitsFiles(ctx, r, checked)
-	r.App.Stopped = r.App.Stopped || waits
-	app, err := c.prepare(ctx, r.App, c.cluster.State().Apps.Named(r.App.Name), checked)
+	noFiles := c.lacksRestoredFiles(ctx, r, checked)
+	r.App.Stopped = r.App.Stopped || noFiles
+	app, err := c.prepareApp(ctx, r.App, c.cluster.State().Apps.Get(r.App.Name), checked)
 	if err == nil {
-		r.Restored, err = c.readableRestored(ctx, r.Restored)
+		r.Restored, err = c.compatibleRestored(ctx, r.Restored)
 	}
 	if r.Restored != nil && r.Restored.Step == spec.Done && app.Placement.Total == 0 {
-		r.Restored.Step = spec.Skipped // without its runs it would be due on every server
+		r.Restored.Step = spec.Skipped // the step's runs are not restored, so every server would run it again
 	}
 	if err == nil {
-		app, err = c.readable(ctx, app)
+		app, err = c.compatibleApp(ctx, app)
 	}
 	if err == nil {
-		err = cmp.Or(c.placeable(ctx, app), c.checkNotDrained(app))
+		err = cmp.Or(c.checkPlacement(ctx, app), c.checkNotDrained(app))
 	}
 	if err != nil {
 		return api.Change{}, err
@@ -106,142 +106,139 @@ func (c *apps) start(ctx context.Context, r api.StartRequest) (api.Change, error
 	}
 	old, ok := c.cluster.State().Apps.Lookup(app.Name)
 	if open, locked := c.cluster.State().Deploying(app.Name); locked && !app.SameProcess(old) {
-		return api.Change{}, stillDeploying(open)
+		return api.Change{}, deployInProgressError(open)
 	}
 	api.Note(ctx, "changed", strings.Join(changedIn(old, app), ","))
-	hold, err := c.canaries(app, r)
+	hold, err := c.planCanary(app, r)
 	if err != nil {
 		return api.Change{}, err
 	}
 	put := fsm.Put{App: app, PrevModified: prev, Time: time.Now().Unix(), Hold: hold, Share: r.Share, Restored: r.Restored}
-	begins := true
+	starts := true
 	if ok && prev != 0 {
 		app.Learned = old.Learned
-		fresh := !app.SameProcess(old)
-		if fresh && old.Rollout.Open() {
-			return api.Change{}, still(old)
+		isNew := !app.SameProcess(old)
+		if isNew && old.Rollout.Open() {
+			return api.Change{}, rolloutInProgressError(old)
 		}
-		put.Serves = fresh && c.serves(ctx, app.Name)
-		begins = fresh || old.Stopped
-		put.NewRelease = old.Stopped && !app.Stopped && app.Job() // it is to run, and not only by the clock
+		put.Serves = isNew && c.isServing(ctx, app.Name)
+		starts = isNew || old.Stopped
+		put.NewRelease = old.Stopped && !app.Stopped && app.Job() // a resumed job runs at once, not only on schedule
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Put: &put})
 	if err != nil {
 		return api.Change{}, err
 	}
-	changed := c.changed(app.Name, index)
-	changed.Alone, changed.AwaitsFiles, changed.Goal = begins && !app.Stopped && !put.Serves, waits, api.GoalOf(app)
+	changed := c.newChange(app.Name, index)
+	changed.Alone, changed.AwaitsFiles, changed.Goal = starts && !app.Stopped && !put.Serves, noFiles, api.GoalOf(app)
 	return changed, nil
 }
 
-// prepare returns an app as the configuration holds it: checked, and with its secrets sealed. checked holds the bundles that are complete.
-// old has the passwords that it keeps.
-func (c *apps) prepare(ctx context.Context, app, old spec.App, checked map[string]bool) (spec.App, error) {
+// prepareApp validates app, encrypts its secrets and hashes its passwords. Unchanged passwords keep their hashes from old.
+func (c *appController) prepareApp(ctx context.Context, app, old spec.App, checked map[string]bool) (spec.App, error) {
 	app = app.WithDefaults()
 	if err := app.Validate(); err != nil {
 		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
-	if c.keys != nil { // without a cluster key nothing can be sealed
+	if c.keys != nil { // encryption requires a cluster key
 		app = app.MovePasswordToSecrets()
 	}
-	app, err := c.withFiles(ctx, app, checked)
+	app, err := c.checkAppFiles(ctx, app, checked)
 	if err == nil {
-		app, err = c.keys.SealSecrets(app, c.cluster.State().Apps.Named(app.Name))
+		app, err = c.keys.SealSecrets(app, c.cluster.State().Apps.Get(app.Name))
 	}
 	if err != nil {
 		return app, err
 	}
-	return passwords.Hashed(app, old)
+	return passwords.HashAll(app, old)
 }
 
-// checkFiles refuses a bundle that no server has in full.
-func (c *apps) checkFiles(ctx context.Context, b spec.Bundle, checked map[string]bool) error {
+// checkBundle fails if no server has all of b, a release's packed files. It skips bundles in checked, and adds b to the set.
+func (c *appController) checkBundle(ctx context.Context, b spec.Bundle, checked map[string]bool) error {
 	if b.IsZero() || checked[b.Name] {
 		return nil
 	}
 	checked[b.Name] = true
-	return c.o.Workers.Files.Complete(ctx, b)
+	return c.opts.Workers.Files.CheckAvailable(ctx, b)
 }
 
-// withFiles refuses an app whose files are not there. For a deployed app it records the operator.
-func (c *apps) withFiles(ctx context.Context, app spec.App, checked map[string]bool) (spec.App, error) {
+// checkAppFiles fails if the app's folder or bundle is missing. For a bundle it also records the deploying operator.
+func (c *appController) checkAppFiles(ctx context.Context, app spec.App, checked map[string]bool) (spec.App, error) {
 	if app.Bundle.IsZero() {
 		if fi, err := os.Stat(app.Dir); err != nil || !fi.IsDir() {
-			return app, api.Errorf(api.CodeInvalid, "copy the app to the same path on every server, or name the one where it lies there as cwd",
+			return app, api.Errorf(api.CodeInvalid,
+				"copy the app to the same path on every server, or name the one where it lies there as cwd",
 				"the app's folder %s is not on the server %s", app.Dir, c.cluster.Node)
 		}
 		return app, nil
 	}
-	if err := c.checkFiles(ctx, app.Bundle, checked); err != nil {
+	if err := c.checkBundle(ctx, app.Bundle, checked); err != nil {
 		return app, err
 	}
-	if was := c.cluster.State().Apps.Named(app.Name).Bundle; was.Name == app.Bundle.Name {
-		app.Bundle.By = was.By
+	if prev := c.cluster.State().Apps.Get(app.Name).Bundle; prev.Name == app.Bundle.Name {
+		app.Bundle.By = prev.By
 	} else {
 		app.Bundle.By = api.CallerOf(ctx).Name()
 	}
 	return app, nil
 }
 
-// canaries is on how many servers a release runs until it is promoted; 0 = it goes on by itself.
-func (c *apps) canaries(app spec.App, r api.StartRequest) (int, error) {
-	hold := c.canaryServers(r.Canary, r.Share)
-	if hold > 0 && (app.Placement.Total > 0 || c.cluster.Alive() < 2) {
-		return 0, noCanary(app.Name)
+// planCanary returns how many servers run the release until it is promoted. 0 means that no promotion is needed.
+func (c *appController) planCanary(app spec.App, r api.StartRequest) (int, error) {
+	hold := c.countCanaryServers(r.Canary, r.Share)
+	if hold > 0 && (app.Placement.Total > 0 || c.cluster.CountAlive() < 2) {
+		return 0, noCanaryError(app.Name)
 	}
 	return hold, nil
 }
 
-// canaryServers is the number of servers for a canary. For a share of the connections those are as large a part of them.
-func (c *apps) canaryServers(canary, share int) int {
-	if share > 0 {
-		return max(1, c.cluster.Alive()*share/100)
+func (c *appController) countCanaryServers(canary, percent int) int {
+	if percent > 0 {
+		return max(1, c.cluster.CountAlive()*percent/100)
 	}
-	return min(canary, c.cluster.Alive())
+	return min(canary, c.cluster.CountAlive())
 }
 
-func noCanary(app string) error {
+func noCanaryError(app string) error {
 	return api.Errorf(api.CodeInvalid, "leave -canary out", "%s does not run on several servers, of which some could try the release", app)
 }
 
-// reload makes a new release of an app, and replaces its workers.
-func (c *apps) reload(ctx context.Context, r api.Request, in api.ReloadRequest) (api.Change, error) {
-	c.catchUpOn(ctx, r.App)
-	if state := c.cluster.State(); !state.Apps.Named(r.App).Step.IsZero() {
-		step := state.Apps.Named(r.App).Clone()
+// handleReload replaces an app's workers by creating a new release. A step (a one-time task such as a migration) runs again.
+func (c *appController) handleReload(ctx context.Context, r api.Request, in api.ReloadRequest) (api.Change, error) {
+	c.catchUpIfBlocked(ctx, r.App)
+	if state := c.cluster.State(); !state.Apps.Get(r.App).Step.IsZero() {
+		step := state.Apps.Get(r.App).Clone()
 		step.Stopped = false
 		return c.renewStep(ctx, step, deployment.Request{RunsSteps: true, AllowProductionSecrets: in.AllowProductionSecrets}, state)
 	}
-	return c.update(ctx, r.App, func(a *spec.App) (bool, error) {
-		a.Order, a.Stopped = ordered(a.Order, in.Order), false
+	return c.updateApp(ctx, r.App, func(a *spec.App) (bool, error) {
+		a.Order, a.Stopped = releaseOrder(a.Order, in.Order), false
 		return true, nil
 	})
 }
 
-// ordered is the order of a new release when the app has one and the operator asks for another, this time only; "" asks for the app's own.
-func ordered(own, asked spec.Order) spec.Order {
-	own = own.Lasting()
-	if own == spec.OrderStartFirst && asked == spec.OrderStopFirst {
+// releaseOrder returns the worker replacement order for a reload. requested applies to this release only; "" keeps the app's order.
+func releaseOrder(configured, requested spec.Order) spec.Order {
+	configured = configured.Lasting()
+	if configured == spec.OrderStartFirst && requested == spec.OrderStopFirst {
 		return spec.OrderRestart
 	}
-	return own
+	return configured
 }
 
-// stop ends the workers of an app, and keeps it.
-func (c *apps) stop(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
-	return c.update(ctx, r.App, func(a *spec.App) (bool, error) {
+func (c *appController) handleStop(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
+	return c.updateApp(ctx, r.App, func(a *spec.App) (bool, error) {
 		a.Stopped = true
 		return false, nil
 	})
 }
 
-// delete ends the workers of an app, and forgets it.
-func (c *apps) delete(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
+func (c *appController) handleDelete(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
 	name := r.App
 	if !c.cluster.State().Apps.Has(name) {
-		return api.Change{}, c.notFound(name)
+		return api.Change{}, c.appNotFoundError(name)
 	}
-	c.keepSourceOf(ctx, c.cluster.State().Apps.Named(name))
+	c.preserveSource(ctx, c.cluster.State().Apps.Get(name))
 	index, err := c.cluster.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: name, PrevModified: fsm.Any}})
 	if err != nil {
 		return api.Change{}, err
@@ -249,43 +246,44 @@ func (c *apps) delete(ctx context.Context, r api.Request, _ api.None) (api.Chang
 	return api.Change{App: name, Index: index, Goal: api.GoalDeleted}, nil
 }
 
-// scale sets the number of workers, per node or in the whole cluster.
-func (c *apps) scale(ctx context.Context, r api.Request, in api.ScaleRequest) (api.Change, error) {
-	return c.update(ctx, r.App, func(a *spec.App) (bool, error) {
+func (c *appController) handleScale(ctx context.Context, r api.Request, in api.ScaleRequest) (api.Change, error) {
+	return c.updateApp(ctx, r.App, func(a *spec.App) (bool, error) {
 		if total := a.Placement.Total; total > 0 {
-			k, err := scaled(total, in.Workers)
-			if err == nil && k == 0 {
-				err = api.Errorf(api.CodeInvalid, "give a number, +n or -n", "%s has %d workers in the whole cluster, and no number for each core", r.App, total)
+			n, err := parseWorkerCount(total, in.Workers)
+			if err == nil && n == 0 {
+				err = api.Errorf(api.CodeInvalid, "give a number, +n or -n",
+					"%s has %d workers in the whole cluster, and no number for each core", r.App, total)
 			}
-			a.Placement.Total = k
+			a.Placement.Total = n
 			return false, err
 		}
-		k, err := scaled(c.o.Workers.Elsewhere(*a), in.Workers)
-		a.Workers = k
+		n, err := parseWorkerCount(c.opts.Workers.PerServerCount(*a), in.Workers)
+		a.Workers = n
 		return false, err
 	})
 }
 
-// scaled is the new number of workers per node; "max" is 0, one per core.
-func scaled(now int, to string) (int, error) {
-	if to == "max" {
+// parseWorkerCount resolves "n", "+n", "-n" or "max" to a worker count. "max" yields 0, which means one worker per CPU core.
+func parseWorkerCount(current int, target string) (int, error) {
+	if target == "max" {
 		return 0, nil
 	}
-	k, err := strconv.Atoi(to)
+	n, err := strconv.Atoi(target)
 	if err != nil {
-		return 0, api.Errorf(api.CodeInvalid, "give a number, +n, -n or max", "%q is no number of workers", to)
+		return 0, api.Errorf(api.CodeInvalid, "give a number, +n, -n or max", "%q is no number of workers", target)
 	}
-	if to[0] == '+' || to[0] == '-' {
-		k += now
+	if target[0] == '+' || target[0] == '-' {
+		n += current
 	}
-	if k < 1 || k > spec.MaxWorkers {
-		return 0, api.Errorf(api.CodeInvalid, "to run none, use: meshnode stop", "%d workers per node is not between 1 and %d", k, spec.MaxWorkers)
+	if n < 1 || n > spec.MaxWorkers {
+		return 0, api.Errorf(api.CodeInvalid, "to run none, use: meshnode stop", "%d workers per node is not between 1 and %d", n,
+			spec.MaxWorkers)
 	}
-	return k, nil
+	return n, nil
 }
 
-// kept names the secret variables of an app whose value would stay the same, so that a change that is none can be told.
-func (c *apps) kept(_ context.Context, r api.Request, in api.KeptRequest) (api.KeptAnswer, error) {
-	app := c.cluster.State().Apps.Named(r.App)
-	return api.KeptAnswer{Names: append(c.keys.Kept(app, in.Values), passwords.Kept(app, in.Values)...)}, nil
+// handleUnchangedSecrets lists the secrets whose stored value matches the request, so that clients can detect a no-op change.
+func (c *appController) handleUnchangedSecrets(_ context.Context, r api.Request, in api.KeptRequest) (api.KeptAnswer, error) {
+	app := c.cluster.State().Apps.Get(r.App)
+	return api.KeptAnswer{Names: append(c.keys.Kept(app, in.Values), passwords.ListUnchanged(app, in.Values)...)}, nil
 }

@@ -14,7 +14,7 @@ import (
 func TestKeeperFetchesEachEntryOnce(t *testing.T) {
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	theirs := []api.AuditEntry{{Time: at, Node: "h1", App: "a"}, {Time: at.Add(time.Second), Node: "h3", App: "b"}}
-	b := besidePeer(t, api.OpLocalAudit.By(func(_ context.Context, _ api.Request, q api.AuditQuery) (api.Audit, error) {
+	b := withPeer(t, api.OpLocalAudit.Handle(func(_ context.Context, _ api.Request, q api.AuditQuery) (api.Audit, error) {
 		if !q.Copies {
 			return api.Audit{Entries: theirs[:1]}, nil
 		}
@@ -22,12 +22,12 @@ func TestKeeperFetchesEachEntryOnce(t *testing.T) {
 	}))
 	b.log = hclog.NewNullLogger()
 	dir := t.TempDir()
-	c := newRecords(b, func(name string) string { return filepath.Join(dir, name) })
+	c := newAccessController(b, func(name string) string { return filepath.Join(dir, name) })
 	defer c.Close()
 	for range 2 {
 		must(t, c.fetchCopies(t.Context(), b.cluster.Members()["h1"]))
 	}
-	got, err := c.copied(api.AuditQuery{})
+	got, err := c.readCopies(api.AuditQuery{})
 	must(t, err)
 	equal(t, "copies, the newest first", got, []api.AuditEntry{theirs[1], theirs[0]})
 }

@@ -15,53 +15,50 @@ import (
 	"meshnode/node/control/audit"
 )
 
-// records are who may come from elsewhere, and what is kept of changes.
-type records struct {
+// accessController manages the audit log and the certificates of remote operators.
+type accessController struct {
 	base
 	audit *audit.Log
-	// refused has the changes that callers may not make: they must not displace the accepted changes.
+	// refused logs forbidden requests separately, so that they cannot push accepted changes out of the audit log.
 	refused        *audit.Log
-	copies         *audit.Log // of the other servers' entries
+	copies         *audit.Log // entries replicated from other servers
 	membersChanged chan struct{}
 }
 
-func newRecords(b base, folder func(name string) string) *records {
-	return &records{base: b, audit: audit.New(folder(auditFile)), refused: audit.New(folder(refusedFile)),
-		copies: audit.New(folder(copiesFile)), membersChanged: make(chan struct{}, 1)}
+func newAccessController(b base, dataPath func(name string) string) *accessController {
+	return &accessController{base: b, audit: audit.New(dataPath(auditFile)), refused: audit.New(dataPath(refusedFile)),
+		copies: audit.New(dataPath(auditCopiesFile)), membersChanged: make(chan struct{}, 1)}
 }
 
-// Close closes the files.
-func (c *records) Close() error {
+func (c *accessController) Close() error {
 	return errors.Join(c.audit.Close(), c.refused.Close(), c.copies.Close())
 }
 
-// record keeps an entry of the audit log.
-func (c *records) record(e api.AuditEntry) {
+func (c *accessController) recordAudit(e api.AuditEntry) {
 	e.Node = c.cluster.Node
 	text, err := json.Marshal(e)
 	if err == nil {
-		kept := c.audit
+		dst := c.audit
 		if e.IsRefusal() {
-			kept = c.refused
+			dst = c.refused
 		}
-		err = kept.Append(text)
+		err = dst.Append(text)
 	}
 	if err != nil {
 		c.log.Error("a change is not in the audit log", "what", e.What, "app", e.App, "err", err)
 	}
 	if !e.IsRefusal() {
-		c.sendCopies(e)
+		c.replicateEntry(e)
 	}
 }
 
-// audited returns what all nodes have kept.
-func (c *records) audited(ctx context.Context, r api.Request, q api.AuditQuery) (api.Audit, error) {
+func (c *accessController) handleClusterAudit(ctx context.Context, r api.Request, q api.AuditQuery) (api.Audit, error) {
 	ctx, cancel := context.WithTimeout(ctx, pastTime)
 	defer cancel()
 	var out api.Audit
 	q.Copies = true
-	for _, a := range cluster.Ask(ctx, c.cluster, c.cluster.Stayed(),
-		func(ctx context.Context) (api.Audit, error) { return c.localAudit(ctx, r, q) },
+	for _, a := range cluster.FanOut(ctx, c.cluster, c.cluster.ExpectedPeers(),
+		func(ctx context.Context) (api.Audit, error) { return c.handleLocalAudit(ctx, r, q) },
 		func(ctx context.Context, peer *api.Client) (api.Audit, error) {
 			return api.Ask(ctx, peer, api.OpLocalAudit, q)
 		}) {
@@ -77,21 +74,20 @@ func (c *records) audited(ctx context.Context, r api.Request, q api.AuditQuery) 
 	return out, nil
 }
 
-// localAudit returns what this node has kept. A line that cannot be read, because a crash has cut it short, is passed over.
-func (c *records) localAudit(_ context.Context, _ api.Request, q api.AuditQuery) (api.Audit, error) {
-	made, err := newest(c.audit, q)
-	refused, rerr := newest(c.refused, q)
-	all := append(made, refused...)
+func (c *accessController) handleLocalAudit(_ context.Context, _ api.Request, q api.AuditQuery) (api.Audit, error) {
+	accepted, err := readNewestEntries(c.audit, q)
+	refused, rerr := readNewestEntries(c.refused, q)
+	all := append(accepted, refused...)
 	if q.Copies {
-		copies, failed := c.copied(q)
-		all, err = append(all, copies...), errors.Join(err, failed)
+		copies, copyErr := c.readCopies(q)
+		all, err = append(all, copies...), errors.Join(err, copyErr)
 	}
 	return api.Audit{Entries: lastEntries(all, q.Lines)}, errors.Join(err, rerr)
 }
 
-// newest are the entries of a log that a query wants, the oldest first.
-func newest(from *audit.Log, q api.AuditQuery) (out []api.AuditEntry, err error) {
-	err = from.Newest(func(line []byte) bool {
+// readNewestEntries returns the entries that match q, oldest first. It skips invalid lines, such as a line truncated by a crash.
+func readNewestEntries(src *audit.Log, q api.AuditQuery) (out []api.AuditEntry, err error) {
+	err = src.Newest(func(line []byte) bool {
 		var e api.AuditEntry
 		if json.Unmarshal(line, &e) != nil {
 			return true
@@ -106,19 +102,20 @@ func newest(from *audit.Log, q api.AuditQuery) (out []api.AuditEntry, err error)
 	return out, err
 }
 
-// warnings says that changes are made of which nothing is kept. Once there is room again, the log itself says what it lacks.
-func (c *records) warnings() []api.Warning {
-	count, reason := c.audit.Failed()
-	if reason == nil {
+// auditWarnings warns while the audit log cannot be written. It first tries to append a "gap" entry that counts the lost changes.
+func (c *accessController) auditWarnings() []api.Warning {
+	count, writeErr := c.audit.Failed()
+	if writeErr == nil {
 		return nil
 	}
-	gap, err := json.Marshal(api.AuditEntry{Time: time.Now().UTC(), Node: c.cluster.Node, Caller: api.Caller{UID: -1}, What: "gap", Outcome: api.CodeUnavailable,
-		Message: fmt.Sprintf("changes before this are missing (%d since the node's start): %v", count, reason)})
+	gap, err := json.Marshal(api.AuditEntry{Time: time.Now().UTC(), Node: c.cluster.Node, Caller: api.Caller{UID: -1}, What: "gap",
+		Outcome: api.CodeUnavailable,
+		Message: fmt.Sprintf("changes before this are missing (%d since the node's start): %v", count, writeErr)})
 	if err == nil {
 		c.audit.Mend(gap)
 	}
-	if _, reason = c.audit.Failed(); reason == nil {
+	if _, writeErr = c.audit.Failed(); writeErr == nil {
 		return nil
 	}
-	return []api.Warning{findings.AuditGap.New(findings.Subject(c.cluster.Node), count, reason)}
+	return []api.Warning{findings.AuditGap.New(findings.Subject(c.cluster.Node), count, writeErr)}
 }

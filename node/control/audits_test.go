@@ -14,9 +14,11 @@ import (
 )
 
 // recordsIn are those of a node h1 with its audit log in a folder.
-func recordsIn(t *testing.T, dir string) *records {
+func recordsIn(t *testing.T, dir string) *accessController {
 	t.Helper()
-	c := newRecords(base{cluster: &cluster.View{Node: "h1"}, log: hclog.NewNullLogger()}, func(name string) string { return filepath.Join(dir, name) })
+	c := newAccessController(base{cluster: &cluster.View{Node: "h1"}, log: hclog.NewNullLogger()}, func(name string) string {
+		return filepath.Join(dir, name)
+	})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -25,8 +27,8 @@ func TestAuditIsKeptAndRead(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	c := recordsIn(t, dir)
 	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	c.record(api.AuditEntry{Time: at, What: "lost"})
-	if w := c.warnings(); len(w) != 1 || !strings.Contains(w[0].What, "1 since its start") {
+	c.recordAudit(api.AuditEntry{Time: at, What: "lost"})
+	if w := c.auditWarnings(); len(w) != 1 || !strings.Contains(w[0].What, "1 since its start") {
 		t.Errorf("nothing could be written: %+v", w)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -37,9 +39,10 @@ func TestAuditIsKeptAndRead(t *testing.T) {
 		if what == "scale" { // which is in the other file
 			outcome = api.CodeForbidden
 		}
-		c.record(api.AuditEntry{Time: at.Add(time.Duration(i) * time.Hour), What: what, Outcome: outcome, Caller: api.Caller{Via: api.ViaSocket, UID: 0}})
+		c.recordAudit(api.AuditEntry{Time: at.Add(time.Duration(i) * time.Hour), What: what, Outcome: outcome,
+			Caller: api.Caller{Via: api.ViaSocket, UID: 0}})
 	}
-	if w := c.warnings(); w != nil {
+	if w := c.auditWarnings(); w != nil {
 		t.Errorf("all is well: %+v", w)
 	}
 	for _, x := range []struct {
@@ -49,7 +52,7 @@ func TestAuditIsKeptAndRead(t *testing.T) {
 		{api.AuditQuery{Lines: 9}, "start scale stop"}, {api.AuditQuery{Lines: 2}, "scale stop"}, {api.AuditQuery{Lines: 9, Since: at.Add(time.Hour)}, "scale stop"},
 		{api.AuditQuery{Lines: 9, Since: at.Add(9 * time.Hour)}, ""},
 	} {
-		a, err := c.localAudit(t.Context(), api.Request{}, x.q)
+		a, err := c.handleLocalAudit(t.Context(), api.Request{}, x.q)
 		var got []string
 		for _, e := range a.Entries {
 			got = append(got, e.What)
@@ -67,19 +70,19 @@ func TestAuditIsKeptAndRead(t *testing.T) {
 func TestAuditWarningEndsWithItsCause(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	c := recordsIn(t, dir)
-	c.record(api.AuditEntry{What: "lost"})
+	c.recordAudit(api.AuditEntry{What: "lost"})
 	for range 3 {
-		if w := c.warnings(); len(w) != 1 || !strings.Contains(w[0].What, "1 since its start") {
+		if w := c.auditWarnings(); len(w) != 1 || !strings.Contains(w[0].What, "1 since its start") {
 			t.Errorf("nothing could be written: %+v", w)
 		}
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if w := c.warnings(); w != nil {
+	if w := c.auditWarnings(); w != nil {
 		t.Errorf("there is room again: %+v", w)
 	}
-	a, err := c.localAudit(t.Context(), api.Request{}, api.AuditQuery{Lines: 9})
+	a, err := c.handleLocalAudit(t.Context(), api.Request{}, api.AuditQuery{Lines: 9})
 	if err != nil || len(a.Entries) != 1 || !strings.Contains(a.Entries[0].Message, "changes before this are missing (1 ") {
 		t.Errorf("%+v, %v", a, err)
 	}

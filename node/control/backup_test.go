@@ -18,7 +18,7 @@ func TestBackupNamesServersThatAreDown(t *testing.T) {
 		f.cluster.SetMembers(map[string]mesh.Member{"down": member("down", mesh.Failed), "left": member("left", mesh.Left),
 			"spot": temporaryMember("spot", mesh.Failed)})
 		w := backup.NewWriter(io.Discard)
-		must(t, (&rescue{base: f.base}).addAllShared(t.Context(), w))
+		must(t, (&recoveryController{base: f.base}).addSharedPaths(t.Context(), w))
 		equal(t, "missing", w.Summary.Missing, []string{"the shared paths of down: it is down"})
 	})
 }
@@ -41,18 +41,18 @@ func TestBackupNamesPinnedDataThatItLacks(t *testing.T) {
 				want = []string{"the data of db, which is pinned to " + tt.node}
 			}
 			state := &spec.Cluster{Apps: spec.Apps{}.With("db", app)}
-			equal(t, "missing", (&rescue{base: f.base}).pinnedToAbsent(state), want)
+			equal(t, "missing", (&recoveryController{base: f.base}).listMissingPinnedData(state), want)
 		}
 	})
 }
 
 func TestBackupHoldsTheReleaseThatServes(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		setZero(&f.o.Workers.Files)
+		setZero(&f.opts.Workers.Files)
 		f.put(newApp("web", "stable"), false)
 		f.put(newApp("web", "untried"), true)
 		var file bytes.Buffer
-		client := f.serve((&rescue{base: f.base}).routes())
+		client := f.serve((&recoveryController{base: f.base}).routes())
 		save := func(r io.Reader) error { return errorOf(file.ReadFrom(r)) }
 		must(t, client.Transfer(t.Context(), api.OpBackup, api.Transfer{Read: save}))
 		var raw []byte
@@ -65,7 +65,7 @@ func TestBackupHoldsTheReleaseThatServes(t *testing.T) {
 		equal(t, "summary", summary, backup.Summary{Node: "h2", Current: true})
 		state, err := fsm.ReadSnapshot(raw)
 		must(t, err)
-		app, _ := state.For(state.Apps.Named("web"), "")
+		app, _ := state.For(state.Apps.Get("web"), "")
 		equal(t, "command", app.Command, []string{"stable"})
 	})
 }

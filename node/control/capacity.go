@@ -11,11 +11,10 @@ import (
 	"meshnode/node/monitor/history"
 )
 
-// estimateCapacity combines what the servers that are up have reported.
-func (c *overview) estimateCapacity(all map[string]api.LocalStatus) *api.Capacity {
+func (c *overview) estimateCapacity(reports map[string]api.LocalStatus) *api.Capacity {
 	var servers []capacity.Server
 	for name, m := range c.cluster.Members() {
-		l := all[name]
+		l := reports[name]
 		s := capacity.Server{Name: name, Temporary: m.IsTemporary(), NoWorkers: l.Member.NoWorkers || c.cluster.State().IsDrained(name),
 			LowMemory: isLowOnMemory(l.Member.Free), Usage: l.Usage}
 		if m.Status.Up() && (s.Usage != nil || !s.NoWorkers) {
@@ -25,22 +24,22 @@ func (c *overview) estimateCapacity(all map[string]api.LocalStatus) *api.Capacit
 	return capacity.Estimate(servers, c.cluster.State().TargetLoad())
 }
 
-// capacityCache spares the other servers a question for each scrape of the metrics.
+// capacityCache avoids querying every peer on each metrics scrape.
 type capacityCache struct {
-	mu    sync.Mutex // is held while it asks
-	at    time.Time
-	value *api.Capacity
+	mu      sync.Mutex // held during a refresh
+	updated time.Time
+	value   *api.Capacity
 }
 
-// Capacity returns the figure of status, at most one step old; nil if no server takes workers.
+// Capacity returns the estimate that "meshnode status" shows, cached for history.Step. It is nil if no server accepts workers.
 func (c *Control) Capacity() *api.Capacity {
 	cache := &c.capacity
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	if time.Since(cache.at) >= history.Step {
+	if time.Since(cache.updated) >= history.Step {
 		ctx, cancel := context.WithTimeout(context.Background(), cluster.PeerTimeout/2)
 		defer cancel()
-		cache.value, cache.at = c.all.estimateCapacity(c.all.gather(ctx, api.Only())), time.Now()
+		cache.value, cache.updated = c.view.estimateCapacity(c.view.gather(ctx, api.Only())), time.Now()
 	}
 	return cache.value
 }

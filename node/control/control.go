@@ -22,10 +22,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// Options are what New needs.
+// Options configures New.
 type Options struct {
 	Settings config.Settings
-	Cores    int // Cores of this server that the workers may use (count).
+	Cores    int // CPU cores available to workers
 	Folder   *join.Folder
 	Joiner   *join.Joiner
 	Plane    *dataplane.Plane
@@ -33,20 +33,19 @@ type Options struct {
 	Insights *Insights
 	Sampler  *load.Sampler
 	Keeper   *keeper.Client
-	// Certificates warns of sites that have none.
-	Certificates func() []api.Warning
-	// Addresses reports on the floating addresses.
+	// CertWarnings reports the sites that lack a certificate.
+	CertWarnings func() []api.Warning
+	// Addresses returns the status of the floating IP addresses.
 	Addresses func() []api.LocalAddress
-	// Setting keeps the secret part of a setting apart, and returns the rest.
-	Setting func(ctx context.Context, key, value string) (string, error)
-	Drain   func()          // Drain has this node take nothing new, and returns when its workers have ended.
-	End     func(why error) // End has the node end; it does not wait for that.
-	Logger  hclog.Logger
+	// SplitSetting stores the secret part of a setting separately and returns the public part.
+	SplitSetting func(ctx context.Context, key, value string) (string, error)
+	Drain        func()            // stops accepting new work and waits for the workers to exit
+	Shutdown     func(cause error) // starts the node's shutdown without waiting
+	Logger       hclog.Logger
 }
 
-// base is what every subject works with.
 type base struct {
-	o       Options
+	opts    Options
 	cluster *cluster.View
 	plane   *dataplane.Plane
 	sup     *supervisor.Supervisor
@@ -54,92 +53,95 @@ type base struct {
 	log     hclog.Logger
 }
 
-// Control answers operators and peers, each subject by a part of its own.
+// Control serves the API for operators and peers by delegating to one controller per area.
 type Control struct {
 	base
-	all     *overview
-	apps    *apps
-	output  *output
-	records *records
-	rescue  *rescue
+	view     *overview
+	apps     *appController
+	logs     *output
+	access   *accessController
+	recovery *recoveryController
 
 	capacity capacityCache
 }
 
-// ErrLeft ends a node that has left its cluster.
+// ErrLeft is the shutdown cause of a node that has left its cluster.
 var ErrLeft = errors.New("left the cluster")
 
-// Names of the audit log in the data folder: changes, and changes that the caller's role forbade.
+// Audit log files in the data folder, for accepted changes and for changes that the caller's role forbids.
 const (
 	auditFile   = "audit.log"
 	refusedFile = "refused.log"
 )
 
-// New returns what answers from now on. The caller closes it, after everything that asks.
+// New returns a Control that is ready to serve. Close it after all of its users have stopped.
 func New(o Options) *Control {
-	b := base{o: o, cluster: o.Joiner.Cluster, plane: o.Plane, sup: o.Plane.Supervisor, keys: o.Joiner.Keys, log: o.Logger}
-	r := newRecords(b, o.Folder.Path)
-	all := &overview{base: b, self: &local{base: b, records: r}}
-	o.Insights.connect(b, all)
-	return &Control{base: b, all: all, apps: &apps{base: b, all: all}, output: &output{b}, records: r, rescue: &rescue{base: b, follow: make(chan struct{}, 1)}}
+	b := base{opts: o, cluster: o.Joiner.Cluster, plane: o.Plane, sup: o.Plane.Supervisor, keys: o.Joiner.Keys, log: o.Logger}
+	r := newAccessController(b, o.Folder.Path)
+	view := &overview{base: b, self: &localController{base: b, access: r}}
+	o.Insights.initMonitoring(b, view)
+	return &Control{base: b, view: view, apps: &appController{base: b, view: view}, logs: &output{b}, access: r,
+		recovery: &recoveryController{base: b, wake: make(chan struct{}, 1)}}
 }
 
 // Close closes the audit log.
-func (c *Control) Close() error { return c.records.Close() }
+func (c *Control) Close() error { return c.access.Close() }
 
-// AuditFailed is how many changes are not in the audit log (count).
-func (c *Control) AuditFailed() uint64 {
-	lost, _ := c.records.audit.Failed()
+// LostAuditEntries returns the number of changes that could not be written to the audit log.
+func (c *Control) LostAuditEntries() uint64 {
+	lost, _ := c.access.audit.Failed()
 	return lost
 }
 
-// Access says which operators from elsewhere count, and what is kept of changes; who they are is the caller's to say.
+// Access returns the hooks that verify operator certificates and write the audit log. The caller adds the hook that identifies clients.
 func (c *Control) Access() api.Access {
-	return api.Access{Known: c.records.knows, Record: c.records.record}
+	return api.Access{Known: c.access.checkOperator, Record: c.access.recordAudit}
 }
 
-// Run does what goes on without being asked for, until ctx ends.
+// Run runs the background tasks until ctx ends.
 func (c *Control) Run(ctx context.Context) {
-	var wait sync.WaitGroup
-	wait.Go(func() { c.output.keepLogs(ctx) })
-	wait.Go(func() { c.rescue.followRecovery(ctx) })
-	wait.Go(func() { c.records.keepCopies(ctx) })
-	wait.Go(func() { c.apps.recordData(ctx) })
-	wait.Go(func() { c.o.Insights.run(ctx) })
-	wait.Wait()
+	var wg sync.WaitGroup
+	wg.Go(func() { c.logs.keepLogs(ctx) })
+	wg.Go(func() { c.recovery.watchRecovery(ctx) })
+	wg.Go(func() { c.access.syncCopies(ctx) })
+	wg.Go(func() { c.apps.syncDataMap(ctx) })
+	wg.Go(func() { c.opts.Insights.run(ctx) })
+	wg.Wait()
 }
 
 // Start creates or replaces an app.
 func (c *Control) Start(ctx context.Context, r api.StartRequest) (api.Change, error) {
-	return c.apps.start(ctx, r)
+	return c.apps.createOrReplace(ctx, r)
 }
 
-// Gather is what every server that answers knows of itself, by name.
+// Gather returns the local status of every server that responds, by server name.
 func (c *Control) Gather(ctx context.Context, scope api.Scope) map[string]api.LocalStatus {
-	return c.all.gather(ctx, scope)
+	return c.view.gather(ctx, scope)
 }
 
-// Look is what the verb status shows.
-func (c *Control) Look(ctx context.Context) api.Status {
-	return c.all.seen(c.all.gather(ctx, api.Scope{}))
+// Status returns the cluster status that "meshnode status" shows.
+func (c *Control) Status(ctx context.Context) api.Status {
+	return c.view.seen(c.view.gather(ctx, api.Scope{}))
 }
 
-// Older names the living servers that are not known to read what the configuration holds of sites, sorted.
-func (c *Control) Older(ctx context.Context) []string { return c.apps.older(ctx, fsm.VersionOfSites) }
-
-// Vacant reports whether no worker of any server listens on a key of an app; false as well where that cannot be told.
-func (c *Control) Vacant(ctx context.Context, app, key string) bool {
-	return c.apps.vacant(ctx, app, key)
+// OutdatedServers returns the sorted names of the live servers that are not known to support sites in the configuration.
+func (c *Control) OutdatedServers(ctx context.Context) []string {
+	return c.apps.listOutdated(ctx, fsm.VersionOfSites)
 }
 
-// Routes are the operations that this package answers for operators.
+// IsListenerUnused reports whether no worker in the cluster uses the app's listener with that key. If in doubt, it returns false.
+func (c *Control) IsListenerUnused(ctx context.Context, app, key string) bool {
+	return c.apps.isListenerUnused(ctx, app, key)
+}
+
+// Routes returns the API routes for operators.
 func (c *Control) Routes() []api.Route {
-	return slices.Concat(c.all.routes(), c.apps.routes(), c.output.routes(), c.records.routes(), c.rescue.routes(), c.o.Insights.routes(),
-		[]api.Route{api.OpUpgrade.By(c.upgrade), api.OpUpgraded.By(c.upgraded)})
+	return slices.Concat(c.view.routes(), c.apps.routes(), c.logs.routes(), c.access.routes(), c.recovery.routes(),
+		c.opts.Insights.routes(),
+		[]api.Route{api.OpUpgrade.Handle(c.handleUpgrade), api.OpUpgradeStatus.Handle(c.handleUpgradeStatus)})
 }
 
-// notFound names the app that is nearest to a mistyped name.
-func (c base) notFound(name string) error {
+func (c base) appNotFoundError(name string) error {
 	names := slices.Collect(c.cluster.State().Apps.Names())
 	remedy := "see: meshnode list"
 	if near := config.Nearest(name, names); near != "" {
@@ -148,21 +150,20 @@ func (c base) notFound(name string) error {
 	return api.Errorf(api.CodeNotFound, remedy, "there is no app %q", name)
 }
 
-// known returns an error that names the nearest app if there is none of that name; "" stands for all.
-func (c base) known(app string) error {
+// checkAppExists also accepts "", which stands for all apps.
+func (c base) checkAppExists(app string) error {
 	if app != "" && !c.cluster.State().Apps.Has(app) {
-		return c.notFound(app)
+		return c.appNotFoundError(app)
 	}
 	return nil
 }
 
-// watchConfig signals each change of the configuration. Routes are made before the store is open, so they cannot hold its method.
+// watchConfig wraps Store.Watch. Routes are built before the store is open, so they cannot bind that method directly.
 func (c base) watchConfig(ctx context.Context) <-chan *spec.Cluster {
 	return c.cluster.Store.Watch(ctx)
 }
 
-// serverState is what this node knows as a server of the configuration.
-func (c base) serverState() *api.ServerState {
+func (c base) raftState() *api.ServerState {
 	st := c.cluster.Store.Status()
 	s := &api.ServerState{ID: c.cluster.ID, Leader: st.LeaderID, Quorum: st.Quorum, Frames: fsm.Version}
 	s.LastIndex, s.LastTerm, s.Term = c.cluster.Store.Last()

@@ -10,29 +10,28 @@ import (
 	"meshnode/store/spec"
 )
 
-// recordDataEvery is how often a server looks for written files. Commands and the leader ask the servers that are up, so the record
-// only matters once this one is down.
-const recordDataEvery = 5 * time.Second
+// dataMapInterval is the minimum time between scans. Live servers are queried directly, so the map only matters once a server is down.
+const dataMapInterval = 5 * time.Second
 
-// recordData keeps this server's part of spec.Cluster.Data current, until ctx ends.
-func (c *apps) recordData(ctx context.Context) {
+// syncDataMap records in spec.Cluster.Data which shared paths (app data that outlasts releases) have files here, until ctx ends.
+func (c *appController) syncDataMap(ctx context.Context) {
 	var sharing spec.Selection
 	hasSharedPaths := func(_ *spec.Cluster, app spec.App) bool { return len(app.Bundle.SharedPaths) > 0 }
-	for pause, shared := recordDataEvery, false; ; {
+	for pause, shared := dataMapInterval, false; ; {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
 		state, sharedBefore := c.cluster.State(), shared
-		shared = len(sharing.In(state, hasSharedPaths)) > 0
+		shared = len(sharing.Filter(state, hasSharedPaths)) > 0
 		if c.cluster.Members() == nil || c.cluster.IsTemporary() || !shared && !sharedBefore && len(state.Data) == 0 {
 			continue
 		}
-		begun := time.Now()
-		changes := listDataChanges(state.Data, c.cluster.Node, c.o.Workers.Files.WrittenPaths(), c.cluster.PermanentNames())
-		pause = max(recordDataEvery, min(200*time.Since(begun), 10*time.Minute)) // large folders take at most 0.5 % of a core
-		if len(changes) == 0 || !c.mayRecordProjects(c.all.gather(ctx, api.Brief())) {
+		start := time.Now()
+		changes := listDataChanges(state.Data, c.cluster.Node, c.opts.Workers.Files.WrittenPaths(), c.cluster.PermanentNames())
+		pause = max(dataMapInterval, min(200*time.Since(start), 10*time.Minute)) // limits scanning to 0.5% of a core
+		if len(changes) == 0 || !c.canRecordProjects(c.view.gather(ctx, api.Brief())) {
 			continue
 		}
 		for _, change := range changes {
@@ -43,20 +42,20 @@ func (c *apps) recordData(ctx context.Context) {
 	}
 }
 
-// listDataChanges compares the record with what this server holds. It also removes the servers that are no members any more.
-func listDataChanges(recorded spec.DataMap, self string, written map[string][]string, members []string) (changes []fsm.Hold) {
-	if !slices.Contains(members, self) { // it knows no configuration yet, or has left
+// listDataChanges returns the updates that make recorded match this server's written paths and that remove departed servers.
+func listDataChanges(recorded spec.DataMap, self string, written map[string][]string, members []string) (changes []fsm.SetDataPaths) {
+	if !slices.Contains(members, self) { // this server has no configuration yet, or has left
 		return nil
 	}
 	for project, paths := range written {
 		if !slices.Equal(recorded[project][self], paths) {
-			changes = append(changes, fsm.Hold{Project: project, Node: self, Paths: paths})
+			changes = append(changes, fsm.SetDataPaths{Project: project, Node: self, Paths: paths})
 		}
 	}
 	for project, servers := range recorded {
 		for node := range servers {
 			if !slices.Contains(members, node) || node == self && written[project] == nil {
-				changes = append(changes, fsm.Hold{Project: project, Node: node})
+				changes = append(changes, fsm.SetDataPaths{Project: project, Node: node})
 			}
 		}
 	}

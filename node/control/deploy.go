@@ -17,73 +17,72 @@ import (
 	"meshnode/store/spec"
 )
 
-// deploy checks the apps of a request, and proposes their deployment.
-func (c *apps) deploy(ctx context.Context, _ api.Request, in api.DeployRequest) (api.Deployment, error) {
+// handleDeploy validates the requested apps and commits a deployment, which locks them while it is open (in progress).
+func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.DeployRequest) (api.Deployment, error) {
 	if len(in.Apps) == 0 || len(in.Apps) > spec.MaxItems {
 		return api.Deployment{}, api.Errorf(api.CodeInvalid, "", "a deployment has 1 to %d apps, and not %d", spec.MaxItems, len(in.Apps))
 	}
-	all, err := c.reportsForDeployment(ctx, in.Apps)
+	reports, err := c.gatherForDeployment(ctx, in.Apps)
 	if err != nil {
 		return api.Deployment{}, err
 	}
 	if slices.ContainsFunc(in.Apps, func(app spec.App) bool { return isChanging(c.cluster.State(), app.Name) }) {
-		_ = c.cluster.CatchUp(ctx) // if it fails, the refusal stands
+		_ = c.cluster.CatchUp(ctx) // best effort: the local state may be stale
 	}
 	state := c.cluster.State()
-	owner := c.ownerOf(ctx, in, state, all)
+	owner := c.resolveProject(ctx, in, state, reports)
 	r := deployment.Request{RunsSteps: !in.SkipSteps, AllowProductionSecrets: in.AllowProductionSecrets, Deployment: spec.Deployment{
 		Project: owner.Project, Parallel: max(in.Parallel, 1), Settle: min(max(in.Settle, 0), spec.MaxTimeout), Share: in.Share}}
-	if r.Deployment.Hold = c.canaryServers(in.Canary, in.Share); r.Deployment.Hold > 0 && c.cluster.Alive() < 2 {
-		return api.Deployment{}, noCanary(cmp.Or(owner.Project, in.Apps[0].Name))
+	if r.Deployment.Hold = c.countCanaryServers(in.Canary, in.Share); r.Deployment.Hold > 0 && c.cluster.CountAlive() < 2 {
+		return api.Deployment{}, noCanaryError(cmp.Or(owner.Project, in.Apps[0].Name))
 	}
 	apps, err := deployment.Adopt(in, owner, state, c.keys)
 	if err == nil && slices.ContainsFunc(apps, func(app spec.App) bool { return !app.Bundle.IsZero() }) {
 		err = owner.Check(apps, state, c.listProjects(ctx, state))
 	}
 	if err == nil {
-		r.Apps, err = c.prepareAll(ctx, in, apps, all)
+		r.Apps, err = c.prepareApps(ctx, in, apps, reports)
 	}
 	if err != nil {
 		return api.Deployment{}, err
 	}
-	out, err := c.propose(ctx, r, state, all)
+	out, err := c.commitDeploy(ctx, r, state, reports)
 	if err != nil {
 		return out, err
 	}
 	d, _ := c.cluster.State().Deployment(out.ID)
-	out.Notes = slices.Concat(warnOfSeparateFolders(apps), warnOfUntriedSteps(d))
-	if err := c.recordSource(ctx, owner.Project, in.Source, all); err != nil { // its bundles still say where it comes from
+	out.Notes = slices.Concat(separateFolderNotes(apps), untriedStepNotes(d))
+	if err := c.recordSource(ctx, owner.Project, in.Source, reports); err != nil { // not fatal: the uploaded files also name their origin
 		out.Notes = append(out.Notes, fmt.Sprintf("the source of %s is not recorded before its next deploy: %v", owner.Project, err))
 	}
 	return out, nil
 }
 
-// prepareAll checks and seals the apps of a request.
-func (c *apps) prepareAll(ctx context.Context, in api.DeployRequest, apps []spec.App, all map[string]api.LocalStatus) (
-	wanted []deployment.Wanted, err error,
+func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, apps []spec.App, reports map[string]api.LocalStatus) (
+	wanted []deployment.DesiredApp, err error,
 ) {
 	checked, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
 	for _, app := range apps {
-		w := deployment.Wanted{Renew: slices.Contains(in.Renew, app.Name),
-			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.mayRecordProjects(all)}
-		if w.App, err = c.prepare(ctx, app, state.Apps.Named(cmp.Or(in.Renamed[app.Name], app.Name)), checked); err == nil {
-			w.App, err = c.fitToServers(w.App, all)
+		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
+			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.canRecordProjects(reports)}
+		if w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checked); err == nil {
+			w.App, err = c.dropUnsupported(w.App, reports)
 		}
 		if err == nil && !w.Switches {
-			err = cmp.Or(c.fits(w.App, all), c.checkNotDrained(w.App), checkStageHosts(w.App, state))
+			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state))
 		}
 		if err != nil && (in.Project != "" || api.CodeOf(err) != api.CodeInvalid) {
 			return nil, err
-		} else if err != nil { // apps that run in place fail one by one
-			w.App, w.Refusal = app, spec.Clip(err.Error(), spec.MaxWhyBytes)
+		} else if err != nil { // outside a project, an invalid app does not fail the others
+			w.App, w.SkipReason = app, spec.Clip(err.Error(), spec.MaxWhyBytes)
 		}
 		wanted = append(wanted, w)
 	}
 	return wanted, nil
 }
 
-// warnOfSeparateFolders names the shared paths that apps of one project have in different folders.
-func warnOfSeparateFolders(apps []spec.App) (notes []string) {
+// separateFolderNotes lists the shared paths (data that outlasts releases) that apps of one project keep in different folders.
+func separateFolderNotes(apps []spec.App) (notes []string) {
 	first := make(map[string]spec.App)
 	for _, app := range apps {
 		for _, path := range app.Bundle.SharedPaths {
@@ -99,7 +98,8 @@ func warnOfSeparateFolders(apps []spec.App) (notes []string) {
 	return notes
 }
 
-// checkStageHosts refuses a stage that would wait for the requests of another site, and take them when that one stops.
+// checkStageHosts rejects an app of a stage (a copy of a project) with the host and paths of a production site. The stage would receive
+// that site's requests once the site stops.
 func checkStageHosts(app spec.App, state *spec.Cluster) error {
 	if !app.IsStaged() {
 		return nil
@@ -114,48 +114,48 @@ func checkStageHosts(app spec.App, state *spec.Cluster) error {
 	return nil
 }
 
-// reportsForDeployment asks all servers about some apps. It refuses if a server could not read a deployment.
-func (c *apps) reportsForDeployment(ctx context.Context, apps []spec.App) (map[string]api.LocalStatus, error) {
+// gatherForDeployment fetches the status of apps from all live servers. It fails if a server is too old to support deployments.
+func (c *appController) gatherForDeployment(ctx context.Context, apps []spec.App) (map[string]api.LocalStatus, error) {
 	scope := api.Brief()
 	for _, app := range apps {
 		scope.Apps = append(scope.Apps, app.Name)
 	}
-	all, err := c.reports(ctx, scope)
+	reports, err := c.gatherAll(ctx, scope)
 	if err != nil {
 		return nil, err
 	}
 	inUse, members := len(c.cluster.State().Deployments) > 0, c.cluster.Members()
-	for _, name := range slices.Sorted(maps.Keys(members)) { // the same command names the same server
+	for _, name := range slices.Sorted(maps.Keys(members)) { // sorted, so that the error is deterministic
 		m := members[name]
-		// A server that is down would halt at the record when it returns.
-		older := m.Status == mesh.Failed && !m.KnowsTemporary() && m.Version != c.cluster.Version && !inUse
-		if l, answered := all[name]; older || answered && (l.Server == nil || l.Server.Frames < fsm.VersionOfDeployments) {
+		// An outdated server that is down would halt at the deployment's log entry when it returns.
+		outdated := m.Status == mesh.Failed && !m.SupportsTemporary() && m.Version != c.cluster.Version && !inUse
+		if l, ok := reports[name]; outdated || ok && (l.Server == nil || l.Server.Frames < fsm.VersionOfDeployments) {
 			return nil, api.Errorf(api.CodeOutdated, "upgrade that server first",
 				"the server %s runs an older version of meshnode, which cannot change several apps as one unit", name)
 		}
 	}
-	return all, nil
+	return reports, nil
 }
 
-// propose commits the deployment of a request, unless nothing would change or the same one is open already.
-func (c *apps) propose(ctx context.Context, r deployment.Request, state *spec.Cluster, all map[string]api.LocalStatus) (
+// commitDeploy proposes the deployment to Raft, unless nothing would change or an identical deployment is already open.
+func (c *appController) commitDeploy(ctx context.Context, r deployment.Request, state *spec.Cluster, reports map[string]api.LocalStatus) (
 	api.Deployment, error,
 ) {
-	if open, busy := openDeployment(r, state); busy {
-		if deployment.Repeats(r, open, state) {
-			return c.shownDeployment(ctx, open), nil
+	if open, busy := findBlockingDeployment(r, state); busy {
+		if deployment.IsDuplicate(r, open, state) {
+			return c.describeWithProgress(ctx, open), nil
 		}
-		return api.Deployment{}, stillDeploying(open)
+		return api.Deployment{}, deployInProgressError(open)
 	}
 	r.Deployment.Time = time.Now().Unix()
-	d, err := deployment.Compose(r, state, all)
+	d, err := deployment.Compose(r, state, reports)
 	if errors.Is(err, deployment.ErrNoCanary) {
-		return api.Deployment{}, noCanary(cmp.Or(d.Project, r.Apps[0].App.Name))
+		return api.Deployment{}, noCanaryError(cmp.Or(d.Project, r.Apps[0].App.Name))
 	}
 	if len(d.Items) == 0 {
 		return api.Deployment{Project: d.Project, State: string(spec.Done)}, nil
 	}
-	if err := checkVersions(ctx, r, d, state); err != nil {
+	if err := checkConflicts(ctx, r, d, state); err != nil {
 		return api.Deployment{}, err
 	}
 	if err := c.checkStageSecrets(d, state); err != nil && !r.AllowProductionSecrets {
@@ -169,15 +169,15 @@ func (c *apps) propose(ctx context.Context, r deployment.Request, state *spec.Cl
 	return describeDeployment(d, c.cluster.State()), nil
 }
 
-// checkVersions refuses a deployment that is based on outdated apps, or would cross a rollout. It notes the changed keys for the audit.
-func checkVersions(ctx context.Context, r deployment.Request, d spec.Deployment, state *spec.Cluster) error {
+// checkConflicts fails if an app was modified concurrently or is being rolled out. It adds the changed keys to the audit entry.
+func checkConflicts(ctx context.Context, r deployment.Request, d spec.Deployment, state *spec.Cluster) error {
 	var changed []string
 	for _, w := range r.Apps {
-		old := state.Apps.Named(w.App.Name)
+		old := state.Apps.Get(w.App.Name)
 		switch i := d.IndexOf(w.App.Name); {
 		case i < 0 || d.Items[i].Want == nil:
 		case old.Rollout.Open():
-			return still(old)
+			return rolloutInProgressError(old)
 		case old.Modified != w.App.Modified:
 			return api.Errorf(api.CodeConflict, "look at it and try again", "%s was changed by somebody else at the same time", w.App.Name)
 		default:
@@ -189,8 +189,7 @@ func checkVersions(ctx context.Context, r deployment.Request, d spec.Deployment,
 	return nil
 }
 
-// openDeployment returns the deployment that has locked the project or an app of a request.
-func openDeployment(r deployment.Request, state *spec.Cluster) (spec.Deployment, bool) {
+func findBlockingDeployment(r deployment.Request, state *spec.Cluster) (spec.Deployment, bool) {
 	open, busy := state.DeployingProject(r.Deployment.Project)
 	for _, w := range r.Apps {
 		if !busy {
@@ -200,32 +199,31 @@ func openDeployment(r deployment.Request, state *spec.Cluster) (spec.Deployment,
 	return open, busy
 }
 
-// isChanging reports whether a deployment or a rollout holds an app.
 func isChanging(state *spec.Cluster, app string) bool {
 	_, deploying := state.Deploying(app)
-	return deploying || state.Apps.Named(app).Rollout.Open()
+	return deploying || state.Apps.Get(app).Rollout.Open()
 }
 
-// catchUpOn brings this server up to date if it would refuse to change an app. The command before this one may have created the app, or
-// seen its rollout end, at another server.
-func (c base) catchUpOn(ctx context.Context, app string) {
+// catchUpIfBlocked syncs with the leader if the app seems missing or locked. The previous command may have created the app, or seen its
+// rollout finish, through another server.
+func (c base) catchUpIfBlocked(ctx context.Context, app string) {
 	if state := c.cluster.State(); !state.Apps.Has(app) || isChanging(state, app) {
-		_ = c.cluster.CatchUp(ctx) // if it fails, the refusal stands
+		_ = c.cluster.CatchUp(ctx) // best effort: on failure the change is rejected
 	}
 }
 
-// stillDeploying is the refusal of a change that would cross an open deployment.
-func stillDeploying(d spec.Deployment) error {
+func deployInProgressError(d spec.Deployment) error {
 	item := d.Items[max(slices.IndexFunc(d.Items, func(i spec.Item) bool { return i.State == spec.Running }), 0)]
-	word := api.Word(cmp.Or(d.Project, item.App))
+	arg := api.ShellQuote(cmp.Or(d.Project, item.App))
 	if d.Hold > 0 {
-		return api.Errorf(api.CodeConflict, fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", word, word),
+		return api.Errorf(api.CodeConflict,
+			fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", arg, arg),
 			"release %d of %s is a canary, and waits to be promoted", item.Release, item.App)
 	}
-	if item.Role.Runs() && item.State == spec.Running {
-		return api.Errorf(api.CodeConflict, "wait for it, or end it and take that deploy back: meshnode stop "+api.Word(item.App),
+	if item.Role.RunsStep() && item.State == spec.Running {
+		return api.Errorf(api.CodeConflict, "wait for it, or end it and take that deploy back: meshnode stop "+api.ShellQuote(item.App),
 			"release %d of %s is still being rolled out: its run has not ended", item.Release, item.App)
 	}
-	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+word,
+	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+arg,
 		"release %d of %s is still being rolled out", item.Release, item.App)
 }

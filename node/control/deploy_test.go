@@ -13,9 +13,9 @@ func TestOpenDeploymentLocksItsApps(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		ctx, web := t.Context(), api.Request{App: "web"}
 		propose := func(app spec.App) (api.Deployment, error) {
-			return f.propose(ctx, requestFor(app), f.cluster.State(), nil)
+			return f.commitDeploy(ctx, requestFor(app), f.cluster.State(), nil)
 		}
-		wantError(t, errorOf(f.deploy(ctx, web, api.DeployRequest{})), api.CodeInvalid, "and not 0")
+		wantError(t, errorOf(f.handleDeploy(ctx, web, api.DeployRequest{})), api.CodeInvalid, "and not 0")
 		f.put(newApp("web", "one"), false)
 		got, err := propose(f.app("web"))
 		must(t, err)
@@ -31,8 +31,9 @@ func TestOpenDeploymentLocksItsApps(t *testing.T) {
 		equal(t, "open deployments", openDeployments(f.cluster.State()), []api.Deployment{got})
 		const locked = "of web is still being rolled out"
 		wantError(t, errorOf(propose(newApp("web", "three"))), api.CodeConflict, locked)
-		wantError(t, errorOf(f.reload(ctx, web, api.ReloadRequest{})), api.CodeConflict, locked)
-		wantError(t, errorOf(f.start(ctx, api.StartRequest{App: newApp("web", "three"), Replace: true})), api.CodeConflict, locked)
+		wantError(t, errorOf(f.handleReload(ctx, web, api.ReloadRequest{})), api.CodeConflict, locked)
+		wantError(t, errorOf(f.createOrReplace(ctx, api.StartRequest{App: newApp("web", "three"), Replace: true})),
+			api.CodeConflict, locked)
 
 		client, future := f.serve(f.routes()), fmt.Sprint(f.cluster.State().Index+1)
 		wantError(t, errorOf(api.Ask(ctx, client, api.OpDeployment, api.None{}, future)), api.CodeUnavailable, "yet")
@@ -47,13 +48,14 @@ func TestDescribeDeployment(t *testing.T) {
 		Failure: spec.Failure{Why: "exit 1", Node: "a", Tail: []string{"oops"}}}
 	d := spec.Deployment{ID: 7, Project: "shop", State: spec.Running, Items: []spec.Item{failed}}
 	equal(t, "deployment", describeDeployment(d, &spec.Cluster{}), api.Deployment{ID: 7, Project: "shop", State: string(spec.Running),
-		Atomic: d.Atomic(), Apps: []api.DeploymentItem{{App: "db", Step: spec.RoleIdleStep.Runs(), Idle: true, State: string(spec.Failed),
+		Atomic: d.IsAtomic(),
+		Apps: []api.DeploymentItem{{App: "db", Step: spec.RoleIdleStep.RunsStep(), Idle: true, State: string(spec.Failed),
 			Release: 3, Index: 8, Why: "exit 1", Node: "a", Tail: []string{"oops"}}}})
 
 	d.Hold, d.Items = 1, []spec.Item{{App: "db", State: spec.Done}, {App: "web", State: spec.Running, Release: 4}}
 	equal(t, "state before the canary runs", describeDeployment(d, &spec.Cluster{}).State, string(spec.Running))
-	wantError(t, stillDeploying(d), api.CodeConflict, "release 4 of web is a canary")
-	wantError(t, stillDeploying(d), api.CodeConflict, "meshnode promote shop")
+	wantError(t, deployInProgressError(d), api.CodeConflict, "release 4 of web is a canary")
+	wantError(t, deployInProgressError(d), api.CodeConflict, "meshnode promote shop")
 	d.Items[1].Deferred = true
 	equal(t, "state when the rest is deferred", describeDeployment(d, &spec.Cluster{}).State, api.DeploymentHeld)
 	d.State = spec.Done
@@ -64,7 +66,7 @@ func TestDescribeDeployment(t *testing.T) {
 func TestDeploymentNotes(t *testing.T) {
 	once := spec.App{}
 	once.Placement.Total = 1
-	notes := warnOfUntriedSteps(spec.Deployment{Items: []spec.Item{{App: "once", Role: spec.RoleUntriedStep, Want: &once},
+	notes := untriedStepNotes(spec.Deployment{Items: []spec.Item{{App: "once", Role: spec.RoleUntriedStep, Want: &once},
 		{App: "same", Role: spec.RoleUntriedStep}, {App: "web", Want: &spec.App{}},
 		{App: "all", Role: spec.RoleUntriedStep, Want: &spec.App{}}}})
 	if len(notes) != 1 || notes[0][:4] != "all " {
@@ -74,7 +76,7 @@ func TestDeploymentNotes(t *testing.T) {
 	for i, app := range apart {
 		apart[i].Bundle = spec.Bundle{Project: app.Name, SharedPaths: []string{"uploads"}}
 	}
-	equal(t, "notes", warnOfSeparateFolders(apart),
+	equal(t, "notes", separateFolderNotes(apart),
 		[]string{"web and mailer were first deployed apart, so each keeps its own uploads: in shared/web and shared/mailer"})
 	running, stopped := spec.App{Name: "web"}, spec.App{Name: "web", Stopped: true}
 	equal(t, "notes", rollbackNotes(running, stopped), []string{"web did not run before the last deployment, and is stopped"})

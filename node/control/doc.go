@@ -1,15 +1,19 @@
-// Package control is what operators and peers may ask of a node, and what it answers with, one subject a type: the whole cluster (overview), this node (local),
-// apps, what workers print (output), who may do what and what is kept of it (records), and lost servers (rescue).
+// Package control implements a node's API handlers for operators and peers. Each area has its own type: overview (the whole cluster),
+// localController (this node), appController, output (worker logs), accessController (operator certificates and the audit log) and
+// recoveryController (backups and quorum loss).
 //
-// It moves no connection and starts no worker: changes go into the configuration, which node/dataplane and node/workers follow. The operations themselves, who may ask
-// for them and their words in the audit log are in node/api.
+// The package neither proxies connections nor starts workers. It commits changes to the replicated configuration, which node/dataplane and
+// node/workers follow. Package node/api defines the operations, their required roles and their wording in the audit log.
 //
-// Concurrency: all methods may be called from several goroutines.
+// A report is one server's api.LocalStatus, and a finding is an api.Warning. A rollout takes one app's release from server to server; a
+// deployment changes several apps together. Both are open while in progress. A release is refused if its rollout fails or is canceled.
 //
-// Errors: *api.Error where the operator can act on it.
+// Concurrency: all methods are safe for concurrent use.
 //
-// Read control.go, then status.go, servers.go, explain.go and turnout.go (the whole cluster), local.go, warnings.go, refused.go, clocks.go and exits.go
-// (this node), apps.go, releases.go, guards.go, rollout.go, placement.go and readable.go (apps), services.go (workers on standby), logs.go,
-// heldback.go and locallogs.go (output), audits.go and operators.go (records), rescue.go and recovery.go (lost servers),
-// upgrade.go and peers.go.
+// Errors: an error that the operator can act on is an *api.Error.
+//
+// Read control.go, then status.go, servers.go, explain.go and voterhealth.go (the whole cluster); local.go, warnings.go, refused.go,
+// clocks.go and exits.go (this node); apps.go, releases.go, guards.go, rollout.go, placement.go and compat.go (apps); services.go (standby
+// workers); logs.go, heldback.go and locallogs.go (worker logs); audits.go and operators.go (access); rescue.go and recovery.go (quorum
+// loss); upgrade.go and peers.go.
 package control

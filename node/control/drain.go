@@ -14,17 +14,17 @@ import (
 	"meshnode/store/spec"
 )
 
-// drain takes all workers off a server, or gives it workers again.
-func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (api.Change, error) {
-	node, value := r.Part("node"), ""
+// handleDrain takes all workers off a server, or with in.Undo lets the server run workers again.
+func (c *appController) handleDrain(ctx context.Context, r api.Request, in api.DrainRequest) (api.Change, error) {
+	node, value := r.Param("node"), ""
 	if _, known := c.cluster.Members()[node]; !known && !c.cluster.State().IsDrained(node) {
 		return api.Change{}, api.Errorf(api.CodeNotFound, "see: meshnode members", "there is no server %q", node)
 	}
 	if api.Note(ctx, "node", node); in.Undo {
 		api.Note(ctx, "undo", "true")
-	} else if older := c.listUnableToDrain(ctx); len(older) > 0 {
+	} else if outdated := c.listUnableToDrain(ctx); len(outdated) > 0 {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade that server first",
-			"the server %s runs an older version of meshnode, or does not answer; an older one cannot drain a server", older[0])
+			"the server %s runs an older version of meshnode, or does not answer; an older one cannot drain a server", outdated[0])
 	} else if m := c.cluster.Members()[node]; m.IsTemporary() {
 		value = m.ID
 	} else {
@@ -34,15 +34,15 @@ func (c *apps) drain(ctx context.Context, r api.Request, in api.DrainRequest) (a
 	return api.Change{Index: index}, err
 }
 
-// listUnableToDrain names the servers that may not know drains. Gossip vouches for a silent one that was just switched off.
-func (c *apps) listUnableToDrain(ctx context.Context) []string {
-	return slices.DeleteFunc(c.older(ctx, fsm.VersionOfDeployments), func(name string) bool {
-		return c.cluster.Members()[name].KnowsTemporary()
+// listUnableToDrain lists the servers that may be too old for draining. Gossip supplies the version of a server that was just turned off.
+func (c *appController) listUnableToDrain(ctx context.Context) []string {
+	return slices.DeleteFunc(c.listOutdated(ctx, fsm.VersionOfDeployments), func(name string) bool {
+		return c.cluster.Members()[name].SupportsTemporary()
 	})
 }
 
-// drainWarnings remind of a server that was emptied for maintenance.
-func (c *local) drainWarnings() []api.Warning {
+// drainWarnings reminds the operator that this server is drained, and lists the apps that wait because they are pinned (tied) to it.
+func (c *localController) drainWarnings() []api.Warning {
 	state, node := c.cluster.State(), c.cluster.Node
 	if !state.IsDrained(node) {
 		return nil
@@ -57,17 +57,17 @@ func (c *local) drainWarnings() []api.Warning {
 	return []api.Warning{findings.Drained.New(findings.Subject(node), pinned)}
 }
 
-// checkNotDrained refuses a new release that no worker could try. It would count as good, and have no way back.
-func (c *apps) checkNotDrained(app spec.App) error {
+// checkNotDrained rejects a new release if all eligible servers are drained. It would pass untested, with no automatic rollback.
+func (c *appController) checkNotDrained(app spec.App) error {
 	state, drained := c.cluster.State(), ""
 	old, exists := state.Apps.Lookup(app.Name)
 	if !exists || app.Stopped || app.SameProcess(old) {
 		return nil
 	}
-	members, stays := c.cluster.Members(), app.Placement.Pinned && len(old.Placed) > 0
+	members, pinned := c.cluster.Members(), app.Placement.Pinned && len(old.Placed) > 0
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		switch m := members[name]; {
-		case !m.Status.Up() || !cluster.MayRun(app, m) || stays && old.Placed[name] == 0:
+		case !m.Status.Up() || !cluster.CanRun(app, m) || pinned && old.Placed[name] == 0:
 		case !state.IsDrained(name):
 			return nil
 		default:
@@ -77,6 +77,6 @@ func (c *apps) checkNotDrained(app spec.App) error {
 	if drained == "" {
 		return nil
 	}
-	return api.Errorf(api.CodeConflict, "first run: meshnode drain -undo "+api.Word(drained),
+	return api.Errorf(api.CodeConflict, "first run: meshnode drain -undo "+api.ShellQuote(drained),
 		"no server can try a new release of %s, because %s is drained", app.Name, drained)
 }

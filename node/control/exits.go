@@ -85,7 +85,7 @@ func crashWarnings(all map[string]api.LocalStatus, c *spec.Cluster) []api.Warnin
 	for _, node := range slices.Sorted(maps.Keys(all)) {
 		l := all[node]
 		for _, x := range l.Exits {
-			app, ago := c.Apps.Named(x.App), l.Time.Sub(x.Time) // both by its own clock
+			app, ago := c.Apps.Get(x.App), l.Time.Sub(x.Time) // both by its own clock
 			if !x.Failed || app.Stopped || app.Job() && l.Runs != nil || x.Release != app.Release || ago > crashSpan {
 				continue
 			}

@@ -11,19 +11,20 @@ import (
 	"meshnode/store/spec"
 )
 
-// An app whose workers die every few seconds is ready most of the time: status speaks of it all the same, until another release is there.
+// Status warns of a crash-looping app, even though it is ready most of the time, until it gets a new release.
 func TestAppThatCrashesAgainAndAgain(t *testing.T) {
 	now := time.Date(2026, 1, 31, 3, 0, 0, 0, time.UTC)
-	says := func(now time.Time, exits ...api.Exit) api.LocalStatus {
+	report := func(now time.Time, exits ...api.Exit) api.LocalStatus {
 		return api.LocalStatus{Time: now, Exits: exits, Progress: map[string]api.NodeProgress{"web": {State: api.StateDone}}}
 	}
 	exit := func(now time.Time, ago time.Duration, release uint64, failed bool, why string) api.Exit {
 		return api.Exit{App: "web", Time: now.Add(-ago), Release: release, Failed: failed, Reason: why}
 	}
-	late := now.Add(time.Hour) // by the clock of another server
+	ahead := now.Add(time.Hour) // server b's clock is ahead
 	all := map[string]api.LocalStatus{
-		"a": says(now, exit(now, time.Minute, 2, true, "no file"), exit(now, 2*time.Minute, 2, true, "no database"), exit(now, 10*time.Minute, 2, true, "long ago"), exit(now, time.Second, 2, false, "asked to stop")),
-		"b": says(late, exit(late, 3*time.Minute, 2, true, "no database"), exit(late, time.Minute, 1, true, "of the release before")),
+		"a": report(now, exit(now, time.Minute, 2, true, "no file"), exit(now, 2*time.Minute, 2, true, "no database"),
+			exit(now, 10*time.Minute, 2, true, "long ago"), exit(now, time.Second, 2, false, "asked to stop")),
+		"b": report(ahead, exit(ahead, 3*time.Minute, 2, true, "no database"), exit(ahead, time.Minute, 1, true, "of the release before")),
 	}
 	for _, c := range []struct {
 		name string
@@ -34,11 +35,11 @@ func TestAppThatCrashesAgainAndAgain(t *testing.T) {
 		{"another release", spec.App{Standing: spec.Standing{Release: 3}}, nil},
 		{"stopped", spec.App{Standing: spec.Standing{Release: 2}, Stopped: true}, nil},
 	} {
-		var what []string
+		var got []string
 		for _, w := range crashWarnings(all, &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": c.app})}) {
-			what = append(what, w.What)
+			got = append(got, w.What)
 		}
-		if d := cmp.Diff(c.want, what); d != "" {
+		if d := cmp.Diff(c.want, got); d != "" {
 			t.Errorf("%s (-want +got):\n%s", c.name, d)
 		}
 	}

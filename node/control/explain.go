@@ -7,12 +7,12 @@ import (
 	"meshnode/node/cluster"
 )
 
-// explain says how connections of an app are placed, on the node asked about: this one where none is named.
-func (c *overview) explain(ctx context.Context, r api.Request, q api.ExplainQuery) (api.Explanation, error) {
+// handleExplain reports how a node balances an app's connections. The default is this node.
+func (c *overview) handleExplain(ctx context.Context, r api.Request, q api.ExplainQuery) (api.Explanation, error) {
 	if q.Node == "" || q.Node == c.cluster.Node {
-		return c.explainLocal(ctx, r, q)
+		return c.handleLocalExplain(ctx, r, q)
 	}
-	if err := c.known(q.App); err != nil {
+	if err := c.checkAppExists(q.App); err != nil {
 		return api.Explanation{}, err
 	}
 	m, ok := c.cluster.Members()[q.Node]
@@ -25,8 +25,8 @@ func (c *overview) explain(ctx context.Context, r api.Request, q api.ExplainQuer
 	return api.Ask(ctx, c.cluster.Client(m), api.OpLocalExplain, q, q.App)
 }
 
-func (c *overview) explainLocal(_ context.Context, _ api.Request, q api.ExplainQuery) (api.Explanation, error) {
-	if err := c.known(q.App); err != nil {
+func (c *overview) handleLocalExplain(_ context.Context, _ api.Request, q api.ExplainQuery) (api.Explanation, error) {
+	if err := c.checkAppExists(q.App); err != nil {
 		return api.Explanation{}, err
 	}
 	return c.plane.Explain(q), nil

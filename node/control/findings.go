@@ -15,24 +15,24 @@ import (
 	"meshnode/store/spec"
 )
 
-// mergeFindings returns what the servers warn of. What several of them say of an app is said once, with all their names.
-func mergeFindings(all map[string]api.LocalStatus) (out []api.Warning) {
-	for _, node := range slices.Sorted(maps.Keys(all)) {
-		for _, w := range all[node].Warnings {
+// mergeFindings collects the servers' findings (warnings). Identical findings about an app are merged into one that lists the servers.
+func mergeFindings(reports map[string]api.LocalStatus) (out []api.Warning) {
+	for _, node := range slices.Sorted(maps.Keys(reports)) {
+		for _, w := range reports[node].Warnings {
 			out = append(out, api.CompleteOldFinding(w, node))
 		}
 	}
 	return findings.Merge(out)
 }
 
-// rankFindings gives findings the time of their beginning, and sorts them by severity.
-func rankFindings(found []api.Warning, all map[string]api.LocalStatus, now time.Time) []api.Warning {
+// rankFindings sorts findings by severity and sets the time at which each was first seen.
+func rankFindings(found []api.Warning, reports map[string]api.LocalStatus, now time.Time) []api.Warning {
 	for i := range found {
 		w := &found[i]
 		w.Since = cmp.Or(w.Since, now)
 	}
 	api.SortFindings(found)
-	for _, l := range all {
+	for _, l := range reports {
 		for i := range found {
 			if first, seen := l.FirstSeen[found[i].Key()]; seen {
 				found[i].Since = first
@@ -45,13 +45,13 @@ func rankFindings(found []api.Warning, all map[string]api.LocalStatus, now time.
 	return found
 }
 
-// A server is low on memory below both a share and a size, because a large one may be meant to use nearly all.
+// Free memory is low only below both the fraction and the size, because a large server may be meant to use nearly all of its memory.
 const (
-	lowMemoryShare, lowMemory = 0.05, 1 << 30
-	lowDiskShare              = 0.05
+	lowMemoryShare, lowMemoryBytes = 0.05, 1 << 30
+	lowDiskShare                   = 0.05
 )
 
-func measureFree(dataFolder string) *api.Free {
+func measureFreeResources(dataFolder string) *api.Free {
 	var memory unix.Sysinfo_t
 	var disk unix.Statfs_t
 	if unix.Sysinfo(&memory) != nil || unix.Statfs(dataFolder, &disk) != nil || disk.Blocks == 0 {
@@ -64,7 +64,7 @@ func measureFree(dataFolder string) *api.Free {
 }
 
 func isLowOnMemory(free *api.Free) bool {
-	return free != nil && free.MemoryShare < lowMemoryShare && free.Memory < lowMemory
+	return free != nil && free.MemoryShare < lowMemoryShare && free.Memory < lowMemoryBytes
 }
 
 func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
@@ -74,18 +74,18 @@ func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
 	if isLowOnMemory(free) {
 		out = append(out, findings.MemoryLow.New(findings.Subject(node), free.Memory>>20))
 	}
-	if free.DiskShare < lowDiskShare && free.Disk >= leastFree {
+	if free.DiskShare < lowDiskShare && free.Disk >= minFreeDisk {
 		out = append(out, findings.DiskLow.New(findings.Subject(node), free.Disk>>20))
 	}
 	return out
 }
 
-// appFindings returns what the servers warn of, and what their reports together say of some apps.
+// appFindings returns the servers' own findings, plus the findings about apps that follow from their combined reports.
 func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api.AppStatus) []api.Warning {
 	out := slices.Concat(mergeFindings(all), failedApps(all, state), crashWarnings(all, state), standbyWarnings(all, state.Apps))
 	monitor.ExplainHungWorkers(out, all)
 	for _, app := range apps {
-		out = append(out, findJobProblems(state.Apps.Named(app.App), all, time.Now())...)
+		out = append(out, findJobProblems(state.Apps.Get(app.App), all, time.Now())...)
 		if app.Requests != nil && !app.Stopped {
 			out = append(out, monitor.FindProblems(all, app, time.Now())...)
 		}
@@ -93,12 +93,12 @@ func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api
 	return out
 }
 
-// rebootTime is how long a server that was stopped in order may stay away without an alarm.
-const rebootTime = 10 * time.Minute
+// rebootGracePeriod is how long a cleanly stopped server may stay down without raising an alarm.
+const rebootGracePeriod = 10 * time.Minute
 
-// hasAnnouncedStop asks all reports, because only a few servers keep all events.
-func hasAnnouncedStop(node string, all map[string]api.LocalStatus) bool {
-	for _, l := range all {
+// hasAnnouncedStop reports whether node stopped cleanly. It checks every report, because only a few servers store all events.
+func hasAnnouncedStop(node string, reports map[string]api.LocalStatus) bool {
+	for _, l := range reports {
 		if slices.Contains(l.Stopped, node) {
 			return true
 		}
@@ -106,15 +106,15 @@ func hasAnnouncedStop(node string, all map[string]api.LocalStatus) bool {
 	return false
 }
 
-// findExpiringOperators warns in the last quarter of a certificate's life: at least an hour, and at most two weeks, before its end.
+// findExpiringOperators warns during the last quarter of a certificate's lifetime, clamped to between one hour and two weeks.
 func findExpiringOperators(operators map[string]spec.Operator, now time.Time) (out []api.Warning) {
 	const hour, day = 3600, 24 * 3600
 	for _, name := range slices.Sorted(maps.Keys(operators)) {
 		o := operators[name]
 		notice := min(max((o.Expires-o.Created)/4, hour), 14*day)
-		if left := o.Expires - now.Unix(); left <= notice {
+		if remaining := o.Expires - now.Unix(); remaining <= notice {
 			w := findings.OperatorExpiring.New(findings.Subject(name), time.Unix(o.Expires, 0).UTC().Format("2006-01-02 15:04 UTC"))
-			if left < -notice { // it stays, because its end would read as "resolved"
+			if remaining < -notice { // long expired: downgrade only, as removal would be announced as "resolved"
 				w.Severity = api.SeverityNote
 			}
 			out = append(out, w)

@@ -24,29 +24,29 @@ import (
 
 // fixture is the server h2 with four cores, a real configuration and no data plane.
 type fixture struct {
-	*apps
+	*appController
 	t *testing.T
 }
 
-// advanceClock lets time pass in the bubble. Outside of one it panics.
+// advanceClock advances fake time. It panics outside a synctest bubble.
 func advanceClock(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
 
-// withServer runs a test in a bubble of synctest.
+// withServer runs test with a new fixture in a synctest bubble.
 func withServer(t *testing.T, test func(t *testing.T, f fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		b := alone(t)
+		b := newSoloBase(t)
 		key, err := mux.NewKey()
 		must(t, err)
 		b.keys = join.NewKeyring(key)
-		b.o = Options{Joiner: &join.Joiner{Self: join.Self{Started: time.Now()}},
-			Workers:  workers.New(workers.Options{Cluster: b.cluster, Cores: 4}),
-			Insights: NewInsights(filepath.Join(t.TempDir(), "events"), b.cluster, b.keys, b.log),
-			Setting:  func(_ context.Context, _, value string) (string, error) { return value, nil }}
-		f := fixture{&apps{base: b, all: &overview{base: b}}, t}
+		b.opts = Options{Joiner: &join.Joiner{Self: join.Self{Started: time.Now()}},
+			Workers:      workers.New(workers.Options{Cluster: b.cluster, Cores: 4}),
+			Insights:     NewInsights(filepath.Join(t.TempDir(), "events"), b.cluster, b.keys, b.log),
+			SplitSetting: func(_ context.Context, _, value string) (string, error) { return value, nil }}
+		f := fixture{&appController{base: b, view: &overview{base: b}}, t}
 		f.setOthers()
 		test(t, f)
 	})
@@ -68,7 +68,7 @@ func (f fixture) setOthers(others ...mesh.Member) {
 	f.cluster.SetMembers(all)
 }
 
-// openGossip gives the server a gossip that reaches no other server.
+// openGossip starts gossip on an isolated fake network.
 func (f fixture) openGossip(id string) {
 	f.t.Helper()
 	network := meshtest.New(meshtest.Options{})
@@ -94,7 +94,7 @@ func newApp(name, command string) spec.App {
 	return spec.App{Name: name, Command: []string{command}, Dir: "/"}.WithDefaults()
 }
 
-// put stores an app. If it serves, a new release begins a rollout.
+// put stores an app. If serves is set, a new release begins a rollout.
 func (f fixture) put(app spec.App, serves bool) {
 	f.t.Helper()
 	f.commit(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any, Serves: serves, Time: 1000}})
@@ -106,7 +106,7 @@ func (f fixture) place(app spec.App, placed map[string]int) {
 	f.commit(fsm.Command{Place: &fsm.Place{App: app.Name, PrevModified: f.app(app.Name).Modified, Placed: placed}})
 }
 
-func (f fixture) app(name string) spec.App { return f.cluster.State().Apps.Named(name) }
+func (f fixture) app(name string) spec.App { return f.cluster.State().Apps.Get(name) }
 
 type pipeListener struct {
 	conns chan net.Conn
@@ -127,7 +127,7 @@ func (l *pipeListener) Close() error {
 
 func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// serve returns a client of routes that read parts of their path.
+// serve serves routes over in-memory pipes and returns a client, for handlers that read path parameters.
 func (f fixture) serve(routes []api.Route) *api.Client {
 	l := &pipeListener{conns: make(chan net.Conn)}
 	server := api.NewServer(api.Options{Routes: routes,

@@ -20,10 +20,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// Insights are the parts that tell how the cluster is doing and what has happened. Events come before Control exists.
+// Insights groups the event log, monitoring and notifications. It is separate from Control because events occur before Control exists.
 type Insights struct {
 	Events  *events.Recorder
-	Monitor *monitor.Monitor // this and Watcher are set by New
+	Monitor *monitor.Monitor // Monitor and Watcher are set by New
 	Watcher *notify.Watcher
 	exits   Exits
 	folder  string
@@ -31,59 +31,59 @@ type Insights struct {
 	keys    *join.Keyring
 }
 
-// NewInsights reads the events of a file.
+// NewInsights returns an Insights that loads its events from file.
 func NewInsights(file string, view *cluster.View, keys *join.Keyring, log hclog.Logger) *Insights {
 	return &Insights{Events: events.NewRecorder(file, view, log.Named("events")), cluster: view, keys: keys, folder: filepath.Dir(file)}
 }
 
-// AddExit takes the end of a worker. It does not block.
+// AddExit records a worker's exit. It does not block.
 func (i *Insights) AddExit(x supervisor.Exit) {
-	x.Reason = i.hideSecrets(i.cluster.State().Apps.Named(x.App), x.Reason)
+	x.Reason = i.redactSecrets(i.cluster.State().Apps.Get(x.App), x.Reason)
 	i.exits.Add(x)
-	if app := i.cluster.State().Apps.Named(x.App); app.Job() {
+	if app := i.cluster.State().Apps.Get(x.App); app.Job() {
 		i.Events.Record(events.DescribeRun(app, x, i.cluster.Node))
 	} else {
 		i.Events.Record(events.DescribeExit(x, i.cluster.Node))
 	}
 }
 
-// AddSkip takes a time of a job at which its last run had not ended. It does not block.
+// AddSkip records that a scheduled job was skipped because its previous run was still going. It does not block.
 func (i *Insights) AddSkip(w supervisor.Worker, started time.Time) {
-	i.Events.Record(events.DescribeSkip(i.cluster.State().Apps.Named(w.App), w, started, i.cluster.Node))
+	i.Events.Record(events.DescribeSkip(i.cluster.State().Apps.Get(w.App), w, started, i.cluster.Node))
 }
 
-// hideSecrets prepares an app's output for events, findings and refusals, which other servers store.
-func (i *Insights) hideSecrets(app spec.App, text string) string {
-	values, _ := i.keys.Secrets(app) // one that cannot be opened has reached no worker
+// redactSecrets masks secrets in an app's output before it goes into events, warnings or failure reasons, which other servers store.
+func (i *Insights) redactSecrets(app spec.App, text string) string {
+	values, _ := i.keys.Secrets(app) // a secret that cannot be decrypted never reached a worker
 	return secrets.Hide(text, values)
 }
 
-// AddStandby takes a change of whether a worker serves. It does not block.
+// AddStandby records that a worker has entered or left standby, in which it gets no connections. It does not block.
 func (i *Insights) AddStandby(w supervisor.Worker, reason string) {
-	reason = i.hideSecrets(i.cluster.State().Apps.Named(w.App), reason)
+	reason = i.redactSecrets(i.cluster.State().Apps.Get(w.App), reason)
 	i.Events.Record(events.DescribeStandby(w, reason, i.cluster.Node))
 }
 
-func (i *Insights) connect(b base, all *overview) {
-	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.o.Sampler, Cores: b.o.Cores,
-		Folder: i.folder, Changed: i.Events.Alert})
+func (i *Insights) initMonitoring(b base, view *overview) {
+	i.Monitor = monitor.New(monitor.Options{Cluster: b.cluster, Plane: b.plane, Sampler: b.opts.Sampler, Cores: b.opts.Cores,
+		Folder: i.folder, OnChange: i.Events.Alert})
 	i.Watcher = notify.New(notify.Options{Cluster: b.cluster, Events: i.Events, OpenSecret: b.keys.OpenShared, AppSecrets: b.keys.Secrets,
-		Look: func(ctx context.Context) api.Status { return all.seen(all.gather(ctx, api.Scope{})) }})
+		ClusterStatus: func(ctx context.Context) api.Status { return view.seen(view.gather(ctx, api.Scope{})) }})
 }
 
 func (i *Insights) run(ctx context.Context) {
-	var parts sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, run := range []func(context.Context){i.Events.Run, i.Monitor.Run, i.Watcher.Run} {
-		parts.Go(func() { run(ctx) })
+		wg.Go(func() { run(ctx) })
 	}
-	parts.Wait()
+	wg.Wait()
 }
 
 func (i *Insights) routes() []api.Route {
-	return append(slices.Concat(i.Events.Routes(), i.Monitor.Routes()), api.OpTestNotify.By(i.Watcher.SendTest))
+	return append(slices.Concat(i.Events.Routes(), i.Monitor.Routes()), api.OpTestNotify.Handle(i.Watcher.SendTest))
 }
 
-// PeerRoutes are the operations of these parts for other servers.
+// PeerRoutes returns the event and monitoring routes for peers.
 func (i *Insights) PeerRoutes() []api.Route {
 	return slices.Concat(i.Events.PeerRoutes(), i.Monitor.PeerRoutes())
 }

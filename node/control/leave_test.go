@@ -12,16 +12,16 @@ import (
 
 func TestServerWithoutASuccessorStays(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		f.all.o.Drain = func() { t.Error("a server that may not leave is drained") }
-		f.all.o.End = func(why error) { t.Errorf("a server that may not leave is ended: %v", why) }
-		c := &Control{base: f.base, all: f.all}
+		f.view.opts.Drain = func() { t.Error("a server that may not leave is drained") }
+		f.view.opts.Shutdown = func(why error) { t.Errorf("a server that may not leave is ended: %v", why) }
+		c := &Control{base: f.base, view: f.view}
 		for want, other := range map[string]mesh.Member{
 			"this is the last server": member("h1", mesh.Failed),
 			"h2 has the only vote":    temporaryMember("spot", mesh.Alive),
 		} {
 			f.setOthers(other)
-			wantError(t, errorOf(f.all.leave(t.Context(), api.Request{}, api.None{})), api.CodeInvalid, want)
-			wantError(t, errorOf(f.all.leaveSoon(t.Context(), api.Request{}, api.None{})), api.CodeInvalid, want)
+			wantError(t, errorOf(f.view.handleLeave(t.Context(), api.Request{}, api.None{})), api.CodeInvalid, want)
+			wantError(t, errorOf(f.view.handleLocalLeave(t.Context(), api.Request{}, api.None{})), api.CodeInvalid, want)
 			equal(t, "leaving", c.IsLeaving(), false)
 			equal(t, "needed for the majority", c.IsNeededForMajority(), other.Status.Up())
 		}
@@ -31,12 +31,12 @@ func TestServerWithoutASuccessorStays(t *testing.T) {
 func TestServerWithoutAVoteMayLeave(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		var ended error
-		f.all.o.End = func(why error) { ended = why }
-		f.cluster.ID = "h2-3" // the only vote is that of another identity
+		f.view.opts.Shutdown = func(why error) { ended = why }
+		f.cluster.ID = "h2-3" // the only voter has a different ID
 		f.setOthers(member("h1", mesh.Alive))
-		c := &Control{base: f.base, all: f.all}
-		must(t, errorOf(f.all.leaveSoon(t.Context(), api.Request{}, api.None{})))
-		if !errors.Is(ended, ErrToldToLeave) || !c.IsLeaving() || c.IsNeededForMajority() {
+		c := &Control{base: f.base, view: f.view}
+		must(t, errorOf(f.view.handleLocalLeave(t.Context(), api.Request{}, api.None{})))
+		if !errors.Is(ended, ErrLeaveRequested) || !c.IsLeaving() || c.IsNeededForMajority() {
 			t.Errorf("ended with %v, leaving %v, needed %v", ended, c.IsLeaving(), c.IsNeededForMajority())
 		}
 	})
@@ -46,7 +46,7 @@ func TestLeaveOfAnotherServer(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		spot := temporaryMember("spot", mesh.Failed)
 		f.setOthers(member("left", mesh.Left), member("down", mesh.Failed), member("old", mesh.Alive), spot)
-		client := f.serve(f.all.routes())
+		client := f.serve(f.view.routes())
 		leave := func(node string) error {
 			return errorOf(api.Ask(t.Context(), client, api.OpLeaveMember, api.None{}, node))
 		}
@@ -69,24 +69,24 @@ func TestLeavingServerKeepsItsDataWhileItHasAVote(t *testing.T) {
 			f.openGossip(tt.id)
 			f.setOthers(member("h1", mesh.Alive))
 			var steps []string
-			// The vote, if any, is the server's once the leave has begun.
+			// Start as a non-voter so that the leave is accepted; the drain then switches to the ID under test.
 			f.cluster.ID = "h2-3"
-			f.all.o.Drain = func() { steps, f.cluster.ID = append(steps, "drain"), tt.id }
-			f.all.o.End = func(why error) { steps = append(steps, fmt.Sprint("end: ", why)) }
+			f.view.opts.Drain = func() { steps, f.cluster.ID = append(steps, "drain"), tt.id }
+			f.view.opts.Shutdown = func(why error) { steps = append(steps, fmt.Sprint("end: ", why)) }
 			begun := time.Now()
-			must(t, errorOf(f.all.leave(t.Context(), api.Request{}, api.None{})))
+			must(t, errorOf(f.view.handleLeave(t.Context(), api.Request{}, api.None{})))
 			equal(t, "steps", steps, []string{"drain", fmt.Sprint("end: ", tt.why)})
-			equal(t, "waited for the vote to be taken", time.Since(begun) >= voteWait, tt.waits)
+			equal(t, "waited for the vote to be taken", time.Since(begun) >= demoteTimeout, tt.waits)
 		})
 	}
 }
 
 func TestRecoveryIsRefusedWithAQuorum(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		c := &rescue{base: f.base}
-		_, err := c.recover(t.Context(), api.Request{}, api.RecoverRequest{})
+		c := &recoveryController{base: f.base}
+		_, err := c.handleRecover(t.Context(), api.Request{}, api.RecoverRequest{})
 		wantError(t, err, api.CodeConflict, "a quorum, with h2 as the leader")
-		got, err := c.recovered(t.Context(), api.Request{}, api.None{})
+		got, err := c.handleRecoveryStatus(t.Context(), api.Request{}, api.None{})
 		must(t, err)
 		equal(t, "last recovery", got, api.Recovery{})
 	})

@@ -16,46 +16,48 @@ import (
 	"meshnode/store/spec"
 )
 
-// local is this node as it sees itself.
-type local struct {
+// localController reports this node's own status.
+type localController struct {
 	base
-	records *records
+	access *accessController
 }
 
-// status is what this node knows of itself, and of the apps in the scope.
-func (c *local) status(scope api.Scope) api.LocalStatus {
-	st := dataplane.Slots(c.sup, scope)
-	out := api.LocalStatus{Time: time.Now().UTC(), Member: c.localMember(), Progress: make(map[string]api.NodeProgress),
-		Clients: make(map[string]api.ClientCounts), Deliveries: make(map[string]api.Delivery), Answers: c.plane.Answers(), Server: c.serverState()}
+// buildStatus returns the status of this node and of the apps in scope. A slot is a worker's numbered place within its app.
+func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
+	allSlots := dataplane.Slots(c.sup, scope)
+	out := api.LocalStatus{Time: time.Now().UTC(), Member: c.memberStatus(), Progress: make(map[string]api.NodeProgress),
+		Clients: make(map[string]api.ClientCounts), Deliveries: make(map[string]api.Delivery), Answers: c.plane.RolloutResponses(),
+		Server: c.raftState()}
 	byApp := make(map[string][]supervisor.Status)
-	for _, s := range st {
+	for _, s := range allSlots {
 		byApp[s.App] = append(byApp[s.App], s)
-		out.Workers = append(out.Workers, c.localWorker(s))
+		out.Workers = append(out.Workers, c.workerStatus(s))
 	}
 	state := c.cluster.State()
-	for name, app := range scope.In(state) {
-		if files := c.o.Workers.Files.State(app); files != nil {
+	for name, app := range scope.Select(state) {
+		if files := c.opts.Workers.Files.State(app); files != nil {
 			out.Deliveries[name] = *files
 		}
-		back := takenBack(app)
+		rolledBack := isRolledBack(app)
 		app, _ = state.For(app, c.cluster.Node)
-		out.Progress[name] = patient(back, c.progress(app, byApp[name]), byApp[name])
+		out.Progress[name] = tolerateRollbackFailures(rolledBack, c.releaseProgress(app, byApp[name]), byApp[name])
 		out.Clients[name] = c.plane.Clients(name)
 	}
-	for name, app := range scope.In(state) { // a stopped app has no slot, and is not forgotten
+	for name, app := range scope.Select(state) { // a stopped app has no slots, but its workers are still listed
 		if !app.Stopped || len(byApp[name]) > 0 {
 			continue
 		}
-		for i := range c.o.Workers.Given(app) {
-			out.Workers = append(out.Workers, c.localWorker(supervisor.Status{App: name, Slot: i, State: supervisor.StateStopped, Release: app.Release}))
+		for i := range c.opts.Workers.AssignedCount(app) {
+			out.Workers = append(out.Workers,
+				c.workerStatus(supervisor.Status{App: name, Slot: i, State: supervisor.StateStopped, Release: app.Release}))
 		}
 	}
 	for name, slots := range byApp {
 		if !state.Apps.Has(name) {
-			out.Progress[name] = c.progress(spec.App{Name: name, Stopped: true}, slots)
+			out.Progress[name] = c.releaseProgress(spec.App{Name: name, Stopped: true}, slots)
 		}
 	}
-	sharedFolders := sync.OnceValue(c.o.Workers.Files.SharedFolders)
+	sharedFolders := sync.OnceValue(c.opts.Workers.Files.SharedFolders)
 	for _, name := range scope.Apps {
 		if !state.Apps.Has(name) && slices.Contains(sharedFolders(), foldername.Of(name)) {
 			out.SharedFolders = append(out.SharedFolders, name)
@@ -65,49 +67,53 @@ func (c *local) status(scope api.Scope) api.LocalStatus {
 		out.Member.SharedFolders = sharedFolders()
 	}
 	if scope.Data {
-		out.Data = c.o.Workers.Files.WrittenPaths()
+		out.Data = c.opts.Workers.Files.WrittenPaths()
 	}
-	out.Addresses = c.o.Addresses()
+	out.Addresses = c.opts.Addresses()
 	if !scope.Brief {
-		out.Exits = slices.DeleteFunc(c.o.Insights.exits.list(c.cluster.Node, state.Apps),
+		out.Exits = slices.DeleteFunc(c.opts.Insights.exits.list(c.cluster.Node, state.Apps),
 			func(x api.Exit) bool { return !scope.Has(x.App) })
 		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
 		out.Member.IPs, out.Runs = listOwnIPs(), c.listRuns(scope, byApp)
-		out.Member.Free = measureFree(c.o.Folder.Dir)
-		out.Warnings = c.warnings(out, scope)
-		out.Traffic, out.FirstSeen = c.o.Insights.Monitor.Traffic(scope), c.o.Insights.Watcher.FirstSeen()
-		out.Usage, out.Stopped = c.o.Insights.Monitor.Usage(), c.o.Insights.Events.ListStopped()
+		out.Member.Free = measureFreeResources(c.opts.Folder.Dir)
+		out.Warnings = c.collectWarnings(out, scope)
+		out.Traffic, out.FirstSeen = c.opts.Insights.Monitor.Traffic(scope), c.opts.Insights.Watcher.FirstSeen()
+		out.Usage, out.Stopped = c.opts.Insights.Monitor.Usage(), c.opts.Insights.Events.ListStopped()
 	}
 	return out
 }
 
-func (c *local) localMember() api.MemberStatus {
+func (c *localController) memberStatus() api.MemberStatus {
 	st := c.plane.Proxy.Stats()
-	m := api.MemberStatus{Node: c.cluster.Node, Addr: c.o.Joiner.Addr, Status: "alive", Zone: c.o.Settings.Zone, Tags: c.o.Settings.Tags, Cores: c.o.Cores,
-		Load: c.o.Sampler.Busy(), Connections: int(st.Open) + c.plane.Balancer.Direct(), ForwardedIn: st.ForwardedIn, ForwardedOut: st.ForwardedOut,
-		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.o.Joiner.Started).Seconds(), Standing: api.Standing{NoWorkers: c.o.Settings.NoWorkers}}
-	m.Isolates = c.o.Workers.Files.Isolation().IsOn()
+	m := api.MemberStatus{Node: c.cluster.Node, Addr: c.opts.Joiner.Addr, Status: "alive", Zone: c.opts.Settings.Zone,
+		Tags: c.opts.Settings.Tags, Cores: c.opts.Cores,
+		Load: c.opts.Sampler.Busy(), Connections: int(st.Open) + c.plane.Balancer.Direct(), ForwardedIn: st.ForwardedIn,
+		ForwardedOut: st.ForwardedOut,
+		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.opts.Joiner.Started).Seconds(),
+		Standing: api.Standing{NoWorkers: c.opts.Settings.NoWorkers}}
+	m.Isolates = c.opts.Workers.Files.Isolation().IsOn()
 	m.Temporary = c.cluster.IsTemporary()
 	if c.cluster.State().IsDrained(m.Node) {
 		m.NoWorkers, m.Drained = true, true
 	}
 	if c.keys != nil {
-		m.Trusted = &api.Trusted{Since: c.o.Joiner.Created, By: spec.TrustedByKey}
+		m.Trusted = &api.Trusted{Since: c.opts.Joiner.Created, By: spec.TrustedByKey}
 	}
 	return m
 }
 
-func (c *local) localWorker(s supervisor.Status) api.WorkerStatus {
-	w := api.WorkerStatus{App: s.App, Worker: strconv.Itoa(s.Slot), Node: c.cluster.Node, PID: s.PID, Status: string(s.State), Mode: string(s.Mode),
+func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
+	w := api.WorkerStatus{App: s.App, Worker: strconv.Itoa(s.Slot), Node: c.cluster.Node, PID: s.PID, Status: string(s.State),
+		Mode:    string(s.Mode),
 		Release: s.Release, Restarts: uint64(s.Restarts)}
-	if s.Mode == supervisor.ModeCluster && c.cluster.State().Apps.Named(s.App).Process.Fork {
+	if s.Mode == supervisor.ModeCluster && c.cluster.State().Apps.Get(s.App).Process.Fork {
 		w.Mode = "fork"
 	}
 	if s.State == supervisor.StateReady && s.Busy.Standby != "" {
 		w.Status = api.WorkerStandby
 	}
 	if s.Runs() {
-		u := c.o.Sampler.Process(s.PID)
+		u := c.opts.Sampler.Process(s.PID)
 		w.CPU, w.Memory, w.Uptime = u.CPU, u.Memory, time.Since(s.StartedAt).Seconds()
 		w.Load = min(u.CPU/100, 1)
 		if s.Busy.Known {
@@ -120,20 +126,19 @@ func (c *local) localWorker(s supervisor.Status) api.WorkerStatus {
 	return w
 }
 
-// progress is how far this node is with the release that it may run of the app.
-func (c *local) progress(app spec.App, slots []supervisor.Status) api.NodeProgress {
+func (c *localController) releaseProgress(app spec.App, slots []supervisor.Status) api.NodeProgress {
 	want := 0
 	if !app.Stopped {
-		want = c.o.Workers.Given(app)
+		want = c.opts.Workers.AssignedCount(app)
 	}
-	if app.Created != 0 && c.o.Workers.RunsDeleted(app) {
+	if app.Created != 0 && c.opts.Workers.RunsDeletedApp(app) {
 		return api.NodeProgress{Node: c.cluster.Node, Release: app.Release, State: api.StateWorking, Want: want}
 	}
-	p := progressOf(app, slots, want)
+	p := slotProgress(app, slots, want)
 	if p.Error != "" {
-		p.Error = c.o.Insights.hideSecrets(app, p.Error)
+		p.Error = c.opts.Insights.redactSecrets(app, p.Error)
 		for i, line := range p.Tail {
-			p.Tail[i] = c.o.Insights.hideSecrets(app, line)
+			p.Tail[i] = c.opts.Insights.redactSecrets(app, line)
 		}
 	}
 	if p.Node = c.cluster.Node; app.Step.State == spec.Failed && want > 0 {
@@ -144,24 +149,24 @@ func (c *local) progress(app spec.App, slots []supervisor.Status) api.NodeProgre
 			p.SetStandby(s.Busy.Standby, s.Busy.Cause)
 		}
 	}
-	if why := c.onTrial(app, slots); why != "" {
-		p.State, p.Error = api.StateFailed, why
+	if reason := c.canaryFailure(app, slots); reason != "" {
+		p.State, p.Error = api.StateFailed, reason
 	}
-	switch files := c.o.Workers.Files.State(app); {
+	switch files := c.opts.Workers.Files.State(app); {
 	case files == nil:
 	case files.Error != "" && p.State == api.StateWorking:
 		p.State, p.Error = api.StateFailed, files.Error
-	case want == 0 && p.State == api.StateDone: // its copy of the files is still to come
+	case want == 0 && p.State == api.StateDone: // no workers here, but the files have yet to arrive
 		p.State = api.StateWorking
 	}
-	if p.State == api.StateDone && !c.plane.Follows(app) {
+	if p.State == api.StateDone && !c.plane.HasApplied(app) {
 		p.State = api.StateWorking
 	}
 	return p
 }
 
-// onTrial is why a release that waits to be promoted is not good enough; empty where it is. Any other one may have a bad moment.
-func (c *local) onTrial(app spec.App, slots []supervisor.Status) string {
+// canaryFailure returns why a canary release has failed, or "". Only canaries fail on a single crash or unhealthy worker.
+func (c *localController) canaryFailure(app spec.App, slots []supervisor.Status) string {
 	if app.Rollout.Hold == 0 {
 		return ""
 	}
@@ -170,7 +175,7 @@ func (c *local) onTrial(app spec.App, slots []supervisor.Status) string {
 			return s.Busy.Ill
 		}
 	}
-	for _, x := range c.o.Insights.exits.list(c.cluster.Node, c.cluster.State().Apps) {
+	for _, x := range c.opts.Insights.exits.list(c.cluster.Node, c.cluster.State().Apps) {
 		if x.App == app.Name && x.Release == app.Release && x.Failed {
 			return x.Reason
 		}
@@ -178,50 +183,49 @@ func (c *local) onTrial(app spec.App, slots []supervisor.Status) string {
 	return ""
 }
 
-// progressOf is the same of the slots alone, of which there are to be so many.
-func progressOf(app spec.App, slots []supervisor.Status, want int) api.NodeProgress {
-	p := api.NodeProgress{Release: app.Release, State: api.StateWorking, Want: want}
-	full, serving := p.Want, 0
+func slotProgress(app spec.App, slots []supervisor.Status, wantSlots int) api.NodeProgress {
+	p := api.NodeProgress{Release: app.Release, State: api.StateWorking, Want: wantSlots}
+	slotCount, serving := p.Want, 0
 	for _, s := range slots {
-		if s.Asleep && s.Slot < full && (s.Release == app.Release || s.Replacing == app.Release) {
+		if s.Asleep && s.Slot < slotCount && (s.Release == app.Release || s.Replacing == app.Release) {
 			serving++
 			p.Ended++
 			p.Waits++
-			p.Note = waits(app, s)
+			p.Note = describeNextRun(app, s)
 			continue
 		}
-		if workers.HasRun(s) && s.Slot < full {
+		if workers.HasCompleted(s) && s.Slot < slotCount {
 			serving++
 			if s.Release == app.Release {
 				p.Ended++
-				p.Note = afterwards(s)
+				p.Note = describeLastExit(s)
 			}
 		}
-		if s.State == supervisor.StateReady && s.Slot < full {
+		if s.State == supervisor.StateReady && s.Slot < slotCount {
 			serving++
 		}
 		if s.Spare && p.Want > 1 {
 			p.Want--
 		}
-		if s.State == supervisor.StateReady && s.Release == app.Release && s.Slot < full {
+		if s.State == supervisor.StateReady && s.Release == app.Release && s.Slot < slotCount {
 			p.Ready++
 		}
 		if s.Release != app.Release && s.Runs() {
 			p.Release = s.Release
 		}
-		if !app.Stopped && (s.Refused == app.Release && s.Refused != 0 || s.Release == app.Release && fails(s)) {
-			p.State, p.Error, p.Tail = api.StateFailed, failure(s), spec.Tail(s.Tail)
+		if !app.Stopped && (s.Refused == app.Release && s.Refused != 0 || s.Release == app.Release && isSlotFailing(s)) {
+			p.State, p.Error, p.Tail = api.StateFailed, describeFailure(s), spec.Tail(s.Tail)
 		}
 	}
-	p.Scaled = serving >= p.Want && len(slots) == full
-	if p.State == api.StateWorking && p.Ready+p.Ended == p.Want && len(slots) == full {
+	p.Scaled = serving >= p.Want && len(slots) == slotCount
+	if p.State == api.StateWorking && p.Ready+p.Ended == p.Want && len(slots) == slotCount {
 		p.State = api.StateDone
 	}
 	return p
 }
 
-// waits says when a program runs that was not started with its release.
-func waits(app spec.App, s supervisor.Status) string {
+// describeNextRun explains when a program runs that did not start with its release, such as a scheduled job or a deploy step.
+func describeNextRun(app spec.App, s supervisor.Status) string {
 	if !app.Step.IsZero() {
 		return "again when a deploy changes it"
 	}
@@ -235,16 +239,14 @@ func waits(app spec.App, s supervisor.Status) string {
 	return when
 }
 
-// afterwards says how a slot's worker has ended, and when it is started again.
-func afterwards(s supervisor.Status) string {
+func describeLastExit(s supervisor.Status) string {
 	if s.Again == "" {
 		return s.LastExit
 	}
 	return s.LastExit + ", and is started again " + s.Again
 }
 
-// fails reports whether a slot's worker does not run though it should.
-func fails(s supervisor.Status) bool {
+func isSlotFailing(s supervisor.Status) bool {
 	switch s.State {
 	case supervisor.StateFailed:
 		return true
@@ -258,20 +260,19 @@ func fails(s supervisor.Status) bool {
 	return false
 }
 
-// failure says in one line why a slot's worker does not run.
-func failure(s supervisor.Status) string {
-	what := s.Error
-	if h := supervisor.Headline(s.Tail); h != "" {
-		what += ": " + h
+func describeFailure(s supervisor.Status) string {
+	msg := s.Error
+	if headline := supervisor.Headline(s.Tail); headline != "" {
+		msg += ": " + headline
 	}
-	return what
+	return msg
 }
 
 func listOwnIPs() (ips []string) {
-	const most = 16
-	host, _ := advertise.ReadHost() // then none are shown
+	const maxIPs = 16
+	host, _ := advertise.ReadHost() // on error no addresses are listed
 	for _, ip := range host.ListGood() {
 		ips = append(ips, ip.String())
 	}
-	return ips[:min(len(ips), most)]
+	return ips[:min(len(ips), maxIPs)]
 }

@@ -16,13 +16,14 @@ func TestWayBackOutlastsFirstFailures(t *testing.T) {
 		slot       supervisor.Status
 		from, want string
 	}{
-		{true, supervisor.Status{Failures: wayBack - 1}, api.StateFailed, api.StateWorking},
-		{true, supervisor.Status{Failures: wayBack}, api.StateFailed, api.StateFailed},
+		{true, supervisor.Status{Failures: maxRollbackFailures - 1}, api.StateFailed, api.StateWorking},
+		{true, supervisor.Status{Failures: maxRollbackFailures}, api.StateFailed, api.StateFailed},
 		{true, supervisor.Status{State: supervisor.StateFailed}, api.StateFailed, api.StateFailed},
 		{false, supervisor.Status{}, api.StateFailed, api.StateFailed},
 		{true, supervisor.Status{}, api.StateDone, api.StateDone},
 	} {
-		equal(t, fmt.Sprint(c), patient(c.back, api.NodeProgress{State: c.from}, []supervisor.Status{c.slot}).State, c.want)
+		equal(t, fmt.Sprint(c), tolerateRollbackFailures(c.back, api.NodeProgress{State: c.from}, []supervisor.Status{c.slot}).State,
+			c.want)
 	}
 }
 
@@ -31,14 +32,14 @@ func TestProgressOfSleepingSpareAndLateSlots(t *testing.T) {
 	app.Restart.Cron = "@daily"
 	ready := supervisor.Status{State: supervisor.StateReady, Release: 2}
 	asleep := supervisor.Status{Slot: 1, Release: 1, Replacing: 2, PID: 1, Trouble: supervisor.Trouble{Asleep: true}}
-	equal(t, "asleep", progressOf(app, []supervisor.Status{ready, asleep}, 2), api.NodeProgress{Release: 2, State: api.StateDone, Want: 2,
+	equal(t, "asleep", slotProgress(app, []supervisor.Status{ready, asleep}, 2), api.NodeProgress{Release: 2, State: api.StateDone, Want: 2,
 		Ready: 1, Ended: 1, Waits: 1, Scaled: true, Note: "by the clock (@daily); the run of release 1 goes on to its end"})
 	spare := supervisor.Status{Slot: 1, Release: 2, State: supervisor.StateStopped,
 		Trouble: supervisor.Trouble{Spare: true, Done: true, Error: "port taken"}}
-	equal(t, "spare", progressOf(app, []supervisor.Status{ready, spare}, 2),
+	equal(t, "spare", slotProgress(app, []supervisor.Status{ready, spare}, 2),
 		api.NodeProgress{Release: 2, State: api.StateDone, Want: 1, Ready: 1, Scaled: true})
 	late := supervisor.Status{Slot: 1, Release: 2, State: supervisor.StateStarting, Trouble: supervisor.Trouble{Late: true}}
-	if got := progressOf(app, []supervisor.Status{ready, late}, 2); got.State != api.StateFailed || got.Scaled {
+	if got := slotProgress(app, []supervisor.Status{ready, late}, 2); got.State != api.StateFailed || got.Scaled {
 		t.Errorf("got %+v, want failed and not scaled", got)
 	}
 }
@@ -51,7 +52,7 @@ func TestCheckWarning(t *testing.T) {
 		{Doubt: "no", Cause: spec.StandbyNoLogin}: "web on a will get no connections after its next restart",
 		{Doubt: "slow"}: "web on a keeps its connections",
 	} {
-		got, failing := checkWarning(supervisor.Status{App: "web", Slot: 3, Busy: busy}, "a")
+		got, failing := workerCheckWarning(supervisor.Status{App: "web", Slot: 3, Busy: busy}, "a")
 		if failing != (want != "") || !strings.HasPrefix(got.What, want) || failing && got.App != "web" {
 			t.Errorf("%+v: got %+v, %v; want %q", busy, got, failing, want)
 		}
@@ -62,7 +63,7 @@ func TestUncaughtWarning(t *testing.T) {
 	addrs := []string{"[::]:3000"}
 	for want, u := range map[string]supervisor.Uncaught{"only one worker": {Addrs: addrs, Alone: true, Seen: true},
 		"not balanced": {Addrs: addrs, Seen: true}, "sees clients as": {Addrs: addrs}} {
-		got := uncaughtWarning("web", "a", u)
+		got := portBypassWarning("web", "a", u)
 		if !strings.Contains(got.What, want) || !strings.Contains(got.Remedy, "port: 3000") || got.App != "web" {
 			t.Errorf("got %+v, want %q and port 3000", got, want)
 		}
@@ -71,12 +72,12 @@ func TestUncaughtWarning(t *testing.T) {
 
 func TestCanaryFailsOnOneBadWorker(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
-		self, app := &local{base: f.base}, spec.App{Name: "web", Standing: spec.Standing{Release: 2}}
+		self, app := &localController{base: f.base}, spec.App{Name: "web", Standing: spec.Standing{Release: 2}}
 		slots := []supervisor.Status{{Release: 1, Busy: supervisor.Busy{Ill: "old"}}, {Release: 2, Busy: supervisor.Busy{Ill: "new"}}}
-		equal(t, "ordinary release", self.onTrial(app, slots), "")
+		equal(t, "ordinary release", self.canaryFailure(app, slots), "")
 		app.Rollout.Hold = 1
-		equal(t, "canary", self.onTrial(app, slots), "new")
-		equal(t, "healthy canary", self.onTrial(app, slots[:1]), "")
+		equal(t, "canary", self.canaryFailure(app, slots), "new")
+		equal(t, "healthy canary", self.canaryFailure(app, slots[:1]), "")
 	})
 }
 
@@ -85,7 +86,7 @@ func TestLocalWorker(t *testing.T) {
 		app := newApp("web", "one")
 		app.Process.Fork = true
 		f.put(app, false)
-		got := (&local{base: f.base}).localWorker(supervisor.Status{App: "web", Slot: 3, State: supervisor.StateStopped,
+		got := (&localController{base: f.base}).workerStatus(supervisor.Status{App: "web", Slot: 3, State: supervisor.StateStopped,
 			Mode: supervisor.ModeCluster, Release: 2, Restarts: 5, Busy: supervisor.Busy{Standby: "replica"}})
 		equal(t, "worker", got,
 			api.WorkerStatus{App: "web", Worker: "3", Node: "h2", Status: "stopped", Mode: "fork", Release: 2, Restarts: 5})

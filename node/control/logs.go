@@ -25,13 +25,13 @@ const sourceLines = 256
 type output struct{ base }
 
 func (c *output) routes() []api.Route {
-	return []api.Route{api.OpLogs.By(c.logs), api.OpTend.By(c.tend)}
+	return []api.Route{api.OpLogs.Handle(c.logs), api.OpSendOrder.Handle(c.tend)}
 }
 
 // logs reads the output of workers over the whole cluster: first the past of all nodes in time order, then what comes, nearly so.
 func (c *output) logs(ctx context.Context, q api.LogQuery, emit func(api.LogLine) error) error {
 	for _, app := range q.Apps {
-		if err := c.known(app); err != nil {
+		if err := c.checkAppExists(app); err != nil {
 			return err
 		}
 	}
@@ -76,7 +76,7 @@ func (t *tailing) look(ctx context.Context, q api.LogQuery) error {
 		if _, reading := t.from[name]; reading || t.q.Node != "" && t.q.Node != name || m.IsGone() {
 			continue
 		}
-		var read source = t.c.localLogs
+		var read source = t.c.handleLocalLogs
 		if name != t.c.cluster.Node {
 			if !m.Status.Up() {
 				if err := t.unreachable(name, "gossip calls it "+string(m.Status)); err != nil {
@@ -260,16 +260,16 @@ type source func(ctx context.Context, q api.LogQuery, emit func(api.LogLine) err
 
 // tend carries out an order on every node.
 func (c *output) tend(ctx context.Context, r api.Request, o api.Order) ([]api.OrderAnswer, error) {
-	if err := c.known(o.App); err != nil {
+	if err := c.checkAppExists(o.App); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, pastTime)
 	defer cancel()
 	var out []api.OrderAnswer
-	for _, a := range cluster.Ask(ctx, c.cluster, c.cluster.Stayed(),
-		func(ctx context.Context) (api.None, error) { return c.tendLocal(ctx, r, o) },
+	for _, a := range cluster.FanOut(ctx, c.cluster, c.cluster.ExpectedPeers(),
+		func(ctx context.Context) (api.None, error) { return c.handleLocalCommand(ctx, r, o) },
 		func(ctx context.Context, peer *api.Client) (api.None, error) {
-			return api.Ask(ctx, peer, api.OpLocalTend, o, o.What)
+			return api.Ask(ctx, peer, api.OpLocalOrder, o, o.What)
 		}) {
 		x := api.OrderAnswer{Node: a.Node}
 		if a.Err != nil {

@@ -14,8 +14,8 @@ import (
 	prints "meshnode/node/logs"
 )
 
-// newTailing reads from the servers a and b, whose lines the test sends.
-func newTailing(q api.LogQuery) (*tailing, *[]string) {
+// newTestTail returns a log merger for the servers a and b, which the test feeds, and the lines that it emits.
+func newTestTail(q api.LogQuery) (*tailing, *[]string) {
 	var got []string
 	return &tailing{c: &output{base{cluster: &cluster.View{Node: "h2"}}}, q: q, in: make(chan arrival, sourceLines),
 		from: map[string]bool{"a": true, "b": true}, named: map[string]bool{}, previewed: map[string]bool{}, dropped: map[string]uint64{},
@@ -31,7 +31,7 @@ func lineOf(node, kind string, second int64) arrival {
 
 func TestLogsMergeThePastThenFollow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tail, got := newTailing(api.LogQuery{Lines: 3})
+		tail, got := newTestTail(api.LogQuery{Lines: 3})
 		tail.c.cluster.SetMembers(map[string]mesh.Member{"down": member("down", mesh.Failed), "left": member("left", mesh.Left)})
 		for _, a := range []arrival{lineOf("b", "", 2), lineOf("b", "", 4), lineOf("b", api.KindNow, 0), lineOf("b", "", 9),
 			lineOf("a", api.KindProgress, 0), lineOf("a", "", 1), lineOf("a", "", 3), lineOf("a", api.KindNow, 0), lineOf("a", "", 8)} {
@@ -51,7 +51,7 @@ func TestLogsMergeThePastThenFollow(t *testing.T) {
 
 func TestLogsWaitOnlyForAServerThatSearches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tail, got := newTailing(api.LogQuery{Lines: 9})
+		tail, got := newTestTail(api.LogQuery{Lines: 9})
 		tail.in <- lineOf("b", "", 1)
 		tail.in <- lineOf("b", api.KindNow, 0)
 		time.AfterFunc(time.Second, func() { tail.in <- lineOf("a", api.KindProgress, 0) })
@@ -64,7 +64,7 @@ func TestLogsWaitOnlyForAServerThatSearches(t *testing.T) {
 }
 
 func TestSearchPreviewsAFinishedServerOnce(t *testing.T) {
-	tail, got := newTailing(api.LogQuery{Grep: "x", Progress: true})
+	tail, got := newTestTail(api.LogQuery{Grep: "x", Progress: true})
 	for _, a := range []arrival{lineOf("a", "", 1), lineOf("a", "", 2), lineOf("b", "", 3), {node: "a", over: true},
 		lineOf("b", api.KindProgress, 10), lineOf("b", api.KindProgress, 20), {node: "b", over: true, err: errors.New("reset")}} {
 		must(t, tail.arrived(a))
@@ -75,8 +75,8 @@ func TestSearchPreviewsAFinishedServerOnce(t *testing.T) {
 }
 
 func TestLocalSearchReportsProgress(t *testing.T) {
-	tail, got := newTailing(api.LogQuery{})
-	report := tail.c.searching(api.LogQuery{Grep: "x"}, tail.emit)
+	tail, got := newTestTail(api.LogQuery{})
+	report := tail.c.newSearchReporter(api.LogQuery{Grep: "x"}, tail.emit)
 	must(t, report(prints.Progress{}))
 	must(t, report(prints.Progress{Done: 1, Total: 4, Found: make([]prints.Line, 1)}))
 	must(t, report(prints.Progress{Done: 4, Total: 4, Found: make([]prints.Line, 9)}))
@@ -85,8 +85,8 @@ func TestLocalSearchReportsProgress(t *testing.T) {
 		preview, preview, preview, preview, progress + "99% searched, 9 found"})
 
 	at := time.Unix(1, 0)
-	equal(t, "line", tail.c.logLine(prints.Line{Time: at, App: "web", Worker: "1", Stream: "err", Text: "x", Dropped: 2}),
+	equal(t, "line", tail.c.toLogLine(prints.Line{Time: at, App: "web", Worker: "1", Stream: "err", Text: "x", Dropped: 2}),
 		api.LogLine{Time: at, Node: "h2", App: "web", Worker: "1", Stream: "err", Text: "x", Dropped: 2, Kind: api.KindDropped})
-	equal(t, "kind", tail.c.logLine(prints.Line{Now: true}).Kind, api.KindNow)
-	wantError(t, tail.c.localLogs(t.Context(), api.LogQuery{Grep: "("}, tail.emit), api.CodeInvalid, "no regular expression")
+	equal(t, "kind", tail.c.toLogLine(prints.Line{Now: true}).Kind, api.KindNow)
+	wantError(t, tail.c.handleLocalLogs(t.Context(), api.LogQuery{Grep: "("}, tail.emit), api.CodeInvalid, "no regular expression")
 }

@@ -9,8 +9,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// setNotify keeps the webhook's URL as a secret of the cluster, or forgets it.
-func (c *overview) setNotify(ctx context.Context, value string) (index uint64, err error) {
+// setNotifyURL stores the webhook URL as a cluster secret. An empty value removes it.
+func (c *overview) setNotifyURL(ctx context.Context, value string) (index uint64, err error) {
 	state := c.cluster.State()
 	switch err := spec.ValidateNotify(value); {
 	case err != nil:
@@ -21,14 +21,14 @@ func (c *overview) setNotify(ctx context.Context, value string) (index uint64, e
 		return 0, api.Errorf(api.CodeInvalid, "start the servers with a cluster key",
 			"the URL is sealed with that key, and this node runs with -insecure")
 	}
-	if older := (&apps{base: c.base, all: c}).older(ctx, fsm.VersionOfSites); len(state.Secrets) == 0 && len(older) > 0 {
+	if old := (&appController{base: c.base, view: c}).listOutdated(ctx, fsm.VersionOfSites); len(state.Secrets) == 0 && len(old) > 0 {
 		return 0, api.Errorf(api.CodeConflict, "upgrade that server first",
-			"the server %s runs an older version of meshnode, or does not answer", older[0])
+			"the server %s runs an older version of meshnode, or does not answer", old[0])
 	}
 	secret := fsm.Secret{Name: spec.NotifySecret, PrevModified: fsm.Any, Time: time.Now().Unix()}
 	if value != "" {
 		secret.Text = c.keys.SealShared(spec.NotifySecret, value)
 	}
-	defer c.o.Insights.Events.Alert()
+	defer c.opts.Insights.Events.Alert()
 	return c.cluster.Propose(ctx, fsm.Command{Secret: &secret})
 }

@@ -26,7 +26,7 @@ func TestProgressWaitsForEveryServer(t *testing.T) {
 		index := f.cluster.State().Index
 		progress := func(a api.LocalStatus, release uint64) api.Progress {
 			all := map[string]api.LocalStatus{"a": a, "h2": reportOf("h2", api.StateDone, f.cluster.State().Index)}
-			return f.all.progressIn(f.cluster.State(), all, "web", release)
+			return f.view.progressIn(f.cluster.State(), all, "web", release)
 		}
 		done := reportOf("a", api.StateDone, index)
 		done.Deliveries = map[string]api.Delivery{"web": {Ready: true}}
@@ -36,7 +36,7 @@ func TestProgressWaitsForEveryServer(t *testing.T) {
 		equal(t, "done with a server behind", progress(reportOf("a", api.StateDone, index-1), 1).Done, false)
 		equal(t, "done with a server that lacks the app", progress(reportOf("a", "", index), 1).Done, false)
 		partial := map[string]api.LocalStatus{"a": done}
-		equal(t, "done with a silent server", f.all.progressIn(f.cluster.State(), partial, "web", 1).Done, false)
+		equal(t, "done with a silent server", f.view.progressIn(f.cluster.State(), partial, "web", 1).Done, false)
 		working := reportOf("a", api.StateWorking, index)
 		equal(t, "done while scaling", progress(working, 0).Done, false)
 		working.Progress["web"] = api.NodeProgress{State: api.StateWorking, Scaled: true}
@@ -76,7 +76,7 @@ func TestAppStatusAddsUpServers(t *testing.T) {
 			"a": {Progress: progress, Workers: []api.WorkerStatus{worker("web", "ready"), worker("other", "ready")}},
 			"b": {Progress: progress, Workers: []api.WorkerStatus{worker("web", api.WorkerStandby), worker("web", "starting")}},
 		}
-		got := f.all.appStatus("web", all, workersByApp(all)["web"])
+		got := f.view.appStatus("web", all, workersByApp(all)["web"])
 		got.Listen, got.Membership = nil, api.Membership{}
 		equal(t, "status", got, api.AppStatus{App: "web", ID: f.app("web").Created, Namespace: "shop", Release: 1, Stopped: true,
 			Environment: "staging", Workers: 8, Ended: 10, Ready: 2, Restarts: 6, Connections: 30, Usage: api.Usage{Memory: 300}})
@@ -87,7 +87,7 @@ func TestClusterWarnings(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		status := api.Status{Cluster: "c", Members: []api.MemberStatus{{Node: "a", Status: "alive"}, {Node: "h2", Status: "alive"}}}
 		codes := func() (out []string) {
-			for _, w := range f.all.clusterWarnings(status, map[string]api.LocalStatus{"h2": {}}) {
+			for _, w := range f.view.clusterWarnings(status, map[string]api.LocalStatus{"h2": {}}) {
 				out = append(out, w.Code+"/"+w.Subject)
 			}
 			return out
@@ -109,21 +109,21 @@ func TestPlacementNeedsAFittingServer(t *testing.T) {
 			f.setOthers(m)
 		}
 		fitting(member("a", mesh.Failed))
-		wantError(t, f.fits(app, nil), api.CodeInvalid, "none fits the name a or b, the zone eu, the tag disk=ssd")
+		wantError(t, f.checkPlacementWith(app, nil), api.CodeInvalid, "none fits the name a or b, the zone eu, the tag disk=ssd")
 		fitting(member("a", mesh.Alive))
-		must(t, f.fits(app, nil))
+		must(t, f.checkPlacementWith(app, nil))
 		all := map[string]api.LocalStatus{"a": {Member: api.MemberStatus{Standing: api.Standing{NoWorkers: true}}}}
-		wantError(t, f.fits(app, all), api.CodeInvalid, "none fits")
+		wantError(t, f.checkPlacementWith(app, all), api.CodeInvalid, "none fits")
 		all["a"] = api.LocalStatus{Member: api.MemberStatus{Standing: api.Standing{NoWorkers: true, Drained: true}}}
-		must(t, f.fits(app, all))
+		must(t, f.checkPlacementWith(app, all))
 
 		fitting(temporaryMember("a", mesh.Alive))
 		app.Placement.Total = 2
-		wantError(t, f.fits(app, nil), api.CodeInvalid, "a is temporary")
+		wantError(t, f.checkPlacementWith(app, nil), api.CodeInvalid, "a is temporary")
 		app.Placed = map[string]int{"a": 2}
-		equal(t, "settled", f.all.placesSettled(app), true)
+		equal(t, "settled", f.view.isPlacementSettled(app), true)
 		for _, placed := range []map[string]int{{"a": 1}, {"a": 3}, {"a": 1, "h2": 1}} {
-			if app.Placed = placed; f.all.placesSettled(app) {
+			if app.Placed = placed; f.view.isPlacementSettled(app) {
 				t.Errorf("%v counts as settled", placed)
 			}
 		}
@@ -142,20 +142,20 @@ func TestPlaceWarnings(t *testing.T) {
 		a := member("a", mesh.Failed)
 		a.Zone = "eu"
 		f.setOthers(a)
-		equal(t, "warnings", summaries(findings.Merge(f.all.placeWarnings(f.cluster.State()))), []string{
+		equal(t, "warnings", summaries(findings.Merge(f.view.placementWarnings(f.cluster.State()))), []string{
 			"pinned_away: db does not run on a, which is away, and is pinned there",
 			"unplaced: db: 2 of 3 workers have a server; none that is up and free to take the rest fits (all are started with -no-workers)",
 			"unplaced: edge runs nowhere: no server that is up fits the zone eu"})
 		app.Stopped, edge.Stopped = true, true
 		f.put(app, false)
 		f.put(edge, false)
-		equal(t, "warnings about stopped apps", f.all.placeWarnings(f.cluster.State()), nil)
+		equal(t, "warnings about stopped apps", f.view.placementWarnings(f.cluster.State()), nil)
 
 		app.Stopped, edge.Stopped, a.Status = false, false, mesh.Alive
 		f.place(app, map[string]int{"a": 2, "h2": 1})
 		f.put(edge, false)
 		f.setOthers(a)
-		equal(t, "warnings when all is well", f.all.placeWarnings(f.cluster.State()), nil)
+		equal(t, "warnings when all is well", f.view.placementWarnings(f.cluster.State()), nil)
 	})
 }
 
@@ -167,7 +167,7 @@ func TestStatusListsSilentServersFromGossip(t *testing.T) {
 		f.setOthers(silent)
 		f.put(newApp("web", "one"), false)
 
-		got := f.all.seen(map[string]api.LocalStatus{"h2": {Member: api.MemberStatus{Cores: 4}}})
+		got := f.view.seen(map[string]api.LocalStatus{"h2": {Member: api.MemberStatus{Cores: 4}}})
 		state := f.cluster.State()
 		if got.Cluster != state.ID || got.Index != state.Index || !got.Quorum || got.Leader != "h2" || got.Node != "h2" ||
 			len(got.Apps) != 1 || len(got.Settings) == 0 {

@@ -10,18 +10,20 @@ import (
 	"meshnode/store/fsm"
 )
 
-// PeerRoutes are the operations that this package answers for peers.
+// PeerRoutes returns the API routes for peers.
 func (c *Control) PeerRoutes() []api.Route {
 	return []api.Route{
-		api.OpApply.By(c.apply), api.OpLocalStatus.By(c.localStatus), api.OpLocalLogs.By(c.output.localLogs), api.OpLocalTend.By(c.output.tendLocal),
-		api.OpLocalExplain.By(c.all.explainLocal), api.OpLocalAudit.By(c.records.localAudit), api.OpCopyAudit.By(c.records.keepCopy),
-		api.OpLocalBackup.By(c.rescue.localBackup), api.OpLocalRestoreShared.By(c.rescue.restoreLocalShared),
-		api.OpForget.By(c.all.forgetServer), api.OpLocalLeave.By(c.all.leaveSoon),
+		api.OpApply.Handle(c.handleApply), api.OpLocalStatus.Handle(c.handleLocalStatus), api.OpLocalLogs.Handle(c.logs.handleLocalLogs),
+		api.OpLocalOrder.Handle(c.logs.handleLocalCommand),
+		api.OpLocalExplain.Handle(c.view.handleLocalExplain), api.OpLocalAudit.Handle(c.access.handleLocalAudit),
+		api.OpCopyAudit.Handle(c.access.handleAuditCopy),
+		api.OpLocalBackup.Handle(c.recovery.handleLocalBackup), api.OpLocalRestoreShared.Handle(c.recovery.handleLocalRestore),
+		api.OpForget.Handle(c.view.handleRemoveServer), api.OpLocalLeave.Handle(c.view.handleLocalLeave),
 	}
 }
 
-// apply proposes a command of a node that is not the leader; CodeNotLeader where this one is not either.
-func (c *Control) apply(ctx context.Context, _ api.Request, in api.Command) (api.Applied, error) {
+// handleApply commits a command forwarded by a follower. It fails with CodeNotLeader if this node is not the leader.
+func (c *Control) handleApply(ctx context.Context, _ api.Request, in api.Command) (api.Applied, error) {
 	command, err := fsm.Decode(in)
 	if err != nil {
 		return api.Applied{}, api.Errorf(api.CodeInvalid, "use the same version on all servers", "%s", err)
@@ -30,13 +32,13 @@ func (c *Control) apply(ctx context.Context, _ api.Request, in api.Command) (api
 		return api.Applied{}, api.Errorf(api.CodeNotLeader, "", "this server is not the leader")
 	}
 	res, err := c.cluster.Store.Apply(ctx, command)
-	var other *store.NotLeaderError
-	if errors.As(err, &other) || errors.Is(err, store.ErrNoLeader) { // not any more: nothing was changed
+	var notLeader *store.NotLeaderError
+	if errors.As(err, &notLeader) || errors.Is(err, store.ErrNoLeader) { // leadership was lost; nothing changed
 		return api.Applied{}, api.Errorf(api.CodeNotLeader, "", "%s", err)
 	}
-	return api.Applied{Index: res.Index}, cluster.AsAPI(err)
+	return api.Applied{Index: res.Index}, cluster.ToAPIError(err)
 }
 
-func (c *Control) localStatus(_ context.Context, _ api.Request, scope api.Scope) (api.LocalStatus, error) {
-	return c.all.self.status(scope), nil
+func (c *Control) handleLocalStatus(_ context.Context, _ api.Request, scope api.Scope) (api.LocalStatus, error) {
+	return c.view.self.buildStatus(scope), nil
 }

@@ -17,8 +17,8 @@ import (
 	"meshnode/node/cluster"
 )
 
-// besidePeer returns a server without a configuration, whose only member h1 answers these routes on a loopback address.
-func besidePeer(t *testing.T, routes ...api.Route) base {
+// withPeer returns a server without a configuration. Its only peer, h1, serves these routes on loopback.
+func withPeer(t *testing.T, routes ...api.Route) base {
 	t.Helper()
 	key, err := mux.NewKey()
 	must(t, err)
@@ -46,13 +46,14 @@ func besidePeer(t *testing.T, routes ...api.Route) base {
 // A new server may have the address of a lost one.
 func TestOnlyTheServerItselfCountsAsAnswering(t *testing.T) {
 	state := &api.ServerState{ID: "h1-2", LastIndex: 7}
-	c := &rescue{base: besidePeer(t, api.OpLocalStatus.By(func(context.Context, api.Request, api.Scope) (api.LocalStatus, error) {
-		return api.LocalStatus{Server: state}, nil
-	}))}
+	c := &recoveryController{base: withPeer(t,
+		api.OpLocalStatus.Handle(func(context.Context, api.Request, api.Scope) (api.LocalStatus, error) {
+			return api.LocalStatus{Server: state}, nil
+		}))}
 	for id, want := range map[string]*api.ServerState{"h1-2": state, "h1-1": nil} {
-		got, answers := c.askServer(t.Context(), id, c.cluster.Members()["h1"].Addr)
+		got, responds := c.askServer(t.Context(), id, c.cluster.Members()["h1"].Addr)
 		equal(t, "state of "+id, got, want)
-		equal(t, "answer of "+id, answers, want != nil)
+		equal(t, "answer of "+id, responds, want != nil)
 	}
 }
 
@@ -61,47 +62,49 @@ func TestBackupTakesAPeersSharedPathsWholeOrNotAtAll(t *testing.T) {
 	w := backup.NewWriter(&part)
 	must(t, errors.Join(w.AddBytes(backup.SharedName("h1", "shop")+"/a", []byte("its data")), w.Close()))
 	var sent atomic.Int64
-	c := &rescue{base: besidePeer(t, api.OpLocalBackup.By(func(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
-		return errorOf(out.Write(part.Bytes()[:sent.Load()]))
-	}))}
+	c := &recoveryController{base: withPeer(t,
+		api.OpLocalBackup.Handle(func(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
+			return errorOf(out.Write(part.Bytes()[:sent.Load()]))
+		}))}
 	var file bytes.Buffer
 	w = backup.NewWriter(&file)
 	sent.Store(int64(part.Len()))
-	must(t, errors.Join(c.addAllShared(t.Context(), w), w.Close()))
+	must(t, errors.Join(c.addSharedPaths(t.Context(), w), w.Close()))
 	if !strings.Contains(file.String(), "its data") || len(w.Summary.Missing) > 0 {
 		t.Errorf("the peer's file is not saved; missing: %q", w.Summary.Missing)
 	}
 	sent.Store(1024)
-	if err := c.addAllShared(t.Context(), backup.NewWriter(io.Discard)); !errors.Is(err, backup.ErrDamaged) {
+	if err := c.addSharedPaths(t.Context(), backup.NewWriter(io.Discard)); !errors.Is(err, backup.ErrDamaged) {
 		t.Errorf("with a part that breaks off: got %v, want %v", err, backup.ErrDamaged)
 	}
 }
 
 func TestSharedPathsAreRestoredOnTheNamedServer(t *testing.T) {
-	c := &rescue{base: besidePeer(t, api.OpLocalRestoreShared.By(func(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
-		got, err := io.ReadAll(in)
-		return errors.Join(err, errorOf(io.WriteString(out, "kept "+string(got))))
-	}))}
+	c := &recoveryController{base: withPeer(t,
+		api.OpLocalRestoreShared.Handle(func(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
+			got, err := io.ReadAll(in)
+			return errors.Join(err, errorOf(io.WriteString(out, "kept "+string(got))))
+		}))}
 	client := fixture{t: t}.serve(c.routes())
-	var answer bytes.Buffer
+	var response bytes.Buffer
 	restore := func(node string) error {
-		return client.Transfer(t.Context(), api.OpRestoreShared, api.Transfer{Parts: []string{node}, Send: strings.NewReader("shop"),
-			Read: func(r io.Reader) error { return errorOf(answer.ReadFrom(r)) }})
+		return client.Transfer(t.Context(), api.OpRestoreShared, api.Transfer{Params: []string{node}, Send: strings.NewReader("shop"),
+			Read: func(r io.Reader) error { return errorOf(response.ReadFrom(r)) }})
 	}
 	must(t, restore("h1"))
-	equal(t, "answer", answer.String(), "kept shop")
+	equal(t, "answer", response.String(), "kept shop")
 	wantError(t, restore("h9"), api.CodeNotFound, `there is no server "h9"`)
 }
 
 func TestLeaveIsPassedOnToTheNamedServer(t *testing.T) {
-	c := &overview{base: besidePeer(t, api.OpLocalLeave.By(func(context.Context, api.Request, api.None) (api.None, error) {
+	c := &overview{base: withPeer(t, api.OpLocalLeave.Handle(func(context.Context, api.Request, api.None) (api.None, error) {
 		return api.None{}, api.Errorf(api.CodeInvalid, "", "h1 has the only vote")
 	}))}
 	peer := c.cluster.Members()["h1"]
-	for !peer.KnowsTemporary() {
+	for !peer.SupportsTemporary() {
 		peer.Forwards++
 	}
 	c.cluster.SetMembers(map[string]mesh.Member{"h1": peer})
-	client := fixture{t: t}.serve([]api.Route{api.OpLeaveMember.By(c.leaveMember)})
+	client := fixture{t: t}.serve([]api.Route{api.OpLeaveMember.Handle(c.handleLeaveMember)})
 	wantError(t, errorOf(api.Ask(t.Context(), client, api.OpLeaveMember, api.None{}, "h1")), api.CodeInvalid, "h1 has the only vote")
 }

@@ -12,7 +12,7 @@ import (
 func requestFor(apps ...spec.App) deployment.Request {
 	r := deployment.Request{Deployment: spec.Deployment{Parallel: 1}}
 	for _, app := range apps {
-		r.Apps = append(r.Apps, deployment.Wanted{App: app})
+		r.Apps = append(r.Apps, deployment.DesiredApp{App: app})
 	}
 	return r
 }
@@ -20,7 +20,7 @@ func requestFor(apps ...spec.App) deployment.Request {
 func TestDeploymentIsProposedOnce(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		propose := func(apps ...spec.App) (api.Deployment, error) {
-			return f.propose(t.Context(), requestFor(apps...), f.cluster.State(), nil)
+			return f.commitDeploy(t.Context(), requestFor(apps...), f.cluster.State(), nil)
 		}
 		f.put(newApp("web", "old"), false)
 		changed := f.app("web").Clone()
@@ -32,11 +32,11 @@ func TestDeploymentIsProposedOnce(t *testing.T) {
 		d, err := propose(changed)
 		must(t, err)
 		record, _ := f.cluster.State().Deployment(d.ID)
-		if !record.Open() || record.Time != time.Now().Unix() || len(d.Apps) != 1 {
+		if !record.IsOpen() || record.Time != time.Now().Unix() || len(d.Apps) != 1 {
 			t.Errorf("got %+v, stored as %+v; want an open deployment of one app, proposed now", d, record)
 		}
 		wantError(t, errorOf(propose(newApp("api", "x"), newApp("web", "third"))), api.CodeConflict, "of web is still being rolled out")
-		_, err = f.reload(t.Context(), api.Request{App: "web"}, api.ReloadRequest{})
+		_, err = f.handleReload(t.Context(), api.Request{App: "web"}, api.ReloadRequest{})
 		wantError(t, err, api.CodeConflict, "still being rolled out")
 		equal(t, "web is changing", isChanging(f.cluster.State(), "web"), true)
 		equal(t, "api is changing", isChanging(f.cluster.State(), "api"), false)
@@ -53,14 +53,14 @@ func TestDeploymentDoesNotCrossARollout(t *testing.T) {
 		f.put(newApp("web", "two"), true)
 		app := f.app("web").Clone()
 		app.Command = []string{"three"}
-		wantError(t, errorOf(f.propose(t.Context(), requestFor(app), f.cluster.State(), nil)), api.CodeConflict, "release 2 of web")
+		wantError(t, errorOf(f.commitDeploy(t.Context(), requestFor(app), f.cluster.State(), nil)), api.CodeConflict, "release 2 of web")
 		equal(t, "deployments", len(f.cluster.State().Deployments), 0)
 	})
 }
 
 func TestDeployRefusesTooFewOrTooManyApps(t *testing.T) {
 	for _, count := range []int{0, spec.MaxItems + 1} {
-		_, err := new(apps).deploy(t.Context(), api.Request{}, api.DeployRequest{Apps: make([]spec.App, count)})
+		_, err := new(appController).handleDeploy(t.Context(), api.Request{}, api.DeployRequest{Apps: make([]spec.App, count)})
 		wantError(t, err, api.CodeInvalid, "a deployment has 1 to")
 	}
 }

@@ -31,7 +31,7 @@ type asked struct {
 }
 
 // askServers asks every other server of the configuration at once, at the address of the configuration and at the one that gossip has.
-func (c *rescue) askServers(ctx context.Context) []asked {
+func (c *recoveryController) askServers(ctx context.Context) []asked {
 	servers := c.cluster.Store.Servers()
 	out := make([]asked, len(servers))
 	ctx, cancel := context.WithTimeout(ctx, reachLimit)
@@ -48,7 +48,7 @@ func (c *rescue) askServers(ctx context.Context) []asked {
 			}
 		}
 		if s.ID == c.cluster.ID {
-			a.answers, a.state = true, c.serverState()
+			a.answers, a.state = true, c.raftState()
 			continue
 		}
 		slices.Sort(addrs)
@@ -65,7 +65,7 @@ func (c *rescue) askServers(ctx context.Context) []asked {
 }
 
 // askServer asks the server of that identity, if it is the one that answers at addr.
-func (c *rescue) askServer(ctx context.Context, id, addr string) (*api.ServerState, bool) {
+func (c *recoveryController) askServer(ctx context.Context, id, addr string) (*api.ServerState, bool) {
 	var itself atomic.Bool
 	client := api.NewClient(func(ctx context.Context) (net.Conn, error) {
 		conn, err := c.cluster.Mux.Dial(ctx, mux.API, addr)

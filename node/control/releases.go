@@ -15,18 +15,18 @@ import (
 )
 
 // releases are those of an app that are known, newest first.
-func (c *apps) releases(ctx context.Context, req api.Request, _ api.None) ([]api.Release, error) {
+func (c *appController) releases(ctx context.Context, req api.Request, _ api.None) ([]api.Release, error) {
 	name := req.App
 	state := c.cluster.State()
 	app, ok := state.Apps.Lookup(name)
 	if !ok {
-		return nil, c.notFound(name)
+		return nil, c.appNotFoundError(name)
 	}
 	list := append(slices.Clone(state.History[name]), spec.Past{App: app})
 	slices.SortFunc(list, func(x, y spec.Past) int { return cmp.Compare(x.App.Release, y.App.Release) })
 	var out []api.Release
 	for i, p := range list {
-		r := api.Release{Release: p.App.Release, State: api.ReleaseFormer, Command: p.App.Command, Refusal: refusalOf(p, app.Release)}
+		r := api.Release{Release: p.App.Release, State: api.ReleaseFormer, Command: p.App.Command, Refusal: describeRefusal(p, app.Release)}
 		if p.App.Since != 0 {
 			r.Since = time.Unix(p.App.Since, 0).UTC()
 		}
@@ -39,7 +39,7 @@ func (c *apps) releases(ctx context.Context, req api.Request, _ api.None) ([]api
 		case p.Refused != "":
 			r.State = api.ReleaseRefused
 		case app.Rollout.Open() && r.Release == app.Release:
-			r.State, r.Rollout = api.ReleaseRollingOut, rolloutOf(app, c.all.gather(ctx, api.Brief(name)))
+			r.State, r.Rollout = api.ReleaseRollingOut, describeRollout(app, c.view.gather(ctx, api.Brief(name)))
 		case app.Stopped && r.Release == app.Release:
 			r.State = api.ReleaseStopped
 		case r.Release == app.Release || app.Rollout.Stable == r.Release:
@@ -98,61 +98,67 @@ func keysOf(all []spec.Difference) (out []string) {
 }
 
 // rollback makes a new release with the content of a former one. While a release is being rolled out, 0 and the number before take that one back. A rollout may come to its end at the same moment: then the release that is served is what there is to go back from.
-func (c *apps) rollback(ctx context.Context, r api.Request, in api.RollbackRequest) (api.Change, error) {
-	c.catchUpOn(ctx, r.App)
-	before := c.cluster.State().Apps.Named(r.App)
+func (c *appController) rollback(ctx context.Context, r api.Request, in api.RollbackRequest) (api.Change, error) {
+	c.catchUpIfBlocked(ctx, r.App)
+	before := c.cluster.State().Apps.Get(r.App)
 	change, err := c.goBack(ctx, r.App, in.Release)
-	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Named(r.App).Rollout.Open() {
+	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Get(r.App).Rollout.Open() {
 		change, err = c.goBack(ctx, r.App, in.Release)
 	}
 	if err == nil {
-		change.Guards = changedGuards(before, c.cluster.State().Apps.Named(r.App))
+		change.Guards = changedGuards(before, c.cluster.State().Apps.Get(r.App))
 		api.Note(ctx, "guards", change.Guards)
 	}
 	return change, err
 }
 
-func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Change, error) {
+func (c *appController) goBack(ctx context.Context, name string, release uint64) (api.Change, error) {
 	state := c.cluster.State()
 	app, ok := state.Apps.Lookup(name)
 	open, locked := state.Deploying(name)
 	switch {
 	case locked && (release == 0 || release == app.Rollout.Stable) && open.Project == "":
-		return c.steer(ctx, open, fsm.Fail, name)
+		return c.cancelOrPromote(ctx, open, fsm.Fail, name)
 	case locked && (release == 0 || release == app.Rollout.Stable):
-		return c.steer(ctx, open, fsm.Cancel, name)
+		return c.cancelOrPromote(ctx, open, fsm.Cancel, name)
 	case !ok:
-		return api.Change{}, c.notFound(name)
-	case release == 0 && alreadyRestored(state, app) && len(state.AppsOf(app.ProjectName())) > 1:
+		return api.Change{}, c.appNotFoundError(name)
+	case release == 0 && isAlreadyRolledBack(state, app) && len(state.AppsOf(app.ProjectName())) > 1:
 		return api.Change{App: name, Index: app.Modified, Release: app.Release}, nil
 	case app.Rollout.Open() && (release == 0 || release == app.Rollout.Stable):
 		return c.takeBack(ctx, app)
 	case release == app.Release:
-		return api.Change{}, api.Errorf(api.CodeInvalid, "for new processes of it: meshnode reload "+api.Word(name), "release %d of %s is the present one", release, name)
+		return api.Change{}, api.Errorf(api.CodeInvalid, "for new processes of it: meshnode reload "+api.ShellQuote(name),
+			"release %d of %s is the present one", release, name)
 	}
 	past, ok := state.Past(name, release)
 	if release == 0 {
 		past, ok = state.Served(name)
 	}
 	switch {
-	case ok && release == 0 && takenBack(app): // who types this after a failed deploy means the release that is back already, not the one before it
-		return api.Change{}, api.Errorf(api.CodeInvalid, fmt.Sprintf("for the one before that: meshnode rollback %s %d", api.Word(name), past.App.Release),
+	// who types this after a failed deploy means the release that is back already, not the one before it
+	case ok && release == 0 && isRolledBack(app):
+		return api.Change{}, api.Errorf(api.CodeInvalid,
+			fmt.Sprintf("for the one before that: meshnode rollback %s %d", api.ShellQuote(name), past.App.Release),
 			"release %d of %s was refused, and release %d goes on already", app.Newest, name, app.Release)
 	case !ok && release == 0:
-		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.Word(name), "%s has no former release that served", name)
+		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(name),
+			"%s has no former release that served", name)
 	case !ok:
-		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.Word(name), "%s has no release %d, or it is not kept any more", name, release)
+		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(name),
+			"%s has no release %d, or it is not kept any more", name, release)
 	}
 	if !past.App.Bundle.IsZero() {
-		if err := c.o.Workers.Files.Complete(ctx, past.App.Bundle); err != nil {
+		if err := c.opts.Workers.Files.CheckAvailable(ctx, past.App.Bundle); err != nil {
 			return api.Change{}, err
 		}
 	}
 	if !app.Step.IsZero() {
-		return c.renewStep(ctx, deployment.Former(past.App, app), deployment.Request{Deployment: spec.Deployment{Rollback: true}}, state)
+		return c.renewStep(ctx, deployment.RestoreRelease(past.App, app), deployment.Request{Deployment: spec.Deployment{Rollback: true}},
+			state)
 	}
-	changed, err := c.update(ctx, name, func(a *spec.App) (bool, error) {
-		*a = deployment.Former(past.App, *a)
+	changed, err := c.updateApp(ctx, name, func(a *spec.App) (bool, error) {
+		*a = deployment.RestoreRelease(past.App, *a)
 		return true, nil
 	})
 	if err == nil {
@@ -162,21 +168,21 @@ func (c *apps) goBack(ctx context.Context, name string, release uint64) (api.Cha
 }
 
 // renewStep gives a step a new release by a deployment. After an ordinary change it would be a program that runs at every start.
-func (c *apps) renewStep(ctx context.Context, step spec.App, r deployment.Request, state *spec.Cluster) (api.Change, error) {
-	r.Apps, r.Deployment.Parallel = []deployment.Wanted{{App: step, Renew: true}}, 1
-	d, err := c.propose(ctx, r, state, nil)
+func (c *appController) renewStep(ctx context.Context, step spec.App, r deployment.Request, state *spec.Cluster) (api.Change, error) {
+	r.Apps, r.Deployment.Parallel = []deployment.DesiredApp{{App: step, Renew: true}}, 1
+	d, err := c.commitDeploy(ctx, r, state, nil)
 	switch {
 	case err != nil:
 		return api.Change{}, err
 	case d.ID == 0: // a stopped step has these settings already
-		return c.changed(step.Name, state.Apps.Named(step.Name).Modified), nil
+		return c.newChange(step.Name, state.Apps.Get(step.Name).Modified), nil
 	}
 	return api.Change{App: step.Name, Index: d.ID, Release: d.Apps[0].Release, Deployment: d.ID}, nil
 }
 
 // everywhere has all servers change over to a release at once. It has served before, and the one that it replaces may fail at every request.
-func (c *apps) everywhere(ctx context.Context, release api.Change) {
-	if app := c.cluster.State().Apps.Named(release.App); app.Release != release.Release || !app.Rollout.Open() {
+func (c *appController) everywhere(ctx context.Context, release api.Change) {
+	if app := c.cluster.State().Apps.Get(release.App); app.Release != release.Release || !app.Rollout.Open() {
 		return
 	}
 	var nodes []string
@@ -192,8 +198,8 @@ func (c *apps) everywhere(ctx context.Context, release api.Change) {
 }
 
 // promote lets a release that runs on some nodes go on to the others.
-func (c *apps) promote(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
-	c.catchUpOn(ctx, r.App)
+func (c *appController) promote(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
+	c.catchUpIfBlocked(ctx, r.App)
 	state := c.cluster.State()
 	app, ok := state.Apps.Lookup(r.App)
 	open, locked := state.Deploying(r.App)
@@ -202,24 +208,25 @@ func (c *apps) promote(ctx context.Context, r api.Request, _ api.None) (api.Chan
 	}
 	switch {
 	case locked && open.Hold > 0:
-		return c.steer(ctx, open, fsm.Promote, r.App)
+		return c.cancelOrPromote(ctx, open, fsm.Promote, r.App)
 	case !ok:
-		return api.Change{}, c.notFound(r.App)
+		return api.Change{}, c.appNotFoundError(r.App)
 	case app.Rollout.Hold == 0 && state.Projects[app.ProjectName()].Promoted && len(state.AppsOf(app.ProjectName())) > 1:
 		return api.Change{App: app.Name, Index: app.Modified, Release: app.Release}, nil // with another app of its project
 	case app.Rollout.Hold == 0:
-		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.Word(r.App), "no release of %s waits for it", r.App)
+		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(r.App), "no release of %s waits for it",
+			r.App)
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Advance: &fsm.Advance{App: app.Name, Release: app.Release, Promote: true}})
 	if err != nil {
 		return api.Change{}, err
 	}
-	return c.changed(app.Name, index), nil
+	return c.newChange(app.Name, index), nil
 }
 
 // takeBack refuses the release that is being rolled out.
-func (c *apps) takeBack(ctx context.Context, app spec.App) (api.Change, error) {
-	index, err := c.cluster.Propose(ctx, fsm.Command{Refuse: &fsm.Refuse{App: app.Name, Release: app.Release, Why: api.TakenBack}})
+func (c *appController) takeBack(ctx context.Context, app spec.App) (api.Change, error) {
+	index, err := c.cluster.Propose(ctx, fsm.Command{Refuse: &fsm.Refuse{App: app.Name, Release: app.Release, Why: api.CancelReason}})
 	if err != nil {
 		return api.Change{}, err
 	}

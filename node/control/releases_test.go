@@ -10,10 +10,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// After a refused release the former one is back already. "reload || rollback" must not go one further back.
+// After a refused release the previous one already runs, so "reload || rollback" must not go back further.
 func TestRollbackAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &apps{base: alone(t)}
+		c := &appController{base: newSoloBase(t)}
 		put := func(command string) {
 			t.Helper()
 			app := spec.App{Name: "web", Command: []string{command}, Dir: "/"}.WithDefaults()
@@ -34,22 +34,22 @@ func TestRollbackAfterARefusal(t *testing.T) {
 		if want := "release 3 of web was refused, and release 2 goes on already; for the one before that: meshnode rollback web 1"; err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
-		if app := c.cluster.State().Apps.Named("web"); app.Release != 2 {
+		if app := c.cluster.State().Apps.Get("web"); app.Release != 2 {
 			t.Errorf("release %d runs, want 2", app.Release)
 		}
 	})
 }
 
-// A worker that was started after a refused release had come runs its files, whatever number it has.
+// A worker started after a refused release arrived runs that release's files, whatever its own release number.
 func TestWorkersStartedAfterARefusal(t *testing.T) {
 	app := spec.App{Name: "web", Standing: spec.Standing{Release: 2}}
 	up := func(seconds float64) api.WorkerStatus {
 		return api.WorkerStatus{App: "web", Release: 2, PID: 1, Uptime: seconds}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		since := int64(946684800 - 60) // a bubble begins with the year 2000
+		since := int64(946684800 - 60) // synctest's clock starts at 2000-01-01
 		for seconds, want := range map[float64]bool{3600: false, 60: false, 30: true} {
-			if got := startedAfter([]api.WorkerStatus{up(3600), up(seconds)}, app, since); got != want {
+			if got := hasWorkerStartedAfter([]api.WorkerStatus{up(3600), up(seconds)}, app, since); got != want {
 				t.Errorf("one that has run for %v s: %v, want %v", seconds, got, want)
 			}
 		}

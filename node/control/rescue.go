@@ -16,22 +16,24 @@ import (
 	"meshnode/store/spec"
 )
 
-// rescue is for the day on which servers are lost.
-type rescue struct {
+// recoveryController handles snapshots, backups and recovery from a lost quorum.
+type recoveryController struct {
 	base
-	asked  atomic.Bool   // this process is to be replaced for a recovery
-	follow chan struct{} // wakes followRecovery
+	restarting atomic.Bool   // this process is being replaced for a recovery
+	wake       chan struct{} // wakes watchRecovery
 }
 
-func (c *rescue) routes() []api.Route {
-	return []api.Route{api.OpSnapshot.By(c.snapshot), api.OpRecover.By(c.recover), api.OpRecovered.By(c.recovered),
-		api.OpBackup.By(c.backup), api.OpRestoreShared.By(c.restoreShared), api.OpRestoreRecords.By(c.restoreRecords),
-		api.OpReseal.By(c.reseal)}
+func (c *recoveryController) routes() []api.Route {
+	return []api.Route{api.OpSnapshot.Handle(c.handleSnapshot), api.OpRecover.Handle(c.handleRecover),
+		api.OpRecoveryStatus.Handle(c.handleRecoveryStatus),
+		api.OpBackup.Handle(c.handleBackup), api.OpRestoreShared.Handle(c.handleRestoreShared),
+		api.OpRestoreRecords.Handle(c.handleRestoreRecords),
+		api.OpReseal.Handle(c.handleReseal)}
 }
 
-// snapshot returns the whole configuration, in a form that older versions read.
-func (c *rescue) snapshot(ctx context.Context, _ api.Request, _ api.None) (api.Snapshot, error) {
-	state, current, err := c.agreedState(ctx)
+// handleSnapshot returns the whole configuration, in a form that older versions read.
+func (c *recoveryController) handleSnapshot(ctx context.Context, _ api.Request, _ api.None) (api.Snapshot, error) {
+	state, current, err := c.latestState(ctx)
 	if err != nil {
 		return api.Snapshot{}, err
 	}
@@ -39,10 +41,10 @@ func (c *rescue) snapshot(ctx context.Context, _ api.Request, _ api.None) (api.S
 	return api.Snapshot{Node: c.cluster.Node, Cluster: state.ID, Index: state.Index, Current: current, State: raw}, err
 }
 
-// agreedState returns the configuration, and whether a majority has confirmed that it is the present one.
-func (c *rescue) agreedState(ctx context.Context) (state *spec.Cluster, current bool, err error) {
+// latestState returns the configuration, and whether a quorum has confirmed that it is current.
+func (c *recoveryController) latestState(ctx context.Context) (state *spec.Cluster, current bool, err error) {
 	if c.cluster.State().ID == "" {
-		return nil, false, c.cluster.NoQuorum()
+		return nil, false, c.cluster.NoQuorumError()
 	}
 	err = c.cluster.CatchUp(ctx)
 	if code := api.CodeOf(err); err != nil && code != api.CodeNoQuorum && code != api.CodeUnavailable {
@@ -51,79 +53,79 @@ func (c *rescue) agreedState(ctx context.Context) (state *spec.Cluster, current 
 	return c.cluster.State(), err == nil, nil
 }
 
-// recover has this node go on without the servers that a majority was lost with, or says what that would be. The node takes its own place, as in an upgrade: what was asked for is carried out when the configuration is
-// opened, and the workers and listening sockets cross over.
-func (c *rescue) recover(ctx context.Context, _ api.Request, q api.RecoverRequest) (api.Recovery, error) {
+// handleRecover restores the quorum by dropping the lost servers; a dry run only returns the plan. It saves the request and has the keeper
+// (the parent process) restart the node as in an upgrade, which preserves workers and listeners. The new process applies the request when
+// it opens the store.
+func (c *recoveryController) handleRecover(ctx context.Context, _ api.Request, q api.RecoverRequest) (api.Recovery, error) {
 	if c.cluster.State().ID == "" {
-		return api.Recovery{}, c.cluster.NoQuorum()
+		return api.Recovery{}, c.cluster.NoQuorumError()
 	}
-	j, err := judge(c.cluster.ID, c.askServers(ctx), q.Lost)
+	plan, err := judge(c.cluster.ID, c.askServers(ctx), q.Lost)
 	if err != nil {
 		return api.Recovery{}, err
 	}
-	out := api.Recovery{Node: c.cluster.Node, Others: namesOf(j.others), Voters: j.voters, Index: c.cluster.State().Index}
-	r := store.Recovery{ID: c.cluster.ID, Cluster: c.cluster.State().ID, Term: j.term, Asked: time.Now()}
-	for _, s := range j.lost {
+	out := api.Recovery{Node: c.cluster.Node, Others: namesOf(plan.others), Voters: plan.voters, Index: c.cluster.State().Index}
+	r := store.Recovery{ID: c.cluster.ID, Cluster: c.cluster.State().ID, Term: plan.term, Asked: time.Now()}
+	for _, s := range plan.lost {
 		out.Lost = append(out.Lost, api.LostServer{Node: s.name, ID: s.ID, Addr: s.Addr})
 		r.Lost = append(r.Lost, s.ID)
 	}
-	for _, s := range j.others {
+	for _, s := range plan.others {
 		r.Others = append(r.Others, s.Server)
 	}
 	if q.DryRun {
 		return out, nil
 	}
-	if err := store.AskRecovery(c.o.Folder.Path("raft"), r); err != nil {
+	if err := store.AskRecovery(c.opts.Folder.Path("raft"), r); err != nil {
 		return api.Recovery{}, fmt.Errorf("nothing was changed: %w", err)
 	}
 	c.log.Warn("giving up the servers that a majority was lost with, as was asked for", "count", len(r.Lost))
-	// The link to this process's own program is open as long as this process is there.
-	if err := c.o.Keeper.Upgrade(fmt.Sprintf("/proc/%d/exe", os.Getpid())); err != nil {
-		return api.Recovery{}, errors.Join(refuse("nothing was changed, try again", "cannot start anew: %v", err), store.CancelRecovery(c.o.Folder.Path("raft")))
+	// The /proc link to this binary stays valid for as long as this process runs.
+	if err := c.opts.Keeper.Upgrade(fmt.Sprintf("/proc/%d/exe", os.Getpid())); err != nil {
+		return api.Recovery{}, errors.Join(refuse("nothing was changed, try again", "cannot start anew: %v", err),
+			store.CancelRecovery(c.opts.Folder.Path("raft")))
 	}
-	c.asked.Store(true)
+	c.restarting.Store(true)
 	select {
-	case c.follow <- struct{}{}:
-	default: // it is followed already
+	case c.wake <- struct{}{}:
+	default: // already signaled
 	}
 	out.Running = true
 	return out, nil
 }
 
-// followEvery is the pause between two looks at whether this node is replaced.
-const followEvery = 200 * time.Millisecond
+const restartPollInterval = 200 * time.Millisecond
 
-// followRecovery takes back what was asked for when this node is not replaced: nobody would expect it any more.
-func (c *rescue) followRecovery(ctx context.Context) {
-	t := time.NewTicker(followEvery)
+// watchRecovery cancels a saved recovery request if the restart fails, so that a later start does not apply it unexpectedly.
+func (c *recoveryController) watchRecovery(ctx context.Context) {
+	t := time.NewTicker(restartPollInterval)
 	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.follow:
+		case <-c.wake:
 		}
-		for o, err := c.o.Keeper.Outcome(); err != nil || o.Running; o, err = c.o.Keeper.Outcome() {
+		for outcome, err := c.opts.Keeper.Outcome(); err != nil || outcome.Running; outcome, err = c.opts.Keeper.Outcome() {
 			select {
 			case <-ctx.Done():
 				return
 			case <-t.C:
 			}
 		}
-		if err := store.CancelRecovery(c.o.Folder.Path("raft")); err != nil {
+		if err := store.CancelRecovery(c.opts.Folder.Path("raft")); err != nil {
 			c.log.Error("the recovery is not taken back, and would be carried out at the next start", "err", err)
 		}
 	}
 }
 
-// recovered tells how the last recovery went.
-func (c *rescue) recovered(context.Context, api.Request, api.None) (api.Recovery, error) {
-	if c.asked.Load() { // it is this process's successor that carries it out
-		o, err := c.o.Keeper.Outcome()
-		return api.Recovery{Running: o.Error == "", Error: o.Error}, err
+func (c *recoveryController) handleRecoveryStatus(context.Context, api.Request, api.None) (api.Recovery, error) {
+	if c.restarting.Load() { // the next process performs the recovery
+		outcome, err := c.opts.Keeper.Outcome()
+		return api.Recovery{Running: outcome.Error == "", Error: outcome.Error}, err
 	}
-	r, failed := c.cluster.Store.Recovered()
-	if r == nil && failed == nil {
+	r, recoverErr := c.cluster.Store.Recovered()
+	if r == nil && recoverErr == nil {
 		return api.Recovery{}, nil
 	}
 	out := api.Recovery{Node: c.cluster.Node, Index: c.cluster.State().Index}
@@ -136,8 +138,8 @@ func (c *rescue) recovered(context.Context, api.Request, api.None) (api.Recovery
 		}
 		slices.Sort(out.Others)
 	}
-	if failed != nil {
-		out.Error = failed.Error()
+	if recoverErr != nil {
+		out.Error = recoverErr.Error()
 	} else {
 		out.Running = !c.cluster.Store.Status().Quorum
 	}

@@ -16,8 +16,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// alone is what a server with a configuration of its own and nothing else works with, inside a bubble of synctest.
-func alone(t *testing.T) base {
+// newSoloBase returns the handler dependencies of a single server with only a store. Call it inside a synctest bubble.
+func newSoloBase(t *testing.T) base {
 	t.Helper()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "h2-2")
 	if err != nil {
@@ -33,9 +33,9 @@ func alone(t *testing.T) base {
 
 func TestSnapshotOfANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &rescue{base: alone(t)}
+		c := &recoveryController{base: newSoloBase(t)}
 		before := c.cluster.State()
-		s, err := c.snapshot(t.Context(), api.Request{}, api.None{})
+		s, err := c.handleSnapshot(t.Context(), api.Request{}, api.None{})
 		if err != nil || !s.Current || s.Cluster != clustertest.ClusterID || s.Index <= before.Index {
 			t.Fatalf("%+v, %v", s, err)
 		}
@@ -46,10 +46,10 @@ func TestSnapshotOfANode(t *testing.T) {
 	})
 }
 
-// TestSecretThatCannotBeOpened: status says which app and variable; the sealed text is not shown.
+// The warning about a secret that cannot be decrypted names the app and variable, but omits the ciphertext.
 func TestSecretThatCannotBeOpened(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := &local{base: alone(t)}
+		c := &localController{base: newSoloBase(t)}
 		keys := func() *join.Keyring {
 			k, err := mux.NewKey()
 			if err != nil {
@@ -71,13 +71,13 @@ func TestSecretThatCannotBeOpened(t *testing.T) {
 			return app.Process.SecretEnv["TOKEN"]
 		}
 		sealed := put(keys())
-		all := c.secretWarnings(api.Scope{})
+		all := c.unreadableSecretWarnings(api.Scope{})
 		if len(all) != 1 || all[0].App != "web" || !strings.Contains(all[0].What, "no worker can be started on h2") || !strings.Contains(all[0].What, "TOKEN") || all[0].Remedy == "" ||
 			strings.Contains(all[0].What, sealed) {
 			t.Errorf("%+v", all)
 		}
 		put(c.keys)
-		if all := c.secretWarnings(api.Scope{}); len(all) != 0 {
+		if all := c.unreadableSecretWarnings(api.Scope{}); len(all) != 0 {
 			t.Errorf("after the value was given again: %+v", all)
 		}
 	})

@@ -11,14 +11,14 @@ import (
 	"meshnode/store/spec"
 )
 
-// rolloutOf tells how far an app's rollout is; nil when there is none.
-func rolloutOf(app spec.App, all map[string]api.LocalStatus) *api.Rollout {
+// describeRollout returns the progress of an app's server-by-server rollout, or nil if none is in progress.
+func describeRollout(app spec.App, reports map[string]api.LocalStatus) *api.Rollout {
 	if !app.Rollout.Open() {
 		return nil
 	}
-	out := &api.Rollout{Stable: app.Rollout.Stable, Nodes: len(all), Held: app.Rollout.Held()}
+	out := &api.Rollout{Stable: app.Rollout.Stable, Nodes: len(reports), Held: app.Rollout.Held()}
 	for i, name := range app.Rollout.Nodes {
-		l, ok := all[name]
+		l, ok := reports[name]
 		switch done := ok && l.Member.AppliedIndex >= app.Modified && l.Progress[app.Name].State == api.StateDone; {
 		case done:
 			out.Done++
@@ -29,38 +29,40 @@ func rolloutOf(app spec.App, all map[string]api.LocalStatus) *api.Rollout {
 	return out
 }
 
-// refusalOf tells why a release was refused, if it was; kept is the release that goes on.
-func refusalOf(p spec.Past, kept uint64) *api.Refusal {
+// describeRefusal returns why a past release was refused (failed or canceled), or nil. kept is the release that serves instead.
+func describeRefusal(p spec.Past, kept uint64) *api.Refusal {
 	if p.Refused == "" {
 		return nil
 	}
 	return &api.Refusal{Release: p.App.Release, Kept: kept, Node: p.Node, Reason: p.Refused, Tail: slices.Concat([]string{}, p.Tail)}
 }
 
-// still is the refusal of a second release while one is being rolled out.
-func still(app spec.App) error {
-	word := api.Word(app.Name)
+func rolloutInProgressError(app spec.App) error {
+	arg := api.ShellQuote(app.Name)
 	if app.Rollout.Held() {
-		return api.Errorf(api.CodeConflict, fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", word, word),
+		return api.Errorf(api.CodeConflict,
+			fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", arg, arg),
 			"release %d of %s runs on %s, and waits to be promoted", app.Release, app.Name, strings.Join(app.Rollout.Nodes, ", "))
 	}
-	at := "no node has it yet"
+	position := "no node has it yet"
 	if k := len(app.Rollout.Nodes); k > 0 {
-		at = app.Rollout.Nodes[k-1] + " is at it"
+		position = app.Rollout.Nodes[k-1] + " is at it"
 	}
-	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+word,
-		"release %d of %s is still being rolled out, %s", app.Release, app.Name, at)
+	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+arg,
+		"release %d of %s is still being rolled out, %s", app.Release, app.Name, position)
 }
 
-// serves reports whether an app does its work, as far as this node can see: a new release of one that does can be refused.
-func (c *apps) serves(ctx context.Context, app string) bool {
+// isServing reports whether the app is working on any reachable node. Only then can a failing new release be refused.
+func (c *appController) isServing(ctx context.Context, app string) bool {
 	scope := api.Brief(app)
-	return atWork(c.all.self.status(scope), app) ||
-		slices.ContainsFunc(slices.Collect(maps.Values(c.all.gather(ctx, scope))), func(l api.LocalStatus) bool { return atWork(l, app) })
+	return isServingOn(c.view.self.buildStatus(scope), app) ||
+		slices.ContainsFunc(slices.Collect(maps.Values(c.view.gather(ctx, scope))), func(l api.LocalStatus) bool {
+			return isServingOn(l, app)
+		})
 }
 
-// atWork reports whether a worker of the app is ready on a node, or has done its work there, as a job has between two times of the clock.
-func atWork(l api.LocalStatus, app string) bool {
+// isServingOn reports whether the app has a ready or standby worker on a node, or a finished run, as a scheduled job has between runs.
+func isServingOn(l api.LocalStatus, app string) bool {
 	return l.Progress[app].Ended > 0 || slices.ContainsFunc(l.Workers, func(w api.WorkerStatus) bool {
 		return w.App == app && (w.Status == api.WorkerReady || w.Status == api.WorkerStandby)
 	})

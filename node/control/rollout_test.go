@@ -50,7 +50,9 @@ func TestFailureCarriesTheLastLines(t *testing.T) {
 	for range spec.MaxTailLines {
 		lines = append(lines, strings.Repeat("x", 2*spec.MaxTailBytes))
 	}
-	p := progressOf(release(2, nil), []supervisor.Status{{App: "web", State: supervisor.StateReady, Release: 1, Refused: 2, Trouble: supervisor.Trouble{Error: "exited with code 1", Tail: lines}, PID: 1}}, 1)
+	p := slotProgress(release(2, nil),
+		[]supervisor.Status{{App: "web", State: supervisor.StateReady, Release: 1, Refused: 2,
+			Trouble: supervisor.Trouble{Error: "exited with code 1", Tail: lines}, PID: 1}}, 1)
 	if p.State != api.StateFailed || len(p.Tail) != spec.MaxTailLines || len(p.Tail[0]) != spec.MaxTailBytes || p.Release != 1 {
 		t.Errorf("%+v", p)
 	}
@@ -68,14 +70,14 @@ func TestRolloutInNumbers(t *testing.T) {
 	}
 	// What c does before its turn does not count, nor what b said before it had heard of its turn.
 	all := map[string]api.LocalStatus{"a": at(7, api.StateDone), "b": at(6, api.StateDone), "c": at(7, api.StateDone)}
-	if d := cmp.Diff(&api.Rollout{Stable: 1, Node: "b", Done: 1, Nodes: 3}, rolloutOf(app, all)); d != "" {
+	if d := cmp.Diff(&api.Rollout{Stable: 1, Node: "b", Done: 1, Nodes: 3}, describeRollout(app, all)); d != "" {
 		t.Error(d)
 	}
-	if err := still(app); api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "b is at it") {
+	if err := rolloutInProgressError(app); api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "b is at it") {
 		t.Error(err)
 	}
 	app.Rollout = spec.Rollout{}
-	if rolloutOf(app, all) != nil {
+	if describeRollout(app, all) != nil {
 		t.Error("a rollout that is over is shown")
 	}
 }
@@ -88,7 +90,7 @@ func TestWhatIsAtWork(t *testing.T) {
 		want   bool
 	}{{"ready", 0, true}, {"stopped", 1, true}, {"starting", 1, true}, {"starting", 0, false}, {"backoff", 0, false}} {
 		l := api.LocalStatus{Workers: []api.WorkerStatus{{App: "web", Status: "ready"}, {App: "job", Status: c.status}}, Progress: map[string]api.NodeProgress{"job": {Ended: c.ended}}}
-		if got := atWork(l, "job"); got != c.want {
+		if got := isServingOn(l, "job"); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

@@ -17,10 +17,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// forceLeave takes a server that has failed out of the cluster, as if it had left. A server that runs is never taken out from elsewhere: it would only come back.
-func (c *overview) forceLeave(ctx context.Context, r api.Request, _ api.None) (api.None, error) {
-	node := r.Part("node")
-	if err := c.cluster.Led(ctx, func() error {
+// handleForceLeave removes a failed server as if it had left. It refuses to remove a running server, which would simply rejoin.
+func (c *overview) handleForceLeave(ctx context.Context, r api.Request, _ api.None) (api.None, error) {
+	node := r.Param("node")
+	if err := c.cluster.WithLeader(ctx, func() error {
 		if !c.cluster.Store.Status().Quorum {
 			return store.ErrNoLeader
 		}
@@ -28,9 +28,9 @@ func (c *overview) forceLeave(ctx context.Context, r api.Request, _ api.None) (a
 	}); err != nil {
 		return api.None{}, err
 	}
-	for _, s := range c.listUnheard() {
+	for _, s := range c.listUnseenServers() {
 		if cluster.ServerName(s.ID) == node {
-			return api.None{}, c.forgetUnheard(ctx, s)
+			return api.None{}, c.removeUnseenServer(ctx, s)
 		}
 	}
 	m, ok := c.cluster.Members()[node]
@@ -43,12 +43,11 @@ func (c *overview) forceLeave(ctx context.Context, r api.Request, _ api.None) (a
 	return api.None{}, api.Errorf(api.CodeConflict, "run `meshnode leave` there, or stop it first", "%s is up (%s)", node, m.Status)
 }
 
-// set changes settings of the cluster by their keys.
-func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (api.Change, error) {
-	if err := c.checkFloating(in.Values[spec.SettingAddress]); err != nil {
+func (c *overview) handleSetSettings(ctx context.Context, _ api.Request, in api.SetRequest) (api.Change, error) {
+	if err := c.checkFloatingAddresses(in.Values[spec.SettingAddress]); err != nil {
 		return api.Change{}, err
 	}
-	if key := fsm.FindNewSetting(in.Values); key != "" && !c.mayRecordProjects(c.gather(ctx, api.Brief())) {
+	if key := fsm.FindNewSetting(in.Values); key != "" && !c.canRecordProjects(c.gather(ctx, api.Brief())) {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade and start all servers first",
 			"a server is down, or runs an older version of meshnode, which lacks %s", key)
 	}
@@ -64,12 +63,12 @@ func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (a
 			continue
 		}
 		var err error
-		if values[key], err = c.o.Setting(ctx, key, value); err != nil {
+		if values[key], err = c.opts.SplitSetting(ctx, key, value); err != nil {
 			return api.Change{}, err
 		}
 	}
 	if target, given := in.Values[spec.SettingNotify]; given {
-		if index, err := c.setNotify(ctx, target); err != nil || len(values) == 0 {
+		if index, err := c.setNotifyURL(ctx, target); err != nil || len(values) == 0 {
 			return api.Change{Index: index}, err
 		}
 	}
@@ -77,8 +76,8 @@ func (c *overview) set(ctx context.Context, _ api.Request, in api.SetRequest) (a
 	return api.Change{Index: index}, err
 }
 
-// checkIsolation refuses to take an app's files from it. Those of an app that runs in place may be anywhere, so no server can hand them
-// over.
+// checkIsolation refuses to enable isolation (one user per project) if apps could lose access to their files. An app that runs in place,
+// without a deploy, may keep files anywhere, so their ownership cannot be transferred.
 func (c *overview) checkIsolation(value string) error {
 	if value != spec.IsolationOn || c.cluster.State().Setting(spec.SettingIsolation) == value {
 		return nil
@@ -92,21 +91,21 @@ func (c *overview) checkIsolation(value string) error {
 	if slices.Sort(names); len(names) == 0 {
 		return nil
 	}
-	present := cmp.Or(api.Caller{UID: os.Geteuid()}.Named().User, strconv.Itoa(os.Geteuid()))
-	return api.Errorf(api.CodeConflict, "deploy each, or name its user: in its app file, or by start with -replace -user "+present,
+	currentUser := cmp.Or(api.Caller{UID: os.Geteuid()}.Named().User, strconv.Itoa(os.Geteuid()))
+	return api.Errorf(api.CodeConflict, "deploy each, or name its user: in its app file, or by start with -replace -user "+currentUser,
 		"with a new user, apps that were not deployed could lose access to their files: %s", strings.Join(names, ", "))
 }
 
-// checkFloating refuses a server's own address as a floating one: another server would take it during a reboot.
-// It also refuses the length of a network while a server may not understand it.
-func (c *overview) checkFloating(value string) error {
-	all, _ := spec.ParseFloatingAddresses(value) // the proposal reports an invalid value
-	for _, a := range all {
-		if err := c.cluster.OneRelease(); err != nil && a.Bits > 0 { // an older release would drop all addresses
+// checkFloatingAddresses rejects a server's own address, which another server would take over during a reboot. It also rejects a prefix
+// length while the servers run different versions.
+func (c *overview) checkFloatingAddresses(value string) error {
+	addrs, _ := spec.ParseFloatingAddresses(value) // an invalid value is rejected later, by Propose
+	for _, a := range addrs {
+		if err := c.cluster.CheckSameVersion(); err != nil && a.Bits > 0 { // an older version would drop all addresses
 			return err
 		}
 		for name, m := range c.cluster.Members() {
-			if at, err := netip.ParseAddrPort(m.Addr); err == nil && at.Addr() == a.IP && m.Status != mesh.Left {
+			if addr, err := netip.ParseAddrPort(m.Addr); err == nil && addr.Addr() == a.IP && m.Status != mesh.Left {
 				return api.Errorf(api.CodeInvalid, "choose a free address in the servers' network",
 					"%s: %s is the address of the server %s", spec.SettingAddress, a.IP, name)
 			}
@@ -115,8 +114,7 @@ func (c *overview) checkFloating(value string) error {
 	return nil
 }
 
-// settingsOf lists all settings, with their defaults.
-func settingsOf(c *spec.Cluster) map[string]string {
+func effectiveSettings(c *spec.Cluster) map[string]string {
 	out := make(map[string]string)
 	for _, key := range spec.SettingKeys() {
 		out[key] = c.Setting(key)

@@ -12,21 +12,20 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxReasons is the number of servers whose reason for a standby one warning quotes.
-const maxReasons = 3
+const maxReasonsPerWarning = 3
 
-// exposureWarnings name the ports of well-known services and of guarded sites that this server or its workers open to all addresses.
-func (c *local) exposureWarnings(scope api.Scope) []api.Warning {
+// exposureWarnings reports the ports of well-known services and of access-restricted sites that are open on all interfaces.
+func (c *localController) exposureWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
 	scan := c.sup.NewPortScan()
-	for name, app := range scope.In(c.cluster.State()) {
-		for _, e := range app.Exposures(c.o.Settings.AppBind) {
+	for name, app := range scope.Select(c.cluster.State()) {
+		for _, e := range app.Exposures(c.opts.Settings.AppBind) {
 			out = append(out, findings.ServiceExposed.New(findings.App(name), e.What, e.Remedy))
 		}
-		if what := app.Bypass(c.o.Settings.AppBind, c.cluster.State().Setting(spec.SettingHTTPPort), false); what != "" {
+		if what := app.DescribeBypass(c.opts.Settings.AppBind, c.cluster.State().Setting(spec.SettingHTTPPort), false); what != "" {
 			out = append(out, findings.OwnPortExposed.New(findings.About{App: name, Sites: true}, what))
 		}
-		if port := ownOpenPort(scan, app); port != 0 {
+		if port := findExposedPort(scan, app); port != 0 {
 			kind, keys := findings.ProgramExposed, strings.Join(app.Web.GuardKeys(), ", ")
 			if keys != "" {
 				kind = findings.GuardsExposed
@@ -37,23 +36,27 @@ func (c *local) exposureWarnings(scope api.Scope) []api.Warning {
 	return out
 }
 
-// ownOpenPort returns a port on which a service or a guarded site accepts outside clients past the node, or 0.
-func ownOpenPort(scan supervisor.PortScan, app spec.App) uint16 {
+// findExposedPort returns a port on which a service or a restricted site accepts outside clients directly, bypassing the proxy, or 0. In
+// the filters, private marks the port that the worker was given in $PORT.
+func findExposedPort(scan supervisor.PortScan, app spec.App) uint16 {
 	if app.Web.OwnPortClosed || len(app.Web.GuardKeys()) > 0 {
-		ofLocation := func(port uint16) bool {
-			return slices.ContainsFunc(slices.Collect(maps.Values(app.Web.Locations)), func(l spec.Location) bool { return l.Port == int(port) })
+		isLocationPort := func(port uint16) bool {
+			return slices.ContainsFunc(slices.Collect(maps.Values(app.Web.Locations)), func(l spec.Location) bool {
+				return l.Port == int(port)
+			})
 		}
-		return scan.Find(app.Name, func(port uint16, private bool) bool { return private || ofLocation(port) })
+		return scan.Find(app.Name, func(port uint16, private bool) bool { return private || isLocationPort(port) })
 	}
-	local := app.LocalService()
+	local := app.IsLocalService()
 	if !local && len(app.Listen)+len(app.Web.Hosts)+len(app.Web.Paths) > 0 {
 		return 0
 	}
-	return scan.Find(app.Name, func(port uint16, private bool) bool { return local && private || spec.ServicePort(port) })
+	return scan.Find(app.Name, func(port uint16, private bool) bool { return local && private || spec.IsServicePort(port) })
 }
 
-// checkWarning describes a worker whose health check fails, or whose serves check has no answer.
-func checkWarning(s supervisor.Status, node string) (w api.Warning, failing bool) {
+// workerCheckWarning describes a worker whose health check fails or whose "serves" check gets no response. The "serves" check decides
+// whether a worker gets connections (like a database primary) or is on standby.
+func workerCheckWarning(s supervisor.Status, node string) (w api.Warning, failing bool) {
 	switch about := findings.App(s.App, node); {
 	case s.Busy.Ill != "" && s.Busy.AllFail:
 		w = findings.NoWorkerHealthy.New(findings.App(s.App), s.Busy.Ill)
@@ -70,35 +73,35 @@ func checkWarning(s supervisor.Status, node string) (w api.Warning, failing bool
 	return w, w.What != ""
 }
 
-// standbyWarnings name the apps that have two primaries, or workers on standby and no worker that serves.
-func standbyWarnings(all map[string]api.LocalStatus, apps spec.Apps) []api.Warning {
+// standbyWarnings reports the apps that have two primaries, or only standby workers.
+func standbyWarnings(reports map[string]api.LocalStatus, apps spec.Apps) []api.Warning {
 	var out []api.Warning
-	nodes := slices.Sorted(maps.Keys(all))
+	nodes := slices.Sorted(maps.Keys(reports))
 	for app, configured := range apps.All() {
 		if configured.Service.IsZero() {
 			continue
 		}
-		var reasons, keptOut []string
+		var reasons, excluded []string
 		var conflicts []api.Warning
 		var causes []spec.StandbyCause
 		served := false
 		for _, node := range nodes {
-			if reason, cause := all[node].Progress[app].ReadStandby(); cause == spec.StandbyConflict {
-				keptOut = []string{node, reason}
+			if reason, cause := reports[node].Progress[app].ReadStandby(); cause == spec.StandbyConflict {
+				excluded = []string{node, reason}
 				conflicts = append(conflicts, findings.TwoPrimaries.New(findings.About{App: app, Nodes: []string{node}, Standby: true},
 					reason))
-			} else if reason != "" && len(reasons) < maxReasons {
+			} else if reason != "" && len(reasons) < maxReasonsPerWarning {
 				reasons, causes = append(reasons, node+": "+reason), append(causes, cause)
 			}
-			served = served || slices.ContainsFunc(all[node].Workers, func(w api.WorkerStatus) bool {
+			served = served || slices.ContainsFunc(reports[node].Workers, func(w api.WorkerStatus) bool {
 				return w.App == app && w.Status == api.WorkerReady
 			})
 		}
 		if !served && len(reasons) > 0 {
-			kind, detail := chooseStandbyKind(configured.Service, causes[0]), loginVariables(configured.Service.Serves)
-			if len(conflicts) == 1 { // the instance that has replaced it is no primary any more
-				conflicts, reasons = nil, append(reasons, strings.Join(keptOut, ": "))
-				kind, detail = findings.NoSuccessor, keptOut[0]
+			kind, detail := chooseStandbyKind(configured.Service, causes[0]), credentialEnvVars(configured.Service.Serves)
+			if len(conflicts) == 1 { // the instance that replaced the excluded primary is no longer a primary
+				conflicts, reasons = nil, append(reasons, strings.Join(excluded, ": "))
+				kind, detail = findings.NoSuccessor, excluded[0]
 			}
 			out = append(out, kind.New(findings.About{App: app, Standby: true}, strings.Join(reasons, "; "), detail))
 		}
@@ -118,15 +121,14 @@ func chooseStandbyKind(s spec.Service, cause spec.StandbyCause) findings.Kind {
 	case cause == spec.StandbyNoSentinels:
 		return findings.NoSentinels
 	case s.IsBuiltIn() && cause == spec.StandbyNoAnswer:
-		return findings.CheckCannotAsk
-	case !s.ServesURL() && !s.IsBuiltIn() && !strings.Contains(s.Serves, "PORT"): // at the default port it would wait for its own result
+		return findings.CheckCannotQuery
+	case !s.IsURLCheck() && !s.IsBuiltIn() && !strings.Contains(s.Serves, "PORT"): // on the default port it waits for its own result
 		return findings.CheckWithoutPort
 	}
 	return findings.NoInstance
 }
 
-// loginVariables names the variables with which a built-in check logs in.
-func loginVariables(check string) string {
+func credentialEnvVars(check string) string {
 	switch {
 	case strings.Contains(check, "postgres-"):
 		return "PGUSER, PGPASSWORD"

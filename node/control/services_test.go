@@ -8,7 +8,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// HAProxy's "option httpchk /primary" invites a path or an address without http://, which sh takes for a command.
+// Users of HAProxy's "option httpchk /primary" may set serves to a path or address without http://, which sh then runs as a command.
 func TestStandbyRemedy(t *testing.T) {
 	for serves, want := range map[string]string{
 		"":                              "correct connect",

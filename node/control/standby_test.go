@@ -13,7 +13,7 @@ func TestStandbyWarningQuotesAFewServersUntilOneServes(t *testing.T) {
 	app.Service.Serves = "postgres-primary"
 	apps := spec.NewApps(map[string]spec.App{"db": app})
 	all := make(map[string]api.LocalStatus)
-	for i := range maxReasons + 1 {
+	for i := range maxReasonsPerWarning + 1 {
 		all[fmt.Sprint("h", i)] = api.LocalStatus{Progress: map[string]api.NodeProgress{"db": {Standby: "replica"}},
 			Workers: []api.WorkerStatus{{App: "db", Status: api.WorkerStandby}, {App: "web", Status: api.WorkerReady}}}
 	}

@@ -22,27 +22,30 @@ import (
 // overview is the cluster as operators see it: every living member is asked for its part.
 type overview struct {
 	base
-	self    *local
+	self    *localController
 	leaving atomic.Bool
 }
 
 func (c *overview) routes() []api.Route {
 	return []api.Route{
-		api.OpStatus.By(c.status), api.OpWorkers.By(c.workers), api.OpDescribe.By(c.describe), api.OpExplain.By(c.explain),
-		api.OpProgress.By(c.progress).Watchable(c.watchConfig),
-		api.OpApps.By(c.configured), api.OpSet.By(c.set), api.OpForceLeave.By(c.forceLeave),
-		api.OpLeave.By(c.leave), api.OpLeaveMember.By(c.leaveMember),
+		api.OpStatus.Handle(c.status), api.OpWorkers.Handle(c.workers), api.OpDescribe.Handle(c.describe),
+		api.OpExplain.Handle(c.handleExplain),
+		api.OpProgress.Handle(c.progress).Watchable(c.watchConfig),
+		api.OpApps.Handle(c.configured), api.OpSet.Handle(c.handleSetSettings), api.OpForceLeave.Handle(c.handleForceLeave),
+		api.OpLeave.Handle(c.handleLeave), api.OpLeaveMember.Handle(c.handleLeaveMember),
 	}
 }
 
 // gather asks all living members at once for what they know of themselves. A member that does not answer in time is missing.
 func (c *overview) gather(ctx context.Context, scope api.Scope) map[string]api.LocalStatus {
 	out := make(map[string]api.LocalStatus)
-	defer c.o.Insights.Monitor.AddRoutes(ctx, out)
+	defer c.opts.Insights.Monitor.AddRoutes(ctx, out)
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
 	said := make(map[string]time.Time) // when they said it, by the clock of this server
-	for _, a := range cluster.Ask(ctx, c.cluster, c.cluster.Others(), func(context.Context) (api.LocalStatus, error) { return c.self.status(scope), nil },
+	for _, a := range cluster.FanOut(ctx, c.cluster, c.cluster.LivePeers(), func(context.Context) (api.LocalStatus, error) {
+		return c.self.buildStatus(scope), nil
+	},
 		func(ctx context.Context, peer *api.Client) (api.LocalStatus, error) {
 			return api.Ask(ctx, peer, api.OpLocalStatus, scope)
 		}) {
@@ -63,9 +66,9 @@ func (c *overview) status(ctx context.Context, _ api.Request, _ api.None) (api.S
 // configured returns apps as this server's configuration has them. For a single name it adds all apps that answer to it.
 func (c *overview) configured(_ context.Context, _ api.Request, scope api.Scope) (api.Apps, error) {
 	state := c.cluster.State()
-	apps := maps.Collect(scope.In(state))
-	for app := range state.Apps.Shared() {
-		if len(scope.Apps) == 1 && spec.AnswersTo(app.ProjectName(), app.Name, scope.Apps[0]) {
+	apps := maps.Collect(scope.Select(state))
+	for app := range state.Apps.Pointers() {
+		if len(scope.Apps) == 1 && spec.MatchesName(app.ProjectName(), app.Name, scope.Apps[0]) {
 			apps[app.Name] = *app
 		}
 	}
@@ -77,7 +80,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 	st, state := c.cluster.Store.Status(), c.cluster.State()
 	out := api.Status{Cluster: state.ID, Quorum: st.Quorum, Index: state.Index, Members: []api.MemberStatus{}, Apps: []api.AppStatus{}, Warnings: []api.Warning{}}
 	out.Node = c.cluster.Node
-	out.Settings, out.Deployments = settingsOf(state), openDeployments(state)
+	out.Settings, out.Deployments = effectiveSettings(state), openDeployments(state)
 	roles, leader := rolesOf(st)
 	loads := c.cluster.Gossip.Loads()
 	for name, m := range c.cluster.Members() {
@@ -107,7 +110,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 	}
 	out.Warnings = append(out.Warnings, appFindings(all, state, out.Apps)...)
 	out.Warnings = append(out.Warnings, clockWarnings(all)...)
-	out.Warnings = append(out.Warnings, c.placeWarnings(state)...)
+	out.Warnings = append(out.Warnings, c.placementWarnings(state)...)
 	out.Warnings = append(out.Warnings, c.clusterWarnings(out, all)...)
 	addresses, warnings := address.Summarize(state.FloatingAddresses(), all)
 	out.Addresses, out.Warnings = addresses, rankFindings(append(out.Warnings, warnings...), all, time.Now())
@@ -138,7 +141,7 @@ func rolesOf(st store.Status) (roles map[string]string, leader string) {
 func failedApps(all map[string]api.LocalStatus, c *spec.Cluster) (out []api.Warning) {
 	for node, l := range all {
 		for app, p := range l.Progress {
-			if p.Error != "" && !outlived(c.Apps.Named(app), p) {
+			if p.Error != "" && !isRefusedStillServing(c.Apps.Get(app), p) {
 				out = append(out, findings.AppFailed.New(findings.App(app, node), p.Error))
 			}
 		}
@@ -157,8 +160,9 @@ func workersByApp(all map[string]api.LocalStatus) map[string][]api.WorkerStatus 
 }
 
 func (c *overview) appStatus(name string, all map[string]api.LocalStatus, workers []api.WorkerStatus) api.AppStatus {
-	app := c.cluster.State().Apps.Named(name)
-	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped, Environment: app.Process.Environment, Listen: app.Addresses(), Rollout: rolloutOf(app, all)}
+	app := c.cluster.State().Apps.Get(name)
+	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped,
+		Environment: app.Process.Environment, Listen: app.Addresses(), Rollout: describeRollout(app, all)}
 	s.Membership = api.Membership{Project: app.ProjectName(), URLs: c.cluster.State().URLs(app), Step: string(app.Step.State)}
 	s.Main = c.cluster.State().Sources[s.Project].MainApp == name
 	s.Requests = monitor.Summarize(all, name)
@@ -184,21 +188,21 @@ func (c *overview) clusterWarnings(s api.Status, all map[string]api.LocalStatus)
 		return []api.Warning{findings.NoCluster.New(findings.About{})}
 	}
 	if !s.Quorum {
-		e := c.cluster.NoQuorum()
+		e := c.cluster.NoQuorumError()
 		out = append(out, findings.NoMajority.New(findings.About{}, e.Message, e.Remedy))
 	} else {
-		out = append(out, turnoutOf(c.cluster.PermanentServers(), c.cluster.Members()).warnings()...)
+		out = append(out, newVoterHealth(c.cluster.PermanentServers(), c.cluster.Members()).quorumWarnings()...)
 	}
 	for _, m := range s.Members {
 		_, answers := all[m.Node]
 		member := c.cluster.Members()[m.Node]
-		if gaveUp := c.cluster.GaveUp(member.ID); m.Stopped && !gaveUp && time.Since(member.Since) < rebootTime {
-			out = append(out, findings.ServerStopped.New(findings.Subject(m.Node), m.Addr, rebootTime.Minutes()))
+		if gaveUp := c.cluster.IsGivenUp(member.ID); m.Stopped && !gaveUp && time.Since(member.Since) < rebootGracePeriod {
+			out = append(out, findings.ServerStopped.New(findings.Subject(m.Node), m.Addr, rebootGracePeriod.Minutes()))
 		} else if w, ok := memberWarning(m, answers, s.Quorum, gaveUp); ok {
 			out = append(out, w)
 		}
 	}
-	return slices.Concat(out, c.unheardWarnings(s.Quorum), findExpiringOperators(c.cluster.State().Operators, time.Now()))
+	return slices.Concat(out, c.unseenServerWarnings(s.Quorum), findExpiringOperators(c.cluster.State().Operators, time.Now()))
 }
 
 // memberWarning says what is wrong with a server as the others see it; ok is false where nothing is.
@@ -213,10 +217,10 @@ func memberWarning(m api.MemberStatus, answers, quorum, gaveUp bool) (w api.Warn
 	}
 	kind, advice := findings.ServerFailed, ""
 	if m.Stopped {
-		kind = findings.ServerStaysAway
+		kind = findings.ServerStillDown
 	}
 	if quorum { // else that is refused, as every change
-		advice = ". If it is gone for good: meshnode force-leave " + api.Word(m.Node)
+		advice = ". If it is gone for good: meshnode force-leave " + api.ShellQuote(m.Node)
 	}
 	return kind.New(findings.Subject(m.Node), m.Addr, advice), true
 }
@@ -224,7 +228,7 @@ func memberWarning(m api.MemberStatus, answers, quorum, gaveUp bool) (w api.Warn
 // workers are those of an app on every node, or of all apps.
 func (c *overview) workers(ctx context.Context, _ api.Request, q api.WorkersQuery) ([]api.WorkerStatus, error) {
 	app := q.App
-	if err := c.known(app); err != nil {
+	if err := c.checkAppExists(app); err != nil {
 		return nil, err
 	}
 	out := []api.WorkerStatus{}
@@ -233,7 +237,7 @@ func (c *overview) workers(ctx context.Context, _ api.Request, q api.WorkersQuer
 	for _, l := range c.gather(ctx, scope) {
 		for _, w := range l.Workers {
 			if app == "" || w.App == app {
-				of := c.cluster.State().Apps.Named(w.App)
+				of := c.cluster.State().Apps.Get(w.App)
 				w.Namespace, w.ID = of.Namespace, of.Created
 				out = append(out, w)
 			}
@@ -248,15 +252,15 @@ func (c *overview) workers(ctx context.Context, _ api.Request, q api.WorkersQuer
 // describe is everything about an app.
 func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api.Description, error) {
 	app := r.App
-	if err := c.known(app); err != nil {
+	if err := c.checkAppExists(app); err != nil {
 		return api.Description{}, err
 	}
 	all := c.gather(ctx, api.Only(app))
-	d := api.Description{App: c.cluster.State().Apps.Named(app), Status: c.appStatus(app, all, workersByApp(all)[app])}
-	root := c.o.Workers.Files.RootOf(ctx, d.App.Bundle)
+	d := api.Description{App: c.cluster.State().Apps.Get(app), Status: c.appStatus(app, all, workersByApp(all)[app])}
+	root := c.opts.Workers.Files.FetchRoot(ctx, d.App.Bundle)
 	d.From, d.Start, d.BuildOn, d.Kind, d.HasOutput = root.From, root.Start, root.BuildOn, root.Kind, root.HasOutput
 	if past, ok := c.cluster.State().Past(app, d.App.Newest); ok && d.App.Newest > d.App.Release {
-		d.Refused = refusalOf(past, d.App.Release)
+		d.Refused = describeRefusal(past, d.App.Release)
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		l := all[name]
@@ -308,12 +312,12 @@ func (c *overview) progressIn(state *spec.Cluster, all map[string]api.LocalStatu
 	out.Goal, out.Since = api.GoalOf(a), since
 	rolling := release != 0 && a.Release == release && a.Rollout.Open()
 	if past, ok := state.Past(app, release); ok && a.Release != release {
-		out.Refused = refusalOf(past, a.Release)
+		out.Refused = describeRefusal(past, a.Release)
 		if out.Refused == nil && a.Release > release && past.App.Bundle.Name != a.Bundle.Name {
 			out.ReplacedBy = a.Release
 		}
 	}
-	out.Done = !rolling && (out.Refused == nil || a.Rollout.Stable != release) && (a.Stopped || c.placesSettled(a))
+	out.Done = !rolling && (out.Refused == nil || a.Rollout.Stable != release) && (a.Stopped || c.isPlacementSettled(a))
 	done := 0 // of those that have had their turn
 	for name, m := range c.cluster.Members() {
 		if _, answers := all[name]; m.Status.Up() && !answers {

@@ -7,8 +7,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// warnOfUntriedSteps names the programs that stop being steps if they take long.
-func warnOfUntriedSteps(d spec.Deployment) (notes []string) {
+// untriedStepNotes warns about steps (one-time deploy tasks) that have never finished, and so count as ordinary apps if they run long.
+func untriedStepNotes(d spec.Deployment) (notes []string) {
 	for _, item := range d.Items {
 		if item.Role == spec.RoleUntriedStep && item.Want != nil && item.Want.Placement.Total != 1 {
 			notes = append(notes, item.App+" runs on every server, and counts as an ordinary app if it has not ended after a minute: "+
@@ -18,13 +18,13 @@ func warnOfUntriedSteps(d spec.Deployment) (notes []string) {
 	return notes
 }
 
-// checkStageSecrets refuses a stage's step that would start with a secret of production: its migration could change that database.
-func (c *apps) checkStageSecrets(d spec.Deployment, state *spec.Cluster) error {
+// checkStageSecrets rejects a step in a stage (a copy of a project) that uses a production secret: it could migrate production data.
+func (c *appController) checkStageSecrets(d spec.Deployment, state *spec.Cluster) error {
 	for _, item := range d.Items {
 		if item.Want == nil || item.Role == spec.RoleIdleStep || !item.Want.IsStaged() || !item.Want.LooksLikeStep() {
 			continue
 		}
-		for other := range state.Apps.Shared() {
+		for other := range state.Apps.Pointers() {
 			if other.IsStaged() {
 				continue
 			}

@@ -8,7 +8,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// withStep has a migration that has run, in its second release.
+// withStep runs test on a server that has a step named migrate, with earlier releases and a finished deployment.
 func withStep(t *testing.T, test func(*testing.T, fixture)) {
 	t.Helper()
 	withServer(t, func(t *testing.T, f fixture) {
@@ -28,9 +28,9 @@ func withStep(t *testing.T, test func(*testing.T, fixture)) {
 
 func TestReloadRunsAStepAgain(t *testing.T) {
 	withStep(t, func(t *testing.T, f fixture) {
-		got, err := f.reload(t.Context(), api.Request{App: "migrate"}, api.ReloadRequest{})
+		got, err := f.handleReload(t.Context(), api.Request{App: "migrate"}, api.ReloadRequest{})
 		must(t, err)
-		if d, _ := f.cluster.State().Deployment(got.Deployment); !d.Open() || d.Rollback || !d.Items[0].Role.Runs() {
+		if d, _ := f.cluster.State().Deployment(got.Deployment); !d.IsOpen() || d.Rollback || !d.Items[0].Role.RunsStep() {
 			t.Errorf("got %+v, want an open deployment that runs the step", d)
 		}
 	})
@@ -41,7 +41,7 @@ func TestRollbackOfAStepDoesNotRunIt(t *testing.T) {
 		got, err := f.rollback(t.Context(), api.Request{App: "migrate"}, api.RollbackRequest{Release: 1})
 		must(t, err)
 		d, _ := f.cluster.State().Deployment(got.Deployment)
-		if !d.Open() || !d.Rollback || d.Items[0].Role != spec.RoleIdleStep || d.Items[0].Want.Command[0] != "one" {
+		if !d.IsOpen() || !d.Rollback || d.Items[0].Role != spec.RoleIdleStep || d.Items[0].Want.Command[0] != "one" {
 			t.Errorf("got %+v, want an open rollback to the first command, without a run", d)
 		}
 	})

@@ -9,30 +9,29 @@ import (
 	"meshnode/node/supervisor"
 )
 
-// versionLimit is how long a binary may take to say which version it is.
-const versionLimit = 10 * time.Second
+const versionTimeout = 10 * time.Second
 
-// upgrade starts the binary at a path beside this node, which lets go when that is able to take over.
-func (c *Control) upgrade(ctx context.Context, _ api.Request, in api.UpgradeRequest) (api.Upgrade, error) {
+// handleUpgrade has the keeper (the parent process) start the binary at in.Path. This node hands over once the new process is ready.
+func (c *Control) handleUpgrade(ctx context.Context, _ api.Request, in api.UpgradeRequest) (api.Upgrade, error) {
 	path := in.Path
-	version, err := tool.VersionOf(ctx, path, supervisor.Foreign(), versionLimit)
+	version, err := tool.VersionOf(ctx, path, supervisor.Foreign(), versionTimeout)
 	if err != nil {
 		return api.Upgrade{}, api.Errorf(api.CodeInvalid, "the node goes on as it is", "%s is no meshnode for this server: %v", path, err)
 	}
 	c.log.Info("upgrade asked for", "path", path, "version", version)
-	if err := c.o.Keeper.Upgrade(path); err != nil {
+	if err := c.opts.Keeper.Upgrade(path); err != nil {
 		return api.Upgrade{}, api.Errorf(api.CodeConflict, "the node goes on as it is", "cannot upgrade: %v", err)
 	}
 	return api.Upgrade{Path: path, Version: version, Running: true}, nil
 }
 
-// upgraded tells how the last upgrade went. It lasts until the node is back in its cluster, because a script then goes
-// on to the next server.
-func (c *Control) upgraded(context.Context, api.Request, api.None) (api.Upgrade, error) {
-	o, err := c.o.Keeper.Outcome()
+// handleUpgradeStatus reports on the last upgrade. An upgrade counts as running until the node has rejoined its cluster, because scripts
+// move on to the next server as soon as it ends.
+func (c *Control) handleUpgradeStatus(context.Context, api.Request, api.None) (api.Upgrade, error) {
+	outcome, err := c.opts.Keeper.Outcome()
 	if err != nil {
 		return api.Upgrade{}, err
 	}
-	running := o.Running || o.Path != "" && !c.o.Joiner.Rejoined()
-	return api.Upgrade{Path: o.Path, Version: c.cluster.Version, Running: running, Error: o.Error}, nil
+	running := outcome.Running || outcome.Path != "" && !c.opts.Joiner.Rejoined()
+	return api.Upgrade{Path: outcome.Path, Version: c.cluster.Version, Running: running, Error: outcome.Error}, nil
 }

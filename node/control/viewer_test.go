@@ -26,7 +26,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// startPeer serves what a busy server with 16 workers of four apps says.
+// startPeer serves the canned responses of a busy server with four apps and 16 workers.
 func startPeer(b *testing.B, node string) *api.Client {
 	b.Helper()
 	requests := stats.Requests{Classes: [5]uint64{0, 90000, 2000, 700, 3}, Time: stats.Phases{Queue: 1.2345, Worker: 987.654, Client: 3.21}}
@@ -82,23 +82,23 @@ func readLogs(b *testing.B, peers map[string]*api.Client) {
 	}
 }
 
-func askAll[In, Out any](b *testing.B, peers map[string]*api.Client, op api.Operation[In, Out], in In) map[string]Out {
+func queryAll[In, Out any](b *testing.B, peers map[string]*api.Client, op api.Operation[In, Out], in In) map[string]Out {
 	b.Helper()
 	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	all := make(map[string]Out)
 	for node, peer := range peers {
-		asking.Go(func() {
-			answer, err := api.Ask(b.Context(), peer, op, in)
+		wg.Go(func() {
+			response, err := api.Ask(b.Context(), peer, op, in)
 			if err != nil {
 				b.Error(err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all[node] = answer
+			all[node] = response
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	return all
 }
 
@@ -108,14 +108,14 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// One round is a minute of a dashboard that shows an app: 20 times events, ten times the status, four times workers and logs, and once
-// the history. The CPU time includes the peers' HTTP, and no TLS.
+// One iteration is a minute of a dashboard showing one app: 20 requests for events, ten for the status, four each for workers and logs, and
+// one for the history. The CPU time includes the peers' HTTP handling but no TLS.
 func BenchmarkViewerOf100Servers(b *testing.B) {
 	peers := make(map[string]*api.Client)
 	for i := range 100 {
 		peers[fmt.Sprint("web-", i)] = startPeer(b, fmt.Sprint("web-", i))
 	}
-	keepers := map[string]*api.Client{"web-0": peers["web-0"], "web-1": peers["web-1"]}
+	replicas := map[string]*api.Client{"web-0": peers["web-0"], "web-1": peers["web-1"]}
 	log := events.OpenLog(filepath.Join(b.TempDir(), events.FileName))
 	for _, e := range listEvents(api.MaxEvents) {
 		log.Add(e)
@@ -123,16 +123,16 @@ func BenchmarkViewerOf100Servers(b *testing.B) {
 	before := cpuTime()
 	for b.Loop() {
 		for range 4 {
-			workersByApp(askAll(b, peers, api.OpLocalStatus, api.Brief("app0")))
+			workersByApp(queryAll(b, peers, api.OpLocalStatus, api.Brief("app0")))
 			readLogs(b, peers)
 		}
 		for range 20 {
 			query := api.EventQuery{App: "app0", Lines: 100, Overview: true}
 			log.List(query)
-			askAll(b, keepers, api.OpLocalEvents, query)
+			queryAll(b, replicas, api.OpLocalEvents, query)
 		}
 		for range 10 {
-			all, status := askAll(b, peers, api.OpLocalStatus, api.Scope{}), api.Status{}
+			all, status := queryAll(b, peers, api.OpLocalStatus, api.Scope{}), api.Status{}
 			for app := range workersByApp(all) {
 				status.Apps = append(status.Apps, api.AppStatus{App: app, Usage: api.Usage{Requests: monitor.Summarize(all, app)}})
 			}
@@ -144,7 +144,7 @@ func BenchmarkViewerOf100Servers(b *testing.B) {
 				b.Fatal(status.Apps, err)
 			}
 		}
-		steps := askAll(b, peers, api.OpLocalHistory, api.HistoryQuery{Step: time.Minute})
+		steps := queryAll(b, peers, api.OpLocalHistory, api.HistoryQuery{Step: time.Minute})
 		history.Merge(slices.Collect(maps.Values(steps)), time.Minute, time.Now())
 	}
 	b.ReportMetric(100*(cpuTime()-before).Minutes()/float64(b.N), "%core")

@@ -18,10 +18,9 @@ import (
 	"meshnode/store/fsm"
 )
 
-// localWarnings are what the operator should see to on this node.
-func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
+func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scope) []api.Warning {
 	var out []api.Warning
-	for _, x := range l.Listeners {
+	for _, x := range status.Listeners {
 		if x.State == api.ListenerFailed {
 			kind := findings.PortTaken
 			if x.Denied {
@@ -31,31 +30,30 @@ func (c *local) warnings(l api.LocalStatus, scope api.Scope) []api.Warning {
 		}
 	}
 	for _, s := range dataplane.Slots(c.sup, scope) {
-		if w, failing := checkWarning(s, c.cluster.Node); failing {
+		if w, failing := workerCheckWarning(s, c.cluster.Node); failing {
 			out = append(out, w)
 		}
 	}
-	out = append(out, c.outputWarnings()...)
-	out = append(out, c.records.warnings()...)
-	out = append(out, c.secretWarnings(scope)...)
+	out = append(out, c.lostLogWarnings()...)
+	out = append(out, c.access.auditWarnings()...)
+	out = append(out, c.unreadableSecretWarnings(scope)...)
 	out = append(out, c.exposureWarnings(scope)...)
-	out = append(out, c.uncaughtWarnings()...)
+	out = append(out, c.portBypassWarnings()...)
 	out = append(out, c.plane.Warnings(scope)...)
-	out = append(out, c.configurationWarnings()...)
-	out = append(out, c.refusedWarnings(l, scope)...)
+	out = append(out, c.storeWarnings()...)
+	out = append(out, c.refusedWarnings(status, scope)...)
 	out = append(out, c.leaseWarnings(scope)...)
-	out = append(out, c.o.Certificates()...)
-	out = append(out, c.o.Workers.Files.Warnings()...)
+	out = append(out, c.opts.CertWarnings()...)
+	out = append(out, c.opts.Workers.Files.Warnings()...)
 	out = append(out, c.drainWarnings()...)
-	out = append(out, resourceWarnings(c.cluster.Node, l.Member.Free)...)
-	out = append(out, c.o.Insights.Watcher.Warnings()...)
+	out = append(out, resourceWarnings(c.cluster.Node, status.Member.Free)...)
+	out = append(out, c.opts.Insights.Watcher.Warnings()...)
 	return findings.Merge(out)
 }
 
-// configurationWarnings are about the disk of the configuration, and how this node follows it.
-func (c *local) configurationWarnings() []api.Warning {
+func (c *localController) storeWarnings() []api.Warning {
 	var out []api.Warning
-	if w, full := FullDisk(c.cluster.Node, c.o.Folder.Dir); full {
+	if w, full := FullDiskWarning(c.cluster.Node, c.opts.Folder.Dir); full {
 		out = append(out, w)
 	}
 	st := c.cluster.Store.Status()
@@ -75,31 +73,30 @@ func (c *local) configurationWarnings() []api.Warning {
 	return out
 }
 
-// leastFree is how little room there is on the disk of the data folder when it counts as full (bytes): less than one file of the log may grow by.
-const leastFree = 1 << 20
+// minFreeDisk is the free space in bytes below which a disk counts as full. A single log file can grow by that much.
+const minFreeDisk = 1 << 20
 
-// FullDisk warns of a disk that takes nothing more; node has its data folder there.
-func FullDisk(node, dir string) (api.Warning, bool) {
+// FullDiskWarning returns a warning and true if the disk that holds dir, the node's data folder, is full.
+func FullDiskWarning(node, dir string) (api.Warning, bool) {
 	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil || s.Bavail*uint64(s.Bsize) >= leastFree {
+	if err := unix.Statfs(dir, &s); err != nil || s.Bavail*uint64(s.Bsize) >= minFreeDisk {
 		return api.Warning{}, false
 	}
 	return findings.DiskFull.New(findings.Subject(node), s.Bavail*uint64(s.Bsize)>>10, dir), true
 }
 
-// leaseWarnings say what is to run here once in the cluster, and may not: it could run elsewhere.
-func (c *local) leaseWarnings(scope api.Scope) []api.Warning {
+// leaseWarnings reports the single-instance apps that are assigned to this node but may not start, as they could be running elsewhere.
+func (c *localController) leaseWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
-	for name, app := range scope.In(c.cluster.State()) {
-		if !app.Stopped && c.o.Workers.Given(app) > c.o.Workers.Wanted(app) {
+	for name, app := range scope.Select(c.cluster.State()) {
+		if !app.Stopped && c.opts.Workers.AssignedCount(app) > c.opts.Workers.WantedCount(app) {
 			out = append(out, findings.NoLease.New(findings.App(name, c.cluster.Node)))
 		}
 	}
 	return out
 }
 
-// outputWarnings are about what workers print and nobody can store.
-func (c *local) outputWarnings() []api.Warning {
+func (c *localController) lostLogWarnings() []api.Warning {
 	var out []api.Warning
 	for _, x := range c.sup.Logs().Troubles() {
 		kind := findings.LogsLost
@@ -111,10 +108,9 @@ func (c *local) outputWarnings() []api.Warning {
 	return out
 }
 
-// secretWarnings say which apps cannot run here because their secrets cannot be opened.
-func (c *local) secretWarnings(scope api.Scope) []api.Warning {
+func (c *localController) unreadableSecretWarnings(scope api.Scope) []api.Warning {
 	var out []api.Warning
-	for name, app := range scope.In(c.cluster.State()) {
+	for name, app := range scope.Select(c.cluster.State()) {
 		if _, err := c.keys.Secrets(app); err != nil {
 			out = append(out, findings.SecretUnreadable.New(findings.App(name, c.cluster.Node), err))
 		}
@@ -122,21 +118,21 @@ func (c *local) secretWarnings(scope api.Scope) []api.Warning {
 	return out
 }
 
-// uncaughtWarnings say which Node.js apps bind their ports past meshnode here, what became of them, and how to mend it.
-func (c *local) uncaughtWarnings() []api.Warning {
+// portBypassWarnings reports the Node.js apps that bind their ports directly, bypassing meshnode.
+func (c *localController) portBypassWarnings() []api.Warning {
 	var out []api.Warning
 	all := c.sup.Uncaught()
 	for _, app := range slices.Sorted(maps.Keys(all)) {
-		out = append(out, uncaughtWarning(app, c.cluster.Node, all[app]))
+		out = append(out, portBypassWarning(app, c.cluster.Node, all[app]))
 	}
 	return out
 }
 
-func uncaughtWarning(app, node string, u supervisor.Uncaught) api.Warning {
+func portBypassWarning(app, node string, u supervisor.Uncaught) api.Warning {
 	addrs := u.Wanted()
-	where := strings.Join(addrs, ", ")
-	if where == "" {
-		where = "its port"
+	addrList := strings.Join(addrs, ", ")
+	if addrList == "" {
+		addrList = "its port"
 	}
 	port := "PORT"
 	if len(addrs) > 0 {
@@ -148,5 +144,5 @@ func uncaughtWarning(app, node string, u supervisor.Uncaught) api.Warning {
 	} else if u.Seen {
 		kind = findings.PortNotBalanced
 	}
-	return kind.New(findings.App(app, node), where, port)
+	return kind.New(findings.App(app, node), addrList, port)
 }

@@ -17,13 +17,13 @@ import (
 )
 
 // withLocal gives the fixture's server a supervisor without workers.
-func withLocal(t *testing.T, test func(*testing.T, fixture, *local)) {
+func withLocal(t *testing.T, test func(*testing.T, fixture, *localController)) {
 	t.Helper()
 	withServer(t, func(t *testing.T, f fixture) {
 		f.sup = &supervisor.Supervisor{}
-		f.o.Folder = &join.Folder{Dir: t.TempDir()}
-		f.o.Workers = workers.New(workers.Options{Cluster: f.cluster, Cores: 2, Plane: &dataplane.Plane{Supervisor: f.sup}})
-		test(t, f, &local{base: f.base})
+		f.opts.Folder = &join.Folder{Dir: t.TempDir()}
+		f.opts.Workers = workers.New(workers.Options{Cluster: f.cluster, Cores: 2, Plane: &dataplane.Plane{Supervisor: f.sup}})
+		test(t, f, &localController{base: f.base})
 	})
 }
 
@@ -35,26 +35,26 @@ func (f fixture) refuse(app spec.App) {
 }
 
 func TestLeaseWarning(t *testing.T) {
-	withLocal(t, func(t *testing.T, f fixture, l *local) {
+	withLocal(t, func(t *testing.T, f fixture, l *localController) {
 		app := newApp("cron", "x")
 		app.Placement.Total = 1
 		f.place(app, map[string]int{"h2": 1})
 		f.put(newApp("web", "x"), false)
 		equal(t, "as the only voter", summaries(l.leaseWarnings(api.Scope{})), nil)
-		equal(t, "of a sound configuration", summaries(l.configurationWarnings()), nil)
+		equal(t, "of a sound configuration", summaries(l.storeWarnings()), nil)
 		f.cluster.ID = "h2-3" // without a vote it needs a lease
 		equal(t, "without a lease", summaries(l.leaseWarnings(api.Scope{})),
 			[]string{"no_lease: cron does not run on h2: no majority of the servers confirms that it runs nowhere else"})
 		equal(t, "of another app", summaries(l.leaseWarnings(api.Only("web"))), nil)
 		f.cluster.ID = "h2-2"
-		must(t, errorOf(f.stop(t.Context(), api.Request{App: "cron"}, api.None{})))
+		must(t, errorOf(f.handleStop(t.Context(), api.Request{App: "cron"}, api.None{})))
 		f.cluster.ID = "h2-3"
 		equal(t, "when stopped", summaries(l.leaseWarnings(api.Scope{})), nil)
 	})
 }
 
 func TestRefusedReleaseThatStillServes(t *testing.T) {
-	withLocal(t, func(t *testing.T, f fixture, l *local) {
+	withLocal(t, func(t *testing.T, f fixture, l *localController) {
 		f.put(newApp("web", "good"), false)
 		f.refuse(newApp("web", "bad"))
 		warnings := func(p api.NodeProgress) []string {
@@ -65,13 +65,13 @@ func TestRefusedReleaseThatStillServes(t *testing.T) {
 			"still serves there, because release 1 does not start again: exit 1"})
 		equal(t, "on the way back", warnings(api.NodeProgress{Release: 2}), nil)
 		equal(t, "back and failing", warnings(api.NodeProgress{Release: 1, Error: "exit 1"}), nil)
-		must(t, errorOf(f.stop(t.Context(), api.Request{App: "web"}, api.None{})))
+		must(t, errorOf(f.handleStop(t.Context(), api.Request{App: "web"}, api.None{})))
 		equal(t, "stopped", warnings(stuck), nil)
 	})
 }
 
 func TestFilesOfARefusedReload(t *testing.T) {
-	withLocal(t, func(t *testing.T, f fixture, l *local) {
+	withLocal(t, func(t *testing.T, f fixture, l *localController) {
 		f.put(newApp("web", "x"), false)
 		f.refuse(newApp("web", "x"))
 		advanceClock(time.Minute)
@@ -93,39 +93,39 @@ func TestOnlyARewrittenFileOfTheCommandCounts(t *testing.T) {
 	must(t, os.WriteFile(script, nil, 0o600))
 	for word, want := range map[string]bool{"app.js": true, script: true, dir: false, "other.js": false} {
 		app := spec.App{Dir: dir, Command: []string{"node", word}}
-		equal(t, word+" after the release", rewritten(app), want)
+		equal(t, word+" after the release", hasCommandFileChanged(app), want)
 		app.Since = time.Now().Unix() + 1
-		equal(t, word+" before the release", rewritten(app), false)
+		equal(t, word+" before the release", hasCommandFileChanged(app), false)
 	}
 }
 
 func TestProgressOfThisServer(t *testing.T) {
-	withLocal(t, func(t *testing.T, f fixture, l *local) {
+	withLocal(t, func(t *testing.T, f fixture, l *localController) {
 		f.put(newApp("web", "x"), false)
 		app := f.app("web")
 		slots := []supervisor.Status{{App: "web", Release: 1, State: supervisor.StateReady}}
 		slots[0].Busy.Standby, slots[0].Busy.Ill = "it follows", "it is ill"
 		want := api.NodeProgress{Node: "h2", Release: 1, State: api.StateWorking, Want: 2, Ready: 1, Standby: "it follows"}
-		equal(t, "one of two", l.progress(app, slots), want)
+		equal(t, "one of two", l.releaseProgress(app, slots), want)
 
 		canary := app
 		canary.Rollout.Hold = 1
 		want.State, want.Error = api.StateFailed, "it is ill"
-		equal(t, "a canary", l.progress(canary, slots), want)
+		equal(t, "a canary", l.releaseProgress(canary, slots), want)
 
 		step := app
 		step.Step.State, step.Step.Why, want.Error = spec.Failed, "exit 3", "exit 3"
-		equal(t, "a failed step", l.progress(step, slots), want)
+		equal(t, "a failed step", l.releaseProgress(step, slots), want)
 
 		step.Stopped = true
-		if got := l.progress(step, slots); got.Want != 0 || got.State != api.StateWorking || got.Error != "" {
+		if got := l.releaseProgress(step, slots); got.Want != 0 || got.State != api.StateWorking || got.Error != "" {
 			t.Errorf("stopped, with a worker left: got %+v", got)
 		}
 	})
 }
 
 func TestOpenPortOfADatabaseIsExposed(t *testing.T) {
-	withLocal(t, func(t *testing.T, f fixture, l *local) {
+	withLocal(t, func(t *testing.T, f fixture, l *localController) {
 		app := newApp("db", "x")
 		app.Listen = []string{":5432"}
 		f.put(app, false)
@@ -133,7 +133,7 @@ func TestOpenPortOfADatabaseIsExposed(t *testing.T) {
 			t.Errorf("got %+v, want one warning about db, with a remedy", got)
 		}
 		equal(t, "of another app", summaries(l.exposureWarnings(api.Only("web"))), nil)
-		l.o.Settings.AppBind = "127.0.0.1"
+		l.opts.Settings.AppBind = "127.0.0.1"
 		equal(t, "bound to loopback", summaries(l.exposureWarnings(api.Scope{})), nil)
 	})
 }

@@ -1,8 +1,8 @@
-// Package cron reads patterns of times, as cron has them, and tells when they come.
+// Package cron parses cron patterns and computes when they are next due.
 //
 // Concurrency: a Schedule is used by one goroutine at a time.
 //
-// Errors: those of Parse; a pattern that cannot be read never comes.
+// Errors: only Parse returns them; the other functions treat an invalid pattern as never due.
 //
 // Read parse.go, then next.go.
 package cron

@@ -7,10 +7,10 @@ import (
 	cron "github.com/netresearch/go-cron"
 )
 
-const everyHour = 1<<24 - 1
+const allHoursMask = 1<<24 - 1
 
-// FindNext returns when a pattern comes next; zero for never, and for one that cannot be read. A pattern that names hours comes once for
-// each when the clocks change. The library's own Next gives a repeated hour twice, so it gets a clock that never changes.
+// FindNext returns the next time that pattern is due, or the zero time if it never is or is invalid. Across a daylight saving change, a
+// pattern with specific hours fires once for each. The library's Next fires twice in a repeated hour, so it is given fixed-offset zones.
 func FindNext(pattern string, after time.Time) time.Time {
 	parsed, err := Parse(pattern)
 	if err != nil {
@@ -20,23 +20,23 @@ func FindNext(pattern string, after time.Time) time.Time {
 	if !hasFields {
 		return parsed.Next(after)
 	}
-	steady, zone := *fields, fields.Location
+	fixed, zone := *fields, fields.Location
 	if zone == time.Local {
 		zone = after.Location()
 	}
-	for from := after; ; { // once for each period with one offset
+	for from := after; ; { // one iteration per period with a constant UTC offset
 		local := from.Add(time.Second).In(zone)
 		start, end := local.ZoneBounds()
 		_, offset := local.Zone()
-		steady.Location = time.FixedZone("", offset)
-		if _, former := start.Add(-time.Second).Zone(); !start.IsZero() && fields.Hour&everyHour != everyHour {
-			// What the clock has shown before its change is over, and what it has jumped over is due at the change.
-			shown := start.Add(time.Duration(former-offset-1) * time.Second)
-			if from.Before(start) || from.Before(shown) {
-				from = shown
+		fixed.Location = time.FixedZone("", offset)
+		if _, prevOffset := start.Add(-time.Second).Zone(); !start.IsZero() && fields.Hour&allHoursMask != allHoursMask {
+			// Resume at the last wall-clock time before the change: repeated times fire only once, and skipped ones fire at the change.
+			resume := start.Add(time.Duration(prevOffset-offset-1) * time.Second)
+			if from.Before(start) || from.Before(resume) {
+				from = resume
 			}
 		}
-		switch next := steady.Next(from); {
+		switch next := fixed.Next(from); {
 		case !next.IsZero() && next.Before(start):
 			return start.In(after.Location())
 		case next.IsZero() || !end.After(local) || next.Before(end):

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// What PM2 takes for a time by the clock is one here, and the same.
+// Cron expressions that PM2 accepts are accepted here, with the same meaning.
 func TestClock(t *testing.T) {
 	from := time.Date(2026, 12, 19, 19, 0, 30, 0, time.UTC)
 	for text, want := range map[string]string{

@@ -7,11 +7,11 @@ import (
 
 func TestScheduleIsDueOnce(t *testing.T) {
 	at := func(minutes int) time.Time { return time.Date(2026, 5, 5, 12, minutes, 0, 0, time.UTC) }
-	if !Due("@hourly", at(59), at(60)) || Due("@hourly", at(60), at(119)) {
+	if !IsDue("@hourly", at(59), at(60)) || IsDue("@hourly", at(60), at(119)) {
 		t.Error("Due must count a time at the end of the period, and none at its beginning")
 	}
 	for _, never := range []string{"nonsense", "0 0 30 2 *"} {
-		if Due(never, at(0), at(1e6)) {
+		if IsDue(never, at(0), at(1e6)) {
 			t.Errorf("%q is due", never)
 		}
 	}

@@ -49,13 +49,13 @@ func TestLimitsOf(t *testing.T) {
 	app := spec.App{Process: spec.Process{SendProxy: spec.SendProxyV2}}
 	app.Clients = spec.Clients{Connections: 9, PerClient: 2, ProxyProtocol: []string{":80", spec.AllAddresses},
 		TrustedProxies: []string{"10.0.0.0/8"}}
-	check(t, "gate", base{}.limitsOf(app), proxy.Gate{Connections: 9, PerClient: 2, Named: true,
+	check(t, "gate", base{}.appGate(app), proxy.Gate{Connections: 9, PerClient: 2, Named: true,
 		Proxied: map[string]bool{"null:80:4": true, proxy.AllListeners: true},
 		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}})
-	plain := base{}.limitsOf(spec.App{})
+	plain := base{}.appGate(spec.App{})
 	check(t, "headers by default", plain.Named || plain.Proxied != nil, false)
 	for text, want := range map[string]proxy.HeaderVersion{"": 0, spec.SendProxyV1: 1, spec.SendProxyV2: 2} {
-		check(t, "header of "+text, HeaderOf(spec.Process{SendProxy: text}), want)
+		check(t, "header of "+text, ProxyHeaderVersion(spec.Process{SendProxy: text}), want)
 	}
 }
 

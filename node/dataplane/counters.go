@@ -10,23 +10,23 @@ import (
 	"meshnode/store/spec"
 )
 
-// Counters hold the requests of each app on this server.
+// Counters holds the request counter of each app on this server.
 type Counters struct {
-	// Unrouted counts the requests that are for no app.
+	// Unrouted counts the requests that match no app.
 	Unrouted stats.Counter
 
 	mu    sync.Mutex // guards byApp
 	byApp map[appID]*stats.Counter
 }
 
-// appID tells an app from a deleted one of the same name.
+// appID distinguishes an app from a deleted app of the same name.
 type appID struct {
 	name    string
-	created uint64
+	created uint64 // configuration index at creation
 }
 
-// Of returns the counter of an app.
-func (c *Counters) Of(app spec.App) *stats.Counter {
+// ForApp returns an app's counter, creating it if necessary.
+func (c *Counters) ForApp(app spec.App) *stats.Counter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id := appID{app.Name, app.Created}
@@ -39,7 +39,7 @@ func (c *Counters) Of(app spec.App) *stats.Counter {
 	return c.byApp[id]
 }
 
-// List returns the counters by app, and forgets those of apps that a configuration has deleted.
+// List returns the counters by app name, and drops the counters of deleted apps.
 func (c *Counters) List(state *spec.Cluster) map[string]*stats.Counter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,14 +54,14 @@ func (c *Counters) List(state *spec.Cluster) map[string]*stats.Counter {
 	return out
 }
 
-// addReport takes the counts of a Node.js worker, unless the HTTP engine counts the app's requests.
+// addReport adds the counts reported by a Node.js worker, unless the HTTP engine already counts the app's requests.
 func (c *Counters) addReport(app spec.App, r *stats.Requests) {
-	if app.Name != "" && !app.Web.HTTP() && r.IsPlausible() {
-		c.Of(app).AddReport(r)
+	if app.Name != "" && !app.Web.IsHTTP() && r.IsPlausible() {
+		c.ForApp(app).AddReport(r)
 	}
 }
 
-// IsServerError reports whether a cause word of the HTTP engine stands for a status of 500 or more.
+// IsServerError reports whether the named failure cause of the HTTP engine has a 5xx status.
 func IsServerError(cause string) bool {
 	return slices.ContainsFunc(web.Causes(), func(c web.Cause) bool { return c.Word == cause && c.Status >= 500 })
 }

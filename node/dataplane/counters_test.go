@@ -10,12 +10,12 @@ import (
 
 func TestCountersBelongToOneLifeOfAnApp(t *testing.T) {
 	var c Counters
-	life := func(created uint64) spec.App { return spec.App{Name: "web", Standing: spec.Standing{Created: created}} }
+	generation := func(created uint64) spec.App { return spec.App{Name: "web", Standing: spec.Standing{Created: created}} }
 	state := func(created uint64) *spec.Cluster {
-		return &spec.Cluster{Index: created, Apps: spec.NewApps(map[string]spec.App{"web": life(created)})}
+		return &spec.Cluster{Index: created, Apps: spec.NewApps(map[string]spec.App{"web": generation(created)})}
 	}
-	first, second := c.Of(life(1)), c.Of(life(2))
-	check(t, "one counter for each life", first != second && c.Of(life(1)) == first, true)
+	first, second := c.ForApp(generation(1)), c.ForApp(generation(2))
+	check(t, "one counter for each life", first != second && c.ForApp(generation(1)) == first, true)
 	check(t, "the first is listed", c.List(state(1))["web"] == first, true)
 	check(t, "the second survives an older configuration", c.List(state(2))["web"] == second, true)
 	check(t, "after the deletion", c.List(&spec.Cluster{Index: 2}), map[string]*stats.Counter{})

@@ -56,7 +56,7 @@ func (p *Plane) syncDatagrams(app spec.App, addrs []string) {
 			continue
 		}
 		if q.Address == "" {
-			q.Address = p.o.Settings.AppBind
+			q.Address = p.opts.Settings.AppBind
 		}
 		if err := p.routes.serveDatagrams(listenKey{app.Name, q.Key}, q, shared); err != nil {
 			p.log.Debug("client address cannot be opened", "app", app.Name, "addr", addr, "err", err)
@@ -76,14 +76,14 @@ func (r *routes) serveDatagrams(k listenKey, q nodeipc.Query, shared bool) error
 	if err != nil {
 		r.fault[k] = err
 	} else {
-		r.opened(k)
+		r.clearFault(k)
 	}
 	return err
 }
 
 // publishDatagrams gives the balancer the ready workers that take an app's datagrams. The lock is held, so that publications keep their order.
 func (r *routes) publishDatagrams(app string) {
-	a := r.cluster.State().Apps.Named(app)
+	a := r.cluster.State().Apps.Get(app)
 	given := len(spec.Streams(a.Listen)) < len(a.Listen)
 	var out []balancer.Worker
 	for id, passes := range r.ready[app] {
@@ -195,7 +195,9 @@ func (p *Plane) datagramListeners() []api.Listener {
 	for _, k := range p.Datagrams.Sockets() {
 		app, _ := spec.Datagrams(k.App)
 		_, port, _ := net.SplitHostPort(k.Addr)
-		given := slices.ContainsFunc(apps.Named(app).Listen, func(a string) bool { return strings.HasSuffix(a, spec.DatagramAddress(":"+port)) })
+		given := slices.ContainsFunc(apps.Get(app).Listen, func(a string) bool {
+			return strings.HasSuffix(a, spec.DatagramAddress(":"+port))
+		})
 		out = append(out, api.Listener{App: app, Node: p.cluster.Node, Addr: spec.DatagramAddress(k.Addr), State: api.ListenerOpen, Learned: !given})
 	}
 	return out

@@ -1,19 +1,18 @@
-// Package dataplane is what clients' connections and datagrams cross on this server, and the workers that serve them. It opens balancer, balancer/proxy,
-// balancer/datagram and the supervisor, and translates between them: workers that are ready into targets, listen calls of workers into listeners, and what the
-// configuration says of an app into limits and settings.
+// Package dataplane carries client traffic on this server to workers, by connecting the balancer, the TCP, UDP and HTTP proxies and the
+// supervisor. It turns ready workers into balancer targets, their listen calls into listeners, and app configuration into limits and
+// routes. It does not decide which workers run. A worker gets traffic from when it is ready until its stop is decided.
 //
-//	clients -> proxy, datagrams -> balancer (where to?) -> worker here, or a peer's
-//	             ^                    ^
-//	          listeners, limits     ready workers <- routes <- supervisor
+// A site is an app that is routed by host or path; all sites share the HTTP and HTTPS site ports. A learned address is not configured, but
+// recorded from a worker's listen call. A listener key has the form host:port:family.
 //
-// It decides nothing about which workers run, nor about members. A worker is in the routing from ready until its stop is decided.
+// Concurrency: Plane is safe for concurrent use. Callbacks from the supervisor and from workers only pass their events on.
 //
-// Concurrency: all methods of Plane may be called from several goroutines. Callbacks of the supervisor and of workers only hand over.
-//
-// Read plane.go (what there is, and in which order it is opened), routes.go, target.go, traffic.go,
-// drained.go and faults.go (workers), service.go (workers of
-// services), listeners.go, learned.go and vacant.go (client addresses), sockets.go, paths.go, private.go and datagrams.go (sockets that workers have
-// themselves), kept.go and sessions.go (what outlives this process), requests.go, sites.go and greet.go (requests of HTTP),
-// counters.go (their counts), limits.go and balance.go
-// (what an app asks for), loads.go (load records), then explain.go, listing.go, hung.go, shortage.go and metrics.go (what is told of it).
+// Read plane.go first, then:
+//   - workers: routes.go, target.go, traffic.go, drained.go, service.go
+//   - listeners: listeners.go, faults.go, learned.go, vacant.go, ports.go
+//   - sockets held by workers: sockets.go, unixsockets.go, datagrams.go
+//   - state that outlives the process: kept.go, sessions.go
+//   - HTTP: requests.go, sites.go, handshake.go, counters.go
+//   - limits and balancing: limits.go, balance.go, loads.go
+//   - reporting: explain.go, listing.go, hung.go, shortage.go, metrics.go
 package dataplane

@@ -57,7 +57,7 @@ func waitWhile(ctx context.Context, holds func() bool) {
 // AwaitQueue implements supervisor.Router.
 func (r *routes) AwaitQueue(ctx context.Context, w supervisor.Worker) {
 	p, begun := r.Balancer.Picker(w.App), time.Now()
-	waitWhile(ctx, func() bool { return p.HoldsRequestsFrom(begun) })
+	waitWhile(ctx, func() bool { return p.HasQueuedBefore(begun) })
 }
 
 // Drained implements supervisor.Router.
@@ -68,7 +68,7 @@ func (r *routes) Drained(ctx context.Context, w supervisor.Worker) error {
 	for {
 		changed := p.Changed()
 		// Sharing is asked first: the report that ends it tells of the last connections too, of which Open knows from then on.
-		if !r.Proxy.Listeners.Shares(w.App, w.ID) && p.Open(w.ID) == 0 && !carried.Has(r.o.Folder, w.ID) {
+		if !r.Proxy.Listeners.Shares(w.App, w.ID) && p.Open(w.ID) == 0 && !carried.IsMarked(r.opts.Folder, w.ID) {
 			return nil
 		}
 		select {
@@ -100,7 +100,7 @@ type Marks struct {
 func (p *Plane) Mark() *Marks {
 	m := &Marks{p, make(map[string]*os.File)}
 	for _, id := range p.Balancer.Held() {
-		f, err := carried.Lock(p.o.Folder, id)
+		f, err := carried.Lock(p.opts.Folder, id)
 		if err != nil {
 			p.log.Warn("a worker may end before the connections that cross the former binary", "worker", id, "err", err)
 			continue
@@ -117,10 +117,10 @@ const markLook = 200 * time.Millisecond
 func (m *Marks) Carried(ctx context.Context) error {
 	look := time.NewTicker(markLook)
 	defer look.Stop()
-	defer m.plane.requests.closeJournals()
+	defer m.plane.requests.closeLogsAndPages()
 	defer m.keep(nil)
 	for m.plane.Proxy.Crossing() > 0 || m.plane.requests.peerStreams.Load() > 0 {
-		m.resetRequested()
+		m.handleResetRequests()
 		m.keep(m.plane.Balancer.Held())
 		select {
 		case <-look.C:

@@ -14,7 +14,8 @@ import (
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// A worker that accepts by itself may do so once more just before it closes its socket, and tells both at once: it is not drained then.
+// A worker that accepts connections itself may report a last connection together with the closing of its socket. It must not count as
+// drained.
 func TestDrainedSeesTheLastConnection(t *testing.T) {
 	b := balancer.New("here")
 	srv := proxy.New(proxy.Options{Balancer: b, Relay: testRelay(t), Logger: hclog.NewNullLogger(), Direct: true})
@@ -22,7 +23,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 	if _, err := srv.Listeners.Listen("app", "key", "tcp", "127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
-	r := newRoutes(base{Balancer: b, Proxy: srv, o: Options{Folder: t.TempDir()}}, nil, forgetful{})
+	r := newRoutes(base{Balancer: b, Proxy: srv, opts: Options{Folder: t.TempDir()}}, nil, forgetful{})
 	w := supervisor.Worker{ID: "w", App: "app"}
 	b.Picker("app").SetWorkers([]balancer.Worker{{ID: "w"}})
 	for round := range 2000 {
@@ -34,7 +35,7 @@ func TestDrainedSeesTheLastConnection(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		drained := make(chan error, 1)
 		go func() { drained <- r.Drained(ctx, w) }()
-		for range round % 50 { // so that the report comes at each moment of the look
+		for range round % 50 { // varies when the report meets the check
 			runtime.Gosched()
 		}
 		r.load(w, nodeipc.Load{Open: 1, Shut: true})

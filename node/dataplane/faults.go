@@ -6,41 +6,41 @@ import (
 	"meshnode/store/spec"
 )
 
-// askerGone stands for a worker that has ended, where routes.asked had its ID.
-const askerGone = "-"
+// requesterExited replaces a worker's ID in routes.asked when the worker exits.
+const requesterExited = "-"
 
-// blame notes which worker asked for a listener that cannot be opened: it may be one that no configuration names.
-func (r *routes) blame(k listenKey, worker string) {
+// recordRequester records which worker requested a listener that failed to open, since its address may not be in the configuration.
+func (r *routes) recordRequester(k listenKey, worker string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.asked[k] = worker
 }
 
-// opened takes a fault back: the listener is open. The lock is held.
-func (r *routes) opened(k listenKey) {
+// clearFault forgets that a listener failed to open. The caller holds r.mu.
+func (r *routes) clearFault(k listenKey) {
 	delete(r.fault, k)
 	delete(r.asked, k)
 }
 
-// excuse forgets the faults that concern nobody any more: of apps that do not run, and of addresses that the app is not to have and no worker asks
-// for. One that ends because of such a fault asks again when it is back, so the fault stays until another worker is ready without it.
-func (r *routes) excuse(c *spec.Cluster) {
+// pruneFaults drops the listen errors of stopped and deleted apps, and of addresses that are neither configured nor requested by a worker.
+// A worker that exits on such an error retries after its restart, so the error stays until another worker is ready.
+func (r *routes) pruneFaults(c *spec.Cluster) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k := range r.fault {
 		app, ok := c.Apps.Lookup(k.app)
-		asked := r.asked[k]
-		if ok && !app.Stopped && (wants(c, app, k.key) || asked != "" && (asked != askerGone || len(r.ready[k.app]) == 0)) {
+		requester := r.asked[k]
+		if ok && !app.Stopped &&
+			(wantsListener(c, app, k.key) || requester != "" && (requester != requesterExited || len(r.ready[k.app]) == 0)) {
 			continue
 		}
-		r.opened(k)
+		r.clearFault(k)
 	}
 }
 
-// wants reports whether a key stands for a client address that the app is to have.
-func wants(c *spec.Cluster, app spec.App, key string) bool {
-	return slices.ContainsFunc(slices.Concat(app.Listen, app.Learned, stableListen(c, app)), func(addr string) bool {
-		if own, _, _, ok := keyOf(addr); ok && own == key {
+func wantsListener(c *spec.Cluster, app spec.App, key string) bool {
+	return slices.ContainsFunc(slices.Concat(app.Listen, app.Learned, stableAddrs(c, app)), func(addr string) bool {
+		if tcpKey, _, _, ok := parseListenAddr(addr); ok && tcpKey == key {
 			return true
 		}
 		for _, shared := range []bool{true, false} {

@@ -10,12 +10,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// What could not be opened is told of as long as somebody wants it, and no longer.
+// A failure to open a port is reported only while an app still wants that port.
 func TestFaultsEndWithTheirCause(t *testing.T) {
 	r := newRoutes(base{}, nil, forgetful{})
-	held := errors.New("held by another program")
-	left := func(c *spec.Cluster) string {
-		r.excuse(c)
+	errInUse := errors.New("held by another program")
+	remaining := func(c *spec.Cluster) string {
+		r.pruneFaults(c)
 		var out []string
 		for k := range r.faults() {
 			out = append(out, k.app+" "+k.key)
@@ -28,25 +28,26 @@ func TestFaultsEndWithTheirCause(t *testing.T) {
 		"node": {Name: "node"}, // its workers ask for 4000
 		"gone": {Name: "gone", Listen: []string{":5000"}},
 	}
-	r.fault[listenKey{"web", "null:3000:4"}], r.fault[listenKey{"web", ":53:udp6"}] = held, held
-	r.fault[listenKey{"gone", "null:5000:4"}], r.fault[listenKey{"node", "null:4000:4"}] = held, held
-	r.blame(listenKey{"node", "null:4000:4"}, "node/0#1")
-	if got := left(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "gone null:5000:4, node null:4000:4, web :53:udp6, web null:3000:4" {
+	r.fault[listenKey{"web", "null:3000:4"}], r.fault[listenKey{"web", ":53:udp6"}] = errInUse, errInUse
+	r.fault[listenKey{"gone", "null:5000:4"}], r.fault[listenKey{"node", "null:4000:4"}] = errInUse, errInUse
+	r.recordRequester(listenKey{"node", "null:4000:4"}, "node/0#1")
+	if got := remaining(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "gone null:5000:4, node null:4000:4, web :53:udp6, "+
+		"web null:3000:4" {
 		t.Errorf("all are wanted: %s", got)
 	}
 	apps = maps.Clone(apps)
 	apps["web"] = spec.App{Name: "web", Listen: []string{":3001"}}
 	apps["gone"] = spec.App{Name: "gone", Listen: []string{":5000"}, Stopped: true}
-	if got := left(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "node null:4000:4" {
+	if got := remaining(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "node null:4000:4" {
 		t.Errorf("one has other ports, one is stopped: %s", got)
 	}
-	// A worker that ended for it comes back and asks again; one that is ready without it is of a release that does not.
-	r.asked[listenKey{"node", "null:4000:4"}] = askerGone
-	if got := left(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "node null:4000:4" {
+	// The fault stays while the failed worker restarts. It ends once another worker is ready without the port.
+	r.asked[listenKey{"node", "null:4000:4"}] = requesterExited
+	if got := remaining(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "node null:4000:4" {
 		t.Errorf("between two starts: %s", got)
 	}
 	r.ready["node"] = map[string]bool{"node/0#2": true}
-	if got := left(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "" {
+	if got := remaining(&spec.Cluster{Apps: spec.NewApps(apps)}); got != "" {
 		t.Errorf("another worker is ready: %s", got)
 	}
 }

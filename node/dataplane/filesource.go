@@ -8,32 +8,32 @@ import (
 	"meshnode/node/dataplane/files"
 )
 
-// fileSource is the root and the assets of a site as the engine wants them.
+// fileSource adapts a site's root folder and assets to web.Files, for the HTTP engine.
 type fileSource struct {
 	files.Source
 	server *files.Server
 	name   string
 }
 
-func newFileSource(s files.Source, by *files.Server) *fileSource {
-	return &fileSource{s, by, fmt.Sprintf("%p", s.Folder)} // connections keep the folder, so its address is no other one's
+func newFileSource(s files.Source, server *files.Server) *fileSource {
+	return &fileSource{s, server, fmt.Sprintf("%p", s.Folder)} // connections keep the folder alive, so its address is unique
 }
 
 // Name implements web.Files.
 func (f *fileSource) Name() string { return f.name }
 
-// Look implements web.Files.
-func (f *fileSource) Look(path []byte) web.Presence {
-	has, sure := false, true
+// Lookup implements web.Files.
+func (f *fileSource) Lookup(path []byte) web.Presence {
+	exists, certain := false, true
 	if f.Folder != nil {
-		has, sure = f.Folder.Look(string(path))
+		exists, certain = f.Folder.Peek(string(path))
 	}
 	switch {
-	case has:
+	case exists:
 		return web.Present
-	case f.Assets != nil && f.Assets.Look(f.App, f.Bundle, path):
+	case f.Assets != nil && f.Assets.MayServe(f.App, f.Bundle, path):
 		return web.MaybeAsset
-	case !sure:
+	case !certain:
 		return web.Unsure
 	}
 	return web.Absent
@@ -48,7 +48,7 @@ func (f *fileSource) Find(path string) bool {
 }
 
 // Connect implements web.Files.
-func (f *fileSource) Connect() (web.Way, error) {
+func (f *fileSource) Connect() (web.WorkerConn, error) {
 	fd, err := f.server.Connect(f.Source)
-	return web.Way{Side: relay.Side{FD: fd}}, err
+	return web.WorkerConn{Side: relay.Side{FD: fd}}, err
 }

@@ -73,8 +73,8 @@ type greeted struct {
 }
 
 // silent takes in that a worker has ended a connection without an answer. It is asked once whether it wants TLS.
-func (q ways) silent(to web.At) {
-	g := &q.sites.greeted
+func (q upstreamDialer) silent(to web.Endpoint) {
+	g := &q.sites.tlsProbes
 	g.mu.Lock()
 	_, known := g.byID[to.Worker]
 	if g.byID == nil {
@@ -100,8 +100,8 @@ func (q ways) silent(to web.At) {
 	}
 }
 
-func (q ways) speaksTLS(to web.At) bool {
-	way, err := q.Worker(to, netip.AddrPortFrom(netip.IPv4Unspecified(), 0), true)
+func (q upstreamDialer) speaksTLS(to web.Endpoint) bool {
+	way, err := q.DialWorker(to, netip.AddrPortFrom(netip.IPv4Unspecified(), 0), true)
 	if err != nil {
 		return false
 	}
@@ -123,12 +123,12 @@ func (q ways) speaksTLS(to web.At) bool {
 }
 
 // unreached warns of workers that their site does not reach.
-func (q ways) unreached(scope api.Scope, now time.Time) []api.Warning {
+func (q upstreamDialer) unreached(scope api.Scope, now time.Time) []api.Warning {
 	c := q.cluster.State()
 	var out []api.Warning
 	warn := func(worker string, kind findings.Kind) {
 		w, ok := q.routes.taking(worker)
-		if site := c.Apps.Named(w.App).Web; ok && len(site.Hosts)+len(site.Paths) > 0 {
+		if site := c.Apps.Get(w.App).Web; ok && len(site.Hosts)+len(site.Paths) > 0 {
 			slot, _, _ := strings.Cut(worker, "#")
 			out = append(out, kind.New(findings.App(w.App, q.cluster.Node), slot))
 		}
@@ -142,7 +142,7 @@ func (q ways) unreached(scope api.Scope, now time.Time) []api.Warning {
 			warn(s.Worker, findings.WorkerWithoutPort)
 		}
 	}
-	g := &q.sites.greeted
+	g := &q.sites.tlsProbes
 	g.mu.Lock()
 	var speak []string
 	for id, tls := range g.byID {

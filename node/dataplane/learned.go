@@ -9,119 +9,118 @@ import (
 	"meshnode/store/fsm"
 )
 
-// learnedQueue is how many addresses may wait to be recorded (count); further ones are asked for again by the next worker.
-const learnedQueue = 64
+// learnQueueSize bounds the pending changes. A dropped address is requested again by the next worker.
+const learnQueueSize = 64
 
-// learnt is an address that an app's worker asked for by itself, or that none listens on any more.
-type learnt struct {
+// addrChange adds or removes a learned address: an unconfigured address that a worker listens on.
+type addrChange struct {
 	app, addr string
-	gone      bool
-	key       string    // a worker listens on it, or only tries whether the port is free; "" = it is not known
-	at        time.Time // since when
+	remove    bool
+	key       string // listener key, to check that a worker still listens; "" if unknown
+	since     time.Time
 }
 
-// settles is how long a worker must listen on an address for others to hear of it: programs that look for a free port open many for a moment.
-const settles = 250 * time.Millisecond
+// minListenTime is how long a worker must listen before its address is recorded. Programs that search for a free port open many briefly.
+const minListenTime = 250 * time.Millisecond
 
-// learner has the addresses that workers ask for by themselves recorded in the configuration, so that every server opens them at once, also one that has no
-// worker ready, and those taken out of it that no worker listens on any more.
+// learner records learned addresses in the cluster configuration, so that every server opens them even without a ready worker. It also
+// removes the addresses that have become unused.
 type learner struct {
 	base
-	queue   chan learnt
-	listens func(listenKey) bool // whether a worker here does
+	queue              chan addrChange
+	hasListeningWorker func(listenKey) bool
 
-	mu     sync.Mutex
-	untold map[string]int // addresses of each app that the other servers are still to hear of (count)
+	mu      sync.Mutex
+	pending map[string]int // number of addresses not yet recorded, by app
 }
 
 func newLearner(b base) *learner {
-	return &learner{base: b, queue: make(chan learnt, learnedQueue), untold: make(map[string]int)}
+	return &learner{base: b, queue: make(chan addrChange, learnQueueSize), pending: make(map[string]int)}
 }
 
-// learned leaves an address to run, unless the configuration has it.
-func (l *learner) learned(app, addr, key string) {
+func (l *learner) learnAddr(app, addr, key string) {
 	a, ok := l.cluster.State().Apps.Lookup(app)
 	if !ok || slices.Contains(a.Listen, addr) || slices.Contains(a.Learned, addr) {
 		return
 	}
-	l.note(learnt{app: app, addr: addr, key: key, at: time.Now()})
+	l.enqueueChange(addrChange{app: app, addr: addr, key: key, since: time.Now()})
 }
 
-func (l *learner) note(x learnt) {
-	l.add(x, 1)
+func (l *learner) enqueueChange(change addrChange) {
+	l.addPending(change, 1)
 	select {
-	case l.queue <- x:
+	case l.queue <- change:
 	default:
-		l.add(x, -1)
-		l.o.Metrics.IncrCounter(metricLearnedDropped, 1)
+		l.addPending(change, -1)
+		l.opts.Metrics.IncrCounter(metricLearnedDropped, 1)
 	}
 }
 
-func (l *learner) add(x learnt, n int) {
-	if x.gone {
+func (l *learner) addPending(change addrChange, n int) {
+	if change.remove {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.untold[x.app] += n; l.untold[x.app] == 0 {
-		delete(l.untold, x.app)
+	if l.pending[change.app] += n; l.pending[change.app] == 0 {
+		delete(l.pending, change.app)
 	}
 }
 
-// done reports whether the other servers have heard of all addresses of an app.
-func (l *learner) done(app string) bool {
+func (l *learner) hasRecordedAll(app string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.untold[app] == 0
+	return l.pending[app] == 0
 }
 
-// run records addresses until ctx ends.
 func (l *learner) run(ctx context.Context) {
 	for {
 		select {
-		case x := <-l.queue:
-			if x.gone {
-				l.forget(ctx, x)
+		case change := <-l.queue:
+			if change.remove {
+				l.removeAddr(ctx, change)
 			} else {
-				l.record(ctx, x)
+				l.recordAddr(ctx, change)
 			}
-			l.add(x, -1)
+			l.addPending(change, -1)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// stays waits until a worker would have closed an address that it only tried, and reports whether it listens there.
-func (l *learner) stays(ctx context.Context, x learnt) bool {
-	if x.key == "" {
+// isStillListening waits out minListenTime, then reports whether a worker still listens on the address.
+func (l *learner) isStillListening(ctx context.Context, change addrChange) bool {
+	if change.key == "" {
 		return true
 	}
-	t := time.NewTimer(time.Until(x.at.Add(settles)))
+	t := time.NewTimer(time.Until(change.since.Add(minListenTime)))
 	defer t.Stop()
 	select {
 	case <-t.C:
 	case <-ctx.Done():
 	}
-	return l.listens(listenKey{x.app, x.key})
+	return l.hasListeningWorker(listenKey{change.app, change.key})
 }
 
-func (l *learner) record(ctx context.Context, x learnt) {
-	if a := l.cluster.State().Apps.Named(x.app); slices.Contains(a.Learned, x.addr) || !l.stays(ctx, x) {
+func (l *learner) recordAddr(ctx context.Context, change addrChange) {
+	if a := l.cluster.State().Apps.Get(change.app); slices.Contains(a.Learned, change.addr) || !l.isStillListening(ctx, change) {
 		return
 	}
-	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: x.app, Listen: []string{x.addr}}}); err != nil && ctx.Err() == nil {
-		l.log.Warn("cannot record a client address; other servers open it when a worker of theirs asks for it", "app", x.app, "addr", x.addr, "err", err)
+	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: change.app, Listen: []string{change.addr}}}); err != nil &&
+		ctx.Err() == nil {
+		l.log.Warn("cannot record a client address; other servers open it when a worker of theirs asks for it", "app", change.app, "addr",
+			change.addr, "err", err)
 	}
 }
 
-// forget takes an address out of the configuration that no worker of the cluster listens on.
-func (l *learner) forget(ctx context.Context, x learnt) {
-	key, _, _, ok := keyOf(x.addr)
-	if !ok || !l.o.Vacant(ctx, x.app, key) {
+func (l *learner) removeAddr(ctx context.Context, change addrChange) {
+	key, _, _, ok := parseListenAddr(change.addr)
+	if !ok || !l.opts.IsVacant(ctx, change.app, key) {
 		return
 	}
-	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: x.app, Gone: []string{x.addr}}}); err != nil && ctx.Err() == nil {
-		l.log.Debug("an address that nobody listens on stays in the configuration", "app", x.app, "addr", x.addr, "err", err)
+	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: change.app, Gone: []string{change.addr}}}); err != nil &&
+		ctx.Err() == nil {
+		l.log.Debug("an address that nobody listens on stays in the configuration", "app", change.app, "addr", change.addr, "err", err)
 	}
 }

@@ -9,21 +9,20 @@ import (
 	"meshnode/store/spec"
 )
 
-// limit makes sure that an app's limits are there before its first listener, which may be opened by a worker.
-func (r *routes) limit(name string) {
+// ensureGate installs an app's gate (connection limits and PROXY protocol rules) before a worker can open the first listener.
+func (r *routes) ensureGate(name string) {
 	if app, ok := r.cluster.State().Apps.Lookup(name); ok {
-		r.Proxy.InitGate(name, r.limitsOf(app))
+		r.Proxy.InitGate(name, r.appGate(app))
 	}
 }
 
-// limitsOf are the data path's for what an app says of its clients.
-func (b base) limitsOf(app spec.App) proxy.Gate {
+func (b base) appGate(app spec.App) proxy.Gate {
 	c := app.Clients
-	g := proxy.Gate{Connections: c.Connections, PerClient: c.PerClient, Named: HeaderOf(app.Process) != 0}
+	g := proxy.Gate{Connections: c.Connections, PerClient: c.PerClient, Named: ProxyHeaderVersion(app.Process) != 0}
 	nets, err := c.Networks()
-	if err != nil { // it was validated when it was proposed
+	if err != nil { // already validated
 		b.log.Warn("no proxy is trusted", "app", app.Name, "err", err)
-		nets = []netip.Prefix{{}} // which holds no address
+		nets = []netip.Prefix{{}} // the zero prefix matches no address
 	}
 	g.Trusted = nets
 	if len(c.ProxyProtocol) > 0 {
@@ -32,40 +31,41 @@ func (b base) limitsOf(app spec.App) proxy.Gate {
 	for _, addr := range c.ProxyProtocol {
 		key := proxy.AllListeners
 		if addr != spec.AllAddresses {
-			key, _, _, _ = keyOf(addr)
+			key, _, _, _ = parseListenAddr(addr)
 		}
 		g.Proxied[key] = true
 	}
 	return g
 }
 
-// sharedGate is that of the ports which all apps with hosts share. Proxies that some of them expect a header from send one for all: it comes before the host is known.
+// sharedGate returns the gate of the ports that all sites share. A PROXY protocol header arrives before the host is known, so a proxy that
+// any site expects the header from must send it for all sites.
 func (b base) sharedGate(c *spec.Cluster) proxy.Gate {
 	var g proxy.Gate
-	all := false
+	trustAll := false
 	for _, app := range c.Apps.All() {
 		if len(app.Web.Hosts)+len(app.Web.Paths) == 0 || !slices.Contains(app.Clients.ProxyProtocol, spec.AllAddresses) {
 			continue
 		}
-		nets, _ := app.Clients.Networks() // which were checked
-		all = all || len(nets) == 0
+		nets, _ := app.Clients.Networks() // already validated
+		trustAll = trustAll || len(nets) == 0
 		g.Trusted, g.Proxied, g.Direct = append(g.Trusted, nets...), map[string]bool{proxy.AllListeners: true}, true
 	}
-	if all {
+	if trustAll {
 		g.Trusted, g.Direct = nil, false
 	}
 	return g
 }
 
-// Clients counts what came in here of an app.
+// Clients returns an app's counts of open and refused connections on this server.
 func (p *Plane) Clients(app string) api.ClientCounts {
 	st := p.Proxy.GateStats(app)
 	return api.ClientCounts{Open: st.Open, Clients: st.Clients, OverLimit: st.OverLimit, OverClientLimit: st.OverPerClient,
 		BadHeader: st.BadHeader, Untrusted: st.Untrusted}
 }
 
-// HeaderOf is the version of the PROXY protocol header that an app's workers want.
-func HeaderOf(p spec.Process) proxy.HeaderVersion {
+// ProxyHeaderVersion returns the PROXY protocol version that an app's workers expect, or 0 for none.
+func ProxyHeaderVersion(p spec.Process) proxy.HeaderVersion {
 	switch p.SendProxy {
 	case spec.SendProxyV1:
 		return 1

@@ -14,12 +14,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// Listeners are the client addresses that are open here, and those that could not be opened, by app and address.
+// Listeners returns this server's open and failed listeners, sorted by app and address.
 func (p *Plane) Listeners() []api.Listener {
 	apps := p.cluster.State().Apps
-	learned := func(app, key string) bool {
-		for _, addr := range apps.Named(app).Listen {
-			if k, _, _, ok := keyOf(addr); ok && k == key {
+	isLearned := func(app, key string) bool {
+		for _, addr := range apps.Get(app).Listen {
+			if k, _, _, ok := parseListenAddr(addr); ok && k == key {
 				return false
 			}
 		}
@@ -27,37 +27,38 @@ func (p *Plane) Listeners() []api.Listener {
 	}
 	var out []api.Listener
 	for _, l := range p.Proxy.Listeners.List() {
-		out = append(out, api.Listener{App: l.App, Node: p.cluster.Node, Addr: l.Addr.String(), State: api.ListenerOpen, Learned: learned(l.App, l.Key),
-			Key: l.Key, Held: p.routes.listened(listenKey{l.App, l.Key})})
+		out = append(out, api.Listener{App: l.App, Node: p.cluster.Node, Addr: l.Addr.String(), State: api.ListenerOpen,
+			Learned: isLearned(l.App, l.Key),
+			Key:     l.Key, Held: p.routes.hasListeningWorker(listenKey{l.App, l.Key})})
 	}
 	out = append(out, p.datagramListeners()...)
 	for k, err := range p.routes.faults() {
-		out = append(out, api.Listener{App: k.app, Node: p.cluster.Node, Addr: addrOfKey(k.key), State: api.ListenerFailed,
-			Error: p.why(k.key, err), Denied: errors.Is(err, syscall.EACCES), Learned: learned(k.app, k.key)})
+		out = append(out, api.Listener{App: k.app, Node: p.cluster.Node, Addr: keyToAddr(k.key), State: api.ListenerFailed,
+			Error: p.describeListenError(k.key, err), Denied: errors.Is(err, syscall.EACCES), Learned: isLearned(k.app, k.key)})
 	}
 	slices.SortFunc(out, func(a, b api.Listener) int { return strings.Compare(a.App+a.Addr, b.App+b.Addr) })
 	return out
 }
 
-// Warnings are what the operator should see to on the data plane of this server.
+// Warnings returns the data plane problems on this server that need the operator's attention.
 func (p *Plane) Warnings(scope api.Scope) []api.Warning {
 	return slices.Concat(p.hungWarnings(), p.suspectWarnings(time.Now()), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()),
-		p.shortageWarnings(), p.requests.warnings(), ways{p.requests}.unreached(scope, time.Now()))
+		p.shortageWarnings(), p.requests.portWarnings(), upstreamDialer{p.requests}.unreached(scope, time.Now()))
 }
 
-// Slots returns the slots of the apps in the scope.
-func Slots(of *supervisor.Supervisor, scope api.Scope) (out []supervisor.Status) {
+// Slots returns the status of the worker slots of the apps in scope.
+func Slots(sup *supervisor.Supervisor, scope api.Scope) (out []supervisor.Status) {
 	if !scope.Limited {
-		return of.Status()
+		return sup.Status()
 	}
 	for _, app := range scope.Apps {
-		out = append(out, of.StatusOf(app)...)
+		out = append(out, sup.StatusOf(app)...)
 	}
 	return out
 }
 
-// addrOfKey is the client address that a listener's key stands for.
-func addrOfKey(key string) string {
+// keyToAddr converts a listener key (host:port:family, with "null" for any host) to an address.
+func keyToAddr(key string) string {
 	i := strings.LastIndexByte(key, ':')
 	addr := key[:max(i, 0)]
 	j := strings.LastIndexByte(addr, ':')
@@ -71,15 +72,15 @@ func addrOfKey(key string) string {
 	return net.JoinHostPort(host, addr[j+1:])
 }
 
-// why is the cause of a failed listen without the address, which is named beside it.
-func (p *Plane) why(key string, err error) string {
+// describeListenError omits the address, which is displayed next to the message.
+func (p *Plane) describeListenError(key string, err error) string {
 	var e syscall.Errno
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		_, text, _ := net.SplitHostPort(addrOfKey(key))
-		port, _ := strconv.Atoi(text)
-		who, _ := p.Supervisor.Holder(port)
-		return "the port is in use by " + who
+		_, portText, _ := net.SplitHostPort(keyToAddr(key))
+		port, _ := strconv.Atoi(portText)
+		holder, _ := p.Supervisor.DescribePortHolder(port)
+		return "the port is in use by " + holder
 	case errors.Is(err, syscall.EACCES):
 		return "this user may not open the port"
 	case errors.As(err, &e):
@@ -88,11 +89,11 @@ func (p *Plane) why(key string, err error) string {
 	return err.Error()
 }
 
-// CountClosedPorts returns how many ports for outside clients could not be opened here.
+// CountClosedPorts returns how many ports for external clients failed to open on this server.
 func (p *Plane) CountClosedPorts() int {
-	count, apps := len(p.requests.warnings()), p.cluster.State().Apps
+	count, apps := len(p.requests.portWarnings()), p.cluster.State().Apps
 	for k := range p.routes.faults() {
-		if app := apps.Named(k.app); !app.Stopped && app.Tier() == spec.TierFront {
+		if app := apps.Get(k.app); !app.Stopped && app.Tier() == spec.TierFront {
 			count++
 		}
 	}

@@ -11,30 +11,29 @@ import (
 	"meshnode/store/spec"
 )
 
-// A load record has room for the connections and the datagrams of every app, with letters of four bytes.
+// Compile-time check: a load record must fit a TCP and a UDP entry for every app, even with four-byte characters in all names.
 const (
 	_ = uint(mesh.MaxApps - 2*spec.MaxApps)
-	_ = uint(mesh.MaxAppName - 4*spec.MaxNameLetters - len("/udp"))
+	_ = uint(mesh.MaxAppName - 4*spec.MaxNameLength - len("/udp"))
 )
 
-// Loads lists what the servers report to each other: the connections of each app that runs, and its datagrams under
-// another name. Records come twenty times a second, so the list is made once for each configuration.
+// Loads builds this server's load records, and feeds the records of peers to the pickers (per-app balancers). Each running app has an
+// entry, with a second one for UDP. Records arrive 20 times a second, so the picker list is cached per configuration.
 type Loads struct {
 	plane *Plane
 
-	mu    sync.Mutex // guards all below, and is held while reports reach the pickers
-	of    *spec.Cluster
-	list  []namedPicker         // sorted by name
-	heard map[string][]heardApp // by peer, for each picker of the list
-	own   []balancer.OwnReport  // for each picker of the list
-	// The apps of the last record, which its readers share, and room for the next. Most records repeat the last one.
-	local, next []mesh.AppLoad
+	mu          sync.Mutex                  // guards the fields below; held while pickers are updated
+	config      *spec.Cluster               // from which pickers was built
+	pickers     []namedPicker               // sorted by name
+	peerReports map[string][]peerReport     // by peer; parallel to pickers
+	ownReports  []balancer.LocalReportCache // parallel to pickers
+	// local is the last result of Local, shared with callers. The next is built in scratch, and copied only if it differs, which is rare.
+	local, scratch []mesh.AppLoad
 }
 
-// heardApp is what a peer has last said about an app.
-type heardApp struct {
-	name string // the record's own string: later records share it, and a string equals itself without a look at its bytes
-	last balancer.LastReport
+type peerReport struct {
+	name string // later records share this string, so comparing it is a pointer check
+	last balancer.PeerReportCache
 }
 
 type namedPicker struct {
@@ -42,19 +41,19 @@ type namedPicker struct {
 	picker *balancer.Picker
 }
 
-func (n namedPicker) compare(o namedPicker) int { return strings.Compare(n.name, o.name) }
+func (n namedPicker) compareName(other namedPicker) int { return strings.Compare(n.name, other.name) }
 
-// reported returns the list for the present configuration. The caller holds the lock.
-func (s *Loads) reported() []namedPicker {
+// currentPickers rebuilds the picker list if the configuration has changed. The caller holds s.mu.
+func (s *Loads) currentPickers() []namedPicker {
 	c := s.plane.cluster.State()
-	if c == s.of {
-		return s.list
+	if c == s.config {
+		return s.pickers
 	}
-	if _, only := c.OnlyRollouts(s.of); only {
-		s.of = c
-		return s.list
+	if _, onlyRollouts := c.OnlyRollouts(s.config); onlyRollouts {
+		s.config = c
+		return s.pickers
 	}
-	list := make([]namedPicker, 0, len(s.list))
+	list := make([]namedPicker, 0, len(s.pickers))
 	for name, app := range c.Apps.All() {
 		if app.Stopped {
 			continue
@@ -64,23 +63,22 @@ func (s *Loads) reported() []namedPicker {
 			list = append(list, namedPicker{datagramsOf(name), s.plane.Balancer.Picker(datagramsOf(name))})
 		}
 	}
-	slices.SortFunc(list, namedPicker.compare)
-	for _, before := range s.list {
-		if _, runs := slices.BinarySearchFunc(list, before, namedPicker.compare); !runs {
-			for peer := range s.plane.cluster.Members() { // no later record corrects their last reports
-				before.picker.Forget(peer)
+	slices.SortFunc(list, namedPicker.compareName)
+	for _, old := range s.pickers {
+		if _, running := slices.BinarySearchFunc(list, old, namedPicker.compareName); !running {
+			for peer := range s.plane.cluster.Members() { // no later record would overwrite their last reports
+				old.picker.Forget(peer)
 			}
 		}
 	}
-	s.of, s.list, s.heard, s.own = c, list, make(map[string][]heardApp), make([]balancer.OwnReport, len(list))
+	s.config, s.pickers, s.peerReports, s.ownReports = c, list, make(map[string][]peerReport), make([]balancer.LocalReportCache, len(list))
 	return list
 }
 
-// forget makes the next record look the pickers up again.
-func (s *Loads) forget() {
+func (s *Loads) invalidatePickers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.of = nil
+	s.config = nil
 }
 
 // Local returns the load of each app that has or awaits a worker here, sorted by name, and the highest accepted work
@@ -88,16 +86,16 @@ func (s *Loads) forget() {
 func (s *Loads) Local(now time.Time) (apps []mesh.AppLoad, accepted float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	apps = s.next[:0]
-	for i, app := range s.reported() {
-		r, work := s.own[i].Read(app.picker, now)
+	apps = s.scratch[:0]
+	for i, app := range s.currentPickers() {
+		r, work := s.ownReports[i].Read(app.picker, now)
 		accepted = max(accepted, work)
 		if r.Ready > 0 || s.plane.Supervisor.Coming(app.name) {
 			apps = append(apps, mesh.AppLoad{App: app.name, Ready: uint16(r.Ready), Hung: r.Hung, Coming: r.Ready == 0,
 				Outstanding: uint32(r.Outstanding), Long: uint32(r.Long), Service: r.Service})
 		}
 	}
-	if s.next = apps; !slices.Equal(apps, s.local) {
+	if s.scratch = apps; !slices.Equal(apps, s.local) {
 		s.local = slices.Clone(apps)
 	}
 	return s.local, accepted
@@ -110,41 +108,42 @@ func (s *Loads) Reported() []mesh.AppLoad {
 	return s.local
 }
 
-// Heard takes in the load record of a peer. The peer does not serve apps that the record does not name.
-func (s *Loads) Heard(peer string, l mesh.Load, at time.Time) {
+// ApplyRecord applies a peer's load record. The peer does not serve apps that the record omits.
+func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
+	// If the peer is draining, local workers ask forwarded clients to reconnect.
 	s.plane.routes.part(peer, l.Draining, l.ForwardedOut, time.Now())
-	named := l.Apps
-	if l.Draining { // its services stop last, and are better than none until then
+	entries := l.Apps
+	if l.Draining { // its services stop last; keep them as a last resort
 		apps := s.plane.cluster.State().Apps
-		gone := func(a mesh.AppLoad) bool { return a.Ready == 0 || !apps.Named(a.App).IsService() }
-		named = slices.DeleteFunc(slices.Clone(named), gone)
-		for i := range named {
-			named[i].Hung = true
+		isGone := func(a mesh.AppLoad) bool { return a.Ready == 0 || !apps.Get(a.App).IsService() }
+		entries = slices.DeleteFunc(slices.Clone(entries), isGone)
+		for i := range entries {
+			entries[i].Hung = true
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := s.reported()
-	last := s.heard[peer]
+	list := s.currentPickers()
+	last := s.peerReports[peer]
 	if last == nil {
-		last = make([]heardApp, len(list))
-		s.heard[peer] = last
+		last = make([]peerReport, len(list))
+		s.peerReports[peer] = last
 	}
-	if !s.plane.Balancer.Heard(peer, at) {
+	if !s.plane.Balancer.MarkPeerSeen(peer, at) {
 		clear(last)
 	}
 	for i, app := range list {
-		found := len(named) > 0 && last[i].name != "" && named[0].App == last[i].name
+		found := len(entries) > 0 && last[i].name != "" && entries[0].App == last[i].name
 		if !found {
-			for len(named) > 0 && named[0].App < app.name {
-				named = named[1:]
+			for len(entries) > 0 && entries[0].App < app.name {
+				entries = entries[1:]
 			}
-			found = len(named) > 0 && named[0].App == app.name
+			found = len(entries) > 0 && entries[0].App == app.name
 		}
 		var r balancer.Report
 		if found {
-			a := named[0]
-			named, last[i].name = named[1:], a.App
+			a := entries[0]
+			entries, last[i].name = entries[1:], a.App
 			r = balancer.Report{Ready: int(a.Ready), Hung: a.Hung, Coming: a.Coming,
 				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service}
 		}
@@ -152,13 +151,13 @@ func (s *Loads) Heard(peer string, l mesh.Load, at time.Time) {
 	}
 }
 
-// Forget drops what a peer has reported: it has failed or left.
+// Forget drops the reports of a peer that has failed or left.
 func (s *Loads) Forget(peer string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.plane.Balancer.Forget(peer)
-	delete(s.heard, peer)
+	delete(s.peerReports, peer)
 }
 
-// Gone forgets that a peer was about to stop.
-func (s *Loads) Gone(peer string) { s.plane.routes.part(peer, false, 0, time.Now()) }
+// ClearDraining forgets that a peer was about to stop.
+func (s *Loads) ClearDraining(peer string) { s.plane.routes.part(peer, false, 0, time.Now()) }

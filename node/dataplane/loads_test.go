@@ -33,31 +33,31 @@ func testLoadsAreReportedAndHeard(t *testing.T, p *testPlane) {
 	check(t, "reported", p.Loads.Reported(), local)
 
 	p.Balancer.SetLink("h2", true)
-	heard := func(draining bool, apps ...string) {
+	receiveLoad := func(draining bool, apps ...string) {
 		l := mesh.Load{Draining: draining}
 		for _, app := range apps {
 			l.Apps = append(l.Apps, mesh.AppLoad{App: app, Ready: 2, Outstanding: 5, Long: 1, Service: time.Millisecond})
 		}
-		p.Loads.Heard("h2", l, time.Now())
+		p.Loads.ApplyRecord("h2", l, time.Now())
 	}
 	elsewhere := func() [2]bool {
 		return [2]bool{p.Balancer.Picker("db").Elsewhere(), p.Balancer.Picker("web").Elsewhere()}
 	}
-	heard(false, "a", "db", "unknown", "web")
+	receiveLoad(false, "a", "db", "unknown", "web")
 	check(t, "both are served", elsewhere(), [2]bool{true, true})
-	check(t, "others", p.others(supervisor.Worker{App: "db"}), supervisor.Others{Routed: true, Healthy: true})
-	heard(false, "web")
+	check(t, "others", p.findOtherWorkers(supervisor.Worker{App: "db"}), supervisor.Others{Routed: true, Healthy: true})
+	receiveLoad(false, "web")
 	check(t, "db is left out", elsewhere(), [2]bool{false, true})
-	heard(true, "db", "web")
+	receiveLoad(true, "db", "web")
 	check(t, "a draining peer keeps its services", elsewhere(), [2]bool{true, false})
-	check(t, "a draining peer is healthy", p.Plane.servesElsewhere("db"), false)
-	p.Loads.Gone("h2")
+	check(t, "a draining peer is healthy", p.Plane.hasHealthyInstance("db"), false)
+	p.Loads.ClearDraining("h2")
 	check(t, "stopping peers", len(p.routes.parts), 0)
-	heard(false, "db", "web")
+	receiveLoad(false, "db", "web")
 	p.Loads.Forget("h2")
 	check(t, "forgotten", elsewhere(), [2]bool{})
 	p.Balancer.SetLink("h2", true)
-	heard(false, "db", "web")
+	receiveLoad(false, "db", "web")
 	check(t, "back with the same record", elsewhere(), [2]bool{true, true})
 	p.put(spec.App{Name: "web", Stopped: true})
 	p.Loads.Local(now)
@@ -66,31 +66,31 @@ func testLoadsAreReportedAndHeard(t *testing.T, p *testPlane) {
 
 func testSessionsOfServicesWaitForALostPeer(t *testing.T, p *testPlane) {
 	p.put(spec.App{Name: "web"})
-	p.Pauses.Lost("h2")
-	check(t, "waits without a service", p.Pauses.endWaits(time.Now()), false)
+	p.Pauses.PeerLost("h2")
+	check(t, "waits without a service", p.Pauses.expirePauses(time.Now()), false)
 	p.put(spec.App{Name: "pool", Listen: []string{":6379"}})
 	p.put(spec.App{Name: "single", Listen: []string{":5432"}})
 	p.routes.Route(supervisor.Worker{ID: "pool/0#1", App: "pool"})
-	p.Pauses.Lost("h2")
+	p.Pauses.PeerLost("h2")
 	paused := p.Pauses.peers["h2"]
-	p.Pauses.Lost("h2")
+	p.Pauses.PeerLost("h2")
 	check(t, "beginning after a second loss", p.Pauses.peers["h2"].since, paused.since)
 	check(t, "services", paused.services, map[string]bool{"pool": true, "single": true})
-	check(t, "wake-ups", len(p.Pauses.begun), 1)
+	check(t, "wake-ups", len(p.Pauses.wake), 1)
 	waiting := func(after time.Duration) int {
-		p.Pauses.endWaits(paused.since.Add(after))
-		return len(p.Pauses.peers["h2"].movable)
+		p.Pauses.expirePauses(paused.since.Add(after))
+		return len(p.Pauses.peers["h2"].failoverAt)
 	}
 	check(t, "waiting at first", waiting(0), 2)
 	p.routes.Route(supervisor.Worker{ID: "single/0#1", App: "single"})
 	check(t, "waiting once one has a successor", waiting(0), 1)
 	check(t, "waiting just before the pool's limit", waiting(5*time.Second-1), 1)
 	check(t, "waiting at the pool's limit", waiting(5*time.Second), 0)
-	check(t, "waits at the limit", p.Pauses.endWaits(paused.since.Add(30*time.Second)), true)
-	check(t, "waits after the limit", p.Pauses.endWaits(paused.since.Add(30*time.Second+1)), false)
-	p.Pauses.Lost("h2")
-	p.Pauses.Returned("h2")
-	check(t, "waits after the return", p.Pauses.endWaits(time.Now()), false)
+	check(t, "waits at the limit", p.Pauses.expirePauses(paused.since.Add(30*time.Second)), true)
+	check(t, "waits after the limit", p.Pauses.expirePauses(paused.since.Add(30*time.Second+1)), false)
+	p.Pauses.PeerLost("h2")
+	p.Pauses.PeerReturned("h2")
+	check(t, "waits after the return", p.Pauses.expirePauses(time.Now()), false)
 }
 
 func testMarkedWorkerIsNotDrained(t *testing.T, p *testPlane) {
@@ -102,7 +102,7 @@ func testMarkedWorkerIsNotDrained(t *testing.T, p *testPlane) {
 	check(t, "open by the worker's report", p.Balancer.Picker("web").Open(w.ID), 2)
 	p.routes.load(w, nodeipc.Load{})
 	must(t, p.routes.Drained(ended, w))
-	f, err := carried.Lock(p.o.Folder, w.ID)
+	f, err := carried.Lock(p.opts.Folder, w.ID)
 	must(t, err)
 	marks := p.Mark()
 	marks.files[w.ID] = f
@@ -117,5 +117,5 @@ func testMarkedWorkerIsNotDrained(t *testing.T, p *testPlane) {
 	p.requests.peerStreams.Add(-1)
 	must(t, marks.Carried(ended))
 	check(t, "streams left at the end", p.Plane.HasPeerStreams(), false)
-	check(t, "tie of an unknown app", appTraffic{balancer.New("h1")}.Tie("web"), 0)
+	check(t, "tie of an unknown app", appTraffic{balancer.New("h1")}.StickyWait("web"), 0)
 }

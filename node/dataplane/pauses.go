@@ -9,32 +9,31 @@ import (
 )
 
 const (
-	// pauseLimit is how long the sessions of a service wait for a server that nothing reaches.
-	pauseLimit = 30 * time.Second
-	// poolPauseLimit is how long they wait if the service had other instances all along.
-	poolPauseLimit = 5 * time.Second
-	// successorLook is how often they look for another instance meanwhile.
-	successorLook = 50 * time.Millisecond
+	// pauseTimeout is how long a service's sessions wait for an unreachable peer.
+	pauseTimeout = 30 * time.Second
+	// poolPauseTimeout applies instead if the service already had other instances.
+	poolPauseTimeout     = 5 * time.Second
+	failoverPollInterval = 50 * time.Millisecond
 )
 
-// Pauses resets what is relayed to or from a server that nothing reaches. The sessions of services wait: a transaction cannot move,
-// and would survive a short pause on a direct connection.
+// Pauses resets the connections relayed to or from an unreachable peer. Sessions of services, such as databases, are paused first: a
+// transaction cannot move, and would survive a short outage on a direct connection.
 type Pauses struct {
 	plane *Plane
-	begun chan struct{}
+	wake  chan struct{}
 
 	mu    sync.Mutex // guards the field below
 	peers map[string]pausedPeer
 }
 
 type pausedPeer struct {
-	since    time.Time
-	services map[string]bool      // never changed, because the relay's loops read it
-	movable  map[string]time.Time // by service: from when another instance ends the sessions that lead to this peer
+	since      time.Time
+	services   map[string]bool      // immutable, because the relay's event loops read it
+	failoverAt map[string]time.Time // by service: earliest reset if another instance is available
 }
 
-// Lost resets a peer's connections, except the sessions that may wait for it.
-func (p *Pauses) Lost(peer string) {
+// PeerLost pauses the service sessions of a peer and resets its other connections.
+func (p *Pauses) PeerLost(peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	paused, known := p.peers[peer]
@@ -44,9 +43,9 @@ func (p *Pauses) Lost(peer string) {
 			if !app.IsService() {
 				continue
 			}
-			paused.services[name], paused.movable[name] = true, paused.since
-			if !app.Service.OnePrimary && !app.Service.IsBuiltIn() && p.plane.servesElsewhere(name) {
-				paused.movable[name] = paused.since.Add(poolPauseLimit)
+			paused.services[name], paused.failoverAt[name] = true, paused.since
+			if !app.Service.OnePrimary && !app.Service.IsBuiltIn() && p.plane.hasHealthyInstance(name) {
+				paused.failoverAt[name] = paused.since.Add(poolPauseTimeout)
 			}
 		}
 	}
@@ -54,14 +53,14 @@ func (p *Pauses) Lost(peer string) {
 	if len(paused.services) > 0 {
 		p.peers[peer] = paused
 		select {
-		case p.begun <- struct{}{}:
+		case p.wake <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// Returned lets the sessions that have waited for a peer go on.
-func (p *Pauses) Returned(peer string) {
+// PeerReturned cancels the pending reset of a peer's paused sessions.
+func (p *Pauses) PeerReturned(peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.peers, peer)
@@ -80,46 +79,46 @@ func (p *Pauses) ResetAll() {
 }
 
 func (p *Pauses) run(ctx context.Context) {
-	var look <-chan time.Time
+	var poll <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-p.begun:
-		case <-look:
+		case <-p.wake:
+		case <-poll:
 		}
-		if look = nil; p.endWaits(time.Now()) {
-			look = time.After(successorLook)
+		if poll = nil; p.expirePauses(time.Now()) {
+			poll = time.After(failoverPollInterval)
 		}
 	}
 }
 
-// endWaits resets the sessions that have waited too long, or whose instance has a successor. It reports whether others still wait.
-func (p *Pauses) endWaits(now time.Time) bool {
+// expirePauses resets the sessions that have timed out or can fail over. It reports whether any peer is still paused.
+func (p *Pauses) expirePauses(now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for peer, paused := range p.peers {
-		if now.Sub(paused.since) > pauseLimit {
+		if now.Sub(paused.since) > pauseTimeout {
 			p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return paused.services[tag.App] })
 			delete(p.peers, peer)
 			continue
 		}
-		for app, from := range paused.movable {
-			if !now.Before(from) && p.plane.servesElsewhere(app) {
+		for app, earliest := range paused.failoverAt {
+			if !now.Before(earliest) && p.plane.hasHealthyInstance(app) {
 				p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return tag == relay.Tag{App: app, Outbound: true} })
-				delete(paused.movable, app)
+				delete(paused.failoverAt, app)
 			}
 		}
 	}
 	return len(p.peers) > 0
 }
 
-// servesElsewhere reports whether an app has an instance that this server hears, and that passes its checks.
-func (p *Plane) servesElsewhere(app string) bool {
+// hasHealthyInstance reports whether an app has a reachable instance that passes its checks, on any server.
+func (p *Plane) hasHealthyInstance(app string) bool {
 	picker := p.Balancer.Lookup(app)
 	if picker == nil {
 		return false
 	}
-	here, elsewhere := picker.Relief("")
-	return here || elsewhere
+	local, remote := picker.Relief("")
+	return local || remote
 }

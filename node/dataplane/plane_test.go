@@ -33,12 +33,12 @@ import (
 type testPlane struct {
 	*Plane
 	t           *testing.T
-	changes     int // calls of Options.Changed
+	changes     int // calls of the change callback
 	http, https netip.AddrPort
 	kept        keptSocket
 }
 
-// keptSocket hands the next listener a socket of the process before an upgrade, and calls opened once that listener accepts.
+// keptSocket gives the next listener a socket as if inherited during an upgrade, and calls opened once that listener accepts.
 type keptSocket struct {
 	forgetful
 	fd     int
@@ -111,23 +111,23 @@ func newTestPlane(t *testing.T, view *cluster.View) *testPlane {
 	must(t, os.Mkdir(filepath.Join(folder, "run"), 0o700))
 	meter, err := metrics.New(&metrics.Config{}, &metrics.BlackholeSink{})
 	must(t, err)
-	p := &Plane{requests: &requests{}}
-	tp, carrier := &testPlane{Plane: p, t: t}, testRelay(t)
+	p := &Plane{requests: &httpProxy{}}
+	tp, engine := &testPlane{Plane: p, t: t}, testRelay(t)
 	p.cluster, p.log = view, log
-	p.o = Options{Folder: folder, Metrics: meter, Changed: func() { tp.changes++ }, Cookies: func() [][]byte { return nil },
-		TLS: TLS{Certified: func(host string) bool { return host == "certified.test" },
+	p.opts = Options{Folder: folder, Metrics: meter, OnReadyChange: func() { tp.changes++ }, CookieKeys: func() [][]byte { return nil },
+		TLS: TLS{HasCertificate: func(host string) bool { return host == "certified.test" },
 			Challenge: func(string, string) (string, bool) { return "", false }}}
-	p.o.Settings.AppBind = "127.0.0.1"
+	p.opts.Settings.AppBind = "127.0.0.1"
 	p.Balancer = balancer.New("h1")
-	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, Relay: carrier, Requests: p.requests, Logger: log, Keep: &tp.kept})
+	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, Relay: engine, Requests: p.requests, Logger: log, Keep: &tp.kept})
 	p.Datagrams = datagram.New(datagram.Options{Picker: p.Balancer.Picker, Keep: forgetful{}, Logger: log, Floating: p.floatingIPs,
 		Worker: func(worker, key string) (netip.AddrPort, bool) { return p.routes.datagramsAt(worker, key) }})
 	p.Loads.plane = p
-	p.Pauses = Pauses{plane: p, begun: make(chan struct{}, 1), peers: make(map[string]pausedPeer)}
+	p.Pauses = Pauses{plane: p, wake: make(chan struct{}, 1), peers: make(map[string]pausedPeer)}
 	p.learner = newLearner(p.base)
 	p.routes = newRoutes(p.base, p.learner, forgetful{})
-	p.requests.begin(p, carrier)
-	p.learner.listens = p.routes.listened
+	p.requests.startEngine(p, engine)
+	p.learner.hasListeningWorker = p.routes.hasListeningWorker
 	p.Supervisor = supervisor.New(supervisor.Options{Dir: folder, Node: "h1", Router: p.routes, Logger: log, Metrics: meter})
 	t.Cleanup(func() {
 		_ = p.Close()
@@ -136,9 +136,9 @@ func newTestPlane(t *testing.T, view *cluster.View) *testPlane {
 		p.Supervisor.Close(context.Background())
 	})
 	// The ports of the sites are open beforehand, so that the kernel chooses them.
-	tp.http, err = p.Proxy.Listeners.Listen("", keyWeb, "tcp", "127.0.0.1:0")
+	tp.http, err = p.Proxy.Listeners.Listen("", keyHTTP, "tcp", "127.0.0.1:0")
 	must(t, err)
-	tp.https, err = p.Proxy.Listeners.Listen("", keyWebTLS, "tcp", "127.0.0.1:0")
+	tp.https, err = p.Proxy.Listeners.Listen("", keyHTTPS, "tcp", "127.0.0.1:0")
 	must(t, err)
 	tp.apply(fsm.Command{Set: &fsm.Set{Values: map[string]string{
 		spec.SettingHTTPPort: fmt.Sprint(tp.http.Port()), spec.SettingHTTPSPort: fmt.Sprint(tp.https.Port())}}})
@@ -155,17 +155,17 @@ func (p *testPlane) apply(c fsm.Command) {
 	must(p.t, err)
 }
 
-// put configures an app, and returns it as the cluster has it.
+// put stores an app and returns the stored version.
 func (p *testPlane) put(app spec.App) spec.App {
 	p.t.Helper()
 	app.Command, app.Dir = []string{"x"}, "/"
 	p.apply(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any}})
-	return p.cluster.State().Apps.Named(app.Name)
+	return p.cluster.State().Apps.Get(app.Name)
 }
 
 func siteApp(name string, w spec.Web) spec.App { return spec.App{Name: name, Care: spec.Care{Web: w}} }
 
-// nodeWorker returns a worker that takes sockets.
+// nodeWorker returns a fake Node.js worker in cluster mode, which receives its sockets over IPC.
 func (p *testPlane) nodeWorker(app string, slot int) supervisor.Worker {
 	p.t.Helper()
 	ours, theirs, err := nodeipc.Pair()
@@ -212,7 +212,7 @@ func TestPeerAbilities(t *testing.T) {
 	p := &Plane{base: base{cluster: &cluster.View{}}}
 	p.cluster.SetMembers(map[string]mesh.Member{"0": {}, "1": {Forwards: 1}, "2": {Forwards: 2}, "3": {Forwards: 3}})
 	for peer, want := range map[string][2]bool{"0": {}, "1": {true}, "2": {true}, "3": {true, true}, "unknown": {}} {
-		check(t, "reuses and eager of "+peer, [2]bool{p.reuses(peer), eager(p.cluster)(peer)}, want)
+		check(t, "reuses and eager of "+peer, [2]bool{p.canReuseStreams(peer), newEarlyDataCheck(p.cluster)(peer)}, want)
 	}
 }
 
@@ -224,14 +224,14 @@ func testTidyDropsOnlyDeadAppsWithoutWorkers(t *testing.T, p *testPlane) {
 			p.routes.Unroute(w)
 		}
 	}
-	p.followed.Store(p.cluster.State())
-	p.Loads.of = p.cluster.State()
-	p.Tidy(func(app string) bool { return app == "alive" })
+	p.lastConfig.Store(p.cluster.State())
+	p.Loads.config = p.cluster.State()
+	p.PruneApps(func(app string) bool { return app == "alive" })
 	for app, want := range map[string]bool{"alive": true, "dead": false, "ending": true} {
 		check(t, "picker of "+app, p.Balancer.Lookup(app) != nil, want)
 		check(t, "datagram picker of "+app, p.Balancer.Lookup(datagramsOf(app)) != nil, want)
 	}
-	check(t, "pickers are looked up again", p.followed.Load() == nil && p.Loads.of == nil, true)
+	check(t, "pickers are looked up again", p.lastConfig.Load() == nil && p.Loads.config == nil, true)
 }
 
 func testPickersFollowTheApps(t *testing.T, p *testPlane) {
@@ -240,13 +240,13 @@ func testPickersFollowTheApps(t *testing.T, p *testPlane) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	running.Go(func() { p.followApps(ctx) })
+	running.Go(func() { p.watchApps(ctx) })
 	running.Go(func() { p.learner.run(ctx) })
-	p.learner.learned("web", ":3001", "")
-	for tick := time.Tick(time.Millisecond); !p.Follows(app); <-tick {
+	p.learner.learnAddr("web", ":3001", "")
+	for tick := time.Tick(time.Millisecond); !p.HasApplied(app); <-tick {
 		must(t, ctx.Err())
 	}
-	check(t, "learned", p.clientsOf("web"), []string{":3001"})
+	check(t, "learned", p.tcpAddrs("web"), []string{":3001"})
 	e := p.Explain(api.ExplainQuery{App: "web"})
 	check(t, "explanation", []string{e.App, e.Node, e.Policy, e.Next.Kind}, []string{"web", "h1", balancer.PolicyRandom, api.PlacedNowhere})
 }

@@ -33,215 +33,218 @@ import (
 	"meshnode/store/spec"
 )
 
-// Names of the listeners that all apps with hosts have in common. They are no app's own.
+// Listener keys of the site ports, which all apps with hosts share. These listeners have "" as their app.
 const (
-	keyWeb    = "http"
-	keyWebTLS = "https"
+	keyHTTP  = "http"
+	keyHTTPS = "https"
 )
 
-// requestsSince is the least of what a node understands of crossing connections (mesh.Member.Forwards) that takes streams of requests.
-const requestsSince = 2
+// minLevelRequests is the first protocol level (mesh.Member.Forwards) that accepts HTTP request streams.
+const minLevelRequests = 2
 
-// requests is how requests of HTTP reach workers and peers.
-type requests struct {
+// httpProxy connects the HTTP engine to listeners, workers and peers.
+type httpProxy struct {
 	base
-	plane  *Plane
-	routes *routes
-	engine *web.Engine
-	files  *files.Server
-	own    atomic.Pointer[map[string]bool] // apps on whose own ports each request is placed for itself
-	greets greets
-	sites  sites
-	// vacated is closed when this process has given up the peer port. Until then a stream to this server would come back to it.
-	vacated chan struct{}
-	// peerStreams counts the open streams from other servers. The proxy counts only clients, and the engine no WebSockets.
+	plane      *Plane
+	routes     *routes
+	engine     *web.Engine
+	files      *files.Server
+	perRequest atomic.Pointer[map[string]bool] // by app: whether its own ports are balanced per request
+	handshakes handshakeGroup
+	sites      siteState
+	// peerPortClosed is closed once this process has released the peer port. Until then, dialing this server would loop back.
+	peerPortClosed chan struct{}
+	// peerStreams counts the open streams from peers. The TCP proxy counts only clients, and the engine omits WebSockets.
 	peerStreams atomic.Int64
 
-	mu    sync.Mutex // guards all below, and is held while own and the engine's table are made anew
-	ports map[string]port
+	mu    sync.Mutex // guards ports; held while perRequest and the route table are rebuilt
+	ports map[string]sitePort
 }
 
-// port is an address that is open for all apps with hosts.
-type port struct {
-	addr    string // empty = it is not open
+type sitePort struct {
+	addr    string // empty if closed
 	number  string
-	setting string // that names it
-	fault   error  // why it is not open
+	setting string // name of the cluster setting for number
+	err     error
 }
 
-// begin has requests served over the data path's relay. Nothing is served before.
-func (q *requests) begin(p *Plane, carrier *relay.Engine) {
-	q.base, q.routes, q.plane, q.ports = p.base, p.routes, p, make(map[string]port)
-	q.vacated = make(chan struct{})
-	q.greets.begin()
-	q.sites.through.Store(&map[string]string{}) // an upgrade may come before the first configuration
-	q.files = files.New()
-	p.routes.retire = func(w supervisor.Worker) { q.engine.Retire(w.App, w.ID) }
+// startEngine must be called before any request is served.
+func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
+	h.base, h.routes, h.plane, h.ports = p.base, p.routes, p, make(map[string]sitePort)
+	h.peerPortClosed = make(chan struct{})
+	h.handshakes.init()
+	h.sites.passthrough.Store(&map[string]string{}) // an upgrade may come before the first configuration
+	h.files = files.New()
+	p.routes.retire = func(w supervisor.Worker) { h.engine.Retire(w.App, w.ID) }
 	p.routes.learns = func(app string) {
-		if _, known := q.known(app); !known {
-			q.follow()
+		if _, known := h.isPerRequest(app); !known {
+			h.rebuildRoutes()
 		}
 	}
-	q.engine = web.New(web.Options{Unrouted: &p.Counters.Unrouted,
-		Node: p.cluster.Node, Relay: carrier, Ways: ways{q}, Secrets: p.secrets, Secure: q.secure, Challenge: p.o.TLS.Challenge,
+	h.engine = web.New(web.Options{Unrouted: &p.Counters.Unrouted,
+		Node: p.cluster.Node, Relay: relayEngine, Dialer: upstreamDialer{h}, Secrets: p.cookieKeys, TLSPort: h.httpsPort,
+		Challenge:  p.opts.TLS.Challenge,
 		Logger:     p.log,
 		MaxStreams: proxy.RelayLimit()})
 }
 
-// secrets are the keys of cookies. Without a cluster key it is the cluster's name, which no client is told.
-func (p *Plane) secrets() [][]byte {
-	if keys := p.o.Cookies(); keys != nil {
+// cookieKeys returns the sticky-session keys. Without a cluster key it uses the cluster ID, which clients never see.
+func (p *Plane) cookieKeys() [][]byte {
+	if keys := p.opts.CookieKeys(); keys != nil {
 		return keys
 	}
 	return [][]byte{[]byte(p.cluster.State().ID)}
 }
 
-// open opens a port that apps with hosts have in common, or closes it.
-func (q *requests) open(c *spec.Cluster, key, setting string, wanted bool) {
-	addr, now := net.JoinHostPort(q.o.Settings.AppBind, c.Setting(setting)), q.ports[key]
-	if now.addr != "" && (!wanted || now.addr != addr || q.cluster.Draining.Load()) {
-		q.Proxy.Listeners.Unlisten("", key)
-		now = port{}
+// syncSitePort opens, moves or closes a site port. The caller holds h.mu.
+func (h *httpProxy) syncSitePort(c *spec.Cluster, key, setting string, wanted bool) {
+	addr, state := net.JoinHostPort(h.opts.Settings.AppBind, c.Setting(setting)), h.ports[key]
+	if state.addr != "" && (!wanted || state.addr != addr || h.cluster.Draining.Load()) {
+		h.Proxy.Listeners.Unlisten("", key)
+		state = sitePort{}
 	}
-	if wanted && now.addr == "" && !q.cluster.Draining.Load() {
+	if wanted && state.addr == "" && !h.cluster.Draining.Load() {
 		number, _ := strconv.Atoi(c.Setting(setting))
-		if now.fault = q.listen(key, addr, number); now.fault == nil {
-			now.addr = addr
+		if state.err = h.openSitePort(key, addr, number); state.err == nil {
+			state.addr = addr
 		}
-		now.setting, now.number = setting, c.Setting(setting)
+		state.setting, state.number = setting, c.Setting(setting)
 	}
-	if number, _ := strconv.Atoi(now.number); now.addr != "" {
-		sitePorts{q.routes}.yield(number) // now that clients are served here
+	if number, _ := strconv.Atoi(state.number); state.addr != "" {
+		sitePorts{h.routes}.closeAppListeners(number) // the site port has taken over their clients
 	}
-	q.ports[key] = now
+	h.ports[key] = state
 }
 
-// portOfAppError says that an app keeps a port of all sites for itself.
-type portOfAppError struct{ app string }
+type portOwnedError struct{ app string }
 
-func (e portOfAppError) Error() string { return "the app " + e.app + " has that port for itself" }
+func (e portOwnedError) Error() string { return "the app " + e.app + " has that port for itself" }
 
-func (q *requests) listen(key, addr string, port int) error {
-	q.routes.clear("", port)
-	if app, held := (sitePorts{q.routes}).holder(port); held {
-		return portOfAppError{app}
+func (h *httpProxy) openSitePort(key, addr string, port int) error {
+	h.routes.reclaimPort("", port)
+	if app, held := (sitePorts{h.routes}).findExclusiveOwner(port); held {
+		return portOwnedError{app}
 	}
-	_, err := q.Proxy.Listeners.Listen("", key, "tcp", addr)
-	if errors.Is(err, unix.EADDRINUSE) && (sitePorts{q.routes}).yield(port) {
-		_, err = q.Proxy.Listeners.Listen("", key, "tcp", addr)
+	_, err := h.Proxy.Listeners.Listen("", key, "tcp", addr)
+	if errors.Is(err, unix.EADDRINUSE) && (sitePorts{h.routes}).closeAppListeners(port) {
+		_, err = h.Proxy.Listeners.Listen("", key, "tcp", addr)
 	}
 	return err
 }
 
-// retry tries again what could not be opened.
-func (q *requests) retry() {
-	if len(q.warnings()) > 0 {
-		q.follow()
+func (h *httpProxy) retryFailedPorts() {
+	if len(h.portWarnings()) > 0 {
+		h.rebuildRoutes()
 	}
 }
 
-// Wants implements proxy.Requests.
-func (q *requests) Wants(app, _ string) bool {
-	wants, _ := q.known(app)
+// Wants implements proxy.RequestHandler.
+func (h *httpProxy) Wants(app, _ string) bool {
+	wants, _ := h.isPerRequest(app)
 	return wants || app == ""
 }
 
-// known tells whether requests on an app's own ports are placed one by one.
-func (q *requests) known(app string) (one, known bool) {
-	if own := q.own.Load(); own != nil {
-		one, known = (*own)[app]
+func (h *httpProxy) isPerRequest(app string) (perRequest, known bool) {
+	if byApp := h.perRequest.Load(); byApp != nil {
+		perRequest, known = (*byApp)[app]
 	}
-	return one, known
+	return perRequest, known
 }
 
-// Serve implements proxy.Requests.
-func (q *requests) Serve(v proxy.HTTPClient) {
-	if v.App == "" && v.Key == keyWebTLS {
-		q.greet(v)
+// Serve implements proxy.RequestHandler.
+func (h *httpProxy) Serve(c proxy.HTTPClient) {
+	if c.App == "" && c.Key == keyHTTPS {
+		h.serveTLS(c)
 		return
 	}
-	q.engine.Serve(web.Arrival{Side: relay.Side{FD: v.FD}, Client: v.Client, Local: v.Local, App: v.App, Over: v.Over, Here: v.Here})
+	h.engine.Serve(web.Incoming{Side: relay.Side{FD: c.FD}, Client: c.Client, Local: c.Local, App: c.App, OnClose: c.Over,
+		OnFirstLoop: c.Here})
 }
 
-// Peer implements proxy.Requests.
-func (q *requests) Peer(stream net.Conn) {
+// Peer implements proxy.RequestHandler.
+func (h *httpProxy) Peer(stream net.Conn) {
 	side, err := relay.SideOf(stream)
 	if err != nil {
 		stream.Close()
 		return
 	}
-	q.peerStreams.Add(1)
-	q.engine.Serve(web.Arrival{Side: side, Peer: cmp.Or(mux.NameOf(stream), "a peer"), Over: func() { q.peerStreams.Add(-1) }})
+	h.peerStreams.Add(1)
+	h.engine.Serve(web.Incoming{Side: side, Peer: cmp.Or(mux.NameOf(stream), "a peer"), OnClose: func() { h.peerStreams.Add(-1) }})
 }
 
-// ways implements web.Ways.
-type ways struct{ *requests }
+// upstreamDialer opens the HTTP engine's connections to workers and peers.
+type upstreamDialer struct{ *httpProxy }
 
-var errNobody = errors.New("the worker listens on nothing")
+var errNotListening = errors.New("the worker listens on nothing")
 
-// Worker implements web.Ways.
-func (q ways) Worker(to web.At, first netip.AddrPort, alone bool) (web.Way, error) {
-	w, ok := q.routes.taking(to.Worker)
+// DialWorker implements web.Dialer.
+func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedicated bool) (web.WorkerConn, error) {
+	// taking finds a live worker that is or was ready.
+	w, ok := d.routes.taking(to.Worker)
 	if !ok {
-		return web.Way{}, errNobody
+		return web.WorkerConn{}, errNotListening
 	}
-	crashed, silent := func() bool { return w.PID > 0 && procfs.Ending(w.PID) }, func() { q.silent(to) }
+	crashed, onNoResponse := func() bool { return w.PID > 0 && procfs.Ending(w.PID) }, func() { d.silent(to) }
 	if w.Channel == nil {
-		at, version := targetOf(w).at, targetOf(w).Header()
+		addr, version := newTarget(w).addr, newTarget(w).Header()
 		if to.Port != 0 {
-			at, version = netip.AddrPortFrom(at.Addr(), uint16(to.Port)), 0
+			addr, version = netip.AddrPortFrom(addr.Addr(), uint16(to.Port)), 0
 		}
-		header, err := version.For(first, to.Local)
+		header, err := version.For(client, to.Local)
 		if err != nil {
-			return web.Way{}, fmt.Errorf("write a PROXY protocol header: %w", err)
+			return web.WorkerConn{}, fmt.Errorf("write a PROXY protocol header: %w", err)
 		}
-		fd, ours, ok := nonblock.Dial(at)
+		fd, local, ok := nonblock.Dial(addr)
 		if !ok {
-			return web.Way{}, errNobody
+			return web.WorkerConn{}, errNotListening
 		}
 		if m := w.Monitor(); m != nil {
 			m.Track(fd)
 		}
 		var moved atomic.Bool
 		if to.Port == 0 {
-			proxy.WorkerConn{App: to.App, Worker: to.Worker, Client: first, Ours: ours, Moved: func() { moved.Store(true) }}.Watch(q.plane.Proxy)
+			proxy.WorkerConn{App: to.App, Worker: to.Worker, Client: client, Local: local, OnMoved: func() {
+				moved.Store(true)
+			}}.Watch(d.plane.Proxy)
 		}
-		return web.Way{Side: relay.Side{FD: fd}, Moved: moved.Load, Crashed: crashed, Silent: silent, Header: header}, nil
+		return web.WorkerConn{Side: relay.Side{FD: fd}, Moved: moved.Load, Crashed: crashed, OnNoResponse: onNoResponse,
+			Header: header}, nil
 	}
-	key, ok := q.routes.keyFor(to)
+	// A Node.js worker receives one end of a socket pair over its IPC channel.
+	key, ok := d.routes.findSiteListener(to)
 	if !ok {
-		return web.Way{}, errNobody
+		return web.WorkerConn{}, errNotListening
 	}
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
-		return web.Way{}, fmt.Errorf("connect to a worker: %w", err)
+		return web.WorkerConn{}, fmt.Errorf("connect to a worker: %w", err)
 	}
-	defer unix.Close(fds[1]) // a message that was sent holds the socket
+	defer unix.Close(fds[1]) // the sent message holds its own reference
 	var taken atomic.Bool
-	way := web.Way{Side: relay.Side{FD: fds[0]}, Taken: taken.Load, Crashed: crashed, Silent: silent}
-	outcome := func(o nodeipc.Outcome) { taken.Store(o == nodeipc.Accepted) }
-	way.Told = w.Channel.TakesRequests(key) && !alone
-	// The preload script gives such a connection the first client's address for good, also if the app declines the upgrade.
-	way.OneRequest = !way.Told && w.Channel.Preloaded()
-	if err = w.Channel.OfferWith(key, fds[1], nodeipc.Note{Remote: first, Requests: way.Told}, outcome); err != nil {
+	conn := web.WorkerConn{Side: relay.Side{FD: fds[0]}, Accepted: taken.Load, Crashed: crashed, OnNoResponse: onNoResponse}
+	onOutcome := func(o nodeipc.Outcome) { taken.Store(o == nodeipc.Accepted) }
+	conn.WantsClient = w.Channel.TakesRequests(key) && !dedicated
+	// Without per-request client headers, the preload script pins the first client's address, even if the app declines a protocol upgrade.
+	conn.OneRequest = !conn.WantsClient && w.Channel.Preloaded()
+	if err = w.Channel.OfferWith(key, fds[1], nodeipc.Note{Remote: client, Requests: conn.WantsClient}, onOutcome); err != nil {
 		unix.Close(fds[0])
 	}
-	return way, err
+	return conn, err
 }
 
-// Peer implements web.Ways.
-func (q ways) Peer(ctx context.Context, node string) (relay.Side, error) {
-	if q.cluster.Members()[node].Forwards < requestsSince {
+// DialPeer implements web.Dialer.
+func (d upstreamDialer) DialPeer(ctx context.Context, node string) (relay.Side, error) {
+	if d.cluster.Members()[node].Forwards < minLevelRequests {
 		return relay.Side{}, fmt.Errorf("%s is of an older version, and takes no requests", node)
 	}
-	if node == q.cluster.Node {
+	if node == d.cluster.Node {
 		select {
-		case <-q.vacated:
+		case <-d.peerPortClosed:
 		case <-ctx.Done():
 			return relay.Side{}, ctx.Err()
 		}
 	}
-	stream, err := q.plane.dialForward(ctx, node)
+	stream, err := d.plane.dialForward(ctx, node)
 	if err != nil {
 		return relay.Side{}, err
 	}
@@ -255,40 +258,37 @@ func (q ways) Peer(ctx context.Context, node string) (relay.Side, error) {
 	return relay.Side{}, err
 }
 
-// Coming implements web.Ways.
-func (q ways) Coming(app string) bool {
-	return q.plane.Supervisor.Coming(app) || q.plane.Balancer.Coming(app, time.Now())
+// ExpectsWorker implements web.Dialer.
+func (d upstreamDialer) ExpectsWorker(app string) bool {
+	return d.plane.Supervisor.Coming(app) || d.plane.Balancer.Coming(app, time.Now())
 }
 
-// warnings say why the ports of all sites are not open.
-func (q *requests) warnings() []api.Warning {
-	q.mu.Lock()
-	defer q.mu.Unlock()
+func (h *httpProxy) portWarnings() []api.Warning {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	var out []api.Warning
-	for _, key := range slices.Sorted(maps.Keys(q.ports)) {
-		if p := q.ports[key]; p.fault != nil {
-			out = append(out, portWarning(q.cluster.Node, p))
+	for _, key := range slices.Sorted(maps.Keys(h.ports)) {
+		if p := h.ports[key]; p.err != nil {
+			out = append(out, newPortWarning(h.cluster.Node, p))
 		}
 	}
 	return out
 }
 
-// portWarning says why a port of all sites is not open.
-func portWarning(node string, p port) api.Warning {
+func newPortWarning(node string, p sitePort) api.Warning {
 	about := findings.About{Subject: node, Sites: true}
-	switch held, byApp := errors.AsType[portOfAppError](p.fault); {
+	switch held, byApp := errors.AsType[portOwnedError](p.err); {
 	case byApp:
-		return findings.SitePortOfApp.New(about, p.number, p.fault, held.app, p.setting)
-	case errors.Is(p.fault, unix.EACCES):
-		return findings.SitePortForbidden.New(about, p.number, p.fault, program())
-	case errors.Is(p.fault, unix.EADDRINUSE):
-		return findings.SitePortTaken.New(about, p.number, p.fault, p.setting)
+		return findings.SitePortOfApp.New(about, p.number, p.err, held.app, p.setting)
+	case errors.Is(p.err, unix.EACCES):
+		return findings.SitePortForbidden.New(about, p.number, p.err, executablePath())
+	case errors.Is(p.err, unix.EADDRINUSE):
+		return findings.SitePortTaken.New(about, p.number, p.err, p.setting)
 	}
-	return findings.SitePortClosed.New(about, p.number, p.fault, p.setting)
+	return findings.SitePortClosed.New(about, p.number, p.err, p.setting)
 }
 
-// program is the file that this process runs.
-func program() string {
+func executablePath() string {
 	path, err := os.Executable()
 	if err != nil {
 		return "meshnode"
@@ -296,30 +296,30 @@ func program() string {
 	return path
 }
 
-// Close ends the data path of connections and requests.
+// Close shuts down the TCP and HTTP proxies.
 func (p *Plane) Close() error {
-	p.requests.greets.end()
+	p.requests.handshakes.cancelAndWait()
 	p.requests.engine.Close()
 	defer p.requests.files.Close()
-	defer p.requests.closeJournals()
+	defer p.requests.closeLogsAndPages()
 	return p.Proxy.Close()
 }
 
-// StopAccepting closes all client addresses, and has clients leave that ask one thing after the other; see proxy.Server.StopAccepting.
+// StopAccepting closes the listeners of the matching apps and drains keep-alive connections.
 func (p *Plane) StopAccepting(match func(app string) bool) {
 	p.Proxy.Listeners.StopAcceptingFor(match)
 	p.requests.engine.Drain()
 }
 
-// LetGo leaves the client addresses to a successor of this process; see proxy.Server.LetGo.
-func (p *Plane) LetGo() {
-	if len(*p.requests.sites.through.Load()) > 0 { // clients of port 443 are passed to the listeners of such apps
-		p.Proxy.Listeners.LetGoOf(func(app string) bool { return app == "" })
-		p.requests.greets.awaitSorted()
+// HandOver stops accepting and leaves the listeners to the process that replaces this one in an upgrade.
+func (p *Plane) HandOver() {
+	if len(*p.requests.sites.passthrough.Load()) > 0 { // passthrough clients still need their apps' listeners
+		p.Proxy.Listeners.HandOver(func(app string) bool { return app == "" })
+		p.requests.handshakes.awaitClassified()
 	}
 	p.Proxy.LetGo()
-	p.requests.engine.Yield()
+	p.requests.engine.HandOver()
 }
 
-// Vacated says that this process has closed the peer port after LetGo, so that requests can be passed to its successor.
-func (p *Plane) Vacated() { close(p.requests.vacated) }
+// MarkPeerPortClosed lets requests be forwarded to the new process. Call it after HandOver, once the peer port is closed.
+func (p *Plane) MarkPeerPortClosed() { close(p.requests.peerPortClosed) }

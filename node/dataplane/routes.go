@@ -27,12 +27,12 @@ type routes struct {
 	base
 	learner *learner
 	shared  *sharedSockets
-	opening opener
+	opening listenerLocks
 
 	mu    sync.Mutex
 	ready map[string]map[string]bool    // by app and worker ID: whether it takes sockets
 	held  map[listenKey]map[string]bool // worker IDs that listen on it
-	data  map[listenKey]first           // what the first worker said of it
+	data  map[listenKey]listenInfo      // what the first worker said of it
 	takes map[string]supervisor.Worker  // by ID: those that were ready once and live
 	parts map[string]parting            // peers that are about to stop
 	fault map[listenKey]error           // listeners that could not be opened
@@ -47,8 +47,10 @@ type listenKey struct{ app, key string }
 
 func newRoutes(b base, l *learner, shared proxy.Keep) *routes {
 	return &routes{base: b, learner: l, shared: newSharedSockets(shared), ready: make(map[string]map[string]bool), held: make(map[listenKey]map[string]bool),
-		data: make(map[listenKey]first), fault: make(map[listenKey]error), asked: make(map[listenKey]string), retire: func(supervisor.Worker) {}, learns: func(string) {}, takes: make(map[string]supervisor.Worker), parts: make(map[string]parting), empty: make(map[listenKey]time.Time),
-		opening: opener{confined: make(map[listenKey]bool)}}
+		data: make(map[listenKey]listenInfo), fault: make(map[listenKey]error), asked: make(map[listenKey]string),
+		retire: func(supervisor.Worker) {}, learns: func(string) {}, takes: make(map[string]supervisor.Worker),
+		parts: make(map[string]parting), empty: make(map[listenKey]time.Time),
+		opening: listenerLocks{confined: make(map[listenKey]bool)}}
 }
 
 // Route implements supervisor.Router.
@@ -57,10 +59,10 @@ func (r *routes) Route(w supervisor.Worker) {
 		return
 	}
 	for _, addr := range w.Uncaught { // it serves in mode port, so that we can open what its app would have bound itself
-		r.learner.learned(w.App, addr, "")
+		r.learner.learnAddr(w.App, addr, "")
 	}
-	r.shared.restore(w) // it may have been out for a moment only
-	r.Proxy.Workers.Set(w.ID, proxyWorker(w))
+	r.shared.restoreLinks(w) // it may have been out for a moment only
+	r.Proxy.Workers.Set(w.ID, newProxyWorker(w))
 	if w.Adopted && w.Channel != nil {
 		if err := r.Proxy.Recover(w.App, w.ID, w.PID, w.Reports); err != nil {
 			r.log.Warn("connections that a worker has are not counted", "worker", w.ID, "err", err)
@@ -74,12 +76,12 @@ func (r *routes) Route(w supervisor.Worker) {
 	r.ready[w.App][w.ID] = w.Channel != nil
 	r.takes[w.ID] = w
 	r.publish(w.App)
-	r.o.Changed()
+	r.opts.OnReadyChange()
 }
 
 // Unroute implements supervisor.Router.
 func (r *routes) Unroute(w supervisor.Worker) {
-	r.shared.secure(w)
+	r.shared.backUpLinks(w)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, ok := r.ready[w.App][w.ID]; ok {
@@ -87,7 +89,7 @@ func (r *routes) Unroute(w supervisor.Worker) {
 		r.publish(w.App)
 		r.Datagrams.Leave(w.ID)
 		r.retire(w)
-		r.o.Changed()
+		r.opts.OnReadyChange()
 	}
 }
 
@@ -152,7 +154,7 @@ func (r *routes) Ended(w supervisor.Worker) {
 		p.Ended(w.ID)
 	}
 	r.shared.ended(w.ID)
-	r.shared.restore(w)
+	r.shared.restoreLinks(w)
 	r.Datagrams.UnshareAll(w.ID)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,7 +163,7 @@ func (r *routes) Ended(w supervisor.Worker) {
 	}
 	for k, id := range r.asked {
 		if id == w.ID {
-			r.asked[k] = askerGone
+			r.asked[k] = requesterExited
 		}
 	}
 	delete(r.takes, w.ID)
@@ -170,7 +172,7 @@ func (r *routes) Ended(w supervisor.Worker) {
 // Listen implements supervisor.Router.
 func (r *routes) Listen(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 	if q.Port == 0 && !q.FD {
-		return r.private(q)
+		return r.listenEphemeral(q)
 	}
 	if q.UDP() || q.Port < 0 && !q.FD {
 		return r.share(w, q)
@@ -182,14 +184,14 @@ func (r *routes) Listen(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 	k := listenKey{w.App, q.Key}
 	var bound netip.AddrPort
 	var err error
-	sites := public(r.cluster.State(), w.App, q.Port) || r.leavesPort(r.cluster.State(), w.App, q.Port)
+	sites := servesOnSitePort(r.cluster.State(), w.App, q.Port) || r.shouldSkipPort(r.cluster.State(), w.App, q.Port)
 	if sites {
-		bound, err = sitePorts{r}.stand(k, q.Port)
+		bound, err = sitePorts{r}.emulateListen(k, q.Port)
 	} else {
-		bound, err = r.openFor(k, q.Address, q.Port, q.IPv6Only)
+		bound, err = r.openForWorker(k, q.Address, q.Port, q.IPv6Only)
 	}
 	if err != nil {
-		r.blame(k, w.ID)
+		r.recordRequester(k, w.ID)
 		return nodeipc.Reply{Errno: -int(errno(err))}
 	}
 	var own *os.File
@@ -202,13 +204,13 @@ func (r *routes) Listen(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 		r.held[k] = make(map[string]bool)
 	}
 	r.held[k][w.ID] = true
-	r.opened(k) // a site does without a port that it has missed before it had hosts
+	r.clearFault(k) // a site does without a port that it has missed before it had hosts
 	r.republish(w)
 	if _, ok := r.data[k]; !ok {
-		r.data[k] = first{q.Data, q.Address, q.Port, len(r.data)}
+		r.data[k] = listenInfo{q.Data, q.Address, q.Port, len(r.data)}
 	}
 	if q.Port > 0 && !sites {
-		r.learner.learned(w.App, net.JoinHostPort(q.Address, strconv.Itoa(q.Port)), q.Key)
+		r.learner.learnAddr(w.App, net.JoinHostPort(q.Address, strconv.Itoa(q.Port)), q.Key)
 	}
 	return nodeipc.Reply{Address: bound.Addr().String(), Port: int(bound.Port()), IPv6: bound.Addr().Is6(), Data: r.data[k].data, Share: own}
 }
@@ -248,7 +250,7 @@ func (r *routes) load(w supervisor.Worker, l nodeipc.Load) {
 func (r *routes) share(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 	if q.Program {
 		_ = w.User.Do(func() error {
-			sweepPath(q.Address)
+			removeStaleSocket(q.Address)
 			return nil
 		})
 		return nodeipc.Reply{Plain: true}
@@ -266,10 +268,10 @@ func (r *routes) share(w supervisor.Worker, q nodeipc.Query) nodeipc.Reply {
 		}
 		return nodeipc.Reply{Errno: -int(errno(err))}
 	}
-	r.opened(k)
+	r.clearFault(k)
 	if q.UDP() {
 		if q.Port > 0 {
-			r.learner.learned(w.App, spec.DatagramAddress(net.JoinHostPort(q.Address, strconv.Itoa(q.Port))), "")
+			r.learner.learnAddr(w.App, spec.DatagramAddress(net.JoinHostPort(q.Address, strconv.Itoa(q.Port))), "")
 		}
 		r.republish(w)
 	}
@@ -304,15 +306,15 @@ func (r *routes) republish(w supervisor.Worker) {
 
 // open opens a listener of an app, and remembers the fault if it cannot be.
 func (r *routes) open(k listenKey, host string, port int, only6 bool) (netip.AddrPort, error) {
-	r.limit(k.app)
+	r.ensureGate(k.app)
 	r.learns(k.app)
-	bound, err := ownPorts{r}.listen(k, host, port, only6)
+	bound, err := ownPorts{r}.openOrMove(k, host, port, only6)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
 		r.fault[k] = err
 	} else {
-		r.opened(k)
+		r.clearFault(k)
 	}
 	return bound, err
 }
@@ -322,7 +324,7 @@ func (r *routes) close(app string) {
 	r.Proxy.Listeners.Unlisten(app, "")
 	r.Datagrams.Stop(datagramsOf(app))
 	r.shared.close(app)
-	ownPorts{r}.forget(app)
+	ownPorts{r}.forgetApp(app)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for k := range r.held {
@@ -337,7 +339,7 @@ func (r *routes) close(app string) {
 	}
 	for k := range r.fault {
 		if k.app == app {
-			r.opened(k)
+			r.clearFault(k)
 		}
 	}
 	for k := range r.empty {

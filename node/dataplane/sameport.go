@@ -9,40 +9,37 @@ import (
 	"meshnode/store/spec"
 )
 
-// A site's clients come by the ports of all sites, so its workers need not have the port that they listen on. Where that port is another
-// app's, they are told that they have it, and nothing is opened.
-
-// leavesPort reports whether a site does without a port that its workers listen on.
-func (r *routes) leavesPort(c *spec.Cluster, name string, port int) bool {
-	app := c.Apps.Named(name)
-	switch isSite := app.Web.IsSite() && (app.Web.HTTP() || app.Web.TLS == spec.TLSPassthrough); {
-	case !isSite || hasPort(app.Listen, port):
+// shouldSkipPort reports whether a site worker's listen call should succeed without opening the port, typically because another app owns
+// it. A site does not need the port: its clients arrive on the shared HTTP and HTTPS ports.
+func (r *routes) shouldSkipPort(c *spec.Cluster, name string, port int) bool {
+	app := c.Apps.Get(name)
+	switch isSite := app.Web.IsSite() && (app.Web.IsHTTP() || app.Web.TLS == spec.TLSPassthrough); {
+	case !isSite || hasTCPPort(app.Listen, port):
 		return false
-	case app.IsStaged(): // production's clients must never reach it, also while production is stopped
+	case app.IsStaged(): // a staging copy must never get production's clients, even while production is stopped
 		return true
 	}
-	listeners := r.at(port)
+	listeners := r.listenersOnPort(port)
 	if slices.ContainsFunc(listeners, func(l proxy.Listener) bool { return l.App == name }) {
 		return false
 	}
 	if len(listeners) > 0 {
 		return slices.ContainsFunc(listeners, func(l proxy.Listener) bool {
-			return l.App != "" && (hasPort(c.Apps.Named(l.App).Listen, port) || !r.vacant(listenKey{l.App, l.Key}))
+			return l.App != "" && (hasTCPPort(c.Apps.Get(l.App).Listen, port) || !r.isVacant(listenKey{l.App, l.Key}))
 		})
 	}
-	// After a restart, the port goes to the app that had it, whichever worker asks first.
-	for other := range c.Apps.Shared() {
-		if !other.Stopped && !hasPort(app.Learned, port) && (hasPort(other.Learned, port) || hasPort(other.Listen, port)) {
+	// After a restart, the port returns to its previous owner, regardless of which worker listens first.
+	for other := range c.Apps.Pointers() {
+		if !other.Stopped && !hasTCPPort(app.Learned, port) && (hasTCPPort(other.Learned, port) || hasTCPPort(other.Listen, port)) {
 			return true
 		}
 	}
 	return false
 }
 
-// hasPort reports whether one of the addresses is a TCP address with that port.
-func hasPort(addrs []string, port int) bool {
+func hasTCPPort(addrs []string, port int) bool {
 	return slices.ContainsFunc(addrs, func(addr string) bool {
-		_, text, _ := net.SplitHostPort(addr)
-		return text == strconv.Itoa(port)
+		_, portText, _ := net.SplitHostPort(addr)
+		return portText == strconv.Itoa(port)
 	})
 }

@@ -16,42 +16,41 @@ import (
 	"meshnode/store/spec"
 )
 
-// serviceTarget is a worker of an app with serves or connect.
+// serviceTarget is a worker of a service, such as a database, that has a "serves" check or a "connect" address.
 type serviceTarget struct{ target }
 
 var _ proxy.Tracker = serviceTarget{}
 
-// proxyWorker returns the worker as the proxy needs it.
-func proxyWorker(w supervisor.Worker) proxy.Worker {
+func newProxyWorker(w supervisor.Worker) proxy.Worker {
 	if w.Monitor() != nil {
-		return serviceTarget{targetOf(w)}
+		return serviceTarget{newTarget(w)}
 	}
-	return targetOf(w)
+	return newTarget(w)
 }
 
 // Track implements proxy.Tracker.
-func (t serviceTarget) Track(fd int) { t.w.Monitor().Track(fd) }
+func (t serviceTarget) Track(fd int) { t.worker.Monitor().Track(fd) }
 
 // Dial implements proxy.Worker. It leaves TCP keep-alive on, because the program may run on another machine.
 func (t serviceTarget) Dial(ctx context.Context) (net.Conn, error) {
 	var d net.Dialer
 	d.SetMultipathTCP(false)
-	conn, err := d.DialContext(ctx, "tcp", t.w.Addr)
+	conn, err := d.DialContext(ctx, "tcp", t.worker.Addr)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		t.w.Monitor().Refused()
+		t.worker.Monitor().ReportRefused()
 	}
 	return conn, err
 }
 
-// resetCarried asks the node's former processes to reset the connections that they still carry to a worker.
+// resetCarried asks the node's previous processes, which linger after an upgrade, to reset their connections to a worker.
 func (b base) resetCarried(w supervisor.Worker) {
-	if err := carried.RequestReset(b.o.Folder, w.ID); err != nil {
+	if err := carried.RequestReset(b.opts.Folder, w.ID); err != nil {
 		b.log.Warn("connections from before the upgrade cannot be reset", "worker", w.ID, "err", err)
 	}
 }
 
-// resetRequested carries out the requests of resetCarried in a former process.
-func (m *Marks) resetRequested() {
+// handleResetRequests runs in a previous process, and performs the resets requested by resetCarried.
+func (m *Marks) handleResetRequests() {
 	for id, mark := range m.files {
 		if w, ok := m.plane.routes.taking(id); ok && w.Monitor() != nil && carried.ResetRequested(mark) {
 			w.Monitor().Reset()
@@ -59,43 +58,40 @@ func (m *Marks) resetRequested() {
 	}
 }
 
-// heldByProgram reports whether a client address belongs to the app's external program on this server. The node must leave it
-// alone even while the program is down: the program could not start again, and the node would connect to itself.
-// unsure means that the answer can change when the program starts.
-func (b base) heldByProgram(app spec.App, addr string) (held, unsure bool) {
-	self := spec.Server{Name: b.cluster.Node, Zone: b.o.Settings.Zone, Tags: b.o.Settings.Tags, Temporary: b.cluster.IsTemporary()}
+// isHeldByProgram reports whether addr belongs to the app's local external program; if unsure, that may change when the program starts. The
+// node must not bind addr even while the program is down: the program could not restart, and the node would connect to itself.
+func (b base) isHeldByProgram(app spec.App, addr string) (held, unsure bool) {
+	self := spec.Server{Name: b.cluster.Node, Zone: b.opts.Settings.Zone, Tags: b.opts.Settings.Tags, Temporary: b.cluster.IsTemporary()}
 	if app.Service.Connect == "" || !self.MayRun(app) {
 		return false, false
 	}
-	own := []string{b.cluster.Node}
+	localHosts := []string{b.cluster.Node}
 	networks, _ := net.InterfaceAddrs() // on an error, loopback addresses are still recognized
 	for _, network := range networks {
 		if n, ok := network.(*net.IPNet); ok {
-			own = append(own, n.IP.String())
+			localHosts = append(localHosts, n.IP.String())
 		}
 	}
-	if !app.Service.MayOccupy(addr, own...) {
-		return app.Service.Occupies(addr, own...), false
+	if !app.Service.MayOccupy(addr, localHosts...) {
+		return app.Service.Occupies(addr, localHosts...), false
 	}
-	key, _, port, _ := keyOf(addr)
+	key, _, port, _ := parseListenAddr(addr)
 	open := slices.ContainsFunc(b.Proxy.Listeners.List(), func(l proxy.Listener) bool { return l.App == app.Name && l.Key == key })
 	held = !open && !leavesLoopbackFree(port)
 	return held, held
 }
 
-// leavesLoopbackFree reports whether a program listens on a port, and only on addresses of the network.
 func leavesLoopbackFree(port int) bool {
 	addrs, err := sockdiag.ListenAddrs(uint16(port))
 	takesLoopback := func(a netip.Addr) bool { return a.IsUnspecified() || a.IsLoopback() }
 	return err == nil && len(addrs) > 0 && !slices.ContainsFunc(addrs, takesLoopback)
 }
 
-// leaveAlone closes a listener, or forgets that it could not be opened.
-func (r *routes) leaveAlone(k listenKey) {
+func (r *routes) dropListener(k listenKey) {
 	r.Proxy.Listeners.Unlisten(k.app, k.key)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.opened(k)
+	r.clearFault(k)
 }
 
 func (r *routes) serviceHooks() supervisor.ServiceHooks {
@@ -107,34 +103,34 @@ func (r *routes) serviceHooks() supervisor.ServiceHooks {
 		}
 		return out
 	}}
-	hooks.OnStandby = r.o.OnStandby
-	if board := r.o.Primaries; board != nil {
+	hooks.OnStandby = r.opts.OnStandby
+	if board := r.opts.Primaries; board != nil {
 		hooks.Isolated = board.IsIsolated
 		hooks.Arbiter = func(w supervisor.Worker) serves.Arbiter { return board.NewArbiter(w.App, w.ID) }
 	}
 	return hooks
 }
 
-// rankWorker tells the balancer and the peers whether a worker is a last resort.
-func (r *routes) rankWorker(w supervisor.Worker) {
+// publishRank notifies the balancer and the peers whether a worker is only a last resort.
+func (r *routes) publishRank(w supervisor.Worker) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, routed := r.ready[w.App][w.ID]; routed {
 		r.publish(w.App)
-		r.o.Changed()
+		r.opts.OnReadyChange()
 	}
 }
 
-func (b base) others(w supervisor.Worker) supervisor.Others {
+func (b base) findOtherWorkers(w supervisor.Worker) supervisor.Others {
 	picker := b.Balancer.Lookup(w.App)
 	if picker == nil {
 		return supervisor.Others{}
 	}
-	here, elsewhere := picker.Relief(w.ID)
-	// Two placeholders on one server stand for the same program.
-	here = here && b.cluster.State().Apps.Named(w.App).Service.Connect == ""
-	return supervisor.Others{Routed: picker.Elsewhere(), Healthy: here || elsewhere}
+	local, remote := picker.Relief(w.ID)
+	// With "connect", all workers on a server are placeholders for the same external program.
+	local = local && b.cluster.State().Apps.Get(w.App).Service.Connect == ""
+	return supervisor.Others{Routed: picker.Elsewhere(), Healthy: local || remote}
 }
 
-// ResetPrimaries lets an instance of an app serve again although it was replaced.
-func (p *Plane) ResetPrimaries(app string) { p.o.Primaries.Reset(app) }
+// ResetPrimaries allows an app's replaced primaries to serve again.
+func (p *Plane) ResetPrimaries(app string) { p.opts.Primaries.Reset(app) }

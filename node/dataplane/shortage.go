@@ -99,7 +99,7 @@ func (p *Plane) crowdWarnings(now time.Time) []api.Warning {
 		}
 		if w := picker.Waits(); w.Lately > 0 && now.Sub(w.Last) < time.Minute {
 			about := findings.About{App: app, Nodes: []string{p.cluster.Node}, Requests: uint64(w.Lately)}
-			out = append(out, findings.Overloaded.New(about, concurrencyAdvice(p.cluster.State().Apps.Named(app))))
+			out = append(out, findings.Overloaded.New(about, concurrencyAdvice(p.cluster.State().Apps.Get(app))))
 		}
 	}
 	return out

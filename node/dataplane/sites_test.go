@@ -29,7 +29,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// get asks the HTTP port of the sites, and returns the status and the body.
+// get sends a request to the sites' HTTP port and returns the status, the X-Site and Location headers, and the body.
 func (p *testPlane) get(host, path string) string {
 	p.t.Helper()
 	r, err := http.NewRequestWithContext(p.t.Context(), http.MethodGet, "http://"+p.http.String()+path, nil)
@@ -67,9 +67,9 @@ func testSiteServesByItsRules(t *testing.T, p *testPlane) {
 			"/limited": {RateLimit: spec.Rate{Requests: 1, Seconds: 3600}},
 			"*.bak":    {Rules: spec.Rules{Deny: []string{"all"}}},
 		}}))
-	check(t, "follows before", p.Follows(app), false)
-	p.requests.follow()
-	check(t, "follows after", p.Follows(app), true)
+	check(t, "follows before", p.HasApplied(app), false)
+	p.requests.rebuildRoutes()
+	check(t, "follows after", p.HasApplied(app), true)
 	p.routes.Route(supervisor.Worker{ID: "web/0#1", App: "web", Mode: supervisor.ModePort, Serves: true, Addr: echo("first").String()})
 	want := func(path, prefix string) {
 		t.Helper()
@@ -86,18 +86,18 @@ func testSiteServesByItsRules(t *testing.T, p *testPlane) {
 	want("/allowed/x.bak", "403")
 	want("/old", "308 yeshttps://b.test/new")
 	want("/limited", "200")
-	p.requests.follow()
+	p.requests.rebuildRoutes()
 	want("/limited", "429")
 	want("/x", "200")
-	check(t, "open access logs", len(p.requests.sites.journals), 1)
+	check(t, "open access logs", len(p.requests.sites.accessLogs), 1)
 	app.Stopped, app.Web.AccessLog = true, false
 	p.put(app)
-	p.requests.follow()
+	p.requests.rebuildRoutes()
 	want("/x", "503")
-	check(t, "access logs once it is off", len(p.requests.sites.journals), 0)
+	check(t, "access logs once it is off", len(p.requests.sites.accessLogs), 0)
 	p.apply(fsm.Command{Delete: &fsm.Delete{Name: "web", PrevModified: fsm.Any}})
-	p.requests.follow()
-	check(t, "files and trials left", len(p.requests.sites.files)+len(p.requests.sites.trials.byApp), 0)
+	p.requests.rebuildRoutes()
+	check(t, "files and trials left", len(p.requests.sites.files)+len(p.requests.sites.rollouts.byApp), 0)
 	check(t, "ports left beside the one for TLS", p.openPorts(""), 1)
 }
 
@@ -106,19 +106,20 @@ func testSiteCarriesTheAppsSettings(t *testing.T, p *testPlane) {
 		Edge: spec.Edge{Compress: true, ResponseTimeout: 3, ClientCA: "ca"}})
 	app.Stopped, app.Process.SendProxy = true, spec.SendProxyV1
 	app.Clients = spec.Clients{PerClient: 1, TrustedProxies: []string{"10.0.0.0/8"}}
-	s := p.requests.site(app, rules.Part{Web: app.Web}, siteFiles{})
+	s := p.requests.buildSite(app, rules.Part{Web: app.Web}, siteFiles{})
 	check(t, "has hooks", s.Enter != nil && s.Judge != nil && s.Picker == p.Balancer.Picker("web"), true)
 	s.Enter, s.Judge, s.ReleaseOf, s.Picker = nil, nil, nil, nil
-	check(t, "site", *s, web.Site{App: "web", Secure: true, Cookie: true, MaxBody: 7, Edge: web.Edge{Compress: true,
+	check(t, "site", *s, web.Site{App: "web", Secure: true, Cookie: true, MaxBody: 7, Policy: web.Policy{Compress: true,
 		Patience: 3 * time.Second, Stopped: true, Clients: "ca", Workers: web.GRPC, SendsProxy: true,
 		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})
-	check(t, "gRPC at another port", p.requests.site(app, rules.Part{Web: app.Web, Port: 1}, siteFiles{}).Workers == web.GRPC, false)
-	check(t, "default patience", patience(spec.Web{}), spec.DefaultResponseSeconds*time.Second)
-	check(t, "patience with gRPC", patience(spec.Web{Protocol: spec.ProtocolGRPC}), 0)
-	check(t, "unlimited patience", patience(spec.Web{Edge: spec.Edge{ResponseTimeout: -1}}), 0)
-	guard := func(hash string) *web.Guard {
-		p.requests.sites.guards.turn()
-		return p.requests.rules(app, rules.Part{Web: spec.Web{Rules: spec.Rules{Users: map[string]string{"ann": hash}}}}, siteFiles{}).Guard
+	check(t, "gRPC at another port", p.requests.buildSite(app, rules.Part{Web: app.Web, Port: 1}, siteFiles{}).Workers == web.GRPC, false)
+	check(t, "default patience", responseTimeout(spec.Web{}), spec.DefaultResponseSeconds*time.Second)
+	check(t, "patience with gRPC", responseTimeout(spec.Web{Protocol: spec.ProtocolGRPC}), 0)
+	check(t, "unlimited patience", responseTimeout(spec.Web{Edge: spec.Edge{ResponseTimeout: -1}}), 0)
+	guard := func(hash string) *web.BasicAuth {
+		p.requests.sites.guards.nextGeneration()
+		return p.requests.buildRules(app, rules.Part{Web: spec.Web{Rules: spec.Rules{Users: map[string]string{"ann": hash}}}},
+			siteFiles{}).Guard
 	}
 	before := guard("a")
 	check(t, "the guard lasts until a password changes", before != nil && guard("a") == before && guard("b") != before, true)
@@ -127,25 +128,26 @@ func testSiteCarriesTheAppsSettings(t *testing.T, p *testPlane) {
 func testPassthroughHostsAndOwnPorts(t *testing.T, p *testPlane) {
 	p.put(siteApp("through", spec.Web{Hosts: []string{"a.test", "*.b.test"}, TLS: spec.TLSPassthrough}))
 	p.put(siteApp("own", spec.Web{Protocol: spec.ProtocolHTTP}))
-	p.requests.follow()
+	p.requests.rebuildRoutes()
 	port := int(p.https.Port())
 	for host, want := range map[string]int{"a.test": port, "x.b.test": port, "certified.test": port, "b.test": 0, "x.y.b.test": 0} {
-		check(t, "TLS port of "+host, p.requests.secure(host), want)
+		check(t, "TLS port of "+host, p.requests.httpsPort(host), want)
 	}
 	for app, want := range map[string]bool{"": true, "own": true, "through": false, "unknown": false} {
 		check(t, "reads requests of "+app, p.requests.Wants(app, ""), want)
 	}
 	p.cluster.Draining.Store(true)
-	p.requests.follow()
+	p.requests.rebuildRoutes()
 	check(t, "ports while draining", p.openPorts(""), 0)
 }
 
-// After an upgrade, clients wait at the ports already, and an app's first listener can open those before followApps has set the gates.
+// The sites' ports must expect PROXY headers from the moment they open: after an upgrade clients are already waiting, and an app's first
+// listener can open the ports before the apps' settings are applied.
 func testSitePortsOpenWithTheirGate(t *testing.T, p *testPlane) {
 	app := siteApp("web", spec.Web{Hosts: []string{"a.test"}, TLS: spec.TLSOff})
 	app.Clients.ProxyProtocol = []string{spec.AllAddresses}
 	p.put(app)
-	p.Proxy.Listeners.Unlisten("", keyWeb)
+	p.Proxy.Listeners.Unlisten("", keyHTTP)
 	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	must(t, err)
 	defer ln.Close()
@@ -160,88 +162,88 @@ func testSitePortsOpenWithTheirGate(t *testing.T, p *testPlane) {
 	must(t, raw.Control(func(fd uintptr) { p.kept.fd, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }))
 	must(t, err)
 	var status string
-	p.kept.opened = func() { status, _ = bufio.NewReader(c).ReadString('\n') } // before anything that follows the opening
+	p.kept.opened = func() { status, _ = bufio.NewReader(c).ReadString('\n') } // runs as soon as the port opens
 	p.routes.learns("web")
 	check(t, "answer behind a PROXY header", status, "HTTP/1.1 404 Not Found\r\n")
 }
 
 func testClosedSitePortWarns(t *testing.T, p *testPlane) {
 	p.put(siteApp("web", spec.Web{Paths: []string{"/"}}))
-	p.requests.follow()
-	check(t, "warnings at first", len(p.requests.warnings()), 0)
+	p.requests.rebuildRoutes()
+	check(t, "warnings at first", len(p.requests.portWarnings()), 0)
 	for _, tc := range []struct {
 		port   int
 		remedy string
 	}{{takenPort(t), "end the program"}, {p.reserve("plain", "key").Port, "give plain another port"}} {
 		p.apply(fsm.Command{Set: &fsm.Set{Values: map[string]string{spec.SettingHTTPPort: fmt.Sprint(tc.port)}}})
-		p.requests.follow()
-		w := p.requests.warnings()
+		p.requests.rebuildRoutes()
+		w := p.requests.portWarnings()
 		if len(w) != 1 || !w[0].Sites || !strings.Contains(w[0].What, fmt.Sprint(tc.port)) || !strings.HasPrefix(w[0].Remedy, tc.remedy) {
 			t.Errorf("got %+v, want one warning about port %d with remedy %q", w, tc.port, tc.remedy)
 		}
 	}
-	check(t, "remedy names setcap", strings.Contains(portWarning("h1", port{fault: syscall.EACCES}).Remedy, "setcap"), true)
+	check(t, "remedy names setcap", strings.Contains(newPortWarning("h1", sitePort{err: syscall.EACCES}).Remedy, "setcap"), true)
 }
 
 func TestTrialCountsAnswersByRelease(t *testing.T) {
-	q := &requests{routes: newRoutes(base{}, nil, forgetful{})}
-	p, judge, c := &Plane{requests: q}, q.judge("web"), &spec.Cluster{}
+	q := &httpProxy{routes: newRoutes(base{}, nil, forgetful{})}
+	p, record, c := &Plane{requests: q}, q.newResponseRecorder("web"), &spec.Cluster{}
 	q.routes.takes = map[string]supervisor.Worker{"old": {Release: 1}, "new": {Release: 2}}
-	judge("old", 500)
+	record("old", 500)
 	app := spec.App{Name: "web", Standing: spec.Standing{Created: 7, Release: 2}}
 	app.Rollout = spec.Rollout{Stable: 1, Share: 10, Nodes: []string{"h1"}}
-	q.sites.trials.follow(c, app)
-	judge("old", 499)
-	judge("new", 200)
-	judge("new", 500)
-	judge("unknown", 500)
-	q.sites.trials.follow(c, app)
-	check(t, "answers", p.Answers()["web"], map[uint64]api.Answers{1: {Requests: 1}, 2: {Requests: 2, Failed: 1}})
-	canary := q.sites.trials.of("web").canary.Load()
+	q.sites.rollouts.updateSite(c, app)
+	record("old", 499)
+	record("new", 200)
+	record("new", 500)
+	record("unknown", 500)
+	q.sites.rollouts.updateSite(c, app)
+	check(t, "answers", p.RolloutResponses()["web"], map[uint64]api.Answers{1: {Requests: 1}, 2: {Requests: 2, Failed: 1}})
+	canary := q.sites.rollouts.ensureSite("web").canary.Load()
 	check(t, "canary", *canary, web.Canary{ID: "7/2", Cookie: canary.Cookie, Share: 10, Nodes: []string{"h1"}})
 	for _, counter := range []*uint64{&app.Release, &app.Created} {
-		judge("new", 200)
+		record("new", 200)
 		*counter++
-		q.sites.trials.follow(c, app)
-		check(t, "answers in the next trial", len(p.Answers()["web"]), 0)
+		q.sites.rollouts.updateSite(c, app)
+		check(t, "answers in the next trial", len(p.RolloutResponses()["web"]), 0)
 	}
 	app.Name = "other"
-	check(t, "another app has the same cookie", canaryOf(c, app).Cookie == canary.Cookie, false)
-	q.sites.trials.follow(c, spec.App{Name: "web"})
-	check(t, "over with the rollout", len(p.Answers()) == 0 && q.sites.trials.of("web").canary.Load() == nil, true)
+	check(t, "another app has the same cookie", newCanary(c, app).Cookie == canary.Cookie, false)
+	q.sites.rollouts.updateSite(c, spec.App{Name: "web"})
+	check(t, "over with the rollout", len(p.RolloutResponses()) == 0 && q.sites.rollouts.ensureSite("web").canary.Load() == nil, true)
 }
 
 func TestHandshakesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g greets
-		g.begin()
+		var g handshakeGroup
+		g.init()
 		finish := make(chan struct{})
-		for i := range greetsMost + 1 {
-			check(t, "started", g.start(func() { <-finish }), i < greetsMost)
+		for i := range maxHandshakes + 1 {
+			check(t, "started", g.tryGo(func() { <-finish }), i < maxHandshakes)
 		}
 		close(finish)
 		synctest.Wait()
-		check(t, "started once there is room", g.start(func() { <-g.ctx.Done() }), true)
+		check(t, "started once there is room", g.tryGo(func() { <-g.ctx.Done() }), true)
 		begun := time.Now()
-		g.awaitSorted()
-		g.unsorted.Add(1)
-		g.awaitSorted()
+		g.awaitClassified()
+		g.unclassified.Add(1)
+		g.awaitClassified()
 		check(t, "wait for a silent client", time.Since(begun), time.Second)
-		g.end()
-		check(t, "started after the end", g.start(func() {}), false)
+		g.cancelAndWait()
+		check(t, "started after the end", g.tryGo(func() {}), false)
 	})
 }
 
 func testWorkerThatSpeaksTLSIsWarnedOf(t *testing.T, p *testPlane) {
 	p.put(siteApp("web", spec.Web{Paths: []string{"/"}}))
 	p.routes.Route(supervisor.Worker{ID: "web/0#1", App: "web"})
-	q := ways{p.requests}
-	check(t, "an unknown worker speaks TLS", q.speaksTLS(web.At{App: "web", Worker: "unknown"}), false)
-	q.sites.greeted.byID = map[string]bool{"web/0#1": false}
+	q := upstreamDialer{p.requests}
+	check(t, "an unknown worker speaks TLS", q.speaksTLS(web.Endpoint{App: "web", Worker: "unknown"}), false)
+	q.sites.tlsProbes.byID = map[string]bool{"web/0#1": false}
 	check(t, "warnings about a plain worker", len(q.unreached(api.Scope{}, time.Now())), 0)
-	q.sites.greeted.byID = map[string]bool{"web/0#1": true, "ended": true}
-	q.silent(web.At{App: "web", Worker: "web/0#1"})
-	check(t, "workers remembered", q.sites.greeted.byID, map[string]bool{"web/0#1": true})
+	q.sites.tlsProbes.byID = map[string]bool{"web/0#1": true, "ended": true}
+	q.silent(web.Endpoint{App: "web", Worker: "web/0#1"})
+	check(t, "workers remembered", q.sites.tlsProbes.byID, map[string]bool{"web/0#1": true})
 	if w := q.unreached(api.Scope{}, time.Now()); len(w) != 1 || !strings.HasSuffix(w[0].What, "web/0 on h1: it speaks TLS itself") {
 		t.Errorf("got %+v, want a warning about web/0", w)
 	}
@@ -250,13 +252,13 @@ func testWorkerThatSpeaksTLSIsWarnedOf(t *testing.T, p *testPlane) {
 // testAssets has one file, /old.js of the app web.
 type testAssets struct{ files.Assets }
 
-func (a testAssets) Look(app, _ string, path []byte) bool { return a.Find(app, "", string(path)) }
-func (testAssets) Find(app, _, path string) bool          { return app == "web" && path == "/old.js" }
+func (a testAssets) MayServe(app, _ string, path []byte) bool { return a.Find(app, "", string(path)) }
+func (testAssets) Find(app, _, path string) bool              { return app == "web" && path == "/old.js" }
 
 func TestFileSourceWithAssetsOnly(t *testing.T) {
 	f := newFileSource(files.Source{App: "web", Assets: testAssets{}}, nil)
 	for path, want := range map[string]web.Presence{"/old.js": web.MaybeAsset, "/other.js": web.Absent} {
-		check(t, "look for "+path, f.Look([]byte(path)), want)
+		check(t, "look for "+path, f.Lookup([]byte(path)), want)
 		check(t, "find "+path, f.Find(path), want == web.MaybeAsset)
 	}
 	check(t, "has pages", f.HasPages(), false)
@@ -266,20 +268,21 @@ func testSiteFilesLastUntilTheirPathChanges(t *testing.T, p *testPlane) {
 	app := siteApp("web", spec.Web{Root: t.TempDir(), Edge: spec.Edge{MaintenancePage: filepath.Join(t.TempDir(), "a")}})
 	for name, change := range map[string]func(){"": func() {}, "root": func() { app.Web.Root += "/b" },
 		"page": func() { app.Web.MaintenancePage += "b" }} {
-		before := p.requests.filesOf("web", app)
+		before := p.requests.loadFiles("web", app)
 		change()
-		check(t, "the same after a change of "+name, before.equal(p.requests.filesOf("web", app)), name == "")
+		check(t, "the same after a change of "+name, before.isEqual(p.requests.loadFiles("web", app)), name == "")
 	}
 }
 
 func testFailedHandshakeGivesBackItsPlace(t *testing.T, p *testPlane) {
-	p.requests.o.TLS.Handshake = func(context.Context, *net.TCPConn) (net.Conn, error) { return nil, io.EOF }
+	p.requests.opts.TLS.Handshake = func(context.Context, *net.TCPConn) (net.Conn, error) { return nil, io.EOF }
 	for _, refused := range []bool{false, true} {
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		must(t, err)
-		over := 0
-		p.requests.Serve(proxy.HTTPClient{Key: keyWebTLS, FD: fd, Over: func() { over++ }})
-		p.requests.greets.end() // waits for the handshake, and refuses the next client
-		check(t, fmt.Sprint("ends and unsorted, refused ", refused), [2]int{over, int(p.requests.greets.unsorted.Load())}, [2]int{1, 0})
+		closed := 0
+		p.requests.Serve(proxy.HTTPClient{Key: keyHTTPS, FD: fd, Over: func() { closed++ }})
+		p.requests.handshakes.cancelAndWait() // waits for the handshake, and refuses the next client
+		check(t, fmt.Sprint("ends and unsorted, refused ", refused), [2]int{closed, int(p.requests.handshakes.unclassified.Load())},
+			[2]int{1, 0})
 	}
 }

@@ -53,7 +53,7 @@ func (s *sharedSockets) take(k listenKey, w supervisor.Worker, q nodeipc.Query) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.open[k]
-	if e != nil && e.unnamed() { // the app has removed the file, as many do before they listen; those who have the old socket keep it
+	if e != nil && e.isUnlinked() { // the app has removed the file, as many do before they listen; those who have the old socket keep it
 		s.drop(k)
 		e = nil
 	}
@@ -163,8 +163,8 @@ func (s *sharedSockets) drop(k listenKey) {
 	e := s.open[k]
 	delete(s.open, k)
 	s.keep.Drop(k.app, k.key)
-	if e.path != "" && e.is(e.path) {
-		e.remove(e.path)
+	if e.path != "" && e.isAtPath(e.path) {
+		e.removeLink(e.path)
 	}
 	e.file.Close()
 }
@@ -216,7 +216,7 @@ func bind(q nodeipc.Query, user *rights.User) (*sharedSocket, error) {
 	if q.UDP() {
 		return bindUDP(q)
 	}
-	return bindPath(q.Address, q.Mode, user)
+	return listenUnix(q.Address, q.Mode, user)
 }
 
 func bindUDP(q nodeipc.Query) (*sharedSocket, error) {

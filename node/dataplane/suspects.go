@@ -10,7 +10,7 @@ import (
 	"meshnode/node/api"
 )
 
-// listSuspects returns the workers and servers to which this server gives almost no requests of an app.
+// listSuspects returns the workers and peers that get almost none of an app's requests because they fail unusually often.
 func (p *Plane) listSuspects(app string, now time.Time) []api.Suspect {
 	picker := p.Balancer.Lookup(app)
 	if picker == nil {
@@ -18,7 +18,7 @@ func (p *Plane) listSuspects(app string, now time.Time) []api.Suspect {
 	}
 	var out []api.Suspect
 	for _, s := range picker.Suspects(now) {
-		suspect := api.Suspect{Node: s.Target.ID, Failed: s.Share, Usual: s.Usual}
+		suspect := api.Suspect{Node: s.Target.ID, Failed: s.FailureRate, Usual: s.BaselineRate}
 		if s.Target.Kind == balancer.KindWorker {
 			w, ok := p.routes.taking(s.Target.ID)
 			if !ok {
@@ -31,7 +31,7 @@ func (p *Plane) listSuspects(app string, now time.Time) []api.Suspect {
 	return out
 }
 
-// suspectWarnings have no figures, so that the same words of several servers become one finding.
+// suspectWarnings omits numbers, so that identical warnings from several servers merge into one.
 func (p *Plane) suspectWarnings(now time.Time) []api.Warning {
 	var out []api.Warning
 	for app := range p.cluster.State().Apps.Names() {

@@ -10,47 +10,47 @@ import (
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// target is a worker as the data path needs it.
+// target adapts a supervised worker to the proxy's interfaces.
 type target struct {
-	w  supervisor.Worker
-	at netip.AddrPort // of a worker that is dialed
+	worker supervisor.Worker
+	addr   netip.AddrPort
 }
 
-func targetOf(w supervisor.Worker) target {
-	at, _ := netip.ParseAddrPort(w.Addr) // one that takes sockets has none
-	return target{w, at}
+func newTarget(w supervisor.Worker) target {
+	addr, _ := netip.ParseAddrPort(w.Addr) // zero if the worker receives sockets over IPC
+	return target{w, addr}
 }
 
-// Addr implements proxy.Near.
-func (t target) Addr() netip.AddrPort { return t.at }
+// Addr implements proxy.AddressedWorker.
+func (t target) Addr() netip.AddrPort { return t.addr }
 
-// Passes implements proxy.Worker.
-func (t target) Passes() bool { return t.w.Channel != nil }
+// TakesSockets implements proxy.Worker.
+func (t target) TakesSockets() bool { return t.worker.Channel != nil }
 
 // Offer implements proxy.Worker.
 func (t target) Offer(key string, fd int, remote netip.AddrPort, outcome func(proxy.Outcome)) error {
-	return t.w.Channel.Offer(key, fd, remote, func(o nodeipc.Outcome) { outcome(proxy.Outcome(o)) })
+	return t.worker.Channel.Offer(key, fd, remote, func(o nodeipc.Outcome) { outcome(proxy.Outcome(o)) })
 }
 
 // Dial implements proxy.Worker.
 func (t target) Dial(ctx context.Context) (net.Conn, error) {
-	d := net.Dialer{KeepAlive: -1} // neither end can vanish without the kernel's word
+	d := net.Dialer{KeepAlive: -1} // locally, the kernel always reports a dead endpoint
 	d.SetMultipathTCP(false)
-	return d.DialContext(ctx, "tcp", t.w.Addr)
+	return d.DialContext(ctx, "tcp", t.worker.Addr)
 }
 
 // Sockets implements proxy.Lender.
-func (t target) Sockets() ([]int, error) { return t.w.Sockets() }
+func (t target) Sockets() ([]int, error) { return t.worker.Sockets() }
 
 // Checks implements proxy.Lender.
 func (t target) Checks(port uint16) bool {
-	return t.w.Checks != nil && t.w.Checks.Port.Load() == uint32(port)
+	return t.worker.Checks != nil && t.worker.Checks.Port.Load() == uint32(port)
 }
 
 // Header implements proxy.Worker.
-func (t target) Header() proxy.HeaderVersion { return proxy.HeaderVersion(t.w.Header) }
+func (t target) Header() proxy.HeaderVersion { return proxy.HeaderVersion(t.worker.Header) }
 
-// the outcomes of the two packages are the same by number
+// Compile-time check that the outcomes of both packages have the same values.
 var (
 	_ = [1]struct{}{}[int(nodeipc.Accepted)-int(proxy.Accepted)]
 	_ = [1]struct{}{}[int(nodeipc.Refused)-int(proxy.Refused)]
@@ -58,6 +58,6 @@ var (
 )
 
 var (
-	_ proxy.Lender = target{}
-	_ proxy.Near   = target{}
+	_ proxy.Lender          = target{}
+	_ proxy.AddressedWorker = target{}
 )

@@ -6,13 +6,13 @@ import (
 	"meshnode/balancer"
 )
 
-// idleAfter is how long an app has no new connection or request before its workers rest.
+// idleAfter is how long an app must have no new connection or request to count as idle.
 const idleAfter = 5 * time.Second
 
 // appTraffic implements supervisor.Traffic.
 type appTraffic struct{ balancer *balancer.Balancer }
 
-func (t appTraffic) Tie(app string) time.Duration {
+func (t appTraffic) StickyWait(app string) time.Duration {
 	if picker := t.balancer.Lookup(app); picker != nil {
 		return picker.Tie()
 	}
@@ -20,5 +20,5 @@ func (t appTraffic) Tie(app string) time.Duration {
 }
 
 func (t appTraffic) IsIdle(app string, wake func()) bool {
-	return t.balancer.AppIdle(app, time.Now(), idleAfter, wake)
+	return t.balancer.WatchAppIdle(app, time.Now(), idleAfter, wake)
 }

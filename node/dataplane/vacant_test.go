@@ -13,7 +13,7 @@ import (
 	"meshnode/node/cluster/clustertest"
 )
 
-// All workers of an app ask for its port at once. Where it has to come from another app, which listens there no more, each of them gets it.
+// When all workers of an app concurrently request a port that another app has stopped using, each of them gets it.
 func TestPortGoesToAllWorkersOfAnotherApp(t *testing.T) {
 	log := hclog.NewNullLogger()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "h1-1")
@@ -27,17 +27,17 @@ func TestPortGoesToAllWorkersOfAnotherApp(t *testing.T) {
 	r := newRoutes(b, newLearner(b), forgetful{})
 	const host = "127.0.0.81" // on 127.0.0.1, another package's test may take the port between two apps
 	for round := range 20 {
-		former, next := fmt.Sprint("app", round), fmt.Sprint("app", round+1)
-		bound, err := b.Proxy.Listeners.Listen(former, "key", "tcp", host+":0")
+		previous, next := fmt.Sprint("app", round), fmt.Sprint("app", round+1)
+		bound, err := b.Proxy.Listeners.Listen(previous, "key", "tcp", host+":0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.ready[former] = map[string]bool{former + "/0#1": true} // it listens elsewhere
+		r.ready[previous] = map[string]bool{previous + "/0#1": true} // ready, but not on this port
 		var workers sync.WaitGroup
 		for range 4 {
 			workers.Go(func() {
 				key := listenKey{next, bound.String() + ":4"}
-				if got, err := r.openFor(key, host, int(bound.Port()), false); err != nil || got != bound {
+				if got, err := r.openForWorker(key, host, int(bound.Port()), false); err != nil || got != bound {
 					t.Errorf("%s: %v, %v, want %v", next, got, err, bound)
 				}
 			})

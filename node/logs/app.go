@@ -42,13 +42,14 @@ type app struct {
 	share   int64 // of the disk, in bytes; 0 = not known
 	lost    atomic.Uint64
 
-	journals journals
+	journals accessLogSet
 }
 
 const archiveTime = "20060102T150405.000000Z"
 
 func newApp(b *Book, name string) *app {
-	a := &app{book: b, name: name, dir: b.folder(name), policy: Policy{}.filled(), files: make(map[string]*file), entries: make(map[string]*entry)}
+	a := &app{book: b, name: name, dir: b.appDir(name), policy: Policy{}.filled(), files: make(map[string]*file),
+		entries: make(map[string]*entry)}
 	for _, file := range names(a.dir) {
 		a.find(filepath.Join(a.dir, file))
 	}

@@ -11,7 +11,7 @@ import (
 
 func TestFilesOfAFormerRunCountAndGoOldestFirst(t *testing.T) {
 	b, _ := openBook(t)
-	dir, custom := b.folder("a"), t.TempDir()
+	dir, custom := b.appDir("a"), t.TempDir()
 	stamp := func(hour int) string { return time.Date(2020, 1, 1, hour, 0, 0, 0, time.UTC).Format(archiveTime) }
 	oldestFirst := []string{
 		filepath.Join(dir, "1-err-"+stamp(1)+".log.gz"), filepath.Join(custom, "c-"+stamp(2)+".txt.gz"),

@@ -33,7 +33,7 @@ func (a *app) sources(q Query) (out []*source, err error) {
 		if slot == mergedSlot {
 			slot = ""
 		}
-		if !q.hears(stream) || q.Worker != "" && q.Worker != slot {
+		if !q.wantsStream(stream) || q.Worker != "" && q.Worker != slot {
 			continue
 		}
 		s := byStem[e.stem]

@@ -101,7 +101,7 @@ func (b *back) step(s *search) error {
 	b.off -= int64(len(block))
 	first := firstLine(block)
 	b.lines = s.filter.appendMatches(append(b.lines, block[:first]...), block[first:])
-	return s.advance(int64(len(block)))
+	return s.addProgress(int64(len(block)))
 }
 
 // unpack searches a compressed file from its beginning up to off, and keeps the last matches.
@@ -135,7 +135,7 @@ func (b *back) unpack(s *search) error {
 		if b.off == math.MaxInt64 { // only the first pass counts
 			counted, _ = packed.Seek(0, io.SeekCurrent)
 		}
-		return s.advance(counted - before)
+		return s.addProgress(counted - before)
 	})
 	if b.lines, b.off = slices.Concat(kept...), 0; len(starts) > 0 {
 		b.off = starts[0]

@@ -69,8 +69,8 @@ func (b *Book) Close() {
 		return
 	}
 	for _, a := range apps {
-		for _, j := range a.journals.all() {
-			j.part()
+		for _, j := range a.journals.list() {
+			j.detach()
 		}
 	}
 	close(b.keeper.quit)
@@ -146,8 +146,8 @@ func (b *Book) chosen(name string) []*app {
 		return []*app{b.app(name)}
 	}
 	var out []*app
-	for _, name := range b.known() {
-		if fi, err := os.Stat(b.folder(name)); err == nil && fi.IsDir() {
+	for _, name := range b.listApps() {
+		if fi, err := os.Stat(b.appDir(name)); err == nil && fi.IsDir() {
 			out = append(out, b.app(name))
 		}
 	}
@@ -156,7 +156,7 @@ func (b *Book) chosen(name string) []*app {
 
 // settle waits until everything is on disk that was taken from pipes, or written to journals, before.
 func (b *Book) settle(a *app) {
-	for _, j := range a.journals.all() {
+	for _, j := range a.journals.list() {
 		j.flush()
 	}
 	for _, f := range a.writers() {
@@ -202,7 +202,7 @@ func (b *Book) Remove(name string) error {
 		}
 		delete(b.apps, name)
 	}
-	if err := os.RemoveAll(b.folder(name)); err != nil {
+	if err := os.RemoveAll(b.appDir(name)); err != nil {
 		return fmt.Errorf("remove the logs of %s: %w", name, err)
 	}
 	return nil

@@ -259,7 +259,7 @@ func (f *file) open() error {
 	}
 	defer dir.Close()
 	if !f.custom {
-		if err := f.app.label(); err != nil {
+		if err := f.app.writeNameFile(); err != nil {
 			return fmt.Errorf("name the log folder: %w", err)
 		}
 	}

@@ -10,14 +10,14 @@ import (
 	"unicode/utf8"
 )
 
-// filter finds the stored lines that match a pattern. A regular expression reads some ten megabytes a second, a search
-// for plain words a hundred times as much, so the words come first.
+// filter finds the stored lines that match a pattern. A regular expression scans about 10 MB/s and a substring search is a hundred times
+// faster, so the text is first checked for literal words that the pattern requires.
 type filter struct {
-	pattern *regexp.Regexp // nil = every line matches
-	words   [][]byte       // each match holds one of them; nil = no such words are known
-	folds   bool           // the words are in lower case, and so is the text in which they are looked for
-	lowered []byte
-	plain   []byte // a text without its colours
+	pattern  *regexp.Regexp // nil = every line matches
+	words    [][]byte       // every match contains at least one; nil = none known
+	foldCase bool           // words and text are compared in lower case
+	lowerBuf []byte
+	plainBuf []byte // output of stripColours
 }
 
 // maxWords bounds the words of a filter: each costs one pass over the text.
@@ -29,9 +29,9 @@ func newFilter(pattern *regexp.Regexp) *filter {
 		return f
 	}
 	if tree, err := syntax.Parse(pattern.String(), syntax.Perl); err == nil {
-		f.words = f.required(tree.Simplify())
+		f.words = f.findRequiredWords(tree.Simplify())
 	}
-	if f.folds {
+	if f.foldCase {
 		for i, word := range f.words {
 			f.words[i] = appendLower(nil, word)
 		}
@@ -39,24 +39,24 @@ func newFilter(pattern *regexp.Regexp) *filter {
 	return f
 }
 
-// required returns words of which each match of an expression holds at least one.
-func (f *filter) required(e *syntax.Regexp) (words [][]byte) {
+// findRequiredWords returns words such that every match of e contains at least one, or nil if no such words are known.
+func (f *filter) findRequiredWords(e *syntax.Regexp) (words [][]byte) {
 	switch e.Op {
 	case syntax.OpLiteral:
-		folds := e.Flags&syntax.FoldCase != 0
-		f.folds = f.folds || folds
-		for _, word := range bytes.FieldsFunc([]byte(string(e.Rune)), func(r rune) bool { return !isPlain(r, folds) }) {
-			words = rarer(words, [][]byte{word})
+		foldCase := e.Flags&syntax.FoldCase != 0
+		f.foldCase = f.foldCase || foldCase
+		for _, word := range bytes.FieldsFunc([]byte(string(e.Rune)), func(r rune) bool { return !isByteComparable(r, foldCase) }) {
+			words = pickMoreSelective(words, [][]byte{word})
 		}
 	case syntax.OpCapture, syntax.OpPlus:
-		return f.required(e.Sub[0])
+		return f.findRequiredWords(e.Sub[0])
 	case syntax.OpConcat:
 		for _, part := range e.Sub {
-			words = rarer(words, f.required(part))
+			words = pickMoreSelective(words, f.findRequiredWords(part))
 		}
 	case syntax.OpAlternate:
 		for _, choice := range e.Sub {
-			more := f.required(choice)
+			more := f.findRequiredWords(choice)
 			if words = append(words, more...); more == nil || len(words) > maxWords {
 				return nil
 			}
@@ -65,17 +65,16 @@ func (f *filter) required(e *syntax.Regexp) (words [][]byte) {
 	return words
 }
 
-// isPlain reports whether a comparison of bytes finds all that a letter matches. The replacement character matches
-// invalid UTF-8, and without regard to case k and s match letters beyond ASCII.
-func isPlain(r rune, folds bool) bool {
-	if folds {
+// isByteComparable reports whether a byte comparison finds everything that r matches. The replacement character also matches invalid UTF-8,
+// and with case folding k and s also match non-ASCII letters.
+func isByteComparable(r rune, foldCase bool) bool {
+	if foldCase {
 		return r < utf8.RuneSelf && unicode.ToLower(r) != 'k' && unicode.ToLower(r) != 's'
 	}
 	return r != utf8.RuneError
 }
 
-// rarer returns the list whose shortest word is longer.
-func rarer(a, b [][]byte) [][]byte {
+func pickMoreSelective(a, b [][]byte) [][]byte {
 	byLength := func(x, y []byte) int { return len(x) - len(y) }
 	if a == nil || b != nil && len(slices.MinFunc(b, byLength)) > len(slices.MinFunc(a, byLength)) {
 		return b
@@ -83,15 +82,15 @@ func rarer(a, b [][]byte) [][]byte {
 	return a
 }
 
-func appendLower(to, text []byte) []byte {
-	from := len(to)
-	to = append(to, text...)
+func appendLower(dst, text []byte) []byte {
+	start := len(dst)
+	dst = append(dst, text...)
 	for i, c := range text {
 		if c-'A' <= 'Z'-'A' {
-			to[from+i] = c + 'a' - 'A'
+			dst[start+i] = c + 'a' - 'A'
 		}
 	}
-	return to
+	return dst
 }
 
 // mayMatch reports false if no line of the text matches.
@@ -99,27 +98,27 @@ func (f *filter) mayMatch(text []byte) bool {
 	if f.words == nil {
 		return true
 	}
-	return f.hasWord(text) || f.uncolour(text) && f.hasWord(f.plain)
+	return f.hasWord(text) || f.stripColours(text) && f.hasWord(f.plainBuf)
 }
 
-// uncolour puts a text without its colours into plain. It reports false, and does nothing, if the text has none.
-func (f *filter) uncolour(text []byte) bool {
+// stripColours copies text to f.plainBuf without its colour codes. If there are none, it does nothing and returns false.
+func (f *filter) stripColours(text []byte) bool {
 	if !bytes.Contains(text, []byte(colourStart)) {
 		return false
 	}
-	f.plain = appendUncoloured(f.plain[:0], text)
+	f.plainBuf = appendUncoloured(f.plainBuf[:0], text)
 	return true
 }
 
-// colourStart begins the sequence that sets a colour of a terminal. Numbers and the letter m follow (ECMA-48, SGR).
+// colourStart begins a terminal colour sequence (ECMA-48 SGR). Numbers and the letter m follow.
 const colourStart = "\x1b["
 
-// appendUncoloured appends a text as a terminal shows it. A pattern may match that, or the text as it was printed.
-func appendUncoloured(to, text []byte) []byte {
+// appendUncoloured appends text without its colour codes. A pattern may match either this form or the raw text.
+func appendUncoloured(dst, text []byte) []byte {
 	for {
 		before, after, found := bytes.Cut(text, []byte(colourStart))
-		if to = append(to, before...); !found {
-			return to
+		if dst = append(dst, before...); !found {
+			return dst
 		}
 		end := 0
 		for end < len(after) && '0' <= after[end] && after[end] <= ';' { // digits, colon and semicolon
@@ -128,40 +127,40 @@ func appendUncoloured(to, text []byte) []byte {
 		if end < len(after) && after[end] == 'm' {
 			text = after[end+1:]
 		} else {
-			to, text = append(to, colourStart...), after
+			dst, text = append(dst, colourStart...), after
 		}
 	}
 }
 
 func (f *filter) hasWord(text []byte) bool {
-	if f.folds {
-		f.lowered = appendLower(f.lowered[:0], text)
-		text = f.lowered
+	if f.foldCase {
+		f.lowerBuf = appendLower(f.lowerBuf[:0], text)
+		text = f.lowerBuf
 	}
 	return slices.ContainsFunc(f.words, func(word []byte) bool { return bytes.Contains(text, word) })
 }
 
 // appendMatches appends the matching lines of a block, as they are stored.
-func (f *filter) appendMatches(to, block []byte) []byte {
+func (f *filter) appendMatches(dst, block []byte) []byte {
 	if f.pattern == nil {
-		return append(to, block...)
+		return append(dst, block...)
 	}
 	if !f.mayMatch(block) {
-		return to
+		return dst
 	}
 	for line := range bytes.Lines(block) {
 		if !f.mayMatch(line) {
 			continue
 		}
 		_, text := cutTime(bytes.TrimSuffix(line, []byte("\n")))
-		if f.pattern.Match(text) || f.uncolour(text) && f.pattern.Match(f.plain) {
-			to = append(to, line...)
+		if f.pattern.Match(text) || f.stripColours(text) && f.pattern.Match(f.plainBuf) {
+			dst = append(dst, line...)
 		}
 	}
-	return to
+	return dst
 }
 
-// cutTime splits a stored line into its time and its text. The time is zero where the line has none.
+// cutTime splits a stored line into timestamp and text. The time is zero if the line has no timestamp.
 func cutTime(line []byte) (at time.Time, text []byte) {
 	if n := len(timeFormat); len(line) > n && at.UnmarshalText(line[:n]) == nil {
 		return at, line[n+1:]

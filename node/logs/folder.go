@@ -8,28 +8,26 @@ import (
 	"meshnode/node/text/foldername"
 )
 
-// nameFile holds the name of an app whose folder does not say it.
+// nameFile stores an app's name in its log folder if the folder's name differs from the app's.
 const nameFile = "name"
 
-// folder is where an app's output is kept.
-func (b *Book) folder(app string) string { return filepath.Join(b.o.Dir, foldername.Of(app)) }
+func (b *Book) appDir(app string) string { return filepath.Join(b.o.Dir, foldername.Of(app)) }
 
-// label leaves the app's name in its folder, where the folder does not say it.
-func (a *app) label() error {
+func (a *app) writeNameFile() error {
 	if foldername.Of(a.name) == a.name {
 		return nil
 	}
 	return os.WriteFile(filepath.Join(a.dir, nameFile), []byte(a.name), 0o640)
 }
 
-// known are the apps that have a folder.
-func (b *Book) known() []string {
+// listApps returns the apps that have a log folder.
+func (b *Book) listApps() []string {
 	var out []string
 	for _, entry := range names(b.o.Dir) {
-		if strings.Contains(entry, foldername.MarkSign) {
+		if strings.Contains(entry, foldername.HashSeparator) {
 			name, err := os.ReadFile(filepath.Join(b.o.Dir, entry, nameFile))
 			if err != nil || foldername.Of(string(name)) != entry {
-				continue // somebody else's
+				continue // not an app's log folder
 			}
 			entry = string(name)
 		}
@@ -38,7 +36,8 @@ func (b *Book) known() []string {
 	return out
 }
 
-// chooseCustomMode lets an app read a file in its own folders, which are closed as a whole.
+// chooseCustomMode returns the mode of a user-configured log file. In the app's own folders, which other users cannot enter, the file stays
+// world-readable so that the app can read it.
 func (a *app) chooseCustomMode(path string) os.FileMode {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// An app of any name has a folder of its own with a plain name, and is found again by a later run.
+// Every app name maps to its own safely named folder, which is found again after a restart.
 func TestFoldersOfNames(t *testing.T) {
 	b, dir := openBook(t)
 	apps := []string{"web", "API Server", "API-Server", "API:Server", "@acme/mail", "../../x", "магазин", "店舗", "店铺", "~", "a~b", strings.Repeat("ж", 100), ".hidden"}
@@ -20,28 +20,28 @@ func TestFoldersOfNames(t *testing.T) {
 	if len(folders) != len(apps) || !slices.Contains(folders, "web") || !slices.Contains(folders, "API-Server") {
 		t.Fatalf("%d folders of %d apps: %q", len(folders), len(apps), folders)
 	}
-	fit := regexp.MustCompile(`^[A-Za-z0-9~][A-Za-z0-9._~-]{0,70}$`)
+	safeName := regexp.MustCompile(`^[A-Za-z0-9~][A-Za-z0-9._~-]{0,70}$`)
 	for _, f := range folders {
-		if !fit.MatchString(f) {
+		if !safeName.MatchString(f) {
 			t.Errorf("folder %q", f)
 		}
 	}
 	if err := os.MkdirAll(filepath.Join(dir, "not-ours~1234"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	again := Open(b.o)
-	defer again.Close()
-	if got := stored(t, again, Query{Lines: 100}); len(got) != len(apps) {
+	reopened := Open(b.o)
+	defer reopened.Close()
+	if got := stored(t, reopened, Query{Lines: 100}); len(got) != len(apps) {
 		t.Errorf("read back: %q", got)
 	}
 	for _, app := range apps {
-		if got := stored(t, again, Query{Apps: []string{app}, Lines: 100}); !slices.Equal(got, []string{"0 out from " + app}) {
+		if got := stored(t, reopened, Query{Apps: []string{app}, Lines: 100}); !slices.Equal(got, []string{"0 out from " + app}) {
 			t.Errorf("%s: %q", app, got)
 		}
 	}
 }
 
-// The files that PM2's users name: at the very path, for all to read, and nothing at all where it is /dev/null.
+// Custom log files behave as under PM2: they are at the given path and world-readable, and /dev/null discards the output.
 func TestFilesAsPM2NamesThem(t *testing.T) {
 	b, dir := openBook(t)
 	logs := filepath.Join(t.TempDir(), "new", "logs")
@@ -62,8 +62,8 @@ func TestFilesAsPM2NamesThem(t *testing.T) {
 			t.Errorf("%s: %v %v, want %v", path, fi, err, want)
 		}
 	}
-	for _, nothing := range []string{"/dev/null", "NULL"} {
-		s := b.Slot("quiet", 0, Policy{Custom: Custom{Out: nothing}})
+	for _, nullPath := range []string{"/dev/null", "NULL"} {
+		s := b.Slot("quiet", 0, Policy{Custom: Custom{Out: nullPath}})
 		w := attach(t, s)
 		w.print("for nobody\n")
 		if _, err := w.err.WriteString("an error\n"); err != nil {

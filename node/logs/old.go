@@ -12,8 +12,8 @@ import (
 func (b *Book) RemoveOld(age time.Duration, wanted func(app string) bool) ([]string, error) {
 	var gone []string
 	var errs []error
-	for _, app := range b.known() {
-		if fi, err := os.Stat(b.folder(app)); err != nil || !fi.IsDir() || wanted(app) || time.Since(lastWrite(b.folder(app))) < age {
+	for _, app := range b.listApps() {
+		if fi, err := os.Stat(b.appDir(app)); err != nil || !fi.IsDir() || wanted(app) || time.Since(lastWrite(b.appDir(app))) < age {
 			continue
 		}
 		if err := b.Remove(app); err != nil {

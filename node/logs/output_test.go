@@ -212,7 +212,7 @@ func TestDiskBoundsTheCap(t *testing.T) {
 		printed(t, b, app, Policy{}, "a line\n")
 	}
 	var disk unix.Statfs_t
-	if err := unix.Statfs(b.folder("one"), &disk); err != nil {
+	if err := unix.Statfs(b.appDir("one"), &disk); err != nil {
 		t.Fatal(err)
 	}
 	a := b.app("one")
@@ -239,7 +239,7 @@ func TestSlowDiskDropsLines(t *testing.T) {
 	waittest.Until(t, limit, "the file", func() bool { return len(b.app("app").writers()) == 2 })
 	free := make(chan struct{})
 	stuck := make(chan struct{})
-	f := b.app("app").files[filepath.Join(b.folder("app"), "0-out.log")]
+	f := b.app("app").files[filepath.Join(b.appDir("app"), "0-out.log")]
 	go f.ask(func() error { close(stuck); <-free; return nil })
 	<-stuck
 	text := numbered(0, 10_000)

@@ -31,7 +31,7 @@ type Query struct {
 }
 
 func (q Query) wants(app, worker, stream string) bool {
-	return (len(q.Apps) == 0 || slices.Contains(q.Apps, app)) && (q.Worker == "" || q.Worker == worker) && q.hears(stream)
+	return (len(q.Apps) == 0 || slices.Contains(q.Apps, app)) && (q.Worker == "" || q.Worker == worker) && q.wantsStream(stream)
 }
 
 func (q Query) picks(text string) bool {
@@ -94,7 +94,7 @@ func (b *Book) past(ctx context.Context, q Query, until int64) ([]Line, error) {
 		return nil, nil
 	}
 	run := newSearch(ctx, q)
-	if err := run.begin(b.turns); err != nil {
+	if err := run.acquirePermit(b.turns); err != nil {
 		return nil, err
 	}
 	defer func() { <-b.turns }()
@@ -110,7 +110,7 @@ func (b *Book) past(ctx context.Context, q Query, until int64) ([]Line, error) {
 	for _, s := range sources {
 		run.Total += s.size()
 	}
-	bytes, around := 0, surroundings{}
+	bytes, around := 0, contextLines{}
 	for len(run.Found) < q.Lines && bytes < queryBytes {
 		s, err := newest(sources, run)
 		if err != nil {
@@ -120,7 +120,7 @@ func (b *Book) past(ctx context.Context, q Query, until int64) ([]Line, error) {
 			break
 		}
 		if s.head.Time.UnixMicro() <= until {
-			for _, l := range around.choose(s, q) {
+			for _, l := range around.selectLines(s, q) {
 				run.Found = append(run.Found, l)
 				bytes += len(l.Text) + 64
 			}
@@ -154,11 +154,11 @@ func newest(sources []*source, run *search) (*source, error) {
 func (b *Book) sources(q Query) ([]*source, error) {
 	wanted := q.Apps
 	if len(wanted) == 0 {
-		wanted = b.known()
+		wanted = b.listApps()
 	}
 	var out []*source
 	for _, name := range wanted {
-		if fi, err := os.Stat(b.folder(name)); err != nil || !fi.IsDir() {
+		if fi, err := os.Stat(b.appDir(name)); err != nil || !fi.IsDir() {
 			continue // it never wrote
 		}
 		a := b.app(name)

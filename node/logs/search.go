@@ -5,51 +5,50 @@ import (
 	"time"
 )
 
-// progressEvery is how often a search reports how far it is.
-const progressEvery = 250 * time.Millisecond
+const progressInterval = 250 * time.Millisecond
 
-// Progress is how far a search of the past is.
+// Progress describes how far a search of the stored logs has come.
 type Progress struct {
-	Done, Total int64  // Done and Total are bytes on the disk; both are 0 while the search waits for others to end.
-	Found       []Line // Found are the matches so far, the newest first. They are valid during the call.
+	Done, Total int64  // bytes on disk; both 0 while the search is queued
+	Found       []Line // matches so far, newest first; valid only during the callback
 }
 
-// search is the state of one query's way back through the files.
+// search is the state of one query as it reads the log files backwards.
 type search struct {
 	Progress
-	filter   *filter
-	buffer   []byte
-	ended    func() error
-	report   func(Progress) error
-	reported time.Time
+	filter     *filter
+	buffer     []byte
+	ctxErr     func() error
+	report     func(Progress) error
+	lastReport time.Time
 }
 
 func newSearch(ctx context.Context, q Query) *search {
 	if q.Around > 0 { // every line may be needed
 		q.Grep = nil
 	}
-	return &search{filter: newFilter(q.Grep), ended: ctx.Err, report: q.Progress, reported: time.Now()}
+	return &search{filter: newFilter(q.Grep), ctxErr: ctx.Err, report: q.Progress, lastReport: time.Now()}
 }
 
-// advance counts bytes as searched, and reports the progress when that is due. An error ends the search.
-func (s *search) advance(bytes int64) error {
+// addProgress counts bytes as searched and reports the progress when due. An error aborts the search.
+func (s *search) addProgress(bytes int64) error {
 	s.Done += bytes
-	if err := s.ended(); err != nil || s.report == nil || time.Since(s.reported) < progressEvery {
+	if err := s.ctxErr(); err != nil || s.report == nil || time.Since(s.lastReport) < progressInterval {
 		return err
 	}
-	s.reported = time.Now()
+	s.lastReport = time.Now()
 	return s.report(s.Progress)
 }
 
-// begin waits for one of the turns, which the caller gives back.
-func (s *search) begin(turns chan<- struct{}) error {
+// acquirePermit waits for the semaphore that limits concurrent searches. The caller must release it.
+func (s *search) acquirePermit(sem chan<- struct{}) error {
 	for {
 		select {
-		case turns <- struct{}{}:
+		case sem <- struct{}{}:
 			s.buffer = make([]byte, maxStored)
 			return nil
-		case <-time.After(progressEvery):
-			if err := s.advance(0); err != nil {
+		case <-time.After(progressInterval):
+			if err := s.addProgress(0); err != nil {
 				return err
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 )
 
-// The words of a filter must never hide a line that the pattern matches.
+// The literal prefilter must never reject a line that the pattern matches.
 func FuzzFilter(f *testing.F) {
 	for pattern, line := range map[string]string{
 		"timeout|refused": "was refused", "(?i)disk": "DI\u017f\u212a", "(?i)é": "É", "a(?i)b|CD": "CD", "x|": "y",
@@ -31,7 +31,7 @@ func FuzzFilter(f *testing.F) {
 	})
 }
 
-// storedFile writes a file of a log, and opens it.
+// storedFile writes a log file and opens it for reading backwards.
 func storedFile(t *testing.T, text string, gz bool) *back {
 	t.Helper()
 	data := bytes.NewBufferString(text)
@@ -56,7 +56,7 @@ func storedFile(t *testing.T, text string, gz bool) *back {
 }
 
 func TestSearchFindsEachMatchOnce(t *testing.T) {
-	// It is more than one pass keeps, has a line that is longer than a step, and lacks the last line end.
+	// The text needs more than one pass, has a line longer than one read, and lacks the final newline.
 	text := numbered(0, 45_000) + strings.Repeat("y", 2*plainStep) + "777 \n\n777 "
 	for _, q := range []Query{{}, {Grep: regexp.MustCompile("777 ")}} {
 		want := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return !q.picks(line) })
@@ -100,7 +100,7 @@ func TestWaitingSearchReportsProgress(t *testing.T) {
 	}
 }
 
-// Request loggers colour parts of a line. The operator looks for what the terminal shows.
+// Request loggers colour parts of a line, but operators search for the text as the terminal shows it.
 func TestSearchSeesThroughColours(t *testing.T) {
 	const line = "\x1b[0mPOST /posts \x1b[38;5;2m201\x1b[0m 5 ms\x1b[m"
 	for pattern, want := range map[string]bool{"POST /posts 201": true, "(?i)^post.* 201 5 ms$": true, `\x1b\[38`: true, "posts 404": false} {

@@ -1,9 +1,9 @@
-// Package monitor follows the requests of this server's apps, and finds out why one is slow. DESIGN.md has the rules.
+// Package monitor detects slow and failing apps from this server's request statistics, and diagnoses the cause. See DESIGN.md.
 //
-// Concurrency: Run takes the steps; all other methods may be called by any goroutine.
+// A step here is a 5-second sampling interval. An episode is a period of slow or failing requests. A finding is a problem shown by the
+// status command; it names no cause if the evidence could not be measured.
 //
-// Errors: what cannot be measured is missing from the evidence, and the finding then names no cause.
+// Concurrency: Run records the steps. All other methods are safe for concurrent use.
 //
-// Read monitor.go, inspect.go and waits.go (what a server sees of its workers), then findings.go (all servers together).
-// usage.go measures for package capacity.
+// Read monitor.go, inspect.go and waits.go (one server), findings.go (the cluster), then usage.go (input for package capacity).
 package monitor

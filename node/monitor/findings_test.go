@@ -10,22 +10,22 @@ import (
 	"meshnode/node/api"
 )
 
-// trafficOf returns half a minute of requests that have taken the same time.
-func trafficOf(served, failed int, each time.Duration) api.LocalTraffic {
+// trafficOf returns 30 seconds of traffic in which every request took the same time.
+func trafficOf(served, failed int, latency time.Duration) api.LocalTraffic {
 	var counter stats.Counter
 	for range served {
-		counter.Count(200, 0, each, 0)
+		counter.Count(200, 0, latency, 0)
 	}
 	for range failed {
-		counter.Count(500, 0, each, 0)
+		counter.Count(500, 0, latency, 0)
 	}
 	return api.LocalTraffic{Recent: counter.TakeRecent(), Seconds: 30}
 }
 
-func slowTraffic(requests int, each time.Duration, cause api.SlowCause) api.LocalTraffic {
-	t := trafficOf(requests, 0, each)
+func slowTraffic(requests int, latency time.Duration, cause api.SlowCause) api.LocalTraffic {
+	t := trafficOf(requests, 0, latency)
 	t.Slow = &api.Slowness{Episode: api.Episode{Age: time.Minute, Affected: uint64(requests), Share: 1},
-		Takes: each, Usual: 10 * time.Millisecond, Cause: cause}
+		Median: latency, Usual: 10 * time.Millisecond, Cause: cause}
 	return t
 }
 
@@ -36,7 +36,7 @@ func failingTraffic(served, failed int, cause string) api.LocalTraffic {
 	return t
 }
 
-// serversWith names the servers h1, h2 and so on. The app is shop.
+// serversWith returns the reports of servers h1, h2, ... with the given traffic for the app shop.
 func serversWith(traffic ...api.LocalTraffic) map[string]api.LocalStatus {
 	servers := make(map[string]api.LocalStatus)
 	for i, t := range traffic {

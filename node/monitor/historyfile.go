@@ -13,10 +13,8 @@ import (
 )
 
 const (
-	// historyFile has a line of JSON for each app.
-	historyFile = "history.jsonl"
-	// saveEvery is how much of the history a crash can lose.
-	saveEvery = 15 * time.Minute
+	historyFile  = "history.jsonl"
+	saveInterval = 15 * time.Minute
 )
 
 type savedApp struct {
@@ -26,36 +24,36 @@ type savedApp struct {
 	History history.Saved `json:"history"`
 }
 
-// loadHistory skips what it cannot read: the figures are not worth a failed start.
+// loadHistory reads one savedApp per line. It skips unreadable data, because statistics are not worth failing startup for.
 func (m *Monitor) loadHistory() {
-	text, _ := os.ReadFile(filepath.Join(m.o.Folder, historyFile))
-	state := m.o.Cluster.State()
+	text, _ := os.ReadFile(filepath.Join(m.opts.Folder, historyFile))
+	state := m.opts.Cluster.State()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for line := range bytes.Lines(text) {
 		var saved savedApp
-		if json.Unmarshal(line, &saved) == nil && saved.Cluster == state.ID && state.Apps.Named(saved.Name).Created == saved.Created {
+		if json.Unmarshal(line, &saved) == nil && saved.Cluster == state.ID && state.Apps.Get(saved.Name).Created == saved.Created {
 			m.history.Restore(saved.Name, saved.History)
 		}
 	}
 }
 
-func (m *Monitor) keepHistorySaved(ctx context.Context) {
+func (m *Monitor) saveHistoryLoop(ctx context.Context) {
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-time.After(saveEvery):
+		case <-time.After(saveInterval):
 		}
 		if err := m.saveHistory(); err != nil {
-			m.o.Cluster.Logger.Warn("the history of requests is not saved", "err", err)
+			m.opts.Cluster.Logger.Warn("the history of requests is not saved", "err", err)
 		}
 	}
 }
 
 func (m *Monitor) saveHistory() error {
 	var text bytes.Buffer
-	state, encoder := m.o.Cluster.State(), json.NewEncoder(&text)
-	for app := range state.Apps.Shared() {
+	state, encoder := m.opts.Cluster.State(), json.NewEncoder(&text)
+	for app := range state.Apps.Pointers() {
 		m.mu.Lock()
 		saved := savedApp{state.ID, app.Name, app.Created, m.history.Save(app.Name)}
 		m.mu.Unlock()
@@ -66,5 +64,5 @@ func (m *Monitor) saveHistory() error {
 	if text.Len() == 0 {
 		return nil
 	}
-	return wholefile.Write(filepath.Join(m.o.Folder, historyFile), text.Bytes(), 0o600)
+	return wholefile.Write(filepath.Join(m.opts.Folder, historyFile), text.Bytes(), 0o600)
 }

@@ -22,31 +22,31 @@ import (
 )
 
 const (
-	// shownSteps is the time that status has figures for.
-	shownSteps = 6
-	// An app fails with so many 5xx responses within that time, and such a share. It recovers below half of each.
+	// windowSteps is the number of steps (5-second sampling intervals) that the status command covers.
+	windowSteps = 6
+	// An app is failing at this count and share of 5xx responses in the window. It recovers when either drops below half.
 	minFailures, failingShare = 6, 0.05
-	// A cause is checked again after so many steps, and dropped after so many diagnoses that have not confirmed it.
-	// Two of those can fall into the end of a slow time.
-	recheckSteps, maxDoubts = 3, 3
-	// inspected is how many servers are asked for evidence, and maxInspections for how many apps at a time.
-	inspected, maxInspections = 3, 4
+	// A cause of slowness is rechecked after recheckSteps, and dropped after maxUnconfirmed diagnoses fail to confirm it. Up to two can
+	// fail just because the slowdown is ending.
+	recheckSteps, maxUnconfirmed = 3, 3
+	// The number of servers inspected per diagnosis, and of apps diagnosed at a time.
+	maxInspectedServers, maxInspectedApps = 3, 4
 )
 
-// Options are what New needs.
+// Options configures a Monitor.
 type Options struct {
 	Cluster *cluster.View
 	Plane   *dataplane.Plane
 	Sampler *load.Sampler
-	Cores   int    // that workers may use
-	Folder  string // the data folder; empty = the history is not saved
-	// Changed is called when an app has begun or ceased to be slow or to fail. It does not block.
-	Changed func()
+	Cores   int    // CPU cores available to workers
+	Folder  string // the data folder; if empty, the history is not saved
+	// OnChange is called when an app starts or stops being slow or failing. It must not block.
+	OnChange func()
 }
 
-// Monitor is that of one server.
+// Monitor records this server's request statistics and detects slow and failing apps.
 type Monitor struct {
-	o         Options
+	opts      Options
 	inspector *inspector
 	meter     *usageMeter
 
@@ -55,43 +55,42 @@ type Monitor struct {
 	apps       map[string]*appState
 	counters   map[string]*stats.Counter
 	steps      int
-	diagnosing int
-	unkept     uint64
+	diagnosing int // diagnoses in progress
+	unrecorded uint64
 }
 
-// appState is what is known of an app that has had requests.
 type appState struct {
 	counter  *stats.Counter
 	detector slowness.Detector
-	verdict  slowness.Verdict // the last suspicious one
-	affected uint64
-	pids     []int // of its workers at the last step
+	verdict  slowness.Verdict // the latest verdict that found slow requests
+	affected uint64           // slow requests in the current slowdown
+	pids     []int            // worker PIDs at the last step
 
 	recovering bool // the last step with requests was fine
 
-	cause             api.SlowCause
-	candidate         string // the kind that the last diagnosis has found
-	unchecked, doubts int
-	diagnosing        bool
+	cause                       api.SlowCause
+	candidate                   string // kind of cause found by the last diagnosis
+	sinceConfirmed, unconfirmed int    // slow steps and diagnoses since cause was last confirmed
+	diagnosing                  bool
 
-	failing   *api.Failures
-	causes    []map[string]uint64 // the totals after each of the last steps, the newest first
-	sinceStop *int                // steps since it was last stopped; nil if it never was
+	failing     *api.Failures
+	errorTotals []map[string]uint64 // errors by cause after each recent step, newest first
+	sinceStop   *int                // steps since the app was last stopped; nil if never
 }
 
-// New returns a monitor that has seen nothing.
-func New(o Options) *Monitor {
-	return &Monitor{o: o, inspector: newInspector(o), meter: newUsageMeter(o), history: history.New(time.Now()),
+// New returns a Monitor. Call Run to start it.
+func New(opts Options) *Monitor {
+	return &Monitor{opts: opts, inspector: newInspector(opts), meter: newUsageMeter(opts), history: history.New(time.Now()),
 		apps: make(map[string]*appState)}
 }
 
-// Run takes a step every five seconds, until ctx ends.
+// Run records a step every five seconds until ctx is done.
 func (m *Monitor) Run(ctx context.Context) {
-	var diagnoses sync.WaitGroup
-	defer diagnoses.Wait()
-	if m.o.Folder != "" {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if m.opts.Folder != "" {
 		m.loadHistory()
-		diagnoses.Go(func() { m.keepHistorySaved(ctx) })
+		wg.Go(func() { m.saveHistoryLoop(ctx) })
 	}
 	select {
 	case <-ctx.Done():
@@ -101,15 +100,15 @@ func (m *Monitor) Run(ctx context.Context) {
 	tick := time.NewTicker(history.Step)
 	defer tick.Stop()
 	for {
-		m.meter.takeStep(m.listCauses())
-		for name, v := range m.takeStep() {
-			diagnoses.Go(func() { m.diagnose(ctx, name, v) })
+		m.meter.recordStep(m.listSlowCauses())
+		for name, v := range m.recordStep() {
+			wg.Go(func() { m.diagnoseApp(ctx, name, v) })
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(rand.N(time.Second)): // at a fixed interval, each sample could meet the same moment of an app's timers
-			m.inspector.sampleBackground()
+		case <-time.After(rand.N(time.Second)): // jitter, to avoid synchronizing with an app's timers
+			m.inspector.sampleBaseline()
 		}
 		select {
 		case <-ctx.Done():
@@ -119,13 +118,13 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// takeStep records the last five seconds, and returns the verdicts that need a diagnosis.
-func (m *Monitor) takeStep() map[string]slowness.Verdict {
-	state, memory := m.o.Cluster.State(), make(map[string]uint64)
-	counters := m.o.Plane.Counters.List(state)
+// recordStep records the last five seconds, and returns the verdicts that need a diagnosis.
+func (m *Monitor) recordStep() map[string]slowness.Verdict {
+	state, memory := m.opts.Cluster.State(), make(map[string]uint64)
+	counters := m.opts.Plane.Counters.List(state)
 	pids := make(map[string][]int)
-	for _, s := range m.o.Plane.Supervisor.Status() {
-		memory[s.App] += m.o.Sampler.Process(s.PID).Memory
+	for _, s := range m.opts.Plane.Supervisor.Status() {
+		memory[s.App] += m.opts.Sampler.Process(s.PID).Memory
 		pids[s.App] = append(pids[s.App], s.PID)
 	}
 	m.mu.Lock()
@@ -143,9 +142,9 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 	for name, counter := range counters {
 		recent, a := counter.TakeRecent(), m.apps[name]
 		if recent.Total()+recent.Overdue > 0 && !m.history.AddRequests(name, &recent, 0) {
-			m.unkept += recent.Total()
+			m.unrecorded += recent.Total()
 		}
-		steps := m.history.Last(name, slowness.Steps)
+		steps := m.history.Last(name, slowness.MaxSteps)
 		if steps == nil {
 			delete(m.apps, name)
 			continue
@@ -153,19 +152,19 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 			a = &appState{counter: counter}
 			m.apps[name] = a
 		}
-		steps[0].Classes = recent.Classes // the history does not tell a response from a client that gave up
+		steps[0].Classes = recent.Classes // the history merges status classes, which hides clients that gave up
 		wasSlow, wasFailing := a.detector.SlowSteps() > 0, a.failing != nil
-		app := state.Apps.Named(name)
-		a.noteWorkers(app, pids[name])
-		v := a.judgeSpeed(steps)
-		a.judgeFailures(steps, app.Stopped)
+		app := state.Apps.Get(name)
+		a.trackWorkers(app, pids[name])
+		v := a.checkLatency(steps)
+		a.checkFailures(steps, app.Stopped)
 		if wasSlow != (a.detector.SlowSteps() > 0) || wasFailing != (a.failing != nil) {
-			m.o.Changed()
+			m.opts.OnChange()
 		}
 		if slow := uint64(v.Share * float64(recent.Total())); slow > 0 && a.detector.SlowSteps() > 0 {
 			m.history.AddRequests(name, &stats.Requests{}, slow)
 		}
-		if v.Ongoing && (a.cause.Kind == "" || a.unchecked >= recheckSteps) && !a.diagnosing && m.diagnosing < maxInspections {
+		if v.Ongoing && (a.cause.Kind == "" || a.sinceConfirmed >= recheckSteps) && !a.diagnosing && m.diagnosing < maxInspectedApps {
 			suspects[name], a.diagnosing = v, true
 			m.diagnosing++
 		}
@@ -173,79 +172,80 @@ func (m *Monitor) takeStep() map[string]slowness.Verdict {
 	return suspects
 }
 
-func (a *appState) noteWorkers(app spec.App, pids []int) {
+func (a *appState) trackWorkers(app spec.App, pids []int) {
 	if app.Web.Protocol == spec.ProtocolGRPC {
 		a.detector.AllowEndlessCalls()
 	}
-	if !app.Web.HTTP() && slices.ContainsFunc(a.pids, func(pid int) bool { return !slices.Contains(pids, pid) }) {
+	if !app.Web.IsHTTP() && slices.ContainsFunc(a.pids, func(pid int) bool { return !slices.Contains(pids, pid) }) {
 		a.detector.ForgetHanging()
 	}
 	a.pids = pids
 }
 
-func (a *appState) judgeSpeed(steps []stats.Requests) slowness.Verdict {
-	v := a.detector.Judge(steps, a.cause.Kind != "")
-	known := steps[0].Known()
+func (a *appState) checkLatency(steps []stats.Requests) slowness.Verdict {
+	v := a.detector.Evaluate(steps, a.cause.Kind != "")
+	durations := steps[0].WithOverdue()
 	if v.Ongoing || steps[0].Total() > 0 { // too few requests give no verdict, even if all are slow
-		a.recovering = !v.Ongoing && 4*known.CountFrom(stats.BucketOf(a.verdict.Takes*2/5)) <= known.CountFrom(0)
+		// Recovering means that at most a quarter of the requests are still slow, taking 2/5 of the slow median or more.
+		a.recovering = !v.Ongoing && 4*durations.CountFrom(stats.BucketOf(a.verdict.SlowP50*2/5)) <= durations.CountFrom(0)
 	}
 	switch {
 	case v.Share > 0:
 		a.verdict = v
-		a.affected = max(a.affected+uint64(v.Share*float64(known.CountFrom(0))), v.Unanswered)
-		a.unchecked++
+		a.affected = max(a.affected+uint64(v.Share*float64(durations.CountFrom(0))), v.Unanswered)
+		a.sinceConfirmed++
 	case a.detector.SlowSteps() == 0:
 		a.affected, a.cause, a.candidate = 0, api.SlowCause{}, ""
 	}
 	return v
 }
 
-func sumOf(steps []stats.Requests) (all stats.Requests) {
-	for i := range steps[:min(len(steps), shownSteps)] {
+func sumWindow(steps []stats.Requests) (all stats.Requests) {
+	for i := range steps[:min(len(steps), windowSteps)] {
 		all.Add(&steps[i])
 	}
 	return all
 }
 
-// failedSteps has a bit for each of the last steps with a failure; the lowest is the newest.
-func failedSteps(steps []stats.Requests) (set uint8) {
-	for i := range steps[:min(len(steps), shownSteps)] {
+// failureMask has a bit set for each step of the window that had a failure. Bit 0 is the newest.
+func failureMask(steps []stats.Requests) (mask uint8) {
+	for i := range steps[:min(len(steps), windowSteps)] {
 		if steps[i].Failed() > 0 {
-			set |= 1 << i
+			mask |= 1 << i
 		}
 	}
-	return set
+	return mask
 }
 
-// isLasting is false for a burst, as of a release that was refused at once, and for failures that have ceased 15 s ago.
-func isLasting(failedSteps uint8) bool {
-	return bits.OnesCount8(failedSteps) >= 3 && failedSteps&0b111 != 0
+// isSustained is false for a short burst of failures, as from a quickly rejected release, and if none occurred in the last 15 s.
+func isSustained(mask uint8) bool {
+	return bits.OnesCount8(mask) >= 3 && mask&0b111 != 0
 }
 
-// whileRunning leaves out the steps in which the app was stopped: its 503 was wanted then.
-func (a *appState) whileRunning(steps []stats.Requests) []stats.Requests {
+// trimStoppedSteps keeps only the steps since the app was last stopped, because a stopped app's 503s are intended.
+func (a *appState) trimStoppedSteps(steps []stats.Requests) []stats.Requests {
 	if a.sinceStop == nil {
 		return steps
 	}
 	return steps[:min(len(steps), *a.sinceStop)]
 }
 
-func (a *appState) judgeFailures(steps []stats.Requests, stopped bool) {
+func (a *appState) checkFailures(steps []stats.Requests, stopped bool) {
 	if stopped {
 		a.sinceStop = new(0)
 	} else if a.sinceStop != nil {
 		*a.sinceStop++
 	}
-	steps = a.whileRunning(steps)
-	a.causes = slices.Insert(a.causes[:min(len(a.causes), len(steps), shownSteps)], 0, a.counter.Totals().Causes)
-	all, strictness := sumOf(steps), 1.0
+	steps = a.trimStoppedSteps(steps)
+	a.errorTotals = slices.Insert(a.errorTotals[:min(len(a.errorTotals), len(steps), windowSteps)], 0, a.counter.Totals().Causes)
+	all, hysteresis := sumWindow(steps), 1.0
 	if a.failing != nil {
-		strictness = 0.5
+		hysteresis = 0.5
 	}
 	failed := float64(all.Failed())
 	share := failed / float64(max(all.Total(), 1))
 	switch {
-	case failed < minFailures*strictness || share < failingShare*strictness || !isLasting(failedSteps(steps)):
+	case failed < minFailures*hysteresis || share < failingShare*hysteresis || !isSustained(failureMask(steps)):
 		a.failing = nil
 		return
 	case a.failing == nil:
@@ -254,23 +254,22 @@ func (a *appState) judgeFailures(steps []stats.Requests, stopped bool) {
 		a.failing.Age, a.failing.Affected = a.failing.Age+history.Step, a.failing.Affected+steps[0].Failed()
 	}
 	a.failing.Share, a.failing.Cause = share, ""
-	for cause, count := range a.causes[0] {
-		if dataplane.IsServerError(cause) && count-a.causes[len(a.causes)-1][cause] > all.Failed()/2 {
+	for cause, count := range a.errorTotals[0] {
+		if dataplane.IsServerError(cause) && count-a.errorTotals[len(a.errorTotals)-1][cause] > all.Failed()/2 {
 			a.failing.Cause = cause
 		}
 	}
 }
 
-// diagnose asks some of the app's servers what its workers do.
-func (m *Monitor) diagnose(ctx context.Context, name string, v slowness.Verdict) {
+func (m *Monitor) diagnoseApp(ctx context.Context, name string, v slowness.Verdict) {
 	var evidence []api.Evidence
 	if v.NeedsEvidence() {
-		ctx, cancel := context.WithTimeout(ctx, inspectTime+2*cluster.PeerTimeout)
+		ctx, cancel := context.WithTimeout(ctx, inspectDuration+2*cluster.PeerTimeout)
 		defer cancel()
 		request := api.InspectRequest{App: name, MaxWait: v.Longest * 3 / 2}
-		for _, a := range cluster.Ask(ctx, m.o.Cluster, m.chooseServers(m.o.Cluster.State().Apps.Named(name)),
+		for _, a := range cluster.FanOut(ctx, m.opts.Cluster, m.chooseServers(m.opts.Cluster.State().Apps.Get(name)),
 			func(ctx context.Context) (api.Evidence, error) {
-				return m.inspector.inspect(ctx, api.Request{}, request)
+				return m.inspector.inspectApp(ctx, api.Request{}, request)
 			},
 			func(ctx context.Context, peer *api.Client) (api.Evidence, error) {
 				return api.Ask(ctx, peer, api.OpInspect, request)
@@ -286,30 +285,30 @@ func (m *Monitor) diagnose(ctx context.Context, name string, v slowness.Verdict)
 	m.diagnosing--
 	if a := m.apps[name]; a != nil {
 		a.diagnosing = false
-		a.takeCause(cause)
+		a.updateCause(cause)
 	}
 }
 
-// takeCause wants to see busy neighbours twice: any machine has them for a moment.
-func (a *appState) takeCause(found api.SlowCause) {
+// updateCause blames other programs (CauseNeighbours) only after two such diagnoses in a row, because any machine has brief spikes.
+func (a *appState) updateCause(found api.SlowCause) {
 	if found.Kind != "" && (found.Kind != api.CauseNeighbours || a.candidate == found.Kind) {
-		a.cause, a.unchecked, a.doubts = found, 0, 0
-	} else if a.doubts++; a.doubts >= maxDoubts {
+		a.cause, a.sinceConfirmed, a.unconfirmed = found, 0, 0
+	} else if a.unconfirmed++; a.unconfirmed >= maxUnconfirmed {
 		a.cause = api.SlowCause{}
 	}
 	a.candidate = found.Kind
 }
 
-// chooseServers returns some other servers that have workers of an app. Most requests stay on the server that they reach.
+// chooseServers picks a few random peers that may run the app. Most requests stay on the server that receives them.
 func (m *Monitor) chooseServers(app spec.App) []mesh.Member {
-	others := slices.DeleteFunc(m.o.Cluster.Others(), func(peer mesh.Member) bool {
-		return len(app.Placed) > 0 && app.Placed[peer.Name] == 0 || !cluster.MayRun(app, peer)
+	others := slices.DeleteFunc(m.opts.Cluster.LivePeers(), func(peer mesh.Member) bool {
+		return len(app.Placed) > 0 && app.Placed[peer.Name] == 0 || !cluster.CanRun(app, peer)
 	})
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	return others[:min(len(others), inspected-1)]
+	return others[:min(len(others), maxInspectedServers-1)]
 }
 
-// Traffic returns the last requests of the apps in a scope.
+// Traffic returns recent request statistics for the apps in scope.
 func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -318,13 +317,13 @@ func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 		if !scope.Has(name) {
 			continue
 		}
-		steps := m.history.Last(name, shownSteps)
-		t := api.LocalTraffic{Recent: sumOf(steps), Seconds: float64(len(steps)) * history.Step.Seconds(),
+		steps := m.history.Last(name, windowSteps)
+		t := api.LocalTraffic{Recent: sumWindow(steps), Seconds: float64(len(steps)) * history.Step.Seconds(),
 			Causes: a.counter.Totals().Causes, Troubled: a.listTroubled(),
-			FailedSteps: failedSteps(a.whileRunning(steps))}
+			FailedSteps: failureMask(a.trimStoppedSteps(steps))}
 		if n := a.detector.SlowSteps(); n > 0 {
 			t.Slow = &api.Slowness{Episode: api.Episode{Age: time.Duration(n) * history.Step, Affected: a.affected, Share: a.verdict.Share},
-				Takes: a.verdict.Takes, Usual: a.verdict.Usual, Cause: a.cause, Recovering: a.recovering}
+				Median: a.verdict.SlowP50, Usual: a.verdict.Usual, Cause: a.cause, Recovering: a.recovering}
 		}
 		if a.failing != nil {
 			t.Failing = new(*a.failing)
@@ -335,21 +334,22 @@ func (m *Monitor) Traffic(scope api.Scope) map[string]api.LocalTraffic {
 	return out
 }
 
-// Unkept is the number of requests that are in no history, because too many apps have had some.
-func (m *Monitor) Unkept() uint64 {
+// Unrecorded returns the number of requests left out of the history because too many apps had traffic.
+func (m *Monitor) Unrecorded() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.unkept
+	return m.unrecorded
 }
 
-// Routes are the operations that this package answers for operators.
+// Routes returns the API routes for operators.
 func (m *Monitor) Routes() []api.Route {
-	return []api.Route{api.OpHistory.By(m.gatherHistory), api.OpRoutes.By(m.gatherRoutes)}
+	return []api.Route{api.OpHistory.Handle(m.gatherHistory), api.OpRoutes.Handle(m.gatherRoutes)}
 }
 
-// PeerRoutes are those for other servers.
+// PeerRoutes returns the API routes for peers.
 func (m *Monitor) PeerRoutes() []api.Route {
-	return []api.Route{api.OpLocalHistory.By(m.readHistory), api.OpInspect.By(m.inspector.inspect), api.OpLocalRoutes.By(m.readRoutes)}
+	return []api.Route{api.OpLocalHistory.Handle(m.readHistory), api.OpInspect.Handle(m.inspector.inspectApp),
+		api.OpLocalRoutes.Handle(m.readRoutes)}
 }
 
 func (m *Monitor) readHistory(_ context.Context, _ api.Request, q api.HistoryQuery) ([]api.LocalStep, error) {
@@ -362,12 +362,12 @@ func (m *Monitor) gatherHistory(ctx context.Context, r api.Request, q api.Histor
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
 	var servers [][]api.LocalStep
-	for _, a := range cluster.Ask(ctx, m.o.Cluster, m.o.Cluster.Others(),
+	for _, a := range cluster.FanOut(ctx, m.opts.Cluster, m.opts.Cluster.LivePeers(),
 		func(ctx context.Context) ([]api.LocalStep, error) { return m.readHistory(ctx, r, q) },
 		func(ctx context.Context, peer *api.Client) ([]api.LocalStep, error) {
 			return api.Ask(ctx, peer, api.OpLocalHistory, q)
 		}) {
-		servers = append(servers, a.Value) // one that does not answer has none
+		servers = append(servers, a.Value) // nil if the peer did not respond
 	}
 	return history.Merge(servers, q.Step, time.Now()), nil
 }

@@ -13,7 +13,8 @@ import (
 )
 
 func TestOnlyLastingFailuresCount(t *testing.T) {
-	// A digit is the number of failures in a step of 20 requests. A # is a step after which the app counts as failing.
+	// A digit is the number of failures in one step (sampling interval) of 20 requests. # marks a step after which the app counts as
+	// failing.
 	for failures, want := range map[string]string{
 		"0900000000": "..........",
 		"0990000000": "..........",
@@ -26,7 +27,7 @@ func TestOnlyLastingFailuresCount(t *testing.T) {
 		for _, digit := range failures {
 			failed := int(digit - '0')
 			steps = slices.Insert(steps, 0, trafficOf(20-failed, failed, time.Millisecond).Recent)
-			if a.judgeFailures(steps, false); a.failing != nil {
+			if a.checkFailures(steps, false); a.failing != nil {
 				got += "#"
 			} else {
 				got += "."
@@ -45,7 +46,7 @@ func TestCauseNeedsConfirmation(t *testing.T) {
 		{api.CauseCPU, api.CauseCPU}, {"", api.CauseCPU}, {api.CauseCPU, api.CauseCPU}, {"", api.CauseCPU},
 		{"", api.CauseCPU}, {"", ""},
 	} {
-		if a.takeCause(api.SlowCause{Kind: c.found}); a.cause.Kind != c.want {
+		if a.updateCause(api.SlowCause{Kind: c.found}); a.cause.Kind != c.want {
 			t.Errorf("after diagnosis %d, the cause is %q, want %q", i, a.cause.Kind, c.want)
 		}
 	}
@@ -53,36 +54,37 @@ func TestCauseNeedsConfirmation(t *testing.T) {
 
 func TestBackgroundLeavesOutTheSlowTime(t *testing.T) {
 	queue, database := netip.MustParseAddrPort("10.0.0.8:6379"), netip.MustParseAddrPort("10.0.0.9:5432")
-	var b background
-	for range 2 * backgroundSamples {
+	var b waitBaseline
+	for range 2 * maxBaselineSamples {
 		b.add([]sockdiag.Outgoing{{Remote: queue, SinceSent: time.Second}})
 	}
 	for range suspectSamples {
 		b.add([]sockdiag.Outgoing{{Remote: queue, SinceSent: time.Second}, {Remote: database, SinceSent: time.Second}})
 	}
-	b.pause(time.Now())
-	b.pause(time.Now())
-	if len(b.samples) != backgroundSamples-suspectSamples {
+	b.pauseSampling(time.Now())
+	b.pauseSampling(time.Now())
+	if len(b.samples) != maxBaselineSamples-suspectSamples {
 		t.Errorf("%d samples are left", len(b.samples))
 	}
-	if usual, slow := b.mean(queue, time.Minute), b.mean(database, time.Minute); usual != 1 || slow != 0 {
+	if usual, slow := b.meanWaiting(queue, time.Minute), b.meanWaiting(database, time.Minute); usual != 1 || slow != 0 {
 		t.Errorf("%v wait for the queue and %v for the database, want 1 and 0", usual, slow)
 	}
-	if got := b.mean(queue, time.Millisecond); got != 0 {
+	if got := b.meanWaiting(queue, time.Millisecond); got != 0 {
 		t.Errorf("%v of the waits are shorter than a millisecond", got)
 	}
 }
 
-// The poll is renewed and acknowledged in the tick in which it has ended. An inspection sees it wait, so the background must too.
+// A long poll that is renewed and acknowledged in the tick in which it ended counts as waiting in an inspection, so the background samples
+// must count it too.
 func TestBackgroundSeesALongPoll(t *testing.T) {
 	const age, samples = 200 * time.Millisecond, 10
 	poll := sockdiag.Outgoing{Remote: netip.MustParseAddrPort("10.0.0.8:80"), SinceSent: age, SinceReceived: age, SinceAck: age}
-	var b background
+	var b waitBaseline
 	for range samples {
 		poll.Sent, poll.Received, poll.BareAcks = poll.Sent+10, poll.Received+10, poll.BareAcks+10
-		b.sample([]sockdiag.Outgoing{poll})
+		b.recordSample([]sockdiag.Outgoing{poll})
 	}
-	if got, want := b.mean(poll.Remote, time.Second), float64(samples-1)/samples; got != want {
+	if got, want := b.meanWaiting(poll.Remote, time.Second), float64(samples-1)/samples; got != want {
 		t.Errorf("%v connections wait, want %v", got, want)
 	}
 }
@@ -91,14 +93,14 @@ func TestServiceOfAnAddress(t *testing.T) {
 	listeners := []api.Listener{{App: "db", Addr: "127.0.0.1:5432"}, {App: "cache", Addr: "0.0.0.0:6379"}}
 	services := map[string]string{"127.0.0.1:5432": "db", "127.0.0.1:6379": "cache", "10.0.0.9:6379": "", "127.0.0.2:5432": ""}
 	for address, want := range services {
-		if got := findService(listeners, netip.MustParseAddrPort(address)); got != want {
+		if got := findListeningApp(listeners, netip.MustParseAddrPort(address)); got != want {
 			t.Errorf("%s: %q, want %q", address, got, want)
 		}
 	}
 }
 
-// judgeSteps plays steps of 20 requests. A digit is the number that the app fails, an n a step without a worker, an s one of a stopped app.
-func judgeSteps(script string) (a *appState, everFailed bool) {
+// playSteps replays one step of 20 requests per character: a digit is the number of failures, n means no worker, and s a stopped app.
+func playSteps(script string) (a *appState, everFailed bool) {
 	a = &appState{counter: new(stats.Counter)}
 	var steps []stats.Requests
 	for _, step := range script {
@@ -107,24 +109,24 @@ func judgeSteps(script string) (a *appState, everFailed bool) {
 			a.counter.CountCause("no_worker")
 		}
 		steps = slices.Insert(steps, 0, trafficOf(20-failed, failed, time.Millisecond).Recent)
-		a.judgeFailures(steps, step == 's')
+		a.checkFailures(steps, step == 's')
 		everFailed = everFailed || a.failing != nil
 	}
 	return a, everFailed
 }
 
 func TestMaintenanceIsNoFailure(t *testing.T) {
-	if _, failed := judgeSteps("00ssssssn0000"); failed {
+	if _, failed := playSteps("00ssssssn0000"); failed {
 		t.Error("the responses of a stopped site count")
 	}
-	if a, _ := judgeSteps("00ssssssnnnn"); a.failing == nil {
+	if a, _ := playSteps("00ssssssnnnn"); a.failing == nil {
 		t.Error("a site that does not come back is missed")
 	}
 }
 
 func TestCauseOfFailuresIsRecent(t *testing.T) {
 	for script, want := range map[string]string{"1nnnn10101010109999": "", "1010nnn": "no_worker"} {
-		if a, _ := judgeSteps(script); a.failing == nil || a.failing.Cause != want {
+		if a, _ := playSteps(script); a.failing == nil || a.failing.Cause != want {
 			t.Errorf("%s: %+v", script, a.failing)
 		}
 	}
@@ -136,8 +138,8 @@ func TestHangEndsWithItsWorker(t *testing.T) {
 	play := func(count, pid int, step stats.Requests) (slow bool) {
 		for range count {
 			steps = slices.Insert(steps, 0, step)
-			a.noteWorkers(spec.App{}, []int{pid})
-			a.detector.Judge(steps, true)
+			a.trackWorkers(spec.App{}, []int{pid})
+			a.detector.Evaluate(steps, true)
 		}
 		return a.detector.SlowSteps() > 0
 	}
@@ -164,8 +166,8 @@ func TestCallersThatHangFromTheStart(t *testing.T) {
 	} {
 		a, steps := &appState{}, []stats.Requests{{Overdue: 200}}
 		for step := range 20 {
-			a.noteWorkers(c.app, []int{1, 2 + step/c.replacedAt})
-			a.judgeSpeed(steps)
+			a.trackWorkers(c.app, []int{1, 2 + step/c.replacedAt})
+			a.checkLatency(steps)
 			steps = slices.Insert(steps, 0, stats.Requests{})
 		}
 		if slow := a.detector.SlowSteps() > 0; slow != (c.wantAffected > 0) || a.affected != c.wantAffected {
@@ -177,10 +179,10 @@ func TestCallersThatHangFromTheStart(t *testing.T) {
 func TestOnlyQuickRequestsShowARecovery(t *testing.T) {
 	a := new(appState)
 	var steps []stats.Requests
-	play := func(count, requests int, each time.Duration) (recovering bool) {
+	play := func(count, requests int, latency time.Duration) (recovering bool) {
 		for range count {
-			steps = slices.Insert(steps, 0, trafficOf(requests, 0, each).Recent)
-			a.judgeSpeed(steps)
+			steps = slices.Insert(steps, 0, trafficOf(requests, 0, latency).Recent)
+			a.checkLatency(steps)
 		}
 		return a.detector.SlowSteps() > 0 && a.recovering
 	}

@@ -11,16 +11,15 @@ import (
 	"meshnode/node/reconcile"
 )
 
-// namedRoutes is how many routes a finding names, and how many have a finding of their own.
-const namedRoutes = 3
+const maxReportedRoutes = 3
 
-// alwaysFails reports whether enough failures are newer than the last success on any server.
-func (s *routeSum) alwaysFails() bool {
+// isAlwaysFailing reports whether enough failures are newer than the last success on any server.
+func (s *routeSum) isAlwaysFailing() bool {
 	sinceSuccess, failures := time.Duration(math.MaxInt64), 0
-	for _, r := range s.parts {
+	for _, r := range s.perServer {
 		sinceSuccess = min(sinceSuccess, r.Time.Sub(r.LastSuccess))
 	}
-	for _, r := range s.parts {
+	for _, r := range s.perServer {
 		for i, f := range r.Failures {
 			if uint64(i) < r.FailureStreak && r.Time.Sub(f.Time) < sinceSuccess {
 				failures++
@@ -28,11 +27,11 @@ func (s *routeSum) alwaysFails() bool {
 		}
 	}
 	const burst = 5 * time.Second // a crash fails several requests at once
-	return failures >= stats.KeptFailures && sinceSuccess >= burst && s.HalfHour.Failed > 0
+	return failures >= stats.MaxFailures && sinceSuccess >= burst && s.HalfHour.Failed > 0
 }
 
-func (s *routeSum) stillFails() bool {
-	return slices.ContainsFunc(s.parts, func(r stats.Route) bool {
+func (s *routeSum) isStillFailing() bool {
+	return slices.ContainsFunc(s.perServer, func(r stats.Route) bool {
 		return r.HalfHour.Failed > 0 && !s.Comparison.HasRecovered(r.SuccessStreak)
 	})
 }
@@ -40,11 +39,11 @@ func (s *routeSum) stillFails() bool {
 func findFailingRoutes(app string, routes map[string]*routeSum) (out []api.Warning) {
 	streaks := make(map[string]uint64)
 	for name, s := range routes {
-		if s.alwaysFails() {
+		if s.isAlwaysFailing() {
 			streaks[name] = s.FailureStreak
 		}
 	}
-	for _, name := range listHeaviest(streaks, namedRoutes) {
+	for _, name := range topByWeight(streaks, maxReportedRoutes) {
 		w := findings.RouteFailing.New(findings.About{App: app, Subject: name, Requests: streaks[name]}, routes[name].Failures[0].Status)
 		w.Routes = []string{name}
 		out = append(out, w)
@@ -52,39 +51,40 @@ func findFailingRoutes(app string, routes map[string]*routeSum) (out []api.Warni
 	return out
 }
 
-// findWorseRelease names a route if one alone shows it.
+// findWorseRelease warns if more requests fail under the current release than before. It names a route if one is worse on its own.
 func findWorseRelease(app api.AppStatus, routes map[string]*routeSum) []api.Warning {
 	isWorse := func(s *routeSum) bool {
-		before := s.Comparison.Before()
-		return before.Requests > before.Failed && reconcile.LooksWorse(reconcile.Answered(s.Comparison.Now), reconcile.Answered(before))
+		before := s.Comparison.Baseline()
+		return before.Requests > before.Failed &&
+			reconcile.LooksWorse(reconcile.ResponseCounts(s.Comparison.Now), reconcile.ResponseCounts(before))
 	}
-	worse, lasts := make(map[string]uint64), false
+	worse, ongoing := make(map[string]uint64), false
 	for name, s := range routes {
-		if s.Comparison.Now.Failed > 0 && s.stillFails() {
-			if lasts = true; isWorse(s) {
+		if s.Comparison.Now.Failed > 0 && s.isStillFailing() {
+			if ongoing = true; isWorse(s) {
 				worse[name] = s.Comparison.Now.Failed
 			}
 		}
 	}
-	names, s, where := listHeaviest(worse, 1), routes[stats.WholeSite], ""
+	names, s, where := topByWeight(worse, 1), routes[stats.WholeSite], ""
 	if len(names) > 0 {
 		s, where = routes[names[0]], " to "+names[0]
-	} else if !lasts || !isWorse(s) {
+	} else if !ongoing || !isWorse(s) {
 		return nil
 	}
-	now, before := s.Comparison.Now, s.Comparison.Before()
-	w := findings.ReleaseWorse.New(findings.About{App: app.App, Requests: now.Failed}, app.Release, now.Requests, where, before.Failed,
+	cur, before := s.Comparison.Now, s.Comparison.Baseline()
+	w := findings.ReleaseWorse.New(findings.About{App: app.App, Requests: cur.Failed}, app.Release, cur.Requests, where, before.Failed,
 		before.Requests)
 	w.Routes = names
 	return []api.Warning{w}
 }
 
-// nameRoutes returns those with the most affected requests.
-func nameRoutes(routes map[string]*routeSum, affected func(recent *stats.Timed) uint64) []string {
+// topRoutes returns the routes with the most affected requests, omitting any with a tenth of the top count or less.
+func topRoutes(routes map[string]*routeSum, affected func(recent *stats.TimedOutcomes) uint64) []string {
 	weights := make(map[string]uint64)
 	for name, s := range routes {
 		weights[name] = affected(&s.Recent)
 	}
-	names := listHeaviest(weights, namedRoutes)
+	names := topByWeight(weights, maxReportedRoutes)
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return 10*weights[name] <= weights[names[0]] })
 }

@@ -24,7 +24,7 @@ func simulateSite(t *testing.T, gap time.Duration, next func(r *rand.Rand, relea
 			release := 1 + uint64(at/(31*time.Minute))
 			var all []stats.Route
 			for i := range tables {
-				if tables[i].FollowRelease(release); at%stats.RouteStep == 0 {
+				if tables[i].SetRelease(release); at%stats.RouteTick == 0 {
 					tables[i].Advance()
 				}
 				if at%(2*time.Second) == 0 {

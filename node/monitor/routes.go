@@ -14,30 +14,29 @@ import (
 	"meshnode/node/monitor/history"
 )
 
-// maxTroubled is how many routes of an app status looks at.
+// maxTroubled limits how many troubled (failing or slow) routes per app are included in a status report.
 const maxTroubled = 16
 
-// listHeaviest returns at most so many names, the one with the highest weight first.
-func listHeaviest(weights map[string]uint64, count int) []string {
+func topByWeight(weights map[string]uint64, count int) []string {
 	names := slices.SortedFunc(maps.Keys(weights),
 		func(a, b string) int { return cmp.Or(cmp.Compare(weights[b], weights[a]), cmp.Compare(a, b)) })
 	return names[:min(len(names), count)]
 }
 
 func (a *appState) listTroubled() map[string]uint64 {
-	var slow time.Duration
+	var slowThreshold time.Duration
 	if a.detector.SlowSteps() > 0 {
-		slow = a.verdict.Takes * 2 / 5
+		slowThreshold = a.verdict.SlowP50 * 2 / 5
 	}
-	weights := a.counter.Routes.ListTroubled(slow)
-	heaviest := listHeaviest(weights, maxTroubled)
-	maps.DeleteFunc(weights, func(name string, _ uint64) bool { return !slices.Contains(heaviest, name) })
+	weights := a.counter.Routes.ListUnhealthy(slowThreshold)
+	top := topByWeight(weights, maxTroubled)
+	maps.DeleteFunc(weights, func(name string, _ uint64) bool { return !slices.Contains(top, name) })
 	return weights
 }
 
 func (m *Monitor) readRoutes(_ context.Context, _ api.Request, q api.RouteNames) (map[string][]stats.Route, error) {
 	out := make(map[string][]stats.Route)
-	for app, counter := range m.o.Plane.Counters.List(m.o.Cluster.State()) {
+	for app, counter := range m.opts.Plane.Counters.List(m.opts.Cluster.State()) {
 		if names, isWanted := q[app]; isWanted {
 			out[app] = counter.Routes.Report(names)
 		}
@@ -45,12 +44,12 @@ func (m *Monitor) readRoutes(_ context.Context, _ api.Request, q api.RouteNames)
 	return out, nil
 }
 
-// askForRoutes returns them by server and app. A server that is older, or does not answer, has none.
-func (m *Monitor) askForRoutes(ctx context.Context, peers []mesh.Member, q api.RouteNames) map[string]map[string][]stats.Route {
+// fetchRoutes returns route statistics by server and app. They are nil for peers that run an older version or do not respond.
+func (m *Monitor) fetchRoutes(ctx context.Context, peers []mesh.Member, q api.RouteNames) map[string]map[string][]stats.Route {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
 	out := make(map[string]map[string][]stats.Route)
-	for _, a := range cluster.Ask(ctx, m.o.Cluster, peers,
+	for _, a := range cluster.FanOut(ctx, m.opts.Cluster, peers,
 		func(ctx context.Context) (map[string][]stats.Route, error) {
 			return m.readRoutes(ctx, api.Request{}, q)
 		},
@@ -62,11 +61,11 @@ func (m *Monitor) askForRoutes(ctx context.Context, peers []mesh.Member, q api.R
 	return out
 }
 
-// AddRoutes completes the servers' reports. A route that fails on one server may work on the others, which would not mention it.
+// AddRoutes adds every server's statistics for the routes that any server reports as troubled, since they may work elsewhere.
 func (m *Monitor) AddRoutes(ctx context.Context, servers map[string]api.LocalStatus) {
 	weights, q := make(map[string]map[string]uint64), api.RouteNames{}
-	for _, l := range servers {
-		for app, t := range l.Traffic {
+	for _, status := range servers {
+		for app, t := range status.Traffic {
 			for name, weight := range t.Troubled {
 				if weights[app] == nil {
 					weights[app] = make(map[string]uint64)
@@ -76,13 +75,13 @@ func (m *Monitor) AddRoutes(ctx context.Context, servers map[string]api.LocalSta
 		}
 	}
 	for app, routes := range weights {
-		q[app] = listHeaviest(routes, maxTroubled)
+		q[app] = topByWeight(routes, maxTroubled)
 	}
 	if len(q) == 0 {
 		return
 	}
-	peers := slices.DeleteFunc(m.o.Cluster.Others(), func(peer mesh.Member) bool { return servers[peer.Name].Traffic == nil })
-	for node, apps := range m.askForRoutes(ctx, peers, q) {
+	peers := slices.DeleteFunc(m.opts.Cluster.LivePeers(), func(peer mesh.Member) bool { return servers[peer.Name].Traffic == nil })
+	for node, apps := range m.fetchRoutes(ctx, peers, q) {
 		for app, routes := range apps {
 			if t, known := servers[node].Traffic[app]; known {
 				t.Routes = routes
@@ -92,10 +91,10 @@ func (m *Monitor) AddRoutes(ctx context.Context, servers map[string]api.LocalSta
 	}
 }
 
-// routeSum is a route on all servers.
+// routeSum sums the statistics of one HTTP route over all servers.
 type routeSum struct {
 	stats.Route
-	parts []stats.Route
+	perServer []stats.Route
 }
 
 func sumRoutes(all []stats.Route, release uint64) map[string]*routeSum {
@@ -108,19 +107,19 @@ func sumRoutes(all []stats.Route, release uint64) map[string]*routeSum {
 			s.Comparison = s.Comparison.Plus(r.Comparison)
 		}
 		s.FailureStreak += r.FailureStreak
-		sums[r.Name], s.parts, s.Failures = s, append(s.parts, r), stats.KeepNewest(append(s.Failures, r.Failures...))
+		sums[r.Name], s.perServer, s.Failures = s, append(s.perServer, r), stats.KeepNewest(append(s.Failures, r.Failures...))
 	}
 	return sums
 }
 
-// gatherRoutes puts first what fails most, and then what takes most time.
+// gatherRoutes returns an app's cluster-wide route statistics, sorted by failures and then by total time, highest first.
 func (m *Monitor) gatherRoutes(ctx context.Context, _ api.Request, q api.RoutesQuery) ([]api.SiteRoute, error) {
-	app, exists := m.o.Cluster.State().Apps.Lookup(q.App)
+	app, exists := m.opts.Cluster.State().Apps.Lookup(q.App)
 	if !exists {
 		return nil, api.Errorf(api.CodeNotFound, "see: meshnode list", "there is no app %q", q.App)
 	}
 	var all []stats.Route
-	for _, apps := range m.askForRoutes(ctx, m.o.Cluster.Others(), api.RouteNames{q.App: nil}) {
+	for _, apps := range m.fetchRoutes(ctx, m.opts.Cluster.LivePeers(), api.RouteNames{q.App: nil}) {
 		all = append(all, apps[q.App]...)
 	}
 	out := []api.SiteRoute{}
@@ -128,7 +127,7 @@ func (m *Monitor) gatherRoutes(ctx context.Context, _ api.Request, q api.RoutesQ
 		if h := &s.HalfHour; h.Requests > 0 || len(s.Failures) > 0 {
 			out = append(out, api.SiteRoute{App: q.App, Route: name, Requests: h.Requests, Failed: h.Failed, Seconds: h.Time.Seconds(),
 				P50: h.Durations.Quantile(0.5).Seconds(), P99: h.Durations.Quantile(0.99).Seconds(), Release: s.Comparison.Now,
-				Before: s.Comparison.Before(), Failures: append([]stats.Failure{}, s.Failures...)})
+				Before: s.Comparison.Baseline(), Failures: append([]stats.Failure{}, s.Failures...)})
 		}
 	}
 	slices.SortFunc(out, func(a, b api.SiteRoute) int {
@@ -146,15 +145,15 @@ func (m *Monitor) addWorkerOnlyApps(traffic map[string]api.LocalTraffic, scope a
 	}
 }
 
-// advanceRoutes is called for each step of the history.
+// advanceRoutes is called once per history.Step, with m.mu held.
 func (m *Monitor) advanceRoutes() {
 	m.steps++
 	for name, counter := range m.counters {
-		if m.steps%int(stats.RouteStep/history.Step) == 0 {
+		if m.steps%int(stats.RouteTick/history.Step) == 0 {
 			counter.Routes.Advance()
 		}
 		if a := m.apps[name]; a != nil && a.failing != nil && a.failing.Share >= outageShare {
-			counter.Routes.ForgetStreaks()
+			counter.Routes.ResetStreaks()
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// newTestMonitor watches a server without workers, inside a bubble of synctest.
+// newTestMonitor returns the monitor of a server without workers. Call it inside a synctest bubble.
 func newTestMonitor(t *testing.T) *Monitor {
 	t.Helper()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "a-1")
@@ -34,7 +34,7 @@ func TestUsageKeepsTheLastStepsNewestFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newTestMonitor(t)
 		for i := range capacity.Steps + 2 {
-			m.meter.takeStep(nil)
+			m.meter.recordStep(nil)
 			if got, want := len(m.Usage().Steps), min(i, capacity.Steps); got != want {
 				t.Fatalf("got %d steps, want %d", got, want)
 			}
@@ -42,7 +42,7 @@ func TestUsageKeepsTheLastStepsNewestFirst(t *testing.T) {
 		}
 		m.apps = map[string]*appState{"web": {cause: api.SlowCause{Kind: api.CauseQueue}},
 			"api": {cause: api.SlowCause{Kind: api.CauseDependency}}}
-		m.meter.takeStep(m.listCauses())
+		m.meter.recordStep(m.listSlowCauses())
 		if got := m.Usage().Steps[0]; got.BusyApp != "web" || got.WaitingApp != "api" {
 			t.Errorf("got %+v, want web busy and api waiting", got)
 		}
@@ -52,9 +52,9 @@ func TestUsageKeepsTheLastStepsNewestFirst(t *testing.T) {
 func TestTrafficShowsTheLastSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newTestMonitor(t)
-		a := &appState{counter: m.o.Plane.Counters.Of(spec.App{Name: "web"}), failing: &api.Failures{Cause: "no_worker"}}
+		a := &appState{counter: m.opts.Plane.Counters.ForApp(spec.App{Name: "web"}), failing: &api.Failures{Cause: "no_worker"}}
 		m.apps["web"] = a
-		for range shownSteps + 2 {
+		for range windowSteps + 2 {
 			m.history.Advance(func(string) bool { return true })
 			m.history.AddRequests("web", new(trafficOf(9, 1, time.Millisecond).Recent), 0)
 		}
@@ -68,7 +68,7 @@ func TestTrafficShowsTheLastSteps(t *testing.T) {
 		if got := m.Traffic(api.Only("other")); len(got) != 0 {
 			t.Errorf("got %+v for another app", got)
 		}
-		if m.takeStep(); len(m.Traffic(api.Scope{})) != 0 {
+		if m.recordStep(); len(m.Traffic(api.Scope{})) != 0 {
 			t.Error("an app that is not configured is kept")
 		}
 	})
@@ -78,8 +78,8 @@ func TestDiagnosisGivesBackItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newTestMonitor(t)
 		m.diagnosing, m.apps["web"] = 2, &appState{diagnosing: true}
-		m.diagnose(t.Context(), "web", slowness.Verdict{})
-		m.diagnose(t.Context(), "deleted", slowness.Verdict{})
+		m.diagnoseApp(t.Context(), "web", slowness.Verdict{})
+		m.diagnoseApp(t.Context(), "deleted", slowness.Verdict{})
 		if m.diagnosing != 0 || m.apps["web"].diagnosing {
 			t.Errorf("got %d diagnoses, that of web running: %v; want none", m.diagnosing, m.apps["web"].diagnosing)
 		}

@@ -15,7 +15,7 @@ import (
 
 func apply(t *testing.T, m *Monitor, c fsm.Command) {
 	t.Helper()
-	if _, err := m.o.Cluster.Store.Apply(t.Context(), c); err != nil {
+	if _, err := m.opts.Cluster.Store.Apply(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -25,17 +25,17 @@ func addApp(t *testing.T, m *Monitor, name string) *stats.Counter {
 	t.Helper()
 	app := spec.App{Name: name, Command: []string{"x"}, Dir: "/"}.WithDefaults()
 	apply(t, m, fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any}})
-	return m.o.Plane.Counters.Of(m.o.Cluster.State().Apps.Named(name))
+	return m.opts.Plane.Counters.ForApp(m.opts.Cluster.State().Apps.Get(name))
 }
 
-// stepWith takes a step in which each app has had 100 like requests.
-func stepWith(m *Monitor, status int, each time.Duration, apps ...*stats.Counter) map[string]slowness.Verdict {
+// stepWith completes one step (sampling interval) in which each app served 100 identical requests.
+func stepWith(m *Monitor, status int, latency time.Duration, apps ...*stats.Counter) map[string]slowness.Verdict {
 	for _, c := range apps {
 		for range 100 {
-			c.Count(status, 0, each, 0)
+			c.Count(status, 0, latency, 0)
 		}
 	}
-	return m.takeStep()
+	return m.recordStep()
 }
 
 func TestStepsTellWhenFailuresBeginAndEnd(t *testing.T) {
@@ -44,15 +44,15 @@ func TestStepsTellWhenFailuresBeginAndEnd(t *testing.T) {
 		web := addApp(t, m, "web")
 		for _, status := range []int{200, 500, 500, 500, 500, 200, 200, 200, 200} {
 			mark := "."
-			m.o.Changed = func() { mark = "!" }
+			m.opts.OnChange = func() { mark = "!" }
 			stepWith(m, status, time.Millisecond, web)
 			changes += mark
 		}
 		if want := "...!...!."; changes != want {
 			t.Errorf("got changes %s, want %s", changes, want)
 		}
-		if got := m.Traffic(api.Scope{})["web"]; got.Recent.Total() != 600 || m.Unkept() != 0 {
-			t.Errorf("got %d requests and %d unkept, want 600 and 0", got.Recent.Total(), m.Unkept())
+		if got := m.Traffic(api.Scope{})["web"]; got.Recent.Total() != 600 || m.Unrecorded() != 0 {
+			t.Errorf("got %d requests and %d unkept, want 600 and 0", got.Recent.Total(), m.Unrecorded())
 		}
 		apply(t, m, fsm.Command{Delete: &fsm.Delete{Name: "web", PrevModified: fsm.Any}})
 		stepWith(m, 200, time.Millisecond, addApp(t, m, "web"))
@@ -65,9 +65,9 @@ func TestStepsTellWhenFailuresBeginAndEnd(t *testing.T) {
 func TestSlowAppsAreDiagnosedAFewAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, changes := newTestMonitor(t), 0
-		m.o.Changed = func() { changes++ }
+		m.opts.OnChange = func() { changes++ }
 		var apps []*stats.Counter
-		for i := range maxInspections + 1 {
+		for i := range maxInspectedApps + 1 {
 			apps = append(apps, addApp(t, m, fmt.Sprint("web", i)))
 		}
 		for range 60 {
@@ -79,10 +79,10 @@ func TestSlowAppsAreDiagnosedAFewAtATime(t *testing.T) {
 		for range 5 {
 			suspects += len(stepWith(m, 200, 2*time.Second, apps...))
 		}
-		if suspects != maxInspections || changes != len(apps) {
-			t.Fatalf("got %d diagnoses and %d changes, want %d and %d", suspects, changes, maxInspections, len(apps))
+		if suspects != maxInspectedApps || changes != len(apps) {
+			t.Fatalf("got %d diagnoses and %d changes, want %d and %d", suspects, changes, maxInspectedApps, len(apps))
 		}
-		if slow := m.Traffic(api.Scope{})["web0"].Slow; slow == nil || slow.Age != 25*time.Second || slow.Takes <= slow.Usual {
+		if slow := m.Traffic(api.Scope{})["web0"].Slow; slow == nil || slow.Age != 25*time.Second || slow.Median <= slow.Usual {
 			t.Errorf("got %+v, want slower than usual for 25 s", slow)
 		}
 
@@ -90,7 +90,7 @@ func TestSlowAppsAreDiagnosedAFewAtATime(t *testing.T) {
 		for _, a := range m.apps {
 			a.diagnosing = a != m.apps["web0"]
 		}
-		m.apps["web0"].takeCause(api.SlowCause{Kind: api.CauseCPU})
+		m.apps["web0"].updateCause(api.SlowCause{Kind: api.CauseCPU})
 		for step := 1; step <= recheckSteps+1; step++ {
 			if got := stepWith(m, 200, 2*time.Second, apps...); (len(got) > 0) != (step == recheckSteps) || len(got) > 1 {
 				t.Errorf("%d steps after a cause was found: got suspects %v", step, got)

@@ -19,59 +19,59 @@ import (
 )
 
 const (
-	// warmUpTime is for how long a worker's CPU time says more about its compiler than about the load.
-	warmUpTime = 30 * time.Second
-	// busyShare is the share of the time from which an event loop is occupied.
-	busyShare = 0.85
+	// warmUpTime is how long a new worker's CPU time reflects compilation more than load.
+	warmUpTime          = 30 * time.Second
+	busyLoopUtilization = 0.85
 )
 
-// usageMeter records what this server uses of its cores.
+// usageMeter records this server's CPU usage for package capacity, in steps of five seconds.
 type usageMeter struct {
-	o Options
+	opts Options
 
 	// Only Run uses these.
-	trees   procfs.Trees
-	at      time.Time
-	node    time.Duration
-	workers map[int]time.Duration
+	cpu       procfs.CPUMeter
+	sampledAt time.Time
+	nodeCPU   time.Duration
+	workerCPU map[int]time.Duration // by PID
 
-	mu    sync.Mutex // guards usage, whose steps are never changed
+	mu    sync.Mutex // guards usage; recorded steps are immutable
 	usage api.LocalUsage
 }
 
-func newUsageMeter(o Options) *usageMeter {
-	return &usageMeter{o: o, usage: api.LocalUsage{Cores: min(cgroup.ExactCores("/"), float64(o.Cores))}}
+func newUsageMeter(opts Options) *usageMeter {
+	return &usageMeter{opts: opts, usage: api.LocalUsage{Cores: min(cgroup.ExactCores("/"), float64(opts.Cores))}}
 }
 
-// takeStep records the time since its last call. causes are those of the apps that are slow.
-func (u *usageMeter) takeStep(causes map[string]string) {
-	slots := slices.DeleteFunc(u.o.Plane.Supervisor.Status(), func(s supervisor.Status) bool { return s.PID <= 0 })
+// recordStep records the CPU usage since the previous call. causes maps each slow app to the cause of its slowness.
+func (u *usageMeter) recordStep(causes map[string]string) {
+	slots := slices.DeleteFunc(u.opts.Plane.Supervisor.Status(), func(s supervisor.Status) bool { return s.PID <= 0 })
 	var pids []int
 	for _, s := range slots {
 		pids = append(pids, s.PID)
 	}
-	now, node, workers := time.Now(), readOwnCPUTime(), u.trees.CPUTimes(pids)
-	last, lastNode, lastWorkers := u.at, u.node, u.workers
-	if u.at, u.node, u.workers = now, node, workers; last.IsZero() {
+	now, node, workers := time.Now(), readOwnCPUTime(), u.cpu.CPUTimes(pids)
+	last, lastNode, lastWorkers := u.sampledAt, u.nodeCPU, u.workerCPU
+	if u.sampledAt, u.nodeCPU, u.workerCPU = now, node, workers; last.IsZero() {
 		return
 	}
 	inCores := func(d time.Duration) float64 { return max(d, 0).Seconds() / now.Sub(last).Seconds() }
-	step, state := api.UsageStep{Node: inCores(node - lastNode), Restricted: make(map[string]api.Demand)}, u.o.Cluster.State()
+	step, state := api.UsageStep{Node: inCores(node - lastNode), Restricted: make(map[string]api.Demand)}, u.opts.Cluster.State()
 	for _, s := range slots {
 		before, known := lastWorkers[s.PID]
-		if !known && s.StartedAt.Before(last) { // a successor that has just taken its slot
+		if !known && s.StartedAt.Before(last) { // a replacement worker that started earlier and has just taken over
 			before = workers[s.PID]
 		}
+		// The CPU time of a warming, blocked or unhealthy worker is doubtful: it keeps existing servers but does not justify new ones.
 		doubtful := now.Sub(s.StartedAt) < warmUpTime || causes[s.App] == api.CauseDependency || s.Busy.Ill != "" && !s.Busy.AllFail
-		addWorker(&step, state.Apps.Named(s.App), inCores(workers[s.PID]-before), doubtful)
+		addWorker(&step, state.Apps.Get(s.App), inCores(workers[s.PID]-before), doubtful)
 	}
-	// A limit keeps all servers. That of an app which never runs on a new one must not.
-	slots = slices.DeleteFunc(slots, func(s supervisor.Status) bool { return !spreads(state.Apps.Named(s.App)) })
-	maps.DeleteFunc(causes, func(app, _ string) bool { return !spreads(state.Apps.Named(app)) })
-	step.BusyApp, step.WaitingApp = cmp.Or(findBusyApp(slots), firstWith(causes, api.CauseQueue)), firstWith(causes, api.CauseDependency)
-	cores := min(cgroup.ExactCores("/"), float64(u.o.Cores))
-	if machine := float64(u.o.Sampler.Cores()); cores >= machine { // else other programs may use other cores
-		step.Others = max(0, u.o.Sampler.Busy()*machine-step.Spread-step.Doubtful-step.Fixed-step.Node)
+	// A busy or waiting app prevents scaling down, so ignore apps that would never run on a new server.
+	slots = slices.DeleteFunc(slots, func(s supervisor.Status) bool { return !canScaleOut(state.Apps.Get(s.App)) })
+	maps.DeleteFunc(causes, func(app, _ string) bool { return !canScaleOut(state.Apps.Get(app)) })
+	step.BusyApp, step.WaitingApp = cmp.Or(findBusyApp(slots), findApp(causes, api.CauseQueue)), findApp(causes, api.CauseDependency)
+	cores := min(cgroup.ExactCores("/"), float64(u.opts.Cores))
+	if machine := float64(u.opts.Sampler.Cores()); cores >= machine { // otherwise other programs may be on other cores
+		step.Others = max(0, u.opts.Sampler.Busy()*machine-step.Spread-step.Doubtful-step.Fixed-step.Node)
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -82,7 +82,7 @@ func (u *usageMeter) takeStep(causes map[string]string) {
 func addWorker(step *api.UsageStep, app spec.App, used float64, doubtful bool) {
 	var d api.Demand
 	switch {
-	case !spreads(app):
+	case !canScaleOut(app):
 		step.Fixed += used
 		return
 	case doubtful:
@@ -98,22 +98,22 @@ func addWorker(step *api.UsageStep, app spec.App, used float64, doubtful bool) {
 	}
 }
 
-// spreads reports whether a new server would take a share of an app's work.
-func spreads(app spec.App) bool {
+// canScaleOut reports whether a new server would take a share of an app's work.
+func canScaleOut(app spec.App) bool {
 	return !app.NeedsPermanentServer() && len(app.Placement.Nodes) == 0 && !app.Job() && app.Step.IsZero()
 }
 
-// findBusyApp returns the first app whose event loops are all occupied.
+// findBusyApp returns the first app, by name, whose event loops are all saturated.
 func findBusyApp(slots []supervisor.Status) string {
 	busy := make(map[string]bool)
 	for _, s := range slots {
-		others, seen := busy[s.App]
-		busy[s.App] = (others || !seen) && s.Busy.Known && s.Busy.Share >= busyShare
+		allBusy, seen := busy[s.App]
+		busy[s.App] = (allBusy || !seen) && s.Busy.Known && s.Busy.Share >= busyLoopUtilization
 	}
-	return firstWith(busy, true)
+	return findApp(busy, true)
 }
 
-func firstWith[V comparable](byApp map[string]V, want V) (first string) {
+func findApp[V comparable](byApp map[string]V, want V) (first string) {
 	for app, v := range byApp {
 		if v == want && (first == "" || app < first) {
 			first = app
@@ -124,19 +124,18 @@ func firstWith[V comparable](byApp map[string]V, want V) (first string) {
 
 func readOwnCPUTime() time.Duration {
 	var r unix.Rusage
-	_ = unix.Getrusage(unix.RUSAGE_SELF, &r) // it fails only for wrong arguments
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &r) // fails only for invalid arguments
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
-// Usage returns what this server has used of its cores.
+// Usage returns this server's recent CPU usage.
 func (m *Monitor) Usage() *api.LocalUsage {
 	m.meter.mu.Lock()
 	defer m.meter.mu.Unlock()
 	return new(m.meter.usage)
 }
 
-// listCauses returns why apps are slow, where that is known.
-func (m *Monitor) listCauses() map[string]string {
+func (m *Monitor) listSlowCauses() map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	causes := make(map[string]string)

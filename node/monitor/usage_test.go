@@ -37,7 +37,7 @@ func TestAppIsBusyOnlyWithAllItsWorkers(t *testing.T) {
 		return supervisor.Status{App: app, Busy: supervisor.Busy{Share: share, Known: known}}
 	}
 	got := findBusyApp([]supervisor.Status{slot("a", 0.8, true), slot("a", 1, true), slot("b", 1, false), slot("d", 1, true),
-		slot("c", busyShare, true), slot("c", 1, true)})
+		slot("c", busyLoopUtilization, true), slot("c", 1, true)})
 	if got != "c" {
 		t.Errorf("got %q, want c", got)
 	}
@@ -58,8 +58,8 @@ func TestEvidenceComesFromServersOfTheApp(t *testing.T) {
 			t.Errorf("got %+v, want %s", got, want)
 		}
 	}
-	if got := len(m.chooseServers(spec.App{})); got != inspected-1 {
-		t.Errorf("got %d servers, want %d", got, inspected-1)
+	if got := len(m.chooseServers(spec.App{})); got != maxInspectedServers-1 {
+		t.Errorf("got %d servers, want %d", got, maxInspectedServers-1)
 	}
 }
 
@@ -67,14 +67,14 @@ func TestInspectionsAreSharedAndBounded(t *testing.T) {
 	in, done := newInspector(Options{}), make(chan struct{})
 	close(done)
 	want := api.Evidence{Node: "a", Workers: 2}
-	for i := range maxInspections + 2 {
-		in.open[string(rune('a'+i))] = &inspection{begun: time.Now().Add(time.Hour), done: done, evidence: want}
+	for i := range maxInspectedApps + 2 {
+		in.byApp[string(rune('a'+i))] = &inspection{startedAt: time.Now().Add(time.Hour), done: done, evidence: want}
 	}
-	in.open["stale"] = &inspection{begun: time.Now().Add(-2 * reuseTime), done: done}
-	if got, err := in.inspect(t.Context(), api.Request{}, api.InspectRequest{App: "a"}); err != nil || !reflect.DeepEqual(got, want) {
+	in.byApp["stale"] = &inspection{startedAt: time.Now().Add(-2 * inspectionTTL), done: done}
+	if got, err := in.inspectApp(t.Context(), api.Request{}, api.InspectRequest{App: "a"}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
-	if _, err := in.inspect(t.Context(), api.Request{}, api.InspectRequest{App: "stale"}); api.CodeOf(err) != api.CodeUnavailable {
+	if _, err := in.inspectApp(t.Context(), api.Request{}, api.InspectRequest{App: "stale"}); api.CodeOf(err) != api.CodeUnavailable {
 		t.Errorf("got %v, want a refusal", err)
 	}
 }

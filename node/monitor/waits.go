@@ -12,36 +12,34 @@ import (
 )
 
 const (
-	// maxAddresses is how many addresses an inspection follows.
-	maxAddresses = 64
-	// The background has so many samples, of so many connections each.
-	backgroundSamples, backgroundConnections = 60, 256
-	// suspectSamples are the newest ones, which may be from the beginning of the slow time.
+	maxTrackedAddrs                       = 64
+	maxBaselineSamples, maxConnsPerSample = 60, 256
+	// suspectSamples is how many of the newest samples are dropped when an app turns slow, since they may already show the slowdown.
 	suspectSamples = 2
-	// pauseTime is for how long after an inspection no sample is taken: the slow time must not become the background.
-	pauseTime = 25 * time.Second
+	// baselinePause suspends sampling after a slow app is inspected, so that the slowdown does not become the baseline.
+	baselinePause = 25 * time.Second
 )
 
-// watchConnections samples the connections of some processes, and returns those that wait by their address. others is how many
-// connections of other processes have waited for these addresses at a time.
+// watchConnections samples the outgoing connections of pids that are waiting for a response, grouped by remote address. others is the mean
+// number of connections from other processes that were waiting for the same addresses.
 func watchConnections(ctx context.Context, pids []int, maxWait time.Duration) (
 	waits map[netip.AddrPort]api.Wait, others map[netip.AddrPort]float64,
 ) {
-	ctx, cancel := context.WithTimeout(ctx, inspectTime)
+	ctx, cancel := context.WithTimeout(ctx, inspectDuration)
 	defer cancel()
 	var detector sockdiag.WaitDetector
 	waits, others = make(map[netip.AddrPort]api.Wait), make(map[netip.AddrPort]float64)
 	ours, samples := make(map[uint32]bool), 0
 	for ctx.Err() == nil {
-		begun := time.Now()
+		start := time.Now()
 		all, err := sockdiag.ListOutgoing()
 		if samples++; err != nil {
 			return nil, nil
 		}
-		waiting := slices.DeleteFunc(detector.KeepWaiting(all), func(c sockdiag.Outgoing) bool { return c.SinceSent > maxWait })
-		findOwners(ours, waiting, pids)
+		waiting := slices.DeleteFunc(detector.FilterWaiting(all), func(c sockdiag.Outgoing) bool { return c.SinceSent > maxWait })
+		markOwned(ours, waiting, pids)
 		for _, c := range waiting {
-			if w, known := waits[c.Remote]; ours[c.Inode] && (known || len(waits) < maxAddresses) {
+			if w, known := waits[c.Remote]; ours[c.Inode] && (known || len(waits) < maxTrackedAddrs) {
 				waits[c.Remote] = api.Wait{Seen: w.Seen + 1, Delay: w.Delay + c.SinceSent}
 			}
 		}
@@ -52,18 +50,18 @@ func watchConnections(ctx context.Context, pids []int, maxWait time.Duration) (
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(max(sampleEvery, min(9*time.Since(begun), inspectTime/4))): // with very many sockets, a sample takes long
+		case <-time.After(max(sampleInterval, min(9*time.Since(start), inspectDuration/4))): // back off if sampling is slow
 		}
 	}
-	for address, w := range waits { // on average, a sample finds a wait in its middle
+	for address, w := range waits { // on average a sample lands halfway through a wait, so double the delay
 		waits[address] = api.Wait{Seen: w.Seen, Now: float64(w.Seen) / float64(samples), Delay: 2 * w.Delay / time.Duration(w.Seen)}
 		others[address] /= float64(samples)
 	}
 	return waits, others
 }
 
-// findOwners notes for each connection whether one of the processes holds it. It reads their descriptors only if one is new.
-func findOwners(ours map[uint32]bool, connections []sockdiag.Outgoing, pids []int) {
+// markOwned records in ours, by inode, whether one of pids holds each connection. It reads /proc only if a connection is new.
+func markOwned(ours map[uint32]bool, connections []sockdiag.Outgoing, pids []int) {
 	known := len(ours)
 	for _, c := range connections {
 		if !ours[c.Inode] {
@@ -80,8 +78,7 @@ func findOwners(ours map[uint32]bool, connections []sockdiag.Outgoing, pids []in
 	}
 }
 
-// findService returns the app that has a local address.
-func findService(listeners []api.Listener, address netip.AddrPort) string {
+func findListeningApp(listeners []api.Listener, address netip.AddrPort) string {
 	for _, l := range listeners {
 		at, err := netip.ParseAddrPort(l.Addr)
 		if err == nil && (at == address || at.Port() == address.Port() && at.Addr().IsUnspecified() && address.Addr().IsLoopback()) {
@@ -91,40 +88,39 @@ func findService(listeners []api.Listener, address netip.AddrPort) string {
 	return ""
 }
 
-// background holds samples of the connections that wait while all is well, as those of queues and subscriptions do.
-type background struct {
-	samples        [][]wait // the oldest first
-	fresh          int      // how many of them were taken since the last pause
-	activity       uint64
+// waitBaseline holds samples of the connections that wait during normal operation, such as queue consumers and subscriptions.
+type waitBaseline struct {
+	samples        [][]waitingConn // the oldest first
+	fresh          int             // samples taken since the last pause
+	activity       uint64          // traffic counter at the last sample
 	next, pausedAt time.Time
-	detector       sockdiag.WaitDetector // one sample alone misses a long poll that is renewed at once
+	detector       sockdiag.WaitDetector // stateful: a single sample misses a long poll that is renewed at once
 }
 
-type wait struct {
+type waitingConn struct {
 	address netip.AddrPort
 	age     time.Duration
 }
 
-func (b *background) sample(all []sockdiag.Outgoing) { b.add(b.detector.KeepWaiting(all)) }
+func (b *waitBaseline) recordSample(all []sockdiag.Outgoing) { b.add(b.detector.FilterWaiting(all)) }
 
-func (b *background) add(waiting []sockdiag.Outgoing) {
+func (b *waitBaseline) add(waiting []sockdiag.Outgoing) {
 	slices.SortFunc(waiting, func(x, y sockdiag.Outgoing) int { return int(x.SinceSent - y.SinceSent) })
-	var sample []wait
-	for _, c := range waiting[:min(len(waiting), backgroundConnections)] {
-		sample = append(sample, wait{c.Remote, c.SinceSent})
+	var sample []waitingConn
+	for _, c := range waiting[:min(len(waiting), maxConnsPerSample)] {
+		sample = append(sample, waitingConn{c.Remote, c.SinceSent})
 	}
-	b.samples = append(b.samples[max(len(b.samples)+1-backgroundSamples, 0):], sample)
+	b.samples = append(b.samples[max(len(b.samples)+1-maxBaselineSamples, 0):], sample)
 	b.fresh++
 }
 
-// pause stops the sampling, and drops the samples that may be from the beginning of the slow time.
-func (b *background) pause(now time.Time) {
+func (b *waitBaseline) pauseSampling(now time.Time) {
 	b.samples = b.samples[:min(len(b.samples), max(len(b.samples)-min(b.fresh, suspectSamples), 1))]
 	b.pausedAt, b.fresh = now, 0
 }
 
-// mean is how many connections to an address have waited at a time, each for no longer than maxWait.
-func (b *background) mean(address netip.AddrPort, maxWait time.Duration) float64 {
+// meanWaiting returns the mean number of connections per sample that had been waiting for address for at most maxWait.
+func (b *waitBaseline) meanWaiting(address netip.AddrPort, maxWait time.Duration) float64 {
 	count := 0
 	for _, sample := range b.samples {
 		for _, w := range sample {

@@ -8,5 +8,5 @@
 //
 // Errors: none; what a step did shows in the next State.
 //
-// Read plan.go, loop.go, spread.go, turns.go, then answers.go.
+// Read plan.go, loop.go, spread.go, turns.go, then errorrate.go.
 package reconcile

@@ -7,22 +7,23 @@ import (
 	"meshnode/store/spec"
 )
 
-// NearFiles returns the hosts from which Spread is to choose for an app with shared paths. homes are the servers that hold its written
-// files, and that its rules allow. A pinned app that needs a server gets only one of those, even if it has to wait for it.
-func NearFiles(hosts []Host, app spec.App, homes []string, others iter.Seq2[string, spec.App]) []Host {
+// ApplyFileAffinity returns the hosts that Spread may choose from for an app with shared paths (files that outlast releases). checkAppFiles
+// names the servers that hold these files and that the app's placement rules allow. A pinned app must stay with its files, so it is placed
+// only on one of these servers, even if it has to wait.
+func ApplyFileAffinity(hosts []Host, app spec.App, withFiles []string, others iter.Seq2[string, spec.App]) []Host {
 	hosts = slices.Clone(hosts)
 	for i := range hosts {
-		hosts[i].HasFiles = slices.Contains(homes, hosts[i].Name)
+		hosts[i].HasFiles = slices.Contains(withFiles, hosts[i].Name)
 	}
 	isPlaced := slices.ContainsFunc(hosts, func(h Host) bool { return app.Placed[h.Name] > 0 })
-	if isPlaced || !app.Placement.Pinned || !app.Placement.Single() {
+	if isPlaced || !app.Placement.Pinned || !app.Placement.IsSingle() {
 		return hosts
 	}
-	if len(homes) > 0 {
+	if len(withFiles) > 0 {
 		hosts = slices.DeleteFunc(hosts, func(h Host) bool { return !h.HasFiles })
 	}
-	for _, other := range others { // they will write into the same files
-		if !other.Placement.Single() || other.Bundle.Project != app.Bundle.Project ||
+	for _, other := range others { // apps that write to the same files must share a server
+		if !other.Placement.IsSingle() || other.Bundle.Project != app.Bundle.Project ||
 			!slices.ContainsFunc(other.Bundle.SharedPaths, app.Bundle.Overlaps) {
 			continue
 		}

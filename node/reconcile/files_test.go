@@ -17,9 +17,9 @@ func TestPinnedAppsWithTheSameFilesShareAServer(t *testing.T) {
 	web.Placed, placed.Placed = map[string]int{"h2": 1}, map[string]int{"h3": 1}
 	c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": web})}
 	for name, tt := range map[string]struct {
-		app   spec.App
-		homes []string
-		want  string
+		app              spec.App
+		serversWithFiles []string
+		want             string
 	}{
 		"the same path":           {pinned("worker", "shop", "data"), nil, "h2"},
 		"another path":            {pinned("worker", "shop", "cache"), nil, "h1h2h3"},
@@ -30,7 +30,8 @@ func TestPinnedAppsWithTheSameFilesShareAServer(t *testing.T) {
 		"their server is down":    {pinned("worker", "shop", "data"), []string{"h4"}, ""},
 	} {
 		got := ""
-		for _, host := range NearFiles([]Host{{Name: "h1"}, {Name: "h2"}, {Name: "h3"}}, tt.app, tt.homes, c.Apps.All()) {
+		for _, host := range ApplyFileAffinity([]Host{{Name: "h1"}, {Name: "h2"}, {Name: "h3"}}, tt.app, tt.serversWithFiles,
+			c.Apps.All()) {
 			got += host.Name
 		}
 		if got != tt.want {
@@ -40,10 +41,10 @@ func TestPinnedAppsWithTheSameFilesShareAServer(t *testing.T) {
 }
 
 func TestServersWithFilesGetWorkersFirstAndKeepThemLongest(t *testing.T) {
-	hosts := []Host{{Name: "a", HasFiles: true, Busy: 5}, {Name: "b"}}
-	for _, now := range []map[string]int{nil, {"a": 1, "b": 1}} {
-		if got := Spread(1, now, hosts); got["a"] != 1 {
-			t.Errorf("from %v: got %v, want the worker on a", now, got)
+	hosts := []Host{{Name: "a", HasFiles: true, OtherWorkers: 5}, {Name: "b"}}
+	for _, current := range []map[string]int{nil, {"a": 1, "b": 1}} {
+		if got := Spread(1, current, hosts); got["a"] != 1 {
+			t.Errorf("from %v: got %v, want the worker on a", current, got)
 		}
 	}
 }

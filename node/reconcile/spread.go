@@ -6,49 +6,49 @@ import (
 	"slices"
 )
 
-// Host is a server that may run workers of an app that has a number of them in the whole cluster.
+// Host is a candidate server for an app whose worker count is set for the whole cluster.
 type Host struct {
-	Name     string
-	Busy     int  // Busy is how many workers of other such apps it has (count).
-	Away     bool // Away keeps the workers that it has, and is given none.
-	HasFiles bool // HasFiles gets the first worker, and loses its last one last.
+	Name         string
+	OtherWorkers int  // workers of other such apps on this server
+	Unavailable  bool // keeps its workers but gets no new ones
+	HasFiles     bool // holds the app's files: first to get a worker, last to lose all
 }
 
-func (h Host) rank() int {
+func (h Host) fileRank() int {
 	if h.HasFiles {
 		return 0
 	}
 	return 1
 }
 
-// Spread gives total workers to hosts, by name: evenly, to the least busy first. What a host has it keeps, unless there are too many; what was on one that is
-// not among the hosts goes to others. Where none can take them, fewer than total are given.
-func Spread(total int, now map[string]int, hosts []Host) map[string]int {
+// Spread distributes total workers evenly over hosts, least busy first, and returns the counts by host name. Hosts keep their current
+// workers unless total is exceeded; workers on unlisted servers move. If no host is available, fewer than total may be placed.
+func Spread(total int, current map[string]int, hosts []Host) map[string]int {
 	out := make(map[string]int)
 	hosts = slices.SortedFunc(slices.Values(hosts), func(a, b Host) int {
-		return cmp.Or(cmp.Compare(a.rank(), b.rank()), cmp.Compare(a.Busy, b.Busy), cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(a.fileRank(), b.fileRank()), cmp.Compare(a.OtherWorkers, b.OtherWorkers), cmp.Compare(a.Name, b.Name))
 	})
 	ranks := make(map[string]int)
 	sum := 0
-	var here []string
+	var available []string
 	for _, h := range hosts {
-		ranks[h.Name] = h.rank()
-		if k := now[h.Name]; k > 0 {
+		ranks[h.Name] = h.fileRank()
+		if k := current[h.Name]; k > 0 {
 			out[h.Name], sum = k, sum+k
 		}
-		if !h.Away {
-			here = append(here, h.Name)
+		if !h.Unavailable {
+			available = append(available, h.Name)
 		}
 	}
-	fewer := func(a, b string) int { return cmp.Compare(out[a], out[b]) }
+	byCount := func(a, b string) int { return cmp.Compare(out[a], out[b]) }
 	for ; sum > total; sum-- {
-		from := slices.MaxFunc(slices.Sorted(maps.Keys(out)), func(a, b string) int { return cmp.Or(fewer(a, b), ranks[a]-ranks[b]) })
+		from := slices.MaxFunc(slices.Sorted(maps.Keys(out)), func(a, b string) int { return cmp.Or(byCount(a, b), ranks[a]-ranks[b]) })
 		if out[from]--; out[from] == 0 {
 			delete(out, from)
 		}
 	}
-	for ; sum < total && len(here) > 0; sum++ {
-		out[slices.MinFunc(here, fewer)]++
+	for ; sum < total && len(available) > 0; sum++ {
+		out[slices.MinFunc(available, byCount)]++
 	}
 	return out
 }

@@ -85,17 +85,17 @@ func TestHeldRollout(t *testing.T) {
 
 func TestWorse(t *testing.T) {
 	for _, c := range []struct {
-		now, before Answered
+		now, before ResponseCounts
 		want        bool
 	}{
-		{Answered{100, 9}, Answered{1000, 0}, false},     // too few to tell
-		{Answered{100, 10}, Answered{1000, 0}, true},     // one in ten, and none before
-		{Answered{10000, 50}, Answered{10000, 0}, false}, // less than one in a hundred
-		{Answered{1000, 100}, Answered{1000, 60}, false}, // it was no better before
-		{Answered{1000, 130}, Answered{1000, 60}, true},
-		{Answered{20, 20}, Answered{}, true}, // nobody asks the other one
+		{ResponseCounts{100, 9}, ResponseCounts{1000, 0}, false},     // too few to tell
+		{ResponseCounts{100, 10}, ResponseCounts{1000, 0}, true},     // one in ten, and none before
+		{ResponseCounts{10000, 50}, ResponseCounts{10000, 0}, false}, // less than one in a hundred
+		{ResponseCounts{1000, 100}, ResponseCounts{1000, 60}, false}, // it was no better before
+		{ResponseCounts{1000, 130}, ResponseCounts{1000, 60}, true},
+		{ResponseCounts{20, 20}, ResponseCounts{}, true}, // nobody asks the other one
 	} {
-		if got := Worse(c.now, c.before); got != c.want {
+		if got := IsWorse(c.now, c.before); got != c.want {
 			t.Errorf("%+v after %+v: %v", c.now, c.before, got)
 		}
 	}

@@ -62,25 +62,25 @@ func TestWavesOfServers(t *testing.T) {
 }
 
 func TestFewAnswersOfTheFormerReleaseProveLittle(t *testing.T) {
-	if Worse(Answered{200, 10}, Answered{20, 0}) || !Worse(Answered{200, 60}, Answered{20, 0}) {
+	if IsWorse(ResponseCounts{200, 10}, ResponseCounts{20, 0}) || !IsWorse(ResponseCounts{200, 60}, ResponseCounts{20, 0}) {
 		t.Error("a rate of 5 % may be missed in 20 requests, and one of 30 % may not")
 	}
 }
 
 func TestNeedsAnswers(t *testing.T) {
 	for _, c := range []struct {
-		now, before Answered
+		now, before ResponseCounts
 		waited      time.Duration
 		want        bool
 	}{
-		{Answered{}, Answered{}, 0, false},
-		{Answered{}, Answered{5, 0}, time.Second, true},
-		{Answered{5, 0}, Answered{5, 0}, usualWait, false},
-		{Answered{100, 0}, Answered{5, 0}, 0, false},
-		{Answered{3, 3}, Answered{5, 0}, usualWait, true},
-		{Answered{3, 3}, Answered{5, 0}, suspectWait, false},
+		{ResponseCounts{}, ResponseCounts{}, 0, false},
+		{ResponseCounts{}, ResponseCounts{5, 0}, time.Second, true},
+		{ResponseCounts{5, 0}, ResponseCounts{5, 0}, normalWait, false},
+		{ResponseCounts{100, 0}, ResponseCounts{5, 0}, 0, false},
+		{ResponseCounts{3, 3}, ResponseCounts{5, 0}, normalWait, true},
+		{ResponseCounts{3, 3}, ResponseCounts{5, 0}, elevatedRateWait, false},
 	} {
-		if got := NeedsAnswers(c.now, c.before, c.waited); got != c.want {
+		if got := NeedsResponses(c.now, c.before, c.waited); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

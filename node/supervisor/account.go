@@ -15,34 +15,32 @@ import (
 	"meshnode/node/supervisor/keeper"
 )
 
-// account is a user that a worker runs as.
+// account is the system user that a worker runs as. A nil *account means the node's own user.
 type account struct {
 	keeper.Account
 	name, home string
-	temp       string // only a project's own user has one
+	tempDir    string // set only for a project's dedicated user
 }
 
-// env tells programs who they are.
-func (a *account) env() []string {
+func (a *account) userEnv() []string {
 	if a == nil || a.name == "" {
 		return nil
 	}
 	env := []string{"USER=" + a.name, "LOGNAME=" + a.name, "HOME=" + a.home}
-	if a.temp != "" {
-		env = append(env, "TMPDIR="+a.temp)
+	if a.tempDir != "" {
+		env = append(env, "TMPDIR="+a.tempDir)
 	}
 	return env
 }
 
-// accountOf finds the user and group of a worker; nil = the node's own.
-func accountOf(want Account) (*account, error) {
+func lookupAccount(want Account) (*account, error) {
 	want.User = cmp.Or(want.User, want.Project.Name)
 	if want.User == "" && want.Group == "" {
 		return nil, nil
 	}
 	a := &account{Account: keeper.Account{UID: uint32(os.Getuid()), GID: uint32(os.Getgid())}}
 	if want.User != "" {
-		if err := a.become(want.User); err != nil {
+		if err := a.loadUser(want.User); err != nil {
 			return nil, err
 		}
 	}
@@ -51,11 +49,11 @@ func accountOf(want Account) (*account, error) {
 		if err != nil {
 			g, err = user.LookupGroupId(want.Group)
 		}
-		gid, perr := strconv.ParseUint(want.Group, 10, 32)
+		gid, parseErr := strconv.ParseUint(want.Group, 10, 32)
 		switch {
 		case err == nil:
 			gid, _ = strconv.ParseUint(g.Gid, 10, 32)
-		case perr != nil:
+		case parseErr != nil:
 			return nil, fmt.Errorf("there is no group %q on this server", want.Group)
 		}
 		a.GID = uint32(gid)
@@ -66,7 +64,7 @@ func accountOf(want Account) (*account, error) {
 	if os.Getuid() != 0 && (int(a.UID) != os.Getuid() || int(a.GID) != os.Getgid()) {
 		return nil, fmt.Errorf("only a node that runs as root can start workers as user %q, group %q", want.User, want.Group)
 	}
-	if os.Getuid() != 0 { // it is the node's own user, which may not even set its own groups
+	if os.Getuid() != 0 { // same user as the node, which lacks the privilege to set groups
 		return nil, nil
 	}
 	return a, a.joinProject(want.Project)
@@ -76,10 +74,10 @@ func (a *account) joinProject(p ProjectUser) error {
 	switch p.Name {
 	case "":
 	case a.name:
-		a.home, a.temp = p.Home, p.Temp
+		a.home, a.tempDir = p.Home, p.Temp
 	default:
 		var project account
-		if err := project.become(p.Name); err != nil {
+		if err := project.loadUser(p.Name); err != nil {
 			return err
 		}
 		a.Groups = append(a.Groups, project.GID)
@@ -87,37 +85,37 @@ func (a *account) joinProject(p ProjectUser) error {
 	return nil
 }
 
-// Owner returns the numbers of the user and group that files of a worker belong to; -1 where those are the node's own.
-func Owner(a Account) (user, group int, err error) {
-	found, err := accountOf(a)
+// LookupOwner returns the UID and GID that own a worker's files, or -1 for both if the worker runs as the node's user.
+func LookupOwner(a Account) (user, group int, err error) {
+	found, err := lookupAccount(a)
 	if found == nil || err != nil {
 		return -1, -1, err
 	}
 	return int(found.UID), int(found.GID), nil
 }
 
-// Rights are a worker's file permissions; nil = the node's own.
-func Rights(a Account) (*rights.User, error) {
-	found, err := accountOf(a)
-	return found.rights(), err
+// LookupRights returns the identity with which a worker accesses files; nil = the node's own.
+func LookupRights(a Account) (*rights.User, error) {
+	found, err := lookupAccount(a)
+	return found.fileRights(), err
 }
 
-func (a *account) rights() *rights.User {
+func (a *account) fileRights() *rights.User {
 	if a == nil {
 		return nil
 	}
 	return &rights.User{UID: a.UID, GID: a.GID, Groups: a.Groups}
 }
 
-// become takes over a user, with all its groups.
-func (a *account) become(name string) error {
+// loadUser fills in a, including all groups, from a user name or UID.
+func (a *account) loadUser(name string) error {
 	u, err := user.Lookup(name)
 	if err != nil {
 		u, err = user.LookupId(name)
 	}
 	if err != nil {
-		uid, perr := strconv.ParseUint(name, 10, 32)
-		if perr != nil {
+		uid, parseErr := strconv.ParseUint(name, 10, 32)
+		if parseErr != nil {
 			return fmt.Errorf("there is no user %q on this server", name)
 		}
 		a.UID, a.GID, a.Groups, a.name, a.home = uint32(uid), uint32(uid), []uint32{uint32(uid)}, name, "/"
@@ -137,25 +135,25 @@ func (a *account) become(name string) error {
 	return nil
 }
 
-// reads reports whether the account may read a file that anybody may, going by the folders above it: Node.js ends over a script that it is
-// told to load and cannot. Nothing is known of other rights, such as access lists.
-func (a *account) reads(path string) bool {
+// canReach reports whether the account may traverse all directories above path, ignoring ACLs and the file's own mode. Node.js exits if it
+// cannot read a script that it is told to load.
+func (a *account) canReach(path string) bool {
 	if a == nil || a.UID == 0 {
 		return true
 	}
 	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
 		var st unix.Stat_t
 		if err := unix.Stat(dir, &st); err != nil {
-			return true // it is not for this to say
+			return true // unknown; assume access
 		}
-		pass := uint32(0o001)
+		execBit := uint32(0o001)
 		switch {
 		case st.Uid == a.UID:
-			pass = 0o100
+			execBit = 0o100
 		case st.Gid == a.GID || slices.Contains(a.Groups, st.Gid):
-			pass = 0o010
+			execBit = 0o010
 		}
-		if st.Mode&pass == 0 {
+		if st.Mode&execBit == 0 {
 			return false
 		}
 		if dir == "/" || dir == "." {

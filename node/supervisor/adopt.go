@@ -25,7 +25,7 @@ func (s *Supervisor) Adopt(all []keeper.Kept) (runs []string) {
 	defer s.monitor.mu.Unlock()
 	spare := make(map[int]bool)
 	for _, k := range all {
-		if !strings.HasPrefix(k.Name, keptWorkers) {
+		if !strings.HasPrefix(k.Name, workerKeyPrefix) {
 			continue
 		}
 		var r workerRecord
@@ -35,13 +35,13 @@ func (s *Supervisor) Adopt(all []keeper.Kept) (runs []string) {
 			continue
 		}
 		s.starts.Store(max(s.starts.Load(), int64(r.Number)))
-		runs = append(runs, r.Run)
+		runs = append(runs, r.Marker)
 		spare[r.Number] = true
 		s.adopt(k, r)
 	}
 	s.groups.Sweep(spare)
-	s.adoptRests(all)
-	s.monitor.restore(all)
+	s.adoptInactiveSlots(all)
+	s.monitor.restoreRecord(all)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, slots := range s.slots {
@@ -87,12 +87,12 @@ func closeFDs(fds []int) {
 // adopt puts a kept worker into its slot. The slot does not run yet.
 func (s *Supervisor) adopt(k keeper.Kept, r workerRecord) {
 	sl := s.slotAt(r.Spec.App, r.Slot, r.Spec.Release)
-	s.startTimes.note(r.Spec.App, r.Opened)
-	if r.Opened == 0 && (len(r.Listens) > 0 || r.Spec.Serves && r.Ready) { // of a release that did not note it
-		r.Opened = 1
+	s.startTimes.add(r.Spec.App, r.TimeToListen)
+	if r.TimeToListen == 0 && (len(r.Listens) > 0 || r.Spec.Serves && r.Ready) { // of a release that did not note it
+		r.TimeToListen = 1
 	}
 	p := sl.newWorker(r)
-	p.note(func(r *workerRecord) { r.Root, r.Lines = nil, [2][]byte{} }) // they hold for one hand-over
+	p.updateRecord(func(r *workerRecord) { r.Root, r.PartialLines = nil, [2][]byte{} }) // they hold for one hand-over
 	p.PID, p.Adopted = k.PID, true
 	p.process = newGroup(p, k.Reaped)
 	if !k.Reaped { // else the number may be another's
@@ -103,7 +103,7 @@ func (s *Supervisor) adopt(k keeper.Kept, r workerRecord) {
 	}
 	adoptLogs(p, k.FDs, r)
 	p.notify = adoptNotifier(k.FDs[2], r.User)
-	p.User = r.rights()
+	p.User = r.fileRights()
 	if r.Spec.Mode == ModeCluster {
 		adoptChannel(p, k.FDs[keptFDs:], r)
 	}
@@ -155,7 +155,7 @@ func adoptLogs(p *workerProcess, fds []int, r workerRecord) {
 		p.sup.log.Error("the output of a worker of a former run is lost", "worker", p.ID, "err", err)
 		return
 	}
-	p.openLogs(out, errs, r.Lines)
+	p.openLogs(out, errs, r.PartialLines)
 }
 
 // adoptChannel goes on with a Node worker's channels. What the started process listens on is opened again; those below it ask anew.
@@ -164,7 +164,7 @@ func adoptChannel(p *workerProcess, fds []int, r workerRecord) {
 	var files []*os.File
 	for _, fd := range fds[:min(len(fds), 1)] {
 		files, e.Root = append(files, os.NewFile(uintptr(fd), "ipc")), true
-		rest := nodeipc.Remains{Preload: r.Reports, Load: r.Reports} // the former run died without a word
+		rest := nodeipc.Remains{Preload: r.ReportsLoad, Load: r.ReportsLoad} // the former run died without a word
 		if r.Root != nil {
 			rest = *r.Root
 		} else {
@@ -175,14 +175,14 @@ func adoptChannel(p *workerProcess, fds []int, r workerRecord) {
 		e.Channels = append(e.Channels, rest)
 	}
 	var err error
-	if p.Channel, err = nodeipc.AdoptFamily(files, e, r.User, handler{p}); err != nil {
+	if p.Channel, err = nodeipc.AdoptFamily(files, e, r.User, ipcHandler{p}); err != nil {
 		p.sup.log.Error("the channel of a worker of a former run is lost", "worker", p.ID, "err", err)
 		return
 	}
 	_ = p.Channel.Ping() // until the answer names its version, each request of a site needs a connection of its own
 	for _, q := range r.Listens {
 		if len(e.Channels) > 0 && slices.Contains(e.Channels[0].Held, q.Key) {
-			if reply := p.place.router.Listen(p.Worker, q); reply.Share != nil {
+			if reply := p.routing.router.Listen(p.Worker, q); reply.Share != nil {
 				reply.Share.Close() // it has its own
 			}
 		}
@@ -196,7 +196,7 @@ func (s *slot) adoptProcesses() []slotAction {
 	}
 	var e adoptEvent
 	for _, p := range slices.SortedFunc(maps.Values(s.processes), func(a, b *workerProcess) int { return a.number - b.number }) {
-		r, phase := p.record(), workerStarting
+		r, phase := p.loadRecord(), workerStarting
 		if r.Retiring {
 			phase = workerTerminating
 		} else if r.Ready {

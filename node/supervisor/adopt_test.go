@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// What is adopted is not taken for older than it is: a job that was started when its time had come would be started for that time once more.
+// The start time of an adopted process must not be too early, or a job would run a second time for the same scheduled time.
 func TestStartOfAnAdoptedProcess(t *testing.T) {
 	for range 20 {
 		before := time.Now()

@@ -26,8 +26,9 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 	defer s.sup.book.Close()
 	spec := Spec{App: "a", Release: 4, Mode: ModePort, Serves: true, Account: Account{Header: 2}}
 	spec.Uncaught = &Uncaught{Addrs: []string{":80"}}
-	r := workerRecord{Spec: spec, ID: "a/3#7", Slot: 3, Number: 7, Run: "run", Addr: "127.0.0.1:1", Started: time.Unix(1e9, 0), Restarts: 5,
-		Finished: 2, User: os.Getuid(), Ready: true, Asked: true, Reports: true, Opened: time.Minute, Replacing: 6,
+	r := workerRecord{Spec: spec, ID: "a/3#7", Slot: 3, Number: 7, Marker: "run", Addr: "127.0.0.1:1", Started: time.Unix(1e9, 0),
+		Restarts: 5,
+		Finished: 2, User: os.Getuid(), Ready: true, StopSent: true, ReportsLoad: true, TimeToListen: time.Minute, Replacing: 6,
 		Listens: []nodeipc.Query{{Key: "k", Port: 80}, {Key: "path", Port: -1}}}
 	meta, err := json.Marshal(r)
 	if err != nil {
@@ -43,7 +44,7 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 		closeFDs(pipe[1:])
 	}
 	s.sup.adopt(keeper.Kept{Meta: meta, FDs: fds, PID: 1 << 30, Reaped: true}, r)
-	sl := s.sup.slot("a", 3)
+	sl := s.sup.findSlot("a", 3)
 	defer sl.logs.Close()
 	p := sl.processes[r.ID]
 	p.finish()
@@ -52,28 +53,28 @@ func TestAdoptionRestoresWhatWasRecorded(t *testing.T) {
 	if !reflect.DeepEqual(p.Worker, want) {
 		t.Errorf("got worker %+v, want %+v", p.Worker, want)
 	}
-	s.want("record", *p.record(), r)
+	s.want("record", *p.loadRecord(), r)
 	group := p.process.(*process.Group)
 	s.want("client ports", r.clientPorts(), "[80]")
 	s.want("flags", group.WasReaped && group.WasStopped && p.startup.askedForPort.Load() && isClosed(p.startup.up), true)
-	s.want("time to listen", s.sup.startTimes.took["a"], "1m0s")
+	s.want("time to listen", s.sup.startTimes.longest["a"], "1m0s")
 	s.want("uncaught apps", s.sup.Uncaught()["a"], *spec.Uncaught)
 	sl.perform(sl.adoptProcesses())
 	st := sl.snapshot()
 	s.want("status", []any{st.State, st.Worker, st.Release, st.Restarts, st.Finished}, "[ready a/3#7 4 5 2]")
-	s.want("its slot knows it", []bool{sl.latest.Load() == p, sl.lastReady == p, len(s.sup.serving()) == 1}, "[true true true]")
+	s.want("its slot knows it", []bool{sl.latest.Load() == p, sl.lastReady == p, len(s.sup.listServingWorkers()) == 1}, "[true true true]")
 	s.want("router", s.r.said(), "[route a/3#7]")
 }
 
 func TestUnreadableRecordOfAReapedWorkerKillsNothing(t *testing.T) {
 	t.Parallel()
-	other := exec.Command("sleep", "60") // it has the number that the worker had
+	other := exec.Command("sleep", "60") // an unrelated process that reuses the worker's PID
 	other.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := other.Start(); err != nil {
 		t.Fatal(err)
 	}
-	newBench(t).sup.Adopt([]keeper.Kept{{Name: keptAs("a/0#1"), Meta: []byte("{"), PID: other.Process.Pid, Reaped: true}})
-	_ = other.Process.Signal(syscall.SIGTERM) // a SIGKILL before it would win
+	newBench(t).sup.Adopt([]keeper.Kept{{Name: workerRecordKey("a/0#1"), Meta: []byte("{"), PID: other.Process.Pid, Reaped: true}})
+	_ = other.Process.Signal(syscall.SIGTERM) // an earlier SIGKILL would show in the exit status
 	if err := other.Wait(); err == nil || err.Error() != "signal: terminated" {
 		t.Errorf("the other program ended with %v, want the test's SIGTERM", err)
 	}
@@ -151,7 +152,7 @@ func TestAskingForAPortClearsOnlyASuspicion(t *testing.T) {
 		s := newIdleSupervisor(t)
 		s.sup.uncaught.set("a", Uncaught{Seen: seen})
 		p := s.add("a")
-		h := handler{p}
+		h := ipcHandler{p}
 		h.Listen(nodeipc.Query{Key: "path", Port: -1})
 		s.want("asked after a path", p.startup.askedForPort.Load(), false)
 		h.Listen(nodeipc.Query{Key: "80", Port: 80})
@@ -159,7 +160,7 @@ func TestAskingForAPortClearsOnlyASuspicion(t *testing.T) {
 		h.Unlisten("80")
 		s.r.refuse.Store(true)
 		h.Listen(nodeipc.Query{Key: "3000", Port: 3000})
-		s.want("ports", p.record().clientPorts(), "[81]")
+		s.want("ports", p.loadRecord().clientPorts(), "[81]")
 		s.want("forgotten", len(s.sup.Uncaught()) == 0, seen)
 	}
 }

@@ -31,7 +31,7 @@ func newIdleSupervisor(t *testing.T) *idleSupervisor {
 	return &idleSupervisor{sup.monitor, t, r}
 }
 
-// add returns a routed worker in the app's next slot. Its ID is such as "a0".
+// add returns a routed worker in the app's next slot, with an ID like "a0".
 func (s *idleSupervisor) add(app string) *workerProcess {
 	if s.sup.slots[app] == nil {
 		s.sup.slots[app] = make(map[int]*slot)
@@ -44,7 +44,7 @@ func (s *idleSupervisor) add(app string) *workerProcess {
 	s.slots.add(sl)
 	sl.serving.Store(p)
 	sl.latest.Store(p)
-	p.route()
+	p.addToRouting()
 	return p
 }
 
@@ -55,9 +55,9 @@ func (s *idleSupervisor) want(what string, got, want any) {
 	}
 }
 
-// listDoomed takes one sample, and returns the workers that a policy wants replaced.
-func (s *idleSupervisor) listDoomed(now time.Time) (ids []string) {
-	for _, c := range s.judgeWorkers(now) {
+// listToReplace takes one sample, and returns the workers that a policy wants replaced.
+func (s *idleSupervisor) listToReplace(now time.Time) (ids []string) {
+	for _, c := range s.evaluateWorkers(now) {
 		if c.Replace != "" {
 			ids = append(ids, c.ID)
 		}
@@ -66,10 +66,10 @@ func (s *idleSupervisor) listDoomed(now time.Time) (ids []string) {
 }
 
 func setListenTime(p *workerProcess, took time.Duration) {
-	p.note(func(r *workerRecord) { r.Opened = took })
+	p.updateRecord(func(r *workerRecord) { r.TimeToListen = took })
 }
 
-// commandsFor takes what the worker's slot was told since the last call.
+// commandsFor drains and returns the events queued for the worker's slot.
 func commandsFor(p *workerProcess) (events []slotEvent) {
 	for len(p.slot.cmds) > 0 {
 		events = append(events, <-p.slot.cmds)
@@ -88,23 +88,23 @@ func TestIllWorkerLeavesTheRoutingAndIsReplacedLater(t *testing.T) {
 	s.add("a")
 	p := s.add("a")
 	failChecks(p, 3, errors.New("500"))
-	s.tick(now)
+	s.runChecks(now)
 	s.want("router", s.r.said()[2:], "[unroute a1]")
 	s.want("status", s.sup.StatusOf("a")[1].Busy.Ill, "its health check fails: 500")
 	s.want("pokes", len(s.sup.changed), 1)
 	for range 3 {
-		s.tick(now)
+		s.runChecks(now)
 	}
 	s.want("commands before twice the fall", commandsFor(p), "[]")
 	p.health.Record(nil)
-	s.tick(now)
+	s.runChecks(now)
 	s.want("router", s.r.said()[2:], "[unroute a1 route a1]")
 	s.want("status", s.sup.StatusOf("a")[1].Busy.Ill, "")
 	failChecks(p, 4, errors.New("500"))
-	s.tick(now)
-	s.tick(now)
+	s.runChecks(now)
+	s.runChecks(now)
 	s.want("commands after two looks", commandsFor(p), "[]")
-	s.tick(now)
+	s.runChecks(now)
 	s.want("commands after three looks", commandsFor(p), "[{{a1 its health check fails: 500 false}}]")
 }
 
@@ -130,9 +130,9 @@ func TestWorkersThatAllFail(t *testing.T) {
 			failChecks(s.add("a"), 4, c.err)
 		}
 		for range 2 {
-			s.tick(time.Unix(1, 0))
+			s.runChecks(time.Unix(1, 0))
 		}
-		s.want(c.name+": queue", s.listDoomed(time.Unix(1, 0)), c.replaced)
+		s.want(c.name+": queue", s.listToReplace(time.Unix(1, 0)), c.replaced)
 		s.want(c.name+": routed", !s.r.has("unroute a0"), c.lastResort)
 		s.want(c.name+": ranked once each", ranked == c.workers, c.lastResort)
 		s.want(c.name+": AllFail", s.sup.Status()[0].Busy.AllFail, c.lastResort && !c.others.Healthy)
@@ -144,29 +144,29 @@ func TestOneFreshWorkerIsTriedWhenAllFailForLong(t *testing.T) {
 	a, b := s.add("a"), s.add("a")
 	failChecks(a, 9, errors.New("500"))
 	failChecks(b, 9, errors.New("500"))
-	s.want("at first", s.listDoomed(now), "[]")
+	s.want("at first", s.listToReplace(now), "[]")
 	now = now.Add(2 * time.Minute)
-	s.want("early", s.listDoomed(now.Add(-1)), "[]")
-	s.want("after two minutes", s.listDoomed(now), "[a0]")
+	s.want("early", s.listToReplace(now.Add(-1)), "[]")
+	s.want("after two minutes", s.listToReplace(now), "[a0]")
 	a.spec.Restart.Alone = true
-	s.want("worker that runs alone", s.listDoomed(now), "[]")
+	s.want("worker that runs alone", s.listToReplace(now), "[]")
 	a.spec.Restart.Alone = false
 	a.health.Record(nil)
 	for range 4 {
-		s.want("when the first has recovered", s.listDoomed(now), "[]")
+		s.want("when the first has recovered", s.listToReplace(now), "[]")
 	}
 	failChecks(a, 9, errors.New("500"))
-	s.want("the wait begins anew", s.listDoomed(now), "[]")
+	s.want("the wait begins anew", s.listToReplace(now), "[]")
 }
 
 func TestLateLookLeavesTheRoutingAlone(t *testing.T) {
 	s, now := newIdleSupervisor(t), time.Now()
 	p := s.add("a")
-	s.tick(now)
+	s.runChecks(now)
 	failChecks(p, 2, policy.ErrNotListening)
-	s.tick(now.Add(2*time.Second + 1))
+	s.runChecks(now.Add(2*time.Second + 1))
 	s.want("router after a late look", s.r.said(), "[route a0]")
-	s.tick(now.Add(4*time.Second + 1))
+	s.runChecks(now.Add(4*time.Second + 1))
 	s.want("router after a timely look", s.r.said(), "[route a0 unroute a0]")
 }
 
@@ -174,11 +174,11 @@ func TestStrandedWorkerIsRestartedOnceItsPortIsFree(t *testing.T) {
 	s := newIdleSupervisor(t)
 	p, q := s.add("a"), nodeipc.Query{Key: "k", Port: 3000}
 	denial := nodeipc.Reply{Errno: -int(syscall.EADDRINUSE)}
-	p.noteDenial(nodeipc.Query{Key: "any port"}, denial)
-	p.noteDenial(nodeipc.Query{Key: "other error", Port: 80}, nodeipc.Reply{Errno: -int(syscall.EACCES)})
-	p.noteDenial(q, denial)
-	p.noteDenial(q, denial)
-	s.want("denied", p.record().Denied, []nodeipc.Query{q})
+	p.trackDeniedPort(nodeipc.Query{Key: "any port"}, denial)
+	p.trackDeniedPort(nodeipc.Query{Key: "other error", Port: 80}, nodeipc.Reply{Errno: -int(syscall.EACCES)})
+	p.trackDeniedPort(q, denial)
+	p.trackDeniedPort(q, denial)
+	s.want("denied", p.loadRecord().Denied, []nodeipc.Query{q})
 	s.r.refuse.Store(true)
 	s.checkHeldPorts()
 	s.want("first look", commandsFor(p), "[]")
@@ -191,8 +191,8 @@ func TestStrandedWorkerIsRestartedOnceItsPortIsFree(t *testing.T) {
 	setListenTime(p, 1)
 	s.checkHeldPorts()
 	s.want("listens on another port", []any{commandsFor(p), s.withoutPort == nil}, "[[] true]")
-	p.noteDenial(q, nodeipc.Reply{})
-	s.want("denied after a success", p.record().Denied, "[]")
+	p.trackDeniedPort(q, nodeipc.Reply{})
+	s.want("denied after a success", p.loadRecord().Denied, "[]")
 }
 
 func TestLastWordOfAProcess(t *testing.T) {
@@ -205,7 +205,7 @@ func TestLastWordOfAProcess(t *testing.T) {
 		{func(p *workerProcess) { p.exit = process.Exit{Err: errors.New("lost")} },
 			Exit{Code: -1, Reason: "ended: lost", Cause: ExitCause{Failed: true}}},
 		{func(p *workerProcess) { p.exit.WasKilled = true }, Exit{Code: -1, Signal: "SIGKILL", Reason: killed}},
-		{func(p *workerProcess) { p.exit.OutOfMemory, p.record().Ready = true, false },
+		{func(p *workerProcess) { p.exit.OutOfMemory, p.loadRecord().Ready = true, false },
 			Exit{Code: -1, Signal: "SIGKILL", Reason: "ended by the kernel: out of memory before it was ready",
 				Cause: ExitCause{Failed: true}}},
 		{func(p *workerProcess) { p.retired = &retireAction{} }, Exit{Code: -1, Signal: "SIGKILL", Reason: killed + ", asked to stop"}},
@@ -214,7 +214,7 @@ func TestLastWordOfAProcess(t *testing.T) {
 	} {
 		s := newIdleSupervisor(t)
 		p := s.add("a")
-		p.record().Ready, p.exit.Status, p.spec.Account.AppID, p.spec.Serves = true, 9, 7, true
+		p.loadRecord().Ready, p.exit.Status, p.spec.Account.AppID, p.spec.Serves = true, 9, 7, true
 		c.change(p)
 		c.want.Worker, c.want.AppID, c.want.Started = p.Worker, 7, p.started
 		s.want("exit", describeExit(p), c.want)
@@ -237,5 +237,5 @@ func TestWhatTheSupervisorSaysOfAnApp(t *testing.T) {
 	setSpec(a.slot, &Spec{Release: 2, Account: Account{AppID: 5}})
 	setSpec(b.slot, &Spec{Release: 3, Account: Account{AppID: 6}})
 	s.want("app IDs", s.sup.AppIDs("a"), "map[0:5 1:6]")
-	s.want("newest release", s.sup.running()["a"].Release, 3)
+	s.want("newest release", s.sup.newestSpecsByApp()["a"].Release, 3)
 }

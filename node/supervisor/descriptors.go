@@ -13,96 +13,95 @@ import (
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// descriptors are those that a process inherits, and those that the keeper holds for the next node.
+// descriptors collects the file descriptors for a new worker. The keeper (the parent process of node and workers) passes some to the
+// worker, and holds the node's ends so that they survive a node restart.
 type descriptors struct {
-	theirs   []*os.File // standard input, output, error, and what comes after
-	cgroup   int        // folder of its cgroup; -1 = none
-	kept     []int      // our ends: output, errors, notify socket, and the IPC channel if there is one
-	env      []string
-	listener *os.File // in mode socket
+	inherited []*os.File // stdin, stdout, stderr, then any others
+	cgroup    int        // cgroup directory; -1 = none
+	kept      []int      // the node's ends: stdout, stderr, notify socket, optional IPC channel
+	env       []string
+	listener  *os.File // only in ModeSocket
 }
 
-// pack makes the pipes, sockets and channels between the node and the process.
-func (b *descriptors) pack(p *workerProcess) error {
+func (d *descriptors) openAll(p *workerProcess) error {
 	var err error
-	if b.cgroup, err = p.sup.groups.Make(p.number, p.spec.Account.Limits); err != nil {
+	if d.cgroup, err = p.sup.groups.Make(p.number, p.spec.Account.Limits); err != nil {
 		return err
 	}
-	input, err := silentInput()
+	input, err := openIdleStdin()
 	if err != nil {
 		return fmt.Errorf("open the worker's standard input: %w", err)
 	}
-	b.theirs = append(b.theirs, input)
-	if err := b.packOutput(p); err != nil {
+	d.inherited = append(d.inherited, input)
+	if err := d.openOutputPipes(p); err != nil {
 		return err
 	}
-	for _, pipe := range b.theirs {
+	for _, pipe := range d.inherited {
 		if p.User != nil {
-			_ = pipe.Chown(int(p.User.UID), -1) // it is only needed for opening /dev/stdout
+			_ = pipe.Chown(int(p.User.UID), -1) // only needed for opening /dev/stdout
 		}
 	}
-	if p.notify, err = newNotifier(p.run, p.User.Number()); err != nil {
+	if p.notify, err = newNotifier(p.marker, p.User.ID()); err != nil {
 		return err
 	}
-	b.kept, b.env = append(b.kept, number(p.notify.conn)), append(b.env, "NOTIFY_SOCKET="+p.notify.addr)
-	if b.listener != nil {
-		b.theirs = append(b.theirs, b.listener)
-		b.env = append(b.env, "LISTEN_FDS=1", "LISTEN_FDNAMES="+p.App)
+	d.kept, d.env = append(d.kept, rawFD(p.notify.conn)), append(d.env, "NOTIFY_SOCKET="+p.notify.addr)
+	if d.listener != nil {
+		d.inherited = append(d.inherited, d.listener)
+		d.env = append(d.env, "LISTEN_FDS=1", "LISTEN_FDNAMES="+p.App)
 	}
 	if p.spec.Mode == ModeCluster {
-		return b.packChannel(p)
+		return d.openIPCChannel(p)
 	}
 	return nil
 }
 
-// silentInput is a pipe on which nothing comes and that never ends: programs take the end of their input for a reason to leave. It is open
-// both ways, so the worker holds the other end itself, whatever becomes of this process.
-func silentInput() (*os.File, error) {
+// openIdleStdin returns a pipe that never delivers data or EOF, because some programs exit at the end of their input. It is opened
+// read-write, so the worker itself holds the write end even after the node exits.
+func openIdleStdin() (*os.File, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
 	defer w.Close()
-	// Not by the os package, which would make it non-blocking for the worker too.
-	fd, err := unix.Open("/proc/self/fd/"+strconv.Itoa(number(r)), unix.O_RDWR|unix.O_CLOEXEC, 0)
+	// os.OpenFile would make the pipe non-blocking for the worker too.
+	fd, err := unix.Open("/proc/self/fd/"+strconv.Itoa(rawFD(r)), unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
 	return os.NewFile(uintptr(fd), "input"), nil
 }
 
-// packOutput makes the pipes of standard output and error.
-func (b *descriptors) packOutput(p *workerProcess) error {
-	out, theirOut, err := logs.Pipe()
+func (d *descriptors) openOutputPipes(p *workerProcess) error {
+	out, workerOut, err := logs.Pipe()
 	if err != nil {
 		return err
 	}
-	b.theirs = append(b.theirs, theirOut)
-	errs, theirErr, err := logs.Pipe()
+	d.inherited = append(d.inherited, workerOut)
+	errs, workerErr, err := logs.Pipe()
 	if err != nil {
 		out.Close()
 		return err
 	}
-	b.theirs, b.kept = append(b.theirs, theirErr), append(b.kept, number(out), number(errs))
+	d.inherited, d.kept = append(d.inherited, workerErr), append(d.kept, rawFD(out), rawFD(errs))
 	p.openLogs(out, errs, [2][]byte{})
 	return nil
 }
 
-// packChannel makes what the worker's Node.js processes are spoken to by.
-func (b *descriptors) packChannel(p *workerProcess) error {
-	var ours, desk *net.UnixConn
+// openIPCChannel sets up IPC with a Node.js worker. Node.js itself inherits a channel; processes behind a launcher like npm dial in.
+func (d *descriptors) openIPCChannel(p *workerProcess) error {
+	var nodeEnd, requests *net.UnixConn
 	if inherits(p.spec.Command) {
-		mine, inherited, err := nodeipc.Pair()
+		conn, inherited, err := nodeipc.Pair()
 		if err != nil {
 			return err
 		}
-		ours = mine
-		b.theirs, b.kept = append(b.theirs, inherited), append(b.kept, number(ours))
-		if !p.spec.Account.Fork || !p.sup.o.preloads(p) { // without the script a program of its own would have its port past us
-			b.env = append(b.env, nodeipc.Environ(ipcFD, p.number)...)
-		} else if desk, err = b.packDesk(); err != nil {
-			ours.Close()
+		nodeEnd = conn
+		d.inherited, d.kept = append(d.inherited, inherited), append(d.kept, rawFD(nodeEnd))
+		if !p.spec.Account.Fork || !p.sup.o.preloads(p) { // fork mode needs the preload script to intercept listen calls
+			d.env = append(d.env, nodeipc.Environ(ipcFD, p.number)...)
+		} else if requests, err = d.openRequestSocket(); err != nil {
+			nodeEnd.Close()
 			return err
 		}
 	}
@@ -111,54 +110,54 @@ func (b *descriptors) packChannel(p *workerProcess) error {
 		p.slot.log.Warn("processes that the app starts bind their own ports", "err", err)
 	}
 	var err error
-	if p.Channel, err = nodeipc.NewFamily(ours, dir, strconv.Itoa(p.number), p.User.Number(), handler{p}); err != nil {
+	if p.Channel, err = nodeipc.NewFamily(nodeEnd, dir, strconv.Itoa(p.number), p.User.ID(), ipcHandler{p}); err != nil {
 		p.slot.log.Warn("processes that the app starts bind their own ports", "err", err)
 	}
-	if desk != nil {
-		p.Channel.Ask(desk)
+	if requests != nil {
+		p.Channel.SetRequestSocket(requests)
 	}
-	b.env = append(b.env, p.Channel.Environ()...)
+	d.env = append(d.env, p.Channel.Environ()...)
 	return nil
 }
 
-// packDesk makes what a program of its own asks over while it waits.
-func (b *descriptors) packDesk() (*net.UnixConn, error) {
-	desk, inherited, err := nodeipc.Desk()
+// openRequestSocket creates the socket for the synchronous listen requests of a fork-mode worker.
+func (d *descriptors) openRequestSocket() (*net.UnixConn, error) {
+	requests, inherited, err := nodeipc.NewRequestSocket()
 	if err != nil {
 		return nil, err
 	}
-	b.theirs = append(b.theirs, inherited)
-	b.env = append(b.env, nodeipc.EnvironProgram(ipcFD, ipcFD+1)...)
-	return desk, nil
+	d.inherited = append(d.inherited, inherited)
+	d.env = append(d.env, nodeipc.StandaloneEnviron(ipcFD, ipcFD+1)...)
+	return requests, nil
 }
 
-// all are the descriptors as the keeper wants them.
-func (b *descriptors) all() []int {
+// listFDs returns the descriptors in the order that the keeper expects.
+func (d *descriptors) listFDs() []int {
 	var out []int
-	for _, f := range b.theirs {
-		out = append(out, number(f))
+	for _, f := range d.inherited {
+		out = append(out, rawFD(f))
 	}
-	if b.cgroup >= 0 {
-		out = append(out, b.cgroup)
+	if d.cgroup >= 0 {
+		out = append(out, d.cgroup)
 	}
-	return append(out, b.kept...)
+	return append(out, d.kept...)
 }
 
-// close closes what is the process's own.
-func (b *descriptors) close() {
-	for _, f := range b.theirs {
+// close closes the node's copies of the worker's descriptors.
+func (d *descriptors) close() {
+	for _, f := range d.inherited {
 		f.Close()
 	}
-	if b.listener != nil { // also if it was not packed
-		b.listener.Close()
+	if d.listener != nil { // may not be in d.inherited yet
+		d.listener.Close()
 	}
-	if b.cgroup >= 0 {
-		unix.Close(b.cgroup)
+	if d.cgroup >= 0 {
+		unix.Close(d.cgroup)
 	}
 }
 
-// number is the descriptor of an open file or socket, without Go's side effects: File.Fd would make it blocking.
-func number(c syscall.Conn) int {
+// rawFD returns the descriptor of c. Unlike File.Fd, it does not switch the file to blocking mode.
+func rawFD(c syscall.Conn) int {
 	out := -1
 	if raw, err := c.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { out = int(fd) })

@@ -47,7 +47,7 @@ func (o *Options) environ(node []string, p *workerProcess) []string {
 	v.set("MESHNODE_APP", spec.App)
 	v.set("MESHNODE_NODE", o.Node)
 	v.set("MESHNODE_WORKER", spec.App+"/"+slot)
-	v.set(procfs.RunVariable, p.run)
+	v.set(procfs.RunVariable, p.marker)
 	if spec.Account.PM2 && spec.Mode == ModeCluster && v.values["disable_source_map_support"] != "true" {
 		v.set("NODE_OPTIONS", strings.TrimSpace(v.values["NODE_OPTIONS"]+" --enable-source-maps"))
 	}
@@ -73,7 +73,7 @@ func appVariables(node []string, spec Spec, user *account, defaults []string) *v
 			v.setAll([]string{kv})
 		}
 	}
-	v.setAll(user.env())
+	v.setAll(user.userEnv())
 	v.setAll(defaults)
 	v.setAll(spec.Env)
 	if len(spec.Tools) > 0 {
@@ -88,7 +88,7 @@ func appVariables(node []string, spec Spec, user *account, defaults []string) *v
 // CommandEnviron is the environment of a command that runs for an app on the server node, but is no worker. The app's own variables
 // take the place of defaults.
 func CommandEnviron(spec Spec, node string, defaults ...string) ([]string, error) {
-	user, err := accountOf(spec.Account)
+	user, err := lookupAccount(spec.Account)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func habits(spec Spec, slot string) []string {
 func (o *Options) preloads(p *workerProcess) bool {
 	const locked = "--experimental-permission"
 	options := slices.ContainsFunc(p.spec.Env, func(kv string) bool { return strings.HasPrefix(kv, "NODE_OPTIONS=") && strings.Contains(kv, locked) })
-	return o.Preload != "" && !options && !slices.Contains(p.spec.Command, locked) && p.account.reads(o.Preload)
+	return o.Preload != "" && !options && !slices.Contains(p.spec.Command, locked) && p.account.canReach(o.Preload)
 }
 
 // namesUserFolder reports whether a variable of the node would lead a project out of its own home.

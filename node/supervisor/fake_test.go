@@ -17,9 +17,9 @@ import (
 	"meshnode/node/supervisor/process"
 )
 
-// fakeProgram is what the processes of a fakeNode do.
+// fakeProgram describes how the processes of a fakeNode behave.
 type fakeProgram struct {
-	lasts       time.Duration // 0 = until it is stopped
+	lifetime    time.Duration // 0 = until it is stopped
 	ignoresStop bool
 	memory      func(age time.Duration) uint64
 }
@@ -35,7 +35,7 @@ func (f *fakeProcess) Wait(handOver <-chan struct{}, onExit func()) (exit proces
 	case <-handOver:
 		return exit, false
 	case exit = <-f.exit:
-	case <-time.After(cmp.Or(f.lasts, 1000*time.Hour)):
+	case <-time.After(cmp.Or(f.lifetime, 1000*time.Hour)):
 	}
 	onExit()
 	return exit, true
@@ -50,7 +50,7 @@ func (f *fakeProcess) Kill()                    { f.exit <- process.Exit{Status:
 func (f *fakeProcess) Signal(unix.Signal) error { return nil }
 func (f *fakeProcess) MeasureMemory() uint64    { return f.memory(time.Since(f.started)) }
 
-// fakeNode is a whole supervisor in fake time, which begins at midnight. It is its own keeper.
+// fakeNode is a complete supervisor on a fake clock that starts at midnight. It also plays the keeper, which holds records across upgrades.
 type fakeNode struct {
 	*Supervisor
 	t       *testing.T
@@ -71,14 +71,14 @@ func (n *fakeNode) Drop(name string) error { n.records.Delete(name); return nil 
 func runFakeNode(t *testing.T, program fakeProgram, restart Restart, test func(*fakeNode, Spec)) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &fakeNode{t: t, begun: time.Now(), events: make(chan string, 1000)}
-		note := func(what string) { n.events <- fmt.Sprint(time.Since(n.begun).Truncate(time.Second), " ", what) }
+		record := func(what string) { n.events <- fmt.Sprint(time.Since(n.begun).Truncate(time.Second), " ", what) }
 		o := Options{Dir: t.TempDir(), Router: &router{ws: make(map[string]Worker)}, Logger: hclog.NewNullLogger()}
-		o.OnSkip = func(Worker, time.Time) { note("skip") }
+		o.OnSkip = func(Worker, time.Time) { record("skip") }
 		o.OnExit = func(e Exit) {
-			note(cmp.Or(map[ExitCause]string{{Failed: true}: "fail", {Finished: true}: "finish"}[e.Cause], "stop"))
+			record(cmp.Or(map[ExitCause]string{{Failed: true}: "fail", {Finished: true}: "finish"}[e.Cause], "stop"))
 		}
 		n.Supervisor = newSupervisor(o, func(p *workerProcess) (process.Process, error) {
-			if note(fmt.Sprint("start", p.Slot)); restart.Off {
+			if record(fmt.Sprint("start", p.Slot)); restart.Off {
 				p.started = p.started.Add(1) // a real run begins after the tick that has caused it
 			}
 			return &fakeProcess{program, time.Now(), make(chan process.Exit, 8)}, nil
@@ -91,13 +91,13 @@ func runFakeNode(t *testing.T, program fakeProgram, restart Restart, test func(*
 	})
 }
 
-// expect lets time pass, and compares the events that contain a word.
-func (n *fakeNode) expect(seconds int, word, want string) {
+// expect advances the clock, and compares the events that contain substr with want.
+func (n *fakeNode) expect(seconds int, substr, want string) {
 	n.t.Helper()
 	time.Sleep(time.Duration(seconds) * time.Second)
 	var got []string
 	for synctest.Wait(); len(n.events) > 0; {
-		if e := <-n.events; strings.Contains(e, word) {
+		if e := <-n.events; strings.Contains(e, substr) {
 			got = append(got, e)
 		}
 	}
@@ -106,9 +106,9 @@ func (n *fakeNode) expect(seconds int, word, want string) {
 	}
 }
 
-func (n *fakeNode) upgrade(takes time.Duration) {
+func (n *fakeNode) upgrade(downtime time.Duration) {
 	n.HandOver()
-	time.Sleep(takes)
+	time.Sleep(downtime)
 	var kept []keeper.Kept
 	for name, meta := range n.records.Range {
 		kept = append(kept, keeper.Kept{Name: name.(string), Meta: meta.(json.RawMessage)})

@@ -19,7 +19,7 @@ func TestChangeDuringAnUpgradeIsNotMissed(t *testing.T) {
 		}
 	}
 	watchOnce := func() {
-		s.restore(nil)
+		s.restoreRecord(nil)
 		s.watchFiles(map[string]*Spec{"a": {App: "a", Dir: dir, Restart: Restart{Watch: []string{dir}, IgnoreWatch: []string{"logs"}}}})
 		s.watchFiles(nil)
 	}

@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// What programs know from PM2 and from elsewhere is in their environment, unless the app says it itself.
+// Workers get the environment variables that programs expect from PM2 and elsewhere, unless the app sets them itself.
 func TestVariablesThatProgramsKnow(t *testing.T) {
 	o := Options{Node: "n1", Preload: "/p.cjs"}
-	env := func(s Spec, slot int, node ...string) []string {
+	env := func(s Spec, slot int, nodeEnv ...string) []string {
 		s.App = "API Server"
-		return o.environ(node, &workerProcess{spec: s, Worker: Worker{Slot: slot}, run: "r"})
+		return o.environ(nodeEnv, &workerProcess{spec: s, Worker: Worker{Slot: slot}, marker: "r"})
 	}
 	pm2 := Account{PM2: true}
 	for name, c := range map[string]struct {

@@ -12,68 +12,69 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// handler receives what a Node worker says over its IPC channel.
-type handler struct{ p *workerProcess }
+// ipcHandler handles the messages that a Node.js worker sends over its IPC channel.
+type ipcHandler struct{ worker *workerProcess }
 
-func (h handler) Listen(q nodeipc.Query) nodeipc.Reply {
+func (h ipcHandler) Listen(q nodeipc.Query) nodeipc.Reply {
 	if !q.UDP() && q.Port >= 0 {
-		h.p.caught()
+		// Record that the worker listens through the node instead of binding ports itself.
+		h.worker.caught()
 	}
-	reply := h.p.place.router.Listen(h.p.Worker, q)
-	h.p.noteDenial(q, reply)
-	wake(h.p.startup.news)
+	reply := h.worker.routing.router.Listen(h.worker.Worker, q)
+	h.worker.trackDeniedPort(q, reply)
+	trySignal(h.worker.startup.ipcActivity)
 	if reply.Errno == 0 && !q.UDP() && q.Port > 0 {
-		h.p.startup.hasFixedPort.Store(true)
+		h.worker.startup.hasFixedPort.Store(true)
 	}
 	if reply.Errno == 0 {
-		h.p.note(func(r *workerRecord) { r.Listens = append(slices.Clip(r.Listens), q) })
+		h.worker.updateRecord(func(r *workerRecord) { r.Listens = append(slices.Clip(r.Listens), q) })
 	}
 	return reply
 }
 
-func (h handler) Unlisten(key string) {
-	h.p.note(func(r *workerRecord) {
+func (h ipcHandler) Unlisten(key string) {
+	h.worker.updateRecord(func(r *workerRecord) {
 		r.Listens = slices.DeleteFunc(slices.Clone(r.Listens), func(q nodeipc.Query) bool { return q.Key == key })
 	})
-	h.p.place.router.Unlisten(h.p.Worker, key)
+	h.worker.routing.router.Unlisten(h.worker.Worker, key)
 }
 
-func (h handler) Listening() {
-	if !h.p.spec.Site || h.p.startup.hasFixedPort.Load() {
-		h.p.startup.noteListening()
+func (h ipcHandler) Listening() {
+	if !h.worker.spec.Site || h.worker.startup.hasFixedPort.Load() {
+		h.worker.startup.markListening()
 	}
 }
 
-func (h handler) NotePulse() {
-	if wake(h.p.startup.news); h.p.place.overdue.Load() {
-		h.p.sup.monitor.beats.wake()
+func (h ipcHandler) NotePulse() {
+	if trySignal(h.worker.startup.ipcActivity); h.worker.routing.overdue.Load() {
+		h.worker.sup.monitor.heartbeats.requestCheck()
 	}
 }
 
-func (h handler) NoteLoop(active, idle time.Duration) {
-	if h.p.sup.o.OnLoop != nil {
-		h.p.sup.o.OnLoop(h.p.Worker, active, idle)
+func (h ipcHandler) NoteLoop(active, idle time.Duration) {
+	if h.worker.sup.o.OnLoop != nil {
+		h.worker.sup.o.OnLoop(h.worker.Worker, active, idle)
 	}
 }
 
-func (h handler) Load(l nodeipc.Load) {
-	if !h.p.record().Reports {
-		h.p.note(func(r *workerRecord) { r.Reports = true })
+func (h ipcHandler) Load(l nodeipc.Load) {
+	if !h.worker.loadRecord().ReportsLoad {
+		h.worker.updateRecord(func(r *workerRecord) { r.ReportsLoad = true })
 	}
-	if h.p.sup.o.OnLoad != nil {
-		h.p.sup.o.OnLoad(h.p.Worker, l)
-	}
-}
-
-func (h handler) CountRequests(r *stats.Requests) {
-	if h.p.sup.o.OnRequests != nil {
-		h.p.sup.o.OnRequests(h.p.App, r)
+	if h.worker.sup.o.OnLoad != nil {
+		h.worker.sup.o.OnLoad(h.worker.Worker, l)
 	}
 }
 
-func (h handler) Message(raw json.RawMessage) {
+func (h ipcHandler) CountRequests(r *stats.Requests) {
+	if h.worker.sup.o.OnRequests != nil {
+		h.worker.sup.o.OnRequests(h.worker.App, r)
+	}
+}
+
+func (h ipcHandler) Message(raw json.RawMessage) {
 	var text string
 	if json.Unmarshal(raw, &text) == nil && text == "ready" {
-		h.p.startup.advance(policy.SaidReady)
+		h.worker.startup.handleEvent(policy.ReadyMessage)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// addSilent returns a Node.js worker that listens, and answers no ping.
+// addSilent returns a Node.js worker that listens but never responds to pings.
 func addSilent(s *idleSupervisor, app string) *workerProcess {
 	p := s.add(app)
-	p.run = "no process has this mark"
+	p.marker = "no process has this mark"
 	ours, theirs, err := nodeipc.Pair()
 	if err != nil {
 		s.t.Fatal(err)
@@ -22,9 +22,9 @@ func addSilent(s *idleSupervisor, app string) *workerProcess {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	estate := nodeipc.Estate{Path: nodeipc.Rendezvous(s.t.TempDir(), "1"), Root: true,
+	handover := nodeipc.Estate{Path: nodeipc.Rendezvous(s.t.TempDir(), "1"), Root: true,
 		Channels: []nodeipc.Remains{{Preload: true, Load: true}}}
-	if p.Channel, err = nodeipc.AdoptFamily([]*os.File{file}, estate, os.Getuid(), handler{p}); err != nil {
+	if p.Channel, err = nodeipc.AdoptFamily([]*os.File{file}, handover, os.Getuid(), ipcHandler{p}); err != nil {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _, _ = p.Channel.Close(), theirs.Close() })
@@ -34,9 +34,9 @@ func addSilent(s *idleSupervisor, app string) *workerProcess {
 
 func TestSilence(t *testing.T) {
 	for _, c := range []struct {
-		name         string
-		change       func(*idleSupervisor, *workerProcess)
-		out, replace int // in which second; 0 = never
+		name                   string
+		change                 func(*idleSupervisor, *workerProcess)
+		unroutedAt, replacedAt int // in seconds; 0 = never
 	}{
 		{"plain", func(*idleSupervisor, *workerProcess) {}, 2, 6},
 		{"clients wait", func(s *idleSupervisor, _ *workerProcess) { s.r.tie = 4 * time.Second }, 4, 6},
@@ -53,21 +53,21 @@ func TestSilence(t *testing.T) {
 			p := addSilent(s, "a")
 			p.spec.Health.Hang = 6 * time.Second
 			c.change(s, p)
-			out, replace := 0, 0
-			for second := 0; second < 8 && replace == 0; second++ {
+			unroutedAt, replacedAt := 0, 0
+			for second := 0; second < 8 && replacedAt == 0; second++ {
 				time.Sleep(time.Second)
 				if c.name == "late looks" {
 					time.Sleep(2 * time.Second)
 				}
-				verdict := s.judgeWorkers(time.Now())[0]
-				if out == 0 && s.r.has("unroute a0") {
-					out = second
+				verdict := s.evaluateWorkers(time.Now())[0]
+				if unroutedAt == 0 && s.r.has("unroute a0") {
+					unroutedAt = second
 				}
 				if verdict.IsUrgent {
-					replace = second
+					replacedAt = second
 				}
 			}
-			s.want(c.name+": out and replaced", []int{out, replace}, []int{c.out, c.replace})
+			s.want(c.name+": out and replaced", []int{unroutedAt, replacedAt}, []int{c.unroutedAt, c.replacedAt})
 		})
 	}
 }
@@ -77,5 +77,5 @@ func TestWorkersThatBindTheirOwnPorts(t *testing.T) {
 	all := []*workerProcess{addSilent(s, "a"), addSilent(s, "a"), s.add("a"), addSilent(s, "b")}
 	all[1].startup.askedForPort.Store(true)
 	all[2].Uncaught = []string{":80"}
-	s.want("workers that are replaced for binding their own ports", s.listDoomed(time.Now()), "[a0]")
+	s.want("workers that are replaced for binding their own ports", s.listToReplace(time.Now()), "[a0]")
 }

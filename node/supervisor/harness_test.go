@@ -118,7 +118,7 @@ func (r *router) Drained(ctx context.Context, w Worker) error {
 
 func (r *router) Listen(w Worker, q nodeipc.Query) nodeipc.Reply {
 	r.note("listen", w)
-	return r.answer(q)
+	return r.replyToListen(q)
 }
 func (r *router) Unlisten(w Worker, _ string) { r.note("unlisten", w) }
 
@@ -274,7 +274,7 @@ func (b *bench) until(what string, ok func(Status) bool) Status {
 }
 
 // slowStartLimit bounds the wait for a verdict on a slow start. A busy machine gives the worker twice its time.
-const slowStartLimit = 2*slowest + limit
+const slowStartLimit = 2*minStartLimit + limit
 
 func (b *bench) untilWithin(limit time.Duration, what string, ok func(Status) bool) (st Status) {
 	b.t.Helper()
@@ -376,6 +376,6 @@ func alive(pid int) bool {
 	return !strings.HasPrefix(rest, "Z") && !strings.HasPrefix(rest, "X")
 }
 
-func (r *router) Tie(string) time.Duration { return r.tie }
+func (r *router) StickyWait(string) time.Duration { return r.tie }
 
 func (r *router) IsIdle(string, func()) bool { return false }

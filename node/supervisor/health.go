@@ -45,7 +45,7 @@ func (p healthCheck) run(dead <-chan struct{}) {
 		outlive(time.Duration(float64(d)*(1+jitter*(2*rand.Float64()-1))), dead, func() {})
 		return !isClosed(dead)
 	}
-	if !p.record().Ready {
+	if !p.loadRecord().Ready {
 		for isChecked {
 			err := p.check()
 			if err == nil {
@@ -55,7 +55,7 @@ func (p healthCheck) run(dead <-chan struct{}) {
 				return
 			}
 		}
-		p.Checks.await()
+		p.Checks.awaitServesCheck()
 		p.slot.report(p.workerProcess, readyEvent{p.ID})
 	} else if isChecked {
 		p.health.Record(p.check())
@@ -93,7 +93,7 @@ func (p healthCheck) checkTCP(ctx context.Context) error {
 
 func (p healthCheck) checkHTTP(ctx context.Context) error {
 	of := p.spec.Health
-	var greeting greetingWatch
+	var greeting http2Sniffer
 	tr := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		conn, err := p.dial(ctx)
 		if err != nil {
@@ -112,7 +112,7 @@ func (p healthCheck) checkHTTP(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("GET %s has no answer within %s", of.Path, of.Timeout)
 	}
-	if err != nil && greeting.http2.Load() {
+	if err != nil && greeting.isHTTP2.Load() {
 		return fmt.Errorf("GET %s: the worker speaks only HTTP/2; use the health type grpc or tcp", of.Path)
 	}
 	if err != nil {
@@ -152,7 +152,7 @@ func (p healthCheck) dial(ctx context.Context) (net.Conn, error) {
 		}
 		return c, err
 	}
-	listens := slices.DeleteFunc(slices.Clone(p.record().Listens), func(q nodeipc.Query) bool { return q.UDP() || q.Port < 0 })
+	listens := slices.DeleteFunc(slices.Clone(p.loadRecord().Listens), func(q nodeipc.Query) bool { return q.UDP() || q.Port < 0 })
 	if len(listens) == 0 {
 		return nil, policy.ErrNotListening
 	}

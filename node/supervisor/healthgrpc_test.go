@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// gRPC servers greet with a SETTINGS frame, which the HTTP client would quote as a malformed answer.
+// gRPC servers start with a SETTINGS frame, which the HTTP client would report as a malformed response.
 func TestHTTPCheckOfAGRPCWorkerNamesTheHealthType(t *testing.T) {
 	ln, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {

@@ -7,87 +7,87 @@ import (
 )
 
 const (
-	// A check that comes this late says nothing about workers: the node itself did not run.
-	checkTooLate = 100 * time.Millisecond
-	catchUpTime  = 50 * time.Millisecond // for their reports to be read after that
+	// A check delayed by more than this means that the node itself was stalled, so missing heartbeats prove nothing.
+	maxCheckDelay = 100 * time.Millisecond
+	catchUpTime   = 50 * time.Millisecond // time to read queued heartbeats after a stall
 )
 
-// Traffic knows about the clients of each app.
+// Traffic provides information about each app's clients.
 type Traffic interface {
-	// Tie is how long clients wait for a quiet worker, rather than go to another one.
-	Tie(app string) time.Duration
-	// IsIdle reports whether an app has had no client here for a while. If so, the next client calls wake.
+	// StickyWait returns how long clients wait for an unresponsive worker before they are sent to another.
+	StickyWait(app string) time.Duration
+	// IsIdle reports whether the app has had no client on this node for a while. If so, wake is called when the next one arrives.
 	IsIdle(app string, wake func()) bool
 }
 
-// heartbeats keeps Node.js workers out of the routing while their event loop is blocked. Under traffic they report every 100 ms. Workers of
-// an idle app have no timer, and only answer the ping of each second. It checks when a report can first be overdue, and when an overdue
-// one arrives. The monitor's goroutine owns it.
-type heartbeats struct {
-	sup   *Supervisor
-	woken chan struct{} // an idle app has a client again, or a quiet worker has reported
-	timer *time.Timer
-	due   time.Time // of the timer; zero = it is stopped
+// heartbeatChecker unroutes Node.js workers that are quiet: their heartbeat is overdue because the event loop is blocked. Under traffic,
+// workers send a heartbeat every 100 ms; workers of an idle app only respond to a ping each second. Checks run when a heartbeat can first
+// be overdue, and when an overdue one arrives. Only the monitor's goroutine may run them.
+type heartbeatChecker struct {
+	sup    *Supervisor
+	wakeup chan struct{} // an idle app has a client again, or a quiet worker sent a heartbeat
+	timer  *time.Timer
+	due    time.Time // when the timer fires; zero = stopped
 
-	caughtUp time.Time // no check before then
+	pausedUntil time.Time
 }
 
-func newHeartbeats(s *Supervisor) *heartbeats {
-	return &heartbeats{sup: s, woken: make(chan struct{}, 1), timer: stoppedTimer()}
+func newHeartbeatChecker(s *Supervisor) *heartbeatChecker {
+	return &heartbeatChecker{sup: s, wakeup: make(chan struct{}, 1), timer: stoppedTimer()}
 }
 
-func (h *heartbeats) wake() { wake(h.woken) }
+func (h *heartbeatChecker) requestCheck() { trySignal(h.wakeup) }
 
-// followTraffic lets the workers of idle apps rest, and wakes the others.
-func (h *heartbeats) followTraffic() {
+// updateIdleWorkers stops the heartbeat timer in the workers of idle apps, and restarts it in the others.
+func (h *heartbeatChecker) updateIdleWorkers() {
 	idle := make(map[string]bool)
-	for _, p := range h.sup.serving() {
+	for _, p := range h.sup.listServingWorkers() {
 		if p.Channel == nil {
 			continue
 		}
 		if _, known := idle[p.App]; !known {
-			idle[p.App] = h.sup.o.Traffic != nil && h.sup.o.Traffic.IsIdle(p.App, h.wake)
+			idle[p.App] = h.sup.o.Traffic != nil && h.sup.o.Traffic.IsIdle(p.App, h.requestCheck)
 		}
-		_ = p.Channel.SetResting(idle[p.App]) // a worker that does not read its channel is found quiet
+		_ = p.Channel.SetResting(idle[p.App]) // a worker that does not read its channel is detected as quiet
 	}
 }
 
-func (h *heartbeats) checkIn(d time.Duration) {
+func (h *heartbeatChecker) scheduleCheck(d time.Duration) {
 	h.due = time.Now().Add(d)
 	h.timer.Reset(d)
 }
 
-// check takes quiet workers out of the routing, and the others back in. If all of an app's are quiet, this server may be held up, and no
-// worker would be left: then all stay in.
-func (h *heartbeats) check() {
-	if !h.due.IsZero() && time.Since(h.due) > checkTooLate {
-		h.checkIn(catchUpTime)
-		h.caughtUp = h.due
+// checkWorkers unroutes quiet workers and routes the others again. If all workers of an app are quiet, they stay routed: the whole server
+// may be stalled, and no worker would be left.
+func (h *heartbeatChecker) checkWorkers() {
+	if !h.due.IsZero() && time.Since(h.due) > maxCheckDelay {
+		h.scheduleCheck(catchUpTime)
+		h.pausedUntil = h.due
 	}
-	if time.Now().Before(h.caughtUp) {
+	if time.Now().Before(h.pausedUntil) {
 		return
 	}
-	var first time.Duration // until the next worker can be quiet
-	quiet, reports := make(map[*workerProcess]bool), make(map[string]bool)
-	all := h.sup.serving()
-	for _, p := range all {
+	var nextCheck time.Duration // until the next heartbeat can be overdue
+	quiet, responsive := make(map[*workerProcess]bool), make(map[string]bool)
+	workers := h.sup.listServingWorkers()
+	for _, p := range workers {
 		if p.Channel != nil && p.spec.Health.Hang >= 0 {
-			p.place.overdue.Store(true) // before the look, so that no report slips in between
+			p.routing.overdue.Store(true) // set first, so that a concurrent heartbeat is not missed
 			waited := p.Channel.Awaited()
 			left := max(nodeipc.QuietAfter, h.sup.o.tie(p.App)) - waited
 			quiet[p] = left <= 0
-			p.place.overdue.Store(quiet[p])
-			if waited > 0 && left > 0 && (first == 0 || left < first) {
-				first = left
+			p.routing.overdue.Store(quiet[p])
+			if waited > 0 && left > 0 && (nextCheck == 0 || left < nextCheck) {
+				nextCheck = left
 			}
 		}
-		reports[p.App] = reports[p.App] || !quiet[p]
+		responsive[p.App] = responsive[p.App] || !quiet[p]
 	}
-	for _, p := range all {
-		p.hush(quiet[p] && reports[p.App])
+	for _, p := range workers {
+		p.setQuiet(quiet[p] && responsive[p.App])
 	}
 	h.due = time.Time{}
-	if h.timer.Stop(); first > 0 {
-		h.checkIn(min(first, nodeipc.QuietAfter)) // the tie may shrink
+	if h.timer.Stop(); nextCheck > 0 {
+		h.scheduleCheck(min(nextCheck, nodeipc.QuietAfter)) // o.tie, which returns Traffic.StickyWait, may shrink meanwhile
 	}
 }

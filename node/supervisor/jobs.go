@@ -8,18 +8,18 @@ import (
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// mayFinish reports whether a worker is the run of a job that its next time does not end. A server is none, though it is not restarted.
+// mayFinish reports whether p is a job that may keep running past its next scheduled time. A server is never a job.
 func mayFinish(p *workerProcess) bool {
 	return p.spec.Restart.Off && !p.spec.Restart.ReplacesRun && !isServer(p)
 }
 
 func isServer(p *workerProcess) bool {
-	return p.spec.mustServe() || slices.ContainsFunc(p.record().Listens, func(q nodeipc.Query) bool { return q.Port != 0 })
+	return p.spec.mustServe() || slices.ContainsFunc(p.loadRecord().Listens, func(q nodeipc.Query) bool { return q.Port != 0 })
 }
 
-// reportSkippedRuns names the slots of a job that are not free when its time has come.
+// reportSkippedRuns calls OnSkip for each worker of a job that is still running when the next run is due.
 func (s *Supervisor) reportSkippedRuns(app string, due time.Time) {
-	for _, sl := range s.slotsOf(app) {
+	for _, sl := range s.listSlots(app) {
 		p := cmp.Or(sl.serving.Load(), sl.latest.Load())
 		if p != nil && !isClosed(p.done) && p.started.Before(due) && mayFinish(p) && s.o.OnSkip != nil {
 			s.o.OnSkip(p.Worker, p.started)
@@ -27,17 +27,17 @@ func (s *Supervisor) reportSkippedRuns(app string, due time.Time) {
 	}
 }
 
-// enforceTimeout makes a run fail that lasts too long, whatever its exit code is.
+// enforceTimeout stops a run that exceeds its timeout and marks it as failed, whatever its exit code.
 func enforceTimeout(p *workerProcess, dead <-chan struct{}) {
 	left := p.spec.Restart.Timeout - time.Since(p.started)
-	if p.Adopted { // it may have ended in time, while no node was there
+	if p.Adopted { // started by the previous node process; may have exited in time unobserved
 		left = max(left, time.Second)
 	}
 	outlive(left, dead, func() {
-		if isServer(p) && p.spec.Account.PM2 { // PM2 ignores the key
+		if isServer(p) && p.spec.Account.PM2 { // PM2 ignores this setting
 			return
 		}
-		p.note(func(r *workerRecord) { r.TimedOut = true })
+		p.updateRecord(func(r *workerRecord) { r.TimedOut = true })
 		p.remark("meshnode: stopped: it takes longer than its timeout of " + p.spec.Restart.Timeout.String())
 		p.sup.stopProcess(p, p.spec.Times.Kill)
 	})

@@ -26,24 +26,23 @@ import (
 // ipcFD is the descriptor of the IPC channel in the worker: the first after standard input, output and error.
 const ipcFD = 3
 
-// Embedded returns the server of a worker that needs no process. It must read files with the rights of user. Such a worker has a slot and a
-// private port like any other. Its PID is 0, and the node's next process starts it again.
+// Embedded creates the server of a worker that runs inside the node. The server must read files with the permissions of user. Such a worker
+// has a slot and a private port like any other, but its PID is 0 and it restarts with the node.
 type Embedded func(user *rights.User) (Server, error)
 
-// Server is what an embedded worker runs.
+// Server is the in-process server of an embedded worker.
 type Server = process.Server
 
-// launcher starts the process of a worker, and fills in how it is reached.
+// launcher starts a worker's process and fills in its address and channels. Tests replace launchProcess with a fake.
 type launcher func(p *workerProcess) (process.Process, error)
 
-// launchProcess is the launcher outside of tests.
 func launchProcess(p *workerProcess) (process.Process, error) {
-	path, err := Find(p.spec.Dir, p.spec.Command, p.spec.Tools...)
+	path, err := FindProgram(p.spec.Dir, p.spec.Command, p.spec.Tools...)
 	if err == nil {
-		p.account, err = accountOf(p.spec.Account)
+		p.account, err = lookupAccount(p.spec.Account)
 	}
-	if p.User = p.account.rights(); err == nil {
-		err = mayEnter(p.User, p.spec)
+	if p.User = p.account.fileRights(); err == nil {
+		err = checkDirAccess(p.User, p.spec)
 	}
 	if err != nil {
 		return nil, err
@@ -60,8 +59,8 @@ func launchProcess(p *workerProcess) (process.Process, error) {
 }
 
 func newGroup(p *workerProcess, isReaped bool) *process.Group {
-	return &process.Group{Keeper: p.sup.o.Keeper, PID: p.PID, Mark: p.run, LeaderOnly: p.spec.Account.LeaveTree, WasReaped: isReaped,
-		WasStopped: p.record().Asked}
+	return &process.Group{Keeper: p.sup.o.Keeper, PID: p.PID, Marker: p.marker, LeaderOnly: p.spec.Account.LeaveTree, WasReaped: isReaped,
+		WasStopped: p.loadRecord().StopSent}
 }
 
 func launchServer(p *workerProcess) (process.Process, error) {
@@ -80,7 +79,7 @@ func launchServer(p *workerProcess) (process.Process, error) {
 	return process.Serve(server, l), nil
 }
 
-// choosePort finds a private port. In mode socket it returns the socket that the worker inherits.
+// choosePort assigns the worker's private address. In ModeSocket it returns the socket for the worker to inherit.
 func choosePort(p *workerProcess) (listener *os.File, err error) {
 	switch {
 	case p.spec.Mode == ModeCluster || !p.spec.Serves:
@@ -98,53 +97,52 @@ func choosePort(p *workerProcess) (listener *os.File, err error) {
 }
 
 func forkWorker(p *workerProcess, path string) (err error) {
-	b := &descriptors{cgroup: -1}
-	defer b.close()
-	if b.listener, err = choosePort(p); err != nil {
+	fds := &descriptors{cgroup: -1}
+	defer fds.close()
+	if fds.listener, err = choosePort(p); err != nil {
 		return err
 	}
-	if err := b.pack(p); err != nil {
+	if err := fds.openAll(p); err != nil {
 		return err
 	}
-	argv := nodeipc.Inspected(p.spec.Command, p.Slot)
-	if b.listener != nil { // LISTEN_PID is the number of the process, which is known only once it is there
+	argv := nodeipc.OffsetInspectorPort(p.spec.Command, p.Slot)
+	if fds.listener != nil { // LISTEN_PID must be the worker's PID, which is unknown before the fork
 		path, argv = "/bin/sh", append([]string{"sh", "-c", `export LISTEN_PID=$$; exec "$@"`, "sh"}, argv...)
-		if p.startup.socket, err = unix.FcntlInt(uintptr(number(b.listener)), unix.F_DUPFD_CLOEXEC, 0); err != nil {
+		if p.startup.socket, err = unix.FcntlInt(uintptr(rawFD(fds.listener)), unix.F_DUPFD_CLOEXEC, 0); err != nil {
 			return fmt.Errorf("keep the worker's socket: %w", err)
 		}
 	}
-	start := keeper.Start{Name: keptAs(p.ID), Path: path, Argv: argv, Env: append(p.sup.o.environ(os.Environ(), p), b.env...),
-		Dir: p.spec.Dir, OpenFiles: p.spec.Account.Limits.OpenFiles, Inherit: len(b.theirs), Cgroup: b.cgroup >= 0}
+	start := keeper.Start{Name: workerRecordKey(p.ID), Path: path, Argv: argv, Env: append(p.sup.o.environ(os.Environ(), p), fds.env...),
+		Dir: p.spec.Dir, OpenFiles: p.spec.Account.Limits.OpenFiles, Inherit: len(fds.inherited), Cgroup: fds.cgroup >= 0}
 	if p.account != nil {
 		start.User = &p.account.Account
 	}
-	p.note(func(r *workerRecord) { r.Spec, r.Addr, r.User = p.spec, p.Addr, p.User.Number() })
-	if start.Meta, err = json.Marshal(p.record()); err == nil {
-		p.PID, err = p.sup.o.Keeper.Start(start, b.all())
+	p.updateRecord(func(r *workerRecord) { r.Spec, r.Addr, r.User = p.spec, p.Addr, p.User.ID() })
+	if start.Meta, err = json.Marshal(p.loadRecord()); err == nil {
+		p.PID, err = p.sup.o.Keeper.Start(start, fds.listFDs())
 	}
 	return err
 }
 
-// Find returns the file of the program that a command starts in a folder, or says what of it is not on this server, and what to do.
-func Find(dir string, command []string, tools ...string) (string, error) {
+// FindProgram returns the executable that command starts in dir. An error tells the operator what is missing on this server.
+func FindProgram(dir string, command []string, tools ...string) (string, error) {
 	if fi, err := os.Stat(dir); err != nil || !fi.IsDir() {
 		return "", fmt.Errorf("the app's folder %s is not on this server; copy the app here, to the same path", dir)
 	}
-	if text := scriptOf(command); text != "" {
-		if _, err := os.Stat(text); err != nil {
-			return "", fmt.Errorf("%s is not on this server; copy the app here, to the same path", text)
+	if script := findScriptArg(command); script != "" {
+		if _, err := os.Stat(script); err != nil {
+			return "", fmt.Errorf("%s is not on this server; copy the app here, to the same path", script)
 		}
 	}
-	return program(findTool(command[0], tools), dir)
+	return resolveExecutable(findTool(command[0], tools), dir)
 }
 
-// Self, as the first word of a command, is the binary that this process runs.
+// Self is the program name that stands for the running meshnode binary in a command.
 const Self = "meshnode"
 
-// program finds the file of a command's first word: a path is taken from the working directory, a bare name looked up in PATH.
-func program(name, dir string) (string, error) {
+func resolveExecutable(name, dir string) (string, error) {
 	if name == Self {
-		return self(), nil
+		return selfExecutable(), nil
 	}
 	if strings.Contains(name, "/") {
 		if !filepath.IsAbs(name) {
@@ -162,8 +160,8 @@ func program(name, dir string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// self is the file that this process runs, also where another one has its name by now.
-func self() string {
+// selfExecutable returns a path to the running binary, falling back to /proc if the file is gone.
+func selfExecutable() string {
 	if path, err := os.Executable(); err == nil {
 		if _, err := os.Stat(path); err == nil {
 			return path
@@ -172,15 +170,14 @@ func self() string {
 	return fmt.Sprintf("/proc/%d/exe", os.Getpid())
 }
 
-// scriptOf returns the first argument that is the absolute path of a program text: it must be there for the worker to start. Those
-// after it are the program's own business.
-func scriptOf(command []string) string {
+// findScriptArg returns the first argument that is an absolute script path, or "". Later ones are the script's own arguments.
+func findScriptArg(command []string) string {
 	for _, arg := range command[1:] {
 		if !strings.HasPrefix(arg, "/") {
 			continue
 		}
-		for _, end := range []string{".js", ".cjs", ".mjs", ".ts", ".py", ".rb", ".sh", ".php"} {
-			if strings.HasSuffix(arg, end) {
+		for _, ext := range []string{".js", ".cjs", ".mjs", ".ts", ".py", ".rb", ".sh", ".php"} {
+			if strings.HasSuffix(arg, ext) {
 				return arg
 			}
 		}
@@ -188,8 +185,8 @@ func scriptOf(command []string) string {
 	return ""
 }
 
-// mayEnter fails where a worker's user may not go into its folder: the start itself would speak of the program.
-func mayEnter(user *rights.User, spec Spec) error {
+// checkDirAccess fails if user cannot enter the working directory. The error from exec would misleadingly name the program.
+func checkDirAccess(user *rights.User, spec Spec) error {
 	err := user.Do(func() error {
 		_, err := os.Stat(spec.Dir + "/.")
 		return err
@@ -198,5 +195,5 @@ func mayEnter(user *rights.User, spec Spec) error {
 		return fmt.Errorf("user %s may not enter the app's folder %s; give the app another one by cwd, or open that to the user",
 			cmp.Or(spec.Account.User, spec.Account.Project.Name), spec.Dir)
 	}
-	return nil // what else is wrong is the start's to say
+	return nil // starting the process reports any other error
 }

@@ -13,28 +13,28 @@ import (
 
 const (
 	monitorInterval = time.Second
-	memoryTicks     = 5 // between two measurements
+	memoryTicks     = 5 // ticks between memory measurements
 )
 
-// monitor samples what has no event, asks the policies, and acts on their verdicts.
+// monitor polls the workers' health, event loops, memory and schedules, and unroutes or replaces workers as package policy decides.
 type monitor struct {
-	sup   *Supervisor
-	slots monitoredSlots
-	beats *heartbeats
+	sup        *Supervisor
+	slots      monitoredSlots
+	heartbeats *heartbeatChecker
 
-	mu          sync.Mutex // is held during a tick, and guards all below
+	mu          sync.Mutex // held during a tick; guards the fields below
 	ticks       int
 	lastTick    time.Time
 	queue       *policy.ReplacementQueue
 	schedule    policy.Schedule
 	watches     map[string]appWatch
-	withoutPort []*workerProcess
+	withoutPort []*workerProcess // workers whose port was taken at the last tick
 	saved       monitorRecord
-	isRestored  bool // since the last tick
+	isRestored  bool // saved was restored since the last tick
 }
 
 func newMonitor(s *Supervisor) *monitor {
-	return &monitor{sup: s, beats: newHeartbeats(s), queue: policy.NewReplacementQueue(), watches: make(map[string]appWatch),
+	return &monitor{sup: s, heartbeats: newHeartbeatChecker(s), queue: policy.NewReplacementQueue(), watches: make(map[string]appWatch),
 		schedule: policy.Schedule{Due: make(map[string]policy.DueTime)}}
 }
 
@@ -45,52 +45,53 @@ func (m *monitor) run() {
 		select {
 		case <-t.C:
 			t.Reset(tick.Until(monitorInterval))
-			m.beats.followTraffic()
-			m.tick(time.Now())
-		case <-m.beats.woken:
-			m.beats.followTraffic()
-		case <-m.beats.timer.C:
+			m.heartbeats.updateIdleWorkers()
+			m.runChecks(time.Now())
+		case <-m.heartbeats.wakeup:
+			m.heartbeats.updateIdleWorkers()
+		case <-m.heartbeats.timer.C:
 		case <-m.sup.frozen:
 			return
 		case <-m.sup.hurry:
 			return
 		}
-		m.beats.check()
+		m.heartbeats.checkWorkers()
 	}
 }
 
-func (m *monitor) tick(now time.Time) {
+func (m *monitor) runChecks(now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sup.oom.Sample()
-	candidates := m.judgeWorkers(now)
-	if m.sup.isStopping() { // services serve on while the apps in front of them drain, but nothing is started
+	candidates := m.evaluateWorkers(now)
+	if m.sup.isStopping() { // services keep serving while the apps that use them drain, but nothing is started
 		return
 	}
 	m.checkHeldPorts()
 	m.beginRounds(now)
-	chosen, begun := m.queue.Next(candidates, m.sup.busy)
+	chosen, begun := m.queue.Next(candidates, m.sup.hasStartingWorker)
 	for app, round := range begun {
-		for _, sl := range m.sup.slotsOf(app) {
+		for _, sl := range m.sup.listSlots(app) {
 			sl.offer(reviveCommand{round.Reason, round.Since})
 		}
 	}
 	for _, c := range chosen {
-		if sl := m.sup.slot(c.App, c.Slot); sl != nil {
+		if sl := m.sup.findSlot(c.App, c.Slot); sl != nil {
 			sl.offer(renewCommand{renewal{c.ID, c.Replace, c.IsUrgent}})
 		}
 	}
 }
 
-func (m *monitor) judgeWorkers(now time.Time) (all []policy.Candidate) {
-	isLate := m.ticks > 0 && now.Sub(m.lastTick) > 2*monitorInterval // the node has not run, so silence proves nothing
+func (m *monitor) evaluateWorkers(now time.Time) (all []policy.Candidate) {
+	isLate := m.ticks > 0 && now.Sub(m.lastTick) > 2*monitorInterval // the node was stalled, so silence proves nothing
 	m.ticks, m.lastTick = m.ticks+1, now
 	apps := make(map[string][]*workerProcess)
-	for _, p := range m.sup.serving() {
+	for _, p := range m.sup.listServingWorkers() {
 		apps[p.App] = append(apps[p.App], p)
 	}
 	for _, workers := range apps {
 		slices.SortFunc(workers, func(a, b *workerProcess) int { return a.Slot - b.Slot })
+		// Uncaught is set if the app binds its ports itself and was therefore switched to ModePort.
 		usesModePort := slices.ContainsFunc(workers, func(p *workerProcess) bool { return len(p.Uncaught) > 0 })
 		for _, p := range workers {
 			v := checkHealth(p, workers, now)
@@ -102,7 +103,7 @@ func (m *monitor) judgeWorkers(now time.Time) (all []policy.Candidate) {
 				routeByVerdict(p, v)
 			}
 			if v.Replace = cmp.Or(v.Replace, m.checkMemory(p, now)); p.Channel != nil {
-				_ = p.Channel.Ping() // a channel that is full says as much as no answer
+				_ = p.Channel.Ping() // a full channel counts as no response
 				if usesModePort && !p.startup.askedForPort.Load() {
 					v.Replace = cmp.Or(v.Replace, "it listens by itself, and its app runs in mode port")
 				}
@@ -113,33 +114,33 @@ func (m *monitor) judgeWorkers(now time.Time) (all []policy.Candidate) {
 	return all
 }
 
-func checkHealth(p *workerProcess, ofApp []*workerProcess, now time.Time) policy.Verdict {
-	s := policy.HealthSample{MayTryFresh: p == ofApp[0] && !p.spec.Restart.Alone}
-	if s.NoneHealthyHere = !slices.ContainsFunc(ofApp, func(p *workerProcess) bool { return p.health.IsHealthy() }); s.NoneHealthyHere {
+func checkHealth(p *workerProcess, workers []*workerProcess, now time.Time) policy.Verdict {
+	s := policy.HealthSample{MayTryFresh: p == workers[0] && !p.spec.Restart.Alone}
+	if s.NoneHealthyHere = !slices.ContainsFunc(workers, func(p *workerProcess) bool { return p.health.IsHealthy() }); s.NoneHealthyHere {
 		others := p.sup.o.others(p.Worker)
-		s.AllFail = !others.Healthy && (len(ofApp) > 1 || others.Routed)
+		s.AllFail = !others.Healthy && (len(workers) > 1 || others.Routed)
 	}
 	return p.health.Check(s, now)
 }
 
-// checkHang leaves out the time before a worker has listened, when it kept no client waiting.
+// checkHang detects a blocked event loop. Time before the worker listened does not count, because no client was waiting.
 func checkHang(p *workerProcess) policy.Verdict {
-	if p.Channel == nil || p.spec.Health.Hang < 0 || !p.listened() && !p.spec.Health.Strict {
+	if p.Channel == nil || p.spec.Health.Hang < 0 || !p.hasListened() && !p.spec.Health.Strict {
 		return policy.Verdict{}
 	}
-	s := policy.HangSample{Silent: min(p.Channel.Silent(), time.Since(p.started)-p.record().Opened), Limit: p.spec.Health.Hang}
+	s := policy.HangSample{Silent: min(p.Channel.Silent(), time.Since(p.started)-p.loadRecord().TimeToListen), Limit: p.spec.Health.Hang}
 	if s.Silent > 0 {
-		s.CPUWait, s.Tie = measureCPUWait(p.run), p.sup.o.tie(p.App)
+		s.CPUWait, s.StickyWait = measureCPUWait(p.marker), p.sup.o.tie(p.App)
 	}
 	return p.hang.Check(s)
 }
 
-// measureCPUWait returns that of the worker's process which has waited longest.
-func measureCPUWait(run string) (most time.Duration) {
-	for _, pid := range procfs.ListRun(run) {
-		most = max(most, procfs.Delay(pid))
+// measureCPUWait returns the longest time that any process of a worker has waited for a CPU core.
+func measureCPUWait(marker string) (longest time.Duration) {
+	for _, pid := range procfs.ListRun(marker) {
+		longest = max(longest, procfs.RunQueueDelay(pid))
 	}
-	return most
+	return longest
 }
 
 func (m *monitor) checkMemory(p *workerProcess, now time.Time) string {
@@ -153,9 +154,9 @@ func (m *monitor) checkMemory(p *workerProcess, now time.Time) string {
 }
 
 func routeByVerdict(p *workerProcess, v policy.Verdict) {
-	ranked := p.sup.o.setLastResort(p.Worker, &p.Checks.unhealthy, v.LastResort)
-	switch routed := p.stepOut(v.Unfit != "" && !v.LastResort); {
-	case !ranked && !routed:
+	rankChanged := p.sup.o.setLastResort(p.Worker, &p.Checks.unhealthy, v.LastResort)
+	switch routeChanged := p.setUnhealthy(v.Unfit != "" && !v.LastResort); {
+	case !rankChanged && !routeChanged:
 	case v.LastResort:
 		p.sup.log.Warn("worker gets connections only while no other one is healthy", "worker", p.ID, "reason", v.Unfit)
 	case v.Unfit != "":
@@ -163,7 +164,7 @@ func routeByVerdict(p *workerProcess, v policy.Verdict) {
 	default:
 		p.sup.log.Info("worker is well again, and gets connections", "worker", p.ID)
 	}
-	if before := p.place.unfit.Swap(&v.Unfit); before == nil && v.Unfit != "" || before != nil && *before != v.Unfit {
+	if prev := p.routing.unfitReason.Swap(&v.Unfit); prev == nil && v.Unfit != "" || prev != nil && *prev != v.Unfit {
 		p.sup.poke()
 	}
 }

@@ -226,7 +226,8 @@ func TestStartOfAProcess(t *testing.T) {
 	after := time.Now()
 	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
 	at := startOf(cmd.Process.Pid, time.Time{})
-	if slack := 2*clockTick + time.Since(after); at.Before(before.Add(-slack)) || at.After(after.Add(slack)) { // it reads two clocks in turn
+	// it reads two clocks in turn
+	if slack := 2*clockTick + time.Since(after); at.Before(before.Add(-slack)) || at.After(after.Add(slack)) {
 		t.Errorf("started between %s and %s, and it is said to be %s", before, after, at)
 	}
 	if at := startOf(-1, after); !at.Equal(after) {

@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// monitoredSlots are the slots that need a look every second. Most static sites need none, and a server may have hundreds.
+// monitoredSlots is the set of slots (numbered places for an app's workers) that are checked every second. Most static sites need no
+// checks, and a server may have hundreds.
 type monitoredSlots struct {
 	mu  sync.Mutex
 	set map[*slot]bool
@@ -33,14 +34,13 @@ func (m *monitoredSlots) list() []*slot {
 	return slices.Collect(maps.Keys(m.set))
 }
 
-// needsMonitor reports whether a worker has a process, or anything else that can lead to its replacement.
+// needsMonitor reports whether a worker has its own process, or a check or trigger that can cause its replacement.
 func (s *Spec) needsMonitor() bool {
 	return s.Account.Embedded == nil || s.Health.Path != "" || s.Health.GRPC || s.Health.TCP ||
 		s.Restart.Cron != "" || len(s.Restart.Watch) > 0
 }
 
-// setSpec notes what the slot's worker is started with. A slot stays monitored until it ends, because an older worker may
-// still run.
+// setSpec records the spec for the slot's worker. A monitored slot stays monitored, because an older worker may still be running.
 func setSpec(s *slot, spec *Spec) {
 	s.runs.Store(spec)
 	if spec.needsMonitor() {
@@ -48,8 +48,8 @@ func setSpec(s *slot, spec *Spec) {
 	}
 }
 
-// serving returns the ready workers of the monitored slots that were not told to end, in no order.
-func (s *Supervisor) serving() (out []*workerProcess) {
+// listServingWorkers returns the monitored workers that are ready and not being stopped, unordered.
+func (s *Supervisor) listServingWorkers() (out []*workerProcess) {
 	for _, sl := range s.monitor.slots.list() {
 		if p := sl.serving.Load(); p != nil {
 			out = append(out, p)
@@ -58,8 +58,7 @@ func (s *Supervisor) serving() (out []*workerProcess) {
 	return out
 }
 
-// running returns what the monitored slots start their workers with, by app; of several releases the newest.
-func (s *Supervisor) running() map[string]*Spec {
+func (s *Supervisor) newestSpecsByApp() map[string]*Spec {
 	out := make(map[string]*Spec)
 	for _, sl := range s.monitor.slots.list() {
 		if spec := sl.runs.Load(); spec != nil && (out[sl.app] == nil || out[sl.app].Release < spec.Release) {
@@ -69,7 +68,7 @@ func (s *Supervisor) running() map[string]*Spec {
 	return out
 }
 
-// PIDs returns the process IDs that Status reports, in no order.
+// PIDs returns the process IDs that Status reports, unordered.
 func (s *Supervisor) PIDs() (out []int) {
 	for _, sl := range s.monitor.slots.list() {
 		if pid := sl.snapshot().PID; pid > 0 {
@@ -79,13 +78,13 @@ func (s *Supervisor) PIDs() (out []int) {
 	return out
 }
 
-func (s *Supervisor) slot(app string, index int) *slot {
+func (s *Supervisor) findSlot(app string, index int) *slot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.slots[app][index]
 }
 
-func (s *Supervisor) slotsOf(app string) []*slot {
+func (s *Supervisor) listSlots(app string) []*slot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	out := make([]*slot, 0, len(s.slots[app]))
@@ -95,8 +94,7 @@ func (s *Supervisor) slotsOf(app string) []*slot {
 	return out
 }
 
-// busy reports whether a worker of the app is being started or replaced.
-func (s *Supervisor) busy(app string) bool {
+func (s *Supervisor) hasStartingWorker(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sl := range s.slots[app] {

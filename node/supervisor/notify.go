@@ -169,7 +169,7 @@ func listenLoopback() (string, *os.File, error) {
 	defer l.Close() // it lives on in its duplicate
 	f, err := l.(*net.TCPListener).File()
 	if err == nil {
-		err = unix.SetNonblock(number(f), false)
+		err = unix.SetNonblock(rawFD(f), false)
 	}
 	if err != nil {
 		return "", nil, fmt.Errorf("open a private socket for the worker: %w", err)

@@ -47,5 +47,5 @@ func (s *Supervisor) Logs() *logs.Book { return s.book }
 
 // RemoveOldLogs deletes the stored logs of apps that nobody wants any more, once nothing was written to them for age. It returns which.
 func (s *Supervisor) RemoveOldLogs(age time.Duration, wanted func(app string) bool) (gone []string, err error) {
-	return s.book.RemoveOld(age, func(app string) bool { return wanted(app) || len(s.slotsOf(app)) > 0 })
+	return s.book.RemoveOld(age, func(app string) bool { return wanted(app) || len(s.listSlots(app)) > 0 })
 }

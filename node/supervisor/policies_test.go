@@ -12,11 +12,11 @@ func TestRunsOfAJob(t *testing.T) {
 		fakeProgram
 		Restart
 	}{
-		"0s start0, 1m0s skip, 1m10s finish, 2m0s start0":             {fakeProgram{lasts: 70 * time.Second}, Restart{}},
+		"0s start0, 1m0s skip, 1m10s finish, 2m0s start0":             {fakeProgram{lifetime: 70 * time.Second}, Restart{}},
 		"0s start0, 1m0s stop, 1m0s start0, 2m0s stop, 2m0s start0":   {fakeProgram{}, Restart{ReplacesRun: true}},
 		"0s start0, 30s fail, 1m0s start0, 1m30s fail, 2m0s start0":   {fakeProgram{}, Restart{Timeout: 30 * time.Second}},
 		"0s start0, 35s fail, 1m0s start0, 1m35s fail, 2m0s start0":   {fakeProgram{ignoresStop: true}, Restart{Timeout: 30 * time.Second}},
-		"0s start0, 9s finish, 1m0s start0, 1m9s finish, 2m0s start0": {fakeProgram{lasts: 9 * time.Second}, Restart{Timeout: limit}},
+		"0s start0, 9s finish, 1m0s start0, 1m9s finish, 2m0s start0": {fakeProgram{lifetime: 9 * time.Second}, Restart{Timeout: limit}},
 	} {
 		c.Off, c.Alone, c.Cron = true, true, everyMinute
 		runFakeNode(t, c.fakeProgram, c.Restart, func(n *fakeNode, _ Spec) { n.expect(125, "", want) })
@@ -37,7 +37,7 @@ func TestScheduleReplacesLastingWorkersInTurn(t *testing.T) {
 }
 
 func TestScheduleOutlivesTheNode(t *testing.T) {
-	runFakeNode(t, fakeProgram{lasts: 1}, Restart{Off: true, Cron: everyMinute}, func(n *fakeNode, spec Spec) {
+	runFakeNode(t, fakeProgram{lifetime: 1}, Restart{Off: true, Cron: everyMinute}, func(n *fakeNode, spec Spec) {
 		n.expect(50, "start", "0s start0")
 		n.upgrade(20 * time.Second)
 		n.expect(1, "start", "1m11s start0")

@@ -86,23 +86,23 @@ func TestWorkerWithClientsOfItsOwn(t *testing.T) {
 // Ill and silent are reasons of their own: both must be gone before a worker is back.
 func TestReasonsToStepOut(t *testing.T) {
 	r := &router{poke: make(chan struct{}, 1), ws: make(map[string]Worker)}
-	p := &workerProcess{Worker: Worker{ID: "w"}, place: place{router: r}}
-	p.route()
-	p.hush(true)
-	p.hush(true)
-	if !p.stepOut(true) || p.stepOut(true) {
+	p := &workerProcess{Worker: Worker{ID: "w"}, routing: routingState{router: r}}
+	p.addToRouting()
+	p.setQuiet(true)
+	p.setQuiet(true)
+	if !p.setUnhealthy(true) || p.setUnhealthy(true) {
 		t.Error("that it is ill is news once")
 	}
-	p.hush(false)
+	p.setQuiet(false)
 	if got := strings.Join(r.said(), ","); got != "route w,unroute w" {
 		t.Errorf("it is ill still: %s", got)
 	}
-	p.stepOut(false)
-	p.hush(true)
-	if !p.unroute() {
+	p.setUnhealthy(false)
+	p.setQuiet(true)
+	if !p.removeFromRouting() {
 		t.Error("it belonged to the routing")
 	}
-	p.hush(false)
+	p.setQuiet(false)
 	if got := strings.Join(r.said(), ","); got != "route w,unroute w,route w,unroute w" {
 		t.Errorf("router: %s", got)
 	}

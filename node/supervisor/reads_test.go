@@ -8,7 +8,7 @@ import (
 	"meshnode/node/supervisor/keeper"
 )
 
-// A worker of another user goes without the preload script where it cannot reach it; Node.js would end.
+// A worker whose user cannot read the preload script must run without it, because Node.js would exit.
 func TestPreloadOutOfReach(t *testing.T) {
 	open := filepath.Join(t.TempDir(), "open")
 	closed := filepath.Join(open, "closed")
@@ -22,16 +22,17 @@ func TestPreloadOutOfReach(t *testing.T) {
 			}
 		}
 	}
-	stranger := &account{Account: keeper.Account{UID: uint32(os.Getuid()) + 1, GID: 65534}}
+	otherUser := &account{Account: keeper.Account{UID: uint32(os.Getuid()) + 1, GID: 65534}}
 	for dir, want := range map[string]bool{open: true, closed: false} {
-		if got := stranger.reads(filepath.Join(dir, "preload.cjs")); got != want {
+		if got := otherUser.canReach(filepath.Join(dir, "preload.cjs")); got != want {
 			t.Errorf("%s: %v, want %v", dir, got, want)
 		}
 	}
-	if owner := (&account{Account: keeper.Account{UID: uint32(os.Getuid()), GID: 65534}}); !owner.reads(filepath.Join(closed, "preload.cjs")) {
+	if owner := (&account{Account: keeper.Account{UID: uint32(os.Getuid()), GID: 65534}}); !owner.canReach(filepath.Join(closed,
+		"preload.cjs")) {
 		t.Error("the owner of a folder cannot pass it")
 	}
-	if !(*account)(nil).reads(filepath.Join(closed, "preload.cjs")) {
+	if !(*account)(nil).canReach(filepath.Join(closed, "preload.cjs")) {
 		t.Error("the node's own user cannot read what it wrote")
 	}
 }

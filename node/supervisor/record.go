@@ -10,50 +10,48 @@ import (
 	"meshnode/node/supervisor/serves"
 )
 
-// recordStore holds what outlives the node's process. Outside of tests it is the keeper.
+// recordStore holds state that survives a node restart. Outside of tests it is the keeper, the parent process of node and workers.
 type recordStore interface {
 	Hold(name string, meta json.RawMessage, fds ...int) error
 	Update(name string, meta json.RawMessage) error
 	Drop(name string) error
 }
 
-// keptAs is the name under which the keeper keeps what belongs to a worker.
-func keptAs(worker string) string { return keptWorkers + worker }
+func workerRecordKey(worker string) string { return workerKeyPrefix + worker }
 
-const keptWorkers = "worker/"
+const workerKeyPrefix = "worker/"
 
-// workerRecord is what the keeper knows of a worker: all that the node's successor needs to go on with it.
+// workerRecord holds everything that the next node process needs to adopt a running worker.
 type workerRecord struct {
 	Spec     Spec      `json:"spec"`
 	ID       string    `json:"id"`
 	Slot     int       `json:"slot"`
 	Number   int       `json:"number"`
-	Run      string    `json:"run"`
+	Marker   string    `json:"run"` // in the environment of all its processes
 	Addr     string    `json:"addr,omitempty"`
 	Started  time.Time `json:"started"`
 	Restarts int       `json:"restarts,omitempty"`
 	Finished uint64    `json:"finished,omitempty"` // as in Status
 
-	Opened    time.Duration `json:"opened,omitempty"` // how long it took to listen; 0 = it never did
-	Up        bool          `json:"up,omitempty"`
-	Ready     bool          `json:"ready,omitempty"`   // it was taken into the routing
-	Reports   bool          `json:"reports,omitempty"` // it reports its load
-	Retiring  bool          `json:"retiring,omitempty"`
-	Replacing uint64        `json:"replacing,omitempty"` // as in Status, when it was retired
-	Asked     bool          `json:"asked,omitempty"`     // it was told to end
-	TimedOut  bool          `json:"timed_out,omitempty"`
+	TimeToListen time.Duration `json:"opened,omitempty"` // 0 = never listened
+	Up           bool          `json:"up,omitempty"`     // reached policy.Up
+	Ready        bool          `json:"ready,omitempty"`  // has been routed
+	ReportsLoad  bool          `json:"reports,omitempty"`
+	Retiring     bool          `json:"retiring,omitempty"`  // draining or stopping
+	Replacing    uint64        `json:"replacing,omitempty"` // as in Status, when retiring began
+	StopSent     bool          `json:"asked,omitempty"`
+	TimedOut     bool          `json:"timed_out,omitempty"`
 
-	Denied  []nodeipc.Query `json:"denied,omitempty"`  // ports that another program held when it asked for them
-	Serving *serves.State   `json:"serving,omitempty"` // nil unless its serves check lets it have connections
-	Listens []nodeipc.Query `json:"listens,omitempty"`
-	User    int             `json:"user"`
-	Lines   [2][]byte       `json:"lines"` // the beginnings of lines of output whose ends were not read
-	// Root is what is to be known of the channel that the started process inherited, where it was handed over in good order. Processes
-	// below it come back by themselves.
+	Denied       []nodeipc.Query `json:"denied,omitempty"`  // listen requests for ports that another program held
+	Serving      *serves.State   `json:"serving,omitempty"` // nil unless the serves check allows connections
+	Listens      []nodeipc.Query `json:"listens,omitempty"`
+	User         int             `json:"user"`
+	PartialLines [2][]byte       `json:"lines"` // unterminated output on stdout and stderr
+	// Root is the state of the main process's IPC channel after a clean handover. Child processes reconnect by themselves.
 	Root *nodeipc.Remains `json:"root,omitempty"`
 }
 
-// clientPorts are the TCP ports on which a Node.js worker listens.
+// clientPorts returns the TCP ports on which a Node.js worker listens.
 func (r workerRecord) clientPorts() (ports []uint16) {
 	for _, q := range r.Listens {
 		if !q.UDP() && q.Port > 0 {
@@ -63,28 +61,27 @@ func (r workerRecord) clientPorts() (ports []uint16) {
 	return ports
 }
 
-// rights returns the worker's file permissions. For a deleted account it uses the numeric ID.
-func (r workerRecord) rights() *rights.User {
+// fileRights returns the worker's file permissions. For a deleted account it uses the numeric ID.
+func (r workerRecord) fileRights() *rights.User {
 	if r.User == os.Getuid() {
 		return nil
 	}
-	if user, err := Rights(r.Spec.Account); err == nil && user != nil && int(user.UID) == r.User {
+	if user, err := LookupRights(r.Spec.Account); err == nil && user != nil && int(user.UID) == r.User {
 		return user
 	}
 	return &rights.User{UID: uint32(r.User), GID: uint32(r.User)}
 }
 
-// record must not be changed.
-func (p *workerProcess) record() *workerRecord { return p.stored.Load() }
+// loadRecord returns the current record, which the caller must not modify.
+func (p *workerProcess) loadRecord() *workerRecord { return p.rec.Load() }
 
-// note changes the record, also the keeper's.
-func (p *workerProcess) note(change func(*workerRecord)) {
-	p.storing.Lock()
-	defer p.storing.Unlock()
-	r := *p.record()
+func (p *workerProcess) updateRecord(change func(*workerRecord)) {
+	p.recMu.Lock()
+	defer p.recMu.Unlock()
+	r := *p.loadRecord()
 	change(&r)
-	p.stored.Store(&r)
+	p.rec.Store(&r)
 	if raw, err := json.Marshal(r); err == nil && p.PID != 0 {
-		_ = p.sup.records.Update(keptAs(p.ID), raw) // a keeper that is gone takes this process with it
+		_ = p.sup.records.Update(workerRecordKey(p.ID), raw) // if the keeper is gone, the node dies too
 	}
 }

@@ -8,21 +8,21 @@ import (
 
 // Other versions read these records, so renaming a field must not change its key.
 func TestStoredKeysAreExplicit(t *testing.T) {
-	var check func(of reflect.Type)
-	check = func(of reflect.Type) {
-		switch kind := of.Kind(); {
+	var check func(typ reflect.Type)
+	check = func(typ reflect.Type) {
+		switch kind := typ.Kind(); {
 		case kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map:
-			check(of.Elem())
-		case kind == reflect.Struct && strings.HasPrefix(of.PkgPath(), "meshnode/"):
-			for _, f := range reflect.VisibleFields(of) {
+			check(typ.Elem())
+		case kind == reflect.Struct && strings.HasPrefix(typ.PkgPath(), "meshnode/"):
+			for _, f := range reflect.VisibleFields(typ) {
 				if key, _, _ := strings.Cut(f.Tag.Get("json"), ","); key == "" && f.IsExported() && !f.Anonymous {
-					t.Errorf("%s.%s has no key", of, f.Name)
+					t.Errorf("%s.%s has no key", typ, f.Name)
 				}
 				check(f.Type)
 			}
 		}
 	}
-	for _, record := range []any{workerRecord{}, resting{}, monitorRecord{}} {
+	for _, record := range []any{workerRecord{}, inactiveRecord{}, monitorRecord{}} {
 		check(reflect.TypeOf(record))
 	}
 }

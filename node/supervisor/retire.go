@@ -17,7 +17,7 @@ func (s *Supervisor) retire(sl *slot, p *workerProcess, served bool) {
 	if served && p.retired.drain != drainNever {
 		s.drain(p)
 	}
-	p.unroute()
+	p.removeFromRouting()
 	if isClosed(p.done) || isClosed(s.frozen) {
 		return
 	}
@@ -38,15 +38,15 @@ const letGoAfter = 250 * time.Millisecond
 
 // stopProcess tells the worker to end, and kills it after the limit, or when the node must hurry.
 func (s *Supervisor) stopProcess(p *workerProcess, limit time.Duration) {
-	if !p.record().Asked { // many programs take a second signal for a hurry
-		p.note(func(r *workerRecord) { r.Asked = true })
+	if !p.loadRecord().StopSent { // many programs take a second signal for a hurry
+		p.updateRecord(func(r *workerRecord) { r.StopSent = true })
 		p.Monitor().CheckNow() // so that it closes its session with a database
 		if p.process.Stop(0); !p.spec.Account.StopMessage || p.Channel == nil || p.Channel.Send(json.RawMessage(`"shutdown"`)) != nil {
 			p.process.Stop(cmp.Or(unix.SignalNum(p.spec.Account.StopSignal), unix.SIGTERM))
 		}
 	}
 	if p.Channel != nil {
-		defer time.AfterFunc(letGoAfter, func() { _ = p.Channel.End() }).Stop() // it may be gone
+		defer time.AfterFunc(letGoAfter, func() { _ = p.Channel.AllowExit() }).Stop() // it may be gone
 	}
 	select {
 	case <-p.exited:
@@ -71,7 +71,7 @@ func (s *Supervisor) drain(p *workerProcess) {
 	s.wg.Go(func() {
 		select {
 		case <-p.done:
-		case <-p.cutOff:
+		case <-p.abortDrain:
 		case <-s.hurry:
 		case <-s.drained:
 		case <-s.frozen:
@@ -83,7 +83,7 @@ func (s *Supervisor) drain(p *workerProcess) {
 	queued, cancelQueued := context.WithTimeout(ctx, p.spec.Times.Drain/2)
 	defer cancelQueued()
 	s.o.Router.AwaitQueue(queued, p.Worker)
-	if p.unroute(); p.Channel != nil {
+	if p.removeFromRouting(); p.Channel != nil {
 		_ = p.Channel.Drain()
 	}
 	if err := s.o.Router.Drained(ctx, p.Worker); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
@@ -93,8 +93,8 @@ func (s *Supervisor) drain(p *workerProcess) {
 
 // cutOffClients ends a worker's drain, and resets its sessions if it is a service: another server may run it by now.
 func (p *workerProcess) cutOffClients() {
-	p.unroute()
-	wake(p.cutOff)
+	p.removeFromRouting()
+	trySignal(p.abortDrain)
 	if m := p.Monitor(); m != nil && m.Reset() {
 		p.sup.o.reportReset(p.Worker)
 	}
@@ -102,14 +102,14 @@ func (p *workerProcess) cutOffClients() {
 
 // awaited says what a worker that is not ready should have done.
 func (p *workerProcess) awaited() string {
-	q, stranded := p.stranded()
+	q, stranded := p.missingPort()
 	switch {
 	case stranded:
-		return p.sup.lacks(q.Port)
-	case p.Checks.pending() != "":
-		return "it does not serve: " + p.Checks.pending()
+		return p.sup.formatPortConflict(q.Port)
+	case p.Checks.standbyReason() != "":
+		return "it does not serve: " + p.Checks.standbyReason()
 	case isClosed(p.startup.up):
-		return "its health check does not pass: " + p.startup.getCheckFailure()
+		return "its health check does not pass: " + p.startup.lastCheckFailure()
 	case p.Mode == ModeSocket:
 		return "it does not accept connections on the socket that it inherits (" + p.Addr + ")"
 	case p.Mode == ModeCluster && p.spec.Site && p.startup.askedForPort.Load() && !p.startup.hasFixedPort.Load():

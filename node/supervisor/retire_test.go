@@ -24,7 +24,7 @@ func TestWhatEndsADrain(t *testing.T) {
 			p := s.add("a")
 			p.spec.Times = Times{Drain: time.Minute, Kill: time.Hour}
 			if end != nil {
-				want = 40 * time.Second // past the half of the drain
+				want = 40 * time.Second // more than half of the drain time
 				time.AfterFunc(want, func() { end(p) })
 			}
 			s.sup.drain(p)
@@ -37,7 +37,7 @@ func TestWhichExitsAreFinishedWork(t *testing.T) {
 	for _, c := range []struct {
 		spec Spec
 		code unix.WaitStatus
-		want string // stays, worked
+		want string // whether it stays stopped, and whether it finished its work
 	}{
 		{Spec{}, 0, "[false true]"},
 		{Spec{}, 1, "[false false]"},
@@ -47,7 +47,7 @@ func TestWhichExitsAreFinishedWork(t *testing.T) {
 	} {
 		p := &workerProcess{spec: c.spec}
 		p.exit.Status = c.code << 8
-		newIdleSupervisor(t).want("stays, worked", []bool{p.stays(), p.worked()}, c.want)
+		newIdleSupervisor(t).want("stays, worked", []bool{p.shouldStayStopped(), p.hasCompleted()}, c.want)
 	}
 }
 
@@ -56,12 +56,12 @@ func TestWhenAWorkerNeedNotListen(t *testing.T) {
 	p := s.add("a")
 	findQuietTime := func(spec Spec) time.Duration {
 		spec.App, spec.Mode = "a", ModeCluster
-		return p.slot.findQuietTime(spec)
+		return p.slot.findListenWait(spec)
 	}
-	s.want("mode port", p.slot.findQuietTime(Spec{Mode: ModePort}), "0s")
+	s.want("mode port", p.slot.findListenWait(Spec{Mode: ModePort}), "0s")
 	s.want("said to listen", []time.Duration{findQuietTime(Spec{Port: 80}), findQuietTime(Spec{Serves: true})}, "[0s 0s]")
-	s.sup.startTimes.note("a", 5*time.Second)
-	s.sup.startTimes.note("a", time.Second)
+	s.sup.startTimes.add("a", 5*time.Second)
+	s.sup.startTimes.add("a", time.Second)
 	s.want("others have listened", findQuietTime(Spec{}), "15s")
 	p.slot.lastReady = p
 	s.want("predecessor never listened", []time.Duration{findQuietTime(Spec{Port: 80}), findQuietTime(Spec{Command: []string{"npm"}})},

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// What fits a pattern replaces the worker, also in folders that come later; all else below the same folder does not.
+// Changing a file that matches the watch pattern restarts the worker, even in a folder created later. Other files in the same folder do
+// not.
 func TestFilesThatFitAPattern(t *testing.T) {
 	skipIfShort(t)
 	b := newBench(t)

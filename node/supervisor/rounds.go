@@ -11,24 +11,24 @@ import (
 	"meshnode/node/supervisor/policy"
 )
 
-// monitorRecord outlives the node's process, so that no time of a schedule is missed, or counts twice.
+// monitorRecord survives node restarts in the keeper (the parent process), so that no scheduled run is missed or repeated.
 type monitorRecord struct {
 	Due    map[string]policy.DueTime `json:"due,omitempty"`    // by app
 	Rounds map[string]policy.Round   `json:"rounds,omitempty"` // by app
 }
 
-// keptMonitor is its name with the keeper, in all versions.
-const keptMonitor = "minder"
+// monitorRecordKey must be the same in all meshnode versions.
+const monitorRecordKey = "minder"
 
-// appWatch has no FileWatch if the files cannot be watched.
 type appWatch struct {
 	spec  *Spec
-	files *policy.FileWatch
+	files *policy.FileWatch // nil if the files cannot be watched
 }
 
-// beginRounds asks the policies that concern all workers of an app. It saves the rounds before anything of them is done.
+// beginRounds applies cron schedules and file watches. Both trigger a round: the replacement of all workers of an app, one at a time.
+// Rounds are saved before they are acted on.
 func (m *monitor) beginRounds(now time.Time) {
-	running, patterns := m.sup.running(), make(map[string]string)
+	running, patterns := m.sup.newestSpecsByApp(), make(map[string]string)
 	for app, spec := range running {
 		if spec.Restart.Cron != "" {
 			patterns[app] = spec.Restart.Cron
@@ -43,16 +43,16 @@ func (m *monitor) beginRounds(now time.Time) {
 	if rounds := m.queue.ListRounds(); !maps.Equal(rounds, m.saved.Rounds) || !maps.Equal(m.schedule.Due, m.saved.Due) {
 		m.saved = monitorRecord{maps.Clone(m.schedule.Due), rounds}
 		raw, err := json.Marshal(m.saved)
-		if err = cmp.Or(err, m.sup.records.Hold(keptMonitor, raw)); err != nil {
+		if err = cmp.Or(err, m.sup.records.Hold(monitorRecordKey, raw)); err != nil {
 			m.sup.log.Warn("the node's next process may miss a time of the clock", "err", err)
 		}
 	}
 }
 
-func (m *monitor) restore(all []keeper.Kept) {
+func (m *monitor) restoreRecord(records []keeper.Kept) {
 	m.isRestored = true
-	for _, k := range all {
-		if k.Name == keptMonitor && json.Unmarshal(k.Meta, &m.saved) == nil {
+	for _, k := range records {
+		if k.Name == monitorRecordKey && json.Unmarshal(k.Meta, &m.saved) == nil {
 			maps.Copy(m.schedule.Due, m.saved.Due)
 			for app, round := range m.saved.Rounds {
 				m.queue.BeginRound(app, round)
@@ -61,7 +61,7 @@ func (m *monitor) restore(all []keeper.Kept) {
 	}
 }
 
-// watchFiles also watches an app whose workers are all down: the next change may mend it.
+// watchFiles syncs the file watches with running. An app whose workers are all down stays watched: the next change may fix it.
 func (m *monitor) watchFiles(running map[string]*Spec) {
 	for app, w := range m.watches {
 		if spec := running[app]; spec != w.spec && (spec == nil || w.files == nil || !isSameWatch(spec, w.spec)) {
@@ -81,7 +81,7 @@ func (m *monitor) watchFiles(running map[string]*Spec) {
 }
 
 func (m *monitor) startWatch(spec *Spec) (*policy.FileWatch, error) {
-	user, err := Rights(spec.Account)
+	user, err := LookupRights(spec.Account)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (m *monitor) startWatch(spec *Spec) (*policy.FileWatch, error) {
 		Delay: spec.Restart.WatchDelay, User: user, Log: m.sup.log.With("app", spec.App),
 		OnChange: func(r policy.Round) { m.queue.BeginRound(spec.App, r) }, OnUnwatched: func() { m.sup.meter.count(metricUnwatched, 1) }})
 	var starts []time.Time
-	for _, sl := range m.sup.slotsOf(spec.App) {
+	for _, sl := range m.sup.listSlots(spec.App) {
 		if p := sl.latest.Load(); p != nil && p.Adopted {
 			starts = append(starts, p.started)
 		}

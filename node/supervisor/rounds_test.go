@@ -10,8 +10,8 @@ import (
 	"meshnode/node/supervisor/policy"
 )
 
-// runs counts how often a program was started that adds a line to a file.
-func runs(t *testing.T, file string) int {
+// countLines returns the number of lines in file, to which the test programs append when they run.
+func countLines(t *testing.T, file string) int {
 	t.Helper()
 	text, err := os.ReadFile(file)
 	if err != nil && !os.IsNotExist(err) {
@@ -20,8 +20,8 @@ func runs(t *testing.T, file string) int {
 	return strings.Count(string(text), "\n")
 }
 
-// kept are the names that the keeper knows.
-func (b *bench) kept() (names []string) {
+// keptNames returns the names of the records that the keeper (the node's parent process) holds.
+func (b *bench) keptNames() (names []string) {
 	all, err := b.o.Keeper.Kept()
 	if err != nil {
 		b.t.Error(err)
@@ -33,7 +33,7 @@ func (b *bench) kept() (names []string) {
 	return names
 }
 
-// A program that has done its work is not started again because the node has another process; by the clock it is.
+// An upgrade of the node does not rerun a finished program, but scheduled jobs keep running.
 func TestSuccessorLeavesWhatHasRun(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -51,46 +51,46 @@ func TestSuccessorLeavesWhatHasRun(t *testing.T) {
 	}
 	b.eventually("both have run", done)
 	b.succeed(func() {})
-	before := runs(t, nightly)
-	b.eventually("the job runs again", func() bool { return done() && runs(t, nightly) > before+1 })
-	if n := runs(t, once); n != 1 {
+	before := countLines(t, nightly)
+	b.eventually("the job runs again", func() bool { return done() && countLines(t, nightly) > before+1 })
+	if n := countLines(t, once); n != 1 {
 		t.Errorf("the other program ran %d times", n)
 	}
 	for _, app := range []string{"app", "job"} {
 		b.sup.Stop(app, 0)
 	}
 	b.stopped()
-	for _, name := range b.kept() {
-		if strings.HasPrefix(name, keptRests) {
+	for _, name := range b.keptNames() {
+		if strings.HasPrefix(name, inactiveKeyPrefix) {
 			t.Errorf("the keeper still has %s", name)
 		}
 	}
 }
 
-// The keeper knows of a worker until its slot has settled what its end means. Else the node's next process would start a program once more that ends in between.
+// The keeper holds a worker's record until the slot has handled the exit. Otherwise an upgrade in between would run the program again.
 func TestEndIsKeptUntilItIsSettled(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	known := make(chan []string, 8)
 	b.o.OnExit = func(Exit) {
-		known <- b.kept()
+		known <- b.keptNames()
 	}
 	b.succeed(func() {})
 	file := filepath.Join(b.dir, "once")
 	once := b.sh(1, "echo x >>"+file)
 	once.Restart.Off = true
 	b.start(once, StartFirst)
-	if names := <-known; len(names) != 1 || !strings.HasPrefix(names[0], keptWorkers) {
+	if names := <-known; len(names) != 1 || !strings.HasPrefix(names[0], workerKeyPrefix) {
 		t.Errorf("at its end the keeper knows of %q", names)
 	}
 	b.until("its end", func(s Status) bool { return s.Done })
 	b.succeed(func() {})
-	if names, n := b.kept(), runs(t, file); len(names) != 1 || !strings.HasPrefix(names[0], keptRests) || n != 1 {
+	if names, n := b.keptNames(), countLines(t, file); len(names) != 1 || !strings.HasPrefix(names[0], inactiveKeyPrefix) || n != 1 {
 		t.Errorf("after it the keeper knows of %q, and the program ran %d times", names, n)
 	}
 }
 
-// What replaces workers by itself goes on with the workers that a former process started, and misses nothing that came between the two.
+// File watching and scheduled restarts continue for adopted workers, and a change during the upgrade is not missed.
 func TestSuccessorWatchesAndKnowsTheTime(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -102,12 +102,12 @@ func TestSuccessorWatchesAndKnowsTheTime(t *testing.T) {
 		}
 	}
 	change()
-	watched, clocked := b.spec(1, "polite ready wait"), b.spec(1, "polite ready wait")
+	watched, scheduled := b.spec(1, "polite ready wait"), b.spec(1, "polite ready wait")
 	watched.Restart.Watch = []string{file}
-	clocked.App, clocked.Restart.Cron = "clocked", "* * * * * *"
+	scheduled.App, scheduled.Restart.Cron = "clocked", "* * * * * *"
 	b.sup.Start(0, watched, StartFirst)
-	b.sup.Start(0, clocked, StartFirst)
-	restarts := func() (watched, clocked int) {
+	b.sup.Start(0, scheduled, StartFirst)
+	restarts := func() (watched, scheduled int) {
 		for _, s := range b.sup.Status() {
 			if s.State != StateReady {
 				return -1, -1
@@ -115,22 +115,22 @@ func TestSuccessorWatchesAndKnowsTheTime(t *testing.T) {
 			if s.App == "app" {
 				watched = s.Restarts
 			} else {
-				clocked = s.Restarts
+				scheduled = s.Restarts
 			}
 		}
-		return watched, clocked
+		return watched, scheduled
 	}
 	b.eventually("both are ready", func() bool { w, c := restarts(); return w == 0 && c > 0 })
 	b.succeed(change)
-	_, was := restarts()
-	b.eventually("a change between the two counts", func() bool { w, c := restarts(); return w == 1 && c > was })
+	_, before := restarts()
+	b.eventually("a change between the two counts", func() bool { w, c := restarts(); return w == 1 && c > before })
 	b.succeed(func() {})
-	b.eventually("it counts once", func() bool { w, c := restarts(); return w == 1 && c > was+2 })
+	b.eventually("it counts once", func() bool { w, c := restarts(); return w == 1 && c > before+2 })
 	change()
 	b.eventually("a later change counts", func() bool { w, _ := restarts(); return w == 2 })
 }
 
-// A job that runs when its next release comes runs to its end, and the next release waits for the clock.
+// A running job finishes when a new release arrives, and the new release waits for the next scheduled time.
 func TestJobRunsToItsEnd(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
@@ -156,7 +156,7 @@ func TestJobRunsToItsEnd(t *testing.T) {
 	}
 	b.sup.monitor.queue.BeginRound("app", policy.Round{Since: time.Now()})
 	b.until("it runs by the clock", func(s Status) bool { return s.Release == 2 && s.Done && !s.Asleep })
-	if n := runs(t, file); n != 4 {
+	if n := countLines(t, file); n != 4 {
 		t.Errorf("%d lines", n)
 	}
 }

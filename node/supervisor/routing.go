@@ -5,75 +5,73 @@ import (
 	"sync/atomic"
 )
 
-// place is a process's place in the routing. It never enters after it has left for good: readiness may be reported by a process that has
-// ended in the meantime. One that is ill steps out for a while.
-type place struct {
-	mu      sync.Mutex
-	router  Router
-	inside  bool
-	outside bool // it is ill, says nothing, or is on standby
-	ill     bool
-	quiet   bool
-	standby bool
-	left    bool
+// routingState tracks whether the router sends connections to a worker. Suspension is temporary. Removal is final, because a readiness
+// report can arrive after the process has exited.
+type routingState struct {
+	mu        sync.Mutex
+	router    Router
+	routed    bool
+	suspended bool // while unhealthy, quiet or on standby
+	unhealthy bool
+	quiet     bool // its heartbeat is overdue
+	standby   bool // healthy, but must not serve, like a database replica
+	removed   bool
 
-	unfit   atomic.Pointer[string] // for Busy.Ill
-	overdue atomic.Bool            // its next report is news for the heartbeats
+	unfitReason atomic.Pointer[string] // shown in the slot's Status
+	overdue     atomic.Bool            // the next heartbeat must wake the heartbeatChecker
 }
 
-// route takes the process into the routing, where it may be on standby. It returns false if the process has left for good.
-func (p *workerProcess) route() bool {
-	p.place.mu.Lock()
-	defer p.place.mu.Unlock()
-	if !p.place.left && !p.place.inside {
-		p.place.outside = true
-		p.follow()
+// addToRouting routes the worker as soon as nothing suspends it. It returns false if the worker was already removed.
+func (p *workerProcess) addToRouting() bool {
+	p.routing.mu.Lock()
+	defer p.routing.mu.Unlock()
+	if !p.routing.removed && !p.routing.routed {
+		p.routing.suspended = true
+		p.syncRouter()
 	}
-	return !p.place.left
+	return !p.routing.removed
 }
 
-// unroute takes the process out of the routing for good, and reports whether it was there. From its return on the process is
-// given no new connection, whoever called it first.
-func (p *workerProcess) unroute() bool {
-	p.place.mu.Lock()
-	defer p.place.mu.Unlock()
-	was := p.place.inside || p.place.outside
-	// The router also guards the files of shared sockets, which a worker may delete at its stop signal without ever having served.
-	if p.place.inside || !was && !p.place.left && p.record().Retiring {
-		p.place.router.Unroute(p.Worker)
+// removeFromRouting unroutes the worker permanently and reports whether it had been added. No new connection arrives after it returns.
+func (p *workerProcess) removeFromRouting() bool {
+	p.routing.mu.Lock()
+	defer p.routing.mu.Unlock()
+	wasAdded := p.routing.routed || p.routing.suspended
+	// The router also protects shared Unix socket files, which a stopping worker may delete even if it never served.
+	if p.routing.routed || !wasAdded && !p.routing.removed && p.loadRecord().Retiring {
+		p.routing.router.Unroute(p.Worker)
 	}
-	p.place.inside, p.place.outside, p.place.left = false, false, true
-	return was
+	p.routing.routed, p.routing.suspended, p.routing.removed = false, false, true
+	return wasAdded
 }
 
-// stepOut takes an ill worker out of the routing, and back in when it is well again. It reports whether that is a change.
-func (p *workerProcess) stepOut(ill bool) bool {
-	p.place.mu.Lock()
-	defer p.place.mu.Unlock()
-	changed := p.place.ill != ill && (p.place.inside || p.place.outside)
-	p.place.ill = ill
-	p.follow()
+// setUnhealthy suspends or resumes the worker, and reports whether that is a change.
+func (p *workerProcess) setUnhealthy(unhealthy bool) bool {
+	p.routing.mu.Lock()
+	defer p.routing.mu.Unlock()
+	changed := p.routing.unhealthy != unhealthy && (p.routing.routed || p.routing.suspended)
+	p.routing.unhealthy = unhealthy
+	p.syncRouter()
 	return changed
 }
 
-// hush takes a worker out of the routing that says nothing at this moment, and back in at its next word.
-func (p *workerProcess) hush(quiet bool) {
-	p.place.mu.Lock()
-	defer p.place.mu.Unlock()
-	p.place.quiet = quiet
-	p.follow()
+func (p *workerProcess) setQuiet(quiet bool) {
+	p.routing.mu.Lock()
+	defer p.routing.mu.Unlock()
+	p.routing.quiet = quiet
+	p.syncRouter()
 }
 
-// follow carries out what the worker's state means to the routing. The lock is held.
-func (p *workerProcess) follow() {
-	out := p.place.ill || p.place.quiet || p.place.standby
+// syncRouter routes or suspends the worker according to its flags. The caller must hold p.routing.mu.
+func (p *workerProcess) syncRouter() {
+	suspend := p.routing.unhealthy || p.routing.quiet || p.routing.standby
 	switch {
-	case p.place.left:
-	case out && p.place.inside:
-		p.place.inside, p.place.outside = false, true
-		p.place.router.Unroute(p.Worker)
-	case !out && p.place.outside:
-		p.place.inside, p.place.outside = true, false
-		p.place.router.Route(p.Worker)
+	case p.routing.removed:
+	case suspend && p.routing.routed:
+		p.routing.routed, p.routing.suspended = false, true
+		p.routing.router.Unroute(p.Worker)
+	case !suspend && p.routing.suspended:
+		p.routing.routed, p.routing.suspended = true, false
+		p.routing.router.Route(p.Worker)
 	}
 }

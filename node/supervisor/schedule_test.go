@@ -17,7 +17,7 @@ func TestFinishedJobIsNotRunAgainAfterAnUpgrade(t *testing.T) {
 	}
 	b.sup.Stop("app", 2)
 	b.stopped()
-	if kept, err := b.o.Keeper.Holds(keptRests + "app/2"); kept || err != nil {
+	if kept, err := b.o.Keeper.Holds(inactiveKeyPrefix + "app/2"); kept || err != nil {
 		t.Errorf("got kept %v, %v, want the stopped slot to be forgotten", kept, err)
 	}
 }

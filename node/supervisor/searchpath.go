@@ -9,28 +9,28 @@ import (
 	"meshnode/store/spec"
 )
 
-// ListToolFolders returns the folders of a release that come first in PATH: node_modules/.bin from dir up to top, as under npm run, and
-// then those of what a server has added. They need not exist.
-func ListToolFolders(top, dir string) (folders []string) {
-	if top == "" {
+// ListToolFolders returns the folders of a release to prepend to PATH: node_modules/.bin from dir up to root, as npm run does, then the
+// folders of the tools and the Node.js that the server has added. They need not exist.
+func ListToolFolders(root, dir string) (folders []string) {
+	if root == "" {
 		return nil
 	}
-	for ; strings.HasPrefix(dir, top+"/"); dir = filepath.Dir(dir) {
+	for ; strings.HasPrefix(dir, root+"/"); dir = filepath.Dir(dir) {
 		folders = append(folders, filepath.Join(dir, "node_modules/.bin"))
 	}
-	return append(folders, filepath.Join(top, "node_modules/.bin"), filepath.Join(top, spec.ToolsFolder, "node_modules/.bin"),
-		filepath.Join(top, spec.NodeFolder, "bin"))
+	return append(folders, filepath.Join(root, "node_modules/.bin"), filepath.Join(root, spec.ToolsFolder, "node_modules/.bin"),
+		filepath.Join(root, spec.NodeFolder, "bin"))
 }
 
-// FindToolFolders is ListToolFolders without those that do not exist.
-func FindToolFolders(top, dir string) []string {
-	return slices.DeleteFunc(ListToolFolders(top, dir), func(folder string) bool {
+// FindToolFolders is like ListToolFolders but returns only existing folders.
+func FindToolFolders(root, dir string) []string {
+	return slices.DeleteFunc(ListToolFolders(root, dir), func(folder string) bool {
 		_, err := os.Stat(folder)
 		return err != nil
 	})
 }
 
-// findTool returns the path of a program in one of some folders; else its name.
+// findTool returns the path of the named executable in folders, or name unchanged if there is none.
 func findTool(name string, folders []string) string {
 	for _, folder := range folders {
 		path := filepath.Join(folder, name)

@@ -23,7 +23,7 @@ type slot struct {
 	exits  chan *workerProcess
 	ended  chan struct{}
 	logs   *logs.Slot
-	rest   rest
+	rest   inactiveEntry
 
 	memory policy.Memory // the monitor owns it
 
@@ -48,7 +48,8 @@ func newSlot(sup *Supervisor, app string, index int, release uint64) *slot {
 	s := &slot{sup: sup, app: app, index: index, log: sup.log.With("worker", app+"/"+strconv.Itoa(index)),
 		// The slot reads events and exits until all its processes have ended.
 		cmds: make(chan slotEvent, 8), events: make(chan slotEvent), exits: make(chan *workerProcess), ended: make(chan struct{}),
-		logs: sup.book.Slot(app, index, sup.book.Policy(app)), rest: sup.restOf(app, index), processes: make(map[string]*workerProcess)}
+		logs: sup.book.Slot(app, index, sup.book.Policy(app)), rest: sup.newInactiveEntry(app, index),
+		processes: make(map[string]*workerProcess)}
 	s.state.status = Status{App: app, Slot: index, State: StateStarting, Release: release}
 	s.storeStatus()
 	return s
@@ -60,7 +61,7 @@ func (s *slot) run() {
 		select {
 		case <-s.sup.frozen:
 		default:
-			s.rest.end()
+			s.rest.dropRecord()
 		}
 		s.logs.Close()
 		s.state.status.State, s.state.status.PID = StateStopped, 0
@@ -70,7 +71,7 @@ func (s *slot) run() {
 	timer := stoppedTimer()
 	defer timer.Stop()
 	for s.state.phase != phaseStopping || len(s.processes) > 0 {
-		if at := s.state.deadline(); at.IsZero() {
+		if at := s.state.nextDeadline(); at.IsZero() {
 			timer.Stop()
 		} else {
 			timer.Reset(time.Until(at))
@@ -85,7 +86,7 @@ func (s *slot) run() {
 		case p := <-s.exits:
 			s.handle(s.recordExit(p))
 			// Not before: the node's next process would restart a program that is not known to have done its work.
-			_ = s.sup.records.Drop(keptAs(p.ID))
+			_ = s.sup.records.Drop(workerRecordKey(p.ID))
 			s.sup.poke() // its release may be unused now
 		case <-timer.C:
 			s.handle(timeoutEvent{})
@@ -117,7 +118,7 @@ type awaitedEvent struct {
 }
 
 func (s *slot) advance(e slotEvent) (actions []slotAction) {
-	s.state, actions = next(s.state, e, time.Now())
+	s.state, actions = nextState(s.state, e, time.Now())
 	if spec := s.state.spec; spec != nil && spec != s.runs.Load() {
 		setSpec(s, spec)
 	}
@@ -127,7 +128,7 @@ func (s *slot) advance(e slotEvent) (actions []slotAction) {
 // perform returns the result of the actions. At most one action of a transition has a result.
 func (s *slot) perform(actions []slotAction) (result slotEvent) {
 	for _, a := range actions {
-		if e := a.perform(s); e != nil {
+		if e := a.runIn(s); e != nil {
 			result = e
 		}
 	}
@@ -144,18 +145,18 @@ func (s *slot) recordExit(p *workerProcess) exitEvent {
 	if s.sup.o.OnExit != nil {
 		s.sup.o.OnExit(describeExit(p))
 	}
-	e := exitEvent{id: p.ID, how: p.exit.String(), code: p.exit.Code(), noRestart: p.stays(), finished: p.worked()}
-	if p.record().TimedOut { // its last lines are not the cause
+	e := exitEvent{id: p.ID, reason: p.exit.String(), code: p.exit.Code(), noRestart: p.shouldStayStopped(), finished: p.hasCompleted()}
+	if p.loadRecord().TimedOut { // its last lines are not the cause
 		return e
 	}
 	if e.tail = p.tail(); !s.state.restartsOnExit(p.ID) {
 		return e
 	}
-	e.collided = s.collided(p)
-	if q, ok := p.stranded(); ok {
-		e.hint = ": " + s.sup.lacks(q.Port)
-	} else if p.spec.Mode == ModePort && lacksPort(e.tail) {
-		e.hint = ", because its port is taken: have the program listen on the one in its variable PORT"
+	e.portConflict = s.collided(p)
+	if q, ok := p.missingPort(); ok {
+		e.portHint = ": " + s.sup.formatPortConflict(q.Port)
+	} else if p.spec.Mode == ModePort && mentionsAddrInUse(e.tail) {
+		e.portHint = ", because its port is taken: have the program listen on the one in its variable PORT"
 	}
 	return e
 }

@@ -10,18 +10,18 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// slotAction is an output of a slot's state machine. perform runs in the slot's goroutine, and returns the result, or nil.
-type slotAction interface{ perform(s *slot) slotEvent }
+// slotAction is an output of the state machine that runs one worker slot. runIn runs in the slot's goroutine; its result may be nil.
+type slotAction interface{ runIn(s *slot) slotEvent }
 
 // spawnAction starts a process. Its result is a spawnedEvent, a spawnFailedEvent or an exclusiveEvent.
 type spawnAction struct {
 	spec      *Spec
-	successor bool
+	successor bool // starts beside the worker that it will replace
 }
 
-func (a spawnAction) perform(s *slot) slotEvent {
-	s.rest.end()
-	if u, alone := s.sup.alone(*a.spec); alone && (a.successor || u.Slot != s.index) {
+func (a spawnAction) runIn(s *slot) slotEvent {
+	s.rest.dropRecord()
+	if u, exclusive := s.sup.alone(*a.spec); exclusive && (a.successor || u.Slot != s.index) {
 		problem := fmt.Sprintf("it would listen on %s by itself, as worker %d does", strings.Join(u.Addrs, ", "), u.Slot)
 		return exclusiveEvent{a.spec, problem}
 	}
@@ -46,56 +46,56 @@ func (p *workerProcess) describeWorker(phase workerPhase) workerState {
 // inspectAction finds out why a worker is not ready. Its result is an inspectedEvent.
 type inspectAction struct {
 	id       string
-	portHeld bool // waiting longer does not help
+	portHeld bool // another program holds its port, so waiting does not help
 }
 
-func (a inspectAction) perform(s *slot) slotEvent {
+func (a inspectAction) runIn(s *slot) slotEvent {
 	p := s.processes[a.id]
 	e := inspectedEvent{id: a.id}
 	if !a.portHeld {
 		if e.limit = s.sup.startTimes.findStartLimit(p.spec); time.Since(p.started) >= e.limit {
-			e.limit += min(measureCPUWait(p.run), e.limit)
+			e.limit += min(measureCPUWait(p.marker), e.limit)
 		}
-		e.unhealthy = isClosed(p.startup.up) && p.Checks.pending() == ""
-		e.almostReady = !e.unhealthy && p.startup.advance(policy.MessageOverdue)
+		e.unhealthy = isClosed(p.startup.up) && p.Checks.standbyReason() == ""
+		e.almostReady = !e.unhealthy && p.startup.handleEvent(policy.MessageOverdue)
 	}
-	_, e.lacksPort = p.stranded()
+	_, e.lacksPort = p.missingPort()
 	e.problem, e.tail = p.awaited(), p.tail()
 	return e
 }
 
-// routeAction sends clients to a worker. Its result is a routedEvent, unless the worker has left the routing for good.
+// routeAction sends clients to a worker. Its result is a routedEvent, unless the worker was permanently unrouted.
 type routeAction struct{ id string }
 
-func (a routeAction) perform(s *slot) slotEvent {
-	if !s.processes[a.id].route() {
+func (a routeAction) runIn(s *slot) slotEvent {
+	if !s.processes[a.id].addToRouting() {
 		return nil
 	}
 	return routedEvent(a)
 }
 
-// promoteAction makes a routed worker the slot's own, also for the node's next process.
+// promoteAction makes a routed worker the slot's serving worker, and records that for the next node process.
 type promoteAction struct{ id string }
 
-func (a promoteAction) perform(s *slot) slotEvent {
+func (a promoteAction) runIn(s *slot) slotEvent {
 	p := s.processes[a.id]
 	s.lastReady = p
 	s.serving.Store(p)
-	p.note(func(r *workerRecord) { r.Ready, r.Restarts = true, s.state.status.Restarts })
+	p.updateRecord(func(r *workerRecord) { r.Ready, r.Restarts = true, s.state.status.Restarts })
 	return nil
 }
 
-// resumeAction does both for an adopted worker that has served before.
+// resumeAction routes and promotes a worker that was already serving under the previous node process.
 type resumeAction struct{ id string }
 
-func (a resumeAction) perform(s *slot) slotEvent {
+func (a resumeAction) runIn(s *slot) slotEvent {
 	p := s.processes[a.id]
-	p.route()
+	p.addToRouting()
 	s.serving.Store(p)
 	return nil
 }
 
-// drainPolicy says whether a worker's connections are waited for before it is told to stop.
+// drainPolicy decides whether a worker's connections may finish before it is stopped.
 type drainPolicy uint8
 
 const (
@@ -108,13 +108,13 @@ const (
 type retireAction struct {
 	id      string
 	drain   drainPolicy
-	reason  string // of a renewal
-	adopted bool   // the routing does not know its connections yet
+	reason  string // set for a replacement within the same release
+	adopted bool   // from the previous node process; the router does not know its connections yet
 }
 
-func (a retireAction) perform(s *slot) slotEvent {
+func (a retireAction) runIn(s *slot) slotEvent {
 	p := s.processes[a.id]
-	if r := p.record(); a.adopted && !r.Asked && s.sup.o.OnDraining != nil { // one that was told to stop has had its time
+	if r := p.loadRecord(); a.adopted && !r.StopSent && s.sup.o.OnDraining != nil { // after StopSent the drain is over
 		s.sup.o.OnDraining(p.Worker, r.clientPorts())
 	}
 	if a.drain == drainUnlessBlocked && p.Channel != nil && p.Channel.Silent() >= policy.StuckTime {
@@ -122,46 +122,45 @@ func (a retireAction) perform(s *slot) slotEvent {
 	}
 	p.retired = &a
 	s.serving.CompareAndSwap(p, nil)
-	p.note(func(r *workerRecord) { r.Retiring, r.Replacing = true, s.state.status.Replacing })
-	served := p.record().Ready // also one that has left the routing by itself may have connections
+	p.updateRecord(func(r *workerRecord) { r.Retiring, r.Replacing = true, s.state.status.Replacing })
+	served := p.loadRecord().Ready // even an unrouted worker may have open connections
 	s.sup.wg.Go(func() { s.sup.retire(s, p, served) })
 	return nil
 }
 
 type killAction struct{ id string }
 
-func (a killAction) perform(s *slot) slotEvent {
+func (a killAction) runIn(s *slot) slotEvent {
 	s.processes[a.id].process.Kill()
 	return nil
 }
 
-// remarkAction adds a line to a worker's log.
-type remarkAction struct{ id, line string }
+type workerLogAction struct{ id, line string }
 
-func (a remarkAction) perform(s *slot) slotEvent {
+func (a workerLogAction) runIn(s *slot) slotEvent {
 	s.processes[a.id].remark(a.line)
 	return nil
 }
 
-// saveInactiveAction tells the keeper that the program must not be started again by the node's next process.
+// saveInactiveAction records that the next node process must not start the program again.
 type saveInactiveAction struct{}
 
-func (saveInactiveAction) perform(s *slot) slotEvent {
-	s.rest.note(s)
+func (saveInactiveAction) runIn(s *slot) slotEvent {
+	s.rest.saveRecord(s)
 	return nil
 }
 
-// replanAction wakes the planner after a while.
+// replanAction wakes the planner (package reconcile) after a delay.
 type replanAction struct{ after time.Duration }
 
-func (a replanAction) perform(s *slot) slotEvent {
+func (a replanAction) runIn(s *slot) slotEvent {
 	time.AfterFunc(a.after, s.sup.poke)
 	return nil
 }
 
-type countAction struct{ metric string }
+type metricAction struct{ metric string }
 
-func (a countAction) perform(s *slot) slotEvent {
+func (a metricAction) runIn(s *slot) slotEvent {
 	s.sup.meter.count(a.metric, 1)
 	return nil
 }
@@ -176,7 +175,7 @@ func logInfo(message string, pairs ...any) logAction  { return logAction{hclog.I
 func logWarn(message string, pairs ...any) logAction  { return logAction{hclog.Warn, message, pairs} }
 func logError(message string, pairs ...any) logAction { return logAction{hclog.Error, message, pairs} }
 
-func (a logAction) perform(s *slot) slotEvent {
+func (a logAction) runIn(s *slot) slotEvent {
 	s.log.Log(a.level, a.message, a.pairs...)
 	return nil
 }

@@ -2,14 +2,15 @@ package supervisor
 
 import "time"
 
-// slotEvent is an input of a slot's state machine: a command, news of a process, the result of an action, or a timeout.
-type slotEvent interface{ apply(t *transition) }
+// slotEvent is an input to the state machine of a slot (a worker's numbered place): a command, a process event, the result of an action, or
+// a timeout. A slot has a main worker and, during a replacement, its successor.
+type slotEvent interface{ applyTo(t *transition) }
 
 // renewal is a replacement within a release: the worker is too large, hangs, or its schedule is due.
 type renewal struct {
-	worker string // its ID
-	reason string
-	abrupt bool // its connections may be stuck
+	workerID string
+	reason   string
+	urgent   bool // its connections may be stuck
 }
 
 // startCommand starts the slot's worker, or replaces it with another release.
@@ -18,10 +19,10 @@ type startCommand struct {
 	order Order
 }
 
-func (c startCommand) apply(t *transition) {
+func (c startCommand) applyTo(t *transition) {
 	t.postponed = nil
 	if t.phase == phaseStopping || t.phase != phaseNew && c.spec.Release == t.wantedRelease() {
-		return // the planner's snapshot was older than its last command
+		return // the planner (package reconcile) acted on a stale status
 	}
 	if t.phase == phaseReplacing {
 		t.cancelSuccessor()
@@ -30,9 +31,9 @@ func (c startCommand) apply(t *transition) {
 		}
 	}
 	switch {
-	case t.cancelled != "": // it may hold files and ports, and the next release must not wait for its kill_timeout
+	case t.cancelled != "": // the cancelled successor may hold files and ports; do not wait for its kill_timeout
 		t.postponed = &c
-		t.do(killAction{t.cancelled})
+		t.addActions(killAction{t.cancelled})
 	case t.phase == phaseTakingOver:
 		t.main, t.successor, t.renewal, t.finished = t.successor, workerState{}, nil, nil
 		t.replaceStartingMain(c.spec)
@@ -41,21 +42,21 @@ func (c startCommand) apply(t *transition) {
 	}
 }
 
-// stopCommand ends the slot. With halt, open connections are not waited for.
-type stopCommand struct{ halt bool }
+// stopCommand shuts the slot down. With force, connections are not drained.
+type stopCommand struct{ force bool }
 
-func (c stopCommand) apply(t *transition) {
-	if t.cancelSuccessor(); c.halt && t.cancelled != "" {
-		t.do(killAction{t.cancelled})
+func (c stopCommand) applyTo(t *transition) {
+	if t.cancelSuccessor(); c.force && t.cancelled != "" {
+		t.addActions(killAction{t.cancelled})
 	}
 	wasStopping := t.phase == phaseStopping
 	t.status.Replacing = 0
 	t.phase, t.pending, t.postponed, t.restartAt = phaseStopping, nil, nil, time.Time{}
 	switch {
 	case t.main.phase == workerAbsent:
-	case c.halt && (wasStopping || t.main.phase == workerTerminating):
-		t.do(killAction{t.main.id})
-	case c.halt:
+	case c.force && (wasStopping || t.main.phase == workerTerminating):
+		t.addActions(killAction{t.main.id})
+	case c.force:
 		t.retireMain(retireAction{drain: drainNever})
 	default:
 		t.retireMain(retireAction{})
@@ -65,112 +66,110 @@ func (c stopCommand) apply(t *transition) {
 // renewCommand replaces a worker with one of the same release, if it still serves.
 type renewCommand struct{ renewal }
 
-func (c renewCommand) apply(t *transition) {
-	if t.phase != phaseRunning || !t.main.is(c.worker) {
+func (c renewCommand) applyTo(t *transition) {
+	if t.phase != phaseRunning || !t.main.hasID(c.workerID) {
 		return
 	}
-	t.do(logInfo("worker is being replaced", "worker", c.worker, "reason", c.reason))
+	t.addActions(logInfo("worker is being replaced", "worker", c.workerID, "reason", c.reason))
 	if !t.spec.Restart.Alone {
 		t.renewal = &c.renewal
 		t.startSuccessor(t.spec)
 		return
 	}
-	t.do(countAction{metricRenewals})
+	t.addActions(metricAction{metricRenewals})
 	t.status.Restarts++
-	t.restartWith(t.spec, c.retirement())
+	t.stopThenStart(t.spec, c.newRetireAction())
 }
 
-// retirement is how the renewed worker is stopped.
-func (r *renewal) retirement() retireAction {
-	if r.abrupt {
+func (r *renewal) newRetireAction() retireAction {
+	if r.urgent {
 		return retireAction{drain: drainUnlessBlocked, reason: r.reason}
 	}
 	return retireAction{reason: r.reason}
 }
 
-// reviveCommand starts a worker in an empty slot, unless one was started after since: that one has served the purpose.
+// reviveCommand starts a worker in an empty slot, unless one was already started after c.since.
 type reviveCommand struct {
 	reason string
 	since  time.Time
 }
 
-func (c reviveCommand) apply(t *transition) {
+func (c reviveCommand) applyTo(t *transition) {
 	if t.isEmpty() && !t.status.StartedAt.After(c.since) {
 		t.status.Done = false
-		t.restartAfresh(c.reason)
+		t.restartWithoutBackoff(c.reason)
 	}
 }
 
-// resetCommand counts restarts from 0.
-type resetCommand struct{}
+type resetRestartsCommand struct{}
 
-func (resetCommand) apply(t *transition) { t.status.Restarts = 0 }
+func (resetRestartsCommand) applyTo(t *transition) { t.status.Restarts = 0 }
 
-// vacancyEvent tells a spare slot that the app's only worker belongs in it now.
+// vacancyEvent makes a spare slot take over an app that can run only one worker, after that worker's slot was removed.
 type vacancyEvent struct{}
 
-func (vacancyEvent) apply(t *transition) {
+func (vacancyEvent) applyTo(t *transition) {
 	if t.isEmpty() && !t.status.Asleep {
 		t.startMain(t.spec)
 	}
 }
 
-// portHeldEvent says that another program has the worker's port, so it will not get ready for now.
+// portHeldEvent reports that a worker cannot become ready because another program holds its port.
 type portHeldEvent struct{ id string }
 
-func (e portHeldEvent) apply(t *transition) {
-	if t.main.is(e.id) && t.main.phase == workerStarting && !t.status.Late {
-		t.do(inspectAction{id: e.id, portHeld: true})
+func (e portHeldEvent) applyTo(t *transition) {
+	if t.main.hasID(e.id) && t.main.phase == workerStarting && !t.status.Late {
+		t.addActions(inspectAction{id: e.id, portHeld: true})
 	}
 }
 
-// portFreeEvent says that the port which a worker was refused is free.
+// portFreeEvent reports that the port denied to a worker has become free.
 type portFreeEvent struct{ id, reason string }
 
-func (e portFreeEvent) apply(t *transition) {
+func (e portFreeEvent) applyTo(t *transition) {
 	switch {
 	case t.isEmpty() && !t.status.Done:
-		t.restartAfresh(e.reason)
-	case t.main.is(e.id) && t.restartsOnExit(e.id):
-		t.do(logInfo("worker is started again", "worker", e.id, "reason", e.reason))
-		t.restartWith(t.spec, retireAction{drain: drainNever}) // it has no clients
+		t.restartWithoutBackoff(e.reason)
+	case t.main.hasID(e.id) && t.restartsOnExit(e.id):
+		t.addActions(logInfo("worker is started again", "worker", e.id, "reason", e.reason))
+		t.stopThenStart(t.spec, retireAction{drain: drainNever}) // it has no clients
 	}
 }
 
-// readyEvent says that a worker listens, or need not, and passes its checks.
+// readyEvent reports that a worker passes its checks and, if required, listens.
 type readyEvent struct{ id string }
 
-func (e readyEvent) apply(t *transition) {
-	w := t.worker(e.id)
+func (e readyEvent) applyTo(t *transition) {
+	w := t.findWorker(e.id)
 	if w == nil || w.phase != workerStarting || w.timedOut {
 		return
 	}
 	if watch := w.spec.Times.Watch; watch > 0 && t.phase == phaseReplacing && t.renewal == nil {
-		w.phase, w.deadline = workerWatched, t.now.Add(watch) // if it crashes meanwhile, no client notices
+		w.phase, w.deadline = workerOnProbation, t.now.Add(watch) // not routed yet, so an early crash affects no client
 		return
 	}
 	w.deadline = time.Time{}
-	t.do(routeAction{e.id})
+	t.addActions(routeAction{e.id})
 }
 
-// drainedEvent says that a retired worker's connections are no longer waited for.
+// drainedEvent reports that a stopping worker's drain has finished or was cut short.
 type drainedEvent struct{ id string }
 
-func (e drainedEvent) apply(t *transition) {
+func (e drainedEvent) applyTo(t *transition) {
 	if t.status.Worker == e.id && t.status.State == StateDraining {
 		t.status.State = StateStopping
 	}
 }
 
-// timeoutEvent says that the state's deadline has passed. It handles one deadline; if another has passed too, that is the next.
+// timeoutEvent reports that a deadline has passed. Each event handles one deadline.
 type timeoutEvent struct{}
 
-func (timeoutEvent) apply(t *transition) {
+func (timeoutEvent) applyTo(t *transition) {
 	passed := func(at time.Time) bool { return !at.IsZero() && !at.After(t.now) }
 	w := &t.main
 	switch {
 	case passed(t.restartAt):
-		t.restart()
+		t.restartMain()
 		return
 	case passed(t.main.deadline):
 	case passed(t.successor.deadline):
@@ -181,12 +180,12 @@ func (timeoutEvent) apply(t *transition) {
 	w.deadline = time.Time{}
 	switch w.phase {
 	case workerStarting:
-		t.do(inspectAction{id: w.id})
-	case workerWatched:
+		t.addActions(inspectAction{id: w.id})
+	case workerOnProbation:
 		w.phase = workerPassed
-		t.do(routeAction{w.id})
+		t.addActions(routeAction{w.id})
 	case workerServing:
-		t.proven, t.status.Unproven = w.spec.Release, false
+		t.provenRelease, t.status.Unproven = w.spec.Release, false
 	}
 }
 
@@ -200,8 +199,8 @@ type adoptedWorker struct {
 	replacing   uint64 // the release that waits for its exit; 0 = none
 }
 
-func (e adoptEvent) apply(t *transition) {
-	// The newest ready worker serves, or else the newest one starts. A newer one than that is its successor.
+func (e adoptEvent) applyTo(t *transition) {
+	// The main worker is the newest ready one, or else the newest starting one. A worker started after it is its successor.
 	var main, successor, draining adoptedWorker
 	for _, w := range e.workers {
 		switch {
@@ -222,21 +221,21 @@ func (e adoptEvent) apply(t *transition) {
 	case workerStarting:
 		t.phase, t.status.State, t.main.deadline = phaseStarting, StateStarting, t.now.Add(main.spec.Times.Listen)
 	default:
-		t.phase, t.status.State, t.proven = phaseRunning, StateReady, main.spec.Release
-		t.do(resumeAction{main.id})
+		t.phase, t.status.State, t.provenRelease = phaseRunning, StateReady, main.spec.Release
+		t.addActions(resumeAction{main.id})
 	}
-	t.showWorker(shown.workerState)
+	t.setStatusWorker(shown.workerState)
 	t.status.Restarts, t.status.Finished = shown.restarts, main.finished
 	if successor.phase != workerAbsent {
 		t.phase, t.status.Replacing, t.successor.deadline = phaseReplacing, successor.spec.Release, t.now.Add(successor.spec.Times.Listen)
 	}
 	for _, w := range e.workers {
 		switch {
-		case t.worker(w.id) != nil:
+		case t.findWorker(w.id) != nil:
 		case w.phase == workerStarting: // it was being killed
-			t.do(killAction{w.id})
+			t.addActions(killAction{w.id})
 		default:
-			t.do(retireAction{id: w.id, adopted: true})
+			t.addActions(retireAction{id: w.id, adopted: true})
 		}
 	}
 }

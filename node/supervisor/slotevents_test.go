@@ -29,8 +29,8 @@ func summarize(st Status) string {
 	return strings.Join(out, ", ")
 }
 
-// shows checks the status, and the actions since the last check.
-func (s *slotSim) shows(actions, status string) {
+// expectStatus checks the status, and the actions since the last check.
+func (s *slotSim) expectStatus(actions, status string) {
 	s.t.Helper()
 	if got := summarize(s.visibleStatus()); got != status {
 		s.t.Fatalf("got status %q, want %q", got, status)
@@ -40,39 +40,39 @@ func (s *slotSim) shows(actions, status string) {
 
 func TestStatusOfASlotThatCrashesAndRecovers(t *testing.T) {
 	s := runningSim(t)
-	s.send(exitEvent{id: "w1", how: "died", hint: " of its port"})
-	s.shows("", "backoff w1 of 1, error died of its port")
-	s.pass(100 * time.Millisecond)
-	s.send(exitEvent{id: "w2", how: "died"})
-	s.shows("spawn w2 of 1", "backoff w2 of 1, failures 1, restarts 1, error died before it was ready")
+	s.send(exitEvent{id: "w1", reason: "died", portHint: " of its port"})
+	s.expectStatus("", "backoff w1 of 1, error died of its port")
+	s.advance(100 * time.Millisecond)
+	s.send(exitEvent{id: "w2", reason: "died"})
+	s.expectStatus("spawn w2 of 1", "backoff w2 of 1, failures 1, restarts 1, error died before it was ready")
 	s.send(reviveCommand{since: s.now.Add(-1)})
 	s.expect(phaseBackoff, "")
 	s.send(portFreeEvent{id: "w2"}, readyEvent{"w3"})
-	s.shows("spawn w3 of 1, route w3", "ready w3 of 1, pid 3, restarts 2")
+	s.expectStatus("spawn w3 of 1, route w3", "ready w3 of 1, pid 3, restarts 2")
 	if s.backoff != (backoff{}) {
 		t.Errorf("got backoff %+v, want a fresh one", s.backoff)
 	}
-	s.send(resetCommand{}, reviveCommand{since: s.now}, vacancyEvent{}, portFreeEvent{id: "w2"}, stopCommand{})
-	s.shows("drain w3", "draining w3 of 1, pid 3")
+	s.send(resetRestartsCommand{}, reviveCommand{since: s.now}, vacancyEvent{}, portFreeEvent{id: "w2"}, stopCommand{})
+	s.expectStatus("drain w3", "draining w3 of 1, pid 3")
 	s.send(drainedEvent{"w2"})
-	s.shows("", "draining w3 of 1, pid 3")
+	s.expectStatus("", "draining w3 of 1, pid 3")
 	s.send(drainedEvent{"w3"})
-	s.shows("", "stopping w3 of 1, pid 3")
+	s.expectStatus("", "stopping w3 of 1, pid 3")
 }
 
 func TestStatusOfAJob(t *testing.T) {
 	s := runningSim(t)
 	s.send(exitEvent{id: "w1", finished: true})
-	s.shows("", "backoff w1 of 1, ran, again after 100ms")
-	s.pass(100 * time.Millisecond)
+	s.expectStatus("", "backoff w1 of 1, ran, again after 100ms")
+	s.advance(100 * time.Millisecond)
 	s.send(exitEvent{id: "w2", finished: true, noRestart: true}, portFreeEvent{id: "w2"})
-	s.shows("spawn w2 of 1", "stopped w2 of 1, restarts 1, done, ran")
+	s.expectStatus("spawn w2 of 1", "stopped w2 of 1, restarts 1, done, ran")
 	s.send(startCommand{spec: simSpec(2)})
-	s.shows("spawn w3 of 2", "starting w3 of 2, pid 3, restarts 1, finished 1")
-	s.send(exitEvent{id: "w3", how: "died", code: 1, noRestart: true})
-	s.shows("", "stopped w3 of 2, restarts 1, done, finished 1, error died")
-	s.send(startCommand{spec: simSpec(3, asleep)})
-	s.shows("", "stopped w3 of 3, restarts 1, done, ran, finished 1, asleep, again by the clock (@daily), error died")
+	s.expectStatus("spawn w3 of 2", "starting w3 of 2, pid 3, restarts 1, finished 1")
+	s.send(exitEvent{id: "w3", reason: "died", code: 1, noRestart: true})
+	s.expectStatus("", "stopped w3 of 2, restarts 1, done, finished 1, error died")
+	s.send(startCommand{spec: simSpec(3, asScheduled)})
+	s.expectStatus("", "stopped w3 of 3, restarts 1, done, ran, finished 1, asleep, again by the clock (@daily), error died")
 	s.send(reviveCommand{since: s.now}, readyEvent{"w4"})
 	if st := s.status; st.Done || st.Asleep || !st.Unproven || st.Error != "" {
 		t.Errorf("got %q, want a worker that is awake and unproven", summarize(st))
@@ -89,61 +89,61 @@ func TestRefusalsAreCountedByRelease(t *testing.T) {
 		}
 	}
 	s.send(startCommand{spec: simSpec(3)})
-	s.shows("", "ready w1 of 1, pid 1, refused 3, failures 1, error no file")
+	s.expectStatus("", "ready w1 of 1, pid 1, refused 3, failures 1, error no file")
 	s.spawnErr = ""
-	s.send(renewCommand{renewal{worker: "w1"}}, readyEvent{"w2"})
-	s.shows("spawn w2 of 1, route w2, drain w1", "ready w2 of 1, pid 2, refused 3, failures 1, restarts 1, error no file")
+	s.send(renewCommand{renewal{workerID: "w1"}}, readyEvent{"w2"})
+	s.expectStatus("spawn w2 of 1, route w2, drain w1", "ready w2 of 1, pid 2, refused 3, failures 1, restarts 1, error no file")
 	s.send(startCommand{spec: simSpec(3)}, readyEvent{"w3"})
-	s.pass(2 * time.Second)
-	s.shows("spawn w3 of 3, route w3, drain w2", "ready w3 of 3, pid 3, restarts 1")
+	s.advance(2 * time.Second)
+	s.expectStatus("spawn w3 of 3, route w3, drain w2", "ready w3 of 3, pid 3, restarts 1")
 }
 
 func TestFailedRenewalRefusesNoRelease(t *testing.T) {
 	s := runningSim(t)
-	renew := renewCommand{renewal{worker: "w1", reason: "large"}}
-	s.send(renew, renew, exitEvent{id: "w2", how: "died"})
-	s.shows("spawn w2 of 1", "ready w1 of 1, pid 1, error large, and its successor died before it was ready")
+	renew := renewCommand{renewal{workerID: "w1", reason: "large"}}
+	s.send(renew, renew, exitEvent{id: "w2", reason: "died"})
+	s.expectStatus("spawn w2 of 1", "ready w1 of 1, pid 1, error large, and its successor died before it was ready")
 	s.spawnErr = "no file"
 	s.send(renew)
-	s.shows("", "ready w1 of 1, pid 1, error no file")
+	s.expectStatus("", "ready w1 of 1, pid 1, error no file")
 	s.expect(phaseRunning, "")
 }
 
 func TestWorkersThatCannotRunSideBySide(t *testing.T) {
 	s := runningSim(t, asAlone)
-	s.send(renewCommand{renewal{worker: "w1", abrupt: true}})
-	s.shows("drain-unless-blocked w1", "draining w1 of 1, pid 1, replacing 1, restarts 1")
+	s.send(renewCommand{renewal{workerID: "w1", urgent: true}})
+	s.expectStatus("drain-unless-blocked w1", "draining w1 of 1, pid 1, replacing 1, restarts 1")
 
 	s = runningSim(t)
 	s.exclusive = true
 	s.send(startCommand{spec: simSpec(2)})
-	s.shows("drain w1", "draining w1 of 1, pid 1, replacing 2")
+	s.expectStatus("drain w1", "draining w1 of 1, pid 1, replacing 2")
 	s.send(crash("w1"))
-	s.shows("", "stopped w1 of 2, done, spare")
+	s.expectStatus("", "stopped w1 of 2, done, spare")
 	s.exclusive = false
 	s.send(vacancyEvent{})
-	s.shows("spawn w2 of 2", "starting w2 of 2, pid 2")
-	s.send(exitEvent{id: "w2", collided: true})
-	s.shows("spawn w3 of 2", "starting w3 of 2, pid 3")
+	s.expectStatus("spawn w2 of 2", "starting w2 of 2, pid 2")
+	s.send(exitEvent{id: "w2", portConflict: true})
+	s.expectStatus("spawn w3 of 2", "starting w3 of 2, pid 3")
 }
 
 func TestSlotWhosePortIsHeld(t *testing.T) {
 	s := newSlotSim(t)
 	s.inspected = inspectedEvent{lacksPort: true, problem: "held"}
 	s.send(startCommand{spec: simSpec(1)}, portHeldEvent{"w0"})
-	s.shows("spawn w1 of 1", "starting w1 of 1, pid 1")
+	s.expectStatus("spawn w1 of 1", "starting w1 of 1, pid 1")
 	s.send(portHeldEvent{"w1"})
-	s.shows("", "starting w1 of 1, pid 1, late, error held")
+	s.expectStatus("", "starting w1 of 1, pid 1, late, error held")
 	s.send(portFreeEvent{id: "w1"})
-	s.shows("stop w1", "stopping w1 of 1, pid 1, replacing 1, late, error held")
+	s.expectStatus("stop w1", "stopping w1 of 1, pid 1, replacing 1, late, error held")
 	s.send(crash("w1"))
-	s.shows("spawn w2 of 1", "starting w2 of 1, pid 2, error held")
+	s.expectStatus("spawn w2 of 1", "starting w2 of 1, pid 2, error held")
 }
 
 func TestMainWorkerThatIsDoneStaysDoneIfItsSuccessorFails(t *testing.T) {
 	s := runningSim(t)
 	s.send(startCommand{spec: simSpec(2)}, exitEvent{id: "w1", noRestart: true, finished: true})
-	s.shows("spawn w2 of 2", "starting w2 of 1, pid 2, replacing 2")
-	s.send(exitEvent{id: "w2", how: "died"})
-	s.shows("", "stopped w1 of 1, refused 2, failures 1, done, ran, error died before it was ready")
+	s.expectStatus("spawn w2 of 2", "starting w2 of 1, pid 2, replacing 2")
+	s.send(exitEvent{id: "w2", reason: "died"})
+	s.expectStatus("", "stopped w1 of 1, refused 2, failures 1, done, ran, error died before it was ready")
 }

@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// slotSim runs the state machine with invented processes and a clock of its own.
+// slotSim runs the state machine of a slot (a worker's numbered place) with fake processes and a fake clock.
 type slotSim struct {
 	t *testing.T
 	slotState
-	now       time.Time
-	spawned   int
-	live      map[string]bool // by ID: whether it was told to stop
-	log       []string        // the actions that change processes
-	spawnErr  string
-	exclusive bool
-	gone      bool // no worker can be routed
-	inspected inspectedEvent
+	now        time.Time
+	spawned    int
+	live       map[string]bool // by ID: whether it was told to stop
+	log        []string        // the actions that change processes
+	spawnErr   string
+	exclusive  bool
+	routeFails bool
+	inspected  inspectedEvent
 
 	unroutable map[string]bool // by ID: it has exited, and its exitEvent is still to come
 }
@@ -37,8 +37,8 @@ func simSpec(release uint64, changes ...func(*Spec)) *Spec {
 	return s
 }
 
-func asleep(s *Spec)  { s.Restart.Asleep, s.Restart.Cron = true, "@daily" }
-func asAlone(s *Spec) { s.Restart.Alone = true }
+func asScheduled(s *Spec) { s.Restart.Asleep, s.Restart.Cron = true, "@daily" }
+func asAlone(s *Spec)     { s.Restart.Alone = true }
 
 func (s *slotSim) send(events ...slotEvent) {
 	s.t.Helper()
@@ -48,7 +48,7 @@ func (s *slotSim) send(events ...slotEvent) {
 		}
 		for e != nil {
 			var actions []slotAction
-			s.slotState, actions = next(s.slotState, e, s.now)
+			s.slotState, actions = nextState(s.slotState, e, s.now)
 			e = nil
 			for _, a := range actions {
 				if result := s.perform(a); result != nil && e != nil {
@@ -74,7 +74,7 @@ func (s *slotSim) perform(action slotAction) slotEvent {
 	case spawnAction:
 		return s.spawn(a)
 	case routeAction:
-		if record("route", a.id, false); !s.gone {
+		if record("route", a.id, false); !s.routeFails {
 			return routedEvent(a)
 		}
 		s.unroutable[a.id] = true
@@ -105,11 +105,11 @@ func (s *slotSim) spawn(a spawnAction) slotEvent {
 	return spawnedEvent{workerState{id: id, pid: s.spawned, spec: a.spec, startedAt: s.now}}
 }
 
-// pass moves the clock on, and delivers each timeout at its moment.
-func (s *slotSim) pass(d time.Duration) {
+// advance moves the clock forward, and delivers each timeout when it is due.
+func (s *slotSim) advance(d time.Duration) {
 	s.t.Helper()
 	end := s.now.Add(d)
-	for at := s.deadline(); !at.IsZero() && !at.After(end); at = s.deadline() {
+	for at := s.nextDeadline(); !at.IsZero() && !at.After(end); at = s.nextDeadline() {
 		s.now = at
 		s.send(timeoutEvent{})
 	}
@@ -130,9 +130,9 @@ func runningSim(t *testing.T, changes ...func(*Spec)) *slotSim {
 	t.Helper()
 	s := newSlotSim(t)
 	s.send(startCommand{spec: simSpec(1, changes...)}, readyEvent{"w1"})
-	s.pass(time.Minute)
+	s.advance(time.Minute)
 	s.expect(phaseRunning, "spawn w1 of 1, route w1")
 	return s
 }
 
-func crash(id string) exitEvent { return exitEvent{id: id, how: "exited with code 1", code: 1} }
+func crash(id string) exitEvent { return exitEvent{id: id, reason: "exited with code 1", code: 1} }

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// The transitions that start workers and put them into service.
+// This file holds the state transitions with which a slot (a worker's numbered place) starts its main worker, or a successor to replace it.
+// A spec with Restart.Asleep is not started until its schedule is due.
 
 // changeRelease moves a slot that has no successor to another release.
 func (t *transition) changeRelease(c startCommand) {
@@ -14,7 +15,7 @@ func (t *transition) changeRelease(c startCommand) {
 		if t.phase = phaseRunning; t.main.phase == workerStarting {
 			t.phase = phaseStarting
 		}
-		if c.spec.Release == t.spec.Release && !c.spec.Restart.Asleep { // a rollback to the job that runs
+		if c.spec.Release == t.spec.Release && !c.spec.Restart.Asleep { // a rollback to the running job
 			return
 		}
 	}
@@ -33,40 +34,39 @@ func (t *transition) changeRelease(c startCommand) {
 	case t.phase == phaseStarting:
 		t.replaceStartingMain(c.spec)
 	case c.order == StopFirst:
-		t.restartWith(c.spec, retireAction{})
+		t.stopThenStart(c.spec, retireAction{})
 	default:
 		t.startSuccessor(c.spec)
 	}
 }
 
-// replaceStartingMain stops a worker that is outdated before it is ready. It gets only a moment if clients wait for the next one.
+// replaceStartingMain replaces a worker that became outdated before it was ready. A server is stopped quickly, since clients wait.
 func (t *transition) replaceStartingMain(spec *Spec) {
-	var how retireAction
+	var retire retireAction
 	if t.main.spec.mustServe() {
-		how.drain = drainNever
+		retire.drain = drainNever
 	}
-	t.restartWith(spec, how)
+	t.stopThenStart(spec, retire)
 }
 
-// startMain starts a worker in a slot that has none.
 func (t *transition) startMain(spec *Spec) {
 	t.spec, t.pending, t.renewal, t.finished, t.restartAt = spec, nil, nil, nil, time.Time{}
 	t.status.Unproven = false
 	if !spec.Restart.Asleep {
 		t.phase = phaseStarting
-		t.do(spawnAction{spec: spec})
+		t.addActions(spawnAction{spec: spec})
 		return
 	}
-	awake := *spec
-	awake.Restart.Asleep = false // the schedule starts it with this spec
-	t.spec = &awake
-	t.deactivate(StateStopped)
+	scheduled := *spec
+	scheduled.Restart.Asleep = false // the schedule starts it with this spec
+	t.spec = &scheduled
+	t.setInactive(StateStopped)
 	st := &t.status
 	st.Done, st.Ran, st.Asleep, st.Again = true, true, true, describeSchedule(spec)
 	if st.LastExit = "has run already"; st.Again != "" {
 		st.LastExit = "waits for its time"
 	}
-	t.do(saveInactiveAction{})
+	t.addActions(saveInactiveAction{})
 }
 
 func describeSchedule(spec *Spec) string {
@@ -76,51 +76,49 @@ func describeSchedule(spec *Spec) string {
 	return "by the clock (" + spec.Restart.Cron + ")"
 }
 
-func (t *transition) deactivate(shown State) {
+func (t *transition) setInactive(state State) {
 	t.phase = phaseInactive
-	t.status.State, t.status.PID, t.status.Release, t.status.Replacing, t.status.Unproven = shown, 0, t.spec.Release, 0, false
+	t.status.State, t.status.PID, t.status.Release, t.status.Replacing, t.status.Unproven = state, 0, t.spec.Release, 0, false
 }
 
-func (t *transition) restart() {
+func (t *transition) restartMain() {
 	t.status.Restarts++
 	t.startMain(t.spec)
 }
 
-// restartAfresh starts a worker at once, and forgets the failures so far.
-func (t *transition) restartAfresh(reason string) {
-	t.do(logInfo("worker is started again", "reason", reason))
+func (t *transition) restartWithoutBackoff(reason string) {
+	t.addActions(logInfo("worker is started again", "reason", reason))
 	t.backoff = backoff{}
-	t.restart()
+	t.restartMain()
 }
 
-// restartWith stops the main worker first.
-func (t *transition) restartWith(spec *Spec, how retireAction) {
+func (t *transition) stopThenStart(spec *Spec, retire retireAction) {
 	t.phase, t.pending, t.status.Replacing = phaseRestarting, spec, spec.Release
-	t.retireMain(how)
+	t.retireMain(retire)
 }
 
-func (t *transition) retireMain(how retireAction) {
+func (t *transition) retireMain(retire retireAction) {
 	if t.main.phase == workerTerminating {
 		return
 	}
-	if t.status.State = StateStopping; t.main.phase == workerServing && how.drain != drainNever {
+	if t.status.State = StateStopping; t.main.phase == workerServing && retire.drain != drainNever {
 		t.status.State = StateDraining
 	}
-	t.main.phase, t.main.deadline, how.id = workerTerminating, time.Time{}, t.main.id
-	t.do(how)
+	t.main.phase, t.main.deadline, retire.id = workerTerminating, time.Time{}, t.main.id
+	t.addActions(retire)
 }
 
 func (t *transition) startSuccessor(spec *Spec) {
 	t.phase, t.status.Replacing = phaseReplacing, spec.Release
-	t.do(spawnAction{spec: spec, successor: true})
+	t.addActions(spawnAction{spec: spec, successor: true})
 }
 
-// cancelSuccessor stops the successor, if there is one. It has no clients, but may hold jobs from a queue. After a takeover the caller must
-// choose the phase.
+// cancelSuccessor stops the successor, if any, gracefully: it has no clients but may hold jobs from a queue. In phaseTakingOver the caller
+// must set the next phase.
 func (t *transition) cancelSuccessor() {
 	if t.successor.phase != workerAbsent {
 		t.cancelled = t.successor.id
-		t.do(retireAction{id: t.successor.id})
+		t.addActions(retireAction{id: t.successor.id})
 	}
 	t.successor, t.renewal, t.finished = workerState{}, nil, nil
 	if t.phase == phaseReplacing {
@@ -128,15 +126,15 @@ func (t *transition) cancelSuccessor() {
 	}
 }
 
-func (t *transition) showWorker(w workerState) {
+func (t *transition) setStatusWorker(w workerState) {
 	st := &t.status
 	st.PID, st.Worker, st.StartedAt, st.Release, st.Mode = w.pid, w.id, w.startedAt, w.spec.Release, w.spec.Mode
 }
 
-// spawnedEvent is the result of a spawnAction. Its spec has the port and the mode that the worker was really given.
+// spawnedEvent is the result of a successful spawnAction. Its spec has the worker's actual port and mode.
 type spawnedEvent struct{ worker workerState }
 
-func (e spawnedEvent) apply(t *transition) {
+func (e spawnedEvent) applyTo(t *transition) {
 	w := e.worker
 	w.phase, w.deadline = workerStarting, t.now.Add(w.spec.Times.Listen)
 	if t.phase == phaseReplacing {
@@ -145,29 +143,28 @@ func (e spawnedEvent) apply(t *transition) {
 	}
 	t.main = w
 	st := &t.status
-	if st.Release != w.spec.Release { // another release's run is not to its credit
+	if st.Release != w.spec.Release { // a completed run of another release does not count
 		st.Ran, st.Again = false, ""
 	}
-	t.showWorker(w)
+	t.setStatusWorker(w)
 	st.State, st.Replacing, st.Late, st.Asleep = StateStarting, 0, false, false
 	if st.Spare {
 		st.Spare, st.Done, st.Error = false, false, ""
 	}
 }
 
-// spawnFailedEvent is the result of a spawnAction that made no process.
 type spawnFailedEvent struct {
 	release uint64
 	problem string
 }
 
-func (e spawnFailedEvent) apply(t *transition) {
+func (e spawnFailedEvent) applyTo(t *transition) {
 	if t.phase != phaseReplacing {
 		t.scheduleRestart(run{}, e.problem, nil)
 		return
 	}
 	if t.renewal != nil {
-		t.do(logWarn("worker cannot be replaced", "reason", t.renewal.reason, "err", e.problem))
+		t.addActions(logWarn("worker cannot be replaced", "reason", t.renewal.reason, "err", e.problem))
 		t.status.Replacing, t.status.Error = 0, e.problem
 	} else {
 		t.refuseRelease(e.release, e.problem, nil)
@@ -175,47 +172,47 @@ func (e spawnFailedEvent) apply(t *transition) {
 	t.cancelSuccessor()
 }
 
-// exclusiveEvent is the result of a spawnAction for an app that binds a fixed port by itself: its one worker runs already.
+// exclusiveEvent is the result of a spawnAction for an app that binds a fixed port itself and already has a running worker.
 type exclusiveEvent struct {
 	spec    *Spec
 	problem string
 }
 
-func (e exclusiveEvent) apply(t *transition) {
+func (e exclusiveEvent) applyTo(t *transition) {
 	if t.phase == phaseReplacing {
 		t.renewal = nil
-		t.restartWith(e.spec, retireAction{})
+		t.stopThenStart(e.spec, retireAction{})
 		return
 	}
-	t.deactivate(StateStopped)
+	t.setInactive(StateStopped)
 	t.status.Done, t.status.Spare, t.status.Mode, t.status.Error = true, true, ModePort, e.problem
 }
 
-// routedEvent is the result of a routeAction. A worker that has exited meanwhile gives none, so its predecessor stays.
+// routedEvent is the result of a routeAction. There is none if the worker has exited meanwhile, so its predecessor keeps serving.
 type routedEvent struct{ id string }
 
-func (e routedEvent) apply(t *transition) {
-	w := t.worker(e.id)
+func (e routedEvent) applyTo(t *transition) {
+	w := t.findWorker(e.id)
 	switch watch := w.spec.Times.Watch; {
 	case w.phase == workerPassed:
-		t.proven = w.spec.Release
-	case w.phase == workerStarting && watch > 0 && w.spec.Release != t.proven:
+		t.provenRelease = w.spec.Release
+	case w.phase == workerStarting && watch > 0 && w.spec.Release != t.provenRelease:
 		w.deadline = t.now.Add(watch)
 	}
 	w.phase = workerServing
 	st, renewed := &t.status, t.renewal
 	if renewed != nil {
 		st.Restarts++
-		t.do(countAction{metricRenewals})
+		t.addActions(metricAction{metricRenewals})
 	}
-	t.do(promoteAction{e.id}, logInfo("worker is ready", "release", w.spec.Release))
-	if t.successor.is(e.id) {
+	t.addActions(promoteAction{e.id}, logInfo("worker is ready", "release", w.spec.Release))
+	if t.successor.hasID(e.id) {
 		if t.phase == phaseReplacing {
-			var how retireAction
+			var retire retireAction
 			if renewed != nil {
-				how = renewed.retirement()
+				retire = renewed.newRetireAction()
 			}
-			t.retireMain(how)
+			t.retireMain(retire)
 		}
 		t.main, t.spec = t.successor, t.successor.spec
 		t.successor, t.renewal, t.finished = workerState{}, nil, nil
@@ -223,9 +220,9 @@ func (e routedEvent) apply(t *transition) {
 	if t.phase != phaseFinishing {
 		t.phase, st.Replacing = phaseRunning, 0
 	}
-	t.showWorker(t.main)
+	t.setStatusWorker(t.main)
 	st.State, st.Done, st.Late, st.Unproven = StateReady, false, false, !t.main.deadline.IsZero()
-	if st.Release >= st.Refused { // a restart of the older release does not mend the refused one
+	if st.Release >= st.Refused { // restarting the older release must not clear the refused one's error
 		st.Refused, st.Failures, st.Error, st.Tail = 0, 0, "", nil
 	}
 }
@@ -233,41 +230,41 @@ func (e routedEvent) apply(t *transition) {
 // inspectedEvent is the result of an inspectAction: why a worker is not ready.
 type inspectedEvent struct {
 	id          string
-	limit       time.Duration // how long its start may take, with what is known now
-	unhealthy   bool          // it is up, and fails its health check
-	almostReady bool          // only its "ready" message was missing, which is no longer waited for
+	limit       time.Duration // current limit on its start time
+	unhealthy   bool          // started, but fails its health check
+	almostReady bool          // only its "ready" message was missing, and that wait has ended
 	lacksPort   bool
 	problem     string
 	tail        []string
 }
 
-// A slow start ends only a worker whose predecessor serves on. Without one, an app may be as slow as its program and its machine.
-func (e inspectedEvent) apply(t *transition) {
-	w := t.worker(e.id)
+// applyTo kills a slow worker only if it is a successor. A main worker may take any time to start, unless it fails its health check.
+func (e inspectedEvent) applyTo(t *transition) {
+	w := t.findWorker(e.id)
 	took := t.now.Sub(w.startedAt)
 	checkDeadline := t.now.Add(max(w.spec.Times.Listen, time.Second)) // once it is up, it still has to pass its health check
 	switch {
-	case e.unhealthy && !w.excused:
+	case e.unhealthy && !w.readyWaived:
 	case e.almostReady:
-		w.deadline, w.excused = checkDeadline, true
+		w.deadline, w.readyWaived = checkDeadline, true
 		return
 	case took < e.limit:
 		w.deadline = w.startedAt.Add(e.limit)
 		return
-	case t.main.is(e.id):
+	case t.main.hasID(e.id):
 		problem := e.problem
 		if !e.lacksPort {
 			problem = fmt.Sprintf("not ready after %s, and left to go on: %s", roundDuration(took), problem)
 		}
 		if !t.status.Late {
-			t.do(logWarn("worker is slow to start", "worker", e.id, "reason", problem))
+			t.addActions(logWarn("worker is slow to start", "worker", e.id, "reason", problem))
 		}
 		t.status.Error, t.status.Tail, t.status.Late = problem, e.tail, true
 		w.deadline = checkDeadline
 		return
 	}
 	w.timedOut = true
-	t.do(remarkAction{e.id, fmt.Sprintf("meshnode: not ready after %s: %s", roundDuration(took), e.problem)}, killAction{e.id})
+	t.addActions(workerLogAction{e.id, fmt.Sprintf("meshnode: not ready after %s: %s", roundDuration(took), e.problem)}, killAction{e.id})
 }
 
 func roundDuration(d time.Duration) time.Duration {

@@ -2,17 +2,17 @@ package supervisor
 
 import "time"
 
-// phase is what a slot is doing. DESIGN.md has the diagram.
+// phase is the state of a slot, the numbered place for one worker of an app. DESIGN.md has the diagram.
 type phase uint8
 
 const (
-	phaseNew        phase = iota // it has had no command yet
+	phaseNew        phase = iota // no command received yet
 	phaseStarting                // the main worker is not ready yet
 	phaseRunning                 // the main worker is ready
 	phaseReplacing               // the main worker serves while its successor starts
 	phaseTakingOver              // the main worker has exited while its successor was starting
-	phaseRestarting              // the main worker is told to stop, and the pending spec starts when it has exited
-	phaseFinishing               // the same, but the main worker is a job that may run to its end
+	phaseRestarting              // the main worker is stopping; the pending spec starts after its exit
+	phaseFinishing               // like phaseRestarting, but the main worker is a job that may finish
 	phaseBackoff                 // no worker runs until restartAt
 	phaseInactive                // no worker runs: it has finished, waits for its schedule, is spare, or has failed too often
 	phaseStopping                // nothing starts any more; the slot ends with its last process
@@ -23,51 +23,50 @@ func (p phase) String() string {
 		"stopping"}[p]
 }
 
-// workerPhase is how far one worker has come.
+// workerPhase is the state of one worker. A new release is on probation until a worker has stayed up for Times.Watch.
 type workerPhase uint8
 
 const (
-	workerAbsent   workerPhase = iota
-	workerStarting             // its deadline is the start timeout
-	workerWatched              // a ready successor without clients; its deadline is the end of the watch time
-	workerPassed               // a successor that has outlived the watch time, and is being routed
-	workerServing              // its deadline, if any, is the end of the watch time
+	workerAbsent      workerPhase = iota
+	workerStarting                // its deadline is the start timeout
+	workerOnProbation             // a ready successor without clients; its deadline ends the probation
+	workerPassed                  // a successor that has passed probation and is being routed
+	workerServing                 // its deadline, if any, ends the probation
 	workerTerminating
 )
 
-// workerState is what the state machine knows about a process.
 type workerState struct {
-	phase     workerPhase
-	id        string
-	pid       int
-	spec      *Spec
-	startedAt time.Time
-	deadline  time.Time // zero = none
-	timedOut  bool      // it was killed for starting too slowly; a readyEvent may still be on its way
-	excused   bool      // it has not said "ready", so a failing health check may be part of a slow start
+	phase       workerPhase
+	id          string
+	pid         int
+	spec        *Spec
+	startedAt   time.Time
+	deadline    time.Time // zero = none
+	timedOut    bool      // killed for starting too slowly; a readyEvent may still arrive
+	readyWaived bool      // never sent "ready", so a failing health check may just be a slow start
 }
 
-func (w workerState) is(id string) bool { return w.phase != workerAbsent && w.id == id }
+func (w workerState) hasID(id string) bool { return w.phase != workerAbsent && w.id == id }
 
-// slotState is a value: next returns a changed copy. Workers that were replaced and still drain are not part of it.
+// slotState is passed by value: nextState returns a modified copy. It omits replaced workers that are still draining.
 type slotState struct {
-	phase     phase
-	spec      *Spec         // of the main worker, or of the next one to start; nil in phaseNew
-	main      workerState   // absent while taking over, in backoff and when inactive
-	successor workerState   // while replacing or taking over
-	cancelled string        // the ID of a former successor that has not exited yet
-	postponed *startCommand // until it has
-	pending   *Spec         // while restarting or finishing
-	renewal   *renewal      // why the successor was started, if no new release is the reason
-	finished  *exitEvent    // while taking over: the main worker's exit, if it is not to be restarted
-	backoff   backoff
-	restartAt time.Time // in backoff
-	proven    uint64    // the last release of which a worker has outlived the watch time here
-	status    Status
+	phase         phase
+	spec          *Spec         // of the main worker, or of the next one to start; nil in phaseNew
+	main          workerState   // absent while taking over, in backoff and when inactive
+	successor     workerState   // while replacing or taking over
+	cancelled     string        // ID of a cancelled successor that has not exited yet
+	postponed     *startCommand // applied when the cancelled successor exits
+	pending       *Spec         // while restarting or finishing
+	renewal       *renewal      // set if the successor has the same release
+	finished      *exitEvent    // while taking over: the main worker's exit, if it is not to be restarted
+	backoff       backoff
+	restartAt     time.Time // in backoff
+	provenRelease uint64    // last release to pass probation in this slot
+	status        Status
 }
 
-// deadline is when the state machine wants a timeoutEvent; zero = never.
-func (s *slotState) deadline() time.Time {
+// nextDeadline returns when the next timeoutEvent is due; zero = never.
+func (s *slotState) nextDeadline() time.Time {
 	var first time.Time
 	for _, at := range []time.Time{s.main.deadline, s.successor.deadline, s.restartAt} {
 		if !at.IsZero() && (first.IsZero() || at.Before(first)) {
@@ -77,7 +76,6 @@ func (s *slotState) deadline() time.Time {
 	return first
 }
 
-// wantedRelease is the release that the slot runs or is about to run.
 func (s *slotState) wantedRelease() uint64 {
 	switch s.phase {
 	case phaseRestarting, phaseFinishing:
@@ -88,7 +86,7 @@ func (s *slotState) wantedRelease() uint64 {
 	return s.spec.Release
 }
 
-// visibleStatus is the status for the planner, which takes a start back only if it sees one.
+// visibleStatus includes a postponed start, because the planner (package reconcile) can only roll back a start that it sees.
 func (s *slotState) visibleStatus() Status {
 	status := s.status
 	if s.postponed != nil {
@@ -102,33 +100,32 @@ func (s *slotState) isEmpty() bool { return s.phase == phaseBackoff || s.phase =
 
 // restartsOnExit reports whether the cause of a worker's exit decides what is started next.
 func (s *slotState) restartsOnExit(id string) bool {
-	return s.successor.is(id) || s.main.is(id) && (s.phase == phaseStarting || s.phase == phaseRunning)
+	return s.successor.hasID(id) || s.main.hasID(id) && (s.phase == phaseStarting || s.phase == phaseRunning)
 }
 
-// worker returns the main worker or the successor, or nil if neither has this ID.
-func (s *slotState) worker(id string) *workerState {
+func (s *slotState) findWorker(id string) *workerState {
 	switch {
-	case s.main.is(id):
+	case s.main.hasID(id):
 		return &s.main
-	case s.successor.is(id):
+	case s.successor.hasID(id):
 		return &s.successor
 	}
 	return nil
 }
 
-// transition is one call of next.
+// transition accumulates the new state and the actions during one call of nextState.
 type transition struct {
 	slotState
 	now     time.Time
 	actions []slotAction
 }
 
-// next decides what a slot does about an event. It reads no clock and does no input or output. The caller performs the actions in
-// their order, and passes the result of an action to next before any other event.
-func next(s slotState, e slotEvent, now time.Time) (slotState, []slotAction) {
+// nextState applies an event to a slot's state. It reads no clock and does no I/O. The caller must perform the actions in order, and pass
+// an action's result to nextState before any other event.
+func nextState(s slotState, e slotEvent, now time.Time) (slotState, []slotAction) {
 	t := transition{slotState: s, now: now}
-	e.apply(&t)
+	e.applyTo(&t)
 	return t.slotState, t.actions
 }
 
-func (t *transition) do(actions ...slotAction) { t.actions = append(t.actions, actions...) }
+func (t *transition) addActions(actions ...slotAction) { t.actions = append(t.actions, actions...) }

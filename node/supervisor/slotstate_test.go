@@ -13,9 +13,9 @@ import (
 func TestSuccessorGetsClientsAfterTheWatchTime(t *testing.T) {
 	s := runningSim(t)
 	s.send(startCommand{spec: simSpec(2)}, startCommand{spec: simSpec(2)}, readyEvent{"w2"})
-	s.pass(2*time.Second - 1)
+	s.advance(2*time.Second - 1)
 	s.expect(phaseReplacing, "spawn w2 of 2")
-	s.pass(1)
+	s.advance(1)
 	s.expect(phaseRunning, "route w2, drain w1")
 	s.send(drainedEvent{"w1"}, crash("w1"))
 	s.expect(phaseRunning, "")
@@ -30,9 +30,9 @@ func TestOldWorkerStaysIfItsSuccessorFails(t *testing.T) {
 		actions, error string
 	}{
 		"at once":  {func(*slotSim) {}, "", "before it was ready"},
-		"too late": {func(s *slotSim) { s.pass(10 * time.Second); s.send(readyEvent{"w2"}) }, ", kill w2", "before it was ready"},
-		"watched":  {func(s *slotSim) { s.send(readyEvent{"w2"}); s.pass(time.Second) }, "", "1s after its start"},
-		"being routed": {func(s *slotSim) { s.gone = true; s.send(readyEvent{"w2"}); s.pass(2 * time.Second) }, ", route w2",
+		"too late": {func(s *slotSim) { s.advance(10 * time.Second); s.send(readyEvent{"w2"}) }, ", kill w2", "before it was ready"},
+		"watched":  {func(s *slotSim) { s.send(readyEvent{"w2"}); s.advance(time.Second) }, "", "1s after its start"},
+		"being routed": {func(s *slotSim) { s.routeFails = true; s.send(readyEvent{"w2"}); s.advance(2 * time.Second) }, ", route w2",
 			"2s after its start"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -52,15 +52,15 @@ func TestOldWorkerStaysIfItsSuccessorFails(t *testing.T) {
 func TestSlowFirstWorkerIsReportedAndNotKilled(t *testing.T) {
 	s := newSlotSim(t)
 	s.send(startCommand{spec: simSpec(1)})
-	if s.pass(10*time.Second - 1); s.status.Late {
+	if s.advance(10*time.Second - 1); s.status.Late {
 		t.Error("late before the start limit")
 	}
-	if s.pass(time.Hour); !s.status.Late {
+	if s.advance(time.Hour); !s.status.Late {
 		t.Error("not late after an hour")
 	}
 	s.expect(phaseStarting, "spawn w1 of 1")
 	s.inspected.unhealthy = true
-	s.pass(3 * time.Second)
+	s.advance(3 * time.Second)
 	s.expect(phaseStarting, "kill w1")
 }
 
@@ -68,19 +68,19 @@ func TestWorkerThatNeverSaysReadyAndFailsItsCheckIsSlow(t *testing.T) {
 	startUntilTheLimit := func(s *slotSim) {
 		s.inspected.almostReady = true
 		s.send(startCommand{spec: simSpec(2)})
-		s.pass(3 * time.Second)
+		s.advance(3 * time.Second)
 		s.inspected.almostReady, s.inspected.unhealthy = false, true
-		s.pass(7*time.Second - 1)
+		s.advance(7*time.Second - 1)
 	}
 	s := runningSim(t)
 	startUntilTheLimit(s)
 	s.expect(phaseReplacing, "spawn w2 of 2")
-	s.pass(1)
+	s.advance(1)
 	s.expect(phaseReplacing, "kill w2")
 
 	s = newSlotSim(t)
 	startUntilTheLimit(s)
-	s.pass(time.Hour)
+	s.advance(time.Hour)
 	if s.expect(phaseStarting, "spawn w1 of 2"); !s.status.Late {
 		t.Error("a worker without a predecessor is not reported as late")
 	}
@@ -89,13 +89,13 @@ func TestWorkerThatNeverSaysReadyAndFailsItsCheckIsSlow(t *testing.T) {
 func TestSuccessorTakesOverFromACrashedWorker(t *testing.T) {
 	s := runningSim(t)
 	s.send(startCommand{spec: simSpec(2)}, readyEvent{"w2"})
-	s.pass(time.Second)
+	s.advance(time.Second)
 	s.send(crash("w1"))
 	s.expect(phaseRunning, "spawn w2 of 2, route w2")
 	if !s.status.Unproven {
 		t.Error("the release counts as proven after half of the watch time")
 	}
-	if s.pass(time.Second); s.status.Unproven {
+	if s.advance(time.Second); s.status.Unproven {
 		t.Error("the watch time has begun anew")
 	}
 }
@@ -118,7 +118,7 @@ func TestStopFirstStartsTheNewestRelease(t *testing.T) {
 
 func TestRenewalSkipsTheWatchTime(t *testing.T) {
 	s := runningSim(t)
-	s.send(renewCommand{renewal{worker: "w0"}}, renewCommand{renewal{worker: "w1", abrupt: true}}, readyEvent{"w2"})
+	s.send(renewCommand{renewal{workerID: "w0"}}, renewCommand{renewal{workerID: "w1", urgent: true}}, readyEvent{"w2"})
 	s.expect(phaseRunning, "spawn w2 of 1, route w2, drain-unless-blocked w1")
 	if s.status.Restarts != 1 || s.status.Unproven {
 		t.Errorf("status %+v", s.status)
@@ -132,18 +132,18 @@ func TestSlotGivesUpAfterTooManyFailedStarts(t *testing.T) {
 		e := crash(s.main.id)
 		e.tail = []string{"why"}
 		if s.send(e); s.phase == phaseBackoff {
-			s.pass(s.restartAt.Sub(s.now))
+			s.advance(s.restartAt.Sub(s.now))
 		}
 	}
 	want := "exited with code 1 before it was ready; given up after 16 failed starts in a row"
-	if st := s.status; s.spawned != 16 || st.State != StateFailed || st.Error != want || len(st.Tail) != 1 || !s.deadline().IsZero() {
-		t.Errorf("%d starts, deadline %s, status %+v", s.spawned, s.deadline(), st)
+	if st := s.status; s.spawned != 16 || st.State != StateFailed || st.Error != want || len(st.Tail) != 1 || !s.nextDeadline().IsZero() {
+		t.Errorf("%d starts, deadline %s, status %+v", s.spawned, s.nextDeadline(), st)
 	}
 }
 
 func TestRunningJobFinishesBeforeItsNextRelease(t *testing.T) {
 	s := runningSim(t)
-	s.send(startCommand{spec: simSpec(2, asleep)})
+	s.send(startCommand{spec: simSpec(2, asScheduled)})
 	s.expect(phaseFinishing, "")
 	s.send(exitEvent{id: "w1", noRestart: true, finished: true})
 	s.expect(phaseInactive, "")
@@ -153,10 +153,10 @@ func TestRunningJobFinishesBeforeItsNextRelease(t *testing.T) {
 
 func TestOverriddenReleaseOfAJobNeverStarts(t *testing.T) {
 	s := runningSim(t)
-	s.send(startCommand{spec: simSpec(2, asleep)}, startCommand{spec: simSpec(3)}, readyEvent{"w2"})
-	s.pass(time.Minute)
+	s.send(startCommand{spec: simSpec(2, asScheduled)}, startCommand{spec: simSpec(3)}, readyEvent{"w2"})
+	s.advance(time.Minute)
 	s.send(crash("w1"), crash("w2"))
-	s.pass(time.Second)
+	s.advance(time.Second)
 	s.expect(phaseStarting, "spawn w2 of 3, route w2, drain w1, spawn w3 of 3")
 }
 
@@ -164,7 +164,7 @@ func TestHaltKillsAWorkerThatDrains(t *testing.T) {
 	s := runningSim(t)
 	s.send(startCommand{spec: simSpec(2)}, stopCommand{}, stopCommand{}, startCommand{spec: simSpec(3)})
 	s.expect(phaseStopping, "spawn w2 of 2, drain w2, drain w1")
-	s.send(stopCommand{halt: true})
+	s.send(stopCommand{force: true})
 	s.expect(phaseStopping, "kill w2, kill w1")
 }
 
@@ -201,11 +201,11 @@ func TestSlotSurvivesAnyOrderOfEvents(t *testing.T) {
 		s, r := newSlotSim(t), rand.New(rand.NewPCG(53, seed))
 		for range 60 {
 			before := s.slotState
-			e := s.drawEvent(r)
+			e := s.randomEvent(r)
 			if s.send(e); r.IntN(3) == 0 {
-				s.pass(time.Duration(r.IntN(5000)) * time.Millisecond)
+				s.advance(time.Duration(r.IntN(5000)) * time.Millisecond)
 			}
-			if fault := s.findFault(before); fault != "" {
+			if fault := s.findViolation(before); fault != "" {
 				t.Fatalf("seed %d, %s, then %#v: %s; %s after %v", seed, before.phase, e, fault, s.phase, s.log)
 			}
 			seen[s.phase] = true
@@ -216,9 +216,9 @@ func TestSlotSurvivesAnyOrderOfEvents(t *testing.T) {
 	}
 }
 
-func (s *slotSim) drawEvent(r *rand.Rand) slotEvent {
+func (s *slotSim) randomEvent(r *rand.Rand) slotEvent {
 	rarely := func() bool { return r.IntN(8) == 0 }
-	s.exclusive, s.gone, s.spawnErr, s.inspected.unhealthy = rarely(), rarely(), "", rarely()
+	s.exclusive, s.routeFails, s.spawnErr, s.inspected.unhealthy = rarely(), rarely(), "", rarely()
 	s.inspected.almostReady = rarely()
 	if rarely() {
 		s.spawnErr = "no such file"
@@ -229,25 +229,26 @@ func (s *slotSim) drawEvent(r *rand.Rand) slotEvent {
 	}
 	switch n := r.IntN(60); {
 	case n < 12:
-		kinds := []func(*Spec){func(*Spec) {}, func(*Spec) {}, asleep, asAlone}
+		kinds := []func(*Spec){func(*Spec) {}, func(*Spec) {}, asScheduled, asAlone}
 		return startCommand{simSpec(1+r.Uint64N(3), kinds[r.IntN(len(kinds))]), Order(r.IntN(2))}
 	case n < 30:
 		return readyEvent{id}
 	case n < 44:
-		return exitEvent{id: id, noRestart: rarely(), finished: rarely(), collided: rarely()}
+		return exitEvent{id: id, noRestart: rarely(), finished: rarely(), portConflict: rarely()}
 	case n < 45:
-		return stopCommand{halt: rarely()}
+		return stopCommand{force: rarely()}
 	}
-	others := []slotEvent{renewCommand{renewal{worker: id}}, renewCommand{renewal{worker: id, abrupt: true}}, reviveCommand{since: s.now},
+	others := []slotEvent{renewCommand{renewal{workerID: id}}, renewCommand{renewal{workerID: id, urgent: true}},
+		reviveCommand{since: s.now},
 		vacancyEvent{}, portHeldEvent{id}, portFreeEvent{id: id}, drainedEvent{id}, timeoutEvent{}}
 	return others[r.IntN(len(others))]
 }
 
-// findFault returns the first rule that the state breaks.
-func (s *slotSim) findFault(before slotState) string {
+// findViolation describes the first invariant that the state breaks, or returns "".
+func (s *slotSim) findViolation(before slotState) string {
 	in := func(phases ...phase) bool { return slices.Contains(phases, s.phase) }
 	for id, stopped := range s.live {
-		if !stopped && (s.worker(id) == nil || in(phaseStopping)) {
+		if !stopped && (s.findWorker(id) == nil || in(phaseStopping)) {
 			return id + " runs, and nothing will stop it"
 		}
 	}
@@ -258,7 +259,7 @@ func (s *slotSim) findFault(before slotState) string {
 	}
 	hasMain := s.main.phase != workerAbsent
 	_, mainLives := s.live[s.main.id]
-	_, formerLives := s.live[before.main.id]
+	_, previousLives := s.live[before.main.id]
 	switch {
 	case hasMain != mainLives, !in(phaseStopping) && hasMain == in(phaseNew, phaseTakingOver, phaseBackoff, phaseInactive):
 		return "the main worker does not fit the phase"
@@ -274,7 +275,7 @@ func (s *slotSim) findFault(before slotState) string {
 		return "the status misleads the planner"
 	case before.phase == phaseStopping && !in(phaseStopping):
 		return "a stop is taken back"
-	case formerLives && s.main.id != before.main.id && s.main.phase != workerServing:
+	case previousLives && s.main.id != before.main.id && s.main.phase != workerServing:
 		return "a worker is given up before its successor serves"
 	}
 	return ""
@@ -282,6 +283,6 @@ func (s *slotSim) findFault(before slotState) string {
 
 func TestVacancyDoesNotWakeAScheduledJob(t *testing.T) {
 	s := newSlotSim(t)
-	s.send(startCommand{spec: simSpec(1, asleep)}, vacancyEvent{})
+	s.send(startCommand{spec: simSpec(1, asScheduled)}, vacancyEvent{})
 	s.expect(phaseInactive, "")
 }

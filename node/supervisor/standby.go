@@ -16,18 +16,19 @@ import (
 )
 
 const (
-	standbyGrace = 3 * time.Second // a new worker that has not served by then is ready on standby, as a replica is
-	standbyWait  = time.Minute     // for this long, clients wait for a worker that went on standby
+	standbyGrace = 3 * time.Second // after this, a new worker counts as ready even on standby
+	standbyWait  = time.Minute     // how long clients wait for a worker that went on standby
 )
 
-// Service says how to find out whether a healthy worker accepts connections now. See serves/DESIGN.md.
+// Service configures the serves check, which decides whether a healthy worker gets connections. A worker that fails the check, such as a
+// database replica, is on standby. See serves/DESIGN.md.
 type Service struct {
 	URL     string `json:"URL"`     // URL must return a 2xx status; $PORT in it is the worker's port.
 	Command string `json:"Command"` // a shell command that must exit with 0.
 	Connect string `json:"Connect"` // the address of an external program; the worker's process is only a placeholder.
 	// Database is the name of a built-in check, followed by its arguments.
 	Database string `json:"Database"`
-	// OnePrimary lets the instance of at most one server serve.
+	// OnePrimary allows at most one server's instance to serve.
 	OnePrimary bool `json:"OnePrimary"`
 }
 
@@ -36,8 +37,8 @@ type ServiceHooks struct {
 	OnReset   func(Worker)                      // OnReset is called after the connections of a worker were reset.
 	Listeners func(app string) []netip.AddrPort // Listeners are the addresses that the node has open for an app.
 	Isolated  func(app string) bool             // Isolated is serves.Options.Isolated.
-	Arbiter   func(Worker) serves.Arbiter       // Arbiter returns one for a worker with Service.OnePrimary.
-	// OnStandby is called when a ready worker goes on standby, and without a reason when it leaves it. It must not block.
+	Arbiter   func(Worker) serves.Arbiter       // Arbiter returns the arbiter for a worker with Service.OnePrimary.
+	// OnStandby is called when a ready worker goes on standby, and with an empty reason when it serves again. It must not block.
 	OnStandby func(w Worker, reason string)
 }
 
@@ -46,10 +47,10 @@ type Checks struct {
 	Port   atomic.Uint32   // Port is the source port of the running health check, or 0.
 	Serves *serves.Monitor // Serves is nil unless the worker's Spec has a Service.
 
-	unhealthy, doubted atomic.Bool // by the health check, and by the serves check
+	unhealthy, uncertain atomic.Bool // last-resort flags of the health check and the serves check
 
 	up      chan struct{} // closed when only the serves check keeps the worker from being ready
-	decided chan struct{} // closed when that check no longer does
+	decided chan struct{} // closed when the serves check stops delaying readiness
 }
 
 func newChecks(spec Spec) *Checks {
@@ -59,12 +60,11 @@ func newChecks(spec Spec) *Checks {
 	return &Checks{Serves: serves.New(), up: make(chan struct{}), decided: make(chan struct{})}
 }
 
-// IsLastResort reports whether the worker is to get connections only while no other one of the cluster passes its checks.
+// IsLastResort reports whether the worker should get connections only while no other worker in the cluster passes its checks.
 func (w Worker) IsLastResort() bool {
-	return w.Checks != nil && (w.Checks.unhealthy.Load() || w.Checks.doubted.Load())
+	return w.Checks != nil && (w.Checks.unhealthy.Load() || w.Checks.uncertain.Load())
 }
 
-// setLastResort sets one of the reasons of IsLastResort.
 func (o *Options) setLastResort(w Worker, reason *atomic.Bool, on bool) (changed bool) {
 	if changed = reason.Swap(on) != on; changed && o.OnRank != nil {
 		o.OnRank(w)
@@ -86,16 +86,16 @@ func (w Worker) Monitor() *serves.Monitor {
 	return w.Checks.Serves
 }
 
-// await starts the serves check of a worker that has come up. It returns when the worker is ready or has ended.
-func (c *Checks) await() {
+// awaitServesCheck lets the serves check begin, and blocks until the worker is ready or has exited.
+func (c *Checks) awaitServesCheck() {
 	if c.Serves != nil {
 		close(c.up)
 		<-c.decided
 	}
 }
 
-// pending returns why the serves check holds back a worker that has come up, or "".
-func (c *Checks) pending() string {
+// standbyReason returns why the serves check holds back a started worker, or "".
+func (c *Checks) standbyReason() string {
 	select {
 	case <-c.up:
 		reason, _ := c.Serves.Standby()
@@ -105,199 +105,197 @@ func (c *Checks) pending() string {
 	}
 }
 
-// standbyWatch applies the results of a worker's serves check to the routing and to its slot.
-type standbyWatch struct {
-	p    *workerProcess
-	slot *slot
+// standbyWatcher applies the results of a worker's serves check to the routing and to its slot.
+type standbyWatcher struct {
+	worker *workerProcess
+	slot   *slot
 }
 
 // run checks the worker until dead is closed.
-func (w standbyWatch) run(dead <-chan struct{}) {
-	p, checks := w.p, w.p.Checks
-	decide := sync.OnceFunc(func() { close(checks.decided) })
-	defer decide()
-	if !p.record().Ready {
+func (w standbyWatcher) run(dead <-chan struct{}) {
+	p, checks := w.worker, w.worker.Checks
+	markDecided := sync.OnceFunc(func() { close(checks.decided) })
+	defer markDecided()
+	if !p.loadRecord().Ready {
 		select {
 		case <-checks.up:
 		case <-dead:
 			return
 		}
 	}
-	o, begun := w.options(), time.Now()
+	opts, start := w.buildOptions(), time.Now()
 	if words := strings.Fields(p.spec.Health.Service.Database); len(words) > 0 {
-		database := serves.NewDatabase(words, p.Addr, w.getenv())
+		database := serves.NewDatabase(words, p.Addr, w.newEnvLookup())
 		defer database.Close()
-		o.Check, o.Role = w.untilStopped(database), database.Role
+		opts.Check, opts.Role = w.newDatabaseCheck(database), database.Role
 	}
-	o.Former = p.record().Serving
-	o.Report = func(state serves.State) {
-		w.announce(state)
-		w.keep(state)
-		if p.sup.o.setLastResort(p.Worker, &checks.doubted, state.LastResort) && state.Doubt != "" {
+	opts.Previous = p.loadRecord().Serving
+	opts.Report = func(state serves.State) {
+		w.reportFailover(state)
+		w.saveState(state)
+		if p.sup.o.setLastResort(p.Worker, &checks.uncertain, state.LastResort) && state.Doubt != "" {
 			w.slot.log.Warn("worker keeps serving while no other instance does", "reason", state.Doubt)
 		}
-		w.route(state.Standby)
-		if state.Standby == "" || time.Since(begun) >= standbyGrace && !w.predecessorServes() {
-			decide()
+		w.setStandby(state.Standby)
+		if state.Standby == "" || time.Since(start) >= standbyGrace && !w.isPredecessorServing() {
+			markDecided()
 		}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { checks.Serves.Run(ctx, o) })
+	var wg sync.WaitGroup
+	wg.Go(func() { checks.Serves.Run(ctx, opts) })
 	<-dead
 	cancel()
-	running.Wait()
-	// The external program outlives its placeholder. After a hand-over the placeholder is still there.
-	missEnd := p.spec.Health.Service.Connect != "" || checks.Serves.IsPaused()
-	if missEnd && isClosed(p.exited) && checks.Serves.Reset() {
-		o.OnReset()
+	wg.Wait()
+	// Clients do not see the exit of a placeholder or a paused worker, so reset them. At a node handover the process has not exited.
+	exitUnseen := p.spec.Health.Service.Connect != "" || checks.Serves.IsPaused()
+	if exitUnseen && isClosed(p.exited) && checks.Serves.Reset() {
+		opts.OnReset()
 	}
 }
 
-// announce reports a failover, but not what follows from the worker's start or stop. It comes before keep.
-func (w standbyWatch) announce(state serves.State) {
-	kept, report := w.p.record(), w.p.sup.o.Service.OnStandby
-	if report != nil && kept.Ready && !kept.Retiring && (kept.Serving == nil) == (state.Standby == "") {
-		report(w.p.Worker, state.Standby)
+// reportFailover calls OnStandby for changes not caused by the worker's start or stop. It must run before saveState.
+func (w standbyWatcher) reportFailover(state serves.State) {
+	saved, report := w.worker.loadRecord(), w.worker.sup.o.Service.OnStandby
+	if report != nil && saved.Ready && !saved.Retiring && (saved.Serving == nil) == (state.Standby == "") {
+		report(w.worker.Worker, state.Standby)
 	}
 }
 
-// keep tells the node's next process whether the worker serves.
-func (w standbyWatch) keep(state serves.State) {
+// saveState records for the next node process whether the worker serves.
+func (w standbyWatcher) saveState(state serves.State) {
 	var serving *serves.State
 	if state.Standby == "" {
 		serving = &serves.State{Epoch: state.Epoch}
 	}
-	if kept := w.p.record().Serving; (kept == nil) != (serving == nil) || kept != nil && *kept != *serving {
-		w.p.note(func(r *workerRecord) { r.Serving = serving })
+	if saved := w.worker.loadRecord().Serving; (saved == nil) != (serving == nil) || saved != nil && *saved != *serving {
+		w.worker.updateRecord(func(r *workerRecord) { r.Serving = serving })
 	}
 }
 
-func (w standbyWatch) options() serves.Options {
-	p, health := w.p, w.p.spec.Health
-	o := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall,
+func (w standbyWatcher) buildOptions() serves.Options {
+	p, health := w.worker, w.worker.spec.Health
+	opts := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall,
 		OnReset: func() { p.sup.o.reportReset(p.Worker) }}
-	o.OtherServes = func() bool { return p.sup.o.others(p.Worker).Healthy }
+	opts.OtherServes = func() bool { return p.sup.o.others(p.Worker).Healthy }
 	switch isolated := p.sup.o.Service.Isolated; {
 	case isolated == nil:
 	case health.Service.URL != "" || health.Service.Command != "":
-		o.Isolated = func() bool { return isolated(p.App) }
-	case health.Service.Database != "": // the check sees a cut by itself, until it gives up its session
-		o.Isolated = func() bool { return p.record().Asked && isolated(p.App) }
+		opts.Isolated = func() bool { return isolated(p.App) }
+	case health.Service.Database != "": // the check detects a partition itself until it closes its session
+		opts.Isolated = func() bool { return p.loadRecord().StopSent && isolated(p.App) }
 	}
 	if arbiter := p.sup.o.Service.Arbiter; arbiter != nil && health.Service.OnePrimary {
-		o.Arbiter = arbiter(p.Worker)
+		opts.Arbiter = arbiter(p.Worker)
 	}
-	var own func() []netip.AddrPort
+	var listeners func() []netip.AddrPort
 	if p.sup.o.Service.Listeners != nil {
-		own = func() []netip.AddrPort { return p.sup.o.Service.Listeners(p.App) }
+		listeners = func() []netip.AddrPort { return p.sup.o.Service.Listeners(p.App) }
 	}
 	if !p.spec.Datagrams {
-		o.Confirm = serves.TCP(p.Addr, own)
+		opts.Confirm = serves.NewTCPCheck(p.Addr, listeners)
 	}
 	switch port := strconv.Itoa(p.spec.Port); {
 	case health.Service.URL != "":
-		o.Check = serves.URL(strings.NewReplacer("$PORT", port, "${PORT}", port).Replace(health.Service.URL))
+		opts.Check = serves.NewURLCheck(strings.NewReplacer("$PORT", port, "${PORT}", port).Replace(health.Service.URL))
 	case health.Service.Command != "":
-		o.Check = w.command()
+		opts.Check = w.newCommandCheck()
 	case health.Service.Database == "":
-		o.Check, o.Confirm = serves.TCP(p.Addr, own), nil
+		opts.Check, opts.Confirm = serves.NewTCPCheck(p.Addr, listeners), nil
 	}
-	return o
+	return opts
 }
 
 // servesInterval is the time between two serves checks. A health.interval above its default applies only if the app has no
 // health check: a rare health check must not delay a failover.
 func servesInterval(h Health) time.Duration {
-	const usual, healthDefault = time.Second, 2 * time.Second
+	const normal, healthDefault = time.Second, 2 * time.Second
 	if h.Interval > healthDefault && h.Path == "" && !h.TCP && !h.GRPC {
 		return h.Interval
 	}
 	if h.Service.Database != "" { // one query on an open connection costs far less than a command
-		return min(h.Interval, usual/2)
+		return min(h.Interval, normal/2)
 	}
-	return min(h.Interval, usual)
+	return min(h.Interval, normal)
 }
 
-// untilStopped returns a check that closes its connection once the worker is told to stop. PostgreSQL would wait for it.
-func (w standbyWatch) untilStopped(database *serves.Database) serves.Check {
+// newDatabaseCheck returns a check that disconnects once the worker is stopping, because PostgreSQL waits for open sessions.
+func (w standbyWatcher) newDatabaseCheck(database *serves.Database) serves.Check {
 	return func(ctx context.Context) error {
-		if w.p.record().Asked {
+		if w.worker.loadRecord().StopSent {
 			defer database.Close()
 		}
 		return database.Check(ctx)
 	}
 }
 
-// getenv returns a function that looks up the worker's variables.
-func (w standbyWatch) getenv() func(string) string {
-	p, values := w.p, make(map[string]string)
-	for _, entry := range p.sup.o.environ(os.Environ(), &workerProcess{Worker: p.Worker, spec: p.spec, run: p.run}) {
+func (w standbyWatcher) newEnvLookup() func(string) string {
+	p, values := w.worker, make(map[string]string)
+	for _, entry := range p.sup.o.environ(os.Environ(), &workerProcess{Worker: p.Worker, spec: p.spec, marker: p.marker}) {
 		name, value, _ := strings.Cut(entry, "=")
 		values[name] = value
 	}
 	return func(name string) string { return values[name] }
 }
 
-// command returns a check that runs with the worker's user, folder and environment.
-func (w standbyWatch) command() serves.Check {
-	p := w.p
-	user, err := accountOf(p.spec.Account) // an adopted process has no account
+// newCommandCheck returns a check that runs with the worker's user, folder and environment.
+func (w standbyWatcher) newCommandCheck() serves.Check {
+	p := w.worker
+	user, err := lookupAccount(p.spec.Account) // p.account is unset in a worker adopted from the previous node process
 	if err != nil {
 		return func(ctx context.Context) error {
-			if _, err := accountOf(p.spec.Account); err != nil {
+			if _, err := lookupAccount(p.spec.Account); err != nil {
 				return err
 			}
-			return w.command()(ctx)
+			return w.newCommandCheck()(ctx)
 		}
 	}
-	like := &workerProcess{Worker: p.Worker, spec: p.spec, run: p.run, account: user}
-	run := tool.Evaluation{Dir: p.spec.Dir, Env: p.sup.o.environ(os.Environ(), like), Time: p.spec.Health.Timeout}
+	stub := &workerProcess{Worker: p.Worker, spec: p.spec, marker: p.marker, account: user}
+	run := tool.Evaluation{Dir: p.spec.Dir, Env: p.sup.o.environ(os.Environ(), stub), Time: p.spec.Health.Timeout}
 	if user != nil {
 		run.User = &syscall.Credential{Uid: user.UID, Gid: user.GID, Groups: user.Groups}
-		run.Started = func(pid int) { _ = p.sup.groups.ConfineCommand(pid) } // it may have ended
+		run.Started = func(pid int) { _ = p.sup.groups.ConfineCommand(pid) } // the command may have exited already
 	}
-	return serves.Command(p.spec.Health.Service.Command, p.Addr, run)
+	return serves.NewCommandCheck(p.spec.Health.Service.Command, p.Addr, run)
 }
 
-// route takes the worker out of the routing, or puts it back if standby is empty.
-func (w standbyWatch) route(standby string) {
-	p := w.p
-	p.place.mu.Lock()
-	changed := p.place.standby != (standby != "") && !p.place.left
-	p.place.standby = standby != ""
-	p.follow()
-	p.place.mu.Unlock()
+// setStandby unroutes the worker, or routes it again if reason is empty.
+func (w standbyWatcher) setStandby(reason string) {
+	p := w.worker
+	p.routing.mu.Lock()
+	changed := p.routing.standby != (reason != "") && !p.routing.removed
+	p.routing.standby = reason != ""
+	p.syncRouter()
+	p.routing.mu.Unlock()
 	switch {
-	case changed && standby == "":
+	case changed && reason == "":
 		w.slot.log.Info("worker serves")
 	case changed:
-		w.slot.log.Warn("worker is on standby and gets no connections", "reason", standby)
+		w.slot.log.Warn("worker is on standby and gets no connections", "reason", reason)
 		p.sup.meter.count(metricStandbys, 1)
 	}
 }
 
-func (w standbyWatch) predecessorServes() bool {
+func (w standbyWatcher) isPredecessorServing() bool {
 	old := w.slot.serving.Load()
-	if old == nil || old == w.p {
+	if old == nil || old == w.worker {
 		return false
 	}
 	reason, _ := old.Monitor().Standby()
 	return reason == ""
 }
 
-// standbyOf returns why the ready worker of a slot is on standby, or "" if it is not.
-func standbyOf(sl *slot) (reason string, since time.Time) {
+func slotStandbyReason(sl *slot) (reason string, since time.Time) {
 	if p := sl.serving.Load(); p != nil {
 		return p.Monitor().Standby()
 	}
 	return "", time.Time{}
 }
 
-// recovering reports whether one of the workers went on standby recently, as a database in crash recovery does.
-func recovering(slots []*slot) bool {
+// hasRecentStandby reports whether one of the workers went on standby recently, as a database in crash recovery does.
+func hasRecentStandby(slots []*slot) bool {
 	for _, sl := range slots {
-		if reason, since := standbyOf(sl); reason != "" && time.Since(since) < standbyWait {
+		if reason, since := slotStandbyReason(sl); reason != "" && time.Since(since) < standbyWait {
 			return true
 		}
 	}

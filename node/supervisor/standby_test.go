@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func (b *bench) service(release uint64, check string) Spec {
+func (b *bench) serviceSpec(release uint64, check string) Spec {
 	s := b.spec(release, "listen")
 	s.Serves, s.WaitReady = true, false
 	s.Health = Health{Interval: time.Second, Timeout: limit, Fall: 3, Rise: 1, Service: Service{Command: check}}
@@ -16,7 +16,7 @@ func (b *bench) service(release uint64, check string) Spec {
 func TestReplicaIsReadyAndNeverRouted(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
-	s := b.service(1, "echo replica; false")
+	s := b.serviceSpec(1, "echo replica; false")
 	s.Health.TCP = true
 	b.start(s, StartFirst)
 	if st := b.ready(1); !strings.HasSuffix(st.Busy.Standby, "replica") || len(b.r.said()) > 0 || !b.sup.Coming("app") {
@@ -28,9 +28,9 @@ func TestSuccessorThatDoesNotServeIsRefused(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
-	b.start(b.service(1, "true"), StartFirst)
+	b.start(b.serviceSpec(1, "true"), StartFirst)
 	old := b.ready(1)
-	next := b.service(2, "no-such-command")
+	next := b.serviceSpec(2, "no-such-command")
 	next.Times.Listen = time.Second
 	b.start(next, StartFirst)
 	b.within(time.Minute, "the release is refused", func() bool { return b.sup.Status()[0].Refused == 2 })

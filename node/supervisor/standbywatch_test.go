@@ -13,25 +13,25 @@ import (
 func TestFailoversAreAnnouncedKeptAndRouted(t *testing.T) {
 	s := newIdleSupervisor(t)
 	p := s.add("a")
-	w := standbyWatch{p, p.slot}
-	var told []string
-	s.sup.o.Service.OnStandby = func(w Worker, reason string) { told = append(told, w.ID+":"+reason) }
+	w := standbyWatcher{p, p.slot}
+	var announced []string
+	s.sup.o.Service.OnStandby = func(w Worker, reason string) { announced = append(announced, w.ID+":"+reason) }
 	report := func(state serves.State, kept *serves.State) {
 		t.Helper()
-		w.announce(state)
-		w.keep(state)
-		w.route(state.Standby)
-		s.want("kept state", p.record().Serving, kept)
+		w.reportFailover(state)
+		w.saveState(state)
+		w.setStandby(state.Standby)
+		s.want("kept state", p.loadRecord().Serving, kept)
 	}
 	report(serves.State{Epoch: 1}, &serves.State{Epoch: 1})
-	p.record().Ready = true
+	p.loadRecord().Ready = true
 	report(serves.State{Epoch: 2}, &serves.State{Epoch: 2})
 	report(serves.State{Standby: "replica"}, nil)
 	report(serves.State{Standby: "down"}, nil)
 	report(serves.State{Epoch: 3}, &serves.State{Epoch: 3})
-	p.record().Retiring = true
+	p.loadRecord().Retiring = true
 	report(serves.State{Standby: "stops"}, nil)
-	s.want("announced", told, "[a0:replica a0:]")
+	s.want("announced", announced, "[a0:replica a0:]")
 	s.want("router", s.r.said(), "[route a0 unroute a0 route a0 unroute a0]")
 }
 
@@ -54,9 +54,9 @@ func TestOptionsOfTheServesCheck(t *testing.T) {
 		s.sup.o.Others = func(Worker) Others { return Others{Routed: true} }
 		s.sup.o.Service = ServiceHooks{Isolated: func(app string) bool { return app == "a" }, OnReset: func(w Worker) { reset = w.ID },
 			Arbiter: func(Worker) serves.Arbiter { arbiter = true; return nil }}
-		o := standbyWatch{p, p.slot}.options()
+		o := standbyWatcher{p, p.slot}.buildOptions()
 		before := o.Isolated != nil && o.Isolated()
-		p.record().Asked = true
+		p.loadRecord().StopSent = true
 		s.want("options", []bool{o.Check != nil, o.Confirm != nil, arbiter, before, o.Isolated != nil && o.Isolated()}, c.want)
 		o.OnReset()
 		s.want("timeout, fall, other serves, reset", []any{o.Timeout, o.Fall, o.OtherServes(), reset}, "[7s 4 false a0]")
@@ -64,9 +64,9 @@ func TestOptionsOfTheServesCheck(t *testing.T) {
 }
 
 func TestChecksAskWhatTheSpecSays(t *testing.T) {
-	asked := make(chan string, 8)
+	requests := make(chan string, 8)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked <- r.Host + r.URL.Path
+		requests <- r.Host + r.URL.Path
 		w.Header().Set("Location", "/400")
 		w.WriteHeader(map[string]int{"/302": 302, "/400": 400, "/": 200}[r.URL.Path])
 	}))
@@ -77,19 +77,19 @@ func TestChecksAskWhatTheSpecSays(t *testing.T) {
 	p.spec.Port = int(netip.MustParseAddrPort(p.Addr).Port())
 	for _, port := range []string{"$PORT", "${PORT}"} {
 		p.spec.Health.Service.URL = "http://127.0.0.1:" + port + "/"
-		if err := (standbyWatch{p, p.slot}).options().Check(t.Context()); err != nil {
+		if err := (standbyWatcher{p, p.slot}).buildOptions().Check(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		s.want("serves check", <-asked, p.Addr+"/")
+		s.want("serves check", <-requests, p.Addr+"/")
 	}
 	p.spec.Health = Health{Path: "/302", Timeout: limit}
 	if err := (healthCheck{p}).check(); err != nil {
 		t.Fatalf("a redirect failed the check: %v", err)
 	}
-	s.want("health check", <-asked, "localhost/302")
+	s.want("health check", <-requests, "localhost/302")
 	p.spec.Health = Health{Host: "example.test", Path: "/400", Timeout: limit}
 	s.want("error", (healthCheck{p}).check(), "GET /400 is answered with 400 Bad Request")
-	s.want("health check", <-asked, "example.test/400")
+	s.want("health check", <-requests, "example.test/400")
 	p.spec.Health.TCP = true
 	s.want("TCP check and its port afterwards", []any{(healthCheck{p}).check(), p.Checks.Port.Load()}, "[<nil> 0]")
 }

@@ -8,27 +8,27 @@ import (
 	"meshnode/node/supervisor/policy"
 )
 
-// startup feeds a worker's policy.Readiness.
+// startup detects when a worker has started, and drives its policy.Readiness state machine.
 type startup struct {
-	p         *workerProcess
-	socket    int           // the node's descriptor of an inherited socket; -1 = none
-	quietTime time.Duration // after it, a Node.js worker need not listen; 0 = it must
-	news      chan struct{} // of its channel
-	up        chan struct{} // closed in policy.Up
+	worker      *workerProcess
+	socket      int           // the node's descriptor of an inherited socket; -1 = none
+	listenWait  time.Duration // after this, a Node.js worker is up even without listening; 0 = never
+	ipcActivity chan struct{} // signalled on listen calls and heartbeats
+	up          chan struct{} // closed on reaching policy.Up
 
 	askedForPort, hasFixedPort atomic.Bool
-	checkFailure               atomic.Value // the text of the last health check, until one passes
+	checkFailure               atomic.Value // string: the last health check error, until a check passes
 
 	mu    sync.Mutex // guards state
 	state policy.Readiness
 }
 
-func (s *startup) resume(p *workerProcess) {
-	r := p.record()
-	s.p, s.socket, s.news, s.up = p, -1, make(chan struct{}, 1), make(chan struct{})
+func (s *startup) initFromRecord(p *workerProcess) {
+	r := p.loadRecord()
+	s.worker, s.socket, s.ipcActivity, s.up = p, -1, make(chan struct{}, 1), make(chan struct{})
 	s.askedForPort.Store(len(r.Listens) > 0)
 	s.hasFixedPort.Store(len(r.clientPorts()) > 0)
-	if r.Up || r.Ready { // it will not say so again
+	if r.Up || r.Ready { // a running worker does not announce its start again
 		s.state = policy.Up
 		close(s.up)
 	} else if p.spec.WaitReady {
@@ -36,136 +36,133 @@ func (s *startup) resume(p *workerProcess) {
 	}
 }
 
-// advance reports whether the event has brought the worker up.
-func (s *startup) advance(e policy.StartEvent) bool {
+// handleEvent applies e and reports whether it moved the worker to policy.Up.
+func (s *startup) handleEvent(e policy.StartEvent) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before := s.state
-	if s.state = before.Next(e); before == policy.Up || s.state != policy.Up {
+	prev := s.state
+	if s.state = prev.Next(e); prev == policy.Up || s.state != policy.Up {
 		return false
 	}
-	s.p.note(func(r *workerRecord) { r.Up = true })
+	s.worker.updateRecord(func(r *workerRecord) { r.Up = true })
 	close(s.up)
 	return true
 }
 
-func (s *startup) getCheckFailure() string {
+func (s *startup) lastCheckFailure() string {
 	text, _ := s.checkFailure.Load().(string)
 	return text
 }
 
-// observe finds out when the worker has started, unless it says so over its channel.
-func (s *startup) observe(dead <-chan struct{}) {
-	switch p := s.p; {
+// detectStart probes the worker's port, or waits until it has stayed alive long enough. Node.js reports listening over IPC instead.
+func (s *startup) detectStart(dead <-chan struct{}) {
+	switch p := s.worker; {
 	case p.Adopted && isClosed(s.up):
-	case p.spec.Account.Embedded != nil, p.spec.Health.Service.Connect != "": // an external program that is down is no failed start
-		s.noteListening()
+	case p.spec.Account.Embedded != nil, p.spec.Health.Service.Connect != "": // an external program may be down without failing the start
+		s.markListening()
 	case p.Channel == nil && p.Addr != "" && p.spec.Datagrams:
-		probeDatagrams(p.Addr, dead, s.noteListening)
+		probeDatagrams(p.Addr, dead, s.markListening)
 	case p.Channel == nil && p.Addr != "":
-		probe(p.Addr, s.socket, dead, s.noteListening)
+		probe(p.Addr, s.socket, dead, s.markListening)
 	case p.Channel == nil:
-		outlive(aliveAfter, dead, func() { s.advance(policy.Started) })
-	case s.quietTime > 0:
-		outlive(s.quietTime, dead, func() { s.awaitEventLoop(dead) })
+		outlive(aliveAfter, dead, func() { s.handleEvent(policy.Started) })
+	case s.listenWait > 0:
+		outlive(s.listenWait, dead, func() { s.awaitEventLoop(dead) })
 	}
 }
 
-func (s *startup) noteListening() {
-	if took := max(time.Since(s.p.started), 1); !s.p.listened() {
-		s.p.note(func(r *workerRecord) { r.Opened = took })
-		s.p.sup.startTimes.note(s.p.App, took)
+func (s *startup) markListening() {
+	if took := max(time.Since(s.worker.started), 1); !s.worker.hasListened() {
+		s.worker.updateRecord(func(r *workerRecord) { r.TimeToListen = took })
+		s.worker.sup.startTimes.add(s.worker.App, took)
 	}
-	s.advance(policy.Started)
+	s.handleEvent(policy.Started)
 }
 
-// listened reports whether the worker has ever accepted connections.
-func (p *workerProcess) listened() bool { return p.record().Opened != 0 }
+func (p *workerProcess) hasListened() bool { return p.loadRecord().TimeToListen != 0 }
 
-// awaitEventLoop holds back a worker that computes before it begins, has had no CPU yet, or lacks its port.
+// awaitEventLoop marks a Node.js worker as started once its event loop responds and it is not waiting for a port.
 func (s *startup) awaitEventLoop(dead <-chan struct{}) {
-	p := s.p
-	await := func(holds func() bool) {
-		for !isClosed(dead) && !holds() {
+	p := s.worker
+	waitUntil := func(cond func() bool) {
+		for !isClosed(dead) && !cond() {
 			select {
-			case <-s.news:
-			case <-time.After(time.Second): // a process without the preload, or one that ends, sends no news
+			case <-s.ipcActivity:
+			case <-time.After(time.Second): // no IPC activity without the preload script, or during an exit
 			case <-dead:
 			}
 		}
 	}
-	await(func() bool { return p.Channel.Preloaded() || time.Since(p.started) >= slowest })
-	for range 3 { // a listen that it has begun takes two turns of its loop
-		_ = p.Channel.Ping() // a channel that is full says as much as no answer
-		await(func() bool { return p.Channel.Silent() == 0 })
+	waitUntil(func() bool { return p.Channel.Preloaded() || time.Since(p.started) >= minStartLimit })
+	for range 3 { // a pending listen call takes two event loop iterations
+		_ = p.Channel.Ping() // a full channel counts as no response
+		waitUntil(func() bool { return p.Channel.Silent() == 0 })
 	}
-	if await(func() bool { _, lacksPort := p.stranded(); return !lacksPort }); !isClosed(dead) {
+	if waitUntil(func() bool { _, lacksPort := p.missingPort(); return !lacksPort }); !isClosed(dead) {
+		// Check whether the worker has bound a port without asking the node.
 		p.see()
-		s.advance(policy.Started)
+		s.handleEvent(policy.Started)
 	}
 }
 
-// slowest bounds from below how long an app that is known to listen may take to do so, whatever its file says: listen_timeout is 3 s in
-// many of PM2's templates, and there it ends nobody.
-const slowest = 10 * time.Second
+// minStartLimit overrides a shorter listen_timeout for apps known to listen. Many PM2 templates set 3 s, but PM2 kills no worker for it.
+const minStartLimit = 10 * time.Second
 
-// startTimes is how long workers took to listen, the slowest of each app. What an app has taken before it may take again, and on a busy
-// server thrice as long.
+// startTimes records each app's longest time to listen. Later workers get three times as long, to allow for a busy server.
 type startTimes struct {
-	mu   sync.Mutex
-	took map[string]time.Duration
+	mu      sync.Mutex
+	longest map[string]time.Duration
 }
 
-// maxStartTimes bounds the apps whose times are kept (count): those that are gone are among them.
+// maxStartTimes bounds the number of entries, which include deleted apps.
 const maxStartTimes = 4096
 
-func (r *startTimes) note(app string, took time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.took == nil || len(r.took) >= maxStartTimes {
-		r.took = make(map[string]time.Duration)
+func (t *startTimes) add(app string, took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.longest == nil || len(t.longest) >= maxStartTimes {
+		t.longest = make(map[string]time.Duration)
 	}
-	r.took[app] = max(r.took[app], took)
+	t.longest[app] = max(t.longest[app], took)
 }
 
-// findQuietTime is after how long a worker without a predecessor need not listen, though its app is known to: by then the others of it did.
-func (r *startTimes) findQuietTime(spec Spec) time.Duration {
-	r.mu.Lock()
-	took := r.took[spec.App]
-	r.mu.Unlock()
+// findListenWait returns startup.listenWait for a worker without a predecessor, in an app where only some workers may listen.
+func (t *startTimes) findListenWait(spec Spec) time.Duration {
+	t.mu.Lock()
+	took := t.longest[spec.App]
+	t.mu.Unlock()
 	if took > 0 {
 		return max(spec.quiet(), 3*took)
 	}
-	return r.findStartLimit(spec)
+	return t.findStartLimit(spec)
 }
 
-// findStartLimit is how long a worker may take to come up before it is spoken of as one that does not.
-func (r *startTimes) findStartLimit(spec Spec) time.Duration {
-	r.mu.Lock()
-	took := r.took[spec.App]
-	r.mu.Unlock()
+// findStartLimit returns how long a worker may take to start. spec.Undecided means that the app is not known to listen.
+func (t *startTimes) findStartLimit(spec Spec) time.Duration {
+	t.mu.Lock()
+	took := t.longest[spec.App]
+	t.mu.Unlock()
 	switch {
 	case took > 0 || !spec.Undecided:
-	case spec.Times.Listen >= Quiet: // by then it is ready, whether or not it listens, unless it computes
+	case spec.Times.Listen >= Quiet: // after Quiet, a worker is ready without listening, unless its event loop is busy
 		return max(spec.Times.Listen, spec.quiet()) + time.Second
 	default:
 		return spec.Times.Listen
 	}
-	return max(spec.Times.Listen, slowest, 3*took)
+	return max(spec.Times.Listen, minStartLimit, 3*took)
 }
 
-// findQuietTime is after how long a Node.js worker that does not listen is ready all the same: such workers are as good as others, but in
-// the place of one that serves, the successor has to. 0 = never.
-func (s *slot) findQuietTime(spec Spec) time.Duration {
-	switch before := s.lastReady; {
+// findListenWait returns startup.listenWait for the slot's next worker. A worker must listen if its predecessor did.
+func (s *slot) findListenWait(spec Spec) time.Duration {
+	switch prev := s.lastReady; {
 	case spec.Mode != ModeCluster:
 		return 0
-	case before != nil && before.listened():
+	case prev != nil && prev.hasListened():
 		return 0
-	case before != nil || spec.Undecided:
+	case prev != nil || spec.Undecided:
 		return spec.quiet()
-	case spec.Port > 0 || spec.Serves: // the operator says that it listens
+	case spec.Port > 0 || spec.Serves: // configured to listen
 		return 0
 	}
-	return s.sup.startTimes.findQuietTime(spec)
+	return s.sup.startTimes.findListenWait(spec)
 }

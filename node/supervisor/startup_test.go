@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// The first worker of a slot may take as long as it likes: after its time it is spoken of, and ready when it listens.
+// A slot's first worker is not killed for starting slowly: it is reported as late, and becomes ready when it listens.
 func TestSlowFirstStart(t *testing.T) {
 	t.Parallel()
-	for name, of := range map[string]func(b *bench) Spec{
+	for name, newSpec := range map[string]func(b *bench) Spec{
 		"Node.js": func(b *bench) Spec {
 			s := b.node(1, `process.on('SIGUSR2', () => require('http').createServer().listen(3000)); setInterval(() => {}, 1000); console.log('begun')`)
 			s.Undecided, s.Times.Listen = true, 50*time.Millisecond
@@ -28,7 +28,7 @@ func TestSlowFirstStart(t *testing.T) {
 			b := newBench(t)
 			f := b.follow()
 			defer f.Close()
-			b.start(of(b), StartFirst)
+			b.start(newSpec(b), StartFirst)
 			line(t, f, "begun")
 			st := b.untilWithin(slowStartLimit, "a word on it", func(s Status) bool { return s.Late })
 			if st.State != StateStarting || !strings.HasPrefix(st.Error, "not ready after ") || !strings.Contains(st.Error, "left to go on") {
@@ -42,7 +42,7 @@ func TestSlowFirstStart(t *testing.T) {
 	}
 }
 
-// A successor that does not come up is refused, and the worker before it serves on.
+// A successor that never becomes ready is refused, and the previous worker keeps serving.
 func TestSuccessorThatNeverListens(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -63,7 +63,7 @@ func TestSuccessorThatNeverListens(t *testing.T) {
 	}
 }
 
-// A worker of which nobody ever saw that it listens is followed by one that need not either, though another of the app does.
+// If a worker never listened, its successor need not listen either, even though another worker of the app does.
 func TestWorkersThatNeverListenAreReplaced(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -73,24 +73,24 @@ func TestWorkersThatNeverListenAreReplaced(t *testing.T) {
 	s.Undecided = true
 	b.sup.Start(0, s, StartFirst)
 	b.sup.Start(1, s, StartFirst)
-	both := func(release uint64) func() bool {
+	bothReady := func(release uint64) func() bool {
 		return func() bool {
 			st := b.sup.Status()
 			return len(st) == 2 && !slices.ContainsFunc(st, func(s Status) bool { return s.State != StateReady || s.Release != release || s.Refused != 0 })
 		}
 	}
-	b.eventually("both ready", both(1))
+	b.eventually("both ready", bothReady(1))
 	s = b.node(2, script)
-	s.Clients = []string{":3000"} // known by now
+	s.Clients = []string{":3000"} // the app is now known to listen
 	b.sup.Start(0, s, StartFirst)
 	b.sup.Start(1, s, StartFirst)
-	b.eventually("both replaced", both(2))
+	b.eventually("both replaced", bothReady(2))
 }
 
-// The word that wait_ready asks for is waited for as long as listen_timeout.
+// With wait_ready, a worker that never sends the ready message counts as ready after listen_timeout.
 func TestWordThatNeverComes(t *testing.T) {
 	t.Parallel()
-	for name, of := range map[string]func(b *bench, release uint64) Spec{
+	for name, newSpec := range map[string]func(b *bench, release uint64) Spec{
 		"Node.js": func(b *bench, release uint64) Spec {
 			return b.node(release, `require('http').createServer().listen(3000)`)
 		},
@@ -105,7 +105,7 @@ func TestWordThatNeverComes(t *testing.T) {
 			t.Parallel()
 			b := newBench(t)
 			for release := uint64(1); release <= 2; release++ {
-				s := of(b, release)
+				s := newSpec(b, release)
 				s.WaitReady, s.Times.Listen = true, 1500*time.Millisecond
 				b.start(s, StartFirst)
 				if st := b.ready(release); time.Since(st.StartedAt) < s.Times.Listen || st.Restarts != 0 {
@@ -116,7 +116,7 @@ func TestWordThatNeverComes(t *testing.T) {
 	}
 }
 
-// A program that computes before its event loop begins is not up yet, and nobody replaces it for that, nor one that never listened.
+// A program that computes before its event loop starts is not ready yet. It is not replaced as hung, then or at any time before it listens.
 func TestComputingWorkerIsLeftAlone(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -141,21 +141,21 @@ func TestComputingWorkerIsLeftAlone(t *testing.T) {
 
 func TestPatience(t *testing.T) {
 	var r startTimes
-	r.note("slow", 8*time.Second)
-	r.note("slow", time.Second)
-	for app, want := range map[string]time.Duration{"slow": 24 * time.Second, "other": slowest} {
+	r.add("slow", 8*time.Second)
+	r.add("slow", time.Second)
+	for app, want := range map[string]time.Duration{"slow": 24 * time.Second, "other": minStartLimit} {
 		if got := r.findStartLimit(Spec{App: app, Times: Times{Listen: 3 * time.Second}}); got != want {
 			t.Errorf("%s: %s, want %s", app, got, want)
 		}
 	}
-	if got := r.findQuietTime(Spec{App: "slow"}); got != 24*time.Second {
+	if got := r.findListenWait(Spec{App: "slow"}); got != 24*time.Second {
 		t.Errorf("one of a slow app that never listens is ready after %s", got)
 	}
-	if got := r.findQuietTime(Spec{App: "other"}); got != slowest {
+	if got := r.findListenWait(Spec{App: "other"}); got != minStartLimit {
 		t.Errorf("one of an app of which no time is known is ready after %s", got)
 	}
-	r.note("quick", time.Second/10)
-	if got := r.findQuietTime(Spec{App: "quick"}); got != Quiet {
+	r.add("quick", time.Second/10)
+	if got := r.findListenWait(Spec{App: "quick"}); got != Quiet {
 		t.Errorf("one of a quick app that never listens is ready after %s", got)
 	}
 	for listen, want := range map[time.Duration]time.Duration{time.Second: time.Second, Quiet: Quiet + time.Second} {
@@ -165,7 +165,7 @@ func TestPatience(t *testing.T) {
 	}
 }
 
-// A worker that has had no processor yet is not ready for having been quiet.
+// A worker that has had no CPU time yet is not mistaken for a ready worker that does not listen.
 func TestWorkerThatCouldNotBegin(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()

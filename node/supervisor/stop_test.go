@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Another server may run the worker by then, so it must not go on for its connections' sake.
+// A halted worker must not wait for its connections, because another server may already run its replacement.
 func TestHaltOfAStoppingServerSkipsTheDrainAndLetsTheWorkerSave(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
@@ -30,7 +30,7 @@ func TestHaltOfAStoppingServerSkipsTheDrainAndLetsTheWorkerSave(t *testing.T) {
 	}
 }
 
-// The shell ends at the signal, as npm does, and its child saves until the test lets it end.
+// The shell exits on the signal, as npm does, while its child keeps saving until the test releases it.
 func TestUpgradeLetsTheChildOfAStoppedWorkerSave(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
@@ -70,12 +70,12 @@ func TestUpgradeLetsTheChildOfAStoppedWorkerSave(t *testing.T) {
 	}
 }
 
-// A service serves on while the apps in front of it drain.
+// A service keeps serving while the apps that use it drain.
 func TestWorkerRecoversWhileOtherAppsStop(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	b := newBench(t)
-	// The test ends the block. After a fixed time, a worker that also waits for a CPU may be free again before it counts as blocked.
+	// The test unblocks the worker itself. With a fixed duration, a worker short of CPU might recover before it counts as blocked.
 	s := b.node(1, `require('http').createServer().listen(3000);
 		process.on('SIGUSR2', () => { while (!require('fs').existsSync('free')); });`)
 	s.Health.Hang = 2 * time.Second
@@ -102,7 +102,7 @@ func TestHaltResetsTheSessionsOfAService(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)
 	resets := countResets(b)
-	b.start(b.service(1, "true"), StartFirst)
+	b.start(b.serviceSpec(1, "true"), StartFirst)
 	b.ready(1)
 	b.sup.Halt("app")
 	if b.stopped(); resets.Load() != 1 {
@@ -110,7 +110,7 @@ func TestHaltResetsTheSessionsOfAService(t *testing.T) {
 	}
 }
 
-// The worker refuses its check after the signal and lives on, as PostgreSQL does for its sessions.
+// After the signal the worker refuses new connections but keeps running, as PostgreSQL does while it has sessions.
 func TestIsolatedDatabaseThatStopsHasItsSessionsPausedAndThenReset(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
@@ -139,10 +139,10 @@ func TestSuccessorThatMayHoldWorkIsStoppedGracefully(t *testing.T) {
 		actions string
 	}{
 		"a stop":                {[]slotEvent{stopCommand{}}, phaseStopping, "drain w2, drain w1"},
-		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{halt: true}}, phaseStopping, "drain w2, kill w2, stop w1"},
+		"a halt":                {[]slotEvent{readyEvent{"w2"}, stopCommand{force: true}}, phaseStopping, "drain w2, kill w2, stop w1"},
 		"a rollback when ready": {[]slotEvent{readyEvent{"w2"}, startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
 		"a stop-first release":  {[]slotEvent{readyEvent{"w2"}, startCommand{simSpec(3), StopFirst}}, phaseRunning, "drain w2, kill w2"},
-		"a takeover by a job":   {[]slotEvent{crash("w1"), startCommand{spec: simSpec(1, asleep)}}, phaseRestarting, "drain w2"},
+		"a takeover by a job":   {[]slotEvent{crash("w1"), startCommand{spec: simSpec(1, asScheduled)}}, phaseRestarting, "drain w2"},
 		"a takeover":            {[]slotEvent{crash("w1"), startCommand{spec: simSpec(1)}}, phaseRestarting, "drain w2"},
 		"a rollback before":     {[]slotEvent{startCommand{spec: simSpec(1)}}, phaseRunning, "drain w2"},
 	} {
@@ -184,7 +184,7 @@ func TestNoReleaseStartsBesideACancelledSuccessor(t *testing.T) {
 	s.expect(phaseRunning, "kill w2")
 	s.send(crash("w2"))
 	s.expect(phaseReplacing, "spawn w3 of 3")
-	s.send(startCommand{spec: simSpec(4)}, startCommand{spec: simSpec(1)}, crash("w3")) // a release that is taken back meanwhile
+	s.send(startCommand{spec: simSpec(4)}, startCommand{spec: simSpec(1)}, crash("w3")) // release 4 is rolled back before it starts
 	s.expect(phaseRunning, "drain w3, kill w3")
 }
 
@@ -194,7 +194,7 @@ func TestClientsDoNotWaitForAnOutdatedWorkerThatHangs(t *testing.T) {
 	s.expect(phaseRestarting, "spawn w1 of 2, stop w1")
 }
 
-// Apps delete the file of their Unix socket when they stop, and the router guards it from Unroute on.
+// Apps delete their Unix socket file when they stop, and the router protects the file only once the worker is unrouted.
 func TestRouterHearsOfASuccessorBeforeItIsStopped(t *testing.T) {
 	t.Parallel()
 	b := newBench(t)

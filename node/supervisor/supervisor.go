@@ -78,7 +78,7 @@ func (o *Options) tie(app string) time.Duration {
 	if o.Traffic == nil {
 		return 0
 	}
-	return o.Traffic.Tie(app)
+	return o.Traffic.StickyWait(app)
 }
 
 func (o *Options) clients(app string) []string {
@@ -114,7 +114,7 @@ type Supervisor struct {
 type experience struct {
 	uncaught   uncaughtApps
 	startTimes startTimes
-	holders    holders
+	holders    portHolderCache
 }
 
 // ends are the ways in which a supervisor ends.
@@ -158,7 +158,7 @@ func (s *Supervisor) runDir() string { return filepath.Join(s.o.Dir, "run") }
 // Changed is poked after every change of a slot's status; several changes may become one poke. It has one reader.
 func (s *Supervisor) Changed() <-chan struct{} { return s.changed }
 
-func (s *Supervisor) poke() { wake(s.changed) }
+func (s *Supervisor) poke() { trySignal(s.changed) }
 
 // Start has a worker run in the app's slot: started if the slot is empty, replaced in the given order if it is not. It returns at
 // once; Status tells how it goes. It does nothing where the slot runs or awaits that release already, while the slot is being
@@ -224,7 +224,7 @@ func (s *Supervisor) Status() []Status {
 }
 
 // StatusOf returns a snapshot of the slots of one app, by slot.
-func (s *Supervisor) StatusOf(app string) []Status { return statusOf(s.slotsOf(app)) }
+func (s *Supervisor) StatusOf(app string) []Status { return statusOf(s.listSlots(app)) }
 
 func statusOf(all []*slot) []Status {
 	slices.SortFunc(all, func(a, b *slot) int { return cmp.Or(strings.Compare(a.app, b.app), a.index-b.index) })
@@ -236,7 +236,7 @@ func statusOf(all []*slot) []Status {
 			continue
 		}
 		busy := &out[i].Busy
-		if reason := p.place.unfit.Load(); reason != nil {
+		if reason := p.routing.unfitReason.Load(); reason != nil {
 			busy.Ill = *reason
 		}
 		check := p.Monitor().State()
@@ -317,8 +317,8 @@ func (s *Supervisor) Close(ctx context.Context) {
 // While the server stops, they keep their kill_timeout: the whole cluster may be shutting down, and a database must save.
 func (s *Supervisor) Halt(app string) {
 	stopping := s.isStopping()
-	for _, sl := range s.slotsOf(app) {
-		sl.tell(stopCommand{halt: !stopping})
+	for _, sl := range s.listSlots(app) {
+		sl.tell(stopCommand{force: !stopping})
 		for p := range sl.alive.Range {
 			p.(*workerProcess).cutOffClients()
 		}
@@ -327,7 +327,7 @@ func (s *Supervisor) Halt(app string) {
 
 // Runs reports whether a process of the app runs here.
 func (s *Supervisor) Runs(app string) bool {
-	for _, sl := range s.slotsOf(app) {
+	for _, sl := range s.listSlots(app) {
 		if sl.snapshot().Runs() {
 			return true
 		}
@@ -339,11 +339,13 @@ func (s *Supervisor) Runs(app string) bool {
 func (s *Supervisor) Poke() { s.poke() }
 
 // Coming reports whether a worker of the app is being started or replaced here, or recovers: clients may wait for it.
-func (s *Supervisor) Coming(app string) bool { return s.busy(app) || recovering(s.slotsOf(app)) }
+func (s *Supervisor) Coming(app string) bool {
+	return s.hasStartingWorker(app) || hasRecentStandby(s.listSlots(app))
+}
 
 // Releases returns the releases of an app that have or are about to have a worker here, also one that drains.
 func (s *Supervisor) Releases(app string) (out []uint64) {
-	for _, sl := range s.slotsOf(app) {
+	for _, sl := range s.listSlots(app) {
 		st := sl.snapshot()
 		if st.Runs() {
 			out = append(out, st.Release)
@@ -361,7 +363,7 @@ func (s *Supervisor) Releases(app string) (out []uint64) {
 // AppIDs returns the Account.AppID of each slot of an app that has begun.
 func (s *Supervisor) AppIDs(app string) map[int]uint64 {
 	ids := make(map[int]uint64)
-	for _, sl := range s.slotsOf(app) {
+	for _, sl := range s.listSlots(app) {
 		if spec := sl.runs.Load(); spec != nil {
 			ids[sl.index] = spec.Account.AppID
 		}

@@ -16,7 +16,7 @@ func (s *Supervisor) Signal(app, name string) error {
 		return fmt.Errorf("there is no signal %q", name)
 	}
 	var errs []error
-	for _, p := range s.serving() {
+	for _, p := range s.listServingWorkers() {
 		if app != "" && p.App != app {
 			continue
 		}
@@ -40,7 +40,7 @@ func (s *Supervisor) ResetRestarts(app string) {
 	}
 	s.mu.Unlock()
 	for _, sl := range all {
-		reset := awaitedEvent{resetCommand{}, make(chan struct{})}
+		reset := awaitedEvent{resetRestartsCommand{}, make(chan struct{})}
 		sl.tell(reset)
 		select {
 		case <-reset.handled:

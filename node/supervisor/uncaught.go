@@ -172,7 +172,7 @@ const maxOwn = 16
 
 // ownAddrs are the client addresses on which the processes of a run listen by themselves.
 func (p *workerProcess) ownAddrs() []string {
-	return p.sup.addrsOf(procfs.ListRun(p.run))
+	return p.sup.addrsOf(procfs.ListRun(p.marker))
 }
 
 func (s *Supervisor) addrsOf(pids []int) []string {

@@ -140,13 +140,13 @@ func TestKillOrphans(t *testing.T) {
 // Readiness that is reported after the end must not bring a dead worker into the routing.
 func TestPlaceIsLeftForGood(t *testing.T) {
 	r := &router{poke: make(chan struct{}, 1), ws: make(map[string]Worker)}
-	p := &workerProcess{Worker: Worker{ID: "w"}, place: place{router: r}}
-	p.stored.Store(&workerRecord{})
-	if p.unroute() || p.route() {
+	p := &workerProcess{Worker: Worker{ID: "w"}, routing: routingState{router: r}}
+	p.rec.Store(&workerRecord{})
+	if p.removeFromRouting() || p.addToRouting() {
 		t.Error("it was never in the routing, and is not to enter after its end")
 	}
-	q := &workerProcess{Worker: Worker{ID: "w"}, place: place{router: r}}
-	if !q.route() || !q.route() || !q.unroute() || q.unroute() || q.route() {
+	q := &workerProcess{Worker: Worker{ID: "w"}, routing: routingState{router: r}}
+	if !q.addToRouting() || !q.addToRouting() || !q.removeFromRouting() || q.removeFromRouting() || q.addToRouting() {
 		t.Error("in once, out once")
 	}
 	if got := strings.Join(r.said(), ","); got != "route w,unroute w" {

@@ -13,52 +13,52 @@ import (
 	"meshnode/node/supervisor/process"
 )
 
-// workerProcess is one run of a slot's worker, from its start to the end of all that it has started.
+// workerProcess is one run of a worker in its slot (numbered place), from its start until all its descendants have exited.
 type workerProcess struct {
 	Worker
 	spec    Spec
 	sup     *Supervisor
 	slot    *slot
-	number  int      // unique for the life of the keeper
-	run     string   // the mark of its descendants
-	account *account // nil = the node's own
+	number  int      // unique while the keeper (parent of node and workers) runs
+	marker  string   // in the environment of all its processes
+	account *account // nil = the node's user
 	started time.Time
 
 	process process.Process
 	notify  *notifier // nil without a PID
-	output  *logs.Run // the same
+	output  *logs.Run // nil without a PID
 	startup startup
-	place   place
+	routing routingState
 	health  policy.Health
 	hang    policy.Hang
 
-	stored  atomic.Pointer[workerRecord]
-	storing sync.Mutex
+	rec   atomic.Pointer[workerRecord]
+	recMu sync.Mutex // serializes updates of rec
 
-	retired *retireAction // how it is stopped; its slot owns it
-	cutOff  chan struct{} // gets a value when its connections are no longer waited for
-	exited  chan struct{} // closed when its process has ended, and exit is set
-	done    chan struct{} // closed when nothing of it is left, and its output is stored
-	exit    process.Exit
+	retired    *retireAction // set once it is being stopped; owned by the slot's goroutine
+	abortDrain chan struct{}
+	exited     chan struct{} // closed after the process has exited and exit is set
+	done       chan struct{} // closed when all descendants are gone and the output is stored
+	exit       process.Exit
 }
 
 func (s *slot) newWorker(r workerRecord) *workerProcess {
 	spec := r.Spec
-	p := &workerProcess{spec: spec, sup: s.sup, slot: s, number: r.Number, run: r.Run, started: r.Started,
+	p := &workerProcess{spec: spec, sup: s.sup, slot: s, number: r.Number, marker: r.Marker, started: r.Started,
 		Worker: Worker{ID: r.ID, App: s.app, Slot: s.index, Release: spec.Release, Mode: spec.Mode, Serves: spec.Serves, Addr: r.Addr,
-			Header: spec.Account.Header, Checks: newChecks(spec), Reports: r.Reports},
-		place:  place{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
-		health: policy.Health{Fall: spec.Health.Fall, Rise: spec.Health.Rise},
-		cutOff: make(chan struct{}, 1), exited: make(chan struct{}), done: make(chan struct{})}
+			Header: spec.Account.Header, Checks: newChecks(spec), Reports: r.ReportsLoad},
+		routing:    routingState{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
+		health:     policy.Health{Fall: spec.Health.Fall, Rise: spec.Health.Rise},
+		abortDrain: make(chan struct{}, 1), exited: make(chan struct{}), done: make(chan struct{})}
 	if u := spec.Uncaught; u != nil && !u.Alone {
 		p.Uncaught = u.Addrs
 	}
-	p.stored.Store(&r)
-	p.startup.resume(p)
+	p.rec.Store(&r)
+	p.startup.initFromRecord(p)
 	return p
 }
 
-// startWorker returns a worker that reports its readiness and its end to the slot.
+// startWorker launches a worker, which reports its readiness and its exit to the slot.
 func (s *slot) startWorker(spec Spec) (p *workerProcess, err error) {
 	spec = s.sup.fallBack(spec)
 	files, number := s.sup.o.Files, int(s.sup.starts.Add(1))
@@ -68,7 +68,7 @@ func (s *slot) startWorker(spec Spec) (p *workerProcess, err error) {
 		}
 	}
 	id := fmt.Sprintf("%s/%d#%d", s.app, s.index, number)
-	p = s.newWorker(workerRecord{Spec: spec, ID: id, Slot: s.index, Number: number, Run: s.sup.o.NodeID + "/" + id, Started: time.Now(),
+	p = s.newWorker(workerRecord{Spec: spec, ID: id, Slot: s.index, Number: number, Marker: s.sup.o.NodeID + "/" + id, Started: time.Now(),
 		Restarts: s.state.status.Restarts, Finished: s.state.status.Finished})
 	if p.process, err = s.sup.launch(p); err == nil {
 		s.watchWorker(p)
@@ -80,19 +80,20 @@ func (s *slot) startWorker(spec Spec) (p *workerProcess, err error) {
 }
 
 func (s *slot) watchWorker(p *workerProcess) {
-	p.startup.quietTime = s.findQuietTime(p.spec)
-	s.sup.wg.Go(p.watch)
+	p.startup.listenWait = s.findListenWait(p.spec)
+	s.sup.wg.Go(p.superviseProcess)
 }
 
-// watch lasts as long as the process. Then it ends what that has left behind, and tells the slot.
-func (p *workerProcess) watch() {
+// superviseProcess waits for the exit, kills leftover processes and notifies the slot. It returns early if sup.frozen is closed, which
+// means that the node is handing its workers over to its next process.
+func (p *workerProcess) superviseProcess() {
 	defer p.slot.alive.track(p)()
 	dead := make(chan struct{})
 	tasks := p.startTasks(dead)
-	// It leaves the routing before the offers in flight are settled, so that none comes back to it.
-	exit, hasEnded := p.process.Wait(p.sup.frozen, func() { p.unroute() })
+	// Unroute before connections in transit to the worker are reassigned, so that none is sent to it again.
+	exit, hasEnded := p.process.Wait(p.sup.frozen, func() { p.removeFromRouting() })
 	if !hasEnded {
-		p.letGo()
+		p.detachForHandover()
 		close(dead)
 		tasks.Wait()
 		return
@@ -101,10 +102,10 @@ func (p *workerProcess) watch() {
 	close(p.exited)
 	close(dead)
 	p.closeChannels()
-	p.place.router.Ended(p.Worker)
+	p.routing.router.Ended(p.Worker)
 	if p.PID != 0 && !p.spec.Account.LeaveTree {
 		p.sup.groups.End(p.number)
-		procfs.KillRun(p.run) // those that have left the group
+		procfs.KillRun(p.marker) // descendants that left the group
 	}
 	tasks.Wait()
 	if p.finish(); p.PID != 0 {
@@ -113,22 +114,22 @@ func (p *workerProcess) watch() {
 	close(p.done)
 	select {
 	case p.slot.exits <- p:
-	case <-p.sup.frozen: // the keeper still knows of it, and the node's next process handles its end
+	case <-p.sup.frozen: // the keeper still has the record, so the next node process handles the exit
 	}
 }
 
 func (p *workerProcess) startTasks(dead <-chan struct{}) *sync.WaitGroup {
 	var tasks sync.WaitGroup
-	tasks.Go(func() { p.startup.observe(dead) })
+	tasks.Go(func() { p.startup.detectStart(dead) })
 	tasks.Go(func() { healthCheck{p}.run(dead) })
 	if p.notify != nil {
-		tasks.Go(func() { p.notify.wait(func() { p.startup.advance(policy.SaidReady) }) })
+		tasks.Go(func() { p.notify.wait(func() { p.startup.handleEvent(policy.ReadyMessage) }) })
 	}
 	if p.Channel != nil {
-		tasks.Go(func() { p.converse(dead) })
+		tasks.Go(func() { p.serveIPC(dead) })
 	}
 	if p.Monitor() != nil {
-		tasks.Go(func() { standbyWatch{p, p.slot}.run(dead) })
+		tasks.Go(func() { standbyWatcher{p, p.slot}.run(dead) })
 	}
 	if p.spec.Restart.Timeout > 0 {
 		tasks.Go(func() { enforceTimeout(p, dead) })
@@ -154,45 +155,44 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// wake needs a channel with room for one value.
-func wake(c chan<- struct{}) {
+// trySignal sends on c without blocking. c must have a buffer of one.
+func trySignal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// letGo leaves the process to the node's successor.
-func (p *workerProcess) letGo() {
+func (p *workerProcess) detachForHandover() {
 	if p.Channel != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
-		files, e, err := p.Channel.Detach(ctx)
+		ctx, cancel := context.WithTimeout(context.Background(), detachTimeout)
+		files, state, err := p.Channel.Detach(ctx)
 		cancel()
 		for _, f := range files {
-			f.Close() // the keeper has that of the started process, and the others come back by themselves
+			f.Close() // the keeper holds the main process's channel, and child processes reconnect
 		}
 		switch {
 		case err != nil:
 			p.sup.log.Warn("a worker's channel is handed over in the middle of a message", "worker", p.ID, "err", err)
-		case e.Root && len(e.Channels) > 0:
-			p.note(func(r *workerRecord) { r.Root = &e.Channels[0] })
+		case state.Root && len(state.Channels) > 0:
+			p.updateRecord(func(r *workerRecord) { r.Root = &state.Channels[0] })
 		}
 	}
 	if p.output != nil {
 		lines := p.output.Detach()
-		p.note(func(r *workerRecord) { r.Lines = lines })
+		p.updateRecord(func(r *workerRecord) { r.PartialLines = lines })
 	}
 	if p.notify != nil {
 		p.notify.conn.Close()
 	}
 }
 
-// settleLimit is how long connections that were offered to a worker may take to be taken, before the worker is handed over.
-const settleLimit = time.Second
+// detachTimeout is how long a handover waits for the worker to accept connections already offered to it.
+const detachTimeout = time.Second
 
-// converse speaks with a Node worker until its channel ends. A worker that lives on without it gets no connection any more; it may
-// finish what it has, as one that disconnects by itself does, and is ended then.
-func (p *workerProcess) converse(dead <-chan struct{}) {
+// serveIPC runs a Node.js worker's IPC channel until it closes. A worker that outlives its channel is unrouted, gets time to finish its
+// open connections, and is then killed.
+func (p *workerProcess) serveIPC(dead <-chan struct{}) {
 	s := p.slot
 	err := p.Channel.Run()
 	select {
@@ -204,7 +204,7 @@ func (p *workerProcess) converse(dead <-chan struct{}) {
 		s.log.Warn("worker's channel ended", "err", err)
 	}
 	s.sup.meter.count(metricSkipped, p.Channel.Skipped())
-	p.unroute()
+	p.removeFromRouting()
 	t := time.NewTimer(p.spec.Times.Drain + p.spec.Times.Kill)
 	defer t.Stop()
 	select {

@@ -8,26 +8,25 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// AppFigures are those of one app on this server.
-type AppFigures struct {
-	Requests *stats.Totals // nil = they are not counted
-	Workers  int           // that are ready
+// AppStats holds the metrics of one app on this server.
+type AppStats struct {
+	Requests *stats.Totals // nil if requests are not counted
+	Workers  int           // ready workers
 	Memory   uint64
 }
 
-// appCollector exports figures with the label app.
-type appCollector struct{ read func() map[string]AppFigures }
+type appCollector struct{ read func() map[string]AppStats }
 
-// CollectApps adds the figures of all apps to what is scraped. The name "" stands for requests that are for no app.
-func (m *Metrics) CollectApps(read func() map[string]AppFigures) error {
-	m.Registry.Unregister(appCollector{}) // a node that began anew reads from its present parts
+// CollectApps registers per-app metrics, calling read on each scrape. The app name "" stands for requests that match no app.
+func (m *Metrics) CollectApps(read func() map[string]AppStats) error {
+	m.Registry.Unregister(appCollector{}) // replace the stale collector after an in-process restart
 	return m.Registry.Register(appCollector{read})
 }
 
 func describeApps() map[string]*prometheus.Desc {
 	out := make(map[string]*prometheus.Desc)
 	add := func(name, help string, labels ...string) {
-		out[name] = prometheus.NewDesc(prefix+"app_"+name, help, append([]string{"app"}, labels...), nil)
+		out[name] = prometheus.NewDesc(namePrefix+"app_"+name, help, append([]string{"app"}, labels...), nil)
 	}
 	add("requests_total", "Requests by the class of their status.", "status")
 	add("request_duration_seconds", "Time of requests.")
@@ -38,25 +37,25 @@ func describeApps() map[string]*prometheus.Desc {
 	return out
 }
 
-func (appCollector) Describe(to chan<- *prometheus.Desc) {
+func (appCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range describeApps() {
-		to <- d
+		ch <- d
 	}
 }
 
-func (c appCollector) Collect(to chan<- prometheus.Metric) {
-	all := describeApps()
-	for app, f := range c.read() {
+func (c appCollector) Collect(ch chan<- prometheus.Metric) {
+	descs := describeApps()
+	for app, appStats := range c.read() {
 		send := func(name string, kind prometheus.ValueType, value float64, labels ...string) {
-			if m, err := prometheus.NewConstMetric(all[name], kind, value, append([]string{app}, labels...)...); err == nil {
-				to <- m
+			if m, err := prometheus.NewConstMetric(descs[name], kind, value, append([]string{app}, labels...)...); err == nil {
+				ch <- m
 			}
 		}
 		if app != "" {
-			send("workers_ready", prometheus.GaugeValue, float64(f.Workers))
-			send("memory_bytes", prometheus.GaugeValue, float64(f.Memory))
+			send("workers_ready", prometheus.GaugeValue, float64(appStats.Workers))
+			send("memory_bytes", prometheus.GaugeValue, float64(appStats.Memory))
 		}
-		r := f.Requests
+		r := appStats.Requests
 		if r == nil {
 			continue
 		}
@@ -73,8 +72,8 @@ func (c appCollector) Collect(to chan<- prometheus.Metric) {
 		for i := 0; i < stats.Buckets-1; i += 2 { // every other bound, which halves the series
 			buckets[stats.Bound(i).Seconds()] = timed - r.Durations.CountFrom(i+1)
 		}
-		if m, err := prometheus.NewConstHistogram(all["request_duration_seconds"], timed, r.Time.Sum(), buckets, app); err == nil {
-			to <- m
+		if m, err := prometheus.NewConstHistogram(descs["request_duration_seconds"], timed, r.Time.Sum(), buckets, app); err == nil {
+			ch <- m
 		}
 	}
 }

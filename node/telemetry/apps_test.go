@@ -13,12 +13,12 @@ func TestAppAndCapacityFiguresAreExported(t *testing.T) {
 	r.Classes[4], r.Time.Queue, r.Time.Worker, r.Time.Client = 7, 1, 2, 4
 	r.Durations[0], r.Durations[1], r.Durations[stats.Buckets-1] = 1, 2, 4
 	for _, workers := range []int{1, 2} { // the later reader replaces the earlier one
-		apps := map[string]AppFigures{"web": {Requests: r, Workers: workers, Memory: 3}, "": {Workers: 9}}
-		if err := m.CollectApps(func() map[string]AppFigures { return apps }); err != nil {
+		apps := map[string]AppStats{"web": {Requests: r, Workers: workers, Memory: 3}, "": {Workers: 9}}
+		if err := m.CollectApps(func() map[string]AppStats { return apps }); err != nil {
 			t.Fatal(err)
 		}
-		figures := &CapacityFigures{Cores: 8, Used: 3, LoadWithoutLargest: new(0.5), Servers: workers, Wanted: 4, Limit: "cpu"}
-		if err := m.CollectCapacity(func() *CapacityFigures { return figures }); err != nil {
+		figures := &CapacityStats{Cores: 8, Used: 3, LoadWithoutLargest: new(0.5), Servers: workers, Wanted: 4, Limit: "cpu"}
+		if err := m.CollectCapacity(func() *CapacityStats { return figures }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -29,7 +29,7 @@ func TestAppAndCapacityFiguresAreExported(t *testing.T) {
 	got := map[string]float64{}
 	for _, family := range all {
 		for _, s := range family.Metric {
-			key, h := strings.TrimPrefix(family.GetName(), prefix), s.GetHistogram()
+			key, h := strings.TrimPrefix(family.GetName(), namePrefix), s.GetHistogram()
 			for _, label := range s.Label {
 				key += " " + label.GetValue()
 			}

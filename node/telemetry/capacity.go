@@ -2,27 +2,27 @@ package telemetry
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// CapacityFigures are those of the whole cluster.
-type CapacityFigures struct {
+// CapacityStats holds the capacity metrics of the whole cluster.
+type CapacityStats struct {
 	Cores, Used        float64
 	LoadWithoutLargest *float64 // nil with one server
 	Servers, Wanted    int
 	Limit              string
 }
 
-// capacityCollector reads all figures at once, so that they fit together.
-type capacityCollector struct{ read func() *CapacityFigures }
+// capacityCollector reads all values at once, so that they are consistent.
+type capacityCollector struct{ read func() *CapacityStats }
 
-// CollectCapacity adds the cluster's capacity to what is scraped. read returns nil where there is none.
-func (m *Metrics) CollectCapacity(read func() *CapacityFigures) error {
-	m.Registry.Unregister(capacityCollector{}) // a node that began anew reads from its present parts
+// CollectCapacity registers the capacity metrics. read is called on each scrape, and returns nil if there is no estimate.
+func (m *Metrics) CollectCapacity(read func() *CapacityStats) error {
+	m.Registry.Unregister(capacityCollector{}) // replace the stale collector after an in-process restart
 	return m.Registry.Register(capacityCollector{read})
 }
 
 func describeCapacity() map[string]*prometheus.Desc {
 	out := make(map[string]*prometheus.Desc)
 	add := func(name, help string, labels ...string) {
-		out[name] = prometheus.NewDesc(prefix+"capacity_"+name, help, labels, nil)
+		out[name] = prometheus.NewDesc(namePrefix+"capacity_"+name, help, labels, nil)
 	}
 	add("cores", "Cores of all servers that take workers.")
 	add("cores_used", "Cores that their workers and nodes use.")
@@ -33,26 +33,26 @@ func describeCapacity() map[string]*prometheus.Desc {
 	return out
 }
 
-func (capacityCollector) Describe(to chan<- *prometheus.Desc) {
+func (capacityCollector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range describeCapacity() {
-		to <- d
+		ch <- d
 	}
 }
 
-func (c capacityCollector) Collect(to chan<- prometheus.Metric) {
-	f, all := c.read(), describeCapacity()
-	if f == nil {
+func (c capacityCollector) Collect(ch chan<- prometheus.Metric) {
+	s, descs := c.read(), describeCapacity()
+	if s == nil {
 		return
 	}
 	send := func(name string, value float64, labels ...string) {
-		to <- prometheus.MustNewConstMetric(all[name], prometheus.GaugeValue, value, labels...)
+		ch <- prometheus.MustNewConstMetric(descs[name], prometheus.GaugeValue, value, labels...)
 	}
-	send("cores", f.Cores)
-	send("cores_used", f.Used)
-	send("servers", float64(f.Servers))
-	send("servers_wanted", float64(f.Wanted))
-	send("limit", 1, f.Limit)
-	if f.LoadWithoutLargest != nil {
-		send("load_without_largest", *f.LoadWithoutLargest)
+	send("cores", s.Cores)
+	send("cores_used", s.Used)
+	send("servers", float64(s.Servers))
+	send("servers_wanted", float64(s.Wanted))
+	send("limit", 1, s.Limit)
+	if s.LoadWithoutLargest != nil {
+		send("load_without_largest", *s.LoadWithoutLargest)
 	}
 }

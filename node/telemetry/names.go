@@ -10,26 +10,23 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// prefix is what the names of all series begin with.
-const prefix = "meshnode_"
+const namePrefix = "meshnode_"
 
-// unit is what a name does not say of its figures.
-type unit struct {
-	name  string  // without its suffix for counters; "" = as it is
-	scale float64 // to the unit that the name ends in; 0 = none
-	sums  bool    // it is sent as a gauge, and only grows
+// conversion maps a go-metrics series to Prometheus naming and unit conventions.
+type conversion struct {
+	name      string  // new name without "_total"; "" keeps the name
+	scale     float64 // factor to the unit in the new name; 0 means none
+	isCounter bool    // emitted as a gauge, but only increases
 }
 
-// Scales of the times that are measured.
 const (
-	milli = 1e-3
-	nano  = 1e-9
+	secondsPerMilli = 1e-3
+	secondsPerNano  = 1e-9
 )
 
-// units are those of series that go-metrics names and that are no plain count, by the name that it gives them. Times that a library measures by
-// MeasureSince are known without.
-func units() map[string]unit {
-	return map[string]unit{
+// conversionsByName lists the series that are not plain counts, by go-metrics name. Timers that use MeasureSince need no entry.
+func conversionsByName() map[string]conversion {
+	return map[string]conversion{
 		"memberlist_size_local":             {name: "memberlist_size_local_bytes"},
 		"memberlist_size_remote":            {name: "memberlist_size_remote_bytes"},
 		"memberlist_tcp_sent":               {name: "memberlist_tcp_sent_bytes"},
@@ -41,31 +38,31 @@ func units() map[string]unit {
 		"raft_boltdb_logSize":               {name: "raft_boltdb_log_size_bytes"},
 		"raft_boltdb_totalReadTxn":          {name: "raft_boltdb_read_txn"},
 		"raft_boltdb_txstats_pageCount":     {name: "raft_boltdb_txstats_pages"},
-		"raft_boltdb_txstats_rebalanceTime": {name: "raft_boltdb_txstats_rebalance_seconds", scale: nano},
-		"raft_boltdb_txstats_spillTime":     {name: "raft_boltdb_txstats_spill_seconds", scale: nano},
-		"raft_boltdb_txstats_writeTime":     {name: "raft_boltdb_txstats_write_seconds", scale: nano},
-		"raft_leader_lastContact":           {name: "raft_leader_last_contact_seconds", scale: milli},
-		"raft_leader_oldestLogAge":          {name: "raft_leader_oldest_log_age_seconds", scale: milli},
-		"raft_oldestLogAge":                 {name: "raft_oldest_log_age_seconds", scale: milli},
-		"runtime_free_count":                {name: "runtime_frees", sums: true},
-		"runtime_gc_pause_ns":               {name: "runtime_gc_pause_seconds", scale: nano},
-		"runtime_malloc_count":              {name: "runtime_mallocs", sums: true},
-		"runtime_total_gc_pause_ns":         {name: "runtime_gc_paused_seconds", scale: nano, sums: true},
-		"runtime_total_gc_runs":             {name: "runtime_gc_runs", sums: true},
-		"store_apply":                       {name: "store_apply_seconds", scale: milli},
+		"raft_boltdb_txstats_rebalanceTime": {name: "raft_boltdb_txstats_rebalance_seconds", scale: secondsPerNano},
+		"raft_boltdb_txstats_spillTime":     {name: "raft_boltdb_txstats_spill_seconds", scale: secondsPerNano},
+		"raft_boltdb_txstats_writeTime":     {name: "raft_boltdb_txstats_write_seconds", scale: secondsPerNano},
+		"raft_leader_lastContact":           {name: "raft_leader_last_contact_seconds", scale: secondsPerMilli},
+		"raft_leader_oldestLogAge":          {name: "raft_leader_oldest_log_age_seconds", scale: secondsPerMilli},
+		"raft_oldestLogAge":                 {name: "raft_oldest_log_age_seconds", scale: secondsPerMilli},
+		"runtime_free_count":                {name: "runtime_frees", isCounter: true},
+		"runtime_gc_pause_ns":               {name: "runtime_gc_pause_seconds", scale: secondsPerNano},
+		"runtime_malloc_count":              {name: "runtime_mallocs", isCounter: true},
+		"runtime_total_gc_pause_ns":         {name: "runtime_gc_paused_seconds", scale: secondsPerNano, isCounter: true},
+		"runtime_total_gc_runs":             {name: "runtime_gc_runs", isCounter: true},
+		"store_apply":                       {name: "store_apply_seconds", scale: secondsPerMilli},
 	}
 }
 
-// Gather implements prometheus.Gatherer. What go-metrics names, which knows neither units nor the suffixes of Prometheus, comes a second time under the
-// name that it should have. Its first name, which people's dashboards have, says so.
+// Gather implements prometheus.Gatherer. go-metrics names lack units and Prometheus suffixes, so such series are exported a second time
+// under a conventional name. The original stays for existing dashboards, marked as deprecated.
 func (m *Metrics) Gather() ([]*dto.MetricFamily, error) {
 	m.runtime.Lock()
 	m.EmitRuntimeStats()
 	m.runtime.Unlock()
 	all, err := m.Registry.Gather()
-	named := units()
+	conversions := conversionsByName()
 	for _, f := range all {
-		if s := m.standard(f, named); s != nil {
+		if s := m.convertFamily(f, conversions); s != nil {
 			help := fmt.Sprintf("Deprecated: use %s.", s.GetName())
 			f.Help = &help
 			all = append(all, s)
@@ -75,15 +72,15 @@ func (m *Metrics) Gather() ([]*dto.MetricFamily, error) {
 	return all, err
 }
 
-// standard is the family under its standard name, nil where it has that.
-func (m *Metrics) standard(f *dto.MetricFamily, named map[string]unit) *dto.MetricFamily {
-	old := strings.TrimPrefix(f.GetName(), prefix)
-	u := named[old]
+// convertFamily returns a copy of f under its conventional name, or nil if f already has that name.
+func (m *Metrics) convertFamily(f *dto.MetricFamily, conversions map[string]conversion) *dto.MetricFamily {
+	old := strings.TrimPrefix(f.GetName(), namePrefix)
+	conv := conversions[old]
 	if _, timer := m.timers.Load(old); timer {
-		u = unit{name: snake(old) + "_seconds", scale: milli}
+		conv = conversion{name: toSnakeCase(old) + "_seconds", scale: secondsPerMilli}
 	}
-	name, kind := cmp.Or(u.name, snake(old)), f.GetType()
-	if u.sums {
+	name, kind := cmp.Or(conv.name, toSnakeCase(old)), f.GetType()
+	if conv.isCounter {
 		kind = dto.MetricType_COUNTER
 	}
 	if kind == dto.MetricType_COUNTER && !strings.HasSuffix(name, "_total") {
@@ -92,26 +89,25 @@ func (m *Metrics) standard(f *dto.MetricFamily, named map[string]unit) *dto.Metr
 	if name == old {
 		return nil
 	}
-	area, what, _ := strings.Cut(name, "_")
-	help := area + ": " + strings.ReplaceAll(what, "_", " ") + "."
-	name = prefix + name
+	area, rest, _ := strings.Cut(name, "_")
+	help := area + ": " + strings.ReplaceAll(rest, "_", " ") + "."
+	name = namePrefix + name
 	out := &dto.MetricFamily{Name: &name, Help: &help, Type: &kind}
 	for _, x := range f.Metric {
-		out.Metric = append(out.Metric, scaled(x, cmp.Or(u.scale, 1), u.sums))
+		out.Metric = append(out.Metric, convertMetric(x, cmp.Or(conv.scale, 1), conv.isCounter))
 	}
 	return out
 }
 
-// scaled is a metric in another unit, and a counter in place of a gauge where it sums up.
-func scaled(x *dto.Metric, by float64, sums bool) *dto.Metric {
+func convertMetric(x *dto.Metric, scale float64, isCounter bool) *dto.Metric {
 	out := &dto.Metric{}
 	for _, l := range x.Label {
-		name := snake(l.GetName())
+		name := toSnakeCase(l.GetName())
 		out.Label = append(out.Label, &dto.LabelPair{Name: &name, Value: l.Value})
 	}
-	value := func(v float64) *float64 { v *= by; return &v }
+	value := func(v float64) *float64 { v *= scale; return &v }
 	switch {
-	case x.Gauge != nil && sums:
+	case x.Gauge != nil && isCounter:
 		out.Counter = &dto.Counter{Value: value(x.Gauge.GetValue())}
 	case x.Gauge != nil:
 		out.Gauge = &dto.Gauge{Value: value(x.Gauge.GetValue())}
@@ -126,8 +122,8 @@ func scaled(x *dto.Metric, by float64, sums bool) *dto.Metric {
 	return out
 }
 
-// snake writes a name in small letters: "raft_rpc_getRPCType" is "raft_rpc_get_rpc_type".
-func snake(name string) string {
+// toSnakeCase turns "raft_rpc_getRPCType" into "raft_rpc_get_rpc_type".
+func toSnakeCase(name string) string {
 	in := []rune(name)
 	var b strings.Builder
 	for i, r := range in {

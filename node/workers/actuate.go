@@ -9,160 +9,164 @@ import (
 	"meshnode/store/spec"
 )
 
-// State implements reconcile.Actuator.
+// State implements reconcile.Actuator. It returns the desired and actual state of the apps that may need reconciling.
 func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool) {
 	c := w.cluster.State()
 	if c.ID == "" || w.cluster.Draining.Load() {
 		return nil, nil, false
 	}
-	resync := w.review.begin(c, w.plane.Supervisor.Status)
+	resync := w.dirty.beginRound(c, w.plane.Supervisor.Status)
 	deleted, memory := false, memoryBudget{}
-	for name := range w.review.apps {
+	for name := range w.dirty.apps {
 		app, exists := c.Apps.Lookup(name)
-		wanted, slots := reconcile.Want{App: name, Stopped: true}, w.slotsOf(name)
-		if exists && !w.RunsDeleted(app) {
-			wanted = w.wantOf(c, app)
-			wanted.Wave = memory.limit(wanted, w.plane.Supervisor.StatusOf(name))
+		wanted, slots := reconcile.Want{App: name, Stopped: true}, w.listSlots(name)
+		if exists && !w.RunsDeletedApp(app) {
+			wanted = w.desiredState(c, app)
+			wanted.Wave = memory.limitWave(wanted, w.plane.Supervisor.StatusOf(name))
 		}
 		deleted = deleted || !exists
-		if resync && reconcile.AtRest(wanted, slots) && !app.Placement.Once() { // a lease may end at any time
-			delete(w.review.apps, name)
+		if resync && reconcile.AtRest(wanted, slots) && !app.Placement.IsMovableSingle() { // a lease may end at any time
+			delete(w.dirty.apps, name)
 			continue
 		}
 		want, have = append(want, wanted), append(have, slots...)
 	}
 	if resync || deleted {
-		w.plane.Tidy(func(app string) bool {
+		w.plane.PruneApps(func(app string) bool {
 			return c.Apps.Has(app) || slices.ContainsFunc(have, func(h reconcile.Have) bool { return h.App == app })
 		})
 	}
 	return want, have, true
 }
 
-func (w *Workers) wantOf(c *spec.Cluster, app spec.App) reconcile.Want {
+func (w *Workers) desiredState(c *spec.Cluster, app spec.App) reconcile.Want {
 	trial := app.Rollout.Open() && slices.Contains(app.Rollout.Nodes, w.cluster.Node)
 	app, _ = c.For(app, w.cluster.Node)
-	workers := w.Wanted(app)
-	if workers > 1 && w.holdsSharedFile(app, -1) { // one former worker serves while the others drain, and is replaced last
+	workers := w.WantedCount(app)
+	if workers > 1 && w.isSharedFileInUse(app, -1) { // one old worker serves while the others drain, and is replaced last
 		workers = 1
 	}
 	return reconcile.Want{App: app.Name, Workers: workers, Wave: app.WaveSize(workers), Release: app.Release, Stopped: app.Stopped,
 		Trial: trial}
 }
 
-func (w *Workers) slotsOf(app string) (have []reconcile.Have) {
+func (w *Workers) listSlots(app string) (have []reconcile.Have) {
 	for _, s := range w.plane.Supervisor.StatusOf(app) {
-		have = append(have, reconcile.Have{App: s.App, Slot: s.Slot, Release: s.Release, Replacing: s.Replacing, Refused: s.Refused, Resting: time.Now().Before(s.RetryAt),
-			Ready:  s.State == supervisor.StateReady && !s.Unproven || s.Done || HasRun(s),
-			Ending: s.Replacing == 0 && !s.Done && (s.State == supervisor.StateDraining || s.State == supervisor.StateStopping || s.State == supervisor.StateStopped)})
+		have = append(have, reconcile.Have{App: s.App, Slot: s.Slot, Release: s.Release, Replacing: s.Replacing, Refused: s.Refused,
+			Resting: time.Now().Before(s.RetryAt),
+			Ready:   s.State == supervisor.StateReady && !s.Unproven || s.Done || HasCompleted(s),
+			Ending: s.Replacing == 0 && !s.Done &&
+				(s.State == supervisor.StateDraining || s.State == supervisor.StateStopping || s.State == supervisor.StateStopped)})
 	}
 	return have
 }
 
-// Do implements reconcile.Actuator.
+// Do implements reconcile.Actuator. It starts, replaces or stops the worker in one slot (a worker's numbered place in its app).
 func (w *Workers) Do(s reconcile.Step) {
 	if s.Kind == reconcile.Stop {
-		delete(w.ended, slotID{s.App, s.Slot})
+		delete(w.completed, slotID{s.App, s.Slot})
 		w.plane.Supervisor.Stop(s.App, s.Slot)
 		return
 	}
 	c := w.cluster.State()
 	app, ok := c.Apps.Lookup(s.App)
-	if planned := w.review.seen; !ok || planned != nil && app.Created != planned.Apps.Named(s.App).Created {
-		return // the next round sees it gone
+	if planned := w.dirty.config; !ok || planned != nil && app.Created != planned.Apps.Get(s.App).Created {
+		return // deleted or recreated; left to the next round
 	}
 	app, _ = c.For(app, w.cluster.Node)
-	if _, here := w.Files.Prepared(app); !here {
-		return // the round after their arrival starts it
+	if _, ready := w.Files.ResolveApp(app); !ready {
+		return // the arrival of the files triggers another round
 	}
-	started, err := w.SpecOf(app)
+	worker, err := w.BuildSpec(app)
 	if err != nil {
 		w.log.Error("a worker cannot be started", "app", s.App, "err", err)
 		return
 	}
-	if app.Service.IsZero() { // its checks belong to a process
-		started.Account.Embedded = staticServer(started)
+	if app.Service.IsZero() { // service checks need a real process
+		worker.Account.Embedded = newStaticServer(worker)
 	}
-	all := w.plane.Supervisor.StatusOf(s.App)
-	if s.Kind == reconcile.Start && besideAlone(c, app, all) {
-		return // a later round starts it
+	slots := w.plane.Supervisor.StatusOf(s.App)
+	if s.Kind == reconcile.Start && hasExclusivePredecessor(c, app, slots) {
+		return // retried in a later round
 	}
-	order := orderOf(app, s.Slot, all)
-	if w.holdsSharedFile(app, s.Slot) {
-		return // the end of that worker brings the next round
+	order := replacementOrder(app, s.Slot, slots)
+	if w.isSharedFileInUse(app, s.Slot) {
+		return // the old worker's exit triggers another round
 	}
 	sharesFile, _ := w.Files.NeedsStopFirst(app)
-	if runsAlone(c, s, all) || sharesFile {
+	if isSlotExclusive(c, s, slots) || sharesFile {
 		order = supervisor.StopFirst
 	}
-	started.Restart.Alone = started.Restart.Alone || sharesFile
-	w.ended.note(slotID{s.App, s.Slot}, app, all)
-	started.Restart.Asleep = waits(c, app, time.Now()) || w.ended.has(slotID{s.App, s.Slot}, app) || w.former.hasRun(app)
+	worker.Restart.Alone = worker.Restart.Alone || sharesFile
+	w.completed.recordSlot(slotID{s.App, s.Slot}, app, slots)
+	worker.Restart.Asleep = shouldStayAsleep(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
+		w.startup.hasCompleted(app)
+	// A step, such as a migration, runs only after this server has claimed it through Raft.
 	if !app.Step.IsZero() {
-		turn := w.steps.turnOf(app, w.cluster.Node, s.Slot, all)
-		if turn == stepWaits {
-			return // the commit of the claim, or the end of the former run, brings the next round
+		action := w.steps.chooseAction(app, w.cluster.Node, s.Slot, slots)
+		if action == stepWait {
+			return // the claim's commit or the previous run's exit triggers another round
 		}
-		started.Restart.Asleep = turn == stepSleeps
+		worker.Restart.Asleep = action == stepSkip
 	}
-	w.plane.Supervisor.Start(s.Slot, started, order)
+	w.plane.Supervisor.Start(s.Slot, worker, order)
 }
 
-// holdsSharedFile reports whether a worker in another folder still uses a file that the app's release is to take over. The worker of
-// the slot except does not count, but a predecessor that drains there does.
-func (w *Workers) holdsSharedFile(app spec.App, except int) bool {
+// isSharedFileInUse reports whether a worker in another release folder still uses a shared file that app's release must take over. The
+// current worker of exceptSlot is ignored, but a predecessor draining in that slot counts.
+func (w *Workers) isSharedFileInUse(app spec.App, exceptSlot int) bool {
 	if app.Bundle.IsZero() {
 		return false
 	}
 	held := false
-	former := slices.DeleteFunc(w.plane.Supervisor.Releases(app.Name), func(release uint64) bool { return release == app.Release })
+	previous := slices.DeleteFunc(w.plane.Supervisor.Releases(app.Name), func(release uint64) bool { return release == app.Release })
 	for _, s := range w.plane.Supervisor.StatusOf(app.Name) {
-		if s.Slot == except {
-			former = slices.DeleteFunc(former, func(release uint64) bool { return release == s.Release || release == s.Replacing })
-		} else if s.Release != app.Release { // also one that waits to be restarted
+		if s.Slot == exceptSlot {
+			previous = slices.DeleteFunc(previous, func(release uint64) bool { return release == s.Release || release == s.Replacing })
+		} else if s.Release != app.Release { // includes workers awaiting a restart
 			held = true
 		}
 	}
-	if !held && len(former) == 0 {
+	if !held && len(previous) == 0 {
 		return false
 	}
-	_, moves := w.Files.NeedsStopFirst(app)
-	return moves
+	_, changesFolder := w.Files.NeedsStopFirst(app)
+	return changesFolder
 }
 
-// runsAlone reports whether a slot runs a release that cannot run beside another one, whatever the next one can.
-func runsAlone(c *spec.Cluster, s reconcile.Step, all []supervisor.Status) bool {
-	i := slices.IndexFunc(all, func(st supervisor.Status) bool { return st.App == s.App && st.Slot == s.Slot })
-	return i >= 0 && ofAlone(c, all[i])
+// isSlotExclusive reports whether the release currently in the slot must stop before its successor starts.
+func isSlotExclusive(c *spec.Cluster, s reconcile.Step, slots []supervisor.Status) bool {
+	i := slices.IndexFunc(slots, func(st supervisor.Status) bool { return st.App == s.App && st.Slot == s.Slot })
+	return i >= 0 && isExclusiveRelease(c, slots[i])
 }
 
-// besideAlone reports whether a worker in an empty slot would run beside one of a former release that cannot run beside another: a program of its own may hold
-// ports that the workers of the next release are to share.
-func besideAlone(c *spec.Cluster, app spec.App, all []supervisor.Status) bool {
-	return slices.ContainsFunc(all, func(st supervisor.Status) bool {
-		return st.App == app.Name && st.Release != app.Release && ofAlone(c, st)
+// hasExclusivePredecessor reports whether any slot still runs a previous release that cannot overlap with another release. Empty slots must
+// then wait, because the old program may hold ports that the new workers will share.
+func hasExclusivePredecessor(c *spec.Cluster, app spec.App, slots []supervisor.Status) bool {
+	return slices.ContainsFunc(slots, func(st supervisor.Status) bool {
+		return st.App == app.Name && st.Release != app.Release && isExclusiveRelease(c, st)
 	})
 }
 
-func ofAlone(c *spec.Cluster, st supervisor.Status) bool {
+func isExclusiveRelease(c *spec.Cluster, st supervisor.Status) bool {
 	past, ok := c.Past(st.App, st.Release)
 	return ok && past.App.Alone()
 }
 
-// orderOf is the order in which a slot is replaced. A restart stops a worker first only while another of the app serves on this node: the last
-// one stays until its successor is ready. An app that is always to be replaced stop-first cannot run twice, so it has its gap.
-func orderOf(app spec.App, slot int, all []supervisor.Status) supervisor.Order {
-	another := slices.ContainsFunc(all, func(s supervisor.Status) bool {
+// replacementOrder decides whether a slot's worker stops before or after its successor starts. A restart stops first only while another
+// local worker of the app is ready. An app that cannot run twice always stops first, at the cost of downtime.
+func replacementOrder(app spec.App, slot int, slots []supervisor.Status) supervisor.Order {
+	otherReady := slices.ContainsFunc(slots, func(s supervisor.Status) bool {
 		return s.App == app.Name && s.Slot != slot && s.State == supervisor.StateReady
 	})
-	if app.Alone() || app.Order == spec.OrderRestart && another {
+	if app.Alone() || app.Order == spec.OrderRestart && otherReady {
 		return supervisor.StopFirst
 	}
 	return supervisor.StartFirst
 }
 
-// HasRun reports whether a slot's worker has ended and is done with that, whether or not it runs again by now.
-func HasRun(s supervisor.Status) bool {
+// HasCompleted reports whether a slot's last worker ran to completion, even if the slot is already starting again.
+func HasCompleted(s supervisor.Status) bool {
 	switch s.State {
 	case supervisor.StateStopped:
 		return s.Done && !s.Spare && (s.Ran || s.Error == "")

@@ -22,7 +22,7 @@ import (
 func TestWorkerSpec(t *testing.T) {
 	app := spec.App{Name: "web", Command: []string{"node", "/a.js"}, Dir: "/", Env: map[string]string{"B": "2", "A": "1"}, Listen: []string{":8080"},
 		Standing: spec.Standing{Release: 3}, Timeouts: spec.Timeouts{Listen: 1, Drain: 2, Kill: 0.5}}
-	got := workerSpec(app)
+	got := toWorkerSpec(app)
 	want := supervisor.Spec{App: "web", Release: 3, Command: app.Command, Dir: "/", Env: []string{"A=1", "B=2"}, Mode: supervisor.ModeCluster, Port: 8080,
 		Times:   supervisor.Times{Listen: time.Second, Watch: time.Second, Drain: 2 * time.Second, Kill: 500 * time.Millisecond},
 		Restart: supervisor.Restart{MinUptime: time.Second, Max: 16, Backoff: 100 * time.Millisecond, WatchDelay: time.Second},
@@ -32,26 +32,26 @@ func TestWorkerSpec(t *testing.T) {
 		t.Errorf("a Node app (-want +got):\n%s", d)
 	}
 	app.Mode, app.Listen = spec.ModeAuto, nil
-	if got := workerSpec(app); !got.Undecided {
+	if got := toWorkerSpec(app); !got.Undecided {
 		t.Errorf("a Node app that nobody knows to listen: %+v", got)
 	}
 	app.Learned = []string{":3000"}
-	if got := workerSpec(app); got.Undecided {
+	if got := toWorkerSpec(app); got.Undecided {
 		t.Errorf("a Node app that has listened before: %+v", got)
 	}
 	app.Listen, app.Learned = []string{":8080"}, nil
 	app.Command = []string{"python3", "/a.py"}
-	if got := workerSpec(app); got.Mode != supervisor.ModePort || !got.Serves || got.Port != 0 {
+	if got := toWorkerSpec(app); got.Mode != supervisor.ModePort || !got.Serves || got.Port != 0 {
 		t.Errorf("another program: %+v", got)
 	}
-	for _, pm2 := range []bool{true, false} { // PM2's templates have times that no server keeps
+	for _, pm2 := range []bool{true, false} { // PM2's templates have unrealistically short timeouts
 		app.Process.PM2 = pm2
-		if got := workerSpec(app).Times.Listen; pm2 != (got == supervisor.Quiet) {
+		if got := toWorkerSpec(app).Times.Listen; pm2 != (got == supervisor.Quiet) {
 			t.Errorf("listen_timeout of 1 s, in a file of PM2's: %v: %s", pm2, got)
 		}
 	}
 	app.Listen = nil
-	if got := workerSpec(app); got.Serves {
+	if got := toWorkerSpec(app); got.Serves {
 		t.Errorf("a program without a client address is made to listen: %+v", got)
 	}
 }
@@ -72,7 +72,7 @@ func TestRestartLeavesNoServerWithoutAWorker(t *testing.T) {
 		{"it cannot run twice", spec.OrderStopFirst, []supervisor.Status{ready("web", 0)}, supervisor.StopFirst},
 		{"a reload", spec.OrderStartFirst, []supervisor.Status{ready("web", 0), ready("web", 1)}, supervisor.StartFirst},
 	} {
-		if got := orderOf(spec.App{Name: "web", Order: c.order}, 0, c.all); got != c.want {
+		if got := replacementOrder(spec.App{Name: "web", Order: c.order}, 0, c.all); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}
@@ -93,13 +93,14 @@ func TestNobodyStartsBesideAProgramThatRunsAlone(t *testing.T) {
 		{"one of the same release", supervisor.Status{App: "web", Release: 3}, false},
 		{"another app", supervisor.Status{App: "other", Release: 2}, false},
 	} {
-		if got := besideAlone(c, spec.App{Name: "web", Standing: spec.Standing{Release: 3}}, []supervisor.Status{x.have}); got != x.want {
+		if got := hasExclusivePredecessor(c, spec.App{Name: "web", Standing: spec.Standing{Release: 3}},
+			[]supervisor.Status{x.have}); got != x.want {
 			t.Errorf("%s: %v, want %v", x.name, got, x.want)
 		}
 	}
 }
 
-// TestNoWorkerWithoutItsSecrets: there is no supervisor here that could start one.
+// No worker starts if its secrets cannot be decrypted. The supervisor is nil, so an attempt would panic.
 func TestNoWorkerWithoutItsSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st, err := clustertest.Open(t.Context(), t.TempDir(), "h1-1")
@@ -111,17 +112,17 @@ func TestNoWorkerWithoutItsSecrets(t *testing.T) {
 		if _, err := st.Apply(t.Context(), fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any}}); err != nil {
 			t.Fatal(err)
 		}
-		asked := 0
+		calls := 0
 		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(), Files: new(delivery.Delivery),
-			Secrets: func(spec.App) ([]string, error) { asked++; return nil, errors.New("sealed") }})
+			Secrets: func(spec.App) ([]string, error) { calls++; return nil, errors.New("sealed") }})
 		w.Do(reconcile.Step{App: "web"})
-		if asked != 1 {
-			t.Errorf("its secrets were asked for %d times", asked)
+		if calls != 1 {
+			t.Errorf("its secrets were asked for %d times", calls)
 		}
 	})
 }
 
-// Without a lease the worker may not run, and is missing all the same: whoever asks how far the app is must not hear that none is wanted.
+// Without a lease a single-instance worker may not run, but it still counts as assigned so that status shows it as missing.
 func TestWhatRunsOnceIsMissedWithoutALease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		st, err := clustertest.Open(t.Context(), t.TempDir(), "h1-1")
@@ -132,7 +133,7 @@ func TestWhatRunsOnceIsMissedWithoutALease(t *testing.T) {
 		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger()})
 		app := spec.App{Name: "bot", Standing: spec.Standing{Placed: map[string]int{"h1": 1}}}
 		app.Placement.Total = 1
-		if given, wanted := w.Given(app), w.Wanted(app); given != 1 || wanted != 0 {
+		if given, wanted := w.AssignedCount(app), w.WantedCount(app); given != 1 || wanted != 0 {
 			t.Errorf("given %d, wanted %d; want 1 and 0", given, wanted)
 		}
 	})

@@ -1,11 +1,11 @@
-// Package workers is which workers this server has: it compares the configuration with what runs (node/reconcile), and has the supervisor start and stop them.
+// Package workers decides which workers run on this server. It compares the configuration with the running processes (node/reconcile) and
+// has the supervisor start and stop them.
 //
-// Workers of an app that is to run once in the cluster are there only as long as this server has a lease, which the leader
-// grants (node/cluster/leader).
+// A slot is a worker's numbered place in its app. A job runs on a schedule; a step, such as a migration, runs once during a deploy. A
+// singleton has one worker in the whole cluster, and runs here only while this server holds a lease from the leader (node/cluster/leader).
 //
-// Concurrency: Run owns all that changes; Wanted and Elsewhere may be called from several goroutines.
+// Concurrency: Run owns all mutable state; WantedCount and PerServerCount are safe for concurrent use.
 //
-// Read workers.go (how many), actuate.go (steps), spec.go (an app as the supervisor starts it), review.go (which apps a round looks at), jobs.go (when
-// jobs run), steps.go (migrations), memory.go (the size of waves), former.go (workers of the past), static.go (static sites), then
-// lease.go (once in the cluster).
+// Read workers.go (worker counts), actuate.go (starts and stops), spec.go (supervisor specs), dirty.go (apps to reconcile), jobs.go,
+// steps.go, memory.go (rollout batch size), startup.go (state after a node restart), static.go (static sites), then lease.go.
 package workers

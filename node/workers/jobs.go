@@ -11,103 +11,106 @@ import (
 	"meshnode/store/tick"
 )
 
-// askedFor is for how long a job is run because an operator has started or reloaded it. A server that comes later leaves it to the clock.
-const askedFor = 10 * time.Minute
+// manualRunWindow is how long an operator's start or reload triggers a job. A server that sees it later waits for the schedule.
+const manualRunWindow = 10 * time.Minute
 
-// waits reports whether a program that ends by itself is not to be started now: a job whose time has not come, or what has run once for the whole cluster. A job runs at once
-// when an operator starts or reloads it. New files or settings, another server and a start of this one are no reason to run it.
-func waits(c *spec.Cluster, app spec.App, now time.Time) bool {
-	once := keepsRuns(c, app) && app.Ran.Time != 0
-	has := once && app.Ran.Release == app.Release
+// shouldStayAsleep reports whether a one-shot program must not start now: a scheduled job that is not due, or a program that already ran
+// once for the whole cluster. A job runs immediately when an operator starts or reloads it, but not because of new files or settings, a
+// move to another server, or a server start.
+func shouldStayAsleep(c *spec.Cluster, app spec.App, now time.Time) bool {
+	recorded := tracksRuns(c, app) && app.Ran.Time != 0
+	ranRelease := recorded && app.Ran.Release == app.Release
 	if !app.Job() {
-		return has && app.Restart.Off
+		return ranRelease && app.Restart.Off
 	}
-	if once && cron.Due(app.Restart.Cron, time.Unix(max(app.Ran.Time, app.Since), 0), now) { // its server was lost before it ran, or in the middle
+	// its server was lost before the run ended
+	if recorded && cron.IsDue(app.Restart.Cron, time.Unix(max(app.Ran.Time, app.Since), 0), now) {
 		return false
 	}
-	return has || !asked(c, app) || now.Sub(time.Unix(app.Since, 0)) > askedFor
+	return ranRelease || !isManualRun(c, app) || now.Sub(time.Unix(app.Since, 0)) > manualRunWindow
 }
 
-// keepsRuns reports whether the cluster notes the last run of an app. Shared paths pin a deployed migration, which still runs only once.
-func keepsRuns(_ *spec.Cluster, app spec.App) bool {
-	return app.Placement.Once() || app.Placement.Single() && !app.Bundle.IsZero() && app.LooksLikeStep() && len(app.Learned) == 0
+// tracksRuns reports whether the cluster records an app's last run. This covers apps with one worker in the whole cluster, and deployed
+// migrations that are pinned to one server by their shared paths but must still run only once.
+func tracksRuns(_ *spec.Cluster, app spec.App) bool {
+	return app.Placement.IsMovableSingle() || app.Placement.IsSingle() && !app.Bundle.IsZero() && app.LooksLikeStep() &&
+		len(app.Learned) == 0
 }
 
-// asked reports whether the release of a job came because an operator wanted it to run: it is the first one, or the same as the one before.
-func asked(c *spec.Cluster, app spec.App) bool {
+// isManualRun reports whether a job's release is an operator's request to run it: the first release, or one equal to its predecessor.
+func isManualRun(c *spec.Cluster, app spec.App) bool {
 	history := c.History[app.Name]
-	if served, ok := c.Served(app.Name); ok { // a refused release with the same files is no reason
+	if served, ok := c.Served(app.Name); ok { // refused releases do not count as predecessors
 		return served.App.SameProcess(app)
 	}
 	return len(history) == 0 || history[len(history)-1].App.SameProcess(app)
 }
 
-// slotID names a worker's slot on this server.
 type slotID struct {
 	app  string
 	slot int
 }
 
-// endedRuns holds, for each slot, the last release whose program had ended by itself when a newer release came.
-// If the newer release is refused, the cluster returns to that release, and its migration must not run again.
-type endedRuns map[slotID]uint64
+// completedRuns holds, per worker slot, the last release whose program had finished when a newer release arrived. If the newer release is
+// refused, the cluster rolls back, and the finished migration must not run again.
+type completedRuns map[slotID]uint64
 
-// note looks at a slot that is about to get the release of next. This table is lost when the node restarts. The slot's status
-// outlives the node's process, and the cluster's note of the last run outlives the server.
-func (e endedRuns) note(id slotID, next spec.App, all []supervisor.Status) {
-	if keepsRuns(nil, next) && next.Ran.Time != 0 && next.Ran.Release < next.Release {
-		e[id] = max(e[id], next.Ran.Release)
+// recordSlot updates the entry of a slot that is about to get next's release. The map is lost on a node restart, so it draws on the slot's
+// status, which survives the node process, and on the cluster's record, which survives the server.
+func (r completedRuns) recordSlot(id slotID, next spec.App, slots []supervisor.Status) {
+	if tracksRuns(nil, next) && next.Ran.Time != 0 && next.Ran.Release < next.Release {
+		r[id] = max(r[id], next.Ran.Release)
 	}
-	for _, s := range all {
+	for _, s := range slots {
 		if s.App != id.app || s.Slot != id.slot {
 			continue
 		}
-		e[id] = max(e[id], s.Finished)
-		if s.Release < next.Release && s.Done && HasRun(s) {
-			e[id] = s.Release
+		r[id] = max(r[id], s.Finished)
+		if s.Release < next.Release && s.Done && HasCompleted(s) {
+			r[id] = s.Release
 		}
 	}
 }
 
-// has reports whether the slot has already run this release of a program that starts only once.
-func (e endedRuns) has(id slotID, app spec.App) bool {
-	return app.Restart.Off && !app.Job() && e[id] == app.Release
+// hasCompleted reports whether the slot has already run this release of a run-once program.
+func (r completedRuns) hasCompleted(id slotID, app spec.App) bool {
+	return app.Restart.Off && !app.Job() && r[id] == app.Release
 }
 
-// keepRuns notes what has run once for the whole cluster.
-func (w *Workers) keepRuns(ctx context.Context) {
+func (w *Workers) recordRunsLoop(ctx context.Context) {
 	for {
 		select {
-		case <-time.After(tick.Until(renewEvery)):
-			w.noteRuns(ctx)
+		case <-time.After(tick.Until(renewInterval)):
+			w.recordRuns(ctx)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// noteRuns tells the cluster what has run, so that another server which has it next does not run it again. A migration that is asleep
-// has run before; the run of a refused release may have replaced its note.
-func (w *Workers) noteRuns(ctx context.Context) {
+// recordRuns commits finished runs to the cluster, so that the app's next server does not repeat them. A sleeping migration is included: it
+// has run before, but the run of a refused release may have overwritten its record.
+func (w *Workers) recordRuns(ctx context.Context) {
 	c := w.cluster.Store.State()
 	var slots []supervisor.Status
-	for _, name := range w.noted.In(c, keepsRuns) {
+	for _, name := range w.tracked.Filter(c, tracksRuns) {
 		slots = append(slots, w.plane.Supervisor.StatusOf(name)...)
 	}
 	for _, s := range slots {
-		app := c.Apps.Named(s.App)
-		adopted := HasRun(s) && !s.Asleep && !app.Job() && s.Release == app.Release // it has ended under the former process
-		if s.StartedAt.IsZero() && (adopted || w.former.hasRun(app)) {
+		app := c.Apps.Get(s.App)
+		adopted := HasCompleted(s) && !s.Asleep && !app.Job() && s.Release == app.Release // finished under the previous node process
+		if s.StartedAt.IsZero() && (adopted || w.startup.hasCompleted(app)) {
 			s.StartedAt = time.Unix(max(app.Since, 1), 0)
 		}
 		if !app.Restart.Off || !app.Step.IsZero() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
 			continue
 		}
-		if app.Placement.Pinned && !HasRun(s) { // it has failed, and a restart tries it again
+		if app.Placement.Pinned && !HasCompleted(s) { // failed; a restart retries it
 			continue
 		}
-		if began := s.StartedAt.Unix(); app.Ran.Release != s.Release || app.Ran.Time < began {
-			if _, err := w.cluster.Propose(ctx, fsm.Command{Ran: &fsm.Ran{App: s.App, Ran: spec.Ran{Release: s.Release, Time: began}}}); err != nil {
+		if startedAt := s.StartedAt.Unix(); app.Ran.Release != s.Release || app.Ran.Time < startedAt {
+			if _, err := w.cluster.Propose(ctx,
+				fsm.Command{Ran: &fsm.RecordRun{App: s.App, Ran: spec.Ran{Release: s.Release, Time: startedAt}}}); err != nil {
 				w.log.Debug("a run is not noted yet", "app", s.App, "err", err)
 				return
 			}

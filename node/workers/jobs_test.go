@@ -7,29 +7,29 @@ import (
 	"meshnode/store/spec"
 )
 
-func nightly(command string) spec.App {
+func nightlyJob(command string) spec.App {
 	a := spec.App{Name: "job", Command: []string{command}}
 	a.Restart.Off, a.Restart.Cron = true, "0 3 * * *"
 	return a
 }
 
-// Which programs are started with their release, and which wait for the clock or have run for the whole cluster.
+// A job starts with its release unless it must wait for its schedule or has already run elsewhere in the cluster.
 func TestWaits(t *testing.T) {
 	now := time.Date(2026, 12, 21, 12, 0, 0, 0, time.Local)
 	at := func(hour int) int64 { return time.Date(2026, 12, 21, hour, 0, 0, 0, time.Local).Unix() }
 	job := func(change func(*spec.App)) spec.App {
-		a := nightly("v2")
+		a := nightlyJob("v2")
 		a.Release, a.Since = 2, now.Unix()-5
 		change(&a)
 		return a
 	}
-	once := func(release uint64, hour int) func(*spec.App) {
+	ranOnce := func(release uint64, hour int) func(*spec.App) {
 		return func(a *spec.App) {
 			a.Placement.Total, a.Ran = 1, spec.Ran{Release: release, Time: at(hour)}
 		}
 	}
 	before := func(command string) []spec.Past {
-		return []spec.Past{{App: nightly(command)}}
+		return []spec.Past{{App: nightlyJob(command)}}
 	}
 	for _, c := range []struct {
 		what    string
@@ -42,30 +42,32 @@ func TestWaits(t *testing.T) {
 		{"deployed anew", job(func(*spec.App) {}), before("v1"), true},
 		{"on a server that has just come", job(func(a *spec.App) { a.Since = at(11) }), nil, true},
 		{"stored by a release that did not note the time", job(func(a *spec.App) { a.Since = 0 }), nil, true},
-		{"deployed at noon, has run at three", job(once(1, 3)), before("v1"), true},
-		{"deployed anew with a time that was over before", job(func(a *spec.App) { once(1, 3)(a); a.Restart.Cron = "0 10 * * *" }), before("v1"), true},
-		{"its server was lost at its time", job(func(a *spec.App) { once(2, 2)(a); a.Since = at(1) }), nil, false},
-		{"has run, and its server is lost", job(func(a *spec.App) { once(2, 4)(a); a.Since = at(1) }), nil, true},
+		{"deployed at noon, has run at three", job(ranOnce(1, 3)), before("v1"), true},
+		{"deployed anew with a time that was over before", job(func(a *spec.App) { ranOnce(1, 3)(a); a.Restart.Cron = "0 10 * * *" }),
+			before("v1"), true},
+		{"its server was lost at its time", job(func(a *spec.App) { ranOnce(2, 2)(a); a.Since = at(1) }), nil, false},
+		{"has run, and its server is lost", job(func(a *spec.App) { ranOnce(2, 4)(a); a.Since = at(1) }), nil, true},
 		{"a service", job(func(a *spec.App) { a.Restart = spec.Restart{}; a.Since = 0 }), before("v1"), false},
-		{"a migration that has run elsewhere", job(func(a *spec.App) { once(2, 4)(a); a.Restart.Cron = "" }), nil, true},
-		{"the next migration", job(func(a *spec.App) { once(1, 4)(a); a.Restart.Cron = "" }), before("v1"), false},
+		{"a migration that has run elsewhere", job(func(a *spec.App) { ranOnce(2, 4)(a); a.Restart.Cron = "" }), nil, true},
+		{"the next migration", job(func(a *spec.App) { ranOnce(1, 4)(a); a.Restart.Cron = "" }), before("v1"), false},
 	} {
-		if got := waits(&spec.Cluster{History: map[string][]spec.Past{"job": c.history}}, c.app, now); got != c.want {
+		if got := shouldStayAsleep(&spec.Cluster{History: map[string][]spec.Past{"job": c.history}}, c.app, now); got != c.want {
 			t.Errorf("%s: waits %v", c.what, got)
 		}
 	}
 }
 
-// A server takes over a migration that is on trial. Its failed run replaces the cluster's note before the release is refused.
+// A server takes over a new migration, whose failed run overwrites the cluster's record. After the rollback, the previous migration must
+// not run again.
 func TestMigrationThatRanElsewhereStaysEnded(t *testing.T) {
-	ended, id, app := make(endedRuns), slotID{"migrate", 0}, spec.App{Name: "migrate"}
+	ended, id, app := make(completedRuns), slotID{"migrate", 0}, spec.App{Name: "migrate"}
 	app.Restart.Off, app.Placement.Total = true, 1
 	app.Release, app.Ran = 2, spec.Ran{Release: 1, Time: 1}
-	if ended.note(id, app, nil); ended.has(id, app) {
+	if ended.recordSlot(id, app, nil); ended.hasCompleted(id, app) {
 		t.Error("the new migration does not run")
 	}
 	app.Release, app.Ran = 1, spec.Ran{Release: 2, Time: 2}
-	if ended.note(id, app, nil); !ended.has(id, app) {
+	if ended.recordSlot(id, app, nil); !ended.hasCompleted(id, app) {
 		t.Error("the former migration runs again")
 	}
 }

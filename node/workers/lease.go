@@ -16,47 +16,45 @@ import (
 	"meshnode/store/spec"
 )
 
-// An app that is to run once in the cluster runs on a server as long as that has a lease: the leader, which a majority has just confirmed, knows of
-// it. A server that is cut off ends such workers when its lease is over, and the leader gives them to another server only after that.
+// A singleton (an app with one worker in the whole cluster) runs on a server only while that server holds a lease from a leader just
+// confirmed by a majority. A partitioned server stops its singletons when the lease expires; only then does the leader move them.
 const (
-	leaseTime  = 4 * time.Second         // how long a lease holds from when it was asked for
-	renewEvery = time.Second             // how often it is asked for
-	renewLimit = 1500 * time.Millisecond // how long an answer may take
-	leaseCheck = 250 * time.Millisecond  // how often it is looked at
+	leaseDuration      = 4 * time.Second // counted from the time of the request
+	renewInterval      = time.Second
+	renewTimeout       = 1500 * time.Millisecond
+	leaseCheckInterval = 250 * time.Millisecond
 )
 
-// leaseFile is where the lease is kept, in the data folder.
-func (w *Workers) leaseFile() string { return filepath.Join(w.o.Folder, "lease") }
+func (w *Workers) leaseFile() string { return filepath.Join(w.opts.Folder, "lease") }
 
-// lease is until when this server may run what is to run once. One goroutine, keepLease, changes it.
+// lease is this server's permission to run singletons. Only leaseLoop extends it.
 type lease struct {
 	mu    sync.Mutex
-	until time.Duration // by sinceBoot
+	until time.Duration // on the sinceBoot clock
 }
 
-// kept is the lease as the next run of the node finds it, in the data folder.
-type keptLease struct {
+type savedLease struct {
 	Boot  string        `json:"boot"`
 	Until time.Duration `json:"until"`
 }
 
-func (l *lease) set(until time.Duration) {
+func (l *lease) setExpiry(until time.Duration) {
 	l.mu.Lock()
 	l.until = until
 	l.mu.Unlock()
 }
 
-func (l *lease) holds() bool {
+func (l *lease) isValid() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return sinceBoot() < l.until
 }
 
-// sinceBoot is a clock that nobody sets, and that goes on while the machine sleeps.
+// sinceBoot reads a monotonic clock that keeps counting while the machine is suspended.
 func sinceBoot() time.Duration {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		return time.Duration(1<<63 - 1) // no lease holds
+		return time.Duration(1<<63 - 1) // treat every lease as expired
 	}
 	return time.Duration(t.Nano())
 }
@@ -69,32 +67,31 @@ func bootID() string {
 	return strings.TrimSpace(string(text))
 }
 
-// mayRunOnce reports whether this server may run what is to run once.
-func (w *Workers) mayRunOnce() bool { return w.needed() || w.lease.holds() }
+func (w *Workers) canRunSingletons() bool { return w.isNeededForQuorum() || w.lease.isValid() }
 
-// needed reports whether the others can agree on nothing without this server: then nobody gives its workers away.
-func (w *Workers) needed() bool {
-	voters, mine := 0, false
+// isNeededForQuorum reports whether the peers lack a quorum without this server, and therefore cannot reassign its workers.
+func (w *Workers) isNeededForQuorum() bool {
+	voters, isVoter := 0, false
 	for _, s := range w.cluster.Store.Servers() {
 		if s.Voter {
 			voters++
-			mine = mine || s.ID == w.cluster.ID
+			isVoter = isVoter || s.ID == w.cluster.ID
 		}
 	}
-	return mine && voters <= 2
+	return isVoter && voters <= 2
 }
 
-// keepLease renews the lease while this server has workers that are to run once, and ends those when it is over.
-func (w *Workers) keepLease(ctx context.Context) {
+// leaseLoop renews the lease while this server has singletons, and halts them when it expires.
+func (w *Workers) leaseLoop(ctx context.Context) {
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
 	boot := bootID()
 	changes := w.cluster.Store.Watch(ctx)
-	tick := time.NewTicker(leaseCheck)
+	tick := time.NewTicker(leaseCheckInterval)
 	defer tick.Stop()
-	var asked time.Duration // when the lease was last asked for
-	var answer chan error   // of that; nil = it is here
-	ended, ticking := false, true
+	var requestedAt time.Duration
+	var result chan error // nil unless a renewal is in flight
+	halted, ticking := false, true
 	for {
 		select {
 		case <-tick.C:
@@ -102,100 +99,101 @@ func (w *Workers) keepLease(ctx context.Context) {
 			if !open {
 				changes = nil
 			}
-		case err := <-answer:
-			answer = nil
+		case err := <-result:
+			result = nil
 			if err != nil {
 				w.log.Debug("the lease is not renewed", "err", err)
 				break
 			}
-			had := w.mayRunOnce()
-			w.lease.set(asked + leaseTime)
-			w.keep(keptLease{Boot: boot, Until: asked + leaseTime})
-			if ended = false; !had {
-				w.plane.Supervisor.Poke() // what is placed here may start
+			couldRun := w.canRunSingletons()
+			w.lease.setExpiry(requestedAt + leaseDuration)
+			w.saveLease(savedLease{Boot: boot, Until: requestedAt + leaseDuration})
+			if halted = false; !couldRun {
+				w.plane.Supervisor.Poke() // singletons placed here may start
 			}
 		case <-ctx.Done():
 			return
 		}
-		placed, running := w.runsOnce()
-		if len(placed)+len(running) == 0 { // only another configuration changes that
+		placed, running := w.listSingletons()
+		if len(placed)+len(running) == 0 { // nothing to check until the configuration changes
 			tick.Stop()
 			ticking = false
 		} else if !ticking {
-			tick.Reset(leaseCheck)
+			tick.Reset(leaseCheckInterval)
 			ticking = true
 		}
-		if !w.mayRunOnce() && len(running) > 0 && !ended {
-			ended = true
-			w.haltOnce(running)
+		if !w.canRunSingletons() && len(running) > 0 && !halted {
+			halted = true
+			w.haltSingletons(running)
 		}
-		if now := sinceBoot(); len(placed)+len(running) > 0 && answer == nil && now-asked >= renewEvery {
-			asked, answer = now, make(chan error, 1)
-			renewals.Go(func() { answer <- w.renew(ctx) })
+		if now := sinceBoot(); len(placed)+len(running) > 0 && result == nil && now-requestedAt >= renewInterval {
+			requestedAt, result = now, make(chan error, 1)
+			renewals.Go(func() { result <- w.renewLease(ctx) })
 		}
 	}
 }
 
-// haltOnce ends what is to run once in the cluster, because it may by now run elsewhere.
-func (w *Workers) haltOnce(apps []string) {
-	w.log.Warn("no majority knows of this server any more; what is to run once in the cluster is ended here", "app", strings.Join(apps, ", "))
+// haltSingletons stops apps that may already be running on another server.
+func (w *Workers) haltSingletons(apps []string) {
+	w.log.Warn("no majority knows of this server any more; what is to run once in the cluster is ended here", "app",
+		strings.Join(apps, ", "))
 	for _, app := range apps {
 		w.plane.Supervisor.Halt(app)
 	}
 }
 
-func isOnce(_ *spec.Cluster, app spec.App) bool { return app.Placement.Once() }
+func isSingleton(_ *spec.Cluster, app spec.App) bool { return app.Placement.IsMovableSingle() }
 
-// runsOnce are the apps that are to run once in the cluster: those placed here, and those that run here.
-func (w *Workers) runsOnce() (placed, running []string) {
+// listSingletons returns the singletons assigned to this server but not started, and the ones running here.
+func (w *Workers) listSingletons() (placed, running []string) {
 	c := w.cluster.Store.State()
-	for _, name := range w.once.In(c, isOnce) {
+	for _, name := range w.singletons.Filter(c, isSingleton) {
 		switch {
 		case w.plane.Supervisor.Runs(name):
 			running = append(running, name)
-		case c.Apps.Named(name).Placed[w.cluster.Node] > 0:
+		case c.Apps.Get(name).Placed[w.cluster.Node] > 0:
 			placed = append(placed, name)
 		}
 	}
 	return placed, running
 }
 
-// renew has the leader confirm that it leads and knows of this server, and waits until what it has decided is known here.
-func (w *Workers) renew(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, renewLimit)
+// renewLease has the leader confirm its leadership and record contact with this server, then waits until the local store has caught up.
+func (w *Workers) renewLease(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	st := w.cluster.Store.Status()
 	if st.LeaderID == w.cluster.ID {
-		index, err := w.o.Renew(w.cluster.Node)
+		index, err := w.opts.Renew(w.cluster.Node)
 		if err != nil {
 			return err
 		}
 		return w.cluster.Store.WaitIndex(ctx, index)
 	}
-	leader, ok := w.cluster.ByID(st.LeaderID)
+	leader, ok := w.cluster.MemberByID(st.LeaderID)
 	if !ok {
 		return store.ErrNoLeader
 	}
-	applied, err := api.Ask(ctx, w.cluster.Client(leader), api.OpRenew, api.LeaseRequest{Node: w.cluster.Node})
+	applied, err := api.Ask(ctx, w.cluster.Client(leader), api.OpRenewLease, api.LeaseRequest{Node: w.cluster.Node})
 	if err != nil {
 		return err
 	}
 	return w.cluster.Store.WaitIndex(ctx, applied.Index)
 }
 
-// recallLease takes over what the former run of this node was granted, so that its workers go on.
-func (w *Workers) recallLease() {
+// loadLease restores the lease of the previous node process, so that its singletons keep running.
+func (w *Workers) loadLease() {
 	text, err := os.ReadFile(w.leaseFile())
-	var kept keptLease
-	if err == nil && json.Unmarshal(text, &kept) == nil && kept.Boot != "" && kept.Boot == bootID() {
-		w.lease.set(min(kept.Until, sinceBoot()+leaseTime))
+	var saved savedLease
+	if err == nil && json.Unmarshal(text, &saved) == nil && saved.Boot != "" && saved.Boot == bootID() {
+		w.lease.setExpiry(min(saved.Until, sinceBoot()+leaseDuration))
 	}
 }
 
-// keep leaves it for the next run of this node on this boot of the machine: it need not outlast a power cut.
-func (w *Workers) keep(l keptLease) {
+// saveLease stores the lease for the next node process. It is valid only until a reboot, so the file is not synced.
+func (w *Workers) saveLease(l savedLease) {
 	text, err := json.Marshal(l)
 	if err == nil {
-		_ = os.WriteFile(w.leaseFile(), text, 0o600) // without it the next run asks anew
+		_ = os.WriteFile(w.leaseFile(), text, 0o600) // on failure, the next process requests a new lease
 	}
 }

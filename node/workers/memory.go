@@ -10,26 +10,27 @@ import (
 	"meshnode/node/supervisor"
 )
 
-// memoryBudget shares this server's free memory among the waves of one round. A successor runs beside its predecessor for a while.
+// memoryBudget divides free memory among the waves of one reconcile round. A wave is a batch of workers replaced together; it needs extra
+// memory because old and new workers overlap.
 type memoryBudget struct {
 	measured bool
 	free     uint64
 }
 
-// limit returns the wave that fits into the memory that is left.
-func (b *memoryBudget) limit(w reconcile.Want, slots []supervisor.Status) int {
+// limitWave returns the app's wave size, reduced to fit the remaining memory.
+func (b *memoryBudget) limitWave(w reconcile.Want, slots []supervisor.Status) int {
 	i := slices.IndexFunc(slots, func(s supervisor.Status) bool { return s.Release != w.Release && s.PID > 0 })
 	if w.Wave <= 1 || i < 0 {
 		return w.Wave
 	}
 	if !b.measured {
-		b.measured, b.free = true, cgroup.FreeMemory("/")/4*3 // the rest is for requests
+		b.measured, b.free = true, cgroup.FreeMemory("/")/4*3 // leave a quarter for serving requests
 	}
-	return b.take(w.Wave, process.TreeMemory(slots[i].PID))
+	return b.reserveWorkers(w.Wave, process.TreeMemory(slots[i].PID))
 }
 
-// take reserves memory for up to so many workers of a size, and returns their number. One is always allowed.
-func (b *memoryBudget) take(workers int, size uint64) int {
+// reserveWorkers reserves size bytes for each worker that fits and returns their number. One worker is always allowed.
+func (b *memoryBudget) reserveWorkers(workers int, size uint64) int {
 	if size == 0 {
 		return workers
 	}

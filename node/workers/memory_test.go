@@ -15,7 +15,7 @@ func TestWavesShareTheFreeMemory(t *testing.T) {
 		size uint64
 		want int
 	}{{2, 200, 2}, {8, 200, 3}, {8, 200, 1}, {8, 0, 8}} {
-		if got := b.take(c.wave, c.size); got != c.want {
+		if got := b.reserveWorkers(c.wave, c.size); got != c.want {
 			t.Errorf("app %d gets a wave of %d, want %d", i, got, c.want)
 		}
 	}
@@ -25,7 +25,7 @@ func TestWaveIsLimitedByTheSizeOfAnOldWorker(t *testing.T) {
 	want, old := reconcile.Want{Release: 2, Wave: 4}, []supervisor.Status{{Release: 1, PID: os.Getpid()}}
 	for free, wave := range map[uint64]int{1 << 10: 1, 1 << 50: 4} {
 		b := memoryBudget{measured: true, free: free}
-		if got := b.limit(want, old); got != wave {
+		if got := b.limitWave(want, old); got != wave {
 			t.Errorf("with %d bytes free the wave is %d, want %d", free, got, wave)
 		}
 	}

@@ -21,29 +21,29 @@ import (
 	"meshnode/store/spec"
 )
 
-// putJob stores a program that runs once, on so many servers; 0 is all.
+// putJob returns a command that stores a run-once app for total servers; 0 means all.
 func putJob(total int) fsm.Command {
 	app := spec.App{Name: "job", Command: []string{"x"}, Dir: "/"}
 	app.Restart.Off, app.Placement.Total = true, total
 	return fsm.Command{Put: &fsm.Put{App: app.WithDefaults(), PrevModified: fsm.Any, Time: 1000}}
 }
 
-// workersOfJob returns a server with a real keeper, which is to run the program of putJob.
-func workersOfJob(t *testing.T) (*Workers, *keeper.Client, spec.App) {
+// setUpJob returns a server with a real keeper and the app from putJob.
+func setUpJob(t *testing.T) (*Workers, *keeper.Client, spec.App) {
 	t.Helper()
 	log := hclog.NewNullLogger()
 	k, run, stop, err := keeper.Local(log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var keeping sync.WaitGroup
-	keeping.Go(run)
+	var wg sync.WaitGroup
+	wg.Go(run)
 	plane := &dataplane.Plane{Supervisor: supervisor.New(supervisor.Options{Dir: t.TempDir(), Keeper: k, Logger: log})}
 	t.Cleanup(func() {
 		plane.Supervisor.Close(context.Background())
 		stop()
 		k.Close()
-		keeping.Wait()
+		wg.Wait()
 	})
 	view := &cluster.View{Node: "h1", ID: "h1-1", Store: storeAfter(t, putJob(0))}
 	files, err := delivery.Open(delivery.Options{Folder: t.TempDir(), Cluster: view, Logger: log, Config: view.State})
@@ -53,15 +53,15 @@ func workersOfJob(t *testing.T) (*Workers, *keeper.Client, spec.App) {
 	t.Cleanup(func() { _ = files.Close() })
 	w := New(Options{Cluster: view, Plane: plane, Files: files, Logger: log, Cores: 1,
 		Secrets: func(spec.App) ([]string, error) { return nil, nil }})
-	return w, k, view.State().Apps.Named("job")
+	return w, k, view.State().Apps.Get("job")
 }
 
-// withEndedJob is the same with one slot, which sleeps because the program has ended under the former process.
-func withEndedJob(t *testing.T) (*Workers, spec.App) {
+// setUpFinishedJob is like setUpJob, with one slot that sleeps because the job finished under the previous node process.
+func setUpFinishedJob(t *testing.T) (*Workers, spec.App) {
 	t.Helper()
-	w, _, app := workersOfJob(t)
-	w.review.apps, w.review.seen = map[string]bool{}, new(spec.Cluster)
-	w.former.ended = map[string]stepID{"job": {app.Created, app.Release}}
+	w, _, app := setUpJob(t)
+	w.dirty.apps, w.dirty.config = map[string]bool{}, new(spec.Cluster)
+	w.startup.completed = map[string]stepID{"job": {app.Created, app.Release}}
 	want, have, _ := w.State()
 	for _, step := range reconcile.Plan(want, have) {
 		w.Do(step)
@@ -79,18 +79,18 @@ func withEndedJob(t *testing.T) (*Workers, spec.App) {
 }
 
 func TestFirstProcessOfANodeHasNoFormerRun(t *testing.T) {
-	w, k, app := workersOfJob(t)
-	w.NoteFormerRun(k)
-	if w.former.hasRun(app) || w.former.ids["job"] != app.Created {
-		t.Errorf("got %+v, want the identity %d and no ended program", w.former, app.Created)
+	w, k, app := setUpJob(t)
+	w.RecordStartupState(k)
+	if w.startup.hasCompleted(app) || w.startup.appIDs["job"] != app.Created {
+		t.Errorf("got %+v, want the identity %d and no ended program", w.startup, app.Created)
 	}
-	if noted, err := k.Holds(keptNotesEnds); err != nil || !noted {
+	if noted, err := k.Holds(recordsExitsKey); err != nil || !noted {
 		t.Errorf("the keeper holds the mark for the next process: got %v, %v; want true", noted, err)
 	}
 }
 
 func TestRunOfTheFormerProcessIsNotedOnce(t *testing.T) {
-	w, _ := withEndedJob(t)
+	w, _ := setUpFinishedJob(t)
 	synctest.Test(t, func(t *testing.T) {
 		st, err := clustertest.Open(t.Context(), t.TempDir(), "h1-1")
 		if err != nil {
@@ -102,25 +102,25 @@ func TestRunOfTheFormerProcessIsNotedOnce(t *testing.T) {
 		}
 		w.cluster.Store = st
 		for _, ended := range []bool{false, true} {
-			w.former.ended = nil
+			w.startup.completed = nil
 			var want spec.Ran
-			if app := st.State().Apps.Named("job"); ended {
-				w.former.ended, want = map[string]stepID{"job": {app.Created, app.Release}}, spec.Ran{Release: 1, Time: 1000}
+			if app := st.State().Apps.Get("job"); ended {
+				w.startup.completed, want = map[string]stepID{"job": {app.Created, app.Release}}, spec.Ran{Release: 1, Time: 1000}
 			}
-			w.noteRuns(t.Context())
-			if got := st.State().Apps.Named("job").Ran; got != want {
+			w.recordRuns(t.Context())
+			if got := st.State().Apps.Get("job").Ran; got != want {
 				t.Errorf("ended under the former process: %v; got %+v, want %+v", ended, got, want)
 			}
 		}
 		noted := st.State().Index
-		if w.noteRuns(t.Context()); st.State().Index != noted {
+		if w.recordRuns(t.Context()); st.State().Index != noted {
 			t.Error("the same run is proposed again")
 		}
 	})
 }
 
 func TestSlotOfAFormerReleaseHoldsASharedFile(t *testing.T) {
-	w, app := withEndedJob(t)
+	w, app := setUpFinishedJob(t)
 	for _, tt := range []struct {
 		name, shared string
 		release      uint64
@@ -133,7 +133,7 @@ func TestSlotOfAFormerReleaseHoldsASharedFile(t *testing.T) {
 		{"a folder, which both may use", "uploads", 2, 1, false},
 	} {
 		app.Release, app.Bundle = tt.release, spec.Bundle{Name: strings.Repeat("a", 64), Project: "shop", SharedPaths: []string{tt.shared}}
-		if got := w.holdsSharedFile(app, tt.except); got != tt.want {
+		if got := w.isSharedFileInUse(app, tt.except); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}

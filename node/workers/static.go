@@ -13,61 +13,60 @@ import (
 	"meshnode/store/spec"
 )
 
-// staticServer returns the server of a static site, which runs within the node. It returns nil for every other app, and
-// for a site with settings that need a process. The configuration keeps the command, which older releases start.
-func staticServer(s supervisor.Spec) supervisor.Embedded {
-	root, single, ok := staticCommand(s.Command)
+// newStaticServer returns an in-process server for a static site. It returns nil for other apps, and for sites whose settings need a
+// separate process. The configuration still holds a command, which older meshnode versions execute.
+func newStaticServer(s supervisor.Spec) supervisor.Embedded {
+	root, spa, ok := parseStaticCommand(s.Command)
 	if !ok || needsProcess(s) {
 		return nil
 	}
-	variables := make(map[string]string)
+	env := make(map[string]string)
 	for _, pair := range s.Env {
 		name, value, _ := strings.Cut(pair, "=")
-		variables[name] = value
+		env[name] = value
 	}
-	if root = cmp.Or(root, variables[files.Variables+"PATH"]); !filepath.IsAbs(root) {
+	if root = cmp.Or(root, env[files.EnvPrefix+"PATH"]); !filepath.IsAbs(root) {
 		root = filepath.Join(s.Dir, root)
 	}
-	variable := func(name string) string { return variables[name] }
+	getenv := func(name string) string { return env[name] }
 	return func(user *rights.User) (_ supervisor.Server, err error) {
-		site := files.Site{Root: root, Single: single}.With(variable)
-		if site.User, site.Password, err = spec.Password(variable); err != nil {
+		site := files.Site{Root: root, SPA: spa}.WithEnv(getenv)
+		if site.User, site.Password, err = spec.ReadBasicAuth(getenv); err != nil {
 			return nil, err
 		}
 		return site.Server(user)
 	}
 }
 
-// staticCommand reads the command that an app file gives a static site.
-func staticCommand(command []string) (root string, single, ok bool) {
+// parseStaticCommand parses "meshnode serve -here [-spa] [root]", the command that an app file gives a static site.
+func parseStaticCommand(command []string) (root string, spa, ok bool) {
 	serve := []string{supervisor.Self, "serve", "-here"}
 	if len(command) < len(serve) || !slices.Equal(command[:len(serve)], serve) {
 		return "", false, false
 	}
 	args := command[len(serve):]
-	if single = len(args) > 0 && args[0] == "-spa"; single {
+	if spa = len(args) > 0 && args[0] == "-spa"; spa {
 		args = args[1:]
 	}
 	if len(args) == 0 {
-		return "", single, true
+		return "", spa, true
 	}
-	return args[0], single, len(args) == 1 && filepath.IsAbs(args[0])
+	return args[0], spa, len(args) == 1 && filepath.IsAbs(args[0])
 }
 
-// needsProcess reports whether a site has limits for a process, or may inherit settings from the node's environment.
+// needsProcess reports whether a site has process limits, or may inherit settings from the node's environment.
 func needsProcess(s supervisor.Spec) bool {
 	return s.Mode != supervisor.ModePort || s.Account.Limits != supervisor.Limits{} || s.Restart.MaxMemory > 0 ||
-		slices.ContainsFunc(supervisor.Foreign(), func(pair string) bool { return strings.HasPrefix(pair, files.Variables) })
+		slices.ContainsFunc(supervisor.Foreign(), func(pair string) bool { return strings.HasPrefix(pair, files.EnvPrefix) })
 }
 
-// ResumeStatic starts the static sites that ended with the node's former process. Other workers outlive that process,
-// so the clients of these sites must not wait for a leader either.
+// ResumeStatic restarts in-process static sites without waiting for a leader. Unlike other workers, they do not survive a node restart.
 func (w *Workers) ResumeStatic() {
-	w.recallLease()
+	w.loadLease()
 	want, have, _ := w.State()
 	apps := w.cluster.State().Apps
 	for _, step := range reconcile.Plan(want, have) {
-		if step.Kind == reconcile.Start && apps.Named(step.App).Serves() {
+		if step.Kind == reconcile.Start && apps.Get(step.App).IsFileServer() {
 			w.Do(step)
 		}
 	}

@@ -10,16 +10,15 @@ import (
 	"meshnode/node/text/plaintext"
 )
 
-// maxManifest is how much of a package.json is read (bytes).
-const maxManifest = 1 << 20
+const maxManifestBytes = 1 << 20
 
-// ReleaseVariables returns what programs expect under npm start and on hosted platforms: the package in dir, and the commit.
+// ReleaseVariables returns the environment that npm start and hosting platforms provide: package name, package version and commit.
 func ReleaseVariables(dir, revision string) (env []string) {
 	var manifest struct{ Name, Version string }
 	if f, err := rights.Open(filepath.Join(dir, "package.json")); err == nil {
 		defer f.Close()
-		text, _ := io.ReadAll(io.LimitReader(f, maxManifest))
-		_ = json.Unmarshal(plaintext.Of(text), &manifest) // then it has none
+		text, _ := io.ReadAll(io.LimitReader(f, maxManifestBytes))
+		_ = json.Unmarshal(plaintext.ToUTF8(text), &manifest) // invalid JSON leaves the fields empty
 	}
 	for _, entry := range []string{"npm_package_name=" + manifest.Name, "npm_package_version=" + manifest.Version,
 		"SOURCE_VERSION=" + revision} {

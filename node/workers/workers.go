@@ -16,123 +16,124 @@ import (
 	"meshnode/store/spec"
 )
 
-// Options are what New needs.
+// Options configures New.
 type Options struct {
 	Settings config.Settings
-	Folder   string // Folder is the data folder.
-	Cores    int    // Cores of this server that the workers may use (count).
+	Folder   string // the data folder
+	Cores    int    // CPU cores available to workers
 	Cluster  *cluster.View
 	Plane    *dataplane.Plane
-	Files    *delivery.Delivery // Files are those of what is deployed.
-	Assets   *assets.Keeper
-	Secrets  func(spec.App) ([]string, error)  // Secrets are an app's secret variables as a worker gets them, "NAME=value".
-	Renew    func(node string) (uint64, error) // Renew is how this server asks itself for a lease, where it leads.
+	Files    *delivery.Delivery
+	Assets   *assets.Manager
+	Secrets  func(spec.App) ([]string, error)  // returns an app's secret variables as "NAME=value"
+	Renew    func(node string) (uint64, error) // grants a lease locally when this node is the leader
 	Logger   hclog.Logger
 }
 
-// Workers are those that this server has.
+// Workers keeps this server's worker processes in line with the cluster configuration.
 type Workers struct {
-	// Files are those of what is deployed, which workers run on.
+	// Files manages the deployed files that workers run from.
 	Files *delivery.Delivery
-	// Assets are the files of other releases that open pages ask for.
-	Assets *assets.Keeper
+	// Assets serves files of other releases to pages that are still open in browsers.
+	Assets *assets.Manager
 
-	o       Options
-	cluster *cluster.View
-	plane   *dataplane.Plane
-	log     hclog.Logger
-	lease   lease
-	ended   endedRuns // only the reconcile loop uses it
-	review  review
-	steps   *stepRunner
-	former  formerRun
-	noted   spec.Selection // the apps whose last run the cluster notes
-	once    spec.Selection // the apps that are to run once in the cluster
+	opts       Options
+	cluster    *cluster.View
+	plane      *dataplane.Plane
+	log        hclog.Logger
+	lease      lease
+	completed  completedRuns // owned by the reconcile loop
+	dirty      dirtySet
+	steps      *stepRunner
+	startup    startupState
+	tracked    spec.Selection // apps whose last run the cluster records
+	singletons spec.Selection // apps with one worker in the whole cluster
 }
 
-// New returns the workers of this server, of which none is started yet.
-func New(o Options) *Workers {
+// New returns a Workers without starting any process.
+func New(opts Options) *Workers {
 	steps := newStepRunner()
-	if o.Cluster.IsTemporary() {
-		steps.folder = filepath.Join(o.Folder, "steps", o.Cluster.ID)
+	if opts.Cluster.IsTemporary() {
+		steps.markerDir = filepath.Join(opts.Folder, "steps", opts.Cluster.ID)
 	}
-	return &Workers{Files: o.Files, Assets: o.Assets, o: o, cluster: o.Cluster, plane: o.Plane, log: o.Logger, ended: make(endedRuns),
-		steps: steps}
+	return &Workers{Files: opts.Files, Assets: opts.Assets, opts: opts, cluster: opts.Cluster, plane: opts.Plane, log: opts.Logger,
+		completed: make(completedRuns),
+		steps:     steps}
 }
 
-// Run makes the workers follow the configuration until ctx ends. The lease is kept until leased ends: a stop may take longer than it holds.
-func (w *Workers) Run(ctx, leased context.Context) {
-	w.recallLease() // before the first look at what is wanted: what is to run once would be ended and started anew
-	var wait sync.WaitGroup
-	defer wait.Wait()
+// Run reconciles workers until ctx ends. The lease on singletons is renewed until leaseCtx ends, as shutdown may outlast a lease.
+func (w *Workers) Run(ctx, leaseCtx context.Context) {
+	w.loadLease() // before the first round, or running singletons would be restarted
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	changed := make(chan struct{}, 1)
-	wait.Go(func() { w.pokeLoop(ctx, changed) })
+	wg.Go(func() { w.triggerLoop(ctx, changed) })
 	loop := reconcile.NewLoop(w, changed, w.plane.Supervisor.Changed(), w.Files.Arrived())
-	wait.Go(func() { w.keepLease(leased) })
-	for _, run := range []func(context.Context){w.keepRuns, w.keepClaims} {
-		wait.Go(func() { run(ctx) })
+	wg.Go(func() { w.leaseLoop(leaseCtx) })
+	for _, run := range []func(context.Context){w.recordRunsLoop, w.proposeClaimsLoop} {
+		wg.Go(func() { run(ctx) })
 	}
-	w.cluster.AwaitCurrent(ctx) // what runs already goes on meanwhile
+	w.cluster.AwaitCurrent(ctx) // running workers are unaffected by the wait
 	for _, run := range []func(context.Context){w.Files.Run, loop.Run} {
-		wait.Go(func() { run(ctx) })
+		wg.Go(func() { run(ctx) })
 	}
 }
 
-// Wanted is how many workers of an app this node should have now.
-func (w *Workers) Wanted(app spec.App) int {
-	if app.Placement.Once() && !w.mayRunOnce() {
+// WantedCount returns how many workers of an app this node should run right now.
+func (w *Workers) WantedCount(app spec.App) int {
+	if app.Placement.IsMovableSingle() && !w.canRunSingletons() {
 		return 0
 	}
-	return w.Given(app)
+	return w.AssignedCount(app)
 }
 
-// Given is how many workers of an app the configuration gives this node. One that is to run once in the cluster is among them while it has to wait for the lease.
-func (w *Workers) Given(app spec.App) int {
+// AssignedCount returns how many workers of an app the configuration assigns to this node, including a singleton awaiting its lease.
+func (w *Workers) AssignedCount(app spec.App) int {
 	switch p := app.Placement; {
-	case w.o.Settings.NoWorkers, w.cluster.IsTemporary() && app.NeedsPermanentServer():
+	case w.opts.Settings.NoWorkers, w.cluster.IsTemporary() && app.NeedsPermanentServer():
 		return 0
-	// The leader moves the other apps.
+	// On a drained server, stop the apps that the leader will not move.
 	case (p.Total == 0 || p.Pinned || len(app.Placed) == 0) && w.cluster.State().IsDrained(w.cluster.Node):
 		return 0
-	case p.Total > 1 && len(app.Placed) == 0: // a moment ago it ran on every server: nobody stops before it is known who goes on
+	case p.Total > 1 && len(app.Placed) == 0: // until just now it ran everywhere; keep its workers until it is placed
 		return min(len(w.plane.Supervisor.StatusOf(app.Name)), p.Total)
 	case p.Total > 0:
 		return app.Placed[w.cluster.Node]
-	case !p.Allows(w.cluster.Node, w.o.Settings.Zone, w.o.Settings.Tags):
+	case !p.Allows(w.cluster.Node, w.opts.Settings.Zone, w.opts.Settings.Tags):
 		return 0
 	}
-	return w.Elsewhere(app)
+	return w.PerServerCount(app)
 }
 
-// copies is how many servers have the files of an app that fewer may run (count): such a server may be lost for good, and a new one take its name.
-const copies = 2
+// minCopies is how many servers store an app's files even if fewer may run it. Its server may be lost and replaced under the same name.
+const minCopies = 2
 
-// Holds reports whether this server keeps the files of an app for the day on which it has to run it, or another server needs them.
-func (w *Workers) Holds(app spec.App) bool {
+// ShouldStoreFiles reports whether this server stores an app's files in case it must run the app later or a peer needs them.
+func (w *Workers) ShouldStoreFiles(app spec.App) bool {
 	switch {
-	case w.cluster.IsTemporary(): // it fetches what it runs
+	case w.cluster.IsTemporary(): // fetches only the apps it runs
 		return false
-	case w.cluster.HasTemporary(): // they may be the only servers that run the app
+	case w.cluster.HasTemporary(): // temporary servers may be the only ones running the app
 		return true
-	case w.o.Settings.NoWorkers:
+	case w.opts.Settings.NoWorkers:
 		return false
-	case app.Placement.Allows(w.cluster.Node, w.o.Settings.Zone, w.o.Settings.Tags):
+	case app.Placement.Allows(w.cluster.Node, w.opts.Settings.Zone, w.opts.Settings.Tags):
 		return true
 	}
 	members := w.cluster.Members()
-	before := 0 // servers that keep them rather than this one
+	preferred := 0 // servers that rank ahead of this one
 	for name, m := range members {
 		if app.Placement.Allows(name, m.Zone, m.Tags) || name < w.cluster.Node {
-			before++
+			preferred++
 		}
 	}
-	return before < copies
+	return preferred < minCopies
 }
 
-// Elsewhere is how many workers of an app a node like this one has if it runs any.
-func (w *Workers) Elsewhere(app spec.App) int {
+// PerServerCount returns how many workers of an app this server would run, ignoring placement.
+func (w *Workers) PerServerCount(app spec.App) int {
 	if app.Workers == 0 {
-		return w.o.Cores
+		return w.opts.Cores
 	}
 	return app.Workers
 }

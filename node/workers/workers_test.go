@@ -38,15 +38,15 @@ func TestWhatAServerIsGiven(t *testing.T) {
 				if app.Placement = rule; rule.Total > 0 {
 					app.Placed = map[string]int{o.Cluster.Node: 2, "other": 1}
 				}
-				if got := w.Wanted(app); got != want[i] {
+				if got := w.WantedCount(app); got != want[i] {
 					t.Errorf("%s, %+v: got %d workers, want %d", id, rule, got, want[i])
 				}
 			}
 			temporary := o.Cluster.IsTemporary()
-			if got := w.Holds(spec.App{}); got == (temporary || o.Settings.NoWorkers) || (w.steps.folder != "") != temporary {
-				t.Errorf("%s: holds files %v, notes steps in %q", id, got, w.steps.folder)
+			if got := w.ShouldStoreFiles(spec.App{}); got == (temporary || o.Settings.NoWorkers) || (w.steps.markerDir != "") != temporary {
+				t.Errorf("%s: holds files %v, notes steps in %q", id, got, w.steps.markerDir)
 			}
-			if got := w.mayRunOnce(); got != (id == "h1-1") {
+			if got := w.canRunSingletons(); got != (id == "h1-1") {
 				t.Errorf("%s needs no lease: %v", id, got)
 			}
 		}
@@ -55,11 +55,11 @@ func TestWhatAServerIsGiven(t *testing.T) {
 
 func TestLeaseOutlivesTheProcessButNotTheBoot(t *testing.T) {
 	far := sinceBoot() + time.Hour
-	for kept, want := range map[keptLease]bool{{bootID(), far}: true, {"another", far}: false, {"", far}: false, {bootID(), 1}: false} {
-		w, before := &Workers{o: Options{Folder: t.TempDir()}}, sinceBoot()
-		w.keep(kept)
-		w.recallLease()
-		if got := w.lease.until; got > before != want || got > sinceBoot()+leaseTime || !want && w.lease.holds() {
+	for kept, want := range map[savedLease]bool{{bootID(), far}: true, {"another", far}: false, {"", far}: false, {bootID(), 1}: false} {
+		w, before := &Workers{opts: Options{Folder: t.TempDir()}}, sinceBoot()
+		w.saveLease(kept)
+		w.loadLease()
+		if got := w.lease.until; got > before != want || got > sinceBoot()+leaseDuration || !want && w.lease.isValid() {
 			t.Errorf("%+v: the lease lasts %v, want recalled = %v", kept, got-before, want)
 		}
 	}
@@ -72,18 +72,18 @@ func TestSettingsReachTheSupervisor(t *testing.T) {
 	app.Web.Hosts = list("*.a.test")
 	app.Health = spec.Health{Path: "/p", TCP: true, Service: "g", Interval: 1, Timeout: 2, Fall: 3, Rise: 4, Hang: 5}
 	for _, pair := range [][2]any{
-		{healthOf(app), supervisor.Health{Host: "www.a.test", Path: "/p", TCP: true, GRPCName: "g", Interval: s, Timeout: 2 * s, Fall: 3,
+		{toHealth(app), supervisor.Health{Host: "www.a.test", Path: "/p", TCP: true, GRPCName: "g", Interval: s, Timeout: 2 * s, Fall: 3,
 			Rise: 4, Hang: 5 * s}},
-		{restartOf(spec.Restart{Off: true, StopExitCodes: []int{1}, MinUptime: 2, Max: 3, Delay: 4, Backoff: 5, MaxMemory: 6, Cron: "c",
+		{toRestart(spec.Restart{Off: true, StopExitCodes: []int{1}, MinUptime: 2, Max: 3, Delay: 4, Backoff: 5, MaxMemory: 6, Cron: "c",
 			Watch: list("w"), IgnoreWatch: list("i"), WatchDelay: 7}),
 			supervisor.Restart{Off: true, StopExitCodes: []int{1}, MinUptime: 2 * s, Max: 3, Delay: 4 * s, Backoff: 5 * s, MaxMemory: 6,
 				Cron: "c", Watch: list("w"), IgnoreWatch: list("i"), WatchDelay: 7 * s}},
-		{logsOf(spec.Logs{Off: true, Out: "o", Err: "e", Both: "b", Exact: true, DateFormat: "d"}),
+		{toLogPolicy(spec.Logs{Off: true, Out: "o", Err: "e", Both: "b", Exact: true, DateFormat: "d"}),
 			logs.Policy{Disabled: true, Custom: logs.Custom{Out: "o", Err: "e", Combined: "b", Exact: true, Dates: "d"}}},
-		{logsOf(spec.Logs{Merge: true, JSON: true}), logs.Policy{Merge: true, Custom: logs.Custom{JSON: true}}},
-		{serviceOf(spec.Service{Serves: "./check", Connect: "a:1", OnePrimary: true}),
+		{toLogPolicy(spec.Logs{Merge: true, JSON: true}), logs.Policy{Merge: true, Custom: logs.Custom{JSON: true}}},
+		{toService(spec.Service{Serves: "./check", Connect: "a:1", OnePrimary: true}),
 			supervisor.Service{Command: "./check", Connect: "a:1", OnePrimary: true}},
-		{serviceOf(spec.Service{Serves: "http://a.test/"}), supervisor.Service{URL: "http://a.test/"}},
+		{toService(spec.Service{Serves: "http://a.test/"}), supervisor.Service{URL: "http://a.test/"}},
 	} {
 		if d := cmp.Diff(pair[1], pair[0]); d != "" {
 			t.Errorf("(-want +got):\n%s", d)
@@ -93,13 +93,13 @@ func TestSettingsReachTheSupervisor(t *testing.T) {
 		"StopSignal": "s", "StopMessage": true, "LeaveTree": true, "Fork": true, "PM2": true} {
 		var p spec.Process
 		reflect.ValueOf(&p).Elem().FieldByName(name).Set(reflect.ValueOf(value))
-		if got := reflect.ValueOf(accountOf(p)).FieldByName(name).Interface(); !reflect.DeepEqual(got, value) {
+		if got := reflect.ValueOf(toAccount(p)).FieldByName(name).Interface(); !reflect.DeepEqual(got, value) {
 			t.Errorf("%s: got %v, want %v", name, got, value)
 		}
 	}
 	app.Command, app.Created, app.WaitReady, app.Order = []string{spec.Self, "x"}, 9, true, spec.OrderStopFirst
 	app.Restart.Delay = 1
-	if got := workerSpec(app); got.Command[0] != supervisor.Self || got.Account.AppID != 9 || !got.WaitReady || !got.Restart.Alone ||
+	if got := toWorkerSpec(app); got.Command[0] != supervisor.Self || got.Account.AppID != 9 || !got.WaitReady || !got.Restart.Alone ||
 		!got.Restart.Settled || !got.Health.Strict || !got.Serves || got.Undecided {
 		t.Errorf("got %+v", got)
 	}
@@ -113,10 +113,11 @@ func TestWhichStaticSitesRunInTheNode(t *testing.T) {
 	}{{nil, "", false, true}, {[]string{"-spa"}, "", true, true}, {[]string{"-spa", "/a"}, "/a", true, true},
 		{[]string{"a"}, "a", false, false}, {[]string{"/a", "80"}, "/a", false, false}} {
 		s := supervisor.Spec{Command: append([]string{supervisor.Self, "serve", "-here"}, tt.args...), Mode: supervisor.ModePort}
-		if root, single, ok := staticCommand(s.Command); root != tt.root || single != tt.single || (staticServer(s) != nil) != tt.ok {
+		if root, single, ok := parseStaticCommand(s.Command); root != tt.root || single != tt.single ||
+			(newStaticServer(s) != nil) != tt.ok {
 			t.Errorf("got %q, %v, %v; want %+v", root, single, ok, tt)
 		}
-		if s.Restart.MaxMemory = 1; staticServer(s) != nil {
+		if s.Restart.MaxMemory = 1; newStaticServer(s) != nil {
 			t.Errorf("%v: a site with a memory limit has no process", tt.args)
 		}
 	}
@@ -137,7 +138,7 @@ func TestHasRun(t *testing.T) {
 	} {
 		var s supervisor.Status
 		s.State, s.Done, s.Spare, s.Ran, s.Error = tt.state, tt.done, tt.spare, tt.ran, tt.err
-		if got := HasRun(s); got != tt.want {
+		if got := HasCompleted(s); got != tt.want {
 			t.Errorf("%+v: got %v", tt, got)
 		}
 	}

@@ -90,13 +90,13 @@ func versionOf(content any) byte {
 		return fourthVersion
 	case *Lose, *Trust, *Token, *Operator:
 		return fourthVersion
-	case *Place, *Ran, *Secret:
+	case *Place, *RecordRun, *Secret:
 		return fifthVersion
 	case *Deploy:
 		return versionOfDeployment(c.Deployment)
 	case *Proceed, *Claim:
 		return ninthVersion
-	case *Identify, *Hold:
+	case *SetSource, *SetDataPaths:
 		return sourcesVersion
 	case *spec.Cluster:
 		return versionOfState(c)
@@ -210,7 +210,7 @@ func Decode(b []byte) (Command, error) {
 	case kindPlace:
 		c.Place, err = decodeBody[Place](body)
 	case kindRan:
-		c.Ran, err = decodeBody[Ran](body)
+		c.Ran, err = decodeBody[RecordRun](body)
 	case kindSecret:
 		c.Secret, err = decodeBody[Secret](body)
 	case kindDeploy:
@@ -220,9 +220,9 @@ func Decode(b []byte) (Command, error) {
 	case kindClaim:
 		c.Claim, err = decodeBody[Claim](body)
 	case kindIdentify:
-		c.Identify, err = decodeBody[Identify](body)
+		c.Identify, err = decodeBody[SetSource](body)
 	case kindHold:
-		c.Hold, err = decodeBody[Hold](body)
+		c.Hold, err = decodeBody[SetDataPaths](body)
 	default:
 		return Command{}, fmt.Errorf("command of kind %d: %w", kind, ErrUnsupported)
 	}

@@ -22,7 +22,7 @@ func commands() []Command {
 		{Refuse: &Refuse{App: "web", Release: 2, Why: "exit code 1", Node: "h1", Tail: []string{"Error: boom"}}},
 		{Lose: &Lose{Servers: []string{"h1-0a1b2c3d"}}},
 		{Place: &Place{App: "web", PrevModified: 4, Placed: map[string]int{"h1": 2}}},
-		{Ran: &Ran{App: "web", Ran: spec.Ran{Release: 2, Time: 1}}},
+		{Ran: &RecordRun{App: "web", Ran: spec.Ran{Release: 2, Time: 1}}},
 		{Secret: &Secret{Name: "certificate/a", Text: "sealed:x", Time: 1}},
 	}
 }

@@ -41,7 +41,7 @@ type Command struct {
 	// Place gives the workers of an app to servers.
 	Place *Place
 	// Ran notes the last run of a job.
-	Ran *Ran
+	Ran *RecordRun
 	// Secret writes or forgets a text that the servers share.
 	Secret *Secret
 	// Deploy opens a deployment.
@@ -51,9 +51,9 @@ type Command struct {
 	// Claim lets a server run a step.
 	Claim *Claim
 	// Identify records the source of a project.
-	Identify *Identify
+	Identify *SetSource
 	// Hold records where written files are.
-	Hold *Hold
+	Hold *SetDataPaths
 }
 
 // Found gives the cluster its identity. Repeating it is harmless; another identity is an ErrConflict.
@@ -115,7 +115,7 @@ func (c Command) Prepare() (Command, error) {
 		err = spec.ValidateName(v.Name)
 	case *Set:
 		c.Set, err = v.normal()
-	case *Ran:
+	case *RecordRun:
 		err = spec.ValidateName(v.App)
 	case interface{ validate() error }:
 		err = v.validate()

@@ -9,8 +9,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// Deploy opens a deployment. Each item's Want.Modified is the version that it is based on, or 0 for a new app.
-// An item is waiting, or skipped with a reason if the proposer has refused it.
+// Deploy is the command that opens a deployment, which has one item per app. An item's Want.Modified is the version it is based on, or 0
+// for a new app. Each item must be Waiting, or Skipped with a reason if the proposer rejected it.
 type Deploy struct {
 	Deployment spec.Deployment `json:"deployment"`
 }
@@ -40,7 +40,7 @@ func (d *Deploy) validate() error {
 	return nil
 }
 
-func deploy(next *spec.Cluster, c *Deploy) error {
+func applyDeploy(next *spec.Cluster, c *Deploy) error {
 	d := c.Deployment
 	d.ID, d.State, d.Items = next.Index, spec.Running, slices.Clone(d.Items)
 	if _, busy := next.DeployingProject(d.Project); busy {
@@ -60,7 +60,7 @@ func deploy(next *spec.Cluster, c *Deploy) error {
 	return nil
 }
 
-// admitItem checks that an app is still as the proposer saw it, and notes that version.
+// admitItem checks that the app is unchanged since the proposer read it, and saves the current version in item.Before.
 func admitItem(next *spec.Cluster, item *spec.Item) error {
 	if item.State != spec.Waiting || item.Want == nil {
 		item.State, item.Want, item.Before = spec.Skipped, nil, nil
@@ -86,14 +86,14 @@ func admitItem(next *spec.Cluster, item *spec.Item) error {
 
 func countOpen(all []spec.Deployment) (open int) {
 	for _, d := range all {
-		if d.Open() {
+		if d.IsOpen() {
 			open++
 		}
 	}
 	return open
 }
 
-// editDeployment returns a copy of a deployment that is part of next, and may be changed.
+// editDeployment replaces a deployment in next with a copy that is safe to modify, and returns the copy.
 func editDeployment(next *spec.Cluster, id uint64) *spec.Deployment {
 	next.Deployments = slices.Clone(next.Deployments)
 	d := &next.Deployments[slices.IndexFunc(next.Deployments, func(d spec.Deployment) bool { return d.ID == id })]
@@ -101,7 +101,6 @@ func editDeployment(next *spec.Cluster, id uint64) *spec.Deployment {
 	return d
 }
 
-// editProject changes the record of a project, and creates it if it is missing.
 func editProject(next *spec.Cluster, name string, change func(*spec.Project)) {
 	if name == "" {
 		return
@@ -117,13 +116,12 @@ func editProject(next *spec.Cluster, name string, change func(*spec.Project)) {
 	next.Projects = all
 }
 
-// dropEmptyProjects removes the records of projects that have neither an app nor an open deployment.
 func dropEmptyProjects(next *spec.Cluster) {
 	if len(next.Projects) == 0 {
 		return
 	}
 	used := make(map[string]bool)
-	for app := range next.Apps.Shared() {
+	for app := range next.Apps.Pointers() {
 		used[app.ProjectName()] = true
 	}
 	next.Projects = maps.Clone(next.Projects)
@@ -136,9 +134,9 @@ func dropEmptyProjects(next *spec.Cluster) {
 	}
 }
 
-// closeIfFinal ends a deployment whose apps all have their outcome. d must not be used afterwards.
+// closeIfFinal ends a deployment once all its items are in a final state. d must not be used afterwards.
 func closeIfFinal(next *spec.Cluster, d *spec.Deployment) {
-	if slices.ContainsFunc(d.Items, func(i spec.Item) bool { return !i.State.Final() }) {
+	if slices.ContainsFunc(d.Items, func(i spec.Item) bool { return !i.State.IsFinal() }) {
 		return
 	}
 	switch {
@@ -150,25 +148,25 @@ func closeIfFinal(next *spec.Cluster, d *spec.Deployment) {
 	}
 	editProject(next, d.Project, func(p *spec.Project) {
 		p.RolledBack, p.Restored = d.State == spec.RolledBack && !d.Rollback, d.State != spec.RolledBack && d.Rollback
-		if undo := undoOf(*d); len(undo) > 0 && d.State != spec.RolledBack {
+		if undo := buildUndo(*d); len(undo) > 0 && d.State != spec.RolledBack {
 			p.Undo = undo
 		}
 	})
 	for i := range d.Items {
 		d.Items[i].Want, d.Items[i].Before = nil, nil
 	}
-	// It moves to the end, so that the deployment which ended longest ago is dropped first.
+	// Move it to the end of the list, so that finished deployments are dropped oldest first.
 	ended := *d
 	next.Deployments = append(slices.DeleteFunc(next.Deployments, func(o spec.Deployment) bool { return o.ID == ended.ID }), ended)
 	if len(next.Deployments)-countOpen(next.Deployments) > spec.MaxEndedDeployments {
-		oldest := slices.IndexFunc(next.Deployments, func(o spec.Deployment) bool { return !o.Open() })
+		oldest := slices.IndexFunc(next.Deployments, func(o spec.Deployment) bool { return !o.IsOpen() })
 		next.Deployments = slices.Delete(next.Deployments, oldest, oldest+1)
 	}
 	dropEmptyProjects(next)
 }
 
-// undoOf lists the way back from the releases that a deployment leaves in place.
-func undoOf(d spec.Deployment) (undo []spec.Undo) {
+// buildUndo returns the records needed to roll back the releases that a deployment leaves in place.
+func buildUndo(d spec.Deployment) (undo []spec.Undo) {
 	for _, item := range d.Items {
 		if item.State != spec.Done && item.State != spec.Failed {
 			continue
@@ -176,24 +174,24 @@ func undoOf(d spec.Deployment) (undo []spec.Undo) {
 		if !item.MakesRelease() && !item.Switches && !(d.Rollback && item.Want.Stopped) {
 			continue
 		}
-		one := spec.Undo{App: item.App, Bundle: item.Want.Bundle.Name, Switches: item.Switches}
+		entry := spec.Undo{App: item.App, Bundle: item.Want.Bundle.Name, Switches: item.Switches}
 		if item.Before != nil && !(d.Rollback && item.Before.Stopped) {
-			one.Release = item.Before.Release
+			entry.Release = item.Before.Release
 		}
-		undo = append(undo, one)
+		undo = append(undo, entry)
 	}
 	return undo
 }
 
-// checkUnlocked refuses a put that would cross a deployment. Scaling and stopping are always allowed.
+// checkUnlocked rejects a Put for an app that an open deployment may still change. Scaling and stopping are always allowed.
 func checkUnlocked(next *spec.Cluster, p *Put) error {
 	if _, locked := next.Deploying(p.App.Name); !locked {
 		return nil
 	}
 	old, exists := next.Apps.Lookup(p.App.Name)
-	asked := p.App
-	asked.Workers, asked.Stopped, asked.Placement.Total, asked.Standing = old.Workers, old.Stopped, old.Placement.Total, old.Standing
-	if !exists || p.NewRelease || len(spec.Diff(old, asked)) > 0 {
+	want := p.App
+	want.Workers, want.Stopped, want.Placement.Total, want.Standing = old.Workers, old.Stopped, old.Placement.Total, old.Standing
+	if !exists || p.NewRelease || len(spec.Diff(old, want)) > 0 {
 		return fmt.Errorf("app %s: %w", p.App.Name, ErrRollout)
 	}
 	return nil

@@ -11,28 +11,28 @@ import (
 	"meshnode/store/spec"
 )
 
-// Action is one transition of a deployment.
+// Action is a state transition of a deployment.
 type Action string
 
-// The actions.
+// Actions of a Proceed command. A step is an app that runs once during the deployment, such as a migration.
 const (
-	// Begin gives a waiting app its new version. Proceed.Nodes get their turn at once.
+	// Begin gives a waiting app its new version. Its rollout starts immediately on Proceed.Nodes.
 	Begin Action = "begin"
-	// Finish records that a running app works, or that a step has ended well everywhere.
+	// Finish records that a running app works, or that a step has succeeded on all servers.
 	Finish Action = "finish"
-	// Demote records that an untried step is an ordinary program, and finishes it.
+	// Demote records that a presumed step turned out to be a long-running program, and finishes its item.
 	Demote Action = "demote"
-	// EndRun records that a step has ended well on Proceed.Nodes.
+	// EndRun records that a step has succeeded on Proceed.Nodes.
 	EndRun Action = "end-run"
-	// Fail records that an app has failed, with all that follows from it.
+	// Fail records that an app has failed, and rolls back or skips apps as needed.
 	Fail Action = "fail"
 	// Cancel ends a whole deployment as if it had failed.
 	Cancel Action = "cancel"
-	// Promote lets canaries and deferred apps go on.
+	// Promote lets canaries and deferred apps continue.
 	Promote Action = "promote"
 )
 
-// Proceed takes an open deployment one step on. It is an ErrConflict if the deployment or its app is in another state.
+// Proceed is the command that applies an Action to an open deployment. It fails with ErrConflict if the current state does not allow that.
 type Proceed struct {
 	Deployment uint64       `json:"deployment"`
 	Action     Action       `json:"action"`
@@ -41,10 +41,10 @@ type Proceed struct {
 	Failure    spec.Failure `json:"failure,omitzero"`
 }
 
-// Claim lets one process of a node start a step. It is an ErrConflict if that server may not run it now.
+// Claim is the command by which one node process reserves the run of a step. It fails with ErrConflict if the server may not run it.
 type Claim struct {
 	App string `json:"app"`
-	// Created is the identity of the app.
+	// Created is App.Created, which identifies the app.
 	Created uint64 `json:"created"`
 	Release uint64 `json:"release"`
 	Node    string `json:"node"`
@@ -68,8 +68,8 @@ func (c *Claim) validate() error {
 	return spec.ValidateName(c.App)
 }
 
-func claim(next *spec.Cluster, c *Claim) (*spec.App, error) {
-	app := next.Apps.Named(c.App)
+func applyClaim(next *spec.Cluster, c *Claim) (*spec.App, error) {
+	app := next.Apps.Get(c.App)
 	if app.Created != c.Created || app.Release != c.Release || !app.MayClaimStep(c.Node) {
 		return nil, fmt.Errorf("step %s: %w", c.App, ErrConflict)
 	}
@@ -77,8 +77,8 @@ func claim(next *spec.Cluster, c *Claim) (*spec.App, error) {
 	return store(next, app), nil
 }
 
-func proceed(next *spec.Cluster, p *Proceed) error {
-	if seen, known := next.Deployment(p.Deployment); !known || !seen.Open() || !allows(seen, p) {
+func applyProceed(next *spec.Cluster, p *Proceed) error {
+	if existing, known := next.Deployment(p.Deployment); !known || !existing.IsOpen() || !isActionAllowed(existing, p) {
 		return fmt.Errorf("deployment %d cannot %s %s: %w", p.Deployment, p.Action, p.App, ErrConflict)
 	}
 	d := editDeployment(next, p.Deployment)
@@ -100,16 +100,15 @@ func proceed(next *spec.Cluster, p *Proceed) error {
 	case Fail:
 		failItem(next, d, i, p.Failure)
 	case Cancel:
-		cancel(next, d, p.Failure)
+		cancelDeployment(next, d, p.Failure)
 	case Promote:
-		promote(next, d)
+		promoteCanaries(next, d)
 	}
 	closeIfFinal(next, d)
 	return nil
 }
 
-// allows reports whether an action fits the state of an open deployment.
-func allows(d spec.Deployment, p *Proceed) bool {
+func isActionAllowed(d spec.Deployment, p *Proceed) bool {
 	i := d.IndexOf(p.App)
 	switch {
 	case p.Action == Cancel:
@@ -121,14 +120,14 @@ func allows(d spec.Deployment, p *Proceed) bool {
 	case p.Action == Begin:
 		return d.Items[i].State == spec.Waiting
 	case p.Action == Fail:
-		return !d.Items[i].State.Final()
+		return !d.Items[i].State.IsFinal()
 	}
 	return d.Items[i].State == spec.Running
 }
 
-// editStep changes the step of an item that has begun, if the deployment runs one.
+// editStep applies change to the app's Step, if the item has begun and is a step that this deployment runs.
 func editStep(next *spec.Cluster, item spec.Item, change func(*spec.Step)) {
-	if app, exists := next.Apps.Lookup(item.App); exists && item.Role.Runs() && app.Release == item.Release {
+	if app, exists := next.Apps.Lookup(item.App); exists && item.Role.RunsStep() && app.Release == item.Release {
 		app.Step.Runs = slices.Clone(app.Step.Runs)
 		change(&app.Step)
 		store(next, app)
@@ -137,7 +136,7 @@ func editStep(next *spec.Cluster, item spec.Item, change func(*spec.Step)) {
 
 func beginItem(next *spec.Cluster, d *spec.Deployment, i int, nodes []string) {
 	item := &d.Items[i]
-	old := next.Apps.Named(item.App)
+	old := next.Apps.Get(item.App)
 	p := Put{App: *item.Want, PrevModified: Any, NewRelease: item.Renew, Serves: item.Condition == spec.Serving, Time: d.Time}
 	if item.Before != nil {
 		p.App = withOperatorChanges(p.App, *item.Before, old)
@@ -155,9 +154,9 @@ func beginItem(next *spec.Cluster, d *spec.Deployment, i int, nodes []string) {
 		app.Project = d.Project
 	}
 	switch {
-	case item.Role.Runs():
+	case item.Role.RunsStep():
 		app.Step, app.Rollout = spec.Step{State: spec.Running}, spec.Rollout{}
-	case item.Role == spec.RoleIdleStep && item.Condition == spec.Broken: // it must still run before an app passes it
+	case item.Role == spec.RoleIdleStep && item.Condition == spec.Broken: // the step must still succeed before later apps change
 		app.Step, app.Rollout = spec.Step{State: spec.Failed, Why: cmp.Or(old.Step.Why, "it has not ended well yet")}, spec.Rollout{}
 	case item.Role == spec.RoleIdleStep && app.Release != old.Release:
 		app.Step, app.Rollout = spec.Step{State: spec.Skipped}, spec.Rollout{}
@@ -168,24 +167,24 @@ func beginItem(next *spec.Cluster, d *spec.Deployment, i int, nodes []string) {
 	item.State, item.Release, item.Index = spec.Running, app.Release, next.Index
 }
 
-// withOperatorChanges returns target with what scale and stop have changed between base and now.
-func withOperatorChanges(target, base, now spec.App) spec.App {
-	if now.Workers != base.Workers {
-		target.Workers = now.Workers
+// withOperatorChanges returns target with the changes that scale and stop commands made between base and cur.
+func withOperatorChanges(target, base, cur spec.App) spec.App {
+	if cur.Workers != base.Workers {
+		target.Workers = cur.Workers
 	}
-	if now.Placement.Total != base.Placement.Total && target.Placement.Total > 0 {
-		target.Placement.Total = now.Placement.Total
+	if cur.Placement.Total != base.Placement.Total && target.Placement.Total > 0 {
+		target.Placement.Total = cur.Placement.Total
 	}
-	if now.Stopped != base.Stopped {
-		target.Stopped = now.Stopped
+	if cur.Stopped != base.Stopped {
+		target.Stopped = cur.Stopped
 	}
 	return target
 }
 
-func promote(next *spec.Cluster, d *spec.Deployment) {
+func promoteCanaries(next *spec.Cluster, d *spec.Deployment) {
 	d.Hold, d.Share = 0, 0
 	for _, item := range d.Items {
-		if app := next.Apps.Named(item.App); item.Canary && app.Rollout.Hold > 0 {
+		if app := next.Apps.Get(item.App); item.Canary && app.Rollout.Hold > 0 {
 			app.Rollout.Hold, app.Rollout.Share = 0, 0
 			store(next, app)
 		}
@@ -193,17 +192,17 @@ func promote(next *spec.Cluster, d *spec.Deployment) {
 	editProject(next, d.Project, func(p *spec.Project) { p.Promoted = true })
 }
 
-// failItem records a failure. Either all apps go back, or only this one; no later app passes a step.
+// failItem records a failure, and rolls back either all apps or at most this one. A failed step also skips all waiting apps.
 func failItem(next *spec.Cluster, d *spec.Deployment, i int, f spec.Failure) {
 	item := &d.Items[i]
 	begun := item.Index != 0
 	if item.Failure = f; begun {
 		editStep(next, *item, func(s *spec.Step) { s.State, s.Why = spec.Failed, f.Why })
 	}
-	because := spec.Failure{Why: item.App + " has failed"}
+	cause := spec.Failure{Why: item.App + " has failed"}
 	switch {
-	case d.Atomic() && isToBlame(*item):
-		rollBackAll(next, d, because)
+	case d.IsAtomic() && mayBeRegression(*item):
+		rollBackAll(next, d, cause)
 		return
 	case !begun:
 		item.State = spec.Skipped
@@ -212,14 +211,14 @@ func failItem(next *spec.Cluster, d *spec.Deployment, i int, f spec.Failure) {
 	default:
 		item.State = spec.Failed
 	}
-	if item.Role.Runs() {
-		because.Why += ", which stands before it in the file"
-		skipWaiting(d, because)
+	if item.Role.RunsStep() {
+		cause.Why += ", which stands before it in the file"
+		skipWaiting(d, cause)
 	}
 }
 
-func cancel(next *spec.Cluster, d *spec.Deployment, f spec.Failure) {
-	if d.Atomic() {
+func cancelDeployment(next *spec.Cluster, d *spec.Deployment, f spec.Failure) {
+	if d.IsAtomic() {
 		rollBackAll(next, d, f)
 		return
 	}
@@ -241,12 +240,12 @@ func skipWaiting(d *spec.Deployment, f spec.Failure) {
 	}
 }
 
-func rollBackAll(next *spec.Cluster, d *spec.Deployment, because spec.Failure) {
-	skipWaiting(d, because)
+func rollBackAll(next *spec.Cluster, d *spec.Deployment, cause spec.Failure) {
+	skipWaiting(d, cause)
 	for i := range d.Items {
 		if item := &d.Items[i]; item.State != spec.Skipped {
 			if item.Failure.Why == "" {
-				item.Failure = because
+				item.Failure = cause
 			}
 			rollBackItem(next, item)
 		}
@@ -254,44 +253,44 @@ func rollBackAll(next *spec.Cluster, d *spec.Deployment, because spec.Failure) {
 	d.State = spec.RolledBack
 }
 
-// rollBackItem restores an app under its former release number, so servers that never changed have nothing to do.
+// rollBackItem restores an app under its previous release number, so servers that were not yet updated have nothing to do.
 func rollBackItem(next *spec.Cluster, item *spec.Item) {
 	item.State = spec.RolledBack
-	now := next.Apps.Named(item.App)
+	cur := next.Apps.Get(item.App)
 	if item.Before == nil {
-		dropNewApp(next, item, now)
+		dropNewApp(next, item, cur)
 		return
 	}
-	back := withOperatorChanges(*item.Before, *item.Want, now)
-	back.Learned, back.Placed, back.Ran, back.Newest = now.Learned, now.Placed, now.Ran, max(now.Newest, now.Release)
-	if item.Before.Placement.Pinned && moves(*item) { // its files are where it was
-		back.Placed = item.Before.Placed
+	prev := withOperatorChanges(*item.Before, *item.Want, cur)
+	prev.Learned, prev.Placed, prev.Ran, prev.Newest = cur.Learned, cur.Placed, cur.Ran, max(cur.Newest, cur.Release)
+	if item.Before.Placement.Pinned && changesPlacement(*item) { // its files are still on the previous servers
+		prev.Placed = item.Before.Placed
 	}
-	back.Order = back.Order.Lasting()
-	if item.Role != "" && back.Step.IsZero() && back.LooksLikeStep() {
-		back.Step.State = spec.Skipped
+	prev.Order = prev.Order.Lasting()
+	if item.Role != "" && prev.Step.IsZero() && prev.LooksLikeStep() {
+		prev.Step.State = spec.Skipped
 	}
-	if now.Release != back.Release {
-		if !now.Service.IsZero() && !now.Rollout.Open() && !now.Placement.Single() && !back.Stopped && item.Condition == spec.Serving {
-			back.Rollout.Stable = now.Release // replicas must not restart together
+	if cur.Release != prev.Release {
+		if !cur.Service.IsZero() && !cur.Rollout.Open() && !cur.Placement.IsSingle() && !prev.Stopped && item.Condition == spec.Serving {
+			prev.Rollout.Stable = cur.Release // replicas must not restart together
 		}
-		now.Rollout = spec.Rollout{}
+		cur.Rollout = spec.Rollout{}
 		next.History = maps.Clone(next.History)
 		next.History[item.App] = slices.DeleteFunc(slices.Clone(next.History[item.App]), func(p spec.Past) bool {
-			return p.App.Release == back.Release
+			return p.App.Release == prev.Release
 		})
-		file(next, spec.Past{App: now, Refused: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail}, back.Rollout.Stable)
+		// Keep the failed release in the history.
+		file(next, spec.Past{App: cur, Refused: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail}, prev.Rollout.Stable)
 	}
-	store(next, back)
+	store(next, prev)
 }
 
-// dropNewApp deletes an app that the deployment has added. A step that has run, or still runs, stays: without its record it would be
-// stopped in the middle, or run again.
-func dropNewApp(next *spec.Cluster, item *spec.Item, now spec.App) {
-	switch _, running := now.Step.OpenRun(); {
-	case now.Step.State == spec.Done:
+// dropNewApp deletes an app that the deployment added. A finished or running step is kept, or it would be rerun or interrupted.
+func dropNewApp(next *spec.Cluster, item *spec.Item, cur spec.App) {
+	switch _, running := cur.Step.OpenRun(); {
+	case cur.Step.State == spec.Done:
 		item.State, item.Failure = spec.Done, spec.Failure{}
-	case now.Step.State == spec.Running && running:
+	case cur.Step.State == spec.Running && running:
 		item.State = spec.Failed
 		editStep(next, *item, func(s *spec.Step) { s.State, s.Why = spec.Failed, item.Failure.Why })
 	default:
@@ -299,30 +298,29 @@ func dropNewApp(next *spec.Cluster, item *spec.Item, now spec.App) {
 	}
 }
 
-// moves reports whether an item changes the placement of an app.
-func moves(item spec.Item) bool {
+func changesPlacement(item spec.Item) bool {
 	return !reflect.DeepEqual(item.Before.Placement, item.Want.Placement)
 }
 
-// isToBlame reports whether the deployment may have caused the failure of an item.
-func isToBlame(item spec.Item) bool {
+// mayBeRegression reports whether the deployment may have caused the failure of an item.
+func mayBeRegression(item spec.Item) bool {
 	switch {
-	case item.Role.Runs() || item.Condition == "":
+	case item.Role.RunsStep() || item.Condition == "":
 		return true
 	case item.Condition == spec.Broken:
 		return false
 	}
-	return item.MakesRelease() || moves(item)
+	return item.MakesRelease() || changesPlacement(item)
 }
 
-// interrupt fails an app in the deployment that has locked it, and reports whether there is one.
-func interrupt(next *spec.Cluster, app string, f spec.Failure, deleted bool) bool {
+// interruptDeployment fails an app in the open deployment that has locked it, and reports whether there was such a deployment.
+func interruptDeployment(next *spec.Cluster, app string, f spec.Failure, deleted bool) bool {
 	open, locked := next.Deploying(app)
 	if !locked {
 		return false
 	}
 	d := editDeployment(next, open.ID)
-	if deleted && d.Atomic() {
+	if deleted && d.IsAtomic() {
 		rollBackAll(next, d, f)
 	} else {
 		failItem(next, d, d.IndexOf(app), f)

@@ -17,7 +17,7 @@ func equal[T any](t *testing.T, what string, got, want T) {
 	}
 }
 
-// deployer drives deployments of one project on a machine that begins with the apps a, b and c.
+// deployer drives deployments of one project on a state machine that starts with the apps a, b and c.
 type deployer struct {
 	t  *testing.T
 	m  *Machine
@@ -46,7 +46,7 @@ func (d *deployer) do(c Command, want error) {
 	equal(d.t, "the published state", before.Hash(), hash)
 }
 
-func (d *deployer) app(name string) spec.App { return d.m.State().Apps.Named(name) }
+func (d *deployer) app(name string) spec.App { return d.m.State().Apps.Get(name) }
 
 func (d *deployer) item(name string, role spec.Role, condition spec.Condition) spec.Item {
 	want := app(name)
@@ -84,7 +84,7 @@ func (d *deployer) expect(want string) {
 	got := string(x.State)
 	for _, i := range x.Items {
 		got += fmt.Sprintf(" %s:%s:%d", i.App, i.State, d.app(i.App).Release)
-		equal(d.t, i.App+" has versions", i.Want != nil || i.Before != nil, x.Open())
+		equal(d.t, i.App+" has versions", i.Want != nil || i.Before != nil, x.IsOpen())
 	}
 	equal(d.t, "outcome", got, want)
 }
@@ -236,10 +236,10 @@ func TestDeploymentsAreBounded(t *testing.T) {
 	for i := range spec.MaxOpenDeployments + 1 {
 		c.Index++
 		items := []spec.Item{{App: fmt.Sprint(i), State: spec.Waiting, Want: &spec.App{}}}
-		equal(t, "refused", errors.Is(deploy(c, &Deploy{spec.Deployment{Items: items}}), ErrTooMany), i == spec.MaxOpenDeployments)
+		equal(t, "refused", errors.Is(applyDeploy(c, &Deploy{spec.Deployment{Items: items}}), ErrTooMany), i == spec.MaxOpenDeployments)
 	}
 	for id := uint64(40); id >= 40-spec.MaxEndedDeployments; id-- {
-		equal(t, "cancel", proceed(c, &Proceed{Deployment: id, Action: Cancel}), nil)
+		equal(t, "cancel", applyProceed(c, &Proceed{Deployment: id, Action: Cancel}), nil)
 	}
 	_, kept := c.Deployment(40)
 	equal(t, "the one that ended first is kept", kept, false)

@@ -8,24 +8,24 @@ import (
 	"meshnode/store/spec"
 )
 
-// StateEncoder encodes one state of a machine after the other, to the same bytes as EncodeState. It encodes only the
-// apps that have changed. The zero value is ready for one goroutine.
+// StateEncoder encodes successive cluster states to the same bytes as EncodeState, but re-encodes only the apps that changed. The zero
+// value is ready to use. It is not safe for concurrent use.
 type StateEncoder struct {
 	apps  []*encodedApp // sorted by name
 	frame []byte
 }
 
-// encodedApp is an app and its history as members of JSON objects. A command that changes either of them replaces
-// the app in its table.
+// encodedApp caches an app and its history as JSON object members. Any command that changes either one replaces the *spec.App, so the cache
+// is valid while source is the same pointer.
 type encodedApp struct {
-	of           *spec.App
+	source       *spec.App
 	app, history []byte
 	version      byte
 }
 
-// Encode returns the bytes of c, which are valid until the next call. It fails with ErrTooLarge.
+// Encode returns the encoding of c, which is valid until the next call. It fails with ErrTooLarge above MaxStateBytes.
 func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
-	if err := e.update(c); err != nil {
+	if err := e.refreshCache(c); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	rest := *c
@@ -34,13 +34,13 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	needs := versionOfState(&rest)
+	required := versionOfState(&rest)
 	var histories [][]byte
 	apps := make([][]byte, 0, len(e.apps))
-	for _, one := range e.apps {
-		apps, needs = append(apps, one.app), max(needs, one.version)
-		if one.history != nil {
-			histories = append(histories, one.history)
+	for _, entry := range e.apps {
+		apps, required = append(apps, entry.app), max(required, entry.version)
+		if entry.history != nil {
+			histories = append(histories, entry.history)
 		}
 	}
 	before, after, _ := bytes.Cut(text, []byte(`,"apps":{}`))
@@ -50,45 +50,44 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 		e.frame = appendObject(e.frame, "history", histories)
 	}
 	e.frame = append(e.frame, after...)
-	return fillHeader(kindState, needs, e.frame, MaxStateBytes)
+	return fillHeader(kindState, required, e.frame, MaxStateBytes)
 }
 
-// update encodes the apps that have changed, and drops the ones that are gone.
-func (e *StateEncoder) update(c *spec.Cluster) (err error) {
-	known, all := e.apps, make([]*encodedApp, 0, c.Apps.Len())
-	for app := range c.Apps.Shared() {
-		for len(known) > 0 && known[0].of != app && known[0].of.Name <= app.Name {
-			known = known[1:]
+func (e *StateEncoder) refreshCache(c *spec.Cluster) (err error) {
+	cached, all := e.apps, make([]*encodedApp, 0, c.Apps.Len())
+	for app := range c.Apps.Pointers() {
+		for len(cached) > 0 && cached[0].source != app && cached[0].source.Name <= app.Name {
+			cached = cached[1:]
 		}
-		var one *encodedApp
-		if len(known) > 0 && known[0].of == app {
-			one, known = known[0], known[1:]
-		} else if one, err = encodeApp(c, app); err != nil {
+		var entry *encodedApp
+		if len(cached) > 0 && cached[0].source == app {
+			entry, cached = cached[0], cached[1:]
+		} else if entry, err = encodeApp(c, app); err != nil {
 			return err
 		}
-		all = append(all, one)
+		all = append(all, entry)
 	}
 	e.apps = all
 	return nil
 }
 
-func encodeApp(c *spec.Cluster, app *spec.App) (one *encodedApp, err error) {
+func encodeApp(c *spec.Cluster, app *spec.App) (entry *encodedApp, err error) {
 	name := app.Name
-	one = &encodedApp{of: app, version: versionOfApp(*app)}
-	if one.app, err = member(name, app); err != nil {
+	entry = &encodedApp{source: app, version: versionOfApp(*app)}
+	if entry.app, err = encodeMember(name, app); err != nil {
 		return nil, err
 	}
 	if history, ok := c.History[name]; ok {
 		for _, past := range history {
-			one.version = max(one.version, versionOfApp(past.App))
+			entry.version = max(entry.version, versionOfApp(past.App))
 		}
-		one.history, err = member(name, history)
+		entry.history, err = encodeMember(name, history)
 	}
-	return one, err
+	return entry, err
 }
 
-// member returns a name and its value as they stand in a JSON object.
-func member(name string, value any) ([]byte, error) {
+// encodeMember returns `"name":value`, without braces.
+func encodeMember(name string, value any) ([]byte, error) {
 	text, err := json.Marshal(map[string]any{name: value})
 	if err != nil {
 		return nil, err

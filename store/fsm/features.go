@@ -7,16 +7,16 @@ import (
 	"meshnode/store/spec"
 )
 
-// Feature is something of an app that only servers from a version of the frames on can read or run.
+// Feature is an app setting that a server can read or run only if it supports a certain version of the storage format.
 type Feature struct {
 	Version int
 	UsedBy  func(*spec.App) bool
-	// Drop takes an optional feature out of an app while an older server is in the cluster.
+	// Drop removes an optional feature from an app while an older server is in the cluster.
 	Drop func(*spec.App)
-	// Refusal completes "the server runs an older version of meshnode, ". A feature with neither is one that every released version
-	// reads, or that only the cluster itself sets.
+	// Refusal completes the message "the server runs an older version of meshnode, ". A feature with neither Drop nor Refusal is either
+	// known to every released version, or set only by the cluster itself.
 	Refusal func(*spec.App) string
-	Remedy  string // another way than upgrading that server; may be empty
+	Remedy  string // an alternative to upgrading the server; may be empty
 }
 
 func fixedText(text string) func(*spec.App) string { return func(*spec.App) string { return text } }
@@ -25,7 +25,7 @@ func unknownKey(key string) func(*spec.App) string {
 	return func(*spec.App) string { return "which does not know " + key }
 }
 
-// Features lists them, newest first.
+// Features returns all version-dependent features, newest first.
 func Features() []Feature {
 	return []Feature{
 		{Version: 13, UsedBy: func(a *spec.App) bool { return a.Process.ManagesCluster }, Refusal: unknownKey("manages_cluster")},
@@ -38,7 +38,7 @@ func Features() []Feature {
 		{Version: 9, UsedBy: func(a *spec.App) bool { return a.Wave != spec.Wave{} }, Refusal: unknownKey("rollout.wave")},
 		{Version: 9, UsedBy: func(a *spec.App) bool { return a.Project != "" || !a.Step.IsZero() }},
 		{Version: 8, UsedBy: func(a *spec.App) bool { return a.Web.OwnPortClosed }, Refusal: unknownKey("own_port")},
-		{Version: 7, UsedBy: func(a *spec.App) bool { return a.Web.Ruled() }, // a guard that one server does not know guards nothing
+		{Version: 7, UsedBy: func(a *spec.App) bool { return a.Web.HasRules() }, // access rules are useless unless all servers enforce them
 			Refusal: func(a *spec.App) string { return "which does not know " + strings.Join(a.Web.RuleKeys(), ", ") }},
 		{Version: 7, UsedBy: func(a *spec.App) bool { return !a.Service.IsZero() }, Refusal: unknownKey("serves and connect")},
 		{Version: 7, UsedBy: (*spec.App).UsesGRPC, Refusal: unknownKey("gRPC")},
@@ -64,7 +64,7 @@ func Features() []Feature {
 	}
 }
 
-// MinVersion returns the lowest version of the frames that holds an app.
+// MinVersion returns the lowest format version that can represent the app.
 func MinVersion(app spec.App) int { return minVersion(Features(), &app) }
 
 func minVersion(features []Feature, app *spec.App) int {
@@ -76,7 +76,7 @@ func minVersion(features []Feature, app *spec.App) int {
 	return int(plainVersion)
 }
 
-// FindNewSetting returns a key of the settings that servers know only from version 13 of the frames on, or "".
+// FindNewSetting returns a key in settings that requires format version 13, or "" if there is none.
 func FindNewSetting(settings map[string]string) string {
 	for _, key := range []string{spec.SettingIsolation, spec.SettingNodeMirror, spec.SettingNotifyFormat} {
 		if _, has := settings[key]; has {

@@ -67,7 +67,7 @@ func TestVersionThatAFrameNeeds(t *testing.T) {
 		2: {&Advance{Done: true}, &Refuse{}, &spec.Cluster{Apps: plain}},
 		4: {&Reseal{}, &spec.Cluster{Lost: []string{"h"}}, &spec.Cluster{Operators: map[string]spec.Operator{"o": {}}},
 			&spec.Cluster{Tokens: map[string]spec.Token{"t": {}}}, &spec.Cluster{Trusted: map[string]spec.Trusted{"h": {}}}},
-		5: {&Place{}, &Ran{}, &Reseal{Secrets: true}},
+		5: {&Place{}, &RecordRun{}, &Reseal{Secrets: true}},
 		6: {&Put{Hold: 1}, &Advance{Promote: true}},
 		9: {&Put{Restored: &spec.Restored{}}, &Deploy{}, &Proceed{}, &Claim{}, &spec.Cluster{Projects: map[string]spec.Project{"p": {}}}},
 		11: {&Put{App: *newest, Hold: 1}, &Put{App: *newest, Restored: &spec.Restored{}},

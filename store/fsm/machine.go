@@ -109,21 +109,21 @@ func change(next *spec.Cluster, c Command) (*spec.App, error) {
 	case c.Operator != nil:
 		return nil, operator(next, c.Operator)
 	case c.Place != nil:
-		return place(next, c.Place)
+		return applyPlace(next, c.Place)
 	case c.Ran != nil:
-		return ran(next, c.Ran)
+		return applyRecordRun(next, c.Ran)
 	case c.Secret != nil:
-		return nil, secret(next, c.Secret)
+		return nil, applySecret(next, c.Secret)
 	case c.Deploy != nil:
-		return nil, deploy(next, c.Deploy)
+		return nil, applyDeploy(next, c.Deploy)
 	case c.Proceed != nil:
-		return nil, proceed(next, c.Proceed)
+		return nil, applyProceed(next, c.Proceed)
 	case c.Claim != nil:
-		return claim(next, c.Claim)
+		return applyClaim(next, c.Claim)
 	case c.Identify != nil:
-		return nil, identify(next, c.Identify)
+		return nil, applySetSource(next, c.Identify)
 	case c.Hold != nil:
-		return nil, hold(next, c.Hold)
+		return nil, applySetDataPaths(next, c.Hold)
 	default:
 		return refuse(next, c.Refuse)
 	}
@@ -183,7 +183,7 @@ func remove(next *spec.Cluster, d *Delete) (*spec.App, error) {
 	case d.PrevModified != 0 && d.PrevModified != Any && d.PrevModified != old.Modified:
 		return nil, fmt.Errorf("app %s: %w", d.Name, ErrConflict)
 	}
-	interrupt(next, d.Name, spec.Failure{Why: d.Name + " was deleted"}, true)
+	interruptDeployment(next, d.Name, spec.Failure{Why: d.Name + " was deleted"}, true)
 	forget(next, d.Name)
 	dropEmptyProjects(next)
 	return &old, nil

@@ -75,7 +75,7 @@ func TestPutAndRelease(t *testing.T) {
 		if got.Release != tt.release || got.Modified != index || got.Created != 100 || got.Learned != nil || result.Index != index {
 			t.Errorf("%s: release %d, modified %d, created %d, learned %v", tt.what, got.Release, got.Modified, got.Created, got.Learned)
 		}
-		if diff := cmp.Diff(m.State().Apps.Named("web"), *got); diff != "" {
+		if diff := cmp.Diff(m.State().Apps.Get("web"), *got); diff != "" {
 			t.Errorf("%s: the answer is not what is stored: %s", tt.what, diff)
 		}
 	}
@@ -136,12 +136,12 @@ func TestLearn(t *testing.T) {
 	m := New(nil)
 	apply(t, m, 1, putOf("web", 0))
 	apply(t, m, 2, Command{Learn: &Learn{App: "web", Listen: []string{":3001", ":3000", ":3001"}}})
-	got := m.State().Apps.Named("web")
+	got := m.State().Apps.Get("web")
 	if !slices.Equal(got.Learned, []string{":3000", ":3001"}) || got.Release != 1 || got.Modified != 2 {
 		t.Errorf("after learning: %+v", got)
 	}
 	apply(t, m, 3, Command{Learn: &Learn{App: "web", Listen: []string{":3000"}}})
-	if m.State().Apps.Named("web").Modified != 2 {
+	if m.State().Apps.Get("web").Modified != 2 {
 		t.Error("learning nothing new counts as a change")
 	}
 	changed := putOf("web", Any)
@@ -150,7 +150,7 @@ func TestLearn(t *testing.T) {
 		t.Errorf("a put lost what was learned: %+v", r.App)
 	}
 	apply(t, m, 5, Command{Learn: &Learn{App: "web", Gone: []string{":3000", ":4000"}}})
-	if got := m.State().Apps.Named("web"); !slices.Equal(got.Learned, []string{":3001"}) || got.Release != 2 {
+	if got := m.State().Apps.Get("web"); !slices.Equal(got.Learned, []string{":3001"}) || got.Release != 2 {
 		t.Errorf("after forgetting: %+v", got)
 	}
 }

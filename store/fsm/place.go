@@ -6,17 +6,17 @@ import (
 	"meshnode/store/spec"
 )
 
-// Place gives the workers of an app to servers, where the app has a number of them in the whole cluster.
+// Place is the command that assigns workers to servers, for an app with a cluster-wide worker count.
 type Place struct {
 	App string `json:"app"`
 	// PrevModified is the App.Modified that this is based on.
 	PrevModified uint64 `json:"prev_modified"`
-	// Placed is the number of workers by the name of the server.
+	// Placed is the number of workers by server name.
 	Placed map[string]int `json:"placed"`
 }
 
-// Ran notes the last run of a job that is over, for the server that runs it next.
-type Ran struct {
+// RecordRun is the command that stores a job's last finished run, for the server that runs the job next.
+type RecordRun struct {
 	App string   `json:"app"`
 	Ran spec.Ran `json:"ran"`
 }
@@ -26,11 +26,11 @@ func (p *Place) validate() error {
 		return err
 	}
 	sum := 0
-	for node, k := range p.Placed {
-		if node == "" || k < 1 {
-			return fmt.Errorf("placed: %d workers on %q", k, node)
+	for node, workers := range p.Placed {
+		if node == "" || workers < 1 {
+			return fmt.Errorf("placed: %d workers on %q", workers, node)
 		}
-		sum += k
+		sum += workers
 	}
 	if sum > spec.MaxWorkers {
 		return fmt.Errorf("placed: %d workers, at most %d", sum, spec.MaxWorkers)
@@ -38,7 +38,7 @@ func (p *Place) validate() error {
 	return nil
 }
 
-func place(next *spec.Cluster, p *Place) (*spec.App, error) {
+func applyPlace(next *spec.Cluster, p *Place) (*spec.App, error) {
 	app, exists := next.Apps.Lookup(p.App)
 	switch {
 	case !exists:
@@ -50,8 +50,8 @@ func place(next *spec.Cluster, p *Place) (*spec.App, error) {
 	return store(next, app), nil
 }
 
-// ran leaves App.Modified as it is: nobody who changes the app has to look again.
-func ran(next *spec.Cluster, r *Ran) (*spec.App, error) {
+// applyRecordRun leaves App.Modified unchanged, so that concurrent changes to the app do not conflict.
+func applyRecordRun(next *spec.Cluster, r *RecordRun) (*spec.App, error) {
 	app, exists := next.Apps.Lookup(r.App)
 	if !exists {
 		return nil, fmt.Errorf("app %s: %w", r.App, ErrNotFound)

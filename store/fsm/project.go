@@ -9,26 +9,26 @@ import (
 	"meshnode/store/spec"
 )
 
-// Identify records what a project is recognized by.
-type Identify struct {
+// SetSource is the command that records the repositories and folders that identify a project.
+type SetSource struct {
 	Project string      `json:"project"`
 	Source  spec.Source `json:"source"`
 }
 
-// Hold records the shared paths of a project in which one server has written files.
-type Hold struct {
+// SetDataPaths is the command that records which of a project's shared paths (paths that outlast releases) hold files on one server.
+type SetDataPaths struct {
 	// Project is a Bundle.Project.
 	Project string `json:"project"`
 	Node    string `json:"node"`
-	// Paths are empty if the server has none, or is no member any more.
+	// Paths is empty if the server has no such files, or has left the cluster.
 	Paths []string `json:"paths,omitempty"`
 }
 
-func (c *Identify) validate() error {
+func (c *SetSource) validate() error {
 	return errors.Join(spec.ValidateName(c.Project), c.Source.Validate())
 }
 
-func (c *Hold) validate() error {
+func (c *SetDataPaths) validate() error {
 	problems := []error{spec.ValidateName(c.Project)}
 	if c.Node == "" || len(c.Paths) > spec.MaxShared {
 		problems = append(problems, fmt.Errorf("%d paths on %q", len(c.Paths), c.Node))
@@ -39,7 +39,7 @@ func (c *Hold) validate() error {
 	return errors.Join(problems...)
 }
 
-func identify(next *spec.Cluster, c *Identify) error {
+func applySetSource(next *spec.Cluster, c *SetSource) error {
 	all := make(map[string]spec.Source, len(next.Sources)+1)
 	maps.Copy(all, next.Sources)
 	if _, known := all[c.Project]; !known && len(all) >= spec.MaxSources {
@@ -58,7 +58,7 @@ func identify(next *spec.Cluster, c *Identify) error {
 	return nil
 }
 
-func hold(next *spec.Cluster, c *Hold) error {
+func applySetDataPaths(next *spec.Cluster, c *SetDataPaths) error {
 	servers, known := next.Data[c.Project]
 	isNew := len(c.Paths) > 0 && servers[c.Node] == nil
 	if isNew && (!known && len(next.Data) >= spec.MaxSources || len(servers) >= spec.MaxTurns) {

@@ -62,8 +62,8 @@ func refuse(next *spec.Cluster, r *Refuse) (*spec.App, error) {
 	if err != nil {
 		return nil, err
 	}
-	if interrupt(next, r.App, spec.Failure{Why: r.Why, Node: r.Node, Tail: r.Tail}, false) {
-		return new(next.Apps.Named(r.App)), nil
+	if interruptDeployment(next, r.App, spec.Failure{Why: r.Why, Node: r.Node, Tail: r.Tail}, false) {
+		return new(next.Apps.Get(r.App)), nil
 	}
 	stable, ok := next.Past(r.App, app.Rollout.Stable)
 	if !ok {

@@ -32,7 +32,7 @@ func step(t *testing.T, m *Machine, c Command) error {
 
 func closeRollout(t *testing.T, m *Machine) {
 	t.Helper()
-	if err := step(t, m, Command{Advance: &Advance{App: "web", Release: m.State().Apps.Named("web").Release, Done: true}}); err != nil {
+	if err := step(t, m, Command{Advance: &Advance{App: "web", Release: m.State().Apps.Get("web").Release, Done: true}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -80,7 +80,7 @@ func TestTurns(t *testing.T) {
 	ship(t, m, nil)
 	ship(t, m, env("2"))
 	runs := func(node string) string {
-		app, ok := m.State().For(m.State().Apps.Named("web"), node)
+		app, ok := m.State().For(m.State().Apps.Get("web"), node)
 		return fmt.Sprintf("%d %t %s", app.Release, ok, app.Env["V"])
 	}
 	if runs("h1") != "1 true " || runs("h2") != "1 true " {
@@ -91,7 +91,7 @@ func TestTurns(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if runs("h1") != "1 true " || runs("h2") != "2 true 2" || len(m.State().Apps.Named("web").Rollout.Nodes) != 1 {
+	if runs("h1") != "1 true " || runs("h2") != "2 true 2" || len(m.State().Apps.Get("web").Rollout.Nodes) != 1 {
 		t.Errorf("after the first turn: %s, %s", runs("h1"), runs("h2"))
 	}
 	if r := ship(t, m, env("3")); !errors.Is(r.Err, ErrRollout) {
@@ -100,7 +100,7 @@ func TestTurns(t *testing.T) {
 	if r := ship(t, m, func(p *Put) { p.App.Workers, p.NewRelease = 7, false }); r.Err != nil || !r.App.Rollout.Open() {
 		t.Errorf("scale in the middle: %v", r.Err)
 	}
-	if app, _ := m.State().For(m.State().Apps.Named("web"), "h1"); app.Workers != 7 || app.Release != 1 {
+	if app, _ := m.State().For(m.State().Apps.Get("web"), "h1"); app.Workers != 7 || app.Release != 1 {
 		t.Errorf("the others are not scaled: %+v", app)
 	}
 	closeRollout(t, m)
@@ -143,7 +143,7 @@ func TestRefusedReleaseGoesBack(t *testing.T) {
 	if err := step(t, m, Command{Refuse: &Refuse{App: "web", Release: 3, Why: "exit 1", Node: "h2", Tail: []string{"boom"}}}); err != nil {
 		t.Fatal(err)
 	}
-	got := m.State().Apps.Named("web")
+	got := m.State().Apps.Get("web")
 	if got.Release != 2 || got.Env["V"] != "2" || got.Workers != 5 || got.Rollout.Open() || got.Order != spec.OrderStartFirst || got.Newest != 3 || got.Modified != m.State().Index {
 		t.Errorf("after the refusal: %+v", got)
 	}
@@ -179,7 +179,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	ship(t, m, nil)
 	for range 30 {
 		ship(t, m, nil)
-		if r := m.State().Apps.Named("web"); r.Release%3 == 0 {
+		if r := m.State().Apps.Get("web"); r.Release%3 == 0 {
 			if err := step(t, m, Command{Refuse: &Refuse{App: "web", Release: r.Release, Why: "w"}}); err != nil {
 				t.Fatal(err)
 			}
@@ -198,7 +198,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		if r := ship(t, m, big); r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		app := m.State().Apps.Named("web")
+		app := m.State().Apps.Get("web")
 		if _, ok := m.State().For(app, "h1"); !ok || bytesOf(m.State().History["web"]) > spec.MaxHistoryBytes {
 			t.Errorf("release %d, stable %d, kept %v: %d bytes", app.Release, app.Rollout.Stable, releases(m), bytesOf(m.State().History["web"]))
 		}
@@ -223,7 +223,7 @@ func TestVersionOneLog(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 	}
-	if s := m.State(); s.History != nil || s.Apps.Named("web").Rollout.Open() {
+	if s := m.State(); s.History != nil || s.Apps.Get("web").Rollout.Open() {
 		t.Errorf("%+v", s)
 	}
 	state := `{"id":"c","index":3,"apps":{"web":{"name":"web","command":["x"],"dir":"/","workers":0,"mode":"auto","timeouts":{"listen_seconds":30,` +
@@ -243,7 +243,7 @@ func TestPromoteEndsTheHoldOfACanary(t *testing.T) {
 		env("2")(p)
 		p.Serves, p.Hold, p.Share = true, 1, 10
 	})
-	rollout := func() spec.Rollout { return m.State().Apps.Named("web").Rollout }
+	rollout := func() spec.Rollout { return m.State().Apps.Get("web").Rollout }
 	if r := rollout(); r.Hold != 1 || r.Share != 10 {
 		t.Fatalf("the canary is not held: %+v", r)
 	}

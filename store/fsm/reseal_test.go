@@ -36,14 +36,16 @@ func TestReseal(t *testing.T) {
 		t.Fatal(err)
 	}
 	after := m.State()
-	web, old := after.Apps.Named("web"), after.History["web"][0].App
+	web, old := after.Apps.Get("web"), after.History["web"][0].App
 	if d := cmp.Diff(map[string]string{"TOKEN": "sealed:2", "OTHER": "sealed:other"}, web.Process.SecretEnv); d != "" {
 		t.Error(d)
 	}
-	if old.Process.SecretEnv["TOKEN"] != "sealed:1" || web.Release != before.Apps.Named("web").Release || web.Newest != before.Apps.Named("web").Newest {
+	if old.Process.SecretEnv["TOKEN"] != "sealed:1" || web.Release != before.Apps.Get("web").Release ||
+		web.Newest != before.Apps.Get("web").Newest {
 		t.Errorf("%+v, %+v", old.Process.SecretEnv, web.Standing)
 	}
-	if before.Apps.Named("web").Process.SecretEnv["TOKEN"] != "sealed:newer" || before.History["web"][0].App.Process.SecretEnv["TOKEN"] != "sealed:old" {
+	if before.Apps.Get("web").Process.SecretEnv["TOKEN"] != "sealed:newer" ||
+		before.History["web"][0].App.Process.SecretEnv["TOKEN"] != "sealed:old" {
 		t.Error("the state before has changed")
 	}
 	sameAfterSnapshot(t, m)

@@ -9,12 +9,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// Secret writes or forgets a text that the servers share.
+// Secret is the command that stores or deletes a cluster-wide secret, such as a certificate.
 type Secret struct {
 	Name string `json:"name"`
-	// Text is the new text, sealed; "" forgets the secret, which is an ErrNotFound where there is none.
+	// Text is the new value, sealed (encrypted). "" deletes the secret, and fails with ErrNotFound if it does not exist.
 	Text string `json:"text,omitempty"`
-	// PrevModified is the spec.Secret.Modified this change is based on; 0: there must be none; Any: whatever there is.
+	// PrevModified is the spec.Secret.Modified that this change is based on. 0 requires a new secret; Any skips the check.
 	PrevModified uint64 `json:"prev_modified"`
 	// Time is when it was proposed, in seconds of Unix time by the proposer's clock.
 	Time int64 `json:"time"`
@@ -34,7 +34,7 @@ func (s *Secret) validate() error {
 	return nil
 }
 
-func secret(next *spec.Cluster, s *Secret) error {
+func applySecret(next *spec.Cluster, s *Secret) error {
 	old, known := next.Secrets[s.Name]
 	switch {
 	case !known && (s.Text == "" || s.PrevModified != 0 && s.PrevModified != Any):
@@ -50,7 +50,8 @@ func secret(next *spec.Cluster, s *Secret) error {
 			size += len(other.Text)
 		}
 		if len(all) >= spec.MaxSecrets || size > spec.MaxSecretsBytes {
-			return fmt.Errorf("%w certificates and other secrets: at most %d, and %d MiB in all", ErrTooMany, spec.MaxSecrets, spec.MaxSecretsBytes>>20)
+			return fmt.Errorf("%w certificates and other secrets: at most %d, and %d MiB in all", ErrTooMany, spec.MaxSecrets,
+				spec.MaxSecretsBytes>>20)
 		}
 		if all == nil {
 			all = make(map[string]spec.Secret)

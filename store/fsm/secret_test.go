@@ -64,16 +64,16 @@ func TestSecretsHaveBounds(t *testing.T) {
 	}
 	for what, all := range map[string]map[string]spec.Secret{"many": full, "large": large} {
 		c := &spec.Cluster{Secrets: all}
-		if err := secret(c, &Secret{Name: "new", Text: text}); !errors.Is(err, ErrTooMany) {
+		if err := applySecret(c, &Secret{Name: "new", Text: text}); !errors.Is(err, ErrTooMany) {
 			t.Errorf("%s: %v", what, err)
 		}
-		if err := secret(c, &Secret{Name: "1", PrevModified: Any}); err != nil {
+		if err := applySecret(c, &Secret{Name: "1", PrevModified: Any}); err != nil {
 			t.Errorf("%s: one is not forgotten: %v", what, err)
 		}
 	}
 }
 
-// TestSecretsNeedTheNewestFrame has a state and commands say which release can read them.
+// States and commands with secrets are encoded with the format version that a reader needs for them.
 func TestSecretsNeedTheNewestFrame(t *testing.T) {
 	for _, c := range []Command{{Secret: &Secret{Name: "a", Text: "sealed:a"}}, {Reseal: &Reseal{Secrets: true, Values: map[string]string{"a": "b"}}}} {
 		if b, err := Encode(c); err != nil || b[1] != fifthVersion {

@@ -7,7 +7,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// ReadSnapshot returns the configuration that is in the bytes of a snapshot. The error is for the operator.
+// ReadSnapshot decodes the configuration in a snapshot. Its errors are worded for the operator.
 func ReadSnapshot(b []byte) (*spec.Cluster, error) {
 	state, err := DecodeState(b)
 	if errors.Is(err, ErrUnsupported) {

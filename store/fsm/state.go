@@ -64,7 +64,7 @@ func DecodeState(b []byte) (*spec.Cluster, error) {
 		}
 	}
 	for _, d := range c.Deployments {
-		if d.Open() && slices.ContainsFunc(d.Items, func(i spec.Item) bool { return i.Want == nil && i.State != spec.Skipped }) {
+		if d.IsOpen() && slices.ContainsFunc(d.Items, func(i spec.Item) bool { return i.Want == nil && i.State != spec.Skipped }) {
 			return nil, fmt.Errorf("deployment %d lacks an app: %w", d.ID, ErrCorrupt)
 		}
 	}

@@ -104,7 +104,7 @@ func (d *database) tryWrite(do func(*raftboltdb.BoltStore) error) error {
 	}
 	err := d.use(do)
 	if err == nil {
-		d.reserve()
+		d.reserveSpace()
 	}
 	if failing(err) {
 		d.logger.Error("the disk has failed; this server takes no part in changes until what is on it has been read anew", "path", d.dir, "err", err)

@@ -7,23 +7,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reserveBytes is the room that the log keeps on the disk beyond its size: enough for about a thousand ordinary changes.
+// reserveBytes is the disk space preallocated past the end of the log: enough for about a thousand typical changes.
 const reserveBytes = 2 << 20
 
-// reserve has the disk allocate the log's file and some room behind it, so that this server follows the configuration after others have
-// filled the disk. A spare file that is deleted at that moment would give its room to them. The caller holds the lock for writing.
-func (d *database) reserve() {
+// reserveSpace preallocates the log file plus reserveBytes, so that this server can still store changes after other programs fill the disk.
+// Deleting a spare file instead would hand the space to these programs. The caller must hold the write lock.
+func (d *database) reserveSpace() {
 	var st unix.Stat_t
 	path := filepath.Join(d.dir, logFile)
 	if unix.Stat(path, &st) != nil || st.Blocks*512 >= st.Size+reserveBytes {
 		return
 	}
 	if file, err := os.OpenFile(path, os.O_WRONLY, 0); err == nil {
-		// Bolt's lock is an flock, which that does not end.
+		// Bolt locks the file with flock, so closing this descriptor does not release the lock.
 		defer file.Close()
 		_ = unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, st.Size+reserveBytes) // the next write tries again
 	}
 }
 
-// Refuses reports whether the last entries could not be written.
-func (l *Log) Refuses() bool { return l.last.refused.Load() }
+// LastWriteFailed reports whether the last entries could not be written.
+func (l *Log) LastWriteFailed() bool { return l.last.refused.Load() }

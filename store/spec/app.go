@@ -163,7 +163,7 @@ func (a App) WithDefaults() App {
 }
 
 // Alone reports whether a worker must have ended before its successor begins. An app that an older release stored may not say so in its order.
-func (a App) Alone() bool { return a.Order == OrderStopFirst || a.Placement.Single() }
+func (a App) Alone() bool { return a.Order == OrderStopFirst || a.Placement.IsSingle() }
 
 // Job reports whether the app is a program that the clock starts, and that ends by itself.
 func (a App) Job() bool { return a.Restart.Cron != "" && a.Restart.Off }
@@ -203,7 +203,7 @@ func (a App) SameProcess(b App) bool {
 func (a App) process() []byte {
 	a.Workers, a.Stopped, a.Order, a.Namespace, a.Process.Environment, a.Standing = 0, false, "", "", "", Standing{}
 	a.Process.Typed, a.Wave = nil, Wave{}
-	a.Balance, a.Clients, a.Web, a.Placement, a.Bundle = Balance{}, Clients{}, Web{}, Placement{}, a.Bundle.process()
+	a.Balance, a.Clients, a.Web, a.Placement, a.Bundle = Balance{}, Clients{}, Web{}, Placement{}, a.Bundle.processFields()
 	text, err := json.Marshal(a)
 	if err != nil {
 		return nil
@@ -217,7 +217,7 @@ func (a App) Plain() bool {
 }
 
 // IsPlainName reports whether a name is empty, or has only what the first release allows in one.
-func IsPlainName(name string) bool { return name == "" || named(appName, maxOldName)(name) }
+func IsPlainName(name string) bool { return name == "" || named(plainNamePattern, maxPlainName)(name) }
 
 func orDefault[T comparable](v, def T) T {
 	if v == *new(T) {

@@ -72,7 +72,7 @@ func TestValidateRefuses(t *testing.T) {
 		{"name: ", func(a *App) { a.Name = "-web" }},
 		{"name: ", func(a *App) { a.Name = "a\x1bb" }},
 		{"name: ", func(a *App) { a.Name = "web\n" }},
-		{"name: ", func(a *App) { a.Name = strings.Repeat("a", MaxNameLetters+1) }},
+		{"name: ", func(a *App) { a.Name = strings.Repeat("a", MaxNameLength+1) }},
 		{"command: missing", func(a *App) { a.Command = nil }},
 		{"command: missing", func(a *App) { a.Command = []string{"", "x"} }},
 		{"command: argument 1", func(a *App) { a.Command = []string{"node", "a\x00b"} }},

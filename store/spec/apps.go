@@ -9,8 +9,8 @@ import (
 
 // Apps is an immutable table of apps by name. The zero value is empty. In JSON it is an object.
 //
-// Every commit makes a new table, and an App is large. So a table shares all unchanged apps with the table before, and
-// also its names and index unless an app was added or removed.
+// Every commit creates a new table and an App is large, so a table shares unchanged apps with its predecessor. It also shares the names and
+// the index, unless an app was added or removed.
 type Apps struct {
 	names []string // sorted
 	apps  []*App   // in the order of names
@@ -25,10 +25,10 @@ func NewApps(byName map[string]App) Apps {
 		app := byName[name]
 		apps[i] = &app
 	}
-	return indexed(names, apps)
+	return newIndexedApps(names, apps)
 }
 
-func indexed(names []string, apps []*App) Apps {
+func newIndexedApps(names []string, apps []*App) Apps {
 	if len(names) == 0 {
 		return Apps{}
 	}
@@ -56,8 +56,8 @@ func (t Apps) Lookup(name string) (App, bool) {
 	return App{}, false
 }
 
-// Named returns an app, or the zero App if it does not exist.
-func (t Apps) Named(name string) App {
+// Get returns an app, or the zero App if it does not exist.
+func (t Apps) Get(name string) App {
 	app, _ := t.Lookup(name)
 	return app
 }
@@ -76,28 +76,28 @@ func (t Apps) All() iter.Seq2[string, App] {
 	}
 }
 
-// Shared yields the apps without copying them, sorted by name. The caller must not change them. An app keeps its
-// address in later tables until With replaces it.
-func (t Apps) Shared() iter.Seq[*App] { return slices.Values(t.apps) }
+// Pointers yields the apps without copying them, sorted by name. The caller must not modify them. An app's pointer stays the same in later
+// tables until With replaces the app.
+func (t Apps) Pointers() iter.Seq[*App] { return slices.Values(t.apps) }
 
-// With returns a table in which the name stands for the app.
+// With returns a copy of the table with the named app added or replaced.
 func (t Apps) With(name string, app App) Apps {
 	i, exists := slices.BinarySearch(t.names, name)
 	if !exists {
-		return indexed(slices.Insert(slices.Clone(t.names), i, name), slices.Insert(slices.Clone(t.apps), i, &app))
+		return newIndexedApps(slices.Insert(slices.Clone(t.names), i, name), slices.Insert(slices.Clone(t.apps), i, &app))
 	}
 	t.apps = slices.Clone(t.apps)
 	t.apps[i] = &app
 	return t
 }
 
-// Without returns a table that lacks the named app.
+// Without returns a copy of the table without the named app.
 func (t Apps) Without(name string) Apps {
 	i, exists := t.index[name]
 	if !exists {
 		return t
 	}
-	return indexed(slices.Delete(slices.Clone(t.names), i, i+1), slices.Delete(slices.Clone(t.apps), i, i+1))
+	return newIndexedApps(slices.Delete(slices.Clone(t.names), i, i+1), slices.Delete(slices.Clone(t.apps), i, i+1))
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -109,7 +109,7 @@ func (t Apps) MarshalJSON() ([]byte, error) {
 	return json.Marshal(byName)
 }
 
-// UnmarshalJSON implements json.Unmarshaler. It ignores unknown fields, whatever the caller's decoder does.
+// UnmarshalJSON implements json.Unmarshaler. It ignores unknown fields even if the caller's decoder disallows them.
 func (t *Apps) UnmarshalJSON(text []byte) error {
 	var byName map[string]App
 	if err := json.Unmarshal(text, &byName); err != nil {

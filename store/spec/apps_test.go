@@ -18,8 +18,8 @@ func TestAppsNeverChange(t *testing.T) {
 		names   []string
 		workers int
 	}{{first, []string{"b", "d"}, 1}, {changed, []string{"b", "d"}, 2}, {added, []string{"a", "b", "c", "d"}, 2}, {removed, []string{"a", "c", "d"}, 0}} {
-		if got := slices.Collect(c.table.Names()); !slices.Equal(got, c.names) || c.table.Named("b").Workers != c.workers {
-			t.Errorf("names %q and %d workers, want %q and %d", got, c.table.Named("b").Workers, c.names, c.workers)
+		if got := slices.Collect(c.table.Names()); !slices.Equal(got, c.names) || c.table.Get("b").Workers != c.workers {
+			t.Errorf("names %q and %d workers, want %q and %d", got, c.table.Get("b").Workers, c.names, c.workers)
 		}
 		for name, app := range c.table.All() {
 			if found, ok := c.table.Lookup(name); !ok || app.Name != name || found.Name != name {

@@ -14,23 +14,23 @@ import (
 const (
 	// MaxAssetFolders is the largest number of Assets.Folders.
 	MaxAssetFolders = 16
-	// DefaultKeepAssets is the time of an app that sets none, and MaxKeepAssets the longest.
+	// DefaultKeepAssets and MaxKeepAssets are the default and the maximum of Assets.Keep.
 	DefaultKeepAssets = 24 * time.Hour
 	MaxKeepAssets     = 90 * 24 * time.Hour
 )
 
-// Assets says which files of a deployed site outlast their release.
+// Assets selects the files of a deployed site that are still served after their release is replaced.
 type Assets struct {
-	// Folders are the absolute paths of public folders by their URL prefix, beside root and those of known frameworks.
+	// Folders are the absolute paths of public folders by URL prefix, in addition to root and the folders of known frameworks.
 	Folders map[string]string `json:"folders,omitempty"`
 	// Keep is how long a release's assets are served after it has stopped serving (seconds); 0 for a day, negative to serve none.
 	Keep float64 `json:"keep_seconds,omitempty"`
 }
 
-// IsZero reports whether nothing was asked for.
+// IsZero reports whether no option is set.
 func (a Assets) IsZero() bool { return len(a.Folders) == 0 && a.Keep == 0 }
 
-// KeepTime is Keep with its default; 0 means that the feature is off.
+// KeepTime returns Keep as a duration, with the default applied. 0 means that the feature is off.
 func (a Assets) KeepTime() time.Duration {
 	if a.Keep == 0 {
 		return DefaultKeepAssets
@@ -38,9 +38,9 @@ func (a Assets) KeepTime() time.Duration {
 	return Seconds(max(a.Keep, 0))
 }
 
-// KeepsAssets reports whether the nodes read an app's requests and may answer them with its files.
+// KeepsAssets reports whether the nodes parse the app's requests and may respond with its asset files.
 func (a App) KeepsAssets() bool {
-	return !a.Bundle.IsZero() && a.Web.HTTP() && a.Web.Assets.KeepTime() > 0 && !a.AsksPassword()
+	return !a.Bundle.IsZero() && a.Web.IsHTTP() && a.Web.Assets.KeepTime() > 0 && !a.NeedsPassword()
 }
 
 func (a Assets) validate() error {
@@ -52,7 +52,7 @@ func (a Assets) validate() error {
 		return fmt.Errorf("web.assets: %d folders, at most %d are allowed", len(a.Folders), MaxAssetFolders)
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(a.Folders)) {
-		if !isPlainPath(prefix) || strings.ContainsAny(prefix, "?#*%") {
+		if !isCanonicalPath(prefix) || strings.ContainsAny(prefix, "?#*%") {
 			problems = append(problems, fmt.Errorf("web.assets: %q is no URL prefix like /assets", clip(prefix)))
 		}
 		if dir := a.Folders[prefix]; !filepath.IsAbs(dir) || !passable(dir) {

@@ -13,43 +13,43 @@ func appOf(t *testing.T, text string) App {
 	if err := apps.UnmarshalJSON([]byte(`{"a":{` + strings.ReplaceAll(text, "'", `"`) + `}}`)); err != nil {
 		t.Fatal(err)
 	}
-	return apps.Named("a")
+	return apps.Get("a")
 }
 
-// answers checks what ask says about apps that are written as JSON with single quotes.
-func answers[T any](t *testing.T, ask func(App) T, cases map[string]T) {
+// checkApps checks the result of fn for apps that are written as JSON with single quotes.
+func checkApps[T any](t *testing.T, fn func(App) T, cases map[string]T) {
 	t.Helper()
 	for text, want := range cases {
-		equal(t, text, ask(appOf(t, text)), want)
+		equal(t, text, fn(appOf(t, text)), want)
 	}
 }
 
 func TestTiers(t *testing.T) {
-	answers(t, App.Tier, map[string]Tier{
+	checkApps(t, App.Tier, map[string]Tier{
 		"": TierFront, "'listen':[':80']": TierFront, "'listen':['localhost:80']": TierInternal, "'learned':['[::1]:80']": TierInternal,
 		"'listen':[':5432']": TierData, "'listen':[':5432'],'web':{'paths':['/']}": TierFront, "'listen':[':5432/udp']": TierFront,
 		"'listen':[':1'],'service':{'connect':'h:1'}": TierData, "'listen':[':1'],'service':{'serves':'redis-primary'}": TierData,
 		"'listen':[':1'],'service':{'serves':'x'}": TierFront, "'listen':['[::1]:1'],'service':{'serves':'x'}": TierData,
 	})
-	answers(t, App.IsService, map[string]bool{"'listen':['[::1]:1']": true, "'learned':['[::1]:1']": false, "'listen':[':1']": false})
-	answers(t, App.LocalService, map[string]bool{
+	checkApps(t, App.IsService, map[string]bool{"'listen':['[::1]:1']": true, "'learned':['[::1]:1']": false, "'listen':[':1']": false})
+	checkApps(t, App.IsLocalService, map[string]bool{
 		"'listen':['[::1]:6379','[::1]:1']": true, "'listen':['[::1]:6379',':1']": false, "'listen':['[::1]:1']": false,
 	})
-	answers(t, func(a App) [2]int { return [2]int{len(a.Exposures("")), len(a.Exposures("10.0.0.1"))} }, map[string][2]int{
+	checkApps(t, func(a App) [2]int { return [2]int{len(a.Exposures("")), len(a.Exposures("10.0.0.1"))} }, map[string][2]int{
 		"'listen':[':6379',':6379/udp',':80']": {1, 0}, "'listen':['0.0.0.0:6379']": {1, 1}, "'listen':[':6379'],'stopped':true": {},
 	})
 }
 
 func TestReplacingWorkers(t *testing.T) {
-	answers(t, func(a App) [2]int { return [2]int{a.WaveSize(1), a.WaveSize(9)} }, map[string][2]int{
+	checkApps(t, func(a App) [2]int { return [2]int{a.WaveSize(1), a.WaveSize(9)} }, map[string][2]int{
 		"": {1, 4}, "'wave':{'workers':3}": {1, 3}, "'wave':{'percent':100}": {1, 9}, "'order':'restart'": {1, 1},
 		"'order':'stop-first'": {1, 1}, "'placement':{'total':1}": {1, 1}, "'service':{'serves':'x'}": {1, 1},
 	})
-	answers(t, func(a App) string { a = a.WithDefaults(); return fmt.Sprint(a.Order, a.Timeouts.Drain) }, map[string]string{
+	checkApps(t, func(a App) string { a = a.WithDefaults(); return fmt.Sprint(a.Order, a.Timeouts.Drain) }, map[string]string{
 		"'process':{'fork':true}": "start-first30", "'placement':{'total':1}": "stop-first30", "'placement':{'total':2}": "start-first30",
 		"'process':{'fork':true},'placement':{'total':1}": "stop-first5",
 	})
-	answers(t, func(a App) [2]bool { return [2]bool{a.Rollout.Held(), a.Rollout.HasCanary()} }, map[string][2]bool{
+	checkApps(t, func(a App) [2]bool { return [2]bool{a.Rollout.Held(), a.Rollout.HasCanary()} }, map[string][2]bool{
 		"'rollout':{'stable':1}": {}, "'rollout':{'hold':1,'nodes':['a']}": {},
 		"'rollout':{'stable':1,'hold':1,'nodes':['a']}": {true, true}, "'rollout':{'stable':1,'hold':2,'nodes':['a']}": {false, true},
 	})
@@ -57,13 +57,13 @@ func TestReplacingWorkers(t *testing.T) {
 
 func TestWhenAStepIsDue(t *testing.T) {
 	const busy, ended = "'step':{'state':'running','runs':[{'node':'b'}]}", "'step':{'state':'running','runs':[{'node':'b','ended':true}]}"
-	answers(t, func(a App) [2]bool { return [2]bool{a.StepIsDue("a"), a.MayClaimStep("a")} }, map[string][2]bool{
+	checkApps(t, func(a App) [2]bool { return [2]bool{a.IsStepDue("a"), a.MayClaimStep("a")} }, map[string][2]bool{
 		busy: {true, false}, ended: {true, true}, ended + ",'placement':{'total':1}": {}, ended + ",'placement':{'total':2}": {true, true},
 		"'step':{'state':'done','runs':[{'node':'b'}]}": {true, true}, "'step':{'state':'done','runs':[{'node':'a'}]}": {},
 		"'step':{'state':'done'},'placement':{'total':1}": {}, "'step':{'state':'failed'}": {}, "'step':{'state':'skipped'}": {},
 	})
 	const off = "'restart':{'off':true}"
-	answers(t, func(a App) [2]bool { return [2]bool{a.LooksLikeStep(), a.Job()} }, map[string][2]bool{
+	checkApps(t, func(a App) [2]bool { return [2]bool{a.LooksLikeStep(), a.Job()} }, map[string][2]bool{
 		off: {true, false}, off + ",'stopped':true": {}, off + ",'listen':[':1']": {}, off + ",'web':{'hosts':['a']}": {},
 		"'restart':{'off':true,'cron':'@daily'}": {false, true}, "'restart':{'cron':'@daily'}": {},
 	})
@@ -71,12 +71,13 @@ func TestWhenAStepIsDue(t *testing.T) {
 
 func TestWhereAnAppMayRun(t *testing.T) {
 	s := Server{Name: "a", Zone: "z", Tags: map[string]string{"k": "v"}, Temporary: true}
-	answers(t, s.MayRun, map[string]bool{
+	checkApps(t, s.MayRun, map[string]bool{
 		"": true, "'placement':{'nodes':['b','a'],'zone':'z','tags':{'k':'v'}}": true, "'placement':{'nodes':['b']}": false,
 		"'placement':{'zone':'y'}": false, "'placement':{'tags':{'k':'w'}}": false, "'placement':{'tags':{'x':''}}": false,
 		"'placement':{'total':1}": false, "'service':{'serves':'x'}": false,
 	})
-	equal(t, "once", []bool{Placement{Total: 1}.Once(), Placement{Total: 1, Pinned: true}.Once(), Placement{Total: 2}.Once()},
+	equal(t, "once", []bool{Placement{Total: 1}.IsMovableSingle(), Placement{Total: 1, Pinned: true}.IsMovableSingle(),
+		Placement{Total: 2}.IsMovableSingle()},
 		[]bool{true, false, false})
 	for pair, want := range map[string][2]bool{
 		"127.0.0.1:1 :1": {true}, "127.0.0.1:1 :2": {}, "10.0.0.1:1 :1": {true}, "10.0.0.2:1 :1": {}, "localhost:1 [::1]:1": {true},
@@ -91,19 +92,20 @@ func TestWhereAnAppMayRun(t *testing.T) {
 func TestSitesAndTheirFiles(t *testing.T) {
 	c := &Cluster{Settings: map[string]string{SettingHTTPPort: "443", SettingTargetLoad: "75", SettingIdle: "1m0s"}}
 	equal(t, "settings", fmt.Sprint(c.TargetLoad(), c.IdleTimeout(), new(Cluster).TargetLoad()), "0.75 1m0s 0.6")
-	answers(t, c.URLs, map[string][]string{
+	checkApps(t, c.URLs, map[string][]string{
 		"'web':{'hosts':['a','b'],'paths':['=/x/']}": {"https://a/x", "https://b/x"}, "'web':{'hosts':['a'],'tls':'off'}": {"http://a:443"},
 	})
 	equal(t, "keep", []time.Duration{Assets{}.KeepTime(), Assets{Keep: -1}.KeepTime(), Assets{Keep: 1.5}.KeepTime()},
 		[]time.Duration{24 * time.Hour, 0, 1500 * time.Millisecond})
-	answers(t, App.KeepsAssets, map[string]bool{
+	checkApps(t, App.KeepsAssets, map[string]bool{
 		"'bundle':{'name':'n'},'web':{'hosts':['a']}": true, "'bundle':{'name':'n'}": false, "'web':{'hosts':['a']}": false,
 		"'bundle':{'name':'n'},'web':{'hosts':['a'],'assets':{'keep_seconds':-1}}": false,
 	})
 	old := Bundle{Name: "n", Project: "p", SharedPaths: []string{"a", "b/c", "d", "e"}}
-	equal(t, "shared", old.Sharing(Bundle{Project: "p", SharedPaths: []string{"a/x", "b", "d"}}).SharedPaths,
+	equal(t, "shared", old.WithSharedPaths(Bundle{Project: "p", SharedPaths: []string{"a/x", "b", "d"}}).SharedPaths,
 		[]string{"d", "e", "a/x", "b"})
-	equal(t, "other project", old.Sharing(Bundle{Project: "q", SharedPaths: []string{"x"}}).SharedPaths, []string{"a", "b/c", "d", "e"})
+	equal(t, "other project", old.WithSharedPaths(Bundle{Project: "q", SharedPaths: []string{"x"}}).SharedPaths,
+		[]string{"a", "b/c", "d", "e"})
 	for p, want := range map[string]bool{"a/b.db": true, ".env": true, ".cache": false, "a.d/b": false} {
 		equal(t, p, LooksLikeFile(p), want)
 	}
@@ -127,7 +129,7 @@ func TestSnapshotLeavesOutOpenDeployments(t *testing.T) {
 	equal(t, "settled", c.Settled(), &Cluster{Apps: NewApps(map[string]App{"a": at(2), "b": at(7)}),
 		History: map[string][]Past{"a": {{App: at(1)}}}, Settings: map[string]string{SettingIdle: "1s"}})
 	bare := c.WithoutDeployments()
-	equal(t, "app", bare.Apps.Named("a").Standing, Standing{Release: 2})
+	equal(t, "app", bare.Apps.Get("a").Standing, Standing{Release: 2})
 	equal(t, "history", bare.History["a"][0].App.Standing, Standing{Release: 1})
 	equal(t, "still drained", c.IsDrained("h"), true)
 	equal(t, "pending", c.PendingVersions("b"), []App{at(7), at(6)})
@@ -145,7 +147,7 @@ func TestSelectionFollowsChanges(t *testing.T) {
 			apps = apps.Without(tt.app)
 		}
 		tested := 0
-		got := s.In(&Cluster{Apps: apps}, func(_ *Cluster, a App) bool { tested++; return a.Workers > 0 })
+		got := s.Filter(&Cluster{Apps: apps}, func(_ *Cluster, a App) bool { tested++; return a.Workers > 0 })
 		equal(t, "selected", strings.Join(got, " "), tt.want)
 		equal(t, "only the changed app is tested", tested <= 1, true)
 	}
@@ -169,7 +171,7 @@ func TestLookingUpProjectsAndReleases(t *testing.T) {
 		"a": appOf(t, "'created':3,'project':'p'"), "b": appOf(t, "'created':2,'bundle':{'project':'p'}"),
 		"c": appOf(t, "'project':'q','bundle':{'project':'p'}"), "d": {},
 	}), History: map[string][]Past{"a": {{Node: "old"}, {Node: "new"}, {Refused: "broken"}}}}
-	equal(t, "apps of a project", c.AppsOf("p"), []App{c.Apps.Named("b"), c.Apps.Named("a")})
+	equal(t, "apps of a project", c.AppsOf("p"), []App{c.Apps.Get("b"), c.Apps.Get("a")})
 	equal(t, "apps of no project", c.AppsOf(""), nil)
 	past, _ := c.Served("a")
 	equal(t, "last release that served", past.Node, "new")
@@ -190,8 +192,8 @@ func TestWhatADeploymentHolds(t *testing.T) {
 		d, _ := c.DeployingProject(project)
 		equal(t, "deployment of "+project, d.ID, want)
 	}
-	equal(t, "goes back although nothing served", c.Deployments[2].Atomic(), false)
-	equal(t, "runs", []bool{RoleStep.Runs(), RoleUntriedStep.Runs(), RoleIdleStep.Runs()}, []bool{true, true, false})
+	equal(t, "goes back although nothing served", c.Deployments[2].IsAtomic(), false)
+	equal(t, "runs", []bool{RoleStep.RunsStep(), RoleUntriedStep.RunsStep(), RoleIdleStep.RunsStep()}, []bool{true, true, false})
 	equal(t, "a share makes a canary", Rollout{Stable: 1, Share: 5}.HasCanary(), true)
 }
 
@@ -201,12 +203,12 @@ func TestNamesThatOnlyBeginAlike(t *testing.T) {
 	}
 	equal(t, "wildcard", Wildcard("y.x.a.test"), "*.x.a.test")
 	old := Bundle{Name: "n", Project: "p", SharedPaths: []string{"data", "up2"}}
-	equal(t, "shared", old.Sharing(Bundle{Project: "p", SharedPaths: []string{"data2", "up"}}).SharedPaths,
+	equal(t, "shared", old.WithSharedPaths(Bundle{Project: "p", SharedPaths: []string{"data2", "up"}}).SharedPaths,
 		[]string{"data", "up2", "data2", "up"})
-	old.Sharing(Bundle{Project: "p", SharedPaths: []string{"data/x"}})
+	old.WithSharedPaths(Bundle{Project: "p", SharedPaths: []string{"data/x"}})
 	equal(t, "the former release", old.SharedPaths, []string{"data", "up2"})
 	for to, want := range map[string]bool{"/blog2/*": false, "/blog/new": true, "/blog?x": true, "https://A.test:1/blog": true} {
-		equal(t, "loop to "+to, Web{Hosts: []string{"a.test"}}.loops(Redirect{From: "/blog/*", To: to}), want)
+		equal(t, "loop to "+to, Web{Hosts: []string{"a.test"}}.isRedirectLoop(Redirect{From: "/blog/*", To: to}), want)
 	}
 }
 

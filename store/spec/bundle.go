@@ -10,11 +10,11 @@ import (
 	"strings"
 )
 
-// Bundle says which files an app runs on. The zero value: the files that lie on each server at the same place, as they are there.
+// Bundle identifies the packed files of a release. It is empty for an app that runs from files already at the same path on each server.
 type Bundle struct {
-	// Name is the SHA-256, in hexadecimal, by which the servers get the files of the release from each other.
+	// Name is the hexadecimal SHA-256 by which servers fetch the release's files from each other.
 	Name string `json:"name,omitempty"`
-	// Project names what was deployed: the apps of one folder share it, and what is in SharedPaths.
+	// Project names the deployed folder. Apps with the same value share the contents of SharedPaths.
 	Project string `json:"project,omitempty"`
 	// SharedPaths are the files and folders that persist across releases, separately on each server.
 	SharedPaths []string `json:"shared_paths,omitempty"`
@@ -28,7 +28,7 @@ type Bundle struct {
 	Build string `json:"build,omitempty"`
 }
 
-// Roots of paths that are elsewhere on each server.
+// Placeholder path prefixes, which each server replaces with its own folders.
 const (
 	// InRelease is the folder of a release's files.
 	InRelease = "/@release"
@@ -40,11 +40,11 @@ const (
 const (
 	// ToolsFolder has the package manager or runtime that workers need.
 	ToolsFolder = ".meshnode-tools"
-	// NodeFolder has the Node.js that the project asks for.
+	// NodeFolder has the Node.js version that the project requires.
 	NodeFolder = ToolsFolder + "/node"
 )
 
-// MaxShared is the largest number of Bundle.SharedPaths (count).
+// MaxShared is the maximum number of Bundle.SharedPaths.
 const MaxShared = 64
 
 var (
@@ -52,7 +52,7 @@ var (
 	bundleRevision = regexp.MustCompile(`^[!-~]{1,80}$`)
 )
 
-// IsZero reports whether the files lie on the servers.
+// IsZero reports whether there is no bundle, so that the app runs from files already on the servers.
 func (b Bundle) IsZero() bool { return b.Name == "" }
 
 func (b Bundle) clone() Bundle {
@@ -60,16 +60,16 @@ func (b Bundle) clone() Bundle {
 	return b
 }
 
-// Sharing is an older release's files with the shared paths of a newer one too: what an app has written since is there.
-func (b Bundle) Sharing(now Bundle) Bundle {
-	if b.IsZero() || now.Project != b.Project {
+// WithSharedPaths returns b plus the shared paths of a newer bundle, so that an older release sees the files written since.
+func (b Bundle) WithSharedPaths(newer Bundle) Bundle {
+	if b.IsZero() || newer.Project != b.Project {
 		return b
 	}
 	b = b.clone()
 	b.SharedPaths = slices.DeleteFunc(b.SharedPaths, func(old string) bool {
-		return slices.ContainsFunc(now.SharedPaths, func(p string) bool { return p != old && (Within(p, old) || Within(old, p)) })
+		return slices.ContainsFunc(newer.SharedPaths, func(p string) bool { return p != old && (Within(p, old) || Within(old, p)) })
 	})
-	for _, p := range now.SharedPaths {
+	for _, p := range newer.SharedPaths {
 		if !slices.Contains(b.SharedPaths, p) {
 			b.SharedPaths = append(b.SharedPaths, p)
 		}
@@ -78,8 +78,8 @@ func (b Bundle) Sharing(now Bundle) Bundle {
 	return b
 }
 
-// process is what of it a running process depends on.
-func (b Bundle) process() Bundle {
+// processFields returns only the fields that affect a running process.
+func (b Bundle) processFields() Bundle {
 	return Bundle{Name: b.Name, Project: b.Project, SharedPaths: b.SharedPaths}
 }
 
@@ -114,7 +114,7 @@ func (b Bundle) validate(dir string) error {
 	return errors.Join(problems...)
 }
 
-// ValidateShared reports why a path cannot stay from release to release; nil when it can.
+// ValidateShared checks that p is a valid shared path: clean, relative and inside the project's folder.
 func ValidateShared(p string) error {
 	if p == "" || p == "." || path.IsAbs(p) || path.Clean(p) != p || p == ".." || strings.HasPrefix(p, "../") || !passable(p) {
 		return fmt.Errorf("%q is no path below the project's folder, like uploads or data/app.db", clip(p))
@@ -122,19 +122,19 @@ func ValidateShared(p string) error {
 	return nil
 }
 
-// LooksLikeFile guesses the type of a shared path that does not exist yet: one with an ending is a file.
+// LooksLikeFile guesses whether a shared path that does not exist yet is a file, from its extension.
 func LooksLikeFile(p string) bool {
 	return path.Ext(strings.TrimPrefix(path.Base(p), ".")) != "" || IsEnvFile(p)
 }
 
-// IsEnvFile reports whether a path is that of a file with variables, which apps only read.
+// IsEnvFile reports whether p names a .env file, which apps only read.
 func IsEnvFile(p string) bool { return strings.HasPrefix(path.Base(p), ".env") }
 
-// Within reports whether a path is a folder or in it.
+// Within reports whether p is dir or is inside dir.
 func Within(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }
 
-// Moved returns a with all paths that lead into one folder leading into another. They may stand within a word, as in --config=/srv/app/x.json.
-func (a App) Moved(from, to string) App {
+// MovePaths returns a copy of the app with its paths moved from one folder to another, even inside arguments like --config=/srv/x.json.
+func (a App) MovePaths(from, to string) App {
 	a = a.Clone()
 	move := func(s string) string { return MovePaths(s, from, to) }
 	a.Dir, a.Service.Serves = move(a.Dir), move(a.Service.Serves)
@@ -149,13 +149,13 @@ func (a App) Moved(from, to string) App {
 		}
 	}
 	a.Logs.Out, a.Logs.Err, a.Logs.Both = move(a.Logs.Out), move(a.Logs.Err), move(a.Logs.Both)
-	a.Web = a.Web.Moved(move)
+	a.Web = a.Web.MapPaths(move)
 	return a
 }
 
-// MovePaths returns a text in which all paths that lead into one folder lead into another.
+// MovePaths replaces the folder from with the folder to wherever it starts a path in text.
 func MovePaths(text, from, to string) string {
-	const inName = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-~"
+	const nameChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-~"
 	var out strings.Builder
 	for {
 		i := strings.Index(text, from)
@@ -163,10 +163,10 @@ func MovePaths(text, from, to string) string {
 			return out.String() + text
 		}
 		end := i + len(from)
-		begins := i == 0 || !strings.ContainsRune(inName+"/", rune(text[i-1]))
-		ends := end == len(text) || !strings.ContainsRune(inName, rune(text[end]))
+		startsPath := i == 0 || !strings.ContainsRune(nameChars+"/", rune(text[i-1]))
+		endsSegment := end == len(text) || !strings.ContainsRune(nameChars, rune(text[end]))
 		out.WriteString(text[:i])
-		if begins && ends {
+		if startsPath && endsSegment {
 			out.WriteString(to)
 		} else {
 			out.WriteString(from)

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// maxRecent is how many commands a configuration remembers. A reader that is further behind compares all apps.
+// maxRecent is how many commits a Cluster keeps. Readers that are further behind fall back to comparing all apps.
 const maxRecent = 32
 
-// commit is one command, as far as readers of the configuration need to know it.
+// commit summarizes one applied command, so that readers can find the changed apps cheaply.
 type commit struct {
-	from, to uint64 // the index before and after it
+	from, to uint64 // Raft index before and after the command
 	app      string // the only app that it may have changed; empty = none
 }
 
-// Record notes that one command has made c of before, and has changed no app but the named one, which may be empty.
+// Record records that one command turned before into c, and changed at most the named app. app may be empty.
 func (c *Cluster) Record(before *Cluster, app string) {
 	kept := before.recent[max(len(before.recent)+1-maxRecent, 0):]
 	c.recent = append(slices.Clip(kept), commit{before.Index, c.Index, app})
@@ -32,8 +32,8 @@ func (c *Cluster) RecordAny(before *Cluster) {
 	}
 }
 
-// since returns the commands that have made c of an earlier configuration, if it remembers all of them.
-func (c *Cluster) since(before *Cluster) ([]commit, bool) {
+// commitsSince returns the commits that lead from before to c, or false if they are not all recorded.
+func (c *Cluster) commitsSince(before *Cluster) ([]commit, bool) {
 	i := slices.IndexFunc(c.recent, func(m commit) bool { return m.from == before.Index })
 	if i < 0 || c.recent[len(c.recent)-1].to != c.Index {
 		return nil, false
@@ -46,12 +46,12 @@ func (c *Cluster) ChangedApps(before *Cluster) (names []string) {
 	if c == before {
 		return nil
 	}
-	commits, known := c.since(before)
+	commits, known := c.commitsSince(before)
 	if !known {
 		return c.compareApps(before)
 	}
 	for _, m := range commits {
-		if c.Apps.Named(m.app).Modified != before.Apps.Named(m.app).Modified && !slices.Contains(names, m.app) {
+		if c.Apps.Get(m.app).Modified != before.Apps.Get(m.app).Modified && !slices.Contains(names, m.app) {
 			names = append(names, m.app)
 		}
 	}
@@ -65,7 +65,7 @@ func (c *Cluster) compareApps(before *Cluster) (names []string) {
 		if existed {
 			kept++
 		}
-		if !existed || c.Apps.Named(name).Modified != before.Apps.Named(name).Modified {
+		if !existed || c.Apps.Get(name).Modified != before.Apps.Get(name).Modified {
 			names = append(names, name)
 		}
 	}
@@ -80,25 +80,24 @@ func (c *Cluster) compareApps(before *Cluster) (names []string) {
 	return names
 }
 
-// OnlyRollouts returns the changed apps, and reports whether nothing but their releases, rollouts and places has
-// changed. That holds for most commits: a rollout has one for each server. before may be nil.
+// OnlyRollouts returns the changed apps, and reports whether only their release, rollout and server assignment changed. This is true of
+// most commits, since a rollout commits once per server. before may be nil.
 func (c *Cluster) OnlyRollouts(before *Cluster) (names []string, only bool) {
 	if before == nil || !reflect.DeepEqual(c.Settings, before.Settings) {
 		return nil, false
 	}
 	names = c.ChangedApps(before)
 	return names, !slices.ContainsFunc(names, func(name string) bool {
-		return !reflect.DeepEqual(c.Apps.Named(name).withoutRollout(), before.Apps.Named(name).withoutRollout())
+		return !reflect.DeepEqual(c.Apps.Get(name).withoutRollout(), before.Apps.Get(name).withoutRollout())
 	})
 }
 
-// MidRollout reports whether every command since an earlier configuration belongs to a rollout that is still under way,
-// and changes no setting of its app.
-func (c *Cluster) MidRollout(before *Cluster) bool {
-	commits, known := c.since(before)
+// IsMidRollout reports whether every command since before belongs to a rollout still in progress, and changed no app setting.
+func (c *Cluster) IsMidRollout(before *Cluster) bool {
+	commits, known := c.commitsSince(before)
 	if !known || slices.ContainsFunc(commits, func(m commit) bool {
-		rollout := c.Apps.Named(m.app).Rollout
-		return !rollout.Open() || rollout.Hold > 0 || c.Apps.Named(m.app).Ran != before.Apps.Named(m.app).Ran
+		rollout := c.Apps.Get(m.app).Rollout
+		return !rollout.Open() || rollout.Hold > 0 || c.Apps.Get(m.app).Ran != before.Apps.Get(m.app).Ran
 	}) {
 		return false
 	}

@@ -60,6 +60,6 @@ func TestRecordedChangesAreComplete(t *testing.T) {
 		want    bool
 	}{{Rollout{Stable: 1}, true}, {Rollout{Stable: 1, Hold: 1}, false}, {Rollout{}, false}} {
 		before := all[len(all)-1]
-		equal(t, "in the middle of a rollout", change(tt.rollout, "a").MidRollout(before), tt.want)
+		equal(t, "in the middle of a rollout", change(tt.rollout, "a").IsMidRollout(before), tt.want)
 	}
 }

@@ -47,7 +47,7 @@ func (c Clients) clone() Clients {
 func (c Clients) Networks() ([]netip.Prefix, error) {
 	var out []netip.Prefix
 	for _, text := range c.TrustedProxies {
-		p, err := Network(text)
+		p, err := ParseNetwork(text)
 		if err != nil {
 			return nil, err
 		}

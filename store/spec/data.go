@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// DataMap says where the files are that apps have written: by Bundle.Project and server, the shared paths that hold some. It is immutable.
+// DataMap is an immutable record of the shared paths (kept across releases) that hold files, by Bundle.Project and then by server.
 type DataMap map[string]map[string][]string
 
 // ServersOf returns the servers that hold written files in the shared paths of a bundle, sorted.
@@ -21,7 +21,7 @@ func (m DataMap) ServersOf(b Bundle) (servers []string) {
 	return servers
 }
 
-// With returns the map with the paths that one server holds of one project. No paths remove the entry.
+// With returns a copy of the map with one server's paths for a project replaced. An empty list removes the entry.
 func (m DataMap) With(project, node string, paths []string) DataMap {
 	out, servers := DataMap{}, map[string][]string{}
 	maps.Copy(out, m)
@@ -38,17 +38,18 @@ func (m DataMap) With(project, node string, paths []string) DataMap {
 	return out
 }
 
-// Overlaps reports whether a path is one of the shared paths, lies in one, or holds one.
+// Overlaps reports whether path equals, is inside, or contains one of the shared paths.
 func (b Bundle) Overlaps(path string) bool {
 	return slices.ContainsFunc(b.SharedPaths, func(own string) bool { return Within(own, path) || Within(path, own) })
 }
 
-// HasOwnFiles reports whether it matters where an app runs. A step that only inherits the paths of an app on every server has no files.
+// HasOwnFiles reports whether the app keeps files on the server it runs on. An unpinned step (such as a migration) does not: it only
+// inherits the shared paths of an app that runs on every server.
 func (a App) HasOwnFiles() bool {
 	return !a.Stopped && len(a.Bundle.SharedPaths) > 0 && (!a.LooksLikeStep() || a.Placement.Pinned)
 }
 
-// DescribeLeftFiles says that an app runs without its files on some servers.
+// DescribeLeftFiles returns a warning that the app is moving off the given servers and leaving its files behind.
 func (a App) DescribeLeftFiles(servers []string) string {
 	return fmt.Sprintf("%s leaves %s, and the files that it keeps there do not move with it (%s)", a.Name, strings.Join(servers, ", "),
 		strings.Join(a.Bundle.SharedPaths, ", "))

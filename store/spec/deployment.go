@@ -16,10 +16,10 @@ const (
 	MaxEndedDeployments = 32
 )
 
-// Outcome is the state of a deployment, of one of its apps, or of a step.
+// Outcome is the state of a deployment, of one of its apps, or of a step (a run-once program such as a migration).
 type Outcome string
 
-// The outcomes.
+// Values of Outcome.
 const (
 	Waiting    Outcome = "waiting"
 	Running    Outcome = "running"
@@ -29,29 +29,29 @@ const (
 	Skipped    Outcome = "skipped"
 )
 
-// Final reports whether nothing is left to do.
-func (o Outcome) Final() bool { return o != Waiting && o != Running }
+// IsFinal reports whether nothing is left to do.
+func (o Outcome) IsFinal() bool { return o != Waiting && o != Running }
 
-// Role is how a deployment treats an app.
+// Role selects how a deployment treats an app.
 type Role string
 
-// The roles. An ordinary app has none.
+// Values of Role. An ordinary app has the empty role.
 const (
-	// RoleStep is a program that must end well before later apps change.
+	// RoleStep is a program that must succeed before later apps change.
 	RoleStep Role = "step"
-	// RoleUntriedStep is a step that has never ended, and may turn out to be a server.
+	// RoleUntriedStep is a presumed step that has never exited, and may turn out to be a long-running program.
 	RoleUntriedStep Role = "untried-step"
 	// RoleIdleStep is a step that gets a release and does not run.
 	RoleIdleStep Role = "idle-step"
 )
 
-// Runs reports whether the app is a step that the deployment runs.
-func (r Role) Runs() bool { return r == RoleStep || r == RoleUntriedStep }
+// RunsStep reports whether the app is a step that the deployment runs.
+func (r Role) RunsStep() bool { return r == RoleStep || r == RoleUntriedStep }
 
-// Condition is the state in which a deployment found an app. A new or stopped app has none.
+// Condition is an app's health before the deployment. It is empty for a new or stopped app.
 type Condition string
 
-// The conditions.
+// Values of Condition.
 const (
 	Serving Condition = "serving"
 	Broken  Condition = "broken"
@@ -61,16 +61,16 @@ const (
 type Deployment struct {
 	// ID is the Raft index of the command that proposed it.
 	ID uint64 `json:"id"`
-	// Project is empty for apps that run in place.
+	// Project is empty for apps that run from files already on the servers.
 	Project string `json:"project,omitempty"`
-	// Rollback is true if it restores former releases.
+	// Rollback is true if it restores previous releases.
 	Rollback bool `json:"rollback,omitempty"`
-	// Hold and Share are those of the canaries' rollouts, until the deployment is promoted.
+	// Hold and Share limit the rollouts of canary apps (see Rollout) until the deployment is promoted.
 	Hold  int `json:"hold,omitempty"`
 	Share int `json:"share,omitempty"`
 	// Parallel is how many apps change at a time.
 	Parallel int `json:"parallel"`
-	// Settle is how long workers without predecessors must stay up, in seconds.
+	// Settle is how long new workers that replace no others must stay up, in seconds.
 	Settle float64 `json:"settle_seconds,omitempty"`
 	// Time is when it was proposed, in seconds of Unix time by the proposer's clock.
 	Time  int64   `json:"time"`
@@ -85,14 +85,14 @@ type Item struct {
 	Condition Condition `json:"condition,omitempty"`
 	// Exclusive is true if the app begins only when earlier apps are ready, and later ones wait for it.
 	Exclusive bool `json:"exclusive,omitempty"`
-	// Renew asks for a new release although no process setting has changed.
+	// Renew forces a new release even if no process setting has changed.
 	Renew bool `json:"renew,omitempty"`
-	// Switches is true if the app only stops or starts, for another one that replaces it. A rollback undoes that.
+	// Switches is true if the app is only stopped or started, because one app replaces another. A rollback reverses this.
 	Switches bool `json:"switches,omitempty"`
 	// Canary is true if the app's rollout is held. Deferred is true if the app waits for the promotion.
 	Canary   bool `json:"canary,omitempty"`
 	Deferred bool `json:"deferred,omitempty"`
-	// Want and Before are the app's new and former version, while the deployment is open. A new app has no Before.
+	// Want and Before are the app's new and previous version, while the deployment is open. A new app has no Before.
 	Want   *App    `json:"want,omitempty"`
 	Before *App    `json:"before,omitempty"`
 	State  Outcome `json:"state"`
@@ -102,7 +102,7 @@ type Item struct {
 	Failure Failure `json:"failure,omitzero"`
 }
 
-// Failure says why an app of a deployment has failed or was left out.
+// Failure is the reason why an app of a deployment failed or was skipped.
 type Failure struct {
 	Why  string   `json:"why"`
 	Node string   `json:"node,omitempty"`
@@ -114,11 +114,11 @@ func (i Item) MakesRelease() bool {
 	return i.Before == nil || i.Renew || !i.Want.SameProcess(*i.Before)
 }
 
-// Open reports whether the leader still works on it.
-func (d Deployment) Open() bool { return d.State == Running }
+// IsOpen reports whether the deployment is still in progress.
+func (d Deployment) IsOpen() bool { return d.State == Running }
 
-// Atomic reports whether all apps go back if one fails.
-func (d Deployment) Atomic() bool {
+// IsAtomic reports whether all apps roll back if one fails.
+func (d Deployment) IsAtomic() bool {
 	return d.Project != "" && slices.ContainsFunc(d.Items, func(i Item) bool { return i.Condition == Serving })
 }
 
@@ -135,17 +135,17 @@ func (c *Cluster) Deployment(id uint64) (Deployment, bool) {
 // Deploying returns the open deployment that may still change an app.
 func (c *Cluster) Deploying(app string) (Deployment, bool) {
 	return c.findDeployment(func(d Deployment) bool {
-		if !d.Open() {
+		if !d.IsOpen() {
 			return false
 		}
 		i := d.IndexOf(app)
-		return i >= 0 && (!d.Items[i].State.Final() || d.Atomic())
+		return i >= 0 && (!d.Items[i].State.IsFinal() || d.IsAtomic())
 	})
 }
 
 // DeployingProject returns the open deployment of a project.
 func (c *Cluster) DeployingProject(name string) (Deployment, bool) {
-	return c.findDeployment(func(d Deployment) bool { return d.Open() && name != "" && d.Project == name })
+	return c.findDeployment(func(d Deployment) bool { return d.IsOpen() && name != "" && d.Project == name })
 }
 
 func (c *Cluster) findDeployment(match func(Deployment) bool) (Deployment, bool) {
@@ -169,23 +169,23 @@ func (c *Cluster) PendingVersions(app string) (versions []App) {
 	return versions
 }
 
-// WithoutDeployments returns the configuration as a snapshot holds it. Apps that may still go back have their former version.
+// WithoutDeployments returns the configuration to save in a snapshot. Apps that may still roll back have their previous version.
 func (c *Cluster) WithoutDeployments() *Cluster {
-	return c.settled(func(app App) App {
+	return c.stripDeployments(func(app App) App {
 		app.Project, app.Step = "", Step{}
 		return app
 	})
 }
 
-// Settled is WithoutDeployments, but each app keeps its project and the outcome of its step.
-func (c *Cluster) Settled() *Cluster { return c.settled(func(app App) App { return app }) }
+// Settled is like WithoutDeployments, but each app keeps its project and the outcome of its step.
+func (c *Cluster) Settled() *Cluster { return c.stripDeployments(func(app App) App { return app }) }
 
-func (c *Cluster) settled(strip func(App) App) *Cluster {
+func (c *Cluster) stripDeployments(strip func(App) App) *Cluster {
 	out, apps := *c, make(map[string]App, c.Apps.Len())
-	out.Sources, out.Data = nil, nil // older commands could not read the snapshot; its summary has the sources
+	out.Sources, out.Data = nil, nil // older CLIs could not read them; the snapshot's summary has the sources
 	out.Projects, out.Deployments, out.History = nil, nil, make(map[string][]Past, len(c.History))
 	for name, app := range c.Apps.All() {
-		if d, open := c.Deploying(name); open && d.Atomic() {
+		if d, open := c.Deploying(name); open && d.IsAtomic() {
 			before := d.Items[d.IndexOf(name)].Before
 			if before == nil {
 				continue

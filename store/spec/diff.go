@@ -8,9 +8,9 @@ import (
 
 // Difference is one key in which two apps differ.
 type Difference struct {
-	// Key is the JSON key, that of an inner object behind a dot: restart.max, env.PORT.
+	// Key is the dotted JSON path, such as restart.max or env.PORT.
 	Key string
-	// From and To are the values as JSON; empty where there is none. A list is one value.
+	// From and To are the values as JSON, or empty if absent. A list counts as one value.
 	From, To string
 }
 
@@ -21,7 +21,7 @@ func Diff(from, to App) []Difference {
 			return nil
 		}
 	}
-	before, after := from.keys(), to.keys()
+	before, after := from.flattenJSON(), to.flattenJSON()
 	all := maps.Clone(before)
 	maps.Copy(all, after)
 	var out []Difference
@@ -33,25 +33,24 @@ func Diff(from, to App) []Difference {
 	return out
 }
 
-// keys are the values of an app by their keys, both as Difference has them.
-func (a App) keys() map[string]string {
+func (a App) flattenJSON() map[string]string {
 	out := make(map[string]string)
-	var open func(at string, text json.RawMessage)
-	open = func(at string, text json.RawMessage) {
-		var object map[string]json.RawMessage // null is one without keys
+	var walk func(path string, text json.RawMessage)
+	walk = func(path string, text json.RawMessage) {
+		var object map[string]json.RawMessage // null decodes as an object without keys
 		if json.Unmarshal(text, &object) != nil {
-			out[at] = string(text)
+			out[path] = string(text)
 			return
 		}
 		for key, inner := range object {
-			if at != "" {
-				key = at + "." + key
+			if path != "" {
+				key = path + "." + key
 			}
-			open(key, inner)
+			walk(key, inner)
 		}
 	}
 	if text, err := json.Marshal(a); err == nil {
-		open("", text)
+		walk("", text)
 	}
 	return out
 }

@@ -9,18 +9,18 @@ import (
 
 // Limits of Edge.
 const (
-	// MaxRateRequests is the largest number of requests of a Rate, and MaxRateSeconds the longest time.
+	// MaxRateRequests and MaxRateSeconds are the upper bounds of a Rate's fields.
 	MaxRateRequests = 1 << 20
 	MaxRateSeconds  = 86400
-	// DefaultResponseSeconds is the ResponseTimeout of an app that says nothing.
+	// DefaultResponseSeconds is the default ResponseTimeout.
 	DefaultResponseSeconds = 120
-	// MaxClientCA is the largest list of authorities (bytes).
+	// MaxClientCA is the maximum size of ClientCA in bytes.
 	MaxClientCA = 32 << 10
 )
 
-// Edge is what a proxy does for an app's requests beside passing them on.
+// Edge holds the proxy features applied to an app's requests in addition to forwarding.
 type Edge struct {
-	// AccessLog writes a line for each request that comes in by a node.
+	// AccessLog logs each request that arrives through a node.
 	AccessLog bool `json:"access_log,omitempty"`
 	// RateLimit bounds the requests of one client on each node.
 	RateLimit Rate `json:"rate_limit,omitzero"`
@@ -34,7 +34,7 @@ type Edge struct {
 	ClientCA string `json:"client_ca,omitempty"`
 }
 
-// Rate is how many requests are served in a time: all at once, or spread over it.
+// Rate is the number of requests allowed per period, in a burst or spread out.
 type Rate struct {
 	// Requests is the number of requests; 0 for no limit.
 	Requests int `json:"requests"`
@@ -50,12 +50,13 @@ func (r Rate) validate(key string) error {
 }
 
 func (e Edge) validate(w Web) error {
-	problems := []error{e.RateLimit.validate("web.rate_limit"), validateRange("web.response_timeout", max(e.ResponseTimeout, 0), MaxTimeout)}
+	problems := []error{e.RateLimit.validate("web.rate_limit"),
+		validateRange("web.response_timeout", max(e.ResponseTimeout, 0), MaxTimeout)}
 	if p := e.MaintenancePage; p != "" && (!filepath.IsAbs(p) || !passable(p)) {
 		problems = append(problems, fmt.Errorf("web.maintenance_page: %q is not an absolute path", clip(p)))
 	}
 	if e.ClientCA != "" {
-		problems = append(problems, validateAuthorities(e.ClientCA))
+		problems = append(problems, validateClientCA(e.ClientCA))
 		if len(w.Hosts) == 0 || w.TLS == TLSOff {
 			problems = append(problems, errors.New("web.client_ca: certificates of clients need hosts that are served over TLS"))
 		}
@@ -63,7 +64,7 @@ func (e Edge) validate(w Web) error {
 	return errors.Join(problems...)
 }
 
-func validateAuthorities(text string) error {
+func validateClientCA(text string) error {
 	if len(text) > MaxClientCA {
 		return fmt.Errorf("web.client_ca: %d bytes, at most %d are allowed", len(text), MaxClientCA)
 	}

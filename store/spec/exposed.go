@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// Exposure is a well-known service port that an app opens to all addresses.
+// Exposure is a warning that an app opens a well-known service port on all addresses.
 type Exposure struct{ What, Remedy string }
 
 // Exposures lists the service ports that the app opens to all addresses. bind is the host for addresses that name none.
@@ -20,12 +20,13 @@ func (a App) Exposures(bind string) []Exposure {
 	for _, addr := range a.Addresses() {
 		addr, _ = Datagrams(addr)
 		host, port, err := net.SplitHostPort(addr)
-		if err != nil || !anyHost(cmp.Or(host, bind)) || serviceAt(port) == "" {
+		if err != nil || !isAnyHost(cmp.Or(host, bind)) || serviceName(port) == "" {
 			continue
 		}
 		e := Exposure{
-			What: fmt.Sprintf("%s: port %s (%s) is open to the network on every server, and the program may take outside clients for local ones",
-				a.Name, port, serviceAt(port)),
+			What: fmt.Sprintf("%s: port %s (%s) is open to the network on every server, "+
+				"and the program may take outside clients for local ones",
+				a.Name, port, serviceName(port)),
 			Remedy: fmt.Sprintf("set its port to 127.0.0.1:%s, which only the servers of the cluster reach", port),
 		}
 		if !slices.Contains(out, e) {
@@ -35,23 +36,23 @@ func (a App) Exposures(bind string) []Exposure {
 	return out
 }
 
-// LocalService reports whether the app offers a well-known service port, and only on loopback addresses.
-func (a App) LocalService() (known bool) {
+// IsLocalService reports whether the app offers a well-known service port, and only on loopback addresses.
+func (a App) IsLocalService() (known bool) {
 	for _, addr := range Streams(a.Listen) {
 		host, port, _ := net.SplitHostPort(addr)
-		if !loopbackHost(host) {
+		if !isLoopback(host) {
 			return false
 		}
-		known = known || serviceAt(port) != ""
+		known = known || serviceName(port) != ""
 	}
 	return known
 }
 
-// ServicePort reports whether a port is the default of a well-known service.
-func ServicePort(port uint16) bool { return serviceAt(strconv.Itoa(int(port))) != "" }
+// IsServicePort reports whether a port is the default of a well-known service.
+func IsServicePort(port uint16) bool { return serviceName(strconv.Itoa(int(port))) != "" }
 
-// serviceAt names the service whose default port this is. Ports that web apps often use are left out.
-func serviceAt(port string) string {
+// serviceName returns the service that uses port by default, or "". Ports that web apps often use are omitted.
+func serviceName(port string) string {
 	return map[string]string{
 		"1433": "SQL Server", "1521": "Oracle", "2181": "ZooKeeper", "2379": "etcd", "3306": "MySQL", "4222": "NATS",
 		"5432": "PostgreSQL", "5433": "PostgreSQL", "5672": "RabbitMQ", "5984": "CouchDB", "6379": "Redis", "6432": "PgBouncer",

@@ -15,7 +15,7 @@ func equal[T any](t *testing.T, what string, got, want T) {
 	}
 }
 
-// fill sets all that v holds. It writes into lists and maps that exist, so that shared memory shows.
+// fill sets every value reachable from v. It writes into existing slices and maps, to reveal shared memory.
 func fill(v reflect.Value, n int) {
 	switch {
 	case !v.CanSet():
@@ -65,7 +65,7 @@ func eachField[T any](check func(path string, v T)) {
 	walk(reflect.TypeFor[T](), "", nil)
 }
 
-func under(path, prefixes string) bool {
+func isUnder(path, prefixes string) bool {
 	return slices.ContainsFunc(strings.Fields(prefixes), func(p string) bool { return path == p || strings.HasPrefix(path, p+".") })
 }
 
@@ -76,7 +76,7 @@ func fullApp(n int) (a App) {
 
 func TestCopiesShareNoMemory(t *testing.T) {
 	for name, clone := range map[string]func(App) App{
-		"Clone": App.Clone, "WithDefaults": App.WithDefaults, "Moved": func(a App) App { return a.Moved("/a", "/b") },
+		"Clone": App.Clone, "WithDefaults": App.WithDefaults, "Moved": func(a App) App { return a.MovePaths("/a", "/b") },
 	} {
 		a := fullApp(1)
 		b := clone(a)
@@ -92,20 +92,20 @@ func TestEveryFieldOfAnAppCounts(t *testing.T) {
 	const noProcess = noSetting + "Workers Stopped Order Namespace Process.Environment Process.Typed Balance Clients Web Placement Wave"
 	const scaled = "Workers Stopped Care.Placement Standing.Learned Standing.Placed Standing.Ran"
 	eachField(func(path string, a App) {
-		equal(t, path+" is taken by Scaled", !reflect.DeepEqual(App{}.Scaled(a), App{}), under(path, scaled))
+		equal(t, path+" is taken by Scaled", !reflect.DeepEqual(App{}.Scaled(a), App{}), isUnder(path, scaled))
 		path = strings.TrimPrefix(path, "Care.")
 		base := App{Care: Care{Bundle: Bundle{Name: "n"}}} // the other fields of a bundle mean nothing without a name
 		a.Bundle.Name += "n"
-		equal(t, path+" keeps the process", base.SameProcess(a), under(path, noProcess))
-		equal(t, path+" is plain", a.Plain(), !under(path, "Balance Clients Process.SendProxy Health.TCP"))
-		if !under(path, "Standing.Step") {
+		equal(t, path+" keeps the process", base.SameProcess(a), isUnder(path, noProcess))
+		equal(t, path+" is plain", a.Plain(), !isUnder(path, "Balance Clients Process.SendProxy Health.TCP"))
+		if !isUnder(path, "Standing.Step") {
 			var back App
 			text, err := json.Marshal(a)
 			equal(t, path, err, nil)
 			equal(t, path, json.Unmarshal(text, &back), nil)
 			equal(t, path+" is stored", reflect.DeepEqual(back, a), true)
 		}
-		equal(t, path+" keeps the settings", base.SameSettings(a), under(path, noSetting))
+		equal(t, path+" keeps the settings", base.SameSettings(a), isUnder(path, noSetting))
 	})
 	a := App{Order: OrderRestart, Process: Process{Typed: []string{"a", "b"}}}
 	equal(t, "a restart, flags in another order",
@@ -121,15 +121,15 @@ func TestHashCoversAllButTheIndex(t *testing.T) {
 func TestKeysThatNeedRequests(t *testing.T) {
 	const without = "Protocol TLS Sticky OwnPortClosed Assets.Keep"
 	eachField(func(path string, w Web) {
-		equal(t, path+" needs requests", len(w.OfRequests()) == 1, !under(path, without))
-		equal(t, path+" is a rule", w.Ruled(), under(path, "Rules Locations Redirects"))
+		equal(t, path+" needs requests", len(w.HTTPOnlyKeys()) == 1, !isUnder(path, without))
+		equal(t, path+" is a rule", w.HasRules(), isUnder(path, "Rules Locations Redirects"))
 	})
-	equal(t, "all keys", strings.Join(fullApp(1).Web.OfRequests(), " "), "hosts paths root max_body access_log rate_limit "+
+	equal(t, "all keys", strings.Join(fullApp(1).Web.HTTPOnlyKeys(), " "), "hosts paths root max_body access_log rate_limit "+
 		"maintenance_page compress response_timeout client_ca assets redirects headers request_headers "+
 		"strip_path allow deny basic_auth error_pages locations")
 	for path, want := range map[string]bool{"/a": false, "/*": false, "/a*": true, "=/a": true} {
 		w := Web{Paths: []string{path}}
-		equal(t, path, []bool{w.Ruled(), len(w.RuleKeys()) == 1}, []bool{want, want})
+		equal(t, path, []bool{w.HasRules(), len(w.RuleKeys()) == 1}, []bool{want, want})
 	}
 }
 
@@ -143,7 +143,7 @@ func TestMovedReachesEveryPath(t *testing.T) {
 			Rules: Rules{ErrorPages: env()}, Locations: map[string]Location{"/a": {Rules: Rules{ErrorPages: env()}}}}
 		return a
 	}
-	equal(t, "differences", Diff(in("/srv/app").Moved("/srv/app", InRelease), in(InRelease)), nil)
+	equal(t, "differences", Diff(in("/srv/app").MovePaths("/srv/app", InRelease), in(InRelease)), nil)
 }
 
 func TestOverrideTakesOnlyItsSetting(t *testing.T) {
@@ -160,8 +160,8 @@ func TestOverrideTakesOnlyItsSetting(t *testing.T) {
 		}
 	}
 	equal(t, "a new value", fullApp(1).WithSetting("env.k", fullApp(2)).Env["k"], "xx")
-	a := App{}.InStage("qa").InStage("qb").WithOverride("a", true).WithOverride("b", true).WithOverride("a", true)
+	a := App{}.WithStage("qa").WithStage("qb").WithOverride("a", true).WithOverride("b", true).WithOverride("a", true)
 	equal(t, "without one", a.WithOverride("b", false).Overrides(), []string{"a"})
 	equal(t, "marks", a.Process.Typed, []string{"stage=qa", "override=b", "override=a"})
-	equal(t, "no stage", App{}.InStage("").IsStaged(), false)
+	equal(t, "no stage", App{}.WithStage("").IsStaged(), false)
 }

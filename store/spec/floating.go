@@ -15,14 +15,14 @@ const MaxFloatingAddresses = 16
 
 var interfaceName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$`)
 
-// FloatingAddress is one entry of SettingAddress.
+// FloatingAddress is an IP address that moves between the cluster's servers. SettingAddress lists them.
 type FloatingAddress struct {
 	IP        netip.Addr
-	Bits      int    // Bits is the length of its network; 0 if it is not given.
-	Interface string // Interface is empty for the one whose network contains IP.
+	Bits      int    // network prefix length; 0 if not given
+	Interface string // empty = the interface whose network contains IP
 }
 
-// FloatingAddresses returns SettingAddress. A value that only a newer release can read counts as none.
+// FloatingAddresses parses SettingAddress. It returns nil for a value that only a newer version can parse.
 func (c *Cluster) FloatingAddresses() []FloatingAddress {
 	all, _ := ParseFloatingAddresses(c.Settings[SettingAddress])
 	return all
@@ -47,8 +47,8 @@ func ParseFloatingAddresses(value string) ([]FloatingAddress, error) {
 }
 
 func parseFloatingAddress(entry string) (FloatingAddress, error) {
-	text, name, named := strings.Cut(entry, "@")
-	text, length, sized := strings.Cut(text, "/")
+	text, name, hasInterface := strings.Cut(entry, "@")
+	text, length, hasLength := strings.Cut(text, "/")
 	ip, err := netip.ParseAddr(text)
 	ip = ip.Unmap()
 	network, _ := netip.ParsePrefix(ip.String() + "/" + length)
@@ -57,20 +57,20 @@ func parseFloatingAddress(entry string) (FloatingAddress, error) {
 		return FloatingAddress{}, fmt.Errorf("%q is not an IP address like 10.0.0.100 or 10.0.0.100@eth1", clip(entry))
 	case !ip.IsGlobalUnicast():
 		return FloatingAddress{}, fmt.Errorf("%s cannot move between servers; choose a free address in their network", ip)
-	case named && !interfaceName.MatchString(name):
+	case hasInterface && !interfaceName.MatchString(name):
 		return FloatingAddress{}, fmt.Errorf("%q is not the name of an interface, like eth1", clip(name))
-	case sized && network.Bits() < 1:
+	case hasLength && network.Bits() < 1:
 		return FloatingAddress{}, fmt.Errorf("%q is not the length of a network; write a number from 1 to %d", clip(length), ip.BitLen())
-	case sized && !named:
+	case hasLength && !hasInterface:
 		return FloatingAddress{}, fmt.Errorf("write %s without /%s, or name the interface: %s@eth1", ip, length, network)
-	case ReservedAddress(ip, network):
+	case IsReservedAddress(ip, network):
 		return FloatingAddress{}, fmt.Errorf("%s is the network or broadcast address of %s; choose another", ip, network.Masked())
 	}
 	return FloatingAddress{IP: ip, Bits: max(network.Bits(), 0), Interface: name}, nil
 }
 
-// ReservedAddress reports whether ip is the first or last address of an IPv4 network that has a broadcast address.
-func ReservedAddress(ip netip.Addr, network netip.Prefix) bool {
+// IsReservedAddress reports whether ip is the first or last address of an IPv4 network that has a broadcast address.
+func IsReservedAddress(ip netip.Addr, network netip.Prefix) bool {
 	if !ip.Is4() || !network.IsValid() || network.Bits() > 30 {
 		return false
 	}
@@ -79,7 +79,7 @@ func ReservedAddress(ip netip.Addr, network netip.Prefix) bool {
 	return host == 0 || host == mask
 }
 
-func normalFloatingAddresses(value string) (string, error) {
+func normalizeFloatingAddresses(value string) (string, error) {
 	all, err := ParseFloatingAddresses(value)
 	var entries []string
 	for _, a := range all {

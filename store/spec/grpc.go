@@ -12,7 +12,7 @@ func (a App) UsesGRPC() bool { return a.Web.Protocol == ProtocolGRPC || a.Health
 
 func (a App) validateGRPC() error {
 	switch h := a.Health; {
-	case a.UsesGRPC() && a.Serves():
+	case a.UsesGRPC() && a.IsFileServer():
 		return errors.New("grpc: a site of files does not speak gRPC; name a script, or leave grpc out")
 	case a.Web.Protocol == ProtocolGRPC && a.Web.TLS == TLSPassthrough:
 		return errors.New("web.protocol: with tls passthrough no gRPC call is read; let the app listen without TLS, or leave protocol out")

@@ -9,34 +9,34 @@ import (
 	"strings"
 )
 
-// Limits of a site's parts.
+// Limits of a site's locations and redirects.
 const (
 	// MaxLocations is the largest number of Locations of an app.
 	MaxLocations = 256
-	// MaxNamed is the largest number of locations that are file names: each of the others is looked at with them.
-	MaxNamed = 32
+	// MaxFilePatterns limits the locations that match file names, because each path location is combined with all of them.
+	MaxFilePatterns = 32
 	// MaxRedirects is the largest number of Redirects of an app.
 	MaxRedirects = 1024
 	// MaxTarget is the largest size of a path or URL (bytes).
 	MaxTarget = 2 << 10
 )
 
-// Location is what holds for the requests of an app whose paths begin with a certain one, in the place of what the app says.
+// Location overrides the app's settings for requests that match a path prefix or a file name pattern.
 type Location struct {
 	Rules
-	// Off are the app's keys that do not apply here.
+	// Off are the app's settings that do not apply here.
 	Off []string `json:"off,omitempty"`
-	// Port is the workers' port for these requests; 0 for the usual one.
+	// Port is the workers' port for these requests; 0 for the default.
 	Port int `json:"port,omitempty"`
-	// MaxBody is the largest body of a request (bytes); 0 for that of the app.
+	// MaxBody is the maximum request body size (bytes); 0 for the app's limit.
 	MaxBody int64 `json:"max_body,omitempty"`
-	// ResponseTimeout is how long a worker may take until its response begins (seconds); 0 for that of the app, negative for no limit.
+	// ResponseTimeout is how long a worker may take to start its response (seconds); 0 for the app's timeout, negative for no limit.
 	ResponseTimeout float64 `json:"response_timeout,omitempty"`
-	// RateLimit bounds the requests of one client here, beside requests elsewhere; zero for that of the app.
+	// RateLimit limits one client's requests here, counted separately from other requests; zero for the app's limit.
 	RateLimit Rate `json:"rate_limit,omitzero"`
 }
 
-// Redirect sends clients of a path to another place.
+// Redirect sends requests for a path to another path or URL.
 type Redirect struct {
 	// From is a path; a final "/*" includes all below it. A leading host limits it to that host.
 	From string `json:"from"`
@@ -46,18 +46,18 @@ type Redirect struct {
 	Code int `json:"code"`
 }
 
-// Host is the one that a redirect is for, empty for all of the app; path is the rest of From, and below tells that it ended with "/*".
-func (r Redirect) Host() (host, path string, below bool) {
-	at := max(0, strings.IndexByte(r.From, '/'))
-	path, below = strings.CutSuffix(r.From[at:], "/*")
-	return r.From[:at], path, below
+// SplitFrom splits From into a host (empty for all of the app's hosts) and a path. subtree reports whether From ended in "/*".
+func (r Redirect) SplitFrom() (host, path string, subtree bool) {
+	i := max(0, strings.IndexByte(r.From, '/'))
+	path, subtree = strings.CutSuffix(r.From[i:], "/*")
+	return r.From[:i], path, subtree
 }
 
-// Codes are the statuses that a redirect may have.
-func Codes() []int { return []int{301, 302, 303, 307, 308} }
+// RedirectCodes returns the status codes that a redirect may use.
+func RedirectCodes() []int { return []int{301, 302, 303, 307, 308} }
 
-// Takeable are the keys of an app that a location may take back.
-func Takeable() []string {
+// LocationOffKeys returns the app settings that a location can turn off with Off.
+func LocationOffKeys() []string {
 	return []string{"headers", "request_headers", "strip_path", "allow", "deny", "basic_auth", "error_pages", "max_body", "rate_limit"}
 }
 
@@ -66,32 +66,35 @@ func (l Location) clone() Location {
 	return l
 }
 
-// isPlainPath reports whether a path has the one form in which paths are compared.
-func isPlainPath(p string) bool {
+// isCanonicalPath reports whether p is absolute and clean, the form in which paths are compared. A trailing slash is allowed.
+func isCanonicalPath(p string) bool {
 	clean := path.Clean(p)
 	return strings.HasPrefix(p, "/") && !strings.Contains(p, "//") && (p == clean || p == clean+"/") && passable(p) && len(p) <= MaxTarget
 }
 
-func (w Web) validateParts() error {
+func (w Web) validateRouting() error {
 	if len(w.Locations) > MaxLocations || len(w.Redirects) > MaxRedirects {
 		return fmt.Errorf("web.locations, web.redirects: at most %d and %d are allowed", MaxLocations, MaxRedirects)
 	}
 	var problems []error
-	named := 0
+	filePatterns := 0
 	for _, p := range slices.Sorted(maps.Keys(w.Locations)) {
 		if !strings.Contains(p, "/") {
-			if named++; named == MaxNamed+1 {
-				problems = append(problems, fmt.Errorf("web.locations: at most %d may be names of files; write several into one, as '*.css *.js'", MaxNamed))
+			if filePatterns++; filePatterns == MaxFilePatterns+1 {
+				problems = append(problems,
+					fmt.Errorf("web.locations: at most %d may be names of files; write several into one, as '*.css *.js'", MaxFilePatterns))
 			}
 		}
 		l, key := w.Locations[p], "web.locations."+clip(p)+"."
-		if !isLocation(p) {
-			problems = append(problems, fmt.Errorf("web.locations: %q is no beginning of a path like /admin, and no name like *.php", clip(p)))
+		if !isLocationPattern(p) {
+			problems = append(problems,
+				fmt.Errorf("web.locations: %q is no beginning of a path like /admin, and no name like *.php", clip(p)))
 		}
-		problems = append(problems, l.Rules.validate(key), validateRange(key+"port", float64(l.Port), 65535), validateRange(key+"max_body", float64(l.MaxBody), MaxBody),
+		problems = append(problems, l.Rules.validate(key), validateRange(key+"port", float64(l.Port), 65535),
+			validateRange(key+"max_body", float64(l.MaxBody), MaxBody),
 			validateRange(key+"response_timeout", max(l.ResponseTimeout, 0), MaxTimeout), l.RateLimit.validate(key+"rate_limit"))
-		for _, word := range l.Off {
-			problems = append(problems, oneOf(key+"off", word, Takeable()...))
+		for _, setting := range l.Off {
+			problems = append(problems, oneOf(key+"off", setting, LocationOffKeys()...))
 		}
 	}
 	for i, r := range w.Redirects {
@@ -105,36 +108,36 @@ func (w Web) validateParts() error {
 }
 
 func (w Web) validateRedirect(r Redirect) error {
-	host, from, _ := r.Host()
+	host, from, _ := r.SplitFrom()
 	switch {
-	case from != "" && !isPlainPath(from) || strings.ContainsAny(from, "*?"):
+	case from != "" && !isCanonicalPath(from) || strings.ContainsAny(from, "*?"):
 		return errors.New("is no path like /old or /blog/*; a star stands at the end alone")
-	case host != "" && !w.serves(host):
+	case host != "" && !w.servesHost(host):
 		return fmt.Errorf("%s is not among the hosts of the app", clip(host))
-	case !isTarget(r.To):
+	case !isRedirectTarget(r.To):
 		return fmt.Errorf("%q is no path like /new, and no URL that begins with https:// or http://", clip(r.To))
-	case !slices.Contains(Codes(), r.Code):
+	case !slices.Contains(RedirectCodes(), r.Code):
 		return fmt.Errorf("%d is none of the statuses 301, 302, 303, 307 and 308", r.Code)
-	case w.loops(r) && host == "" && strings.Contains(r.To, "://"):
-		return fmt.Errorf("leads to %s, which it would redirect again; begin it with the host that it is for, like www.example.com/*", clip(r.To))
-	case w.loops(r):
+	case w.isRedirectLoop(r) && host == "" && strings.Contains(r.To, "://"):
+		return fmt.Errorf("leads to %s, which it would redirect again; begin it with the host that it is for, like www.example.com/*",
+			clip(r.To))
+	case w.isRedirectLoop(r):
 		return fmt.Errorf("leads to %s, which it would redirect again", clip(r.To))
 	}
 	return nil
 }
 
-// serves reports whether a host is one of the app's.
-func (w Web) serves(host string) bool {
+func (w Web) servesHost(host string) bool {
 	return slices.ContainsFunc(w.Hosts, func(h string) bool { return HostCovers(h, host) })
 }
 
-// HostCovers reports whether a host, or all names below a domain, stand for another one too.
-func HostCovers(h, host string) bool {
-	domain, wild := strings.CutPrefix(h, "*")
-	return h == host || wild && strings.HasSuffix(host, domain)
+// HostCovers reports whether host matches pattern, which is a host name or a wildcard such as "*.example.com".
+func HostCovers(pattern, host string) bool {
+	domain, isWildcard := strings.CutPrefix(pattern, "*")
+	return pattern == host || isWildcard && strings.HasSuffix(host, domain)
 }
 
-func isTarget(to string) bool {
+func isRedirectTarget(to string) bool {
 	rest, ok := strings.CutPrefix(to, "https://")
 	if !ok {
 		rest, ok = strings.CutPrefix(to, "http://")
@@ -147,53 +150,53 @@ func isTarget(to string) bool {
 	return ok && len(to) <= MaxTarget && !strings.ContainsFunc(to, func(r rune) bool { return r <= ' ' || r >= 0x7f })
 }
 
-// loops reports whether the place that a redirect leads to is one that it is for. Without a star in To all that is below comes to the same place.
-func (w Web) loops(r Redirect) bool {
-	host, from, below := r.Host()
+// isRedirectLoop reports whether r matches its own target. Without a star in To, the whole subtree redirects to the same target.
+func (w Web) isRedirectLoop(r Redirect) bool {
+	host, from, subtree := r.SplitFrom()
 	to := r.To
 	if _, rest, ok := strings.Cut(to, "://"); ok {
-		at := strings.IndexAny(rest+"/", "/?#")
-		name, _, _ := strings.Cut(strings.ToLower(rest[:at]), ":")
-		if host != "" && !HostCovers(host, name) || host == "" && !w.serves(name) {
+		i := strings.IndexAny(rest+"/", "/?#")
+		name, _, _ := strings.Cut(strings.ToLower(rest[:i]), ":")
+		if host != "" && !HostCovers(host, name) || host == "" && !w.servesHost(name) {
 			return false
 		}
-		to = rest[at:]
+		to = rest[i:]
 	}
 	to, _, _ = strings.Cut(to, "#")
 	to, _, _ = strings.Cut(to, "?")
 	to = strings.TrimSuffix(to, "/*")
-	if below {
+	if subtree {
 		return Within(to, from)
 	}
 	return to == from || from == "/" && to == ""
 }
 
-// maxName is the longest name of a file or folder in a location (bytes).
-const maxName = 255
+const maxFileNameBytes = 255
 
-// beginning takes the marks off a word that says how paths begin: "/api" is that path and all below it, "/api*" all paths that begin with these letters, and "=/api" that path alone.
-func beginning(word string) (path string, marked bool) {
-	if only, ok := strings.CutPrefix(word, "="); ok {
-		return only, true
+// parsePathPattern strips the modifier from a path pattern. "/api" matches that path and everything below it, "/api*" any path with that
+// prefix, and "=/api" only that path.
+func parsePathPattern(pattern string) (path string, hasModifier bool) {
+	if exactPath, ok := strings.CutPrefix(pattern, "="); ok {
+		return exactPath, true
 	}
-	letters, ok := strings.CutSuffix(word, "*")
-	return letters, ok && letters != "/"
+	prefix, ok := strings.CutSuffix(pattern, "*")
+	return prefix, ok && prefix != "/"
 }
 
-// exact reports whether one of some beginnings is more than whole segments.
-func exact(words []string) bool {
-	return slices.ContainsFunc(words, func(word string) bool { _, marked := beginning(word); return marked })
+func hasPathModifier(patterns []string) bool {
+	return slices.ContainsFunc(patterns, func(p string) bool { _, ok := parsePathPattern(p); return ok })
 }
 
-// isLocation reports whether a word says what a location is for: a beginning of paths, or names of files and folders with blanks between them. A star at the beginning or the end of
-// a name stands for any letters.
-func isLocation(word string) bool {
-	if p, _ := beginning(word); strings.HasPrefix(p, "/") {
-		return isPlainPath(p) && p == path.Clean(p) && !strings.ContainsAny(p, "?#*")
+// isLocationPattern reports whether pattern is a path pattern, or a space-separated list of file and folder names. A star at the start or
+// end of a name matches any characters.
+func isLocationPattern(pattern string) bool {
+	if p, _ := parsePathPattern(pattern); strings.HasPrefix(p, "/") {
+		return isCanonicalPath(p) && p == path.Clean(p) && !strings.ContainsAny(p, "?#*")
 	}
-	names := strings.Fields(word)
-	return len(names) > 0 && len(word) <= MaxTarget && word == strings.Join(names, " ") && passable(word) && !slices.ContainsFunc(names, func(name string) bool {
-		plain := strings.TrimSuffix(strings.TrimPrefix(name, "*"), "*")
-		return plain == "" || len(name) > maxName || strings.ContainsAny(plain, "/*?#=") || !strings.ContainsAny(name, ".*")
-	})
+	names := strings.Fields(pattern)
+	return len(names) > 0 && len(pattern) <= MaxTarget && pattern == strings.Join(names, " ") && passable(pattern) &&
+		!slices.ContainsFunc(names, func(name string) bool {
+			plain := strings.TrimSuffix(strings.TrimPrefix(name, "*"), "*")
+			return plain == "" || len(name) > maxFileNameBytes || strings.ContainsAny(plain, "/*?#=") || !strings.ContainsAny(name, ".*")
+		})
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// SettingNotify is the webhook for findings. It is none of Cluster.Settings, which older servers would refuse, but the secret NotifySecret.
+// SettingNotify is the webhook for alerts. It is stored as the secret NotifySecret; older servers would reject it in Cluster.Settings.
 const (
 	SettingNotify = "notify"
 	NotifySecret  = "notify/url"
@@ -15,7 +15,7 @@ const (
 
 var webhookURL = regexp.MustCompile(`^https?://[\w\[][!-~]*$`)
 
-// ValidateNotify checks a value of SettingNotify. No error repeats it.
+// ValidateNotify checks a value of SettingNotify. Errors never include the value, which is secret.
 func ValidateNotify(value string) error {
 	if value == "" || value == Masked {
 		return nil
@@ -27,7 +27,7 @@ func ValidateNotify(value string) error {
 	return nil
 }
 
-// SettingNotifyFormat is the form of the webhook's messages. Without it, the URL decides.
+// SettingNotifyFormat is the format of the webhook's messages. If unset, it is inferred from the URL.
 const SettingNotifyFormat = "notify_format"
 
 // Values of SettingNotifyFormat.
@@ -40,7 +40,7 @@ const (
 	FormatNtfy       = "ntfy"
 )
 
-func normalNotifyFormat(value string) (string, error) {
+func normalizeNotifyFormat(value string) (string, error) {
 	formats := []string{FormatJSON, FormatSlack, FormatDiscord, FormatTeams, FormatGoogleChat, FormatNtfy}
 	if value = strings.ToLower(value); value != "" && !slices.Contains(formats, value) {
 		return "", fmt.Errorf("%s: %q is none of %s", SettingNotifyFormat, clip(value), strings.Join(formats, ", "))

@@ -33,7 +33,7 @@ type Operator struct {
 // ValidateOperator reports why an operator of that name cannot be; nil when it can.
 func ValidateOperator(name string, o Operator) error {
 	var problems []error
-	if !named(appName, maxOldName)(name) {
+	if !named(plainNamePattern, maxPlainName)(name) {
 		problems = append(problems, fmt.Errorf("operator: %q: use 1 to 63 letters, digits, dots, dashes and underscores, a letter or digit first", clip(name)))
 	}
 	problems = append(problems, oneOf("role", o.Role, OperatorAdmin, OperatorViewer))

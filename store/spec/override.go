@@ -7,10 +7,10 @@ import (
 
 // An override is a setting that an operator has changed without editing the app file. It outlasts later deploys of that file.
 
-// overridePrefix begins the entries of Process.Typed that name an override.
+// overridePrefix marks an override in Process.Typed, the app's list of saved command-line flags.
 const overridePrefix = "override="
 
-// Keys of overrides. That of a variable, secret or not, is VariableOverride and its name.
+// Keys of overrides. The key of a variable, secret or not, is VariableOverride followed by its name.
 const (
 	VariableOverride = "env."
 	HostsOverride    = "hosts"
@@ -22,24 +22,24 @@ const (
 
 // Overrides returns the keys of the app's overrides.
 func (a App) Overrides() (keys []string) {
-	for _, word := range a.Process.Typed {
-		if key, ok := strings.CutPrefix(word, overridePrefix); ok {
+	for _, entry := range a.Process.Typed {
+		if key, ok := strings.CutPrefix(entry, overridePrefix); ok {
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
 
-// WithOverride returns the app with a key marked as an override, or without that mark.
+// WithOverride returns a copy of the app with key marked or unmarked as an override.
 func (a App) WithOverride(key string, on bool) App {
-	a.Process.Typed = slices.DeleteFunc(slices.Clone(a.Process.Typed), func(word string) bool { return word == overridePrefix+key })
+	a.Process.Typed = slices.DeleteFunc(slices.Clone(a.Process.Typed), func(entry string) bool { return entry == overridePrefix+key })
 	if on {
 		a.Process.Typed = append(a.Process.Typed, overridePrefix+key)
 	}
 	return a
 }
 
-// WithSetting returns the app with one setting, named as an override, as another version has it.
+// WithSetting returns a copy of the app with one setting, given by its override key, taken from another version.
 func (a App) WithSetting(key string, from App) App {
 	a = a.Clone()
 	switch key {
@@ -55,12 +55,12 @@ func (a App) WithSetting(key string, from App) App {
 		a.Placement.Nodes, a.Placement.Zone, a.Placement.Tags = from.Placement.Nodes, from.Placement.Zone, from.Placement.Tags
 	default:
 		name := strings.TrimPrefix(key, VariableOverride)
-		a.Env, a.Process.SecretEnv = withEntry(a.Env, from.Env, name), withEntry(a.Process.SecretEnv, from.Process.SecretEnv, name)
+		a.Env, a.Process.SecretEnv = syncEntry(a.Env, from.Env, name), syncEntry(a.Process.SecretEnv, from.Process.SecretEnv, name)
 	}
 	return a
 }
 
-func withEntry(to, from map[string]string, name string) map[string]string {
+func syncEntry(to, from map[string]string, name string) map[string]string {
 	value, has := from[name]
 	if delete(to, name); has && to == nil {
 		return map[string]string{name: value}

@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// BindHost is the host on which the app's own address is opened. bind applies to addresses that name no host.
+// BindHost returns the host to bind for an app's own port, as opposed to the ports that all sites share. bind is the default host.
 func (w Web) BindHost(host, bind string) string {
 	host = cmp.Or(host, bind)
-	if w.OwnPortClosed && !loopbackHost(host) {
+	if w.OwnPortClosed && !isLoopback(host) {
 		return "127.0.0.1"
 	}
 	return host
 }
 
-// Addresses are the app's given and learned addresses, as clients reach them.
+// Addresses returns the app's configured addresses and the ones its workers requested, as clients reach them.
 func (a App) Addresses() []string {
 	all := slices.Concat([]string{}, a.Listen, a.Learned)
 	for i, addr := range all {
@@ -29,7 +29,7 @@ func (a App) Addresses() []string {
 	return all
 }
 
-// GuardKeys are the keys by which the site keeps clients out.
+// GuardKeys returns the names of the access control settings that the site uses.
 func (w Web) GuardKeys() (keys []string) {
 	has := func(count func(Rules) int) bool {
 		found := count(w.Rules) > 0
@@ -53,15 +53,14 @@ func (w Web) GuardKeys() (keys []string) {
 	return keys
 }
 
-// CloseOwnPort is the remedy for an open port of a site with guards.
+// CloseOwnPort is the advice shown when an app's own port bypasses its site's access control.
 const CloseOwnPort = "close it with own_port: false, or -no-own-port"
 
-// Bypass describes how clients get past a site's guards by the app's own addresses; it is empty if they cannot. bind applies
-// to addresses that name no host, and sitePort is the HTTP port of all sites. unknown says that the program will open a port
-// that is not known yet.
-func (a App) Bypass(bind, sitePort string, unknown bool) string {
+// DescribeBypass returns a warning if clients can avoid the site's access control through the app's own ports, or else "". bind is the
+// default host, and sitePort the HTTP port of all sites. portUnknown means that the program will open a port that is not known yet.
+func (a App) DescribeBypass(bind, sitePort string, portUnknown bool) string {
 	keys := a.Web.GuardKeys()
-	if a.Web.AtOwnPort() { // requests are read there too, but without TLS
+	if a.Web.IsHTTPOnOwnPort() { // the rules apply on the own port too, but there is no TLS
 		keys = slices.DeleteFunc(keys, func(key string) bool { return key != "client_ca" })
 	}
 	if len(keys) == 0 || a.Stopped || a.Web.OwnPortClosed {
@@ -70,15 +69,17 @@ func (a App) Bypass(bind, sitePort string, unknown bool) string {
 	var open []string
 	for _, addr := range Streams(a.Addresses()) {
 		host, port, _ := net.SplitHostPort(addr)
-		if !loopbackHost(cmp.Or(host, bind)) && (port != sitePort || len(a.Web.Hosts)+len(a.Web.Paths) == 0) && !slices.Contains(open, addr) {
+		if !isLoopback(cmp.Or(host, bind)) && (port != sitePort || len(a.Web.Hosts)+len(a.Web.Paths) == 0) && !slices.Contains(open, addr) {
 			open = append(open, addr)
 		}
 	}
 	switch guards := strings.Join(keys, ", "); {
 	case len(open) > 0:
-		return fmt.Sprintf("%s: its own port %s is open to the network, and clients there bypass %s", a.Name, strings.Join(open, ", "), guards)
-	case unknown:
-		return fmt.Sprintf("%s: its own port is open to the network unless it listens on 127.0.0.1, and clients there bypass %s", a.Name, guards)
+		return fmt.Sprintf("%s: its own port %s is open to the network, and clients there bypass %s", a.Name,
+			strings.Join(open, ", "), guards)
+	case portUnknown:
+		return fmt.Sprintf("%s: its own port is open to the network unless it listens on 127.0.0.1, and clients there bypass %s",
+			a.Name, guards)
 	}
 	return ""
 }

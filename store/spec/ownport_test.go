@@ -8,7 +8,7 @@ import (
 
 func TestBypass(t *testing.T) {
 	site := func(change func(*Web)) Web {
-		w := Web{Hosts: []string{"a.test"}, Locations: map[string]Location{"/admin": {Rules: Rules{Deny: []string{Anybody}}}}}
+		w := Web{Hosts: []string{"a.test"}, Locations: map[string]Location{"/admin": {Rules: Rules{Deny: []string{AllClients}}}}}
 		change(&w)
 		return w
 	}
@@ -27,7 +27,7 @@ func TestBypass(t *testing.T) {
 		"protocol http":         {site(func(w *Web) { w.Protocol = ProtocolHTTP }), open, "", ""},
 		"client_ca":             {site(func(w *Web) { w.Protocol, w.ClientCA = ProtocolHTTP, "a CA" }), open, "", "bypass client_ca"},
 	} {
-		got := App{Listen: c.listen, Care: Care{Web: c.web}}.Bypass(c.bind, "80", false)
+		got := App{Listen: c.listen, Care: Care{Web: c.web}}.DescribeBypass(c.bind, "80", false)
 		if !strings.HasSuffix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}

@@ -6,43 +6,43 @@ import (
 	"strings"
 )
 
-// Variables that ask clients of a file server for a password, by the names that PM2 gave them.
+// Environment variables that configure basic authentication for the built-in file server. The names are PM2's.
 const (
 	BasicAuth         = "PM2_SERVE_BASIC_AUTH"
 	BasicAuthUser     = "PM2_SERVE_BASIC_AUTH_USERNAME"
 	BasicAuthPassword = "PM2_SERVE_BASIC_AUTH_PASSWORD"
 )
 
-// ErrHalfPassword is the error for half of a user name and a password: the files would be open to everybody.
-var ErrHalfPassword = errors.New("a password for the files needs a user name, and a user name a password: give both, or neither")
+// ErrIncompleteAuth means that the user name or the password is missing, which would leave the files unprotected.
+var ErrIncompleteAuth = errors.New("a password for the files needs a user name, and a user name a password: give both, or neither")
 
-// Password returns the user name and the password that a file server asks for, by its variables; both are empty where it asks for none.
-func Password(variable func(name string) string) (user, password string, err error) {
-	user, password = variable(BasicAuthUser), variable(BasicAuthPassword)
-	switch said := strings.ToLower(variable(BasicAuth)); {
-	case slices.Contains([]string{"false", "0", "no", "off"}, said), said == "" && user+password == "":
+// ReadBasicAuth reads a file server's credentials from its variables. Both are empty if authentication is off.
+func ReadBasicAuth(getenv func(name string) string) (user, password string, err error) {
+	user, password = getenv(BasicAuthUser), getenv(BasicAuthPassword)
+	switch enabled := strings.ToLower(getenv(BasicAuth)); {
+	case slices.Contains([]string{"false", "0", "no", "off"}, enabled), enabled == "" && user+password == "":
 		return "", "", nil
 	case user == "" || password == "":
-		return "", "", ErrHalfPassword
+		return "", "", ErrIncompleteAuth
 	}
 	return user, password, nil
 }
 
-// Serves reports whether the app is a file server of ours.
-func (a App) Serves() bool {
+// IsFileServer reports whether the app runs meshnode's built-in file server.
+func (a App) IsFileServer() bool {
 	return len(a.Command) > 1 && a.Command[0] == Self && a.Command[1] == "serve"
 }
 
-// AsksPassword reports whether the app is a file server that asks its clients for a password. Nothing else may answer with its files then.
-func (a App) AsksPassword() bool {
-	if !a.Serves() {
+// NeedsPassword reports whether the app is a password-protected file server. If so, nothing else may serve its files.
+func (a App) NeedsPassword() bool {
+	if !a.IsFileServer() {
 		return false
 	}
-	user, _, err := Password(a.Variable)
+	user, _, err := ReadBasicAuth(a.Variable)
 	return user != "" || err != nil
 }
 
-// Variable is the value of a variable of the workers; that of a secret one may be sealed.
+// Variable returns the value of one of the workers' environment variables. A secret's value may still be encrypted.
 func (a App) Variable(name string) string {
 	if v, ok := a.Process.SecretEnv[name]; ok {
 		return v

@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// Half of a password, or a word that might mean yes, never opens the files.
+// Incomplete credentials, or a switch value that might mean yes, never leave the files unprotected.
 func TestPassword(t *testing.T) {
 	for _, c := range []struct {
-		said, user, password string
-		asks                 string
-		half                 bool
+		enabled, user, password string
+		want                    string
+		half                    bool
 	}{
 		{"", "", "", "", false},
 		{"false", "u", "p", "", false},
@@ -21,16 +21,17 @@ func TestPassword(t *testing.T) {
 		{"true", "u", "", "", true},
 		{"", "", "p", "", true},
 	} {
-		a := App{Command: []string{Self, "serve", "-here"}, Env: map[string]string{BasicAuth: c.said, BasicAuthUser: c.user}, Process: Process{SecretEnv: map[string]string{BasicAuthPassword: c.password}}}
-		user, password, err := Password(a.Variable)
+		a := App{Command: []string{Self, "serve", "-here"}, Env: map[string]string{BasicAuth: c.enabled, BasicAuthUser: c.user},
+			Process: Process{SecretEnv: map[string]string{BasicAuthPassword: c.password}}}
+		user, password, err := ReadBasicAuth(a.Variable)
 		got := ""
 		if user != "" {
 			got = user + " " + password
 		}
-		if got != c.asks || errors.Is(err, ErrHalfPassword) != c.half || a.AsksPassword() != (c.asks != "" || c.half) {
+		if got != c.want || errors.Is(err, ErrIncompleteAuth) != c.half || a.NeedsPassword() != (c.want != "" || c.half) {
 			t.Errorf("%+v: %q, %v", c, got, err)
 		}
-		if a.Command = []string{"node", "serve"}; a.AsksPassword() {
+		if a.Command = []string{"node", "serve"}; a.NeedsPassword() {
 			t.Error("an app of its own asks by itself")
 		}
 	}

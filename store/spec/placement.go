@@ -6,30 +6,30 @@ import (
 	"slices"
 )
 
-// Placement says on which servers the workers of an app run, and how many there are in the whole cluster. The zero value is App.Workers on each server.
+// Placement selects the servers that run an app, and its cluster-wide worker count. The zero value is App.Workers on each server.
 type Placement struct {
 	// Total is the number of workers in the whole cluster; 0 for App.Workers on each server.
 	Total int `json:"total,omitempty"`
-	// Pinned workers stay on the server that they were given to, while it is away too: what they keep is on its disk.
+	// Pinned is true if workers stay assigned to their server even while it is down, because their data is on its disk.
 	Pinned bool `json:"pinned,omitempty"`
 	// Nodes are the names of the servers that may run the app; empty for all.
 	Nodes []string `json:"nodes,omitempty"`
-	// Zone is the zone of these servers; empty for any.
+	// Zone is the zone that a server must be in; empty for any.
 	Zone string `json:"zone,omitempty"`
-	// Tags are tags that these servers have.
+	// Tags are the tags that a server must have.
 	Tags map[string]string `json:"tags,omitempty"`
 }
 
 // MaxNodes is the largest number of Placement.Nodes and of Placement.Tags.
 const MaxNodes = 256
 
-// Single reports whether there is one worker at most at any time: a successor begins when its predecessor has ended.
-func (p Placement) Single() bool { return p.Total == 1 }
+// IsSingle reports whether at most one worker runs at any time: a replacement starts only after the old worker has exited.
+func (p Placement) IsSingle() bool { return p.Total == 1 }
 
-// Once reports whether that one worker runs on any server, and moves when its server is gone.
-func (p Placement) Once() bool { return p.Total == 1 && !p.Pinned }
+// IsMovableSingle reports whether the app has a single worker that moves to another server when its server is lost.
+func (p Placement) IsMovableSingle() bool { return p.Total == 1 && !p.Pinned }
 
-// IsZero reports whether p says nothing.
+// IsZero reports whether no option is set.
 func (p Placement) IsZero() bool {
 	return p.Total == 0 && !p.Pinned && len(p.Nodes) == 0 && p.Zone == "" && len(p.Tags) == 0
 }
@@ -40,7 +40,7 @@ func (p Placement) Allows(node, zone string, tags map[string]string) bool {
 		return false
 	}
 	for k, v := range p.Tags {
-		if has, ok := tags[k]; !ok || has != v {
+		if got, ok := tags[k]; !ok || got != v {
 			return false
 		}
 	}
@@ -50,14 +50,14 @@ func (p Placement) Allows(node, zone string, tags map[string]string) bool {
 // NeedsPermanentServer reports whether an app stays off temporary servers: it has a fixed number of workers, or one of them is a primary.
 func (a App) NeedsPermanentServer() bool { return a.Placement.Total > 0 || a.Service.Serves != "" }
 
-// Server is what decides whether a server may run an app.
+// Server holds the attributes of a server that placement rules match against.
 type Server struct {
 	Name, Zone string
 	Tags       map[string]string
 	Temporary  bool
 }
 
-// MayRun reports whether an app's rules allow it workers on the server.
+// MayRun reports whether the app's placement rules allow workers on the server.
 func (s Server) MayRun(app App) bool {
 	return app.Placement.Allows(s.Name, s.Zone, s.Tags) && !(s.Temporary && app.NeedsPermanentServer())
 }
@@ -76,7 +76,7 @@ func (p Placement) validate() error {
 	return errors.Join(problems...)
 }
 
-// Ran is the last run of a job that is over.
+// Ran is the last finished run of a job.
 type Ran struct {
 	// Release is the release that ran.
 	Release uint64 `json:"release"`

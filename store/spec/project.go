@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Project is what the cluster remembers of the apps that are deployed from one folder. They name it in App.ProjectName.
+// Project is the cluster's record of the apps deployed from one folder. App.ProjectName links an app to it.
 type Project struct {
-	// Created is the Raft index of its first deployment. A project that is deleted and deployed again has another one.
+	// Created is the Raft index of its first deployment. It changes if the project is deleted and deployed again.
 	Created uint64 `json:"created"`
-	// Undo leads back from the last deployment that made releases.
+	// Undo describes how to roll back the last deployment that created releases.
 	Undo []Undo `json:"undo,omitempty"`
-	// RolledBack is true if its last deployment went back.
+	// RolledBack is true if its last deployment was rolled back.
 	RolledBack bool `json:"rolled_back,omitempty"`
 	// Promoted is true if its last deployment was a canary and was promoted.
 	Promoted bool `json:"promoted,omitempty"`
@@ -20,24 +20,24 @@ type Project struct {
 	Restored bool `json:"restored,omitempty"`
 }
 
-// Undo says how one app goes back.
+// Undo describes how to roll back one app.
 type Undo struct {
 	App string `json:"app"`
 	// Release is the release to restore; 0 if the deployment added the app.
 	Release uint64 `json:"release,omitempty"`
 	// Bundle names the files that the deployment gave the app.
 	Bundle string `json:"bundle,omitempty"`
-	// Switches is as in Item: the app starts again, or stops if Release is 0.
+	// Switches is true if the deployment only stopped or started the app. A rollback starts it again, or stops it if Release is 0.
 	Switches bool `json:"switches,omitempty"`
 }
 
-// ProjectName is the project of a deployed app, and empty for an app that runs in place. An app that no deployment has changed yet
-// belongs to the project that its folder is named after.
+// ProjectName returns the project of a deployed app, or "" for an app that runs from files already on the servers. Until a deployment sets
+// Project, it falls back to the bundle's project.
 func (a App) ProjectName() string { return cmp.Or(a.Project, a.Bundle.Project) }
 
 // AppsOf returns the apps of a project, in the order of their creation.
 func (c *Cluster) AppsOf(project string) (apps []App) {
-	for app := range c.Apps.Shared() {
+	for app := range c.Apps.Pointers() {
 		if project != "" && app.ProjectName() == project {
 			apps = append(apps, *app)
 		}
@@ -46,31 +46,31 @@ func (c *Cluster) AppsOf(project string) (apps []App) {
 	return apps
 }
 
-// stagePrefix begins the entry of Process.Typed that names an app's stage. There it outlasts snapshots and older command lines.
+// stagePrefix marks the app's stage in Process.Typed (the saved command-line flags), where it survives snapshots and older CLIs.
 const stagePrefix = "stage="
 
-// IsStaged reports whether an app is a copy that was deployed to a stage.
+// IsStaged reports whether the app belongs to a stage: a separate copy of a project, such as staging.
 func (a App) IsStaged() bool { return a.Stage() != "" }
 
 // Stage returns the stage to which an app was deployed; empty for none.
 func (a App) Stage() string {
-	for _, word := range a.Process.Typed {
-		if stage, ok := strings.CutPrefix(word, stagePrefix); ok {
+	for _, entry := range a.Process.Typed {
+		if stage, ok := strings.CutPrefix(entry, stagePrefix); ok {
 			return stage
 		}
 	}
 	return ""
 }
 
-// InStage returns the app marked as a copy for a stage, unless that is empty.
-func (a App) InStage(stage string) App {
+// WithStage returns the app assigned to a stage. It changes nothing if stage is empty or the app already has one.
+func (a App) WithStage(stage string) App {
 	if stage != "" && !a.IsStaged() {
 		a.Process.Typed = append(slices.Clone(a.Process.Typed), stagePrefix+stage)
 	}
 	return a
 }
 
-// SameSettings reports whether changing a into b would change nothing. Who deployed the same files is no change.
+// SameSettings reports whether replacing a with b would change nothing. Bundle metadata, such as the deploying user, is ignored.
 func (a App) SameSettings(b App) bool {
 	a.Order = a.Order.Lasting()
 	if !a.SameProcess(b) {
@@ -86,13 +86,13 @@ func HaveSharedPath(a, b App) bool {
 	return slices.ContainsFunc(a.Bundle.SharedPaths, func(path string) bool { return slices.Contains(b.Bundle.SharedPaths, path) })
 }
 
-// Restored is what an app brings from a snapshot besides its settings.
+// Restored is the state that is restored from a snapshot along with an app's settings.
 type Restored struct {
 	Project string `json:"project,omitempty"`
-	// Step is the outcome of its step, which does not run again.
+	// Step is the outcome of a run-once app, which does not run again.
 	Step Outcome `json:"step,omitempty"`
 	// Since is App.Since. A job runs at once only if its release is new.
 	Since int64 `json:"since,omitempty"`
-	// Placed are the servers that have got the data of a pinned app.
+	// Placed are the servers that received the data of a pinned app (an app that stays with its data).
 	Placed map[string]int `json:"placed,omitempty"`
 }

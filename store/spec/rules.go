@@ -14,9 +14,9 @@ import (
 
 // Limits of Rules.
 const (
-	// MaxFields is the largest number of changes to the fields of a head, and MaxField the largest size of one (bytes).
-	MaxFields = 100
-	MaxField  = 8 << 10
+	// MaxHeaderRules is the maximum number of header rules in a list, and MaxHeaderRuleBytes the maximum size of each.
+	MaxHeaderRules     = 100
+	MaxHeaderRuleBytes = 8 << 10
 	// MaxNetworks is the largest number of networks in Allow, and in Deny.
 	MaxNetworks = 1024
 	// MaxUsers is the largest number of users with a password.
@@ -25,17 +25,17 @@ const (
 	MaxPages = 64
 )
 
-// Anybody is the entry of Allow and Deny that stands for all addresses.
-const Anybody = "all"
+// AllClients is the Allow or Deny entry that matches every address.
+const AllClients = "all"
 
-// Rules say which clients an app's requests may come from, and what the servers change in requests and responses.
+// Rules are an app's access restrictions, and the changes that the proxy makes to its requests and responses.
 type Rules struct {
-	// Headers are changes to the fields of answers, and RequestHeaders to the fields of requests: "Name: value" sets a field, "Name:" takes it away, and "+Name: value" adds one.
+	// Headers edit response headers, and RequestHeaders request headers: "Name: value" sets, "Name:" removes, "+Name: value" adds.
 	Headers        []string `json:"headers,omitempty"`
 	RequestHeaders []string `json:"request_headers,omitempty"`
 	// StripPath is true if the matched prefix is removed from the path.
 	StripPath bool `json:"strip_path,omitempty"`
-	// Allow and Deny are addresses and networks of clients, or Anybody. The smallest one that a client is in decides.
+	// Allow and Deny are client addresses and networks, or AllClients. The most specific match wins.
 	Allow []string `json:"allow,omitempty"`
 	Deny  []string `json:"deny,omitempty"`
 	// Users are the password hashes by user name; empty for open access.
@@ -44,7 +44,7 @@ type Rules struct {
 	ErrorPages map[string]string `json:"error_pages,omitempty"`
 }
 
-// IsZero reports whether nothing was asked for.
+// IsZero reports whether no rule is set.
 func (r Rules) IsZero() bool {
 	return len(r.Headers)+len(r.RequestHeaders)+len(r.Allow)+len(r.Deny)+len(r.Users)+len(r.ErrorPages) == 0 && !r.StripPath
 }
@@ -56,73 +56,74 @@ func (r Rules) clone() Rules {
 	return r
 }
 
-// Field is a change to one field of a head.
-type Field struct {
-	// Name of the field, as it was written.
+// HeaderRule is a change to one HTTP header.
+type HeaderRule struct {
 	Name string
-	// Value that the field gets; empty takes the field away.
+	// Value is empty to remove the header.
 	Value string
-	// More adds a field and keeps other fields of the same name, instead of replacing them.
-	More bool
+	// Add keeps existing headers of the same name instead of replacing them.
+	Add bool
 }
 
-// fieldName is the name of a field (RFC 9110, 5.6.2).
-var fieldName = regexp.MustCompile("^[!#$%&'*.^_`|~0-9A-Za-z-][!#$%&'*+.^_`|~0-9A-Za-z-]*$")
+// headerName matches a valid header name (RFC 9110, 5.6.2).
+var headerName = regexp.MustCompile("^[!#$%&'*.^_`|~0-9A-Za-z-][!#$%&'*+.^_`|~0-9A-Za-z-]*$")
 
-// ReadField reads a change: "Name: value" sets a field, "Name:" takes it away, and "+Name: value" adds one.
-func ReadField(line string) (f Field, err error) {
+// ParseHeaderRule parses a rule: "Name: value" sets a header, "Name:" removes it, and "+Name: value" adds one.
+func ParseHeaderRule(line string) (h HeaderRule, err error) {
 	name, value, ok := strings.Cut(line, ":")
-	f.Name, f.More = strings.CutPrefix(strings.TrimSpace(name), "+")
-	f.Value = strings.Trim(value, " \t")
+	h.Name, h.Add = strings.CutPrefix(strings.TrimSpace(name), "+")
+	h.Value = strings.Trim(value, " \t")
 	switch {
-	case !ok || !fieldName.MatchString(f.Name):
-		return f, fmt.Errorf("%q is no header like X-Frame-Options: DENY", clip(line))
-	case len(line) > MaxField:
-		return f, fmt.Errorf("%s: %d bytes, at most %d are allowed", clip(f.Name), len(line), MaxField)
-	case !passable(f.Value) || strings.ContainsFunc(f.Value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
-		return f, fmt.Errorf("%s: the value holds a line break or another control character", clip(f.Name))
-	case f.More && f.Value == "":
-		return f, fmt.Errorf("+%s: there is no value to add", clip(f.Name))
+	case !ok || !headerName.MatchString(h.Name):
+		return h, fmt.Errorf("%q is no header like X-Frame-Options: DENY", clip(line))
+	case len(line) > MaxHeaderRuleBytes:
+		return h, fmt.Errorf("%s: %d bytes, at most %d are allowed", clip(h.Name), len(line), MaxHeaderRuleBytes)
+	case !passable(h.Value) || strings.ContainsFunc(h.Value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
+		return h, fmt.Errorf("%s: the value holds a line break or another control character", clip(h.Name))
+	case h.Add && h.Value == "":
+		return h, fmt.Errorf("+%s: there is no value to add", clip(h.Name))
 	}
-	return f, nil
+	return h, nil
 }
 
-// String is the change as ReadField reads it.
-func (f Field) String() string {
-	line := f.Name + ":"
-	if f.More {
+// String formats the rule in the syntax of ParseHeaderRule.
+func (h HeaderRule) String() string {
+	line := h.Name + ":"
+	if h.Add {
 		line = "+" + line
 	}
-	if f.Value != "" {
-		line += " " + f.Value
+	if h.Value != "" {
+		line += " " + h.Value
 	}
 	return line
 }
 
-// framing are fields that say where a message ends, and what becomes of its connection.
-func framing() []string {
-	return []string{"connection", "content-length", "expect", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"}
+// framingHeaders returns the headers that delimit a message or control its connection.
+func framingHeaders() []string {
+	return []string{"connection", "content-length", "expect", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
+		"upgrade"}
 }
 
-// variable is what other servers replace by a part of the request.
-var variable = regexp.MustCompile(`^(\$\w+|\$?\{[\w.]+\})$`)
+// proxyVariable matches placeholders such as $host, which other proxies expand but meshnode does not.
+var proxyVariable = regexp.MustCompile(`^(\$\w+|\$?\{[\w.]+\})$`)
 
-func validateFields(key string, lines []string, ofRequest bool) error {
-	if len(lines) > MaxFields {
-		return fmt.Errorf("%s: %d of them, at most %d are allowed", key, len(lines), MaxFields)
+func validateHeaders(key string, lines []string, isRequest bool) error {
+	if len(lines) > MaxHeaderRules {
+		return fmt.Errorf("%s: %d of them, at most %d are allowed", key, len(lines), MaxHeaderRules)
 	}
 	var problems []error
 	for _, line := range lines {
-		f, err := ReadField(line)
-		lower := strings.ToLower(f.Name)
+		h, err := ParseHeaderRule(line)
+		lower := strings.ToLower(h.Name)
 		switch {
 		case err != nil:
-		case slices.Contains(framing(), lower) || strings.HasPrefix(lower, "meshnode-"):
-			err = fmt.Errorf("%s cannot be changed: the servers set it themselves", f.Name)
-		case lower == "host" && ofRequest && (f.Value == "" || f.More || strings.ContainsAny(f.Value, " /")):
+		case slices.Contains(framingHeaders(), lower) || strings.HasPrefix(lower, "meshnode-"):
+			err = fmt.Errorf("%s cannot be changed: the servers set it themselves", h.Name)
+		case lower == "host" && isRequest && (h.Value == "" || h.Add || strings.ContainsAny(h.Value, " /")):
 			err = errors.New("Host: can only be set, to a name like shop.example.com")
-		case variable.MatchString(f.Value):
-			err = fmt.Errorf("%s: %s would be sent as it stands, for a value is plain text; apps get X-Real-IP, X-Request-Id and X-Forwarded-For, -Proto, -Host and -Port without it", f.Name, clip(f.Value))
+		case proxyVariable.MatchString(h.Value):
+			err = fmt.Errorf("%s: %s would be sent as it stands, for a value is plain text; apps get X-Real-IP, "+
+				"X-Request-Id and X-Forwarded-For, -Proto, -Host and -Port without it", h.Name, clip(h.Value))
 		}
 		if err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", key, err))
@@ -131,8 +132,8 @@ func validateFields(key string, lines []string, ofRequest bool) error {
 	return errors.Join(problems...)
 }
 
-// Network reads an address or a network.
-func Network(text string) (p netip.Prefix, err error) {
+// ParseNetwork parses an IP address or a CIDR prefix.
+func ParseNetwork(text string) (p netip.Prefix, err error) {
 	if p, err = netip.ParsePrefix(text); err != nil {
 		a, aerr := netip.ParseAddr(text)
 		if aerr != nil || a.Zone() != "" {
@@ -149,28 +150,29 @@ func validateNetworks(key string, all []string) error {
 	}
 	var problems []error
 	for _, text := range all {
-		if _, err := Network(text); err != nil && text != Anybody {
+		if _, err := ParseNetwork(text); err != nil && text != AllClients {
 			problems = append(problems, fmt.Errorf("%s: %w", key, err))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// hash is what begins a hash of a password, as htpasswd and crypt write it.
-var hash = regexp.MustCompile(`^(\$(2[abxy]?|apr1|1|5|6)\$|\{SHA\})`)
+// hashPrefix matches the start of a password hash written by htpasswd or crypt.
+var hashPrefix = regexp.MustCompile(`^(\$(2[abxy]?|apr1|1|5|6)\$|\{SHA\})`)
 
-// Hashed reports whether a password is a hash.
-func Hashed(password string) bool { return hash.MatchString(password) }
+// IsHashed reports whether a password is a hash.
+func IsHashed(password string) bool { return hashPrefix.MatchString(password) }
 
 func (r Rules) validate(key string) error {
 	problems := []error{
-		validateFields(key+"headers", r.Headers, false),
-		validateFields(key+"request_headers", r.RequestHeaders, true),
+		validateHeaders(key+"headers", r.Headers, false),
+		validateHeaders(key+"request_headers", r.RequestHeaders, true),
 		validateNetworks(key+"allow", r.Allow),
 		validateNetworks(key+"deny", r.Deny),
 	}
 	if len(r.Users) > MaxUsers || len(r.ErrorPages) > MaxPages {
-		return errors.Join(append(problems, fmt.Errorf("%sbasic_auth, %serror_pages: at most %d users and %d pages are allowed", key, key, MaxUsers, MaxPages))...)
+		return errors.Join(append(problems, fmt.Errorf("%sbasic_auth, %serror_pages: at most %d users and %d pages are allowed", key, key,
+			MaxUsers, MaxPages))...)
 	}
 	for _, user := range slices.Sorted(maps.Keys(r.Users)) {
 		switch password := r.Users[user]; {
@@ -191,7 +193,7 @@ func (r Rules) validate(key string) error {
 	return errors.Join(problems...)
 }
 
-func isErrorStatus(word string) bool {
-	n, err := strconv.Atoi(word)
-	return word == "4xx" || word == "5xx" || err == nil && n >= 400 && n <= 599
+func isErrorStatus(status string) bool {
+	n, err := strconv.Atoi(status)
+	return status == "4xx" || status == "5xx" || err == nil && n >= 400 && n <= 599
 }

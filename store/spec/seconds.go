@@ -2,5 +2,5 @@ package spec
 
 import "time"
 
-// Seconds is a time of the configuration, which has them in seconds, as Go has it.
+// Seconds converts a number of seconds, the configuration's unit of time, to a Duration.
 func Seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }

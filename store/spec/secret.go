@@ -114,7 +114,7 @@ func (a App) Keep(names []string) {
 func (w Web) Hashed() bool {
 	for _, users := range w.Passwords() {
 		for _, password := range users {
-			if !Hashed(password) {
+			if !IsHashed(password) {
 				return false
 			}
 		}

@@ -6,36 +6,36 @@ import (
 	"sync"
 )
 
-// Selection remembers which apps pass a test, and tests an app again only after it has changed. A loop that cares for
-// a few apps so costs nothing for the others. The zero value is ready, and several goroutines may use it.
+// Selection caches which apps match a predicate and re-tests only changed apps, so a loop over a few apps pays nothing for the rest. The
+// zero value is ready to use, and it is safe for concurrent use.
 type Selection struct {
-	mu    sync.Mutex // guards all below
-	of    *Cluster
-	apps  map[string]bool // at most MaxApps
-	names []string
+	mu      sync.Mutex // guards all below
+	last    *Cluster
+	matched map[string]bool // at most MaxApps
+	names   []string
 }
 
-// In returns the sorted names of the apps of c that pass the test. The caller must not change them.
-// The test is the same at each call. It may read an app and its history, but not App.Ran: that leaves Modified alone.
-func (s *Selection) In(c *Cluster, test func(*Cluster, App) bool) []string {
+// Filter returns the sorted names of the apps in c that pass test. The caller must not modify the result. test must be the same on every
+// call. It may read an app and its history, but not App.Ran, which changes without updating Modified.
+func (s *Selection) Filter(c *Cluster, test func(*Cluster, App) bool) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.of == nil {
-		s.of, s.apps = &Cluster{}, make(map[string]bool)
+	if s.last == nil {
+		s.last, s.matched = &Cluster{}, make(map[string]bool)
 	}
-	differs := false
-	for _, name := range c.ChangedApps(s.of) {
+	changed := false
+	for _, name := range c.ChangedApps(s.last) {
 		app, exists := c.Apps.Lookup(name)
 		passes := exists && test(c, app)
-		differs = differs || passes != s.apps[name]
+		changed = changed || passes != s.matched[name]
 		if passes {
-			s.apps[name] = true
+			s.matched[name] = true
 		} else {
-			delete(s.apps, name)
+			delete(s.matched, name)
 		}
 	}
-	if s.of = c; differs {
-		s.names = slices.Sorted(maps.Keys(s.apps))
+	if s.last = c; changed {
+		s.names = slices.Sorted(maps.Keys(s.matched))
 	}
 	return s.names
 }

@@ -1,7 +1,6 @@
 package spec
 
-// MovePasswordToSecrets returns app with the password of a file server among its secret variables. PM2's files have it in env,
-// which is stored in clear text.
+// MovePasswordToSecrets moves the file server's password from env, where PM2 files put it in clear text, to the secret variables.
 func (app App) MovePasswordToSecrets() App {
 	password := app.Env[BasicAuthPassword]
 	if _, isSecret := app.Process.SecretEnv[BasicAuthPassword]; isSecret || password == "" {

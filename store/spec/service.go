@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Placeholder is the argument with which the node's binary runs as the idle worker of an app with Service.Connect.
+// Placeholder is the meshnode subcommand that runs as the idle stand-in worker of an app with Service.Connect.
 const Placeholder = "placeholder"
 
 var checkURL = regexp.MustCompile(`^https?://([^\s/]*@)?([\w.-]+|\[[\w:.]+\])(:(\d+|\$PORT|\$\{PORT\}))?([/?]\S*)?$`)
@@ -32,7 +32,6 @@ const (
 	maxSentinels  = 15
 )
 
-// builtInChecks are the first words of the checks that need no client program.
 func builtInChecks() []string {
 	return []string{"postgres-primary", "mariadb-primary", "mysql-primary", "redis-primary", sentinelCheck}
 }
@@ -43,7 +42,7 @@ func (s Service) IsBuiltIn() bool {
 	return len(words) > 0 && slices.Contains(builtInChecks(), words[0])
 }
 
-// HasOnePrimary reports whether the servers choose among the instances that say yes. With Sentinels, these choose.
+// HasOnePrimary reports whether the nodes pick one primary among the instances that pass the check. Redis Sentinels pick their own.
 func (s Service) HasOnePrimary() bool {
 	return s.OnePrimary || s.IsBuiltIn() && strings.Fields(s.Serves)[0] != sentinelCheck
 }
@@ -51,37 +50,37 @@ func (s Service) HasOnePrimary() bool {
 // IsZero reports whether no option is set.
 func (s Service) IsZero() bool { return s == Service{} }
 
-// ServesURL reports whether Serves is a URL and not a command.
-func (s Service) ServesURL() bool {
+// IsURLCheck reports whether Serves is a URL and not a command.
+func (s Service) IsURLCheck() bool {
 	scheme, _, found := strings.Cut(s.Serves, "://")
 	return found && !strings.ContainsAny(scheme, " \t=")
 }
 
-// Occupies reports whether the program at Connect holds a client address of the app on the servers that connect to it.
-// own are the further IP addresses of such a server.
-func (s Service) Occupies(listen string, own ...string) bool {
+// Occupies reports whether the program at Connect already uses the app's listen address on the servers that connect to it. localIPs are the
+// other IP addresses of such a server.
+func (s Service) Occupies(listen string, localIPs ...string) bool {
 	host, port, err := net.SplitHostPort(s.Connect)
 	listenHost, listenPort, listenErr := net.SplitHostPort(listen)
 	if err != nil || listenErr != nil || port != listenPort {
 		return false
 	}
-	if anyHost(listenHost) {
-		return loopbackHost(host) || slices.Contains(own, host)
+	if isAnyHost(listenHost) {
+		return isLoopback(host) || slices.Contains(localIPs, host)
 	}
-	named := host == "localhost" || listenHost == "localhost"
-	return host == listenHost || named && loopbackHost(host) && loopbackHost(listenHost)
+	usesLocalhost := host == "localhost" || listenHost == "localhost"
+	return host == listenHost || usesLocalhost && isLoopback(host) && isLoopback(listenHost)
 }
 
-// MayOccupy reports whether the program at Connect would hold a loopback address of the app if it listened on all addresses.
-func (s Service) MayOccupy(listen string, own ...string) bool {
+// MayOccupy reports whether the program at Connect would take the app's loopback address listen, if it bound all addresses.
+func (s Service) MayOccupy(listen string, localIPs ...string) bool {
 	host, port, _ := net.SplitHostPort(s.Connect)
 	listenHost, listenPort, err := net.SplitHostPort(listen)
-	return err == nil && port == listenPort && loopbackHost(listenHost) && !loopbackHost(host) && slices.Contains(own, host)
+	return err == nil && port == listenPort && isLoopback(listenHost) && !isLoopback(host) && slices.Contains(localIPs, host)
 }
 
-func anyHost(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+func isAnyHost(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-func loopbackHost(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
 func (a App) validateService() error {
 	key := "serves"
@@ -110,7 +109,7 @@ func (s Service) validateServes() error {
 	if s.IsBuiltIn() {
 		return validateBuiltIn(strings.Fields(s.Serves))
 	}
-	if !s.ServesURL() {
+	if !s.IsURLCheck() {
 		return nil
 	}
 	if !checkURL.MatchString(s.Serves) {
@@ -131,7 +130,7 @@ func validateBuiltIn(words []string) error {
 			maxSentinels, sentinelCheck)
 	}
 	for i, addr := range words[2:] {
-		if _, notIP := netip.ParseAddr(addr); notIP != nil && !sentinelAddr.MatchString(addr) || slices.Contains(words[2:2+i], addr) {
+		if _, ipErr := netip.ParseAddr(addr); ipErr != nil && !sentinelAddr.MatchString(addr) || slices.Contains(words[2:2+i], addr) {
 			return fmt.Errorf("serves: %q is not a further Sentinel; write each one once, as host or host:port, with spaces between",
 				clip(addr))
 		}
@@ -140,37 +139,37 @@ func validateBuiltIn(words []string) error {
 }
 
 func (a App) validateConnect() error {
-	to, p := a.Service.Connect, a.Placement
-	if to == "" {
+	target, p := a.Service.Connect, a.Placement
+	if target == "" {
 		return nil
 	}
-	host, _, _ := net.SplitHostPort(to)
+	host, _, _ := net.SplitHostPort(target)
 	ip, _ := netip.ParseAddr(host)
 	occupied := slices.ContainsFunc(a.Listen, func(addr string) bool { return a.Service.Occupies(addr) })
 	switch {
-	case hasDatagrams(a.Listen) || hasDatagrams([]string{to}):
+	case hasDatagrams(a.Listen) || hasDatagrams([]string{target}):
 		return errors.New("connect: only TCP is supported; remove the address with /udp")
-	case ValidateListen(to) != nil || anyHost(host):
+	case ValidateListen(target) != nil || isAnyHost(host):
 		return errors.New("connect: write the program's address as host:port, like 127.0.0.1:5432")
 	case a.Mode != ModePort || a.WaitReady || !slices.Equal(a.Command, []string{Self, Placeholder}):
 		return errors.New("connect: the app runs no program; remove script, mode and wait_ready")
 	case a.Health.Path != "" || a.Health.TCP:
 		return errors.New("connect: a health check restarts a program, and meshnode does not run this one; use serves")
-	case a.Web.HTTP() && !ip.IsLoopback():
+	case a.Web.IsHTTP() && !ip.IsLoopback():
 		return fmt.Errorf("connect: the program of a site must be on a loopback address like 127.0.0.1, not on %s", host)
 	case occupied && len(p.Nodes)+len(p.Tags) == 0 && p.Zone == "":
-		return fmt.Errorf("connect: %s is also the address for clients; name the program's server with on.node (-on-node)", to)
+		return fmt.Errorf("connect: %s is also the address for clients; name the program's server with on.node (-on-node)", target)
 	case occupied && a.Service.Serves != "" && len(p.Nodes) != 1:
 		return fmt.Errorf("connect: %s is also the address for clients, so clients on a standby's server would reach the standby; "+
-			"change one of the two ports", to)
+			"change one of the two ports", target)
 	}
 	return nil
 }
 
-// StandbyCause is why the serves check of a service keeps connections from an instance, or is in doubt.
+// StandbyCause is the reason why a service's Serves check withholds connections from an instance, or is inconclusive.
 type StandbyCause string
 
-// The causes. Servers send them to each other.
+// Values of StandbyCause. They are part of the peer protocol.
 const (
 	StandbyOther       StandbyCause = "other"
 	StandbyConflict    StandbyCause = "two_primaries"

@@ -121,9 +121,9 @@ func NormalSetting(key, value string) (string, error) {
 	case SettingIsolation:
 		return normalIsolation(value)
 	case SettingNotifyFormat:
-		return normalNotifyFormat(value)
+		return normalizeNotifyFormat(value)
 	case SettingAddress:
-		return normalFloatingAddresses(value)
+		return normalizeFloatingAddresses(value)
 	case SettingTargetLoad:
 		return normalTargetLoad(value)
 	case SettingDNSHook:

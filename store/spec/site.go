@@ -4,19 +4,19 @@ import "strings"
 
 // URLs returns the addresses of an app's site, one for each host.
 func (c *Cluster) URLs(app App) (urls []string) {
-	scheme, port, usual := "https", c.Setting(SettingHTTPSPort), "443"
+	scheme, port, defaultPort := "https", c.Setting(SettingHTTPSPort), "443"
 	if app.Web.TLS == TLSOff {
-		scheme, port, usual = "http", c.Setting(SettingHTTPPort), "80"
+		scheme, port, defaultPort = "http", c.Setting(SettingHTTPPort), "80"
 	}
-	rest := ""
-	if port != usual {
-		rest = ":" + port
+	suffix := ""
+	if port != defaultPort {
+		suffix = ":" + port
 	}
 	if len(app.Web.Paths) > 0 {
-		rest += strings.TrimSuffix(strings.Trim(app.Web.Paths[0], "=*"), "/")
+		suffix += strings.TrimSuffix(strings.Trim(app.Web.Paths[0], "=*"), "/")
 	}
 	for _, host := range app.Web.Hosts {
-		urls = append(urls, scheme+"://"+host+rest)
+		urls = append(urls, scheme+"://"+host+suffix)
 	}
 	return urls
 }

@@ -11,9 +11,9 @@ import (
 
 // Limits of Cluster.Sources.
 const (
-	// MaxSources is how many projects are remembered, deleted ones included.
+	// MaxSources is the maximum number of recorded projects, including deleted ones.
 	MaxSources = 2 * MaxApps
-	// MaxOrigins is how many repositories one project remembers, and how many folders.
+	// MaxOrigins is the maximum number of repositories, and separately of folders, recorded per project.
 	MaxOrigins = 8
 
 	maxSourceText = 4096
@@ -22,21 +22,21 @@ const (
 // NoFile is Source.File of a project that has no app file.
 const NoFile = "-"
 
-// Source is what the cluster recognizes a project's folder by. It outlasts the project, as its shared files do.
+// Source identifies the folder that a project is deployed from. Like the project's shared files, it outlasts the project.
 type Source struct {
-	// Origins are the repositories and folders that it was deployed from, the latest last.
+	// Origins are the repositories and folders that it was deployed from, newest last.
 	Origins Origins `json:"origins,omitempty"`
 	// Package is the name in its package.json.
 	Package string `json:"package,omitempty"`
 	// File is the name of its app file; empty for one of the usual names, NoFile for none.
 	File string `json:"file,omitempty"`
-	// Stage is the stage of which it is the copy.
+	// Stage is the stage name, if the project is a copy of another, such as staging.
 	Stage string `json:"stage,omitempty"`
 	// MainApp is the app whose name also stands for the whole project.
 	MainApp string `json:"main_app,omitempty"`
 }
 
-// Equal reports whether two sources say the same.
+// Equal reports whether two sources are identical.
 func (s Source) Equal(o Source) bool {
 	return slices.Equal(s.Origins, o.Origins) && s.Package == o.Package && s.File == o.File && s.Stage == o.Stage && s.MainApp == o.MainApp
 }
@@ -59,7 +59,7 @@ type Origins []string
 
 func isFolder(origin string) bool { return strings.HasPrefix(origin, "/") }
 
-// With returns the origins with more of them, and without the oldest beyond MaxOrigins of each kind.
+// With returns the origins with more appended, keeping only the newest MaxOrigins of each kind.
 func (o Origins) With(more ...string) Origins {
 	all := slices.Clone(o)
 	for _, origin := range more {
@@ -79,8 +79,8 @@ func (o Origins) Folders() Origins {
 	return slices.DeleteFunc(slices.Clone(o), func(origin string) bool { return !isFolder(origin) })
 }
 
-// Shares reports whether two lists have an origin in common. A repository's host does not count, because ssh lets users give it any name.
-func (o Origins) Shares(other Origins) bool { return o.matches(other, trimHost) }
+// Overlaps reports whether two lists have an origin in common. Repository hosts are ignored, because ssh lets users alias them.
+func (o Origins) Overlaps(other Origins) bool { return o.overlapsBy(other, trimHost) }
 
 func trimHost(origin string) string {
 	if isFolder(origin) {
@@ -93,20 +93,20 @@ func trimHost(origin string) string {
 	return cmp.Or(name, origin)
 }
 
-// mayBeFork compares all of two paths but the owner, because an origin can end in a subfolder such as apps/web. One of the two may
-// have further groups in front.
+// mayBeFork reports whether two repository paths match apart from the owner. The last element alone is not enough, because an origin can
+// end in a subfolder such as apps/web. Either path may have extra leading groups.
 func mayBeFork(a, b string) bool {
 	a, b = trimHost(a), trimHost(b)
 	endsLike := func(x, y string) bool { return strings.HasSuffix("/"+x, "/"+y[strings.IndexByte(y, '/')+1:]) }
 	return endsLike(a, b) || endsLike(b, a)
 }
 
-// SharesName reports whether two lists have origins with the same last name, as a fork or a fresh clone has.
+// SharesName reports whether two lists have origins with the same base name, as with a fork or a fresh clone.
 func (o Origins) SharesName(other Origins) bool {
-	return o.matches(other, func(origin string) string { return strings.ToLower(path.Base(origin)) })
+	return o.overlapsBy(other, func(origin string) string { return strings.ToLower(path.Base(origin)) })
 }
 
-// IsOtherRepository reports whether both lists have repositories, and those have different names.
+// IsOtherRepository reports whether both lists contain repositories, and no pair could be the same repository or a fork.
 func (o Origins) IsOtherRepository(other Origins) bool {
 	mine, theirs := o.Repositories(), other.Repositories()
 	return len(mine) > 0 && len(theirs) > 0 && !slices.ContainsFunc(mine, func(a string) bool {
@@ -114,7 +114,7 @@ func (o Origins) IsOtherRepository(other Origins) bool {
 	})
 }
 
-func (o Origins) matches(other Origins, key func(string) string) bool {
+func (o Origins) overlapsBy(other Origins, key func(string) string) bool {
 	return slices.ContainsFunc(o, func(a string) bool {
 		return slices.ContainsFunc(other, func(b string) bool { return key(a) == key(b) })
 	})
@@ -126,7 +126,7 @@ func (o Origins) Latest() string {
 	return all[len(all)-1]
 }
 
-// ValidateProject reports why a user cannot give a project a name.
+// ValidateProject checks a project name given by a user.
 func ValidateProject(name string) error {
 	if err := ValidateName(name); err != nil || strings.Contains(name, "/") {
 		return fmt.Errorf("%q cannot name a project; give a name like shop, without a slash", clip(name))
@@ -134,10 +134,10 @@ func ValidateProject(name string) error {
 	return nil
 }
 
-// QualifiedName is what an app is called in the cluster if another project has an app of its name.
+// QualifiedName returns the cluster-wide name used for an app when another project has an app of the same name.
 func QualifiedName(project, app string) string { return project + "/" + app }
 
-// ShortName is the name that an app of the cluster has in its project's app file.
+// ShortName returns the name that an app has in its project's app file.
 func ShortName(project, app string) string {
 	if project == "" {
 		return app
@@ -145,8 +145,8 @@ func ShortName(project, app string) string {
 	return strings.TrimPrefix(app, project+"/")
 }
 
-// AnswersTo reports whether a word means an app of a project: its name, its short name, or its qualified name.
-func AnswersTo(project, app, word string) bool {
+// MatchesName reports whether name refers to the app, by its actual, short or qualified name.
+func MatchesName(project, app, name string) bool {
 	short := ShortName(project, app)
-	return word == app || word == short || project != "" && word == QualifiedName(project, short)
+	return name == app || name == short || project != "" && name == QualifiedName(project, short)
 }

@@ -2,13 +2,13 @@ package spec
 
 import "slices"
 
-// Step is the run of a release whose program must run once, such as a migration.
+// Step is the state of a program that runs once during a deploy, such as a migration.
 type Step struct {
-	// State is running, done, failed, or skipped where the release came without a run.
+	// State is running, done or failed, or skipped if the release was deployed without running it.
 	State Outcome `json:"state"`
-	// Runs are the servers that have begun to run it, in their order.
+	// Runs are the servers that have started it, in order.
 	Runs []StepRun `json:"runs,omitempty"`
-	// Why says how it failed.
+	// Why is the reason for a failure.
 	Why string `json:"why,omitempty"`
 }
 
@@ -17,14 +17,14 @@ type StepRun struct {
 	Node string `json:"node"`
 	// Token identifies the node's process that may start the program.
 	Token string `json:"token"`
-	// Ended is true once the program has ended well.
+	// Ended is true once the program has exited successfully.
 	Ended bool `json:"ended,omitempty"`
 }
 
-// IsZero reports whether the release is no step.
+// IsZero reports whether the release is not a step.
 func (s Step) IsZero() bool { return s.State == "" }
 
-// RunOn returns the run of a server.
+// RunOn returns the run on the named server, if any.
 func (s Step) RunOn(node string) (StepRun, bool) {
 	if i := slices.IndexFunc(s.Runs, func(r StepRun) bool { return r.Node == node }); i >= 0 {
 		return s.Runs[i], true
@@ -40,9 +40,9 @@ func (s Step) OpenRun() (StepRun, bool) {
 	return StepRun{}, false
 }
 
-// StepIsDue reports whether a server still has to run the app's step. A step of every server is also due on one that missed the
-// deployment, because it may prepare that server's own disk.
-func (a App) StepIsDue(node string) bool {
+// IsStepDue reports whether a server still has to run the app's step. A step that runs on every server is also due on a server that missed
+// the deployment, because it may prepare the local disk.
+func (a App) IsStepDue(node string) bool {
 	if _, ran := a.Step.RunOn(node); ran || len(a.Step.Runs) >= MaxTurns {
 		return false
 	}
@@ -52,13 +52,13 @@ func (a App) StepIsDue(node string) bool {
 	return a.Step.State == Running || a.Step.State == Done
 }
 
-// MayClaimStep reports whether a server may begin its run now. During the deployment one server runs at a time.
+// MayClaimStep reports whether a server may start its run. During the deployment, only one server runs the step at a time.
 func (a App) MayClaimStep(node string) bool {
 	_, busy := a.Step.OpenRun()
-	return a.StepIsDue(node) && (!busy || a.Step.State == Done)
+	return a.IsStepDue(node) && (!busy || a.Step.State == Done)
 }
 
-// LooksLikeStep reports whether the app's settings are those of a program that is started once and serves no clients.
+// LooksLikeStep reports whether the app is configured like a program that runs once and serves no clients.
 func (a App) LooksLikeStep() bool {
-	return a.Restart.Off && !a.Job() && !a.Stopped && len(a.Listen) == 0 && !a.Web.HTTP()
+	return a.Restart.Off && !a.Job() && !a.Stopped && len(a.Listen) == 0 && !a.Web.IsHTTP()
 }

@@ -2,7 +2,7 @@ package spec
 
 import "strings"
 
-// Tail is the end of a worker's output, without empty lines, within what is kept of it.
+// Tail returns the last MaxTailLines non-empty lines of a worker's output, each truncated to MaxTailBytes.
 func Tail(lines []string) []string {
 	var out []string
 	for _, l := range lines {
@@ -13,5 +13,5 @@ func Tail(lines []string) []string {
 	return out[max(0, len(out)-MaxTailLines):]
 }
 
-// Clip is the beginning of a text, at most limit bytes of it.
+// Clip truncates s to at most limit bytes of valid UTF-8.
 func Clip(s string, limit int) string { return strings.ToValidUTF8(s[:min(len(s), limit)], "") }

@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// Tier is an app's place in the order of dependencies. Apps use those of higher tiers, so a server stops these later.
+// Tier is an app's position in the dependency order. Apps depend on higher tiers, so a server stops higher tiers later.
 type Tier int
 
-// The tiers.
+// Values of Tier.
 const (
 	TierFront    Tier = iota // TierFront has sites, apps with a public port, and apps without a port.
 	TierInternal             // TierInternal has apps that listen only on loopback addresses.
-	TierData                 // TierData has databases: apps with serves, connect, or the port of a well-known service.
+	TierData                 // TierData has databases: apps with serves, connect, or a well-known service port.
 )
 
 // Tier returns an app's tier.
@@ -36,10 +36,10 @@ func (a App) IsService() bool { return len(a.Listen) > 0 && a.Tier() != TierFron
 
 func hasServicePort(addr string) bool {
 	_, port, _ := net.SplitHostPort(addr)
-	return serviceAt(port) != ""
+	return serviceName(port) != ""
 }
 
 func isPublic(addr string) bool {
 	host, _, _ := net.SplitHostPort(addr)
-	return !loopbackHost(host)
+	return !isLoopback(host)
 }

@@ -60,7 +60,7 @@ func (a App) Validate() error {
 	if a.Mode == ModeSocket && hasDatagrams(a.Listen) {
 		problems = append(problems, errors.New("listen: a worker in mode socket inherits no socket for datagrams; use mode port"))
 	}
-	if len(a.Clients.TrustedProxies) > 0 && len(a.Clients.ProxyProtocol) == 0 && !a.Web.HTTP() {
+	if len(a.Clients.TrustedProxies) > 0 && len(a.Clients.ProxyProtocol) == 0 && !a.Web.IsHTTP() {
 		problems = append(problems, errors.New("clients.trusted_proxies: no address expects the PROXY protocol, and no request is read"))
 	}
 	if a.Mode == ModeCluster && a.Process.SendProxy != "" {

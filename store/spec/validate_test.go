@@ -29,7 +29,7 @@ func validSite() App {
 }
 
 func TestNumberLimits(t *testing.T) {
-	for most, paths := range map[int]string{
+	for limit, paths := range map[int]string{
 		86400: "Timeouts.Listen Timeouts.Drain Timeouts.Kill Timeouts.Watch- Restart.MinUptime Restart.Delay Restart.Backoff " +
 			"Restart.WatchDelay Health.Interval Health.Timeout Health.Hang- Balance.QueueTimeout Balance.SlowStart Web.ResponseTimeout-",
 		1000:    "Health.Fall Health.Rise Logs.Keep Balance.Margin- Balance.ZoneMargin-",
@@ -39,7 +39,7 @@ func TestNumberLimits(t *testing.T) {
 	} {
 		for path := range strings.FieldsSeq(paths) {
 			path, mayBeNegative := strings.CutSuffix(path, "-")
-			for n, want := range map[int]bool{-1: mayBeNegative, 0: true, most: true, most + 1: false} {
+			for n, want := range map[int]bool{-1: mayBeNegative, 0: true, limit: true, limit + 1: false} {
 				a := validSite()
 				v := reflect.ValueOf(&a).Elem()
 				for name := range strings.SplitSeq(path, ".") {
@@ -56,8 +56,8 @@ func TestSizeLimits(t *testing.T) {
 	x := func(n int) string { return strings.Repeat("x", n) }
 	at := func(a *App, l Location) { a.Web.Locations = map[string]Location{"/a": l} }
 	for i, tt := range []struct {
-		most int
-		set  func(*App, int)
+		limit int
+		set   func(*App, int)
 	}{
 		{16, func(a *App, n int) { a.Listen = numbered(":%d", n) }},
 		{256, func(a *App, n int) { a.Web.Hosts = numbered("h%d", n) }},
@@ -94,11 +94,11 @@ func TestSizeLimits(t *testing.T) {
 			a.Mode, a.Service.Serves = ModePort, "redis-sentinel m "+strings.Join(numbered("h%d", n), " ")
 		}},
 	} {
-		for _, n := range []int{tt.most, tt.most + 1} {
+		for _, n := range []int{tt.limit, tt.limit + 1} {
 			a := validSite()
 			tt.set(&a, n)
-			if err := a.Validate(); (err == nil) != (n == tt.most) {
-				t.Errorf("case %d with %d, limit %d: got %v", i, n, tt.most, err)
+			if err := a.Validate(); (err == nil) != (n == tt.limit) {
+				t.Errorf("case %d with %d, limit %d: got %v", i, n, tt.limit, err)
 			}
 		}
 	}
@@ -112,7 +112,7 @@ func TestAcceptedWords(t *testing.T) {
 		{"a_b.test,*.c.test", "A.test,a..b,-a,a.*.b,a.test", func(a *App, s string) { a.Web.Hosts = append(a.Web.Hosts, s) }},
 		{"/,/a*,=/a", "a,/a?,/a#,/%41,/a b,//,/a/..,/./a,/z", func(a *App, s string) { a.Web.Paths = []string{"/z", s} }},
 		{"/,/a*,=/a,*.css *.js,.git", "/a/,/a*b,/a?,admin,*,a/b.c,*.a  *.b", func(a *App, s string) {
-			a.Web.Locations = map[string]Location{s: {Off: Takeable()}}
+			a.Web.Locations = map[string]Location{s: {Off: LocationOffKeys()}}
 		}},
 		{"deny", "port", func(a *App, s string) { a.Web.Locations = map[string]Location{"/a": {Off: []string{s}}} }},
 		{"all,::1", "x,fe80::1%a", func(a *App, s string) {
@@ -216,7 +216,7 @@ func TestNormalSettingValues(t *testing.T) {
 			}
 		}
 	}
-	for life, want := range map[int64]bool{0: false, 1: true, 30 * 86400: true, 30*86400 + 1: false} {
-		equal(t, fmt.Sprint("token of seconds ", life), Token{Made: 5, Expires: 5 + life, Uses: 1000}.Validate() == nil, want)
+	for ttl, want := range map[int64]bool{0: false, 1: true, 30 * 86400: true, 30*86400 + 1: false} {
+		equal(t, fmt.Sprint("token of seconds ", ttl), Token{Made: 5, Expires: 5 + ttl, Uses: 1000}.Validate() == nil, want)
 	}
 }

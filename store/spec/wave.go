@@ -16,12 +16,12 @@ type Wave struct {
 	Percent int `json:"percent,omitempty"`
 }
 
-// ChangesOneByOne reports whether an app needs all other workers while one is replaced.
+// ChangesOneByOne reports whether the app's workers must be replaced one at a time.
 func (a App) ChangesOneByOne() bool {
 	return a.Alone() || a.Order == OrderRestart || !a.Service.IsZero()
 }
 
-// WaveSize is how many of so many workers may be replaced at a time, at least one.
+// WaveSize returns how many of the given number of workers may be replaced at a time, at least one.
 func (a App) WaveSize(workers int) int {
 	switch {
 	case a.ChangesOneByOne():

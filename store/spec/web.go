@@ -10,111 +10,113 @@ import (
 	"strings"
 )
 
-// Protocols that an app's clients speak, as far as the node takes part in it.
+// Protocols at which the node proxies an app's traffic.
 const (
-	// ProtocolTCP: a connection is one worker's, whatever is said on it.
+	// ProtocolTCP assigns a whole connection to one worker, without parsing it.
 	ProtocolTCP = "tcp"
-	// ProtocolHTTP: each request is placed for itself.
+	// ProtocolHTTP balances each request separately.
 	ProtocolHTTP = "http"
 	// ProtocolGRPC is ProtocolHTTP with workers that speak HTTP/2 without TLS.
 	ProtocolGRPC = "grpc"
 )
 
-// TLSMode says where the certificate comes from of an app's hosts.
+// TLSMode selects the source of the certificates for an app's hosts.
 type TLSMode string
 
 const (
-	// TLSAuto has the cluster get one by ACME.
+	// TLSAuto obtains certificates by ACME.
 	TLSAuto TLSMode = "auto"
-	// TLSManual takes one that an operator has imported.
+	// TLSManual uses certificates that an operator has imported.
 	TLSManual TLSMode = "manual"
-	// TLSOff serves the hosts in plain text alone.
+	// TLSOff serves the hosts over plain HTTP only.
 	TLSOff TLSMode = "off"
-	// TLSPassthrough leaves TLS to the app's workers: a connection is one worker's, and no request is read.
+	// TLSPassthrough leaves TLS to the workers: each connection goes to one worker, and requests are not parsed.
 	TLSPassthrough TLSMode = "passthrough"
 )
 
-// Sticky is what makes all requests of a client go to one worker.
+// Sticky selects how a client's requests are kept on one worker.
 type Sticky string
 
 const (
-	// StickyNone: nothing does.
+	// StickyNone turns affinity off.
 	StickyNone Sticky = "none"
-	// StickyAddress: the client's address.
+	// StickyAddress uses the client's address.
 	StickyAddress Sticky = "address"
-	// StickyCookie: a cookie that the node sets.
+	// StickyCookie uses a cookie that the node sets.
 	StickyCookie Sticky = "cookie"
 )
 
 // Limits of Web.
 const (
-	// MaxHosts is the largest number of hosts of an app, and of paths (count).
+	// MaxHosts is the maximum number of hosts, and separately of paths, of an app.
 	MaxHosts = 256
-	// MaxBody is the largest limit on the body of a request (bytes).
+	// MaxBody is the maximum value of Web.MaxBody, in bytes.
 	MaxBody = 1 << 50
 )
 
-// Web says which requests are an app's, and how they come. It holds from the next request on, with no worker replaced.
+// Web configures which requests go to an app, and how they are proxied. Changes apply from the next request, without replacing workers.
 type Web struct {
-	// Protocol is ProtocolHTTP, ProtocolGRPC or ProtocolTCP; empty for ProtocolHTTP where there are hosts or paths, and else ProtocolTCP.
+	// Protocol is ProtocolHTTP, ProtocolGRPC or ProtocolTCP; empty for ProtocolHTTP if there are hosts or paths, otherwise ProtocolTCP.
 	Protocol string `json:"protocol,omitempty"`
-	// Hosts are the names of the app's site, in lower case and ASCII; "*.example.com" stands for all names below that domain (a certificate for one level).
+	// Hosts are the site's names in lower-case ASCII; "*.example.com" matches all subdomains, but its certificate covers one level.
 	Hosts []string `json:"hosts,omitempty"`
 	// Paths are the app's path prefixes: "/api" and all below it, "/api*" for any suffix, "=/api" for exactly that path; empty for all.
 	Paths []string `json:"paths,omitempty"`
 	// TLS says where the certificate comes from; empty for TLSAuto.
 	TLS TLSMode `json:"tls,omitempty"`
-	// Sticky is what makes all requests of a client go to one worker; empty for StickyNone.
+	// Sticky is the method that keeps a client's requests on one worker; empty for StickyNone.
 	Sticky Sticky `json:"sticky,omitempty"`
 	// Root is the absolute path of a folder whose files the node itself serves.
 	Root string `json:"root,omitempty"`
 	// MaxBody is the largest body of a request (bytes); 0 for no limit.
 	MaxBody int64 `json:"max_body,omitempty"`
-	// Rules hold for all requests of the app, and Locations for requests whose paths begin with one of theirs. The longest one decides.
+	// Rules apply to all of the app's requests, and Locations to requests under their path prefix. The longest prefix wins.
 	Rules     Rules               `json:"rules,omitzero"`
 	Locations map[string]Location `json:"locations,omitempty"`
-	// Redirects send clients elsewhere. The most exact one decides: one with a host, one without a star, the longest.
+	// Redirects send clients elsewhere. The most specific wins: first with a host, then without a star, then the longest.
 	Redirects []Redirect `json:"redirects,omitempty"`
-	// OwnPortClosed opens the app's own TCP addresses on the loopback only, so that other machines come by its site.
+	// OwnPortClosed binds the app's own TCP ports to loopback only, so that other machines must go through its site.
 	OwnPortClosed bool `json:"own_port_closed,omitempty"`
 	// Assets are the files that open pages can still load after a deploy.
 	Assets Assets `json:"assets,omitzero"`
-	// Edge is what else a proxy in front would do.
 	Edge
 }
 
-// IsZero reports whether nothing was asked for.
+// IsZero reports whether no option is set.
 func (w Web) IsZero() bool {
-	return w.Protocol == "" && len(w.Hosts) == 0 && len(w.Paths) == 0 && w.TLS == "" && w.Sticky == "" && w.Root == "" && w.MaxBody == 0 && !w.Ruled() && w.Edge == Edge{} &&
+	return w.Protocol == "" && len(w.Hosts) == 0 && len(w.Paths) == 0 && w.TLS == "" && w.Sticky == "" && w.Root == "" && w.MaxBody == 0 &&
+		!w.HasRules() && w.Edge == Edge{} &&
 		!w.OwnPortClosed && w.Assets.IsZero()
 }
 
-// Ruled reports whether there are Rules, Locations or Redirects, or Paths that are more than whole segments.
-func (w Web) Ruled() bool {
-	return !w.Rules.IsZero() || len(w.Locations)+len(w.Redirects) > 0 || exact(w.Paths)
+// HasRules reports whether there are Rules, Locations or Redirects, or Paths that use "=" or "*".
+func (w Web) HasRules() bool {
+	return !w.Rules.IsZero() || len(w.Locations)+len(w.Redirects) > 0 || hasPathModifier(w.Paths)
 }
 
-// RuleKeys are the keys of the rules that are set.
+// RuleKeys returns the names of the rule settings in use.
 func (w Web) RuleKeys() (out []string) {
 	r := w.Rules
-	for _, o := range []struct {
+	for _, opt := range []struct {
 		name string
 		set  bool
-	}{{"paths", exact(w.Paths)}, {"redirects", len(w.Redirects) > 0}, {"headers", len(r.Headers) > 0}, {"request_headers", len(r.RequestHeaders) > 0}, {"strip_path", r.StripPath}, {"allow", len(r.Allow) > 0},
-		{"deny", len(r.Deny) > 0}, {"basic_auth", len(r.Users) > 0}, {"error_pages", len(r.ErrorPages) > 0}, {"locations", len(w.Locations) > 0}} {
-		if o.set {
-			out = append(out, o.name)
+	}{{"paths", hasPathModifier(w.Paths)}, {"redirects", len(w.Redirects) > 0}, {"headers", len(r.Headers) > 0},
+		{"request_headers", len(r.RequestHeaders) > 0}, {"strip_path", r.StripPath}, {"allow", len(r.Allow) > 0},
+		{"deny", len(r.Deny) > 0}, {"basic_auth", len(r.Users) > 0}, {"error_pages", len(r.ErrorPages) > 0},
+		{"locations", len(w.Locations) > 0}} {
+		if opt.set {
+			out = append(out, opt.name)
 		}
 	}
 	return out
 }
 
-// HTTP reports whether each request is placed for itself.
-func (w Web) HTTP() bool {
-	return w.TLS != TLSPassthrough && (w.AtOwnPort() || w.Protocol == "" && len(w.Hosts)+len(w.Paths) > 0)
+// IsHTTP reports whether the node parses the app's requests and balances each one separately.
+func (w Web) IsHTTP() bool {
+	return w.TLS != TLSPassthrough && (w.IsHTTPOnOwnPort() || w.Protocol == "" && len(w.Hosts)+len(w.Paths) > 0)
 }
 
-// Wildcard is the one wildcard that a host comes under: it stands for exactly one label.
+// Wildcard returns the wildcard name that covers host, by replacing its first label with "*".
 func Wildcard(host string) string {
 	_, domain, _ := strings.Cut(host, ".")
 	return "*." + domain
@@ -129,14 +131,14 @@ func (w Web) clone() Web {
 	return w
 }
 
-// Moved returns w with the paths of its files as move has them.
-func (w Web) Moved(move func(path string) string) Web {
+// MapPaths returns a copy of w with move applied to each file system path.
+func (w Web) MapPaths(move func(path string) string) Web {
 	w = w.clone()
 	w.Root, w.MaintenancePage = move(w.Root), move(w.MaintenancePage)
 	for prefix, dir := range w.Assets.Folders {
 		w.Assets.Folders[prefix] = move(dir)
 	}
-	for _, pages := range w.Pages() {
+	for _, pages := range w.AllErrorPages() {
 		for status, path := range pages {
 			pages[status] = move(path)
 		}
@@ -144,8 +146,8 @@ func (w Web) Moved(move func(path string) string) Web {
 	return w
 }
 
-// Pages are the ErrorPages of w and of its locations.
-func (w Web) Pages() []map[string]string {
+// AllErrorPages returns the ErrorPages of w and of its locations.
+func (w Web) AllErrorPages() []map[string]string {
 	all := []map[string]string{w.Rules.ErrorPages}
 	for _, l := range w.Locations {
 		all = append(all, l.ErrorPages)
@@ -155,14 +157,14 @@ func (w Web) Pages() []map[string]string {
 
 var webHost = regexp.MustCompile(`^(\*\.)?([a-z0-9_]([a-z0-9_-]*[a-z0-9_])?\.)*[a-z0-9_]([a-z0-9_-]*[a-z0-9_])?$`)
 
-// maxLabel is the length of the longest part of a host's name between two dots.
-const maxLabel = 63
+const maxDNSLabel = 63
 
-// AtOwnPort reports whether requests are placed one by one at the app's own ports too.
-func (w Web) AtOwnPort() bool { return w.Protocol == ProtocolHTTP || w.Protocol == ProtocolGRPC }
+// IsHTTPOnOwnPort reports whether requests are also parsed and balanced on the app's own ports, not only on the shared site ports.
+func (w Web) IsHTTPOnOwnPort() bool { return w.Protocol == ProtocolHTTP || w.Protocol == ProtocolGRPC }
 
 func isWebHost(h string) bool {
-	return len(h) <= maxHost && webHost.MatchString(h) && !slices.ContainsFunc(strings.Split(h, "."), func(label string) bool { return len(label) > maxLabel })
+	return len(h) <= maxHost && webHost.MatchString(h) &&
+		!slices.ContainsFunc(strings.Split(h, "."), func(label string) bool { return len(label) > maxDNSLabel })
 }
 
 func (w Web) validate() error {
@@ -183,45 +185,49 @@ func (w Web) validate() error {
 			problems = append(problems, fmt.Errorf("web.hosts: %q is named twice", clip(h)))
 		}
 	}
-	for i, word := range w.Paths {
-		switch p, _ := beginning(word); {
-		case !strings.HasPrefix(p, "/") || strings.ContainsAny(p, "?#% ") || !passable(p) || strings.Contains(p, "//") || slices.ContainsFunc(strings.Split(p, "/"), func(s string) bool { return s == "." || s == ".." }):
-			problems = append(problems, fmt.Errorf("web.paths: %q is no beginning of a path like /api", clip(word)))
-		case slices.Contains(w.Paths[:i], word):
-			problems = append(problems, fmt.Errorf("web.paths: %q is named twice", clip(word)))
+	for i, pattern := range w.Paths {
+		switch p, _ := parsePathPattern(pattern); {
+		case !strings.HasPrefix(p, "/") || strings.ContainsAny(p, "?#% ") || !passable(p) || strings.Contains(p, "//") ||
+			slices.ContainsFunc(strings.Split(p, "/"), func(s string) bool { return s == "." || s == ".." }):
+			problems = append(problems, fmt.Errorf("web.paths: %q is no beginning of a path like /api", clip(pattern)))
+		case slices.Contains(w.Paths[:i], pattern):
+			problems = append(problems, fmt.Errorf("web.paths: %q is named twice", clip(pattern)))
 		}
 	}
 	if w.Root != "" && (!filepath.IsAbs(w.Root) || !passable(w.Root)) {
 		problems = append(problems, fmt.Errorf("web.root: %q is not an absolute path", clip(w.Root)))
 	}
 	if w.OwnPortClosed && len(w.Hosts)+len(w.Paths) == 0 {
-		problems = append(problems, errors.New("web.own_port: without hosts, no client could reach the app; name its hosts, or leave own_port out"))
+		problems = append(problems,
+			errors.New("web.own_port: without hosts, no client could reach the app; name its hosts, or leave own_port out"))
 	}
 	if w.TLS == TLSPassthrough && len(w.Hosts) == 0 {
 		problems = append(problems, errors.New("web.tls: with passthrough a connection is told by its host, and there are no hosts"))
 	}
-	if asked := strings.Join(w.OfRequests(), ", "); asked != "" && !w.HTTP() {
+	if keys := strings.Join(w.HTTPOnlyKeys(), ", "); keys != "" && !w.IsHTTP() {
 		why := "the app has no hosts; name them, or set protocol http"
 		if w.TLS == TLSPassthrough {
 			why = "with tls passthrough no request is read"
 		} else if w.Protocol == ProtocolTCP {
 			why = "with protocol tcp no request is read"
 		}
-		problems = append(problems, fmt.Errorf("web: %s means nothing here: %s", asked, why))
+		problems = append(problems, fmt.Errorf("web: %s means nothing here: %s", keys, why))
 	}
-	return errors.Join(append(problems, w.Edge.validate(w), w.Rules.validate("web."), w.validateParts(), w.Assets.validate())...)
+	return errors.Join(append(problems, w.Edge.validate(w), w.Rules.validate("web."), w.validateRouting(), w.Assets.validate())...)
 }
 
-// OfRequests are the keys that are set and that mean something only where requests are read.
-func (w Web) OfRequests() (out []string) {
-	for _, o := range []struct {
+// HTTPOnlyKeys returns the names of the settings in use that take effect only if the node parses requests.
+func (w Web) HTTPOnlyKeys() (out []string) {
+	for _, opt := range []struct {
 		name string
 		set  bool
-	}{{"hosts", len(w.Hosts) > 0 && w.TLS != TLSPassthrough}, {"paths", len(w.Paths) > 0}, {"root", w.Root != ""}, {"sticky", w.Sticky == StickyCookie}, {"max_body", w.MaxBody > 0},
-		{"access_log", w.AccessLog}, {"rate_limit", w.RateLimit != Rate{}}, {"maintenance_page", w.MaintenancePage != ""}, {"compress", w.Compress}, {"response_timeout", w.ResponseTimeout != 0},
+	}{{"hosts", len(w.Hosts) > 0 && w.TLS != TLSPassthrough}, {"paths", len(w.Paths) > 0}, {"root", w.Root != ""},
+		{"sticky", w.Sticky == StickyCookie}, {"max_body", w.MaxBody > 0},
+		{"access_log", w.AccessLog}, {"rate_limit", w.RateLimit != Rate{}}, {"maintenance_page", w.MaintenancePage != ""},
+		{"compress", w.Compress}, {"response_timeout", w.ResponseTimeout != 0},
 		{"client_ca", w.ClientCA != ""}, {"assets", len(w.Assets.Folders) > 0}} {
-		if o.set {
-			out = append(out, o.name)
+		if opt.set {
+			out = append(out, opt.name)
 		}
 	}
 	return append(out, w.RuleKeys()...)

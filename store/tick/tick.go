@@ -2,8 +2,8 @@ package tick
 
 import "time"
 
-// Until returns the time until the clock shows a multiple of d. Timers that use it wake the process together, and on an idle server a
-// wake-up costs more than the work that follows.
+// Until returns the time until the next multiple of d on the wall clock. Timers aligned this way share one wake-up, which on an idle server
+// costs more than the work that follows.
 func Until(d time.Duration) time.Duration {
 	now := time.Now()
 	return now.Truncate(d).Add(d).Sub(now)

@@ -1,4 +1,4 @@
-// Package wholefile writes files that are there as a whole or not at all, also over a power cut.
+// Package wholefile writes files atomically, so that even a power failure never leaves a partial file in place.
 //
-// Concurrency: its functions may be called from any goroutine; of two writes of one file the later one wins.
+// Concurrency: all functions are safe for concurrent use; the last write to a file wins.
 package wholefile

@@ -9,22 +9,22 @@ import (
 	"github.com/google/renameio/v2"
 )
 
-// Write replaces a file. Until it is complete it lies beside its place, never in a folder for temporary files that all users share: many of these files hold secrets.
-func Write(path string, text []byte, mode os.FileMode) error {
-	return renameio.WriteFile(path, text, mode, renameio.WithTempDir(filepath.Dir(path)))
+// Write replaces a file atomically. Many files hold secrets, so the temporary file is created next to path, never in a shared folder.
+func Write(path string, data []byte, mode os.FileMode) error {
+	return renameio.WriteFile(path, data, mode, renameio.WithTempDir(filepath.Dir(path)))
 }
 
-// begun is the name of a file that is not complete.
-var begun = regexp.MustCompile(`^\..+[0-9]{9,19}$`)
+var tempName = regexp.MustCompile(`^\..+[0-9]{9,19}$`)
 
-// sweepAfter is the age at which such a file is abandoned: no write takes that long.
-const sweepAfter = time.Minute
+// staleAfter is the age at which a temporary file counts as abandoned. No write takes that long.
+const staleAfter = time.Minute
 
-// Sweep removes from a folder what writes have left that a crash interrupted.
+// Sweep removes the temporary files that writes interrupted by a crash have left in dir.
 func Sweep(dir string) {
-	all, _ := os.ReadDir(dir) // a folder that is not there holds nothing
-	for _, f := range all {
-		if info, err := f.Info(); err == nil && info.Mode().IsRegular() && begun.MatchString(f.Name()) && time.Since(info.ModTime()) > sweepAfter {
+	entries, _ := os.ReadDir(dir) // a missing folder needs no cleanup
+	for _, f := range entries {
+		if info, err := f.Info(); err == nil && info.Mode().IsRegular() && tempName.MatchString(f.Name()) &&
+			time.Since(info.ModTime()) > staleAfter {
 			_ = os.Remove(filepath.Join(dir, f.Name())) // the next start tries again
 		}
 	}

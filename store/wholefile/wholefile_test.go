@@ -40,7 +40,7 @@ func TestSweepRemovesWhatACrashHasLeft(t *testing.T) {
 		if err := os.WriteFile(path, []byte(strconv.Itoa(i)), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if i != 1 { // that one is being written
+		if i != 1 { // the second file is still being written
 			if err := os.Chtimes(path, old, old); err != nil {
 				t.Fatal(err)
 			}

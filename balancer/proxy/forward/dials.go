@@ -94,7 +94,7 @@ func (p *Pool) wait(node string, d Deadline, w waiter) (*stream, time.Time, erro
 	requested := w.hasRequest()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	to := p.peer(node)
+	to := p.ensurePeer(node)
 	if to.waiters.isEmpty() {
 		to.queuedSince = begun
 	}
@@ -126,7 +126,7 @@ func (p *Pool) wait(node string, d Deadline, w waiter) (*stream, time.Time, erro
 			p.mu.Lock()
 			return s, movedDeadline(time.Now()), nil
 		case <-time.After(time.Until(due)):
-		case <-p.o.Closing:
+		case <-p.opts.Closing:
 			closing = true
 		}
 		p.mu.Lock()
@@ -135,7 +135,7 @@ func (p *Pool) wait(node string, d Deadline, w waiter) (*stream, time.Time, erro
 			continue
 		}
 		if to.waiters.remove(turn) {
-			return nil, movedDeadline(to.lastMoved()), ErrCrowd
+			return nil, movedDeadline(to.lastMoved()), ErrCongested
 		}
 		return <-turn, movedDeadline(time.Now()), nil // its turn came at the same moment
 	}
@@ -159,8 +159,8 @@ func (p *Pool) promote(to *peer, turn chan *stream, w waiter) bool {
 func (p *Pool) serveWaiters(to *peer) {
 	for !to.waiters.isEmpty() {
 		switch burst := max(burstGap, to.last/burstPart) - time.Since(to.lastFreed); {
-		case to.waiters.takesOneOf(len(to.idle)):
-			turn := to.waiters.nextForStream(len(to.idle))
+		case to.waiters.canTakeStream(len(to.idle)):
+			turn := to.waiters.popForStream(len(to.idle))
 			turn <- to.takeIdle()
 			continue
 		case to.dialing >= to.limit:
@@ -174,7 +174,7 @@ func (p *Pool) serveWaiters(to *peer) {
 			p.recheckAfter(to, burst)
 			return
 		}
-		to.waiters.next() <- nil
+		to.waiters.popNext() <- nil
 	}
 }
 
@@ -192,21 +192,21 @@ func (p *Pool) recheckAfter(to *peer, d time.Duration) {
 // dial uses the permission that wait gave. It returns the pool's epoch with the connection.
 func (p *Pool) dial(node string) (c net.Conn, epoch int, err error) {
 	begun := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), AnswerLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), ResponseTimeout)
 	defer cancel()
-	if c, err = p.o.Dial(ctx, node); err != nil {
+	if c, err = p.opts.Dial(ctx, node); err != nil {
 		err = fmt.Errorf("dial %s: %w", node, err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	to := p.peers[node]
 	fast := fastDial
-	if to.waiters.areInTheWay() { // their handshakes must not queue for the CPU ahead of requests
+	if to.waiters.hasOnlySilent() { // their handshakes must not queue for the CPU ahead of requests
 		fast = 0
 	}
 	to.dialEnded(time.Since(begun), fast, err == nil)
 	p.serveWaiters(to)
-	p.prune(to)
+	p.prunePeer(to)
 	return c, p.epoch, err
 }
 

@@ -12,79 +12,79 @@ import (
 
 const oldWriteTimeout = 5 * time.Second
 
-// oldStream is either end of a stream with a peer of the first release. It carries one connection at most.
+// oldStream is either end of a stream to a peer that runs meshnode's first release. It carries at most one client connection.
 type oldStream struct {
 	net.Conn
 	pool *Pool
 	node string
 }
 
-// ask blocks until the peer has answered.
-func (s *oldStream) ask(q *Request) bool {
-	q.enter(asked, s)
-	_, err := s.Write(handshake.Ask(s.Conn, 0, q.client.Preamble()))
-	answer, buf := byte(handshake.Queued), make([]byte, 1+handshake.MACSize(s.Conn))
-	for err == nil && answer == handshake.Queued {
+// sendRequest blocks until the peer has responded.
+func (s *oldStream) sendRequest(req *Request) bool {
+	req.setState(stateSent, s)
+	_, err := s.Write(handshake.Ask(s.Conn, 0, req.client.Preamble()))
+	status, buf := byte(handshake.Queued), make([]byte, 1+handshake.MACSize(s.Conn))
+	for err == nil && status == handshake.Queued {
 		if _, err = io.ReadFull(s.Conn, buf); err != nil {
 			break
 		}
-		if answer, err = handshake.Check(s.Conn, 0, buf); err == nil {
-			q.answered(answer, true)
+		if status, err = handshake.Check(s.Conn, 0, buf); err == nil {
+			req.recordResponse(status, true)
 		}
 	}
-	if err != nil || answer != handshake.Accepted || !q.end(s, nil) {
+	if err != nil || status != handshake.Accepted || !req.deliverResult(s, nil) {
 		s.Close()
-		q.end(nil, cmp.Or(err, ErrRefused))
+		req.deliverResult(nil, cmp.Or(err, ErrRefused))
 	}
 	return true
 }
 
-// cancel only interrupts ask, which closes the socket: the pool's owner waits for that goroutine and not for timers.
-func (s *oldStream) cancel(*Request) bool { return s.SetDeadline(time.Now()) == nil }
+// cancelRequest only interrupts sendRequest, which closes the socket: the pool's owner waits for that goroutine, but not for timers.
+func (s *oldStream) cancelRequest(*Request) bool { return s.SetDeadline(time.Now()) == nil }
 
 // Carry implements Stream.
-func (s *oldStream) Carry(l relay.Load) error { return s.relay(l, true) }
+func (s *oldStream) Carry(e relay.Endpoint) error { return s.startRelay(e, true) }
 
-func (s *oldStream) relay(l relay.Load, outbound bool) error {
+func (s *oldStream) startRelay(e relay.Endpoint, outbound bool) error {
 	side, err := relay.SideOf(s.Conn)
 	if err != nil {
 		s.Close()
 		return err
 	}
-	pair := relay.Pair{A: side, B: relay.Side{FD: l.FD, Alive: l.Alive}, Peer: s.node, Tag: l.Tag, Said: l.Said, Over: l.Over}
+	pair := relay.Pair{A: side, B: relay.Side{FD: e.FD, Alive: e.KeepAlive}, Peer: s.node, Tag: e.Tag, Said: e.OnServerEOF, Over: e.OnClose}
 	if outbound { // A is the client's side
 		pair.A, pair.B = pair.B, pair.A
 	}
-	if s.pool.o.Relay.Carry(pair) != nil {
-		l.Over(relay.Cut)
+	if s.pool.opts.Relay.Carry(pair) != nil {
+		e.OnClose(relay.Cut)
 	}
 	return nil
 }
 
 func (s *oldStream) closeIfIdle() { s.Close() }
 
-func (s *oldStream) answer(turn int, answer byte) error {
+func (s *oldStream) sendResponse(seq int, status byte) error {
 	_ = s.SetWriteDeadline(time.Now().Add(oldWriteTimeout))
-	_, err := s.Write(handshake.Answer(s.Conn, turn, answer))
+	_, err := s.Write(handshake.Answer(s.Conn, seq, status))
 	return cmp.Or(err, s.SetWriteDeadline(time.Time{}))
 }
 
-func (s *oldStream) accept(turn int, l relay.Load) error {
-	if err := s.answer(turn, handshake.Accepted); err != nil {
+func (s *oldStream) acceptConn(seq int, e relay.Endpoint) error {
+	if err := s.sendResponse(seq, handshake.Accepted); err != nil {
 		return err
 	}
-	return s.relay(l, false)
+	return s.startRelay(e, false)
 }
 
-// refuse keeps the stream, because the peer sends its next request on it.
-func (s *oldStream) refuse(turn int) {
-	err := s.answer(turn, handshake.Refused)
+// refuseConn keeps the stream open, because the peer sends its next request on it.
+func (s *oldStream) refuseConn(seq int) {
+	err := s.sendResponse(seq, handshake.Refused)
 	select {
-	case s.pool.greetings <- struct{}{}:
-		if err == nil && s.pool.o.Start(func() { s.pool.greet(s.Conn, turn+1) }) {
+	case s.pool.handshakes <- struct{}{}:
+		if err == nil && s.pool.opts.Start(func() { s.pool.readHandshake(s.Conn, seq+1) }) {
 			return
 		}
-		<-s.pool.greetings
+		<-s.pool.handshakes
 	default:
 	}
 	s.Close()

@@ -17,31 +17,31 @@ const (
 	idleTimeout = 30 * time.Second
 )
 
-// Options are what a Pool needs.
+// Options configures a Pool.
 type Options struct {
-	Relay    *relay.Engine
-	Dial     func(ctx context.Context, node string) (net.Conn, error)
-	Reuses   func(node string) bool       // Reuses is false for nodes of the first release.
-	Eager    func(node string) bool       // Eager nodes take a client's first bytes together with the request.
-	PeerOf   func(stream net.Conn) string // PeerOf names the node that opened a stream, "" if it is unknown.
-	Place    func(*Incoming)              // Place gets each connection that a peer offers.
-	Requests func(stream net.Conn)        // Requests gets each stream on which a peer forwards HTTP requests.
-	Start    func(f func()) bool          // Start runs f in a goroutine; false means that the owner is closed.
-	Closing  <-chan struct{}              // Closing ends all waits.
-	Logger   hclog.Logger
+	Relay          *relay.Engine
+	Dial           func(ctx context.Context, node string) (net.Conn, error)
+	CanReuse       func(node string) bool       // false for nodes that run meshnode's first release
+	TakesEarlyData func(node string) bool       // the node accepts a client's first bytes with the request
+	PeerOf         func(stream net.Conn) string // the node that opened a stream; "" if unknown
+	Place          func(*Incoming)              // receives each connection that a peer offers
+	ServeRequests  func(stream net.Conn)        // receives each stream on which a peer forwards HTTP requests
+	Start          func(f func()) bool          // runs f in a goroutine; false if the owner is closed
+	Closing        <-chan struct{}              // closed to end all waits
+	Logger         hclog.Logger
 }
 
 // Pool holds the streams between this server and its peers. Reuse saves each connection a dial and a TLS handshake.
 type Pool struct {
-	o         Options
-	greetings chan struct{} // one token for each inbound stream whose first bytes are awaited
+	opts       Options
+	handshakes chan struct{} // semaphore for inbound streams that have not sent their first bytes
 
 	mu       sync.Mutex // guards all below, and every peer
 	peers    map[string]*peer
 	inbound  map[responder]bool
-	draining bool // the next process takes the next requests
+	draining bool // new requests are left to the next node process
 	closed   bool
-	epoch    int // streams of an earlier epoch have another kind of encryption, and are not reused
+	epoch    int // streams of an earlier epoch use outdated encryption and are not reused
 }
 
 // peer holds the outbound streams to one server.
@@ -55,82 +55,80 @@ type peer struct {
 
 // New returns a Pool without streams. Close it before its Relay.
 func New(o Options) *Pool {
-	return &Pool{o: o, greetings: make(chan struct{}, maxGreetings), peers: make(map[string]*peer), inbound: make(map[responder]bool)}
+	return &Pool{opts: o, handshakes: make(chan struct{}, maxHandshakes), peers: make(map[string]*peer), inbound: make(map[responder]bool)}
 }
 
-// peer returns the entry of a server, which it creates if necessary. The lock is held.
-func (p *Pool) peer(name string) *peer {
+// ensurePeer returns a peer's entry, creating it if necessary. The caller holds p.mu.
+func (p *Pool) ensurePeer(name string) *peer {
 	if p.peers[name] == nil {
 		p.peers[name] = &peer{name: name, dialLimit: dialLimit{limit: initialDials}}
 	}
 	return p.peers[name]
 }
 
-// prune deletes an entry that has no streams, dials or waiters. The lock is held.
-func (p *Pool) prune(to *peer) {
-	if to.expiry == nil && to.waiters.isEmpty() && to.dialing == 0 {
-		delete(p.peers, to.name)
+// prunePeer deletes an entry that has no streams, dials or waiters. The caller holds p.mu.
+func (p *Pool) prunePeer(dest *peer) {
+	if dest.expiry == nil && dest.waiters.isEmpty() && dest.dialing == 0 {
+		delete(p.peers, dest.name)
 	}
 }
 
-// take returns an idle stream, or nil. While others wait, the idle streams are a reserve that only wait hands out.
-func (p *Pool) take(node string) *stream {
+// takeStream returns an idle stream, or nil. While requests are queued, the idle streams are reserved for Pool.wait.
+func (p *Pool) takeStream(node string) *stream {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if to := p.peers[node]; to != nil && len(to.idle) > 0 && to.waiters.isEmpty() {
-		return to.takeIdle()
+	if dest := p.peers[node]; dest != nil && len(dest.idle) > 0 && dest.waiters.isEmpty() {
+		return dest.takeIdle()
 	}
 	return nil
 }
 
-func (to *peer) takeIdle() (s *stream) {
-	s, to.idle = to.idle[len(to.idle)-1], to.idle[:len(to.idle)-1]
+func (dest *peer) takeIdle() (s *stream) {
+	s, dest.idle = dest.idle[len(dest.idle)-1], dest.idle[:len(dest.idle)-1]
 	return s
 }
 
-// put gives a free stream to the first waiter, or keeps it idle.
-func (p *Pool) put(s *stream) {
+// putStream gives a free stream to the first waiter, or keeps it idle.
+func (p *Pool) putStream(s *stream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	to := p.peer(s.node)
-	if to.expiry == nil {
-		to.expiry = time.AfterFunc(idleTimeout, func() { p.expire(to) })
+	dest := p.ensurePeer(s.node)
+	if dest.expiry == nil {
+		dest.expiry = time.AfterFunc(idleTimeout, func() { p.expireIdle(dest) })
 	}
-	if s.epoch != p.epoch || p.draining || len(to.idle) >= maxIdle {
-		s.line.Close()
+	if s.epoch != p.epoch || p.draining || len(dest.idle) >= maxIdle {
+		s.wire.Close()
 		return
 	}
-	to.streamFreed()
-	s.idleSince = to.lastFreed
-	to.idle = append(to.idle, s)
-	p.serveWaiters(to)
+	dest.streamFreed()
+	s.idleSince = dest.lastFreed
+	dest.idle = append(dest.idle, s)
+	p.serveWaiters(dest)
 }
 
-// expire closes the streams that have been idle for too long.
-func (p *Pool) expire(to *peer) {
+func (p *Pool) expireIdle(dest *peer) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if to.closeIdle(idleTimeout); len(to.idle) > 0 {
-		to.expiry.Reset(idleTimeout)
+	if dest.closeIdle(idleTimeout); len(dest.idle) > 0 {
+		dest.expiry.Reset(idleTimeout)
 		return
 	}
-	to.expiry = nil
-	p.prune(to)
+	dest.expiry = nil
+	p.prunePeer(dest)
 }
 
-func (to *peer) closeIdle(minAge time.Duration) {
-	for len(to.idle) > 0 && time.Since(to.idle[0].idleSince) >= minAge {
-		to.idle[0].line.Close()
-		to.idle = slices.Delete(to.idle, 0, 1)
+func (dest *peer) closeIdle(minAge time.Duration) {
+	for len(dest.idle) > 0 && time.Since(dest.idle[0].idleSince) >= minAge {
+		dest.idle[0].wire.Close()
+		dest.idle = slices.Delete(dest.idle, 0, 1)
 	}
 }
 
-// remove takes a closed stream out of the pool.
-func (p *Pool) remove(s *stream) {
+func (p *Pool) removeStream(s *stream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if to := p.peers[s.node]; to != nil {
-		to.idle = slices.DeleteFunc(to.idle, func(idle *stream) bool { return idle == s })
+	if dest := p.peers[s.node]; dest != nil {
+		dest.idle = slices.DeleteFunc(dest.idle, func(idle *stream) bool { return idle == s })
 	}
 }
 
@@ -142,15 +140,15 @@ func (p *Pool) Drop(node string) {
 	if node == "" {
 		p.epoch++
 	}
-	for _, to := range p.peers {
-		if node == "" || to.name == node {
-			to.closeIdle(0)
+	for _, dest := range p.peers {
+		if node == "" || dest.name == node {
+			dest.closeIdle(0)
 		}
 	}
 }
 
-// LetGo leaves the next requests to the next process. Idle streams close now, busy streams when their connections end.
-func (p *Pool) LetGo() {
+// Drain leaves new requests to the next node process. Idle streams close immediately, busy streams when their connections end.
+func (p *Pool) Drain() {
 	p.mu.Lock()
 	p.draining = true
 	for r := range p.inbound {
@@ -160,10 +158,10 @@ func (p *Pool) LetGo() {
 	p.Drop("")
 }
 
-// Close is LetGo, and refuses new streams too. Busy streams end with the relay.
+// Close drains the pool and also refuses new streams. Busy streams end when the relay closes.
 func (p *Pool) Close() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
-	p.LetGo()
+	p.Drain()
 }

@@ -26,16 +26,16 @@ func loopbackPool(t *testing.T) (*Pool, func(node string) (*stream, net.Conn)) {
 	}
 	t.Cleanup(func() { ln.Close() })
 	always := func(string) bool { return true }
-	p := New(Options{Relay: engine, Reuses: always, Eager: always, PeerOf: func(net.Conn) string { return "" },
+	p := New(Options{Relay: engine, CanReuse: always, TakesEarlyData: always, PeerOf: func(net.Conn) string { return "" },
 		Logger: hclog.NewNullLogger(),
 		Dial:   func(context.Context, string) (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }})
 	t.Cleanup(p.Close)
 	return p, func(node string) (*stream, net.Conn) {
 		t.Helper()
 		p.mu.Lock()
-		p.peer(node).dialing++
+		p.ensurePeer(node).dialing++
 		p.mu.Unlock()
-		s, err := p.open(node)
+		s, err := p.openStream(node)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,21 +62,21 @@ func TestOldestIdleStreamsExpire(t *testing.T) {
 	second, _ := open("b")
 	third, _ := open("b")
 	for _, s := range []*stream{old, second, third} {
-		p.put(s)
+		p.putStream(s)
 	}
 	p.mu.Lock()
-	to := p.peers["b"]
+	peerState := p.peers["b"]
 	old.idleSince = old.idleSince.Add(-idleTimeout)
-	to.expiry.Stop()
+	peerState.expiry.Stop()
 	p.mu.Unlock()
-	if p.expire(to); !to.expiry.Stop() {
+	if p.expireIdle(peerState); !peerState.expiry.Stop() {
 		t.Error("the other streams would never expire")
 	}
 	expectClosed(t, far)
-	if p.take("b") != third || p.take("b") != second || p.take("b") != nil {
+	if p.takeStream("b") != third || p.takeStream("b") != second || p.takeStream("b") != nil {
 		t.Error("want the other streams, the newest first")
 	}
-	if p.expire(to); len(p.peers) != 0 {
+	if p.expireIdle(peerState); len(p.peers) != 0 {
 		t.Error("a peer without streams is remembered")
 	}
 }
@@ -85,23 +85,23 @@ func TestDropClosesStreams(t *testing.T) {
 	p, open := loopbackPool(t)
 	b, farB := open("b")
 	c, farC := open("c")
-	p.put(b)
-	p.put(c)
+	p.putStream(b)
+	p.putStream(c)
 	p.Drop("b")
 	expectClosed(t, farB)
-	if p.take("b") != nil || p.take("c") != c {
+	if p.takeStream("b") != nil || p.takeStream("c") != c {
 		t.Fatal("want only the streams of one peer dropped")
 	}
 	p.Drop("")
-	p.put(c) // it was busy meanwhile
+	p.putStream(c) // it was busy meanwhile
 	expectClosed(t, farC)
 	fresh, _ := open("c")
-	if p.put(fresh); p.take("c") != fresh {
+	if p.putStream(fresh); p.takeStream("c") != fresh {
 		t.Error("a stream that was opened after the drop is not reused")
 	}
-	p.LetGo()
+	p.Drain()
 	late, farLate := open("c")
-	p.put(late)
+	p.putStream(late)
 	expectClosed(t, farLate)
 }
 
@@ -109,10 +109,10 @@ func TestFailedGreetingGivesItsTokenBack(t *testing.T) {
 	p, _ := loopbackPool(t)
 	near, far := net.Pipe()
 	far.Close()
-	p.greetings <- struct{}{}
-	p.greet(near, 0)
+	p.handshakes <- struct{}{}
+	p.readHandshake(near, 0)
 	old := &oldStream{Conn: near, pool: p}
-	if old.refuse(0); len(p.greetings) != 0 || len(p.inbound) != 0 {
-		t.Errorf("%d tokens and %d streams are left", len(p.greetings), len(p.inbound))
+	if old.refuseConn(0); len(p.handshakes) != 0 || len(p.inbound) != 0 {
+		t.Errorf("%d tokens and %d streams are left", len(p.handshakes), len(p.inbound))
 	}
 }

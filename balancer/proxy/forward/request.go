@@ -9,22 +9,22 @@ import (
 	"meshnode/balancer/proxy/handshake"
 )
 
-// AnswerLimit is how long a peer may take to answer a dial or a request.
-const AnswerLimit = 250 * time.Millisecond
+// ResponseTimeout is how long a peer may take to respond to a dial or a request.
+const ResponseTimeout = 250 * time.Millisecond
 
-// Errors of a request. With ErrRefused and ErrCrowd the peer is healthy.
+// Errors that end a request. ErrRefused and ErrCongested do not mean that the peer is unhealthy.
 var (
-	ErrRefused = errors.New("the peer refused the connection")
-	ErrCrowd   = errors.New("too many connections are on their way to the peer")
-	errSilent  = errors.New("the peer does not answer")
-	errBroken  = errors.New("the stream broke before an answer")
+	ErrRefused    = errors.New("the peer refused the connection")
+	ErrCongested  = errors.New("too many connections are on their way to the peer")
+	errNoResponse = errors.New("the peer does not answer")
+	errBroken     = errors.New("the stream broke before an answer")
 )
 
-// Peeker looks at what a client has sent, and leaves it in the socket.
+// Peeker inspects a client's data without removing it from the socket.
 type Peeker interface {
 	// FirstWords copies the client's first bytes to buf and returns them, if they are safe to send twice.
 	FirstWords(buf []byte) []byte
-	// HasRequest reports whether the client has sent all that a server needs to respond.
+	// HasRequest reports whether the client has sent a complete request.
 	HasRequest() bool
 }
 
@@ -32,169 +32,168 @@ type Peeker interface {
 type Client interface {
 	Peeker
 	Preamble() handshake.Preamble
-	// Slow is called when the peer takes longer than usual. unasked means that the request still waits for a stream.
-	Slow(unasked bool)
-	// Heard is called with the peer's first answer. bare means that no bytes of the client went with the request.
+	// Slow is called when the peer takes longer than usual. unsent means that the request is still waiting for a stream.
+	Slow(unsent bool)
+	// Heard is called on the peer's first response. bare means that the request carried no client data.
 	Heard(bare bool, took time.Duration)
-	// Answers reports whether the peer has answered other requests since it was chosen.
+	// Answers reports whether the peer has responded to other requests since it was picked.
 	Answers() bool
 	// Ended is called once, with the stream on which the peer accepted the connection, or with an error.
-	Ended(to Stream, err error)
+	Ended(s Stream, err error)
 }
 
 type requestState uint8
 
 const (
-	waiting requestState = iota // for a stream, or for the permission to dial
-	dialing
-	asked
-	overdue // asked, and Client.Slow was called
-	queued  // the connection waits for a worker of the peer
-	ended
+	stateWaiting requestState = iota // for a stream, or for permission to dial
+	stateDialing
+	stateSent
+	stateOverdue // sent, and Client.Slow was called
+	stateQueued  // the connection waits for a worker of the peer
+	stateEnded
 )
 
 // Request asks a peer to take a connection.
 type Request struct {
-	pool   *Pool
-	peer   string
-	limit  time.Time // of until
-	slow   time.Duration
-	client Client
+	pool        *Pool
+	peer        string
+	maxDeadline time.Time
+	slowAfter   time.Duration
+	client      Client
 
 	mu        sync.Mutex // guards all below
 	state     requestState
-	until     time.Time
-	heard     bool // the peer has answered, perhaps after the request ended
-	unwatched bool // the timer is not set
+	deadline  time.Time
+	responded bool // possibly after the request ended
+	timerOff  bool
 	stream    Stream
-	sent      time.Time
+	sentAt    time.Time
 	timer     *time.Timer
 }
 
-// Request prepares a request. A peer counts as slow after the given duration.
-func (p *Pool) Request(peer string, d Deadline, slow time.Duration, c Client) *Request {
-	return &Request{pool: p, peer: peer, until: d.Until, limit: d.Limit, slow: slow, client: c}
+// NewRequest prepares a request to a peer, which counts as slow after slowAfter.
+func (p *Pool) NewRequest(peer string, d Deadline, slowAfter time.Duration, c Client) *Request {
+	return &Request{pool: p, peer: peer, deadline: d.Until, maxDeadline: d.Limit, slowAfter: slowAfter, client: c}
 }
 
-// OverIdle sends the request on an idle stream and does not block; false means that no stream is idle.
-func (q *Request) OverIdle() bool {
-	for s := q.pool.take(q.peer); s != nil; s = q.pool.take(q.peer) {
-		if s.ask(q) {
+// SendOnIdle sends the request on an idle stream without blocking. It returns false if no stream is idle.
+func (r *Request) SendOnIdle() bool {
+	for s := r.pool.takeStream(r.peer); s != nil; s = r.pool.takeStream(r.peer) {
+		if s.sendRequest(r) {
 			return true
 		}
 	}
 	return false
 }
 
-// OverNew sends the request on a new stream, or on a stream that becomes free meanwhile. It blocks.
-func (q *Request) OverNew() {
-	for q.enter(waiting, nil) {
-		free, until, err := q.pool.wait(q.peer, Deadline{q.Until(), q.limit}, q)
-		q.mu.Lock()
-		q.until = until
-		q.mu.Unlock()
+// SendOnNew sends the request on a new stream, or on a stream that becomes free meanwhile. It blocks.
+func (r *Request) SendOnNew() {
+	for r.setState(stateWaiting, nil) {
+		free, deadline, err := r.pool.wait(r.peer, Deadline{r.Deadline(), r.maxDeadline}, r)
+		r.mu.Lock()
+		r.deadline = deadline
+		r.mu.Unlock()
 		var s Stream = free
 		if free == nil && err == nil {
-			q.enter(dialing, nil)
-			s, err = q.pool.open(q.peer)
+			r.setState(stateDialing, nil)
+			s, err = r.pool.openStream(r.peer)
 		}
 		if err != nil {
-			q.end(nil, err)
-		} else if s.ask(q) {
+			r.deliverResult(nil, err)
+		} else if s.sendRequest(r) {
 			return
 		}
 	}
 }
 
-// Until returns how long the client waits. It moves by the time that the request has waited for a stream in a burst.
-func (q *Request) Until() time.Time {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	return q.until
+// Deadline returns when the client stops waiting. Time spent waiting for a stream during a burst extends it.
+func (r *Request) Deadline() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.deadline
 }
 
-// enter changes the state; false means that the request has ended.
-func (q *Request) enter(state requestState, on Stream) bool {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.state == ended {
+// setState returns false if the request has already ended.
+func (r *Request) setState(state requestState, s Stream) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.state == stateEnded {
 		return false
 	}
-	if q.timer == nil {
-		q.timer = time.AfterFunc(q.slow, q.checkTime)
-	} else if q.state >= overdue || q.unwatched { // the stream broke, and the request begins again; or its wait is over
-		q.timer.Reset(q.slow)
+	if r.timer == nil {
+		r.timer = time.AfterFunc(r.slowAfter, r.checkTimeout)
+	} else if r.state >= stateOverdue || r.timerOff { // retrying after a broken stream, or done waiting for one
+		r.timer.Reset(r.slowAfter)
 	}
-	q.state, q.stream, q.sent, q.unwatched = state, on, time.Now(), false
+	r.state, r.stream, r.sentAt, r.timerOff = state, s, time.Now(), false
 	return true
 }
 
-func (q *Request) hasRequest() bool { return q.client.HasRequest() }
+func (r *Request) hasRequest() bool { return r.client.HasRequest() }
 
-func (q *Request) peerFailed() {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.unwatched {
-		q.unwatched = false
-		q.timer.Reset(0)
+func (r *Request) peerFailed() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.timerOff {
+		r.timerOff = false
+		r.timer.Reset(0)
 	}
 }
 
-// checkTime applies the time limit of the current state.
-func (q *Request) checkTime() {
-	q.mu.Lock()
-	// Under the lock, so that peerFailed cannot come in between.
-	unreachable := q.state == waiting && slices.Contains(q.pool.Unreachable(), q.peer)
-	state, stream, left := q.state, q.stream, time.Until(q.until)
+func (r *Request) checkTimeout() {
+	r.mu.Lock()
+	// Check under the lock to avoid a race with peerFailed.
+	unreachable := r.state == stateWaiting && slices.Contains(r.pool.Unreachable(), r.peer)
+	state, stream, left := r.state, r.stream, time.Until(r.deadline)
 	var slow, expired bool
 	switch {
-	case state == waiting && !unreachable: // the peer knows nothing of the request yet; thousands may wait so, and need no timer
-		q.unwatched = true
-	case state == waiting || state == dialing:
+	case state == stateWaiting && !unreachable: // nothing was sent yet; thousands may be waiting, so avoid their timers
+		r.timerOff = true
+	case state == stateWaiting || state == stateDialing:
 		slow = true
-		q.timer.Reset(AnswerLimit)
-	case state == asked:
-		slow, q.state = true, overdue
-		q.timer.Reset(time.Until(q.sent.Add(AnswerLimit)))
-	case state == overdue && left > 0 && q.client.Answers(): // the peer is only short of CPU; asking again would cost it more
-		q.timer.Reset(AnswerLimit)
+		r.timer.Reset(ResponseTimeout)
+	case state == stateSent:
+		slow, r.state = true, stateOverdue
+		r.timer.Reset(time.Until(r.sentAt.Add(ResponseTimeout)))
+	case state == stateOverdue && left > 0 && r.client.Answers(): // the peer is only short of CPU; a retry would add load
+		r.timer.Reset(ResponseTimeout)
 	default:
-		expired = state == overdue || state == queued && left <= 0
+		expired = state == stateOverdue || state == stateQueued && left <= 0
 	}
-	q.mu.Unlock()
+	r.mu.Unlock()
 	if slow {
-		q.client.Slow(state == waiting)
-	} else if expired && stream.cancel(q) {
-		q.end(nil, errSilent)
+		r.client.Slow(state == stateWaiting)
+	} else if expired && stream.cancelRequest(r) {
+		r.deliverResult(nil, errNoResponse)
 	}
 }
 
-// answered notes an answer of the peer. A queued connection may wait as long as its client does.
-func (q *Request) answered(answer byte, bare bool) {
-	q.mu.Lock()
-	first, sent := !q.heard, q.sent
-	if q.heard = true; answer == handshake.Queued && q.state < queued {
-		q.state = queued
-		q.timer.Reset(time.Until(q.until))
+// recordResponse records a response from the peer. A queued connection may wait until the client's deadline.
+func (r *Request) recordResponse(status byte, bare bool) {
+	r.mu.Lock()
+	first, sent := !r.responded, r.sentAt
+	if r.responded = true; status == handshake.Queued && r.state < stateQueued {
+		r.state = stateQueued
+		r.timer.Reset(time.Until(r.deadline))
 	}
-	q.mu.Unlock()
+	r.mu.Unlock()
 	if first {
-		q.client.Heard(bare, time.Since(sent))
+		r.client.Heard(bare, time.Since(sent))
 	}
 }
 
-// end gives the client the result; false means that the request had ended before.
-func (q *Request) end(to Stream, err error) bool {
-	q.mu.Lock()
-	was := q.state
-	q.state = ended
-	q.timer.Stop()
-	q.mu.Unlock()
-	if was == queued && err != nil {
+// deliverResult ends the request and notifies the client. It returns false if the request had already ended.
+func (r *Request) deliverResult(s Stream, err error) bool {
+	r.mu.Lock()
+	prev := r.state
+	r.state = stateEnded
+	r.timer.Stop()
+	r.mu.Unlock()
+	if prev == stateQueued && err != nil {
 		err = ErrRefused // the peer is healthy; its worker is stuck or gone
 	}
-	if was != ended {
-		q.client.Ended(to, err)
+	if prev != stateEnded {
+		r.client.Ended(s, err)
 	}
-	return was != ended
+	return prev != stateEnded
 }

@@ -12,27 +12,27 @@ import (
 	"meshnode/balancer/proxy/handshake"
 )
 
-// timeline is a client and its stream, and records what a request does to them and when.
+// timeline acts as both client and stream, and records each call from a request with its time.
 type timeline struct {
 	Client
 	Stream
-	begun   time.Time
-	answers bool
-	mu      sync.Mutex
-	events  []string
+	begun      time.Time
+	responsive bool
+	mu         sync.Mutex
+	events     []string
 }
 
-func (l *timeline) note(what ...any) {
+func (l *timeline) record(event ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.events = append(l.events, fmt.Sprint(time.Since(l.begun), what))
+	l.events = append(l.events, fmt.Sprint(time.Since(l.begun), event))
 }
 
-func (l *timeline) Slow(unasked bool)                   { l.note("slow", unasked) }
-func (l *timeline) Heard(bare bool, took time.Duration) { l.note("heard", bare, took) }
-func (l *timeline) Answers() bool                       { return l.answers }
-func (l *timeline) cancel(*Request) bool                { l.note("cancel"); return true }
-func (l *timeline) Ended(_ Stream, err error)           { l.note("ended", errors.Is(err, ErrRefused)) }
+func (l *timeline) Slow(unasked bool)                   { l.record("slow", unasked) }
+func (l *timeline) Heard(bare bool, took time.Duration) { l.record("heard", bare, took) }
+func (l *timeline) Answers() bool                       { return l.responsive }
+func (l *timeline) cancelRequest(*Request) bool         { l.record("cancel"); return true }
+func (l *timeline) Ended(_ Stream, err error)           { l.record("ended", errors.Is(err, ErrRefused)) }
 
 func TestRequestTimeLimits(t *testing.T) {
 	const ms = time.Millisecond
@@ -41,52 +41,52 @@ func TestRequestTimeLimits(t *testing.T) {
 		want []string
 	}{
 		"silent peer": {
-			func(q *Request, l *timeline) { q.enter(asked, l) },
+			func(q *Request, l *timeline) { q.setState(stateSent, l) },
 			[]string{"20ms [slow false]", "250ms [cancel]", "250ms [ended false]"},
 		},
 		"peer that answers others": {
-			func(q *Request, l *timeline) { l.answers = true; q.enter(asked, l) },
+			func(q *Request, l *timeline) { l.responsive = true; q.setState(stateSent, l) },
 			[]string{"20ms [slow false]", "1s [cancel]", "1s [ended false]"},
 		},
 		"queued at the peer": {func(q *Request, l *timeline) {
-			q.enter(asked, l)
+			q.setState(stateSent, l)
 			time.Sleep(5 * ms)
-			q.answered(handshake.Queued, true)
-			q.answered(handshake.Queued, false)
+			q.recordResponse(handshake.Queued, true)
+			q.recordResponse(handshake.Queued, false)
 		}, []string{"5ms [heard true 5ms]", "1s [cancel]", "1s [ended true]"}},
 		"asked after a long wait": {func(q *Request, l *timeline) {
-			q.enter(waiting, nil)
+			q.setState(stateWaiting, nil)
 			time.Sleep(500 * ms)
-			q.enter(asked, l)
+			q.setState(stateSent, l)
 		}, []string{"520ms [slow false]", "750ms [cancel]", "750ms [ended false]"}},
 		"asked again on another stream": {func(q *Request, l *timeline) {
-			q.enter(asked, l)
+			q.setState(stateSent, l)
 			time.Sleep(100 * ms)
-			q.enter(asked, l)
+			q.setState(stateSent, l)
 		}, []string{"20ms [slow false]", "120ms [slow false]", "350ms [cancel]", "350ms [ended false]"}},
 		"slow dial": {func(q *Request, _ *timeline) {
-			q.enter(dialing, nil)
+			q.setState(stateDialing, nil)
 			time.Sleep(300 * ms)
-			q.end(nil, errBroken)
+			q.deliverResult(nil, errBroken)
 		}, []string{"20ms [slow false]", "270ms [slow false]", "300ms [ended false]"}},
 		"peer fails during the wait": {func(q *Request, _ *timeline) {
-			q.enter(waiting, nil)
+			q.setState(stateWaiting, nil)
 			time.Sleep(100 * ms)
 			q.pool.mu.Lock()
-			q.pool.peer("b").unreachable = true
+			q.pool.ensurePeer("b").unreachable = true
 			q.pool.mu.Unlock()
 			q.peerFailed()
 			time.Sleep(ms)
-			q.end(nil, ErrCrowd)
+			q.deliverResult(nil, ErrCongested)
 		}, []string{"100ms [slow true]", "101ms [ended false]"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := &timeline{begun: time.Now()}
-				q := New(Options{}).Request("b", Deadline{l.begun.Add(time.Second), l.begun.Add(time.Minute)}, 20*ms, l)
+				q := New(Options{}).NewRequest("b", Deadline{l.begun.Add(time.Second), l.begun.Add(time.Minute)}, 20*ms, l)
 				c.run(q, l)
 				time.Sleep(2 * time.Minute)
-				if q.end(nil, nil) || q.enter(asked, l) {
+				if q.deliverResult(nil, nil) || q.setState(stateSent, l) {
 					t.Error("the request has not ended")
 				}
 				l.mu.Lock()

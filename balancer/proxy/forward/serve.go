@@ -11,48 +11,48 @@ import (
 	"meshnode/balancer/proxy/relay"
 )
 
-// maxGreetings limits the inbound streams whose first bytes are awaited. Further streams wait unaccepted.
-const maxGreetings = 2048
+// maxHandshakes limits the inbound streams that have not sent their first bytes. Further streams wait in the backlog.
+const maxHandshakes = 2048
 
 // Incoming is a connection that a peer asks this server to take.
 type Incoming struct {
 	handshake.Preamble
 	from responder
-	turn int         // the number of earlier requests on the stream
-	line *relay.Line // nil for a peer of the first release
+	seq  int               // the number of earlier requests on the stream
+	wire *relay.PeerStream // nil if the peer runs meshnode's first release
 }
 
-// responder is the answering end of a stream.
+// responder is the end of a stream that receives requests.
 type responder interface {
-	answer(turn int, answer byte) error
-	accept(turn int, l relay.Load) error
-	refuse(turn int)
+	sendResponse(seq int, status byte) error
+	acceptConn(seq int, worker relay.Endpoint) error
+	refuseConn(seq int)
 	closeIfIdle()
 }
 
-// Queue tells the peer that the connection waits for a busy worker; false means that the peer is gone.
-func (in *Incoming) Queue() bool { return in.from.answer(in.turn, handshake.Queued) == nil }
+// Queue notifies the peer that the connection is waiting for a busy worker. It returns false if the peer is gone.
+func (in *Incoming) Queue() bool { return in.from.sendResponse(in.seq, handshake.Queued) == nil }
 
-// FirstBytes returns the client's bytes that came with the request. They are a whole HTTP request that may be repeated, or a part of it.
+// FirstBytes returns the client data that came with the peer's request: all or part of an HTTP request that is safe to repeat.
 func (in *Incoming) FirstBytes() []byte {
-	if in.line == nil {
+	if in.wire == nil {
 		return nil
 	}
-	return in.line.Tips()
+	return in.wire.EarlyData()
 }
 
-// SkipFirstBytes keeps Accept from writing so many of them.
+// SkipFirstBytes keeps Accept from writing the first n bytes of FirstBytes.
 func (in *Incoming) SkipFirstBytes(n int) {
 	if n > 0 {
-		in.line.SkipTips(n)
+		in.wire.SkipEarlyData(n)
 	}
 }
 
 // Refuse tells the peer that this server does not take the connection.
-func (in *Incoming) Refuse() { in.from.refuse(in.turn) }
+func (in *Incoming) Refuse() { in.from.refuseConn(in.seq) }
 
-// Accept carries the connection to the worker's socket in l. After an error the caller owns the socket and must call Refuse.
-func (in *Incoming) Accept(l relay.Load) error { return in.from.accept(in.turn, l) }
+// Accept relays the connection to the worker's socket. After an error the caller still owns the socket and must call Refuse.
+func (in *Incoming) Accept(worker relay.Endpoint) error { return in.from.acceptConn(in.seq, worker) }
 
 // Serve accepts the streams of peers until the listener or the pool is closed.
 func (p *Pool) Serve(ln net.Listener) error {
@@ -62,48 +62,48 @@ func (p *Pool) Serve(ln net.Listener) error {
 			return err
 		}
 		select {
-		case p.greetings <- struct{}{}:
-		case <-p.o.Closing:
+		case p.handshakes <- struct{}{}:
+		case <-p.opts.Closing:
 		}
-		if !p.o.Start(func() { p.greet(c, 0) }) {
+		if !p.opts.Start(func() { p.readHandshake(c, 0) }) {
 			c.Close()
 			return net.ErrClosed
 		}
 	}
 }
 
-// greet reads the next bytes of a stream, which tell its kind, and returns the caller's token to greetings.
-func (p *Pool) greet(c net.Conn, turn int) {
-	old := &oldStream{c, p, p.o.PeerOf(c)}
-	p.register(old, turn == 0)
+// readHandshake dispatches on a stream's preamble; ErrLine means a reusable stream. It releases the caller's p.handshakes token.
+func (p *Pool) readHandshake(c net.Conn, seq int) {
+	old := &oldStream{c, p, p.opts.PeerOf(c)}
+	p.addInbound(old, seq == 0)
 	_ = c.SetDeadline(time.Now().Add(2 * idleTimeout)) // the peer may keep the stream idle
-	first, err := handshake.Read(c, c, turn)
+	preamble, err := handshake.Read(c, c, seq)
 	_ = c.SetDeadline(time.Time{})
-	p.unregister(old)
-	<-p.greetings
+	p.removeInbound(old)
+	<-p.handshakes
 	switch {
 	case errors.Is(err, handshake.ErrLine):
 		s := &inboundStream{signer: c, pool: p}
-		p.register(s, false) // before it can be gone
-		s.mu.Lock()          // the loop may call s at once
-		s.line, err = p.line(c, old.node, s, nil)
+		p.addInbound(s, false) // first, because OnClosed unregisters it
+		s.mu.Lock()            // the loop may call s at once
+		s.wire, err = p.moveToLoop(c, old.node, s, nil)
 		s.mu.Unlock()
 		if err != nil {
-			p.unregister(s)
+			p.removeInbound(s)
 		}
 		s.closeIfDraining()
 	case errors.Is(err, handshake.ErrRequests):
-		p.o.Requests(c)
+		p.opts.ServeRequests(c)
 	case err != nil:
-		p.o.Logger.Debug("forward without a valid preamble", "addr", c.RemoteAddr(), "err", err)
+		p.opts.Logger.Debug("forward without a valid preamble", "addr", c.RemoteAddr(), "err", err)
 		c.Close()
 	default:
-		p.o.Place(&Incoming{Preamble: first, from: old, turn: turn})
+		p.opts.Place(&Incoming{Preamble: preamble, from: old, seq: seq})
 	}
 }
 
-// register makes a stream known to LetGo. A draining pool still serves the first request of a new stream.
-func (p *Pool) register(r responder, isNew bool) {
+// addInbound registers a stream so that Drain can close it. A draining pool still serves the first request of a new stream.
+func (p *Pool) addInbound(r responder, isNew bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.inbound[r] = true; p.closed || p.draining && !isNew {
@@ -111,32 +111,32 @@ func (p *Pool) register(r responder, isNew bool) {
 	}
 }
 
-func (p *Pool) unregister(r responder) {
+func (p *Pool) removeInbound(r responder) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.inbound, r)
 }
 
-// inboundStream is the answering end of a reused stream.
+// inboundStream is the responding end of a reusable stream.
 type inboundStream struct {
-	signer net.Conn // the line owns its socket
+	signer net.Conn // used for MACs; wire owns the socket
 	pool   *Pool
-	line   *relay.Line
+	wire   *relay.PeerStream
 
 	mu    sync.Mutex // guards all below
-	turn  int        // the number of requests so far
+	seq   int        // the number of requests so far
 	state inboundState
 }
 
 type inboundState uint8
 
 const (
-	idle inboundState = iota
-	placing
-	carrying
+	inboundIdle inboundState = iota
+	inboundPlacing
+	inboundCarrying
 )
 
-func (s *inboundStream) enter(state inboundState) {
+func (s *inboundStream) setState(state inboundState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.state = state
@@ -145,8 +145,8 @@ func (s *inboundStream) enter(state inboundState) {
 func (s *inboundStream) closeIfIdle() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.state == idle && s.line != nil {
-		s.line.Close()
+	if s.state == inboundIdle && s.wire != nil {
+		s.wire.Close()
 	}
 }
 
@@ -158,49 +158,49 @@ func (s *inboundStream) closeIfDraining() {
 	}
 }
 
-// Heard implements relay.Owner: the peer sends a request.
-func (s *inboundStream) Heard(words []byte) bool {
+// OnMessage implements relay.StreamHandler. Each message is a request from the peer.
+func (s *inboundStream) OnMessage(msg []byte) bool {
 	s.mu.Lock()
-	turn, was := s.turn, s.state
-	s.turn, s.state = turn+1, max(was, placing)
+	seq, prev := s.seq, s.state
+	s.seq, s.state = seq+1, max(prev, inboundPlacing)
 	s.mu.Unlock()
-	switch first, err := handshake.Read(bytes.NewReader(words), s.signer, turn); {
-	case err != nil || was == placing:
-		s.pool.o.Logger.Debug("a stream without a valid request", "addr", s.signer.RemoteAddr(), "err", err)
-		s.line.Close()
-	case was == carrying: // a slow worker is still reading the previous connection
-		_ = s.answer(turn, handshake.Refused) // an error ends the stream
+	switch preamble, err := handshake.Read(bytes.NewReader(msg), s.signer, seq); {
+	case err != nil || prev == inboundPlacing:
+		s.pool.opts.Logger.Debug("a stream without a valid request", "addr", s.signer.RemoteAddr(), "err", err)
+		s.wire.Close()
+	case prev == inboundCarrying: // a slow worker is still reading the previous connection
+		_ = s.sendResponse(seq, handshake.Refused) // an error ends the stream
 	default:
-		s.pool.o.Place(&Incoming{Preamble: first, from: s, turn: turn, line: s.line})
+		s.pool.opts.Place(&Incoming{Preamble: preamble, from: s, seq: seq, wire: s.wire})
 	}
 	return false
 }
 
-// Left implements relay.Owner. The line reports a withdrawn connection to accept.
-func (s *inboundStream) Left() {}
+// OnWithdrawn implements relay.StreamHandler. It does nothing, because acceptConn fails for a withdrawn connection.
+func (s *inboundStream) OnWithdrawn() {}
 
-// Free implements relay.Owner.
-func (s *inboundStream) Free() {
-	s.enter(idle)
+// OnIdle implements relay.StreamHandler.
+func (s *inboundStream) OnIdle() {
+	s.setState(inboundIdle)
 	s.closeIfDraining()
 }
 
-// Gone implements relay.Owner.
-func (s *inboundStream) Gone() { s.pool.unregister(s) }
+// OnClosed implements relay.StreamHandler.
+func (s *inboundStream) OnClosed() { s.pool.removeInbound(s) }
 
-func (s *inboundStream) answer(turn int, answer byte) error {
-	return s.line.Say(handshake.Answer(s.signer, turn, answer))
+func (s *inboundStream) sendResponse(seq int, status byte) error {
+	return s.wire.SendMessage(handshake.Answer(s.signer, seq, status))
 }
 
-func (s *inboundStream) refuse(turn int) {
-	s.enter(idle) // first, because the next request may follow the answer at once
-	if s.answer(turn, handshake.Refused) != nil {
-		s.line.Close()
+func (s *inboundStream) refuseConn(seq int) {
+	s.setState(inboundIdle) // first, because the next request may follow the response immediately
+	if s.sendResponse(seq, handshake.Refused) != nil {
+		s.wire.Close()
 	}
 	s.closeIfDraining()
 }
 
-func (s *inboundStream) accept(turn int, l relay.Load) error {
-	s.enter(carrying)
-	return s.line.Carry(l, handshake.Answer(s.signer, turn, handshake.Accepted))
+func (s *inboundStream) acceptConn(seq int, worker relay.Endpoint) error {
+	s.setState(inboundCarrying)
+	return s.wire.Carry(worker, handshake.Answer(s.signer, seq, handshake.Accepted))
 }

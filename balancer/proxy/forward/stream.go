@@ -11,155 +11,154 @@ import (
 )
 
 const (
-	maxFirstBytes = 2 << 10         // of a client, which go with the request
-	bareEvery     = 16              // one request in so many goes without them, and measures the round trip
-	cancelTimeout = 5 * time.Second // for the answer to a cancelled request
+	maxFirstBytes  = 2 << 10         // client bytes sent along with a request
+	rttSampleEvery = 16              // every nth request carries no client bytes and measures the round trip
+	cancelTimeout  = 5 * time.Second // for the response to a cancelled request
 )
 
 // Stream leads to a peer that has accepted a connection.
 type Stream interface {
-	// Carry gives the peer the connection. After an error the caller still owns the socket.
-	Carry(l relay.Load) error
-	// Close tells the peer that it does not get the connection after all.
+	// Carry relays the client connection to the peer. After an error the caller still owns the socket.
+	Carry(client relay.Endpoint) error
+	// Close withdraws the accepted connection from the peer.
 	Close() error
-	// ask sends a request; false means that the stream is broken and that the request may use another one.
-	ask(q *Request) bool
-	// cancel withdraws a request; false means that its answer has just arrived.
-	cancel(q *Request) bool
+	// sendRequest returns false if the stream is broken and the request may be retried on another stream.
+	sendRequest(req *Request) bool
+	// cancelRequest returns false if the response has already arrived.
+	cancelRequest(req *Request) bool
 }
 
-// stream is the asking end of a reused stream.
+// stream is the requesting end of a reusable stream to a peer.
 type stream struct {
-	signer    net.Conn // the line owns its socket
+	signer    net.Conn // used for MACs; wire owns the socket
 	pool      *Pool
 	node      string
-	line      *relay.Line
+	wire      *relay.PeerStream
 	epoch     int
-	eager     bool
+	earlyData bool      // the peer accepts client bytes with the request
 	idleSince time.Time // guarded by the pool's lock
 
-	mu      sync.Mutex // guards all below
-	turn    int        // the number of answered requests
-	pending *Request
-	dropped bool // the last connection was withdrawn, and the peer has not ended it yet
-	sent    int  // bytes of the client that went with the last request
+	mu        sync.Mutex // guards all below
+	seq       int        // the number of completed requests
+	pending   *Request
+	withdrawn bool // the last connection was withdrawn, and the peer has not ended it yet
+	sent      int  // client bytes sent with the last request
 }
 
-// open dials a new stream.
-func (p *Pool) open(node string) (Stream, error) {
+func (p *Pool) openStream(node string) (Stream, error) {
 	c, epoch, err := p.dial(node)
 	if err != nil {
 		return nil, err
 	}
-	if !p.o.Reuses(node) {
+	if !p.opts.CanReuse(node) {
 		return &oldStream{c, p, node}, nil
 	}
-	s := &stream{signer: c, pool: p, node: node, epoch: epoch, eager: p.o.Eager(node)}
+	s := &stream{signer: c, pool: p, node: node, epoch: epoch, earlyData: p.opts.TakesEarlyData(node)}
 	s.mu.Lock() // the loop may call s at once
 	defer s.mu.Unlock()
-	s.line, err = p.line(c, node, s, handshake.Line())
+	s.wire, err = p.moveToLoop(c, node, s, handshake.Line())
 	return s, err
 }
 
-// line moves a connection to the event loop. It closes the connection after an error.
-func (p *Pool) line(c net.Conn, node string, owner relay.Owner, greeting []byte) (*relay.Line, error) {
+// moveToLoop hands a connection to the relay's event loop. It closes the connection on error.
+func (p *Pool) moveToLoop(c net.Conn, node string, h relay.StreamHandler, preface []byte) (*relay.PeerStream, error) {
 	side, err := relay.SideOf(c)
 	if err != nil {
 		c.Close()
 		return nil, err
 	}
-	return p.o.Relay.Line(side, node, owner, greeting)
+	return p.opts.Relay.NewPeerStream(side, node, h, preface)
 }
 
-func (s *stream) ask(q *Request) bool {
+func (s *stream) sendRequest(req *Request) bool {
 	var first []byte
 	s.mu.Lock()
-	if !q.enter(asked, s) {
+	if !req.setState(stateSent, s) {
 		s.mu.Unlock()
-		s.pool.put(s)
+		s.pool.putStream(s)
 		return true
 	}
-	if s.eager && s.turn%bareEvery != 0 {
-		first = q.client.FirstWords(make([]byte, maxFirstBytes))
+	if s.earlyData && s.seq%rttSampleEvery != 0 {
+		first = req.client.FirstWords(make([]byte, maxFirstBytes))
 	}
-	s.pending, s.sent = q, len(first)
-	words := handshake.Ask(s.signer, s.turn, q.client.Preamble())
+	s.pending, s.sent = req, len(first)
+	msg := handshake.Ask(s.signer, s.seq, req.client.Preamble())
 	s.mu.Unlock()
-	if s.line.Ask(words, first) == nil {
+	if s.wire.SendRequest(msg, first) == nil {
 		return true
 	}
-	s.line.Close()
+	s.wire.Close()
 	taken, _ := s.takePending()
-	return taken != q // then Gone has taken care of the request
+	return taken != req // true if OnClosed has already handled the request
 }
 
-func (s *stream) takePending() (q *Request, turn int) {
+func (s *stream) takePending() (req *Request, seq int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	q, s.pending = s.pending, nil
-	return q, s.turn
+	req, s.pending = s.pending, nil
+	return req, s.seq
 }
 
-// cancel keeps the stream open for a while: a peer that is short of CPU has no time for another handshake.
-func (s *stream) cancel(q *Request) bool {
+// cancelRequest keeps the stream open for a while, because a peer that is short of CPU cannot afford another handshake.
+func (s *stream) cancelRequest(req *Request) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.pending != q {
+	if s.pending != req {
 		return false
 	}
-	if s.dropped = true; s.line.Drop() != nil {
-		s.line.Close()
+	if s.withdrawn = true; s.wire.Withdraw() != nil {
+		s.wire.Close()
 	}
 	time.AfterFunc(cancelTimeout, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.pending == q {
-			s.line.Close()
+		if s.pending == req {
+			s.wire.Close()
 		}
 	})
 	return true
 }
 
-// Heard implements relay.Owner: the peer answers.
-func (s *stream) Heard(words []byte) (wait bool) {
+// OnMessage implements relay.StreamHandler. Each message is a response from the peer.
+func (s *stream) OnMessage(msg []byte) (pause bool) {
 	s.mu.Lock()
-	q, bare, cancelled := s.pending, s.sent == 0, s.dropped
-	answer, err := handshake.Check(s.signer, s.turn, words)
-	final := err == nil && (answer == handshake.Accepted || answer == handshake.Refused)
+	req, bare, cancelled := s.pending, s.sent == 0, s.withdrawn
+	status, err := handshake.Check(s.signer, s.seq, msg)
+	final := err == nil && (status == handshake.Accepted || status == handshake.Refused)
 	if final {
-		s.pending, s.turn, s.dropped = nil, s.turn+1, s.dropped && answer == handshake.Accepted
+		s.pending, s.seq, s.withdrawn = nil, s.seq+1, s.withdrawn && status == handshake.Accepted
 	}
 	s.mu.Unlock()
-	if err != nil || q == nil || !final && answer != handshake.Queued {
-		s.line.Close()
+	if err != nil || req == nil || !final && status != handshake.Queued {
+		s.wire.Close()
 		return false
 	}
-	if q.answered(answer, bare); answer == handshake.Refused {
-		s.pool.put(s)
-		q.end(nil, ErrRefused)
+	if req.recordResponse(status, bare); status == handshake.Refused {
+		s.pool.putStream(s)
+		req.deliverResult(nil, ErrRefused)
 	}
-	return answer == handshake.Accepted && !cancelled && q.end(s, nil)
+	return status == handshake.Accepted && !cancelled && req.deliverResult(s, nil)
 }
 
-// Left implements relay.Owner: the peer has ended a withdrawn connection.
-func (s *stream) Left() {
+// OnWithdrawn implements relay.StreamHandler. The peer has ended a withdrawn connection.
+func (s *stream) OnWithdrawn() {
 	s.mu.Lock()
-	free := s.dropped
-	s.dropped = false
+	free := s.withdrawn
+	s.withdrawn = false
 	s.mu.Unlock()
 	if free {
-		s.pool.put(s)
+		s.pool.putStream(s)
 	}
 }
 
-// Free implements relay.Owner.
-func (s *stream) Free() { s.pool.put(s) }
+// OnIdle implements relay.StreamHandler.
+func (s *stream) OnIdle() { s.pool.putStream(s) }
 
-// Gone implements relay.Owner. A used stream may have ended while it was idle, so its request gets another stream.
-func (s *stream) Gone() {
-	s.pool.remove(s)
-	if q, turn := s.takePending(); q != nil && (turn == 0 || !s.pool.o.Start(q.OverNew)) {
-		q.end(nil, errBroken)
+// OnClosed implements relay.StreamHandler. A reused stream may have died while idle, so its request is retried on another stream.
+func (s *stream) OnClosed() {
+	s.pool.removeStream(s)
+	if req, seq := s.takePending(); req != nil && (seq == 0 || !s.pool.opts.Start(req.SendOnNew)) {
+		req.deliverResult(nil, errBroken)
 	}
 }
 
@@ -167,19 +166,19 @@ func (s *stream) Gone() {
 func (s *stream) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.dropped = true
-	return s.line.Drop()
+	s.withdrawn = true
+	return s.wire.Withdraw()
 }
 
 // Carry implements Stream.
-func (s *stream) Carry(l relay.Load) error {
+func (s *stream) Carry(client relay.Endpoint) error {
 	if s.sent > 0 { // no request can change it before the stream is free
-		_ = nonblock.Skip(l.FD, s.sent) // the next read finds an error again
+		_ = nonblock.Skip(client.FD, s.sent) // the next read reports any error
 	}
-	l.Far = true
-	err := s.line.Carry(l, nil)
+	client.IsClient = true
+	err := s.wire.Carry(client, nil)
 	if err != nil {
-		s.line.Close()
+		s.wire.Close()
 	}
 	return err
 }

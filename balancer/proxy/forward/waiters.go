@@ -6,14 +6,14 @@ import (
 )
 
 const (
-	reservedStreams = 8           // idle ones, for clients with a request
-	reserveTime     = time.Second // after the last such client
+	reservedStreams = 8           // idle streams kept for clients that have sent a request
+	reserveTime     = time.Second // how long the reserve lasts after the last such client
 )
 
-// waiters are the connections that wait for a stream to one peer. Each gets a stream, or nil as the permission to dial.
+// waiters queues the connections that need a stream to one peer. Each receives a stream, or nil as permission to dial.
 //
-// Clients that have sent a whole request take turns with the others. A few idle streams are kept for them, because a half-open client
-// would not give one back. So half-open clients cannot hold them up, and a client that waits for its server to speak is never starved.
+// Clients that have sent a complete request alternate with the others, so a client that expects its server to send first never starves.
+// They also get a reserve of idle streams, because half-open clients never return theirs and could block them.
 type waiters struct {
 	requested, others []chan *stream // each in order of arrival
 	othersNext        bool
@@ -22,18 +22,18 @@ type waiters struct {
 
 func (w *waiters) isEmpty() bool { return len(w.requested)+len(w.others) == 0 }
 
-func (w *waiters) add(turn chan *stream, requested bool) {
+func (w *waiters) add(ch chan *stream, requested bool) {
 	if requested {
-		w.requested, w.lastRequest = append(w.requested, turn), time.Now()
+		w.requested, w.lastRequest = append(w.requested, ch), time.Now()
 	} else {
-		w.others = append(w.others, turn)
+		w.others = append(w.others, ch)
 	}
 }
 
-// remove reports false if the waiter has had its turn.
-func (w *waiters) remove(turn chan *stream) bool {
+// remove returns false if the waiter has already been served.
+func (w *waiters) remove(ch chan *stream) bool {
 	for _, list := range []*[]chan *stream{&w.requested, &w.others} {
-		if i := slices.Index(*list, turn); i >= 0 {
+		if i := slices.Index(*list, ch); i >= 0 {
 			*list = slices.Delete(*list, i, i+1)
 			return true
 		}
@@ -41,43 +41,42 @@ func (w *waiters) remove(turn chan *stream) bool {
 	return false
 }
 
-// takesOneOf reports whether a waiter may have one of so many idle streams.
-func (w *waiters) takesOneOf(idle int) bool {
-	return idle > 0 && len(w.requested) > 0 || idle > w.reserve()
+func (w *waiters) canTakeStream(idleCount int) bool {
+	return idleCount > 0 && len(w.requested) > 0 || idleCount > w.reserveSize()
 }
 
-func (w *waiters) reserve() int {
+func (w *waiters) reserveSize() int {
 	if time.Since(w.lastRequest) < reserveTime {
 		return reservedStreams
 	}
 	return 0
 }
 
-// areInTheWay reports whether only clients without a request wait, while others are being served.
-func (w *waiters) areInTheWay() bool {
-	return len(w.requested) == 0 && len(w.others) > 0 && w.reserve() > 0
+// hasOnlySilent reports whether only clients without a request are waiting, while clients with one are being served.
+func (w *waiters) hasOnlySilent() bool {
+	return len(w.requested) == 0 && len(w.others) > 0 && w.reserveSize() > 0
 }
 
-// nextForStream is next for one of so many idle streams, after takesOneOf.
-func (w *waiters) nextForStream(idle int) chan *stream {
-	if idle > w.reserve() {
-		return w.next()
+// popForStream dequeues the waiter that gets an idle stream. canTakeStream must have returned true.
+func (w *waiters) popForStream(idle int) chan *stream {
+	if idle > w.reserveSize() {
+		return w.popNext()
 	}
-	return pop(&w.requested)
+	return popFront(&w.requested)
 }
 
-// next removes and returns the waiter whose turn it is. There must be one.
-func (w *waiters) next() chan *stream {
+// popNext dequeues a waiter, alternating between the two lists. There must be at least one.
+func (w *waiters) popNext() chan *stream {
 	list := &w.requested
 	if len(w.requested) == 0 || w.othersNext && len(w.others) > 0 {
 		list = &w.others
 	}
 	w.othersNext = list == &w.requested
-	return pop(list)
+	return popFront(list)
 }
 
-func pop(list *[]chan *stream) chan *stream {
-	turn := (*list)[0]
+func popFront(list *[]chan *stream) chan *stream {
+	ch := (*list)[0]
 	*list = (*list)[1:]
-	return turn
+	return ch
 }

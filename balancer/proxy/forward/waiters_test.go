@@ -33,16 +33,16 @@ func TestWaitersTakeTurns(t *testing.T) {
 	var w waiters
 	names := make(map[chan *stream]rune)
 	for _, name := range "abcdABC" { // capitals have sent a request
-		turn := make(chan *stream)
-		names[turn] = name
-		w.add(turn, name < 'a')
-		if name == 'b' && (!w.remove(turn) || w.remove(turn)) {
+		ch := make(chan *stream)
+		names[ch] = name
+		w.add(ch, name < 'a')
+		if name == 'b' && (!w.remove(ch) || w.remove(ch)) {
 			t.Error("want a waiter removed once")
 		}
 	}
 	got := ""
 	for !w.isEmpty() {
-		got += string(names[w.next()])
+		got += string(names[w.popNext()])
 	}
 	if want := "AaBcCd"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -55,15 +55,15 @@ func TestReserveOfStreamsExpires(t *testing.T) {
 		request := make(chan *stream)
 		w.add(make(chan *stream), false)
 		w.add(request, true)
-		if w.takesOneOf(0) || !w.takesOneOf(1) || w.areInTheWay() || w.nextForStream(reservedStreams) != request {
+		if w.canTakeStream(0) || !w.canTakeStream(1) || w.hasOnlySilent() || w.popForStream(reservedStreams) != request {
 			t.Error("the reserve does not go to the client with a request")
 		}
 		time.Sleep(reserveTime - time.Nanosecond)
-		if w.takesOneOf(reservedStreams) || !w.takesOneOf(reservedStreams+1) || !w.areInTheWay() {
+		if w.canTakeStream(reservedStreams) || !w.canTakeStream(reservedStreams+1) || !w.hasOnlySilent() {
 			t.Error("a silent client must get only streams beyond the reserve")
 		}
 		time.Sleep(time.Nanosecond)
-		if !w.takesOneOf(1) || w.areInTheWay() {
+		if !w.canTakeStream(1) || w.hasOnlySilent() {
 			t.Error("the reserve has not expired")
 		}
 	})
@@ -71,23 +71,24 @@ func TestReserveOfStreamsExpires(t *testing.T) {
 
 func TestWaitEndsWhenTheQueueStalls(t *testing.T) {
 	const s = time.Second
-	for _, c := range []struct{ moves, limit, wantWait, wantUntil time.Duration }{
+	for _, c := range []struct{ movesFor, limit, wantWait, wantUntil time.Duration }{
 		{0, 60 * s, 2 * s, 2 * s}, {5 * s, 60 * s, 6 * s, 7 * s}, {20 * s, 4 * s, 4 * s, 4 * s}, {20 * s, 60 * s, BurstLimit, BurstLimit},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, begun := New(Options{}), time.Now()
-			to := p.peer("b")
-			to.dialing = to.limit
+			peerState := p.ensurePeer("b")
+			peerState.dialing = peerState.limit
 			go func() {
-				for time.Since(begun) < c.moves {
+				for time.Since(begun) < c.movesFor {
 					time.Sleep(s / 4)
 					p.mu.Lock()
-					to.lastOpened = time.Now()
+					peerState.lastOpened = time.Now()
 					p.mu.Unlock()
 				}
 			}()
-			_, until, err := p.wait("b", Deadline{begun.Add(2 * s), begun.Add(c.limit)}, speaksAt(begun))
-			if !errors.Is(err, ErrCrowd) || time.Since(begun) != c.wantWait || until.Sub(begun) != c.wantUntil || !to.waiters.isEmpty() {
+			_, until, err := p.wait("b", Deadline{begun.Add(2 * s), begun.Add(c.limit)}, sendsAt(begun))
+			if !errors.Is(err, ErrCongested) || time.Since(begun) != c.wantWait || until.Sub(begun) != c.wantUntil ||
+				!peerState.waiters.isEmpty() {
 				t.Errorf("%+v: got %v after %v, and the deadline %v", c, err, time.Since(begun), until.Sub(begun))
 			}
 			time.Sleep(time.Minute)

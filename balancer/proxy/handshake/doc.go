@@ -1,11 +1,10 @@
-// Package handshake is what two nodes say to each other on a stream before it carries a connection: which one it is, whether it is taken, and on a stream in plain
-// text whose ends share a secret, a MAC behind each of that.
+// Package handshake encodes the messages that two nodes exchange before a stream carries a client connection. The request (Ask) describes
+// the connection in a Preamble, and the response (Answer) says whether the peer accepts it. On a plaintext stream whose ends share a
+// secret, a MAC follows each message. The package does no I/O except for reading one request.
 //
-// It does no input or output but for reading one question.
+// Concurrency: everything is safe for concurrent use.
 //
-// Concurrency: all of it may be used from any goroutine.
+// Errors: ErrPreamble and ErrForged end the stream. ErrLine announces a "line": a stream that is reused for many connections.
 //
-// Errors: ErrPreamble and ErrForged end the stream; ErrLine says that it is one of another kind.
-//
-// Files in reading order: preamble.go (which connection), signed.go (questions, answers and their MACs).
+// Read preamble.go (the description of a connection), then signed.go (requests, responses and their MACs).
 package handshake

@@ -21,12 +21,12 @@ func (c layeredConn) NetConn() net.Conn { return c.Conn }
 
 func TestSignatureHoldsForOneTurn(t *testing.T) {
 	stream, p := layeredConn{signingConn{}}, Preamble{App: "shop"}
-	for turn, want := range []error{ErrForged, nil, ErrForged} {
-		if _, err := Read(bytes.NewReader(Ask(stream, 1, p)), stream, turn); !errors.Is(err, want) {
-			t.Errorf("question in turn %d: got %v, want %v", turn, err, want)
+	for seq, want := range []error{ErrForged, nil, ErrForged} {
+		if _, err := Read(bytes.NewReader(Ask(stream, 1, p)), stream, seq); !errors.Is(err, want) {
+			t.Errorf("question in turn %d: got %v, want %v", seq, err, want)
 		}
-		if said, err := Check(stream, turn, Answer(stream, 1, Queued)); !errors.Is(err, want) || err == nil && said != Queued {
-			t.Errorf("answer in turn %d: got %d, %v, want %v", turn, said, err, want)
+		if got, err := Check(stream, seq, Answer(stream, 1, Queued)); !errors.Is(err, want) || err == nil && got != Queued {
+			t.Errorf("answer in turn %d: got %d, %v, want %v", seq, got, err, want)
 		}
 	}
 }

@@ -30,27 +30,27 @@ func TestCalls(t *testing.T) {
 				t.Fatalf("%d, %v, where nobody has connected", fd, err)
 			}
 			to := ln.Addr().(*net.TCPAddr).AddrPort()
-			fd, ours, ok := Dial(to)
+			fd, localAddr, ok := Dial(to)
 			if !ok {
 				t.Fatal("not connected")
 			}
-			got, from := accept()
+			accepted, from := accept()
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer Close(got)
-			file := bytes.Repeat([]byte("x"), 1000)
-			if n, err := Write(fd, file); n != len(file) || err != nil {
+			defer Close(accepted)
+			payload := bytes.Repeat([]byte("x"), 1000)
+			if n, err := Write(fd, payload); n != len(payload) || err != nil {
 				t.Fatal(n, err)
 			}
 			b := make([]byte, 2000)
-			if n, err := Read(got, b); !bytes.Equal(b[:max(n, 0)], file) || err != nil {
+			if n, err := Read(accepted, b); !bytes.Equal(b[:max(n, 0)], payload) || err != nil {
 				t.Errorf("%q, %v", b[:max(n, 0)], err)
 			}
-			if from != ours || ours.Addr() != to.Addr() {
-				t.Errorf("from %v, which is %v there", from, ours)
+			if from != localAddr || localAddr.Addr() != to.Addr() {
+				t.Errorf("from %v, which is %v there", from, localAddr)
 			}
-			if n, err := Read(got, b); !errors.Is(err, unix.EAGAIN) {
+			if n, err := Read(accepted, b); !errors.Is(err, unix.EAGAIN) {
 				t.Errorf("%d, %v, where nothing has come", n, err)
 			}
 			ln.Close()
@@ -58,7 +58,7 @@ func TestCalls(t *testing.T) {
 				t.Error("connected where nobody listens")
 			}
 			Close(fd)
-			if n, err := Read(got, b); n != 0 || err != nil {
+			if n, err := Read(accepted, b); n != 0 || err != nil {
 				t.Errorf("%d, %v, at the end", n, err)
 			}
 		})

@@ -1,12 +1,12 @@
-// Package nonblock makes the system calls of sockets that do not block, past Go's scheduler.
+// Package nonblock makes system calls on non-blocking sockets without involving Go's scheduler.
 //
-// The scheduler is told of each ordinary system call, since any may take long. For that it wakes a thread that watches over them, and that looks every 20 us: a
-// sixth of the processor time of a node that passes on many short connections. A call here holds its thread's place in the scheduler for the some
-// microseconds that it takes. So it is for descriptors with O_NONBLOCK alone; anything else would hold up the whole process.
+// An ordinary system call notifies the scheduler, which wakes a monitor thread (sysmon) that polls every 20 us. That costs a sixth of the
+// CPU time of a node that relays many short connections. The raw calls here keep their scheduler slot (P) for the few microseconds they
+// take. Use them only on O_NONBLOCK descriptors; a call that blocks would stall the whole process.
 //
-// Concurrency: as that of the system calls.
+// Concurrency: the same as for the underlying system calls.
 //
-// Errors: the kernel's numbers (unix.Errno). A call that a signal interrupted is made again.
+// Errors: unix.Errno values. Calls interrupted by a signal are retried.
 //
-// Files in reading order: calls_linux.go, disconnect_linux.go.
+// Read calls_linux.go, then disconnect_linux.go.
 package nonblock

@@ -20,7 +20,8 @@
 //
 // Errors: none of a pair's; the caller is told in over how it ended.
 //
-// Files in reading order: engine.go (life, Carry), loop.go (events, time), table.go, memory.go, poll.go (how it waits), rush.go (a loop that is busy),
-// link.go (one pair: what to do next), line.go, step.go, frames.go, tardy.go (lines), socket.go (one side), side.go (a side from a net.Conn), parting.go
-// (clients that still send when their server is gone), lasting.go (keep-alive), bulk.go (pipes), guest.go (sockets that others serve).
+// Files in reading order: engine.go (life, Carry), loop.go (events, time), table.go, buffers.go, poll.go (how it waits), rush.go (a loop
+// that is busy), link.go (one pair: what to do next), peerstream.go, transfer.go, frames.go, delayed.go (lines), socket.go (one side),
+// side.go (a side from a net.Conn), linger.go (clients that still send when their server is gone), keepalive.go (keep-alive), bulk.go
+// (pipes), attached.go (sockets that others serve).
 package relay

@@ -15,7 +15,7 @@ func (r *rig) onLoop(f func(l *Loop)) {
 	r.t.Helper()
 	l, done := r.e.Loops()[0], make(chan bool)
 	l.Run(func() { f(l); close(done) })
-	got(r.t, "the end of the call", done)
+	receive(r.t, "the end of the call", done)
 }
 
 func TestEachDirectionKeepsAConnectionFromIdling(t *testing.T) {
@@ -26,8 +26,8 @@ func TestEachDirectionKeepsAConnectionFromIdling(t *testing.T) {
 			r.carry(Side{FD: afd}, Side{FD: bfd})
 			return a, b
 		},
-		"line":           func(_ *testing.T, r *rig) (a, b *net.TCPConn) { return r.line(false).connect() },
-		"line and layer": func(_ *testing.T, r *rig) (a, b *net.TCPConn) { return r.line(true).connect() },
+		"line":           func(_ *testing.T, r *rig) (a, b *net.TCPConn) { return r.newStreamPair(false).connect() },
+		"line and layer": func(_ *testing.T, r *rig) (a, b *net.TCPConn) { return r.newStreamPair(true).connect() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, 1)
@@ -41,7 +41,7 @@ func TestEachDirectionKeepsAConnectionFromIdling(t *testing.T) {
 					t.Fatal(err)
 				}
 				r.onLoop(func(l *Loop) {
-					for _, k := range l.slots.all {
+					for _, k := range l.slots.entries {
 						if k != nil && (k.sweep(l, before) != 0 || r.e.timedOut.Load() != 0) {
 							t.Error("a connection that has just carried a byte is idle")
 						}
@@ -84,8 +84,8 @@ func TestSocketsGiveTheirPlaceAndBufferBack(t *testing.T) {
 			if got := l.timeout(); got != 500 {
 				t.Errorf("a loop with a socket sleeps for %d ms, want 500", got)
 			}
-			if end(k); l.guests.n != 0 || l.slots.used != 0 || l.mem.largeInUse != 0 {
-				t.Errorf("%d sockets, %d slots and %d large buffers are left", l.guests.n, l.slots.used, l.mem.largeInUse)
+			if end(k); l.guests.count != 0 || l.slots.used != 0 || l.mem.largeInUse != 0 {
+				t.Errorf("%d sockets, %d slots and %d large buffers are left", l.guests.count, l.slots.used, l.mem.largeInUse)
 			}
 		})
 	}
@@ -100,12 +100,12 @@ func TestWhoIsHeardOut(t *testing.T) {
 		ago           time.Duration
 		unheard, want bool
 	}{
-		{side{}, justNow - 1, false, true}, {side{}, justNow, false, false}, {side{}, partingTime - 1, true, true},
-		{side{readable: true}, partingTime - 1, false, true}, {side{readable: true}, partingTime, true, false},
+		{side{}, recentResponse - 1, false, true}, {side{}, recentResponse, false, false}, {side{}, lingerTime - 1, true, true},
+		{side{readable: true}, lingerTime - 1, false, true}, {side{readable: true}, lingerTime, true, false},
 		{side{failed: true}, 0, true, false}, {side{deaf: true}, 0, true, false},
 	} {
 		l := &Loop{now: 1 + int64(c.ago)}
-		if got := l.parts(&c.client, 1, c.unheard); got != c.want || l.parts(&c.client, 0, true) {
+		if got := l.shouldLinger(&c.client, 1, c.unheard); got != c.want || l.shouldLinger(&c.client, 0, true) {
 			t.Errorf("%+v: got %v, or a client without an answer is heard out", c, got)
 		}
 	}

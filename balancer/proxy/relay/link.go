@@ -45,7 +45,7 @@ func newLink(p Pair) *link {
 // watch implements carried.
 func (k *link) watch(l *Loop) error {
 	k.used = l.now
-	l.lasting.begins()
+	l.lasting.recordNewConn()
 	for i := range k.sides {
 		if err := l.watch(k.sides[i].FD, k.slot, i, k.mark); err != nil {
 			return err
@@ -80,12 +80,12 @@ func (k *link) end(l *Loop, why Cause) {
 		l.give(&k.flows[i])
 	}
 	l.open.Add(-1)
-	if client, server := &k.sides[0], &k.sides[1]; why == Broken && l.parts(client, k.spoke, server.deaf) {
+	if client, server := &k.sides[0], &k.sides[1]; why == Broken && l.shouldLinger(client, k.spoke, server.deaf) {
 		server.close(true)
 		if k.said != nil {
 			k.said()
 		}
-		l.part(client, k.peer, func() { k.tell(why) })
+		l.startLinger(client, k.peer, func() { k.tell(why) })
 		return
 	}
 	k.drop(why != Ended)
@@ -211,7 +211,7 @@ func (l *Loop) flush(f *flow, dst *side, used *int64) (clear bool, err error) {
 		*used = l.now
 	}
 	if f.hold != nil {
-		l.mem.keep(f.hold)
+		l.mem.put(f.hold)
 		f.hold, f.left = nil, nil
 	}
 	if f.piped > 0 {

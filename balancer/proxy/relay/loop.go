@@ -66,16 +66,16 @@ type Loop struct {
 
 	in inbox
 
-	slots table
+	slots slotTable
 	busy  []carried // have more to do than one turn allowed
-	mem   memory
+	mem   loopBuffers
 	now   int64 // nanoseconds since start, as of the last wait
 	start time.Time
 	swept int64
 
-	guests  guests
-	tardy   tardy
-	lasting lasting
+	guests  attachedSockets
+	tardy   delayedCloses
+	lasting keepAliveScanner
 }
 
 // inbox is what others leave for a loop.
@@ -103,8 +103,8 @@ func newLoop(e *Engine) (*Loop, error) {
 		p.close()
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	l := &Loop{e: e, poll: p, bell: bell, start: time.Now(), mem: newMemory()}
-	l.Tick(l.farewell)
+	l := &Loop{e: e, poll: p, bell: bell, start: time.Now(), mem: newLoopBuffers()}
+	l.OnTick(l.resetExpiredClients)
 	return l, nil
 }
 
@@ -162,7 +162,7 @@ func (l *Loop) run() {
 	events := make([]unix.EpollEvent, eventsAtOnce)
 	var rush rush
 	for {
-		n := l.wait(events, l.timeout(), rush.brisk, l.slots.used)
+		n := l.waitForEvents(events, l.timeout(), rush.brisk, l.slots.used)
 		l.now = int64(time.Since(l.start))
 		rush.count(n, l.now)
 		for i := range events[:n] {
@@ -175,9 +175,9 @@ func (l *Loop) run() {
 		rush.n += len(l.busy) // who has just come makes no event
 		l.turns()
 		l.sweep()
-		l.tick()
-		l.tardy.remind(l.now, rush.brisk)
-		l.lasting.look(l)
+		l.runTicks()
+		l.tardy.flushDue(l.now, rush.brisk)
+		l.lasting.scanIfDue(l)
 		if rush.on {
 			// Who is being relayed gets the processor before us if it wants it, and has more for us when we are back: that takes fewer turns for the
 			// same bytes, a tenth of the processor time.
@@ -193,7 +193,7 @@ func (l *Loop) take(ev *unix.EpollEvent) {
 		_, _ = nonblock.Read(l.bell, b[:])
 		return
 	}
-	k := l.slots.all[ev.Fd>>1]
+	k := l.slots.entries[ev.Fd>>1]
 	if k == nil {
 		return // it ended earlier among the same events
 	}
@@ -236,7 +236,7 @@ func (l *Loop) arrivals() bool {
 	l.in.coming, l.in.cuts, l.in.calls = nil, nil, nil
 	l.in.mu.Unlock()
 	for _, k := range coming {
-		l.slots.put(k)
+		l.slots.add(k)
 		if err := k.watch(l); err != nil {
 			l.finish(k, Broken)
 		}
@@ -245,7 +245,7 @@ func (l *Loop) arrivals() bool {
 		f()
 	}
 	for _, c := range cuts {
-		for _, k := range l.slots.all {
+		for _, k := range l.slots.entries {
 			if k != nil && c.peer != "" && k.place().peer == c.peer && c.match(tagOf(k)) {
 				l.finish(k, Cut)
 			}
@@ -264,11 +264,11 @@ func tagOf(k carried) Tag {
 	switch k := k.(type) {
 	case *link:
 		return k.tag
-	case *Line:
+	case *PeerStream:
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		if k.now.on {
-			return k.now.Tag
+		if k.conn.active {
+			return k.conn.Tag
 		}
 	}
 	return Tag{}
@@ -285,14 +285,14 @@ func (l *Loop) watch(fd, slot, i int, mark int32) error {
 
 // finish ends a pair or a line for good.
 func (l *Loop) finish(k carried, why Cause) {
-	l.slots.drop(k)
+	l.slots.remove(k)
 	k.end(l, why)
 }
 
 // give takes back what a direction holds.
 func (l *Loop) give(f *flow) {
 	if f.hold != nil {
-		l.mem.keep(f.hold)
+		l.mem.put(f.hold)
 		f.hold, f.left = nil, nil
 	}
 	if f.pipe != nil {
@@ -313,7 +313,7 @@ func (l *Loop) write(f *flow, dst *side, b []byte, from *[]byte) error {
 			return err
 		}
 		f.hold, f.left = *from, b
-		*from = l.mem.take()
+		*from = l.mem.get()
 		return nil
 	}
 	return nil
@@ -326,10 +326,10 @@ func (l *Loop) timeout() int {
 		return 0
 	case l.e.idle.Load() > 0 && l.slots.used > 0:
 		return int(l.period() / time.Millisecond)
-	case l.guests.n > 0:
-		return int(tickEvery / time.Millisecond)
-	case l.lasting.some.Load():
-		return int(lastingAfter / time.Millisecond)
+	case l.guests.count > 0:
+		return int(tickInterval / time.Millisecond)
+	case l.lasting.hasNew.Load():
+		return int(keepAliveScanInterval / time.Millisecond)
 	}
 	return -1
 }
@@ -346,7 +346,7 @@ func (l *Loop) sweep() {
 		return
 	}
 	l.swept = l.now
-	for _, k := range l.slots.all {
+	for _, k := range l.slots.entries {
 		if k == nil {
 			continue
 		}
@@ -358,9 +358,9 @@ func (l *Loop) sweep() {
 
 // end resets all that is left, and closes what the loop has.
 func (l *Loop) end() {
-	l.guests.over = true
-	l.tardy.remind(l.now, false)
-	for _, k := range l.slots.all {
+	l.guests.closed = true
+	l.tardy.flushDue(l.now, false)
+	for _, k := range l.slots.entries {
 		if k != nil {
 			l.finish(k, Cut)
 		}

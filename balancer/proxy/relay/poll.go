@@ -13,16 +13,16 @@ import (
 	"meshnode/balancer/proxy/nonblock"
 )
 
-// poll is a loop's epoll descriptor, and how the loop waits for it.
+// poll holds an event loop's epoll descriptor and waits for its events.
 //
-// While something comes each millisecond the loop sleeps in the kernel, and keeps its thread's place in the scheduler meanwhile: to give it away and to get it back costs more than
-// what is done with an event. At other times it waits in Go's poller, as a goroutine does for a socket. The kernel tells that poller of every event, wanted or not, and
-// so it has the descriptor only as long as somebody waits there.
+// A busy loop (an event every millisecond) sleeps in a raw system call and keeps its scheduler slot (P), because releasing and reacquiring
+// the slot costs more than handling an event. A quiet loop waits in Go's poller. The kernel notifies that poller of every event, so the
+// descriptor is registered there only while the loop uses it.
 type poll struct {
-	epoll int
-	file  *os.File // a duplicate of the descriptor that Go's poller has, nil while nobody waits there
-	raw   syscall.RawConn
-	until time.Time // when a wait in Go's poller is to end, zero = never
+	epoll    int
+	file     *os.File // duplicate of epoll in Go's poller; nil while not registered
+	raw      syscall.RawConn
+	deadline time.Time // for waits in Go's poller; zero = none
 }
 
 func newPoll() (p poll, err error) {
@@ -32,91 +32,88 @@ func newPoll() (p poll, err error) {
 	return p, nil
 }
 
-// enter gives the descriptor to Go's poller.
-func (p *poll) enter() error {
+func (p *poll) joinGoPoller() error {
 	dup, err := unix.FcntlInt(uintptr(p.epoll), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return err
 	}
-	if err = unix.SetNonblock(dup, true); err != nil { // else os.NewFile does not
+	if err = unix.SetNonblock(dup, true); err != nil { // os.NewFile registers only non-blocking descriptors
 		unix.Close(dup)
 		return err
 	}
-	p.file, p.until = os.NewFile(uintptr(dup), "epoll"), time.Time{}
-	if err = p.file.SetReadDeadline(p.until); err == nil { // it says whether the poller has it
+	p.file, p.deadline = os.NewFile(uintptr(dup), "epoll"), time.Time{}
+	if err = p.file.SetReadDeadline(p.deadline); err == nil { // fails if the file was not registered
 		p.raw, err = p.file.SyscallConn()
 	}
 	if err != nil {
-		p.leave()
+		p.leaveGoPoller()
 	}
 	return err
 }
 
-// leave takes it back.
-func (p *poll) leave() {
+func (p *poll) leaveGoPoller() {
 	p.file.Close()
 	p.file = nil
 }
 
-// heldMost is how long a loop sleeps with its place in the scheduler, in milliseconds.
-const heldMost = 5
+// maxRawWaitMs limits how long a loop sleeps while holding its scheduler slot.
+const maxRawWaitMs = 5
 
-// maxEntering is the number of relays up to which a loop returns to Go's poller. The kernel checks each descriptor of an epoll
-// that is added to another one, for a microsecond: with 7,000 relays the loop stood still for 10 to 25 ms at each return.
-const maxEntering = 500
+// maxRelaysToJoin is the number of relays up to which a loop rejoins Go's poller. Adding one epoll to another costs the kernel a
+// microsecond per descriptor, which stalls a loop with 7,000 relays for 10 to 25 ms each time.
+const maxRelaysToJoin = 500
 
-// wait returns how many events there are, after so many milliseconds at the latest; -1 = never. It may return early with none. brisk: something comes each
-// millisecond.
-func (p *poll) wait(events []unix.EpollEvent, limit int, brisk bool, relays int) (n int) {
-	if brisk && p.file != nil {
-		p.leave()
-		// This thread may be the one that has waited in Go's poller. Unless another takes over, no goroutine hears of its
-		// socket for 10 ms (runtime.sysmon). Gosched wakes such a thread.
+// waitForEvents returns the number of events, and may return 0 before the timeout. A timeout of -1 means no limit.
+func (p *poll) waitForEvents(events []unix.EpollEvent, timeoutMs int, busy bool, relays int) (n int) {
+	if busy && p.file != nil {
+		p.leaveGoPoller()
+		// This thread may have been the one blocked in Go's poller. Unless another thread takes over, goroutines get no network events for
+		// 10 ms (runtime.sysmon). Gosched wakes such a thread.
 		runtime.Gosched()
 	}
 	switch {
-	case limit == 0:
+	case timeoutMs == 0:
 		return nonblock.EpollWait(p.epoll, events, 0)
-	case brisk:
-		return nonblock.EpollWait(p.epoll, events, heldMost)
-	case p.file == nil && (relays > maxEntering || p.enter() != nil):
-		n, _ = unix.EpollWait(p.epoll, events, limit) // a signal ends it early
+	case busy:
+		return nonblock.EpollWait(p.epoll, events, maxRawWaitMs)
+	case p.file == nil && (relays > maxRelaysToJoin || p.joinGoPoller() != nil):
+		n, _ = unix.EpollWait(p.epoll, events, timeoutMs) // a signal ends it early
 		return max(n, 0)
 	}
-	return p.waitInPoller(events, limit)
+	return p.waitInPoller(events, timeoutMs)
 }
 
-// waitInPoller is apart from wait because its closure moves the result to the heap, which a busy loop would pay for at each turn.
-func (p *poll) waitInPoller(events []unix.EpollEvent, limit int) (n int) {
-	p.limit(limit)
+// waitInPoller is a separate function because its closure moves n to the heap, which would cost a busy loop on every iteration.
+func (p *poll) waitInPoller(events []unix.EpollEvent, timeoutMs int) (n int) {
+	p.setTimeout(timeoutMs)
 	err := p.raw.Read(func(uintptr) bool {
 		n = nonblock.EpollWait(p.epoll, events, 0)
 		return n > 0
 	})
-	if errors.Is(err, os.ErrDeadlineExceeded) { // else it would be so each time
-		p.until = time.Time{}
-		_ = p.file.SetReadDeadline(p.until)
+	if errors.Is(err, os.ErrDeadlineExceeded) { // clear the deadline, or every later wait would fail too
+		p.deadline = time.Time{}
+		_ = p.file.SetReadDeadline(p.deadline)
 	}
 	return n
 }
 
-// limit sets when a wait in Go's poller is to end, unless it will by then anyway.
-func (p *poll) limit(ms int) {
+// setTimeout sets the deadline for waits in Go's poller, unless one is already set. A negative ms clears it.
+func (p *poll) setTimeout(ms int) {
 	switch {
-	case ms < 0 && !p.until.IsZero():
-		p.until = time.Time{}
-	case ms > 0 && p.until.IsZero():
+	case ms < 0 && !p.deadline.IsZero():
+		p.deadline = time.Time{}
+	case ms > 0 && p.deadline.IsZero():
 		d, now := time.Duration(ms)*time.Millisecond, time.Now()
-		p.until = now.Add(now.Truncate(d).Add(d).Sub(now)) // with the other timers of an idle node, but by the monotonic clock
+		p.deadline = now.Add(now.Truncate(d).Add(d).Sub(now)) // align with an idle node's other timers, but stay monotonic
 	default:
 		return
 	}
-	_ = p.file.SetReadDeadline(p.until)
+	_ = p.file.SetReadDeadline(p.deadline)
 }
 
 func (p *poll) close() {
 	if p.file != nil {
-		p.leave()
+		p.leaveGoPoller()
 	}
 	unix.Close(p.epoll)
 }

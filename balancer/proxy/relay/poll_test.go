@@ -6,9 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Entering Go's poller costs time for each relay, so only a loop with few of them does it. Each still hears of its events.
+// Registering with Go's poller costs time per relay, so only a loop with few relays does it. Events are delivered either way.
 func TestOnlyASmallLoopEntersGosPoller(t *testing.T) {
-	for relays, enters := range map[int]bool{maxEntering: true, maxEntering + 1: false} {
+	for relays, enters := range map[int]bool{maxRelaysToJoin: true, maxRelaysToJoin + 1: false} {
 		p, err := newPoll()
 		if err != nil {
 			t.Fatal(err)
@@ -22,7 +22,7 @@ func TestOnlyASmallLoopEntersGosPoller(t *testing.T) {
 		if err := unix.EpollCtl(p.epoll, unix.EPOLL_CTL_ADD, ready, &unix.EpollEvent{Events: unix.EPOLLIN}); err != nil {
 			t.Fatal(err)
 		}
-		if n := p.wait(make([]unix.EpollEvent, 1), -1, false, relays); n != 1 || (p.file != nil) != enters {
+		if n := p.waitForEvents(make([]unix.EpollEvent, 1), -1, false, relays); n != 1 || (p.file != nil) != enters {
 			t.Errorf("%d relays: %d events, in Go's poller: %v", relays, n, p.file != nil)
 		}
 	}
@@ -36,7 +36,7 @@ func TestABusyLoopWaitsWithoutAllocating(t *testing.T) {
 	}
 	defer p.close()
 	events := make([]unix.EpollEvent, 1)
-	if n := testing.AllocsPerRun(10, func() { p.wait(events, 0, true, 1) }); n > 0 {
+	if n := testing.AllocsPerRun(10, func() { p.waitForEvents(events, 0, true, 1) }); n > 0 {
 		t.Errorf("%v allocations for one wait", n)
 	}
 }

@@ -7,33 +7,32 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// detachable is a connection whose socket can be taken away, and that is a layer over it then.
+// detachable is a connection, such as TLS, that can give up its socket and then act as a Layer on top of it.
 type detachable interface {
 	Layer
-	// Detach gives the socket away. On an error the connection stays as it was.
+	// Detach transfers the socket to the caller. On error the connection is unchanged.
 	Detach() (fd int, err error)
 }
 
-// SideOf takes the socket of a connection out of Go's poller, for an event loop. On an error the connection is as it was.
+// SideOf takes a connection's socket out of Go's poller for use on an event loop. On error the connection is unchanged.
 func SideOf(c net.Conn) (Side, error) {
 	if d, ok := c.(detachable); ok {
 		fd, err := d.Detach()
 		return Side{FD: fd, Layer: d}, err
 	}
-	fd, err := duplicateOf(c)
+	fd, err := dupSocket(c)
 	if err == nil {
-		c.Close() // the socket lives on in its duplicate
+		c.Close() // the duplicate keeps the socket open
 	}
 	return Side{FD: fd}, err
 }
 
-// duplicateOf returns a second descriptor of a connection's socket, which does not block.
-func duplicateOf(c net.Conn) (fd int, err error) {
-	has, ok := c.(syscall.Conn)
+func dupSocket(c net.Conn) (fd int, err error) {
+	sc, ok := c.(syscall.Conn)
 	if !ok {
 		return -1, syscall.ENOTSOCK
 	}
-	raw, err := has.SyscallConn()
+	raw, err := sc.SyscallConn()
 	if err != nil {
 		return -1, err
 	}

@@ -77,7 +77,7 @@ func (s *side) write(b []byte) (int, error) {
 func (s *side) hurry() {
 	if s.wrote && !s.prompt {
 		s.prompt = true
-		nonblock.Set(s.FD, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+		nonblock.SetOption(s.FD, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	}
 	s.wrote = true
 }

@@ -1,31 +1,32 @@
 package relay
 
-// table finds what is served by a number that fits into an event. A number is used again; marks tell apart what had it.
-type table struct {
-	all  []carried
-	free []int
-	used int
-	mark int32
+// slotTable maps an index that fits into an epoll event (a slot) to the socket pair, stream or socket that a loop serves. Slots are reused,
+// so each entry also gets a generation number (its mark) to detect stale events.
+type slotTable struct {
+	entries  []carried
+	free     []int
+	used     int
+	lastMark int32
 }
 
-func (t *table) put(k carried) {
-	at := k.place()
+func (t *slotTable) add(entry carried) {
+	pos := entry.place()
 	if n := len(t.free); n > 0 {
-		at.slot, t.free = t.free[n-1], t.free[:n-1]
+		pos.slot, t.free = t.free[n-1], t.free[:n-1]
 	} else {
-		at.slot = len(t.all)
-		t.all = append(t.all, nil)
+		pos.slot = len(t.entries)
+		t.entries = append(t.entries, nil)
 	}
-	t.mark++
-	at.mark = t.mark
-	t.all[at.slot] = k
+	t.lastMark++
+	pos.mark = t.lastMark
+	t.entries[pos.slot] = entry
 	t.used++
 }
 
-func (t *table) drop(k carried) {
-	at := k.place()
-	t.all[at.slot] = nil
-	t.free = append(t.free, at.slot)
-	at.slot = -1
+func (t *slotTable) remove(entry carried) {
+	pos := entry.place()
+	t.entries[pos.slot] = nil
+	t.free = append(t.free, pos.slot)
+	pos.slot = -1
 	t.used--
 }

@@ -1,9 +1,10 @@
-// Package sockdiag asks the kernel about TCP sockets that others have: whether a connection that was dialed has been accepted (Fates), which there are (All), and
-// when one that was given away has ended (Tracker). It needs no privilege, and sees this process's network namespace alone.
+// Package sockdiag queries the kernel about TCP sockets that other processes hold. It lists them (All), checks whether a dialed connection
+// has been accepted (Fates), and detects when a socket passed to a worker has closed (Tracker). It needs no privileges and sees only this
+// process's network namespace.
 //
-// Concurrency: a Tracker may be used from any goroutine; Fates by one at a time.
+// Concurrency: a Tracker is safe for concurrent use; Fates is not.
 //
-// Errors: where the kernel does not answer, opening fails; the caller goes on without.
+// Errors: the constructors fail if the kernel does not support the queries, and callers continue without them.
 //
-// Files in reading order: outgoing_linux.go (which connections wait for a response), list_linux.go, fate_linux.go, tracker_linux.go.
+// Read outgoing_linux.go (connections that await a response), list_linux.go, fate_linux.go, tracker_linux.go.
 package sockdiag

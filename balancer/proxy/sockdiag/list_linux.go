@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Places in struct inet_diag_msg.
+// Offsets in struct inet_diag_msg.
 const (
 	diagStateOffset = 1
 	diagPortOffset  = 4
@@ -17,19 +17,19 @@ const (
 
 // Socket is a TCP socket of this network namespace.
 type Socket struct {
-	Cookie uint64     // Cookie is its own, never used again.
-	Addr   netip.Addr // Addr is its local address.
-	Port   uint16     // Port is its local one.
-	Inode  uint32     // Inode is by what processes hold it, 0 = none does.
-	Listen bool       // Listen: it is no connection.
+	Cookie uint64     // unique ID, never reused
+	Addr   netip.Addr // local address
+	Port   uint16     // local port
+	Inode  uint32     // 0 if no process holds the socket
+	Listen bool       // a listener rather than a connection
 }
 
-// All lists the TCP sockets in this network namespace that are still somebody's.
-func All() ([]Socket, error) { return list(allButDead) }
+// All lists the TCP sockets in this network namespace that are still in use.
+func All() ([]Socket, error) { return listSockets(allButDead) }
 
 // ListenAddrs lists the IP addresses on which sockets listen at a TCP port.
 func ListenAddrs(port uint16) (addrs []netip.Addr, err error) {
-	all, err := list(1 << tcpListen)
+	all, err := listSockets(1 << tcpListen)
 	for _, s := range all {
 		if s.Port == port {
 			addrs = append(addrs, s.Addr)
@@ -38,7 +38,7 @@ func ListenAddrs(port uint16) (addrs []netip.Addr, err error) {
 	return addrs, err
 }
 
-// localAddr reads the source address of a struct inet_diag_msg. It follows four bytes and two ports.
+// localAddr reads the source address of a struct inet_diag_msg, at offset 8 after a four-byte header and two ports.
 func localAddr(msg []byte) netip.Addr {
 	if msg[0] == unix.AF_INET {
 		return netip.AddrFrom4([4]byte(msg[8:]))
@@ -46,7 +46,7 @@ func localAddr(msg []byte) netip.Addr {
 	return netip.AddrFrom16([16]byte(msg[8:])).Unmap()
 }
 
-func list(states uint32) ([]Socket, error) {
+func listSockets(states uint32) ([]Socket, error) {
 	c, err := netlink.Dial(unix.NETLINK_SOCK_DIAG, nil)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,8 @@ func list(states uint32) ([]Socket, error) {
 		req := make([]byte, 56) // struct inet_diag_req_v2
 		req[0], req[1] = fam, unix.IPPROTO_TCP
 		binary.NativeEndian.PutUint32(req[4:], states)
-		msgs, err := c.Execute(netlink.Message{Header: netlink.Header{Type: sockDiagByFamily, Flags: netlink.Request | netlink.Dump}, Data: req})
+		msgs, err := c.Execute(netlink.Message{Header: netlink.Header{Type: sockDiagByFamily, Flags: netlink.Request | netlink.Dump},
+			Data: req})
 		if err != nil {
 			return nil, err
 		}

@@ -13,7 +13,7 @@ import (
 // From linux/inet_diag.h.
 const (
 	diagInfo        = 2 // the attribute with struct tcp_info
-	diagBytecode    = 1 // the attribute of a request with its filter
+	diagBytecode    = 1 // the request attribute that holds a filter
 	opJump          = 1
 	opSourceAtLeast = 2
 	opSourceAtMost  = 3
@@ -21,7 +21,7 @@ const (
 	stateEstablished = 1
 )
 
-// Places in struct tcp_info of linux/tcp.h.
+// Offsets in struct tcp_info, from linux/tcp.h.
 const (
 	infoUnacked          = 24
 	infoLastDataSent     = 44
@@ -33,7 +33,7 @@ const (
 	infoSize             = 160
 )
 
-// maxSkippedPorts bounds the kernel's filter. Connections of further ports are dropped here.
+// maxSkippedPorts limits the size of the kernel filter. Further ports are filtered in user space.
 const maxSkippedPorts = 256
 
 // Outgoing is an established connection that this machine has opened.
@@ -41,15 +41,15 @@ type Outgoing struct {
 	Cookie uint64
 	Inode  uint32
 	Remote netip.AddrPort
-	// The times since data was last sent and received, and since an acknowledgement came. They have the resolution of the kernel's tick.
+	// Time since the last data sent, data received and ACK received, at the resolution of the kernel's tick.
 	SinceSent, SinceReceived, SinceAck time.Duration
-	// Counts of segments: with data in each direction, those that came without data, and those that are not acknowledged yet.
+	// Segment counts: data sent, data received, received without data, and not yet acknowledged.
 	Sent, Received, BareAcks, Unacked uint32
 }
 
-// ListOutgoing lists the connections whose local port is none that listens. The kernel leaves the others out, which may be very many.
+// ListOutgoing lists the connections whose local port has no listener. The kernel filters out the others, which can be numerous.
 func ListOutgoing() ([]Outgoing, error) {
-	listeners, err := list(1 << tcpListen)
+	listeners, err := listSockets(1 << tcpListen)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func ListOutgoing() ([]Outgoing, error) {
 		request[0], request[1], request[2] = family, unix.IPPROTO_TCP, 1<<(diagInfo-1)
 		binary.NativeEndian.PutUint32(request[4:], 1<<stateEstablished)
 		messages, err := c.Execute(netlink.Message{Header: netlink.Header{Type: sockDiagByFamily, Flags: netlink.Request | netlink.Dump},
-			Data: slices.Concat(request, skipPorts(ports[:min(len(ports), maxSkippedPorts)]))})
+			Data: slices.Concat(request, buildPortFilter(ports[:min(len(ports), maxSkippedPorts)]))})
 		if err != nil && family == unix.AF_INET {
 			return nil, err
 		}
@@ -79,16 +79,16 @@ func ListOutgoing() ([]Outgoing, error) {
 				continue
 			}
 			if _, incoming := slices.BinarySearch(ports, binary.BigEndian.Uint16(m.Data[diagPortOffset:])); !incoming {
-				out = append(out, readOutgoing(m.Data))
+				out = append(out, parseOutgoing(m.Data))
 			}
 		}
 	}
 	return out, nil
 }
 
-// skipPorts returns the attribute with a filter that drops these local ports. An operation has a code and two jumps: the first for a match,
-// the second for none. A jump to the end keeps the socket, and one to 4 bytes behind it drops it.
-func skipPorts(ports []uint16) []byte {
+// buildPortFilter returns a netlink attribute with a filter that drops these local ports. Each operation has a code and two jump offsets,
+// for match and mismatch. A jump to the end keeps the socket; a jump 4 bytes past the end drops it.
+func buildPortFilter(ports []uint16) []byte {
 	const perPort = 20
 	if len(ports) == 0 {
 		return nil
@@ -105,14 +105,14 @@ func skipPorts(ports []uint16) []byte {
 	return b
 }
 
-func readOutgoing(message []byte) Outgoing {
+func parseOutgoing(message []byte) Outgoing {
 	const remotePort, remoteAddr = 6, 24
 	addr := netip.AddrFrom16([16]byte(message[remoteAddr:])).Unmap()
 	if message[0] == unix.AF_INET {
 		addr = netip.AddrFrom4([4]byte(message[remoteAddr:]))
 	}
 	var info [infoSize]byte
-	attributes, _ := netlink.UnmarshalAttributes(message[diagMessageSize:]) // without them, the connection has sent nothing
+	attributes, _ := netlink.UnmarshalAttributes(message[diagMessageSize:]) // on error, the connection appears to have sent nothing
 	for _, a := range attributes {
 		if a.Type == diagInfo { // its size depends on the kernel
 			copy(info[:], a.Data)
@@ -127,20 +127,20 @@ func readOutgoing(message []byte) Outgoing {
 		Unacked: number(infoUnacked)}
 }
 
-// WaitDetector tells which connections have sent a request and wait for the response. One goroutine uses it.
+// WaitDetector finds connections that have sent a request and await the response. It is not safe for concurrent use.
 type WaitDetector struct{ last map[uint64]exchangeState }
 
 type exchangeState struct {
 	sent, bareAcks uint32
-	// What was sent and acknowledged without data since the sample before the last request.
+	// The increase of both counters since the sample before the last request.
 	newSent, newAcks uint32
 }
 
-// KeepWaiting returns those of one sample that wait.
+// FilterWaiting returns the connections in a sample that await a response.
 //
-// If both directions were last used in the same tick, the connection may be idle after a quick response, or may have sent its next request
-// at once, as in a busy pool. A peer that responds quickly acknowledges with its response, and a slow one must do so without data.
-func (d *WaitDetector) KeepWaiting(all []Outgoing) (waiting []Outgoing) {
+// If both directions were last used in the same tick, the connection is either idle after a quick response or has already sent its next
+// request, as in a busy pool. ACKs distinguish the two: a fast remote end acknowledges with its response, a slow one without data.
+func (d *WaitDetector) FilterWaiting(all []Outgoing) (waiting []Outgoing) {
 	next := make(map[uint64]exchangeState, len(all))
 	for _, c := range all {
 		s, known := d.last[c.Cookie]

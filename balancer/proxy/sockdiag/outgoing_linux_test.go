@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// countWaiting has a client ask a server again and again, and returns in which share of the samples it was seen waiting.
-func countWaiting(t *testing.T, serverTime, clientTime time.Duration) float64 {
+// measureWaitingShare runs a request loop between a client and a server, and returns the share of samples in which the client was waiting.
+func measureWaitingShare(t *testing.T, serverTime, clientTime time.Duration) float64 {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -54,7 +54,7 @@ func countWaiting(t *testing.T, serverTime, clientTime time.Duration) float64 {
 		if slices.ContainsFunc(all, func(c Outgoing) bool { return c.Remote.String() == client.LocalAddr().String() }) {
 			t.Fatal("the server's end counts as outgoing")
 		}
-		if slices.ContainsFunc(d.KeepWaiting(all), func(c Outgoing) bool {
+		if slices.ContainsFunc(d.FilterWaiting(all), func(c Outgoing) bool {
 			return c.Remote.String() == listener.Addr().String() && c.SinceSent < time.Minute && c.Sent < 1<<15
 		}) {
 			seen++
@@ -65,11 +65,11 @@ func countWaiting(t *testing.T, serverTime, clientTime time.Duration) float64 {
 
 func TestWhoWaitsForWhom(t *testing.T) {
 	for _, delay := range []time.Duration{20 * time.Millisecond, 250 * time.Millisecond} {
-		if share := countWaiting(t, delay, 0); share < 0.5 {
+		if share := measureWaitingShare(t, delay, 0); share < 0.5 {
 			t.Errorf("a client that asks at once, of a server that takes %s, waits in %.2f of the samples", delay, share)
 		}
 	}
-	if share := countWaiting(t, 0, 150*time.Millisecond); share > 0.4 {
+	if share := measureWaitingShare(t, 0, 150*time.Millisecond); share > 0.4 {
 		t.Errorf("the client of a quick server waits in %.2f of the samples", share)
 	}
 }

@@ -8,104 +8,104 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// record is the line of a request in its site's log, and what is to stand in it in the end.
-type record struct {
-	line     []byte        // what is known from the beginning; empty = nobody wants it
-	begun    time.Duration // when the head had come,
-	given    time.Duration // when a worker or a peer was given the request for the last time,
-	answered time.Duration // and when the head of its answer had come; 0 = it has not
-	status   int
-	label    requestLabel
-	cause    string // see Cause; empty for a response of the app
+// requestRecord collects the data about a request that the access log and the statistics need. Times are on the event loop's clock.
+type requestRecord struct {
+	line        []byte        // start of the JSON log line; empty if logging is off
+	start       time.Duration // arrival of the request headers
+	sentAt      time.Duration // latest dispatch to a worker or peer; 0 if none
+	respondedAt time.Duration // arrival of the response headers; 0 if none
+	status      int
+	label       requestLabel
+	cause       string // see Cause; empty if the app responded
 
-	stalled  bool // the client has held the response up
-	heldBack bool // the worker has held the body of the request up
-	noWorker bool // it has had to wait because the app had no worker at all
-	returned bool // it goes back to the peer that has sent it, because the workers here are busy
-	dropped  bool // a peer's worker has ended the connection without a response
-	overdue  bool // it was counted as that
-	counted  bool
+	clientStalled bool // the client was slow to read the response
+	workerStalled bool // the worker was slow to read the request body
+	noWorker      bool // the request waited because the app had no workers
+	returned      bool // returned to the forwarding peer because local workers are busy
+	dropped       bool // a peer's worker closed the connection without responding
+	overdue       bool // already counted as overdue
+	counted       bool
 
-	callStatus string // the grpc-status in the head of the answer; a call with messages has it in the trailers
+	grpcStatus string // from the response headers; calls with messages use the trailers instead
 }
 
-// clientGone is the status of a request whose client did not wait for the answer, as NGINX has it.
-const clientGone = 499
+// statusClientGone is NGINX's status for a client that disconnected before the response.
+const statusClientGone = 499
 
-// open begins the line of a request.
-func (w *origin) open(b []byte, r *http1.Request) []byte {
+// startLogLine appends the log fields that are known when the request arrives.
+func (o *origin) startLogLine(b []byte, r *http1.Request) []byte {
 	b = time.Now().UTC().AppendFormat(append(b, `{"time":"`...), "2006-01-02T15:04:05.000000Z")
-	b = quote(append(b, `","id":`...), w.id)
-	b = w.client.Addr().Unmap().AppendTo(append(b, `,"client":"`...))
+	b = appendQuoted(append(b, `","id":`...), o.id)
+	b = o.client.Addr().Unmap().AppendTo(append(b, `,"client":"`...))
 	b = append(b, '"')
-	if w.user != nil {
-		b = quote(append(b, `,"user":`...), w.user)
+	if o.user != nil {
+		b = appendQuoted(append(b, `,"user":`...), o.user)
 	}
-	b = quote(append(b, `,"method":`...), r.Method)
+	b = appendQuoted(append(b, `,"method":`...), r.Method)
 	b = append(b, `,"scheme":"http`...)
-	if w.secure {
+	if o.secure {
 		b = append(b, 's')
 	}
-	b = quote(append(b, `","host":`...), w.host)
-	b = quote(append(b, `,"target":`...), w.target)
-	if w.http2 {
+	b = appendQuoted(append(b, `","host":`...), o.host)
+	b = appendQuoted(append(b, `,"target":`...), o.target)
+	if o.http2 {
 		b = append(b, `,"protocol":"HTTP/2.0"`...)
 	} else {
 		b = append(append(b, `,"protocol":"HTTP/1.`...), '0'+r.Minor, '"')
 	}
-	for _, f := range r.Fields {
+	for _, f := range r.Headers {
 		switch {
 		case http1.Is(f.Name, "referer"):
-			b = quote(append(b, `,"referer":`...), f.Value)
+			b = appendQuoted(append(b, `,"referer":`...), f.Value)
 		case http1.Is(f.Name, "user-agent"):
-			b = quote(append(b, `,"user_agent":`...), f.Value)
+			b = appendQuoted(append(b, `,"user_agent":`...), f.Value)
 		}
 	}
 	return b
 }
 
-// log counts the exchange, which ends now, and writes its line.
-func (x *exchange) log() {
+func (x *exchange) logAndCount() {
 	x.countExchange()
-	k := &x.record
-	if len(k.line) == 0 {
+	rec := &x.rec
+	if len(rec.line) == 0 {
 		return
 	}
-	now, sent := x.c.s.now(), x.answer.sent
-	if x.answer.compressor != nil {
-		sent = x.answer.compressor.sent
+	now, sent := x.client.shard.now(), x.resp.sent
+	if x.resp.compressor != nil {
+		sent = x.resp.compressor.sent
 	}
-	b := strconv.AppendInt(append(k.line, `,"status":`...), int64(k.status), 10)
-	b = appendCause(b, k.cause)
-	if x.request.grpc {
-		b = appendCallStatus(b, k.callStatus, x.answer.chunks.Trailers(nil))
+	b := strconv.AppendInt(append(rec.line, `,"status":`...), int64(rec.status), 10)
+	b = appendCause(b, rec.cause)
+	if x.req.isGRPC {
+		b = appendGRPCStatus(b, rec.grpcStatus, x.resp.chunks.Trailers(nil))
 	}
-	b = strconv.AppendInt(append(b, `,"received":`...), x.request.sent, 10)
+	b = strconv.AppendInt(append(b, `,"received":`...), x.req.sent, 10)
 	b = strconv.AppendInt(append(b, `,"sent":`...), sent, 10)
-	if k.given > 0 {
-		node, worker := x.nameTarget()
-		b = quote(append(b, `,"node":`...), []byte(node))
+	if rec.sentAt > 0 {
+		node, worker := x.targetNames()
+		b = appendQuoted(append(b, `,"node":`...), []byte(node))
 		if worker != "" {
-			b = quote(append(b, `,"worker":`...), []byte(worker))
+			b = appendQuoted(append(b, `,"worker":`...), []byte(worker))
 		}
 	}
-	answered, given := k.answered, k.given
-	if answered == 0 {
-		answered = now
+	respondedAt, sentAt := rec.respondedAt, rec.sentAt
+	if respondedAt == 0 {
+		respondedAt = now
 	}
-	if given == 0 {
-		given = answered
+	if sentAt == 0 {
+		sentAt = respondedAt
 	}
 	for _, part := range [...]struct {
 		name string
 		took time.Duration
-	}{{"seconds", now - k.begun}, {"queue_seconds", given - k.begun}, {"worker_seconds", answered - given}, {"transfer_seconds", now - answered}} {
+	}{{"seconds", now - rec.start}, {"queue_seconds", sentAt - rec.start}, {"worker_seconds", respondedAt - sentAt},
+		{"transfer_seconds", now - respondedAt}} {
 		b = append(append(append(b, `,"`...), part.name...), `":`...)
 		b = appendSeconds(b, max(0, part.took))
 	}
-	k.line = append(b, '}')
-	x.site.Log(k.line)
-	k.line = k.line[:0]
+	rec.line = append(b, '}')
+	x.site.Log(rec.line)
+	rec.line = rec.line[:0]
 }
 
 func appendCause(b []byte, cause string) []byte {
@@ -115,16 +115,15 @@ func appendCause(b []byte, cause string) []byte {
 	return append(append(append(b, `,"cause":"`...), cause...), '"')
 }
 
-// appendCallStatus appends the status with which a worker has ended a gRPC call, if there is one.
-func appendCallStatus(b []byte, status string, trailers []byte) []byte {
-	code, ok := parseCallStatus(status, trailers)
+func appendGRPCStatus(b []byte, status string, trailers []byte) []byte {
+	code, ok := parseGRPCStatus(status, trailers)
 	if !ok {
 		return b
 	}
 	return strconv.AppendUint(append(b, `,"grpc_status":`...), code, 10)
 }
 
-// appendSeconds appends a time with six digits behind the point.
+// appendSeconds appends d in seconds with six decimal places.
 func appendSeconds(b []byte, d time.Duration) []byte {
 	b = append(strconv.AppendInt(b, int64(d/time.Second), 10), '.')
 	for us, unit := d%time.Second/time.Microsecond, time.Duration(100_000); unit > 0; unit /= 10 {
@@ -133,20 +132,20 @@ func appendSeconds(b []byte, d time.Duration) []byte {
 	return b
 }
 
-// note writes the line of a request that was answered here.
-func (c *client) note(r *http1.Request, m *routing, why *http1.Refusal) {
-	cause := c.countRefusal(m.site, why)
-	if m.site == nil || m.site.Log == nil || c.arrival.Peer != "" {
+// logLocalReply counts and logs a request that the proxy responded to without contacting a worker.
+func (c *client) logLocalReply(r *http1.Request, rt *routeResult, refusal *http1.StatusError) {
+	cause := c.countRefusal(rt.site, refusal)
+	if rt.site == nil || rt.site.Log == nil || c.conn.Peer != "" {
 		return
 	}
-	c.s.scratch.line = m.open(c.s.scratch.line[:0], r)
-	c.s.scratch.line = strconv.AppendInt(append(c.s.scratch.line, `,"status":`...), int64(why.Status), 10)
-	c.s.scratch.line = append(appendCause(c.s.scratch.line, cause), `,"seconds":0}`...)
-	m.site.Log(c.s.scratch.line)
+	c.shard.scratch.logLine = rt.startLogLine(c.shard.scratch.logLine[:0], r)
+	c.shard.scratch.logLine = strconv.AppendInt(append(c.shard.scratch.logLine, `,"status":`...), int64(refusal.Status), 10)
+	c.shard.scratch.logLine = append(appendCause(c.shard.scratch.logLine, cause), `,"seconds":0}`...)
+	rt.site.Log(c.shard.scratch.logLine)
 }
 
-// quote appends a text of somebody's as a string of JSON, in which it stays text wherever it is shown.
-func quote(b, text []byte) []byte {
+// appendQuoted appends untrusted text as a JSON string. Control characters and invalid UTF-8 are escaped, so it is safe to display.
+func appendQuoted(b, text []byte) []byte {
 	b = append(b, '"')
 	for i := 0; i < len(text); {
 		c := text[i]

@@ -6,82 +6,81 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// body moves the bytes of one body, from the framing in which they come to the one in which they are sent.
-type body struct {
-	in, out http1.Framing
-	left    int64 // of a body with a length
-	sent    int64 // bytes of the body so far
-	chunks  http1.Chunks
-	rest    bool                   // fields behind the last chunk are sent on
-	skip    func(name []byte) bool // those that are not
-	over    bool
+// bodyFramer converts a streamed HTTP body from its incoming framing (Content-Length, chunked or until close) to the outgoing one.
+type bodyFramer struct {
+	in, out      http1.Framing
+	remaining    int64 // bytes; only with Content-Length
+	sent         int64 // body bytes so far
+	chunks       http1.ChunkDecoder
+	sendTrailers bool
+	skip         func(name []byte) bool // selects trailers to omit; may be nil
+	done         bool
 }
 
-// begin says how a body comes, and how it is sent.
-func (m *body) begin(h *http1.Head, out http1.Framing, rest bool) {
-	*m = body{in: h.Body, out: out, left: h.Size, rest: rest}
-	m.over = m.in == http1.None || m.in == http1.Length && m.left == 0
-	if m.in == http1.Chunked {
-		m.skip = h.OwnFields()
+func (f *bodyFramer) reset(h *http1.Message, out http1.Framing, sendTrailers bool) {
+	*f = bodyFramer{in: h.Body, out: out, remaining: h.Size, sendTrailers: sendTrailers}
+	f.done = f.in == http1.NoBody || f.in == http1.FixedLength && f.remaining == 0
+	if f.in == http1.Chunked {
+		f.skip = h.HopByHopFilter()
 	}
 }
 
-// skipTrailers leaves further trailers out.
-func (m *body) skipTrailers(skip func(name []byte) bool) {
-	if first := m.skip; first != nil {
-		m.skip = func(name []byte) bool { return first(name) || skip(name) }
+func (f *bodyFramer) skipTrailers(skip func(name []byte) bool) {
+	if prev := f.skip; prev != nil {
+		f.skip = func(name []byte) bool { return prev(name) || skip(name) }
 	} else {
-		m.skip = skip
+		f.skip = skip
 	}
 }
 
-// next takes what b has of the body. send is to be sent, and is a part of b or of scratch, whose capacity holds b and a little more; after is what follows the body.
-func (m *body) next(b, scratch []byte) (send, after []byte, why *http1.Refusal) {
-	switch m.in {
-	case http1.Length:
-		n := int(min(m.left, int64(len(b))))
-		m.left -= int64(n)
-		m.over = m.left == 0
-		send, after = b[:n], b[n:]
-		m.sent += int64(n)
-		return send, after, nil
-	case http1.Close:
-		m.sent += int64(len(b))
-		if m.out != http1.Chunked || len(b) == 0 { // an empty chunk would be the last
+// reframe consumes the body bytes in b. It returns the bytes to send, which alias b or scratch, and any bytes that follow the body. scratch
+// needs capacity for b plus the chunk framing.
+func (f *bodyFramer) reframe(b, scratch []byte) (out, rest []byte, refusal *http1.StatusError) {
+	switch f.in {
+	case http1.FixedLength:
+		n := int(min(f.remaining, int64(len(b))))
+		f.remaining -= int64(n)
+		f.done = f.remaining == 0
+		out, rest = b[:n], b[n:]
+		f.sent += int64(n)
+		return out, rest, nil
+	case http1.UntilClose:
+		f.sent += int64(len(b))
+		if f.out != http1.Chunked || len(b) == 0 { // an empty chunk would end the body
 			return b, nil, nil
 		}
-		return http1.Chunk(append(scratch[:http1.RoomBefore], b...)), nil, nil
+		return http1.EncodeChunk(append(scratch[:http1.RoomBefore], b...)), nil, nil
 	case http1.Chunked:
-		data, after, over, why := m.chunks.Read(scratch[:http1.RoomBefore], b)
+		data, rest, done, refusal := f.chunks.Decode(scratch[:http1.RoomBefore], b)
 		n := len(data) - http1.RoomBefore
-		m.sent, m.over = m.sent+int64(n), over
-		if why != nil {
-			return nil, nil, why
+		f.sent, f.done = f.sent+int64(n), done
+		if refusal != nil {
+			return nil, nil, refusal
 		}
-		if m.out != http1.Chunked {
-			return data[http1.RoomBefore:], after, nil
+		if f.out != http1.Chunked {
+			return data[http1.RoomBefore:], rest, nil
 		}
-		if send = data[:0]; n > 0 {
-			send = http1.Chunk(data)
+		if out = data[:0]; n > 0 {
+			out = http1.EncodeChunk(data)
 		}
-		if over {
-			send = append(send, http1.LastChunk...)
-			if m.rest {
-				send = append(send, m.chunks.Trailers(m.skip)...)
+		if done {
+			out = append(out, http1.LastChunk...)
+			if f.sendTrailers {
+				out = append(out, f.chunks.Trailers(f.skip)...)
 			}
-			send = append(send, http1.LastLine...)
+			out = append(out, http1.LastLine...)
 		}
-		return send, after, nil
+		return out, rest, nil
 	}
 	return nil, b, nil
 }
 
-// end takes the end of the connection that the body came by.
-func (m *body) end() (send []byte, err error) {
-	if m.in != http1.Close {
+// handleEOF returns the final bytes to send after the source connection closed, or an error if the body is truncated.
+func (f *bodyFramer) handleEOF() (out []byte, err error) {
+	if f.in != http1.UntilClose {
 		return nil, io.ErrUnexpectedEOF
 	}
-	if m.over = true; m.out == http1.Chunked {
+	if f.done = true; f.out == http1.Chunked {
 		return []byte(http1.LastChunk + http1.LastLine), nil
 	}
 	return nil, nil

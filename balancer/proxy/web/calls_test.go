@@ -23,7 +23,7 @@ type rawConn struct {
 }
 
 func newRawConn(c net.Conn, settings ...xhttp2.Setting) *rawConn {
-	_ = c.SetDeadline(time.Now().Add(6 * limit))
+	_ = c.SetDeadline(time.Now().Add(6 * testTimeout))
 	r := &rawConn{Framer: xhttp2.NewFramer(c, c)}
 	r.encoder, r.ReadMetaHeaders = hpack.NewEncoder(&r.block), hpack.NewDecoder(4096, nil)
 	_ = r.WriteSettings(settings...) // the next read finds the error
@@ -63,7 +63,7 @@ func (c *rawConn) call(id uint32, pairs ...string) {
 	c.request(id, true, append([]string{":method", "POST", "content-type", "application/grpc"}, pairs...)...)
 }
 
-// next describes the next head or reset of a stream, or a GOAWAY. Long values appear as their length.
+// next describes the next header block or reset of a stream, or a GOAWAY. Long values appear as their length.
 func (c *rawConn) next(id uint32) string {
 	for {
 		f, err := c.ReadFrame()
@@ -95,7 +95,7 @@ func describeFields(fields []hpack.HeaderField) string {
 	return strings.Join(out, " ")
 }
 
-// workerCall is a call as a worker has received it.
+// workerCall is a gRPC call as a worker has received it.
 type workerCall struct {
 	*rawConn
 	id uint32
@@ -105,9 +105,9 @@ func (c workerCall) begin() {
 	c.headers(c.id, false, ":status", "200", "content-type", "application/grpc")
 }
 
-// rawWorker starts a gRPC worker whose answers the test writes, and returns a function that waits for its next call.
+// rawWorker starts a gRPC worker whose responses the test writes, and returns a function that waits for its next call.
 func (s *site) rawWorker(settings ...xhttp2.Setting) (nextCall func() workerCall) {
-	ln, calls := s.door("w"), make(chan workerCall, 16)
+	ln, calls := s.listenAsWorker("w"), make(chan workerCall, 16)
 	s.t.Cleanup(func() { ln.Close() })
 	go func() {
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
@@ -128,7 +128,7 @@ func (s *site) rawWorker(settings ...xhttp2.Setting) (nextCall func() workerCall
 		select {
 		case c := <-calls:
 			return c
-		case <-time.After(limit):
+		case <-time.After(testTimeout):
 			s.t.Fatal("no call has reached the worker")
 			return workerCall{}
 		}
@@ -144,9 +144,9 @@ func expectNext(t *testing.T, c *rawConn, id uint32, want ...string) {
 	}
 }
 
-// What one client does to a worker's connection cannot hit another client.
-func testClientsShareNoWorkerConnection(t *testing.T, at arrangement) {
-	s := at.edged(t, Edge{Workers: GRPC})
+// Clients do not share a worker connection, so that one client cannot disrupt the calls of another.
+func testClientsShareNoWorkerConnection(t *testing.T, at topology) {
+	s := at.siteWith(t, Policy{Workers: GRPC})
 	nextCall, ann, bob := s.rawWorker(), s.rawHTTP2(), s.rawHTTP2()
 	ann.call(1)
 	first := nextCall()
@@ -165,10 +165,10 @@ func testClientsShareNoWorkerConnection(t *testing.T, at arrangement) {
 	}
 }
 
-func testLargeMetadataAffectsOnlyItsCall(t *testing.T, at arrangement) {
+func testLargeMetadataAffectsOnlyItsCall(t *testing.T, at topology) {
 	token := strings.Repeat("x", 12000)
 	t.Run("the worker names its limit", func(t *testing.T) {
-		s := at.edged(t, Edge{Workers: GRPC})
+		s := at.siteWith(t, Policy{Workers: GRPC})
 		nextCall, c := s.rawWorker(xhttp2.Setting{ID: xhttp2.SettingMaxHeaderListSize, Val: 8192}), s.rawHTTP2()
 		c.call(1)
 		open := nextCall()
@@ -182,7 +182,7 @@ func testLargeMetadataAffectsOnlyItsCall(t *testing.T, at arrangement) {
 		}
 	})
 	t.Run("it names none", func(t *testing.T) {
-		s := at.edged(t, Edge{Workers: GRPC})
+		s := at.siteWith(t, Policy{Workers: GRPC})
 		nextCall, c := s.rawWorker(), s.rawHTTP2()
 		c.call(1, "authorization", token)
 		large := nextCall()
@@ -197,7 +197,7 @@ func testLargeMetadataAffectsOnlyItsCall(t *testing.T, at arrangement) {
 	})
 }
 
-func testStatusOfACallIsKept(t *testing.T, at arrangement) {
+func testStatusOfACallIsKept(t *testing.T, at topology) {
 	details := strings.Repeat("A", 300_000)
 	reset := func(code xhttp2.ErrCode) func(workerCall) {
 		return func(c workerCall) { _ = c.WriteRSTStream(c.id, code) }
@@ -220,7 +220,7 @@ func testStatusOfACallIsKept(t *testing.T, at arrangement) {
 			"grpc-status=0 authorization=a set-cookie=b cookie=c"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := at.edged(t, Edge{Workers: GRPC})
+			s := at.siteWith(t, Policy{Workers: GRPC})
 			nextCall, client := s.rawWorker(), s.rawHTTP2(xhttp2.Setting{ID: xhttp2.SettingMaxHeaderListSize, Val: c.clientLimit})
 			client.call(1)
 			call := nextCall()
@@ -228,7 +228,7 @@ func testStatusOfACallIsKept(t *testing.T, at arrangement) {
 			expectNext(t, client, 1, ":status=200")
 			c.end(call)
 			expectNext(t, client, 1, c.want)
-			if strings.ToUpper(name) == name { // a reset may also come before the head
+			if strings.ToUpper(name) == name { // a reset may also come before the headers
 				client.call(3)
 				c.end(nextCall())
 				expectNext(t, client, 3, ":status=200 "+c.want)
@@ -239,15 +239,15 @@ func testStatusOfACallIsKept(t *testing.T, at arrangement) {
 
 // Chromium repeats a refused WebSocket on a new connection, and does nothing after a 421.
 func TestMisdirectedWebSocketIsRefused(t *testing.T) {
-	s := local.edged(t, Edge{Clients: "a CA"})
-	s.as.Store(&Arrival{Secure: true, Name: "other.test"})
+	s := local.siteWith(t, Policy{Clients: "a CA"})
+	s.arrival.Store(&Incoming{Secure: true, ServerName: "other.test"})
 	c := s.rawHTTP2()
 	c.request(1, false, ":method", "CONNECT", ":protocol", "websocket")
 	expectNext(t, c, 1, "GOAWAY", "REFUSED_STREAM")
 }
 
-// Java and httpx read the answer only when they have sent the whole body.
-func testRefusedUploadMayFinish(t *testing.T, at arrangement) {
+// Java and httpx read the response only when they have sent the whole body.
+func testRefusedUploadMayFinish(t *testing.T, at topology) {
 	const size = 20 << 20
 	for want, site := range map[string]*Site{"413": {App: "shop", MaxBody: 1000}, "401": guardKinds[401](), "400": {App: "shop"}} {
 		s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: site})

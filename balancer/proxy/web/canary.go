@@ -9,12 +9,12 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// Canary is a release that some servers run until it is promoted. A cookie keeps each browser on one side.
+// Canary is a release that runs on only some servers until it is promoted. A cookie keeps each browser on one side: canary or stable.
 type Canary struct {
-	ID     string   // ID tells it from other canaries, whose cookies are void. The apps of one deployment share it.
+	ID     string   // ID invalidates the cookies of other canaries. All apps of a deployment share it.
 	Cookie string   // Cookie is the name of the cookie.
-	Share  int      // Share is the percentage of new clients that get it; 0 leaves that to the balancer.
-	Nodes  []string // Nodes are the servers that run it.
+	Share  int      // Share is the percentage of new clients sent to the canary; 0 lets the balancer decide.
+	Nodes  []string // Nodes are the servers that run the canary.
 }
 
 func (c *Canary) sideOf(node string) balancer.Side {
@@ -24,37 +24,37 @@ func (c *Canary) sideOf(node string) balancer.Side {
 	return balancer.StableSide
 }
 
-// canaryVisit is one request during a canary.
+// canaryVisit is the per-request state while a canary is active.
 type canaryVisit struct {
 	*Canary
-	side      balancer.Side // that it is meant for
-	cookie    balancer.Side // that its cookie names
-	secure    bool
-	wantsPage bool
-	browser   bool
+	side       balancer.Side // side that should serve the request
+	cookieSide balancer.Side
+	secure     bool
+	wantsPage  bool
+	browser    bool
 
-	// A file of this server's release is put off while a server of the other side may answer.
+	// A local static file, deferred while a server on the other side may respond instead.
 	file Presence
 	path []byte
 }
 
-// startVisit chooses the side of a client's request.
-func (c *Canary) startVisit(s *shard, r *http1.Request, m *routing) *canaryVisit {
-	v := &canaryVisit{Canary: c, secure: m.secure, wantsPage: bytes.Contains(field(&r.Head, "accept"), []byte("text/html")),
-		browser: field(&r.Head, "sec-fetch-dest") != nil || field(&r.Head, "referer") != nil}
-	if value := cookieOf(r, c.Cookie); value != "" {
-		for _, key := range s.e.o.Secrets() {
+// newVisit assigns a request to a side, based on its cookie or else on Share.
+func (c *Canary) newVisit(s *shard, r *http1.Request, rt *routeResult) *canaryVisit {
+	v := &canaryVisit{Canary: c, secure: rt.secure, wantsPage: bytes.Contains(getHeader(&r.Message, "accept"), []byte("text/html")),
+		browser: getHeader(&r.Message, "sec-fetch-dest") != nil || getHeader(&r.Message, "referer") != nil}
+	if value := findCookie(r, c.Cookie); value != "" {
+		for _, key := range s.engine.opts.Secrets() {
 			for _, side := range [...]balancer.Side{balancer.StableSide, balancer.TrialSide} {
 				if value == v.cookieValue(s, key, side) {
-					v.cookie = side
+					v.cookieSide = side
 				}
 			}
 		}
 	}
 	switch {
-	case v.cookie != balancer.AnySide || c.Share == 0:
-		v.side = v.cookie
-	case random()%100 < uint64(c.Share):
+	case v.cookieSide != balancer.AnySide || c.Share == 0:
+		v.side = v.cookieSide
+	case randUint64()%100 < uint64(c.Share):
 		v.side = balancer.TrialSide
 	default:
 		v.side = balancer.StableSide
@@ -62,59 +62,60 @@ func (c *Canary) startVisit(s *shard, r *http1.Request, m *routing) *canaryVisit
 	return v
 }
 
-// kindCanary keeps the MACs of canaries apart from those of servers and workers.
+// kindCanary is a pseudo target kind that keeps canary MACs distinct from server and worker MACs.
 const kindCanary balancer.Kind = 250
 
 // cookieValue is signed, so that a client cannot choose its side.
 func (c *Canary) cookieValue(s *shard, key []byte, side balancer.Side) string {
-	return s.names.of(key, balancer.Target{Kind: kindCanary, ID: c.ID}) +
-		s.names.of(key, balancer.Target{Kind: kindCanary + balancer.Kind(side), ID: c.ID})
+	return s.macs.get(key, balancer.Target{Kind: kindCanary, ID: c.ID}) +
+		s.macs.get(key, balancer.Target{Kind: kindCanary + balancer.Kind(side), ID: c.ID})
 }
 
-// putOffFile reports whether a request is meant for another release than that of this server's files.
-func (x *exchange) putOffFile(file Presence, path []byte) bool {
-	v := x.about.sticky.canary
+// deferFile postpones serving a local file if the request is assigned to the other side's release, and reports whether it did.
+func (x *exchange) deferFile(file Presence, path []byte) bool {
+	v := x.info.sticky.canary
 	if v == nil || v.path != nil || file == MaybeAsset || isChallenge(path) ||
-		v.side == balancer.AnySide || v.side == v.sideOf(x.c.s.e.o.Node) {
+		v.side == balancer.AnySide || v.side == v.sideOf(x.client.shard.engine.opts.Node) {
 		return false
 	}
 	v.file, v.path = file, bytes.Clone(path)
 	return true
 }
 
-// resumeFile serves the file that was put off if no peer was picked, and reports whether there is one. The worker may not serve files.
-func (x *exchange) resumeFile() bool {
-	v := x.about.sticky.canary
-	if v.file == Absent || x.claimed && x.r.Target.Kind == balancer.KindPeer {
+// serveDeferredFile serves the deferred file, if any, unless a peer was picked: a local worker might not serve static files. It reports
+// whether it took over the request.
+func (x *exchange) serveDeferredFile() bool {
+	v := x.info.sticky.canary
+	if v.file == Absent || x.claimed && x.claim.Target.Kind == balancer.KindPeer {
 		return false
 	}
 	file := v.file
 	v.file = Absent
-	x.release(balancer.DoneInfo{Now: time.Now()})
-	x.start(file, v.path)
+	x.releaseClaim(balancer.DoneInfo{Now: time.Now()})
+	x.serveFileOrDispatch(file, v.path)
 	return true
 }
 
-// markAnswer gives a browser the cookie of the side that has answered. No shared cache may keep that answer, or pages and data of the
-// canary: it would hand them to everybody.
-func (v *canaryVisit) markAnswer(up *upstream, a *http1.Answer) {
-	side := v.sideOf(up.s.e.o.Node)
-	if up.t.Kind == balancer.KindPeer {
-		side = v.sideOf(up.t.ID)
+// markResponse sets the cookie for the side that responded. It marks such responses, and the canary's pages and data, as private, because a
+// shared cache would serve them to all clients.
+func (v *canaryVisit) markResponse(up *upstream, resp *http1.Response) {
+	side := v.sideOf(up.shard.engine.opts.Node)
+	if up.target.Kind == balancer.KindPeer {
+		side = v.sideOf(up.target.ID)
 	}
-	kind := field(&a.Head, "content-type")
-	isPage := len(kind) >= len("text/html") && http1.Is(kind[:len("text/html")], "text/html") || kind == nil && v.wantsPage
-	// A tab that was opened before the canary may never load a page again. A file shows no side: each server may have it.
-	isFile := up.t.Kind == kindFiles || field(&a.Head, "last-modified") != nil
-	isFirstCall := v.browser && v.cookie == balancer.AnySide && !shared(a) && !isFile
-	sets := side != v.cookie && (isPage || isFirstCall)
-	caching := field(&a.Head, "cache-control")
-	isTried := side == balancer.TrialSide && (isPage ||
-		shared(a) && up.t.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable")))
-	if (sets || isTried) && !bytes.Contains(caching, []byte("no-store")) {
-		replaceCaching(a, "private, no-cache")
+	ctype := getHeader(&resp.Message, "content-type")
+	isPage := len(ctype) >= len("text/html") && http1.Is(ctype[:len("text/html")], "text/html") || ctype == nil && v.wantsPage
+	// A tab opened before the canary may never load another page, so API calls set the cookie too. Files do not: any server may have them.
+	isFile := up.target.Kind == kindFiles || getHeader(&resp.Message, "last-modified") != nil
+	isFirstCall := v.browser && v.cookieSide == balancer.AnySide && !isCacheable(resp) && !isFile
+	needsCookie := side != v.cookieSide && (isPage || isFirstCall)
+	caching := getHeader(&resp.Message, "cache-control")
+	isCanaryContent := side == balancer.TrialSide && (isPage ||
+		isCacheable(resp) && up.target.Kind != kindFiles && !bytes.Contains(caching, []byte("immutable")))
+	if (needsCookie || isCanaryContent) && !bytes.Contains(caching, []byte("no-store")) {
+		replaceCacheHeaders(resp, "private, no-cache")
 	}
-	if sets {
-		appendCookie(a, v.Cookie, v.cookieValue(up.s, up.s.e.o.Secrets()[0], side), v.secure)
+	if needsCookie {
+		appendCookie(resp, v.Cookie, v.cookieValue(up.shard, up.shard.engine.opts.Secrets()[0], side), v.secure)
 	}
 }

@@ -11,14 +11,14 @@ import (
 func requestWith(t *testing.T, lines string) *http1.Request {
 	t.Helper()
 	r := new(http1.Request)
-	if why := r.Read([]byte("GET / HTTP/1.1\r\nHost: shop.test\r\n" + lines + "\r\n")); why != nil {
-		t.Fatal(why)
+	if refusal := r.Parse([]byte("GET / HTTP/1.1\r\nHost: shop.test\r\n" + lines + "\r\n")); refusal != nil {
+		t.Fatal(refusal)
 	}
 	return r
 }
 
 func canaryShard() *shard {
-	return &shard{e: &Engine{o: Options{Node: "a", Secrets: func() [][]byte { return [][]byte{[]byte("new"), []byte("old")} }}}}
+	return &shard{engine: &Engine{opts: Options{Node: "a", Secrets: func() [][]byte { return [][]byte{[]byte("new"), []byte("old")} }}}}
 }
 
 func TestCanaryCookieChoosesTheSide(t *testing.T) {
@@ -35,7 +35,7 @@ func TestCanaryCookieChoosesTheSide(t *testing.T) {
 		{0, "1", "unknown", balancer.TrialSide, balancer.AnySide},
 	} {
 		r := requestWith(t, "Cookie: c="+(&Canary{ID: c.id}).cookieValue(s, []byte(c.key), c.cookie)+"\r\n")
-		if got := (&Canary{ID: "1", Cookie: "c", Share: c.share}).startVisit(s, r, &routing{}).side; got != c.want {
+		if got := (&Canary{ID: "1", Cookie: "c", Share: c.share}).newVisit(s, r, &routeResult{}).side; got != c.want {
 			t.Errorf("%+v: got the side %v", c, got)
 		}
 	}
@@ -48,10 +48,10 @@ func TestCanaryMarksAnswers(t *testing.T) {
 	stable, trial := value(balancer.StableSide), value(balancer.TrialSide)
 	here, peer := balancer.Target{Kind: balancer.KindWorker, ID: "w"}, balancer.Target{Kind: balancer.KindPeer, ID: "b"}
 	for name, c := range map[string]struct {
-		request, answer string
-		from            balancer.Target
-		cookie          string
-		private         bool
+		request, response string
+		from              balancer.Target
+		cookie            string
+		private           bool
 	}{
 		"first page":           {"", page + public, here, stable, true},
 		"page without a type":  {"Accept: text/html\r\n", "", peer, trial, true},
@@ -68,17 +68,17 @@ func TestCanaryMarksAnswers(t *testing.T) {
 		"shared canary data":   {browser, public, peer, "", true},
 		"immutable data":       {browser, "Cache-Control: public, immutable\r\n", peer, "", false},
 	} {
-		var a http1.Answer
-		if why := a.Read([]byte("HTTP/1.1 200 OK\r\n"+c.answer+"\r\n"), false); why != nil {
-			t.Fatal(why)
+		var a http1.Response
+		if refusal := a.Parse([]byte("HTTP/1.1 200 OK\r\n"+c.response+"\r\n"), false); refusal != nil {
+			t.Fatal(refusal)
 		}
-		v := canary.startVisit(s, requestWith(t, c.request), &routing{origin: origin{secure: true}})
-		v.markAnswer(&upstream{s: s, t: target{Target: c.from}}, &a)
-		cookie, attributes, _ := strings.Cut(string(field(&a.Head, "set-cookie")), ";")
+		v := canary.newVisit(s, requestWith(t, c.request), &routeResult{origin: origin{secure: true}})
+		v.markResponse(&upstream{shard: s, target: target{Target: c.from}}, &a)
+		cookie, attributes, _ := strings.Cut(string(getHeader(&a.Message, "set-cookie")), ";")
 		if cookie != c.cookie || cookie != "" && !strings.Contains(attributes, "Secure") {
 			t.Errorf("%s: got the cookie %q with %q, want %q", name, cookie, attributes, c.cookie)
 		}
-		if got := string(field(&a.Head, "cache-control")); (got == "private, no-cache") != c.private {
+		if got := string(getHeader(&a.Message, "cache-control")); (got == "private, no-cache") != c.private {
 			t.Errorf("%s: got Cache-Control %q, want private = %v", name, got, c.private)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// Texts of refusals that share their status with others. A peer names only the status and the text, so the text decides the cause.
+// Error messages that share a status code with other errors. Peers report only status and message, so the message identifies the cause.
 const (
 	textBusy        = "all workers are busy"
 	textNoneFree    = "no worker is free here"
@@ -20,14 +20,14 @@ const (
 	textAddress     = "this site does not serve your address"
 )
 
-// Cause is one word for why meshnode has responded in an app's place. The words are promised to users.
+// Cause describes why meshnode responded instead of the app. The Word values are a stable, user-facing interface.
 type Cause struct {
 	Word   string
 	Status int
-	Text   string // empty = any other one of the status
+	Text   string // empty matches any message
 }
 
-// Causes lists them. For each status, the one without a text comes last.
+// Causes returns all causes in matching order: for each status, the entry without Text comes last.
 func Causes() []Cause {
 	return []Cause{
 		{"bad_request", 400, ""},
@@ -44,7 +44,7 @@ func Causes() []Cause {
 		{"wrong_connection", 421, ""},
 		{"rate_limit", 429, ""},
 		{"headers_too_large", 431, ""},
-		{"client_gone", clientGone, ""},
+		{"client_gone", statusClientGone, ""},
 		{causeBadResponse, 502, ""},
 		{"workers_busy", 503, textBusy},
 		{"workers_busy", 503, textNoneFree},
@@ -74,80 +74,80 @@ func causeOf(status int, text string) string {
 	return causeOther
 }
 
-// countRefusal counts a response for which no worker was asked, and returns its cause if it is an error. site may be nil.
-func (c *client) countRefusal(site *Site, why *http1.Refusal) (cause string) {
-	counter := c.s.e.o.Unrouted
+// countRefusal counts a response generated without a worker and, for an error, returns its cause. site may be nil.
+func (c *client) countRefusal(site *Site, refusal *http1.StatusError) (cause string) {
+	counter := c.shard.engine.opts.Unrouted
 	if site != nil {
-		counter = site.inner.counter
+		counter = site.derived.counter
 	}
-	if why.Status >= 400 {
-		cause = causeOf(why.Status, why.Why)
+	if refusal.Status >= 400 {
+		cause = causeOf(refusal.Status, refusal.Reason)
 	}
-	if counter != nil && c.arrival.Peer == "" {
-		if counter.CountRefused(why.Status); cause != "" {
+	if counter != nil && c.conn.Peer == "" {
+		if counter.CountRefused(refusal.Status); cause != "" {
 			counter.CountCause(cause)
 		}
 	}
 	return cause
 }
 
-// countExchange counts the request of an exchange that has ended, once, on the server that has its client. A response that streams counts
-// with the time until it began, unless the client has held it up.
+// countExchange adds a request to the statistics, at most once. Status and timing are counted on the node that the client is connected to.
+// A streamed response is timed up to its headers, unless the client was slow to read it.
 func (x *exchange) countExchange() {
-	k, counter := &x.record, x.site.inner.counter
-	if k.cause == "" && k.status >= 400 && (x.site.inner.static || x.up != nil && x.up.t.Kind == kindFiles) {
-		k.cause = causeFile
+	rec, counter := &x.rec, x.site.derived.counter
+	if rec.cause == "" && rec.status >= 400 && (x.site.derived.static || x.up != nil && x.up.target.Kind == kindFiles) {
+		rec.cause = causeFile
 	}
-	if counter == nil || k.counted {
+	if counter == nil || rec.counted {
 		return
 	}
-	k.counted = true
+	rec.counted = true
 	x.countRoute(&counter.Routes)
-	if x.up != nil && x.up.t.Kind == balancer.KindWorker {
+	if x.up != nil && x.up.target.Kind == balancer.KindWorker {
 		counter.CountServed()
 	}
-	if x.c.arrival.Peer != "" {
+	if x.client.conn.Peer != "" {
 		return
 	}
-	now := x.c.s.now()
-	answered := cmp.Or(k.answered, now)
-	given := min(cmp.Or(k.given, answered), answered)
+	now := x.client.shard.now()
+	respondedAt := cmp.Or(rec.respondedAt, now)
+	sentAt := min(cmp.Or(rec.sentAt, respondedAt), respondedAt)
 	var upload, download time.Duration
-	if x.request.sent > 0 && !k.heldBack && !x.request.grpc {
-		upload = min(max(x.request.moved-given, 0), answered-given)
+	if x.req.sent > 0 && !rec.workerStalled && !x.req.isGRPC {
+		upload = min(max(x.req.lastRead-sentAt, 0), respondedAt-sentAt)
 	}
-	if k.stalled {
-		download = now - answered
+	if rec.clientStalled {
+		download = now - respondedAt
 	}
-	status := k.status
-	if k.cause == causeBadResponse { // also if it has begun well
+	status := rec.status
+	if rec.cause == causeBadResponse { // even if a success status was already sent
 		status = 502
 	}
-	// The time of such a request is not the app's. An overdue one needs a duration all the same, or it would count as hanging for ever.
-	if k.given == 0 && k.cause != "" && now-k.begun < time.Millisecond || k.cause == causeNoWorker && !k.overdue {
+	// Instant refusals and waits for a missing worker are not app latency. Overdue requests need a duration, or they stay counted as hung.
+	if rec.sentAt == 0 && rec.cause != "" && now-rec.start < time.Millisecond || rec.cause == causeNoWorker && !rec.overdue {
 		counter.CountRefused(status)
 	} else {
-		counter.Count(status, max(given-k.begun, 0), answered-given-upload, upload+download)
-		x.countOverdue(answered + download)
+		counter.Count(status, max(sentAt-rec.start, 0), respondedAt-sentAt-upload, upload+download)
+		x.countOverdue(respondedAt + download)
 	}
-	if k.cause != "" {
-		counter.CountCause(k.cause)
+	if rec.cause != "" {
+		counter.CountCause(rec.cause)
 	}
 }
 
-// cutOff resets the client of a response that the worker has broken, so that it does not take it for complete. Only a short one counts as
-// failed: streams that have lasted are also cut by deploys.
-func (x *exchange) cutOff() {
-	if x.c.s.now()-x.record.begun < stats.OverdueTime {
-		x.record.cause = causeBadResponse
+// abortResponse resets the client connection so that a broken response does not look complete. Only short-lived responses count as
+// failures, because deploys also interrupt long-lived streams.
+func (x *exchange) abortResponse() {
+	if x.client.shard.now()-x.rec.start < stats.OverdueTime {
+		x.rec.cause = causeBadResponse
 	}
-	x.c.sock.Close(true)
+	x.client.sock.Close(true)
 }
 
-// countOverdue counts a request once, if it has taken too long at that time.
+// countOverdue counts the request as overdue, at most once, if it has exceeded stats.OverdueTime.
 func (x *exchange) countOverdue(now time.Duration) {
-	if k := &x.record; now-k.begun > stats.OverdueTime && !k.overdue && x.site.inner.counter != nil && x.c.arrival.Peer == "" {
-		k.overdue = true
-		x.site.inner.counter.CountOverdue()
+	if rec := &x.rec; now-rec.start > stats.OverdueTime && !rec.overdue && x.site.derived.counter != nil && x.client.conn.Peer == "" {
+		rec.overdue = true
+		x.site.derived.counter.CountOverdue()
 	}
 }

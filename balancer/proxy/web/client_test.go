@@ -10,7 +10,7 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// sendingSocket may have bytes that its client has not taken.
+// sendingSocket is a fake socket that can report a full send buffer.
 type sendingSocket struct {
 	socket
 	full bool
@@ -27,19 +27,19 @@ func TestTimeToReadTheLastAnswer(t *testing.T) {
 		"silent": {limit: s}, "still sends": {sends: true, limit: 5 * s}, "does not read": {full: true, limit: 60 * s},
 		"server drains": {sends: true, drains: true, limit: s},
 	} {
-		cl := &client{s: canaryShard(), arrival: &Arrival{}, sock: sendingSocket{full: c.full}, since: now}
-		if cl.s.e.drains.Store(c.drains); c.sends {
-			cl.rest = now
+		cl := &client{shard: canaryShard(), conn: &Incoming{}, sock: sendingSocket{full: c.full}, waitStart: now}
+		if cl.shard.engine.draining.Store(c.drains); c.sends {
+			cl.discardStart = now
 		}
-		if cl.heard(now+c.limit-1) || !cl.heard(now+c.limit) {
+		if cl.isLingerOver(now+c.limit-1) || !cl.isLingerOver(now+c.limit) {
 			t.Errorf("%s: want the connection kept for exactly %v", name, c.limit)
 		}
 	}
-	cl := &client{s: canaryShard(), arrival: &Arrival{}, sock: sendingSocket{}, rest: now, since: now + 29*s}
-	if cl.heard(now+30*s-1) || !cl.heard(now+30*s) {
+	cl := &client{shard: canaryShard(), conn: &Incoming{}, sock: sendingSocket{}, discardStart: now, waitStart: now + 29*s}
+	if cl.isLingerOver(now+30*s-1) || !cl.isLingerOver(now+30*s) {
 		t.Error("want a client that never pauses kept for 30 s")
 	}
-	if cl.arrival.Peer = "b"; cl.heard(2 * now) {
+	if cl.conn.Peer = "b"; cl.isLingerOver(2 * now) {
 		t.Error("a peer's stream is closed while its client may still read")
 	}
 }
@@ -47,27 +47,29 @@ func TestTimeToReadTheLastAnswer(t *testing.T) {
 func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 	const head = "PUT / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 4\r\n\r\n"
 	s := canaryShard()
-	site := &Site{App: "shop", Cookie: true, Edge: Edge{SendsProxy: true}}
+	site := &Site{App: "shop", Cookie: true, Policy: Policy{SendsProxy: true}}
 	s.loop = idleShard().loop
-	s.e.SetTable(NewTable([]Route{{Site: site}}))
+	s.engine.SetTable(NewTable([]Route{{Site: site}}))
 	want := requestInfo{client: netip.MustParseAddrPort("127.0.0.8:1"), local: netip.MustParseAddrPort("127.0.0.9:2"), port: 81}
 	want.sticky.cookie = strings.Repeat("c", cookieSize)
 	for state, body := range map[exchangeState]string{stateOffered: "", stateSent: "body"} {
-		x := &exchange{c: clientOn(s, &Arrival{}), site: site, head: []byte(head + "body"), body: len(head), state: state, about: want}
-		sent := (&upstream{t: target{Target: balancer.Target{Kind: balancer.KindPeer}}}).inform(x)
+		x := &exchange{client: clientOn(s, &Incoming{}), site: site, rawReq: []byte(head + "body"), bodyStart: len(head),
+			state: state, info: want}
+		sent := (&upstream{target: target{Target: balancer.Target{Kind: balancer.KindPeer}}}).addInternalHeaders(x)
 		var r http1.Request
-		n, _, _ := http1.End(sent, 0, http1.MaxHead)
-		if why := r.Read(sent[:n]); why != nil || string(sent[n:]) != body {
-			t.Fatalf("got %q and %v, want the body %q", sent, why, body)
+		n, _, _ := http1.FindHeaderEnd(sent, 0, http1.MaxHeaderBytes)
+		if refusal := r.Parse(sent[:n]); refusal != nil || string(sent[n:]) != body {
+			t.Fatalf("got %q and %v, want the body %q", sent, refusal, body)
 		}
-		there := &exchange{c: clientOn(s, &Arrival{Peer: "a"}), site: site}
-		m, why := there.c.route(&r)
-		if why != nil {
-			t.Fatal(why)
+		onPeer := &exchange{client: clientOn(s, &Incoming{Peer: "a"}), site: site}
+		m, refusal := onPeer.client.routeRequest(&r)
+		if refusal != nil {
+			t.Fatal(refusal)
 		}
-		there.describe(&r, &m)
-		if got := there.about; got.client != want.client || got.local != want.local || got.port != want.port ||
-			got.sticky != (stickiness{cookie: want.sticky.cookie, relayed: true}) || got.holds != (state == stateOffered) || !got.safe {
+		onPeer.initFromRequest(&r, &m)
+		if got := onPeer.info; got.client != want.client || got.local != want.local || got.port != want.port ||
+			got.sticky != (stickiness{cookie: want.sticky.cookie, forwarded: true}) || got.bodyWithheld != (state == stateOffered) ||
+			!got.idempotent {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}
@@ -76,9 +78,9 @@ func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 func TestStickyCookieStaysOutOfSharedCaches(t *testing.T) {
 	for control, want := range map[string]bool{"": true, "max-age=0": true, "max-age=1": false, "s-maxage=1": false, "Public": false,
 		"max-age=1, private": true, "public, no-store": true, "no-cache, public": true} {
-		a := http1.Answer{Head: http1.Head{Fields: []http1.Field{{Name: []byte("Cache-Control"), Value: []byte(control)}}}}
+		a := http1.Response{Message: http1.Message{Headers: []http1.Header{{Name: []byte("Cache-Control"), Value: []byte(control)}}}}
 		new(stickiness).setCookie(&a, "c", "v")
-		if got := string(field(&a.Head, "set-cookie")); (got == "c=v; Path=/; HttpOnly; SameSite=Lax") != want {
+		if got := string(getHeader(&a.Message, "set-cookie")); (got == "c=v; Path=/; HttpOnly; SameSite=Lax") != want {
 			t.Errorf("%q: got %q, want a cookie = %v", control, got, want)
 		}
 	}

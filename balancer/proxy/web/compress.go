@@ -10,78 +10,75 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// compressor compresses the body of an answer, and sends it in chunks: what has come is on its way at once.
+// compressor gzips a response body into HTTP chunks, flushing after each part so that streams are not delayed.
 type compressor struct {
-	w    *gzip.Writer
+	gz   *gzip.Writer
 	out  bytes.Buffer
 	sent int64 // bytes of the compressed body
 }
 
 const (
-	squeezeLeast = 1 << 10 // bytes of an answer below which nothing is gained
-	squeezesMost = 64      // answers that are compressed at a time, with 0.8 MB of memory each (count)
+	minCompressSize = 1 << 10 // bytes; smaller responses gain nothing
+	maxCompressors  = 64      // in use at once; each needs 0.8 MB
 )
 
-// compressorPool holds the idle compressors, and counts the busy ones.
 type compressorPool struct {
-	spare sync.Pool
-	open  atomic.Int64
+	idle  sync.Pool
+	inUse atomic.Int64
 }
 
-// take returns one, nil if there are too many.
-func (all *compressorPool) take() *compressor {
-	if all.open.Add(1) > squeezesMost {
-		all.open.Add(-1)
+// get returns a compressor, or nil if maxCompressors are in use.
+func (p *compressorPool) get() *compressor {
+	if p.inUse.Add(1) > maxCompressors {
+		p.inUse.Add(-1)
 		return nil
 	}
-	q, ok := all.spare.Get().(*compressor)
+	c, ok := p.idle.Get().(*compressor)
 	if !ok {
-		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // which is a level
-		q = &compressor{w: w}
+		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // fails only for an invalid level
+		c = &compressor{gz: w}
 	}
-	q.sent = 0
-	q.w.Reset(&q.out)
-	return q
+	c.sent = 0
+	c.gz.Reset(&c.out)
+	return c
 }
 
-// put gives one back.
-func (all *compressorPool) put(q *compressor) {
-	if q.out.Cap() > readSize {
-		q.out = bytes.Buffer{}
+func (p *compressorPool) put(c *compressor) {
+	if c.out.Cap() > readBufSize {
+		c.out = bytes.Buffer{}
 	}
-	all.open.Add(-1)
-	all.spare.Put(q)
+	p.inUse.Add(-1)
+	p.idle.Put(c)
 }
 
-// compress takes the answer to compress it, if it is one that is worth it and that the client takes. An answer without a body
-// describes the one that GET would get (RFC 9110, 8.6 and 15.4.5).
-func (x *exchange) compress(a *http1.Answer) {
-	varyByEncoding(a)
-	size := a.Promised
-	if a.Body == http1.Length {
-		size = a.Size
+// maybeCompress enables gzip if the client accepts it and the response would benefit. HEAD and 304 responses get headers that match the
+// full GET response (RFC 9110, 8.6 and 15.4.5).
+func (x *exchange) maybeCompress(resp *http1.Response) {
+	ensureVaryByEncoding(resp)
+	size := resp.DeclaredSize
+	if resp.Body == http1.FixedLength {
+		size = resp.Size
 	}
 	switch {
-	case !x.about.encoding.gzip || a.Status == 204 || a.Status == 206:
-	case a.Status == 304:
-		if a.Promised = -1; x.about.encoding.weakTags {
-			markCompressed(a)
+	case !x.info.encoding.gzip || resp.Status == 204 || resp.Status == 206:
+	case resp.Status == 304:
+		if resp.DeclaredSize = -1; x.info.encoding.weakTags {
+			markCompressed(resp)
 		}
-	case size >= 0 && size < squeezeLeast || !compressible(a):
+	case size >= 0 && size < minCompressSize || !isCompressible(resp):
 	default:
-		if !x.about.headOnly {
-			if x.answer.compressor = x.c.s.e.compressors.take(); x.answer.compressor == nil {
+		if !x.info.isHEAD {
+			if x.resp.compressor = x.client.shard.engine.compressors.get(); x.resp.compressor == nil {
 				return
 			}
 		}
-		markCompressed(a)
-		a.Promised, a.Fields = -1, append(a.Fields, http1.Field{Name: []byte("Content-Encoding"), Value: []byte("gzip")})
+		markCompressed(resp)
+		resp.DeclaredSize, resp.Headers = -1, append(resp.Headers, http1.Header{Name: []byte("Content-Encoding"), Value: []byte("gzip")})
 	}
 }
 
-// varyByEncoding tells caches that the answer depends on Accept-Encoding, unless it says so already.
-func varyByEncoding(a *http1.Answer) {
-	for _, f := range a.Fields {
+func ensureVaryByEncoding(resp *http1.Response) {
+	for _, f := range resp.Headers {
 		if !http1.Is(f.Name, "vary") {
 			continue
 		}
@@ -91,82 +88,81 @@ func varyByEncoding(a *http1.Answer) {
 			}
 		}
 	}
-	a.Fields = append(a.Fields, http1.Field{Name: []byte("Vary"), Value: []byte("Accept-Encoding")})
+	resp.Headers = append(resp.Headers, http1.Header{Name: []byte("Vary"), Value: []byte("Accept-Encoding")})
 }
 
-// hasDigest reports whether a field holds a checksum of the body, which compression would falsify, or announces trailers.
-func hasDigest(f http1.Field) bool {
+// hasDigest reports whether f holds a body checksum, which compression would invalidate, or announces trailers.
+func hasDigest(f http1.Header) bool {
 	return http1.Is(f.Name, "content-digest") || http1.Is(f.Name, "repr-digest") || http1.Is(f.Name, "digest") ||
 		http1.Is(f.Name, "content-md5") || http1.Is(f.Name, "trailer")
 }
 
-// compressible reports whether an answer is uncompressed text that may be changed.
-func compressible(a *http1.Answer) bool {
-	text := false
-	for _, f := range a.Fields {
+// isCompressible reports whether resp is uncompressed text that a proxy may transform.
+func isCompressible(resp *http1.Response) bool {
+	isText := false
+	for _, f := range resp.Headers {
 		switch {
 		case http1.Is(f.Name, "content-encoding") || http1.Is(f.Name, "content-range") || hasDigest(f):
 			return false
 		case http1.Is(f.Name, "cache-control") && bytes.Contains(bytes.ToLower(f.Value), []byte("no-transform")):
 			return false
 		case http1.Is(f.Name, "content-type"):
-			kind, _, _ := bytes.Cut(bytes.ToLower(f.Value), []byte{';'})
-			kind = bytes.TrimSpace(kind)
-			text = bytes.HasPrefix(kind, []byte("text/")) && string(kind) != "text/event-stream" || bytes.HasSuffix(kind, []byte("+json")) || bytes.HasSuffix(kind, []byte("+xml"))
-			for _, more := range [...]string{"application/json", "application/javascript", "application/xml", "application/wasm"} {
-				text = text || string(kind) == more
+			mediaType, _, _ := bytes.Cut(bytes.ToLower(f.Value), []byte{';'})
+			mediaType = bytes.TrimSpace(mediaType)
+			isText = bytes.HasPrefix(mediaType, []byte("text/")) && string(mediaType) != "text/event-stream" ||
+				bytes.HasSuffix(mediaType, []byte("+json")) || bytes.HasSuffix(mediaType, []byte("+xml"))
+			for _, other := range [...]string{"application/json", "application/javascript", "application/xml", "application/wasm"} {
+				isText = isText || string(mediaType) == other
 			}
 		}
 	}
-	return text
+	return isText
 }
 
-// markCompressed changes what the head of a compressed answer says of it.
-func markCompressed(a *http1.Answer) {
-	for i, f := range a.Fields {
+// markCompressed weakens the ETag and disables range requests, because both refer to the uncompressed bytes.
+func markCompressed(resp *http1.Response) {
+	for i, f := range resp.Headers {
 		switch {
-		case http1.Is(f.Name, "etag") && bytes.HasPrefix(f.Value, []byte{'"'}): // the bytes are others now
-			a.Fields[i].Value = append([]byte("W/"), f.Value...)
+		case http1.Is(f.Name, "etag") && bytes.HasPrefix(f.Value, []byte{'"'}):
+			resp.Headers[i].Value = append([]byte("W/"), f.Value...)
 		case http1.Is(f.Name, "accept-ranges"):
-			a.Fields[i].Value = []byte("none")
+			resp.Headers[i].Value = []byte("none")
 		}
 	}
 }
 
-// next compresses a part of the body, and frames it.
-func (q *compressor) next(b []byte, over bool) []byte {
-	q.out.Reset()
-	var room [http1.RoomBefore]byte
-	q.out.Write(room[:])
-	_, _ = q.w.Write(b) // to memory
-	if over {
-		_ = q.w.Close()
+func (c *compressor) compressChunk(b []byte, last bool) []byte {
+	c.out.Reset()
+	var reserved [http1.RoomBefore]byte
+	c.out.Write(reserved[:])
+	_, _ = c.gz.Write(b) // writes to memory cannot fail
+	if last {
+		_ = c.gz.Close()
 	} else if len(b) > 0 {
-		_ = q.w.Flush()
+		_ = c.gz.Flush()
 	}
-	n := q.out.Len() - http1.RoomBefore
-	q.sent += int64(n)
+	n := c.out.Len() - http1.RoomBefore
+	c.sent += int64(n)
 	var out []byte
 	if n > 0 {
-		out = http1.Chunk(q.out.Bytes())
+		out = http1.EncodeChunk(c.out.Bytes())
 	}
-	if over {
+	if last {
 		out = append(out, http1.LastChunk+http1.LastLine...)
 	}
 	return out
 }
 
-// takesGzip reports whether a client takes such a body.
-func takesGzip(r *http1.Request) (takes bool) {
-	for _, f := range r.Fields {
+func acceptsGzip(r *http1.Request) (ok bool) {
+	for _, f := range r.Headers {
 		if !http1.Is(f.Name, "accept-encoding") {
 			continue
 		}
-		for one := range bytes.SplitSeq(f.Value, []byte{','}) {
-			name, rest, _ := bytes.Cut(one, []byte{';'})
+		for coding := range bytes.SplitSeq(f.Value, []byte{','}) {
+			name, rest, _ := bytes.Cut(coding, []byte{';'})
 			if http1.Is(bytes.TrimSpace(name), "gzip") {
-				q := bytes.TrimLeft(bytes.TrimSpace(rest), "qQ= ")
-				return len(bytes.Trim(q, "0.")) > 0 || len(q) == 0
+				quality := bytes.TrimLeft(bytes.TrimSpace(rest), "qQ= ")
+				return len(bytes.Trim(quality, "0.")) > 0 || len(quality) == 0
 			}
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func TestWhichClientsTakeGzip(t *testing.T) {
 	for value, want := range map[string]bool{"gzip": true, "br, GZIP ; q=0.001": true, "gzip;q=1.0": true,
 		"gzip;q=0": false, "gzip;Q=0": false, "gzip;\tq=0": false, "gzip; q=0.000, br": false, "br": false, "": false} {
-		if got := takesGzip(requestWith(t, "Accept-Encoding: "+value+"\r\n")); got != want {
+		if got := acceptsGzip(requestWith(t, "Accept-Encoding: "+value+"\r\n")); got != want {
 			t.Errorf("%q: got %v, want %v", value, got, want)
 		}
 	}
@@ -28,18 +28,19 @@ func TestWhichAnswersAreCompressed(t *testing.T) {
 		"200 |Content-Type: image/svg+xml|": true, "200 |Content-Type: application/ld+json|": true,
 		"200 |Content-Type: Application/JSON ; charset=utf-8|": true, "200 |Content-Type: application/wasm|": true,
 	} {
-		var a http1.Answer
-		if why := a.Read([]byte(strings.ReplaceAll("HTTP/1.1 "+head+`ETag: "1"|Accept-Ranges: bytes||`, "|", "\r\n")), true); why != nil {
-			t.Fatal(why)
+		var a http1.Response
+		if refusal := a.Parse([]byte(strings.ReplaceAll("HTTP/1.1 "+head+`ETag: "1"|Accept-Ranges: bytes||`, "|", "\r\n")),
+			true); refusal != nil {
+			t.Fatal(refusal)
 		}
-		x := &exchange{about: requestInfo{headOnly: true, encoding: acceptedEncoding{gzip: true}}}
-		x.compress(&a)
+		x := &exchange{info: requestInfo{isHEAD: true, encoding: acceptedEncoding{gzip: true}}}
+		x.maybeCompress(&a)
 		for name, changed := range map[string]string{"content-encoding": "gzip", "etag": `W/"1"`, "accept-ranges": "none"} {
-			if got := string(field(&a.Head, name)); (got == changed) != want {
+			if got := string(getHeader(&a.Message, name)); (got == changed) != want {
 				t.Errorf("%s: got %s: %s, want compressed = %v", head, name, got, want)
 			}
 		}
-		if string(field(&a.Head, "vary")) != "Accept-Encoding" || want && a.Promised != -1 {
+		if string(getHeader(&a.Message, "vary")) != "Accept-Encoding" || want && a.DeclaredSize != -1 {
 			t.Errorf("%s: Vary is missing, or the length of the plain body is promised", head)
 		}
 	}

@@ -12,44 +12,43 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// A client of a site with Site.Cookie is given a cookie that names its server and its worker, each by a MAC of the name with the cluster's key: every server finds out
-// whom it means by the names that it knows, without a table, and nobody else learns or makes one.
+// The sticky cookie (Site.Cookie) pins a client to a server and a worker. It holds a MAC of each name under the cluster key, so any node
+// can match it against the names it knows without a session table, and clients can neither read nor forge it.
 const (
 	cookieName = "meshnode"
-	macSize    = 8 // bytes of each
+	macSize    = 8 // bytes; the cookie is two MACs in hex
 	cookieSize = 4 * macSize
 )
 
-// cookieNames are the MACs that were made (a cache), by key; each shard has its own.
-type cookieNames struct {
-	made map[string]map[balancer.Target]string
-	n    int
+// macCache caches the MACs of server and worker names. Each event loop has its own.
+type macCache struct {
+	byKey map[string]map[balancer.Target]string
+	size  int
 }
 
-// namesMost bounds the cache (count): a name is of a server or a worker.
-const namesMost = 4096
+const maxCachedMACs = 4096
 
-func (n *cookieNames) of(key []byte, t balancer.Target) string {
-	text, ok := n.made[string(key)][t]
+func (c *macCache) get(key []byte, t balancer.Target) string {
+	mac, ok := c.byKey[string(key)][t]
 	if ok {
-		return text
+		return mac
 	}
-	if n.made == nil || n.n >= namesMost {
-		n.made, n.n = make(map[string]map[balancer.Target]string), 0
+	if c.byKey == nil || c.size >= maxCachedMACs {
+		c.byKey, c.size = make(map[string]map[balancer.Target]string), 0
 	}
-	if n.made[string(key)] == nil {
-		n.made[string(key)] = make(map[balancer.Target]string)
+	if c.byKey[string(key)] == nil {
+		c.byKey[string(key)] = make(map[balancer.Target]string)
 	}
 	h := hmac.New(sha256.New, key)
 	h.Write(append([]byte{byte(t.Kind)}, t.ID...))
-	text = hex.EncodeToString(h.Sum(nil)[:macSize])
-	n.made[string(key)][t] = text
-	n.n++
-	return text
+	mac = hex.EncodeToString(h.Sum(nil)[:macSize])
+	c.byKey[string(key)][t] = mac
+	c.size++
+	return mac
 }
 
-// cookieFor is the name of a site's cookie. Several apps may share a host, by their paths, and each has a cookie of its own.
-func cookieFor(r Route) string {
+// cookieNameFor returns the name of a site's cookie. Apps that share a host under different paths each get their own.
+func cookieNameFor(r Route) string {
 	if len(r.Paths) == 0 {
 		return cookieName
 	}
@@ -57,15 +56,14 @@ func cookieFor(r Route) string {
 	return cookieName + "-" + hex.EncodeToString(sum[:4])
 }
 
-// cookieOf is the cookie that a request brings for a site; "" where it has none. A client that comes from a server of an older release has it under the name that all
-// apps had.
-func cookieOf(r *http1.Request, want string) (cookie string) {
-	for _, f := range r.Fields {
+// findCookie returns the value of the named cookie, or "". It falls back to cookieName, which older versions set for all apps.
+func findCookie(r *http1.Request, want string) (cookie string) {
+	for _, f := range r.Headers {
 		if !http1.Is(f.Name, "cookie") {
 			continue
 		}
-		for one := range bytes.SplitSeq(f.Value, []byte{';'}) {
-			name, value, ok := bytes.Cut(bytes.TrimSpace(one), []byte{'='})
+		for pair := range bytes.SplitSeq(f.Value, []byte{';'}) {
+			name, value, ok := bytes.Cut(bytes.TrimSpace(pair), []byte{'='})
 			switch {
 			case !ok || len(value) != cookieSize:
 			case string(name) == want:
@@ -78,15 +76,15 @@ func cookieOf(r *http1.Request, want string) (cookie string) {
 	return cookie
 }
 
-// shared reports whether caches may give an answer to other clients. They would all have the cookie of the first one.
-func shared(a *http1.Answer) bool {
+// isCacheable reports whether shared caches may serve resp, including any cookie it sets, to other clients.
+func isCacheable(resp *http1.Response) bool {
 	public, private := false, false
-	for _, f := range a.Fields {
+	for _, f := range resp.Headers {
 		if !http1.Is(f.Name, "cache-control") {
 			continue
 		}
-		for word := range bytes.SplitSeq(f.Value, []byte{','}) {
-			name, value, _ := bytes.Cut(bytes.TrimSpace(word), []byte{'='})
+		for directive := range bytes.SplitSeq(f.Value, []byte{','}) {
+			name, value, _ := bytes.Cut(bytes.TrimSpace(directive), []byte{'='})
 			switch {
 			case http1.Is(name, "private"), http1.Is(name, "no-store"), http1.Is(name, "no-cache"):
 				private = true
@@ -98,92 +96,89 @@ func shared(a *http1.Answer) bool {
 	return public && !private
 }
 
-// replaceCaching takes away all that an answer tells caches, and sets Cache-Control.
-func replaceCaching(a *http1.Answer, control string) {
-	a.Fields = slices.DeleteFunc(a.Fields, func(f http1.Field) bool {
+func replaceCacheHeaders(resp *http1.Response, control string) {
+	resp.Headers = slices.DeleteFunc(resp.Headers, func(f http1.Header) bool {
 		const suffix = "cache-control" // as in CDN-Cache-Control (RFC 9213)
 		return http1.Is(f.Name[max(len(f.Name)-len(suffix), 0):], suffix) ||
 			http1.Is(f.Name, "expires") || http1.Is(f.Name, "surrogate-control")
 	})
-	a.Fields = append(a.Fields, http1.Field{Name: []byte("Cache-Control"), Value: []byte(control)})
+	resp.Headers = append(resp.Headers, http1.Header{Name: []byte("Cache-Control"), Value: []byte(control)})
 }
 
-// belongs reports whether a cookie means a target.
-func (x *exchange) belongs(t balancer.Target) bool {
-	s := x.c.s
-	for _, key := range s.e.o.Secrets() {
-		if t.Kind == balancer.KindPeer && x.about.sticky.cookie[:2*macSize] == s.names.of(key, t) {
+func (x *exchange) matchesCookie(t balancer.Target) bool {
+	s := x.client.shard
+	for _, key := range s.engine.opts.Secrets() {
+		if t.Kind == balancer.KindPeer && x.info.sticky.cookie[:2*macSize] == s.macs.get(key, t) {
 			return true
 		}
-		if t.Kind != balancer.KindPeer && x.about.sticky.cookie == s.valueFor(key, t) {
+		if t.Kind != balancer.KindPeer && x.info.sticky.cookie == s.cookieForWorker(key, t) {
 			return true
 		}
 	}
 	return false
 }
 
-// valueFor is what the cookie says of a worker here.
-func (s *shard) valueFor(key []byte, worker balancer.Target) string {
-	return s.names.of(key, balancer.Target{Kind: balancer.KindPeer, ID: s.e.o.Node}) + s.names.of(key, worker)
+func (s *shard) cookieForWorker(key []byte, worker balancer.Target) string {
+	return s.macs.get(key, balancer.Target{Kind: balancer.KindPeer, ID: s.engine.opts.Node}) + s.macs.get(key, worker)
 }
 
-// stickiness is what a request says for the sticky cookie.
+// stickiness is the session affinity state of a request.
 type stickiness struct {
-	cookie  string // that the client has
-	secure  bool   // the client speaks TLS
-	relayed bool   // the first server decides whether the client gets the new cookie, and with which attributes
+	cookie    string // value sent by the client
+	secure    bool   // the client uses TLS
+	forwarded bool   // the forwarding peer decides whether and how to set the cookie
 
-	canary *canaryVisit // nil outside a canary, and on a peer
+	canary *canaryVisit // nil without a canary, and for forwarded requests
 }
 
-func (c *client) stickinessOf(r *http1.Request, m *routing) stickiness {
-	if c.arrival.Peer == "" {
-		return stickiness{cookie: cookieOf(r, m.site.inner.cookie), secure: m.secure}
+func (c *client) stickinessOf(r *http1.Request, rt *routeResult) stickiness {
+	if c.conn.Peer == "" {
+		return stickiness{cookie: findCookie(r, rt.site.derived.cookieName), secure: rt.secure}
 	}
-	switch told := field(&r.Head, fieldCookie); len(told) {
-	case 0: // the first server is of an older release
-		return stickiness{cookie: cookieOf(r, m.site.inner.cookie), secure: string(field(&r.Head, fieldProto)) == "https"}
+	switch forwarded := getHeader(&r.Message, headerCookie); len(forwarded) {
+	case 0: // the forwarding peer runs an older version
+		return stickiness{cookie: findCookie(r, rt.site.derived.cookieName), secure: string(getHeader(&r.Message, headerProto)) == "https"}
 	case cookieSize:
-		return stickiness{cookie: string(told), relayed: true}
+		return stickiness{cookie: string(forwarded), forwarded: true}
 	}
-	return stickiness{relayed: true}
+	return stickiness{forwarded: true}
 }
 
-// takeCookie returns the cookie of the worker that has answered, or "" if the client has it already. A peer names the cookie
-// in a field of its own, because only the first server knows the client's connection and the site's headers.
-func (x *exchange) takeCookie(up *upstream, a *http1.Answer) (value string) {
+// extractCookie returns the cookie for the worker that responded, or "" if the client already has it. A peer reports the value in an
+// internal header, which is removed here, because only this node knows the client's connection and the site's response headers.
+func (x *exchange) extractCookie(up *upstream, resp *http1.Response) (value string) {
 	switch {
 	case !x.site.Cookie:
-	case up.t.Kind == balancer.KindWorker:
-		s := x.c.s
-		name, _, _ := strings.Cut(up.t.ID, "#")
-		value = s.valueFor(s.e.o.Secrets()[0], balancer.Target{Kind: balancer.KindWorker, ID: name})
-	case up.t.Kind == balancer.KindPeer:
-		value = string(field(&a.Head, fieldCookie))
-		a.Fields = slices.DeleteFunc(a.Fields, func(f http1.Field) bool { return ofNodes(f.Name) })
+	case up.target.Kind == balancer.KindWorker:
+		s := x.client.shard
+		name, _, _ := strings.Cut(up.target.ID, "#")
+		value = s.cookieForWorker(s.engine.opts.Secrets()[0], balancer.Target{Kind: balancer.KindWorker, ID: name})
+	case up.target.Kind == balancer.KindPeer:
+		value = string(getHeader(&resp.Message, headerCookie))
+		resp.Headers = slices.DeleteFunc(resp.Headers, func(f http1.Header) bool { return isInternalHeader(f.Name) })
 	}
-	if value == x.about.sticky.cookie {
+	if value == x.info.sticky.cookie {
 		return ""
 	}
 	return value
 }
 
-// setCookie gives the client a new cookie, unless caches would give it to other clients too.
-func (s *stickiness) setCookie(a *http1.Answer, name, value string) {
-	if value != "" && s.relayed {
-		a.Fields = append(a.Fields, http1.Field{Name: []byte(fieldCookie), Value: []byte(value)})
+// setCookie adds a non-empty cookie to resp, unless caches could serve it to other clients.
+func (s *stickiness) setCookie(resp *http1.Response, name, value string) {
+	if value != "" && s.forwarded {
+		resp.Headers = append(resp.Headers, http1.Header{Name: []byte(headerCookie), Value: []byte(value)})
 		return
 	}
-	if value == "" || shared(a) {
+	if value == "" || isCacheable(resp) {
 		return
 	}
-	appendCookie(a, name, value, s.secure)
+	appendCookie(resp, name, value, s.secure)
 }
 
-func appendCookie(a *http1.Answer, name, value string, secure bool) {
+func appendCookie(resp *http1.Response, name, value string, secure bool) {
 	attributes := "; Path=/; HttpOnly; SameSite=Lax"
-	if secure { // pages of other domains may use the site, and SameSite=None counts for a secure cookie alone
+	if secure { // allow cross-site use; SameSite=None requires Secure
 		attributes = "; Path=/; HttpOnly; Secure; SameSite=None"
 	}
-	a.Fields = append(a.Fields, http1.Field{Name: []byte("Set-Cookie"), Value: []byte(name + "=" + value + attributes)})
+	resp.Headers = append(resp.Headers, http1.Header{Name: []byte("Set-Cookie"), Value: []byte(name + "=" + value + attributes)})
 }

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	peerDial = 250 * time.Millisecond // how long the dial to a peer may take
-	// maxDials limits the concurrent dials for one target. A page may bring hundreds of requests at once. With a TLS
-	// handshake for each, none would end within peerDial, and a healthy peer would count as failed.
+	peerDialTimeout = 250 * time.Millisecond
+	// maxDials limits concurrent dials per target. A page may trigger hundreds of requests at once. With a TLS handshake for each, none
+	// would finish within peerDialTimeout, and a healthy peer would count as failed.
 	maxDials = 16
 )
 
@@ -24,77 +24,76 @@ type dialQueue struct {
 }
 
 type waitingRequest struct {
-	x    *exchange
-	life int // differs from that of x when the request has ended
+	exch *exchange
+	gen  int // differs from exch.gen once the request has ended
 }
 
-// dial opens a stream to a peer, in a goroutine of its own.
-func (x *exchange) dial(t target) {
-	c, life := x.c, x.life
-	if !c.s.enterDial(t, x) {
+func (x *exchange) dialPeerAsync(t target) {
+	c, gen := x.client, x.gen
+	if !c.shard.acquireDial(t, x) {
 		return
 	}
-	if c.s.e.start(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), peerDial)
+	if c.shard.engine.tryGo(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), peerDialTimeout)
 		defer cancel()
-		side, err := c.s.e.o.Ways.Peer(ctx, t.ID)
-		if !c.s.loop.Run(func() { x.dialed(t, c, life, side, err) }) && err == nil {
+		side, err := c.shard.engine.opts.Dialer.DialPeer(ctx, t.ID)
+		if !c.shard.loop.Run(func() { x.finishDial(t, c, gen, side, err) }) && err == nil {
 			unix.Close(side.FD)
 		}
 	}) {
 		return
 	}
-	x.fail(noWorkerHere())
+	x.fail(refuseNoneFree())
 }
 
-// dialed goes on with the stream to a peer. If its request has ended, the next request gets the stream.
-func (x *exchange) dialed(t target, c *client, life int, side relay.Side, err error) {
-	defer c.s.leaveDial(t, err)
-	way := Way{Side: side}
+// finishDial handles the dial result on the event loop. If the request has ended meanwhile, the stream goes to the idle pool.
+func (x *exchange) finishDial(t target, c *client, gen int, side relay.Side, err error) {
+	defer c.shard.releaseDial(t, err)
+	conn := WorkerConn{Side: side}
 	switch {
-	case x.life != life && err == nil:
-		up := &upstream{s: c.s, t: t, way: way}
-		if up.sock, err = c.s.loop.Attach(side, t.ID, up); err == nil {
-			c.s.put(up)
+	case x.gen != gen && err == nil:
+		up := &upstream{shard: c.shard, target: t, dialed: conn}
+		if up.sock, err = c.shard.loop.Attach(side, t.ID, up); err == nil {
+			c.shard.putIdleOrClose(up)
 		}
 		return
-	case x.life != life:
+	case x.gen != gen:
 		return
 	case err == nil:
-		err = x.use(t, way)
+		err = x.sendOnNewConn(t, conn)
 	}
 	if err != nil {
-		c.s.e.log.Debug("a peer cannot be reached", "peer", t.ID, "err", err)
-		x.again(balancer.DoneInfo{Now: time.Now(), Failed: true}, true)
+		c.shard.engine.log.Debug("a peer cannot be reached", "peer", t.ID, "err", err)
+		x.retryRequest(balancer.DoneInfo{Now: time.Now(), Failed: true}, true)
 	}
 	c.wake()
 }
 
-// enterDial reports whether a request may dial now. If not, the request waits.
-func (s *shard) enterDial(t target, x *exchange) bool {
+// acquireDial reports whether x may dial immediately; otherwise it queues x.
+func (s *shard) acquireDial(t target, x *exchange) bool {
 	q := s.dials[t]
 	if q == nil {
 		q = new(dialQueue)
 		s.dials[t] = q
 	}
 	if q.active >= maxDials {
-		s.e.stats.dialWaits.Add(1)
-		q.waiting = append(q.waiting, waitingRequest{x, x.life})
+		s.engine.stats.dialWaits.Add(1)
+		q.waiting = append(q.waiting, waitingRequest{x, x.gen})
 		return false
 	}
 	q.active++
 	return true
 }
 
-// leaveDial ends a dial. After a failure the waiting requests look for another target.
-func (s *shard) leaveDial(t target, err error) {
+// releaseDial undoes acquireDial. If the dial failed, the queued requests are retried on other targets.
+func (s *shard) releaseDial(t target, err error) {
 	q := s.dials[t]
 	if q.active--; err != nil {
 		waiting := q.waiting
 		q.waiting = nil
 		for _, w := range waiting {
-			if c := w.x.c; w.x.life == w.life {
-				w.x.again(balancer.DoneInfo{Now: time.Now(), Refused: true}, true)
+			if c := w.exch.client; w.exch.gen == w.gen {
+				w.exch.retryRequest(balancer.DoneInfo{Now: time.Now(), Refused: true}, true)
 				c.wake()
 			}
 		}
@@ -107,13 +106,13 @@ func (s *shard) leaveDial(t target, err error) {
 // serveDialQueue lets waiting requests take idle streams or dial, in order of arrival.
 func (s *shard) serveDialQueue(t target) {
 	for q := s.dials[t]; q != nil && len(q.waiting) > 0; {
-		x, alive := q.waiting[0].x, q.waiting[0].x.life == q.waiting[0].life
-		if alive && q.active >= maxDials && (!s.hasIdle(t) || !x.reuses(x.about)) {
+		x, alive := q.waiting[0].exch, q.waiting[0].exch.gen == q.waiting[0].gen
+		if alive && q.active >= maxDials && (!s.hasIdle(t) || !x.canReuseConn(x.info)) {
 			return
 		}
 		if q.waiting = q.waiting[1:]; alive {
-			c := x.c
-			x.connect()
+			c := x.client
+			x.connectToTarget()
 			c.wake()
 		}
 	}

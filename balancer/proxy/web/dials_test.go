@@ -3,13 +3,13 @@ package web
 import "testing"
 
 func TestRequestsBeyondTheDialLimitAreCounted(t *testing.T) {
-	s, dialing := &shard{e: new(Engine), dials: make(map[target]*dialQueue)}, 0
+	s, dialing := &shard{engine: new(Engine), dials: make(map[target]*dialQueue)}, 0
 	for range maxDials + 3 {
-		if s.enterDial(target{app: "shop"}, new(exchange)) {
+		if s.acquireDial(target{app: "shop"}, new(exchange)) {
 			dialing++
 		}
 	}
-	if waits := s.e.Stats().DialWaits; dialing != maxDials || waits != 3 {
+	if waits := s.engine.Stats().DialWaits; dialing != maxDials || waits != 3 {
 		t.Errorf("%d requests dial, and %d wait", dialing, waits)
 	}
 }

@@ -1,24 +1,22 @@
-// Package web serves HTTP requests: it reads them from the clients' connections, places each one for itself, on a worker here or on a peer, and passes the answer
-// back. Bodies are passed on as they come, in both directions; nothing waits for their end.
+// Package web is the HTTP reverse proxy: it routes each request to a local worker or a peer node and streams bodies in both directions.
+// Package proxy, by contrast, balances whole connections. Both run on the event loops of package relay. This package opens no sockets; the
+// caller supplies client connections and a Dialer. A request that cannot be served gets an error status and a line of text.
 //
-// It is the second way beside package proxy, which places whole connections, and works on the same event loops (package relay). It opens no sockets: connections are
-// given to it, and the ways to workers and peers too.
+// A shard holds all connection state of one event loop. An exchange is one request and its response. It holds a claim (a reservation in the
+// balancer) on its target, a worker or peer, and has exclusive use of an upstream connection, which is pooled afterwards. A location is a
+// part of a site with its own rules, as in NGINX.
 //
-// Ownership: everything of a connection belongs to the shard of one loop. A request is an exchange from its head to the end of its answer, and holds one claim
-// on its target meanwhile. A connection to a worker is one exchange's at a time, and waits for the next in between.
+// Concurrency: Engine's methods may be called from any goroutine. Everything else runs on the event loops and does not block. Requests wait
+// for capacity in the balancer's queue, and peers are dialed in goroutines; both call back into the loop.
 //
-// Concurrency: Engine's methods may be called from any goroutine; all else is called by the loops, and does not block. A request waits
-// for room in the balancer's queue, which calls the loop. The dial to a peer has a goroutine that does so.
-//
-// Errors: a client whose request cannot be served gets an answer with a status and a line of text.
-//
-// Files in reading order:
-//   - engine.go, client.go: the engine, and a client's connection
-//   - table.go, pathprefix.go, route.go, spelling.go, locations.go: which site gets a request, and which guards hold
-//   - edge.go, trust.go, limit.go, rules.go, redirect.go, guard.go: a site's rules
-//   - exchange.go, request.go, fields.go, body.go: one request and its states
-//   - place.go, cookie.go, files.go, upstream.go, idle.go, dials.go: the target, and the connection to it
-//   - receipts.go, outcome.go: what the balancer learns of a target: that it has come to a request, and whether it has failed it
-//   - answer.go, compress.go, own.go, upgrade.go, causes.go (counts, and why meshnode responds itself), accesslog.go: the answer
-//   - session.go, grpc.go: HTTP/2 with clients, and with workers
+// Read the files in this order:
+//   - engine.go, client.go: the engine and client connections
+//   - table.go, pathprefix.go, route.go, pathforms.go, locations.go: finding a request's site and restrictions
+//   - policy.go, trust.go, limit.go, rules.go, redirect.go, basicauth.go: per-site rules
+//   - exchange.go, request.go, headers.go, body.go: one request and its states
+//   - dispatch.go, cookie.go, canary.go, files.go, upstream.go, idle.go, dials.go: picking a target and connecting to it
+//   - receipts.go, outcome.go: feedback to the balancer
+//   - response.go, compress.go, localreply.go, upgrade.go: the response
+//   - causes.go, routecount.go, accesslog.go: statistics and logging
+//   - session.go, grpc.go: HTTP/2 with clients and with workers
 package web

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connectNarrowly connects a client whose connection holds only a few kilobytes.
-func connectNarrowly(t *testing.T, s *site, peer string) net.Conn {
+// dialSmallBuffers connects a client, or the named peer, with socket buffers of only a few kilobytes.
+func dialSmallBuffers(t *testing.T, s *site, peer string) net.Conn {
 	t.Helper()
 	shrink := func(option int) func(string, string, syscall.RawConn) error {
 		return func(_, _ string, raw syscall.RawConn) error {
@@ -37,8 +37,8 @@ func connectNarrowly(t *testing.T, s *site, peer string) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.arrive(accepted, peer)
-	_ = client.SetDeadline(time.Now().Add(limit))
+	s.serveConn(accepted, peer)
+	_ = client.SetDeadline(time.Now().Add(testTimeout))
 	return client
 }
 
@@ -46,13 +46,13 @@ func connectNarrowly(t *testing.T, s *site, peer string) net.Conn {
 func TestDrainKeepsTheEndOfAResponse(t *testing.T) {
 	const size = 15_000
 	s := newSite(t, "a")
-	door := s.door("w")
-	defer door.Close()
-	client := connectNarrowly(t, s, "")
+	ln := s.listenAsWorker("w")
+	defer ln.Close()
+	client := dialSmallBuffers(t, s, "")
 	if _, err := io.WriteString(client, "GET / HTTP/1.1\r\nHost: shop.test\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
-	worker, err := door.Accept()
+	worker, err := ln.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,26 +78,26 @@ func TestDrainKeepsTheEndOfAResponse(t *testing.T) {
 	}
 }
 
-// A server that stops waits for the streams of its peers, and a peer keeps one that it has never used for half a minute.
+// A stopping server waits for its peers' streams, and a peer would keep an unused stream open for half a minute.
 func TestDrainClosesAnUnusedStreamOfAPeer(t *testing.T) {
 	s := newSite(t, "a")
-	stream := connectNarrowly(t, s, "b")
-	_ = stream.SetDeadline(time.Now().Add(peerLimit / 2))
+	stream := dialSmallBuffers(t, s, "b")
+	_ = stream.SetDeadline(time.Now().Add(inboundPeerTimeout / 2))
 	s.e.Drain()
 	if _, err := stream.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("%v, want the end", err)
 	}
 }
 
-// A peer sends requests until it hears of the stop, and may not repeat a POST.
+// A peer keeps sending requests until it learns of the stop, and cannot retry a POST.
 func TestDrainAnswersARequestOfAPeerThatIsOnItsWay(t *testing.T) {
 	s := newSite(t, "a")
 	s.worker("w", hello)
-	stream := connectNarrowly(t, s, "b")
+	stream := dialSmallBuffers(t, s, "b")
 	responses := bufio.NewReader(stream)
-	ask := func() error {
-		_, _ = io.WriteString(stream, "POST / HTTP/1.1\r\nHost: shop.test\r\n"+fieldClient+": 192.0.2.1:1\r\n"+
-			fieldSite+": shop\r\n\r\n")
+	post := func() error {
+		_, _ = io.WriteString(stream, "POST / HTTP/1.1\r\nHost: shop.test\r\n"+headerClient+": 192.0.2.1:1\r\n"+
+			headerSite+": shop\r\n\r\n")
 		response, err := http.ReadResponse(responses, nil)
 		for err == nil && response.StatusCode < 200 {
 			response, err = http.ReadResponse(responses, nil)
@@ -107,7 +107,7 @@ func TestDrainAnswersARequestOfAPeerThatIsOnItsWay(t *testing.T) {
 		}
 		return err
 	}
-	if err := ask(); err != nil {
+	if err := post(); err != nil {
 		t.Fatal(err)
 	}
 	s.e.Drain()
@@ -116,7 +116,7 @@ func TestDrainAnswersARequestOfAPeerThatIsOnItsWay(t *testing.T) {
 		shard.loop.Run(func() { close(drained) })
 		<-drained
 	}
-	if err := ask(); err != nil {
+	if err := post(); err != nil {
 		t.Error(err)
 	}
 }

@@ -11,24 +11,23 @@ import (
 	"time"
 )
 
-// tooBig refuses a request whose body nobody has read.
-func tooBig(w net.Conn) {
+func respondTooLarge(w net.Conn) {
 	_, _ = io.WriteString(w, "HTTP/1.1 413 Too Large\r\nContent-Length: 3\r\nConnection: close\r\n\r\nbig")
 }
 
-// A worker that refuses a body without reading it, and ends the connection, is heard all the same.
-func testAnswerBeforeTheBodyIsRead(t *testing.T, at arrangement) {
+// The client gets the response of a worker that refuses a body without reading it and closes the connection.
+func testAnswerBeforeTheBodyIsRead(t *testing.T, at topology) {
 	for name, size := range map[string]int{"small": 100 << 10, "large": 8 << 20} {
 		t.Run(name, func(t *testing.T) {
 			s := at.site(t)
-			s.speaks("w", tooBig)
+			s.scriptedWorker("w", respondTooLarge)
 			for range 20 {
 				c, err := net.Dial("tcp", s.addr)
 				if err != nil {
 					t.Fatal(err)
 				}
-				_ = c.SetDeadline(time.Now().Add(limit))
-				req, err := http.NewRequest(http.MethodPost, "http://shop.test/", io.LimitReader(letters{}, int64(size)))
+				_ = c.SetDeadline(time.Now().Add(testTimeout))
+				req, err := http.NewRequest(http.MethodPost, "http://shop.test/", io.LimitReader(fillReader{}, int64(size)))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -46,10 +45,10 @@ func testAnswerBeforeTheBodyIsRead(t *testing.T, at arrangement) {
 	}
 }
 
-// A browser reads the answer when it has sent the whole body, which takes it a while.
-func testAnswerIsReadBehindTheBody(t *testing.T, at arrangement) {
-	s := at.edged(t, Edge{})
-	s.speaks("w", tooBig)
+// A browser reads the response only after sending the whole body, which may take a while.
+func testAnswerIsReadBehindTheBody(t *testing.T, at topology) {
+	s := at.siteWith(t, Policy{})
+	s.scriptedWorker("w", respondTooLarge)
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +66,7 @@ func testAnswerIsReadBehindTheBody(t *testing.T, at arrangement) {
 			t.Fatalf("the client cannot send: %v", err)
 		}
 	}
-	_ = c.SetDeadline(time.Now().Add(limit))
+	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	res, err := http.ReadResponse(bufio.NewReader(c), nil)
 	if err != nil || res.StatusCode != 413 {
 		t.Errorf("%v, %v", res, err)

@@ -25,10 +25,9 @@ import (
 	"meshnode/balancer/proxy/relay"
 )
 
-// limit is of every wait in these tests.
-const limit = 5 * time.Second
+const testTimeout = 5 * time.Second
 
-// site is an engine with one app, whose workers are servers of net/http.
+// site is a test server: an HTTP engine with one app, whose workers are net/http servers.
 type site struct {
 	t       testing.TB
 	name    string
@@ -41,10 +40,10 @@ type site struct {
 	workers map[string]netip.AddrPort
 	peers   map[string]*site
 	coming  bool
-	as      atomic.Pointer[Arrival] // what is said of the next connections
+	arrival atomic.Pointer[Incoming] // template for the next connections
 	secrets atomic.Pointer[[][]byte]
-	crashed func() bool // of the workers
-	back    *site       // has the workers; nil = they are here
+	crashed func() bool // reports whether the workers have crashed
+	backend *site       // the peer that runs the workers; nil = they run here
 }
 
 func newSite(t testing.TB, name string, routes ...Route) *site {
@@ -56,12 +55,13 @@ func newSite(t testing.TB, name string, routes ...Route) *site {
 	}
 	s := &site{t: t, name: name, bal: balancer.New(name), workers: make(map[string]netip.AddrPort), peers: make(map[string]*site)}
 	s.secrets.Store(&[][]byte{[]byte("secret")})
-	s.e = New(Options{Node: name, Relay: r, Ways: s, Secrets: func() [][]byte { return *s.secrets.Load() }, Logger: hclog.NewNullLogger()})
+	s.e = New(Options{Node: name, Relay: r, Dialer: s, Secrets: func() [][]byte { return *s.secrets.Load() },
+		Logger: hclog.NewNullLogger()})
 	if len(routes) == 0 {
 		routes = []Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: s.bal.Picker("shop")}}}
 	}
 	for i := range routes {
-		for _, part := range slices.Concat(routes[i].Parts, routes[i].Named, []Part{{Site: routes[i].Site}}) {
+		for _, part := range slices.Concat(routes[i].Locations, routes[i].Named, []Location{{Site: routes[i].Site}}) {
 			part.Site.Picker = s.bal.Picker(part.Site.App)
 		}
 	}
@@ -77,7 +77,7 @@ func newSite(t testing.TB, name string, routes ...Route) *site {
 			if err != nil {
 				return
 			}
-			s.arrive(c, "")
+			s.serveConn(c, "")
 		}
 	})
 	t.Cleanup(func() {
@@ -100,19 +100,21 @@ func newSite(t testing.TB, name string, routes ...Route) *site {
 	return s
 }
 
-// arrive gives the engine a connection, as the data path does.
-func (s *site) arrive(c net.Conn, peer string) {
+// serveConn passes an accepted connection to the engine, as the proxy's listener does.
+func (s *site) serveConn(c net.Conn, peer string) {
 	defer c.Close()
 	s.open.Add(1)
-	var a Arrival
-	if as := s.as.Load(); as != nil {
-		a = *as
+	var a Incoming
+	if template := s.arrival.Load(); template != nil {
+		a = *template
 	}
-	a.Side, a.Client, a.Peer, a.Over = relay.Side{FD: descriptor(s.t, c)}, c.RemoteAddr().(*net.TCPAddr).AddrPort(), peer, func() { s.open.Add(-1) }
+	a.Side, a.Client, a.Peer, a.OnClose = relay.Side{FD: dupFD(s.t, c)}, c.RemoteAddr().(*net.TCPAddr).AddrPort(), peer, func() {
+		s.open.Add(-1)
+	}
 	s.e.Serve(a)
 }
 
-func descriptor(t testing.TB, c net.Conn) (fd int) {
+func dupFD(t testing.TB, c net.Conn) (fd int) {
 	raw, err := c.(*net.TCPConn).SyscallConn()
 	if err == nil {
 		err = raw.Control(func(old uintptr) { fd, _ = unix.FcntlInt(old, unix.F_DUPFD_CLOEXEC, 0) })
@@ -123,24 +125,24 @@ func descriptor(t testing.TB, c net.Conn) (fd int) {
 	return fd
 }
 
-// Worker implements Ways.
-func (s *site) Worker(to At, client netip.AddrPort, _ bool) (Way, error) {
+// DialWorker dials a worker for the engine.
+func (s *site) DialWorker(to Endpoint, client netip.AddrPort, _ bool) (WorkerConn, error) {
 	s.mu.Lock()
-	at := s.workers[to.Worker]
+	addr := s.workers[to.Worker]
 	s.mu.Unlock()
-	fd, _, ok := nonblock.Dial(at)
+	fd, _, ok := nonblock.Dial(addr)
 	if !ok {
-		return Way{}, errors.New("nobody listens")
+		return WorkerConn{}, errors.New("nobody listens")
 	}
-	way := Way{Side: relay.Side{FD: fd}, Crashed: s.crashed}
+	conn := WorkerConn{Side: relay.Side{FD: fd}, Crashed: s.crashed}
 	if to.Local.IsValid() {
-		way.Header = fmt.Appendln(nil, client.Addr(), to.Local)
+		conn.Header = fmt.Appendln(nil, client.Addr(), to.Local)
 	}
-	return way, nil
+	return conn, nil
 }
 
-// Peer implements Ways.
-func (s *site) Peer(_ context.Context, node string) (relay.Side, error) {
+// DialPeer opens a stream to a peer for the engine.
+func (s *site) DialPeer(_ context.Context, node string) (relay.Side, error) {
 	s.mu.Lock()
 	p := s.peers[node]
 	s.mu.Unlock()
@@ -154,38 +156,38 @@ func (s *site) Peer(_ context.Context, node string) (relay.Side, error) {
 	if err != nil {
 		return relay.Side{}, err
 	}
-	if p == nil { // its process ends now
+	if p == nil { // simulates a peer that exits
 		go func() {
-			_, _ = c.Read(make([]byte, 1024)) // what was asked
+			_, _ = c.Read(make([]byte, 1024)) // the request
 			c.Close()
 		}()
 		return relay.Side{FD: fd}, nil
 	}
-	p.arrive(c, s.name)
+	p.serveConn(c, s.name)
 	return relay.Side{FD: fd}, nil
 }
 
-// Coming implements Ways.
-func (s *site) Coming(string) bool {
+// ExpectsWorker reports whether a worker is starting.
+func (s *site) ExpectsWorker(string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.coming
 }
 
-// worker starts a worker.
+// worker starts a worker that serves h.
 func (s *site) worker(id string, h http.HandlerFunc) *http.Server {
-	ln := s.door(id)
+	ln := s.listenAsWorker(id)
 	srv := &http.Server{Handler: h, DisableGeneralOptionsHandler: true}
 	s.wg.Go(func() { _ = srv.Serve(ln) })
-	s.t.Cleanup(func() { srv.Close() }) // before the engine's
+	s.t.Cleanup(func() { srv.Close() }) // runs before the engine's cleanup
 	return srv
 }
 
-// door is where a worker is reached, which is ready from now on.
-func (s *site) door(id string) net.Listener {
+// listenAsWorker opens a listener and registers it as a ready worker.
+func (s *site) listenAsWorker(id string) net.Listener {
 	s.t.Helper()
-	if s.back != nil {
-		return s.back.door(id)
+	if s.backend != nil {
+		return s.backend.listenAsWorker(id)
 	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -199,10 +201,10 @@ func (s *site) addWorker(id string, addr net.Addr) {
 	s.mu.Lock()
 	s.workers[id] = addr.(*net.TCPAddr).AddrPort()
 	s.mu.Unlock()
-	s.ready()
+	s.publishWorkers()
 }
 
-func (s *site) ready() {
+func (s *site) publishWorkers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var all []balancer.Worker
@@ -212,16 +214,16 @@ func (s *site) ready() {
 	s.bal.Picker("shop").SetWorkers(all)
 }
 
-// ask sends bytes on a connection of its own and returns all that comes until the end.
-func (s *site) ask(bytes string) string {
+// fetch sends raw bytes on a new connection and returns everything received until EOF.
+func (s *site) fetch(request string) string {
 	s.t.Helper()
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(limit))
-	if _, err := io.WriteString(c, bytes); err != nil {
+	_ = c.SetDeadline(time.Now().Add(testTimeout))
+	if _, err := io.WriteString(c, request); err != nil {
 		s.t.Fatal(err)
 	}
 	got, err := io.ReadAll(c)
@@ -243,11 +245,11 @@ func errText(err error) string {
 	return err.Error()
 }
 
-func testRequests(t *testing.T, at arrangement) {
+func testRequests(t *testing.T, at topology) {
 	s := at.site(t)
 	s.worker("w", hello)
 	const end = "Host: shop.test\r\nConnection: close\r\n\r\n"
-	for name, c := range map[string]struct{ ask, want string }{
+	for name, c := range map[string]struct{ request, want string }{
 		"get":            {"GET /a?b HTTP/1.1\r\n" + end, "GET /a?b shop.test for 127.0.0.1: "},
 		"forged address": {"GET / HTTP/1.1\r\nX-Forwarded-For: 6.6.6.6\r\nMeshnode-Client: 6.6.6.6:1\r\n" + end, "GET / shop.test for 127.0.0.1: "},
 		"length":         {"POST / HTTP/1.1\r\nContent-Length: 4\r\n" + end + "body", "POST / shop.test for 127.0.0.1: body"},
@@ -259,39 +261,39 @@ func testRequests(t *testing.T, at arrangement) {
 		"two at once":    {"GET /1 HTTP/1.1\r\nHost: shop.test\r\n\r\nPOST /2 HTTP/1.1\r\nContent-Length: 1\r\n" + end + "x", "POST /2 shop.test for 127.0.0.1: x"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := s.ask(c.ask); !strings.Contains(got, c.want) {
+			if got := s.fetch(c.request); !strings.Contains(got, c.want) {
 				t.Errorf("%q", got)
 			}
 		})
 	}
-	if n := strings.Count(s.ask("GET /1 HTTP/1.1\r\nHost: shop.test\r\n\r\nGET /2 HTTP/1.1\r\n"+end), "HTTP/1.1 200 OK"); n != 2 {
+	if n := strings.Count(s.fetch("GET /1 HTTP/1.1\r\nHost: shop.test\r\n\r\nGET /2 HTTP/1.1\r\n"+end), "HTTP/1.1 200 OK"); n != 2 {
 		t.Errorf("%d answers to two requests", n)
 	}
 }
 
-// client speaks with an engine as a browser does.
+// client returns an HTTP client that connects to the engine for every host.
 func (s *site) client() *http.Client {
 	tr := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", s.addr)
 	}}
 	s.t.Cleanup(tr.CloseIdleConnections)
-	return &http.Client{Transport: tr, Timeout: limit}
+	return &http.Client{Transport: tr, Timeout: testTimeout}
 }
 
-func testLargeBodies(t *testing.T, at arrangement) {
+func testLargeBodies(t *testing.T, at topology) {
 	s := at.site(t)
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/length" {
 			w.Header().Set("Content-Length", r.Header.Get("Size"))
 		}
-		_ = http.NewResponseController(w).EnableFullDuplex() // it answers while it listens
+		_ = http.NewResponseController(w).EnableFullDuplex() // responds while still reading
 		_, _ = io.Copy(w, r.Body)
 	})
 	client := s.client()
 	const size = 5<<20 + 7
 	for _, path := range []string{"/length", "/chunks"} {
 		for _, known := range []bool{true, false} {
-			req, err := http.NewRequest("POST", "http://shop.test"+path, io.LimitReader(letters{}, size))
+			req, err := http.NewRequest("POST", "http://shop.test"+path, io.LimitReader(fillReader{}, size))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -303,7 +305,7 @@ func testLargeBodies(t *testing.T, at arrangement) {
 			if err != nil {
 				t.Fatal(path, err)
 			}
-			n, err := io.Copy(check{}, resp.Body)
+			n, err := io.Copy(fillChecker{}, resp.Body)
 			resp.Body.Close()
 			if n != size || err != nil {
 				t.Errorf("%s, length known: %v: %d bytes, %v", path, known, n, err)
@@ -312,38 +314,38 @@ func testLargeBodies(t *testing.T, at arrangement) {
 	}
 }
 
-// letters is a text whose every byte is known, and check wants it back. All it needs to know is that each 64th byte differs.
-type letters struct{}
+// fillReader yields the letter x endlessly.
+type fillReader struct{}
 
-func (letters) Read(b []byte) (int, error) {
+func (fillReader) Read(b []byte) (int, error) {
 	for i := range b {
 		b[i] = 'x'
 	}
 	return len(b), nil
 }
 
-type check struct{}
+// fillChecker is a writer that fails on any byte other than x.
+type fillChecker struct{}
 
-func (check) Write(b []byte) (int, error) {
+func (fillChecker) Write(b []byte) (int, error) {
 	if i := strings.IndexFunc(string(b), func(r rune) bool { return r != 'x' }); i >= 0 {
 		return 0, fmt.Errorf("%q among the text", b[i])
 	}
 	return len(b), nil
 }
 
-func testUpgrade(t *testing.T, at arrangement) {
+func testUpgrade(t *testing.T, at topology) {
 	s := at.site(t)
-	s.worker("w", echoes)
+	s.worker("w", upgradeAndEcho)
 	c, err := net.Dial("tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	speaks(t, c)
+	expectUpgrade(t, c)
 }
 
-// echoes takes a connection over, and says what it hears.
-func echoes(w http.ResponseWriter, r *http.Request) {
+func upgradeAndEcho(w http.ResponseWriter, r *http.Request) {
 	c, rw, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return
@@ -353,9 +355,9 @@ func echoes(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(c, rw)
 }
 
-func speaks(t *testing.T, c net.Conn) {
+func expectUpgrade(t *testing.T, c net.Conn) {
 	t.Helper()
-	_ = c.SetDeadline(time.Now().Add(limit))
+	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	fmt.Fprint(c, "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: keep-alive, Upgrade\r\nUpgrade: echo\r\n\r\n")
 	r := bufio.NewReader(c)
 	resp, err := http.ReadResponse(r, nil)
@@ -369,12 +371,12 @@ func speaks(t *testing.T, c net.Conn) {
 	}
 }
 
-// What nobody has read goes to the worker once more, also where it must not be sent twice.
-func testWorkersThatEnd(t *testing.T, at arrangement) {
+// Requests keep succeeding after a worker has closed, because they are retried on another worker.
+func testWorkersThatEnd(t *testing.T, at topology) {
 	s := at.site(t)
 	first := s.worker("w1", hello)
 	client := s.client()
-	ask := func() string {
+	get := func() string {
 		resp, err := client.Get("http://shop.test/")
 		if err != nil {
 			return err.Error()
@@ -383,13 +385,13 @@ func testWorkersThatEnd(t *testing.T, at arrangement) {
 		b, _ := io.ReadAll(resp.Body)
 		return fmt.Sprint(resp.StatusCode, " ", string(b))
 	}
-	if got := ask(); !strings.HasPrefix(got, "200") {
+	if got := get(); !strings.HasPrefix(got, "200") {
 		t.Fatal(got)
 	}
 	first.Close()
 	s.worker("w2", hello)
 	for range 20 {
-		if got := ask(); !strings.HasPrefix(got, "200") {
+		if got := get(); !strings.HasPrefix(got, "200") {
 			t.Error(got)
 		}
 	}
@@ -399,7 +401,7 @@ func TestPeers(t *testing.T) {
 	a, b := newSite(t, "a"), newSite(t, "b")
 	b.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != "" {
-			echoes(w, r)
+			upgradeAndEcho(w, r)
 			return
 		}
 		hello(w, r)
@@ -409,12 +411,14 @@ func TestPeers(t *testing.T) {
 	a.bal.Picker("shop").SetReport("b", balancer.Report{Ready: 1}, time.Now())
 	const end = "Host: shop.test\r\nConnection: close\r\n\r\n"
 	for range 3 {
-		if got := a.ask("POST /x HTTP/1.1\r\nContent-Length: 4\r\n" + end + "body"); !strings.Contains(got, "POST /x shop.test for 127.0.0.1: body") {
+		if got := a.fetch("POST /x HTTP/1.1\r\nContent-Length: 4\r\n" + end + "body"); !strings.Contains(got,
+			"POST /x shop.test for 127.0.0.1: body") {
 			t.Errorf("%q", got)
 		}
 	}
 	large := strings.Repeat("x", 200000)
-	resp, err := http.ReadResponse(bufio.NewReader(strings.NewReader(a.ask(fmt.Sprintf("POST /x HTTP/1.1\r\nContent-Length: %d\r\n%s%s", len(large), end, large)))), nil)
+	resp, err := http.ReadResponse(bufio.NewReader(strings.NewReader(a.fetch(fmt.Sprintf("POST /x HTTP/1.1\r\nContent-Length: %d\r\n%s%s",
+		len(large), end, large)))), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -426,56 +430,58 @@ func TestPeers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	speaks(t, c)
+	expectUpgrade(t, c)
 	b.bal.Picker("shop").SetWorkers(nil)
 	a.worker("here", hello)
-	if got := a.ask("GET /y HTTP/1.1\r\n" + end); !strings.Contains(got, "GET /y") {
+	if got := a.fetch("GET /y HTTP/1.1\r\n" + end); !strings.Contains(got, "GET /y") {
 		t.Errorf("%q, where the peer has nobody any more", got)
 	}
 }
 
-func testCookies(t *testing.T, at arrangement) {
+func testCookies(t *testing.T, at topology) {
 	route := Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true}}
 	a := at.site(t, route)
 	for _, id := range []string{"shop/0#1", "shop/1#2", "shop/2#3"} {
 		a.worker(id, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, id) })
 	}
-	ask := func(cookie string) (worker, fresh string) {
-		resp, err := http.ReadResponse(bufio.NewReader(strings.NewReader(a.ask("GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\nCookie: other=1; meshnode="+cookie+"\r\n\r\n"))), nil)
+	get := func(cookie string) (worker, newCookie string) {
+		resp, err :=
+			http.ReadResponse(bufio.NewReader(strings.NewReader(a.fetch("GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n"+
+				"Cookie: other=1; meshnode="+cookie+"\r\n\r\n"))), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		b, _ := io.ReadAll(resp.Body)
 		for _, c := range resp.Cookies() {
-			fresh = c.Value
+			newCookie = c.Value
 		}
-		return string(b), fresh
+		return string(b), newCookie
 	}
-	worker, cookie := ask("")
+	worker, cookie := get("")
 	if cookie == "" {
 		t.Fatal("no cookie")
 	}
 	for range 6 {
-		if again, fresh := ask(cookie); again != worker || fresh != "" {
-			t.Errorf("%s after %s, and the cookie %q", again, worker, fresh)
+		if again, newCookie := get(cookie); again != worker || newCookie != "" {
+			t.Errorf("%s after %s, and the cookie %q", again, worker, newCookie)
 		}
 	}
-	if _, fresh := ask(strings.Repeat("0", cookieSize)); fresh == "" {
+	if _, newCookie := get(strings.Repeat("0", cookieSize)); newCookie == "" {
 		t.Error("a forged cookie counts")
 	}
-	// The cluster key is replaced: clients stay on their workers, and get a cookie by the new one.
+	// After a rotation of the cluster key, clients stay on their workers and get a cookie made with the new key.
 	a.setSecrets([]byte("new"), []byte("secret"))
-	again, renewed := ask(cookie)
+	again, renewed := get(cookie)
 	if again != worker || renewed == "" || renewed == cookie {
 		t.Errorf("%s after %s, and the cookie %q after %q", again, worker, renewed, cookie)
 	}
 	a.setSecrets([]byte("new"))
-	if again, fresh := ask(renewed); again != worker || fresh != "" {
-		t.Errorf("%s after %s, and the cookie %q", again, worker, fresh)
+	if again, newCookie := get(renewed); again != worker || newCookie != "" {
+		t.Errorf("%s after %s, and the cookie %q", again, worker, newCookie)
 	}
 }
 
-// Clients that wait on an idle connection are told to leave when the server stops, also one whose answer had begun before.
+// Draining closes idle connections, including one that becomes idle only when its running response ends.
 func TestDrainEndsIdleClients(t *testing.T) {
 	a := newSite(t, "a")
 	drained := make(chan struct{})
@@ -519,7 +525,7 @@ func TestDrainEndsIdleClients(t *testing.T) {
 		t.Errorf("the answer that had begun: %v", err)
 	}
 	for i, c := range clients {
-		if err := c.SetReadDeadline(time.Now().Add(limit)); err != nil {
+		if err := c.SetReadDeadline(time.Now().Add(testTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
@@ -528,7 +534,7 @@ func TestDrainEndsIdleClients(t *testing.T) {
 	}
 }
 
-// A peer that has to give a request to a second worker gets its body once, whatever has come of it by then.
+// When a peer retries a request on a second worker, that worker gets the body exactly once, however much of it had arrived.
 func TestPeerWhoseWorkerLeaves(t *testing.T) {
 	a, b := newSite(t, "a"), newSite(t, "b")
 	b.worker("leaves", func(w http.ResponseWriter, _ *http.Request) {
@@ -546,11 +552,12 @@ func TestPeerWhoseWorkerLeaves(t *testing.T) {
 	const size = 300000
 	served := 0
 	for range 60 {
-		got := a.ask(fmt.Sprintf("PUT / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", size, strings.Repeat("x", size)))
+		got := a.fetch(fmt.Sprintf("PUT / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", size,
+			strings.Repeat("x", size)))
 		switch {
 		case strings.Contains(got, fmt.Sprintf("%d bytes, <nil>", size)):
 			served++
-		case !strings.HasPrefix(got, "HTTP/1.1 502 "): // a part of the body was gone with the first worker
+		case !strings.HasPrefix(got, "HTTP/1.1 502 "): // part of the body was lost with the first worker
 			t.Fatalf("%.200q", got)
 		}
 	}

@@ -6,74 +6,74 @@ import (
 	"meshnode/balancer"
 )
 
-// Files are the files of a site, which come before what its workers answer.
+// Files provides a site's static files, which take precedence over its workers.
 type Files interface {
-	// Name distinguishes these files from all others, including the site's former release.
+	// Name uniquely identifies this set of files. It differs between releases of a site.
 	Name() string
-	// Look tells whether there is a file for a path, as it stands in a request. It does not wait for a disk.
-	Look(path []byte) Presence
-	// Find tells the same where Look is unsure. It waits for the disk, within a limit.
+	// Lookup reports whether a file exists for a raw request path, without blocking on the disk.
+	Lookup(path []byte) Presence
+	// Find checks the disk when Lookup is unsure. It blocks for a limited time.
 	Find(path string) bool
-	// HasPages reports whether a path may stand for a file of another name, such as index.html.
+	// HasPages reports whether a path may resolve to a file with another name, such as index.html.
 	HasPages() bool
-	// Connect connects to the server that answers with the files. It does not block.
-	Connect() (Way, error)
+	// Connect connects to the file server. It does not block.
+	Connect() (WorkerConn, error)
 }
 
-// Presence is whether a site has a file.
+// Presence indicates whether a static file exists.
 type Presence uint8
 
-// The presences.
+// Results of a file lookup.
 const (
 	Absent Presence = iota
 	Present
-	Unsure     // Unsure: only the disk can tell.
-	MaybeAsset // MaybeAsset is Unsure for a file that is the same whichever release a client is meant for.
+	Unsure     // Unsure requires a disk check.
+	MaybeAsset // MaybeAsset is like Unsure, for an asset: a file that is identical for clients of any release.
 )
 
-// kindFiles is the kind of a target that answers with files. The balancer does not place it.
+// kindFiles is the target kind of a static file server. The balancer never picks it.
 const kindFiles balancer.Kind = 255
 
-// connectToFiles gives the request to the server that answers with the site's files; false means that the workers have to answer.
+// connectToFiles sends the request to the site's file server. If it returns false, the caller falls back to the workers.
 func (x *exchange) connectToFiles() bool {
 	files := x.site.Files
 	to := target{app: x.site.App, Target: balancer.Target{Kind: kindFiles, ID: files.Name()}}
-	if up := x.c.s.take(to); up != nil {
-		x.give(up)
+	if up := x.client.shard.getIdle(to); up != nil {
+		x.sendOn(up)
 		return true
 	}
-	way, err := files.Connect()
-	return err == nil && x.use(to, way) == nil
+	conn, err := files.Connect()
+	return err == nil && x.sendOnNewConn(to, conn) == nil
 }
 
-// recheckAssets takes a request that has waited away from the workers if a deploy or rollback has made its file an asset meanwhile.
+// recheckAssets diverts a queued request to the static files if a deploy or rollback has made its path an asset. It reports whether it did.
 func (x *exchange) recheckAssets() bool {
-	_, target, _ := bytes.Cut(x.head, []byte(" "))
+	_, target, _ := bytes.Cut(x.rawReq, []byte(" "))
 	end := bytes.IndexAny(target, "? ")
-	if end < 0 || x.site.Files.Look(target[:end]) != MaybeAsset {
+	if end < 0 || x.site.Files.Lookup(target[:end]) != MaybeAsset {
 		return false
 	}
-	x.about.sources.recheck = false
-	x.release(balancer.DoneInfo{})
-	x.find(string(target[:end]))
+	x.info.sources.recheck = false
+	x.releaseClaim(balancer.DoneInfo{})
+	x.findOnDisk(string(target[:end]))
 	return true
 }
 
-// find asks the disk for a file, in a goroutine of its own: a disk may hang, and the loop serves other sites.
-func (x *exchange) find(path string) {
-	c, life, files := x.c, x.life, x.site.Files
-	if !c.s.e.start(func() {
-		has := files.Find(path)
-		c.s.loop.Run(func() {
-			if x.life != life {
+// findOnDisk looks for the file in a goroutine, so that a hung disk cannot block the event loop, and then resumes the request.
+func (x *exchange) findOnDisk(path string) {
+	c, gen, files := x.client, x.gen, x.site.Files
+	if !c.shard.engine.tryGo(func() {
+		found := files.Find(path)
+		c.shard.loop.Run(func() {
+			if x.gen != gen {
 				return
 			}
-			if !has || !x.connectToFiles() {
-				x.place()
+			if !found || !x.connectToFiles() {
+				x.dispatch()
 			}
 			c.wake()
 		})
 	}) {
-		x.fail(noWorkerHere())
+		x.fail(refuseNoneFree())
 	}
 }

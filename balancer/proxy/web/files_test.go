@@ -17,47 +17,47 @@ import (
 	"meshnode/balancer/proxy/relay"
 )
 
-// slowFiles are on a disk that answers when the test says so, and have every path but /api.
+// slowFiles simulates a disk whose lookups block until release is closed. Every path exists except /api.
 type slowFiles struct {
-	at     *httptest.Server
-	asked  chan string
-	answer chan struct{}
+	server  *httptest.Server
+	lookups chan string
+	release chan struct{}
 }
 
 func (f *slowFiles) Name() string { return "slow" }
 
-func (f *slowFiles) Look([]byte) Presence { return Unsure }
+func (f *slowFiles) Lookup([]byte) Presence { return Unsure }
 
 func (f *slowFiles) Find(path string) bool {
-	f.asked <- path
-	<-f.answer
+	f.lookups <- path
+	<-f.release
 	return path != "/api"
 }
 
-func (f *slowFiles) Connect() (Way, error) {
-	fd, _, ok := nonblock.Dial(f.at.Listener.Addr().(*net.TCPAddr).AddrPort())
+func (f *slowFiles) Connect() (WorkerConn, error) {
+	fd, _, ok := nonblock.Dial(f.server.Listener.Addr().(*net.TCPAddr).AddrPort())
 	if !ok {
-		return Way{}, errors.New("it does not listen")
+		return WorkerConn{}, errors.New("it does not listen")
 	}
-	return Way{Side: relay.Side{FD: fd}}, nil
+	return WorkerConn{Side: relay.Side{FD: fd}}, nil
 }
 
-// A disk that takes its time holds up the requests that need it, and no other one. Then the file is sent, or the worker answers.
+// A slow disk delays only the requests that need it. They then get the file, or the worker's response.
 func TestSlowDiskHoldsUpNoOtherSite(t *testing.T) {
-	slow := &slowFiles{asked: make(chan string, 2), answer: make(chan struct{})}
+	slow := &slowFiles{lookups: make(chan string, 2), release: make(chan struct{})}
 	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: slow}}, Route{Hosts: []string{"other.test"}, Site: &Site{App: "shop"}})
-	slow.at = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "file") }))
-	defer slow.at.Close()
+	slow.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "file") }))
+	defer slow.server.Close()
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "worker") })
 	got := make(chan string, 2)
 	for _, path := range []string{"/api", "/a.css"} {
-		go func() { got <- s.ask("GET " + path + " HTTP/1.1\r\n" + shopEnd) }()
-		<-slow.asked
+		go func() { got <- s.fetch("GET " + path + " HTTP/1.1\r\n" + shopEnd) }()
+		<-slow.lookups
 	}
-	if _, body := answer(t, s.ask("GET / HTTP/1.1\r\nHost: other.test\r\nConnection: close\r\n\r\n")); body != "worker" {
+	if _, body := parseResponse(t, s.fetch("GET / HTTP/1.1\r\nHost: other.test\r\nConnection: close\r\n\r\n")); body != "worker" {
 		t.Errorf("the other site: %q", body)
 	}
-	close(slow.answer)
+	close(slow.release)
 	both := <-got + <-got
 	if !strings.Contains(both, "worker") || !strings.Contains(both, "file") {
 		t.Errorf("%q", both)
@@ -66,13 +66,13 @@ func TestSlowDiskHoldsUpNoOtherSite(t *testing.T) {
 
 func (f *slowFiles) HasPages() bool { return true }
 
-// lateAssets has nothing until a rollback.
+// lateAssets has no files until a rollback.
 type lateAssets struct {
 	someFiles
 	rolledBack atomic.Bool
 }
 
-func (f *lateAssets) Look([]byte) Presence {
+func (f *lateAssets) Lookup([]byte) Presence {
 	if f.rolledBack.Load() {
 		return MaybeAsset
 	}
@@ -84,7 +84,7 @@ func TestRequestThatWaitedThroughARollbackGetsItsAsset(t *testing.T) {
 		files := &lateAssets{someFiles: newSomeFiles(t)}
 		s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}})
 		conn := s.send(request + " HTTP/1.1\r\n" + shopEnd)
-		s.onLoop(func(c *client) bool { return c.x != nil })
+		s.onLoop(func(c *client) bool { return c.exch != nil })
 		files.rolledBack.Store(true)
 		s.worker("w", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "worker") })
 		got, err := io.ReadAll(conn)
@@ -99,21 +99,21 @@ func TestRequestReturnsToAFullQueueAfterAskingTheAssets(t *testing.T) {
 	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}})
 	p, claim := s.addBusyWorker()
 	conn := s.send("GET /other HTTP/1.1\r\n" + shopEnd)
-	s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiting })
+	s.onLoop(func(c *client) bool { return c.exch != nil && c.exch.queued })
 	var other balancer.Attempt
 	var step balancer.Step
 	s.onLoop(func(c *client) bool {
 		files.rolledBack.Store(true)
-		c.x.place()
-		other.Came = time.Now()
-		step = p.Next(&other, sleeper{}, balancer.PickInfo{Now: time.Now()})
+		c.exch.dispatch()
+		other.ArrivedAt = time.Now()
+		step = p.Next(&other, passiveWaiter{}, balancer.PickInfo{Now: time.Now()})
 		return true
 	})
-	if !step.Waits() {
+	if !step.ShouldWait() {
 		t.Fatalf("another client cannot take the place: %v", step.Err)
 	}
 	defer p.Leave(&other)
-	s.onLoop(func(c *client) bool { return c.x == nil || c.x.waiting })
+	s.onLoop(func(c *client) bool { return c.exch == nil || c.exch.queued })
 	claim.Done(balancer.DoneInfo{Now: time.Now()})
 	if got, err := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.1 200") {
 		t.Errorf("got %q, %v; want the worker's answer", got, err)

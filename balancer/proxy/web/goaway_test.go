@@ -12,9 +12,9 @@ import (
 	xhttp2 "golang.org/x/net/http2"
 )
 
-// An upgrade (Yield) and a stop (Drain) each warn a client before they name its last stream.
+// An upgrade and a stop each send a warning GOAWAY before the one that names the client's last stream.
 func TestUpgradeAndStopSendGoAwayTwice(t *testing.T) {
-	for name, end := range map[string]func(*Engine){"upgrade": (*Engine).Yield, "stop": (*Engine).Drain} {
+	for name, end := range map[string]func(*Engine){"upgrade": (*Engine).HandOver, "stop": (*Engine).Drain} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, "a")
 			c, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.addr)
@@ -22,7 +22,7 @@ func TestUpgradeAndStopSendGoAwayTwice(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			_ = c.SetDeadline(time.Now().Add(limit))
+			_ = c.SetDeadline(time.Now().Add(testTimeout))
 			_, _ = io.WriteString(c, xhttp2.ClientPreface)
 			frames := xhttp2.NewFramer(c, c)
 			_ = frames.WriteSettings()
@@ -44,8 +44,8 @@ func TestUpgradeAndStopSendGoAwayTwice(t *testing.T) {
 	}
 }
 
-// A reload needs no GOAWAY. The client keeps its connection, and the old worker's ends with its last call.
-func testReloadEndsOnlyTheWorkersConnection(t *testing.T, at arrangement) {
+// A reload needs no GOAWAY. The client keeps its connection, and the connection to the old worker closes after its last call.
+func testReloadEndsOnlyTheWorkersConnection(t *testing.T, at topology) {
 	s, worker := at.grpcSite(t, 100)
 	defer worker.Close()
 	closed := make(chan struct{}, 2)
@@ -55,7 +55,7 @@ func testReloadEndsOnlyTheWorkersConnection(t *testing.T, at arrangement) {
 		}
 	}}
 	defer old.Close()
-	ln := s.door("w1") // takes the place of the worker that does not report its connections
+	ln := s.listenAsWorker("w1") // takes the place of the worker that does not report its connections
 	s.wg.Go(func() { _ = old.Serve(ln) })
 	conn := s.http2Client()
 	body, send := io.Pipe()
@@ -72,7 +72,7 @@ func testReloadEndsOnlyTheWorkersConnection(t *testing.T, at arrangement) {
 	}
 	select {
 	case <-closed:
-	case <-time.After(limit):
+	case <-time.After(testTimeout):
 		t.Error("the connection to the old worker stays open")
 	}
 	if got := roundTrip(conn, grpcCall(strings.NewReader("hello"))); got != "200 hello 0" {

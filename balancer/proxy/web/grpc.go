@@ -11,14 +11,13 @@ import (
 )
 
 const (
-	workerSessionIdle = 30 * time.Second
-	// maxReplay limits the beginning of a call that is kept, so that another worker can take a refused call (bytes).
-	maxReplay = 64 << 10
+	sessionIdleTimeout = 30 * time.Second
+	// maxReplaySize is how many bytes of a call are kept so that it can be retried on another worker if refused.
+	maxReplaySize = 64 << 10
 )
 
-// http2State is what a shard needs for HTTP/2.
 type http2State struct {
-	shared  http2.Shared
+	shared  http2.LoopState
 	workers map[target]*sessionPool
 }
 
@@ -26,24 +25,24 @@ type http2State struct {
 // whole connection beyond a limit. So a connection carries the calls of one client at a time, as it does without a proxy.
 type sessionPool struct {
 	byClient map[netip.AddrPort][]*workerSession
-	idle     []*workerSession // may pass to another client; the most recently used is last
-	limits   http2.PeerLimits // that the worker has named last
+	idle     []*workerSession // available to any client; most recently used last
+	limits   http2.PeerLimits // most recently advertised by the worker
 }
 
 // workerSession is an HTTP/2 connection to a gRPC worker.
 type workerSession struct {
-	s      *shard
-	t      target
+	shard  *shard
+	target target
 	pool   *sessionPool
 	client netip.AddrPort
-	idle   bool // it is in the pool's list
-	way    Way
+	idle   bool // listed in pool.idle
+	dialed WorkerConn
 	sock   *relay.Socket
 	conn   *http2.Conn
 }
 
 // hasGRPCWorkers reports whether the request reaches its worker over HTTP/2. Further ports of a gRPC app speak HTTP/1.1.
-func (x *exchange) hasGRPCWorkers() bool { return x.site.Workers == GRPC && x.about.port == 0 }
+func (x *exchange) hasGRPCWorkers() bool { return x.site.Workers == GRPC && x.info.port == 0 }
 
 // sessionFor returns an open connection to a worker that has room for a call, or nil.
 func (s *shard) sessionFor(t target, x *exchange) *workerSession {
@@ -51,87 +50,86 @@ func (s *shard) sessionFor(t target, x *exchange) *workerSession {
 	if pool == nil {
 		return nil
 	}
-	for _, w := range pool.byClient[x.about.client] {
-		if w.takes(x) {
+	for _, w := range pool.byClient[x.info.client] {
+		if w.canCarry(x) {
 			return w
 		}
 	}
 	for _, w := range slices.Backward(pool.idle) {
-		if w.takes(x) {
-			w.leaveClient()
-			w.joinClient(x.about.client)
+		if w.canCarry(x) {
+			w.unassignClient()
+			w.assignClient(x.info.client)
 			return w
 		}
 	}
 	return nil
 }
 
-func (w *workerSession) takes(x *exchange) bool {
-	if w.way.Moved != nil && w.way.Moved() {
+func (w *workerSession) canCarry(x *exchange) bool {
+	if w.dialed.Moved != nil && w.dialed.Moved() {
 		w.conn.Shutdown()
 	}
-	return w.conn.Fits(x.head[:x.body])
+	return w.conn.CanTakeRequest(x.rawReq[:x.bodyStart])
 }
 
-func (w *workerSession) joinClient(client netip.AddrPort) {
+func (w *workerSession) assignClient(client netip.AddrPort) {
 	w.client, w.pool.byClient[client] = client, append(w.pool.byClient[client], w)
 }
 
-func (w *workerSession) leaveClient() {
-	all := w.pool.byClient
-	if all[w.client] = without(all[w.client], w); len(all[w.client]) == 0 {
-		delete(all, w.client)
+func (w *workerSession) unassignClient() {
+	sessions := w.pool.byClient
+	if sessions[w.client] = removeSession(sessions[w.client], w); len(sessions[w.client]) == 0 {
+		delete(sessions, w.client)
 	}
 }
 
-func (w *workerSession) leaveIdle() {
+func (w *workerSession) removeFromIdle() {
 	if w.idle {
-		w.idle, w.pool.idle = false, without(w.pool.idle, w)
+		w.idle, w.pool.idle = false, removeSession(w.pool.idle, w)
 	}
 }
 
-func without(all []*workerSession, w *workerSession) []*workerSession {
-	return slices.DeleteFunc(all, func(other *workerSession) bool { return other == w })
+func removeSession(sessions []*workerSession, w *workerSession) []*workerSession {
+	return slices.DeleteFunc(sessions, func(other *workerSession) bool { return other == w })
 }
 
 // dialSession opens another connection to a worker, and sends a request on it.
 func (s *shard) dialSession(t target, x *exchange) (err error) {
-	w, client := &workerSession{s: s, t: t}, x.about.client
-	if !x.site.SendsProxy { // the worker must not take the first client's address for that of all calls
+	w, client := &workerSession{shard: s, target: t}, x.info.client
+	if !x.site.SendsProxy { // otherwise the worker would attribute all calls to the first client
 		client = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), client.Port())
 	}
-	if w.way, err = s.e.o.Ways.Worker(At{t.app, t.ID, t.port, x.about.local}, client, true); err != nil {
+	if w.dialed, err = s.engine.opts.Dialer.DialWorker(Endpoint{t.app, t.ID, t.port, x.info.local}, client, true); err != nil {
 		return err
 	}
-	if w.sock, err = s.loop.Attach(w.way.Side, "", w); err != nil {
+	if w.sock, err = s.loop.Attach(w.dialed.Side, "", w); err != nil {
 		return err
 	}
-	_ = w.sock.Write(w.way.Header) // the preface meets the same error
+	_ = w.sock.Write(w.dialed.Header) // any error recurs when the preface is written
 	if w.pool = s.http2.workers[t]; w.pool == nil {
 		w.pool = &sessionPool{byClient: make(map[netip.AddrPort][]*workerSession)}
 		s.http2.workers[t] = w.pool
 	}
 	w.conn = http2.NewClient(&s.http2.shared, w.sock, &w.pool.limits)
-	w.joinClient(x.about.client)
-	x.give(w.open())
+	w.assignClient(x.info.client)
+	x.sendOn(w.openStream())
 	return nil
 }
 
-// open returns a new stream as a connection for one request.
-func (w *workerSession) open() *upstream {
-	up := &upstream{s: w.s, t: w.t, ends: true}
-	w.leaveIdle()
+func (w *workerSession) openStream() *upstream {
+	up := &upstream{shard: w.shard, target: w.target, noReuse: true}
+	w.removeFromIdle()
 	stream := w.conn.Open(up)
-	taken := func() bool { return !stream.Refused() && (w.way.Taken == nil || w.way.Taken()) }
-	up.sock, up.way = stream, Way{Taken: taken, Crashed: w.way.Crashed}
+	accepted := func() bool { return !stream.Refused() && (w.dialed.Accepted == nil || w.dialed.Accepted()) }
+	up.sock, up.dialed = stream, WorkerConn{Accepted: accepted, Crashed: w.dialed.Crashed}
 	return up
 }
 
 // Ready implements relay.Handler.
 func (w *workerSession) Ready() bool {
-	more, ended := w.s.pump(w.sock, w.conn)
+	more, ended := w.shard.readFrames(w.sock, w.conn)
 	if !w.idle && w.conn.Idle() {
-		w.rest()
+		w.markIdle()
 	}
 	if ended || w.conn.Err() != nil || w.conn.Done() {
 		w.sock.Close(false)
@@ -140,9 +138,10 @@ func (w *workerSession) Ready() bool {
 	return more
 }
 
-// rest offers a connection without calls to other clients. One that the worker may hold against its client is closed instead.
-func (w *workerSession) rest() {
-	if w.conn.HasCancelled() || w.way.Header != nil || len(w.pool.idle) >= idleMost {
+// markIdle makes the connection available to other clients. It shuts down instead if the connection has reset streams (servers count them),
+// if a PROXY header ties it to one client, or if the pool is full.
+func (w *workerSession) markIdle() {
+	if w.conn.HasCancelled() || w.dialed.Header != nil || len(w.pool.idle) >= maxIdlePerTarget {
 		w.conn.Shutdown()
 		return
 	}
@@ -151,34 +150,34 @@ func (w *workerSession) rest() {
 
 // Gone implements relay.Handler.
 func (w *workerSession) Gone(relay.Cause) {
-	w.leaveIdle()
-	if w.leaveClient(); len(w.pool.byClient) == 0 {
-		delete(w.s.http2.workers, w.t)
+	w.removeFromIdle()
+	if w.unassignClient(); len(w.pool.byClient) == 0 {
+		delete(w.shard.http2.workers, w.target)
 	}
 	w.conn.Close()
 }
 
-// eachWorker calls f for every connection to a gRPC worker. f must not close it.
-func (h *http2State) eachWorker(f func(*workerSession)) {
+// forEachSession calls f for every connection to a gRPC worker. f must not close it.
+func (h *http2State) forEachSession(f func(*workerSession)) {
 	for _, pool := range h.workers {
-		for _, all := range pool.byClient {
-			for _, w := range all {
+		for _, sessions := range pool.byClient {
+			for _, w := range sessions {
 				f(w)
 			}
 		}
 	}
 }
 
-func isCall(r *http1.Request) bool {
-	return http2.IsGRPC(string(field(&r.Head, "content-type")))
+func isGRPCRequest(r *http1.Request) bool {
+	return http2.IsGRPC(string(getHeader(&r.Message, "content-type")))
 }
 
-// noAnswer explains a missing answer. The usual cause with gRPC is an app that names the wrong protocol.
-func (x *exchange) noAnswer(up *upstream, why string) *http1.Refusal {
+// badGateway returns a 502 error, with a hint if the app's protocol setting looks wrong, the usual cause with gRPC.
+func (x *exchange) badGateway(up *upstream, reason string) *http1.StatusError {
 	if stream, ok := up.sock.(*http2.Stream); ok && stream.WrongProtocol() {
-		why = "the worker does not speak HTTP/2 without TLS; an app with HTTP/1.1 needs protocol: http"
-	} else if x.request.grpc && !x.hasGRPCWorkers() {
-		why += "; a gRPC app needs protocol: grpc"
+		reason = "the worker does not speak HTTP/2 without TLS; an app with HTTP/1.1 needs protocol: http"
+	} else if x.req.isGRPC && !x.hasGRPCWorkers() {
+		reason += "; a gRPC app needs protocol: grpc"
 	}
-	return &http1.Refusal{Status: 502, Why: why}
+	return &http1.StatusError{Status: 502, Reason: reason}
 }

@@ -56,32 +56,35 @@ func randomPath(random *rand.Rand) string {
 	return p
 }
 
-func below(p, prefix string) bool { return p == prefix || strings.HasPrefix(p, prefix+"/") }
+func isUnder(p, prefix string) bool { return p == prefix || strings.HasPrefix(p, prefix+"/") }
 
-func hasName(p, ending string) bool { return strings.Contains(strings.ToLower(p)+"/", ending+"/") }
+func hasSegmentSuffix(p, ending string) bool {
+	return strings.Contains(strings.ToLower(p)+"/", ending+"/")
+}
 
-// guardedLayouts put a guard on a site in each possible way. guarded tells which paths of the app are behind it.
+// guardedLayouts put a guard (a password, an address list or a limit) on a site in each possible way. guarded reports whether a path is
+// protected.
 var guardedLayouts = map[string]struct {
 	route   func(guard func() *Site, open func() *Site) Route
 	guarded func(path string) bool
 }{
 	"site": {func(guard, _ func() *Site) Route { return Route{Site: guard()} }, func(string) bool { return true }},
 	"location": {func(guard, open func() *Site) Route {
-		return Route{Site: open(), Parts: []Part{{Path: "/admin", Site: guard()}, {Path: "/admin/open", Site: open()}}}
-	}, func(p string) bool { return below(p, "/admin") && !below(p, "/admin/open") }},
+		return Route{Site: open(), Locations: []Location{{Path: "/admin", Site: guard()}, {Path: "/admin/open", Site: open()}}}
+	}, func(p string) bool { return isUnder(p, "/admin") && !isUnder(p, "/admin/open") }},
 	"exact path and prefix": {func(guard, open func() *Site) Route {
-		return Route{Site: open(), Parts: []Part{{Path: "=/admin", Site: guard()}, {Path: "/x/ad*", Site: guard()}}}
+		return Route{Site: open(), Locations: []Location{{Path: "=/admin", Site: guard()}, {Path: "/x/ad*", Site: guard()}}}
 	}, func(p string) bool { return p == "/admin" || p == "/admin/" || strings.HasPrefix(p, "/x/ad") }},
 	"name": {func(guard, open func() *Site) Route {
-		return Route{Site: open(), Named: []Part{{Path: "*.sql", Site: guard()}}}
-	}, func(p string) bool { return hasName(p, ".sql") }},
+		return Route{Site: open(), Named: []Location{{Path: "*.sql", Site: guard()}}}
+	}, func(p string) bool { return hasSegmentSuffix(p, ".sql") }},
 	"exemptions": {func(guard, open func() *Site) Route {
-		return Route{Site: guard(), Parts: []Part{{Path: "/open", Site: open()}}, Named: []Part{{Path: "*.css", Site: open()}}}
-	}, func(p string) bool { return !below(p, "/open") && !hasName(p, ".css") }},
+		return Route{Site: guard(), Locations: []Location{{Path: "/open", Site: open()}}, Named: []Location{{Path: "*.css", Site: open()}}}
+	}, func(p string) bool { return !isUnder(p, "/open") && !hasSegmentSuffix(p, ".css") }},
 }
 
-func plainGuard(users map[string]string) *Guard {
-	return NewGuard("x", users, func(hash, password string) bool { return hash == password })
+func plainGuard(users map[string]string) *BasicAuth {
+	return NewBasicAuth("x", users, func(hash, password string) bool { return hash == password })
 }
 
 // guardKinds each refuse the requests of testNoPathPassesAGuard with their status.
@@ -92,14 +95,14 @@ var guardKinds = map[int]func() *Site{
 	403: func() *Site { return &Site{App: "shop", Rules: &Rules{Access: NewAccess(nets("10.0.0.0/8"), nil)}} },
 	413: func() *Site { return &Site{App: "shop", MaxBody: 1} },
 	429: func() *Site {
-		used := NewLimit(1, time.Hour)
+		used := NewRateLimit(1, time.Hour)
 		used.Take(nets("127.0.0.1/32")[0].Addr(), time.Now())
-		return &Site{App: "shop", Edge: Edge{Limit: used}}
+		return &Site{App: "shop", Policy: Policy{Limit: used}}
 	},
 }
 
-// However an app reads a path, a stranger's request does not reach what a guard protects.
-func testNoPathPassesAGuard(t *testing.T, at arrangement) {
+// However an app interprets a path, an unauthorized request does not reach a guarded one.
+func testNoPathPassesAGuard(t *testing.T, at topology) {
 	for status, guard := range guardKinds {
 		for name, layout := range guardedLayouts {
 			t.Run(fmt.Sprint(status, " ", name), func(t *testing.T) {
@@ -117,7 +120,7 @@ func testNoPathPassesAGuard(t *testing.T, at arrangement) {
 				})
 				random, seen, stream := rand.New(rand.NewPCG(45, uint64(status))), make(map[int]int), s.http2Client()
 				for range 400 {
-					seen[askAtRandom(s, stream, random)]++
+					seen[sendRandomRequest(s, stream, random)]++
 				}
 				if seen[status] == 0 || seen[status]+seen[200] != 400 || (seen[200] == 0) != (name == "site") {
 					t.Errorf("statuses: %v", seen)
@@ -127,8 +130,8 @@ func testNoPathPassesAGuard(t *testing.T, at arrangement) {
 	}
 }
 
-// askAtRandom sends a body of two bytes to a random path, in a random form, and returns the status.
-func askAtRandom(s *site, stream http.RoundTripper, random *rand.Rand) int {
+// sendRandomRequest sends a body of two bytes to a random path, in a random form, and returns the status.
+func sendRandomRequest(s *site, stream http.RoundTripper, random *rand.Rand) int {
 	method, target := pickOne(random, "GET", "POST", "PUT", "DELETE", "OPTIONS", "PATCH", "PROPFIND"), randomPath(random)
 	body := "Content-Length: 2\r\n" + shopEnd + "ab"
 	switch random.IntN(5) {
@@ -146,17 +149,19 @@ func askAtRandom(s *site, stream http.RoundTripper, random *rand.Rand) int {
 		body = "Transfer-Encoding: chunked\r\n" + shopEnd + "2\r\nab\r\n0\r\n\r\n"
 	}
 	var status int
-	_, _ = fmt.Sscanf(s.ask(method+" "+target+pickOne(random, "", "?/open")+" HTTP/1.1\r\n"+body), "HTTP/1.1 %d", &status)
+	_, _ = fmt.Sscanf(s.fetch(method+" "+target+pickOne(random, "", "?/open")+" HTTP/1.1\r\n"+body), "HTTP/1.1 %d", &status)
 	return status
 }
 
-// Paths that no app takes for a guarded one need no password, and the password opens each spelling.
-func testUnusualPathsAreServed(t *testing.T, at arrangement) {
+// Paths that no app would read as a guarded path need no password, and the password works for every spelling.
+func testUnusualPathsAreServed(t *testing.T, at topology) {
 	guard := func(user string) *Site {
 		return &Site{App: "shop", Rules: &Rules{Guard: plainGuard(map[string]string{user: "secret"})}}
 	}
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Parts: []Part{{Path: "/admin", Site: guard("ann")},
-		{Path: "/admin/café", Site: &Site{App: "shop"}}, {Path: "/admin/bob", Site: guard("bob")}, {Path: "/keys/büro", Site: guard("ann")}}})
+	s := at.site(t,
+		Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Locations: []Location{{Path: "/admin", Site: guard("ann")},
+			{Path: "/admin/café", Site: &Site{App: "shop"}}, {Path: "/admin/bob", Site: guard("bob")},
+			{Path: "/keys/büro", Site: guard("ann")}}})
 	s.worker("w", hello)
 	for _, c := range []struct {
 		path, login string
@@ -167,20 +172,20 @@ func testUnusualPathsAreServed(t *testing.T, at arrangement) {
 		{"/admin/../x", "ann:secret", 200}, {"/admin/bob", "bob:secret", 200}, {"/admin/BOB", "", 401}, {"/admin/BOB", "ann:secret", 400},
 		{"/%E2%84%AAeys/B%C3%9CRO", "", 401},
 	} {
-		if res, _ := answer(t, s.ask("GET "+c.path+" HTTP/1.1\r\n"+loginField(c.login)+shopEnd)); res.StatusCode != c.want {
+		if res, _ := parseResponse(t, s.fetch("GET "+c.path+" HTTP/1.1\r\n"+authHeader(c.login)+shopEnd)); res.StatusCode != c.want {
 			t.Errorf("%s as %q: %s, want %d", c.path, c.login, res.Status, c.want)
 		}
 	}
 }
 
-func loginField(login string) string {
+func authHeader(login string) string {
 	if login == "" {
 		return ""
 	}
-	return basic(login)
+	return basicAuth(login)
 }
 
-// someFiles has every path that ends in "there", and finds that out only on the disk.
+// someFiles has every path that ends in "there". Each lookup goes to the simulated disk.
 type someFiles struct{ *slowFiles }
 
 func (someFiles) Find(path string) bool { return strings.HasSuffix(path, "there") }
@@ -191,41 +196,41 @@ func newSomeFiles(t *testing.T) someFiles {
 	server.Config.SetKeepAlivesEnabled(false)
 	server.Start()
 	t.Cleanup(server.Close)
-	return someFiles{&slowFiles{at: server}}
+	return someFiles{&slowFiles{server: server}}
 }
 
 // A certificate authority gets the file of its challenge through a guard, and nothing else.
-func testChallengesReachOnlyFiles(t *testing.T, at arrangement) {
+func testChallengesReachOnlyFiles(t *testing.T, at topology) {
 	guarded := guardKinds[401]()
 	guarded.Files = newSomeFiles(t)
 	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: guarded})
 	s.worker("w", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "worker") })
 	const folder = "/.well-known/acme-challenge/"
-	for _, c := range []struct{ ask, login, want string }{
+	for _, c := range []struct{ request, login, want string }{
 		{"GET " + folder + "there", "", "file"}, {"GET " + folder + "missing", "", "401"}, {"POST " + folder + "there", "", "401"},
 		{"GET " + folder + "../../there", "", "401"}, {"GET " + folder + "..%2f..%2fthere", "", "401"},
 		{"GET /a/.." + folder + "there", "", "401"}, {"GET " + folder + "missing", "ann:secret", "worker"},
 	} {
-		if _, body := answer(t, s.ask(c.ask+" HTTP/1.1\r\n"+loginField(c.login)+shopEnd)); !strings.HasPrefix(body, c.want) {
-			t.Errorf("%s as %q: %q, want %q", c.ask, c.login, body, c.want)
+		if _, body := parseResponse(t, s.fetch(c.request+" HTTP/1.1\r\n"+authHeader(c.login)+shopEnd)); !strings.HasPrefix(body, c.want) {
+			t.Errorf("%s as %q: %q, want %q", c.request, c.login, body, c.want)
 		}
 	}
 }
 
-// /report also stands for the files report.html and report/index.html, so their guards hold for it.
-func testGuardsOfPagesHoldWithoutTheirEnding(t *testing.T, at arrangement) {
+// /report also stands for the files report.html and report/index.html, so their guards apply to it.
+func testGuardsOfPagesHoldWithoutTheirEnding(t *testing.T, at topology) {
 	files := newSomeFiles(t)
 	for static, hidden := range map[bool]string{true: "403", false: "worker"} {
 		denied := func() *Site {
 			return &Site{App: "shop", Files: files, Rules: &Rules{Access: NewAccess(nil, nets("all")), Own: static}}
 		}
 		s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files},
-			Parts: []Part{{Path: "/a/there.html", Site: denied()}, {Path: "=/b/there/index.html", Site: denied()}},
-			Named: []Part{{Path: "*-there.html", Site: denied()}, {Path: ".ht*", Site: denied()}}})
+			Locations: []Location{{Path: "/a/there.html", Site: denied()}, {Path: "=/b/there/index.html", Site: denied()}},
+			Named:     []Location{{Path: "*-there.html", Site: denied()}, {Path: ".ht*", Site: denied()}}})
 		s.worker("w", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "worker") })
 		for page, want := range map[string]string{"/there": "file", "/a/there": "403", "/b/there": "403", "/c/not-there": hidden,
 			"/a/there/x/..": "403", "/a/there/there.x/%2e%2e": "403", "/c/not-there/x.y/../../not-there": hidden, "/": "worker"} {
-			if _, body := answer(t, s.ask("GET "+page+" HTTP/1.1\r\n"+shopEnd)); !strings.HasPrefix(body, want) {
+			if _, body := parseResponse(t, s.fetch("GET "+page+" HTTP/1.1\r\n"+shopEnd)); !strings.HasPrefix(body, want) {
 				t.Errorf("%s, static %v: %q, want %q", page, static, body, want)
 			}
 		}
@@ -233,51 +238,52 @@ func testGuardsOfPagesHoldWithoutTheirEnding(t *testing.T, at arrangement) {
 }
 
 // With strip_path on /app*, the worker gets /admin for /appadmin as for /app/admin.
-func testGuardsHoldForStrippedPaths(t *testing.T, at arrangement) {
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Parts: []Part{
+func testGuardsHoldForStrippedPaths(t *testing.T, at topology) {
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Locations: []Location{
 		{Path: "/app*", Site: &Site{App: "shop", Rules: &Rules{Strip: "/app"}}},
 		{Path: "/app/admin", Site: &Site{App: "shop", Rules: &Rules{Strip: "/app", Access: NewAccess(nil, nets("all"))}}}}})
 	s.worker("w", hello)
 	for path, want := range map[string]int{"/app/admin": 403, "/appadmin": 403, "/%61ppADMIN;x": 403, "/apple": 200} {
-		if res, _ := answer(t, s.ask("GET "+path+" HTTP/1.1\r\n"+shopEnd)); res.StatusCode != want {
+		if res, _ := parseResponse(t, s.fetch("GET "+path+" HTTP/1.1\r\n"+shopEnd)); res.StatusCode != want {
 			t.Errorf("%s: %s, want %d", path, res.Status, want)
 		}
 	}
 }
 
 // A location with strip_path leads to the same files as the site does, and an app's own port to the same handlers.
-func testGuardsHoldOnEveryWayToAPath(t *testing.T, at arrangement) {
+func testGuardsHoldOnEveryWayToAPath(t *testing.T, at topology) {
 	files := newSomeFiles(t)
-	location := func(path, strip string, deny ...string) Part {
-		return Part{Path: path, Site: &Site{App: "shop", Files: files, Rules: &Rules{Strip: strip, Access: NewAccess(nil, nets(deny...))}}}
+	location := func(path, strip string, deny ...string) Location {
+		return Location{Path: path,
+			Site: &Site{App: "shop", Files: files, Rules: &Rules{Strip: strip, Access: NewAccess(nil, nets(deny...))}}}
 	}
 	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}, Stripped: []string{"/app"},
-		Parts: []Part{location("/app", "/app"), location("/app/api", "/app/api"), location("/app/private", "/app", "all")}})
+		Locations: []Location{location("/app", "/app"), location("/app/api", "/app/api"), location("/app/private", "/app", "all")}})
 	s.worker("w", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "worker") })
 	for _, c := range []struct{ ownPort, path, want string }{
 		{"", "/app/private/there", "403"}, {"", "/app/api/there", "file"}, {"", "/app/api/private/there", "worker"},
 		{"shop", "/private", "403"}, {"shop", "/app/private", "403"}, {"shop", "/public", "worker"},
 	} {
-		s.as.Store(&Arrival{App: c.ownPort})
-		if _, body := answer(t, s.ask("GET "+c.path+" HTTP/1.1\r\n"+shopEnd)); !strings.HasPrefix(body, c.want) {
+		s.arrival.Store(&Incoming{App: c.ownPort})
+		if _, body := parseResponse(t, s.fetch("GET "+c.path+" HTTP/1.1\r\n"+shopEnd)); !strings.HasPrefix(body, c.want) {
 			t.Errorf("%+v: %q", c, body)
 		}
 	}
 }
 
-// Behind an upgrade to HTTP or TLS, requests would reach the worker unread.
-func testUpgradesCarryNoRequests(t *testing.T, at arrangement) {
+// After an upgrade to HTTP or TLS, requests would reach the worker unchecked.
+func testUpgradesCarryNoRequests(t *testing.T, at topology) {
 	s := at.site(t)
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header["Upgrade"]) })
 	for _, to := range []string{"h2c", "h2c-14", "h2", "HTTP/2.0", "websocket, TLS/1.2"} {
-		if _, body := answer(t, s.ask("GET / HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: "+to+"\r\n"+shopEnd)); body != "[]" {
+		if _, body := parseResponse(t, s.fetch("GET / HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: "+to+"\r\n"+shopEnd)); body != "[]" {
 			t.Errorf("%s: the worker has got %s", to, body)
 		}
 	}
 }
 
-// Some servers merge trailers into the head, so a client must not name its own address there.
-func testTrailersCannotForgeFields(t *testing.T, at arrangement) {
+// Some servers merge trailers into the headers, so a client must not be able to forge its address there.
+func testTrailersCannotForgeFields(t *testing.T, at topology) {
 	s := at.site(t)
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)

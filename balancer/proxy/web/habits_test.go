@@ -14,43 +14,44 @@ import (
 	"meshnode/balancer"
 )
 
-// What an app guards at a path is its own however the path is written.
-func testPathsInAnyForm(t *testing.T, at arrangement) {
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}}, Route{Hosts: []string{"shop.test"}, Paths: []string{"/admin"}, Site: &Site{App: "guarded", Edge: Edge{Stopped: true}}})
+// A path is routed to the app that owns it, however the path is spelled.
+func testPathsInAnyForm(t *testing.T, at topology) {
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}},
+		Route{Hosts: []string{"shop.test"}, Paths: []string{"/admin"}, Site: &Site{App: "guarded", Policy: Policy{Stopped: true}}})
 	s.worker("w", hello)
 	for path, want := range map[string]int{"/admin/x": 503, "/%61dmin/x": 503, "/x/../admin/x": 503, "//admin/x": 503, "/x/%2e%2e/admin": 503, "/administrator": 200, "/%2561dmin": 200} {
-		if resp, _ := answer(t, s.ask("GET "+path+" HTTP/1.1\r\n"+shopEnd)); resp.StatusCode != want {
+		if resp, _ := parseResponse(t, s.fetch("GET "+path+" HTTP/1.1\r\n"+shopEnd)); resp.StatusCode != want {
 			t.Errorf("%s: %s, want %d", path, resp.Status, want)
 		}
 	}
 }
 
-// A request on whose connection a worker has ended without an answer goes to one other worker at most, and to none where the worker has crashed.
-func testRequestsThatEndWorkers(t *testing.T, at arrangement) {
+// If a worker closes the connection without responding, the request is retried on at most one other worker, and not at all after a crash.
+func testRequestsThatEndWorkers(t *testing.T, at topology) {
 	for _, crashes := range []bool{false, true} {
 		s := at.site(t)
 		s.workerSide().crashed = func() bool { return crashes }
-		var asked atomic.Int64
+		var attempts atomic.Int64
 		for i := range 4 {
 			s.worker(fmt.Sprint("w", i), func(w http.ResponseWriter, _ *http.Request) {
-				asked.Add(1)
+				attempts.Add(1)
 				if c, _, err := http.NewResponseController(w).Hijack(); err == nil {
 					c.Close()
 				}
 			})
 		}
-		resp, _ := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd))
+		resp, _ := parseResponse(t, s.fetch("GET / HTTP/1.1\r\n"+shopEnd))
 		want := int64(2)
 		if crashes {
 			want = 1
 		}
-		if got := asked.Load(); resp.StatusCode != 502 || got != want {
+		if got := attempts.Load(); resp.StatusCode != 502 || got != want {
 			t.Errorf("crashed %v: %s after %d workers, want %d", crashes, resp.Status, got, want)
 		}
 	}
 }
 
-// Servers that end, as several do in an upgrade, take no request with them that may be made twice: two of them in a row cost nothing.
+// A repeatable request survives two peers in a row that exit, as happens during an upgrade.
 func TestRequestsOutliveServers(t *testing.T) {
 	a, b := newSite(t, "a"), newSite(t, "b")
 	b.worker("w", hello)
@@ -62,14 +63,14 @@ func TestRequestsOutliveServers(t *testing.T) {
 		for peer := range a.peers {
 			a.bal.Picker("shop").SetReport(peer, balancer.Report{Ready: 1}, time.Now())
 		}
-		if resp, text := answer(t, a.ask("GET / HTTP/1.1\r\n"+shopEnd)); resp.StatusCode != 200 {
+		if resp, text := parseResponse(t, a.fetch("GET / HTTP/1.1\r\n"+shopEnd)); resp.StatusCode != 200 {
 			t.Errorf("request %d: %s %s", i, resp.Status, text)
 		}
 	}
 }
 
-// The head of a small answer comes with its end: programs store the session between the two.
-func testSmallAnswersAreWhole(t *testing.T, at arrangement) {
+// The header of a small response is held back until the body is complete, because apps store the session between the two.
+func testSmallAnswersAreWhole(t *testing.T, at topology) {
 	s := at.site(t)
 	var stored atomic.Bool
 	s.worker("w", func(w http.ResponseWriter, _ *http.Request) {
@@ -79,7 +80,7 @@ func testSmallAnswersAreWhole(t *testing.T, at arrangement) {
 			t.Error(err)
 		}
 		done := make(chan struct{})
-		time.AfterFunc(50*time.Millisecond, func() { // a database
+		time.AfterFunc(50*time.Millisecond, func() { // simulates a database write
 			stored.Store(true)
 			close(done)
 		})
@@ -103,8 +104,8 @@ func testSmallAnswersAreWhole(t *testing.T, at arrangement) {
 	}
 }
 
-// A worker hears of a client that does not wait for its answer.
-func testClientsThatLeave(t *testing.T, at arrangement) {
+// A worker notices when the client disconnects before the response.
+func testClientsThatLeave(t *testing.T, at topology) {
 	s := at.site(t)
 	begun, left := make(chan struct{}), make(chan struct{})
 	s.worker("w", func(_ http.ResponseWriter, r *http.Request) {
@@ -123,20 +124,20 @@ func testClientsThatLeave(t *testing.T, at arrangement) {
 	c.Close()
 	select {
 	case <-left:
-	case <-time.After(limit):
+	case <-time.After(testTimeout):
 		t.Error("the worker does not hear of it")
 	}
 }
 
-// Each app of a host has a cookie of its own, and caches get none that they could give to others.
-func testCookiesOfSeveralApps(t *testing.T, at arrangement) {
+// Each app of a host has its own sticky cookie, and responses that shared caches may store carry none.
+func testCookiesOfSeveralApps(t *testing.T, at topology) {
 	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true}}, Route{Hosts: []string{"shop.test"}, Paths: []string{"/chat"}, Site: &Site{App: "shop", Cookie: true}})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", r.URL.Query().Get("cache"))
 	})
 	names := make(map[string]bool)
 	for _, path := range []string{"/", "/chat", "/?cache=private,max-age=60"} {
-		resp, _ := answer(t, s.ask("GET "+path+" HTTP/1.1\r\n"+shopEnd))
+		resp, _ := parseResponse(t, s.fetch("GET "+path+" HTTP/1.1\r\n"+shopEnd))
 		for _, c := range resp.Cookies() {
 			names[c.Name] = true
 		}
@@ -147,7 +148,7 @@ func testCookiesOfSeveralApps(t *testing.T, at arrangement) {
 	if len(names) != 2 || !names[cookieName] {
 		t.Errorf("the names are %v", names)
 	}
-	if resp, _ := answer(t, s.ask("GET /?cache=public,max-age=60 HTTP/1.1\r\n"+shopEnd)); len(resp.Cookies()) > 0 {
+	if resp, _ := parseResponse(t, s.fetch("GET /?cache=public,max-age=60 HTTP/1.1\r\n"+shopEnd)); len(resp.Cookies()) > 0 {
 		t.Errorf("a cookie on an answer for everybody: %v", resp.Cookies())
 	}
 }

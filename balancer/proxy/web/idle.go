@@ -7,16 +7,15 @@ import (
 	"meshnode/balancer"
 )
 
-// How long idle connections stay open.
 const (
-	peerKeep = 30 * time.Second
-	// unsaidKeep is for workers that do not say how long they keep a connection. Node.js says 5 s, and closes after 6.
-	unsaidKeep = time.Second
-	// keepSpare is how much sooner than the worker we close. A request that meets the worker's close is lost, unless it is idempotent.
-	keepSpare = time.Second
-	idleMost  = 256 // idle connections to one target (count)
-	// retiredFor is how long the shard remembers that a worker is about to stop. No drain takes longer.
-	retiredFor = time.Hour
+	peerIdleTimeout = 30 * time.Second
+	// defaultIdleTimeout applies to workers that advertise no keep-alive time. Node.js advertises 5 s and closes after 6.
+	defaultIdleTimeout = time.Second
+	// idleMargin is how much earlier than the worker the proxy closes. A non-idempotent request that races with the worker's close is lost.
+	idleMargin       = time.Second
+	maxIdlePerTarget = 256
+	// retiredTTL is how long the shard remembers that a worker is about to stop. No drain takes longer.
+	retiredTTL = time.Hour
 )
 
 // idlePool holds the idle connections to one target. Each connection keeps a pointer to it, which saves map lookups for each request.
@@ -30,12 +29,12 @@ func (s *shard) hasIdle(t target) bool {
 	return pool != nil && len(pool.conns) > 0
 }
 
-// take returns an idle connection to a target, or nil. The most recently used one is the most likely to be open.
-func (s *shard) take(t target) *upstream {
+// getIdle returns an idle connection to a target, or nil. The most recently used one is the most likely to be open.
+func (s *shard) getIdle(t target) *upstream {
 	for pool := s.idle[t]; pool != nil && len(pool.conns) > 0; {
 		up := pool.conns[len(pool.conns)-1]
 		pool.conns = pool.conns[:len(pool.conns)-1]
-		if !up.sock.Readable() && !up.sock.Failed() && s.now() < up.until {
+		if !up.sock.Readable() && !up.sock.Failed() && s.now() < up.idleDeadline {
 			return up
 		}
 		up.sock.Close(false)
@@ -43,38 +42,37 @@ func (s *shard) take(t target) *upstream {
 	return nil
 }
 
-// put keeps a connection for the next request, or closes it.
-func (s *shard) put(up *upstream) {
-	keep := up.hint
+func (s *shard) putIdleOrClose(up *upstream) {
+	timeout := up.idleTimeout
 	switch {
-	case up.t.Kind == balancer.KindPeer:
-		keep, up.ends = peerKeep, up.ends || up.uses > 0 && up.sock.Readable() // a peer that stops waits for this close
-	case keep == 0:
-		keep = unsaidKeep
+	case up.target.Kind == balancer.KindPeer:
+		timeout, up.noReuse = peerIdleTimeout, up.noReuse || up.uses > 0 && up.sock.Readable() // a stopping peer waits for this close
+	case timeout == 0:
+		timeout = defaultIdleTimeout
 	}
-	if up.ends || up.gone || up.way.Moved != nil && up.way.Moved() || s.retired[up.t.usual()] != 0 || len(up.joinPool().conns) >= idleMost {
+	if up.noReuse || up.closed || up.dialed.Moved != nil && up.dialed.Moved() || s.retired[up.target.withoutPort()] != 0 ||
+		len(up.joinPool().conns) >= maxIdlePerTarget {
 		up.sock.Close(false)
 		return
 	}
-	up.until = s.now() + keep
+	up.idleDeadline = s.now() + timeout
 	up.pool.conns = append(up.pool.conns, up)
-	if q := s.dials[up.t]; q != nil && len(q.waiting) > 0 {
-		s.loop.Run(func() { s.serveDialQueue(up.t) }) // later, because the caller still uses the shard's buffers
+	if q := s.dials[up.target]; q != nil && len(q.waiting) > 0 {
+		s.loop.Run(func() { s.serveDialQueue(up.target) }) // later, because the caller still uses the shard's buffers
 	}
 }
 
 func (up *upstream) joinPool() *idlePool {
 	if up.pool == nil {
-		if up.pool = up.s.idle[up.t]; up.pool == nil {
+		if up.pool = up.shard.idle[up.target]; up.pool == nil {
 			up.pool = new(idlePool)
-			up.s.idle[up.t] = up.pool
+			up.shard.idle[up.target] = up.pool
 		}
 		up.pool.members++
 	}
 	return up.pool
 }
 
-// leavePool forgets a closed connection. The pool ends with its last one.
 func (up *upstream) leavePool() {
 	pool := up.pool
 	if pool == nil {
@@ -85,21 +83,21 @@ func (up *upstream) leavePool() {
 		pool.conns = slices.Delete(pool.conns, i, i+1)
 	}
 	if pool.members--; pool.members == 0 {
-		delete(up.s.idle, up.t)
+		delete(up.shard.idle, up.target)
 	}
 }
 
-// retire closes the idle connections to a worker. The others close after their answer.
-func (s *shard) retire(app, worker string) {
-	gone := target{app: app, Target: balancer.Target{Kind: balancer.KindWorker, ID: worker}}
-	s.retired[gone] = s.now() + retiredFor
-	s.http2.eachWorker(func(w *workerSession) {
-		if w.t.usual() == gone {
+// retireWorker closes the idle connections to a worker. Busy ones close after their response.
+func (s *shard) retireWorker(app, worker string) {
+	retiring := target{app: app, Target: balancer.Target{Kind: balancer.KindWorker, ID: worker}}
+	s.retired[retiring] = s.now() + retiredTTL
+	s.http2.forEachSession(func(w *workerSession) {
+		if w.target.withoutPort() == retiring {
 			w.conn.Shutdown()
 		}
 	})
 	for t, pool := range s.idle {
-		if t.usual() == gone {
+		if t.withoutPort() == retiring {
 			for _, up := range slices.Clone(pool.conns) {
 				up.sock.Close(false)
 			}
@@ -107,8 +105,7 @@ func (s *shard) retire(app, worker string) {
 	}
 }
 
-// usual is the same target at its usual port.
-func (t target) usual() target {
+func (t target) withoutPort() target {
 	t.port = 0
 	return t
 }

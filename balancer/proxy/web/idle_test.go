@@ -24,7 +24,7 @@ func idleShard() *shard {
 }
 
 func idleUpstream(s *shard, kind balancer.Kind, id string, port int) *upstream {
-	up := &upstream{s: s, t: target{"shop", balancer.Target{Kind: kind, ID: id}, port}}
+	up := &upstream{shard: s, target: target{"shop", balancer.Target{Kind: kind, ID: id}, port}}
 	up.sock = &idleSocket{up: up}
 	return up
 }
@@ -40,13 +40,13 @@ func TestIdleConnectionsEndBeforeTheWorkerClosesThem(t *testing.T) {
 	} {
 		s := idleShard()
 		up := idleUpstream(s, c.kind, "w", 0)
-		up.hinted(c.hint)
-		s.put(up)
-		if s.tick(); up.until != c.want || up.gone {
-			t.Errorf("%+v: kept for %v, closed = %v", c, up.until, up.gone)
+		up.setKeepAliveHint(c.hint)
+		s.putIdleOrClose(up)
+		if s.checkTimeouts(); up.idleDeadline != c.want || up.closed {
+			t.Errorf("%+v: kept for %v, closed = %v", c, up.idleDeadline, up.closed)
 		}
-		up.until = s.now()
-		if s.tick(); !up.gone || len(s.idle) != 0 {
+		up.idleDeadline = s.now()
+		if s.checkTimeouts(); !up.closed || len(s.idle) != 0 {
 			t.Errorf("%+v: kept beyond its time", c)
 		}
 	}
@@ -55,16 +55,16 @@ func TestIdleConnectionsEndBeforeTheWorkerClosesThem(t *testing.T) {
 func TestIdlePoolIsBoundedAndSkipsStaleConnections(t *testing.T) {
 	s := idleShard()
 	var all []*upstream
-	for range idleMost + 1 {
+	for range maxIdlePerTarget + 1 {
 		all = append(all, idleUpstream(s, balancer.KindWorker, "w", 0))
-		s.put(all[len(all)-1])
+		s.putIdleOrClose(all[len(all)-1])
 	}
-	if !all[idleMost].gone || all[idleMost-1].gone {
-		t.Fatalf("want exactly %d connections kept", idleMost)
+	if !all[maxIdlePerTarget].closed || all[maxIdlePerTarget-1].closed {
+		t.Fatalf("want exactly %d connections kept", maxIdlePerTarget)
 	}
-	expired, ended := all[idleMost-1], all[idleMost-2]
-	expired.until, ended.sock.(*idleSocket).readable = s.now(), true
-	if s.take(all[0].t) != all[idleMost-3] || !expired.gone || !ended.gone {
+	expired, ended := all[maxIdlePerTarget-1], all[maxIdlePerTarget-2]
+	expired.idleDeadline, ended.sock.(*idleSocket).readable = s.now(), true
+	if s.getIdle(all[0].target) != all[maxIdlePerTarget-3] || !expired.closed || !ended.closed {
 		t.Error("want the newest usable connection, and the stale ones closed")
 	}
 }
@@ -73,13 +73,13 @@ func TestRetireClosesConnectionsToAllPortsOfAWorker(t *testing.T) {
 	s := idleShard()
 	open := func(id string, port int) *upstream {
 		up := idleUpstream(s, balancer.KindWorker, id, port)
-		s.put(up)
+		s.putIdleOrClose(up)
 		return up
 	}
 	first, second, admin, other := open("w", 0), open("w", 0), open("w", 81), open("other", 0)
-	s.retire("shop", "w")
-	s.tick()
-	if late := open("w", 81); !first.gone || !second.gone || !admin.gone || !late.gone || other.gone || len(s.idle) != 1 {
+	s.retireWorker("shop", "w")
+	s.checkTimeouts()
+	if late := open("w", 81); !first.closed || !second.closed || !admin.closed || !late.closed || other.closed || len(s.idle) != 1 {
 		t.Error("want the connections of the retired worker closed, and no others")
 	}
 }

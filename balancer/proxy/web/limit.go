@@ -6,56 +6,57 @@ import (
 	"time"
 )
 
-// Limit bounds how many requests single clients may send in a time, all at once or spread over it. A client is an IPv4 address, or an IPv6 network of 64 bits.
+// RateLimit limits the requests per client and period, whether sent in a burst or spread out. A client is an IPv4 address or an IPv6 /64.
 //
-// It is the generic cell rate algorithm: of each client it is known until when its requests so far would last, if they came evenly.
-type Limit struct {
+// It uses the generic cell rate algorithm: for each client it stores the time at which its requests so far would end if evenly spaced.
+type RateLimit struct {
 	requests int
 	period   time.Duration
 
-	mu          sync.Mutex // guards all below
-	now, before map[netip.Addr]time.Time
-	turned      time.Time // when before began to grow old
+	mu                sync.Mutex               // guards all below
+	current, previous map[netip.Addr]time.Time // two generations, rotated each period
+	rotatedAt         time.Time
 }
 
-// limitClients bounds the clients that are known of a site at once, in each of the two tables (count). Beyond that, those are forgotten that were heard first.
-const limitClients = 1 << 16
+// maxTrackedClients limits the size of a generation. Reaching it forces an early rotation, which evicts the oldest clients.
+const maxTrackedClients = 1 << 16
 
-// NewLimit returns a limit of so many requests in a time.
-func NewLimit(requests int, period time.Duration) *Limit {
-	return &Limit{requests: requests, period: period, now: make(map[netip.Addr]time.Time)}
+// NewRateLimit returns a limit that allows the given number of requests per period.
+func NewRateLimit(requests int, period time.Duration) *RateLimit {
+	return &RateLimit{requests: requests, period: period, current: make(map[netip.Addr]time.Time)}
 }
 
-// Is reports whether it is a limit of so many requests in that time.
-func (l *Limit) Is(requests int, period time.Duration) bool {
+// Is reports whether l is non-nil and has these parameters.
+func (l *RateLimit) Is(requests int, period time.Duration) bool {
 	return l != nil && l.requests == requests && l.period == period
 }
 
-// Take counts a request of a client, or returns how long it has to wait for the next one. Clients were forgotten if there was no room for them, who may send more than they should.
-func (l *Limit) Take(client netip.Addr, at time.Time) (wait time.Duration, forgotten int) {
+// Take counts a request, or returns how long the client must wait if it is over the limit. evicted is the number of clients dropped for
+// lack of space, which may then exceed the limit.
+func (l *RateLimit) Take(client netip.Addr, now time.Time) (wait time.Duration, evicted int) {
 	if client = client.Unmap().WithZone(""); client.Is6() {
-		p, _ := client.Prefix(64) // which every address has
+		p, _ := client.Prefix(64) // cannot fail for IPv6
 		client = p.Addr()
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if old := at.Sub(l.turned) >= l.period; old || len(l.now) >= limitClients {
-		if !old { // else who is in before has all that is allowed again
-			forgotten = len(l.before)
+	if expired := now.Sub(l.rotatedAt) >= l.period; expired || len(l.current) >= maxTrackedClients {
+		if !expired { // expired entries are no loss: their clients have a full allowance again
+			evicted = len(l.previous)
 		}
-		l.now, l.before, l.turned = make(map[netip.Addr]time.Time), l.now, at
+		l.current, l.previous, l.rotatedAt = make(map[netip.Addr]time.Time), l.current, now
 	}
-	until, known := l.now[client]
+	until, known := l.current[client]
 	if !known {
-		until = l.before[client]
+		until = l.previous[client]
 	}
-	if until.Before(at) {
-		until = at
+	if until.Before(now) {
+		until = now
 	}
 	until = until.Add(l.period / time.Duration(l.requests))
-	if wait = until.Sub(at) - l.period; wait > 0 {
-		return wait, forgotten
+	if wait = until.Sub(now) - l.period; wait > 0 {
+		return wait, evicted
 	}
-	l.now[client] = until
-	return 0, forgotten
+	l.current[client] = until
+	return 0, evicted
 }

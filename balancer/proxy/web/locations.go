@@ -8,165 +8,165 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// A request is routed by one form of its path, but it has to pass the guards and limits of every location that its worker
-// could take it for. See spelling.
+// A location is a part of a site with its own rules. A request is routed by its normalized path, but must satisfy the restrictions of every
+// location that the worker could interpret the path as belonging to. See pathForms.
 
-// guardSet is what keeps requests away from workers.
-type guardSet struct {
+type restrictions struct {
 	access  *Access
-	guard   *Guard
-	limit   *Limit
+	auth    *BasicAuth
+	limit   *RateLimit
 	maxBody int64
 }
 
-func (s *Site) guardSet() guardSet {
-	set := guardSet{limit: s.Limit, maxBody: s.MaxBody}
+func (s *Site) ownRestrictions() restrictions {
+	set := restrictions{limit: s.Limit, maxBody: s.MaxBody}
 	if s.Rules != nil {
-		set.access, set.guard = s.Rules.Access, s.Rules.Guard
+		set.access, set.auth = s.Rules.Access, s.Rules.Guard
 	}
 	return set
 }
 
-func (a guardSet) equal(b guardSet) bool {
-	return a.limit == b.limit && a.maxBody == b.maxBody && a.access == b.access && (a.guard == b.guard || b.guard != nil && a.guard.Is(b.guard.users))
+func (a restrictions) equal(b restrictions) bool {
+	return a.limit == b.limit && a.maxBody == b.maxBody && a.access == b.access &&
+		(a.auth == b.auth || b.auth != nil && a.auth.Is(b.auth.users))
 }
 
-// classifyLocations gives the same class to the locations of a site that have the same guards and limits. Equal address rules
-// become one, so that a request compares them by pointer.
+// classifyLocations assigns the same class to locations with equal restrictions. It also deduplicates their address rules, so that they can
+// be compared by pointer at request time.
 func (s *Site) classifyLocations() {
-	var classes []guardSet
+	var classes []restrictions
 	classify := func(location *Site) {
-		set := location.guardSet()
-		if i := slices.IndexFunc(classes, func(c guardSet) bool { return reflect.DeepEqual(c.access, set.access) }); i >= 0 && set.access != nil {
+		set := location.ownRestrictions()
+		if i := slices.IndexFunc(classes, func(c restrictions) bool { return reflect.DeepEqual(c.access, set.access) }); i >= 0 &&
+			set.access != nil {
 			set.access, location.Rules.Access = classes[i].access, classes[i].access
 		}
-		if location.inner.class = slices.IndexFunc(classes, set.equal); location.inner.class < 0 {
-			location.inner.class, classes = len(classes), append(classes, set)
+		if location.derived.class = slices.IndexFunc(classes, set.equal); location.derived.class < 0 {
+			location.derived.class, classes = len(classes), append(classes, set)
 		}
-		s.inner.static = s.inner.static || location.Rules != nil && location.Rules.Own
+		s.derived.static = s.derived.static || location.Rules != nil && location.Rules.Own
 	}
-	for _, part := range append([]prefixRoute{{site: s}}, s.inner.parts...) {
-		classify(part.site)
-		for _, one := range part.site.inner.named {
-			classify(one.site)
+	for _, loc := range append([]prefixRoute{{site: s}}, s.derived.locations...) {
+		classify(loc.site)
+		for _, named := range loc.site.derived.named {
+			classify(named.site)
 		}
 	}
-	s.inner.mixed = len(classes) > 1
+	s.derived.mixed = len(classes) > 1
 }
 
-// locator finds the guards of one request.
+// locator collects the restrictions that apply to one request.
 type locator struct {
-	site        *Site // as a whole
-	path        *spelling
-	servesPages bool // a file may answer for a path that lacks its name
+	site        *Site // the top-level site
+	path        *pathForms
+	servesPages bool // /a may resolve to /a.html or /a/index.html
 }
 
-// locate replaces the site of a request with the location that serves it.
-func (c *client) locate(r *http1.Request, m *routing) {
-	site := m.site
-	if m.site = site.part(m.path); !site.inner.mixed {
+// resolveLocation replaces rt.site with the location that serves the request, plus the restrictions of other possible matches.
+func (c *client) resolveLocation(r *http1.Request, rt *routeResult) {
+	site := rt.site
+	if rt.site = site.findLocation(rt.path); !site.derived.mixed {
 		return
 	}
-	l := locator{site, &c.s.scratch.spelling, (site.Files != nil && site.Files.HasPages() || site.inner.static) && readsFile(r)}
-	m.site = l.restrict(m.site, "", r.Path, false)
-	prefix, seen := "", r.Path // what the worker does not see of the path, and what it sees
-	if rules := m.site.Rules; rules != nil && rules.Strip != "" {
+	l := locator{site, &c.shard.scratch.pathForms, (site.Files != nil && site.Files.HasPages() || site.derived.static) && canServeFile(r)}
+	rt.site = l.restrictByPath(rt.site, "", r.Path, false)
+	prefix, visible := "", r.Path // the stripped prefix, and the path that the worker sees
+	if rules := rt.site.Rules; rules != nil && rules.Strip != "" {
 		stripped := http1.Request{Target: r.Path, Path: r.Path}
-		strip(&stripped, m.path, rules.Strip)
-		prefix, seen = strings.TrimSuffix(rules.Strip, "/"), stripped.Path
-		if n := len(prefix); n < len(m.path) && m.path[n] != '/' { // with /app*, it sees the same for /appadmin as for /app/admin
-			m.site = l.restrict(m.site, prefix, seen, false)
+		stripPrefix(&stripped, rt.path, rules.Strip)
+		prefix, visible = strings.TrimSuffix(rules.Strip, "/"), stripped.Path
+		if n := len(prefix); n < len(rt.path) && rt.path[n] != '/' { // with /app*, /appadmin and /app/admin both become /admin
+			rt.site = l.restrictByPath(rt.site, prefix, visible, false)
 		}
-	} else if c.arrival.App != "" { // at its own port, it sees for /admin what the site gives it for /app/admin
-		for _, other := range site.inner.stripped {
-			m.site = l.restrict(m.site, other, seen, false)
+	} else if c.conn.App != "" { // /admin on the app's own port is equivalent to /app/admin on the site
+		for _, other := range site.derived.stripped {
+			rt.site = l.restrictByPath(rt.site, other, visible, false)
 		}
 	}
-	if (l.servesPages || site.Files != nil && readsFile(r)) && (prefix != "" || len(site.inner.named) > 0) {
-		l.guardFile(m, prefix, seen)
+	if (l.servesPages || site.Files != nil && canServeFile(r)) && (prefix != "" || len(site.derived.named) > 0) {
+		l.restrictFile(rt, prefix, visible)
 	}
 }
 
-// guardFile looks for guards that a file has by its name, or under its own URL if a location has stripped a prefix. Where an
-// app is behind the files, these guards would close paths of the app, so the app answers instead of the file.
-func (l locator) guardFile(m *routing, prefix string, name []byte) {
-	file := m.site
-	switch homes := l.site.inner.stripped; {
-	case len(homes) == 0:
-		file = l.restrict(file, "", name, true)
-	case slices.Contains(homes, prefix):
-		file = l.restrict(file, prefix, name, true)
+// restrictFile finds restrictions that apply to a static file by its name or, if a prefix was stripped, by its own URL. If the site also
+// has an app, enforcing them would block the app's paths, so the request bypasses the files instead.
+func (l locator) restrictFile(rt *routeResult, prefix string, name []byte) {
+	file := rt.site
+	switch prefixes := l.site.derived.stripped; {
+	case len(prefixes) == 0:
+		file = l.restrictByPath(file, "", name, true)
+	case slices.Contains(prefixes, prefix):
+		file = l.restrictByPath(file, prefix, name, true)
 	default:
-		for _, home := range homes {
-			file = l.restrict(file, home, name, true)
+		for _, stripped := range prefixes {
+			file = l.restrictByPath(file, stripped, name, true)
 		}
 	}
-	if l.site.inner.static {
-		m.site = file
+	if l.site.derived.static {
+		rt.site = file
 		return
 	}
-	was, is := m.site.guardSet(), file.guardSet()
-	m.sources.noFiles = was.access != is.access || was.guard != is.guard || is.guard != nil && file.Rules.ambiguous
+	before, after := rt.site.ownRestrictions(), file.ownRestrictions()
+	rt.sources.noFiles = before.access != after.access || before.auth != after.auth || after.auth != nil && file.Rules.ambiguous
 }
 
-// restrict adds to s the guards and limits of each location that a path may lie in. With namesPages, the names of the pages
-// that it stands for count too.
-func (l locator) restrict(s *Site, prefix string, path []byte, namesPages bool) *Site {
+// restrictByPath returns s plus the restrictions of every location that path may match. If withPages is set, name patterns are also matched
+// against the HTML files that path may resolve to.
+func (l locator) restrictByPath(s *Site, prefix string, path []byte, withPages bool) *Site {
 	if prefix != "" {
 		path = slices.Concat([]byte(prefix), path)
 	}
-	l.path.read(path, l.servesPages)
-	for _, part := range l.site.inner.parts {
-		if l.path.mayMatch(part) {
-			if s = s.restrictBy(part.site, l.path, namesPages); l.path.mustMatch(part.pathPrefix) {
+	l.path.parsePath(path, l.servesPages)
+	for _, loc := range l.site.derived.locations {
+		if l.path.mayMatch(loc) {
+			if s = s.restrictByLocation(loc.site, l.path, withPages); l.path.alwaysMatches(loc.pathPrefix) {
 				return s
 			}
 		}
 	}
-	return s.restrictBy(l.site, l.path, namesPages)
+	return s.restrictByLocation(l.site, l.path, withPages)
 }
 
-// restrictBy adds the guards and limits that a part of the site, or a name within it, has for a path.
-func (s *Site) restrictBy(part *Site, p *spelling, namesPages bool) *Site {
-	for _, one := range part.inner.named {
-		if p.mayName(one.globs) || namesPages && p.namesPage(one.globs) {
-			if s = s.restrict(one.site); p.mustName(one.globs) {
+// restrictByLocation returns s plus the restrictions that loc, or a name pattern within it, imposes on the path.
+func (s *Site) restrictByLocation(loc *Site, p *pathForms, withPages bool) *Site {
+	for _, named := range loc.derived.named {
+		if p.mayMatchGlobs(named.globs) || withPages && p.pageMatchesGlobs(named.globs) {
+			if s = s.mergeRestrictions(named.site); p.alwaysMatchesGlobs(named.globs) {
 				return s
 			}
 		}
 	}
-	return s.restrict(part)
+	return s.mergeRestrictions(loc)
 }
 
-// restrict returns a site like s that also has the guards and limits of other.
-func (s *Site) restrict(other *Site) *Site {
-	if s.inner.class == other.inner.class {
+// mergeRestrictions returns s plus the restrictions of other, without modifying either.
+func (s *Site) mergeRestrictions(other *Site) *Site {
+	if s.derived.class == other.derived.class {
 		return s
 	}
-	both, rules, more := *s, Rules{}, other.guardSet()
+	merged, rules, extra := *s, Rules{}, other.ownRestrictions()
 	if s.Rules != nil {
 		rules = *s.Rules
 	}
-	both.Rules = &rules
-	if more.maxBody > 0 && (s.MaxBody == 0 || more.maxBody < s.MaxBody) {
-		both.MaxBody = more.maxBody
+	merged.Rules = &rules
+	if extra.maxBody > 0 && (s.MaxBody == 0 || extra.maxBody < s.MaxBody) {
+		merged.MaxBody = extra.maxBody
 	}
-	if more.limit != nil && more.limit != s.Limit && !slices.Contains(s.inner.limits, more.limit) {
-		both.inner.limits = append(slices.Clip(s.inner.limits), more.limit)
+	if extra.limit != nil && extra.limit != s.Limit && !slices.Contains(s.derived.limits, extra.limit) {
+		merged.derived.limits = append(slices.Clip(s.derived.limits), extra.limit)
 	}
-	if more.access != nil && more.access != rules.Access {
-		access := *more.access
+	if extra.access != nil && extra.access != rules.Access {
+		access := *extra.access
 		access.also, rules.Access = rules.Access, &access
 	}
 	if rules.Guard == nil {
-		rules.Guard = more.guard
-	} else if more.guard != nil && !rules.Guard.Is(more.guard.users) {
+		rules.Guard = extra.auth
+	} else if extra.auth != nil && !rules.Guard.Is(extra.auth.users) {
 		rules.ambiguous = true
 	}
-	return &both
+	return &merged
 }
 
-// readsFile reports whether a file could answer a request.
-func readsFile(r *http1.Request) bool {
-	return r.Switch == nil && (isHead(r) || string(r.Method) == "GET")
+func canServeFile(r *http1.Request) bool {
+	return r.Upgrade == nil && (isHead(r) || string(r.Method) == "GET")
 }

@@ -12,9 +12,9 @@ import (
 	"meshnode/balancer"
 )
 
-func testFailuresOfASuspectAreHidden(t *testing.T, at arrangement) {
+func testFailuresOfASuspectAreHidden(t *testing.T, at topology) {
 	var judged, posts atomic.Int64
-	s := at.edged(t, Edge{Judge: func(_ string, status int) { judged.Add(int64(status / 500)) }})
+	s := at.siteWith(t, Policy{Judge: func(_ string, status int) { judged.Add(int64(status / 500)) }})
 	s.worker("good", hello)
 	s.worker("bad", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
@@ -24,11 +24,11 @@ func testFailuresOfASuspectAreHidden(t *testing.T, at arrangement) {
 	})
 	picker := s.workerSide().bal.Picker("shop")
 	set := picker.Settings()
-	set.Rolling = true // so that the test need not wait for the rests
+	set.Rolling = true // so that the failing worker is tried without pauses
 	picker.Configure(set)
 	seen := 0
 	for range 40 {
-		if res, _ := answer(t, s.ask("GET / HTTP/1.1\r\n"+shopEnd)); res.StatusCode != http.StatusOK {
+		if res, _ := parseResponse(t, s.fetch("GET / HTTP/1.1\r\n"+shopEnd)); res.StatusCode != http.StatusOK {
 			seen++
 		}
 	}
@@ -36,17 +36,17 @@ func testFailuresOfASuspectAreHidden(t *testing.T, at arrangement) {
 		t.Errorf("clients saw %d failures, %d were hidden, and a rollout saw %d", seen, hidden, judged.Load())
 	}
 	for range 10 {
-		s.ask("POST / HTTP/1.1\r\nContent-Length: 0\r\n" + shopEnd)
+		s.fetch("POST / HTTP/1.1\r\nContent-Length: 0\r\n" + shopEnd)
 	}
 	if posts.Load() > 0 {
 		t.Errorf("the suspect got %d of 10 POSTs", posts.Load())
 	}
 }
 
-func testFailedCallsMakeASuspect(t *testing.T, at arrangement) {
+func testFailedCallsMakeASuspect(t *testing.T, at topology) {
 	for status, avoided := range map[string]bool{"13": true, "5": false} { // INTERNAL and NOT_FOUND
 		t.Run(status, func(t *testing.T) {
-			s := at.edged(t, Edge{Workers: GRPC})
+			s := at.siteWith(t, Policy{Workers: GRPC})
 			var failed atomic.Int64
 			for id, status := range map[string]string{"good": "0", "bad": status} {
 				worker := &http.Server{Protocols: new(http.Protocols)}
@@ -60,7 +60,7 @@ func testFailedCallsMakeASuspect(t *testing.T, at arrangement) {
 				})
 				worker.Protocols.SetUnencryptedHTTP2(true)
 				defer worker.Close()
-				ln := s.door(id)
+				ln := s.listenAsWorker(id)
 				s.wg.Go(func() { _ = worker.Serve(ln) })
 			}
 			conn := s.http2Client()
@@ -74,44 +74,44 @@ func testFailedCallsMakeASuspect(t *testing.T, at arrangement) {
 	}
 }
 
-// With a peer, the requests go back and forth meanwhile, and their bodies must survive that.
-func testRequestsWaitForABusyWorker(t *testing.T, at arrangement) {
+// With a peer, the waiting requests are declined and sent again, and their bodies must survive that.
+func testRequestsWaitForABusyWorker(t *testing.T, at topology) {
 	s := at.site(t)
 	set := balancer.DefaultSettings()
 	set.Concurrency = 1
 	s.workerSide().bal.Picker("shop").Configure(set)
-	var inside atomic.Int64
+	var active atomic.Int64
 	entered, release := make(chan struct{}, 3), make(chan struct{})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
-		if inside.Add(1) > 1 {
+		if active.Add(1) > 1 {
 			t.Error("the worker has two requests at once")
 		}
 		entered <- struct{}{}
 		<-release
 		body, _ := io.ReadAll(r.Body)
-		inside.Add(-1)
+		active.Add(-1)
 		_, _ = w.Write(body)
 	})
 	bodies := []string{"first", "small", strings.Repeat("large", 30_000)}
-	answers := make([]chan string, len(bodies))
+	responses := make([]chan string, len(bodies))
 	for i, body := range bodies {
-		answers[i] = make(chan string, 1)
+		responses[i] = make(chan string, 1)
 		go func() {
-			answers[i] <- s.ask(fmt.Sprintf("POST / HTTP/1.1\r\nContent-Length: %d\r\n%s%s", len(body), shopEnd, body))
+			responses[i] <- s.fetch(fmt.Sprintf("POST / HTTP/1.1\r\nContent-Length: %d\r\n%s%s", len(body), shopEnd, body))
 		}()
 		if i == 0 {
 			<-entered
 		}
 	}
-	for over, again := time.Now().Add(limit), time.Tick(time.Millisecond); s.bal.Waits().Waiting < 2; <-again {
-		if time.Now().After(over) {
+	for deadline, tick := time.Now().Add(testTimeout), time.Tick(time.Millisecond); s.bal.Waits().Waiting < 2; <-tick {
+		if time.Now().After(deadline) {
 			t.Errorf("the requests do not wait where they came in: %+v", s.bal.Waits())
 			break
 		}
 	}
 	close(release)
 	for i, want := range bodies {
-		if res, got := answer(t, <-answers[i]); res.StatusCode != http.StatusOK || got != want {
+		if res, got := parseResponse(t, <-responses[i]); res.StatusCode != http.StatusOK || got != want {
 			t.Errorf("request %d: status %d, %d bytes", i, res.StatusCode, len(got))
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// askCountedSite sends a request to a site whose requests are counted. A nil handler means that the site has no worker.
-func askCountedSite(t *testing.T, counter *stats.Counter, handler http.HandlerFunc) {
+// requestCountedSite sends a request to a site whose requests are counted. A nil handler means that the site has no worker.
+func requestCountedSite(t *testing.T, counter *stats.Counter, handler http.HandlerFunc) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("takes 5 s, because the engine runs on epoll and the real clock; make test-all runs it")
@@ -26,7 +26,7 @@ func askCountedSite(t *testing.T, counter *stats.Counter, handler http.HandlerFu
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	_ = c.SetDeadline(time.Now().Add(balancer.Patience + 2*limit))
+	_ = c.SetDeadline(time.Now().Add(balancer.ReadyTimeout + 2*testTimeout))
 	if _, err := io.WriteString(c, "GET / HTTP/1.1\r\n"+shopEnd); err != nil {
 		t.Fatal(err)
 	}
@@ -37,10 +37,10 @@ func askCountedSite(t *testing.T, counter *stats.Counter, handler http.HandlerFu
 
 func TestStreamThatBeginsLateDoesNotHang(t *testing.T) {
 	counter := new(stats.Counter)
-	askCountedSite(t, counter, func(w http.ResponseWriter, r *http.Request) {
+	requestCountedSite(t, counter, func(w http.ResponseWriter, r *http.Request) {
 		// This polls, because a counter signals nothing. The client's deadline ends it.
-		for look := time.Tick(20 * time.Millisecond); counter.Totals().Overdue == 0 && r.Context().Err() == nil; {
-			<-look
+		for tick := time.Tick(20 * time.Millisecond); counter.Totals().Overdue == 0 && r.Context().Err() == nil; {
+			<-tick
 		}
 		_ = http.NewResponseController(w).Flush()
 		<-r.Context().Done()
@@ -52,7 +52,7 @@ func TestStreamThatBeginsLateDoesNotHang(t *testing.T) {
 
 func TestWaitForAMissingWorkerIsNoHang(t *testing.T) {
 	counter := new(stats.Counter)
-	askCountedSite(t, counter, nil)
+	requestCountedSite(t, counter, nil)
 	if got := counter.Totals(); got.Overdue != 0 || got.Causes[causeNoWorker] != 1 {
 		t.Errorf("%+v", got)
 	}

@@ -6,72 +6,72 @@ import (
 	"strings"
 )
 
-// pathPrefix is how paths begin that something is for: "/api" stands for that path and all below it, "/api*" for all paths that begin with these letters, and "=/api" for that path alone.
+// pathPrefix is a path pattern: "/api" matches that path and all below it, "/api*" also matches "/apidocs", and "=/api" only "/api".
 type pathPrefix struct {
-	text string // without its mark and a last slash
+	text string // without the mark; for whole segments, also without a trailing slash
 	mark byte   // '*', '=', or 0 for whole segments
 }
 
-func parsePathPrefix(word string) pathPrefix {
+func parsePathPrefix(pattern string) pathPrefix {
 	switch {
-	case strings.HasPrefix(word, "="):
-		return pathPrefix{word[1:], '='}
-	case strings.HasSuffix(word, "*") && word != "/*":
-		return pathPrefix{word[:len(word)-1], '*'}
+	case strings.HasPrefix(pattern, "="):
+		return pathPrefix{pattern[1:], '='}
+	case strings.HasSuffix(pattern, "*") && pattern != "/*":
+		return pathPrefix{pattern[:len(pattern)-1], '*'}
 	}
-	return pathPrefix{strings.TrimSuffix(strings.TrimSuffix(word, "*"), "/"), 0}
+	return pathPrefix{strings.TrimSuffix(strings.TrimSuffix(pattern, "*"), "/"), 0}
 }
 
-// holds reports whether a path, in its plain form, begins so.
-func (b pathPrefix) holds(path []byte) bool {
-	n := len(b.text)
-	if len(path) < n || string(path[:n]) != b.text {
+// matchesPath expects a normalized path.
+func (p pathPrefix) matchesPath(path []byte) bool {
+	n := len(p.text)
+	if len(path) < n || string(path[:n]) != p.text {
 		return false
 	}
-	return len(path) == n || b.mark == '*' || b.mark == 0 && path[n] == '/'
+	return len(path) == n || p.mark == '*' || p.mark == 0 && path[n] == '/'
 }
 
-// compare puts the more exact one first: the longer, and of two with the same letters the path alone before all below it, and that before all others.
-func (b pathPrefix) compare(o pathPrefix) int {
-	return cmp.Or(len(o.text)-len(b.text), strings.IndexByte("=\x00*", b.mark)-strings.IndexByte("=\x00*", o.mark))
+// compare orders the more specific prefix first: longer text, then "=/api" before "/api" before "/api*".
+func (p pathPrefix) compare(other pathPrefix) int {
+	return cmp.Or(len(other.text)-len(p.text), strings.IndexByte("=\x00*", p.mark)-strings.IndexByte("=\x00*", other.mark))
 }
 
-// Around is the most exact of some beginnings that has all paths of another one; empty = there is none.
-func Around(word string, all []string) (best string) {
-	b := parsePathPrefix(word)
-	for _, one := range all {
-		if o := parsePathPrefix(one); o.has(b) && (best == "" || o.compare(parsePathPrefix(best)) < 0) {
-			best = one
+// EnclosingPrefix returns the most specific candidate that matches every path that pattern matches, or "" if there is none.
+func EnclosingPrefix(pattern string, candidates []string) (best string) {
+	p := parsePathPrefix(pattern)
+	for _, candidate := range candidates {
+		if other := parsePathPrefix(candidate); other.coversPrefix(p) && (best == "" || other.compare(parsePathPrefix(best)) < 0) {
+			best = candidate
 		}
 	}
 	return best
 }
 
-// has reports whether all paths that begin as o says begin as b says too.
-func (b pathPrefix) has(o pathPrefix) bool {
-	rest, ok := strings.CutPrefix(o.text, b.text)
-	return ok && (b.mark == '*' || b == o || b.mark == 0 && (rest != "" && rest[0] == '/' || rest == "" && o.mark == '='))
+// coversPrefix reports whether p matches every path that other matches.
+func (p pathPrefix) coversPrefix(other pathPrefix) bool {
+	rest, ok := strings.CutPrefix(other.text, p.text)
+	return ok && (p.mark == '*' || p == other || p.mark == 0 && (rest != "" && rest[0] == '/' || rest == "" && other.mark == '='))
 }
 
-// globs are names of files and folders, at any depth: "*.php .git*". A star at the beginning or the end stands for any letters.
+// globs match file and directory names at any depth, as in "*.php .git*". Only a leading or trailing star is a wildcard.
 type globs []string
 
-// readGlobs reads them; none where a word is the beginning of a path.
-func readGlobs(word string) globs {
-	if strings.Contains(word, "/") {
+// parseGlobs splits a space-separated list. It returns nil if pattern is a path prefix.
+func parseGlobs(pattern string) globs {
+	if strings.Contains(pattern, "/") {
 		return nil
 	}
-	return strings.Fields(strings.ToLower(word))
+	return strings.Fields(strings.ToLower(pattern))
 }
 
-// hold reports whether a part of a path, in its plain form, has one of the names. It ignores case. .well-known matches only its full name.
-func (g globs) hold(path []byte) bool {
-	for part := range bytes.SplitSeq(path, []byte{'/'}) {
-		if len(part) == 0 {
+// matchesPath reports whether any segment of a normalized path matches, ignoring case. Patterns like ".*" do not match .well-known.
+func (g globs) matchesPath(path []byte) bool {
+	for segment := range bytes.SplitSeq(path, []byte{'/'}) {
+		if len(segment) == 0 {
 			continue
 		}
-		for _, name := range g {
-			if fits(name, part) && (name[0] != '.' || name == ".well-known" || string(part) != ".well-known") {
+		for _, pattern := range g {
+			if matchGlob(pattern, segment) && (pattern[0] != '.' || pattern == ".well-known" || string(segment) != ".well-known") {
 				return true
 			}
 		}
@@ -79,40 +79,40 @@ func (g globs) hold(path []byte) bool {
 	return false
 }
 
-// fits reports whether a name is the one that a pattern in small letters stands for.
-func fits(pattern string, name []byte) bool {
-	begin, end := strings.HasPrefix(pattern, "*"), len(pattern) > 1 && strings.HasSuffix(pattern, "*")
-	if begin {
+// matchGlob expects pattern in lower case.
+func matchGlob(pattern string, name []byte) bool {
+	leadingStar, trailingStar := strings.HasPrefix(pattern, "*"), len(pattern) > 1 && strings.HasSuffix(pattern, "*")
+	if leadingStar {
 		pattern = pattern[1:]
 	}
-	if end {
+	if trailingStar {
 		pattern = pattern[:len(pattern)-1]
 	}
 	last := len(name) - len(pattern)
-	if last < 0 || !begin && !end && last > 0 {
+	if last < 0 || !leadingStar && !trailingStar && last > 0 {
 		return false
 	}
 	switch {
-	case begin && end:
+	case leadingStar && trailingStar:
 		for i := 0; i <= last; i++ {
 			if equalFold(pattern, name[i:i+len(pattern)]) {
 				return true
 			}
 		}
 		return false
-	case begin:
+	case leadingStar:
 		return equalFold(pattern, name[last:])
 	}
 	return equalFold(pattern, name[:len(pattern)])
 }
 
-func equalFold(small string, b []byte) bool {
-	for i := range len(small) {
+func equalFold(lower string, b []byte) bool {
+	for i := range len(lower) {
 		c := b[i]
 		if c >= 'A' && c <= 'Z' {
 			c += 'a' - 'A'
 		}
-		if c != small[i] {
+		if c != lower[i] {
 			return false
 		}
 	}

@@ -36,7 +36,7 @@ func TestRequestPassesAPeerThatLacksItsSite(t *testing.T) {
 				if sent == 200 {
 					t.Fatal("no request went to the server that starts")
 				}
-				if got := entry.ask(head + body); !strings.HasSuffix(got, "POST /x shop.test for 127.0.0.1: "+body) {
+				if got := entry.fetch(head + body); !strings.HasSuffix(got, "POST /x shop.test for 127.0.0.1: "+body) {
 					t.Fatalf("got %.300q, want the worker's answer", got)
 				}
 			}
@@ -44,13 +44,13 @@ func TestRequestPassesAPeerThatLacksItsSite(t *testing.T) {
 	}
 }
 
-// rawPeer leads all streams for peers to one address.
+// rawPeer dials the same address for every peer.
 type rawPeer struct {
-	Ways
+	Dialer
 	addr netip.AddrPort
 }
 
-func (p rawPeer) Peer(context.Context, string) (relay.Side, error) {
+func (p rawPeer) DialPeer(context.Context, string) (relay.Side, error) {
 	fd, _, _ := nonblock.Dial(p.addr)
 	return relay.Side{FD: fd}, nil
 }
@@ -63,8 +63,8 @@ func fakePeers(t *testing.T, entry *site, names ...string) (accept func() (*net.
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	_ = ln.SetDeadline(time.Now().Add(limit))
-	entry.e.shards[0].loop.Run(func() { entry.e.o.Ways = rawPeer{entry, netip.MustParseAddrPort(ln.Addr().String())} })
+	_ = ln.SetDeadline(time.Now().Add(testTimeout))
+	entry.e.shards[0].loop.Run(func() { entry.e.opts.Dialer = rawPeer{entry, netip.MustParseAddrPort(ln.Addr().String())} })
 	for _, name := range names {
 		entry.bal.SetLink(name, true)
 		entry.bal.Picker("shop").SetReport(name, balancer.Report{Ready: 1}, time.Now())
@@ -76,7 +76,7 @@ func fakePeers(t *testing.T, entry *site, names ...string) (accept func() (*net.
 			t.Fatal("no request has reached a peer: ", err)
 		}
 		t.Cleanup(func() { c.Close() })
-		_ = c.SetDeadline(time.Now().Add(limit))
+		_ = c.SetDeadline(time.Now().Add(testTimeout))
 		r, err := http.ReadRequest(bufio.NewReader(c))
 		if err != nil {
 			t.Fatal(err)
@@ -85,11 +85,12 @@ func fakePeers(t *testing.T, entry *site, names ...string) (accept func() (*net.
 	}
 }
 
-// declineWithUnreadBody returns what a server without workers answers to a peer whose body is on its way.
+// declineWithUnreadBody returns the response of a server without workers to a peer that is still sending the body.
 func declineWithUnreadBody(t *testing.T) []byte {
 	t.Helper()
-	stream := connectNarrowly(t, newSite(t, "peer"), "entry")
-	fmt.Fprintf(stream, "POST / HTTP/1.1\r\nHost: x\r\n%s: shop\r\n%s: 127.0.0.1:1\r\nContent-Length: 4\r\n\r\nbo", fieldSite, fieldClient)
+	stream := dialSmallBuffers(t, newSite(t, "peer"), "entry")
+	fmt.Fprintf(stream, "POST / HTTP/1.1\r\nHost: x\r\n%s: shop\r\n%s: 127.0.0.1:1\r\nContent-Length: 4\r\n\r\nbo", headerSite,
+		headerClient)
 	decline, _ := io.ReadAll(stream) // ends with the reset
 	return decline
 }
@@ -98,7 +99,7 @@ func declineWithUnreadBody(t *testing.T) []byte {
 func TestStreamIsNotReusedAfterADeclineThatEndsIt(t *testing.T) {
 	decline, entry := declineWithUnreadBody(t), newSite(t, "entry")
 	accept := fakePeers(t, entry, "peer")
-	fmt.Fprint(connectNarrowly(t, entry, ""), "GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n")
+	fmt.Fprint(dialSmallBuffers(t, entry, ""), "GET / HTTP/1.0\r\nHost: shop.test\r\n\r\n")
 	stream, _ := accept()
 	_, _ = stream.Write(decline)
 	if _, err := stream.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
@@ -108,10 +109,10 @@ func TestStreamIsNotReusedAfterADeclineThatEndsIt(t *testing.T) {
 
 // A peer asks for the body, loses its worker, declines and resets the stream, all before the body is sent.
 func TestRequestIsPlacedAgainAfterADeclineBehindContinue(t *testing.T) {
-	const askForBody = "HTTP/1.1 100 Continue\r\n" + fieldWaits + ": 1\r\n\r\n"
+	const askForBody = "HTTP/1.1 100 Continue\r\n" + headerWaits + ": 1\r\n\r\n"
 	decline, entry := declineWithUnreadBody(t), newSite(t, "entry")
 	accept := fakePeers(t, entry, "a", "b")
-	client := connectNarrowly(t, entry, "")
+	client := dialSmallBuffers(t, entry, "")
 	fmt.Fprint(client, "POST / HTTP/1.0\r\nHost: shop.test\r\nContent-Length: 4\r\n\r\nbo")
 	first, _ := accept()
 	entry.e.shards[0].loop.Run(func() { // in the loop, so that the server reads nothing before the reset

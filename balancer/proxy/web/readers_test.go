@@ -18,12 +18,12 @@ import (
 	"meshnode/balancer/proxy/web/http1/vectors"
 )
 
-// What is passed on is read by workers as it was here: one request in, one out, and the next one behind it. What is refused reaches none.
-func testWorkersReadTheSame(t *testing.T, at arrangement) {
-	for name, start := range map[string]func(*testing.T, *site){"net-http": netHTTP, "node": node, "gunicorn": gunicorn} {
+// Real HTTP servers find the same request boundaries as the proxy, so no request can be smuggled. Refused requests reach no worker.
+func testWorkersReadTheSame(t *testing.T, at topology) {
+	for name, start := range map[string]func(*testing.T, *site){"net-http": startNetHTTP, "node": startNodeJS, "gunicorn": startGunicorn} {
 		t.Run(name, func(t *testing.T) {
 			s := at.site(t)
-			s.as.Store(&Arrival{App: "shop"})
+			s.arrival.Store(&Incoming{App: "shop"})
 			start(t, s)
 			served := 0
 			next := func() string { served++; return fmt.Sprintf("%d GET /next a ", served) }
@@ -35,21 +35,21 @@ func testWorkersReadTheSame(t *testing.T, at arrangement) {
 					served++
 					want = []string{fmt.Sprintf("%d %s", served, v.Want), next()}
 				}
-				if got := s.answers(t, v.Bytes); strings.Join(got, "|") != strings.Join(want, "|") {
+				if got := s.collectResponses(t, v.Bytes); strings.Join(got, "|") != strings.Join(want, "|") {
 					t.Errorf("%s: %q, want %q", v.Name, got, want)
 				}
 			}
-			if got := s.answers(t, ""); len(got) != 1 || got[0] != next() {
+			if got := s.collectResponses(t, ""); len(got) != 1 || got[0] != next() {
 				t.Errorf("after all of them: %q", got)
 			}
 		})
 	}
 }
 
-// answers sends bytes and one more request, and returns what was answered: the status of a refusal, or else the body.
-func (s *site) answers(t *testing.T, bytes string) (all []string) {
+// collectResponses sends raw and one more request. It returns the body of each response, or its status if that is not 200.
+func (s *site) collectResponses(t *testing.T, raw string) (all []string) {
 	t.Helper()
-	r := bufio.NewReader(strings.NewReader(s.ask(bytes + "GET /next HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")))
+	r := bufio.NewReader(strings.NewReader(s.fetch(raw + "GET /next HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")))
 	for {
 		res, err := http.ReadResponse(r, nil)
 		if err != nil {
@@ -69,7 +69,7 @@ func (s *site) answers(t *testing.T, bytes string) (all []string) {
 	}
 }
 
-func netHTTP(_ *testing.T, s *site) {
+func startNetHTTP(_ *testing.T, s *site) {
 	n := 0
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
@@ -78,8 +78,8 @@ func netHTTP(_ *testing.T, s *site) {
 	})
 }
 
-func node(t *testing.T, s *site) {
-	run(t, s, nil, "node", "-e", `let n = 0;
+func startNodeJS(t *testing.T, s *site) {
+	startProcess(t, s, nil, "node", "-e", `let n = 0;
 		require('http').createServer(async (req, res) => {
 			let body = '';
 			for await (const b of req) body += b;
@@ -87,7 +87,7 @@ func node(t *testing.T, s *site) {
 		}).listen({ fd: 3 });`)
 }
 
-func gunicorn(t *testing.T, s *site) {
+func startGunicorn(t *testing.T, s *site) {
 	dir := t.TempDir()
 	script := `n = 0
 def app(env, start):
@@ -101,16 +101,16 @@ def app(env, start):
 	if err := os.WriteFile(filepath.Join(dir, "readers.py"), []byte(script), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	run(t, s, []string{"PYTHONDONTWRITEBYTECODE=1"}, "gunicorn", "--chdir", dir, "-b", "fd://3", "readers:app")
+	startProcess(t, s, []string{"PYTHONDONTWRITEBYTECODE=1"}, "gunicorn", "--chdir", dir, "-b", "fd://3", "readers:app")
 }
 
-// run starts a worker that has its listening socket as descriptor 3.
-func run(t *testing.T, s *site, env []string, program string, args ...string) {
+// startProcess starts a worker that has its listening socket as descriptor 3.
+func startProcess(t *testing.T, s *site, env []string, program string, args ...string) {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
 		t.Skipf("no %s in PATH, whose reading is to be compared", program)
 	}
-	ln := s.door("w")
+	ln := s.listenAsWorker("w")
 	defer ln.Close()
 	f, err := ln.(*net.TCPListener).File()
 	if err != nil {
@@ -123,7 +123,7 @@ func run(t *testing.T, s *site, env []string, program string, args ...string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it has a child
+		_ = cmd.Process.Signal(syscall.SIGTERM) // not SIGKILL: gunicorn must stop its child
 		_ = cmd.Wait()
 	})
 }

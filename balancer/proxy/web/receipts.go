@@ -9,75 +9,75 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
+// A receipt is a 1xx response by which a worker or peer signals that it has started on a request. The balancer uses it for flow control.
 const (
-	// askReceipt follows the value of fieldClient for a worker, and that of fieldQueue for a peer.
-	askReceipt = " receipt"
-	// receiptWaited is the value of fieldReceipt if the peer had no room at first.
+	// receiptSuffix requests a receipt. It is appended to headerClient for a worker and to headerQueue for a peer.
+	receiptSuffix = " receipt"
+	// receiptWaited is the headerReceipt value if the request had to queue on the peer.
 	receiptWaited = "waited"
 )
 
-// queueNote is what a peer says in fieldQueue: how many microseconds the request has waited, and perhaps askReceipt. An older server
-// sends none, and ignores one.
-type queueNote struct {
-	mayReturn    bool
+// queueInfo is a parsed headerQueue: microseconds waited so far, then an optional receiptSuffix. Older versions neither send nor read it.
+type queueInfo struct {
+	mayReturn    bool // the sender takes the request back if the workers are busy
 	wantsReceipt bool
-	answered     bool // the receipt is sent
+	receiptSent  bool
 	waited       time.Duration
 }
 
-func parseQueueNote(value []byte) queueNote {
-	digits, wantsReceipt := bytes.CutSuffix(value, []byte(askReceipt))
+func parseQueueInfo(value []byte) queueInfo {
+	digits, wantsReceipt := bytes.CutSuffix(value, []byte(receiptSuffix))
 	if len(digits) == 0 {
-		return queueNote{}
+		return queueInfo{}
 	}
 	us, err := strconv.ParseUint(string(digits), 10, 40)
-	return queueNote{mayReturn: err == nil, wantsReceipt: wantsReceipt, waited: time.Duration(us) * time.Microsecond}
+	return queueInfo{mayReturn: err == nil, wantsReceipt: wantsReceipt, waited: time.Duration(us) * time.Microsecond}
 }
 
-func (x *exchange) appendQueueNote(b []byte) []byte {
-	if !x.r.Gated || x.r.Target.Kind != balancer.KindPeer { // else the peer is the successor of this process
+func (x *exchange) appendQueueInfo(b []byte) []byte {
+	if !x.claim.Gated || x.claim.Target.Kind != balancer.KindPeer { // a worker target here means forwarding to this process's successor
 		return b
 	}
-	b = strconv.AppendInt(append(b, "\r\n"+fieldQueue+": "...), time.Since(x.way.Came).Microseconds(), 10)
-	if x.r.WantsReceipt {
-		b = append(b, askReceipt...)
+	b = strconv.AppendInt(append(b, "\r\n"+headerQueue+": "...), time.Since(x.attempt.ArrivedAt).Microseconds(), 10)
+	if x.claim.WantsReceipt {
+		b = append(b, receiptSuffix...)
 	}
 	return b
 }
 
-// passReceipts is called when a request is given to a connection. It reports false if that has ended the exchange.
-func (x *exchange) passReceipts(up *upstream) bool {
-	if x.claimed && x.r.WantsReceipt && x.r.Target.Kind == balancer.KindWorker && !up.way.Told {
-		x.r.WantsReceipt = false // nothing on this connection could give one
-		x.r.Received(time.Now(), false)
+// sendReceipts issues the receipts that are due when a request gets its upstream connection. It returns false if the exchange has ended.
+func (x *exchange) sendReceipts(up *upstream) bool {
+	if x.claimed && x.claim.WantsReceipt && x.claim.Target.Kind == balancer.KindWorker && !up.dialed.WantsClient {
+		x.claim.WantsReceipt = false // this worker cannot send receipts
+		x.claim.RecordReceipt(time.Now(), false)
 	}
-	note, value := &x.about.queue, "1"
-	if x.way.HasWaited() {
+	queue, value := &x.info.queue, "1"
+	if x.attempt.HasWaited() {
 		value = receiptWaited
 	}
-	if !note.mayReturn || note.answered || !note.wantsReceipt && value != receiptWaited {
+	if !queue.mayReturn || queue.receiptSent || !queue.wantsReceipt && value != receiptWaited {
 		return true
 	}
-	note.answered = true
-	if x.c.sock.Write([]byte("HTTP/1.1 102 Processing\r\n"+fieldReceipt+": "+value+"\r\n\r\n")) != nil {
-		x.c.sock.Close(true)
+	queue.receiptSent = true
+	if x.client.sock.Write([]byte("HTTP/1.1 102 Processing\r\n"+headerReceipt+": "+value+"\r\n\r\n")) != nil {
+		x.client.sock.Close(true)
 		return false
 	}
 	return true
 }
 
-// takeReceipt reports whether an interim answer is only a receipt. A worker's own interim answer is one too.
-func (x *exchange) takeReceipt(up *upstream, a *http1.Answer) bool {
-	value := field(&a.Head, fieldReceipt)
-	if x.claimed && (value != nil || x.r.WantsReceipt && up.t.Kind == balancer.KindWorker) {
-		x.r.Received(time.Now(), string(value) == receiptWaited)
+// handleReceipt passes a receipt to the balancer; any 1xx from a worker counts as one. It reports whether resp was only a receipt.
+func (x *exchange) handleReceipt(up *upstream, resp *http1.Response) bool {
+	value := getHeader(&resp.Message, headerReceipt)
+	if x.claimed && (value != nil || x.claim.WantsReceipt && up.target.Kind == balancer.KindWorker) {
+		x.claim.RecordReceipt(time.Now(), string(value) == receiptWaited)
 	}
 	return value != nil
 }
 
-// takeBack places a request again that a busy peer has returned. That is no failure, so it may happen any number of times.
-func (x *exchange) takeBack() {
-	x.state, x.request.flow = statePlacing, min(x.request.flow, stalled)
-	x.release(balancer.DoneInfo{Now: time.Now(), Refused: true, Busy: true})
-	x.place()
+// redispatchReturned dispatches a request that a busy peer returned. This is not a failure, so it does not count toward maxTries.
+func (x *exchange) redispatchReturned() {
+	x.state, x.req.flow = stateDispatching, min(x.req.flow, stalled)
+	x.releaseClaim(balancer.DoneInfo{Now: time.Now(), Refused: true, Busy: true})
+	x.dispatch()
 }

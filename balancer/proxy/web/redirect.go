@@ -7,114 +7,115 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// Redirect leads clients of a path to another place.
+// Redirect is a rule that redirects requests for a path.
 type Redirect struct {
-	Host  string // Host that it is for, or *. and a domain; empty = all of the site
-	Path  string // Path in its plain form
-	Below bool   // Below: also all that is below the path. In To, "/*" is replaced by that.
+	Host  string // Host is a name or "*.domain"; empty matches all hosts of the site.
+	Path  string // Path is normalized.
+	Below bool   // Below also matches subpaths; the remainder replaces "/*" in To.
 	To    string // To is a path or a URL.
 	Code  int
 }
 
-// Redirects find the most exact redirect for a request: one for its host, one for its very path, one for the longest path above that.
+// Redirects finds the most specific redirect for a request: by host first, then by exact path, then by longest prefix.
 type Redirects struct {
-	hosts map[string]*hostRedirects
-	any   hostRedirects
+	hosts   map[string]*hostRedirects
+	anyHost hostRedirects
 }
 
 // hostRedirects are the redirects of one host, by path. A prefix is stored without its final slash.
 type hostRedirects struct {
 	exact, below map[string]*Redirect
-	sizes        uint64 // a bit for each length of the paths in below
+	lengths      uint64 // bit set of the key lengths in below, to skip lookups
 }
 
-// NewRedirects makes them ready for use; nil where there are none.
-func NewRedirects(all []Redirect) *Redirects {
-	if len(all) == 0 {
+// NewRedirects indexes rules for lookup. It returns nil if there are none.
+func NewRedirects(rules []Redirect) *Redirects {
+	if len(rules) == 0 {
 		return nil
 	}
-	r := &Redirects{hosts: make(map[string]*hostRedirects), any: newMoved()}
-	for i := range all {
-		one, of := &all[i], &r.any
-		if one.Host != "" {
-			if of = r.hosts[one.Host]; of == nil {
-				m := newMoved()
-				of = &m
-				r.hosts[one.Host] = of
+	r := &Redirects{hosts: make(map[string]*hostRedirects), anyHost: newHostRedirects()}
+	for i := range rules {
+		rule, forHost := &rules[i], &r.anyHost
+		if rule.Host != "" {
+			if forHost = r.hosts[rule.Host]; forHost == nil {
+				h := newHostRedirects()
+				forHost = &h
+				r.hosts[rule.Host] = forHost
 			}
 		}
-		if one.Below {
-			of.below[one.Path] = one
-			of.sizes |= 1 << min(len(one.Path), 63)
+		if rule.Below {
+			forHost.below[rule.Path] = rule
+			forHost.lengths |= 1 << min(len(rule.Path), 63)
 		} else {
-			of.exact[one.Path] = one
+			forHost.exact[rule.Path] = rule
 		}
 	}
 	return r
 }
 
-func newMoved() hostRedirects {
+func newHostRedirects() hostRedirects {
 	return hostRedirects{exact: make(map[string]*Redirect), below: make(map[string]*Redirect)}
 }
 
-// find returns the redirect of a path in its plain form, and how much of that is its own; nil = there is none.
-func (r *Redirects) find(host, path []byte) (to *Redirect, n int) {
+// findRule returns the redirect for a normalized path, or nil, and the number of path bytes it matched.
+func (r *Redirects) findRule(host, path []byte) (rule *Redirect, n int) {
 	if len(r.hosts) > 0 {
-		name := string(plain(make([]byte, 0, 256), host))
-		for key, domain := name, name; domain != ""; key = "*." + domain { // the nearest domain first
-			if of := r.hosts[key]; of != nil {
-				if to, n = of.find(path); to != nil {
-					return to, n
+		name := string(normalizeHost(make([]byte, 0, 256), host))
+		for key, domain := name, name; domain != ""; key = "*." + domain { // most specific domain first
+			if forHost := r.hosts[key]; forHost != nil {
+				if rule, n = forHost.findRule(path); rule != nil {
+					return rule, n
 				}
 			}
 			_, domain, _ = strings.Cut(domain, ".")
 		}
 	}
-	return r.any.find(path)
+	return r.anyHost.findRule(path)
 }
 
-func (m *hostRedirects) find(path []byte) (*Redirect, int) {
-	if len(m.exact) > 0 {
-		if to := m.exact[string(path)]; to != nil {
-			return to, len(path)
+func (h *hostRedirects) findRule(path []byte) (*Redirect, int) {
+	if len(h.exact) > 0 {
+		if rule := h.exact[string(path)]; rule != nil {
+			return rule, len(path)
 		}
 	}
-	for n := len(path); m.sizes != 0 && n >= 0; n = bytes.LastIndexByte(path[:n], '/') {
-		if m.sizes>>min(n, 63)&1 != 0 {
-			if to := m.below[string(path[:n])]; to != nil {
-				return to, n
+	for n := len(path); h.lengths != 0 && n >= 0; n = bytes.LastIndexByte(path[:n], '/') {
+		if h.lengths>>min(n, 63)&1 != 0 {
+			if rule := h.below[string(path[:n])]; rule != nil {
+				return rule, n
 			}
 		}
 	}
 	return nil, 0
 }
 
-// location is where a request is led, of whose plain path n bytes are the redirect's own.
-func (to *Redirect) location(r *http1.Request, path []byte, n int) string {
-	where := to.To
-	if before, after, ok := strings.Cut(where, "/*"); ok && to.Below {
-		rest, _ := behind(r.Path, path, n, nil)
-		if _, name, ok := strings.Cut(before, "://"); len(rest) == 0 && (before == "" || ok && !strings.Contains(name, "/")) { // a host alone
+// buildLocation returns the Location header for r. The rule matched the first n bytes of the normalized path.
+func (rule *Redirect) buildLocation(r *http1.Request, path []byte, n int) string {
+	url := rule.To
+	if before, after, ok := strings.Cut(url, "/*"); ok && rule.Below {
+		rest, _ := pathRemainder(r.Path, path, n, nil)
+		if _, name, ok := strings.Cut(before, "://"); len(rest) == 0 && (before == "" || ok && !strings.Contains(name, "/")) { // no path
 			rest = []byte{'/'}
 		}
-		where = before + string(rest) + after
+		url = before + string(rest) + after
 	}
-	if query := r.Target[len(r.Path):]; len(query) > 0 && !strings.Contains(where, "?") {
-		page, part, ok := strings.Cut(where, "#")
-		if where = page + string(query); ok {
-			where += "#" + part
+	if query := r.Target[len(r.Path):]; len(query) > 0 && !strings.Contains(url, "?") {
+		page, fragment, ok := strings.Cut(url, "#")
+		if url = page + string(query); ok {
+			url += "#" + fragment
 		}
 	}
-	return where
+	return url
 }
 
-// behind returns what is behind the first n bytes of a path's plain form: as the path came where that means the same, else written anew, to b. At its beginning, two slashes would
-// make a host of what follows.
-func behind(came, path []byte, n int, b []byte) (rest []byte, asItCame bool) {
-	if len(came) >= n && bytes.Equal(came[:n], path[:n]) {
-		rest = came[n:]
-		host := len(rest) > 1 && rest[0] == '/' && (rest[1] == '/' || rest[1] == '\\')
-		if !host && (bytes.Equal(rest, path[n:]) || len(rest) > 0 && rest[0] == '/' && bytes.Equal(http1.Plain(rest, nil), path[n:])) {
+// pathRemainder returns the part of the normalized path after n bytes. It keeps the client's raw encoding if that is equivalent and does
+// not start with two slashes, which would be read as a host. Otherwise it appends the re-encoded remainder to b.
+func pathRemainder(raw, path []byte, n int, b []byte) (rest []byte, verbatim bool) {
+	if len(raw) >= n && bytes.Equal(raw[:n], path[:n]) {
+		rest = raw[n:]
+		isHost := len(rest) > 1 && rest[0] == '/' && (rest[1] == '/' || rest[1] == '\\')
+		if !isHost &&
+			(bytes.Equal(rest, path[n:]) || len(rest) > 0 && rest[0] == '/' && bytes.Equal(http1.NormalizePath(rest, nil), path[n:])) {
 			return rest, true
 		}
 	}
@@ -128,14 +129,14 @@ func behind(came, path []byte, n int, b []byte) (rest []byte, asItCame bool) {
 	return b, false
 }
 
-// strip takes a beginning off the path of a request, which has path as its plain form.
-func strip(r *http1.Request, path []byte, beginning string) {
-	n := len(strings.TrimSuffix(beginning, "/"))
+// stripPrefix removes prefix from r's path and target. path is the normalized form of r.Path.
+func stripPrefix(r *http1.Request, path []byte, prefix string) {
+	n := len(strings.TrimSuffix(prefix, "/"))
 	if n == 0 || len(path) < n {
 		return
 	}
-	switch rest, asItCame := behind(r.Path, path, n, nil); {
-	case asItCame && len(rest) > 0 && rest[0] == '/':
+	switch rest, verbatim := pathRemainder(r.Path, path, n, nil); {
+	case verbatim && len(rest) > 0 && rest[0] == '/':
 		r.Target = r.Target[len(r.Path)-len(rest):]
 		r.Path = rest
 	default:

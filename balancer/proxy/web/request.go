@@ -8,81 +8,79 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// requestInfo are what is to be known of a request beyond its bytes.
+// requestInfo holds the properties of a request that are still needed after its parsed headers have been overwritten.
 type requestInfo struct {
-	client   netip.AddrPort
-	minor    byte
-	headOnly bool // its head alone is asked for
-	ends     bool // the client's connection ends with it
-	safe     bool // it may be sent twice
-	readOnly bool // it is a GET, HEAD or OPTIONS without a body
-	queue    queueNote
-	upgrade  []byte // the protocols that the client offers to change to; nil = none
-	holds    bool   // a peer holds the body back until there is a worker
-	trailers bool   // fields behind a body in chunks are taken
-	encoding acceptedEncoding
-	repeats  int // how often it was given to another target though the one before may have read it (count)
-	sticky   stickiness
-	local    netip.AddrPort // that the client has connected to, if the workers are told of it
-	port     int            // of the worker; 0 = the usual one
-	rules    *Rules         // nil = there are none, or the peer before this node has applied them
-	sources  sources
+	client       netip.AddrPort
+	minor        byte // HTTP/1.x minor version
+	isHEAD       bool
+	closeAfter   bool // close the client connection after the response
+	idempotent   bool
+	readOnly     bool // GET, HEAD or OPTIONS without a body
+	queue        queueInfo
+	upgrade      []byte // protocols offered in the Upgrade header, or nil
+	bodyWithheld bool   // the forwarding peer sends the body once a worker is found
+	trailers     bool   // the client accepts trailers
+	encoding     acceptedEncoding
+	replays      int // retries after a target may already have read the request
+	sticky       stickiness
+	local        netip.AddrPort // address the client connected to; only for the PROXY protocol
+	port         int            // worker port; 0 for the main port
+	rules        *Rules         // nil if there are none or the forwarding peer applied them
+	sources      sources
 }
 
-// acceptedEncoding is what a request says about compressed answers.
 type acceptedEncoding struct {
-	gzip     bool // a compressed answer is taken
-	weakTags bool // the client asks whether a compressed answer is still valid
+	gzip     bool
+	weakTags bool // If-None-Match has a weak ETag, as compressed responses do
 }
 
-// describe notes what has to be known of a request when its head is gone.
-func (x *exchange) describe(r *http1.Request, m *routing) {
-	c, fromPeer := x.c, x.c.arrival.Peer != ""
-	x.about = requestInfo{client: m.client, minor: r.Minor, headOnly: isHead(r), ends: r.Ends, safe: r.Safe(), upgrade: bytes.Clone(r.Switch),
-		holds: fromPeer && field(&r.Head, fieldWaits) != nil, port: m.port, rules: c.rules(m.site), sources: m.sources}
+func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
+	c, fromPeer := x.client, x.client.conn.Peer != ""
+	x.info = requestInfo{client: rt.client, minor: r.Minor, isHEAD: isHead(r), closeAfter: r.Close, idempotent: r.IsIdempotent(),
+		upgrade:      bytes.Clone(r.Upgrade),
+		bodyWithheld: fromPeer && getHeader(&r.Message, headerWaits) != nil, port: rt.port, rules: c.rulesFor(rt.site), sources: rt.sources}
 	if fromPeer {
-		x.about.queue = parseQueueNote(field(&r.Head, fieldQueue))
-		x.record.label.set(r, field(&r.Head, "x-request-id"))
+		x.info.queue = parseQueueInfo(getHeader(&r.Message, headerQueue))
+		x.rec.label.set(r, getHeader(&r.Message, "x-request-id"))
 	} else {
-		x.record.label.set(r, m.id)
+		x.rec.label.set(r, rt.id)
 	}
 	grpc := x.hasGRPCWorkers()
-	x.about.trailers = r.Rest || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE
-	if m.site.Cookie {
-		x.about.sticky = c.stickinessOf(r, m)
+	x.info.trailers = r.AcceptsTrailers || grpc && (fromPeer || c.isStream()) // not every gRPC client sends TE
+	if rt.site.Cookie {
+		x.info.sticky = c.stickinessOf(r, rt)
 	}
-	if m.site.SendsProxy {
-		x.about.local = c.localAddress(r)
+	if rt.site.SendsProxy {
+		x.info.local = c.clientDialedAddr(r)
 	}
-	if holder := m.site.inner.canary; holder != nil && !fromPeer {
+	if holder := rt.site.derived.canary; holder != nil && !fromPeer {
 		if canary := holder.Load(); canary != nil {
-			x.about.sticky.canary = canary.startVisit(c.s, r, m)
+			x.info.sticky.canary = canary.newVisit(c.shard, r, rt)
 		}
 	}
 	if !fromPeer {
-		x.about.encoding.gzip = m.site.Compress && r.Minor > 0 && takesGzip(r)
-		x.about.encoding.weakTags = x.about.encoding.gzip && bytes.Contains(field(&r.Head, "if-none-match"), []byte(`W/"`))
-		if x.record.begun = c.s.now(); m.site.Log != nil {
-			x.record.line = m.open(x.record.line[:0], r)
+		x.info.encoding.gzip = rt.site.Compress && r.Minor > 0 && acceptsGzip(r)
+		x.info.encoding.weakTags = x.info.encoding.gzip && bytes.Contains(getHeader(&r.Message, "if-none-match"), []byte(`W/"`))
+		if x.rec.start = c.shard.now(); rt.site.Log != nil {
+			x.rec.line = rt.startLogLine(x.rec.line[:0], r)
 		}
 	}
-	r.Underscores = grpc || fromPeer // the site's own request_headers may have them
-	x.request.begin(&r.Head, r.Body, true)
-	x.about.readOnly = x.request.over && x.about.safe && string(r.Method) != "PUT" && string(r.Method) != "DELETE"
+	r.KeepUnderscores = grpc || fromPeer // the site's request_headers may have added names with underscores
+	x.req.reset(&r.Message, r.Body, true)
+	x.info.readOnly = x.req.done && x.info.idempotent && string(r.Method) != "PUT" && string(r.Method) != "DELETE"
 	if r.Body == http1.Chunked && !fromPeer {
-		x.request.skipTrailers(isForgedTrailer)
+		x.req.skipTrailers(isForgedTrailer)
 	}
-	x.request.moved, x.request.grpc = c.s.now(), x.about.trailers && isCall(r)
+	x.req.lastRead, x.req.isGRPC = c.shard.now(), x.info.trailers && isGRPCRequest(r)
 }
 
-// localAddress is the address that the client of a request has connected to.
-func (c *client) localAddress(r *http1.Request) netip.AddrPort {
+func (c *client) clientDialedAddr(r *http1.Request) netip.AddrPort {
 	switch {
-	case c.arrival.Peer != "":
-		local, _ := netip.ParseAddrPort(string(field(&r.Head, fieldLocal))) // an older server names none
+	case c.conn.Peer != "":
+		local, _ := netip.ParseAddrPort(string(getHeader(&r.Message, headerLocal))) // older versions omit the header
 		return local
-	case c.arrival.Local.IsValid():
-		return c.arrival.Local
+	case c.conn.Local.IsValid():
+		return c.conn.Local
 	}
-	return nonblock.Local(c.arrival.Side.FD)
+	return nonblock.LocalAddr(c.conn.Side.FD)
 }

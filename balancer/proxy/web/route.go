@@ -9,96 +9,96 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// routing is what is to be done with a request: it is a site's, or has a reply of our own.
-type routing struct {
-	site    *Site
-	reply   *reply
-	file    Presence // of the site's files has it
-	doubt   bool     // its password is to be checked
-	path    []byte   // in the form that decides
-	port    int      // of the worker; 0 = the usual one
-	sources sources
+// routeResult is the outcome of routing a request: a site to serve it, or a reply from the proxy itself.
+type routeResult struct {
+	site      *Site
+	reply     *localReply
+	file      Presence // whether a static file matches
+	needsAuth bool     // the password has yet to be verified
+	path      []byte   // normalized
+	port      int      // worker port; 0 for the main port
+	sources   sources
 	origin
 }
 
-// sources limits what may answer a request.
+// sources controls whether static files, workers or both may serve a request.
 type sources struct {
-	fileOnly *http1.Refusal // the answer unless a file has one, as that of a guard; nil = workers may answer
-	noFiles  bool           // the file for this path has guards that the request has not passed
-	recheck  bool           // the files may answer, and are asked once more if the request has to wait for a worker
+	fileOnly *http1.StatusError // if set, sent instead of using a worker when no file matches
+	noFiles  bool               // the file has restrictions that the request was not checked against
+	recheck  bool               // files are eligible, and are checked again if the request queues
 }
 
-// route finds out whose a request is.
-func (c *client) route(r *http1.Request) (m routing, why *http1.Refusal) {
-	m.origin = origin{client: c.arrival.Client, secure: c.arrival.Secure, host: r.Host, target: r.Target, http2: c.isStream()}
-	if why = c.findSite(r, &m); why != nil || m.reply != nil {
-		return m, why
+// routeRequest finds the site of a request and applies its rules.
+func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.StatusError) {
+	rt.origin = origin{client: c.conn.Client, secure: c.conn.Secure, host: r.Host, target: r.Target, http2: c.isStream()}
+	if refusal = c.findSite(r, &rt); refusal != nil || rt.reply != nil {
+		return rt, refusal
 	}
-	if c.arrival.Peer == "" { // a peer has applied the locations to the requests that it forwards
-		if m.site.divided() {
-			c.locate(r, &m)
+	if c.conn.Peer == "" { // a forwarding peer has already applied the per-path rules and body limits
+		if rt.site.hasLocations() {
+			c.resolveLocation(r, &rt)
 		}
-		if why = c.admitted(r, &m); why != nil || m.reply != nil {
-			return m, why
+		if refusal = c.admitRequest(r, &rt); refusal != nil || rt.reply != nil {
+			return rt, refusal
 		}
 	}
 	switch {
-	case m.site.Stopped:
-		return m, c.s.absent(m.site, "this site is stopped")
-	case m.site.MaxBody > 0 && r.Body == http1.Length && r.Size > m.site.MaxBody && c.arrival.Peer == "": // a part of the site may take more, and the peer has looked
-		return m, tooLarge()
+	case rt.site.Stopped:
+		return rt, c.shard.refuseUnavailable(rt.site, "this site is stopped")
+	case rt.site.MaxBody > 0 && r.Body == http1.FixedLength && r.Size > rt.site.MaxBody && c.conn.Peer == "":
+		return rt, refuseTooLarge()
 	}
-	if rules := c.rules(m.site); rules != nil && rules.Strip != "" {
-		strip(r, m.path, rules.Strip)
+	if rules := c.rulesFor(rt.site); rules != nil && rules.Strip != "" {
+		stripPrefix(r, rt.path, rules.Strip)
 	}
-	m.sources.recheck = m.site.Files != nil && m.port == 0 && readsFile(r) && !m.sources.noFiles
-	if idle := m.site.inner.filesIdle; m.sources.recheck && (idle == nil || !idle.Load()) {
-		m.file = m.site.Files.Look(r.Path)
+	rt.sources.recheck = rt.site.Files != nil && rt.port == 0 && canServeFile(r) && !rt.sources.noFiles
+	if idle := rt.site.derived.filesEmpty; rt.sources.recheck && (idle == nil || !idle.Load()) {
+		rt.file = rt.site.Files.Lookup(r.Path)
 	}
-	return m, nil
+	return rt, nil
 }
 
-// findSite sets the site of a request, or the reply to a challenge of a certificate authority.
-func (c *client) findSite(r *http1.Request, m *routing) *http1.Refusal {
-	t := c.s.e.table.Load()
-	if c.arrival.Peer != "" {
-		m.client, _ = netip.ParseAddrPort(string(field(&r.Head, fieldClient)))
-		m.site = t.App(string(field(&r.Head, fieldSite)))
-		if port := field(&r.Head, fieldWorker); port != nil { // an error would cost an allocation
-			m.port, _ = strconv.Atoi(string(port))
+// findSite sets rt.site, or rt.reply for an ACME challenge.
+func (c *client) findSite(r *http1.Request, rt *routeResult) *http1.StatusError {
+	t := c.shard.engine.table.Load()
+	if c.conn.Peer != "" {
+		rt.client, _ = netip.ParseAddrPort(string(getHeader(&r.Message, headerClient)))
+		rt.site = t.App(string(getHeader(&r.Message, headerSite)))
+		if port := getHeader(&r.Message, headerWorkerPort); port != nil { // Atoi would allocate an error for a missing header
+			rt.port, _ = strconv.Atoi(string(port))
 		}
-		m.sources.noFiles = m.site != nil && m.site.Files != nil && field(&r.Head, fieldNoFiles) != nil
-		if !m.client.IsValid() {
-			return noWorkerHere()
+		rt.sources.noFiles = rt.site != nil && rt.site.Files != nil && getHeader(&r.Message, headerNoFiles) != nil
+		if !rt.client.IsValid() {
+			return refuseNoneFree()
 		}
-		if m.site == nil {
+		if rt.site == nil {
 			// This server has just started, or its configuration lags. It declines as if it had no worker, so the peer tries again.
-			m.site, m.sources.fileOnly = new(Site), noWorkerHere()
+			rt.site, rt.sources.fileOnly = new(Site), refuseNoneFree()
 		}
 		return nil
 	}
-	m.path = http1.Plain(r.Path, c.s.scratch.path[:0])
-	if c.arrival.App != "" {
-		m.site = t.App(c.arrival.App)
+	rt.path = http1.NormalizePath(r.Path, c.shard.scratch.path[:0])
+	if c.conn.App != "" {
+		rt.site = t.App(c.conn.App)
 	} else {
-		if ask := c.s.e.o.Challenge; ask != nil && !c.arrival.Secure && isChallenge(r.Path) {
-			if text, ok := ask(string(plain(make([]byte, 0, 256), r.Host)), string(r.Path)); ok {
-				m.reply = &reply{status: 200, text: text}
+		if solve := c.shard.engine.opts.Challenge; solve != nil && !c.conn.Secure && isChallenge(r.Path) {
+			if text, ok := solve(string(normalizeHost(make([]byte, 0, 256), r.Host)), string(r.Path)); ok {
+				rt.reply = &localReply{status: 200, text: text}
 				return nil
 			}
 		}
 		var known bool
-		if m.site, known = t.Find(r.Host, m.path); m.site == nil && !known {
-			return c.unknownHost(r.Host)
+		if rt.site, known = t.Find(r.Host, rt.path); rt.site == nil && !known {
+			return c.refuseUnknownHost(r.Host)
 		}
 	}
-	if m.site == nil {
-		return &http1.Refusal{Status: 404, Why: textUnknownPath}
+	if rt.site == nil {
+		return &http1.StatusError{Status: 404, Reason: textUnknownPath}
 	}
 	return nil
 }
 
-// isChallenge reports whether a path, as it came, is that of an ACME challenge. Its token is base64url (RFC 8555, 8.3).
+// isChallenge reports whether a raw path is an ACME challenge with a base64url token (RFC 8555, 8.3).
 func isChallenge(path []byte) bool {
 	token, ok := bytes.CutPrefix(path, []byte("/.well-known/acme-challenge/"))
 	return ok && len(token) > 0 && !bytes.ContainsFunc(token, func(c rune) bool {
@@ -106,41 +106,41 @@ func isChallenge(path []byte) bool {
 	})
 }
 
-// admitted looks whether a client's request gets as far as to a worker.
-func (c *client) admitted(r *http1.Request, m *routing) (why *http1.Refusal) {
-	m.told(r, m.site.Trusted)
-	if m.via = c.via(r); m.id == nil {
-		m.id = c.s.newID()
+// admitRequest applies limits, redirects and access checks. To stop the request, it returns a refusal or sets rt.reply.
+func (c *client) admitRequest(r *http1.Request, rt *routeResult) (refusal *http1.StatusError) {
+	rt.applyProxyHeaders(r, rt.site.Trusted)
+	if rt.via = c.viaHeader(r); rt.id == nil {
+		rt.id = c.shard.newRequestID()
 	}
-	if r.HTTPS && !m.secure { // RFC 9110, 7.4
-		return &http1.Refusal{Status: 421, Why: "an https:// target needs a connection with TLS"}
+	if r.HTTPS && !rt.secure { // RFC 9110, 7.4
+		return &http1.StatusError{Status: 421, Reason: "an https:// target needs a connection with TLS"}
 	}
-	if why = c.refused(r, m); why != nil || m.reply != nil {
-		return why
+	if refusal = c.checkPolicy(r, rt); refusal != nil || rt.reply != nil {
+		return refusal
 	}
-	rules := m.site.Rules
+	rules := rt.site.Rules
 	if rules != nil {
-		if m.reply = c.redirected(r, m); m.reply != nil {
+		if rt.reply = c.findRedirect(r, rt); rt.reply != nil {
 			return nil
 		}
 	}
-	if m.site.Secure && !m.secure && c.arrival.App == "" {
-		if m.reply = c.s.elsewhere(r); m.reply != nil {
+	if rt.site.Secure && !rt.secure && c.conn.App == "" {
+		if rt.reply = c.shard.redirectToHTTPS(r); rt.reply != nil {
 			return nil
 		}
 	}
 	if rules != nil {
-		c.guarded(r, m)
+		c.checkAccess(r, rt)
 	}
-	if m.reply == nil && string(r.Method) == "OPTIONS" && !countForward(r) {
-		m.reply = &reply{status: 200}
+	if rt.reply == nil && string(r.Method) == "OPTIONS" && !decrementMaxForwards(r) {
+		rt.reply = &localReply{status: 200}
 	}
 	return nil
 }
 
-// countForward lowers the Max-Forwards of a request; false means that it must go no further (RFC 9110, 7.6.2).
-func countForward(r *http1.Request) bool {
-	for i, f := range r.Fields {
+// decrementMaxForwards returns false if Max-Forwards is 0, so the request must not be forwarded (RFC 9110, 7.6.2).
+func decrementMaxForwards(r *http1.Request) bool {
+	for i, f := range r.Headers {
 		if !http1.Is(f.Name, "max-forwards") {
 			continue
 		}
@@ -148,32 +148,32 @@ func countForward(r *http1.Request) bool {
 		case errors.Is(err, strconv.ErrSyntax):
 		case n == 0:
 			return false
-		default: // a number that is too large is read as the largest one
-			r.Fields[i].Value = strconv.AppendUint(nil, n-1, 10)
+		default: // on overflow, ParseUint returns the maximum
+			r.Headers[i].Value = strconv.AppendUint(nil, n-1, 10)
 		}
 	}
 	return true
 }
 
-// elsewhere sends a client to the same place over TLS, nil while there is no certificate for it.
-func (s *shard) elsewhere(r *http1.Request) *reply {
-	host := s.secureHost(r)
+// redirectToHTTPS returns nil if the host has no certificate yet.
+func (s *shard) redirectToHTTPS(r *http1.Request) *localReply {
+	host := s.httpsOrigin(r)
 	if host == "" {
 		return nil
 	}
 	status := 308
-	if m := string(r.Method); m == "GET" || m == "HEAD" { // which old clients understand
+	if method := string(r.Method); method == "GET" || method == "HEAD" { // old clients do not understand 308
 		status = 301
 	}
-	return &reply{status: status, location: host + string(r.Target)}
+	return &localReply{status: status, location: host + string(r.Target)}
 }
 
-// secureHost is where the host of a request is served over TLS, as a URL without a path; "" while there is no certificate for it.
-func (s *shard) secureHost(r *http1.Request) string {
+// httpsOrigin returns "https://host[:port]" for the request, or "" if the host has no certificate yet.
+func (s *shard) httpsOrigin(r *http1.Request) string {
 	var b [256]byte
-	host, port := string(plain(b[:0], r.Host)), 0
-	if s.e.o.Secure != nil {
-		port = s.e.o.Secure(host)
+	host, port := string(normalizeHost(b[:0], r.Host)), 0
+	if s.engine.opts.TLSPort != nil {
+		port = s.engine.opts.TLSPort(host)
 	}
 	switch port {
 	case 0:
@@ -184,12 +184,12 @@ func (s *shard) secureHost(r *http1.Request) string {
 	return "https://" + host + ":" + strconv.Itoa(port)
 }
 
-// unknownHost refuses a host that no site has. Browsers reuse an HTTP/2 connection for all names of its certificate.
-// After a 421 they open a new connection, which a router in front may lead to the right server (RFC 9113, 9.1.1).
-func (c *client) unknownHost(host []byte) *http1.Refusal {
-	why := &http1.Refusal{Status: 404, Why: "no site of this name is served here"}
-	if name := c.arrival.Name; c.isStream() && name != "" && name != string(plain(make([]byte, 0, 256), host)) {
-		why.Status = 421
+// refuseUnknownHost returns 404, or 421 if a browser reused an HTTP/2 connection for another name on the certificate. After a 421 it opens
+// a new connection, which a front router may send to the right server (RFC 9113, 9.1.1).
+func (c *client) refuseUnknownHost(host []byte) *http1.StatusError {
+	refusal := &http1.StatusError{Status: 404, Reason: "no site of this name is served here"}
+	if name := c.conn.ServerName; c.isStream() && name != "" && name != string(normalizeHost(make([]byte, 0, 256), host)) {
+		refusal.Status = 421
 	}
-	return why
+	return refusal
 }

@@ -9,10 +9,10 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// maxCountedPath is how much of a path decides its route, in bytes.
+// maxCountedPath is how many bytes of a path the per-route statistics consider.
 const maxCountedPath = 512
 
-// requestLabel keeps the method, path and ID of a request, whose head may be gone when it ends.
+// requestLabel holds a copy of a request's method, path and ID, concatenated in one buffer that outlives the parsed headers.
 type requestLabel struct {
 	text         []byte
 	pathAt, idAt int
@@ -24,39 +24,39 @@ func (l *requestLabel) set(r *http1.Request, id []byte) {
 	l.pathAt, l.idAt = len(r.Method), len(r.Method)+len(path)
 }
 
-// countRoute counts a request on the server of its worker. The server with the client counts one that no worker has answered in time,
-// because the other server sees only that it was given up.
+// countRoute adds a request to the per-route statistics, normally on the worker's node. If no worker responded in time, the node that the
+// client is connected to counts it instead, because the worker's node sees only a cancellation.
 func (x *exchange) countRoute(table *stats.RouteTable) {
-	k, l, target := &x.record, &x.record.label, x.r.Target
-	isUnanswered := k.given == 0 || k.status == clientGone || k.status == 504 && k.cause != ""
-	if isUnanswered && x.c.arrival.Peer != "" || !isUnanswered && target.Kind == balancer.KindPeer {
+	rec, l, target := &x.rec, &x.rec.label, x.claim.Target
+	noResponse := rec.sentAt == 0 || rec.status == statusClientGone || rec.status == 504 && rec.cause != ""
+	if noResponse && x.client.conn.Peer != "" || !noResponse && target.Kind == balancer.KindPeer {
 		return
 	}
-	r := stats.Request{Method: l.text[:l.pathAt], Path: l.text[l.pathAt:l.idAt], ID: l.text[l.idAt:], Status: k.status, Cause: k.cause,
-		Node: x.c.s.e.o.Node}
-	if k.given > 0 {
-		r.Took = max(cmp.Or(k.answered, x.c.s.now())-k.given, 0)
+	r := stats.Request{Method: l.text[:l.pathAt], Path: l.text[l.pathAt:l.idAt], ID: l.text[l.idAt:], Status: rec.status, Cause: rec.cause,
+		Node: x.client.shard.engine.opts.Node}
+	if rec.sentAt > 0 {
+		r.Took = max(cmp.Or(rec.respondedAt, x.client.shard.now())-rec.sentAt, 0)
 		r.HadWorker = target.Kind == balancer.KindWorker || target.Kind == balancer.KindPeer
 	}
-	if k.cause == causeBadResponse {
+	if rec.cause == causeBadResponse {
 		r.Status = 502
 	}
 	if r.HadWorker && x.site.ReleaseOf != nil {
 		r.Release = x.site.ReleaseOf(target.ID)
 	}
 	if r.HadWorker && r.Status >= 500 {
-		r.Node, r.Worker = x.nameTarget()
+		r.Node, r.Worker = x.targetNames()
 	}
 	table.Count(&r)
 }
 
-// nameTarget returns no worker for a request that went to a peer.
-func (x *exchange) nameTarget() (node, worker string) {
-	switch x.r.Target.Kind {
+// targetNames returns the node and worker that received the request. worker is empty if it went to a peer.
+func (x *exchange) targetNames() (node, worker string) {
+	switch x.claim.Target.Kind {
 	case balancer.KindPeer:
-		return x.r.Target.ID, ""
+		return x.claim.Target.ID, ""
 	case balancer.KindWorker:
-		worker, _, _ = strings.Cut(x.r.Target.ID, "#")
+		worker, _, _ = strings.Cut(x.claim.Target.ID, "#")
 	}
-	return x.c.s.e.o.Node, worker[strings.LastIndexByte(worker, '/')+1:]
+	return x.client.shard.engine.opts.Node, worker[strings.LastIndexByte(worker, '/')+1:]
 }

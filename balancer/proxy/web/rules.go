@@ -11,106 +11,104 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// Rules are what an operator has changed about the requests of a site, or of a part of it. They do not change.
+// Rules holds the configured request handling of a site or one of its locations. It is immutable.
 type Rules struct {
-	Redirects *Redirects // Redirects lead clients elsewhere; nil = none do.
-	Access    *Access    // Access admits clients by address; nil admits all.
-	Guard     *Guard     // Guard asks for a password; nil = none is asked for.
-	Answers   *Changes   // Answers are changes to the fields of answers; nil = there are none.
-	Errors    *Changes   // Errors are the same for answers from status 400 on.
-	Requests  *Changes   // Requests are the same for what workers get.
-	Strip     string     // Strip is the beginning that workers do not see of paths; empty = they see all.
-	Port      int        // Port of a worker that gets the requests; 0 = the one that it serves clients at.
-	Own       bool       // Own: the workers are file servers of ours, whose errors are our own.
-	// Page is what clients get in the place of an error of our own, nil where there is no such page. It does not block. nil = there are none.
+	Redirects *Redirects   // Redirects may be nil.
+	Access    *Access      // Access admits clients by address; nil admits all.
+	Guard     *BasicAuth   // Guard, if set, requires a password.
+	Answers   *HeaderEdits // Answers, if set, edits the headers of responses below status 400.
+	Errors    *HeaderEdits // Errors, if set, edits the headers of all other responses.
+	Requests  *HeaderEdits // Requests, if set, edits the headers sent to workers.
+	Strip     string       // Strip is a path prefix to remove before forwarding.
+	Port      int          // Port is the worker port; 0 means the main port.
+	Own       bool         // Own is set if the workers are meshnode's file servers, whose errors also get Page.
+	// Page, if set, returns the custom page for an error that meshnode generates, or nil. It must not block.
 	Page func(status int) *Page
 
-	ambiguous bool // the request may be meant for another location, which has other users than Guard
+	ambiguous bool // the path may also match a location with different users than Guard
 }
 
-// Page is a file that takes the place of an answer's text.
+// Page is a custom error page.
 type Page struct {
-	Kind string // Kind is the Content-Type.
-	Text []byte
+	ContentType string
+	Body        []byte
 }
 
-// Part is a part of a site: the requests whose paths begin with a certain one.
-type Part struct {
-	Path  string // Path is how they begin, or the names of files and folders in them.
+// Location is a subset of a site's paths with its own rules, as in NGINX.
+type Location struct {
+	Path  string // Path is a path prefix, or a list of file and directory name patterns.
 	Site  *Site
-	Named []Part // Named are files and folders in the part with rules of their own.
+	Named []Location // Named are nested locations that match by name pattern.
 }
 
-// Change is one change to the fields of a head.
-type Change struct {
-	Name, Value string // an empty value takes the field away
-	More        bool   // More adds the field and keeps other fields of the same name.
+// HeaderEdit sets, adds or removes one header.
+type HeaderEdit struct {
+	Name, Value string // an empty Value removes the header
+	Append      bool   // Append keeps existing headers of the same name.
 }
 
-// Changes are changes to the fields of a head, ready for use.
-type Changes struct {
-	gone  []string // names of fields that are left out, in lower case
-	sizes uint64   // a bit for each length of the names
-	add   []http1.Field
-	ours  bool   // one of them is a field that a worker is told by us
-	host  []byte // that a worker is told, nil = the one that was asked for
+// HeaderEdits is a compiled list of header edits.
+type HeaderEdits struct {
+	remove             []string // lower-case header names
+	lengths            uint64   // bit set of the name lengths in remove, to skip comparisons
+	add                []http1.Header
+	removesProxyHeader bool   // remove includes a header that the proxy itself adds
+	host               []byte // Host override, or nil
 }
 
-// NewChanges makes all; nil where there are none.
-func NewChanges(all []Change) *Changes {
-	if len(all) == 0 {
+// NewHeaderEdits compiles edits. It returns nil if there are none.
+func NewHeaderEdits(edits []HeaderEdit) *HeaderEdits {
+	if len(edits) == 0 {
 		return nil
 	}
-	c := &Changes{}
-	for _, one := range all {
-		lower := strings.ToLower(one.Name)
+	e := &HeaderEdits{}
+	for _, edit := range edits {
+		lower := strings.ToLower(edit.Name)
 		switch {
 		case lower == "host":
-			c.host = []byte(one.Value)
+			e.host = []byte(edit.Value)
 			continue
-		case !one.More:
-			c.gone = append(c.gone, lower)
-			c.sizes |= 1 << min(len(lower), 63)
-			c.ours = c.ours || ofProxies([]byte(lower)) || lower == "via"
-			c.add = slices.DeleteFunc(c.add, func(f http1.Field) bool { return http1.Is(f.Name, lower) })
+		case !edit.Append:
+			e.remove = append(e.remove, lower)
+			e.lengths |= 1 << min(len(lower), 63)
+			e.removesProxyHeader = e.removesProxyHeader || isProxyHeader([]byte(lower)) || lower == "via"
+			e.add = slices.DeleteFunc(e.add, func(f http1.Header) bool { return http1.Is(f.Name, lower) })
 		}
-		if one.Value != "" {
-			c.add = append(c.add, http1.Field{Name: []byte(one.Name), Value: []byte(one.Value)})
+		if edit.Value != "" {
+			e.add = append(e.add, http1.Header{Name: []byte(edit.Name), Value: []byte(edit.Value)})
 		}
 	}
-	return c
+	return e
 }
 
-// drops reports whether fields of a name are left out.
-func (c *Changes) drops(name []byte) bool {
-	return c.sizes>>min(len(name), 63)&1 != 0 && slices.ContainsFunc(c.gone, func(lower string) bool { return http1.Is(name, lower) })
+func (e *HeaderEdits) shouldRemove(name []byte) bool {
+	return e.lengths>>min(len(name), 63)&1 != 0 && slices.ContainsFunc(e.remove, func(lower string) bool { return http1.Is(name, lower) })
 }
 
-// apply changes the fields of a head, in their own memory.
-func (c *Changes) apply(fields []http1.Field) []http1.Field {
-	out := fields[:0]
-	for _, f := range fields {
-		if !c.drops(f.Name) {
+// apply edits headers in place.
+func (e *HeaderEdits) apply(headers []http1.Header) []http1.Header {
+	out := headers[:0]
+	for _, f := range headers {
+		if !e.shouldRemove(f.Name) {
 			out = append(out, f)
 		}
 	}
-	return append(out, c.add...)
+	return append(out, e.add...)
 }
 
-// lines appends what is added, as it stands in a head.
-func (c *Changes) lines(b []byte) []byte {
-	for _, f := range c.add {
+func (e *HeaderEdits) appendLines(b []byte) []byte {
+	for _, f := range e.add {
 		b = append(append(append(append(b, f.Name...), ": "...), f.Value...), "\r\n"...)
 	}
 	return b
 }
 
-// removeLines takes lines out of a head that are of fields which are left out.
-func (c *Changes) removeLines(b []byte, from int) []byte {
+// removeLines deletes the headers listed in e.remove from the wire-format lines in b[from:].
+func (e *HeaderEdits) removeLines(b []byte, from int) []byte {
 	out := b[:from]
 	for rest := b[from:]; len(rest) > 0; {
 		n := bytes.IndexByte(rest, '\n') + 1
-		if !c.drops(rest[:bytes.IndexByte(rest, ':')]) {
+		if !e.shouldRemove(rest[:bytes.IndexByte(rest, ':')]) {
 			out = append(out, rest[:n]...)
 		}
 		rest = rest[n:]
@@ -118,49 +116,48 @@ func (c *Changes) removeLines(b []byte, from int) []byte {
 	return out
 }
 
-// Access tells by their addresses which clients may come. The smallest network that a client is in decides.
+// Access allows or denies clients by IP address. The most specific matching network wins.
 type Access struct {
-	nets  []prefixSet
-	other bool    // admits clients outside all listed networks
-	also  *Access // has to admit the client too
+	nets         []prefixSet
+	defaultAllow bool
+	also         *Access // if set, must also allow the client
 }
 
-// prefixSet are networks of one size.
+// prefixSet holds networks with the same prefix length.
 type prefixSet struct {
 	bits  int
 	allow map[netip.Prefix]bool
 }
 
-// NewAccess makes it of networks, of which the zero one stands for all addresses; nil where there are none. One that is in both is denied.
+// NewAccess compiles the lists, or returns nil if both are empty. The zero Prefix matches all addresses. A network in both is denied.
 func NewAccess(allow, deny []netip.Prefix) *Access {
 	if len(allow)+len(deny) == 0 {
 		return nil
 	}
-	a := &Access{other: len(allow) == 0}
+	a := &Access{defaultAllow: len(allow) == 0}
 	for i, list := range [][]netip.Prefix{allow, deny} {
 		for _, p := range list {
 			if !p.IsValid() {
-				a.other = i == 0
+				a.defaultAllow = i == 0
 				continue
 			}
-			at := slices.IndexFunc(a.nets, func(s prefixSet) bool { return s.bits == p.Bits() })
-			if at < 0 {
-				at = len(a.nets)
+			index := slices.IndexFunc(a.nets, func(s prefixSet) bool { return s.bits == p.Bits() })
+			if index < 0 {
+				index = len(a.nets)
 				a.nets = append(a.nets, prefixSet{p.Bits(), make(map[netip.Prefix]bool)})
 			}
-			a.nets[at].allow[p] = i == 0
+			a.nets[index].allow[p] = i == 0
 		}
 	}
 	slices.SortFunc(a.nets, func(x, y prefixSet) int { return cmp.Compare(y.bits, x.bits) })
 	return a
 }
 
-// admits reports whether a client may come. nil admits all.
-func (a *Access) admits(client netip.Addr) bool {
+func (a *Access) isAllowed(client netip.Addr) bool {
 	if a == nil {
 		return true
 	}
-	if !a.also.admits(client) {
+	if !a.also.isAllowed(client) {
 		return false
 	}
 	client = client.Unmap().WithZone("")
@@ -168,191 +165,189 @@ func (a *Access) admits(client netip.Addr) bool {
 		if s.bits > client.BitLen() {
 			continue
 		}
-		p, _ := client.Prefix(s.bits) // which it has
+		p, _ := client.Prefix(s.bits) // cannot fail: the length was checked above
 		if allowed, ok := s.allow[p]; ok {
 			return allowed
 		}
 	}
-	return a.other
+	return a.defaultAllow
 }
 
-// page is the text of an error of ours, with its kind: the site's page for it, or a line that says why. nil is a site without rules.
-func (r *Rules) page(status int, why string) (text []byte, kind string) {
+// errorBody returns the site's error page for status, or else a line of text with the reason. r may be nil.
+func (r *Rules) errorBody(status int, reason string) (text []byte, contentType string) {
 	if r != nil && r.Page != nil {
 		if p := r.Page(status); p != nil {
-			return p.Text, p.Kind
+			return p.Body, p.ContentType
 		}
 	}
-	return []byte(strconv.Itoa(status) + " " + http1.Reason(status) + ": " + why + "\n"), plainText
+	return []byte(strconv.Itoa(status) + " " + http1.StatusText(status) + ": " + reason + "\n"), contentTypeText
 }
 
-// rules returns the site's rules for this connection. A peer has already applied them to the requests that it forwards.
-func (c *client) rules(s *Site) *Rules {
-	if s == nil || c.arrival.Peer != "" {
+// rulesFor returns the site's rules for this connection. A peer has already applied them to the requests that it forwards.
+func (c *client) rulesFor(s *Site) *Rules {
+	if s == nil || c.conn.Peer != "" {
 		return nil
 	}
 	return s.Rules
 }
 
-// changed appends a request as it is sent on, with the changes of its site.
-func (c *client) changed(b []byte, r *http1.Request, m *routing) []byte {
-	rules := m.site.Rules
+// appendRequest serializes r for forwarding, with the site's header edits applied.
+func (c *client) appendRequest(b []byte, r *http1.Request, rt *routeResult) []byte {
+	rules := rt.site.Rules
 	if rules.Requests == nil && rules.Strip == "" {
-		return r.Append(b, c.drops, func(b []byte) []byte { return c.appendForwarded(b, &m.origin) })
+		return r.Append(b, c.shouldDropHeader, func(b []byte) []byte { return c.appendForwarded(b, &rt.origin) })
 	}
-	changes := rules.Requests
-	if changes == nil {
-		changes = &Changes{}
+	edits := rules.Requests
+	if edits == nil {
+		edits = &HeaderEdits{}
 	}
-	if changes.host != nil {
-		r.Host = changes.host
+	if edits.host != nil {
+		r.Host = edits.host
 	}
 	return r.Append(b, func(name []byte) bool {
-		return c.drops(name) || changes.drops(name) || rules.Strip != "" && http1.Is(name, "x-forwarded-prefix")
+		return c.shouldDropHeader(name) || edits.shouldRemove(name) || rules.Strip != "" && http1.Is(name, "x-forwarded-prefix")
 	}, func(b []byte) []byte {
 		from := len(b)
-		b = c.appendForwarded(b, &m.origin)
+		b = c.appendForwarded(b, &rt.origin)
 		if rules.Strip != "" {
-			b = append(append(append(append(b, fieldPrefix+": "...), m.prefix...), rules.Strip...), "\r\n"...)
+			b = append(append(append(append(b, headerPrefix+": "...), rt.prefix...), rules.Strip...), "\r\n"...)
 		}
-		if changes.ours {
-			b = changes.removeLines(b, from)
+		if edits.removesProxyHeader {
+			b = edits.removeLines(b, from)
 		}
-		return changes.lines(b)
+		return edits.appendLines(b)
 	})
 }
 
-// redirected leads a client elsewhere, over TLS at once if that is what its site is served by; nil = it stays.
-func (c *client) redirected(r *http1.Request, m *routing) *reply {
-	all := m.site.Rules.Redirects
-	if all == nil || len(r.Path) == 0 {
+// findRedirect returns the configured redirect for r, or nil. On an HTTPS-only site, it points directly to the https URL.
+func (c *client) findRedirect(r *http1.Request, rt *routeResult) *localReply {
+	redirects := rt.site.Rules.Redirects
+	if redirects == nil || len(r.Path) == 0 {
 		return nil
 	}
-	to, n := all.find(r.Host, m.path)
-	if to == nil {
+	rule, n := redirects.findRule(r.Host, rt.path)
+	if rule == nil {
 		return nil
 	}
-	where := to.location(r, m.path, n)
-	if where[0] == '/' && m.site.Secure && !m.secure && c.arrival.App == "" {
-		where = c.s.secureHost(r) + where
+	url := rule.buildLocation(r, rt.path, n)
+	if url[0] == '/' && rt.site.Secure && !rt.secure && c.conn.App == "" {
+		url = c.shard.httpsOrigin(r) + url
 	}
-	return &reply{status: to.Code, location: where}
+	return &localReply{status: rule.Code, location: url}
 }
 
-// guarded looks whether a client may come, by its address and its password.
-func (c *client) guarded(r *http1.Request, m *routing) {
-	rules := m.site.Rules
+// checkAccess checks the client's address and password, and sets rt.reply to reject the request.
+func (c *client) checkAccess(r *http1.Request, rt *routeResult) {
+	rules := rt.site.Rules
 	switch {
-	case !rules.Access.admits(m.client.Addr()):
-		m.reply = &reply{status: 403, text: textAddress}
-	case rules.ambiguous && field(&r.Head, "authorization") != nil:
-		m.reply = &reply{status: 400, text: "the path may mean locations with different passwords; write it as the site does"}
+	case !rules.Access.isAllowed(rt.client.Addr()):
+		rt.reply = &localReply{status: 403, text: textAddress}
+	case rules.ambiguous && getHeader(&r.Message, "authorization") != nil:
+		rt.reply = &localReply{status: 400, text: "the path may mean locations with different passwords; write it as the site does"}
 	case rules.Guard != nil:
-		c.identified(rules.Guard, r, m)
+		c.checkPassword(rules.Guard, r, rt)
 	}
-	// A certificate authority comes from anywhere and has no password. It may read the file that certbot has written.
-	if m.reply != nil && m.site.Files != nil && rules.Strip == "" && readsFile(r) && isChallenge(r.Path) {
-		m.sources.fileOnly, m.reply = &http1.Refusal{Status: m.reply.status, Why: m.reply.text}, nil
+	// ACME validation comes from any address and has no password, so let it read the challenge file that certbot wrote.
+	if rt.reply != nil && rt.site.Files != nil && rules.Strip == "" && canServeFile(r) && isChallenge(r.Path) {
+		rt.sources.fileOnly, rt.reply = &http1.StatusError{Status: rt.reply.status, Reason: rt.reply.text}, nil
 	}
 }
 
-// identified looks whether a client has a password for a guard.
-func (c *client) identified(g *Guard, r *http1.Request, m *routing) {
-	c = c.connection() // the streams of a connection share its last login
-	value, l := field(&r.Head, "authorization"), &c.s.scratch.login
-	if c.shown != nil && c.shown.again(g, value) {
-		m.user = c.shown.user
+// checkPassword consults only cached results. It sets rt.reply to reject the request, or rt.needsAuth if a full check is required.
+func (c *client) checkPassword(auth *BasicAuth, r *http1.Request, rt *routeResult) {
+	c = c.connOwner() // the streams of a connection share its last login
+	value, l := getHeader(&r.Message, "authorization"), &c.shard.scratch.login
+	if c.lastLogin != nil && c.lastLogin.isSame(auth, value) {
+		rt.user = c.lastLogin.user
 		return
 	}
-	if !l.read(value) {
-		m.reply = &reply{status: 401, text: "a user name and a password are needed"}
+	if !l.parseHeader(value) {
+		rt.reply = &localReply{status: 401, text: "a user name and a password are needed"}
 		return
 	}
-	m.user = l.user
-	switch right, sure := g.knows(l); {
-	case right && len(value) > shownMost:
-	case right:
-		c.shown = &lastLogin{g, bytes.Clone(value), bytes.Clone(l.user)}
-	case sure:
-		m.reply = &reply{status: 401, text: wrongPassword}
+	rt.user = l.user
+	switch valid, cached := auth.cachedResult(l); {
+	case valid && len(value) > maxCachedAuthSize:
+	case valid:
+		c.lastLogin = &cachedLogin{auth, bytes.Clone(value), bytes.Clone(l.user)}
+	case cached:
+		rt.reply = &localReply{status: 401, text: textWrongPassword}
 	default:
-		m.doubt = true
+		rt.needsAuth = true
 	}
 }
 
-const wrongPassword = "the user name or the password is wrong"
+const textWrongPassword = "the user name or the password is wrong"
 
-// changes apply to the fields of an answer.
-func (r *Rules) changes(status int) *Changes {
+func (r *Rules) editsFor(status int) *HeaderEdits {
 	if status >= 400 {
 		return r.Errors
 	}
 	return r.Answers
 }
 
-// relocated puts back into the Location of an answer what the worker has not seen of the path: one that knows of it, by X-Forwarded-Prefix, names it itself.
-func (x *exchange) relocated(a *http1.Answer) {
-	prefix := strings.TrimSuffix(x.about.rules.Strip, "/")
-	for i, f := range a.Fields {
+// restorePrefix adds the stripped path prefix to a Location header, unless the worker already did so using X-Forwarded-Prefix.
+func (x *exchange) restorePrefix(resp *http1.Response) {
+	prefix := strings.TrimSuffix(x.info.rules.Strip, "/")
+	for i, f := range resp.Headers {
 		if prefix == "" || !http1.Is(f.Name, "location") {
 			continue
 		}
 		site, path := f.Value[:0], f.Value
-		if scheme, rest, ok := bytes.Cut(f.Value, []byte("://")); ok { // to a place of this site, or to another one
+		if scheme, rest, ok := bytes.Cut(f.Value, []byte("://")); ok { // rewrite absolute URLs only if they point to this site
 			host, _, _ := bytes.Cut(rest, []byte{'/'})
 			n := len(scheme) + len("://") + len(host)
 			site, path = f.Value[:n], f.Value[n:]
-			if s, _ := x.c.s.e.table.Load().Find(host, []byte(prefix)); s == nil || s.App != x.site.App {
+			if s, _ := x.client.shard.engine.table.Load().Find(host, []byte(prefix)); s == nil || s.App != x.site.App {
 				continue
 			}
 		}
 		page, _, _ := bytes.Cut(path, []byte{'?'})
-		if (len(path) == 0 || path[0] == '/') && !bytes.HasPrefix(path, []byte("//")) && !(pathPrefix{text: prefix}).holds(page) {
-			a.Fields[i].Value = slices.Concat(site, []byte(prefix), path)
+		if (len(path) == 0 || path[0] == '/') && !bytes.HasPrefix(path, []byte("//")) && !(pathPrefix{text: prefix}).matchesPath(page) {
+			resp.Headers[i].Value = slices.Concat(site, []byte(prefix), path)
 		}
 	}
 }
 
-// answered changes the head of an answer, whose body b begins, and returns that. An error of a file server of ours gets the site's page for it.
-func (r *Rules) answered(up *upstream, a *http1.Answer, b []byte) []byte {
-	// Our file servers say no-store for a missing script. The headers of its location are meant for the script.
-	uncached := (r.Own || up.t.Kind == kindFiles) && string(field(&a.Head, "cache-control")) == "no-store"
-	if r.Own && a.Status >= 400 && r.Page != nil {
-		if page := r.Page(a.Status); page != nil {
-			b = instead(up, a, b, page)
+// applyToResponse edits the response headers. It returns b, the start of the body, or the site's error page if a file server failed.
+func (r *Rules) applyToResponse(up *upstream, resp *http1.Response, b []byte) []byte {
+	// meshnode's file servers send no-store for a missing script. Keep it: the location's caching headers are meant for the script.
+	uncached := (r.Own || up.target.Kind == kindFiles) && string(getHeader(&resp.Message, "cache-control")) == "no-store"
+	if r.Own && resp.Status >= 400 && r.Page != nil {
+		if page := r.Page(resp.Status); page != nil {
+			b = replaceBody(up, resp, b, page)
 		}
 	}
-	if c := r.changes(a.Status); c != nil {
-		a.Fields = c.apply(a.Fields)
+	if edits := r.editsFor(resp.Status); edits != nil {
+		resp.Headers = edits.apply(resp.Headers)
 	}
 	if uncached {
-		replaceCaching(a, "no-store")
+		replaceCacheHeaders(resp, "no-store")
 	}
 	return b
 }
 
-// instead puts a page in the place of an answer's body.
-func instead(up *upstream, a *http1.Answer, b []byte, page *Page) []byte {
-	whole := a.Body == http1.None || a.Body == http1.Length && a.Size == int64(len(b))
-	up.ends = up.ends || !whole // the rest of it is discarded
-	kept := a.Fields[:0]
-	for _, f := range a.Fields {
-		if !ofBody(f.Name) {
+func replaceBody(up *upstream, resp *http1.Response, b []byte, page *Page) []byte {
+	complete := resp.Body == http1.NoBody || resp.Body == http1.FixedLength && resp.Size == int64(len(b))
+	up.noReuse = up.noReuse || !complete // the rest of the original body is never read
+	kept := resp.Headers[:0]
+	for _, f := range resp.Headers {
+		if !isContentHeader(f.Name) {
 			kept = append(kept, f)
 		}
 	}
-	a.Fields = append(kept, http1.Field{Name: []byte("Content-Type"), Value: []byte(page.Kind)})
-	if a.Body == http1.None {
-		a.Promised = int64(len(page.Text))
+	resp.Headers = append(kept, http1.Header{Name: []byte("Content-Type"), Value: []byte(page.ContentType)})
+	if resp.Body == http1.NoBody {
+		resp.DeclaredSize = int64(len(page.Body))
 		return b
 	}
-	a.Body, a.Size = http1.Length, int64(len(page.Text))
-	return page.Text
+	resp.Body, resp.Size = http1.FixedLength, int64(len(page.Body))
+	return page.Body
 }
 
-// ofBody reports whether a field says something of the body.
-func ofBody(name []byte) bool {
-	for _, lower := range [...]string{"content-type", "content-length", "content-encoding", "content-range", "accept-ranges", "etag", "last-modified", "cache-control"} {
+func isContentHeader(name []byte) bool {
+	for _, lower := range [...]string{"content-type", "content-length", "content-encoding", "content-range", "accept-ranges", "etag",
+		"last-modified", "cache-control"} {
 		if http1.Is(name, lower) {
 			return true
 		}

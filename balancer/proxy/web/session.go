@@ -24,84 +24,82 @@ type socket interface {
 // session is a client's HTTP/2 connection. Each of its streams is a client with one request.
 type session struct {
 	conn  *http2.Conn
-	owner *client // has the TCP socket, and all that is known for the whole connection
+	owner *client // holds the TCP socket and per-connection state
 }
 
-// maxUnsent limits the bytes that wait in the kernel. Without it a page waits behind megabytes of a download.
+// maxUnsent limits the bytes queued in the kernel, so that a page does not wait behind megabytes of a download on another stream.
 const maxUnsent = 256 << 10
 
-// startsHTTP2 reports whether the head of a request is the first part of the HTTP/2 preface.
-func (c *client) startsHTTP2(head []byte) bool {
-	return c.served == 0 && c.session == nil && c.arrival.Peer == "" && string(head) == http2.Preface[:len("PRI * HTTP/2.0\r\n\r\n")]
+func (c *client) isHTTP2Preface(header []byte) bool {
+	return c.served == 0 && c.session == nil && c.conn.Peer == "" && string(header) == http2.Preface[:len("PRI * HTTP/2.0\r\n\r\n")]
 }
 
 // startSession switches a connection to HTTP/2. received is all that the client has sent.
 func (c *client) startSession(received []byte) {
-	c.state, c.session, c.held = clientMultiplexed, &session{owner: c}, nil
-	c.s.e.stats.sessions.Add(1)
+	c.state, c.session, c.pending = clientMultiplexed, &session{owner: c}, nil
+	c.shard.engine.stats.sessions.Add(1)
 	c.tcp.Watch()
-	c.tcp.KeepAlive(keepAlive) // WebSockets and gRPC streams may be silent for hours
-	nonblock.Set(c.arrival.Side.FD, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
-	c.session.conn = http2.NewServer(&c.s.http2.shared, c.tcp, c.session.accept)
+	c.tcp.KeepAlive(tcpKeepAlive) // WebSockets and gRPC streams may be silent for hours
+	nonblock.SetOption(c.conn.Side.FD, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+	c.session.conn = http2.NewServer(&c.shard.http2.shared, c.tcp, c.session.acceptStream)
 	c.session.conn.Receive(received)
 }
 
 func (c *client) isStream() bool { return c.tcp == nil }
 
-// connection is the client that has the TCP socket.
-func (c *client) connection() *client {
+func (c *client) connOwner() *client {
 	if c.isStream() {
 		return c.session.owner
 	}
 	return c
 }
 
-func (h *session) accept(stream *http2.Stream) relay.Handler {
-	s := h.owner.s
-	if limit := s.e.o.MaxStreams; limit > 0 && s.e.stats.streams.Load() >= int64(limit) {
+func (sess *session) acceptStream(stream *http2.Stream) relay.Handler {
+	s := sess.owner.shard
+	if limit := s.engine.opts.MaxStreams; limit > 0 && s.engine.stats.streams.Load() >= int64(limit) {
 		return nil
 	}
-	c := &client{arrival: h.owner.arrival, s: s, sock: stream, session: h, at: len(s.clients), since: s.now()}
+	c := &client{conn: sess.owner.conn, shard: s, sock: stream, session: sess, index: len(s.clients), waitStart: s.now()}
 	s.clients = append(s.clients, c)
-	s.e.stats.streams.Add(1)
+	s.engine.stats.streams.Add(1)
 	return c
 }
 
-// serve takes one turn; more asks for another.
-func (h *session) serve() (more bool) {
-	c := h.owner
-	if c.s.e.drains.Load() {
-		h.conn.Shutdown()
+// handleReady processes one read from the connection and reports whether there may be more work.
+func (sess *session) handleReady() (more bool) {
+	c := sess.owner
+	if c.shard.engine.draining.Load() {
+		sess.conn.Shutdown()
 	}
-	more, ended := c.s.pump(c.tcp, h.conn)
-	switch err := h.conn.Err(); {
+	more, ended := c.shard.readFrames(c.tcp, sess.conn)
+	switch err := sess.conn.Err(); {
 	case ended:
 		c.tcp.Close(false)
-	case h.conn.Done():
-		c.close(false) // the client may still send window updates while it reads its last answer
+	case sess.conn.Done():
+		c.close(false) // linger: the client may send window updates while reading the last response
 		return true
 	case err != nil:
-		c.s.e.log.Debug("an http/2 connection has failed", "addr", c.arrival.Client, "err", err)
-		h.conn.Close()
-		c.state, c.since = clientIgnored, c.s.now()
-		_ = c.tcp.Shut() // the next ticks close the socket in any case
+		c.shard.engine.log.Debug("an http/2 connection has failed", "addr", c.conn.Client, "err", err)
+		sess.conn.Close()
+		c.state, c.waitStart = clientIgnored, c.shard.now()
+		_ = c.tcp.CloseWrite() // checkTimeouts closes the socket regardless
 	default:
 		return more
 	}
 	return false
 }
 
-func (h *session) tick(idle time.Duration) {
-	if h.owner.s.e.drains.Load() {
-		h.conn.Shutdown()
+func (sess *session) checkTimeouts(idle time.Duration) {
+	if sess.owner.shard.engine.draining.Load() {
+		sess.conn.Shutdown()
 	}
-	h.conn.Tick(idle)
+	sess.conn.Tick(idle)
 }
 
-// pump reads once from the socket of an HTTP/2 connection, and serves its streams.
-func (s *shard) pump(sock *relay.Socket, conn *http2.Conn) (more, ended bool) {
-	got, err := sock.Read(s.in[:relay.LargeSize]) // windows bound what the streams keep
-	conn.Receive(got)
+// readFrames reads once from the socket of an HTTP/2 connection, and serves its streams.
+func (s *shard) readFrames(sock *relay.Socket, conn *http2.Conn) (more, ended bool) {
+	data, err := sock.Read(s.readBuf[:relay.LargeSize]) // flow control bounds how much the streams buffer
+	conn.Receive(data)
 	more = conn.Dispatch()
 	return more || sock.Readable(), err != nil && !errors.Is(err, unix.EAGAIN)
 }
@@ -109,27 +107,26 @@ func (s *shard) pump(sock *relay.Socket, conn *http2.Conn) (more, ended bool) {
 // largeBuffer returns a buffer of about size bytes. Large bodies need a quarter less CPU time with it.
 func (s *shard) largeBuffer(size int) []byte {
 	switch {
-	case size <= readSize:
-		return s.in
+	case size <= readBufSize:
+		return s.readBuf
 	case !s.loop.HasLargeBuffers():
-		s.e.stats.http2.Throttled.Add(1)
-		return s.in
+		s.engine.stats.http2.Throttled.Add(1)
+		return s.readBuf
 	}
-	return s.in[:min(size, relay.LargeSize)]
+	return s.readBuf[:min(size, relay.LargeSize)]
 }
 
-// uploadBuffer returns the buffer for the next part of a request's body.
 func (c *client) uploadBuffer() []byte {
-	if stream, ok := c.sock.(*http2.Stream); ok && stream.Unread() > readSize {
-		return c.s.largeBuffer(relay.LargeSize)
+	if stream, ok := c.sock.(*http2.Stream); ok && stream.Unread() > readBufSize {
+		return c.shard.largeBuffer(relay.LargeSize)
 	}
-	return c.s.in
+	return c.shard.readBuf
 }
 
-// answerBuffer returns the buffer for the next part of an answer. It is large only if the client's window takes all of it.
-func (c *client) answerBuffer() []byte {
-	if stream, ok := c.sock.(*http2.Stream); ok && c.x.state == stateStreaming && c.x.answer.compressor == nil {
-		return c.s.largeBuffer(stream.SendWindow())
+// responseBuffer returns the buffer for reading a response. It is large only if the client's flow control window can take all of it.
+func (c *client) responseBuffer() []byte {
+	if stream, ok := c.sock.(*http2.Stream); ok && c.exch.state == stateStreaming && c.exch.resp.compressor == nil {
+		return c.shard.largeBuffer(stream.SendWindow())
 	}
-	return c.s.in
+	return c.shard.readBuf
 }

@@ -28,7 +28,7 @@ func (s *site) http2Client() http.RoundTripper {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	_ = c.SetDeadline(time.Now().Add(6 * limit))
+	_ = c.SetDeadline(time.Now().Add(6 * testTimeout))
 	conn, err := new(xhttp2.Transport).NewClientConn(c)
 	if err != nil {
 		s.t.Fatal(err)
@@ -60,10 +60,10 @@ func grpcCall(body io.Reader) *http.Request {
 	return streamRequest("POST", "shop.test", body, http.Header{"Content-Type": {"application/grpc"}, "Te": {"trailers"}, "user_id": {"0"}})
 }
 
-// grpcSite has a worker that echoes each call. It takes the call's status from metadata with an underscore.
-func (at arrangement) grpcSite(t *testing.T, maxStreams int) (*site, *http.Server) {
+// grpcSite starts a site whose worker echoes each call. The call's status comes from user_id, a metadata key with an underscore.
+func (at topology) grpcSite(t *testing.T, maxStreams int) (*site, *http.Server) {
 	t.Helper()
-	s := at.edged(t, Edge{Workers: GRPC})
+	s := at.siteWith(t, Policy{Workers: GRPC})
 	srv := &http.Server{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams}}
 	srv.Protocols.SetUnencryptedHTTP2(true)
 	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -75,7 +75,7 @@ func (at arrangement) grpcSite(t *testing.T, maxStreams int) (*site, *http.Serve
 		}
 		w.Header().Set(http.TrailerPrefix+"Grpc-Status", r.Header.Get("user_id"))
 	})
-	ln := s.door("w1")
+	ln := s.listenAsWorker("w1")
 	s.wg.Go(func() { _ = srv.Serve(ln) })
 	t.Cleanup(func() { srv.Close() })
 	return s, srv
@@ -92,7 +92,7 @@ func expectEcho(t *testing.T, to io.Writer, from io.Reader) {
 	}
 }
 
-func testStreamsKeepTheirBytes(t *testing.T, at arrangement) {
+func testStreamsKeepTheirBytes(t *testing.T, at topology) {
 	s := at.site(t)
 	s.worker("w1", hello)
 	conn := s.http2Client()
@@ -111,14 +111,14 @@ func testStreamsKeepTheirBytes(t *testing.T, at arrangement) {
 }
 
 // One connection serves several names, and counts once at each site. A refusal ends only its stream.
-func testConnectionReuse(t *testing.T, at arrangement) {
+func testConnectionReuse(t *testing.T, at topology) {
 	var counted atomic.Int64
 	enter := func(netip.Addr) func() { counted.Add(1); return func() {} }
-	s := at.site(t, Route{Hosts: []string{"shop.test", "www.test"}, Site: &Site{App: "shop", Edge: Edge{Enter: enter}}},
-		Route{Hosts: []string{"staff.test"}, Site: &Site{App: "staff", Edge: Edge{Clients: "a CA"}}},
-		Route{Hosts: []string{"own.test"}, Site: &Site{App: "own", Edge: Edge{Workers: TLS}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test", "www.test"}, Site: &Site{App: "shop", Policy: Policy{Enter: enter}}},
+		Route{Hosts: []string{"staff.test"}, Site: &Site{App: "staff", Policy: Policy{Clients: "a CA"}}},
+		Route{Hosts: []string{"own.test"}, Site: &Site{App: "own", Policy: Policy{Workers: TLS}}})
 	s.worker("w1", hello)
-	s.as.Store(&Arrival{Secure: true, Name: "shop.test"})
+	s.arrival.Store(&Incoming{Secure: true, ServerName: "shop.test"})
 	conn := s.http2Client()
 	for _, c := range [][2]string{{"shop.test", "200"}, {"staff.test", "421"}, {"own.test", "421"}, {"unknown.test", "421"}, {"www.test", "200"}} {
 		if got := roundTrip(conn, streamRequest("GET", c[0], nil, nil)); !strings.HasPrefix(got, c[1]) {
@@ -130,7 +130,7 @@ func testConnectionReuse(t *testing.T, at arrangement) {
 	}
 }
 
-func testWebSocketOnAStream(t *testing.T, at arrangement) {
+func testWebSocketOnAStream(t *testing.T, at topology) {
 	s := at.site(t)
 	s.worker("w1", func(w http.ResponseWriter, r *http.Request) {
 		c, rest, err := http.NewResponseController(w).Hijack()
@@ -159,7 +159,7 @@ func testWebSocketOnAStream(t *testing.T, at arrangement) {
 }
 
 // A call streams in both directions. When its worker dies, it ends with UNAVAILABLE.
-func testGRPCStreams(t *testing.T, at arrangement) {
+func testGRPCStreams(t *testing.T, at topology) {
 	s, worker := at.grpcSite(t, 100)
 	defer worker.Close()
 	conn := s.http2Client()
@@ -181,8 +181,8 @@ func testGRPCStreams(t *testing.T, at arrangement) {
 	}
 }
 
-// The first calls leave before the worker has named its limit on streams. The refused calls are sent again.
-func testGRPCWorkerWithFewStreams(t *testing.T, at arrangement) {
+// The first calls are sent before the worker has announced its stream limit. The refused calls are sent again.
+func testGRPCWorkerWithFewStreams(t *testing.T, at topology) {
 	s, _ := at.grpcSite(t, 2)
 	conn := s.http2Client()
 	var all sync.WaitGroup
@@ -196,18 +196,18 @@ func testGRPCWorkerWithFewStreams(t *testing.T, at arrangement) {
 	all.Wait()
 }
 
-// HTTP/1.1 clients forgive these answers. Passed on unchanged, they are protocol errors in HTTP/2.
-func testSloppyAnswersOverHTTP2(t *testing.T, at arrangement) {
+// HTTP/1.1 clients tolerate these responses. Passed on unchanged, they are protocol errors in HTTP/2.
+func testSloppyAnswersOverHTTP2(t *testing.T, at topology) {
 	s := at.site(t)
-	answers := make(chan string, 1)
+	responses := make(chan string, 1)
 	s.worker("w1", func(w http.ResponseWriter, _ *http.Request) {
 		if c, _, err := http.NewResponseController(w).Hijack(); err == nil {
-			fmt.Fprint(c, strings.ReplaceAll(<-answers, "\n", "\r\n"))
+			fmt.Fprint(c, strings.ReplaceAll(<-responses, "\n", "\r\n"))
 			c.Close()
 		}
 	})
 	conn := s.http2Client()
-	for answer, want := range map[string]string{
+	for response, want := range map[string]string{
 		"HTTP/1.1 200 OK\nUpgrade: h2\nConnection: Upgrade, close\nKeep-Alive: timeout=5\nContent-Length: 2\n\nhi": "200 hi",
 		"HTTP/1.1 200 OK\nContent-Length: 2\n\nhi and more":                                                        "200 hi",
 		"HTTP/1.1 200 OK\nContent-Length: 9\n\nhi":                                                                 "502 502 Bad Gateway: the worker has ended the connection without an answer",
@@ -215,23 +215,23 @@ func testSloppyAnswersOverHTTP2(t *testing.T, at arrangement) {
 		"HTTP/1.1 304 Not Modified\nTransfer-Encoding: chunked\n\n0\n\n":                                           "304",
 		"HTTP/1.0 200 OK\nX-Empty:\nX-Blank: a \n\nhi":                                                             "200 hi",
 	} {
-		answers <- answer
+		responses <- response
 		if got := roundTrip(conn, streamRequest("GET", "shop.test", nil, nil)); got != want {
-			t.Errorf("%q: %q", answer, got)
+			t.Errorf("%q: %q", response, got)
 		}
 	}
 }
 
-// The answer names the key to change, where an app's protocol is not that of its workers.
-func testWrongProtocolIsNamed(t *testing.T, at arrangement) {
-	forgotten, worker := at.grpcSite(t, 100)
+// If an app's configured protocol does not match its workers, the error names the setting to change.
+func testWrongProtocolIsNamed(t *testing.T, at topology) {
+	needsGRPC, worker := at.grpcSite(t, 100)
 	defer worker.Close()
-	for _, s := range []*site{forgotten, forgotten.workerSide()} {
+	for _, s := range []*site{needsGRPC, needsGRPC.workerSide()} {
 		s.e.SetTable(NewTable([]Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: s.bal.Picker("shop")}}}))
 	}
-	mistaken := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Workers: GRPC}}})
-	mistaken.worker("w1", hello)
-	for want, s := range map[string]*site{"needs protocol: grpc": forgotten, "needs protocol: http": mistaken} {
+	needsHTTP := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Workers: GRPC}}})
+	needsHTTP.worker("w1", hello)
+	for want, s := range map[string]*site{"needs protocol: grpc": needsGRPC, "needs protocol: http": needsHTTP} {
 		res, err := s.http2Client().RoundTrip(grpcCall(strings.NewReader("hello")))
 		if err != nil {
 			t.Fatal(err)

@@ -9,16 +9,16 @@ import (
 	"meshnode/balancer"
 )
 
-// arrangement is where the workers of a test run: on the server that accepts the client, or on another one.
-type arrangement string
+// topology says where the workers of a test run: on the server that accepts the client, or on a peer.
+type topology string
 
 const (
-	local  arrangement = "local"
-	remote arrangement = "remote"
+	local  topology = "local"
+	remote topology = "remote"
 )
 
-// siteTests must give the same results in both arrangements.
-var siteTests = map[string]func(*testing.T, arrangement){
+// siteTests must give the same results in both topologies.
+var siteTests = map[string]func(*testing.T, topology){
 	"AnswerBeforeTheBodyIsRead":           testAnswerBeforeTheBodyIsRead,
 	"AnswerIsReadBehindTheBody":           testAnswerIsReadBehindTheBody,
 	"AnswersInPieces":                     testAnswersInPieces,
@@ -83,14 +83,14 @@ var siteTests = map[string]func(*testing.T, arrangement){
 
 func TestSites(t *testing.T) {
 	for name, test := range siteTests {
-		for _, at := range []arrangement{local, remote} {
+		for _, at := range []topology{local, remote} {
 			t.Run(name+"/"+string(at), func(t *testing.T) { test(t, at) })
 		}
 	}
 }
 
 // site returns the server that clients connect to. Its methods start workers in the right place.
-func (at arrangement) site(t *testing.T, routes ...Route) *site {
+func (at topology) site(t *testing.T, routes ...Route) *site {
 	t.Helper()
 	if at == local {
 		return newSite(t, "a", routes...)
@@ -98,28 +98,28 @@ func (at arrangement) site(t *testing.T, routes ...Route) *site {
 	copies := slices.Clone(routes)
 	for i, r := range copies {
 		site := *r.Site
-		copies[i].Site, copies[i].Parts, copies[i].Named = &site, copyParts(r.Parts), copyParts(r.Named)
+		copies[i].Site, copies[i].Locations, copies[i].Named = &site, copyParts(r.Locations), copyParts(r.Named)
 	}
 	back := newSite(t, "b", copies...)
 	front := newSite(t, "a", routes...)
 	front.mu.Lock()
 	defer front.mu.Unlock()
-	front.back, front.peers["b"] = back, back
+	front.backend, front.peers["b"] = back, back
 	front.bal.SetLink("b", true)
 	front.bal.Picker("shop").SetReport("b", balancer.Report{Ready: 1}, time.Now().Add(time.Hour))
 	return front
 }
 
-func copyParts(parts []Part) (out []Part) {
+func copyParts(parts []Location) (out []Location) {
 	for _, p := range parts {
 		site := *p.Site
-		out = append(out, Part{p.Path, &site, copyParts(p.Named)})
+		out = append(out, Location{p.Path, &site, copyParts(p.Named)})
 	}
 	return out
 }
 
 // workerSide is the server that has the workers.
-func (s *site) workerSide() *site { return cmp.Or(s.back, s) }
+func (s *site) workerSide() *site { return cmp.Or(s.backend, s) }
 
 func (s *site) setSecrets(keys ...[]byte) {
 	s.secrets.Store(&keys)

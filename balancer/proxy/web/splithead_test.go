@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// The kernel reports a new client only once the engine has asked for that. If it does not ask after half a head, the rest waits for
-// the next tick, which is half a second for each of these connections.
+// The engine must register a new client with epoll after reading half a header. Otherwise the rest waits for the next tick, which costs
+// each of these connections half a second.
 func TestSplitHeadIsReadAtOnce(t *testing.T) {
 	s := newSite(t, "a")
 	s.worker("w", hello)
@@ -26,9 +26,9 @@ func TestSplitHeadIsReadAtOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = c.SetDeadline(time.Now().Add(limit))
+		_ = c.SetDeadline(time.Now().Add(testTimeout))
 		in := bufio.NewReader(c)
-		// The answer to the first request shows that the engine has read the beginning of the second.
+		// The response to the first request shows that the engine has read the beginning of the second.
 		for i, part := range []string{"GET / HTTP/1.1\r\nHost: shop.test\r\n\r\nGET / HTTP/1.1\r\n", "Host: shop.test\r\n\r\n"} {
 			if _, err := io.WriteString(c, part); err != nil {
 				t.Fatal(err)
@@ -38,7 +38,7 @@ func TestSplitHeadIsReadAtOnce(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				s.arrive(accepted, "")
+				s.serveConn(accepted, "")
 			}
 			res, err := http.ReadResponse(in, nil)
 			if err != nil || res.StatusCode != http.StatusOK {

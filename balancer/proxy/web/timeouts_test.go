@@ -13,11 +13,11 @@ import (
 	"meshnode/balancer"
 )
 
-// onLoop calls f on the engine's loop with its only client, until f reports true. The loop signals no change of a client's state.
+// onLoop calls f on the engine's loop with its only client until f returns true. It polls, because the loop does not signal state changes.
 func (s *site) onLoop(f func(c *client) bool) {
 	s.t.Helper()
 	sh, done := s.e.shards[0], make(chan bool)
-	for over, again := time.Now().Add(time.Minute), time.Tick(time.Millisecond); time.Now().Before(over); <-again {
+	for deadline, tick := time.Now().Add(time.Minute), time.Tick(time.Millisecond); time.Now().Before(deadline); <-tick {
 		if sh.loop.Run(func() { done <- len(sh.clients) == 1 && f(sh.clients[0]) }) && <-done {
 			return
 		}
@@ -42,34 +42,35 @@ func (s *site) send(text string) net.Conn {
 func TestClientTimeLimits(t *testing.T) {
 	const host = " HTTP/1.1\r\nHost: shop.test\r\n"
 	for name, c := range map[string]struct {
-		ask   string
-		since func(c *client) (time.Duration, bool)
-		limit time.Duration
-		want  string
+		request string
+		since   func(c *client) (time.Duration, bool)
+		limit   time.Duration
+		want    string
 	}{
-		"idle": {"GET /" + host + "\r\n", func(c *client) (time.Duration, bool) { return c.since, c.served == 1 }, 75 * time.Second, "200"},
-		"head": {"GET /" + host, func(c *client) (time.Duration, bool) { return c.since, len(c.held) > 0 }, 10 * time.Second, "408"},
+		"idle": {"GET /" + host + "\r\n", func(c *client) (time.Duration, bool) { return c.waitStart, c.served == 1 },
+			75 * time.Second, "200"},
+		"head": {"GET /" + host, func(c *client) (time.Duration, bool) { return c.waitStart, len(c.pending) > 0 }, 10 * time.Second, "408"},
 		"body": {"PUT /hang" + host + "Content-Length: 2\r\n\r\nx", sentSince, time.Minute, "408"},
 		"hang": {"GET /hang" + host + "\r\n", sentSince, time.Hour, "504"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Patience: time.Hour}}})
+			s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Patience: time.Hour}}})
 			s.worker("w", func(_ http.ResponseWriter, r *http.Request) {
 				if _, _ = io.Copy(io.Discard, r.Body); r.URL.Path == "/hang" {
 					<-r.Context().Done()
 				}
 			})
-			conn := s.send(c.ask)
+			conn := s.send(c.request)
 			s.onLoop(func(cl *client) bool {
 				since, ok := c.since(cl)
 				if !ok {
 					return false
 				}
-				if cl.tick(since + c.limit - 1); cl.state != clientOpen {
+				if cl.checkTimeouts(since + c.limit - 1); cl.state != clientOpen {
 					t.Errorf("the connection ended before %v", c.limit)
 					return true
 				}
-				cl.tick(since + c.limit)
+				cl.checkTimeouts(since + c.limit)
 				return true
 			})
 			if got, _ := io.ReadAll(conn); !strings.HasPrefix(string(got), "HTTP/1.1 "+c.want) {
@@ -83,13 +84,13 @@ func TestClientTimeLimits(t *testing.T) {
 }
 
 func sentSince(c *client) (time.Duration, bool) {
-	if c.x == nil || c.x.state != stateSent || c.x.request.flow != flowing {
+	if c.exch == nil || c.exch.state != stateSent || c.exch.req.flow != flowing {
 		return 0, false
 	}
-	if !c.x.request.over {
-		return c.x.request.moved, true
+	if !c.exch.req.done {
+		return c.exch.req.lastRead, true
 	}
-	return max(c.x.request.moved, c.x.answer.moved), true
+	return max(c.exch.req.lastRead, c.exch.resp.lastRead), true
 }
 
 func TestEachDirectionRestartsItsTimer(t *testing.T) {
@@ -108,7 +109,7 @@ func TestEachDirectionRestartsItsTimer(t *testing.T) {
 	})
 	conn := s.send("PUT / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 1\r\n\r\n")
 	old := time.Duration(0)
-	age := func(c *client, timer *time.Duration) { old = c.s.now() - time.Second; *timer = old }
+	age := func(c *client, timer *time.Duration) { old = c.shard.now() - time.Second; *timer = old }
 	step := func(ready func(c *client) bool, aged, toAge func(c *client) *time.Duration) {
 		t.Helper()
 		s.onLoop(func(c *client) bool {
@@ -122,25 +123,25 @@ func TestEachDirectionRestartsItsTimer(t *testing.T) {
 			return true
 		})
 	}
-	upload := func(c *client) *time.Duration { return &c.x.request.moved }
-	download := func(c *client) *time.Duration { return &c.x.answer.moved }
-	idle := func(c *client) *time.Duration { return &c.since }
-	step(func(c *client) bool { return c.x != nil && c.x.state == stateSent }, nil, upload)
+	upload := func(c *client) *time.Duration { return &c.exch.req.lastRead }
+	download := func(c *client) *time.Duration { return &c.exch.resp.lastRead }
+	idle := func(c *client) *time.Duration { return &c.waitStart }
+	step(func(c *client) bool { return c.exch != nil && c.exch.state == stateSent }, nil, upload)
 	_, _ = io.WriteString(conn, "x")
 	next <- "a"
-	step(func(c *client) bool { return c.x.answer.sent == 1 }, upload, download)
+	step(func(c *client) bool { return c.exch.resp.sent == 1 }, upload, download)
 	next <- "b"
-	step(func(c *client) bool { return c.x.answer.sent == 2 }, download, idle)
+	step(func(c *client) bool { return c.exch.resp.sent == 2 }, download, idle)
 	next <- ""
 	step(func(c *client) bool { return c.served == 1 }, idle, idle)
 	_, _ = io.WriteString(conn, "GET")
-	step(func(c *client) bool { return len(c.held) > 0 }, idle, idle)
+	step(func(c *client) bool { return len(c.pending) > 0 }, idle, idle)
 }
 
 func TestAbandonedRequestGivesEverythingBack(t *testing.T) {
 	var entered, left int
 	var judged []int
-	site := &Site{App: "shop", Edge: Edge{Compress: true, Judge: func(_ string, status int) { judged = append(judged, status) }}}
+	site := &Site{App: "shop", Policy: Policy{Compress: true, Judge: func(_ string, status int) { judged = append(judged, status) }}}
 	site.Enter = countingGate(&entered, &left)
 	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: site})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
@@ -154,12 +155,12 @@ func TestAbandonedRequestGivesEverythingBack(t *testing.T) {
 	})
 	const rest = " HTTP/1.1\r\nHost: shop.test\r\nAccept-Encoding: gzip\r\n\r\n"
 	s.send("GET /first" + rest + "GET /" + rest)
-	s.onLoop(func(c *client) bool { return s.e.compressors.open.Load() == 1 && c.served == 1 })
+	s.onLoop(func(c *client) bool { return s.e.compressors.inUse.Load() == 1 && c.served == 1 })
 	s.onLoop(func(c *client) bool { c.sock.Close(true); return true })
 	if got, want := s.e.Stats(), (Stats{Requests: 2, HTTP2: &s.e.stats.http2}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	if n, claims := s.e.compressors.open.Load(), s.bal.Counts(); n != 0 || claims.Returned != 2 || entered != 1 || left != 1 {
+	if n, claims := s.e.compressors.inUse.Load(), s.bal.Counts(); n != 0 || claims.Returned != 2 || entered != 1 || left != 1 {
 		t.Errorf("got %d busy compressors, the claims %+v, and %d entries at the gate of which %d left", n, claims, entered, left)
 	}
 	if want := []int{500, 200}; !slices.Equal(judged, want) {
@@ -174,7 +175,7 @@ func countingGate(entered, left *int) func(netip.Addr) func() {
 	}
 }
 
-// addBusyWorker gives the shop a worker whose only place is taken by the returned claim, and a queue for one request.
+// addBusyWorker adds a worker limited to one connection, which the returned claim occupies, and a queue for one request.
 func (s *site) addBusyWorker() (*balancer.Picker, balancer.PickResult) {
 	s.t.Helper()
 	p, set := s.bal.Picker("shop"), balancer.DefaultSettings()
@@ -196,8 +197,8 @@ func TestQueueOfRequests(t *testing.T) {
 			s := newSite(t, "a")
 			_, claim := s.addBusyWorker()
 			conn := s.send(request)
-			s.onLoop(func(c *client) bool { return c.x != nil && c.x.waiting })
-			if got := s.ask(request); !strings.Contains(got, textBusy) {
+			s.onLoop(func(c *client) bool { return c.exch != nil && c.exch.queued })
+			if got := s.fetch(request); !strings.Contains(got, textBusy) {
 				t.Errorf("beyond the queue: got %q, want %q", got, textBusy)
 			}
 			want, status := balancer.Waits{Refused: 1}, ""
@@ -207,7 +208,7 @@ func TestQueueOfRequests(t *testing.T) {
 				claim.Done(balancer.DoneInfo{Now: time.Now()})
 			case "timeout":
 				status, want.TimedOut = "HTTP/1.1 503", 1
-				s.onLoop(func(c *client) bool { c.x.way.Deadline = time.Now(); c.x.place(); return true })
+				s.onLoop(func(c *client) bool { c.exch.attempt.Deadline = time.Now(); c.exch.dispatch(); return true })
 			default:
 				s.onLoop(func(c *client) bool { c.sock.Close(true); return true })
 			}

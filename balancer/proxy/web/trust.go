@@ -7,38 +7,37 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// origin is how a request came here, as its worker is told.
+// origin describes the client's original request, as reported to the worker and in the access log.
 type origin struct {
-	http2  bool
-	client netip.AddrPort // who asks
-	secure bool           // over TLS
-	host   []byte         // that was asked for
-	target []byte         // the same of the path and the query
-	prefix []byte         // of the path, which a proxy has taken off
-	user   []byte         // that the client calls itself, where a password is asked for
-	id     []byte         // of the request; nil = it gets one here
-	asked  []byte         // the port, where a proxy has named it
-	cert   string         // that the client has shown to the site, as RFC 9440 has it; empty = none was asked for
-	via    string         // see client.via
+	http2         bool
+	client        netip.AddrPort
+	secure        bool // over TLS
+	host          []byte
+	target        []byte // path and query
+	prefix        []byte // path prefix stripped by a front proxy
+	user          []byte // Basic auth user name, possibly unverified
+	id            []byte // request ID; generated if no front proxy supplied one
+	forwardedPort []byte // from a front proxy, or nil
+	cert          string // client certificate in RFC 9440 format, if the site requires one
+	via           string // Via header line
 }
 
-// port is the one that the client has asked, as its request names it.
-func (w *origin) port() []byte {
-	if w.asked != nil {
-		return w.asked
+func (o *origin) requestedPort() []byte {
+	if o.forwardedPort != nil {
+		return o.forwardedPort
 	}
-	if i := bytes.LastIndexByte(w.host, ':'); i >= 0 && bytes.IndexByte(w.host[i:], ']') < 0 && i+1 < len(w.host) {
-		return w.host[i+1:]
+	if i := bytes.LastIndexByte(o.host, ':'); i >= 0 && bytes.IndexByte(o.host[i:], ']') < 0 && i+1 < len(o.host) {
+		return o.host[i+1:]
 	}
-	if w.secure {
+	if o.secure {
 		return []byte("443")
 	}
 	return []byte("80")
 }
 
-func trusts(all []netip.Prefix, a netip.Addr) bool {
+func isTrusted(trusted []netip.Prefix, a netip.Addr) bool {
 	a = a.Unmap()
-	for _, p := range all {
+	for _, p := range trusted {
 		if p.Contains(a) {
 			return true
 		}
@@ -46,45 +45,44 @@ func trusts(all []netip.Prefix, a netip.Addr) bool {
 	return false
 }
 
-// idMost is the longest ID of a request that a proxy may have given it (bytes).
-const idMost = 128
+const maxRequestIDLen = 128
 
-// told takes what a proxy in front says of a request, if it is one of the site's. The client is the last address that no trusted proxy has: what stands before that was
-// written by anybody.
-func (w *origin) told(r *http1.Request, trusted []netip.Prefix) {
-	if !trusts(trusted, w.client.Addr()) {
+// applyProxyHeaders updates o from the forwarding headers if the sender is a trusted proxy. The client is the rightmost untrusted address;
+// anything to its left may be forged.
+func (o *origin) applyProxyHeaders(r *http1.Request, trusted []netip.Prefix) {
+	if !isTrusted(trusted, o.client.Addr()) {
 		return
 	}
-	var standard []http1.Field // Forwarded (RFC 7239), the last one first
-	said, goOn := false, true
-	for i := len(r.Fields) - 1; i >= 0; i-- {
-		f := r.Fields[i]
+	var forwarded []http1.Header // Forwarded headers (RFC 7239) in reverse order
+	hasXFF, allTrusted := false, true
+	for i := len(r.Headers) - 1; i >= 0; i-- {
+		f := r.Headers[i]
 		switch {
 		case http1.Is(f.Name, "x-forwarded-for"):
-			if goOn {
-				goOn = w.chain(f.Value, trusted)
+			if allTrusted {
+				allTrusted = o.parseXForwardedFor(f.Value, trusted)
 			}
-			said = true
+			hasXFF = true
 		case http1.Is(f.Name, "x-forwarded-proto"):
 			first, _, _ := bytes.Cut(f.Value, []byte{','})
-			w.secure = http1.Is(bytes.TrimSpace(first), "https")
+			o.secure = http1.Is(bytes.TrimSpace(first), "https")
 		case http1.Is(f.Name, "x-forwarded-host") && len(f.Value) > 0:
-			w.host = f.Value
+			o.host = f.Value
 		case http1.Is(f.Name, "x-forwarded-port") && isPort(f.Value):
-			w.asked = f.Value
+			o.forwardedPort = f.Value
 		case http1.Is(f.Name, "x-forwarded-prefix"):
-			w.prefix = f.Value
-		case http1.Is(f.Name, "x-request-id") && len(f.Value) > 0 && len(f.Value) <= idMost:
-			w.id = f.Value
+			o.prefix = f.Value
+		case http1.Is(f.Name, "x-request-id") && len(f.Value) > 0 && len(f.Value) <= maxRequestIDLen:
+			o.id = f.Value
 		case http1.Is(f.Name, "forwarded"):
-			standard = append(standard, f)
+			forwarded = append(forwarded, f)
 		}
 	}
-	if said {
+	if hasXFF {
 		return
 	}
-	for _, f := range standard {
-		if !w.standard(f.Value, trusted) {
+	for _, f := range forwarded {
+		if !o.parseForwarded(f.Value, trusted) {
 			return
 		}
 	}
@@ -94,15 +92,15 @@ func isPort(b []byte) bool {
 	return len(b) > 0 && len(b) <= 5 && !bytes.ContainsFunc(b, func(r rune) bool { return r < '0' || r > '9' })
 }
 
-// chain follows a list of addresses back to the first that no trusted proxy has; goOn tells that it has not come to that.
-func (w *origin) chain(list []byte, trusted []netip.Prefix) (goOn bool) {
+// parseXForwardedFor walks list from the right, updating o.client, and stops at the first untrusted address.
+func (o *origin) parseXForwardedFor(list []byte, trusted []netip.Prefix) (allTrusted bool) {
 	for len(list) > 0 {
 		i := bytes.LastIndexByte(list, ',')
-		a, ok := address(list[i+1:])
+		a, ok := parseAddrOptionalPort(list[i+1:])
 		if !ok { // such as "unknown"
 			return false
 		}
-		if w.client = a; !trusts(trusted, a.Addr()) {
+		if o.client = a; !isTrusted(trusted, a.Addr()) {
 			return false
 		}
 		list = list[:max(i, 0)]
@@ -110,27 +108,27 @@ func (w *origin) chain(list []byte, trusted []netip.Prefix) (goOn bool) {
 	return true
 }
 
-// standard follows a Forwarded field back to the element of the client: each was written by the proxy behind it. goOn tells that all were of trusted proxies.
-func (w *origin) standard(list []byte, trusted []netip.Prefix) (goOn bool) {
+// parseForwarded is like parseXForwardedFor for a Forwarded header, and also takes the scheme and host from each element.
+func (o *origin) parseForwarded(list []byte, trusted []netip.Prefix) (allTrusted bool) {
 	for len(list) > 0 {
-		i := lastComma(list)
-		client, known := w.client, false
-		for one := range bytes.SplitSeq(list[i+1:], []byte{';'}) {
-			name, value, _ := bytes.Cut(bytes.TrimSpace(one), []byte{'='})
+		i := lastUnquotedComma(list)
+		client, known := o.client, false
+		for pair := range bytes.SplitSeq(list[i+1:], []byte{';'}) {
+			name, value, _ := bytes.Cut(bytes.TrimSpace(pair), []byte{'='})
 			value = bytes.Trim(value, `"`)
 			switch {
 			case http1.Is(name, "for"):
-				client, known = address(value)
+				client, known = parseAddrOptionalPort(value)
 			case http1.Is(name, "proto"):
-				w.secure = http1.Is(value, "https")
+				o.secure = http1.Is(value, "https")
 			case http1.Is(name, "host") && len(value) > 0:
-				w.host = value
+				o.host = value
 			}
 		}
-		if !known { // such as "unknown", or a name that stands for an address
+		if !known { // "unknown" or an obfuscated identifier
 			return false
 		}
-		if w.client = client; !trusts(trusted, client.Addr()) {
+		if o.client = client; !isTrusted(trusted, client.Addr()) {
 			return false
 		}
 		list = list[:max(i, 0)]
@@ -138,8 +136,7 @@ func (w *origin) standard(list []byte, trusted []netip.Prefix) (goOn bool) {
 	return true
 }
 
-// lastComma is where the last element of a list begins, less one. A comma between quotation marks is a part of its element.
-func lastComma(list []byte) int {
+func lastUnquotedComma(list []byte) int {
 	quoted := false
 	for i := len(list) - 1; i >= 0; i-- {
 		if list[i] == '"' {
@@ -152,9 +149,8 @@ func lastComma(list []byte) int {
 	return -1
 }
 
-// address reads one with a port or without.
-func address(word []byte) (netip.AddrPort, bool) {
-	text := string(bytes.TrimSpace(word))
+func parseAddrOptionalPort(value []byte) (netip.AddrPort, bool) {
+	text := string(bytes.TrimSpace(value))
 	if a, err := netip.ParseAddrPort(text); err == nil {
 		return a, true
 	}

@@ -9,7 +9,7 @@ import (
 
 func TestWhatAProxyTells(t *testing.T) {
 	trusted := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
-	id := strings.Repeat("i", idMost)
+	id := strings.Repeat("i", maxRequestIDLen)
 	for lines, want := range map[string]string{
 		"X-Forwarded-For: 192.0.2.1, 192.0.2.2, 127.0.0.2":                     "192.0.2.2 shop 80",
 		"X-Forwarded-For: 192.0.2.1|X-Forwarded-For: 192.0.2.2":                "192.0.2.2 shop 80",
@@ -27,8 +27,8 @@ func TestWhatAProxyTells(t *testing.T) {
 	} {
 		for from, want := range map[string]string{"[::ffff:127.0.0.1]:1": want, "192.0.2.9:1": "192.0.2.9 shop 80"} {
 			w := origin{client: netip.MustParseAddrPort(from), host: []byte("shop")}
-			w.told(requestWith(t, strings.ReplaceAll(lines, "|", "\r\n")+"\r\n"), trusted)
-			if got := fmt.Sprintf("%v %s %s%s%s", w.client.Addr().Unmap(), w.host, w.port(), w.prefix, w.id); got != want {
+			w.applyProxyHeaders(requestWith(t, strings.ReplaceAll(lines, "|", "\r\n")+"\r\n"), trusted)
+			if got := fmt.Sprintf("%v %s %s%s%s", w.client.Addr().Unmap(), w.host, w.requestedPort(), w.prefix, w.id); got != want {
 				t.Errorf("%q from %s: got %q, want %q", lines, from, got, want)
 			}
 		}

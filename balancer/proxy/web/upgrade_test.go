@@ -8,16 +8,16 @@ import (
 )
 
 // A WebSocket counts against the limits of its site while it is open, and no longer.
-func testClosedWebSocketFreesItsPlace(t *testing.T, at arrangement) {
+func testClosedWebSocketFreesItsPlace(t *testing.T, at topology) {
 	freed := make(chan struct{})
 	enter := func(netip.Addr) func() { return func() { close(freed) } }
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Edge: Edge{Enter: enter}}})
-	s.worker("w", echoes)
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Enter: enter}}})
+	s.worker("w", upgradeAndEcho)
 	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	speaks(t, c)
+	expectUpgrade(t, c)
 	select {
 	case <-freed:
 		t.Error("the open WebSocket does not count")
@@ -26,7 +26,7 @@ func testClosedWebSocketFreesItsPlace(t *testing.T, at arrangement) {
 	c.Close()
 	select {
 	case <-freed:
-	case <-time.After(limit):
+	case <-time.After(testTimeout):
 		t.Error("the closed WebSocket still counts")
 	}
 }

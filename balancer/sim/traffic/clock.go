@@ -6,48 +6,48 @@ import (
 	"time"
 )
 
-// Run says how a scenario is simulated.
+// Run holds the parameters of one simulation.
 type Run struct {
 	Length     time.Duration
 	Seed       uint64
-	AllEntries bool          // clients come to all servers, not only to the first
-	Posts      bool          // no request may be repeated
-	Lag        time.Duration // mean further delay of each message, as on a machine that is short of CPU
+	AllServers bool          // clients connect to all servers, not only the first
+	NoRetries  bool          // requests cannot be retried, like POSTs
+	Lag        time.Duration // mean extra delay per message, as on a CPU-starved machine
 }
 
-// world is the clock and the workers of a run.
-type world struct {
+// sim is a discrete-event simulation with a virtual clock.
+type sim struct {
 	Run
 	scenario Scenario
 	now      time.Duration
 	events   eventHeap
-	planned  int
-	random   *rand.Rand
+	lastSeq  int
+	rng      *rand.Rand
 	workers  []*worker
 	result   Result
-	open     int
-	// send passes a request to the contender, which calls done once, unless the client has left by then.
+	pending  int
+	// send passes a request to the balancer under test, which calls c.done once unless the client has given up.
 	send func(c *call)
 }
 
-// call is a request on its way.
+// call is a request in flight.
 type call struct {
 	Request
-	left bool // its client has given up
-	done func(status, server int)
+	ended bool // the client got a response or gave up
+	done  func(status, server int)
 }
 
 type event struct {
-	at    time.Duration
-	order int
-	do    func()
+	at  time.Duration
+	seq int
+	do  func()
 }
 
 type eventHeap []event
 
 func (h eventHeap) Len() int { return len(h) }
 func (h eventHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].order < h[j].order
+	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].seq < h[j].seq
 }
 func (h eventHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 func (h *eventHeap) Push(e any)   { *h = append(*h, e.(event)) }
@@ -57,60 +57,59 @@ func (h *eventHeap) Pop() any {
 	return last
 }
 
-func newWorld(s Scenario, run Run) *world {
-	w := &world{Run: run, scenario: s, random: rand.New(rand.NewPCG(run.Seed, 2)), result: Result{Length: run.Length}}
+func newSim(scenario Scenario, run Run) *sim {
+	s := &sim{Run: run, scenario: scenario, rng: rand.New(rand.NewPCG(run.Seed, 2)), result: Result{Length: run.Length}}
 	for i := range Servers * Workers {
-		w.workers = append(w.workers, newWorker(w, i))
+		s.workers = append(s.workers, newWorker(s, i))
 	}
-	return w
+	return s
 }
 
-func (w *world) after(d time.Duration, do func()) {
-	w.planned++
-	heap.Push(&w.events, event{w.now + d, w.planned, do})
+func (s *sim) runAfter(d time.Duration, do func()) {
+	s.lastSeq++
+	heap.Push(&s.events, event{s.now + d, s.lastSeq, do})
 }
 
-func (w *world) every(d time.Duration, do func()) {
-	w.after(d, func() {
+func (s *sim) runEvery(d time.Duration, do func()) {
+	s.runAfter(d, func() {
 		do()
-		w.every(d, do)
+		s.runEvery(d, do)
 	})
 }
 
-// One way of a message.
+// One-way message latencies.
 const (
-	toWorker = 100 * time.Microsecond
-	toPeer   = 300 * time.Microsecond
+	workerHop = 100 * time.Microsecond
+	peerHop   = 300 * time.Microsecond
 )
 
-func (w *world) transmit(way time.Duration, do func()) { w.after(way+exponential(w.Lag, w.random), do) }
+func (s *sim) sendAfter(d time.Duration, do func()) { s.runAfter(d+randExp(s.Lag, s.rng), do) }
 
-func (w *world) clock() time.Time { return time.Unix(1000, 0).Add(w.now) }
+func (s *sim) wallTime() time.Time { return time.Unix(1000, 0).Add(s.now) }
 
-// play sends all requests, and returns when each has ended.
-func (w *world) play() *Result {
-	for _, request := range w.scenario.Requests(w.Length, w.Seed) {
-		if !w.AllEntries {
-			request.Entrance = 0
+func (s *sim) runRequests() *Result {
+	for _, request := range s.scenario.Requests(s.Length, s.Seed) {
+		if !s.AllServers {
+			request.Ingress = 0
 		}
 		c := &call{Request: request}
 		c.done = func(status, server int) {
-			if !c.left {
-				c.left = true
-				w.open--
-				w.result.Add(request, status, server, w.now)
+			if !c.ended {
+				c.ended = true
+				s.pending--
+				s.result.Add(request, status, server, s.now)
 			}
 		}
-		w.open++
-		w.after(request.At, func() {
-			w.after(w.scenario.Patience+request.Wait, func() { c.done(0, 0) })
-			w.send(c)
+		s.pending++
+		s.runAfter(request.At, func() {
+			s.runAfter(s.scenario.Timeout+request.Wait, func() { c.done(0, 0) })
+			s.send(c)
 		})
 	}
-	for w.open > 0 {
-		e := heap.Pop(&w.events).(event)
-		w.now = e.at
+	for s.pending > 0 {
+		e := heap.Pop(&s.events).(event)
+		s.now = e.at
 		e.do()
 	}
-	return &w.result
+	return &s.result
 }

@@ -8,18 +8,18 @@ import (
 	"meshnode/balancer"
 )
 
-// quietAfter is how long a worker may report nothing before the supervisor takes it out of the routing.
-const quietAfter = 300 * ms
+// reportTimeout is how long a worker may go without reporting before the supervisor stops routing to it.
+const reportTimeout = 300 * ms
 
 type cluster struct {
-	*world
-	pickers []*balancer.Picker
-	named   int // the most suspects that the servers have named at one time
+	*sim
+	pickers     []*balancer.Picker
+	maxSuspects int
 }
 
-// RunMeshnode simulates a scenario with the default settings. It also returns the most suspects that were named at one time.
+// RunMeshnode simulates a scenario with default settings. It also returns the peak number of targets reported as failing (suspects).
 func RunMeshnode(s Scenario, run Run) (result *Result, suspects int) {
-	c := &cluster{world: newWorld(s, run)}
+	c := &cluster{sim: newSim(s, run)}
 	for i := range Servers {
 		b := balancer.New(strconv.Itoa(i) + ".test")
 		for peer := range Servers {
@@ -27,142 +27,142 @@ func RunMeshnode(s Scenario, run Run) (result *Result, suspects int) {
 		}
 		c.pickers = append(c.pickers, b.Picker("app"))
 	}
-	for _, k := range c.workers {
-		k.report = func(t balancer.LoopTimes) { c.pickers[k.server].SetLoop(k.id, t) }
+	for _, w := range c.workers {
+		w.report = func(t balancer.LoopTimes) { c.pickers[w.server].SetLoop(w.id, t) }
 	}
 	c.exchangeReports()
-	c.every(50*ms, c.exchangeReports)
+	c.runEvery(50*ms, c.exchangeReports)
 	c.send = func(request *call) {
-		x := &exchange{c: c, call: request, server: request.Entrance, reply: request.done}
-		x.start(c.clock())
+		x := &exchange{c: c, call: request, server: request.Ingress, reply: request.done}
+		x.start(c.wallTime())
 	}
-	return c.play(), c.named
+	return c.runRequests(), c.maxSuspects
 }
 
 func (c *cluster) exchangeReports() {
-	named := 0
+	suspects := 0
 	for i, p := range c.pickers {
-		var all, heard []balancer.Worker
-		for _, k := range c.workers[i*Workers:][:Workers] {
-			if all = append(all, balancer.Worker{ID: k.id}); c.now-k.reportedAt < quietAfter {
-				heard = append(heard, balancer.Worker{ID: k.id})
+		var all, responsive []balancer.Worker
+		for _, w := range c.workers[i*Workers:][:Workers] {
+			if all = append(all, balancer.Worker{ID: w.id}); c.now-w.reportedAt < reportTimeout {
+				responsive = append(responsive, balancer.Worker{ID: w.id})
 			}
 		}
-		if len(heard) == 0 {
-			heard = all
+		if len(responsive) == 0 {
+			responsive = all
 		}
-		p.SetWorkers(heard)
-		report := p.Local(c.clock())
+		p.SetWorkers(responsive)
+		report := p.Local(c.wallTime())
 		for j, peer := range c.pickers {
 			if j != i {
-				peer.SetReport(strconv.Itoa(i)+".test", report, c.clock())
+				peer.SetReport(strconv.Itoa(i)+".test", report, c.wallTime())
 			}
 		}
-		named += len(p.Suspects(c.clock()))
+		suspects += len(p.Suspects(c.wallTime()))
 	}
-	c.named = max(c.named, named)
+	c.maxSuspects = max(c.maxSuspects, suspects)
 }
 
-// statusBusy stands for a peer's answer that its workers have no room.
+// statusBusy is the pseudo status of a peer whose workers have no capacity.
 const statusBusy = -1
 
-// exchange is a request on one server, and does what package web does.
+// exchange handles one request on one server, mirroring package web.
 type exchange struct {
-	c       *cluster
-	call    *call
-	server  int
-	attempt balancer.Attempt
-	looks   int
-	hidden  *balancer.PickResult // the probe whose failure was hidden
-	reply   func(status, server int)
-	receipt func(waited bool) // of a forwarded request, until it is given to a worker
-	asked   bool              // for a receipt, by the peer
+	c            *cluster
+	call         *call
+	server       int
+	attempt      balancer.Attempt
+	generation   int                  // invalidates stale retry timers
+	failedProbe  *balancer.PickResult // a failed pick that is being retried elsewhere
+	reply        func(status, server int)
+	receipt      func(waited bool) // acknowledges a forwarded request; nil once sent
+	wantsReceipt bool              // the sending peer requested a receipt
 }
 
-func (x *exchange) start(came time.Time) {
-	x.attempt.Came, x.attempt.Deadline = came, x.c.clock().Add(balancer.Patience)
-	x.place()
+func (x *exchange) start(arrivedAt time.Time) {
+	x.attempt.ArrivedAt, x.attempt.Deadline = arrivedAt, x.c.wallTime().Add(balancer.ReadyTimeout)
+	x.pickTarget()
 }
 
 // WakeFunc implements balancer.Client.
-func (x *exchange) WakeFunc() func() { return func() { x.lookIn(0) } }
+func (x *exchange) WakeFunc() func() { return func() { x.retryAfter(0) } }
 
 // IsWorkerComing implements balancer.Client.
 func (x *exchange) IsWorkerComing() bool { return false }
 
-func (x *exchange) lookIn(d time.Duration) {
-	looks := x.looks
-	x.c.after(d, func() {
-		if x.looks == looks {
-			x.place()
+func (x *exchange) retryAfter(d time.Duration) {
+	generation := x.generation
+	x.c.runAfter(d, func() {
+		if x.generation == generation {
+			x.pickTarget()
 		}
 	})
 }
 
-func (x *exchange) place() {
+func (x *exchange) pickTarget() {
 	c, p := x.c, x.c.pickers[x.server]
-	if x.looks++; x.call.left && !x.attempt.Forwarded {
+	if x.generation++; x.call.ended && !x.attempt.Forwarded {
 		p.Leave(&x.attempt)
 		return
 	}
-	step := p.Next(&x.attempt, x, balancer.PickInfo{Now: c.clock(), Rand: c.random.Uint64(), LocalOnly: x.attempt.Forwarded, Request: true,
-		Repeatable: !c.Posts && x.hidden == nil})
+	step := p.Next(&x.attempt, x, balancer.PickInfo{Now: c.wallTime(), Rand: c.rng.Uint64(), LocalOnly: x.attempt.Forwarded, Request: true,
+		Repeatable: !c.NoRetries && x.failedProbe == nil})
 	switch r := step.Claim; {
-	case step.Waits():
-		x.lookIn(step.Until.Sub(c.clock()))
+	case step.ShouldWait():
+		x.retryAfter(step.Until.Sub(c.wallTime()))
 	case x.attempt.Forwarded && errors.Is(step.Err, balancer.ErrFull):
 		x.reply(statusBusy, x.server)
 	case step.Err != nil:
 		x.reply(503, x.server)
 	case r.Target.Kind == balancer.KindPeer:
-		x.forward(r)
+		x.forwardToPeer(r)
 	default:
-		x.giveToWorker(r)
+		x.sendToWorker(r)
 	}
 }
 
-func (x *exchange) giveToWorker(r balancer.PickResult) {
+func (x *exchange) sendToWorker(r balancer.PickResult) {
 	r.Taken()
-	if x.receipt != nil && (x.asked || x.attempt.HasWaited()) {
+	if x.receipt != nil && (x.wantsReceipt || x.attempt.HasWaited()) {
 		x.receipt(x.attempt.HasWaited())
 		x.receipt = nil
 	}
-	j := &job{call: x.call, answer: func(status int) { x.finish(r, status, x.server) }}
+	j := &task{call: x.call, respond: func(status int) { x.handleResponse(r, status, x.server) }}
 	if r.WantsReceipt {
-		j.receipt = func() { r.Received(x.c.clock(), false) }
+		j.receipt = func() { r.RecordReceipt(x.c.wallTime(), false) }
 	}
-	i, _ := strconv.Atoi(r.Target.ID) // newWorker has made it of a number
-	x.c.workers[i].take(j)
+	i, _ := strconv.Atoi(r.Target.ID) // worker IDs are indexes; see newWorker
+	x.c.workers[i].addTask(j)
 }
 
-func (x *exchange) forward(r balancer.PickResult) {
+func (x *exchange) forwardToPeer(r balancer.PickResult) {
 	r.Taken()
 	c := x.c
-	there := &exchange{c: c, call: x.call, server: int(r.Target.ID[0] - '0'), asked: r.WantsReceipt,
+	remote := &exchange{c: c, call: x.call, server: int(r.Target.ID[0] - '0'), wantsReceipt: r.WantsReceipt,
 		attempt: balancer.Attempt{Forwarded: true},
-		receipt: func(waited bool) { c.transmit(toPeer, func() { r.Received(c.clock(), waited) }) },
-		reply:   func(status, server int) { c.transmit(toPeer, func() { x.finish(r, status, server) }) }}
-	c.transmit(toPeer, func() { there.start(x.attempt.Came) })
+		receipt: func(waited bool) { c.sendAfter(peerHop, func() { r.RecordReceipt(c.wallTime(), waited) }) },
+		reply:   func(status, server int) { c.sendAfter(peerHop, func() { x.handleResponse(r, status, server) }) }}
+	c.sendAfter(peerHop, func() { remote.start(x.attempt.ArrivedAt) })
 }
 
-func (x *exchange) finish(r balancer.PickResult, status, server int) {
-	now, outcome := x.c.clock(), balancer.Succeeded
+func (x *exchange) handleResponse(r balancer.PickResult, status, server int) {
+	now, outcome := x.c.wallTime(), balancer.Succeeded
 	if status == statusBusy {
 		r.Done(balancer.DoneInfo{Now: now, Refused: true, Busy: true})
-		x.place()
+		x.pickTarget()
 		return
 	}
 	if status >= 500 {
 		outcome = balancer.Failed
 	}
-	r.Answered(now, outcome)
+	r.RecordResponse(now, outcome)
 	r.Done(balancer.DoneInfo{Now: now})
 	switch {
-	case outcome == balancer.Failed && x.hidden != nil:
-		x.hidden.Excuse()
+	case outcome == balancer.Failed && x.failedProbe != nil:
+		x.failedProbe.ResetCooldown()
 	case outcome == balancer.Failed && r.HideFailure:
-		x.hidden, x.attempt.Tried = &r, append(x.attempt.Tried, r.Target.ID)
-		x.place()
+		x.failedProbe, x.attempt.Tried = &r, append(x.attempt.Tried, r.Target.ID)
+		x.pickTarget()
 		return
 	}
 	x.reply(status, server)

@@ -6,19 +6,19 @@ import (
 )
 
 const (
-	warmUp   = 2 * time.Second // is left out of a result
-	lastPart = 5 * time.Second // of a run, in which the faulty server's share is taken
+	warmUp      = 2 * time.Second // excluded from results
+	finalWindow = 5 * time.Second // the end of a run, over which FaultyShare is measured
 )
 
-// Result is what the clients of a run have seen.
+// Result summarizes a run as the clients saw it.
 type Result struct {
-	Length                  time.Duration // Length of the run
-	Sent, Answered, Refused int
-	late, lateByFaulty      int
-	times                   []time.Duration
+	Length                   time.Duration // duration of the run
+	Sent, Succeeded, Refused int
+	finalTotal, finalFaulty  int
+	latencies                []time.Duration
 }
 
-// Add counts a request that has ended at a time of the run. status is 0 if its client has given up.
+// Add records a finished request. ended is relative to the start of the run, and status is 0 if the client gave up.
 func (r *Result) Add(request Request, status, server int, ended time.Duration) {
 	if request.At <= warmUp || request.Broken {
 		return
@@ -29,27 +29,27 @@ func (r *Result) Add(request Request, status, server int, ended time.Duration) {
 	if status != 200 {
 		return
 	}
-	if r.Answered++; !request.Untimed {
-		r.times = append(r.times, ended-request.At)
+	if r.Succeeded++; !request.Untimed {
+		r.latencies = append(r.latencies, ended-request.At)
 	}
-	if request.At > r.Length-lastPart {
-		if r.late++; server == Faulty {
-			r.lateByFaulty++
+	if request.At > r.Length-finalWindow {
+		if r.finalTotal++; server == Faulty {
+			r.finalFaulty++
 		}
 	}
 }
 
-// Good is the share of requests that were answered with 200 in time.
-func (r *Result) Good() float64 { return float64(r.Answered) / float64(max(r.Sent, 1)) }
+// SuccessRate returns the fraction of requests that got a 200 in time.
+func (r *Result) SuccessRate() float64 { return float64(r.Succeeded) / float64(max(r.Sent, 1)) }
 
-// FaultyShare is the faulty server's share of the good answers at the end of the run.
-func (r *Result) FaultyShare() float64 { return float64(r.lateByFaulty) / float64(max(r.late, 1)) }
+// FaultyShare returns the faulty server's share of the successful responses at the end of the run.
+func (r *Result) FaultyShare() float64 { return float64(r.finalFaulty) / float64(max(r.finalTotal, 1)) }
 
-// P95 is the 95th percentile of the times of the good answers.
+// P95 returns the 95th percentile latency of the successful requests.
 func (r *Result) P95() time.Duration {
-	if len(r.times) == 0 {
+	if len(r.latencies) == 0 {
 		return 0
 	}
-	slices.Sort(r.times)
-	return r.times[len(r.times)*95/100]
+	slices.Sort(r.latencies)
+	return r.latencies[len(r.latencies)*95/100]
 }

@@ -18,7 +18,7 @@ type summary struct {
 func summarize(run Run, simulate func(Run) (*Result, int)) (s summary) {
 	for run.Seed = range uint64(seeds) {
 		r, suspects := simulate(run)
-		s.good += r.Good() / seeds
+		s.good += r.SuccessRate() / seeds
 		s.refused += float64(r.Refused) / float64(r.Sent) / seeds
 		s.faultyShare += r.FaultyShare() / seeds
 		s.p95, s.suspects = s.p95+r.P95()/seeds, max(s.suspects, suspects)
@@ -26,7 +26,7 @@ func summarize(run Run, simulate func(Run) (*Result, int)) (s summary) {
 	return s
 }
 
-func compare(s Scenario, run Run) (ours, theirs summary) {
+func compare(s Scenario, run Run) (ours, haproxy summary) {
 	return summarize(run, func(run Run) (*Result, int) { return RunMeshnode(s, run) }),
 		summarize(run, func(run Run) (*Result, int) { return RunHAProxy(s, run), 0 })
 }
@@ -35,9 +35,9 @@ func TestScenariosMeetTheirGoals(t *testing.T) {
 	for _, s := range Scenarios() {
 		for _, all := range []bool{false, true} {
 			t.Run(fmt.Sprint(s.Name, "/all entries=", all), func(t *testing.T) {
-				ours, theirs := compare(s, Run{Length: 12 * time.Second, AllEntries: all})
-				if missed := s.Goal.Check(ours.good, theirs.good, ours.p95, theirs.p95); missed != "" {
-					t.Errorf("%s: %+v, HAProxy %+v", missed, ours, theirs)
+				ours, haproxy := compare(s, Run{Length: 12 * time.Second, AllServers: all})
+				if missed := s.Goal.Check(ours.good, haproxy.good, ours.p95, haproxy.p95); missed != "" {
+					t.Errorf("%s: %+v, HAProxy %+v", missed, ours, haproxy)
 				}
 				fails := s.Fault == Errors || s.Fault == OneBad || s.Fault == Flaky || s.Fault == Recover
 				if fails != (ours.suspects > 0) {
@@ -58,11 +58,11 @@ func TestUnusualRuns(t *testing.T) {
 		run           Run
 		good, refused float64 // at least
 	}{
-		{"errors", Run{Length: usual, Posts: true, AllEntries: true}, 0.99, 0},
-		{"onebad", Run{Length: usual, Posts: true, AllEntries: true}, 0.99, 0},
-		{"route500", Run{Length: usual, Posts: true, AllEntries: true}, 0.9999, 0},
+		{"errors", Run{Length: usual, NoRetries: true, AllServers: true}, 0.99, 0},
+		{"onebad", Run{Length: usual, NoRetries: true, AllServers: true}, 0.99, 0},
+		{"route500", Run{Length: usual, NoRetries: true, AllServers: true}, 0.9999, 0},
 		{"overload", Run{Length: long}, 0.63, 0.3},
-		{"render", Run{Length: long, AllEntries: true}, 0.52, 0.3},
+		{"render", Run{Length: long, AllServers: true}, 0.52, 0.3},
 		{"longpoll", Run{Length: usual, Lag: 3 * ms}, 0.9999, 0},
 		{"database", Run{Length: usual, Lag: 10 * ms}, 0.9999, 0},
 	} {

@@ -8,138 +8,138 @@ import (
 )
 
 const (
-	overhead    = 200 * time.Microsecond // of Node.js, for each request
-	reportEvery = 100 * ms
+	overhead       = 200 * time.Microsecond // Node.js's own time per request
+	reportInterval = 100 * ms
 )
 
-// worker is an event loop. One turn reads all requests that have come, then gives their receipts, then runs the timers that are due.
+// worker models a Node.js event loop. Each iteration reads all new requests, acknowledges them with receipts, then runs due timers.
 type worker struct {
-	w             *world
+	sim           *sim
 	id            string
 	server, index int
-	unread        []*job
-	timers        []func() time.Duration // each returns how long it holds the loop
+	unread        []*task
+	timers        []func() time.Duration // each returns how long it blocks the loop
 	running       bool
 	active        time.Duration
 	reportedAt    time.Duration
 	report        func(balancer.LoopTimes) // may be nil
 }
 
-// job is a request inside a worker. receipt may be nil.
-type job struct {
+// task is a request inside a worker. receipt may be nil.
+type task struct {
 	*call
-	receipt  func()
-	answer   func(status int)
-	answered bool
+	receipt   func()
+	respond   func(status int)
+	responded bool
 }
 
-func newWorker(w *world, i int) *worker {
-	k := &worker{w: w, id: strconv.Itoa(i), server: i / Workers, index: i % Workers}
-	k.repeat(reportEvery, func() time.Duration {
-		if k.reportedAt = w.now; k.report != nil {
-			k.report(balancer.LoopTimes{Active: k.active, Idle: w.now - k.active})
+func newWorker(s *sim, i int) *worker {
+	w := &worker{sim: s, id: strconv.Itoa(i), server: i / Workers, index: i % Workers}
+	w.setInterval(reportInterval, func() time.Duration {
+		if w.reportedAt = s.now; w.report != nil {
+			w.report(balancer.LoopTimes{Active: w.active, Idle: s.now - w.active})
 		}
 		return 0
 	})
-	if k.has(Pause) && k.index == 0 {
-		k.repeat(3*time.Second, func() time.Duration { return time.Second })
+	if w.hasFault(Pause) && w.index == 0 {
+		w.setInterval(3*time.Second, func() time.Duration { return time.Second })
 	}
-	return k
+	return w
 }
 
-func (k *worker) has(f Fault) bool { return k.server == Faulty && k.w.scenario.Fault == f }
+func (w *worker) hasFault(f Fault) bool { return w.server == Faulty && w.sim.scenario.Fault == f }
 
-func (k *worker) fails() bool {
-	return k.has(Errors) || k.has(OneBad) && k.index == 0 || k.has(Recover) && k.w.now < RecoversAt ||
-		k.has(Flaky) && k.w.random.Float64() < 0.3
+func (w *worker) shouldFail() bool {
+	return w.hasFault(Errors) || w.hasFault(OneBad) && w.index == 0 || w.hasFault(Recover) && w.sim.now < RecoversAt ||
+		w.hasFault(Flaky) && w.sim.rng.Float64() < 0.3
 }
 
-func (k *worker) setTimeout(d time.Duration, do func() time.Duration) {
-	k.w.after(d, func() {
-		k.timers = append(k.timers, do)
-		k.wake()
+func (w *worker) setTimeout(d time.Duration, do func() time.Duration) {
+	w.sim.runAfter(d, func() {
+		w.timers = append(w.timers, do)
+		w.wakeLoop()
 	})
 }
 
-func (k *worker) repeat(d time.Duration, do func() time.Duration) {
-	k.setTimeout(d, func() time.Duration {
-		k.repeat(d, do)
+func (w *worker) setInterval(d time.Duration, do func() time.Duration) {
+	w.setTimeout(d, func() time.Duration {
+		w.setInterval(d, do)
 		return do()
 	})
 }
 
-func (k *worker) take(j *job) {
-	k.w.transmit(toWorker, func() {
-		k.unread = append(k.unread, j)
-		k.wake()
+func (w *worker) addTask(t *task) {
+	w.sim.sendAfter(workerHop, func() {
+		w.unread = append(w.unread, t)
+		w.wakeLoop()
 	})
 }
 
-func (k *worker) wake() {
-	if !k.running {
-		k.turn()
+func (w *worker) wakeLoop() {
+	if !w.running {
+		w.runIteration()
 	}
 }
 
-func (k *worker) turn() {
-	if k.running = len(k.unread)+len(k.timers) > 0; !k.running {
+func (w *worker) runIteration() {
+	if w.running = len(w.unread)+len(w.timers) > 0; !w.running {
 		return
 	}
 	var steps []func() time.Duration
-	read := k.unread
-	k.unread = nil
-	for _, j := range read {
-		steps = append(steps, func() time.Duration { return k.begin(j) })
+	read := w.unread
+	w.unread = nil
+	for _, t := range read {
+		steps = append(steps, func() time.Duration { return w.runHandler(t) })
 	}
-	k.runSteps(steps, func() {
-		for _, j := range read {
-			if j.receipt != nil && !j.answered {
-				k.w.transmit(toWorker, j.receipt)
+	w.runSteps(steps, func() {
+		for _, t := range read {
+			if t.receipt != nil && !t.responded {
+				w.sim.sendAfter(workerHop, t.receipt)
 			}
 		}
-		due := k.timers
-		k.timers = nil
-		k.runSteps(due, k.turn)
+		due := w.timers
+		w.timers = nil
+		w.runSteps(due, w.runIteration)
 	})
 }
 
-func (k *worker) runSteps(steps []func() time.Duration, then func()) {
+func (w *worker) runSteps(steps []func() time.Duration, then func()) {
 	if len(steps) == 0 {
 		then()
 		return
 	}
 	took := steps[0]()
-	k.w.after(took, func() {
-		k.active += took
-		k.runSteps(steps[1:], then)
+	w.sim.runAfter(took, func() {
+		w.active += took
+		w.runSteps(steps[1:], then)
 	})
 }
 
-// begin runs a request's handler, and returns how long that holds the loop.
-func (k *worker) begin(j *job) time.Duration {
+// runHandler runs a request's handler and returns how long it blocks the loop.
+func (w *worker) runHandler(t *task) time.Duration {
 	end := func(took time.Duration, status int) time.Duration {
-		j.answered = true
-		k.w.transmit(took+toWorker, func() { j.answer(status) })
+		t.responded = true
+		w.sim.sendAfter(took+workerHop, func() { t.respond(status) })
 		return took
 	}
-	if j.Broken || k.fails() {
+	if t.Broken || w.shouldFail() {
 		return end(overhead, 500)
 	}
-	block, wait := overhead+j.Block, j.Wait
-	if k.has(Slow) {
-		block += 4 * j.Block
+	block, wait := overhead+t.Block, t.Wait
+	if w.hasFault(SlowCPU) {
+		block += 4 * t.Block
 	}
-	if k.has(Waits) {
+	if w.hasFault(SlowIO) {
 		wait += time.Second
 	}
 	switch {
-	case j.Calls:
-		inner := &call{Request: Request{Block: 2 * ms, Entrance: j.Entrance}, done: func(status, _ int) {
-			k.setTimeout(toPeer, func() time.Duration { return end(0, status) })
+	case t.CallsSelf:
+		inner := &call{Request: Request{Block: 2 * ms, Ingress: t.Ingress}, done: func(status, _ int) {
+			w.setTimeout(peerHop, func() time.Duration { return end(0, status) })
 		}}
-		k.w.transmit(block+toPeer, func() { k.w.send(inner) })
+		w.sim.sendAfter(block+peerHop, func() { w.sim.send(inner) })
 	case wait > 0:
-		k.setTimeout(block+wait, func() time.Duration { return end(j.Then, 200) })
+		w.setTimeout(block+wait, func() time.Duration { return end(t.BlockAfter, 200) })
 	default:
 		return end(block, 200)
 	}

@@ -34,7 +34,7 @@ func (f *fakeNode) createOperator(_ context.Context, _ api.Request, r api.Operat
 }
 
 func (f *fakeNode) revokeOperator(_ context.Context, r api.Request, _ api.None) (api.Change, error) {
-	return f.change(r.Part("operator"), "revoke", r.Part("operator"))
+	return f.change(r.Param("operator"), "revoke", r.Param("operator"))
 }
 
 func TestWhoAmI(t *testing.T) {

@@ -10,11 +10,10 @@ import (
 	"meshnode/node/api"
 )
 
-// addressWait is how long set waits for new floating addresses to get an owner.
-const addressWait = 3 * time.Second
+// addressTimeout is how long "meshnode set" waits for servers to take over new floating IP addresses.
+const addressTimeout = 3 * time.Second
 
-// addressText says where a floating address is.
-func addressText(a api.AddressStatus) string {
+func formatAddress(a api.AddressStatus) string {
 	switch {
 	case a.Node != "":
 		return fmt.Sprintf("%s on %s (%s)", a.Address, a.Node, a.Interface)
@@ -26,11 +25,10 @@ func addressText(a api.AddressStatus) string {
 	return a.Address + " has no owner"
 }
 
-// addressReport waits for the owners of the floating addresses. It returns where each one is, and what is in the way.
-func addressReport(ctx context.Context, client *api.Client) (string, error) {
-	vacant := func(a api.AddressStatus) bool { return a.State == api.AddressVacant }
+func awaitAddressReport(ctx context.Context, client *api.Client) (string, error) {
+	isVacant := func(a api.AddressStatus) bool { return a.State == api.AddressVacant }
 	var status api.Status
-	for begun := time.Now(); time.Since(begun) < addressWait; {
+	for start := time.Now(); time.Since(start) < addressTimeout; {
 		select {
 		case <-time.After(300 * time.Millisecond):
 		case <-ctx.Done():
@@ -40,13 +38,13 @@ func addressReport(ctx context.Context, client *api.Client) (string, error) {
 		if status, err = api.Ask(ctx, client, api.OpStatus, api.None{}); err != nil {
 			return "", err
 		}
-		if !slices.ContainsFunc(status.Addresses, vacant) {
+		if !slices.ContainsFunc(status.Addresses, isVacant) {
 			break
 		}
 	}
 	var b strings.Builder
 	for _, a := range status.Addresses {
-		b.WriteString(addressText(a) + "\n")
+		b.WriteString(formatAddress(a) + "\n")
 		b.WriteString(remedied(slices.DeleteFunc(slices.Clone(status.Warnings), func(w api.Warning) bool {
 			return w.Subject != a.Address
 		}), 0))

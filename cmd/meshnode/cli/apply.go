@@ -46,7 +46,7 @@ func renew(fs *flag.FlagSet, order spec.Order) action {
 		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: order, AllowProductionSecrets: *allow}, name)
 	}
 	fs.Bool("update-env", false, "PM2's; an app file's variables hold without it")
-	return withPM2(fs, func(ctx context.Context, c *console, in input) error {
+	return withPM2Flags(fs, func(ctx context.Context, c *console, in input) error {
 		args := append(in.args, in.after...)
 		if len(args) != 1 || !isFile(args[0]) {
 			return changeNamed(f, file, v)(ctx, c, in)
@@ -81,8 +81,8 @@ type fileApps struct {
 func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps, o rollout.Options) (rollout.Plan, error) {
 	have, err := existing(ctx, client, f.apps)
 	if err == nil {
-		err = errors.Join(refuseDeployed(f.apps, have), project.RefuseElsewhere(f.apps, have, f.guessed),
-			remember(c, f.apps, have, f.flags))
+		err = errors.Join(refuseDeployed(f.apps, have), project.CheckInPlaceClashes(f.apps, have, f.guessed),
+			applySavedFlags(c, f.apps, have, f.flags))
 	}
 	if err == nil {
 		err = warnOfApps(ctx, c, client, f.apps, appOrigin{fromFile: true})
@@ -91,8 +91,8 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 		return rollout.Plan{}, err
 	}
 	for _, app := range f.apps {
-		guardSecrets(c, have[app.Name], app)
-		if old := have[app.Name]; old.Name != "" && !project.Related(old.Dir, app.Dir) &&
+		preserveSecrets(c, have[app.Name], app)
+		if old := have[app.Name]; old.Name != "" && !project.AreNested(old.Dir, app.Dir) &&
 			(spec.Origins{project.Origin(app.Dir)}).IsOtherRepository(spec.Origins{project.Origin(old.Dir)}) {
 			c.say("warning: this replaces %s of another repository, in %s; to have both, rename one, or use: meshnode deploy", app.Name,
 				old.Dir)
@@ -108,7 +108,7 @@ func (f *changeFlags) showAndApply(ctx context.Context, c *console, client *api.
 	}
 	return f.applyPlan(ctx, c, client, plan, wording{unchanged: remedy, done: func(o rollout.Outcome) string {
 		if plan.Find(o.App).Want.Stopped {
-			return o.App + ": is known and stopped; start it with: meshnode start " + api.Word(o.App)
+			return o.App + ": is known and stopped; start it with: meshnode start " + api.ShellQuote(o.App)
 		}
 		return o.Text()
 	}})
@@ -148,7 +148,7 @@ func keepSecrets(ctx context.Context, client *api.Client, app spec.App) error {
 	if len(all) == 0 {
 		return nil
 	}
-	kept, err := api.Ask(ctx, client, api.OpKept, api.KeptRequest{Values: all}, app.Name)
+	kept, err := api.Ask(ctx, client, api.OpMatchSecrets, api.KeptRequest{Values: all}, app.Name)
 	if err == nil {
 		app.Keep(kept.Names)
 	}

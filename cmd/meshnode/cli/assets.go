@@ -15,59 +15,57 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxAssetReports is for how many apps of a deploy the node reads the index of their files.
+// maxAssetReports limits the reports per deploy, because each one makes the node read an app's file index.
 const maxAssetReports = 10
 
-// sayKeptAssets says what open pages of the deployed apps can still load after the next deploy.
-func sayKeptAssets(ctx context.Context, c *console, client *api.Client, p project.Project, apps []spec.App) {
+// reportKeptAssets prints which assets (scripts, styles, fonts) will outlast the next deploy, for pages still open in a browser.
+func reportKeptAssets(ctx context.Context, c *console, client *api.Client, p project.Project, apps []spec.App) {
 	apps = slices.DeleteFunc(slices.Clone(apps), func(app spec.App) bool { return app.Bundle.IsZero() || app.LooksLikeStep() || app.Job() })
-	// Beside a site, the other apps are its helpers.
-	if slices.ContainsFunc(apps, func(app spec.App) bool { return app.Web.HTTP() }) {
-		apps = slices.DeleteFunc(apps, func(app spec.App) bool { return !app.Web.HTTP() })
+	// If there is a site, assume that the other apps are only its helpers.
+	if slices.ContainsFunc(apps, func(app spec.App) bool { return app.Web.IsHTTP() }) {
+		apps = slices.DeleteFunc(apps, func(app spec.App) bool { return !app.Web.IsHTTP() })
 	}
-	var said []string
+	var printed []string
 	for _, app := range apps[:min(len(apps), maxAssetReports)] {
 		report, err := api.Ask(ctx, client, api.OpAssets, api.None{}, app.Name)
-		if err != nil || report.Bundle != app.Bundle.Name { // an older server keeps none, and the deploy has worked all the same
+		if err != nil || report.Bundle != app.Bundle.Name { // older servers keep no assets; the deploy still succeeded
 			continue
 		}
-		for _, line := range describeAssets(app, report, p.Have[app.Name].Bundle.Name != app.Bundle.Name) {
-			if rest := strings.Replace(line, app.Name, "", 1); app.Web.HTTP() || !slices.Contains(said, rest) {
-				said = append(said, rest)
+		for _, line := range describeAssets(app, report, p.Current[app.Name].Bundle.Name != app.Bundle.Name) {
+			if rest := strings.Replace(line, app.Name, "", 1); app.Web.IsHTTP() || !slices.Contains(printed, rest) {
+				printed = append(printed, rest)
 				c.say("%s", line)
 			}
 		}
 	}
 }
 
-// describeAssets turns a report into lines. isNew says that the deploy has brought other files.
-func describeAssets(app spec.App, r api.AssetReport, isNew bool) (lines []string) {
+func describeAssets(app spec.App, r api.AssetReport, filesChanged bool) (lines []string) {
 	prefixes := strings.Join(r.Prefixes, ", ")
-	lose := fmt.Sprintf("warning: %s: open pages lose their files in %s at a deploy", app.Name, prefixes)
+	lossWarning := fmt.Sprintf("warning: %s: open pages lose their files in %s at a deploy", app.Name, prefixes)
 	switch {
 	case r.Files == 0 || r.KeepSeconds == 0:
-	case app.AsksPassword():
-		lines = append(lines, lose+", because its workers ask for the password; use basic_auth")
+	case app.NeedsPassword():
+		lines = append(lines, lossWarning+", because its workers ask for the password; use basic_auth")
 	case app.Web.TLS == spec.TLSPassthrough:
-		lines = append(lines, lose+", because tls: passthrough hides the requests")
-	case !app.Web.HTTP():
-		lines = append(lines, lose+"; to keep them, set hosts or protocol: http")
+		lines = append(lines, lossWarning+", because tls: passthrough hides the requests")
+	case !app.Web.IsHTTP():
+		lines = append(lines, lossWarning+"; to keep them, set hosts or protocol: http")
 	default:
 		lines = append(lines, fmt.Sprintf("%s: open pages keep their files in %s for %s after a deploy, from up to %d former releases",
 			app.Name, prefixes, formatKeepTime(r.KeepSeconds), r.MaxReleases))
 	}
-	if r.KeepSeconds > 0 && app.Web.HTTP() {
-		lines = append(lines, listAssetHints(app, r, isNew)...)
+	if r.KeepSeconds > 0 && app.Web.IsHTTP() {
+		lines = append(lines, listAssetHints(app, r, filesChanged)...)
 	}
-	if r.ActionsKeyChanged && isNew {
+	if r.ActionsKeyChanged && filesChanged {
 		lines = append(lines, "warning: "+app.Name+": Next.js has made a new key for server actions, so they fail in open pages; "+
 			"give every build the same NEXT_SERVER_ACTIONS_ENCRYPTION_KEY (make one with: openssl rand -base64 32)")
 	}
 	return lines
 }
 
-// listAssetHints says which files of a site are not kept, and which should not be.
-func listAssetHints(app spec.App, r api.AssetReport, isNew bool) (lines []string) {
+func listAssetHints(app spec.App, r api.AssetReport, filesChanged bool) (lines []string) {
 	warn := func(format string, args ...any) {
 		lines = append(lines, "warning: "+app.Name+": "+fmt.Sprintf(format, args...))
 	}
@@ -80,11 +78,11 @@ func listAssetHints(app spec.App, r api.AssetReport, isNew bool) (lines []string
 	for _, prefix := range slices.Sorted(maps.Keys(r.Unlisted)) {
 		dir := relativeToApp(app, r.Unlisted[prefix])
 		lines = append(lines, fmt.Sprintf("%s: the hashed files in %s are not kept for open pages; if this app serves them to everybody, "+
-			"add them with their URL prefix, like assets: { %s: %s }", app.Name, dir, api.Word(prefix), dir))
+			"add them with their URL prefix, like assets: { %s: %s }", app.Name, dir, api.ShellQuote(prefix), dir))
 	}
-	hadFolder := slices.ContainsFunc(r.GivenUp, func(condition string) bool { return strings.HasPrefix(condition, "assets ") })
-	if len(r.GivenUp) > 0 && isNew && (r.Files > 0 || hadFolder) {
-		warn("pages that are open now lose their files, because this release no longer has %s", strings.Join(r.GivenUp, ", "))
+	hadFolder := slices.ContainsFunc(r.Dropped, func(condition string) bool { return strings.HasPrefix(condition, "assets ") })
+	if len(r.Dropped) > 0 && filesChanged && (r.Files > 0 || hadFolder) {
+		warn("pages that are open now lose their files, because this release no longer has %s", strings.Join(r.Dropped, ", "))
 	}
 	if r.Omitted > 0 {
 		warn("open pages keep only %d of its files, and lose %d", r.Files, r.Omitted)
@@ -92,15 +90,14 @@ func listAssetHints(app spec.App, r api.AssetReport, isNew bool) (lines []string
 	return lines
 }
 
-// relativeToApp returns a folder of the project as an app file names it.
 func relativeToApp(app spec.App, dir string) string {
-	if inside, err := filepath.Rel(app.Dir, path.Join(spec.InRelease, dir)); err == nil {
-		dir = inside
+	if rel, err := filepath.Rel(app.Dir, path.Join(spec.InRelease, dir)); err == nil {
+		dir = rel
 	}
-	return api.Word(dir)
+	return api.ShellQuote(dir)
 }
 
-// formatKeepTime writes a time as keep_assets takes it.
+// formatKeepTime formats a duration in the syntax of keep_assets, such as 7d or 12h.
 func formatKeepTime(seconds float64) string {
 	const day = 24 * time.Hour
 	d := spec.Seconds(seconds)

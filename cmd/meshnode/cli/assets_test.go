@@ -26,8 +26,8 @@ func TestDescribeAssets(t *testing.T) {
 		{site, api.AssetReport{KeepSeconds: 60, EmptyPrefixes: []string{"/a/"}}, true, "/a/ in assets has no deployed script"},
 		{site, api.AssetReport{KeepSeconds: 60, ProgramPrefixes: []string{"/a/"}}, true, "/a/ in assets holds its own program"},
 		{site, api.AssetReport{KeepSeconds: 60, Unlisted: map[string]string{"/a/": "app/dist"}}, true, "assets: { /a/: dist }"},
-		{site, api.AssetReport{KeepSeconds: 60, GivenUp: []string{"assets /a/"}}, true, "no longer has assets /a/"},
-		{site, api.AssetReport{KeepSeconds: 60, GivenUp: []string{"assets /a/"}, ActionsKeyChanged: true}, false, ""},
+		{site, api.AssetReport{KeepSeconds: 60, Dropped: []string{"assets /a/"}}, true, "no longer has assets /a/"},
+		{site, api.AssetReport{KeepSeconds: 60, Dropped: []string{"assets /a/"}, ActionsKeyChanged: true}, false, ""},
 		{site, api.AssetReport{ActionsKeyChanged: true}, true, "a new key for server actions"},
 	} {
 		got := strings.Join(describeAssets(c.app, c.report, c.isNew), "\n")

@@ -16,16 +16,13 @@ import (
 	"meshnode/node/text/plaintext"
 )
 
-// maxCertFile is the largest file that is read as a certificate or key, in bytes.
-const maxCertFile = 256 << 10
+const maxCertFileBytes = 256 << 10
 
-// maxCertFiles is how many files a certificate may come in (count).
-const maxCertFiles = 8
+const maxFilesPerImport = 8
 
-// certFlags are the flags of the verb cert.
 type certFlags struct {
 	*target
-	password string // the file that holds it
+	passwordFile string
 }
 
 func certVerb() verb {
@@ -37,61 +34,62 @@ func certVerb() verb {
 			"certificate with the same first host. The key is encrypted with the cluster key, and is never",
 			"shown again.",
 		},
-		examples: []string{"meshnode cert import fullchain.pem privkey.pem", "meshnode cert import certificate.crt ca_bundle.crt private.key", "meshnode cert import -password-file password.txt site.pfx", "meshnode cert list", "meshnode cert delete shop.example.com"},
+		examples: []string{"meshnode cert import fullchain.pem privkey.pem",
+			"meshnode cert import certificate.crt ca_bundle.crt private.key", "meshnode cert import -password-file password.txt site.pfx",
+			"meshnode cert list", "meshnode cert delete shop.example.com"},
 		declare: func(fs *flag.FlagSet) action {
 			f := &certFlags{target: declareTarget(fs)}
-			fs.StringVar(&f.password, "password-file", "", "`file` with the password of a .pfx; or set MESHNODE_CERT_PASSWORD")
+			fs.StringVar(&f.passwordFile, "password-file", "", "`file` with the password of a .pfx; or set MESHNODE_CERT_PASSWORD")
 			return func(ctx context.Context, c *console, in input) error {
-				return f.act(ctx, c, append(in.args, in.after...))
+				return f.runSubcommand(ctx, c, append(in.args, in.after...))
 			}
 		},
 	}
 }
 
-func (f *certFlags) act(ctx context.Context, c *console, words []string) error {
-	if len(words) == 0 {
+func (f *certFlags) runSubcommand(ctx context.Context, c *console, args []string) error {
+	if len(args) == 0 {
 		return usagef("import, list or delete?")
 	}
-	least, most := 1, 1
-	switch words[0] {
+	minArgs, maxArgs := 1, 1
+	switch args[0] {
 	case "import":
-		least, most = 2, 1+maxCertFiles
+		minArgs, maxArgs = 2, 1+maxFilesPerImport
 	case "delete":
-		least, most = 2, 2
+		minArgs, maxArgs = 2, 2
 	case "list":
 	default:
-		if near := config.Nearest(words[0], []string{"import", "list", "delete"}); near != "" {
-			return usagef("there is no %q of certificates; did you mean %s?", words[0], near)
+		if suggestion := config.Nearest(args[0], []string{"import", "list", "delete"}); suggestion != "" {
+			return usagef("there is no %q of certificates; did you mean %s?", args[0], suggestion)
 		}
-		return usagef("there is no %q of certificates; there are import, list and delete", words[0])
+		return usagef("there is no %q of certificates; there are import, list and delete", args[0])
 	}
 	switch {
-	case len(words) > most:
-		return usagef("%q is one argument too many", words[most])
-	case len(words) < least && words[0] == "import":
+	case len(args) > maxArgs:
+		return usagef("%q is one argument too many", args[maxArgs])
+	case len(args) < minArgs && args[0] == "import":
 		return usagef("which certificate? give its file, and those of its chain and key")
-	case len(words) < least:
+	case len(args) < minArgs:
 		return usagef("which certificate? give its host; see: meshnode cert list")
-	case words[0] == "import":
-		return f.bring(ctx, c, words[1:])
+	case args[0] == "import":
+		return f.importCert(ctx, c, args[1:])
 	}
 	return f.with(c, func(client *api.Client) error {
-		if words[0] == "list" {
-			return f.list(ctx, c, client)
+		if args[0] == "list" {
+			return f.listCerts(ctx, c, client)
 		}
-		return f.remove(ctx, c, client, words[1])
+		return f.deleteCert(ctx, c, client, args[1])
 	})
 }
 
-// bring imports a certificate.
-func (f *certFlags) bring(ctx context.Context, c *console, names []string) error {
+func (f *certFlags) importCert(ctx context.Context, c *console, names []string) error {
 	password := c.getenv("CERT_PASSWORD")
-	if f.password != "" {
-		text, err := readCertFile(c.path(f.password))
+	if f.passwordFile != "" {
+		text, err := readCertFile(c.path(f.passwordFile))
 		if err != nil {
 			return err
 		}
-		password = strings.TrimRight(string(plaintext.Of(text)), "\r\n")
+		password = strings.TrimRight(string(plaintext.ToUTF8(text)), "\r\n")
 	}
 	var files []certfile.File
 	for _, name := range names {
@@ -107,37 +105,36 @@ func (f *certFlags) bring(ctx context.Context, c *console, names []string) error
 		return err
 	}
 	return f.with(c, func(client *api.Client) error {
-		made, err := api.Ask(ctx, client, api.OpImportCertificate, request)
+		imported, err := api.Ask(ctx, client, api.OpImportCertificate, request)
 		switch {
 		case err != nil:
 			return err
 		case f.json:
-			return c.printJSON(made)
+			return c.printJSON(imported)
 		}
-		return c.print("%s: served by every server, until %s", strings.Join(made.Hosts, ", "), utcTime(made.Expires))
+		return c.print("%s: served by every server, until %s", strings.Join(imported.Hosts, ", "), utcTime(imported.Expires))
 	})
 }
 
-// readCertFile reads a file that cannot be large.
 func readCertFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxCertFile+1))
+	text, err := io.ReadAll(io.LimitReader(f, maxCertFileBytes+1))
 	switch {
 	case err != nil:
 		return nil, err
 	case len(text) == 0:
 		return nil, fmt.Errorf("%s is empty", path)
-	case len(text) > maxCertFile:
+	case len(text) > maxCertFileBytes:
 		return nil, errors.New(path + " is too large for a certificate or a key")
 	}
 	return text, nil
 }
 
-func (f *certFlags) list(ctx context.Context, c *console, client *api.Client) error {
+func (f *certFlags) listCerts(ctx context.Context, c *console, client *api.Client) error {
 	list, err := api.Ask(ctx, client, api.OpCertificates, api.None{})
 	switch {
 	case err != nil:
@@ -168,13 +165,13 @@ func (f *certFlags) list(ctx context.Context, c *console, client *api.Client) er
 	return c.printText(table.String())
 }
 
-func (f *certFlags) remove(ctx context.Context, c *console, client *api.Client, host string) error {
-	gone, err := api.Ask(ctx, client, api.OpDeleteCertificate, api.None{}, host)
+func (f *certFlags) deleteCert(ctx context.Context, c *console, client *api.Client, host string) error {
+	deleted, err := api.Ask(ctx, client, api.OpDeleteCertificate, api.None{}, host)
 	switch {
 	case err != nil:
 		return err
 	case f.json:
-		return c.printJSON(gone)
+		return c.printJSON(deleted)
 	}
-	return c.print("deleted the certificate of %s", gone.Name)
+	return c.print("deleted the certificate of %s", deleted.Name)
 }

@@ -21,8 +21,9 @@ import (
 func TestCert(t *testing.T) {
 	f := &fakeNode{}
 	term := online(t, f)
-	cert, key := selfMade(t)
-	for name, text := range map[string]string{"cert.pem": cert, "key.pem": key, "both.pem": key + cert, "empty.pem": "", "large.pem": strings.Repeat("x", maxCertFile+1)} {
+	cert, key := selfSignedCert(t)
+	for name, text := range map[string]string{"cert.pem": cert, "key.pem": key, "both.pem": key + cert, "empty.pem": "",
+		"large.pem": strings.Repeat("x", maxCertFileBytes+1)} {
 		if err := os.WriteFile(filepath.Join(term.dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -59,8 +60,8 @@ func TestCert(t *testing.T) {
 	term.expect(t, "cert import cert.pem", exitRefused, "", "meshnode: the chain is missing\n")
 }
 
-// selfMade returns a certificate and its key as PEM.
-func selfMade(t *testing.T) (cert, key string) {
+// selfSignedCert returns a certificate and its key as PEM.
+func selfSignedCert(t *testing.T) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -71,9 +72,10 @@ func selfMade(t *testing.T) (cert, key string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bare, err := x509.MarshalPKCS8PrivateKey(private)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})), string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: bare}))
+	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})),
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 }

@@ -93,8 +93,8 @@ func changeNamed(f *changeFlags, file *fileFlags, v appVerb) action {
 				c.say("there are no apps")
 			}
 			r := f.newRunner(ctx, c, client, v.wording)
-			r.Each(ctx, apps, v.Operation)
-			return f.finish(ctx, c, r)
+			r.ApplyEach(ctx, apps, v.Operation)
+			return f.finishRollout(ctx, c, r)
 		})
 	}
 }
@@ -124,7 +124,7 @@ func (v appVerb) findApps(ctx context.Context, c *console, client *api.Client, f
 	}
 	known, err := client.Apps(ctx, apps)
 	return slices.DeleteFunc(apps, func(name string) bool {
-		isNamed := func(word string) bool { return spec.AnswersTo(known[name].ProjectName(), name, word) }
+		isNamed := func(word string) bool { return spec.MatchesName(known[name].ProjectName(), name, word) }
 		if slices.ContainsFunc(words, isNamed) {
 			return false
 		}

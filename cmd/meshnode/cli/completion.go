@@ -25,8 +25,8 @@ func completionVerb() verb {
 		examples: []string{"meshnode completion bash"},
 		declare: func(*flag.FlagSet) action {
 			return func(ctx context.Context, c *console, in input) error {
-				if len(in.args) == 1 && in.args[0] == "words" && in.after != nil { // the scripts ask, with the words that are typed so far
-					return c.printText(c.completions(ctx, in.after))
+				if len(in.args) == 1 && in.args[0] == "words" && in.after != nil { // called by the scripts with the words typed so far
+					return c.printText(c.listCompletions(ctx, in.after))
 				}
 				if len(in.args) == 0 {
 					return usagef("for which shell? there are bash, zsh and fish")
@@ -44,7 +44,7 @@ func completionVerb() verb {
 	}
 }
 
-// completionScripts are by shell. They ask the program, so that what they offer is always what it takes.
+// completionScripts returns the script for each shell. The scripts ask meshnode for candidates, so they never go out of date.
 func completionScripts() map[string]string {
 	return map[string]string{
 		"bash": `_meshnode() {
@@ -81,22 +81,20 @@ complete -c meshnode -a '(__meshnode)'
 	}
 }
 
-// answerTime is how long who presses the tab key waits for a node.
-const answerTime = time.Second
+const completionTimeout = time.Second
 
-// completion is a word that may be typed next, and what it means.
-type completion struct{ word, says string }
+type completion struct{ word, description string }
 
-// completions are what the last of the words may become, one a line, with what it means behind a tab.
-func (c *console) completions(ctx context.Context, typed []string) string {
+// listCompletions returns the candidates for the last typed word, one per line, as "word<TAB>description".
+func (c *console) listCompletions(ctx context.Context, typed []string) string {
 	if len(typed) == 0 {
 		typed = []string{""}
 	}
 	last := typed[len(typed)-1]
 	var found []completion
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
-	v, named := findVerb(typed[0])
-	if named && len(typed) > 1 {
+	v, isCommand := findVerb(typed[0])
+	if isCommand && len(typed) > 1 {
 		v.declare(fs)
 	} else {
 		config.NewFlags(fs)
@@ -110,32 +108,32 @@ func (c *console) completions(ctx context.Context, typed []string) string {
 		for _, v := range verbs() {
 			found = append(found, completion{v.name, v.brief})
 		}
-	case named:
-		found = c.arguments(ctx, v)
+	case isCommand:
+		found = c.completeArgs(ctx, v)
 	}
 	var b strings.Builder
 	for _, f := range found {
 		if strings.HasPrefix(f.word, last) {
-			b.WriteString(strings.TrimSuffix(f.word+"\t"+f.says, "\t") + "\n")
+			b.WriteString(strings.TrimSuffix(f.word+"\t"+f.description, "\t") + "\n")
 		}
 	}
 	return b.String()
 }
 
 var (
-	standsFor = regexp.MustCompile(`<[^>]*>|\[[^\]]*\]|-\S+`)
-	fixedWord = regexp.MustCompile(`[a-z]{2,}`)
+	placeholderPattern = regexp.MustCompile(`<[^>]*>|\[[^\]]*\]|-\S+`)
+	keywordPattern     = regexp.MustCompile(`[a-z]{2,}`)
 )
 
-// arguments are the words that a verb takes as they stand in its help, and the names of apps. Files are the shell's to complete.
-func (c *console) arguments(ctx context.Context, v verb) (out []completion) {
-	for _, word := range fixedWord.FindAllString(standsFor.ReplaceAllString(v.args, ""), -1) {
+// completeArgs returns the keywords in a command's usage line, plus app names if it takes an app. The shell completes file names.
+func (c *console) completeArgs(ctx context.Context, v verb) (out []completion) {
+	for _, word := range keywordPattern.FindAllString(placeholderPattern.ReplaceAllString(v.args, ""), -1) {
 		out = append(out, completion{word: word})
 	}
 	if !strings.Contains(v.args, "app") || strings.Contains(v.args, "script") {
 		return out
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	var apps []api.AppStatus
 	err := (&target{}).with(c, func(client *api.Client) error {
@@ -144,7 +142,7 @@ func (c *console) arguments(ctx context.Context, v verb) (out []completion) {
 		return err
 	})
 	if err != nil {
-		return out // without a node there are no names, and nobody who reads an error
+		return out // completion cannot show errors
 	}
 	for _, a := range apps {
 		out = append(out, completion{word: a.App})

@@ -18,7 +18,7 @@ import (
 )
 
 func TestCompletions(t *testing.T) {
-	synctest.Test(t, testCompletions) // a node that answers late is left out
+	synctest.Test(t, testCompletions) // fake time, because completion ignores a slow node
 }
 
 func testCompletions(t *testing.T) {
@@ -44,22 +44,22 @@ func testCompletions(t *testing.T) {
 	term.expect(t, "completion bash x", exitFailed, "", "meshnode: \"x\" is one argument too many\nsee: meshnode help completion\n")
 }
 
-// TestCompletionIsData: whatever an app is called, the tab key runs nothing of it, and the shell hands the program the name as it is.
+// Completion never executes any part of an app name, and the shell passes the name to the program unchanged.
 func TestCompletionIsData(t *testing.T) {
 	names := []string{"x$(touch ran)", "x`touch ran`", "x;touch ran", "x'y", `x"y`, `x\y`, "x y", "x*", "x{a,b}", "x!y", "x:y", "x&touch ran", "x|y", "x<y>", "x#y", "x~", "x[1]", "x%y", "x=y", "xé"}
 	r := rand.New(rand.NewPCG(1, 2))
-	const signs = "$(){}[]<>|&;'\"\\!*?~#% =:@^-ab\u00e9\u6f22`"
+	const alphabet = "$(){}[]<>|&;'\"\\!*?~#% =:@^-ab\u00e9\u6f22`"
 	for len(names) < 300 {
 		name := "x"
 		for range 1 + r.IntN(8) {
-			name += string([]rune(signs)[r.IntN(len([]rune(signs)))])
+			name += string([]rune(alphabet)[r.IntN(len([]rune(alphabet)))])
 		}
 		if spec.ValidateName(name) == nil && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
-	for shell, ask := range map[string]string{
+	for shell, invoke := range map[string]string{
 		"bash": `COMP_WORDS=(meshnode stop x) COMP_CWORD=2; _meshnode meshnode; for one in "${COMPREPLY[@]}"; do eval "set -- $one"; printf '%s\n' "$1"; done`,
 		"fish": `complete -C "meshnode stop x" | while read -l -d \t found _; eval "set one "(string escape -- $found); echo $one; end`,
 		"zsh":  `_describe() { for one in "${(@P)2}"; do one=${one//\\:/:}; print -r -- "${one//\\\\/\\}"; done; }; words=(meshnode stop x) CURRENT=3; _meshnode`,
@@ -74,7 +74,7 @@ func TestCompletionIsData(t *testing.T) {
 		if err := errors.Join(os.WriteFile(filepath.Join(dir, "meshnode"), []byte(program), 0o755), os.WriteFile(filepath.Join(dir, "names"), []byte(strings.Join(names, "\n")+"\n"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		script := completionScripts()[shell] + ask
+		script := completionScripts()[shell] + invoke
 		if shell == "zsh" {
 			script = "compdef() { :; }\n" + script
 		}
@@ -82,7 +82,7 @@ func TestCompletionIsData(t *testing.T) {
 		c.Dir, c.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "HOME=" + dir, "LANG=C.UTF-8"}
 		out, err := c.CombinedOutput()
 		got := strings.Split(strings.TrimSuffix(string(out), "\n"), "\n")
-		slices.Sort(got) // fish does
+		slices.Sort(got) // fish sorts its completions
 		if diff := cmp.Diff(names, got); err != nil || diff != "" {
 			t.Errorf("%s: %v\n-want +got:\n%s", shell, err, diff)
 		}
@@ -92,14 +92,14 @@ func TestCompletionIsData(t *testing.T) {
 	}
 }
 
-// Each shell that is here takes its script, and offers what the program answers.
+// Each installed shell accepts its completion script and offers the words that the program prints.
 func TestCompletionInShells(t *testing.T) {
 	dir := t.TempDir()
 	program := "#!/bin/sh\n[ \"$*\" = \"completion words -- reload sh\" ] && printf 'shop\\tan app: one\\nshow\\n'\n"
 	if err := os.WriteFile(filepath.Join(dir, "meshnode"), []byte(program), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for shell, ask := range map[string]string{
+	for shell, invoke := range map[string]string{
 		"bash": `COMP_WORDS=(meshnode reload sh) COMP_CWORD=2; _meshnode meshnode; echo "${COMPREPLY[@]}"`,
 		"zsh":  `_describe() { echo ${(P)2}; }; words=(meshnode reload sh) CURRENT=3; _meshnode`,
 		"fish": `complete -C "meshnode reload sh"`,
@@ -109,7 +109,7 @@ func TestCompletionInShells(t *testing.T) {
 			t.Logf("there is no %s here", shell)
 			continue
 		}
-		script := completionScripts()[shell] + ask
+		script := completionScripts()[shell] + invoke
 		if shell == "zsh" {
 			script = "compdef() { :; }\n" + script
 		}
@@ -130,7 +130,7 @@ func TestManPage(t *testing.T) {
 	}
 	page := term.out.String()
 	for _, v := range verbs() {
-		if !strings.Contains(page, "\n.SS meshnode "+roff(v.name)) {
+		if !strings.Contains(page, "\n.SS meshnode "+escapeRoff(v.name)) {
 			t.Errorf("%s is not in it", v.name)
 		}
 	}

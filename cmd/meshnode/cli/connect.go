@@ -55,7 +55,7 @@ func (t *target) socket(c *console) string {
 	if dir := cmp.Or(t.dataDir, c.getenv("DATA_DIR")); dir != "" {
 		return filepath.Join(c.path(dir), config.SocketName)
 	}
-	own, root := filepath.Join(c.places.own, config.SocketName), filepath.Join(c.places.root, config.SocketName)
+	own, root := filepath.Join(c.places.userDir, config.SocketName), filepath.Join(c.places.rootDir, config.SocketName)
 	if !stat.MayExist(own) && stat.MayExist(root) {
 		return root
 	}
@@ -80,10 +80,10 @@ func (t *target) remote(c *console) string {
 
 // client returns a client of the node; the caller closes it.
 func (t *target) client(c *console) (*api.Client, error) {
-	if by, err := t.chosen(c); err != nil {
+	if by, err := t.resolveContext(c); err != nil {
 		return nil, err
 	} else if by != nil {
-		return by.client(c)
+		return by.newClient(c)
 	}
 	if addr := t.remote(c); addr != "" {
 		return t.remoteClient(c, addr)
@@ -135,7 +135,7 @@ func (t *target) with(c *console, do func(client *api.Client) error) error {
 		return err
 	}
 	defer client.Close()
-	return connect.PlainError(do(client))
+	return connect.UnwrapDialError(do(client))
 }
 
 // getenv returns the variable MESHNODE_<name>.

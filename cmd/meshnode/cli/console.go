@@ -39,7 +39,7 @@ type console struct {
 	runNode func(ctx context.Context, s config.Settings, o local.NodeOptions) error
 	newKey  func() (string, error)
 	boot    boot
-	places  places
+	places  nodeLocator
 
 	warnedOfOwnPort map[string]bool // apps for which the command has printed that warning before their start
 }

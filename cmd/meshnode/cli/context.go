@@ -20,7 +20,7 @@ import (
 	"meshnode/node/config"
 )
 
-// contextFlags are the flags of the verb context.
+// contextFlags holds the flags of "meshnode context". A context is a saved, named set of addresses and credentials for a cluster.
 type contextFlags struct {
 	cert          string
 	replace, json bool
@@ -44,50 +44,53 @@ func contextVerb() verb {
 			"meshnode status -context prod"},
 		declare: func(fs *flag.FlagSet) action {
 			f := &contextFlags{}
-			fs.StringVar(&f.cert, "cert", "", "`file` add: certificate, as operator create makes it; - for standard input (or MESHNODE_CERT)")
+			fs.StringVar(&f.cert, "cert", "",
+				"`file` add: certificate, as operator create makes it; - for standard input (or MESHNODE_CERT)")
 			fs.BoolVar(&f.replace, "replace", false, "add: take the place of the context of that name")
 			fs.BoolVar(&f.json, "json", false, "print JSON, for scripts")
-			return func(_ context.Context, c *console, in input) error { return f.act(c, append(in.args, in.after...)) }
+			return func(_ context.Context, c *console, in input) error {
+				return f.runSubcommand(c, append(in.args, in.after...))
+			}
 		},
 	}
 }
 
-func (f *contextFlags) act(c *console, words []string) error {
-	if len(words) == 0 {
+func (f *contextFlags) runSubcommand(c *console, args []string) error {
+	if len(args) == 0 {
 		return usagef("add, list, use or delete?")
 	}
-	word, rest := words[0], words[1:]
+	sub, rest := args[0], args[1:]
 	switch {
-	case word == "list" && len(rest) > 0:
+	case sub == "list" && len(rest) > 0:
 		return usagef("%q is one argument too many", rest[0])
-	case word == "list":
-		return f.list(c)
-	case word == "add" && len(rest) < 2:
+	case sub == "list":
+		return f.listContexts(c)
+	case sub == "add" && len(rest) < 2:
 		return usagef("give a name and the address of a server: meshnode context add prod ssh://root@web-1")
-	case word == "add":
-		return f.add(c, rest[0], rest[1:])
-	case (word == "use" || word == "delete") && len(rest) != 1:
+	case sub == "add":
+		return f.addContext(c, rest[0], rest[1:])
+	case (sub == "use" || sub == "delete") && len(rest) != 1:
 		return usagef("which context? give one name; see: meshnode context list")
-	case word == "use":
-		return f.use(c, rest[0])
-	case word == "delete":
-		return f.remove(c, rest[0])
+	case sub == "use":
+		return f.useContext(c, rest[0])
+	case sub == "delete":
+		return f.deleteContext(c, rest[0])
 	}
-	if near := config.Nearest(word, []string{"add", "list", "use", "delete"}); near != "" {
-		return usagef("there is no %q of contexts; did you mean %s?", word, near)
+	if suggestion := config.Nearest(sub, []string{"add", "list", "use", "delete"}); suggestion != "" {
+		return usagef("there is no %q of contexts; did you mean %s?", sub, suggestion)
 	}
-	return usagef("there is no %q of contexts; there are add, list, use and delete", word)
+	return usagef("there is no %q of contexts; there are add, list, use and delete", sub)
 }
 
-func (f *contextFlags) add(c *console, name string, addrs []string) error {
-	kept := c.places.contexts
+func (f *contextFlags) addContext(c *console, name string, addrs []string) error {
+	store := c.places.contexts
 	switch {
 	case name == connect.NoContext:
 		return usagef("%s stands for no context; give another name", connect.NoContext)
 	case !connect.IsContextName(name):
 		return usagef("%q cannot be the name of a context; use up to 64 letters, digits, dots, dashes and underscores", name)
 	}
-	_, err := kept.LoadContext(name)
+	_, err := store.LoadContext(name)
 	if !f.replace && !errors.Is(err, fs.ErrNotExist) {
 		return usagef("there is a context %s already; give another name, or replace it with -replace", name)
 	}
@@ -96,69 +99,67 @@ func (f *contextFlags) add(c *console, name string, addrs []string) error {
 		return err
 	}
 	if !saved.UsesSSH() {
-		saved.Certificate, err = f.certificate(c)
+		saved.Certificate, err = f.loadOperatorCert(c)
 	} else if f.cert != "" {
 		err = usagef("SSH needs no certificate; leave out -cert")
 	}
 	if err != nil {
 		return err
 	}
-	used, err := kept.ReadCurrent()
+	current, err := store.ReadCurrent()
 	if err == nil {
-		err = kept.SaveContext(name, saved)
+		err = store.SaveContext(name, saved)
 	}
-	if err == nil && used == "" {
-		used, err = name, kept.SetCurrent(name)
+	if err == nil && current == "" {
+		current, err = name, store.SetCurrent(name)
 	}
 	if err != nil {
 		return err
 	}
-	shown := shownContext(name, saved, used)
+	info := newContextInfo(name, saved, current)
 	if f.json {
-		return c.printJSON(shown)
+		return c.printJSON(info)
 	}
-	then := "in use"
-	if !shown.InUse {
-		then = "to use it: meshnode context use " + name
+	hint := "in use"
+	if !info.InUse {
+		hint = "to use it: meshnode context use " + name
 	}
-	how := "by SSH"
+	access := "by SSH"
 	if !saved.UsesSSH() {
-		how = fmt.Sprintf("as %s (%s) until %s", shown.Operator, shown.Role, utcTime(shown.Expires))
+		access = fmt.Sprintf("as %s (%s) until %s", info.Operator, info.Role, utcTime(info.Expires))
 	}
-	if err := c.print("%s: %s, %s; %s", name, strings.Join(saved.Addresses, ", "), how, then); err != nil {
+	if err := c.print("%s: %s, %s; %s", name, strings.Join(saved.Addresses, ", "), access, hint); err != nil {
 		return err
 	}
-	c.serverFirst(used)
+	c.warnIfContextOverridden(current)
 	return nil
 }
 
-// parseAddresses returns the servers of a context, each once.
-func parseAddresses(words []string) (all []string, err error) {
-	for addr := range strings.SplitSeq(strings.Join(words, ","), ",") {
-		whole := addr
+func parseAddresses(args []string) (all []string, err error) {
+	for addr := range strings.SplitSeq(strings.Join(args, ","), ",") {
+		full := addr
 		switch {
-		case connect.IsSSH(addr) != connect.IsSSH(words[0]):
+		case connect.IsSSH(addr) != connect.IsSSH(args[0]):
 			return nil, usagef("a context reaches all its servers by SSH, or none; %q differs from the first", addr)
 		case connect.IsSSH(addr):
 			if _, err := connect.ParseSSHAddress(addr); err != nil {
 				return nil, &usageError{err: err}
 			}
 		case strings.Contains(addr, "@"):
-			return nil, usagef("%q is no address of a server; for SSH write %s", addr, api.Word(connect.SSHPrefix+addr))
+			return nil, usagef("%q is no address of a server; for SSH write %s", addr, api.ShellQuote(connect.SSHPrefix+addr))
 		default:
-			if whole, err = config.JoinHostPort(addr, config.PeerPort); err != nil || whole[0] == ':' || screen.Line(whole) != whole {
+			if full, err = config.JoinHostPort(addr, config.PeerPort); err != nil || full[0] == ':' || screen.Line(full) != full {
 				return nil, usagef("%q is no address of a server; give one like web-1:%s", addr, config.PeerPort)
 			}
 		}
-		if !slices.Contains(all, whole) {
-			all = append(all, whole)
+		if !slices.Contains(all, full) {
+			all = append(all, full)
 		}
 	}
 	return all, nil
 }
 
-// certificate reads the one that -cert names, and refuses what would let nobody in.
-func (f *contextFlags) certificate(c *console) (string, error) {
+func (f *contextFlags) loadOperatorCert(c *console) (string, error) {
 	file := cmp.Or(f.cert, c.getenv("CERT"))
 	var text string
 	var err error
@@ -167,29 +168,30 @@ func (f *contextFlags) certificate(c *console) (string, error) {
 		return "", usagef("a certificate is needed: have one made on a server with meshnode operator create, and name it with -cert; " +
 			"or use SSH, with an address like ssh://root@web-1")
 	case "-":
-		var all []byte
-		all, err = io.ReadAll(io.LimitReader(c.in, maxCertFile))
-		text, file = string(all), "standard input"
+		var data []byte
+		data, err = io.ReadAll(io.LimitReader(c.in, maxCertFileBytes))
+		text, file = string(data), "standard input"
 	default:
-		var all []byte
-		all, err = readCertFile(c.path(file))
-		text = string(all)
+		var data []byte
+		data, err = readCertFile(c.path(file))
+		text = string(data)
 	}
 	if err != nil {
 		return "", fmt.Errorf("read the certificate: %w", err)
 	}
-	pass, err := connect.ReadCertificate([]byte(text))
+	cert, err := connect.ReadCertificate([]byte(text))
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("%s: %w", file, err)
-	case time.Now().After(pass.Expires):
-		return "", fmt.Errorf("%s: the certificate of %s has expired on %s; have another made on one of the servers: meshnode operator create %s", file, pass.Name, utcTime(pass.Expires), pass.Name)
+	case time.Now().After(cert.Expires):
+		return "", fmt.Errorf("%s: the certificate of %s has expired on %s; have another made on one of the servers: "+
+			"meshnode operator create %s", file, cert.Name, utcTime(cert.Expires), cert.Name)
 	}
 	return text, nil
 }
 
-// keptContext is what is kept to reach a cluster from elsewhere.
-type keptContext struct {
+// contextInfo is a saved connection to a cluster.
+type contextInfo struct {
 	Context   string    `json:"context"` // name of the context
 	Addresses []string  `json:"addresses"`
 	Operator  string    `json:"operator"` // the certificate's operator
@@ -199,30 +201,30 @@ type keptContext struct {
 	InUse     bool      `json:"in_use"`
 }
 
-func shownContext(name string, saved connect.Context, used string) keptContext {
-	k := keptContext{Context: name, Addresses: append([]string{}, saved.Addresses...), InUse: name == used}
-	if pass, err := connect.ReadCertificate([]byte(saved.Certificate)); err == nil {
-		k.Operator, k.Role, k.Expires, k.Expired = pass.Name, pass.Role, pass.Expires.UTC(), time.Now().After(pass.Expires)
+func newContextInfo(name string, saved connect.Context, current string) contextInfo {
+	k := contextInfo{Context: name, Addresses: append([]string{}, saved.Addresses...), InUse: name == current}
+	if cert, err := connect.ReadCertificate([]byte(saved.Certificate)); err == nil {
+		k.Operator, k.Role, k.Expires, k.Expired = cert.Name, cert.Role, cert.Expires.UTC(), time.Now().After(cert.Expires)
 	}
 	return k
 }
 
-func (f *contextFlags) list(c *console) error {
+func (f *contextFlags) listContexts(c *console) error {
 	names, err := c.places.contexts.ListNames()
 	if err != nil {
 		return err
 	}
-	used, err := c.places.contexts.ReadCurrent()
+	current, err := c.places.contexts.ReadCurrent()
 	if err != nil {
 		return err
 	}
-	all := []keptContext{}
+	all := []contextInfo{}
 	for _, name := range names {
 		saved, err := c.places.contexts.LoadContext(name)
 		if err != nil {
 			c.say("warning: %v", err)
 		}
-		all = append(all, shownContext(name, saved, used))
+		all = append(all, newContextInfo(name, saved, current))
 	}
 	switch {
 	case f.json:
@@ -248,65 +250,64 @@ func (f *contextFlags) list(c *console) error {
 	if err := c.printText(table.String()); err != nil {
 		return err
 	}
-	c.serverFirst(used)
+	c.warnIfContextOverridden(current)
 	return nil
 }
 
-// serverFirst says where the context in use does not count.
-func (c *console) serverFirst(used string) {
+func (c *console) warnIfContextOverridden(current string) {
 	switch name := c.getenv("CONTEXT"); {
-	case name != "" && name == used:
+	case name != "" && name == current:
 	case name != "":
 		c.say("MESHNODE_CONTEXT is set: commands go to the context %s", name)
-	case used != "" && c.places.server():
-		c.say("this is a server of a cluster, and commands go to that one; for the other: -context %s", used)
+	case current != "" && c.places.isServer():
+		c.say("this is a server of a cluster, and commands go to that one; for the other: -context %s", current)
 	}
 }
 
-func (f *contextFlags) use(c *console, name string) error {
-	kept, used := c.places.contexts, name
+func (f *contextFlags) useContext(c *console, name string) error {
+	store, current := c.places.contexts, name
 	if name == connect.NoContext {
-		used = ""
-	} else if _, err := kept.LoadContext(name); errors.Is(err, fs.ErrNotExist) {
-		return c.noSuchContext(name)
+		current = ""
+	} else if _, err := store.LoadContext(name); errors.Is(err, fs.ErrNotExist) {
+		return c.unknownContextError(name)
 	} else if err != nil {
 		return err
 	}
-	if err := kept.SetCurrent(used); err != nil {
+	if err := store.SetCurrent(current); err != nil {
 		return err
 	}
 	if f.json {
-		return c.printJSON(map[string]string{"in_use": used})
+		return c.printJSON(map[string]string{"in_use": current})
 	}
-	if used == "" {
+	if current == "" {
 		return c.print("no context is in use; commands talk to the node of this machine")
 	}
 	if err := c.print("%s is in use", name); err != nil {
 		return err
 	}
-	c.serverFirst(used)
+	c.warnIfContextOverridden(current)
 	return nil
 }
 
-func (f *contextFlags) remove(c *console, name string) error {
-	kept := c.places.contexts
-	saved, err := kept.LoadContext(name)
+func (f *contextFlags) deleteContext(c *console, name string) error {
+	store := c.places.contexts
+	saved, err := store.LoadContext(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return c.noSuchContext(name)
+		return c.unknownContextError(name)
 	}
-	used, err := kept.ReadCurrent()
-	if err == nil && used == name {
-		err = kept.SetCurrent("")
+	current, err := store.ReadCurrent()
+	if err == nil && current == name {
+		err = store.SetCurrent("")
 	}
 	if err == nil {
-		err = os.Remove(kept.PathOf(name))
+		err = os.Remove(store.PathOf(name))
 	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("delete the context: %w", err)
 	case f.json:
 		return c.printJSON(map[string]string{"deleted": name})
-	case used == name:
+	case current == name:
 		c.say("no context is in use now")
 	}
 	if saved.UsesSSH() {

@@ -21,8 +21,8 @@ import (
 	"meshnode/cmd/meshnode/connect"
 )
 
-// certificateOf writes an operator's certificate of an authority of its own, which counts until then.
-func certificateOf(t *testing.T, file, name string, until time.Time) {
+// writeOperatorCert writes an operator certificate, its throwaway CA and its key to one PEM file.
+func writeOperatorCert(t *testing.T, file, name string, until time.Time) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -30,25 +30,25 @@ func certificateOf(t *testing.T, file, name string, until time.Time) {
 	}
 	authority := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: until, IsCA: true, BasicConstraintsValid: true}
 	leaf := &x509.Certificate{SerialNumber: big.NewInt(2), NotAfter: until, URIs: []*url.URL{{Scheme: "meshnode", Host: "admin", Path: "/" + name + "/4a"}}}
-	secret, err := x509.MarshalPKCS8PrivateKey(key)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 	var text bytes.Buffer
 	for _, c := range []*x509.Certificate{leaf, authority} {
 		der, cerr := x509.CreateCertificate(rand.Reader, c, authority, key.Public(), key)
 		err = errors.Join(err, cerr, pem.Encode(&text, &pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
-	err = errors.Join(err, pem.Encode(&text, &pem.Block{Type: "PRIVATE KEY", Bytes: secret}), os.WriteFile(file, text.Bytes(), 0o600))
+	err = errors.Join(err, pem.Encode(&text, &pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), os.WriteFile(file, text.Bytes(), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// laptop is a terminal on a machine without a node, with two certificates: ci.pem, and old.pem that has expired.
+// laptop returns a terminal on a machine without a node. Its folder has a valid ci.pem and an expired old.pem.
 func laptop(t *testing.T) *terminal {
 	t.Helper()
 	term := offline(t)
 	term.environ = nil
-	certificateOf(t, filepath.Join(term.dir, "ci.pem"), "ci", time.Date(2999, 3, 4, 5, 6, 7, 0, time.UTC))
-	certificateOf(t, filepath.Join(term.dir, "old.pem"), "old", time.Date(2020, 3, 4, 5, 6, 7, 0, time.UTC))
+	writeOperatorCert(t, filepath.Join(term.dir, "ci.pem"), "ci", time.Date(2999, 3, 4, 5, 6, 7, 0, time.UTC))
+	writeOperatorCert(t, filepath.Join(term.dir, "old.pem"), "old", time.Date(2020, 3, 4, 5, 6, 7, 0, time.UTC))
 	return term
 }
 
@@ -74,7 +74,7 @@ func TestContexts(t *testing.T) {
 		t.Errorf("%s", term.out)
 	}
 	term.expect(t, "context use test", exitDone, "test is in use\n", "")
-	var all []keptContext
+	var all []contextInfo
 	if term.run(t, "context list -json"); json.Unmarshal(term.out.Bytes(), &all) != nil || len(all) != 2 || all[0].InUse || !all[1].InUse || all[1].Expired || all[1].Expires.Year() != 2999 {
 		t.Errorf("%s", term.out)
 	}
@@ -128,31 +128,31 @@ func TestContextMistakes(t *testing.T) {
 	term.expect(t, "context add x web-1 -cert ci.pem", exitFailed, "", "meshnode: there is no folder for your contexts: set HOME, or XDG_CONFIG_HOME\n")
 }
 
-// Which node a verb talks to: what a flag says, then what a variable does, then a node of this machine, then the context in use.
+// The target of a command is chosen in this order: flags, environment variables, the local node, the current context.
 func TestWhichClusterIsMeant(t *testing.T) {
 	term := laptop(t)
 	for _, name := range []string{"used", "other"} {
 		term.run(t, "context add "+name+" web-1 web-2 -cert ci.pem")
 	}
-	const both = "unset one of them, or say it by a flag"
+	const conflict = "unset one of them, or say it by a flag"
 	for _, server := range []bool{false, true} {
-		here := "used"
+		fallback := "used"
 		if server {
 			term.touch(t, "root/identity.json")
-			here = ""
+			fallback = ""
 		}
 		for _, c := range []struct {
 			t       target
 			environ string
 			want    string // the context, or a part of the error
 		}{
-			{target{}, "", here},
+			{target{}, "", fallback},
 			{target{}, "CONTEXT=other", "other"},
 			{target{}, "CONTEXT=default", ""},
 			{target{}, "ADDR=/s", ""},
 			{target{}, "DATA_DIR=/d", ""},
-			{target{}, "ADDR=/s CONTEXT=other", both},
-			{target{}, "DATA_DIR=/d CONTEXT=other", both},
+			{target{}, "ADDR=/s CONTEXT=other", conflict},
+			{target{}, "DATA_DIR=/d CONTEXT=other", conflict},
 			{target{}, "DATA_DIR=/d CONTEXT=default", ""},
 			{target{}, "CONTEXT=ohter", `there is no context "ohter"; did you mean other?`},
 			{target{context: "other"}, "ADDR=/s CONTEXT=used", "other"},
@@ -170,7 +170,7 @@ func TestWhichClusterIsMeant(t *testing.T) {
 				term.environ = append(term.environ, "MESHNODE_"+kv)
 			}
 			got := ""
-			if r, err := c.t.chosen(term.console); err != nil {
+			if r, err := c.t.resolveContext(term.console); err != nil {
 				got = err.Error()
 			} else if r != nil {
 				got = r.name
@@ -180,34 +180,34 @@ func TestWhichClusterIsMeant(t *testing.T) {
 			}
 		}
 	}
-	r, err := (&target{context: "other", addr: "web-2"}).chosen(term.console)
+	r, err := (&target{context: "other", addr: "web-2"}).resolveContext(term.console)
 	if err != nil || len(r.Addresses) != 1 || r.Addresses[0] != "web-2:7946" {
 		t.Errorf("one server of a context: %+v, %v", r, err)
 	}
 }
 
-// On a server verbs are about its own cluster, and a change says so where another one is in use.
+// On a server, commands go to the local cluster. If a context is selected, commands that change something print a reminder.
 func TestContextOnAServer(t *testing.T) {
 	term := online(t, example())
 	term.environ = nil
-	certificateOf(t, filepath.Join(term.dir, "ci.pem"), "ci", time.Now().Add(time.Hour))
-	term.places.root = term.dir // where its socket would be called s
+	writeOperatorCert(t, filepath.Join(term.dir, "ci.pem"), "ci", time.Now().Add(time.Hour))
+	term.places.rootDir = term.dir // the fake node's socket there is named "s"
 	if err := os.Symlink("s", filepath.Join(term.dir, "meshnode.sock")); err != nil {
 		t.Fatal(err)
 	}
-	const first = "this is a server of a cluster, and commands go to that one; for the other: -context prod\n"
-	if term.run(t, "context add prod web-1 -cert ci.pem"); term.errs.String() != first {
+	const reminder = "this is a server of a cluster, and commands go to that one; for the other: -context prod\n"
+	if term.run(t, "context add prod web-1 -cert ci.pem"); term.errs.String() != reminder {
 		t.Errorf("%s", term.errs)
 	}
-	term.expect(t, "context use prod", exitDone, "prod is in use\n", first)
+	term.expect(t, "context use prod", exitDone, "prod is in use\n", reminder)
 	if code := term.run(t, "list"); code != exitDone || term.errs.Len() > 0 {
 		t.Errorf("%d %s", code, term.errs)
 	}
 	if code := term.run(t, "stop api"); code != exitDone || !strings.HasPrefix(term.errs.String(), "the cluster of this server is meant; for the other one: -context prod\n") {
 		t.Errorf("%d %s", code, term.errs)
 	}
-	// The node of this server has ended, and the context still does not take its place.
-	term.places.root = filepath.Join(term.dir, "root")
+	// Commands do not fall back to the context when the local node has stopped.
+	term.places.rootDir = filepath.Join(term.dir, "root")
 	term.touch(t, "root/identity.json")
 	if code := term.run(t, "stop api"); code != exitFailed || !strings.Contains(term.errs.String(), "no node is running here") || !strings.HasSuffix(term.errs.String(), "; for the cluster of the context in use: -context prod\n") {
 		t.Errorf("%d %s", code, term.errs)

@@ -18,7 +18,7 @@ import (
 	"meshnode/node/api"
 )
 
-// withSource asks for a first snapshot, so that a cluster that cannot be reached is an ordinary error.
+// withSource calls do with a dashboard data source and its first snapshot, so an unreachable cluster fails before any UI starts.
 func (t *target) withSource(ctx context.Context, c *console, in input, do func(*dashboard.Source, dashboard.Snapshot) error) error {
 	if err := in.noArgs(); err != nil {
 		return err
@@ -27,7 +27,7 @@ func (t *target) withSource(ctx context.Context, c *console, in input, do func(*
 	}
 	return t.with(c, func(client *api.Client) error {
 		source := &dashboard.Source{Client: client}
-		if r, _ := t.chosen(c); r != nil { // with has reported its error
+		if r, _ := t.resolveContext(c); r != nil { // t.with already checked this error
 			source.Name = r.name
 		}
 		first, err := source.Take(ctx, api.HistoryQuery{Step: time.Minute})
@@ -99,17 +99,17 @@ func topVerb() verb {
 }
 
 func runTop(ctx context.Context, c *console, source *dashboard.Source, view *top.View) error {
-	keyboard, ok := c.in.(*os.File)
+	tty, ok := c.in.(*os.File)
 	if !ok || !c.typed {
 		lines := view.Lines()
 		return c.write(strings.TrimRight(strings.Join(lines[:len(lines)-1], "\n"), "\n") + "\n")
 	}
-	before, err := term.MakeRaw(int(keyboard.Fd()))
+	termState, err := term.MakeRaw(int(tty.Fd()))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = term.Restore(int(keyboard.Fd()), before) }() // the terminal may be gone
+	defer func() { _ = term.Restore(int(tty.Fd()), termState) }() // the terminal may be gone
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	return top.Run(ctx, source, view, top.Terminal{In: keyboard, Out: c.out, Resized: followWindowSize(ctx, keyboard)})
+	return top.Run(ctx, source, view, top.Terminal{In: tty, Out: c.out, Resized: followWindowSize(ctx, tty)})
 }

@@ -40,18 +40,19 @@ func deployVerb() verb {
 		examples: []string{"meshnode deploy", "meshnode deploy -n shop -i max server.js",
 			"meshnode deploy -build 'npm ci && npm run build'", "meshnode deploy -canary 1",
 			"meshnode deploy -stage staging", "meshnode deploy -dry-run"},
-		groups: deployGroups,
+		groups: deployFlagGroups,
 		declare: func(fs *flag.FlagSet) action {
-			f := &deployFlags{startFlags: startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs), file: declareFile(fs, "")}}
+			f := &deployFlags{startFlags: startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs),
+				file: declareFile(fs, "")}}
 			fs.Func("build", "`command` run this in the folder before it is uploaded", func(command string) error {
 				f.build = &command
 				return nil
 			})
 			fs.Func("canary", "`n` try the release on n servers, or on a share of the connections like 10%, until: meshnode promote",
-				f.canaries)
+				f.parseCanary)
 			fs.Func("shared", "`path` a file or folder that outlasts releases; repeat it for more", func(path string) error {
-				if path == "" { // none of the earlier ones
-					f.shared, f.unshared = nil, true
+				if path == "" { // an empty value clears the list
+					f.shared, f.resetShared = nil, true
 					return nil
 				}
 				path = filepath.ToSlash(filepath.Clean(path))
@@ -71,7 +72,7 @@ func deployVerb() verb {
 					f.file.cluster.Stage = name
 					return appfile.ValidateStage(name)
 				})
-			return withPM2(fs, f.deploy)
+			return withPM2Flags(fs, f.runDeploy)
 		},
 	}
 }
@@ -79,26 +80,25 @@ func deployVerb() verb {
 type deployFlags struct {
 	startFlags
 	build                  *string                      // nil = not given
-	canary                 struct{ servers, share int } // share is of the connections, in percent
+	canary                 struct{ servers, share int } // share is a percentage of connections
 	shared                 []string
 	dryRun                 bool
-	project                string // of -project
+	project                string // value of -project
 	id                     folderProject
 	allowProductionSecrets *bool
 	server                 serverBuild
-	unshared               bool // unshared: shared is all there is to be.
+	resetShared            bool // shared replaces the previous shared paths
 }
 
-// canaries reads a number of servers, or a share of the connections.
-func (f *deployFlags) canaries(word string) (err error) {
-	share, ofConnections := strings.CutSuffix(word, "%")
+func (f *deployFlags) parseCanary(value string) (err error) {
+	share, isPercent := strings.CutSuffix(value, "%")
 	n, err := strconv.Atoi(share)
 	switch {
-	case ofConnections && (err != nil || n < 1 || n > 99):
-		return fmt.Errorf("%q is no share from 1%% to 99%%", word)
+	case isPercent && (err != nil || n < 1 || n > 99):
+		return fmt.Errorf("%q is no share from 1%% to 99%%", value)
 	case err != nil || n < 1:
-		return fmt.Errorf("%q is no number of servers, and no share of the connections like 10%%", word)
-	case ofConnections:
+		return fmt.Errorf("%q is no number of servers, and no share of the connections like 10%%", value)
+	case isPercent:
 		f.canary.share = n
 	default:
 		f.canary.servers = n
@@ -106,21 +106,21 @@ func (f *deployFlags) canaries(word string) (err error) {
 	return nil
 }
 
-func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
+func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error {
 	return f.with(c, func(client *api.Client) error {
-		p, err := f.find(ctx, c, client, in)
+		p, err := f.resolveProject(ctx, c, client, in)
 		if err != nil {
 			return err
 		}
-		f.id.announce(c, p.Apps, p.Have)
-		made, err := f.pack(ctx, c, client, &p)
+		f.id.reportNames(c, p.Apps, p.Current)
+		packed, err := f.packAndUpload(ctx, c, client, &p)
 		if err == nil {
 			err = warnOfApps(ctx, c, client, p.Apps, appOrigin{fromFile: p.File != "", deployed: true})
 		}
 		if err != nil {
 			return err
 		}
-		apps := f.releaseApps(ctx, c, client, &p, made)
+		apps := f.prepareReleaseApps(ctx, c, client, &p, packed)
 		if err := p.CheckSharedFiles(apps); err != nil {
 			return &usageError{err: err}
 		}
@@ -143,7 +143,7 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 			}})
 		if err == nil && !f.detach {
 			f.id.warnOfSharedHosts(c, apps)
-			sayKeptAssets(ctx, c, client, p, apps)
+			reportKeptAssets(ctx, c, client, p, apps)
 			warnOfFailedRequests(ctx, c, client, plan)
 			f.adviseDNS(ctx, c, client, plan)
 		}
@@ -151,65 +151,63 @@ func (f *deployFlags) deploy(ctx context.Context, c *console, in input) error {
 	})
 }
 
-// releaseApps returns the project's apps as they run on the packed files, and prints the warnings about them.
-func (f *deployFlags) releaseApps(ctx context.Context, c *console, client *api.Client, p *project.Project, made spec.Bundle) (
+// prepareReleaseApps configures the project's apps to run from the bundle (the release's packed files), and prints warnings about them.
+func (f *deployFlags) prepareReleaseApps(ctx context.Context, c *console, client *api.Client, p *project.Project, packed spec.Bundle) (
 	apps []spec.App,
 ) {
 	stage, needsNoPin := f.file.cluster.Stage, p.ShareWithSteps()
 	for _, app := range p.Apps {
-		p.WarnOfStandalone(app)
-		old := p.Have[app.Name]
-		made.Project = cmp.Or(old.Bundle.Project, f.id.Project)
-		now := f.wanted(project.InRelease(app, p.Root), made).InStage(stage)
-		for i, shared := range now.Bundle.SharedPaths {
-			now.Bundle.SharedPaths[i] = path.Join(p.Within, shared)
+		p.CheckStandaloneAssets(app)
+		old := p.Current[app.Name]
+		packed.Project = cmp.Or(old.Bundle.Project, f.id.Project)
+		next := f.attachBundle(project.InRelease(app, p.Root), packed).WithStage(stage)
+		for i, shared := range next.Bundle.SharedPaths {
+			next.Bundle.SharedPaths[i] = path.Join(p.Subdir, shared)
 		}
 		unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
 		if !needsNoPin[app.Name] {
-			c.pinToSharedFiles(&now, unpinned || f.app.Says("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
-				slices.Contains(now.Overrides(), spec.PinnedOverride))
+			c.pinToSharedFiles(&next, unpinned || f.app.IsSet("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
+				slices.Contains(next.Overrides(), spec.PinnedOverride))
 		}
-		sayUnshared(c, old, now)
-		warnOfReplaced(c, old, now)
-		guardSecrets(c, old, now)
-		if apps = append(apps, now); stage != "" {
-			warnOfSameValues(ctx, c, client, now, f.id.originalOf(app.Name, stage))
+		warnOfUnsharedPaths(c, old, next)
+		warnOfEnvChanges(c, old, next)
+		preserveSecrets(c, old, next)
+		if apps = append(apps, next); stage != "" {
+			warnOfSameValues(ctx, c, client, next, f.id.originalAppName(app.Name, stage))
 		}
 	}
 	return apps
 }
 
-// planRelease returns the plan of a deploy.
 func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.Client, p project.Project, apps []spec.App) (
 	rollout.Plan, error,
 ) {
 	o := rollout.Options{Start: true, Grouping: rollout.AsOneUnit, Project: f.id.Project, Canary: f.canary.servers, Share: f.canary.share,
 		LeaveFiles: f.leaveFiles}
-	if f.id.current {
+	if f.id.tracksSources {
 		o.Source, o.Renamed, o.StopsRenamed = &f.id.Source, f.id.Renamed, f.id.cluster.Recording
 		o.AllowProductionSecrets = *f.allowProductionSecrets
 	}
 	if len(o.Renamed) > 0 && o.Canary+o.Share > 0 {
 		return rollout.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
 	}
-	left := f.id.Decision
+	decision := f.id.Decision
 	if !o.StopsRenamed {
-		left.Renamed = nil
+		decision.Renamed = nil
 	}
 	if (p.File != "" || p.Kind == kinds.Procfile) && f.file.only == "" {
-		for _, name := range identity.ListLeftApps(left, f.id.cluster) {
+		for _, name := range identity.ListOrphanedApps(decision, f.id.cluster) {
 			c.say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", name,
-				api.Word(name))
+				api.ShellQuote(name))
 		}
 	}
-	have := api.Apps{}
-	for _, old := range p.Have {
-		have[old.Name] = old
+	current := api.Apps{}
+	for _, old := range p.Current {
+		current[old.Name] = old
 	}
-	return makePlan(ctx, c, client, planInput{have, apps}, o)
+	return makePlan(ctx, c, client, planInput{current, apps}, o)
 }
 
-// showDryRun prints what a deploy would change.
 func (f *deployFlags) showDryRun(c *console, plan rollout.Plan, onServer bool) error {
 	if onServer {
 		c.say("a server would install and build; whether that changes any file is not known before, so only settings are compared")
@@ -226,9 +224,9 @@ func (f *deployFlags) showDryRun(c *console, plan rollout.Plan, onServer bool) e
 	return f.printPlan(c, plan)
 }
 
-// wanted is an app as it is to run on the files that were packed.
-func (f *deployFlags) wanted(app spec.App, made spec.Bundle) spec.App {
-	if f.unshared && len(f.file.keys) == 0 { // a file says which there are
+// attachBundle returns app with the packed files and its shared paths, which are the files and folders that outlast releases.
+func (f *deployFlags) attachBundle(app spec.App, packed spec.Bundle) spec.App {
+	if f.resetShared && len(f.file.keys) == 0 { // an app file lists its own shared paths
 		app.Bundle.SharedPaths = nil
 	}
 	for _, path := range f.shared {
@@ -236,36 +234,35 @@ func (f *deployFlags) wanted(app spec.App, made spec.Bundle) spec.App {
 			app.Bundle.SharedPaths = append(app.Bundle.SharedPaths, path)
 		}
 	}
-	made.SharedPaths = app.Bundle.SharedPaths
+	packed.SharedPaths = app.Bundle.SharedPaths
 	app = app.WithDefaults()
 	if !project.UsesFiles(app) {
-		return app // a new release would reset its connections
+		return app // a new release would reset the app's connections
 	}
-	app.Bundle = made
+	app.Bundle = packed
 	return app
 }
 
-// pinToSharedFiles keeps the only worker of an app where its shared files are, unless the operator has decided about that.
-func (c *console) pinToSharedFiles(app *spec.App, decided bool) {
+// pinToSharedFiles pins a single-worker app to the server that holds its shared files. If the user has opted out, it only warns.
+func (c *console) pinToSharedFiles(app *spec.App, userDecided bool) {
 	paths := strings.Join(app.Bundle.SharedPaths, ", ")
 	switch {
 	case app.Placement.Total != 1 || app.Placement.Pinned || paths == "":
-	case decided:
+	case userDecided:
 		c.say("warning: %s may move to a server that has none of its shared files (%s); pinned keeps it where they are", app.Name, paths)
 	default:
-		app.Placement.Pinned = true // the plan says where
+		app.Placement.Pinned = true // the rollout plan picks the server
 	}
 }
 
-// warnOfReplaced says what a change does to an app's variables that is easily overlooked.
-func warnOfReplaced(c *console, old, app spec.App) {
-	switch was, is := old.Process.Environment, app.Process.Environment; {
-	case old.Name == "" || was == is:
-	case is == "":
-		c.say("warning: %s runs with -env %s, and this replaces it with -env %s", app.Name, was, appfile.NoEnv)
+func warnOfEnvChanges(c *console, old, app spec.App) {
+	switch oldEnv, newEnv := old.Process.Environment, app.Process.Environment; {
+	case old.Name == "" || oldEnv == newEnv:
+	case newEnv == "":
+		c.say("warning: %s runs with -env %s, and this replaces it with -env %s", app.Name, oldEnv, appfile.NoEnv)
 	default:
 		c.say("warning: %s runs with -env %s, and this replaces it with -env %s; for a copy beside it: meshnode deploy -stage %[3]s",
-			app.Name, cmp.Or(was, appfile.NoEnv), is)
+			app.Name, cmp.Or(oldEnv, appfile.NoEnv), newEnv)
 	}
 	for _, name := range slices.Sorted(maps.Keys(old.Process.SecretEnv)) {
 		if _, plain := app.Env[name]; plain && app.Process.SecretEnv[name] == "" {
@@ -274,11 +271,11 @@ func warnOfReplaced(c *console, old, app spec.App) {
 	}
 }
 
-// sayUnshared says which data the next release does not see, though the one before did.
-func sayUnshared(c *console, old, app spec.App) {
+func warnOfUnsharedPaths(c *console, old, app spec.App) {
 	for _, path := range old.Bundle.SharedPaths {
-		if !slices.ContainsFunc(app.Bundle.SharedPaths, func(now string) bool { return spec.Within(path, now) }) {
-			c.say("warning: %s is no shared path of %s any more: the new release has what was deployed there, and what the app has written stays behind; it is back with -shared %s, or in shared_paths", path, app.Name, path)
+		if !slices.ContainsFunc(app.Bundle.SharedPaths, func(shared string) bool { return spec.Within(path, shared) }) {
+			c.say("warning: %s is no shared path of %s any more: the new release has what was deployed there, "+
+				"and what the app has written stays behind; it is back with -shared %s, or in shared_paths", path, app.Name, path)
 		}
 	}
 }

@@ -15,8 +15,9 @@ import (
 	"meshnode/store/spec"
 )
 
-// samples are flags with which an option of an app says something, where that is not just any word, number or time: what it needs beside it stands there too.
-func samples() map[string]string {
+// sampleValues maps app flags to a valid value, followed by any other flags that they require. "|" stands for a space inside a value. Flags
+// that accept any word are omitted.
+func sampleValues() map[string]string {
 	return map[string]string{
 		"interpreter": "prog", "node-args": "--inspect|-r|./x.js", "user": "www-data", "group": "www-data", "instance-var": "SLOT", "increment-var": "PORT",
 		"env": "A=1", "secret-env": "B=2", "filter-env": "AWS_*", "i": "3", "port": "80", "listen-timeout": "5s", "kill-timeout": "5s", "drain-timeout": "7s", "watch-time": "5s",
@@ -37,11 +38,11 @@ func samples() map[string]string {
 	}
 }
 
-// notKept are flags that say nothing of how an app runs from then on, or that take the place of its script.
-func notKept() []string { return []string{"name", "no-autostart", "spa", "connect"} }
+// transientFlags lists the flags that are no lasting setting of an app, or that replace its script.
+func transientFlags() []string { return []string{"name", "no-autostart", "spa", "connect"} }
 
-// told is an app without what is another with each release.
-func told(app spec.App) spec.App {
+// normalizeApp clears the fields that differ with every release.
+func normalizeApp(app spec.App) spec.App {
 	app = app.WithDefaults().Masked()
 	app.Standing, app.Bundle.Bytes = spec.Standing{}, 0
 	if !app.Bundle.IsZero() {
@@ -50,7 +51,7 @@ func told(app spec.App) spec.App {
 	return app
 }
 
-// TestOptionsPersist gives each option of an app to one command, and leaves it out of the next: it is still in force. Given with nothing behind it, it is as it was before.
+// An app option given to one command stays in force when the next command omits it. An empty value resets it.
 func TestOptionsPersist(t *testing.T) {
 	f := &fakeNode{seen: seen{keeps: true}}
 	term := online(t, f)
@@ -79,12 +80,12 @@ func TestOptionsPersist(t *testing.T) {
 		if code := term.execute(t.Context(), words); code != exitDone || len(f.started) != 1 {
 			t.Fatalf("meshnode %s: exit code %d, %d apps started\n%s", line, code, len(f.started), term.errs)
 		}
-		app := told(f.started[0].App)
+		app := normalizeApp(f.started[0].App)
 		delete(app.Env, "NODE_ENV") // only a first deploy sets these
 		delete(app.Env, "PORT")
 		return app
 	}
-	same := func(line string, want, got spec.App) {
+	expectSame := func(line string, want, got spec.App) {
 		t.Helper()
 		if d := spec.Diff(want, got); len(d) > 0 {
 			t.Errorf("%s: %+v", line, d)
@@ -99,16 +100,16 @@ func TestOptionsPersist(t *testing.T) {
 	}
 	names := []string{"shared", "build"}
 	for _, o := range appfile.Options() {
-		if word, _, _ := strings.Cut(o.Flags, " "); word != "" && !slices.Contains(notKept(), word) {
+		if word, _, _ := strings.Cut(o.Flags, " "); word != "" && !slices.Contains(transientFlags(), word) {
 			names = append(names, word)
 		}
 	}
 	for _, name := range names {
-		value, given := samples()[name]
-		sample, back := "-"+name+" "+value, "-"+name+" ''"
+		value, given := sampleValues()[name]
+		sample, reset := "-"+name+" "+value, "-"+name+" ''"
 		if g := fs.Lookup(name); g != nil {
 			if b, ok := g.Value.(interface{ IsBoolFlag() bool }); ok && b.IsBoolFlag() {
-				sample, back = "-"+name+value, "-"+name+"=false"
+				sample, reset = "-"+name+value, "-"+name+"=false"
 			} else if !given {
 				sample = "-" + name + " word"
 			}
@@ -123,19 +124,19 @@ func TestOptionsPersist(t *testing.T) {
 				t.Errorf("%s%s changes nothing", verb, sample)
 			}
 			if verb == "deploy " {
-				same(sample+", then the name alone", first, do("deploy -n shop"))
+				expectSame(sample+", then the name alone", first, do("deploy -n shop"))
 			}
 			other := do(verb + "-n shop -env X=1 server.js")
 			delete(other.Env, "X")
-			same(verb+sample+", then without", first, other)
+			expectSame(verb+sample+", then without", first, other)
 			if verb == "deploy " && len(strings.Fields(sample)) < 3 {
-				same(sample+", then "+back, plain, do("deploy -n shop -env X- "+back+" server.js"))
+				expectSame(sample+", then "+reset, plain, do("deploy -n shop -env X- "+reset+" server.js"))
 			}
 		}
 	}
 }
 
-// TestFlagsBesideAFilePersist gives flags to an app file once: every later command of it goes on with them, until they are taken back, or the file says something else.
+// Flags given with an app file apply to later commands on that file, until they are reset or the file overrides them.
 func TestFlagsBesideAFilePersist(t *testing.T) {
 	f := &fakeNode{seen: seen{keeps: true}}
 	term := online(t, f)
@@ -157,10 +158,10 @@ func TestFlagsBesideAFilePersist(t *testing.T) {
 		{"reload", plain, nil, "www-data", "", "", ""},
 		{"start", plain, []string{"-uid", ""}, "", "", "", ""},
 	} {
-		if i == 5 { // what is deployed is not started
+		if i == 5 { // start does not apply to a deployed app
 			f.apps, f.status.Apps = nil, nil
 		}
-		laid(t, term.dir, map[string]string{"ecosystem.json": c.file, "server.js": strings.Repeat("x", i+1)})
+		writeTree(t, term.dir, map[string]string{"ecosystem.json": c.file, "server.js": strings.Repeat("x", i+1)})
 		f.started = nil
 		args := append([]string{c.verb, "-detach"}, c.args...)
 		if c.verb != "deploy" {

@@ -44,7 +44,7 @@ func (t *target) describe(ctx context.Context, c *console, client *api.Client, a
 		if err != nil {
 			return err
 		}
-		if found, err := api.Ask(ctx, client, api.OpData, api.None{}, app); err == nil { // an older release cannot tell
+		if found, err := api.Ask(ctx, client, api.OpCheckData, api.None{}, app); err == nil { // an older release cannot tell
 			d.Warnings = append(d.Warnings, found...)
 		}
 		all = append(all, d)
@@ -99,7 +99,7 @@ func descriptionText(d api.Description) string {
 		}
 		b.WriteString("\n" + t.String())
 	}
-	b.WriteString(foldersTable(d) + clientsTable(d) + trafficText(d.Status))
+	b.WriteString(foldersTable(d) + clientsTable(d) + formatAppTraffic(d.Status))
 	if b.WriteString(formatJob(d)); len(d.Exits) > 0 && (d.Job == nil || len(d.Job.Runs) == 0) {
 		t := layout.NewTable("ENDED AT", "NODE", ">WORKER", ">RELEASE", "HOW", "WHY")
 		for _, e := range d.Exits {
@@ -129,8 +129,8 @@ func formatJob(d api.Description) string {
 		table.Row(utcTime(r.Start), r.End.Sub(r.Start).Round(100*time.Millisecond).String(), r.Node, fmt.Sprint(r.Release), r.Outcome,
 			r.Reason)
 		if command == "" && r.Outcome != api.RunSkipped {
-			command = fmt.Sprintf("the output of the last run: meshnode logs %s -node %s -since %s -until %s\n", api.Word(d.App.Name),
-				api.Word(r.Node), r.Start.Format(time.RFC3339), r.End.Add(time.Second).Format(time.RFC3339))
+			command = fmt.Sprintf("the output of the last run: meshnode logs %s -node %s -since %s -until %s\n", api.ShellQuote(d.App.Name),
+				api.ShellQuote(r.Node), r.Start.Format(time.RFC3339), r.End.Add(time.Second).Format(time.RFC3339))
 		}
 	}
 	return text + "\n" + table.String() + command
@@ -199,7 +199,7 @@ func specTable(a spec.App, s api.AppStatus) string {
 	}
 	row("mode", string(a.Mode))
 	if a.Placement.Total > 0 {
-		row("workers in the cluster", fmt.Sprintf("%d, %s", a.Placement.Total, hostsText(a)))
+		row("workers in the cluster", fmt.Sprintf("%d, %s", a.Placement.Total, formatPlacedServers(a)))
 	} else {
 		row("workers per node", workersText(a.Workers))
 	}
@@ -230,7 +230,7 @@ func otherOptions(a spec.App) []rollout.Difference {
 	return slices.DeleteFunc(rollout.Diff(spec.App{}.WithDefaults(), a), func(d rollout.Difference) bool {
 		group, _, _ := strings.Cut(d.Key, ".")
 		shown := slices.Contains(groups, group) || d.Key == "service.serves" || d.Key == "timeouts.watch_seconds"
-		return !shown || rollout.IsVariable(d.Key) || d.Key == "web.client_ca" // that is a whole certificate
+		return !shown || rollout.IsSensitiveKey(d.Key) || d.Key == "web.client_ca" // that is a whole certificate
 	})
 }
 
@@ -260,7 +260,7 @@ func yesNo(v bool) string {
 func commandText(argv []string) string {
 	words := make([]string, len(argv))
 	for i, w := range argv {
-		words[i] = api.Word(spec.MovePaths(w, spec.InRelease, "."))
+		words[i] = api.ShellQuote(spec.MovePaths(w, spec.InRelease, "."))
 	}
 	return strings.Join(words, " ")
 }

@@ -13,8 +13,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// adviseDNS prints the records that a deploy's hosts lack. It checks those that are new or have no certificate, so that a site behind a
-// CDN hears of it only once.
+// adviseDNS prints missing DNS records, only for hosts that are new or lack a certificate, to avoid repeats for sites behind a CDN.
 func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) {
 	if !slices.ContainsFunc(plan.Changes, func(change rollout.Change) bool {
 		return slices.ContainsFunc(change.Want.Web.Hosts, dns.IsDomain)
@@ -23,9 +22,9 @@ func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, 
 	}
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {
-		return // the deploy has worked all the same
+		return // the deploy still succeeded
 	}
-	ordersCertificate := map[string]bool{} // by the hosts to check
+	ordersCertificate := map[string]bool{} // keyed by the hosts to check
 	for _, change := range plan.Changes {
 		for _, host := range change.Want.Web.Hosts {
 			lacksCertificate := func(w api.Warning) bool { return w.Code == "certificate_missing" && w.Subject == host }
@@ -40,17 +39,17 @@ func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, 
 		return
 	}
 	var logins []string
-	if r, _ := t.chosen(c); r != nil { // the deploy has just used it
+	if r, _ := t.resolveContext(c); r != nil { // the deploy already resolved this context
 		logins = r.Addresses
 	}
-	entrances, waits := servers.FindEntrances(ctx, status, logins, c.environ), false
+	entryPoints, certPending := servers.FindIngressAddrs(ctx, status, logins, c.environ), false
 	for _, host := range slices.Sorted(maps.Keys(found)) {
-		if advice := entrances.AdviseRecords(host, found[host]); advice != "" {
+		if advice := entryPoints.AdviseRecords(host, found[host]); advice != "" {
 			c.say("%s", advice)
-			waits = waits || ordersCertificate[host]
+			certPending = certPending || ordersCertificate[host]
 		}
 	}
-	if waits {
+	if certPending {
 		c.say("HTTPS begins by itself once the records are right; see: meshnode cert list")
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"meshnode/node/config"
 )
 
-// doctorLimit is how long the whole may take. A node is done before, also where other servers do not answer.
-const doctorLimit = 9 * time.Second
+// doctorTimeout limits the whole diagnosis. A node finishes sooner, even if its peers do not respond.
+const doctorTimeout = 9 * time.Second
 
 func doctorVerb() verb {
 	return verb{
@@ -37,29 +37,29 @@ func doctorVerb() verb {
 		},
 		declare: func(fs *flag.FlagSet) action {
 			var t target
-			var all bool
-			fs.BoolVar(&all, "v", false, "show what is well too")
+			var verbose bool
+			fs.BoolVar(&verbose, "v", false, "show what is well too")
 			t.declare(fs)
-			node := config.NewFlags(fs)
+			nodeFlags := config.NewFlags(fs)
 			return func(ctx context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err
 				}
 				t.dataDir = fs.Lookup("data-dir").Value.String()
-				given := givesAny(fs)
-				if t.context == "" && (given || c.sets() && c.getenv("CONTEXT") == "") {
-					t.context = connect.NoContext // what is said of a node is said of one here
+				flagsGiven := hasNodeFlags(fs)
+				if t.context == "" && (flagsGiven || c.sets() && c.getenv("CONTEXT") == "") {
+					t.context = connect.NoContext // node flags and variables refer to this machine
 				}
-				d, err := t.diagnose(ctx, c, node, given)
+				d, err := t.runDiagnosis(ctx, c, nodeFlags, flagsGiven)
 				if err != nil {
 					return err
 				}
 				if t.json {
 					err = c.printJSON(d)
 				} else {
-					err = c.printText(diagnosisText(d, all, c.width))
+					err = c.printText(formatDiagnosis(d, verbose, c.width))
 				}
-				if err == nil && slices.ContainsFunc(d.Checks, func(k api.Check) bool { return k.State == api.CheckFinding }) {
+				if err == nil && slices.ContainsFunc(d.Checks, func(check api.Check) bool { return check.State == api.CheckFinding }) {
 					return quiet{exitRefused}
 				}
 				return err
@@ -68,18 +68,17 @@ func doctorVerb() verb {
 	}
 }
 
-// givesAny reports whether a flag of the node is given.
-func givesAny(fs *flag.FlagSet) (given bool) {
-	node := flag.NewFlagSet("", flag.ContinueOnError)
-	config.NewFlags(node)
-	fs.Visit(func(f *flag.Flag) { given = given || node.Lookup(f.Name) != nil })
+func hasNodeFlags(fs *flag.FlagSet) (given bool) {
+	nodeFlags := flag.NewFlagSet("", flag.ContinueOnError)
+	config.NewFlags(nodeFlags)
+	fs.Visit(func(f *flag.Flag) { given = given || nodeFlags.Lookup(f.Name) != nil })
 	return given
 }
 
-// diagnose asks the node, or looks by itself where none runs here: as one would start with the flags and variables that are given, or where there are none,
-// as the service starts it.
-func (t *target) diagnose(ctx context.Context, c *console, node *config.Flags, given bool) (api.Diagnosis, error) {
-	ctx, cancel := context.WithTimeout(ctx, doctorLimit)
+// runDiagnosis asks the node to run the checks. If no node runs here, it runs them in this process, with the node flags and variables that
+// were given, or else with the settings of the systemd service.
+func (t *target) runDiagnosis(ctx context.Context, c *console, nodeFlags *config.Flags, flagsGiven bool) (api.Diagnosis, error) {
+	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
 	var d api.Diagnosis
 	err := t.with(c, func(client *api.Client) (err error) {
@@ -90,57 +89,57 @@ func (t *target) diagnose(ctx context.Context, c *console, node *config.Flags, g
 	switch {
 	case local.HasNode && errors.As(err, &dial) && !dial.Remote && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)):
 	case errors.Is(err, context.DeadlineExceeded):
-		return d, fmt.Errorf("the node does not answer within %s: it hangs, or has far too much to do; see what it prints, and start it again", doctorLimit)
+		return d, fmt.Errorf("the node does not answer within %s: it hangs, or has far too much to do; see what it prints, "+
+			"and start it again", doctorTimeout)
 	default:
-		if err == nil && given && t.dataDir == "" {
+		if err == nil && flagsGiven && t.dataDir == "" {
 			c.say("a node runs here and was asked; flags of a node count where none runs")
 		}
 		return d, err
 	}
-	like, environ := "", c.environ
-	if !c.sets() && !given {
-		if flags, variables, unit := c.serviceNode(); flags != nil {
-			node, environ, like = flags, variables, " as "+unit+" starts one"
+	suffix, environ := "", c.environ
+	if !c.sets() && !flagsGiven {
+		if flags, variables, unit := c.readServiceConfig(); flags != nil {
+			nodeFlags, environ, suffix = flags, variables, " as "+unit+" starts one"
 		}
 	}
-	settings, err := node.Resolve(environ)
+	settings, err := nodeFlags.Resolve(environ)
 	if err != nil {
 		return d, err
 	}
-	c.say("no node is running here (%s); looking at this server and the join addresses%s", dial.Path, like)
+	c.say("no node is running here (%s); looking at this server and the join addresses%s", dial.Path, suffix)
 	return api.Diagnosis{Checks: local.DiagnoseServer(ctx, settings)}, nil
 }
 
-// diagnosisText lists what is wrong, then what could not be looked at, and names or lists what is well.
-func diagnosisText(d api.Diagnosis, all bool, width int) string {
+func formatDiagnosis(d api.Diagnosis, verbose bool, width int) string {
 	var b strings.Builder
-	by := make(map[string][]api.Warning)
+	byState := make(map[string][]api.Warning)
 	var subjects []string
-	for _, k := range d.Checks {
-		by[k.State] = append(by[k.State], api.Warning{What: screen.Line(k.What), Remedy: screen.Line(k.Remedy)})
-		if k.State == api.CheckWell {
-			subjects = append(subjects, screen.Line(k.Subject))
+	for _, check := range d.Checks {
+		byState[check.State] = append(byState[check.State], api.Warning{What: screen.Line(check.What), Remedy: screen.Line(check.Remedy)})
+		if check.State == api.CheckWell {
+			subjects = append(subjects, screen.Line(check.Subject))
 		}
 	}
-	found, missed, fine := by[api.CheckFinding], by[api.CheckUnknown], by[api.CheckWell]
-	if len(found) > 0 {
-		b.WriteString(upperFirst(layout.Plural(len(found), "finding")) + ":\n" + remedied(found, width))
+	findings, skipped, good := byState[api.CheckFinding], byState[api.CheckUnknown], byState[api.CheckWell]
+	if len(findings) > 0 {
+		b.WriteString(upperFirst(layout.Plural(len(findings), "finding")) + ":\n" + remedied(findings, width))
 	} else {
 		b.WriteString("Nothing is wrong that could be seen from here.\n")
 	}
 	if len(d.Advice) > 0 {
 		b.WriteString("\nAdvice:\n" + screen.Text(remedied(d.Advice, width)))
 	}
-	if len(missed) > 0 {
-		b.WriteString("\nNot looked at:\n" + remedied(missed, width))
+	if len(skipped) > 0 {
+		b.WriteString("\nNot looked at:\n" + remedied(skipped, width))
 	}
 	switch {
-	case len(fine) == 0:
-	case all:
-		b.WriteString("\nWell:\n" + remedied(fine, width))
+	case len(good) == 0:
+	case verbose:
+		b.WriteString("\nWell:\n" + remedied(good, width))
 	default:
-		what := fmt.Sprintf("Well: %s (%s; -v shows them)", strings.Join(slices.Compact(subjects), ", "), layout.Plural(len(fine), "check"))
-		b.WriteString("\n" + strings.Join(layout.Wrap(what, width), "\n") + "\n")
+		line := fmt.Sprintf("Well: %s (%s; -v shows them)", strings.Join(slices.Compact(subjects), ", "), layout.Plural(len(good), "check"))
+		b.WriteString("\n" + strings.Join(layout.Wrap(line, width), "\n") + "\n")
 	}
 	return b.String()
 }

@@ -8,15 +8,15 @@ import (
 	"meshnode/store/spec"
 )
 
-// A port that another program has on one of the servers is as much a failure as one that it has on all of them: the clients of that server get to the other program.
+// A port that another program holds on just one server is a failure too, because that server's clients reach the wrong program.
 func TestPortHeldOnOneServer(t *testing.T) {
-	held := func(node string, learned bool) api.Listener {
+	inUse := func(node string, learned bool) api.Listener {
 		return api.Listener{App: "api", Node: node, Addr: ":80", State: api.ListenerFailed, Error: "the port is in use by nginx", Learned: learned}
 	}
 	open := func(node string) api.Listener {
 		return api.Listener{App: "api", Node: node, Addr: ":80", State: api.ListenerOpen}
 	}
-	const mended = "; it is opened by itself once that is mended\n"
+	const retryHint = "; it is opened by itself once that is mended\n"
 	for _, c := range []struct {
 		name      string
 		listeners []api.Listener
@@ -24,19 +24,20 @@ func TestPortHeldOnOneServer(t *testing.T) {
 		want      string
 	}{
 		{"open", []api.Listener{open("a"), open("b")}, []api.NodeProgress{done("a", 1), done("b", 1)}, ""},
-		{"held on one", []api.Listener{open("a"), held("b", false)}, []api.NodeProgress{done("a", 1), done("b", 1)},
+		{"held on one", []api.Listener{open("a"), inUse("b", false)}, []api.NodeProgress{done("a", 1), done("b", 1)},
 			"clients do not reach it by every server (b: :80 is not open: the port is in use by nginx)"},
-		{"held on all", []api.Listener{held("a", false), held("b", false)}, []api.NodeProgress{done("a", 1), done("b", 1)},
+		{"held on all", []api.Listener{inUse("a", false), inUse("b", false)}, []api.NodeProgress{done("a", 1), done("b", 1)},
 			"no client reaches it (a: :80 is not open: the port is in use by nginx; b: :80 is not open: the port is in use by nginx)"},
-		{"held where no worker runs", []api.Listener{open("a"), held("b", true)}, []api.NodeProgress{done("a", 1), done("b", 0)},
+		{"held where no worker runs", []api.Listener{open("a"), inUse("b", true)}, []api.NodeProgress{done("a", 1), done("b", 0)},
 			"clients do not reach it by every server (b: :80 is not open: the port is in use by nginx)"},
-		{"a Node.js worker has found another port", []api.Listener{open("a"), held("a", true)}, []api.NodeProgress{done("a", 1)}, ""},
+		{"a Node.js worker has found another port", []api.Listener{open("a"), inUse("a", true)}, []api.NodeProgress{done("a", 1)}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d := api.Description{App: spec.App{Name: "api", Listen: []string{":80"}}, Listeners: c.listeners}
 			term := online(t, &fakeNode{apps: map[string]api.Description{"api": d}, progress: []api.Progress{{Done: true, Nodes: c.on}}})
 			code := term.run(t, "scale api 1")
-			if c.want == "" && code != exitDone || c.want != "" && (code != exitFailed || !strings.Contains(term.errs.String(), "meshnode: api: runs, but "+c.want+mended)) {
+			if c.want == "" && code != exitDone || c.want != "" &&
+				(code != exitFailed || !strings.Contains(term.errs.String(), "meshnode: api: runs, but "+c.want+retryHint)) {
 				t.Errorf("exit %d:\n%s", code, term.errs.String())
 			}
 		})

@@ -34,10 +34,10 @@ func drainVerb() verb {
 					return usagef("name one server, as `meshnode members` shows it")
 				}
 				return f.with(c, func(client *api.Client) error {
-					if !*undo && !confirmLoss(ctx, c, client, in.args[0], *yes) {
+					if !*undo && !confirmServerLoss(ctx, c, client, in.args[0], *yes) {
 						return quiet{exitRefused}
 					}
-					return f.drain(ctx, c, client, in.args[0], *undo)
+					return f.drainServer(ctx, c, client, in.args[0], *undo)
 				})
 			}
 		},
@@ -48,20 +48,20 @@ func declareYes(fs *flag.FlagSet) *bool {
 	return fs.Bool("yes", false, "do not ask, although apps or data exist only on that server")
 }
 
-// drained is the result of drain -json.
-type drained struct {
+// drainResult is the result of drain -json.
+type drainResult struct {
 	Node    string `json:"node"`
 	Drained bool   `json:"drained"` // false after -undo
 }
 
-func (f *changeFlags) drain(ctx context.Context, c *console, client *api.Client, node string, undo bool) error {
+func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.Client, node string, undo bool) error {
 	changed, err := api.Ask(ctx, client, api.OpDrain, api.DrainRequest{Undo: undo}, node)
 	undone := false
 	if err == nil && !undo && !f.detach {
-		ctx, end := f.newRunner(ctx, c, client, wording{}).WithTimeLimit(ctx)
-		defer end()
+		ctx, cancel := f.newRunner(ctx, c, client, wording{}).WithTimeLimit(ctx)
+		defer cancel()
 		err = rollout.WatchUntil(ctx, api.Watch(ctx, client, api.OpWorkers, api.WorkersQuery{}), func(all []api.WorkerStatus) bool {
-			status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // without an answer nothing is known to be undone
+			status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // on error, assume the drain still applies
 			undone = slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool {
 				return m.Node == node && !m.Drained && min(status.Index, m.AppliedIndex) >= changed.Index
 			})
@@ -76,17 +76,17 @@ func (f *changeFlags) drain(ctx context.Context, c *console, client *api.Client,
 	case undone:
 		return fmt.Errorf("the drain of %s was undone meanwhile, and it gets workers again", node)
 	case f.json:
-		return c.printJSON(drained{Node: node, Drained: !undo})
+		return c.printJSON(drainResult{Node: node, Drained: !undo})
 	case undo:
 		return c.print("%s gets workers again", node)
 	case f.detach:
 		return c.print("%s is being drained", node)
 	}
-	return c.print("%s runs no workers; after the maintenance: meshnode drain -undo %s", node, api.Word(node))
+	return c.print("%s runs no workers; after the maintenance: meshnode drain -undo %s", node, api.ShellQuote(node))
 }
 
-// primariesOn names the services whose other instances are all on standby.
-func primariesOn(node string, workers []api.WorkerStatus) (losses []string) {
+// listLostPrimaries returns a warning for each service that is ready only on node and on standby elsewhere.
+func listLostPrimaries(node string, workers []api.WorkerStatus) (losses []string) {
 	here, elsewhere, standby := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
 		here[w.App] = here[w.App] || w.Node == node && w.Status == api.WorkerReady
@@ -101,28 +101,28 @@ func primariesOn(node string, workers []api.WorkerStatus) (losses []string) {
 	return losses
 }
 
-// confirmLoss names what only one server has, and asks if somebody is at the terminal. An empty node is the one that answers.
-func confirmLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
+// confirmServerLoss warns of apps and data that only node has ("" = the connected node), and asks for confirmation on a terminal.
+func confirmServerLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {
-		return true // the verb itself reports a node that does not answer
+		return true // the command itself reports an unreachable node
 	}
 	return confirmLosses(c, listLosses(ctx, client, status, cmp.Or(node, status.Node)), yes)
 }
 
 func listLosses(ctx context.Context, client *api.Client, status api.Status, node string) []string {
 	apps, err := client.Apps(ctx, appNames(status))
-	losses := onlyOn(node, status, apps, findEmptyProjects(ctx, client, status, node))
+	losses := listLostAppsAndData(node, status, apps, findEmptyProjects(ctx, client, status, node))
 	if err != nil {
 		losses = []string{fmt.Sprintf("it is not known which apps and data only %s has: %v", node, err)}
 	}
-	workers, _ := api.Ask(ctx, client, api.OpWorkers, api.WorkersQuery{}) // without them, that warning is left out
-	return append(losses, primariesOn(node, workers)...)
+	workers, _ := api.Ask(ctx, client, api.OpWorkers, api.WorkersQuery{}) // on error, skip the warning about primaries
+	return append(losses, listLostPrimaries(node, workers)...)
 }
 
-// findEmptyProjects returns those that are known to have written nothing to their shared paths on a server.
+// findEmptyProjects returns the projects known to have no files on node in their shared paths (the paths that outlast releases).
 func findEmptyProjects(ctx context.Context, client *api.Client, status api.Status, node string) (names []string) {
-	all, _ := api.Ask(ctx, client, api.OpProjects, api.None{}) // without an answer, each may have files there
+	all, _ := api.Ask(ctx, client, api.OpProjects, api.None{}) // on error, assume that every project has files
 	m := servers.FindMember(status, node)
 	for _, p := range all.Projects {
 		if all.Recording && m.Uptime > 0 && !m.Temporary && len(all.Data[p.Name][node]) == 0 {
@@ -143,13 +143,12 @@ func confirmLosses(c *console, losses []string, yes bool) bool {
 	return true
 }
 
-// onlyOn says which apps and which data the cluster lacks without a server.
-func onlyOn(node string, status api.Status, apps api.Apps, emptyProjects []string) (losses []string) {
-	at := slices.IndexFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == node })
-	if at < 0 {
+func listLostAppsAndData(node string, status api.Status, apps api.Apps, emptyProjects []string) (losses []string) {
+	i := slices.IndexFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == node })
+	if i < 0 {
 		return nil
 	}
-	m, paths := status.Members[at], make(map[string][]string)
+	m, paths := status.Members[i], make(map[string][]string)
 	isOther := func(h reconcile.Host) bool { return h.Name != node }
 	for _, name := range slices.Sorted(maps.Keys(apps)) {
 		app := apps[name]
@@ -168,10 +167,10 @@ func onlyOn(node string, status api.Status, apps api.Apps, emptyProjects []strin
 			losses = append(losses, fmt.Sprintf("%s stops, because no other server may run it", name))
 		}
 	}
-	others := m.SharedFolders // of apps that have moved, or were deleted
+	leftovers := m.SharedFolders // left by apps that moved or were deleted
 	for _, project := range slices.Sorted(maps.Keys(paths)) {
 		if all := slices.Compact(slices.Sorted(slices.Values(paths[project]))); len(all) > 0 {
-			others = slices.DeleteFunc(others, func(folder string) bool { return folder == foldername.Of(project) })
+			leftovers = slices.DeleteFunc(leftovers, func(folder string) bool { return folder == foldername.Of(project) })
 			if slices.Contains(emptyProjects, project) {
 				continue
 			}
@@ -184,7 +183,7 @@ func onlyOn(node string, status api.Status, apps api.Apps, emptyProjects []strin
 			losses = append(losses, loss)
 		}
 	}
-	for _, folder := range others {
+	for _, folder := range leftovers {
 		losses = append(losses, fmt.Sprintf("only %s has the files in its shared/%s, from an earlier deploy", node, folder))
 	}
 	return losses

@@ -12,35 +12,35 @@ import (
 	"meshnode/store/spec"
 )
 
-// production is the app of the file as it runs that was started with -env production.
+// production returns the app file's api app as started with -env production.
 func production(term *terminal) []spec.App {
 	a := apiApp(term)
 	a.Env, a.Process.Environment = map[string]string{"A": "2"}, "production"
 	return []spec.App{a}
 }
 
-// What an app was started with holds until another one is named: a deploy that leaves -env out changes no variable.
+// An app keeps the environment it was started with until another is named, so omitting -env changes no variable.
 func TestEnvironmentIsRemembered(t *testing.T) {
 	term, f := cluster(t, production)
-	const told = "api: -env production, as before; for the variables of env alone: -env default\n"
-	term.expect(t, "plan eco.json -only api", exitDone, "api: unchanged\n", told)
-	term.expect(t, "start eco.json -only api", exitDone, "api: unchanged; for new code: meshnode reload eco.json\n", told)
-	term.expect(t, "apply eco.json -only api", exitDone, "api: unchanged\n", told)
+	const notice = "api: -env production, as before; for the variables of env alone: -env default\n"
+	term.expect(t, "plan eco.json -only api", exitDone, "api: unchanged\n", notice)
+	term.expect(t, "start eco.json -only api", exitDone, "api: unchanged; for new code: meshnode reload eco.json\n", notice)
+	term.expect(t, "apply eco.json -only api", exitDone, "api: unchanged\n", notice)
 	for _, verb := range []string{"reload", "restart"} {
-		if term.run(t, verb+" eco.json -only api"); !strings.HasPrefix(term.errs.String(), told) {
+		if term.run(t, verb+" eco.json -only api"); !strings.HasPrefix(term.errs.String(), notice) {
 			t.Errorf("%s: %s", verb, term.errs)
 		}
 	}
 	if d := cmp.Diff([]string{"reload api", "reload api stop-first"}, f.asked); d != "" {
 		t.Error(d)
 	}
-	// A new app of the file gets what the others have.
+	// A new app in the file gets the same environment as the others.
 	withFile(t, term, "more.json", strings.Replace(ecosystem, "autostart: false", "env: {A: 1}, env_production: {A: 3}", 1))
 	term.run(t, "apply more.json")
 	if len(f.started) != 1 || f.started[0].App.Name != "mailer" || f.started[0].App.Env["A"] != "3" || f.started[0].App.Process.Environment != "production" {
 		t.Errorf("%+v", f.started)
 	}
-	// Another one, or none, is what the operator says.
+	// An explicit -env overrides the remembered environment.
 	f.started = nil
 	term.run(t, "reload eco.json -only api -env default")
 	if len(f.started) != 1 || f.started[0].App.Env["A"] != "1" || f.started[0].App.Process.Environment != "" || strings.Contains(term.errs.String(), "warning") {
@@ -48,7 +48,7 @@ func TestEnvironmentIsRemembered(t *testing.T) {
 	}
 }
 
-// A file that looks at the command line, as PM2's users may, is told what its apps were started with.
+// A JavaScript app file that reads process.argv, as PM2 allows, sees the remembered environment there.
 func TestRememberedEnvironmentOfScripts(t *testing.T) {
 	term, f := cluster(t, production)
 	if _, err := exec.LookPath("node"); err != nil {
@@ -64,7 +64,7 @@ module.exports = { apps: [{ name: 'api', script: 'server.js', env: { LIVE: live 
 	}
 }
 
-// Of two apps that one line of a file stands for, none is chosen by chance.
+// If one entry of an app file runs as two apps, the command asks for -env instead of picking one.
 func TestAppendedEnvironments(t *testing.T) {
 	twins := func(term *terminal) []spec.App {
 		one, other := apiApp(term), apiApp(term)
@@ -83,7 +83,7 @@ func TestAppendedEnvironments(t *testing.T) {
 	}
 }
 
-// Whoever reloads a file is shown what changes, in the lines of plan, before it does.
+// Commands that apply an app file first print the changes, in the format of plan.
 func TestChangesAreShownBefore(t *testing.T) {
 	term, f := cluster(t, func(term *terminal) []spec.App { return []spec.App{apiApp(term)} })
 	withFile(t, term, "eco.json", strings.Replace(ecosystem, "{A: 1}", "{A: 7}", 1))
@@ -103,9 +103,9 @@ func TestChangesAreShownBefore(t *testing.T) {
 	}
 }
 
-// A file that changes nothing but what workers do not depend on is reloaded all the same: it is the way to deploy.
+// Reloading an app file replaces the workers even if no changed setting affects them, because users deploy new code this way.
 func TestReloadByFileAlwaysRenews(t *testing.T) {
-	fewer := func(term *terminal) []spec.App {
+	scaledUp := func(term *terminal) []spec.App {
 		a := apiApp(term)
 		a.Workers = 3
 		return []spec.App{a}
@@ -115,7 +115,7 @@ func TestReloadByFileAlwaysRenews(t *testing.T) {
 		"restart eco.json -only api": {"start api", "reload api stop-first"},
 		"apply eco.json -only api":   {"start api"},
 	} {
-		term, f := cluster(t, fewer)
+		term, f := cluster(t, scaledUp)
 		term.run(t, line)
 		if d := cmp.Diff(want, f.asked); d != "" {
 			t.Errorf("%s: %s", line, d)

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// eventsEvery is how often -f asks for new events, and eventsOverlap how late one may come and still be shown.
-	eventsEvery, eventsOverlap = time.Second, 10 * time.Minute
-	defaultEvents              = 50
+	// With -f, polls overlap by eventsOverlap, so that events that arrive late are still shown.
+	eventsPollInterval, eventsOverlap = time.Second, 10 * time.Minute
+	defaultEventCount                 = 50
 )
 
 func eventsVerb() verb {
@@ -42,7 +42,7 @@ func eventsVerb() verb {
 					q.App = in.args[0]
 				}
 				if lines < 0 && since.at.IsZero() {
-					q.Lines = defaultEvents
+					q.Lines = defaultEventCount
 				} else if lines < 0 {
 					q.Lines = api.MaxEvents
 				}
@@ -58,35 +58,35 @@ func eventsVerb() verb {
 }
 
 func (t *target) showEvents(ctx context.Context, c *console, client *api.Client, q api.EventQuery, follow bool) error {
-	wanted := q.Lines
-	if follow { // all that there are now count as seen
+	limit := q.Lines
+	if follow { // fetch all existing events, to mark them as seen
 		q.Lines = api.MaxEvents
 	}
-	all, err := api.Ask(ctx, client, api.OpEvents, q)
+	events, err := api.Ask(ctx, client, api.OpEvents, q)
 	switch {
 	case api.IsUnknownRoute(err):
 		return api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which keeps no events")
 	case err != nil:
 		return err
-	case len(all) == 0 && q.App != "":
+	case len(events) == 0 && q.App != "":
 		if _, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, q.App); err != nil {
 			return err
 		}
 	}
-	if len(all) == 0 && !follow && !t.json {
+	if len(events) == 0 && !follow && !t.json {
 		return c.print("nothing has happened")
 	}
-	if err := t.printEvents(c, all[max(len(all)-wanted, 0):]); err != nil || !follow {
+	if err := t.printEvents(c, events[max(len(events)-limit, 0):]); err != nil || !follow {
 		return err
 	}
-	return t.followEvents(ctx, c, client, q, all)
+	return t.followEvents(ctx, c, client, q, events)
 }
 
-// followEvents goes on while no server answers: that is when the events count most.
-func (t *target) followEvents(ctx context.Context, c *console, client *api.Client, q api.EventQuery, last []api.Event) error {
+// followEvents polls for new events until ctx ends. It keeps retrying through an outage, when events matter most.
+func (t *target) followEvents(ctx context.Context, c *console, client *api.Client, q api.EventQuery, batch []api.Event) error {
 	seen, failing := make(map[string]time.Time), false
 	for {
-		for _, e := range last {
+		for _, e := range batch {
 			if seen[e.ID] = e.Time; e.Time.Add(-eventsOverlap).After(q.Since) && e.Time.Before(time.Now().Add(time.Minute)) {
 				q.Since = e.Time.Add(-eventsOverlap)
 			}
@@ -95,21 +95,21 @@ func (t *target) followEvents(ctx context.Context, c *console, client *api.Clien
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(eventsEvery):
+		case <-time.After(eventsPollInterval):
 		}
 		next, err := api.Ask(ctx, client, api.OpEvents, q)
 		if err != nil && !failing && ctx.Err() == nil {
-			c.say("meshnode: %v; trying again", connect.PlainError(err))
+			c.say("meshnode: %v; trying again", connect.UnwrapDialError(err))
 		}
-		failing, last = err != nil, slices.DeleteFunc(next, func(e api.Event) bool { return !seen[e.ID].IsZero() })
-		if err := t.printEvents(c, last); err != nil {
+		failing, batch = err != nil, slices.DeleteFunc(next, func(e api.Event) bool { return !seen[e.ID].IsZero() })
+		if err := t.printEvents(c, batch); err != nil {
 			return err
 		}
 	}
 }
 
-func (t *target) printEvents(c *console, all []api.Event) (err error) {
-	for _, e := range all {
+func (t *target) printEvents(c *console, events []api.Event) (err error) {
+	for _, e := range events {
 		if t.json {
 			err = c.encode(e, "")
 		} else {

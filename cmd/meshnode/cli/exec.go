@@ -38,33 +38,33 @@ func execVerb() verb {
 				for _, word := range slices.Concat(in.args[1:], in.after) {
 					request.Command = append(request.Command, []byte(word))
 				}
-				return t.with(c, func(client *api.Client) error { return runCommand(ctx, c, client, in.args[0], request) })
+				return t.with(c, func(client *api.Client) error { return execInApp(ctx, c, client, in.args[0], request) })
 			}
 		},
 	}
 }
 
-func runCommand(ctx context.Context, c *console, client *api.Client, word string, request api.ExecRequest) error {
-	app, err := oneNamed(ctx, client, word)
+func execInApp(ctx context.Context, c *console, client *api.Client, appArg string, request api.ExecRequest) error {
+	app, err := oneNamed(ctx, client, appArg)
 	if err != nil {
 		return err
 	}
 	stdio := api.Stdio{In: c.in, Out: c.out, Err: c.errs}
-	if keyboard, ok := c.in.(*os.File); ok && c.typed {
+	if tty, ok := c.in.(*os.File); ok && c.typed {
 		request.Terminal, request.Term = &api.WindowSize{Columns: uint16(c.width), Rows: uint16(c.height)}, c.variable("TERM")
-		following, stop := context.WithCancel(ctx)
+		resizeCtx, stop := context.WithCancel(ctx)
 		defer stop()
-		var before *term.State
-		stdio.Resized = followWindowSize(following, keyboard)
-		stdio.Started = func() { before, _ = term.MakeRaw(int(keyboard.Fd())) } // not sooner: ssh may have to ask for a passphrase
+		var termState *term.State
+		stdio.Resized = followWindowSize(resizeCtx, tty)
+		stdio.Started = func() { termState, _ = term.MakeRaw(int(tty.Fd())) } // not earlier: ssh may prompt for a passphrase
 		defer func() {
-			if before != nil {
-				_ = term.Restore(int(keyboard.Fd()), before) // the terminal may be gone
+			if termState != nil {
+				_ = term.Restore(int(tty.Fd()), termState) // the terminal may be gone
 			}
 		}()
 	}
 	result, err := api.RunSession(ctx, client, api.OpExec,
-		api.SessionRequest[api.ExecRequest]{Parts: []string{app}, Body: request, Stdio: stdio})
+		api.SessionRequest[api.ExecRequest]{Params: []string{app}, Body: request, Stdio: stdio})
 	switch {
 	case api.IsUnknownRoute(err):
 		return api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which has no exec")

@@ -186,7 +186,7 @@ func (f *fakeNode) leave(context.Context, api.Request, api.None) (api.None, erro
 }
 
 func (f *fakeNode) forceLeave(_ context.Context, r api.Request, _ api.None) (api.None, error) {
-	f.note("force-leave", r.Part("node"))
+	f.note("force-leave", r.Param("node"))
 	return api.None{}, f.fail
 }
 
@@ -312,7 +312,7 @@ func (f *fakeNode) createToken(_ context.Context, _ api.Request, r api.TokenRequ
 }
 
 func (f *fakeNode) revokeToken(_ context.Context, r api.Request, _ api.None) (api.None, error) {
-	f.note("revoke", r.Part("id"))
+	f.note("revoke", r.Param("id"))
 	return api.None{}, f.fail
 }
 
@@ -326,8 +326,8 @@ func (f *fakeNode) importCertificate(_ context.Context, _ api.Request, r api.Cer
 }
 
 func (f *fakeNode) deleteCertificate(_ context.Context, r api.Request, _ api.None) (api.Certificate, error) {
-	f.note("delete", r.Part("host"))
-	return api.Certificate{Name: r.Part("host")}, f.fail
+	f.note("delete", r.Param("host"))
+	return api.Certificate{Name: r.Param("host")}, f.fail
 }
 
 func (f *fakeNode) rotateKey(_ context.Context, _ api.Request, in api.RotateRequest) (api.Rotation, error) {
@@ -347,17 +347,25 @@ func (f *fakeNode) tend(_ context.Context, _ api.Request, o api.Order) ([]api.Or
 // routes are the operations that a fakeNode answers.
 func (f *fakeNode) routes() []api.Route {
 	return []api.Route{
-		api.OpStatus.By(f.statusNow), api.OpWorkers.By(f.workersOf), api.OpExplain.By(f.explain), api.OpDescribe.By(f.describe), api.OpProgress.By(f.progressOf), api.OpLogs.By(f.logs),
-		api.OpLeave.By(f.leave), api.OpForceLeave.By(f.forceLeave), api.OpSet.By(f.set), api.OpTend.By(f.tend), api.OpReleases.By(f.releasesOf), api.OpRollback.By(f.rollback),
-		api.OpStart.By(f.start), api.OpReload.By(f.reload), api.OpStop.By(f.stop), api.OpDelete.By(f.delete), api.OpScale.By(f.scale), api.OpKept.By(f.kept),
-		api.OpLook.By(f.look), api.OpDeploy.By(f.deploy),
-		api.OpMissingChunks.By(func(context.Context, api.Request, api.ChunkNames) (api.ChunkNames, error) {
+		api.OpStatus.Handle(f.statusNow), api.OpWorkers.Handle(f.workersOf), api.OpExplain.Handle(f.explain),
+		api.OpDescribe.Handle(f.describe), api.OpProgress.Handle(f.progressOf), api.OpLogs.Handle(f.logs),
+		api.OpLeave.Handle(f.leave), api.OpForceLeave.Handle(f.forceLeave), api.OpSet.Handle(f.set), api.OpSendOrder.Handle(f.tend),
+		api.OpReleases.Handle(f.releasesOf), api.OpRollback.Handle(f.rollback),
+		api.OpStart.Handle(f.start), api.OpReload.Handle(f.reload), api.OpStop.Handle(f.stop), api.OpDelete.Handle(f.delete),
+		api.OpScale.Handle(f.scale), api.OpMatchSecrets.Handle(f.kept),
+		api.OpPreflight.Handle(f.look), api.OpDeploy.Handle(f.deploy),
+		api.OpMissingChunks.Handle(func(context.Context, api.Request, api.ChunkNames) (api.ChunkNames, error) {
 			return api.ChunkNames{}, nil
 		}),
-		api.OpSnapshot.By(f.snapshotted), api.OpRecover.By(f.recover), api.OpRecovered.By(f.recoveredSo), api.OpDoctor.By(f.diagnose), api.OpAdmissions.By(f.admissions), api.OpAdmit.By(f.admit),
-		api.OpTokens.By(f.tokensNow), api.OpCreateToken.By(f.createToken), api.OpRevokeToken.By(f.revokeToken), api.OpRotateKey.By(f.rotateKey),
-		api.OpCertificates.By(f.certificates), api.OpImportCertificate.By(f.importCertificate), api.OpDeleteCertificate.By(f.deleteCertificate),
-		api.OpWhoAmI.By(func(context.Context, api.Request, api.None) (api.Caller, error) { return f.caller, nil }), api.OpAudit.By(f.audit), api.OpOperators.By(f.operators), api.OpCreateOperator.By(f.createOperator), api.OpRevokeOperator.By(f.revokeOperator),
+		api.OpSnapshot.Handle(f.snapshotted), api.OpRecover.Handle(f.recover), api.OpRecoveryStatus.Handle(f.recoveredSo),
+		api.OpDoctor.Handle(f.diagnose), api.OpAdmissions.Handle(f.admissions), api.OpAdmit.Handle(f.admit),
+		api.OpTokens.Handle(f.tokensNow), api.OpCreateToken.Handle(f.createToken), api.OpRevokeToken.Handle(f.revokeToken),
+		api.OpRotateKey.Handle(f.rotateKey),
+		api.OpCertificates.Handle(f.certificates), api.OpImportCertificate.Handle(f.importCertificate),
+		api.OpDeleteCertificate.Handle(f.deleteCertificate),
+		api.OpWhoAmI.Handle(func(context.Context, api.Request, api.None) (api.Caller, error) { return f.caller, nil }),
+		api.OpAudit.Handle(f.audit), api.OpOperators.Handle(f.operators), api.OpCreateOperator.Handle(f.createOperator),
+		api.OpRevokeOperator.Handle(f.revokeOperator),
 	}
 }
 
@@ -381,7 +389,7 @@ func offline(t *testing.T) *terminal {
 			return errors.New("no node in this test")
 		},
 		newKey: func() (string, error) { return "mk1-test", nil },
-		places: places{own: filepath.Join(dir, "own"), root: filepath.Join(dir, "root"), dial: connect.DialSocket,
+		places: nodeLocator{userDir: filepath.Join(dir, "own"), rootDir: filepath.Join(dir, "root"), dial: connect.DialSocket,
 			contexts: connect.ContextStore{Folder: filepath.Join(dir, "config")}},
 	}}
 }

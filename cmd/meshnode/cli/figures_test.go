@@ -8,8 +8,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// hasRows looks for rows in a table, whatever the widths of its columns.
-func hasRows(t *testing.T, table string, rows ...string) {
+// expectRows checks that a table contains the rows, ignoring column widths.
+func expectRows(t *testing.T, table string, rows ...string) {
 	t.Helper()
 	words := strings.Join(strings.Fields(strings.ReplaceAll(table, "│", " ")), " ") + " "
 	for _, row := range rows {
@@ -22,27 +22,27 @@ func hasRows(t *testing.T, table string, rows ...string) {
 func TestFiguresStandInTheirColumns(t *testing.T) {
 	workers := []api.WorkerStatus{{App: "web", ID: 1, Namespace: "shop", Worker: "2", Node: "a", PID: 3, Status: "ready", Mode: "fork",
 		Release: 4, Restarts: 5, CPU: 60, Memory: 7 << 20, Load: 0.08, Connections: 9, Uptime: 70}}
-	hasRows(t, workersBox(workers, false, 0), "1 web shop 2 a fork 3 1m10s 5 ready 8% 60% 7.0MiB 9")
-	hasRows(t, workersTable(workers), "web 2 a 3 ready fork 4 5 8% 60% 7.0MiB 9 1m10s")
+	expectRows(t, workersBox(workers, false, 0), "1 web shop 2 a fork 3 1m10s 5 ready 8% 60% 7.0MiB 9")
+	expectRows(t, workersTable(workers), "web 2 a 3 ready fork 4 5 8% 60% 7.0MiB 9 1m10s")
 	up := api.MemberStatus{Node: "a", Addr: "a:1", Status: "alive", Role: "voter", Cores: 2, Load: 0.3, Connections: 4, ForwardedIn: 5,
 		ForwardedOut: 6, Version: "v7", Uptime: 8}
 	failed, left := up, up
 	failed.Status, left.Status = "failed", "left"
-	hasRows(t, membersTable([]api.MemberStatus{up, failed, left}, 0), "alive voter 30% 4 5 6 2 v7 8s", "failed voter - - - - 2 v7 -",
+	expectRows(t, membersTable([]api.MemberStatus{up, failed, left}, 0), "alive voter 30% 4 5 6 2 v7 8s", "failed voter - - - - 2 v7 -",
 		"left voter - - - - 2 v7 -")
 	status := api.AppStatus{App: "web", Release: 1, Listen: []string{":80"}, Ready: 2, Workers: 3, Restarts: 4, Connections: 5}
 	status.URLs = []string{"a.test", "b.test", "c.test"}
-	hasRows(t, appsTable([]api.AppStatus{status}, 0), "web 1 :80 2/3", "4 5 - a.test +2")
+	expectRows(t, appsTable([]api.AppStatus{status}, 0), "web 1 :80 2/3", "4 5 - a.test +2")
 	app := spec.App{Listen: []string{":80"}}
 	app.Learned, app.Timeouts.Listen, app.Timeouts.Drain, app.Timeouts.Kill = []string{":80", ":81"}, 1, 90, 0.5
-	hasRows(t, specTable(app, status), "2 of 3 workers ready", "addresses :80,:81", "listen 1s, drain 1m30s, kill 500ms",
+	expectRows(t, specTable(app, status), "2 of 3 workers ready", "addresses :80,:81", "listen 1s, drain 1m30s, kill 500ms",
 		"restarts 4 connections 5", "per node max")
 	d := api.Description{}
 	d.App.Clients.ProxyProtocol = []string{"*"}
 	d.Nodes = append(d.Nodes, api.NodeWorkers{Node: "a"})
 	c := &d.Nodes[0].Clients
 	c.Open, c.Clients, c.OverLimit, c.OverClientLimit, c.BadHeader, c.Untrusted = 1, 2, 3, 4, 5, 6
-	hasRows(t, clientsTable(d), "a 1 2 3 4 5 6")
+	expectRows(t, clientsTable(d), "a 1 2 3 4 5 6")
 }
 
 func TestDoctorIsSuggestedForTroubleBetweenServers(t *testing.T) {

@@ -103,8 +103,8 @@ func (f *fileFlags) loadFor(ctx context.Context, c *console, client *api.Client,
 			status.Apps[i].App = strings.TrimSuffix(a.App, "-"+stage)
 		}
 	}
-	f.cluster.Elsewhere = f.deploys || elsewhereThan(ctx, client)
-	f.cluster.Cores = fewestCores(client, status)
+	f.cluster.Elsewhere = f.deploys || isRemoteClient(ctx, client)
+	f.cluster.Cores = minServerCores(client, status)
 	f.cluster.Clients = make(map[string][]string, len(status.Apps))
 	for _, a := range status.Apps {
 		if a.Ready > 0 || a.Stopped { // what never came up that way does not go on so

@@ -24,7 +24,7 @@ func forceLeaveVerb() verb {
 					return usagef("name one server, as `meshnode members` shows it")
 				}
 				return f.with(c, func(client *api.Client) error {
-					if !confirmLoss(ctx, c, client, in.args[0], *yes) {
+					if !confirmServerLoss(ctx, c, client, in.args[0], *yes) {
 						return quiet{exitRefused}
 					}
 					return f.forceLeave(ctx, c, client, in.args[0])

@@ -50,9 +50,9 @@ func (c *console) helpOn(v verb, all bool) error {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	v.declare(fs)
 	if v.groups == nil || all {
-		b.WriteString(grouped(fs, v.groups, c.width))
+		b.WriteString(formatFlagGroups(fs, v.groups, c.width))
 	} else {
-		b.WriteString(grouped(fs, func() []flagGroup { return v.groups()[:1] }, c.width))
+		b.WriteString(formatFlagGroups(fs, func() []flagGroup { return v.groups()[:1] }, c.width))
 		fmt.Fprintf(&b, "\nAll flags: meshnode help %s -all\n", v.name)
 	}
 	b.WriteString("\nExamples:\n")
@@ -107,13 +107,13 @@ type flagRow struct{ name, head, usage string }
 func flagRows(fs *flag.FlagSet, names []string) (out []flagRow) {
 	short := map[string]string{}
 	fs.VisitAll(func(f *flag.Flag) {
-		if long, ok := strings.CutPrefix(f.Usage, appfile.SameAs); ok {
+		if long, ok := strings.CutPrefix(f.Usage, appfile.AliasUsage); ok {
 			short[long] = f.Name
 		}
 	})
 	for _, name := range names {
 		f := fs.Lookup(name)
-		if strings.HasPrefix(f.Usage, appfile.SameAs) || f.Usage == unheard {
+		if strings.HasPrefix(f.Usage, appfile.AliasUsage) || f.Usage == ignoredPM2Usage {
 			continue
 		}
 		value, usage := flag.UnquoteUsage(f)

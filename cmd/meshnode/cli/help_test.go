@@ -12,9 +12,9 @@ import (
 	"meshnode/node/appfile"
 )
 
-// The help of start begins with what people use, and has every flag once, under its subject.
+// The help of start and run begins with the common flags and lists every flag once, in its group.
 func TestHelpIsGrouped(t *testing.T) {
-	for verb, rest := range map[string]string{"start": "This command", "run": "The node"} {
+	for verb, lastGroup := range map[string]string{"start": "This command", "run": "The node"} {
 		term := offline(t)
 		term.run(t, "help -all "+verb)
 		text := term.out.String()
@@ -26,7 +26,7 @@ func TestHelpIsGrouped(t *testing.T) {
 		v, _ := findVerb(verb)
 		v.declare(fs)
 		fs.VisitAll(func(f *flag.Flag) {
-			if strings.HasPrefix(f.Usage, appfile.SameAs) || f.Usage == unheard {
+			if strings.HasPrefix(f.Usage, appfile.AliasUsage) || f.Usage == ignoredPM2Usage {
 				return
 			}
 			listed := 0
@@ -40,12 +40,12 @@ func TestHelpIsGrouped(t *testing.T) {
 				t.Errorf("help %s lists -%s %d times", verb, f.Name, listed)
 			}
 		})
-		// What no subject has is what has nothing to do with an app.
+		// The last group, for ungrouped flags, must contain no app flag.
 		declared := map[string]bool{}
 		apps := flag.NewFlagSet("", flag.ContinueOnError)
 		appfile.NewFlags(apps)
 		apps.VisitAll(func(f *flag.Flag) { declared[f.Name] = true })
-		_, last, _ := strings.Cut(text, "\n"+rest+":\n")
+		_, last, _ := strings.Cut(text, "\n"+lastGroup+":\n")
 		last, _, _ = strings.Cut(last, "\n\n")
 		for line := range strings.Lines(last) {
 			if name := strings.TrimPrefix(strings.Fields(line)[0], "-"); declared[name] {
@@ -58,13 +58,13 @@ func TestHelpIsGrouped(t *testing.T) {
 // A flag that no group of the help names is listed with its neighbour in the table of options.
 func TestNewFlagsHaveASubject(t *testing.T) {
 	options := []appfile.Option{{Keys: "a", Flags: "a"}, {Keys: "b", Flags: "b x"}, {Keys: "most", Flags: "most"}, {Keys: "none"}, {Keys: "new", Flags: "new n"}, {Keys: "c", Flags: "c"}}
-	got := withNew(options, []flagGroup{{"Most", "most"}, {"One", "a c"}, {"Two", "b"}, {"Rest", ""}})
+	got := addUngroupedFlags(options, []flagGroup{{"Most", "most"}, {"One", "a c"}, {"Two", "b"}, {"Rest", ""}})
 	if d := cmp.Diff([]string{"most", "a c", "b new", ""}, []string{got[0].names, got[1].names, got[2].names, got[3].names}); d != "" {
 		t.Error(d)
 	}
 }
 
-// On a terminal of 80 columns no line of any help is broken by the terminal. Usage and examples are there to be copied, and stay whole.
+// No help line wraps on an 80-column terminal. Usage lines and examples are exempt, so that they can be copied.
 func TestHelpFitsTheScreen(t *testing.T) {
 	term := offline(t)
 	term.width = 80

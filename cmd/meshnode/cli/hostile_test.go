@@ -11,11 +11,11 @@ import (
 	"meshnode/node/api"
 )
 
-// hostile are pieces of text that terminals obey, or that make a line say something else.
+// hostile holds terminal control sequences and other fragments that can disguise a line of output.
 var hostile = []string{"\x1b]0;TITLE\x07", "\x1b[2J", "\x1b[31m", "\r", "\u009b2J", "\u202e", "\u2066", "\x1b]52;c;aGk=\x1b\\", "\x7f", "\b\b", "\x1b", "\u2028", "%s%d", "'", "\\", "é", " "}
 
-// spoil puts such pieces into every text that a value holds.
-func spoil(v reflect.Value, r *rand.Rand) {
+// taint adds hostile fragments to every string reachable from v.
+func taint(v reflect.Value, r *rand.Rand) {
 	switch v.Kind() {
 	case reflect.String:
 		text := "t"
@@ -27,11 +27,11 @@ func spoil(v reflect.Value, r *rand.Rand) {
 		if v.IsNil() {
 			v.Set(reflect.New(v.Type().Elem()))
 		}
-		spoil(v.Elem(), r)
+		taint(v.Elem(), r)
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if v.Field(i).CanSet() {
-				spoil(v.Field(i), r)
+				taint(v.Field(i), r)
 			}
 		}
 	case reflect.Slice:
@@ -39,42 +39,43 @@ func spoil(v reflect.Value, r *rand.Rand) {
 			v.Set(reflect.MakeSlice(v.Type(), 1, 1))
 		}
 		for i := range v.Len() {
-			spoil(v.Index(i), r)
+			taint(v.Index(i), r)
 		}
 	case reflect.Map:
 		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
-		spoil(key, r)
-		spoil(value, r)
+		taint(key, r)
+		taint(value, r)
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(key, value)
 	}
 }
 
-// spoilt are a value and all that it holds, with hostile texts.
-func spoilt[T any](v T, r *rand.Rand) T {
-	spoil(reflect.ValueOf(&v).Elem(), r)
+func tainted[T any](v T, r *rand.Rand) T {
+	taint(reflect.ValueOf(&v).Elem(), r)
 	return v
 }
 
-// TestTerminalObeysNothing: whatever apps, clients and other servers have written, no verb has a terminal do something. Tables and logs may have colours.
+// No command passes control sequences from apps, clients or peers to the terminal. Tables and logs may keep their colours.
 func TestTerminalObeysNothing(t *testing.T) {
 	sgr := regexp.MustCompile("\x1b\\[[0-9;]*m")
-	obeyed := func(c rune) bool {
+	isControl := func(c rune) bool {
 		return c < ' ' && c != '\n' && c != '\t' || c >= 0x7f && c < 0xa0 || c >= 0x200e && c <= 0x200f || c >= 0x2028 && c <= 0x202e || c >= 0x2066 && c <= 0x2069
 	}
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 8 {
 		f := example()
-		f.status, f.workers = spoilt(f.status, r), spoilt(f.workers, r)
-		f.releases, f.checks, f.certs, f.tokens, f.waiting = spoilt(f.releases, r), spoilt(f.checks, r), spoilt(f.certs, r), spoilt(f.tokens, r), spoilt(f.waiting, r)
+		f.status, f.workers = tainted(f.status, r), tainted(f.workers, r)
+		f.releases, f.checks, f.certs, f.tokens, f.waiting =
+			tainted(f.releases, r), tainted(f.checks, r), tainted(f.certs, r), tainted(f.tokens, r), tainted(f.waiting, r)
 		f.lines = nil
 		for range 5 {
-			f.lines = append(f.lines, api.LogLine{App: "api", Worker: "0", Node: "web-1", Text: spoilt("", r)})
+			f.lines = append(f.lines, api.LogLine{App: "api", Worker: "0", Node: "web-1", Text: tainted("", r)})
 		}
-		d := spoilt(f.apps["api"], r)
+		d := tainted(f.apps["api"], r)
 		d.App.Name, f.status.Apps[0].App = "api", "api"
 		f.apps["api"] = d
-		f.progress = []api.Progress{{Done: true, Refused: &api.Refusal{Node: "web-1", Kept: 1, Reason: spoilt("", r), Tail: []string{spoilt("", r), spoilt("", r)}}, Nodes: []api.NodeProgress{spoilt(api.NodeProgress{}, r)}}}
+		f.progress = []api.Progress{{Done: true, Refused: &api.Refusal{Node: "web-1", Kept: 1, Reason: tainted("", r),
+			Tail: []string{tainted("", r), tainted("", r)}}, Nodes: []api.NodeProgress{tainted(api.NodeProgress{}, r)}}}
 		f.fail = nil
 		term := online(t, f)
 		for _, verb := range []string{"status", "describe api", "list", "members", "releases api", "logs api", "doctor -v", "cert list", "token list", "admit", "start api", "reload api", "explain api", "set", "completion words -- stop t"} {
@@ -93,7 +94,7 @@ func TestTerminalObeysNothing(t *testing.T) {
 						out = sgr.ReplaceAllString(out, "")
 					}
 					for _, text := range []string{out, errs} {
-						if i := strings.IndexFunc(text, obeyed); i >= 0 {
+						if i := strings.IndexFunc(text, isControl); i >= 0 {
 							t.Errorf("%s%s: %q", verb, flag, fmt.Sprintf("%.60s", text[i:]))
 						}
 					}

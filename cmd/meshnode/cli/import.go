@@ -31,19 +31,19 @@ func importVerb() verb {
 				if err == nil {
 					err = c.printText(r.File)
 				}
-				left := 0
-				for i, n := range r.Notes {
+				todo := 0
+				for i, note := range r.Notes {
 					switch {
-					case !n.Done:
-						left++
-					case i == left:
+					case !note.Done:
+						todo++
+					case i == todo:
 						c.say("different, with nothing to do:")
 					}
-					c.say("%s", n)
+					c.say("%s", note)
 				}
 				if err == nil {
 					c.say("%s, %s to do; fill in the commands, then: meshnode validate meshnode.yaml", layout.Plural(r.Apps, "app"),
-						layout.Plural(left, "thing"))
+						layout.Plural(todo, "thing"))
 				}
 				return err
 			}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// The app file goes to standard output alone, so that it can be written to a file; it is good once its command is there, and says so until then.
+// Import prints only the app file to standard output, so that it can be redirected. The file validates once its script is filled in.
 func TestImport(t *testing.T) {
 	term := offline(t)
 	withFile(t, term, "shop.conf", "server {\n  listen 80;\n  server_name shop.example.com;\n  gzip on;\n  location / { proxy_pass http://localhost:3000; }\n}\n")
@@ -31,9 +31,9 @@ func TestImport(t *testing.T) {
 	term.expect(t, "validate meshnode.yaml", exitDone, "meshnode.yaml is good: 1 app: shop\n", "")
 
 	term.expect(t, "import gone.conf", exitFailed, "", "meshnode: there is no file "+filepath.Join(term.dir, "gone.conf")+"\n")
-	for line, says := range map[string]string{
+	for line, message := range map[string]string{
 		"import": "which file? name an nginx.conf, a folder such as /etc/nginx, or a Caddyfile", "import shop.conf x": "\"x\" is one argument too many",
 	} {
-		term.expect(t, line, exitFailed, "", "meshnode: "+says+"\nsee: meshnode help import\n")
+		term.expect(t, line, exitFailed, "", "meshnode: "+message+"\nsee: meshnode help import\n")
 	}
 }

@@ -90,22 +90,22 @@ func makeAppFile(dir string, asYAML bool) (file, text string, unknown error) {
 	}
 	name = strings.TrimPrefix(name, "-")
 	r, unknown := kinds.Detect(dir, true)
-	form := newScriptForm()
+	form := newJSTemplate()
 	if file = "ecosystem.config.js"; asYAML {
-		file, form = "meshnode.yaml", newYAMLForm()
+		file, form = "meshnode.yaml", newYAMLTemplate()
 	} else if m.Type == "module" {
 		file = "ecosystem.config.cjs"
 	}
 	const production = "env: { NODE_ENV: 'production' }"
-	steps, workers := form.migration, ""
+	steps, workers := form.migrationExample, ""
 	for _, p := range r.Others {
-		keys := slices.Concat([]string{"name: " + form.quote(name+"-"+p.Name)}, form.command(p.Script, p.Args),
+		keys := slices.Concat([]string{"name: " + form.quote(name+"-"+p.Name)}, form.commandKeys(p.Script, p.Args),
 			[]string{"total: 1", production})
 		if p.IsStep() {
-			steps = fmt.Sprintf(form.otherApp, strings.Join(append(keys, "autorestart: false"), ", "))
+			steps = fmt.Sprintf(form.extraAppFormat, strings.Join(append(keys, "autorestart: false"), ", "))
 		} else {
-			workers += fmt.Sprintf(form.otherApp, strings.Join(keys, ", "))
+			workers += fmt.Sprintf(form.extraAppFormat, strings.Join(keys, ", "))
 		}
 	}
-	return file, fmt.Sprintf(form.text, steps, name, form.writeKeys(form.listKeys(r)), workers), unknown
+	return file, fmt.Sprintf(form.fileFormat, steps, name, form.formatKeys(form.listKeys(r)), workers), unknown
 }

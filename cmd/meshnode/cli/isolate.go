@@ -19,11 +19,11 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// isolationFile is the drop-in, below the folder of units.
+// isolationFile is the path of the systemd drop-in, relative to the unit folder.
 const isolationFile = unitName + ".d/isolation.conf"
 
-// isolationText fits every unit that startup or a package has ever written.
-const isolationText = `# Written by meshnode isolate: the node runs as root, to start each project as a user of its own.
+// isolationDropIn must work with every version of the unit that "meshnode startup" or a package has installed.
+const isolationDropIn = `# Written by meshnode isolate: the node runs as root, to start each project as a user of its own.
 [Service]
 User=root
 Group=root
@@ -67,7 +67,7 @@ func isolateVerb() verb {
 					return err
 				}
 				if *show {
-					return c.printText(isolationText)
+					return c.printText(isolationDropIn)
 				}
 				if !c.boot.systemd {
 					return errors.New("systemd does not run this server; start the node again as root, with -isolate")
@@ -83,7 +83,7 @@ func isolateVerb() verb {
 
 func (c *console) isolateServer(ctx context.Context) error {
 	dataDir, searchPath := c.readServicePaths()
-	if err := checkOpenToProjects(dataDir, c.boot.program, findNodeProgram(searchPath)); err != nil {
+	if err := checkProjectAccess(dataDir, c.boot.program, findNodeProgram(searchPath)); err != nil {
 		return err
 	}
 	if err := local.AddProjectUsers(dataDir); err != nil {
@@ -101,20 +101,20 @@ func (c *console) isolateServer(ctx context.Context) error {
 	}
 	client := api.NewClient(connect.DialSocket(filepath.Join(dataDir, config.SocketName), ""))
 	defer client.Close()
-	return connect.PlainError(c.convertServer(ctx, client))
+	return connect.UnwrapDialError(c.restartIsolated(ctx, client))
 }
 
-func (c *console) convertServer(ctx context.Context, client *api.Client) error {
+func (c *console) restartIsolated(ctx context.Context, client *api.Client) error {
 	before, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	switch written, _ := os.ReadFile(filepath.Join(c.boot.folder, isolationFile)); {
 	case err != nil:
 		return err
-	case servers.FindMember(before, before.Node).Isolates && string(written) == isolationText:
+	case servers.FindMember(before, before.Node).Isolates && string(written) == isolationDropIn:
 		return c.print("%s isolates projects already", before.Node)
 	case before.Settings[spec.SettingIsolation] != spec.IsolationOn:
 		return errors.New("the cluster is not set to isolate projects; upgrade all servers, then run: meshnode set isolation=on")
 	}
-	if err := servers.CheckSettled(before); err != nil {
+	if err := servers.CheckSafeToRestart(before); err != nil {
 		return err
 	}
 	if err := c.writeIsolation(ctx); err != nil {
@@ -132,16 +132,15 @@ func (c *console) convertServer(ctx context.Context, client *api.Client) error {
 
 func (c *console) writeIsolation(ctx context.Context) error {
 	path := filepath.Join(c.boot.folder, isolationFile)
-	if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), wholefile.Write(path, []byte(isolationText), 0o644)); err != nil {
+	if err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), wholefile.Write(path, []byte(isolationDropIn), 0o644)); err != nil {
 		return fmt.Errorf("change the service: %w", err)
 	}
 	return c.boot.systemctl(ctx, "daemon-reload")
 }
 
-// readServicePaths returns the service's data folder, and its PATH if it has one of its own.
 func (c *console) readServicePaths() (dataDir, searchPath string) {
-	_, environ, _ := c.serviceNode()
-	service := console{environ: append(environ, variablesOf(envFile)...)}
+	_, environ, _ := c.readServiceConfig()
+	service := console{environ: append(environ, readEnvFile(envFile)...)}
 	return cmp.Or(service.getenv("DATA_DIR"), rootData), service.variable("PATH")
 }
 
@@ -154,13 +153,13 @@ func findNodeProgram(searchPath string) string {
 	return ""
 }
 
-// checkOpenToProjects refuses a path in a closed folder, such as a Node.js that nvm has put into root's home.
-func checkOpenToProjects(paths ...string) error {
+// checkProjectAccess rejects paths under a folder that other users cannot enter, such as a Node.js installed by nvm in root's home.
+func checkProjectAccess(paths ...string) error {
 	for _, path := range paths {
-		real, _ := filepath.EvalSymlinks(path) // it need not exist yet
-		for dir := filepath.Dir(cmp.Or(real, path)); len(dir) > 1; dir = filepath.Dir(dir) {
+		resolved, _ := filepath.EvalSymlinks(path) // the path may not exist yet
+		for dir := filepath.Dir(cmp.Or(resolved, path)); len(dir) > 1; dir = filepath.Dir(dir) {
 			if info, err := os.Stat(dir); err == nil && info.Mode()&0o001 == 0 {
-				return fmt.Errorf("the users of projects could not reach %s; move it, or run: chmod o+x %s", path, api.Word(dir))
+				return fmt.Errorf("the users of projects could not reach %s; move it, or run: chmod o+x %s", path, api.ShellQuote(dir))
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"meshnode/node/api"
 )
 
-// jlistVerb is PM2's word for list -json. Scripts look there for PM2's fields: each worker has them beside its own.
+// jlistVerb defines "meshnode jlist", PM2's name for list -json. It adds the PM2 fields that existing scripts expect.
 func jlistVerb() verb {
 	return verb{
 		name: "jlist", aliases: []string{"prettylist"}, args: "[app|namespace|/regex/]...",
@@ -22,11 +22,11 @@ func jlistVerb() verb {
 	}
 }
 
-// pm2Worker is a worker as scripts of PM2's users read it.
+// pm2Worker is a worker with the fields that PM2 scripts expect.
 type pm2Worker struct {
 	api.WorkerStatus
 	Name  string   `json:"name"`  // name of the app
-	PMID  uint64   `json:"pm_id"` // the app's id, which verbs accept
+	PMID  uint64   `json:"pm_id"` // the app's id, which commands accept
 	Monit pm2Monit `json:"monit"`
 	Env   pm2Env   `json:"pm2_env"`
 }
@@ -46,12 +46,14 @@ type pm2Env struct {
 	Instance  int    `json:"NODE_APP_INSTANCE"`
 }
 
-func pm2Workers(workers []api.WorkerStatus, now time.Time) []pm2Worker {
+func toPM2Workers(workers []api.WorkerStatus, now time.Time) []pm2Worker {
 	out := []pm2Worker{}
 	for _, w := range workers {
 		slot, _ := strconv.Atoi(w.Worker)
-		p := pm2Worker{WorkerStatus: w, Name: w.App, PMID: w.ID, Monit: pm2Monit{w.Memory, w.CPU}, Env: pm2Env{Name: w.App, Namespace: w.Namespace,
-			Status: pm2Status(w.Status), ExecMode: "fork_mode", Restarts: w.Restarts, Instance: slot, Since: now.Add(-time.Duration(w.Uptime * float64(time.Second))).UnixMilli()}}
+		p := pm2Worker{WorkerStatus: w, Name: w.App, PMID: w.ID, Monit: pm2Monit{w.Memory, w.CPU},
+			Env: pm2Env{Name: w.App, Namespace: w.Namespace,
+				Status: pm2Status(w.Status), ExecMode: "fork_mode", Restarts: w.Restarts, Instance: slot,
+				Since: now.Add(-time.Duration(w.Uptime * float64(time.Second))).UnixMilli()}}
 		if w.Mode == "cluster" {
 			p.Env.ExecMode = "cluster_mode"
 		}
@@ -63,7 +65,6 @@ func pm2Workers(workers []api.WorkerStatus, now time.Time) []pm2Worker {
 	return out
 }
 
-// pm2Status is PM2's word for the state of a worker.
 func pm2Status(status string) string {
 	switch status {
 	case "ready", api.WorkerStandby:

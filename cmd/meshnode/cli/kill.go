@@ -36,7 +36,7 @@ func killVerb() verb {
 				if err := t.announceKill(ctx, c); err != nil {
 					return err
 				}
-				if err := local.EndProcess(ctx, pid, wait, c.poll); err != nil {
+				if err := local.TerminateProcess(ctx, pid, wait, c.poll); err != nil {
 					return err
 				}
 				if t.json {
@@ -68,7 +68,7 @@ func (t *target) announceKill(ctx context.Context, c *console) error {
 
 // nodePID is the process that listens on the node's socket.
 func (t *target) nodePID(ctx context.Context, c *console) (int, error) {
-	by, err := t.chosen(c)
+	by, err := t.resolveContext(c)
 	if err != nil {
 		return 0, err
 	}
@@ -80,5 +80,5 @@ func (t *target) nodePID(ctx context.Context, c *console) (int, error) {
 		return 0, err
 	}
 	defer conn.Close()
-	return local.FindListener(conn)
+	return local.PeerPID(conn)
 }

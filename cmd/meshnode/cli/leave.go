@@ -40,7 +40,7 @@ func leaveVerb() verb {
 				if len(names) == 1 {
 					return f.with(c, func(client *api.Client) error { return f.leaveNamed(ctx, c, client, names[0], *yes) })
 				}
-				if err := f.oneServer(c); err != nil {
+				if err := f.requireSingleServer(c); err != nil {
 					return err
 				}
 				return f.with(c, func(client *api.Client) error {
@@ -140,7 +140,7 @@ func (f *changeFlags) waitLeft(ctx context.Context, client *api.Client, node str
 	return fmt.Errorf("not waiting any longer for %s to leave; see: meshnode status", node)
 }
 
-// confirmLeave is confirmLoss, and also warns if the majority goes with the server.
+// confirmLeave is confirmServerLoss, and also warns if the majority goes with the server.
 func confirmLeave(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// membersOf makes a status of words like "a:alive:voter".
-func membersOf(words string) (status api.Status) {
+// parseMembers builds a status from name:status:role words like "a:alive:voter".
+func parseMembers(words string) (status api.Status) {
 	for word := range strings.FieldsSeq(words) {
 		parts := strings.Split(word, ":")
 		status.Members = append(status.Members, api.MemberStatus{Node: parts[0], Status: parts[1], Role: parts[2]})
@@ -28,7 +28,7 @@ func TestCostsMajority(t *testing.T) {
 		"a:alive:non-voter b:failed:voter c:alive:leader":                false,
 		"a:alive:voter b:failed:voter c:alive:leader d:alive:voter e:x:": false,
 	} {
-		if got := costsMajority(membersOf(members), "a"); got != want {
+		if got := costsMajority(parseMembers(members), "a"); got != want {
 			t.Errorf("%s: got %t, want %t", members, got, want)
 		}
 	}
@@ -36,10 +36,10 @@ func TestCostsMajority(t *testing.T) {
 
 func TestLeaveWaitsForTheNamedServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		before := membersOf("a:alive:leader b:alive:voter")
+		before := parseMembers("a:alive:leader b:alive:voter")
 		for members, want := range map[string]struct {
-			code int
-			says string
+			code   int
+			output string
 		}{
 			"a:alive:leader":                            {exitDone, "b has left the cluster"},
 			"a:alive:leader b:left:":                    {exitDone, "b has left the cluster"},
@@ -47,31 +47,31 @@ func TestLeaveWaitsForTheNamedServer(t *testing.T) {
 			"a:alive:leader b:failed:":                  {exitFailed, "b is down, and has not said that it has left"},
 			"a:alive:voter b:left:voter c:failed:voter": {exitFailed, "there is no majority to take its vote"},
 		} {
-			term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before, before, membersOf(members)))
-			term.ends(t, "leave b -wait 30s", want.code, want.says)
+			term := mockTerm(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before, before, parseMembers(members)))
+			term.check(t, "leave b -wait 30s", want.code, want.output)
 		}
-		term := answering(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before))
-		term.ends(t, "leave b -wait 20ms", exitFailed, "not waiting any longer for b to leave")
-		term.ends(t, "leave b -detach -json", exitDone, "\"left\": true,\n  \"stopped\": false")
+		term := mockTerm(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before))
+		term.check(t, "leave b -wait 20ms", exitFailed, "not waiting any longer for b to leave")
+		term.check(t, "leave b -detach -json", exitDone, "\"left\": true,\n  \"stopped\": false")
 	})
 }
 
 func TestLossesNeedConsentOnATerminal(t *testing.T) {
-	asked := make(requests, 4)
-	term := answering(t, always(api.OpStatus, shopStatus()), noting(asked, api.OpDrain, api.Change{}),
-		noting(asked, api.OpLeaveMember, api.None{}), noting(asked, api.OpLeave, api.None{}), noting(asked, api.OpForceLeave, api.None{}),
+	reqs := make(requests, 4)
+	term := mockTerm(t, always(api.OpStatus, shopStatus()), capture(reqs, api.OpDrain, api.Change{}),
+		capture(reqs, api.OpLeaveMember, api.None{}), capture(reqs, api.OpLeave, api.None{}), capture(reqs, api.OpForceLeave, api.None{}),
 		always(api.OpWorkers, []api.WorkerStatus{{App: "db", Node: "a", Status: api.WorkerReady},
 			{App: "db", Node: "b", Status: api.WorkerStandby}}))
 	for _, verb := range []string{"drain a", "leave a", "leave", "force-leave a"} {
 		for _, c := range []struct {
-			typed         bool
+			tty           bool
 			flags, answer string
 			code, changes int
 		}{{true, "", "n\n", exitRefused, 0}, {true, "", "", exitRefused, 0}, {true, "", "Yes\n", exitDone, 1},
 			{true, " -yes", "", exitDone, 1}, {false, "", "", exitDone, 1}} {
-			term.typed, term.in = c.typed, strings.NewReader(c.answer)
-			term.ends(t, verb+" -detach"+c.flags, c.code, "warning: clients lose db, because only a serves it")
-			if got := len(asked.take()); got != c.changes {
+			term.typed, term.in = c.tty, strings.NewReader(c.answer)
+			term.check(t, verb+" -detach"+c.flags, c.code, "warning: clients lose db, because only a serves it")
+			if got := len(reqs.take()); got != c.changes {
 				t.Errorf("%s, %+v: got %d changes", verb, c, got)
 			}
 		}
@@ -79,7 +79,7 @@ func TestLossesNeedConsentOnATerminal(t *testing.T) {
 	term.typed = true
 	term.expect(t, "drain a -undo", exitDone, "a gets workers again\n", "")
 	term.expect(t, "drain b -detach", exitDone, "b is being drained\n", "")
-	term.ends(t, "drain a -undo -json", exitDone, `"drained": false`)
+	term.check(t, "drain a -undo -json", exitDone, `"drained": false`)
 }
 
 func TestWhatOnlyOneServerHas(t *testing.T) {
@@ -99,7 +99,7 @@ func TestWhatOnlyOneServerHas(t *testing.T) {
 			"only a has what shop has written there to db, up; meshnode snapshot save -shared keeps a copy"},
 	} {
 		app := spec.App{Care: c.care, Standing: spec.Standing{Placed: c.placed}}
-		if got := strings.Join(onlyOn("a", shopStatus(), api.Apps{"web": app}, nil), "\n"); got != c.want {
+		if got := strings.Join(listLostAppsAndData("a", shopStatus(), api.Apps{"web": app}, nil), "\n"); got != c.want {
 			t.Errorf("%+v: got %q, want %q", app.Placement, got, c.want)
 		}
 	}

@@ -33,7 +33,7 @@ func (t *target) list(node *string) action {
 		case err != nil:
 			return err
 		case t.json && t.likePM2:
-			return c.printJSON(pm2Workers(workers, time.Now()))
+			return c.printJSON(toPM2Workers(workers, time.Now()))
 		case t.json:
 			return c.printJSON(workers)
 		}
@@ -49,7 +49,8 @@ func (t *target) list(node *string) action {
 			return c.print("no workers")
 		}
 		failed := slices.DeleteFunc(slices.Clone(workers), func(w api.WorkerStatus) bool { return !failing(w) })
-		return c.write(c.pointUp(screen.Drawn(workersBox(workers, c.colour, c.width))+screen.Text(mixedText(workers, c.width)), len(failed), "failing worker"))
+		return c.write(c.pointUp(screen.ColouredText(workersBox(workers, c.colour, c.width))+
+			screen.Text(formatMixedReleases(workers, c.width)), len(failed), "failing worker"))
 	}
 }
 

@@ -59,10 +59,10 @@ func logsVerb() verb {
 
 func declareLogs(fs *flag.FlagSet) *logFlags {
 	f := &logFlags{target: declareTarget(fs), node: declareNode(fs), lines: -1}
-	fs.BoolVar(&f.query.Follow, "f", false, appfile.SameAs+"follow")
+	fs.BoolVar(&f.query.Follow, "f", false, appfile.AliasUsage+"follow")
 	fs.BoolVar(&f.query.Follow, "follow", false, "go on with new lines until Ctrl-C")
 	fs.BoolVar(&f.stay, "nostream", false, "do not follow, whatever else is said")
-	fs.Var(countFlag{&f.lines}, "n", appfile.SameAs+"lines")
+	fs.Var(countFlag{&f.lines}, "n", appfile.AliasUsage+"lines")
 	fs.Var(countFlag{&f.lines}, "lines", "`n` how many lines of the past (default 15; with -since: all)")
 	fs.BoolVar(&f.out, "out", false, "only standard output")
 	fs.BoolVar(&f.errs, "err", false, "only standard error")
@@ -71,12 +71,12 @@ func declareLogs(fs *flag.FlagSet) *logFlags {
 	fs.StringVar(&f.query.Grep, "grep", "", "`pattern` only lines that match this regular expression")
 	fs.Var(&f.until, "until", "`when` only what is older")
 	fs.Var(countFlag{&f.query.Around}, "around", "`n` with -grep: also n lines before and after each match")
-	fs.Var(countFlag{&f.query.Around}, "C", appfile.SameAs+"around")
+	fs.Var(countFlag{&f.query.Around}, "C", appfile.AliasUsage+"around")
 	fs.StringVar(&f.query.Worker, "worker", "", "`n` only the workers of this number")
 	fs.BoolVar(&f.raw, "raw", false, "only what was printed, without where it comes from")
 	fs.BoolVar(&f.stamped, "timestamp", false, "begin each line with its time")
-	fs.Bool("format", false, unheard)
-	fs.String("highlight", "", unheard)
+	fs.Bool("format", false, ignoredPM2Usage)
+	fs.String("highlight", "", ignoredPM2Usage)
 	return f
 }
 
@@ -84,7 +84,7 @@ func declareLogs(fs *flag.FlagSet) *logFlags {
 func (f *logFlags) ask(in input) api.LogQuery {
 	q := f.query
 	q.Node, q.Since, q.Lines = *f.node, f.since.at, f.lines
-	q.Progress, q.Until = q.Grep != "", f.until.findEnd(q.Since)
+	q.Progress, q.Until = q.Grep != "", f.until.rangeEnd(q.Since)
 	q.Follow = q.Follow && !f.stay
 	switch {
 	case f.access:
@@ -172,7 +172,7 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 			text = line.Time.Local().Format(time.DateTime) + " " + text
 		}
 		if !exact {
-			text = screen.Coloured(text)
+			text = screen.ColouredLine(text)
 		}
 		return c.write(text + "\n")
 	})

@@ -11,8 +11,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// laid makes the files of a project, each with its text; a text that begins with "-> " makes a link.
-func laid(t *testing.T, dir string, files map[string]string) {
+// writeTree creates files under dir. Content that begins with "-> " creates a symlink.
+func writeTree(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	for name, text := range files {
 		path := filepath.Join(dir, name)
@@ -36,7 +36,7 @@ func TestLayouts(t *testing.T) {
 		in              string
 		args            []string
 		command, folder string // as the servers have them
-		said            string
+		stderr          string
 	}{
 		"start":        {files: map[string]string{"package.json": `{"scripts": {"start": "node server.js --x"}}`, "server.js": "x"}, command: "node /@release/server.js --x"},
 		"Windows":      {files: map[string]string{"package.json": "\ufeff" + `{"scripts": {"start": "node server.js"}}`, "server.js": "x"}, command: "node /@release/server.js"},
@@ -54,10 +54,11 @@ func TestLayouts(t *testing.T) {
 		"Plug'n'Play, a tool": {files: map[string]string{"package.json": `{"scripts": {"start": "next start"}}`, ".pnp.cjs": "x", ".yarnrc.yml": "yarnPath: .yarn/releases/yarn-4.cjs\n", ".yarn/releases/yarn-4.cjs": "x"},
 			command: "node --require /@release/.pnp.cjs /@release/.yarn/releases/yarn-4.cjs start"},
 		"Plug'n'Play with packages elsewhere": {files: map[string]string{"package.json": `{"scripts": {"start": "node server.js"}}`, "server.js": "x", ".pnp.cjs": `"packageLocation": "../../.yarn/berry/cache/ms-1.zip/node_modules/ms/"`},
-			command: "node --require /@release/.pnp.cjs /@release/server.js", said: "enableGlobalCache false"},
+			command: "node --require /@release/.pnp.cjs /@release/server.js", stderr: "enableGlobalCache false"},
 		"workspace": {in: "apps/api", files: map[string]string{"package.json": `{"workspaces": ["apps/*"]}`, "node_modules/@shop/lib": "-> ../../packages/lib", "packages/lib/package.json": lib,
 			"apps/api/package.json": `{"scripts": {"start": "node server.js"}, "dependencies": {"@shop/lib": "*"}}`, "apps/api/server.js": "x"},
-			args: []string{"-shared", "uploads"}, command: "node /@release/apps/api/server.js", folder: "/@release/apps/api", said: "needs @shop/lib"},
+			args: []string{"-shared", "uploads"}, command: "node /@release/apps/api/server.js", folder: "/@release/apps/api",
+			stderr: "needs @shop/lib"},
 		"pnpm's": {in: "apps/api", files: map[string]string{"pnpm-workspace.yaml": "packages: [apps/*]", "node_modules/.pnp/ms/package.json": "{}", "apps/api/node_modules/ms": "-> ../../../node_modules/.pnp/ms",
 			"apps/api/package.json": `{"scripts": {"start": "node server.js"}, "dependencies": {"ms": "*"}}`, "apps/api/server.js": "x"},
 			command: "node /@release/apps/api/server.js", folder: "/@release/apps/api"},
@@ -69,13 +70,13 @@ func TestLayouts(t *testing.T) {
 			term := online(t, f)
 			files(t, term)
 			top := t.TempDir()
-			laid(t, top, c.files)
+			writeTree(t, top, c.files)
 			term.dir, term.environ = filepath.Join(top, c.in), append(term.environ, "HOME=/nowhere", "PATH="+filepath.Join(term.dir, "bin")+":"+os.Getenv("PATH"))
 			for _, again := range []bool{false, true} {
 				args := append([]string{"deploy", "-detach"}, c.args...)
-				if again { // the next release has all of it without a word
+				if again { // the second deploy must remember the flags
 					args = []string{"deploy", "-detach"}
-					laid(t, term.dir, map[string]string{"another": "x"})
+					writeTree(t, term.dir, map[string]string{"another": "x"})
 					if len(c.args) > 2 {
 						args = append(args, c.args[2])
 					}
@@ -93,8 +94,8 @@ func TestLayouts(t *testing.T) {
 					t.Errorf("shared are %s", got)
 				}
 			}
-			if !strings.Contains(term.errs.String(), c.said) {
-				t.Errorf("%q is missing in:\n%s", c.said, term.errs)
+			if !strings.Contains(term.errs.String(), c.stderr) {
+				t.Errorf("%q is missing in:\n%s", c.stderr, term.errs)
 			}
 		})
 	}
@@ -107,7 +108,7 @@ func TestNoAccidentalReplacement(t *testing.T) {
 	files(t, term)
 	top := t.TempDir()
 	const remote = "[core]\n[remote \"origin\"]\n\turl = %s\n"
-	laid(t, top, map[string]string{
+	writeTree(t, top, map[string]string{
 		"one/server.js": "1", "two/server.js": "2", "two/ecosystem.json": `{"apps": [{"script": "server.js"}]}`, "named/server.js": "3", "named/ecosystem.json": `{"apps": [{"name": "server", "script": "server.js"}]}`,
 		"clone/.git/config": strings.Replace(remote, "%s", "git@git.example:acme/shop.git", 1), "clone/api/server.js": "4", "other/.git/config": strings.Replace(remote, "%s", "https://me:secret@git.example/acme/shop", 1), "other/api/server.js": "5",
 	})
@@ -132,13 +133,13 @@ func TestNoAccidentalReplacement(t *testing.T) {
 	}
 }
 
-// TestDeployedFromHere finds the app of a folder that has another name than the folder.
+// Deploy finds the app that was deployed from a folder, even if it is not named after the folder.
 func TestDeployedFromHere(t *testing.T) {
 	f := &fakeNode{}
 	term := online(t, f)
 	files(t, term)
 	term.environ[0] = "HOME=/nowhere"
-	laid(t, term.dir, map[string]string{"server.js": "x"})
+	writeTree(t, term.dir, map[string]string{"server.js": "x"})
 	app := func(name, script, from string) {
 		if f.apps == nil {
 			f.apps = make(map[string]api.Description)
@@ -167,7 +168,7 @@ func TestDeployedFromHere(t *testing.T) {
 	deploy("third", "-n", "third", "server.js")
 }
 
-// TestOneCopyStays pins the only worker of an app to its shared files, unless it is said that it may go without.
+// An app with a single worker and shared paths is pinned to its server, unless -pinned=false was given.
 func TestOneCopyStays(t *testing.T) {
 	f := &fakeNode{seen: seen{keeps: true}}
 	term := online(t, f)
@@ -176,13 +177,13 @@ func TestOneCopyStays(t *testing.T) {
 	for i, c := range []struct {
 		line   string
 		pinned bool
-		said   string
+		stderr string
 	}{
 		{"-total 1 -shared data", true, "it stays on its server"}, {"-max-restarts 3", true, ""},
 		{"-pinned=false", false, "may move to a server that has none"},
 		{"-max-restarts 4", false, "may move"}, {"-pinned", true, ""}, {"-total 2", true, ""}, {"-total 1 -shared ''", true, "data is no shared path"},
 	} {
-		laid(t, term.dir, map[string]string{"server.js": strings.Repeat("x", i+1)})
+		writeTree(t, term.dir, map[string]string{"server.js": strings.Repeat("x", i+1)})
 		f.started = nil
 		args := strings.Fields("deploy -detach -n shop " + c.line + " server.js")
 		for i := range args {
@@ -192,7 +193,7 @@ func TestOneCopyStays(t *testing.T) {
 		if code := term.execute(t.Context(), args); code != exitDone || len(f.started) != 1 {
 			t.Fatalf("%s: exit code %d\n%s", c.line, code, term.errs)
 		}
-		if app := f.started[0].App; app.Placement.Pinned != c.pinned || !strings.Contains(term.errs.String(), c.said) {
+		if app := f.started[0].App; app.Placement.Pinned != c.pinned || !strings.Contains(term.errs.String(), c.stderr) {
 			t.Errorf("%s: pinned %t\n%s", c.line, app.Placement.Pinned, term.errs)
 		}
 	}

@@ -13,13 +13,13 @@ import (
 )
 
 var (
-	inSpan = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )*(?:bin/)?meshnode [^`]+)`")
-	inLine = regexp.MustCompile(`^\s*(?:[A-Z_]+=\S+ )*(?:bin/)?meshnode(?: .*)?$`)
-	behind = regexp.MustCompile(`\s+#.*|\s{3,}.*| && .*| \| .*|;.*`)
-	quote  = regexp.MustCompile(`"[^"]*"|'[^']*'`)
+	inlineCommand = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )*(?:bin/)?meshnode [^`]+)`")
+	fencedCommand = regexp.MustCompile(`^\s*(?:[A-Z_]+=\S+ )*(?:bin/)?meshnode(?: .*)?$`)
+	trailer       = regexp.MustCompile(`\s+#.*|\s{3,}.*| && .*| \| .*|;.*`)
+	quotedArg     = regexp.MustCompile(`"[^"]*"|'[^']*'`)
 )
 
-// Every command line of the manual has a verb, and flags that it takes.
+// Every command line in the manual uses an existing command and valid flags.
 func TestManualShowsCommandsThatExist(t *testing.T) {
 	pages, err := filepath.Glob("../../../docs/*.md")
 	if err != nil {
@@ -37,16 +37,16 @@ func TestManualShowsCommandsThatExist(t *testing.T) {
 			switch {
 			case strings.HasPrefix(strings.TrimSpace(line), "```"):
 				fenced = !fenced
-			case fenced && inLine.MatchString(line):
+			case fenced && fencedCommand.MatchString(line):
 				found = []string{strings.TrimSpace(line)}
 			case !fenced:
-				for _, m := range inSpan.FindAllStringSubmatch(line, -1) {
+				for _, m := range inlineCommand.FindAllStringSubmatch(line, -1) {
 					found = append(found, m[1])
 				}
 			}
 			for _, command := range found {
 				lines++
-				if err := parses(command); err != nil {
+				if err := parseOnly(command); err != nil {
 					t.Errorf("%s: %s: %v", filepath.Base(page), command, err)
 				}
 			}
@@ -56,16 +56,16 @@ func TestManualShowsCommandsThatExist(t *testing.T) {
 		t.Errorf("only %d command lines were found", lines)
 	}
 	for _, wrong := range []string{"meshnode begin x", "meshnode start -nmae x", "meshnode -jion x"} {
-		if parses(wrong) == nil {
+		if parseOnly(wrong) == nil {
 			t.Errorf("%s is taken for a command", wrong)
 		}
 	}
 }
 
-// parses reads a command line as main does, and carries nothing out.
-func parses(command string) error {
-	const space = "\x00" // within quotes
-	words := strings.Fields(quote.ReplaceAllStringFunc(behind.ReplaceAllString(command, ""), func(q string) string {
+// parseOnly parses a command line as main does, without running it.
+func parseOnly(command string) error {
+	const space = "\x00" // stands for a space inside quotes
+	words := strings.Fields(quotedArg.ReplaceAllStringFunc(trailer.ReplaceAllString(command, ""), func(q string) string {
 		return strings.ReplaceAll(q[1:len(q)-1], " ", space)
 	}))
 	for i := range words {

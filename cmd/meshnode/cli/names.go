@@ -36,7 +36,8 @@ func names(ctx context.Context, client *api.Client, args []string) ([]string, er
 		// A script that deletes an app twice must not reach the rest of a project of that name.
 		if apps := appsOfProject(status, arg); len(args) == 1 && len(apps) > 0 && found[0] == arg &&
 			!slices.Contains(appNames(status), arg) {
-			return nil, api.Errorf(api.CodeNotFound, "for all of them: "+api.Word(arg+"/*"), "there is no app %q; that project has %s", arg,
+			return nil, api.Errorf(api.CodeNotFound, "for all of them: "+api.ShellQuote(arg+"/*"),
+				"there is no app %q; that project has %s", arg,
 				strings.Join(apps, ", "))
 		}
 		for _, name := range found {
@@ -107,8 +108,8 @@ func findByName(apps []api.AppStatus, word string) (string, error) {
 		short := spec.ShortName(a.Project, a.App)
 		if a.App == word && (a.Project == "" || short != word) { // it has no other name to choose
 			return word, nil
-		} else if spec.AnswersTo(a.Project, a.App, word) {
-			found, choices = append(found, a.App), append(choices, api.Word(spec.QualifiedName(a.Project, short)))
+		} else if spec.MatchesName(a.Project, a.App, word) {
+			found, choices = append(found, a.App), append(choices, api.ShellQuote(spec.QualifiedName(a.Project, short)))
 		}
 	}
 	if len(found) > 1 {

@@ -7,7 +7,7 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// The bare command shows how to begin to whoever types it where nothing was ever set up, and runs the node for all others.
+// Without arguments, meshnode prints first steps if it is typed on a terminal and nothing is set up. Otherwise it runs the node.
 func TestNewcomer(t *testing.T) {
 	term := offline(t)
 	term.typed = true
@@ -21,9 +21,9 @@ func TestNewcomer(t *testing.T) {
 	const ran = "meshnode: no node in this test\n"
 	for _, c := range []struct {
 		line, variable string
-		typed          bool
+		tty            bool
 	}{{"", "", false}, {"-node a", "", true}, {"", "MESHNODE_NODE=a", true}, {"", "_MESHNODE_KEEPER=3", true}} {
-		term.typed, term.environ = c.typed, []string{"HOME=" + term.dir, c.variable}
+		term.typed, term.environ = c.tty, []string{"HOME=" + term.dir, c.variable}
 		term.expect(t, c.line, exitFailed, "", ran)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// optionLines are flags of an app with good and bad values, each beside server.js, or the
-// program or file that it names.
+// optionLines holds valid and invalid app flags, with cases separated by "|" or a newline. Each case starts server.js, unless it names
+// "binary" or "eco.json".
 const optionLines = `
 -name api|-n api|-name -x|-name all
 -i 3|-i max|-i MAX|-i 0|-i 2000|-i many|-instances 2
@@ -84,7 +84,7 @@ const optionLines = `
 eco.json -env production|eco.json -env staging|eco.json -namespace -x|eco.json -watch -ignore-watch a|eco.json -user a/b
 eco.json -log-type x|eco.json -stop-exit-codes x|eco.json -node-args '|eco.json -i many|eco.json -max-restarts x|eco.json -cwd nowhere|eco.json -k soon`
 
-// Every flag of an app, with the keys of the app that it changes or the error that it gets; and what it does beside an app file.
+// A golden file records, for every app flag, the keys it changes or the error it causes, with and without an app file.
 func TestOptions(t *testing.T) {
 	term, f := cluster(t, none)
 	files(t, term)
@@ -93,9 +93,9 @@ func TestOptions(t *testing.T) {
 		f.started = nil
 		term.run(t, "start "+line)
 		b.WriteString(title + "\n")
-		for said := range strings.Lines(term.errs.String()) {
-			if strings.HasPrefix(said, "meshnode: ") || strings.HasPrefix(said, "warning: ") {
-				b.WriteString("  " + said)
+		for message := range strings.Lines(term.errs.String()) {
+			if strings.HasPrefix(message, "meshnode: ") || strings.HasPrefix(message, "warning: ") {
+				b.WriteString("  " + message)
 			}
 		}
 		for _, s := range f.started {
@@ -109,12 +109,12 @@ func TestOptions(t *testing.T) {
 		term.run(t, "start "+word)
 		return f.started[0].App
 	}
-	script, program, ofFile := plain("server.js"), plain("binary"), plain("eco.json -only mailer")
+	script, program, fromFile := plain("server.js"), plain("binary"), plain("eco.json -only mailer")
 	lines := strings.FieldsFunc(optionLines, func(r rune) bool { return r == '|' || r == '\n' })
 	for _, line := range lines {
 		switch {
 		case strings.HasPrefix(line, "eco.json "):
-			record(line, line+" -only mailer", ofFile)
+			record(line, line+" -only mailer", fromFile)
 		case strings.HasSuffix(line, " binary"):
 			record(line, line, program)
 		default:
@@ -129,7 +129,7 @@ func TestOptions(t *testing.T) {
 			t.Errorf("no line begins with -%s", f.Name)
 			return
 		}
-		record("eco.json "+lines[i], "eco.json -only mailer "+lines[i], ofFile)
+		record("eco.json "+lines[i], "eco.json -only mailer "+lines[i], fromFile)
 	})
 	golden(t, "options", strings.ReplaceAll(b.String(), term.dir, "/here"))
 }

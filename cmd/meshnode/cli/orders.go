@@ -94,7 +94,7 @@ func (t *target) tend(ctx context.Context, c *console, o api.Order, done string)
 		if o.App, err = oneNamed(ctx, client, o.App); err != nil {
 			return err
 		}
-		answers, err = api.Ask(ctx, client, api.OpTend, o, o.What)
+		answers, err = api.Ask(ctx, client, api.OpSendOrder, o, o.What)
 		return err
 	})
 	if err != nil {

@@ -27,20 +27,20 @@ func TestDeployFindsItsAppAmongMany(t *testing.T) {
 		apps[app.Name], status.Apps = app, append(status.Apps, api.AppStatus{App: app.Name})
 	}
 	var described atomic.Int32
-	client := clientOfRoutes(t,
-		api.OpStatus.By(func(context.Context, api.Request, api.None) (api.Status, error) { return status, nil }),
-		api.OpApps.By(func(context.Context, api.Request, api.Scope) (api.Apps, error) { return apps, nil }),
-		api.OpDescribe.By(func(_ context.Context, r api.Request, _ api.None) (api.Description, error) {
+	client := socketClient(t,
+		api.OpStatus.Handle(func(context.Context, api.Request, api.None) (api.Status, error) { return status, nil }),
+		api.OpApps.Handle(func(context.Context, api.Request, api.Scope) (api.Apps, error) { return apps, nil }),
+		api.OpDescribe.Handle(func(_ context.Context, r api.Request, _ api.None) (api.Description, error) {
 			described.Add(1)
 			return api.Description{App: apps[r.App], From: apps[r.App].Bundle.Name}, nil
 		}))
-	if name, err := fromHere(t.Context(), c, client, "guess", ""); name != "app900" || described.Load() != 2 {
+	if name, err := findDeployedName(t.Context(), c, client, "guess", ""); name != "app900" || described.Load() != 2 {
 		t.Errorf("found %q after %d questions about 2 bundles: %v", name, described.Load(), err)
 	}
 }
 
-// clientOfRoutes returns the client of a node that answers only the given routes.
-func clientOfRoutes(t *testing.T, routes ...api.Route) *api.Client {
+// socketClient returns the client of a node that answers only the given routes.
+func socketClient(t *testing.T, routes ...api.Route) *api.Client {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", filepath.Join(t.TempDir(), "s"))
 	if err != nil {

@@ -8,10 +8,9 @@ import (
 	"meshnode/node/config"
 )
 
-// commandGroup is a heading of the overview, with the names of its commands.
 type commandGroup struct{ title, names string }
 
-// commandGroups begins with the daily commands.
+// commandGroups returns the sections in display order. The daily commands must come first.
 func commandGroups() []commandGroup {
 	return []commandGroup{
 		{"Daily commands", "init deploy rollback status logs events dashboard describe exec change scale reload"},
@@ -26,7 +25,7 @@ func commandGroups() []commandGroup {
 	}
 }
 
-// helpOverview fits one screen: only the daily commands are described, unless all is set.
+// helpOverview prints the top-level help. To fit one screen, it describes only the daily commands unless all is set.
 func (c *console) helpOverview(all bool) error {
 	var b strings.Builder
 	b.WriteString(`meshnode runs apps on every core of every server, and balances their traffic.

@@ -68,8 +68,8 @@ func pipedTerminal(t *testing.T, routes ...api.Route) *terminal {
 	return term
 }
 
-// answering is a pipedTerminal whose node also has the app web.
-func answering(t *testing.T, routes ...api.Route) *terminal {
+// mockTerm returns a pipedTerminal whose node also lists an app named web.
+func mockTerm(t *testing.T, routes ...api.Route) *terminal {
 	t.Helper()
 	return pipedTerminal(t, append(routes, always(api.OpApps, api.Apps{"web": {Name: "web"}}))...)
 }

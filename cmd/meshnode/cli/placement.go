@@ -15,8 +15,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// warnOfJobs says which jobs would run several times at the same time of the clock: on several servers, or once for each core of one.
-func warnOfJobs(ctx context.Context, c *console, client *api.Client, apps []spec.App, remedy string) error {
+// warnOfDuplicateJobs warns of scheduled jobs that would run several times at once: on several servers, or once per CPU core.
+func warnOfDuplicateJobs(ctx context.Context, c *console, client *api.Client, apps []spec.App, remedy string) error {
 	jobs := slices.DeleteFunc(slices.Clone(apps), func(a spec.App) bool {
 		return a.Stopped || a.Restart.Cron == "" || !a.Restart.Off || a.Placement.Total > 0
 	})
@@ -28,16 +28,15 @@ func warnOfJobs(ctx context.Context, c *console, client *api.Client, apps []spec
 		return err
 	}
 	for _, job := range jobs {
-		if k, servers := runsAtOnce(status, job); k > 1 {
-			c.say("warning: %s runs %d times at once when its time has come (%s), on %s; for once in the cluster: %s", job.Name, k,
+		if n, servers := countJobWorkers(status, job); n > 1 {
+			c.say("warning: %s runs %d times at once when its time has come (%s), on %s; for once in the cluster: %s", job.Name, n,
 				job.Restart.Cron, layout.Plural(servers, "server"), remedy)
 		}
 	}
 	return nil
 }
 
-// runsAtOnce is how many workers a job has in the whole cluster, and on how many servers.
-func runsAtOnce(status api.Status, job spec.App) (workers, servers int) {
+func countJobWorkers(status api.Status, job spec.App) (workers, servers int) {
 	hosts := rollout.FindHosts(status.Members, job)
 	for _, m := range status.Members {
 		if slices.ContainsFunc(hosts, func(h reconcile.Host) bool { return h.Name == m.Node }) {
@@ -47,12 +46,12 @@ func runsAtOnce(status api.Status, job spec.App) (workers, servers int) {
 	return workers, len(hosts)
 }
 
-// hostsText says which servers have the workers of an app that has a number of them in the whole cluster.
-func hostsText(a spec.App) string {
+// formatPlacedServers lists the servers assigned to an app with a cluster-wide worker count, like "on web-1 (2), web-2".
+func formatPlacedServers(a spec.App) string {
 	var out []string
 	for _, node := range slices.Sorted(maps.Keys(a.Placed)) {
-		if k := a.Placed[node]; k > 1 {
-			node = fmt.Sprintf("%s (%d)", node, k)
+		if n := a.Placed[node]; n > 1 {
+			node = fmt.Sprintf("%s (%d)", node, n)
 		}
 		out = append(out, node)
 	}

@@ -10,19 +10,19 @@ import (
 	"meshnode/store/spec"
 )
 
-// flagsOfPM2 are all flags of pm2 start 7.0.4 that take no value, and those that take one.
+// All flags of "pm2 start" in PM2 7.0.4.
 const (
-	flagsOfPM2 = `s silent m mini-list time disable-logs a update-env f force shutdown-with-message x execute-command wait-ip w write no-daemon source-map-support
+	pm2Switches = `s silent m mini-list time disable-logs a update-env f force shutdown-with-message x execute-command wait-ip w write no-daemon source-map-support
 		disable-source-map-support wait-ready merge-logs watch no-color no-vizion no-autostart no-autorestart no-treekill no-pmx no-automation trace disable-trace attach v8
 		event-loop-inspector deep-monitoring fresh daemon container dist dockerdaemon`
-	valuesOfPM2 = `ext=js n=a name=a interpreter=none interpreter-args=--x node-args=--x o=o.log output=o.log e=e.log error=e.log l=l.log log=l.log filter-env=A log-type=json
+	pm2Options = `ext=js n=a name=a interpreter=none interpreter-args=--x node-args=--x o=o.log output=o.log e=e.log error=e.log l=l.log log=l.log filter-env=A log-type=json
 		log-date-format=HH env=production i=2 instances=2 parallel=2 p=a.pid pid=a.pid k=3000 kill-timeout=3000 listen-timeout=3000 max-memory-restart=300M restart-delay=100
 		exp-backoff-restart-delay=100 max-restarts=3 u=www uid=www gid=www namespace=x cwd=sub hp=/x service-name=x c=@daily cron=@daily cron-restart=@daily ignore-watch=a
 		watch-delay=4 stop-exit-codes=0 sort=name image-name=x node-version=20`
 )
 
 func TestFlagsOfPM2(t *testing.T) {
-	for flag := range strings.FieldsSeq(flagsOfPM2 + " " + valuesOfPM2) {
+	for flag := range strings.FieldsSeq(pm2Switches + " " + pm2Options) {
 		f := &fakeNode{}
 		term := online(t, f)
 		files(t, term)
@@ -34,7 +34,7 @@ func TestFlagsOfPM2(t *testing.T) {
 		if code := term.run(t, line); code != exitDone || len(f.started) != 1 {
 			t.Errorf("%s: exit code %d, %s", line, code, term.errs)
 		}
-		if others := strings.Count(term.errs.String(), "warning: "); others > 1 {
+		if warnings := strings.Count(term.errs.String(), "warning: "); warnings > 1 {
 			t.Errorf("%s: %s", line, term.errs)
 		}
 	}
@@ -48,7 +48,7 @@ func TestFlagsOfPM2(t *testing.T) {
 	}
 }
 
-// What stands on the command line beside a file counts as it does for PM2.
+// Flags given with an app file have the same effect as in PM2.
 func TestFlagsOfPM2BesideAFile(t *testing.T) {
 	term, f := cluster(t, none)
 	if code := term.run(t, "start eco.json -only api --watch --namespace shop --ignore-watch tmp -i 4 --update-env"); code != exitDone {
@@ -85,8 +85,8 @@ func TestSeveralScriptsAndForkMode(t *testing.T) {
 	term.expect(t, "start app.cjs app.mjs", exitFailed, "", "meshnode: two of them would be called app; start them one by one, each with a -name\nsee: meshnode help start\n")
 }
 
-// PM2 takes its flags for less output at every verb, and before it. Deploy scripts say "pm2 delete -s api || true": a flag that is refused there would leave
-// the app running without a word.
+// PM2 accepts its quiet flags before or after any command. Deploy scripts run "pm2 delete -s api || true", where a rejected flag would
+// silently leave the app running.
 func TestFlagsForLessOutput(t *testing.T) {
 	for _, line := range []string{"delete -s api", "delete api --silent", "-s delete api", "--no-color -m delete api"} {
 		term, f := cluster(t, func(*terminal) []spec.App { return []spec.App{{Name: "api"}} })

@@ -13,7 +13,7 @@ func wordVerb(name, brief, says string) verb {
 	return verb{
 		name: words[0], aliases: words[1:], brief: brief, examples: []string{"meshnode " + words[0]},
 		declare: func(fs *flag.FlagSet) action {
-			fs.Bool("force", false, unheard)
+			fs.Bool("force", false, ignoredPM2Usage)
 			return func(_ context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err

@@ -7,18 +7,18 @@ import (
 	"testing"
 )
 
-// wordsOfPM2 are all verbs of pm2 7.0.4.
-const wordsOfPM2 = `start trigger deploy startOrRestart startOrReload pid create startOrGracefulReload stop restart scale profile:mem profile:cpu reload id inspect delete del sendSignal
+// pm2Commands lists all commands of PM2 7.0.4.
+const pm2Commands = `start trigger deploy startOrRestart startOrReload pid create startOrGracefulReload stop restart scale profile:mem profile:cpu reload id inspect delete del sendSignal
 	ping updatePM2 update install module:install module:update module:generate uninstall module:uninstall package publish module:publish set multiset get conf config unset report link
 	unlink monitor unmonitor open plus register login logout dump save cleardump send attach resurrect unstartup startup logrotate ecosystem init reset describe desc info show env list ls l
 	ps status jlist slist sysinfos prettylist monit imonit dashboard dash flush reloadLogs logs log kill pull forward backward deepUpdate serve expose autoinstall examples install-otel
 	uninstall-otel help`
 
-var namedVerb = regexp.MustCompile(`meshnode ([a-z-]+)`)
+var suggestedCommand = regexp.MustCompile(`meshnode ([a-z-]+)`)
 
-// Every verb of PM2's is a verb here, or is answered with the one that does it: with none that ends something.
+// Every PM2 command either exists here or gets a hint at its replacement, which is never a destructive command.
 func TestWordsOfPM2(t *testing.T) {
-	for word := range strings.FieldsSeq(wordsOfPM2 + " top htop ids servers") {
+	for word := range strings.FieldsSeq(pm2Commands + " top htop ids servers") {
 		if _, ok := findVerb(word); ok {
 			continue
 		}
@@ -30,7 +30,7 @@ func TestWordsOfPM2(t *testing.T) {
 		if !strings.HasPrefix(message, `meshnode: there is no command "`+word+`"; `) || strings.Contains(message, "did you mean") {
 			t.Errorf("%s: %s", word, message)
 		}
-		for _, named := range namedVerb.FindAllStringSubmatch(strings.TrimPrefix(message, "meshnode: "), -1) {
+		for _, named := range suggestedCommand.FindAllStringSubmatch(strings.TrimPrefix(message, "meshnode: "), -1) {
 			if _, ok := findVerb(named[1]); slices.Contains(ending(), named[1]) || !ok && !slices.Contains([]string{"serves", "copies"}, named[1]) {
 				t.Errorf("%s leads to %s: %s", word, named[1], message)
 			}
@@ -38,20 +38,20 @@ func TestWordsOfPM2(t *testing.T) {
 	}
 }
 
-// No slip of the keyboard is answered with the words to end something.
+// The hint for a typo never suggests running a destructive command.
 func TestSlipsEndNothing(t *testing.T) {
-	var slipped []string
+	var typos []string
 	for _, v := range verbs() {
 		w := v.name
-		slipped = append(slipped, w+"x", "x"+w, w+w)
+		typos = append(typos, w+"x", "x"+w, w+w)
 		for i := range w {
-			slipped = append(slipped, w[:i]+w[i+1:], w[:i]+"x"+w[i+1:], w[:i]+"xy"+w[i+1:], w[:i])
+			typos = append(typos, w[:i]+w[i+1:], w[:i]+"x"+w[i+1:], w[:i]+"xy"+w[i+1:], w[:i])
 			if i > 0 {
-				slipped = append(slipped, w[:i-1]+w[i:i+1]+w[i-1:i]+w[i+1:])
+				typos = append(typos, w[:i-1]+w[i:i+1]+w[i-1:i]+w[i+1:])
 			}
 		}
 	}
-	for _, word := range slipped {
+	for _, word := range typos {
 		if _, ok := findVerb(word); ok || word == "" {
 			continue
 		}

@@ -11,34 +11,33 @@ import (
 	"meshnode/node/api"
 )
 
-// printer shows a change as it goes. It implements rollout.Observer.
+// printer prints the progress and outcome of a rollout. It implements rollout.Observer.
 type printer struct {
 	*console
 	wording
-	json  bool
-	table progressView
-	// explainRefusal shows what a refused release has left behind.
+	json           bool
+	table          progressView
 	explainRefusal func(app string)
 }
 
-// wording is how a verb describes its results.
+// wording customizes a command's result messages.
 type wording struct {
-	done      func(o rollout.Outcome) string // nil = the app runs
-	unchanged string                         // what to do with an app that has not changed
+	done      func(o rollout.Outcome) string // success message; nil = the default, that the app runs
+	unchanged string                         // hint for an app that did not change
 }
 
 // Note implements rollout.Observer.
 func (p *printer) Note(text string) {
-	p.table.erase()
+	p.table.eraseTable()
 	p.say("%s", text)
 }
 
 // Deployment implements rollout.Observer.
-func (p *printer) Deployment(d api.Deployment) { p.table.show(d) }
+func (p *printer) Deployment(d api.Deployment) { p.table.showDeployment(d) }
 
 // Outcome implements rollout.Observer.
 func (p *printer) Outcome(o rollout.Outcome, failure error) error {
-	p.table.erase()
+	p.table.eraseTable()
 	switch {
 	case errors.As(failure, new(*connect.DialError)):
 		return failure
@@ -57,27 +56,25 @@ func (p *printer) Outcome(o rollout.Outcome, failure error) error {
 	return p.print("%s", o.Text())
 }
 
-// newRunner returns a runner that prints to the console.
-func (f *changeFlags) newRunner(ctx context.Context, c *console, client *api.Client, words wording) *rollout.Runner {
-	p := &printer{console: c, wording: words, json: f.json, explainRefusal: func(app string) { sayWarnings(ctx, c, client, app) },
-		table: progressView{console: c, redraws: c.typed && c.colour && c.width > 0 && !f.json, begun: make(map[string]bool)}}
+func (f *changeFlags) newRunner(ctx context.Context, c *console, client *api.Client, messages wording) *rollout.Runner {
+	p := &printer{console: c, wording: messages, json: f.json, explainRefusal: func(app string) { printAppWarnings(ctx, c, client, app) },
+		table: progressView{console: c, redraws: c.typed && c.colour && c.width > 0 && !f.json, announced: make(map[string]bool)}}
 	return &rollout.Runner{Client: client, Observer: p, WarnedOfOwnPort: c.warnedOfOwnPort, Limits: rollout.Limits{Detach: f.detach,
 		Wait: f.wait, MinWait: c.poll, Settle: f.settle, SettleGiven: f.settleGiven, Parallel: f.parallel}}
 }
 
-// applyPlan carries a plan out, and returns the verb's result.
-func (f *changeFlags) applyPlan(ctx context.Context, c *console, client *api.Client, plan rollout.Plan, words wording) error {
-	r := f.newRunner(ctx, c, client, words)
+func (f *changeFlags) applyPlan(ctx context.Context, c *console, client *api.Client, plan rollout.Plan, messages wording) error {
+	r := f.newRunner(ctx, c, client, messages)
 	r.Apply(ctx, plan)
-	err := f.finish(ctx, c, r)
+	err := f.finishRollout(ctx, c, r)
 	if err == nil && plan.Project != "" && !f.json && !f.detach {
-		return printURLs(ctx, c, client, plan)
+		return printSiteURLs(ctx, c, client, plan)
 	}
 	return err
 }
 
-// finish prints the JSON, and returns the verb's result.
-func (f *changeFlags) finish(ctx context.Context, c *console, r *rollout.Runner) error {
+// finishRollout prints the outcomes if -json is set, and maps them to the exit code. A quiet error exits without a further message.
+func (f *changeFlags) finishRollout(ctx context.Context, c *console, r *rollout.Runner) error {
 	outcomes, err := r.Outcomes()
 	if err == nil && f.json {
 		err = c.printJSON(outcomes)
@@ -93,12 +90,11 @@ func (f *changeFlags) finish(ctx context.Context, c *console, r *rollout.Runner)
 	return nil
 }
 
-// printURLs ends a deploy with the addresses of its sites.
-func printURLs(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) error {
+func printSiteURLs(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) error {
 	if !slices.ContainsFunc(plan.Changes, func(change rollout.Change) bool { return len(change.Want.Web.Hosts) > 0 }) {
 		return nil
 	}
-	status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // the deploy has worked all the same
+	status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // on error, the deploy still succeeded
 	var b strings.Builder
 	for _, a := range status.Apps {
 		if len(a.URLs) > 0 && !a.Stopped && plan.Find(a.App).App != "" {
@@ -108,11 +104,10 @@ func printURLs(ctx context.Context, c *console, client *api.Client, plan rollout
 	return c.printText(b.String())
 }
 
-// sayWarnings shows what is left of a release that was refused, and what to do about it: its files lie on the servers.
-func sayWarnings(ctx context.Context, c *console, client *api.Client, name string) {
+func printAppWarnings(ctx context.Context, c *console, client *api.Client, name string) {
 	d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
 	if err != nil {
-		return // status says it too
+		return // "meshnode status" shows them too
 	}
 	if text := warningsText(d.Warnings, c.width); text != "" {
 		c.say("%s", strings.Trim(text, "\n"))

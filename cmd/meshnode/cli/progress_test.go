@@ -15,14 +15,14 @@ func TestTextsOfADeployment(t *testing.T) {
 	open := api.Deployment{Project: "shop", Apps: []api.DeploymentItem{{App: "db", State: string(spec.Done)},
 		{App: "web", State: string(spec.Running)}}}
 	for _, tt := range [][2]string{
-		{progressText(api.DeploymentItem{Live: live}, 48), "[##      ] 2 of 8 workers on a"},
-		{progressText(api.DeploymentItem{Live: live}, 200), "[#####               ] 2 of 8 workers on a"},
-		{progressText(api.DeploymentItem{Live: &api.Progress{}}, 0), "[   ] 0 of 0 workers"},
-		{progressText(api.DeploymentItem{Live: live, Step: true}, 80), "running on a, b; later apps wait for its end"},
-		{beginText(api.DeploymentItem{Step: true, Release: 2}), "running as a step; later apps wait until it ends"},
-		{beginText(api.DeploymentItem{Idle: true, Release: 2}), "the step gets release 2, and does not run"},
-		{deploymentText(open), "deployment of shop: web is being rolled out"},
-		{deploymentText(api.Deployment{Project: "shop", State: api.DeploymentHeld}),
+		{formatItemProgress(api.DeploymentItem{Live: live}, 48), "[##      ] 2 of 8 workers on a"},
+		{formatItemProgress(api.DeploymentItem{Live: live}, 200), "[#####               ] 2 of 8 workers on a"},
+		{formatItemProgress(api.DeploymentItem{Live: &api.Progress{}}, 0), "[   ] 0 of 0 workers"},
+		{formatItemProgress(api.DeploymentItem{Live: live, Step: true}, 80), "running on a, b; later apps wait for its end"},
+		{formatItemStart(api.DeploymentItem{Step: true, Release: 2}), "running as a step; later apps wait until it ends"},
+		{formatItemStart(api.DeploymentItem{Idle: true, Release: 2}), "the step gets release 2, and does not run"},
+		{summarizeDeployment(open), "deployment of shop: web is being rolled out"},
+		{summarizeDeployment(api.Deployment{Project: "shop", State: api.DeploymentHeld}),
 			"deployment of shop: it waits for: meshnode promote shop"},
 		{changedText(api.Release{Changed: strings.Fields("a b c d")}, false), "a,b,c,d"},
 		{changedText(api.Release{Changed: strings.Fields("a b c d e")}, false), "a,b,c,d and 1 more"},
@@ -36,9 +36,9 @@ func TestTextsOfADeployment(t *testing.T) {
 func TestLargeUploadReportsEachQuarterOnce(t *testing.T) {
 	for total, want := range map[int64]int{rollout.LargeUpload: 3, rollout.LargeUpload - 8: 0} {
 		term := offline(t)
-		q := quarters{c: term.console, what: "shop"}
+		q := packProgress{console: term.console, name: "shop"}
 		for eighth := range int64(9) {
-			q.show(total/8*eighth, total)
+			q.reportProgress(total/8*eighth, total)
 		}
 		if got := strings.Count(term.errs.String(), "MiB of 64.0MiB packed"); got != want {
 			t.Errorf("%d bytes: got %q, want %d lines", total, term.errs, want)

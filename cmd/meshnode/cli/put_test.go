@@ -11,13 +11,13 @@ import (
 )
 
 func TestDeployFlagsArriveInTheRequest(t *testing.T) {
-	asked := make(requests, 4)
-	routes := []api.Route{noting(asked, api.OpDeploy, api.Deployment{State: string(spec.Done)}), always(api.OpStatus, api.Status{}),
-		always(api.OpMissingChunks, api.ChunkNames{}), always(api.OpProgress, allReady()), always(api.OpLook, nil),
-		api.OpDescribe.By(func(context.Context, api.Request, api.None) (api.Description, error) {
+	reqs := make(requests, 4)
+	routes := []api.Route{capture(reqs, api.OpDeploy, api.Deployment{State: string(spec.Done)}), always(api.OpStatus, api.Status{}),
+		always(api.OpMissingChunks, api.ChunkNames{}), always(api.OpProgress, allReady()), always(api.OpPreflight, nil),
+		api.OpDescribe.Handle(func(context.Context, api.Request, api.None) (api.Description, error) {
 			return api.Description{}, api.Errorf(api.CodeNotFound, "", "there is no such app")
 		})}
-	term := answering(t, routes...)
+	term := mockTerm(t, routes...)
 	term.touch(t, "shop/server.js", "bin/node*")
 	if err := os.WriteFile(term.dir+"/shop/server.js", []byte("// a server\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -36,8 +36,8 @@ func TestDeployFlagsArriveInTheRequest(t *testing.T) {
 	} {
 		term.run(t, "deploy server.js -name shop "+flags)
 		got := ""
-		for _, one := range asked.take() {
-			r, _ := one.In.(api.DeployRequest)
+		for _, req := range reqs.take() {
+			r, _ := req.In.(api.DeployRequest)
 			got += fmt.Sprintf("%s: canary %d, %d%%, settle %v, shared %v, pinned %t",
 				r.Project, r.Canary, r.Share, r.Settle, r.Apps[0].Bundle.SharedPaths, r.Apps[0].Placement.Pinned)
 		}

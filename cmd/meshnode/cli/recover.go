@@ -108,6 +108,7 @@ func lostNames(lost []api.LostServer) string {
 
 // recovered waits until the recovery is over.
 func recovered(ctx context.Context, client *api.Client) (api.Recovery, error) {
-	return restartWait[api.Recovery]{op: api.OpRecovered, limit: recoverLimit, goesOn: "the recovery goes on; look with: meshnode status",
-		over: func(r api.Recovery) bool { return !r.Running && (r.Node != "" || r.Error != "") }}.run(ctx, client)
+	return restartWait[api.Recovery]{op: api.OpRecoveryStatus, limit: recoverLimit,
+		goesOn: "the recovery goes on; look with: meshnode status",
+		over:   func(r api.Recovery) bool { return !r.Running && (r.Node != "" || r.Error != "") }}.run(ctx, client)
 }

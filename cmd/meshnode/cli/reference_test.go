@@ -13,13 +13,13 @@ import (
 	"meshnode/node/config"
 )
 
-// TestReference holds the tables of docs/reference.md against the flags and the keys of app files; -update writes them anew.
+// The tables in docs/reference.md match the program's flags and app file keys; -update regenerates them.
 func TestReference(t *testing.T) {
-	nodes := flag.NewFlagSet("", flag.ContinueOnError)
-	config.NewFlags(nodes)
+	nodeFlags := flag.NewFlagSet("", flag.ContinueOnError)
+	config.NewFlags(nodeFlags)
 	var b strings.Builder
 	b.WriteString("| flag | variable | key of the settings file | |\n| --- | --- | --- | --- |\n")
-	nodes.VisitAll(func(f *flag.Flag) {
+	nodeFlags.VisitAll(func(f *flag.Flag) {
 		key := strings.ReplaceAll(f.Name, "-", "_")
 		value, usage := flag.UnquoteUsage(f)
 		if g, ok := f.Value.(interface{ IsBoolFlag() bool }); ok && g.IsBoolFlag() {
@@ -27,28 +27,28 @@ func TestReference(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| `%s` | `%s%s` | `%s` | %s |\n", cell("-"+f.Name+" "+value, ""), config.EnvPrefix, strings.ToUpper(key), key, cell(usage, value))
 	})
-	held(t, "flags", b.String())
+	checkSection(t, "flags", b.String())
 
 	b.Reset()
 	b.WriteString("| key | also | `start` | |\n| --- | --- | --- | --- |\n")
-	starts := flag.NewFlagSet("", flag.ContinueOnError)
-	startVerb().declare(starts)
+	startFlags := flag.NewFlagSet("", flag.ContinueOnError)
+	startVerb().declare(startFlags)
 	for _, o := range appfile.Options() {
-		b.WriteString(keyRow(o, starts))
+		b.WriteString(keyRow(o, startFlags))
 		if o.Text == "" && o.Usage == "" {
 			t.Errorf("the table of options does not say what %s means", o.Keys)
 		}
 	}
-	held(t, "keys", b.String())
+	checkSection(t, "keys", b.String())
 }
 
-// cell is the usage of a flag in a table.
+// cell formats a flag's usage text as a Markdown table cell.
 func cell(usage, value string) string {
 	return strings.ReplaceAll(strings.TrimSpace(strings.TrimPrefix(usage, value)), "|", `\|`)
 }
 
-// held compares what stands between the marks of docs/reference.md with text.
-func held(t *testing.T, name, text string) {
+// checkSection compares the named generated section of docs/reference.md with text.
+func checkSection(t *testing.T, name, text string) {
 	t.Helper()
 	page := filepath.Join("..", "..", "..", "docs", "reference.md")
 	old, err := os.ReadFile(page)
@@ -57,11 +57,11 @@ func held(t *testing.T, name, text string) {
 	}
 	begin, end := "<!-- "+name+": made by go test ./cmd/meshnode/cli -run TestReference -update -->\n", "<!-- end of "+name+" -->"
 	before, rest, ok := strings.Cut(string(old), begin)
-	now, after, ended := strings.Cut(rest, end)
+	current, after, ended := strings.Cut(rest, end)
 	switch {
 	case !ok || !ended:
 		t.Errorf("%s has no marks for %s", page, name)
-	case now == text:
+	case current == text:
 	case *update:
 		if err := os.WriteFile(page, []byte(before+begin+text+end+after), 0o644); err != nil {
 			t.Fatal(err)
@@ -71,16 +71,16 @@ func held(t *testing.T, name, text string) {
 	}
 }
 
-// keyRow is what the manual says of a key of app files, beside the flag of start that says the same.
-func keyRow(o appfile.Option, starts *flag.FlagSet) string {
-	keys, text, on := strings.Fields(o.Keys), o.Text, ""
+// keyRow formats the table row for an app file key and the equivalent flag of start.
+func keyRow(o appfile.Option, startFlags *flag.FlagSet) string {
+	keys, text, flagName := strings.Fields(o.Keys), o.Text, ""
 	if names := strings.Fields(o.Flags); len(names) > 0 {
-		value, usage := flag.UnquoteUsage(starts.Lookup(names[0]))
-		text, on = cmp.Or(text, cell(usage, value)), "`-"+names[0]+"`"
+		value, usage := flag.UnquoteUsage(startFlags.Lookup(names[0]))
+		text, flagName = cmp.Or(text, cell(usage, value)), "`-"+names[0]+"`"
 	}
-	also := ""
+	aliases := ""
 	if len(keys) > 1 {
-		also = "`" + strings.Join(keys[1:], "`, `") + "`"
+		aliases = "`" + strings.Join(keys[1:], "`, `") + "`"
 	}
-	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", keys[0], also, on, text)
+	return fmt.Sprintf("| `%s` | %s | %s | %s |\n", keys[0], aliases, flagName, text)
 }

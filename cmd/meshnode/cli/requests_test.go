@@ -13,20 +13,19 @@ import (
 	"meshnode/store/spec"
 )
 
-// request is what a node was asked: the part of the path that names the subject, and the body or query.
+// request is a recorded API request: the app, node or project in its path, and its body or query.
 type request struct {
 	Subject string
 	In      any
 }
 
-// requests collects what the routes of a test were asked.
 type requests chan request
 
-// noting notes each request, and gives the same answer to all.
-func noting[In, Out any](to requests, op api.Operation[In, Out], answer Out) api.Route {
-	return op.By(func(_ context.Context, r api.Request, in In) (Out, error) {
-		to <- request{r.Part("app") + r.Part("node") + r.Part("project"), in}
-		return answer, nil
+// capture returns a route that records each request and always gives the same response.
+func capture[In, Out any](to requests, op api.Operation[In, Out], response Out) api.Route {
+	return op.Handle(func(_ context.Context, r api.Request, in In) (Out, error) {
+		to <- request{r.Param("app") + r.Param("node") + r.Param("project"), in}
+		return response, nil
 	})
 }
 
@@ -37,7 +36,7 @@ func (r requests) take() (all []request) {
 	return all
 }
 
-// expect compares what was asked since the last call.
+// expect checks the requests recorded since the last call.
 func (r requests) expect(t *testing.T, line string, want ...request) {
 	t.Helper()
 	if d := cmp.Diff(want, r.take()); d != "" {
@@ -54,13 +53,13 @@ func shopStatus() api.Status {
 }
 
 func TestFlagsArriveInRequests(t *testing.T) {
-	asked := make(requests, 16)
-	term := answering(t, always(api.OpStatus, shopStatus()), always(api.OpDescribe, api.Description{}),
-		noting(asked, api.OpEvents, nil), noting(asked, api.OpAudit, api.Audit{}), noting(asked, api.OpTend, nil),
-		noting(asked, api.OpDrain, api.Change{}), noting(asked, api.OpLeaveMember, api.None{}), noting(asked, api.OpPromote, api.Change{}),
-		noting(asked, api.OpRollback, api.Change{}), noting(asked, api.OpRollbackProject, api.Deployment{}),
-		api.OpLogs.By(func(_ context.Context, q api.LogQuery, _ func(api.LogLine) error) error {
-			asked <- request{In: q}
+	reqs := make(requests, 16)
+	term := mockTerm(t, always(api.OpStatus, shopStatus()), always(api.OpDescribe, api.Description{}),
+		capture(reqs, api.OpEvents, nil), capture(reqs, api.OpAudit, api.Audit{}), capture(reqs, api.OpSendOrder, nil),
+		capture(reqs, api.OpDrain, api.Change{}), capture(reqs, api.OpLeaveMember, api.None{}), capture(reqs, api.OpPromote, api.Change{}),
+		capture(reqs, api.OpRollback, api.Change{}), capture(reqs, api.OpRollbackProject, api.Deployment{}),
+		api.OpLogs.Handle(func(_ context.Context, q api.LogQuery, _ func(api.LogLine) error) error {
+			reqs <- request{In: q}
 			return nil
 		}))
 	const since = " -since 2026-01-31T12:00:00Z"
@@ -96,8 +95,8 @@ func TestFlagsArriveInRequests(t *testing.T) {
 		"rollback shop -force -detach": {"shop", api.ProjectRollbackRequest{Force: true}},
 		"rollback blog -force -detach": {"blog", api.ProjectRollbackRequest{Force: true}},
 	} {
-		term.ends(t, line, exitDone, "")
-		asked.expect(t, line, want)
+		term.check(t, line, exitDone, "")
+		reqs.expect(t, line, want)
 	}
 	for _, line := range []string{"events a b", "audit x", "drain", "drain a b", "drain a -- b", "leave -node=",
 		"leave a -node b", "upgrade", "explain web -n 65", "explain web -client x", "deploy -canary 0", "deploy -canary 100%",
@@ -105,12 +104,12 @@ func TestFlagsArriveInRequests(t *testing.T) {
 		"exec", "exec all", "exec web -json", "exec web ls -- -l", "change shop", "change -env A=1", "change shop -i 2",
 		"change shop -only blog -env A=1", "set forward", "set forward=tls forward=plain", "set notify=x", "reload web -parallel 0",
 		"reload web -settle -1s", "key rotate x", "whoami x", "version x"} {
-		term.ends(t, line, exitFailed, "see: meshnode help "+strings.Fields(line)[0])
-		asked.expect(t, line)
+		term.check(t, line, exitFailed, "see: meshnode help "+strings.Fields(line)[0])
+		reqs.expect(t, line)
 	}
-	term.ends(t, "logs -follow", exitFailed, "the node has stopped sending")
-	asked.expect(t, "logs -follow", request{In: api.LogQuery{Lines: 15, Follow: true}})
-	term.ends(t, "rollback web -detach", exitDone, "only web goes back; for all apps of its project: meshnode rollback shop")
+	term.check(t, "logs -follow", exitFailed, "the node has stopped sending")
+	reqs.expect(t, "logs -follow", request{In: api.LogQuery{Lines: 15, Follow: true}})
+	term.check(t, "rollback web -detach", exitDone, "only web goes back; for all apps of its project: meshnode rollback shop")
 }
 
 func TestSinceCountsBackFromNow(t *testing.T) {
@@ -122,10 +121,10 @@ func TestSinceCountsBackFromNow(t *testing.T) {
 }
 
 func TestChangeProposesTheAppsOfAProject(t *testing.T) {
-	asked := make(requests, 16)
-	term := answering(t, always(api.OpStatus, shopStatus()), noting(asked, api.OpDeploy, api.Deployment{State: string(spec.Done)}),
+	reqs := make(requests, 16)
+	term := mockTerm(t, always(api.OpStatus, shopStatus()), capture(reqs, api.OpDeploy, api.Deployment{State: string(spec.Done)}),
 		always(api.OpProgress, allReady()), always(api.OpWorkers, nil),
-		api.OpDescribe.By(func(_ context.Context, r api.Request, _ api.None) (api.Description, error) {
+		api.OpDescribe.Handle(func(_ context.Context, r api.Request, _ api.None) (api.Description, error) {
 			app := spec.App{Name: r.App, Dir: "/srv", Command: []string{"node", "/srv/a.js"}, Env: map[string]string{"OLD": "1"}}
 			app.Project, app.Created = "shop", map[string]uint64{"mailer": 1, "web": 2}[r.App]
 			return api.Description{App: app.WithDefaults()}, nil
@@ -134,8 +133,8 @@ func TestChangeProposesTheAppsOfAProject(t *testing.T) {
 		apps     string
 		parallel int
 	}{"": {"mailer web", 10}, "-only web -parallel 3": {"web", 3}, "-parallel 65": {"mailer web", 64}} {
-		term.ends(t, "change shop -env NEW=2 -settle 9s "+flags, exitDone, "")
-		all := asked.take()
+		term.check(t, "change shop -env NEW=2 -settle 9s "+flags, exitDone, "")
+		all := reqs.take()
 		if len(all) != 1 {
 			t.Fatalf("%q: got %d requests, want 1", flags, len(all))
 		}
@@ -153,10 +152,10 @@ func TestChangeProposesTheAppsOfAProject(t *testing.T) {
 }
 
 func TestExecPassesCommandAndExitCode(t *testing.T) {
-	asked := make(requests, 4)
-	term := answering(t, always(api.OpStatus, shopStatus()),
-		api.OpExec.By(func(_ context.Context, r api.Request, in api.ExecRequest) (api.Session[api.ExecResult], error) {
-			asked <- request{r.App, in}
+	reqs := make(requests, 4)
+	term := mockTerm(t, always(api.OpStatus, shopStatus()),
+		api.OpExec.Handle(func(_ context.Context, r api.Request, in api.ExecRequest) (api.Session[api.ExecResult], error) {
+			reqs <- request{r.App, in}
 			return func(_ context.Context, stdio api.Stdio) (api.ExecResult, error) {
 				if _, err := stdio.Out.Write([]byte("out")); err != nil {
 					return api.ExecResult{}, err
@@ -166,31 +165,31 @@ func TestExecPassesCommandAndExitCode(t *testing.T) {
 			}, nil
 		}))
 	term.expect(t, "exec 5 -node b -- ls -l", 7, "out", "err")
-	asked.expect(t, "exec 5", request{"mailer", api.ExecRequest{Node: "b", Command: [][]byte{[]byte("ls"), []byte("-l")}}})
-	term = answering(t)
-	term.ends(t, "exec web ls", exitRefused, "which has no exec")
-	term.ends(t, "events", exitRefused, "which keeps no events")
-	term.ends(t, "set notify=https://example.com/hook", exitRefused, "which sends no notifications")
+	reqs.expect(t, "exec 5", request{"mailer", api.ExecRequest{Node: "b", Command: [][]byte{[]byte("ls"), []byte("-l")}}})
+	term = mockTerm(t)
+	term.check(t, "exec web ls", exitRefused, "which has no exec")
+	term.check(t, "events", exitRefused, "which keeps no events")
+	term.check(t, "set notify=https://example.com/hook", exitRefused, "which sends no notifications")
 }
 
 func TestUpgradeReportsItsEnd(t *testing.T) {
-	asked := make(requests, 4)
+	reqs := make(requests, 4)
 	begun := api.Upgrade{Version: "v2", Running: true}
-	term := answering(t, noting(asked, api.OpUpgrade, begun), always(api.OpUpgraded, begun, api.Upgrade{Version: "v2", Path: "/bin/m"},
+	term := mockTerm(t, capture(reqs, api.OpUpgrade, begun), always(api.OpUpgradeStatus, begun, api.Upgrade{Version: "v2", Path: "/bin/m"},
 		api.Upgrade{Version: "v1", Error: "it crashed"}))
 	const takesOver = "v2 is able to run here, and takes over\n"
 	term.expect(t, "upgrade new", exitDone, "the node runs v2 from /bin/m\n", takesOver)
-	asked.expect(t, "upgrade new", request{In: api.UpgradeRequest{Path: term.dir + "/new"}})
+	reqs.expect(t, "upgrade new", request{In: api.UpgradeRequest{Path: term.dir + "/new"}})
 	term.expect(t, "upgrade /new", exitRefused, "",
 		takesOver+"meshnode: /new did not take over: it crashed; the former binary goes on (v1)\n")
-	term.ends(t, "upgrade /new -json", exitRefused, `"it crashed"`)
+	term.check(t, "upgrade /new -json", exitRefused, `"it crashed"`)
 }
 
 func TestEventsShowTheNewest(t *testing.T) {
-	term := answering(t, never(api.OpDescribe), always(api.OpEvents, nil, nil, nil, []api.Event{{ID: "1"}, {ID: "2"}, {ID: "3"}}))
+	term := mockTerm(t, unavailable(api.OpDescribe), always(api.OpEvents, nil, nil, nil, []api.Event{{ID: "1"}, {ID: "2"}, {ID: "3"}}))
 	term.expect(t, "events", exitDone, "nothing has happened\n", "")
 	term.expect(t, "events -json", exitDone, "", "")
-	term.ends(t, "events web", exitFailed, "this node is stopping")
+	term.check(t, "events web", exitFailed, "this node is stopping")
 	term.run(t, "events -n 1 -json")
 	var got api.Event
 	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || got.ID != "3" || strings.Count(term.out.String(), "\n") != 1 {
@@ -205,7 +204,7 @@ func TestPM2FieldsOfAWorker(t *testing.T) {
 		w.Status = status
 		want := []pm2Worker{{WorkerStatus: w, Name: "web", PMID: 4, Monit: pm2Monit{Memory: 9, CPU: 1.5},
 			Env: pm2Env{Name: "web", Namespace: "shop", Status: word, ExecMode: "cluster_mode", Restarts: 5, Since: 7500, Instance: 2}}}
-		if d := cmp.Diff(want, pm2Workers([]api.WorkerStatus{w}, time.Unix(10, 0))); d != "" {
+		if d := cmp.Diff(want, toPM2Workers([]api.WorkerStatus{w}, time.Unix(10, 0))); d != "" {
 			t.Errorf("(-want +got):\n%s", d)
 		}
 	}

@@ -53,7 +53,7 @@ func TestSnapshotSave(t *testing.T) {
 	if code := term.run(t, "snapshot save -force -json b.snap"); code != exitDone || !strings.Contains(term.errs.String(), "no majority answers; this is what web-1 knows") {
 		t.Errorf("%d %s", code, term.errs)
 	}
-	var got saved
+	var got saveResult
 	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || got.Current || got.Index != 42 || got.Bytes != len(f.snapshot.State) {
 		t.Errorf("%v %+v", err, got)
 	}
@@ -104,7 +104,7 @@ func TestSnapshotInspect(t *testing.T) {
 func TestSnapshotRestore(t *testing.T) {
 	have := kept("c2")
 	have.Index = 99
-	web := have.Apps.Named("web")
+	web := have.Apps.Get("web")
 	web.Command, web.Modified = []string{"node", "newer.js"}, 77
 	other := spec.App{Name: "other", Command: []string{"x"}, Dir: "/"}.WithDefaults()
 	have.Apps = spec.NewApps(map[string]spec.App{"web": web, "other": other})

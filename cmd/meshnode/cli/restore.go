@@ -13,14 +13,14 @@ import (
 	"meshnode/node/text/plaintext"
 )
 
-func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Client, path string) error {
-	from, err := restore.OpenSnapshot(path)
+func (s *snapshotFlags) restoreSnapshot(ctx context.Context, c *console, client *api.Client, path string) error {
+	snapshot, err := restore.OpenSnapshot(path)
 	if err != nil {
 		return err
 	}
-	defer from.Close()
-	plan, err := restore.NewPlan(ctx, client, from, restore.Options{Partial: s.partial, Report: c.say,
-		ReadFormerKey: func() (string, error) { return s.readFormerKey(c) }})
+	defer snapshot.Close()
+	plan, err := restore.NewPlan(ctx, client, snapshot, restore.Options{Partial: s.partial, Report: c.say,
+		ReadFormerKey: func() (string, error) { return s.readPreviousKey(c) }})
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 		if err = plan.RestoreData(ctx, client); err == nil {
 			runner := s.newRunner(ctx, c, client, wording{done: plan.DescribeOutcome})
 			plan.RestoreApps(ctx, runner)
-			err = s.finish(ctx, c, runner)
+			err = s.finishRollout(ctx, c, runner)
 		}
 	}
 	missing, isComplete := plan.Gaps()
@@ -50,7 +50,7 @@ func (s *snapshotFlags) restore(ctx context.Context, c *console, client *api.Cli
 	return err
 }
 
-func (s *snapshotFlags) readFormerKey(c *console) (string, error) {
+func (s *snapshotFlags) readPreviousKey(c *console) (string, error) {
 	if s.formerKey == "" {
 		return "", nil
 	}
@@ -58,5 +58,5 @@ func (s *snapshotFlags) readFormerKey(c *console) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("-key-file: %w", err)
 	}
-	return strings.TrimSpace(string(plaintext.Of(text))), nil
+	return strings.TrimSpace(string(plaintext.ToUTF8(text))), nil
 }

@@ -18,19 +18,19 @@ import (
 	"meshnode/store/spec"
 )
 
-// restoreCase is the restore of a snapshot in which the app db is pinned to the server old.
+// restoreCase describes the restore of a snapshot in which the app "db" is pinned to the server "old".
 type restoreCase struct {
-	rule    spec.Placement // of db in the snapshot, besides total and pinned
-	now     string         // the server to which db is pinned in the cluster; "" = there is no db
-	members []api.MemberStatus
-	noFiles bool     // the snapshot has no shared files
-	withWeb bool     // the snapshot also has the app web, which runs everywhere and has shared paths
-	missing []string // what the snapshot lacks
-	secrets []string // of the snapshot; the node refuses a.test
+	rule     spec.Placement // of db in the snapshot, besides total and pinned
+	pinnedTo string         // db's server in the live cluster; "" = there is no db
+	members  []api.MemberStatus
+	noFiles  bool     // the snapshot has no shared files
+	withWeb  bool     // the snapshot also has the app web, which runs everywhere and has shared paths
+	missing  []string // what the snapshot lacks
+	secrets  []string // certificate hosts in the snapshot; the node refuses a.test
 
-	code  int
-	asked string // the changes, in their order
-	says  string
+	code   int
+	calls  string // the expected changes, in order
+	stderr string
 }
 
 func server(name, status, zone string) api.MemberStatus {
@@ -52,8 +52,8 @@ func (tc restoreCase) cluster(node string) spec.Cluster {
 func (tc restoreCase) snapshot(t *testing.T) []byte {
 	t.Helper()
 	state := tc.cluster("old")
-	state.Apps, state.Secrets = state.Apps.With("job", kept("c1").Apps.Named("job")), make(map[string]spec.Secret)
-	if web := state.Apps.Named("db"); tc.withWeb {
+	state.Apps, state.Secrets = state.Apps.With("job", kept("c1").Apps.Get("job")), make(map[string]spec.Secret)
+	if web := state.Apps.Get("db"); tc.withWeb {
 		web.Name, web.Placement, web.Placed = "web", spec.App{}.WithDefaults().Placement, nil
 		state.Apps = state.Apps.With("web", web)
 	}
@@ -73,18 +73,18 @@ func (tc restoreCase) snapshot(t *testing.T) []byte {
 	return file.Bytes()
 }
 
-// serveRestore starts a node that also takes files and certificates. A server in the zone full has no room for files.
+// serveRestore starts a fake node that also accepts files and certificates. Servers in the zone "full" have no disk space.
 func serveRestore(t *testing.T, term *terminal, f *fakeNode) {
 	t.Helper()
-	files := api.OpRestoreShared.By(func(_ context.Context, r api.Request, in io.Reader, _ io.Writer) error {
-		if slices.ContainsFunc(f.status.Members, func(m api.MemberStatus) bool { return m.Node == r.Part("node") && m.Zone == "full" }) {
+	files := api.OpRestoreShared.Handle(func(_ context.Context, r api.Request, in io.Reader, _ io.Writer) error {
+		if slices.ContainsFunc(f.status.Members, func(m api.MemberStatus) bool { return m.Node == r.Param("node") && m.Zone == "full" }) {
 			return api.Errorf(api.CodeFailed, "", "no space left on device")
 		}
-		f.note("files to", r.Part("node"))
+		f.note("files to", r.Param("node"))
 		_, err := io.Copy(io.Discard, in)
 		return err
 	})
-	records := api.OpRestoreRecords.By(func(_ context.Context, _ api.Request, in api.RestoredRecords) (api.None, error) {
+	records := api.OpRestoreRecords.Handle(func(_ context.Context, _ api.Request, in api.RestoredRecords) (api.None, error) {
 		host := strings.TrimPrefix(slices.Collect(maps.Keys(in.Secrets))[0], spec.ImportedPrefix)
 		if host == "a.test" {
 			return api.None{}, api.Errorf(api.CodeInvalid, "", "it has another key")
@@ -109,14 +109,14 @@ func serveRestore(t *testing.T, term *terminal, f *fakeNode) {
 func (tc restoreCase) run(t *testing.T) {
 	t.Helper()
 	f, term := &fakeNode{status: api.Status{Members: tc.members}}, offline(t)
-	f.snapshot = api.Snapshot{Current: true, State: frameOf(t, tc.cluster(tc.now))}
+	f.snapshot = api.Snapshot{Current: true, State: frameOf(t, tc.cluster(tc.pinnedTo))}
 	serveRestore(t, term, f)
 	if err := os.WriteFile(filepath.Join(term.dir, "b.snap"), tc.snapshot(t), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	code := term.run(t, "snapshot restore -yes b.snap")
-	if asked := strings.Join(f.asked, ", "); code != tc.code || asked != tc.asked || !strings.Contains(term.errs.String(), tc.says) {
-		t.Errorf("exit %d after %q; want %d after %q, and %q in:\n%s", code, asked, tc.code, tc.asked, tc.says, term.errs)
+	if calls := strings.Join(f.asked, ", "); code != tc.code || calls != tc.calls || !strings.Contains(term.errs.String(), tc.stderr) {
+		t.Errorf("exit %d after %q; want %d after %q, and %q in:\n%s", code, calls, tc.code, tc.calls, tc.stderr, term.errs)
 	}
 }
 
@@ -127,18 +127,19 @@ func TestRestoreKeepsPinnedAppsWithTheirFiles(t *testing.T) {
 	type servers = []api.MemberStatus
 	const toB, command = "files to b, start db, start job", "meshnode change db -only db -on-node "
 	for name, tc := range map[string]restoreCase{
-		"zone":       {rule: inB, members: servers{a, b}, asked: toB},
-		"tag":        {rule: spec.Placement{Tags: tagged.Tags}, members: servers{a, tagged}, asked: toB},
-		"none fits":  {rule: inB, members: servers{a}, code: exitRefused, says: "no server may take the place of old"},
-		"no workers": {members: servers{idle}, code: exitRefused, says: "no server may take the place of old"},
-		"same name":  {rule: inB, members: servers{server("old", "alive", "za"), b}, code: exitRefused, says: "old may not run db"},
-		"lost":       {now: "old", members: servers{left, b}, asked: toB, says: `["b"]`},
-		"lost, named": {now: "old", rule: spec.Placement{Nodes: []string{"old"}}, members: servers{left, b}, asked: toB,
-			says: `["old"] -> ["b"]`},
-		"lost, bare": {now: "old", noFiles: true, members: servers{left, b}, code: exitFailed, asked: "start job", says: command + "b"},
-		"moved":      {now: "b", members: servers{left, a, b}, asked: "files to b, start job, reload db"},
-		"elsewhere": {now: "b", members: servers{server("old", "alive", ""), b}, code: exitFailed, asked: "files to old, start job",
-			says: command + "old"},
+		"zone":       {rule: inB, members: servers{a, b}, calls: toB},
+		"tag":        {rule: spec.Placement{Tags: tagged.Tags}, members: servers{a, tagged}, calls: toB},
+		"none fits":  {rule: inB, members: servers{a}, code: exitRefused, stderr: "no server may take the place of old"},
+		"no workers": {members: servers{idle}, code: exitRefused, stderr: "no server may take the place of old"},
+		"same name":  {rule: inB, members: servers{server("old", "alive", "za"), b}, code: exitRefused, stderr: "old may not run db"},
+		"lost":       {pinnedTo: "old", members: servers{left, b}, calls: toB, stderr: `["b"]`},
+		"lost, named": {pinnedTo: "old", rule: spec.Placement{Nodes: []string{"old"}}, members: servers{left, b}, calls: toB,
+			stderr: `["old"] -> ["b"]`},
+		"lost, bare": {pinnedTo: "old", noFiles: true, members: servers{left, b}, code: exitFailed, calls: "start job",
+			stderr: command + "b"},
+		"moved": {pinnedTo: "b", members: servers{left, a, b}, calls: "files to b, start job, reload db"},
+		"elsewhere": {pinnedTo: "b", members: servers{server("old", "alive", ""), b}, code: exitFailed, calls: "files to old, start job",
+			stderr: command + "old"},
 	} {
 		t.Run(name, tc.run)
 	}
@@ -148,12 +149,12 @@ func TestRestoreGoesOnAfterAGap(t *testing.T) {
 	a := server("a", "alive", "")
 	type servers = []api.MemberStatus
 	for name, tc := range map[string]restoreCase{
-		"down":     {members: servers{server("old", "failed", ""), a}, asked: "start job", says: "db is pinned to old"},
-		"unpinned": {members: servers{server("old", "failed", ""), a}, withWeb: true, asked: "start job", says: "shared paths on old"},
-		"full":     {members: servers{server("old", "alive", "full"), a}, asked: "start job", says: "no space left on device"},
-		"snapshot": {members: servers{a}, missing: []string{"a file"}, asked: "files to a, start db, start job", says: "lacks a file"},
-		"certificate": {members: servers{a}, secrets: []string{"a.test", "b.test"}, says: "a.test",
-			asked: "certificate b.test, files to a, start db, start job"},
+		"down":     {members: servers{server("old", "failed", ""), a}, calls: "start job", stderr: "db is pinned to old"},
+		"unpinned": {members: servers{server("old", "failed", ""), a}, withWeb: true, calls: "start job", stderr: "shared paths on old"},
+		"full":     {members: servers{server("old", "alive", "full"), a}, calls: "start job", stderr: "no space left on device"},
+		"snapshot": {members: servers{a}, missing: []string{"a file"}, calls: "files to a, start db, start job", stderr: "lacks a file"},
+		"certificate": {members: servers{a}, secrets: []string{"a.test", "b.test"}, stderr: "a.test",
+			calls: "certificate b.test, files to a, start db, start job"},
 	} {
 		tc.code = exitFailed
 		t.Run(name, tc.run)

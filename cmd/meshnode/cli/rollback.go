@@ -35,7 +35,7 @@ func rollbackVerb() verb {
 				if len(args) == 2 {
 					n, err := strconv.ParseUint(args[1], 10, 64)
 					if err != nil || n == 0 {
-						return usagef("%q is no number of a release; see: meshnode releases %s", args[1], api.Word(args[0]))
+						return usagef("%q is no number of a release; see: meshnode releases %s", args[1], api.ShellQuote(args[0]))
 					}
 					release = n
 				}
@@ -44,7 +44,7 @@ func rollbackVerb() verb {
 				}
 				return changeNamed(f, &fileFlags{}, appVerb{
 					takesProject: true,
-					Operation: rollout.Operation{Undoes: true,
+					Operation: rollout.Operation{IsRollback: true,
 						Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 							if release == 0 {
 								if changed, whole, err := rollBackProject(ctx, c, client, name, projectChoice{args[0], *force}); whole {
@@ -94,7 +94,7 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 		slices.ContainsFunc(status.Deployments, func(d api.Deployment) bool { return d.Project == name })
 	if !open && (len(apps) == 0 || len(apps) == 1 && apps[0] == app && !how.force) {
 		if len(appsOfProject(status, own)) > 1 && len(status.Deployments) == 0 {
-			c.say("only %s goes back; for all apps of its project: meshnode rollback %s", app, api.Word(own))
+			c.say("only %s goes back; for all apps of its project: meshnode rollback %s", app, api.ShellQuote(own))
 		}
 		return api.Change{}, false, nil
 	}
@@ -125,7 +125,7 @@ func sayFormer(ctx context.Context, c *console, client *api.Client, changed api.
 		c.say("%s: release %d is as release %d was; files are not kept, and stay as they are on the servers", changed.App, r.Release, r.Same)
 	case len(r.Changed) == 0:
 		c.say("%s: release %d differs from the one before it in nothing that is kept: its workers run the files that are on the servers now. For older ones put those back, then: meshnode reload %s",
-			changed.App, r.Release, api.Word(changed.App))
+			changed.App, r.Release, api.ShellQuote(changed.App))
 	}
 }
 

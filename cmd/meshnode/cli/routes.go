@@ -38,10 +38,9 @@ func routesVerb() verb {
 	}
 }
 
-// findSite takes the only site if no app is named.
-func findSite(ctx context.Context, client *api.Client, words []string) (string, error) {
-	if len(words) > 0 {
-		return oneNamed(ctx, client, words[0])
+func findSite(ctx context.Context, client *api.Client, args []string) (string, error) {
+	if len(args) > 0 {
+		return oneNamed(ctx, client, args[0])
 	}
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	status.Apps = slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return len(a.URLs) == 0 })
@@ -51,8 +50,8 @@ func findSite(ctx context.Context, client *api.Client, words []string) (string, 
 	return status.Apps[0].App, nil
 }
 
-func (t *target) showRoutes(ctx context.Context, c *console, client *api.Client, words []string, all bool) error {
-	app, err := findSite(ctx, client, words)
+func (t *target) showRoutes(ctx context.Context, c *console, client *api.Client, args []string, all bool) error {
+	app, err := findSite(ctx, client, args)
 	if err != nil {
 		return err
 	}
@@ -62,11 +61,11 @@ func (t *target) showRoutes(ctx context.Context, c *console, client *api.Client,
 		return api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which counts no routes")
 	case err != nil:
 		return err
-	case len(words) > 1:
-		wanted := strings.Join(words[1:], " ")
-		route, failure := findRoute(routes, wanted)
+	case len(args) > 1:
+		query := strings.Join(args[1:], " ")
+		route, failure := findRoute(routes, query)
 		if route.Route == "" {
-			return fmt.Errorf("%s has no recent route or failed request %q; see: meshnode routes %s", app, wanted, api.Word(app))
+			return fmt.Errorf("%s has no recent route or failed request %q; see: meshnode routes %s", app, query, api.ShellQuote(app))
 		} else if t.json {
 			return c.printJSON([]api.SiteRoute{route})
 		}
@@ -85,33 +84,33 @@ func (t *target) showRoutes(ctx context.Context, c *console, client *api.Client,
 		text += fmt.Sprintf("and %d more; -all lists them\n", len(routes)-len(shown))
 	}
 	if routes[0].Failed > 0 {
-		text += fmt.Sprintf("\nto see why it fails: meshnode routes %s %s\n", api.Word(app), api.Word(routes[0].Route))
+		text += fmt.Sprintf("\nto see why it fails: meshnode routes %s %s\n", api.ShellQuote(app), api.ShellQuote(routes[0].Route))
 	}
 	return c.printText(text)
 }
 
-// findRoute takes a route's name, with or without its method, a path that fits it, or the ID of one of its failures.
-func findRoute(routes []api.SiteRoute, wanted string) (fitting api.SiteRoute, failure int) {
-	wanted, _, _ = strings.Cut(wanted, "?")
+// findRoute finds a route by name (with or without method), matching path or failed request ID. failure indexes match.Failures.
+func findRoute(routes []api.SiteRoute, query string) (match api.SiteRoute, failure int) {
+	query, _, _ = strings.Cut(query, "?")
 	for _, r := range routes {
-		if i := slices.IndexFunc(r.Failures, func(f stats.Failure) bool { return f.RequestID == wanted }); i >= 0 {
+		if i := slices.IndexFunc(r.Failures, func(f stats.Failure) bool { return f.RequestID == query }); i >= 0 {
 			return r, i
 		}
 		name := r.Route
-		if strings.HasPrefix(wanted, "/") {
+		if strings.HasPrefix(query, "/") {
 			_, name, _ = strings.Cut(name, " ")
 		}
-		if strings.EqualFold(name, wanted) {
+		if strings.EqualFold(name, query) {
 			return r, 0
-		} else if fits, _ := path.Match(strings.ReplaceAll(name, ":id", "*"), strings.TrimSuffix(wanted, "/")); fits &&
-			fitting.Route == "" {
-			fitting = r
+		} else if ok, _ := path.Match(strings.ReplaceAll(name, ":id", "*"), strings.TrimSuffix(query, "/")); ok &&
+			match.Route == "" {
+			match = r
 		}
 	}
-	return fitting, 0
+	return match, 0
 }
 
-func showFailures(ctx context.Context, c *console, client *api.Client, route api.SiteRoute, chosen int) error {
+func showFailures(ctx context.Context, c *console, client *api.Client, route api.SiteRoute, index int) error {
 	text := top.FormatRoutes([]api.SiteRoute{route}, c.width)
 	if len(route.Failures) == 0 {
 		return c.printText(text)
@@ -120,7 +119,7 @@ func showFailures(ctx context.Context, c *console, client *api.Client, route api
 	for _, f := range route.Failures {
 		table.Row(utcTime(f.Time), strings.TrimSpace(fmt.Sprint(f.Status, " ", f.Cause)), f.Node, layout.OrDash(f.Worker), f.RequestID)
 	}
-	f := route.Failures[chosen]
+	f := route.Failures[index]
 	lines, err := client.ReadFailureLogs(ctx, route.App, f)
 	text += fmt.Sprintf("\n%s\nWhat the app printed on %s during the request %s:\n", table, f.Node, screen.Line(f.RequestID))
 	if len(lines) == 0 && err == nil {
@@ -128,23 +127,24 @@ func showFailures(ctx context.Context, c *console, client *api.Client, route api
 	}
 	text = screen.Text(text)
 	for _, line := range lines {
-		text += screen.Coloured(line.Text) + "\n"
+		text += screen.ColouredLine(line.Text) + "\n"
 	}
 	return cmp.Or(c.write(text), err)
 }
 
-// warnOfFailedRequests reports failures that were too few to refuse a release.
+// warnOfFailedRequests warns of routes that failed with the new release, but too rarely for the release to be refused.
 func warnOfFailedRequests(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) {
-	const most = 3
+	const maxWarnings = 3
 	for _, change := range plan.Changes {
-		if !change.Want.Web.HTTP() || change.Before.SameProcess(change.Want) {
+		if !change.Want.Web.IsHTTP() || change.Before.SameProcess(change.Want) {
 			continue
 		}
-		routes, _ := api.Ask(ctx, client, api.OpRoutes, api.RoutesQuery{App: change.App}) // the deploy has worked all the same
+		routes, _ := api.Ask(ctx, client, api.OpRoutes, api.RoutesQuery{App: change.App}) // on error, the deploy still succeeded
 		routes = slices.DeleteFunc(routes, func(r api.SiteRoute) bool { return r.Release.Failed == 0 || r.Route == stats.OtherRoute })
-		for _, r := range routes[:min(len(routes), most)] {
+		for _, r := range routes[:min(len(routes), maxWarnings)] {
 			c.say("warning: %d of %d requests to %s have failed with this release, and %d of %d before; see: meshnode routes %s %s",
-				r.Release.Failed, r.Release.Requests, r.Route, r.Before.Failed, r.Before.Requests, api.Word(r.App), api.Word(r.Route))
+				r.Release.Failed, r.Release.Requests, r.Route, r.Before.Failed, r.Before.Requests, api.ShellQuote(r.App),
+				api.ShellQuote(r.Route))
 		}
 	}
 }

@@ -18,7 +18,7 @@ func runVerb() verb {
 			"flags of the node and those of start. An app file must hold one app, or -only must pick it.",
 		},
 		examples: []string{"meshnode run server.js", "meshnode run -join a.example.com -i 4 server.js -- --verbose"},
-		groups:   runGroups,
+		groups:   runFlagGroups,
 		declare: func(fs *flag.FlagSet) action {
 			node, f := config.NewFlags(fs), &startFlags{app: appfile.NewFlags(fs), file: declareFile(fs, "")}
 			return func(ctx context.Context, c *console, in input) error {

@@ -9,7 +9,7 @@ import (
 	"meshnode/node/api"
 )
 
-// crowded is a cluster with long names and much that needs attention.
+// crowded returns a cluster with long names and many problems.
 func crowded() *fakeNode {
 	f := example()
 	for i, name := range []string{"web-eu-central-1a-production-01", "web-eu-central-1b-production-02", "web-eu-central-1c-production-03"} {
@@ -27,7 +27,7 @@ func crowded() *fakeNode {
 	return f
 }
 
-// On a terminal of 80 columns no line of status, list and members is wider, and what needs attention comes first.
+// The output of status, list and members fits 80 columns and shows problems first.
 func TestScreensOfEightyColumns(t *testing.T) {
 	for name, f := range map[string]*fakeNode{"": example(), "-crowded": crowded()} {
 		term := online(t, f)
@@ -46,7 +46,7 @@ func TestScreensOfEightyColumns(t *testing.T) {
 	}
 }
 
-// A wide terminal shows what a file gets, in an order of its own.
+// A wide terminal shows everything that redirected output contains, though in a different order.
 func TestWideScreenHidesNothing(t *testing.T) {
 	term := online(t, crowded())
 	cells := func(line string) []string {
@@ -68,14 +68,15 @@ func TestWideScreenHidesNothing(t *testing.T) {
 	}
 }
 
-// Where the screen shows the end alone, the last line says that something stands above it.
+// If the output is taller than the screen, its last line points to the problems that scrolled away.
 func TestTallScreens(t *testing.T) {
 	term := online(t, crowded())
 	term.width = 80
 	for verb, want := range map[string]string{"status": "\n^ 2 warnings at the top\n", "list": "\n^ 2 failing workers at the top\n"} {
-		for height, said := range map[int]bool{0: false, 8: true, 50: false} {
+		for height, hinted := range map[int]bool{0: false, 8: true, 50: false} {
 			term.height = height
-			if term.run(t, verb); strings.HasSuffix(term.out.String(), want) != said || strings.Contains(term.out.String(), "^") != said {
+			if term.run(t, verb); strings.HasSuffix(term.out.String(), want) != hinted ||
+				strings.Contains(term.out.String(), "^") != hinted {
 				t.Errorf("%s in %d lines:\n%s", verb, height, term.out)
 			}
 		}
@@ -96,7 +97,7 @@ func TestShorten(t *testing.T) {
 	}
 }
 
-// A job between two times of the clock has no worker, and needs no attention. A server that says nothing of itself has no figures.
+// A job between runs has no worker and is not listed as a problem. A server that sent no report shows no figures.
 func TestStatusOfJobsAndSilentServers(t *testing.T) {
 	apps := []api.AppStatus{{App: "nightly", Workers: 1, Ended: 1}, {App: "web", Workers: 2, Ready: 1}}
 	if text := appsTable(apps, 80); !strings.Contains(text, "has run") || strings.Index(text, "nightly") < strings.Index(text, "web") {

@@ -19,7 +19,8 @@ import (
 
 func serveVerb() verb {
 	return verb{
-		name: "serve", aliases: []string{"expose"}, args: "[folder] [port]", brief: "serve the files of a folder on every server, as pm2 serve does",
+		name: "serve", aliases: []string{"expose"}, args: "[folder] [port]",
+		brief: "serve the files of a folder on every server, as pm2 serve does",
 		more: []string{
 			"The default is this folder on port 8080. It is an ordinary app: -host makes it a site, and",
 			"meshnode delete ends it. In an app file, write root without a script.",
@@ -30,17 +31,18 @@ func serveVerb() verb {
 		},
 		declare: func(fs *flag.FlagSet) action {
 			f := &serveFlags{startFlags: startFlags{app: appfile.NewFlags(fs), changeFlags: declareChange(fs)}}
-			fs.BoolVar(&f.replace, "replace", false, "take the place of the app of that name, worker by worker; options that are not mentioned stay")
-			fs.BoolVar(&f.here, "here", false, "serve in this process until Ctrl-C; no node is needed")
+			fs.BoolVar(&f.replace, "replace", false,
+				"take the place of the app of that name, worker by worker; options that are not mentioned stay")
+			fs.BoolVar(&f.inProcess, "here", false, "serve in this process until Ctrl-C; no node is needed")
 			fs.BoolVar(&f.listing, "ftp", false, "list folders that have no index.html")
 			fs.Func("basic-auth-username", "`name` that clients have to give, with a password", setCredential(&f.user))
 			fs.Func("basic-auth-password", "`password` that clients have to give", setCredential(&f.password))
-			return withPM2(fs, f.serve)
+			return withPM2Flags(fs, f.runServe)
 		},
 	}
 }
 
-// setCredential refuses an empty value, as an unset shell variable gives it: the files would be open to every client.
+// setCredential returns a flag setter that rejects an empty value, so that an unset shell variable cannot leave the files public.
 func setCredential(field *string) func(string) error {
 	return func(value string) error {
 		if *field = value; value == "" {
@@ -52,32 +54,32 @@ func setCredential(field *string) func(string) error {
 
 type serveFlags struct {
 	startFlags
-	here, listing  bool
-	user, password string
+	inProcess, listing bool
+	user, password     string
 }
 
-func (f *serveFlags) serve(ctx context.Context, c *console, in input) error {
+func (f *serveFlags) runServe(ctx context.Context, c *console, in input) error {
 	if len(in.args) > 2 || in.after != nil {
 		return usagef("give a folder and a port, and nothing behind them")
 	}
 	in.args = append(in.args, "", "")
 	folder, port := in.args[0], in.args[1]
-	if _, err := strconv.ParseUint(folder, 10, 16); err == nil && port == "" && !stat.MayExist(c.path(folder)) { // pm2 takes that for a folder
+	if _, err := strconv.ParseUint(folder, 10, 16); err == nil && port == "" && !stat.MayExist(c.path(folder)) { // a port, unlike in PM2
 		folder, port = "", folder
 	}
 	if (f.user == "") != (f.password == "") {
-		return &usageError{err: spec.ErrHalfPassword}
+		return &usageError{err: spec.ErrIncompleteAuth}
 	}
-	if f.here {
-		return local.ServeFiles(ctx, local.FileServer{Folder: folder, Port: port, Single: f.app.Single(), Listing: f.listing,
-			User: f.user, Password: f.password, Variable: c.variable, Abs: c.path, Say: c.say})
+	if f.inProcess {
+		return local.ServeFiles(ctx, local.FileServer{Folder: folder, Port: port, SPA: f.app.IsSPA(), Listing: f.listing,
+			User: f.user, Password: f.password, Getenv: c.variable, Abs: c.path, Printf: c.say})
 	}
 	folder = c.path(cmp.Or(folder, "."))
 	if info, err := os.Stat(folder); err != nil || !info.IsDir() {
 		return usagef("there is no folder %s", folder)
 	}
 	return f.with(c, func(client *api.Client) error {
-		env, secret, err := f.variables(ctx, client)
+		env, secret, err := f.workerEnv(ctx, client)
 		if err != nil {
 			return err
 		}
@@ -88,8 +90,8 @@ func (f *serveFlags) serve(ctx context.Context, c *console, in input) error {
 	})
 }
 
-// variables are what the workers are told. The password is a secret variable where the cluster has a key, which such variables need.
-func (f *serveFlags) variables(ctx context.Context, client *api.Client) (env, secret map[string]string, err error) {
+// workerEnv returns the file server's variables. The password is stored as a secret if the cluster has a key to encrypt it with.
+func (f *serveFlags) workerEnv(ctx context.Context, client *api.Client) (env, secret map[string]string, err error) {
 	env = make(map[string]string)
 	if f.listing {
 		env["PM2_SERVE_FTP"] = "true"

@@ -11,7 +11,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// The verb serve makes an app of a folder, with the words of pm2 serve.
+// The serve command turns a folder into an app, and takes the arguments of "pm2 serve".
 func TestServe(t *testing.T) {
 	term, f := cluster(t, none)
 	if err := os.Mkdir(filepath.Join(term.dir, "dist"), 0o755); err != nil {
@@ -58,7 +58,8 @@ func TestServeWithPassword(t *testing.T) {
 			t.Fatalf("exit %d, %s", code, term.errs.String())
 		}
 		a := f.started[0].App
-		if _, secret := a.Process.SecretEnv[spec.BasicAuthPassword]; secret != (trusted != nil) || a.Variable(spec.BasicAuthPassword) != "p" || !a.AsksPassword() {
+		if _, secret := a.Process.SecretEnv[spec.BasicAuthPassword]; secret != (trusted != nil) ||
+			a.Variable(spec.BasicAuthPassword) != "p" || !a.NeedsPassword() {
 			t.Errorf("%v, %v", a.Env, a.Process.SecretEnv)
 		}
 	}

@@ -24,8 +24,8 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// passedNodeFlags are the node's flags that server add and server setup give to the service.
-const passedNodeFlags = "zone temporary tag node advertise bind no-workers weight cores app-bind http direct no-preload log-level " +
+// forwardedNodeFlags lists the node flags that "server add" and "server setup" pass on to the service.
+const forwardedNodeFlags = "zone temporary tag node advertise bind no-workers weight cores app-bind http direct no-preload log-level " +
 	"log-json join"
 
 type serverFlags struct {
@@ -64,7 +64,7 @@ func serverVerb() verb {
 			fs.BoolVar(&f.json, "json", false, "print JSON, for scripts")
 			node := flag.NewFlagSet("", flag.ContinueOnError)
 			config.NewFlags(node)
-			for name := range strings.FieldsSeq(passedNodeFlags) {
+			for name := range strings.FieldsSeq(forwardedNodeFlags) {
 				fs.Var(node.Lookup(name).Value, name, node.Lookup(name).Usage)
 			}
 			return func(ctx context.Context, c *console, in input) error {
@@ -79,23 +79,23 @@ func serverVerb() verb {
 	}
 }
 
-func (f *serverFlags) runSubcommand(ctx context.Context, c *console, words []string) error {
-	if len(words) == 0 {
+func (f *serverFlags) runSubcommand(ctx context.Context, c *console, args []string) error {
+	if len(args) == 0 {
 		return usagef("add, upgrade, remove or setup? For a list of the servers: meshnode members")
 	}
-	if err := cmp.Or(config.OneOf(words[0], []string{"add", "upgrade", "remove", "setup"}), f.Flags.Validate(), f.readKey(c)); err != nil {
+	if err := cmp.Or(config.OneOf(args[0], []string{"add", "upgrade", "remove", "setup"}), f.Flags.Validate(), f.readKey(c)); err != nil {
 		return &usageError{err: err}
 	}
-	switch word, rest := words[0], words[1:]; {
-	case word == "add":
+	switch sub, rest := args[0], args[1:]; {
+	case sub == "add":
 		return f.addServers(ctx, c, rest)
-	case word == "setup" && len(rest) > 0:
-		return usagef("setup is for the machine that it runs on; for another one: meshnode server add %s", api.Word(rest[0]))
-	case word == "setup":
+	case sub == "setup" && len(rest) > 0:
+		return usagef("setup is for the machine that it runs on; for another one: meshnode server add %s", api.ShellQuote(rest[0]))
+	case sub == "setup":
 		return f.setUpThisServer(ctx, c)
 	case len(f.Flags) > 0:
 		return usagef("flags of the node are for add and setup; to change one, edit %s on the server", envFile)
-	case word == "upgrade":
+	case sub == "upgrade":
 		return f.withCluster(ctx, c, rest, func(cluster *servers.Cluster) error {
 			status, err := cluster.Upgrade(ctx, f.Force)
 			if err != nil {
@@ -131,7 +131,6 @@ func (f *serverFlags) printResult(c *console, value any, text string) error {
 	return c.print("%s", text)
 }
 
-// toSSHAddress takes a login as ssh does.
 func toSSHAddress(login string) string {
 	at := strings.LastIndex(login, "@") + 1
 	if ip, err := netip.ParseAddr(login[at:]); err == nil && ip.Is6() {
@@ -145,7 +144,7 @@ func (f *serverFlags) withCluster(ctx context.Context, c *console, logins []stri
 	if err != nil {
 		return err
 	}
-	if f.context = cmp.Or(f.context, c.getenv("CONTEXT")); f.context == "" && (c.places.server() || c.getenv("ADDR") != "") {
+	if f.context = cmp.Or(f.context, c.getenv("CONTEXT")); f.context == "" && (c.places.isServer() || c.getenv("ADDR") != "") {
 		return usagef("commands here use no context, and this one needs one; name it with -context. To make one for an existing " +
 			"cluster: meshnode context add prod ssh://root@web-1")
 	}
@@ -156,24 +155,24 @@ func (f *serverFlags) withCluster(ctx context.Context, c *console, logins []stri
 	for _, login := range logins {
 		addresses = append(addresses, toSSHAddress(login))
 	}
-	const password = config.EnvPrefix + "SUDO_PASSWORD="
+	const passwordVar = config.EnvPrefix + "SUDO_PASSWORD="
 	cluster, err := servers.Open(ctx, servers.Options{Contexts: c.places.contexts, Context: f.context, Program: c.boot.program,
-		Version: c.version, Notices: c.errs, Say: c.say,
-		Environ:     slices.DeleteFunc(slices.Clone(c.environ), func(v string) bool { return strings.HasPrefix(v, password) }),
+		Version: c.version, Notices: c.errs, Printf: c.say,
+		Environ:     slices.DeleteFunc(slices.Clone(c.environ), func(v string) bool { return strings.HasPrefix(v, passwordVar) }),
 		AskPassword: func(login string, attempt int) (string, error) { return c.askSudoPassword(ctx, login, attempt) }}, addresses)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
-	return connect.PlainError(do(cluster))
+	return connect.UnwrapDialError(do(cluster))
 }
 
 func (c *console) askSudoPassword(ctx context.Context, login string, attempt int) (string, error) {
 	const attempts = 3
-	given, missing := c.getenv("SUDO_PASSWORD"), errors.New("sudo wants a password; run this in a terminal, or set MESHNODE_SUDO_PASSWORD")
-	if given != "" && attempt == 0 {
-		return strings.TrimRight(given, "\r\n"), nil
-	} else if given != "" || attempt >= attempts || ctx.Err() != nil {
+	preset, missing := c.getenv("SUDO_PASSWORD"), errors.New("sudo wants a password; run this in a terminal, or set MESHNODE_SUDO_PASSWORD")
+	if preset != "" && attempt == 0 {
+		return strings.TrimRight(preset, "\r\n"), nil
+	} else if preset != "" || attempt >= attempts || ctx.Err() != nil {
 		return "", missing
 	}
 	terminal, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
@@ -190,13 +189,13 @@ func (c *console) askSudoPassword(ctx context.Context, login string, attempt int
 	}
 	fmt.Fprintf(terminal, "sudo password of %s: ", screen.Line(login))
 	defer fmt.Fprintln(terminal)
-	typed := make(chan []byte, 1)
+	entered := make(chan []byte, 1)
 	go func(fd int) {
-		password, _ := term.ReadPassword(fd) // sudo refuses an empty one
-		typed <- password
+		password, _ := term.ReadPassword(fd) // empty on error, which sudo rejects
+		entered <- password
 	}(int(terminal.Fd()))
 	select {
-	case password := <-typed:
+	case password := <-entered:
 		return string(password), nil
 	case <-ctx.Done():
 		return "", errors.Join(ctx.Err(), term.Restore(int(terminal.Fd()), state))
@@ -220,7 +219,7 @@ func (f *serverFlags) addServers(ctx context.Context, c *console, logins []strin
 		}
 		alive := slices.DeleteFunc(slices.Clone(status.Members), func(m api.MemberStatus) bool { return m.Status != "alive" })
 		text := fmt.Sprintf("the cluster %s has %s", f.context, layout.Plural(len(alive), "server"))
-		if current, _ := c.places.contexts.ReadCurrent(); current != f.context { // it has just been read
+		if current, _ := c.places.contexts.ReadCurrent(); current != f.context { // withCluster already checked this error
 			text += "; to use it: meshnode context use " + f.context
 		} else if len(status.Apps) == 0 {
 			text += "; in your app's folder, run: meshnode deploy -host YOUR-DOMAIN"
@@ -229,42 +228,42 @@ func (f *serverFlags) addServers(ctx context.Context, c *console, logins []strin
 	})
 }
 
-func (f *serverFlags) removeServer(ctx context.Context, c *console, word string) error {
+func (f *serverFlags) removeServer(ctx context.Context, c *console, server string) error {
 	var logins []string
-	if strings.ContainsAny(word, "@:") {
-		word = toSSHAddress(word)
+	if strings.ContainsAny(server, "@:") {
+		server = toSSHAddress(server)
 		current, _ := c.places.contexts.ReadCurrent() // withCluster reports both errors
 		saved, _ := c.places.contexts.LoadContext(cmp.Or(f.context, c.getenv("CONTEXT"), current))
-		if !slices.Contains(saved.Addresses, word) { // one of the context may be down
-			logins = []string{word}
+		if !slices.Contains(saved.Addresses, server) { // a server in the context may be down, so do not require a login
+			logins = []string{server}
 		}
 	}
 	return f.withCluster(ctx, c, logins, func(cluster *servers.Cluster) error {
-		r, err := cluster.PlanRemoval(word)
+		removal, err := cluster.PlanRemoval(server)
 		if err != nil {
 			return err
-		} else if !r.Status.Quorum || costsMajority(r.Status, r.Node) {
-			return fmt.Errorf("without %s too few voters are up; bring one back first, or see: meshnode help recover", word)
+		} else if !removal.Status.Quorum || costsMajority(removal.Status, removal.Node) {
+			return fmt.Errorf("without %s too few voters are up; bring one back first, or see: meshnode help recover", server)
 		}
-		warnings := append(listLosses(ctx, r.Client, r.Status, r.Node), r.ListRecords(ctx)...)
+		warnings := append(listLosses(ctx, removal.Client, removal.Status, removal.Node), removal.CheckDNSRecords(ctx)...)
 		if !confirmLosses(c, warnings, f.yes) {
 			return quiet{exitRefused}
 		} else if len(warnings) > 0 && !c.typed && !f.yes {
 			c.say("meshnode: nothing was changed; to go on, add -yes")
 			return quiet{exitRefused}
 		}
-		if err := r.Run(ctx); err != nil {
+		if err := removal.Run(ctx); err != nil {
 			return err
-		} else if r.Node == "" {
-			return f.printResult(c, left{}, word+" is out of the context; if meshnode members still lists it, remove it by that name")
+		} else if removal.Node == "" {
+			return f.printResult(c, left{}, server+" is out of the context; if meshnode members still lists it, remove it by that name")
 		}
-		return f.printResult(c, left{Left: true, Stopped: true}, r.Node+" is removed")
+		return f.printResult(c, left{Left: true, Stopped: true}, removal.Node+" is removed")
 	})
 }
 
-// renewSavedKey keeps the copy that server add has saved from going stale, and reports whether it has.
+// renewSavedKey refreshes the copy of the cluster key that "server add" saved, and reports whether it did.
 func (t *target) renewSavedKey(ctx context.Context, c *console) bool {
-	r, _ := t.chosen(c) // the command has just used it
+	r, _ := t.resolveContext(c) // the command already resolved this context
 	if r == nil || r.name == "" || !stat.IsRegular(c.places.contexts.KeyPath(r.name)) {
 		return false
 	}

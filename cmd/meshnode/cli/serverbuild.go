@@ -28,31 +28,29 @@ const (
 	buildHere   = "here"
 )
 
-// serverBuild decides whether a server builds a project, and has it do so.
+// serverBuild decides whether a project is built on a server or on this machine, and runs the server build.
 type serverBuild struct {
-	place   string // as given or remembered; empty = not known yet
-	memory  uint64
-	plan    project.ServerBuild
-	forced  bool   // the modules have decided, and not the operator
-	unbuilt bool   // what the project runs may be missing until it is built
-	command string // of -build or the app file
-	// guarded says that the project has secrets, and that no server has built it yet. Its command may run tests against a database.
-	guarded bool
-	// outdated says that the folder's packages or output have decided.
-	outdated  bool
-	here      string   // the line that installs and builds on this machine, if the folder needs that
-	hereDir   string   // where that line runs
-	variables []string // for a build on this machine that runs before the apps are known
-	// hasOutput says that this release contains the output of a build, and hadOutput that the last one did.
+	buildOn         string // from -build-on or the last deploy; empty = not known yet
+	memory          uint64
+	plan            project.ServerBuild
+	forcedByModules bool   // incompatible native modules forced a server build
+	unbuilt         bool   // the project's scripts may be missing until it is built
+	command         string // from -build or the app file
+	// protectSecrets is set if the project has secrets and was never built on a server. Its build might run tests against a database.
+	protectSecrets     bool
+	forcedByStaleFiles bool
+	localCmd           string   // installs and builds on this machine; empty if not needed
+	localDir           string   // working directory of localCmd
+	variables          []string // for a local build that runs before the apps are known
+	// Whether this release and the previous one contain build output.
 	hasOutput, hadOutput bool
-	// What the release needs beside the project's files.
+	// The Node.js version ranges, tools and build outputs that the release needs besides the project's files.
 	nodeRanges, tools, outputs []string
-	allCurrent                 bool         // all servers find what a build adds to a release
-	builder                    *api.Builder // nil = not asked yet
+	allUpgraded                bool         // all servers can use the programs that a build adds to a release
+	builder                    *api.Builder // cached by fetchBuilderInfo
 }
 
-// describe asks the server about itself, once.
-func (b *serverBuild) describe(ctx context.Context, client *api.Client) (api.Builder, error) {
+func (b *serverBuild) fetchBuilderInfo(ctx context.Context, client *api.Client) (api.Builder, error) {
 	if b.builder == nil {
 		server, err := api.Ask(ctx, client, api.OpBuilder, api.None{})
 		if err != nil {
@@ -69,188 +67,191 @@ func (b *serverBuild) hasWork(p *project.Project) bool {
 }
 
 func (b *serverBuild) mayUseDatabase(p *project.Project) bool {
-	return !project.OnlyBuilds(path.Join(p.Root, p.Within), cmp.Or(b.command, "npm run build"))
+	return !project.IsBuildOnly(path.Join(p.Root, p.Subdir), cmp.Or(b.command, "npm run build"))
 }
 
-// findRuntimes notes the Node.js and the tools that the server has to add. local is the version that has installed this machine's packages.
-func (b *serverBuild) findRuntimes(ctx context.Context, client *api.Client, p *project.Project, local string) {
+// findRuntimes records which Node.js and tools the server must add. localNode is the Node.js version that installed the local packages.
+func (b *serverBuild) findRuntimes(ctx context.Context, client *api.Client, p *project.Project, localNode string) {
 	b.nodeRanges, b.tools, b.outputs = nil, nil, nil
 	ranges, tools := p.ListNodeRanges(), p.ListTools()
 	if !p.OnServer && (len(ranges)+len(tools) == 0 || p.IsStatic() || !slices.ContainsFunc(p.Apps, project.UsesPackages)) {
 		return
 	}
-	server, err := b.describe(ctx, client)
-	if err != nil { // the build reports it, if there is one
+	server, err := b.fetchBuilderInfo(ctx, client)
+	if err != nil { // reported by the build, if one runs
 		return
 	}
 	if !project.Satisfies(server.NodeJS, ranges) {
-		if b.nodeRanges = ranges; !p.OnServer && project.Satisfies(local, ranges) { // native modules may be bound to it
-			major, _, _ := strings.Cut(strings.TrimPrefix(local, "v"), ".")
+		if b.nodeRanges = ranges; !p.OnServer && project.Satisfies(localNode, ranges) { // native modules may need this major version
+			major, _, _ := strings.Cut(strings.TrimPrefix(localNode, "v"), ".")
 			b.nodeRanges = append(ranges, major)
 		}
 	}
-	if server.Tools == nil || !b.allCurrent {
+	if server.Tools == nil || !b.allUpgraded {
 		if b.nodeRanges = nil; !project.Satisfies(server.NodeJS, ranges) {
-			p.Say("warning: the project asks for Node.js %s, and runs on the servers' %s; it is fetched once all servers are upgraded",
+			p.Logf("warning: the project asks for Node.js %s, and runs on the servers' %s; it is fetched once all servers are upgraded",
 				ranges[0],
 				server.NodeJS)
 		}
 		return
 	}
 	b.tools = slices.DeleteFunc(tools, func(name string) bool { return !p.OnServer && slices.Contains(server.Tools, name) })
-	for _, name := range p.ListNeeded() {
+	for _, name := range p.ListEntryPoints() {
 		b.outputs = append(b.outputs, path.Join(".", strings.TrimPrefix(name, p.Root)))
 	}
 }
 
 func (b *serverBuild) declareFlags(fs *flag.FlagSet) {
 	fs.Func("build-on", "`place` where to install and build: server, here, or auto, which is a server unless the folder is ready",
-		func(word string) error {
-			b.place = cmp.Or(word, buildAuto)
-			return config.OneOf(b.place, []string{buildAuto, buildServer, buildHere})
+		func(value string) error {
+			b.buildOn = cmp.Or(value, buildAuto)
+			return config.OneOf(b.buildOn, []string{buildAuto, buildServer, buildHere})
 		})
 	fs.Func("build-memory", "`size` memory for a build on a server (default three quarters of what is free there)",
-		func(word string) (err error) {
-			if b.memory, err = appfile.ParseBytes(word); err == nil && b.memory < 16<<20 {
-				return fmt.Errorf("%q is too little; give a size with its unit, like 2G", word)
+		func(value string) (err error) {
+			if b.memory, err = appfile.ParseBytes(value); err == nil && b.memory < 16<<20 {
+				return fmt.Errorf("%q is too little; give a size with its unit, like 2G", value)
 			}
 			return err
 		})
 }
 
-// recallPlace takes -build-on from the last deploy of one of the apps, unless it is known.
-func (b *serverBuild) recallPlace(ctx context.Context, client *api.Client, apps []string) {
+// loadBuildOn takes -build-on from the last deploy of one of the apps, unless it is already known.
+func (b *serverBuild) loadBuildOn(ctx context.Context, client *api.Client, apps []string) {
 	for _, name := range apps {
-		if b.place != "" && (b.place != buildHere || b.hadOutput) {
+		if b.buildOn != "" && (b.buildOn != buildHere || b.hadOutput) {
 			return
 		}
 		if d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, name); err == nil && !d.App.Bundle.IsZero() {
-			b.recall(d.App, d)
+			b.inheritSettings(d.App, d)
 		}
 	}
 }
 
-// recall takes what the release of an app has noted. Without a note, the place stays open for the project's other apps.
-func (b *serverBuild) recall(app spec.App, noted api.Description) {
-	if b.hadOutput = b.hadOutput || noted.HasOutput; b.place == "" {
-		b.place, b.guarded = noted.BuildOn, b.guarded || len(app.Process.SecretEnv) > 0
+// inheritSettings copies the build settings of an app's last release. If it has no -build-on, another app may still supply one.
+func (b *serverBuild) inheritSettings(app spec.App, desc api.Description) {
+	if b.hadOutput = b.hadOutput || desc.HasOutput; b.buildOn == "" {
+		b.buildOn, b.protectSecrets = desc.BuildOn, b.protectSecrets || len(app.Process.SecretEnv) > 0
 	}
 }
 
-// remembered is what the release notes for recallPlace.
-func (b *serverBuild) remembered() string { return strings.TrimPrefix(b.place, buildAuto) }
+// explicitBuildOn returns the -build-on value to store in the release for loadBuildOn; "" means auto.
+func (b *serverBuild) explicitBuildOn() string { return strings.TrimPrefix(b.buildOn, buildAuto) }
 
-func (b *serverBuild) isAutomatic(p *project.Project) bool {
-	return b.remembered() == "" && len(p.FindLockFolders()) > 0
+func (b *serverBuild) canAutoSelect(p *project.Project) bool {
+	return b.explicitBuildOn() == "" && len(p.FindLockFolders()) > 0
 }
 
-// errUnfit stops the packing of modules that a server has to install itself.
-var errUnfit = errors.New("the native modules do not fit the server")
+// errIncompatibleModules aborts packing, so that a server can install the modules instead.
+var errIncompatibleModules = errors.New("the native modules do not fit the server")
 
-// checkModules returns errUnfit, and says why, if native modules of this machine do not run on the server.
-func (b *serverBuild) checkModules(ctx context.Context, client *api.Client, p *project.Project, found []bundle.Native) error {
-	// A package may bring a helper for Windows along, and work without it.
-	found = slices.DeleteFunc(slices.Clone(found), func(n bundle.Native) bool {
-		return n.Own || slices.Equal(n.Platforms, []string{"windows"})
+// checkNativeModules prints the reason and returns errIncompatibleModules if local native modules cannot run on the server.
+func (b *serverBuild) checkNativeModules(ctx context.Context, client *api.Client, p *project.Project,
+	modules []bundle.NativePackage) error {
+	// Skip the project's own programs, and Windows-only helpers, which a package may ship but not need.
+	modules = slices.DeleteFunc(slices.Clone(modules), func(n bundle.NativePackage) bool {
+		return n.InProject || slices.Equal(n.Platforms, []string{"windows"})
 	})
-	if len(found) == 0 || !b.isAutomatic(p) {
+	if len(modules) == 0 || !b.canAutoSelect(p) {
 		return nil
 	}
-	server, err := b.describe(ctx, client)
-	if api.IsUnknownRoute(err) { // it cannot build, and warns of the modules
+	server, err := b.fetchBuilderInfo(ctx, client)
+	if api.IsUnknownRoute(err) { // an older server cannot build, and warns of the modules itself
 		return nil
 	} else if err != nil {
 		return err
 	}
-	if p.HasOwnNode() || p.NamesItsNode() {
+	if p.HasOwnNode() || p.HasExplicitNode() {
 		server.NodeJS = ""
 	}
-	if ranges := p.ListNodeRanges(); b.allCurrent && !project.Satisfies(server.NodeJS, ranges) {
-		server.NodeJS = "the version that the release gets" // only the build knows whether that one can be had
+	if ranges := p.ListNodeRanges(); b.allUpgraded && !project.Satisfies(server.NodeJS, ranges) {
+		server.NodeJS = "the version that the release gets" // only the build knows whether that version is available
 	}
-	if server.NoWorkers { // the workers' servers may differ from it
-		found = slices.DeleteFunc(found, func(n bundle.Native) bool {
+	if server.NoWorkers { // the servers that run workers may have another architecture
+		modules = slices.DeleteFunc(modules, func(n bundle.NativePackage) bool {
 			return slices.ContainsFunc(n.Platforms, func(platform string) bool { return strings.HasPrefix(platform, "linux/") })
 		})
 	}
-	unfit := bundle.Root{Native: found}.Unfit(server.Platform, server.NodeJS)
+	problems := bundle.Root{Native: modules}.IncompatibleModules(server.Platform, server.NodeJS)
 	switch {
-	case len(unfit) == 0:
+	case len(problems) == 0:
 		return nil
-	case b.place == "" && b.guarded && b.command != "":
+	case b.buildOn == "" && b.protectSecrets && b.command != "":
 		if !p.Built {
-			p.Say("warning: %s. To have %s run %s, with the app's secrets: -build-on server", unfit[0], server.Node, api.Word(b.command))
+			p.Logf("warning: %s. To have %s run %s, with the app's secrets: -build-on server", problems[0], server.Node,
+				api.ShellQuote(b.command))
 		}
 		return nil
 	}
-	p.Say("%s, so %s installs and builds", unfit[0], server.Node)
-	b.forced = true
-	return errUnfit
+	p.Logf("%s, so %s installs and builds", problems[0], server.Node)
+	b.forcedByModules = true
+	return errIncompatibleModules
 }
 
-// run has the server build the sources that the apps name, and puts the result in their place.
-func (b *serverBuild) run(ctx context.Context, c *console, client *api.Client, apps []spec.App, have api.Apps) (
-	made api.BuildResult, err error,
+// runBuild has the server build the apps' bundle (their packed sources), and points the apps at the resulting bundle.
+func (b *serverBuild) runBuild(ctx context.Context, c *console, client *api.Client, apps []spec.App, current api.Apps) (
+	result api.BuildResult, err error,
 ) {
 	main := apps[slices.Index(spec.NamesOf(apps), project.MainApp(apps))]
-	main.Name = cmp.Or(have[main.Name].Name, main.Name) // a renamed app has its secrets under the former name
-	output := &lineCleaner{to: c.errs}
-	made, err = api.RunSession(ctx, client, api.OpBuild, api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
+	main.Name = cmp.Or(current[main.Name].Name, main.Name) // a renamed app's secrets are stored under its previous name
+	output := &lineSanitizer{out: c.errs}
+	result, err = api.RunSession(ctx, client, api.OpBuild, api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
 		Body: api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.memory,
 			NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs}})
 	output.flush()
-	if api.CodeOf(err) == api.CodeFailed && len(b.plan.LeftOut) > 0 {
-		c.say("%s has kept these from the server: %s", bundle.IgnoreFile, strings.Join(b.plan.LeftOut[:min(len(b.plan.LeftOut), 10)], ", "))
+	if api.CodeOf(err) == api.CodeFailed && len(b.plan.SourceIgnore) > 0 {
+		c.say("%s has kept these from the server: %s", bundle.IgnoreFile,
+			strings.Join(b.plan.SourceIgnore[:min(len(b.plan.SourceIgnore), 10)], ", "))
 	}
 	switch {
 	case api.IsUnknownRoute(err):
-		return made, api.Errorf(api.CodeOutdated, "upgrade it first, or use -build-on here",
+		return result, api.Errorf(api.CodeOutdated, "upgrade it first, or use -build-on here",
 			"the server runs an older version of meshnode, which cannot build")
-	case b.forced && api.ReasonOf(err) == api.ReasonNoNPM:
-		return made, fmt.Errorf("%w. To send this machine's modules all the same: -build-on here", err)
+	case b.forcedByModules && api.ReasonOf(err) == api.ReasonNoNPM:
+		return result, fmt.Errorf("%w. To send this machine's modules all the same: -build-on here", err)
 	case err != nil && api.CodeOf(err) != api.CodeFailed && ctx.Err() == nil:
-		return made, fmt.Errorf("the build did not finish, so nothing was deployed: %w", err)
-	case err != nil && b.outdated && ctx.Err() == nil:
-		return made, fmt.Errorf("%w. To build on this machine: -build-on here", err)
+		return result, fmt.Errorf("the build did not finish, so nothing was deployed: %w", err)
+	case err != nil && b.forcedByStaleFiles && ctx.Err() == nil:
+		return result, fmt.Errorf("%w. To build on this machine: -build-on here", err)
 	case err != nil:
-		return made, err
+		return result, err
 	}
-	for _, note := range made.Notes {
+	for _, note := range result.Notes {
 		c.say("warning: %s", note)
 	}
-	if made.Name != main.Bundle.Name || len(b.plan.Installs)+len(b.plan.Builds) > 0 {
-		c.say("built %s, %s", layout.Plural(made.Files, "file"), layout.HumanBytes(uint64(made.Bytes)))
+	if result.Name != main.Bundle.Name || len(b.plan.Installs)+len(b.plan.Builds) > 0 {
+		c.say("built %s, %s", layout.Plural(result.Files, "file"), layout.HumanBytes(uint64(result.Bytes)))
 	}
 	for i := range apps {
 		if to := &apps[i].Bundle; !to.IsZero() {
-			to.Name, to.Files, to.Bytes = made.Name, made.Files, made.Bytes
+			to.Name, to.Files, to.Bytes = result.Name, result.Files, result.Bytes
 		}
 	}
-	return made, nil
+	return result, nil
 }
 
-// lineCleaner passes on lines from a server without what a terminal would obey.
-type lineCleaner struct {
-	to   io.Writer
+// lineSanitizer forwards a server's output line by line, without terminal control sequences other than colours.
+type lineSanitizer struct {
+	out  io.Writer
 	line []byte
 }
 
-func (w *lineCleaner) Write(b []byte) (int, error) {
-	const longest = 16 << 10
+func (w *lineSanitizer) Write(b []byte) (int, error) {
+	const maxLineBytes = 16 << 10
 	for _, char := range b {
 		if char != '\n' && char != '\r' {
 			w.line = append(w.line, char)
 		}
-		if char == '\n' || char == '\r' || len(w.line) >= longest {
+		if char == '\n' || char == '\r' || len(w.line) >= maxLineBytes {
 			w.flush()
 		}
 	}
 	return len(b), nil
 }
 
-func (w *lineCleaner) flush() {
+func (w *lineSanitizer) flush() {
 	if len(w.line) > 0 {
-		fmt.Fprintln(w.to, "  "+screen.Coloured(string(w.line)))
+		fmt.Fprintln(w.out, "  "+screen.ColouredLine(string(w.line)))
 	}
 	w.line = w.line[:0]
 }

@@ -28,16 +28,18 @@ func TestNativeModulesDecideWhoBuilds(t *testing.T) {
 		{platform: "linux/arm64", noWorkers: true},
 		{platform: "darwin/arm64", noWorkers: true, wantOnServer: true},
 		{platform: "windows"},
-		{platform: "darwin/arm64", build: serverBuild{place: buildHere}},
-		{platform: "darwin/arm64", build: serverBuild{guarded: true, command: "make"}},
-		{platform: "darwin/arm64", build: serverBuild{guarded: true}, wantOnServer: true},
+		{platform: "darwin/arm64", build: serverBuild{buildOn: buildHere}},
+		{platform: "darwin/arm64", build: serverBuild{protectSecrets: true, command: "make"}},
+		{platform: "darwin/arm64", build: serverBuild{protectSecrets: true}, wantOnServer: true},
 		{platform: "darwin/arm64", build: serverBuild{command: "make"}, wantOnServer: true},
-		{platform: "darwin/arm64", build: serverBuild{place: buildAuto, guarded: true, command: "make"}, wantOnServer: true},
+		{platform: "darwin/arm64", build: serverBuild{buildOn: buildAuto, protectSecrets: true, command: "make"}, wantOnServer: true},
 	} {
 		client := pipedClient(t, always(api.OpBuilder, api.Builder{Platform: "linux/amd64", NodeJS: "v22.0", NoWorkers: tt.noWorkers}))
-		p := &project.Project{Root: term.dir, Apps: []spec.App{{Dir: term.dir, Command: []string{tt.program}}}, Say: term.say}
-		err := tt.build.checkModules(t.Context(), client, p, []bundle.Native{{Platforms: []string{tt.platform}, Node: tt.node}})
-		if errors.Is(err, errUnfit) != tt.wantOnServer || (err != nil) != tt.wantOnServer || tt.build.forced != tt.wantOnServer {
+		p := &project.Project{Root: term.dir, Apps: []spec.App{{Dir: term.dir, Command: []string{tt.program}}}, Logf: term.say}
+		err := tt.build.checkNativeModules(t.Context(), client, p,
+			[]bundle.NativePackage{{Platforms: []string{tt.platform}, Node: tt.node}})
+		if errors.Is(err, errIncompatibleModules) != tt.wantOnServer || (err != nil) != tt.wantOnServer ||
+			tt.build.forcedByModules != tt.wantOnServer {
 			t.Errorf("%+v: got %v", tt, err)
 		}
 	}
@@ -48,9 +50,9 @@ func TestBuildPlaceIsRecalled(t *testing.T) {
 	plain.App.Bundle.Name, plain.App.Process.SecretEnv = "x", map[string]string{"A": "b"}
 	onServer.App.Bundle.Name, onServer.BuildOn = "x", buildServer
 	for given, want := range map[string]string{"": buildServer, buildHere: buildHere, buildAuto: ""} {
-		b := serverBuild{place: given}
-		b.recallPlace(t.Context(), pipedClient(t, always(api.OpDescribe, plain, onServer, plain)), []string{"a", "b", "c"})
-		if b.remembered() != want || b.guarded != (given == "") {
+		b := serverBuild{buildOn: given}
+		b.loadBuildOn(t.Context(), pipedClient(t, always(api.OpDescribe, plain, onServer, plain)), []string{"a", "b", "c"})
+		if b.explicitBuildOn() != want || b.protectSecrets != (given == "") {
 			t.Errorf("given %q: got %+v, want %q", given, b, want)
 		}
 	}
@@ -58,7 +60,7 @@ func TestBuildPlaceIsRecalled(t *testing.T) {
 
 func TestServerBuildReplacesTheSources(t *testing.T) {
 	term := offline(t)
-	build := api.OpBuild.By(func(_ context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
+	build := api.OpBuild.Handle(func(_ context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
 		if in.App.Name != "shop" || in.Memory != 5 || strings.Join(append(append(in.Installs, in.Builds...), in.Ignore...), "") != "abc" {
 			t.Errorf("got the request %+v", in)
 		}
@@ -71,7 +73,7 @@ func TestServerBuildReplacesTheSources(t *testing.T) {
 		{Name: "shop"}}}
 	req.Apps[1].Bundle.Name = "sources"
 	b := serverBuild{memory: 5, plan: project.ServerBuild{Installs: []string{"a"}, Builds: []string{"b"}, Ignore: []string{"c"}}}
-	made, err := b.run(t.Context(), term.console, pipedClient(t, build), req.Apps, nil)
+	made, err := b.runBuild(t.Context(), term.console, pipedClient(t, build), req.Apps, nil)
 	if got := req.Apps[1].Bundle; err != nil || len(made.Nodes) != 1 || got.Name != "made" || got.Files != 2 || got.Bytes != 2048 {
 		t.Errorf("got %+v, %v, %v", got, made, err)
 	}

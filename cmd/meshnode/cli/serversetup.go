@@ -17,7 +17,7 @@ import (
 func (c *console) describeMachine() setup.Machine {
 	dataDir, _ := c.readServicePaths()
 	return setup.Machine{Program: c.boot.program, Version: c.version, DataDir: dataDir, EnvFile: envFile, Environ: c.environ,
-		ReadVariables: func() []string { return variablesOf(envFile) }, Say: func(note string) { c.say("%s", note) }}
+		ReadVariables: func() []string { return readEnvFile(envFile) }, Report: func(note string) { c.say("%s", note) }}
 }
 
 func (f *serverFlags) setUpThisServer(ctx context.Context, c *console) error {
@@ -37,13 +37,13 @@ func (f *serverFlags) setUpThisServer(ctx context.Context, c *console) error {
 	return f.printResult(c, struct{}{}, "this server is a member of its cluster; see: meshnode status")
 }
 
-// runAgent is the server's end of server add. Its arguments are the file to install, and the data folder or "".
+// runAgent is the server side of "meshnode server add". args holds the binary to install, and the data folder or "".
 func runAgent(ctx context.Context, c *console, args []string) error {
 	out, ok := c.out.(io.WriteCloser)
 	if !ok || len(args) != 2 {
-		return usagef("%s is only for meshnode server", setup.AgentVerb)
+		return usagef("%s is only for meshnode server", setup.AgentCommand)
 	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // it finishes a change after its client has left
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // finish the current change even if the client disconnects
 	m := c.describeMachine()
 	m.Program, m.DataDir = args[0], cmp.Or(args[1], m.DataDir)
 	return m.ServeAgent(ctx, c.in, out)

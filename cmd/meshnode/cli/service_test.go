@@ -52,7 +52,7 @@ func TestOpenServicePortsGetAWarning(t *testing.T) {
 	}
 }
 
-// A release for each deploy of the web app would reset the connections to the database.
+// An app with connect gets no files, or each deploy of the web app would give it a release and reset database connections.
 func TestDeployGivesNoFilesToConnect(t *testing.T) {
 	f := &fakeNode{}
 	term := online(t, f)

@@ -130,7 +130,7 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 	if err := c.printText(b.String()); err != nil || values[spec.SettingAddress] == "" {
 		return err
 	}
-	report, err := addressReport(ctx, client)
+	report, err := awaitAddressReport(ctx, client)
 	fmt.Fprint(c.errs, screen.Text("\n"+report)) // standard output holds settings only
 	return err
 }

@@ -46,11 +46,11 @@ func snapshotVerb() verb {
 					if args[1] == "-" {
 						path = ""
 					}
-					return s.with(c, func(client *api.Client) error { return s.save(ctx, c, client, path) })
+					return s.with(c, func(client *api.Client) error { return s.saveSnapshot(ctx, c, client, path) })
 				case "inspect":
 					return s.inspect(c, path)
 				case "restore":
-					return s.with(c, func(client *api.Client) error { return s.restore(ctx, c, client, path) })
+					return s.with(c, func(client *api.Client) error { return s.restoreSnapshot(ctx, c, client, path) })
 				}
 				return usagef("%q: say save, inspect or restore, and name a file", args[0])
 			}

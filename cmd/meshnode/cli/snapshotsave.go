@@ -17,35 +17,35 @@ import (
 	"meshnode/store/fsm"
 )
 
-// saved is the result of snapshot save -json.
-type saved struct {
+// saveResult is the result of snapshot save -json.
+type saveResult struct {
 	File    string                 `json:"file"`
 	Cluster string                 `json:"cluster"`
 	Index   uint64                 `json:"index"`
-	Current bool                   `json:"current"`           // a majority agreed on it; false = the last that this server knows of
+	Current bool                   `json:"current"`           // confirmed by a majority; false = the latest state that this server knows
 	Bytes   int                    `json:"bytes"`             // size of the file
 	Missing []string               `json:"missing,omitempty"` // what could not be saved
 	Items   []restore.SnapshotItem `json:"items"`             // each app, secret and shared path
 }
 
 type countingWriter struct {
-	to    io.Writer
+	dst   io.Writer
 	bytes int
 }
 
 func (w *countingWriter) Write(b []byte) (int, error) {
-	n, err := w.to.Write(b)
+	n, err := w.dst.Write(b)
 	w.bytes += n
 	return n, err
 }
 
-// save writes a snapshot to a file, or to standard output if path is empty.
-func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client, path string) (err error) {
+// saveSnapshot writes a snapshot to a file, or to standard output if path is empty.
+func (s *snapshotFlags) saveSnapshot(ctx context.Context, c *console, client *api.Client, path string) (err error) {
 	var content restore.Content
 	var out countingWriter
-	write := func(to io.Writer) (err error) {
-		out.to = to
-		content, err = s.download(ctx, client, &out)
+	write := func(dst io.Writer) (err error) {
+		out.dst = dst
+		content, err = s.downloadSnapshot(ctx, client, &out)
 		return err
 	}
 	switch {
@@ -53,8 +53,8 @@ func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client
 		return usagef("a snapshot on standard output needs a pipe or a file there, and no -json")
 	case path == "":
 		err = write(c.out)
-	case stat.MayExist(path) && !s.force: // the node is not asked in vain
-		return errThere(path)
+	case stat.MayExist(path) && !s.force: // fail before downloading
+		return fileExistsError(path)
 	case stat.MayExist(path):
 		path, err = replaceSnapshot(path, write, func() bool { return len(content.Missing) == 0 })
 	default:
@@ -65,12 +65,12 @@ func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client
 	}
 	s.warnOfGaps(c, content)
 	if s.json {
-		err = c.printJSON(saved{File: path, Cluster: content.State.ID, Index: content.State.Index, Current: content.Current,
+		err = c.printJSON(saveResult{File: path, Cluster: content.State.ID, Index: content.State.Index, Current: content.Current,
 			Bytes:   out.bytes,
 			Missing: content.Missing, Items: content.ListItems()})
 	} else if path != "" {
 		err = c.print("%s: the configuration of cluster %s at index %d%s, %d bytes", path, content.State.ID, content.State.Index,
-			filesText(content), out.bytes)
+			describeSnapshotFiles(content), out.bytes)
 	}
 	if err == nil && len(content.Missing) > 0 {
 		return quiet{exitFailed}
@@ -78,20 +78,20 @@ func (s *snapshotFlags) save(ctx context.Context, c *console, client *api.Client
 	return err
 }
 
-// replaceSnapshot writes a snapshot in the place of a file only if it is complete, and beside it otherwise. It returns the name.
+// replaceSnapshot overwrites path only with a complete snapshot, and otherwise writes path.incomplete. It returns the path written.
 func replaceSnapshot(path string, write func(io.Writer) error, isComplete func() bool) (string, error) {
-	beside := path + ".incomplete"
-	if err := writeSnapshot(beside, true, write); err != nil || !isComplete() {
-		return beside, err
+	partial := path + ".incomplete"
+	if err := writeSnapshot(partial, true, write); err != nil || !isComplete() {
+		return partial, err
 	}
-	return path, os.Rename(beside, path)
+	return path, os.Rename(partial, path)
 }
 
-// download copies the node's snapshot, and checks it on the way.
-func (s *snapshotFlags) download(ctx context.Context, client *api.Client, to io.Writer) (content restore.Content, err error) {
-	t := api.Transfer{Read: func(from io.Reader) (err error) {
-		if content, err = restore.ScanSnapshot(io.TeeReader(from, to)); err == nil {
-			_, err = io.Copy(to, from)
+// downloadSnapshot streams the node's snapshot to dst and validates it. An older node sends only the configuration.
+func (s *snapshotFlags) downloadSnapshot(ctx context.Context, client *api.Client, dst io.Writer) (content restore.Content, err error) {
+	t := api.Transfer{Read: func(src io.Reader) (err error) {
+		if content, err = restore.ScanSnapshot(io.TeeReader(src, dst)); err == nil {
+			_, err = io.Copy(dst, src)
 		}
 		if err != nil {
 			return fmt.Errorf("nothing is saved: %w", err)
@@ -115,7 +115,7 @@ func (s *snapshotFlags) download(ctx context.Context, client *api.Client, to io.
 		return content, fmt.Errorf("what the node sent cannot be read: %w", err)
 	}
 	content.Node, content.Current = snap.Node, snap.Current
-	_, err = to.Write(snap.State)
+	_, err = dst.Write(snap.State)
 	return content, err
 }
 
@@ -140,8 +140,7 @@ func (s *snapshotFlags) warnOfGaps(c *console, content restore.Content) {
 	}
 }
 
-// filesText says what a snapshot holds besides the configuration.
-func filesText(content restore.Content) (text string) {
+func describeSnapshotFiles(content restore.Content) (text string) {
 	files := 0
 	for _, folder := range content.Shared {
 		files += folder.Files
@@ -155,11 +154,11 @@ func filesText(content restore.Content) (text string) {
 	return text
 }
 
-func errThere(path string) error {
+func fileExistsError(path string) error {
 	return api.Errorf(api.CodeConflict, "name another, or replace it with -force", "%s is there already", path)
 }
 
-// writeSnapshot makes the file appear whole, for its owner alone, and on the disk.
+// writeSnapshot writes the file atomically, synced to disk and readable only by its owner.
 func writeSnapshot(path string, force bool, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
@@ -171,9 +170,9 @@ func writeSnapshot(path string, force bool, write func(io.Writer) error) error {
 		return err
 	case force:
 		err = os.Rename(f.Name(), path)
-	default: // unlike a rename, a link takes nobody's place
+	default: // unlike a rename, a link never overwrites
 		if err = os.Link(f.Name(), path); errors.Is(err, fs.ErrExist) {
-			return errThere(path)
+			return fileExistsError(path)
 		}
 	}
 	if err != nil {

@@ -27,7 +27,7 @@ func TestSnapshotWithSharedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	sending := func(b []byte) *terminal {
-		return answering(t, api.OpBackup.By(func(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
+		return mockTerm(t, api.OpBackup.Handle(func(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
 			_, err := out.Write(b)
 			return err
 		}))
@@ -43,11 +43,12 @@ func TestSnapshotWithSharedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if want := []restore.SharedFolder{{Node: "a", Project: "shop", Files: 2, Bytes: 3}, {Node: "a", Project: "blog", Files: 1, Bytes: 3}, {Node: "b", Project: "blog", Files: 1, Bytes: 4}}; !slices.Equal(s.Shared, want) {
+	if want := []restore.SharedFolder{{Node: "a", Project: "shop", Files: 2, Bytes: 3}, {Node: "a", Project: "blog", Files: 1, Bytes: 3},
+		{Node: "b", Project: "blog", Files: 1, Bytes: 4}}; !slices.Equal(s.Shared, want) {
 		t.Errorf("got %v, want %v", s.Shared, want)
 	}
 	term = sending(file.Bytes()[:file.Len()/2])
-	if term.ends(t, "snapshot save b.snap", exitFailed, "nothing is saved"); stat.MayExist(term.path("b.snap")) {
+	if term.check(t, "snapshot save b.snap", exitFailed, "nothing is saved"); stat.MayExist(term.path("b.snap")) {
 		t.Error("half a snapshot is kept")
 	}
 }

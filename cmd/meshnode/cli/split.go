@@ -44,7 +44,7 @@ func splitVerb() verb {
 				if len(in.args) == 0 || in.after != nil || f.detach {
 					return usagef("name a project, and give no -detach: meshnode split shop")
 				}
-				return f.with(c, func(client *api.Client) error { return f.split(ctx, c, client, in.args[0], in.args[1:]) })
+				return f.with(c, func(client *api.Client) error { return f.splitProject(ctx, c, client, in.args[0], in.args[1:]) })
 			}
 		},
 	}
@@ -56,7 +56,7 @@ type splitFlags struct {
 	project string
 }
 
-func (f *splitFlags) split(ctx context.Context, c *console, client *api.Client, name string, chosen []string) error {
+func (f *splitFlags) splitProject(ctx context.Context, c *console, client *api.Client, name string, chosen []string) error {
 	all, err := api.Ask(ctx, client, api.OpProjects, api.None{})
 	if api.IsUnknownRoute(err) || err == nil && !all.Recording {
 		return api.Errorf(api.CodeOutdated, "upgrade and start all servers first", "a server is down, or runs an older version of meshnode")
@@ -91,40 +91,41 @@ func (f *splitFlags) split(ctx context.Context, c *console, client *api.Client, 
 	if r.Succeeded() {
 		c.say("check the secrets of both projects: a change of %s has reached the apps of both", name)
 	}
-	return f.finish(ctx, c, r)
+	return f.finishRollout(ctx, c, r)
 }
 
-// moveApps carries a split out. Until its last step it can be repeated.
+// moveApps stops the leaving apps that have shared paths (data that outlasts releases), copies that data, deletes the steps (run-once apps
+// such as migrations), and deploys the apps as the new project. It can be retried until its final action.
 func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner, plan identity.Split) (err error) {
-	onlyFailures := *f.changeFlags
-	onlyFailures.target = &target{json: true}
-	client, quietly := r.Client, onlyFailures.newRunner(ctx, c, r.Client, wording{})
+	silentFlags := *f.changeFlags
+	silentFlags.target = &target{json: true}
+	client, silentRunner := r.Client, silentFlags.newRunner(ctx, c, r.Client, wording{})
 	before, err := client.Apps(ctx, slices.Concat(plan.Stays.Apps, plan.Leaves.Apps))
 	if err != nil {
 		return err
 	}
-	var sharing []string
+	var toStop []string
 	for _, name := range plan.Leaves.Apps {
 		if len(before[name].Bundle.SharedPaths) > 0 && !before[name].Stopped {
-			sharing = append(sharing, name)
+			toStop = append(toStop, name)
 		}
 	}
 	defer func() {
-		if err != nil || !r.Succeeded() { // also after Ctrl-C
-			again := context.WithoutCancel(ctx)
-			onlyFailures.newRunner(again, c, client, wording{}).Each(again, sharing, rollout.Operation{Send: restartStopped})
+		if err != nil || !r.Succeeded() { // restart the stopped apps, even after Ctrl-C
+			cleanupCtx := context.WithoutCancel(ctx)
+			silentFlags.newRunner(cleanupCtx, c, client, wording{}).ApplyEach(cleanupCtx, toStop, rollout.Operation{Send: restartStopped})
 		}
 	}()
-	if quietly.Each(ctx, sharing, rollout.Operation{Send: sendStop}); !quietly.Succeeded() {
+	if silentRunner.ApplyEach(ctx, toStop, rollout.Operation{Send: sendStop}); !silentRunner.Succeeded() {
 		return errors.New("the split has not begun")
 	}
 	if err := copyToNewProject(ctx, c, client, plan, before); err != nil {
 		return err
 	}
-	if quietly.Each(ctx, plan.Steps, rollout.Operation{Send: sendDelete}); !quietly.Succeeded() {
+	if silentRunner.ApplyEach(ctx, plan.Steps, rollout.Operation{Send: sendDelete}); !silentRunner.Succeeded() {
 		return errors.New("no app has moved, because a step is left")
 	}
-	have, err := client.Apps(ctx, plan.Leaves.Apps)
+	current, err := client.Apps(ctx, plan.Leaves.Apps)
 	var apps []spec.App
 	for _, name := range plan.Leaves.Apps {
 		app := before[name].Clone()
@@ -133,7 +134,7 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 	}
 	if err == nil {
 		sources := map[string]spec.Source{plan.Stays.Project: plan.Stays.Source}
-		r.Apply(ctx, rollout.NewPlan(rollout.Cluster{Apps: have}, apps, rollout.Options{Start: true, Grouping: rollout.AsOneUnit,
+		r.Apply(ctx, rollout.NewPlan(rollout.Cluster{Apps: current}, apps, rollout.Options{Start: true, Grouping: rollout.AsOneUnit,
 			Project: plan.Leaves.Project, Source: &plan.Leaves.Source, Splits: true, SkipSteps: true}))
 		if r.Succeeded() {
 			_, err = api.Ask(ctx, client, api.OpRestoreRecords, api.RestoredRecords{Sources: sources})
@@ -142,51 +143,50 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 	return err
 }
 
-// copyToNewProject gives the new project a copy of its shared paths on each server. Of a folder that both sides list, it gets the files
-// that are not older than its first release.
+// copyToNewProject copies the shared paths on each server. In a folder that both projects use, it skips files that predate the new one.
 func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan identity.Split, apps api.Apps) error {
 	uses := func(names []string, folder, rel string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {
 			b := apps[name].Bundle
 			return foldername.Of(b.Project) == folder && (rel == "" && len(b.SharedPaths) > 0 || b.Overlaps(rel) ||
-				slices.ContainsFunc(b.SharedPaths, func(p string) bool { return backup.Path{Name: p}.Holds(rel) }))
+				slices.ContainsFunc(b.SharedPaths, func(p string) bool { return backup.Path{Name: p}.Contains(rel) }))
 		})
 	}
 	if !slices.ContainsFunc(plan.Leaves.Apps, func(name string) bool { return len(apps[name].Bundle.SharedPaths) > 0 }) {
 		return nil
 	}
-	from, err := saveTemporary(ctx, client)
+	snapshot, err := saveTempSnapshot(ctx, client)
 	if err != nil {
 		return err
 	}
-	defer from.Close()
-	joined, to := firstDeployOf(ctx, client, plan.Leaves.Apps), foldername.Of(plan.Leaves.Project)
+	defer snapshot.Close()
+	firstDeploy, dst := firstDeployTime(ctx, client, plan.Leaves.Apps), foldername.Of(plan.Leaves.Project)
 	copies := make(map[string][]backup.Path) // by server
-	for _, p := range from.Paths {
+	for _, p := range snapshot.Paths {
 		if uses(plan.Leaves.Apps, p.Project, p.Name) {
-			if copies[p.Node] = append(copies[p.Node], backup.Path{Project: to, Name: p.Name}); uses(plan.Stays.Apps, p.Project, p.Name) {
+			if copies[p.Node] = append(copies[p.Node], backup.Path{Project: dst, Name: p.Name}); uses(plan.Stays.Apps, p.Project, p.Name) {
 				c.say("warning: both projects have used %s on %s; remove from it, and from shared/%s, what belongs to the other one", p,
-					p.Node, to)
+					p.Node, dst)
 			}
 		}
 	}
 	for node, paths := range copies {
 		result, err := restore.SendShared(ctx, client, node, paths, func(w *backup.Writer) error {
-			_, err := backup.Read(from.Reader(), func(h *tar.Header, body io.Reader) error {
+			_, err := backup.Read(snapshot.Reader(), func(h *tar.Header, body io.Reader) error {
 				server, folder, rel, ok := backup.SplitShared(h.Name)
-				isOlder := h.Typeflag != tar.TypeDir && h.ModTime.Before(joined) && uses(plan.Stays.Apps, folder, rel)
+				isOlder := h.Typeflag != tar.TypeDir && h.ModTime.Before(firstDeploy) && uses(plan.Stays.Apps, folder, rel)
 				if !ok || server != node || !uses(plan.Leaves.Apps, folder, rel) || isOlder {
 					return nil
 				}
-				h.Name = path.Join(backup.SharedName(node, to), rel)
+				h.Name = path.Join(backup.SharedName(node, dst), rel)
 				return w.Add(h, body)
 			})
 			return err
 		})
 		for _, p := range result.Paths {
 			if p.State == backup.Kept || p.State == backup.Failed {
-				err = errors.Join(err, fmt.Errorf("shared/%s/%s on %s: %s", to, p.Name, node,
-					cmp.Or(p.Why, "it has other files; move them away")))
+				err = errors.Join(err, fmt.Errorf("shared/%s/%s on %s: %s", dst, p.Name, node,
+					cmp.Or(p.Reason, "it has other files; move them away")))
 			}
 		}
 		if err != nil {
@@ -196,8 +196,7 @@ func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan 
 	return nil
 }
 
-// saveTemporary saves a snapshot with all shared files, which must be complete.
-func saveTemporary(ctx context.Context, client *api.Client) (*restore.Snapshot, error) {
+func saveTempSnapshot(ctx context.Context, client *api.Client) (*restore.Snapshot, error) {
 	dir, err := os.MkdirTemp("", "meshnode-split")
 	if err != nil {
 		return nil, err
@@ -205,7 +204,7 @@ func saveTemporary(ctx context.Context, client *api.Client) (*restore.Snapshot, 
 	defer os.RemoveAll(dir) // the open file stays readable
 	name := filepath.Join(dir, "snapshot")
 	if err := writeSnapshot(name, false, func(to io.Writer) error {
-		content, err := (&snapshotFlags{shared: true}).download(ctx, client, to)
+		content, err := (&snapshotFlags{shared: true}).downloadSnapshot(ctx, client, to)
 		if err == nil && len(content.Missing) > 0 {
 			err = fmt.Errorf("the shared files cannot be copied without %s", content.Missing[0])
 		}
@@ -216,8 +215,8 @@ func saveTemporary(ctx context.Context, client *api.Client) (*restore.Snapshot, 
 	return restore.OpenSnapshot(name)
 }
 
-// firstDeployOf returns when the first of some apps was created; zero if that release is not kept.
-func firstDeployOf(ctx context.Context, client *api.Client, names []string) (first time.Time) {
+// firstDeployTime returns when the oldest of the apps was created, or zero if any app's first release is no longer kept.
+func firstDeployTime(ctx context.Context, client *api.Client, names []string) (first time.Time) {
 	for _, name := range names {
 		list, err := api.Ask(ctx, client, api.OpReleases, api.None{}, name)
 		if err != nil || len(list) == 0 || list[len(list)-1].Release != 1 {

@@ -14,31 +14,29 @@ import (
 	"meshnode/node/config"
 )
 
-// sshClient returns a client that comes by SSH. All clients of a command share one login.
-func (r *reached) sshClient(c *console) *api.Client {
+// newSSHClient returns a client that connects through SSH. All clients of a command share one login.
+func (nc *namedContext) newSSHClient(c *console) *api.Client {
 	if c.places.tunnel == nil {
-		c.places.tunnel = connect.NewTunnel(r.describe(), r.Addresses, c.environ, c.errs)
+		c.places.tunnel = connect.NewTunnel(nc.displayName(), nc.Addresses, c.environ, c.errs)
 	}
 	return api.NewClient(c.places.tunnel.Dial)
 }
 
-// describe names the cluster in an error.
-func (r *reached) describe() string {
-	if r.name == "" {
+func (nc *namedContext) displayName() string {
+	if nc.name == "" {
 		return "the server"
 	}
-	return "the context " + r.name
+	return "the context " + nc.name
 }
 
-// bySSH is the context of a command that names its server by an ssh:// address.
-func bySSH(name, addr string) (*reached, error) {
+func newSSHContext(name, addr string) (*namedContext, error) {
 	if _, err := connect.ParseSSHAddress(addr); err != nil {
 		return nil, &usageError{err: err}
 	}
-	return &reached{name: name, Context: connect.Context{Addresses: []string{addr}}}, nil
+	return &namedContext{name: name, Context: connect.Context{Addresses: []string{addr}}}, nil
 }
 
-// findSSHAddress returns the address of a context that has a host, so that -addr need not repeat user and port.
+// findSSHAddress returns the saved address for host, so that -addr need not repeat user and port. Without a match it returns host.
 func findSSHAddress(saved connect.Context, host string) string {
 	for _, addr := range saved.Addresses {
 		if a, err := connect.ParseSSHAddress(addr); err == nil && a.Host == host {
@@ -48,9 +46,9 @@ func findSSHAddress(saved connect.Context, host string) string {
 	return host
 }
 
-// relay is the server's end of a tunnel.
-func relay(ctx context.Context, c *console, args []string) error {
-	fs := flag.NewFlagSet(connect.RelayVerb, flag.ContinueOnError)
+// runSSHRelay is the server side of an SSH tunnel. It relays between standard input and output and the node's socket.
+func runSSHRelay(ctx context.Context, c *console, args []string) error {
+	fs := flag.NewFlagSet(connect.RelayCommand, flag.ContinueOnError)
 	t := declareTarget(fs)
 	if _, _, err := config.ParseArgs(fs, args); err != nil {
 		return &usageError{err: err}
@@ -61,11 +59,11 @@ func relay(ctx context.Context, c *console, args []string) error {
 	}
 	socket := t.socket(c)
 	dial := connect.DialSocket(socket, "")
-	err := connect.PlainError(connect.CheckNode(ctx, dial))
+	err := connect.UnwrapDialError(connect.CheckNode(ctx, dial))
 	if errors.Is(err, os.ErrPermission) && os.Geteuid() != 0 {
 		c.say("meshnode: this user may not open %s; log in as root or as the node's user, allow sudo without a password, "+
 			"or run meshnode server add with this login", socket)
-		return local.RerunAsRoot(c.environ, connect.RelayVerb, "-addr", socket)
+		return local.RerunAsRoot(c.environ, connect.RelayCommand, "-addr", socket)
 	} else if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("no node is running with the socket %s; for another data folder, write ssh://host/data/folder", socket)
 	} else if err != nil {

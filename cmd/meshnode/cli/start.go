@@ -36,11 +36,11 @@ func startVerb() verb {
 			"meshnode start ecosystem.config.js -env production -only api,mailer",
 			"meshnode start api",
 		},
-		groups: startGroups,
+		groups: startFlagGroups,
 		declare: func(fs *flag.FlagSet) action {
 			f := &startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs), file: declareFile(fs, "")}
 			fs.BoolVar(&f.replace, "replace", false, "take the place of the app of that name, worker by worker; options that are not mentioned stay")
-			return withPM2(fs, f.start)
+			return withPM2Flags(fs, f.start)
 		},
 	}
 }
@@ -54,7 +54,7 @@ type startFlags struct {
 
 // start tells an app from a script: what has no slash and is the name of an app is that app.
 func (f *startFlags) start(ctx context.Context, c *console, in input) error {
-	if len(in.args) == 0 && f.app.Connects() {
+	if len(in.args) == 0 && f.app.HasConnect() {
 		in.args = []string{""}
 		return f.with(c, func(client *api.Client) error { return f.startNew(ctx, c, client, in) })
 	}
@@ -93,7 +93,7 @@ func (f *startFlags) more(c *console, in input) (input, error) {
 	for _, word := range in.args[1:] {
 		info, err := os.Stat(c.path(word))
 		switch {
-		case err == nil && info.IsDir() && f.app.Watch(c.path(word)):
+		case err == nil && info.IsDir() && f.app.SetWatchFolder(c.path(word)):
 		case err == nil && info.Mode().IsRegular() && f.app.Name() == "":
 			scripts = append(scripts, word)
 		default:
@@ -116,7 +116,7 @@ func (f *startFlags) startFile(ctx context.Context, c *console, in input) error 
 		if err != nil {
 			return err
 		}
-		return f.showAndApply(ctx, c, client, plan, "for new code: meshnode reload "+api.Word(in.args[0]))
+		return f.showAndApply(ctx, c, client, plan, "for new code: meshnode reload "+api.ShellQuote(in.args[0]))
 	})
 }
 
@@ -133,12 +133,12 @@ func (f *startFlags) load(ctx context.Context, c *console, client *api.Client, i
 	if f.replace {
 		return nil, usagef("-replace does not fit an app file; write it into %s", in.args[0])
 	}
-	for _, o := range f.app.Given() {
+	for _, o := range f.app.GivenOptions() {
 		switch {
-		case f.app.Overrides(o.Flags):
-		case o.Beside == appfile.Refused:
+		case f.app.IsOverride(o.Flags):
+		case o.Policy == appfile.Refused:
 			return nil, usagef("-%s does not fit an app file; write it into %s", o.Flags, in.args[0])
-		case o.Beside == appfile.LeftOut:
+		case o.Policy == appfile.Ignored:
 			c.say("warning: -%s is left out, as by PM2: write it into %s", o.Flags, in.args[0])
 		}
 	}
@@ -153,7 +153,7 @@ func (f *startFlags) load(ctx context.Context, c *console, client *api.Client, i
 	if err != nil {
 		return nil, err
 	}
-	if err := f.app.Lay(apps); err != nil {
+	if err := f.app.ApplyTo(apps); err != nil {
 		return nil, &usageError{err: err}
 	}
 	return apps, nil
@@ -190,7 +190,7 @@ func (f *startFlags) over(ctx context.Context, c *console, client *api.Client, a
 	if err := refuseDeployed([]spec.App{app}, have); err != nil {
 		return app, err
 	}
-	flags, err := f.app.Changing(old)
+	flags, err := f.app.ReplayOn(old)
 	if err != nil {
 		return app, &usageError{err: err}
 	}
@@ -242,7 +242,7 @@ func spelled(apps []api.AppStatus, words []string) (out []string, ambiguous erro
 
 // startKnown starts stopped apps again, as they are.
 func (f *startFlags) startKnown(ctx context.Context, c *console, client *api.Client, apps []string, in input) error {
-	if given := f.app.Given(); len(given) > 0 || in.after != nil {
+	if given := f.app.GivenOptions(); len(given) > 0 || in.after != nil {
 		what := "--"
 		if len(given) > 0 {
 			what = "-" + given[0].Flags
@@ -254,7 +254,7 @@ func (f *startFlags) startKnown(ctx context.Context, c *console, client *api.Cli
 		return err
 	}
 	r := f.newRunner(ctx, c, client, wording{})
-	r.Each(ctx, slices.DeleteFunc(slices.Clone(apps), func(name string) bool { return !have[name].Stopped }),
+	r.ApplyEach(ctx, slices.DeleteFunc(slices.Clone(apps), func(name string) bool { return !have[name].Stopped }),
 		rollout.Operation{Send: restartStopped})
 	for _, name := range apps { // afterwards: an app may fail for lack of one that was stopped
 		app := have[name]
@@ -264,7 +264,7 @@ func (f *startFlags) startKnown(ctx context.Context, c *console, client *api.Cli
 			}
 		}
 	}
-	return f.finish(ctx, c, r)
+	return f.finishRollout(ctx, c, r)
 }
 
 func (f *startFlags) sayRunning(ctx context.Context, c *console, client *api.Client, name string) error {
@@ -289,8 +289,8 @@ func restartStopped(ctx context.Context, client *api.Client, name string) (api.C
 }
 
 func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Client, in input) error {
-	f.app.Elsewhere(elsewhereThan(ctx, client))
-	useServersCores(ctx, client, f.app)
+	f.app.SetRemote(isRemoteClient(ctx, client))
+	useServerCores(ctx, client, f.app)
 	var apps []spec.App
 	for _, script := range in.args {
 		app, err := f.made(c, script, in.after)

@@ -73,9 +73,9 @@ func startupVerb() verb {
 			var show bool
 			fs.BoolVar(&show, "print", false, "print the unit and change nothing")
 			fs.StringVar(&u.user, "user", "", "`user` whom the node runs as (default who calls this)")
-			fs.StringVar(&u.user, "u", "", appfile.SameAs+"user")
+			fs.StringVar(&u.user, "u", "", appfile.AliasUsage+"user")
 			fs.StringVar(&u.dataDir, "data-dir", "", "`dir` data folder of the node (default that user's)")
-			return withPM2(fs, func(ctx context.Context, c *console, in input) error {
+			return withPM2Flags(fs, func(ctx context.Context, c *console, in input) error {
 				if err := onlySystemd(in.args); err != nil {
 					return err
 				}

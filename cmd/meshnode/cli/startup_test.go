@@ -64,7 +64,7 @@ func TestUnitRead(t *testing.T) {
 		}
 	}
 	c := &console{boot: boot{folder: dir}}
-	flags, environ, _ := c.serviceNode()
+	flags, environ, _ := c.readServiceConfig()
 	if flags == nil {
 		t.Fatal("the unit is not read")
 	}
@@ -75,7 +75,7 @@ func TestUnitRead(t *testing.T) {
 	if s.Node != "n1" || s.Zone != "z" || s.DataDir != "/my data" || !slices.Equal(s.Join, []string{"a:7946"}) || s.Tags["x"] != `50%$A "b" \c` {
 		t.Errorf("read %+v", s)
 	}
-	if flags, _, _ := (&console{boot: boot{folder: t.TempDir()}}).serviceNode(); flags != nil {
+	if flags, _, _ := (&console{boot: boot{folder: t.TempDir()}}).readServiceConfig(); flags != nil {
 		t.Error("there is no unit, and it was read")
 	}
 }
@@ -169,12 +169,12 @@ func TestStartupTwiceAsksForNoRestart(t *testing.T) {
 	bootable(term, "root")
 	term.environ = append(term.environ, "PATH=/last")
 	term.touch(t, "active")
-	term.ends(t, "startup", exitDone, "keeps its old flags")
+	term.check(t, "startup", exitDone, "keeps its old flags")
 	term.expect(t, "startup", exitDone, "the node starts now, and with this server; look with: systemctl status meshnode\n", "")
-	term.ends(t, "startup -print", exitDone, "PATH=/last")
+	term.check(t, "startup -print", exitDone, "PATH=/last")
 	term.boot.systemctl = func(context.Context, ...string) error { return errors.New("no bus") }
-	term.ends(t, "startup", exitFailed, "no bus")
-	if term.ends(t, "unstartup", exitFailed, "no bus"); !stat.MayExist(term.path(unitName)) {
+	term.check(t, "startup", exitFailed, "no bus")
+	if term.check(t, "unstartup", exitFailed, "no bus"); !stat.MayExist(term.path(unitName)) {
 		t.Error("the unit of a service that still runs was removed")
 	}
 }

@@ -89,7 +89,7 @@ func statusText(s api.Status, width int) string {
 	if len(s.Apps) == 0 {
 		b.WriteString("\n" + noApps + "\n")
 	} else {
-		b.WriteString("\n" + appsTable(s.Apps, width) + trafficTable(s.Apps, width))
+		b.WriteString("\n" + appsTable(s.Apps, width) + formatTrafficTable(s.Apps, width))
 		for _, a := range s.Apps {
 			if a.Rollout != nil {
 				what := fmt.Sprintf("%s: release %d -> %d, %s", a.App, a.Rollout.Stable, a.Release, rolloutText(*a.Rollout))
@@ -98,7 +98,7 @@ func statusText(s api.Status, width int) string {
 		}
 	}
 	for _, d := range s.Deployments {
-		b.WriteString(strings.Join(layout.Wrap(deploymentText(d), width-2), "\n  ") + "\n")
+		b.WriteString(strings.Join(layout.Wrap(summarizeDeployment(d), width-2), "\n  ") + "\n")
 	}
 	if width == 0 {
 		b.WriteString(warnings)
@@ -130,7 +130,7 @@ func headText(s api.Status, width int) string {
 		head.Row("forward", "plain text between servers")
 	}
 	for _, a := range s.Addresses {
-		head.Row("address", addressText(a))
+		head.Row("address", formatAddress(a))
 	}
 	if width == 0 {
 		if s.Capacity != nil {

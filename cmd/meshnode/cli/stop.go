@@ -14,11 +14,11 @@ func stopVerb() verb {
 		more:     []string{"Open connections may finish first, up to the app's drain timeout."},
 		examples: []string{"meshnode stop api", "meshnode start api"},
 		declare: func(fs *flag.FlagSet) action {
-			fs.Bool("watch", false, unheard) // PM2's, to watch no longer either: a stopped app is not watched here
+			fs.Bool("watch", false, ignoredPM2Usage) // PM2's, to watch no longer either: a stopped app is not watched here
 			return changeNamed(declareChange(fs), declareFile(fs, "env"), appVerb{
 				Operation: rollout.Operation{Send: sendStop},
 				wording: wording{done: func(o rollout.Outcome) string {
-					return o.App + ": stopped; start it again with: meshnode start " + api.Word(o.App)
+					return o.App + ": stopped; start it again with: meshnode start " + api.ShellQuote(o.App)
 				}},
 			})
 		},

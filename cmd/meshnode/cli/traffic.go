@@ -11,8 +11,7 @@ import (
 	"meshnode/node/api"
 )
 
-// trafficTable lists the apps that have had requests lately.
-func trafficTable(apps []api.AppStatus, width int) string {
+func formatTrafficTable(apps []api.AppStatus, width int) string {
 	t, rows := layout.NewTable("LAST 30 S", ">P50", ">P99", ">FAILED", ">REQ/S"), 0
 	for _, a := range apps {
 		if a.Requests != nil && a.Requests.Total > 0 {
@@ -26,13 +25,12 @@ func trafficTable(apps []api.AppStatus, width int) string {
 	return "\n" + t.Fit(width).String()
 }
 
-// trafficText is what describe says of an app's requests.
-func trafficText(app api.AppStatus) string {
+func formatAppTraffic(app api.AppStatus) string {
 	r := app.Requests
 	if r == nil {
 		return ""
 	}
-	text := trafficTable([]api.AppStatus{app}, 0)
+	text := formatTrafficTable([]api.AppStatus{app}, 0)
 	if r.Total > 0 {
 		text += fmt.Sprintf("mean time: %s in the queue, %s in the worker, %s at the client\n", top.FormatSeconds(r.Queue),
 			top.FormatSeconds(r.Worker), top.FormatSeconds(r.Client))

@@ -9,24 +9,24 @@ import (
 	"meshnode/node/config"
 )
 
-// serviceNode reads with which flags and variables the service of this server starts its node, as text has written them; flags is nil where there is no
-// such unit, or it says more than that.
-func (c *console) serviceNode() (flags *config.Flags, environ []string, unit string) {
+// readServiceConfig reads the node's flags and variables from the systemd unit, in the format that unit.text writes. flags is nil if there
+// is no unit, or if its ExecStart has arguments other than node flags.
+func (c *console) readServiceConfig() (flags *config.Flags, environ []string, unit string) {
 	unit = filepath.Join(c.boot.folder, unitName)
 	raw, err := os.ReadFile(unit)
 	if err != nil {
 		return nil, nil, ""
 	}
-	var args, files []string
+	var args, fileVars []string
 	for line := range strings.Lines(string(raw)) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		switch key {
 		case "ExecStart":
-			args = unitWords(strings.ReplaceAll(value, "$$", "$"))
+			args = splitUnitWords(strings.ReplaceAll(value, "$$", "$"))
 		case "Environment":
-			environ = append(environ, unitWords(value)...)
+			environ = append(environ, splitUnitWords(value)...)
 		case "EnvironmentFile":
-			files = append(files, variablesOf(strings.TrimPrefix(value, "-"))...)
+			fileVars = append(fileVars, readEnvFile(strings.TrimPrefix(value, "-"))...)
 		}
 	}
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
@@ -37,11 +37,11 @@ func (c *console) serviceNode() (flags *config.Flags, environ []string, unit str
 	if rest, after, err := config.ParseArgs(fs, args[1:]); err != nil || len(rest)+len(after) > 0 {
 		return nil, nil, ""
 	}
-	return flags, append(environ, files...), unit // systemd has those of files win
+	return flags, append(environ, fileVars...), unit // in systemd, EnvironmentFile overrides Environment
 }
 
-// variablesOf are the lines of a file with variables. One that cannot be read has none: only root may see the key.
-func variablesOf(path string) (out []string) {
+// readEnvFile returns a file's KEY=value entries. It ignores read errors, because only root may read the file with the cluster key.
+func readEnvFile(path string) (out []string) {
 	raw, _ := os.ReadFile(path)
 	for line := range strings.Lines(string(raw)) {
 		key, value, ok := strings.Cut(strings.TrimSpace(line), "=")
@@ -52,34 +52,34 @@ func variablesOf(path string) (out []string) {
 	return out
 }
 
-// unitWords undoes unitWord for a line of words.
-func unitWords(line string) (out []string) {
+// splitUnitWords splits a line of a systemd unit into words, undoing the quoting and escaping of unitWord.
+func splitUnitWords(line string) (out []string) {
 	var b strings.Builder
-	quoted, word := false, false
+	quoted, inWord := false, false
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
 		case c == '"':
-			quoted, word = !quoted, true
+			quoted, inWord = !quoted, true
 		case c == ' ' && !quoted:
-			if word {
+			if inWord {
 				out = append(out, b.String())
 				b.Reset()
 			}
-			word = false
+			inWord = false
 		case c == '\\' && strings.HasPrefix(line[i:], `\n`):
-			word = true
+			inWord = true
 			b.WriteByte('\n')
 			i++
 		case (c == '\\' || c == '%') && i+1 < len(line):
-			word = true
+			inWord = true
 			i++
 			b.WriteByte(line[i])
 		default:
-			word = true
+			inWord = true
 			b.WriteByte(c)
 		}
 	}
-	if word {
+	if inWord {
 		out = append(out, b.String())
 	}
 	return out

@@ -30,7 +30,7 @@ func upgradeVerb() verb {
 				if len(args) != 1 {
 					return usagef("which binary? give its path")
 				}
-				if err := f.oneServer(c); err != nil {
+				if err := f.requireSingleServer(c); err != nil {
 					return err
 				}
 				return f.with(c, func(client *api.Client) error {
@@ -72,8 +72,9 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 
 // upgraded waits until the upgrade is over.
 func upgraded(ctx context.Context, client *api.Client) (api.Upgrade, error) {
-	return restartWait[api.Upgrade]{op: api.OpUpgraded, limit: upgradeLimit, goesOn: "the upgrade goes on; look with: meshnode version",
-		over: func(u api.Upgrade) bool { return !u.Running }}.run(ctx, client)
+	return restartWait[api.Upgrade]{op: api.OpUpgradeStatus, limit: upgradeLimit,
+		goesOn: "the upgrade goes on; look with: meshnode version",
+		over:   func(u api.Upgrade) bool { return !u.Running }}.run(ctx, client)
 }
 
 // restartWait waits for something in the middle of which the node is replaced, and gives no answer for a moment.

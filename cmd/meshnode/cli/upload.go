@@ -16,34 +16,34 @@ import (
 	"meshnode/store/spec"
 )
 
-// pack carries out the build, takes the files of a project, and brings those to the node that it lacks.
-func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, p *project.Project) (spec.Bundle, error) {
-	made := spec.Bundle{}
-	// One request ahead of the parallel ones: a caller that may not deploy is refused once, and before the build.
+// packAndUpload runs any local build, packs the project's files into a bundle, and uploads the chunks that the node lacks.
+func (f *deployFlags) packAndUpload(ctx context.Context, c *console, client *api.Client, p *project.Project) (spec.Bundle, error) {
+	packed := spec.Bundle{}
+	// Check permission with an empty request, so that an unauthorized caller fails once, before the build and the parallel uploads.
 	if _, err := api.Ask(ctx, client, api.OpMissingChunks, api.ChunkNames{}); err != nil {
-		return made, err
+		return packed, err
 	}
 	for _, app := range p.Apps {
-		made.Build = cmp.Or(made.Build, app.Bundle.Build)
+		packed.Build = cmp.Or(packed.Build, app.Bundle.Build)
 	}
-	made.Build = f.buildOr(made.Build)
-	if err := f.buildUnlessOnServer(ctx, c, client, p, made.Build); err != nil {
-		return made, err
+	packed.Build = f.buildCommandOr(packed.Build)
+	if err := f.buildUnlessOnServer(ctx, c, client, p, packed.Build); err != nil {
+		return packed, err
 	}
 	codec, err := bundle.NewCodec(runtime.NumCPU())
 	if err != nil {
-		return made, err
+		return packed, err
 	}
 	up := &project.Uploader{Client: client, Codec: codec, DryRun: f.dryRun, Progress: func(sent uint64) {
 		c.say("%s: %s uploaded so far", filepath.Base(p.Root), layout.HumanBytes(sent))
 	}}
-	result, err := f.sendFiles(ctx, c, up, p, made.Build)
-	if errors.Is(err, errUnfit) {
-		f.leaveToServer(p)
-		result, err = f.sendFiles(ctx, c, up, p, made.Build)
+	result, err := f.sendFiles(ctx, c, up, p, packed.Build)
+	if errors.Is(err, errIncompatibleModules) {
+		f.useServerBuild(p)
+		result, err = f.sendFiles(ctx, c, up, p, packed.Build)
 	}
 	if err != nil {
-		return made, err
+		return packed, err
 	}
 	for _, note := range result.Notes {
 		c.say("warning: %s", note)
@@ -52,54 +52,53 @@ func (f *deployFlags) pack(ctx context.Context, c *console, client *api.Client, 
 	c.say("%s: %s, %s; %s %s", filepath.Base(p.Root), layout.Plural(result.Files, "file"),
 		layout.HumanBytes(uint64(result.Bytes)),
 		layout.HumanBytes(up.Sent.Load()), map[bool]string{false: "uploaded", true: "to upload"}[f.dryRun])
-	p.Nodes, p.Loaders = result.Nodes, result.Loaders
-	made.Name, made.Files, made.Bytes = result.Name.String(), result.Files, result.Bytes
-	made.Revision = readRevision(ctx, c, p)
-	return made, nil
+	p.NodeBinaries, p.PnPLoaders = result.NodePaths, result.Loaders
+	packed.Name, packed.Files, packed.Bytes = result.Name.String(), result.Files, result.Bytes
+	packed.Revision = readGitRevision(ctx, c, p)
+	return packed, nil
 }
 
-// sendFiles sends the project as it is, or only its sources if a server builds.
 func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Uploader, p *project.Project,
 	build string) (bundle.Result, error) {
-	from := bundle.Source{Start: p.Follows, Kind: p.Kind, BuildOn: f.server.remembered(), Secrets: p.Secrets, Keep: up.Keep,
-		Missing: up.Missing, HasOutput: f.server.hasOutput && f.id.cluster.Recording}
+	src := bundle.Source{Start: p.TracksStart, Kind: p.Kind, BuildOn: f.server.explicitBuildOn(), Secrets: p.Secrets, Store: up.Upload,
+		Missing: up.FindMissing, HasOutput: f.server.hasOutput && f.id.cluster.Recording}
 	if p.OnServer {
-		if f.server.plan = p.PlanServerBuild(build); checkRoot(c, p.Root) != nil {
-			return bundle.Result{}, checkRoot(c, p.Root)
+		if f.server.plan = p.PlanServerBuild(build); checkProjectRoot(c, p.Root) != nil {
+			return bundle.Result{}, checkProjectRoot(c, p.Root)
 		}
 		f.server.plan.Ignore = append(f.server.plan.Ignore, p.KeepOnlyServed(f.shared)...)
 		if len(f.server.plan.Installs) > 0 {
-			p.WarnOfLockFiles()
+			p.CheckLockFiles()
 		}
 		var ignored []string
-		if from.Ignore, ignored = p.ExcludeResults(ctx, f.server.plan, c.environ, f.shared); len(ignored) > 0 {
+		if src.Ignore, ignored = p.ExcludeGenerated(ctx, f.server.plan, c.environ, f.shared); len(ignored) > 0 {
 			c.say("the server builds, so the folders that git ignores stay behind: %s; a line such as !%s in %s sends one",
 				strings.Join(ignored[:min(len(ignored), 10)], ", "), ignored[0], bundle.IgnoreFile)
 		}
 	} else {
-		from.Node, from.Ignore = localNodeVersion(ctx, c, p), p.KeepOnlyServed(f.shared)
-		from.Accept = func(found []bundle.Native) error { return f.server.checkModules(ctx, up.Client, p, found) }
+		src.Node, src.Ignore = localNodeVersion(ctx, c, p), p.KeepOnlyServed(f.shared)
+		src.CheckNative = func(found []bundle.NativePackage) error { return f.server.checkNativeModules(ctx, up.Client, p, found) }
 	}
-	f.server.findRuntimes(ctx, up.Client, p, from.Node)
-	from.Dir, from.From, from.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Within)), project.ChunkCache(c.cacheFolder(), p.Root)
-	from.Progress = (&quarters{c: c, what: filepath.Base(p.Root)}).show
-	return bundle.Pack(ctx, from)
+	f.server.findRuntimes(ctx, up.Client, p, src.Node)
+	src.Dir, src.From, src.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Subdir)), project.ChunkCache(c.cacheFolder(), p.Root)
+	src.Progress = (&packProgress{console: c, name: filepath.Base(p.Root)}).reportProgress
+	return bundle.Pack(ctx, src)
 }
 
 func (c *console) cacheFolder() string {
 	return cmp.Or(c.variable("XDG_CACHE_HOME"), filepath.Join(c.variable("HOME"), ".cache"))
 }
 
-// quarters says how far something large is, four times.
-type quarters struct {
-	c    *console
-	what string
-	said int64
+// packProgress prints the progress of packing a large project at 25, 50 and 75 percent.
+type packProgress struct {
+	console     *console
+	name        string
+	lastQuarter int64
 }
 
-func (q *quarters) show(done, total int64) {
-	if part := done * 4 / max(total, 1); part > q.said && part < 4 && total >= rollout.LargeUpload {
-		q.said = part
-		q.c.say("%s: %s of %s packed", q.what, layout.HumanBytes(uint64(done)), layout.HumanBytes(uint64(total)))
+func (p *packProgress) reportProgress(done, total int64) {
+	if quarter := done * 4 / max(total, 1); quarter > p.lastQuarter && quarter < 4 && total >= rollout.LargeUpload {
+		p.lastQuarter = quarter
+		p.console.say("%s: %s of %s packed", p.name, layout.HumanBytes(uint64(done)), layout.HumanBytes(uint64(total)))
 	}
 }

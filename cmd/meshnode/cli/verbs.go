@@ -74,7 +74,7 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 	if len(args) > 0 && slices.Contains([]string{"-v", "-version", "--version"}, args[0]) {
 		args = append([]string{"version"}, args[1:]...)
 	}
-	args = withoutLeading(args)
+	args = trimLeadingQuietFlags(args)
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		return c.foreground(ctx, args)
 	}
@@ -82,10 +82,10 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 		<-ctx.Done()
 		return nil
 	}
-	if args[0] == connect.RelayVerb {
-		return relay(ctx, c, args[1:])
+	if args[0] == connect.RelayCommand {
+		return runSSHRelay(ctx, c, args[1:])
 	}
-	if args[0] == setup.AgentVerb {
+	if args[0] == setup.AgentCommand {
 		return runAgent(ctx, c, args[1:])
 	}
 	v, ok := findVerb(args[0])
@@ -94,7 +94,7 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 	}
 	fs := flag.NewFlagSet(v.name, flag.ContinueOnError)
 	act := v.declare(fs)
-	declareLessOutput(fs)
+	declareQuietFlags(fs)
 	positional, after, err := config.ParseArgs(fs, fillOptionalValues(fs, args[1:]))
 	switch {
 	case errors.Is(err, flag.ErrHelp):
@@ -116,13 +116,13 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 
 func (c *console) unknownVerb(word string) error {
 	if _, script := appfile.Interpreters()[filepath.Ext(word)]; script {
-		return usagef("there is no command %q; to start that script: meshnode start %s", word, api.Word(word))
+		return usagef("there is no command %q; to start that script: meshnode start %s", word, api.ShellQuote(word))
 	}
 	if says := elsewhere(word); says != "" {
 		return usagef("there is no command %q; %s", word, says)
 	}
 	if info, err := os.Stat(c.path(word)); err == nil && info.Mode().IsRegular() {
-		return usagef("there is no command %q; to start that file: meshnode start %s", word, api.Word(word))
+		return usagef("there is no command %q; to start that file: meshnode start %s", word, api.ShellQuote(word))
 	}
 	if err := nearVerb(word); err != nil {
 		return err

@@ -13,26 +13,26 @@ import (
 	"meshnode/store/spec"
 )
 
-// always answers with each value in turn, and with the last one from then on.
+// always returns a route that responds with each value in turn, then repeats the last one.
 func always[In, Out any](op api.Operation[In, Out], values ...Out) api.Route {
-	var asked atomic.Int64
-	return op.By(func(context.Context, api.Request, In) (Out, error) {
-		return values[min(int(asked.Add(1)), len(values))-1], nil
+	var calls atomic.Int64
+	return op.Handle(func(context.Context, api.Request, In) (Out, error) {
+		return values[min(int(calls.Add(1)), len(values))-1], nil
 	})
 }
 
-// never answers that the node is not available.
-func never[In, Out any](op api.Operation[In, Out]) api.Route {
-	return op.By(func(context.Context, api.Request, In) (none Out, _ error) {
+// unavailable returns a route that always reports the node as unavailable.
+func unavailable[In, Out any](op api.Operation[In, Out]) api.Route {
+	return op.Handle(func(context.Context, api.Request, In) (none Out, _ error) {
 		return none, api.Errorf(api.CodeUnavailable, "", "this node is stopping")
 	})
 }
 
-// ends checks the exit code of a command line and a part of what it says.
-func (term *terminal) ends(t *testing.T, line string, code int, says string) {
+// check runs a command line and checks its exit code and a substring of its output.
+func (term *terminal) check(t *testing.T, line string, code int, want string) {
 	t.Helper()
-	if got := term.run(t, line); got != code || !strings.Contains(term.out.String()+term.errs.String(), says) {
-		t.Errorf("%s: exit code %d, want %d and %q\n%s%s", line, got, code, says, term.out, term.errs)
+	if got := term.run(t, line); got != code || !strings.Contains(term.out.String()+term.errs.String(), want) {
+		t.Errorf("%s: exit code %d, want %d and %q\n%s%s", line, got, code, want, term.out, term.errs)
 	}
 }
 
@@ -46,88 +46,89 @@ func justStarted() api.Route {
 
 func TestDeploymentWithoutAnyAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term := answering(t, always(api.OpPromote, api.Change{Deployment: 9}), never(api.OpDeployment))
-		term.ends(t, "promote web -wait 20ms", exitFailed, "web: not done after 20ms")
-		term.ends(t, "promote web -wait 20ms -json", exitFailed, `"failed"`)
+		term := mockTerm(t, always(api.OpPromote, api.Change{Deployment: 9}), unavailable(api.OpDeployment))
+		term.check(t, "promote web -wait 20ms", exitFailed, "web: not done after 20ms")
+		term.check(t, "promote web -wait 20ms -json", exitFailed, `"failed"`)
 	})
 }
 
 func TestWayBackThatIsNotSeenToItsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for _, why := range []string{api.TakenBack, "no database"} {
+		for _, why := range []string{api.CancelReason, "no database"} {
 			back := api.Deployment{ID: 9, State: string(spec.RolledBack),
 				Apps: []api.DeploymentItem{{App: "web", State: string(spec.RolledBack), Why: why}}}
-			term := answering(t, always(api.OpRollback, api.Change{Deployment: 9}), always(api.OpDeployment, back), never(api.OpProgress))
-			term.ends(t, "rollback web 1 -wait 300ms", exitFailed, "web: not done after 300ms")
+			term := mockTerm(t, always(api.OpRollback, api.Change{Deployment: 9}), always(api.OpDeployment, back),
+				unavailable(api.OpProgress))
+			term.check(t, "rollback web 1 -wait 300ms", exitFailed, "web: not done after 300ms")
 		}
 	})
 }
 
 func TestStopWhileWorkersSettle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term := answering(t, always(api.OpReload, api.Change{Alone: true, Goal: api.GoalStarted}), justStarted(),
+		term := mockTerm(t, always(api.OpReload, api.Change{Alone: true, Goal: api.GoalStarted}), justStarted(),
 			always(api.OpDescribe, api.Description{}), always(api.OpProgress, allReady(), api.Progress{Goal: api.GoalStopped}))
-		term.ends(t, "reload web -settle 1m -wait 2s", exitFailed, "web: was stopped meanwhile")
+		term.check(t, "reload web -settle 1m -wait 2s", exitFailed, "web: was stopped meanwhile")
 	})
 }
 
-// After a change of servers, the next one may not have heard of the change yet.
+// Progress that predates the change is ignored, because the client may have switched to a server that lags behind.
 func TestGoalFromBeforeTheChange(t *testing.T) {
 	before, after := api.Progress{Done: true, Goal: api.GoalStopped, Since: 6}, allReady()
-	term := answering(t, always(api.OpReload, api.Change{Index: 7, Goal: api.GoalStarted}), always(api.OpProgress, before, after))
-	term.ends(t, "reload web", exitDone, "1 of 1 worker ready on 1 node")
+	term := mockTerm(t, always(api.OpReload, api.Change{Index: 7, Goal: api.GoalStarted}), always(api.OpProgress, before, after))
+	term.check(t, "reload web", exitDone, "1 of 1 worker ready on 1 node")
 }
 
 func TestDrainThatIsUndone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		seen := func(index uint64) api.Status {
+		statusAt := func(index uint64) api.Status {
 			return api.Status{Index: 8, Members: []api.MemberStatus{{Node: "n2", AppliedIndex: index}}}
 		}
 		drain, busy := always(api.OpDrain, api.Change{Index: 7}), always(api.OpWorkers, []api.WorkerStatus{{Node: "n2"}})
-		answering(t, drain, busy, always(api.OpStatus, seen(8))).ends(t, "drain n2 -wait 2s", exitFailed, "was undone meanwhile")
-		// A server that has not heard of the drain yet is waited for.
-		answering(t, drain, busy, always(api.OpStatus, seen(6))).ends(t, "drain n2 -wait 50ms", exitFailed, "not done after 50ms")
+		mockTerm(t, drain, busy, always(api.OpStatus, statusAt(8))).check(t, "drain n2 -wait 2s", exitFailed, "was undone meanwhile")
+		// The command waits for a server that has not applied the drain yet.
+		mockTerm(t, drain, busy, always(api.OpStatus, statusAt(6))).check(t, "drain n2 -wait 50ms", exitFailed, "not done after 50ms")
 	})
 }
 
 func TestSettleLongerThanWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), always(api.OpDescribe, api.Description{}),
+		term := mockTerm(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), always(api.OpDescribe, api.Description{}),
 			always(api.OpProgress, allReady()))
-		term.ends(t, "reload web -settle 15s -wait 300ms", exitFailed, "web: not done after 300ms")
-		term.ends(t, "reload web -settle 300ms -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
-		term.ends(t, "reload web -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
+		term.check(t, "reload web -settle 15s -wait 300ms", exitFailed, "web: not done after 300ms")
+		term.check(t, "reload web -settle 300ms -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
+		term.check(t, "reload web -wait 300ms", exitDone, "1 of 1 worker ready on 1 node")
 	})
 }
 
-// The leader lets the workers of a deployment settle.
+// The leader waits for a deployment's workers to settle, and the default settle time does not count against -wait.
 func TestDefaultSettleOfADeploymentIsNotCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var settled atomic.Int64
 		d := api.Deployment{ID: 9, State: string(spec.Running), Apps: []api.DeploymentItem{{App: "web", State: string(spec.Running)}}}
-		over := api.Deployment{ID: 9, State: string(spec.Done), Apps: []api.DeploymentItem{{App: "web", State: string(spec.Done)}}}
-		term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), always(api.OpProgress, allReady()),
+		finished := api.Deployment{ID: 9, State: string(spec.Done), Apps: []api.DeploymentItem{{App: "web", State: string(spec.Done)}}}
+		term := mockTerm(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), always(api.OpProgress, allReady()),
 			always(api.OpDescribe, api.Description{App: spec.App{Name: "web", Command: []string{"web"}, Dir: "/"}}),
-			api.OpDeploy.By(func(_ context.Context, _ api.Request, r api.DeployRequest) (api.Deployment, error) {
+			api.OpDeploy.Handle(func(_ context.Context, _ api.Request, r api.DeployRequest) (api.Deployment, error) {
 				settled.Store(time.Now().Add(time.Duration(r.Settle*float64(time.Second)) + 100*time.Millisecond).UnixNano())
 				return d, nil
 			}),
-			api.OpDeployment.By(func(context.Context, api.Request, api.None) (api.Deployment, error) {
+			api.OpDeployment.Handle(func(context.Context, api.Request, api.None) (api.Deployment, error) {
 				if time.Now().UnixNano() < settled.Load() {
 					return d, nil
 				}
-				return over, nil
+				return finished, nil
 			}))
-		term.ends(t, "change web -env A=1 -wait 1s", exitDone, "1 of 1 worker ready")
-		term.ends(t, "change web -env A=1 -wait 100ms -settle 4s", exitFailed, "not done after 100ms")
+		term.check(t, "change web -env A=1 -wait 1s", exitDone, "1 of 1 worker ready")
+		term.check(t, "change web -env A=1 -wait 100ms -settle 4s", exitFailed, "not done after 100ms")
 	})
 }
 
 func TestInterruptWhileWorkersSettle(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), always(api.OpProgress, allReady()),
-		api.OpDescribe.By(func(context.Context, api.Request, api.None) (api.Description, error) {
+	term := mockTerm(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), always(api.OpProgress, allReady()),
+		api.OpDescribe.Handle(func(context.Context, api.Request, api.None) (api.Description, error) {
 			cancel()
 			return api.Description{}, nil
 		}))
@@ -137,7 +138,7 @@ func TestInterruptWhileWorkersSettle(t *testing.T) {
 	}
 }
 
-// crashLoop describes an app whose list of exits is full, before and after one more.
+// crashLoop returns a describe route for an app whose exit list is full. The third response has one newer exit.
 func crashLoop() api.Route {
 	var exits []api.Exit
 	for i := range int64(51) {
@@ -149,8 +150,8 @@ func crashLoop() api.Route {
 
 func TestFailureInALongCrashLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term := answering(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), crashLoop(), always(api.OpProgress, allReady()))
-		term.ends(t, "reload web -settle 2s", exitFailed, "its workers fail after they were ready (a: no database)")
+		term := mockTerm(t, always(api.OpReload, api.Change{Alone: true}), justStarted(), crashLoop(), always(api.OpProgress, allReady()))
+		term.check(t, "reload web -settle 2s", exitFailed, "its workers fail after they were ready (a: no database)")
 	})
 }
 
@@ -158,23 +159,23 @@ func TestStartOfAnAppInACrashLoop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		neverAllReady := api.Progress{Nodes: []api.NodeProgress{working("a", 1, 3)}}
 		for _, p := range []api.Progress{allReady(), neverAllReady} {
-			term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), justStarted(), crashLoop(),
+			term := mockTerm(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), justStarted(), crashLoop(),
 				always(api.OpProgress, p))
-			term.ends(t, "start web -wait 5s", exitFailed, "its workers fail after they were ready (a: no database)")
+			term.check(t, "start web -wait 5s", exitFailed, "its workers fail after they were ready (a: no database)")
 		}
 	})
 }
 
 func TestUnchangedAppWithoutAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term := answering(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), never(api.OpProgress),
+		term := mockTerm(t, always(api.OpStatus, api.Status{Apps: []api.AppStatus{{App: "web"}}}), unavailable(api.OpProgress),
 			always(api.OpDescribe, api.Description{}))
-		term.ends(t, "start web -wait 50ms", exitFailed, "web: not done after 50ms")
+		term.check(t, "start web -wait 50ms", exitFailed, "web: not done after 50ms")
 	})
 }
 
 func TestRollbackNamesTheFiles(t *testing.T) {
-	term := answering(t, always(api.OpRollback, api.Change{App: "web", Release: 4}), always(api.OpProgress, allReady()),
+	term := mockTerm(t, always(api.OpRollback, api.Change{App: "web", Release: 4}), always(api.OpProgress, allReady()),
 		always(api.OpReleases, []api.Release{{Release: 4, Deployed: &api.Deployed{Bytes: 3 << 19, By: "root"}}}))
-	term.ends(t, "rollback web 2", exitDone, "web: release 4 has the files of an earlier deploy (1.5MiB by root)")
+	term.check(t, "rollback web 2", exitDone, "web: release 4 has the files of an earlier deploy (1.5MiB by root)")
 }

@@ -18,7 +18,7 @@ func TestFollowedEventsAreShownOnce(t *testing.T) {
 		}
 		first := []api.Event{event("old", time.Minute), event("shown", 0)}
 		later := append([]api.Event{event("late", 9*time.Minute), event("ahead", -time.Hour)}, first...)
-		client := pipedClient(t, api.OpEvents.By(func(_ context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
+		client := pipedClient(t, api.OpEvents.Handle(func(_ context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
 			second := time.Since(begun) / time.Second
 			if q.Lines != api.MaxEvents || second > 0 && !q.Since.Equal(begun.Add(-10*time.Minute)) {
 				t.Errorf("second %d: got the query %+v", second, q)
@@ -78,11 +78,11 @@ func TestSetWaitsForTheOwnersOfAddresses(t *testing.T) {
 func TestDrainWaitsForTheWorkersOfItsServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		onA, onB := []api.WorkerStatus{{Node: "a"}, {Node: "b"}}, []api.WorkerStatus{{Node: "b"}}
-		for _, indexes := range [][2]uint64{{6, 7}, {7, 6}} { // one of the two has not heard of the drain yet
+		for _, indexes := range [][2]uint64{{6, 7}, {7, 6}} { // one of the two servers has not applied the drain yet
 			status := api.Status{Index: indexes[0], Members: []api.MemberStatus{{Node: "a", AppliedIndex: indexes[1]}}}
 			routes := []api.Route{always(api.OpDrain, api.Change{Index: 7}), always(api.OpStatus, status)}
-			answering(t, append(routes, always(api.OpWorkers, onA, onB))...).ends(t, "drain a", exitDone, "a runs no workers")
-			answering(t, append(routes, always(api.OpWorkers, onA))...).ends(t, "drain a -wait 30ms", exitFailed, "workers on a end when")
+			mockTerm(t, append(routes, always(api.OpWorkers, onA, onB))...).check(t, "drain a", exitDone, "a runs no workers")
+			mockTerm(t, append(routes, always(api.OpWorkers, onA))...).check(t, "drain a -wait 30ms", exitFailed, "workers on a end when")
 		}
 	})
 }

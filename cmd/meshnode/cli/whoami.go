@@ -21,32 +21,31 @@ func whoamiVerb() verb {
 					return err
 				}
 				return t.with(c, func(client *api.Client) error {
-					me, err := api.Ask(ctx, client, api.OpWhoAmI, api.None{})
+					caller, err := api.Ask(ctx, client, api.OpWhoAmI, api.None{})
 					switch {
 					case err != nil:
 						return err
 					case t.json:
-						return c.printJSON(me)
+						return c.printJSON(caller)
 					}
-					return c.print("%s", whoIs(me))
+					return c.print("%s", describeCaller(caller))
 				})
 			}
 		},
 	}
 }
 
-// whoIs says in a line who a caller is, and what he may do.
-func whoIs(me api.Caller) string {
-	if me.Via == api.ViaRemote {
-		may := "may look, but not change anything"
-		if me.Role == api.RoleAdmin {
-			may = "may look and change, but not let anybody in"
+func describeCaller(caller api.Caller) string {
+	if caller.Via == api.ViaRemote {
+		rights := "may look, but not change anything"
+		if caller.Role == api.RoleAdmin {
+			rights = "may look and change, but not let anybody in"
 		}
-		return fmt.Sprintf("%s, by a certificate of the role %s: %s", me.Certificate, me.Role, may)
+		return fmt.Sprintf("%s, by a certificate of the role %s: %s", caller.Certificate, caller.Role, rights)
 	}
-	name := cmp.Or(me.User, fmt.Sprint("uid ", me.UID))
-	if me.Login != "" {
-		name += " (logged in as " + me.Login + ")"
+	name := cmp.Or(caller.User, fmt.Sprint("uid ", caller.UID))
+	if caller.Login != "" {
+		name += " (logged in as " + caller.Login + ")"
 	}
 	return name + ", on the server itself: may do everything"
 }

@@ -15,37 +15,37 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// NoContext stands for no context in the place of a name: a verb finds its node as if there were none.
+// NoContext is the reserved context name that makes a command find its node as if no context existed.
 const NoContext = "default"
 
-// ContextStore holds the clusters that a user reaches from elsewhere: a folder with a file for each, and a file beside it that names the
-// one in use. Each file is written whole, so that jobs which add contexts at the same time do not undo each other's.
+// ContextStore keeps a user's contexts on disk: one file per context, plus a file that names the current one. Files are written atomically,
+// so processes that add contexts concurrently do not overwrite each other's changes.
 type ContextStore struct{ Folder string }
 
-// Context is the file of a context.
+// Context holds the addresses and credentials of a remote cluster.
 type Context struct {
-	Addresses   []string `json:"addresses"`   // of servers of the cluster: all host:port, or all ssh://
-	Certificate string   `json:"certificate"` // with its private key; empty with SSH
-	// IsFounding is set until server add has seen the first server run.
+	Addresses   []string `json:"addresses"`   // servers; either all host:port or all ssh://
+	Certificate string   `json:"certificate"` // includes the private key; empty for SSH
+	// IsFounding marks a cluster that is being created: "server add" has not yet seen its first server running.
 	IsFounding bool `json:"founding,omitempty"`
 }
 
 // UsesSSH reports whether the context reaches its servers by SSH.
 func (c Context) UsesSSH() bool { return len(c.Addresses) > 0 && IsSSH(c.Addresses[0]) }
 
-// PathOf returns the file of a context.
+// PathOf returns the path of the named context's file.
 func (s ContextStore) PathOf(name string) string {
 	return filepath.Join(s.Folder, "contexts", name+".json")
 }
 
-func (s ContextStore) inUseFile() string { return filepath.Join(s.Folder, "context") }
+func (s ContextStore) currentFilePath() string { return filepath.Join(s.Folder, "context") }
 
-var contextName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+var contextNameRE = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// IsContextName reports whether a context can have a name.
-func IsContextName(name string) bool { return contextName.MatchString(name) }
+// IsContextName reports whether name is a valid context name.
+func IsContextName(name string) bool { return contextNameRE.MatchString(name) }
 
-// ListNames returns the names of all contexts, by the alphabet.
+// ListNames returns the sorted names of all contexts.
 func (s ContextStore) ListNames() ([]string, error) {
 	if s.Folder == "" {
 		return nil, nil
@@ -56,7 +56,7 @@ func (s ContextStore) ListNames() ([]string, error) {
 	}
 	var out []string
 	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Name(), ".json"); ok && contextName.MatchString(name) {
+		if name, ok := strings.CutSuffix(e.Name(), ".json"); ok && contextNameRE.MatchString(name) {
 			out = append(out, name)
 		}
 	}
@@ -64,26 +64,26 @@ func (s ContextStore) ListNames() ([]string, error) {
 	return out, nil
 }
 
-// ReadCurrent returns the name of the context in use; "" where there is none.
+// ReadCurrent returns the name of the current context, or "" if none is selected.
 func (s ContextStore) ReadCurrent() (string, error) {
 	if s.Folder == "" {
 		return "", nil
 	}
-	text, err := os.ReadFile(s.inUseFile())
+	text, err := os.ReadFile(s.currentFilePath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("read which context is in use: %w", err)
 	}
 	name := strings.TrimSpace(string(text))
-	if name != "" && !contextName.MatchString(name) {
-		return "", fmt.Errorf("%s names no context; say which is in use: meshnode context use <name>", s.inUseFile())
+	if name != "" && !contextNameRE.MatchString(name) {
+		return "", fmt.Errorf("%s names no context; say which is in use: meshnode context use <name>", s.currentFilePath())
 	}
 	return name, nil
 }
 
-// LoadContext reads a context. errors.Is tells fs.ErrNotExist where there is none of that name.
+// LoadContext reads the named context. The error matches fs.ErrNotExist if there is no such context.
 func (s ContextStore) LoadContext(name string) (Context, error) {
 	var saved Context
-	if s.Folder == "" || !contextName.MatchString(name) {
+	if s.Folder == "" || !contextNameRE.MatchString(name) {
 		return saved, fs.ErrNotExist
 	}
 	text, err := os.ReadFile(s.PathOf(name))
@@ -97,28 +97,27 @@ func (s ContextStore) LoadContext(name string) (Context, error) {
 	return saved, nil
 }
 
-// SaveContext writes a context, in place of one of that name.
+// SaveContext creates or replaces the named context.
 func (s ContextStore) SaveContext(name string, saved Context) error {
 	text, err := json.MarshalIndent(saved, "", "  ")
 	if err != nil {
 		return fmt.Errorf("write the context: %w", err)
 	}
-	return s.write(s.PathOf(name), string(text)+"\n")
+	return s.writePrivateFile(s.PathOf(name), string(text)+"\n")
 }
 
-// SetCurrent puts a context in use, or none where name is "".
+// SetCurrent selects the current context. An empty name clears the selection.
 func (s ContextStore) SetCurrent(name string) error {
 	if name != "" {
-		return s.write(s.inUseFile(), name+"\n")
+		return s.writePrivateFile(s.currentFilePath(), name+"\n")
 	}
-	if err := os.Remove(s.inUseFile()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(s.currentFilePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("put no context in use: %w", err)
 	}
 	return nil
 }
 
-// write makes a file appear whole, for its owner alone.
-func (s ContextStore) write(path, text string) error {
+func (s ContextStore) writePrivateFile(path, text string) error {
 	if s.Folder == "" {
 		return errors.New("there is no folder for your contexts: set HOME, or XDG_CONFIG_HOME")
 	}
@@ -132,7 +131,7 @@ func (s ContextStore) write(path, text string) error {
 	return nil
 }
 
-// KeyPath returns the file with a context's cluster key. It outlasts the context, because backups need it.
+// KeyPath returns the path of a context's cluster key. The file outlives the context, because backups need the key.
 func (s ContextStore) KeyPath(name string) string { return filepath.Join(s.Folder, name+".key") }
 
 // LoadKey returns a context's cluster key; "" if none is saved.
@@ -144,14 +143,14 @@ func (s ContextStore) LoadKey(name string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// SaveKey reports whether the key is new here. A former one stays beside it, for earlier backups.
+// SaveKey stores a context's cluster key and reports whether it changed. The previous key is kept in a dated file, for older backups.
 func (s ContextStore) SaveKey(name, key string) (isNew bool, err error) {
-	former, err := s.LoadKey(name)
-	if err == nil && former != "" && former != key {
-		err = s.write(s.KeyPath(name)+time.Now().UTC().Format(".until-2006-01-02T150405.000"), former+"\n")
+	previous, err := s.LoadKey(name)
+	if err == nil && previous != "" && previous != key {
+		err = s.writePrivateFile(s.KeyPath(name)+time.Now().UTC().Format(".until-2006-01-02T150405.000"), previous+"\n")
 	}
-	if err != nil || former == key {
+	if err != nil || previous == key {
 		return false, err
 	}
-	return true, s.write(s.KeyPath(name), key+"\n")
+	return true, s.writePrivateFile(s.KeyPath(name), key+"\n")
 }

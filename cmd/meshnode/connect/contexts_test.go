@@ -13,7 +13,7 @@ func TestContextStoreRefusesBadFiles(t *testing.T) {
 	s := ContextStore{Folder: t.TempDir()}
 	good := Context{Addresses: []string{"a:1"}}
 	if err := errors.Join(s.SaveContext("a-b", good), s.SaveContext("a", good), s.SaveContext("empty", Context{}),
-		s.SaveContext(".hidden", good), s.SetCurrent(""), os.WriteFile(s.inUseFile(), []byte("../a"), 0o600)); err != nil {
+		s.SaveContext(".hidden", good), s.SetCurrent(""), os.WriteFile(s.currentFilePath(), []byte("../a"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := s.ListNames(); err != nil || !slices.Equal(got, []string{"a", "a-b", "empty"}) {

@@ -15,22 +15,22 @@ import (
 // Dialer opens a connection to a node's control API.
 type Dialer func(ctx context.Context) (net.Conn, error)
 
-// DialSocket returns the dialer of a node on this machine. passed is as in DialError.
-func DialSocket(path, passed string) Dialer {
+// DialSocket returns a Dialer for the local node's Unix socket. skippedContext is only used in errors; see DialError.Passed.
+func DialSocket(path, skippedContext string) Dialer {
 	return func(ctx context.Context) (net.Conn, error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
 		if err != nil {
-			return nil, &DialError{Path: path, Passed: passed, Err: err}
+			return nil, &DialError{Path: path, Passed: skippedContext, Err: err}
 		}
 		return conn, nil
 	}
 }
 
-// DialError says why a node cannot be talked to, and what to do.
+// DialError explains why a node is unreachable and suggests a fix.
 type DialError struct {
 	Path   string
-	Remote bool   // Path is the address of another server, or names a context
-	Passed string // the context in use, where a node of this machine comes before it
+	Remote bool   // Path is a remote address or names a context, not a socket
+	Passed string // the current context, if it was passed over for the local node
 	Err    error
 }
 
@@ -57,10 +57,9 @@ func (e *DialError) Error() string {
 	}
 }
 
-// serverTime is how long one server may take to answer before the next is asked.
-const serverTime = 5 * time.Second
+const perServerTimeout = 5 * time.Second
 
-// DialContext returns the dialer of a context with a certificate. Each connection goes to the first server that answers.
+// DialContext returns a Dialer for a saved Context that has a certificate. Each connection goes to the first server that responds.
 func DialContext(name string, saved Context) Dialer {
 	return func(ctx context.Context) (net.Conn, error) {
 		return tryInOrder(ctx, "the context "+name, saved.Addresses, func(addr string) (net.Conn, error) {
@@ -68,57 +67,56 @@ func DialContext(name string, saved Context) Dialer {
 			if err != nil {
 				return nil, err
 			}
-			limited, cancel := context.WithTimeout(ctx, serverTime)
+			dialCtx, cancel := context.WithTimeout(ctx, perServerTimeout)
 			defer cancel()
-			return dial(limited)
+			return dial(dialCtx)
 		})
 	}
 }
 
-// tryInOrder returns what the first server gives that can be reached. Its error has each reason once, behind its servers.
-func tryInOrder[T any](ctx context.Context, cluster string, addrs []string, try func(addr string) (T, error)) (none T, _ error) {
+// tryInOrder calls try for each address and returns the first success. Otherwise, the error lists the addresses grouped by reason.
+func tryInOrder[T any](ctx context.Context, cluster string, addrs []string, try func(addr string) (T, error)) (zero T, _ error) {
 	var reasons []string
-	silent := make(map[string][]string) // servers by reason
+	addrsByReason := make(map[string][]string)
 	for _, addr := range addrs {
-		got, err := try(addr)
+		result, err := try(addr)
 		if err == nil {
-			return got, nil
+			return result, nil
 		}
 		if ctx.Err() != nil {
-			return none, ctx.Err()
+			return zero, ctx.Err()
 		}
-		why := whySilent(err)
-		if !slices.Contains(reasons, why) {
-			reasons = append(reasons, why)
+		reason := describeDialFailure(err)
+		if !slices.Contains(reasons, reason) {
+			reasons = append(reasons, reason)
 		}
-		silent[why] = append(silent[why], addr)
+		addrsByReason[reason] = append(addrsByReason[reason], addr)
 	}
-	for i, why := range reasons {
-		reasons[i] = strings.Join(silent[why], ", ") + ": " + why
+	for i, reason := range reasons {
+		reasons[i] = strings.Join(addrsByReason[reason], ", ") + ": " + reason
 	}
-	return none, &DialError{Remote: true, Path: cluster, Err: errors.New(strings.Join(reasons, "; "))}
+	return zero, &DialError{Remote: true, Path: cluster, Err: errors.New(strings.Join(reasons, "; "))}
 }
 
-// whySilent says in a few words why a server was not reached, and what to do.
-func whySilent(err error) string {
-	var name *net.DNSError
-	var slow net.Error
+func describeDialFailure(err error) string {
+	var dnsErr *net.DNSError
+	var netErr net.Error
 	switch {
-	case errors.As(err, &name):
+	case errors.As(err, &dnsErr):
 		return "there is no server of that name; look at the address"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "nothing listens there; look whether the node runs"
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &slow) && slow.Timeout():
-		return fmt.Sprintf("no answer within %s; look whether the server is up, and lets you in at that port", serverTime)
+	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &netErr) && netErr.Timeout():
+		return fmt.Sprintf("no answer within %s; look whether the server is up, and lets you in at that port", perServerTimeout)
 	}
 	return err.Error()
 }
 
-// PlainError drops what the layers between wrapped around an error that says it all.
-func PlainError(err error) error {
-	var dial *DialError
-	if errors.As(err, &dial) {
-		return dial
+// UnwrapDialError returns the *DialError in err's chain, whose message needs no added context, or else err.
+func UnwrapDialError(err error) error {
+	var dialErr *DialError
+	if errors.As(err, &dialErr) {
+		return dialErr
 	}
 	return err
 }

@@ -16,7 +16,7 @@ func TestWhyServersAreSilent(t *testing.T) {
 		context.DeadlineExceeded:     "no answer within 5s; look whether the server is up, and lets you in at that port",
 		errors.New("another key"):    "dial: another key",
 	} {
-		if got := whySilent(fmt.Errorf("dial: %w", err)); got != want {
+		if got := describeDialFailure(fmt.Errorf("dial: %w", err)); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -20,45 +20,45 @@ import (
 	"meshnode/cmd/meshnode/screen"
 )
 
-// LoginOptions are what StartLogin needs.
+// LoginOptions configures StartLogin.
 type LoginOptions struct {
 	To      SSHAddress
 	Command string
 	Environ []string
-	// Notices gets what ssh prints during a login that takes long, such as a URL that Tailscale wants visited.
+	// Notices receives ssh's stderr if the login is slow; it may hold a prompt such as a Tailscale authentication URL.
 	Notices io.Writer
-	// HasAlternative gives a silent server up early, because another one can be tried.
+	// HasAlternative shortens the connect timeout, because another server can be tried.
 	HasAlternative bool
 	Compress       bool
 }
 
-// Login is a running ssh. What is written to it is the input of its command. It needs Close.
+// Login is a running ssh process. Writes go to the remote command's stdin. The caller must call Close.
 type Login struct {
 	io.WriteCloser
-	output  *bufio.Reader
-	errors  tail
-	slow    *time.Timer
-	wait    func() (exitCode int)
-	cancel  context.CancelFunc
-	session *yamux.Session
+	stdout      *bufio.Reader
+	stderr      tailBuffer
+	noticeTimer *time.Timer
+	wait        func() (exitCode int)
+	cancel      context.CancelFunc
+	session     *yamux.Session
 }
 
-// StartLogin starts the user's ssh, which ends with ctx.
-func StartLogin(ctx context.Context, o LoginOptions) (*Login, error) {
-	limit := 6 * serverTime
-	if o.HasAlternative {
-		limit = serverTime
+// StartLogin runs the user's ssh client. Cancelling ctx terminates the process.
+func StartLogin(ctx context.Context, opts LoginOptions) (*Login, error) {
+	timeout := 6 * perServerTimeout
+	if opts.HasAlternative {
+		timeout = perServerTimeout
 	}
-	options := chooseTimeouts(o.To.ReadConfig(ctx, o.Environ), limit)
-	if o.Compress {
+	options := defaultTimeoutOptions(opts.To.ReadConfig(ctx, opts.Environ), timeout)
+	if opts.Compress {
 		options = append(options, "-C")
 	}
 	l := &Login{}
 	ctx, l.cancel = context.WithCancel(ctx)
-	// It stays in this process group, because it may have to ask at the terminal.
-	cmd := exec.CommandContext(ctx, "ssh", append(options, o.To.arguments(o.Command)...)...)
-	cmd.Env, cmd.Stderr, cmd.WaitDelay = o.Environ, &l.errors, 200*time.Millisecond
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // so that it turns the terminal's echo on again
+	// ssh stays in our process group so that it can prompt on the terminal.
+	cmd := exec.CommandContext(ctx, "ssh", append(options, opts.To.buildArgs(opts.Command)...)...)
+	cmd.Env, cmd.Stderr, cmd.WaitDelay = opts.Environ, &l.stderr, 200*time.Millisecond
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets ssh restore terminal echo
 	in, errIn := cmd.StdinPipe()
 	out, errOut := cmd.StdoutPipe()
 	if err := cmp.Or(errIn, errOut, cmd.Start()); err != nil {
@@ -68,43 +68,42 @@ func StartLogin(ctx context.Context, o LoginOptions) (*Login, error) {
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { out.Close() }) // a ProxyCommand may outlive ssh
-	l.WriteCloser, l.output = in, bufio.NewReader(out)
-	l.slow = time.AfterFunc(2*serverTime+time.Second, func() { fmt.Fprint(o.Notices, screen.Text(l.errors.String())) })
+	l.WriteCloser, l.stdout = in, bufio.NewReader(out)
+	l.noticeTimer = time.AfterFunc(2*perServerTimeout+time.Second, func() { fmt.Fprint(opts.Notices, screen.Text(l.stderr.String())) })
 	l.wait = sync.OnceValue(func() int {
 		defer l.cancel()
 		in.Close()
 		out.Close()
-		_ = cmd.Wait() // its messages say more than this error
+		_ = cmd.Wait() // stderr is more informative
 		return cmd.ProcessState.ExitCode()
 	})
 	return l, nil
 }
 
-// maxLoginOutput is how much a server's login scripts may print (bytes).
-const maxLoginOutput = 1 << 20
+const maxLoginOutputBytes = 1 << 20
 
-// AwaitLine returns the rest of the next line that begins with prefix. If none comes, it ends the login and says why.
+// AwaitLine returns the rest of the next line that starts with prefix. If there is none, it ends the login and returns ssh's error.
 func (l *Login) AwaitLine(prefix string) (string, error) {
-	defer l.slow.Stop()
-	var skipped tail
-	for read := 0; read < maxLoginOutput; {
-		line, err := l.output.ReadSlice('\n')
+	defer l.noticeTimer.Stop()
+	var skipped tailBuffer
+	for read := 0; read < maxLoginOutputBytes; {
+		line, err := l.stdout.ReadSlice('\n')
 		if rest, found := strings.CutPrefix(string(line), prefix); found && err == nil {
 			return strings.TrimSpace(rest), nil
 		}
-		_, _ = skipped.Write(line) // it takes everything
+		_, _ = skipped.Write(line) // never fails
 		if read += len(line); err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 			break
 		}
 	}
 	code := l.wait()
-	return "", &loginError{code: code, output: skipped.String(), errors: l.errors.String()}
+	return "", &loginError{code: code, stdout: skipped.String(), stderr: l.stderr.String()}
 }
 
-// AwaitRelay returns when the command has called ServeRelay. From then on the login carries the streams of OpenStream.
+// AwaitRelay waits until the remote command has called ServeRelay. After that, OpenStream may be used.
 func (l *Login) AwaitRelay() (err error) {
 	if _, err = l.AwaitLine(relayGreeting[1:]); err == nil {
-		l.session, err = yamux.Client(pipePair{l.output, l.WriteCloser}, muxConfig())
+		l.session, err = yamux.Client(pipePair{l.stdout, l.WriteCloser}, newMuxConfig())
 	}
 	return err
 }
@@ -112,46 +111,45 @@ func (l *Login) AwaitRelay() (err error) {
 // OpenStream opens a connection through the relay.
 func (l *Login) OpenStream() (net.Conn, error) { return l.session.Open() }
 
-// Close ends ssh, and waits for that.
+// Close terminates ssh and waits for it to exit.
 func (l *Login) Close() {
-	l.slow.Stop()
+	l.noticeTimer.Stop()
 	l.cancel()
 	l.wait()
 }
 
-// tail keeps the end of what is written to it.
-type tail struct {
+type tailBuffer struct {
 	mu   sync.Mutex
 	text []byte
 }
 
-func (t *tail) Write(b []byte) (int, error) {
-	const kept = 4 << 10
+func (t *tailBuffer) Write(b []byte) (int, error) {
+	const maxBytes = 4 << 10
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.text = append(t.text, b...)
-	t.text = t.text[max(len(t.text)-kept, 0):]
+	t.text = t.text[max(len(t.text)-maxBytes, 0):]
 	return len(b), nil
 }
 
-func (t *tail) String() string {
+func (t *tailBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return strings.ReplaceAll(string(t.text), "\r", "")
 }
 
-// loginError is an ssh that has ended too early, with the ends of what it has printed.
+// loginError reports that ssh exited early, with the tail of its output.
 type loginError struct {
 	code           int
-	output, errors string
+	stdout, stderr string
 }
 
-// Error shows several lines, because the last one often says only that the connection is closed.
+// Error includes several lines of output, because the last line often only says that the connection was closed.
 func (e *loginError) Error() string {
-	const sshFailed, shown = 255, 5
-	lines := slices.Concat(lastLines(e.output, shown), lastLines(e.errors, shown))
-	if _, own, found := strings.Cut("\n"+e.errors, "\nmeshnode: "); found && e.code != sshFailed {
-		lines = lastLines(own, shown)
+	const sshFailed, maxLines = 255, 5
+	lines := slices.Concat(lastLines(e.stdout, maxLines), lastLines(e.stderr, maxLines))
+	if _, remoteMsg, found := strings.Cut("\n"+e.stderr, "\nmeshnode: "); found && e.code != sshFailed {
+		lines = lastLines(remoteMsg, maxLines)
 	}
 	return cmp.Or(strings.Join(lines, "; "), fmt.Sprintf("ssh has ended with exit code %d", e.code))
 }

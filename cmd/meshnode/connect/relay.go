@@ -12,17 +12,17 @@ import (
 	"meshnode/node/api"
 )
 
-// RelayVerb is what a Tunnel runs on the server. Help does not list it.
-const RelayVerb = "ssh-relay"
+// RelayCommand is the hidden subcommand that a Tunnel runs on the server over SSH.
+const RelayCommand = "ssh-relay"
 
-// relayGreeting is the last thing before the multiplexed streams. A login script may print anything before it.
+// relayGreeting marks the start of the multiplexed streams. Login scripts may print arbitrary text before it.
 const relayGreeting = "\nmeshnode relay 1\n"
 
-func muxConfig() *yamux.Config {
+func newMuxConfig() *yamux.Config {
 	c := yamux.DefaultConfig()
 	c.LogOutput = io.Discard
-	c.MaxStreamWindowSize = 2 << 20 // as much as ssh lets be on its way
-	// An upload fills a slow line for long, and ssh itself notices a server that is gone.
+	c.MaxStreamWindowSize = 2 << 20 // matches ssh's channel window
+	// An upload can saturate a slow link for a long time, and ssh detects dead servers itself.
 	c.EnableKeepAlive, c.ConnectionWriteTimeout, c.StreamOpenTimeout = false, 10*time.Minute, 0
 	return c
 }
@@ -32,46 +32,45 @@ type pipePair struct {
 	io.WriteCloser
 }
 
-// silenceLimit is how long a relay waits for any byte of its client, which it pings every 30 s.
-const silenceLimit = 90 * time.Second
+// relayIdleTimeout is how long the relay waits for any data from its client, which it pings every 30 s.
+const relayIdleTimeout = 90 * time.Second
 
-// watchedReader restarts a timer with each read.
-type watchedReader struct {
-	from    io.Reader
-	silence *time.Timer
+type idleTimeoutReader struct {
+	src       io.Reader
+	idleTimer *time.Timer
 }
 
-func (r watchedReader) Read(b []byte) (int, error) {
-	defer r.silence.Reset(silenceLimit)
-	return r.from.Read(b)
+func (r idleTimeoutReader) Read(b []byte) (int, error) {
+	defer r.idleTimer.Reset(relayIdleTimeout)
+	return r.src.Read(b)
 }
 
-// CheckNode returns an error unless the node answers in time.
+// CheckNode returns an error unless the node responds within perServerTimeout.
 func CheckNode(ctx context.Context, dial Dialer) error {
-	ctx, cancel := context.WithTimeout(ctx, serverTime)
+	ctx, cancel := context.WithTimeout(ctx, perServerTimeout)
 	defer cancel()
 	client := api.NewClient(dial)
 	defer client.Close()
 	_, err := api.Ask(ctx, client, api.OpWhoAmI, api.None{})
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("its node does not answer within %s", serverTime)
+		return fmt.Errorf("its node does not answer within %s", perServerTimeout)
 	}
 	return err
 }
 
-// ServeRelay connects each stream of a Tunnel to the node, until the Tunnel leaves or the node is gone; the Tunnel then tries all servers
-// again. The caller ends the process afterwards, because a read of in cannot be interrupted.
+// ServeRelay proxies each stream of a Tunnel to the node until the Tunnel disconnects or the node is unreachable; the Tunnel then retries
+// all servers. The caller must exit the process afterwards, because a pending read from in cannot be interrupted.
 func ServeRelay(ctx context.Context, in io.Reader, out io.WriteCloser, dial Dialer) error {
 	if _, err := io.WriteString(out, relayGreeting); err != nil {
 		return err
 	}
-	config := muxConfig()
-	config.EnableKeepAlive = true // sshd does not notice a client that has vanished
+	config := newMuxConfig()
+	config.EnableKeepAlive = true // sshd does not detect dead clients
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	silence := time.AfterFunc(silenceLimit, cancel)
-	defer silence.Stop()
-	session, err := yamux.Server(pipePair{watchedReader{in, silence}, out}, config)
+	idleTimer := time.AfterFunc(relayIdleTimeout, cancel)
+	defer idleTimer.Stop()
+	session, err := yamux.Server(pipePair{idleTimeoutReader{in, idleTimer}, out}, config)
 	if err != nil {
 		return err
 	}
@@ -85,7 +84,7 @@ func ServeRelay(ctx context.Context, in io.Reader, out io.WriteCloser, dial Dial
 			return err
 		}
 		go func() {
-			if _, err := io.Copy(node, stream); err != nil { // the node has closed, and its answer may be unread
+			if _, err := io.Copy(node, stream); err != nil { // the node closed, but its response may still be unread
 				_, _ = io.Copy(io.Discard, stream)
 			}
 			node.Close()

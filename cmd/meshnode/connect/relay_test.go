@@ -26,7 +26,7 @@ func TestRelayLastsAsLongAsItsNode(t *testing.T) {
 		})
 	}()
 	_, err := io.ReadFull(near, make([]byte, len(relayGreeting)))
-	session, muxErr := yamux.Client(near, muxConfig())
+	session, muxErr := yamux.Client(near, newMuxConfig())
 	if err := errors.Join(err, muxErr); err != nil {
 		t.Fatal(err)
 	}

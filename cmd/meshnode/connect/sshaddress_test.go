@@ -22,7 +22,7 @@ func TestSSHAddresses(t *testing.T) {
 		if want == "" && (err == nil || strings.Contains(err.Error(), "secret")) {
 			t.Errorf("%s: %+v, %v", addr, a, err)
 		}
-		if got := strings.Join(a.arguments(a.relayCommand()), " "); want != "" && !strings.HasSuffix(got, "RemoteCommand=none "+want) {
+		if got := strings.Join(a.buildArgs(a.relayCommand()), " "); want != "" && !strings.HasSuffix(got, "RemoteCommand=none "+want) {
 			t.Errorf("%s: %s, %v", addr, got, err)
 		}
 	}
@@ -30,14 +30,14 @@ func TestSSHAddresses(t *testing.T) {
 
 func TestFailedLoginIsExplained(t *testing.T) {
 	for _, tt := range []struct {
-		code       int
-		said, want string
+		code         int
+		stderr, want string
 	}{
 		{127, "sh: meshnode: not found\n", "meshnode is not in the PATH"}, {3, "", "ssh has ended with exit code 3"},
 		{2, `meshnode: there is no verb "ssh-relay"`, "it runs an older version"}, {1, "hello\nmeshnode: a\nb\n", "a; b"},
 		{255, strings.Repeat("banner\n", 1000) + "meshnode: a\r\nssh: refused.\r\n", "banner; meshnode: a; refused"},
 	} {
-		if got := explainMissingRelay(&loginError{code: tt.code, errors: tt.said}).Error(); !strings.HasPrefix(got, tt.want) {
+		if got := explainMissingRelay(&loginError{code: tt.code, stderr: tt.stderr}).Error(); !strings.HasPrefix(got, tt.want) {
 			t.Errorf("exit code %d: got %q, want %q", tt.code, got, tt.want)
 		}
 	}
@@ -48,7 +48,7 @@ func TestUsersTimeoutsCount(t *testing.T) {
 		"connecttimeout 60": "-o ServerAliveInterval=5", "proxyjump gate": "-o ServerAliveInterval=5",
 		"serveraliveinterval 60": "-o ConnectTimeout=5"} {
 		keyword, value, _ := strings.Cut(line, " ")
-		if got := strings.Join(chooseTimeouts(map[string]string{keyword: value}, serverTime), " "); got != want {
+		if got := strings.Join(defaultTimeoutOptions(map[string]string{keyword: value}, perServerTimeout), " "); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}

@@ -11,28 +11,28 @@ import (
 	"github.com/hashicorp/yamux"
 )
 
-// Tunnel carries all connections of one command through one ssh, so that it logs in, and asks for a passphrase, only once. It needs Close.
+// Tunnel multiplexes a command's connections over one ssh process, so the user authenticates only once. The caller must call Close.
 type Tunnel struct {
-	cluster   string // for errors
+	cluster   string // name used in errors
 	addresses []string
 	environ   []string
 	notices   io.Writer
-	life      context.Context // a Dialer's own context ends with its request
-	end       context.CancelFunc
+	ctx       context.Context // outlives the per-request context passed to Dial
+	cancel    context.CancelFunc
 	processes sync.WaitGroup
 
-	mu      sync.Mutex // is held during a login, and guards session
+	mu      sync.Mutex // guards session; held during a login
 	session *yamux.Session
 }
 
-// NewTunnel returns a tunnel to the first of the servers whose node answers. notices gets what ssh prints during a login that takes long.
+// NewTunnel returns a tunnel to the first server whose node responds. notices receives ssh's stderr if a login is slow.
 func NewTunnel(cluster string, addresses, environ []string, notices io.Writer) *Tunnel {
 	t := &Tunnel{cluster: cluster, addresses: addresses, environ: environ, notices: notices}
-	t.life, t.end = context.WithCancel(context.Background())
+	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }
 
-// Dial is a Dialer. It logs in if no ssh is running.
+// Dial implements Dialer. It starts ssh if necessary.
 func (t *Tunnel) Dial(context.Context) (net.Conn, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -41,27 +41,27 @@ func (t *Tunnel) Dial(context.Context) (net.Conn, error) {
 			return stream, nil
 		}
 	}
-	session, err := tryInOrder(t.life, t.cluster, t.addresses, t.logIn)
+	session, err := tryInOrder(t.ctx, t.cluster, t.addresses, t.openSession)
 	if t.session = session; err != nil {
 		return nil, err
 	}
 	return session.Open()
 }
 
-// Close ends ssh, and waits for that.
+// Close terminates ssh and waits for it to exit.
 func (t *Tunnel) Close() {
-	t.end()
+	t.cancel()
 	t.mu.Lock() // no login begins after this
 	defer t.mu.Unlock()
 	t.processes.Wait()
 }
 
-func (t *Tunnel) logIn(addr string) (*yamux.Session, error) {
+func (t *Tunnel) openSession(addr string) (*yamux.Session, error) {
 	to, err := ParseSSHAddress(addr)
 	if err != nil {
 		return nil, err
 	}
-	l, err := StartLogin(t.life, LoginOptions{To: to, Command: to.relayCommand(), Environ: t.environ, Notices: t.notices,
+	l, err := StartLogin(t.ctx, LoginOptions{To: to, Command: to.relayCommand(), Environ: t.environ, Notices: t.notices,
 		HasAlternative: len(t.addresses) > 1})
 	if err != nil {
 		return nil, err
@@ -71,8 +71,8 @@ func (t *Tunnel) logIn(addr string) (*yamux.Session, error) {
 	}
 	t.processes.Go(func() {
 		select {
-		case <-l.session.CloseChan(): // all of its output has been read
-		case <-t.life.Done():
+		case <-l.session.CloseChan(): // ssh's output has been fully read
+		case <-t.ctx.Done():
 		}
 		l.Close()
 	})
@@ -80,12 +80,12 @@ func (t *Tunnel) logIn(addr string) (*yamux.Session, error) {
 }
 
 func explainMissingRelay(err error) error {
-	const notFound = 127
-	switch failed, ok := errors.AsType[*loginError](err); {
+	const exitNotFound = 127
+	switch loginErr, ok := errors.AsType[*loginError](err); {
 	case !ok:
-	case strings.Contains(failed.errors, `there is no verb "`+RelayVerb):
+	case strings.Contains(loginErr.stderr, `there is no verb "`+RelayCommand):
 		return errors.New("it runs an older version of meshnode, which cannot be reached by SSH; run: meshnode server upgrade")
-	case failed.code == notFound && !strings.Contains(failed.errors, "meshnode: this user"):
+	case loginErr.code == exitNotFound && !strings.Contains(loginErr.stderr, "meshnode: this user"):
 		return errors.New("meshnode is not in the PATH of a command run by SSH; install it: meshnode server add")
 	}
 	return err

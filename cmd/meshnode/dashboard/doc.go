@@ -1,8 +1,8 @@
-// Package dashboard serves the page on the operator's own machine, and asks the cluster for it. It changes nothing.
+// Package dashboard serves a read-only web page on the operator's machine and fetches the page's data from the cluster.
 //
-// Concurrency: the handler answers several requests at a time.
+// Concurrency: the handler serves requests concurrently.
 //
-// Errors: those of the cluster go to the page, which shows them above its last figures.
+// Errors: cluster errors are sent to the page, which shows them above the last data it received.
 //
-// Read snapshot.go (what the page and top show), server.go, browser.go, then page/.
+// Read snapshot.go (the data shown by the page and by "meshnode top"), server.go, browser.go, then page/.
 package dashboard

@@ -22,7 +22,7 @@ import (
 
 var (
 	//go:embed page/index.html
-	pageFrame string
+	pageTemplate string
 	//go:embed page/style.css
 	pageStyle string
 	//go:embed page/format.js
@@ -33,15 +33,15 @@ var (
 	scriptPage string
 )
 
-// Server answers the browser. Its key is part of each address: a cookie would also go to every other server on the loopback.
+// Server is the dashboard's HTTP handler. Its access key is part of every URL, since a cookie would leak to other servers on localhost.
 type Server struct {
-	source       *Source
-	key, ticket  string
-	used         atomic.Bool // the ticket
-	page, policy string
+	source      *Source
+	key, ticket string
+	ticketUsed  atomic.Bool
+	page, csp   string
 }
 
-// NewServer returns a handler with a new key.
+// NewServer returns a Server with a random access key.
 func NewServer(source *Source) *Server {
 	script := "'use strict';\n" + scriptFormat + scriptChart + scriptPage
 	hash := func(text string) string {
@@ -49,22 +49,24 @@ func NewServer(source *Source) *Server {
 		return "'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 	}
 	return &Server{source: source, key: rand.Text(), ticket: rand.Text(),
-		page: strings.NewReplacer("{{style}}", pageStyle, "{{script}}", script).Replace(pageFrame),
-		policy: fmt.Sprintf("default-src 'none'; script-src %s; style-src %s; connect-src 'self'; img-src data:; base-uri 'none'; "+
+		page: strings.NewReplacer("{{style}}", pageStyle, "{{script}}", script).Replace(pageTemplate),
+		csp: fmt.Sprintf("default-src 'none'; script-src %s; style-src %s; connect-src 'self'; img-src data:; base-uri 'none'; "+
 			"form-action 'none'; frame-ancestors 'none'", hash(script), hash(pageStyle))}
 }
 
-// URL is the page's address.
-func (s *Server) URL(at net.Addr) string { return fmt.Sprintf("http://%s/?key=%s", at, s.key) }
+// URL returns the page's URL, including the access key.
+func (s *Server) URL(addr net.Addr) string { return fmt.Sprintf("http://%s/?key=%s", addr, s.key) }
 
-// TicketURL leads to the page once. It is for the browser's command line, which other users of the machine can read.
-func (s *Server) TicketURL(at net.Addr) string {
-	return fmt.Sprintf("http://%s/?ticket=%s", at, s.ticket)
+// TicketURL returns a single-use URL that redirects to the page. Use it on the browser's command line, which other users can read.
+func (s *Server) TicketURL(addr net.Addr) string {
+	return fmt.Sprintf("http://%s/?ticket=%s", addr, s.ticket)
 }
 
-func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+func constantTimeEqual(a, b string) bool {
+	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1
+}
 
-// isLoopbackName keeps out the pages of other sites whose name was made to resolve to this machine.
+// isLoopbackName reports whether a Host header names the loopback interface. The check prevents DNS rebinding.
 func isLoopbackName(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -73,20 +75,20 @@ func isLoopbackName(host string) bool {
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	for name, value := range map[string]string{"Content-Security-Policy": s.policy, "Referrer-Policy": "no-referrer",
+	for name, value := range map[string]string{"Content-Security-Policy": s.csp, "Referrer-Policy": "no-referrer",
 		"Cache-Control": "no-store", "X-Content-Type-Options": "nosniff", "Cross-Origin-Resource-Policy": "same-origin"} {
 		w.Header().Set(name, value)
 	}
 	switch query := r.URL.Query(); {
-	case isLoopbackName(r.Host) && equal(query.Get("ticket"), s.ticket) && !s.used.Swap(true):
+	case isLoopbackName(r.Host) && constantTimeEqual(query.Get("ticket"), s.ticket) && !s.ticketUsed.Swap(true):
 		http.Redirect(w, r, "/?key="+s.key, http.StatusSeeOther)
-	case !isLoopbackName(r.Host) || !equal(query.Get("key"), s.key):
+	case !isLoopbackName(r.Host) || !constantTimeEqual(query.Get("key"), s.key):
 		http.Error(w, "open the address that meshnode dashboard has printed", http.StatusForbidden)
 	case r.Method != http.MethodGet:
 		http.Error(w, "the dashboard only reads", http.StatusMethodNotAllowed)
 	case r.URL.Path == "/":
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_, _ = io.WriteString(w, s.page) // the browser may have left
+		_, _ = io.WriteString(w, s.page) // the browser may have disconnected
 	case r.URL.Path == "/data":
 		s.serveData(w, r)
 	default:

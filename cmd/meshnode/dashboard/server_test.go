@@ -17,7 +17,7 @@ import (
 	"meshnode/node/api"
 )
 
-func sourceOf(t *testing.T, routes ...api.Route) *Source {
+func newTestSource(t *testing.T, routes ...api.Route) *Source {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
 	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", path)
@@ -37,10 +37,10 @@ func sourceOf(t *testing.T, routes ...api.Route) *Source {
 }
 
 func statusRoute() api.Route {
-	return api.OpStatus.By(func(context.Context, api.Request, api.None) (api.Status, error) { return api.Status{Node: "a"}, nil })
+	return api.OpStatus.Handle(func(context.Context, api.Request, api.None) (api.Status, error) { return api.Status{Node: "a"}, nil })
 }
 
-func ask(t *testing.T, s *Server, method, url string) *httptest.ResponseRecorder {
+func doRequest(t *testing.T, s *Server, method, url string) *httptest.ResponseRecorder {
 	t.Helper()
 	w := httptest.NewRecorder()
 	s.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), method, url, nil))
@@ -48,7 +48,7 @@ func ask(t *testing.T, s *Server, method, url string) *httptest.ResponseRecorder
 }
 
 func TestWhoGetsThePage(t *testing.T) {
-	s, at := NewServer(sourceOf(t)), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 80}
+	s, at := NewServer(newTestSource(t)), &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 80}
 	for _, c := range []struct {
 		method, url string
 		want        int
@@ -66,7 +66,7 @@ func TestWhoGetsThePage(t *testing.T) {
 		{"GET", "http://localhost/other?key=" + s.key, http.StatusNotFound},
 		{"GET", "http://localhost/data?key=" + s.key, http.StatusBadGateway},
 	} {
-		w := ask(t, s, c.method, c.url)
+		w := doRequest(t, s, c.method, c.url)
 		if w.Code != c.want || w.Header().Get("Referrer-Policy") != "no-referrer" || w.Header().Get("Content-Security-Policy") == "" {
 			t.Errorf("%s %s: got %d, %v; want %d and both policies", c.method, c.url, w.Code, w.Header(), c.want)
 		}
@@ -77,21 +77,21 @@ func TestWhoGetsThePage(t *testing.T) {
 }
 
 func TestDataOfAnApp(t *testing.T) {
-	s := NewServer(sourceOf(t, statusRoute(),
-		api.OpHistory.By(func(_ context.Context, _ api.Request, q api.HistoryQuery) ([]api.Point, error) {
+	s := NewServer(newTestSource(t, statusRoute(),
+		api.OpHistory.Handle(func(_ context.Context, _ api.Request, q api.HistoryQuery) ([]api.Point, error) {
 			return []api.Point{{Requests: q.Step.Seconds(), Failed: float64(len(q.App))}}, nil
 		}),
-		api.OpEvents.By(func(_ context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
+		api.OpEvents.Handle(func(_ context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
 			return []api.Event{{Text: fmt.Sprintln(q.App, q.Lines, q.Overview)}}, nil
 		}),
-		api.OpWorkers.By(func(_ context.Context, _ api.Request, q api.WorkersQuery) ([]api.WorkerStatus, error) {
+		api.OpWorkers.Handle(func(_ context.Context, _ api.Request, q api.WorkersQuery) ([]api.WorkerStatus, error) {
 			return []api.WorkerStatus{{App: q.App}}, nil
 		}),
-		api.OpLogs.By(func(_ context.Context, q api.LogQuery, emit func(api.LogLine) error) error {
+		api.OpLogs.Handle(func(_ context.Context, q api.LogQuery, emit func(api.LogLine) error) error {
 			return errors.Join(emit(api.LogLine{Kind: api.KindUnreachable}), emit(api.LogLine{Text: fmt.Sprint(q.Apps, q.Lines)}))
 		})))
 	for span, step := range map[string]float64{"5m": 5, "1h": 60, "24h": 900, "": 60} {
-		body := ask(t, s, "GET", "http://localhost/data?app=web&span="+span+"&key="+s.key).Body
+		body := doRequest(t, s, "GET", "http://localhost/data?app=web&span="+span+"&key="+s.key).Body
 		var got Snapshot
 		if err := json.Unmarshal(body.Bytes(), &got); err != nil || len(got.Logs) != 1 || got.Missing != "" {
 			t.Fatalf("got %s, %v; want a whole snapshot with one log line", body, err)
@@ -104,7 +104,7 @@ func TestDataOfAnApp(t *testing.T) {
 }
 
 func TestOlderServerStillHasAStatus(t *testing.T) {
-	got, err := sourceOf(t, statusRoute()).Take(t.Context(), api.HistoryQuery{})
+	got, err := newTestSource(t, statusRoute()).Take(t.Context(), api.HistoryQuery{})
 	if err != nil || !strings.HasPrefix(got.Missing, "a runs an older version") {
 		t.Errorf("got %q, %v; want a note on the version", got.Missing, err)
 	}
@@ -112,12 +112,12 @@ func TestOlderServerStillHasAStatus(t *testing.T) {
 
 func TestCachedAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c cached[string, int]
+		var c queryCache[string, int]
 		for i, step := range []struct {
 			after time.Duration
 			query string
 			err   error
-			want  int // the step that has fetched the answer
+			want  int // index of the step that fetched the value
 		}{
 			{0, "a", nil, 0}, {time.Second - 1, "a", nil, 0}, {1, "a", nil, 2}, {0, "a", nil, 2},
 			{0, "b", net.ErrClosed, 4}, {0, "b", nil, 5},

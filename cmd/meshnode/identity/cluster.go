@@ -11,18 +11,18 @@ import (
 	"meshnode/store/spec"
 )
 
-// ReadSource returns what a folder is recognized by. file is as in spec.Source.
+// ReadSource collects the facts that identify the project in dir. For file and stage, see spec.Source.
 func ReadSource(dir, file, stage string) spec.Source {
-	m, _ := project.ReadManifest(dir) // it need not be a project of Node.js
+	m, _ := project.ReadManifest(dir) // package.json is optional
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = real
 	}
 	return spec.Source{Origins: spec.Origins{}.With(project.Origin(dir), dir), Package: m.Name, File: file, Stage: stage}
 }
 
-// AskProjects returns the cluster's projects. current is false if the server is too old to list them. Then they are put together from its
-// apps, with the origins of only those projects that have one of the names.
-func AskProjects(ctx context.Context, client *api.Client, names []string) (all api.Projects, current bool, err error) {
+// FetchProjects returns the cluster's projects. If the server is too old to list them, supported is false and the list is rebuilt from the
+// apps; origins are then fetched only for projects that match one of names.
+func FetchProjects(ctx context.Context, client *api.Client, names []string) (all api.Projects, supported bool, err error) {
 	if all, err = api.Ask(ctx, client, api.OpProjects, api.None{}); !api.IsUnknownRoute(err) {
 		return all, true, err
 	}
@@ -30,19 +30,19 @@ func AskProjects(ctx context.Context, client *api.Client, names []string) (all a
 	if err != nil {
 		return all, false, err
 	}
-	var concerned, members []string
+	var matching, appNames []string
 	for _, a := range status.Apps {
-		if slices.ContainsFunc(names, func(name string) bool { return spec.AnswersTo(a.Project, a.App, name) }) {
-			concerned = append(concerned, a.Project)
+		if slices.ContainsFunc(names, func(name string) bool { return spec.MatchesName(a.Project, a.App, name) }) {
+			matching = append(matching, a.Project)
 		}
-		members = append(members, a.App)
+		appNames = append(appNames, a.App)
 	}
-	apps, err := client.Apps(ctx, members)
+	apps, err := client.Apps(ctx, appNames)
 	origins := make(map[string]string)
 	for _, name := range slices.Sorted(maps.Keys(apps)) {
 		app := apps[name]
 		if _, known := origins[app.Bundle.Name]; err == nil && !known && !app.Bundle.IsZero() &&
-			(slices.Contains(concerned, app.ProjectName()) || slices.Contains(names, name)) {
+			(slices.Contains(matching, app.ProjectName()) || slices.Contains(names, name)) {
 			var d api.Description
 			d, err = api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
 			origins[app.Bundle.Name] = d.From

@@ -1,8 +1,9 @@
-// Package identity decides which project of the cluster a folder is, and what its apps are called there. DESIGN.md has the rules.
+// Package identity matches a local folder, described by a Claim, to a project in the cluster, and names its apps there. It compares the
+// folder with each project's record (spec.Source), which lists the origins (repositories and paths) of past deploys. See DESIGN.md.
 //
-// Concurrency: all functions are pure, except those of cluster.go.
+// Concurrency: all functions are pure, except in cluster.go.
 //
-// Errors: a doubt is a refusal that names the flag which decides.
+// Errors: an ambiguous match is an error that names the flag that resolves it.
 //
-// Read identity.go, evidence.go (how a folder is compared with one project), split.go, then cluster.go (where the facts come from).
+// Read identity.go, evidence.go (comparing a folder with one project), split.go, then cluster.go (gathering the inputs).
 package identity

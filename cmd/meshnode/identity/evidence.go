@@ -8,54 +8,53 @@ import (
 	"meshnode/store/spec"
 )
 
-// verdict says whether a folder is a project of the cluster.
+// verdict is the result of comparing a local folder (a Claim) with a project in the cluster.
 type verdict int
 
 const (
-	isOther verdict = iota
-	inDoubt
-	isSame
+	otherProject verdict = iota
+	ambiguous
+	sameProject
 )
 
-// evidence is what a folder and a project have in common, and what tells them apart. A fact that one side lacks counts for neither.
+// evidence lists how a folder and a project agree and differ. If either side lacks a fact, both sameX and otherX are false.
 type evidence struct {
 	sameRepository, otherRepository bool
 	sameFolder                      bool
 	samePackage, otherPackage       bool
-	oneHasPackage                   bool
-	sameName                        bool // of the repository or folder, as in a fork or a fresh clone
+	oneHasPackage                   bool // only one side has a package.json name
+	sameName                        bool // repository or folder name, as in a fork or fresh clone
 	sameAddress, otherAddresses     bool
-	sharesApp                       bool // one that says something: many projects have a step called migrate
+	sharesApp                       bool // an app name matches; helpers like "migrate" count only if a side has no other apps
 }
 
 func (e evidence) isAlike() bool { return e.samePackage || e.sameName }
 
-func (c Claim) weigh(p api.Project) (e evidence) {
-	mine, theirs := c.Source.Origins, p.Source.Origins
-	e.sameRepository, e.sameFolder = mine.Repositories().Shares(theirs), mine.Folders().Shares(theirs)
-	e.otherRepository = !e.sameRepository && len(mine.Repositories()) > 0 && len(theirs.Repositories()) > 0
-	e.sameName = mine.SharesName(theirs) && !mine.IsOtherRepository(theirs)
+func (c Claim) gatherEvidence(p api.Project) (e evidence) {
+	local, remote := c.Source.Origins, p.Source.Origins
+	e.sameRepository, e.sameFolder = local.Repositories().Overlaps(remote), local.Folders().Overlaps(remote)
+	e.otherRepository = !e.sameRepository && len(local.Repositories()) > 0 && len(remote.Repositories()) > 0
+	e.sameName = local.SharesName(remote) && !local.IsOtherRepository(remote)
 	if c.Source.Package != "" && p.Source.Package != "" {
 		e.samePackage, e.otherPackage = c.Source.Package == p.Source.Package, c.Source.Package != p.Source.Package
 	}
-	// The addresses of the apps that -only leaves out are not known.
+	// Skip apps excluded by -only, whose local addresses are unknown.
 	compared := slices.DeleteFunc(slices.Clone(p.Apps), func(a api.Outline) bool {
-		return c.lists(p, a) && !slices.ContainsFunc(c.Apps, func(own api.Outline) bool { return spec.AnswersTo(p.Name, a.Name, own.Name) })
+		return c.hasApp(p, a) && !slices.ContainsFunc(c.Apps, func(b api.Outline) bool { return spec.MatchesName(p.Name, a.Name, b.Name) })
 	})
 	e.sameAddress, e.otherAddresses = compareAddresses(c.Apps, compared)
-	// CI systems check every project out into the same folder, so that counts only between folders of the same kind.
+	// CI checks all projects out to one path, so distrust the path if only one side has a package name or a repository.
 	e.oneHasPackage = p.Recorded && (c.Source.Package == "") != (p.Source.Package == "")
-	if !e.sameAddress && (e.oneHasPackage || (len(mine.Repositories()) > 0) != (len(theirs.Repositories()) > 0)) {
-		e.sameFolder, e.sameName = false, mine.Repositories().SharesName(theirs) || mine.SharesName(theirs.Repositories())
+	if !e.sameAddress && (e.oneHasPackage || (len(local.Repositories()) > 0) != (len(remote.Repositories()) > 0)) {
+		e.sameFolder, e.sameName = false, local.Repositories().SharesName(remote) || local.SharesName(remote.Repositories())
 	}
 	isMain := func(a api.Outline) bool { return a.Kind == "" }
 	onlyHelpers := !slices.ContainsFunc(p.Apps, isMain) || len(c.AllNames) == len(c.Apps) && !slices.ContainsFunc(c.Apps, isMain)
-	e.sharesApp = slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return c.lists(p, a) && (isMain(a) || onlyHelpers) })
+	e.sharesApp = slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return c.hasApp(p, a) && (isMain(a) || onlyHelpers) })
 	return e
 }
 
-// lists reports whether the folder has an app of a project.
-func (c Claim) lists(p api.Project, a api.Outline) bool {
+func (c Claim) hasApp(p api.Project, a api.Outline) bool {
 	return slices.Contains(c.AllNames, a.Name) || slices.Contains(c.AllNames, spec.ShortName(p.Name, a.Name))
 }
 
@@ -65,13 +64,13 @@ func ShareAddress(a, b api.Outline) bool {
 	return same
 }
 
-// compareAddresses reports whether two groups of apps have a site or port in common, or have only different ones of the same kind.
-func compareAddresses(mine, theirs []api.Outline) (same, other bool) {
+// compareAddresses reports whether two sets of apps share a site or port (same), or have comparable but disjoint ones (other).
+func compareAddresses(local, remote []api.Outline) (same, other bool) {
 	var a, b api.Outline
-	for _, app := range mine {
+	for _, app := range local {
 		a.Sites, a.Ports, a.HostsByFlag = append(a.Sites, app.Sites...), append(a.Ports, app.Ports...), a.HostsByFlag || app.HostsByFlag
 	}
-	for _, app := range theirs {
+	for _, app := range remote {
 		b.Sites, b.Ports, b.HostsByFlag = append(b.Sites, app.Sites...), append(b.Ports, app.Ports...), b.HostsByFlag || app.HostsByFlag
 	}
 	overlap := func(x, y []string) bool {
@@ -88,136 +87,135 @@ func compareAddresses(mine, theirs []api.Outline) (same, other bool) {
 	return false, false
 }
 
-// judge decides whether the folder is a project. DESIGN.md has the rules as a table.
-func (c Claim) judge(p api.Project) verdict {
-	e := c.weigh(p)
+// matchProject decides whether the folder is project p. DESIGN.md has the rules as a table.
+func (c Claim) matchProject(p api.Project) verdict {
+	e := c.gatherEvidence(p)
 	sameCode := e.sameRepository || e.sameFolder && !e.otherRepository && (!e.otherPackage || e.sharesApp && !e.otherAddresses)
 	switch {
-	// -name may name a copy
+	// A stage (a copy of a project) is a separate project. Without an app file, though, -name may refer to a stage's app.
 	case c.Source.Stage != p.Source.Stage && !(c.Source.File == spec.NoFile && c.Source.Stage == "" && e.sharesApp):
-		return isOther
+		return otherProject
 	case len(p.Apps) == 0:
-		return c.judgeDeleted(p, e, sameCode)
-	case sameCode && e.sharesApp && e.otherAddresses && c.mayBeNeighbor(p, e):
-		return inDoubt
+		return c.matchDeleted(p, e, sameCode)
+	case sameCode && e.sharesApp && e.otherAddresses && c.mayBeColocated(p, e):
+		return ambiguous
 	case sameCode && e.sharesApp:
-		return isSame
+		return sameProject
 	case !sameCode && c.mayHaveMoved(p, e):
-		return inDoubt
+		return ambiguous
 	case sameCode:
-		return c.judgeRenamed(p)
+		return c.matchRenamed(p)
 	case e.otherRepository || e.otherPackage:
-		return judgeOtherCode(e)
+		return matchOtherCode(e)
 	case e.sharesApp && e.otherAddresses:
-		return doubtIf(e.isAlike())
+		return ambiguousIf(e.isAlike())
 	case e.sharesApp && (e.isAlike() || e.sameAddress || c.hasMainAppIn(p) && !e.oneHasPackage):
-		return isSame
+		return sameProject
 	case e.sharesApp:
-		return inDoubt
+		return ambiguous
 	case e.samePackage && !e.otherAddresses, e.sameName && e.sameAddress:
-		return c.judgeRenamed(p)
+		return c.matchRenamed(p)
 	}
-	return isOther
+	return otherProject
 }
 
-// mayBeNeighbor is for other hosts from the same place. That may be a second app file, or another project in the same folder of a CI
-// system.
-func (c Claim) mayBeNeighbor(p api.Project, e evidence) bool {
+// mayBeColocated reports whether the folder may be a different project at p's location: a second app file, or a reused CI path.
+func (c Claim) mayBeColocated(p api.Project, e evidence) bool {
 	if c.Source.File == spec.NoFile || p.Source.File == spec.NoFile {
 		return false
 	}
-	namesOther := c.Source.Package != "" && !p.Source.Origins.SharesName(spec.Origins{c.Source.Package})
+	packageDiffers := c.Source.Package != "" && !p.Source.Origins.SharesName(spec.Origins{c.Source.Package})
 	byFlag := func(a api.Outline) bool { return a.HostsByFlag }
-	overridesFile := slices.ContainsFunc(c.Apps, byFlag) && !slices.ContainsFunc(p.Apps, byFlag) // so the file may still have the same
+	overridesFile := slices.ContainsFunc(c.Apps, byFlag) && !slices.ContainsFunc(p.Apps, byFlag) // the file's hosts may still match
 	return p.Recorded && c.Source.File != p.Source.File ||
-		!e.sameRepository && !e.samePackage && (namesOther || !overridesFile && slices.ContainsFunc(p.Apps, hasState))
+		!e.sameRepository && !e.samePackage && (packageDiffers || !overridesFile && slices.ContainsFunc(p.Apps, hasState))
 }
 
-// mayHaveMoved is for a project without a record that has exactly the folder's apps, while its repository or its hosts differ, not both.
+// mayHaveMoved reports whether p has no recorded source, has exactly the folder's apps, and differs in repository or hosts, not both.
 func (c Claim) mayHaveMoved(p api.Project, e evidence) bool {
 	return !p.Recorded && e.otherRepository != e.otherAddresses && !e.sameAddress && len(p.Apps) == len(c.AllNames) &&
-		!slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return !c.lists(p, a) }) &&
+		!slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return !c.hasApp(p, a) }) &&
 		(e.sameFolder || slices.ContainsFunc(p.Apps, hasState))
 }
 
 func hasState(a api.Outline) bool { return a.HasState }
 
-func doubtIf(doubt bool) verdict {
-	if doubt {
-		return inDoubt
+func ambiguousIf(cond bool) verdict {
+	if cond {
+		return ambiguous
 	}
-	return isOther
+	return otherProject
 }
 
-// judgeOtherCode is for a folder of another repository or package, which may be a fork, a renamed one, or a copy of the same template.
-func judgeOtherCode(e evidence) verdict {
+// matchOtherCode handles a different repository or package, which may be a fork, a rename, or a copy of the same template.
+func matchOtherCode(e evidence) verdict {
 	if e.sharesApp && e.sameAddress && !e.otherPackage && (e.sameName || e.sameFolder && e.samePackage) {
-		return isSame
+		return sameProject
 	}
-	return doubtIf(e.sameAddress && (e.sharesApp || e.isAlike()) || e.sharesApp && !e.otherAddresses && e.isAlike() && !e.otherPackage)
+	return ambiguousIf(e.sameAddress && (e.sharesApp || e.isAlike()) || e.sharesApp && !e.otherAddresses && e.isAlike() && !e.otherPackage)
 }
 
-// judgeRenamed is for the same code with other names of apps: they were renamed, or this is a second instance.
-func (c Claim) judgeRenamed(p api.Project) verdict {
-	sameProgram := false // as one app file has for each of several customers
-	for _, former := range c.findRenamed(p) {
-		sameAddress, _ := compareAddresses(c.Apps, []api.Outline{former})
-		if former.Kind == "" || !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Kind == "" }) {
+// matchRenamed handles the same code with different app names: either the apps were renamed, or this is a second instance.
+func (c Claim) matchRenamed(p api.Project) verdict {
+	sameProgram := false // inconclusive: each customer may have an app file for the same program
+	for _, previous := range c.findRenamed(p) {
+		sameAddress, _ := compareAddresses(c.Apps, []api.Outline{previous})
+		if previous.Kind == "" || !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Kind == "" }) {
 			if sameProgram = true; sameAddress && (!p.Recorded || p.Source.File == spec.NoFile || c.Source.File == p.Source.File) {
-				return isSame
+				return sameProject
 			}
 		}
 	}
-	return doubtIf(sameProgram || c.Source.File != spec.NoFile && p.Recorded && c.Source.File == p.Source.File &&
+	return ambiguousIf(sameProgram || c.Source.File != spec.NoFile && p.Recorded && c.Source.File == p.Source.File &&
 		slices.ContainsFunc(p.Apps, hasState) && slices.ContainsFunc(c.Apps, hasState))
 }
 
-// judgeDeleted is for a project of which only shared files are left.
-func (c Claim) judgeDeleted(p api.Project, e evidence, sameCode bool) verdict {
+// matchDeleted handles a deleted project whose shared files are still on a server.
+func (c Claim) matchDeleted(p api.Project, e evidence, sameCode bool) verdict {
 	sharesName := slices.Contains(c.AllNames, p.Name) || slices.Contains(c.AllNames, spec.ShortName(p.Name, p.Source.MainApp))
 	switch noFile := c.Source.File == spec.NoFile; {
 	case sameCode && sharesName:
-		return isSame
+		return sameProject
 	case sameCode, !sharesName && e.isAlike() && !e.otherRepository && !e.otherPackage:
-		return doubtIf(!noFile && c.Source.File == p.Source.File &&
+		return ambiguousIf(!noFile && c.Source.File == p.Source.File &&
 			slices.ContainsFunc(c.Apps, func(a api.Outline) bool { return a.HasState }))
 	case !sharesName || e.otherPackage || e.otherRepository && !e.sameName:
-		return isOther
+		return otherProject
 	case !e.otherRepository && (e.isAlike() || noFile):
-		return isSame
+		return sameProject
 	}
-	return inDoubt
+	return ambiguous
 }
 
 func (c Claim) hasMainAppIn(p api.Project) bool {
-	return slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return spec.AnswersTo(p.Name, a.Name, c.Source.MainApp) })
+	return slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return spec.MatchesName(p.Name, a.Name, c.Source.MainApp) })
 }
 
-// findRenamed pairs each new app with the one that it replaces: that one is not in the file any more, and has its address or its program.
+// findRenamed maps each new app's name to the app it replaces, which is gone from the app file and has the same address or program.
 func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
-	if c.Source.File == spec.NoFile { // -name makes a second app
+	if c.Source.File == spec.NoFile { // a different -name creates a second app
 		return nil
 	}
 	replaces := func(app, old api.Outline) bool {
 		same := ShareAddress(app, old)
-		wasNotInFile := old.HostsByFlag || slices.Equal(old.Ports, []string{":" + project.DefaultPort})
-		hasAddress := len(app.Sites)+len(app.Ports) > 0 || len(old.Sites)+len(old.Ports) > 0 && !wasNotInFile
-		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { // a rename that was taken back has left its app stopped
-			return spec.AnswersTo(p.Name, a.Name, app.Name) && (!a.Stopped || old.Stopped)
+		implicitAddr := old.HostsByFlag || slices.Equal(old.Ports, []string{":" + project.DefaultPort})
+		hasAddress := len(app.Sites)+len(app.Ports) > 0 || len(old.Sites)+len(old.Ports) > 0 && !implicitAddr
+		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { // a rolled-back rename leaves its app stopped
+			return spec.MatchesName(p.Name, a.Name, app.Name) && (!a.Stopped || old.Stopped)
 		})
-		return isNew && !c.lists(p, old) && app.Kind == old.Kind &&
+		return isNew && !c.hasApp(p, old) && app.Kind == old.Kind &&
 			(same || !hasAddress && app.Program == old.Program && (!p.Recorded || c.Source.File == p.Source.File))
 	}
 	pairs := make(map[string]api.Outline)
 	for _, app := range c.Apps {
-		former := slices.DeleteFunc(slices.Clone(p.Apps), func(old api.Outline) bool { return !replaces(app, old) })
-		if running := slices.DeleteFunc(slices.Clone(former), func(old api.Outline) bool { return old.Stopped }); len(running) > 0 {
-			former = running // the others are of earlier renames
+		previous := slices.DeleteFunc(slices.Clone(p.Apps), func(old api.Outline) bool { return !replaces(app, old) })
+		if running := slices.DeleteFunc(slices.Clone(previous), func(old api.Outline) bool { return old.Stopped }); len(running) > 0 {
+			previous = running // stopped apps are left over from earlier renames
 		}
-		if len(former) == 1 && !slices.ContainsFunc(c.Apps, func(o api.Outline) bool {
-			return o.Name != app.Name && replaces(o, former[0])
+		if len(previous) == 1 && !slices.ContainsFunc(c.Apps, func(o api.Outline) bool {
+			return o.Name != app.Name && replaces(o, previous[0])
 		}) {
-			pairs[app.Name] = former[0]
+			pairs[app.Name] = previous[0]
 		}
 	}
 	return pairs

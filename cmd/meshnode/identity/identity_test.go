@@ -9,7 +9,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// outlines reads apps like "migrate web@shop.test". An app called migrate is a step; a site has state.
+// outlines parses an app list like "migrate web@shop.test". An app named migrate is a step; name@host is a site with state.
 func outlines(text string) (apps []api.Outline) {
 	for word := range strings.FieldsSeq(text) {
 		name, host, isSite := strings.Cut(word, "@")
@@ -34,31 +34,31 @@ func claimOf(origins, pkg, apps string) Claim {
 
 func TestWhichProjectAFolderIs(t *testing.T) {
 	const repository, same, other = "git.test/team/shop /home/ann/shop", "migrate web@shop.test", "migrate web@blog.test"
-	const plain, apart, doubt = "shop: [migrate web]", "blog: [blog/migrate blog/web]", "-project shop"
+	const matched, separate, ambiguous = "shop: [migrate web]", "blog: [blog/migrate blog/web]", "-project shop"
 	shop := api.Project{Name: "shop", Recorded: true, Apps: outlines(same), Source: claimOf(repository, "shop", same).Source}
 	named := func(c Claim, name string, byFlag bool) Claim { c.Name, c.ByFlag = name, byFlag; return c }
 	for name, c := range map[string]struct {
 		claim Claim
 		want  string
 	}{
-		"a fresh clone":             {claimOf("git.test/team/shop /ci/1", "shop", same), plain},
-		"a host alias of ssh":       {claimOf("work/22/Team/Shop /ci/1", "shop", other), plain},
-		"an archive without git":    {claimOf("/ci/1", "shop", same), plain},
-		"a fork":                    {claimOf("git.test/ann/shop /ci/1", "shop", same), plain},
-		"a renamed package":         {claimOf(repository, "store", same), plain},
+		"a fresh clone":             {claimOf("git.test/team/shop /ci/1", "shop", same), matched},
+		"a host alias of ssh":       {claimOf("work/22/Team/Shop /ci/1", "shop", other), matched},
+		"an archive without git":    {claimOf("/ci/1", "shop", same), matched},
+		"a fork":                    {claimOf("git.test/ann/shop /ci/1", "shop", same), matched},
+		"a renamed package":         {claimOf(repository, "store", same), matched},
 		"a renamed site":            {claimOf(repository, "shop", "store@shop.test migrate"), "shop: [store migrate] map[store:web]"},
-		"another repository":        {claimOf("git.test/team/blog /ci/1", "", other), apart},
-		"the same folder in CI":     {claimOf("git.test/team/blog /home/ann/shop", "", other), apart},
-		"the same template":         {claimOf("git.test/team/blog /ci/1", "shop", other), apart},
-		"another customer's shop":   {claimOf("git.test/other/shop /ci/blog", "shop", other), apart},
-		"another package":           {claimOf("/ci/1", "@team/blog", "migrate web"), apart},
+		"another repository":        {claimOf("git.test/team/blog /ci/1", "", other), separate},
+		"the same folder in CI":     {claimOf("git.test/team/blog /home/ann/shop", "", other), separate},
+		"the same template":         {claimOf("git.test/team/blog /ci/1", "shop", other), separate},
+		"another customer's shop":   {claimOf("git.test/other/shop /ci/blog", "shop", other), separate},
+		"another package":           {claimOf("/ci/1", "@team/blog", "migrate web"), separate},
 		"only a step in common":     {claimOf("/src/blog", "", "migrate blog"), "blog: [blog/migrate blog]"},
-		"a renamed repository":      {claimOf("git.test/team/store /ci/1", "shop", same), doubt},
-		"a copy with another host":  {claimOf("/ci/1", "shop", other), doubt},
-		"other names and hosts":     {claimOf(repository, "shop", "migrate store@store.test"), doubt},
-		"the flag":                  {named(claimOf("git.test/team/store /ci/1", "", other), "shop", true), plain},
-		"the flag for a second one": {named(claimOf(repository, "shop", other), "blog", true), apart},
-		"a key that was copied":     {named(claimOf("git.test/team/blog /ci/1", "", other), "shop", false), doubt},
+		"a renamed repository":      {claimOf("git.test/team/store /ci/1", "shop", same), ambiguous},
+		"a copy with another host":  {claimOf("/ci/1", "shop", other), ambiguous},
+		"other names and hosts":     {claimOf(repository, "shop", "migrate store@store.test"), ambiguous},
+		"the flag":                  {named(claimOf("git.test/team/store /ci/1", "", other), "shop", true), matched},
+		"the flag for a second one": {named(claimOf(repository, "shop", other), "blog", true), separate},
+		"a key that was copied":     {named(claimOf("git.test/team/blog /ci/1", "", other), "shop", false), ambiguous},
 		"a key that was added":      {named(claimOf(repository, "shop", same), "store", false), "write project: shop"},
 	} {
 		id, err := Identify(c.claim, api.Projects{Projects: []api.Project{shop}})

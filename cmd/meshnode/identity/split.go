@@ -8,10 +8,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// Split says how a project that an older version has made of two folders comes apart.
+// Split is a plan to separate a project into which an older version deployed two different folders.
 type Split struct {
 	Stays, Leaves Part
-	Steps         []string // they may have either side's files and secrets, so they are deleted
+	Steps         []string // run-once apps; deleted because they may hold either side's files and secrets
 }
 
 // Part is one side of a Split.
@@ -21,19 +21,19 @@ type Part struct {
 	Apps    []string
 }
 
-// PlanSplit lets some apps leave a project: those that are named, or else those of one other origin. name may name their project.
+// PlanSplit plans moving apps out of p, by default all apps from one other origin. name optionally names the new project.
 func PlanSplit(p api.Project, apps []string, name string, all api.Projects) (s Split, err error) {
-	rest := slices.DeleteFunc(slices.Clone(p.Apps), func(a api.Outline) bool { return a.Kind == api.KindStep })
-	isAlike := func(a, b api.Outline) bool { return spec.Origins{a.From}.SharesName(spec.Origins{b.From}) }
-	own := max(slices.IndexFunc(rest, func(a api.Outline) bool { return a.Name == cmp.Or(p.Source.MainApp, p.Name) }), 0)
-	other := slices.IndexFunc(rest, func(a api.Outline) bool { return !isAlike(a, rest[own]) })
+	nonSteps := slices.DeleteFunc(slices.Clone(p.Apps), func(a api.Outline) bool { return a.Kind == api.KindStep })
+	sameOrigin := func(a, b api.Outline) bool { return spec.Origins{a.From}.SharesName(spec.Origins{b.From}) }
+	mainIdx := max(slices.IndexFunc(nonSteps, func(a api.Outline) bool { return a.Name == cmp.Or(p.Source.MainApp, p.Name) }), 0)
+	otherIdx := slices.IndexFunc(nonSteps, func(a api.Outline) bool { return !sameOrigin(a, nonSteps[mainIdx]) })
 	for _, a := range p.Apps {
 		part := &s.Stays
 		switch {
 		case a.Kind == api.KindStep:
 			s.Steps = append(s.Steps, a.Name)
 			continue
-		case slices.Contains(apps, a.Name), len(apps) == 0 && other >= 0 && isAlike(a, rest[other]):
+		case slices.Contains(apps, a.Name), len(apps) == 0 && otherIdx >= 0 && sameOrigin(a, nonSteps[otherIdx]):
 			part = &s.Leaves
 		}
 		part.Apps, part.Source.Origins = append(part.Apps, a.Name), part.Source.Origins.With(a.From)
@@ -48,14 +48,14 @@ func PlanSplit(p api.Project, apps []string, name string, all api.Projects) (s S
 	s.Leaves.Source.MainApp = cmp.Or(s.Leaves.Source.MainApp, s.Leaves.Apps[0])
 	claim := Claim{Source: s.Leaves.Source}
 	all.Folders, all.Projects = nil, slices.Clone(all.Projects)
-	for i, one := range all.Projects { // the names of these apps are free for their project
-		all.Projects[i].Apps = slices.DeleteFunc(slices.Clone(one.Apps), func(a api.Outline) bool {
+	for i, proj := range all.Projects { // the new project may be named after a departing app
+		all.Projects[i].Apps = slices.DeleteFunc(slices.Clone(proj.Apps), func(a api.Outline) bool {
 			return slices.Contains(s.Leaves.Apps, a.Name)
 		})
 	}
 	if s.Stays.Project, s.Leaves.Project = p.Name, name; name == "" {
 		s.Leaves.Project, err = claim.chooseName(all)
-	} else if !claim.isFree(name, all) {
+	} else if !claim.isNameFree(name, all) {
 		err = api.Errorf(api.CodeConflict, "give another name with -project", "the name %s is taken", name)
 	}
 	return s, err

@@ -8,283 +8,287 @@ import (
 	"meshnode/store/spec"
 )
 
-// app is a service with the requests that are its own.
+// app is one app of the generated app file: a backend and the requests routed to it.
 type app struct {
-	to       *service
-	name     string
-	hosts    []string
-	paths    []string // empty for all
-	tls      spec.TLSMode
-	keys     []entry // what holds for all of its requests
-	parts    []part  // what holds for some
-	moves    []move
-	port     int    // at which the program is to listen
-	portNote string // why it is another one than before; empty = it is not
+	backend   *backend
+	name      string
+	hosts     []string
+	paths     []string // empty for all
+	tls       spec.TLSMode
+	keys      []entry       // settings for all requests
+	locations []appLocation // settings for specific paths or file names
+	redirects []redirect
+	port      int    // the program must listen here
+	portNote  string // why the port changed; empty if it did not
 }
 
-// part is the keys of an app for one location.
-type part struct {
+type appLocation struct {
 	path string
 	keys []entry
 }
 
-func (p part) same(q part) bool { return p.path == q.path && slices.Equal(p.keys, q.keys) }
-
-// town is who has which path of which host.
-type town struct {
-	*sites
-	hosts  []string                     // in the order of the configuration; "" = whatever the client asks for
-	owners map[string]map[string]*route // by host and path
-	tls    map[string]spec.TLSMode
-	spots  map[string][]spot
-	loose  []loose
-	built  []app
+func (l appLocation) equal(other appLocation) bool {
+	return l.path == other.path && slices.Equal(l.keys, other.keys)
 }
 
-// loose is a route for some requests of a path only.
-type loose struct {
+// routeTable merges the routes of all sites and groups them into apps.
+type routeTable struct {
+	*siteSet
+	hosts     []string                     // in configuration order; "" = any host
+	routes    map[string]map[string]*route // by host and path
+	tls       map[string]spec.TLSMode
+	nameRules map[string][]nameRule // by host
+	partial   []partialRoute
+	apps      []app
+}
+
+// partialRoute matches only some requests for its path, which an app file cannot express.
+type partialRoute struct {
 	host string
 	*route
 }
 
-// apps makes apps of the sites, the one with the first host first.
-func (s *sites) apps() []app {
-	t := &town{sites: s, owners: map[string]map[string]*route{}, tls: map[string]spec.TLSMode{}, spots: map[string][]spot{}}
-	slices.SortStableFunc(s.all, func(a, b site) int { return cmp.Compare(plainness(a), plainness(b)) })
-	for _, one := range s.all {
-		t.settle(one)
+func (s *siteSet) buildApps() []app {
+	t := &routeTable{siteSet: s, routes: map[string]map[string]*route{}, tls: map[string]spec.TLSMode{}, nameRules: map[string][]nameRule{}}
+	slices.SortStableFunc(s.sites, func(a, b site) int { return cmp.Compare(tlsSortKey(a), tlsSortKey(b)) })
+	for _, site := range s.sites {
+		t.addSite(site)
 	}
-	t.closed()
-	t.checkLoose()
+	t.attachDeniedRoutes()
+	t.notePartialRoutes()
 	t.checkRefusals()
 	for _, host := range t.hosts {
-		t.group(host)
+		t.addHostApps(host)
 	}
-	t.move()
-	t.others()
-	t.redirected()
-	t.hidden()
-	noteSpellings(t)
-	t.name(t.built)
-	t.number(t.built)
-	return t.built
+	t.assignRedirects()
+	t.noteUnknownHosts()
+	t.noteHTTPSRedirect()
+	t.noteStaticFileBehavior()
+	notePathVariants(t)
+	t.assignNames(t.apps)
+	t.assignPorts(t.apps)
+	return t.apps
 }
 
-// noteSpellings says that the access rules of locations refuse more than those of the old server.
-func noteSpellings(t *town) {
+func notePathVariants(t *routeTable) {
 	isGuard := func(e entry) bool { return e.key == "allow" || e.key == "deny" || e.key == "basic_auth" }
-	for _, a := range t.built {
-		if slices.ContainsFunc(a.parts, func(p part) bool { return slices.ContainsFunc(p.keys, isGuard) }) {
-			t.notes.know(directive{name: t.all[0].from.name, at: t.all[0].from.at},
+	for _, a := range t.apps {
+		if slices.ContainsFunc(a.locations, func(p appLocation) bool { return slices.ContainsFunc(p.keys, isGuard) }) {
+			t.notes.addInfo(directive{name: t.sites[0].source.name, pos: t.sites[0].source.pos},
 				"access rules also hold for other spellings of their paths (capitals, dots, doubled slashes), and exceptions do not")
 			return
 		}
 	}
 }
 
-// others says what becomes of names that no site has. NGINX gives such names to its first site.
-func (t *town) others() {
-	if len(t.hosts) > 0 && !t.seen.rest && !slices.Contains(t.hosts, "") {
-		t.notes.know(directive{name: t.all[0].from.name, at: t.all[0].from.at}, "requests for other names, or for an address, get 404, and not the first site")
+// noteUnknownHosts notes that unknown hosts get a 404, whereas NGINX routes them to its first site.
+func (t *routeTable) noteUnknownHosts() {
+	if len(t.hosts) > 0 && !t.seen.unknownHosts && !slices.Contains(t.hosts, "") {
+		t.notes.addInfo(directive{name: t.sites[0].source.name, pos: t.sites[0].source.pos},
+			"requests for other names, or for an address, get 404, and not the first site")
 	}
 }
 
-// redirected says so where plain requests had no answer at all.
-func (t *town) redirected() {
-	at := slices.IndexFunc(t.all, func(one site) bool { return one.tls != spec.TLSOff && len(one.routes) > 0 && one.from.name == "server" })
-	if at >= 0 && !t.seen.plain {
-		t.notes.know(directive{name: "server", at: t.all[at].from.at}, "nothing answered in plain text; now such clients are sent to https://")
+func (t *routeTable) noteHTTPSRedirect() {
+	idx := slices.IndexFunc(t.sites, func(s site) bool { return s.tls != spec.TLSOff && len(s.routes) > 0 && s.source.name == "server" })
+	if idx >= 0 && !t.seen.plainHTTP {
+		t.notes.addInfo(directive{name: "server", pos: t.sites[idx].source.pos},
+			"nothing answered in plain text; now such clients are sent to https://")
 	}
 }
 
-// hidden says which files are not served.
-func (t *town) hidden() {
+func (t *routeTable) noteStaticFileBehavior() {
 	for _, host := range t.hosts {
-		for _, path := range slices.Sorted(maps.Keys(t.owners[host])) {
-			if r := t.owners[host][path]; r.to != nil && r.to.root != "" && !r.to.scripts && r.from.name != "" {
-				t.notes.know(directive{name: r.from.name, at: r.from.at}, "of the files those are not served whose names begin with a dot, /about is about.html as well, and folders are asked for with a slash at the end")
+		for _, path := range slices.Sorted(maps.Keys(t.routes[host])) {
+			if r := t.routes[host][path]; r.backend != nil && r.backend.root != "" && !r.backend.hasScripts && r.source.name != "" {
+				t.notes.addInfo(directive{name: r.source.name, pos: r.source.pos},
+					"of the files those are not served whose names begin with a dot, /about is about.html as well, "+
+						"and folders are asked for with a slash at the end")
 				return
 			}
 		}
 	}
 }
 
-// plainness puts sites in plain text behind sites with TLS: clients of the former are sent to the latter.
-func plainness(s site) int {
+// tlsSortKey sorts TLS sites first. Their routes take precedence, because plain HTTP clients are redirected to HTTPS.
+func tlsSortKey(s site) int {
 	if s.tls == spec.TLSOff {
 		return 1
 	}
 	return 0
 }
 
-// settle gives a site's paths to their services. What is taken already stays.
-func (t *town) settle(one site) {
-	for _, host := range named(one) {
-		own := map[string]bool{}
-		for i := range one.routes {
-			r := &one.routes[i]
-			if r.part != "" {
-				t.loose = append(t.loose, loose{host, r})
+func (t *routeTable) addSite(s site) {
+	for _, host := range hostKeys(s) {
+		added := map[string]bool{}
+		for i := range s.routes {
+			r := &s.routes[i]
+			if r.inexact != "" {
+				t.partial = append(t.partial, partialRoute{host, r})
 				continue
 			}
-			if t.owners[host] == nil {
-				t.owners[host] = map[string]*route{}
+			if t.routes[host] == nil {
+				t.routes[host] = map[string]*route{}
 				t.hosts = append(t.hosts, host)
-				t.tls[host] = one.tls
+				t.tls[host] = s.tls
 			}
-			if had := t.owners[host][r.path]; had != nil {
-				t.resolve(host, had, r, own[r.path])
+			if existing := t.routes[host][r.path]; existing != nil {
+				t.resolveConflict(host, existing, r, added[r.path])
 				continue
 			}
-			t.owners[host][r.path], own[r.path] = r, true
+			t.routes[host][r.path], added[r.path] = r, true
 		}
-		if t.owners[host] != nil {
-			t.spots[host] = append(t.spots[host], one.spots...)
+		if t.routes[host] != nil {
+			t.nameRules[host] = append(t.nameRules[host], s.nameRules...)
 		}
 	}
 }
 
-// named are the hosts of a site; an empty one for all that no other has.
-func named(one site) []string {
-	if len(one.hosts) == 0 {
+func hostKeys(s site) []string {
+	if len(s.hosts) == 0 {
 		return []string{""}
 	}
-	return one.hosts
+	return s.hosts
 }
 
-// larger is the wider of two limits, of which 0 is none and -1 not said.
-func larger(a, b int64) int64 {
+// looserLimit returns the more permissive limit; 0 means unlimited and -1 unset.
+func looserLimit(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return 0
 	}
 	return max(a, b)
 }
 
-// above lists the services that enclose a path prefix, the nearest first; nil means none.
-func (t *town) above(host, path string) *route {
+// parentRoute returns the most specific other route that covers path, or nil.
+func (t *routeTable) parentRoute(host, path string) *route {
 	var nearest *route
-	for _, p := range slices.Sorted(maps.Keys(t.owners[host])) {
-		if p != path && covers(p, path) && (nearest == nil || covers(nearest.path, p)) {
-			nearest = t.owners[host][p]
+	for _, p := range slices.Sorted(maps.Keys(t.routes[host])) {
+		if p != path && coversPath(p, path) && (nearest == nil || coversPath(nearest.path, p)) {
+			nearest = t.routes[host][p]
 		}
 	}
 	return nearest
 }
 
-// closed gives forbidden paths to the service around them. Where there is none, they are refused anyway.
-func (t *town) closed() {
+// attachDeniedRoutes gives each access-only route the backend of its nearest ancestor, or drops it: unrouted paths are refused anyway.
+func (t *routeTable) attachDeniedRoutes() {
 	for _, host := range t.hosts {
-		for _, path := range slices.Sorted(maps.Keys(t.owners[host])) {
-			r := t.owners[host][path]
-			if r.to != nil {
+		for _, path := range slices.Sorted(maps.Keys(t.routes[host])) {
+			r := t.routes[host][path]
+			if r.backend != nil {
 				continue
 			}
-			up := t.above(host, path)
-			for up != nil && up.to == nil {
-				up = t.above(host, up.path)
+			parent := t.parentRoute(host, path)
+			for parent != nil && parent.backend == nil {
+				parent = t.parentRoute(host, parent.path)
 			}
-			if up == nil {
-				delete(t.owners[host], path)
+			if parent == nil {
+				delete(t.routes[host], path)
 				if host != "" {
-					t.seen.refusals = append(t.seen.refusals, refusal{[]string{host}, r.from})
+					t.seen.refusals = append(t.seen.refusals, refusal{[]string{host}, r.source})
 				}
 				continue
 			}
-			own := *r
-			own.to, own.rules.strip = up.to, up.rules.strip
-			t.owners[host][path] = &own
+			attached := *r
+			attached.backend, attached.rules.strip = parent.backend, parent.rules.strip
+			t.routes[host][path] = &attached
 		}
 	}
 }
 
-// checkLoose names routes that are left out, where their requests go elsewhere now.
-func (t *town) checkLoose() {
-	for _, p := range t.loose {
-		have := t.owners[p.host][p.path]
-		if have == nil {
-			have = t.above(p.host, p.path)
+// notePartialRoutes notes each omitted partial route whose requests end up with a different backend or rules.
+func (t *routeTable) notePartialRoutes() {
+	for _, p := range t.partial {
+		r := t.routes[p.host][p.path]
+		if r == nil {
+			r = t.parentRoute(p.host, p.path)
 		}
 		switch {
-		case have != nil && p.rules.restricts() && !p.rules.sameGuards(have.rules):
-			t.notes.open(p.from, "%s", p.part)
-		case have == nil || have.to != p.to:
-			t.notes.add(p.from, "%s", p.part)
-		case !slices.Equal(p.rules.asked, have.rules.asked) || p.rules.strip != have.rules.strip || p.rules.maxBody != have.rules.maxBody:
-			t.notes.add(p.from, "%s", p.part)
+		case r != nil && p.rules.isRestricted() && !p.rules.hasSameGuards(r.rules):
+			t.notes.addUnenforced(p.source, "%s", p.inexact)
+		case r == nil || r.backend != p.backend:
+			t.notes.addTodo(p.source, "%s", p.inexact)
+		case !slices.Equal(p.rules.reqHeaders, r.rules.reqHeaders) || p.rules.strip != r.rules.strip || p.rules.maxBody != r.rules.maxBody:
+			t.notes.addTodo(p.source, "%s", p.inexact)
 		}
 	}
 }
 
-// group makes apps of the services of a host. One that has the same paths and rules at another host is the same app.
-func (t *town) group(host string) {
-	all := map[*service][]*route{}
-	var order []*service
-	for _, path := range slices.Sorted(maps.Keys(t.owners[host])) {
-		r := t.owners[host][path]
-		if r.to.filesOnly() && !r.to.scripts {
-			r.rules = r.rules.ofFiles()
+// addHostApps builds an app for each backend of host. Hosts with the same backend, paths and rules share an app.
+func (t *routeTable) addHostApps(host string) {
+	byBackend := map[*backend][]*route{}
+	var order []*backend
+	for _, path := range slices.Sorted(maps.Keys(t.routes[host])) {
+		r := t.routes[host][path]
+		if r.backend.isFilesOnly() && !r.backend.hasScripts {
+			r.rules = r.rules.forStaticFiles()
 		}
-		if all[r.to] == nil {
-			order = append(order, r.to)
+		if byBackend[r.backend] == nil {
+			order = append(order, r.backend)
 		}
-		all[r.to] = append(all[r.to], r)
+		byBackend[r.backend] = append(byBackend[r.backend], r)
 	}
-	t.checkSpots(host, all)
+	t.checkNameRules(host, byBackend)
 	for _, to := range order {
-		one := t.appOf(host, to, all[to])
-		at := slices.IndexFunc(t.built, func(a app) bool {
-			return a.to == to && slices.Equal(a.paths, one.paths) && slices.Equal(a.keys, one.keys) && slices.EqualFunc(a.parts, one.parts, part.same) && len(a.hosts) < spec.MaxHosts
+		next := t.newApp(host, to, byBackend[to])
+		idx := slices.IndexFunc(t.apps, func(a app) bool {
+			return a.backend == to && slices.Equal(a.paths, next.paths) && slices.Equal(a.keys, next.keys) &&
+				slices.EqualFunc(a.locations, next.locations, appLocation.equal) && len(a.hosts) < spec.MaxHosts
 		})
-		from := all[to][0].from
-		if at < 0 {
-			if slices.ContainsFunc(t.built, func(a app) bool { return a.to == to }) && !to.filesOnly() {
-				t.notes.know(from, "this program has other paths or rules here than at its other names, so it is there twice, each with workers of its own")
+		source := byBackend[to][0].source
+		if idx < 0 {
+			if slices.ContainsFunc(t.apps, func(a app) bool { return a.backend == to }) && !to.isFilesOnly() {
+				t.notes.addInfo(source, "this program has other paths or rules here than at its other names, so it is there twice, "+
+					"each with workers of its own")
 			}
-			t.built = append(t.built, one)
-			at = len(t.built) - 1
+			t.apps = append(t.apps, next)
+			idx = len(t.apps) - 1
 		}
-		a := &t.built[at]
-		if a.tls != spec.TLSOff && one.tls == spec.TLSOff && host != "" {
-			t.notes.add(from, "%s was served in plain text; its clients are sent to https:// now, and those that speak no TLS need an app of their own with tls: off", host)
+		a := &t.apps[idx]
+		if a.tls != spec.TLSOff && next.tls == spec.TLSOff && host != "" {
+			t.notes.addTodo(source, "%s was served in plain text; its clients are sent to https:// now, "+
+				"and those that speak no TLS need an app of their own with tls: off", host)
 		}
-		if a.tls = safer(a.tls, one.tls); host != "" {
+		if a.tls = mergeTLSModes(a.tls, next.tls); host != "" {
 			a.hosts = append(a.hosts, host)
 		}
 	}
 }
 
-// appOf is the app that a service is at one host.
-func (t *town) appOf(host string, to *service, all []*route) app {
-	a := app{to: to, tls: t.tls[host]}
-	for _, r := range all {
-		if up := t.above(host, r.path); up == nil || up.to != to {
+// newApp builds the app for one backend of host. Its first path supplies the app-wide settings; routes that differ become locations.
+func (t *routeTable) newApp(host string, to *backend, routes []*route) app {
+	a := app{backend: to, tls: t.tls[host]}
+	for _, r := range routes {
+		if parent := t.parentRoute(host, r.path); parent == nil || parent.backend != to {
 			a.paths = append(a.paths, r.path)
 		}
 	}
-	base := *t.owners[host][a.paths[0]]
-	var answers, asked []fields
-	for _, r := range all {
-		answers, asked = append(answers, r.rules.answers), append(asked, r.rules.asked)
+	base := *t.routes[host][a.paths[0]]
+	var respHeaders, reqHeaders []headerChanges
+	for _, r := range routes {
+		respHeaders, reqHeaders = append(respHeaders, r.rules.respHeaders), append(reqHeaders, r.rules.reqHeaders)
 	}
-	own := rules{maxBody: -1}
-	base.rules.answers, own.answers = base.rules.answers.shared(answers)
-	base.rules.asked, own.asked = base.rules.asked.shared(asked)
-	a.keys = slices.Concat(base.rules.entries(), base.rules.whole)
-	if len(own.answers)+len(own.asked) > 0 {
-		a.parts = append(a.parts, part{base.path, own.entries()})
+	baseOnly := rules{maxBody: -1}
+	base.rules.respHeaders, baseOnly.respHeaders = base.rules.respHeaders.splitCommon(respHeaders)
+	base.rules.reqHeaders, baseOnly.reqHeaders = base.rules.reqHeaders.splitCommon(reqHeaders)
+	a.keys = slices.Concat(base.rules.toEntries(), base.rules.appWide)
+	if len(baseOnly.respHeaders)+len(baseOnly.reqHeaders) > 0 {
+		a.locations = append(a.locations, appLocation{base.path, baseOnly.toEntries()})
 	}
-	for _, r := range all {
+	for _, r := range routes {
 		if r.path == base.path {
 			continue
 		}
-		keys := t.checkWhole(r, base.rules).beside(base.rules)
-		if up := t.above(host, r.path); len(keys) > 0 || up != nil && up.to == to && up.path != base.path && len(up.rules.beside(base.rules)) > 0 || len(own.answers)+len(own.asked) > 0 {
-			a.parts = append(a.parts, part{r.path, keys})
+		keys := t.checkAppWideKeys(r, base.rules).diffFrom(base.rules)
+		// An empty location is still needed if the route would otherwise get the settings of an enclosing location.
+		if parent := t.parentRoute(host, r.path); len(keys) > 0 || parent != nil && parent.backend == to && parent.path != base.path &&
+			len(parent.rules.diffFrom(base.rules)) > 0 || len(baseOnly.respHeaders)+len(baseOnly.reqHeaders) > 0 {
+			a.locations = append(a.locations, appLocation{r.path, keys})
 		}
 	}
-	for _, one := range t.spots[host] {
-		if one.appliesTo(to) {
-			a.parts = append(a.parts, part{one.names, one.keys})
+	for _, rule := range t.nameRules[host] {
+		if rule.appliesTo(to) {
+			a.locations = append(a.locations, appLocation{rule.names, rule.keys})
 		}
 	}
 	if slices.Equal(a.paths, []string{"/"}) {
@@ -293,8 +297,8 @@ func (t *town) appOf(host string, to *service, all []*route) app {
 	return a
 }
 
-// safer is the mode that has a certificate, where hosts of one app differ.
-func safer(a, b spec.TLSMode) spec.TLSMode {
+// mergeTLSModes picks the mode for an app whose hosts differ: manual over automatic ("") over off.
+func mergeTLSModes(a, b spec.TLSMode) spec.TLSMode {
 	order := []spec.TLSMode{spec.TLSOff, "", spec.TLSManual}
 	return order[max(slices.Index(order, a), slices.Index(order, b))]
 }

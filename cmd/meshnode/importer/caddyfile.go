@@ -11,30 +11,28 @@ import (
 	"strings"
 )
 
-// caddyWord is a word of a Caddyfile.
-type caddyWord struct {
-	text   string
-	line   int
-	last   bool // its line ends behind it
-	quoted bool
+type caddyToken struct {
+	text     string
+	line     int
+	endsLine bool
+	quoted   bool
 }
 
-// brace reports whether a word is a brace that opens or closes a block, and not text.
-func (w caddyWord) brace(c string) bool { return w.text == c && !w.quoted }
+func (tok caddyToken) isBrace(c string) bool { return tok.text == c && !tok.quoted }
 
-// caddyWords splits a Caddyfile as Caddy does: at blanks, with quotes, backquotes, and comments at the beginning of a word.
-func caddyWords(path, text string) ([]caddyWord, error) {
-	var out []caddyWord
+// tokenizeCaddyfile splits text at whitespace as Caddy does. Quotes, backquotes and # are special only at the start of a token.
+func tokenizeCaddyfile(path, text string) ([]caddyToken, error) {
+	var out []caddyToken
 	line := 1
 	for i := 0; i < len(text); {
 		switch c := text[i]; {
 		case c == '\n':
 			if len(out) > 0 {
-				out[len(out)-1].last = true
+				out[len(out)-1].endsLine = true
 			}
 			line++
 			i++
-		case strings.HasPrefix(text[i:], "\\\n"): // the line goes on
+		case strings.HasPrefix(text[i:], "\\\n"): // line continuation
 			line++
 			i += 2
 		case c == ' ' || c == '\t' || c == '\r':
@@ -52,10 +50,10 @@ func caddyWords(path, text string) ([]caddyWord, error) {
 				end++
 			}
 			if end >= len(text) {
-				return nil, place{path, line}.errorf("the quote that begins here is never closed")
+				return nil, position{path, line}.errorf("the quote that begins here is never closed")
 			}
 			word := text[i+1 : end]
-			out = append(out, caddyWord{text: strings.ReplaceAll(word, `\"`, `"`), line: line, quoted: true})
+			out = append(out, caddyToken{text: strings.ReplaceAll(word, `\"`, `"`), line: line, quoted: true})
 			line += strings.Count(word, "\n")
 			i = end + 1
 		default:
@@ -63,40 +61,41 @@ func caddyWords(path, text string) ([]caddyWord, error) {
 			for end < len(text) && !strings.ContainsRune(" \t\r\n", rune(text[end])) {
 				end++
 			}
-			out = append(out, caddyWord{text: text[i:end], line: line})
+			out = append(out, caddyToken{text: text[i:end], line: line})
 			i = end
 		}
 	}
 	if len(out) > 0 {
-		out[len(out)-1].last = true
+		out[len(out)-1].endsLine = true
 	}
 	return out, nil
 }
 
-// caddyParser makes directives of words: each has a line, and the block that begins at its end.
+// caddyParser builds directives from tokens. A directive is one line, optionally followed by a block.
 type caddyParser struct {
-	path  string
-	words []caddyWord
-	depth int
+	path   string
+	tokens []caddyToken
+	depth  int
 }
 
-func (p *caddyParser) block(opened place) ([]directive, error) {
+// parseBlock parses up to the brace that closes the block, or to the end of the file if opened is zero.
+func (p *caddyParser) parseBlock(opened position) ([]directive, error) {
 	if p.depth++; p.depth > maxDepth {
 		return nil, opened.errorf("more than %d blocks stand in each other", maxDepth)
 	}
 	defer func() { p.depth-- }()
 	var out []directive
-	for len(p.words) > 0 {
-		first := p.words[0]
-		at := place{p.path, first.line}
-		if first.brace("}") {
-			p.words = p.words[1:]
+	for len(p.tokens) > 0 {
+		first := p.tokens[0]
+		pos := position{p.path, first.line}
+		if first.isBrace("}") {
+			p.tokens = p.tokens[1:]
 			if opened.line == 0 {
-				return nil, at.errorf("this } closes nothing; take it out, or see that a blank stands before its {")
+				return nil, pos.errorf("this } closes nothing; take it out, or see that a blank stands before its {")
 			}
 			return out, nil
 		}
-		d, err := p.directive(at)
+		d, err := p.parseDirective(pos)
 		if err != nil {
 			return nil, err
 		}
@@ -108,53 +107,52 @@ func (p *caddyParser) block(opened place) ([]directive, error) {
 	return out, nil
 }
 
-// directive reads one line. A comma at its end has the next line go on with it, as the names of a site do.
-func (p *caddyParser) directive(at place) (directive, error) {
-	d := directive{at: at}
-	for i := 0; len(p.words) > 0; i++ {
-		w := p.words[0]
-		p.words = p.words[1:]
-		if w.brace("{") && w.last {
+// parseDirective parses one line and its block. A trailing comma continues the line, as in a list of site addresses.
+func (p *caddyParser) parseDirective(pos position) (directive, error) {
+	d := directive{pos: pos}
+	for i := 0; len(p.tokens) > 0; i++ {
+		tok := p.tokens[0]
+		p.tokens = p.tokens[1:]
+		if tok.isBrace("{") && tok.endsLine {
 			var err error
-			d.block, err = p.block(place{p.path, w.line})
+			d.block, err = p.parseBlock(position{p.path, tok.line})
 			if d.block == nil {
 				d.block = []directive{}
 			}
 			return d, err
 		}
 		if i == 0 {
-			d.name = w.text
+			d.name = tok.text
 		} else {
-			d.args = append(d.args, w.text)
+			d.args = append(d.args, tok.text)
 		}
-		if w.last && (w.quoted || !strings.HasSuffix(w.text, ",")) {
+		if tok.endsLine && (tok.quoted || !strings.HasSuffix(tok.text, ",")) {
 			break
 		}
 	}
 	return d, nil
 }
 
-var caddyVariable = regexp.MustCompile(`\{\$([A-Za-z0-9_]+)(:[^}]*)?\}`)
+var caddyEnvVarRE = regexp.MustCompile(`\{\$([A-Za-z0-9_]+)(:[^}]*)?\}`)
 
-// caddyReader reads Caddyfiles with what they import.
 type caddyReader struct {
-	files    *files
+	files    *fileReader
 	environ  []string
 	snippets map[string][]directive
 }
 
-// file reads one file. Variables of the environment are filled in first, as Caddy does; those that are not set stay, to be named.
-func (r *caddyReader) file(path string) ([]directive, error) {
-	if err := r.files.enter(path); err != nil {
+// parseFile expands environment variables first, as Caddy does. Unset variables stay in the text to be reported later.
+func (r *caddyReader) parseFile(path string) ([]directive, error) {
+	if err := r.files.pushFile(path); err != nil {
 		return nil, err
 	}
-	defer r.files.leave()
-	text, err := r.files.text(path)
+	defer r.files.popFile()
+	text, err := r.files.readText(path)
 	if err != nil {
 		return nil, err
 	}
-	text = caddyVariable.ReplaceAllStringFunc(text, func(found string) string {
-		m := caddyVariable.FindStringSubmatch(found)
+	text = caddyEnvVarRE.ReplaceAllStringFunc(text, func(found string) string {
+		m := caddyEnvVarRE.FindStringSubmatch(found)
 		for _, v := range r.environ {
 			if value, ok := strings.CutPrefix(v, m[1]+"="); ok && value != "" {
 				return value
@@ -165,23 +163,23 @@ func (r *caddyReader) file(path string) ([]directive, error) {
 		}
 		return found
 	})
-	words, err := caddyWords(path, text)
+	tokens, err := tokenizeCaddyfile(path, text)
 	if err != nil {
 		return nil, err
 	}
-	all, err := (&caddyParser{path: path, words: words}).block(place{})
+	block, err := (&caddyParser{path: path, tokens: tokens}).parseBlock(position{})
 	if err != nil {
 		return nil, err
 	}
-	return r.imported(filepath.Dir(path), all)
+	return r.expandImports(filepath.Dir(path), block)
 }
 
-// imported puts snippets and files in the place of the imports that name them.
-func (r *caddyReader) imported(dir string, all []directive) ([]directive, error) {
+// expandImports records snippet definitions and replaces each import or invoke with the snippet or files that it names.
+func (r *caddyReader) expandImports(dir string, block []directive) ([]directive, error) {
 	var out []directive
-	for _, d := range all {
-		if r.files.parts++; r.files.parts > maxParts {
-			return nil, d.at.errorf("there are more than %d directives", int(maxParts))
+	for _, d := range block {
+		if r.files.numDirectives++; r.files.numDirectives > maxDirectives {
+			return nil, d.pos.errorf("there are more than %d directives", int(maxDirectives))
 		}
 		if name, ok := strings.CutPrefix(strings.TrimPrefix(d.name, "&"), "("); ok && d.block != nil {
 			r.snippets[strings.TrimSuffix(name, ")")] = d.block
@@ -190,85 +188,84 @@ func (r *caddyReader) imported(dir string, all []directive) ([]directive, error)
 		var err error
 		if d.name != "import" && d.name != "invoke" {
 			if d.block != nil {
-				if d.block, err = r.imported(dir, d.block); d.block == nil {
+				if d.block, err = r.expandImports(dir, d.block); d.block == nil {
 					d.block = []directive{}
 				}
 			}
 			out = append(out, d)
 		} else {
-			var more []directive
-			more, err = r.importOf(dir, d)
-			out = append(out, more...)
+			var imported []directive
+			imported, err = r.expandImport(dir, d)
+			out = append(out, imported...)
 		}
 		if err != nil {
-			return nil, d.at.locate(err)
+			return nil, d.pos.wrapError(err)
 		}
 	}
 	return out, nil
 }
 
-func (r *caddyReader) importOf(dir string, d directive) ([]directive, error) {
-	if slices.ContainsFunc(d.args, func(a string) bool { return len(a) > maxWord }) {
-		return nil, fmt.Errorf("an argument is longer than %d letters", maxWord)
+func (r *caddyReader) expandImport(dir string, d directive) ([]directive, error) {
+	if slices.ContainsFunc(d.args, func(a string) bool { return len(a) > maxWordLen }) {
+		return nil, fmt.Errorf("an argument is longer than %d letters", maxWordLen)
 	}
 	if snippet, ok := r.snippets[d.arg(0)]; ok {
 		name := "(" + d.arg(0) + ")"
-		if err := r.files.enter(name); err != nil {
+		if err := r.files.pushFile(name); err != nil {
 			return nil, err
 		}
-		defer r.files.leave()
-		return r.imported(dir, withArgs(snippet, d.more()))
+		defer r.files.popFile()
+		return r.expandImports(dir, substituteArgs(snippet, d.restArgs()))
 	}
-	paths, err := r.files.found(dir, d)
+	paths, err := r.files.resolveInclude(dir, d)
 	if err != nil {
 		return nil, err
 	}
 	var out []directive
 	for _, path := range paths {
-		more, err := r.file(path)
+		imported, err := r.parseFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
-			out = append(out, d) // whoever walks over it says that it is missing
+			out = append(out, d) // keep the import, to be reported as missing later
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, withArgs(more, d.more())...)
+		out = append(out, substituteArgs(imported, d.restArgs())...)
 	}
 	return out, nil
 }
 
-var restOfArgs = regexp.MustCompile(`^\{args\[(\d{0,3}):\]\}$`)
+var variadicArgsRE = regexp.MustCompile(`^\{args\[(\d{0,3}):\]\}$`)
 
-// withArgs puts the arguments of an import into what it brings.
-func withArgs(all []directive, args []string) []directive {
+// substituteArgs returns a copy of block with the {args...} placeholders replaced by the arguments of an import.
+func substituteArgs(block []directive, args []string) []directive {
 	var pairs []string
 	for i, a := range args {
 		n := strconv.Itoa(i)
 		pairs = append(pairs, "{args["+n+"]}", a, "{args."+n+"}", a)
 	}
-	filled := strings.NewReplacer(pairs...)
-	out := make([]directive, len(all))
-	for i, d := range all {
-		out[i] = directive{name: filled.Replace(d.name), at: d.at}
+	replacer := strings.NewReplacer(pairs...)
+	out := make([]directive, len(block))
+	for i, d := range block {
+		out[i] = directive{name: replacer.Replace(d.name), pos: d.pos}
 		for _, a := range d.args {
-			if m := restOfArgs.FindStringSubmatch(a); m != nil {
-				from, _ := strconv.Atoi(m[1]) // none is all
+			if m := variadicArgsRE.FindStringSubmatch(a); m != nil {
+				from, _ := strconv.Atoi(m[1]) // an omitted index is 0
 				out[i].args = append(out[i].args, args[min(from, len(args)):]...)
 				continue
 			}
-			out[i].args = append(out[i].args, filled.Replace(a))
+			out[i].args = append(out[i].args, replacer.Replace(a))
 		}
 		if d.block != nil {
-			out[i].block = withArgs(d.block, args)
+			out[i].block = substituteArgs(d.block, args)
 		}
 	}
 	return out
 }
 
-// unset names the variable of the environment that a word still has.
-func unset(word string) string {
-	if m := caddyVariable.FindStringSubmatch(word); m != nil {
+func unsetVariableNote(word string) string {
+	if m := caddyEnvVarRE.FindStringSubmatch(word); m != nil {
 		return fmt.Sprintf("%s is not set here; set it for this command: %s=... meshnode import", m[1], m[1])
 	}
 	return ""

@@ -7,81 +7,80 @@ import (
 	"strings"
 )
 
-const whyPart = "requests are told apart by names, addresses and paths alone; look at them in the app"
+const whyMatcher = "requests are told apart by names, addresses and paths alone; look at them in the app"
 
-// matched finds out which requests a directive is for, and what follows that in its line.
-func (v *caddySite) matched(d directive, w where) (where, []string) {
+// readMatcher narrows sel by the optional matcher in the first argument of d, and also returns the remaining arguments.
+func (s *caddySite) readMatcher(d directive, sel selector) (selector, []string) {
 	first := d.arg(0)
-	ofCaddy1 := listed("proxy internal ipfilter", d.name) || d.name == "basicauth" && d.block == nil
+	isCaddy1 := hasWord("proxy internal ipfilter", d.name) || d.name == "basicauth" && d.block == nil
 	switch {
 	case first == "*", first == "/" && d.name == "proxy":
-		return w, d.more()
-	case strings.HasPrefix(first, "/") && ofCaddy1: // to which a path was a beginning
-		return v.below(w, []string{first + "*"}), d.more()
+		return sel, d.restArgs()
+	case strings.HasPrefix(first, "/") && isCaddy1: // Caddy 1 paths are prefixes
+		return s.selectPaths(sel, []string{first + "*"}), d.restArgs()
 	case strings.HasPrefix(first, "/"):
-		return v.below(w, d.args[:1]), d.more()
+		return s.selectPaths(sel, d.args[:1]), d.restArgs()
 	case strings.HasPrefix(first, "@"):
-		for _, m := range mergeMatchers(v.matchers[first]) {
-			w = v.match(w, m)
+		for _, m := range mergeMatchers(s.matchers[first]) {
+			sel = s.applyMatcherLine(sel, m)
 		}
-		if len(v.matchers[first]) == 0 || len(w.hosts) == 0 && len(v.hosts) > 0 {
-			w.part = whyPart
+		if len(s.matchers[first]) == 0 || len(sel.hosts) == 0 && len(s.hosts) > 0 {
+			sel.inexact = whyMatcher
 		}
-		return w, d.more()
+		return sel, d.restArgs()
 	}
-	return w, d.args
+	return sel, d.args
 }
 
-// match narrows down which requests are meant by one line of a matcher.
-func (v *caddySite) match(w where, m directive) where {
+func (s *caddySite) applyMatcherLine(sel selector, m directive) selector {
 	switch m.name {
 	case "path":
-		return v.below(w, m.args)
+		return s.selectPaths(sel, m.args)
 	case "path_regexp":
-		paths, names, exact := meant(m.last())
-		w.either = len(paths) > 0 && len(names) > 0
-		if w.paths, w.names = w.withPrefix(paths), names; !exact || w.either {
-			w.part = whyPart
+		paths, names, exact := translateRegexp(m.lastArg())
+		sel.pathOrName = len(paths) > 0 && len(names) > 0
+		if sel.paths, sel.names = sel.withPrefix(paths), names; !exact || sel.pathOrName {
+			sel.inexact = whyMatcher
 		}
 		if len(paths) == 0 {
-			w.paths = []string{"/"}
+			sel.paths = []string{"/"}
 		}
 	case "host":
-		w.hosts = nil
+		sel.hosts = nil
 		for _, word := range m.args {
-			if host, ok := hostName(word); ok {
-				w.hosts = append(w.hosts, host)
+			if host, ok := normalizeHost(word); ok {
+				sel.hosts = append(sel.hosts, host)
 			}
 		}
 	case "remote_ip", "client_ip":
-		if len(w.in) > 0 { // clients must be in both lists
-			w.part = whyPart
+		if len(sel.onlyNets) > 0 { // clients must be in both lists
+			sel.inexact = whyMatcher
 		}
-		w.in = w.readNetworks(m.args)
+		sel.onlyNets = sel.readNetworks(m.args)
 	case "not":
 		inner := m.block
 		if len(m.args) > 0 {
-			inner = []directive{{name: m.args[0], args: m.more()}}
+			inner = []directive{{name: m.args[0], args: m.restArgs()}}
 		}
 		if len(inner) == 1 && (inner[0].name == "remote_ip" || inner[0].name == "client_ip") {
-			w.out = slices.Concat(w.out, w.readNetworks(inner[0].args))
+			sel.exceptNets = slices.Concat(sel.exceptNets, sel.readNetworks(inner[0].args))
 			break
 		}
-		w.part = whyPart
+		sel.inexact = whyMatcher
 	default:
-		w.part = whyPart
+		sel.inexact = whyMatcher
 	}
-	return w
+	return sel
 }
 
-func networks(words []string) (out []string) {
+func parseNetworks(words []string) (out []string) {
 	for _, word := range words {
 		switch {
 		case word == "forwarded":
 		case word == "private_ranges":
 			out = append(out, "192.168.0.0/16", "172.16.0.0/12", "10.0.0.0/8", "127.0.0.0/8", "fd00::/8", "::1")
 		default:
-			if _, ok := networkOf(word); ok {
+			if _, ok := parseNetwork(word); ok {
 				out = append(out, word)
 			}
 		}
@@ -89,46 +88,45 @@ func networks(words []string) (out []string) {
 	return out
 }
 
-// judged are the lists for the clients that are meant.
-func (w where) judged() (allow, deny []string) { return w.in, w.out }
+func (sel selector) accessLists() (allow, deny []string) { return sel.onlyNets, sel.exceptNets }
 
-// below is where some paths are meant.
-func (v *caddySite) below(w where, patterns []string) where {
+// selectPaths converts Caddy path patterns into the paths (see coversPath) and file name globs of sel.
+func (s *caddySite) selectPaths(sel selector, patterns []string) selector {
 	var paths []string
 	for _, p := range patterns {
 		if name, ok := strings.CutPrefix(p, "*"); ok && !strings.Contains(strings.Trim(name, "*/"), "/") { // *.css, */.git/*
 			if !strings.HasPrefix(name, "/") {
 				name = "*" + name
 			}
-			if name = strings.Trim(strings.TrimSuffix(name, "/*"), "/"); goodNames(name) {
-				w.names = append(w.names, name)
+			if name = strings.Trim(strings.TrimSuffix(name, "/*"), "/"); isValidNameGlob(name) {
+				sel.names = append(sel.names, name)
 				continue
 			}
-			w.part = whyPart
+			sel.inexact = whyMatcher
 			continue
 		}
-		begin, open := strings.CutSuffix(p, "*")
-		path, ok := webPath(begin)
+		prefix, wildcard := strings.CutSuffix(p, "*")
+		path, ok := normalizePath(prefix)
 		switch {
 		case !ok:
-			w.part = "write the beginnings of these paths into paths of the app, like /api"
+			sel.inexact = "write the beginnings of these paths into paths of the app, like /api"
 			continue
-		case !open:
+		case !wildcard:
 			path = "=" + path
-		case path != "/" && !strings.HasSuffix(begin, "/"):
+		case path != "/" && !strings.HasSuffix(prefix, "/"):
 			path += "*"
 		}
 		paths = append(paths, path)
 	}
 	if len(paths) > 0 {
-		w.paths, w.either = w.withPrefix(paths), len(w.names) > 0
+		sel.paths, sel.pathOrName = sel.withPrefix(paths), len(sel.names) > 0
 	}
-	return w
+	return sel
 }
 
-// bound reads where a site listens: one address of the server admits only the clients that reach it.
-func (v *caddySite) bound(all []directive) {
-	for _, d := range all {
+// readBind translates binding to a non-public address into an allow list of the networks that could reach that address.
+func (s *caddySite) readBind(block []directive) {
+	for _, d := range block {
 		if d.name != "bind" && d.name != "default_bind" {
 			continue
 		}
@@ -136,86 +134,85 @@ func (v *caddySite) bound(all []directive) {
 		for i, word := range d.args {
 			listens[i] = directive{name: "listen", args: []string{strings.Replace(word, "unix/", "unix:", 1)}}
 		}
-		if inside := (&server{block: listens}).inside(); inside != nil {
-			v.notes.know(d, "only those came to %s who reached that address; others get 403", strings.Join(v.hosts, ", "))
-			v.later = append(v.later, overlay{where{paths: []string{"/"}}, func(r *rules) {
-				if v.restrict(d, r, inside, nil); len(inside) == 0 {
-					r.closed = d.name
+		if allowed := (&nginxServer{block: listens}).reachableFrom(); allowed != nil {
+			s.notes.addInfo(d, "only those came to %s who reached that address; others get 403", strings.Join(s.hosts, ", "))
+			s.overlays = append(s.overlays, overlay{selector{paths: []string{"/"}}, func(r *rules) {
+				if s.mergeAddressRules(d, r, allowed, nil); len(allowed) == 0 {
+					r.closedBy = d.name
 				}
 			}})
 		} else if !slices.Contains(d.args, "0.0.0.0") {
-			v.notes.know(d, knowAllAddresses)
+			s.notes.addInfo(d, infoAllAddresses)
 		}
 	}
 }
 
-// rule reads a directive that changes the rules for some requests; false for others.
-func (v *caddySite) rule(d directive, w where) bool {
-	w, args := v.matched(d, w)
-	later := func(change func(*rules)) {
+// readRule queues a directive as an overlay, a rule change applied once all routes are known. It returns false if d is not a rule.
+func (s *caddySite) readRule(d directive, sel selector) bool {
+	sel, args := s.readMatcher(d, sel)
+	addOverlay := func(apply func(*rules)) {
 		if d.name != "encode" && d.name != "gzip" {
-			v.checkMatcher(d, w)
+			s.noteInexactMatcher(d, sel)
 		}
-		v.later = append(v.later, overlay{w, change})
+		s.overlays = append(s.overlays, overlay{sel, apply})
 	}
 	switch d.name {
 	case "basicauth", "basic_auth":
-		v.requirePassword(d, w)
+		s.readBasicAuth(d, sel)
 	case "forward_auth", "jwt", "jwtauth", "authenticate", "authorize", "internal", "ipfilter":
-		v.shut(d, w)
+		s.failClosed(d, sel)
 	case "abort", "error", "respond":
-		return v.refused(d, w, args)
+		return s.readRefusal(d, sel, args)
 	case "header", "request_header":
-		var changes fields
+		var changes headerChanges
 		for _, line := range headerLines(d, args) {
 			if d.name == "request_header" {
-				v.requestField(d, &changes, line)
+				s.readRequestHeader(d, &changes, line)
 			} else {
-				v.header(d, &changes, line)
+				s.readHeaderChange(d, &changes, line)
 			}
 		}
-		if d.name == "request_header" && slices.ContainsFunc(changes, func(one entry) bool { return one.value == "" }) {
-			v.notes.know(d, knowCleared)
+		if d.name == "request_header" && slices.ContainsFunc(changes, func(e entry) bool { return e.value == "" }) {
+			s.notes.addInfo(d, infoHeaderCleared)
 		}
-		later(func(r *rules) {
-			to := &r.answers
+		addOverlay(func(r *rules) {
+			to := &r.respHeaders
 			if d.name == "request_header" {
-				to = &r.asked
+				to = &r.reqHeaders
 			}
-			for _, one := range changes {
-				to.set(one.key, one.value)
+			for _, e := range changes {
+				to.set(e.key, e.value)
 			}
 		})
 	case "request_body":
-		v.requestBody(d, later)
+		s.readRequestBody(d, addOverlay)
 	case "encode", "gzip":
-		later(func(r *rules) {
-			if one := (entry{key: "compress", value: "true"}); !slices.Contains(r.whole, one) {
-				r.whole = append(r.whole, one)
+		addOverlay(func(r *rules) {
+			if e := (entry{key: "compress", value: "true"}); !slices.Contains(r.appWide, e) {
+				r.appWide = append(r.appWide, e)
 			}
 		})
 	case "uri":
-		return w.strips(d)
+		return sel.isOwnPrefixStrip(d)
 	default:
 		return false
 	}
 	return true
 }
 
-// checkMatcher names a change that was meant for requests which an app file cannot tell from others.
-func (v *caddySite) checkMatcher(d directive, w where) {
+func (s *caddySite) noteInexactMatcher(d directive, sel selector) {
 	switch {
-	case w.part != "" && d.name == "request_body":
-		v.notes.open(d, "%s", w.part)
-	case w.part != "":
-		v.notes.add(d, "%s", w.part)
-	case len(w.in)+len(w.out) > 0:
-		v.notes.add(d, "it holds for clients of all addresses now; tell them apart in the app")
+	case sel.inexact != "" && d.name == "request_body":
+		s.notes.addUnenforced(d, "%s", sel.inexact)
+	case sel.inexact != "":
+		s.notes.addTodo(d, "%s", sel.inexact)
+	case len(sel.onlyNets)+len(sel.exceptNets) > 0:
+		s.notes.addTodo(d, "it holds for clients of all addresses now; tell them apart in the app")
 	}
 }
 
-// refused reads what keeps clients out; false for an answer.
-func (v *caddySite) refused(d directive, w where, args []string) bool {
+// readRefusal translates abort, error or respond into access rules. It returns false for a respond that does not deny access.
+func (s *caddySite) readRefusal(d directive, sel selector, args []string) bool {
 	code := "403"
 	for _, word := range args {
 		if len(word) == 3 && strings.Trim(word, "0123456789") == "" {
@@ -223,36 +220,35 @@ func (v *caddySite) refused(d directive, w where, args []string) bool {
 		}
 	}
 	switch {
-	case d.name == "respond" && (len(args) == 0 || !refuses(code) || !slices.Contains(args, code)):
+	case d.name == "respond" && (len(args) == 0 || !isRefusalStatus(code) || !slices.Contains(args, code)):
 		return false
-	case w.part != "":
-		v.shut(d, w)
-	case w.everything() && !w.shadows && slices.Equal(w.hosts, v.hosts): // what no app has is refused anyway
-		v.seen.refusals = append(v.seen.refusals, refusal{v.hosts, d})
+	case sel.inexact != "":
+		s.failClosed(d, sel)
+	case sel.matchesAll() && !sel.beforeHandler && slices.Equal(sel.hosts, s.hosts): // unrouted requests are refused anyway
+		s.seen.refusals = append(s.seen.refusals, refusal{s.hosts, d})
 	default:
-		allow, deny := w.out, w.in
+		allow, deny := sel.exceptNets, sel.onlyNets
 		if len(allow)+len(deny) == 0 {
 			deny = []string{"all"}
 		}
-		v.later = append(v.later, overlay{w, func(r *rules) { v.restrict(d, r, allow, deny) }})
+		s.overlays = append(s.overlays, overlay{sel, func(r *rules) { s.mergeAddressRules(d, r, allow, deny) }})
 	}
 	return true
 }
 
-// users are names with their hashes, as an app file has them.
-func users(block []directive) string {
-	var all fields
+func formatUsers(block []directive) string {
+	var users headerChanges
 	for _, d := range block {
 		hash := d.arg(0)
-		if plain, err := base64.StdEncoding.DecodeString(hash); err == nil && strings.HasPrefix(string(plain), "$") { // as older releases have it
+		// older Caddy versions
+		if plain, err := base64.StdEncoding.DecodeString(hash); err == nil && strings.HasPrefix(string(plain), "$") {
 			hash = string(plain)
 		}
-		all = append(all, entry{key: d.name, value: hash})
+		users = append(users, entry{key: d.name, value: hash})
 	}
-	return all.text()
+	return users.formatYAML()
 }
 
-// headerLines are the changes that stand in a line, or in its block.
 func headerLines(d directive, args []string) [][]string {
 	if len(args) > 0 {
 		return [][]string{args}
@@ -266,95 +262,94 @@ func headerLines(d directive, args []string) [][]string {
 	return out
 }
 
-// header adds a change to a field as Caddy writes it: -Name takes one away, +Name adds one, and ?Name is for where there is none.
-func (v *caddySite) header(d directive, to *fields, line []string) {
+// readHeaderChange parses one change: -Name removes a header, +Name adds a value, and ?Name (set if absent) is treated like Name.
+func (s *caddySite) readHeaderChange(d directive, to *headerChanges, line []string) {
 	name := strings.TrimPrefix(strings.TrimPrefix(line[0], "?"), ">")
 	value := ""
 	if len(line) > 1 {
 		value = line[1]
 	}
-	switch gone, ok := strings.CutPrefix(name, "-"); {
+	switch removed, ok := strings.CutPrefix(name, "-"); {
 	case strings.Contains(name, "*"):
-		v.notes.add(d, "patterns are not available; name each header in the app")
-	case !goodField(strings.TrimPrefix(name, "-"), strings.ReplaceAll(value, "{", ""), false):
-		v.notes.add(d, whyField)
+		s.notes.addTodo(d, "patterns are not available; name each header in the app")
+	case !isValidHeader(strings.TrimPrefix(name, "-"), strings.ReplaceAll(value, "{", ""), false):
+		s.notes.addTodo(d, whyFixedHeader)
 	case ok:
-		to.set(gone, "")
+		to.set(removed, "")
 	case len(line) > 2 || strings.Contains(value, "{"):
-		v.notes.add(d, whyVariable)
+		s.notes.addTodo(d, whyVariable)
 	case value != "":
 		to.set(name, value)
 	}
 }
 
-// overlay changes the rules of the routes that a directive is for. Where it is for a part of one, that gets a route of its own.
-func (s *site) overlay(o overlay) {
+// applyOverlay changes the rules of the routes that o selects. A selected path inside a wider route gets a route of its own.
+func (s *site) applyOverlay(o overlay) {
 	if len(o.names) > 0 {
 		r := rules{maxBody: -1}
-		o.change(&r)
-		s.spots = append(s.spots, spot{names: strings.Join(o.names, " "), keys: r.entries(), at: s.from})
+		o.apply(&r)
+		s.nameRules = append(s.nameRules, nameRule{names: strings.Join(o.names, " "), keys: r.toEntries(), source: s.source})
 	}
-	if o.part != "" || len(o.names) > 0 && !o.either {
+	if o.inexact != "" || len(o.names) > 0 && !o.pathOrName {
 		return
 	}
 	for _, p := range o.paths {
-		var around *route
+		var parent *route
 		found := false
 		for i := range s.routes {
 			r := &s.routes[i]
 			switch {
-			case r.path == p || covers(p, r.path):
-				found = found || r.path == p && r.part == ""
-				o.change(&r.rules)
-			case r.part == "" && covers(r.path, p) && (around == nil || covers(around.path, r.path)):
-				around = r
+			case r.path == p || coversPath(p, r.path):
+				found = found || r.path == p && r.inexact == ""
+				o.apply(&r.rules)
+			case r.inexact == "" && coversPath(r.path, p) && (parent == nil || coversPath(parent.path, r.path)):
+				parent = r
 			}
 		}
-		if !found && around != nil {
-			own := *around
-			own.path = p
-			own.rules = own.rules.clone()
-			o.change(&own.rules)
-			s.routes = append(s.routes, own)
+		if !found && parent != nil {
+			child := *parent
+			child.path = p
+			child.rules = child.rules.clone()
+			o.apply(&child.rules)
+			s.routes = append(s.routes, child)
 		}
 	}
 }
 
-// files reads a file_server.
-func (v *caddySite) files(d directive, w where) {
-	w, _ = v.matched(d, w)
+func (s *caddySite) readFileServer(d directive, sel selector) {
+	sel, _ = s.readMatcher(d, sel)
 	if slices.Contains(d.args, "browse") {
-		v.notes.know(d, knowListing)
+		s.notes.addInfo(d, infoListing)
 	}
 	for _, c := range d.block {
 		switch c.name {
 		case "root":
-			w.root = c.arg(0)
+			sel.root = c.arg(0)
 		case "hide":
 			names := make([]string, len(c.args))
 			for i, word := range c.args {
-				if names[i] = path.Base(word); !goodNames(names[i]) {
+				if names[i] = path.Base(word); !isValidNameGlob(names[i]) {
 					names[i] = "*" + strings.Trim(names[i], "* ") + "*"
 				}
 			}
-			v.later = append(v.later, overlay{where{names: names}, func(r *rules) { r.deny = []string{"all"} }})
+			s.overlays = append(s.overlays, overlay{selector{names: names}, func(r *rules) { r.deny = []string{"all"} }})
 		case "browse":
-			v.notes.know(c, knowListing)
+			s.notes.addInfo(c, infoListing)
 		default:
-			if !listed(harmlessOfFiles, c.name) {
-				v.notes.add(c, whyUnknown)
+			if !hasWord(harmlessFileOpts, c.name) {
+				s.notes.addTodo(c, whyUnknown)
 			}
 		}
 	}
-	if !strings.HasPrefix(w.root, "/") || strings.Contains(w.root, "{") {
-		v.notes.add(d, whyFolder)
+	if !strings.HasPrefix(sel.root, "/") || strings.Contains(sel.root, "{") {
+		s.notes.addTodo(d, whyRelativeRoot)
 		return
 	}
-	if w.part != "" {
-		return // the files belong to the site, and are found without it
+	if sel.inexact != "" {
+		return // the files belong to the site and need no route of their own
 	}
-	to := v.folder(path.Clean(w.root))
-	to.single = to.single || w.spa
-	to.scripts = to.scripts || holds(v.at.block, "php_fastcgi", "php_server", "fastcgi")
-	v.add(d, w, to, rules{maxBody: -1})
+	to := s.getOrAddFileBackend(path.Clean(sel.root))
+	to.spa = to.spa || sel.spa
+	to.hasScripts = to.hasScripts || hasDirective(s.source.block, "php_fastcgi", "php_server", "fastcgi")
+	s.addRoutes(d, sel, to, rules{maxBody: -1})
 }

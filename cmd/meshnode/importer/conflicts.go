@@ -6,96 +6,94 @@ import (
 	"strings"
 )
 
-// A route or a site may find no place in an app. These functions see to it that its restrictions do not vanish with it.
+// Some routes and sites cannot be represented in an app. This file ensures that their access rules (guards) are not lost silently.
 
 // refusal is a site that refuses the requests for which it has no route.
 type refusal struct {
-	hosts []string
-	from  directive
+	hosts  []string
+	source directive
 }
 
-// sameGuards reports whether two sets of rules admit the same clients.
-func (r rules) sameGuards(o rules) bool {
-	return slices.Equal(r.allow, o.allow) && slices.Equal(r.deny, o.deny) && r.auth == o.auth && r.closed == o.closed && r.rate == o.rate &&
+func (r rules) hasSameGuards(o rules) bool {
+	return slices.Equal(r.allow, o.allow) && slices.Equal(r.deny, o.deny) && r.auth == o.auth && r.closedBy == o.closedBy &&
+		r.rate == o.rate &&
 		r.clientCA() == o.clientCA()
 }
 
-// restricts reports whether the rules refuse some requests.
-func (r rules) restricts() bool { return r.guarded() || r.rate != "" || r.clientCA() != "" }
+func (r rules) isRestricted() bool { return r.hasGuards() || r.rate != "" || r.clientCA() != "" }
 
 func (r rules) clientCA() string {
-	if at := slices.IndexFunc(r.whole, func(e entry) bool { return e.key == "client_ca" }); at >= 0 {
-		return r.whole[at].value
+	if at := slices.IndexFunc(r.appWide, func(e entry) bool { return e.key == "client_ca" }); at >= 0 {
+		return r.appWide[at].value
 	}
 	return ""
 }
 
 func (r rules) clone() rules {
-	r.answers, r.asked, r.whole = slices.Clone(r.answers), slices.Clone(r.asked), slices.Clone(r.whole)
+	r.respHeaders, r.reqHeaders, r.appWide = slices.Clone(r.respHeaders), slices.Clone(r.reqHeaders), slices.Clone(r.appWide)
 	return r
 }
 
-// resolve decides between two routes for one path of a host. Within one site the guarded one wins, and otherwise the earlier one.
-func (t *town) resolve(host string, had, r *route, sameSite bool) {
+// resolveConflict decides between two routes for the same host and path. Within one site the guarded route wins; otherwise prev does.
+func (t *routeTable) resolveConflict(host string, prev, r *route, sameSite bool) {
 	name := cmp.Or(host, "all names")
-	switch lost := r.rules.restricts() && !r.rules.sameGuards(had.rules); {
-	case lost && sameSite && r.rules.guarded() && !had.rules.guarded() && (r.to == nil || r.to == had.to):
-		own := *r
-		own.to, own.rules.strip = had.to, had.rules.strip
-		t.owners[host][r.path] = &own
-		t.notes.add(r.from, "its access rules hold for all of %s now; narrow them with locations", r.path)
+	switch lost := r.rules.isRestricted() && !r.rules.hasSameGuards(prev.rules); {
+	case lost && sameSite && r.rules.hasGuards() && !prev.rules.hasGuards() && (r.backend == nil || r.backend == prev.backend):
+		merged := *r
+		merged.backend, merged.rules.strip = prev.backend, prev.rules.strip
+		t.routes[host][r.path] = &merged
+		t.notes.addTodo(r.source, "its access rules hold for all of %s now; narrow them with locations", r.path)
 	case lost:
-		t.notes.open(r.from, "%s of %s has other access rules already; it stays with those", r.path, name)
-	case had.to != r.to:
-		t.notes.add(r.from, "%s of %s has an app already; it stays with that", r.path, name)
+		t.notes.addUnenforced(r.source, "%s of %s has other access rules already; it stays with those", r.path, name)
+	case prev.backend != r.backend:
+		t.notes.addTodo(r.source, "%s of %s has an app already; it stays with that", r.path, name)
 	default:
-		had.rules.maxBody = larger(had.rules.maxBody, r.rules.maxBody)
-		if !slices.Equal(had.rules.asked, r.rules.asked) || had.rules.strip != r.rules.strip {
-			t.notes.know(r.from, "%s of %s has other changes to requests already; it stays with those", r.path, name)
+		prev.rules.maxBody = looserLimit(prev.rules.maxBody, r.rules.maxBody)
+		if !slices.Equal(prev.rules.reqHeaders, r.rules.reqHeaders) || prev.rules.strip != r.rules.strip {
+			t.notes.addInfo(r.source, "%s of %s has other changes to requests already; it stays with those", r.path, name)
 		}
 	}
 }
 
-// checkRefusals names refused hosts whose requests reach an app now, because it has a wildcard or no hosts at all.
-func (t *town) checkRefusals() {
-	for _, one := range t.seen.refusals {
-		for _, host := range one.hosts {
+// checkRefusals notes hosts that the original configuration refused, but that reach a wildcard or catch-all app after the import.
+func (t *routeTable) checkRefusals() {
+	for _, r := range t.seen.refusals {
+		for _, host := range r.hosts {
 			reached := slices.ContainsFunc(t.hosts, func(other string) bool {
-				return other != host && len(t.owners[other]) > 0 && (other == "" || coversHosts([]string{other}, []string{host}))
+				return other != host && len(t.routes[other]) > 0 && (other == "" || coversHosts([]string{other}, []string{host}))
 			})
-			if reached && t.owners[host]["/"] == nil {
-				t.notes.open(one.from, "requests for %s reach the app of a wider name now; give it an app with deny: [all]", host)
+			if reached && t.routes[host]["/"] == nil {
+				t.notes.addUnenforced(r.source, "requests for %s reach the app of a wider name now; give it an app with deny: [all]", host)
 			}
 		}
 	}
 }
 
-// checkSpots names the rules for file names whose requests went to a program that no app of the host runs.
-func (t *town) checkSpots(host string, served map[*service][]*route) {
-	for _, one := range t.spots[host] {
-		if one.to != nil && served[one.to] == nil {
-			t.notes.add(one.at, "file names choose no app, so these requests go to another one; give them a path of their own")
+// checkNameRules notes file name rules that routed to a backend for which the host has no app.
+func (t *routeTable) checkNameRules(host string, served map[*backend][]*route) {
+	for _, rule := range t.nameRules[host] {
+		if rule.backend != nil && served[rule.backend] == nil {
+			t.notes.addTodo(rule.source, "file names choose no app, so these requests go to another one; give them a path of their own")
 		}
 	}
 }
 
-// checkWhole handles the keys of a route that hold for a whole app, where the app does not have them.
-func (t *town) checkWhole(r *route, app rules) rules {
-	own := r.rules
-	if ca := own.clientCA(); ca != "" && ca != app.clientCA() {
-		own.closed = "the client certificate"
-		t.notes.add(r.from, "client_ca holds for a whole app, so %s is closed; give it a host of its own", r.path)
+// checkAppWideKeys notes app-wide settings that r needs but app lacks. The returned rules deny all clients if r needs another client CA.
+func (t *routeTable) checkAppWideKeys(r *route, app rules) rules {
+	out := r.rules
+	if ca := out.clientCA(); ca != "" && ca != app.clientCA() {
+		out.closedBy = "the client certificate"
+		t.notes.addTodo(r.source, "client_ca holds for a whole app, so %s is closed; give it a host of its own", r.path)
 	}
-	for _, e := range own.whole {
-		if e.key == "trusted_proxies" && !slices.Contains(app.whole, e) {
-			t.notes.add(r.from, "trusted_proxies holds for a whole app; add these to it: %s", shown(e.value))
+	for _, e := range out.appWide {
+		if e.key == "trusted_proxies" && !slices.Contains(app.appWide, e) {
+			t.notes.addTodo(r.source, "trusted_proxies holds for a whole app; add these to it: %s", excerptOf(e.value))
 		}
 	}
-	return own
+	return out
 }
 
-// appliesTo reports whether the rules for some file names belong into the app of a service.
-func (s spot) appliesTo(to *service) bool {
-	hidden := !slices.ContainsFunc(strings.Fields(s.names), func(name string) bool { return name[0] != '.' || name == ".well-known" })
-	return (s.to == nil || s.to == to || s.guards) && !(to.filesOnly() && hidden) // such names are no files of a site
+func (n nameRule) appliesTo(to *backend) bool {
+	hidden := !slices.ContainsFunc(strings.Fields(n.names), func(name string) bool { return name[0] != '.' || name == ".well-known" })
+	return (n.backend == nil || n.backend == to || n.hasGuards) && !(to.isFilesOnly() && hidden) // static sites never serve dotfiles
 }

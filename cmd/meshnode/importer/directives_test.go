@@ -12,11 +12,11 @@ func TestCaddyProxiesAndMatchers(t *testing.T) {
 		{"reverse_proxy /a/* {\nto :4000\n}", "PORT: 4000", ""},
 		{"reverse_proxy /a/* :4000-4002", "instances: 3", ""},
 		{"reverse_proxy /a/* h2c://localhost:4000", "PORT: 4000", whyGRPC},
-		{"reverse_proxy /a/* https://localhost:4000", "PORT: 4000", whyPlain},
-		{"reverse_proxy /a/* https://b.test", "!/a", whyForeign},
+		{"reverse_proxy /a/* https://localhost:4000", "PORT: 4000", whyPlainHTTP},
+		{"reverse_proxy /a/* https://b.test", "!/a", whyExternalSite},
 		{proxy("lb_policy cookie"), "sticky: cookie", ""},
 		{proxy("lb_policy client_ip_hash"), "sticky: address", ""},
-		{proxy("lb_policy first"), "!sticky", whyBusy},
+		{proxy("lb_policy first"), "!sticky", whyBalancing},
 		{proxy("health_uri /up"), "/up", ""},
 		{proxy("header_down X-A b"), " headers:|X-A|!request_headers", ""},
 		{proxy("header_up X-A b"), "request_headers:|X-A|! headers:", ""},
@@ -88,10 +88,10 @@ func TestCaddyfileWords(t *testing.T) {
 	for text, want := range map[string]string{
 		"a \\\n b # c\nd": "1:a 2:b| 3:d|", "\"a \\\" b\nc\" `d\\`\ne#f": "1:a \" b\nc 2:d\\| 3:e#f|",
 	} {
-		words, err := caddyWords("Caddyfile", text)
+		words, err := tokenizeCaddyfile("Caddyfile", text)
 		var got []string
 		for _, w := range words {
-			got = append(got, fmt.Sprintf("%d:%s%s", w.line, w.text, map[bool]string{true: "|"}[w.last]))
+			got = append(got, fmt.Sprintf("%d:%s%s", w.line, w.text, map[bool]string{true: "|"}[w.endsLine]))
 		}
 		if strings.Join(got, " ") != want || err != nil {
 			t.Errorf("%q: got %q, %v, want %q", text, got, err, want)

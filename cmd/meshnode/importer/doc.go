@@ -1,23 +1,23 @@
-// Package importer turns the configuration of an NGINX or a Caddy that stands before an app into an app file.
+// Package importer converts an NGINX or Caddy configuration into an app file (meshnode.yaml). It only reads files and returns text. It
+// knows what a directive means for an app, but not how meshnode serves the app. Neither format contains an app's command, so the user must
+// fill in that line before the file is valid.
 //
-// It reads files alone, and writes none: the app file comes back as text. It knows what a directive means for an app, and not how meshnode serves
-// it. What an app file has no place for is named with its line, and what to do instead; what is different without that is named behind it. The command
-// of an app is in neither configuration: its line is left open, and the file is good once it is filled in.
+// A site is a set of host names with routes. A route sends a path to a backend: a program or a directory of files. A note reports a
+// directive that has no equivalent; only directives listed as harmless are dropped without one. A guard is an access rule.
 //
-// What kept clients out does so in the app file, or the part is closed. Where paths cannot be said exactly, such a part is larger than before.
-// A restriction that names no clients, such as a TLS version, is listed at the top of the file.
-// Only directives on a list of harmless ones get no note.
+// Guards fail closed: a guard is either translated, or its location denies all clients. If the paths cannot be expressed exactly, the guard
+// covers more paths than the original. A lost restriction that names no clients, such as a TLS version, is listed at the top of the file.
 //
-// Both languages are read here. The library gonginx passes over what follows a brace too many, and gives a block the line of its end; the parser of
-// Caddy brings all of Caddy.
+// The package has its own parsers: gonginx ignores everything after an extra brace and reports a block at its last line, and Caddy's parser
+// depends on all of Caddy.
 //
 // Concurrency: plain functions over plain values.
 //
-// Errors: the first slip in a file, with its line; whoever gets one fixes the configuration first.
+// Errors: parsing stops at the first syntax error and reports its line; the user must fix the configuration first.
 //
-// Files in reading order: import.go (from a path to the result), read.go (files and directives), nginxfile.go and caddyfile.go (the languages),
-// sites.go and rules.go (what both are read into), nginx.go, nginxserver.go, nginxlocation.go, nginxregexp.go, nginxrules.go, nginxmoves.go, nginxif.go
-// and nginxwords.go (what NGINX's directives mean), caddy.go, caddyrules.go and caddyproxy.go (Caddy's), notes.go (what is named), apps.go, moves.go and
-// names.go (from sites to apps), yaml.go (how they are written). Access rules that need care are in nginxguards.go,
-// caddyguards.go and conflicts.go, and settings without a key in nginxsettings.go and caddysettings.go.
+// Read import.go (entry point), read.go (files and directives), nginxfile.go and caddyfile.go (parsers), then sites.go and rules.go (the
+// common model). NGINX directives are translated in nginx.go, nginxserver.go, nginxlocation.go, nginxregexp.go, nginxrules.go,
+// nginxredirects.go, nginxif.go and nginxdirectives.go; Caddy directives in caddy.go, caddyrules.go and caddyproxy.go. Continue with
+// notes.go, then apps.go, redirects.go and names.go (sites to apps) and yaml.go (output). The difficult guards are in nginxguards.go,
+// caddyguards.go and conflicts.go, and settings without an equivalent in nginxsettings.go and caddysettings.go.
 package importer

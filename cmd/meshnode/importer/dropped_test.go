@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// outcome is what must become of a directive.
+// outcome is the expected result of importing a directive.
 type outcome struct {
-	text string // of the configuration
+	text string // input configuration
 	file string // parts of the app file, separated by |; one that begins with ! must be absent
 	note string // a part of a note
 }
@@ -23,7 +23,7 @@ const (
 
 func importText(t *testing.T, name, text string) Result {
 	t.Helper()
-	r, err := Read(Source{Path: filepath.Join(written(t, map[string]string{name: text}), name)})
+	r, err := Read(Source{Path: filepath.Join(tempTree(t, map[string]string{name: text}), name)})
 	if err != nil {
 		t.Errorf("%s\n%v", text, err)
 	}
@@ -41,8 +41,8 @@ func (o outcome) check(t *testing.T, name, text string) {
 	if !strings.Contains(fmt.Sprint(r.Notes), o.note) {
 		t.Errorf("%s\nno note has %q: %v", text, o.note, r.Notes)
 	}
-	if r.Apps > 0 && !strings.Contains(r.File, "client_ca") { // whose file is not here
-		filled(t, home(t), r)
+	if r.Apps > 0 && !strings.Contains(r.File, "client_ca") { // the CA file does not exist here
+		fillAndLoad(t, newAppDir(t), r)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestNginxDirectivesInEveryContext(t *testing.T) {
 		{"more_clear_input_headers X-A X-B;", "X-A: null, X-B: null", ""},
 		{"include acl/*.conf;", "", "acl/*.conf"},
 	} {
-		included := filepath.Join(written(t, map[string]string{"part.conf": o.text}), "part.conf")
+		included := filepath.Join(tempTree(t, map[string]string{"part.conf": o.text}), "part.conf")
 		for _, text := range []string{
 			"http { " + o.text + "\n" + tlsServer(rootToApp) + "}",
 			tlsServer(o.text + "\n" + rootToApp),

@@ -7,72 +7,71 @@ import (
 	"strings"
 )
 
-// Source says what is read.
+// Source specifies the configuration to import.
 type Source struct {
-	Path    string   // Path is a file, or a folder such as /etc/nginx; absolute.
+	Path    string   // Path is the absolute path of a file, or of a directory such as /etc/nginx.
 	Environ []string // Environ fills in the variables of a Caddyfile.
 }
 
-// Result is what a configuration becomes.
+// Result is an imported configuration.
 type Result struct {
 	File  string // File is the text of a meshnode.yaml.
-	Apps  int    // Apps is how many there are in it, each with a command to fill in (count).
-	Notes []Note // Notes name what was left out, as it stands in the configuration.
+	Apps  int    // Apps is the number of apps in File; their commands must be filled in.
+	Notes []Note // Notes lists the directives that were omitted or behave differently.
 }
 
-// Read reads a configuration of NGINX or Caddy, and changes nothing. The error names a file that cannot be read, the place of a slip in it, or that
-// there is no site.
-func Read(o Source) (Result, error) {
-	paths, err := configuration(o.Path)
+// Read converts an NGINX or Caddy configuration and writes nothing. It fails on an unreadable file, a syntax error, or if no site is found.
+func Read(src Source) (Result, error) {
+	paths, err := findConfigFiles(src.Path)
 	if err != nil {
 		return Result{}, err
 	}
-	f := &files{folder: nginxFolder(paths[0])}
-	caddy := &caddyReader{files: f, environ: o.Environ, snippets: map[string][]directive{}}
-	var ofNginx, ofCaddy []directive
+	f := &fileReader{baseDir: nginxBaseDir(paths[0])}
+	caddy := &caddyReader{files: f, environ: src.Environ, snippets: map[string][]directive{}}
+	var nginxConf, caddyConf []directive
 	for _, path := range paths {
-		text, err := f.text(path)
+		text, err := f.readText(path)
 		if err != nil {
 			return Result{}, err
 		}
-		ofApps := listed(".js .cjs .mjs .json .yaml .yml", strings.ToLower(filepath.Ext(path)))
-		if strings.HasPrefix(strings.TrimSpace(text), "<") || ofApps {
-			return Result{}, foreign(path)
+		isAppFile := hasWord(".js .cjs .mjs .json .yaml .yml", strings.ToLower(filepath.Ext(path)))
+		if strings.HasPrefix(strings.TrimSpace(text), "<") || isAppFile {
+			return Result{}, newFormatError(path)
 		}
-		var more []directive
-		if isCaddy(path, text) {
-			more, err = caddy.file(path)
-			ofCaddy = append(ofCaddy, more...)
+		var parsed []directive
+		if isCaddyfile(path, text) {
+			parsed, err = caddy.parseFile(path)
+			caddyConf = append(caddyConf, parsed...)
 		} else {
-			more, err = f.nginxFile(path)
-			ofNginx = append(ofNginx, more...)
+			parsed, err = f.parseNginxFile(path)
+			nginxConf = append(nginxConf, parsed...)
 		}
 		if err != nil {
 			return Result{}, err
 		}
 	}
-	if !holds(ofNginx, append(nginxNames(), "http", "upstream")...) && !holds(ofCaddy, caddyNames()...) {
-		return Result{}, foreign(o.Path)
+	if !hasDirective(nginxConf, append(nginxDirectives(), "http", "upstream")...) && !hasDirective(caddyConf, commonCaddyDirectives()...) {
+		return Result{}, newFormatError(src.Path)
 	}
-	s := &sites{}
-	readNginx(s, ofNginx, f.folder)
-	readCaddy(s, ofCaddy)
-	apps := s.apps()
-	out := Result{Apps: len(apps), Notes: s.notes.sorted()}
+	s := &siteSet{}
+	importNginx(s, nginxConf, f.baseDir)
+	importCaddy(s, caddyConf)
+	apps := s.buildApps()
+	out := Result{Apps: len(apps), Notes: s.notes.sortedByPriority()}
 	if len(apps) == 0 {
-		return out, fmt.Errorf("%s has no site that an app could answer; name the file with its server or its reverse_proxy", o.Path)
+		return out, fmt.Errorf("%s has no site that an app could answer; name the file with its server or its reverse_proxy", src.Path)
 	}
-	out.File = text(o.Path, apps, s.notes.lost)
+	out.File = formatAppFile(src.Path, apps, s.notes.lost)
 	return out, nil
 }
 
-// foreign refuses a file of another program: everything in it would be named as left out.
-func foreign(path string) error {
+// newFormatError rejects a file in another format, which would otherwise produce a note for every line.
+func newFormatError(path string) error {
 	return fmt.Errorf("%s is no configuration of NGINX or Caddy; name an nginx.conf or a Caddyfile", path)
 }
 
-// nginxFolder is what NGINX takes relative names from: the folder of its main file, which those of sites-enabled lie below.
-func nginxFolder(path string) string {
+// nginxBaseDir returns the base for relative paths: the directory of nginx.conf, which is above sites-enabled and conf.d.
+func nginxBaseDir(path string) string {
 	dir := filepath.Dir(path)
 	for up := dir; up != "/" && up != "."; up = filepath.Dir(up) {
 		if _, err := filepath.EvalSymlinks(filepath.Join(up, "nginx.conf")); err == nil {
@@ -85,15 +84,15 @@ func nginxFolder(path string) string {
 	return dir
 }
 
-var semicolon = regexp.MustCompile(`(?m);[ \t]*(#.*)?$|^[ \t]*(server|http|upstream|location[^{]*)[ \t]*\{`)
+var nginxSyntaxRE = regexp.MustCompile(`(?m);[ \t]*(#.*)?$|^[ \t]*(server|http|upstream|location[^{]*)[ \t]*\{`)
 
-// isCaddy tells the two languages apart: by the name of the file, else by the semicolons that Caddy does not have.
-func isCaddy(path, text string) bool {
+// isCaddyfile decides by the file name or, failing that, by the absence of NGINX syntax such as semicolons.
+func isCaddyfile(path, text string) bool {
 	switch name := strings.ToLower(filepath.Base(path)); {
 	case strings.Contains(name, "caddy"):
 		return true
 	case strings.HasSuffix(name, ".conf"):
 		return false
 	}
-	return !semicolon.MatchString(text)
+	return !nginxSyntaxRE.MatchString(text)
 }

@@ -16,13 +16,13 @@ import (
 
 var update = flag.Bool("update", false, "write the expected files of testdata anew")
 
-// script is a line that waits for a command.
-var script = regexp.MustCompile(`(?m)^    script: #`)
-var folder = regexp.MustCompile(`(?m)^  - name: .*\n    root: `) // an app of files alone has that in the place of a script
-var secrets = regexp.MustCompile(`basic_auth: [^{f\n][^,}\n]*`)
+// blankScript matches a script line that the user has to fill in.
+var blankScript = regexp.MustCompile(`(?m)^    script: #`)
+var staticRoot = regexp.MustCompile(`(?m)^  - name: .*\n    root: `) // a static site has root instead of script
+var authFile = regexp.MustCompile(`basic_auth: [^{f\n][^,}\n]*`)
 
-// home makes a folder with a program that the apps may run.
-func home(t testing.TB) string {
+// newAppDir creates a folder with stubs of node and server.js.
+func newAppDir(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, name := range []string{"server.js", "node"} {
@@ -33,30 +33,31 @@ func home(t testing.TB) string {
 	return dir
 }
 
-// filled reads an app file with a command in each line that waits for one. Our own reader must find nothing wrong with it.
-func filled(t *testing.T, dir string, r Result) []spec.App {
+// fillAndLoad fills in the blank scripts of an imported app file and checks that it loads without errors or warnings.
+func fillAndLoad(t *testing.T, dir string, r Result) []spec.App {
 	t.Helper()
 	users := filepath.Join(dir, ".htpasswd")
 	if err := os.WriteFile(users, []byte("ann:{SHA}L55TUjtiq8FBorTWAZ0jy6g129A=\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	text := secrets.ReplaceAllLiteralString(script.ReplaceAllString(r.File, "    script: server.js #"), "basic_auth: "+users)
+	text := authFile.ReplaceAllLiteralString(blankScript.ReplaceAllString(r.File, "    script: server.js #"), "basic_auth: "+users)
 	if err := os.WriteFile(filepath.Join(dir, "meshnode.yaml"), []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	apps, warnings, err := appfile.Load(t.Context(), appfile.Source{Path: filepath.Join(dir, "meshnode.yaml"), Dir: dir, Environ: []string{"PATH=" + dir}, Cores: 4})
-	if err != nil || len(warnings) > 0 || len(apps) != r.Apps || len(script.FindAllString(r.File, -1))+len(folder.FindAllString(r.File, -1)) != r.Apps {
+	if err != nil || len(warnings) > 0 || len(apps) != r.Apps ||
+		len(blankScript.FindAllString(r.File, -1))+len(staticRoot.FindAllString(r.File, -1)) != r.Apps {
 		t.Errorf("%d apps of %d, %v, %v:\n%s", len(apps), r.Apps, warnings, err, r.File)
 	}
 	return apps
 }
 
-// Configurations of the kind that people have become the app files beside them.
+// Each configuration in testdata produces the golden app file and notes next to it.
 func TestConfigurations(t *testing.T) {
 	found, err := filepath.Glob("testdata/*.conf")
-	more, wrong := filepath.Glob("testdata/*.caddy")
-	if found = append(found, more...); err != nil || wrong != nil || len(found) < 20 {
-		t.Fatalf("%d configurations, %v, %v", len(found), err, wrong)
+	more, globErr := filepath.Glob("testdata/*.caddy")
+	if found = append(found, more...); err != nil || globErr != nil || len(found) < 20 {
+		t.Fatalf("%d configurations, %v, %v", len(found), err, globErr)
 	}
 	dir, err := filepath.Abs("testdata")
 	if err != nil {
@@ -68,23 +69,23 @@ func TestConfigurations(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			filled(t, home(t), r)
-			var left strings.Builder
+			fillAndLoad(t, newAppDir(t), r)
+			var notes strings.Builder
 			for _, n := range r.Notes {
-				left.WriteString(strings.TrimPrefix(n.String(), dir+"/") + "\n")
+				notes.WriteString(strings.TrimPrefix(n.String(), dir+"/") + "\n")
 			}
-			for ending, text := range map[string]string{".yaml": strings.ReplaceAll(r.File, dir+"/", ""), ".txt": left.String()} {
+			for ext, text := range map[string]string{".yaml": strings.ReplaceAll(r.File, dir+"/", ""), ".txt": notes.String()} {
 				if *update {
-					if err := os.WriteFile(name+ending, []byte(text), 0o644); err != nil {
+					if err := os.WriteFile(name+ext, []byte(text), 0o644); err != nil {
 						t.Fatal(err)
 					}
 				}
-				want, err := os.ReadFile(name + ending)
+				want, err := os.ReadFile(name + ext)
 				if err != nil {
 					t.Fatal(err)
 				}
 				if d := cmp.Diff(string(want), text); d != "" {
-					t.Errorf("%s (-want +got):\n%s", name+ending, d)
+					t.Errorf("%s (-want +got):\n%s", name+ext, d)
 				}
 			}
 		})

@@ -18,8 +18,8 @@ func TestKindsOfNginxLocations(t *testing.T) {
 		{"location /a/b { " + other + "; } location ~ ^/a/ { " + toApp + " }", "!4000", ""},
 		{"location ^~ /a/b { " + other + "; } location ~ ^/a/ { " + toApp + " }", "PORT: 4000", ""},
 		{"location /a/ { alias /srv/files/; }", "root: /srv/files|strip", ""},
-		{"location /a/ { alias files/; }", "!root:", whyFolder},
-		{"location /a/ { root files; }", "!root:", whyFolder},
+		{"location /a/ { alias files/; }", "!root:", whyRelativeRoot},
+		{"location /a/ { root files; }", "!root:", whyRelativeRoot},
 		{"location = /robots.txt { alias /srv/x/robots.txt; }", "root: /srv/x|!strip", ""},
 		{"location = /robots.txt { alias /srv/x/other.txt; }", "!root:", "found by their path"},
 		{"location /a { root /srv/x; try_files $uri /index.html; }", "root: /srv/x|spa", ""},
@@ -58,9 +58,9 @@ func TestRedirectsAndConflictsBetweenServers(t *testing.T) {
 func TestEachGuardCounts(t *testing.T) {
 	for name, r := range map[string]rules{
 		"allow": {allow: []string{"10.0.0.1"}}, "deny": {deny: []string{"10.0.0.1"}}, "auth": {auth: "users"},
-		"closed": {closed: "why"}, "rate": {rate: "1/s"}, "client_ca": {whole: []entry{{key: "client_ca", value: "ca.pem"}}},
+		"closed": {closedBy: "why"}, "rate": {rate: "1/s"}, "client_ca": {appWide: []entry{{key: "client_ca", value: "ca.pem"}}},
 	} {
-		if !r.restricts() || r.sameGuards(rules{}) || !r.sameGuards(r.clone()) {
+		if !r.isRestricted() || r.hasSameGuards(rules{}) || !r.hasSameGuards(r.clone()) {
 			t.Errorf("%s is not taken for a restriction", name)
 		}
 	}

@@ -10,162 +10,158 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// mark is what a word of an nginx.conf is beside text.
-type mark byte
+type tokenKind byte
 
 const (
-	plain  mark = 0
-	ends   mark = ';'
-	opens  mark = '{'
-	closes mark = '}'
-	over   mark = '.' // the end of the file
+	tokenWord      tokenKind = 0
+	tokenSemicolon tokenKind = ';'
+	tokenOpen      tokenKind = '{'
+	tokenClose     tokenKind = '}'
+	tokenEOF       tokenKind = '.'
 )
 
-// nginxWord is a word with its line.
-type nginxWord struct {
-	text  string
-	mark  mark
-	line  int
-	first bool // it begins its line
+type nginxToken struct {
+	text       string
+	kind       tokenKind
+	line       int
+	startsLine bool
 }
 
-// nginxText is an nginx.conf that is read word by word, as NGINX itself does it.
-type nginxText struct {
-	rest  string
-	line  int
-	fresh bool // nothing but blanks stands before rest on its line
+// nginxLexer splits a configuration into tokens by the same rules as NGINX.
+type nginxLexer struct {
+	rest        string
+	line        int
+	atLineStart bool // only whitespace precedes rest on its line
 }
 
-// next is the next word. One that is cut off by the end of the file is over.
-func (t *nginxText) next() nginxWord {
-	t.skip()
-	w := nginxWord{line: t.line, first: t.fresh}
-	t.fresh = false
-	if t.rest == "" {
-		w.mark = over
-		return w
+// nextToken consumes one token. At an unterminated quote it returns tokenEOF and leaves l.rest non-empty.
+func (l *nginxLexer) nextToken() nginxToken {
+	l.skipSpaceAndComments()
+	tok := nginxToken{line: l.line, startsLine: l.atLineStart}
+	l.atLineStart = false
+	if l.rest == "" {
+		tok.kind = tokenEOF
+		return tok
 	}
-	switch c := t.rest[0]; c {
+	switch c := l.rest[0]; c {
 	case ';', '{', '}':
-		w.mark, t.rest = mark(c), t.rest[1:]
-		return w
+		tok.kind, l.rest = tokenKind(c), l.rest[1:]
+		return tok
 	case '"', '\'':
 		end := 1
-		for end < len(t.rest) && t.rest[end] != c {
-			if t.rest[end] == '\\' {
+		for end < len(l.rest) && l.rest[end] != c {
+			if l.rest[end] == '\\' {
 				end++
 			}
 			end++
 		}
-		if end >= len(t.rest) {
-			w.mark = over
-			return w
+		if end >= len(l.rest) {
+			tok.kind = tokenEOF
+			return tok
 		}
-		w.text = unescaped(t.rest[1:end])
-		t.line += strings.Count(t.rest[:end], "\n")
-		t.rest = t.rest[end+1:]
-		return w
+		tok.text = unescapeNginx(l.rest[1:end])
+		l.line += strings.Count(l.rest[:end], "\n")
+		l.rest = l.rest[end+1:]
+		return tok
 	}
 	end := 0
-	for end < len(t.rest) && !strings.ContainsRune(" \t\r\n;", rune(t.rest[end])) && (t.rest[end] != '{' || end > 0 && t.rest[end-1] == '$') {
-		if t.rest[end] == '\\' && end+1 < len(t.rest) && t.rest[end+1] != '\n' {
+	for end < len(l.rest) && !strings.ContainsRune(" \t\r\n;", rune(l.rest[end])) &&
+		(l.rest[end] != '{' || end > 0 && l.rest[end-1] == '$') {
+		if l.rest[end] == '\\' && end+1 < len(l.rest) && l.rest[end+1] != '\n' {
 			end++
 		}
 		end++
 	}
-	end = min(end, len(t.rest))
-	w.text, t.rest = unescaped(t.rest[:end]), t.rest[end:]
-	return w
+	end = min(end, len(l.rest))
+	tok.text, l.rest = unescapeNginx(l.rest[:end]), l.rest[end:]
+	return tok
 }
 
-// skip passes over blanks and comments.
-func (t *nginxText) skip() {
-	for t.rest != "" {
-		switch t.rest[0] {
+func (l *nginxLexer) skipSpaceAndComments() {
+	for l.rest != "" {
+		switch l.rest[0] {
 		case '\n':
-			t.line, t.fresh = t.line+1, true
+			l.line, l.atLineStart = l.line+1, true
 		case ' ', '\t', '\r':
 		case '#':
-			end := strings.IndexByte(t.rest, '\n')
+			end := strings.IndexByte(l.rest, '\n')
 			if end < 0 {
-				end = len(t.rest)
+				end = len(l.rest)
 			}
-			t.rest = t.rest[end:]
+			l.rest = l.rest[end:]
 			continue
 		default:
 			return
 		}
-		t.rest = t.rest[1:]
+		l.rest = l.rest[1:]
 	}
 }
 
-// unescaped takes out the backslashes that NGINX takes out; those of regular expressions stay.
-func unescaped(s string) string {
+// unescapeNginx resolves the escapes that NGINX knows. Other backslashes, as in regular expressions, are kept.
+func unescapeNginx(s string) string {
 	return strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\'`, `'`, `\t`, "\t", `\r`, "\r", `\n`, "\n").Replace(s)
 }
 
-// skipCode passes over the rest of a block in another language.
-func (t *nginxText) skipCode() {
-	for depth := 1; t.rest != "" && depth > 0; t.rest = t.rest[1:] {
-		switch t.rest[0] {
+func (l *nginxLexer) skipLuaBlock() {
+	for depth := 1; l.rest != "" && depth > 0; l.rest = l.rest[1:] {
+		switch l.rest[0] {
 		case '{':
 			depth++
 		case '}':
 			depth--
 		case '\n':
-			t.line++
+			l.line++
 		}
 	}
 }
 
-// nginxFile reads a file with all that it includes.
-func (f *files) nginxFile(path string) ([]directive, error) {
-	if err := f.enter(path); err != nil {
+func (f *fileReader) parseNginxFile(path string) ([]directive, error) {
+	if err := f.pushFile(path); err != nil {
 		return nil, err
 	}
-	defer f.leave()
-	text, err := f.text(path)
+	defer f.popFile()
+	text, err := f.readText(path)
 	if err != nil {
 		return nil, err
 	}
-	p := &nginxParser{files: f, path: path, text: nginxText{rest: text, line: 1, fresh: true}, known: nginxNames()}
-	return p.block(place{})
+	p := &nginxParser{files: f, path: path, lexer: nginxLexer{rest: text, line: 1, atLineStart: true}, known: nginxDirectives()}
+	return p.parseBlock(position{})
 }
 
 type nginxParser struct {
-	files *files
+	files *fileReader
 	path  string
-	text  nginxText
-	known []string // names of directives
+	lexer nginxLexer
+	known []string // directive names, for detecting a missing semicolon
 	depth int
 }
 
-// block reads directives up to the brace that closes what was opened at a place; none for the end of the file.
-func (p *nginxParser) block(opened place) ([]directive, error) {
+// parseBlock parses up to the brace that closes the block, or to the end of the file if opened is zero.
+func (p *nginxParser) parseBlock(opened position) ([]directive, error) {
 	if p.depth++; p.depth > maxDepth {
 		return nil, opened.errorf("more than %d blocks stand in each other", maxDepth)
 	}
 	defer func() { p.depth-- }()
 	var out []directive
 	for {
-		w := p.text.next()
-		at := place{p.path, w.line}
+		tok := p.lexer.nextToken()
+		pos := position{p.path, tok.line}
 		switch {
-		case w.mark == over && p.text.rest != "":
-			return nil, at.errorf("the quote that begins here is never closed")
-		case w.mark == over && opened.line > 0:
+		case tok.kind == tokenEOF && p.lexer.rest != "":
+			return nil, pos.errorf("the quote that begins here is never closed")
+		case tok.kind == tokenEOF && opened.line > 0:
 			return nil, opened.errorf("the { of this line is never closed; add its }")
-		case w.mark == closes && opened.line == 0:
-			return nil, at.errorf("this } closes nothing; take it out, or add the { before it")
-		case w.mark == over || w.mark == closes:
+		case tok.kind == tokenClose && opened.line == 0:
+			return nil, pos.errorf("this } closes nothing; take it out, or add the { before it")
+		case tok.kind == tokenEOF || tok.kind == tokenClose:
 			return out, nil
-		case w.mark != plain:
-			return nil, at.errorf("%q stands where a directive begins", string(rune(w.mark)))
+		case tok.kind != tokenWord:
+			return nil, pos.errorf("%q stands where a directive begins", string(rune(tok.kind)))
 		}
-		if p.files.parts++; p.files.parts > maxParts {
-			return nil, at.errorf("there are more than %d directives", int(maxParts))
+		if p.files.numDirectives++; p.files.numDirectives > maxDirectives {
+			return nil, pos.errorf("there are more than %d directives", int(maxDirectives))
 		}
-		d, err := p.directive(w)
+		d, err := p.parseDirective(tok)
 		if err != nil {
 			return nil, err
 		}
@@ -173,66 +169,65 @@ func (p *nginxParser) block(opened place) ([]directive, error) {
 			out = append(out, d)
 			continue
 		}
-		more, err := p.include(d)
+		included, err := p.expandInclude(d)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, more...)
+		out = append(out, included...)
 	}
 }
 
-// directive reads what follows its name.
-func (p *nginxParser) directive(name nginxWord) (directive, error) {
-	d := directive{name: name.text, at: place{p.path, name.line}}
+func (p *nginxParser) parseDirective(name nginxToken) (directive, error) {
+	d := directive{name: name.text, pos: position{p.path, name.line}}
 	for {
-		switch w := p.text.next(); {
-		case w.mark == ends:
+		switch tok := p.lexer.nextToken(); {
+		case tok.kind == tokenSemicolon:
 			return d, nil
-		case w.mark == opens && strings.HasSuffix(d.name, "_by_lua_block"):
-			p.text.skipCode()
+		case tok.kind == tokenOpen && strings.HasSuffix(d.name, "_by_lua_block"):
+			p.lexer.skipLuaBlock()
 			return d, nil
-		case w.mark == opens:
+		case tok.kind == tokenOpen:
 			var err error
-			d.block, err = p.block(d.at)
+			d.block, err = p.parseBlock(d.pos)
 			return d, err
-		case w.mark == over && p.text.rest != "":
-			return d, place{p.path, w.line}.errorf("the quote that begins here is never closed")
-		case w.mark != plain || w.first && slices.Contains(p.known, w.text) && !strings.HasSuffix(d.name, "types"):
-			return d, d.at.errorf("%s has no ; at its end", shown(d.name))
+		case tok.kind == tokenEOF && p.lexer.rest != "":
+			return d, position{p.path, tok.line}.errorf("the quote that begins here is never closed")
+		case tok.kind != tokenWord || tok.startsLine && slices.Contains(p.known, tok.text) && !strings.HasSuffix(d.name, "types"):
+			return d, d.pos.errorf("%s has no ; at its end", excerptOf(d.name))
 		default:
-			d.args = append(d.args, w.text)
+			d.args = append(d.args, tok.text)
 		}
 	}
 }
 
-// include reads the files that a directive names. Those that come with NGINX hold nothing that matters here, and may be missing: people copy their own
-// files alone.
-func (p *nginxParser) include(d directive) ([]directive, error) {
-	paths, err := p.files.found(p.files.folder, d)
+// expandInclude tolerates missing stock NGINX files: they do not affect the import, and users often copy only their own files.
+func (p *nginxParser) expandInclude(d directive) ([]directive, error) {
+	paths, err := p.files.resolveInclude(p.files.baseDir, d)
 	if err != nil {
-		return nil, d.at.locate(err)
+		return nil, d.pos.wrapError(err)
 	}
 	var out []directive
-	if folder := filepath.Dir(d.arg(0)); len(paths) == 0 && !strings.Contains(folder, "modules") {
-		// An empty folder is usual. One that was not copied may have held access rules.
-		there, _ := p.files.found(p.files.folder, directive{args: []string{folder}})
-		if len(there) == 1 && !stat.Exists(there[0]) {
+	if dir := filepath.Dir(d.arg(0)); len(paths) == 0 && !strings.Contains(dir, "modules") {
+		// An empty directory is normal, but a missing one may have contained access rules.
+		matches, _ := p.files.resolveInclude(p.files.baseDir, directive{args: []string{dir}})
+		if len(matches) == 1 && !stat.Exists(matches[0]) {
 			out = append(out, d)
 		}
 	}
 	for _, path := range paths {
-		more, err := p.files.nginxFile(path)
+		included, err := p.files.parseNginxFile(path)
 		if errors.Is(err, fs.ErrNotExist) {
-			if !slices.Contains(strings.Fields("mime.types proxy_params fastcgi_params fastcgi.conf uwsgi_params scgi_params options-ssl-nginx.conf"), filepath.Base(path)) {
+			if !slices.Contains(strings.Fields("mime.types proxy_params fastcgi_params fastcgi.conf uwsgi_params scgi_params "+
+				"options-ssl-nginx.conf"), filepath.Base(path)) {
 				d.args = []string{path}
-				out = append(out, d) // whoever walks over it says that it is missing
+				out = append(out, d) // keep the include, to be reported as missing later
 			}
 			continue
 		}
 		if err != nil {
-			return nil, d.at.locate(err)
+			return nil, d.pos.wrapError(err)
 		}
-		out = append(out, more...)
+		out = append(out, included...)
 	}
 	return out, nil
 }

@@ -7,69 +7,72 @@ import (
 	"strings"
 )
 
-// filters are conditions on values that any client can forge: they keep out robots and mistakes, and guard nothing.
-var filters = regexp.MustCompile(`\$(http_user_agent|request_method|request_uri|uri|args|arg_\w+|query_string|http_referer|invalid_referer|bad_\w+|http_x_forwarded_proto|https|scheme|host|http_host|http_upgrade|http_accept\w*|http_origin|http_cookie|is_mobile|content_type|request_filename|document_root\S*|remote_user)`)
+// forgeableVarRE matches variables that any client can forge. Conditions on them filter out bots and mistakes, but are not access control.
+var forgeableVarRE = regexp.MustCompile(
+	`\$(http_user_agent|request_method|request_uri|uri|args|arg_\w+|query_string|http_referer|invalid_referer|bad_\w+|http_x_forwarded_proto|https|scheme|host|http_host|http_upgrade|http_accept\w*|http_origin|http_cookie|is_mobile|content_type|request_filename|document_root\S*|remote_user)`)
 
-// secretTests are conditions that demand a value which a client must know, or a user's name.
-var secretTests = regexp.MustCompile(`\$remote_user|\$(arg_\w+|args|query_string|http_cookie)\s*!`)
+// secretCheckRE matches conditions that test a user name or require a secret value.
+var secretCheckRE = regexp.MustCompile(`\$remote_user|\$(arg_\w+|args|query_string|http_cookie)\s*!`)
 
-// guardsAccess reports whether an if refuses clients by something that they cannot choose freely.
-func guardsAccess(d directive) bool {
-	test := strings.Join(d.args, " ")
-	return rejects(d) && (!filters.MatchString(test) || secretTests.MatchString(test))
+// isAccessCheck reports whether the if block d rejects clients by something that they cannot choose freely.
+func isAccessCheck(d directive) bool {
+	cond := strings.Join(d.args, " ")
+	return returnsClientError(d) && (!forgeableVarRE.MatchString(cond) || secretCheckRE.MatchString(cond))
 }
 
-// rejects reports whether an if answers with a client error.
-func rejects(d directive) bool {
+func returnsClientError(d directive) bool {
 	return slices.ContainsFunc(d.block, func(c directive) bool { return c.name == "return" && strings.HasPrefix(c.arg(0), "4") })
 }
 
-// condition reads an if. Conditions that Certbot writes, and others that lead to https, say what happens by itself. It reports whether the requests of the location have been given to a program.
-func (v *server) condition(d directive, s scope, l location) (done bool) {
-	test := strings.Trim(strings.Join(d.args, " "), "() ")
-	if rejects(d) {
-		if !guardsAccess(d) { // otherwise guards closes the part
-			v.notes.open(d, whyIf)
+// readIf translates an if block and reports whether it routed the location to a program. Redirects to HTTPS, such as Certbot's, are dropped
+// because meshnode redirects by default.
+func (srv *nginxServer) readIf(d directive, s scope, l location) (routed bool) {
+	cond := strings.Trim(strings.Join(d.args, " "), "() ")
+	if returnsClientError(d) {
+		if !isAccessCheck(d) { // otherwise readGuards denies all clients
+			srv.notes.addUnenforced(d, whyIf)
 		}
 		return false
 	}
 	for _, c := range d.block {
-		to := c.last()
-		switch m := otherSite.FindStringSubmatch(to); {
-		case c.name == "return" && strings.HasPrefix(c.arg(0), "3") && v.ofHost(d, test, to, c.arg(0)):
-		case c.name == "rewrite" && v.ofHost(d, test, strings.Replace(c.arg(1), "$1", "$request_uri", 1), map[string]string{"permanent": "301"}[c.arg(2)]):
-		case c.name == "return" && (sameSite.MatchString(to) || m != nil && strings.Contains(test, "$scheme")) && !strings.Contains(test, "$request"):
-			v.clients.redirects = v.clients.redirects || !v.clients.https
-		case c.name == "proxy_pass" && strings.HasPrefix(test, "!-") && s.root != "":
-			if to, _ := v.service(c, s); to != nil {
-				v.program(l, v.behind(to, s.root), s, s)
-				done = true
+		to := c.lastArg()
+		switch m := siteURLRE.FindStringSubmatch(to); {
+		case c.name == "return" && strings.HasPrefix(c.arg(0), "3") && srv.readHostRedirect(d, cond, to, c.arg(0)):
+		case c.name == "rewrite" && srv.readHostRedirect(d, cond, strings.Replace(c.arg(1), "$1", "$request_uri", 1),
+			map[string]string{"permanent": "301"}[c.arg(2)]):
+		case c.name == "return" && (httpsUpgradeRE.MatchString(to) || m != nil && strings.Contains(cond, "$scheme")) &&
+			!strings.Contains(cond, "$request"):
+			srv.listener.forcesHTTPS = srv.listener.forcesHTTPS || !srv.listener.https
+		case c.name == "proxy_pass" && strings.HasPrefix(cond, "!-") && s.root != "":
+			if to, _ := srv.resolveProxyPass(c, s); to != nil {
+				srv.addProxyRoute(l, srv.backendWithRoot(to, s.root), s, s)
+				routed = true
 			}
 		case c.name == "break" || c.name == "set" || c.name == "access_log" || c.name == "expires":
-		case strings.Contains(test, "document_root") && strings.Contains(test, "-f"):
-			v.notes.know(d, "meshnode stop shows the page in maintenance_page")
-			return done
-		case strings.Contains(test, "$request_method") && strings.Contains(test, "OPTIONS"):
-			v.notes.add(d, "the app gets OPTIONS as well; answer it there (Express: cors)")
-			return done
-		case strings.Contains(test, "$http_user_agent") || strings.Contains(test, "$request_method") || strings.Contains(test, "referer"):
-			v.notes.know(d, "the app gets these requests as well")
-			return done
+		case strings.Contains(cond, "document_root") && strings.Contains(cond, "-f"):
+			srv.notes.addInfo(d, "meshnode stop shows the page in maintenance_page")
+			return routed
+		case strings.Contains(cond, "$request_method") && strings.Contains(cond, "OPTIONS"):
+			srv.notes.addTodo(d, "the app gets OPTIONS as well; answer it there (Express: cors)")
+			return routed
+		case strings.Contains(cond, "$http_user_agent") || strings.Contains(cond, "$request_method") || strings.Contains(cond, "referer"):
+			srv.notes.addInfo(d, "the app gets these requests as well")
+			return routed
 		default:
-			v.notes.add(d, whyIf)
-			return done
+			srv.notes.addTodo(d, whyIf)
+			return routed
 		}
 	}
-	return done
+	return routed
 }
 
-var hostTest = regexp.MustCompile(`^\$(?:host|http_host)\s*(!?=|!?~\*?)\s*"?'?(\S+?)'?"?$`)
+var hostConditionRE = regexp.MustCompile(`^\$(?:host|http_host)\s*(!?=|!?~\*?)\s*"?'?(\S+?)'?"?$`)
 
-// ofHost reads a redirect of some of the names of the server to another.
-func (v *server) ofHost(d directive, test, to, code string) bool {
-	m := hostTest.FindStringSubmatch(test)
-	target := otherSite.FindStringSubmatch(strings.Replace(to, "://$1", "://apex", 1))
-	if m == nil || target == nil || sameSite.MatchString(to) {
+// readHostRedirect reports whether it translated a redirect that is conditional on $host. "apex" is a placeholder for a target of $1.
+func (srv *nginxServer) readHostRedirect(d directive, cond, to, code string) bool {
+	m := hostConditionRE.FindStringSubmatch(cond)
+	target := siteURLRE.FindStringSubmatch(strings.Replace(to, "://$1", "://apex", 1))
+	if m == nil || target == nil || httpsUpgradeRE.MatchString(to) {
 		return false
 	}
 	var pattern *regexp.Regexp
@@ -80,7 +83,7 @@ func (v *server) ofHost(d directive, test, to, code string) bool {
 		}
 	}
 	var from []string
-	for _, host := range v.hosts {
+	for _, host := range srv.hosts {
 		found := strings.EqualFold(host, m[2])
 		if pattern != nil {
 			found = pattern.MatchString(host)
@@ -96,13 +99,14 @@ func (v *server) ofHost(d directive, test, to, code string) bool {
 				name = found[1]
 			}
 		}
-		scheme := v.constant("$scheme")
+		scheme := srv.expandConstants("$scheme")
 		if strings.HasPrefix(to, "https") {
 			scheme = "https"
 		}
-		if name != host { // nothing else is answered there
-			v.all = append(v.all, site{hosts: []string{host}, sendsTo: scheme + "://" + name + "/*", code: cmp.Or(code, "302"), from: d})
-			v.hosts = slices.DeleteFunc(v.hosts, func(h string) bool { return h == host })
+		if name != host { // the host serves nothing but the redirect
+			srv.sites = append(srv.sites,
+				site{hosts: []string{host}, redirectTo: scheme + "://" + name + "/*", redirectCode: cmp.Or(code, "302"), source: d})
+			srv.hosts = slices.DeleteFunc(srv.hosts, func(h string) bool { return h == host })
 		}
 	}
 	return true

@@ -10,334 +10,337 @@ import (
 	"meshnode/store/spec"
 )
 
-// location is a block location of NGINX while it is read, or a part of one whose expression stands for several paths.
+// location is an NGINX location block during translation. A regular expression that matches several paths yields one for each.
 type location struct {
-	from  directive
-	path  string // its beginning, as covers has it
-	names string // of files and folders, if names match instead of a path
-	part  string // why only some requests of the path are meant; empty = all are
-	strip bool   // the app gets paths without the beginning
+	source  directive
+	path    string // /api (whole segments), /api* (string prefix) or =/api (exact)
+	names   string // space-separated globs, if the location matches by file or directory name
+	inexact string // why an app file cannot express the match; empty if it can
+	strip   bool   // strip the matched prefix from the path
 }
 
-// shown are the paths of a location as people write them.
-func (l location) shown() string {
+func (l location) displayPath() string {
 	if l.names != "" {
-		return shown(l.names)
+		return excerptOf(l.names)
 	}
 	return strings.Trim(l.path, "=*")
 }
 
 const whyRegexp = "regular expressions are not available; write the beginnings of these paths into paths of the app, like /api"
 
-// locations reads those of a block, and what the block does with all other paths.
-func (v *server) locations(block []directive, s scope) {
-	rooted := false // some location has the whole site
+// readLocations translates the locations in block. If none covers the whole site, the remaining paths are served from root.
+func (srv *nginxServer) readLocations(block []directive, s scope) {
+	hasCatchAll := false
 	for _, d := range block {
 		if d.name != "location" || strings.HasPrefix(d.arg(0), "@") {
 			continue
 		}
-		for _, l := range v.begins(d) {
-			if v.ours(l) {
-				v.skipLocation(l, s)
+		for _, l := range srv.parseLocation(d) {
+			if srv.isBuiltIn(l) {
+				srv.skipLocation(l, s)
 				continue
 			}
-			rooted = rooted || l.path == "/" && l.part == "" && l.names == ""
-			v.location(l, s.with(d.block), s)
+			hasCatchAll = hasCatchAll || l.path == "/" && l.inexact == "" && l.names == ""
+			srv.readLocation(l, s.enterBlock(d.block), s)
 		}
 	}
-	if !rooted && s.root != "" {
-		v.served(location{from: v.from, path: "/"}, s, s)
+	if !hasCatchAll && s.root != "" {
+		srv.addFileRoute(location{source: srv.source, path: "/"}, s, s)
 	}
-	v.routes = slices.DeleteFunc(v.routes, v.passedOver)
+	srv.routes = slices.DeleteFunc(srv.routes, srv.isShadowed)
 }
 
-// ours reports whether the cluster itself answers at a location: where authorities look for a proof, and where only NGINX looked for the page of an error.
-func (v *server) ours(l location) bool {
-	return strings.HasPrefix(l.path, "/.well-known/acme-challenge") || v.errorPage(strings.TrimPrefix(l.path, "="))
+// isBuiltIn reports whether meshnode serves l itself, as it does ACME challenges and error pages.
+func (srv *nginxServer) isBuiltIn(l location) bool {
+	return strings.HasPrefix(l.path, "/.well-known/acme-challenge") || srv.isErrorPage(strings.TrimPrefix(l.path, "="))
 }
 
-// passedOver reports whether a route gets no requests: NGINX prefers regular expressions to prefixes of any length.
-func (v *server) passedOver(r route) bool {
-	if how := r.from.arg(0); r.from.name != "location" || how == "^~" || strings.HasPrefix(how, "=") || strings.HasPrefix(how, "~") {
+// isShadowed reports whether r is unreachable: NGINX prefers regular expressions to prefixes of any length.
+func (srv *nginxServer) isShadowed(r route) bool {
+	if op := r.source.arg(0); r.source.name != "location" || op == "^~" || strings.HasPrefix(op, "=") || strings.HasPrefix(op, "~") {
 		return false
 	}
-	return slices.ContainsFunc(v.routes, func(o route) bool {
-		if o.part != "" || !strings.HasPrefix(o.from.arg(0), "~") || !covers(o.path, r.path) {
+	return slices.ContainsFunc(srv.routes, func(o route) bool {
+		if o.inexact != "" || !strings.HasPrefix(o.source.arg(0), "~") || !coversPath(o.path, r.path) {
 			return false
 		}
-		_, _, exact := meant(o.from.last())
+		_, _, exact := translateRegexp(o.source.lastArg())
 		return exact
 	})
 }
 
-// begins finds out which requests a location has; none where no app file can say it.
-func (v *server) begins(d directive) []location {
-	word := d.last()
-	how := strings.TrimSuffix(d.arg(0), word)
-	if len(d.args) == 1 && strings.HasPrefix(word, "=/") { // without a blank
-		how, word = "=", word[1:]
+// parseLocation converts the pattern of a location directive. It returns nil for a path that an app file does not accept.
+func (srv *nginxServer) parseLocation(d directive) []location {
+	word := d.lastArg()
+	modifier := strings.TrimSuffix(d.arg(0), word)
+	if len(d.args) == 1 && strings.HasPrefix(word, "=/") { // no space after the modifier
+		modifier, word = "=", word[1:]
 	}
-	if how == "~" || how == "~*" {
-		paths, names, exact := meant(word)
+	if modifier == "~" || modifier == "~*" {
+		paths, names, exact := translateRegexp(word)
 		var out []location
 		for _, p := range paths {
-			out = append(out, location{from: d, path: p})
+			out = append(out, location{source: d, path: p})
 		}
-		if names = slices.DeleteFunc(names, func(name string) bool { return !goodNames(name) }); len(names) > 0 {
-			out = append(out, location{from: d, path: "/", names: strings.Join(names, " ")})
+		if names = slices.DeleteFunc(names, func(name string) bool { return !isValidNameGlob(name) }); len(names) > 0 {
+			out = append(out, location{source: d, path: "/", names: strings.Join(names, " ")})
 		}
 		if len(out) == 0 {
-			out = []location{{from: d, path: "/"}}
+			out = []location{{source: d, path: "/"}}
 		}
 		for i := range out {
 			if !exact {
-				out[i].part = whyRegexp
+				out[i].inexact = whyRegexp
 			}
 		}
 		return out
 	}
-	clean, ok := webPath(word)
+	clean, ok := normalizePath(word)
 	switch {
 	case !ok:
-		v.notes.add(d, "this is no beginning of a path like /api")
+		srv.notes.addTodo(d, "this is no beginning of a path like /api")
 		return nil
-	case how == "=":
+	case modifier == "=":
 		clean = "=" + clean
 	case clean != "/" && !strings.HasSuffix(word, "/"):
 		clean += "*"
 	}
-	return []location{{from: d, path: clean}}
+	return []location{{source: d, path: clean}}
 }
 
-// location reads what becomes of the requests of one location. around is the scope that it stands in.
-func (v *server) location(l location, s, around scope) {
-	done, before := false, len(v.routes)+len(v.spots)
-	for _, c := range l.from.block {
-		if c.name == "rewrite" && v.rewritten(c, strings.Trim(l.path, "=*")) {
+// readLocation translates l. s is the scope inside the location, and parent the scope of the enclosing block.
+func (srv *nginxServer) readLocation(l location, s, parent scope) {
+	handled, before := false, len(srv.routes)+len(srv.nameRules)
+	for _, c := range l.source.block {
+		if c.name == "rewrite" && srv.readRewrite(c, strings.Trim(l.path, "=*")) {
 			l.strip = true
 		}
 	}
 	if inner := s.last("internal"); inner.name != "" {
-		if !holds(v.block, "auth_request") {
-			v.notes.add(inner, "the app cannot hand clients over to this path (X-Accel-Redirect); have it send these files itself")
+		if !hasDirective(srv.block, "auth_request") {
+			srv.notes.addTodo(inner, "the app cannot hand clients over to this path (X-Accel-Redirect); have it send these files itself")
 		}
-		v.close(l)
+		srv.denyLocation(l)
 		return
 	}
-	for _, c := range l.from.block {
+	for _, c := range l.source.block {
 		switch c.name {
 		case "proxy_pass":
-			done = true
-			if s.tries.name != "" {
-				v.notes.add(s.tries, "the app gets every request here with its path as it came; have it look for these files")
+			handled = true
+			if s.tryFiles.name != "" {
+				srv.notes.addTodo(s.tryFiles, "the app gets every request here with its path as it came; have it look for these files")
 			}
-			if to, with := v.service(c, s); to != nil {
-				v.program(v.stripped(l, c, with), to, s, around)
+			if to, passPath := srv.resolveProxyPass(c, s); to != nil {
+				srv.addProxyRoute(srv.applyProxyPath(l, c, passPath), to, s, parent)
 			}
 		case "uwsgi_pass", "scgi_pass", "fastcgi_pass":
-			done = true
-			v.foreign(l, c, s, around)
+			handled = true
+			srv.readNonHTTPPass(l, c, s, parent)
 		case "return":
-			done = true
-			v.answer(c, l)
+			handled = true
+			srv.readReturn(c, l)
 		case "grpc_pass", "memcached_pass":
-			done = true
-			v.rest(c)
+			handled = true
+			srv.noteUntranslated(c)
 		case "alias":
-			done = true
-			v.alias(l, c, s, around)
+			handled = true
+			srv.readAlias(l, c, s, parent)
 		case "if":
-			done = v.condition(c, s, l) || done
+			handled = srv.readIf(c, s, l) || handled
 		case "location", "rewrite":
 		default:
-			v.rest(c)
+			srv.noteUntranslated(c)
 		}
 	}
-	if !done {
-		v.served(l, s, around)
+	if !handled {
+		srv.addFileRoute(l, s, parent)
 	}
-	returns := slices.ContainsFunc(l.from.block, func(c directive) bool { return c.name == "return" }) // before access is checked
-	if len(v.routes)+len(v.spots) == before && !returns {
-		v.keepGuards(l, s, around)
+	returns := slices.ContainsFunc(l.source.block, func(c directive) bool { return c.name == "return" }) // runs before access checks
+	if len(srv.routes)+len(srv.nameRules) == before && !returns {
+		srv.keepGuards(l, s, parent)
 	}
-	if l.part == whyRegexp && (l.names != "" || l.path != "/") && !v.rules(s).sameGuards(v.rules(around)) {
-		v.notes.know(l.from, "its access rules now hold for %s, which is more than this expression matched", cmp.Or(l.names, l.path))
+	if l.inexact == whyRegexp && (l.names != "" || l.path != "/") && !srv.buildRules(s).hasSameGuards(srv.buildRules(parent)) {
+		srv.notes.addInfo(l.source, "its access rules now hold for %s, which is more than this expression matched", cmp.Or(l.names, l.path))
 	}
-	v.nestedLocations(l, s)
+	srv.readNestedLocations(l, s)
 }
 
-func (v *server) nestedLocations(l location, s scope) {
-	for _, c := range l.from.block {
+func (srv *nginxServer) readNestedLocations(l location, s scope) {
+	for _, c := range l.source.block {
 		if c.name == "location" {
-			for _, inner := range v.begins(c) {
-				if v.ours(inner) {
-					v.skipLocation(inner, s)
+			for _, inner := range srv.parseLocation(c) {
+				if srv.isBuiltIn(inner) {
+					srv.skipLocation(inner, s)
 				} else {
-					v.location(inner, s.with(c.block), s)
+					srv.readLocation(inner, s.enterBlock(c.block), s)
 				}
 			}
 		}
 	}
 }
 
-// program gives a location to a program.
-func (v *server) program(l location, to *service, s, around scope) {
-	r := v.rules(s)
+// addProxyRoute routes l to a program. For a location like /api/ it also redirects /api to /api/, as NGINX does.
+func (srv *nginxServer) addProxyRoute(l location, to *backend, s, parent scope) {
+	r := srv.buildRules(s)
 	r.strip = l.strip
-	if strings.HasPrefix(strings.TrimPrefix(l.path, "="), "/socket.io") { // its long polling needs one worker
+	if strings.HasPrefix(strings.TrimPrefix(l.path, "="), "/socket.io") { // Socket.IO long polling must stay on one worker
 		to.sticky = spec.StickyCookie
 	}
-	v.add(l, to, r, around)
-	if l.names == "" && l.part == "" && strings.HasSuffix(l.from.last(), "/") && !strings.HasPrefix(l.from.arg(0), "~") && l.path != "/" && !v.has(l.path) {
-		v.moves = append(v.moves, move{from: l.path, to: l.path + "/", code: "301", at: l.from})
+	srv.addLocation(l, to, r, parent)
+	if l.names == "" && l.inexact == "" && strings.HasSuffix(l.source.lastArg(), "/") && !strings.HasPrefix(l.source.arg(0), "~") &&
+		l.path != "/" && !srv.hasLiteralLocation(l.path) {
+		srv.redirects = append(srv.redirects, redirect{from: l.path, to: l.path + "/", code: "301", source: l.source})
 	}
 }
 
-// add hands a location on: as a route, or as rules for the names that it is for.
-func (v *server) add(l location, to *service, r rules, around scope) {
-	if l.names == "" && (l.part == "" || !r.guarded()) {
-		v.routes = append(v.routes, route{path: l.path, to: to, rules: r, from: l.from, part: l.part})
+// addLocation records l as a route or, if it matches file names, as a nameRule.
+func (srv *nginxServer) addLocation(l location, to *backend, r rules, parent scope) {
+	if l.names == "" && (l.inexact == "" || !r.hasGuards()) {
+		srv.routes = append(srv.routes, route{path: l.path, backend: to, rules: r, source: l.source, inexact: l.inexact})
 		return
 	}
-	keys := r.beside(v.rules(around))
-	if l.part != "" && r.guarded() { // others may be refused as well, and no refused client gains access
+	keys := r.diffFrom(srv.buildRules(parent))
+	if l.inexact != "" && r.hasGuards() { // widen the access rules rather than admit a denied client
 		if l.names == "" {
-			v.routes = append(v.routes, route{path: l.path, to: to, rules: r, from: l.from})
+			srv.routes = append(srv.routes, route{path: l.path, backend: to, rules: r, source: l.source})
 			return
 		}
-		l.part = ""
+		l.inexact = ""
 	}
-	if l.part != "" && r.rate != v.rules(around).rate {
-		v.notes.open(l.from, "%s", l.part)
+	if l.inexact != "" && r.rate != srv.buildRules(parent).rate {
+		srv.notes.addUnenforced(l.source, "%s", l.inexact)
 		return
 	}
-	if l.part != "" {
-		v.notes.know(l.from, "what it sets for these paths is left out; they are answered as all others")
+	if l.inexact != "" {
+		srv.notes.addInfo(l.source, "what it sets for these paths is left out; they are answered as all others")
 		return
 	}
-	v.spots = append(v.spots, spot{names: l.names, to: to, keys: keys, at: l.from, guards: r.guarded()})
+	srv.nameRules = append(srv.nameRules, nameRule{names: l.names, backend: to, keys: keys, source: l.source, hasGuards: r.hasGuards()})
 }
 
-// stripped finds out what the app gets of the path.
-func (v *server) stripped(l location, d directive, with string) location {
-	own := strings.TrimRight(strings.TrimPrefix(l.path, "="), "*")
+// applyProxyPath sets l.strip if the path in proxy_pass removes the location's prefix. Any other change of the path gets a note.
+func (srv *nginxServer) applyProxyPath(l location, d directive, passPath string) location {
+	prefix := strings.TrimRight(strings.TrimPrefix(l.path, "="), "*")
 	switch {
-	case with == "" || path.Clean(with) == own:
-	case with == "/" && !strings.HasPrefix(l.path, "="):
+	case passPath == "" || path.Clean(passPath) == prefix:
+	case passPath == "/" && !strings.HasPrefix(l.path, "="):
 		l.strip = true
 	default:
-		v.notes.add(d, "the app gets %s/x where NGINX gave it %s/x; have it answer there (Express: app.use('%s', ...))", own, strings.TrimSuffix(with, "/"), own)
+		srv.notes.addTodo(d, "the app gets %s/x where NGINX gave it %s/x; have it answer there (Express: app.use('%s', ...))", prefix,
+			strings.TrimSuffix(passPath, "/"), prefix)
 	}
 	return l
 }
 
-// foreign reads a location whose program speaks another protocol than HTTP.
-func (v *server) foreign(l location, d directive, s, around scope) {
-	if d.name == "fastcgi_pass" { // PHP: files finds its scripts
-		v.notes.add(d, "PHP-FPM speaks FastCGI, which is not spoken here; run PHP behind HTTP (FrankenPHP, or php -S for a small site), or leave this site to NGINX")
+func (srv *nginxServer) readNonHTTPPass(l location, d directive, s, parent scope) {
+	if d.name == "fastcgi_pass" { // PHP: addFileRoute marks the root as containing scripts
+		srv.notes.addTodo(d, "PHP-FPM speaks FastCGI, which is not spoken here; run PHP behind HTTP (FrankenPHP, "+
+			"or php -S for a small site), or leave this site to NGINX")
 		if l.names == "" && s.root != "" {
-			v.served(l, s, around)
+			srv.addFileRoute(l, s, parent)
 		}
 		return
 	}
 	word := strings.TrimPrefix(d.arg(0), "//")
-	to := v.upstreams[word]
-	if addr, ok := address(word); to == nil && ok {
-		to = v.sites.program(containerName(addr), []string{addr})
+	to := srv.upstreams[word]
+	if addr, ok := normalizeAddr(word); to == nil && ok {
+		to = srv.siteSet.getOrAddProgram(containerName(addr), []string{addr})
 	}
 	if to == nil {
-		v.rest(d)
+		srv.noteUntranslated(d)
 		return
 	}
-	to.speaks = strings.TrimSuffix(d.name, "_pass")
-	v.notes.add(d, "%s is not spoken here; have the program speak HTTP (uWSGI: --http-socket 127.0.0.1:$PORT)", to.speaks)
-	v.program(l, to, s, around)
+	to.protocol = strings.TrimSuffix(d.name, "_pass")
+	srv.notes.addTodo(d, "%s is not spoken here; have the program speak HTTP (uWSGI: --http-socket 127.0.0.1:$PORT)", to.protocol)
+	srv.addProxyRoute(l, to, s, parent)
 }
 
-// alias reads a folder, or a file, that stands for the beginning of a path.
-func (v *server) alias(l location, d directive, s, around scope) {
-	folder := path.Clean(s.filled(d.arg(0)))
-	own := strings.Trim(l.path, "=*")
+func (srv *nginxServer) readAlias(l location, d directive, s, parent scope) {
+	dir := path.Clean(s.expandVars(d.arg(0)))
+	prefix := strings.Trim(l.path, "=*")
 	switch {
-	case !strings.HasPrefix(folder, "/") || strings.Contains(folder, "$"):
-		v.notes.add(d, whyFolder)
-	case l.part != "" || l.names != "":
-		v.notes.add(d, "write the beginning of these paths into paths of an app with root: %s", shown(folder))
-	case path.Ext(folder) != "" && path.Base(folder) == path.Base(own) && path.Dir(own) == "/" && len(v.hosts) > 0: // one file
-		s.root, l.path = path.Dir(folder), "="+own
-		v.served(l, s, around)
-	case path.Ext(folder) != "" && !strings.HasSuffix(d.arg(0), "/") && strings.HasPrefix(l.path, "="):
-		v.notes.add(d, "files are found by their path; put this one into a folder as %s", shown(own))
+	case !strings.HasPrefix(dir, "/") || strings.Contains(dir, "$"):
+		srv.notes.addTodo(d, whyRelativeRoot)
+	case l.inexact != "" || l.names != "":
+		srv.notes.addTodo(d, "write the beginning of these paths into paths of an app with root: %s", excerptOf(dir))
+	case path.Ext(dir) != "" && path.Base(dir) == path.Base(prefix) && path.Dir(prefix) == "/" && len(srv.hosts) > 0: // one file
+		s.root, l.path = path.Dir(dir), "="+prefix
+		srv.addFileRoute(l, s, parent)
+	case path.Ext(dir) != "" && !strings.HasSuffix(d.arg(0), "/") && strings.HasPrefix(l.path, "="):
+		srv.notes.addTodo(d, "files are found by their path; put this one into a folder as %s", excerptOf(prefix))
 	default:
-		s.root, l.strip = folder, true
-		s.tries = directive{}
-		if l.path = own; !strings.HasPrefix(l.from.arg(0), "~") {
-			v.served(l, s, around)
+		s.root, l.strip = dir, true
+		s.tryFiles = directive{}
+		if l.path = prefix; !strings.HasPrefix(l.source.arg(0), "~") {
+			srv.addFileRoute(l, s, parent)
 		}
 	}
 }
 
-// served reads a location whose requests are answered with files, or by a program where there is none.
-func (v *server) served(l location, s, around scope) {
-	s.tries = fallback(s)
-	last := s.tries.last()
-	if named, ok := v.named[last]; ok {
+// addFileRoute translates a location that serves files, possibly with a fallback to the program of a named location.
+func (srv *nginxServer) addFileRoute(l location, s, parent scope) {
+	s.tryFiles = effectiveTryFiles(s)
+	last := s.tryFiles.lastArg()
+	if named, ok := srv.named[last]; ok {
 		inner := s.enterNamed(named)
 		for _, c := range named.block {
 			if c.name != "proxy_pass" && c.name != "uwsgi_pass" {
-				v.rest(c)
+				srv.noteUntranslated(c)
 				continue
 			}
-			to, _ := v.service(directive{name: c.name, args: []string{"http://" + strings.TrimPrefix(c.arg(0), "http://")}, at: c.at}, inner)
+			to, _ := srv.resolveProxyPass(directive{name: c.name, args: []string{"http://" + strings.TrimPrefix(c.arg(0), "http://")},
+				pos: c.pos}, inner)
 			if to == nil {
 				return
 			}
 			if s.root != "" && l.path == "/" && l.names == "" {
-				to = v.behind(to, path.Clean(s.root))
-				if _, err := os.Stat(path.Join(s.root, "index.html")); err == nil && !slices.ContainsFunc(s.tries.args, func(a string) bool { return strings.HasPrefix(a, "$uri/") }) {
-					v.notes.add(s.tries, "%s/index.html is the page at / now, and not the app's; move it elsewhere if the app has one", shown(s.root))
+				to = srv.backendWithRoot(to, path.Clean(s.root))
+				if _, err := os.Stat(path.Join(s.root, "index.html")); err == nil &&
+					!slices.ContainsFunc(s.tryFiles.args, func(a string) bool { return strings.HasPrefix(a, "$uri/") }) {
+					srv.notes.addTodo(s.tryFiles,
+						"%s/index.html is the page at / now, and not the app's; move it elsewhere if the app has one", excerptOf(s.root))
 				}
 			}
-			v.program(l, to, inner, around)
+			srv.addProxyRoute(l, to, inner, parent)
 		}
 		return
 	}
-	r := v.rules(s)
+	r := srv.buildRules(s)
 	r.strip = l.strip
 	switch {
 	case l.names != "":
-		if keys := r.beside(v.rules(around)); len(keys) > 0 {
-			v.spots = append(v.spots, spot{names: l.names, keys: keys, at: l.from})
+		if keys := r.diffFrom(srv.buildRules(parent)); len(keys) > 0 {
+			srv.nameRules = append(srv.nameRules, nameRule{names: l.names, keys: keys, source: l.source})
 		}
-	case len(r.deny) == 1 && r.deny[0] == "all" && len(r.allow) == 0 && r.closed == "":
-		v.close(l)
+	case len(r.deny) == 1 && r.deny[0] == "all" && len(r.allow) == 0 && r.closedBy == "":
+		srv.denyLocation(l)
 	case s.root == "":
-		if l.path != "/" && l.part == "" {
-			v.notes.know(l.from, "NGINX had no file there; the app answers now")
+		if l.path != "/" && l.inexact == "" {
+			srv.notes.addInfo(l.source, "NGINX had no file there; the app answers now")
 		}
 	case !strings.HasPrefix(s.root, "/"):
-		v.notes.add(directive{name: "root", args: []string{s.root}, at: l.from.at}, whyFolder)
-	case l.part != "" && !r.guarded(): // the files belong to the site, and are found without it
-		if r.rate != v.rules(around).rate {
-			v.notes.open(l.from, "%s", l.part)
+		srv.notes.addTodo(directive{name: "root", args: []string{s.root}, pos: l.source.pos}, whyRelativeRoot)
+	case l.inexact != "" && !r.hasGuards(): // the files belong to the site and need no route of their own
+		if r.rate != srv.buildRules(parent).rate {
+			srv.notes.addUnenforced(l.source, "%s", l.inexact)
 		}
 	default:
-		to := v.sites.folder(path.Clean(s.root))
-		to.scripts = to.scripts || v.scripts()
-		to.single = to.single || slices.ContainsFunc(s.tries.args, func(a string) bool { return strings.HasPrefix(a, "/") && strings.Contains(a, ".htm") })
-		v.routes = append(v.routes, route{path: l.path, to: to, rules: r, from: l.from})
+		to := srv.siteSet.getOrAddFileBackend(path.Clean(s.root))
+		to.hasScripts = to.hasScripts || srv.usesFastCGI()
+		to.spa = to.spa ||
+			slices.ContainsFunc(s.tryFiles.args, func(a string) bool { return strings.HasPrefix(a, "/") && strings.Contains(a, ".htm") })
+		srv.routes = append(srv.routes, route{path: l.path, backend: to, rules: r, source: l.source})
 	}
 }
 
-// fallback is the try_files that holds: an error_page for what is not found is another way to write it.
-func fallback(s scope) directive {
-	for _, d := range s.said["error_page"] {
-		if slices.Contains(d.args, "404") && (strings.HasPrefix(d.last(), "@") || d.last() == "/index.html") {
+// effectiveTryFiles returns an error_page for 404 that acts like try_files, or else the try_files of s.
+func effectiveTryFiles(s scope) directive {
+	for _, d := range s.groups["error_page"] {
+		if slices.Contains(d.args, "404") && (strings.HasPrefix(d.lastArg(), "@") || d.lastArg() == "/index.html") {
 			return d
 		}
 	}
-	return s.tries
+	return s.tryFiles
 }
 
-// scripts reports whether there are programs among the files of the site.
-func (v *server) scripts() bool { return holds(v.block, "fastcgi_pass") }
+func (srv *nginxServer) usesFastCGI() bool { return hasDirective(srv.block, "fastcgi_pass") }

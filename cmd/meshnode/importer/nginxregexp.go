@@ -7,61 +7,61 @@ import (
 	"strings"
 )
 
-// Signs in the texts that a regular expression is made of.
+// Markers in the strings that expandRegexp returns.
 const (
-	first = "\x01" // the path begins here
-	final = "\x02" // it ends here
-	some  = "\x03" // anything
+	markStart = "\x01" // ^
+	markEnd   = "\x02" // $
+	markAny   = "\x03" // any text
 )
 
-const maxTexts = 64 // that one expression stands for (count)
+const maxExpansions = 64 // per regular expression
 
-// texts are what a regular expression looks for; exact is false where something in it was taken for anything.
-func texts(re *syntax.Regexp) (out []string, exact bool) {
+// expandRegexp lists the strings that re matches. exact is false if part of re had to be approximated, usually by markAny.
+func expandRegexp(re *syntax.Regexp) (out []string, exact bool) {
 	switch re.Op {
 	case syntax.OpLiteral:
 		return []string{string(re.Rune)}, true
 	case syntax.OpEmptyMatch, syntax.OpWordBoundary, syntax.OpNoWordBoundary:
 		return []string{""}, re.Op == syntax.OpEmptyMatch
 	case syntax.OpBeginLine, syntax.OpBeginText:
-		return []string{first}, true
+		return []string{markStart}, true
 	case syntax.OpEndLine, syntax.OpEndText:
-		return []string{final}, true
+		return []string{markEnd}, true
 	case syntax.OpCapture:
-		return texts(re.Sub[0])
+		return expandRegexp(re.Sub[0])
 	case syntax.OpQuest:
-		out, exact = texts(re.Sub[0])
+		out, exact = expandRegexp(re.Sub[0])
 		return append(out, ""), exact
 	case syntax.OpAlternate:
 		exact = true
 		for _, sub := range re.Sub {
-			more, same := texts(sub)
-			out, exact = append(out, more...), exact && same
+			alts, subExact := expandRegexp(sub)
+			out, exact = append(out, alts...), exact && subExact
 		}
 		return out, exact
 	case syntax.OpConcat:
 		out, exact = []string{""}, true
 		for _, sub := range re.Sub {
-			more, same := texts(sub)
-			exact = exact && same
-			if len(out)*len(more) > maxTexts {
-				more, exact = []string{some}, false
+			suffixes, subExact := expandRegexp(sub)
+			exact = exact && subExact
+			if len(out)*len(suffixes) > maxExpansions {
+				suffixes, exact = []string{markAny}, false
 			}
-			var longer []string
+			var product []string
 			for _, a := range out {
-				for _, b := range more {
-					longer = append(longer, a+b)
+				for _, b := range suffixes {
+					product = append(product, a+b)
 				}
 			}
-			out = longer
+			out = product
 		}
 		return out, exact
 	case syntax.OpCharClass:
-		if len(re.Rune) <= 8 { // as the parser writes x|y
+		if len(re.Rune) <= 8 { // the parser turns x|y into a small class
 			for i := 0; i < len(re.Rune); i += 2 {
 				for r := re.Rune[i]; r <= re.Rune[i+1]; r++ {
 					if out = append(out, string(r)); len(out) > 8 {
-						return []string{some}, false
+						return []string{markAny}, false
 					}
 				}
 			}
@@ -69,30 +69,30 @@ func texts(re *syntax.Regexp) (out []string, exact bool) {
 		}
 	case syntax.OpStar, syntax.OpPlus:
 		dot := re.Sub[0].Op == syntax.OpAnyChar || re.Sub[0].Op == syntax.OpAnyCharNotNL
-		return []string{some}, dot
+		return []string{markAny}, dot
 	}
-	return []string{some}, false
+	return []string{markAny}, false
 }
 
-// ahead are conditions on what follows, which Go does not know. The usual one leaves out .well-known, as names with a dot do anyway.
-var ahead = regexp.MustCompile(`\(\?[!=][^()]*(\([^()]*\))?[^()]*\)`)
+// lookaheadRE matches lookaheads, which Go lacks. The usual one excludes .well-known, as meshnode's dotfile patterns do anyway.
+var lookaheadRE = regexp.MustCompile(`\(\?[!=][^()]*(\([^()]*\))?[^()]*\)`)
 
-// meant finds out which requests a regular expression is for: requests below some paths, or with some names in their path. It is exact where no others are among them.
-func meant(pattern string) (paths, names []string, exact bool) {
+// translateRegexp converts pattern into paths (see coversPath) and file name globs. exact is false if they match additional requests.
+func translateRegexp(pattern string) (paths, names []string, exact bool) {
 	exact = true
-	plain := ahead.ReplaceAllStringFunc(pattern, func(found string) string {
+	stripped := lookaheadRE.ReplaceAllStringFunc(pattern, func(found string) string {
 		exact = exact && strings.Contains(found, "well-known")
 		return ""
 	})
-	re, err := syntax.Parse(plain, syntax.Perl)
+	re, err := syntax.Parse(stripped, syntax.Perl)
 	if err != nil {
 		return nil, nil, false
 	}
-	all, same := texts(re)
-	exact = exact && same
-	for _, one := range all {
-		path, name, fine := meaning(one)
-		exact = exact && fine
+	texts, expandedExactly := expandRegexp(re)
+	exact = exact && expandedExactly
+	for _, text := range texts {
+		path, name, textExact := translateExpansion(text)
+		exact = exact && textExact
 		if path != "" && !slices.Contains(paths, path) {
 			paths = append(paths, path)
 		}
@@ -100,40 +100,40 @@ func meant(pattern string) (paths, names []string, exact bool) {
 			names = append(names, name)
 		}
 	}
-	return joined(paths), names, exact && len(all) > 0
+	return dropRedundantPaths(paths), names, exact && len(texts) > 0
 }
 
-// joined makes one path of two that mean /api and what is below it.
-func joined(paths []string) []string {
+// dropRedundantPaths removes an exact pattern like =/api if paths also contains /api.
+func dropRedundantPaths(paths []string) []string {
 	return slices.DeleteFunc(paths, func(p string) bool {
-		only, ok := strings.CutPrefix(p, "=")
-		return ok && slices.Contains(paths, only)
+		path, ok := strings.CutPrefix(p, "=")
+		return ok && slices.Contains(paths, path)
 	})
 }
 
-// meaning is the path or the name that a text stands for. A path that only begins as it should, and a name that stands for more, are not fine.
-func meaning(text string) (path, name string, fine bool) {
-	rooted := strings.HasPrefix(text, first)
-	text = strings.TrimPrefix(text, first)
-	ended := strings.HasSuffix(text, final)
-	text = strings.TrimSuffix(text, final)
-	if short := strings.TrimRight(text, some); short != text {
-		text, ended = short, false
+// translateExpansion converts one result of expandRegexp into a path or a file name glob. exact is false if that matches more than text.
+func translateExpansion(text string) (path, name string, exact bool) {
+	anchoredStart := strings.HasPrefix(text, markStart)
+	text = strings.TrimPrefix(text, markStart)
+	anchoredEnd := strings.HasSuffix(text, markEnd)
+	text = strings.TrimSuffix(text, markEnd)
+	if trimmed := strings.TrimRight(text, markAny); trimmed != text {
+		text, anchoredEnd = trimmed, false
 	}
 	if text == "" { // anything
 		return "/", "", true
 	}
-	if strings.ContainsAny(text, first+final) || rooted && !strings.HasPrefix(text, "/") && !strings.HasPrefix(text, some) {
-		return "", "", true // which no path is
+	if strings.ContainsAny(text, markStart+markEnd) || anchoredStart && !strings.HasPrefix(text, "/") && !strings.HasPrefix(text, markAny) {
+		return "", "", true // matches no path
 	}
-	if rooted && strings.HasPrefix(text, "/") {
-		head, _, more := strings.Cut(text, some)
+	if anchoredStart && strings.HasPrefix(text, "/") {
+		prefix, _, hasWildcard := strings.Cut(text, markAny)
 		switch {
-		case more && !strings.HasSuffix(head, "/"):
-			return head + "*", "", false
-		case more:
-			return "/" + strings.Trim(head, "/"), "", false
-		case ended:
+		case hasWildcard && !strings.HasSuffix(prefix, "/"):
+			return prefix + "*", "", false
+		case hasWildcard:
+			return "/" + strings.Trim(prefix, "/"), "", false
+		case anchoredEnd:
 			return "=" + text, "", true
 		case len(text) > 1 && strings.HasSuffix(text, "/"):
 			return text[:len(text)-1], "", true
@@ -142,24 +142,24 @@ func meaning(text string) (path, name string, fine bool) {
 		}
 		return text + "*", "", true
 	}
-	text = strings.TrimLeft(text, some)
-	folder := strings.HasSuffix(text, "/")
+	text = strings.TrimLeft(text, markAny)
+	isDir := strings.HasSuffix(text, "/")
 	text = strings.TrimSuffix(text, "/")
-	at := strings.LastIndexByte(text, '/')
-	name = text[at+1:]
-	fine = at <= 0 && !strings.Contains(name, some)
-	name = strings.ReplaceAll(name, some, "*")
-	if at < 0 {
+	slash := strings.LastIndexByte(text, '/')
+	name = text[slash+1:]
+	exact = slash <= 0 && !strings.Contains(name, markAny)
+	name = strings.ReplaceAll(name, markAny, "*")
+	if slash < 0 {
 		name = "*" + name
 	}
-	if !folder && !ended {
+	if !isDir && !anchoredEnd {
 		name += "*"
 	}
 	if strings.ContainsAny(name, " ") || strings.Trim(name, "*") == "" {
 		return "/", "", false
 	}
-	if !strings.ContainsAny(name, ".*") { // which would be a path without its slash
+	if !strings.ContainsAny(name, ".*") { // would be mistaken for a path without its leading slash
 		return "", name + "*", false
 	}
-	return "", name, fine
+	return "", name, exact
 }

@@ -9,114 +9,116 @@ import (
 	"meshnode/store/spec"
 )
 
-// server is a block server of NGINX while it is read.
-type server struct {
-	*nginx
+type nginxServer struct {
+	*nginxImporter
 	site
-	block   []directive
-	scope   scope
-	named   map[string]directive // locations whose names begin with @
-	cert    directive            // ssl_certificate
-	clients clients
+	block    []directive
+	scope    scope
+	named    map[string]directive // locations whose names begin with @
+	cert     directive            // ssl_certificate
+	listener listenerOptions
 }
 
-// clients are how a server takes them.
-type clients struct {
-	https     bool
-	proxied   bool // they come with a PROXY protocol header
-	redirects bool // from http to https
+type listenerOptions struct {
+	https         bool
+	proxyProtocol bool
+	forcesHTTPS   bool // redirects plain HTTP to HTTPS
 }
 
-func (n *nginx) server(d directive, s scope) {
-	v := &server{nginx: n, block: d.block, scope: s, named: map[string]directive{}}
-	v.from = d
+func (n *nginxImporter) readServer(d directive, s scope) {
+	srv := &nginxServer{nginxImporter: n, block: d.block, scope: s, named: map[string]directive{}}
+	srv.source = d
 	for _, c := range d.block {
 		switch c.name {
 		case "listen":
-			v.listen(c)
+			srv.readListen(c)
 		case "server_name":
-			v.names(c)
+			srv.readServerNames(c)
 		case "ssl":
-			v.clients.https = v.clients.https || c.arg(0) == "on"
+			srv.listener.https = srv.listener.https || c.arg(0) == "on"
 		case "ssl_certificate":
-			v.clients.https, v.cert = true, c
+			srv.listener.https, srv.cert = true, c
 		case "location":
 			if strings.HasPrefix(c.arg(0), "@") {
-				v.named[c.arg(0)] = c
+				srv.named[c.arg(0)] = c
 			}
 		}
 	}
-	returned := false // before any location is looked at
+	returned := false // a server-level return runs before locations are matched
 	for _, c := range d.block {
 		switch c.name {
 		case "listen", "server_name", "ssl", "ssl_certificate", "location":
 		case "if":
-			v.condition(c, s, location{path: "/"})
+			srv.readIf(c, s, location{path: "/"})
 		case "rewrite":
-			v.rewritten(c, "/")
+			srv.readRewrite(c, "/")
 		case "return":
 			returned = true
-			v.answer(c, location{path: "/"})
+			srv.readReturn(c, location{path: "/"})
 		default:
-			n.rest(c)
+			n.noteUntranslated(c)
 		}
 	}
 	if !returned {
-		v.locations(d.block, s)
+		srv.readLocations(d.block, s)
 	}
-	v.finish()
+	srv.finishSite()
 }
 
-// finish hands the site on, with who has its certificate.
-func (v *server) finish() {
+func (srv *nginxServer) finishSite() {
 	switch {
-	case !v.clients.https && v.clients.redirects: // another server has the site
-	case !v.clients.https:
-		v.tls = spec.TLSOff
-	case v.cert.name != "" && len(v.routes) > 0:
-		key := v.cert.arg(0) // which may hold it too
-		for _, d := range v.block {
+	case !srv.listener.https && srv.listener.forcesHTTPS: // another server block serves the site over HTTPS
+	case !srv.listener.https:
+		srv.tls = spec.TLSOff
+	case srv.cert.name != "" && len(srv.routes) > 0:
+		key := srv.cert.arg(0) // the certificate file may also contain the key
+		for _, d := range srv.block {
 			if d.name == "ssl_certificate_key" {
 				key = d.arg(0)
 			}
 		}
-		if strings.HasPrefix(v.cert.arg(0), "/etc/letsencrypt/") {
-			v.notes.know(directive{name: v.cert.name, at: v.cert.at}, "the cluster gets one of its own; so that no client waits for it: meshnode cert import %s %s", typed(v.cert.arg(0)), typed(key))
+		if strings.HasPrefix(srv.cert.arg(0), "/etc/letsencrypt/") {
+			srv.notes.addInfo(directive{name: srv.cert.name, pos: srv.cert.pos},
+				"the cluster gets one of its own; so that no client waits for it: meshnode cert import %s %s",
+				quoteShellArg(srv.cert.arg(0)), quoteShellArg(key))
 			break
 		}
-		v.tls = spec.TLSManual
-		v.notes.add(v.cert, whyCert, typed(v.cert.arg(0)), typed(key))
+		srv.tls = spec.TLSManual
+		srv.notes.addTodo(srv.cert, whyCert, quoteShellArg(srv.cert.arg(0)), quoteShellArg(key))
 	}
-	if v.clients.proxied && len(v.scope.said["set_real_ip_from"]) == 0 {
-		v.notes.add(directive{name: "listen", args: []string{"proxy_protocol"}, at: v.from.at}, "write into the app who may say so: trusted_proxies: [10.0.0.0/8], with your network")
+	if srv.listener.proxyProtocol && len(srv.scope.groups["set_real_ip_from"]) == 0 {
+		srv.notes.addTodo(directive{name: "listen", args: []string{"proxy_protocol"}, pos: srv.source.pos},
+			"write into the app who may say so: trusted_proxies: [10.0.0.0/8], with your network")
 	}
-	if d := v.scope.last("ssl_reject_handshake"); d.arg(0) == "on" && len(v.routes) == 0 {
-		v.notes.know(d, "requests for a name that no app has get 404, if the client accepts a certificate of the cluster")
-		v.seen.refusals = append(v.seen.refusals, refusal{v.hosts, d})
+	if d := srv.scope.last("ssl_reject_handshake"); d.arg(0) == "on" && len(srv.routes) == 0 {
+		srv.notes.addInfo(d, "requests for a name that no app has get 404, if the client accepts a certificate of the cluster")
+		srv.seen.refusals = append(srv.seen.refusals, refusal{srv.hosts, d})
 	}
-	v.sites.seen.rest = v.sites.seen.rest || len(v.hosts) == 0 || len(v.routes) == 0 && v.sendsTo == "" && !v.clients.redirects && holdsArg(v.block, "listen", "default_server")
-	if len(v.routes) > 0 || len(v.moves) > 0 || v.sendsTo != "" {
-		v.all = append(v.all, v.site)
+	srv.siteSet.seen.unknownHosts = srv.siteSet.seen.unknownHosts || len(srv.hosts) == 0 || len(srv.routes) == 0 && srv.redirectTo == "" &&
+		!srv.listener.forcesHTTPS && hasDirectiveArg(srv.block, "listen", "default_server")
+	if len(srv.routes) > 0 || len(srv.redirects) > 0 || srv.redirectTo != "" {
+		srv.sites = append(srv.sites, srv.site)
 	}
 }
 
-func (v *server) listen(d directive) {
+func (srv *nginxServer) readListen(d directive) {
 	port := d.arg(0)[strings.LastIndexByte(d.arg(0), ':')+1:]
-	v.seen.plain = v.seen.plain || !slices.Contains(d.args, "ssl") && port != "443"
-	v.clients.https = v.clients.https || slices.Contains(d.args, "ssl") || port == "443"
+	srv.seen.plainHTTP = srv.seen.plainHTTP || !slices.Contains(d.args, "ssl") && port != "443"
+	srv.listener.https = srv.listener.https || slices.Contains(d.args, "ssl") || port == "443"
 	if strings.Trim(port, "0123456789") == "" && port != "" && port != "80" && port != "443" {
-		v.notes.add(d, whyPort)
+		srv.notes.addTodo(d, whyPort)
 	}
-	if a, ok := networkOf(listenHost(d.arg(0))); ok && !a.Addr().IsUnspecified() && !hidden(d.arg(0)) && v.inside() == nil {
-		v.notes.know(d, knowAllAddresses)
+	if a, ok := parseNetwork(listenHost(d.arg(0))); ok && !a.Addr().IsUnspecified() && !isLocalAddr(d.arg(0)) &&
+		srv.reachableFrom() == nil {
+		srv.notes.addInfo(d, infoAllAddresses)
 	}
 	if slices.Contains(d.args, "quic") {
-		v.notes.know(directive{name: "quic", at: d.at}, knowHTTP3)
+		srv.notes.addInfo(directive{name: "quic", pos: d.pos}, infoHTTP3)
 	}
-	v.clients.proxied = v.clients.proxied || slices.Contains(d.args, "proxy_protocol")
+	srv.listener.proxyProtocol = srv.listener.proxyProtocol || slices.Contains(d.args, "proxy_protocol")
 }
 
-// listenHost is the address in what a site listens at; empty for all.
+// listenHost returns the host part of a listen address, or "" if there is only a port.
 func listenHost(word string) string {
 	if inner, ok := strings.CutPrefix(word, "["); ok {
 		host, _, _ := strings.Cut(inner, "]")
@@ -129,132 +131,130 @@ func listenHost(word string) string {
 	return host
 }
 
-// hidden reports whether only programs of the same server reach an address at which a site listens.
-func hidden(word string) bool {
+func isLocalAddr(word string) bool {
 	host := listenHost(word)
-	return strings.HasPrefix(word, "unix:") || word == "localhost" || host == "localhost" || host == "::1" || strings.HasPrefix(host, "127.")
+	return strings.HasPrefix(word, "unix:") || word == "localhost" || host == "localhost" || host == "::1" ||
+		strings.HasPrefix(host, "127.")
 }
 
-func (v *server) names(d directive) {
+func (srv *nginxServer) readServerNames(d directive) {
 	for _, word := range d.args {
 		if expression, ok := strings.CutPrefix(word, "~"); ok {
-			word = nameOf(expression)
+			word = hostFromRegexp(expression)
 		}
-		host, ok := hostName(strings.TrimPrefix(word, "."))
+		host, ok := normalizeHost(strings.TrimPrefix(word, "."))
 		switch {
-		case word == "_" || word == "" || word == "$hostname" || word == "localhost": // the latter stands in the files that come with NGINX, for any name
+		case word == "_" || word == "" || word == "$hostname" || word == "localhost": // NGINX's stock files use localhost as a catch-all
 			continue
 		case !ok:
-			name := strings.Trim(strings.Map(nameLetter, strings.ToLower(word)), "-._")
-			v.notes.add(d, "write the whole name into hosts, in the place of %s.example.com", name)
-			if host, ok = hostName(name + ".example.com"); ok {
-				v.hosts = append(v.hosts, host)
+			name := strings.Trim(strings.Map(sanitizeNameRune, strings.ToLower(word)), "-._")
+			srv.notes.addTodo(d, "write the whole name into hosts, in the place of %s.example.com", name)
+			if host, ok = normalizeHost(name + ".example.com"); ok {
+				srv.hosts = append(srv.hosts, host)
 			}
 		default:
-			v.hosts = append(v.hosts, host)
+			srv.hosts = append(srv.hosts, host)
 			if word[0] == '.' {
-				v.hosts = append(v.hosts, "*."+host)
+				srv.hosts = append(srv.hosts, "*."+host)
 			}
 		}
 	}
 }
 
-// nameOf is the name that a regular expression stands for, empty where it is any: ~^(.+)\.example\.com$ is *.example.com.
-func nameOf(expression string) string {
+// hostFromRegexp converts a server_name expression like ^(.+)\.example\.com$ to *.example.com. It returns "" for any host.
+func hostFromRegexp(expression string) string {
 	re, err := syntax.Parse(strings.ReplaceAll(expression, "?<", "?P<"), syntax.Perl)
 	if err != nil {
 		return expression
 	}
-	all, _ := texts(re)
-	if len(all) == 0 {
+	texts, _ := expandRegexp(re)
+	if len(texts) == 0 {
 		return expression
 	}
-	one := strings.Trim(all[0], first+final)
-	at := strings.LastIndex(one, some)
-	if at < 0 {
-		return one
+	host := strings.Trim(texts[0], markStart+markEnd)
+	idx := strings.LastIndex(host, markAny)
+	if idx < 0 {
+		return host
 	}
-	if one = one[at+len(some):]; one == "" {
+	if host = host[idx+len(markAny):]; host == "" {
 		return ""
 	}
-	return "*." + strings.TrimPrefix(one, ".")
+	return "*." + strings.TrimPrefix(host, ".")
 }
 
 var (
-	sameSite  = regexp.MustCompile(`^https://\$(host|server_name|http_host)(:443)?(/?\$(request_uri|uri)(\$is_args\$args)?|/\$1)?/?$`)
-	otherSite = regexp.MustCompile(`^(?:https?|\$scheme)://([A-Za-z0-9.-]+)(?::\d+)?(?:/?\$(?:request_uri|uri|1)(?:\$is_args\$args)?)?/?$`)
+	httpsUpgradeRE = regexp.MustCompile(`^https://\$(host|server_name|http_host)(:443)?(/?\$(request_uri|uri)(\$is_args\$args)?|/\$1)?/?$`)
+	siteURLRE      = regexp.MustCompile(
+		`^(?:https?|\$scheme)://([A-Za-z0-9.-]+)(?::\d+)?(?:/?\$(?:request_uri|uri|1)(?:\$is_args\$args)?)?/?$`)
 )
 
-// everything reads a redirect of all paths: from http to https, which happens by itself, or to another name. It reports whether it is one.
-func (v *server) everything(d directive, to, code string) bool {
-	if !v.clients.https && sameSite.MatchString(to) {
-		v.clients.redirects = true
+// readSiteRedirect handles a redirect of all paths to HTTPS (meshnode's default) or to another host, and returns false for other targets.
+func (srv *nginxServer) readSiteRedirect(d directive, to, code string) bool {
+	if !srv.listener.https && httpsUpgradeRE.MatchString(to) {
+		srv.listener.forcesHTTPS = true
 		return true
 	}
-	m := otherSite.FindStringSubmatch(to)
+	m := siteURLRE.FindStringSubmatch(to)
 	if m == nil {
 		return false
 	}
-	v.sendsTo, v.from = v.constant(to[:strings.Index(to, "://")])+"://"+strings.ToLower(m[1])+"/", d
-	if strings.Contains(strings.TrimPrefix(to, "$scheme"), "$") { // the rest of the path stays
-		v.sendsTo += "*"
+	srv.redirectTo, srv.source = srv.expandConstants(to[:strings.Index(to, "://")])+"://"+strings.ToLower(m[1])+"/", d
+	if strings.Contains(strings.TrimPrefix(to, "$scheme"), "$") { // keep the request path
+		srv.redirectTo += "*"
 	}
-	if v.code = code; code == "" {
-		v.code = "302"
+	if srv.redirectCode = code; code == "" {
+		srv.redirectCode = "302"
 	}
-	v.clients.redirects = v.clients.redirects || !v.clients.https && slices.Contains(v.hosts, strings.ToLower(m[1]))
+	srv.listener.forcesHTTPS = srv.listener.forcesHTTPS || !srv.listener.https && slices.Contains(srv.hosts, strings.ToLower(m[1]))
 	return true
 }
 
-// answer reads a return for all requests of a location.
-func (v *server) answer(d directive, l location) {
+func (srv *nginxServer) readReturn(d directive, l location) {
 	code, to := d.arg(0), d.arg(1)
 	if len(d.args) == 1 && strings.Contains(code, "/") {
 		code, to = "302", code
 	}
 	switch {
-	case strings.HasPrefix(code, "3") && l.path == "/" && l.part == "" && v.everything(d, to, code):
+	case strings.HasPrefix(code, "3") && l.path == "/" && l.inexact == "" && srv.readSiteRedirect(d, to, code):
 	case strings.HasPrefix(code, "3"):
-		path, only := strings.CutPrefix(l.path, "=")
-		path, letters := strings.CutSuffix(path, "*")
-		if letters && v.has(path+"/") { // that has what is below
-			only = true
+		path, exact := strings.CutPrefix(l.path, "=")
+		path, wildcard := strings.CutSuffix(path, "*")
+		if wildcard && srv.hasLiteralLocation(path+"/") { // another location serves the paths below
+			exact = true
 		}
-		if l.part != "" || !v.leads(d, path, !only, to, code) {
-			v.notes.add(d, whyAnswer, l.shown())
-		} else if !only {
-			v.notes.know(d, "%s and all below it is redirected, and %s-more is not", path, path)
+		if l.inexact != "" || !srv.addRedirect(d, path, !exact, to, code) {
+			srv.notes.addTodo(d, whyHandleInApp, l.displayPath())
+		} else if !exact {
+			srv.notes.addInfo(d, "%s and all below it is redirected, and %s-more is not", path, path)
 		}
-	case refuses(code) && l.path == "/" && l.names == "" && l.part == "": // a name that no app has is refused anyway
-		v.seen.refusals = append(v.seen.refusals, refusal{v.hosts, d})
-	case refuses(code):
-		v.close(l)
+	case isRefusalStatus(code) && l.path == "/" && l.names == "" && l.inexact == "": // unrouted hosts are refused anyway
+		srv.seen.refusals = append(srv.seen.refusals, refusal{srv.hosts, d})
+	case isRefusalStatus(code):
+		srv.denyLocation(l)
 	default:
-		v.notes.add(d, whyAnswer, l.shown())
+		srv.notes.addTodo(d, whyHandleInApp, l.displayPath())
 	}
 }
 
-// errorPage reports whether only NGINX asks for a path.
-func (v *server) errorPage(path string) bool {
-	return slices.ContainsFunc(v.block, func(d directive) bool { return d.name == "error_page" && d.last() == path })
+func (srv *nginxServer) isErrorPage(path string) bool {
+	return slices.ContainsFunc(srv.block, func(d directive) bool { return d.name == "error_page" && d.lastArg() == path })
 }
 
-// has reports whether the server has a location for just this beginning.
-func (v *server) has(path string) bool {
-	return slices.ContainsFunc(v.block, func(d directive) bool {
-		return d.name == "location" && d.last() == path && !strings.HasPrefix(d.arg(0), "~")
+func (srv *nginxServer) hasLiteralLocation(path string) bool {
+	return slices.ContainsFunc(srv.block, func(d directive) bool {
+		return d.name == "location" && d.lastArg() == path && !strings.HasPrefix(d.arg(0), "~")
 	})
 }
 
-// close keeps all clients out of a location.
-func (v *server) close(l location) {
-	shut := rules{maxBody: -1, deny: []string{"all"}}
+func (srv *nginxServer) denyLocation(l location) {
+	denyAll := rules{maxBody: -1, deny: []string{"all"}}
 	if l.names != "" {
-		v.spots = append(v.spots, spot{names: l.names, keys: shut.entries()})
+		srv.nameRules = append(srv.nameRules, nameRule{names: l.names, keys: denyAll.toEntries()})
 		return
 	}
-	if strings.HasSuffix(l.from.last(), "/") || strings.HasPrefix(l.from.arg(0), "~") && !strings.HasPrefix(l.path, "=") && !strings.HasSuffix(l.path, "*") {
-		v.notes.know(l.from, "%s itself is closed too", l.path)
+	if strings.HasSuffix(l.source.lastArg(), "/") || strings.HasPrefix(l.source.arg(0), "~") && !strings.HasPrefix(l.path, "=") &&
+		!strings.HasSuffix(l.path, "*") {
+		srv.notes.addInfo(l.source, "%s itself is closed too", l.path)
 	}
-	v.routes = append(v.routes, route{path: l.path, rules: shut, from: l.from, part: l.part})
+	srv.routes = append(srv.routes, route{path: l.path, rules: denyAll, source: l.source, inexact: l.inexact})
 }

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// written puts files into a new folder.
-func written(t *testing.T, files map[string]string) string {
+// tempTree writes files into a new temporary folder and returns its path.
+func tempTree(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -29,7 +29,7 @@ func written(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// todo are the notes that ask for something.
+// todo returns the notes that need action from the user.
 func todo(r Result) (out []Note) {
 	for _, n := range r.Notes {
 		if !n.Done {
@@ -39,22 +39,25 @@ func todo(r Result) (out []Note) {
 	return out
 }
 
-const small = "server {\n\tlisten 80;\n\tserver_name a.example.com;\n\tlocation / { proxy_pass http://127.0.0.1:3000; }\n}\n"
+const minimal = "server {\n\tlisten 80;\n\tserver_name a.example.com;\n\tlocation / { proxy_pass http://127.0.0.1:3000; }\n}\n"
 
-// However a file was saved, and however it is laid out, it says the same.
+// Line endings, quoting and layout do not change the result.
 func TestSameInOtherForms(t *testing.T) {
-	plain, err := Read(Source{Path: filepath.Join(written(t, map[string]string{"a.conf": small}), "a.conf")})
+	plain, err := Read(Source{Path: filepath.Join(tempTree(t, map[string]string{"a.conf": minimal}), "a.conf")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, want, _ := strings.Cut(plain.File, "\n")
 	for name, text := range map[string]string{
-		"CRLF": strings.ReplaceAll(small, "\n", "\r\n"), "byte order mark": "\ufeff" + small, "no end of line": strings.TrimSpace(small),
-		"comments": strings.ReplaceAll(small, ";\n", "; # listen 81; }\n"), "quotes": strings.ReplaceAll(small, "a.example.com", `"a.example.com"`),
-		"one line": strings.ReplaceAll(small, "\n", " "), "in http": "events { }\nhttp {\n" + small + "}\n", "many lines": strings.ReplaceAll(small, " ", "\n  "),
-		"code": strings.Replace(small, "location", "header_filter_by_lua_block { if a then b = {} end }\nlocation", 1),
+		"CRLF": strings.ReplaceAll(minimal, "\n", "\r\n"), "byte order mark": "\ufeff" + minimal,
+		"no end of line": strings.TrimSpace(minimal),
+		"comments":       strings.ReplaceAll(minimal, ";\n", "; # listen 81; }\n"),
+		"quotes":         strings.ReplaceAll(minimal, "a.example.com", `"a.example.com"`),
+		"one line":       strings.ReplaceAll(minimal, "\n", " "), "in http": "events { }\nhttp {\n" + minimal + "}\n",
+		"many lines": strings.ReplaceAll(minimal, " ", "\n  "),
+		"code":       strings.Replace(minimal, "location", "header_filter_by_lua_block { if a then b = {} end }\nlocation", 1),
 	} {
-		r, err := Read(Source{Path: filepath.Join(written(t, map[string]string{"a.conf": text}), "a.conf")})
+		r, err := Read(Source{Path: filepath.Join(tempTree(t, map[string]string{"a.conf": text}), "a.conf")})
 		if name == "code" {
 			if len(todo(r)) != 1 {
 				t.Errorf("%s: %v", name, r.Notes)
@@ -68,13 +71,13 @@ func TestSameInOtherForms(t *testing.T) {
 	}
 }
 
-// What is wrong with a file is said with its line, and what to do.
+// Errors in a file are reported with their line and a remedy.
 func TestSlips(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"a.conf", "server {\n  listen 80\n  server_name x;\n}\n", "$:2: listen has no ; at its end"},
 		{"a.conf", "server {\n  listen 80\n}\n", "$:2: listen has no ; at its end"},
 		{"a.conf", "server {\n  listen 80;\n", "$:1: the { of this line is never closed; add its }"},
-		{"a.conf", small + "}\n" + small, "$:6: this } closes nothing; take it out, or add the { before it"},
+		{"a.conf", minimal + "}\n" + minimal, "$:6: this } closes nothing; take it out, or add the { before it"},
 		{"a.conf", "server {\n  server_name \"x;\n}\n", "$:2: the quote that begins here is never closed"},
 		{"a.conf", "server {\n  ;\n}\n", "$:2: \";\" stands where a directive begins"},
 		{"a.conf", "", "$ is empty; name an nginx.conf or a Caddyfile"},
@@ -96,7 +99,7 @@ func TestSlips(t *testing.T) {
 		{"Caddyfile", "(a) {\n\timport b {args[0]}{args[0]}\n}\n(b) {\n\timport a {args[0]}\n}\nb {\n\timport a x\n}\n", "$:5: (a) includes itself"},
 		{"Caddyfile", "(a) {\n\timport a\n}\nb {\n\timport a\n}\n", "$:2: (a) includes itself"},
 	} {
-		path := filepath.Join(written(t, map[string]string{c.name: c.text}), c.name)
+		path := filepath.Join(tempTree(t, map[string]string{c.name: c.text}), c.name)
 		_, err := Read(Source{Path: path})
 		if want := strings.ReplaceAll(c.want, "$", path); err == nil || err.Error() != want {
 			t.Errorf("%.60q:\n%v, want\n%s", c.text, err, want)
@@ -105,7 +108,7 @@ func TestSlips(t *testing.T) {
 }
 
 func TestNoFile(t *testing.T) {
-	dir := written(t, map[string]string{"empty/.keep": "", "closed/a.conf": small})
+	dir := tempTree(t, map[string]string{"empty/.keep": "", "closed/a.conf": minimal})
 	if err := unix.Mkfifo(filepath.Join(dir, "pipe"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -119,9 +122,9 @@ func TestNoFile(t *testing.T) {
 	}
 }
 
-// Without rights the message says whose they are. The tests run as root, too: one thread gives its own up.
+// An unreadable file gets a message that suggests sudo. When the test runs as root, one thread drops its file system privileges.
 func TestNoRights(t *testing.T) {
-	dir := written(t, map[string]string{"closed/a.conf": small, "a.conf": small})
+	dir := tempTree(t, map[string]string{"closed/a.conf": minimal, "a.conf": minimal})
 	for name, mode := range map[string]os.FileMode{"closed": 0, "a.conf": 0} {
 		if err := os.Chmod(filepath.Join(dir, name), mode); err != nil {
 			t.Fatal(err)
@@ -158,9 +161,9 @@ func TestNoRights(t *testing.T) {
 	}
 }
 
-// A folder is read by its main file, with what that includes; a site of sites-enabled takes relative names from there as well.
+// Importing a folder reads its main file and includes. A file in sites-enabled resolves relative includes from the main folder too.
 func TestFolders(t *testing.T) {
-	dir := written(t, map[string]string{
+	dir := tempTree(t, map[string]string{
 		"nginx.conf":            "http {\n  include mime.types;\n  include conf.d/*.conf;\n  include sites-enabled/*;\n  include gone.conf;\n}\n",
 		"conf.d/up.conf":        "upstream shop { server 127.0.0.1:4000; }\n",
 		"conf.d/.hidden.conf":   "}",
@@ -180,26 +183,27 @@ func TestFolders(t *testing.T) {
 	}
 }
 
-// A command that is there to be copied is whole, however long its paths are.
+// A suggested command is never truncated, however long its paths are, because users copy it.
 func TestCommandsAreWhole(t *testing.T) {
 	long := "/srv/" + strings.Repeat("long/", 20) + "end"
-	dir := written(t, map[string]string{"a.conf": "server { listen 443 ssl; server_name a.example.com; ssl_certificate " + long + "; root " + long + "; }\n"})
+	dir := tempTree(t, map[string]string{"a.conf": "server { listen 443 ssl; server_name a.example.com; ssl_certificate " + long +
+		"; root " + long + "; }\n"})
 	r, err := Read(Source{Path: filepath.Join(dir, "a.conf")})
 	if err != nil || !strings.Contains(r.File, "root: "+long+"\n") || len(todo(r)) != 1 || !strings.HasSuffix(r.Notes[0].Why, "cert import "+long+" "+long) {
 		t.Errorf("%v %v\n%s", err, r.Notes, r.File)
 	}
 }
 
-// The variables of a Caddyfile are those of whoever runs the command.
+// Variables in a Caddyfile are expanded from the caller's environment.
 func TestVariables(t *testing.T) {
-	dir := written(t, map[string]string{"Caddyfile": "{$SITE} {\n\treverse_proxy {$TO:localhost:5000}\n}\n"})
+	dir := tempTree(t, map[string]string{"Caddyfile": "{$SITE} {\n\treverse_proxy {$TO:localhost:5000}\n}\n"})
 	r, err := Read(Source{Path: filepath.Join(dir, "Caddyfile"), Environ: []string{"SITE=a.example.com"}})
 	if err != nil || len(r.Notes) > 0 || !strings.Contains(r.File, "hosts: [a.example.com]") || !strings.Contains(r.File, "PORT: 5000") {
 		t.Errorf("%v %v\n%s", err, r.Notes, r.File)
 	}
 }
 
-// Whatever a configuration holds, the app file stays one: text of others cannot become keys or lines of it.
+// Any configuration yields a valid app file: its text cannot inject keys or lines.
 func FuzzRead(f *testing.F) {
 	found, err := filepath.Glob("testdata/*.conf")
 	if err != nil {
@@ -218,13 +222,15 @@ func FuzzRead(f *testing.F) {
 	}
 	f.Add("server { server_name \"a\n    user: root\"; root \"/a\n    uid: root #\"; }", false)
 	f.Add("server { location \"/a: b\" { proxy_pass http://127.0.0.1:1; } location / { proxy_pass 'http://a\n  - x:1'; } }", false)
-	dir := home(f)
+	dir := newAppDir(f)
 	f.Fuzz(func(t *testing.T, text string, caddy bool) {
 		name := "a.conf"
 		if caddy {
 			name = "Caddyfile"
 		}
-		if strings.Contains(text, "include") || strings.Contains(text, "import") || strings.Contains(text, "client") || strings.Contains(text, "auth_basic_user") { // which would read files of this machine
+		// these would read local files
+		if strings.Contains(text, "include") || strings.Contains(text, "import") || strings.Contains(text, "client") ||
+			strings.Contains(text, "auth_basic_user") {
 			return
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
@@ -234,7 +240,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		filled(t, dir, r)
+		fillAndLoad(t, dir, r)
 		for _, n := range r.Notes {
 			if strings.Contains(n.String(), "\n") {
 				t.Errorf("%q", n)
@@ -243,16 +249,18 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// What is set for the whole cluster is a command, and no key of an app.
+// A cluster-wide setting becomes a suggested "meshnode set" command rather than an app key.
 func TestSettingsOfTheCluster(t *testing.T) {
 	site := " server { listen 80; server_name a.test; location / { proxy_pass http://127.0.0.1:3000; } } }\n"
-	dir := written(t, map[string]string{"long.conf": "http { keepalive_timeout 10m20s;" + site, "usual.conf": "http { keepalive_timeout 65;" + site,
-		"Caddyfile": "{\n\tacme_eab {\n\t\tkey_id kid-1\n\t\tmac_key s3cret\n\t}\n}\na.test {\n\treverse_proxy localhost:3000\n}\n"})
+	dir := tempTree(t,
+		map[string]string{"long.conf": "http { keepalive_timeout 10m20s;" + site, "usual.conf": "http { keepalive_timeout 65;" + site,
+			"Caddyfile": "{\n\tacme_eab {\n\t\tkey_id kid-1\n\t\tmac_key s3cret\n\t}\n}\na.test {\n\treverse_proxy localhost:3000\n}\n"})
 	for name, want := range map[string]string{"long.conf": "meshnode set keepalive_timeout=620s", "usual.conf": "", "Caddyfile": "meshnode set acme_eab="} {
 		r, err := Read(Source{Path: filepath.Join(dir, name)})
-		said := fmt.Sprint(r.Notes)
-		if err != nil || !strings.Contains(said, want) || want == "" && strings.Contains(said, "keepalive") || strings.Contains(said, "s3cret") {
-			t.Errorf("%s: %v %s", name, err, said)
+		notes := fmt.Sprint(r.Notes)
+		if err != nil || !strings.Contains(notes, want) || want == "" && strings.Contains(notes, "keepalive") ||
+			strings.Contains(notes, "s3cret") {
+			t.Errorf("%s: %v %s", name, err, notes)
 		}
 	}
 }
@@ -269,14 +277,14 @@ func TestRedirectsThatWouldCatchTooMuch(t *testing.T) {
 		"to itself":       {"server { server_name .com; return 301 http://.com$request_uri; }", false},
 		"another domain":  {"server { server_name *.example.org; return 301 https://www.example.com$request_uri; }", true},
 	} {
-		dir := written(t, map[string]string{"a.conf": site + c.redirect})
+		dir := tempTree(t, map[string]string{"a.conf": site + c.redirect})
 		r, err := Read(Source{Path: filepath.Join(dir, "a.conf")})
 		if err != nil {
 			t.Fatal(err)
 		}
-		filled(t, home(t), r)
-		told := slices.ContainsFunc(todo(r), func(n Note) bool { return n.Line == 2 && strings.Contains(n.Why, "*.") })
-		if kept := regexp.MustCompile(`\*\.[a-z.]+/\*`).MatchString(r.File); kept != c.kept || told == c.kept {
+		fillAndLoad(t, newAppDir(t), r)
+		noted := slices.ContainsFunc(todo(r), func(n Note) bool { return n.Line == 2 && strings.Contains(n.Why, "*.") })
+		if kept := regexp.MustCompile(`\*\.[a-z.]+/\*`).MatchString(r.File); kept != c.kept || noted == c.kept {
 			t.Errorf("%s: %v\n%s", name, r.Notes, r.File)
 		}
 	}

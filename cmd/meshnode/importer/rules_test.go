@@ -5,24 +5,24 @@ import (
 	"testing"
 )
 
-// The first judgement that fits is the one of the smallest network, or has made it say nothing.
+// NGINX's first-match access rules become lists in which the smallest network wins. Shadowed rules are dropped.
 func TestLists(t *testing.T) {
-	in, out := func(n string) judgement { return judgement{n, true} }, func(n string) judgement { return judgement{n, false} }
+	in, out := func(n string) aclRule { return aclRule{n, true} }, func(n string) aclRule { return aclRule{n, false} }
 	for _, c := range []struct {
-		all  []judgement
+		all  []aclRule
 		want string
 	}{
-		{[]judgement{in("10.0.0.0/8"), out("all")}, "[10.0.0.0/8] []"},
-		{[]judgement{out("10.0.0.66"), in("10.0.0.0/8"), out("all")}, "[10.0.0.0/8] [10.0.0.66]"},
-		{[]judgement{in("10.0.0.0/8"), out("10.0.0.66"), out("all")}, "[10.0.0.0/8] []"},
-		{[]judgement{out("all"), in("10.0.0.0/8")}, "[] [all]"},
-		{[]judgement{out("192.0.2.1")}, "[] [192.0.2.1]"},
-		{[]judgement{in("192.0.2.1"), out("192.0.2.0/24")}, "[192.0.2.1 all] [192.0.2.0/24]"},
-		{[]judgement{in("10.0.0.0/8")}, "[] []"},
-		{[]judgement{in("all"), out("10.0.0.0/8")}, "[] []"},
-		{[]judgement{in("2001:db8::/32"), out("all")}, "[2001:db8::/32] []"},
+		{[]aclRule{in("10.0.0.0/8"), out("all")}, "[10.0.0.0/8] []"},
+		{[]aclRule{out("10.0.0.66"), in("10.0.0.0/8"), out("all")}, "[10.0.0.0/8] [10.0.0.66]"},
+		{[]aclRule{in("10.0.0.0/8"), out("10.0.0.66"), out("all")}, "[10.0.0.0/8] []"},
+		{[]aclRule{out("all"), in("10.0.0.0/8")}, "[] [all]"},
+		{[]aclRule{out("192.0.2.1")}, "[] [192.0.2.1]"},
+		{[]aclRule{in("192.0.2.1"), out("192.0.2.0/24")}, "[192.0.2.1 all] [192.0.2.0/24]"},
+		{[]aclRule{in("10.0.0.0/8")}, "[] []"},
+		{[]aclRule{in("all"), out("10.0.0.0/8")}, "[] []"},
+		{[]aclRule{in("2001:db8::/32"), out("all")}, "[2001:db8::/32] []"},
 	} {
-		allow, deny := lists(c.all)
+		allow, deny := buildAccessLists(c.all)
 		if got := fmt.Sprint(allow, deny); got != c.want {
 			t.Errorf("%v: %s, want %s", c.all, got, c.want)
 		}
@@ -36,7 +36,7 @@ func TestExpressions(t *testing.T) {
 		`^/v(\d+)/`: "[/v*] [] false", `^/static/.*\.js$`: "[/static] [] false", `(wp-config|xmlrpc)`: "[] [*wp-config* *xmlrpc*] true", `/files/.*\.php$`: "[] [*.php] false", `^/(a|b)$`: "[=/a =/b] [] true",
 		`^(?!/api).*$`: "[/] [] false", `.*`: "[/] [] true", `(`: "[] [] false", `(a|b|c|d|e|f|g|h|i)(a|b|c|d|e|f|g|h|i)`: "[/] [] false",
 	} {
-		paths, names, exact := meant(pattern)
+		paths, names, exact := translateRegexp(pattern)
 		if got := fmt.Sprint(paths, names, exact); got != want {
 			t.Errorf("%s: %s, want %s", pattern, got, want)
 		}

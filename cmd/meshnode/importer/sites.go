@@ -13,106 +13,104 @@ import (
 	"meshnode/store/spec"
 )
 
-// service is what answers requests: a program that listens at some addresses, or files alone.
-type service struct {
-	name    string   // what the configuration calls it; empty = nothing
-	addrs   []string // where its programs listen: host:port, unix:/path; ":port" for this server
-	root    string   // folder of files: all that there is, or what comes before the program
-	single  bool     // of files alone: paths without a file get the first page
-	scripts bool     // of files alone: there are programs among them, which nobody is to read
-	speaks  string   // another protocol than HTTP, which the program is to leave; empty = none
-	sticky  spec.Sticky
-	health  string // path that is asked for; empty = none
+// backend serves requests. It is either a program that listens at some addresses or a directory of files.
+type backend struct {
+	name       string   // name in the configuration, if any
+	addrs      []string // host:port, unix:/path, or ":port" for this server
+	root       string   // directory of files, tried before the program if there is one
+	spa        bool     // files only: serve the index page for unknown paths
+	hasScripts bool     // files only: root contains scripts whose source must not be served
+	protocol   string   // non-HTTP protocol that the program must stop using, if any
+	sticky     spec.Sticky
+	healthPath string // empty = no health check
 }
 
-func (s *service) filesOnly() bool { return len(s.addrs) == 0 }
+func (b *backend) isFilesOnly() bool { return len(b.addrs) == 0 }
 
-// route is requests of a site that go to one service.
+// route sends the requests for one path of a site to a backend.
 type route struct {
-	path  string // its beginning, as covers has it
-	to    *service
-	rules rules
-	from  directive // which says it
-	part  string    // why only some requests of the path are meant; empty = all are
+	path    string   // a pattern; see coversPath
+	backend *backend // nil if the route only restricts access
+	rules   rules
+	source  directive
+	inexact string // why an app file cannot express the match; empty if it can
 }
 
-// covers reports whether all paths that begin with b begin with a. A beginning is whole segments, like /api; /api* is all that begins with these letters, and =/api that path alone.
-func covers(a, b string) bool {
-	if strings.HasPrefix(a, "=") { // that path alone
+// coversPath reports whether pattern a matches every path that pattern b does. /api matches whole segments, /api* any path with that string
+// prefix, and =/api only that path. An exact pattern covers nothing, not even itself.
+func coversPath(a, b string) bool {
+	if strings.HasPrefix(a, "=") {
 		return false
 	}
 	b = strings.TrimPrefix(b, "=")
-	letters, starred := strings.CutSuffix(a, "*")
-	b, open := strings.CutSuffix(b, "*")
-	if starred {
-		return strings.HasPrefix(b, letters)
+	prefix, aWildcard := strings.CutSuffix(a, "*")
+	b, bWildcard := strings.CutSuffix(b, "*")
+	if aWildcard {
+		return strings.HasPrefix(b, prefix)
 	}
-	return a == "/" || b == a && !open || strings.HasPrefix(b, a+"/")
+	return a == "/" || b == a && !bWildcard || strings.HasPrefix(b, a+"/")
 }
 
-// spot is rules for files and folders of certain names, wherever they are.
-type spot struct {
-	names  string   // with blanks between them, and stars
-	to     *service // nil = whatever answers
-	keys   []entry
-	at     directive
-	guards bool // the keys keep clients out, so they hold whatever answers
+// nameRule holds the settings for files and directories with certain names, at any depth.
+type nameRule struct {
+	names     string   // space-separated globs
+	backend   *backend // nil = any
+	keys      []entry
+	source    directive
+	hasGuards bool // keys include access rules, so they apply to every backend
 }
 
-// move sends clients of a path elsewhere.
-type move struct {
-	host     string // empty = all of the site
+type redirect struct {
+	host     string // empty = all hosts of the site
 	from, to string
 	code     string
-	at       directive
+	source   directive
 }
 
-// site is some names with what is answered there.
 type site struct {
-	hosts   []string // empty = whatever the client asks for
-	tls     spec.TLSMode
-	routes  []route
-	spots   []spot
-	moves   []move
-	sendsTo string    // where all clients are sent, as a move has it; empty = nowhere
-	code    string    // the status for that
-	from    directive // which says so
+	hosts        []string // empty = any host
+	tls          spec.TLSMode
+	routes       []route
+	nameRules    []nameRule
+	redirects    []redirect
+	redirectTo   string // target of a site-wide redirect, in the form of redirect.to; empty = none
+	redirectCode string
+	source       directive
 }
 
-// sites is what both kinds of configurations are read into.
-type sites struct {
+// siteSet is the common model into which NGINX and Caddy configurations are translated.
+type siteSet struct {
 	notes    notes
-	services []*service
-	all      []site
-	seen     seen
+	backends []*backend
+	sites    []site
+	seen     siteSummary
 }
 
-// seen is what all sites together have.
-type seen struct {
-	rest  bool // something answers for names that no site has
-	plain bool // something answers in plain text
+// siteSummary records facts about all sites together, for use in notes.
+type siteSummary struct {
+	unknownHosts bool // unknown hosts are handled without falling back to the first site
+	plainHTTP    bool // some site listens without TLS
 
 	refusals []refusal
 }
 
-// program is the service at some addresses: the same for all that name them.
-func (s *sites) program(name string, addrs []string) *service {
+func (s *siteSet) getOrAddProgram(name string, addrs []string) *backend {
 	addrs = slices.Clone(addrs)
-	slices.SortFunc(addrs, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }) // ports by their number
+	slices.SortFunc(addrs, func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }) // numeric port order
 	addrs = slices.Compact(addrs)
-	for _, known := range s.services {
+	for _, known := range s.backends {
 		if slices.Equal(known.addrs, addrs) {
 			known.name = cmp.Or(known.name, name)
 			return known
 		}
 	}
-	out := &service{name: name, addrs: addrs}
-	s.services = append(s.services, out)
+	out := &backend{name: name, addrs: addrs}
+	s.backends = append(s.backends, out)
 	return out
 }
 
-// elsewhere says of programs on other servers that those belong into the cluster. Names without a dot are those of containers.
-func (s *sites) elsewhere(d directive, addrs []string) {
+// noteRemoteHosts notes that the remote servers in addrs should join the cluster. Names without a dot are taken for containers.
+func (s *siteSet) noteRemoteHosts(d directive, addrs []string) {
 	var hosts []string
 	for _, addr := range addrs {
 		if host := hostOf(addr); strings.ContainsAny(host, ".:") && !slices.Contains(hosts, host) {
@@ -120,36 +118,36 @@ func (s *sites) elsewhere(d directive, addrs []string) {
 		}
 	}
 	if len(hosts) > 0 {
-		s.notes.add(d, "an app runs on the servers of the cluster; let those that it is to run on join: %s", shown(strings.Join(hosts, ", ")))
+		s.notes.addTodo(d, "an app runs on the servers of the cluster; let those that it is to run on join: %s",
+			excerptOf(strings.Join(hosts, ", ")))
 	}
 }
 
-// behind is a program whose requests are answered with the files of a folder first.
-func (s *sites) behind(to *service, root string) *service {
+// backendWithRoot makes a backend try the files in root before its program. It returns a copy if a different root is already set.
+func (s *siteSet) backendWithRoot(to *backend, root string) *backend {
 	if to.root == "" || to.root == root {
 		to.root = root
 		return to
 	}
 	other := *to
 	other.root = root
-	s.services = append(s.services, &other)
+	s.backends = append(s.backends, &other)
 	return &other
 }
 
-// folder is the service of files in a folder.
-func (s *sites) folder(root string) *service {
-	for _, known := range s.services {
-		if known.filesOnly() && known.root == root {
+func (s *siteSet) getOrAddFileBackend(root string) *backend {
+	for _, known := range s.backends {
+		if known.isFilesOnly() && known.root == root {
 			return known
 		}
 	}
-	out := &service{root: root}
-	s.services = append(s.services, out)
+	out := &backend{root: root}
+	s.backends = append(s.backends, out)
 	return out
 }
 
-// address is where a program listens, in one way of writing it; false where it cannot be told.
-func address(word string) (string, bool) {
+// normalizeAddr converts an upstream address to the form of backend.addrs. It returns false if the address is invalid.
+func normalizeAddr(word string) (string, bool) {
 	if strings.HasPrefix(word, "unix:") {
 		return "unix:" + path.Clean(strings.TrimSuffix(word[len("unix:"):], ":")), len(word) > len("unix:/")
 	}
@@ -160,83 +158,79 @@ func address(word string) (string, bool) {
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 || strings.ContainsAny(host, "$(){}/ ") {
 		return "", false
 	}
-	if here(host) {
+	if isLocalHost(host) {
 		host = ""
 	}
 	return net.JoinHostPort(host, port), true
 }
 
-// here reports whether a host is this server.
-func here(host string) bool {
+func isLocalHost(host string) bool {
 	ip := net.ParseIP(host)
-	named := slices.Contains([]string{"", "localhost", "host.docker.internal", "172.17.0.1"}, strings.ToLower(host)) // the latter two from within a container
-	return named || ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
+	// last two: Docker host
+	isAlias := slices.Contains([]string{"", "localhost", "host.docker.internal", "172.17.0.1"}, strings.ToLower(host))
+	return isAlias || ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
 }
 
-// hostOf is the host of an address; empty for this server.
+// hostOf returns the host of addr, which is empty for this server.
 func hostOf(addr string) string {
 	host, _, _ := net.SplitHostPort(addr)
 	return host
 }
 
-// portOf is the port of an address; 0 for a socket.
+// portOf returns the port of addr, or 0 for a Unix socket.
 func portOf(addr string) int {
 	_, port, _ := net.SplitHostPort(addr)
 	n, _ := strconv.Atoi(port)
 	return n
 }
 
-// hostName is a name as an app file takes it; false for what it does not take.
-func hostName(word string) (string, bool) {
+// normalizeHost returns the canonical form of a host name and whether an app file accepts it.
+func normalizeHost(word string) (string, bool) {
 	host := strings.ToLower(strings.TrimSuffix(word, "."))
 	name, wild := strings.CutPrefix(host, "*.")
 	ascii, err := idna.Lookup.ToASCII(name)
 	if err != nil {
-		ascii = name // _ is none of its letters
+		ascii = name // IDNA rejects underscores
 	}
 	if wild {
 		ascii = "*." + ascii
 	}
-	return host, goodWeb(spec.Web{Hosts: []string{ascii}})
+	return host, isValidWeb(spec.Web{Hosts: []string{ascii}})
 }
 
-// webPath is the beginning of a path as an app file takes it; false for what it does not take.
-func webPath(word string) (string, bool) {
+// normalizePath returns the canonical form of a path prefix and whether an app file accepts it.
+func normalizePath(word string) (string, bool) {
 	if word == "" || word[0] != '/' {
 		return "", false
 	}
 	clean := path.Clean(word)
-	return clean, !strings.Contains(word, "//") && !strings.ContainsAny(word, "*=") && goodWeb(spec.Web{Paths: []string{clean}})
+	return clean, !strings.Contains(word, "//") && !strings.ContainsAny(word, "*=") && isValidWeb(spec.Web{Paths: []string{clean}})
 }
 
-// goodField reports whether a change to a field is one as an app file takes it.
-func goodField(name, value string, ofRequest bool) bool {
+func isValidHeader(name, value string, isRequest bool) bool {
 	line := []string{name + ": " + value}
-	if ofRequest {
-		return goodWeb(spec.Web{Hosts: []string{"a.test"}, Rules: spec.Rules{RequestHeaders: line}})
+	if isRequest {
+		return isValidWeb(spec.Web{Hosts: []string{"a.test"}, Rules: spec.Rules{RequestHeaders: line}})
 	}
-	return goodWeb(spec.Web{Hosts: []string{"a.test"}, Rules: spec.Rules{Headers: line}})
+	return isValidWeb(spec.Web{Hosts: []string{"a.test"}, Rules: spec.Rules{Headers: line}})
 }
 
-// goodNames reports whether a location can be for files of these names.
-func goodNames(names string) bool {
-	return goodWeb(spec.Web{Hosts: []string{"a.test"}, Locations: map[string]spec.Location{names: {}}})
+func isValidNameGlob(names string) bool {
+	return isValidWeb(spec.Web{Hosts: []string{"a.test"}, Locations: map[string]spec.Location{names: {}}})
 }
 
-// goodMove reports whether an app file takes a redirect.
-func goodMove(m move) bool {
-	m.host = cmp.Or(strings.Replace(m.host, "*.", "any.", 1), "a.test")
-	return goodMoveAt([]string{m.host}, m)
+func isValidRedirect(rd redirect) bool {
+	rd.host = cmp.Or(strings.Replace(rd.host, "*.", "any.", 1), "a.test")
+	return isValidRedirectFor([]string{rd.host}, rd)
 }
 
-// goodMoveAt reports whether an app with these hosts takes a redirect.
-func goodMoveAt(hosts []string, m move) bool {
-	code, _ := strconv.Atoi(m.code)
-	return goodWeb(spec.Web{Hosts: hosts, Redirects: []spec.Redirect{{From: m.host + m.from, To: m.to, Code: code}}})
+func isValidRedirectFor(hosts []string, rd redirect) bool {
+	code, _ := strconv.Atoi(rd.code)
+	return isValidWeb(spec.Web{Hosts: hosts, Redirects: []spec.Redirect{{From: rd.host + rd.from, To: rd.to, Code: code}}})
 }
 
-// goodWeb asks those who hold the apps whether they would take a value.
-func goodWeb(w spec.Web) bool {
+// isValidWeb reports whether an app file accepts w, by validating a dummy app.
+func isValidWeb(w spec.Web) bool {
 	app := spec.App{Name: "app", Command: []string{"app"}, Dir: "/", Care: spec.Care{Web: w}}
 	return app.WithDefaults().Validate() == nil
 }

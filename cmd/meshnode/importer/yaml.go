@@ -11,28 +11,28 @@ import (
 	"meshnode/store/spec"
 )
 
-// text is the app file.
-func text(from string, all []app, lost []string) string {
+func formatAppFile(sourcePath string, apps []app, unenforced []string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Apps for meshnode, from %s. Fill in what is missing behind script, then: meshnode validate meshnode.yaml\n", printable(from))
+	fmt.Fprintf(&b, "# Apps for meshnode, from %s. Fill in what is missing behind script, then: meshnode validate meshnode.yaml\n",
+		toPrintable(sourcePath))
 	b.WriteString("# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.\n")
-	for _, restriction := range lost {
+	for _, restriction := range unenforced {
 		fmt.Fprintf(&b, "# Open to everybody until you replace the restriction at %s.\n", restriction)
 	}
 	b.WriteString("apps:\n")
-	for _, a := range all {
-		a.write(&b)
+	for _, a := range apps {
+		a.writeYAML(&b)
 	}
 	return b.String()
 }
 
-func (a app) write(b *strings.Builder) {
+func (a app) writeYAML(b *strings.Builder) {
 	line := func(format string, args ...any) { fmt.Fprintf(b, "    "+format+"\n", args...) }
-	fmt.Fprintf(b, "  - name: %s\n", quoted(a.name))
-	files := a.to.filesOnly() && !a.to.scripts // which need no program
-	if files {
-		line("root: %s", quoted(a.to.root))
-		if a.to.single { // one page for all paths
+	fmt.Fprintf(b, "  - name: %s\n", quoteYAML(a.name))
+	isStatic := a.backend.isFilesOnly() && !a.backend.hasScripts
+	if isStatic {
+		line("root: %s", quoteYAML(a.backend.root))
+		if a.backend.spa {
 			line("spa: true")
 		}
 	} else {
@@ -40,39 +40,39 @@ func (a app) write(b *strings.Builder) {
 		if a.portNote != "" {
 			env += " # " + a.portNote
 		}
-		line("script: # %s", a.command())
+		line("script: # %s", a.commandHint())
 		line("%s", env)
-		if !a.to.scripts && a.to.root != "" {
-			line("root: %s # its files come before the app", quoted(a.to.root))
+		if !a.backend.hasScripts && a.backend.root != "" {
+			line("root: %s # its files come before the app", quoteYAML(a.backend.root))
 		}
 	}
-	if k := a.instances(); k > 1 {
-		line("instances: %d", k)
+	if n := a.countInstances(); n > 1 {
+		line("instances: %d", n)
 	}
-	a.writeSite(line)
-	if a.to.sticky != "" {
-		line("sticky: %s", a.to.sticky)
+	a.writeRouting(line)
+	if a.backend.sticky != "" {
+		line("sticky: %s", a.backend.sticky)
 	}
-	if a.to.scripts {
+	if a.backend.hasScripts {
 		line("mode: port")
 	}
-	if a.to.health != "" {
-		line("health: { path: %s }", quoted(a.to.health))
+	if a.backend.healthPath != "" {
+		line("health: { path: %s }", quoteYAML(a.backend.healthPath))
 	}
 }
 
-// writeSite writes which requests are the app's, and what holds for them.
-func (a app) writeSite(line func(string, ...any)) {
+func (a app) writeRouting(line func(string, ...any)) {
 	paths := a.paths
 	if len(a.hosts) > 0 {
-		line("hosts: %s", list(a.hosts))
+		line("hosts: %s", formatList(a.hosts))
 	} else if len(paths) == 0 {
-		paths = []string{"/"} // of all names that no other app has
+		paths = []string{"/"} // catch-all for hosts that no other app serves
 	}
 	if len(paths) > 0 {
-		line("paths: %s", list(paths))
+		line("paths: %s", formatList(paths))
 	}
-	if a.isolated() && slices.ContainsFunc(a.keys, func(one entry) bool { return one.key == "allow" || one.key == "deny" || one.key == "basic_auth" }) {
+	if a.isInContainer() &&
+		slices.ContainsFunc(a.keys, func(e entry) bool { return e.key == "allow" || e.key == "deny" || e.key == "basic_auth" }) {
 		line("protocol: http # the same holds at its own port, which a container did not open")
 	}
 	switch {
@@ -81,112 +81,110 @@ func (a app) writeSite(line func(string, ...any)) {
 	case a.tls == spec.TLSManual:
 		line("tls: manual")
 	}
-	for _, one := range a.keys {
-		line("%s", one.text())
+	for _, e := range a.keys {
+		line("%s", e.formatYAML())
 	}
-	if len(a.moves) > 0 {
+	if len(a.redirects) > 0 {
 		line("redirects:")
-		for _, m := range a.moves {
-			to := quoted(m.to)
-			if m.code != "301" {
-				to = fmt.Sprintf("{ to: %s, code: %s }", to, m.code)
+		for _, rd := range a.redirects {
+			to := quoteYAML(rd.to)
+			if rd.code != "301" {
+				to = fmt.Sprintf("{ to: %s, code: %s }", to, rd.code)
 			}
-			line("  %s: %s", quoted(m.host+m.from), to)
+			line("  %s: %s", quoteYAML(rd.host+rd.from), to)
 		}
 	}
-	if len(a.parts) == 0 {
+	if len(a.locations) == 0 {
 		return
 	}
 	line("locations:")
-	for _, p := range a.parts {
-		words, why := make([]string, len(p.keys)), ""
-		for i, one := range p.keys {
-			words[i] = one.key + ": " + one.value
-			if one.why != "" {
-				why = " # " + one.why
+	for _, loc := range a.locations {
+		words, comment := make([]string, len(loc.keys)), ""
+		for i, e := range loc.keys {
+			words[i] = e.key + ": " + e.value
+			if e.comment != "" {
+				comment = " # " + e.comment
 			}
 		}
-		line("  %s: %s%s", quoted(p.path), strings.Replace("{ "+strings.Join(words, ", ")+" }", "{  }", "{}", 1), why)
+		line("  %s: %s%s", quoteYAML(loc.path), strings.Replace("{ "+strings.Join(words, ", ")+" }", "{  }", "{}", 1), comment)
 	}
 }
 
-// isolated reports whether only the old server reached the program.
-func (a app) isolated() bool {
-	return !a.to.filesOnly() && hostOf(a.to.addrs[0]) != "" && !strings.ContainsAny(hostOf(a.to.addrs[0]), ".:")
+// isInContainer reports whether the program's host looks like a container name, in which case only the old proxy could reach it.
+func (a app) isInContainer() bool {
+	return !a.backend.isFilesOnly() && hostOf(a.backend.addrs[0]) != "" && !strings.ContainsAny(hostOf(a.backend.addrs[0]), ".:")
 }
 
-// text is a key on a line of its own.
-func (e entry) text() string {
-	if e.why != "" {
-		return e.key + ": " + e.value + " # " + e.why
+func (e entry) formatYAML() string {
+	if e.comment != "" {
+		return e.key + ": " + e.value + " # " + e.comment
 	}
 	return e.key + ": " + e.value
 }
 
-// instances is how many programs ran on one server.
-func (a app) instances() int {
+// countInstances returns the largest number of backend addresses on any one server, capped at spec.MaxWorkers.
+func (a app) countInstances() int {
 	hosts := map[string]int{}
-	k := 0
-	for _, addr := range a.to.addrs {
+	n := 0
+	for _, addr := range a.backend.addrs {
 		host := hostOf(addr)
-		if !strings.ContainsAny(host, ".:") { // containers of one server
+		if !strings.ContainsAny(host, ".:") { // containers count as one server
 			host = ""
 		}
 		hosts[host]++
-		k = max(k, hosts[host])
+		n = max(n, hosts[host])
 	}
-	return min(k, spec.MaxWorkers)
+	return min(n, spec.MaxWorkers)
 }
 
-// command says which one is missing.
-func (a app) command() string {
-	const like = ", like server.js or npm start"
-	if a.to.scripts {
-		return "the program that runs the scripts in " + printable(a.to.root) + ", like php -S 127.0.0.1:$PORT -t " + typed(a.to.root)
+// commandHint describes the command that the user must fill in.
+func (a app) commandHint() string {
+	const example = ", like server.js or npm start"
+	if a.backend.hasScripts {
+		return "the program that runs the scripts in " + toPrintable(a.backend.root) + ", like php -S 127.0.0.1:$PORT -t " +
+			quoteShellArg(a.backend.root)
 	}
-	addr := a.to.addrs[0]
+	addr := a.backend.addrs[0]
 	if socket, ok := strings.CutPrefix(addr, "unix:"); ok {
-		return "the command of the program behind " + printable(socket) + "; let it listen at the port in PORT"
+		return "the command of the program behind " + toPrintable(socket) + "; let it listen at the port in PORT"
 	}
 	var ports []string
-	for _, one := range a.to.addrs {
-		if hostOf(one) == hostOf(addr) {
-			ports = append(ports, strconv.Itoa(portOf(one)))
+	for _, other := range a.backend.addrs {
+		if hostOf(other) == hostOf(addr) {
+			ports = append(ports, strconv.Itoa(portOf(other)))
 		}
 	}
 	var hosts []string
-	for _, one := range a.to.addrs {
-		if host := hostOf(one); !slices.Contains(hosts, host) {
+	for _, other := range a.backend.addrs {
+		if host := hostOf(other); !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
 	}
-	where := "port " + ports[0]
+	portText := "port " + ports[0]
 	if len(ports) > 1 {
-		where = "ports " + strings.Join(ports[:len(ports)-1], ", ") + " and " + ports[len(ports)-1]
+		portText = "ports " + strings.Join(ports[:len(ports)-1], ", ") + " and " + ports[len(ports)-1]
 	}
 	switch host := hostOf(addr); {
 	case host == "":
-		return "the command that listens on " + where + like
+		return "the command that listens on " + portText + example
 	case host[0] == '$': // filled in when a container starts
-		return "the command of the program at " + shown(host) + like
+		return "the command of the program at " + excerptOf(host) + example
 	case strings.ContainsAny(host, ".:"):
-		return "the command that listens on " + where + " of " + shown(strings.Join(hosts, ", ")) + like
+		return "the command that listens on " + portText + " of " + excerptOf(strings.Join(hosts, ", ")) + example
 	default:
-		return "the command of the container " + shown(strings.Join(hosts, ", ")) + " (CMD in its Dockerfile)" + like
+		return "the command of the container " + excerptOf(strings.Join(hosts, ", ")) + " (CMD in its Dockerfile)" + example
 	}
 }
 
-// typed is a path as a command line takes it.
-func typed(path string) string {
-	word := printable(path)
+func quoteShellArg(path string) string {
+	word := toPrintable(path)
 	if strings.ContainsAny(word, " '$&;()<>|*?") {
 		return strconv.Quote(word)
 	}
 	return word
 }
 
-// printable is text that stays on its line, and whole.
-func printable(s string) string {
+func toPrintable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return '?'
@@ -195,20 +193,20 @@ func printable(s string) string {
 	}, s)
 }
 
-func list(words []string) string {
+func formatList(words []string) string {
 	out := make([]string, len(words))
 	for i, w := range words {
-		out[i] = quoted(w)
+		out[i] = quoteYAML(w)
 	}
 	return "[" + strings.Join(out, ", ") + "]"
 }
 
-// bare is text that YAML takes for text without quotes: words, paths, URLs and networks.
-var bare = regexp.MustCompile(`^([A-Za-z/][A-Za-z0-9_./*-]*|https?://[A-Za-z0-9_./*-]+|\d+\.\d+\.\d+\.\d+(/\d+)?)$`)
+// plainScalarRE matches strings that need no quotes in YAML: words, paths, URLs and networks.
+var plainScalarRE = regexp.MustCompile(`^([A-Za-z/][A-Za-z0-9_./*-]*|https?://[A-Za-z0-9_./*-]+|\d+\.\d+\.\d+\.\d+(/\d+)?)$`)
 
-// quoted is text that stays text in YAML, whatever it holds.
-func quoted(word string) string {
-	if slices.Contains([]string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}, strings.ToLower(word)) || !bare.MatchString(word) {
+func quoteYAML(word string) string {
+	if slices.Contains([]string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}, strings.ToLower(word)) ||
+		!plainScalarRE.MatchString(word) {
 		return strconv.Quote(word)
 	}
 	return word

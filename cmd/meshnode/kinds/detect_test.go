@@ -27,13 +27,14 @@ func writeFolder(t *testing.T, manifest string, files ...string) string {
 	return dir
 }
 
-func with(dependency, start string) string {
+// pkg returns package.json fields with one dev dependency, a build script and the given start script.
+func pkg(dependency, start string) string {
 	return fmt.Sprintf(`"devDependencies": {%q: "9"}, "scripts": {"build": "b", "start": %q}`, dependency, start)
 }
 
 func TestEachRow(t *testing.T) {
 	untested := make(map[string]bool)
-	for _, r := range table() {
+	for _, r := range allKinds() {
 		untested[r.name] = true
 	}
 	for _, c := range []struct {
@@ -41,55 +42,55 @@ func TestEachRow(t *testing.T) {
 		files    []string
 		want     string
 	}{
-		{with("a", "node a.js"), []string{"Procfile", "release: node m.js\r\nweb: node w.js\r\n# a: b\r\nmail: a | b\r\n"},
+		{pkg("a", "node a.js"), []string{"Procfile", "release: node m.js\r\nweb: node w.js\r\n# a: b\r\nmail: a | b\r\n"},
 			"Procfile: w.js [{release m.js []} {mail a | b []}]"},
-		{with("a", "node a.js"), []string{"Procfile", "mail: node m.js"}, "Procfile: a.js [{mail m.js []}]"},
+		{pkg("a", "node a.js"), []string{"Procfile", "mail: node m.js"}, "Procfile: a.js [{mail m.js []}]"},
 		{"", []string{"Procfile", "worker: node bot.js", "bot.js", ""}, "Procfile: bot.js []"},
 		{`"scripts": {"build": "tsc", "start:prod": "node dist/a.js"}`, nil, "production script: dist/a.js []"},
-		{with("next", "next start"), nil, "Next.js: next start []"},
-		{with("next", "next start"), []string{"next.config.ts", "// output: 'export'"}, "Next.js: next start []"},
-		{with("next", "next start"), []string{"next.config.mjs", `{ output: "export" }`}, "Next.js: out/ []"},
-		{with("next", "node server.js"), []string{"server.js", ""}, "start script: server.js []"},
-		{with("nuxt", ""), nil, "Nuxt: .output/server/index.mjs []"},
+		{pkg("next", "next start"), nil, "Next.js: next start []"},
+		{pkg("next", "next start"), []string{"next.config.ts", "// output: 'export'"}, "Next.js: next start []"},
+		{pkg("next", "next start"), []string{"next.config.mjs", `{ output: "export" }`}, "Next.js: out/ []"},
+		{pkg("next", "node server.js"), []string{"server.js", ""}, "start script: server.js []"},
+		{pkg("nuxt", ""), nil, "Nuxt: .output/server/index.mjs []"},
 		{`"dependencies": {"nuxt": "4"}, "scripts": {"build": "nuxt generate"}`, nil, "Nuxt: .output/public/ []"},
-		{with("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-node'"}, "SvelteKit: build/index.js []"},
-		{with("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-static'"}, "SvelteKit: build/ []"},
-		{with("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-auto'"}, "sv add"},
-		{with("astro", "astro dev"), nil, "Astro: dist/ [] the start script (astro dev) is for development"},
-		{with("astro", ""), []string{"astro.config.mjs", "import n from '@astrojs/node'"}, "Astro: dist/server/entry.mjs []"},
-		{with("astro", ""), []string{"astro.config.mjs", "{ adapter: vercel() }"}, "astro add node"},
-		{with("@react-router/dev", "react-router-serve b.js"), nil, "React Router: npm start []"},
-		{with("@react-router/dev", ""), []string{"react-router.config.ts", "{ ssr: false }"}, "React Router: build/client/spa []"},
-		{with("@nestjs/core", "nest start"), nil, "NestJS: dist/main.js []"},
-		{with("@angular/cli", "ng serve"), []string{"angular.json",
+		{pkg("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-node'"}, "SvelteKit: build/index.js []"},
+		{pkg("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-static'"}, "SvelteKit: build/ []"},
+		{pkg("@sveltejs/kit", ""), []string{"svelte.config.js", "import a from '@sveltejs/adapter-auto'"}, "sv add"},
+		{pkg("astro", "astro dev"), nil, "Astro: dist/ [] the start script (astro dev) is for development"},
+		{pkg("astro", ""), []string{"astro.config.mjs", "import n from '@astrojs/node'"}, "Astro: dist/server/entry.mjs []"},
+		{pkg("astro", ""), []string{"astro.config.mjs", "{ adapter: vercel() }"}, "astro add node"},
+		{pkg("@react-router/dev", "react-router-serve b.js"), nil, "React Router: npm start []"},
+		{pkg("@react-router/dev", ""), []string{"react-router.config.ts", "{ ssr: false }"}, "React Router: build/client/spa []"},
+		{pkg("@nestjs/core", "nest start"), nil, "NestJS: dist/main.js []"},
+		{pkg("@angular/cli", "ng serve"), []string{"angular.json",
 			`{"projects": {"a": {"architect": {"build": {"builder": "x:application"}}}}}`},
 			"Angular: dist/a/browser/spa []"},
-		{with("react-scripts", "react-scripts start"), nil, "Create React App: build/spa []"},
-		{with("@11ty/eleventy", "npx @11ty/eleventy --serve"), nil, "Eleventy: _site/ []"},
-		{with("vite", "vite"), []string{"index.html", "", "vite.config.js", "{ build: { outDir: './www' } }"}, "Vite: www/spa []"},
-		{with("vite", ""), []string{"index.html", "", "server.js", ""}, "main file: server.js []"},
+		{pkg("react-scripts", "react-scripts start"), nil, "Create React App: build/spa []"},
+		{pkg("@11ty/eleventy", "npx @11ty/eleventy --serve"), nil, "Eleventy: _site/ []"},
+		{pkg("vite", "vite"), []string{"index.html", "", "vite.config.js", "{ build: { outDir: './www' } }"}, "Vite: www/spa []"},
+		{pkg("vite", ""), []string{"index.html", "", "server.js", ""}, "main file: server.js []"},
 		{`"devDependencies": {"vite": "6"}`, []string{"index.html", ""}, `needs a script "build"`},
-		{with("a", "serve -s build -l $PORT"), nil, "start script: build/spa []"},
-		{with("vite", "tsx watch server.ts"), []string{"index.html", ""}, "start script: tsx watch server.ts"},
-		{with("next", "nodemon server.js"), nil, "start script: server.js"},
-		{with("@nestjs/core", "prisma migrate deploy && nest start"), nil, "start script: npm start"},
+		{pkg("a", "serve -s build -l $PORT"), nil, "start script: build/spa []"},
+		{pkg("vite", "tsx watch server.ts"), []string{"index.html", ""}, "start script: tsx watch server.ts"},
+		{pkg("next", "nodemon server.js"), nil, "start script: server.js"},
+		{pkg("@nestjs/core", "prisma migrate deploy && nest start"), nil, "start script: npm start"},
 		{`"dependencies": {"express": "5"}`, []string{"index.html", ""}, "add a start script"},
 		{"", []string{"netlify.toml", "base = 'site'\npublish = '.'", "site/index.html", ""}, "static site: site/ []"},
-		{with("a", "nodemon app.js"), nil, "start script: app.js []"},
-		{with("a", "tsx watch a.ts"), nil, "is meant for development"},
-		{with("a", "node --enable-source-maps a.js"), nil, "start script: node --enable-source-maps a.js []"},
-		{with("a", "A=1 node a.js") + `, "devEngines": {}`, nil, "start script: npm start --force []"},
+		{pkg("a", "nodemon app.js"), nil, "start script: app.js []"},
+		{pkg("a", "tsx watch a.ts"), nil, "is meant for development"},
+		{pkg("a", "node --enable-source-maps a.js"), nil, "start script: node --enable-source-maps a.js []"},
+		{pkg("a", "A=1 node a.js") + `, "devEngines": {}`, nil, "start script: npm start --force []"},
 		{`"dependencies": {"a": "1"}, "main": "gone.js"`, []string{"src/index.js", ""}, "main file: src/index.js []"},
 		{"", []string{"go.mod", "", "cmd/shop/main.go", "package main"}, "Go: bin/app []"},
 		{"", []string{"go.mod", "", "cmd/a/a.go", "package main", "cmd/b/b.go", "package main"}, "has 2 programs"},
 		{"", []string{"index.html", `<script src="app.js"></script>`, "app.js", ""}, "static site: ./ []"},
-		{with("a", ""), []string{"netlify.toml", `publish = "site"`}, "static site: site/ []"},
-		{with("a", ""), []string{"index.html", ""}, "-root dist"},
-		{with("a", ""), nil, "add a start script"},
+		{pkg("a", ""), []string{"netlify.toml", `publish = "site"`}, "static site: site/ []"},
+		{pkg("a", ""), []string{"index.html", ""}, "-root dist"},
+		{pkg("a", ""), nil, "add a start script"},
 		{`"name": `, nil, "package.json: invalid character"},
 	} {
 		r, err := Detect(writeFolder(t, c.manifest, c.files...), true)
-		runs := r.Line()
+		runs := r.CommandLine()
 		if r.Root != "" {
 			runs = r.Root + "/" + map[bool]string{true: "spa"}[r.SPA]
 		}

@@ -1,9 +1,9 @@
-// Package kinds has the table of project kinds: how each is recognized, built and started. deploy, init and the manual use it. DESIGN.md
-// has the rules.
+// Package kinds detects a project's kind (Next.js, Go, static site, ...) and returns a Recipe for building and starting it. The deploy and
+// init commands and the manual share its table of kinds. DESIGN.md has the rules.
 //
-// Concurrency: it has no state, and only reads a folder.
+// Concurrency: the package is stateless and only reads files.
 //
-// Errors: they say what to add to the project.
+// Errors: messages tell the user what to add to the project.
 //
-// Read detect.go, table.go, frameworks.go, startline.go, then procfile.go.
+// Read detect.go, table.go, frameworks.go, startscript.go, then procfile.go.
 package kinds

@@ -18,146 +18,149 @@ import (
 	"meshnode/node/api"
 )
 
-var commentLine = regexp.MustCompile(`(?m)^\s*(//|/?\*).*$`)
+var commentLineRE = regexp.MustCompile(`(?m)^\s*(//|/?\*).*$`)
 
-// readConfig returns a configuration's text. It is not run, because the packages that it imports may not be installed.
-func (f folder) readConfig(name string) string {
-	return commentLine.ReplaceAllString(project.ReadText(f.dir, name+".js", name+".mjs", name+".ts", name+".mts", name+".cjs"), "")
+// readConfig returns a config file's text without comment lines. The file is not evaluated, as its imports may not be installed.
+func (d projectDir) readConfig(name string) string {
+	return commentLineRE.ReplaceAllString(project.ReadText(d.dir, name+".js", name+".mjs", name+".ts", name+".mts", name+".cjs"), "")
 }
 
-// findText returns the value of a key that a configuration writes as a plain text; empty if there is none.
-func findText(config, key string) string {
+// findString returns the string literal assigned to key in config, cleaned as a path, or "".
+func findString(config, key string) string {
 	if found := regexp.MustCompile(`\b` + key + `['"]?\s*[:=]\s*['"]([^'"\n]+)['"]`).FindStringSubmatch(config); found != nil {
 		return path.Clean(found[1])
 	}
 	return ""
 }
 
-// uses reports whether the project has a framework, and no start script of its own. usual are those that the framework suggests.
-func (f folder) uses(framework string, usual ...string) bool {
-	return f.Has(framework) && (f.start == "" || isOnlyDevServer(f.start) || slices.Contains(usual, f.start))
+// usesStock reports whether the project uses framework with a stock start script: none, a dev server, or one of defaults.
+func (d projectDir) usesStock(framework string, defaults ...string) bool {
+	return d.HasDep(framework) && (d.start == "" || isOnlyDevServer(d.start) || slices.Contains(defaults, d.start))
 }
 
-func readNext(f folder) (Recipe, error) {
-	config := f.readConfig("next.config")
+func detectNext(d projectDir) (Recipe, error) {
+	config := d.readConfig("next.config")
 	switch {
-	case strings.HasPrefix(f.start, "next start") && f.IsStandalone(f.dir):
+	case strings.HasPrefix(d.start, "next start") && d.IsStandalone(d.dir):
 		return Recipe{Script: "server.js"}, nil
-	case !f.uses("next", "next start", "node .next/standalone/server.js") && !(f.Has("next") && strings.HasPrefix(f.start, "next start")):
+	case !d.usesStock("next", "next start", "node .next/standalone/server.js") &&
+		!(d.HasDep("next") && strings.HasPrefix(d.start, "next start")):
 		return Recipe{}, nil
-	case findText(config, "output") == "export":
-		return Recipe{Root: cmp.Or(findText(config, "distDir"), "out")}, nil
-	case strings.HasPrefix(f.start, "next start"):
-		return readStartScript(f)
-	case project.UsesPlugAndPlay(f.dir):
+	case findString(config, "output") == "export":
+		return Recipe{Root: cmp.Or(findString(config, "distDir"), "out")}, nil
+	case strings.HasPrefix(d.start, "next start"):
+		return detectStartScript(d)
+	case project.UsesPlugAndPlay(d.dir):
 		return Recipe{Script: "yarn", Args: []string{"next", "start"}}, nil
-	case !f.direct:
+	case !d.canRunBins:
 		return Recipe{Script: "npx", Args: []string{"next", "start"}}, nil
 	}
-	return Recipe{Script: "next", Args: []string{"start"}}, nil // the standalone folder lacks the files for browsers
+	return Recipe{Script: "next", Args: []string{"start"}}, nil // the standalone output lacks the static assets
 }
 
-func readNuxt(f folder) (Recipe, error) {
+func detectNuxt(d projectDir) (Recipe, error) {
 	switch {
-	case !f.uses("nuxt", "nuxt start", "nuxi start", "node .output/server/index.mjs") || strings.HasPrefix(
-		strings.TrimLeft(f.Needs["nuxt"]+f.ForBuild["nuxt"], "^~"), "2."):
+	case !d.usesStock("nuxt", "nuxt start", "nuxi start", "node .output/server/index.mjs") || strings.HasPrefix(
+		strings.TrimLeft(d.Deps["nuxt"]+d.DevDeps["nuxt"], "^~"), "2."):
 		return Recipe{}, nil
-	case strings.Contains(f.Scripts["build"], " generate") && !strings.Contains(f.Scripts["build"], "nuxt build"):
+	case strings.Contains(d.Scripts["build"], " generate") && !strings.Contains(d.Scripts["build"], "nuxt build"):
 		return Recipe{Root: ".output/public"}, nil
 	}
 	return Recipe{Script: ".output/server/index.mjs"}, nil
 }
 
-func readSvelteKit(f folder) (Recipe, error) {
-	config := f.readConfig("svelte.config") + f.readConfig("vite.config")
+func detectSvelteKit(d projectDir) (Recipe, error) {
+	config := d.readConfig("svelte.config") + d.readConfig("vite.config")
 	switch {
-	case !f.uses("@sveltejs/kit"):
+	case !d.usesStock("@sveltejs/kit"):
 		return Recipe{}, nil
 	case strings.Contains(config, "@sveltejs/adapter-node"):
-		return Recipe{Script: path.Join(cmp.Or(findText(config, "out"), "build"), "index.js")}, nil
+		return Recipe{Script: path.Join(cmp.Or(findString(config, "out"), "build"), "index.js")}, nil
 	case strings.Contains(config, "@sveltejs/adapter-static"):
-		return Recipe{Root: cmp.Or(findText(config, "pages"), "build"), SPA: findText(config, "fallback") == "index.html"}, nil
+		return Recipe{Root: cmp.Or(findString(config, "pages"), "build"), SPA: findString(config, "fallback") == "index.html"}, nil
 	}
 	return Recipe{}, errors.New("this SvelteKit app has no adapter for a server of your own; add it: npx sv add " +
 		"sveltekit-adapter=adapter:node")
 }
 
-var astroAdapter = regexp.MustCompile(`\badapter\s*:`)
+var astroAdapterRE = regexp.MustCompile(`\badapter\s*:`)
 
-func readAstro(f folder) (Recipe, error) {
-	config := f.readConfig("astro.config")
-	switch out := cmp.Or(findText(config, "outDir"), "dist"); {
-	case !f.uses("astro"):
+func detectAstro(d projectDir) (Recipe, error) {
+	config := d.readConfig("astro.config")
+	switch out := cmp.Or(findString(config, "outDir"), "dist"); {
+	case !d.usesStock("astro"):
 		return Recipe{}, nil
-	case strings.Contains(config, "@astrojs/node") && findText(config, "mode") != "middleware":
+	case strings.Contains(config, "@astrojs/node") && findString(config, "mode") != "middleware":
 		return Recipe{Script: path.Join(out, "server/entry.mjs")}, nil
-	case !astroAdapter.MatchString(config) && findText(config, "output") != "server":
+	case !astroAdapterRE.MatchString(config) && findString(config, "output") != "server":
 		return Recipe{Root: out}, nil
 	}
 	return Recipe{}, errors.New("this Astro app has no adapter that runs by itself on a server of your own; add it: npx astro add node")
 }
 
-var withoutServer = regexp.MustCompile(`\bssr\s*:\s*false`)
+var ssrDisabledRE = regexp.MustCompile(`\bssr\s*:\s*false`)
 
-func readReactRouter(f folder) (Recipe, error) {
-	config := f.readConfig("react-router.config")
-	switch out := cmp.Or(findText(config, "buildDirectory"), "build"); {
-	case !f.uses("@react-router/dev") && !(f.Has("@react-router/dev") && strings.HasPrefix(f.start, "react-router-serve")):
+func detectReactRouter(d projectDir) (Recipe, error) {
+	config := d.readConfig("react-router.config")
+	switch out := cmp.Or(findString(config, "buildDirectory"), "build"); {
+	case !d.usesStock("@react-router/dev") && !(d.HasDep("@react-router/dev") && strings.HasPrefix(d.start, "react-router-serve")):
 		return Recipe{}, nil
-	case withoutServer.MatchString(config):
+	case ssrDisabledRE.MatchString(config):
 		return Recipe{Root: path.Join(out, "client"), SPA: true}, nil
-	case strings.HasPrefix(f.start, "react-router-serve"):
-		return readStartScript(f)
+	case strings.HasPrefix(d.start, "react-router-serve"):
+		return detectStartScript(d)
 	}
 	return Recipe{}, errors.New("this React Router app has no server; install @react-router/serve, and add the start script: " +
 		"react-router-serve ./build/server/index.js")
 }
 
-func readNest(f folder) (Recipe, error) {
+func detectNest(d projectDir) (Recipe, error) {
 	switch {
-	case !f.uses("@nestjs/core"):
+	case !d.usesStock("@nestjs/core"):
 		return Recipe{}, nil
-	case f.Scripts["start:prod"] != "":
-		return f.runScript("start:prod"), nil
+	case d.Scripts["start:prod"] != "":
+		return d.recipeForScript("start:prod"), nil
 	}
 	return Recipe{Script: "dist/main.js"}, nil
 }
 
-// staticRow is a tool that makes only files. A project that has a server beside it is no such kind.
-func staticRow(name, tool, runs string, findOutput func(folder) string, isSPA bool) row {
-	return row{name, "`" + tool + "`", runs, true, func(f folder) (Recipe, error) {
-		if !f.uses(tool) || f.start == "" && f.hasServer() {
+// newStaticKind returns the kind for a static site generator. It does not match projects that also contain a server.
+func newStaticKind(name, tool, runs string, findOutput func(projectDir) string, isSPA bool) projectKind {
+	return projectKind{name, "`" + tool + "`", runs, true, func(d projectDir) (Recipe, error) {
+		if !d.usesStock(tool) || d.start == "" && d.hasServer() {
 			return Recipe{}, nil
 		}
-		return Recipe{Root: findOutput(f), SPA: isSPA}, nil
+		return Recipe{Root: findOutput(d), SPA: isSPA}, nil
 	}}
 }
 
-func (f folder) hasServer() bool {
-	return f.hasFile("server.js") || slices.ContainsFunc([]string{"express", "fastify", "koa", "hono"}, func(name string) bool {
-		return f.Needs[name] != ""
+func (d projectDir) hasServer() bool {
+	return d.hasFile("server.js") || slices.ContainsFunc([]string{"express", "fastify", "koa", "hono"}, func(name string) bool {
+		return d.Deps[name] != ""
 	})
 }
 
-func fixed(output string) func(folder) string { return func(folder) string { return output } }
+func fixedOutput(output string) func(projectDir) string {
+	return func(projectDir) string { return output }
+}
 
-func findViteOutput(f folder) string {
-	config := f.readConfig("vite.config")
-	if root := findText(config, "root"); f.hasFile(path.Join(root, "index.html")) {
-		return path.Join(root, cmp.Or(findText(config, "outDir"), "dist"))
+func findViteOutput(d projectDir) string {
+	config := d.readConfig("vite.config")
+	if root := findString(config, "root"); d.hasFile(path.Join(root, "index.html")) {
+		return path.Join(root, cmp.Or(findString(config, "outDir"), "dist"))
 	}
 	return "" // a library, or a framework with a server
 }
 
-func findEleventyOutput(f folder) string {
-	config := f.readConfig("eleventy.config") + f.readConfig(".eleventy")
+func findEleventyOutput(d projectDir) string {
+	config := d.readConfig("eleventy.config") + d.readConfig(".eleventy")
 	if _, dirs, found := strings.Cut(config, "dir: {"); found {
-		return cmp.Or(findText(dirs, "output"), "_site")
+		return cmp.Or(findString(dirs, "output"), "_site")
 	}
 	return "_site"
 }
 
-func findAngularOutput(f folder) string {
+func findAngularOutput(d projectDir) string {
 	var workspace struct {
 		Projects map[string]struct {
 			Architect struct {
@@ -168,7 +171,7 @@ func findAngularOutput(f folder) string {
 			}
 		}
 	}
-	_ = json.Unmarshal([]byte(project.ReadText(f.dir, "angular.json")), &workspace) // then it has no app
+	_ = json.Unmarshal([]byte(project.ReadText(d.dir, "angular.json")), &workspace) // on error, no project is found
 	for _, name := range slices.Sorted(maps.Keys(workspace.Projects)) {
 		build := workspace.Projects[name].Architect.Build
 		out, _ := build.Options.OutputPath.(string)
@@ -181,45 +184,45 @@ func findAngularOutput(f folder) string {
 	return ""
 }
 
-// GoProgram is where the build of a Go project puts it.
+// GoProgram is the output path of a Go project's build.
 const GoProgram = "bin/app"
 
-var mainPackage = regexp.MustCompile(`(?m)^package main\b`)
+var mainPackageRE = regexp.MustCompile(`(?m)^package main\b`)
 
-func readGo(f folder) (Recipe, error) {
-	if !f.hasFile("go.mod") {
+func detectGo(d projectDir) (Recipe, error) {
+	if !d.hasFile("go.mod") {
 		return Recipe{}, nil
 	}
 	var programs []string
 	for _, pattern := range []string{"*.go", "cmd/*/*.go"} {
-		files, _ := fs.Glob(os.DirFS(f.dir), pattern) // the pattern is valid
+		files, _ := fs.Glob(os.DirFS(d.dir), pattern) // the pattern is valid
 		for _, file := range files {
-			if !slices.Contains(programs, "./.") && mainPackage.MatchString(project.ReadText(f.dir, file)) {
+			if !slices.Contains(programs, "./.") && mainPackageRE.MatchString(project.ReadText(d.dir, file)) {
 				programs = append(programs, "./"+path.Dir(file))
 			}
 		}
 	}
 	if programs = slices.Compact(programs); len(programs) != 1 {
 		return Recipe{}, fmt.Errorf("this module has %d programs; choose one, like: meshnode deploy -build %s %s", len(programs),
-			api.Word(goBuild("./cmd/server")), GoProgram)
+			api.ShellQuote(goBuildCommand("./cmd/server")), GoProgram)
 	}
-	return Recipe{Build: goBuild(strings.TrimSuffix(programs[0], "/.")), Script: GoProgram, NeedsPort: true}, nil
+	return Recipe{Build: goBuildCommand(strings.TrimSuffix(programs[0], "/.")), Script: GoProgram, NeedsPort: true}, nil
 }
 
-func goBuild(program string) string {
+func goBuildCommand(program string) string {
 	return "CGO_ENABLED=0 GOOS=linux GOARCH=$MESHNODE_ARCH go build -o " + GoProgram + " " + program
 }
 
-func readStaticSite(f folder) (Recipe, error) {
-	builds := project.HasBuildScript(f.dir)
-	netlify := project.ReadText(f.dir, "netlify.toml")
-	root := path.Join(findText(netlify, "base"), findText(netlify, "publish"))
+func detectStaticSite(d projectDir) (Recipe, error) {
+	hasBuild := project.HasBuildScript(d.dir)
+	netlify := project.ReadText(d.dir, "netlify.toml")
+	root := path.Join(findString(netlify, "base"), findString(netlify, "publish"))
 	switch {
-	case findText(netlify, "publish") != "" && root != "." && filepath.IsLocal(root) && (builds || f.hasFile(root+"/index.html")):
+	case findString(netlify, "publish") != "" && root != "." && filepath.IsLocal(root) && (hasBuild || d.hasFile(root+"/index.html")):
 		return Recipe{Root: root}, nil
-	case !f.hasFile("index.html") || f.hasServer():
+	case !d.hasFile("index.html") || d.hasServer():
 		return Recipe{}, nil
-	case builds:
+	case hasBuild:
 		return Recipe{}, errors.New("which folder does the build make? name it, like: meshnode deploy -root dist")
 	}
 	return Recipe{Root: "."}, nil

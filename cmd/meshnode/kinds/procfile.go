@@ -12,50 +12,50 @@ import (
 // Process is a line of a Procfile.
 type Process struct {
 	Name   string
-	Script string // a file, a program, or a line of a shell
+	Script string // file, program or shell command
 	Args   []string
 }
 
-// IsStep reports whether it runs once before the others.
+// IsStep reports whether p is a step: a process that runs once per deploy, before the others start.
 func (p Process) IsStep() bool { return p.Name == "release" }
 
-var procfileLine = regexp.MustCompile(`(?m)^([\w-]+):[ \t]*(\S.*?)[ \t]*$`)
+var procfileLineRE = regexp.MustCompile(`(?m)^([\w-]+):[ \t]*(\S.*?)[ \t]*$`)
 
-func readProcfile(f folder) (r Recipe, err error) {
+func detectProcfile(d projectDir) (r Recipe, err error) {
 	var others []Process
-	for _, line := range procfileLine.FindAllStringSubmatch(project.ReadText(f.dir, "Procfile"), -1) {
+	for _, line := range procfileLineRE.FindAllStringSubmatch(project.ReadText(d.dir, "Procfile"), -1) {
 		name, command := line[1], line[2]
-		one, isDirect := f.runDirectly(command)
-		if script := strings.TrimPrefix(command, "npm run "); command == "npm start" && f.start != "" {
-			one = f.runScript("start")
-		} else if script != command && f.Scripts[script] != "" {
-			one = f.runScript(script)
+		recipe, isDirect := d.recipeWithoutShell(command)
+		if script := strings.TrimPrefix(command, "npm run "); command == "npm start" && d.start != "" {
+			recipe = d.recipeForScript("start")
+		} else if script != command && d.Scripts[script] != "" {
+			recipe = d.recipeForScript(script)
 		} else if !isDirect {
-			one = Recipe{Script: command, NeedsPort: !plainWords.MatchString(command) || !appfile.StartsNode(strings.Fields(command))}
+			recipe = Recipe{Script: command, NeedsPort: !plainWordsRE.MatchString(command) || !appfile.StartsNode(strings.Fields(command))}
 		}
 		switch {
-		case name == "web" && (command == "npm start" && IsDevServer(f.start) || f.hasFile("go.mod")): // another row knows better
+		case name == "web" && (command == "npm start" && IsDevServer(d.start) || d.hasFile("go.mod")): // leave web to another kind
 		case name == "web":
-			r = one
-			r.Notes = WarnOfDevServer(command)
-		case name != "console": // Heroku runs that one only on request
-			others = append(others, Process{name, one.Script, one.Args})
+			r = recipe
+			r.Notes = DevServerWarnings(command)
+		case name != "console": // Heroku runs console only on demand
+			others = append(others, Process{name, recipe.Script, recipe.Args})
 		}
 	}
 	if r.Script == "" && len(others) > 0 {
-		return f.withoutWebLine(others)
+		return d.detectWebProcess(others)
 	}
 	r.Others = others
 	return r, nil
 }
 
-// withoutWebLine lets the rest of the table say what web is. If that finds nothing, the first worker is the main app.
-func (f folder) withoutWebLine(others []Process) (Recipe, error) {
-	for _, row := range table()[1:] {
-		r, err := row.read(f)
-		isWorker := func(p Process) bool { return p.Script == r.Script && slices.Equal(p.Args, r.Args) }
+// detectWebProcess tries the other kinds for a Procfile without a usable web line. If none matches, the first worker is the main app.
+func (d projectDir) detectWebProcess(others []Process) (Recipe, error) {
+	for _, kind := range allKinds()[1:] {
+		r, err := kind.detect(d)
+		isDuplicate := func(p Process) bool { return p.Script == r.Script && slices.Equal(p.Args, r.Args) }
 		if err != nil || r.Script+r.Root != "" {
-			r.Others = slices.DeleteFunc(others, isWorker)
+			r.Others = slices.DeleteFunc(others, isDuplicate)
 			return r, err
 		}
 	}

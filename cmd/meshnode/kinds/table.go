@@ -5,50 +5,49 @@ import (
 	"strings"
 )
 
-// row is one kind of project. Its texts are the manual's.
-type row struct {
-	name, recognized, runs string
+type projectKind struct {
+	name, detectedBy, runs string // shown in the manual
 	isFramework            bool
-	// read returns an empty recipe if the folder is of another kind.
-	read func(folder) (Recipe, error)
+	// detect returns an empty recipe if the folder is of another kind.
+	detect func(projectDir) (Recipe, error)
 }
 
 // Procfile is the only kind that can have several apps.
 const Procfile = "Procfile"
 
-const mainFile = "main file"
+const kindMainFile = "main file"
 
-// table lists the kinds. The first that fits counts.
-func table() []row {
-	return []row{
-		{Procfile, "its line `web`", "that line; `release` as a step before it; each other line as one worker", false, readProcfile},
+// allKinds lists the kinds in order of precedence.
+func allKinds() []projectKind {
+	return []projectKind{
+		{Procfile, "its line `web`", "that line; `release` as a step before it; each other line as one worker", false, detectProcfile},
 		{"Next.js", "`next`", "`next start`; with `output: 'export'` the files in `out`; in a standalone folder `server.js`", true,
-			readNext},
-		{"Nuxt", "`nuxt`", "`.output/server/index.mjs`; after `nuxt generate` the files in `.output/public`", true, readNuxt},
+			detectNext},
+		{"Nuxt", "`nuxt`", "`.output/server/index.mjs`; after `nuxt generate` the files in `.output/public`", true, detectNuxt},
 		{"SvelteKit", "`@sveltejs/kit`", "with adapter-node `build/index.js`; with adapter-static the files in `build`", true,
-			readSvelteKit},
-		{"Astro", "`astro`", "the files in `dist`; with `@astrojs/node` `dist/server/entry.mjs`", true, readAstro},
+			detectSvelteKit},
+		{"Astro", "`astro`", "the files in `dist`; with `@astrojs/node` `dist/server/entry.mjs`", true, detectAstro},
 		{"React Router", "`@react-router/dev`", "its start script; with `ssr: false` the single-page app in `build/client`", true,
-			readReactRouter},
-		{"NestJS", "`@nestjs/core`", "the script `start:prod`, or `dist/main.js`", true, readNest},
-		staticRow("Angular", "@angular/cli", "the single-page app in `dist/<project>/browser`", findAngularOutput, true),
-		staticRow("Create React App", "react-scripts", "the single-page app in `build`", fixed("build"), true),
-		staticRow("Eleventy", "@11ty/eleventy", "the files in `_site`", findEleventyOutput, false),
-		staticRow("Vite", "vite", "the single-page app in `dist`", findViteOutput, true),
-		{"start script", "`start` in `package.json`", "that script", false, readStartScript},
-		{mainFile, "`main`, or `server.js`, `app.js`, `index.js` or `main.js`, also in `src`", "that file", false, readMainFile},
-		{"production script", "`start:prod` in `package.json`", "that script", false, readProductionScript},
-		{"Go", "`go.mod`", "the program of the top folder, or the only one in `cmd`, built on your machine", false, readGo},
-		{"static site", "`publish` in `netlify.toml`, or `index.html` without a build", "those files", false, readStaticSite},
+			detectReactRouter},
+		{"NestJS", "`@nestjs/core`", "the script `start:prod`, or `dist/main.js`", true, detectNest},
+		newStaticKind("Angular", "@angular/cli", "the single-page app in `dist/<project>/browser`", findAngularOutput, true),
+		newStaticKind("Create React App", "react-scripts", "the single-page app in `build`", fixedOutput("build"), true),
+		newStaticKind("Eleventy", "@11ty/eleventy", "the files in `_site`", findEleventyOutput, false),
+		newStaticKind("Vite", "vite", "the single-page app in `dist`", findViteOutput, true),
+		{"start script", "`start` in `package.json`", "that script", false, detectStartScript},
+		{kindMainFile, "`main`, or `server.js`, `app.js`, `index.js` or `main.js`, also in `src`", "that file", false, detectMainFile},
+		{"production script", "`start:prod` in `package.json`", "that script", false, detectProductionScript},
+		{"Go", "`go.mod`", "the program of the top folder, or the only one in `cmd`, built on your machine", false, detectGo},
+		{"static site", "`publish` in `netlify.toml`, or `index.html` without a build", "those files", false, detectStaticSite},
 	}
 }
 
-// Manual returns the table in Markdown.
+// Manual renders the kinds as a Markdown table for the user manual.
 func Manual() string {
 	var b strings.Builder
 	b.WriteString("| kind | recognised by | what runs, or is served |\n| --- | --- | --- |\n")
-	for _, r := range table() {
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", r.name, r.recognized, r.runs)
+	for _, k := range allKinds() {
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", k.name, k.detectedBy, k.runs)
 	}
 	return b.String()
 }

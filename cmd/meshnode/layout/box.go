@@ -12,11 +12,11 @@ type Box struct {
 func NewBox(colour bool, head ...string) *Box { return &Box{newGrid(head...), colour} }
 
 // Fit makes the box fit into a screen of that width; see grid.
-func (b *Box) Fit(width int, spare ...string) { b.grid.fit(width, 3, 1, spare...) }
+func (b *Box) Fit(width int, spare ...string) { b.grid.fitWidth(width, 3, 1, spare...) }
 
 // String draws the box, with a line end behind every line.
 func (b *Box) String() string {
-	width := b.widths()
+	width := b.columnWidths()
 	var out strings.Builder
 	rule := func(left, cross, right string) {
 		parts := make([]string, len(width))
@@ -26,9 +26,9 @@ func (b *Box) String() string {
 		out.WriteString(left + strings.Join(parts, cross) + right + "\n")
 	}
 	rule("┌", "┬", "┐")
-	out.WriteString(b.line(b.head, width, func(string) string { return bold }))
+	out.WriteString(b.line(b.header, width, func(string) string { return bold }))
 	rule("├", "┼", "┤")
-	for _, line := range b.lines {
+	for _, line := range b.rows {
 		out.WriteString(b.line(line, width, colourOf))
 	}
 	rule("└", "┴", "┘")
@@ -43,7 +43,7 @@ func (b *Box) line(cells []string, width []int, colour func(cell string) string)
 		if code := colour(cell); b.colour && code != "" {
 			shown = code + cell + plain
 		}
-		if b.right[i] {
+		if b.alignRight[i] {
 			shown = pad + shown
 		} else {
 			shown += pad

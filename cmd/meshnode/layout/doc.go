@@ -1,6 +1,6 @@
-// Package layout arranges text for a terminal: tables, wrapped lines, sizes and times. It prints nothing itself.
+// Package layout formats text for a terminal: tables, wrapped lines, sizes and times. It prints nothing itself.
 //
-// Concurrency: a table belongs to one goroutine; the functions are pure.
+// Concurrency: a table is not safe for concurrent use; the functions are pure.
 //
-// Read grid.go (cells, and how they are made to fit), table.go and box.go (two ways to draw them), columns.go, then human.go.
+// Read grid.go (fitting cells to a width), table.go and box.go (two ways to draw a grid), columns.go, then human.go.
 package layout

@@ -7,39 +7,36 @@ import (
 	"meshnode/cmd/meshnode/screen"
 )
 
-// grid is lines of cells below a head, before they are drawn.
 type grid struct {
-	head  []string
-	right []bool // columns set to the right, as numbers are
-	lines [][]string
+	header     []string
+	alignRight []bool // per column; used for numbers
+	rows       [][]string
 }
 
-// newGrid returns a grid with a head. A ">" before a word of it sets that column to the right.
-func newGrid(head ...string) grid {
+// newGrid returns a grid with the given column titles. A ">" prefix right-aligns the column.
+func newGrid(titles ...string) grid {
 	var g grid
-	for _, word := range head {
-		name, right := strings.CutPrefix(word, ">")
-		g.head, g.right = append(g.head, name), append(g.right, right)
+	for _, title := range titles {
+		name, right := strings.CutPrefix(title, ">")
+		g.header, g.alignRight = append(g.header, name), append(g.alignRight, right)
 	}
 	return g
 }
 
-// Row adds a line. An empty cell is shown as it is; use "-" for a value that is not there. What cannot be seen would push the columns
-// about.
+// Row appends a row, replacing unprintable characters, which would break alignment. Empty cells stay empty; use "-" for no value.
 func (g *grid) Row(cells ...string) {
 	for i, cell := range cells {
 		cells[i] = screen.Line(cell)
 	}
-	g.lines = append(g.lines, cells)
+	g.rows = append(g.rows, cells)
 }
 
-// Rows returns the lines below the head.
-func (g *grid) Rows() [][]string { return g.lines }
+// Rows returns the rows, without the header.
+func (g *grid) Rows() [][]string { return g.rows }
 
-// widths are how many columns of a terminal each column of the grid takes.
-func (g *grid) widths() []int {
+func (g *grid) columnWidths() []int {
 	var out []int
-	for _, line := range append([][]string{g.head}, g.lines...) {
+	for _, line := range append([][]string{g.header}, g.rows...) {
 		for i, cell := range line {
 			if i == len(out) {
 				out = append(out, 0)
@@ -50,56 +47,55 @@ func (g *grid) widths() []int {
 	return out
 }
 
-// Texts that do not fit are cut to no less than nameWidth while there is a column that can be left out, and to no less than leastWidth after that
-// (columns of a terminal).
+// Cells are truncated to at least preferredMinWidth terminal columns while a table column can still be dropped, then to minCellWidth.
 const (
-	nameWidth  = 16
-	leastWidth = 8
+	preferredMinWidth = 16
+	minCellWidth      = 8
 )
 
-// fit makes the grid fit into a screen: first the columns named by spare are left out, one after the other, then long texts are shortened. What
-// is drawn around the cells takes beside columns for each, and edge once. A width of 0 is no screen, and all is shown.
-func (g *grid) fit(width, beside, edge int, spare ...string) {
+// fitWidth shrinks the grid to width (0 means unlimited) by dropping the optional columns in order, then truncating long cells. padding is
+// the extra width drawn per cell, and border the extra width per row.
+func (g *grid) fitWidth(width, padding, border int, optional ...string) {
 	if width <= 0 {
 		return
 	}
-	taken := func(limit int) int {
-		sum := edge
-		for i, w := range g.widths() {
-			if !g.right[i] {
-				w = min(w, max(limit, Columns(g.head[i])))
+	totalWidth := func(limit int) int {
+		sum := border
+		for i, w := range g.columnWidths() {
+			if !g.alignRight[i] {
+				w = min(w, max(limit, Columns(g.header[i])))
 			}
-			sum += w + beside
+			sum += w + padding
 		}
 		return sum
 	}
-	for _, name := range spare {
-		if taken(nameWidth) <= width {
+	for _, name := range optional {
+		if totalWidth(preferredMinWidth) <= width {
 			break
 		}
-		g.leaveOut(name)
+		g.dropColumn(name)
 	}
-	g.shorten(taken(1<<20) - width)
+	g.truncateCells(totalWidth(1<<20) - width)
 }
 
-func (g *grid) leaveOut(name string) {
-	i := slices.Index(g.head, name)
+func (g *grid) dropColumn(name string) {
+	i := slices.Index(g.header, name)
 	if i < 0 {
 		return
 	}
-	g.head, g.right = slices.Delete(g.head, i, i+1), slices.Delete(g.right, i, i+1)
-	for k, line := range g.lines {
-		g.lines[k] = slices.Delete(line, i, i+1)
+	g.header, g.alignRight = slices.Delete(g.header, i, i+1), slices.Delete(g.alignRight, i, i+1)
+	for k, line := range g.rows {
+		g.rows[k] = slices.Delete(line, i, i+1)
 	}
 }
 
-// shorten takes excess columns of a terminal from the widest texts. Numbers stay whole.
-func (g *grid) shorten(excess int) {
-	widths := g.widths()
+// truncateCells narrows the grid by excess terminal columns, taken from the widest cells. Numbers are never truncated.
+func (g *grid) truncateCells(excess int) {
+	widths := g.columnWidths()
 	for ; excess > 0; excess-- {
 		widest := -1
 		for i, w := range widths {
-			if !g.right[i] && w > max(leastWidth, Columns(g.head[i])) && (widest < 0 || w > widths[widest]) {
+			if !g.alignRight[i] && w > max(minCellWidth, Columns(g.header[i])) && (widest < 0 || w > widths[widest]) {
 				widest = i
 			}
 		}
@@ -108,35 +104,34 @@ func (g *grid) shorten(excess int) {
 		}
 		widths[widest]--
 	}
-	for _, line := range g.lines {
+	for _, line := range g.rows {
 		for i, cell := range line {
 			line[i] = Shorten(cell, widths[i])
 		}
 	}
 }
 
-// Shorten takes the middle out of a text that is wider than a number of columns: names often differ at their end.
+// Shorten fits text into width columns by replacing its middle with an ellipsis, since names often differ only at the end.
 func Shorten(text string, width int) string {
 	if Columns(text) <= width {
 		return text
 	}
-	letters := []rune(text)
-	head, tail := 0, len(letters)
-	with := func(head, tail int) string { return string(letters[:head]) + "…" + string(letters[tail:]) }
+	runes := []rune(text)
+	head, tail := 0, len(runes)
+	elide := func(head, tail int) string { return string(runes[:head]) + "…" + string(runes[tail:]) }
 	for {
 		switch {
-		case head <= len(letters)-tail && Columns(with(head+1, tail)) <= width:
+		case head <= len(runes)-tail && Columns(elide(head+1, tail)) <= width:
 			head++
-		case Columns(with(head, tail-1)) <= width:
+		case Columns(elide(head, tail-1)) <= width:
 			tail--
 		default:
-			return with(head, tail)
+			return elide(head, tail)
 		}
 	}
 }
 
-// Wrap breaks a text at its blanks into lines of at most width columns; 0 = one line. A longer word stays whole: it may be one to be
-// copied.
+// Wrap breaks text at spaces into lines of at most width columns (0 means no limit). Longer words stay intact so they can be copied.
 func Wrap(text string, width int) []string {
 	if width <= 0 || Columns(text) <= width {
 		return []string{text}
@@ -156,7 +151,7 @@ func Wrap(text string, width int) []string {
 	return append(out, line)
 }
 
-// WrapAfter wraps a text that follows a prefix, and indents its further lines as far.
+// WrapAfter returns prefix followed by the wrapped text, with continuation lines indented by the width of prefix.
 func WrapAfter(prefix, text string, width int) string {
 	indent := Columns(prefix)
 	return prefix + strings.Join(Wrap(text, width-indent), "\n"+strings.Repeat(" ", indent)) + "\n"

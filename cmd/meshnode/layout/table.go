@@ -10,24 +10,24 @@ func NewTable(head ...string) *Table { return &Table{newGrid(head...)} }
 
 // Fit makes the table fit into a screen of that width; see grid.
 func (t *Table) Fit(width int, spare ...string) *Table {
-	t.grid.fit(width, len(between), -len(between), spare...)
+	t.grid.fitWidth(width, len(between), -len(between), spare...)
 	return t
 }
 
 // Wrapped breaks the last of two columns into lines, so that the table fits into a screen of that width; 0 = it stays.
 func (t *Table) Wrapped(width int) *Table {
-	if len(t.lines) == 0 || width <= 0 {
+	if len(t.rows) == 0 || width <= 0 {
 		return t
 	}
-	room := max(width-t.widths()[0]-len(between), width/3)
+	room := max(width-t.columnWidths()[0]-len(between), width/3)
 	var lines [][]string
-	for _, line := range t.lines {
+	for _, line := range t.rows {
 		for _, part := range Wrap(line[1], room) {
 			lines = append(lines, []string{line[0], part})
 			line[0] = ""
 		}
 	}
-	t.lines = lines
+	t.rows = lines
 	return t
 }
 
@@ -35,15 +35,15 @@ const between = "  "
 
 // String returns the table with a line end behind every line, or "" without a line.
 func (t *Table) String() string {
-	if len(t.lines) == 0 {
+	if len(t.rows) == 0 {
 		return ""
 	}
 	var b strings.Builder
-	width := t.widths()
-	if t.head != nil {
-		b.WriteString(t.layout(t.head, width))
+	width := t.columnWidths()
+	if t.header != nil {
+		b.WriteString(t.layout(t.header, width))
 	}
-	for _, line := range t.lines {
+	for _, line := range t.rows {
 		b.WriteString(t.layout(line, width))
 	}
 	return b.String()
@@ -56,7 +56,7 @@ func (t *Table) layout(line []string, width []int) string {
 		if i > 0 {
 			b.WriteString(between)
 		}
-		if i < len(t.right) && t.right[i] {
+		if i < len(t.alignRight) && t.alignRight[i] {
 			b.WriteString(pad + cell)
 		} else {
 			b.WriteString(cell + pad)

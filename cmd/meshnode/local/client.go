@@ -12,13 +12,13 @@ import (
 	"meshnode/node/config"
 )
 
-// HasNode reports whether this program can be a server's node.
+// HasNode reports whether this build can run a node.
 const HasNode = false
 
-// IsNode is false: no keeper starts this program.
+// IsNode reports whether this process was started as a node, which is never true in a client-only build.
 func IsNode([]string) bool { return false }
 
-// DiagnoseServer finds nothing, because this machine is no server.
+// DiagnoseServer returns no checks in a client-only build.
 func DiagnoseServer(context.Context, config.Settings) []api.Check { return nil }
 
 // RunNode fails with ErrClientOnly.
@@ -27,16 +27,16 @@ func RunNode(context.Context, config.Settings, NodeOptions) error { return ErrCl
 // ServeFiles fails with ErrClientOnly.
 func ServeFiles(context.Context, FileServer) error { return ErrClientOnly }
 
-// FindListener fails with ErrClientOnly.
-func FindListener(net.Conn) (int, error) { return 0, ErrClientOnly }
+// PeerPID fails with ErrClientOnly.
+func PeerPID(net.Conn) (int, error) { return 0, ErrClientOnly }
 
-// EndProcess fails with ErrClientOnly.
-func EndProcess(_ context.Context, _ int, _, _ time.Duration) error { return ErrClientOnly }
+// TerminateProcess fails with ErrClientOnly.
+func TerminateProcess(_ context.Context, _ int, _, _ time.Duration) error { return ErrClientOnly }
 
 // RerunAsRoot fails with ErrClientOnly.
 func RerunAsRoot([]string, ...string) error { return ErrClientOnly }
 
-// ListAddresses finds none, because this machine is no server.
+// ListAddresses returns no addresses in a client-only build.
 func ListAddresses() []netip.Addr { return nil }
 
 // AddProjectUsers fails with ErrClientOnly.

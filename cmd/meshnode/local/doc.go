@@ -1,7 +1,7 @@
-// Package local is what the command does as a server: it runs the node, ends it, looks at its machine, and serves files. It is the only
-// part of the command that imports the node. On macOS, and with the build tag client, client.go takes the place of all that.
+// Package local implements the CLI's server-only actions: running and stopping the node, diagnosing the machine and serving files. No other
+// CLI package imports the node. On macOS, and with the build tag "client", the stubs in client.go are used instead.
 //
-// Concurrency: RunNode is called on the main thread; the rest on any goroutine.
+// Concurrency: RunNode must be called on the main thread; everything else may run on any goroutine.
 //
 // Read options.go, node.go, process.go, serve.go, then client.go.
 package local

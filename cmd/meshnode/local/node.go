@@ -30,7 +30,7 @@ func IsNode(environ []string) bool { return keeper.IsNode(environ) }
 
 // DiagnoseServer looks at a server on which no node runs.
 func DiagnoseServer(ctx context.Context, s config.Settings) []api.Check {
-	return doctor.Stopped(ctx, s)
+	return doctor.DiagnoseStopped(ctx, s)
 }
 
 // RunNode runs the node until ctx ends. The process that was started becomes the node's keeper, and runs the node as a child: this same

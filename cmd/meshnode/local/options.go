@@ -9,29 +9,29 @@ import (
 	"meshnode/store/spec"
 )
 
-// ErrClientOnly is the answer of the portable client to what only a server can do.
+// ErrClientOnly is returned by the client-only build for operations that need a server.
 var ErrClientOnly = errors.New("this needs a node, which runs only on Linux, and this program is only the client; do it on a server")
 
-// NodeOptions are what a node is told beside its settings.
+// NodeOptions are the inputs of RunNode other than the node's settings.
 type NodeOptions struct {
 	Out     io.Writer
 	Version string
-	// App finds the app of the verb run; nil = there is none. The node asks for it where it was not put on the cluster before: a file is
-	// evaluated once, and what it names may be gone when the node is started again.
+	// App, if non-nil, loads the app given to "meshnode run". It is called only if the app has not been submitted to the cluster yet: a
+	// config file is evaluated once, and the files it refers to may be gone when the node restarts.
 	App func(ctx context.Context) (*spec.App, error)
 }
 
-// ExitError is the exit code of a node that has printed why it has ended.
+// ExitError carries the exit code of a node that has already printed why it exited.
 type ExitError struct{ Code int }
 
 func (e ExitError) Error() string { return fmt.Sprintf("exit code %d", e.Code) }
 
-// FileServer is what the flags of serve -here say. The variables that PM2 has for it say the rest.
+// FileServer holds the flags of "serve -here". The remaining settings come from PM2-compatible environment variables.
 type FileServer struct {
-	Folder, Port    string
-	Single, Listing bool
-	User, Password  string
-	Variable        func(name string) string
-	Abs             func(path string) string
-	Say             func(format string, args ...any)
+	Folder, Port   string
+	SPA, Listing   bool
+	User, Password string
+	Getenv         func(name string) string
+	Abs            func(path string) string
+	Printf         func(format string, args ...any)
 }

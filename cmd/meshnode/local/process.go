@@ -14,28 +14,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// FindListener returns the process at the other end of a connection to a Unix socket.
-func FindListener(conn net.Conn) (pid int, err error) {
+// PeerPID returns the PID of the process at the other end of a Unix socket connection.
+func PeerPID(conn net.Conn) (pid int, err error) {
 	raw, err := conn.(*net.UnixConn).SyscallConn()
 	if err != nil {
 		return 0, fmt.Errorf("ask who listens: %w", err)
 	}
 	var peer *unix.Ucred
-	var asked error
-	err = raw.Control(func(fd uintptr) { peer, asked = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err := errors.Join(err, asked); err != nil {
+	var sockErr error
+	err = raw.Control(func(fd uintptr) { peer, sockErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if err := errors.Join(err, sockErr); err != nil {
 		return 0, fmt.Errorf("ask who listens: %w", err)
 	}
 	return int(peer.Pid), nil
 }
 
-var errLingers = errors.New("the node was told to end, and has not yet; its workers finish their connections")
+var errStillRunning = errors.New("the node was told to end, and has not yet; its workers finish their connections")
 
-// EndProcess asks a process to end, and waits until it has.
-func EndProcess(ctx context.Context, pid int, limit, poll time.Duration) error {
-	fd, err := unix.PidfdOpen(pid, 0)                                    // means this process, whatever becomes of its number
-	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) { // a kernel before 5.3, or a container that does not allow it
-		return endByNumber(ctx, pid, limit, poll)
+// TerminateProcess sends SIGTERM to a process and waits up to timeout for it to exit.
+func TerminateProcess(ctx context.Context, pid int, timeout, interval time.Duration) error {
+	fd, err := unix.PidfdOpen(pid, 0)                                    // a pidfd is safe against PID reuse
+	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) { // kernel before 5.3, or a restricted container
+		return terminateByPID(ctx, pid, timeout, interval)
 	}
 	if err != nil {
 		return fmt.Errorf("find the node's process %d: %w", pid, err)
@@ -43,15 +43,15 @@ func EndProcess(ctx context.Context, pid int, limit, poll time.Duration) error {
 	defer unix.Close(fd)
 	err = unix.PidfdSendSignal(fd, syscall.SIGTERM, nil, 0)
 	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) {
-		return endByNumber(ctx, pid, limit, poll)
+		return terminateByPID(ctx, pid, timeout, interval)
 	}
 	if err != nil {
 		return fmt.Errorf("tell the node's process %d to end: %w", pid, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for ctx.Err() == nil {
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(poll.Milliseconds()))
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(interval.Milliseconds()))
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:
@@ -60,31 +60,31 @@ func EndProcess(ctx context.Context, pid int, limit, poll time.Duration) error {
 			return nil
 		}
 	}
-	return errLingers
+	return errStillRunning
 }
 
-// endByNumber is EndProcess where the kernel has no better name for a process than its number, which was asked for a moment ago.
-func endByNumber(ctx context.Context, pid int, limit, poll time.Duration) error {
+// terminateByPID is the fallback for systems without pidfds. It relies on the PID having been looked up just before.
+func terminateByPID(ctx context.Context, pid int, timeout, interval time.Duration) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		return fmt.Errorf("tell the node's process %d to end: %w", pid, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	look := time.NewTicker(poll)
-	defer look.Stop()
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
 	for {
 		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
 			return nil
 		}
 		select {
-		case <-look.C:
+		case <-ticker.C:
 		case <-ctx.Done():
-			return errLingers
+			return errStillRunning
 		}
 	}
 }
 
-// RerunAsRoot replaces this process by sudo, which runs this program with other arguments. It returns only if that cannot begin.
+// RerunAsRoot replaces this process with sudo running the same executable with args. It returns only if the exec fails.
 func RerunAsRoot(environ []string, args ...string) error {
 	self, err := os.Executable()
 	if err != nil {

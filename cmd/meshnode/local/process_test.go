@@ -13,7 +13,7 @@ import (
 )
 
 func TestEndProcess(t *testing.T) {
-	for _, end := range []func(context.Context, int, time.Duration, time.Duration) error{EndProcess, endByNumber} {
+	for _, end := range []func(context.Context, int, time.Duration, time.Duration) error{TerminateProcess, terminateByPID} {
 		c := exec.Command("sleep", "1000")
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
@@ -30,7 +30,7 @@ func TestEndProcess(t *testing.T) {
 }
 
 func TestProcessMayFinishItsWork(t *testing.T) {
-	for _, end := range []func(context.Context, int, time.Duration, time.Duration) error{EndProcess, endByNumber} {
+	for _, end := range []func(context.Context, int, time.Duration, time.Duration) error{TerminateProcess, terminateByPID} {
 		c := exec.CommandContext(t.Context(), "sh", "-c", "trap '' TERM; echo; read line")
 		in, inErr := c.StdinPipe()
 		out, outErr := c.StdoutPipe()
@@ -40,8 +40,8 @@ func TestProcessMayFinishItsWork(t *testing.T) {
 		if _, err := out.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)
 		}
-		if err := end(t.Context(), c.Process.Pid, 10*time.Millisecond, time.Millisecond); !errors.Is(err, errLingers) {
-			t.Errorf("got %v, want %v", err, errLingers)
+		if err := end(t.Context(), c.Process.Pid, 10*time.Millisecond, time.Millisecond); !errors.Is(err, errStillRunning) {
+			t.Errorf("got %v, want %v", err, errStillRunning)
 		}
 		if _, err := in.Write([]byte("\n")); errors.Join(err, c.Wait()) != nil {
 			t.Errorf("the process did not end by itself: %v", c.ProcessState)
@@ -60,7 +60,7 @@ func TestFindListener(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if got, err := FindListener(conn); got != os.Getpid() || err != nil {
+	if got, err := PeerPID(conn); got != os.Getpid() || err != nil {
 		t.Errorf("got %d, %v, want %d", got, err, os.Getpid())
 	}
 }

@@ -10,22 +10,22 @@ import (
 	"meshnode/store/spec"
 )
 
-// ServeFiles answers in this process, as a worker does, until ctx ends.
+// ServeFiles serves static files from this process until ctx is done.
 func ServeFiles(ctx context.Context, f FileServer) error {
-	said := func(name string) string { return f.Variable(files.Variables + name) }
-	site := files.Site{Root: f.Abs(cmp.Or(f.Folder, said("PATH"), ".")), Single: f.Single, Listing: f.Listing,
-		User: f.User, Password: f.Password}.With(f.Variable)
+	setting := func(name string) string { return f.Getenv(files.EnvPrefix + name) }
+	site := files.Site{Root: f.Abs(cmp.Or(f.Folder, setting("PATH"), ".")), SPA: f.SPA, Listing: f.Listing,
+		User: f.User, Password: f.Password}.WithEnv(f.Getenv)
 	if f.User+f.Password == "" {
 		var err error
-		if site.User, site.Password, err = spec.Password(f.Variable); err != nil {
+		if site.User, site.Password, err = spec.ReadBasicAuth(f.Getenv); err != nil {
 			return err
 		}
 	}
-	addr := ":" + cmp.Or(f.Port, said("PORT"), "8080")
-	if own := f.Variable("PORT"); f.Variable("MESHNODE_WORKER") != "" && own != "" { // the node brings the clients
-		addr = "127.0.0.1:" + own
+	addr := ":" + cmp.Or(f.Port, setting("PORT"), "8080")
+	if port := f.Getenv("PORT"); f.Getenv("MESHNODE_WORKER") != "" && port != "" { // running as a worker behind the node's proxy
+		addr = "127.0.0.1:" + port
 	} else {
-		f.Say("%s is served at http://localhost%s until Ctrl-C", site.Root, addr)
+		f.Printf("%s is served at http://localhost%s until Ctrl-C", site.Root, addr)
 	}
 	return site.Serve(ctx, addr)
 }

@@ -12,11 +12,11 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// BuildRecord is the file in the user's cache that says how deploy has last built a folder; empty if there is no cache. An output shows
-// neither the variables that it was made with, nor whether its build has ended well.
+// BuildRecord is the path of a cache file about the last build that deploy ran in a folder, or "" if the user has no cache. The file holds
+// what the build output cannot show: whether the build succeeded and, if so, a hash of its environment variables.
 type BuildRecord string
 
-const unfinished = "unfinished"
+const buildUnfinished = "unfinished"
 
 // FindBuildRecord returns the record of a folder.
 func FindBuildRecord(cache, dir string) BuildRecord {
@@ -26,38 +26,38 @@ func FindBuildRecord(cache, dir string) BuildRecord {
 	return ""
 }
 
-func hashOf(variables []string) string {
+func hashVariables(variables []string) string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(variables, "\x00"))))
 }
 
-// Begin notes a build that may never end.
-func (r BuildRecord) Begin() { r.write(unfinished) }
+// Begin marks the build as unfinished, in case it is interrupted.
+func (r BuildRecord) Begin() { r.writeState(buildUnfinished) }
 
-// End notes how it has ended.
+// End records the result of the build.
 func (r BuildRecord) End(variables []string, succeeded bool) {
 	if succeeded {
-		r.write(hashOf(variables))
+		r.writeState(hashVariables(variables))
 	} else {
-		r.write("failed")
+		r.writeState("failed")
 	}
 }
 
-func (r BuildRecord) write(text string) {
+func (r BuildRecord) writeState(text string) {
 	dir := filepath.Dir(string(r))
 	if home := filepath.Dir(filepath.Dir(dir)); r != "" && stat.MayExist(home) && os.MkdirAll(dir, 0o700) == nil {
-		_ = wholefile.Write(string(r), []byte(text), 0o600) // without it, only the times of files count
+		_ = wholefile.Write(string(r), []byte(text), 0o600) // best effort: modification times are the fallback
 	}
 }
 
-// Check says why an output of some time does not fit a deploy with these variables. known is false if another build has made it.
-func (r BuildRecord) Check(built time.Time, variables []string) (why string, known bool) {
+// Check returns why output built at builtAt is stale for these variables, or "". known is false if the record is not about that build.
+func (r BuildRecord) Check(builtAt time.Time, variables []string) (reason string, known bool) {
 	info, err := os.Stat(string(r))
 	switch text := ReadText("/", string(r)); {
-	case err != nil || built.After(info.ModTime()) && text != unfinished:
+	case err != nil || builtAt.After(info.ModTime()) && text != buildUnfinished:
 		return "", false
 	case len(text) != 2*sha256.Size:
 		return "the last build has failed", true
-	case text != hashOf(variables):
+	case text != hashVariables(variables):
 		return "the last build had other variables", true
 	}
 	return "", true

@@ -34,7 +34,7 @@ func newWorkspace(t *testing.T) string {
 
 func TestAppFileAtTheTopBuildsItsApps(t *testing.T) {
 	top := newWorkspace(t)
-	p := Project{Root: top, Say: t.Logf, Apps: []spec.App{{Dir: filepath.Join(top, "apps/api"), Command: []string{"node", "dist/main.js"}},
+	p := Project{Root: top, Logf: t.Logf, Apps: []spec.App{{Dir: filepath.Join(top, "apps/api"), Command: []string{"node", "dist/main.js"}},
 		{Dir: top, Command: []string{"node", filepath.Join(top, "apps/bot/dist/main.js")}}}}
 	if plan := p.PlanServerBuild(""); !slices.Equal(plan.Builds, []string{"packages/text", "apps/api", "apps/bot"}) {
 		t.Errorf("it builds %q", plan.Builds)
@@ -46,9 +46,9 @@ func TestResultsOfSiblingsStayBehind(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "git", "init", top).CombinedOutput(); err != nil {
 		t.Skipf("needs git: %v %s", err, out)
 	}
-	p := Project{Root: filepath.Join(top, "apps/api"), Say: t.Logf}
+	p := Project{Root: filepath.Join(top, "apps/api"), Logf: t.Logf}
 	plan := p.PlanServerBuild("make")
-	_, left := p.ExcludeResults(t.Context(), plan, os.Environ(), nil)
+	_, left := p.ExcludeGenerated(t.Context(), plan, os.Environ(), nil)
 	if !slices.Equal(left, []string{"apps/api/dist", "packages/text/dist"}) {
 		t.Errorf("these stay behind: %q", left)
 	}

@@ -15,32 +15,31 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// CheckModules says why the installed packages are not those that the project names; empty if they are. Packages for development and
-// optional ones may be missing. absent is true if none are installed at all.
-func (p *Project) CheckModules() (why string, absent bool) {
+// CheckModules returns why the installed packages do not match package.json or the lock file, or "" if they match. Dev and optional
+// dependencies may be missing. absent is true if nothing is installed at all.
+func (p *Project) CheckModules() (reason string, absent bool) {
 	for _, dir := range p.FindInstallFolders() {
 		if lacksInstall(dir) {
-			if p.needsPackages(dir) {
+			if p.hasRuntimeDeps(dir) {
 				return "there is no node_modules here", true
 			}
-		} else if why = cmp.Or(p.findMissingPackage(dir), compareWithLock(dir)); why != "" {
-			return why, false
+		} else if reason = cmp.Or(p.findMissingPackage(dir), compareWithLock(dir)); reason != "" {
+			return reason, false
 		}
 	}
 	return "", false
 }
 
-// HasPackagesHere reports whether an install has run on this machine, or none is needed.
-func (p *Project) HasPackagesHere() bool {
+// IsInstalled reports whether an install has run on this machine, or none is needed.
+func (p *Project) IsInstalled() bool {
 	return !slices.ContainsFunc(p.FindInstallFolders(), lacksInstall)
 }
 
 func lacksInstall(dir string) bool {
-	return !stat.MayExist(filepath.Join(dir, "node_modules")) && !stat.MayExist(filepath.Join(dir, plugAndPlay))
+	return !stat.MayExist(filepath.Join(dir, "node_modules")) && !stat.MayExist(filepath.Join(dir, pnpFile))
 }
 
-// needsPackages reports whether a package that is installed in a folder needs others to run.
-func (p *Project) needsPackages(dir string) bool {
+func (p *Project) hasRuntimeDeps(dir string) bool {
 	folders := append(p.listAppFolders(), dir)
 	if IsWorkspace(dir) && p.Root == dir {
 		folders = append(folders, ListPackages(dir)...)
@@ -48,22 +47,22 @@ func (p *Project) needsPackages(dir string) bool {
 	return slices.ContainsFunc(folders, func(folder string) bool {
 		m, _ := ReadManifest(folder)
 		program, _, _ := strings.Cut(m.Scripts["start"], " ")
-		return Related(dir, folder) && (len(m.Needs) > 0 || m.Has(program))
+		return AreNested(dir, folder) && (len(m.Deps) > 0 || m.HasDep(program))
 	})
 }
 
-func (p *Project) findMissingPackage(top string) string {
+func (p *Project) findMissingPackage(root string) string {
 	for _, dir := range p.listAppFolders() {
-		if stat.MayExist(filepath.Join(top, plugAndPlay)) || !appfile.Within(top, dir) {
+		if stat.MayExist(filepath.Join(root, pnpFile)) || !appfile.IsWithin(root, dir) {
 			continue
 		}
 		m, _ := ReadManifest(dir)
-		for _, name := range slices.Sorted(maps.Keys(m.Needs)) {
-			at := dir
-			for at != "/" && !stat.MayExist(filepath.Join(at, "node_modules", name)) {
-				at = filepath.Dir(at)
+		for _, name := range slices.Sorted(maps.Keys(m.Deps)) {
+			parent := dir
+			for parent != "/" && !stat.MayExist(filepath.Join(parent, "node_modules", name)) {
+				parent = filepath.Dir(parent)
 			}
-			if at == "/" {
+			if parent == "/" {
 				return "the package " + name + " is not installed"
 			}
 		}
@@ -71,7 +70,7 @@ func (p *Project) findMissingPackage(top string) string {
 	return ""
 }
 
-// installRecord is a file in which a package manager lists what it has installed, in words that its lock file has too.
+// installRecord describes a package manager's file of installed packages. entry captures strings that must also be in the lock file.
 type installRecord struct {
 	lock, file string
 	entry      *regexp.Regexp
@@ -82,21 +81,21 @@ func listInstallRecords() []installRecord {
 		{"pnpm-lock.yaml", "node_modules/.pnpm/lock.yaml", regexp.MustCompile(`integrity: ([\w+/=-]+)`)},
 		{"yarn.lock", "node_modules/.yarn-integrity", regexp.MustCompile(`": "https?://[^"]*(/[^/"#]+\.tgz)`)},
 		{"yarn.lock", "node_modules/.yarn-state.yml", regexp.MustCompile(`(?m)^("[^"]+@npm:[^"]+"):`)},
-		{"yarn.lock", plugAndPlay, regexp.MustCompile(`\["(npm:\d[^"]*"), \{`)},
+		{"yarn.lock", pnpFile, regexp.MustCompile(`\["(npm:\d[^"]*"), \{`)},
 	}
 }
 
-var bunPackage = regexp.MustCompile(`(?m)^    "([^"]+)": \["([^"]+)@(\d[^"]*)"`)
+var bunPackageRE = regexp.MustCompile(`(?m)^    "([^"]+)": \["([^"]+)@(\d[^"]*)"`)
 
-// compareWithLock looks for an installed package that the lock file does not have. With several lock files, one that fits is enough.
-func compareWithLock(dir string) (why string) {
+// compareWithLock returns a message if the installed packages match none of the lock files in dir, and "" otherwise.
+func compareWithLock(dir string) (reason string) {
 	for _, name := range listLockFiles(dir) {
 		if lock := ReadText(dir, name); !differsFromLock(dir, name, lock) {
 			return ""
 		}
-		why = cmp.Or(why, fmt.Sprintf("the installed packages are not those of %s", name))
+		reason = cmp.Or(reason, fmt.Sprintf("the installed packages are not those of %s", name))
 	}
-	return why
+	return reason
 }
 
 func differsFromLock(dir, name, lock string) bool {
@@ -107,7 +106,7 @@ func differsFromLock(dir, name, lock string) bool {
 		}
 	}
 	if name == "bun.lock" {
-		return slices.ContainsFunc(bunPackage.FindAllStringSubmatch(lock, -1), func(entry []string) bool {
+		return slices.ContainsFunc(bunPackageRE.FindAllStringSubmatch(lock, -1), func(entry []string) bool {
 			version, installed := readVersion(dir, "node_modules/"+entry[1])
 			return installed && entry[1] == entry[2] && version != entry[3]
 		})
@@ -119,16 +118,16 @@ func differsFromLock(dir, name, lock string) bool {
 		}
 	}
 	if !strings.HasSuffix(name, ".json") || !stat.MayExist(filepath.Join(dir, "node_modules/.package-lock.json")) {
-		return false // another manager has installed, in its own layout
+		return false // installed by another package manager, with a different layout
 	}
-	_ = json.Unmarshal([]byte(lock), &npm) // then it lists nothing
+	_ = json.Unmarshal([]byte(lock), &npm) // an invalid lock file counts as empty
 	for folder, locked := range npm.Packages {
 		if !strings.Contains(folder, "node_modules/") || locked.Link {
 			continue
 		}
 		version, installed := readVersion(dir, folder)
-		mayLack := locked.Dev || locked.Optional || locked.DevOptional || locked.Peer || IsWorkspace(dir)
-		if installed && !strings.Contains(version, locked.Version) || !installed && !mayLack {
+		optional := locked.Dev || locked.Optional || locked.DevOptional || locked.Peer || IsWorkspace(dir)
+		if installed && !strings.Contains(version, locked.Version) || !installed && !optional {
 			return true
 		}
 	}
@@ -141,13 +140,13 @@ func readVersion(dir, folder string) (version string, installed bool) {
 	return m.Version, err == nil
 }
 
-// InstallAndBuild returns the line of a shell that does on this machine what a server would do.
-func (p *Project) InstallAndBuild(install bool) string {
+// BuildCommand returns a shell command that builds the project locally as a server would, after an optional package install.
+func (p *Project) BuildCommand(install bool) string {
 	var lines []string
-	own, folders := filepath.Join(p.Root, p.Within), p.FindInstallFolders()
+	projectDir, folders := filepath.Join(p.Root, p.Subdir), p.FindInstallFolders()
 	add := func(dir, line string) {
 		if rel, _ := filepath.Rel(p.Root, dir); rel != "." {
-			line = "(cd " + api.Word(rel) + " && " + line + ")"
+			line = "(cd " + api.ShellQuote(rel) + " && " + line + ")"
 		}
 		lines = append(lines, line)
 	}
@@ -162,9 +161,9 @@ func (p *Project) InstallAndBuild(install bool) string {
 			add(dir, line)
 		}
 	}
-	whole := Project{Root: p.InstallRoot(), Apps: p.Apps}
-	whole.Within = strings.TrimPrefix(strings.TrimPrefix(own, whole.Root), "/")
-	for _, dir := range whole.findBuilds(own, folders) {
+	workspace := Project{Root: p.InstallRoot(), Apps: p.Apps}
+	workspace.Subdir = strings.TrimPrefix(strings.TrimPrefix(projectDir, workspace.Root), "/")
+	for _, dir := range workspace.findBuilds(projectDir, folders) {
 		add(dir, manager+" run "+findBuildScript(dir))
 	}
 	return strings.Join(lines, " && ")

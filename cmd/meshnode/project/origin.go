@@ -14,16 +14,16 @@ import (
 	"meshnode/store/spec"
 )
 
-// Origin names a project: its repository, which is the same on every machine, else its folder.
+// Origin identifies the project in root by its git remote, which is the same on every machine, or else by its path.
 func Origin(root string) string {
 	if real, err := filepath.EvalSymlinks(root); err == nil {
 		root = real
 	}
 	for dir := root; ; dir = filepath.Dir(dir) {
-		if url := remoteOf(filepath.Join(dir, ".git")); url != "" {
-			inside, err := filepath.Rel(dir, root)
-			if err == nil && inside != "." {
-				url += "/" + filepath.ToSlash(inside)
+		if url := readGitRemote(filepath.Join(dir, ".git")); url != "" {
+			rel, err := filepath.Rel(dir, root)
+			if err == nil && rel != "." {
+				url += "/" + filepath.ToSlash(rel)
 			}
 			return url
 		}
@@ -34,50 +34,50 @@ func Origin(root string) string {
 }
 
 var (
-	ofRemote   = regexp.MustCompile(`^\[remote "origin"\]`)
-	remoteURL  = regexp.MustCompile(`^url\s*=\s*(\S+)`)
-	beforeHost = regexp.MustCompile(`^([a-z+]+://)?([^@/]*@)?`) // the protocol, and the user, maybe with a password
+	originSectionRE = regexp.MustCompile(`^\[remote "origin"\]`)
+	remoteURLRE     = regexp.MustCompile(`^url\s*=\s*(\S+)`)
+	urlPrefixRE     = regexp.MustCompile(`^([a-z+]+://)?([^@/]*@)?`) // scheme, user and password
 )
 
-// remoteOf is where the repository in a folder was cloned from; "" where it is none, or not cloned.
-func remoteOf(git string) string {
-	if text, err := os.ReadFile(git); err == nil { // a work tree or submodule of another one
+// readGitRemote returns the "origin" remote of a .git path as host/path, or "" if there is no repository or no such remote.
+func readGitRemote(gitDir string) string {
+	if text, err := os.ReadFile(gitDir); err == nil { // .git is a file in worktrees and submodules
 		dir, ok := strings.CutPrefix(strings.TrimSpace(string(text)), "gitdir: ")
 		if !ok {
 			return ""
 		}
-		if git = filepath.Join(filepath.Dir(git), dir); filepath.IsAbs(dir) {
-			git = dir
+		if gitDir = filepath.Join(filepath.Dir(gitDir), dir); filepath.IsAbs(dir) {
+			gitDir = dir
 		}
-		if text, err := os.ReadFile(filepath.Join(git, "commondir")); err == nil {
-			git = filepath.Join(git, strings.TrimSpace(string(text)))
+		if text, err := os.ReadFile(filepath.Join(gitDir, "commondir")); err == nil {
+			gitDir = filepath.Join(gitDir, strings.TrimSpace(string(text)))
 		}
 	}
-	config, err := os.Open(filepath.Join(git, "config"))
+	config, err := os.Open(filepath.Join(gitDir, "config"))
 	if err != nil {
 		return ""
 	}
 	defer config.Close()
-	within := false
+	inOrigin := false
 	for lines := bufio.NewScanner(config); lines.Scan(); {
 		line := strings.TrimSpace(lines.Text())
 		if strings.HasPrefix(line, "[") {
-			within = ofRemote.MatchString(line)
-		} else if url := remoteURL.FindStringSubmatch(line); within && url != nil {
-			return strings.TrimSuffix(strings.Replace(beforeHost.ReplaceAllString(url[1], ""), ":", "/", 1), ".git")
+			inOrigin = originSectionRE.MatchString(line)
+		} else if url := remoteURLRE.FindStringSubmatch(line); inOrigin && url != nil {
+			return strings.TrimSuffix(strings.Replace(urlPrefixRE.ReplaceAllString(url[1], ""), ":", "/", 1), ".git")
 		}
 	}
 	return ""
 }
 
-// DeployedFrom returns the named apps that were deployed from an origin, and run the script if one is given.
+// DeployedFrom filters names to the apps that were deployed from origin and, if script is not empty, run that script.
 func DeployedFrom(ctx context.Context, client *api.Client, names []string, origin, script string) (found []string, err error) {
 	apps, err := client.Apps(ctx, names)
 	if err != nil {
 		return nil, err
 	}
 	isScript := func(word string) bool { return strings.HasSuffix(word, "/"+filepath.Clean(script)) }
-	origins := make(map[string]string) // by bundle, because each question goes to all servers
+	origins := make(map[string]string) // cached per bundle, because each request fans out to all servers
 	for _, name := range names {
 		app := apps[name]
 		if app.Bundle.IsZero() || app.IsStaged() || script != "" && !slices.ContainsFunc(app.Command, isScript) {
@@ -85,7 +85,7 @@ func DeployedFrom(ctx context.Context, client *api.Client, names []string, origi
 		}
 		if origins[app.Bundle.Name] == "" {
 			d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
-			if err != nil && api.CodeOf(err) != api.CodeNotFound { // it may have been deleted since
+			if err != nil && api.CodeOf(err) != api.CodeNotFound { // the app may have been deleted meanwhile
 				return nil, err
 			}
 			origins[app.Bundle.Name] = d.From
@@ -97,41 +97,42 @@ func DeployedFrom(ctx context.Context, client *api.Client, names []string, origi
 	return found, nil
 }
 
-// RefuseOthers keeps apps without an explicit name from replacing apps that run from another folder.
-func RefuseOthers(ctx context.Context, client *api.Client, guessed map[string]bool, have map[string]spec.App, root string) error {
-	for _, name := range slices.Sorted(maps.Keys(have)) {
-		old := have[name]
+// CheckNameClashes fails if an app with a guessed (not explicit) name would replace an existing app from another folder.
+func CheckNameClashes(ctx context.Context, client *api.Client, guessed map[string]bool, existing map[string]spec.App, root string) error {
+	for _, name := range slices.Sorted(maps.Keys(existing)) {
+		old := existing[name]
 		if !guessed[name] {
 			continue
 		}
-		from, here := old.Dir, Related(old.Dir, root)
+		from, sameOrigin := old.Dir, AreNested(old.Dir, root)
 		if !old.Bundle.IsZero() {
 			d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
 			if err != nil {
 				return err
 			}
-			from, here = d.From, d.IsFrom(Origin(root))
+			from, sameOrigin = d.From, d.IsFrom(Origin(root))
 		}
-		if !here {
-			return NameTaken(name, from, Origin(root))
+		if !sameOrigin {
+			return NameTakenError(name, from, Origin(root))
 		}
 	}
 	return nil
 }
 
-// RefuseElsewhere is refuseOthers for apps that run where their files lie.
-func RefuseElsewhere(apps []spec.App, have map[string]spec.App, guessed map[string]bool) error {
+// CheckInPlaceClashes is like CheckNameClashes for apps that run in place, without being deployed.
+func CheckInPlaceClashes(apps []spec.App, existing map[string]spec.App, guessed map[string]bool) error {
 	for _, app := range apps {
-		old, known := have[app.Name]
-		if known && guessed[app.Name] && !Related(old.Dir, app.Dir) {
-			return NameTaken(app.Name, old.Dir, app.Dir)
+		old, known := existing[app.Name]
+		if known && guessed[app.Name] && !AreNested(old.Dir, app.Dir) {
+			return NameTakenError(app.Name, old.Dir, app.Dir)
 		}
 	}
 	return nil
 }
 
-// NameTaken is the error for an app that would replace one of another project.
-func NameTaken(name, from, here string) error {
-	return api.Errorf(api.CodeConflict, "to have both, give this one a name of its own, with -name or in its app file; to replace the other one, give it the name "+api.Word(name),
-		"there is an app %s already, from %s, and this one comes from %s", name, from, here)
+// NameTakenError returns the error for an app that would replace another project's app.
+func NameTakenError(name, oldOrigin, newOrigin string) error {
+	return api.Errorf(api.CodeConflict, "to have both, give this one a name of its own, with -name or in its app file; "+
+		"to replace the other one, give it the name "+api.ShellQuote(name),
+		"there is an app %s already, from %s, and this one comes from %s", name, oldOrigin, newOrigin)
 }

@@ -13,7 +13,7 @@ import (
 	"meshnode/store/spec"
 )
 
-func fill(t *testing.T, dir string, files map[string]string) {
+func writeTree(t *testing.T, dir string, files map[string]string) {
 	t.Helper()
 	for name, text := range files {
 		path := filepath.Join(dir, name)
@@ -25,7 +25,7 @@ func fill(t *testing.T, dir string, files map[string]string) {
 
 func TestOriginIsTheSameForEveryClone(t *testing.T) {
 	dir := t.TempDir()
-	fill(t, dir, map[string]string{
+	writeTree(t, dir, map[string]string{
 		"ssh/.git/config":   "[remote \"fork\"]\nurl = other\n[remote \"origin\"]\n\turl = git@example.com:a/shop.git\n",
 		"https/.git/config": "[remote \"origin\"]\nurl=https://ann:secret@example.com/a/shop\n",
 		"relative/.git":     "gitdir: ../ssh/.git/worktrees/w\n",
@@ -41,7 +41,7 @@ func TestOriginIsTheSameForEveryClone(t *testing.T) {
 }
 
 func TestUseOwnNode(t *testing.T) {
-	const top, inner = bundle.OwnNode, "api/" + bundle.OwnNode
+	const top, inner = bundle.ProjectNodePath, "api/" + bundle.ProjectNodePath
 	const inRelease = spec.InRelease + "/"
 	for _, c := range []struct {
 		program, want string
@@ -53,7 +53,7 @@ func TestUseOwnNode(t *testing.T) {
 		{inRelease + top, "node", nil},
 		{"/usr/bin/node", "/usr/bin/node", []string{top}},
 	} {
-		p, app := Project{Nodes: c.nodes, Say: t.Logf}, spec.App{Dir: inRelease + "api", Command: []string{c.program}}
+		p, app := Project{NodeBinaries: c.nodes, Logf: t.Logf}, spec.App{Dir: inRelease + "api", Command: []string{c.program}}
 		if got := p.UseOwnNode(app).Command[0]; got != c.want || app.Command[0] != c.program {
 			t.Errorf("%s among %q: got %s, want %s; the argument has %s", c.program, c.nodes, got, c.want, app.Command[0])
 		}
@@ -78,7 +78,7 @@ func TestStepFollowsTheAppWithItsFiles(t *testing.T) {
 		step.Restart.Off = true
 		p := Project{Apps: []spec.App{owner, step}}
 		owner.Placed, step.Placed = map[string]int{"a": 1}, map[string]int{c.ranOn: 1}
-		p.Have = map[string]spec.App{"web": owner, "migrate": step}
+		p.Current = map[string]spec.App{"web": owner, "migrate": step}
 		unpinned, got := p.ShareWithSteps()["migrate"], p.Apps[1]
 		if unpinned != c.unpinned || !slices.Equal(got.Placement.Nodes, c.want) || !slices.Equal(got.Bundle.SharedPaths, []string{"db"}) {
 			t.Errorf("%+v: got %q on %q, unpinned %t", c, got.Bundle.SharedPaths, got.Placement.Nodes, unpinned)
@@ -107,7 +107,8 @@ func TestChunkCacheIsKeptForThirtyDays(t *testing.T) {
 		}
 	}
 	if ChunkCache(cache, "/c"); !stat.MayExist(fresh) || stat.MayExist(old) || !stat.MayExist(other) {
-		t.Errorf("got fresh %t, old %t, other %t; want only the old cache removed", stat.MayExist(fresh), stat.MayExist(old), stat.MayExist(other))
+		t.Errorf("got fresh %t, old %t, other %t; want only the old cache removed", stat.MayExist(fresh), stat.MayExist(old),
+			stat.MayExist(other))
 	}
 	if got := ChunkCache("", "/a"); got != "" {
 		t.Errorf("got %q without a cache folder, want none", got)

@@ -20,98 +20,94 @@ import (
 )
 
 var (
-	// outputFolder matches what builds make, whether or not git ignores it.
-	outputFolder = regexp.MustCompile(`^(dist|out|_site|\.next|\.output)$`)
-	// ignoredOutput matches what is a build's only if git ignores it.
-	ignoredOutput = regexp.MustCompile(`^(build|lib|public|static|_static|www)$|\.([cm]?js|css|html)$`)
-	// dataFile matches what programs write beside sources and outputs.
-	dataFile = regexp.MustCompile(`\.(log|db|sqlite3?|tsbuildinfo|tgz|gz|zip|pid|DS_Store)$`)
-	// noSource matches the paths that CI jobs and tools write after a build, or that no build reads.
-	noSource = regexp.MustCompile(`(?i)^((readme|changelog|license)(\.md|\.txt)?|meshnode\..*|ecosystem\..*|[^./]*)$|` +
+	// outputDirRE matches folders that are build output whether or not git ignores them.
+	outputDirRE = regexp.MustCompile(`^(dist|out|_site|\.next|\.output)$`)
+	// ignoredOutputRE matches names that are build output only if git ignores them.
+	ignoredOutputRE = regexp.MustCompile(`^(build|lib|public|static|_static|www)$|\.([cm]?js|css|html)$`)
+	dataFileRE      = regexp.MustCompile(`\.(log|db|sqlite3?|tsbuildinfo|tgz|gz|zip|pid|DS_Store)$`)
+	// nonSourceRE matches paths that CI jobs and tools write after a build, or that no build reads.
+	nonSourceRE = regexp.MustCompile(`(?i)^((readme|changelog|license)(\.md|\.txt)?|meshnode\..*|ecosystem\..*|[^./]*)$|` +
 		`(^|/)(package\.json|package-lock\.json|npm-shrinkwrap\.json|pnpm-lock\.yaml|yarn\.lock|bun\.lockb?)$`)
-	// likelySource matches what counts as a source although git does not track it.
-	likelySource = regexp.MustCompile(`(^|/)(src|app|pages|components|content|public|static)(/|$)|` +
+	// likelySourceRE matches paths that count as sources even if git does not track them.
+	likelySourceRE = regexp.MustCompile(`(^|/)(src|app|pages|components|content|public|static)(/|$)|` +
 		`\.([cm]?[jt]sx?|vue|svelte|astro|s?[ac]ss|mdx?|html|njk|liquid)$`)
-	// copiedFolder matches what a CI job copies beside an output, when it leaves the sources and git out.
-	copiedFolder = regexp.MustCompile(`^(public|static|views)(/|$)`)
+	// copiedDirRE matches folders that a CI job copies next to the output when it omits the sources and .git.
+	copiedDirRE = regexp.MustCompile(`^(public|static|views)(/|$)`)
 )
 
-// checkoutTime is within which a clone writes its files, in the order of their names.
-const checkoutTime = 2 * time.Second
+// checkoutWindow is how long a git checkout may take. Git writes files in name order, so smaller time differences mean nothing.
+const checkoutWindow = 2 * time.Second
 
-// Output is the state of what a project's build has made.
+// Output describes a project's build output.
 type Output struct {
-	Stale string    // why it is out of date; empty if it is not
-	Time  time.Time // of its last change; zero if no output is seen
+	Stale string    // why the output is out of date; empty if it is current
+	Time  time.Time // last modification; zero if no output was found
 }
 
-// CheckOutput compares the outputs of the project, and of the workspace packages that it needs, with their sources. wasSent says that
-// the project has been deployed without a build so far.
-func (p *Project) CheckOutput(ctx context.Context, environ []string, wasSent bool) (o Output) {
+// CheckOutput checks the project and its workspace dependencies for stale output. prebuilt means that past deploys ran no build.
+func (p *Project) CheckOutput(ctx context.Context, environ []string, prebuilt bool) (o Output) {
 	scan := func(dir string) *folderScan {
-		s := &folderScan{Project: p, dir: dir, wasSent: wasSent, git: func(args ...string) []string {
-			return strings.FieldsFunc(string(askGit(ctx, dir, environ, nil, args...)), func(r rune) bool { return r == 0 || r == '\n' })
+		s := &folderScan{Project: p, dir: dir, prebuilt: prebuilt, git: func(args ...string) []string {
+			return strings.FieldsFunc(string(runGit(ctx, dir, environ, nil, args...)), func(r rune) bool { return r == 0 || r == '\n' })
 		}}
-		s.walk()
+		s.scanFiles()
 		return s
 	}
-	own := scan(filepath.Join(p.Root, p.Within))
-	all := []*folderScan{own}
-	if top := workspaceOf(own.dir); top != "" {
-		for _, dir := range findNeededSiblings(top, own.dir) {
-			sibling := scan(dir)
-			for _, source := range sibling.sources { // they may be bundled into the app's output
-				own.sources["."] = newer(own.sources["."], source)
+	main := scan(filepath.Join(p.Root, p.Subdir))
+	all := []*folderScan{main}
+	if top := findWorkspace(main.dir); top != "" {
+		for _, dir := range findWorkspaceDeps(top, main.dir) {
+			dep := scan(dir)
+			for _, source := range dep.sources { // dependencies may be bundled into the app's output
+				main.sources["."] = pickNewer(main.sources["."], source)
 			}
-			all = append(all, sibling)
+			all = append(all, dep)
 		}
 	}
 	for _, s := range all {
-		if last := s.findLastOutput(); !last.at.IsZero() {
-			if o.Stale = cmp.Or(o.Stale, s.findStale(last)); last.at.After(o.Time) {
-				o.Time = last.at
+		if last := s.findLastOutput(); !last.mtime.IsZero() {
+			if o.Stale = cmp.Or(o.Stale, s.findStale(last)); last.mtime.After(o.Time) {
+				o.Time = last.mtime
 			}
 		}
 	}
 	return o
 }
 
-// dated is a path with the time of its last change.
-type dated struct {
-	name string
-	at   time.Time
+type fileTime struct {
+	name  string
+	mtime time.Time
 }
 
-func newer(a, b dated) dated {
-	if b.at.After(a.at) {
+func pickNewer(a, b fileTime) fileTime {
+	if b.mtime.After(a.mtime) {
 		return b
 	}
 	return a
 }
 
-// output is a file or folder that a build has made.
-type output struct {
-	dated
-	rank      int // 2: an app runs from it; 1: a folder; 0: a single file
+type artifact struct {
+	fileTime
+	rank      int // 2: contains an app's entry point; 1: other folder; 0: single file
 	isTracked bool
 }
 
 // folderScan finds the newest source and the output of each package in a folder.
 type folderScan struct {
 	*Project
-	dir     string
-	wasSent bool
-	git     func(args ...string) []string
+	dir      string
+	prebuilt bool
+	git      func(args ...string) []string
 
 	tracked, ignored map[string]bool // a folder is tracked if a file in it is
 	isSource         map[string]bool
-	sources          map[string]dated  // by the folder of their package
-	outputs          map[string]output // likewise
+	sources          map[string]fileTime // keyed by scope, the package's folder relative to dir
+	outputs          map[string]artifact // keyed by scope
 }
 
-func (s *folderScan) walk() {
+func (s *folderScan) scanFiles() {
 	s.tracked, s.ignored, s.isSource = make(map[string]bool), make(map[string]bool), make(map[string]bool)
-	s.sources, s.outputs = make(map[string]dated), make(map[string]output)
+	s.sources, s.outputs = make(map[string]fileTime), make(map[string]artifact)
 	for _, name := range s.git("ls-files", "-z") {
 		for ; !s.tracked[name]; name = path.Dir(name) {
 			s.tracked[name] = true
@@ -120,24 +116,24 @@ func (s *folderScan) walk() {
 	for _, name := range s.git("ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory") {
 		s.ignored[strings.TrimSuffix(name, "/")] = true
 	}
-	for _, name := range listLockFiles(s.dir) { // a static site has its packages only in its output
+	for _, name := range listLockFiles(s.dir) { // a static site's packages are compiled into its output
 		if info, err := os.Stat(filepath.Join(s.dir, name)); err == nil && s.IsStatic() {
-			s.sources["."] = newer(s.sources["."], dated{filepath.Join(s.dir, name), info.ModTime()})
+			s.sources["."] = pickNewer(s.sources["."], fileTime{filepath.Join(s.dir, name), info.ModTime()})
 		}
 	}
-	needed, scopes := s.ListNeeded(), map[string]string{".": "."}
+	entryPoints, scopes := s.ListEntryPoints(), map[string]string{".": "."}
 	_ = fs.WalkDir(os.DirFS(s.dir), ".", func(rel string, entry fs.DirEntry, err error) error {
 		if err != nil || rel == "." {
 			return nil //nolint:nilerr // Pack reports what cannot be read
 		}
 		name, full, scope := entry.Name(), filepath.Join(s.dir, rel), scopes[path.Dir(rel)]
-		runs := slices.ContainsFunc(needed, func(n string) bool { return appfile.Within(full, n) })
+		isEntry := slices.ContainsFunc(entryPoints, func(n string) bool { return appfile.IsWithin(full, n) })
 		switch {
 		case name == "node_modules" || name == "coverage" && !s.tracked[rel] || s.isShared(rel):
-		case entry.IsDir() && scope == path.Dir(rel) && (outputFolder.MatchString(name) || name == "build" && (runs || !s.tracked[rel])),
-			s.ignored[rel] && (runs || outputFolder.MatchString(name) || ignoredOutput.MatchString(name)):
-			s.addOutput(scope, rel, entry.IsDir(), runs)
-		case s.ignored[rel] || name[0] == '.' || !entry.IsDir() && (noSource.MatchString(rel) || dataFile.MatchString(name)):
+		case entry.IsDir() && scope == path.Dir(rel) && (outputDirRE.MatchString(name) || name == "build" && (isEntry || !s.tracked[rel])),
+			s.ignored[rel] && (isEntry || outputDirRE.MatchString(name) || ignoredOutputRE.MatchString(name)):
+			s.addOutput(scope, rel, entry.IsDir(), isEntry)
+		case s.ignored[rel] || name[0] == '.' || !entry.IsDir() && (nonSourceRE.MatchString(rel) || dataFileRE.MatchString(name)):
 		case entry.IsDir() && stat.IsRegular(filepath.Join(full, "package.json")):
 			scopes[rel] = rel
 			return nil
@@ -153,62 +149,63 @@ func (s *folderScan) walk() {
 	})
 }
 
-// addSource also takes a folder, whose time shows that a file was removed.
+// addSource also accepts folders, whose modification time reveals removed files.
 func (s *folderScan) addSource(scope, rel string, entry fs.DirEntry) {
-	isCopy := s.wasSent && !s.tracked["."] && !s.IsStatic() &&
-		(copiedFolder.MatchString(rel) || path.Dir(rel) == "." && path.Ext(rel) == ".js")
-	if info, err := entry.Info(); err == nil && !isCopy && (s.tracked[rel] || likelySource.MatchString(rel)) {
-		s.isSource[rel], s.sources[scope] = true, newer(s.sources[scope], dated{filepath.Join(s.dir, rel), info.ModTime()})
+	isCopy := s.prebuilt && !s.tracked["."] && !s.IsStatic() &&
+		(copiedDirRE.MatchString(rel) || path.Dir(rel) == "." && path.Ext(rel) == ".js")
+	if info, err := entry.Info(); err == nil && !isCopy && (s.tracked[rel] || likelySourceRE.MatchString(rel)) {
+		s.isSource[rel], s.sources[scope] = true, pickNewer(s.sources[scope], fileTime{filepath.Join(s.dir, rel), info.ModTime()})
 	}
 }
 
-// addOutput keeps the output that says most. A watcher of styles must not make old code look new.
-func (s *folderScan) addOutput(scope, rel string, isFolder, runs bool) {
+// addOutput keeps the highest-ranked output of each scope, so that a CSS watcher cannot make stale code look fresh.
+func (s *folderScan) addOutput(scope, rel string, isFolder, isEntry bool) {
 	full := filepath.Join(s.dir, rel)
-	o := output{dated: dated{full, findNewest(full)}, isTracked: s.tracked[rel]}
-	if runs {
+	o := artifact{fileTime: fileTime{full, latestModTime(full)}, isTracked: s.tracked[rel]}
+	if isEntry {
 		o.rank = 2
 	} else if isFolder {
 		o.rank = 1
 	}
-	if best, has := s.outputs[scope]; !o.at.IsZero() && (!has || o.rank > best.rank || o.rank == best.rank && o.at.After(best.at)) {
+	if best, ok := s.outputs[scope]; !o.mtime.IsZero() && (!ok || o.rank > best.rank || o.rank == best.rank && o.mtime.After(best.mtime)) {
 		s.outputs[scope] = o
 	}
 }
 
-func (s *folderScan) findLastOutput() (last output) {
+func (s *folderScan) findLastOutput() (last artifact) {
 	for _, o := range s.outputs {
-		if o.at.After(last.at) {
+		if o.mtime.After(last.mtime) {
 			last = o
 		}
 	}
 	return last
 }
 
-// findStale compares a source without an output in its own package with the last one, because it may go into any.
-func (s *folderScan) findStale(last output) string {
+// findStale returns why the output is stale, or "". A package with no output may feed any other, so it is compared with last.
+func (s *folderScan) findStale(last artifact) string {
 	for _, scope := range slices.Sorted(maps.Keys(s.sources)) {
-		o, has := s.outputs[scope]
-		if !has {
+		o, ok := s.outputs[scope]
+		if !ok {
 			o = last
 		}
 		source := s.sources[scope]
 		built, _ := filepath.Rel(s.Root, o.name)
 		name, _ := filepath.Rel(s.Root, source.name)
-		if o.isTracked && source.at.Sub(o.at).Abs() < checkoutTime {
+		if o.isTracked && source.mtime.Sub(o.mtime).Abs() < checkoutWindow {
 			name = s.findChangeSinceCommit(o.name)
-		} else if !source.at.After(o.at) {
+		} else if !source.mtime.After(o.mtime) {
 			name = ""
 		}
 		if name != "" {
 			return fmt.Sprintf("%s is newer than %s", name, built)
 		}
 	}
-	if info, err := os.Stat(s.dir); err == nil && info.ModTime().After(last.at) && !last.isTracked { // many files come and go at the top
-		since := "--since=" + last.at.Format(time.RFC3339)
+	if info, err := os.Stat(s.dir); err == nil && info.ModTime().After(last.mtime) && !last.isTracked { // ask git about deleted files
+		since := "--since=" + last.mtime.Format(time.RFC3339)
 		for _, name := range append(s.git("diff", "HEAD", "--relative", "--name-only", "--no-renames", "--diff-filter=D"),
 			s.git("log", since, "--relative", "--format=", "--name-only", "--no-renames", "--diff-filter=D", "--", ".")...) {
-			if top, _, _ := strings.Cut(name, "/"); name[0] != '.' && !noSource.MatchString(name) && !stat.MayExist(filepath.Join(s.dir, top)) {
+			if top, _, _ := strings.Cut(name, "/"); name[0] != '.' && !nonSourceRE.MatchString(name) &&
+				!stat.MayExist(filepath.Join(s.dir, top)) {
 				return name + " was removed since the build"
 			}
 		}
@@ -216,7 +213,7 @@ func (s *folderScan) findStale(last output) string {
 	return ""
 }
 
-// findChangeSinceCommit returns a source that has changed since a tracked output was committed. In a clone, times say nothing.
+// findChangeSinceCommit returns a source changed since the tracked output was committed, for fresh clones where mtimes are useless.
 func (s *folderScan) findChangeSinceCommit(output string) string {
 	commit := s.git("log", "-1", "--format=%H", "--", output)
 	if len(commit) == 0 || len(s.git("status", "--porcelain", "--", output)) > 0 {
@@ -233,13 +230,13 @@ func (p *Project) isShared(rel string) bool {
 	return slices.ContainsFunc(p.Apps, func(app spec.App) bool { return slices.Contains(app.Bundle.SharedPaths, rel) })
 }
 
-// findNewest returns when a build has last written to a file or folder. The development server of Next.js writes to its folder too.
-func findNewest(name string) (newest time.Time) {
+// latestModTime returns when a build last wrote to name. In .next only BUILD_ID counts, because the dev server writes there too.
+func latestModTime(name string) (newest time.Time) {
 	if filepath.Base(name) == ".next" {
 		name = filepath.Join(name, "BUILD_ID")
 	}
 	_ = filepath.WalkDir(name, func(_ string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || dataFile.MatchString(entry.Name()) {
+		if err != nil || entry.IsDir() || dataFileRE.MatchString(entry.Name()) {
 			return nil //nolint:nilerr // what cannot be read is not new
 		}
 		if info, err := entry.Info(); err == nil && info.ModTime().After(newest) {

@@ -23,8 +23,9 @@ func TestWhichChangeOutdatesTheOutput(t *testing.T) {
 	} {
 		p := Project{Root: t.TempDir(), Apps: []spec.App{{Command: []string{"npm", "start"}}}}
 		p.Apps[0].Bundle.SharedPaths = []string{"uploads"}
-		fill(t, p.Root, map[string]string{"package.json": "{}", ".gitignore": "dist\nlogs\n", "client/package.json": "{}", c.changed: ""})
-		fill(t, p.Root, map[string]string{"dist/a.js": "", "client/dist/b.js": ""})
+		writeTree(t, p.Root, map[string]string{"package.json": "{}", ".gitignore": "dist\nlogs\n", "client/package.json": "{}",
+			c.changed: ""})
+		writeTree(t, p.Root, map[string]string{"dist/a.js": "", "client/dist/b.js": ""})
 		for name, age := range map[string]time.Duration{"dist/a.js": -time.Minute, "client/dist/b.js": -time.Minute} {
 			setAge(t, filepath.Join(p.Root, name), age)
 		}
@@ -51,8 +52,8 @@ func TestWhatTimesDoNotShow(t *testing.T) {
 		"git add -f dist; " + commit + "echo 2 >src/a.ts; " + commit + "touch src/* dist/*":    "src/a.ts is newer than dist",
 	} {
 		p := Project{Root: t.TempDir()}
-		fill(t, p.Root, map[string]string{"package.json": "{}", ".gitignore": "dist\nlocal.js\n", "src/a.ts": "1", "page.md": ""})
-		fill(t, p.Root, map[string]string{"dist/a.js": ""})
+		writeTree(t, p.Root, map[string]string{"package.json": "{}", ".gitignore": "dist\nlocal.js\n", "src/a.ts": "1", "page.md": ""})
+		writeTree(t, p.Root, map[string]string{"dist/a.js": ""})
 		shell := exec.CommandContext(t.Context(), "sh", "-ec", "git init -q; "+commit+script)
 		shell.Dir = p.Root
 		if out, err := shell.CombinedOutput(); err != nil {
@@ -83,7 +84,7 @@ func TestModulesAgainstTheLockFile(t *testing.T) {
 	} {
 		for version, differs := range map[string]bool{"1.0.0": false, "2.0.0": true} {
 			p := Project{Root: t.TempDir()}
-			fill(t, p.Root, map[string]string{"package.json": `{"dependencies": {"a": "*"}}`,
+			writeTree(t, p.Root, map[string]string{"package.json": `{"dependencies": {"a": "*"}}`,
 				"node_modules/a/package.json": `{"version": "1.0.0"}`,
 				c.lock:                        strings.Replace(c.text, "V", version, 1), c.record: c.installed})
 			if why, _ := p.CheckModules(); (why != "") != differs {
@@ -99,7 +100,7 @@ func TestVersionsOfNode(t *testing.T) {
 		{">= 22", ""}: false, {">=18", "22 # newer"}: false, {"", "20.1.0"}: false, {"", "lts/jod"}: false,
 	} {
 		p := Project{Root: t.TempDir()}
-		fill(t, p.Root, map[string]string{"package.json": `{"engines": {"node": "` + asked[0] + `"}}`, ".nvmrc": asked[1]})
+		writeTree(t, p.Root, map[string]string{"package.json": `{"engines": {"node": "` + asked[0] + `"}}`, ".nvmrc": asked[1]})
 		if got := Satisfies("v20.11.1", p.ListNodeRanges()); got != want {
 			t.Errorf("%q: got %t for %q", asked, got, p.ListNodeRanges())
 		}
@@ -109,7 +110,7 @@ func TestVersionsOfNode(t *testing.T) {
 func TestEverythingIsASourceOfAStaticSite(t *testing.T) {
 	for _, changed := range []string{"package-lock.json", "public/logo.png", "main.js"} {
 		p := Project{Root: t.TempDir()}
-		fill(t, p.Root, map[string]string{"package.json": "{}", "dist/a.js": "", changed: ""})
+		writeTree(t, p.Root, map[string]string{"package.json": "{}", "dist/a.js": "", changed: ""})
 		setAge(t, filepath.Join(p.Root, changed), -time.Hour)
 		if got := p.CheckOutput(t.Context(), os.Environ(), true).Stale; got != changed+" is newer than dist" {
 			t.Errorf("%s: got %q", changed, got)

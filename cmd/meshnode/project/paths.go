@@ -14,26 +14,25 @@ import (
 	"meshnode/store/spec"
 )
 
-// FindFolder is an app whose file gives it a folder of the servers that is not on this machine, such as /srv/shop/current/api: it runs
-// where the same is in the
-// project, in api, else at the project's top.
-func (p *Project) FindFolder(app spec.App, home string) spec.App {
-	if stat.MayExist(app.Dir) || strings.HasPrefix(app.Dir, home+"/") {
+// ResolveAppDir handles an app whose working directory exists only on the servers, such as /srv/shop/current/api. It moves the app to the
+// matching subfolder of root (here "api"), or else to root itself.
+func (p *Project) ResolveAppDir(app spec.App, root string) spec.App {
+	if stat.MayExist(app.Dir) || strings.HasPrefix(app.Dir, root+"/") {
 		return app
 	}
-	dir, rest := home, strings.TrimPrefix(app.Dir, "/")
-	for below := true; below && dir == home; {
-		if _, rest, below = strings.Cut(rest, "/"); below {
-			if info, err := os.Stat(filepath.Join(home, rest)); err == nil && info.IsDir() {
-				dir = filepath.Join(home, rest)
+	dir, rest := root, strings.TrimPrefix(app.Dir, "/")
+	for more := true; more && dir == root; {
+		if _, rest, more = strings.Cut(rest, "/"); more {
+			if info, err := os.Stat(filepath.Join(root, rest)); err == nil && info.IsDir() {
+				dir = filepath.Join(root, rest)
 			}
 		}
 	}
-	p.Say("%s: there is no folder %s here; it runs in %s, which is deployed", app.Name, app.Dir, dir)
-	return app.Moved(app.Dir, dir)
+	p.Logf("%s: there is no folder %s here; it runs in %s, which is deployed", app.Name, app.Dir, dir)
+	return app.MovePaths(app.Dir, dir)
 }
 
-// CommonFolder is the nearest folder that has all the others in it.
+// CommonFolder returns the deepest folder that contains all of folders.
 func CommonFolder(folders []string) string {
 	out := folders[0]
 	for _, dir := range folders[1:] {
@@ -44,52 +43,52 @@ func CommonFolder(folders []string) string {
 	return out
 }
 
-// Localize is an app of the cluster with its paths on this machine.
+// Localize translates the paths of an app from the cluster to paths on this machine.
 func (p *Project) Localize(app spec.App) spec.App {
-	top := p.Root
-	switch inner := p.inner(); {
-	case app.Bundle.IsZero() && appfile.Within(top, app.Dir):
+	root := p.Root
+	switch subdir := p.workspaceSubdir(); {
+	case app.Bundle.IsZero() && appfile.IsWithin(root, app.Dir):
 	case app.Bundle.IsZero():
-		app = app.Moved(app.Dir, top)
-	case inner != "" && appfile.Within(path.Join(spec.InRelease, inner), app.Dir): // its workspace was deployed
-		app = app.Moved(spec.InRelease, workspaceOf(top))
+		app = app.MovePaths(app.Dir, root)
+	case subdir != "" && appfile.IsWithin(path.Join(spec.InRelease, subdir), app.Dir): // the whole workspace was deployed
+		app = app.MovePaths(spec.InRelease, findWorkspace(root))
 		for i, shared := range app.Bundle.SharedPaths {
-			app.Bundle.SharedPaths[i] = strings.TrimPrefix(shared, inner+"/")
+			app.Bundle.SharedPaths[i] = strings.TrimPrefix(shared, subdir+"/")
 		}
 	default:
-		app = app.Moved(spec.InRelease, top)
+		app = app.MovePaths(spec.InRelease, root)
 	}
 	if !stat.MayExist(app.Dir) {
-		app.Dir = top
+		app.Dir = root
 	}
-	if len(app.Command) > 0 && strings.HasSuffix(app.Command[0], "/"+bundle.OwnNode) { // UseOwnNode looks whether it still has one
+	if len(app.Command) > 0 && strings.HasSuffix(app.Command[0], "/"+bundle.ProjectNodePath) { // UseOwnNode restores the path if valid
 		app.Command = slices.Concat([]string{"node"}, app.Command[1:])
 	}
 	return app
 }
 
-// RunsIn reports whether all is there that the command of an app names in a folder.
-func RunsIn(app spec.App, root string) bool {
+// CanRunIn reports whether every path below root in the app's command exists.
+func CanRunIn(app spec.App, root string) bool {
 	return !slices.ContainsFunc(app.Command, func(word string) bool { return strings.HasPrefix(word, root+"/") && !stat.MayExist(word) })
 }
 
-// InRelease is an app with the paths that it has in the folder of a release. What it prints stays from one release to the next.
+// InRelease moves an app's paths from root to the release folder. Log files go to the shared folder, which outlasts releases.
 func InRelease(app spec.App, root string) spec.App {
 	for _, log := range []*string{&app.Logs.Out, &app.Logs.Err, &app.Logs.Both} {
 		*log = spec.MovePaths(*log, root, spec.InShared)
 	}
-	return app.Moved(root, spec.InRelease)
+	return app.MovePaths(root, spec.InRelease)
 }
 
-// Related reports whether one of two folders is in the other.
-func Related(a, b string) bool { return appfile.Within(a, b) || appfile.Within(b, a) }
+// AreNested reports whether either folder contains the other.
+func AreNested(a, b string) bool { return appfile.IsWithin(a, b) || appfile.IsWithin(b, a) }
 
-// ReadText returns the text of the first of some files that a folder has; empty if it has none.
+// ReadText returns the contents of the first of the named files that exists in dir, or "".
 func ReadText(dir string, names ...string) string {
 	for _, name := range names {
 		if name = filepath.Join(dir, name); stat.IsRegular(name) {
-			text, _ := os.ReadFile(name) // the tool that needs it reports that
-			return strings.ReplaceAll(string(plaintext.Of(text)), "\r\n", "\n")
+			text, _ := os.ReadFile(name) // the tool that needs the file reports read errors
+			return strings.ReplaceAll(string(plaintext.ToUTF8(text)), "\r\n", "\n")
 		}
 	}
 	return ""

@@ -13,24 +13,23 @@ import (
 	"meshnode/store/spec"
 )
 
-// Files that yarn writes for a project without node_modules: Node.js finds its packages by them.
+// Files that Yarn Plug'n'Play writes so that Node.js can resolve packages without node_modules.
 const (
-	plugAndPlay = ".pnp.cjs"
-	pnpLoader   = ".pnp.loader.mjs"
+	pnpFile   = ".pnp.cjs"
+	pnpLoader = ".pnp.loader.mjs"
 )
 
-// packageAt is where that file has a package.
-var packageAt = regexp.MustCompile(`"packageLocation": "((?:\.\./)+)([^"]+?)/[^/"]+\.zip`)
+var packageLocationRE = regexp.MustCompile(`"packageLocation": "((?:\.\./)+)([^"]+?)/[^/"]+\.zip`)
 
-// WithPackages has Node.js load those of p.Loaders that are in the folder of an app of a release, or above it, as yarn does. What a former
-// release had of them is dropped.
-func (p *Project) WithPackages(app spec.App) spec.App {
+// WithPnPLoaders replaces a deployed app's Plug'n'Play flags to preload the nearest p.PnPLoaders at or above its folder, like Yarn.
+func (p *Project) WithPnPLoaders(app spec.App) spec.App {
 	if len(app.Command) < 2 || filepath.Base(app.Command[0]) != "node" {
 		return app
 	}
 	app = app.Clone()
 	for i := 1; i+1 < len(app.Command); {
-		if base := filepath.Base(app.Command[i+1]); app.Command[i] == "--require" && base == plugAndPlay || app.Command[i] == "--experimental-loader" && base == pnpLoader {
+		if base := filepath.Base(app.Command[i+1]); app.Command[i] == "--require" && base == pnpFile ||
+			app.Command[i] == "--experimental-loader" && base == pnpLoader {
 			app.Command = slices.Delete(app.Command, i, i+2)
 			continue
 		}
@@ -38,41 +37,40 @@ func (p *Project) WithPackages(app spec.App) spec.App {
 	}
 	for dir := app.Dir; spec.Within(dir, spec.InRelease); dir = path.Dir(dir) {
 		has := func(name string) bool {
-			return slices.Contains(p.Loaders, strings.TrimPrefix(dir+"/"+name, spec.InRelease+"/"))
+			return slices.Contains(p.PnPLoaders, strings.TrimPrefix(dir+"/"+name, spec.InRelease+"/"))
 		}
-		if !has(plugAndPlay) {
+		if !has(pnpFile) {
 			continue
 		}
-		load := []string{"--require", path.Join(dir, plugAndPlay)}
+		flags := []string{"--require", path.Join(dir, pnpFile)}
 		if has(pnpLoader) {
-			load = append(load, "--experimental-loader", path.Join(dir, pnpLoader))
+			flags = append(flags, "--experimental-loader", path.Join(dir, pnpLoader))
 		}
-		if app.Command = slices.Insert(app.Command, 1, load...); !p.OnServer {
-			p.warnOfCache(p.Root + strings.TrimPrefix(dir, spec.InRelease))
+		if app.Command = slices.Insert(app.Command, 1, flags...); !p.OnServer {
+			p.warnIfCacheOutside(p.Root + strings.TrimPrefix(dir, spec.InRelease))
 		}
 		break
 	}
 	return app
 }
 
-// warnOfCache says where the packages themselves are not in the project.
-func (p *Project) warnOfCache(dir string) {
-	text, err := os.ReadFile(filepath.Join(dir, plugAndPlay))
-	at := packageAt.FindSubmatch(text)
-	if err != nil || at == nil {
+func (p *Project) warnIfCacheOutside(dir string) {
+	text, err := os.ReadFile(filepath.Join(dir, pnpFile))
+	match := packageLocationRE.FindSubmatch(text)
+	if err != nil || match == nil {
 		return
 	}
-	if cache := filepath.Join(dir, string(at[1]), string(at[2])); !appfile.Within(p.Root, cache) {
-		p.Say("warning: yarn keeps the packages in %s, which is not deployed; have it keep them in the project: "+
+	if cache := filepath.Join(dir, string(match[1]), string(match[2])); !appfile.IsWithin(p.Root, cache) {
+		p.Logf("warning: yarn keeps the packages in %s, which is not deployed; have it keep them in the project: "+
 			"yarn config set enableGlobalCache false, then yarn install", cache)
 	}
 }
 
-var otherLinker = regexp.MustCompile(`(?m)^nodeLinker:\s*["']?(node-modules|pnpm)`)
+var otherLinkerRE = regexp.MustCompile(`(?m)^nodeLinker:\s*["']?(node-modules|pnpm)`)
 
-// UsesPlugAndPlay reports whether an install leaves the package in a folder without node_modules.
+// UsesPlugAndPlay reports whether the package in dir is installed with Plug'n'Play instead of node_modules.
 func UsesPlugAndPlay(dir string) bool {
 	dir = (&Project{Root: dir}).InstallRoot()
-	return stat.MayExist(filepath.Join(dir, plugAndPlay)) ||
-		strings.Contains(ReadText(dir, "yarn.lock"), "\n__metadata:") && !otherLinker.MatchString(ReadText(dir, ".yarnrc.yml"))
+	return stat.MayExist(filepath.Join(dir, pnpFile)) ||
+		strings.Contains(ReadText(dir, "yarn.lock"), "\n__metadata:") && !otherLinkerRE.MatchString(ReadText(dir, ".yarnrc.yml"))
 }

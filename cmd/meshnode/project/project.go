@@ -10,33 +10,32 @@ import (
 	"meshnode/store/spec"
 )
 
-// Project is what is deployed.
+// Project is a local folder that is being deployed, with its apps.
 type Project struct {
-	Root     string // Root is the folder that travels.
-	Within   string // Within is the app's folder in it, where root is the workspace of that; else empty.
-	File     string // File is the app file that says what runs; empty = there is none.
+	Root     string // folder to upload
+	Subdir   string // project folder relative to Root, if Root is its workspace; else empty
+	File     string // app file; empty if there is none
 	Apps     []spec.App
-	Have     map[string]spec.App // Have holds the cluster's version of each app that exists; for a renamed one, that of its former name.
-	Data     spec.DataMap        // Data says where the cluster's written files are.
-	Built    bool                // Built: what makes the files was carried out.
-	OnServer bool                // OnServer: a server installs and builds, so what that makes need not be here.
-	// Unbuilt says that an install and a build are yet to run on this machine.
+	Current  map[string]spec.App // the cluster's version of each app; for a renamed app, its predecessor
+	Data     spec.DataMap        // which servers hold files written by apps
+	Built    bool                // the build has already run
+	OnServer bool                // a server installs and builds, so the output may be missing locally
+	// Unbuilt means that an install and a build have yet to run on this machine.
 	Unbuilt bool
-	// Follows: the app runs what package.json starts, also when that is something else one day.
-	Follows bool
+	// TracksStart means that the app follows the start script of package.json, even if that script changes later.
+	TracksStart bool
 	// Secrets are the files in which Node.js found secret values when it evaluated the app file.
 	Secrets []string
-	// Nodes are the Node.js programs in the release: see bundle.Result.
-	Nodes []string
-	// Loaders are the files of Yarn's Plug'n'Play in the release.
-	Loaders []string
-	// Kind is the kind of project that has decided what runs; empty if the operator or an earlier deploy has.
+	// NodeBinaries are the Node.js executables in the release; see bundle.Result.
+	NodeBinaries []string
+	PnPLoaders   []string
+	// Kind is the detected project kind that chose the command; empty if the operator or an earlier deploy chose it.
 	Kind string
-	// Say prints a note for the operator.
-	Say func(format string, args ...any)
+	// Logf prints a note for the operator.
+	Logf func(format string, args ...any)
 }
 
-// MainApp returns the name of the first app that is neither a step nor a job.
+// MainApp returns the name of the first app that is neither a step (run once per deploy) nor a scheduled job.
 func MainApp(apps []spec.App) string {
 	i := slices.IndexFunc(apps, func(app spec.App) bool { return UsesFiles(app) && !app.LooksLikeStep() && !app.Job() })
 	if i < 0 {
@@ -45,30 +44,30 @@ func MainApp(apps []spec.App) string {
 	return apps[i].Name
 }
 
-// UsesFiles reports whether an app needs the project's files. An app with connect needs them only if it has a cwd.
+// UsesFiles reports whether an app needs the project's files. An app with the "connect" setting needs them only if it sets cwd.
 func UsesFiles(app spec.App) bool { return app.Service.Connect == "" || app.Dir != "/" }
 
-// Check refuses what would not run from the folder.
+// Check verifies that each app's working directory and script are inside Root.
 func (p Project) Check() error {
 	for _, app := range p.Apps {
-		inside, err := filepath.Rel(p.Root, app.Dir)
+		rel, err := filepath.Rel(p.Root, app.Dir)
 		switch {
 		case !UsesFiles(app) || !filepath.IsAbs(app.Dir) || err != nil:
-		case !filepath.IsLocal(inside):
+		case !filepath.IsLocal(rel):
 			return fmt.Errorf("%s runs in %s, which is not in the folder that is deployed, %s; deploy one that has both", app.Name, app.Dir,
 				p.Root)
 		case !stat.MayExist(app.Dir) && !p.OnServer && !p.Unbuilt:
 			return fmt.Errorf("there is no folder %s", app.Dir)
-		case strayed(scriptOf(app.Command), p.Root):
+		case isFileOutside(scriptArg(app.Command), p.Root):
 			return fmt.Errorf("%s is not in the folder that is deployed, %s; go to the project's folder, and name it from there",
-				scriptOf(app.Command), p.Root)
+				scriptArg(app.Command), p.Root)
 		}
 	}
 	return nil
 }
 
-// scriptOf is what a program runs, "" where it runs nothing. The program itself may be installed on every server, as node is.
-func scriptOf(command []string) string {
+// scriptArg returns the first non-flag argument, or "". It skips the program, which may be installed on every server, like node.
+func scriptArg(command []string) string {
 	for _, word := range command[min(1, len(command)):] {
 		if !strings.HasPrefix(word, "-") {
 			return word
@@ -77,16 +76,15 @@ func scriptOf(command []string) string {
 	return ""
 }
 
-// strayed reports whether a script lies outside the folder.
-func strayed(script, root string) bool {
-	inside, err := filepath.Rel(root, script)
-	return filepath.IsAbs(script) && stat.IsRegular(script) && (err != nil || !filepath.IsLocal(inside))
+func isFileOutside(script, root string) bool {
+	rel, err := filepath.Rel(root, script)
+	return filepath.IsAbs(script) && stat.IsRegular(script) && (err != nil || !filepath.IsLocal(rel))
 }
 
-// ScriptName is what an app of a script is called that has no other name.
+// ScriptName derives a default app name from a script path or command line.
 func ScriptName(script string) string {
-	word, _, line := strings.Cut(strings.TrimSpace(script), " ")
-	if word = filepath.Base(word); line || script == "" {
+	word, _, hasArgs := strings.Cut(strings.TrimSpace(script), " ")
+	if word = filepath.Base(word); hasArgs || script == "" {
 		return strings.TrimPrefix(word, ".")
 	}
 	return strings.TrimSuffix(word, filepath.Ext(word))

@@ -23,37 +23,37 @@ func folderWith(t *testing.T, names ...string) string {
 	return dir
 }
 
-// TestFolderOfTheServers deploys apps whose file names folders as they are on servers, from a machine that has the project elsewhere.
+// A folder that the app file gives as a server path is mapped to the local copy of the project.
 func TestFolderOfTheServers(t *testing.T) {
-	home, p := folderWith(t, "server.js", "packages/api/server.js"), Project{Say: t.Logf}
+	home, p := folderWith(t, "server.js", "packages/api/server.js"), Project{Logf: t.Logf}
 	for dir, want := range map[string]string{
 		"/none/shop/current":              home,
 		"/none/shop/packages/api":         filepath.Join(home, "packages/api"),
 		"/none":                           home,
 		home:                              home,
 		filepath.Join(home, "packages"):   filepath.Join(home, "packages"),
-		filepath.Join(home, "misspelled"): filepath.Join(home, "misspelled"), // that is refused, not guessed
+		filepath.Join(home, "misspelled"): filepath.Join(home, "misspelled"), // a typo is not corrected
 		filepath.Dir(home):                filepath.Dir(home),
 	} {
-		app := p.FindFolder(spec.App{Name: "shop", Dir: dir, Command: []string{"node", filepath.Join(dir, "server.js")}}, home)
+		app := p.ResolveAppDir(spec.App{Name: "shop", Dir: dir, Command: []string{"node", filepath.Join(dir, "server.js")}}, home)
 		if app.Dir != want || !slices.Equal(app.Command, []string{"node", filepath.Join(want, "server.js")}) {
 			t.Errorf("%s: %s, %v; want %s", dir, app.Dir, app.Command, want)
 		}
 	}
 }
 
-// TestUninstalled tells a project without its modules from one that has none, or keeps them otherwise.
+// Modules count as missing only if the project needs some and has neither node_modules nor Plug'n'Play.
 func TestUninstalled(t *testing.T) {
 	const needs = `{"dependencies": {"express": "^4"}}`
 	for name, c := range map[string]struct {
-		text, beside string
-		want         bool
+		text, extra string
+		want        bool
 	}{
-		"forgotten": {text: needs, want: true}, "installed": {text: needs, beside: "node_modules"}, "yarn": {text: needs, beside: ".pnp.cjs"},
+		"forgotten": {text: needs, want: true}, "installed": {text: needs, extra: "node_modules"}, "yarn": {text: needs, extra: ".pnp.cjs"},
 		"needs none": {text: `{"devDependencies": {"jest": "^29"}}`}, "no npm": {},
 	} {
 		dir := t.TempDir()
-		for file, text := range map[string]string{"package.json": c.text, c.beside: "x"} {
+		for file, text := range map[string]string{"package.json": c.text, c.extra: "x"} {
 			if file != "" && text != "" {
 				if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
 					t.Fatal(err)
@@ -66,7 +66,7 @@ func TestUninstalled(t *testing.T) {
 	}
 }
 
-// TestScriptBesideTheFolder refuses to deploy a folder without the script that is to run from it.
+// A deploy is refused if the app's script lies outside the deployed folder.
 func TestScriptBesideTheFolder(t *testing.T) {
 	dir := folderWith(t, "server.js", "other/app.js")
 	script, inside := filepath.Join(dir, "server.js"), filepath.Join(dir, "other", "app.js")
@@ -89,13 +89,13 @@ func TestFoldersAreComparedByWholeNames(t *testing.T) {
 		{"/s/app", "/s/app", "/s/app", true}, {"/s/app", "/s/app/x", "/s/app", true}, {"/s/app/x/y", "/s/app", "/s/app", true},
 		{"/s/app", "/s/app2", "/s", false}, {"/s/app2", "/s/app", "/s", false}, {"/a/b", "/c", "/", false},
 	} {
-		if common, related := CommonFolder([]string{tt.a, tt.b}), Related(tt.a, tt.b); common != tt.common || related != tt.related {
+		if common, related := CommonFolder([]string{tt.a, tt.b}), AreNested(tt.a, tt.b); common != tt.common || related != tt.related {
 			t.Errorf("%+v: got %s, %v", tt, common, related)
 		}
 		apps, have := []spec.App{{Name: "a", Dir: tt.a}, {Name: "new", Dir: "/n"}}, map[string]spec.App{"a": {Dir: tt.b}}
 		for _, guessed := range []bool{true, false} {
 			names, refused := map[string]bool{"a": guessed, "new": true}, guessed && !tt.related
-			for _, err := range []error{RefuseElsewhere(apps, have, names), RefuseOthers(t.Context(), nil, names, have, tt.a)} {
+			for _, err := range []error{CheckInPlaceClashes(apps, have, names), CheckNameClashes(t.Context(), nil, names, have, tt.a)} {
 				if (err != nil) != refused {
 					t.Errorf("%+v, name guessed %v: got %v", tt, guessed, err)
 				}
@@ -114,7 +114,7 @@ func TestFolderOfAnAppMustBeDeployed(t *testing.T) {
 		}
 	}
 	for word, want := range map[string]bool{root + "/a.js": true, root + "/b.js": false, root + "2/b.js": true} {
-		if got := RunsIn(spec.App{Command: []string{"node", word}}, root); got != want {
+		if got := CanRunIn(spec.App{Command: []string{"node", word}}, root); got != want {
 			t.Errorf("RunsIn with %s: got %v, want %v", word, got, want)
 		}
 	}
@@ -140,8 +140,8 @@ func TestNearestLockFileCounts(t *testing.T) {
 	for dir, want := range map[string]string{"/a": top + "/a", "/b": top, "/c": top + "/c"} {
 		p := Project{Root: top + dir, Apps: []spec.App{{Dir: top + dir + "/src"}}}
 		if got := p.FindLockFolders(); p.InstallRoot() != want || !slices.Equal(got, []string{want}) ||
-			p.HasPackagesHere() != (dir == "/a") {
-			t.Errorf("%s: got %s, %q, modules %v; want %s", dir, p.InstallRoot(), got, p.HasPackagesHere(), want)
+			p.IsInstalled() != (dir == "/a") {
+			t.Errorf("%s: got %s, %q, modules %v; want %s", dir, p.InstallRoot(), got, p.IsInstalled(), want)
 		}
 	}
 }

@@ -13,16 +13,15 @@ import (
 	"meshnode/store/spec"
 )
 
-// resolveCodename returns the version for a name that .nvmrc may have: see CODENAMES.md of the repository nodejs/Release.
+// resolveCodename maps an LTS codename in .nvmrc to its major version. See CODENAMES.md in the nodejs/Release repository.
 func resolveCodename(name string) string {
 	return map[string]string{"lts/fermium": "14", "lts/gallium": "16", "lts/hydrogen": "18", "lts/iron": "20", "lts/jod": "22",
 		"lts/krypton": "24"}[name]
 }
 
-// ListNodeRanges returns the versions of Node.js that the project asks for, the most important first. It is empty if the project brings
-// its Node.js, or names one by its path.
+// ListNodeRanges returns the project's Node.js version constraints by priority, or nil if it ships Node.js or specifies its path.
 func (p *Project) ListNodeRanges() (ranges []string) {
-	if p.HasOwnNode() && !p.OnServer || p.NamesItsNode() {
+	if p.HasOwnNode() && !p.OnServer || p.HasExplicitNode() {
 		return nil
 	}
 	dirs := append(p.listAppFolders(), p.InstallRoot())
@@ -30,7 +29,7 @@ func (p *Project) ListNodeRanges() (ranges []string) {
 		m, _ := ReadManifest(dir)
 		engines, _ := m.Engines.(map[string]any)
 		wanted, _ := engines["node"].(string)
-		ranges = append(ranges, m.Needs["node"], m.ForBuild["node"], wanted) // that package lacks its program if no install script has run
+		ranges = append(ranges, m.Deps["node"], m.DevDeps["node"], wanted) // the "node" package has no binary until its install script runs
 	}
 	for _, dir := range dirs {
 		for line := range strings.Lines(ReadText(dir, ".nvmrc", ".node-version")) {
@@ -44,31 +43,31 @@ func (p *Project) ListNodeRanges() (ranges []string) {
 	}))
 }
 
-// Satisfies reports whether a version of Node.js is in all of some ranges.
+// Satisfies reports whether a Node.js version is within all of ranges.
 func Satisfies(version string, ranges []string) bool {
-	v, unknown := semver.NewVersion(version)
+	v, parseErr := semver.NewVersion(version)
 	return !slices.ContainsFunc(ranges, func(text string) bool {
 		wanted, err := semver.NewConstraint(text)
-		return err == nil && (unknown != nil || !wanted.Check(v))
+		return err == nil && (parseErr != nil || !wanted.Check(v))
 	})
 }
 
-var wordOfLine = regexp.MustCompile(`[^\s;&|()"']+`)
+var shellWordRE = regexp.MustCompile(`[^\s;&|()"']+`)
 
-// ListTools returns those of api.BuildTools that the apps start, also by way of their package.json.
+// ListTools returns the api.BuildTools that the apps invoke, directly or through package.json scripts.
 func (p *Project) ListTools() []string {
 	var words []string
 	for _, app := range p.Apps {
 		m, _ := ReadManifest(app.Dir)
-		found := wordOfLine.FindAllString(strings.Join(app.Command, " "), -1)
-		for seen := map[string]bool{}; len(found) > 0; found = found[1:] {
-			if word := found[0]; !seen[word] && !m.Has(word) {
+		queue := shellWordRE.FindAllString(strings.Join(app.Command, " "), -1)
+		for seen := map[string]bool{}; len(queue) > 0; queue = queue[1:] {
+			if word := queue[0]; !seen[word] && !m.HasDep(word) {
 				seen[word], words = true, append(words, word)
-				found = append(found, wordOfLine.FindAllString(m.Scripts["pre"+word]+" "+m.Scripts[word], -1)...)
+				queue = append(queue, shellWordRE.FindAllString(m.Scripts["pre"+word]+" "+m.Scripts[word], -1)...)
 			}
 		}
 	}
-	if slices.Contains(words, "turbo") || slices.ContainsFunc(p.Apps, startsTurbo) { // it runs each script by the package manager
+	if slices.Contains(words, "turbo") || slices.ContainsFunc(p.Apps, startsTurbo) { // turbo invokes the package manager
 		for _, lock := range listLockFiles(p.InstallRoot()) {
 			words = append(words, strings.FieldsFunc(lock, func(r rune) bool { return r == '-' || r == '.' })[0])
 		}
@@ -81,8 +80,9 @@ func startsTurbo(app spec.App) bool {
 	return strings.Contains(m.Scripts["start"], "turbo ")
 }
 
-// UsesPackages reports whether a package.json may say something of how an app is built or run.
+// UsesPackages reports whether a package.json may affect how app is built or run.
 func UsesPackages(app spec.App) bool {
-	return len(app.Command) > 0 && (appfile.StartsNode(app.Command) || app.Serves() || strings.Contains(app.Command[0], "/node_modules/") ||
-		slices.Contains([]string{"bun", "deno", "sh", "bash"}, filepath.Base(app.Command[0])))
+	return len(app.Command) > 0 &&
+		(appfile.StartsNode(app.Command) || app.IsFileServer() || strings.Contains(app.Command[0], "/node_modules/") ||
+			slices.Contains([]string{"bun", "deno", "sh", "bash"}, filepath.Base(app.Command[0])))
 }

@@ -26,10 +26,10 @@ func TestTwoAppsShareAPath(t *testing.T) {
 			return app
 		}
 		got, message := "accepted", ""
-		p := Project{Root: folderWith(t, "db.json", "uploads/a.png"), Have: make(map[string]spec.App)}
-		p.Say = func(format string, args ...any) { got, message = "warned", fmt.Sprintf(format, args...) }
+		p := Project{Root: folderWith(t, "db.json", "uploads/a.png"), Current: make(map[string]spec.App)}
+		p.Logf = func(format string, args ...any) { got, message = "warned", fmt.Sprintf(format, args...) }
 		for name := range strings.FieldsSeq(c.sharedBy) {
-			p.Have[name] = sharing(name)
+			p.Current[name] = sharing(name)
 		}
 		if err := p.CheckSharedFiles([]spec.App{sharing("web"), sharing("worker")}); err != nil {
 			got, message = "refused", err.Error()

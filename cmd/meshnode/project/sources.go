@@ -19,15 +19,15 @@ import (
 	"meshnode/store/spec"
 )
 
-// ServerBuild says what a server does with a project's sources. Folders are relative to its Root.
+// ServerBuild describes how a server builds a project from source. Folders are relative to Project.Root.
 type ServerBuild struct {
-	Installs []string // folders whose packages are installed
-	Builds   []string // folders in which the build runs
-	Ignore   []string // lines of the ignore file that also apply to the result
-	LeftOut  []string // its other lines
+	Installs     []string // folders whose packages are installed
+	Builds       []string // folders in which the build runs
+	Ignore       []string // ignore file lines that also apply to the build result
+	SourceIgnore []string // ignore file lines that apply only to the sources
 }
 
-// listLockFiles returns those of a folder, the one that counts first.
+// listLockFiles returns the lock files in dir, in order of precedence.
 func listLockFiles(dir string) []string {
 	return slices.DeleteFunc([]string{"pnpm-lock.yaml", "yarn.lock", "npm-shrinkwrap.json", "package-lock.json", "bun.lock", "bun.lockb"},
 		func(name string) bool { return !stat.IsRegular(filepath.Join(dir, name)) })
@@ -35,23 +35,23 @@ func listLockFiles(dir string) []string {
 
 func hasLockFile(dir string) bool { return len(listLockFiles(dir)) > 0 }
 
-// InstallRoot is the folder that holds the project's packages: its own, or the top of its workspace.
+// InstallRoot returns the folder where the project's packages are installed: Root, or the root of its workspace.
 func (p *Project) InstallRoot() string {
-	if top := workspaceOf(p.Root); top != "" && !hasLockFile(p.Root) &&
-		(hasLockFile(top) || !stat.MayExist(filepath.Join(p.Root, "node_modules"))) {
-		return top
+	if root := findWorkspace(p.Root); root != "" && !hasLockFile(p.Root) &&
+		(hasLockFile(root) || !stat.MayExist(filepath.Join(p.Root, "node_modules"))) {
+		return root
 	}
 	return p.Root
 }
 
 // FindLockFolders returns the folders with the lock files of the project and its apps.
 func (p *Project) FindLockFolders() (dirs []string) {
-	top, starts := p.InstallRoot(), []string{filepath.Join(p.Root, p.Within)}
+	root, starts := p.InstallRoot(), []string{filepath.Join(p.Root, p.Subdir)}
 	for _, app := range p.Apps {
 		starts = append(starts, app.Dir)
 	}
 	for _, dir := range starts {
-		for ; appfile.Within(top, dir) && dir != "/"; dir = filepath.Dir(dir) {
+		for ; appfile.IsWithin(root, dir) && dir != "/"; dir = filepath.Dir(dir) {
 			if hasLockFile(dir) {
 				dirs = append(dirs, dir)
 				break
@@ -62,117 +62,115 @@ func (p *Project) FindLockFolders() (dirs []string) {
 	return slices.Compact(dirs)
 }
 
-// FindInstallFolders is FindLockFolders, or without a lock file the folders whose package.json names packages.
+// FindInstallFolders returns FindLockFolders plus the folders that have dependencies but no lock file.
 func (p *Project) FindInstallFolders() []string {
 	dirs := p.FindLockFolders()
-	if top := p.InstallRoot(); len(dirs) == 0 && IsWorkspace(top) {
-		return []string{top}
+	if root := p.InstallRoot(); len(dirs) == 0 && IsWorkspace(root) {
+		return []string{root}
 	}
 	for _, dir := range p.listAppFolders() {
-		m, _ := ReadManifest(dir) // it need not be a project of Node.js
-		if len(m.Needs)+len(m.ForBuild) > 0 && !slices.ContainsFunc(dirs, func(locked string) bool { return appfile.Within(locked, dir) }) {
+		m, _ := ReadManifest(dir) // package.json is optional
+		if len(m.Deps)+len(m.DevDeps) > 0 && !slices.ContainsFunc(dirs, func(parent string) bool { return appfile.IsWithin(parent, dir) }) {
 			dirs = append(dirs, dir)
 		}
 	}
 	return dirs
 }
 
-// listAppFolders returns the project's own folder, and those of its apps.
 func (p *Project) listAppFolders() []string {
-	dirs := []string{filepath.Join(p.Root, p.Within)}
+	dirs := []string{filepath.Join(p.Root, p.Subdir)}
 	for _, app := range p.Apps {
-		if appfile.Within(p.Root, app.Dir) && !slices.Contains(dirs, app.Dir) {
+		if appfile.IsWithin(p.Root, app.Dir) && !slices.Contains(dirs, app.Dir) {
 			dirs = append(dirs, app.Dir)
 		}
 	}
 	return dirs
 }
 
-// WarnOfLockFiles says where an install may bring other versions than the project was tested with.
-func (p *Project) WarnOfLockFiles() {
+// CheckLockFiles warns about missing or competing lock files, with which an install may pick untested versions.
+func (p *Project) CheckLockFiles() {
 	for _, dir := range p.FindInstallFolders() {
 		m, _ := ReadManifest(dir)
 		if locks := listLockFiles(dir); len(locks) == 0 {
-			p.Say("warning: %s has no lock file, so it gets the newest packages that package.json allows; make one with: npm install", dir)
+			p.Logf("warning: %s has no lock file, so it gets the newest packages that package.json allows; make one with: npm install", dir)
 		} else if len(locks) > 1 && m.PackageManager == "" {
-			p.Say("warning: %s counts, and %s does not; remove one of them, or set packageManager in package.json", locks[0], locks[1])
+			p.Logf("warning: %s counts, and %s does not; remove one of them, or set packageManager in package.json", locks[0], locks[1])
 		}
 	}
 }
 
-// PlanServerBuild widens the project to the workspace that has its lock file, and says where to install and build. Without a command,
-// the script "build" of package.json runs.
+// PlanServerBuild widens Root to InstallRoot and returns where to install and build. command defaults to package.json's build script.
 func (p *Project) PlanServerBuild(command string) (plan ServerBuild) {
-	if top := p.InstallRoot(); top != p.Root {
-		p.Say("its packages are installed at the top of its workspace: %s is deployed", top)
-		p.Within, p.Root = p.inner(), top
+	if root := p.InstallRoot(); root != p.Root {
+		p.Logf("its packages are installed at the top of its workspace: %s is deployed", root)
+		p.Subdir, p.Root = p.workspaceSubdir(), root
 	}
-	own, locked := filepath.Join(p.Root, p.Within), p.FindLockFolders()
-	if command == "" { // a command may install by itself
-		locked = p.FindInstallFolders()
+	projectDir, installDirs := filepath.Join(p.Root, p.Subdir), p.FindLockFolders()
+	if command == "" { // a custom command may do its own install
+		installDirs = p.FindInstallFolders()
 	}
-	builds := []string{own}
+	builds := []string{projectDir}
 	if command == "" {
-		builds = p.findBuilds(own, locked)
+		builds = p.findBuilds(projectDir, installDirs)
 	}
-	plan = ServerBuild{Installs: p.relative(locked), Builds: p.relative(builds)}
+	plan = ServerBuild{Installs: p.relativePaths(installDirs), Builds: p.relativePaths(builds)}
 	for _, line := range p.readIgnoreLines() {
-		if line[0] == '!' || kindOfFiles.MatchString(line) {
+		if line[0] == '!' || extensionGlobRE.MatchString(line) {
 			plan.Ignore = append(plan.Ignore, line)
 		} else {
-			plan.LeftOut = append(plan.LeftOut, line)
+			plan.SourceIgnore = append(plan.SourceIgnore, line)
 		}
 	}
 	return plan
 }
 
-// kindOfFiles matches a line like *.map. Lines like dist or node_modules keep what was made here from the server, and must not keep what
-// the server has made from the release.
-var kindOfFiles = regexp.MustCompile(`\*\.[\w.]+$`)
+// extensionGlobRE matches ignore lines like *.map. Other lines, like dist or node_modules, keep local output from being uploaded and must
+// not remove the server's output from the release.
+var extensionGlobRE = regexp.MustCompile(`\*\.[\w.]+$`)
 
-// readIgnoreLines returns the lines of the ignore files of the workspace and of the project in it, as they would be written at the top.
+// readIgnoreLines returns the lines of the workspace's and the project's ignore files, rewritten relative to Root.
 func (p *Project) readIgnoreLines() (lines []string) {
-	for _, dir := range slices.Compact([]string{"", p.Within}) {
-		text, _ := os.ReadFile(filepath.Join(p.Root, dir, bundle.IgnoreFile)) // it need not exist
-		for line := range strings.Lines(string(plaintext.Of(text))) {
+	for _, dir := range slices.Compact([]string{"", p.Subdir}) {
+		text, _ := os.ReadFile(filepath.Join(p.Root, dir, bundle.IgnoreFile)) // the file is optional
+		for line := range strings.Lines(string(plaintext.ToUTF8(text))) {
 			if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-				lines = append(lines, moveIgnoreLine(line, dir))
+				lines = append(lines, rebaseIgnoreLine(line, dir))
 			}
 		}
 	}
 	return lines
 }
 
-func moveIgnoreLine(line, dir string) string {
+func rebaseIgnoreLine(line, dir string) string {
 	pattern, _ := strings.CutPrefix(line, "!")
-	sign := line[:len(line)-len(pattern)]
+	negation := line[:len(line)-len(pattern)]
 	switch {
 	case dir == "":
 		return line
 	case strings.Contains(strings.TrimSuffix(pattern, "/"), "/"):
-		return sign + anchored(dir) + strings.TrimPrefix(pattern, "/")
+		return negation + exactDirPattern(dir) + strings.TrimPrefix(pattern, "/")
 	}
-	return sign + anchored(dir) + "**/" + pattern
+	return negation + exactDirPattern(dir) + "**/" + pattern
 }
 
-func (p *Project) relative(dirs []string) (out []string) {
+func (p *Project) relativePaths(dirs []string) (out []string) {
 	for _, dir := range dirs {
 		out = append(out, path.Join(".", strings.TrimPrefix(dir, p.Root)))
 	}
 	return out
 }
 
-// ExcludeResults returns the lines of an ignore file for what the server makes itself, and the folders among it that only git names.
-// shared are shared paths beside those of the apps.
-func (p *Project) ExcludeResults(ctx context.Context, plan ServerBuild, environ, shared []string) (lines, ignoredByGit []string) {
-	// With its record of this machine's build, tsc would write only what has changed since.
-	lines = []string{"*.tsbuildinfo", "**/.yarn/unplugged", "**/.yarn/install-state.gz", plugAndPlay, pnpLoader}
+// ExcludeGenerated returns ignore lines for the files that the server generates itself. ignoredByGit lists the folders excluded only
+// because git ignores them. shared lists shared paths (kept across releases) in addition to the apps' own.
+func (p *Project) ExcludeGenerated(ctx context.Context, plan ServerBuild, environ, shared []string) (lines, ignoredByGit []string) {
+	// Given the local .tsbuildinfo, tsc would emit only the files that changed since the local build.
+	lines = []string{"*.tsbuildinfo", "**/.yarn/unplugged", "**/.yarn/install-state.gz", pnpFile, pnpLoader}
 	for _, dir := range plan.Installs {
-		lines = append(lines, anchored(dir)+"**/node_modules")
+		lines = append(lines, exactDirPattern(dir)+"**/node_modules")
 	}
 	for _, dir := range plan.Builds {
 		for _, name := range []string{".next", ".nuxt", ".output", ".svelte-kit"} {
-			lines = append(lines, anchored(dir)+name)
+			lines = append(lines, exactDirPattern(dir)+name)
 		}
 	}
 	if len(plan.Builds) == 0 {
@@ -180,26 +178,25 @@ func (p *Project) ExcludeResults(ctx context.Context, plan ServerBuild, environ,
 	}
 	for _, dir := range slices.Concat([]string{"."}, plan.Builds) { // a build's folder may be a repository of its own
 		for _, folder := range listIgnoredFolders(ctx, filepath.Join(p.Root, dir), environ) {
-			if folder = path.Join(dir, folder); !slices.Contains(ignoredByGit, folder) && !p.isNeeded(folder, shared) {
-				lines, ignoredByGit = append(lines, anchored(folder)), append(ignoredByGit, folder)
+			if folder = path.Join(dir, folder); !slices.Contains(ignoredByGit, folder) && !p.mustUpload(folder, shared) {
+				lines, ignoredByGit = append(lines, exactDirPattern(folder)), append(ignoredByGit, folder)
 			}
 		}
 	}
 	return lines, ignoredByGit
 }
 
-// anchored is the pattern for exactly one folder, with a slash at its end.
-func anchored(dir string) string {
+func exactDirPattern(dir string) string {
 	return strings.TrimSuffix(path.Join("/", strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)), "/") + "/"
 }
 
-// isNeeded reports whether a folder holds the first contents of a shared path, or the ignore file asks for it.
-func (p *Project) isNeeded(folder string, shared []string) bool {
+// mustUpload reports whether folder holds the initial contents of a shared path, or a "!" line in the ignore file includes it.
+func (p *Project) mustUpload(folder string, shared []string) bool {
 	for _, app := range p.Apps {
 		shared = slices.Concat(shared, app.Bundle.SharedPaths)
 	}
 	for _, name := range shared {
-		if name = path.Join(p.Within, name); spec.Within(name, folder) || spec.Within(folder, name) {
+		if name = path.Join(p.Subdir, name); spec.Within(name, folder) || spec.Within(folder, name) {
 			return true
 		}
 	}
@@ -209,10 +206,10 @@ func (p *Project) isNeeded(folder string, shared []string) bool {
 	})
 }
 
-// listIgnoredFolders asks git for the folders that a rule of its own names, and that have no tracked file.
+// listIgnoredFolders returns the folders that match a gitignore rule and contain no tracked file.
 func listIgnoredFolders(ctx context.Context, dir string, environ []string) (folders []string) {
-	git := func(input []byte, args ...string) []byte { return askGit(ctx, dir, environ, input, args...) }
-	// The first also lists a folder that only happens to hold nothing but ignored files, such as config/.env.
+	git := func(input []byte, args ...string) []byte { return runGit(ctx, dir, environ, input, args...) }
+	// ls-files also lists folders that merely contain only ignored files, such as config/.env; check-ignore filters them out.
 	found := git(git(nil, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"), "check-ignore", "-z", "--stdin")
 	for name := range strings.SplitSeq(string(found), "\x00") {
 		folder, ok := strings.CutSuffix(name, "/")
@@ -224,9 +221,9 @@ func listIgnoredFolders(ctx context.Context, dir string, environ []string) (fold
 	return folders
 }
 
-// askGit returns nothing without git or a repository.
-func askGit(ctx context.Context, dir string, environ []string, input []byte, args ...string) []byte {
-	answer, _ := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{"git"}, args...), Dir: dir, Env: environ,
+// runGit returns git's output, which is empty if git is missing or dir is not in a repository.
+func runGit(ctx context.Context, dir string, environ []string, input []byte, args ...string) []byte {
+	result, _ := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{"git"}, args...), Dir: dir, Env: environ,
 		Input: bytes.NewReader(input), Time: time.Minute, Size: 8 << 20})
-	return answer.Out
+	return result.Out
 }

@@ -10,19 +10,19 @@ import (
 
 func TestIgnoreLinesOfAServerBuild(t *testing.T) {
 	top := t.TempDir()
-	fill(t, top, map[string]string{"pnpm-workspace.yaml": "", "pnpm-lock.yaml": "", bundle.IgnoreFile: "# note\n\n*.log\ndocs\n",
+	writeTree(t, top, map[string]string{"pnpm-workspace.yaml": "", "pnpm-lock.yaml": "", bundle.IgnoreFile: "# note\n\n*.log\ndocs\n",
 		"web/" + bundle.IgnoreFile: "*.map\n!data/\n/a/b\n"})
-	p := Project{Root: top + "/web", Say: func(string, ...any) {}}
+	p := Project{Root: top + "/web", Logf: func(string, ...any) {}}
 	plan := p.PlanServerBuild("make")
 	if got, want := fmt.Sprint(plan), "{[.] [web] [*.log /web/**/*.map !/web/**/data/] [docs /web/a/b]}"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	for folder, want := range map[string]bool{"web/data": true, "web/up": true, "web/up/in/x": true, "up": false, "docs": false} {
-		if got := p.isNeeded(folder, []string{"up/in"}); got != want {
+		if got := p.mustUpload(folder, []string{"up/in"}); got != want {
 			t.Errorf("%s is needed: got %v, want %v", folder, got, want)
 		}
 	}
-	if lines, _ := p.ExcludeResults(t.Context(), ServerBuild{Installs: []string{"[a]"}}, nil, nil); !slices.Contains(lines,
+	if lines, _ := p.ExcludeGenerated(t.Context(), ServerBuild{Installs: []string{"[a]"}}, nil, nil); !slices.Contains(lines,
 		`/\[a]/**/node_modules`) {
 		t.Errorf("got %v, want the modules left out", lines)
 	}
@@ -30,7 +30,7 @@ func TestIgnoreLinesOfAServerBuild(t *testing.T) {
 
 func TestServerInstallsWithoutALockFile(t *testing.T) {
 	p := Project{Root: t.TempDir()}
-	fill(t, p.Root, map[string]string{"package.json": `{"devDependencies":{"a":"1"}}`})
+	writeTree(t, p.Root, map[string]string{"package.json": `{"devDependencies":{"a":"1"}}`})
 	for command, installs := range map[string]int{"": 1, "make": 0} {
 		if plan := p.PlanServerBuild(command); len(plan.Installs) != installs {
 			t.Errorf("with the command %q: got %v", command, plan)
@@ -40,7 +40,7 @@ func TestServerInstallsWithoutALockFile(t *testing.T) {
 
 func TestWhatAManifestStarts(t *testing.T) {
 	dir := t.TempDir()
-	fill(t, dir, map[string]string{"a.js": "", "server.js": "", "index.js": ""})
+	writeTree(t, dir, map[string]string{"a.js": "", "server.js": "", "index.js": ""})
 	for _, tt := range []struct {
 		start, prestart, main string
 		unbuilt               bool
@@ -53,7 +53,7 @@ func TestWhatAManifestStarts(t *testing.T) {
 		{main: "a.js", want: "a.js []"}, {main: "b.js", want: "server.js []"},
 	} {
 		m := Manifest{Main: tt.main, Scripts: map[string]string{"start": tt.start, "prestart": tt.prestart}}
-		if script, args := m.Start(dir, tt.unbuilt); fmt.Sprint(script, " ", args) != tt.want {
+		if script, args := m.StartCommand(dir, tt.unbuilt); fmt.Sprint(script, " ", args) != tt.want {
 			t.Errorf("%+v: got %s %v", tt, script, args)
 		}
 	}

@@ -11,54 +11,53 @@ import (
 	"meshnode/store/spec"
 )
 
-// IsStatic reports whether the project has only sites without a program.
+// IsStatic reports whether the project consists only of static sites.
 func (p *Project) IsStatic() bool {
-	return !slices.ContainsFunc(p.Apps, func(app spec.App) bool { return UsesFiles(app) && !app.Serves() })
+	return !slices.ContainsFunc(p.Apps, func(app spec.App) bool { return UsesFiles(app) && !app.IsFileServer() })
 }
 
-// KeepOnlyServed returns the lines of an ignore file that leave a static project with the files that it serves. shared are shared paths
-// beside those of the apps.
+// KeepOnlyServed returns ignore lines that reduce a static project to its served files and shared paths (the apps' plus shared).
 func (p *Project) KeepOnlyServed(shared []string) (lines []string) {
 	if !p.IsStatic() {
 		return nil
 	}
-	var whole, folders []string
+	var trees, folders []string
 	for _, app := range slices.DeleteFunc(slices.Clone(p.Apps), func(app spec.App) bool { return !UsesFiles(app) }) {
 		root := app.Command[len(app.Command)-1]
-		if !filepath.IsAbs(root) || hasLinks(root) || app.Env["PM2_SERVE_PATH"] != "" {
+		if !filepath.IsAbs(root) || hasSymlinks(root) || app.Env["PM2_SERVE_PATH"] != "" {
 			return nil
 		}
-		whole, folders, shared = append(whole, root), append(folders, app.Dir), slices.Concat(shared, app.Bundle.SharedPaths)
-		app.Web.Moved(func(name string) string { whole = append(whole, name); return name })
+		trees, folders, shared = append(trees, root), append(folders, app.Dir), slices.Concat(shared, app.Bundle.SharedPaths)
+		app.Web.MapPaths(func(name string) string { trees = append(trees, name); return name })
 	}
 	for _, name := range shared {
-		whole = append(whole, filepath.Join(p.Root, p.Within, name))
+		trees = append(trees, filepath.Join(p.Root, p.Subdir, name))
 	}
-	whole = slices.DeleteFunc(whole, func(name string) bool { return name == "" || !appfile.Within(p.Root, name) })
-	if slices.Contains(whole, p.Root) {
+	trees = slices.DeleteFunc(trees, func(name string) bool { return name == "" || !appfile.IsWithin(p.Root, name) })
+	if slices.Contains(trees, p.Root) {
 		return nil
 	}
-	isWhole := map[string]bool{} // by the paths that stay
-	for _, name := range slices.Concat(whole, folders) {
-		for ; appfile.Within(p.Root, name) && name != p.Root; name = filepath.Dir(name) {
-			isWhole[name] = slices.ContainsFunc(whole, func(kept string) bool { return appfile.Within(kept, name) })
+	keepAll := map[string]bool{} // per kept path: whether all its contents are kept too
+	for _, name := range slices.Concat(trees, folders) {
+		for ; appfile.IsWithin(p.Root, name) && name != p.Root; name = filepath.Dir(name) {
+			keepAll[name] = slices.ContainsFunc(trees, func(kept string) bool { return appfile.IsWithin(kept, name) })
 		}
 	}
 	lines = []string{"/*"}
-	for _, name := range slices.Sorted(maps.Keys(isWhole)) {
-		pattern := anchored(p.relative([]string{name})[0])
-		if lines = append(lines, "!"+path.Clean(pattern)); !isWhole[name] {
+	for _, name := range slices.Sorted(maps.Keys(keepAll)) {
+		pattern := exactDirPattern(p.relativePaths([]string{name})[0])
+		if lines = append(lines, "!"+path.Clean(pattern)); !keepAll[name] {
 			lines = append(lines, pattern+"*")
 		}
 	}
-	if !p.OnServer { // they have the last word; a server has got only what they allow
+	if !p.OnServer { // the user's lines take precedence; a server build applied them on upload
 		lines = append(lines, p.readIgnoreLines()...)
 	}
 	return lines
 }
 
-// hasLinks reports whether a folder may serve files from outside itself.
-func hasLinks(dir string) (found bool) {
+// hasSymlinks reports whether dir contains a symlink, through which it may serve outside files.
+func hasSymlinks(dir string) (found bool) {
 	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, err error) error {
 		found = found || err == nil && entry.Type()&fs.ModeSymlink != 0
 		return nil

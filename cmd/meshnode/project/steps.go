@@ -7,8 +7,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// ShareWithSteps gives a step without shared paths those of the other apps: a migration must change the database that they use.
-// It returns the steps that need no pin, because no app keeps these files on one server.
+// ShareWithSteps gives each step (a run-once app) without shared paths the paths of the other apps, so that a migration changes their
+// database. It returns the steps that need not be pinned to a server, because no app keeps these files on a single server.
 func (p *Project) ShareWithSteps() (unpinned map[string]bool) {
 	var paths []string
 	for _, app := range p.Apps {
@@ -26,26 +26,26 @@ func (p *Project) ShareWithSteps() (unpinned map[string]bool) {
 			step.Bundle.SharedPaths = slices.Compact(slices.Clone(paths))
 		}
 		owner := slices.IndexFunc(p.Apps, func(app spec.App) bool {
-			return !app.LooksLikeStep() && app.Placement.Single() && spec.HaveSharedPath(app, *step)
+			return !app.LooksLikeStep() && app.Placement.IsSingle() && spec.HaveSharedPath(app, *step)
 		})
-		if unpinned[step.Name] = inherits && owner < 0; owner >= 0 && step.Placement.Single() {
-			p.followOwner(step, p.Apps[owner])
+		if unpinned[step.Name] = inherits && owner < 0; owner >= 0 && step.Placement.IsSingle() {
+			p.placeWithOwner(step, p.Apps[owner])
 		}
 	}
 	return unpinned
 }
 
-// followOwner sends a step to the server of the app whose files it changes, unless the file says where it runs. The leader puts new apps
-// with common files on one server by itself.
-func (p *Project) followOwner(step *spec.App, owner spec.App) {
-	rule, old := &step.Placement, p.Have[step.Name]
+// placeWithOwner places a step on the server of the app whose files it changes, unless the step has an explicit placement. New apps need no
+// help: the leader puts them on one server if they share files.
+func (p *Project) placeWithOwner(step *spec.App, owner spec.App) {
+	rule, old := &step.Placement, p.Current[step.Name]
 	if len(rule.Nodes)+len(rule.Tags) > 0 || rule.Zone != "" {
 		return
 	}
 	rule.Nodes, rule.Zone, rule.Tags = owner.Placement.Nodes, owner.Placement.Zone, owner.Placement.Tags
-	servers := slices.Collect(maps.Keys(p.Have[owner.Name].Placed))
-	if homes := p.Data.ServersOf(p.Have[owner.Name].Bundle); len(servers) == 0 && len(homes) == 1 { // the owner is about to go there
-		servers = homes
+	servers := slices.Collect(maps.Keys(p.Current[owner.Name].Placed))
+	if dataNodes := p.Data.ServersOf(p.Current[owner.Name].Bundle); len(servers) == 0 && len(dataNodes) == 1 { // owner will be placed there
+		servers = dataNodes
 	}
 	for _, node := range servers {
 		elsewhere := len(old.Placed) > 0 && old.Placed[node] == 0

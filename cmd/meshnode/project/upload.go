@@ -12,11 +12,9 @@ import (
 	"meshnode/node/bundle"
 )
 
-// cacheKept is how long the cache of a folder stays after its last deploy.
-const cacheKept = 30 * 24 * time.Hour
+const chunkCacheTTL = 30 * 24 * time.Hour
 
-// ChunkCache returns the file below cache that remembers the chunks of a folder; empty where the user has no cache folder. It
-// removes the old files of other folders.
+// ChunkCache returns the path of root's chunk cache file, or "" if the user has no cache folder. It also removes expired files.
 func ChunkCache(cache, root string) string {
 	dir := filepath.Join(cache, "meshnode")
 	if !filepath.IsAbs(dir) {
@@ -24,93 +22,92 @@ func ChunkCache(cache, root string) string {
 	}
 	all, _ := filepath.Glob(filepath.Join(dir, "chunks-*"))
 	for _, path := range all {
-		if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()) > cacheKept {
+		if info, err := os.Lstat(path); err == nil && time.Since(info.ModTime()) > chunkCacheTTL {
 			_ = os.Remove(path) // the next deploy tries again
 		}
 	}
 	return filepath.Join(dir, "chunks-"+bundle.NameOf([]byte(root)).String())
 }
 
-// Uploader brings chunks to a node.
+// Uploader sends chunks, the content-addressed parts of a release's files, to a node.
 type Uploader struct {
 	Client *api.Client
 	Codec  *bundle.Codec
-	DryRun bool          // it only counts
+	DryRun bool          // count bytes without sending them
 	Sent   atomic.Uint64 // bytes
-	// Progress is told how much was sent, when an upload takes long.
+	// Progress, if set, is called periodically during a long upload.
 	Progress func(sent uint64)
 
-	once     sync.Once
-	sending  chan struct{} // holds one for each request that is under way
-	reported atomic.Int64  // when, in nanoseconds of Unix time
+	once       sync.Once
+	inFlight   chan struct{} // semaphore for requests
+	lastReport atomic.Int64  // Unix nanoseconds
 }
 
-// Limits of an upload. On a slow line, more or larger requests would only wait for each other, and show no progress.
+// Upload limits. On a slow link, more or larger requests would only compete with each other and delay progress reports.
 const (
-	maxSending     = 4
+	maxInFlight    = 4
 	maxBody        = 1 << 20
 	reportInterval = 5 * time.Second
 )
 
-// send brings packed chunks to the node.
-func (u *Uploader) send(ctx context.Context, body []byte) error {
+func (u *Uploader) sendBatch(ctx context.Context, body []byte) error {
 	u.once.Do(func() {
-		u.sending = make(chan struct{}, maxSending)
-		u.reported.Store(time.Now().UnixNano())
+		u.inFlight = make(chan struct{}, maxInFlight)
+		u.lastReport.Store(time.Now().UnixNano())
 	})
 	if !u.DryRun {
-		u.sending <- struct{}{} // the others end with ctx
-		defer func() { <-u.sending }()
-		if _, err := api.Ask(ctx, u.Client, api.OpKeepChunks, api.Blob(body)); err != nil {
+		u.inFlight <- struct{}{} // no select needed: cancelling ctx ends the other requests
+		defer func() { <-u.inFlight }()
+		if _, err := api.Ask(ctx, u.Client, api.OpUploadChunks, api.Blob(body)); err != nil {
 			return err
 		}
 	}
-	sent, last, now := u.Sent.Add(uint64(len(body))), u.reported.Load(), time.Now().UnixNano()
-	if u.Progress != nil && !u.DryRun && time.Duration(now-last) >= reportInterval && u.reported.CompareAndSwap(last, now) {
+	sent, last, now := u.Sent.Add(uint64(len(body))), u.lastReport.Load(), time.Now().UnixNano()
+	if u.Progress != nil && !u.DryRun && time.Duration(now-last) >= reportInterval && u.lastReport.CompareAndSwap(last, now) {
 		u.Progress(sent)
 	}
 	return nil
 }
 
-// Missing asks which chunks the node lacks.
-func (u *Uploader) Missing(ctx context.Context, names []bundle.Name) ([]bundle.Name, error) {
+// FindMissing returns the chunks among names that the node lacks.
+func (u *Uploader) FindMissing(ctx context.Context, names []bundle.Name) ([]bundle.Name, error) {
 	texts := make([]string, len(names))
 	for i, name := range names {
 		texts[i] = name.String()
 	}
-	answer, err := api.Ask(ctx, u.Client, api.OpMissingChunks, api.ChunkNames{Names: texts})
+	resp, err := api.Ask(ctx, u.Client, api.OpMissingChunks, api.ChunkNames{Names: texts})
 	if err != nil {
 		return nil, err
 	}
-	lacked := make([]bundle.Name, len(answer.Names))
-	for i, text := range answer.Names {
-		if lacked[i], err = bundle.ParseName(text); err != nil {
+	needed := make([]bundle.Name, len(resp.Names))
+	for i, text := range resp.Names {
+		if needed[i], err = bundle.ParseName(text); err != nil {
 			return nil, err
 		}
 	}
-	return lacked, nil
+	return needed, nil
 }
 
-// Keep sends the chunks that the node lacks.
-func (u *Uploader) Keep(ctx context.Context, chunks []bundle.Chunk) error {
+// Upload sends the chunks that the node lacks.
+func (u *Uploader) Upload(ctx context.Context, chunks []bundle.Chunk) error {
 	names := make([]bundle.Name, len(chunks))
 	for i, chunk := range chunks {
 		names[i] = chunk.Name
 	}
-	lacked, err := u.Missing(ctx, names)
+	needed, err := u.FindMissing(ctx, names)
 	if err != nil {
 		return err
 	}
-	missing := make(map[bundle.Name]bool, len(lacked))
-	for _, name := range lacked {
+	missing := make(map[bundle.Name]bool, len(needed))
+	for _, name := range needed {
 		missing[name] = true
 	}
 	var body []byte
-	send := func() error {
+	flush := func() error {
 		if len(body) == 0 {
 			return nil
 		}
-		err := u.send(ctx, body)
+		err := u.sendBatch(ctx, body)
 		body = nil
 		return err
 	}
@@ -118,14 +115,14 @@ func (u *Uploader) Keep(ctx context.Context, chunks []bundle.Chunk) error {
 		if !missing[names[i]] {
 			continue
 		}
-		delete(missing, names[i]) // it may be there twice
+		delete(missing, names[i]) // chunks may contain duplicates
 		packed := u.Codec.Pack(chunk)
 		if len(body)+len(packed.Data) > maxBody {
-			if err := send(); err != nil {
+			if err := flush(); err != nil {
 				return err
 			}
 		}
 		body = bundle.AppendFrame(body, packed)
 	}
-	return send()
+	return flush()
 }

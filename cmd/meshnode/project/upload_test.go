@@ -12,7 +12,7 @@ import (
 	"meshnode/node/bundle"
 )
 
-func clientOf(t *testing.T, routes ...api.Route) *api.Client {
+func socketClient(t *testing.T, routes ...api.Route) *api.Client {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", t.TempDir()+"/s")
 	if err != nil {
@@ -47,20 +47,20 @@ func TestUploader(t *testing.T) {
 		names = append(names, chunks[i].Name)
 	}
 	bodies := make(chan []byte, len(chunks))
-	client := clientOf(t, api.OpMissingChunks.By(func(_ context.Context, _ api.Request, in api.ChunkNames) (api.ChunkNames, error) {
+	client := socketClient(t, api.OpMissingChunks.Handle(func(_ context.Context, _ api.Request, in api.ChunkNames) (api.ChunkNames, error) {
 		return api.ChunkNames{Names: in.Names[1:]}, nil
-	}), api.OpKeepChunks.By(func(_ context.Context, _ api.Request, in api.Blob) (api.None, error) {
+	}), api.OpUploadChunks.Handle(func(_ context.Context, _ api.Request, in api.Blob) (api.None, error) {
 		bodies <- slices.Clone(in)
 		return api.None{}, nil
 	}))
 	u, dry := &Uploader{Client: client, Codec: codec}, &Uploader{Client: client, Codec: codec, DryRun: true}
 	chunks = slices.Concat(chunks, chunks[1:2])
-	err = errors.Join(dry.Keep(t.Context(), chunks), u.Keep(t.Context(), chunks), u.Keep(t.Context(), chunks[:1]))
+	err = errors.Join(dry.Upload(t.Context(), chunks), u.Upload(t.Context(), chunks), u.Upload(t.Context(), chunks[:1]))
 	if err != nil || len(bodies) != 2 {
 		t.Fatalf("got %v and %d requests, want 2", err, len(bodies))
 	}
 	body := slices.Concat(<-bodies, <-bodies)
-	frames, err := bundle.Frames(body)
+	frames, err := bundle.ParseFrames(body)
 	if err != nil || !slices.EqualFunc(frames, names[1:], func(p bundle.Packed, name bundle.Name) bool { return p.Name == name }) {
 		t.Errorf("got %d chunks, %v; want each missing one once", len(frames), err)
 	}

@@ -10,23 +10,23 @@ import (
 	"meshnode/store/spec"
 )
 
-// The variables that the apps of a new project get.
+// Defaults for NODE_ENV and PORT in a new project.
 const (
 	defaultNodeEnv = "production"
 	DefaultPort    = "3000"
 )
 
 var (
-	readsPort  = regexp.MustCompile(`env(\.|\[['"])PORT\b|\$\{?PORT\b`)
-	hasOwnPort = regexp.MustCompile(`\bPORT\b[^\n;]{0,12}(\|\||\?|:-)|\bPORT\s*=\s*\d`)
+	readsPortRE    = regexp.MustCompile(`env(\.|\[['"])PORT\b|\$\{?PORT\b`)
+	portFallbackRE = regexp.MustCompile(`\bPORT\b[^\n;]{0,12}(\|\||\?|:-)|\bPORT\s*=\s*\d`)
 )
 
-// AddDefaultVariables gives the apps of a new project NODE_ENV, and PORT where they may need it. An app file is read anew with each
-// deploy, so its apps get them again for as long as they have them.
+// AddDefaultVariables sets NODE_ENV, and PORT where it may be needed, on the apps of a new project. An app file is reread on each deploy,
+// so the defaults are reapplied to its apps as long as the deployed version still has them.
 func (p *Project) AddDefaultVariables(isNew bool) {
 	isProduction := func(app spec.App) bool { return app.Env["NODE_ENV"] == defaultNodeEnv }
 	for i, app := range p.Apps {
-		old, known := p.Have[app.Name]
+		old, known := p.Current[app.Name]
 		if !UsesFiles(app) || !UsesPackages(app) || known && p.File == "" ||
 			!appfile.StartsNode(app.Command) && ReadText(app.Dir, "package.json") == "" {
 			continue
@@ -41,7 +41,7 @@ func (p *Project) AddDefaultVariables(isNew bool) {
 				app.Env[name] = value
 			}
 		}
-		if isProduction(old) || !known && (isNew || slices.ContainsFunc(slices.Collect(maps.Values(p.Have)), isProduction)) {
+		if isProduction(old) || !known && (isNew || slices.ContainsFunc(slices.Collect(maps.Values(p.Current)), isProduction)) {
 			set("NODE_ENV", defaultNodeEnv)
 		}
 		if (old.Env["PORT"] == DefaultPort || !known) && needsPort(app) {
@@ -51,40 +51,39 @@ func (p *Project) AddDefaultVariables(isNew bool) {
 	}
 }
 
-// needsPort reports whether an app may listen on nothing without PORT. One that names a port of its own keeps that.
+// needsPort reports whether an app may fail to listen unless PORT is set. An app with its own default port keeps that port.
 func needsPort(app spec.App) bool {
 	if !appfile.StartsNode(app.Command) || len(app.Listen) > 0 || app.LooksLikeStep() || app.Mode != "" && app.Mode != spec.ModeAuto {
 		return false
 	}
 	m, _ := ReadManifest(app.Dir)
-	text := strings.Join(app.Command, " ") + "\n" + ReadText("/", scriptOf(app.Command))
+	text := strings.Join(app.Command, " ") + "\n" + ReadText("/", scriptArg(app.Command))
 	if slices.Contains(app.Command, "start") {
 		text += m.Scripts["start"] + "\n" + ReadText(app.Dir, strings.Fields(m.Scripts["start"])...)
 	}
-	return !hasOwnPort.MatchString(text) && (app.Web.IsSite() || readsPort.MatchString(text))
+	return !portFallbackRE.MatchString(text) && (app.Web.IsSite() || readsPortRE.MatchString(text))
 }
 
 var (
-	publicVariable = regexp.MustCompile(`^(VITE|REACT_APP|VUE_APP|GATSBY)_|(^|_)PUBLIC_`)
-	plainBuild     = regexp.MustCompile(`^ *(?:(?:npm|pnpm|yarn|bun)(?: ci| i| install)?(?: -\S+)*|` +
+	publicVariableRE = regexp.MustCompile(`^(VITE|REACT_APP|VUE_APP|GATSBY)_|(^|_)PUBLIC_`)
+	plainBuildRE     = regexp.MustCompile(`^ *(?:(?:npm|pnpm|yarn|bun)(?: ci| i| install)?(?: -\S+)*|` +
 		`(?:npm|pnpm|yarn|bun)(?: run)? (build[\w:-]*)) *$`)
-	usesDatabase = regexp.MustCompile(`(?i)test|mocha|jest|check\b|\bci\b|migrat|seed|\bdb\b`)
+	usesDatabaseRE = regexp.MustCompile(`(?i)test|mocha|jest|check\b|\bci\b|migrat|seed|\bdb\b`)
 )
 
-// IsPublic reports whether bundlers write a variable into the pages.
+// IsPublic reports whether bundlers inline a NAME=value variable into client-side code.
 func IsPublic(entry string) bool {
 	name, _, _ := strings.Cut(entry, "=")
-	return publicVariable.MatchString(name)
+	return publicVariableRE.MatchString(name)
 }
 
-// OnlyBuilds reports whether a command does nothing but install and build. Any other may run tests, which must not reach the production
-// database.
-func OnlyBuilds(dir, command string) bool {
+// IsBuildOnly reports whether command only installs and builds. Others may run tests, which must not reach the production database.
+func IsBuildOnly(dir, command string) bool {
 	m, _ := ReadManifest(dir)
 	return !slices.ContainsFunc(strings.Split(command, "&&"), func(part string) bool {
-		found := plainBuild.FindStringSubmatch(part)
+		found := plainBuildRE.FindStringSubmatch(part)
 		return found == nil || found[1] != "" &&
-			usesDatabase.MatchString(m.Scripts["pre"+found[1]]+" "+m.Scripts[found[1]]+" "+m.Scripts["post"+found[1]])
+			usesDatabaseRE.MatchString(m.Scripts["pre"+found[1]]+" "+m.Scripts[found[1]]+" "+m.Scripts["post"+found[1]])
 	})
 }
 

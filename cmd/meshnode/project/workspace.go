@@ -11,74 +11,73 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// An app of an npm, pnpm or yarn workspace has its packages in folders above its own. Where it needs them, the workspace is deployed.
+// In an npm, pnpm or Yarn workspace, an app's packages may be installed above its folder. The whole workspace is then deployed.
 
-// workspaceOf is the top folder of the workspace that a folder is in; "" where it is in none, or the top itself.
-func workspaceOf(dir string) string {
-	for top := filepath.Dir(dir); top != filepath.Dir(top); top = filepath.Dir(top) {
-		if IsWorkspace(top) {
-			return top
+// findWorkspace returns the nearest workspace root strictly above dir, or "".
+func findWorkspace(dir string) string {
+	for wsRoot := filepath.Dir(dir); wsRoot != filepath.Dir(wsRoot); wsRoot = filepath.Dir(wsRoot) {
+		if IsWorkspace(wsRoot) {
+			return wsRoot
 		}
 	}
 	return ""
 }
 
-// IsWorkspace reports whether a folder is the top of a workspace.
+// IsWorkspace reports whether dir is a workspace root.
 func IsWorkspace(dir string) bool {
 	m, _ := ReadManifest(dir)
 	return len(m.Workspaces) > 0 || stat.IsRegular(filepath.Join(dir, "pnpm-workspace.yaml"))
 }
 
-// inner is the project's folder in its workspace; "" without one.
-func (p *Project) inner() string {
-	top := workspaceOf(p.Root)
-	if top == "" {
+func (p *Project) workspaceSubdir() string {
+	wsRoot := findWorkspace(p.Root)
+	if wsRoot == "" {
 		return ""
 	}
-	inner, err := filepath.Rel(top, p.Root)
+	rel, err := filepath.Rel(wsRoot, p.Root)
 	if err != nil {
 		return ""
 	}
-	return filepath.ToSlash(inner)
+	return filepath.ToSlash(rel)
 }
 
-// IncludeWorkspace deploys the workspace where an app needs packages that are above its folder.
+// IncludeWorkspace widens Root to the workspace if an app depends on a package outside Root.
 func (p *Project) IncludeWorkspace() {
-	top := workspaceOf(p.Root)
-	if top == "" {
+	wsRoot := findWorkspace(p.Root)
+	if wsRoot == "" {
 		return
 	}
 	for _, app := range p.Apps {
-		if need := outside(app.Dir, p.Root, top); need != "" {
-			p.Say("%s needs %s, which is elsewhere in its workspace: %s is deployed", app.Name, need, top)
-			p.Within, p.Root = p.inner(), top
+		if dep := findExternalDep(app.Dir, p.Root, wsRoot); dep != "" {
+			p.Logf("%s needs %s, which is elsewhere in its workspace: %s is deployed", app.Name, dep, wsRoot)
+			p.Subdir, p.Root = p.workspaceSubdir(), wsRoot
 			return
 		}
 	}
 }
 
-// outside names a package that an app in a folder finds above the project, or by a link out of it; "" where it has all.
-func outside(dir, root, top string) string {
+// findExternalDep returns a dependency of the app in dir that is installed above root or symlinked out of it, or "".
+func findExternalDep(dir, root, wsRoot string) string {
 	m, err := ReadManifest(dir)
 	if err != nil {
 		return ""
 	}
-	needs := map[string]string{}
-	maps.Copy(needs, m.Needs)
-	if script, _ := m.Start(dir, false); script == "npm" { // which may be a program of theirs
-		for name := range m.ForBuild {
+	deps := map[string]string{}
+	maps.Copy(deps, m.Deps)
+	if script, _ := m.StartCommand(dir, false); script == "npm" { // the start script may run a dev dependency
+		for name := range m.DevDeps {
 			if strings.Contains(" "+m.Scripts["start"]+" ", " "+filepath.Base(name)+" ") {
-				needs[name] = ""
+				deps[name] = ""
 			}
 		}
 	}
 	if real, err := filepath.EvalSymlinks(root); err == nil {
 		root = real
 	}
-	for _, name := range slices.Sorted(maps.Keys(needs)) {
-		for at := dir; appfile.Within(top, at); at = filepath.Dir(at) {
-			real, err := filepath.EvalSymlinks(filepath.Join(at, "node_modules", name))
-			if err == nil && !appfile.Within(root, real) {
+	for _, name := range slices.Sorted(maps.Keys(deps)) {
+		for parent := dir; appfile.IsWithin(wsRoot, parent); parent = filepath.Dir(parent) {
+			real, err := filepath.EvalSymlinks(filepath.Join(parent, "node_modules", name))
+			if err == nil && !appfile.IsWithin(root, real) {
 				return name
 			}
 			if err == nil || os.IsPermission(err) {
@@ -86,8 +85,8 @@ func outside(dir, root, top string) string {
 			}
 		}
 	}
-	if stat.MayExist(filepath.Join(top, plugAndPlay)) && !stat.MayExist(filepath.Join(root, plugAndPlay)) && len(needs) > 0 {
-		return slices.Sorted(maps.Keys(needs))[0]
+	if stat.MayExist(filepath.Join(wsRoot, pnpFile)) && !stat.MayExist(filepath.Join(root, pnpFile)) && len(deps) > 0 {
+		return slices.Sorted(maps.Keys(deps))[0]
 	}
 	return ""
 }

@@ -25,18 +25,18 @@ func TestWorkspaceIsDeployedWhereItIsNeeded(t *testing.T) {
 		for name := range strings.FieldsSeq(tt.files) {
 			files[name] = `{"workspaces":["apps/*"]}`
 		}
-		fill(t, top, files)
-		p := Project{Root: top + "/apps/web", Apps: []spec.App{{Dir: top + "/apps/web"}}, Say: func(string, ...any) {}}
+		writeTree(t, top, files)
+		p := Project{Root: top + "/apps/web", Apps: []spec.App{{Dir: top + "/apps/web"}}, Logf: func(string, ...any) {}}
 		p.IncludeWorkspace()
-		if (p.Root == top) != tt.want || (p.Within == "apps/web") != tt.want {
-			t.Errorf("%+v: got %s, within %q", tt, p.Root, p.Within)
+		if (p.Root == top) != tt.want || (p.Subdir == "apps/web") != tt.want {
+			t.Errorf("%+v: got %s, within %q", tt, p.Root, p.Subdir)
 		}
 	}
 }
 
 func TestLocalize(t *testing.T) {
 	top := t.TempDir()
-	fill(t, top, map[string]string{"pnpm-workspace.yaml": "", "web/api/a.js": ""})
+	writeTree(t, top, map[string]string{"pnpm-workspace.yaml": "", "web/api/a.js": ""})
 	p := Project{Root: top + "/web"}
 	for dir, want := range map[string]string{
 		"/web/api": "/web/api [node /web/api/a.js] [up]", "/api": "/web/api [node /web/api/a.js] [web/up]",
@@ -54,9 +54,9 @@ func TestLocalize(t *testing.T) {
 
 func TestPlugAndPlayIsLoadedOnce(t *testing.T) {
 	top, warnings := t.TempDir(), 0
-	fill(t, top, map[string]string{plugAndPlay: `"packageLocation": "../cache/a.zip`, pnpLoader: ""})
-	p := Project{Root: top, Loaders: []string{plugAndPlay, pnpLoader}, Say: func(string, ...any) { warnings++ }}
-	app := p.WithPackages(spec.App{Dir: spec.InRelease + "/api",
+	writeTree(t, top, map[string]string{pnpFile: `"packageLocation": "../cache/a.zip`, pnpLoader: ""})
+	p := Project{Root: top, PnPLoaders: []string{pnpFile, pnpLoader}, Logf: func(string, ...any) { warnings++ }}
+	app := p.WithPnPLoaders(spec.App{Dir: spec.InRelease + "/api",
 		Command: strings.Fields("node --require /old/.pnp.cjs --experimental-loader /old/.pnp.loader.mjs --require r.js a.js")})
 	const want = "node --require /.pnp.cjs --experimental-loader /.pnp.loader.mjs --require r.js a.js"
 	if got := strings.ReplaceAll(strings.Join(app.Command, " "), spec.InRelease, ""); got != want || warnings != 1 {

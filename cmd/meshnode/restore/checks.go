@@ -13,17 +13,17 @@ import (
 	"meshnode/store/spec"
 )
 
-// resealSecrets seals the secrets of a snapshot with the cluster's present key, in place. It returns those that no key opens.
-func resealSecrets(ctx context.Context, client *api.Client, o Options, from *spec.Cluster, records api.RestoredRecords) (
-	closed []api.SealedText, err error,
+// resealSecrets re-encrypts a snapshot's secrets in place with the current cluster key. It returns the secrets that no key decrypts.
+func resealSecrets(ctx context.Context, client *api.Client, opts Options, snap *spec.Cluster, records api.RestoredRecords) (
+	unreadable []api.SealedText, err error,
 ) {
 	var request api.ResealRequest
-	if request.FormerKey, err = o.ReadFormerKey(); err != nil {
+	if request.FormerKey, err = opts.ReadFormerKey(); err != nil {
 		return nil, err
 	}
 	var texts []api.SealedText
-	for name, app := range from.Apps.All() {
-		app, _ = from.For(app, "")
+	for name, app := range snap.Apps.All() {
+		app, _ = snap.For(app, "")
 		for _, variable := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
 			texts = append(texts, api.SealedText{App: name, Name: variable, Text: app.Process.SecretEnv[variable]})
 		}
@@ -31,73 +31,74 @@ func resealSecrets(ctx context.Context, client *api.Client, o Options, from *spe
 	for _, name := range slices.Sorted(maps.Keys(records.Secrets)) {
 		texts = append(texts, api.SealedText{Name: name, Text: records.Secrets[name].Text})
 	}
-	for part := range slices.Chunk(texts, api.MaxBlob/spec.MaxAppBytes-1) {
-		request.Texts = part
-		answer, err := api.Ask(ctx, client, api.OpReseal, request)
-		if api.IsUnknownRoute(err) && request.FormerKey == "" { // an older server refuses each of them later
+	for batch := range slices.Chunk(texts, api.MaxBlob/spec.MaxAppBytes-1) {
+		request.Texts = batch
+		resp, err := api.Ask(ctx, client, api.OpReseal, request)
+		if api.IsUnknownRoute(err) && request.FormerKey == "" { // an older server rejects unreadable secrets later
 			return nil, nil
 		} else if err != nil {
 			return nil, err
 		}
-		for _, t := range answer {
-			app, _ := from.For(from.Apps.Named(t.App), "")
+		for _, t := range resp {
+			app, _ := snap.For(snap.Apps.Get(t.App), "")
 			switch record := records.Secrets[t.Name]; {
 			case t.Text == "":
-				closed = append(closed, t)
+				unreadable = append(unreadable, t)
 			case t.App != "":
-				app.Process.SecretEnv[t.Name] = t.Text // only this command has the snapshot's state
+				app.Process.SecretEnv[t.Name] = t.Text // safe: this copy of the state is not shared
 			default:
 				record.Text = t.Text
 				records.Secrets[t.Name] = record
 			}
 		}
 	}
-	return closed, nil
+	return unreadable, nil
 }
 
-// leaveOutClosed takes the apps and records whose secrets cannot be opened out of a restore, and returns the gaps.
-func (r *Plan) leaveOutClosed(closed []api.SealedText) (gaps []string) {
-	for _, t := range closed {
+// skipUnreadable drops the apps and records whose secrets cannot be decrypted, and returns a message for each secret.
+func (r *Plan) skipUnreadable(unreadable []api.SealedText) (notes []string) {
+	for _, t := range unreadable {
 		if t.App == "" {
 			delete(r.records.Secrets, t.Name)
-			gaps = append(gaps, t.Name+" is sealed with another cluster key")
+			notes = append(notes, t.Name+" is sealed with another cluster key")
 			continue
 		}
 		r.apps = slices.DeleteFunc(r.apps, func(c rollout.Change) bool { return c.App == t.App })
-		gaps = append(gaps, fmt.Sprintf("%s is left as it is, because its secret %s is sealed with another cluster key", t.App, t.Name))
+		notes = append(notes, fmt.Sprintf("%s is left as it is, because its secret %s is sealed with another cluster key", t.App, t.Name))
 	}
-	return gaps
+	return notes
 }
 
-func errClosedSecrets(closed []api.SealedText) error {
-	what := closed[0].Name
-	if closed[0].App != "" {
-		what += " of " + closed[0].App
+func unreadableSecretsError(unreadable []api.SealedText) error {
+	name := unreadable[0].Name
+	if unreadable[0].App != "" {
+		name += " of " + unreadable[0].App
 	}
 	return api.Errorf(api.CodeConflict, "give the cluster key of that time with -key-file, or restore the rest with -partial",
-		"nothing was changed: another cluster key has sealed %s of the snapshot, such as %s", layout.Plural(len(closed), "secret"), what)
+		"nothing was changed: another cluster key has sealed %s of the snapshot, such as %s", layout.Plural(len(unreadable), "secret"),
+		name)
 }
 
-// checkFolders refuses a snapshot whose project has the name of another one with files on these servers.
-func checkFolders(from Content, now api.Projects) error {
-	for _, name := range slices.Sorted(maps.Keys(from.Sources)) {
-		p, exists := now.Find(name)
-		if exists && len(now.Data[name]) > 0 && from.Sources[name].Origins.IsOtherRepository(p.Source.Origins) {
+// checkFolders fails if a project in the snapshot has the same name as an unrelated project with shared files in the cluster.
+func checkFolders(snap Content, current api.Projects) error {
+	for _, name := range slices.Sorted(maps.Keys(snap.Sources)) {
+		p, exists := current.Find(name)
+		if exists && len(current.Data[name]) > 0 && snap.Sources[name].Origins.IsOtherRepository(p.Source.Origins) {
 			return api.Errorf(api.CodeConflict, "restore onto other servers, or delete its apps and move "+
 				"shared/"+foldername.Of(name)+" away",
 				"nothing was changed: the project %s of the snapshot comes from %s, and would get the files of the one from %s", name,
-				from.Sources[name].Origins.Latest(), p.Source.Origins.Latest())
+				snap.Sources[name].Origins.Latest(), p.Source.Origins.Latest())
 		}
 	}
 	return nil
 }
 
-// missingSources are the sources of a snapshot that the cluster lacks, or has for other code.
-func missingSources(from Content, now api.Projects) map[string]spec.Source {
-	sources := maps.Clone(from.Sources)
+// missingSources returns the snapshot's project sources that the cluster lacks, or has recorded with a different origin.
+func missingSources(snap Content, current api.Projects) map[string]spec.Source {
+	sources := maps.Clone(snap.Sources)
 	maps.DeleteFunc(sources, func(name string, source spec.Source) bool {
-		p, _ := now.Find(name)
-		return !now.Recording || p.Recorded && source.Origins.Shares(p.Source.Origins) &&
+		p, _ := current.Find(name)
+		return !current.Recording || p.Recorded && source.Origins.Overlaps(p.Source.Origins) &&
 			!source.Origins.IsOtherRepository(p.Source.Origins)
 	})
 	return sources

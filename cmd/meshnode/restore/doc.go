@@ -1,4 +1,4 @@
-// Package restore reads a snapshot and makes a cluster match it. It checks first and changes afterwards, and knows no flags or terminal.
+// Package restore makes a cluster match a snapshot (a backup file). All checks precede the first change. It has no flag or terminal code.
 //
 // Concurrency: a Plan belongs to one goroutine.
 //

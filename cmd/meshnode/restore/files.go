@@ -17,14 +17,14 @@ import (
 	"meshnode/store/spec"
 )
 
-// restoreShared sends each server's shared folders to its successor. Those of pinned apps come first: where two servers become one, the
-// first copy of a path stays.
-func (r *Plan) restoreShared(ctx context.Context, client *api.Client, from *Snapshot, to successors) {
+// restoreShared sends each snapshot server's shared folders (app data that outlasts releases) to the server that replaces it. Folders of
+// pinned apps, which are tied to one server's disk, go first: if two servers map to one, the first copy of a path wins.
+func (r *Plan) restoreShared(ctx context.Context, client *api.Client, snap *Snapshot, mapping serverMapping) {
 	for _, pinned := range []bool{true, false} {
-		for _, node := range to.order {
+		for _, node := range mapping.order {
 			var projects []string
-			for _, f := range from.Shared {
-				if f.Node == node && hasPinnedApp(from.State, f) == pinned {
+			for _, f := range snap.Shared {
+				if f.Node == node && hasPinnedApp(snap.State, f) == pinned {
 					projects = append(projects, f.Project)
 				}
 			}
@@ -32,33 +32,32 @@ func (r *Plan) restoreShared(ctx context.Context, client *api.Client, from *Snap
 				continue
 			}
 			var paths []backup.Path
-			for _, p := range from.Paths {
+			for _, p := range snap.Paths {
 				if p.Node == node && slices.Contains(projects, p.Project) {
 					paths = append(paths, p.Path)
 				}
 			}
 			result, err := backup.Result{}, errors.New("it is down")
-			if to.members[to.of[node]].Status != "failed" {
-				result, err = SendShared(ctx, client, to.of[node], paths, func(w *backup.Writer) error {
-					return copyShared(from, node, projects, w)
+			if mapping.members[mapping.target[node]].Status != "failed" {
+				result, err = SendShared(ctx, client, mapping.target[node], paths, func(w *backup.Writer) error {
+					return copySharedFolders(snap, node, projects, w)
 				})
 			}
 			if err != nil {
-				r.report("meshnode: %s does not get its shared files: %v", to.of[node], err)
+				r.report("meshnode: %s does not get its shared files: %v", mapping.target[node], err)
 				r.skipped = append(r.skipped, node)
 				for _, p := range paths {
-					r.missing = append(r.missing, fmt.Sprintf("%s on %s", SharedPath{Path: p}, to.of[node]))
+					r.missing = append(r.missing, fmt.Sprintf("%s on %s", SharedPath{Path: p}, mapping.target[node]))
 				}
 			}
 			for _, p := range result.Paths {
-				r.notePath(SharedPath{Path: p, Node: node}, to.of[node], from.Name())
+				r.recordPathResult(SharedPath{Path: p, Node: node}, mapping.target[node], snap.Name())
 			}
 		}
 	}
 }
 
-// notePath records what has become of a shared path on a server.
-func (r *Plan) notePath(p SharedPath, server, file string) {
+func (r *Plan) recordPathResult(p SharedPath, server, file string) {
 	switch p.State {
 	case backup.Restored:
 		r.arrived = append(r.arrived, SharedPath{Path: p.Path, Node: server})
@@ -68,60 +67,58 @@ func (r *Plan) notePath(p SharedPath, server, file string) {
 	case backup.Kept:
 		r.missing = append(r.missing, fmt.Sprintf("%s on %s has other files, which stay as they are; to get those of the snapshot: "+
 			"tar -xf %s %s",
-			p, server, api.Word(file), api.Word(backup.SharedName(p.Node, p.Project)+"/"+p.Name)))
+			p, server, api.ShellQuote(file), api.ShellQuote(backup.SharedName(p.Node, p.Project)+"/"+p.Name)))
 	default:
-		r.skipped, r.missing = append(r.skipped, p.Node), append(r.missing, fmt.Sprintf("%s on %s: %s", p, server, p.Why))
+		r.skipped, r.missing = append(r.skipped, p.Node), append(r.missing, fmt.Sprintf("%s on %s: %s", p, server, p.Reason))
 	}
 }
 
 func hasPinnedApp(c *spec.Cluster, f SharedFolder) bool {
 	for _, app := range c.Apps.All() {
-		if holdsDataOf(f, app) {
+		if holdsPinnedData(f, app) {
 			return true
 		}
 	}
 	return false
 }
 
-// holdsDataOf reports whether an app is pinned to a folder.
-func holdsDataOf(f SharedFolder, app spec.App) bool {
+func holdsPinnedData(f SharedFolder, app spec.App) bool {
 	return app.Placement.Pinned && app.Placed[f.Node] > 0 && foldername.Of(app.Bundle.Project) == f.Project
 }
 
-// SendShared streams the entries that write adds to a server, and returns what has become of the paths there.
+// SendShared streams the archive entries produced by write to node, and returns the node's result for each path.
 func SendShared(ctx context.Context, client *api.Client, node string, paths []backup.Path, write func(*backup.Writer) error) (
 	backup.Result, error,
 ) {
-	part, writer := io.Pipe()
+	reader, writer := io.Pipe()
 	copied := make(chan error, 1)
 	go func() {
 		w := backup.NewWriter(writer)
-		err := w.Announce(paths)
+		err := w.DeclarePaths(paths)
 		if err == nil {
 			err = write(w)
 		}
 		if err == nil {
 			err = w.Close()
 		}
-		_ = writer.CloseWithError(err) // it never fails
+		_ = writer.CloseWithError(err) // never fails
 		copied <- err
 	}()
-	var answer []byte
-	err := client.Transfer(ctx, api.OpRestoreShared, api.Transfer{Parts: []string{node}, Send: part,
-		Read: func(from io.Reader) (err error) { answer, err = io.ReadAll(from); return err }})
-	part.Close()
-	if unread := <-copied; err == nil || errors.Is(unread, backup.ErrDamaged) {
-		err = unread
+	var resp []byte
+	err := client.Transfer(ctx, api.OpRestoreShared, api.Transfer{Params: []string{node}, Send: reader,
+		Read: func(body io.Reader) (err error) { resp, err = io.ReadAll(body); return err }})
+	reader.Close()
+	if copyErr := <-copied; err == nil || errors.Is(copyErr, backup.ErrDamaged) {
+		err = copyErr
 	}
 	if err != nil {
 		return backup.Result{}, err
 	}
-	return backup.DecodeResult(answer, paths), nil
+	return backup.DecodeResult(resp, paths), nil
 }
 
-// copyShared adds some shared folders of one server.
-func copyShared(from *Snapshot, node string, projects []string, w *backup.Writer) error {
-	_, err := backup.Read(from.Reader(), func(h *tar.Header, body io.Reader) error {
+func copySharedFolders(snap *Snapshot, node string, projects []string, w *backup.Writer) error {
+	_, err := backup.Read(snap.Reader(), func(h *tar.Header, body io.Reader) error {
 		if server, project, _, ok := backup.SplitShared(h.Name); ok && server == node && slices.Contains(projects, project) {
 			return w.Add(h, body)
 		}
@@ -130,41 +127,40 @@ func copyShared(from *Snapshot, node string, projects []string, w *backup.Writer
 	return err
 }
 
-// restoreReleases sends the chunks of a snapshot to the node.
-func restoreReleases(ctx context.Context, client *api.Client, from *Snapshot) error {
-	if from.ReleaseBytes == 0 {
+func uploadReleaseChunks(ctx context.Context, client *api.Client, snap *Snapshot) error {
+	if snap.ReleaseBytes == 0 {
 		return nil
 	}
-	_, err := backup.Read(from.Reader(), func(h *tar.Header, body io.Reader) error {
+	_, err := backup.Read(snap.Reader(), func(h *tar.Header, body io.Reader) error {
 		if !strings.HasPrefix(h.Name, backup.ChunksPrefix) {
 			return nil
 		}
 		chunks, err := io.ReadAll(io.LimitReader(body, api.MaxBlob))
 		if err == nil {
-			_, err = api.Ask(ctx, client, api.OpKeepChunks, api.Blob(chunks))
+			_, err = api.Ask(ctx, client, api.OpUploadChunks, api.Blob(chunks))
 		}
 		return err
 	})
 	return err
 }
 
-// missingRecords are the certificates, the accounts at CAs and the operators of a snapshot that the cluster lacks. An operator that the
-// same cluster lacks was revoked.
-func missingRecords(have, from *spec.Cluster) api.RestoredRecords {
-	out := api.RestoredRecords{Secrets: maps.Clone(from.Secrets), Operators: maps.Clone(from.Operators)}
+// missingRecords returns the snapshot's certificates, ACME accounts, notification secret and operators that the cluster lacks. If the
+// snapshot is from this same cluster, a missing operator was revoked and is not restored.
+func missingRecords(current, snap *spec.Cluster) api.RestoredRecords {
+	out := api.RestoredRecords{Secrets: maps.Clone(snap.Secrets), Operators: maps.Clone(snap.Operators)}
 	maps.DeleteFunc(out.Secrets, func(name string, _ spec.Secret) bool {
-		lasts := strings.HasPrefix(name, spec.ImportedPrefix) || strings.HasPrefix(name, "acme/certificates/") || name == "acme/eab" ||
+		durable := strings.HasPrefix(name, spec.ImportedPrefix) || strings.HasPrefix(name, "acme/certificates/") || name == "acme/eab" ||
 			name == spec.NotifySecret ||
 			strings.HasPrefix(name, "acme/acme/") && strings.Contains(name, "/users/")
-		return !lasts || have.Secrets[name].Text != ""
+		return !durable || current.Secrets[name].Text != ""
 	})
 	maps.DeleteFunc(out.Operators, func(name string, o spec.Operator) bool {
-		return have.ID == from.ID || have.Operators[name].Serial != "" || o.Expires <= time.Now().Unix()
+		return current.ID == snap.ID || current.Operators[name].Serial != "" || o.Expires <= time.Now().Unix()
 	})
 	return out
 }
 
-func recordsText(r api.RestoredRecords) string {
+func formatRecords(r api.RestoredRecords) string {
 	var b strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(r.Secrets)) {
 		if host, ok := strings.CutPrefix(name, spec.ImportedPrefix); ok || strings.HasSuffix(name, ".crt") {
@@ -177,14 +173,14 @@ func recordsText(r api.RestoredRecords) string {
 	return b.String()
 }
 
-// restoreRecords goes on after a refusal, because the apps may work without them. It returns what has not come back.
+// restoreRecords returns a message for each record that fails. It continues after errors, because apps may work without the records.
 func restoreRecords(ctx context.Context, client *api.Client, r api.RestoredRecords) (missing []string) {
-	send := func(what string, records api.RestoredRecords) {
+	send := func(label string, records api.RestoredRecords) {
 		if _, err := api.Ask(ctx, client, api.OpRestoreRecords, records); err != nil {
-			missing = append(missing, fmt.Sprintf("%s: %v", what, err))
+			missing = append(missing, fmt.Sprintf("%s: %v", label, err))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(r.Secrets)) { // one may be large
+	for _, name := range slices.Sorted(maps.Keys(r.Secrets)) { // one per request, as a secret may be large
 		send(name, api.RestoredRecords{Secrets: map[string]spec.Secret{name: r.Secrets[name]}})
 	}
 	if len(r.Operators) > 0 {

@@ -17,15 +17,15 @@ const (
 	ItemMissing  = "missing"
 )
 
-// SnapshotItem is one thing that a snapshot has saved or lacks.
+// SnapshotItem is one item that was saved in a snapshot or is missing from it.
 type SnapshotItem struct {
-	Kind  string `json:"kind"` // `app`, `secret`, `shared`, or `other` for a gap that a server has reported
+	Kind  string `json:"kind"` // `app`, `secret`, `shared`, or `other` for something that a server reported missing
 	Name  string `json:"name"`
-	Node  string `json:"node,omitempty"` // that has the shared path
+	Node  string `json:"node,omitempty"` // the server that holds the shared path
 	State string `json:"state"`          // `saved` or `missing`
 }
 
-// SharedPath is what a snapshot holds of one shared path on one server.
+// SharedPath summarizes a snapshot's copy of one shared path (app data that outlasts releases) from one server.
 type SharedPath struct {
 	backup.Path
 	Node  string
@@ -34,22 +34,22 @@ type SharedPath struct {
 
 func (p SharedPath) String() string { return "shared/" + p.Project + "/" + p.Name }
 
-// listSharedPaths returns the shared paths of all apps, without those that lie in another one.
-func listSharedPaths(c *spec.Cluster) (paths []backup.Path) {
-	for app := range c.Apps.Shared() {
+// listSharedRoots returns the shared paths of all apps, omitting paths nested in another.
+func listSharedRoots(c *spec.Cluster) (paths []backup.Path) {
+	for app := range c.Apps.Pointers() {
 		for _, name := range app.Bundle.SharedPaths {
 			p := backup.Path{Project: foldername.Of(app.Bundle.Project), Name: name}
-			if !slices.ContainsFunc(paths, func(o backup.Path) bool { return o.Project == p.Project && o.Holds(name) }) {
-				paths = append(slices.DeleteFunc(paths, func(o backup.Path) bool { return o.Project == p.Project && p.Holds(o.Name) }), p)
+			if !slices.ContainsFunc(paths, func(o backup.Path) bool { return o.Project == p.Project && o.Contains(name) }) {
+				paths = append(slices.DeleteFunc(paths, func(o backup.Path) bool { return o.Project == p.Project && p.Contains(o.Name) }),
+					p)
 			}
 		}
 	}
 	return paths
 }
 
-// countFile adds a file to its shared path, if it is in one.
 func (s *Content) countFile(declared []backup.Path, node, project, rel string) {
-	holds := func(p backup.Path) bool { return p.Project == project && p.Holds(rel) }
+	holds := func(p backup.Path) bool { return p.Project == project && p.Contains(rel) }
 	for i, p := range slices.Backward(s.Paths) {
 		if p.Node == node && holds(p.Path) {
 			s.Paths[i].Files++
@@ -61,7 +61,7 @@ func (s *Content) countFile(declared []backup.Path, node, project, rel string) {
 	}
 }
 
-// ListItems accounts for everything in a snapshot.
+// ListItems lists everything that was saved in the snapshot or reported missing.
 func (s Content) ListItems() []SnapshotItem {
 	items := []SnapshotItem{}
 	for name, app := range s.State.Apps.All() {
@@ -73,29 +73,29 @@ func (s Content) ListItems() []SnapshotItem {
 	for _, p := range s.Paths {
 		items = append(items, SnapshotItem{Kind: "shared", Name: p.String(), Node: p.Node, State: ItemSaved})
 	}
-	for _, gap := range s.Missing {
-		items = append(items, SnapshotItem{Kind: "other", Name: gap, State: ItemMissing})
+	for _, missing := range s.Missing {
+		items = append(items, SnapshotItem{Kind: "other", Name: missing, State: ItemMissing})
 	}
 	return items
 }
 
-// listUnsaved returns the shared paths that had written files when a snapshot was saved, and of which neither it nor the cluster has any.
-func (s Content) listUnsaved(now spec.DataMap) (gaps []string) {
-	if len(s.Missing) > 0 { // it names its gaps itself
+// listUnsaved returns a message for each shared path that held data at snapshot time, but is in neither the snapshot nor the cluster.
+func (s Content) listUnsaved(current spec.DataMap) (notes []string) {
+	if len(s.Missing) > 0 { // the snapshot already lists what it lacks
 		return nil
 	}
 	for _, project := range slices.Sorted(maps.Keys(s.Data)) {
 		for _, node := range slices.Sorted(maps.Keys(s.Data[project])) {
 			for _, name := range s.Data[project][node] {
 				b := spec.Bundle{Project: project, SharedPaths: []string{name}}
-				concerns := func(p backup.Path) bool { return p.Project == foldername.Of(project) && b.Overlaps(p.Name) }
-				if slices.ContainsFunc(listSharedPaths(s.State), concerns) && len(now.ServersOf(b)) == 0 &&
-					!slices.ContainsFunc(s.Paths, func(p SharedPath) bool { return concerns(p.Path) }) {
-					gaps = append(gaps, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; snapshot save -shared includes it", project,
+				overlaps := func(p backup.Path) bool { return p.Project == foldername.Of(project) && b.Overlaps(p.Name) }
+				if slices.ContainsFunc(listSharedRoots(s.State), overlaps) && len(current.ServersOf(b)) == 0 &&
+					!slices.ContainsFunc(s.Paths, func(p SharedPath) bool { return overlaps(p.Path) }) {
+					notes = append(notes, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; snapshot save -shared includes it", project,
 						name, node))
 				}
 			}
 		}
 	}
-	return gaps
+	return notes
 }

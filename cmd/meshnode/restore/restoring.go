@@ -29,7 +29,7 @@ type Plan struct {
 	missing  []string            // all that does not come back
 
 	from        *Snapshot
-	servers     successors
+	servers     serverMapping
 	report      func(format string, args ...any)
 	awaitsFiles map[string]bool // apps that got their settings, but no files
 }
@@ -94,7 +94,7 @@ func (r *Plan) text() string {
 	for _, note := range r.notes {
 		b.WriteString(note + "\n")
 	}
-	b.WriteString(rollout.Describe(r.apps) + recordsText(r.records))
+	b.WriteString(rollout.Describe(r.apps) + formatRecords(r.records))
 	for _, key := range slices.Sorted(maps.Keys(r.settings)) {
 		to := r.settings[key]
 		if to == "" {
@@ -132,7 +132,7 @@ type Options struct {
 
 // NewPlan checks all that can be known beforehand, and reports what would change.
 func NewPlan(ctx context.Context, client *api.Client, from *Snapshot, o Options) (*Plan, error) {
-	var servers successors
+	var servers serverMapping
 	have, err := presentState(ctx, client)
 	if err != nil {
 		return nil, err
@@ -151,32 +151,32 @@ func NewPlan(ctx context.Context, client *api.Client, from *Snapshot, o Options)
 	records := missingRecords(have, from.State)
 	closed, err := resealSecrets(ctx, client, o, from.State, records)
 	if err == nil && len(closed) > 0 && !o.Partial {
-		err = errClosedSecrets(closed)
+		err = unreadableSecretsError(closed)
 	}
 	if err != nil {
 		return nil, err
 	}
-	want := servers.rename(have, from.State)
-	gaps := servers.followFiles(have, want, from)
+	want := servers.renameServers(have, from.State)
+	gaps := servers.moveAppsToFiles(have, want, from)
 	for _, gap := range from.Missing {
 		gaps = append(gaps, "the snapshot lacks "+gap)
 	}
 	r := restoring(have, want)
 	r.from, r.servers, r.report, r.awaitsFiles = from, servers, o.Report, make(map[string]bool)
 	r.records, r.records.Sources = records, missingSources(from.Content, projects)
-	r.missing = slices.Concat(gaps, r.leaveOutClosed(closed), from.listUnsaved(projects.Data))
+	r.missing = slices.Concat(gaps, r.skipUnreadable(closed), from.listUnsaved(projects.Data))
 	for _, gap := range r.missing {
 		r.notes = append(r.notes, "warning: "+gap)
 	}
 	var saved []spec.App
 	for _, name := range slices.Sorted(maps.Keys(r.saved)) {
 		app := r.saved[name]
-		app.Placed = servers.restored(app).Placed
+		app.Placed = servers.restoredState(app).Placed
 		saved = append(saved, app)
 	}
 	current := rollout.Cluster{Apps: maps.Collect(have.Apps.All()), Servers: status.Members, Data: projects.Data}
-	r.notes = append(r.notes, rollout.WarnOfRestore(current, saved)...)
-	r.report("%s", strings.TrimSuffix(fromWhere(have, from.State)+r.text()+servers.text(from), "\n"))
+	r.notes = append(r.notes, rollout.RestoreWarnings(current, saved)...)
+	r.report("%s", strings.TrimSuffix(fromWhere(have, from.State)+r.text()+servers.formatSummary(from), "\n"))
 	return &r, nil
 }
 
@@ -204,16 +204,16 @@ func (r *Plan) RestoreData(ctx context.Context, client *api.Client) error {
 	if len(r.changing()) == 0 {
 		return nil
 	}
-	return restoreReleases(ctx, client, r.from)
+	return uploadReleaseChunks(ctx, client, r.from)
 }
 
 // RestoreApps changes one app after the other. An app that fails stays as it is, and a second restore tries it again.
 func (r *Plan) RestoreApps(ctx context.Context, runner *rollout.Runner) {
-	runner.Each(ctx, r.changing(), rollout.Operation{Send: r.sendApp})
+	runner.ApplyEach(ctx, r.changing(), rollout.Operation{Send: r.sendApp})
 	reload := func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
 	}
-	runner.Each(ctx, r.listOutdated(), rollout.Operation{Send: reload})
+	runner.ApplyEach(ctx, r.listOutdated(), rollout.Operation{Send: reload})
 	outcomes, _ := runner.Outcomes() // the caller reports that error
 	for _, o := range outcomes {
 		if !o.Succeeded() {
@@ -264,7 +264,7 @@ func (r *Plan) sendApp(ctx context.Context, client *api.Client, name string) (ap
 		}
 		old, want.Standing = spec.App{}, spec.Standing{}
 	}
-	request := api.StartRequest{App: want, Replace: old.Name != "", Restored: r.servers.restored(r.saved[name])}
+	request := api.StartRequest{App: want, Replace: old.Name != "", Restored: r.servers.restoredState(r.saved[name])}
 	changed, err := rollout.Put(ctx, client, old, request)
 	if api.IsUnknownField(err, "restored") {
 		request.Restored = nil
@@ -281,7 +281,7 @@ func (r *Plan) sendApp(ctx context.Context, client *api.Client, name string) (ap
 }
 
 // checkFiles holds back an app that would write into shared paths that have not arrived: a later restore never replaces files.
-func (r *Plan) checkFiles(app spec.App, known bool, from *Snapshot, servers successors) error {
+func (r *Plan) checkFiles(app spec.App, known bool, from *Snapshot, servers serverMapping) error {
 	for _, node := range r.skipped {
 		why := "is pinned to"
 		if !app.Placement.Pinned || app.Placed[node] == 0 {
@@ -292,7 +292,7 @@ func (r *Plan) checkFiles(app spec.App, known bool, from *Snapshot, servers succ
 			}
 		}
 		return fmt.Errorf("%s %s %s, which did not get its files, and is skipped; restore again when that server works or has left",
-			app.Name, why, servers.of[node])
+			app.Name, why, servers.target[node])
 	}
 	return nil
 }

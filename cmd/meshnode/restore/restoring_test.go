@@ -16,23 +16,26 @@ func newCluster() spec.Cluster {
 
 func TestRestoringNamesCertificates(t *testing.T) {
 	from := newCluster()
-	from.Secrets = map[string]spec.Secret{"tickets": {Text: "sealed:a"}, spec.ImportedPrefix + "a.example.com": {Text: "sealed:b"}, spec.ImportedPrefix + "b.example.com": {Text: "sealed:c"}}
-	have := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Secrets: map[string]spec.Secret{spec.ImportedPrefix + "b.example.com": {Text: "sealed:d"}}}
-	if text := recordsText(missingRecords(have, &from)); text != "the certificate of a.example.com comes back\n" {
+	from.Secrets = map[string]spec.Secret{"tickets": {Text: "sealed:a"}, spec.ImportedPrefix + "a.example.com": {Text: "sealed:b"},
+		spec.ImportedPrefix + "b.example.com": {Text: "sealed:c"}}
+	have := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}),
+		Secrets: map[string]spec.Secret{spec.ImportedPrefix + "b.example.com": {Text: "sealed:d"}}}
+	if text := formatRecords(missingRecords(have, &from)); text != "the certificate of a.example.com comes back\n" {
 		t.Error(text)
 	}
 }
 
-// TestRestoringARollout takes what served in the place of what was on its way.
+// A snapshot taken during a rollout restores the stable release, not the one being rolled out.
 func TestRestoringARollout(t *testing.T) {
 	from := newCluster()
-	old := from.Apps.Named("web")
-	now := old
-	now.Release, now.Command, now.Rollout = 8, []string{"node", "broken.js"}, spec.Rollout{Stable: 7}
-	from.Apps = from.Apps.With("web", now)
+	old := from.Apps.Get("web")
+	next := old
+	next.Release, next.Command, next.Rollout = 8, []string{"node", "broken.js"}, spec.Rollout{Stable: 7}
+	from.Apps = from.Apps.With("web", next)
 	from.History = map[string][]spec.Past{"web": {{App: old}}}
 	r := restoring(&spec.Cluster{Apps: spec.NewApps(map[string]spec.App{})}, &from)
-	if !slices.Equal(r.want["web"].Command, old.Command) || len(r.notes) != 1 || !strings.Contains(r.text(), "it is release 7 that comes back") {
+	if !slices.Equal(r.want["web"].Command, old.Command) || len(r.notes) != 1 ||
+		!strings.Contains(r.text(), "it is release 7 that comes back") {
 		t.Errorf("%+v\n%s", r.want["web"], r.text())
 	}
 }

@@ -12,54 +12,54 @@ import (
 	"meshnode/store/spec"
 )
 
-// successors name the server that takes the place of each server of a snapshot.
-type successors struct {
-	of      map[string]string
-	order   []string                    // those of pinned apps first, which choose first
-	members map[string]api.MemberStatus // without those that have left
+// serverMapping assigns each server in a snapshot to a server of the current cluster.
+type serverMapping struct {
+	target  map[string]string           // snapshot server -> current server
+	order   []string                    // snapshot servers in assignment order; hosts of pinned apps first
+	members map[string]api.MemberStatus // excludes servers that have left
 }
 
-// matchServers keeps each name that the cluster has, and gives the other servers' parts to the remaining ones in turn. It refuses if
-// files would get no server, or one on which the leader does not place their pinned app.
-func matchServers(have *spec.Cluster, from *Snapshot, members []api.MemberStatus) (successors, error) {
-	s := successors{of: make(map[string]string), members: make(map[string]api.MemberStatus)}
-	var present []string
+// matchServers maps each snapshot server to the server of the same name, or else to one of the remaining servers, round-robin. It fails if
+// files would get no server, or a server that may not run their pinned app (an app tied to the disk that holds its data).
+func matchServers(current *spec.Cluster, snap *Snapshot, members []api.MemberStatus) (serverMapping, error) {
+	s := serverMapping{target: make(map[string]string), members: make(map[string]api.MemberStatus)}
+	var usable []string
 	for _, m := range members {
-		if m.Status != "left" { // one that is down keeps its part
-			s.of[m.Node], s.members[m.Node] = m.Node, m
+		if m.Status != "left" { // a server that is down still maps to itself
+			s.target[m.Node], s.members[m.Node] = m.Node, m
 		}
 		if m.Status == "alive" && !m.NoWorkers && !m.Temporary {
-			present = append(present, m.Node)
+			usable = append(usable, m.Node)
 		}
 	}
-	slices.Sort(present)
-	pinned, named := serversOf(from)
-	fitting := func(node string, servers []string) []string {
-		return slices.DeleteFunc(slices.Clone(servers), func(to string) bool { return barred(pinned[node], s.members[to]) != "" })
+	slices.Sort(usable)
+	pinned, named := listServers(snap)
+	eligible := func(node string, servers []string) []string {
+		return slices.DeleteFunc(slices.Clone(servers), func(to string) bool { return findBarredApp(pinned[node], s.members[to]) != "" })
 	}
-	all := append(slices.SortedFunc(maps.Keys(pinned), func(a, b string) int { // who has less choice comes first
-		return cmp.Or(len(fitting(a, present))-len(fitting(b, present)), cmp.Compare(a, b))
+	all := append(slices.SortedFunc(maps.Keys(pinned), func(a, b string) int { // fewest candidates first
+		return cmp.Or(len(eligible(a, usable))-len(eligible(b, usable)), cmp.Compare(a, b))
 	}), named...)
-	turns := append(slices.DeleteFunc(slices.Clone(present), func(node string) bool { return slices.Contains(all, node) }), present...)
+	queue := append(slices.DeleteFunc(slices.Clone(usable), func(node string) bool { return slices.Contains(all, node) }), usable...)
 	for _, node := range all {
-		if fit := fitting(node, slices.Concat(homesNow(have, pinned[node], present), turns)); s.of[node] == "" && len(fit) > 0 {
-			at := slices.Index(turns, fit[0])
-			s.of[node], turns = fit[0], append(slices.Delete(turns, at, at+1), fit[0])
+		if fit := eligible(node, slices.Concat(findNewHosts(current, pinned[node], usable), queue)); s.target[node] == "" && len(fit) > 0 {
+			i := slices.Index(queue, fit[0])
+			s.target[node], queue = fit[0], append(slices.Delete(queue, i, i+1), fit[0])
 		}
-		if err := s.check(from, node, pinned[node]); err != nil {
+		if err := s.checkTarget(snap, node, pinned[node]); err != nil {
 			return s, err
 		}
-		if s.of[node] != "" && !slices.Contains(s.order, node) {
+		if s.target[node] != "" && !slices.Contains(s.order, node) {
 			s.order = append(s.order, node)
 		}
 	}
 	return s, nil
 }
 
-// serversOf returns the apps that a snapshot has pinned to each server, and the servers that its rules and its files name.
-func serversOf(from *Snapshot) (pinned map[string][]spec.App, named []string) {
+// listServers returns the snapshot's pinned apps by server, and the servers named by its placement rules and shared folders.
+func listServers(snap *Snapshot) (pinned map[string][]spec.App, named []string) {
 	pinned = make(map[string][]spec.App)
-	for _, app := range from.State.Apps.All() {
+	for _, app := range snap.State.Apps.All() {
 		named = append(named, app.Placement.Nodes...)
 		for node := range app.Placed {
 			if app.Placement.Pinned {
@@ -67,15 +67,15 @@ func serversOf(from *Snapshot) (pinned map[string][]spec.App, named []string) {
 			}
 		}
 	}
-	for _, folder := range from.Shared {
+	for _, folder := range snap.Shared {
 		named = append(named, folder.Node)
 	}
 	slices.Sort(named)
 	return pinned, slices.Compact(named)
 }
 
-// barred names one of the apps that a server may not run, if there is one. Names of servers do not count, because rename changes them.
-func barred(apps []spec.App, m api.MemberStatus) string {
+// findBarredApp returns the name of an app that m may not run, or "". It ignores rules on server names, which renameServers rewrites.
+func findBarredApp(apps []spec.App, m api.MemberStatus) string {
 	for _, app := range apps {
 		rule := spec.Placement{Zone: app.Placement.Zone, Tags: app.Placement.Tags}
 		if m.NoWorkers && !m.Drained || m.Temporary || !rule.Allows(m.Node, m.Zone, m.Tags) {
@@ -85,72 +85,71 @@ func barred(apps []spec.App, m api.MemberStatus) string {
 	return ""
 }
 
-// homesNow returns those of the present servers to which the apps of a snapshot have moved since.
-func homesNow(have *spec.Cluster, apps []spec.App, present []string) []string {
-	return slices.DeleteFunc(slices.Clone(present), func(node string) bool {
+// findNewHosts returns the usable servers that any of apps has moved to since the snapshot.
+func findNewHosts(current *spec.Cluster, apps []spec.App, usable []string) []string {
+	return slices.DeleteFunc(slices.Clone(usable), func(node string) bool {
 		return !slices.ContainsFunc(apps, func(app spec.App) bool {
-			return have.Apps.Named(app.Name).Placed[node] > 0 && app.Placed[node] == 0
+			return current.Apps.Get(app.Name).Placed[node] > 0 && app.Placed[node] == 0
 		})
 	})
 }
 
-// check refuses a server of the snapshot whose pinned apps or files have no place.
-func (s successors) check(from *Snapshot, node string, pinned []spec.App) error {
+func (s serverMapping) checkTarget(snap *Snapshot, node string, pinned []spec.App) error {
 	const remedy = "nothing was changed; start a server that takes workers, with the former zone and tags"
-	switch to := s.of[node]; {
+	switch to := s.target[node]; {
 	case to == "" && len(pinned) > 0:
 		return api.Errorf(api.CodeConflict, remedy, "no server may take the place of %s: none that is up may run %s", node,
 			strings.Join(spec.NamesOf(pinned), " and "))
-	case to == "" && slices.ContainsFunc(from.Shared, func(f SharedFolder) bool { return f.Node == node }):
+	case to == "" && slices.ContainsFunc(snap.Shared, func(f SharedFolder) bool { return f.Node == node }):
 		return api.Errorf(api.CodeConflict, remedy, "no server may take the place of %s, which has shared files", node)
-	case barred(pinned, s.members[to]) != "":
+	case findBarredApp(pinned, s.members[to]) != "":
 		return api.Errorf(api.CodeConflict, "nothing was changed; start it with its former zone and tags, and without -no-workers",
-			"%s may not run %s, which the snapshot has pinned to it", to, barred(pinned, s.members[to]))
+			"%s may not run %s, which the snapshot has pinned to it", to, findBarredApp(pinned, s.members[to]))
 	}
 	return nil
 }
 
-// followFiles has the pinned apps of a snapshot that exist on other servers move to their files. It returns a message for each that
-// must not move unasked, because it would leave its present data, or find none.
-func (s successors) followFiles(have, want *spec.Cluster, from *Snapshot) (stuck []string) {
-	for name, saved := range from.State.Apps.All() {
-		old, exists := have.Apps.Lookup(name)
-		app, homes := want.Apps.Named(name), slices.Sorted(maps.Keys(s.restored(saved).Placed))
-		now := slices.Sorted(maps.Keys(old.Placed))
+// moveAppsToFiles updates want so that existing pinned apps move to the servers that receive their files. It returns a message for each app
+// that the operator must move explicitly, because the app would leave its current data behind or find none.
+func (s serverMapping) moveAppsToFiles(current, want *spec.Cluster, snap *Snapshot) (stuck []string) {
+	for name, saved := range snap.State.Apps.All() {
+		old, exists := current.Apps.Lookup(name)
+		app, targets := want.Apps.Get(name), slices.Sorted(maps.Keys(s.restoredState(saved).Placed))
+		placed := slices.Sorted(maps.Keys(old.Placed))
 		named := slices.Sorted(slices.Values(app.Placement.Nodes))
-		if !exists || len(homes) == 0 || slices.Equal(now, homes) || slices.Equal(named, homes) {
+		if !exists || len(targets) == 0 || slices.Equal(placed, targets) || slices.Equal(named, targets) {
 			continue
 		}
-		hasFiles := slices.ContainsFunc(from.Shared, func(f SharedFolder) bool { return holdsDataOf(f, saved) })
+		hasFiles := slices.ContainsFunc(snap.Shared, func(f SharedFolder) bool { return holdsPinnedData(f, saved) })
 		isMember := func(node string) bool { return s.members[node].Node != "" }
-		stays := func(node string) bool { // with data of its own, which the snapshot does not replace
+		stays := func(node string) bool { // node has data that the snapshot does not replace
 			m := s.members[node]
-			return isMember(node) && !slices.Contains(homes, node) && app.Placement.Allows(node, m.Zone, m.Tags)
+			return isMember(node) && !slices.Contains(targets, node) && app.Placement.Allows(node, m.Zone, m.Tags)
 		}
-		move := fmt.Sprintf("meshnode change %s -only %[1]s -on-node %s", api.Word(name), api.Word(strings.Join(homes, ",")))
+		move := fmt.Sprintf("meshnode change %s -only %[1]s -on-node %s", api.ShellQuote(name), api.ShellQuote(strings.Join(targets, ",")))
 		switch {
-		case hasFiles && old.Placement.Pinned && slices.ContainsFunc(now, stays):
+		case hasFiles && old.Placement.Pinned && slices.ContainsFunc(placed, stays):
 			stuck = append(stuck, fmt.Sprintf("%s stays on %s, without the files of the snapshot; to move it to them: %s", name,
-				strings.Join(now, ", "), move))
+				strings.Join(placed, ", "), move))
 		case hasFiles:
-			app.Placement.Nodes = homes
+			app.Placement.Nodes = targets
 			want.Apps = want.Apps.With(name, app)
-		case old.Placement.Pinned && len(now) > 0 && !slices.ContainsFunc(now, isMember):
+		case old.Placement.Pinned && len(placed) > 0 && !slices.ContainsFunc(placed, isMember):
 			stuck = append(stuck, fmt.Sprintf("%s is pinned to %s, which is gone, and the snapshot has no files of it; "+
-				"to start it without them: %s", name, strings.Join(now, ", "), move))
+				"to start it without them: %s", name, strings.Join(placed, ", "), move))
 		}
 	}
 	return stuck
 }
 
-// rename returns a snapshot's configuration with the present servers in the apps' rules. An app that still waits for a server goes on so.
-func (s successors) rename(have, from *spec.Cluster) *spec.Cluster {
-	out := *from
-	for name, app := range from.Apps.All() {
+// renameServers returns snap with the mapping applied to placement rules. An app that is still waiting for a server keeps waiting.
+func (s serverMapping) renameServers(current, snap *spec.Cluster) *spec.Cluster {
+	out := *snap
+	for name, app := range snap.Apps.All() {
 		app = app.Clone()
 		for i, node := range app.Placement.Nodes {
-			if s.of[node] != "" && !slices.Contains(have.Apps.Named(name).Placement.Nodes, node) {
-				app.Placement.Nodes[i] = s.of[node]
+			if s.target[node] != "" && !slices.Contains(current.Apps.Get(name).Placement.Nodes, node) {
+				app.Placement.Nodes[i] = s.target[node]
 			}
 		}
 		out.Apps = out.Apps.With(name, app)
@@ -158,30 +157,28 @@ func (s successors) rename(have, from *spec.Cluster) *spec.Cluster {
 	return &out
 }
 
-// restored returns what an app brings from the snapshot.
-func (s successors) restored(saved spec.App) *spec.Restored {
+func (s serverMapping) restoredState(saved spec.App) *spec.Restored {
 	restored := &spec.Restored{Project: saved.Project, Step: saved.Step.State, Since: saved.Since, Placed: make(map[string]int)}
 	if restored.Step == spec.Running {
 		restored.Step = spec.Failed
 	}
 	for node, workers := range saved.Placed {
-		if saved.Placement.Pinned && s.of[node] != "" {
-			restored.Placed[s.of[node]] += workers
+		if saved.Placement.Pinned && s.target[node] != "" {
+			restored.Placed[s.target[node]] += workers
 		}
 	}
 	return restored
 }
 
-// text says where the files of a snapshot go.
-func (s successors) text(from *Snapshot) string {
+func (s serverMapping) formatSummary(snap *Snapshot) string {
 	var b strings.Builder
 	for _, node := range s.order {
-		if s.of[node] != node {
-			fmt.Fprintf(&b, "%s takes the place of the server %s\n", s.of[node], node)
+		if s.target[node] != node {
+			fmt.Fprintf(&b, "%s takes the place of the server %s\n", s.target[node], node)
 		}
 	}
-	for _, f := range from.Shared {
-		fmt.Fprintf(&b, "shared/%s on %s: gets %s, %s, unless it has data of its own there\n", f.Project, s.of[f.Node],
+	for _, f := range snap.Shared {
+		fmt.Fprintf(&b, "shared/%s on %s: gets %s, %s, unless it has data of its own there\n", f.Project, s.target[f.Node],
 			layout.Plural(f.Files, "file"),
 			layout.HumanBytes(uint64(f.Bytes)))
 	}

@@ -15,10 +15,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxSnapshot is the largest configuration that is read, in bytes; one that the node can send is smaller.
-const maxSnapshot = 128 << 20
+// maxConfigBytes is larger than any configuration that a node can send.
+const maxConfigBytes = 128 << 20
 
-// Content is what a whole snapshot holds.
+// Content summarizes a complete snapshot.
 type Content struct {
 	backup.Summary
 	State        *spec.Cluster
@@ -27,7 +27,7 @@ type Content struct {
 	Paths        []SharedPath
 }
 
-// SharedFolder is what a snapshot holds of one project's shared paths on one server.
+// SharedFolder is the saved content of one project's shared paths on one server.
 type SharedFolder struct {
 	Node    string `json:"node"`
 	Project string `json:"project"`
@@ -35,17 +35,17 @@ type SharedFolder struct {
 	Bytes   int64  `json:"bytes"`
 }
 
-// ScanSnapshot reads a snapshot to its end.
-func ScanSnapshot(from io.Reader) (s Content, err error) {
+// ScanSnapshot reads a whole snapshot archive and summarizes it.
+func ScanSnapshot(r io.Reader) (s Content, err error) {
 	var declared []backup.Path
-	var unread error // it counts only if the file is whole
-	s.Summary, err = backup.Read(from, func(h *tar.Header, body io.Reader) error {
+	var parseErr error // reported only if the archive itself is intact
+	s.Summary, err = backup.Read(r, func(h *tar.Header, body io.Reader) error {
 		node, project, rel, isShared := backup.SplitShared(h.Name)
 		switch {
 		case h.Name == backup.Configuration:
-			raw, err := io.ReadAll(io.LimitReader(body, maxSnapshot))
-			if s.State, unread = fsm.ReadSnapshot(raw); unread == nil {
-				declared = listSharedPaths(s.State)
+			raw, err := io.ReadAll(io.LimitReader(body, maxConfigBytes))
+			if s.State, parseErr = fsm.ReadSnapshot(raw); parseErr == nil {
+				declared = listSharedRoots(s.State)
 			}
 			return err
 		case strings.HasPrefix(h.Name, backup.ChunksPrefix):
@@ -60,20 +60,20 @@ func ScanSnapshot(from io.Reader) (s Content, err error) {
 		}
 		return nil
 	})
-	if err == nil && s.State == nil && unread == nil {
+	if err == nil && s.State == nil && parseErr == nil {
 		err = backup.ErrDamaged
 	}
-	return s, cmp.Or(err, unread)
+	return s, cmp.Or(err, parseErr)
 }
 
-// Snapshot is an open file that was found whole. It needs Close.
+// Snapshot is an open, verified snapshot file. The caller must call Close.
 type Snapshot struct {
 	*os.File
 	Content
 	Info fs.FileInfo
 }
 
-// OpenSnapshot reads a file, also one that holds the configuration alone, and says what is wrong with it.
+// OpenSnapshot opens and verifies a snapshot, which is either an archive or a bare configuration.
 func OpenSnapshot(path string) (*Snapshot, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -85,14 +85,14 @@ func OpenSnapshot(path string) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, begin := &Snapshot{File: file, Info: info}, make([]byte, len(backup.Magic))
-	if n, _ := file.ReadAt(begin, 0); string(begin[:n]) == backup.Magic { // the next read reports an error
+	s, magic := &Snapshot{File: file, Info: info}, make([]byte, len(backup.Magic))
+	if n, _ := file.ReadAt(magic, 0); string(magic[:n]) == backup.Magic { // a read error resurfaces on the next read
 		s.Content, err = ScanSnapshot(s.Reader())
-	} else if strings.HasPrefix(string(begin), "\x1f\x8b") || strings.HasPrefix(string(begin), "\x28\xb5\x2f\xfd") {
+	} else if strings.HasPrefix(string(magic), "\x1f\x8b") || strings.HasPrefix(string(magic), "\x28\xb5\x2f\xfd") {
 		err = errors.New("it is compressed; unpack it first, with gunzip or unzstd")
 	} else if n == 0 {
 		err = errors.New("it is empty")
-	} else if info.Size() > maxSnapshot {
+	} else if info.Size() > maxConfigBytes {
 		err = errors.New("it is no snapshot of meshnode")
 	} else {
 		var raw []byte
@@ -107,5 +107,5 @@ func OpenSnapshot(path string) (*Snapshot, error) {
 	return s, nil
 }
 
-// Reader reads the file from its beginning.
+// Reader returns a new reader positioned at the start of the file.
 func (s *Snapshot) Reader() io.Reader { return io.NewSectionReader(s.File, 0, s.Info.Size()) }

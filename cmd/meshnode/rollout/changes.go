@@ -17,37 +17,37 @@ const (
 	ActionDelete = "delete" // only by snapshot restore
 )
 
-// Change is what a plan does with one app. Scripts read it as JSON.
+// Change is the planned change to one app. Scripts read it as JSON.
 type Change struct {
 	App         string       `json:"app"`
 	Action      string       `json:"action"`
 	Renewed     bool         `json:"workers_replaced"`
-	RunsOn      string       `json:"runs_on,omitempty"` // the servers, where it does not run on all
+	RunsOn      string       `json:"runs_on,omitempty"` // the app's servers, if it does not run on all of them
 	Differences []Difference `json:"changes"`
 
 	Before spec.App `json:"-"` // zero for a new app
 	Want   spec.App `json:"-"`
-	renew  bool     // the workers are replaced although no setting requires it
+	renew  bool     // replace the workers even though no setting requires it
 }
 
-// Difference is one key of an app that would change. From and To are JSON; empty where there is no value, and for variables.
+// Difference is one app setting that would change. From and To are JSON, and are empty for unset values and for variables.
 type Difference struct {
 	Key  string `json:"key"`
 	From string `json:"from"`
 	To   string `json:"to"`
 }
 
-// Compare returns what changes when an app takes the place of old, which is zero for a new app.
+// Compare returns the change from old to app. old is zero for a new app.
 func Compare(old, app spec.App) Change {
 	c := Change{App: app.Name, Action: ActionCreate, Before: old, Want: app}
-	if old.Name == "" { // its defaults say nothing
+	if old.Name == "" { // list only settings that differ from the defaults
 		c.Differences = Diff(spec.App{}.WithDefaults(), app)
 		for i := range c.Differences {
 			c.Differences[i].From = ""
 		}
 		return c
 	}
-	if app.Bundle.By = old.Bundle.By; old.Bundle.Name == app.Bundle.Name { // the same files, also from another operator
+	if app.Bundle.By = old.Bundle.By; old.Bundle.Name == app.Bundle.Name { // identical files are no change, even from another operator
 		app.Bundle.Revision = old.Bundle.Revision
 	}
 	c.Differences = Diff(old, app)
@@ -61,13 +61,13 @@ func Compare(old, app spec.App) Change {
 	return c
 }
 
-// Diff returns the keys in which two apps differ, sorted, without those that no file sets.
+// Diff returns the settings in which two apps differ, sorted by key. It ignores fields that an app file cannot set.
 func Diff(old, app spec.App) []Difference {
 	old.Order = old.Order.Lasting()
 	old.Standing, old.Stopped, old.Name, old.Process.Typed = app.Standing, app.Stopped, app.Name, app.Process.Typed
 	out := []Difference{}
 	for _, d := range spec.Diff(old, app) {
-		if IsVariable(d.Key) { // a value may be a password
+		if IsSensitiveKey(d.Key) { // a value may be a password
 			d.From, d.To = "", ""
 		}
 		out = append(out, Difference(d))
@@ -75,26 +75,26 @@ func Diff(old, app spec.App) []Difference {
 	return out
 }
 
-// IsVariable reports whether a key is that of a variable, or of a user's password.
-func IsVariable(key string) bool {
+// IsSensitiveKey reports whether key names an environment variable or a basic auth password.
+func IsSensitiveKey(key string) bool {
 	return strings.HasPrefix(key, "env.") || strings.HasPrefix(key, "process.secret_env.") || strings.Contains(key, ".basic_auth.")
 }
 
-// Describe returns changes as text.
+// Describe formats changes for the terminal.
 func Describe(changes []Change) string {
 	var b strings.Builder
 	for _, c := range changes {
-		b.WriteString(c.App + ": " + c.headline() + "\n")
+		b.WriteString(c.App + ": " + c.formatHeadline() + "\n")
 		var t layout.Table
 		for _, d := range c.Differences {
-			what := layout.OrDash(d.From) + " -> " + layout.OrDash(d.To)
+			text := layout.OrDash(d.From) + " -> " + layout.OrDash(d.To)
 			switch {
 			case d.From == "" && d.To == "":
-				what = "changes"
+				text = "changes"
 			case c.Action == ActionCreate:
-				what = d.To
+				text = d.To
 			}
-			t.Row("  "+d.Key, what)
+			t.Row("  "+d.Key, text)
 		}
 		if c.RunsOn != "" {
 			t.Row("  runs on", c.RunsOn)
@@ -104,7 +104,7 @@ func Describe(changes []Change) string {
 	return b.String()
 }
 
-func (c Change) headline() string {
+func (c Change) formatHeadline() string {
 	switch {
 	case c.Action == ActionCreate:
 		return "is new"

@@ -1,10 +1,10 @@
-// Package rollout plans a change of apps, and carries it out. start, apply, reload, change and deploy all go through it.
+// Package rollout plans changes to apps, applies them and waits for the result, for the start, apply, reload, change and deploy commands.
+// Changes are sent either app by app or as a deployment: an ordered set of changes that the cluster leader executes.
 //
 // Concurrency: NewPlan is pure. A Runner belongs to one goroutine.
 //
-// Errors: they are sentences for the operator. A Runner gives each app's error to its Observer, beside the outcome.
+// Errors: messages are worded for the operator. A Runner passes each app's error to its Observer along with the outcome.
 //
-// Read plan.go, changes.go (what differs, and its text), files.go (where data stays), requests.go (what the node is asked),
-// runner.go, then outcome.go.
-// wait.go, settle.go and follow.go watch a change until it ends; clients.go checks that clients reach the result.
+// Read plan.go, changes.go (diffs), files.go (keeping apps with their data), requests.go, runner.go, then outcome.go. wait.go, settle.go
+// and follow.go watch a change until it ends; clients.go checks that clients can reach the app.
 package rollout

@@ -13,8 +13,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// CheckFiles refuses a plan that would start an app away from the files that it has written, unless LeaveFiles allows that. The notes say
-// where files stay behind, and where a newly pinned app stays.
+// CheckFiles rejects a plan that would start an app on a server without the files it has written, unless LeaveFiles is set. The notes
+// report files that are left behind, and the server of each app that becomes pinned (tied to the disk that holds its files).
 func (p Plan) CheckFiles() (notes []string, err error) {
 	for _, c := range p.Changes {
 		app, old := c.Want, c.Before
@@ -26,20 +26,20 @@ func (p Plan) CheckFiles() (notes []string, err error) {
 		if !isMoved && !old.Stopped || !app.HasOwnFiles() {
 			continue
 		}
-		note, refusal := p.checkApp(old, app)
-		if note == "" && refusal == nil && app.Placement.Pinned && !old.Placement.Pinned && app.Placement.Single() {
+		note, appErr := p.checkApp(old, app)
+		if note == "" && appErr == nil && app.Placement.Pinned && !old.Placement.Pinned && app.Placement.IsSingle() {
 			note = describePin(app, p.current.Data.ServersOf(app.Bundle))
 		}
 		if note != "" {
 			notes = append(notes, note)
 		}
-		err = errors.Join(err, refusal)
+		err = errors.Join(err, appErr)
 	}
 	return notes, err
 }
 
-// WarnOfRestore names the files that the apps of a snapshot will be away from. A pinned app that does not exist returns to its Placed.
-func WarnOfRestore(current Cluster, saved []spec.App) (notes []string) {
+// RestoreWarnings lists the files that a restore would separate from their apps. A deleted pinned app returns to its saved servers.
+func RestoreWarnings(current Cluster, saved []spec.App) (notes []string) {
 	p := Plan{Options: Options{LeaveFiles: true}, current: current}
 	for _, app := range saved {
 		old := current.Apps[app.Name]
@@ -48,7 +48,7 @@ func WarnOfRestore(current Cluster, saved []spec.App) (notes []string) {
 		} else if !app.Placement.Pinned {
 			app.Placed = nil
 		}
-		if old.Stopped || old.Bundle.Project != app.Bundle.Project { // another app may have had its files meanwhile
+		if old.Stopped || old.Bundle.Project != app.Bundle.Project { // another app may have used the files meanwhile
 			old = spec.App{}
 		}
 		if note, _ := p.checkApp(old, app); note != "" && app.HasOwnFiles() {
@@ -59,74 +59,73 @@ func WarnOfRestore(current Cluster, saved []spec.App) (notes []string) {
 }
 
 func (p Plan) checkApp(old, app spec.App) (note string, err error) {
-	homes, after := p.current.Data.ServersOf(app.Bundle), p.predictServers(app)
-	isAfter := func(node string) bool { _, runs := after[node]; return runs }
+	dataNodes, targets := p.current.Data.ServersOf(app.Bundle), p.predictServers(app)
+	isTarget := func(node string) bool { _, runs := targets[node]; return runs }
 	gainsPin := app.Placement.Pinned && !old.Placement.Pinned
-	left := slices.DeleteFunc(slices.Clone(homes), func(node string) bool {
-		return isAfter(node) || old.Name != "" && !old.Stopped && !gainsPin && !p.ranOn(old, node) // it was away from those before
+	abandoned := slices.DeleteFunc(slices.Clone(dataNodes), func(node string) bool {
+		return isTarget(node) || old.Name != "" && !old.Stopped && !gainsPin && !p.hasRunOn(old, node) // already ran without these files
 	})
-	paths, to := strings.Join(app.Bundle.SharedPaths, ", "), strings.Join(slices.Sorted(maps.Keys(after)), ", ")
-	keepsSome := slices.ContainsFunc(homes, isAfter)
+	paths, to := strings.Join(app.Bundle.SharedPaths, ", "), strings.Join(slices.Sorted(maps.Keys(targets)), ", ")
+	keepsSome := slices.ContainsFunc(dataNodes, isTarget)
 	// The operator has chosen among the servers with files, or has allowed the app to move.
 	isChosen := keepsSome && (!app.Placement.Pinned || old.Stopped || !old.Placement.Pinned && len(app.Placement.Nodes) > 0) ||
 		app.LooksLikeStep() && len(app.Placement.Nodes) > 0 ||
-		app.Placement.Once() && slices.ContainsFunc(homes, func(node string) bool { return p.allows(app, node) })
+		app.Placement.IsMovableSingle() && slices.ContainsFunc(dataNodes, func(node string) bool { return p.mayRunOn(app, node) })
 	switch {
-	case len(left) == 0:
+	case len(abandoned) == 0:
 		return "", nil
-	case len(after) == 0:
+	case len(targets) == 0:
 		return "", api.Errorf(api.CodeConflict, "bring that server back; to go on without the files, name another one and add -leave-files",
-			"%s cannot start: its files (%s) are on %s, which is down or drained", app.Name, paths, strings.Join(left, ", "))
+			"%s cannot start: its files (%s) are on %s, which is down or drained", app.Name, paths, strings.Join(abandoned, ", "))
 	case p.LeaveFiles || isChosen:
-		return "warning: " + app.DescribeLeftFiles(left), nil
+		return "warning: " + app.DescribeLeftFiles(abandoned), nil
 	}
 	return "", api.Errorf(api.CodeConflict, fmt.Sprintf("keep it there with on: { node: %s } or -on-node; or go on without them: "+
 		"-leave-files",
-		left[0]), "nothing was changed: %s would run on %s, and its files (%s) on %s would stay behind", app.Name, to, paths,
-		strings.Join(left, ", "))
+		abandoned[0]), "nothing was changed: %s would run on %s, and its files (%s) on %s would stay behind", app.Name, to, paths,
+		strings.Join(abandoned, ", "))
 }
 
-func describePin(app spec.App, homes []string) string {
+func describePin(app spec.App, dataNodes []string) string {
 	paths := strings.Join(app.Bundle.SharedPaths, ", ")
 	where := fmt.Sprintf("on its server, which gets its shared files (%s)", paths)
-	if len(homes) > 0 {
-		where = fmt.Sprintf("on %s, where its shared files are (%s)", strings.Join(homes, ", "), paths)
+	if len(dataNodes) > 0 {
+		where = fmt.Sprintf("on %s, where its shared files are (%s)", strings.Join(dataNodes, ", "), paths)
 	}
 	return fmt.Sprintf("%s is pinned: it stays %s, also while that one is away; pinned: false, or -pinned=false, lets it go on "+
 		"without them",
 		app.Name, where)
 }
 
-// ranOn reports whether an app has had workers on a server.
-func (p Plan) ranOn(old spec.App, node string) bool {
+func (p Plan) hasRunOn(old spec.App, node string) bool {
 	if old.Placement.Total > 0 {
 		return old.Placed[node] > 0
 	}
-	return p.allows(old, node)
+	return p.mayRunOn(old, node)
 }
 
-// allows reports whether a server may run an app once it is up and not drained.
-func (p Plan) allows(app spec.App, node string) bool {
+// mayRunOn reports whether a server may run an app once it is up and not drained.
+func (p Plan) mayRunOn(app spec.App, node string) bool {
 	return slices.ContainsFunc(p.current.Servers, func(m api.MemberStatus) bool {
 		return m.Node == node && m.Status != "left" && (!m.NoWorkers || m.Drained) && m.MayRun(app)
 	})
 }
 
-// predictServers returns the servers that would run an app, as the leader chooses them. The numbers of workers are 0 without a total.
+// predictServers returns the worker count per server that the leader would choose. Counts are 0 if the app has no Placement.Total.
 func (p Plan) predictServers(app spec.App) map[string]int {
-	hosts, everywhere := FindHosts(p.current.Servers, app), make(map[string]int)
+	hosts, allowed := FindHosts(p.current.Servers, app), make(map[string]int)
 	for _, m := range p.current.Servers {
-		isAway := p.allows(app, m.Node) && !slices.ContainsFunc(hosts, func(h reconcile.Host) bool { return h.Name == m.Node })
+		isAway := p.mayRunOn(app, m.Node) && !slices.ContainsFunc(hosts, func(h reconcile.Host) bool { return h.Name == m.Node })
 		if isAway && app.Placement.Pinned && app.Placed[m.Node] > 0 {
-			hosts = append(hosts, reconcile.Host{Name: m.Node, Away: true})
+			hosts = append(hosts, reconcile.Host{Name: m.Node, Unavailable: true})
 		}
-		if p.allows(app, m.Node) {
-			everywhere[m.Node] = 0
+		if p.mayRunOn(app, m.Node) {
+			allowed[m.Node] = 0
 		}
 	}
 	if app.Placement.Total == 0 {
-		return everywhere
+		return allowed
 	}
-	homes := slices.DeleteFunc(p.current.Data.ServersOf(app.Bundle), func(node string) bool { return !p.allows(app, node) })
-	return reconcile.Spread(app.Placement.Total, app.Placed, reconcile.NearFiles(hosts, app, homes, maps.All(p.current.Apps)))
+	dataNodes := slices.DeleteFunc(p.current.Data.ServersOf(app.Bundle), func(node string) bool { return !p.mayRunOn(app, node) })
+	return reconcile.Spread(app.Placement.Total, app.Placed, reconcile.ApplyFileAffinity(hosts, app, dataNodes, maps.All(p.current.Apps)))
 }

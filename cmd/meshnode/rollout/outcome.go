@@ -15,12 +15,12 @@ const (
 	Failed     = "failed"
 	RolledBack = "rolled-back" // the new release was refused and the old one is kept
 	Refused    = "refused"     // the configuration was not changed
-	Open       = "open"        // the command has not waited for the end
+	Pending    = "open"        // the command did not wait for the result
 	Unchanged  = "unchanged"   // there was nothing to change
-	Held       = "held"        // some nodes have it, and the others wait for promote
+	Held       = "held"        // a canary runs on some nodes; the others wait for promote
 )
 
-// Outcome is the result of a change of one app. Scripts read it as JSON.
+// Outcome is the result of a change to one app. Scripts read it as JSON.
 type Outcome struct {
 	App      string             `json:"app"`
 	Index    uint64             `json:"index"`
@@ -29,20 +29,20 @@ type Outcome struct {
 	Error    string             `json:"error"`
 	Nodes    []api.NodeProgress `json:"nodes"`
 	Refused  *api.Refusal       `json:"refused,omitempty"`
-	stepOver bool               // a step has run, and the nodes were not asked about it
+	stepDone bool               // a step (run-once app) finished, and Nodes was not fetched
 }
 
-// Succeeded reports whether the app has neither failed nor was refused.
+// Succeeded reports whether the change did not fail and was not refused or rolled back.
 func (o Outcome) Succeeded() bool {
 	return o.Outcome != Failed && o.Outcome != Refused && o.Outcome != RolledBack
 }
 
-// Text describes an outcome that has succeeded. For one that is Done, it assumes that the app was to run.
+// Text describes a successful outcome. For Done, it assumes that the app was meant to run.
 func (o Outcome) Text() string {
 	switch {
-	case o.Outcome == Open:
-		return o.App + ": the change is on its way; look with: meshnode describe " + api.Word(o.App)
-	case o.stepOver:
+	case o.Outcome == Pending:
+		return o.App + ": the change is on its way; look with: meshnode describe " + api.ShellQuote(o.App)
+	case o.stepDone:
 		return fmt.Sprintf("%s: release %d has run", o.App, o.Release)
 	case o.Outcome == Held:
 		return describeHeld(o)
@@ -52,30 +52,29 @@ func (o Outcome) Text() string {
 	return describeRunning(o)
 }
 
-// judgeNodes tells from the nodes' last states what came out.
-func judgeNodes(o Outcome) (Outcome, error) {
-	var reasons []string // each said once, behind the nodes it holds for
+func outcomeFromNodes(o Outcome) (Outcome, error) {
+	var reasons []string // distinct, later prefixed with the affected nodes
 	nodes := make(map[string][]string)
 	kept := uint64(0)
 	for _, n := range o.Nodes {
 		if n.State != api.StateFailed {
 			continue
 		}
-		why := orUnknown(n.Error)
-		if nodes[why] == nil {
-			reasons = append(reasons, why)
+		reason := orUnknown(n.Error)
+		if nodes[reason] == nil {
+			reasons = append(reasons, reason)
 		}
-		nodes[why] = append(nodes[why], n.Node)
+		nodes[reason] = append(nodes[reason], n.Node)
 		if n.Release != 0 && n.Release != o.Release {
 			kept = n.Release
 		}
 	}
-	for i, why := range reasons {
-		reasons[i] = strings.Join(nodes[why], ", ") + ": " + why
+	for i, reason := range reasons {
+		reasons[i] = strings.Join(nodes[reason], ", ") + ": " + reason
 	}
 	switch {
 	case o.Refused != nil:
-		return judgeRefusal(o, reasons)
+		return outcomeFromRefusal(o, reasons)
 	case len(reasons) == 0:
 		o.Outcome = Done
 		return o, nil
@@ -84,27 +83,28 @@ func judgeNodes(o Outcome) (Outcome, error) {
 		return o, fmt.Errorf("%s: release %d is refused, release %d goes on (%s)", o.App, o.Release, kept, strings.Join(reasons, "; "))
 	default:
 		o.Outcome = Failed
-		return o, errors.New(o.App + ": does not run (" + strings.Join(reasons, "; ") + "); look with: meshnode logs " + api.Word(o.App))
+		return o, errors.New(o.App + ": does not run (" + strings.Join(reasons, "; ") + "); look with: meshnode logs " +
+			api.ShellQuote(o.App))
 	}
 }
 
-// judgeRefusal returns the outcome of a release that was rolled back everywhere; failing says where that did not work either.
-func judgeRefusal(o Outcome, failing []string) (Outcome, error) {
+// outcomeFromRefusal handles a release that was rolled back everywhere. failing describes nodes where the old release fails too.
+func outcomeFromRefusal(o Outcome, failing []string) (Outcome, error) {
 	o.Outcome = RolledBack
-	why := o.Refused.Reason
+	reason := o.Refused.Reason
 	if o.Refused.Node != "" {
-		why = o.Refused.Node + ": " + why
+		reason = o.Refused.Node + ": " + reason
 	}
-	text := fmt.Sprintf("%s: release %d is refused, release %d goes on everywhere (%s)", o.App, o.Refused.Release, o.Refused.Kept, why)
+	text := fmt.Sprintf("%s: release %d is refused, release %d goes on everywhere (%s)", o.App, o.Refused.Release, o.Refused.Kept, reason)
 	if len(failing) > 0 {
-		text = fmt.Sprintf("%s: release %d is refused (%s), and release %d does not start again (%s); it is tried until it does, look with: meshnode describe %s",
-			o.App, o.Refused.Release, why, o.Refused.Kept, strings.Join(failing, "; "), api.Word(o.App))
+		text = fmt.Sprintf("%s: release %d is refused (%s), and release %d does not start again (%s); it is tried until it does, "+
+			"look with: meshnode describe %s",
+			o.App, o.Refused.Release, reason, o.Refused.Kept, strings.Join(failing, "; "), api.ShellQuote(o.App))
 	}
 	return o, errors.New(text)
 }
 
-// describeEnded is the result of a change after which workers have done their work and ended.
-func describeEnded(o Outcome, ready, want, ended int, note string) string {
+func describeFinishedWorkers(o Outcome, ready, want, ended int, note string) string {
 	if ready == 0 && ended == 1 {
 		return fmt.Sprintf("%s: release %d has run: %s", o.App, o.Release, note)
 	}
@@ -115,13 +115,12 @@ func describeEnded(o Outcome, ready, want, ended int, note string) string {
 		layout.Plural(want, "worker"), ended, note)
 }
 
-// describeRunning is the result of a change after which the app runs.
 func describeRunning(o Outcome) string {
-	ready, want, nodes, ended, waits, note := 0, 0, 0, 0, 0, ""
+	ready, want, nodes, ended, waiting, note := 0, 0, 0, 0, 0, ""
 	for _, n := range o.Nodes {
 		ready += n.Ready
 		want += n.Want
-		waits += n.Waits
+		waiting += n.Waits
 		if ended += n.Ended; n.Ended > 0 {
 			note = n.Note
 		}
@@ -132,11 +131,11 @@ func describeRunning(o Outcome) string {
 	if want == 0 {
 		return fmt.Sprintf("%s: release %d, no workers are wanted", o.App, o.Release)
 	}
-	if waits > 0 && waits == ended && ready == 0 {
+	if waiting > 0 && waiting == ended && ready == 0 {
 		return fmt.Sprintf("%s: release %d is there; it runs %s", o.App, o.Release, note)
 	}
 	if ended > 0 {
-		return describeEnded(o, ready, want, ended, note)
+		return describeFinishedWorkers(o, ready, want, ended, note)
 	}
 	return fmt.Sprintf("%s: release %d runs, %d of %s ready on %s", o.App, o.Release, ready, layout.Plural(want, "worker"),
 		layout.Plural(nodes, "node"))
@@ -150,16 +149,17 @@ func orUnknown(reason string) string {
 }
 
 func describeHeld(o Outcome) string {
-	var on []string
+	var nodes []string
 	for _, n := range o.Nodes {
 		if n.State == api.StateDone {
-			on = append(on, n.Node)
+			nodes = append(nodes, n.Node)
 		}
 	}
 	if len(o.Nodes) == 0 {
 		return fmt.Sprintf("%s: release %d waits for the promotion", o.App, o.Release)
 	}
-	app := api.Word(o.App)
-	return fmt.Sprintf("%s: release %d runs on %s, and the release before on the other servers; for all of them: meshnode promote %s; to take it back: meshnode rollback %s",
-		o.App, o.Release, strings.Join(on, ", "), app, app)
+	app := api.ShellQuote(o.App)
+	return fmt.Sprintf("%s: release %d runs on %s, and the release before on the other servers; for all of them: meshnode promote %s; "+
+		"to take it back: meshnode rollback %s",
+		o.App, o.Release, strings.Join(nodes, ", "), app, app)
 }

@@ -5,27 +5,27 @@ import (
 	"meshnode/store/spec"
 )
 
-// Cluster is what a plan knows of the cluster.
+// Cluster is the cluster state that a plan is based on.
 type Cluster struct {
-	Apps    api.Apps           // at least those that the plan is about, if they exist
+	Apps    api.Apps           // must include every existing app that the plan touches
 	Servers []api.MemberStatus // may be empty if no app has a placement
 	Data    spec.DataMap       // may be empty if no app has shared paths
 }
 
-// Options say what a command wants besides making the apps as described.
+// Options controls how a plan is applied.
 type Options struct {
-	Start   bool       // stopped apps start
-	Renew   bool       // the workers of unchanged apps are replaced
-	Order   spec.Order // in which they are replaced; empty for each app's own
-	Replace bool       // an app takes the place of one of its name that the plan has not seen
+	Start   bool       // start stopped apps
+	Renew   bool       // replace the workers of unchanged apps too
+	Order   spec.Order // worker replacement order; empty for each app's own
+	Replace bool       // overwrite an app of the same name that the plan has not seen
 
 	Grouping      Grouping
-	Project       string // empty for apps that run in place
-	SkipSteps     bool   // steps get their settings, and do not run
+	Project       string // empty for apps that run in place, without a deploy
+	SkipSteps     bool   // update steps (run-once apps, like migrations) without running them
 	Canary, Share int    // as in api.StartRequest
-	LeaveFiles    bool   // an app may start away from its written files
+	LeaveFiles    bool   // allow moving an app away from the files it has written
 
-	// These are as in api.DeployRequest.
+	// See api.DeployRequest for these fields.
 	Source                         *spec.Source
 	Renamed                        map[string]string
 	Splits, AllowProductionSecrets bool
@@ -33,42 +33,42 @@ type Options struct {
 	StopsRenamed bool
 }
 
-// Grouping says whether the apps of a plan change in one deployment.
+// Grouping selects whether a plan is sent as one deployment, which the cluster leader executes, or as a request per app.
 type Grouping int
 
-// The groupings.
+// Grouping values.
 const (
-	InOrder   Grouping = iota // a deployment if there is an order to keep
+	InOrder   Grouping = iota // a deployment only if the order matters
 	AsOneUnit                 // always a deployment
-	OneByOne                  // never; the plan has not read the apps
+	OneByOne                  // never a deployment; the existing apps were not fetched
 )
 
-// Plan is what becomes of some apps.
+// Plan lists the changes that bring a set of apps to their desired state.
 type Plan struct {
 	Options
 	Changes []Change // in the order of the app file
 	current Cluster
 }
 
-// NewPlan compares apps as they are described with the cluster.
-func NewPlan(current Cluster, desired []spec.App, o Options) Plan {
-	p := Plan{Options: o, current: current}
+// NewPlan compares the desired apps with the current cluster state.
+func NewPlan(current Cluster, desired []spec.App, opts Options) Plan {
+	p := Plan{Options: opts, current: current}
 	for _, app := range desired {
 		old := current.Apps[app.Name]
-		want := app // without a version to compare it with, the node adds its own defaults
-		if o.Grouping != OneByOne {
-			want = BaseOn(app, old, o.Start || o.Renew)
+		want := app // with OneByOne, the node applies its own defaults
+		if opts.Grouping != OneByOne {
+			want = InheritState(app, old, opts.Start || opts.Renew)
 		}
 		c := Compare(old, want)
-		c.renew = o.Renew && old.Name != "" && !old.Stopped && !want.Stopped && !want.Job() && old.SameProcess(want)
+		c.renew = opts.Renew && old.Name != "" && !old.Stopped && !want.Stopped && !want.Job() && old.SameProcess(want)
 		c.Renewed, c.RunsOn = c.Renewed || c.renew, p.describeServers(want)
 		p.Changes = append(p.Changes, p.withPredecessor(c)...)
 	}
 	return p
 }
 
-// withPredecessor adds the stop of the app that a renamed one replaces. A site's new workers are ready before that. Other apps may need
-// its port, or must not run twice.
+// withPredecessor returns c and, for a renamed app, a change that stops the old app. A site is stopped once the new workers are ready.
+// Other apps are stopped first, because the new app may need their port or must not run twice.
 func (p Plan) withPredecessor(c Change) []Change {
 	old := p.current.Apps[p.Renamed[c.App]]
 	if !p.StopsRenamed || old.Name == "" || old.Stopped {
@@ -83,9 +83,8 @@ func (p Plan) withPredecessor(c Change) []Change {
 	return []Change{stop, c}
 }
 
-// BaseOn completes a described app with what no file says: the version that it replaces, and whether it is stopped. old is zero for a
-// new app.
-func BaseOn(app, old spec.App, start bool) spec.App {
+// InheritState fills in app's defaults, and takes the version and stopped state from old, which is zero for a new app.
+func InheritState(app, old spec.App, start bool) spec.App {
 	app = app.WithDefaults()
 	if old.Name == "" {
 		return app
@@ -124,7 +123,7 @@ func (p Plan) IsEmpty() bool {
 	return true
 }
 
-// Summary is the text that a command prints before it carries the plan out. It leaves out unchanged apps, and the keys of new ones.
+// Summary returns the text to print before applying the plan. It omits unchanged apps and the settings of new apps.
 func (p Plan) Summary() string {
 	var shown []Change
 	for _, c := range p.Changes {
@@ -138,7 +137,7 @@ func (p Plan) Summary() string {
 	return Describe(shown)
 }
 
-// hasStep reports whether an app may have to wait for a step, or a step has its outcome recorded.
+// hasStep reports whether the plan has a step that other apps may have to wait for, or whose outcome is recorded.
 func (p Plan) hasStep() bool {
 	for i, c := range p.Changes {
 		if c.Want.LooksLikeStep() && len(c.Before.Learned) == 0 && p.mayBeStep(i) {
@@ -148,18 +147,18 @@ func (p Plan) hasStep() bool {
 	return false
 }
 
-// mayBeStep reports whether the place of an app allows that. The last one of a PM2 file may be a program that never ends.
+// mayBeStep reports whether the app at position i can be a step. The last app in a PM2 file may be a program that never exits.
 func (p Plan) mayBeStep(i int) bool {
 	c := p.Changes[i]
 	return i < len(p.Changes)-1 || !c.Before.Step.IsZero() || i > 0 && c.Want.Placement.Total == 1
 }
 
-// needsDeployment reports whether the leader carries the plan out. A deployment locks its apps, so it is not used without need.
+// needsDeployment reports whether the leader must execute the plan. A deployment locks its apps, so it is avoided where possible.
 func (p Plan) needsDeployment(detach bool) bool {
 	return p.Grouping == AsOneUnit || p.Grouping == InOrder && (p.hasStep() || !detach && len(p.Changes) > 1)
 }
 
-// worksOneByOne reports whether single requests give the same result, as servers without deployments need it.
-func (p Plan) worksOneByOne() bool {
+// canApplySeparately reports whether per-app requests give the same result, as a fallback for servers too old for deployments.
+func (p Plan) canApplySeparately() bool {
 	return !p.hasStep() && (p.Project == "" || len(p.Changes) == 1 && !p.Changes[0].Want.IsStaged())
 }

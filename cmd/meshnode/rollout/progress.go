@@ -8,34 +8,32 @@ import (
 	"meshnode/node/api"
 )
 
-// LargeUpload is the size from which the progress of files is shown (bytes).
+// LargeUpload is the minimum size, in bytes, for which transfer progress is shown.
 const LargeUpload = 64 << 20
 
-// noteProgress prints a line for every node whose state has changed.
-func (w *watcher) noteProgress(p api.Progress) {
+func (w *watcher) reportNodeChanges(p api.Progress) {
 	for _, n := range p.Nodes {
-		if n.State == api.StateWaiting || n.State == api.StateDone && n.Want == 0 && w.shown[n.Node] == "" && !p.Done { // it may still be given a worker
+		if n.State == api.StateWaiting || n.State == api.StateDone && n.Want == 0 && w.shown[n.Node] == "" && !p.Done { // may get workers
 			continue
 		}
 		line := DescribeProgress(n)
 		if p.Refused != nil {
 			line = fmt.Sprintf("release %d, %s", p.Refused.Kept, line)
 		}
-		if again := n.Node + "\n" + line; w.shown[again] == "" {
-			w.shown[n.Node], w.shown[again] = line, line
-			w.note("%s on %s: %s", p.App, n.Node, line)
+		if key := n.Node + "\n" + line; w.shown[key] == "" {
+			w.shown[n.Node], w.shown[key] = line, line
+			w.notef("%s on %s: %s", p.App, n.Node, line)
 		}
 	}
 }
 
-// noteTail prints the last output of the worker that a release was refused for.
-func (r *Runner) noteTail(app string, of *api.Refusal) {
-	if of != nil && len(of.Tail) > 0 { // one write, so that the lines of other apps do not come between
-		r.note("%s: the last lines of its worker on %s:\n  %s", app, of.Node, strings.Join(of.Tail, "\n  "))
+func (r *Runner) reportLogTail(app string, refusal *api.Refusal) {
+	if refusal != nil && len(refusal.Tail) > 0 { // a single write, so that other apps' lines do not interleave
+		r.notef("%s: the last lines of its worker on %s:\n  %s", app, refusal.Node, strings.Join(refusal.Tail, "\n  "))
 	}
 }
 
-// DescribeProgress says how far one node is.
+// DescribeProgress formats one node's progress.
 func DescribeProgress(n api.NodeProgress) string {
 	ready := fmt.Sprintf("%d of %s ready", n.Ready, layout.Plural(n.Want, "worker"))
 	switch {
@@ -60,31 +58,30 @@ func DescribeProgress(n api.NodeProgress) string {
 	}
 }
 
-// noteFiles says how the files of a release come along, and what the one before had that the new one has not.
-func (w *watcher) noteFiles(p api.Progress) {
+// reportFiles prints transfer progress, and warns of incompatible modules and of app-written files that the new release lacks.
+func (w *watcher) reportFiles(p api.Progress) {
 	for _, n := range p.Nodes {
 		if n.Files == nil {
 			continue
 		}
 		if line := describeDelivery(*n.Files); line != "" && w.shown["files of "+n.Node] != line {
 			w.shown["files of "+n.Node] = line
-			w.note("%s on %s: %s", p.App, n.Node, line)
+			w.notef("%s on %s: %s", p.App, n.Node, line)
 		}
-		if unfit := strings.Join(n.Files.Unfit, "; "); unfit != "" && w.shown["unfit"] != unfit {
-			w.shown["unfit"] = unfit
-			w.note("warning: modules of %s do not run on %s: %s. If the app needs them, have a server install them: "+
-				"-build-on server", p.App, n.Node, unfit)
+		if modules := strings.Join(n.Files.Unfit, "; "); modules != "" && w.shown["unfit"] != modules {
+			w.shown["unfit"] = modules
+			w.notef("warning: modules of %s do not run on %s: %s. If the app needs them, have a server install them: "+
+				"-build-on server", p.App, n.Node, modules)
 		}
 		if lost := strings.Join(n.Files.Lost, ", "); lost != "" && w.shown["lost"] == "" {
 			w.shown["lost"] = lost
-			w.note("warning: %s has written into its folder on %s, and the new release has none of it: "+
+			w.notef("warning: %s has written into its folder on %s, and the new release has none of it: "+
 				"%s. To keep it, roll back and then list it in shared_paths; otherwise it moves to left/ in the data folder",
 				p.App, n.Node, lost)
 		}
 	}
 }
 
-// describeDelivery says how far a server is with the files, by quarters.
 func describeDelivery(d api.Delivery) string {
 	switch {
 	case d.Ready:
@@ -92,7 +89,7 @@ func describeDelivery(d api.Delivery) string {
 	case d.Error != "":
 		return "its files are not there yet: " + d.Error
 	case d.Total < LargeUpload:
-		return "" // it is over before it can be read
+		return "" // too quick to be worth showing
 	}
 	return fmt.Sprintf("%d%% of %s of files are there", d.Done*4/d.Total*25, layout.HumanBytes(uint64(d.Total)))
 }

@@ -9,7 +9,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// Request returns the deployment that carries the plan out.
+// Request returns the deployment request for the plan.
 func (p Plan) Request() api.DeployRequest {
 	req := api.DeployRequest{Project: p.Project, SkipSteps: p.SkipSteps, Canary: p.Canary, Share: p.Share,
 		Source: p.Source, Renamed: p.Renamed, Splits: p.Splits, AllowProductionSecrets: p.AllowProductionSecrets}
@@ -22,7 +22,7 @@ func (p Plan) Request() api.DeployRequest {
 	return req
 }
 
-// withOrder gives an app the order that the command asks for, for this release only.
+// withOrder applies the plan's worker replacement order to app, for this release only.
 func (p Plan) withOrder(app spec.App) spec.App {
 	if p.Order == spec.OrderStopFirst && app.Order == spec.OrderStartFirst && !app.Job() {
 		app.Order = spec.OrderRestart
@@ -30,8 +30,7 @@ func (p Plan) withOrder(app spec.App) spec.App {
 	return app
 }
 
-// sendOne carries out the change of one app without a deployment.
-func (p Plan) sendOne(ctx context.Context, client *api.Client, name string) (changed api.Change, err error) {
+func (p Plan) sendSingleChange(ctx context.Context, client *api.Client, name string) (changed api.Change, err error) {
 	c := p.Find(name)
 	switch {
 	case c.Action != ActionNone || p.Grouping == AsOneUnit && !c.Before.SameSettings(c.Want):
@@ -52,7 +51,7 @@ func (p Plan) sendOne(ctx context.Context, client *api.Client, name string) (cha
 	return changed, err
 }
 
-// Put makes one app what a request says. old is the version that the operator has seen.
+// Put creates or updates one app. old is the version that the request is based on.
 func Put(ctx context.Context, client *api.Client, old spec.App, r api.StartRequest) (api.Change, error) {
 	apps := []spec.App{r.App}
 	return sendWithRebase(ctx, client, apps, api.Apps{old.Name: old}, func() (api.Change, error) {
@@ -61,38 +60,38 @@ func Put(ctx context.Context, client *api.Client, old spec.App, r api.StartReque
 	})
 }
 
-// sendWithRebase repeats a request that has met a newer version of its apps. The servers change their own records of an app at any time,
-// such as where its workers listen; only a change by another operator is a real conflict. It updates apps in place.
+// sendWithRebase calls send and retries after version conflicts, updating apps in place. Servers update an app's bookkeeping, such as its
+// listen addresses, at any time; only a change by another operator is a real conflict.
 func sendWithRebase[T any](ctx context.Context, client *api.Client, apps []spec.App, before api.Apps, send func() (T, error)) (T, error) {
 	for {
-		answer, err := send()
-		if api.CodeOf(err) != api.CodeConflict || !rebase(ctx, client, apps, before) {
-			return answer, err
+		resp, err := send()
+		if api.CodeOf(err) != api.CodeConflict || !rebaseApps(ctx, client, apps, before) {
+			return resp, err
 		}
 	}
 }
 
-// rebase reports whether trying again may help.
-func rebase(ctx context.Context, client *api.Client, apps []spec.App, before api.Apps) (moved bool) {
-	present, err := client.Apps(ctx, spec.NamesOf(apps))
+// rebaseApps bases apps on their latest versions if only the bookkeeping has changed, and reports whether a retry may succeed.
+func rebaseApps(ctx context.Context, client *api.Client, apps []spec.App, before api.Apps) (changed bool) {
+	current, err := client.Apps(ctx, spec.NamesOf(apps))
 	for i, app := range apps {
-		old, now := before[app.Name], present[app.Name]
-		if err != nil || now.Release != old.Release || now.Stopped != old.Stopped || len(Diff(old.Masked(), now)) > 0 {
+		old, latest := before[app.Name], current[app.Name]
+		if err != nil || latest.Release != old.Release || latest.Stopped != old.Stopped || len(Diff(old.Masked(), latest)) > 0 {
 			return false
 		}
-		moved = moved || now.Modified != app.Modified
-		apps[i].Standing = now.Standing
+		changed = changed || latest.Modified != app.Modified
+		apps[i].Standing = latest.Standing
 	}
-	return moved
+	return changed
 }
 
-// splitBySize divides apps into deployments that fit into one command of the store.
+// splitBySize divides apps into deployments that each fit into one Raft command.
 func splitBySize(apps []spec.App) (parts [][]spec.App) {
-	const mostBytes = 320 << 10 // sealing and defaults add to it
+	const maxBytes = 320 << 10 // leaves room for encryption and defaults
 	size := 0
 	for _, app := range apps {
 		text, err := json.Marshal(app)
-		if size += len(text); parts == nil || err != nil || size > mostBytes || len(parts[len(parts)-1]) == spec.MaxItems {
+		if size += len(text); parts == nil || err != nil || size > maxBytes || len(parts[len(parts)-1]) == spec.MaxItems {
 			parts, size = append(parts, nil), len(text)
 		}
 		parts[len(parts)-1] = append(parts[len(parts)-1], app)

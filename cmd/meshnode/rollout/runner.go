@@ -12,76 +12,78 @@ import (
 	"meshnode/store/spec"
 )
 
-// Observer is told how a change goes.
+// Observer receives a Runner's progress and results.
 type Observer interface {
-	// Note takes a line of progress, or a warning.
+	// Note receives a progress line or a warning.
 	Note(text string)
-	// Deployment takes each new state of a deployment that is followed.
+	// Deployment receives each new state of the deployment being watched.
 	Deployment(d api.Deployment)
-	// Outcome takes the result of one app, with the reason if it has failed. An error ends the run.
+	// Outcome receives one app's result and its error, if any. Returning an error stops the run.
 	Outcome(o Outcome, failure error) error
 }
 
-// Limits say how long and how far a Runner waits.
+// Limits holds a Runner's timeouts and concurrency limit.
 type Limits struct {
-	Detach      bool          // it does not wait at all
-	Wait        time.Duration // for each app
-	MinWait     time.Duration // even the shortest Wait leaves time for one answer
-	Settle      time.Duration // how long workers without predecessors must stay up
-	SettleGiven bool          // a Settle above Wait fails; the default one is only shortened
+	Detach      bool          // do not wait for results
+	Wait        time.Duration // timeout per app
+	MinWait     time.Duration // lower bound on Wait, to leave time for one response
+	Settle      time.Duration // how long new workers must stay up if they replace no others
+	SettleGiven bool          // Settle is explicit: if it exceeds Wait, fail instead of capping it
 	Parallel    int           // how many apps of a deployment change at a time
 }
 
-// Runner carries changes out, and waits for their outcomes.
+// Runner applies changes to apps and waits for their outcomes.
 type Runner struct {
 	Client   *api.Client
 	Observer Observer
 	Limits
-	// WarnedOfOwnPort holds the apps for which the command has given that warning already.
+	// WarnedOfOwnPort holds the apps for which the command has already printed the warning about a site's own port.
 	WarnedOfOwnPort map[string]bool
 
-	operation Operation
-	before    api.Apps          // the apps as the plan has seen them
-	goals     map[string]string // by app: what the command has asked for, as api.GoalOf names it
-	grace     time.Duration     // what a wait may take beyond Wait
-	outcomes  []Outcome
-	stopped   error // from the Observer
+	operation   Operation
+	before      api.Apps          // the versions that the plan is based on
+	goals       map[string]string // requested state by app: started, stopped or deleted
+	grace       time.Duration     // added to Wait
+	outcomes    []Outcome
+	observerErr error // stops the run
 }
 
-// Operation is a change of one app that needs no plan, such as stop or scale.
+// Operation is a change to one app that needs no plan, such as stop or scale.
 type Operation struct {
-	// Send asks the node for it. It may return ErrUnchanged.
+	// Send submits the change to the node. It may return ErrUnchanged.
 	Send func(ctx context.Context, client *api.Client, name string) (api.Change, error)
-	// AnyRelease says that it is done when the nodes run what they may, however far a rollout is.
+	// AnyRelease accepts whichever release each node is allowed to run, without waiting for an ongoing rollout.
 	AnyRelease bool
-	// Undoes says that an app which goes back is what the operator wants.
-	Undoes bool
+	// IsRollback makes a rolled-back app count as a success.
+	IsRollback bool
 }
 
-// ErrUnchanged says that there was nothing to do with an app.
+// ErrUnchanged reports that an app needed no change.
 var ErrUnchanged = errors.New("unchanged")
 
-// Outcomes returns the results so far, and the error with which the Observer has ended the run.
-func (r *Runner) Outcomes() ([]Outcome, error) { return append([]Outcome{}, r.outcomes...), r.stopped }
+// Outcomes returns the results so far, and the Observer's error if it stopped the run.
+func (r *Runner) Outcomes() ([]Outcome, error) {
+	return append([]Outcome{}, r.outcomes...), r.observerErr
+}
 
-// Succeeded reports whether no app has failed or was refused so far.
+// Succeeded reports whether all outcomes so far are successful.
 func (r *Runner) Succeeded() bool {
 	return !slices.ContainsFunc(r.outcomes, func(o Outcome) bool { return !o.Succeeded() })
 }
 
-// Apply carries a plan out.
+// Apply executes a plan.
 func (r *Runner) Apply(ctx context.Context, p Plan) {
 	r.before = api.Apps{}
 	for _, c := range p.Changes {
 		r.before[c.App] = c.Before
 	}
-	if !p.needsDeployment(r.Detach) || !r.deploy(ctx, p) {
-		r.Each(ctx, p.Names(), Operation{Send: p.sendOne})
+	if !p.needsDeployment(r.Detach) || !r.runDeployment(ctx, p) {
+		r.ApplyEach(ctx, p.Names(), Operation{Send: p.sendSingleChange})
 	}
 }
 
-// deploy has the leader carry a plan out. It returns false if a server is too old for that, and single requests will do.
-func (r *Runner) deploy(ctx context.Context, p Plan) bool {
+// runDeployment has the leader execute p. It returns false if a server is too old and the caller should send per-app requests.
+func (r *Runner) runDeployment(ctx context.Context, p Plan) bool {
 	req := p.Request()
 	req.Parallel, req.Settle = r.Parallel, r.Settle.Seconds()
 	if r.Detach {
@@ -95,59 +97,59 @@ func (r *Runner) deploy(ctx context.Context, p Plan) bool {
 	}
 	parts := splitBySize(req.Apps)
 	if len(parts) > 1 && req.Project != "" {
-		r.note("warning: these are too many apps for one deployment, so they change in %d, which go back one by one", len(parts))
+		r.notef("warning: these are too many apps for one deployment, so they change in %d, which go back one by one", len(parts))
 	}
 	for i, part := range parts {
 		req.Apps = part
 		d, err := sendWithRebase(ctx, r.Client, part, r.before, func() (api.Deployment, error) {
 			return api.Ask(ctx, r.Client, api.OpDeploy, req)
 		})
-		if api.IsOutdated(err) && i == 0 && p.worksOneByOne() {
+		if api.IsOutdated(err) && i == 0 && p.canApplySeparately() {
 			r.grace = 0
 			return false
 		} else if err != nil {
-			r.refuseAll(ctx, spec.NamesOf(part), err)
+			r.failAll(ctx, spec.NamesOf(part), err)
 			break
 		}
-		if r.follow(ctx, d, spec.NamesOf(part)); !r.Succeeded() && (p.Project != "" || p.hasStep()) || ctx.Err() != nil {
+		if r.followDeployment(ctx, d, spec.NamesOf(part)); !r.Succeeded() && (p.Project != "" || p.hasStep()) || ctx.Err() != nil {
 			break
 		}
 	}
 	return true
 }
 
-// Each changes apps one by one. It goes on after a failure, because the operator wants to see all of them.
-func (r *Runner) Each(ctx context.Context, names []string, op Operation) {
+// ApplyEach applies op to each app in turn. It continues after a failure, so that the operator sees every error.
+func (r *Runner) ApplyEach(ctx context.Context, names []string, op Operation) {
 	r.operation = op
 	for i, name := range names {
-		if r.stopped != nil || i > 0 && ctx.Err() != nil {
+		if r.observerErr != nil || i > 0 && ctx.Err() != nil {
 			return
 		}
-		if slices.ContainsFunc(r.outcomes, func(o Outcome) bool { return o.App == name }) { // it has changed with its project
+		if slices.ContainsFunc(r.outcomes, func(o Outcome) bool { return o.App == name }) { // already changed with its project
 			continue
 		}
 		changed, err := op.Send(ctx, r.Client, name)
-		if err == nil && changed.Deployment != 0 { // until the first answer, this is the only app that is known to be in it
-			r.follow(ctx, api.Deployment{ID: changed.Deployment, Apps: []api.DeploymentItem{{App: name}}}, nil)
+		if err == nil && changed.Deployment != 0 { // the first response adds the deployment's other apps
+			r.followDeployment(ctx, api.Deployment{ID: changed.Deployment, Apps: []api.DeploymentItem{{App: name}}}, nil)
 			continue
 		}
-		r.record(r.awaitChange(ctx, name, changed, err))
+		r.recordOutcome(r.awaitChange(ctx, name, changed, err))
 	}
 }
 
-// CheckRunning reports whether an app that needs no change really runs. Only a failure counts as an outcome.
+// CheckRunning reports whether an unchanged app is actually running. Only a failure is recorded as an outcome.
 func (r *Runner) CheckRunning(ctx context.Context, app spec.App) bool {
-	if r.stopped != nil || ctx.Err() != nil {
+	if r.observerErr != nil || ctx.Err() != nil {
 		return false
 	}
 	o, err := r.awaitChange(ctx, app.Name, api.Change{Release: app.Release, Goal: api.GoalStarted}, ErrUnchanged)
 	if err != nil {
-		r.record(o, err)
+		r.recordOutcome(o, err)
 	}
 	return err == nil
 }
 
-func (r *Runner) record(o Outcome, err error) {
+func (r *Runner) recordOutcome(o Outcome, err error) {
 	if err != nil {
 		if o.Error = err.Error(); o.Succeeded() {
 			o.Outcome = Failed
@@ -156,26 +158,26 @@ func (r *Runner) record(o Outcome, err error) {
 	if o.Nodes == nil {
 		o.Nodes = []api.NodeProgress{}
 	}
-	if r.stopped == nil {
-		r.stopped = r.Observer.Outcome(o, err)
+	if r.observerErr == nil {
+		r.observerErr = r.Observer.Outcome(o, err)
 	}
 	r.outcomes = append(r.outcomes, o)
 }
 
-// refuseAll reports one error for several apps.
-func (r *Runner) refuseAll(ctx context.Context, names []string, err error) {
+// failAll records err for all the named apps, but notifies the Observer only once.
+func (r *Runner) failAll(ctx context.Context, names []string, err error) {
 	if api.IsUnknownRoute(err) {
 		err = api.Errorf(api.CodeOutdated, "upgrade it first", "the server that was asked runs an older version of meshnode, "+
 			"which cannot change several apps as one unit")
 	}
 	o, err := r.awaitChange(ctx, names[0], api.Change{}, err)
-	r.record(o, err)
+	r.recordOutcome(o, err)
 	for _, name := range names[1:] {
 		r.outcomes = append(r.outcomes, Outcome{App: name, Outcome: o.Outcome, Error: err.Error(), Nodes: []api.NodeProgress{}})
 	}
 }
 
-// awaitChange waits for the end of one app's change, to which the node has answered with changed and err.
+// awaitChange waits for one app's change to finish. changed and err are the node's response to the request.
 func (r *Runner) awaitChange(ctx context.Context, name string, changed api.Change, err error) (Outcome, error) {
 	r.setGoal(name, cmp.Or(changed.Goal, r.goals[name]))
 	o := Outcome{App: name, Outcome: Failed}
@@ -185,7 +187,7 @@ func (r *Runner) awaitChange(ctx context.Context, name string, changed api.Chang
 		return r.checkUnchanged(ctx, o)
 	case err != nil && ctx.Err() != nil:
 		return o, fmt.Errorf("%s: interrupted, and it is not known whether the change was made; look with: meshnode describe %s",
-			name, api.Word(name))
+			name, api.ShellQuote(name))
 	case api.IsRefusal(err):
 		o.Outcome = Refused
 		return o, err
@@ -194,7 +196,7 @@ func (r *Runner) awaitChange(ctx context.Context, name string, changed api.Chang
 	}
 	o.Index, o.Release = changed.Index, changed.Release
 	if r.Detach {
-		o.Outcome = Open
+		o.Outcome = Pending
 		return o, nil
 	}
 	w := &watcher{Runner: r}
@@ -207,13 +209,13 @@ func (r *Runner) awaitChange(ctx context.Context, name string, changed api.Chang
 	return o, err
 }
 
-// checkUnchanged fails for an app that does not run: a repeated deploy must not succeed because the first one has failed.
+// checkUnchanged fails if the app is not running, so that repeating a failed deploy does not succeed as "unchanged".
 func (r *Runner) checkUnchanged(ctx context.Context, o Outcome) (Outcome, error) {
 	if r.Detach {
 		return o, nil
 	}
 	w, after := &watcher{Runner: r, strict: true}, o
-	p, err := api.Ask(ctx, r.Client, api.OpProgress, api.ProgressQuery{Release: o.Release}, o.App) // without an answer it is not done
+	p, err := api.Ask(ctx, r.Client, api.OpProgress, api.ProgressQuery{Release: o.Release}, o.App) // on error, p.Done is false
 	if after.Nodes = p.Nodes; !p.Done && !p.Held || p.LacksWorkers() || p.Contradicts(r.goals[o.App]) {
 		after, err = w.awaitOutcome(ctx, after)
 	}
@@ -233,4 +235,4 @@ func (r *Runner) setGoal(app, goal string) {
 	r.goals[app] = goal
 }
 
-func (r *Runner) note(format string, args ...any) { r.Observer.Note(fmt.Sprintf(format, args...)) }
+func (r *Runner) notef(format string, args ...any) { r.Observer.Note(fmt.Sprintf(format, args...)) }

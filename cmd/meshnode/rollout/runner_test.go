@@ -16,7 +16,7 @@ import (
 )
 
 func TestNodeGoesAwayWhileWaiting(t *testing.T) {
-	err := explainGivingUp("api", &connect.DialError{Path: "/s", Err: context.DeadlineExceeded})
+	err := wrapWaitError("api", &connect.DialError{Path: "/s", Err: context.DeadlineExceeded})
 	want := "api: the change is made, but how far it is cannot be told: the node cannot be reached at /s: context deadline exceeded"
 	if err.Error() != want {
 		t.Error(err)
@@ -27,21 +27,21 @@ func TestTheSameReasonIsSaidOnce(t *testing.T) {
 	fails := func(node, why string) api.NodeProgress {
 		return api.NodeProgress{Node: node, Want: 1, State: api.StateFailed, Error: why}
 	}
-	_, err := judgeNodes(Outcome{App: "api", Nodes: []api.NodeProgress{fails("a", "no database"), fails("b", "no file"),
+	_, err := outcomeFromNodes(Outcome{App: "api", Nodes: []api.NodeProgress{fails("a", "no database"), fails("b", "no file"),
 		fails("c", "no database")}})
 	if want := "api: does not run (a, c: no database; b: no file); look with: meshnode logs api"; err == nil || err.Error() != want {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
 
-// A request to a server whose link is down takes all of maxSilence. The next one may reach another server.
+// A request to an unreachable server uses up the whole timeout, but is retried because the next one may reach another server.
 func TestSilentServerIsAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		answers := func(yield func(bool, error) bool) {
-			time.Sleep(maxSilence + time.Second)
+		responses := func(yield func(bool, error) bool) {
+			time.Sleep(maxOutage + time.Second)
 			_ = yield(false, context.DeadlineExceeded) && yield(true, nil)
 		}
-		if err := WatchUntil(t.Context(), answers, func(over bool) bool { return over }); err != nil {
+		if err := WatchUntil(t.Context(), responses, func(done bool) bool { return done }); err != nil {
 			t.Error(err)
 		}
 	})
@@ -99,7 +99,7 @@ func TestPortionsFitIntoOneCommand(t *testing.T) {
 func TestFormerReleaseThatDoesNotStartAgain(t *testing.T) {
 	refusal := &api.Refusal{Release: 3, Kept: 2, Node: "a", Reason: "exited with code 1"}
 	stuck := api.NodeProgress{Node: "a", Want: 2, Release: 3, State: api.StateFailed, Error: "no file"}
-	_, err := judgeNodes(Outcome{App: "api", Release: 3, Refused: refusal, Nodes: []api.NodeProgress{stuck}})
+	_, err := outcomeFromNodes(Outcome{App: "api", Release: 3, Refused: refusal, Nodes: []api.NodeProgress{stuck}})
 	want := "api: release 3 is refused (a: exited with code 1), and release 2 does not start again (a: no file); " +
 		"it is tried until it does, look with: meshnode describe api"
 	if err == nil || err.Error() != want {
@@ -124,7 +124,7 @@ func TestInterruptAfterAStep(t *testing.T) {
 	var seen recorder
 	r := Runner{Client: api.NewClient(func(context.Context) (net.Conn, error) { return nil, io.EOF }), Observer: &seen,
 		Limits: Limits{Wait: time.Minute}}
-	r.follow(ctx, api.Deployment{ID: 9, Apps: []api.DeploymentItem{
+	r.followDeployment(ctx, api.Deployment{ID: 9, Apps: []api.DeploymentItem{
 		{App: "migrate", Step: true, State: string(spec.Done), Release: 2}, {App: "web", State: string(spec.Running)}}}, nil)
 	if !slices.Equal(seen.lines, []string{"migrate: release 2 has run"}) || r.Succeeded() {
 		t.Errorf("succeeded: %t, with %q", r.Succeeded(), seen.lines)

@@ -22,7 +22,6 @@ func FindHosts(servers []api.MemberStatus, app spec.App) []reconcile.Host {
 	return out
 }
 
-// describeServers says which servers would run an app that does not run on all of them.
 func (p Plan) describeServers(app spec.App) string {
 	if app.Placement.IsZero() || app.Stopped {
 		return ""
@@ -31,8 +30,8 @@ func (p Plan) describeServers(app spec.App) string {
 	maps.DeleteFunc(placed, func(node string, _ int) bool { return !slices.Contains(hosts, reconcile.Host{Name: node}) })
 	var out []string
 	for _, node := range slices.Sorted(maps.Keys(placed)) {
-		if k := placed[node]; k > 1 {
-			node = fmt.Sprintf("%s (%d workers)", node, k)
+		if workers := placed[node]; workers > 1 {
+			node = fmt.Sprintf("%s (%d workers)", node, workers)
 		}
 		out = append(out, node)
 	}

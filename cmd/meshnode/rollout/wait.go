@@ -12,20 +12,19 @@ import (
 	"meshnode/node/api"
 )
 
-// maxSilence is how long the node may give no answer while a change is waited for. The change itself does not need it.
-const maxSilence = 10 * time.Second
+// maxOutage is how long a watch tolerates an unresponsive node. The change itself continues without that node.
+const maxOutage = 10 * time.Second
 
-// watcher follows a change to its end and shows how it comes along.
+// watcher waits for a change to finish and reports its progress.
 type watcher struct {
 	*Runner
 	deadline *time.Timer
-	quiet    bool              // the progress has been shown already
-	strict   bool              // a worker that fails ends the wait
-	known    *api.Description  // the app when strict was first heeded
-	shown    map[string]string // by node: the last line shown; and by node and line, so that workers that crash again and again say so once
+	quiet    bool              // do not print progress again
+	strict   bool              // any worker failure ends the wait
+	baseline *api.Description  // the app's state at the first strict check
+	shown    map[string]string // printed lines, by node and by node+line, so that a crash loop prints once
 }
 
-// startTimer returns a context that ends with the time limit. Even the shortest limit leaves time for one answer.
 func (w *watcher) startTimer(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	w.shown = map[string]string{}
@@ -41,71 +40,68 @@ func (r *Runner) WithTimeLimit(ctx context.Context) (context.Context, func()) {
 	return (&watcher{Runner: r}).startTimer(ctx)
 }
 
-// resetTimer lets the time limit begin again: it holds for each app.
 func (w *watcher) resetTimer() { w.deadline.Reset(max(w.Wait+w.grace, w.MinWait)) }
 
 func (w *watcher) timeoutError() error { return &GaveUpError{"not done after " + w.Wait.String()} }
 
-// WatchUntil reads a watch until an answer says that the change is over. Its error says why the command has given up.
-func WatchUntil[T any](ctx context.Context, answers iter.Seq2[T, error], over func(T) bool) error {
-	var failing time.Time // since when; a silent server takes long to fail once, and the next request may reach another
-	for answer, err := range answers {
+// WatchUntil consumes updates until isDone returns true. Otherwise it returns the reason for giving up.
+func WatchUntil[T any](ctx context.Context, updates iter.Seq2[T, error], isDone func(T) bool) error {
+	var failingSince time.Time // the first error is retried however long it took: another server may respond
+	for update, err := range updates {
 		switch {
-		case err == nil && over(answer):
+		case err == nil && isDone(update):
 			return nil
 		case err == nil:
-			failing = time.Time{}
-		case !api.IsFinal(err) && failing.IsZero():
-			failing = time.Now()
-		case api.IsFinal(err) || time.Since(failing) > maxSilence:
-			return connect.PlainError(err)
+			failingSince = time.Time{}
+		case !api.IsFinal(err) && failingSince.IsZero():
+			failingSince = time.Now()
+		case api.IsFinal(err) || time.Since(failingSince) > maxOutage:
+			return connect.UnwrapDialError(err)
 		}
 	}
-	if late := context.Cause(ctx); errors.As(late, new(*GaveUpError)) {
-		return late
+	if cause := context.Cause(ctx); errors.As(cause, new(*GaveUpError)) {
+		return cause
 	}
 	return &GaveUpError{"not waiting any longer"}
 }
 
-// GaveUpError is the end of a wait that was given up, by the operator or by the time limit.
-type GaveUpError struct{ why string }
+// GaveUpError reports that a wait timed out or was interrupted by the operator.
+type GaveUpError struct{ reason string }
 
-func (e *GaveUpError) Error() string { return e.why }
+func (e *GaveUpError) Error() string { return e.reason }
 
-// explainGivingUp is the error of an app whose change the command does not follow any more.
-func explainGivingUp(app string, err error) error {
+func wrapWaitError(app string, err error) error {
 	if errors.As(err, new(*GaveUpError)) {
-		return fmt.Errorf("%s: %w, the change goes on; look with: meshnode describe %s", app, err, api.Word(app))
+		return fmt.Errorf("%s: %w, the change goes on; look with: meshnode describe %s", app, err, api.ShellQuote(app))
 	}
 	return fmt.Errorf("%s: the change is made, but how far it is cannot be told: %w", app, err)
 }
 
-// awaitOutcome returns the outcome of the change that o names. The error says in words why it is not done.
 func (w *watcher) awaitOutcome(ctx context.Context, o Outcome) (Outcome, error) {
 	o, err := w.awaitNodes(ctx, o)
 	if err != nil || o.Outcome == Held {
 		return o, err
 	}
-	return judgeNodes(o)
+	return outcomeFromNodes(o)
 }
 
-// awaitNodes waits until the nodes are done with a change, whatever has come out, or it is held.
+// awaitNodes waits until all nodes have finished a change, successfully or not, or until it is held for promotion.
 func (w *watcher) awaitNodes(ctx context.Context, o Outcome) (Outcome, error) {
 	query := api.ProgressQuery{Release: o.Release}
 	if w.operation.AnyRelease {
 		query.Release = 0
 	}
-	ctx, end := w.startTimer(ctx)
-	defer end()
+	ctx, stop := w.startTimer(ctx)
+	defer stop()
 	var fault error
 	o.Outcome = Failed
 	err := WatchUntil(ctx, api.Watch(ctx, w.Client, api.OpProgress, query, o.App), func(p api.Progress) bool {
 		if fault = w.findFault(ctx, o, p); fault != nil || p.Contradicts(w.goals[o.App]) {
-			return fault != nil // or this server has not heard of the change yet
+			return fault != nil // without a fault, this server has not seen the change yet
 		}
 		if !w.quiet {
-			w.noteProgress(p)
-			w.noteFiles(p)
+			w.reportNodeChanges(p)
+			w.reportFiles(p)
 		}
 		if o.Nodes, o.Refused = p.Nodes, p.Refused; p.Held {
 			o.Outcome = Held
@@ -113,22 +109,22 @@ func (w *watcher) awaitNodes(ctx context.Context, o Outcome) (Outcome, error) {
 		return p.Held || p.Done
 	})
 	if err != nil {
-		return o, explainGivingUp(o.App, err)
+		return o, wrapWaitError(o.App, err)
 	}
-	w.noteTail(o.App, o.Refused)
+	w.reportLogTail(o.App, o.Refused)
 	return o, fault
 }
 
-// findFault says why waiting is of no use: another command has overtaken this one, or a worker has failed that had to stay up.
+// findFault returns an error if waiting is pointless: another command superseded this one, or a worker failed in strict mode.
 func (w *watcher) findFault(ctx context.Context, o Outcome, p api.Progress) error {
 	if p.Contradicts(w.goals[o.App]) && p.Since >= o.Index {
 		return fmt.Errorf("%s: was %s meanwhile", o.App, strings.Replace(p.Goal, api.GoalStarted, "started again", 1))
 	}
 	if p.ReplacedBy != 0 {
 		return fmt.Errorf("%s: release %d was replaced meanwhile by release %d; see: meshnode releases %s", o.App, o.Release, p.ReplacedBy,
-			api.Word(o.App))
+			api.ShellQuote(o.App))
 	}
-	if !w.strict || p.Done && p.LacksWorkers() { // judgeNodes tells of workers that do not get ready
+	if !w.strict || p.Done && p.LacksWorkers() { // outcomeFromNodes reports workers that never become ready
 		return nil
 	}
 	return w.findNewFailure(ctx, o)

@@ -1,11 +1,9 @@
-// Package screen makes text safe to show: what apps, clients and other servers have written is data, and no terminal obeys it.
+// Package screen sanitizes untrusted text from apps, clients and other servers for display in a terminal.
 //
-// A terminal obeys control characters, including U+0080 and above, and sequences that begin with one: they set its title and clipboard, clear it, or write over what stands
-// there. Characters that turn the direction of writing let a line say something else than it holds.
+// Control characters (including the C1 range from U+0080) and escape sequences can set a terminal's title and clipboard, clear the screen
+// or overwrite output. Bidirectional overrides can disguise the contents of a line.
 //
-// Concurrency: all functions are pure.
-//
-// Errors: there are none.
+// Concurrency: all functions are pure, and none can fail.
 //
 // Read screen.go.
 package screen

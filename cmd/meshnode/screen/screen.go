@@ -8,64 +8,63 @@ import (
 	"unicode/utf16"
 )
 
-// colours is the sequence that sets colours and the like, and nothing else (ECMA-48, SGR).
-var colours = regexp.MustCompile("\x1b\\[[0-9;:]*m")
+// sgrPattern matches only the escape sequences that set colours and text styles (ECMA-48 SGR).
+var sgrPattern = regexp.MustCompile("\x1b\\[[0-9;:]*m")
 
-// Line is text for one line: without colours, and with a question mark for every other character that cannot be seen.
-func Line(text string) string { return show(text, "", false) }
+// Line sanitizes a single line: it strips colours and replaces every other unprintable character with a question mark.
+func Line(text string) string { return sanitize(text, "", false) }
 
-// Text is text of several lines, with tabs.
-func Text(text string) string { return show(text, "\n\t", false) }
+// Text is like Line but keeps newlines and tabs.
+func Text(text string) string { return sanitize(text, "\n\t", false) }
 
-// Coloured is a line that may have colours and tabs.
-func Coloured(line string) string { return show(strings.TrimSuffix(line, "\r"), "\t", true) }
+// ColouredLine is like Line but keeps colours and tabs.
+func ColouredLine(line string) string { return sanitize(strings.TrimSuffix(line, "\r"), "\t", true) }
 
-// Drawn is text of several lines that may have colours.
-func Drawn(text string) string { return show(text, "\n\t", true) }
+// ColouredText is like Text but keeps colours.
+func ColouredText(text string) string { return sanitize(text, "\n\t", true) }
 
-// show lets through what can be seen, the characters in also, and colours if they are wanted.
-func show(text, also string, coloured bool) string {
-	if !strings.ContainsFunc(text, func(r rune) bool { return !visible(r) && !strings.ContainsRune(also, r) }) {
+func sanitize(text, allowed string, keepColours bool) string {
+	if !strings.ContainsFunc(text, func(r rune) bool { return !isPrintable(r) && !strings.ContainsRune(allowed, r) }) {
 		return strings.ToValidUTF8(text, "\ufffd")
 	}
 	var b strings.Builder
-	rest := 0
-	for _, at := range colours.FindAllStringIndex(text, -1) {
-		b.WriteString(letters(text[rest:at[0]], also))
-		if coloured {
-			b.WriteString(text[at[0]:at[1]])
+	pos := 0
+	for _, match := range sgrPattern.FindAllStringIndex(text, -1) {
+		b.WriteString(replaceUnprintable(text[pos:match[0]], allowed))
+		if keepColours {
+			b.WriteString(text[match[0]:match[1]])
 		}
-		rest = at[1]
+		pos = match[1]
 	}
-	b.WriteString(letters(text[rest:], also))
+	b.WriteString(replaceUnprintable(text[pos:], allowed))
 	return b.String()
 }
 
-func letters(text, also string) string {
+func replaceUnprintable(text, allowed string) string {
 	return strings.Map(func(r rune) rune {
-		if visible(r) || strings.ContainsRune(also, r) {
+		if isPrintable(r) || strings.ContainsRune(allowed, r) {
 			return r
 		}
 		return '?'
 	}, text)
 }
 
-// visible reports whether a character has a picture, or is a blank. The two joiners are part of how some scripts are written.
-func visible(r rune) bool {
+// isPrintable reports whether r is visible or a space. The zero-width joiners are allowed because some scripts need them.
+func isPrintable(r rune) bool {
 	const nonJoiner, joiner = '\u200c', '\u200d'
 	return unicode.IsPrint(r) || unicode.Is(unicode.Zs, r) || r == joiner || r == nonJoiner
 }
 
-// JSON is encoded JSON in which such characters are written by their numbers. Its readers see no difference.
+// JSON replaces unprintable characters in encoded JSON with \u escapes. The decoded value is unchanged.
 func JSON(encoded []byte) []byte {
 	text := string(encoded)
-	if !strings.ContainsFunc(text, hidden) {
+	if !strings.ContainsFunc(text, needsJSONEscape) {
 		return encoded
 	}
 	var b strings.Builder
 	for _, r := range text {
 		switch {
-		case !hidden(r):
+		case !needsJSONEscape(r):
 			b.WriteRune(r)
 		case r > 0xffff:
 			high, low := utf16.EncodeRune(r)
@@ -77,5 +76,5 @@ func JSON(encoded []byte) []byte {
 	return []byte(b.String())
 }
 
-// hidden reports whether a character of encoded JSON cannot be seen. Characters below the blank are line ends and the like between its values.
-func hidden(r rune) bool { return r > ' ' && !visible(r) }
+// needsJSONEscape ignores characters below the space: in encoded JSON they only occur as whitespace between values.
+func needsJSONEscape(r rune) bool { return r > ' ' && !isPrintable(r) }

@@ -18,65 +18,65 @@ import (
 	"meshnode/node/api"
 )
 
-// Options are what Open needs.
+// Options configures Open.
 type Options struct {
 	Contexts connect.ContextStore
-	Context  string // it need not exist yet
-	// Program is the path of this client, and Version its version.
+	Context  string // name of the cluster's saved address list; need not exist yet
+	// Program and Version are the path and version of this executable.
 	Program, Version string
 	Environ          []string
 	Notices          io.Writer
-	Say              func(format string, args ...any)
-	// AskPassword asks for the sudo password of a login. attempt counts from 0.
+	Printf           func(format string, args ...any)
+	// AskPassword prompts for a login's sudo password. attempt starts at 0.
 	AskPassword func(login string, attempt int) (string, error)
 }
 
-// Cluster is the servers of a context and of a command line, with an agent on each that can be reached. It needs Close.
+// Cluster holds SSH sessions to a set of servers. Each reachable server runs an agent (see package setup). Callers must call Close.
 type Cluster struct {
-	o         Options
+	opts      Options
 	saved     connect.Context
-	servers   []*server         // the context's first
-	passwords map[string]string // by user
+	servers   []*server         // the context's servers come first
+	passwords map[string]string // sudo passwords by user name
 }
 
 type server struct {
 	addr    string
 	ssh     connect.SSHAddress
-	isNamed bool  // on the command line
-	err     error // why it has no agent
+	isNamed bool  // named on the command line
+	err     error // why the login or the agent failed
 	login   *connect.Login
 	account account
-	say     func(note string)
+	report  func(msg string)
 
 	setup.Facts
 	clockOffset time.Duration
 }
 
-// Open logs in to the servers of the context, and to the named ones, which have to answer.
-func Open(ctx context.Context, o Options, named []string) (*Cluster, error) {
-	c := &Cluster{o: o, passwords: map[string]string{}}
+// Open logs in to the context's servers and the named servers. It fails if a named server is unreachable.
+func Open(ctx context.Context, opts Options, named []string) (*Cluster, error) {
+	c := &Cluster{opts: opts, passwords: map[string]string{}}
 	var err error
-	if c.saved, err = o.Contexts.LoadContext(o.Context); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if c.saved, err = opts.Contexts.LoadContext(opts.Context); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	} else if err == nil && !c.saved.UsesSSH() {
-		return nil, fmt.Errorf("the context %s uses a certificate, and this needs SSH; name another with -context", o.Context)
+		return nil, fmt.Errorf("the context %s uses a certificate, and this needs SSH; name another with -context", opts.Context)
 	}
 	for _, addr := range slices.Concat(c.saved.Addresses, named) {
 		s := &server{addr: addr, isNamed: slices.Contains(named, addr)}
 		if s.ssh, err = connect.ParseSSHAddress(addr); err != nil {
 			return nil, err
 		}
-		s.say = func(note string) { o.Say("%s: %s", s.ssh.Host, note) }
+		s.report = func(msg string) { opts.Printf("%s: %s", s.ssh.Host, msg) }
 		if !slices.ContainsFunc(c.servers, func(other *server) bool { return other.addr == addr }) {
 			c.servers = append(c.servers, s)
 		}
 	}
-	for _, s := range c.servers { // one at a time, because ssh and sudo may ask at the terminal
-		s.err = c.logIn(ctx, s)
+	for _, s := range c.servers { // sequential, because ssh and sudo may prompt on the terminal
+		s.err = c.openRootShell(ctx, s)
 	}
-	err = forEach(c.filter(func(s *server) bool { return s.isNamed }), func(s *server) error { return s.err })
+	err = forEach(c.filterServers(func(s *server) bool { return s.isNamed }), func(s *server) error { return s.err })
 	if err == nil {
-		err = forEach(c.filter((*server).isReached), func(s *server) error {
+		err = forEach(c.filterServers((*server).isReachable), func(s *server) error {
 			if s.err = c.startAgent(s); s.isNamed {
 				return s.err
 			}
@@ -90,7 +90,7 @@ func Open(ctx context.Context, o Options, named []string) (*Cluster, error) {
 	return c, nil
 }
 
-// Close ends the logins.
+// Close closes all SSH sessions.
 func (c *Cluster) Close() {
 	for _, s := range c.servers {
 		if s.login != nil {
@@ -99,19 +99,18 @@ func (c *Cluster) Close() {
 	}
 }
 
-func (s *server) isReached() bool { return s.err == nil }
-func (s *server) isMember() bool  { return s.isReached() && s.Status.Cluster != "" }
+func (s *server) isReachable() bool { return s.err == nil }
+func (s *server) isMember() bool    { return s.isReachable() && s.Status.Cluster != "" }
 
-// self is the server's own row of its status.
-func (s *server) self() api.MemberStatus { return FindMember(s.Status, s.Status.Node) }
+func (s *server) memberStatus() api.MemberStatus { return FindMember(s.Status, s.Status.Node) }
 
-func (c *Cluster) filter(matches func(*server) bool) []*server {
+func (c *Cluster) filterServers(matches func(*server) bool) []*server {
 	return slices.DeleteFunc(slices.Clone(c.servers), func(s *server) bool { return !matches(s) })
 }
 
-// listMembers returns the servers whose node runs, each once. They have to be of one cluster.
+// listMembers returns the servers with a running node, without duplicates. It fails if they belong to different clusters.
 func (c *Cluster) listMembers() (members []*server, _ error) {
-	for _, s := range c.filter((*server).isMember) {
+	for _, s := range c.filterServers((*server).isMember) {
 		if len(members) > 0 && s.Status.Cluster != members[0].Status.Cluster {
 			return nil, fmt.Errorf("%s belongs to another cluster than %s; nothing was changed", s.ssh.Host, members[0].ssh.Host)
 		}
@@ -122,37 +121,36 @@ func (c *Cluster) listMembers() (members []*server, _ error) {
 	return members, nil
 }
 
-// needMembers is listMembers for commands that cannot found a cluster.
-func (c *Cluster) needMembers() ([]*server, error) {
+func (c *Cluster) requireMembers() ([]*server, error) {
 	members, err := c.listMembers()
 	if err != nil || len(members) > 0 {
 		return members, err
 	}
 	return nil, cmp.Or(forEach(c.servers, func(s *server) error { return cmp.Or(s.err, errStopped) }),
-		fmt.Errorf("there is no context %s; add it: meshnode context add %[1]s ssh://root@web-1", c.o.Context))
+		fmt.Errorf("there is no context %s; add it: meshnode context add %[1]s ssh://root@web-1", c.opts.Context))
 }
 
 var errDisconnected = errors.New("the SSH connection has ended; repeat the command")
 
 var errStopped = errors.New("its node does not answer; run there: systemctl start meshnode")
 
-// forEach works on several servers at once. Each line of its error begins with a server.
-func forEach(servers []*server, do func(*server) error) error {
-	const atOnce = 16
-	failures, places := make([]error, len(servers)), make(chan struct{}, atOnce)
-	var running sync.WaitGroup
+// forEach calls fn for the servers concurrently. Each line of the returned error is prefixed with a server's host.
+func forEach(servers []*server, fn func(*server) error) error {
+	const maxConcurrent = 16
+	errs, sem := make([]error, len(servers)), make(chan struct{}, maxConcurrent)
+	var wg sync.WaitGroup
 	for i, s := range servers {
-		places <- struct{}{}
-		running.Go(func() {
-			failures[i] = s.nameError(do(s))
-			<-places
+		sem <- struct{}{}
+		wg.Go(func() {
+			errs[i] = s.prefixError(fn(s))
+			<-sem
 		})
 	}
-	running.Wait()
-	return errors.Join(failures...)
+	wg.Wait()
+	return errors.Join(errs...)
 }
 
-func (s *server) nameError(err error) error {
+func (s *server) prefixError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -165,22 +163,22 @@ func callAgent[In, Out any](s *server, call setup.Call[In, Out], in In) (out Out
 		return out, errDisconnected
 	}
 	defer stream.Close()
-	return call.Do(stream, in, s.say)
+	return call.Do(stream, in, s.report)
 }
 
-func tellAgent[In any](s *server, call setup.Call[In, api.None], in In) error {
+func runOnAgent[In any](s *server, call setup.Call[In, api.None], in In) error {
 	_, err := callAgent(s, call, in)
 	return err
 }
 
-// newClient returns a client of the server's node. Its connections end with the login.
+// newClient returns an API client for the server's node. Its connections close with the SSH session.
 func (s *server) newClient() *api.Client {
 	return api.NewClient(func(context.Context) (net.Conn, error) {
 		stream, err := s.login.OpenStream()
 		if err != nil {
 			return nil, errDisconnected
 		}
-		if _, err := setup.DialNode.Do(stream, api.None{}, s.say); err != nil {
+		if _, err := setup.DialNode.Do(stream, api.None{}, s.report); err != nil {
 			stream.Close()
 			return nil, &connect.DialError{Remote: true, Path: "the node", Err: err}
 		}
@@ -190,12 +188,12 @@ func (s *server) newClient() *api.Client {
 
 func (s *server) refreshStatus(ctx context.Context) (err error) {
 	s.Status, err = api.Ask(ctx, s.newClient(), api.OpStatus, api.None{})
-	return connect.PlainError(err)
+	return connect.UnwrapDialError(err)
 }
 
-// FetchKey saves the cluster's present key on this machine.
+// FetchKey saves the cluster's current key on this machine.
 func (c *Cluster) FetchKey() error {
-	members, err := c.needMembers()
+	members, err := c.requireMembers()
 	if err != nil {
 		return err
 	}
@@ -203,9 +201,10 @@ func (c *Cluster) FetchKey() error {
 }
 
 func (c *Cluster) saveKey(key string) error {
-	isNew, err := c.o.Contexts.SaveKey(c.o.Context, key)
+	isNew, err := c.opts.Contexts.SaveKey(c.opts.Context, key)
 	if isNew && err == nil {
-		c.o.Say("the cluster key is in %s; keep a copy, because a backup cannot be restored without it", c.o.Contexts.KeyPath(c.o.Context))
+		c.opts.Printf("the cluster key is in %s; keep a copy, because a backup cannot be restored without it",
+			c.opts.Contexts.KeyPath(c.opts.Context))
 	}
 	return err
 }

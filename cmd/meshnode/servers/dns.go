@@ -15,7 +15,7 @@ import (
 	"meshnode/node/host/dns"
 )
 
-// ListHosts returns the names of the apps' sites that can be looked up.
+// ListHosts returns the sorted, unique domain names of the apps' sites.
 func ListHosts(apps []api.AppStatus) (hosts []string) {
 	for _, app := range apps {
 		for _, address := range app.URLs {
@@ -28,9 +28,9 @@ func ListHosts(apps []api.AppStatus) (hosts []string) {
 	return slices.Compact(hosts)
 }
 
-// listAddresses ends with the address of the peer port.
+// listAddresses returns a member's IP addresses. The address used by its peers comes last.
 func listAddresses(m api.MemberStatus) (all []netip.Addr) {
-	host, _, _ := net.SplitHostPort(m.Addr) // an unknown server has none
+	host, _, _ := net.SplitHostPort(m.Addr) // empty for an unknown server
 	for _, text := range append(slices.Clone(m.IPs), host) {
 		if ip, err := netip.ParseAddr(text); err == nil {
 			all = append(all, ip)
@@ -39,48 +39,48 @@ func listAddresses(m api.MemberStatus) (all []netip.Addr) {
 	return all
 }
 
-// resolveLogin finds the public address of a server behind NAT, as at AWS, which does not know it itself.
+// resolveLogin resolves the host that the client connects to. A server behind NAT, as on AWS, does not know this public address.
 func resolveLogin(ctx context.Context, addr string, environ []string) []netip.Addr {
-	host, _, _ := net.SplitHostPort(addr) // of a context with a certificate
+	host, _, _ := net.SplitHostPort(addr) // certificate-based contexts store host:port
 	if login, err := connect.ParseSSHAddress(addr); err == nil {
 		host = cmp.Or(login.ReadConfig(ctx, environ)["hostname"], login.Host)
 	}
-	found, _ := dns.Resolve(ctx, net.DefaultResolver, host) // only a jump host may know the name
+	found, _ := dns.Resolve(ctx, net.DefaultResolver, host) // the name may resolve only on a jump host
 	return found
 }
 
-// Entrances are the addresses at which visitors can reach a cluster.
-type Entrances struct{ all, recommended []netip.Addr }
+// IngressAddrs are the IP addresses at which visitors can reach a cluster.
+type IngressAddrs struct{ all, recommended []netip.Addr }
 
-// FindEntrances takes the addresses of a context too.
-func FindEntrances(ctx context.Context, status api.Status, logins, environ []string) (e Entrances) {
-	var floating, lasting, peers []netip.Addr
+// FindIngressAddrs collects addresses from the cluster's status and from logins, the server addresses saved on the client.
+func FindIngressAddrs(ctx context.Context, status api.Status, logins, environ []string) (ingress IngressAddrs) {
+	var floating, permanent, peers []netip.Addr
 	for _, a := range status.Addresses {
 		if ip, err := netip.ParseAddr(a.Address); err == nil {
 			floating = append(floating, ip)
 		}
 	}
 	for _, m := range status.Members {
-		if own := listAddresses(m); m.Status != "left" && len(own) > 0 {
-			if e.all = append(e.all, own...); !m.Temporary {
-				lasting, peers = append(lasting, own...), append(peers, own[len(own)-1])
+		if ips := listAddresses(m); m.Status != "left" && len(ips) > 0 {
+			if ingress.all = append(ingress.all, ips...); !m.Temporary {
+				permanent, peers = append(permanent, ips...), append(peers, ips[len(ips)-1])
 			}
 		}
 	}
 	for _, addr := range logins {
-		lasting = append(lasting, resolveLogin(ctx, addr, environ)...)
+		permanent = append(permanent, resolveLogin(ctx, addr, environ)...)
 	}
-	e.all = slices.Concat(e.all, floating, lasting)
-	for _, choice := range [][]netip.Addr{keepPublic(floating), keepPublic(lasting), floating, peers} {
-		if len(e.recommended) == 0 {
-			e.recommended = slices.Compact(slices.SortedFunc(slices.Values(choice), netip.Addr.Compare))
+	ingress.all = slices.Concat(ingress.all, floating, permanent)
+	for _, choice := range [][]netip.Addr{filterPublic(floating), filterPublic(permanent), floating, peers} {
+		if len(ingress.recommended) == 0 {
+			ingress.recommended = slices.Compact(slices.SortedFunc(slices.Values(choice), netip.Addr.Compare))
 		}
 	}
-	return e
+	return ingress
 }
 
-// keepPublic leaves out IPv6 if there is IPv4, because an AAAA record that does not work is worse than none.
-func keepPublic(ips []netip.Addr) []netip.Addr {
+// filterPublic returns the public addresses. It omits IPv6 if there is IPv4, because a broken AAAA record is worse than none.
+func filterPublic(ips []netip.Addr) []netip.Addr {
 	ips = slices.DeleteFunc(slices.Clone(ips), func(ip netip.Addr) bool { return !dns.IsPublic(ip) })
 	if slices.ContainsFunc(ips, netip.Addr.Is4) {
 		return slices.DeleteFunc(ips, netip.Addr.Is6)
@@ -88,9 +88,9 @@ func keepPublic(ips []netip.Addr) []netip.Addr {
 	return ips
 }
 
-// AdviseRecords says what to change so that a name with these addresses leads to the cluster; "" if it does.
-func (e Entrances) AdviseRecords(host string, found []netip.Addr) string {
-	foreign := slices.DeleteFunc(slices.Clone(found), func(ip netip.Addr) bool { return slices.Contains(e.all, ip) })
+// AdviseRecords describes the DNS changes that point host, which resolves to found, at the cluster. It returns "" if none are needed.
+func (ingress IngressAddrs) AdviseRecords(host string, found []netip.Addr) string {
+	foreign := slices.DeleteFunc(slices.Clone(found), func(ip netip.Addr) bool { return slices.Contains(ingress.all, ip) })
 	advice := host + " has no address yet; add at your DNS provider:"
 	switch {
 	case len(found) == 0:
@@ -103,10 +103,10 @@ func (e Entrances) AdviseRecords(host string, found []netip.Addr) string {
 			joinAddresses(foreign))
 	}
 	lines := []string{advice}
-	for _, ip := range e.recommended {
+	for _, ip := range ingress.recommended {
 		lines = append(lines, fmt.Sprintf("  %s  %s  %s", host, map[bool]string{true: "A", false: "AAAA"}[ip.Is4()], ip))
 	}
-	if !slices.ContainsFunc(e.recommended, dns.IsPublic) {
+	if !slices.ContainsFunc(ingress.recommended, dns.IsPublic) {
 		lines = append(lines, "these addresses are private; for visitors from the internet, use the servers' public ones")
 	}
 	return strings.Join(lines, "\n")

@@ -12,10 +12,10 @@ import (
 	"meshnode/node/api"
 )
 
-// servingLimit is how long a server may take to join, fetch its apps and start them.
-const servingLimit = 5 * time.Minute
+// servingTimeout is how long a server may take to join, fetch its apps and start them.
+const servingTimeout = 5 * time.Minute
 
-// FindMember returns a server's row of a status; zero if it has none.
+// FindMember returns the member named node, or the zero value if there is none.
 func FindMember(s api.Status, node string) api.MemberStatus {
 	if i := slices.IndexFunc(s.Members, func(m api.MemberStatus) bool { return m.Node == node }); i >= 0 {
 		return s.Members[i]
@@ -23,11 +23,11 @@ func FindMember(s api.Status, node string) api.MemberStatus {
 	return api.MemberStatus{}
 }
 
-// CheckSettled refuses to restart a node while the cluster cannot spare it.
-func CheckSettled(s api.Status) error {
+// CheckSafeToRestart returns an error if the cluster cannot currently tolerate a node restart.
+func CheckSafeToRestart(s api.Status) error {
 	for _, m := range s.Members {
 		if m.Status != "alive" && m.Status != "left" && !m.Temporary {
-			return fmt.Errorf("%s is down; bring it back first, or give it up: meshnode force-leave %s", m.Node, api.Word(m.Node))
+			return fmt.Errorf("%s is down; bring it back first, or give it up: meshnode force-leave %s", m.Node, api.ShellQuote(m.Node))
 		}
 	}
 	switch {
@@ -41,47 +41,47 @@ func CheckSettled(s api.Status) error {
 
 func hasAllWorkers(app api.AppStatus) bool { return app.Ready+app.Ended >= app.Workers }
 
-// checkServing says what the answering server still lacks. An app that lacked workers before is not waited for.
-func checkServing(before, now api.Status) error {
-	if self := FindMember(now, now.Node); now.Cluster == "" || !now.Quorum || self.Status != "alive" || self.Role == "" ||
-		now.Index < before.Index {
+// checkServing returns why the server that sent current is not serving yet. It ignores apps that were already short of workers.
+func checkServing(before, current api.Status) error {
+	if self := FindMember(current, current.Node); current.Cluster == "" || !current.Quorum || self.Status != "alive" || self.Role == "" ||
+		current.Index < before.Index {
 		return errors.New("it has not joined the cluster; run there: meshnode doctor")
 	}
 	for _, m := range before.Members {
-		if m.Status == "alive" && !m.Temporary && FindMember(now, m.Node).Status != "alive" {
+		if m.Status == "alive" && !m.Temporary && FindMember(current, m.Node).Status != "alive" {
 			return fmt.Errorf("it does not reach %s; run there: meshnode doctor", m.Node)
 		}
 	}
-	for _, app := range now.Apps {
+	for _, app := range current.Apps {
 		i := slices.IndexFunc(before.Apps, func(old api.AppStatus) bool { return old.App == app.App })
 		if i >= 0 && hasAllWorkers(before.Apps[i]) && !app.Stopped &&
 			(!hasAllWorkers(app) || app.Workers == 0 && before.Apps[i].Ready > 0) {
 			return fmt.Errorf("%s has %d of %d workers ready; see: meshnode describe %s", app.App, app.Ready, app.Workers,
-				api.Word(app.App))
+				api.ShellQuote(app.App))
 		}
 	}
 	return nil
 }
 
-// AwaitServing returns when the server that a client talks to is a member, and the apps have their workers as they had before.
+// AwaitServing waits until client's server is a member and the apps that had all their workers in before have them again.
 func AwaitServing(ctx context.Context, client *api.Client, before api.Status) error {
-	return awaitStatus(ctx, client, func(now api.Status) error { return checkServing(before, now) })
+	return awaitStatus(ctx, client, func(current api.Status) error { return checkServing(before, current) })
 }
 
-func awaitStatus(ctx context.Context, client *api.Client, check func(api.Status) error) (lack error) {
-	bounded, cancel := context.WithTimeout(ctx, servingLimit)
+func awaitStatus(ctx context.Context, client *api.Client, check func(api.Status) error) (lastErr error) {
+	waitCtx, cancel := context.WithTimeout(ctx, servingTimeout)
 	defer cancel()
-	for now, err := range api.Watch(bounded, client, api.OpStatus, api.None{}) {
+	for current, err := range api.Watch(waitCtx, client, api.OpStatus, api.None{}) {
 		if err == nil {
-			err = check(now)
+			err = check(current)
 		}
 		if err == nil {
 			return nil
 		} else if errors.Is(err, errDisconnected) {
 			return errDisconnected
-		} else if bounded.Err() == nil {
-			lack = connect.PlainError(err)
+		} else if waitCtx.Err() == nil {
+			lastErr = connect.UnwrapDialError(err)
 		}
 	}
-	return cmp.Or(ctx.Err(), fmt.Errorf("after %s, %w", servingLimit, cmp.Or(lack, bounded.Err())))
+	return cmp.Or(ctx.Err(), fmt.Errorf("after %s, %w", servingTimeout, cmp.Or(lastErr, waitCtx.Err())))
 }

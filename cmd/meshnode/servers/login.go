@@ -18,47 +18,45 @@ import (
 	"meshnode/node/api"
 )
 
-// shellCommand runs the lines of its input that begin with a mark, so a password that sudo leaves unread is never run. Every login shell
-// passes it on unchanged, fish and csh too.
+// shellCommand is a remote loop that runs only input lines starting with "meshnode-run", so a password that sudo leaves unread is never
+// executed. Its quoting works in every login shell, including fish and csh.
 const shellCommand = `sh -c 'echo; echo meshnode-answer; while read -r m l; do case $m in meshnode-run) eval "$l";; esac; done'`
 
-const answerMark = "meshnode-answer"
+const responseMarker = "meshnode-answer"
 
-// account is the user that ssh logs in as, and what its shell says about the machine.
+// account describes the SSH user, and the server's OS and architecture as reported by uname.
 type account struct {
 	name, system, cpu string
 	uid               int
 	needsPassword     bool
 }
 
-// sendScript ignores a failed write, because the next read has ssh's reason.
+// sendScript sends a script and its input to the remote shell. Write errors are ignored: the next read returns ssh's own error.
 func (s *server) sendScript(script string, input ...string) {
 	fmt.Fprintln(s.login, strings.Join(append([]string{"meshnode-run " + strings.ReplaceAll(script, "\n", " ")}, input...), "\n"))
 }
 
-// askShell returns what a script prints, as one line.
-func (s *server) askShell(script string, input ...string) (string, error) {
-	s.sendScript("set -f; echo "+answerMark+" $( "+script+" )", input...)
-	return s.login.AwaitLine(answerMark)
+func (s *server) runScript(script string, input ...string) (string, error) {
+	s.sendScript("set -f; echo "+responseMarker+" $( "+script+" )", input...)
+	return s.login.AwaitLine(responseMarker)
 }
 
-// logIn leaves a server with a shell of root.
-func (c *Cluster) logIn(ctx context.Context, s *server) (err error) {
-	s.login, err = connect.StartLogin(ctx, connect.LoginOptions{To: s.ssh, Command: shellCommand, Environ: c.o.Environ,
-		Notices: c.o.Notices, Compress: true, HasAlternative: !s.isNamed && len(c.saved.Addresses) > 1})
+func (c *Cluster) openRootShell(ctx context.Context, s *server) (err error) {
+	s.login, err = connect.StartLogin(ctx, connect.LoginOptions{To: s.ssh, Command: shellCommand, Environ: c.opts.Environ,
+		Notices: c.opts.Notices, Compress: true, HasAlternative: !s.isNamed && len(c.saved.Addresses) > 1})
 	if err != nil {
 		return err
 	}
-	if _, err := s.login.AwaitLine(answerMark); err != nil {
+	if _, err := s.login.AwaitLine(responseMarker); err != nil {
 		return err
 	}
-	answer, err := s.askShell("uname -sm; id -u; id -un")
+	output, err := s.runScript("uname -sm; id -u; id -un")
 	if err != nil {
 		return err
 	}
 	a := &s.account
-	if _, err := fmt.Sscan(answer, &a.system, &a.cpu, &a.uid, &a.name); err != nil || a.system != "Linux" {
-		return fmt.Errorf("a server needs Linux, and this one says %q", answer)
+	if _, err := fmt.Sscan(output, &a.system, &a.cpu, &a.uid, &a.name); err != nil || a.system != "Linux" {
+		return fmt.Errorf("a server needs Linux, and this one says %q", output)
 	}
 	if a.uid == 0 {
 		return nil
@@ -66,15 +64,15 @@ func (c *Cluster) logIn(ctx context.Context, s *server) (err error) {
 	return c.becomeRoot(s)
 }
 
-// becomeRoot uses sudo's -k, so that a remembered password does not change whether sudo reads one.
+// becomeRoot restarts the remote shell under sudo. With -k, cached credentials do not affect whether sudo reads a password.
 func (c *Cluster) becomeRoot(s *server) error {
-	answer, err := s.askShell("command -v sudo >/dev/null || echo missing; sudo -k -n sh -c 'echo root' 2>/dev/null")
+	output, err := s.runScript("command -v sudo >/dev/null || echo missing; sudo -k -n sh -c 'echo root' 2>/dev/null")
 	switch {
 	case err != nil:
 		return err
-	case answer == "missing":
+	case output == "missing":
 		return errors.New("it has no sudo; log in as root")
-	case answer == "root":
+	case output == "root":
 		s.sendScript("exec sudo -n " + shellCommand)
 	default:
 		if err := c.findPassword(s); err != nil {
@@ -83,38 +81,37 @@ func (c *Cluster) becomeRoot(s *server) error {
 		s.account.needsPassword = true
 		s.sendScript("exec sudo -k -S -p '' "+shellCommand, c.passwords[s.account.name])
 	}
-	_, err = s.login.AwaitLine(answerMark)
+	_, err = s.login.AwaitLine(responseMarker)
 	return err
 }
 
-// findPassword first tries the one that the same user has on the previous server.
+// findPassword obtains a working sudo password. Before prompting, it tries the same user's password from the previous server.
 func (c *Cluster) findPassword(s *server) (err error) {
 	password, isKnown := c.passwords[s.account.name]
-	var refusal error
+	var sudoErr error
 	for attempt := 0; ; isKnown = false {
 		if !isKnown {
-			if password, err = c.o.AskPassword(s.account.name+"@"+s.ssh.Host, attempt); err != nil {
-				return cmp.Or(refusal, err)
+			if password, err = c.opts.AskPassword(s.account.name+"@"+s.ssh.Host, attempt); err != nil {
+				return cmp.Or(sudoErr, err)
 			}
 			attempt++
 		}
-		// printf is part of the shell, so the password is in no command line.
-		answer, err := s.askShell(`IFS= read -r p; printf '%s\n' "$p" | sudo -k -S -p '' sh -c 'echo meshnode-root' 2>&1`, password)
-		if err != nil || strings.HasSuffix(answer, "meshnode-root") {
+		// printf is a shell builtin, so the password does not appear in any command line.
+		output, err := s.runScript(`IFS= read -r p; printf '%s\n' "$p" | sudo -k -S -p '' sh -c 'echo meshnode-root' 2>&1`, password)
+		if err != nil || strings.HasSuffix(output, "meshnode-root") {
 			c.passwords[s.account.name] = password
 			return err
 		}
-		refusal = fmt.Errorf("sudo refuses %s (%s); check the password, or log in as root", s.account.name, answer)
+		sudoErr = fmt.Errorf("sudo refuses %s (%s); check the password, or log in as root", s.account.name, output)
 	}
 }
 
-// findProgram returns the file of this version for a server's CPU.
-func (c *Cluster) findProgram(cpu string) (string, error) {
+func (c *Cluster) findBinaryForCPU(cpu string) (string, error) {
 	arch := map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[cpu]
 	if arch == "" {
 		return "", fmt.Errorf("there is no program for its CPU %s; build one there, and run: meshnode server setup", cpu)
 	}
-	self, err := filepath.EvalSymlinks(c.o.Program)
+	self, err := filepath.EvalSymlinks(c.opts.Program)
 	if err != nil || local.HasNode && arch == runtime.GOARCH {
 		return self, err
 	}
@@ -127,9 +124,9 @@ func (c *Cluster) findProgram(cpu string) (string, error) {
 	return "", fmt.Errorf("this installation lacks meshnode-linux-%s; install meshnode again, by make install or a package", arch)
 }
 
-// startAgent sends the program unless the server has it. The copy lies in /usr/local/bin, because /tmp may forbid programs.
+// startAgent runs meshnode's setup agent on the server, uploading it if needed. It uses /usr/local/bin because /tmp may be noexec.
 func (c *Cluster) startAgent(s *server) error {
-	path, err := c.findProgram(s.account.cpu)
+	path, err := c.findBinaryForCPU(s.account.cpu)
 	if err != nil {
 		return err
 	}
@@ -137,25 +134,25 @@ func (c *Cluster) startAgent(s *server) error {
 	if err != nil {
 		return err
 	}
-	isRight := fmt.Sprintf(`sha256sum "$f" 2>/dev/null | grep -q ^%x`, sha256.Sum256(program))
-	runAgent := `umask 022; "$f" ` + setup.AgentVerb + ` "$f" ` + api.Word(s.ssh.DataDir) + "; exit"
-	found, err := s.askShell("for f in /usr/local/bin/meshnode /usr/bin/meshnode; do " + isRight + " && echo $f && break; done")
+	verifySum := fmt.Sprintf(`sha256sum "$f" 2>/dev/null | grep -q ^%x`, sha256.Sum256(program))
+	runAgent := `umask 022; "$f" ` + setup.AgentCommand + ` "$f" ` + api.ShellQuote(s.ssh.DataDir) + "; exit"
+	found, err := s.runScript("for f in /usr/local/bin/meshnode /usr/bin/meshnode; do " + verifySum + " && echo $f && break; done")
 	switch {
 	case err != nil:
 		return err
 	case found != "":
-		s.sendScript("f=" + api.Word(found) + "; " + runAgent)
+		s.sendScript("f=" + api.ShellQuote(found) + "; " + runAgent)
 	default:
-		s.say("sending meshnode")
+		s.report("sending meshnode")
 		s.sendScript(fmt.Sprintf(`f=$(mktemp /usr/local/bin/.meshnode-XXXXXX) || exit; trap 'rm -f "$f"' EXIT; trap exit HUP PIPE TERM;
-			head -c %d >"$f" && %s && chmod 755 "$f" || exit; %s`, len(program), isRight, runAgent))
-		_, _ = s.login.Write(program) // as in sendScript
+			head -c %d >"$f" && %s && chmod 755 "$f" || exit; %s`, len(program), verifySum, runAgent))
+		_, _ = s.login.Write(program) // the next read reports a failure
 	}
 	if err := s.login.AwaitRelay(); err != nil {
 		return fmt.Errorf("%s does not start there: %w", path, err)
 	}
-	if s.Facts, err = callAgent(s, setup.Inspect, api.None{}); err == nil && s.Version != c.o.Version {
-		return fmt.Errorf("%s is version %s, and this client is %s; install meshnode again", path, s.Version, c.o.Version)
+	if s.Facts, err = callAgent(s, setup.Inspect, api.None{}); err == nil && s.Version != c.opts.Version {
+		return fmt.Errorf("%s is version %s, and this client is %s; install meshnode again", path, s.Version, c.opts.Version)
 	}
 	s.clockOffset = time.Until(s.Time)
 	return err

@@ -16,31 +16,31 @@ import (
 	"meshnode/node/host/dns"
 )
 
-// network has the address at which each server would be reached by the others.
+// network maps each server to the address at which the other servers would reach it.
 type network map[*server]setup.Target
 
-// blockade has, for each server, the addresses that do not get through to it.
-type blockade map[*server][]netip.Addr
+// blockedSources maps each server to the source addresses that cannot reach it.
+type blockedSources map[*server][]netip.Addr
 
-// listPeers begins with the server that the others join.
-func (a *addition) listPeers() []*server { return slices.Concat(a.members, a.newcomers) }
+// listPeers returns the members and the new servers, starting with the server that the others join.
+func (a *addOperation) listPeers() []*server { return slices.Concat(a.members, a.newServers) }
 
-// connectServers finds a network in which the new servers reach all others, or says which firewall is in the way.
-func (a *addition) connectServers() error {
-	if len(a.newcomers) == 0 {
+// connectServers has each server's setup agent probe the others to find a working network, or reports which firewall blocks it.
+func (a *addOperation) connectServers() error {
+	if len(a.newServers) == 0 {
 		return nil
 	}
 	targets := network{}
 	for _, s := range a.listPeers() {
 		targets[s] = a.findTarget(s)
 	}
-	err := forEach(a.newcomers, func(s *server) error {
-		if targets[s].Mark == "" {
+	err := forEach(a.newServers, func(s *server) error {
+		if targets[s].Token == "" {
 			return nil
 		}
-		return tellAgent(s, setup.Listen, targets[s])
+		return runOnAgent(s, setup.Listen, targets[s])
 	})
-	var blocked blockade
+	var blocked blockedSources
 	if err == nil && len(targets) > 1 {
 		blocked, err = a.chooseNetwork(targets)
 	}
@@ -50,35 +50,35 @@ func (a *addition) connectServers() error {
 		}
 	}
 	if err == nil {
-		err = forEach(a.listPeers(), func(s *server) error { return a.reportFirewall(s, blocked[s]) })
+		err = forEach(a.listPeers(), func(s *server) error { return a.checkFirewall(s, blocked[s]) })
 	}
 	if err != nil || len(a.members) == 0 {
 		return err
 	}
-	return forEach(a.newcomers, a.checkLinksToMembers)
+	return forEach(a.newServers, a.checkLinksToMembers)
 }
 
-// findTarget returns an unspecified IP address if the server is still free to choose one.
-func (a *addition) findTarget(s *server) setup.Target {
-	if at, err := netip.ParseAddrPort(s.self().Addr); err == nil {
-		return setup.Target{Addr: at}
+// findTarget returns the server's peer address to probe. The IP is unspecified if it has yet to be chosen.
+func (a *addOperation) findTarget(s *server) setup.Target {
+	if addr, err := netip.ParseAddrPort(s.memberStatus().Addr); err == nil {
+		return setup.Target{Addr: addr}
 	}
-	settings := a.readSettings(s)
-	at, err := netip.ParseAddrPort(settings.Advertise)
+	settings := a.startupSettings(s)
+	addr, err := netip.ParseAddrPort(settings.Advertise)
 	if err != nil {
-		at, _ = netip.ParseAddrPort(regexp.MustCompile("^:").ReplaceAllString(settings.Bind, "0.0.0.0:")) // it is in normal form
+		addr, _ = netip.ParseAddrPort(regexp.MustCompile("^:").ReplaceAllString(settings.Bind, "0.0.0.0:")) // Bind is already normalized
 	}
-	return setup.Target{Addr: at, Mark: rand.Text()}
+	return setup.Target{Addr: addr, Token: rand.Text()}
 }
 
-// listNetworks returns one for each address of the first server from which all others have a route.
-func (a *addition) listNetworks(targets network) (all []network, _ error) {
+// listNetworks returns a candidate network for each address of the first server to which all other servers have a route.
+func (a *addOperation) listNetworks(targets network) (all []network, _ error) {
 	first := a.listPeers()[0]
 	var addresses []netip.Addr
-	if at := targets[first].Addr.Addr(); !at.IsUnspecified() {
-		addresses = append(addresses, at)
+	if addr := targets[first].Addr.Addr(); !addr.IsUnspecified() {
+		addresses = append(addresses, addr)
 	}
-	if len(addresses) == 0 || len(a.before.Members) == 1 && first.Variables["advertise"] == "" { // a single server follows the second
+	if len(addresses) == 0 || len(a.lastStatus.Members) == 1 && first.Variables["advertise"] == "" { // a lone server can switch addresses
 		addresses = slices.Compact(append(addresses, first.Addresses...))
 	}
 	for _, ip := range addresses {
@@ -90,7 +90,7 @@ func (a *addition) listNetworks(targets network) (all []network, _ error) {
 			}
 			sources, err := callAgent(s, setup.FindSources, []netip.Addr{ip})
 			if err != nil {
-				return nil, s.nameError(err)
+				return nil, s.prefixError(err)
 			}
 			n.setAddress(s, sources[0])
 			isComplete = isComplete && sources[0].IsValid() && sources[0] != ip
@@ -103,7 +103,7 @@ func (a *addition) listNetworks(targets network) (all []network, _ error) {
 }
 
 func (n network) setAddress(s *server, ip netip.Addr) {
-	n[s] = setup.Target{Addr: netip.AddrPortFrom(ip, n[s].Addr.Port()), Mark: n[s].Mark}
+	n[s] = setup.Target{Addr: netip.AddrPortFrom(ip, n[s].Addr.Port()), Token: n[s].Token}
 }
 
 // isMixed reports whether some addresses are public and some private, which seldom works in both directions.
@@ -115,8 +115,8 @@ func (n network) isMixed() bool {
 	return len(kinds) > 1
 }
 
-// chooseNetwork takes the first that is open, or else the one most likely to lack only a firewall's rule.
-func (a *addition) chooseNetwork(targets network) (best blockade, _ error) {
+// chooseNetwork sets a.network to the first fully connected candidate, or else the one most likely to need only a firewall rule.
+func (a *addOperation) chooseNetwork(targets network) (best blockedSources, _ error) {
 	candidates, err := a.listNetworks(targets)
 	if err != nil {
 		return nil, err
@@ -133,27 +133,27 @@ func (a *addition) chooseNetwork(targets network) (best blockade, _ error) {
 		}
 	}
 	if best == nil {
-		return nil, errors.New("the servers share no network; " + behindNAT)
+		return nil, errors.New("the servers share no network; " + natHint)
 	}
 	return best, nil
 }
 
-const behindNAT = "behind NAT, add one server at a time, with -advertise and its public address"
+const natHint = "behind NAT, add one server at a time, with -advertise and its public address"
 
-func (a *addition) probeNetwork(n network) (blocked blockade, reachesSSH bool, err error) {
+func (a *addOperation) probeNetwork(n network) (blocked blockedSources, reachesSSH bool, err error) {
 	var mu sync.Mutex
-	blocked, reachesSSH = blockade{}, true
+	blocked, reachesSSH = blockedSources{}, true
 	err = forEach(a.listPeers(), func(from *server) error {
 		others := slices.DeleteFunc(a.listPeers(), func(to *server) bool { return to == from || to.isMember() && from.isMember() })
 		var targets []setup.Target
 		for _, to := range others {
 			targets = append(targets, n[to])
 		}
-		links, err := callAgent(from, setup.Probe, targets)
+		results, err := callAgent(from, setup.Probe, targets)
 		mu.Lock()
 		defer mu.Unlock()
-		for i, link := range links {
-			if reachesSSH = reachesSSH && link.ReachesSSH; !link.IsOpen {
+		for i, result := range results {
+			if reachesSSH = reachesSSH && result.ReachesSSH; !result.IsOpen {
 				blocked[others[i]] = append(blocked[others[i]], n[from].Addr.Addr())
 			}
 		}
@@ -162,20 +162,20 @@ func (a *addition) probeNetwork(n network) (blocked blockade, reachesSSH bool, e
 	return blocked, reachesSSH, err
 }
 
-// describeOpening also lets in the members that are not in the context, or are down.
-func (a *addition) describeOpening(s *server, blocked []netip.Addr) setup.Opening {
-	o := setup.Opening{Peers: slices.Clone(blocked), PeerPort: a.network[s].Addr.Port()}
+// requiredAccess returns the traffic that s must allow, including from members that are down or not saved on this client.
+func (a *addOperation) requiredAccess(s *server, blocked []netip.Addr) setup.Access {
+	access := setup.Access{Peers: slices.Clone(blocked), PeerPort: a.network[s].Addr.Port()}
 	if !s.isMember() {
-		o.SitePorts = a.sitePorts()
-		for _, m := range a.before.Members {
-			if at, err := netip.ParseAddrPort(m.Addr); err == nil && len(blocked) > 0 && m.Status != "left" {
-				o.Peers = append(o.Peers, at.Addr())
+		access.SitePorts = a.sitePorts()
+		for _, m := range a.lastStatus.Members {
+			if addr, err := netip.ParseAddrPort(m.Addr); err == nil && len(blocked) > 0 && m.Status != "left" {
+				access.Peers = append(access.Peers, addr.Addr())
 			}
 		}
 	}
-	slices.SortFunc(o.Peers, netip.Addr.Compare)
-	o.Peers = slices.Compact(o.Peers)
-	return o
+	slices.SortFunc(access.Peers, netip.Addr.Compare)
+	access.Peers = slices.Compact(access.Peers)
+	return access
 }
 
 func formatRules(rules setup.Rules) string {
@@ -183,35 +183,35 @@ func formatRules(rules setup.Rules) string {
 	for _, command := range rules.Commands {
 		var words []string
 		for _, word := range command {
-			words = append(words, api.Word(word))
+			words = append(words, api.ShellQuote(word))
 		}
 		lines = append(lines, strings.Join(words, " "))
 	}
 	return strings.Join(lines, " && ")
 }
 
-func (a *addition) openFirewall(s *server, blocked []netip.Addr) error {
-	opening := a.describeOpening(s, blocked)
-	rules, err := callAgent(s, setup.PlanRules, opening)
-	if err != nil || !rules.AreLasting || len(rules.Commands) == 0 {
+func (a *addOperation) openFirewall(s *server, blocked []netip.Addr) error {
+	access := a.requiredAccess(s, blocked)
+	rules, err := callAgent(s, setup.PlanRules, access)
+	if err != nil || !rules.Persistent || len(rules.Commands) == 0 {
 		return err
 	}
-	s.say(formatRules(rules))
-	return tellAgent(s, setup.OpenFirewall, opening)
+	s.report(formatRules(rules))
+	return runOnAgent(s, setup.OpenFirewall, access)
 }
 
-func (a *addition) reportFirewall(s *server, blocked []netip.Addr) error {
-	opening := a.describeOpening(s, blocked)
-	rules, err := callAgent(s, setup.PlanRules, opening)
-	closed := fmt.Sprintf("%s is closed to %s", a.network[s].Addr, joinAddresses(opening.Peers))
+func (a *addOperation) checkFirewall(s *server, blocked []netip.Addr) error {
+	access := a.requiredAccess(s, blocked)
+	rules, err := callAgent(s, setup.PlanRules, access)
+	closed := fmt.Sprintf("%s is closed to %s", a.network[s].Addr, joinAddresses(access.Peers))
 	switch {
 	case err != nil || len(blocked) == 0 && (len(rules.Commands) == 0 || a.Force):
 		return err
 	case len(blocked) == 0:
 		return fmt.Errorf("its firewall keeps visitors out; add -open-firewall, or -force, or run there: %s", formatRules(rules))
-	case len(rules.Commands) == 0 || rules.AreLasting && a.OpenFirewall:
-		return fmt.Errorf("%s; allow TCP and UDP to that port in your provider's firewall; %s", closed, behindNAT)
-	case rules.AreLasting:
+	case len(rules.Commands) == 0 || rules.Persistent && a.OpenFirewall:
+		return fmt.Errorf("%s; allow TCP and UDP to that port in your provider's firewall; %s", closed, natHint)
+	case rules.Persistent:
 		return fmt.Errorf("%s; add -open-firewall, or run there: %s", closed, formatRules(rules))
 	}
 	return fmt.Errorf("%s; unless your provider's firewall is the cause, add this to the saved rules, and run there: %s", closed,
@@ -222,8 +222,8 @@ func joinAddresses(ips []netip.Addr) string {
 	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ips), "[]"), " ", ", ")
 }
 
-// checkLinksToMembers tries UDP to running nodes, which answer only a server with the key.
-func (a *addition) checkLinksToMembers(s *server) error {
+// checkLinksToMembers tests UDP from s to the running nodes, which respond only to a sender with the cluster key.
+func (a *addOperation) checkLinksToMembers(s *server) error {
 	v := a.chooseVariables(s)
 	var join []string
 	for _, m := range a.members {

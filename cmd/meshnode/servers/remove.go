@@ -12,47 +12,47 @@ import (
 	"meshnode/node/host/dns"
 )
 
-// Removal is a server that is to be removed.
+// Removal is the planned removal of a server.
 type Removal struct {
-	// Node is "" if the cluster does not know the server any more.
+	// Node is the server's node name, or "" if the cluster no longer knows it.
 	Node string
-	// Client and Status are those of a server that stays.
+	// Client and Status belong to one of the remaining servers.
 	Client *api.Client
 	Status api.Status
 
 	cluster *Cluster
-	logins  []*server // that lead to it
+	logins  []*server // SSH logins of the server being removed
 }
 
-// PlanRemoval finds a server by its name in the cluster, its host, or its address in the context.
-func (c *Cluster) PlanRemoval(word string) (*Removal, error) {
-	members, err := c.needMembers()
+// PlanRemoval prepares the removal of the server identified by name: a node name, a host, or an address in the client's context.
+func (c *Cluster) PlanRemoval(name string) (*Removal, error) {
+	members, err := c.requireMembers()
 	if err != nil {
 		return nil, err
 	}
-	r := &Removal{cluster: c, Node: FindMember(members[0].Status, word).Node}
-	r.logins = c.filter(func(s *server) bool { return s.isNamed || s.ssh.Host == word || s.addr == word })
+	r := &Removal{cluster: c, Node: FindMember(members[0].Status, name).Node}
+	r.logins = c.filterServers(func(s *server) bool { return s.isNamed || s.ssh.Host == name || s.addr == name })
 	for _, s := range r.logins {
 		if s.Key != "" && s.Key != members[0].Key && s.isNamed {
 			return nil, fmt.Errorf("%s belongs to another cluster; name that with -context", s.ssh.Host)
 		}
 		node := s.findNode(members[0].Status)
 		if r.Node != "" && node != "" && node != r.Node {
-			return nil, fmt.Errorf("%s means both %s and %s; give a login, like root@web-1", word, r.Node, node)
+			return nil, fmt.Errorf("%s means both %s and %s; give a login, like root@web-1", name, r.Node, node)
 		}
 		r.Node = cmp.Or(r.Node, node)
 	}
 	if r.Node != "" {
-		r.logins = c.filter(func(s *server) bool { return slices.Contains(r.logins, s) || s.findNode(members[0].Status) == r.Node })
+		r.logins = c.filterServers(func(s *server) bool { return slices.Contains(r.logins, s) || s.findNode(members[0].Status) == r.Node })
 	}
-	stays := slices.IndexFunc(members, func(s *server) bool { return s.Status.Node != r.Node })
+	remaining := slices.IndexFunc(members, func(s *server) bool { return s.Status.Node != r.Node })
 	switch {
 	case r.Node == "" && !slices.ContainsFunc(r.logins, func(s *server) bool { return slices.Contains(c.saved.Addresses, s.addr) }):
-		return nil, fmt.Errorf("the cluster has no server %q; see: meshnode members", word)
-	case stays < 0:
+		return nil, fmt.Errorf("the cluster has no server %q; see: meshnode members", name)
+	case remaining < 0:
 		return nil, fmt.Errorf("%s is the only server of the context that answers; to end a cluster, run there: meshnode unstartup", r.Node)
 	}
-	r.Client, r.Status = members[stays].newClient(), members[stays].Status
+	r.Client, r.Status = members[remaining].newClient(), members[remaining].Status
 	if FindMember(r.Status, r.Node).Status == "alive" && !slices.ContainsFunc(r.logins, (*server).isMember) {
 		return nil, cmp.Or(forEach(r.logins, func(s *server) error { return cmp.Or(s.err, errStopped) }),
 			fmt.Errorf("the context has no login for %s; give one: meshnode server remove root@%[1]s", r.Node))
@@ -60,30 +60,30 @@ func (c *Cluster) PlanRemoval(word string) (*Removal, error) {
 	return r, nil
 }
 
-// findNode returns the server's name in the cluster, also if it is down; "" if it is not known.
+// findNode returns the server's node name, even if it is down, or "" if the name is unknown.
 func (s *server) findNode(status api.Status) string {
 	if s.isMember() {
 		return s.Status.Node
 	}
 	for _, m := range status.Members {
-		at, _ := netip.ParseAddrPort(m.Addr) // a zero one matches nothing
+		addr, _ := netip.ParseAddrPort(m.Addr) // the zero value matches nothing
 		// Other clusters may have the same private addresses.
-		isThere := m.Status != "alive" && slices.Contains(s.Addresses, at.Addr())
-		if isThere || !s.isReached() && (s.ssh.Host == m.Node || s.ssh.Host == at.Addr().String()) {
+		hasSameAddr := m.Status != "alive" && slices.Contains(s.Addresses, addr.Addr())
+		if hasSameAddr || !s.isReachable() && (s.ssh.Host == m.Node || s.ssh.Host == addr.Addr().String()) {
 			return m.Node
 		}
 	}
 	return ""
 }
 
-// ListRecords returns a warning for each site whose DNS still leads to the server.
-func (r *Removal) ListRecords(ctx context.Context) (warnings []string) {
-	own := listAddresses(FindMember(r.Status, r.Node))
+// CheckDNSRecords returns a warning for each site whose DNS records still point to the server.
+func (r *Removal) CheckDNSRecords(ctx context.Context) (warnings []string) {
+	serverIPs := listAddresses(FindMember(r.Status, r.Node))
 	for _, s := range r.logins {
-		own = slices.Concat(own, s.Addresses, resolveLogin(ctx, s.addr, r.cluster.o.Environ))
+		serverIPs = slices.Concat(serverIPs, s.Addresses, resolveLogin(ctx, s.addr, r.cluster.opts.Environ))
 	}
 	for host, found := range dns.FindAll(ctx, ListHosts(r.Status.Apps)) {
-		if found = slices.DeleteFunc(found, func(ip netip.Addr) bool { return !slices.Contains(own, ip) }); len(found) > 0 {
+		if found = slices.DeleteFunc(found, func(ip netip.Addr) bool { return !slices.Contains(serverIPs, ip) }); len(found) > 0 {
 			warnings = append(warnings, fmt.Sprintf("%s still leads to %s; delete that DNS record first, and wait for its TTL", host,
 				joinAddresses(found)))
 		}
@@ -94,17 +94,17 @@ func (r *Removal) ListRecords(ctx context.Context) (warnings []string) {
 
 // Run removes the server from the cluster and from the context.
 func (r *Removal) Run(ctx context.Context) error {
-	c, key := r.cluster, r.cluster.filter((*server).isMember)[0].Key
-	if i := slices.IndexFunc(r.logins, func(s *server) bool { return s.isReached() && s.HasState && s.Key == key }); i >= 0 {
+	c, key := r.cluster, r.cluster.filterServers((*server).isMember)[0].Key
+	if i := slices.IndexFunc(r.logins, func(s *server) bool { return s.isReachable() && s.HasState && s.Key == key }); i >= 0 {
 		s := r.logins[i]
-		s.say("leaving; open requests may finish")
-		if err := tellAgent(s, setup.Remove, api.None{}); err != nil {
-			return cmp.Or(ctx.Err(), s.nameError(err))
+		s.report("leaving; open requests may finish")
+		if err := runOnAgent(s, setup.Remove, api.None{}); err != nil {
+			return cmp.Or(ctx.Err(), s.prefixError(err))
 		}
-		s.say("its service is off; shared files and logs stay in " + s.DataDir)
+		s.report("its service is off; shared files and logs stay in " + s.DataDir)
 	}
-	err := awaitStatus(ctx, r.Client, func(now api.Status) error {
-		switch m := FindMember(now, r.Node); {
+	err := awaitStatus(ctx, r.Client, func(status api.Status) error {
+		switch m := FindMember(status, r.Node); {
 		case m.Node == "" || m.Status == "left" && m.Role == "":
 			return nil
 		case m.Status == "failed":
@@ -119,5 +119,5 @@ func (r *Removal) Run(ctx context.Context) error {
 	c.saved.Addresses = slices.DeleteFunc(c.saved.Addresses, func(addr string) bool {
 		return slices.ContainsFunc(r.logins, func(s *server) bool { return s.addr == addr })
 	})
-	return c.o.Contexts.SaveContext(c.o.Context, c.saved)
+	return c.opts.Contexts.SaveContext(c.opts.Context, c.saved)
 }

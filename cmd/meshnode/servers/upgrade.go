@@ -13,25 +13,25 @@ import (
 	"meshnode/node/api"
 )
 
-// Upgrade brings one server after the other to this client's version. force also goes back to an older one, and past servers that are down.
+// Upgrade upgrades the servers to this client's version, one at a time. force allows downgrades and skips servers that are down.
 func (c *Cluster) Upgrade(ctx context.Context, force bool) (api.Status, error) {
-	members, err := c.needMembers()
+	members, err := c.requireMembers()
 	if err != nil {
 		return api.Status{}, err
 	}
 	if !force {
-		if err := cmp.Or(CheckSettled(members[0].Status), forEach(c.servers, c.checkUpgradable)); err != nil {
+		if err := cmp.Or(CheckSafeToRestart(members[0].Status), forEach(c.servers, c.checkUpgradable)); err != nil {
 			return api.Status{}, fmt.Errorf("%w (or go on with -force)", err)
 		}
 	}
-	if i := slices.IndexFunc(members, func(s *server) bool { return s.self().Role == "leader" }); i >= 0 {
-		members[i], members[len(members)-1] = members[len(members)-1], members[i] // so that there is only one election
+	if i := slices.IndexFunc(members, func(s *server) bool { return s.memberStatus().Role == "leader" }); i >= 0 {
+		members[i], members[len(members)-1] = members[len(members)-1], members[i] // leader last, so there is only one election
 	}
 	for _, s := range members {
 		if c.isCurrent(s) {
-			s.say("runs this version already")
+			s.report("runs this version already")
 		} else if err := c.upgradeServer(ctx, s); err != nil {
-			return api.Status{}, cmp.Or(ctx.Err(), fmt.Errorf("%w; no further server was upgraded", s.nameError(err)))
+			return api.Status{}, cmp.Or(ctx.Err(), fmt.Errorf("%w; no further server was upgraded", s.prefixError(err)))
 		}
 	}
 	if err := members[0].refreshStatus(ctx); err != nil {
@@ -40,7 +40,9 @@ func (c *Cluster) Upgrade(ctx context.Context, force bool) (api.Status, error) {
 	return members[0].Status, c.reportOtherVersions(members[0].Status)
 }
 
-func (c *Cluster) isCurrent(s *server) bool { return s.IsInstalled && s.self().Version == c.o.Version }
+func (c *Cluster) isCurrent(s *server) bool {
+	return s.IsInstalled && s.memberStatus().Version == c.opts.Version
+}
 
 func (c *Cluster) checkUpgradable(s *server) error {
 	if !s.isMember() {
@@ -49,9 +51,9 @@ func (c *Cluster) checkUpgradable(s *server) error {
 	if err := c.checkNotNewer(s); err != nil {
 		return err
 	}
-	// A repeat must not pass the server at which the last run has stopped.
+	// A rerun must not continue past the server at which the previous run failed.
 	if c.isCurrent(s) && slices.ContainsFunc(c.servers, func(other *server) bool { return !c.isCurrent(other) }) {
-		if err := checkNoNewAlarm(api.Status{}, s.Status); err != nil {
+		if err := checkNoNewCritical(api.Status{}, s.Status); err != nil {
 			return fmt.Errorf("it has this version, and %w", err)
 		}
 	}
@@ -62,17 +64,17 @@ func (c *Cluster) upgradeServer(ctx context.Context, s *server) error {
 	if err := s.refreshStatus(ctx); err != nil {
 		return err
 	}
-	s.say("upgrading from " + api.ShortVersion(s.self().Version))
-	if err := tellAgent(s, setup.Upgrade, api.None{}); err != nil {
+	s.report("upgrading from " + api.ShortVersion(s.memberStatus().Version))
+	if err := runOnAgent(s, setup.Upgrade, api.None{}); err != nil {
 		return err
 	}
-	return awaitStatus(ctx, s.newClient(), func(now api.Status) error {
-		return cmp.Or(checkServing(s.Status, now), checkNoNewAlarm(s.Status, now))
+	return awaitStatus(ctx, s.newClient(), func(current api.Status) error {
+		return cmp.Or(checkServing(s.Status, current), checkNoNewCritical(s.Status, current))
 	})
 }
 
-func checkNoNewAlarm(before, now api.Status) error {
-	for _, w := range now.Warnings {
+func checkNoNewCritical(before, current api.Status) error {
+	for _, w := range current.Warnings {
 		isSame := func(old api.Warning) bool { return old.Code == w.Code && old.App == w.App }
 		if w.Severity == api.SeverityCritical && !slices.ContainsFunc(before.Warnings, isSame) {
 			return errors.New(w.What + "; " + w.Remedy)
@@ -83,22 +85,22 @@ func checkNoNewAlarm(before, now api.Status) error {
 
 func (c *Cluster) reportOtherVersions(status api.Status) (err error) {
 	for _, m := range status.Members {
-		left := fmt.Errorf("%s still runs %s; name its login: meshnode server upgrade root@%[1]s", m.Node, m.Version)
+		outdated := fmt.Errorf("%s still runs %s; name its login: meshnode server upgrade root@%[1]s", m.Node, m.Version)
 		switch {
-		case m.Version == c.o.Version || m.Status == "left":
+		case m.Version == c.opts.Version || m.Status == "left":
 		case m.Temporary:
-			c.o.Say("warning: %v", left)
+			c.opts.Printf("warning: %v", outdated)
 		default:
-			err = errors.Join(err, left)
+			err = errors.Join(err, outdated)
 		}
 	}
 	return err
 }
 
 func (c *Cluster) checkNotNewer(s *server) error {
-	theirs, errTheirs := semver.NewVersion(s.self().Version)
-	if ours, err := semver.NewVersion(c.o.Version); err == nil && errTheirs == nil && theirs.GreaterThan(ours) {
-		return fmt.Errorf("it runs %s, which is newer than this client; install that version here", s.self().Version)
+	serverVer, serverErr := semver.NewVersion(s.memberStatus().Version)
+	if clientVer, err := semver.NewVersion(c.opts.Version); err == nil && serverErr == nil && serverVer.GreaterThan(clientVer) {
+		return fmt.Errorf("it runs %s, which is newer than this client; install that version here", s.memberStatus().Version)
 	}
 	return nil
 }

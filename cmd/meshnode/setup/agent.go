@@ -14,32 +14,32 @@ import (
 	"meshnode/node/api"
 )
 
-// AgentVerb starts the agent. Help does not list it, and only a client of the same version talks to it.
-const AgentVerb = "ssh-setup"
+// AgentCommand is the hidden command that starts the agent, which runs setup calls over SSH for a client of the same version.
+const AgentCommand = "ssh-setup"
 
-// Call is something that an agent does for its client.
+// Call names a remote procedure of the agent, with its request and response types.
 type Call[In, Out any] string
 
-// The calls. Each stands for the method of Machine with its name.
+// The agent's calls. newHandlers maps them to their implementations.
 const (
-	Inspect      Call[api.None, Facts]            = "inspect"
-	CheckPorts   Call[[]string, []string]         = "check ports"
-	FindSources  Call[[]netip.Addr, []netip.Addr] = "find sources"
-	Listen       Call[Target, api.None]           = "listen"
-	Probe        Call[[]Target, []Link]           = "probe"
-	Diagnose     Call[Variables, []api.Check]     = "diagnose"
-	PlanRules    Call[Opening, Rules]             = "plan rules"
-	OpenFirewall Call[Opening, api.None]          = "open firewall"
-	AddNodeJS    Call[api.None, api.None]         = "add Node.js"
-	StartService Call[Variables, api.None]        = "start service"
-	GrantSocket  Call[int, bool]                  = "grant socket"
-	Upgrade      Call[api.None, api.None]         = "upgrade"
-	Remove       Call[api.None, api.None]         = "remove"
-	// DialNode connects its stream to the node's socket.
+	Inspect       Call[api.None, Facts]            = "inspect"
+	CheckPorts    Call[[]string, []string]         = "check ports"
+	FindSources   Call[[]netip.Addr, []netip.Addr] = "find sources"
+	Listen        Call[Target, api.None]           = "listen"
+	Probe         Call[[]Target, []ProbeResult]    = "probe"
+	Diagnose      Call[Variables, []api.Check]     = "diagnose"
+	PlanRules     Call[Access, Rules]              = "plan rules"
+	OpenFirewall  Call[Access, api.None]           = "open firewall"
+	InstallNodeJS Call[api.None, api.None]         = "add Node.js"
+	StartService  Call[Variables, api.None]        = "start service"
+	GrantSocket   Call[int, bool]                  = "grant socket"
+	Upgrade       Call[api.None, api.None]         = "upgrade"
+	Remove        Call[api.None, api.None]         = "remove"
+	// DialNode connects the call's stream to the node's socket.
 	DialNode Call[api.None, api.None] = "dial node"
 )
 
-// message is a request, a note about its progress, or its result. No line end follows, because a stream may go on as the node's.
+// message is a request, a progress note or a result. It has no trailing newline, since after DialNode the stream carries node traffic.
 type message struct {
 	Call  string          `json:"call,omitempty"`
 	Note  string          `json:"note,omitempty"`
@@ -49,26 +49,26 @@ type message struct {
 
 const maxCallBytes = 64 << 20
 
-func sendMessage(to io.Writer, m message, value any) (err error) {
+func sendMessage(w io.Writer, m message, value any) (err error) {
 	if m.Value, err = json.Marshal(value); err != nil {
 		return err
 	}
-	text, err := json.Marshal(m)
+	data, err := json.Marshal(m)
 	if err == nil {
-		_, err = to.Write(text)
+		_, err = w.Write(data)
 	}
 	return err
 }
 
-// Do makes the call on a new stream to an agent.
-func (c Call[In, Out]) Do(stream io.ReadWriter, in In, say func(note string)) (out Out, err error) {
+// Do performs the call on stream, which must be a new stream to an agent. It passes progress notes to report.
+func (c Call[In, Out]) Do(stream io.ReadWriter, in In, report func(note string)) (out Out, err error) {
 	err = sendMessage(stream, message{Call: string(c)}, in)
-	for answers := json.NewDecoder(io.LimitReader(stream, maxCallBytes)); err == nil; {
+	for decoder := json.NewDecoder(io.LimitReader(stream, maxCallBytes)); err == nil; {
 		var m message
-		switch err = answers.Decode(&m); {
+		switch err = decoder.Decode(&m); {
 		case err != nil:
 		case m.Note != "":
-			say(m.Note)
+			report(m.Note)
 		case m.Error != "":
 			return out, errors.New(m.Error)
 		default:
@@ -81,42 +81,42 @@ func (c Call[In, Out]) Do(stream io.ReadWriter, in In, say func(note string)) (o
 
 type handlers map[string]func(context.Context, json.RawMessage) (any, error)
 
-func (c Call[In, Out]) answerWith(h handlers, answer func(context.Context, In) (Out, error)) {
-	h[string(c)] = func(ctx context.Context, text json.RawMessage) (any, error) {
+func (c Call[In, Out]) registerHandler(h handlers, handle func(context.Context, In) (Out, error)) {
+	h[string(c)] = func(ctx context.Context, data json.RawMessage) (any, error) {
 		var in In
-		if err := json.Unmarshal(text, &in); err != nil {
+		if err := json.Unmarshal(data, &in); err != nil {
 			return nil, err
 		}
-		return answer(ctx, in)
+		return handle(ctx, in)
 	}
 }
 
-// withLock makes a change wait for the one that an interrupted client has left running.
+// withLock wraps change in the setup lock, so that it waits for any change that an interrupted client left running.
 func withLock[In any](m Machine, change func(context.Context, In) error) func(context.Context, In) (api.None, error) {
 	return func(ctx context.Context, in In) (api.None, error) {
 		return api.None{}, m.runLocked(ctx, func() error { return change(ctx, in) })
 	}
 }
 
-func (m Machine) listHandlers() handlers {
+func (m Machine) newHandlers() handlers {
 	h := handlers{}
-	Inspect.answerWith(h, m.inspect)
-	CheckPorts.answerWith(h, m.checkPorts)
-	FindSources.answerWith(h, findSources)
-	Listen.answerWith(h, m.listen)
-	Probe.answerWith(h, probe)
-	Diagnose.answerWith(h, m.diagnose)
-	PlanRules.answerWith(h, m.planRules)
-	GrantSocket.answerWith(h, m.grantSocket)
-	OpenFirewall.answerWith(h, withLock(m, m.openFirewall))
-	AddNodeJS.answerWith(h, withLock(m, m.addNodeJS))
-	StartService.answerWith(h, withLock(m, m.startService))
-	Upgrade.answerWith(h, withLock(m, m.upgrade))
-	Remove.answerWith(h, withLock(m, m.remove))
+	Inspect.registerHandler(h, m.gatherFacts)
+	CheckPorts.registerHandler(h, m.checkPorts)
+	FindSources.registerHandler(h, findSources)
+	Listen.registerHandler(h, m.listenForProbes)
+	Probe.registerHandler(h, probeTargets)
+	Diagnose.registerHandler(h, m.runDiagnostics)
+	PlanRules.registerHandler(h, m.planRules)
+	GrantSocket.registerHandler(h, m.grantSocket)
+	OpenFirewall.registerHandler(h, withLock(m, m.openFirewall))
+	InstallNodeJS.registerHandler(h, withLock(m, m.installNodeJS))
+	StartService.registerHandler(h, withLock(m, m.startService))
+	Upgrade.registerHandler(h, withLock(m, m.upgradeNode))
+	Remove.registerHandler(h, withLock(m, m.removeFromCluster))
 	return h
 }
 
-// ServeAgent answers calls until the client leaves. A change that has begun is finished all the same.
+// ServeAgent serves calls until the client disconnects. Changes in progress still run to completion.
 func (m Machine) ServeAgent(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -125,41 +125,41 @@ func (m Machine) ServeAgent(ctx context.Context, in io.Reader, out io.WriteClose
 	connected, disconnect := context.WithCancel(ctx)
 	defer disconnect()
 	return connect.ServeRelay(ctx, in, out, func(context.Context) (net.Conn, error) {
-		theirs, ours := net.Pipe()
+		relayEnd, agentEnd := net.Pipe()
 		calls.Go(func() {
-			defer ours.Close()
-			defer context.AfterFunc(connected, func() { ours.Close() })()
-			m.serveCall(context.WithoutCancel(ctx), ours)
+			defer agentEnd.Close()
+			defer context.AfterFunc(connected, func() { agentEnd.Close() })()
+			m.serveCall(context.WithoutCancel(ctx), agentEnd)
 		})
-		return theirs, nil
+		return relayEnd, nil
 	})
 }
 
-// serveCall ignores errors of writes: they mean that the client has left.
+// serveCall handles one call. Write errors are ignored because they only mean that the client has disconnected.
 func (m Machine) serveCall(ctx context.Context, stream net.Conn) {
 	var request message
 	if json.NewDecoder(io.LimitReader(stream, maxCallBytes)).Decode(&request) != nil {
 		return
 	}
-	m.Say = func(note string) { _ = sendMessage(stream, message{Note: note}, nil) }
+	m.Report = func(note string) { _ = sendMessage(stream, message{Note: note}, nil) }
 	var result any
 	err := fmt.Errorf("the program for servers does not know %q; install meshnode again", request.Call)
 	if request.Call == string(DialNode) {
 		if err = m.relayToNode(ctx, stream); err == nil {
 			return
 		}
-	} else if handle := m.listHandlers()[request.Call]; handle != nil {
+	} else if handle := m.newHandlers()[request.Call]; handle != nil {
 		result, err = handle(ctx, request.Value)
 	}
-	var answer message
+	var response message
 	if err != nil {
-		answer.Error = err.Error()
+		response.Error = err.Error()
 	}
-	_ = sendMessage(stream, answer, result)
+	_ = sendMessage(stream, response, result)
 }
 
 func (m Machine) relayToNode(ctx context.Context, stream net.Conn) error {
-	node, err := connect.DialSocket(m.socket(), "")(ctx)
+	node, err := connect.DialSocket(m.socketPath(), "")(ctx)
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,9 @@
-// Package setup prepares the machine that it runs on as a server: Node.js, the program, its service and the firewall. It runs as root,
-// for "server setup", or as the agent that package servers starts by SSH.
+// Package setup turns the local machine into a server: it installs Node.js, meshnode and its service, and opens the firewall. It runs as
+// root, either for "server setup" or as the agent, a temporary process that package servers starts and calls over SSH.
 //
-// Concurrency: a file lock lets one change of a machine run at a time.
+// Concurrency: a file lock serializes changes to the machine.
 //
-// Errors: whole sentences for the operator, without the server's name.
+// Errors: complete sentences for the operator, without the server's name.
 //
 // Read machine.go, agent.go, facts.go, service.go, then variables.go, packages.go, probe.go and firewall.go.
 package setup

@@ -10,41 +10,41 @@ import (
 	"strings"
 )
 
-// Opening is what a firewall has to let in.
-type Opening struct {
-	// Peers reach PeerPort, by TCP and UDP.
+// Access describes the inbound traffic that a firewall must allow.
+type Access struct {
+	// Peers need TCP and UDP access to PeerPort.
 	Peers    []netip.Addr `json:"peers"`
 	PeerPort uint16       `json:"peer_port"`
-	// SitePorts are for everybody.
+	// SitePorts must be open to all addresses.
 	SitePorts []string `json:"site_ports"`
 }
 
-// Rules are the commands for an Opening. There are none if the server has no firewall.
+// Rules holds the firewall commands that grant an Access. It is empty if the server has no firewall.
 type Rules struct {
 	Commands [][]string `json:"commands"`
-	// AreLasting is false if the next boot would undo them. Only the operator knows where such rules are saved.
-	AreLasting bool `json:"are_lasting"`
+	// Persistent is false if a reboot would undo the rules. Only the operator knows where to save such rules.
+	Persistent bool `json:"are_lasting"`
 }
 
-func (m Machine) planRules(ctx context.Context, o Opening) (Rules, error) {
-	// A tool that is missing or switched off fails, or prints something else.
+func (m Machine) planRules(ctx context.Context, a Access) (Rules, error) {
+	// If a tool is missing or disabled, its command fails or prints other output.
 	if status, _ := m.runCommand(ctx, "ufw", "status", "verbose"); strings.HasPrefix(status, "Status: active") {
-		return planUFW(o, status), nil
+		return planUFW(a, status), nil
 	}
 	if _, err := m.runCommand(ctx, "firewall-cmd", "--state"); err == nil {
-		return m.planFirewalld(ctx, o), nil
+		return m.planFirewalld(ctx, a), nil
 	}
 	if chains, err := m.runCommand(ctx, "nft", "--json", "list", "chains"); err == nil {
-		return planNftables(o, chains)
+		return planNftables(a, chains)
 	}
 	if rules, _ := m.runCommand(ctx, "iptables", "-S", "INPUT"); rules != "" && rules != "-P INPUT ACCEPT" {
-		return planIptables(o), nil
+		return planIptables(a), nil
 	}
 	return Rules{}, nil
 }
 
-func (m Machine) openFirewall(ctx context.Context, o Opening) error {
-	rules, err := m.planRules(ctx, o)
+func (m Machine) openFirewall(ctx context.Context, a Access) error {
+	rules, err := m.planRules(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -55,19 +55,19 @@ func (r *Rules) add(format string, args ...any) {
 	r.Commands = append(r.Commands, strings.Fields(fmt.Sprintf(format, args...)))
 }
 
-func byFamily(ip netip.Addr, v4, v6 string) string {
+func byIPVersion(ip netip.Addr, v4, v6 string) string {
 	if ip.Is4() {
 		return v4
 	}
 	return v6
 }
 
-func planUFW(o Opening, status string) Rules {
-	r := Rules{AreLasting: true}
-	for _, peer := range o.Peers {
-		r.add("ufw allow from %s to any port %d", peer, o.PeerPort)
+func planUFW(a Access, status string) Rules {
+	r := Rules{Persistent: true}
+	for _, peer := range a.Peers {
+		r.add("ufw allow from %s to any port %d", peer, a.PeerPort)
 	}
-	for _, port := range o.SitePorts {
+	for _, port := range a.SitePorts {
 		if !regexp.MustCompile(`(?m)allow \(incoming\)|^([\d,]*,)?` + regexp.QuoteMeta(port) + `\b.* ALLOW IN`).MatchString(status) {
 			r.add("ufw allow %s/tcp", port)
 		}
@@ -75,24 +75,24 @@ func planUFW(o Opening, status string) Rules {
 	return r
 }
 
-// planFirewalld adds each rule twice, because a reload would drop the operator's rules that are not permanent.
-func (m Machine) planFirewalld(ctx context.Context, o Opening) Rules {
+// planFirewalld adds each rule as both permanent and runtime, because a reload would drop the operator's runtime-only rules.
+func (m Machine) planFirewalld(ctx context.Context, a Access) Rules {
 	var rules, ports []string
-	for _, peer := range o.Peers {
+	for _, peer := range a.Peers {
 		for _, protocol := range []string{"tcp", "udp"} {
 			rules = append(rules, fmt.Sprintf("--add-rich-rule=rule family=%s source address=%s port port=%d protocol=%s accept",
-				byFamily(peer, "ipv4", "ipv6"), peer, o.PeerPort, protocol))
+				byIPVersion(peer, "ipv4", "ipv6"), peer, a.PeerPort, protocol))
 		}
 	}
-	zone, _ := m.runCommand(ctx, "firewall-cmd", "--list-all") // then all ports count as closed
+	zone, _ := m.runCommand(ctx, "firewall-cmd", "--list-all") // on failure, all ports count as closed
 	open, services := strings.Fields(zone), map[string]string{"80": "http", "443": "https"}
-	for _, port := range o.SitePorts {
+	for _, port := range a.SitePorts {
 		if !slices.Contains(open, port+"/tcp") && !slices.Contains(open, services[port]) {
 			ports = append(ports, "--add-port="+port+"/tcp")
 		}
 	}
-	r := Rules{AreLasting: true}
-	for _, options := range [][]string{rules, ports} { // one call takes only one kind
+	r := Rules{Persistent: true}
+	for _, options := range [][]string{rules, ports} { // firewall-cmd accepts one kind of option per call
 		if len(options) > 0 {
 			r.Commands = append(r.Commands, append([]string{"firewall-cmd", "--permanent"}, options...),
 				append([]string{"firewall-cmd"}, options...))
@@ -102,7 +102,7 @@ func (m Machine) planFirewalld(ctx context.Context, o Opening) Rules {
 }
 
 // planNftables opens every input chain, because a packet has to pass them all.
-func planNftables(o Opening, chains string) (r Rules, err error) {
+func planNftables(a Access, chains string) (r Rules, err error) {
 	var list struct {
 		Nftables []struct {
 			Chain struct{ Family, Table, Name, Hook, Type string }
@@ -110,24 +110,24 @@ func planNftables(o Opening, chains string) (r Rules, err error) {
 	}
 	err = json.Unmarshal([]byte(chains), &list)
 	for _, item := range list.Nftables {
-		for _, peer := range o.Peers {
-			switch c, family := item.Chain, byFamily(peer, "ip", "ip6"); {
+		for _, peer := range a.Peers {
+			switch c, family := item.Chain, byIPVersion(peer, "ip", "ip6"); {
 			case c.Hook != "input" || c.Type != "filter" || c.Family != "inet" && c.Family != family:
-			case c.Table == "filter" && c.Name == "INPUT" && c.Family == family: // iptables keeps its rules there
-				r.Commands = append(r.Commands, planIptables(Opening{Peers: []netip.Addr{peer}, PeerPort: o.PeerPort}).Commands...)
+			case c.Table == "filter" && c.Name == "INPUT" && c.Family == family: // the chain managed by iptables
+				r.Commands = append(r.Commands, planIptables(Access{Peers: []netip.Addr{peer}, PeerPort: a.PeerPort}).Commands...)
 			default:
 				r.add("nft insert rule %s %s %s %s saddr %s meta l4proto {tcp,udp} th dport %d accept", c.Family, c.Table, c.Name, family,
-					peer, o.PeerPort)
+					peer, a.PeerPort)
 			}
 		}
 	}
 	return r, err
 }
 
-func planIptables(o Opening) (r Rules) {
-	for _, peer := range o.Peers {
+func planIptables(a Access) (r Rules) {
+	for _, peer := range a.Peers {
 		for _, protocol := range []string{"tcp", "udp"} {
-			r.add("%s -I INPUT -s %s -p %s --dport %d -j ACCEPT", byFamily(peer, "iptables", "ip6tables"), peer, protocol, o.PeerPort)
+			r.add("%s -I INPUT -s %s -p %s --dport %d -j ACCEPT", byIPVersion(peer, "iptables", "ip6tables"), peer, protocol, a.PeerPort)
 		}
 	}
 	return r

@@ -24,36 +24,37 @@ const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 // Machine is the server that this process runs on.
 type Machine struct {
-	// Program is the file to install, and Version its version.
+	// Program and Version are the path and version of the binary to install.
 	Program, Version string
-	// DataDir and EnvFile are the service's.
+	// DataDir and EnvFile are the systemd service's data directory and environment file.
 	DataDir, EnvFile string
 	// ReadVariables returns the lines of EnvFile as NAME=value.
 	ReadVariables func() []string
 	Environ       []string
-	Say           func(note string)
+	Report        func(note string)
 
 	listener *probeListener
 }
 
-func (m Machine) socket() string { return filepath.Join(m.DataDir, config.SocketName) }
+func (m Machine) socketPath() string { return filepath.Join(m.DataDir, config.SocketName) }
 
-func (m Machine) newClient() *api.Client { return api.NewClient(connect.DialSocket(m.socket(), "")) }
+func (m Machine) newClient() *api.Client {
+	return api.NewClient(connect.DialSocket(m.socketPath(), ""))
+}
 
-func (m Machine) runLocked(ctx context.Context, do func() error) error {
+func (m Machine) runLocked(ctx context.Context, fn func() error) error {
 	lock := flock.New("/run/meshnode-setup.lock")
 	defer lock.Close()
-	if free, _ := lock.TryLock(); !free { // the next attempt reports an error
-		m.Say("waiting for an earlier set-up to end")
+	if locked, _ := lock.TryLock(); !locked { // TryLockContext reports any error
+		m.Report("waiting for an earlier set-up to end")
 		if _, err := lock.TryLockContext(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
 	}
-	return do()
+	return fn()
 }
 
-// findProgram returns "" if the service would not find a program.
-func findProgram(name string) string {
+func lookSystemPath(name string) string {
 	for _, dir := range filepath.SplitList(systemPath) {
 		if path := filepath.Join(dir, name); stat.Exists(path) {
 			return path
@@ -62,18 +63,18 @@ func findProgram(name string) string {
 	return ""
 }
 
-// runCommand returns a command's output. Its error has the command's last lines.
+// runCommand runs a command and returns its stdout. If the command fails, the error includes its last lines of output.
 func (m Machine) runCommand(ctx context.Context, name string, args ...string) (string, error) {
 	environ := slices.DeleteFunc(slices.Clone(m.Environ), func(v string) bool { return strings.HasPrefix(v, config.EnvPrefix) })
-	answer, err := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{cmp.Or(findProgram(name), name)}, args...), Dir: "/",
+	result, err := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{cmp.Or(lookSystemPath(name), name)}, args...), Dir: "/",
 		// Ubuntu's needrestart would restart other services after an install.
 		Env:  append(environ, "PATH="+systemPath, "LC_ALL=C", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1"),
 		Time: time.Hour, Size: 16 << 20})
-	if err == nil && answer.Code != 0 {
-		err = fmt.Errorf("%s has failed with exit code %d: %s", filepath.Base(name), answer.Code,
-			joinLastLines(cmp.Or(string(answer.Err), string(answer.Out))))
+	if err == nil && result.Code != 0 {
+		err = fmt.Errorf("%s has failed with exit code %d: %s", filepath.Base(name), result.Code,
+			joinLastLines(cmp.Or(string(result.Err), string(result.Out))))
 	}
-	return strings.TrimSpace(string(answer.Out)), err
+	return strings.TrimSpace(string(result.Out)), err
 }
 
 func (m Machine) runCommands(ctx context.Context, commands ...[]string) error {
@@ -90,25 +91,25 @@ func joinLastLines(text string) string {
 	return strings.Join(lines[max(len(lines)-3, 0):], "; ")
 }
 
-// SetUp does all of it without a client. A node that runs is left as it is.
-func (m Machine) SetUp(ctx context.Context, given Variables) error {
-	facts, err := m.inspect(ctx, api.None{})
+// SetUp performs the whole setup locally, without an SSH client. A node that is already running is left unchanged.
+func (m Machine) SetUp(ctx context.Context, vars Variables) error {
+	facts, err := m.gatherFacts(ctx, api.None{})
 	switch {
 	case err != nil:
 		return err
-	case facts.Status.Cluster != "" && !facts.Variables.Contains(given):
+	case facts.Status.Cluster != "" && !facts.Variables.Contains(vars):
 		return fmt.Errorf("the node here runs with other flags; change them in %s, then run: systemctl restart meshnode", m.EnvFile)
 	case facts.Status.Cluster != "":
 		return nil
-	case len(facts.Obstacles) > 0:
-		return errors.New(strings.Join(facts.Obstacles, "\n"))
-	case facts.HasState && given["key"] != "" && given["key"] != facts.Key:
+	case len(facts.Blockers) > 0:
+		return errors.New(strings.Join(facts.Blockers, "\n"))
+	case facts.HasState && vars["key"] != "" && vars["key"] != facts.Key:
 		return fmt.Errorf("this server belongs to a cluster with another key; to give that up, move %s away", m.DataDir)
 	}
 	return m.runLocked(ctx, func() error {
-		if err := m.addNodeJS(ctx, api.None{}); err != nil {
+		if err := m.installNodeJS(ctx, api.None{}); err != nil {
 			return err
 		}
-		return m.startService(ctx, given)
+		return m.startService(ctx, vars)
 	})
 }

@@ -17,38 +17,38 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// lockLimit is how long the updates after a first boot may keep the package manager.
-const lockLimit = 15 * time.Minute
+// aptLockTimeout allows for the automatic updates after a first boot, which hold the package manager's lock.
+const aptLockTimeout = 15 * time.Minute
 
-// listMissingPackages uses Debian's names. Without the CAs' certificates the node could not reach Let's Encrypt.
+// listMissingPackages returns Debian package names. The node needs ca-certificates to reach Let's Encrypt.
 func listMissingPackages() (names []string) {
-	if findProgram("node") == "" {
+	if lookSystemPath("node") == "" {
 		names = append(names, "nodejs")
 	}
-	if findProgram("npm") == "" {
+	if lookSystemPath("npm") == "" {
 		names = append(names, "npm")
 	}
-	if findProgram("apt-get") != "" && !stat.Exists("/etc/ssl/certs/ca-certificates.crt") {
+	if lookSystemPath("apt-get") != "" && !stat.Exists("/etc/ssl/certs/ca-certificates.crt") {
 		names = append(names, "ca-certificates")
 	}
 	return names
 }
 
-func (m Machine) addNodeJS(ctx context.Context, _ api.None) error {
+func (m Machine) installNodeJS(ctx context.Context, _ api.None) error {
 	missing := listMissingPackages()
 	if len(missing) == 0 {
 		return nil
 	}
-	m.Say("installing " + strings.Join(missing, ", "))
-	if findProgram("apt-get") == "" { // Fedora's package names change with its releases; dnf waits for its lock by itself
+	m.Report("installing " + strings.Join(missing, ", "))
+	if lookSystemPath("apt-get") == "" { // Fedora's package names vary by release; dnf waits for its own lock
 		return m.runCommands(ctx, []string{"dnf", "install", "-y", "/usr/bin/node", "/usr/bin/npm"})
 	}
-	// One dead repository fails the update, and need not be the one with Node.js.
+	// A single unreachable repository fails the update, but Node.js may still be installable.
 	updateErr := m.runApt(ctx, "update")
 	if errors.Is(updateErr, errLocked) {
 		return updateErr
 	}
-	if err := m.checkNodeJS(ctx); err != nil { // a new image has had no lists until now
+	if err := m.checkNodeJS(ctx); err != nil { // a fresh image has no package lists before the update
 		return err
 	}
 	if err := m.runApt(ctx, append([]string{"install", "-y", "--no-install-recommends", "--no-remove"}, missing...)...); err != nil {
@@ -57,18 +57,18 @@ func (m Machine) addNodeJS(ctx context.Context, _ api.None) error {
 	return nil
 }
 
-var nodeVersion = regexp.MustCompile(`(?:^v|Candidate: (?:\d+:)?)(\d+)\.`)
+var nodeVersionPattern = regexp.MustCompile(`(?:^v|Candidate: (?:\d+:)?)(\d+)\.`)
 
-// checkNodeJS refuses one in which the preload would not run: the installed one, or else the one that apt offers.
+// checkNodeJS fails if the installed Node.js, or else apt's candidate, is too old for the script that meshnode preloads into workers.
 func (m Machine) checkNodeJS(ctx context.Context) error {
-	const oldest = 18
+	const minMajor = 18
 	text, err := m.runCommand(ctx, "node", "--version")
 	if err != nil {
-		text, _ = m.runCommand(ctx, "apt-cache", "policy", "nodejs") // then nothing is known
+		text, _ = m.runCommand(ctx, "apt-cache", "policy", "nodejs") // on failure, the version is unknown
 	}
-	if found := nodeVersion.FindStringSubmatch(text); found != nil {
-		if major, _ := strconv.Atoi(found[1]); major < oldest {
-			return fmt.Errorf("its system has Node.js %d; install %d or newer into /usr/local, or use a newer system", major, oldest)
+	if match := nodeVersionPattern.FindStringSubmatch(text); match != nil {
+		if major, _ := strconv.Atoi(match[1]); major < minMajor {
+			return fmt.Errorf("its system has Node.js %d; install %d or newer into /usr/local, or use a newer system", major, minMajor)
 		}
 	}
 	return nil
@@ -76,13 +76,13 @@ func (m Machine) checkNodeJS(ctx context.Context) error {
 
 var errLocked = errors.New("another program keeps apt locked; let it finish, then repeat the command")
 
-// runApt waits for the locks itself, because DPkg::Lock::Timeout does not cover those of the lists and the downloads.
+// runApt runs apt-get once apt's locks are free. It polls because DPkg::Lock::Timeout does not cover the list and download locks.
 func (m Machine) runApt(ctx context.Context, args ...string) error {
-	const attempts = 3 // another apt may take and free a lock between two looks
-	sayOnce := sync.OnceFunc(func() { m.Say("waiting for another program that uses apt") })
-	for failures, begun := 0, time.Now(); time.Since(begun) < lockLimit; {
+	const attempts = 3 // another apt may take and release a lock between two polls
+	reportOnce := sync.OnceFunc(func() { m.Report("waiting for another program that uses apt") })
+	for failures, start := 0, time.Now(); time.Since(start) < aptLockTimeout; {
 		if isAptLocked() {
-			sayOnce()
+			reportOnce()
 		} else if _, err := m.runCommand(ctx, "apt-get", args...); err == nil {
 			return nil
 		} else if failures++; failures >= attempts && !isAptLocked() {

@@ -13,23 +13,23 @@ import (
 	"meshnode/node/api"
 )
 
-const probeLimit = 3 * time.Second
+const probeTimeout = 3 * time.Second
 
-// Target is the peer port of a server.
+// Target is a server's peer port (the port for node-to-node traffic) to be probed.
 type Target struct {
 	Addr netip.AddrPort `json:"addr"`
-	// Mark is what its agent answers, because a private address may lead to another machine. A running node has none.
-	Mark string `json:"mark"`
+	// Token identifies the server in probe responses, since a private address may reach another machine. Empty for a running node.
+	Token string `json:"mark"`
 }
 
-// Link says how far a server gets to a Target.
-type Link struct {
+// ProbeResult reports whether a Target is reachable.
+type ProbeResult struct {
 	IsOpen bool `json:"is_open"`
-	// ReachesSSH tells a firewall from a network that does not lead there.
+	// ReachesSSH distinguishes a firewalled port from an unreachable host.
 	ReachesSSH bool `json:"reaches_ssh"`
 }
 
-// probeListener holds the peer port until the node needs it. A nil one holds nothing.
+// probeListener holds the peer port open until the node needs it. Closing a nil probeListener is a no-op.
 type probeListener struct {
 	mu      sync.Mutex
 	sockets []io.Closer
@@ -52,64 +52,63 @@ func listenTCP(ctx context.Context, addr string) (net.Listener, error) {
 	return config.Listen(ctx, "tcp", addr)
 }
 
-// listen answers probes at a port of all addresses.
-func (m Machine) listen(ctx context.Context, t Target) (none api.None, _ error) {
+func (m Machine) listenForProbes(ctx context.Context, t Target) (none api.None, _ error) {
 	port := fmt.Sprint(t.Addr.Port())
-	streams, err := listenTCP(ctx, ":"+port)
+	tcp, err := listenTCP(ctx, ":"+port)
 	if err != nil {
-		return none, errors.New(m.describeHolder(ctx, port) + ", or choose another port with -bind")
+		return none, errors.New(m.describePortOwner(ctx, port) + ", or choose another port with -bind")
 	}
-	packets, err := net.ListenPacket("udp", ":"+port)
+	udp, err := net.ListenPacket("udp", ":"+port)
 	if err != nil {
-		streams.Close()
-		return none, errors.New(m.describeHolder(ctx, port) + ", or choose another port with -bind")
+		tcp.Close()
+		return none, errors.New(m.describePortOwner(ctx, port) + ", or choose another port with -bind")
 	}
 	m.listener.mu.Lock()
 	defer m.listener.mu.Unlock()
-	m.listener.sockets = append(m.listener.sockets, streams, packets)
+	m.listener.sockets = append(m.listener.sockets, tcp, udp)
 	go func() {
-		for conn, err := streams.Accept(); err == nil; conn, err = streams.Accept() {
-			_, _ = io.WriteString(conn, t.Mark) // the probe notices a loss
+		for conn, err := tcp.Accept(); err == nil; conn, err = tcp.Accept() {
+			_, _ = io.WriteString(conn, t.Token) // the prober detects a failed write
 			conn.Close()
 		}
 	}()
 	go func() {
-		got := make([]byte, len(t.Mark))
-		for n, from, err := packets.ReadFrom(got); err == nil; n, from, err = packets.ReadFrom(got) {
-			if string(got[:n]) == t.Mark {
-				_, _ = packets.WriteTo(got, from)
+		got := make([]byte, len(t.Token))
+		for n, from, err := udp.ReadFrom(got); err == nil; n, from, err = udp.ReadFrom(got) {
+			if string(got[:n]) == t.Token {
+				_, _ = udp.WriteTo(got, from)
 			}
 		}
 	}()
 	return none, nil
 }
 
-func probe(ctx context.Context, targets []Target) ([]Link, error) {
-	links := make([]Link, len(targets))
+func probeTargets(ctx context.Context, targets []Target) ([]ProbeResult, error) {
+	results := make([]ProbeResult, len(targets))
 	var probes sync.WaitGroup
 	for i, t := range targets {
 		probes.Go(func() {
-			links[i].IsOpen = answersTCP(ctx, t) && (t.Mark == "" || answersUDP(t))
-			links[i].ReachesSSH = links[i].IsOpen || answersTCP(ctx, Target{Addr: netip.AddrPortFrom(t.Addr.Addr(), 22)})
+			results[i].IsOpen = probeTCP(ctx, t) && (t.Token == "" || probeUDP(t))
+			results[i].ReachesSSH = results[i].IsOpen || probeTCP(ctx, Target{Addr: netip.AddrPortFrom(t.Addr.Addr(), 22)})
 		})
 	}
 	probes.Wait()
-	return links, nil
+	return results, nil
 }
 
-func answersTCP(ctx context.Context, t Target) bool {
-	dialer := net.Dialer{Timeout: probeLimit}
+func probeTCP(ctx context.Context, t Target) bool {
+	dialer := net.Dialer{Timeout: probeTimeout}
 	dialer.SetMultipathTCP(false)
 	conn, err := dialer.DialContext(ctx, "tcp", t.Addr.String())
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
-	return readsMark(conn, t.Mark, probeLimit)
+	return expectToken(conn, t.Token, probeTimeout)
 }
 
-// answersUDP does not connect its socket, because the answer may come from another address of the server.
-func answersUDP(t Target) bool {
+// probeUDP uses an unconnected socket, because the response may come from another of the server's addresses.
+func probeUDP(t Target) bool {
 	const attempts = 5
 	conn, err := net.ListenUDP("udp", nil)
 	if err != nil {
@@ -117,21 +116,21 @@ func answersUDP(t Target) bool {
 	}
 	defer conn.Close()
 	for range attempts {
-		if _, err := conn.WriteToUDPAddrPort([]byte(t.Mark), t.Addr); err == nil && readsMark(conn, t.Mark, probeLimit/attempts) {
+		if _, err := conn.WriteToUDPAddrPort([]byte(t.Token), t.Addr); err == nil && expectToken(conn, t.Token, probeTimeout/attempts) {
 			return true
 		}
 	}
 	return false
 }
 
-func readsMark(conn net.Conn, mark string, limit time.Duration) bool {
-	got := make([]byte, len(mark))
-	_ = conn.SetDeadline(time.Now().Add(limit)) // the read fails too
+func expectToken(conn net.Conn, token string, timeout time.Duration) bool {
+	got := make([]byte, len(token))
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // if this fails, so does the read
 	_, err := io.ReadFull(conn, got)
-	return err == nil && string(got) == mark
+	return err == nil && string(got) == token
 }
 
-// findSources returns the address from which this server would reach each one; zero if it has no route. It sends nothing.
+// findSources returns the local source address for each target, or the zero Addr if there is no route. It sends no packets.
 func findSources(_ context.Context, targets []netip.Addr) ([]netip.Addr, error) {
 	sources := make([]netip.Addr, len(targets))
 	for i, to := range targets {

@@ -18,20 +18,20 @@ import (
 
 const (
 	defaultProgram = "/usr/local/bin/meshnode"
-	joinLimit      = time.Minute
+	joinTimeout    = time.Minute
 )
 
-func systemctl(args ...string) []string {
+func systemctlArgs(args ...string) []string {
 	return slices.Concat([]string{"systemctl"}, args, []string{"meshnode.service"})
 }
 
-// readProperty returns "" if there is no service.
+// readProperty returns a systemd property of the service, or "" if there is no service.
 func (m Machine) readProperty(ctx context.Context, name string) string {
 	value, _ := m.runCommand(ctx, "systemctl", "show", "--value", "--property="+name, "meshnode.service")
 	return value
 }
 
-// findServiceProgram returns "" if there is no service.
+// findServiceProgram returns the path of the service's binary, or "" if there is no service.
 func (m Machine) findServiceProgram(ctx context.Context) string {
 	_, rest, _ := strings.Cut(m.readProperty(ctx, "ExecStart"), "path=")
 	path, _, _ := strings.Cut(rest, " ; ")
@@ -47,7 +47,7 @@ func checkProgramName(path string) error {
 	return nil
 }
 
-// copyProgram renames a copy into place, because a node may run from the target.
+// copyProgram replaces the destination by renaming a copy over it, because a node may be running from that file.
 func copyProgram(from, to string) error {
 	if haveSameContent(from, to) {
 		return nil
@@ -59,19 +59,19 @@ func copyProgram(from, to string) error {
 	return wholefile.Write(to, content, 0o755)
 }
 
-// startService installs the program and its service, and waits for the node. It keeps a unit that exists, such as a package's.
+// startService installs the binary and its service and waits for the node. An existing unit, such as a package's, is kept.
 func (m Machine) startService(ctx context.Context, v Variables) error {
 	m.listener.close()
-	if m.askStatus(ctx).Cluster != "" { // it has joined since it was inspected
+	if m.fetchStatus(ctx).Cluster != "" { // the node joined after the machine was inspected
 		return nil
 	}
 	program := m.findServiceProgram(ctx)
-	commands := [][]string{systemctl("stop"), {program, "isolate"}, systemctl("enable"), systemctl("start", "--no-block")}
+	commands := [][]string{systemctlArgs("stop"), {program, "isolate"}, systemctlArgs("enable"), systemctlArgs("start", "--no-block")}
 	source := m.Program
 	if program == "" {
 		program = defaultProgram
 		commands = [][]string{{program, "isolate"}, {program, "startup"}}
-	} else if m.hasState() { // a member that is only stopped must not be converted or downgraded on the side
+	} else if m.hasState() { // do not run "isolate" on a stopped member or downgrade it as a side effect
 		source, commands = program, slices.Delete(commands, 1, 2)
 	}
 	err := checkProgramName(program)
@@ -90,9 +90,9 @@ func (m Machine) startService(ctx context.Context, v Variables) error {
 func (m Machine) awaitStatus(ctx context.Context, isWanted func(api.Status) bool) bool {
 	client := m.newClient()
 	defer client.Close()
-	bounded, cancel := context.WithTimeout(ctx, joinLimit)
+	waitCtx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	for status, err := range api.Watch(bounded, client, api.OpStatus, api.None{}) {
+	for status, err := range api.Watch(waitCtx, client, api.OpStatus, api.None{}) {
 		if err == nil && isWanted(status) {
 			return true
 		}
@@ -104,63 +104,63 @@ func (m Machine) awaitCluster(ctx context.Context) error {
 	if m.awaitStatus(ctx, func(status api.Status) bool { return status.Cluster != "" && status.Quorum }) {
 		return nil
 	}
-	log, _ := m.runCommand(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT=meshnode.service") // it is only a hint
+	log, _ := m.runCommand(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT=meshnode.service") // best effort
 	return fmt.Errorf("the node has not joined a cluster yet, and goes on trying (%s); run there: meshnode doctor", joinLastLines(log))
 }
 
-// grantSocket lets a user run commands without sudo, and reports whether it has. The node keeps the owner over restarts.
+// grantSocket gives the node's socket to uid, so commands need no sudo, and reports whether uid owns it. The owner survives restarts.
 func (m Machine) grantSocket(_ context.Context, uid int) (bool, error) {
 	var st syscall.Stat_t
-	if err := syscall.Lstat(m.socket(), &st); err != nil || st.Uid != 0 {
+	if err := syscall.Lstat(m.socketPath(), &st); err != nil || st.Uid != 0 {
 		return int(st.Uid) == uid, err
 	}
-	return true, os.Lchown(m.socket(), uid, -1)
+	return true, os.Lchown(m.socketPath(), uid, -1)
 }
 
-// upgrade puts the former program back if the new one does not take over, because the next boot would start it.
-func (m Machine) upgrade(ctx context.Context, _ api.None) error {
+// upgradeNode switches to the new binary. On failure it restores the previous one, so the next boot does not start a bad binary.
+func (m Machine) upgradeNode(ctx context.Context, _ api.None) error {
 	program := m.findServiceProgram(ctx)
 	if err := checkProgramName(program); err != nil {
 		return err
 	}
-	// The file may have been replaced since the node has started. The lock of the data folder names the node's process.
-	node, err := os.ReadFile(filepath.Join(m.DataDir, "lock"))
-	former := program + ".former"
-	if err = cmp.Or(err, copyProgram(filepath.Join("/proc", strings.TrimSpace(string(node)), "exe"), former)); err != nil {
+	// Copy from /proc, since the binary may have been replaced after the node started. The lock file holds the node's PID.
+	pid, err := os.ReadFile(filepath.Join(m.DataDir, "lock"))
+	previous := program + ".former"
+	if err = cmp.Or(err, copyProgram(filepath.Join("/proc", strings.TrimSpace(string(pid)), "exe"), previous)); err != nil {
 		return fmt.Errorf("keep a copy of the running program: %w", err)
 	}
 	self, err := os.Executable()
 	if err = cmp.Or(err, copyProgram(m.Program, program)); err == nil {
-		_, err = m.runCommand(ctx, self, "upgrade", "-addr", m.socket(), program)
+		_, err = m.runCommand(ctx, self, "upgrade", "-addr", m.socketPath(), program)
 	}
 	if err != nil {
-		return errors.Join(err, os.Rename(former, program))
+		return errors.Join(err, os.Rename(previous, program))
 	}
 	if m.awaitStatus(ctx, hasStayedUp) {
 		return nil
 	}
 	return errors.Join(
 		errors.New("the new program does not stay up, so the service restarts with the former one; see there: journalctl -u meshnode"),
-		os.Rename(former, program), m.runCommands(ctx, systemctl("restart", "--no-block")))
+		os.Rename(previous, program), m.runCommands(ctx, systemctlArgs("restart", "--no-block")))
 }
 
 func hasStayedUp(status api.Status) bool {
-	const seconds = 5
-	return slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == status.Node && m.Uptime >= seconds })
+	const minSeconds = 5
+	return slices.ContainsFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == status.Node && m.Uptime >= minSeconds })
 }
 
-// remove takes this server out of its cluster. Shared files and logs stay.
-func (m Machine) remove(ctx context.Context, _ api.None) error {
-	if err := m.runCommands(ctx, systemctl("disable")); err != nil {
+// removeFromCluster takes this server out of its cluster. Apps' shared files and logs stay on disk.
+func (m Machine) removeFromCluster(ctx context.Context, _ api.None) error {
+	if err := m.runCommands(ctx, systemctlArgs("disable")); err != nil {
 		return err
 	}
-	if node := m.askStatus(ctx).Node; node != "" {
-		// A node that is told by its name stays out, where systemd would start another one again.
-		if _, err := m.runCommand(ctx, m.Program, "leave", "-yes", "-addr", m.socket(), "-node", node); err != nil {
-			return errors.Join(err, m.runCommands(ctx, systemctl("enable")))
+	if node := m.fetchStatus(ctx).Node; node != "" {
+		// With -node, the node stays out of the cluster; without it, systemd would start the node again.
+		if _, err := m.runCommand(ctx, m.Program, "leave", "-yes", "-addr", m.socketPath(), "-node", node); err != nil {
+			return errors.Join(err, m.runCommands(ctx, systemctlArgs("enable")))
 		}
 	}
-	if err := m.runCommands(ctx, systemctl("stop")); err != nil || m.hasState() {
+	if err := m.runCommands(ctx, systemctlArgs("stop")); err != nil || m.hasState() {
 		return err
 	}
 	return cmp.Or(Variables{"key": ""}.writeTo(m.EnvFile), os.RemoveAll(filepath.Join(m.DataDir, keyFile)))

@@ -15,10 +15,10 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// Variables are settings of the node, by the names of their flags. "key" is the cluster key.
+// Variables holds node settings, keyed by flag name. "key" is the cluster key.
 type Variables map[string]string
 
-func nameVariable(flag string) string {
+func envVarName(flag string) string {
 	return config.EnvPrefix + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }
 
@@ -33,17 +33,17 @@ func parseVariables(environ []string) Variables {
 	return v
 }
 
-// Environ returns those that have a value as NAME=value, in order.
+// Environ returns the non-empty variables as sorted NAME=value strings.
 func (v Variables) Environ() (lines []string) {
 	for _, flag := range slices.Sorted(maps.Keys(v)) {
 		if v[flag] != "" {
-			lines = append(lines, nameVariable(flag)+"="+v[flag])
+			lines = append(lines, envVarName(flag)+"="+v[flag])
 		}
 	}
 	return lines
 }
 
-// Contains reports whether v has all of the others, with their values.
+// Contains reports whether every variable in others has the same value in v.
 func (v Variables) Contains(others Variables) bool {
 	for flag, value := range others {
 		if v[flag] != value {
@@ -53,7 +53,7 @@ func (v Variables) Contains(others Variables) bool {
 	return true
 }
 
-// Validate refuses what the node would refuse, and what systemd would read differently (EnvironmentFile in systemd.exec(5)).
+// Validate rejects values that the node would reject or that systemd would parse differently (EnvironmentFile in systemd.exec(5)).
 func (v Variables) Validate() error {
 	args := []string{"-data-dir=/"}
 	for _, flag := range slices.Sorted(maps.Keys(v)) {
@@ -67,7 +67,7 @@ func (v Variables) Validate() error {
 	return err
 }
 
-// writeTo changes these variables in a file, and keeps its other lines. An empty value removes one.
+// writeTo updates the variables in an environment file and keeps its other lines. An empty value removes the variable.
 func (v Variables) writeTo(path string) error {
 	old, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -79,7 +79,7 @@ func (v Variables) writeTo(path string) error {
 	}
 	for flag := range v {
 		lines = slices.DeleteFunc(lines, func(line string) bool {
-			return strings.HasPrefix(strings.TrimSpace(line), nameVariable(flag)+"=")
+			return strings.HasPrefix(strings.TrimSpace(line), envVarName(flag)+"=")
 		})
 	}
 	text := strings.Join(append(lines, v.Environ()...), "\n") + "\n"

@@ -1,8 +1,8 @@
-// Package top shows the dashboard in a terminal of 80 by 24 characters or more.
+// Package top shows the dashboard in a terminal of at least 80 by 24 characters.
 //
-// Concurrency: Run draws; one goroutine reads the keys, and one asks the cluster.
+// Concurrency: Run draws the screen; one goroutine reads keys and another queries the cluster.
 //
-// Errors: those of the cluster stand in the second line, above the last figures.
+// Errors: cluster errors appear on the second line, above the last data received.
 //
-// Read view.go (pure), then run.go.
+// Read view.go (rendering, no I/O), then run.go.
 package top

@@ -12,41 +12,41 @@ import (
 	"meshnode/node/api"
 )
 
-// Terminal is one in raw mode.
+// Terminal is a terminal in raw mode.
 type Terminal struct {
 	In      io.Reader
 	Out     io.Writer
 	Resized <-chan api.WindowSize
 }
 
-type answer struct {
+type fetchResult struct {
 	app      string
 	snapshot dashboard.Snapshot
 	err      error
 }
 
-// Run shows the view until ctx ends or q is pressed. The caller ends the process afterwards, because a read of keys cannot be interrupted.
+// Run shows the view until ctx is done or q is pressed. The caller must then exit, because the pending key read cannot be interrupted.
 func Run(ctx context.Context, source *dashboard.Source, v *View, t Terminal) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	fmt.Fprint(t.Out, "\x1b[?1049h\x1b[?25l\x1b[?7l") // another screen, without a cursor and without wrapping
+	fmt.Fprint(t.Out, "\x1b[?1049h\x1b[?25l\x1b[?7l") // alternate screen, cursor hidden, wrapping off
 	defer fmt.Fprint(t.Out, "\x1b[?7h\x1b[?25h\x1b[?1049l")
-	keys, answers, asking := make(chan string), make(chan answer, 1), false
+	keys, results, fetching := make(chan string), make(chan fetchResult, 1), false
 	go readKeys(ctx, t.In, keys)
-	tick := time.NewTicker(dashboard.Refresh)
+	tick := time.NewTicker(dashboard.RefreshInterval)
 	defer tick.Stop()
-	ask := func() {
-		if app := v.app; !asking {
-			asking = true
+	fetch := func() {
+		if app := v.app; !fetching {
+			fetching = true
 			go func() {
 				snapshot, err := source.Take(ctx, api.HistoryQuery{App: app, Step: time.Minute})
-				answers <- answer{app, snapshot, err}
+				results <- fetchResult{app, snapshot, err}
 			}()
 		}
 	}
 	for shown := []string(nil); ; {
 		next := v.Lines()
-		if _, err := io.WriteString(t.Out, redraw(shown, next)); err != nil {
+		if _, err := io.WriteString(t.Out, diffScreen(shown, next)); err != nil {
 			return err
 		}
 		shown = next
@@ -56,41 +56,41 @@ func Run(ctx context.Context, source *dashboard.Source, v *View, t Terminal) err
 		case size := <-t.Resized:
 			v.Width, v.Height, shown = int(size.Columns), int(size.Rows), nil
 		case <-tick.C:
-			if asking {
-				v.problem = "the cluster has not answered yet; these figures are old"
+			if fetching {
+				v.staleReason = "the cluster has not answered yet; these figures are old"
 			}
-			ask()
-		case a := <-answers:
-			if asking = false; !v.take(a) {
-				ask()
+			fetch()
+		case res := <-results:
+			if fetching = false; !v.applyResult(res) {
+				fetch()
 			}
 		case key, open := <-keys:
-			if app := v.app; !open || !v.press(key) {
+			if app := v.app; !open || !v.handleKey(key) {
 				return nil
 			} else if app != v.app {
-				ask()
+				fetch()
 			}
 		}
 	}
 }
 
-// take reports false for an answer about another app than the one that is open by now.
-func (v *View) take(a answer) bool {
-	if a.err != nil {
-		v.problem = "these figures are old: " + a.err.Error()
-	} else if a.app == v.app {
-		v.Snapshot, v.problem = a.snapshot, ""
+// applyResult updates the view. It returns false if the user has switched to another app since the fetch began.
+func (v *View) applyResult(res fetchResult) bool {
+	if res.err != nil {
+		v.staleReason = "these figures are old: " + res.err.Error()
+	} else if res.app == v.app {
+		v.Snapshot, v.staleReason = res.snapshot, ""
 	}
-	return a.app == v.app
+	return res.app == v.app
 }
 
-// press reports false for a key that ends top.
-func (v *View) press(key string) bool {
+// handleKey applies a key press and returns false if the key means quit.
+func (v *View) handleKey(key string) bool {
 	switch key {
 	case "q", "\x03", "\x04":
 		return false
 	case "\t":
-		v.app, v.tab, v.row = "", (v.tab+1)%tabs, 0
+		v.app, v.tab, v.row = "", (v.tab+1)%numTabs, 0
 	case "\x1b[A", "\x1bOA", "k":
 		v.row = max(v.row-1, 0)
 	case "\x1b[B", "\x1bOB", "j":
@@ -109,12 +109,12 @@ var keyPattern = regexp.MustCompile(`(?s)\x1b[\[O][0-9;]*[A-Za-z~]|.`)
 
 func readKeys(ctx context.Context, in io.Reader, keys chan<- string) {
 	defer close(keys)
-	for typed := make([]byte, 256); ; {
-		n, err := in.Read(typed)
+	for buf := make([]byte, 256); ; {
+		n, err := in.Read(buf)
 		if err != nil {
 			return
 		}
-		for _, key := range keyPattern.FindAllString(string(typed[:n]), -1) {
+		for _, key := range keyPattern.FindAllString(string(buf[:n]), -1) {
 			select {
 			case keys <- key:
 			case <-ctx.Done():
@@ -124,8 +124,8 @@ func readKeys(ctx context.Context, in io.Reader, keys chan<- string) {
 	}
 }
 
-// redraw returns what turns one screen into the next. Lines that stay cost nothing, which counts over a slow link.
-func redraw(shown, next []string) string {
+// diffScreen returns the terminal output that turns shown into next. It skips unchanged lines, which matters on slow links.
+func diffScreen(shown, next []string) string {
 	var b strings.Builder
 	for i, text := range next {
 		if i >= len(shown) || shown[i] != text {

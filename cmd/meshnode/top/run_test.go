@@ -9,12 +9,12 @@ import (
 )
 
 func TestKeysMoveThroughTheView(t *testing.T) {
-	type place struct {
+	type position struct {
 		app      string
 		tab, row int
 		ended    bool
 	}
-	for typed, want := range map[string]place{
+	for typed, want := range map[string]position{
 		"j\x1b[B\x1bOB": {row: 3}, "jjjjk\x1b[A\x1bOA": {row: 1}, "kj": {row: 1}, "j\t": {tab: tabServers}, "\t\t\t\t": {},
 		"jl": {app: "app0", row: 1}, "\r\x1b": {}, "\r\x7f": {}, "\r\t": {tab: tabServers}, "\t\r": {tab: tabServers},
 		"q": {ended: true}, "\x03": {ended: true}, "\x04": {ended: true}, strings.Repeat("j", 40): {row: 29},
@@ -23,17 +23,17 @@ func TestKeysMoveThroughTheView(t *testing.T) {
 		v.Status.Warnings, v.Events = v.Status.Warnings[:1], nil
 		readKeys(t.Context(), strings.NewReader(typed), keys)
 		for key := range keys {
-			ended = !v.press(key)
+			ended = !v.handleKey(key)
 		}
 		v.Lines()
-		if got := (place{v.app, v.tab, v.row, ended}); got != want {
+		if got := (position{v.app, v.tab, v.row, ended}); got != want {
 			t.Errorf("%q: got %+v, want %+v", typed, got, want)
 		}
 	}
 }
 
 func TestRedrawWritesOnlyChangedLines(t *testing.T) {
-	if got, want := redraw([]string{"a", "b"}, []string{"a", "c", "d"}), "\x1b[2;1H\x1b[2Kc\x1b[3;1H\x1b[2Kd"; got != want {
+	if got, want := diffScreen([]string{"a", "b"}, []string{"a", "c", "d"}), "\x1b[2;1H\x1b[2Kc\x1b[3;1H\x1b[2Kd"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

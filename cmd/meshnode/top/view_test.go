@@ -37,9 +37,9 @@ func TestEveryScreenFitsAndHasOnlyText(t *testing.T) {
 			v.Width, v.Height = size[0], size[1]
 			snapshot := v.Snapshot
 			for _, key := range keys {
-				v.press(string(key))
+				v.handleKey(string(key))
 			}
-			v.take(answer{app: v.app, snapshot: snapshot})
+			v.applyResult(fetchResult{app: v.app, snapshot: snapshot})
 			lines := v.Lines()
 			if len(lines) != v.Height {
 				t.Errorf("%v after %q: %d lines", size, keys, len(lines))
@@ -59,7 +59,7 @@ func TestAppWithAProblemComesFirst(t *testing.T) {
 		!strings.Contains(shown, "▲> app29") {
 		t.Errorf("the screen:\n%s", shown)
 	}
-	if v.press("\r"); v.app != "app29" {
+	if v.handleKey("\r"); v.app != "app29" {
 		t.Errorf("Enter opens %q", v.app)
 	}
 }
@@ -67,15 +67,15 @@ func TestAppWithAProblemComesFirst(t *testing.T) {
 func TestOldFiguresAreMarked(t *testing.T) {
 	v := busyView()
 	snapshot := v.Snapshot
-	v.take(answer{err: errors.New("no server responds")})
+	v.applyResult(fetchResult{err: errors.New("no server responds")})
 	if shown := strings.Join(v.Lines(), "\n"); !strings.Contains(shown, "these figures are old: no server responds") ||
 		!strings.Contains(shown, "app29") {
 		t.Errorf("the screen:\n%s", shown)
 	}
-	if v.take(answer{app: "app3"}) || len(v.Status.Apps) == 0 {
+	if v.applyResult(fetchResult{app: "app3"}) || len(v.Status.Apps) == 0 {
 		t.Error("the response for an app that is not open was taken")
 	}
-	if v.take(answer{snapshot: snapshot}); v.Lines()[1] != "" {
+	if v.applyResult(fetchResult{snapshot: snapshot}); v.Lines()[1] != "" {
 		t.Errorf("after a response: %q", v.Lines()[1])
 	}
 }

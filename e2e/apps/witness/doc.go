@@ -1,8 +1,9 @@
-// Command witness is the program of the random test that is no Node.js: it serves HTTP on the socket that it inherits (LISTEN_FDS) or on the port in PORT, answers
-// datagrams there with DATAGRAMS=1, and is a job that ends after WORK. It answers like the app beside it for Node.js. With NOTES it may run only once in the cluster: it holds a
-// lock in that folder, and notes there each beginning, and each beginning beside another one.
+// Command witness is the Go counterpart of witness.js, the app of the random test. It serves HTTP on an inherited socket (LISTEN_FDS) or on
+// PORT. With DATAGRAMS=1 it serves UDP instead, and with WORK it is a job that exits after that duration. NOTES marks an app that must have
+// only one worker in the cluster: the process holds a lock in that folder, and records there each start and any overlap with another
+// worker.
 //
-// Concurrency: that of net/http; requests share nothing.
+// Concurrency: as in net/http; requests share nothing.
 //
-// Errors: what cannot be opened ends it with code 1.
+// Errors: it exits with code 1 if a file or socket cannot be opened.
 package main

@@ -24,14 +24,14 @@ func main() {
 
 func run() error {
 	version := os.Getenv("VERSION")
-	if raw, err := os.ReadFile("VERSION"); err == nil { // of a deployed release
+	if raw, err := os.ReadFile("VERSION"); err == nil { // deployed releases have this file
 		version = strings.TrimSpace(string(raw))
 	}
 	if version == "broken" {
 		return errors.New("this release is broken")
 	}
 	if notes := os.Getenv("NOTES"); notes != "" {
-		if err := alone(notes, version); err != nil {
+		if err := recordStart(notes, version); err != nil {
 			return err
 		}
 	}
@@ -40,7 +40,7 @@ func run() error {
 		return nil
 	}
 	if os.Getenv("DATAGRAMS") != "" {
-		return datagrams(version)
+		return serveUDP(version)
 	}
 	l, err := listen()
 	if err != nil {
@@ -49,11 +49,12 @@ func run() error {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true) // as a gRPC worker
-	return (&http.Server{Handler: answer(version), Protocols: &protocols, ReadHeaderTimeout: time.Minute}).Serve(l)
+	return (&http.Server{Handler: newHandler(version), Protocols: &protocols, ReadHeaderTimeout: time.Minute}).Serve(l)
 }
 
-// alone notes that this process begins, and whether another one of the app still runs. The lock ends with the process, however that ends.
-func alone(dir, version string) error {
+// recordStart takes the app's lock, and records this start and whether another worker still held the lock. The kernel releases the lock
+// however the process exits.
+func recordStart(dir, version string) error {
 	app := os.Getenv("MESHNODE_APP")
 	lock, err := os.OpenFile(filepath.Join(dir, app+".lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -83,7 +84,7 @@ func listen() (net.Listener, error) {
 	return net.Listen("tcp", "127.0.0.1:"+os.Getenv("PORT"))
 }
 
-// identity is what every answer begins with.
+// identity returns the JSON line that identifies this worker in every response.
 func identity(version string) []byte {
 	raw, err := json.Marshal(map[string]any{"app": os.Getenv("MESHNODE_APP"), "version": version, "secret": os.Getenv("SECRET"), "node": os.Getenv("MESHNODE_NODE"), "pid": os.Getpid()})
 	if err != nil {
@@ -92,7 +93,7 @@ func identity(version string) []byte {
 	return append(raw, '\n')
 }
 
-func answer(version string) http.HandlerFunc {
+func newHandler(version string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != "" {
 			echo(w)
@@ -106,7 +107,7 @@ func answer(version string) http.HandlerFunc {
 	}
 }
 
-// echo sends back what comes on a connection that a client has upgraded.
+// echo upgrades the connection and sends back everything it receives.
 func echo(w http.ResponseWriter) {
 	c, rest, err := http.NewResponseController(w).Hijack()
 	if err != nil {
@@ -118,8 +119,8 @@ func echo(w http.ResponseWriter) {
 	}
 }
 
-// datagrams answers each with its text and the identity.
-func datagrams(version string) error {
+// serveUDP replies to each datagram with its text and the worker's identity.
+func serveUDP(version string) error {
 	c, err := net.ListenPacket("udp", "127.0.0.1:"+os.Getenv("PORT"))
 	if err != nil {
 		return err

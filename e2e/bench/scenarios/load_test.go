@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// fetch returns the status and the body of a GET. The status is 0 if no whole answer has come within the limit.
+// fetch returns the status and body of a GET. The status is 0 if no complete response arrives within limit.
 func fetch(c *http.Client, url string, limit time.Duration) (status int, body string) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -39,16 +39,16 @@ func fetch(c *http.Client, url string, limit time.Duration) (status int, body st
 	return res.StatusCode, string(raw)
 }
 
-// send sends each request at its time, whatever has become of the earlier ones. A time counts from the planned start.
-func send(c *http.Client, requests []traffic.Request, patience time.Duration, urlOf func(traffic.Request) string) *traffic.Result {
+// send sends each request on schedule, without waiting for earlier ones. Latency counts from the scheduled time.
+func send(c *http.Client, requests []traffic.Request, timeout time.Duration, urlOf func(traffic.Request) string) *traffic.Result {
 	result := &traffic.Result{Length: requests[len(requests)-1].At}
 	var mu sync.Mutex // guards result
 	var all sync.WaitGroup
 	begun := time.Now()
 	for _, r := range requests {
-		time.Sleep(time.Until(begun.Add(r.At))) // requests come on schedule, however slow the answers are
+		time.Sleep(time.Until(begun.Add(r.At))) // keep the schedule, however slow the responses are
 		all.Go(func() {
-			status, body := fetch(c, urlOf(r), time.Until(begun.Add(r.At+patience+r.Wait)))
+			status, body := fetch(c, urlOf(r), time.Until(begun.Add(r.At+timeout+r.Wait)))
 			server := 0
 			if body == faultyName {
 				server = traffic.Faulty
@@ -62,7 +62,7 @@ func send(c *http.Client, requests []traffic.Request, patience time.Duration, ur
 	return result
 }
 
-// newClient keeps its connections, as many as it needs.
+// newClient returns a keep-alive client with a large connection pool.
 func newClient(l *lab.Lab) *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: l.DialContext, MaxIdleConnsPerHost: 4096}}
 }

@@ -41,8 +41,8 @@ func BenchmarkRealApps(b *testing.B) {
 			nodes := l.Cluster()
 			nodes[0].Must("start", args...)
 			c := lab.OverHTTP2(newClient(l))
-			urlOf := func(r traffic.Request) string { return nodes[r.Entrance].URL(80, "/") }
-			measureCapacity(c, urlOf) // so that the code is compiled
+			urlOf := func(r traffic.Request) string { return nodes[r.Ingress].URL(80, "/") }
+			measureCapacity(c, urlOf) // warms up the JIT compiler
 			capacity := measureCapacity(c, urlOf)
 			if capacity == 0 {
 				b.Fatalf("the app does not serve:\n%s", nodes[0].Run("logs", "web", "-no-follow").Out)
@@ -51,7 +51,7 @@ func BenchmarkRealApps(b *testing.B) {
 				var reload sync.WaitGroup
 				if reloads {
 					reload.Go(func() {
-						time.Sleep(reloadAt) // so that the reload meets a lasting overload
+						time.Sleep(reloadAt) // let the overload build up first
 						if r := nodes[0].Run("reload", "web"); r.Code != 0 {
 							b.Errorf("reload: exit %d\n%s%s", r.Code, r.Out, r.Err)
 						}
@@ -60,13 +60,13 @@ func BenchmarkRealApps(b *testing.B) {
 				r := send(c, arrivals(1.5*capacity), 2*time.Second, urlOf)
 				reload.Wait()
 				fmt.Printf("\n%s, which serves %.0f a second; reload %v: %.1f %% answered within 2 s, p95 %d ms; %.1f %% refused\n",
-					name, capacity, reloads, 100*r.Good(), r.P95().Milliseconds(), 100*float64(r.Refused)/float64(r.Sent))
+					name, capacity, reloads, 100*r.SuccessRate(), r.P95().Milliseconds(), 100*float64(r.Refused)/float64(r.Sent))
 			}
 		})
 	}
 }
 
-// measureCapacity returns how many requests a second are served while 16 clients ask one after the other.
+// measureCapacity returns the requests per second served to 16 clients that send back to back.
 func measureCapacity(c *http.Client, urlOf func(traffic.Request) string) float64 {
 	const span = 6 * time.Second
 	var served atomic.Int64
@@ -75,7 +75,7 @@ func measureCapacity(c *http.Client, urlOf func(traffic.Request) string) float64
 	for i := range 16 {
 		clients.Go(func() {
 			for time.Now().Before(end) {
-				if status, _ := fetch(c, urlOf(traffic.Request{Entrance: i % 2}), time.Until(end)); status == http.StatusOK {
+				if status, _ := fetch(c, urlOf(traffic.Request{Ingress: i % 2}), time.Until(end)); status == http.StatusOK {
 					served.Add(1)
 				}
 			}
@@ -88,7 +88,7 @@ func measureCapacity(c *http.Client, urlOf func(traffic.Request) string) float64
 func arrivals(rate float64) (out []traffic.Request) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for at := time.Duration(0); at < overloadLength; at += time.Duration(r.ExpFloat64() / rate * float64(time.Second)) {
-		out = append(out, traffic.Request{At: at, Entrance: r.IntN(2)})
+		out = append(out, traffic.Request{At: at, Ingress: r.IntN(2)})
 	}
 	return out
 }
@@ -107,7 +107,7 @@ func startPostgres(b *testing.B, h *lab.Host) string {
 	if len(programs) == 0 {
 		b.Skip("needs: apt-get install postgresql")
 	}
-	dir, err := os.MkdirTemp("", "meshnode-postgres-") // its user could not enter the benchmark's own folder
+	dir, err := os.MkdirTemp("", "meshnode-postgres-") // the postgres user cannot enter b.TempDir
 	if err != nil {
 		b.Fatal(err)
 	}

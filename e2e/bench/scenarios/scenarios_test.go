@@ -28,16 +28,16 @@ const (
 	firstHAProxy = 8001 // one for each scenario
 )
 
-// stand is three servers with three sets of workers, and a fourth for NGINX and HAProxy.
-type stand struct {
+// testbed is three servers with three sets of workers, and a fourth for NGINX and HAProxy.
+type testbed struct {
 	lab   *lab.Lab
 	dir   string
 	front *lab.Host
 }
 
-func newStand(b *testing.B) *stand {
+func newTestbed(b *testing.B) *testbed {
 	lab.NeedNode(b)
-	s := &stand{lab: lab.New(b, traffic.Servers), dir: b.TempDir()}
+	s := &testbed{lab: lab.New(b, traffic.Servers), dir: b.TempDir()}
 	for _, program := range []string{"nginx", "haproxy"} {
 		if _, err := exec.LookPath(program); err != nil || !s.lab.Spaces() {
 			b.Skip("needs root, and: apt-get install nginx-light haproxy")
@@ -60,7 +60,7 @@ func newStand(b *testing.B) *stand {
 	nginxConf := s.write(b, "nginx.conf", fmt.Sprintf(nginxFile, s.dir, strings.Join(upstreams, " "), nginxPort))
 	start(b, s.front, "nginx", "-e", "stderr", "-c", nginxConf)
 	start(b, s.front, "haproxy", "-f", s.write(b, "haproxy.cfg", haproxyFile(workers)))
-	time.Sleep(3 * time.Second) // for the starts to end, and for HAProxy's checks
+	time.Sleep(3 * time.Second) // wait for startup and HAProxy's health checks
 	return s
 }
 
@@ -76,7 +76,7 @@ func haproxyFile(workers []string) string {
 		fmt.Fprintf(&text, "listen %s\n bind :%d\n", s.Name, firstHAProxy+i)
 		if t := s.HAProxy; t.MaxConn > 0 {
 			fmt.Fprintf(&text, " timeout queue %d\n default-server maxconn %d\n", t.QueueTimeout.Milliseconds(), t.MaxConn)
-		} else if t.Observes {
+		} else if t.ObserveErrors {
 			text.WriteString(" option httpchk GET /\n timeout check 500ms\n")
 			text.WriteString(" default-server check inter 500ms observe layer7 error-limit 5 on-error mark-down\n")
 		}
@@ -85,7 +85,7 @@ func haproxyFile(workers []string) string {
 	return text.String()
 }
 
-func (s *stand) write(b *testing.B, name, text string) string {
+func (s *testbed) write(b *testing.B, name, text string) string {
 	path := filepath.Join(s.dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		b.Error(err)
@@ -111,17 +111,17 @@ func pathOf(r traffic.Request, entry string) string {
 		return "/broken"
 	}
 	query := url.Values{}
-	for name, d := range map[string]time.Duration{"block": r.Block, "wait": r.Wait, "then": r.Then} {
+	for name, d := range map[string]time.Duration{"block": r.Block, "wait": r.Wait, "then": r.BlockAfter} {
 		query.Set(name, fmt.Sprintf("%.1f", d.Seconds()*1000))
 	}
-	if r.Calls {
+	if r.CallsSelf {
 		query.Set("call", entry)
 	}
 	return "/?" + query.Encode()
 }
 
-// measure sends a scenario's requests to some entries.
-func (s *stand) measure(b *testing.B, scenario traffic.Scenario, entries ...string) *traffic.Result {
+// measure spreads a scenario's requests over the given entry addresses.
+func (s *testbed) measure(b *testing.B, scenario traffic.Scenario, entries ...string) *traffic.Result {
 	s.write(b, "fault", faultyName+" "+string(scenario.Fault))
 	time.Sleep(500 * time.Millisecond) // the workers read the file every 200 ms
 	if scenario.Fault == traffic.Recover {
@@ -129,15 +129,15 @@ func (s *stand) measure(b *testing.B, scenario traffic.Scenario, entries ...stri
 	}
 	c := newClient(s.lab)
 	defer c.CloseIdleConnections()
-	return send(c, scenario.Requests(*length, 1), scenario.Patience, func(r traffic.Request) string {
-		entry := entries[r.Entrance%len(entries)]
+	return send(c, scenario.Requests(*length, 1), scenario.Timeout, func(r traffic.Request) string {
+		entry := entries[r.Ingress%len(entries)]
 		return "http://" + entry + pathOf(r, entry)
 	})
 }
 
 // BenchmarkScenarios prints a row for each scenario: the share of good answers and their p95, for each contender.
 func BenchmarkScenarios(b *testing.B) {
-	s := newStand(b)
+	s := newTestbed(b)
 	var sites []string
 	for i := range traffic.Servers {
 		sites = append(sites, s.lab.Host(i+1).IP+":80")
@@ -145,15 +145,15 @@ func BenchmarkScenarios(b *testing.B) {
 	fmt.Println("| scenario | meshnode, one entry | three entries | NGINX and `cluster` | HAProxy, tuned for the row | missed |")
 	for i, scenario := range traffic.Scenarios() {
 		b.Run(scenario.Name, func(b *testing.B) {
-			row := fmt.Sprintf("| `%s`: %s |", scenario.Name, scenario.What)
-			// NGINX comes last, because its workers go on with what their clients have given up.
-			one, theirs := s.measure(b, scenario, sites[0]), s.measure(b, scenario, fmt.Sprint(s.front.IP, ":", firstHAProxy+i))
+			row := fmt.Sprintf("| `%s`: %s |", scenario.Name, scenario.Description)
+			// NGINX runs last, because its workers keep processing requests that clients have abandoned.
+			one, haproxy := s.measure(b, scenario, sites[0]), s.measure(b, scenario, fmt.Sprint(s.front.IP, ":", firstHAProxy+i))
 			all, nginx := s.measure(b, scenario, sites...), s.measure(b, scenario, fmt.Sprint(s.front.IP, ":", nginxPort))
-			for _, r := range []*traffic.Result{one, all, nginx, theirs} {
-				row += fmt.Sprintf(" %.1f %%, %d ms |", 100*r.Good(), r.P95().Milliseconds())
+			for _, r := range []*traffic.Result{one, all, nginx, haproxy} {
+				row += fmt.Sprintf(" %.1f %%, %d ms |", 100*r.SuccessRate(), r.P95().Milliseconds())
 			}
 			for _, r := range []*traffic.Result{one, all} {
-				row += " " + scenario.Goal.Check(r.Good(), theirs.Good(), r.P95(), theirs.P95())
+				row += " " + scenario.Goal.Check(r.SuccessRate(), haproxy.SuccessRate(), r.P95(), haproxy.P95())
 			}
 			fmt.Println("\n" + row + " |")
 		})

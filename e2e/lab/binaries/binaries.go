@@ -47,7 +47,7 @@ func BuildNode(root string) (string, error) {
 	})
 }
 
-// BuildClient returns the path of the program for macOS, as it runs on Linux.
+// BuildClient returns the path of the client-only program (the one for macOS), built for Linux.
 func BuildClient(root string) (string, error) {
 	return buildOnce("client/meshnode", func(path string) error { return compile(root, path, "-tags=client", "./cmd/meshnode") })
 }
@@ -57,7 +57,7 @@ func BuildProgram(root string) (string, error) {
 	return buildOnce("program/program", func(path string) error { return compile(root, path, "./e2e/apps/program") })
 }
 
-// buildOnce returns the path of a binary. The first caller of all processes builds it, and the others wait.
+// buildOnce returns the path of a binary. The first caller in any process builds it, and the others wait.
 func buildOnce(name string, build func(path string) error) (string, error) {
 	dir, err := Folder()
 	if err != nil {

@@ -1,7 +1,7 @@
-// Package binaries builds the programs that the end-to-end tests run, each once: meshnode, its portable client, former releases and
-// the tests' Go program.
+// Package binaries builds the programs that the end-to-end tests run, each once: meshnode, its portable client, previous releases and the
+// tests' Go program.
 //
-// Concurrency: goroutines and processes that share a folder take turns by a file lock.
+// Concurrency: a file lock serializes goroutines and processes that share a folder.
 //
-// Read binaries.go, then release.go (former releases) and sources.go (Go's test cache).
+// Read binaries.go, then release.go (previous releases) and sources.go (Go's test cache).
 package binaries

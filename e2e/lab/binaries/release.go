@@ -20,8 +20,7 @@ func BuildRelease(root, commit string) (string, error) {
 	return buildOnce(commit+"/meshnode", func(path string) error { return buildCommit(root, commit, path) })
 }
 
-// buildCommit builds in a folder that is removed again. With -trimpath the compiler's cache knows the packages at the next time,
-// wherever that folder is.
+// buildCommit builds in a temporary folder. With -trimpath, the build cache works regardless of that folder's path.
 func buildCommit(root, commit, path string) error {
 	source, err := os.MkdirTemp("", "meshnode-release-")
 	if err != nil {
@@ -38,12 +37,12 @@ func buildCommit(root, commit, path string) error {
 	if err := useApprovedRaft(root, source); err != nil {
 		return err
 	}
-	// Releases that were written for the other Raft bridge only the metrics that this tag sends to hashicorp/go-metrics.
+	// Releases written for a different Raft version export only the metrics that this tag sends to hashicorp/go-metrics.
 	return compile(source, path, "-tags=hashicorpmetrics", "-mod=readonly", "./cmd/meshnode")
 }
 
-// useApprovedRaft gives a source tree the Raft of the current one, with what it needs. The first releases name a version that is not
-// approved and must not be fetched. "go mod edit" fetches nothing.
+// useApprovedRaft makes a source tree use the current tree's versions of Raft and its dependencies. The first releases name a version that
+// is not approved and must not be fetched. "go mod edit" fetches nothing.
 func useApprovedRaft(root, source string) error {
 	list := exec.Command("go", "list", "-m", "-f",
 		"{{with .Replace}}-replace={{$.Path}}={{.Path}}@{{.Version}}{{else}}-require={{.Path}}@{{.Version}}{{end}}",

@@ -33,7 +33,7 @@ func Start(t testing.TB, l *lab.Lab, ip string, answer func(dnsmessage.Question)
 				m.Answers = append(m.Answers, dnsmessage.Resource{Header: header, Body: body})
 			}
 			if reply, err := m.Pack(); err == nil {
-				_, _ = c.WriteTo(reply, from) // the client asks again
+				_, _ = c.WriteTo(reply, from) // the client retries
 			}
 		}
 	}()

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Inside runs f on a thread of its own inside a network namespace: a socket, as a device, belongs to where the thread is that opens it.
+// Inside runs f on a dedicated thread in a network namespace. Sockets and devices belong to the namespace of the thread that opens them.
 func Inside(namespace string, f func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -22,7 +22,7 @@ func Inside(namespace string, f func() error) error {
 	return <-done
 }
 
-// Enter moves the calling thread into a network namespace, for good.
+// Enter moves the calling thread into a network namespace permanently.
 func Enter(namespace string) error {
 	f, err := os.Open(filepath.Join("/run/netns", namespace))
 	if err != nil {

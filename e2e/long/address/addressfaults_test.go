@@ -18,14 +18,14 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// addressRounds returns how often each fault is repeated.
+// addressRounds makes t run alone and returns how often each fault is repeated.
 func addressRounds(t *testing.T) int {
 	t.Helper()
 	lab.Alone(t)
 	return *suite.Times
 }
 
-func timesText(all []time.Duration) string {
+func formatTimes(all []time.Duration) string {
 	slices.Sort(all)
 	load, _ := os.ReadFile("/proc/loadavg")
 	return fmt.Sprintf("%d times, median %.2f s, longest %.2f s (load %.5s)", len(all), all[len(all)/2].Seconds(),
@@ -41,7 +41,8 @@ func ownerFaults() []suite.OwnerFault {
 	}
 }
 
-// The clusters run side by side with keepalived, because they mostly wait. Of two servers the leader is the only voter.
+// Failover times are measured for meshnode and keepalived, concurrently because the clusters mostly wait. In a cluster of two, the leader
+// is the only voter.
 func TestAddressFailover(t *testing.T) {
 	rounds := addressRounds(t)
 	for _, f := range ownerFaults() {
@@ -56,7 +57,7 @@ func TestAddressFailover(t *testing.T) {
 						for round := range rounds {
 							times = append(times, s.Failover(f, role, round))
 						}
-						t.Logf("%d servers, %s %s: %s", servers, role, f.Name, timesText(times))
+						t.Logf("%d servers, %s %s: %s", servers, role, f.Name, formatTimes(times))
 					}
 				})
 			})
@@ -91,14 +92,14 @@ exec keepalived --dont-fork --vrrp --log-console --no-syslog -f /run/keepalived.
 	doubled := 0
 	for range rounds {
 		victim := s.Owner(ip)
-		took, two := s.Outage(ip, func() { f.Begin(victim) })
-		if times = append(times, took); two {
+		took, twoOwners := s.Outage(ip, func() { f.Begin(victim) })
+		if times = append(times, took); twoOwners {
 			doubled++
 		}
 		f.Repair(victim)
 		time.Sleep(5 * time.Second) // VRRP settles within its master down interval
 	}
-	t.Logf("keepalived, %s: %s; two owners in %d", f.Name, timesText(times), doubled)
+	t.Logf("keepalived, %s: %s; two owners in %d", f.Name, formatTimes(times), doubled)
 }
 
 func TestAddressNeverHasTwoOwners(t *testing.T) {
@@ -119,10 +120,10 @@ func TestAddressNeverHasTwoOwners(t *testing.T) {
 		if stopped {
 			owner.SignalAll(syscall.SIGSTOP)
 		}
-		// A DHCP client renews a lease like this. In the last second of the floating address it delays the removal.
+		// Imitate a DHCP lease renewal, which delays the floating address's removal if it comes in the last second before expiry.
 		time.Sleep(time.Second + rand.N(time.Second))
 		owner.Shell("ip addr change %s/24 dev eth0 valid_lft 3600 preferred_lft 3600", owner.IP)
-		if at := s.Answered(ip); stopped {
+		if at := s.AwaitResponse(ip); stopped {
 			times = append(times, at.Sub(begun))
 		}
 		time.Sleep(time.Until(begun.Add(4 * time.Second)))
@@ -134,10 +135,10 @@ func TestAddressNeverHasTwoOwners(t *testing.T) {
 		}
 	}
 	samples := stop()
-	if two := suite.KeepDoubleOwned(samples); len(two) > 0 || len(samples[len(samples)-1].Owners) != 1 {
-		t.Errorf("two owners in %+v; the last sample is %+v", two, samples[len(samples)-1])
+	if twoOwners := suite.KeepDoubleOwned(samples); len(twoOwners) > 0 || len(samples[len(samples)-1].Owners) != 1 {
+		t.Errorf("two owners in %+v; the last sample is %+v", twoOwners, samples[len(samples)-1])
 	}
-	t.Logf("%d faults, %d samples; stopped with a DHCP renewal: %s", faults, len(samples), timesText(times))
+	t.Logf("%d faults, %d samples; stopped with a DHCP renewal: %s", faults, len(samples), formatTimes(times))
 }
 
 // With ARP cut too, each side has an owner. After the repair the one that the clients use remains.
@@ -148,19 +149,19 @@ func TestAddressAfterASplitNetwork(t *testing.T) {
 	s.Nodes[0].Must("set", "address="+ip)
 	var times []time.Duration
 	for round := range rounds {
-		away := s.Owner(ip)
+		detached := s.Owner(ip)
 		if round%2 == 1 {
-			away = s.Others(away)[0]
+			detached = s.Others(detached)[0]
 		}
-		away.Detach()
+		detached.Detach()
 		time.Sleep(3500 * time.Millisecond)
-		if s.Answered(ip); !away.HasIP(ip) {
+		if s.AwaitResponse(ip); !detached.HasIP(ip) {
 			t.Fatal("the detached server does not have the address: there is no conflict to resolve")
 		}
 		stop := s.Observer.Observe(ip)
 		suite.WaitRandomTime()
 		repaired := time.Now()
-		away.Attach()
+		detached.Attach()
 		time.Sleep(2 * time.Second)
 		var took time.Duration
 		for _, sample := range stop() {
@@ -168,19 +169,19 @@ func TestAddressAfterASplitNetwork(t *testing.T) {
 				took = sample.At.Sub(repaired) + 50*time.Millisecond
 			}
 		}
-		if times = append(times, took); took > time.Second || s.Owner(ip) == away {
-			t.Errorf("round %d: one owner after %s: %s; %s was detached", round, took, s.Owner(ip).Name, away.Name)
+		if times = append(times, took); took > time.Second || s.Owner(ip) == detached {
+			t.Errorf("round %d: one owner after %s: %s; %s was detached", round, took, s.Owner(ip).Name, detached.Name)
 		}
 	}
-	t.Logf("one owner after the repair: %s", timesText(times))
+	t.Logf("one owner after the repair: %s", formatTimes(times))
 }
 
 func TestAddressStays(t *testing.T) {
 	rounds := max(addressRounds(t)/4, 1)
 	s := suite.NewSegment(t, 3)
 	for round := range rounds {
-		held := s.OneEach(round)
-		leader := s.Whole()
+		held := s.SpreadAddresses(round)
+		leader := s.AwaitHealthy()
 		owner := s.Others(leader)[0]
 		stop := s.Observer.Observe(held[owner])
 		for _, event := range []func(){
@@ -209,7 +210,7 @@ func TestAddressPlannedMove(t *testing.T) {
 	ip, client := s.SpareIP(0), s.Client(true)
 	s.Nodes[0].Must("set", "address="+ip)
 	for range rounds {
-		s.Whole()
+		s.AwaitHealthy()
 		owner := s.Owner(ip)
 		idle, err := s.Dial(ip+":8080", time.Now().Add(time.Second))
 		if err != nil {
@@ -250,7 +251,7 @@ func TestAddressPlannedMove(t *testing.T) {
 	}
 }
 
-// The daemon gets SIGTERM and is started again, as by systemctl restart. The test also removes the address itself.
+// The address returns quickly after a restart of systemd-networkd or "ip addr del" has removed it.
 func TestAddressSurvivesNetworkd(t *testing.T) {
 	const program = "/lib/systemd/systemd-networkd"
 	rounds := addressRounds(t)
@@ -289,7 +290,7 @@ SYSTEMD_LOG_TARGET=console exec %s`, owner.IP, program))
 		if removals == 0 || strings.Contains(networkd.Output(), "eth0: Failed") {
 			t.Errorf("%s did not cause the fault:\n%s", name, networkd.Output())
 		}
-		t.Logf("%s removed the address %d times; between two answers: %s", name, removals, timesText(times))
+		t.Logf("%s removed the address %d times; between two answers: %s", name, removals, formatTimes(times))
 		if slices.Max(times) > 500*time.Millisecond || s.Owner(ip) != owner {
 			t.Error("want the address back on the same server within 0.5 s")
 		}
@@ -306,7 +307,7 @@ func longestVacancy(all []lab.Sample) (longest time.Duration) {
 	return longest
 }
 
-// A server of a release without addresses stays in a cluster that has an address, and can hold the address after its upgrade.
+// A server whose version predates floating addresses stays in a cluster that has one, and can hold it after an upgrade.
 func TestAddressBesideAnOlderRelease(t *testing.T) {
 	addressRounds(t)
 	s := suite.NewEmptySegment(t, 2)
@@ -317,16 +318,17 @@ func TestAddressBesideAnOlderRelease(t *testing.T) {
 	first.Voters(time.Minute, 2, 1)
 	first.Must("set", "address="+ip, "acme_dns=/bin/true")
 	first.Must("start", "-n", "web", "-i", "1", "-mode", "port", "-port", "8080", fixture.GoProgram(t))
-	s.Answered(old.IP)
-	s.Shows(first, "%s cannot move to h2: the setting is not known there", ip)
+	s.AwaitResponse(old.IP)
+	s.AwaitStatus(first, "%s cannot move to h2: the setting is not known there", ip)
 	old.Must("upgrade", lab.Binary(t))
 	first.Voters(time.Minute, 2, 1)
 	first.Kill()
-	s.Shows(old, "%s on h2", ip)
-	s.Answered(ip)
+	s.AwaitStatus(old, "%s on h2", ip)
+	s.AwaitResponse(ip)
 }
 
-// A server of a release without handicaps neither takes an address from a hindered owner nor disturbs its hand-over.
+// When an impaired owner hands its address to a healthier server, a server whose version predates this feature neither takes the address
+// nor interferes.
 func TestAddressHandOverBesideAnOlderRelease(t *testing.T) {
 	addressRounds(t)
 	s := suite.NewPublicSegment(t, 3)
@@ -338,7 +340,7 @@ func TestAddressHandOverBesideAnOlderRelease(t *testing.T) {
 	old.Restart()
 	s.PlacePublic(ip, owner)
 	owner.Cut()
-	if took := measureOutage(s, ip); took > servedWithin || s.Owner(ip) != database {
+	if took := measureOutage(s, ip); took > maxOutage || s.Owner(ip) != database {
 		t.Errorf("served after %s by %s", took, s.Owner(ip).Name)
 	}
 }

@@ -12,13 +12,13 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// servedWithin is the promise of docs/address.md.
-const servedWithin = 6 * time.Second
+// maxOutage is the limit that docs/address.md promises.
+const maxOutage = 6 * time.Second
 
 // singleFault is the failure of one link or process.
 type singleFault struct {
 	suite.OwnerFault
-	endsServer bool // its workers are out of everybody's reach until the repair
+	endsServer bool // the server's workers are unreachable until the repair
 }
 
 func singleFaults(t *testing.T) []singleFault {
@@ -40,16 +40,16 @@ func singleFaults(t *testing.T) []singleFault {
 			}
 		}
 	}
-	byItself := func(*lab.Node) {}
+	noRepair := func(*lab.Node) {}
 	return []singleFault{
 		fault("private carrier", (*lab.Node).Cut, (*lab.Node).Mend, false),
 		fault("private silence", (*lab.Node).Detach, (*lab.Node).Attach, false),
 		fault("public carrier", (*lab.Node).CutPublic, (*lab.Node).MendPublic, false),
 		fault("public silence", (*lab.Node).DetachPublic, (*lab.Node).MendPublic, false),
-		fault("node killed", signal(syscall.SIGKILL), byItself, false),
+		fault("node killed", signal(syscall.SIGKILL), noRepair, false),
 		fault("node frozen", signal(syscall.SIGSTOP), func(n *lab.Node) { n.SignalAll(syscall.SIGCONT) }, true),
 		fault("keeper killed", (*lab.Node).Kill, (*lab.Node).Restart, true),
-		fault("workers killed", killWorkers, byItself, false),
+		fault("workers killed", killWorkers, noRepair, false),
 	}
 }
 
@@ -84,15 +84,15 @@ func applySingleFaults(s *suite.Segment, owner *lab.Node, victims []*lab.Node) {
 			f.Begin(victim)
 			took := measureOutage(s, ip)
 			s.T.Logf("%s on %s: served after %.2f s", f.Name, victim.Name, took.Seconds())
-			if took > servedWithin {
-				s.T.Errorf("%s on %s: want an outage of at most %s", f.Name, victim.Name, servedWithin)
+			if took > maxOutage {
+				s.T.Errorf("%s on %s: want an outage of at most %s", f.Name, victim.Name, maxOutage)
 			}
 			f.Repair(victim)
 		}
 	}
 }
 
-// The owner loses its database for a moment in most of these, and for good in the last.
+// The address stays put when its owner loses the database briefly or, in the last event, permanently.
 func TestAddressStaysWhileItsDatabaseRestarts(t *testing.T) {
 	addressRounds(t)
 	s := suite.NewPublicSegment(t, 3)
@@ -108,19 +108,19 @@ func TestAddressStaysWhileItsDatabaseRestarts(t *testing.T) {
 		database.Kill,
 	} {
 		event()
-		time.Sleep(servedWithin) // longer than a hand-over
+		time.Sleep(maxOutage) // longer than a hand-over
 		if now := s.Owner(ip); now != owner {
 			t.Fatalf("event %d moved the address to %s", i, now.Name)
 		}
 	}
 }
 
-// measureOutage sends a request every 100 ms, and returns when the first one after the last failure was answered.
+// measureOutage sends a request every 100 ms and returns the time until the first response after the last failure.
 func measureOutage(s *suite.Segment, ip string) time.Duration {
-	const gap, watched = 100 * time.Millisecond, servedWithin + time.Second
+	const gap, window = 100 * time.Millisecond, maxOutage + time.Second
 	client := s.Client(true)
 	client.Timeout = 2 * time.Second
-	answered := make([]time.Duration, watched/gap) // zero for a failure
+	answered := make([]time.Duration, window/gap) // zero for a failure
 	begun := time.Now()
 	var running sync.WaitGroup
 	for i := range answered {
@@ -132,7 +132,7 @@ func measureOutage(s *suite.Segment, ip string) time.Duration {
 		})
 	}
 	running.Wait()
-	took := watched
+	took := window
 	for _, at := range slices.Backward(answered) {
 		if at == 0 {
 			break

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	cloudExamples = "../../../deploy/examples/cloud"
-	www, foreign  = "www.example.com", "198.51.100.1"
+	cloudExamples  = "../../../deploy/examples/cloud"
+	www, foreignIP = "www.example.com", "198.51.100.1"
 )
 
 func beginCloudTest(t *testing.T) {
@@ -30,7 +30,7 @@ func beginCloudTest(t *testing.T) {
 	lab.Beside(t)
 }
 
-// cloud is a network without a way out, with a mock as its provider.
+// cloud is an isolated network with a mock cloud provider.
 type cloud struct {
 	*suite.Segment
 	mock *cloudMock
@@ -60,7 +60,7 @@ func eachCloud(t *testing.T, providers []cloudAPI, test func(*cloud)) {
 				"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + url, "AWS_METADATA_SERVICE_TIMEOUT=10", "AWS_MAX_ATTEMPTS=1",
 				"AWS_CONFIG_FILE=/dev/null", "AWS_SHARED_CREDENTIALS_FILE=/dev/null", "BOTO_CONFIG=/dev/null", "INTERVAL=3"}
 			test(c)
-			c.mock.with(func() {
+			c.mock.withLock(func() {
 				if len(c.mock.violations) > 0 || len(c.mock.failures) > 0 {
 					t.Errorf("violations: %q; errors not met: %v", c.mock.violations, c.mock.failures)
 				}
@@ -113,17 +113,17 @@ func (c *cloud) runCommand(n *lab.Node, job string, replacements ...string) {
 	n.Shell("cd %s; TOKEN=mock-token MESHNODE_DATA_DIR=%s %s", copied, n.Dir, line)
 }
 
-// owner waits until a server other than the given one has the address, and returns that server with its ID.
-func (c *cloud) owner(former int) (n *lab.Node, id int) {
+// awaitNewOwner waits until a server other than previous has the address, and returns that server with its ID.
+func (c *cloud) awaitNewOwner(previous int) (n *lab.Node, id int) {
 	c.T.Helper()
-	c.await(true, func() any { id = c.mock.owner; return id != 0 && id != former })
+	c.await(true, func() any { id = c.mock.owner; return id != 0 && id != previous })
 	return c.Nodes[id-1], id
 }
 
 // awaitRecords waits until www.example.com has the addresses of the given servers, and that of another machine.
 func (c *cloud) awaitRecords(ids ...int) {
 	c.T.Helper()
-	v4, v6 := []string{foreign}, []string{}
+	v4, v6 := []string{foreignIP}, []string{}
 	for _, id := range ids {
 		if v4 = append(v4, fmt.Sprint("203.0.113.", id)); id < 3 {
 			v6 = append(v6, fmt.Sprint("2001:db8::", id))
@@ -132,18 +132,18 @@ func (c *cloud) awaitRecords(ids ...int) {
 	c.await(append(v4, v6...), func() any { return append(c.mock.values(www, "A"), c.mock.values(www, "AAAA")...) })
 }
 
-// awaitRequests waits until the jobs have asked the provider so many more times.
+// awaitRequests waits until the provider has received count more requests.
 func (c *cloud) awaitRequests(count int) {
 	c.T.Helper()
-	c.mock.with(func() { count += len(c.mock.requests) })
+	c.mock.withLock(func() { count += len(c.mock.requests) })
 	c.await(true, func() any { return len(c.mock.requests) >= count })
 }
 
-// await waits until a part of the mock's state is as wanted.
+// await waits until state, called with the mock locked, returns want.
 func (c *cloud) await(want any, state func() any) {
 	c.T.Helper()
 	lab.Eventually(c.T, 3*time.Minute, func() (err error) {
-		c.mock.with(func() {
+		c.mock.withLock(func() {
 			if got := state(); fmt.Sprint(got) != fmt.Sprint(want) {
 				err = fmt.Errorf("the provider has %v, want %v", got, want)
 			}
@@ -156,10 +156,10 @@ func TestCloudAddress(t *testing.T) {
 	providers := slices.DeleteFunc(append(cloudAPIs(), reservedIPv6()), func(p cloudAPI) bool { return p.address == "" })
 	eachCloud(t, providers, func(c *cloud) {
 		c.deploy("address")
-		dead, id := c.owner(0)
+		dead, id := c.awaitNewOwner(0)
 		begun := time.Now()
 		dead.Kill()
-		hung, id := c.owner(id)
+		hung, id := c.awaitNewOwner(id)
 		c.T.Logf("moved %.1f s after the server was killed", time.Since(begun).Seconds())
 		if time.Since(begun) < 4*time.Second {
 			c.T.Error("the address has moved before an upgrade of the server could have ended")
@@ -171,22 +171,22 @@ func TestCloudAddress(t *testing.T) {
 		if pid := hung.Inner(); pid == 0 || syscall.Kill(pid, syscall.SIGSTOP) != nil {
 			c.T.Fatal("no node process runs")
 		}
-		last, _ := c.owner(id)
+		last, _ := c.awaitNewOwner(id)
 		c.awaitRequests(6)
 		c.await(4, func() any { return c.mock.moves })
 
-		c.mock.with(func() { c.mock.deny = true })
+		c.mock.withLock(func() { c.mock.deny = true })
 		c.awaitWarning(last, "meshnode logs address")
 	})
 }
 
 func TestCloudDNS(t *testing.T) {
 	eachCloud(t, cloudAPIs(), func(c *cloud) {
-		c.mock.with(func() { c.mock.add(www, "A", foreign) })
+		c.mock.withLock(func() { c.mock.add(www, "A", foreignIP) })
 		c.deploy("dns")
 		c.awaitRecords(1, 2, 3)
 		begun := time.Now()
-		c.Nodes[0].Kill() // its job is the one that acts
+		c.Nodes[0].Kill() // runs the active job
 		c.awaitRecords(2, 3)
 		c.T.Logf("a server was removed %.1f s after it was killed", time.Since(begun).Seconds())
 		c.Nodes[0].Restart()

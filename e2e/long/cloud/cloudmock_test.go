@@ -31,7 +31,7 @@ type cloudError struct {
 type cloudAPI struct {
 	name, address, zone string
 	routes              func(*cloudMock)
-	errorBody           string       // with a place for the code
+	errorBody           string       // format string that takes the error code
 	denied              cloudError   // for wrong credentials
 	transient           []cloudError // the first one is the rate limit
 	burst               int          // requests that the provider allows in window
@@ -63,21 +63,21 @@ type cloudMock struct {
 	cloudAPI
 	mux *http.ServeMux
 
-	mu         sync.Mutex // guards the rest
-	owner      int
-	moves      int
-	actions    []string  // the status of each action of Hetzner
-	inSync     time.Time // when Route 53 has propagated the last change
-	records    []cloudRecord
-	deny       bool
-	failures   []cloudError // answer the next changes
-	requests   []time.Time
-	blocked    time.Time
-	told       string // the server that has got Retry-After; the others cannot know of it
-	violations []string
+	mu           sync.Mutex // guards the rest
+	owner        int
+	moves        int
+	actions      []string  // the status of each action of Hetzner
+	inSync       time.Time // when Route 53 has propagated the last change
+	records      []cloudRecord
+	deny         bool
+	failures     []cloudError // responses to the next write requests
+	requests     []time.Time
+	blockedUntil time.Time
+	notifiedHost string // the only server that has received Retry-After
+	violations   []string
 }
 
-func (m *cloudMock) with(f func()) {
+func (m *cloudMock) withLock(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f()
@@ -96,9 +96,9 @@ func (m *cloudMock) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch n := len(m.requests) - 1; {
 	case m.deny || auth != "Bearer mock-token" && !strings.Contains(auth, "Credential=mock-key/"):
 		m.fail(w, r, m.denied)
-	case now.Before(m.blocked) && hostOf(r) != m.told:
+	case now.Before(m.blockedUntil) && hostOf(r) != m.notifiedHost:
 		m.fail(w, r, cloudError{m.transient[0].status, m.transient[0].code, 0})
-	case now.Before(m.blocked) || n >= m.burst && now.Sub(m.requests[n-m.burst]) < m.window:
+	case now.Before(m.blockedUntil) || n >= m.burst && now.Sub(m.requests[n-m.burst]) < m.window:
 		m.violations = append(m.violations, "over the rate limit: "+r.URL.Path)
 		m.fail(w, r, m.transient[0])
 	case len(m.failures) > 0 && r.Method != http.MethodGet && r.FormValue("Action") != "DescribeAddresses":
@@ -116,8 +116,8 @@ func hostOf(r *http.Request) string {
 
 func (m *cloudMock) fail(w http.ResponseWriter, r *http.Request, e cloudError) {
 	if e.retryAfter > 0 {
-		m.blocked = time.Now().Add(e.retryAfter - 100*time.Millisecond) // timers of Node.js may fire early
-		m.told = hostOf(r)
+		m.blockedUntil = time.Now().Add(e.retryAfter - 100*time.Millisecond) // timers of Node.js may fire early
+		m.notifiedHost = hostOf(r)
 		w.Header().Set("Retry-After", fmt.Sprint(e.retryAfter.Seconds()))
 	}
 	body := m.errorBody
@@ -138,27 +138,27 @@ type cloudBody struct {
 	Records                   []struct{ Value string }
 }
 
-// route answers with what f returns: an error, text, or JSON.
+// route registers a handler that responds with f's result: a cloudError, text, or JSON.
 func (m *cloudMock) route(pattern string, f func(*http.Request, cloudBody) any) {
 	m.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 		var body cloudBody
 		if r.Method == http.MethodPost && r.Header.Get("Content-Type") == "application/json" {
 			m.require(json.NewDecoder(r.Body).Decode(&body) == nil, "invalid JSON")
 		}
-		switch answer := f(r, body).(type) {
+		switch resp := f(r, body).(type) {
 		case cloudError:
-			m.fail(w, r, answer)
+			m.fail(w, r, resp)
 		case string:
-			fmt.Fprint(w, answer)
+			fmt.Fprint(w, resp)
 		default:
-			_ = json.NewEncoder(w).Encode(answer) //nolint:errchkjson // the client may have been killed
+			_ = json.NewEncoder(w).Encode(resp) //nolint:errchkjson // the client may have been killed
 		}
 	})
 }
 
-func (m *cloudMock) require(ok bool, otherwise string) {
+func (m *cloudMock) require(ok bool, violation string) {
 	if !ok {
-		m.violations = append(m.violations, otherwise)
+		m.violations = append(m.violations, violation)
 	}
 }
 
@@ -167,11 +167,11 @@ func serverID(r *http.Request, _ cloudBody) any {
 	return host[strings.LastIndexByte(host, '.')+1:]
 }
 
-// move is asynchronous, and the first one fails after it was accepted.
+// move assigns the address asynchronously. The first move is accepted but fails.
 func (m *cloudMock) move(to int) {
 	m.require(to != m.owner, "the address was assigned to its owner")
 	if m.moves++; m.moves > 1 {
-		time.AfterFunc(500*time.Millisecond, func() { m.with(func() { m.owner = to }) })
+		time.AfterFunc(500*time.Millisecond, func() { m.withLock(func() { m.owner = to }) })
 	}
 }
 
@@ -196,12 +196,12 @@ func (m *cloudMock) remove(name, kind, value string) {
 	m.records = slices.DeleteFunc(m.records, func(r cloudRecord) bool { return r == cloudRecord{r.id, name, kind, value} })
 }
 
-// action runs a change later, as Hetzner does. The first one fails after it was accepted.
+// action runs change asynchronously, as Hetzner does. The first action is accepted but fails.
 func (m *cloudMock) action(change func()) any {
 	id := len(m.actions)
 	m.actions = append(m.actions, "running")
 	time.AfterFunc(500*time.Millisecond, func() {
-		m.with(func() {
+		m.withLock(func() {
 			if m.actions[id] = "error"; id > 0 {
 				m.actions[id] = "success"
 				change()
@@ -246,8 +246,8 @@ func (m *cloudMock) hetzner() {
 		}
 		return jsonObject{"rrset": jsonObject{"records": records}}
 	})
-	for verb, change := range map[string]func(string, string, string){"add_records": m.add, "remove_records": m.remove} {
-		m.route("POST"+rrset+"/actions/"+verb, func(r *http.Request, b cloudBody) any {
+	for action, change := range map[string]func(string, string, string){"add_records": m.add, "remove_records": m.remove} {
+		m.route("POST"+rrset+"/actions/"+action, func(r *http.Request, b cloudBody) any {
 			name, kind := r.PathValue("name")+".example.com", r.PathValue("type")
 			return m.action(func() {
 				for _, record := range b.Records {
@@ -332,7 +332,7 @@ func (m *cloudMock) aws() {
 	m.route("GET /api/2013-04-01/hostedzone/Z1/rrset", func(r *http.Request, _ cloudBody) any {
 		name, kind := r.FormValue("name"), r.FormValue("type")
 		values := m.values(name, kind)
-		if values == nil { // the list goes on with the next name
+		if values == nil { // Route 53 returns the next name instead
 			name, values = "zzz.example.com", []string{"198.51.100.99"}
 		}
 		return fmt.Sprintf(`<R><ResourceRecordSets><ResourceRecordSet><Name>%s.</Name><Type>%s</Type><TTL>60</TTL><ResourceRecords>

@@ -11,14 +11,14 @@ import (
 	"meshnode/node/api"
 )
 
-// hetznerAlone is for tests of what the jobs agree on, which does not depend on the provider.
-func hetznerAlone() []cloudAPI {
+// hetznerOnly is the provider list for tests of coordination between jobs, which does not depend on the provider.
+func hetznerOnly() []cloudAPI {
 	provider := cloudAPIs()[0]
 	provider.transient = nil
 	return []cloudAPI{provider}
 }
 
-// cutUplink drops what a server sends to the provider. It still reaches the other servers.
+// cutUplink drops a server's traffic to the provider, but not to its peers.
 func (c *cloud) cutUplink(id int) {
 	c.Host(id).Shell("ip neigh replace %s lladdr 02:00:00:00:00:99 dev eth0 nud permanent", c.ClientIP())
 }
@@ -48,8 +48,8 @@ func (c *cloud) awaitJobs(condition func(api.WorkerStatus) bool) {
 	})
 }
 
-// loseProvider takes the provider away from all servers, and gives it back to the given server last. It returns when
-// the jobs have had the time to give a server up.
+// loseProvider cuts all servers off from the provider and reconnects them, server last at the end. It then waits long enough for the jobs
+// to have declared a server dead.
 func (c *cloud) loseProvider(last int) {
 	c.T.Helper()
 	for id := 1; id <= 3; id++ {
@@ -72,39 +72,39 @@ func (c *cloud) loseProvider(last int) {
 }
 
 func TestCloudAddressLeavesADeadUplink(t *testing.T) {
-	eachCloud(t, hetznerAlone(), func(c *cloud) {
+	eachCloud(t, hetznerOnly(), func(c *cloud) {
 		c.deploy("address")
-		cut, former := c.owner(0)
+		cut, previous := c.awaitNewOwner(0)
 		begun := time.Now()
-		c.cutUplink(former)
-		_, id := c.owner(former)
+		c.cutUplink(previous)
+		_, id := c.awaitNewOwner(previous)
 		c.T.Logf("moved %.1f s after the link was cut", time.Since(begun).Seconds())
 		c.awaitWarning(cut, "meshnode logs address")
 		if out := cut.Must("logs", "address").Out; !strings.Contains(out, "public link") {
 			c.T.Errorf("the log does not name the cause:\n%s", out)
 		}
 
-		// The first server's job acts again after this, and has to leave the address where it is.
+		// The first server's job becomes active again and must leave the address where it is.
 		c.loseProvider(id)
-		c.mock.with(func() {
+		c.mock.withLock(func() {
 			if c.mock.owner != id || c.mock.moves != 3 {
 				c.T.Errorf("server %d has the address after %d assignments, want %d after 3", c.mock.owner, c.mock.moves, id)
 			}
 		})
-		c.cutUplink(id) // this owner's job is not the one that acts
-		c.owner(id)
+		c.cutUplink(id) // this owner does not run the active job
+		c.awaitNewOwner(id)
 	})
 }
 
 func TestCloudDNSLeavesADeadUplink(t *testing.T) {
-	eachCloud(t, hetznerAlone(), func(c *cloud) {
-		c.mock.with(func() { c.mock.add(www, "A", foreign) })
+	eachCloud(t, hetznerOnly(), func(c *cloud) {
+		c.mock.withLock(func() { c.mock.add(www, "A", foreignIP) })
 		c.deploy("dns")
 		c.awaitRecords(1, 2, 3)
 		var changes int
-		c.mock.with(func() { changes = len(c.mock.actions) })
+		c.mock.withLock(func() { changes = len(c.mock.actions) })
 		c.loseProvider(3)
-		c.mock.with(func() {
+		c.mock.withLock(func() {
 			if len(c.mock.actions) != changes {
 				c.T.Errorf("%d changes after an outage of the provider", len(c.mock.actions)-changes)
 			}
@@ -118,7 +118,7 @@ func TestCloudDNSLeavesADeadUplink(t *testing.T) {
 	})
 }
 
-// awaitJobWarnings waits until a job has ended three times. From then on status warns at any moment.
+// awaitJobWarnings waits until the job has exited three times, after which status must warn continuously.
 func (c *cloud) awaitJobWarnings(n *lab.Node) {
 	c.T.Helper()
 	lab.Eventually(c.T, time.Minute, func() error {
@@ -132,16 +132,16 @@ func (c *cloud) awaitJobWarnings(n *lab.Node) {
 	}
 }
 
-// A single job has nobody to hand over to. It warns, and still follows the death of its server. The README's
-// command replaces it.
+// A single job cannot fail over when its uplink dies. It warns, still moves when its server dies, and can be replaced with the README's
+// command.
 func TestCloudSingleJobWarnsOfADeadUplink(t *testing.T) {
-	eachCloud(t, hetznerAlone(), func(c *cloud) {
+	eachCloud(t, hetznerOnly(), func(c *cloud) {
 		c.deploy("address", "-i 1 -restart-delay 1s", "-total 1")
-		cut, id := c.owner(0)
+		cut, id := c.awaitNewOwner(0)
 		c.cutUplink(id)
 		c.awaitJobWarnings(cut)
 		cut.Kill()
-		next, _ := c.owner(id)
+		next, _ := c.awaitNewOwner(id)
 
 		c.mendUplink(id)
 		cut.Restart()

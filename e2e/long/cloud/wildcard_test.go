@@ -22,21 +22,21 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// zone is shop.test. Each file NAME=VALUE in its folder is a TXT record. It has no SOA record, as some resolvers hide that.
+// zone is the fake DNS zone shop.test. Each file NAME=VALUE in dir is a TXT record. There is no SOA record, because some resolvers hide it.
 type zone struct {
 	dir     string
 	servers map[string]string // addresses by name
 }
 
-// propagation is the age from which the slow name server, which the CA asks, has a record. The other has it at once.
-const propagation = 10 * time.Second
+// propagationDelay is the time a record takes to reach the slow name server, which the CA queries. The fast one has no delay.
+const propagationDelay = 10 * time.Second
 
 func (z zone) records() []string {
 	files, _ := filepath.Glob(filepath.Join(z.dir, "*=*"))
 	return files
 }
 
-func (z zone) answers(q dnsmessage.Question, delay time.Duration) (out []dnsmessage.ResourceBody) {
+func (z zone) resolve(q dnsmessage.Question, delay time.Duration) (out []dnsmessage.ResourceBody) {
 	switch name := strings.TrimSuffix(q.Name.String(), "."); {
 	case name == "shop.test" && q.Type == dnsmessage.TypeNS:
 		for _, server := range slices.Sorted(maps.Keys(z.servers)) {
@@ -62,13 +62,13 @@ func startZone(t *testing.T, l *lab.Lab) zone {
 	if err := l.Inside(exec.Command("ip", "addr", "add", l.SpareIP(1)+"/24", "dev", "br0").Run); err != nil {
 		t.Fatal(err)
 	}
-	nameserver.Start(t, l, l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, 0) })
-	nameserver.Start(t, l, l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.answers(q, propagation) })
+	nameserver.Start(t, l, l.SpareIP(1), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.resolve(q, 0) })
+	nameserver.Start(t, l, l.ClientIP(), func(q dnsmessage.Question) []dnsmessage.ResourceBody { return z.resolve(q, propagationDelay) })
 	return z
 }
 
-// wildcardServed waits until the servers have a wildcard certificate that ends after the given time, and returns its end.
-func wildcardServed(s *suite.Segment, nodes []*lab.Node, after time.Time) (end time.Time) {
+// awaitWildcard waits until the nodes serve a wildcard certificate that expires after the given time, and returns its expiry.
+func awaitWildcard(s *suite.Segment, nodes []*lab.Node, after time.Time) (end time.Time) {
 	s.T.Helper()
 	for _, n := range nodes {
 		lab.Eventually(s.T, 3*time.Minute, func() error {
@@ -110,31 +110,31 @@ func TestWildcardCertificate(t *testing.T) {
 	first.Voters(time.Minute, 3, 3)
 	first.Must("set", "acme_ca=https://h4:14000/dir")
 	first.Must("start", "-n", "shop", "-i", "1", "-host", "*.shop.test", lab.App(t, "plain.js"))
-	s.Shows(first, "meshnode set acme_dns=<program>")
+	s.AwaitStatus(first, "meshnode set acme_dns=<program>")
 	first.Must("set", "acme_dns="+hook)
-	s.Shows(first, "h3 cannot run %s", hook)
+	s.AwaitStatus(first, "h3 cannot run %s", hook)
 	fixture.WriteExecutable(t, hook, []byte(`#!/bin/sh
 [ -z "$MESHNODE_KEY" ] || exit 9
 [ -d "$1" ] || { echo "no zone $1" >&2; exit 3; }
 case $2 in add) touch "$1/$3=$4" ;; remove) rm -f "$1/$3=$4" ;; esac
 `), 0o755)
 	first.Must("set", "acme_dns="+hook+" wrong")
-	s.Shows(first, `exit code 3: "no zone wrong"`)
+	s.AwaitStatus(first, `exit code 3: "no zone wrong"`)
 	first.Must("set", "acme_dns="+hook+" "+z.dir)
-	issued := wildcardServed(s, s.Nodes, time.Time{})
+	issued := awaitWildcard(s, s.Nodes, time.Time{})
 
-	leader := s.Whole()
+	leader := s.AwaitHealthy()
 	leader.Kill()
-	renewed := wildcardServed(s, s.Others(leader), issued)
+	renewed := awaitWildcard(s, s.Others(leader), issued)
 	leader.Restart()
 
-	leader = s.Whole()
+	leader = s.AwaitHealthy()
 	var orphans []string
 	lab.Eventually(t, 2*time.Minute, func() error { orphans = z.records(); return suite.AtLeast(len(orphans), 1) })
 	leader.Kill()
-	wildcardServed(s, s.Others(leader), renewed)
-	if slices.Contains(z.records(), orphans[0]) || len(z.records()) > 1 || ca.Said("INVALID") > 0 {
-		t.Errorf("records left: %v; failed validations: %d", z.records(), ca.Said("INVALID"))
+	awaitWildcard(s, s.Others(leader), renewed)
+	if slices.Contains(z.records(), orphans[0]) || len(z.records()) > 1 || ca.CountLogged("INVALID") > 0 {
+		t.Errorf("records left: %v; failed validations: %d", z.records(), ca.CountLogged("INVALID"))
 	}
-	t.Logf("%d certificates\n%s", ca.Said("Issued certificate"), s.Others(leader)[0].RunBy(lab.Binary(t), "cert", "list").Out)
+	t.Logf("%d certificates\n%s", ca.CountLogged("Issued certificate"), s.Others(leader)[0].RunBy(lab.Binary(t), "cert", "list").Out)
 }

@@ -11,8 +11,8 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// Apps that a former release has deployed are a project after the upgrade. They keep their shared folder and their flags, their migration
-// does not run again, and the former command line goes on working.
+// Apps deployed by an older meshnode become a project after the upgrade. They keep their shared folder and flags, their migration does not
+// run again, and the old CLI still works.
 func TestFormerDeploysBecomeAProject(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -25,15 +25,15 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 			n.Voters(30*time.Second, 1, 1)
 			p := project.New(t, l, n, project.Migration, "name: shop, script: server.js",
 				"name: api, script: server.js, env: { PORT: 3001 }")
-			byOld := func(args ...string) {
+			runOld := func(args ...string) {
 				t.Helper()
 				if r := n.RunBy(old, args...); r.Code != 0 {
 					t.Fatalf("the former %v: exit %d\n%s%s", args, r.Code, r.Out, r.Err)
 				}
 			}
-			byOld("deploy", "-shared", "uploads", "-namespace", "web", p.Dir)
+			runOld("deploy", "-shared", "uploads", "-namespace", "web", p.Dir)
 			p.ExpectAnswer(3000, "/write", "1")
-			byOld("upgrade", fixture.Another(t, "meshnode-next"))
+			runOld("upgrade", fixture.Another(t, "meshnode-next"))
 			suite.AwaitOutput(t, n, `"ran"`, "describe", "-json", "migrate")
 			n.Kill()
 			n.Program = ""
@@ -48,9 +48,9 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 			p.ExpectRuns("1 2")
 
 			p.Write("VERSION", "3")
-			byOld("deploy", "-shared", "uploads", p.Dir)
-			if commit != fixture.DeployRelease { // that one cannot read the numbers of releases in a snapshot
-				byOld("snapshot", "save", filepath.Join(t.TempDir(), "backup"))
+			runOld("deploy", "-shared", "uploads", p.Dir)
+			if commit != fixture.DeployRelease { // that version cannot read release numbers in a snapshot
+				runOld("snapshot", "save", filepath.Join(t.TempDir(), "backup"))
 			}
 			p.ExpectAnswer(3001, "/", "3")
 			p.ExpectAnswer(3000, "/uploads", "[photo]")
@@ -58,7 +58,7 @@ func TestFormerDeploysBecomeAProject(t *testing.T) {
 	}
 }
 
-// A snapshot of these releases has no files. Its deployed app comes back with its secret, and waits for a deploy.
+// Snapshots of these old versions contain no files, so a deployed app is restored with its secret and waits for a deploy.
 func TestFormerSnapshots(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -69,11 +69,11 @@ func TestFormerSnapshots(t *testing.T) {
 			n.Program = old
 			n.Restart()
 			n.Voters(30*time.Second, 1, 1)
-			p, verb := project.New(t, l, n, "name: shop, script: server.js, secret_env: { GREETING: sesame }"), []string{"deploy"}
-			if i == 0 { // it cannot deploy
-				verb = []string{"start", "meshnode.yaml"}
+			p, command := project.New(t, l, n, "name: shop, script: server.js, secret_env: { GREETING: sesame }"), []string{"deploy"}
+			if i == 0 { // the first version has no deploy command
+				command = []string{"start", "meshnode.yaml"}
 			}
-			for _, args := range [][]string{verb, {"set", "idle_timeout=1h"}, {"snapshot", "save", file}} {
+			for _, args := range [][]string{command, {"set", "idle_timeout=1h"}, {"snapshot", "save", file}} {
 				if r := n.RunIn(p.Dir, old, args...); r.Code != 0 {
 					t.Fatalf("the former %v: exit %d\n%s%s", args, r.Code, r.Out, r.Err)
 				}
@@ -92,7 +92,7 @@ func TestFormerSnapshots(t *testing.T) {
 	}
 }
 
-// The worker of a former release saves its shared file only when it stops, after the node was upgraded.
+// A shared file is preserved when a worker started by an older meshnode saves it on exit, after the upgrade.
 func TestSharedFileOfAFormerRelease(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)

@@ -15,8 +15,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// answering is what an app does with the requests of these tests: it says who it is, or answers one of the counted load.
-const answering = `const answer = (req, res) => {
+// handlerJS is the apps' request handler. It responds to the load generator's numbered requests, and otherwise identifies the worker.
+const handlerJS = `const answer = (req, res) => {
   const n = new URL(req.url, 'http://app').searchParams.get('n');
   if (n) return res.end('answer ' + n + ' from ' + process.pid + '\n');
   res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, pid: process.pid, version: process.env.V || '' }));
@@ -25,7 +25,7 @@ const answering = `const answer = (req, res) => {
 
 func expressProject(t *testing.T) string {
 	return fixture.InstallProject(t, "express", map[string]string{
-		"server.js":    answering + "const app = require('express')();\napp.get('/', answer);\napp.listen(3000);\n",
+		"server.js":    handlerJS + "const app = require('express')();\napp.get('/', answer);\napp.listen(3000);\n",
 		"package.json": `{"name": "express-app", "scripts": {"start": "node server.js"}}`,
 	}, "npm install --no-audit --no-fund express@5")
 }
@@ -33,20 +33,20 @@ func expressProject(t *testing.T) string {
 func nextProject(t *testing.T) string {
 	return fixture.InstallProject(t, "next", map[string]string{
 		"pages/index.js":   "export default () => <h1>hello</h1>;\n",
-		"pages/api/who.js": answering + "export default answer;\n",
+		"pages/api/who.js": handlerJS + "export default answer;\n",
 		"package.json":     `{"name": "next-app", "scripts": {"build": "next build", "start": "next start -p 3000"}}`,
 	}, "npm install --no-audit --no-fund next@15 react@19 react-dom@19", "NEXT_TELEMETRY_DISABLED=1 npm run build")
 }
 
-var travelled = regexp.MustCompile(`: ([0-9,]+) files?, ([0-9.]+[A-Za-z]*); ([0-9.]+[A-Za-z]*) uploaded`)
+var uploadSummary = regexp.MustCompile(`: ([0-9,]+) files?, ([0-9.]+[A-Za-z]*); ([0-9.]+[A-Za-z]*) uploaded`)
 
-// TestFreshServers has servers with an empty disk join a cluster that an app was deployed to, and measures until each answers with a worker of its own.
+// The test measures how long an empty server takes from joining to serving a deployed app with its own worker.
 func TestFreshServers(t *testing.T) {
 	lab.NeedNode(t)
 	for _, p := range []struct {
-		name, path, changes string
-		make                func(t *testing.T) string
-		limit               time.Duration
+		name, path, changedFile string
+		make                    func(t *testing.T) string
+		limit                   time.Duration
 	}{
 		{"express", "/", "server.js", expressProject, 5 * time.Second},
 		{"next", "/api/who", "pages/index.js", nextProject, 20 * time.Second},
@@ -55,35 +55,35 @@ func TestFreshServers(t *testing.T) {
 			dir := p.make(t)
 			l := lab.New(t, 3)
 			nodes := l.Cluster()
-			figure := func(what string) {
+			timeDeploy := func(what string) {
 				begun := time.Now()
 				r := nodes[0].Must("deploy", "-i", "1", dir)
-				t.Logf("%s: %s in %s", what, travelled.FindString(r.Err), time.Since(begun).Round(10*time.Millisecond))
+				t.Logf("%s: %s in %s", what, uploadSummary.FindString(r.Err), time.Since(begun).Round(10*time.Millisecond))
 			}
-			figure("deployed")
-			text, err := os.ReadFile(filepath.Join(dir, p.changes))
+			timeDeploy("deployed")
+			text, err := os.ReadFile(filepath.Join(dir, p.changedFile))
 			if err == nil {
-				err = os.WriteFile(filepath.Join(dir, p.changes), append(text, "// changed\n"...), 0o644)
+				err = os.WriteFile(filepath.Join(dir, p.changedFile), append(text, "// changed\n"...), 0o644)
 			}
 			if err != nil {
 				t.Fatal(err)
 			}
-			figure("deployed with one file changed")
-			took := joined(t, l, nodes[0], p.path, []*lab.Host{l.AddHost()})
+			timeDeploy("deployed with one file changed")
+			took := measureJoin(t, l, nodes[0], p.path, []*lab.Host{l.AddHost()})
 			t.Logf("a fresh server answers with a worker of its own %s after the start of its process", took)
 			if took > p.limit {
 				t.Errorf("that is more than %s", p.limit)
 			}
 		})
 	}
-	t.Run("at once", freshAtOnce)
+	t.Run("at once", testConcurrentJoins)
 }
 
-// joined starts fresh servers at once, and returns how long the last one took to answer with a worker of its own.
-func joined(t *testing.T, l *lab.Lab, seed *lab.Node, path string, hosts []*lab.Host) time.Duration {
+// measureJoin starts empty servers concurrently and returns how long the slowest took to serve with its own worker.
+func measureJoin(t *testing.T, l *lab.Lab, seed *lab.Node, path string, hosts []*lab.Host) time.Duration {
 	t.Helper()
 	program := ""
-	if len(hosts) > 1 { // each has processors of its own elsewhere; here they get what the servers that serve leave
+	if len(hosts) > 1 { // all hosts share this machine's CPU, so the serving nodes get priority
 		program = filepath.Join(t.TempDir(), "meshnode")
 		if err := os.WriteFile(program, []byte("#!/bin/sh\nexec nice -n 19 '"+lab.Binary(t)+"' \"$@\"\n"), 0o755); err != nil {
 			t.Fatal(err)
@@ -110,12 +110,12 @@ func joined(t *testing.T, l *lab.Lab, seed *lab.Node, path string, hosts []*lab.
 	return time.Since(begun).Round(10 * time.Millisecond)
 }
 
-// atOnce is how many servers join at the same time (count): more than a dozen, idle or not, leave nothing of two processors.
-const atOnce = 8
+// concurrentJoins is limited because more than a dozen servers, even idle ones, saturate two CPU cores.
+const concurrentJoins = 8
 
-// freshAtOnce compares servers that join at once with one, where all have cables of 20 Mbit/s and the app is as large as what these carry in 12 s: servers that
-// fetch the same have something for each other. Clients of the three that serve are served meanwhile.
-func freshAtOnce(t *testing.T) {
+// testConcurrentJoins compares several servers joining at once with a single one; they should fetch chunks from each other. Links have 20
+// Mbit/s, so one copy of the app takes 12 s. The three existing servers must keep serving.
+func testConcurrentJoins(t *testing.T) {
 	dir := expressProject(t)
 	asset := make([]byte, 30<<20)
 	_, _ = rand.Read(asset)
@@ -126,29 +126,30 @@ func freshAtOnce(t *testing.T) {
 	nodes := l.Cluster()
 	nodes[0].Must("deploy", "-i", "1", dir)
 	nodes[0].Must("set", "deploy_rate=2")
-	slow := func(h *lab.Host) *lab.Host {
+	throttle := func(h *lab.Host) *lab.Host {
 		if err := h.Slow(20); err != nil {
 			t.Skip(err)
 		}
 		return h
 	}
 	for i := range nodes {
-		slow(l.Host(i + 1))
+		throttle(l.Host(i + 1))
 	}
-	quiet := latencies(t, l, nodes, func() { time.Sleep(5 * time.Second) })
-	one := joined(t, l, nodes[0], "/", []*lab.Host{slow(l.AddHost())})
+	quiet := measureLatency(t, l, nodes, func() { time.Sleep(5 * time.Second) })
+	one := measureJoin(t, l, nodes[0], "/", []*lab.Host{throttle(l.AddHost())})
 	var fresh []*lab.Host
-	for range atOnce {
-		fresh = append(fresh, slow(l.AddHost()))
+	for range concurrentJoins {
+		fresh = append(fresh, throttle(l.AddHost()))
 	}
 	var all time.Duration
-	busy := latencies(t, l, nodes, func() { all = joined(t, l, nodes[0], "/", fresh) })
-	t.Logf("one after %s, %d at once after %s: %.1f times; clients of the others meanwhile: p99 %.1f ms, %.1f before; %d of %d requests lost", one, atOnce, all,
+	busy := measureLatency(t, l, nodes, func() { all = measureJoin(t, l, nodes[0], "/", fresh) })
+	t.Logf("one after %s, %d at once after %s: %.1f times; clients of the others meanwhile: p99 %.1f ms, %.1f before; "+
+		"%d of %d requests lost", one, concurrentJoins, all,
 		all.Seconds()/one.Seconds(), busy.P99, quiet.P99, busy.Failed, busy.Sent)
 }
 
-// latencies sends 100 requests a second to the nodes while something happens.
-func latencies(t *testing.T, l *lab.Lab, nodes []*lab.Node, event func()) load.Report {
+// measureLatency sends 100 requests a second to the nodes while event runs.
+func measureLatency(t *testing.T, l *lab.Lab, nodes []*lab.Node, event func()) load.Report {
 	t.Helper()
 	var more []string
 	for _, n := range nodes[1:] {

@@ -36,9 +36,9 @@ func startPostgres(t *testing.T) (psql string) {
 	return fmt.Sprintf("%s/psql -h %s -U postgres -Atq -v ON_ERROR_STOP=1", bin, dir)
 }
 
-// Deploys of four apps and a migration are interrupted at a random moment: the command, the leader or another server is killed. Each ends
-// with all apps on one version, whose migration has been committed, and no migration is committed twice. A deploy whose
-// command reports success is that version.
+// Deploys of four apps and a migration are interrupted at random by killing the command, the leader or another server. All apps must end on
+// one version whose migration was committed, and no migration may be committed twice. If the command reports success, that version must be
+// the new one.
 func TestInterruptedDeploys(t *testing.T) {
 	lab.NeedNode(t)
 	psql, l := startPostgres(t), lab.New(t, 3)
@@ -53,32 +53,32 @@ func TestInterruptedDeploys(t *testing.T) {
 	p.Release("0", 0)
 	begun := time.Now()
 	p.Release("1", 0)
-	usual, random, possible, outcomes := time.Since(begun), rand.New(rand.NewPCG(47, 1)), []string{"1"}, make(map[string]int)
+	deployTime, random, possible, outcomes := time.Since(begun), rand.New(rand.NewPCG(47, 1)), []string{"1"}, make(map[string]int)
 	for i := range *interruptions {
 		version := fmt.Sprint(i + 2)
 		if i%5 == 4 {
 			version += fmt.Sprint("-breaks-app", random.IntN(2))
 		}
 		p.Write("VERSION", version)
-		victim, succeeded := interrupt(p, nodes, random, time.Duration(random.Int64N(int64(usual))))
-		now := settledVersion(p, nodes)
-		if (now != version && (succeeded || !slices.Contains(possible, now))) || strings.Contains(now, "breaks") {
-			t.Fatalf("deploy %s after %v, %s killed, success reported: %t: the apps run %s", version, possible, victim, succeeded, now)
+		victim, succeeded := interrupt(p, nodes, random, time.Duration(random.Int64N(int64(deployTime))))
+		running := settledVersion(p, nodes)
+		if (running != version && (succeeded || !slices.Contains(possible, running))) || strings.Contains(running, "breaks") {
+			t.Fatalf("deploy %s after %v, %s killed, success reported: %t: the apps run %s", version, possible, victim, succeeded, running)
 		}
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", psql+` -c "select version from runs order by 1"`).Output()
-		if runs := strings.Fields(string(out)); err != nil || !slices.Contains(runs, now) ||
+		if runs := strings.Fields(string(out)); err != nil || !slices.Contains(runs, running) ||
 			len(slices.Compact(slices.Clone(runs))) != len(runs) {
-			t.Fatalf("deploy %s, %s killed: the apps run %s, and the migrations are %v: %v", version, victim, now, runs, err)
+			t.Fatalf("deploy %s, %s killed: the apps run %s, and the migrations are %v: %v", version, victim, running, runs, err)
 		}
-		outcomes[fmt.Sprint(victim, " killed, deployed: ", now == version, ", success reported: ", succeeded)]++
-		t.Logf("deploy %s, %s killed: all run %s", version, victim, now)
-		possible = possibleVersions(now, version, victim)
+		outcomes[fmt.Sprint(victim, " killed, deployed: ", running == version, ", success reported: ", succeeded)]++
+		t.Logf("deploy %s, %s killed: all run %s", version, victim, running)
+		possible = possibleVersions(running, version, victim)
 	}
-	t.Logf("%d deploys of %s each: %v", *interruptions, usual.Round(100*time.Millisecond), outcomes)
+	t.Logf("%d deploys of %s each: %v", *interruptions, deployTime.Round(100*time.Millisecond), outcomes)
 }
 
-// possibleVersions lists what the apps may run before the next deploy takes effect. A killed command may have sent its request just
-// before. The server can then commit it after the cluster has looked at rest, and refuse the next deploy while that one is open.
+// possibleVersions lists the versions that the apps may run before the next deploy takes effect. A killed command's request may be
+// committed after the cluster has appeared idle, and the next deploy is then refused while that deployment is open.
 func possibleVersions(running, deployed, victim string) []string {
 	if victim == "command" {
 		return []string{running, deployed}
@@ -86,8 +86,8 @@ func possibleVersions(running, deployed, victim string) []string {
 	return []string{running}
 }
 
-// interrupt begins a deploy and kills something after a while. A server is started again at once. It also returns whether the command
-// exited with 0.
+// interrupt starts a deploy and, after the delay, kills the command or a server, which it restarts at once. succeeded reports whether the
+// command exited with 0.
 func interrupt(p *project.Project, nodes []*lab.Node, random *rand.Rand, after time.Duration) (victim string, succeeded bool) {
 	leader, others := suite.LeaderOf(p.T, nodes)
 	command := exec.Command(lab.PortableClient(p.T), "deploy", "-settle", "0", "-data-dir", nodes[random.IntN(len(nodes))].Dir, p.Dir)
@@ -127,7 +127,7 @@ func settledVersion(p *project.Project, nodes []*lab.Node) (version string) {
 		var answers []string
 		for _, p.N = range nodes {
 			for port := 3000; port < 3004; port++ {
-				answer, err := p.Answer(port, "/")
+				answer, err := p.Get(port, "/")
 				if answers = append(answers, answer); err != nil {
 					return err
 				}

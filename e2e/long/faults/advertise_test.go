@@ -13,7 +13,7 @@ import (
 	"meshnode/node/api"
 )
 
-// A member starts with a stored address that nobody reaches: one of another network, and one that it has on a bridge.
+// A member corrects an unreachable stored address, whether it belongs to another network or to a local bridge.
 func TestWrongStoredAddressIsCorrected(t *testing.T) {
 	l := lab.New(t, 2)
 	l.Host(2).Shell("ip link add docker0 type bridge; ip link set docker0 up; ip addr add 172.17.0.1/16 dev docker0")
@@ -21,7 +21,7 @@ func TestWrongStoredAddressIsCorrected(t *testing.T) {
 	seed, member := nodes[0], nodes[1]
 	for _, stored := range []string{"192.168.9.2:7946", "172.17.0.1:7946"} {
 		member.Kill()
-		suite.MemberStatus(t, seed, member.Name, "failed", 20*time.Second)
+		suite.AwaitMember(t, seed, member.Name, "failed", 20*time.Second)
 		file := filepath.Join(member.Dir, "address")
 		if err := os.WriteFile(file, []byte(stored+"\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -30,8 +30,8 @@ func TestWrongStoredAddressIsCorrected(t *testing.T) {
 		took := lab.Eventually(t, time.Minute, func() error {
 			now, _ := os.ReadFile(file)
 			s, err := seed.Status()
-			right := func(m api.MemberStatus) bool { return m.Addr == member.IP+":7946" && m.Status == "alive" }
-			if err == nil && (string(now) != member.IP+":7946\n" || !slices.ContainsFunc(s.Members, right)) {
+			isCorrect := func(m api.MemberStatus) bool { return m.Addr == member.IP+":7946" && m.Status == "alive" }
+			if err == nil && (string(now) != member.IP+":7946\n" || !slices.ContainsFunc(s.Members, isCorrect)) {
 				return fmt.Errorf("it has stored %q, and the seed sees %+v", now, s.Members)
 			}
 			return err

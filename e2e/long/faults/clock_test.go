@@ -66,7 +66,7 @@ func (c *five) clockJump(t *testing.T, who string, pid int, jump time.Duration, 
 	streams := doors(c.nodes, 60)
 	elections, states := c.calm(t, streams, 8*time.Second)
 	for _, n := range c.nodes {
-		if r := suite.Change(n, 1); r.Code != 0 {
+		if r := suite.TryChange(n, 1); r.Code != 0 {
 			t.Errorf("%s %s: a change at %s: %s", who, jump, n.Name, r.Err)
 		}
 	}

@@ -86,7 +86,7 @@ func slowDisk(t *testing.T, nodes []*lab.Node) {
 	lab.Eventually(t, 5*time.Second, func() error { return traced(leader.Inner()) })
 	begun := time.Now()
 	lab.Eventually(t, 30*time.Second, func() error {
-		_ = suite.Change(others[0], 1)
+		_ = suite.TryChange(others[0], 1)
 		s, err := others[0].Status()
 		if err == nil && (s.Leader == leader.Name || s.Leader == "") {
 			err = lab.ErrNone
@@ -95,7 +95,7 @@ func slowDisk(t *testing.T, nodes []*lab.Node) {
 	})
 	moved := time.Since(begun)
 	write := time.Now()
-	if r := suite.Change(others[0], 1); r.Code != 0 {
+	if r := suite.TryChange(others[0], 1); r.Code != 0 {
 		t.Errorf("a change after that: %s", r.Err)
 	}
 	if moved > 15*time.Second {
@@ -134,7 +134,7 @@ func fullDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		var acked int
 		for i := range 10 {
 			gap = max(gap, lab.Eventually(t, 30*time.Second, func() error {
-				if r := suite.Change(asked, 1+i%2); r.Code != 0 {
+				if r := suite.TryChange(asked, 1+i%2); r.Code != 0 {
 					return fmt.Errorf("exit %d: %s", r.Code, r.Err)
 				}
 				return nil

@@ -65,7 +65,7 @@ func TestHostileTraffic(t *testing.T) {
 	suite.Ready(t, nodes[0], 3, 20*time.Second)
 	stop := l.Record(64 << 20)
 	nodes[2].Kill()
-	suite.MemberStatus(t, nodes[0], "h3", "failed", 6*time.Second)
+	suite.AwaitMember(t, nodes[0], "h3", "failed", 6*time.Second)
 	nodes[2].Restart()
 	nodes[0].Voters(20*time.Second, 3, 3)
 	nodes[0].Must("scale", "web", "2")

@@ -19,20 +19,21 @@ import (
 	"meshnode/node/api"
 )
 
-// younger are the system calls that Linux 4.19 lacks and a program may make, and older ones that containers refuse. strace passes over a name that it does not know.
-var younger = []string{"pidfd_send_signal", "io_uring_setup", "io_uring_register", "io_uring_enter", "open_tree", "move_mount", "fsopen", "fsmount", "fspick", "pidfd_open", "clone3", "close_range", "openat2",
+// optionalSyscalls are system calls that Linux 4.19 lacks or that containers refuse. strace ignores names that it does not know.
+var optionalSyscalls = []string{"pidfd_send_signal", "io_uring_setup", "io_uring_register", "io_uring_enter", "open_tree", "move_mount",
+	"fsopen", "fsmount", "fspick", "pidfd_open", "clone3", "close_range", "openat2",
 	"pidfd_getfd", "faccessat2", "process_madvise", "epoll_pwait2", "mount_setattr", "landlock_create_ruleset", "memfd_secret", "process_mrelease", "futex_waitv",
 	"cachestat", "fchmodat2", "futex_wake", "futex_wait", "futex_requeue", "statmount", "listmount", "mseal",
 	"bpf", "memfd_create", "copy_file_range", "statx", "membarrier", "rseq", "userfaultfd", "perf_event_open"}
 
-// toldOf is what is named, once, where a call is refused; for all others nothing is lost that an operator would notice.
-var toldOf = map[string]string{
+// syscallWarnings holds the message that is logged once when a system call is refused. Other refusals have no visible effect.
+var syscallWarnings = map[string]string{
 	"bpf":         "workers are given their connections one by one",
 	"pidfd_open":  "what waits for a worker that accepts nothing has to wait for it",
 	"pidfd_getfd": "what waits for a worker that accepts nothing has to wait for it",
 }
 
-// host is a server whose kernel can be told to lack calls.
+// host is a server whose system calls can be made to fail.
 type host struct {
 	*lab.Node
 	t    *testing.T
@@ -40,9 +41,9 @@ type host struct {
 	runs int
 }
 
-// under has the next start of the node made under strace with these arguments, in a control group of its own as systemd gives one, so that workers are
-// forked into theirs. It returns the file that the trace goes to.
-func (h *host) under(args string) string {
+// useStrace makes the node's next start run under strace with args, and returns the trace file. As under systemd, the node gets its own
+// cgroup, so that workers are forked into cgroups too.
+func (h *host) useStrace(args string) string {
 	h.t.Helper()
 	h.runs++
 	trace := filepath.Join(h.dir, fmt.Sprintf("trace-%d", h.runs))
@@ -55,28 +56,28 @@ func (h *host) under(args string) string {
 	return trace
 }
 
-// groupsEnd removes the control groups, which outlive their mount.
-func groupsEnd(dir string) {
+// removeCgroups removes the control groups, which outlive their mount.
+func removeCgroups(dir string) {
 	group := filepath.Join(dir, "groups")
 	_ = exec.Command("unshare", "-m", "sh", "-c", fmt.Sprintf("mount -t cgroup2 none %s && find %[1]s/meshnode-e2e-%d -depth -type d -exec rmdir {} +", group, os.Getpid())).Run()
 }
 
-// serves waits until each app answers with both of its workers.
-func (h *host) serves(l *lab.Lab, urls ...string) {
+// awaitServing waits until each URL is served by both workers of its app.
+func (h *host) awaitServing(l *lab.Lab, urls ...string) {
 	h.t.Helper()
 	for _, url := range urls {
 		lab.Eventually(h.t, 40*time.Second, func() error {
-			by, err := lab.Many(l.Client(true), url, 12, 6)
-			if err == nil && len(by) != 2 {
-				err = fmt.Errorf("%s is served by %v, want both workers", url, by)
+			byWorker, err := lab.Many(l.Client(true), url, 12, 6)
+			if err == nil && len(byWorker) != 2 {
+				err = fmt.Errorf("%s is served by %v, want both workers", url, byWorker)
 			}
 			return err
 		})
 	}
 }
 
-// hangs stops a worker while connections wait for it, until the node has said so, and has it go on. All are answered: by the other worker, or by this one in the end.
-func (h *host) hangs(l *lab.Lab, url string) {
+// checkHungWorker suspends a worker under load until the node logs the hang, and then resumes it. No request may fail.
+func (h *host) checkHungWorker(l *lab.Lab, url string) {
 	h.t.Helper()
 	workers, err := h.Workers()
 	i := slices.IndexFunc(workers, func(w api.WorkerStatus) bool { return w.App == "any" })
@@ -87,18 +88,18 @@ func (h *host) hangs(l *lab.Lab, url string) {
 	if err := syscall.Kill(workers[i].PID, syscall.SIGSTOP); err != nil {
 		h.t.Fatal(err)
 	}
-	answered, said := make(chan error), make(chan struct{})
-	go func() { // on a slow machine the other worker may have answered all, before one was given to this
+	result, logged := make(chan error), make(chan struct{})
+	go func() { // repeats because the other worker may get a whole batch
 		for {
 			_, err := lab.Many(l.Client(true), url, 6, 6)
 			select {
-			case <-said:
+			case <-logged:
 			default:
 				if err == nil {
 					continue
 				}
 			}
-			answered <- err
+			result <- err
 			return
 		}
 	}()
@@ -108,20 +109,21 @@ func (h *host) hangs(l *lab.Lab, url string) {
 		}
 		return nil
 	})
-	close(said)
+	close(logged)
 	if err := syscall.Kill(workers[i].PID, syscall.SIGCONT); err != nil {
 		h.t.Fatal(err)
 	}
-	if err := <-answered; err != nil {
+	if err := <-result; err != nil {
 		h.t.Error(err)
 	}
 }
 
-// ends has the verb kill end the node, though it may not use the names that newer kernels have for processes.
-func (h *host) ends(how string) {
+// checkKill checks that the kill command stops the node when the pidfd calls fail with errno.
+func (h *host) checkKill(errno string) {
 	h.t.Helper()
 	for _, name := range []string{"pidfd_send_signal", "pidfd_open"} {
-		r := h.RunBy("strace", "-f", "-qq", "-o", "/dev/null", "-e", "inject="+name+":error="+how, lab.Binary(h.t), "kill", "-data-dir", h.Dir)
+		r := h.RunBy("strace", "-f", "-qq", "-o", "/dev/null", "-e", "inject="+name+":error="+errno, lab.Binary(h.t), "kill",
+			"-data-dir", h.Dir)
 		if r.Code != 0 {
 			h.t.Errorf("kill without %s: exit %d, %s", name, r.Code, r.Err)
 		}
@@ -136,12 +138,12 @@ func (h *host) ends(how string) {
 }
 
 var (
-	callMade = regexp.MustCompile(`^\d+ +([a-z0-9_]+)\(`)
-	numbers  = regexp.MustCompile(`[0-9]+`)
+	syscallLine = regexp.MustCompile(`^\d+ +([a-z0-9_]+)\(`)
+	numbers     = regexp.MustCompile(`[0-9]+`)
 )
 
-// called are the calls in a trace, by name.
-func called(t *testing.T, trace string) []string {
+// tracedSyscalls returns the optionalSyscalls that appear in a trace file.
+func tracedSyscalls(t *testing.T, trace string) []string {
 	t.Helper()
 	f, err := os.Open(trace)
 	if err != nil {
@@ -150,12 +152,12 @@ func called(t *testing.T, trace string) []string {
 	defer f.Close()
 	seen := make(map[string]bool)
 	for lines := bufio.NewScanner(f); lines.Scan(); {
-		if m := callMade.FindStringSubmatch(lines.Text()); m != nil {
+		if m := syscallLine.FindStringSubmatch(lines.Text()); m != nil {
 			seen[m[1]] = true
 		}
 	}
 	var out []string
-	for _, name := range younger {
+	for _, name := range optionalSyscalls {
 		if seen[name] {
 			out = append(out, name)
 		}
@@ -163,25 +165,26 @@ func called(t *testing.T, trace string) []string {
 	return out
 }
 
-// repeated are lines of a log that speak of something refused and come more than once, whoever they are about.
-func repeated(log string) []string {
+// repeatedRefusals returns the log messages about refused calls that appear more than once, ignoring numbers.
+func repeatedRefusals(log string) []string {
 	seen := make(map[string]int)
 	for line := range strings.Lines(log) {
-		if _, said, ok := strings.Cut(line, "] "); ok && (strings.Contains(said, "not implemented") || strings.Contains(said, "not permitted") || strings.Contains(said, "not supported")) {
-			seen[numbers.ReplaceAllString(said, "n")]++
+		if _, msg, ok := strings.Cut(line, "] "); ok &&
+			(strings.Contains(msg, "not implemented") || strings.Contains(msg, "not permitted") || strings.Contains(msg, "not supported")) {
+			seen[numbers.ReplaceAllString(msg, "n")]++
 		}
 	}
 	var out []string
-	for said, n := range seen {
+	for msg, n := range seen {
 		if n > 1 {
-			out = append(out, fmt.Sprintf("%d times: %s", n, said))
+			out = append(out, fmt.Sprintf("%d times: %s", n, msg))
 		}
 	}
 	return out
 }
 
-// A kernel of 4.19, and a container whose filter refuses what it does not know, lack system calls that this node, Go's runtime and Node.js make where they are. Which
-// ones they make here is traced; then each is refused, in both ways that there are: workers start and serve, and what is lost is named once.
+// Old kernels and containers lack some system calls that meshnode, Go and Node.js use when available. The test traces which are used, then
+// fails each with ENOSYS and EPERM. Workers must still serve, and a lost feature is logged once.
 func TestCallsThatTheKernelLacks(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -189,26 +192,26 @@ func TestCallsThatTheKernelLacks(t *testing.T) {
 		t.Skip("needs strace: apt-get install strace")
 	}
 	dir := t.TempDir()
-	t.Cleanup(func() { groupsEnd(dir) }) // once the lab has ended what runs in them
+	t.Cleanup(func() { removeCgroups(dir) }) // runs after the lab has stopped its processes
 	l := lab.New(t, 1)
 	if !l.Spaces() {
 		t.Skip("needs root")
 	}
 	h := &host{Node: l.Host(1).Prepare("-join", l.Host(1).IP+":7946"), t: t, dir: dir}
-	trace := h.under("-e trace=?" + strings.Join(younger, ",?"))
+	trace := h.useStrace("-e trace=?" + strings.Join(optionalSyscalls, ",?"))
 	h.Restart()
 	h.Voters(20*time.Second, 1, 1)
-	// A large environment goes from the node to its keeper by another way than a small one.
+	// A large environment takes a different path from the node to its keeper than a small one.
 	web := fmt.Sprintf(`{ name: 'web', script: %q, instances: 2, exec_mode: 'cluster', env: { LARGE: 'x'.repeat(60000) } }`, lab.App(t, "plain.js"))
 	h.Must("start", fixture.WriteEcosystem(t, web))
 	h.Must("start", "-n", "any", "-i", "2", "-mode", "port", "-port", "8080", fixture.GoProgram(t))
-	h.serves(l, h.URL(3000, "/?ms=20"), h.URL(8080, "/?ms=20"))
-	h.hangs(l, h.URL(8080, "/?ms=20"))
+	h.awaitServing(l, h.URL(3000, "/?ms=20"), h.URL(8080, "/?ms=20"))
+	h.checkHungWorker(l, h.URL(8080, "/?ms=20"))
 	if err := h.Stop(30 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	made := called(t, trace)
-	t.Logf("made here: %v", made)
+	used := tracedSyscalls(t, trace)
+	t.Logf("made here: %v", used)
 	expected := []string{"bpf", "memfd_create", "pidfd_getfd"}
 	if err := exec.Command("unshare", "-m", "sh", "-c", "mount -t cgroup2 none "+dir+"/groups && mkdir "+dir+"/groups/meshnode-probe && rmdir "+dir+"/groups/meshnode-probe").Run(); err == nil {
 		expected = append(expected, "clone3")
@@ -216,36 +219,36 @@ func TestCallsThatTheKernelLacks(t *testing.T) {
 		t.Logf("control groups cannot be made here, so no worker is forked into one: %v", err)
 	}
 	for _, name := range expected {
-		if !slices.Contains(made, name) {
+		if !slices.Contains(used, name) {
 			t.Errorf("%s is not among the calls that were made: this test does not see what it should", name)
 		}
 	}
-	for _, name := range made {
-		for _, how := range []string{"ENOSYS", "EPERM"} {
-			t.Run(name+" "+how, func(t *testing.T) {
+	for _, name := range used {
+		for _, errno := range []string{"ENOSYS", "EPERM"} {
+			t.Run(name+" "+errno, func(t *testing.T) {
 				h.t = t
 				urls := []string{h.URL(8080, "/?ms=20"), h.URL(3000, "/?ms=20")}
-				if name == "clone3" && how == "EPERM" {
-					urls = urls[:1] // the C library that Node.js runs on takes that for its last word, with or without us
+				if name == "clone3" && errno == "EPERM" {
+					urls = urls[:1] // Node.js fails regardless: its C library has no fallback after EPERM
 				}
 				before := len(h.Output())
-				h.under(fmt.Sprintf("-e trace=%s -e inject=%[1]s:error=%s", name, how))
+				h.useStrace(fmt.Sprintf("-e trace=%s -e inject=%[1]s:error=%s", name, errno))
 				h.Restart()
-				defer h.Kill() // where it is not stopped below
-				h.serves(l, urls...)
+				defer h.Kill() // in case the test fails before Stop
+				h.awaitServing(l, urls...)
 				if strings.HasPrefix(name, "pidfd_") {
-					h.hangs(l, urls[0])
-					h.ends(how)
+					h.checkHungWorker(l, urls[0])
+					h.checkKill(errno)
 				}
 				if err := h.Stop(30 * time.Second); err != nil {
 					t.Error(err)
 				}
 				log := h.Output()[before:]
-				if again := repeated(log); len(again) > 0 {
-					t.Errorf("said again and again: %v", again)
+				if repeats := repeatedRefusals(log); len(repeats) > 0 {
+					t.Errorf("said again and again: %v", repeats)
 				}
-				if what := toldOf[name]; what != "" && strings.Count(log, what) != 1 {
-					t.Errorf("%q is said %d times in:\n%s", what, strings.Count(log, what), log)
+				if warning := syscallWarnings[name]; warning != "" && strings.Count(log, warning) != 1 {
+					t.Errorf("%q is said %d times in:\n%s", warning, strings.Count(log, warning), log)
 				}
 			})
 		}

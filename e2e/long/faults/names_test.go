@@ -36,7 +36,7 @@ func TestNamesAreGone(t *testing.T) {
 	traffic.Under(t, l, streams, func() {
 		for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(time.Second) {
 			for _, n := range nodes {
-				if r := suite.Change(n, 1); r.Code != 0 {
+				if r := suite.TryChange(n, 1); r.Code != 0 {
 					t.Errorf("a change at %s: %s", n.Name, r.Err)
 				}
 				n.Voters(3*time.Second, 3, 3)
@@ -60,7 +60,7 @@ func TestNamesAreGone(t *testing.T) {
 			}
 		}
 		victim.Kill()
-		suite.MemberStatus(t, nodes[0], victim.Name, "failed", 10*time.Second)
+		suite.AwaitMember(t, nodes[0], victim.Name, "failed", 10*time.Second)
 		begun := time.Now()
 		victim.Restart()
 		nodes[0].Voters(40*time.Second, 3, 3)

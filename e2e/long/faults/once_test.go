@@ -10,24 +10,24 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// A job of the clock with total: 1 has a hundred times, while servers are killed, stopped and cut off: no two runs at once on servers that a majority knows, and
-// no time is left out for longer than 15 s after a death.
+// A scheduled job with total: 1 runs a hundred times while its servers are killed, frozen and cut off. Runs on the majority's side never
+// overlap, and resume within 15 s of a failure.
 func TestHundredTimesOfAJob(t *testing.T) {
 	lab.NeedNode(t)
 	l := lab.New(t, 5)
 	nodes := l.Cluster()
 	notes := t.TempDir()
 	nodes[0].Must("start", "-n", "nightly", "-total", "1", "-no-autorestart", "-cron", "*/3 * * * * *", "-env", "NOTES="+notes, "-env", "WORK_MS=1000", lab.App(t, "once.js"))
-	type away struct {
+	type outage struct {
 		node       string
 		from, till int64
 	}
-	var outs []away
+	var outages []outage
 	for i := 0; len(suite.ReadLifetimes(t, notes)) < 100; i++ {
 		all := suite.ReadLifetimes(t, notes)
 		at := all[len(all)-1].Node
 		n := nodes[slices.IndexFunc(nodes, func(n *lab.Node) bool { return n.Name == at })]
-		gone := away{node: at, from: time.Now().UnixMilli()}
+		gone := outage{node: at, from: time.Now().UnixMilli()}
 		switch i % 3 {
 		case 0:
 			n.Kill()
@@ -48,10 +48,10 @@ func TestHundredTimesOfAJob(t *testing.T) {
 		}
 		n.Voters(60*time.Second, 5, 5)
 		gone.till = time.Now().UnixMilli()
-		outs = append(outs, gone)
+		outages = append(outages, gone)
 	}
-	known := slices.DeleteFunc(suite.ReadLifetimes(t, notes), func(l suite.Lifetime) bool { // runs on servers that no majority knew
-		return slices.ContainsFunc(outs, func(a away) bool { return a.node == l.Node && l.Last >= a.from && l.Began <= a.till })
+	known := slices.DeleteFunc(suite.ReadLifetimes(t, notes), func(l suite.Lifetime) bool { // ignore runs during their server's outage
+		return slices.ContainsFunc(outages, func(a outage) bool { return a.node == l.Node && l.Last >= a.from && l.Began <= a.till })
 	})
 	longest := int64(0)
 	for i, l := range known[1:] {
@@ -60,7 +60,7 @@ func TestHundredTimesOfAJob(t *testing.T) {
 		}
 		longest = max(longest, l.Began-known[i].Last)
 	}
-	t.Logf("%d runs, %d faults, %d ms at most without one", len(known), len(outs), longest)
+	t.Logf("%d runs, %d faults, %d ms at most without one", len(known), len(outages), longest)
 	if longest > 15000+3000 {
 		t.Errorf("no run for %d ms, want one within 15 s after a death, and the 3 s between two", longest)
 	}

@@ -112,8 +112,8 @@ func (c *five) minority(t *testing.T) {
 	traffic.Under(t, c.Lab, slices.Concat(left, right), func() {
 		c.split(few, many, wire.Rule{Cut: true})
 		time.Sleep(6 * time.Second)
-		refused = suite.Change(few[0], 2)
-		if r := suite.Change(leader, 1); r.Code != 0 {
+		refused = suite.TryChange(few[0], 2)
+		if r := suite.TryChange(leader, 1); r.Code != 0 {
 			t.Errorf("the majority cannot change the configuration: %s", r.Err)
 		}
 		time.Sleep(10 * time.Second)
@@ -150,9 +150,9 @@ func (c *five) leaderCutOff(t *testing.T) {
 	traffic.Under(t, c.Lab, all, func() {
 		c.split([]*lab.Node{leader}, rest, wire.Rule{Cut: true})
 		begun := time.Now()
-		again = suite.Changed(t, rest[0], 10*time.Second)
+		again = suite.AwaitWritable(t, rest[0], 10*time.Second)
 		refusal = lab.Eventually(t, 10*time.Second, func() error {
-			if first = suite.Change(leader, 3); first.Code == 0 {
+			if first = suite.TryChange(leader, 3); first.Code == 0 {
 				t.Error("a leader that nobody hears took a change")
 			}
 			return nil
@@ -274,7 +274,7 @@ func (c *five) leaderLost(t *testing.T) {
 		case "cut off":
 			leader.Host.Cut()
 		}
-		took := suite.Changed(t, rest[0], 15*time.Second).Seconds()
+		took := suite.AwaitWritable(t, rest[0], 15*time.Second).Seconds()
 		by[how] = append(by[how], took)
 		by["all"] = append(by["all"], took)
 		switch how {

@@ -127,10 +127,10 @@ func TestHostileRaft(t *testing.T) {
 	expelled := idOf(t, nodes[3])
 	nodes[3].Kill()
 	nodes = nodes[:3]
-	suite.MemberStatus(t, nodes[0], "h4", "failed", 6*time.Second)
+	suite.AwaitMember(t, nodes[0], "h4", "failed", 6*time.Second)
 	nodes[0].Must("force-leave", "h4")
 	for _, n := range nodes {
-		suite.MemberStatus(t, n, "h4", "left", 6*time.Second)
+		suite.AwaitMember(t, n, "h4", "left", 6*time.Second)
 	}
 	leader, others := leads(t, nodes)
 	nodes[0].Voters(20*time.Second, 3, 3)

@@ -166,7 +166,7 @@ func TestDeathIsAgreedOn(t *testing.T) {
 		})
 		c.undo()
 		for _, n := range rest {
-			suite.MemberStatus(t, n, victim.Name, "alive", 20*time.Second)
+			suite.AwaitMember(t, n, victim.Name, "alive", 20*time.Second)
 		}
 		suite.CheckTime(t, "the others agreed", took, 3*time.Second)
 		suite.Measured(t, 63, "%s: %.1f s", c.what, took.Seconds())

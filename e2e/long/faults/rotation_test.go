@@ -113,7 +113,7 @@ func forced(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		}
 	}
 	for _, n := range left { // the leader rotates the key, and may notice the failure last
-		suite.MemberStatus(t, n, down.Name, "failed", 15*time.Second)
+		suite.AwaitMember(t, n, down.Name, "failed", 15*time.Second)
 	}
 	r := left[0].Must("key", "rotate", "-force")
 	if !strings.Contains(r.Out, "to be admitted again: "+down.Name) {
@@ -138,7 +138,7 @@ func forced(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		_ = os.Remove(filepath.Join(down.Dir, name))
 	}
 	back := l.Host(int(down.Name[1]-'0')).Start("-join", left[0].IP+":7946")
-	left[0].Must("admit", suite.NewCode(t, back, ""))
+	left[0].Must("admit", suite.AwaitAdmitCode(t, back, ""))
 	left[0].Voters(30*time.Second, 3, 3)
 	settled(t, nodes, before)
 	lab.Eventually(t, 20*time.Second, func() error { // a server may vote before it has opened the app's port

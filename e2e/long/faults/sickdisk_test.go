@@ -25,7 +25,7 @@ func sickDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		if who == "a follower" {
 			victim, rest = others[0], []*lab.Node{leader, others[1]}
 		}
-		suite.Changed(t, rest[0], 10*time.Second)
+		suite.AwaitWritable(t, rest[0], 10*time.Second)
 		var before map[string]int
 		lab.Eventually(t, 20*time.Second, func() error { // those that the step before has left drain first
 			if before = suite.PidsOf(t, rest[0]); len(before) != 3 {
@@ -41,7 +41,7 @@ func sickDisk(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 			heal := failFlushes(t, inner)
 			begun := time.Now()
 			for time.Since(begun) < 12*time.Second {
-				gap = max(gap, suite.Changed(t, rest[0], 20*time.Second))
+				gap = max(gap, suite.AwaitWritable(t, rest[0], 20*time.Second))
 				if s, err := rest[0].Status(); err == nil && said == "" {
 					said = warningWith(s, "disk")
 				}

@@ -21,12 +21,12 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// TestIdleWebSockets holds ten thousand WebSockets at two servers while their app is reloaded and scaled, the binaries and a certificate are replaced and a route is
-// added. None is closed, and no request fails.
+// Ten thousand WebSockets on two servers stay open, and no request fails, during a reload, a scale, a certificate import, a new route and
+// an upgrade.
 func TestIdleWebSockets(t *testing.T) {
 	suite.Covers(t, 68)
 	lab.NeedNode(t)
-	t.Run("http1", func(t *testing.T) { idleWebSockets(t, "HTTP/1.1", upgraded) })
+	t.Run("http1", func(t *testing.T) { idleWebSockets(t, "HTTP/1.1", dialUpgrade) })
 	t.Run("http2", func(t *testing.T) { idleWebSockets(t, "HTTP/2", webSocketStreams()) })
 }
 
@@ -95,7 +95,7 @@ http.createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHN
 		}
 	}()
 	var mu sync.Mutex
-	each(10000, func(i int) error {
+	runParallel(10000, func(i int) error {
 		c, err := dial(l, nodes[i%2].IP+":80")
 		mu.Lock()
 		defer mu.Unlock()
@@ -117,7 +117,7 @@ http.createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHN
 		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+400) })
 		total, failed, _ := load.Stop()
 		closed := 0
-		each(len(all), func(i int) error { return echoed(all[i]) }, func(n int, first error) {
+		runParallel(len(all), func(i int) error { return checkEcho(all[i]) }, func(n int, first error) {
 			closed = n
 			t.Errorf("%v: %d WebSockets were closed, the first: %v", step[0], n, first)
 		})
@@ -131,8 +131,8 @@ http.createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHN
 	suite.Measured(t, 68, "%s: %d of %d closed", protocol, closedInAll, len(all))
 }
 
-// each does something so many times, 64 at once, and tells how often it failed, if it did.
-func each(count int, do func(i int) error, tell func(failed int, first error)) {
+// runParallel calls do count times, 64 at a time, and then calls report if any call failed.
+func runParallel(count int, do func(i int) error, report func(failed int, first error)) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	var first error
@@ -152,12 +152,12 @@ func each(count int, do func(i int) error, tell func(failed int, first error)) {
 	}
 	wg.Wait()
 	if failed > 0 {
-		tell(failed, first)
+		report(failed, first)
 	}
 }
 
-// upgraded opens a connection that changes its protocol.
-func upgraded(l *lab.Lab, addr string) (io.ReadWriteCloser, error) {
+// dialUpgrade opens a WebSocket with an HTTP/1.1 Upgrade request.
+func dialUpgrade(l *lab.Lab, addr string) (io.ReadWriteCloser, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	c, err := l.DialContext(ctx, "tcp", addr)
@@ -178,13 +178,12 @@ func upgraded(l *lab.Lab, addr string) (io.ReadWriteCloser, error) {
 	return c, c.SetDeadline(time.Time{})
 }
 
-// echoed sends a byte, and has it back.
-func echoed(c io.ReadWriteCloser) error {
+func checkEcho(c io.ReadWriteCloser) error {
 	defer time.AfterFunc(20*time.Second, func() { _ = c.Close() }).Stop()
-	one := []byte{'x'}
-	if _, err := c.Write(one); err != nil {
+	buf := []byte{'x'}
+	if _, err := c.Write(buf); err != nil {
 		return err
 	}
-	_, err := io.ReadFull(c, one)
+	_, err := io.ReadFull(c, buf)
 	return err
 }

@@ -14,14 +14,14 @@ import (
 	"meshnode/e2e/traffic"
 )
 
-// kind is a project that its framework's generator or packages have made. Its page has the word first-text.
+// kind is a type of project, created by a framework's generator or from packages. Its page contains "first-text".
 type kind struct {
-	name   string
-	make   string            // a line of a shell that makes the folder app, or works in it
-	files  map[string]string // written after it
-	finish string            // by default npm writes the lock file
-	says   string            // in the output of deploy
-	path   string            // of the page, if that is not /
+	name       string
+	create     string            // shell command that creates the folder app
+	files      map[string]string // written after create
+	finish     string            // last shell command; by default npm writes the lock file
+	wantOutput string            // expected from deploy
+	path       string            // the page's URL path; "" means /
 }
 
 const (
@@ -33,7 +33,7 @@ const (
 	reactPage = "export default function Page() { return <h1>first-text</h1> }"
 )
 
-// withPackages makes a project of packages, for frameworks whose generators download their templates from elsewhere than npm.
+// withPackages returns a command that creates a project from npm packages, for frameworks whose generators need more than npm.
 func withPackages(scripts, packages string) string {
 	return fmt.Sprintf(`mkdir app && cd app && echo '{"name": "app", "type": "module", "scripts": {%s}}' >package.json && %s %s`, scripts,
 		lockWithNPM, packages)
@@ -52,7 +52,7 @@ func listKinds() []kind {
 	procfile["Procfile"] = "release: npm run migrate\nweb: node web.js\nworker: node -e 'setInterval(() => {}, 1e3)'\n"
 	return []kind{
 		{name: "start-script", files: withExpress(startsWeb)},
-		{name: "main-file-without-lock", files: withExpress(`"main": "web.js"`), finish: "true", says: "has no lock file"},
+		{name: "main-file-without-lock", files: withExpress(`"main": "web.js"`), finish: "true", wantOutput: "has no lock file"},
 		{name: "production-script", files: withExpress(`"scripts": {"start:prod": "node web.js"}`)},
 		{name: "pnpm", files: withExpress(`"scripts": {"start": "pnpm exec node web.js"}, "packageManager": "pnpm@10.14.0"`),
 			finish: "npx -y pnpm@10.14.0 install --lockfile-only"},
@@ -62,40 +62,42 @@ func listKinds() []kind {
 		{name: "bun", finish: "npx -y bun@1 install --lockfile-only", files: map[string]string{
 			"package.json": `{"dependencies": {"hono": "4"}, "scripts": {"start": "bun run index.ts"}}`,
 			"index.ts":     "import { Hono } from 'hono'\nexport default new Hono().get('/', (c) => c.text('first-text'))"}},
-		{name: "procfile", files: procfile, says: "procfile-worker"},
-		{name: "next", make: nextApp, files: next("undefined"), says: "Next.js"},
-		{name: "next-standalone", make: nextApp, files: next("'standalone'"), says: "Next.js"},
-		{name: "next-export", make: nextApp, files: next("'export'"), says: "the files in out"},
-		{name: "nuxt", make: withPackages(`"build": "nuxt build", "postinstall": "nuxt prepare"`, "nuxt@3"), says: ".output/server",
+		{name: "procfile", files: procfile, wantOutput: "procfile-worker"},
+		{name: "next", create: nextApp, files: next("undefined"), wantOutput: "Next.js"},
+		{name: "next-standalone", create: nextApp, files: next("'standalone'"), wantOutput: "Next.js"},
+		{name: "next-export", create: nextApp, files: next("'export'"), wantOutput: "the files in out"},
+		{name: "nuxt", create: withPackages(`"build": "nuxt build", "postinstall": "nuxt prepare"`, "nuxt@3"), wantOutput: ".output/server",
 			files: map[string]string{"app.vue": "<template>" + htmlPage + "</template>",
 				"nuxt.config.ts": "export default { telemetry: false }"}},
-		{name: "sveltekit", says: "build/index.js", files: map[string]string{"src/routes/+page.svelte": htmlPage},
-			make: "npx -y sv@0.9 create app --template minimal --no-types --no-add-ons --no-install && cd app && " +
+		{name: "sveltekit", wantOutput: "build/index.js", files: map[string]string{"src/routes/+page.svelte": htmlPage},
+			create: "npx -y sv@0.9 create app --template minimal --no-types --no-add-ons --no-install && cd app && " +
 				"sed -i s/adapter-auto/adapter-node/ svelte.config.js && " + lockWithNPM + " -D @sveltejs/adapter-node@5"},
-		{name: "astro", make: withPackages(`"start": "astro dev", "build": "astro build"`, "astro@5"), says: "is for development",
+		{name: "astro", create: withPackages(`"start": "astro dev", "build": "astro build"`, "astro@5"), wantOutput: "is for development",
 			files: map[string]string{"src/pages/index.astro": htmlPage}},
-		{name: "astro-node", make: withPackages(`"build": "astro build"`, "astro@5 @astrojs/node@9"), says: "entry.mjs",
+		{name: "astro-node", create: withPackages(`"build": "astro build"`, "astro@5 @astrojs/node@9"), wantOutput: "entry.mjs",
 			files: map[string]string{"src/pages/index.astro": htmlPage,
 				"astro.config.mjs": "import node from '@astrojs/node'\nexport default { output: 'server', adapter: node({ mode: " +
 					"'standalone' }) }"}},
-		{name: "react-router", says: "React Router", make: withPackages(
+		{name: "react-router", wantOutput: "React Router", create: withPackages(
 			`"build": "react-router build", "start": "react-router-serve ./build/server/index.js"`,
 			"react-router@7.9.6 @react-router/dev@7.9.6 @react-router/node@7.9.6 @react-router/serve@7.9.6 react@19 react-dom@19 "+
 				"isbot@5 vite@6"),
 			files: map[string]string{"app/root.jsx": reactPage, "app/routes.js": "export default []",
 				"vite.config.js": "import { reactRouter } from '@react-router/dev/vite'\nexport default { plugins: [reactRouter()] }"}},
-		{name: "nest", says: "NestJS", make: "npx -y @nestjs/cli@11 new app --skip-install --skip-git -p npm && " +
+		{name: "nest", wantOutput: "NestJS", create: "npx -y @nestjs/cli@11 new app --skip-install --skip-git -p npm && " +
 			"sed -i 's/Hello World!/first-text/' app/src/app.service.ts"},
-		{name: "angular", says: "Angular", path: "/a/route", make: "npx -y @angular/cli@19 new app --defaults --minimal --skip-install " +
-			"--skip-git && sed -i 's/<title>/&first-text/' app/src/index.html"},
-		{name: "create-react-app", says: "is for development", path: "/a/route", make: withPackages(
+		{name: "angular", wantOutput: "Angular", path: "/a/route",
+			create: "npx -y @angular/cli@19 new app --defaults --minimal --skip-install " +
+				"--skip-git && sed -i 's/<title>/&first-text/' app/src/index.html"},
+		{name: "create-react-app", wantOutput: "is for development", path: "/a/route", create: withPackages(
 			`"start": "react-scripts start", "build": "react-scripts build"`, "react-scripts@5 react@18 react-dom@18"),
 			files: map[string]string{"public/index.html": htmlPage, "src/index.js": "console.log(1)"}},
-		{name: "eleventy", make: withPackages(`"start": "eleventy --serve", "build": "eleventy"`, "@11ty/eleventy@3"), says: "Eleventy",
-			files: map[string]string{"index.md": "# first-text"}},
-		{name: "vite", says: "the files in dist", path: "/a/route",
-			make: "npx -y create-vite@6 app --template react-ts && sed -i 's/<title>/&first-text/' app/index.html"},
-		{name: "turborepo", says: "the app of this workspace is apps/web", files: map[string]string{
+		{name: "eleventy", create: withPackages(`"start": "eleventy --serve", "build": "eleventy"`, "@11ty/eleventy@3"),
+			wantOutput: "Eleventy",
+			files:      map[string]string{"index.md": "# first-text"}},
+		{name: "vite", wantOutput: "the files in dist", path: "/a/route",
+			create: "npx -y create-vite@6 app --template react-ts && sed -i 's/<title>/&first-text/' app/index.html"},
+		{name: "turborepo", wantOutput: "the app of this workspace is apps/web", files: map[string]string{
 			"package.json": `{"name": "top", "packageManager": "npm@10.8.2", "workspaces": ["apps/*", "packages/*"],
 				"scripts": {"build": "turbo run build"}, "devDependencies": {"turbo": "2"}}`,
 			"turbo.json":                 `{"tasks": {"build": {"dependsOn": ["^build"], "outputs": ["dist/**"]}}}`,
@@ -111,7 +113,7 @@ func main() {
 	})))
 }`}},
 		{name: "static-site", finish: "true", files: map[string]string{"index.html": htmlPage}},
-		{name: "node-24", says: "the release gets v24", files: map[string]string{".nvmrc": "24",
+		{name: "node-24", wantOutput: "the release gets v24", files: map[string]string{".nvmrc": "24",
 			"package.json": `{"dependencies": {"express": "5"}, "scripts": {"start": "node web.js"}}`,
 			"web.js":       "if (!process.version.startsWith('v24.')) throw new Error(process.version)\n" + express}},
 	}
@@ -120,7 +122,7 @@ func main() {
 // clone makes the project, and returns a fresh clone of it.
 func (k kind) clone(t *testing.T) string {
 	top := t.TempDir()
-	fixture.RunShell(t, top, cmp.Or(k.make, "mkdir app"))
+	fixture.RunShell(t, top, cmp.Or(k.create, "mkdir app"))
 	dir := filepath.Join(top, "app")
 	for name, text := range k.files {
 		fixture.Mkdir(t, filepath.Dir(filepath.Join(dir, name)))
@@ -151,8 +153,8 @@ func TestKinds(t *testing.T) {
 			t.Cleanup(func() { nodes[0].Run("delete", "all") })
 			for _, text := range []string{"first-text", "second-text"} {
 				r := nodes[0].RunLong(dir, "deploy", "-host", host, "-tls", "off")
-				if r.Code != 0 || text == "first-text" && !strings.Contains(r.Err, k.says) {
-					t.Fatalf("exit code %d, and it should say %q\n%s%s", r.Code, k.says, r.Out, r.Err)
+				if r.Code != 0 || text == "first-text" && !strings.Contains(r.Err, k.wantOutput) {
+					t.Fatalf("exit code %d, and it should say %q\n%s%s", r.Code, k.wantOutput, r.Out, r.Err)
 				}
 				for _, n := range nodes {
 					if page, err := traffic.AskSite(t.Context(), l, n.URL(80, cmp.Or(k.path, "/")), host); !strings.Contains(page, text) {

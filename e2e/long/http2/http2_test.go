@@ -89,7 +89,7 @@ func consoleResult(t *testing.T, n *lab.Node, url string, flags ...string) strin
 			_ = cmd.Process.Signal(syscall.SIGTERM)
 		}
 	}
-	_ = cmd.Wait() // the signal ends it
+	_ = cmd.Wait() // killed by the signal
 	return result
 }
 

@@ -21,7 +21,7 @@ public class Upload {
   }
 }`
 
-// These clients read the answer only when they have sent the whole body.
+// A 413 reaches clients that read the response only after sending the whole body.
 func TestHTTP2RefusedUploads(t *testing.T) {
 	needClients(t, "java", "httpx")
 	s := suite.NewTLSSite(t, lab.New(t, 1), "browser.js", "-max-body", "1M")

@@ -26,7 +26,7 @@ import (
 
 // These tests print figures, and fail only where a result is wrong.
 
-// scaleCluster starts servers for one of them.
+// scaleCluster starts a cluster, and logs the load average when the test ends.
 func scaleCluster(t *testing.T, servers int) (*lab.Lab, []*lab.Node) {
 	t.Helper()
 	l := lab.New(t, servers)
@@ -40,17 +40,17 @@ func scaleCluster(t *testing.T, servers int) (*lab.Lab, []*lab.Node) {
 	return l, l.Cluster()
 }
 
-// longVerb returns a command line that has no time limit.
-func longVerb(t *testing.T, n *lab.Node, args ...string) *exec.Cmd {
+// newCommand returns a meshnode command without a timeout.
+func newCommand(t *testing.T, n *lab.Node, args ...string) *exec.Cmd {
 	c := exec.CommandContext(t.Context(), lab.Binary(t), args...)
 	c.Env = append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir, "XDG_CACHE_HOME="+n.Dir+"-cache")
 	return c
 }
 
-// timedVerb runs a verb that has to succeed, and returns its wall time and its CPU time.
-func timedVerb(t *testing.T, n *lab.Node, args ...string) (wall, cpu time.Duration) {
+// timeCommand runs a meshnode command that must succeed, and returns its wall time and CPU time.
+func timeCommand(t *testing.T, n *lab.Node, args ...string) (wall, cpu time.Duration) {
 	t.Helper()
-	c, begun := longVerb(t, n, args...), time.Now()
+	c, begun := newCommand(t, n, args...), time.Now()
 	if out, err := c.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %v\n%s", args, err, out[max(0, len(out)-4000):])
 	}
@@ -58,14 +58,14 @@ func timedVerb(t *testing.T, n *lab.Node, args ...string) (wall, cpu time.Durati
 	return time.Since(begun).Round(time.Millisecond), cpu.Round(time.Millisecond)
 }
 
-func cpuOfAll(nodes []*lab.Node) (sum time.Duration) {
+func totalCPU(nodes []*lab.Node) (sum time.Duration) {
 	for _, n := range nodes {
 		sum += n.CPU()
 	}
 	return sum
 }
 
-// TestAtScaleConnections asks h1 for apps that run on h2 alone, in turn in a cluster of 5 apps and in one of 1,000.
+// TestAtScaleConnections compares the latency of requests that h1 forwards to h2, in clusters of 5 and of 1,000 apps.
 func TestAtScaleConnections(t *testing.T) {
 	sizes := []int{5, 1000}
 	var labs [2]*lab.Lab
@@ -77,7 +77,7 @@ func TestAtScaleConnections(t *testing.T) {
 			delete(app, "tls")
 			app["listen"] = 10000 + i
 		}
-		timedVerb(t, nodes[0], "apply", "-detach", fixture.WriteAppFile(t, apps))
+		timeCommand(t, nodes[0], "apply", "-detach", fixture.WriteAppFile(t, apps))
 		suite.Ready(t, nodes[0], size, 2*time.Minute)
 		labs[k] = l
 		for i := range size {
@@ -89,7 +89,7 @@ func TestAtScaleConnections(t *testing.T) {
 	var times [2][]time.Duration
 	for i := range 3000 {
 		for k, l := range labs {
-			time.Sleep(2 * time.Millisecond) // so that the connections meet many load records
+			time.Sleep(2 * time.Millisecond) // spreads the connections over many load reports
 			port := 10000 + i%5*(sizes[k]/5) // five apps in both clusters, so that their file caches are equally warm
 			begun := time.Now()
 			if err := traffic.CheckAnswer(t, l.Client(true), l.Host(1).URL(port, "/no/file"), "", "hello"); err != nil {
@@ -112,27 +112,27 @@ func TestAtScaleChanges(t *testing.T) {
 		_, clusters[k] = scaleCluster(t, 3)
 		n := clusters[k][0]
 		files[k] = fixture.WriteAppFile(t, fixture.NewStaticSites(t, size, nil))
-		timedVerb(t, n, "apply", "-detach", files[k])
+		timeCommand(t, n, "apply", "-detach", files[k])
 		suite.Ready(t, n, 3*size, 2*time.Minute)
 		t.Logf("%d sites: %d processes and %d MiB on a server", size, len(n.Processes()), n.Usage().RSS>>20)
 	}
 	var plans, planCPU, reloads, idle [2][]time.Duration
-	for range 10 { // a warm-up: the servers keep looking at new apps until their next resync, for up to 10 s
+	for range 10 { // warm-up: servers poll new apps until their next resync, for up to 10 s
 		for _, nodes := range clusters {
-			timedVerb(t, nodes[0], "reload", fixture.LongName(0))
+			timeCommand(t, nodes[0], "reload", fixture.LongName(0))
 		}
 	}
 	for range 21 {
 		for k, nodes := range clusters {
-			before, other := cpuOfAll(nodes), cpuOfAll(clusters[1-k])
-			timedVerb(t, nodes[0], "reload", fixture.LongName(0))
-			reloads[k] = append(reloads[k], cpuOfAll(nodes)-before)
-			idle[1-k] = append(idle[1-k], cpuOfAll(clusters[1-k])-other)
+			before, other := totalCPU(nodes), totalCPU(clusters[1-k])
+			timeCommand(t, nodes[0], "reload", fixture.LongName(0))
+			reloads[k] = append(reloads[k], totalCPU(nodes)-before)
+			idle[1-k] = append(idle[1-k], totalCPU(clusters[1-k])-other)
 		}
 	}
-	for range 7 { // apart from the reloads, which would pay for collecting the garbage of a plan
+	for range 7 { // separate, so that a plan's garbage collection is not charged to a reload
 		for k, nodes := range clusters {
-			wall, cpu := timedVerb(t, nodes[0], "plan", files[k])
+			wall, cpu := timeCommand(t, nodes[0], "plan", files[k])
 			plans[k], planCPU[k] = append(plans[k], wall), append(planCPU[k], cpu)
 		}
 	}
@@ -156,8 +156,8 @@ func TestAtScaleApply(t *testing.T) {
 		}
 		return fixture.WriteAppFile(t, apps)
 	}
-	started, _ := timedVerb(t, nodes[0], "apply", file("1"))
-	changed, _ := timedVerb(t, nodes[0], "apply", file("2"))
+	started, _ := timeCommand(t, nodes[0], "apply", file("1"))
+	changed, _ := timeCommand(t, nodes[0], "apply", file("2"))
 	t.Logf("50 apps: started in %v, changed in %v", started, changed)
 }
 
@@ -172,15 +172,15 @@ func TestAtScaleIdle(t *testing.T) {
 			apps = append(apps, fixture.AppKeys{"name": fixture.LongName(i), "script": "/bin/sleep", "args": "9", "interpreter": "none",
 				"autostart": false})
 		}
-		timedVerb(t, clusters[k][0], "apply", "-detach", fixture.WriteAppFile(t, apps))
+		timeCommand(t, clusters[k][0], "apply", "-detach", fixture.WriteAppFile(t, apps))
 	}
 	const rest, span = 20 * time.Second, time.Minute
 	time.Sleep(rest)
-	before := []time.Duration{cpuOfAll(clusters[0]), cpuOfAll(clusters[1])}
+	before := []time.Duration{totalCPU(clusters[0]), totalCPU(clusters[1])}
 	time.Sleep(span)
 	for k, nodes := range clusters {
 		t.Logf("%d stopped apps: CPU of a server %v a minute; resident %d, %d and %d MiB", sizes[k],
-			((cpuOfAll(nodes) - before[k]) / 3).Round(time.Millisecond),
+			((totalCPU(nodes) - before[k]) / 3).Round(time.Millisecond),
 			nodes[0].Usage().RSS>>20, nodes[1].Usage().RSS>>20, nodes[2].Usage().RSS>>20)
 	}
 }
@@ -213,7 +213,7 @@ func TestAtScaleLogs(t *testing.T) {
 	}
 	t.Logf("%d files of up to 50 MiB, %d of them compressed", len(all), len(compressed))
 	for _, pattern := range []string{"timeout|refused", "(?i)TIMEOUT", `^[a-z]+\s\d$`} {
-		c, out := longVerb(t, nodes[0], "logs", "-raw", "-grep", pattern, "big"), new(bytes.Buffer)
+		c, out := newCommand(t, nodes[0], "logs", "-raw", "-grep", pattern, "big"), new(bytes.Buffer)
 		c.Stdout = out
 		errs, err := c.StderrPipe()
 		begun, cpu := time.Now(), nodes[1].CPU()
@@ -236,10 +236,10 @@ func TestAtScaleLogs(t *testing.T) {
 	}
 }
 
-// diskMB is what a folder takes on the disk. Blocks that files share count for each of them.
+// diskMB returns a folder's disk usage. Shared blocks are counted once per file.
 func diskMB(t *testing.T, dir string) (mb int) {
 	t.Helper()
-	out, _ := exec.CommandContext(t.Context(), "du", "-s", "-B1000000", dir).Output() // files may go while it counts
+	out, _ := exec.CommandContext(t.Context(), "du", "-s", "-B1000000", dir).Output() // files may vanish meanwhile
 	if _, err := fmt.Sscan(string(out), &mb); err != nil {
 		t.Fatal(err)
 	}
@@ -285,7 +285,7 @@ func deployRepeatedly(t *testing.T, l *lab.Lab, n *lab.Node, usedMB func() int) 
 		text := fmt.Sprint("version ", i)
 		fixture.WriteFile(t, dir+path(i*4000), text)
 		before := n.CPU()
-		wall, cpu := timedVerb(t, n, "deploy", dir)
+		wall, cpu := timeCommand(t, n, "deploy", dir)
 		disk := usedMB()
 		t.Logf("deploy %d: %v; CPU of the verb %v, of the server %v; the data folder has %d MB",
 			i, wall, cpu, (n.CPU() - before).Round(time.Millisecond), disk)
@@ -307,13 +307,13 @@ func TestAtScaleSmallDisk(t *testing.T) {
 	fixture.WriteFile(t, dir+"/meshnode.yaml", "apps:\n  - {name: site, root: ., listen: 8080}\n")
 	for i := range 12 {
 		fixture.WriteFile(t, dir+"/version", fmt.Sprint(i))
-		timedVerb(t, n, "deploy", dir)
+		timeCommand(t, n, "deploy", dir)
 	}
 	t.Logf("the data folder has %d MB", diskMB(t, n.Dir))
 }
 
-// TestAtScaleBesideFormerRelease runs more sites than the former release's records hold, in a cluster of both releases.
-// Then it upgrades both servers while clients ask for a site.
+// TestAtScaleBesideFormerRelease runs more sites than fit into an older version's load reports, in a mixed cluster. It then upgrades both
+// servers under load.
 func TestAtScaleBesideFormerRelease(t *testing.T) {
 	l, nodes := scaleCluster(t, 1)
 	old := l.AddHost().Prepare("-join", nodes[0].IP+":7946")
@@ -327,7 +327,7 @@ func TestAtScaleBesideFormerRelease(t *testing.T) {
 	}
 	apps[1]["on"] = fixture.AppKeys{"nodes": "h2"}
 	file := fixture.WriteAppFile(t, apps)
-	timedVerb(t, nodes[0], "apply", "-detach", file)
+	timeCommand(t, nodes[0], "apply", "-detach", file)
 	suite.Ready(t, old, len(apps), time.Minute)
 	large := t.TempDir()
 	fixture.WriteFile(t, large+"/large", strings.Repeat("enough for segments\n", 1<<20))
@@ -337,7 +337,7 @@ func TestAtScaleBesideFormerRelease(t *testing.T) {
 		n.Must("reload", "s0", "s1")
 		n.Must("logs", "-grep", "anything")
 		fixture.WriteFile(t, large+"/by", n.Name)
-		timedVerb(t, n, "deploy", large)
+		timeCommand(t, n, "deploy", large)
 		err := traffic.CheckAnswer(t, l.Client(true), old.URL(8080, "/by"), "", n.Name)
 		for i := range apps {
 			err = errors.Join(err, traffic.CheckAnswer(t, l.Client(true), n.URL(80, "/no/file"), fmt.Sprintf("s%d.test", i), "hello"))
@@ -347,12 +347,12 @@ func TestAtScaleBesideFormerRelease(t *testing.T) {
 		}
 	}
 	var clients sync.WaitGroup
-	var over atomic.Bool
+	var done atomic.Bool
 	defer clients.Wait()
-	defer over.Store(true)
+	defer done.Store(true)
 	for i := range 4 {
 		clients.Go(func() {
-			for c, n := l.Client(i < 2), nodes[i%2]; !over.Load(); time.Sleep(5 * time.Millisecond) {
+			for c, n := l.Client(i < 2), nodes[i%2]; !done.Load(); time.Sleep(5 * time.Millisecond) {
 				err := errors.Join(traffic.CheckAnswer(t, c, n.URL(80, "/no/file"), "s0.test", "hello"),
 					traffic.CheckAnswer(t, c, n.URL(8080, "/by"), "", "h2"))
 				if err != nil {

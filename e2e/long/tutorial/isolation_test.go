@@ -22,8 +22,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// formerRelease is the last one whose tutorial runs all apps as the node's user.
-const formerRelease = "f1ca73d3"
+// preIsolationRelease is the last version whose tutorial runs all apps as the node's user.
+const preIsolationRelease = "f1ca73d3"
 
 func (w *world) must(command string) string {
 	w.t.Helper()
@@ -34,15 +34,15 @@ func (w *world) must(command string) string {
 	return out
 }
 
-// useProgram stands for the tutorial's first step, with a binary that is built already.
+// useProgram replaces the tutorial's first step by installing a prebuilt binary.
 func (w *world) useProgram(path string) {
 	w.must("install -D " + path + " ~/.local/bin/meshnode && cp " + path + " ~/meshnode-linux && PATH=~/.local/bin:$PATH")
 }
 
-// followFormerTutorial follows the steps of that release's tutorial from the key on, up to a heading.
-func (w *world) followFormerTutorial(end string) {
+// followOldTutorial follows the tutorial of preIsolationRelease from its second block up to the heading end.
+func (w *world) followOldTutorial(end string) {
 	page := filepath.Join(w.dir, "former.md")
-	fixture.RunShell(w.t, ".", "git show "+formerRelease+":docs/tutorial.md >"+page)
+	fixture.RunShell(w.t, ".", "git show "+preIsolationRelease+":docs/tutorial.md >"+page)
 	for _, b := range readBlocks(w.t, page)[1:] {
 		if strings.Contains(b.before, end) {
 			return
@@ -51,14 +51,14 @@ func (w *world) followFormerTutorial(end string) {
 			w.hasRecords.Store(true)
 			w.useTestCA()
 		}
-		if b.code == "meshnode status\n" { // the short version of a test's binary leaves room for another column
+		if b.code == "meshnode status\n" { // a test binary's short version string leaves room for another column
 			b.output = "... quorum yes ..."
 		}
 		w.follow(b)
 	}
 }
 
-// limitMemory gives what a server starts from now on 1 GB.
+// limitMemory limits the processes that web-1 starts afterwards to 1 GB. systemd is the PID of its init process.
 func (w *world) limitMemory(systemd string) {
 	groups, err := os.ReadFile("/proc/" + systemd + "/cgroup")
 	if err != nil {
@@ -88,7 +88,7 @@ func TestIntruder(t *testing.T) {
 			if isolated {
 				w.must("meshnode server add root@web-1")
 			} else {
-				w.followFormerTutorial("## 3.")
+				w.followOldTutorial("## 3.")
 			}
 			w.must("scp -r ~/meshnode/e2e/intruder/testdata root@web-1:/srv/test")
 			intruder.Server{T: t, Program: "/usr/local/bin/meshnode", DataDir: "/var/lib/meshnode", Folder: "/srv/test", IsService: true,
@@ -99,7 +99,7 @@ func TestIntruder(t *testing.T) {
 	}
 }
 
-// visitorTransport goes on to a site's next address if one refuses, as browsers do. It begins with each server in turn.
+// visitorTransport dials the servers round-robin and, like a browser, tries the next one if a connection fails.
 func (w *world) visitorTransport() *http.Transport {
 	var turn atomic.Int64
 	return &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, MaxIdleConnsPerHost: 8,
@@ -115,7 +115,7 @@ func (w *world) visitorTransport() *http.Transport {
 		}}
 }
 
-// visit asks for each address with three lasting and three new connections, until the returned function is called.
+// visit requests each URL from six clients, three of them with keep-alive, until stop is called.
 func (w *world) visit(urls ...string) (stop func()) {
 	var clients sync.WaitGroup
 	var sent, failed atomic.Int64
@@ -156,8 +156,8 @@ func expectOK(client *http.Client, url string) error {
 
 func TestUpgradeAndConversion(t *testing.T) {
 	w := newWorld(t, diskWithNode)
-	w.useProgram(lab.Release(t, formerRelease))
-	w.followFormerTutorial("## 8.")
+	w.useProgram(lab.Release(t, preIsolationRelease))
+	w.followOldTutorial("## 8.")
 	w.must(`mkdir ~/album; cd ~/album; echo "const fs = require('fs'); require('http').createServer((q, r) =>
 		r.end(fs.appendFileSync('uploads/photo', 'x', { mode: 0o600 }))).listen(3001)" >server.js
 		meshnode deploy -n album -host album.test -tls off -shared uploads server.js`)

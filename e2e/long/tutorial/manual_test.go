@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// These commands of other pages need what only the tutorial's world has: systemd, and a shop with a database.
+// This file tests commands from other pages of the manual that need the tutorial's setup: systemd, and a shop with a database.
 
 // changeDatabasePassword takes its two SQL statements from the page about deploys.
 func (w *world) changeDatabasePassword() {
@@ -19,7 +19,7 @@ func (w *world) changeDatabasePassword() {
 	const psql = ` | ssh root@web-1 'cd /; runuser -u postgres -- psql -v ON_ERROR_STOP=1'`
 	w.follow(block{code: `echo "` + strings.Replace(statements[0][1], "...", "second", 1) + `"` + psql, output: "CREATE ROLE"})
 	w.follow(block{code: `ssh root@web-1 "psql -Atq postgres://shop2:second@127.0.0.1/shop -c 'create table later ()' -c '\dt later'"`,
-		output: "public|later|table|shop"}) // or a third user would have no rights on it
+		output: "public|later|table|shop"}) // shop must own the table, or a third user could not access it
 	w.follow(block{code: "DATABASE_URL=postgres://shop2:second@127.0.0.1/shop meshnode change shop -secret-env DATABASE_URL"})
 	w.follow(block{code: `echo "` + statements[1][1] + `"` + psql, output: "ALTER ROLE"})
 	// New workers have no connection from before the first user was locked.
@@ -43,7 +43,7 @@ func (w *world) addServerByHand() {
 	w.await("ssh root@web-2 'pgrep -u mn-shop -f server.js'")
 }
 
-// replaceLostPassword does what the tutorial tells a reader who has closed the terminal.
+// replaceLostPassword follows the tutorial's advice for a password that was lost by closing the terminal.
 func (w *world) replaceLostPassword(text string) {
 	statement := regexp.MustCompile("`(alter user [^`]+)`").FindStringSubmatch(text)
 	if statement == nil {
@@ -53,15 +53,15 @@ func (w *world) replaceLostPassword(text string) {
 		output: "ALTER ROLE"})
 }
 
-// repeatPurge goes back although the database has moved, which must delete nothing.
-func (w *world) repeatPurge(goBack block) {
-	purge, _, _ := strings.Cut(goBack.code, "\n")
+// repeatPurge checks that the tutorial's undo command refuses to delete the database once it has moved.
+func (w *world) repeatPurge(undo block) {
+	purge, _, _ := strings.Cut(undo.code, "\n")
 	if _, err := w.run(purge); err == nil {
 		w.t.Fatalf("%s has run on the only current database", purge)
 	}
 }
 
-// switchServiceOnAndOff runs the short forms of the pages about PM2 and servers on an empty web-3.
+// switchServiceOnAndOff runs startup and unstartup on an empty web-3, as the pages about PM2 and servers show.
 func (w *world) switchServiceOnAndOff() {
 	w.bootServer(3)
 	w.await("scp ~/.local/bin/meshnode root@web-3:/usr/local/bin/meshnode")

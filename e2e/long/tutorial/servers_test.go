@@ -48,7 +48,8 @@ func (w *world) wipeServers() {
 	w.must("rm -r ~/.config/meshnode")
 }
 
-// tryBrokenUpgrades uses a client without a node, as on a Mac. Its program for servers is no program, and then one whose node crashes.
+// tryBrokenUpgrades upgrades from a client-only build, as on a Mac. The server binary is first missing, then corrupt, and then crashes at
+// startup.
 func (w *world) tryBrokenUpgrades() {
 	w.useProgram(lab.PortableClient(w.t))
 	w.expectRefusal("meshnode server upgrade", "lacks meshnode-linux-")
@@ -60,7 +61,7 @@ func (w *world) tryBrokenUpgrades() {
 	if out := w.expectRefusal("meshnode server upgrade", "the former binary goes on"); strings.Count(out, "upgrading") != 1 {
 		w.t.Error("it has not stopped at the first server")
 	}
-	w.onEachServer(`meshnode list | grep -q "shop .*$(hostname) .*ready"`) // the broken program would not answer
+	w.onEachServer(`meshnode list | grep -q "shop .*$(hostname) .*ready"`) // fails if the broken binary was installed
 }
 
 func TestInterruptedAdd(t *testing.T) {
@@ -69,11 +70,11 @@ func TestInterruptedAdd(t *testing.T) {
 	w.onEachServer("dpkg --remove npm")
 	begun := time.Now()
 	w.must(addAll)
-	whole, random := time.Since(begun), rand.New(rand.NewPCG(1, 2))
+	addTime, random := time.Since(begun), rand.New(rand.NewPCG(1, 2))
 	for kills := 0; kills < 20; {
 		w.wipeServers()
 		w.onEachServer("dpkg --remove npm")
-		after := random.Float64() * whole.Seconds()
+		after := random.Float64() * addTime.Seconds()
 		out, err := w.run(fmt.Sprintf("timeout -s KILL %.2f %s", after, addAll))
 		if err != nil {
 			kills++

@@ -14,7 +14,7 @@ import (
 type block struct {
 	before string // the text since the last block
 	code   string
-	output string // the block of text that follows at once
+	output string // expected output, from a text block directly after
 }
 
 var (
@@ -42,15 +42,15 @@ func TestTutorial(t *testing.T) {
 	w := newWorld(t, emptyDisk)
 	blocks := append(readBlocks(t, "../../../docs/tutorial.md"), readBlocks(t, "../../../docs/tutorial-recovery.md")...)
 	last := len(blocks) - 1
-	goBack := blocks[last] // if the copy of the database fails
+	undo := blocks[last] // the steps to take if copying the database fails
 	for i, b := range blocks[:last] {
 		switch {
 		case strings.Contains(b.before, "Keep this terminal open"):
 			w.replaceLostPassword(b.before)
 		case strings.Contains(b.before, "Take a new backup"):
-			w.repeatPurge(goBack)
+			w.repeatPurge(undo)
 		case strings.Contains(b.before, "At your DNS provider"):
-			// Two refusals, so that no retry is due by the clock.
+			// Wait for two failed orders, so that no scheduled retry is imminent.
 			w.awaitFor(3*time.Minute, `[ $(ssh root@web-1 journalctl -u meshnode | grep -c 'no certificate was given') -ge 2 ]`)
 			w.hasRecords.Store(true)
 		case strings.Contains(b.before, "## 2."):
@@ -61,7 +61,7 @@ func TestTutorial(t *testing.T) {
 		}
 		w.follow(b)
 		if strings.Contains(b.before, "One error is expected") {
-			w.follow(goBack)
+			w.follow(undo)
 			w.follow(blocks[i-1])
 			w.follow(b)
 		}
@@ -71,7 +71,7 @@ func TestTutorial(t *testing.T) {
 	w.switchServiceOnAndOff()
 }
 
-// followReadme uses the three servers up: the README's first screen shows a first deploy to such a cluster.
+// followReadme runs the README's quick start. It deletes all apps, because the README shows a first deploy to three servers.
 func (w *world) followReadme() {
 	w.await("! meshnode members | grep failed && meshnode delete all")
 	w.await(`mkdir ~/readme; cd ~/readme; echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js; npm init -y`)
@@ -90,7 +90,7 @@ func (w *world) followReadme() {
 	}
 }
 
-// follow does what a block says. Only where the page tells the reader to wait may it take several attempts.
+// follow executes a block and checks its output. It retries only where the page tells the reader to wait.
 func (w *world) follow(b block) {
 	w.t.Helper()
 	if name := fileName.FindStringSubmatch(b.code); name != nil {
@@ -121,22 +121,22 @@ func (w *world) runLines(code string) (printed string, err error) {
 	return printed, nil
 }
 
-// figure matches what differs from run to run: times, sizes, shares, dates, hashes, and which voter leads.
-var figure = regexp.MustCompile(`\d[\dm.]* ?(%|[mu]?s\b|[KMG]?i?B\b)|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d|\b[0-9a-f]{8,}\b|` +
+// volatileText matches output that differs between runs: times, sizes, percentages, dates, hashes, and Raft roles.
+var volatileText = regexp.MustCompile(`\d[\dm.]* ?(%|[mu]?s\b|[KMG]?i?B\b)|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d|\b[0-9a-f]{8,}\b|` +
 	`\b(leader|voter)\s\s`)
 
-// findLines wants the lines of the page among the printed ones, in their order. In a line, "..." stands for any text.
+// findLines checks that the lines shown on the page were printed, in order. In a line, "..." matches any text.
 func findLines(shown, printed string) error {
-	plain := func(line string) string {
-		return strings.Join(strings.Fields(figure.ReplaceAllString(line, "N ")), " ")
+	normalize := func(line string) string {
+		return strings.Join(strings.Fields(volatileText.ReplaceAllString(line, "N ")), " ")
 	}
 	rest := strings.Split(printed, "\n")
 	for line := range strings.Lines(shown) {
-		if line = plain(line); line == "" || line == "..." {
+		if line = normalize(line); line == "" || line == "..." {
 			continue
 		}
 		want := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(line), `\.\.\.`, ".*") + "$")
-		for len(rest) > 0 && !want.MatchString(plain(rest[0])) {
+		for len(rest) > 0 && !want.MatchString(normalize(rest[0])) {
 			rest = rest[1:]
 		}
 		if len(rest) == 0 {

@@ -28,21 +28,21 @@ const (
 	domain  = "shop.example.com"
 )
 
-// world is what the tutorial's reader has: a laptop with a shell, three empty servers, and a CA in place of Let's Encrypt.
+// world simulates the setup of the tutorial's reader: a laptop with a shell, three empty servers, and a CA in place of Let's Encrypt.
 type world struct {
-	t          *testing.T
-	lab        *lab.Lab
-	dir, top   string   // of the test; of the clone
-	disk       string   // of a new server
-	trust      string   // the certificate of the CA's own HTTPS
-	systemd    []string // process IDs
-	ca         *lab.Host
-	in         io.Writer // of the shell
-	out        *bufio.Reader
-	hasRecords atomic.Bool // the domain leads to the servers
+	t             *testing.T
+	lab           *lab.Lab
+	dir, repoRoot string
+	disk          string   // root file system for new servers
+	caCert        string   // file with the CA's HTTPS certificate
+	systemd       []string // process IDs
+	ca            *lab.Host
+	shellIn       io.Writer
+	shellOut      *bufio.Reader
+	hasRecords    atomic.Bool // whether domain resolves to the servers
 }
 
-// The disks of new servers, in bin.
+// Root file systems for new servers, kept in the repository's bin folder.
 const (
 	emptyDisk    = "tutorial-debian"
 	diskWithNode = "tutorial-debian-node"
@@ -59,7 +59,7 @@ func newWorld(t *testing.T, disk string) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{t: t, lab: l, dir: t.TempDir(), top: top, ca: l.AddHost()}
+	w := &world{t: t, lab: l, dir: t.TempDir(), repoRoot: top, ca: l.AddHost()}
 	bin := fixture.Mkdir(t, filepath.Join(top, "bin"))
 	w.disk = filepath.Join(bin, disk)
 	fixture.RunShell(t, ".", "sh testdata/debian.sh "+filepath.Join(bin, emptyDisk)+" "+w.disk)
@@ -69,7 +69,7 @@ func newWorld(t *testing.T, disk string) *world {
 	laptop.NameServer(l.ClientIP())
 	w.ca.NameServer(l.ClientIP())
 	fixture.RunShell(t, w.dir, "ssh-keygen -q -t ed25519 -N '' -f id; mkdir unused; cd unused; npm init -y; npm install --cache ../npm pg")
-	_, w.trust = suite.StartAuthority(t, w.ca, nil, 90*24*time.Hour)
+	_, w.caCert = suite.StartAuthority(t, w.ca, nil, 90*24*time.Hour)
 	for i := 1; i <= servers; i++ {
 		w.bootServer(i)
 	}
@@ -108,7 +108,7 @@ func (w *world) bootServer(i int) {
 	name := fmt.Sprint("web-", i)
 	dir := fixture.Mkdir(w.t, filepath.Join(w.dir, fmt.Sprint("server", len(w.systemd))))
 	fixture.RunShell(w.t, dir, "install -D -m 600 ../id.pub changes/root/.ssh/authorized_keys; "+
-		"install -D -m 644 "+w.trust+" changes/etc/ssl/certs/test-ca.pem; echo nameserver "+w.lab.ClientIP()+" >changes/etc/resolv.conf")
+		"install -D -m 644 "+w.caCert+" changes/etc/ssl/certs/test-ca.pem; echo nameserver "+w.lab.ClientIP()+" >changes/etc/resolv.conf")
 	pid := lab.StartSystemd(w.t, w.lab.Host(i).Command("unshare", "--pid", "--cgroup", "--ipc", "--uts", "--mount-proc", "--kill-child",
 		"sh", "testdata/boot.sh", w.disk, dir, name))
 	w.systemd = append(w.systemd, pid)
@@ -124,10 +124,10 @@ func (w *world) replaceServers() {
 	w.await("ssh root@web-1 true")
 }
 
-// startShell opens the reader's terminal. The laptop has no way out either, so npm and Go work from their caches.
+// startShell opens the reader's terminal. The laptop has no internet access, so npm and Go use their caches.
 func (w *world) startShell(laptop *lab.Host) {
 	for i := 1; i <= servers; i++ {
-		laptop.KnowAs(w.lab.Host(i).IP, fmt.Sprint("web-", i))
+		laptop.AddHostsEntry(w.lab.Host(i).IP, fmt.Sprint("web-", i))
 	}
 	home := fixture.Mkdir(w.t, filepath.Join(w.dir, "home"))
 	fixture.WriteFile(w.t, w.dir+"/ssh_config",
@@ -140,12 +140,12 @@ func (w *world) startShell(laptop *lab.Host) {
 		"npm_config_cache=" + w.dir + "/npm", "npm_config_offline=true", "CURL_CA_BUNDLE=" + w.dir + "/roots.pem"}
 	in, inErr := c.StdinPipe()
 	out, outErr := c.StdoutPipe()
-	if err := cmp.Or(err, inErr, outErr, os.Symlink(w.top, home+"/meshnode"), c.Start()); err != nil {
+	if err := cmp.Or(err, inErr, outErr, os.Symlink(w.repoRoot, home+"/meshnode"), c.Start()); err != nil {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(func() { _, _ = c.Process.Kill(), c.Wait() })
-	w.in, w.out = in, bufio.NewReader(out)
-	// On a terminal, curl shows no progress, and status leaves out columns that do not fit. The password of sudo is typed there.
+	w.shellIn, w.shellOut = in, bufio.NewReader(out)
+	// Imitate a terminal: curl shows no progress, status omits columns that do not fit, and the sudo password is typed at a prompt.
 	w.await(`mount --bind ../ssh_config /etc/ssh/ssh_config; curl() { command curl --no-progress-meter "$@"; }
 		meshnode() {
 			if [ "$*" = status ]; then NO_COLOR=1 script -qec 'stty cols 80 -onlcr; meshnode status' /dev/null
@@ -157,14 +157,14 @@ func (w *world) startShell(laptop *lab.Host) {
 		[ ! -d /var/lib/meshnode ] || mount -t tmpfs none /var/lib/meshnode`)
 }
 
-// run types a command, and returns what it has printed. The tutorial's addresses stand for those of the lab.
+// run executes a command in the shell and returns its output, translating between the tutorial's IP addresses and the lab's.
 func (w *world) run(command string) (string, error) {
 	const end = "the command has ended with "
 	network := strings.TrimSuffix(w.lab.Host(1).IP, "1")
-	fmt.Fprintf(w.in, "{ %s\n} </dev/null 2>&1; echo %s$?\n", strings.ReplaceAll(command, "10.0.0.", network), end)
+	fmt.Fprintf(w.shellIn, "{ %s\n} </dev/null 2>&1; echo %s$?\n", strings.ReplaceAll(command, "10.0.0.", network), end)
 	var printed string
 	for {
-		line, err := w.out.ReadString('\n')
+		line, err := w.shellOut.ReadString('\n')
 		if err != nil {
 			w.t.Fatalf("%s: the shell has ended: %v\n%s", command, err, printed)
 		}
@@ -183,9 +183,9 @@ func (w *world) await(command string) {
 	w.awaitFor(time.Minute, command)
 }
 
-func (w *world) awaitFor(limit time.Duration, command string) {
+func (w *world) awaitFor(timeout time.Duration, command string) {
 	w.t.Helper()
-	lab.Eventually(w.t, limit, func() error {
+	lab.Eventually(w.t, timeout, func() error {
 		_, err := w.run(command)
 		return err
 	})

@@ -6,16 +6,16 @@ import (
 	"sync"
 )
 
-// Limit makes room for a new connection by closing the one that has gone longest without a response.
+// Limit caps the number of open connections. At the cap, it closes the connection that has gone longest without a response.
 type Limit struct {
 	Max     int
-	OnClose func() // counts a connection that was closed because of the limit
-	// Refuse, if set, protects connections that have had a response. When all have had one, it answers and closes the new connection.
+	OnClose func() // called for each connection closed because of the limit
+	// Refuse, if set, exempts connections that have had a response from eviction. If all are exempt, it must reject and close the new one.
 	Refuse func(net.Conn)
 
 	mu        sync.Mutex // guards the fields below, and the fields of each limitedConn
 	open      int
-	evictable list.List // of *limitedConn, the first to close in front
+	evictable list.List // of *limitedConn, next to be evicted first
 }
 
 // Wrap returns a listener whose connections count towards the limit.
@@ -29,7 +29,7 @@ func Unwrap(c net.Conn) net.Conn {
 	return c
 }
 
-// admitConn returns nil if there is no room.
+// admitConn registers c, evicting another connection if necessary. It returns nil if none can be evicted.
 func (l *Limit) admitConn(c net.Conn) *limitedConn {
 	l.mu.Lock()
 	var oldest *limitedConn
@@ -83,7 +83,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 type limitedConn struct {
 	net.Conn
 	limit      *Limit
-	element    *list.Element // once it is removed, the list ignores it
+	element    *list.Element // in limit.evictable; list operations are no-ops after removal
 	isReleased bool
 }
 

@@ -7,17 +7,17 @@ import (
 	"testing"
 )
 
-// TestCrowd has more come than may be there: who was answered last stays.
+// Over the limit, a connection is evicted, and the one that most recently got a response is kept.
 func TestCrowd(t *testing.T) {
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer plain.Close()
-	ended := 0
-	limit := &Limit{Max: 2, OnClose: func() { ended++ }}
+	evicted := 0
+	limit := &Limit{Max: 2, OnClose: func() { evicted++ }}
 	l := limit.Wrap(plain)
-	come := func() (client, server net.Conn) {
+	connect := func() (client, server net.Conn) {
 		t.Helper()
 		client, err := net.Dial("tcp", plain.Addr().String())
 		if err != nil {
@@ -29,14 +29,14 @@ func TestCrowd(t *testing.T) {
 		}
 		return client, server
 	}
-	_, first := come()
-	_, second := come()
+	_, first := connect()
+	_, second := connect()
 	if _, err := first.Write([]byte("an answer")); err != nil {
 		t.Fatal(err)
 	}
-	_, third := come() // the second goes
-	if _, err := second.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) || ended != 1 {
-		t.Errorf("%d were ended; the second: %v", ended, err)
+	_, third := connect() // evicts the second
+	if _, err := second.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) || evicted != 1 {
+		t.Errorf("%d were ended; the second: %v", evicted, err)
 	}
 	for _, c := range []net.Conn{first, third, second} {
 		_ = c.Close()
@@ -46,18 +46,18 @@ func TestCrowd(t *testing.T) {
 	}
 }
 
-type closeNoter struct {
+type fakeConn struct {
 	net.Conn
 	closed bool
 }
 
-func (c *closeNoter) Write(b []byte) (int, error) { return len(b), nil }
-func (c *closeNoter) Close() error                { c.closed = true; return nil }
+func (c *fakeConn) Write(b []byte) (int, error) { return len(b), nil }
+func (c *fakeConn) Close() error                { c.closed = true; return nil }
 
 func TestOldestSilentConnectionGivesWay(t *testing.T) {
 	refused := 0
 	l := &Limit{Max: 3, Refuse: func(net.Conn) {}, OnClose: func() { refused++ }}
-	var raw [6]closeNoter
+	var raw [6]fakeConn
 	a, b, c := l.admitConn(&raw[0]), l.admitConn(&raw[1]), l.admitConn(&raw[2])
 	_, _ = a.Write(nil)
 	d := l.admitConn(&raw[3])

@@ -2,7 +2,7 @@ package findings
 
 import "meshnode/store/spec"
 
-// Findings about apps and their workers.
+// Findings about apps and their workers. Each lists its code, severity, text and remedy.
 var (
 	AppFailed = Kind{"app_failed", critical, "{app} on {nodes}: {why}",
 		"see: meshnode logs {app}; mend it, then: meshnode reload {app}"}
@@ -20,7 +20,7 @@ var (
 	LogsLost = Kind{"logs_lost", warning,
 		"the output of {app} on {nodes} is not stored ({lines} lines so far): {path}: {why}",
 		"make room there; it goes on by itself, and what is missing is told of in the log"}
-	LogsForbidden = LogsLost.withEnding("",
+	LogsForbidden = LogsLost.newVariant("",
 		"let the app's user write there, or name another file; meshnode logs has the lines all the same")
 	LocalData = Kind{"local_data", note, "{check}",
 		"{remedy}"}
@@ -33,7 +33,7 @@ var (
 	PartlyPlaced = Kind{"unplaced", warning,
 		"{app}: {placed} of {total} workers have a server; none that is up and free to take the rest fits {rule}",
 		"they start as soon as there is one; see: meshnode members"}
-	PinnedAway = Kind{"pinned_away", critical,
+	PinnedOffline = Kind{"pinned_away", critical,
 		"{app} does not run on {nodes}, which is away, and is pinned there",
 		"start that server again; if its data is lost or elsewhere, name another one: meshnode change {app} -only {app} " +
 			"-on-node NAME"}
@@ -47,33 +47,33 @@ var (
 	refusedFiles = Kind{"refused_files", note,
 		"{app}: the files of release {refused}, which was refused, lie on the disk",
 		"put the former files back, or mend them, then: meshnode reload {app}"}
-	RefusedFilesWait = refusedFiles.withEnding("; a worker that is started again runs those",
+	RefusedFilesWait = refusedFiles.newVariant("; a worker that is started again runs those",
 		refusedFiles.Remedy)
-	RefusedFilesRun = refusedFiles.withEnding(
+	RefusedFilesRun = refusedFiles.newVariant(
 		", and run: workers of release {former} were started since, with those",
 		refusedFiles.Remedy)
 
 	PortTaken = Kind{"port_closed", critical, "{app}: {address} is not open on {nodes}: {why}",
 		"stop what holds it, or give the app another port"}
-	PortForbidden = PortTaken.withEnding("",
+	PortForbidden = PortTaken.newVariant("",
 		"run meshnode as root, or give its binary the right: setcap cap_net_bind_service=+ep")
 	portBypassed = Kind{"port_bypassed", note,
 		"{app} listens on {address} by itself on {nodes}, past meshnode",
 		""}
-	PortIgnored = portBypassed.withEnding(", and ignores PORT: only one worker of it can run there",
+	PortIgnored = portBypassed.newVariant(", and ignores PORT: only one worker of it can run there",
 		"have it listen on the port in PORT, and say so: mode: port, port: {port}")
-	PortNotBalanced = portBypassed.withEnding(
+	PortNotBalanced = portBypassed.newVariant(
 		": its connections are not balanced, and a second worker may find the port taken",
 		"if clients connect to it, have it listen on the port in PORT, and say so: mode: port, port: {port}")
-	PortRelayed = portBypassed.withEnding(": it runs in mode port there, and sees clients as 127.0.0.1",
+	PortRelayed = portBypassed.newVariant(": it runs in mode port there, and sees clients as 127.0.0.1",
 		"say so: mode: port, port: {port}; or keep NODE_OPTIONS for its Node.js, and stop and start it")
 	ServiceExposed = Kind{"exposed", note, "{exposure}",
 		"{remedy}"}
-	OwnPortExposed = ServiceExposed.withEnding("", spec.CloseOwnPort)
+	OwnPortExposed = ServiceExposed.newVariant("", spec.CloseOwnPort)
 	ProgramExposed = Kind{"exposed", note,
 		"{app}: its program listens on all addresses of {nodes}, so port {port} is open to the network",
 		"set the program's own bind address to 127.0.0.1"}
-	GuardsExposed = ProgramExposed.withEnding(", and clients there bypass {keys}", ProgramExposed.Remedy)
+	GuardsExposed = ProgramExposed.newVariant(", and clients there bypass {keys}", ProgramExposed.Remedy)
 
 	NoWorkerHealthy = Kind{"check_failing", warning, "{app}: no worker is healthy, so all keep serving: {why}",
 		"look at what the check depends on, such as a database; see: meshnode logs {app}"}
@@ -85,7 +85,7 @@ var (
 	CheckUnanswered = Kind{"check_failing", warning,
 		"{app} on {nodes} keeps its connections, and gets new ones while no other instance serves: {why}",
 		"see whether the instance is full or overloaded, and whether the check can log in"}
-	SentinelsSilent = CheckUnanswered.withEnding("",
+	SentinelsSilent = CheckUnanswered.newVariant("",
 		"start the Sentinels, or correct their addresses and name in serves; no failover can happen meanwhile")
 
 	TwoPrimaries = Kind{"two_primaries", critical,
@@ -93,18 +93,18 @@ var (
 		"make the wrong one a replica; to use the one on {nodes}, stop the other and run: meshnode reset {app}"}
 	NoInstance = Kind{"no_instance_serves", critical, "{app}: no instance accepts connections ({reasons})",
 		"start or promote an instance, or correct serves or connect"}
-	NoSuccessor = NoInstance.withEnding("",
+	NoSuccessor = NoInstance.newVariant("",
 		"bring its successor back; to use the one on {node} again, which lacks the successor's writes: meshnode reset {app}")
-	InstanceCutOff = NoInstance.withEnding("",
+	InstanceCutOff = NoInstance.newVariant("",
 		"mend this server's links; look at another server before you promote anything")
-	ProgramDown   = NoInstance.withEnding("", "start the program, or correct connect")
-	CheckNotFound = NoInstance.withEnding("",
+	ProgramDown   = NoInstance.newVariant("", "start the program, or correct connect")
+	CheckNotFound = NoInstance.newVariant("",
 		"correct serves: a URL begins with http://, and a command may need its full path; built in are postgres-primary, "+
 			"redis-primary, redis-sentinel and mariadb-primary")
-	NoSentinels = NoInstance.withEnding("",
+	NoSentinels = NoInstance.newVariant("",
 		"start the Sentinels, or correct their addresses and name in serves, or their login (SENTINEL_USER, SENTINEL_AUTH)")
-	CheckCannotAsk = NoInstance.withEnding("",
+	CheckCannotQuery = NoInstance.newVariant("",
 		"correct serves, connect, or the check's login ({variables}); meshnode rollback undoes a change")
-	CheckWithoutPort = NoInstance.withEnding("",
+	CheckWithoutPort = NoInstance.newVariant("",
 		"start or promote an instance, or correct serves: the instance listens on $PORT (in a shell, use single quotes)")
 )

@@ -1,7 +1,7 @@
-// Package findings declares each kind of finding once, with its code, severity, text and remedy. Code decides by the fields of a finding,
-// so any text here may be reworded. Codes are promised to scripts, and several kinds may share one.
+// Package findings defines the code, severity, text and remedy of each kind of finding: a problem that an operator should act on. Callers
+// rely only on a finding's fields, so any text here may be reworded. Codes must stay stable for scripts; several kinds may share a code.
 //
-// Concurrency: the kinds are never changed.
+// Concurrency: the kinds are read-only.
 //
 // Read finding.go, then the tables apps.go, requests.go and servers.go.
 package findings

@@ -10,8 +10,8 @@ import (
 	"meshnode/node/api"
 )
 
-// Kind is a sort of finding. Its text and remedy have placeholders: {app}, {subject}, {nodes} and {count} for the fields of About, and any
-// other {name} for the next argument of New. In a remedy, {app} and {subject} are quoted for a shell.
+// Kind is a template for a finding, a problem reported to the operator. Text and Remedy have placeholders: {app}, {subject}, {nodes} and
+// {count} come from About, and any other {name} takes the next argument of New. In Remedy, {app} and {subject} are shell-quoted.
 type Kind struct{ Code, Severity, Text, Remedy string }
 
 const (
@@ -20,19 +20,19 @@ const (
 	note     = api.SeverityNote
 )
 
-// About says what a finding concerns.
+// About identifies the subject of a finding.
 type About struct {
 	App, Subject string
 	Nodes        []string
 	Requests     uint64
-	// These are as in api.Warning.
+	// Copied to the api.Warning fields of the same names.
 	Sites, Standby, Exposed bool
 }
 
-// App is about an app, on some servers.
+// App returns the About for an app on the given servers.
 func App(name string, nodes ...string) About { return About{App: name, Nodes: nodes} }
 
-// Subject is about a server, a host, an address or an operator.
+// Subject returns the About for a server, host, address or operator.
 func Subject(name string) About { return About{Subject: name} }
 
 var placeholder = regexp.MustCompile(`\{[a-z]+}`)
@@ -48,34 +48,33 @@ func (k Kind) New(a About, args ...any) api.Warning {
 	}
 	w := api.Warning{Code: k.Code, Severity: k.Severity, App: a.App, Subject: a.Subject, Nodes: a.Nodes, Requests: a.Requests,
 		Sites: a.Sites, Standby: a.Standby, Exposed: a.Exposed, Template: placeholder.ReplaceAllStringFunc(k.Text, fill)}
-	values["{app}"], values["{subject}"], values["{nodes}"] = api.Word(a.App), api.Word(a.Subject), strings.Join(a.Nodes, ", ")
-	w.What, w.Remedy = writeText(w), placeholder.ReplaceAllStringFunc(k.Remedy, fill)
+	values["{app}"], values["{subject}"], values["{nodes}"] = api.ShellQuote(a.App), api.ShellQuote(a.Subject), strings.Join(a.Nodes, ", ")
+	w.What, w.Remedy = renderText(w), placeholder.ReplaceAllStringFunc(k.Remedy, fill)
 	return w
 }
 
-// withEnding returns a variant of a kind, whose text goes on and which has another remedy.
-func (k Kind) withEnding(text, remedy string) Kind {
-	return Kind{k.Code, k.Severity, k.Text + text, remedy}
+func (k Kind) newVariant(textSuffix, remedy string) Kind {
+	return Kind{k.Code, k.Severity, k.Text + textSuffix, remedy}
 }
 
-func writeText(w api.Warning) string {
+func renderText(w api.Warning) string {
 	return strings.NewReplacer(api.NodesMark, strings.Join(w.Nodes, ", "), api.CountMark, fmt.Sprint(w.Requests)).Replace(w.Template)
 }
 
-// Merge makes one finding of those that differ only in their servers and their counts.
+// Merge combines findings that differ only in their servers and request counts, and sorts the result by text.
 func Merge(all []api.Warning) (merged []api.Warning) {
-	places := make(map[[3]string]int)
+	indexes := make(map[[3]string]int)
 	for _, w := range all {
 		w.Template = cmp.Or(w.Template, w.What)
-		same := [3]string{w.Code + " " + w.App, w.Template, w.Remedy}
-		i, known := places[same]
+		key := [3]string{w.Code + " " + w.App, w.Template, w.Remedy}
+		i, known := indexes[key]
 		if !known {
-			places[same], merged = len(merged), append(merged, w)
+			indexes[key], merged = len(merged), append(merged, w)
 			continue
 		}
 		m := &merged[i]
 		m.Nodes, m.Requests = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.Nodes, w.Nodes)))), m.Requests+w.Requests
-		m.What = writeText(*m)
+		m.What = renderText(*m)
 	}
 	slices.SortStableFunc(merged, func(a, b api.Warning) int { return cmp.Compare(a.What, b.What) })
 	return merged

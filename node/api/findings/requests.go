@@ -1,27 +1,27 @@
 package findings
 
-// Findings about requests, sites and certificates.
+// Findings about requests, sites and certificates. Each lists its code, severity, text and remedy.
 var (
 	Slow = Kind{"slow", warning,
 		"{app} is slow{where}: {percent} % of its requests take {time}, and {usual}",
 		"the cause is not clear; see what has changed: meshnode events; and: meshnode logs {app}"}
-	SlowDependency = Slow.withEnding("; its workers wait for {address}",
+	SlowDependency = Slow.newVariant("; its workers wait for {address}",
 		"look there first, at its load and at what the app asks of it; more workers would not help")
-	SlowCPU = Slow.withEnding("; its workers are CPU-bound",
+	SlowCPU = Slow.newVariant("; its workers are CPU-bound",
 		"if a deploy has caused it: meshnode rollback {app}; else add workers where cores are free, or a server")
-	SlowQueue = Slow.withEnding("; requests wait for a free worker",
+	SlowQueue = Slow.newVariant("; requests wait for a free worker",
 		"raise max_connections if the workers have CPU left, else: meshnode scale {app} +1")
-	SlowClients = Slow.withEnding("; its clients send or read slowly",
+	SlowClients = Slow.newVariant("; its clients send or read slowly",
 		"look at the server's network, and at the size of the responses")
-	SlowNeighbours = Slow.withEnding("; other programs use the CPU of {node}",
+	SlowNeighbours = Slow.newVariant("; other programs use the CPU of {node}",
 		"find them there with top, and stop or limit them; meshnode list shows whether it is another app")
 
 	Failing = Kind{"failing", warning,
 		"{app} fails{where}: {percent} % of its requests get a 5xx status",
 		"see: meshnode logs {app}"}
-	FailingInNode = Failing.withEnding(", mostly from meshnode, with the cause {cause}",
+	FailingInNode = Failing.newVariant(", mostly from meshnode, with the cause {cause}",
 		"see: meshnode describe {app}; the manual's page Troubleshooting explains each cause")
-	FailingRoutes = Failing.withEnding(", most of them at {routes}",
+	FailingRoutes = Failing.newVariant(", most of them at {routes}",
 		"see what the app has printed: meshnode routes {app} {route}")
 	RouteFailing = Kind{"route_failing", warning,
 		"{app}: {subject} has failed {count} times in a row, last with status {status}",
@@ -38,20 +38,20 @@ var (
 		"see: meshnode logs {app}; meshnode explain {app}"}
 	unreachable = Kind{"worker_unreachable", warning, "clients of the site do not reach {worker} on {nodes}: ",
 		""}
-	WorkerWithoutPort = unreachable.withEnding(
+	WorkerWithoutPort = unreachable.newVariant(
 		"it listens on no port (but perhaps on a Unix socket, or on any free port)",
 		"have the program listen on a fixed port, such as that in its variable PORT")
-	WorkerSpeaksTLS = unreachable.withEnding("it speaks TLS itself",
+	WorkerSpeaksTLS = unreachable.newVariant("it speaks TLS itself",
 		"have the program speak plain HTTP, as behind any proxy; or hand it its clients' TLS: tls: passthrough")
 
 	SitePortClosed = Kind{"port_closed", critical, "{subject} does not serve any site at port {port}: {why}",
 		"have the sites on another port, as in: meshnode set {setting}=8080"}
-	SitePortOfApp = SitePortClosed.withEnding("",
+	SitePortOfApp = SitePortClosed.newVariant("",
 		"give {holder} another port, or hosts if it has none; or move the sites: meshnode set {setting}=8080")
-	SitePortForbidden = SitePortClosed.withEnding("",
+	SitePortForbidden = SitePortClosed.newVariant("",
 		"let the node open it: have systemd run it (meshnode startup), or give its program the right (setcap "+
 			"cap_net_bind_service=+ep {program}), or: sysctl net.ipv4.ip_unprivileged_port_start=80")
-	SitePortTaken = SitePortClosed.withEnding("",
+	SitePortTaken = SitePortClosed.newVariant("",
 		"end the program that listens there (ss -ltnp sport = :{port}), or have the sites on another port, as in: meshnode set "+
 			"{setting}=8080")
 
@@ -59,9 +59,9 @@ var (
 		"see: meshnode cert list"}
 	CertificateExpiring = Kind{"certificate_expiring", warning, "the certificate of {subject} expires at {time}",
 		"it is renewed by itself as long as an app names the host"}
-	RenewalFailing = CertificateExpiring.withEnding("", "{why}")
-	ImportExpiring = CertificateExpiring.withEnding("", "import another: meshnode cert import")
-	NotRenewable   = CertificateExpiring.withEnding("",
+	RenewalFailing = CertificateExpiring.newVariant("", "{why}")
+	ImportExpiring = CertificateExpiring.newVariant("", "import another: meshnode cert import")
+	NotRenewable   = CertificateExpiring.newVariant("",
 		"the present CA gives none for such a name, see meshnode set; import one: meshnode cert import")
 	DNSHookMissing = Kind{"dns_hook", warning, "{subject} cannot run {program} (acme_dns): {why}",
 		"install the program on every server, executable for the node's user"}

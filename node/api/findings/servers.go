@@ -1,6 +1,6 @@
 package findings
 
-// Findings about servers and the cluster.
+// Findings about servers and the cluster. Each lists its code, severity, text and remedy.
 var (
 	NoCluster = Kind{"no_cluster", note, "this server is not part of a cluster yet",
 		"see the node's own output for what it waits for"}
@@ -10,14 +10,14 @@ var (
 		"if {who} is lost, nothing can be changed until it is back; traffic goes on, but apps with total: 1 may stop. A clean " +
 			"shutdown has the same effect",
 		"wait a moment: the other servers get votes as soon as they have the configuration"}
-	TooFewServers = MajorityAtRisk.withEnding("",
+	TooFewServers = MajorityAtRisk.newVariant("",
 		"add a third server; a small one that takes no workers is enough: meshnode -no-workers -join ...")
-	TooFewServersUp = MajorityAtRisk.withEnding("",
+	TooFewServersUp = MajorityAtRisk.newVariant("",
 		"start {down} again, or add another server; remove one that is gone for good with: meshnode force-leave")
 
 	ServerFailed = Kind{"server_failed", critical, "{subject} ({address}) has failed",
 		"start it again; its place and its configuration are kept{advice}"}
-	ServerStaysAway = Kind{"server_failed", critical, "{subject} ({address}) was stopped, and has not come back",
+	ServerStillDown = Kind{"server_failed", critical, "{subject} ({address}) was stopped, and has not come back",
 		ServerFailed.Remedy}
 	ServerStopped = Kind{"server_stopped", note, "{subject} ({address}) is stopped",
 		"start it again; this becomes critical after {minutes} minutes"}
@@ -53,7 +53,7 @@ var (
 			"else"}
 	ConfigurationBehind = Kind{"configuration_behind", warning, "{subject} does not follow the configuration: {why}",
 		"use the same version of meshnode on all servers"}
-	ConfigurationCorrupt = ConfigurationBehind.withEnding("",
+	ConfigurationCorrupt = ConfigurationBehind.newVariant("",
 		"see the kernel's messages (dmesg) and mend the disk, then start this server again; traffic goes on until then")
 	AuditGap = Kind{"audit_gap", warning,
 		"changes asked of {subject} are not in its audit log ({number} since its start): {why}",
@@ -86,24 +86,24 @@ var (
 	SharedVersions = Kind{"shared_versions", note,
 		"versions of shared paths that gave way are kept on {subject}, in {path}",
 		"take from them what you need, and remove them"}
-	LeftFull = Kind{"left_full", warning,
+	LeftoversFull = Kind{"left_full", warning,
 		"apps have left {size} MiB in former releases on {subject}; above {limit} MiB the oldest files are removed",
 		"take what you need from {folder} and empty it; list what is to stay in shared_paths"}
 
 	address = Kind{"address", warning, "the address {subject} ",
 		""}
-	AddressCannotMove = address.withEnding("cannot move to {servers}: {why}", "{remedy}")
-	AddressUnrouted   = address.withEnding(
+	AddressCannotMove = address.newVariant("cannot move to {servers}: {why}", "{remedy}")
+	AddressUnrouted   = address.newVariant(
 		"may not answer: {node} has no route to its network through {interface}",
 		"add the length of its network: meshnode set address={subject}/LENGTH@{interface}")
-	AddressUnserved = address.withEnding(
+	AddressUnserved = address.newVariant(
 		"stays on {node}, which reaches no worker of {apps}: no server serves more",
 		"check these apps, and the network between the servers")
-	AddressTwice = address.withEnding("is on several servers: {servers}",
+	AddressDuplicate = address.newVariant("is on several servers: {servers}",
 		"ARP must pass between the servers: turn off ARP suppression (EVPN); in a cloud, move the provider's address with a job")
-	AddressShared = address.withEnding("is on {node} and also on the machine {mac}",
+	AddressShared = address.newVariant("is on {node} and also on the machine {mac}",
 		"remove it from that machine, or choose another address")
-	AddressForeign = address.withEnding("is held by the foreign machine {mac}",
+	AddressForeign = address.newVariant("is held by the foreign machine {mac}",
 		"remove it from that machine, and the cluster takes it; or choose another address")
 
 	NotIsolated = Kind{"not_isolated", note,

@@ -18,38 +18,37 @@ import (
 	"meshnode/store/spec"
 )
 
-// Names in a snapshot.
+// Entry names in a snapshot, which is a tar archive.
 const (
 	// Magic is the name of the first entry, and so the first bytes of the file.
 	Magic = "meshnode-snapshot"
-	// Configuration is the state of the store.
+	// Configuration is the entry that holds the state of the cluster store.
 	Configuration = "configuration"
-	// ChunksPrefix begins the entries that hold chunks of releases.
+	// ChunksPrefix is the name prefix of entries that hold release chunks.
 	ChunksPrefix = "chunks/"
 
-	sharedPrefix = "shared/"
-	summaryName  = "summary.json"
-	checksumName = "checksum"
-	format       = "1\n"
+	sharedPrefix  = "shared/"
+	summaryName   = "summary.json"
+	checksumName  = "checksum"
+	formatVersion = "1\n"
 )
 
-// maxNotes is how many warnings a snapshot keeps, and how many gaps of files.
-const maxNotes = 100
+const maxSummaryItems = 100
 
-// ErrDamaged says that a snapshot is not whole.
+// ErrDamaged reports a truncated or corrupt snapshot.
 var ErrDamaged = errors.New("it is damaged or cut short")
 
-// Summary is what a snapshot says of itself.
+// Summary is a snapshot's metadata.
 type Summary struct {
 	Node    string   `json:"node"`
 	Current bool     `json:"current"`           // a majority agreed on the configuration
 	Notes   []string `json:"notes,omitempty"`   // warnings
-	Missing []string `json:"missing,omitempty"` // what was asked for and is not in it
-	// Sources are those of its projects. The configuration leaves them out, so that older versions read it.
+	Missing []string `json:"missing,omitempty"` // requested items that could not be saved
+	// Sources are the projects' sources. They are kept out of the configuration so that older versions can read it.
 	Sources map[string]spec.Source `json:"sources,omitempty"`
-	// Data says where the cluster had written files, whether they are in the snapshot or not.
+	// Data records where the cluster had written files, whether or not the snapshot includes them.
 	Data spec.DataMap `json:"data,omitempty"`
-	// Paths are the shared paths in a stream that a restore sends to a server.
+	// Paths lists the shared paths (app data that outlasts releases) in a stream sent to a server during a restore.
 	Paths []Path `json:"paths,omitzero"`
 }
 
@@ -57,36 +56,36 @@ type Summary struct {
 type Writer struct {
 	Summary Summary
 
-	buffer *bufio.Writer
-	tar    *tar.Writer
-	sum    hash.Hash
-	copied []byte
-	err    error
+	buffer  *bufio.Writer
+	tar     *tar.Writer
+	sum     hash.Hash
+	copyBuf []byte
+	err     error
 }
 
-// NewWriter begins a snapshot.
-func NewWriter(to io.Writer) *Writer {
-	w := &Writer{buffer: bufio.NewWriterSize(to, 64<<10), sum: sha256.New(), copied: make([]byte, 64<<10)}
+// NewWriter returns a Writer that writes a snapshot to dst.
+func NewWriter(dst io.Writer) *Writer {
+	w := &Writer{buffer: bufio.NewWriterSize(dst, 64<<10), sum: sha256.New(), copyBuf: make([]byte, 64<<10)}
 	w.tar = tar.NewWriter(w.buffer)
-	_ = w.AddBytes(Magic, []byte(format)) // the next call returns the error
+	_ = w.AddBytes(Magic, []byte(formatVersion)) // the next call returns the error
 	return w
 }
 
-// Note adds a warning.
-func (w *Writer) Note(format string, args ...any) {
-	if len(w.Summary.Notes) < maxNotes {
+// AddWarning adds a warning to the summary.
+func (w *Writer) AddWarning(format string, args ...any) {
+	if len(w.Summary.Notes) < maxSummaryItems {
 		w.Summary.Notes = append(w.Summary.Notes, fmt.Sprintf(format, args...))
 	}
 }
 
-// AddMissing records something that was asked for and is not in the snapshot.
-func (w *Writer) AddMissing(what string) {
-	if len(w.Summary.Missing) < maxNotes {
-		w.Summary.Missing = append(w.Summary.Missing, what)
+// AddMissing records a requested item that could not be saved.
+func (w *Writer) AddMissing(item string) {
+	if len(w.Summary.Missing) < maxSummaryItems {
+		w.Summary.Missing = append(w.Summary.Missing, item)
 	}
 }
 
-// Add writes one entry. body has h.Size bytes.
+// Add writes one entry. body must provide h.Size bytes.
 func (w *Writer) Add(h *tar.Header, body io.Reader) error {
 	if w.err != nil {
 		return w.err
@@ -94,7 +93,7 @@ func (w *Writer) Add(h *tar.Header, body io.Reader) error {
 	h.ModTime, h.Format = h.ModTime.Truncate(time.Second), tar.FormatUnknown
 	hashHeader(w.sum, h)
 	if w.err = w.tar.WriteHeader(h); w.err == nil && h.Size > 0 {
-		_, w.err = io.CopyBuffer(io.MultiWriter(w.tar, w.sum), io.LimitReader(body, h.Size), w.copied)
+		_, w.err = io.CopyBuffer(io.MultiWriter(w.tar, w.sum), io.LimitReader(body, h.Size), w.copyBuf)
 	}
 	return w.err
 }
@@ -105,8 +104,8 @@ func (w *Writer) AddBytes(name string, body []byte) error {
 		bytes.NewReader(body))
 }
 
-// Announce names the shared paths that follow. It writes an early summary, because older servers pass over that.
-func (w *Writer) Announce(paths []Path) error {
+// DeclarePaths lists the shared paths that follow. It writes them as an early summary entry, which older servers ignore.
+func (w *Writer) DeclarePaths(paths []Path) error {
 	w.Summary.Paths = append([]Path{}, paths...)
 	text, err := json.Marshal(w.Summary)
 	if err != nil {
@@ -115,19 +114,19 @@ func (w *Writer) Announce(paths []Path) error {
 	return w.AddBytes(summaryName, text)
 }
 
-// Append copies the entries, the warnings and the gaps of another snapshot.
+// Append copies the entries, warnings and missing items of another snapshot.
 func (w *Writer) Append(other io.Reader) error {
 	summary, err := Read(other, w.Add)
 	for _, note := range summary.Notes {
-		w.Note("%s", note)
+		w.AddWarning("%s", note)
 	}
-	for _, gap := range summary.Missing {
-		w.AddMissing(gap)
+	for _, item := range summary.Missing {
+		w.AddMissing(item)
 	}
 	return err
 }
 
-// Close ends the snapshot. Without it the stream counts as cut short.
+// Close writes the summary and checksum. Without them, readers treat the stream as truncated.
 func (w *Writer) Close() error {
 	summary, err := json.Marshal(w.Summary)
 	if err == nil {
@@ -147,32 +146,32 @@ func hashHeader(sum hash.Hash, h *tar.Header) {
 		h.ModTime.Unix(), h.Size)
 }
 
-// Read calls visit for the configuration, each shared file and each entry of chunks. It returns visit's error as it is.
-func Read(from io.Reader, visit func(h *tar.Header, body io.Reader) error) (summary Summary, err error) {
-	err = read(from, &summary, visit)
+// Read calls visit for the configuration, each shared file and each chunk entry. Errors from visit are returned unchanged.
+func Read(src io.Reader, visit func(h *tar.Header, body io.Reader) error) (summary Summary, err error) {
+	err = readArchive(src, &summary, visit)
 	return summary, err
 }
 
-func read(from io.Reader, summary *Summary, visit func(h *tar.Header, body io.Reader) error) error {
-	archive, sum := tar.NewReader(bufio.NewReaderSize(from, 64<<10)), sha256.New()
+func readArchive(src io.Reader, summary *Summary, visit func(h *tar.Header, body io.Reader) error) error {
+	archive, sum := tar.NewReader(bufio.NewReaderSize(src, 64<<10)), sha256.New()
 	for first := true; ; first = false {
 		h, err := archive.Next()
 		if err != nil {
-			return damaged(err)
+			return mapFormatError(err)
 		}
 		if first != (h.Name == Magic) || !filepath.IsLocal(h.Name) {
 			return ErrDamaged
 		}
 		want := hex.EncodeToString(sum.Sum(nil))
 		hashHeader(sum, h)
-		body := io.TeeReader(damageReporter{archive}, sum)
+		body := io.TeeReader(truncationDetector{archive}, sum)
 		switch h.Name {
 		case checksumName:
 			return expectText(body, want, ErrDamaged)
 		case Magic:
-			err = expectText(body, format, errors.New("it is damaged, or was written by a newer version of meshnode"))
+			err = expectText(body, formatVersion, errors.New("it is damaged, or was written by a newer version of meshnode"))
 		case summaryName:
-			err = damaged(json.NewDecoder(io.LimitReader(body, 16<<20)).Decode(summary))
+			err = mapFormatError(json.NewDecoder(io.LimitReader(body, 16<<20)).Decode(summary))
 		default:
 			err = visit(h, body)
 		}
@@ -185,16 +184,16 @@ func read(from io.Reader, summary *Summary, visit func(h *tar.Header, body io.Re
 	}
 }
 
-func expectText(body io.Reader, want string, otherwise error) error {
+func expectText(body io.Reader, want string, mismatchErr error) error {
 	got, err := io.ReadAll(io.LimitReader(body, int64(len(want))+1))
 	if err == nil && string(got) != want {
-		return otherwise
+		return mismatchErr
 	}
 	return err
 }
 
-// damaged keeps an error of the disk or the network, which says more.
-func damaged(err error) error {
+// mapFormatError turns truncation and parse errors into ErrDamaged. Disk and network errors are more informative and are kept.
+func mapFormatError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, tar.ErrHeader) ||
 		errors.As(err, new(*json.SyntaxError)) {
 		return ErrDamaged
@@ -202,20 +201,20 @@ func damaged(err error) error {
 	return err
 }
 
-type damageReporter struct{ from io.Reader }
+type truncationDetector struct{ src io.Reader }
 
-func (r damageReporter) Read(b []byte) (int, error) {
-	n, err := r.from.Read(b)
+func (r truncationDetector) Read(b []byte) (int, error) {
+	n, err := r.src.Read(b)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = ErrDamaged
 	}
 	return n, err
 }
 
-// SharedName is the name of a project's shared folder of one server.
+// SharedName returns the entry name for a project's shared folder on a server.
 func SharedName(server, project string) string { return sharedPrefix + server + "/" + project }
 
-// SplitShared returns the parts of the name of a shared file; rel is empty for the project's folder itself.
+// SplitShared parses the entry name of a shared file. rel is empty for the project's folder itself.
 func SplitShared(name string) (server, project, rel string, ok bool) {
 	rest, ok := strings.CutPrefix(strings.TrimSuffix(name, "/"), sharedPrefix)
 	server, rest, _ = strings.Cut(rest, "/")

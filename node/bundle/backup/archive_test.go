@@ -12,33 +12,33 @@ import (
 
 func TestNotesOfAPeerAreKeptUpToALimit(t *testing.T) {
 	var part bytes.Buffer
-	peer, asked := NewWriter(&part), NewWriter(io.Discard)
-	for range maxNotes {
-		peer.Note("%s", "100%")
+	peer, merged := NewWriter(&part), NewWriter(io.Discard)
+	for range maxSummaryItems {
+		peer.AddWarning("%s", "100%")
 		peer.AddMissing("theirs")
 	}
-	asked.Note("mine")
-	asked.AddMissing("mine")
-	must(t, peer.Close(), asked.Append(&part))
-	if s := asked.Summary; len(s.Notes) != maxNotes || len(s.Missing) != maxNotes || s.Notes[1] != "100%" {
-		t.Errorf("got %d notes and %d gaps, want %d of each, unchanged", len(s.Notes), len(s.Missing), maxNotes)
+	merged.AddWarning("mine")
+	merged.AddMissing("mine")
+	must(t, peer.Close(), merged.Append(&part))
+	if s := merged.Summary; len(s.Notes) != maxSummaryItems || len(s.Missing) != maxSummaryItems || s.Notes[1] != "100%" {
+		t.Errorf("got %d notes and %d gaps, want %d of each, unchanged", len(s.Notes), len(s.Missing), maxSummaryItems)
 	}
 }
 
-// truncating empties a file as soon as a part of it has been saved.
-type truncating struct {
+// truncatingWriter truncates the file at path on each write, so the file shrinks while it is being saved.
+type truncatingWriter struct {
 	bytes.Buffer
 	path string
 }
 
-func (w *truncating) Write(b []byte) (int, error) {
+func (w *truncatingWriter) Write(b []byte) (int, error) {
 	_, _ = w.Buffer.Write(b)
 	return len(b), os.Truncate(w.path, 0)
 }
 
 func TestFileThatShrinksIsSavedWithAWarning(t *testing.T) {
-	from := folderOf(t, "log", strings.Repeat("x", 256<<10))
-	out := &truncating{path: filepath.Join(from, "log")}
+	from := makeDir(t, "log", strings.Repeat("x", 256<<10))
+	out := &truncatingWriter{path: filepath.Join(from, "log")}
 	w := NewWriter(out)
 	must(t, w.AddTree(Tree{Dir: from}, SharedName("a", "shop")), w.AddTree(Tree{Dir: from + "/missing"}, SharedName("a", "blog")),
 		w.Close())

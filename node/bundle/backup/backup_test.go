@@ -25,8 +25,8 @@ func must(t *testing.T, errs ...error) {
 	}
 }
 
-// folderOf makes a folder of pairs of name and text.
-func folderOf(t *testing.T, files ...string) string {
+// makeDir creates a temporary folder from pairs of file name and contents.
+func makeDir(t *testing.T, files ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for pair := range slices.Chunk(files, 2) {
@@ -56,23 +56,24 @@ func expectFile(t *testing.T, path, want string) {
 
 func TestFilesComeBackAsTheyWere(t *testing.T) {
 	odd := "uploads/" + strings.Repeat("long ", 40) + "\xff\nü"
-	from, to := folderOf(t, "db.json", "{}", odd, "picture"), t.TempDir()
+	from, to := makeDir(t, "db.json", "{}", odd, "picture"), t.TempDir()
 	must(t, os.Symlink("../../passwd", filepath.Join(from, "link")), os.Mkdir(filepath.Join(from, "empty"), 0o750))
 	_, err := Extract(bytes.NewReader(snapshotOf(t, from)), to, noSeeds, nil)
 	must(t, err)
 	expectFile(t, filepath.Join(to, "shop", odd), "picture")
 	for _, name := range []string{"db.json", "link", "empty"} {
-		was, _ := os.Lstat(filepath.Join(from, name))
-		is, err := os.Lstat(filepath.Join(to, "shop", name))
-		if err != nil || is.Mode() != was.Mode() || is.Mode().IsRegular() && is.ModTime().Unix() != was.ModTime().Unix() {
-			t.Errorf("%s was %v and is %v: %v", name, was, is, err)
+		original, _ := os.Lstat(filepath.Join(from, name))
+		restored, err := os.Lstat(filepath.Join(to, "shop", name))
+		if err != nil || restored.Mode() != original.Mode() ||
+			restored.Mode().IsRegular() && restored.ModTime().Unix() != original.ModTime().Unix() {
+			t.Errorf("%s was %v and is %v: %v", name, original, restored, err)
 		}
 	}
 }
 
-// Each byte is changed, and the file is cut at each length. It is refused, unless the byte was only padding.
+// A snapshot that is truncated at any length or has any byte changed is refused, unless the byte is only padding.
 func TestDamageIsFound(t *testing.T) {
-	whole := snapshotOf(t, folderOf(t, "db.json", "orders"))
+	whole := snapshotOf(t, makeDir(t, "db.json", "orders"))
 	content := func(b []byte) (text string, err error) {
 		summary, err := Read(bytes.NewReader(b), func(h *tar.Header, body io.Reader) error {
 			data, err := io.ReadAll(body)
@@ -148,17 +149,17 @@ func TestDatabaseInUseIsSavedWhole(t *testing.T) {
 	}
 }
 
-// The gap also reaches the snapshot of the server that was asked.
+// A locked database is listed as missing, both in a peer's snapshot and in the merged one.
 func TestDatabaseThatStaysLockedIsMissing(t *testing.T) {
-	from := folderOf(t, "app.db", "SQLite format 3\x00")
+	from := makeDir(t, "app.db", "SQLite format 3\x00")
 	db, err := os.OpenFile(filepath.Join(from, "app.db"), os.O_RDWR, 0)
-	must(t, err, lock(db, unix.F_WRLCK, sharedFirst, sharedSize))
+	must(t, err, lockRange(db, unix.F_WRLCK, sharedFirst, sharedSize))
 	defer db.Close()
 	synctest.Test(t, func(t *testing.T) {
 		var part bytes.Buffer
-		peer, asked := NewWriter(&part), NewWriter(io.Discard)
-		must(t, peer.AddTree(Tree{Dir: from}, SharedName("web-1", "shop")), peer.Close(), asked.Append(&part))
-		for _, w := range []*Writer{peer, asked} {
+		peer, merged := NewWriter(&part), NewWriter(io.Discard)
+		must(t, peer.AddTree(Tree{Dir: from}, SharedName("web-1", "shop")), peer.Close(), merged.Append(&part))
+		for _, w := range []*Writer{peer, merged} {
 			if missing := w.Summary.Missing; len(missing) != 1 || !strings.Contains(missing[0], "shared/web-1/shop/app.db") {
 				t.Errorf("missing are %q", missing)
 			}

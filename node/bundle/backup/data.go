@@ -16,62 +16,62 @@ import (
 	"meshnode/node/host/rights"
 )
 
-// SeedTest reports whether a file of a project's shared folder is still the one that came with a release.
-type SeedTest func(rel string, modified time.Time) bool
+// SeededFunc reports whether a file in a project's shared folder was seeded (copied from a release) and is unchanged since.
+type SeededFunc func(rel string, modified time.Time) bool
 
-// stagingPrefix begins the folders in which a restore collects files before they move in.
+// stagingPrefix is the name prefix of the folders in which a restore collects files before moving them into place.
 const stagingPrefix = ".meshnode-restoring"
 
-// isForeign reports whether a name in a shared folder is not the app's. ext4 makes lost+found at the top of each disk.
-func isForeign(name string) bool {
+// isSystemEntry reports whether name belongs to meshnode or the file system, not the app. ext4 creates lost+found on each volume.
+func isSystemEntry(name string) bool {
 	return name == "lost+found" || strings.HasPrefix(name, stagingPrefix)
 }
 
-// isPlaceholder reports whether a file only keeps its folder in a repository.
+// isPlaceholder reports whether a file exists only to keep its folder in version control.
 func isPlaceholder(name string, st unix.Stat_t) bool {
 	return st.Size == 0 && slices.Contains([]string{".gitkeep", ".keep", ".gitignore", ".empty"}, name)
 }
 
-// HasData reports whether a shared path holds a file that no release has brought. The path may be a link. What cannot be read counts as
-// data, because its disk may only be away.
-func HasData(dir, name string, isSeeded SeedTest) bool {
-	in, err := rights.OpenFolder(filepath.Dir(filepath.Join(dir, name)), 0)
+// HasData reports whether a shared path (one that outlasts releases) holds a file that did not come from a release. The path may be a
+// symlink. Unreadable paths count as data, because their disk may be only temporarily unavailable.
+func HasData(dir, name string, isSeeded SeededFunc) bool {
+	parent, err := rights.OpenFolder(filepath.Dir(filepath.Join(dir, name)), 0)
 	if err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
-	defer in.Close()
+	defer parent.Close()
 	base := path.Base(name)
-	if in.Leads(base) != "" {
-		if below, err := in.Below(base); err == nil {
-			defer below.Close()
-			return folderHasData(below, name, isSeeded)
+	if parent.LinkTarget(base) != "" {
+		if subdir, err := parent.OpenFolder(base); err == nil {
+			defer subdir.Close()
+			return folderHasData(subdir, name, isSeeded)
 		}
 		return true
 	}
-	return slices.ContainsFunc([]string{"", "-wal"}, func(end string) bool { return entryHasData(in, base+end, name+end, isSeeded) })
+	return slices.ContainsFunc([]string{"", "-wal"}, func(ext string) bool { return entryHasData(parent, base+ext, name+ext, isSeeded) })
 }
 
-func folderHasData(in *rights.Folder, rel string, isSeeded SeedTest) bool {
-	names, err := in.Names()
+func folderHasData(dir *rights.Folder, rel string, isSeeded SeededFunc) bool {
+	names, err := dir.Names()
 	return err != nil || slices.ContainsFunc(names, func(name string) bool {
-		return !isForeign(name) && entryHasData(in, name, path.Join(rel, name), isSeeded)
+		return !isSystemEntry(name) && entryHasData(dir, name, path.Join(rel, name), isSeeded)
 	})
 }
 
-func entryHasData(in *rights.Folder, name, rel string, isSeeded SeedTest) bool {
-	st, err := in.Stat(name)
+func entryHasData(parent *rights.Folder, name, rel string, isSeeded SeededFunc) bool {
+	st, err := parent.Stat(name)
 	switch kind := st.Mode & unix.S_IFMT; {
 	case err != nil:
 		return !errors.Is(err, fs.ErrNotExist)
 	case kind == unix.S_IFREG:
 		return !isPlaceholder(name, st) && !isSeeded(rel, time.Unix(st.Mtim.Unix()))
 	case kind == unix.S_IFDIR:
-		below, err := in.Below(name)
+		subdir, err := parent.OpenFolder(name)
 		if err != nil {
 			return true
 		}
-		defer below.Close()
-		return folderHasData(below, rel, isSeeded)
+		defer subdir.Close()
+		return folderHasData(subdir, rel, isSeeded)
 	default:
 		return kind == unix.S_IFLNK
 	}

@@ -1,9 +1,9 @@
-// Package backup writes and reads the file of meshnode snapshot as a stream. DESIGN.md has the format and the reasons.
+// Package backup streams the tar archives of "meshnode snapshot" and restores their shared paths (app data that outlasts releases).
 //
-// Concurrency: a Writer belongs to one goroutine. The functions share nothing.
+// Concurrency: a Writer is not safe for concurrent use. The functions share no state.
 //
-// Errors: Read returns ErrDamaged for a stream that is cut short or altered; what it has visited until then must not be used.
+// Errors: Read returns ErrDamaged for a truncated or altered stream; entries visited up to that point must not be used.
 //
-// Read archive.go (the format), tree.go (a shared folder into it), sqlite.go (a database that is in use), then extract.go and
-// target.go (back onto a disk), result.go, and data.go (what counts as an app's data).
+// Read archive.go (the format; DESIGN.md has the rationale), tree.go (saving a shared folder), sqlite.go (saving a live database), then
+// extract.go and target.go (restoring), result.go, and data.go (detecting app data).
 package backup

@@ -15,22 +15,22 @@ import (
 	"meshnode/store/spec"
 )
 
-// Extract puts the shared folders of a snapshot into dir, the folder of all projects' shared folders. No file appears unless the snapshot
-// is whole. Each shared path returns as a whole, and only if the server has no data there. seedsOf returns the test for one project.
-func Extract(from io.Reader, dir string, seedsOf func(project string) SeedTest, mapOwner OwnerMap) (Result, error) {
-	top, err := rights.OpenFolder(dir, 0o711)
+// Extract restores a snapshot's shared paths (app data that outlasts releases) into dir, the parent of all projects' shared folders. No
+// file appears unless the snapshot is intact. Each path is restored as a whole, and only if the server has no data there.
+func Extract(src io.Reader, dir string, seededFor func(project string) SeededFunc, mapOwner OwnerMap) (Result, error) {
+	root, err := rights.OpenFolder(dir, 0o711)
 	if err != nil {
 		return Result{}, err
 	}
-	defer top.Close()
-	e := &extractor{top: top, seedsOf: seedsOf, owners: ownerIDs{mapOwner: mapOwner, known: make(map[string]Owner)}}
+	defer root.Close()
+	e := &extractor{root: root, seededFor: seededFor, owners: ownerCache{mapOwner: mapOwner, known: make(map[string]Owner)}}
 	defer e.close()
-	if err := read(from, &e.summary, e.add); err != nil {
+	if err := readArchive(src, &e.summary, e.extractEntry); err != nil {
 		return Result{}, err
 	}
-	result := Result{Paths: []Path{}, announced: e.announced}
+	result := Result{Paths: []Path{}, pathsDeclared: e.pathsDeclared}
 	for _, t := range e.targets {
-		if t.commit(); !e.announced || t.declared {
+		if t.commitStaged(); !e.pathsDeclared || t.declared {
 			result.Paths = append(result.Paths, t.Path)
 		}
 	}
@@ -38,64 +38,64 @@ func Extract(from io.Reader, dir string, seedsOf func(project string) SeedTest, 
 }
 
 type extractor struct {
-	top       *rights.Folder
-	seedsOf   func(string) SeedTest
-	owners    ownerIDs
-	summary   Summary
-	announced bool
-	declared  []Path
-	targets   []*target
-	made      []string // folders on the way to the targets
+	root          *rights.Folder
+	seededFor     func(string) SeededFunc
+	owners        ownerCache
+	summary       Summary
+	pathsDeclared bool
+	declared      []Path // the shared paths listed by the sender
+	targets       []*target
+	createdDirs   []string // parent folders created for the targets
 }
 
-func (e *extractor) add(h *tar.Header, body io.Reader) error {
+func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
 	_, project, rel, ok := SplitShared(h.Name)
 	if !ok || rel == "" && h.Typeflag != tar.TypeDir {
 		return fmt.Errorf("%s is no shared file", h.Name)
 	}
 	if e.summary.Paths != nil {
-		e.declared, e.announced = e.summary.Paths, true
+		e.declared, e.pathsDeclared = e.summary.Paths, true
 	}
-	if err := e.owners.translate(project, h); err != nil {
+	if err := e.owners.setLocalIDs(project, h); err != nil {
 		return err
 	}
-	leadsOn := func(p Path) bool { return p.Project == project && strings.HasPrefix(p.Name, rel+"/") }
-	isInside := func(p Path) bool { return p.Project == project && p.Holds(rel) }
-	if h.Typeflag == tar.TypeDir && (rel == "" || slices.ContainsFunc(e.declared, leadsOn) && !slices.ContainsFunc(e.declared, isInside)) {
-		e.makeFolder(path.Join(project, rel), h)
+	isParent := func(p Path) bool { return p.Project == project && strings.HasPrefix(p.Name, rel+"/") }
+	isInside := func(p Path) bool { return p.Project == project && p.Contains(rel) }
+	if h.Typeflag == tar.TypeDir && (rel == "" || slices.ContainsFunc(e.declared, isParent) && !slices.ContainsFunc(e.declared, isInside)) {
+		e.createParentDir(path.Join(project, rel), h)
 		return nil
 	}
-	e.findTarget(project, rel).add(rel, h, body)
+	e.findTarget(project, rel).addEntry(rel, h, body)
 	return nil
 }
 
-// makeFolder makes a folder on the way to a shared path. If it fails, so does that path, with the reason.
-func (e *extractor) makeFolder(name string, h *tar.Header) {
-	in, err := e.top.Below(path.Dir(name))
+// createParentDir creates an ancestor of a shared path. Errors are ignored here because restoring the path reports them.
+func (e *extractor) createParentDir(name string, h *tar.Header) {
+	parent, err := e.root.OpenFolder(path.Dir(name))
 	if err != nil {
 		return
 	}
-	defer in.Close()
-	if _, err := in.Stat(path.Base(name)); err != nil {
-		_ = in.Make(path.Base(name), os.FileMode(h.Mode)|0o700, h.Uid, h.Gid)
-		e.made = append(e.made, name)
+	defer parent.Close()
+	if _, err := parent.Stat(path.Base(name)); err != nil {
+		_ = parent.Mkdir(path.Base(name), os.FileMode(h.Mode)|0o700, h.Uid, h.Gid)
+		e.createdDirs = append(e.createdDirs, name)
 	}
 }
 
-// findTarget returns the target of a file. One outside the shared paths, such as a log file, gets a target of its own.
+// findTarget returns or creates the target for a file. A file outside all shared paths, such as a log, gets its own target.
 func (e *extractor) findTarget(project, rel string) *target {
 	for _, t := range slices.Backward(e.targets) {
-		if t.Project == project && t.Holds(rel) {
+		if t.Project == project && t.Contains(rel) {
 			return t
 		}
 	}
-	t := &target{Path: Path{Project: project, Name: rel}, isSeeded: e.seedsOf(project)}
+	t := &target{Path: Path{Project: project, Name: rel}, isSeeded: e.seededFor(project)}
 	for _, p := range e.declared {
-		if p.Project == project && p.Holds(rel) && (!t.declared || spec.Within(t.Name, p.Name)) {
+		if p.Project == project && p.Contains(rel) && (!t.declared || spec.Within(t.Name, p.Name)) {
 			t.Name, t.declared = p.Name, true
 		}
 	}
-	t.open(e.top, len(e.targets))
+	t.openDest(e.root, len(e.targets))
 	e.targets = append(e.targets, t)
 	return t
 }
@@ -104,10 +104,10 @@ func (e *extractor) close() {
 	for _, t := range e.targets {
 		t.close()
 	}
-	for _, name := range slices.Backward(e.made) {
-		if in, err := e.top.Below(path.Dir(name)); err == nil {
-			_ = in.RemoveEmpty(path.Base(name)) // it stays if it has got files
-			in.Close()
+	for _, name := range slices.Backward(e.createdDirs) {
+		if parent, err := e.root.OpenFolder(path.Dir(name)); err == nil {
+			_ = parent.RemoveEmpty(path.Base(name)) // fails if files were restored into it
+			parent.Close()
 		}
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-func noSeeds(string) SeedTest { return func(string, time.Time) bool { return false } }
+func noSeeds(string) SeededFunc { return func(string, time.Time) bool { return false } }
 
 // restoreFolder saves some shared paths of a folder, restores them, and returns the state of each.
-func restoreFolder(t *testing.T, from Tree, to string, seedsOf func(string) SeedTest) string {
+func restoreFolder(t *testing.T, from Tree, to string, seedsOf func(string) SeededFunc) string {
 	t.Helper()
 	var stream bytes.Buffer
 	var paths []Path
@@ -21,7 +21,7 @@ func restoreFolder(t *testing.T, from Tree, to string, seedsOf func(string) Seed
 		paths = append(paths, Path{Project: "shop", Name: name})
 	}
 	w := NewWriter(&stream)
-	must(t, w.Announce(paths), w.AddTree(from, SharedName("web-1", "shop")), w.Close())
+	must(t, w.DeclarePaths(paths), w.AddTree(from, SharedName("web-1", "shop")), w.Close())
 	result, err := Extract(&stream, to, seedsOf, nil)
 	must(t, err)
 	states := slices.Clone(w.Summary.Missing)
@@ -32,11 +32,11 @@ func restoreFolder(t *testing.T, from Tree, to string, seedsOf func(string) Seed
 }
 
 func TestEachPathReturnsUnlessTheServerHasData(t *testing.T) {
-	from := Tree{Dir: folderOf(t, "app.db", "old", "public/uploads/1.jpg", "picture", "public/uploads/logo", "theirs", "out.log", "x"),
+	from := Tree{Dir: makeDir(t, "app.db", "old", "public/uploads/1.jpg", "picture", "public/uploads/logo", "theirs", "out.log", "x"),
 		Paths: []string{"app.db", "public/uploads"}}
-	to := folderOf(t, "shop/app.db", "newer", "shop/public/uploads/.gitkeep", "", "shop/public/uploads/logo", "deployed",
+	to := makeDir(t, "shop/app.db", "newer", "shop/public/uploads/.gitkeep", "", "shop/public/uploads/logo", "deployed",
 		"shop/public/other/2.jpg", "another app's", "shop/out.log", "longer")
-	seeds := func(string) SeedTest {
+	seeds := func(string) SeededFunc {
 		return func(rel string, _ time.Time) bool { return rel == "public/uploads/logo" }
 	}
 	for _, want := range []string{"app.db kept, public/uploads restored", "app.db kept, public/uploads present"} {
@@ -51,8 +51,8 @@ func TestEachPathReturnsUnlessTheServerHasData(t *testing.T) {
 }
 
 func TestSharedPathMayBeALink(t *testing.T) {
-	from, to, volume := t.TempDir(), folderOf(t, "shop/other", ""), t.TempDir()
-	source := folderOf(t, "1.jpg", "picture", "db.json", "orders")
+	from, to, volume := t.TempDir(), makeDir(t, "shop/other", ""), t.TempDir()
+	source := makeDir(t, "1.jpg", "picture", "db.json", "orders")
 	must(t, os.Symlink(source+"/", from+"/uploads"), os.Symlink(source+"/db.json", from+"/db.json"), os.Symlink(volume, to+"/shop/uploads"))
 	tree := Tree{Dir: from, Paths: []string{"db.json", "uploads"}}
 	if got := restoreFolder(t, tree, to, noSeeds); got != "db.json restored, uploads restored" {
@@ -72,18 +72,18 @@ func TestSharedPathMayBeALink(t *testing.T) {
 }
 
 func TestPathWithOnlyDeployedFilesIsNotSaved(t *testing.T) {
-	tree := Tree{Dir: folderOf(t, "uploads/.gitkeep", "", "photos/1.jpg", "x"), Paths: []string{"photos", "uploads"}, IsSeeded: noSeeds("")}
+	tree := Tree{Dir: makeDir(t, "uploads/.gitkeep", "", "photos/1.jpg", "x"), Paths: []string{"photos", "uploads"}, IsSeeded: noSeeds("")}
 	if got := restoreFolder(t, tree, t.TempDir(), noSeeds); got != "photos restored" {
 		t.Error(got)
 	}
 }
 
 func TestOlderCommandGetsTheProjectsThatStay(t *testing.T) {
-	result, err := Extract(bytes.NewReader(snapshotOf(t, folderOf(t, "app.db", "old"))), folderOf(t, "shop/app.db", "newer"), noSeeds, nil)
-	var answer bytes.Buffer
-	must(t, err, result.Encode(&answer))
-	if got := DecodeResult(answer.Bytes(), []Path{{Project: "shop", Name: "app.db"}}); answer.String() != "shop" ||
+	result, err := Extract(bytes.NewReader(snapshotOf(t, makeDir(t, "app.db", "old"))), makeDir(t, "shop/app.db", "newer"), noSeeds, nil)
+	var response bytes.Buffer
+	must(t, err, result.Encode(&response))
+	if got := DecodeResult(response.Bytes(), []Path{{Project: "shop", Name: "app.db"}}); response.String() != "shop" ||
 		got.Paths[0].State != Kept {
-		t.Errorf("the answer %q is read as %v", &answer, got)
+		t.Errorf("the answer %q is read as %v", &response, got)
 	}
 }

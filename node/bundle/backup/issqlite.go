@@ -2,10 +2,10 @@ package backup
 
 import "io"
 
-// IsSQLite reports whether a file begins as a database of SQLite.
+// IsSQLite reports whether file starts with the SQLite database header.
 func IsSQLite(file io.ReaderAt) bool {
 	const header = "SQLite format 3\x00"
-	begin := make([]byte, len(header))
-	n, _ := file.ReadAt(begin, 0) // what cannot be read is no database
-	return string(begin[:n]) == header
+	buf := make([]byte, len(header))
+	n, _ := file.ReadAt(buf, 0) // an unreadable file is not treated as a database
+	return string(buf[:n]) == header
 }

@@ -13,41 +13,40 @@ import (
 // Owner is the user and the group of a file on this server.
 type Owner struct {
 	UID, GID int
-	Name     string // of the user on the server that was saved; empty if it had none
+	Name     string // user name on the original server; empty if there was none
 }
 
-// OwnerMap chooses the owner of a project's restored files. A nil one keeps the saved owner.
+// OwnerMap chooses the owner of a project's restored files. A nil OwnerMap keeps the saved owner.
 type OwnerMap func(project string, saved Owner) (Owner, error)
 
-// ownerIDs caches the numbers that the users and groups of a snapshot have on this server.
-type ownerIDs struct {
+type ownerCache struct {
 	mapOwner OwnerMap
 	known    map[string]Owner
 }
 
-// translate puts this server's numbers into a header; -1 unless the node is root.
-func (ids ownerIDs) translate(project string, h *tar.Header) (err error) {
+// setLocalIDs replaces the UID and GID in h with this server's IDs, or with -1 if the node is not running as root.
+func (c ownerCache) setLocalIDs(project string, h *tar.Header) (err error) {
 	if os.Getuid() != 0 {
 		h.Uid, h.Gid = -1, -1
 		return nil
 	}
 	key := fmt.Sprintln(project, h.Uname, h.Uid, h.Gname, h.Gid)
-	owner, known := ids.known[key]
+	owner, known := c.known[key]
 	if !known {
-		if owner = findOwner(h); ids.mapOwner != nil {
-			owner, err = ids.mapOwner(project, owner)
+		if owner = findOwner(h); c.mapOwner != nil {
+			owner, err = c.mapOwner(project, owner)
 		}
-		ids.known[key] = owner
+		c.known[key] = owner
 	}
 	h.Uid, h.Gid = owner.UID, owner.GID
 	return err
 }
 
-// findOwner prefers names, because a new server may give them other numbers.
+// findOwner prefers user and group names to the saved IDs, which may differ on a new server.
 func findOwner(h *tar.Header) Owner {
 	owner := Owner{UID: h.Uid, GID: h.Gid, Name: h.Uname}
 	if u, err := user.Lookup(h.Uname); err == nil {
-		owner.UID, _ = strconv.Atoi(u.Uid) // it is a number on Linux
+		owner.UID, _ = strconv.Atoi(u.Uid) // always numeric on Linux
 	}
 	if g, err := user.LookupGroup(h.Gname); err == nil {
 		owner.GID, _ = strconv.Atoi(g.Gid)

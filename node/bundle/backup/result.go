@@ -9,38 +9,38 @@ import (
 	"meshnode/store/spec"
 )
 
-// What becomes of a shared path that is restored.
+// Outcomes of restoring a shared path.
 const (
 	Restored = "restored"
-	Present  = "present" // the server has all its files already
-	Kept     = "kept"    // the server has other data there, which stays
+	Present  = "present" // the server already has all the files
+	Kept     = "kept"    // the server has different data, which is left untouched
 	Failed   = "failed"
 )
 
-// Path is a shared path of one project's folder.
+// Path is a project's shared path: a file or folder that outlasts releases.
 type Path struct {
 	Project string `json:"project"`
 	Name    string `json:"name"`
-	State   string `json:"state,omitempty"` // in a Result
-	Why     string `json:"why,omitempty"`   // why it has failed
+	State   string `json:"state,omitempty"` // the outcome; set only in a Result
+	Reason  string `json:"why,omitempty"`   // set if State is Failed
 }
 
-// Holds reports whether a file of the project belongs to the path. A database's journals do.
-func (p Path) Holds(rel string) bool {
-	end, begins := strings.CutPrefix(rel, p.Name)
-	return spec.Within(rel, p.Name) || begins && slices.Contains([]string{"-wal", "-shm", "-journal"}, end)
+// Contains reports whether the project file rel belongs to the path. A SQLite database's path includes its journal files.
+func (p Path) Contains(rel string) bool {
+	suffix, hasPrefix := strings.CutPrefix(rel, p.Name)
+	return spec.Within(rel, p.Name) || hasPrefix && slices.Contains([]string{"-wal", "-shm", "-journal"}, suffix)
 }
 
-// Result is what a server has done with the shared folders of a snapshot.
+// Result is the outcome of restoring a snapshot's shared folders on one server.
 type Result struct {
-	Paths     []Path `json:"paths"`
-	announced bool   // the sender has named the paths, so it reads this form
+	Paths         []Path `json:"paths"`
+	pathsDeclared bool   // the client declared its paths, so it understands the JSON response
 }
 
-// Encode writes the answer to a restore. An older command gets the projects that were not restored, one in each line.
-func (r Result) Encode(to io.Writer) error {
-	if r.announced {
-		return json.NewEncoder(to).Encode(r)
+// Encode writes the response to a restore request. Older clients get the projects that were not restored, one per line.
+func (r Result) Encode(w io.Writer) error {
+	if r.pathsDeclared {
+		return json.NewEncoder(w).Encode(r)
 	}
 	var kept []string
 	for _, p := range r.Paths {
@@ -48,17 +48,17 @@ func (r Result) Encode(to io.Writer) error {
 			kept = append(kept, p.Project)
 		}
 	}
-	_, err := io.WriteString(to, strings.Join(kept, "\n"))
+	_, err := io.WriteString(w, strings.Join(kept, "\n"))
 	return err
 }
 
-// DecodeResult reads the answer about some paths, also that of an older server.
-func DecodeResult(answer []byte, asked []Path) (r Result) {
-	if json.Unmarshal(answer, &r) == nil && r.Paths != nil {
+// DecodeResult parses the response to a restore of the requested paths. It also accepts the format of older servers.
+func DecodeResult(response []byte, requested []Path) (r Result) {
+	if json.Unmarshal(response, &r) == nil && r.Paths != nil {
 		return r
 	}
-	for _, p := range asked {
-		if p.State = Restored; slices.Contains(strings.Fields(string(answer)), p.Project) {
+	for _, p := range requested {
+		if p.State = Restored; slices.Contains(strings.Fields(string(response)), p.Project) {
 			p.State = Kept
 		}
 		r.Paths = append(r.Paths, p)

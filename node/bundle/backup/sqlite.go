@@ -24,70 +24,70 @@ const (
 	readLock       = 120 + 4
 )
 
-// lockPatience is how long a database may be busy. One in exclusive locking mode always is.
-const lockPatience = 10 * time.Second
+// lockTimeout limits the wait for a busy database. A database in exclusive locking mode is always busy.
+const lockTimeout = 10 * time.Second
 
 var errBusy = errors.New("the database is busy")
 
-// addDatabase adds a database and its journals as they were at one moment. It marks the journals in added.
-func (t treeWriter) addDatabase(in *rights.Folder, db *os.File, name string, h *tar.Header, added map[string]bool) error {
-	copies := make(map[string]*os.File) // by the end of the name
+// addDatabase adds a consistent copy of a database and its journals, and records their names in added.
+func (t treeWriter) addDatabase(dir *rights.Folder, db *os.File, name string, h *tar.Header, added map[string]bool) error {
+	copies := make(map[string]*os.File) // by file name suffix
 	closeCopies := func() {
-		for end, file := range copies {
+		for suffix, file := range copies {
 			file.Close()
-			delete(copies, end)
+			delete(copies, suffix)
 		}
 	}
 	defer closeCopies()
-	err := t.copyLocked(in, db, name, copies)
-	for deadline := time.Now().Add(lockPatience); errors.Is(err, errBusy) && time.Now().Before(deadline); {
+	err := t.copyLocked(dir, db, name, copies)
+	for deadline := time.Now().Add(lockTimeout); errors.Is(err, errBusy) && time.Now().Before(deadline); {
 		closeCopies()
-		time.Sleep(time.Millisecond) // the kernel's wait for a lock has no time limit
-		err = t.copyLocked(in, db, name, copies)
+		time.Sleep(time.Millisecond) // poll, because a blocking lock has no timeout
+		err = t.copyLocked(dir, db, name, copies)
 	}
 	if err != nil {
 		t.AddMissing(fmt.Sprintf("a safe copy of %s, which is saved as a plain file and may be damaged: %v", h.Name, err))
 		return t.addFile(db, h)
 	}
-	for _, end := range []string{"", "-journal", "-shm", "-wal"} {
-		one := *h
-		if added[name+end], one.Name = true, h.Name+end; copies[end] != nil && err == nil {
-			err = t.addFile(copies[end], &one)
+	for _, suffix := range []string{"", "-journal", "-shm", "-wal"} {
+		header := *h
+		if added[name+suffix], header.Name = true, h.Name+suffix; copies[suffix] != nil && err == nil {
+			err = t.addFile(copies[suffix], &header)
 		}
 	}
 	return err
 }
 
-// copyLocked copies a database while nobody can change it. With a write-ahead log, writers go on and only add to that.
-func (t treeWriter) copyLocked(in *rights.Folder, db *os.File, name string, copies map[string]*os.File) error {
-	if err := lock(db, unix.F_RDLCK, sharedFirst, sharedSize); err != nil {
+// copyLocked copies a database under SQLite's own locks. In WAL mode writers can continue, since they only append to the log.
+func (t treeWriter) copyLocked(dir *rights.Folder, db *os.File, name string, copies map[string]*os.File) error {
+	if err := lockRange(db, unix.F_RDLCK, sharedFirst, sharedSize); err != nil {
 		return err
 	}
-	defer func() { _ = lock(db, unix.F_UNLCK, sharedFirst, sharedSize) }() // closing the file unlocks it too
-	if shm, err := in.Open(name + "-shm"); err == nil {
+	defer func() { _ = lockRange(db, unix.F_UNLCK, sharedFirst, sharedSize) }() // closing the file unlocks it too
+	if shm, err := dir.Open(name + "-shm"); err == nil {
 		defer shm.Close()
-		if err := errors.Join(lock(shm, unix.F_RDLCK, checkpointLock, 1), lock(shm, unix.F_RDLCK, readLock, 1)); err != nil {
+		if err := errors.Join(lockRange(shm, unix.F_RDLCK, checkpointLock, 1), lockRange(shm, unix.F_RDLCK, readLock, 1)); err != nil {
 			return err
 		}
 	}
 	before, err := db.Stat()
 	if err == nil {
-		err = t.copyFile(db, copies, "")
+		err = t.copyToUnlinkedTemp(db, copies, "")
 	}
-	for _, end := range []string{"-journal", "-wal"} {
-		if journal, failed := in.Open(name + end); failed == nil {
-			err = errors.Join(err, t.copyFile(journal, copies, end), journal.Close())
-		} else if !errors.Is(failed, fs.ErrNotExist) {
-			err = errors.Join(err, failed)
+	for _, suffix := range []string{"-journal", "-wal"} {
+		if journal, openErr := dir.Open(name + suffix); openErr == nil {
+			err = errors.Join(err, t.copyToUnlinkedTemp(journal, copies, suffix), journal.Close())
+		} else if !errors.Is(openErr, fs.ErrNotExist) {
+			err = errors.Join(err, openErr)
 		}
 	}
-	if err == nil && hasChanged(db, before) { // the first connection came after the look for -shm
+	if err == nil && hasChanged(db, before) { // the first connection opened after the check for -shm
 		return errBusy
 	}
 	return err
 }
 
-func lock(file *os.File, kind int16, start, length int64) error {
+func lockRange(file *os.File, kind int16, start, length int64) error {
 	err := unix.FcntlFlock(file.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind, Start: start, Len: length})
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 		return errBusy
@@ -95,16 +95,15 @@ func lock(file *os.File, kind int16, start, length int64) error {
 	return err
 }
 
-// copyFile copies into a file without a name.
-func (t treeWriter) copyFile(from *os.File, copies map[string]*os.File, end string) error {
-	to, err := os.CreateTemp(t.scratch, ".copy-")
+func (t treeWriter) copyToUnlinkedTemp(src *os.File, copies map[string]*os.File, suffix string) error {
+	dst, err := os.CreateTemp(t.tempDir, ".copy-")
 	if err != nil {
 		return err
 	}
-	copies[end] = to
-	info, err := from.Stat()
-	if err = errors.Join(err, os.Remove(to.Name())); err == nil {
-		_, err = io.Copy(to, io.NewSectionReader(from, 0, info.Size()))
+	copies[suffix] = dst
+	info, err := src.Stat()
+	if err = errors.Join(err, os.Remove(dst.Name())); err == nil {
+		_, err = io.Copy(dst, io.NewSectionReader(src, 0, info.Size()))
 	}
 	if err != nil {
 		return fmt.Errorf("copy it: %w", err)

@@ -18,39 +18,40 @@ import (
 	"meshnode/node/host/rights"
 )
 
-// target is a shared path that is being restored. Its files are collected on the disk that is to have them, which may be a volume.
+// target is a shared path (app data that outlasts releases) being restored. Files are staged on the destination disk or volume.
 type target struct {
 	Path
-	declared bool // the sender has named it as a shared path
-	isSeeded SeedTest
+	declared bool // the sender listed it as a shared path
+	isSeeded SeededFunc
 
 	projectDir string
-	into       *rights.Folder // the path itself if it is a folder, or else the folder that is to have it
-	base       string         // its name there; "." if it is that folder
-	staging    string         // a name in into
-	root       *os.Root       // of staging; nil if the server has data of its own
-	differs    bool           // that data lacks a file of the snapshot
+	destDir    *rights.Folder // the path itself if it is a folder, otherwise its parent
+	base       string         // the path's name in destDir; "." if it is destDir
+	staging    string         // name of the staging folder in destDir
+	root       *os.Root       // the opened staging folder; nil if the server already has data
+	differs    bool           // the existing data lacks a file from the snapshot
 	err        error
 }
 
-// open finds the place of the path. number keeps the staging folders of two targets apart.
-func (t *target) open(top *rights.Folder, number int) {
-	t.projectDir, t.staging = filepath.Join(top.Path(), t.Project), fmt.Sprint(stagingPrefix, "-", number)
-	parent, err := top.MakeAll(path.Dir(path.Join(t.Project, t.Name)), 0o755, -1, -1)
+// openDest opens the destination and, if it has no data, a staging folder. id makes the staging folder's name unique.
+func (t *target) openDest(sharedDir *rights.Folder, id int) {
+	t.projectDir, t.staging = filepath.Join(sharedDir.Path(), t.Project), fmt.Sprint(stagingPrefix, "-", id)
+	parent, err := sharedDir.MkdirAll(path.Dir(path.Join(t.Project, t.Name)), 0o755, -1, -1)
 	if t.err = err; err != nil {
 		return
 	}
 	defer parent.Close()
-	isLink := parent.Leads(path.Base(t.Name)) != ""
+	isLink := parent.LinkTarget(path.Base(t.Name)) != ""
 	t.base = "."
-	if t.into, err = parent.Below(path.Base(t.Name)); err != nil {
-		if t.into, t.base, t.err = parent.Resolve(path.Base(t.Name)); t.err != nil {
-			t.into = nil
+	if t.destDir, err = parent.OpenFolder(path.Base(t.Name)); err != nil {
+		if t.destDir, t.base, t.err = parent.Resolve(path.Base(t.Name)); t.err != nil {
+			t.destDir = nil
 			return
 		}
 	}
-	if _, err := t.into.Stat(t.base); err != nil && isLink { // a new folder there would hide the disk when it returns
-		t.err = fmt.Errorf("it is a link to %s, which does not exist; mount that disk, or remove the link", parent.Leads(path.Base(t.Name)))
+	if _, err := t.destDir.Stat(t.base); err != nil && isLink { // a new folder there would conflict with the unmounted disk
+		t.err = fmt.Errorf("it is a link to %s, which does not exist; mount that disk, or remove the link",
+			parent.LinkTarget(path.Base(t.Name)))
 	} else if !t.hasData() {
 		t.err = t.openStaging()
 	}
@@ -59,10 +60,10 @@ func (t *target) open(top *rights.Folder, number int) {
 func (t *target) hasData() bool { return HasData(t.projectDir, t.Name, t.isSeeded) }
 
 func (t *target) openStaging() error {
-	if err := errors.Join(t.into.RemoveAll(t.staging), t.into.Make(t.staging, 0o700, -1, -1)); err != nil {
+	if err := errors.Join(t.destDir.RemoveAll(t.staging), t.destDir.Mkdir(t.staging, 0o700, -1, -1)); err != nil {
 		return err
 	}
-	staging, err := t.into.Below(t.staging)
+	staging, err := t.destDir.OpenFolder(t.staging)
 	if err != nil {
 		return err
 	}
@@ -71,8 +72,8 @@ func (t *target) openStaging() error {
 	return err
 }
 
-// add takes one entry. After a failure the rest of the path is skipped, and the other paths go on.
-func (t *target) add(rel string, h *tar.Header, body io.Reader) {
+// addEntry handles one archive entry. After an error the rest of this target is skipped; other targets are unaffected.
+func (t *target) addEntry(rel string, h *tar.Header, body io.Reader) {
 	name := path.Clean(t.base + strings.TrimPrefix(rel, t.Name))
 	switch {
 	case t.err != nil:
@@ -82,27 +83,26 @@ func (t *target) add(rel string, h *tar.Header, body io.Reader) {
 			t.err = errors.New("it is a folder on this server, and a file in the snapshot; remove the folder")
 		}
 	case t.root == nil:
-		t.differs = t.differs || !t.isPresent(name, h)
+		t.differs = t.differs || !t.hasMatchingEntry(name, h)
 	case name != ".":
-		t.err = t.write(name, h, body)
+		t.err = t.stageEntry(name, h, body)
 	}
 }
 
-// isPresent reports whether the server has an entry as it is in the snapshot.
-func (t *target) isPresent(name string, h *tar.Header) bool {
+func (t *target) hasMatchingEntry(name string, h *tar.Header) bool {
 	if h.Typeflag == tar.TypeDir {
 		return true
 	}
-	in, err := t.into.Below(path.Dir(name))
+	dir, err := t.destDir.OpenFolder(path.Dir(name))
 	if err != nil {
 		return false
 	}
-	defer in.Close()
-	st, err := in.Stat(path.Base(name))
+	defer dir.Close()
+	st, err := dir.Stat(path.Base(name))
 	return err == nil && (h.Typeflag == tar.TypeSymlink || st.Size == h.Size && (h.Size == 0 || st.Mtim.Sec == h.ModTime.Unix()))
 }
 
-func (t *target) write(name string, h *tar.Header, body io.Reader) (err error) {
+func (t *target) stageEntry(name string, h *tar.Header, body io.Reader) (err error) {
 	mode := fs.FileMode(h.Mode).Perm()
 	switch h.Typeflag {
 	case tar.TypeDir:
@@ -122,8 +122,7 @@ func (t *target) write(name string, h *tar.Header, body io.Reader) (err error) {
 	return err
 }
 
-// commit moves the collected files in, and sets the state.
-func (t *target) commit() {
+func (t *target) commitStaged() {
 	switch {
 	case t.err != nil:
 	case t.root == nil && !t.differs:
@@ -131,24 +130,24 @@ func (t *target) commit() {
 	case t.root == nil || t.hasData(): // an app may have written meanwhile
 		t.State = Kept
 	default:
-		if t.err = t.into.Sync(); t.err == nil {
-			t.err = errors.Join(mergeFolder(t.into, t.staging, t.into, "."), t.into.Sync())
+		if t.err = t.destDir.Sync(); t.err == nil {
+			t.err = errors.Join(mergeFolder(t.destDir, t.staging, t.destDir, "."), t.destDir.Sync())
 		}
 		t.State = Restored
 	}
 	if t.err != nil {
-		t.State, t.Why = Failed, t.err.Error()
+		t.State, t.Reason = Failed, t.err.Error()
 	}
 }
 
-// mergeFolder moves the entries of one folder into another. Files that are in the way came with a release.
+// mergeFolder moves the entries of one folder into another. Any files that it overwrites came from a release.
 func mergeFolder(fromParent *rights.Folder, fromName string, toParent *rights.Folder, toName string) error {
-	from, err := fromParent.Below(fromName)
+	from, err := fromParent.OpenFolder(fromName)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	to, err := toParent.Below(toName)
+	to, err := toParent.OpenFolder(toName)
 	if err != nil {
 		return err
 	}
@@ -164,17 +163,17 @@ func mergeFolder(fromParent *rights.Folder, fromName string, toParent *rights.Fo
 	return err
 }
 
-func isFolder(in *rights.Folder, name string) bool {
-	st, err := in.Stat(name)
+func isFolder(dir *rights.Folder, name string) bool {
+	st, err := dir.Stat(name)
 	return err == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR
 }
 
 func (t *target) close() {
 	if t.root != nil {
 		t.root.Close()
-		_ = t.into.RemoveAll(t.staging) // the next restore removes it, and nothing takes it for data
+		_ = t.destDir.RemoveAll(t.staging) // a leftover never counts as data, and the next restore removes it
 	}
-	if t.into != nil {
-		t.into.Close()
+	if t.destDir != nil {
+		t.destDir.Close()
 	}
 }

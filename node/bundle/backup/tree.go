@@ -22,40 +22,40 @@ import (
 	"meshnode/store/spec"
 )
 
-// treeWriter adds a folder that an app may change meanwhile.
+// treeWriter archives a folder that an app may be modifying at the same time.
 type treeWriter struct {
 	*Writer
 	Tree
-	top           string // the name of the folder in the snapshot
-	scratch       string // a folder for copies of databases
+	rootName      string // the folder's name in the snapshot
+	tempDir       string // for copies of databases
 	users, groups map[uint32]string
 }
 
-// Tree is a project's shared folder.
+// Tree is a project's shared folder, which holds the data that outlasts releases.
 type Tree struct {
 	Dir string
-	// Paths are its shared paths. A link there, or on the way there, stands for what it leads to.
+	// Paths are the shared paths in Dir. Symlinks at these paths or at their ancestors are followed.
 	Paths []string
-	// IsSeeded leaves out the shared paths that hold only files of a release. It may be nil.
-	IsSeeded SeedTest
+	// IsSeeded, if non-nil, is used to skip shared paths that hold only files copied from a release.
+	IsSeeded SeededFunc
 }
 
-// AddTree adds a folder under a name, unless it does not exist. Sockets, pipes and devices hold no data, and are left out.
+// AddTree archives tree under name, if the folder exists. Sockets, FIFOs and devices hold no data and are skipped.
 func (w *Writer) AddTree(tree Tree, name string) error {
-	in, err := rights.OpenFolder(tree.Dir, 0)
-	if _, absent := rights.Lstat(tree.Dir); errors.Is(absent, fs.ErrNotExist) {
+	dir, err := rights.OpenFolder(tree.Dir, 0)
+	if _, statErr := rights.Lstat(tree.Dir); errors.Is(statErr, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
 		w.AddMissing(fmt.Sprintf("%s: %v", name, err))
 		return nil
 	}
-	defer in.Close()
-	t := treeWriter{Writer: w, Tree: tree, top: name, scratch: filepath.Dir(tree.Dir), users: make(map[uint32]string),
+	defer dir.Close()
+	t := treeWriter{Writer: w, Tree: tree, rootName: name, tempDir: filepath.Dir(tree.Dir), users: make(map[uint32]string),
 		groups: make(map[uint32]string)}
-	return t.addFolder(in, name)
+	return t.addFolder(dir, name)
 }
 
-func (t treeWriter) header(name string, kind byte, st unix.Stat_t) *tar.Header {
+func (t treeWriter) newHeader(name string, kind byte, st unix.Stat_t) *tar.Header {
 	if _, known := t.users[st.Uid]; !known {
 		t.users[st.Uid] = ""
 		if u, err := user.LookupId(strconv.Itoa(int(st.Uid))); err == nil {
@@ -72,80 +72,80 @@ func (t treeWriter) header(name string, kind byte, st unix.Stat_t) *tar.Header {
 		Uid: int(st.Uid), Gid: int(st.Gid), Uname: t.users[st.Uid], Gname: t.groups[st.Gid]}
 }
 
-func (t treeWriter) addFolder(in *rights.Folder, name string) error {
-	st, err := in.Stat(".")
+func (t treeWriter) addFolder(dir *rights.Folder, name string) error {
+	st, err := dir.Stat(".")
 	if err == nil {
-		err = t.Add(t.header(name+"/", tar.TypeDir, st), nil)
+		err = t.Add(t.newHeader(name+"/", tar.TypeDir, st), nil)
 	}
 	if err != nil {
 		return err
 	}
-	names, err := in.Names()
+	names, err := dir.Names()
 	slices.Sort(names) // a database comes before its journals
 	added := make(map[string]bool)
 	for _, entry := range names {
-		rel := strings.TrimPrefix(name+"/"+entry, t.top+"/")
-		isSeed := t.IsSeeded != nil && slices.Contains(t.Paths, rel) && !HasData(t.Dir, rel, t.IsSeeded)
-		if added[entry] || isForeign(entry) || isSeed {
+		rel := strings.TrimPrefix(name+"/"+entry, t.rootName+"/")
+		onlySeeded := t.IsSeeded != nil && slices.Contains(t.Paths, rel) && !HasData(t.Dir, rel, t.IsSeeded)
+		if added[entry] || isSystemEntry(entry) || onlySeeded {
 			continue
 		}
-		var failed error
-		if in.Leads(entry) != "" && slices.ContainsFunc(t.Paths, func(path string) bool { return spec.Within(path, rel) }) {
-			failed = t.addLinked(in, entry, name+"/"+entry)
-		} else if failed = t.addEntry(in, entry, name+"/"+entry, added); errors.Is(failed, fs.ErrNotExist) {
-			failed = nil // the app has removed it
+		var addErr error
+		if dir.LinkTarget(entry) != "" && slices.ContainsFunc(t.Paths, func(path string) bool { return spec.Within(path, rel) }) {
+			addErr = t.addLinkTarget(dir, entry, name+"/"+entry)
+		} else if addErr = t.addEntry(dir, entry, name+"/"+entry, added); errors.Is(addErr, fs.ErrNotExist) {
+			addErr = nil // deleted by the app since the listing
 		}
 		if t.err != nil {
 			return t.err
-		} else if failed != nil {
-			t.AddMissing(fmt.Sprintf("%s/%s: %v", name, entry, failed))
+		} else if addErr != nil {
+			t.AddMissing(fmt.Sprintf("%s/%s: %v", name, entry, addErr))
 		}
 	}
 	return err
 }
 
-// addLinked adds what a link leads to. It fails if that is missing, as on a disk that is not mounted.
-func (t treeWriter) addLinked(in *rights.Folder, entry, name string) error {
-	if below, err := in.Below(entry); err == nil {
-		defer below.Close()
-		return t.addFolder(below, name)
+// addLinkTarget archives a symlink's target. It fails if the target is missing, for example on an unmounted disk.
+func (t treeWriter) addLinkTarget(dir *rights.Folder, entry, name string) error {
+	if subdir, err := dir.OpenFolder(entry); err == nil {
+		defer subdir.Close()
+		return t.addFolder(subdir, name)
 	}
-	at, base, err := in.Resolve(entry)
+	parent, base, err := dir.Resolve(entry)
 	if err != nil {
 		return err
 	}
-	defer at.Close()
-	return t.addRegular(at, base, name, make(map[string]bool))
+	defer parent.Close()
+	return t.addRegular(parent, base, name, make(map[string]bool))
 }
 
-func (t treeWriter) addEntry(in *rights.Folder, entry, name string, added map[string]bool) error {
-	st, err := in.Stat(entry)
+func (t treeWriter) addEntry(dir *rights.Folder, entry, name string, added map[string]bool) error {
+	st, err := dir.Stat(entry)
 	if err != nil {
 		return err
 	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFLNK:
-		h := t.header(name, tar.TypeSymlink, st)
-		h.Linkname = in.Leads(entry)
-		if to := filepath.Clean(h.Linkname); filepath.IsAbs(to) && !spec.Within(to, t.Dir) {
-			t.Note("%s is a link to %s, and only the link is saved", name, to)
+		h := t.newHeader(name, tar.TypeSymlink, st)
+		h.Linkname = dir.LinkTarget(entry)
+		if dest := filepath.Clean(h.Linkname); filepath.IsAbs(dest) && !spec.Within(dest, t.Dir) {
+			t.AddWarning("%s is a link to %s, and only the link is saved", name, dest)
 		}
 		return t.Add(h, nil)
 	case unix.S_IFDIR:
-		below, err := in.Below(entry)
+		subdir, err := dir.OpenFolder(entry)
 		if err != nil {
 			return err
 		}
-		defer below.Close()
-		return t.addFolder(below, name)
+		defer subdir.Close()
+		return t.addFolder(subdir, name)
 	case unix.S_IFREG:
-		return t.addRegular(in, entry, name, added)
+		return t.addRegular(dir, entry, name, added)
 	}
 	return nil
 }
 
-func (t treeWriter) addRegular(in *rights.Folder, entry, name string, added map[string]bool) error {
-	file, err := in.Open(entry)
+func (t treeWriter) addRegular(dir *rights.Folder, entry, name string, added map[string]bool) error {
+	file, err := dir.Open(entry)
 	if err != nil {
 		return err
 	}
@@ -154,29 +154,29 @@ func (t treeWriter) addRegular(in *rights.Folder, entry, name string, added map[
 	if err := unix.Fstat(int(file.Fd()), &st); err != nil {
 		return err
 	}
-	switch h := t.header(name, tar.TypeReg, st); {
+	switch h := t.newHeader(name, tar.TypeReg, st); {
 	case !IsSQLite(file):
 		return t.addFile(file, h)
-	case in.Leads(entry) != "": // a link of the app's user, so its journals cannot be found
+	case dir.LinkTarget(entry) != "": // a symlink owned by the app's user, so the journals cannot be located
 		t.AddMissing(fmt.Sprintf("a safe copy of %s, which is a link to a database; link its folder instead", name))
 		return t.addFile(file, h)
 	default:
-		return t.addDatabase(in, file, entry, h, added)
+		return t.addDatabase(dir, file, entry, h, added)
 	}
 }
 
-// addFile writes as many bytes as the file has at the beginning, whatever the app does meanwhile.
+// addFile writes exactly the file's initial size, padding with zeros if the app truncates it during the copy.
 func (t treeWriter) addFile(file *os.File, h *tar.Header) error {
 	before, err := file.Stat()
 	if err != nil {
 		return err
 	}
 	h.Size = before.Size()
-	if err := t.Add(h, io.MultiReader(io.NewSectionReader(file, 0, h.Size), zeros{})); err != nil {
+	if err := t.Add(h, io.MultiReader(io.NewSectionReader(file, 0, h.Size), zeroReader{})); err != nil {
 		return err
 	}
 	if hasChanged(file, before) {
-		t.Note("%s changed while it was saved, and its copy may be incomplete", h.Name)
+		t.AddWarning("%s changed while it was saved, and its copy may be incomplete", h.Name)
 	}
 	return nil
 }
@@ -186,9 +186,9 @@ func hasChanged(file *os.File, before fs.FileInfo) bool {
 	return err != nil || after.Size() != before.Size() || !after.ModTime().Equal(before.ModTime())
 }
 
-type zeros struct{}
+type zeroReader struct{}
 
-func (zeros) Read(b []byte) (int, error) {
+func (zeroReader) Read(b []byte) (int, error) {
 	clear(b)
 	return len(b), nil
 }

@@ -1,7 +1,6 @@
-// Package advertise chooses the IP address that a server tells the others, and corrects it while the node runs. DESIGN.md has
-// the rules.
+// Package advertise chooses the IP address that a server advertises to its peers, and corrects it while the node runs. See DESIGN.md.
 //
-// Read host.go (the choice at the start), evidence.go (when to change), follower.go (the loop), then kernel_linux.go.
+// Read host.go (the choice at startup), evidence.go (when to change), monitor.go (the loop), then kernel_linux.go.
 //
-// Concurrency: a Host is immutable. A Follower may be used by several goroutines; its Run blocks until the context ends.
+// Concurrency: a Host is immutable. A Monitor is safe for concurrent use; its Run blocks until the context ends.
 package advertise

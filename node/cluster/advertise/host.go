@@ -21,23 +21,21 @@ type Address struct {
 // Host lists a server's addresses in the kernel's order, without floating and link-local ones.
 type Host []Address
 
-// isGuestBridge reports whether the address belongs to a network of containers or virtual machines. Other servers often have
-// the same one.
-func (a Address) isGuestBridge() bool {
+// isVirtualBridge reports whether a belongs to a container or VM network. Other servers often have the same address.
+func (a Address) isVirtualBridge() bool {
 	names := []string{"docker", "br-", "podman", "cni", "virbr", "lxcbr", "lxdbr", "incusbr", "vboxnet", "vmnet", "veth",
 		"flannel", "cali", "vxlan.calico", "tunl", "cilium_", "weave", "kube-", "nodelocaldns"}
 	return !a.Default && slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(a.Interface, name) })
 }
 
-// isPoor reports whether the address is a last resort.
-func (a Address) isPoor() bool { return a.Down || a.Expiring || a.isGuestBridge() }
+func (a Address) isLastResort() bool { return a.Down || a.Expiring || a.isVirtualBridge() }
 
 func (a Address) isPublic() bool { return dns.IsPublic(a.Prefix.Addr()) }
 
-// compare puts the better address first.
-func compare(a, b Address) int {
+// compareAddresses sorts the better address first. The flaws are listed from worst to mildest.
+func compareAddresses(a, b Address) int {
 	flaws := func(a Address) []bool {
-		return []bool{a.Down, a.isGuestBridge(), a.Expiring, a.isPublic(), a.Prefix.Addr().Is6(), !a.Default, a.Prefix.IsSingleIP()}
+		return []bool{a.Down, a.isVirtualBridge(), a.Expiring, a.isPublic(), a.Prefix.Addr().Is6(), !a.Default, a.Prefix.IsSingleIP()}
 	}
 	return slices.CompareFunc(flaws(a), flaws(b), func(x, y bool) int {
 		switch {
@@ -50,28 +48,29 @@ func compare(a, b Address) int {
 	})
 }
 
-// findBest returns the best address that matches, or the zero value.
 func (h Host) findBest(matches func(Address) bool) netip.Addr {
 	found := slices.DeleteFunc(slices.Clone(h), func(a Address) bool { return a.Down || !matches(a) })
 	if len(found) == 0 {
 		return netip.Addr{}
 	}
-	return slices.MinFunc(found, compare).Prefix.Addr()
+	return slices.MinFunc(found, compareAddresses).Prefix.Addr()
 }
 
-// ListGood returns the addresses that are no last resort, the best first.
+// ListGood returns the addresses that are suitable for advertising, best first.
 func (h Host) ListGood() (good []netip.Addr) {
-	for _, a := range slices.SortedStableFunc(slices.Values(h), compare) {
-		if !a.isPoor() {
+	for _, a := range slices.SortedStableFunc(slices.Values(h), compareAddresses) {
+		if !a.isLastResort() {
 			good = append(good, a.Prefix.Addr())
 		}
 	}
 	return good
 }
 
-func (h Host) findGood() netip.Addr { return h.findBest(func(a Address) bool { return !a.isPoor() }) }
+func (h Host) findGood() netip.Addr {
+	return h.findBest(func(a Address) bool { return !a.isLastResort() })
+}
 
-func (h Host) find(ip netip.Addr) (Address, bool) {
+func (h Host) findByIP(ip netip.Addr) (Address, bool) {
 	i := slices.IndexFunc(h, func(a Address) bool { return a.Prefix.Addr() == ip })
 	if i < 0 {
 		return Address{}, false
@@ -79,62 +78,62 @@ func (h Host) find(ip netip.Addr) (Address, bool) {
 	return h[i], true
 }
 
-// Has reports whether ip is an address of this server, and no floating one.
+// Has reports whether ip is a non-floating address of this server.
 func (h Host) Has(ip netip.Addr) bool {
-	_, ok := h.find(ip)
+	_, ok := h.findByIP(ip)
 	return ok || ip.IsLoopback()
 }
 
-// findNeighbour returns a good address in the network of ip, or the zero value.
-func (h Host) findNeighbour(ip netip.Addr) netip.Addr {
-	return h.findBest(func(a Address) bool { return !a.isPoor() && a.Prefix.Contains(ip) })
+func (h Host) findGoodInSubnet(ip netip.Addr) netip.Addr {
+	return h.findBest(func(a Address) bool { return !a.isLastResort() && a.Prefix.Contains(ip) })
 }
 
-// findLasting returns the address to advertise in place of a connection's local one, or the zero value. The kernel prefers temporary
+// findStable returns the address to advertise in place of a connection's local one, or the zero value. The kernel prefers temporary
 // IPv6 addresses as the source, and may pick a floating one.
-func (h Host) findLasting(local netip.Addr) netip.Addr {
-	a, ok := h.find(local)
+func (h Host) findStable(local netip.Addr) netip.Addr {
+	a, ok := h.findByIP(local)
 	switch {
 	case !ok:
-		return h.findNeighbour(local)
+		return h.findGoodInSubnet(local)
 	case a.Expiring:
-		return cmp.Or(h.findNeighbour(local), h.findBest(func(b Address) bool {
+		return cmp.Or(h.findGoodInSubnet(local), h.findBest(func(b Address) bool {
 			return !b.Expiring && b.Interface == a.Interface && b.Prefix.Addr().Is6() == local.Is6() && b.isPublic() == a.isPublic()
 		}), local)
 	}
 	return local
 }
 
-// Route is the way to a join address.
+// Route is the source and destination of the route to a join address.
 type Route struct{ From, To netip.Addr }
 
-// Start is what a starting node knows.
-type Start struct {
-	Stored  netip.Addr     // Stored is the address of the last run, if any.
-	Member  bool           // Member means that the server belongs to a cluster.
-	NewJoin bool           // NewJoin means that -join has changed since the address was stored.
-	Routes  func() []Route // Routes may wait for DNS, so it is called only where it matters.
+// Startup is the input to Choose.
+type Startup struct {
+	Stored      netip.Addr     // Stored is the address of the last run, if any.
+	Member      bool           // Member means that the server belongs to a cluster.
+	JoinChanged bool           // JoinChanged means that -join has changed since the address was stored.
+	Routes      func() []Route // Routes may block on DNS, so it is called only when needed.
 }
 
-// Choose returns the address to start with.
-func (h Host) Choose(s Start) netip.Addr {
-	held := h.Has(s.Stored)
-	if held && !s.NewJoin {
+// Choose returns the address to advertise at startup.
+func (h Host) Choose(s Startup) netip.Addr {
+	hasStored := h.Has(s.Stored)
+	if hasStored && !s.JoinChanged {
 		return s.Stored
 	}
-	awaited := s.Member && s.Stored.IsValid() && !held
+	// A member that lacks its stored address ignores route sources: a tunnel that is down looks like a route via the public interface.
+	lostStored := s.Member && s.Stored.IsValid() && !hasStored
 	for _, r := range s.Routes() {
-		if _, own := h.find(r.To); own {
+		if _, isLocal := h.findByIP(r.To); isLocal {
 			return r.To
 		}
-		if ip := h.findLasting(r.From); ip.IsValid() && !awaited {
+		if ip := h.findStable(r.From); ip.IsValid() && !lostStored {
 			return ip
 		}
 	}
 	switch {
-	case awaited:
-		return cmp.Or(h.findNeighbour(s.Stored), s.Stored)
-	case held:
+	case lostStored:
+		return cmp.Or(h.findGoodInSubnet(s.Stored), s.Stored)
+	case hasStored:
 		return s.Stored
 	}
 	return cmp.Or(h.findBest(func(Address) bool { return true }), netip.AddrFrom4([4]byte{127, 0, 0, 1}))

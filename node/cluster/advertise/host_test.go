@@ -45,7 +45,7 @@ func TestChoose(t *testing.T) {
 		"another join address": {host: both, stored: "100.64.0.3", newJoin: true, from: "192.0.2.3", to: "192.0.2.1", want: "192.0.2.3"},
 		"no member yet":        {host: public, stored: "100.64.0.3", fresh: true, want: "192.0.2.3"},
 	} {
-		got := parseHost(c.host).Choose(Start{Stored: parseIP(c.stored), Member: !c.fresh, NewJoin: c.newJoin,
+		got := parseHost(c.host).Choose(Startup{Stored: parseIP(c.stored), Member: !c.fresh, JoinChanged: c.newJoin,
 			Routes: func() []Route { return []Route{{From: parseIP(c.from), To: parseIP(c.to)}} }})
 		if got != parseIP(c.want) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)

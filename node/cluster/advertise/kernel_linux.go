@@ -38,35 +38,36 @@ func ReadHost() (Host, error) {
 	uplink := readDefaultInterface()
 	var host Host
 	for _, m := range replies {
-		r, ok := parseRecord(m)
-		i := slices.IndexFunc(links, func(l net.Interface) bool { return l.Index == r.index })
-		if !ok || i < 0 || r.flags&unix.IFA_F_TENTATIVE != 0 || r.mayFloat() && address.IsFloating(r.prefix.Addr()) {
+		a, ok := parseAddrMessage(m)
+		i := slices.IndexFunc(links, func(l net.Interface) bool { return l.Index == a.index })
+		if !ok || i < 0 || a.flags&unix.IFA_F_TENTATIVE != 0 || a.mayBeFloating() && address.IsFloating(a.prefix.Addr()) {
 			continue
 		}
-		temporary := r.prefix.Addr().Is6() && r.flags&unix.IFA_F_TEMPORARY != 0 // for IPv4 this bit means "secondary"
-		host = append(host, Address{Prefix: r.prefix, Interface: links[i].Name, Down: links[i].Flags&net.FlagUp == 0,
-			Default: links[i].Name == uplink, Expiring: temporary || r.flags&unix.IFA_F_DEPRECATED != 0})
+		temporary := a.prefix.Addr().Is6() && a.flags&unix.IFA_F_TEMPORARY != 0 // for IPv4 this bit means "secondary"
+		host = append(host, Address{Prefix: a.prefix, Interface: links[i].Name, Down: links[i].Flags&net.FlagUp == 0,
+			Default: links[i].Name == uplink, Expiring: temporary || a.flags&unix.IFA_F_DEPRECATED != 0})
 	}
 	return host, nil
 }
 
-// record is the kernel's message about one address.
-type record struct {
+type addrMessage struct {
 	prefix netip.Prefix
 	index  int
 	flags  byte
 }
 
-func (r record) mayFloat() bool { return r.prefix.IsSingleIP() && r.flags&unix.IFA_F_PERMANENT == 0 }
+func (a addrMessage) mayBeFloating() bool {
+	return a.prefix.IsSingleIP() && a.flags&unix.IFA_F_PERMANENT == 0
+}
 
-// parseRecord reads a struct ifaddrmsg and its attributes. It reports false for an address that no other server could use.
-func parseRecord(m netlink.Message) (record, bool) {
+// parseAddrMessage reads a struct ifaddrmsg and its attributes. It reports false for an address that no other server could use.
+func parseAddrMessage(m netlink.Message) (addrMessage, bool) {
 	if len(m.Data) < unix.SizeofIfAddrmsg {
-		return record{}, false
+		return addrMessage{}, false
 	}
 	d, err := netlink.NewAttributeDecoder(m.Data[unix.SizeofIfAddrmsg:])
 	if err != nil {
-		return record{}, false
+		return addrMessage{}, false
 	}
 	var ip netip.Addr
 	for d.Next() {
@@ -75,8 +76,8 @@ func parseRecord(m netlink.Message) (record, bool) {
 			ip, _ = netip.AddrFromSlice(d.Bytes())
 		}
 	}
-	r := record{prefix: netip.PrefixFrom(ip, int(m.Data[1])), flags: m.Data[2], index: int(binary.NativeEndian.Uint32(m.Data[4:]))}
-	return r, ip.IsGlobalUnicast()
+	a := addrMessage{prefix: netip.PrefixFrom(ip, int(m.Data[1])), flags: m.Data[2], index: int(binary.NativeEndian.Uint32(m.Data[4:]))}
+	return a, ip.IsGlobalUnicast()
 }
 
 // maxRouteBytes bounds the search for the default route: a router's table has a million lines.
@@ -98,30 +99,30 @@ func readDefaultInterface() string {
 	return ""
 }
 
-// watchHost calls changed once it listens, and then whenever the addresses may have changed, until ctx ends.
-func watchHost(ctx context.Context, changed func()) error {
+// watchHost calls onChange once after subscribing, and then whenever the addresses may have changed, until ctx ends.
+func watchHost(ctx context.Context, onChange func()) error {
 	conn, err := netlink.Dial(unix.NETLINK_ROUTE, &netlink.Config{Groups: unix.RTMGRP_IPV4_IFADDR | unix.RTMGRP_IPV6_IFADDR})
 	if err != nil {
 		return fmt.Errorf("open a netlink socket: %w", err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	changed()
+	onChange()
 	for {
 		messages, err := conn.Receive()
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, unix.ENOBUFS), slices.ContainsFunc(messages, isNews): // ENOBUFS: the kernel has dropped messages
-			changed()
+		case errors.Is(err, unix.ENOBUFS), slices.ContainsFunc(messages, isRelevantChange): // ENOBUFS: the kernel has dropped messages
+			onChange()
 		case err != nil:
 			return fmt.Errorf("read the changes of addresses: %w", err)
 		}
 	}
 }
 
-// isNews is false for the constant renewals of floating addresses, and for the link-local addresses of containers' interfaces.
-func isNews(m netlink.Message) bool {
-	r, ok := parseRecord(m)
-	return ok && (m.Header.Type == unix.RTM_DELADDR || !r.mayFloat() || r.flags&unix.IFA_F_DEPRECATED == 0)
+// isRelevantChange filters out the constant renewals of floating addresses and the link-local addresses of containers.
+func isRelevantChange(m netlink.Message) bool {
+	a, ok := parseAddrMessage(m)
+	return ok && (m.Header.Type == unix.RTM_DELADDR || !a.mayBeFloating() || a.flags&unix.IFA_F_DEPRECATED == 0)
 }

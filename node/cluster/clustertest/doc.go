@@ -1,4 +1,4 @@
-// Package clustertest has a configuration for tests: that of a server which leads a cluster of its own, without a network.
+// Package clustertest provides tests with the store of a single-server cluster that needs no network.
 //
-// Concurrency: as the store that it returns.
+// Concurrency: the rules of store.Store apply.
 package clustertest

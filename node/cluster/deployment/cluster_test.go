@@ -14,39 +14,39 @@ import (
 	"meshnode/store/spec"
 )
 
-// tick is how much time one round of a simulated cluster takes.
+// tick is the duration of one simulation round.
 const tick = time.Second
 
-// simCluster is the real state machine and planners, with servers that are simulated. Each has one worker of an app.
+// simCluster runs the real state machine and planners against simulated servers, each with at most one worker per app.
 type simCluster struct {
 	t       *testing.T
 	rand    *rand.Rand
 	machine *fsm.Machine
 	servers []*simServer
-	memory  *Memory
+	memory  *Tracker
 	now     time.Duration
 	broken  map[string]string // by app and version: the server on which it fails, or "all"
-	ended   map[string]int    // by version and, for a step of every server, server: how often the step has ended well
-	running map[string]bool   // the same keys: the step has a process
+	ended   map[string]int    // successful step runs, by "version/release/" plus the server if the step runs on all
+	running map[string]bool   // steps with a live process, by the same keys
 }
 
 type simServer struct {
 	name, token string
 	down        time.Duration
-	seen        *spec.Cluster // the configuration that it has applied
+	seen        *spec.Cluster // last applied configuration
 	slots       map[string]*simSlot
 	started     map[string]uint64
 }
 
 type simSlot struct {
-	release uint64
-	state   string // starting, ready, running, ended, asleep or failed
-	key     string // of a step's run
-	left    int    // ticks
+	release   uint64
+	state     string // starting, ready, running, ended, asleep or failed
+	key       string // identifies a step's run; ends in "!" if it will fail
+	ticksLeft int
 }
 
 func newSimCluster(t *testing.T, seed uint64) *simCluster {
-	c := &simCluster{t: t, rand: rand.New(rand.NewPCG(seed, 47)), machine: fsm.New(nil), memory: new(Memory),
+	c := &simCluster{t: t, rand: rand.New(rand.NewPCG(seed, 47)), machine: fsm.New(nil), memory: new(Tracker),
 		broken: map[string]string{}, ended: map[string]int{}, running: map[string]bool{}}
 	for _, name := range []string{"a", "b", "c"} {
 		s := &simServer{name: name}
@@ -78,7 +78,7 @@ func (c *simCluster) reboot(s *simServer) {
 	s.slots, s.started, s.token, s.seen = map[string]*simSlot{}, map[string]uint64{}, fmt.Sprint(c.rand.Uint64()), c.state()
 }
 
-// project returns four apps and a migration in a version.
+// project returns a migration step and four apps at the given version. With stepTotal 0 the step runs on every server.
 func project(version int, stepTotal int) (apps []spec.App) {
 	for _, name := range []string{"migrate", "web", "api", "worker", "bot"} {
 		app := spec.App{Name: name, Command: []string{"node", name}, Dir: spec.InRelease, Env: map[string]string{"V": fmt.Sprint(version)}}
@@ -117,9 +117,9 @@ func (c *simCluster) propose(r Request) uint64 {
 	return c.state().Index
 }
 
-func wanting(apps []spec.App) (r Request) {
+func requestFor(apps []spec.App) (r Request) {
 	for _, app := range apps {
-		r.Apps = append(r.Apps, Wanted{App: app})
+		r.Apps = append(r.Apps, DesiredApp{App: app})
 	}
 	r.RunsSteps = true
 	return r
@@ -129,8 +129,8 @@ func (s *simServer) wants(app spec.App) bool {
 	return !app.Stopped && (app.Placement.Total == 0 || app.Placed[s.name] > 0)
 }
 
-// work lets a server follow the configuration for one tick, as node/workers does.
-func (c *simCluster) work(s *simServer) {
+// tickServer applies the configuration on a server for one tick, as node/workers does.
+func (c *simCluster) tickServer(s *simServer) {
 	if c.rand.IntN(4) > 0 { // else it lags
 		s.seen = c.state()
 	}
@@ -171,8 +171,8 @@ func (c *simCluster) beginStep(s *simServer, app spec.App, fails bool) {
 			key += "!"
 		}
 		s.started[app.Name], c.running[key] = app.Release, true
-		s.slots[app.Name] = &simSlot{release: app.Release, state: "running", key: key, left: c.rand.IntN(4)}
-	case !app.StepIsDue(s.name):
+		s.slots[app.Name] = &simSlot{release: app.Release, state: "running", key: key, ticksLeft: c.rand.IntN(4)}
+	case !app.IsStepDue(s.name):
 		s.slots[app.Name] = &simSlot{release: app.Release, state: "asleep"}
 	case app.MayClaimStep(s.name):
 		_ = c.apply(fsm.Command{Claim: &fsm.Claim{App: app.Name, Created: app.Created, Release: app.Release, Node: s.name, Token: s.token}})
@@ -180,7 +180,7 @@ func (c *simCluster) beginStep(s *simServer, app spec.App, fails bool) {
 }
 
 func (c *simCluster) runStep(slot *simSlot) {
-	if slot.left--; slot.left >= 0 {
+	if slot.ticksLeft--; slot.ticksLeft >= 0 {
 		return
 	}
 	delete(c.running, slot.key)
@@ -222,27 +222,27 @@ func (s *simServer) report() *api.LocalStatus {
 func (c *simCluster) view() View {
 	v := View{Config: c.state(), Now: c.now}
 	for _, s := range c.servers {
-		one := Server{Name: s.name, Down: s.down}
+		server := Server{Name: s.name, Down: s.down}
 		if s.down == 0 {
-			one.Report = s.report()
+			server.Report = s.report()
 		}
-		v.Servers = append(v.Servers, one)
+		v.Servers = append(v.Servers, server)
 	}
 	return v
 }
 
-// lead does the leader's tasks for one tick. A command is lost with the given chance, as when the leader dies before its commit.
-func (c *simCluster) lead(loss float64) {
+// tickLeader runs the leader's tasks for one tick. Each command is lost with probability loss, as if the leader died before the commit.
+func (c *simCluster) tickLeader(loss float64) {
 	v := c.view()
 	var commands []fsm.Command
 	for _, app := range v.Config.Apps.All() {
-		commands = append(commands, placeOf(app, v)...)
+		commands = append(commands, planPlacement(app, v)...)
 		if app.Rollout.Open() {
-			commands = append(commands, turnOf(app, v)...)
+			commands = append(commands, planRollout(app, v)...)
 		}
 	}
 	for _, d := range v.Config.Deployments {
-		if d.Open() {
+		if d.IsOpen() {
 			for _, step := range Plan(d, v, c.memory) {
 				commands = append(commands, fsm.Command{Proceed: &step})
 			}
@@ -250,18 +250,18 @@ func (c *simCluster) lead(loss float64) {
 	}
 	for _, command := range commands {
 		if c.rand.Float64() < loss {
-			c.memory = new(Memory)
+			c.memory = new(Tracker)
 			return
 		}
-		_ = c.apply(command) // a conflict is planned anew
+		_ = c.apply(command) // after a conflict, the next tick plans again
 	}
 }
 
-func placeOf(app spec.App, v View) []fsm.Command {
+func planPlacement(app spec.App, v View) []fsm.Command {
 	var hosts []reconcile.Host
 	for _, s := range v.Servers {
 		if s.Down <= 7*tick && app.Placement.Allows(s.Name, "", nil) {
-			hosts = append(hosts, reconcile.Host{Name: s.Name, Away: s.Down > 0})
+			hosts = append(hosts, reconcile.Host{Name: s.Name, Unavailable: s.Down > 0})
 		}
 	}
 	placed := reconcile.Spread(app.Placement.Total, app.Placed, hosts)
@@ -271,7 +271,7 @@ func placeOf(app spec.App, v View) []fsm.Command {
 	return []fsm.Command{{Place: &fsm.Place{App: app.Name, PrevModified: app.Modified, Placed: placed}}}
 }
 
-func turnOf(app spec.App, v View) []fsm.Command {
+func planRollout(app spec.App, v View) []fsm.Command {
 	r := reconcile.Rolling{Turns: app.Rollout.Nodes, Leader: "a", Hold: app.Rollout.Hold, Wave: 2}
 	for _, s := range v.Servers {
 		peer := reconcile.Peer{Name: s.Name, Down: s.Down, Wave: 1, Limit: time.Hour}
@@ -290,27 +290,27 @@ func turnOf(app spec.App, v View) []fsm.Command {
 	return nil
 }
 
-// round is one tick of the whole cluster.
+// round advances the whole cluster by one tick.
 func (c *simCluster) round(loss float64) {
 	c.now += tick
 	for _, s := range c.servers {
 		if s.down > 0 {
 			s.down += tick
 		} else {
-			c.work(s)
+			c.tickServer(s)
 		}
 	}
-	c.lead(loss)
+	c.tickLeader(loss)
 }
 
-// finish runs the cluster until a deployment is over, and returns it.
-func (c *simCluster) finish(id uint64, each func()) spec.Deployment {
+// finish calls advance until the deployment has ended, and returns the deployment.
+func (c *simCluster) finish(id uint64, advance func()) spec.Deployment {
 	c.t.Helper()
 	for range 300 {
-		if d, _ := c.state().Deployment(id); !d.Open() {
+		if d, _ := c.state().Deployment(id); !d.IsOpen() {
 			return d
 		}
-		each()
+		advance()
 	}
 	d, _ := c.state().Deployment(id)
 	c.t.Fatalf("the deployment does not end: %+v", d)
@@ -322,7 +322,7 @@ func (c *simCluster) deploy(r Request) spec.Deployment {
 	return c.finish(c.propose(r), func() { c.round(0) })
 }
 
-// versions are the versions of the apps in the configuration, like "api=2 bot=2".
+// versions formats the configured version of each app, like "api=2 bot=2".
 func (c *simCluster) versions() string {
 	var all []string
 	for name, app := range c.state().Apps.All() {
@@ -335,7 +335,7 @@ func allAt(version int) string {
 	return fmt.Sprintf("api=%[1]d bot=%[1]d migrate=%[1]d web=%[1]d worker=%[1]d", version)
 }
 
-// runsOf counts the good ends of a version's step.
+// runsOf counts the successful runs of a version's step.
 func (c *simCluster) runsOf(version int) (runs int) {
 	for key, count := range c.ended {
 		if strings.HasPrefix(key, fmt.Sprint(version, "/")) {

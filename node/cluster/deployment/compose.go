@@ -8,34 +8,34 @@ import (
 	"meshnode/store/spec"
 )
 
-// Request is what an operator wants, after the node has checked and sealed the apps.
+// Request is an operator's deploy request, after the node has validated the apps and encrypted their secrets.
 type Request struct {
 	// Deployment has everything but the items.
 	Deployment spec.Deployment
-	Apps       []Wanted
-	// RunsSteps is false for a rollback and for a change of settings.
+	Apps       []DesiredApp
+	// RunsSteps enables steps (run-once apps, like migrations). It is false for rollbacks and settings changes.
 	RunsSteps bool
-	// AllowProductionSecrets is as in api.DeployRequest.
+	// AllowProductionSecrets lets the steps of a stage (a copy of a project) use the same secrets as production.
 	AllowProductionSecrets bool
 }
 
-// Wanted is one app of a Request.
-type Wanted struct {
-	App      spec.App
-	Renew    bool   // Renew asks for new workers even if nothing has changed.
-	Switches bool   // Switches is as in spec.Item.
-	Refusal  string // Refusal says why the app is left as it is.
+// DesiredApp is one app of a Request.
+type DesiredApp struct {
+	App        spec.App
+	Renew      bool   // Renew asks for new workers even if nothing has changed.
+	Switches   bool   // Switches means that the app only stops or starts, because one app replaces another.
+	SkipReason string // SkipReason, if set, is why the app is left unchanged.
 }
 
-// Activity is what an app's workers do on all servers together.
+// Activity summarizes an app's workers. Each field is true if it holds on any server.
 type Activity struct{ Ready, Alive, Ended, Failed bool }
 
-// ActivityOf sums up the servers' reports.
-func ActivityOf(app string, all map[string]api.LocalStatus) (a Activity) {
-	for _, l := range all {
-		a.Ended = a.Ended || l.Progress[app].Ended > 0
-		a.Failed = a.Failed || l.Progress[app].State == api.StateFailed
-		for _, w := range l.Workers {
+// SummarizeActivity computes an app's Activity from the servers' reports.
+func SummarizeActivity(app string, reports map[string]api.LocalStatus) (a Activity) {
+	for _, report := range reports {
+		a.Ended = a.Ended || report.Progress[app].Ended > 0
+		a.Failed = a.Failed || report.Progress[app].State == api.StateFailed
+		for _, w := range report.Workers {
 			a.Ready = a.Ready || w.App == app && (w.Status == api.WorkerReady || w.Status == api.WorkerStandby)
 			a.Alive = a.Alive || w.App == app && w.PID > 0
 		}
@@ -43,39 +43,38 @@ func ActivityOf(app string, all map[string]api.LocalStatus) (a Activity) {
 	return a
 }
 
-// ErrNoCanary says that no app of a request runs on every server.
+// ErrNoCanary means that a canary was requested, but no app qualifies: the app must run on every server.
 var ErrNoCanary = errors.New("no app can take a canary")
 
 // Compose returns the deployment for a request. It has no items if nothing would change.
-func Compose(r Request, c *spec.Cluster, all map[string]api.LocalStatus) (spec.Deployment, error) {
-	d, blocked := r.Deployment, ""
+func Compose(r Request, c *spec.Cluster, reports map[string]api.LocalStatus) (spec.Deployment, error) {
+	d, blockReason := r.Deployment, ""
 	for i, w := range r.Apps {
-		// A PM2 file may end with a program that is not restarted and never ends.
-		mayLast := i == len(r.Apps)-1 && d.Project == "" && w.App.Placement.Total != 1
-		item, changes := composeItem(w, c, ActivityOf(w.App.Name, all), r.RunsSteps, mayLast)
+		// The last app of a PM2 file may be long-running even though it is not restarted.
+		mayBeDaemon := i == len(r.Apps)-1 && d.Project == "" && w.App.Placement.Total != 1
+		item, changes := composeItem(w, c, SummarizeActivity(w.App.Name, reports), r.RunsSteps, mayBeDaemon)
 		switch {
-		case w.Refusal != "":
-			if item = (spec.Item{App: w.App.Name, State: spec.Skipped, Failure: spec.Failure{Why: w.Refusal}}); w.App.LooksLikeStep() {
-				blocked = w.App.Name + " has failed, which stands before it in the file"
+		case w.SkipReason != "":
+			if item = (spec.Item{App: w.App.Name, State: spec.Skipped, Failure: spec.Failure{Why: w.SkipReason}}); w.App.LooksLikeStep() {
+				blockReason = w.App.Name + " has failed, which stands before it in the file"
 			}
 		case !changes:
 			continue
-		case blocked != "":
-			item = spec.Item{App: w.App.Name, State: spec.Skipped, Failure: spec.Failure{Why: blocked}}
+		case blockReason != "":
+			item = spec.Item{App: w.App.Name, State: spec.Skipped, Failure: spec.Failure{Why: blockReason}}
 		}
 		d.Items = append(d.Items, item)
 	}
-	if d.Hold > 0 && (!chooseCanaries(&d) || !slices.ContainsFunc(r.Apps, func(w Wanted) bool { return w.App.Placement.Total == 0 })) {
+	if d.Hold > 0 && (!chooseCanaries(&d) || !slices.ContainsFunc(r.Apps, func(w DesiredApp) bool { return w.App.Placement.Total == 0 })) {
 		return d, ErrNoCanary
 	}
 	for i := range d.Items {
-		d.Items[i].Before = nil // the state machine takes its own
+		d.Items[i].Before = nil // the state machine fills this in itself
 	}
 	return d, nil
 }
 
-// composeItem decides how one app takes part, and reports whether it changes.
-func composeItem(w Wanted, c *spec.Cluster, now Activity, runsSteps, last bool) (item spec.Item, changes bool) {
+func composeItem(w DesiredApp, c *spec.Cluster, activity Activity, runsSteps, mayBeDaemon bool) (item spec.Item, changes bool) {
 	want := w.App
 	old, exists := c.Apps.Lookup(want.Name)
 	want.Standing = spec.Standing{Modified: old.Modified}
@@ -87,16 +86,16 @@ func composeItem(w Wanted, c *spec.Cluster, now Activity, runsSteps, last bool) 
 	}
 	switch {
 	case !exists || old.Stopped:
-	case old.Step.State != spec.Failed && (now.Ready || now.Ended || !old.Step.IsZero()):
+	case old.Step.State != spec.Failed && (activity.Ready || activity.Ended || !old.Step.IsZero()):
 		item.Condition = spec.Serving
 	default:
 		item.Condition = spec.Broken
 	}
-	item.Role = roleOf(want, old, now, last && (runsSteps || !exists))
+	item.Role = chooseRole(want, old, activity, mayBeDaemon && (runsSteps || !exists))
 	switch {
-	case item.Role.Runs():
-		settleStep(&item, c, now, runsSteps)
-	case want.Stopped && want.Restart.Off && !want.Job() && !old.Step.IsZero(): // without its record, start would run it
+	case item.Role.RunsStep():
+		decideStepRun(&item, c, activity, runsSteps)
+	case want.Stopped && want.Restart.Off && !want.Job() && !old.Step.IsZero(): // keep the step record, or `start` would run the step
 		if item.Role = spec.RoleIdleStep; old.Step.State == spec.Failed {
 			item.Condition = spec.Broken
 		}
@@ -105,8 +104,8 @@ func composeItem(w Wanted, c *spec.Cluster, now Activity, runsSteps, last bool) 
 	return item, changes
 }
 
-// roleOf tells steps from other programs that are not restarted.
-func roleOf(want, old spec.App, now Activity, last bool) spec.Role {
+// chooseRole distinguishes steps from other programs that are not restarted. An untried step may still turn out to be a daemon.
+func chooseRole(want, old spec.App, activity Activity, mayBeDaemon bool) spec.Role {
 	switch {
 	case !want.LooksLikeStep():
 		return ""
@@ -114,18 +113,19 @@ func roleOf(want, old spec.App, now Activity, last bool) spec.Role {
 		return spec.RoleStep
 	case old.Step.State == spec.Failed:
 		return spec.RoleUntriedStep
-	case now.Alive || len(old.Learned) > 0:
+	// already running, or known to listen on a port
+	case activity.Alive || len(old.Learned) > 0:
 		return ""
-	case now.Ended:
+	case activity.Ended:
 		return spec.RoleStep
-	case last: // no app waits for it
+	case mayBeDaemon: // no app waits for it
 		return ""
 	}
 	return spec.RoleUntriedStep
 }
 
-// settleStep decides whether a step runs: once for its files and settings, and again only after a failure.
-func settleStep(item *spec.Item, c *spec.Cluster, now Activity, runsSteps bool) {
+// decideStepRun decides whether a step runs: once per version of its files and settings, and again only after a failure.
+func decideStepRun(item *spec.Item, c *spec.Cluster, activity Activity, runsSteps bool) {
 	if item.Before == nil {
 		return
 	}
@@ -133,33 +133,32 @@ func settleStep(item *spec.Item, c *spec.Cluster, now Activity, runsSteps bool) 
 	if past, refused := c.Past(item.App, newest.Newest); refused {
 		newest = past.App
 	}
-	again := newest.SameProcess(*item.Want)
-	failed := newest.Step.State == spec.Failed || newest.Step.State == spec.Running || newest.Step.IsZero() && now.Failed
+	unchanged := newest.SameProcess(*item.Want)
+	failed := newest.Step.State == spec.Failed || newest.Step.State == spec.Running || newest.Step.IsZero() && activity.Failed
 	switch {
 	case !runsSteps:
 		item.Role = spec.RoleIdleStep
-	case again && failed:
+	case unchanged && failed:
 		item.Renew = true
 	case item.Renew:
-	case again && !newest.Step.IsZero() || !item.MakesRelease():
+	case unchanged && !newest.Step.IsZero() || !item.MakesRelease():
 		item.Role = spec.RoleIdleStep
 	}
 }
 
-// isIndependent reports whether an app may change while others do: it neither starts nor moves to other ports, which
-// another app may have to give up first.
+// isIndependent reports whether an app can change in parallel with others: it needs no port that another app may have to release first.
 func isIndependent(old, app spec.App) bool {
 	return app.Stopped || old.Name != "" && !old.Stopped && slices.Equal(old.Listen, app.Listen) && !mayRefuseClients(old)
 }
 
-// mayRefuseClients reports whether an app may hold a port by itself, which is closed while its worker is replaced. A
-// later app that connects at its start would fail then. At a port that the node holds, clients wait instead.
+// mayRefuseClients reports whether an app may bind its own port, which is closed while the worker is replaced. A later app that connects at
+// startup would then fail. On a port held by the node, clients wait instead.
 func mayRefuseClients(app spec.App) bool {
 	return app.Alone() && len(app.Listen)+len(app.Learned) == 0 && !app.Process.Fork && !app.Job()
 }
 
-// chooseCanaries holds the rollouts of the apps that run on every server. Other running apps keep their release until the promotion.
-// It reports false if such an app would change without any canary.
+// chooseCanaries marks the apps that run on every server as canaries, and defers other running apps until the promotion. It returns false
+// if a deferred app would get a new release although there is no canary.
 func chooseCanaries(d *spec.Deployment) bool {
 	found, needed := false, false
 	for i := range d.Items {
@@ -175,17 +174,17 @@ func chooseCanaries(d *spec.Deployment) bool {
 	return found || !needed
 }
 
-// Repeats reports whether a request asks for what an open deployment does already.
-func Repeats(r Request, open spec.Deployment, c *spec.Cluster) bool {
-	asked := 0
+// IsDuplicate reports whether r requests the same changes as the open deployment.
+func IsDuplicate(r Request, open spec.Deployment, c *spec.Cluster) bool {
+	matched := 0
 	for _, w := range r.Apps {
-		target := c.Apps.Named(w.App.Name)
+		target := c.Apps.Get(w.App.Name)
 		if i := open.IndexOf(w.App.Name); i >= 0 && open.Items[i].Want != nil {
-			target, asked = *open.Items[i].Want, asked+1
+			target, matched = *open.Items[i].Want, matched+1
 		}
 		if w.Renew || !target.SameSettings(w.App) {
 			return false
 		}
 	}
-	return asked > 0
+	return matched > 0
 }

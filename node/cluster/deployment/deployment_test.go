@@ -15,7 +15,7 @@ func deployed(t *testing.T, versions ...int) *simCluster {
 	t.Helper()
 	c := newSimCluster(t, 1)
 	for _, version := range versions {
-		if d := c.deploy(wanting(project(version, 1))); d.State != spec.Done {
+		if d := c.deploy(requestFor(project(version, 1))); d.State != spec.Done {
 			t.Fatalf("version %d: %+v", version, d)
 		}
 	}
@@ -27,12 +27,12 @@ func (c *simCluster) expect(d spec.Deployment, state spec.Outcome, versions stri
 	if d.State != state || c.versions() != versions {
 		c.t.Fatalf("it is %s with %s, want %s with %s: %+v", d.State, c.versions(), state, versions, d.Items)
 	}
-	c.recover()
+	c.converge()
 }
 
 func (c *simCluster) rollback() spec.Deployment {
 	c.t.Helper()
-	wanted, err := RollbackOf("web", c.state(), false)
+	wanted, err := PlanRollback("web", c.state(), false)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -42,12 +42,12 @@ func (c *simCluster) rollback() spec.Deployment {
 func TestRepeatedDeployRunsOnlyAFailedStep(t *testing.T) {
 	c := deployed(t, 1)
 	c.broken["migrate2"] = "all"
-	c.expect(c.deploy(wanting(project(2, 1))), spec.RolledBack, allAt(1))
+	c.expect(c.deploy(requestFor(project(2, 1))), spec.RolledBack, allAt(1))
 	c.broken = map[string]string{"api2": "all"}
-	c.expect(c.deploy(wanting(project(2, 1))), spec.RolledBack, allAt(1))
+	c.expect(c.deploy(requestFor(project(2, 1))), spec.RolledBack, allAt(1))
 	clear(c.broken)
-	c.expect(c.deploy(wanting(project(2, 1))), spec.Done, allAt(2))
-	if id := c.propose(wanting(project(2, 1))); id != 0 || c.runsOf(1) != 1 || c.runsOf(2) != 1 {
+	c.expect(c.deploy(requestFor(project(2, 1))), spec.Done, allAt(2))
+	if id := c.propose(requestFor(project(2, 1))); id != 0 || c.runsOf(1) != 1 || c.runsOf(2) != 1 {
 		t.Errorf("deployment %d; the steps have ended %v", id, c.ended)
 	}
 }
@@ -55,14 +55,14 @@ func TestRepeatedDeployRunsOnlyAFailedStep(t *testing.T) {
 func TestFailedStepOfAFirstDeployIsNeverPassed(t *testing.T) {
 	c := deployed(t)
 	c.broken["migrate1"] = "all"
-	c.expect(c.deploy(wanting(project(1, 1))), spec.Failed, "migrate=1")
+	c.expect(c.deploy(requestFor(project(1, 1))), spec.Failed, "migrate=1")
 	for _, s := range c.servers {
 		c.reboot(s)
 	}
-	c.recover()
-	c.expect(c.deploy(wanting(project(1, 1))), spec.Failed, "migrate=1")
+	c.converge()
+	c.expect(c.deploy(requestFor(project(1, 1))), spec.Failed, "migrate=1")
 	clear(c.broken)
-	c.expect(c.deploy(wanting(project(1, 1))), spec.Done, allAt(1))
+	c.expect(c.deploy(requestFor(project(1, 1))), spec.Done, allAt(1))
 }
 
 func TestFailureRestoresSettingsAndDeletesNewApps(t *testing.T) {
@@ -71,8 +71,8 @@ func TestFailureRestoresSettingsAndDeletesNewApps(t *testing.T) {
 	apps[1].Workers = 7
 	added := apps[1]
 	added.Name, c.broken["added2"] = "added", "all"
-	c.expect(c.deploy(wanting(append(apps, added))), spec.RolledBack, allAt(1))
-	if web := c.state().Apps.Named("web"); web.Workers != 0 || web.Release != 1 || web.Newest != 2 {
+	c.expect(c.deploy(requestFor(append(apps, added))), spec.RolledBack, allAt(1))
+	if web := c.state().Apps.Get("web"); web.Workers != 0 || web.Release != 1 || web.Newest != 2 {
 		t.Errorf("%d workers of release %d, newest %d", web.Workers, web.Release, web.Newest)
 	}
 }
@@ -83,14 +83,14 @@ func TestRollbackRestoresAllAppsAndRunsNoStep(t *testing.T) {
 	apps[1].Process.SecretEnv = map[string]string{"KEY": spec.SealedPrefix + "x"}
 	added := apps[2]
 	added.Name = "added"
-	c.expect(c.deploy(wanting(append(apps, added))), spec.Done, "added=2 "+allAt(2))
+	c.expect(c.deploy(requestFor(append(apps, added))), spec.Done, "added=2 "+allAt(2))
 	c.expect(c.rollback(), spec.Done, "added=2 "+allAt(1))
-	if all := c.state().Apps; !all.Named("added").Stopped || all.Named("web").Process.SecretEnv["KEY"] == "" {
-		t.Errorf("added: %+v\nweb: %+v", all.Named("added"), all.Named("web"))
+	if all := c.state().Apps; !all.Get("added").Stopped || all.Get("web").Process.SecretEnv["KEY"] == "" {
+		t.Errorf("added: %+v\nweb: %+v", all.Get("added"), all.Get("web"))
 	}
 	c.expect(c.rollback(), spec.Done, "added=2 "+allAt(2))
-	if c.state().Apps.Named("added").Stopped || c.runsOf(1) != 1 || c.runsOf(2) != 1 {
-		t.Errorf("the steps have ended %v; added: %+v", c.ended, c.state().Apps.Named("added"))
+	if c.state().Apps.Get("added").Stopped || c.runsOf(1) != 1 || c.runsOf(2) != 1 {
+		t.Errorf("the steps have ended %v; added: %+v", c.ended, c.state().Apps.Get("added"))
 	}
 }
 
@@ -98,37 +98,37 @@ func TestRollbackKeepsLaterSharedPaths(t *testing.T) {
 	var past, now spec.App
 	past.Bundle = spec.Bundle{Name: "old", Project: "shop", SharedPaths: []string{"db.json"}}
 	now.Bundle = spec.Bundle{Name: "new", Project: "shop", SharedPaths: []string{"db.json", "uploads"}}
-	if back := Former(past, now).Bundle; back.Name != "old" || !slices.Equal(back.SharedPaths, now.Bundle.SharedPaths) {
+	if back := RestoreRelease(past, now).Bundle; back.Name != "old" || !slices.Equal(back.SharedPaths, now.Bundle.SharedPaths) {
 		t.Errorf("the rollback has %+v", back)
 	}
 }
 
 func TestScalingDuringADeployment(t *testing.T) {
 	c := deployed(t, 1)
-	c.propose(wanting(project(2, 1)))
-	app := c.state().Apps.Named("web").Clone()
+	c.propose(requestFor(project(2, 1)))
+	app := c.state().Apps.Get("web").Clone()
 	app.Placement.Total += 2
 	if err := c.apply(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any, Time: 1}}); err != nil {
 		t.Fatal(err)
 	}
-	if got := c.state().Apps.Named("web").Placement.Total; got != app.Placement.Total {
+	if got := c.state().Apps.Get("web").Placement.Total; got != app.Placement.Total {
 		t.Errorf("the total is %d, want %d", got, app.Placement.Total)
 	}
 }
 
 func TestFirstDeploymentHasNoRollback(t *testing.T) {
-	if wanted, err := RollbackOf("web", deployed(t, 1).state(), false); err == nil {
+	if wanted, err := PlanRollback("web", deployed(t, 1).state(), false); err == nil {
 		t.Errorf("it would lead to %+v", wanted)
 	}
 }
 
 func TestNewStepIsRememberedWhenTheOthersGoBack(t *testing.T) {
 	c := deployed(t)
-	c.expect(c.deploy(wanting(project(1, 1)[1:])), spec.Done, "api=1 bot=1 web=1 worker=1")
+	c.expect(c.deploy(requestFor(project(1, 1)[1:])), spec.Done, "api=1 bot=1 web=1 worker=1")
 	c.broken["api2"] = "all"
-	c.expect(c.deploy(wanting(project(2, 1))), spec.RolledBack, "api=1 bot=1 migrate=2 web=1 worker=1")
+	c.expect(c.deploy(requestFor(project(2, 1))), spec.RolledBack, "api=1 bot=1 migrate=2 web=1 worker=1")
 	clear(c.broken)
-	if c.expect(c.deploy(wanting(project(2, 1))), spec.Done, allAt(2)); c.runsOf(2) != 1 {
+	if c.expect(c.deploy(requestFor(project(2, 1))), spec.Done, allAt(2)); c.runsOf(2) != 1 {
 		t.Errorf("the steps have ended %v", c.ended)
 	}
 }
@@ -136,14 +136,14 @@ func TestNewStepIsRememberedWhenTheOthersGoBack(t *testing.T) {
 func TestPinnedAppReturnsToItsServer(t *testing.T) {
 	c, apps := deployed(t), project(1, 1)
 	apps[4].Placement.Pinned = true
-	c.expect(c.deploy(wanting(apps)), spec.Done, allAt(1))
-	home, other := c.state().Apps.Named("bot").Placed, "a"
+	c.expect(c.deploy(requestFor(apps)), spec.Done, allAt(1))
+	home, other := c.state().Apps.Get("bot").Placed, "a"
 	if home[other] > 0 {
 		other = "b"
 	}
 	apps[4].Placement.Nodes, c.broken["bot1"] = []string{other}, other
-	c.expect(c.deploy(wanting(apps)), spec.RolledBack, allAt(1))
-	if now := c.state().Apps.Named("bot").Placed; !maps.Equal(now, home) {
+	c.expect(c.deploy(requestFor(apps)), spec.RolledBack, allAt(1))
+	if now := c.state().Apps.Get("bot").Placed; !maps.Equal(now, home) {
 		t.Errorf("it is on %v, and its files are on %v", now, home)
 	}
 }
@@ -154,17 +154,17 @@ func TestServiceGoesBackOnOneServerAtATime(t *testing.T) {
 		apps := project(version, 1)
 		apps[1].Mode, apps[1].Listen, apps[1].Service.Serves = spec.ModePort, []string{":5432"}, "true"
 		c.broken["bot2"] = "all"
-		c.deploy(wanting(apps))
+		c.deploy(requestFor(apps))
 	}
-	if web := c.state().Apps.Named("web"); web.Release != 1 || web.Rollout.Stable != 2 {
+	if web := c.state().Apps.Get("web"); web.Release != 1 || web.Rollout.Stable != 2 {
 		t.Errorf("release %d, %+v", web.Release, web.Rollout)
 	}
-	c.recover()
+	c.converge()
 }
 
 func TestCanaryIsNeverIgnored(t *testing.T) {
 	c, apps := deployed(t, 1), project(2, 0)
-	r := wanting([]spec.App{apps[0], apps[4]})
+	r := requestFor([]spec.App{apps[0], apps[4]})
 	r.Deployment.Hold = 1
 	if _, err := Compose(r, c.state(), map[string]api.LocalStatus{"a": *c.servers[0].report(), "b": *c.servers[1].report(),
 		"c": *c.servers[2].report()}); !errors.Is(err, ErrNoCanary) {
@@ -172,7 +172,7 @@ func TestCanaryIsNeverIgnored(t *testing.T) {
 	}
 }
 
-// An older command line puts one app after the other, and leaves no record.
+// Apps without a project record, which an older CLI deploys one by one, still roll back together.
 func TestAppsWithoutARecordAreAProject(t *testing.T) {
 	c := deployed(t)
 	for version := 1; version <= 2; version++ {
@@ -193,17 +193,17 @@ func TestAppsWithoutARecordAreAProject(t *testing.T) {
 
 func TestCanaryRunsTheStepAndDefersSingleApps(t *testing.T) {
 	c := deployed(t, 1)
-	r := wanting(project(2, 1))
+	r := requestFor(project(2, 1))
 	r.Deployment.Hold, r.Deployment.Parallel = 1, 10
 	id := c.propose(r)
 	for range 50 {
 		c.round(0)
 	}
-	if got := c.versions(); got != "api=2 bot=1 migrate=2 web=2 worker=2" || !c.state().Apps.Named("web").Rollout.Held() ||
+	if got := c.versions(); got != "api=2 bot=1 migrate=2 web=2 worker=2" || !c.state().Apps.Get("web").Rollout.Held() ||
 		c.runsOf(2) != 1 {
 		t.Fatalf("%s; the steps have ended %v", got, c.ended)
 	}
-	if open, _ := c.state().Deployment(id); !Repeats(r, open, c.state()) || Repeats(wanting(project(3, 1)), open, c.state()) {
+	if open, _ := c.state().Deployment(id); !IsDuplicate(r, open, c.state()) || IsDuplicate(requestFor(project(3, 1)), open, c.state()) {
 		t.Error("the same request is not told from another one")
 	}
 	if err := c.apply(fsm.Command{Proceed: &fsm.Proceed{Deployment: id, Action: fsm.Promote}}); err != nil {
@@ -214,9 +214,9 @@ func TestCanaryRunsTheStepAndDefersSingleApps(t *testing.T) {
 
 func TestOperatorsDuringADeployment(t *testing.T) {
 	c := deployed(t, 1)
-	id := c.propose(wanting(project(2, 1)))
+	id := c.propose(requestFor(project(2, 1)))
 	put := func(change func(*spec.App)) error {
-		app := c.state().Apps.Named("web").Clone()
+		app := c.state().Apps.Get("web").Clone()
 		change(&app)
 		return c.apply(fsm.Command{Put: &fsm.Put{App: app, PrevModified: fsm.Any, Time: 1}})
 	}
@@ -226,12 +226,12 @@ func TestOperatorsDuringADeployment(t *testing.T) {
 	if err := put(func(a *spec.App) { a.Workers = 5 }); err != nil {
 		t.Errorf("scale: %v", err)
 	}
-	for c.state().Apps.Named("web").Release == 1 {
+	for c.state().Apps.Get("web").Release == 1 {
 		c.round(0)
 	}
 	before := c.state()
-	if snapshot := before.WithoutDeployments(); snapshot.Apps.Named("web").Release != 1 ||
-		fsm.MinVersion(snapshot.Apps.Named("migrate")) >= fsm.VersionOfDeployments {
+	if snapshot := before.WithoutDeployments(); snapshot.Apps.Get("web").Release != 1 ||
+		fsm.MinVersion(snapshot.Apps.Get("migrate")) >= fsm.VersionOfDeployments {
 		t.Errorf("a snapshot has %+v", snapshot.Apps)
 	}
 	if err := c.apply(fsm.Command{Delete: &fsm.Delete{Name: "bot"}}); err != nil {
@@ -241,7 +241,7 @@ func TestOperatorsDuringADeployment(t *testing.T) {
 		t.Errorf("readers see changes of %v", changed)
 	}
 	d, _ := c.state().Deployment(id)
-	if c.expect(d, spec.RolledBack, "api=1 migrate=1 web=1 worker=1"); c.state().Apps.Named("web").Workers != 5 {
+	if c.expect(d, spec.RolledBack, "api=1 migrate=1 web=1 worker=1"); c.state().Apps.Get("web").Workers != 5 {
 		t.Error("the scale is lost")
 	}
 }
@@ -250,7 +250,7 @@ func TestOpenDeploymentSurvivesASnapshotAndANewKey(t *testing.T) {
 	c := deployed(t)
 	apps := project(1, 1)
 	apps[1].Process.SecretEnv = map[string]string{"KEY": spec.SealedPrefix + "old"}
-	id := c.propose(wanting(apps))
+	id := c.propose(requestFor(apps))
 	values := map[string]string{spec.SealedPrefix + "old": spec.SealedPrefix + "new"}
 	if err := c.apply(fsm.Command{Reseal: &fsm.Reseal{App: "web", Values: values}}); err != nil {
 		t.Fatal(err)
@@ -263,7 +263,7 @@ func TestOpenDeploymentSurvivesASnapshotAndANewKey(t *testing.T) {
 		t.Fatalf("version %d: %v", raw[1], err)
 	}
 	c.expect(c.finish(id, func() { c.round(0) }), spec.Done, allAt(1))
-	if got := c.state().Apps.Named("web").Process.SecretEnv["KEY"]; got != spec.SealedPrefix+"new" {
+	if got := c.state().Apps.Get("web").Process.SecretEnv["KEY"]; got != spec.SealedPrefix+"new" {
 		t.Errorf("the secret is %s", got)
 	}
 }
@@ -275,20 +275,20 @@ func TestOrderOfApps(t *testing.T) {
 	for name, c := range map[string]struct {
 		items    []spec.Item
 		parallel int
-		first    passage
+		first    phase
 		begins   bool
 	}{
-		"independent apps overlap":      {[]spec.Item{running, waiting}, 2, working, true},
-		"not beyond the limit":          {[]spec.Item{running, waiting}, 1, ready, false},
-		"a start waits for earlier":     {[]spec.Item{running, exclusive(waiting)}, 2, working, false},
-		"until they are ready":          {[]spec.Item{running, exclusive(waiting)}, 2, ready, true},
-		"later apps wait for a start":   {[]spec.Item{exclusive(running), waiting}, 2, working, false},
-		"a step waits for their end":    {[]spec.Item{running, step(waiting)}, 2, ready, false},
-		"no app passes a step":          {[]spec.Item{step(running), waiting}, 2, ready, false},
-		"a held canary holds no one up": {[]spec.Item{running, step(waiting)}, 1, held, true},
+		"independent apps overlap":      {[]spec.Item{running, waiting}, 2, phaseWorking, true},
+		"not beyond the limit":          {[]spec.Item{running, waiting}, 1, phaseReady, false},
+		"a start waits for earlier":     {[]spec.Item{running, exclusive(waiting)}, 2, phaseWorking, false},
+		"until they are ready":          {[]spec.Item{running, exclusive(waiting)}, 2, phaseReady, true},
+		"later apps wait for a start":   {[]spec.Item{exclusive(running), waiting}, 2, phaseWorking, false},
+		"a step waits for their end":    {[]spec.Item{running, step(waiting)}, 2, phaseReady, false},
+		"no app passes a step":          {[]spec.Item{step(running), waiting}, 2, phaseReady, false},
+		"a held canary holds no one up": {[]spec.Item{running, step(waiting)}, 1, phaseHeld, true},
 	} {
 		if _, begins := nextToBegin(spec.Deployment{Items: c.items, Parallel: c.parallel},
-			map[string]passage{"a": c.first}); begins != c.begins {
+			map[string]phase{"a": c.first}); begins != c.begins {
 			t.Errorf("%s: begins %v", name, begins)
 		}
 	}
@@ -321,7 +321,7 @@ func TestRenewAndStartMakeNewWorkers(t *testing.T) {
 		app.Stopped = tc.wasStopped
 		c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": app})}
 		app.Stopped = tc.stopped
-		if item, _ := composeItem(Wanted{App: app, Renew: tc.asked}, c, Activity{}, true, true); item.Renew != tc.want {
+		if item, _ := composeItem(DesiredApp{App: app, Renew: tc.asked}, c, Activity{}, true, true); item.Renew != tc.want {
 			t.Errorf("%+v: got renew %v", tc, item.Renew)
 		}
 	}
@@ -334,10 +334,10 @@ func TestNewAppMustStayUp(t *testing.T) {
 		Exits: []api.Exit{{App: "web", Release: 2, Failed: true}}, // before it was ready
 		Workers: []api.WorkerStatus{{App: "web", PID: 1, Status: api.WorkerReady, Uptime: 4},
 			{App: "web", PID: 2, Status: api.WorkerReady, Uptime: 9}, {App: "other", PID: 3, Status: api.WorkerReady}}}
-	v, m := View{Config: &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": app})}, Servers: []Server{{Report: r}}}, new(Memory)
+	v, m := View{Config: &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": app})}, Servers: []Server{{Report: r}}}, new(Tracker)
 	check := func(want fsm.Action) {
 		t.Helper()
-		if got := judge(spec.Deployment{Settle: 5}, spec.Item{App: "web"}, v, m).action; got != want {
+		if got := evaluateItem(spec.Deployment{Settle: 5}, spec.Item{App: "web"}, v, m).action; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -353,7 +353,7 @@ func TestNewAppMustStayUp(t *testing.T) {
 func TestRollbackTurnsAllLivingServersAtOnce(t *testing.T) {
 	item, v := spec.Item{Want: &project(1, 1)[1]}, View{Servers: []Server{{Name: "c"}, {Name: "b", Down: tick}, {Name: "a"}}}
 	for rollback, want := range map[bool][]string{true: {"a", "c"}, false: nil} {
-		if got := turnsAtOnce(spec.Deployment{Rollback: rollback}, item, v); !slices.Equal(got, want) {
+		if got := rollbackServers(spec.Deployment{Rollback: rollback}, item, v); !slices.Equal(got, want) {
 			t.Errorf("rollback %v: got %v, want %v", rollback, got, want)
 		}
 	}
@@ -363,7 +363,7 @@ func TestRollbackKeepsScaleAndRestoresVariables(t *testing.T) {
 	past, now := project(1, 1)[1], project(2, 1)[1]
 	past.Stopped, past.Process.SecretEnv = true, map[string]string{"KEY": "old"}
 	now.Workers, now.Process.SecretEnv = 7, map[string]string{"KEY": "new", "V": "secret", "LATER": "x"}
-	back, want := Former(past, now), map[string]string{"KEY": "old", "LATER": "x"}
+	back, want := RestoreRelease(past, now), map[string]string{"KEY": "old", "LATER": "x"}
 	if back.Stopped || back.Workers != 7 || back.Env["V"] != "1" || !maps.Equal(back.Process.SecretEnv, want) {
 		t.Errorf("got %+v, want 7 running workers, V=1 and the secrets %v", back, want)
 	}
@@ -377,7 +377,7 @@ func TestRollbackOfFilesSkipsRefusedReleases(t *testing.T) {
 	}
 	c := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": at(5, 4)}), History: map[string][]spec.Past{
 		"web": {{App: at(1, 1)}, {App: at(2, 2)}, {App: at(3, 3), Refused: "it fell"}, {App: at(4, 4)}}}}
-	if got := undoOfFiles("web", c); len(got) != 1 || got[0].Release != 2 {
+	if got := undoLastBundle("web", c); len(got) != 1 || got[0].Release != 2 {
 		t.Errorf("got %+v, want release 2", got)
 	}
 }

@@ -1,6 +1,8 @@
-// Package deployment decides what a deployment consists of, and how it goes on. See DESIGN.md.
+// Package deployment decides which apps a deployment changes and what the leader must do next to carry it out. See DESIGN.md.
 //
-// Concurrency: everything is pure. A Memory belongs to one goroutine.
+// An item is one app of a deployment. A step is an app that runs once during a deploy, like a migration.
 //
-// Read compose.go (the record), plan.go (its order), verdict.go and step.go (how an app is judged), then rollback.go.
+// Concurrency: all functions are pure. A Tracker belongs to one goroutine.
+//
+// Read compose.go (building the record), plan.go (ordering), verdict.go and step.go (evaluating an app), then rollback.go.
 package deployment

@@ -9,11 +9,11 @@ import (
 	"meshnode/store/spec"
 )
 
-// View is what the leader knows at one moment.
+// View is the leader's snapshot of the cluster.
 type View struct {
 	Config  *spec.Cluster
-	Servers []Server      // Servers are those that have not left.
-	Now     time.Duration // Now is the time since this leader began.
+	Servers []Server      // Servers excludes servers that have left.
+	Now     time.Duration // Now is the time since this server became leader.
 }
 
 // Server is one server in a View.
@@ -21,89 +21,90 @@ type Server struct {
 	Name   string
 	Zone   string
 	Tags   map[string]string
-	Down   time.Duration    // Down is for how long it has not lived; 0 while it lives.
-	Report *api.LocalStatus // Report is its answer to Question; nil if it gave none.
+	Down   time.Duration    // Down is how long the server has been down; 0 while it is up.
+	Report *api.LocalStatus // Report is the status requested with StatusScope; nil without a response.
 }
 
-// Memory holds the timers of one deployment. Losing it, as a new leader does, only makes them begin again.
-type Memory struct {
+// Tracker holds the timers of one deployment. It is lost when the leader changes, which only restarts the timers.
+type Tracker struct {
 	since   map[string]time.Duration
-	crashes map[string]int // by app: the failed exits when its workers were first ready
+	crashes map[string]int // by app: number of failed exits at the time its workers first became ready
 }
 
-// held returns for how long a condition has been true.
-func (m *Memory) held(key string, condition bool, now time.Duration) time.Duration {
-	if m.since == nil {
-		m.since = make(map[string]time.Duration)
+// trueFor returns how long the condition named by key has been continuously true.
+func (t *Tracker) trueFor(key string, condition bool, now time.Duration) time.Duration {
+	if t.since == nil {
+		t.since = make(map[string]time.Duration)
 	}
-	since, known := m.since[key]
+	since, known := t.since[key]
 	switch {
 	case !condition:
-		delete(m.since, key)
+		delete(t.since, key)
 	case !known:
-		m.since[key] = now
+		t.since[key] = now
 	default:
 		return now - since
 	}
 	return 0
 }
 
-// Question is what Plan needs to know from the servers. Rollouts are judged by reconcile.Next.
-func Question(d spec.Deployment, c *spec.Cluster) api.Scope {
+// StatusScope returns the status that Plan needs from the servers. It omits apps in a rollout, which reconcile.Next evaluates.
+func StatusScope(d spec.Deployment, c *spec.Cluster) api.Scope {
 	scope := api.Brief()
 	for _, item := range d.Items {
-		if item.State == spec.Running && !c.Apps.Named(item.App).Rollout.Open() {
+		if item.State == spec.Running && !c.Apps.Get(item.App).Rollout.Open() {
 			scope.Apps = append(scope.Apps, item.App)
-			scope.Brief = scope.Brief && !settles(d, item)
+			scope.Brief = scope.Brief && !needsSettling(d, item)
 		}
 	}
 	return scope
 }
 
-// Plan returns the next commands of an open deployment. Outcomes come first: an app begins only on the basis of recorded outcomes.
-func Plan(d spec.Deployment, v View, m *Memory) (steps []fsm.Proceed) {
-	passed := make(map[string]passage)
+// Plan returns the next Raft commands for an open deployment. Pending outcomes are always recorded before another app begins.
+func Plan(d spec.Deployment, v View, t *Tracker) (commands []fsm.Proceed) {
+	phases := make(map[string]phase)
 	for _, item := range d.Items {
 		if item.State != spec.Running {
 			continue
 		}
-		verdict := judge(d, item, v, m)
-		if passed[item.App] = verdict.passage; verdict.action != "" {
-			steps = append(steps, fsm.Proceed{Deployment: d.ID, Action: verdict.action, App: item.App, Nodes: verdict.nodes,
+		verdict := evaluateItem(d, item, v, t)
+		if phases[item.App] = verdict.phase; verdict.action != "" {
+			commands = append(commands, fsm.Proceed{Deployment: d.ID, Action: verdict.action, App: item.App, Nodes: verdict.nodes,
 				Failure: verdict.failure})
 		}
 	}
-	if len(steps) > 0 {
-		// A failure takes all apps back, so it must not find the deployment closed by the others.
-		slices.SortStableFunc(steps, func(a, b fsm.Proceed) int { return rank(a) - rank(b) })
-		return steps
+	if len(commands) > 0 {
+		// A failure rolls back all apps, so it must be applied before other outcomes close the deployment.
+		slices.SortStableFunc(commands, func(a, b fsm.Proceed) int { return actionPriority(a) - actionPriority(b) })
+		return commands
 	}
-	if item, ok := nextToBegin(d, passed); ok {
-		return []fsm.Proceed{{Deployment: d.ID, Action: fsm.Begin, App: item.App, Nodes: turnsAtOnce(d, item, v)}}
+	if item, ok := nextToBegin(d, phases); ok {
+		return []fsm.Proceed{{Deployment: d.ID, Action: fsm.Begin, App: item.App, Nodes: rollbackServers(d, item, v)}}
 	}
 	return nil
 }
 
-// rank puts the outcomes of steps first, so that they are recorded whatever else fails, and failures next.
-func rank(p fsm.Proceed) int {
+// actionPriority puts finished steps (run-once apps) first, so that they are recorded even if an app fails. Failures come next.
+func actionPriority(p fsm.Proceed) int {
 	return slices.Index([]fsm.Action{fsm.EndRun, fsm.Fail, fsm.Demote, fsm.Finish}, p.Action)
 }
 
-// nextToBegin returns the first waiting app, if the apps before it are far enough.
-func nextToBegin(d spec.Deployment, passed map[string]passage) (spec.Item, bool) {
+// nextToBegin returns the first waiting app and whether it may begin. A step runs alone. An exclusive app waits until earlier apps are
+// ready, and later apps wait for it.
+func nextToBegin(d spec.Deployment, phases map[string]phase) (spec.Item, bool) {
 	var unready, unfinished int
 	var barrier, exclusive bool
 	for _, item := range d.Items {
 		switch {
-		case item.State.Final(), item.State == spec.Waiting && item.Deferred && d.Hold > 0, passed[item.App] == held:
+		case item.State.IsFinal(), item.State == spec.Waiting && item.Deferred && d.Hold > 0, phases[item.App] == phaseHeld:
 		case item.State == spec.Waiting:
-			blocked := barrier || unfinished >= d.Parallel || item.Role.Runs() && unfinished > 0 || (exclusive || item.Exclusive) &&
+			blocked := barrier || unfinished >= d.Parallel || item.Role.RunsStep() && unfinished > 0 || (exclusive || item.Exclusive) &&
 				unready > 0
 			return item, !blocked
 		default:
 			unfinished++
-			barrier = barrier || item.Role.Runs()
-			if passed[item.App] != ready {
+			barrier = barrier || item.Role.RunsStep()
+			if phases[item.App] != phaseReady {
 				unready++
 				exclusive = exclusive || item.Exclusive
 			}
@@ -112,8 +113,9 @@ func nextToBegin(d spec.Deployment, passed map[string]passage) (spec.Item, bool)
 	return spec.Item{}, false
 }
 
-// turnsAtOnce lets all servers take a former release at once: it has served before, and the present one may fail at every request.
-func turnsAtOnce(d spec.Deployment, item spec.Item, v View) (nodes []string) {
+// rollbackServers returns the servers that may roll back at once instead of taking turns. The previous release is known to work, whereas
+// the current one may be failing every request.
+func rollbackServers(d spec.Deployment, item spec.Item, v View) (nodes []string) {
 	if !d.Rollback || item.Want.ChangesOneByOne() {
 		return nil
 	}

@@ -8,75 +8,75 @@ import (
 	"meshnode/store/spec"
 )
 
-// RollbackOf returns the apps of a project as they were before its last deployment. Apps that it added are stopped, so that they keep
-// their settings and secrets. A change of settings is passed over if otherFiles asks for that, or if it leaves nothing to undo.
-func RollbackOf(project string, c *spec.Cluster, otherFiles bool) ([]Wanted, error) {
-	wanted, err := applyUndo(undoOf(project, c), project, c)
-	changes := slices.ContainsFunc(wanted, func(w Wanted) bool { return !c.Apps.Named(w.App.Name).SameSettings(w.App) })
-	if err == nil && KeepsFiles(wanted, c) && (otherFiles || !changes) {
-		if earlier := undoOfFiles(project, c); len(earlier) > 0 {
-			return applyUndo(append(earlier, undoOfAdded(project, earlier, c)...), project, c)
+// PlanRollback returns a project's apps as they were before its last deployment. Added apps are stopped, not deleted, to keep their
+// settings and secrets. A settings-only deployment is skipped if isFilesOnly is set or if it left nothing to undo.
+func PlanRollback(project string, c *spec.Cluster, filesOnly bool) ([]DesiredApp, error) {
+	desired, err := applyUndo(findUndo(project, c), project, c)
+	changes := slices.ContainsFunc(desired, func(w DesiredApp) bool { return !c.Apps.Get(w.App.Name).SameSettings(w.App) })
+	if err == nil && KeepsFiles(desired, c) && (filesOnly || !changes) {
+		if earlier := undoLastBundle(project, c); len(earlier) > 0 {
+			return applyUndo(append(earlier, undoAddedApps(project, earlier, c)...), project, c)
 		}
 	}
-	return wanted, err
+	return desired, err
 }
 
-// KeepsFiles reports whether all apps would go on with the files that they have.
-func KeepsFiles(wanted []Wanted, c *spec.Cluster) bool {
-	return !slices.ContainsFunc(wanted, func(w Wanted) bool {
-		return w.Switches || w.App.Bundle.Name != c.Apps.Named(w.App.Name).Bundle.Name
+// KeepsFiles reports whether every app would keep its current bundle (the release's packed files).
+func KeepsFiles(desired []DesiredApp, c *spec.Cluster) bool {
+	return !slices.ContainsFunc(desired, func(w DesiredApp) bool {
+		return w.Switches || w.App.Bundle.Name != c.Apps.Get(w.App.Name).Bundle.Name
 	})
 }
 
-func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (wanted []Wanted, err error) {
+func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (desired []DesiredApp, err error) {
 	if !slices.ContainsFunc(all, func(u spec.Undo) bool { return u.Release != 0 }) { // a first deployment
 		all = nil
 	}
-	if slices.ContainsFunc(all, func(u spec.Undo) bool { return u.Switches }) { // a renamed app hands its port back as it got it
+	if slices.ContainsFunc(all, func(u spec.Undo) bool { return u.Switches }) { // so that a renamed app hands its port back
 		all = slices.Clone(all)
 		slices.Reverse(all)
 	}
 	for _, undo := range all {
-		now, exists := c.Apps.Lookup(undo.App)
+		cur, exists := c.Apps.Lookup(undo.App)
 		if !exists && undo.Switches && undo.Release != 0 {
 			return nil, fmt.Errorf("the last deploy of %s cannot be undone: it renamed an app, and %s was deleted since", project, undo.App)
 		}
-		if !exists || now.ProjectName() != project {
+		if !exists || cur.ProjectName() != project {
 			continue
 		}
-		// The record names no release for an app that was stopped during a rollback, as for a new one.
-		if last, served := c.Served(undo.App); undo.Release == 0 && !undo.Switches && served && last.App.Bundle.Name != now.Bundle.Name {
+		// Release 0 means a new app, but is also recorded for an app that was stopped during a rollback.
+		if last, served := c.Served(undo.App); undo.Release == 0 && !undo.Switches && served && last.App.Bundle.Name != cur.Bundle.Name {
 			undo.Release = last.App.Release
 		}
-		back := now.Clone()
+		app := cur.Clone()
 		switch past, kept := c.Past(undo.App, undo.Release); {
-		case undo.Release == 0 || undo.Release == now.Release:
-			back.Stopped = undo.Release == 0 && !(now.LooksLikeStep() && now.Step.State == spec.Running) // half a migration is the worst
+		case undo.Release == 0 || undo.Release == cur.Release:
+			app.Stopped = undo.Release == 0 && !(cur.LooksLikeStep() && cur.Step.State == spec.Running) // never interrupt a migration
 		case !kept:
 			return nil, fmt.Errorf("release %d of %s is not kept any more", undo.Release, undo.App)
 		default:
-			back = Former(past.App, now)
-			back.Stopped = now.Stopped
+			app = RestoreRelease(past.App, cur)
+			app.Stopped = cur.Stopped
 		}
-		wanted = append(wanted, Wanted{App: back, Switches: undo.Switches && back.Stopped != now.Stopped})
+		desired = append(desired, DesiredApp{App: app, Switches: undo.Switches && app.Stopped != cur.Stopped})
 	}
-	if len(wanted) == 0 {
+	if len(desired) == 0 {
 		return nil, fmt.Errorf("%s has no former release that served", project)
 	}
-	return wanted, nil
+	return desired, nil
 }
 
-// undoOf is the recorded way back, unless an older command line has deployed since.
-func undoOf(project string, c *spec.Cluster) []spec.Undo {
+// findUndo returns the project's recorded undo list, or derives one if an older CLI version has deployed since.
+func findUndo(project string, c *spec.Cluster) []spec.Undo {
 	recorded := c.Projects[project].Undo
-	if slices.ContainsFunc(recorded, func(u spec.Undo) bool { return c.Apps.Named(u.App).Bundle.Name == u.Bundle && u.Bundle != "" }) {
+	if slices.ContainsFunc(recorded, func(u spec.Undo) bool { return c.Apps.Get(u.App).Bundle.Name == u.Bundle && u.Bundle != "" }) {
 		return recorded
 	}
-	return undoOfFiles(project, c)
+	return undoLastBundle(project, c)
 }
 
-// undoOfFiles is every app's last release with other files.
-func undoOfFiles(project string, c *spec.Cluster) []spec.Undo {
+// undoLastBundle returns, for each app on the newest bundle, its last accepted release with a different bundle.
+func undoLastBundle(project string, c *spec.Cluster) []spec.Undo {
 	apps := c.AppsOf(project)
 	var newest spec.App
 	for _, app := range apps {
@@ -96,12 +96,12 @@ func undoOfFiles(project string, c *spec.Cluster) []spec.Undo {
 	return undo
 }
 
-// undoOfAdded lists the apps that have come with the files which are taken back. One whose first release is not kept may be older.
-func undoOfAdded(project string, others []spec.Undo, c *spec.Cluster) (undo []spec.Undo) {
-	files := c.Apps.Named(others[0].App).Bundle.Name
+// undoAddedApps lists the apps added with the bundle being rolled back. It skips apps whose first release was pruned: they may be older.
+func undoAddedApps(project string, others []spec.Undo, c *spec.Cluster) (undo []spec.Undo) {
+	bundleName := c.Apps.Get(others[0].App).Bundle.Name
 	for _, app := range c.AppsOf(project) {
 		first, kept := c.Past(app.Name, 1)
-		if app.Bundle.Name == files && (app.Release == 1 || kept && first.App.Bundle.Name == files) &&
+		if app.Bundle.Name == bundleName && (app.Release == 1 || kept && first.App.Bundle.Name == bundleName) &&
 			!slices.ContainsFunc(others, func(u spec.Undo) bool { return u.App == app.Name }) {
 			undo = append(undo, spec.Undo{App: app.Name})
 		}
@@ -109,38 +109,38 @@ func undoOfAdded(project string, others []spec.Undo, c *spec.Cluster) (undo []sp
 	return undo
 }
 
-// Former returns a former release as a rollback restores it. The shared paths and secret variables that came later stay.
-func Former(past, now spec.App) spec.App {
-	back := past.Clone().Scaled(now)
-	if !back.Bundle.IsZero() && !now.Bundle.IsZero() { // it may have left another project since
-		back.Bundle.Project = now.Bundle.Project
+// RestoreRelease returns the app as rolled back to past. Shared paths (which outlast releases) and secrets added since are kept.
+func RestoreRelease(past, cur spec.App) spec.App {
+	app := past.Clone().Scaled(cur)
+	if !app.Bundle.IsZero() && !cur.Bundle.IsZero() { // it may have left another project since
+		app.Bundle.Project = cur.Bundle.Project
 	}
-	back.Standing, back.Bundle = now.Standing, back.Bundle.Sharing(now.Bundle)
-	back.Stopped = false
-	back.Order = back.Order.Lasting()
+	app.Standing, app.Bundle = cur.Standing, app.Bundle.WithSharedPaths(cur.Bundle)
+	app.Stopped = false
+	app.Order = app.Order.Lasting()
 	kept := []string{spec.WorkersOverride, spec.TotalOverride, spec.PinnedOverride, spec.ServersOverride}
-	for _, name := range slices.Sorted(maps.Keys(now.Process.SecretEnv)) {
+	for _, name := range slices.Sorted(maps.Keys(cur.Process.SecretEnv)) {
 		_, secret := past.Process.SecretEnv[name]
 		if _, plain := past.Env[name]; !plain && !secret && name != spec.BasicAuthPassword {
-			back, kept = back.WithSetting(spec.VariableOverride+name, now), append(kept, spec.VariableOverride+name)
+			app, kept = app.WithSetting(spec.VariableOverride+name, cur), append(kept, spec.VariableOverride+name)
 		}
 	}
 	for _, key := range kept {
-		back = back.WithOverride(key, slices.Contains(now.Overrides(), key))
+		app = app.WithOverride(key, slices.Contains(cur.Overrides(), key))
 	}
-	return back
+	return app
 }
 
-// WarnOfLeftFiles names the files that an app is away from when a rollback starts it again. It has the placement of the time before another
-// app replaced it.
-func WarnOfLeftFiles(wanted []Wanted, c *spec.Cluster, data spec.DataMap) (notes []string) {
-	for _, w := range wanted {
+// WarnOfStrandedFiles warns about apps that a rollback would start away from the servers holding their files. Such an app still has the
+// placement from before another app replaced it.
+func WarnOfStrandedFiles(desired []DesiredApp, c *spec.Cluster, data spec.DataMap) (notes []string) {
+	for _, w := range desired {
 		app, rule := w.App, w.App.Placement
-		left := slices.DeleteFunc(data.ServersOf(app.Bundle), func(node string) bool {
+		stranded := slices.DeleteFunc(data.ServersOf(app.Bundle), func(node string) bool {
 			return (len(rule.Nodes) == 0 || slices.Contains(rule.Nodes, node)) && (rule.Total == 0 || app.Placed[node] > 0)
 		})
-		if len(left) > 0 && app.HasOwnFiles() && c.Apps.Named(app.Name).Stopped {
-			notes = append(notes, app.DescribeLeftFiles(left))
+		if len(stranded) > 0 && app.HasOwnFiles() && c.Apps.Get(app.Name).Stopped {
+			notes = append(notes, app.DescribeLeftFiles(stranded))
 		}
 	}
 	return notes

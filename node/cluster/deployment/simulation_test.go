@@ -8,8 +8,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// TestSimulation deploys a project with failures at every point: broken apps and steps, lost commands, new leaders, servers that die or
-// restart, and operators who cancel. Each deployment ends on one version, no app passes a step, and no step ends twice.
+// TestSimulation deploys a project under random faults: broken apps and steps, lost commands, leader changes, server crashes and restarts,
+// and cancellations. All apps must end on one version, none may overtake its migration step, and no step may complete twice.
 func TestSimulation(t *testing.T) {
 	const perCluster = 20
 	clusters := uint64(500)
@@ -20,7 +20,7 @@ func TestSimulation(t *testing.T) {
 	for seed := range clusters {
 		c := newSimCluster(t, seed)
 		stepTotal := min(int(seed%4), 1) // in a quarter of the clusters the step runs on every server
-		if c.deploy(wanting(project(1, stepTotal))).State != spec.Done {
+		if c.deploy(requestFor(project(1, stepTotal))).State != spec.Done {
 			t.Fatalf("seed %d: the first deployment has failed", seed)
 		}
 		for version, stable := 2, 1; version <= perCluster+1; version++ {
@@ -31,7 +31,7 @@ func TestSimulation(t *testing.T) {
 			if got := c.versions(); got != allAt(stable) {
 				t.Fatalf("seed %d, version %d is %s, and the apps are %s: %+v", seed, version, d.State, got, d.Items)
 			}
-			c.recover()
+			c.converge()
 		}
 		for key, count := range c.ended {
 			if count > 1 {
@@ -40,7 +40,7 @@ func TestSimulation(t *testing.T) {
 		}
 	}
 	t.Logf("%d deployments: %v", clusters*perCluster, outcomes)
-	if least := int(clusters) * perCluster / 5; outcomes[spec.Done] < least || outcomes[spec.RolledBack] < least {
+	if minCount := int(clusters) * perCluster / 5; outcomes[spec.Done] < minCount || outcomes[spec.RolledBack] < minCount {
 		t.Errorf("the failures are too rare or too common: %v", outcomes)
 	}
 }
@@ -50,19 +50,19 @@ func (c *simCluster) deployWithFaults(version, stepTotal int) spec.Deployment {
 	if c.rand.IntN(3) == 0 {
 		c.broken[fmt.Sprint(apps[c.rand.IntN(len(apps))].Name, version)] = []string{"all", "a", "b", "c"}[c.rand.IntN(4)]
 	}
-	r := wanting(apps)
+	r := requestFor(apps)
 	r.Deployment.Parallel, r.Deployment.Hold = 1+c.rand.IntN(4), c.rand.IntN(4)/3
 	id := c.propose(r)
 	d := c.finish(id, func() {
-		c.disturb(id)
+		c.injectFault(id)
 		c.round(0.02)
-		c.checkStepIsPassed(version)
+		c.checkStepRanFirst(version)
 	})
-	clear(c.broken) // so that an app whose failure came too late to be seen does not spoil the next deployment
+	clear(c.broken) // a failure noticed too late must not affect the next deployment
 	return d
 }
 
-func (c *simCluster) disturb(id uint64) {
+func (c *simCluster) injectFault(id uint64) {
 	s, anyDown := c.servers[c.rand.IntN(len(c.servers))], false
 	for _, other := range c.servers {
 		anyDown = anyDown || other.down > 0
@@ -83,8 +83,8 @@ func (c *simCluster) disturb(id uint64) {
 	}
 }
 
-// checkStepIsPassed fails if an app has a version whose migration has not ended well.
-func (c *simCluster) checkStepIsPassed(version int) {
+// checkStepRanFirst fails if an app has a version whose migration has not succeeded.
+func (c *simCluster) checkStepRanFirst(version int) {
 	for name, app := range c.state().Apps.All() {
 		if name != "migrate" && app.Env["V"] == fmt.Sprint(version) && c.runsOf(version) == 0 {
 			c.t.Fatalf("%s has passed the migration of version %d", name, version)
@@ -92,8 +92,8 @@ func (c *simCluster) checkStepIsPassed(version int) {
 	}
 }
 
-// recover brings all servers back, and checks that they come to run what the configuration says.
-func (c *simCluster) recover() {
+// converge brings all servers back and runs the cluster until they match the configuration.
+func (c *simCluster) converge() {
 	for _, s := range c.servers {
 		s.down = 0
 		for name, slot := range s.slots {
@@ -104,14 +104,14 @@ func (c *simCluster) recover() {
 	}
 	for range 100 {
 		c.round(0)
-		if c.atRest() {
+		if c.hasConverged() {
 			return
 		}
 	}
 	c.t.Fatalf("the servers do not follow %s", c.versions())
 }
 
-func (c *simCluster) atRest() bool {
+func (c *simCluster) hasConverged() bool {
 	for _, s := range c.servers {
 		for name, app := range c.state().Apps.All() {
 			slot := s.slots[name]

@@ -12,73 +12,73 @@ import (
 	"meshnode/store/spec"
 )
 
-// patience is how long an app outside a rollout may be neither ready nor failed.
-const patience = 10 * time.Minute
+// readyTimeout is how long an app outside a rollout may be neither ready nor failed.
+const readyTimeout = 10 * time.Minute
 
-// passage says how far an app without an outcome is.
-type passage int
+// phase is the progress of an app that has neither finished nor failed.
+type phase int
 
 const (
-	working passage = iota
-	ready           // its workers are ready, and have to stay up for a while
-	held            // its rollout waits for the promotion
+	phaseWorking phase = iota
+	phaseReady         // the workers are ready, but must stay up for a while
+	phaseHeld          // the canary rollout is waiting for promotion
 )
 
-// verdict is the state of a running item, and the command that records it, if any.
+// verdict is the state of a running item (one app of a deployment), with the action to commit, if any.
 type verdict struct {
-	passage passage
+	phase   phase
 	action  fsm.Action
 	nodes   []string
 	failure spec.Failure
 }
 
-func fail(node, why string, tail []string) verdict {
-	why = cmp.Or(spec.Clip(why, spec.MaxWhyBytes), "it does not run")
-	return verdict{action: fsm.Fail, failure: spec.Failure{Node: node, Why: why, Tail: spec.Tail(tail)}}
+func failVerdict(node, reason string, tail []string) verdict {
+	reason = cmp.Or(spec.Clip(reason, spec.MaxWhyBytes), "it does not run")
+	return verdict{action: fsm.Fail, failure: spec.Failure{Node: node, Why: reason, Tail: spec.Tail(tail)}}
 }
 
-// settles reports whether an item starts workers that have no predecessors.
-func settles(d spec.Deployment, item spec.Item) bool {
+// needsSettling reports whether an item's workers replace no serving workers, and so must stay up for d.Settle seconds.
+func needsSettling(d spec.Deployment, item spec.Item) bool {
 	return d.Settle > 0 && item.Role == "" && item.Condition != spec.Serving
 }
 
-func judge(d spec.Deployment, item spec.Item, v View, m *Memory) verdict {
-	app := v.Config.Apps.Named(item.App)
+func evaluateItem(d spec.Deployment, item spec.Item, v View, t *Tracker) verdict {
+	app := v.Config.Apps.Get(item.App)
 	switch {
 	case item.Role == spec.RoleIdleStep:
 		return verdict{action: fsm.Finish}
-	case item.Role.Runs():
-		return judgeStep(item, app, v, m)
+	case item.Role.RunsStep():
+		return evaluateStep(item, app, v, t)
 	case app.Rollout.Held():
-		return verdict{passage: held}
+		return verdict{phase: phaseHeld}
 	case app.Rollout.Open():
 		return verdict{}
 	}
-	reports, complete := reportsOf(app, v)
+	reports, complete := currentReports(app, v)
 	for _, r := range reports {
 		p := r.Progress[app.Name]
 		if p.State == api.StateFailed {
-			return fail(r.Member.Node, p.Error, p.Tail)
+			return failVerdict(r.Member.Node, p.Error, p.Tail)
 		}
 		complete = complete && p.State == api.StateDone
 	}
 	complete = complete && isPlaced(app, v)
-	if crash, ok := newCrash(app, reports, complete, m); ok && settles(d, item) {
-		return fail(crash.Node, "its workers fail after they were ready: "+crash.Reason, nil)
+	if crash, ok := findCrashAfterReady(app, reports, complete, t); ok && needsSettling(d, item) {
+		return failVerdict(crash.Node, "its workers fail after they were ready: "+crash.Reason, nil)
 	}
 	switch {
-	case m.held("app "+app.Name, !complete, v.Now) > patience:
-		return fail("", fmt.Sprintf("its workers are not ready after %s", patience), nil)
+	case t.trueFor("app "+app.Name, !complete, v.Now) > readyTimeout:
+		return failVerdict("", fmt.Sprintf("its workers are not ready after %s", readyTimeout), nil)
 	case !complete:
 		return verdict{}
-	case settles(d, item) && youngest(app, reports) < d.Settle:
-		return verdict{passage: ready}
+	case needsSettling(d, item) && minUptimeSeconds(app, reports) < d.Settle:
+		return verdict{phase: phaseReady}
 	}
 	return verdict{action: fsm.Finish}
 }
 
-// reportsOf returns the reports that know the app's last change, sorted by server, and whether no living server's is missing.
-func reportsOf(app spec.App, v View) (reports []*api.LocalStatus, complete bool) {
+// currentReports returns the reports that reflect the app's last change, sorted by server, and whether every live server sent one.
+func currentReports(app spec.App, v View) (reports []*api.LocalStatus, complete bool) {
 	complete = true
 	for _, s := range v.Servers {
 		switch {
@@ -92,44 +92,42 @@ func reportsOf(app spec.App, v View) (reports []*api.LocalStatus, complete bool)
 	return reports, complete
 }
 
-// isPlaced reports whether every worker of a total has a server that may run it. Only a pinned worker's server may be away.
+// isPlaced reports whether all Placement.Total workers have an allowed server. That server may be down only if the app is pinned to it.
 func isPlaced(app spec.App, v View) bool {
 	placed := 0
 	for node, workers := range app.Placed {
 		i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.Name == node })
-		away := i < 0 || v.Servers[i].Down > 0
-		if away && app.Placement.Pinned || !away && app.Placement.Allows(node, v.Servers[i].Zone, v.Servers[i].Tags) {
+		down := i < 0 || v.Servers[i].Down > 0
+		if down && app.Placement.Pinned || !down && app.Placement.Allows(node, v.Servers[i].Zone, v.Servers[i].Tags) {
 			placed += workers
 		}
 	}
 	return app.Stopped || placed == app.Placement.Total
 }
 
-// newCrash returns a failed exit that came after the app's workers were first ready.
-func newCrash(app spec.App, reports []*api.LocalStatus, isReady bool, m *Memory) (api.Exit, bool) {
+func findCrashAfterReady(app spec.App, reports []*api.LocalStatus, isReady bool, t *Tracker) (api.Exit, bool) {
 	var crashes []api.Exit
 	for _, r := range reports {
-		for _, x := range r.Exits {
-			if x.App == app.Name && x.Release == app.Release && x.Failed {
-				crashes = append(crashes, x)
+		for _, exit := range r.Exits {
+			if exit.App == app.Name && exit.Release == app.Release && exit.Failed {
+				crashes = append(crashes, exit)
 			}
 		}
 	}
-	before, known := m.crashes[app.Name]
+	baseline, known := t.crashes[app.Name]
 	if !known && isReady {
-		if m.crashes == nil {
-			m.crashes = make(map[string]int)
+		if t.crashes == nil {
+			t.crashes = make(map[string]int)
 		}
-		m.crashes[app.Name] = len(crashes)
+		t.crashes[app.Name] = len(crashes)
 	}
-	if !known || len(crashes) <= before {
+	if !known || len(crashes) <= baseline {
 		return api.Exit{}, false
 	}
 	return slices.MaxFunc(crashes, func(a, b api.Exit) int { return a.Time.Compare(b.Time) }), true
 }
 
-// youngest is the shortest uptime of the app's ready processes, in seconds.
-func youngest(app spec.App, reports []*api.LocalStatus) float64 {
+func minUptimeSeconds(app spec.App, reports []*api.LocalStatus) float64 {
 	uptime := float64(spec.MaxTimeout)
 	for _, r := range reports {
 		for _, w := range r.Workers {

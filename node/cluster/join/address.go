@@ -23,41 +23,40 @@ const (
 	joinFile    = "address-join" // the join addresses with which it was chosen
 )
 
-// routeLimit is how long a member waits for the names of its join addresses at the start.
-const routeLimit = 2 * time.Second
+// routeLookupTimeout limits the DNS lookup of each join address when a cluster member starts.
+const routeLookupTimeout = 2 * time.Second
 
-// choice is the address that a node starts with.
-type choice struct {
+type chosenAddress struct {
 	addr      netip.AddrPort
-	automatic bool // no setting has fixed it
+	automatic bool // not fixed by -advertise or -bind
 	host      advertise.Host
 }
 
-// chooseAddress returns the address that peers reach this server at. member says whether it belongs to a cluster.
-func (f *Folder) chooseAddress(s config.Settings, bound netip.AddrPort, member bool) (choice, error) {
-	given := bound
+// chooseAddress returns the address to advertise to peers. member is true if this server already belongs to a cluster.
+func (f *Folder) chooseAddress(s config.Settings, bound netip.AddrPort, member bool) (chosenAddress, error) {
+	configured := bound
 	if s.Advertise != "" {
 		var err error
-		if given, err = resolveAdvertise(s.Advertise, bound.Addr()); err != nil {
-			return choice{}, err
+		if configured, err = resolveAdvertise(s.Advertise, bound.Addr()); err != nil {
+			return chosenAddress{}, err
 		}
 	}
-	if !given.Addr().IsUnspecified() {
-		return choice{addr: given}, nil
+	if !configured.Addr().IsUnspecified() {
+		return chosenAddress{addr: configured}, nil
 	}
 	host, err := advertise.ReadHost()
 	if err != nil {
-		return choice{}, fmt.Errorf("this server's addresses cannot be read: %w; name one with -advertise", err)
+		return chosenAddress{}, fmt.Errorf("this server's addresses cannot be read: %w; name one with -advertise", err)
 	}
 	stored, _ := netip.ParseAddrPort(f.readLine(addressFile)) // a new server has none
 	join, err := os.ReadFile(f.Path(joinFile))
-	ip := host.Choose(advertise.Start{Stored: stored.Addr(), Member: member, NewJoin: err == nil && string(join) != formatJoin(s),
+	ip := host.Choose(advertise.Startup{Stored: stored.Addr(), Member: member, JoinChanged: err == nil && string(join) != formatJoin(s),
 		Routes: func() []advertise.Route { return findRoutes(s.Join, member) }})
-	return choice{addr: netip.AddrPortFrom(ip, given.Port()), automatic: true, host: host}, nil
+	return chosenAddress{addr: netip.AddrPortFrom(ip, configured.Port()), automatic: true, host: host}, nil
 }
 
-// resolveAdvertise returns the address of -advertise. Debian maps a server's own name to 127.0.1.1. Such a name says no more than
-// "this server", so it stands for the bound address.
+// resolveAdvertise resolves the -advertise setting. Debian maps a server's own name to 127.0.1.1, which only means "this server", so the
+// bound address is used for such a name.
 func resolveAdvertise(setting string, bound netip.Addr) (netip.AddrPort, error) {
 	name, service, err := net.SplitHostPort(setting)
 	if err != nil {
@@ -78,12 +77,12 @@ func resolveAdvertise(setting string, bound netip.Addr) (netip.AddrPort, error) 
 	return netip.AddrPortFrom(ip, uint16(port)), nil
 }
 
-// findRoutes asks the kernel for the way to each join address. No packet is sent there.
+// findRoutes asks the kernel for the route to each join address. Dialing UDP sends no packet.
 func findRoutes(join []string, member bool) []advertise.Route {
 	var dialer net.Dialer
 	dialer.SetMultipathTCP(false)
 	if member {
-		dialer.Timeout = routeLimit
+		dialer.Timeout = routeLookupTimeout
 	}
 	var routes []advertise.Route
 	for _, addr := range join {
@@ -97,8 +96,8 @@ func findRoutes(join []string, member bool) []advertise.Route {
 
 // parseIP returns the IP address of an "ip:port", or the zero value.
 func parseIP(addr string) netip.Addr {
-	at, _ := netip.ParseAddrPort(addr)
-	return at.Addr().Unmap()
+	addrPort, _ := netip.ParseAddrPort(addr)
+	return addrPort.Addr().Unmap()
 }
 
 func formatJoin(s config.Settings) string { return strings.Join(s.Join, ",") + "\n" }
@@ -108,7 +107,6 @@ func (f *Folder) readLine(name string) string {
 	return strings.TrimSpace(string(raw))
 }
 
-// storeAddress keeps the address for the next start.
 func (f *Folder) storeAddress(addr string, s config.Settings) error {
 	write := func(name, text string) error {
 		if old, err := os.ReadFile(f.Path(name)); err == nil && string(old) == text {

@@ -21,8 +21,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// server is one that founds a cluster, with its peer port on the loopback; without a key it is insecure.
-func server(t *testing.T, name string, key *mux.Key) *Joiner {
+// newServer opens a server that founds a cluster, with its peer port on loopback. A nil key makes it insecure.
+func newServer(t *testing.T, name string, key *mux.Key) *Joiner {
 	t.Helper()
 	s := config.Settings{Node: name, Bind: "127.0.0.1:0", Insecure: key == nil}
 	if key != nil {
@@ -36,10 +36,10 @@ func server(t *testing.T, name string, key *mux.Key) *Joiner {
 	return j
 }
 
-// seed is a server that leads a cluster of its own, and hears those who have no key.
-func seed(t *testing.T, key *mux.Key) *Joiner {
+// newSeed starts the leader of a one-server cluster, which accepts admission requests from servers without the key.
+func newSeed(t *testing.T, key *mux.Key) *Joiner {
 	t.Helper()
-	j := server(t, "seed", key)
+	j := newServer(t, "seed", key)
 	st, err := clustertest.Open(t.Context(), j.dir.Path("raft"), j.ID)
 	if err != nil {
 		t.Fatal(err)
@@ -47,7 +47,7 @@ func seed(t *testing.T, key *mux.Key) *Joiner {
 	j.Cluster.Store = st
 	l := j.Cluster.Mux.Listen(mux.Admit)
 	var wait sync.WaitGroup
-	wait.Go(func() { j.Door.Serve(t.Context(), l) })
+	wait.Go(func() { j.Admissions.Serve(t.Context(), l) })
 	t.Cleanup(func() {
 		l.Close()
 		wait.Wait()
@@ -58,11 +58,11 @@ func seed(t *testing.T, key *mux.Key) *Joiner {
 	return j
 }
 
-// keyless is a server that has nothing but its settings.
-func keyless(t *testing.T, s config.Settings, out io.Writer) *Joiner {
+// newKeyless returns a server that has settings but no cluster key or state.
+func newKeyless(t *testing.T, s config.Settings, out io.Writer) *Joiner {
 	t.Helper()
 	return &Joiner{Self: Self{Identity: Identity{ID: s.Node + "-1"}, Join: s.Join}, Cluster: &cluster.View{Node: s.Node}, dir: openTestFolder(t), log: hclog.NewNullLogger(),
-		o: Options{Settings: s, Out: out, Waits: func() error { return nil }}}
+		opts: Options{Settings: s, Out: out, OnWait: func() error { return nil }}}
 }
 
 func testKey(t *testing.T) *mux.Key {
@@ -74,11 +74,12 @@ func testKey(t *testing.T) *mux.Key {
 	return &k
 }
 
-// newcomer asks a node for admission and returns the codes that it shows, and what comes of it.
-func newcomer(t *testing.T, addr string) (dir *Folder, codes <-chan string, end func() (*mux.Key, error)) {
+// startNewcomer requests admission at addr in the background. It returns the newcomer's data folder, the admission codes that it prints,
+// and a function that waits for the result.
+func startNewcomer(t *testing.T, addr string) (dir *Folder, codes <-chan string, result func() (*mux.Key, error)) {
 	t.Helper()
 	r, w := io.Pipe()
-	j := keyless(t, config.Settings{Node: "new"}, w)
+	j := newKeyless(t, config.Settings{Node: "new"}, w)
 	shown := make(chan string, 16)
 	var wait sync.WaitGroup
 	wait.Go(func() {
@@ -109,40 +110,41 @@ func newcomer(t *testing.T, addr string) (dir *Folder, codes <-chan string, end 
 	}
 }
 
-func typed(t *testing.T, j *Joiner, code string) (api.Admission, error) {
+func enterCode(t *testing.T, j *Joiner, code string) (api.Admission, error) {
 	t.Helper()
-	return j.Door.admit(t.Context(), api.Request{}, api.AdmitRequest{Code: code})
+	return j.Admissions.admitByCode(t.Context(), api.Request{}, api.AdmitRequest{Code: code})
 }
 
 func TestAdmission(t *testing.T) {
 	key := testKey(t)
-	j := seed(t, key)
-	dir, codes, end := newcomer(t, j.Addr)
+	j := newSeed(t, key)
+	dir, codes, result := startNewcomer(t, j.Addr)
 	code := <-codes
-	if list, err := j.Door.admissions(t.Context(), api.Request{}, api.None{}); err != nil || len(list) != 1 || list[0].Node != "new" || list[0].ID != "new-1" || list[0].Via != "seed" {
+	if list, err := j.Admissions.listAllAdmissions(t.Context(), api.Request{}, api.None{}); err != nil || len(list) != 1 ||
+		list[0].Node != "new" || list[0].ID != "new-1" || list[0].Via != "seed" {
 		t.Errorf("%+v, %v", list, err)
 	}
-	if _, err := typed(t, j, "ABCDE"); api.CodeOf(err) != api.CodeInvalid {
+	if _, err := enterCode(t, j, "ABCDE"); api.CodeOf(err) != api.CodeInvalid {
 		t.Errorf("half a code: %v", err)
 	}
-	if _, err := typed(t, j, flip(code, 0)); api.CodeOf(err) != api.CodeNotFound {
+	if _, err := enterCode(t, j, flip(code, 0)); api.CodeOf(err) != api.CodeNotFound {
 		t.Errorf("another code: %v", err)
 	}
-	if _, err := typed(t, j, flip(code, len(code)-1)); api.CodeOf(err) != api.CodeInvalid {
+	if _, err := enterCode(t, j, flip(code, len(code)-1)); api.CodeOf(err) != api.CodeInvalid {
 		t.Errorf("another end of the code: %v", err)
 	}
 	again := <-codes
 	if again == code {
 		t.Error("the code that was mistyped is shown again")
 	}
-	got, err := typed(t, j, strings.ToLower(again))
+	got, err := enterCode(t, j, strings.ToLower(again))
 	if err != nil || got.Node != "new" {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	if tr := Trusted(j.Cluster.State(), "new-1", nil); tr == nil || tr.By != spec.TrustedByCode {
 		t.Errorf("%+v", tr)
 	}
-	if k, err := end(); err != nil || *k != *key {
+	if k, err := result(); err != nil || *k != *key {
 		t.Errorf("%v", err)
 	}
 	if stored, err := readKey(dir.Path(KeyFile)); err != nil || *stored != *key {
@@ -163,23 +165,23 @@ func flip(code string, at int) string {
 }
 
 func TestWrongCodesArePaused(t *testing.T) {
-	j := seed(t, testKey(t))
-	_, codes, _ := newcomer(t, j.Addr)
+	j := newSeed(t, testKey(t))
+	_, codes, _ := startNewcomer(t, j.Addr)
 	code := <-codes
 	for range 5 {
-		if _, err := typed(t, j, flip(code, 0)); api.CodeOf(err) != api.CodeNotFound {
+		if _, err := enterCode(t, j, flip(code, 0)); api.CodeOf(err) != api.CodeNotFound {
 			t.Fatal(err)
 		}
 	}
-	if _, err := typed(t, j, code); api.CodeOf(err) != api.CodeUnavailable {
+	if _, err := enterCode(t, j, code); api.CodeOf(err) != api.CodeUnavailable {
 		t.Errorf("the right code after five wrong ones: %v", err)
 	}
 }
 
-// TestNobodyToAsk is a server that has lost its key, and is started without an address or with its own alone.
+// A server without a key and with no join address but its own fails with an error that names both remedies.
 func TestNobodyToAsk(t *testing.T) {
 	for _, join := range [][]string{nil, {"127.0.0.1:7946"}} {
-		j := keyless(t, config.Settings{Node: "a", Bind: "127.0.0.1:7946", Join: join}, io.Discard)
+		j := newKeyless(t, config.Settings{Node: "a", Bind: "127.0.0.1:7946", Join: join}, io.Discard)
 		if _, err := j.askAdmission(t.Context()); err == nil || !strings.Contains(err.Error(), "-join") || !strings.Contains(err.Error(), j.dir.Path(KeyFile)) {
 			t.Errorf("%v: %v", join, err)
 		}
@@ -187,23 +189,23 @@ func TestNobodyToAsk(t *testing.T) {
 }
 
 func TestNoKeyToGive(t *testing.T) {
-	j := server(t, "seed", nil)
-	if _, err := typed(t, j, "ABCD-EFGH-JKLM"); api.CodeOf(err) != api.CodeInvalid {
+	j := newServer(t, "seed", nil)
+	if _, err := enterCode(t, j, "ABCD-EFGH-JKLM"); api.CodeOf(err) != api.CodeInvalid {
 		t.Error(err)
 	}
-	_, _, end := newcomer(t, j.Addr)
-	if _, err := end(); !errors.Is(err, mux.ErrPeerInsecure) {
+	_, _, result := startNewcomer(t, j.Addr)
+	if _, err := result(); !errors.Is(err, mux.ErrPeerInsecure) {
 		t.Error(err)
 	}
 }
 
-// TestFalseName has a server that holds the key greet under the name and the identity of another.
+// A peer that holds the cluster key still cannot send a hello under another server's name or ID.
 func TestFalseName(t *testing.T) {
 	key := testKey(t)
-	j, peer := server(t, "seed", key), server(t, "peer", key)
+	j, peer := newServer(t, "seed", key), newServer(t, "peer", key)
 	srv := api.NewServer(api.Options{Routes: j.PeerRoutes(), Access: api.Access{Caller: func(c net.Conn) api.Caller {
-		who, _ := mux.PeerOf(c)
-		return api.Caller{Via: api.ViaPeer, Certificate: who.Name, Serial: who.ID}
+		identity, _ := mux.PeerOf(c)
+		return api.Caller{Via: api.ViaPeer, Certificate: identity.Name, Serial: identity.ID}
 	}}})
 	var wait sync.WaitGroup
 	wait.Go(func() { _ = srv.Serve(j.Cluster.Mux.Listen(mux.API)) })

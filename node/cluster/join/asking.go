@@ -28,27 +28,27 @@ var (
 // askAdmission asks the join addresses for admission until a server of the cluster gives the key, which is stored at once: it is known to be
 // right, and asking again would take a person. The keeper is told that the node is up meanwhile, or a service manager would start it anew.
 func (j *Joiner) askAdmission(ctx context.Context) (*mux.Key, error) {
-	if !slices.ContainsFunc(j.Join, func(addr string) bool { return !own(addr, j.o.Settings) }) {
+	if !slices.ContainsFunc(j.Join, func(addr string) bool { return !own(addr, j.opts.Settings) }) {
 		return nil, fmt.Errorf("no cluster key, and no -join address of another server to ask for it; give one, or copy %s from a server of the cluster to %s, or set MESHNODE_KEY or -key-file",
 			KeyFile, j.dir.Path(KeyFile))
 	}
-	token, err := givenToken(j.o.Settings)
+	token, err := givenToken(j.opts.Settings)
 	if err != nil {
 		return nil, err
 	}
 	if token == nil {
 		j.log.Info("no cluster key here; asking a server of the cluster for it, unless it is given with MESHNODE_KEY or -key-file, or a token with MESHNODE_TOKEN or -token-file")
 	}
-	if err := j.o.Waits(); err != nil {
+	if err := j.opts.OnWait(); err != nil {
 		return nil, fmt.Errorf("tell the keeper that the node waits: %w", err)
 	}
 	a := &applicant{j: j, token: token}
 	for ctx.Err() == nil {
-		if j.contacts.mayFound && token == nil && founds(j.o.Settings) {
+		if j.contacts.mayFound && token == nil && founds(j.opts.Settings) {
 			return nil, errOwnSeed
 		}
 		for _, addr := range j.Join {
-			if own(addr, j.o.Settings) {
+			if own(addr, j.opts.Settings) {
 				continue
 			}
 			if key, err := a.ask(ctx, addr); key != nil || err != nil {
@@ -138,17 +138,17 @@ func (a *applicant) try(ctx context.Context, addr string) (*mux.Key, error) {
 		}
 		return a.j.dir.writeKey(key)
 	}
-	who := admit.Newcomer{Name: a.j.Cluster.Node, ID: a.j.ID, Release: a.j.o.Version}
+	who := admit.Newcomer{Name: a.j.Cluster.Node, ID: a.j.ID, Release: a.j.opts.Version}
 	if a.token != nil {
 		err = admit.Redeem(ctx, s, *a.token, who, take)
 	} else {
 		err = admit.Ask(ctx, s, who, func(code admit.Code) {
-			fmt.Fprintf(a.j.o.Out, "waiting to be admitted; on a server of the cluster run: meshnode admit %s\n", code)
+			fmt.Fprintf(a.j.opts.Out, "waiting to be admitted; on a server of the cluster run: meshnode admit %s\n", code)
 		}, take)
 	}
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintln(a.j.o.Out, "admitted; the cluster key is kept in", a.j.dir.Path(KeyFile))
+	fmt.Fprintln(a.j.opts.Out, "admitted; the cluster key is kept in", a.j.dir.Path(KeyFile))
 	return &key, nil
 }

@@ -14,34 +14,33 @@ import (
 	"meshnode/node/cluster/advertise"
 )
 
-// restartLimit is longer than the keeper waits for a successor.
-const restartLimit = 30 * time.Second
+// restartTimeout is longer than the keeper (the parent process) waits for a new node process.
+const restartTimeout = 30 * time.Second
 
-// maxSightings is more than a cluster has servers (count).
-const maxSightings = 1024
+// maxObservedAddrs exceeds the number of servers in any cluster.
+const maxObservedAddrs = 1024
 
-// contacts is what greetings have shown about the addresses of this server and of the others.
+// contacts holds the local and peer addresses learned from the hello requests that servers exchange.
 type contacts struct {
-	follower *advertise.Follower // nil where a setting fixes the address
-	mayFound bool                // this new server founds the cluster if the first join address turns out to be its own
+	monitor  *advertise.Monitor // nil if a setting fixes the address
+	mayFound bool               // this new server founds the cluster if the first join address turns out to be its own
 
 	mu   sync.Mutex            // guards seen
-	seen map[string]netip.Addr // by server: the other end of the last greeting that was not at its advertised address
+	seen map[string]netip.Addr // by server name: the last remote address that differed from the advertised one
 }
 
-// errUnsettled keeps a server from joining with an address that is missing or about to change.
-var errUnsettled = errors.New("this server's own address is missing, or about to change")
+// errAddressUnstable keeps a server from joining with an address that is missing or about to change.
+var errAddressUnstable = errors.New("this server's own address is missing, or about to change")
 
-// openAddress chooses the advertised address.
-func (j *Joiner) openAddress(member bool) error {
-	c, err := j.dir.chooseAddress(j.o.Settings, j.Cluster.Mux.Addr(), member)
+func (j *Joiner) initAdvertisedAddress(isMember bool) error {
+	c, err := j.dir.chooseAddress(j.opts.Settings, j.Cluster.Mux.Addr(), isMember)
 	if err != nil {
 		return err
 	}
 	j.Addr = c.addr.String()
-	_ = j.dir.storeAddress(j.Addr, j.o.Settings) // a full disk must not prevent the start
+	_ = j.dir.storeAddress(j.Addr, j.opts.Settings) // a full disk must not prevent the start
 	if c.automatic {
-		j.contacts.follower = advertise.New(advertise.Options{Current: c.addr.Addr(), Host: c.host, Alone: j.isAlone, Logger: j.log,
+		j.contacts.monitor = advertise.New(advertise.Options{Current: c.addr.Addr(), Host: c.host, IsAlone: j.isAlone, Logger: j.log,
 			Change: func(ctx context.Context, to netip.Addr) error {
 				return j.changeAddress(ctx, netip.AddrPortFrom(to, c.addr.Port()))
 			}})
@@ -49,82 +48,83 @@ func (j *Joiner) openAddress(member bool) error {
 	return nil
 }
 
-func (j *Joiner) isAlone() bool { return len(j.Cluster.Store.Servers()) <= 1 && j.Cluster.Alive() <= 1 }
-
-// LacksAddress reports whether this server waits for the address that it advertises.
-func (j *Joiner) LacksAddress() bool {
-	return j.contacts.follower != nil && j.contacts.follower.IsMissing()
+func (j *Joiner) isAlone() bool {
+	return len(j.Cluster.Store.Servers()) <= 1 && j.Cluster.CountAlive() <= 1
 }
 
-// changeAddress hands the address to the successor through the data folder.
+// LacksAddress reports whether the advertised address is missing from this server's interfaces.
+func (j *Joiner) LacksAddress() bool {
+	return j.contacts.monitor != nil && j.contacts.monitor.IsMissing()
+}
+
+// changeAddress saves the new address and restarts the node to use it. If that fails, the old address is restored.
 func (j *Joiner) changeAddress(ctx context.Context, to netip.AddrPort) error {
-	err := j.dir.storeAddress(to.String(), j.o.Settings)
+	err := j.dir.storeAddress(to.String(), j.opts.Settings)
 	if err == nil {
-		err = j.restart(ctx)
+		err = j.restartNode(ctx)
 	}
 	if err != nil && ctx.Err() == nil {
-		return errors.Join(err, j.dir.storeAddress(j.Addr, j.o.Settings))
+		return errors.Join(err, j.dir.storeAddress(j.Addr, j.opts.Settings))
 	}
 	return nil
 }
 
-// restart returns nil when this node ends.
-func (j *Joiner) restart(ctx context.Context) error {
-	if err := j.o.Restart(); err != nil {
+// restartNode requests a new node process and blocks. It returns nil once this process is shutting down.
+func (j *Joiner) restartNode(ctx context.Context) error {
+	if err := j.opts.Restart(); err != nil {
 		return fmt.Errorf("restart the node: %w", err)
 	}
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-time.After(restartLimit):
+	case <-time.After(restartTimeout):
 		return errors.New("the new node process did not start; see its messages above")
 	}
 }
 
-// noteGreeting learns from the two ends of a greeting's connection. It reports whether this server's address may be given to the peer.
-func (j *Joiner) noteGreeting(peer api.Hello, ends ends, dialed bool) bool {
+// recordHello records the endpoints of a hello connection, and reports whether this server's address may be given to the peer.
+func (j *Joiner) recordHello(peer api.Hello, ends endpoints, dialed bool) bool {
 	advertised := ends.remote == parseIP(peer.Addr)
 	if !advertised && ends.remote.IsGlobalUnicast() {
-		j.contacts.addSighting(peer.Node, ends.remote)
+		j.contacts.addObservedAddr(peer.Node, ends.remote)
 	}
-	return j.contacts.follower == nil || j.contacts.follower.Note(advertise.Contact{Local: ends.local, Direct: dialed && advertised})
+	return j.contacts.monitor == nil || j.contacts.monitor.RecordContact(advertise.Contact{Local: ends.local, Direct: dialed && advertised})
 }
 
-// ends are the IP addresses of a connection.
-type ends struct{ local, remote netip.Addr }
+type endpoints struct{ local, remote netip.Addr }
 
-func (c *contacts) addSighting(node string, ip netip.Addr) {
+func (c *contacts) addObservedAddr(node string, ip netip.Addr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen == nil || len(c.seen) >= maxSightings {
-		c.seen = make(map[string]netip.Addr) // the next round of greetings fills it again
+	if c.seen == nil || len(c.seen) >= maxObservedAddrs {
+		c.seen = make(map[string]netip.Addr) // the next round of hellos refills the map
 	}
 	c.seen[node] = ip
 }
 
-// FindSighting returns an address at which a server was seen, and which it did not advertise; the zero value if there is none.
-func (j *Joiner) FindSighting(node string) netip.Addr {
+// ObservedAddr returns an address at which a server was seen but which it does not advertise, or the zero value.
+func (j *Joiner) ObservedAddr(node string) netip.Addr {
 	j.contacts.mu.Lock()
 	defer j.contacts.mu.Unlock()
 	return j.contacts.seen[node]
 }
 
-// noteOwnSeed handles a first join address that is this server's own, which it may not have been at the start. The server founds the
-// cluster then, and advertises that address.
-func (j *Joiner) noteOwnSeed(ctx context.Context, forms []string) {
-	shared := slices.ContainsFunc(forms, func(form string) bool { return !ownForms(form, []string{form}, j.o.Settings) })
+// handleOwnSeed is called when the first join address resolves to this server, which may not have been true at startup. The server then
+// founds the cluster and advertises that address. resolved lists the "ip:port" results.
+func (j *Joiner) handleOwnSeed(ctx context.Context, resolved []string) {
+	shared := slices.ContainsFunc(resolved, func(addr string) bool { return !ownForms(addr, []string{addr}, j.opts.Settings) })
 	switch {
-	case len(forms) == 0 || !j.isAlone():
+	case len(resolved) == 0 || !j.isAlone():
 	case j.contacts.mayFound && !shared && j.Cluster.State().ID == "":
 		j.log.Info("the first join address is this server's own now; restarting to found the cluster", "addr", j.Join[0])
-		_ = os.Remove(j.dir.Path(addressFile)) // it was a guess; if it stays, the founder corrects it
-		if err := j.restart(ctx); err != nil {
+		_ = os.Remove(j.dir.Path(addressFile)) // the address was a guess; if removal fails, it is corrected after founding
+		if err := j.restartNode(ctx); err != nil {
 			j.log.Warn("the cluster was not founded", "err", err)
 		}
-	case j.contacts.follower != nil && !shared:
-		named := forms[max(0, slices.Index(forms, j.Addr))]
-		if ip := parseIP(named); !ip.IsLoopback() {
-			j.contacts.follower.Note(advertise.Contact{Local: ip})
+	case j.contacts.monitor != nil && !shared:
+		seed := resolved[max(0, slices.Index(resolved, j.Addr))]
+		if ip := parseIP(seed); !ip.IsLoopback() {
+			j.contacts.monitor.RecordContact(advertise.Contact{Local: ip})
 		}
 	}
 }

@@ -12,55 +12,55 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// cookiesFile has the keys of cookies that were made before the cluster key was replaced. The cluster key cannot be derived from them.
+// cookiesFile stores the cookie keys from before key rotations. The cluster key cannot be derived from them.
 const cookiesFile = "cookies.former"
 
-// cookieKeys are the keys of the cookies that lead clients to their workers. A client keeps its cookie for longer than the cluster keeps its key.
+// cookieKeys holds the keys of sticky-session cookies. Old keys are kept because a cookie can outlive a cluster key.
 type cookieKeys struct {
-	former [][]byte // of cluster keys that were replaced, the latest first; guarded by the keyring
-	all    atomic.Pointer[[][]byte]
+	previous [][]byte // from replaced cluster keys, newest first; guarded by the Keyring's lock
+	all      atomic.Pointer[[][]byte]
 }
 
-// Cookies are the keys of the cookies that lead clients to their workers: the first one makes them, the others are only taken. There is none without a keyring.
-func (k *Keyring) Cookies() [][]byte {
+// CookieKeys returns the sticky-session keys. The first creates cookies; the others are only accepted. A nil Keyring has none.
+func (k *Keyring) CookieKeys() [][]byte {
 	if k == nil {
 		return nil
 	}
 	return *k.cookies.all.Load()
 }
 
-// deriveCookies has Cookies follow the keys. The lock is held, or the keyring is not shared yet.
-func (k *Keyring) deriveCookies() {
-	use, also := k.both()
-	all := [][]byte{use.Cookies()}
-	for _, other := range also {
+// deriveCookieKeys recomputes the cookie keys. The caller must hold the lock if the Keyring is already shared.
+func (k *Keyring) deriveCookieKeys() {
+	primary, accepted := k.both()
+	all := [][]byte{primary.Cookies()}
+	for _, other := range accepted {
 		all = append(all, other.Cookies())
 	}
-	all = append(all, k.cookies.former...)
+	all = append(all, k.cookies.previous...)
 	k.cookies.all.Store(&all)
 }
 
-// noteCookies remembers the key of the cookies that were made with the current cluster key, which is about to go.
-func (k *Keyring) noteCookies() error {
-	mine := k.current.Cookies()
-	if slices.ContainsFunc(k.cookies.former, func(f []byte) bool { return bytes.Equal(f, mine) }) {
+// archiveCookieKey saves the cookie key of the current cluster key, which is about to be removed.
+func (k *Keyring) archiveCookieKey() error {
+	current := k.current.Cookies()
+	if slices.ContainsFunc(k.cookies.previous, func(f []byte) bool { return bytes.Equal(f, current) }) {
 		return nil
 	}
-	former := append([][]byte{mine}, k.cookies.former...)
-	former = former[:min(len(former), maxFormer)]
+	previous := append([][]byte{current}, k.cookies.previous...)
+	previous = previous[:min(len(previous), maxFormer)]
 	var text strings.Builder
-	for _, f := range former {
+	for _, f := range previous {
 		text.WriteString(hex.EncodeToString(f) + "\n")
 	}
 	if err := wholefile.Write(k.dir.Path(cookiesFile), []byte(text.String()), 0o600); err != nil {
 		return fmt.Errorf("write %s: %w", k.dir.Path(cookiesFile), err)
 	}
-	k.cookies.former = former
+	k.cookies.previous = previous
 	return nil
 }
 
-// formerCookies are the keys that noteCookies has written. Without them clients get new cookies.
-func (f *Folder) formerCookies() (keys [][]byte) {
+// readArchivedCookieKeys ignores errors: without the old keys, clients just get new cookies.
+func (f *Folder) readArchivedCookieKeys() (keys [][]byte) {
 	raw, err := os.ReadFile(f.Path(cookiesFile))
 	if err != nil {
 		return nil

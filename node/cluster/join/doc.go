@@ -1,13 +1,14 @@
-// Package join is how this server becomes part of a cluster, and how it lets others in: its identity, the data folder, the cluster key and what is sealed with it.
+// Package join connects a server to its cluster and admits new servers. It manages the server's identity, the data folder, the cluster key
+// and the secrets sealed (encrypted) with that key.
 //
-// It knows no apps and no workers. Members and the configuration reach it through the cluster's View, which it opens with the peer port.
+// It does not manage apps or workers. It reads members and configuration from the cluster.View that it creates with the peer port.
 //
-// Concurrency: a Joiner is safe for concurrent use once Open has returned; Run and ServeAdmissions block until their context ends.
+// Concurrency: a Joiner is safe for concurrent use once Open has returned; Run and AdmissionDesk.Serve block until their context ends.
 //
-// Errors: what Open returns is for the operator, with the remedy.
+// Errors: errors from Open are written for the operator and include a remedy.
 //
-// Read joiner.go (this server's identity), folder.go and key.go (what it keeps), founding.go, joining.go, hello.go and names.go (how it becomes part of a
-// cluster), asking.go, admission.go and tokens.go (how it does without the key), keyring.go and rotate.go (another key), secrets.go (what is sealed with
-// it), cookies.go (keys of cookies), outside.go (what can be told while no node runs), then metrics.go.
-// address.go and contacts.go connect it to node/cluster/advertise.
+// Read joiner.go (identity), folder.go and key.go (stored state), founding.go, joining.go, hello.go and names.go (founding and joining),
+// asking.go, admission.go and tokens.go (joining without the key), keyring.go and rotate.go (key rotation), secrets.go (sealing),
+// cookies.go (cookie keys), offline.go (checks without a running node), then metrics.go. address.go and contacts.go connect the package to
+// node/cluster/advertise.
 package join

@@ -16,8 +16,8 @@ import (
 	"meshnode/store/fsm"
 )
 
-// alone is a server with a configuration of its own and nothing else, inside a bubble of synctest.
-func alone(t *testing.T) *Joiner {
+// newSoloJoiner returns a single server with only a store. Call it inside a synctest bubble.
+func newSoloJoiner(t *testing.T) *Joiner {
 	t.Helper()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "h2-2")
 	if err != nil {
@@ -33,24 +33,26 @@ func alone(t *testing.T) *Joiner {
 
 func TestGivenUpServersAreTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := alone(t)
+		j := newSoloJoiner(t)
 		if _, err := j.Cluster.Store.Apply(t.Context(), fsm.Command{Lose: &fsm.Lose{Servers: []string{"h1-1"}}}); err != nil {
 			t.Fatal(err)
 		}
-		_, err := j.greeted(t.Context(), api.Request{}, api.Hello{Node: "h1", ID: "h1-1", Addr: "h1:7946", Cluster: clustertest.ClusterID, Protocol: protocol})
+		_, err := j.handleHello(t.Context(), api.Request{},
+			api.Hello{Node: "h1", ID: "h1-1", Addr: "h1:7946", Cluster: clustertest.ClusterID, Protocol: protocol})
 		if api.CodeOf(err) != api.CodeGivenUp || err.Error() != "this server (h1-1) was given up by `meshnode recover`; stop it, empty its data folder and start it again" {
 			t.Errorf("hello of a server that was given up: %v", err)
 		}
-		if h, err := j.greeted(t.Context(), api.Request{}, api.Hello{Node: "h1", ID: "h1-new", Addr: "h1:7946", Protocol: protocol}); err != nil || h.Fresh {
+		if h, err := j.handleHello(t.Context(), api.Request{},
+			api.Hello{Node: "h1", ID: "h1-new", Addr: "h1:7946", Protocol: protocol}); err != nil || h.Fresh {
 			t.Errorf("hello of the new server in its place: %+v, %v", h, err)
 		}
 	})
 }
 
-// TestGreetedIsTold has servers greet that are members here, and ones that are not: not yet, not any more, or at another address.
+// The response to a hello says whether the sender is missing from the live members: new, failed, or at another address.
 func TestGreetedIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := alone(t)
+		j := newSoloJoiner(t)
 		j.Cluster.SetMembers(map[string]mesh.Member{
 			"h1": {Name: "h1", ID: "h1-1", Addr: "h1:7946", Cluster: clustertest.ClusterID, Status: mesh.Suspect},
 			"h3": {Name: "h3", ID: "h3-3", Addr: "h3:7946", Cluster: clustertest.ClusterID, Status: mesh.Failed},
@@ -62,7 +64,7 @@ func TestGreetedIsTold(t *testing.T) {
 			{Node: "h4", ID: "h4-4", Addr: "h4:7946"}:                                  true,
 		} {
 			from.Protocol = protocol
-			h, err := j.greeted(t.Context(), api.Request{}, from)
+			h, err := j.handleHello(t.Context(), api.Request{}, from)
 			if err != nil || h.Unseen != unseen {
 				t.Errorf("%+v: %+v, %v", from, h, err)
 			}
@@ -70,15 +72,17 @@ func TestGreetedIsTold(t *testing.T) {
 	})
 }
 
-// TestBeGivenUp has a server that was given up not start again with what it has.
+// A server that was given up by "meshnode recover" stops, and refuses to restart with its old data.
 func TestBeGivenUp(t *testing.T) {
 	dir := openTestFolder(t)
 	if err := os.Mkdir(dir.Path("raft"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	o := Options{Settings: config.Settings{Node: "h1"}, Folder: dir, Logger: hclog.NewNullLogger(), End: func(why error) { ended <- why }}
-	(&Joiner{o: o, dir: dir, log: o.Logger}).beGivenUp()
+	o := Options{Settings: config.Settings{Node: "h1"}, Folder: dir, Logger: hclog.NewNullLogger(), Shutdown: func(why error) {
+		ended <- why
+	}}
+	(&Joiner{opts: o, dir: dir, log: o.Logger}).stopAsGivenUp()
 	_, again := Open(t.Context(), o, nil)
 	for what, err := range map[string]error{"at once": <-ended, "when it starts again": again} {
 		if err == nil || !strings.Contains(err.Error(), "this server was given up with meshnode recover") || !strings.Contains(err.Error(), "rm -r "+dir.Path("raft")+" "+dir.Path("identity.json")) {

@@ -22,47 +22,46 @@ import (
 	"meshnode/store"
 )
 
-// Options are what Open needs.
+// Options configures Open.
 type Options struct {
 	Settings config.Settings
-	Version  string           // Version of the binary.
-	Folder   *Folder          // Folder is this server's data folder.
-	Out      io.Writer        // Out gets the few lines for an operator who waits.
-	Waits    func() error     // Waits is called when this server begins to wait for its admission, which may take days.
-	End      func(why error)  // End has the node end; it does not wait for that.
-	Restart  func() error     // Restart has the keeper replace this process, as in an upgrade; it does not wait for that.
-	Logger   hclog.Logger     // not nil
-	Metrics  *metrics.Metrics // nil = none
+	Version  string // Version of the binary.
+	Folder   *Folder
+	Out      io.Writer        // Out receives progress messages for the operator.
+	OnWait   func() error     // OnWait is called when this server starts waiting for admission, which may take days.
+	Shutdown func(why error)  // Shutdown stops the node asynchronously.
+	Restart  func() error     // Restart asynchronously asks the keeper (the parent process) for a new node process, as in an upgrade.
+	Logger   hclog.Logger     // required
+	Metrics  *metrics.Metrics // optional
 }
 
-// Self is who this server is to the others.
+// Self describes this server as a cluster member.
 type Self struct {
 	Identity
 	Addr    string // advertised peer address
 	Started time.Time
-	Founder bool     // it founded its cluster at this start
-	NewKey  bool     // it has just made the cluster key
-	Join    []string // addresses to join by
+	Founder bool     // this run founded the cluster
+	NewKey  bool     // this run generated the cluster key
+	Join    []string // addresses of servers to join
 }
 
-// Joiner is this server as it joins its cluster, and lets others in.
+// Joiner joins this server to its cluster and admits other servers.
 type Joiner struct {
 	Self
-	Keys    *Keyring // nil = insecure
+	Keys    *Keyring // nil with -insecure
 	Cluster *cluster.View
-	// Forwards is opened with the peer port, so that the streams of peers wait until they are served.
-	Forwards net.Listener
-	o        Options
-	log      hclog.Logger
-	dir      *Folder
-	// Door lets other servers in.
-	Door     *Door
-	rotating sync.Mutex  // held while this node replaces the cluster key
-	tried    atomic.Bool // Run has greeted each of its first targets
-	contacts contacts
+	// Forwards accepts traffic forwarded by peers. It opens with the peer port, so that early streams queue until they are served.
+	Forwards   net.Listener
+	opts       Options
+	log        hclog.Logger
+	dir        *Folder
+	Admissions *AdmissionDesk
+	rotateMu   sync.Mutex  // held while this node replaces the cluster key
+	triedAll   atomic.Bool // Run has sent a hello to each initial target
+	contacts   contacts
 }
 
-// YieldError ends a node that gives up its own empty cluster for another.
+// YieldError stops a node that abandons its own empty cluster to join another.
 type YieldError struct{ Cluster, Addr string }
 
 // Error implements error.
@@ -70,71 +69,72 @@ func (e *YieldError) Error() string {
 	return fmt.Sprintf("giving up the empty cluster for %s at %s", e.Cluster, e.Addr)
 }
 
-// Open settles who this server is, with which key, and opens the peer port, which is the caller's to close. after is the cluster for which the former life of this
-// node gave up its own; nil = there was none. It waits for as long as it takes to be admitted where there is no key.
-func Open(ctx context.Context, o Options, after *YieldError) (*Joiner, error) {
-	if err := CheckTemporary(o.Settings); err != nil {
+// Open loads this server's identity and the cluster key, and opens the peer port, which the caller must close. Without a key it blocks
+// until the server is admitted. If the node has just abandoned its own cluster, yield names the cluster to join; otherwise it is nil.
+func Open(ctx context.Context, opts Options, yield *YieldError) (*Joiner, error) {
+	if err := CheckTemporary(opts.Settings); err != nil {
 		return nil, err
 	}
-	id, err := o.Folder.identity(o.Settings.Node, o.Settings.Temporary)
+	id, err := opts.Folder.identity(opts.Settings.Node, opts.Settings.Temporary)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := os.Stat(o.Folder.Path(givenUpFile)); err == nil {
-		return nil, o.Folder.givenUp()
+	if _, err := os.Stat(opts.Folder.Path(givenUpFile)); err == nil {
+		return nil, opts.Folder.givenUpError()
 	}
-	old, err := store.HasState(o.Folder.Path("raft"))
+	hasState, err := store.HasState(opts.Folder.Path("raft"))
 	if err != nil {
 		return nil, err
 	}
-	j := &Joiner{o: o, log: o.Logger, dir: o.Folder, Self: Self{Identity: id, Started: time.Now(), Join: o.Settings.Join}}
-	j.Cluster = &cluster.View{Node: o.Settings.Node, ID: id.ID, Version: o.Version, Logger: o.Logger,
+	j := &Joiner{opts: opts, log: opts.Logger, dir: opts.Folder, Self: Self{Identity: id, Started: time.Now(), Join: opts.Settings.Join}}
+	j.Cluster = &cluster.View{Node: opts.Settings.Node, ID: id.ID, Version: opts.Version, Logger: opts.Logger,
 		TemporaryJoined: make(chan struct{}, 1)}
-	j.Founder = !old && after == nil && founds(o.Settings)
-	j.contacts.mayFound = !old && after == nil && !j.Founder && !o.Settings.Temporary
-	if after != nil {
-		j.Join = append([]string{after.Addr}, o.Settings.Join...)
+	j.Founder = !hasState && yield == nil && founds(opts.Settings)
+	j.contacts.mayFound = !hasState && yield == nil && !j.Founder && !opts.Settings.Temporary
+	if yield != nil {
+		j.Join = append([]string{yield.Addr}, opts.Settings.Join...)
 	}
-	key, made, err := j.dir.clusterKey(o.Settings, j.Founder)
+	key, generated, err := j.dir.clusterKey(opts.Settings, j.Founder)
 	if errors.Is(err, ErrNoKey) {
 		key, err = j.askAdmission(ctx)
 	}
 	if errors.Is(err, errOwnSeed) {
-		return Open(ctx, o, after)
+		return Open(ctx, opts, yield)
 	}
 	if err != nil {
 		return nil, err
 	}
-	j.NewKey = made
-	if err := j.openPort(key); err != nil {
+	j.NewKey = generated
+	if err := j.openPeerPort(key); err != nil {
 		return nil, err
 	}
-	if err := j.openAddress(old); err != nil {
+	if err := j.initAdvertisedAddress(hasState); err != nil {
 		j.Cluster.Mux.Close()
 		return nil, err
 	}
-	j.Door = j.newDoor()
+	j.Admissions = j.newAdmissionDesk()
 	if j.Founder && len(j.Join) > 1 {
 		j.Founder = !j.othersHaveCluster()
 	}
 	return j, nil
 }
 
-// openPort opens the peer port with the cluster key, nil = without one.
-func (j *Joiner) openPort(key *mux.Key) error {
-	o := mux.Options{Bind: j.o.Settings.Bind, Self: mux.Identity{ID: j.ID, Name: j.Cluster.Node, Role: mux.RoleServer}, Logger: j.log, Metrics: j.o.Metrics}
+// openPeerPort accepts a nil key for -insecure.
+func (j *Joiner) openPeerPort(key *mux.Key) error {
+	opts := mux.Options{Bind: j.opts.Settings.Bind, Self: mux.Identity{ID: j.ID, Name: j.Cluster.Node, Role: mux.RoleServer}, Logger: j.log,
+		Metrics: j.opts.Metrics}
 	if key != nil {
 		keys, err := openKeyring(j.dir, *key)
 		if err != nil {
 			return err
 		}
-		use, also := keys.keys()
-		j.Keys, o.Key, o.Also = keys, &use, also
+		primary, accepted := keys.keys()
+		j.Keys, opts.Key, opts.Also = keys, &primary, accepted
 	}
 	var err error
-	j.Cluster.Mux, err = mux.Open(o)
+	j.Cluster.Mux, err = mux.Open(opts)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("the peer port %s is in use by another program; stop it, or choose another port with -bind", o.Bind)
+		return fmt.Errorf("the peer port %s is in use by another program; stop it, or choose another port with -bind", opts.Bind)
 	} else if err != nil {
 		return err
 	}
@@ -142,15 +142,16 @@ func (j *Joiner) openPort(key *mux.Key) error {
 	return nil
 }
 
-// Routes are the operations that this package answers for operators.
+// Routes returns the API routes for operators.
 func (j *Joiner) Routes() []api.Route {
-	return append(j.Door.routes(), api.OpRotateKey.By(j.rotateKey))
+	return append(j.Admissions.apiRoutes(), api.OpRotateKey.Handle(j.rotateKey))
 }
 
-// PeerRoutes are those that it answers for peers.
+// PeerRoutes returns the API routes for peers.
 func (j *Joiner) PeerRoutes() []api.Route {
 	return []api.Route{
-		api.OpHello.By(j.greeted), api.OpLocalAdmissions.By(j.Door.localAdmissions), api.OpLocalAdmit.By(j.Door.localAdmit),
-		api.OpLeadRotation.By(j.leadRotation), api.OpKeyState.By(j.keyState), api.OpStepKey.By(j.stepKey),
+		api.OpHello.Handle(j.handleHello), api.OpLocalAdmissions.Handle(j.Admissions.listLocalAdmissions),
+		api.OpLocalAdmit.Handle(j.Admissions.admitLocally),
+		api.OpLeadRotation.Handle(j.leadRotation), api.OpKeyState.Handle(j.handleKeyState), api.OpStepKey.Handle(j.handleKeyStep),
 	}
 }

@@ -19,19 +19,19 @@ import (
 	"meshnode/store/spec"
 )
 
-// withKey is a single server with a folder, a key and a door, inside a bubble of synctest.
-func withKey(t *testing.T) *Joiner {
+// newKeyedJoiner returns a single server with a data folder, a cluster key and admission handling. Call it inside a synctest bubble.
+func newKeyedJoiner(t *testing.T) *Joiner {
 	t.Helper()
-	j := alone(t)
+	j := newSoloJoiner(t)
 	j.dir = openTestFolder(t)
 	j.Keys = newRing(t, j.dir, *testKey(t)).Keyring
-	j.Door = j.newDoor()
+	j.Admissions = j.newAdmissionDesk()
 	return j
 }
 
 func TestRotationResealsAndRevokes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := withKey(t)
+		j := newKeyedJoiner(t)
 		old := j.Keys.Text()
 		app, err := j.Keys.SealSecrets(withSecrets(map[string]string{"S": "v"}), spec.App{})
 		if err != nil {
@@ -44,7 +44,7 @@ func TestRotationResealsAndRevokes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := j.Door.createToken(t.Context(), api.Request{}, api.TokenRequest{Seconds: 60, Uses: 1}); err != nil {
+		if _, err := j.Admissions.createToken(t.Context(), api.Request{}, api.TokenRequest{Seconds: 60, Uses: 1}); err != nil {
 			t.Fatal(err)
 		}
 		out, err := j.rotateKey(t.Context(), api.Request{}, api.RotateRequest{})
@@ -53,7 +53,7 @@ func TestRotationResealsAndRevokes(t *testing.T) {
 			t.Fatalf("got %+v, %v, settled %v; want a new key", out, err, settled)
 		}
 		c := j.Cluster.State()
-		if got, err := j.Keys.Secrets(c.Apps.Named("web")); err != nil || !slices.Equal(got, []string{"S=v"}) {
+		if got, err := j.Keys.Secrets(c.Apps.Get("web")); err != nil || !slices.Equal(got, []string{"S=v"}) {
 			t.Errorf("the new key opens %v, %v; want S=v", got, err)
 		}
 		if len(c.Tokens)+len(c.Operators) > 0 || !slices.Equal(out.Operators, []string{"ann"}) {
@@ -67,13 +67,13 @@ func TestRotationResealsAndRevokes(t *testing.T) {
 
 func TestRotationNeedsAllServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := withKey(t)
+		j := newKeyedJoiner(t)
 		j.Cluster.SetMembers(map[string]mesh.Member{"h3": {Name: "h3", Version: "old", Status: mesh.Failed}})
 		if _, err := j.rotateKey(t.Context(), api.Request{}, api.RotateRequest{Force: true}); api.CodeOf(err) != api.CodeConflict {
 			t.Errorf("with an older server: got %v, want a conflict", err)
 		}
 		j.Cluster.SetMembers(nil)
-		j.ID = "h9-9" // so the store's only server is another one, which is down
+		j.ID = "h9-9" // the store's only server becomes a peer that is down
 		if _, err := j.rotateKey(t.Context(), api.Request{}, api.RotateRequest{}); api.CodeOf(err) != api.CodeConflict {
 			t.Errorf("with a server down: got %v, want a conflict", err)
 		}
@@ -82,7 +82,7 @@ func TestRotationNeedsAllServers(t *testing.T) {
 			t.Errorf("with force: got %+v, %v; want h2-2 left out", out, err)
 		}
 		j.Cluster.SetMembers(map[string]mesh.Member{"h3": {Name: "h3", Status: mesh.Alive}})
-		if _, err := (&rotation{j: j}).run(t.Context()); err == nil || !strings.Contains(err.Error(), "h3 came") {
+		if _, err := (&keyRotation{joiner: j}).run(t.Context()); err == nil || !strings.Contains(err.Error(), "h3 came") {
 			t.Errorf("with a newcomer: got %v", err)
 		}
 	})
@@ -90,7 +90,7 @@ func TestRotationNeedsAllServers(t *testing.T) {
 
 func TestTokensAreListedByTheirEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := withKey(t).Door
+		d := newKeyedJoiner(t).Admissions
 		for uses, seconds := range []int64{600, 60} {
 			if _, err := d.createToken(t.Context(), api.Request{}, api.TokenRequest{Seconds: seconds, Uses: uses + 1}); err != nil {
 				t.Fatal(err)
@@ -112,7 +112,7 @@ func TestTokensAreListedByTheirEnd(t *testing.T) {
 
 func TestGreetingsThatAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := alone(t)
+		j := newSoloJoiner(t)
 		j.Cluster.SetMembers(map[string]mesh.Member{"h1": {Name: "h1", ID: "h1-1", Addr: "a", Status: mesh.Alive},
 			"t":    {Name: "t", ID: "t-tmp00000001", Addr: "a", Status: mesh.Alive},
 			"dead": {Name: "dead", ID: "dead-1", Addr: "a", Status: mesh.Failed}})
@@ -123,12 +123,12 @@ func TestGreetingsThatAreRefused(t *testing.T) {
 			{Node: "h2", ID: "h2-3", Addr: "b", KnowsTemporary: true}:         api.CodeConflict,
 			{Node: "h2", ID: "h2-2", Addr: "b", KnowsTemporary: true}:         api.CodeExpelled,
 			{Node: "t", ID: "t-tmp00000002", Addr: "b", KnowsTemporary: true}: api.CodeUnavailable,
-			{Node: "u", ID: "u-tmp00000002", Addr: "b", KnowsTemporary: true}: api.CodeUnavailable, // the members are older
+			{Node: "u", ID: "u-tmp00000002", Addr: "b", KnowsTemporary: true}: api.CodeUnavailable, // the members run an older version
 			{Node: "older", ID: "older-1", Addr: "b"}:                         api.CodeUnavailable,
 			{Node: "newer", ID: "newer-1", Addr: "b", Protocol: 1}:            api.CodeInvalid,
 		} {
 			from.Protocol += protocol
-			if _, err := j.greeted(t.Context(), api.Request{}, from); api.CodeOf(err) != want {
+			if _, err := j.handleHello(t.Context(), api.Request{}, from); api.CodeOf(err) != want {
 				t.Errorf("%+v: got %v, want code %q", from, err, want)
 			}
 		}
@@ -169,7 +169,7 @@ func TestNewAddressIsTakenBackWithoutASuccessor(t *testing.T) {
 			want    string
 		}{{func() error { return errors.New("refused") }, j.Addr}, {func() error { return nil }, j.Addr},
 			{func() error { cancel(); return nil }, "192.0.2.2:1"}} {
-			j.o.Restart = tt.restart
+			j.opts.Restart = tt.restart
 			err := j.changeAddress(ctx, netip.MustParseAddrPort("192.0.2.2:1"))
 			stored, _ := os.ReadFile(j.dir.Path(addressFile))
 			if (err != nil) != (tt.want == j.Addr) || !strings.Contains(string(stored), tt.want) {
@@ -182,8 +182,8 @@ func TestNewAddressIsTakenBackWithoutASuccessor(t *testing.T) {
 func TestOnlyUnadvertisedAddressesAreSightings(t *testing.T) {
 	for remote, want := range map[string]bool{"192.0.2.1": false, "127.0.0.1": false, "192.0.2.2": true} {
 		j, ip := new(Joiner), netip.MustParseAddr(remote)
-		if !j.noteGreeting(api.Hello{Node: "h1", Addr: "192.0.2.1:1"}, ends{remote: ip}, true) || (j.FindSighting("h1") == ip) != want {
-			t.Errorf("from %s: got sighting %v", remote, j.FindSighting("h1"))
+		if !j.recordHello(api.Hello{Node: "h1", Addr: "192.0.2.1:1"}, endpoints{remote: ip}, true) || (j.ObservedAddr("h1") == ip) != want {
+			t.Errorf("from %s: got sighting %v", remote, j.ObservedAddr("h1"))
 		}
 	}
 }

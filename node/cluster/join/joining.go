@@ -29,14 +29,14 @@ const (
 
 // hello is how this server describes itself to a peer.
 func (j *Joiner) hello() api.Hello {
-	h := api.Hello{Node: j.Cluster.Node, ID: j.ID, Addr: j.Addr, Version: j.o.Version, Protocol: protocol, Members: 1,
+	h := api.Hello{Node: j.Cluster.Node, ID: j.ID, Addr: j.Addr, Version: j.opts.Version, Protocol: protocol, Members: 1,
 		KnowsTemporary: true}
 	if j.Cluster.Store == nil {
 		return h
 	}
 	st := j.Cluster.Store.State()
 	h.Cluster, h.Configured = st.ID, st.Apps.Len() > 0
-	if alive := j.Cluster.Alive(); alive > 0 {
+	if alive := j.Cluster.CountAlive(); alive > 0 {
 		h.Members = alive
 	}
 	// Its own cluster and nobody else's: founded, and never joined by another.
@@ -45,20 +45,20 @@ func (j *Joiner) hello() api.Hello {
 }
 
 // greetPeer exchanges hellos with the node at addr.
-func (j *Joiner) greetPeer(ctx context.Context, addr string) (api.Hello, ends, error) {
+func (j *Joiner) greetPeer(ctx context.Context, addr string) (api.Hello, endpoints, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloLimit)
 	defer cancel()
 	var used atomic.Value // the client dials on another goroutine
 	c := api.NewClient(func(ctx context.Context) (net.Conn, error) {
 		conn, err := j.Cluster.Mux.Dial(ctx, mux.API, addr)
 		if err == nil {
-			used.Store(ends{local: parseIP(conn.LocalAddr().String()), remote: parseIP(conn.RemoteAddr().String())})
+			used.Store(endpoints{local: parseIP(conn.LocalAddr().String()), remote: parseIP(conn.RemoteAddr().String())})
 		}
 		return conn, err
 	})
 	defer c.Close()
 	h, err := api.Ask(ctx, c, api.OpHello, j.hello())
-	via, _ := used.Load().(ends)
+	via, _ := used.Load().(endpoints)
 	return h, via, err
 }
 
@@ -66,7 +66,7 @@ func (j *Joiner) greetPeer(ctx context.Context, addr string) (api.Hello, ends, e
 // another.
 func (j *Joiner) othersHaveCluster() bool {
 	for _, addr := range j.Join[1:] {
-		if own(addr, j.o.Settings) {
+		if own(addr, j.opts.Settings) {
 			continue
 		}
 		if h, _, err := j.greetPeer(context.Background(), addr); err == nil && h.Cluster != "" {
@@ -85,8 +85,8 @@ func (j *Joiner) Run(ctx context.Context) {
 	defer following.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if j.contacts.follower != nil {
-		following.Go(func() { j.contacts.follower.Run(ctx) })
+	if j.contacts.monitor != nil {
+		following.Go(func() { j.contacts.monitor.Run(ctx) })
 	}
 	waiting, by := &reminder{}, newNames(&lookUps)
 	changes := j.Cluster.Gossip.Watch(ctx)
@@ -101,21 +101,21 @@ func (j *Joiner) Run(ctx context.Context) {
 				return
 			case err == nil:
 			case api.CodeOf(err) == api.CodeGivenUp:
-				j.beGivenUp()
+				j.stopAsGivenUp()
 				return
 			case api.CodeOf(err) == api.CodeExpelled:
-				j.o.End(err)
+				j.opts.Shutdown(err)
 				return
 			case fresh && final(err):
-				j.o.End(fmt.Errorf("cannot join %s: %w", addr, Explain(err)))
+				j.opts.Shutdown(fmt.Errorf("cannot join %s: %w", addr, Explain(err)))
 				return
 			case waiting.due(addr, Explain(err).Error()):
 				j.log.Warn("waiting for a join address", "addr", addr, "reason", Explain(err))
 			}
 		}
-		j.tried.Store(true)
+		j.triedAll.Store(true)
 		pause := seekEvery
-		if fresh && !j.isOneOfMany() || !settled || j.Cluster.Alive() <= 1 {
+		if fresh && !j.isOneOfMany() || !settled || j.Cluster.CountAlive() <= 1 {
 			pause = joinEvery
 		}
 		t := time.NewTimer(pause)
@@ -138,7 +138,7 @@ func (j *Joiner) Run(ctx context.Context) {
 }
 
 // Rejoined reports whether this node has found another server of its cluster since it started, or has tried in vain.
-func (j *Joiner) Rejoined() bool { return j.tried.Load() || j.Cluster.Alive() > 1 }
+func (j *Joiner) Rejoined() bool { return j.triedAll.Load() || j.Cluster.CountAlive() > 1 }
 
 // greetings is how many addresses are greeted in one round at the most (count).
 const greetings = 8
@@ -151,11 +151,11 @@ const (
 
 // isOneOfMany reports whether this server can leave most greetings to others. One that doubts its own address needs the answers itself.
 func (j *Joiner) isOneOfMany() bool {
-	return j.Cluster.Alive() > manyMembers && !j.doubtsAddress()
+	return j.Cluster.CountAlive() > manyMembers && !j.doubtsAddress()
 }
 
 func (j *Joiner) doubtsAddress() bool {
-	return j.contacts.follower != nil && j.contacts.follower.IsInDoubt()
+	return j.contacts.monitor != nil && j.contacts.monitor.IsInDoubt()
 }
 
 // targets are the addresses to greet in this round: servers of the configuration and join addresses, a random few if they are many. Living
@@ -183,9 +183,9 @@ func (j *Joiner) targets(ctx context.Context, by *names) []string {
 	}
 	for i, addr := range j.Join {
 		forms := by.forms(ctx, addr, limit)
-		mine := ownForms(addr, forms, j.o.Settings)
+		mine := ownForms(addr, forms, j.opts.Settings)
 		if mine && i == 0 && limit == farAway {
-			j.noteOwnSeed(ctx, forms)
+			j.handleOwnSeed(ctx, forms)
 		}
 		if mine || len(forms) == 0 && limit == nameLimit {
 			continue
@@ -209,7 +209,7 @@ const farAway = time.Hour
 // areAllServersAlive reports whether each server of the configuration is a living member.
 func (j *Joiner) areAllServersAlive() bool {
 	return !slices.ContainsFunc(j.Cluster.Store.Servers(), func(s store.Server) bool {
-		m, ok := j.Cluster.ByID(s.ID)
+		m, ok := j.Cluster.MemberByID(s.ID)
 		return !ok || m.Status != mesh.Alive
 	})
 }
@@ -235,23 +235,23 @@ func (j *Joiner) joinBy(ctx context.Context, addr string) (member bool, err erro
 	}
 	mine := j.hello()
 	switch {
-	case j.Cluster.GaveUp(h.ID):
+	case j.Cluster.IsGivenUp(h.ID):
 		return false, fmt.Errorf("%s (%s) was given up by meshnode recover, and is about to end", h.Node, h.ID)
 	case h.Protocol != mine.Protocol:
-		return false, otherProtocol(h, mine)
+		return false, checkProtocol(h, mine)
 	case h.Cluster == "":
 		return false, errWaits
 	case j.Cluster.IsTemporary() && !h.KnowsTemporary:
 		return false, olderServerError(h.Node)
-	case (mine.Cluster == "" || mine.Cluster == h.Cluster) && !j.noteGreeting(h, via, true):
-		return false, errUnsettled
+	case (mine.Cluster == "" || mine.Cluster == h.Cluster) && !j.recordHello(h, via, true):
+		return false, errAddressUnstable
 	case mine.Cluster == h.Cluster && j.isMember(h) && !h.Unseen:
 		return true, nil
 	case mine.Cluster == "" || mine.Cluster == h.Cluster:
 		_, err := j.Cluster.Gossip.Join(ctx, []string{addr})
 		return false, err
 	case yields(mine, h):
-		j.o.End(&YieldError{Cluster: h.Cluster, Addr: addr})
+		j.opts.Shutdown(&YieldError{Cluster: h.Cluster, Addr: addr})
 		return false, nil
 	case yields(h, mine):
 		return false, fmt.Errorf("%s has founded an empty cluster of its own and is about to give it up", h.Node)
@@ -295,7 +295,7 @@ type reminder struct {
 }
 
 func (r *reminder) due(key, text string) bool {
-	if r.said == nil || len(r.said) >= maxSightings { // temporary servers bring ever new addresses
+	if r.said == nil || len(r.said) >= maxObservedAddrs { // temporary servers bring ever new addresses
 		r.said, r.when = make(map[string]string), make(map[string]time.Time)
 	}
 	if r.said[key] == text && time.Since(r.when[key]) < remindTime {

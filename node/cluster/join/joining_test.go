@@ -42,7 +42,7 @@ func TestErrorsThatEndANewServer(t *testing.T) {
 	for _, tt := range []struct {
 		err   error
 		final bool
-		says  string
+		text  string
 	}{
 		{mux.ErrWrongKey, true, mux.ErrWrongKey.Error() + " than this server; copy cluster.key from it"},
 		{mux.ErrPeerSecure, true, mux.ErrPeerSecure.Error()}, {mux.ErrPeerInsecure, true, mux.ErrPeerInsecure.Error()},
@@ -50,8 +50,8 @@ func TestErrorsThatEndANewServer(t *testing.T) {
 		{api.Errorf(api.CodeUnavailable, "", "x"), false, "dial: x"}, {context.DeadlineExceeded, false, "no answer"},
 		{&net.OpError{Err: errors.New("refused")}, false, "refused"},
 	} {
-		if err := fmt.Errorf("dial: %w", tt.err); final(err) != tt.final || Explain(err).Error() != tt.says {
-			t.Errorf("%v: got %v and %q, want %v and %q", err, final(err), Explain(err), tt.final, tt.says)
+		if err := fmt.Errorf("dial: %w", tt.err); final(err) != tt.final || Explain(err).Error() != tt.text {
+			t.Errorf("%v: got %v and %q, want %v and %q", err, final(err), Explain(err), tt.final, tt.text)
 		}
 	}
 }
@@ -60,8 +60,8 @@ func TestTargetsOfARound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var lookUps sync.WaitGroup
 		defer lookUps.Wait()
-		j := alone(t)
-		j.Addr, j.o.Settings.Bind = "127.0.0.1:2", "127.0.0.1:1"
+		j := newSoloJoiner(t)
+		j.Addr, j.opts.Settings.Bind = "127.0.0.1:2", "127.0.0.1:1"
 		j.Join = []string{"127.0.0.1:3", "127.0.0.1:1", j.Addr, "127.0.0.1:3", "127.0.0.1:4"}
 		if got, want := j.targets(t.Context(), newNames(&lookUps)), []string{"127.0.0.1:3", "127.0.0.1:4"}; !slices.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
@@ -89,13 +89,13 @@ func TestTargetsOfARound(t *testing.T) {
 	})
 }
 
-// withPeer returns a single server with gossip, whose join address is that of a peer that answers greetings by a function.
-func withPeer(t *testing.T, answer func() (api.Hello, error)) *Joiner {
+// withPeer returns a single server with gossip. Its join address leads to a fake peer that handles hellos with respond.
+func withPeer(t *testing.T, respond func() (api.Hello, error)) *Joiner {
 	t.Helper()
-	j, network := alone(t), meshtest.New(meshtest.Options{})
-	hello := api.OpHello.By(func(context.Context, api.Request, api.Hello) (api.Hello, error) { return answer() })
+	j, network := newSoloJoiner(t), meshtest.New(meshtest.Options{})
+	hello := api.OpHello.Handle(func(context.Context, api.Request, api.Hello) (api.Hello, error) { return respond() })
 	server := api.NewServer(api.Options{Routes: []api.Route{hello}})
-	// These may wait for a timer, and fake time stands still while a real port is open. So they are closed after the ports.
+	// Close these after the ports: closing may wait for a timer, and fake time stands still while a real port is open.
 	t.Cleanup(func() {
 		_ = server.Close()
 		if j.Cluster.Gossip != nil {
@@ -129,7 +129,7 @@ func withPeer(t *testing.T, answer func() (api.Hello, error)) *Joiner {
 	return j
 }
 
-// cancelOnWrite ends a context with the first line of a log.
+// cancelOnWrite cancels a context when the first log line is written.
 type cancelOnWrite context.CancelFunc
 
 func (cancel cancelOnWrite) Write(b []byte) (int, error) { cancel(); return len(b), nil }
@@ -141,7 +141,7 @@ func TestRefusalsThatEndAMember(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			var ended error
-			j.dir, j.o.End = openTestFolder(t), func(why error) { ended = why }
+			j.dir, j.opts.Shutdown = openTestFolder(t), func(why error) { ended = why }
 			j.log = hclog.New(&hclog.LoggerOptions{Output: cancelOnWrite(cancel), Level: hclog.Warn})
 			if err := os.MkdirAll(j.dir.Path("raft"), 0o700); err != nil {
 				t.Fatal(err)
@@ -157,11 +157,11 @@ func TestRefusalsThatEndAMember(t *testing.T) {
 	}
 }
 
-func TestAnswersToAGreeting(t *testing.T) { synctest.Test(t, answersToAGreeting) }
+func TestAnswersToAGreeting(t *testing.T) { synctest.Test(t, testHelloResponses) }
 
-func answersToAGreeting(t *testing.T) {
-	answers := make(chan api.Hello, 1)
-	j := withPeer(t, func() (api.Hello, error) { return <-answers, nil })
+func testHelloResponses(t *testing.T) {
+	responses := make(chan api.Hello, 1)
+	j := withPeer(t, func() (api.Hello, error) { return <-responses, nil })
 	j.Cluster.SetMembers(map[string]mesh.Member{"h1": {Name: "h1", ID: "h1-1", Status: mesh.Alive}})
 	for _, tt := range []struct {
 		hello api.Hello
@@ -177,8 +177,8 @@ func answersToAGreeting(t *testing.T) {
 		{api.Hello{ID: "h1-1", Cluster: "c2", Protocol: protocol, Configured: true}, "giving up the empty cluster for c2"},
 	} {
 		var ended error
-		j.o.End, tt.hello.Node = func(why error) { ended = why }, "h1"
-		answers <- tt.hello
+		j.opts.Shutdown, tt.hello.Node = func(why error) { ended = why }, "h1"
+		responses <- tt.hello
 		member, err := j.joinBy(t.Context(), j.Join[0])
 		if got := fmt.Sprint("member ", member, " ", err, " ", ended); !strings.Contains(got, tt.want) {
 			t.Fatalf("%+v: got %s, want %s", tt.hello, got, tt.want)

@@ -43,15 +43,15 @@ type Keyring struct {
 // NewKeyring is one that has a key, and no folder to keep another in.
 func NewKeyring(current mux.Key) *Keyring {
 	k := &Keyring{current: current}
-	k.deriveCookies()
+	k.deriveCookieKeys()
 	return k
 }
 
 // openKeyring reads what is left of a rotation that was interrupted.
 func openKeyring(dir *Folder, current mux.Key) (*Keyring, error) {
 	k := &Keyring{dir: dir, current: current, set: func(mux.Key, ...mux.Key) error { return nil }}
-	k.cookies.former = dir.formerCookies()
-	defer k.deriveCookies()
+	k.cookies.previous = dir.readArchivedCookieKeys()
+	defer k.deriveCookieKeys()
 	raw, err := os.ReadFile(dir.Path(nextFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return k, nil
@@ -89,7 +89,7 @@ func (j *Joiner) FollowKeys() {
 		if err := j.Cluster.Mux.SetKeys(use, also...); err != nil {
 			return err
 		}
-		j.Door.desk.Expire()
+		j.Admissions.server.Expire()
 		return nil
 	}
 }
@@ -245,7 +245,7 @@ func (k *Keyring) remove(s api.KeyStep) error {
 	if err := k.dir.noteFormer(printOf(k.current)); err != nil {
 		return err
 	}
-	if err := k.noteCookies(); err != nil {
+	if err := k.archiveCookieKey(); err != nil {
 		return err
 	}
 	if err := k.dir.writeKey(*k.next); err != nil {
@@ -260,7 +260,7 @@ func (k *Keyring) remove(s api.KeyStep) error {
 
 // follow has the node's parts use the keys as they are now.
 func (k *Keyring) follow() error {
-	k.deriveCookies()
+	k.deriveCookieKeys()
 	use, also := k.both()
 	return k.set(use, also...)
 }

@@ -1,14 +1,14 @@
 package join
 
-// Counters of what was refused to those who are not who they should be.
+// Counters of failed authentication attempts.
 var (
-	metricWrongCodes  = []string{"node", "wrong_codes"}  // codes of admission that no server shows
-	metricWrongTokens = []string{"node", "wrong_tokens"} // join tokens that were refused
-	metricFalseNames  = []string{"node", "false_names"}  // peers that claimed another identity than their certificate's
+	metricWrongCodes  = []string{"node", "wrong_codes"}  // admission codes that matched no waiting server
+	metricWrongTokens = []string{"node", "wrong_tokens"} // rejected join tokens
+	metricFalseNames  = []string{"node", "false_names"}  // peers whose claimed identity did not match their certificate
 )
 
-func (j *Joiner) count(name []string) {
-	if j.o.Metrics != nil {
-		j.o.Metrics.IncrCounter(name, 1)
+func (j *Joiner) incrCounter(name []string) {
+	if j.opts.Metrics != nil {
+		j.opts.Metrics.IncrCounter(name, 1)
 	}
 }

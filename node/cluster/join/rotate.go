@@ -17,19 +17,18 @@ import (
 	"meshnode/store/fsm"
 )
 
-// stepLimit is how long a node may take for one step of a rotation; there are four rounds in all.
-const stepLimit = 5 * time.Second
+// roundTimeout limits each of the four rounds of a key rotation: query, install, use and remove.
+const roundTimeout = 5 * time.Second
 
-// keyState tells how far this node is with a new key.
-func (j *Joiner) keyState(context.Context, api.Request, api.None) (api.KeyState, error) {
+func (j *Joiner) handleKeyState(context.Context, api.Request, api.None) (api.KeyState, error) {
 	if j.Keys == nil {
 		return api.KeyState{}, errNoKeyToRotate()
 	}
 	return j.Keys.state(j.Cluster.Node), nil
 }
 
-// stepKey takes this node one step on, unless it has come so far already.
-func (j *Joiner) stepKey(_ context.Context, _ api.Request, s api.KeyStep) (api.None, error) {
+// handleKeyStep performs one rotation step on this node. It is idempotent.
+func (j *Joiner) handleKeyStep(_ context.Context, _ api.Request, s api.KeyStep) (api.None, error) {
 	if j.Keys == nil {
 		return api.None{}, errNoKeyToRotate()
 	}
@@ -46,13 +45,13 @@ func errNoKeyToRotate() error {
 	return api.Errorf(api.CodeInvalid, "", "this cluster runs with -insecure and has no key")
 }
 
-// rotateKey puts a new key in the place of the cluster's. The leader does it, so that there is one at a time.
+// rotateKey replaces the cluster key. The request is forwarded to the leader, so that only one rotation runs at a time.
 func (j *Joiner) rotateKey(ctx context.Context, r api.Request, in api.RotateRequest) (out api.Rotation, err error) {
-	err = j.Cluster.Led(ctx, func() (err error) {
+	err = j.Cluster.WithLeader(ctx, func() (err error) {
 		if out, err = j.leadRotation(ctx, r, in); api.CodeOf(err) != api.CodeNotLeader {
 			return err
 		}
-		m, ok := j.Cluster.ByID(j.Cluster.Store.Status().LeaderID)
+		m, ok := j.Cluster.MemberByID(j.Cluster.Store.Status().LeaderID)
 		if !ok {
 			return store.ErrNoLeader
 		}
@@ -62,117 +61,118 @@ func (j *Joiner) rotateKey(ctx context.Context, r api.Request, in api.RotateRequ
 	return out, err
 }
 
-// leadRotation is rotateKey on the leader; CodeNotLeader otherwise.
 func (j *Joiner) leadRotation(ctx context.Context, _ api.Request, in api.RotateRequest) (api.Rotation, error) {
 	switch {
 	case j.Keys == nil:
 		return api.Rotation{}, errNoKeyToRotate()
 	case j.Cluster.Store.Status().State != "leader":
 		return api.Rotation{}, api.Errorf(api.CodeNotLeader, "", "this server is not the leader")
-	case !j.rotating.TryLock():
+	case !j.rotateMu.TryLock():
 		return api.Rotation{}, api.Errorf(api.CodeConflict, "wait for its end", "the cluster key is being replaced already")
 	}
-	defer j.rotating.Unlock()
-	if err := j.Cluster.OneRelease(); err != nil {
+	defer j.rotateMu.Unlock()
+	if err := j.Cluster.CheckSameVersion(); err != nil {
 		return api.Rotation{}, err
 	}
-	r := &rotation{j: j}
-	if err := r.find(in.Force); err != nil {
+	r := &keyRotation{joiner: j}
+	if err := r.findParticipants(in.Force); err != nil {
 		return api.Rotation{}, err
 	}
 	return r.run(ctx)
 }
 
-// rotation takes all servers from one key to the next.
-type rotation struct {
-	j     *Joiner
-	names []string      // of the servers that take part, sorted
-	peers []mesh.Member // those without this node
-	left  []string
+type keyRotation struct {
+	joiner  *Joiner
+	names   []string      // participating servers, sorted
+	peers   []mesh.Member // participants other than this node
+	skipped []string      // servers that are down
 }
 
-// find lists who takes part: every server of the configuration and every living member.
-func (r *rotation) find(force bool) error {
-	r.peers = r.j.Cluster.Others()
-	up := map[string]bool{r.j.ID: true}
-	r.names = []string{r.j.Cluster.Node}
+// findParticipants selects all live members. Unless force is set, it fails if a permanent server is down.
+func (r *keyRotation) findParticipants(force bool) error {
+	r.peers = r.joiner.Cluster.LivePeers()
+	up := map[string]bool{r.joiner.ID: true}
+	r.names = []string{r.joiner.Cluster.Node}
 	for _, m := range r.peers {
 		up[m.ID] = true
 		r.names = append(r.names, m.Name)
 	}
 	slices.Sort(r.names)
-	for _, s := range r.j.Cluster.PermanentServers() {
+	for _, s := range r.joiner.Cluster.PermanentServers() {
 		if !up[s.ID] {
-			r.left = append(r.left, r.nameOf(s))
+			r.skipped = append(r.skipped, r.serverName(s))
 		}
 	}
-	slices.Sort(r.left)
-	if len(r.left) > 0 && !force {
+	slices.Sort(r.skipped)
+	if len(r.skipped) > 0 && !force {
 		return api.Errorf(api.CodeConflict, "bring them back, or leave them out with -force: they must then be admitted again",
-			"the cluster key is not replaced while servers are down: %s", strings.Join(r.left, ", "))
+			"the cluster key is not replaced while servers are down: %s", strings.Join(r.skipped, ", "))
 	}
 	return nil
 }
 
-func (r *rotation) nameOf(s store.Server) string {
-	if m, ok := r.j.Cluster.ByID(s.ID); ok {
+func (r *keyRotation) serverName(s store.Server) string {
+	if m, ok := r.joiner.Cluster.MemberByID(s.ID); ok {
 		return m.Name
 	}
 	return s.ID
 }
 
-// run makes the steps, each on all before the next on any.
-func (r *rotation) run(ctx context.Context) (api.Rotation, error) {
-	states, err := everywhere(ctx, r,
-		func(ctx context.Context) (api.KeyState, error) { return r.j.keyState(ctx, api.Request{}, api.None{}) },
+// run completes each step on all servers before it starts the next.
+func (r *keyRotation) run(ctx context.Context) (api.Rotation, error) {
+	states, err := callParticipants(ctx, r,
+		func(ctx context.Context) (api.KeyState, error) {
+			return r.joiner.handleKeyState(ctx, api.Request{}, api.None{})
+		},
 		func(ctx context.Context, c *api.Client) (api.KeyState, error) {
 			return api.Ask(ctx, c, api.OpKeyState, api.None{})
 		})
 	if err != nil {
-		return api.Rotation{}, stopped("ask", err)
+		return api.Rotation{}, rotationError("ask", err)
 	}
-	key, replace, err := chooseKey(states, r.j.Keys)
+	key, replace, err := chooseKey(states, r.joiner.Keys)
 	if err != nil {
 		return api.Rotation{}, err
 	}
 	fingerprint := printOf(key)
-	own, _ := r.j.Keys.keys()
-	former := append(r.j.Keys.others(), own) // with what they are now: the old one is forgotten on the way
-	r.j.log.Info("replacing the cluster key", "count", len(r.names))
+	current, _ := r.joiner.Keys.keys()
+	oldKeys := append(r.joiner.Keys.others(), current) // capture the keys here, because the last step removes the old one
+	r.joiner.log.Info("replacing the cluster key", "count", len(r.names))
 	for _, step := range []api.KeyStep{
 		{Step: api.KeyInstall, Key: fingerprint, Text: key.String(), Replace: replace},
 		{Step: api.KeyUse, Key: fingerprint},
 		{Step: api.KeyRemove, Key: fingerprint},
 	} {
-		if name := r.newcomer(); name != "" {
-			return api.Rotation{}, api.Errorf(api.CodeConflict, "repeat it: it goes on from where it is", "%s came while the cluster key was being replaced", name)
+		if name := r.findNewMember(); name != "" {
+			return api.Rotation{}, api.Errorf(api.CodeConflict, "repeat it: it goes on from where it is",
+				"%s came while the cluster key was being replaced", name)
 		}
 		if step.Step == api.KeyRemove {
-			err = r.j.reseal(ctx, former, key)
+			err = r.joiner.resealSecrets(ctx, oldKeys, key)
 		}
 		if err == nil {
-			_, err = everywhere(ctx, r,
-				func(ctx context.Context) (api.None, error) { return r.j.stepKey(ctx, api.Request{}, step) },
+			_, err = callParticipants(ctx, r,
+				func(ctx context.Context) (api.None, error) { return r.joiner.handleKeyStep(ctx, api.Request{}, step) },
 				func(ctx context.Context, c *api.Client) (api.None, error) {
 					return api.Ask(ctx, c, api.OpStepKey, step)
 				})
 		}
 		if err != nil {
-			return api.Rotation{}, stopped(step.Step, err)
+			return api.Rotation{}, rotationError(step.Step, err)
 		}
 	}
-	// What was sealed by somebody who did not use the new key yet, and came late.
-	if err := r.j.reseal(ctx, former, key); err != nil {
-		r.j.log.Warn("secret variables and certificates may be sealed with the former cluster key; give them anew", "err", err)
+	// Catch values that were encrypted with the old key but committed after the first pass.
+	if err := r.joiner.resealSecrets(ctx, oldKeys, key); err != nil {
+		r.joiner.log.Warn("secret variables and certificates may be sealed with the former cluster key; give them anew", "err", err)
 	}
-	out := api.Rotation{Key: fingerprint, Nodes: r.names, Left: r.left, Operators: r.j.revokeOperators(ctx)}
-	r.j.Door.revokeTokens(ctx)
-	r.j.log.Info("the cluster key is replaced", "count", len(r.names))
+	out := api.Rotation{Key: fingerprint, Nodes: r.names, Left: r.skipped, Operators: r.joiner.revokeOperators(ctx)}
+	r.joiner.Admissions.revokeTokens(ctx)
+	r.joiner.log.Info("the cluster key is replaced", "count", len(r.names))
 	return out, nil
 }
 
-// reseal has all secret variables and secrets of the configuration sealed with another key.
-func (j *Joiner) reseal(ctx context.Context, from []mux.Key, to mux.Key) error {
+// resealSecrets re-encrypts all secret variables and cluster secrets with the key to.
+func (j *Joiner) resealSecrets(ctx context.Context, from []mux.Key, to mux.Key) error {
 	c := j.Cluster.Store.State()
 	apps := slices.Collect(c.Apps.Names())
 	for _, d := range c.Deployments {
@@ -183,13 +183,14 @@ func (j *Joiner) reseal(ctx context.Context, from []mux.Key, to mux.Key) error {
 		}
 	}
 	for _, app := range apps {
-		for _, values := range portions(resealed(c, app, from, to)) {
-			if _, err := j.Cluster.Propose(ctx, fsm.Command{Reseal: &fsm.Reseal{App: app, Values: values}}); err != nil && api.CodeOf(err) != api.CodeNotFound {
+		for _, values := range splitIntoBatches(resealed(c, app, from, to)) {
+			if _, err := j.Cluster.Propose(ctx, fsm.Command{Reseal: &fsm.Reseal{App: app, Values: values}}); err != nil &&
+				api.CodeOf(err) != api.CodeNotFound {
 				return fmt.Errorf("seal the secret variables of %s: %w", app, err)
 			}
 		}
 	}
-	for _, values := range portions(resealedShared(c, from, to)) {
+	for _, values := range splitIntoBatches(resealedShared(c, from, to)) {
 		if _, err := j.Cluster.Propose(ctx, fsm.Command{Reseal: &fsm.Reseal{Secrets: true, Values: values}}); err != nil {
 			return fmt.Errorf("seal the certificates: %w", err)
 		}
@@ -197,22 +198,22 @@ func (j *Joiner) reseal(ctx context.Context, from []mux.Key, to mux.Key) error {
 	return nil
 }
 
-// portions divides texts into as many as one command holds: those of an app and of all its former releases can be more. Two texts of the largest app
-// always fit.
-func portions(values map[string]string) (out []map[string]string) {
-	const most, around = fsm.MaxCommandBytes * 3 / 4, 16
-	size := most
+// splitIntoBatches splits a map of old to new ciphertexts so that each batch fits into one Raft command. An app with all its previous
+// releases can exceed that size, but a single pair always fits.
+func splitIntoBatches(values map[string]string) (out []map[string]string) {
+	const maxBytes, overhead = fsm.MaxCommandBytes * 3 / 4, 16
+	size := maxBytes
 	for _, from := range slices.Sorted(maps.Keys(values)) {
-		more := len(from) + len(values[from]) + around
-		if size+more > most {
+		entrySize := len(from) + len(values[from]) + overhead
+		if size+entrySize > maxBytes {
 			out, size = append(out, make(map[string]string)), 0
 		}
-		out[len(out)-1][from], size = values[from], size+more
+		out[len(out)-1][from], size = values[from], size+entrySize
 	}
 	return out
 }
 
-// revokeOperators forgets all operators, whose certificates nobody takes any more, and names them.
+// revokeOperators removes all operators, because the rotation has invalidated their certificates, and returns their names.
 func (j *Joiner) revokeOperators(ctx context.Context) []string {
 	names := slices.Sorted(maps.Keys(j.Cluster.Store.State().Operators))
 	for _, name := range names {
@@ -223,15 +224,13 @@ func (j *Joiner) revokeOperators(ctx context.Context) []string {
 	return names
 }
 
-// stopped says how far it has come.
-func stopped(step string, err error) error {
+func rotationError(step string, err error) error {
 	return api.Errorf(api.CodeConflict, "all servers reach each other as before; repeat it: it goes on from where it is",
 		"the cluster key is not replaced, it stopped at the step %q: %s", step, strings.ReplaceAll(err.Error(), "\n", "; "))
 }
 
-// newcomer names a living member that does not take part.
-func (r *rotation) newcomer() string {
-	for _, m := range r.j.Cluster.Others() {
+func (r *keyRotation) findNewMember() string {
+	for _, m := range r.joiner.Cluster.LivePeers() {
 		if !slices.Contains(r.names, m.Name) {
 			return m.Name
 		}
@@ -239,43 +238,44 @@ func (r *rotation) newcomer() string {
 	return ""
 }
 
-// everywhere asks all that take part at once. It fails if one does.
-func everywhere[T any](ctx context.Context, r *rotation, here func(context.Context) (T, error), there func(context.Context, *api.Client) (T, error)) ([]T, error) {
-	ctx, cancel := context.WithTimeout(ctx, stepLimit)
+func callParticipants[T any](ctx context.Context, r *keyRotation, local func(context.Context) (T, error),
+	remote func(context.Context, *api.Client) (T, error)) ([]T, error) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	var out []T
 	var errs []error
-	for _, a := range cluster.Ask(ctx, r.j.Cluster, r.peers, here, there) {
-		if a.Err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", a.Node, a.Err))
+	for _, resp := range cluster.FanOut(ctx, r.joiner.Cluster, r.peers, local, remote) {
+		if resp.Err != nil {
+			errs = append(errs, fmt.Errorf("%s: %w", resp.Node, resp.Err))
 		}
-		out = append(out, a.Value)
+		out = append(out, resp.Value)
 	}
 	return out, errors.Join(errs...)
 }
 
-// chooseKey goes on with the new key that was begun with, as far as this node has it, or makes one. replace says that another one, which nobody uses,
-// may be installed somewhere.
-func chooseKey(states []api.KeyState, own *Keyring) (key mux.Key, replace bool, err error) {
-	used, begun := map[string]bool{}, false
+// chooseKey returns the new key of an interrupted rotation if this node has it, and otherwise generates one. replace is true if some server
+// may have installed a different, unused key.
+func chooseKey(states []api.KeyState, keyring *Keyring) (key mux.Key, replace bool, err error) {
+	used, inProgress := map[string]bool{}, false
 	for _, s := range states {
-		begun = begun || s.Other != ""
+		inProgress = inProgress || s.Other != ""
 		if s.Using {
 			used[s.Key] = true
 		}
 	}
-	use, also := own.keys()
-	for _, k := range append(also, use) {
+	primary, accepted := keyring.keys()
+	for _, k := range append(accepted, primary) {
 		if used[printOf(k)] && len(used) == 1 {
-			return k, false, nil // all have it by then
+			return k, false, nil // a key is used only after all servers have installed it
 		}
 	}
 	if len(used) > 0 {
-		return mux.Key{}, false, api.Errorf(api.CodeFailed, "look at cluster.key and cluster.key.next of all servers", "%d new keys are in use, and not the one that is known here", len(used))
+		return mux.Key{}, false, api.Errorf(api.CodeFailed, "look at cluster.key and cluster.key.next of all servers",
+			"%d new keys are in use, and not the one that is known here", len(used))
 	}
-	if len(also) > 0 {
-		return also[0], true, nil
+	if len(accepted) > 0 {
+		return accepted[0], true, nil
 	}
 	k, err := mux.NewKey()
-	return k, begun, err
+	return k, inProgress, err
 }

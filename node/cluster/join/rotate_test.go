@@ -88,7 +88,7 @@ func TestKeyringSteps(t *testing.T) {
 		step(what, next, "")
 		r.expect(t, "repeated", next)
 	}
-	if got := r.Cookies(); len(got) != 2 || !bytes.Equal(got[0], next.Cookies()) || !bytes.Equal(got[1], old.Cookies()) {
+	if got := r.CookieKeys(); len(got) != 2 || !bytes.Equal(got[0], next.Cookies()) || !bytes.Equal(got[1], old.Cookies()) {
 		t.Errorf("%d keys of cookies, want that of the new key, and then that of the former one", len(got))
 	}
 	// A command line that still names the old key, and one that names a wrong one.

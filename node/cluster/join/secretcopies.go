@@ -9,17 +9,17 @@ import (
 	"meshnode/store/spec"
 )
 
-// Inherit fills in the secrets that an app lists without a value and does not have yet. It takes them from its predecessor, which may be
-// zero, or else from the other apps of its project if they agree.
+// Inherit fills in the secrets that an app lists without a value and does not have yet. Values come from predecessor (the app before a
+// rename; may be zero), or else from the project's other apps if they agree.
 func (k *Keyring) Inherit(app, old, predecessor spec.App, siblings []spec.App) spec.App {
 	app = app.Clone()
 	for name, value := range app.Process.SecretEnv {
 		if _, has := old.Process.SecretEnv[name]; has || value != spec.Masked {
 			continue
 		}
-		values := k.valuesOf(name, predecessor)
+		values := k.secretValues(name, predecessor)
 		if len(values) == 0 {
-			values = k.valuesOf(name, siblings...)
+			values = k.secretValues(name, siblings...)
 		}
 		if len(values) == 1 {
 			app.Process.SecretEnv[name] = values[0]
@@ -28,8 +28,8 @@ func (k *Keyring) Inherit(app, old, predecessor spec.App, siblings []spec.App) s
 	return app
 }
 
-// valuesOf returns the different values that some apps have for a secret.
-func (k *Keyring) valuesOf(name string, apps ...spec.App) (values []string) {
+// secretValues returns the distinct plaintext values of a secret across apps.
+func (k *Keyring) secretValues(name string, apps ...spec.App) (values []string) {
 	for _, app := range apps {
 		if sealed, has := app.Process.SecretEnv[name]; has && k != nil {
 			if value, err := k.open(purposeOf(app.Name, name), sealed); err == nil && !slices.Contains(values, value) {
@@ -40,15 +40,15 @@ func (k *Keyring) valuesOf(name string, apps ...spec.App) (values []string) {
 	return values
 }
 
-// minDistinctSecret is the length from which equal values under different names are no coincidence.
-const minDistinctSecret = 12
+// minUniqueSecretLen is the minimum length at which equal values under different names count as the same secret.
+const minUniqueSecretLen = 12
 
-// CommonSecrets names the secrets of an app whose value another app has too, sorted.
+// CommonSecrets returns the sorted names of app's secrets whose value is also a secret of other.
 func (k *Keyring) CommonSecrets(app, other spec.App) (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
-		for _, value := range k.valuesOf(name, app) {
-			isCommon := func(theirs string) bool {
-				return (theirs == name || len(value) >= minDistinctSecret) && slices.Contains(k.valuesOf(theirs, other), value)
+		for _, value := range k.secretValues(name, app) {
+			isCommon := func(key string) bool {
+				return (key == name || len(value) >= minUniqueSecretLen) && slices.Contains(k.secretValues(key, other), value)
 			}
 			if value != "" && slices.ContainsFunc(slices.Collect(maps.Keys(other.Process.SecretEnv)), isCommon) {
 				names = append(names, name)
@@ -58,12 +58,12 @@ func (k *Keyring) CommonSecrets(app, other spec.App) (names []string) {
 	return names
 }
 
-// Reseal returns the texts of a snapshot as the present key seals them. A text that no key opens comes back empty.
+// Reseal re-encrypts a snapshot's secrets with the current key. A secret that no key can decrypt is returned empty.
 func (k *Keyring) Reseal(r api.ResealRequest) ([]api.SealedText, error) {
-	var former mux.Key
+	var oldKey mux.Key
 	if r.FormerKey != "" {
 		var err error
-		if former, err = mux.ParseKey(r.FormerKey); err != nil {
+		if oldKey, err = mux.ParseKey(r.FormerKey); err != nil {
 			return nil, api.Errorf(api.CodeInvalid, "give the cluster.key of that time", "the former key: %v", err)
 		}
 	}
@@ -78,7 +78,7 @@ func (k *Keyring) Reseal(r api.ResealRequest) ([]api.SealedText, error) {
 		}
 		if _, err := k.open(purpose, t.Text); err == nil {
 			out[i].Text = t.Text
-		} else if value, err := former.Open(purpose, t.Text); err == nil && r.FormerKey != "" {
+		} else if value, err := oldKey.Open(purpose, t.Text); err == nil && r.FormerKey != "" {
 			out[i].Text = k.seal(purpose, value)
 		}
 	}

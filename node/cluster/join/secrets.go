@@ -66,7 +66,7 @@ func (k *Keyring) Secrets(app spec.App) ([]string, error) {
 // resealed lists the sealed values of an app and of its former releases that are not sealed with the key to and can be opened with one of from, each
 // with its text under the key to.
 func resealed(c *spec.Cluster, app string, from []mux.Key, to mux.Key) map[string]string {
-	apps := append(c.PendingVersions(app), c.Apps.Named(app))
+	apps := append(c.PendingVersions(app), c.Apps.Get(app))
 	for _, past := range c.History[app] {
 		apps = append(apps, past.App)
 	}

@@ -151,7 +151,7 @@ func TestSharedSecrets(t *testing.T) {
 }
 
 func TestResealInPortions(t *testing.T) {
-	if got := portions(nil); len(got) != 0 {
+	if got := splitIntoBatches(nil); len(got) != 0 {
 		t.Errorf("of nothing: %d", len(got))
 	}
 	values := make(map[string]string)
@@ -163,7 +163,7 @@ func TestResealInPortions(t *testing.T) {
 		values[spec.SealedPrefix+fmt.Sprint(i)+strings.Repeat("f", size)] = spec.SealedPrefix + strings.Repeat("t", size)
 	}
 	all := make(map[string]string)
-	for _, some := range portions(values) {
+	for _, some := range splitIntoBatches(values) {
 		c, err := fsm.Command{Reseal: &fsm.Reseal{App: "web", Values: some}}.Prepare()
 		if err == nil {
 			_, err = fsm.Encode(c)

@@ -14,33 +14,33 @@ import (
 	"meshnode/store"
 )
 
-// CheckTemporary refuses a -temporary that contradicts the data folder, or that would have to found a cluster. It needs no lock on the
-// folder, so the successor in an upgrade can ask while the node still serves.
+// CheckTemporary fails if -temporary (a short-lived, non-voting server) contradicts the data folder, or if such a server would have to
+// found a cluster. It takes no folder lock, so an upgrade can call it while the old node is still serving.
 func CheckTemporary(s config.Settings) error {
-	member, err := store.HasState(filepath.Join(s.DataDir, "raft"))
+	isMember, err := store.HasState(filepath.Join(s.DataDir, "raft"))
 	var id Identity
 	if raw, readErr := os.ReadFile(filepath.Join(s.DataDir, IdentityFile)); readErr == nil {
 		_ = json.Unmarshal(raw, &id) // Open reports a damaged file
 	}
 	switch {
-	case err != nil || member && id.ID == "":
+	case err != nil || isMember && id.ID == "":
 		return nil //nolint:nilerr // Open reports that too
-	case member && s.Temporary && !mesh.IsTemporary(id.ID):
+	case isMember && s.Temporary && !mesh.IsTemporary(id.ID):
 		return errors.New("-temporary: this server has joined as a permanent one; " +
 			"to change that, start it without the flag and run: meshnode leave")
-	case member && !s.Temporary && mesh.IsTemporary(id.ID):
+	case isMember && !s.Temporary && mesh.IsTemporary(id.ID):
 		return errors.New("this server has joined as a temporary one; start it with -temporary, and to change that run: meshnode leave")
-	case !member && s.Temporary && !slices.ContainsFunc(s.Join, func(addr string) bool { return !own(addr, s) }):
+	case !isMember && s.Temporary && !slices.ContainsFunc(s.Join, func(addr string) bool { return !own(addr, s) }):
 		return errors.New("-temporary: such a server cannot found a cluster; give -join the address of a permanent server")
 	}
 	return nil
 }
 
-// checkMembersKnowTemporary keeps a temporary server out while a member could lead that would give it a vote.
-func (j *Joiner) checkMembersKnowTemporary() error {
+// checkTemporarySupport fails if a member runs an older version that, as leader, would make a temporary server a voter.
+func (j *Joiner) checkTemporarySupport() error {
 	members := j.Cluster.Members()
 	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if m := members[name]; !m.IsGone() && !m.KnowsTemporary() {
+		if m := members[name]; !m.IsGone() && !m.SupportsTemporary() {
 			return olderServerError(name)
 		}
 	}

@@ -22,7 +22,7 @@ const tokenLetters = 8
 const tokenLag = time.Second
 
 // tokens lists the join tokens without their secrets, the first to expire first.
-func (d *Door) tokens(context.Context, api.Request, api.None) ([]api.Token, error) {
+func (d *AdmissionDesk) tokens(context.Context, api.Request, api.None) ([]api.Token, error) {
 	var out []api.Token
 	for hash, t := range d.cluster.Store.State().Tokens {
 		out = append(out, shownToken(hash, t))
@@ -37,11 +37,11 @@ func shownToken(hash string, t spec.Token) api.Token {
 }
 
 // createToken makes a join token. It is the only time that its text is told.
-func (d *Door) createToken(ctx context.Context, _ api.Request, r api.TokenRequest) (api.NewToken, error) {
+func (d *AdmissionDesk) createToken(ctx context.Context, _ api.Request, r api.TokenRequest) (api.NewToken, error) {
 	if d.keys == nil {
 		return api.NewToken{}, api.Errorf(api.CodeInvalid, "servers join it with -insecure", "this cluster runs with -insecure and has no key to give")
 	}
-	if err := d.cluster.OneRelease(); err != nil {
+	if err := d.cluster.CheckSameVersion(); err != nil {
 		return api.NewToken{}, err
 	}
 	key, ok := d.keys.Settled()
@@ -65,15 +65,15 @@ func (d *Door) createToken(ctx context.Context, _ api.Request, r api.TokenReques
 		return api.NewToken{}, err
 	}
 	d.log.Info("made a join token", "what", t.Hash()[:tokenLetters], "count", r.Uses)
-	return api.NewToken{Token: shownToken(t.Hash(), made), Text: t.String(), Join: d.join}, nil
+	return api.NewToken{Token: shownToken(t.Hash(), made), Text: t.String(), Join: d.joinAddr}, nil
 }
 
 // revokeToken forgets the token whose ID begins so.
-func (d *Door) revokeToken(ctx context.Context, r api.Request, _ api.None) (api.None, error) {
-	return api.None{}, d.revoke(ctx, r.Part("id"))
+func (d *AdmissionDesk) revokeToken(ctx context.Context, r api.Request, _ api.None) (api.None, error) {
+	return api.None{}, d.revoke(ctx, r.Param("id"))
 }
 
-func (d *Door) revoke(ctx context.Context, id string) error {
+func (d *AdmissionDesk) revoke(ctx context.Context, id string) error {
 	var found []string
 	for hash := range d.cluster.Store.State().Tokens {
 		if strings.HasPrefix(hash, strings.ToLower(id)) && id != "" {
@@ -98,9 +98,9 @@ func (d *Door) revoke(ctx context.Context, id string) error {
 }
 
 // redeem takes one use off a token, agreed on by the cluster before the key is given.
-func (d *Door) redeem(ctx context.Context, secret []byte, w admit.Waiting) error {
+func (d *AdmissionDesk) redeem(ctx context.Context, secret []byte, w admit.Waiting) error {
 	now := time.Now()
-	if !d.guesses.Allowed(w.Addr, now) {
+	if !d.tokenLimiter.Allowed(w.Addr, now) {
 		return &admit.Refusal{Code: admit.RefusedBusy, Text: "too many wrong tokens came from this address; wait a minute"}
 	}
 	if _, ok := d.keys.Settled(); !ok {
@@ -108,8 +108,8 @@ func (d *Door) redeem(ctx context.Context, secret []byte, w admit.Waiting) error
 	}
 	hash := admit.HashSecret(secret)
 	refuse := func(why string) error {
-		d.guesses.Wrong(w.Addr, now)
-		d.count(metricWrongTokens)
+		d.tokenLimiter.Wrong(w.Addr, now)
+		d.incrCounter(metricWrongTokens)
 		d.log.Warn("a server was not admitted by its token", "peer", w.Name, "addr", w.Addr, "reason", why)
 		return &admit.Refusal{Code: admit.RefusedOther, Text: why + "; make another on a server of the cluster: meshnode token create"}
 	}
@@ -130,7 +130,7 @@ func (d *Door) redeem(ctx context.Context, secret []byte, w admit.Waiting) error
 }
 
 // tokenFault says why a token lets nobody in, "" if it does as far as is known here.
-func (d *Door) tokenFault(ctx context.Context, hash string, now time.Time) string {
+func (d *AdmissionDesk) tokenFault(ctx context.Context, hash string, now time.Time) string {
 	ctx, cancel := context.WithTimeout(ctx, tokenLag)
 	defer cancel()
 	for c := range d.cluster.Store.Watch(ctx) {
@@ -155,7 +155,7 @@ func fault(t spec.Token, now time.Time) string {
 const trustKept = 24 * 60 * 60
 
 // revokeTokens forgets all tokens, which name a key that is no more.
-func (d *Door) revokeTokens(ctx context.Context) {
+func (d *AdmissionDesk) revokeTokens(ctx context.Context) {
 	for hash := range d.cluster.Store.State().Tokens {
 		if _, err := d.cluster.Propose(ctx, fsm.Command{Token: &fsm.Token{Hash: hash, Drop: true, Time: time.Now().Unix()}}); err != nil {
 			d.log.Warn("a join token of the former cluster key is still listed", "what", hash[:tokenLetters], "err", err)
@@ -165,15 +165,15 @@ func (d *Door) revokeTokens(ctx context.Context) {
 
 // remember notes how a server was let in, and forgets those that do not belong here any more. The server has the key by then, so failing here costs a
 // line in a list.
-func (d *Door) remember(ctx context.Context, id, by string) {
+func (d *AdmissionDesk) remember(ctx context.Context, id, by string) {
 	now := time.Now().Unix()
 	t := &fsm.Trust{Add: map[string]spec.Trusted{id: {Since: now, By: by}}}
 	for old, trusted := range d.cluster.Store.State().Trusted {
-		if _, member := d.cluster.AddrOf(old); !member && !d.cluster.Store.IsServer(old) && trusted.Since+trustKept < now {
+		if _, member := d.cluster.MemberAddr(old); !member && !d.cluster.Store.IsServer(old) && trusted.Since+trustKept < now {
 			t.Drop = append(t.Drop, old)
 		}
 	}
-	err := d.cluster.OneRelease()
+	err := d.cluster.CheckSameVersion()
 	if err == nil {
 		_, err = d.cluster.Propose(ctx, fsm.Command{Trust: t})
 	}

@@ -23,14 +23,14 @@ func redeemer(t *testing.T, token string) *applicant {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &applicant{j: keyless(t, config.Settings{Node: "new"}, io.Discard), token: &parsed}
+	return &applicant{j: newKeyless(t, config.Settings{Node: "new"}, io.Discard), token: &parsed}
 }
 
 func TestToken(t *testing.T) {
 	key := testKey(t)
-	j := seed(t, key)
+	j := newSeed(t, key)
 	create := func(r api.TokenRequest) (api.NewToken, error) {
-		return j.Door.createToken(t.Context(), api.Request{}, r)
+		return j.Admissions.createToken(t.Context(), api.Request{}, r)
 	}
 	for _, bad := range []api.TokenRequest{{}, {Seconds: 60}, {Seconds: -1, Uses: 1}, {Seconds: 60, Uses: 1 << 20}, {Seconds: 1 << 40, Uses: 1}} {
 		if _, err := create(bad); api.CodeOf(err) != api.CodeInvalid {
@@ -53,17 +53,17 @@ func TestToken(t *testing.T) {
 	}
 	expired := strings.Repeat("0", 64)
 	j.tokenIs(t, expired, spec.Token{Made: 100, Expires: 200, Uses: 1})
-	if why := j.Door.tokenFault(t.Context(), expired, time.Now()); !strings.Contains(why, "has expired at 1970-01-01") {
+	if why := j.Admissions.tokenFault(t.Context(), expired, time.Now()); !strings.Contains(why, "has expired at 1970-01-01") {
 		t.Error(why)
 	}
-	list, err := j.Door.tokens(t.Context(), api.Request{}, api.None{})
+	list, err := j.Admissions.tokens(t.Context(), api.Request{}, api.None{})
 	if err != nil || len(list) != 2 || !list[0].Expired || list[0].ID != expired[:8] || list[1].Uses != 0 || list[1].ID != made.ID {
 		t.Errorf("%+v, %v", list, err)
 	}
-	if err := j.Door.revoke(t.Context(), ""); api.CodeOf(err) != api.CodeNotFound {
+	if err := j.Admissions.revoke(t.Context(), ""); api.CodeOf(err) != api.CodeNotFound {
 		t.Error(err)
 	}
-	if err := j.Door.revoke(t.Context(), made.ID); err != nil {
+	if err := j.Admissions.revoke(t.Context(), made.ID); err != nil {
 		t.Error(err)
 	}
 	if _, err := redeemer(t, made.Text).ask(t.Context(), j.Addr); err == nil || !strings.Contains(err.Error(), "not known") {
@@ -81,8 +81,8 @@ func (j *Joiner) tokenIs(t *testing.T, hash string, token spec.Token) {
 // TestTokenAtTheSameTime has two newcomers come with one token for one.
 func TestTokenAtTheSameTime(t *testing.T) {
 	key := testKey(t)
-	j := seed(t, key)
-	made, err := j.Door.createToken(t.Context(), api.Request{}, api.TokenRequest{Seconds: 3600, Uses: 1})
+	j := newSeed(t, key)
+	made, err := j.Admissions.createToken(t.Context(), api.Request{}, api.TokenRequest{Seconds: 3600, Uses: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestTokenAtTheSameTime(t *testing.T) {
 
 // TestTokenOfAnotherCluster is not told to a server that is not of the token's cluster.
 func TestTokenOfAnotherCluster(t *testing.T) {
-	j, other := seed(t, testKey(t)), testKey(t)
+	j, other := newSeed(t, testKey(t)), testKey(t)
 	print, err := other.Fingerprint()
 	if err != nil {
 		t.Fatal(err)
@@ -113,7 +113,7 @@ func TestTokenOfAnotherCluster(t *testing.T) {
 	if _, err := redeemer(t, token.String()).ask(t.Context(), j.Addr); err == nil || !strings.Contains(err.Error(), "of another cluster") {
 		t.Error(err)
 	}
-	if s := j.Door.Stats(); s.Places != 0 || s.Refused != 0 {
+	if s := j.Admissions.Stats(); s.Places != 0 || s.Refused != 0 {
 		t.Errorf("the desk was asked: %+v", s)
 	}
 }

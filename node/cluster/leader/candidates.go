@@ -12,37 +12,36 @@ import (
 )
 
 const (
-	// lagLimit is how many changes of the configuration a server may lack and still have caught up: what it says of itself is up to 50 ms old.
-	lagLimit = 64
-	// recordLimit is how old a load record without a stream may be to say anything about that. A stream brings each change at once.
-	recordLimit = 3 * time.Second
+	// maxLag is how many log entries a server may lack and still count as caught up. Its reported index is up to 50 ms old.
+	maxLag = 64
+	// maxRecordAge is how long a gossiped load record (a peer's status report) is trusted. Streamed records are always current.
+	maxRecordAge = 3 * time.Second
 )
 
-// follows says how far a member is with the log, by its last load record; index is how far this node is.
-func follows(m *quorum.Member, status mesh.Status, l mesh.PeerLoad, index uint64) {
-	recent := l.Link || time.Since(l.ReceivedAt) < recordLimit
-	has := l.AppliedIndex > 0 && l.AppliedIndex+lagLimit >= index
-	m.CaughtUp = l.Link && recent && has
-	m.Behind = status == mesh.Suspect || recent && !has
+// setLogProgress sets m.CaughtUp and m.Behind by comparing the member's last load record with the leader's log index.
+func setLogProgress(m *quorum.Member, status mesh.Status, l mesh.PeerLoad, index uint64) {
+	recent := l.Link || time.Since(l.ReceivedAt) < maxRecordAge
+	withinLag := l.AppliedIndex > 0 && l.AppliedIndex+maxLag >= index
+	m.CaughtUp = l.Link && recent && withinLag
+	m.Behind = status == mesh.Suspect || recent && !withinLag
 }
 
-// keepVoters is the leader's task: voters follow the members.
-func (l *Leader) keepVoters(ctx context.Context, s *store.Store) {
+// manageVoters is the leader task that keeps the Raft voters in line with the gossip members.
+func (l *Leader) manageVoters(ctx context.Context, s *store.Store) {
 	wake := make(chan struct{}, 1)
-	var watching sync.WaitGroup
-	defer watching.Wait()
-	watching.Go(func() { l.eachChange(ctx, wake) })
-	loop := &quorum.Loop{Raft: s, LeaderID: l.cluster.ID, Members: func() []quorum.Member { return l.candidates(s) },
-		IsTemporary: mesh.IsTemporary, Wake: wake, Logger: l.log.Named("quorum"), Metrics: l.o.Metrics}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { l.wakeOnMemberChange(ctx, wake) })
+	loop := &quorum.Loop{Raft: s, LeaderID: l.cluster.ID, Members: func() []quorum.Member { return l.listCandidates(s) },
+		IsTemporary: mesh.IsTemporary, Wake: wake, Logger: l.log.Named("quorum"), Metrics: l.opts.Metrics}
 	loop.Run(ctx)
 }
 
-// eachChange wakes the loop at every change of the members until the context ends.
-func (l *Leader) eachChange(ctx context.Context, wake chan<- struct{}) {
+func (l *Leader) wakeOnMemberChange(ctx context.Context, wake chan<- struct{}) {
 	if l.cluster.Members() == nil {
-		return // gossip is not open yet: the loop looks again by the clock
+		return // gossip has not started; the quorum loop falls back on its timer
 	}
-	l.cluster.Gossip.StayAlert() // a new leader gives votes away, and must know who is silent
+	l.cluster.Gossip.StayAlert() // a new leader reassigns votes, so it must detect failures quickly
 	changes := l.cluster.Gossip.Watch(ctx)
 	for {
 		select {
@@ -57,20 +56,20 @@ func (l *Leader) eachChange(ctx context.Context, wake chan<- struct{}) {
 	}
 }
 
-func (l *Leader) candidates(s *store.Store) []quorum.Member {
+func (l *Leader) listCandidates(s *store.Store) []quorum.Member {
 	members := l.cluster.Members()
 	if len(members) == 0 {
 		return nil // gossip is not open yet
 	}
 	loads := l.cluster.Gossip.Loads()
 	if l.cluster.Gossip.GossipsChanges() {
-		renewGossiped(loads)
+		markGossipedFresh(loads)
 	}
-	return electable(members, loads, s.State())
+	return eligibleMembers(members, loads, s.State())
 }
 
-// renewGossiped treats records without a stream as current: an idle server gossips its record rarely, unless it changes.
-func renewGossiped(loads map[string]mesh.PeerLoad) {
+// markGossipedFresh treats records without a stream as current: an idle server gossips its record rarely, unless it changes.
+func markGossipedFresh(loads map[string]mesh.PeerLoad) {
 	for name, l := range loads {
 		if !l.Link {
 			l.ReceivedAt = time.Now()
@@ -79,15 +78,15 @@ func renewGossiped(loads map[string]mesh.PeerLoad) {
 	}
 }
 
-// electable are the members that may be servers of the configuration.
-func electable(members map[string]mesh.Member, loads map[string]mesh.PeerLoad, state *spec.Cluster) []quorum.Member {
+func eligibleMembers(members map[string]mesh.Member, loads map[string]mesh.PeerLoad, state *spec.Cluster) []quorum.Member {
 	var out []quorum.Member
 	for _, m := range members {
 		if m.Cluster != "" && m.Cluster != state.ID || state.GaveUp(m.ID) {
 			continue
 		}
-		q := quorum.Member{ID: m.ID, Name: m.Name, Addr: m.Addr, Zone: m.Zone, Since: m.Since, Alive: m.Status.Up(), Left: m.Status == mesh.Left}
-		follows(&q, m.Status, loads[m.Name], state.Index)
+		q := quorum.Member{ID: m.ID, Name: m.Name, Addr: m.Addr, Zone: m.Zone, Since: m.Since, Alive: m.Status.Up(),
+			Left: m.Status == mesh.Left}
+		setLogProgress(&q, m.Status, loads[m.Name], state.Index)
 		out = append(out, q)
 	}
 	return out

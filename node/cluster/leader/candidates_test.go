@@ -29,7 +29,7 @@ func TestWhoHasCaughtUp(t *testing.T) {
 		{"old news from a large cluster", mesh.Alive, record(3, false, time.Hour), false, false},
 	} {
 		var m quorum.Member
-		if follows(&m, tt.status, tt.load, 1000); m.CaughtUp != tt.caughtUp || m.Behind != tt.behind {
+		if setLogProgress(&m, tt.status, tt.load, 1000); m.CaughtUp != tt.caughtUp || m.Behind != tt.behind {
 			t.Errorf("%s: caught up %v, behind %v", tt.name, m.CaughtUp, m.Behind)
 		}
 	}
@@ -41,19 +41,19 @@ func TestGivenUpServersAreNotElected(t *testing.T) {
 		"h3": {Name: "h3", ID: "h3-3", Cluster: "c1", Status: mesh.Alive},
 		"h5": {Name: "h5", ID: "h5-5", Cluster: "c2", Status: mesh.Alive},
 	}
-	if got := electable(members, nil, &spec.Cluster{ID: "c1"}); len(got) != 2 {
+	if got := eligibleMembers(members, nil, &spec.Cluster{ID: "c1"}); len(got) != 2 {
 		t.Errorf("of this cluster: %+v", got)
 	}
-	if got := electable(members, nil, &spec.Cluster{ID: "c1", Lost: []string{"h1-1"}}); len(got) != 1 || got[0].ID != "h3-3" {
+	if got := eligibleMembers(members, nil, &spec.Cluster{ID: "c1", Lost: []string{"h1-1"}}); len(got) != 1 || got[0].ID != "h3-3" {
 		t.Errorf("after h1 was given up: %+v", got)
 	}
 }
 
-// The plan of votes goes by these fields: without the zone, all voters may be in one.
+// Voter selection depends on these fields: without the zone, all voters could end up in the same one.
 func TestCandidatesHaveWhatGossipKnows(t *testing.T) {
 	since := time.Unix(1000, 0)
 	members := map[string]mesh.Member{"h1": {Name: "h1", ID: "h1-1", Addr: "10.0.0.1:7946", Zone: "a", Since: since, Status: mesh.Alive}}
-	got := electable(members, nil, &spec.Cluster{})[0]
+	got := eligibleMembers(members, nil, &spec.Cluster{})[0]
 	if got.ID != "h1-1" || got.Name != "h1" || got.Addr != "10.0.0.1:7946" || got.Zone != "a" || !got.Since.Equal(since) || !got.Alive {
 		t.Errorf("%+v", got)
 	}
@@ -61,8 +61,8 @@ func TestCandidatesHaveWhatGossipKnows(t *testing.T) {
 
 func TestIdleServerWithoutAStreamStaysBehind(t *testing.T) {
 	loads := map[string]mesh.PeerLoad{"far": {Load: mesh.Load{AppliedIndex: 1}, ReceivedAt: time.Now().Add(-20 * time.Second)}}
-	renewGossiped(loads)
-	got := electable(map[string]mesh.Member{"far": {Name: "far", Status: mesh.Alive}}, loads, &spec.Cluster{Index: 500})
+	markGossipedFresh(loads)
+	got := eligibleMembers(map[string]mesh.Member{"far": {Name: "far", Status: mesh.Alive}}, loads, &spec.Cluster{Index: 500})
 	if !got[0].Behind || got[0].CaughtUp {
 		t.Errorf("%+v", got[0])
 	}

@@ -8,30 +8,34 @@ import (
 	"meshnode/node/reconcile"
 )
 
-// provenRequests is how many requests the former release must have served well before they count against the new one.
-const provenRequests = 20
+// minBaselineRequests is how many successful requests the previous release needs to be a reliable baseline.
+const minBaselineRequests = 20
 
-// chooseComparison returns the figures by which a release is judged, and their route. beside are the former workers' during the rollout.
-func chooseComparison(now, beside reconcile.Answered, routes map[string]stats.Comparison) (_, before reconcile.Answered, where string) {
-	if before = beside; isProven(beside) && reconcile.Worse(now, beside) { // an earlier outage is no excuse
-		return now, beside, ""
+// chooseComparison returns the request counts of a new release and the baseline to judge them against. old holds the counts of the previous
+// release's workers during the rollout. suffix is " to ROUTE" if a single route is compared.
+func chooseComparison(current, old reconcile.ResponseCounts,
+	routes map[string]stats.Comparison) (_, baseline reconcile.ResponseCounts, suffix string) {
+	if baseline = old; isReliable(old) && reconcile.IsWorse(current, old) { // regardless of earlier outages
+		return current, old, ""
 	}
-	if usual := routes[stats.WholeSite].Before(); usual.Requests > beside.Requests &&
-		(beside.Failed < 2 || stats.Outcomes(beside).FailedShare() <= usual.FailedShare()) {
-		before = reconcile.Answered(usual)
+	// Prefer the site's history if it has more requests, unless the old workers are also failing more than usual.
+	if usual := routes[stats.WholeSite].Baseline(); usual.Requests > old.Requests &&
+		(old.Failed < 2 || stats.Outcomes(old).FailedShare() <= usual.FailedShare()) {
+		baseline = reconcile.ResponseCounts(usual)
 	}
 	for _, name := range slices.Sorted(maps.Keys(routes)) {
-		if name != stats.WholeSite && isBroken(routes[name]) && !reconcile.Worse(now, before) {
-			return reconcile.Answered(routes[name].Now), reconcile.Answered(routes[name].Before()), " to " + name
+		if name != stats.WholeSite && isRouteBroken(routes[name]) && !reconcile.IsWorse(current, baseline) {
+			return reconcile.ResponseCounts(routes[name].Now), reconcile.ResponseCounts(routes[name].Baseline()), " to " + name
 		}
 	}
-	return now, before, ""
+	return current, baseline, ""
 }
 
-func isProven(a reconcile.Answered) bool { return a.Requests >= a.Failed+provenRequests }
+func isReliable(a reconcile.ResponseCounts) bool { return a.Requests >= a.Failed+minBaselineRequests }
 
-// isBroken asks for a route that has worked and now never does. Else a visitor with malformed requests could have a release refused.
-func isBroken(route stats.Comparison) bool {
-	now, before := reconcile.Answered(route.Now), reconcile.Answered(route.Before())
-	return isProven(before) && now.Failed == now.Requests && reconcile.Worse(now, before)
+// isRouteBroken reports whether a route that worked before fails every request. A looser test would let a visitor get a release rejected by
+// sending malformed requests.
+func isRouteBroken(route stats.Comparison) bool {
+	current, baseline := reconcile.ResponseCounts(route.Now), reconcile.ResponseCounts(route.Baseline())
+	return isReliable(baseline) && current.Failed == current.Requests && reconcile.IsWorse(current, baseline)
 }

@@ -13,48 +13,47 @@ import (
 	"meshnode/store/spec"
 )
 
-// deployer runs the open deployments while this node leads the cluster. One goroutine owns it.
+// deployer advances the open deployments from one app to the next while this node is the leader. One goroutine owns it.
 type deployer struct {
-	l      *Leader
-	store  *store.Store
-	memory map[uint64]*deployment.Memory // by deployment
-	begun  time.Time
+	leader    *Leader
+	store     *store.Store
+	trackers  map[uint64]*deployment.Tracker // by deployment ID
+	startedAt time.Time
 }
 
-// keepDeployments is the leader's task: it takes each deployment from one app to the next.
-func (l *Leader) keepDeployments(ctx context.Context, s *store.Store) {
-	d := deployer{l: l, store: s, memory: make(map[uint64]*deployment.Memory), begun: time.Now()}
+func (l *Leader) runDeployments(ctx context.Context, s *store.Store) {
+	d := deployer{leader: l, store: s, trackers: make(map[uint64]*deployment.Tracker), startedAt: time.Now()}
 	for changes := s.Watch(ctx); ctx.Err() == nil; {
-		var again <-chan time.Time
-		if d.round(ctx) {
-			again = time.After(rolloutEvery)
+		var poll <-chan time.Time
+		if d.advanceAll(ctx) {
+			poll = time.After(rolloutEvery)
 		}
 		select {
 		case <-changes:
-		case <-again:
+		case <-poll:
 		}
 	}
 }
 
-// round takes every open deployment one step on, and reports whether there are any.
-func (d deployer) round(ctx context.Context) (open bool) {
+// advanceAll commits the next commands of every open deployment, and reports whether any is open.
+func (d deployer) advanceAll(ctx context.Context) (open bool) {
 	c := d.store.State()
-	for id := range d.memory {
-		if record, _ := c.Deployment(id); !record.Open() {
-			delete(d.memory, id)
+	for id := range d.trackers {
+		if record, _ := c.Deployment(id); !record.IsOpen() {
+			delete(d.trackers, id)
 		}
 	}
 	for _, record := range c.Deployments {
-		open = open || record.Open()
-		if !record.Open() || d.l.cluster.Members() == nil || d.l.cluster.Draining.Load() {
+		open = open || record.IsOpen()
+		if !record.IsOpen() || d.leader.cluster.Members() == nil || d.leader.cluster.Draining.Load() {
 			continue
 		}
-		if d.memory[record.ID] == nil {
-			d.memory[record.ID] = new(deployment.Memory)
+		if d.trackers[record.ID] == nil {
+			d.trackers[record.ID] = new(deployment.Tracker)
 		}
-		view := deployment.View{Config: c, Servers: d.servers(ctx, c, record), Now: time.Since(d.begun)}
-		for _, step := range deployment.Plan(record, view, d.memory[record.ID]) {
-			if !d.apply(ctx, step) {
+		view := deployment.View{Config: c, Servers: d.queryServers(ctx, c, record), Now: time.Since(d.startedAt)}
+		for _, cmd := range deployment.Plan(record, view, d.trackers[record.ID]) {
+			if !d.tryCommit(ctx, cmd) {
 				break
 			}
 		}
@@ -62,25 +61,24 @@ func (d deployer) round(ctx context.Context) (open bool) {
 	return open
 }
 
-// apply commits one step, and reports whether it was taken.
-func (d deployer) apply(ctx context.Context, step fsm.Proceed) bool {
-	_, err := d.store.Apply(ctx, fsm.Command{Proceed: &step})
+func (d deployer) tryCommit(ctx context.Context, cmd fsm.Proceed) bool {
+	_, err := d.store.Apply(ctx, fsm.Command{Proceed: &cmd})
 	switch {
-	case err == nil && step.Action == fsm.Fail:
-		d.l.log.Error("an app of a deployment has failed", "app", step.App, "node", step.Failure.Node, "reason", step.Failure.Why)
+	case err == nil && cmd.Action == fsm.Fail:
+		d.leader.log.Error("an app of a deployment has failed", "app", cmd.App, "node", cmd.Failure.Node, "reason", cmd.Failure.Why)
 	case err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrConflict):
-		d.l.log.Warn("cannot take the deployment on, trying again", "app", step.App, "err", err)
+		d.leader.log.Warn("cannot take the deployment on, trying again", "app", cmd.App, "err", err)
 	}
 	return err == nil
 }
 
-// servers asks all servers about the apps that the deployment waits for.
-func (d deployer) servers(ctx context.Context, c *spec.Cluster, record spec.Deployment) (servers []deployment.Server) {
-	var all map[string]api.LocalStatus
-	if scope := deployment.Question(record, c); len(scope.Apps) > 0 {
-		all = d.l.o.All(ctx, scope)
+// queryServers fetches each server's status of the apps that the deployment is waiting for.
+func (d deployer) queryServers(ctx context.Context, c *spec.Cluster, record spec.Deployment) (servers []deployment.Server) {
+	var reports map[string]api.LocalStatus
+	if scope := deployment.StatusScope(record, c); len(scope.Apps) > 0 {
+		reports = d.leader.opts.GatherStatus(ctx, scope)
 	}
-	for name, m := range d.l.cluster.Members() {
+	for name, m := range d.leader.cluster.Members() {
 		if !d.store.IsServer(m.ID) || m.Status == mesh.Left {
 			continue
 		}
@@ -88,7 +86,7 @@ func (d deployer) servers(ctx context.Context, c *spec.Cluster, record spec.Depl
 		if !m.Status.Up() {
 			s.Down = max(time.Since(m.Since), 1)
 		}
-		if report, answered := all[name]; answered {
+		if report, ok := reports[name]; ok {
 			s.Report = &report
 		}
 		servers = append(servers, s)

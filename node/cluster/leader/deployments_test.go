@@ -16,12 +16,12 @@ func (f *fixture) deployWeb() deployer {
 	f.t.Helper()
 	app := spec.App{Name: "web", Command: []string{"x"}, Dir: "/"}.WithDefaults()
 	record, err := deployment.Compose(deployment.Request{Deployment: spec.Deployment{Parallel: 1, Time: 1},
-		Apps: []deployment.Wanted{{App: app}}}, f.st.State(), nil)
+		Apps: []deployment.DesiredApp{{App: app}}}, f.st.State(), nil)
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	f.apply(fsm.Command{Deploy: &fsm.Deploy{Deployment: record}})
-	return deployer{l: f.Leader, store: f.st, memory: map[uint64]*deployment.Memory{}, begun: time.Now()}
+	return deployer{leader: f.Leader, store: f.st, trackers: map[uint64]*deployment.Tracker{}, startedAt: time.Now()}
 }
 
 func TestDeploymentRounds(t *testing.T) {
@@ -30,18 +30,18 @@ func TestDeploymentRounds(t *testing.T) {
 			d, ctx := f.deployWeb(), f.t.Context()
 			item := func() spec.Item { return f.st.State().Deployments[0].Items[0] }
 			if state != "silent" {
-				d.round(ctx)
+				d.advanceAll(ctx)
 				for _, node := range []string{"h1", "h2"} {
 					f.report(node, func(l *api.LocalStatus) {
 						l.Progress = map[string]api.NodeProgress{"web": {Release: 1, State: state, Want: 1, Ready: 1, Scaled: true}}
 					})
 				}
 			}
-			for round := 0; d.round(ctx) && round < 100; round++ {
-				d.begun = d.begun.Add(-time.Minute)
+			for round := 0; d.advanceAll(ctx) && round < 100; round++ {
+				d.startedAt = d.startedAt.Add(-time.Minute)
 			}
-			if item().State != want || len(d.memory) != 0 {
-				f.t.Errorf("servers are %s: got %+v with %d memories, want %s with none", state, item(), len(d.memory), want)
+			if item().State != want || len(d.trackers) != 0 {
+				f.t.Errorf("servers are %s: got %+v with %d memories, want %s with none", state, item(), len(d.trackers), want)
 			}
 		})
 	}
@@ -52,13 +52,13 @@ func TestDeploymentWaitsForALeaderThatCanAsk(t *testing.T) {
 		d := f.deployWeb()
 		expect := func(when string, begun bool) {
 			f.t.Helper()
-			if open := d.round(f.t.Context()); !open || f.st.State().Apps.Has("web") != begun {
+			if open := d.advanceAll(f.t.Context()); !open || f.st.State().Apps.Has("web") != begun {
 				f.t.Errorf("%s: open %v, begun %v; want true, %v", when, open, !begun, begun)
 			}
 		}
 		f.cluster.SetMembers(nil)
 		expect("without members", false)
-		f.gossip(mesh.Alive)
+		f.setMembers(mesh.Alive)
 		f.cluster.Draining.Store(true)
 		expect("while it stops", false)
 		f.cluster.Draining.Store(false)

@@ -11,16 +11,16 @@ import (
 	"meshnode/store/spec"
 )
 
-// keepDrains is the leader's task: the drain of a temporary server ends when that is forgotten, or another server has its name.
-func (l *Leader) keepDrains(ctx context.Context, s *store.Store) {
+// clearStaleDrains is the leader task that removes a temporary server's drain setting once the server is gone or its name is reused.
+func (l *Leader) clearStaleDrains(ctx context.Context, s *store.Store) {
 	for changes := s.Watch(ctx); ctx.Err() == nil; {
-		var again <-chan time.Time
+		var poll <-chan time.Time
 		for key, id := range s.State().Settings {
 			name, isDrain := strings.CutPrefix(key, spec.DrainPrefix)
 			if !isDrain || !mesh.IsTemporary(id) {
 				continue
 			}
-			again = time.After(placeEvery)
+			poll = time.After(placementInterval)
 			members := l.cluster.Members()
 			if m, known := members[name]; members == nil || m.ID == id || !known && s.IsServer(id) {
 				continue
@@ -31,7 +31,7 @@ func (l *Leader) keepDrains(ctx context.Context, s *store.Store) {
 		}
 		select {
 		case <-changes:
-		case <-again:
+		case <-poll:
 		}
 	}
 }

@@ -11,31 +11,32 @@ import (
 	"meshnode/store"
 )
 
-// Options are what New needs.
+// Options configures a Leader.
 type Options struct {
 	Cluster *cluster.View
-	// All is what every server that answers knows of itself, by name. It is asked once there are members.
-	All     func(ctx context.Context, scope api.Scope) map[string]api.LocalStatus
-	Logger  hclog.Logger
-	Metrics *metrics.Metrics
+	// GatherStatus returns the status of every responding server, by name. It is called only after gossip has started.
+	GatherStatus func(ctx context.Context, scope api.Scope) map[string]api.LocalStatus
+	Logger       hclog.Logger
+	Metrics      *metrics.Metrics
 }
 
-// Leader is what a server does for the cluster while it leads. All that it goes by is in the configuration and in what the servers say of themselves, so that the
-// next leader goes on where it ended.
+// Leader runs the Raft leader's tasks. They rely only on the configuration and the servers' reports, so the next leader can resume them.
 type Leader struct {
-	o       Options
+	opts    Options
 	cluster *cluster.View
 	log     hclog.Logger
-	grants  grants
+	leases  leaseTable
 }
 
-// New returns a leader that leads nothing yet.
-func New(o Options) *Leader { return &Leader{o: o, cluster: o.Cluster, log: o.Logger} }
+// New returns a Leader that is idle until its Tasks are run.
+func New(opts Options) *Leader { return &Leader{opts: opts, cluster: opts.Cluster, log: opts.Logger} }
 
-// Tasks run while this server leads.
+// Tasks returns the tasks to run while this server is the leader.
 func (l *Leader) Tasks() []store.LeaderTask {
-	return []store.LeaderTask{l.keepVoters, l.keepRollouts, l.keepPlaces, l.keepDeployments, l.keepDrains}
+	return []store.LeaderTask{l.manageVoters, l.keepRollouts, l.runPlacement, l.runDeployments, l.clearStaleDrains}
 }
 
-// PeerRoutes are the operations that this package answers for peers.
-func (l *Leader) PeerRoutes() []api.Route { return []api.Route{api.OpRenew.By(l.renewed)} }
+// PeerRoutes returns the API routes for peers.
+func (l *Leader) PeerRoutes() []api.Route {
+	return []api.Route{api.OpRenewLease.Handle(l.handleRenewLease)}
+}

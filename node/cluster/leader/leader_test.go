@@ -22,7 +22,7 @@ import (
 // serverID is the only server of the test's store. Members that are to count as servers share it.
 const serverID = "h1-1"
 
-// fixture is a leader with a real store. The test says what gossip knows, and what the servers report.
+// fixture is a leader with a real store. The test supplies the gossip members and the servers' reports.
 type fixture struct {
 	*Leader
 	t       *testing.T
@@ -39,14 +39,14 @@ func withLeader(t *testing.T, test func(*fixture)) {
 		defer st.Close()
 		f := &fixture{t: t, st: st, reports: map[string]api.LocalStatus{}}
 		f.Leader = New(Options{Cluster: &cluster.View{Node: "h1", ID: serverID, Store: st}, Logger: hclog.NewNullLogger(),
-			All: func(context.Context, api.Scope) map[string]api.LocalStatus { return f.reports }})
-		f.gossip(mesh.Alive)
+			GatherStatus: func(context.Context, api.Scope) map[string]api.LocalStatus { return f.reports }})
+		f.setMembers(mesh.Alive)
 		test(f)
 	})
 }
 
-// gossip makes h1 and h2 members, and gives h2 a status from now on.
-func (f *fixture) gossip(h2 mesh.Status) {
+// setMembers makes h1 and h2 members, with h2 just entering the given status.
+func (f *fixture) setMembers(h2 mesh.Status) {
 	f.cluster.SetMembers(map[string]mesh.Member{"h1": {Name: "h1", ID: serverID, Status: mesh.Alive},
 		"h2": {Name: "h2", ID: serverID, Status: h2, Since: time.Now(), Zone: "b"}})
 }
@@ -64,9 +64,9 @@ func (f *fixture) put(command string, p spec.Placement, serves bool) {
 	f.apply(fsm.Command{Put: &fsm.Put{App: app.WithDefaults(), PrevModified: fsm.Any, Serves: serves, Time: 1}})
 }
 
-func (f *fixture) app() spec.App { return f.st.State().Apps.Named("web") }
+func (f *fixture) app() spec.App { return f.st.State().Apps.Get("web") }
 
-// report has a server say that it knows the present configuration, and whatever change adds.
+// report records that a server has applied the current configuration. If not nil, change edits the report.
 func (f *fixture) report(node string, change func(*api.LocalStatus)) {
 	var l api.LocalStatus
 	l.Member.AppliedIndex = f.app().Modified
@@ -77,7 +77,7 @@ func (f *fixture) report(node string, change func(*api.LocalStatus)) {
 }
 
 func (f *fixture) placeOnH2(p spec.Placement) {
-	f.grants.lead(true)
+	f.leases.setLeader(true)
 	f.put("x", p, false)
 	f.apply(fsm.Command{Place: &fsm.Place{App: "web", PrevModified: f.app().Modified, Placed: map[string]int{"h2": p.Total}}})
 }
@@ -85,7 +85,7 @@ func (f *fixture) placeOnH2(p spec.Placement) {
 func (f *fixture) expectPlaces(when string, wait time.Duration, want string) {
 	f.t.Helper()
 	time.Sleep(wait)
-	if open := (&placer{l: f.Leader, store: f.st}).round(f.t.Context()); !open || placedText(f.app().Placed) != want {
+	if open := (&placer{leader: f.Leader, store: f.st}).placeApps(f.t.Context()); !open || formatPlacement(f.app().Placed) != want {
 		f.t.Errorf("%s: placed %v, looks again %v; want %s, true", when, f.app().Placed, open, want)
 	}
 }
@@ -99,7 +99,7 @@ func TestWorkersOfAnAbsentServer(t *testing.T) {
 		want   string
 	}{
 		{"several", spec.Placement{Total: 2}, mesh.Failed, reconcile.Absence, "h1: 2"},
-		{"one", spec.Placement{Total: 1}, mesh.Failed, movesAfter, "h1: 1"},
+		{"one", spec.Placement{Total: 1}, mesh.Failed, failoverDelay, "h1: 1"},
 		{"pinned", spec.Placement{Total: 1, Pinned: true}, mesh.Left, time.Minute, "h2: 1"},
 		{"bound to a zone", spec.Placement{Total: 2, Zone: "b"}, mesh.Failed, reconcile.Absence, "on no server"},
 		{"after a goodbye", spec.Placement{Total: 1}, mesh.Left, 0, "h1: 1"},
@@ -107,9 +107,9 @@ func TestWorkersOfAnAbsentServer(t *testing.T) {
 		withLeader(t, func(f *fixture) {
 			f.placeOnH2(tt.rule)
 			f.report("h1", nil)
-			f.gossip(tt.status)
+			f.setMembers(tt.status)
 			if tt.stays > 0 {
-				f.expectPlaces(tt.name+", early", tt.stays-time.Second/2, placedText(f.app().Placed))
+				f.expectPlaces(tt.name+", early", tt.stays-time.Second/2, formatPlacement(f.app().Placed))
 			}
 			f.expectPlaces(tt.name, time.Second, tt.want)
 		})
@@ -118,19 +118,20 @@ func TestWorkersOfAnAbsentServer(t *testing.T) {
 
 func TestRenewedLeaseKeepsTheWorkerInPlace(t *testing.T) {
 	withLeader(t, func(f *fixture) {
-		if _, err := f.renewed(t.Context(), api.Request{}, api.LeaseRequest{Node: "h2"}); api.CodeOf(err) != api.CodeNotLeader {
+		if _, err := f.handleRenewLease(t.Context(), api.Request{}, api.LeaseRequest{Node: "h2"}); api.CodeOf(err) != api.CodeNotLeader {
 			t.Errorf("before it leads: got %v, want a refusal", err)
 		}
 		f.placeOnH2(spec.Placement{Total: 1})
 		f.report("h1", nil)
-		f.gossip(mesh.Failed)
-		time.Sleep(movesAfter)
-		if got, err := f.renewed(t.Context(), api.Request{}, api.LeaseRequest{Node: "h2"}); err != nil || got.Index < f.app().Modified {
+		f.setMembers(mesh.Failed)
+		time.Sleep(failoverDelay)
+		if got, err := f.handleRenewLease(t.Context(), api.Request{}, api.LeaseRequest{Node: "h2"}); err != nil ||
+			got.Index < f.app().Modified {
 			t.Errorf("got %v, %v; want index %d", got, err, f.app().Modified)
 		}
-		f.expectPlaces("with a lease", movesAfter-time.Second, "h2: 1")
+		f.expectPlaces("with a lease", failoverDelay-time.Second, "h2: 1")
 		f.expectPlaces("after its end", 2*time.Second, "h1: 1")
-		if _, err := f.Renew("h2"); err != nil {
+		if _, err := f.RenewLease("h2"); err != nil {
 			t.Errorf("no lease after the move: %v", err)
 		}
 	})
@@ -160,7 +161,7 @@ func TestOnlyPermanentServersWithWorkersAreGivenAny(t *testing.T) {
 	withLeader(t, func(f *fixture) {
 		f.cluster.Members()["a"] = mesh.Member{Name: "a", ID: "a-tmp12345678", Status: mesh.Alive}
 		f.cluster.Members()["b"] = mesh.Member{Name: "b", ID: "b-1", Status: mesh.Alive}
-		f.grants.lead(true)
+		f.leases.setLeader(true)
 		f.put("x", spec.Placement{Total: 3}, false)
 		f.report("h1", func(l *api.LocalStatus) { l.Member.NoWorkers = true })
 		f.expectPlaces("new", 0, "h2: 3")
@@ -211,7 +212,7 @@ func TestRolloutRounds(t *testing.T) {
 			wantRelease := uint64(1)
 			if tt.refused == "" {
 				round("h2 h1")
-				round("h2 h1") // it waits a little for more answers
+				round("h2 h1") // the leader waits briefly for more responses
 				time.Sleep(3 * time.Second)
 				wantRelease = 2
 			}
@@ -230,7 +231,7 @@ func TestRolloutRounds(t *testing.T) {
 func TestRolloutAndDeploymentSeeTheServers(t *testing.T) {
 	withLeader(t, func(f *fixture) {
 		f.put("x", spec.Placement{}, false)
-		f.gossip(mesh.Failed)
+		f.setMembers(mesh.Failed)
 		f.cluster.Members()["new"] = mesh.Member{Name: "new", ID: "new-1", Status: mesh.Alive}
 		time.Sleep(time.Second)
 		f.report("h1", func(l *api.LocalStatus) { l.Deliveries = map[string]api.Delivery{"web": {Bundle: "b", Error: "full"}} })
@@ -247,7 +248,7 @@ func TestRolloutAndDeploymentSeeTheServers(t *testing.T) {
 				t.Errorf("got %+v", p)
 			}
 		}
-		servers := deployer{l: f.Leader, store: f.st}.servers(t.Context(), f.st.State(), spec.Deployment{})
+		servers := deployer{leader: f.Leader, store: f.st}.queryServers(t.Context(), f.st.State(), spec.Deployment{})
 		for _, s := range servers {
 			if h2 := s.Name == "h2"; (s.Down == time.Second) != h2 || (s.Zone == "b") != h2 {
 				t.Errorf("got %+v", s)
@@ -269,7 +270,7 @@ func TestDrainEndsWithItsTemporaryServer(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(f.t.Context(), time.Second)
 		defer cancel()
-		f.keepDrains(ctx, f.st)
+		f.clearStaleDrains(ctx, f.st)
 		for name, want := range map[string]bool{"here": true, "permanent": true, "reused": false, "gone": false} {
 			if got := f.st.State().IsDrained(name); got != want {
 				t.Errorf("%s: drained %v, want %v", name, got, want)

@@ -55,7 +55,7 @@ func (l *Leader) keepRollouts(ctx context.Context, s *store.Store) {
 // round takes every open rollout one step on, and reports whether there are any.
 func (r roller) round(ctx context.Context) bool {
 	c := r.store.State()
-	open := r.open.In(c, func(_ *spec.Cluster, app spec.App) bool { return app.Rollout.Open() })
+	open := r.open.Filter(c, func(_ *spec.Cluster, app spec.App) bool { return app.Rollout.Open() })
 	if len(open) == 0 {
 		clear(r.since)
 		return false
@@ -64,9 +64,9 @@ func (r roller) round(ctx context.Context) bool {
 	if r.l.cluster.Members() == nil || r.l.cluster.Draining.Load() {
 		return true
 	}
-	all := r.l.o.All(ctx, api.Brief(open...))
+	all := r.l.opts.GatherStatus(ctx, api.Brief(open...))
 	for _, name := range open {
-		app := c.Apps.Named(name)
+		app := c.Apps.Get(name)
 		if err := r.step(ctx, app, all); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrConflict) {
 			r.l.log.Warn("cannot take the rollout on, trying again", "app", app.Name, "release", app.Release, "err", err)
 		}
@@ -90,12 +90,12 @@ func (r roller) step(ctx context.Context, app spec.App, all map[string]api.Local
 	switch {
 	case move == reconcile.Refuse:
 		c.Refuse = r.refusal(app, nodes[0], why, all[nodes[0]].Progress[app.Name].Tail)
-	case reconcile.Worse(now, before):
+	case reconcile.IsWorse(now, before):
 		c.Refuse = r.refusal(app, "", fmt.Sprintf("%d of %d requests%s failed, and %d of %d of release %d",
 			now.Failed, now.Requests, where, before.Failed, before.Requests, app.Rollout.Stable), nil)
 	case move == reconcile.Turn:
 		c.Advance = &fsm.Advance{App: app.Name, Release: app.Release, Nodes: nodes}
-	case move == reconcile.Finish && !reconcile.NeedsAnswers(now, before, waited):
+	case move == reconcile.Finish && !reconcile.NeedsResponses(now, before, waited):
 		c.Advance = &fsm.Advance{App: app.Name, Release: app.Release, Done: true}
 	default:
 		return nil
@@ -113,11 +113,11 @@ func (r roller) refusal(app spec.App, node, why string, tail []string) *fsm.Refu
 
 // answers sums up how the new and the former release have answered requests. They do not count where the operator has decided already:
 // by a rollback, or by switching the watch time off.
-func (r roller) answers(app spec.App, all map[string]api.LocalStatus) (now, before reconcile.Answered, where string) {
+func (r roller) answers(app spec.App, all map[string]api.LocalStatus) (now, before reconcile.ResponseCounts, where string) {
 	if d, _ := r.store.State().Deploying(app.Name); app.Rollout.Hold == 0 && (app.Timeouts.Watch < 0 || d.Rollback) {
 		return now, before, ""
 	}
-	sum := func(release uint64) (out reconcile.Answered) {
+	sum := func(release uint64) (out reconcile.ResponseCounts) {
 		for _, l := range all {
 			a := l.Answers[app.Name][release]
 			out.Requests, out.Failed = out.Requests+a.Requests, out.Failed+a.Failed

@@ -20,27 +20,27 @@ import (
 
 const (
 	blockCert = "CERTIFICATE"
-	blockKey  = "PRIVATE KEY" // ends the type of every key
+	blockKey  = "PRIVATE KEY" // suffix of the PEM type of every private key
 )
 
-// File is one in which an operator has a certificate, a part of its chain, or the key.
+// File is an operator's file with a certificate, part of its chain, or the private key.
 type File struct {
 	Name string
 	Data []byte
 }
 
-// found is what files hold, in the order in which it stands there.
-type found struct {
+// collector accumulates certificates and keys in the order in which they are read.
+type collector struct {
 	certs [][]byte // DER
 	keys  []crypto.PrivateKey
 }
 
-// ReadFiles reads a certificate, its chain and its key from files in whatever form CAs and Windows make them: PEM as any editor saves it, DER, PKCS#7 and PKCS#12. It returns them as PEM. The
-// password is for PKCS#12. The errors are for the operator, and hold nothing of the files.
+// ReadFiles extracts a certificate chain and its key from files and returns both as PEM. It accepts PEM (however an editor saved it), DER,
+// PKCS#7 and PKCS#12; password is for PKCS#12. Errors are worded for the operator and never include file contents.
 func ReadFiles(files []File, password string) (chain, key string, err error) {
-	var all found
+	var all collector
 	for _, f := range files {
-		if err := all.read(f, password); err != nil {
+		if err := all.readFile(f, password); err != nil {
 			return "", "", fmt.Errorf("%s %w", f.Name, err)
 		}
 	}
@@ -52,108 +52,108 @@ func ReadFiles(files []File, password string) (chain, key string, err error) {
 	case len(all.certs) == 0:
 		return "", "", fmt.Errorf("there is no certificate in %s; give its file too, the CA has sent it", where)
 	case len(all.keys) == 0:
-		return "", "", fmt.Errorf("there is no private key in %s; give its file too, it was made together with the request to the CA", where)
+		return "", "", fmt.Errorf("there is no private key in %s; give its file too, it was made together with the request to the CA",
+			where)
 	}
 	for _, der := range all.certs {
 		chain += string(pem.EncodeToMemory(&pem.Block{Type: blockCert, Bytes: der}))
 	}
-	der, err := x509.MarshalPKCS8PrivateKey(all.fitting())
+	der, err := x509.MarshalPKCS8PrivateKey(all.matchingKey())
 	if err != nil {
 		return "", "", fmt.Errorf("the private key is of a kind that browsers do not know: %w", err)
 	}
 	return chain, string(pem.EncodeToMemory(&pem.Block{Type: blockKey, Bytes: der})), nil
 }
 
-// fitting is the key that belongs to one of the certificates, else the first one.
-func (a *found) fitting() crypto.PrivateKey {
-	for _, key := range a.keys {
+// matchingKey returns the key that matches one of the certificates, or else the first key.
+func (c *collector) matchingKey() crypto.PrivateKey {
+	for _, key := range c.keys {
 		signer, ok := key.(crypto.Signer)
 		if !ok {
 			continue
 		}
 		public, ok := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
-		if ok && slices.ContainsFunc(a.certs, func(der []byte) bool {
+		if ok && slices.ContainsFunc(c.certs, func(der []byte) bool {
 			cert, err := x509.ParseCertificate(der)
 			return err == nil && public.Equal(cert.PublicKey)
 		}) {
 			return key
 		}
 	}
-	return a.keys[0]
+	return c.keys[0]
 }
 
 var (
-	beginning = regexp.MustCompile(`-----BEGIN ([A-Z0-9 ]+)-----`)
-	blanks    = regexp.MustCompile(`(?m)^[\t ]+|[\t ]+$`)
+	pemBegin    = regexp.MustCompile(`-----BEGIN ([A-Z0-9 ]+)-----`)
+	linePadding = regexp.MustCompile(`(?m)^[\t ]+|[\t ]+$`)
 )
 
-func (a *found) read(f File, password string) error {
-	text := plaintext.Of(f.Data)
+func (c *collector) readFile(f File, password string) error {
+	text := plaintext.ToUTF8(f.Data)
 	if !bytes.Contains(text, []byte("-----BEGIN ")) {
-		if bare, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(text)), "")); err == nil && len(bare) > 0 {
-			return a.binary(bare, f.Name, password)
+		if decoded, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(text)), "")); err == nil && len(decoded) > 0 {
+			return c.readBinary(decoded, f.Name, password)
 		}
-		return a.binary(f.Data, f.Name, password)
+		return c.readBinary(f.Data, f.Name, password)
 	}
-	text = bytes.ReplaceAll(text, []byte(`\n`), []byte("\n")) // as variables and JSON have it
+	text = bytes.ReplaceAll(text, []byte(`\n`), []byte("\n")) // newlines escaped as in environment variables and JSON
 	text = bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")), []byte("\r"), []byte("\n"))
-	text = blanks.ReplaceAll(text, nil)
-	for begun := beginning.FindAllSubmatchIndex(text, -1); len(begun) > 0; begun = begun[1:] {
-		kind, end := string(text[begun[0][2]:begun[0][3]]), len(text)
-		if len(begun) > 1 {
-			end = begun[1][0]
+	text = linePadding.ReplaceAll(text, nil)
+	for matches := pemBegin.FindAllSubmatchIndex(text, -1); len(matches) > 0; matches = matches[1:] {
+		kind, end := string(text[matches[0][2]:matches[0][3]]), len(text)
+		if len(matches) > 1 {
+			end = matches[1][0]
 		}
-		b, _ := pem.Decode(text[begun[0][0]:end])
+		b, _ := pem.Decode(text[matches[0][0]:end])
 		if b == nil {
 			return fmt.Errorf("is damaged: what begins with -----BEGIN %s----- is cut off or changed; copy it again", kind)
 		}
-		if err := a.block(b, f.Name); err != nil {
+		if err := c.readPEMBlock(b, f.Name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// block takes what is of use in a PEM block.
-func (a *found) block(b *pem.Block, name string) error {
+func (c *collector) readPEMBlock(b *pem.Block, name string) error {
 	switch {
 	case strings.Contains(b.Type, "ENCRYPTED") || b.Headers["DEK-Info"] != "":
-		return fmt.Errorf("is protected by a passphrase; take it off, the cluster encrypts the key itself: openssl pkey -in %s -out plain.key", name)
+		return fmt.Errorf("is protected by a passphrase; take it off, the cluster encrypts the key itself: "+
+			"openssl pkey -in %s -out plain.key", name)
 	case b.Type == "OPENSSH PRIVATE KEY":
 		return errors.New("is a key for SSH, and not that of a certificate")
 	case strings.HasSuffix(b.Type, blockKey):
-		key, ok := readKey(b.Bytes)
+		key, ok := parsePrivateKey(b.Bytes)
 		if !ok {
 			return errors.New("has a private key that cannot be read; copy it again")
 		}
-		a.keys = append(a.keys, key)
-	case strings.HasSuffix(b.Type, blockCert): // of X509 CERTIFICATE and TRUSTED CERTIFICATE too; behind the latter's there is more
+		c.keys = append(c.keys, key)
+	case strings.HasSuffix(b.Type, blockCert): // also X509 CERTIFICATE, and TRUSTED CERTIFICATE, which has trailing data
 		var cert asn1.RawValue
 		if _, err := asn1.Unmarshal(b.Bytes, &cert); err != nil {
 			return errors.New("has a certificate that cannot be read; copy it again")
 		}
-		return a.add(cert.FullBytes)
+		return c.addCerts(cert.FullBytes)
 	case b.Type == "PKCS7" || b.Type == "CMS":
-		return a.bundle(b.Bytes)
+		return c.readPKCS7(b.Bytes)
 	}
-	return nil // parameters, requests, public keys
+	return nil // ignore parameters, signing requests and public keys
 }
 
-func (a *found) add(certs []byte) error {
+func (c *collector) addCerts(certs []byte) error {
 	list, err := x509.ParseCertificates(certs)
 	if err != nil {
 		return errors.New("has a certificate that cannot be read; copy it again")
 	}
-	for _, c := range list {
-		if !slices.ContainsFunc(a.certs, func(der []byte) bool { return bytes.Equal(der, c.Raw) }) {
-			a.certs = append(a.certs, c.Raw)
+	for _, cert := range list {
+		if !slices.ContainsFunc(c.certs, func(der []byte) bool { return bytes.Equal(der, cert.Raw) }) {
+			c.certs = append(c.certs, cert.Raw)
 		}
 	}
 	return nil
 }
 
-// readKey reads a key in one of the forms that there are.
-func readKey(der []byte) (crypto.PrivateKey, bool) {
+func parsePrivateKey(der []byte) (crypto.PrivateKey, bool) {
 	if key, err := x509.ParsePKCS8PrivateKey(der); err == nil {
 		return key, true
 	}
@@ -164,38 +164,39 @@ func readKey(der []byte) (crypto.PrivateKey, bool) {
 	return key, err == nil
 }
 
-// binary reads what is no PEM.
-func (a *found) binary(data []byte, name, password string) error {
-	if a.add(data) == nil && len(data) > 0 || a.bundle(data) == nil {
+func (c *collector) readBinary(data []byte, name, password string) error {
+	if c.addCerts(data) == nil && len(data) > 0 || c.readPKCS7(data) == nil {
 		return nil
 	}
-	if key, ok := readKey(data); ok {
-		a.keys = append(a.keys, key)
+	if key, ok := parsePrivateKey(data); ok {
+		c.keys = append(c.keys, key)
 		return nil
 	}
-	key, cert, chain, err := pkcs12.DecodeChain(data, password)
+	key, leaf, chain, err := pkcs12.DecodeChain(data, password)
 	switch {
 	case err == nil:
-		a.keys = append(a.keys, key)
-		for _, c := range append(chain, cert) {
-			a.certs = append(a.certs, c.Raw)
+		c.keys = append(c.keys, key)
+		for _, cert := range append(chain, leaf) {
+			c.certs = append(c.certs, cert.Raw)
 		}
 		return nil
 	case errors.Is(err, pkcs12.ErrIncorrectPassword) && password == "":
 		return errors.New("is protected by a password: give the file that holds it, -password-file FILE, or set MESHNODE_CERT_PASSWORD")
 	case errors.Is(err, pkcs12.ErrIncorrectPassword):
 		return errors.New("has another password")
-	case strings.Contains(err.Error(), "private key missing"): // the library has no value for it
+	case strings.Contains(err.Error(), "private key missing"): // the library has no sentinel error for this
 		return errors.New("holds no private key; export it again together with the key")
 	case bytes.HasPrefix(data, []byte("\xfe\xed\xfe\xed")):
-		return fmt.Errorf("is a keystore of Java; convert it: keytool -importkeystore -srckeystore %s -destkeystore site.p12 -deststoretype PKCS12", name)
+		return fmt.Errorf("is a keystore of Java; convert it: "+
+			"keytool -importkeystore -srckeystore %s -destkeystore site.p12 -deststoretype PKCS12", name)
 	case isPKCS12(data):
-		return fmt.Errorf("cannot be read (%s); convert it: openssl pkcs12 -in %s -nodes -out site.pem", strings.TrimPrefix(err.Error(), "pkcs12: "), name)
+		return fmt.Errorf("cannot be read (%s); convert it: openssl pkcs12 -in %s -nodes -out site.pem",
+			strings.TrimPrefix(err.Error(), "pkcs12: "), name)
 	}
 	return errors.New("is neither a certificate nor a key: want PEM (-----BEGIN ...), DER, .p7b or .pfx")
 }
 
-// isPKCS12 reports whether data begins as such a file does: with its version, 3.
+// isPKCS12 reports whether data starts like a PKCS#12 file, with version 3.
 func isPKCS12(data []byte) bool {
 	var pfx struct {
 		Version int
@@ -205,8 +206,8 @@ func isPKCS12(data []byte) bool {
 	return err == nil && pfx.Version == 3
 }
 
-// bundle reads the certificates of a PKCS#7 file (RFC 2315, 9.1), as Windows and some CAs make it.
-func (a *found) bundle(der []byte) error {
+// readPKCS7 reads the certificates of a PKCS#7 file (RFC 2315, 9.1), as produced by Windows and some CAs.
+func (c *collector) readPKCS7(der []byte) error {
 	var info struct {
 		Type    asn1.ObjectIdentifier
 		Content struct {
@@ -221,5 +222,5 @@ func (a *found) bundle(der []byte) error {
 	if _, err := asn1.Unmarshal(der, &info); err != nil || len(info.Content.Certs.Bytes) == 0 {
 		return errors.New("is no bundle of certificates that can be read; convert it: openssl pkcs7 -print_certs")
 	}
-	return a.add(info.Content.Certs.Bytes)
+	return c.addCerts(info.Content.Certs.Bytes)
 }

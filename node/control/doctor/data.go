@@ -16,10 +16,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// data answers the verb describe: which data of one app exists on a single server's disk.
-func (d *Doctor) data(ctx context.Context, r api.Request, _ api.None) ([]api.Warning, error) {
+// handleData reports, for "meshnode describe", which of an app's data exists on only one server's disk.
+func (d *Doctor) handleData(ctx context.Context, r api.Request, _ api.None) ([]api.Warning, error) {
 	var out []api.Warning
-	for _, c := range sorted(d.dataChecks(ctx, []string{r.App})) {
+	for _, c := range sortChecks(d.checkData(ctx, []string{r.App})) {
 		if c.State == api.CheckFinding {
 			out = append(out, findings.LocalData.New(findings.App(r.App), c.What, c.Remedy))
 		}
@@ -28,43 +28,43 @@ func (d *Doctor) data(ctx context.Context, r api.Request, _ api.None) ([]api.War
 	return out, nil
 }
 
-// dataChecks asks all servers to scan the folders of the apps. Other checks report servers and disks that do not answer.
-func (d *Doctor) dataChecks(ctx context.Context, apps []string) (out []api.Check) {
-	c := d.o.Joiner.Cluster
-	if len(apps) == 0 || len(c.Others()) == 0 {
+// checkData has all servers scan the apps' folders. It ignores unresponsive servers and disks, which other checks report.
+func (d *Doctor) checkData(ctx context.Context, apps []string) (out []api.Check) {
+	c := d.opts.Joiner.Cluster
+	if len(apps) == 0 || len(c.LivePeers()) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, filesLimit+cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout+cluster.PeerTimeout)
 	defer cancel()
 	in := api.DataRequest{Apps: apps}
-	status := d.o.Control.Look(ctx)
+	status := d.opts.Control.Status(ctx)
 	for _, m := range status.Members {
 		if m.NoWorkers {
 			in.NoWorkers = append(in.NoWorkers, m.Node)
 		}
 	}
-	here := func(ctx context.Context) ([]api.Check, error) { return d.dataHere(ctx, api.Request{}, in) }
-	there := func(ctx context.Context, peer *api.Client) ([]api.Check, error) {
-		return api.Ask(ctx, peer, api.OpLocalData, in)
+	scanLocal := func(ctx context.Context) ([]api.Check, error) { return d.handleLocalData(ctx, api.Request{}, in) }
+	scanPeer := func(ctx context.Context, peer *api.Client) ([]api.Check, error) {
+		return api.Ask(ctx, peer, api.OpLocalCheckData, in)
 	}
-	for _, answer := range cluster.Ask(ctx, c, c.Others(), here, there) {
-		out = append(out, answer.Value...)
+	for _, resp := range cluster.FanOut(ctx, c, c.LivePeers(), scanLocal, scanPeer) {
+		out = append(out, resp.Value...)
 	}
 	return out
 }
 
-// dataHere scans folders on this server, and gives up on a disk that hangs.
-func (d *Doctor) dataHere(ctx context.Context, _ api.Request, in api.DataRequest) ([]api.Check, error) {
-	ctx, cancel := context.WithTimeout(ctx, filesLimit)
+// handleLocalData scans folders on this server, and gives up on a disk that hangs.
+func (d *Doctor) handleLocalData(ctx context.Context, _ api.Request, in api.DataRequest) ([]api.Check, error) {
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
 	select {
-	case d.scanning <- struct{}{}:
+	case d.scanSem <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	found := make(chan []api.Check, 1)
-	go func() { // it may outlive the request, and no further scan starts until it ends
-		defer func() { <-d.scanning }()
+	go func() { // may outlive the request, and blocks further scans until it ends
+		defer func() { <-d.scanSem }()
 		found <- d.scanApps(ctx, in)
 	}()
 	select {
@@ -76,66 +76,67 @@ func (d *Doctor) dataHere(ctx context.Context, _ api.Request, in api.DataRequest
 }
 
 func (d *Doctor) scanApps(ctx context.Context, in api.DataRequest) (out []api.Check) {
-	ctx, cancel := context.WithTimeout(ctx, filesLimit*3/4) // leaves time to report a partial result
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout*3/4) // leaves time to report a partial result
 	defer cancel()
-	node, state := d.o.Joiner.Cluster.Node, d.o.Joiner.Cluster.State()
+	node, state := d.opts.Joiner.Cluster.Node, d.opts.Joiner.Cluster.State()
 	var partial []string
 	for _, name := range in.Apps {
 		app, known := state.Apps.Lookup(name)
-		// An app with serves replicates its own data.
-		if !known || app.Stopped || d.o.Given(app) == 0 || !app.Service.IsZero() || app.Dir == "/" {
+		// A service, such as a database with a "serves" check, replicates its own data.
+		if !known || app.Stopped || d.opts.AssignedCount(app) == 0 || !app.Service.IsZero() || app.Dir == "/" {
 			continue
 		}
-		servers := d.servers(app, in.NoWorkers)
-		if servers < 2 || d.hasSingleSibling(state, app, in.NoWorkers) {
+		servers := d.countServersRunning(app, in.NoWorkers)
+		if servers < 2 || d.hasSingleServerSibling(state, app, in.NoWorkers) {
 			continue
 		}
 		app, _ = state.For(app, node)
-		scan := d.scan(ctx, state, app)
-		report := func(what string, paths []string, remedy string) {
+		scan := d.scanApp(ctx, state, app)
+		report := func(kind string, paths []string, remedy string) {
 			if len(paths) > 0 {
-				out = append(out, finding("data", node, fmt.Sprintf("%s runs on %d servers, but keeps %s that only %s has: %s",
-					name, servers, what, node, strings.Join(paths, ", ")), remedy))
+				out = append(out, failed("data", node, fmt.Sprintf("%s runs on %d servers, but keeps %s that only %s has: %s",
+					name, servers, kind, node, strings.Join(paths, ", ")), remedy))
 			}
 		}
-		report("SQLite data", scan.databases, "use a database server, or run the app on one server: total: 1, with the file in shared_paths")
+		report("SQLite data", scan.databases,
+			"use a database server, or run the app on one server: total: 1, with the file in shared_paths")
 		report("uploads", scan.uploads, "use object storage, or give the upload paths to an app with total: 1 and shared_paths")
 		if scan.entries > maxEntries || ctx.Err() != nil {
 			partial = append(partial, name)
 		}
 	}
 	if len(partial) > 0 {
-		out = append(out, unknown("data", node, fmt.Sprintf("the search for SQLite files and uploads on %s did not cover all files of %s",
-			node, strings.Join(partial, ", "))))
+		out = append(out,
+			inconclusive("data", node, fmt.Sprintf("the search for SQLite files and uploads on %s did not cover all files of %s",
+				node, strings.Join(partial, ", "))))
 	}
 	return out
 }
 
-func (d *Doctor) scan(ctx context.Context, state *spec.Cluster, app spec.App) (s dataScan) {
+func (d *Doctor) scanApp(ctx context.Context, state *spec.Cluster, app spec.App) (s dataScan) {
 	if ctx.Err() != nil {
 		return s
 	}
 	if app.Bundle.IsZero() {
-		s.written = modifiedSince(firstRelease(state, app))
+		s.isWritten = modifiedSince(oldestReleaseTime(state, app))
 		if dir, err := filepath.EvalSymlinks(app.Dir); err == nil {
-			s.walk(ctx, dir, "")
+			s.scanTree(ctx, dir, "")
 		}
 		return s
 	}
-	written, err := d.o.Files.Written(app)
+	written, err := d.opts.Files.WrittenFilter(app)
 	if err != nil {
-		return s // the check of paths reports files that have not arrived
+		return s // the "paths" check reports missing files
 	}
-	s.written, s.exact = written, true
-	for _, path := range app.Bundle.SharedPaths { // they are shared between releases, not between servers
-		s.walk(ctx, d.o.Files.Located(app, spec.InShared), path)
+	s.isWritten, s.exact = written, true
+	for _, path := range app.Bundle.SharedPaths { // shared between releases, not between servers
+		s.scanTree(ctx, d.opts.Files.ResolvePaths(app, spec.InShared), path)
 	}
-	s.walk(ctx, d.o.Files.Located(app, spec.InRelease), "")
+	s.scanTree(ctx, d.opts.Files.ResolvePaths(app, spec.InRelease), "")
 	return s
 }
 
-// firstRelease returns the time of the app's oldest known release.
-func firstRelease(state *spec.Cluster, app spec.App) time.Time {
+func oldestReleaseTime(state *spec.Cluster, app spec.App) time.Time {
 	since := app.Since
 	for _, past := range state.History[app.Name] {
 		since = min(since, past.App.Since)
@@ -150,25 +151,26 @@ func modifiedSince(t time.Time) func(string, fs.DirEntry) bool {
 	}
 }
 
-// servers returns the number of servers that run an app.
-func (d *Doctor) servers(app spec.App, noWorkers []string) (n int) {
+func (d *Doctor) countServersRunning(app spec.App, noWorkers []string) (n int) {
 	if app.Placement.Total > 0 {
 		return len(app.Placed)
 	}
-	for name, m := range d.o.Joiner.Cluster.Members() {
-		if m.Status.Up() && !slices.Contains(noWorkers, name) && cluster.MayRun(app, m) {
+	for name, m := range d.opts.Joiner.Cluster.Members() {
+		if m.Status.Up() && !slices.Contains(noWorkers, name) && cluster.CanRun(app, m) {
 			n++
 		}
 	}
 	return n
 }
 
-// hasSingleSibling reports whether another app uses the same folder and runs on this server alone. The data is then
-// probably that app's. If it is not, the other servers find theirs.
-func (d *Doctor) hasSingleSibling(state *spec.Cluster, app spec.App, noWorkers []string) bool {
+// hasSingleServerSibling reports whether another app uses the same folder and runs only on this server. The data then probably belongs to
+// that app. If not, the scans on the other servers still find their own copies.
+func (d *Doctor) hasSingleServerSibling(state *spec.Cluster, app spec.App, noWorkers []string) bool {
 	for _, other := range state.Apps.All() {
-		if other.Dir == app.Dir && other.Bundle.Project == app.Bundle.Project && slices.Equal(other.Bundle.SharedPaths, app.Bundle.SharedPaths) &&
-			!other.Stopped && !other.Placement.Once() && d.o.Given(other) > 0 && d.servers(other, noWorkers) == 1 {
+		if other.Dir == app.Dir && other.Bundle.Project == app.Bundle.Project &&
+			slices.Equal(other.Bundle.SharedPaths, app.Bundle.SharedPaths) &&
+			!other.Stopped && !other.Placement.IsMovableSingle() && d.opts.AssignedCount(other) > 0 &&
+			d.countServersRunning(other, noWorkers) == 1 {
 			return true
 		}
 	}

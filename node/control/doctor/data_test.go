@@ -25,7 +25,7 @@ func TestServersOfAnApp(t *testing.T) {
 	var zoned, placed spec.App
 	zoned.Placement.Zone, placed.Placement.Total, placed.Placed = "eu", 5, map[string]int{"a": 3, "b": 1, "c": 1}
 	for want, app := range map[int]spec.App{1: zoned, 2: {}, 3: placed} {
-		if got := d.servers(app, []string{"edge"}); got != want {
+		if got := d.countServersRunning(app, []string{"edge"}); got != want {
 			t.Errorf("got %d servers, want %d", got, want)
 		}
 	}
@@ -34,18 +34,18 @@ func TestServersOfAnApp(t *testing.T) {
 func TestFirstReleaseIsTheOldest(t *testing.T) {
 	since := func(at int64) spec.App { return spec.App{Name: "web", Standing: spec.Standing{Since: at}} }
 	state := &spec.Cluster{History: map[string][]spec.Past{"web": {{App: since(20)}, {App: since(10)}, {App: since(25)}}}}
-	if got := firstRelease(state, since(30)).Unix(); got != 10 {
+	if got := oldestReleaseTime(state, since(30)).Unix(); got != 10 {
 		t.Errorf("got %d, want 10", got)
 	}
 }
 
 func TestLookFindsAMissingFolder(t *testing.T) {
 	given := 0
-	d := New(Options{Joiner: &join.Joiner{Cluster: &cluster.View{Node: "a"}}, Given: func(spec.App) int { return given }})
+	d := New(Options{Joiner: &join.Joiner{Cluster: &cluster.View{Node: "a"}}, AssignedCount: func(spec.App) int { return given }})
 	dir := t.TempDir()
 	in := api.LookRequest{App: spec.App{Dir: filepath.Join(dir, "missing"), Command: []string{"sh"}}}
 	for given = range 2 {
-		got, err := d.look(t.Context(), api.Request{}, in)
+		got, err := d.handlePreflight(t.Context(), api.Request{}, in)
 		if err != nil || len(got) != 1 || got[0].Node != "a" || (got[0].Error != "") != (given > 0) {
 			t.Errorf("with %d workers: got %+v, %v", given, got, err)
 		}
@@ -59,16 +59,16 @@ func TestKeyMustBePrivate(t *testing.T) {
 		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chmod(path, mode)); err != nil {
 			t.Fatal(err)
 		}
-		if got := slices.ContainsFunc(folder("a", dir), matchFinding("key", "a")); got != want {
+		if got := slices.ContainsFunc(checkDataDir("a", dir), matchFinding("key", "a")); got != want {
 			t.Errorf("mode %o: got finding %v, want %v", mode, got, want)
 		}
 	}
 }
 
 func TestExplainNAT(t *testing.T) {
-	w := way{self: mux.Identity{Name: "a"}, addr: "10.0.0.1:7946"}
+	w := prober{self: mux.Identity{Name: "a"}, addr: "10.0.0.1:7946"}
 	local := &net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}
-	checks := []api.Check{finding("tcp", "b", "no way back", ""), finding("udp", "a", "deaf", ""), finding("tcp", "a", "other", "")}
+	checks := []api.Check{failed("tcp", "b", "no way back", ""), failed("udp", "a", "deaf", ""), failed("tcp", "a", "other", "")}
 	for _, from := range []string{"", "10.0.0.1:5", "10.0.0.2:5", "[::ffff:10.0.0.2]:5"} {
 		if got := w.explainNAT(slices.Clone(checks), "b", local, from); !slices.Equal(got, checks) {
 			t.Errorf("seen at %q: got %+v, want no change", from, got)
@@ -86,10 +86,11 @@ func TestExplainNAT(t *testing.T) {
 
 func TestKnockIsRefusedWhenFull(t *testing.T) {
 	d := New(Options{})
-	for range questions {
-		d.room <- struct{}{}
+	for range maxPeerProbes {
+		d.probeSem <- struct{}{}
 	}
-	if _, err := d.knocked(t.Context(), api.Request{}, api.Knock{}); api.CodeOf(err) != api.CodeUnavailable || len(d.room) != questions {
-		t.Errorf("got %v with %d places taken, want a refusal", err, len(d.room))
+	if _, err := d.handleProbe(t.Context(), api.Request{}, api.Knock{}); api.CodeOf(err) != api.CodeUnavailable ||
+		len(d.probeSem) != maxPeerProbes {
+		t.Errorf("got %v with %d places taken, want a refusal", err, len(d.probeSem))
 	}
 }

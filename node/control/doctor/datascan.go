@@ -15,83 +15,81 @@ import (
 
 const (
 	maxEntries   = 20_000 // files and folders that one scan visits
-	maxPlaces    = 5      // databases and upload folders that one scan reports
+	maxResults   = 5      // databases and upload folders that one scan reports
 	sqliteHeader = "SQLite format 3\x00"
 )
 
 // dataScan finds the SQLite databases and uploads that an app has written.
 type dataScan struct {
-	written func(rel string, entry fs.DirEntry) bool
-	// exact is set if written knows the deployed files. Otherwise a new image may as well come from a build.
+	isWritten func(rel string, entry fs.DirEntry) bool
+	// exact is set if isWritten compares against the deployed files. Otherwise a new image file could also be build output.
 	exact bool
 
 	entries            int
 	databases, uploads []string // paths within the project
 }
 
-// walk scans the path below root. It follows no symbolic links, and skips what it cannot read.
-func (s *dataScan) walk(ctx context.Context, root, path string) {
+// scanTree scans the path below root. It follows no symbolic links, and skips what it cannot read.
+func (s *dataScan) scanTree(ctx context.Context, root, path string) {
 	_ = filepath.WalkDir(filepath.Join(root, path), func(name string, entry fs.DirEntry, _ error) error {
-		if s.entries++; s.entries > maxEntries || len(s.databases)+len(s.uploads) >= maxPlaces || ctx.Err() != nil {
+		if s.entries++; s.entries > maxEntries || len(s.databases)+len(s.uploads) >= maxResults || ctx.Err() != nil {
 			return fs.SkipAll
 		}
 		rel, _ := filepath.Rel(root, name)
 		switch {
 		case entry == nil:
 		case entry.IsDir():
-			if rel != "." && disposable(entry.Name()) || buildOutput(rel) || s.reported(rel) || onNetwork(name) {
+			if rel != "." && isDisposable(entry.Name()) || isNextBuildOutput(rel) || s.isInReportedFolder(rel) || isOnNetworkFS(name) {
 				return fs.SkipDir
 			}
-		case entry.Type().IsRegular() && s.written(rel, entry):
-			s.classify(root, rel)
-			if s.reported(rel) {
-				return fs.SkipDir // one upload speaks for its folder
+		case entry.Type().IsRegular() && s.isWritten(rel, entry):
+			s.classifyFile(root, rel)
+			if s.isInReportedFolder(rel) {
+				return fs.SkipDir // one upload is enough to report the folder
 			}
 		}
 		return nil
 	})
 }
 
-func (s *dataScan) classify(root, rel string) {
+func (s *dataScan) classifyFile(root, rel string) {
 	database := strings.TrimSuffix(rel, "-wal") // in WAL mode the main file changes only at checkpoints
-	folder := uploadFolder(rel)
+	folder := findUploadFolder(rel)
 	switch base := filepath.Base(rel); {
 	case isSQLite(filepath.Join(root, database)):
-		if !disposable(base) && !slices.Contains(s.databases, database) {
+		if !isDisposable(base) && !slices.Contains(s.databases, database) {
 			s.databases = append(s.databases, database)
 		}
-	case strings.HasPrefix(base, ".") || temporary(rel):
+	case strings.HasPrefix(base, ".") || isInTempFolder(rel):
 	case folder != "" && (s.exact || !isSource(rel)):
 		s.uploads = append(s.uploads, folder+"/")
-	case s.exact && isMedia(rel) && !s.reported(rel) && !slices.Contains(s.uploads, filepath.Dir(rel)+"/"):
+	case s.exact && isMedia(rel) && !s.isInReportedFolder(rel) && !slices.Contains(s.uploads, filepath.Dir(rel)+"/"):
 		s.uploads = append(s.uploads, filepath.Dir(rel)+"/")
 	}
 }
 
-// reported reports whether rel is in an upload folder that was found already.
-func (s *dataScan) reported(rel string) bool {
+func (s *dataScan) isInReportedFolder(rel string) bool {
 	return slices.ContainsFunc(s.uploads, func(folder string) bool { return strings.HasPrefix(rel, folder) })
 }
 
-// disposable reports whether each server may well have its own copy of a file or folder.
-func disposable(name string) bool {
+// isDisposable reports whether it is harmless for each server to have its own copy of a file or folder.
+func isDisposable(name string) bool {
 	return strings.Contains(strings.ToLower(name), "cache") ||
 		slices.Contains([]string{"node_modules", ".git", "vendor", "venv", ".venv", "log", "logs"}, name)
 }
 
-// buildOutput reports whether a folder holds pages that Next.js renders. Its standalone server runs in a folder beside them.
-func buildOutput(rel string) bool {
+// isNextBuildOutput reports whether a folder holds Next.js output. It excludes .next/standalone, where the server itself runs.
+func isNextBuildOutput(rel string) bool {
 	return filepath.Base(filepath.Dir(rel)) == ".next" && filepath.Base(rel) != "standalone"
 }
 
-// temporary reports whether a file is in a folder that uploads only pass through. A database there still counts: AdonisJS
-// keeps its own in tmp.
-func temporary(rel string) bool {
+// isInTempFolder is used to skip uploads in transit. Databases in such folders still count: AdonisJS keeps its database in tmp.
+func isInTempFolder(rel string) bool {
 	return strings.Contains("/"+rel, "/tmp/") || strings.Contains("/"+rel, "/temp/")
 }
 
-// uploadFolder returns the outermost folder of rel whose name suggests uploads, or "".
-func uploadFolder(rel string) string {
+// findUploadFolder returns the outermost folder of rel whose name suggests uploads, or "".
+func findUploadFolder(rel string) string {
 	parts := strings.Split(filepath.Dir(rel), "/")
 	for i, part := range parts {
 		if part = strings.ToLower(part); strings.Contains(part, "upload") || part == "attachments" || part == "avatars" {
@@ -124,8 +122,8 @@ func isSQLite(path string) bool {
 	return err == nil && string(header) == sqliteHeader
 }
 
-// onNetwork reports whether a folder is on a file system that all servers probably share.
-func onNetwork(dir string) bool {
+// isOnNetworkFS reports whether a folder is on a file system that all servers probably share.
+func isOnNetworkFS(dir string) bool {
 	var s unix.Statfs_t
 	shared := []uint32{unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC}
 	return unix.Statfs(dir, &s) == nil && slices.Contains(shared, uint32(s.Type))

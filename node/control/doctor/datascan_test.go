@@ -36,10 +36,10 @@ func TestDataScan(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := dataScan{exact: c.exact, written: func(rel string, _ fs.DirEntry) bool {
+		s := dataScan{exact: c.exact, isWritten: func(rel string, _ fs.DirEntry) bool {
 			return !strings.Contains(rel, "deployed") || strings.HasSuffix(rel, "-wal")
 		}}
-		s.walk(t.Context(), dir, "")
+		s.scanTree(t.Context(), dir, "")
 		if got := strings.Join(append(s.databases, s.uploads...), " "); got != c.want {
 			t.Errorf("%s: found %q, want %q", c.files, got, c.want)
 		}

@@ -1,13 +1,13 @@
-// Package doctor looks for what is wrong with this server, with the others, and with the ways between them, when somebody asks.
+// Package doctor runs on-demand diagnostics of this server, its peers and the network links between them.
 //
-// It changes nothing, and notes nothing: what a node notices by itself is in the warnings of node/control, which are part of the answer here. DESIGN.md has
-// the why.
+// It changes and stores nothing. Its results include the warnings of node/control, which a node detects by itself. A finding is a failed
+// check with a remedy. DESIGN.md gives the rationale.
 //
-// Concurrency: a Doctor is safe for concurrent use. Every look has a limit in time.
+// Concurrency: a Doctor is safe for concurrent use. Every check has a timeout.
 //
-// Errors: what is wrong is an api.Check and no error.
+// Errors: a detected problem is returned as an api.Check, not as an error.
 //
-// Read doctor.go (a node that is asked), way.go and answer.go (what two servers find out together), server.go and apps.go (a server by itself), look.go
-// (whether an app could start), then stopped.go (no node runs). data.go and datascan.go find data that exists on one server only.
-// link.go recognizes NAT, and packets.go a path that drops large packets.
+// Read doctor.go (entry point on a running node), probe.go and responder.go (the two ends of a link test), server.go and apps.go (local
+// checks), preflight.go (whether an app could start), then stopped.go (no node is running). data.go and datascan.go find data that exists
+// on one server only. link.go detects NAT, and packets.go a path that drops large packets.
 package doctor

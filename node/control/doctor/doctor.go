@@ -20,162 +20,166 @@ import (
 )
 
 const (
-	questions = 16 // of other servers that are answered at once (count)
-	seeds     = 8  // join addresses that are looked at (count)
+	maxPeerProbes = 16 // probe requests served concurrently
+	maxSeeds      = 8  // join addresses to check
 )
 
-// Options are what New needs.
+// Options configures New.
 type Options struct {
-	Settings config.Settings
-	Folder   *join.Folder
-	Joiner   *join.Joiner
-	Plane    *dataplane.Plane
-	Control  *control.Control
-	Given    func(spec.App) int // Given is how many workers of an app this server is to have.
-	// Prepared is an app with the paths of its files on this server; ok is false while they have not arrived.
-	Prepared func(spec.App) (_ spec.App, ok bool)
-	Files    *delivery.Delivery // Files are the files of deployed apps.
+	Settings      config.Settings
+	Folder        *join.Folder
+	Joiner        *join.Joiner
+	Plane         *dataplane.Plane
+	Control       *control.Control
+	AssignedCount func(spec.App) int // number of an app's workers assigned to this server
+	// ResolveApp returns the app with the paths of its files on this server. ok is false until the files have arrived.
+	ResolveApp func(spec.App) (_ spec.App, ok bool)
+	Files      *delivery.Delivery // files of deployed apps
 }
 
-// Doctor looks at servers when it is asked.
+// Doctor runs diagnostics on request.
 type Doctor struct {
-	o        Options
-	room     chan struct{} // one place for each question that is being answered
-	disk     chan struct{} // admits one file check at a time, because a check may hang
-	scanning chan struct{} // the same for the search for local data
+	opts     Options
+	probeSem chan struct{} // limits concurrent probe requests
+	diskSem  chan struct{} // allows one file check at a time, because a check may hang
+	scanSem  chan struct{} // likewise for scans of app data
 }
 
-// New returns one that does nothing by itself.
+// New returns a Doctor. It starts no background work.
 func New(o Options) *Doctor {
-	return &Doctor{o: o, room: make(chan struct{}, questions), disk: make(chan struct{}, 1), scanning: make(chan struct{}, 1)}
+	return &Doctor{opts: o, probeSem: make(chan struct{}, maxPeerProbes), diskSem: make(chan struct{}, 1), scanSem: make(chan struct{}, 1)}
 }
 
-// Routes are the operations that this package answers for operators.
+// Routes returns the API routes for operators.
 func (d *Doctor) Routes() []api.Route {
-	return []api.Route{api.OpDoctor.By(d.diagnose), api.OpLook.By(d.look), api.OpData.By(d.data)}
+	return []api.Route{api.OpDoctor.Handle(d.handleDiagnose), api.OpPreflight.Handle(d.handlePreflight),
+		api.OpCheckData.Handle(d.handleData)}
 }
 
-// PeerRoutes are the operations that it answers for peers.
+// PeerRoutes returns the API routes for peers.
 func (d *Doctor) PeerRoutes() []api.Route {
-	return []api.Route{api.OpKnock.By(d.knocked), api.OpEcho.By(answerEcho), api.OpLocalLook.By(d.lookHere), api.OpLocalData.By(d.dataHere)}
+	return []api.Route{api.OpProbe.Handle(d.handleProbe), api.OpEcho.Handle(handleEcho),
+		api.OpLocalPreflight.Handle(d.handleLocalPreflight), api.OpLocalCheckData.Handle(d.handleLocalData)}
 }
 
-func (d *Doctor) way() way {
-	c := d.o.Joiner.Cluster
-	return way{self: mux.Identity{ID: c.ID, Name: c.Node, Role: mux.RoleServer}, addr: d.o.Joiner.Addr, port: c.Mux, marks: c.Gossip.Marks()}
+func (d *Doctor) newProber() prober {
+	c := d.opts.Joiner.Cluster
+	return prober{self: mux.Identity{ID: c.ID, Name: c.Node, Role: mux.RoleServer}, addr: d.opts.Joiner.Addr, peerPort: c.Mux,
+		udp: c.Gossip.UDPProber()}
 }
 
-// diagnose looks at everything at once.
-func (d *Doctor) diagnose(ctx context.Context, _ api.Request, _ api.None) (api.Diagnosis, error) {
+func (d *Doctor) handleDiagnose(ctx context.Context, _ api.Request, _ api.None) (api.Diagnosis, error) {
 	var advice []api.Warning
-	looks := []func() []api.Check{
-		d.checkOwnAddress,
+	tasks := []func() []api.Check{
+		d.checkAdvertisedAddr,
 		func() (checks []api.Check) {
 			checks, advice = d.checkIsolation(ctx)
 			return checks
 		},
-		func() []api.Check { return d.warnings(ctx) },
-		func() []api.Check { return d.server(ctx) },
+		func() []api.Check { return d.checkStatus(ctx) },
+		func() []api.Check { return d.checkLocalServer(ctx) },
 		func() []api.Check {
-			return d.dataChecks(ctx, slices.Collect(d.o.Joiner.Cluster.State().Apps.Names()))
+			return d.checkData(ctx, slices.Collect(d.opts.Joiner.Cluster.State().Apps.Names()))
 		},
-		func() []api.Check { return named(d.o.Joiner.Cluster.Node, lookedUp(ctx, d.o.Settings)) },
+		func() []api.Check {
+			return checkJoinAddrDNS(d.opts.Joiner.Cluster.Node, resolveSeeds(ctx, d.opts.Settings))
+		},
 	}
-	for name, addr := range d.others(ctx) {
-		looks = append(looks, func() []api.Check { return d.way().checkLink(ctx, name, addr, d.o.Joiner.FindSighting(name)).checks })
+	for peer, addr := range d.peerAddrs(ctx) {
+		tasks = append(tasks, func() []api.Check {
+			return d.newProber().checkLink(ctx, peer, addr, d.opts.Joiner.ObservedAddr(peer)).checks
+		})
 	}
-	checks := sorted(atOnce(looks))
-	return api.Diagnosis{Node: d.o.Joiner.Cluster.Node, Checks: checks, Advice: advice}, nil
+	checks := sortChecks(runConcurrently(tasks))
+	return api.Diagnosis{Node: d.opts.Joiner.Cluster.Node, Checks: checks, Advice: advice}, nil
 }
 
-// atOnce has all looks taken, and returns when the last one is over.
-func atOnce(looks []func() []api.Check) []api.Check {
-	found := make([][]api.Check, len(looks))
-	var wait sync.WaitGroup
-	for i, look := range looks {
-		wait.Go(func() { found[i] = look() })
+func runConcurrently(tasks []func() []api.Check) []api.Check {
+	results := make([][]api.Check, len(tasks))
+	var wg sync.WaitGroup
+	for i, task := range tasks {
+		wg.Go(func() { results[i] = task() })
 	}
-	wait.Wait()
-	return slices.Concat(found...)
+	wg.Wait()
+	return slices.Concat(results...)
 }
 
-// sorted has findings first, then what could not be looked at, and in each group equal subjects beside each other. What is said twice is left out.
-func sorted(all []api.Check) []api.Check {
+// sortChecks orders checks by state (failed, unknown, passed) and then by subject, and removes duplicates.
+func sortChecks(checks []api.Check) []api.Check {
 	states := []string{api.CheckFinding, api.CheckUnknown, api.CheckWell}
-	slices.SortStableFunc(all, func(a, b api.Check) int {
-		return cmp.Or(cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Node, b.Node), cmp.Compare(a.What, b.What))
+	slices.SortStableFunc(checks, func(a, b api.Check) int {
+		return cmp.Or(cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)), cmp.Compare(a.Subject, b.Subject),
+			cmp.Compare(a.Node, b.Node), cmp.Compare(a.What, b.What))
 	})
-	return slices.CompactFunc(all, func(a, b api.Check) bool { return a.What == b.What })
+	return slices.CompactFunc(checks, func(a, b api.Check) bool { return a.What == b.What })
 }
 
-// others are the addresses of the other servers by name: all members that have not left, or the join addresses while this server belongs to no cluster.
-func (d *Doctor) others(ctx context.Context) map[string]string {
+// peerAddrs returns the addresses of the peers that have not left, by name. Without a cluster, it adds the join addresses.
+func (d *Doctor) peerAddrs(ctx context.Context) map[string]string {
 	out := make(map[string]string)
-	for _, m := range d.o.Joiner.Cluster.Stayed() {
+	for _, m := range d.opts.Joiner.Cluster.ExpectedPeers() {
 		out[m.Name] = m.Addr
 	}
-	if d.o.Joiner.Cluster.State().ID == "" {
-		maps.Copy(out, seedsOf(lookedUp(ctx, d.o.Settings)))
+	if d.opts.Joiner.Cluster.State().ID == "" {
+		maps.Copy(out, seedAddrs(resolveSeeds(ctx, d.opts.Settings)))
 	}
 	return out
 }
 
-// lookedUp are the join addresses of others, as far as they resolve in time.
-func lookedUp(ctx context.Context, s config.Settings) []join.Seed {
-	ctx, cancel := context.WithTimeout(ctx, namesLimit)
+func resolveSeeds(ctx context.Context, s config.Settings) []join.Seed {
+	ctx, cancel := context.WithTimeout(ctx, dnsTimeout)
 	defer cancel()
-	return join.Seeds(ctx, s)
+	return join.ResolveSeeds(ctx, s)
 }
 
-// seedsOf are the addresses that join addresses stand for, each by itself.
-func seedsOf(all []join.Seed) map[string]string {
+// seedAddrs returns up to maxSeeds resolved join addresses. Each is its own key, because the server's name is not known.
+func seedAddrs(seeds []join.Seed) map[string]string {
 	out := make(map[string]string)
-	for _, seed := range all {
-		for _, form := range seed.Forms {
-			if len(out) < seeds {
-				out[form] = form
+	for _, seed := range seeds {
+		for _, addr := range seed.Resolved {
+			if len(out) < maxSeeds {
+				out[addr] = addr
 			}
 		}
 	}
 	return out
 }
 
-// warnings are those of status, and what it does not warn of: servers of different releases.
-func (d *Doctor) warnings(ctx context.Context) []api.Check {
-	status := d.o.Control.Look(ctx)
+// checkStatus converts the warnings of "meshnode status" to checks, and also compares the servers' versions.
+func (d *Doctor) checkStatus(ctx context.Context) []api.Check {
+	status := d.opts.Control.Status(ctx)
 	var out []api.Check
 	for _, w := range status.Warnings {
 		subject := "status"
 		if w.Code == "clock" {
 			subject = "clock"
 		}
-		out = append(out, warned(subject, "", w))
+		out = append(out, warningToCheck(subject, "", w))
 	}
-	releases := make(map[string][]string)
+	byVersion := make(map[string][]string)
 	up := 0
 	for _, m := range status.Members {
 		if m.Status == "alive" || m.Status == "suspect" {
-			releases[m.Version] = append(releases[m.Version], m.Node)
+			byVersion[m.Version] = append(byVersion[m.Version], m.Node)
 			up++
 		}
 	}
 	if up > 1 && !slices.ContainsFunc(status.Warnings, func(w api.Warning) bool { return w.Code == "clock" }) {
-		out = append(out, well("clock", "", "the clocks of the servers that answer agree"))
+		out = append(out, passed("clock", "", "the clocks of the servers that answer agree"))
 	}
-	return append(out, sameRelease(releases))
+	return append(out, checkSameVersion(byVersion))
 }
 
-// sameRelease tells of servers by their release.
-func sameRelease(servers map[string][]string) api.Check {
-	if len(servers) < 2 {
-		for release := range servers {
-			return well("release", "", "all servers run release "+release)
+func checkSameVersion(byVersion map[string][]string) api.Check {
+	if len(byVersion) < 2 {
+		for version := range byVersion {
+			return passed("release", "", "all servers run release "+version)
 		}
 	}
 	var parts []string
-	for _, release := range slices.Sorted(maps.Keys(servers)) {
-		parts = append(parts, fmt.Sprintf("%s on %s", release, strings.Join(servers[release], ", ")))
+	for _, version := range slices.Sorted(maps.Keys(byVersion)) {
+		parts = append(parts, fmt.Sprintf("%s on %s", version, strings.Join(byVersion[version], ", ")))
 	}
-	return finding("release", "", "the servers run different releases: "+strings.Join(parts, "; "),
+	return failed("release", "", "the servers run different releases: "+strings.Join(parts, "; "),
 		"upgrade the older ones with: meshnode upgrade <binary>; what they cannot read is refused until then")
 }

@@ -14,39 +14,39 @@ import (
 	"meshnode/store/spec"
 )
 
-// checkIsolation names the servers on which apps run as the node's user. That is a finding only if the cluster is set to isolate, so
-// that an upgrade does not change the exit code.
+// checkIsolation reports the servers on which apps run as the node's user. Unless the cluster has isolation turned on, this is only advice,
+// so that upgrading meshnode does not change the exit code of "meshnode doctor".
 func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice []api.Warning) {
 	const subject = "isolation"
-	var open []string
-	for name, status := range d.o.Control.Gather(ctx, api.Brief()) {
+	var unisolated []string
+	for name, status := range d.opts.Control.Gather(ctx, api.Brief()) {
 		if !status.Member.Isolates {
-			open = append(open, name)
+			unisolated = append(unisolated, name)
 		}
 	}
-	if node := d.o.Joiner.Cluster.Node; d.o.Files.Isolation().IsOn() && !rights.HasOpenat2() {
-		checks = append(checks, finding(subject, node,
+	if node := d.opts.Joiner.Cluster.Node; d.opts.Files.Isolation().IsOn() && !rights.HasOpenat2() {
+		checks = append(checks, failed(subject, node,
 			"the node on "+node+" cannot use openat2, so a site could serve another project's files",
 			"boot Linux 5.8 or newer, and take RestrictSUIDSGID out of the service"))
 	}
-	slices.Sort(open)
-	advice = []api.Warning{findings.NotIsolated.New(findings.About{Nodes: open})}
+	slices.Sort(unisolated)
+	advice = []api.Warning{findings.NotIsolated.New(findings.About{Nodes: unisolated})}
 	api.SortFindings(advice)
 	switch {
-	case len(open) == 0:
-		return append(checks, well(subject, "", "each project runs as a user of its own")), nil
-	case d.o.Joiner.Cluster.State().Setting(spec.SettingIsolation) == spec.IsolationOn:
-		return append(checks, finding(subject, "", advice[0].What, "on one of them after the other, as root: meshnode isolate")), nil
+	case len(unisolated) == 0:
+		return append(checks, passed(subject, "", "each project runs as a user of its own")), nil
+	case d.opts.Joiner.Cluster.State().Setting(spec.SettingIsolation) == spec.IsolationOn:
+		return append(checks, failed(subject, "", advice[0].What, "on one of them after the other, as root: meshnode isolate")), nil
 	}
 	return checks, advice
 }
 
-// askVersion runs a Node.js that an app has named. Where projects are isolated, the app may have replaced that file, so root must not.
-func askVersion(ctx context.Context, path string, isolated bool) (tool.Answer, error) {
-	const nobody = 65534
-	run := tool.Evaluation{Command: []string{path, "--version"}, Env: supervisor.Foreign(), Time: versionTime, Size: versionSize}
+// queryNodeJSVersion runs an app's Node.js binary. With isolation it must not run as root, as the app may have replaced the file.
+func queryNodeJSVersion(ctx context.Context, path string, isolated bool) (tool.Answer, error) {
+	const nobodyID = 65534
+	run := tool.Evaluation{Command: []string{path, "--version"}, Env: supervisor.Foreign(), Time: versionTimeout, Size: maxVersionBytes}
 	if isolated {
-		run.User, run.Dir = &syscall.Credential{Uid: nobody, Gid: nobody}, "/"
+		run.User, run.Dir = &syscall.Credential{Uid: nobodyID, Gid: nobodyID}, "/"
 	}
 	return tool.EvaluateUnprivileged(ctx, run)
 }

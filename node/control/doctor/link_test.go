@@ -16,34 +16,34 @@ func TestServerThatAnswersWhereItWasSeen(t *testing.T) {
 	serve(t, b)
 	seen := netip.MustParseAddrPort(b.addr)
 	advertised := netip.AddrPortFrom(seen.Addr().Next(), seen.Port()).String() // it is never dialed
-	got := a.checkSighting(t.Context(), "b", advertised, seen.Addr())
+	got := a.checkObservedAddr(t.Context(), "b", advertised, seen.Addr())
 	if len(got) != 1 || got[0].Node != "b" || got[0].Remedy != "start b with -advertise 127.0.0.79" {
 		t.Errorf("got %+v, want a finding that names the address to advertise", got)
 	}
-	if got := a.checkSighting(t.Context(), "c", advertised, seen.Addr()); got != nil {
+	if got := a.checkObservedAddr(t.Context(), "c", advertised, seen.Addr()); got != nil {
 		t.Errorf("another server answers there: got %+v", got)
 	}
-	if got := a.checkSighting(t.Context(), "b", b.addr, seen.Addr()); got != nil {
+	if got := a.checkObservedAddr(t.Context(), "b", b.addr, seen.Addr()); got != nil {
 		t.Errorf("seen at its own address: got %+v", got)
 	}
 }
 
 func TestFindingsComeFirstAndOnce(t *testing.T) {
-	want := []api.Check{finding("disk", "b", "1", ""), finding("tcp", "a", "4", ""), finding("tcp", "b", "3", ""),
-		unknown("clock", "a", "2"), well("cgroups", "a", "0")}
+	want := []api.Check{failed("disk", "b", "1", ""), failed("tcp", "a", "4", ""), failed("tcp", "b", "3", ""),
+		inconclusive("clock", "a", "2"), passed("cgroups", "a", "0")}
 	all := slices.Concat(want, want)
 	slices.Reverse(all)
-	if got := sorted(all); !slices.Equal(got, want) {
+	if got := sortChecks(all); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 
 func TestOnlyAFewJoinAddressesAreLookedAt(t *testing.T) {
 	var all []join.Seed
-	for i := range seeds {
-		all = append(all, join.Seed{Forms: []string{fmt.Sprint("a:", i), fmt.Sprint("b:", i)}})
+	for i := range maxSeeds {
+		all = append(all, join.Seed{Resolved: []string{fmt.Sprint("a:", i), fmt.Sprint("b:", i)}})
 	}
-	if got := seedsOf(all); len(got) != seeds || got["b:0"] != "b:0" {
-		t.Errorf("got %v, want the first %d", got, seeds)
+	if got := seedAddrs(all); len(got) != maxSeeds || got["b:0"] != "b:0" {
+		t.Errorf("got %v, want the first %d", got, maxSeeds)
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// doctorOf returns the doctor of server a, which has a peer b, inside a bubble of synctest. The app "elsewhere" has no worker on a.
+// doctorOf returns the doctor of server a, which has a peer b. The app "elsewhere" has no worker on a. Call it inside a synctest bubble.
 func doctorOf(t *testing.T, apps ...spec.App) *Doctor {
 	t.Helper()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "a-1")
@@ -38,8 +38,8 @@ func doctorOf(t *testing.T, apps ...spec.App) *Doctor {
 	view := &cluster.View{Node: "a", Store: st}
 	view.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive, Zone: "eu"}, "b": {Name: "b", Status: mesh.Alive}})
 	return New(Options{Joiner: &join.Joiner{Cluster: view}, Files: new(delivery.Delivery),
-		Prepared: func(app spec.App) (spec.App, bool) { return app, app.Name != "coming" },
-		Given: func(app spec.App) int {
+		ResolveApp: func(app spec.App) (spec.App, bool) { return app, app.Name != "coming" },
+		AssignedCount: func(app spec.App) int {
 			if app.Name == "elsewhere" {
 				return 0
 			}
@@ -76,7 +76,7 @@ func TestScanReportsDataOfAppsOnSeveralServers(t *testing.T) {
 		in := api.DataRequest{Apps: []string{"unknown", "stopped", "off", "elsewhere", "web"}}
 		expect := func(when string, d *Doctor, in api.DataRequest, want []string) {
 			t.Helper()
-			checks, err := d.dataHere(t.Context(), api.Request{}, in)
+			checks, err := d.handleLocalData(t.Context(), api.Request{}, in)
 			if got := linesOf(checks); err != nil || !slices.Equal(got, want) {
 				t.Errorf("%s: got %q, %v; want %q", when, got, err, want)
 			}
@@ -92,8 +92,8 @@ func TestScanReportsDataOfAppsOnSeveralServers(t *testing.T) {
 		if len(got) != 1 || got[0].State != api.CheckUnknown || !strings.HasSuffix(got[0].What, "files of web") {
 			t.Errorf("out of time: got %+v, want web as not covered", got)
 		}
-		d.scanning <- struct{}{}
-		if _, err := d.dataHere(t.Context(), api.Request{}, in); !errors.Is(err, context.DeadlineExceeded) {
+		d.scanSem <- struct{}{}
+		if _, err := d.handleLocalData(t.Context(), api.Request{}, in); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("beside a scan that hangs: got %v, want a timeout", err)
 		}
 	})
@@ -109,7 +109,7 @@ func TestNeedsOfTheAppsThatRunHere(t *testing.T) {
 	js.Command, limited.Process.Limits.Tasks, stopped.Stopped = []string{"./node"}, 100, true
 	synctest.Test(t, func(t *testing.T) {
 		d := doctorOf(t, js, limited, stopped, appIn(empty, "elsewhere"), appIn(dir, "coming"), appIn(empty, "broken"))
-		n := d.needs()
+		n := d.collectRequirements()
 		want := []string{api.CheckFinding + ": broken cannot be started on a",
 			api.CheckFinding + ": the files of coming have not arrived on a",
 			api.CheckWell + ": the files of js are on a", api.CheckWell + ": the files of limited are on a"}
@@ -117,11 +117,11 @@ func TestNeedsOfTheAppsThatRunHere(t *testing.T) {
 		if got := linesOf(n.checks); !slices.EqualFunc(got, want, strings.HasPrefix) {
 			t.Errorf("got %q, want %q", got, want)
 		}
-		if n.limited != "limited" || len(n.programs) != 1 || n.programs[filepath.Join(dir, "node")] != "js" {
-			t.Errorf("got limits of %q and programs %v, want those of limited and js", n.limited, n.programs)
+		if n.limitedApp != "limited" || len(n.nodeBinaries) != 1 || n.nodeBinaries[filepath.Join(dir, "node")] != "js" {
+			t.Errorf("got limits of %q and programs %v, want those of limited and js", n.limitedApp, n.nodeBinaries)
 		}
-		d.disk <- struct{}{}
-		if got := d.server(t.Context()); got[len(got)-1] != stuck("a") {
+		d.diskSem <- struct{}{}
+		if got := d.checkLocalServer(t.Context()); got[len(got)-1] != hungDiskFinding("a") {
 			t.Errorf("beside a check that hangs: got %+v", got)
 		}
 	})
@@ -130,9 +130,9 @@ func TestNeedsOfTheAppsThatRunHere(t *testing.T) {
 func TestOthersAreTheServersThatHaveNotLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := doctorOf(t)
-		d.o.Joiner.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive}, "c": {Name: "c", Status: mesh.Left},
+		d.opts.Joiner.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive}, "c": {Name: "c", Status: mesh.Left},
 			"b": {Name: "b", Addr: "b:7946", Status: mesh.Failed}})
-		if got := d.others(t.Context()); len(got) != 1 || got["b"] != "b:7946" {
+		if got := d.peerAddrs(t.Context()); len(got) != 1 || got["b"] != "b:7946" {
 			t.Errorf("got %v, want only b", got)
 		}
 	})

@@ -12,12 +12,12 @@ import (
 	"meshnode/node/config"
 )
 
-// looked is what Stopped finds, by subject.
-func looked(t *testing.T, s config.Settings) map[string]api.Check {
+// offlineFindings runs the checks for a stopped node and returns the findings by subject.
+func offlineFindings(t *testing.T, s config.Settings) map[string]api.Check {
 	t.Helper()
 	out := make(map[string]api.Check)
-	for _, c := range Stopped(t.Context(), s) {
-		if c.State == api.CheckFinding && c.Subject != "open files" { // that is as it is where the test runs
+	for _, c := range DiagnoseStopped(t.Context(), s) {
+		if c.State == api.CheckFinding && c.Subject != "open files" { // that limit depends on the test machine
 			out[c.Subject] = c
 		}
 	}
@@ -28,7 +28,7 @@ func settings(t *testing.T) config.Settings {
 	return config.Settings{Node: "n", Bind: "127.0.0.1:0", DataDir: filepath.Join(t.TempDir(), "data")}
 }
 
-// A node that has the wrong key is started again and again: its folder is taken, and what is in its way is found all the same.
+// A node with the wrong key restarts in a loop and so locks its data folder. The doctor must still find the wrong key.
 func TestStoppedWhileItStarts(t *testing.T) {
 	other := open(t, "a", newKey(t))
 	s := settings(t)
@@ -38,7 +38,7 @@ func TestStoppedWhileItStarts(t *testing.T) {
 	}
 	defer f.Close()
 	s.Join, s.Key = []string{other.addr}, newKey(t).String()
-	got := looked(t, s)
+	got := offlineFindings(t, s)
 	if !strings.Contains(got["node"].What, "has the data folder") || !strings.Contains(got["key"].What, "different cluster keys") || len(got) != 2 {
 		t.Errorf("found %+v", got)
 	}
@@ -66,7 +66,7 @@ func TestStopped(t *testing.T) {
 	} {
 		s := settings(t)
 		c.change(&s)
-		got := looked(t, s)
+		got := offlineFindings(t, s)
 		if c.subject == "" && len(got) == 0 {
 			continue
 		}
@@ -76,9 +76,10 @@ func TestStopped(t *testing.T) {
 	}
 }
 
-// What cannot be a name is not asked for.
+// A malformed host name is reported as unknown without a DNS query.
 func TestNamesThatAreNone(t *testing.T) {
-	all := named("n", lookedUp(t.Context(), config.Settings{Join: []string{"a..b:7946", "127.0.0.9:7946"}, Bind: "127.0.0.1:7946"}))
+	all := checkJoinAddrDNS("n",
+		resolveSeeds(t.Context(), config.Settings{Join: []string{"a..b:7946", "127.0.0.9:7946"}, Bind: "127.0.0.1:7946"}))
 	if len(all) != 1 || all[0].State != api.CheckFinding || !strings.Contains(all[0].What, "n does not know the name a..b") {
 		t.Errorf("found %+v", all)
 	}

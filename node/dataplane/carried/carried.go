@@ -13,48 +13,49 @@ import (
 
 const markPrefix = "carried-"
 
-// mark is the first file of a worker; the others have an ending.
-func mark(folder, worker string) string {
+// markPath returns the path of a worker's first mark; further marks add a suffix. A mark is a file that a replaced node process keeps
+// locked while it still relays connections to the worker.
+func markPath(folder, worker string) string {
 	sum := sha256.Sum256([]byte(worker))
 	return filepath.Join(folder, "run", markPrefix+hex.EncodeToString(sum[:8]))
 }
 
-// Has reports whether a former process has connections to a worker.
-func Has(folder, worker string) bool {
-	return anyLocked(mark(folder, worker) + "*")
+// IsMarked reports whether a previous process still has connections to a worker.
+func IsMarked(folder, worker string) bool {
+	return anyLocked(markPath(folder, worker) + "*")
 }
 
-// Sweep removes the files of processes that were killed.
+// Sweep removes the marks left by killed processes.
 func Sweep(folder string) { anyLocked(filepath.Join(folder, "run", markPrefix+"*")) }
 
-// anyLocked reports whether a process holds one of the files, and removes the files that no process holds.
+// anyLocked reports whether any matching file is locked, and removes the unlocked ones.
 func anyLocked(pattern string) bool {
-	all, err := filepath.Glob(pattern)
+	paths, err := filepath.Glob(pattern)
 	if err != nil {
 		return false
 	}
-	some := false
-	for _, path := range all {
+	locked := false
+	for _, path := range paths {
 		f, err := os.Open(path)
 		if err != nil {
 			continue
 		}
 		if errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK) {
-			some = true
+			locked = true
 		} else {
 			_ = os.Remove(path)
 		}
 		f.Close()
 	}
-	return some
+	return locked
 }
 
-// maxMarks is how many processes may mark one worker: more than the keeper lets linger.
+// maxMarks bounds the marks per worker. It exceeds the number of replaced processes that may linger.
 const maxMarks = 64
 
-// Lock marks a worker for this process.
+// Lock marks a worker until the returned file is closed.
 func Lock(folder, worker string) (*os.File, error) {
-	first := mark(folder, worker)
+	first := markPath(folder, worker)
 	path := first
 	for i := 1; i < maxMarks; {
 		f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -62,12 +63,12 @@ func Lock(folder, worker string) (*os.File, error) {
 			return nil, err
 		}
 		err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-		if err == nil && named(f, path) {
+		if err == nil && isAtPath(f, path) {
 			return f, nil
 		}
 		f.Close()
 		switch {
-		case errors.Is(err, unix.EWOULDBLOCK): // another process has it
+		case errors.Is(err, unix.EWOULDBLOCK): // locked by another process
 			path = fmt.Sprintf("%s-%d", first, i)
 			i++
 		case err != nil:
@@ -77,23 +78,22 @@ func Lock(folder, worker string) (*os.File, error) {
 	return nil, errors.New("too many processes have marked it")
 }
 
-// named reports whether a file still has its name: another process may have removed the name before the file was locked.
-func named(f *os.File, path string) bool {
-	have, err := f.Stat()
+// isAtPath reports whether path still refers to f. Another process may have removed the file before it was locked.
+func isAtPath(f *os.File, path string) bool {
+	opened, err := f.Stat()
 	if err != nil {
 		return false
 	}
-	now, err := os.Stat(path)
-	return err == nil && os.SameFile(have, now)
+	current, err := os.Stat(path)
+	return err == nil && os.SameFile(opened, current)
 }
 
-// RequestReset asks every former process to reset its connections to a worker. The request is the size of the mark, which
-// needs no room on the disk.
+// RequestReset asks previous processes to reset their connections to a worker. It grows the marks sparsely, which needs no disk space.
 func RequestReset(folder, worker string) error {
-	marks, err := filepath.Glob(mark(folder, worker) + "*")
+	marks, err := filepath.Glob(markPath(folder, worker) + "*")
 	for _, path := range marks {
-		if failed := os.Truncate(path, 1); !errors.Is(failed, os.ErrNotExist) {
-			err = errors.Join(err, failed)
+		if truncErr := os.Truncate(path, 1); !errors.Is(truncErr, os.ErrNotExist) {
+			err = errors.Join(err, truncErr)
 		}
 	}
 	return err

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Two former processes carry connections to one worker: it is drained when both are done. The files of processes that were killed are removed.
+// If two previous node processes still relay connections to a worker, it is drained only when both are done. Lock files of killed processes
+// are removed.
 func TestMarksOfSeveralProcesses(t *testing.T) {
 	folder := t.TempDir()
 	if err := os.Mkdir(filepath.Join(folder, "run"), 0o700); err != nil {
@@ -20,16 +21,16 @@ func TestMarksOfSeveralProcesses(t *testing.T) {
 		}
 		marks = append(marks, f)
 	}
-	if Has(folder, "app/0#2") {
+	if IsMarked(folder, "app/0#2") {
 		t.Error("another worker is taken for carried")
 	}
 	for _, f := range marks {
-		if !Has(folder, "app/0#1") {
+		if !IsMarked(folder, "app/0#1") {
 			t.Error("the worker is taken for drained while a process carries connections to it")
 		}
 		f.Close() // as the kernel does when the process ends
 	}
-	if Has(folder, "app/0#1") {
+	if IsMarked(folder, "app/0#1") {
 		t.Error("the worker is never drained")
 	}
 	f, err := Lock(folder, "app/0#3")
@@ -57,7 +58,7 @@ func TestResetReachesEveryMarkOfOneWorker(t *testing.T) {
 		defer f.Close()
 		marks[f] = worker
 	}
-	Sweep(folder) // leaves the marks that are held
+	Sweep(folder) // spares the locked files
 	if err := RequestReset(folder, "a"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,10 +1,10 @@
-// Package carried marks workers that former processes of the node still carry connections to.
+// Package carried tracks the workers to which a node's previous processes still relay connections.
 //
-// A process that another binary has replaced carries the connections that cross it to their end, and its successors know nothing of them. So it marks each worker that
-// has such connections by a file, and holds a lock on that file until they are over or the process has ended. A successor takes no worker for drained whose file is
-// locked. After several upgrades several processes may mark the same worker, each by a file of its own.
+// After an upgrade, the old process keeps relaying its open connections, which the new process cannot see. The old process therefore locks
+// a file, the mark, for each affected worker until the connections close or it exits. A worker with a locked mark does not count as
+// drained. After several upgrades, a worker may have one mark per process.
 //
 // Concurrency: all functions may be called from any goroutine of any process.
 //
-// Errors: the file system's.
+// Errors: file system errors are returned unchanged.
 package carried

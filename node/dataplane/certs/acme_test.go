@@ -26,21 +26,22 @@ import (
 	"meshnode/store/spec"
 )
 
-// inNamespace is set in the process that has a network of its own.
-const inNamespace = "MESHNODE_TEST_NAMESPACE"
+// namespaceEnv is set in the child process that runInNamespace starts.
+const namespaceEnv = "MESHNODE_TEST_NAMESPACE"
 
-// own runs the test in a process that has a network and an /etc/hosts of its own, which end with it: a CA asks at the ports 80 and 443 of names. It is true in that process.
-func own(t *testing.T, hosts ...string) bool {
+// runInNamespace reruns the test in a child process with a private network and /etc/hosts, because a CA validates hosts on ports 80 and
+// 443. It returns true in the child and false in the parent.
+func runInNamespace(t *testing.T, hosts ...string) bool {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("needs root and a test CA")
 	}
-	if os.Getenv(inNamespace) == "" {
-		if program() == "" || os.Getuid() != 0 {
+	if os.Getenv(namespaceEnv) == "" {
+		if pebblePath() == "" || os.Getuid() != 0 {
 			t.Skip("needs root, and a CA for tests: go install github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3")
 		}
 		c := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$", "-test.v")
-		c.Env = append(os.Environ(), inNamespace+"=1")
+		c.Env = append(os.Environ(), namespaceEnv+"=1")
 		c.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 		if out, err := c.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
@@ -70,8 +71,8 @@ func own(t *testing.T, hosts ...string) bool {
 	return true
 }
 
-// program is where the CA for tests is installed; empty = nowhere.
-func program() string {
+// pebblePath returns the path of the Pebble binary, or "" if it is not installed.
+func pebblePath() string {
 	for _, name := range []string{"pebble", filepath.Join(build.Default.GOPATH, "bin", "pebble")} {
 		if found, err := exec.LookPath(name); err == nil {
 			return found
@@ -80,11 +81,10 @@ func program() string {
 	return ""
 }
 
-// pebble is a CA for tests.
-type pebble struct{ logged }
+// pebble is a running instance of Pebble, the test CA of Let's Encrypt.
+type pebble struct{ logBuffer }
 
-// said is how often the CA has logged a text.
-func (p *pebble) said(text string) int {
+func (p *pebble) countLogged(text string) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return strings.Count(p.text.String(), text)
@@ -92,18 +92,19 @@ func (p *pebble) said(text string) int {
 
 const caURL = "https://localhost:14000/dir"
 
-// newPebble starts a CA that takes two good nonces of a hundred for bad ones, and returns by which root its server is known.
+// newPebble starts a CA that rejects 2% of valid nonces, and returns the roots that verify its HTTPS server.
 func newPebble(t *testing.T) (*pebble, *x509.CertPool) {
 	t.Helper()
 	root := newRoot(t)
 	return startPebble(t, root, 2), root.pool()
 }
 
-// startPebble starts a CA that takes so many good nonces of a hundred for bad ones, and whose server has a certificate of root. Settings are parts of its configuration.
-func startPebble(t *testing.T, root *issuer, rejected int, settings ...string) *pebble {
+// startPebble starts a CA that rejects rejectPercent of valid nonces. root signs its HTTPS certificate, and settings are extra members of
+// its JSON configuration.
+func startPebble(t *testing.T, root *testCA, rejectPercent int, settings ...string) *pebble {
 	t.Helper()
 	dir := t.TempDir()
-	cert, key := root.site(nil, "localhost")
+	cert, key := root.issue(nil, "localhost")
 	for name, text := range map[string]string{"cert.pem": cert, "key.pem": key, "config.json": `{"pebble": {"listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000",
 		"certificate": "cert.pem", "privateKey": "key.pem", "httpPort": 80, "tlsPort": 443, "retryAfter": {"authz": 1, "order": 1}, ` + strings.Join(append(settings, ""), ", ") + `"profiles": {"default": {"validityPeriod": 7776000}}}}`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -111,14 +112,14 @@ func startPebble(t *testing.T, root *issuer, rejected int, settings ...string) *
 		}
 	}
 	p := &pebble{}
-	c := exec.CommandContext(t.Context(), program(), "-config", "config.json", "-strict")
+	c := exec.CommandContext(t.Context(), pebblePath(), "-config", "config.json", "-strict")
 	c.Dir, c.Stdout, c.Stderr = dir, p, p
-	c.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", fmt.Sprint("PEBBLE_WFE_NONCEREJECT=", rejected), "PEBBLE_AUTHZREUSE=0")
+	c.Env = append(os.Environ(), "PEBBLE_VA_NOSLEEP=1", fmt.Sprint("PEBBLE_WFE_NONCEREJECT=", rejectPercent), "PEBBLE_AUTHZREUSE=0")
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Process.Kill(); _ = c.Wait() })
-	if !within(t, 30*time.Second, func() bool {
+	if !waitFor(t, 30*time.Second, func() bool {
 		c, err := net.Dial("tcp", "127.0.0.1:14000")
 		if err == nil {
 			c.Close()
@@ -130,8 +131,8 @@ func startPebble(t *testing.T, root *issuer, rejected int, settings ...string) *
 	return p
 }
 
-// answer has a server answer at port 80 or 443 as the engine does. What the CA is not answered by the one it asks at the other.
-func answer(t *testing.T, term *Terminator, port int) {
+// serveChallenges responds to ACME challenges as the proxy does: HTTP-01 on port 80, or TLS-ALPN-01 on port 443.
+func serveChallenges(t *testing.T, term *Terminator, port int) {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
 	if err != nil {
@@ -162,8 +163,8 @@ func answer(t *testing.T, term *Terminator, port int) {
 	}()
 }
 
-// site has an app serve hosts, with certificates of a CA.
-func site(t *testing.T, term *Terminator, ca string, hosts ...string) {
+// putSite configures the app web to serve hosts with certificates from ca.
+func putSite(t *testing.T, term *Terminator, ca string, hosts ...string) {
 	t.Helper()
 	app := spec.App{Name: "web", Command: []string{"x"}, Dir: "/", Care: spec.Care{Web: spec.Web{Hosts: hosts}}}
 	for _, c := range []fsm.Command{{Set: &fsm.Set{Values: map[string]string{spec.SettingCA: ca, spec.SettingEmail: "ops@example.com"}}}, {Put: &fsm.Put{App: app, PrevModified: fsm.Any}}} {
@@ -173,13 +174,13 @@ func site(t *testing.T, term *Terminator, ca string, hosts ...string) {
 	}
 }
 
-// within waits until something is so.
-func within(t *testing.T, limit time.Duration, is func() bool) bool {
+// waitFor reports whether cond becomes true before the timeout.
+func waitFor(t *testing.T, timeout time.Duration, cond func() bool) bool {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	for !is() {
-		if !pause(ctx, nil, 20*time.Millisecond) {
+	for !cond() {
+		if !sleepOrChange(ctx, nil, 20*time.Millisecond) {
 			return false
 		}
 	}
@@ -189,55 +190,57 @@ func within(t *testing.T, limit time.Duration, is func() bool) bool {
 func TestOrders(t *testing.T) {
 	hosts := []string{"shop.example.com", "www.example.com"}
 	for _, port := range []int{80, 443} {
-		t.Run(fmt.Sprint(port), func(t *testing.T) { ordersAnsweredAt(t, port, hosts) })
+		t.Run(fmt.Sprint(port), func(t *testing.T) { testOrdersOnPort(t, port, hosts) })
 	}
 }
 
-func ordersAnsweredAt(t *testing.T, port int, hosts []string) {
-	if !own(t, hosts...) {
+func testOrdersOnPort(t *testing.T, port int, hosts []string) {
+	if !runInNamespace(t, hosts...) {
 		return
 	}
-	leader := alone(t)
-	other := another(t, leader)
+	leader := startNode(t)
+	other := startPeer(t, leader)
 	leader.vault.cluster.SetMembers(map[string]mesh.Member{})
 	ca, roots := newPebble(t)
-	leader.roots, leader.refused = roots, pauses{100 * time.Millisecond, time.Second} // the CA looks at port 80 first
-	answer(t, other, port)
-	site(t, leader, caURL, hosts...)
-	stop := lead(t, leader)
+	leader.roots, leader.hostBackoff = roots, backoff{100 * time.Millisecond, time.Second} // port 80 is tried first
+	serveChallenges(t, other, port)
+	putSite(t, leader, caURL, hosts...)
+	stop := startOrdering(t, leader)
 	served := func() bool {
 		now := other.table.Load()
-		return now.find(hosts[0], nil) != nil && now.find(hosts[1], nil) != nil
+		return now.findCert(hosts[0], nil) != nil && now.findCert(hosts[1], nil) != nil
 	}
-	if !within(t, time.Minute, served) {
+	if !waitFor(t, time.Minute, served) {
 		t.Fatalf("no certificate after a minute\n%s", ca.text.String())
 	}
-	if orders, accounts := ca.said("Added order"), ca.said("There are now 1 accounts"); orders < 2 || ca.said("Issued certificate") != 2 || accounts != 1 || ca.said("There are now 2 accounts") != 0 {
-		t.Errorf("%d orders and %d certificates for two names, %d accounts", orders, ca.said("Issued certificate"), accounts)
+	if orders, accounts := ca.countLogged("Added order"), ca.countLogged("There are now 1 accounts"); orders < 2 ||
+		ca.countLogged("Issued certificate") != 2 || accounts != 1 || ca.countLogged("There are now 2 accounts") != 0 {
+		t.Errorf("%d orders and %d certificates for two names, %d accounts", orders, ca.countLogged("Issued certificate"), accounts)
 	}
 	stop()
-	first := other.table.Load().find(hosts[0], nil)
-	ca.wantRenewed(t, roots, first.text)
+	first := other.table.Load().findCert(hosts[0], nil)
+	ca.requestRenewal(t, roots, first.pemText)
 	other.roots = roots
-	defer lead(t, other)()
-	if !within(t, time.Minute, func() bool { return other.table.Load().find(hosts[0], nil).text != first.text }) {
+	defer startOrdering(t, other)()
+	if !waitFor(t, time.Minute, func() bool { return other.table.Load().findCert(hosts[0], nil).pemText != first.pemText }) {
 		t.Fatalf("the next leader does not renew what the CA wants renewed\n%s", ca.text.String())
 	}
-	if ca.said("Issued certificate") != 3 || ca.said("is a replacement of") != 1 {
-		t.Errorf("%d certificates after one renewal, %d of them known as such", ca.said("Issued certificate"), ca.said("is a replacement of"))
+	if ca.countLogged("Issued certificate") != 3 || ca.countLogged("is a replacement of") != 1 {
+		t.Errorf("%d certificates after one renewal, %d of them known as such", ca.countLogged("Issued certificate"),
+			ca.countLogged("is a replacement of"))
 	}
 }
 
-// lead has a server order certificates until the returned function is called.
-func lead(t *testing.T, term *Terminator) (stop func()) {
+// startOrdering makes term order certificates, as the leader does, until stop is called.
+func startOrdering(t *testing.T, term *Terminator) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var wait sync.WaitGroup
-	wait.Go(func() { term.keepOrders(ctx, term.vault.cluster.Store) })
+	wait.Go(func() { term.manageCerts(ctx, term.vault.cluster.Store) })
 	return func() { cancel(); wait.Wait() }
 }
 
-// wantRenewed has the CA say that a certificate was to be renewed yesterday.
-func (p *pebble) wantRenewed(t *testing.T, roots *x509.CertPool, text string) {
+// requestRenewal makes the CA report that a certificate's renewal window ended yesterday.
+func (p *pebble) requestRenewal(t *testing.T, roots *x509.CertPool, text string) {
 	t.Helper()
 	day := func(n int) string { return time.Now().AddDate(0, 0, n).UTC().Format(time.RFC3339) }
 	cert, _, _ := strings.Cut(text, "-----END")
@@ -246,12 +249,12 @@ func (p *pebble) wantRenewed(t *testing.T, roots *x509.CertPool, text string) {
 		t.Fatal(err)
 	}
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
-	answer, err := client.Post("https://localhost:15000/set-renewal-info/", "application/json", bytes.NewReader(body))
+	resp, err := client.Post("https://localhost:15000/set-renewal-info/", "application/json", bytes.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		t.Fatalf("the CA does not take it: %s", answer.Status)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("the CA does not take it: %s", resp.Status)
 	}
 }

@@ -18,55 +18,55 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// shortlived is the profile that Let's Encrypt gives certificates for IP addresses by.
-const shortlived = "shortlived"
+// shortLivedProfile is the ACME profile that Let's Encrypt requires for IP address certificates.
+const shortLivedProfile = "shortlived"
 
-// attempt is one order on its way. The library's own client would make another one with each kind of challenge, and each costs a failure.
+// attempt is a single ACME order. acmez's own client would place one per challenge type, each counting against the CA's failure limit.
 type attempt struct {
-	*ca
-	host    string
-	have    kept            // what is to be renewed; without a pair nothing
-	way     string          // in which the CA is to look whether the host is this cluster's
-	looking func(over bool) // is called before the CA looks, and when it has found what it wants
+	*caClient
+	host          string
+	current       storedCert        // the certificate to renew; keyPair is nil if there is none
+	challengeType string            // preferred type
+	onValidation  func(passed bool) // called with false before the CA validates, and with true on success
 }
 
-// order has the CA give a certificate for a host, or another in the place of the one that there is.
-func (a *attempt) order(ctx context.Context) error {
-	limit := orderLimit
+// run obtains or renews the host's certificate under a cluster-wide lock.
+func (a *attempt) run(ctx context.Context) error {
+	timeout := orderTimeout
 	if a.hook != nil {
-		limit += dnsLimit
+		timeout += dnsTimeout
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	lock := "issue_cert_" + a.host
 	if err := a.Lock(ctx, lock); err != nil {
 		return err
 	}
-	defer func() { _ = a.Unlock(ctx, lock) }() // or it ends by itself
-	if a.secrets()[acmePrefix+certmagic.StorageKeys.SiteCert(a.name, a.host)].Modified > a.have.modified {
+	defer func() { _ = a.Unlock(ctx, lock) }() // on failure the lock expires
+	if a.allSecrets()[acmePrefix+certmagic.StorageKeys.SiteCert(a.issuer, a.host)].Modified > a.current.modified {
 		return nil // another server has ordered it
 	}
-	err := a.obtain(ctx)
-	if p := (acme.Problem{}); errors.As(err, &p) && p.Type == acme.ProblemTypeAccountDoesNotExist { // the CA was set up anew
-		if err := a.Delete(ctx, a.folder()); err != nil {
+	err := a.obtainCert(ctx)
+	if p := (acme.Problem{}); errors.As(err, &p) && p.Type == acme.ProblemTypeAccountDoesNotExist { // the CA was reset; register again
+		if err := a.Delete(ctx, a.accountDir()); err != nil {
 			return err
 		}
-		err = a.obtain(ctx)
+		err = a.obtainCert(ctx)
 	}
 	return err
 }
 
-func (a *attempt) obtain(ctx context.Context) error {
-	account, err := a.account(ctx)
+func (a *attempt) obtainCert(ctx context.Context) error {
+	account, err := a.ensureAccount(ctx)
 	if err != nil {
 		return err
 	}
-	order, err := a.begin(ctx, account)
+	order, err := a.createOrder(ctx, account)
 	if err != nil {
 		return fmt.Errorf("order: %w", err)
 	}
 	for _, url := range order.Authorizations {
-		if err := a.prove(ctx, account, url); err != nil {
+		if err := a.solveChallenge(ctx, account, url); err != nil {
 			return fmt.Errorf("validation: %w", err)
 		}
 	}
@@ -85,157 +85,156 @@ func (a *attempt) obtain(ctx context.Context) error {
 	if err != nil || len(chains) == 0 {
 		return fmt.Errorf("download: %w", err)
 	}
-	return a.save(ctx, key, chains[0])
+	return a.saveCert(ctx, key, chains[0])
 }
 
-// begin makes the order.
-func (a *attempt) begin(ctx context.Context, account acme.Account) (acme.Order, error) {
+func (a *attempt) createOrder(ctx context.Context, account acme.Account) (acme.Order, error) {
 	order := acme.Order{Identifiers: []acme.Identifier{{Type: "dns", Value: a.host}}}
 	if certmagic.SubjectIsIP(a.host) {
 		order.Identifiers[0].Type = "ip"
 		if dir, err := a.GetDirectory(ctx); err != nil {
 			return order, err
-		} else if dir.Meta != nil && dir.Meta.Profiles[shortlived] != "" {
-			order.Profile = shortlived
+		} else if dir.Meta != nil && dir.Meta.Profiles[shortLivedProfile] != "" {
+			order.Profile = shortLivedProfile
 		}
 	}
-	if a.have.pair != nil {
-		order.Replaces, _ = acme.ARIUniqueIdentifier(a.have.cert.Leaf) // a CA whose certificates have none does without
+	if a.current.keyPair != nil {
+		order.Replaces, _ = acme.ARIUniqueIdentifier(a.current.cert.Leaf) // optional; some CAs' certificates have no such ID
 	}
-	made, err := a.NewOrder(ctx, account, order)
-	if p := (acme.Problem{}); errors.As(err, &p) && order.Replaces != "" && p.Status < faultsOfServer && p.Type != acme.ProblemTypeRateLimited && p.Type != acme.ProblemTypeAccountDoesNotExist {
-		order.Replaces = "" // the CA knows better what it has given
+	created, err := a.NewOrder(ctx, account, order)
+	if p := (acme.Problem{}); errors.As(err, &p) && order.Replaces != "" && p.Status < minServerError &&
+		p.Type != acme.ProblemTypeRateLimited && p.Type != acme.ProblemTypeAccountDoesNotExist {
+		order.Replaces = "" // the CA may not accept it as a replacement; retry as a new order
 		return a.NewOrder(ctx, account, order)
 	}
-	return made, err
+	return created, err
 }
 
-// prove shows the CA that the host is this cluster's: every server answers it, or a TXT record does.
-func (a *attempt) prove(ctx context.Context, account acme.Account, url string) error {
+// solveChallenge proves control of the host, either with a response that any server can give or with a TXT record.
+func (a *attempt) solveChallenge(ctx context.Context, account acme.Account, url string) error {
 	authz, err := a.GetAuthorization(ctx, account, url)
 	if err != nil || authz.Status == acme.StatusValid {
 		return err
 	}
-	challenge, err := a.choose(authz.Challenges)
+	challenge, err := a.chooseChallenge(authz.Challenges)
 	if err != nil {
 		return err
 	}
 	if challenge.Type == acme.ChallengeTypeDNS01 {
-		defer a.withdraw(ctx, a.host)
-		err = a.publish(ctx, challenge)
+		defer a.removeTXTRecord(ctx, a.host)
+		err = a.addTXTRecord(ctx, challenge)
 	} else {
-		name := path.Join("acme", certmagic.StorageKeys.Safe(a.name), challenges, certmagic.StorageKeys.Safe(a.host)+".json")
-		defer func() { _ = a.Delete(ctx, name) }() // what is left harms nothing, and is written over
-		err = a.share(ctx, name, challenge)
+		name := path.Join("acme", certmagic.StorageKeys.Safe(a.issuer), challengeDir, certmagic.StorageKeys.Safe(a.host)+".json")
+		defer func() { _ = a.Delete(ctx, name) }() // a leftover is harmless and gets overwritten
+		err = a.storeChallenge(ctx, name, challenge)
 	}
 	if err != nil {
 		return err
 	}
-	a.looking(false)
+	a.onValidation(false)
 	if _, err := a.InitiateChallenge(ctx, account, challenge); err != nil {
 		return err
 	}
 	if _, err = a.PollAuthorization(ctx, account, authz); err == nil {
-		a.looking(true)
+		a.onValidation(true)
 	}
 	return err
 }
 
-// choose picks one of the challenges that the CA offers. For a wildcard it offers DNS only.
-func (a *attempt) choose(offered []acme.Challenge) (acme.Challenge, error) {
-	ways := []string{a.way, other(a.way)}
+// chooseChallenge picks one of the offered challenges. For a wildcard, the CA offers only DNS-01.
+func (a *attempt) chooseChallenge(offered []acme.Challenge) (acme.Challenge, error) {
+	types := []string{a.challengeType, otherChallenge(a.challengeType)}
 	if a.hook != nil {
-		ways = append(ways, acme.ChallengeTypeDNS01)
+		types = append(types, acme.ChallengeTypeDNS01)
 	}
-	for _, way := range ways {
-		if i := slices.IndexFunc(offered, func(c acme.Challenge) bool { return c.Type == way }); i >= 0 {
+	for _, typ := range types {
+		if i := slices.IndexFunc(offered, func(c acme.Challenge) bool { return c.Type == typ }); i >= 0 {
 			return offered[i], nil
 		}
 	}
-	return acme.Challenge{}, errors.New(needsHook)
+	return acme.Challenge{}, errors.New(reasonNeedsHook)
 }
 
-// share stores a challenge where every server finds it.
-func (a *attempt) share(ctx context.Context, name string, challenge acme.Challenge) error {
-	text, err := json.Marshal(challenge)
+func (a *attempt) storeChallenge(ctx context.Context, name string, challenge acme.Challenge) error {
+	data, err := json.Marshal(challenge)
 	if err != nil {
 		return err
 	}
-	return a.Store(ctx, name, text)
+	return a.Store(ctx, name, data)
 }
 
-// save keeps a certificate as the servers of all releases read it.
-func (a *attempt) save(ctx context.Context, key crypto.PrivateKey, chain acme.Certificate) error {
-	text, err := certmagic.PEMEncodePrivateKey(key)
+// saveCert stores a certificate in certmagic's layout, which all meshnode versions read.
+func (a *attempt) saveCert(ctx context.Context, key crypto.PrivateKey, chain acme.Certificate) error {
+	keyPEM, err := certmagic.PEMEncodePrivateKey(key)
 	if err != nil {
 		return err
 	}
-	about, err := json.Marshal(chain)
+	issuerData, err := json.Marshal(chain)
 	if err != nil {
 		return err
 	}
-	meta, err := json.Marshal(certmagic.CertificateResource{SANs: []string{a.host}, IssuerData: about})
+	meta, err := json.Marshal(certmagic.CertificateResource{SANs: []string{a.host}, IssuerData: issuerData})
 	if err != nil {
 		return err
 	}
 	names := certmagic.StorageKeys
 	for _, file := range []struct {
 		name string
-		text []byte
-	}{{names.SitePrivateKey(a.name, a.host), text}, {names.SiteCert(a.name, a.host), chain.ChainPEM}, {names.SiteMeta(a.name, a.host), meta}} {
-		if err := a.Store(ctx, file.name, file.text); err != nil {
+		data []byte
+	}{{names.SitePrivateKey(a.issuer, a.host), keyPEM}, {names.SiteCert(a.issuer, a.host), chain.ChainPEM},
+		{names.SiteMeta(a.issuer, a.host), meta}} {
+		if err := a.Store(ctx, file.name, file.data); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// folder is where the cluster's account at the CA is kept.
-func (a *ca) folder() string {
-	who := a.email
-	if who == "" {
-		who = "default"
-	}
-	if a.binding != nil {
-		who += "-" + a.binding.KeyID
-	}
-	return path.Join("acme", certmagic.StorageKeys.Safe(a.name), "users", certmagic.StorageKeys.Safe(who))
-}
-
-// account is the cluster's account at the CA, which is made where there is none.
-func (a *ca) account(ctx context.Context) (acme.Account, error) {
-	user, _, _ := strings.Cut(a.email, "@")
+func (c *caClient) accountDir() string {
+	user := c.email
 	if user == "" {
 		user = "default"
 	}
-	file := path.Join(a.folder(), certmagic.StorageKeys.Safe(user))
+	if c.binding != nil {
+		user += "-" + c.binding.KeyID
+	}
+	return path.Join("acme", certmagic.StorageKeys.Safe(c.issuer), "users", certmagic.StorageKeys.Safe(user))
+}
+
+// ensureAccount loads the cluster's ACME account, registering it first if necessary.
+func (c *caClient) ensureAccount(ctx context.Context) (acme.Account, error) {
+	user, _, _ := strings.Cut(c.email, "@")
+	if user == "" {
+		user = "default"
+	}
+	file := path.Join(c.accountDir(), certmagic.StorageKeys.Safe(user))
 	load := func() (account acme.Account, ok bool) {
-		text, err := a.Load(ctx, file+".json")
-		if err != nil || json.Unmarshal(text, &account) != nil {
+		data, err := c.Load(ctx, file+".json")
+		if err != nil || json.Unmarshal(data, &account) != nil {
 			return account, false
 		}
-		if text, err = a.Load(ctx, file+".key"); err != nil {
+		if data, err = c.Load(ctx, file+".key"); err != nil {
 			return account, false
 		}
-		account.PrivateKey, err = certmagic.PEMDecodePrivateKey(text)
+		account.PrivateKey, err = certmagic.PEMDecodePrivateKey(data)
 		return account, err == nil
 	}
 	if account, ok := load(); ok {
 		return account, nil
 	}
 	const lock = "register_acme_account"
-	if err := a.Lock(ctx, lock); err != nil {
+	if err := c.Lock(ctx, lock); err != nil {
 		return acme.Account{}, err
 	}
-	defer func() { _ = a.Unlock(ctx, lock) }()
-	if account, ok := load(); ok { // of another order
+	defer func() { _ = c.Unlock(ctx, lock) }()
+	if account, ok := load(); ok { // a concurrent order has registered it
 		return account, nil
 	}
-	account, err := a.register(ctx)
+	account, err := c.registerAccount(ctx)
 	if err != nil {
 		return account, accountError{err}
 	}
-	text, err := json.Marshal(account)
+	data, err := json.Marshal(account)
 	if err != nil {
 		return account, err
 	}
@@ -243,30 +242,30 @@ func (a *ca) account(ctx context.Context) (acme.Account, error) {
 	if err != nil {
 		return account, err
 	}
-	return account, errors.Join(a.Store(ctx, file+".key", key), a.Store(ctx, file+".json", text))
+	return account, errors.Join(c.Store(ctx, file+".key", key), c.Store(ctx, file+".json", data))
 }
 
-func (a *ca) register(ctx context.Context) (acme.Account, error) {
+func (c *caClient) registerAccount(ctx context.Context) (acme.Account, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return acme.Account{}, err
 	}
 	account := acme.Account{PrivateKey: key, TermsOfServiceAgreed: true}
-	if a.email != "" {
-		account.Contact = []string{"mailto:" + a.email}
+	if c.email != "" {
+		account.Contact = []string{"mailto:" + c.email}
 	}
-	if a.binding != nil {
-		if a.binding.MACKey == "" {
+	if c.binding != nil {
+		if c.binding.MACKey == "" {
 			return account, errors.New("the MAC key of acme_eab is not known; set it again: meshnode set acme_eab=<key id>:<MAC key>")
 		}
-		if err := account.SetExternalAccountBinding(ctx, a.Client, *a.binding); err != nil {
+		if err := account.SetExternalAccountBinding(ctx, c.Client, *c.binding); err != nil {
 			return account, err
 		}
 	}
-	return a.NewAccount(ctx, account)
+	return c.NewAccount(ctx, account)
 }
 
-// accountError says that the cluster has no account at the CA, which no host could do without.
+// accountError is a failure to register the ACME account, which affects all hosts.
 type accountError struct{ error }
 
 func (e accountError) Unwrap() error { return e.error }

@@ -17,7 +17,7 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// fakeCA answers in memory. It gives each request beyond the directory and the nonces to its function.
+// fakeCA is an in-memory ACME server. The function handles all requests except for the directory and nonces.
 type fakeCA func(w http.ResponseWriter, r *http.Request)
 
 func (f fakeCA) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -33,13 +33,13 @@ func (f fakeCA) RoundTrip(r *http.Request) (*http.Response, error) {
 	default:
 		f(w, r)
 	}
-	answer := w.Result()
-	answer.Request = r
-	return answer, nil
+	resp := w.Result()
+	resp.Request = r
+	return resp, nil
 }
 
-func (f fakeCA) of(term *Terminator) *ca {
-	return &ca{name: "ca", storage: &storage{vault: &term.vault},
+func (f fakeCA) client(term *Terminator) *caClient {
+	return &caClient{issuer: "ca", storage: &storage{vault: &term.vault},
 		Client: &acme.Client{Directory: "https://ca.test/directory", HTTPClient: &http.Client{Transport: f}}}
 }
 
@@ -49,29 +49,29 @@ func TestRenewalTime(t *testing.T) {
 		day := func(n int) time.Time { return begun.UTC().AddDate(0, 0, n) } // local days can have 23 or 25 hours
 		p.cert.Leaf.NotBefore, p.cert.Leaf.NotAfter = begun, day(90)
 		for _, tt := range []struct{ from, to, first, last int }{{0, 0, 60, 60}, {10, 20, 10, 20}, {70, 85, 70, 85}, {86, 89, 60, 60}} {
-			asked := 0
+			requests := 0
 			a := fakeCA(func(w http.ResponseWriter, _ *http.Request) {
-				if asked++; tt.to == 0 {
+				if requests++; tt.to == 0 {
 					w.WriteHeader(http.StatusNotFound)
 					return
 				}
 				w.Header().Set("Retry-After", "3600")
 				fmt.Fprintf(w, `{"suggestedWindow":{"start":%q,"end":%q}}`,
 					day(tt.from).Format(time.RFC3339), day(tt.to).Format(time.RFC3339))
-			}).of(new(Terminator))
-			h := &order{have: kept{pair: p}}
-			at := a.renewAt(t.Context(), h)
+			}).client(new(Terminator))
+			h := &hostState{current: storedCert{keyPair: p}}
+			at := a.renewalTime(t.Context(), h)
 			if at.Before(day(tt.first)) || at.After(day(tt.last)) {
 				t.Errorf("%+v: got %v after the start", tt, at.Sub(begun))
 			}
 			for range 2 {
 				time.Sleep(40 * time.Minute)
-				if again := a.renewAt(t.Context(), h); !again.Equal(at) {
+				if again := a.renewalTime(t.Context(), h); !again.Equal(at) {
 					t.Errorf("%+v: the time moved from %v to %v", tt, at, again)
 				}
 			}
-			if tt.to > 0 && asked != 2 {
-				t.Errorf("%+v: the CA was asked %d times, want 2", tt, asked)
+			if tt.to > 0 && requests != 2 {
+				t.Errorf("%+v: the CA was asked %d times, want 2", tt, requests)
 			}
 		}
 	})
@@ -80,26 +80,27 @@ func TestRenewalTime(t *testing.T) {
 func TestChallengeThatIsChosen(t *testing.T) {
 	const web, alpn, dns = acme.ChallengeTypeHTTP01, acme.ChallengeTypeTLSALPN01, acme.ChallengeTypeDNS01
 	for _, tt := range []struct {
-		way     string
-		hook    *hook
-		offered []string
-		want    string
+		preferred string
+		hook      *dnsHook
+		offered   []string
+		want      string
 	}{
-		{web, &hook{}, []string{dns, alpn, web}, web}, {alpn, nil, []string{web, alpn}, alpn}, {web, &hook{}, []string{dns, alpn}, alpn},
-		{web, &hook{}, []string{dns}, dns}, {web, nil, []string{dns}, ""},
+		{web, &dnsHook{}, []string{dns, alpn, web}, web}, {alpn, nil, []string{web, alpn}, alpn},
+		{web, &dnsHook{}, []string{dns, alpn}, alpn},
+		{web, &dnsHook{}, []string{dns}, dns}, {web, nil, []string{dns}, ""},
 	} {
 		var offered []acme.Challenge
 		for _, kind := range tt.offered {
 			offered = append(offered, acme.Challenge{Type: kind})
 		}
-		got, err := (&attempt{ca: &ca{hook: tt.hook}, way: tt.way}).choose(offered)
+		got, err := (&attempt{caClient: &caClient{hook: tt.hook}, challengeType: tt.preferred}).chooseChallenge(offered)
 		if got.Type != tt.want || (err != nil) != (tt.want == "") {
 			t.Errorf("%+v: got %q, %v", tt, got.Type, err)
 		}
 	}
 }
 
-// payloadOf is what a request to a CA says.
+// payloadOf returns the decoded payload of a signed ACME request.
 func payloadOf(t *testing.T, r *http.Request) string {
 	t.Helper()
 	var signed struct{ Payload string }
@@ -113,23 +114,23 @@ func payloadOf(t *testing.T, r *http.Request) string {
 
 func TestOrderFromAccountToCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term, root := alone(t), newRoot(t)
-		cert, _ := root.site(nil, "a.test")
+		term, root := startNode(t), newRoot(t)
+		cert, _ := root.issue(nil, "a.test")
 		var steps []string
-		var asked string
+		var requests string
 		authorization := "pending"
-		a := attempt{host: "a.test", way: acme.ChallengeTypeHTTP01, have: kept{pair: root.pair("a.test")},
-			looking: func(over bool) { steps = append(steps, fmt.Sprint("over=", over)) }}
-		a.ca = fakeCA(func(w http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodGet { // for advice on renewal
+		a := attempt{host: "a.test", challengeType: acme.ChallengeTypeHTTP01, current: storedCert{keyPair: root.pair("a.test")},
+			onValidation: func(over bool) { steps = append(steps, fmt.Sprint("over=", over)) }}
+		a.caClient = fakeCA(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet { // renewal information
 				w.WriteHeader(http.StatusNotFound)
 				return
 			}
-			said := payloadOf(t, r)
-			steps, asked = append(steps, r.URL.Path), asked+said
+			payload := payloadOf(t, r)
+			steps, requests = append(steps, r.URL.Path), requests+payload
 			switch r.URL.Path {
 			case "/order":
-				if strings.Contains(said, "replaces") {
+				if strings.Contains(payload, "replaces") {
 					w.Header().Set("Content-Type", "application/problem+json")
 					w.WriteHeader(http.StatusConflict)
 					fmt.Fprint(w, `{"type":"urn:ietf:params:acme:error:alreadyReplaced","status":409}`)
@@ -145,34 +146,34 @@ func TestOrderFromAccountToCertificate(t *testing.T) {
 				w.Header().Set("Content-Type", "application/pem-certificate-chain")
 				fmt.Fprint(w, cert)
 			case "/look":
-				if strings.Contains(secretNames(term), challenges) {
+				if strings.Contains(secretNames(term), challengeDir) {
 					authorization = "valid"
 				}
 				fallthrough
 			default:
 				fmt.Fprint(w, `{"status":"valid"}`)
 			}
-		}).of(term)
+		}).client(term)
 		a.email = "ann@a.test"
 		order := func(want string, parts ...string) {
 			t.Helper()
-			steps, asked = nil, ""
-			err := a.order(t.Context())
+			steps, requests = nil, ""
+			err := a.run(t.Context())
 			if got := strings.Join(steps, " "); got != want || err != nil {
 				t.Fatalf("got %s, %v, want %s", got, err, want)
 			}
-			if slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(asked, part) }) {
-				t.Errorf("want %v in %s", parts, asked)
+			if slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(requests, part) }) {
+				t.Errorf("want %v in %s", parts, requests)
 			}
 		}
 		order("/account /order /order /proof over=false /look /proof over=true /finalize /chain",
 			"mailto:ann@a.test", `"termsOfServiceAgreed":true`, `"type":"dns"`)
 		names := secretNames(term)
-		if strings.Contains(names, challenges) || strings.Count(names, "/a.test/a.test.") != 3 {
+		if strings.Contains(names, challengeDir) || strings.Count(names, "/a.test/a.test.") != 3 {
 			t.Errorf("got %s, want three files of the host and no challenge", names)
 		}
 		order("") // the stored certificate is newer than the one to renew
-		a.host, a.have = "192.0.2.1", kept{}
+		a.host, a.current = "192.0.2.1", storedCert{}
 		order("/order /proof /finalize /chain", `"type":"ip"`, `"profile":"shortlived"`)
 	})
 }
@@ -186,7 +187,7 @@ func TestNamesThatAPublicCAIsAskedFor(t *testing.T) {
 		"myexample.com": true, "shop.latest.org": true, "example.com": false, "a.example.org": false, "a.test": false, "shop": false,
 		"a.localhost": false, "10.0.0.1": false,
 	} {
-		if got := publicName(host); got != want {
+		if got := isPublicName(host); got != want {
 			t.Errorf("%s: got %v, want %v", host, got, want)
 		}
 	}

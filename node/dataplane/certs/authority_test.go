@@ -13,27 +13,27 @@ import (
 	"time"
 )
 
-// issuer signs certificates for tests.
-type issuer struct {
+// testCA signs certificates for tests.
+type testCA struct {
 	t    *testing.T
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 }
 
-// newRoot makes a CA of its own.
-func newRoot(t *testing.T) *issuer {
+// newRoot creates a self-signed CA.
+func newRoot(t *testing.T) *testCA {
 	t.Helper()
-	return (&issuer{t: t}).issuer("root")
+	return (&testCA{t: t}).issuer("root")
 }
 
-// issuer makes a CA below this one.
-func (a *issuer) issuer(name string) *issuer {
+// issuer creates an intermediate CA, or a self-signed one if a has no certificate.
+func (a *testCA) issuer(name string) *testCA {
 	a.t.Helper()
 	cert, key := a.sign(&x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign})
-	return &issuer{a.t, cert, key}
+	return &testCA{a.t, cert, key}
 }
 
-func (a *issuer) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
+func (a *testCA) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.PrivateKey) {
 	a.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -43,11 +43,11 @@ func (a *issuer) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.Pri
 	if template.NotAfter.IsZero() {
 		template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
 	}
-	parent, with := a.cert, a.key
+	parent, signer := a.cert, a.key
 	if parent == nil {
-		parent, with = template, key
+		parent, signer = template, key
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, with)
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
 	if err != nil {
 		a.t.Fatal(err)
 	}
@@ -58,8 +58,8 @@ func (a *issuer) sign(template *x509.Certificate) (*x509.Certificate, *ecdsa.Pri
 	return cert, key
 }
 
-// site makes a certificate for hosts, as PEM texts; change may alter it first.
-func (a *issuer) site(change func(*x509.Certificate), hosts ...string) (cert, key string) {
+// issue returns a server certificate for hosts and its key, as PEM. If change is not nil, it edits the template first.
+func (a *testCA) issue(change func(*x509.Certificate), hosts ...string) (cert, key string) {
 	a.t.Helper()
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: "site"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 	for _, h := range hosts {
@@ -77,24 +77,24 @@ func (a *issuer) site(change func(*x509.Certificate), hosts ...string) (cert, ke
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return pemOf(c), string(pem.EncodeToMemory(&pem.Block{Type: blockKey, Bytes: der}))
+	return pemOf(c), string(pem.EncodeToMemory(&pem.Block{Type: pemTypeKey, Bytes: der}))
 }
 
 func pemOf(c *x509.Certificate) string {
-	return string(pem.EncodeToMemory(&pem.Block{Type: blockCert, Bytes: c.Raw}))
+	return string(pem.EncodeToMemory(&pem.Block{Type: pemTypeCert, Bytes: c.Raw}))
 }
 
-// pair makes a certificate for hosts as the terminator keeps it.
-func (a *issuer) pair(hosts ...string) *pair {
+// pair issues a certificate for hosts and returns it parsed.
+func (a *testCA) pair(hosts ...string) *keyPair {
 	a.t.Helper()
-	p, err := readPair(a.site(nil, hosts...))
+	p, err := parseKeyPair(a.issue(nil, hosts...))
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	return p
 }
 
-func (a *issuer) pool() *x509.CertPool {
+func (a *testCA) pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.cert)
 	return pool

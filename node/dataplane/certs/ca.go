@@ -16,45 +16,44 @@ import (
 	"meshnode/store/spec"
 )
 
-// bindingName is where the MAC key of an external account is kept (RFC 8555, 7.3.4). Its key id stands in the settings.
-const bindingName = acmePrefix + "eab"
+// eabSecret names the secret with the MAC key for external account binding (RFC 8555, 7.3.4). The key ID is a cluster setting.
+const eabSecret = acmePrefix + "eab"
 
-// ca is the CA as the settings name it.
-type ca struct {
+// caClient is an ACME client for the configured CA.
+type caClient struct {
 	*acme.Client
 	*storage
-	name    string    // under which all that it gives is kept
-	email   string    // of the cluster's account there
-	binding *acme.EAB // to an account that an operator has there; nil = none is needed
-	hook    *hook     // changes the DNS; nil = there is none
+	issuer  string    // identifies the CA in storage paths
+	email   string    // contact of the cluster's account
+	binding *acme.EAB // the operator's external account; nil if not needed
+	hook    *dnsHook  // nil if not configured
 }
 
-// caOf returns the present CA, and a text that is another one for another CA, account or DNS hook.
-func (o *orders) caOf(c *spec.Cluster) (*ca, string) {
-	a := &ca{name: issuerOf(c), email: strings.ToLower(c.Setting(spec.SettingEmail)), storage: o.storage,
-		Client: &acme.Client{Directory: c.Setting(spec.SettingCA), HTTPClient: o.web, UserAgent: "meshnode", PollTimeout: orderLimit}}
-	account := a.Directory + " " + a.email
+// newCAClient returns a client for the configured CA and a fingerprint that changes with the CA, the account or the DNS hook.
+func (m *orderManager) newCAClient(c *spec.Cluster) (*caClient, string) {
+	ca := &caClient{issuer: issuerKey(c), email: strings.ToLower(c.Setting(spec.SettingEmail)), storage: m.storage,
+		Client: &acme.Client{Directory: c.Setting(spec.SettingCA), HTTPClient: m.client, UserAgent: "meshnode", PollTimeout: orderTimeout}}
+	identity := ca.Directory + " " + ca.email
 	if id, ok := strings.CutSuffix(c.Setting(spec.SettingEAB), ":"+spec.Masked); ok {
-		key, _ := o.t.vault.open(bindingName, c.Secrets[bindingName]) // register says what to do without one
-		a.binding = &acme.EAB{KeyID: id, MACKey: key}
-		account += " " + id + " " + key
+		key, _ := m.term.vault.decryptSecret(eabSecret, c.Secrets[eabSecret]) // registerAccount reports a missing key
+		ca.binding = &acme.EAB{KeyID: id, MACKey: key}
+		identity += " " + id + " " + key
 	}
-	if a.hook = o.t.hookOf(c); a.hook != nil {
-		account += " " + c.Setting(spec.SettingDNSHook)
+	if ca.hook = m.term.newDNSHook(c); ca.hook != nil {
+		identity += " " + c.Setting(spec.SettingDNSHook)
 	}
-	sum := sha256.Sum256([]byte(account))
-	return a, hex.EncodeToString(sum[:8])
+	sum := sha256.Sum256([]byte(identity))
+	return ca, hex.EncodeToString(sum[:8])
 }
 
-// browser is what CAs are asked by. One that does not answer in time is silent.
-func (t *Terminator) browser() *http.Client {
+func (t *Terminator) newHTTPClient() *http.Client {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.TLSClientConfig = &tls.Config{RootCAs: t.roots, MinVersion: tls.VersionTLS12}
-	return &http.Client{Timeout: t.silence, Transport: transport}
+	return &http.Client{Timeout: t.caTimeout, Transport: transport}
 }
 
-// Setting keeps the secret part of a setting apart from the others, and returns the part that everybody may see.
-func (t *Terminator) Setting(ctx context.Context, key, value string) (string, error) {
+// MaskSetting stores the secret part of a setting, if any, in the vault and returns the value with that part masked.
+func (t *Terminator) MaskSetting(ctx context.Context, key, value string) (string, error) {
 	if key != spec.SettingEAB {
 		return value, nil
 	}
@@ -66,10 +65,10 @@ func (t *Terminator) Setting(ctx context.Context, key, value string) (string, er
 	if i < 0 || value[i+1:] == spec.Masked {
 		return value, nil
 	}
-	if err := t.vault.ready(ctx); err != nil {
+	if err := t.vault.checkWritable(ctx); err != nil {
 		return "", err
 	}
-	if _, err := t.vault.put(ctx, bindingName, value[i+1:], fsm.Any); err != nil {
+	if _, err := t.vault.putSecret(ctx, eabSecret, value[i+1:], fsm.Any); err != nil {
 		return "", fmt.Errorf("the MAC key is not kept: %w", err)
 	}
 	return value[:i+1] + spec.Masked, nil

@@ -19,7 +19,7 @@ import (
 
 func TestHostsThatAskForClientCertificates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term, root := alone(t), newRoot(t)
+		term, root := startNode(t), newRoot(t)
 		for _, authority := range []string{"", pemOf(root.cert), ""} {
 			app := spec.App{Name: "web", Command: []string{"x"}, Dir: "/"}
 			app.Web.Hosts, app.Web.ClientCA = []string{"a.test", "*.b.test"}, authority
@@ -27,7 +27,7 @@ func TestHostsThatAskForClientCertificates(t *testing.T) {
 				t.Fatal(err)
 			}
 			for host, named := range map[string]bool{"A.test": true, "x.b.test": true, "b.test": false} {
-				c, err := term.answers(&tls.ClientHelloInfo{ServerName: host})
+				c, err := term.configForClient(&tls.ClientHelloInfo{ServerName: host})
 				if want := named && authority != ""; err != nil || (c != nil) != want {
 					t.Fatalf("%s: got %v, %v; want to ask: %v", host, c, err, want)
 				}
@@ -41,22 +41,22 @@ func TestHostsThatAskForClientCertificates(t *testing.T) {
 
 func TestClientProvesItsAuthority(t *testing.T) {
 	root, other, term := newRoot(t), newRoot(t), New(Options{})
-	between := root.issuer("between")
-	term.table.Store(newTable([]*pair{root.pair("a.test")}))
-	term.config = term.asker(nil)
-	d := newDoor(t, term)
+	intermediate := root.issuer("between")
+	term.table.Store(newCertTable([]*keyPair{root.pair("a.test")}))
+	term.config = term.newClientAuthConfig(nil)
+	ln := newTestListener(t, term)
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth} {
-		leaf, key := between.sign(&x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{usage}})
-		_, server, _, err := d.connect(&tls.Config{ServerName: "a.test", RootCAs: root.pool(), MinVersion: tls.VersionTLS12,
-			Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw, between.cert.Raw}, PrivateKey: key}}})
+		leaf, key := intermediate.sign(&x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{usage}})
+		_, server, _, err := ln.connect(&tls.Config{ServerName: "a.test", RootCAs: root.pool(), MinVersion: tls.VersionTLS12,
+			Certificates: []tls.Certificate{{Certificate: [][]byte{leaf.Raw, intermediate.cert.Raw}, PrivateKey: key}}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, ok := server.Proves(pemOf(root.cert))
+		text, ok := server.VerifyClientCert(pemOf(root.cert))
 		if want := usage == x509.ExtKeyUsageClientAuth; ok != want || ok && text != ":"+base64.StdEncoding.EncodeToString(leaf.Raw)+":" {
 			t.Errorf("usage %v: got %q, %v; want %v", usage, text, ok, want)
 		}
-		if _, ok := server.Proves(pemOf(other.cert)); ok {
+		if _, ok := server.VerifyClientCert(pemOf(other.cert)); ok {
 			t.Error("the certificate passes for one of another authority")
 		}
 	}
@@ -64,15 +64,15 @@ func TestClientProvesItsAuthority(t *testing.T) {
 
 func TestChallengeIsAnsweredForItsHostAndToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term := alone(t)
+		term := startNode(t)
 		text, err := json.Marshal(acme.Challenge{Type: acme.ChallengeTypeHTTP01, Token: "token", KeyAuthorization: "answer",
 			Identifier: acme.Identifier{Type: "dns", Value: "a.test"}})
 		if err != nil {
 			t.Fatal(err)
 		}
-		issuer := certmagic.StorageKeys.Safe(issuerOf(term.vault.cluster.State()))
-		name := acmePrefix + path.Join("acme", issuer, challenges, "a.test.json")
-		if _, err := term.vault.put(t.Context(), name, string(text), fsm.Any); err != nil {
+		issuer := certmagic.StorageKeys.Safe(issuerKey(term.vault.cluster.State()))
+		name := acmePrefix + path.Join("acme", issuer, challengeDir, "a.test.json")
+		if _, err := term.vault.putSecret(t.Context(), name, string(text), fsm.Any); err != nil {
 			t.Fatal(err)
 		}
 		for _, tc := range [][3]string{{"a.test", "token", "answer"}, {"A.test:80", "token", "answer"},
@@ -82,7 +82,7 @@ func TestChallengeIsAnsweredForItsHostAndToken(t *testing.T) {
 			}
 		}
 		for host, want := range map[string]bool{"a.test": true, "b.test": false} {
-			c, err := term.answers(&tls.ClientHelloInfo{ServerName: host, SupportedProtos: []string{acmez.ACMETLS1Protocol}})
+			c, err := term.configForClient(&tls.ClientHelloInfo{ServerName: host, SupportedProtos: []string{acmez.ACMETLS1Protocol}})
 			if err != nil || (c != nil) != want {
 				t.Errorf("%s by TLS: got %v, %v; want an answer: %v", host, c, err, want)
 			}

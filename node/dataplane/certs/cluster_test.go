@@ -19,8 +19,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// alone is a terminator of a cluster of one server, which follows the configuration.
-func alone(t *testing.T) *Terminator {
+// startNode runs the TLS terminator of a new one-server cluster.
+func startNode(t *testing.T) *Terminator {
 	t.Helper()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "a-1")
 	if err != nil {
@@ -30,15 +30,16 @@ func alone(t *testing.T) *Terminator {
 	if err != nil {
 		t.Fatal(err)
 	}
-	term := another(t, New(Options{Cluster: &cluster.View{Node: "a", ID: "a-1", Store: st, Logger: hclog.NewNullLogger()}, Keys: join.NewKeyring(key)}))
+	term := startPeer(t,
+		New(Options{Cluster: &cluster.View{Node: "a", ID: "a-1", Store: st, Logger: hclog.NewNullLogger()}, Keys: join.NewKeyring(key)}))
 	t.Cleanup(func() { st.Close() })
 	return term
 }
 
-// another is what a further server has: a terminator of its own over the same configuration.
-func another(t *testing.T, of *Terminator) *Terminator {
+// startPeer runs another terminator on the same configuration as first, to simulate another server.
+func startPeer(t *testing.T, first *Terminator) *Terminator {
 	t.Helper()
-	term := New(Options{Cluster: of.vault.cluster, Keys: of.vault.keys, Older: func(context.Context) []string { return nil },
+	term := New(Options{Cluster: first.vault.cluster, Keys: first.vault.keys, OutdatedNodes: func(context.Context) []string { return nil },
 		Logger: hclog.New(&hclog.LoggerOptions{Output: t.Output(), Level: hclog.Debug})})
 	ctx, cancel := context.WithCancel(context.Background())
 	var wait sync.WaitGroup
@@ -47,11 +48,10 @@ func another(t *testing.T, of *Terminator) *Terminator {
 	return term
 }
 
-// bring imports a certificate for hosts.
-func bring(t *testing.T, term *Terminator, ca *issuer, hosts ...string) {
+func importCert(t *testing.T, term *Terminator, ca *testCA, hosts ...string) {
 	t.Helper()
-	cert, key := ca.site(nil, hosts...)
-	if _, err := term.importPair(t.Context(), api.Request{}, api.CertificateRequest{Certificate: cert, Key: key}); err != nil {
+	cert, key := ca.issue(nil, hosts...)
+	if _, err := term.importCert(t.Context(), api.Request{}, api.CertificateRequest{Certificate: cert, Key: key}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -61,20 +61,20 @@ func TestImportedCertificateIsServedEverywhere(t *testing.T) {
 }
 
 func importedIsServedEverywhere(t *testing.T) {
-	a, root, next := alone(t), newRoot(t), newRoot(t)
-	b := another(t, a)
-	bring(t, a, root, "shop.example.com", "example.com")
+	a, root, next := startNode(t), newRoot(t), newRoot(t)
+	b := startPeer(t, a)
+	importCert(t, a, root, "shop.example.com", "example.com")
 	synctest.Wait()
-	first := b.table.Load().find("example.com", nil)
-	if first == nil || first != b.table.Load().find("shop.example.com", nil) {
+	first := b.table.Load().findCert("example.com", nil)
+	if first == nil || first != b.table.Load().findCert("shop.example.com", nil) {
 		t.Fatal("the other server does not have it")
 	}
-	bring(t, b, next, "example.com") // has another first host, and comes later
+	importCert(t, b, next, "example.com") // newer, and stored under another name
 	synctest.Wait()
-	if a.table.Load().find("example.com", nil).text == first.text {
+	if a.table.Load().findCert("example.com", nil).pemText == first.pemText {
 		t.Error("the older certificate is served")
 	}
-	if a.table.Load().find("shop.example.com", nil).text != first.text {
+	if a.table.Load().findCert("shop.example.com", nil).pemText != first.pemText {
 		t.Error("the first certificate is gone, though it has a host that the second has not")
 	}
 	for name, s := range a.vault.cluster.State().Secrets {
@@ -85,32 +85,32 @@ func importedIsServedEverywhere(t *testing.T) {
 }
 
 func TestCertificatesAreThereBeforeTheFirstClient(t *testing.T) {
-	a := alone(t)
-	bring(t, a, newRoot(t), "shop.example.com")
+	a := startNode(t)
+	importCert(t, a, newRoot(t), "shop.example.com")
 	started := New(Options{Cluster: a.vault.cluster, Keys: a.vault.keys, Logger: a.log})
-	if started.Load(); started.table.Load().find("shop.example.com", nil) == nil {
+	if started.Load(); started.table.Load().findCert("shop.example.com", nil) == nil {
 		t.Error("a server that was started refuses the clients of the first moment")
 	}
 }
 
-// TestAnotherClusterKey is a server that starts with the new key, and with a configuration from a moment before that was used.
+// A server that starts with a new cluster key and an older configuration loads the secrets once they are resealed.
 func TestAnotherClusterKey(t *testing.T) {
-	a := alone(t)
-	bring(t, a, newRoot(t), "shop.example.com")
+	a := startNode(t)
+	importCert(t, a, newRoot(t), "shop.example.com")
 	key, err := mux.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.vault.put(t.Context(), ticketsName, keyText("a"), fsm.Any); err != nil {
+	if _, err := a.vault.putSecret(t.Context(), ticketsSecret, keyText("a"), fsm.Any); err != nil {
 		t.Fatal(err)
 	}
 	started := New(Options{Cluster: a.vault.cluster, Keys: join.NewKeyring(key), Logger: a.log})
-	if started.Load(); started.table.Load().find("shop.example.com", nil) != nil {
+	if started.Load(); started.table.Load().findCert("shop.example.com", nil) != nil {
 		t.Fatal("what was sealed with another key is opened")
 	}
 	values := make(map[string]string)
 	for name, s := range a.vault.cluster.State().Secrets {
-		text, err := a.vault.open(name, s)
+		text, err := a.vault.decryptSecret(name, s)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -119,16 +119,17 @@ func TestAnotherClusterKey(t *testing.T) {
 	if _, err := a.vault.cluster.Propose(t.Context(), fsm.Command{Reseal: &fsm.Reseal{Secrets: true, Values: values}}); err != nil {
 		t.Fatal(err)
 	}
-	if started.Load(); started.table.Load().find("shop.example.com", nil) == nil || started.loaded.tickets != a.vault.cluster.State().Secrets[ticketsName].Text {
+	if started.Load(); started.table.Load().findCert("shop.example.com", nil) == nil ||
+		started.loaded.tickets != a.vault.cluster.State().Secrets[ticketsSecret].Text {
 		t.Error("what was sealed anew is not read")
 	}
 }
 
 func TestImportReplacesTheSameHost(t *testing.T) {
-	a, root := alone(t), newRoot(t)
-	bring(t, a, root, "shop.example.com")
-	bring(t, a, root, "shop.example.com", "www.example.com")
-	list, err := a.list(t.Context(), api.Request{}, api.None{})
+	a, root := startNode(t), newRoot(t)
+	importCert(t, a, root, "shop.example.com")
+	importCert(t, a, root, "shop.example.com", "www.example.com")
+	list, err := a.listCerts(t.Context(), api.Request{}, api.None{})
 	if err != nil || len(list) != 1 || len(list[0].Hosts) != 2 || list[0].Issuer != "root" {
 		t.Errorf("%+v, %v", list, err)
 	}
@@ -139,27 +140,29 @@ func TestUnreadableCertificateHarmsNoOther(t *testing.T) {
 }
 
 func unreadableHarmsNoOther(t *testing.T) {
-	a, root := alone(t), newRoot(t)
+	a, root := startNode(t), newRoot(t)
 	if _, err := a.vault.cluster.Propose(t.Context(), fsm.Command{Secret: &fsm.Secret{Name: spec.ImportedPrefix + "broken", Text: "sealed:v1:x", Time: 1}}); err != nil {
 		t.Fatal(err)
 	}
-	bring(t, a, root, "shop.example.com")
+	importCert(t, a, root, "shop.example.com")
 	synctest.Wait()
-	if a.table.Load().find("shop.example.com", nil) == nil {
+	if a.table.Load().findCert("shop.example.com", nil) == nil {
 		t.Error("it is not served")
 	}
 }
 
 func TestImportNeedsAKeyAndTheNewestRelease(t *testing.T) {
-	cert, key := newRoot(t).site(nil, "a.example.com")
+	cert, key := newRoot(t).issue(nil, "a.example.com")
 	in := api.CertificateRequest{Certificate: cert, Key: key}
-	a := alone(t)
-	a.vault.older = func(context.Context) []string { return []string{"web-2"} }
-	if _, err := a.importPair(t.Context(), api.Request{}, in); api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "web-2") {
+	a := startNode(t)
+	a.vault.outdatedNodes = func(context.Context) []string { return []string{"web-2"} }
+	if _, err := a.importCert(t.Context(), api.Request{}, in); api.CodeOf(err) != api.CodeConflict ||
+		!strings.Contains(err.Error(), "web-2") {
 		t.Errorf("with an older server: %v", err)
 	}
 	a.vault.keys = nil
-	if _, err := a.importPair(t.Context(), api.Request{}, in); api.CodeOf(err) != api.CodeInvalid || !strings.Contains(err.Error(), "-insecure") {
+	if _, err := a.importCert(t.Context(), api.Request{}, in); api.CodeOf(err) != api.CodeInvalid ||
+		!strings.Contains(err.Error(), "-insecure") {
 		t.Errorf("without a key: %v", err)
 	}
 	if len(a.vault.cluster.State().Secrets) > 0 {

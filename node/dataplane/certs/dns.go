@@ -23,42 +23,41 @@ import (
 )
 
 const (
-	hookLimit  = 2 * time.Minute // for one run of the hook
-	hookOutput = 1 << 20         // bytes
-	// propagationLimit is how long a record may take to appear. Then the CA is asked anyway: this server may see another
-	// zone than the CA does, or may not reach the name servers.
-	propagationLimit = 2 * time.Minute
+	hookTimeout   = 2 * time.Minute // per run
+	maxHookOutput = 1 << 20         // bytes
+	// propagationTimeout limits the wait for a record to appear. Validation then proceeds anyway, because this server may see a different
+	// zone than the CA or be unable to reach the name servers.
+	propagationTimeout = 2 * time.Minute
 	// secondaryDelay is for name servers that this server cannot see, such as other machines behind an anycast address.
 	secondaryDelay = 5 * time.Second
-	dnsLimit       = hookLimit + propagationLimit + secondaryDelay
+	dnsTimeout     = hookTimeout + propagationTimeout + secondaryDelay
 
-	// recordsFolder holds "NAME VALUE" of each record that may exist, so that the next leader can remove it.
-	recordsFolder = "records/"
+	// recordsDir holds "NAME VALUE" of each record that may exist, so that the next leader can remove it.
+	recordsDir = "records/"
 )
 
 // dnsError is a failure of the hook. It concerns one host, and is never an outage of the CA.
 type dnsError struct{ error }
 
-// hook runs the operator's program: <command> add|remove NAME VALUE.
-type hook struct {
+// dnsHook runs the operator's program that manages TXT records for DNS-01 challenges: <command> add|remove NAME VALUE.
+type dnsHook struct {
 	command []string
 	env     []string
 	node    string
 	log     hclog.Logger
 }
 
-// hookOf returns the configured hook, or nil.
-func (t *Terminator) hookOf(c *spec.Cluster) *hook {
+func (t *Terminator) newDNSHook(c *spec.Cluster) *dnsHook {
 	command := strings.Fields(c.Setting(spec.SettingDNSHook))
 	if len(command) == 0 {
 		return nil
 	}
-	return &hook{command: command, env: t.environ, node: t.vault.cluster.Node, log: t.log}
+	return &dnsHook{command: command, env: t.hookEnv, node: t.vault.cluster.Node, log: t.log}
 }
 
-// hookWarnings reports a hook that this server cannot run. It would otherwise fail months later, when this server leads.
+// hookWarnings warns if this server cannot run the hook. Otherwise that might only show months later, when it becomes the leader.
 func (t *Terminator) hookWarnings(c *spec.Cluster) []api.Warning {
-	h := t.hookOf(c)
+	h := t.newDNSHook(c)
 	if h == nil {
 		return nil
 	}
@@ -68,63 +67,61 @@ func (t *Terminator) hookWarnings(c *spec.Cluster) []api.Warning {
 	return nil
 }
 
-func (h *hook) run(ctx context.Context, verb, name, value string) error {
-	answer, err := tool.Evaluate(ctx, tool.Evaluation{Command: slices.Concat(h.command, []string{verb, name, value}),
-		Env: h.env, Time: hookLimit, Size: hookOutput})
-	if err == nil && answer.Code != 0 {
-		output := bytes.TrimSpace(slices.Concat(answer.Out, []byte("\n"), answer.Err))
-		err = fmt.Errorf("exit code %d: %.200q", answer.Code, output[bytes.LastIndexByte(output, '\n')+1:])
+func (h *dnsHook) run(ctx context.Context, action, name, value string) error {
+	result, err := tool.Evaluate(ctx, tool.Evaluation{Command: slices.Concat(h.command, []string{action, name, value}),
+		Env: h.env, Time: hookTimeout, Size: maxHookOutput})
+	if err == nil && result.Code != 0 {
+		output := bytes.TrimSpace(slices.Concat(result.Out, []byte("\n"), result.Err))
+		err = fmt.Errorf("exit code %d: %.200q", result.Code, output[bytes.LastIndexByte(output, '\n')+1:])
 	}
 	if err != nil {
-		return dnsError{fmt.Errorf("the program of %s failed to %s %s on %s: %w", spec.SettingDNSHook, verb, name, h.node, err)}
+		return dnsError{fmt.Errorf("the program of %s failed to %s %s on %s: %w", spec.SettingDNSHook, action, name, h.node, err)}
 	}
 	return nil
 }
 
-// publish adds the TXT record of a challenge, and waits until the name servers have it. The caller withdraws the
-// record, after an error too.
-func (a *attempt) publish(ctx context.Context, challenge acme.Challenge) error {
+// addTXTRecord adds a challenge's record and waits for it to propagate. The caller must call removeTXTRecord, even after an error.
+func (a *attempt) addTXTRecord(ctx context.Context, challenge acme.Challenge) error {
 	name, value := challenge.DNS01TXTRecordName(), challenge.DNS01KeyAuthorization()
-	if err := a.Store(ctx, recordsFolder+a.host, []byte(name+" "+value)); err != nil {
+	if err := a.Store(ctx, recordsDir+a.host, []byte(name+" "+value)); err != nil {
 		return err
 	}
 	if err := a.hook.run(ctx, "add", name, value); err != nil {
 		return err
 	}
-	waiting, cancel := context.WithTimeout(ctx, propagationLimit)
+	waitCtx, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
-	for !dns.IsPropagated(waiting, name+".", value) {
-		if !pause(waiting, nil, time.Second) {
+	for !dns.IsPropagated(waitCtx, name+".", value) {
+		if !sleepOrChange(waitCtx, nil, time.Second) {
 			a.hook.log.Warn("this server does not see the record that the DNS hook has added", "what", a.host)
 			break
 		}
 	}
-	pause(ctx, nil, secondaryDelay)
+	sleepOrChange(ctx, nil, secondaryDelay)
 	return ctx.Err()
 }
 
-// withdraw removes the TXT record for a host. It tries once, because a record that stays does no harm. If this server
-// stops leading first, the next leader removes the record.
-func (a *ca) withdraw(ctx context.Context, host string) {
-	record, err := a.Load(ctx, recordsFolder+host)
-	if err != nil || a.hook == nil {
+// removeTXTRecord tries only once, because a leftover record is harmless. If leadership is lost first, the next leader removes it.
+func (c *caClient) removeTXTRecord(ctx context.Context, host string) {
+	record, err := c.Load(ctx, recordsDir+host)
+	if err != nil || c.hook == nil {
 		return
 	}
 	name, value, _ := strings.Cut(string(record), " ")
-	err = a.hook.run(ctx, "remove", name, value)
+	err = c.hook.run(ctx, "remove", name, value)
 	if ctx.Err() != nil {
 		return
 	}
-	if err := errors.Join(err, a.Delete(ctx, recordsFolder+host)); err != nil {
-		a.hook.log.Warn("a TXT record may be left in the DNS", "what", name, "err", err)
+	if err := errors.Join(err, c.Delete(ctx, recordsDir+host)); err != nil {
+		c.hook.log.Warn("a TXT record may be left in the DNS", "what", name, "err", err)
 	}
 }
 
-// withdrawAll removes the records of interrupted orders. No order of this server may be under way.
-func (a *ca) withdrawAll(ctx context.Context) {
-	for name := range a.secrets() {
-		if host, ok := strings.CutPrefix(name, acmePrefix+recordsFolder); ok {
-			a.withdraw(ctx, host)
+// removeStaleRecords removes the TXT records of interrupted orders. It must not run while this node has an order in progress.
+func (c *caClient) removeStaleRecords(ctx context.Context) {
+	for name := range c.allSecrets() {
+		if host, ok := strings.CutPrefix(name, acmePrefix+recordsDir); ok {
+			c.removeTXTRecord(ctx, host)
 		}
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// windows is a text as PowerShell saves it.
-func windows(text string) string {
+// powerShellText encodes text as PowerShell saves it: UTF-16 with a byte order mark and CRLF.
+func powerShellText(text string) string {
 	out := []byte{0xff, 0xfe}
 	for _, unit := range utf16.Encode([]rune(strings.ReplaceAll(text, "\n", "\r\n"))) {
 		out = binary.LittleEndian.AppendUint16(out, unit)
@@ -26,19 +26,19 @@ func windows(text string) string {
 	return string(out)
 }
 
-// TestCertificateFilesAsPeopleHaveThem reads one certificate with its chain and key in the forms that CAs, browsers and Windows make, each with the fault that is told where there is one.
+// Certificates are read in the formats that CAs, browsers and Windows produce, and unusable files get a one-line error.
 func TestCertificateFilesAsPeopleHaveThem(t *testing.T) {
 	const password = "grüß dich"
 	root := newRoot(t)
 	middle := root.issuer("middle")
 	leaf, key := middle.sign(&x509.Certificate{DNSNames: []string{"shop.test"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IssuingCertificateURL: []string{"http://ca.test/middle.crt"}})
 	cert, chain := pemOf(leaf), pemOf(middle.cert)
-	old, err := x509.MarshalECPrivateKey(key)
+	keyDER, err := x509.MarshalECPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	parameters := "-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n"
-	private := parameters + string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: old}))
+	private := parameters + string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER}))
 	pfx := func(e *pkcs12.Encoder, key *ecdsa.PrivateKey, password string) string {
 		data, err := e.Encode(key, leaf, []*x509.Certificate{middle.cert, root.cert}, password)
 		if err != nil {
@@ -69,22 +69,22 @@ func TestCertificateFilesAsPeopleHaveThem(t *testing.T) {
 		return string(der)
 	}
 	locked := "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n"
-	_, other := root.site(nil, "other.test")
+	_, other := root.issue(nil, "other.test")
 	for name, c := range map[string]struct {
 		files    []string
 		password string
-		want     string // part of the error; "" = taken
+		want     string // part of the error; "" = accepted
 	}{
 		"as CAs send it":             {[]string{cert, chain, private}, "", ""},
 		"in any order":               {[]string{private, chain, cert}, "", ""},
 		"all in one":                 {[]string{chain + private + cert}, "", ""},
 		"CRLF":                       {[]string{strings.ReplaceAll(cert+chain+private, "\n", "\r\n")}, "", ""},
 		"byte order mark":            {[]string{"\ufeff" + cert + chain, "\ufeff" + private}, "", ""},
-		"PowerShell":                 {[]string{windows(cert + chain), windows(private)}, "", ""},
+		"PowerShell":                 {[]string{powerShellText(cert + chain), powerShellText(private)}, "", ""},
 		"indented, as in YAML":       {[]string{"  " + strings.ReplaceAll(cert+chain+private, "\n", "\n  ")}, "", ""},
 		"in one line, as variables":  {[]string{strings.ReplaceAll(cert+chain+private, "\n", `\n`)}, "", ""},
 		"text around the blocks":     {[]string{"Subject: shop\n" + cert + "Issuer: x\n" + chain, "Bag Attributes\n" + private}, "", ""},
-		"DER":                        {[]string{string(leaf.Raw), string(middle.cert.Raw), string(old)}, "", ""},
+		"DER":                        {[]string{string(leaf.Raw), string(middle.cert.Raw), string(keyDER)}, "", ""},
 		"Base64 alone":               {[]string{base64.StdEncoding.EncodeToString(leaf.Raw) + "\n", chain, private}, "", ""},
 		"PKCS#7":                     {[]string{bundle(root.cert, leaf, middle.cert), private}, "", ""},
 		"PKCS#7 as PEM":              {[]string{string(pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: []byte(bundle(leaf, middle.cert))})), private}, "", ""},
@@ -109,10 +109,10 @@ func TestCertificateFilesAsPeopleHaveThem(t *testing.T) {
 			files = append(files, certfile.File{Name: "file-" + string(rune('0'+i)), Data: []byte(text)})
 		}
 		certs, key, err := certfile.ReadFiles(files, c.password)
-		var p *pair
+		var p *keyPair
 		if err == nil {
-			if p, err = readPair(certs, key); err == nil {
-				err = p.fault(time.Now())
+			if p, err = parseKeyPair(certs, key); err == nil {
+				err = p.checkUsable(time.Now())
 			}
 		}
 		if c.want == "" && (err != nil || p.names[0] != "shop.test" || len(p.cert.Certificate) < 2) || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n")) {

@@ -9,50 +9,49 @@ import (
 	"time"
 )
 
-// A lock is a secret that its holder writes again and again. Whoever has seen it unchanged for long enough, by his own clock, takes it: no two clocks are compared,
-// and a lock ends by itself when its holder does.
+// A cluster-wide lock is a secret that its holder rewrites periodically. A node may take it over after seeing it unchanged for leaseTimeout
+// on its own clock. Clocks are never compared, and a dead holder's lock expires.
 const (
-	locksPrefix = acmePrefix + "locks/"
-	leaseRenew  = 10 * time.Second // how often a holder writes it
-	leaseEnd    = 35 * time.Second // after which without a change it is nobody's
+	locksPrefix   = acmePrefix + "locks/"
+	renewInterval = 10 * time.Second
+	leaseTimeout  = 35 * time.Second
 )
 
-// leases are the locks that this server holds, by name.
-type leases struct {
+type leaseSet struct {
 	mu   sync.Mutex
 	held map[string]*lease
 }
 
 type lease struct {
-	token string // what the holder has written
-	end   context.CancelFunc
-	done  chan struct{} // closed when it is not renewed any more
+	token       string // random value that identifies the holder
+	stopRenewal context.CancelFunc
+	done        chan struct{} // closed when renewal has stopped
 }
 
-// Lock waits until the lock is free.
+// Lock acquires the named lock, waiting until it is free or ctx is done.
 func (s *storage) Lock(ctx context.Context, name string) error {
 	l := &lease{token: rand.Text(), done: make(chan struct{})}
 	changes := s.cluster.Store.Watch(ctx)
 	seen, since := uint64(0), time.Now()
 	for ctx.Err() == nil {
-		have, taken := s.secrets()[locksPrefix+name]
-		if taken && have.Modified != seen {
-			seen, since = have.Modified, time.Now()
+		secret, taken := s.allSecrets()[locksPrefix+name]
+		if taken && secret.Modified != seen {
+			seen, since = secret.Modified, time.Now()
 		}
-		if left := leaseEnd - time.Since(since); taken && !s.owns(name, l) && left > 0 {
-			pause(ctx, changes, left)
+		if remaining := leaseTimeout - time.Since(since); taken && !s.isHeldBy(name, l) && remaining > 0 {
+			sleepOrChange(ctx, changes, remaining)
 			continue
 		}
-		if !s.owns(name, l) { // what was thought to have failed may have been made
-			if _, err := s.put(ctx, locksPrefix+name, l.token, have.Modified); errors.Is(err, errConflict) {
+		if !s.isHeldBy(name, l) { // a write that seemed to fail may have been committed
+			if _, err := s.putSecret(ctx, locksPrefix+name, l.token, secret.Modified); errors.Is(err, errConflict) {
 				continue
 			} else if err != nil {
 				return fmt.Errorf("lock %s: %w", name, err)
 			}
 		}
-		var renewing context.Context
-		renewing, l.end = context.WithCancel(context.WithoutCancel(ctx))
-		go s.renew(renewing, name, l)
+		var renewCtx context.Context
+		renewCtx, l.stopRenewal = context.WithCancel(context.WithoutCancel(ctx))
+		go s.renewLease(renewCtx, name, l)
 		s.leases.mu.Lock()
 		defer s.leases.mu.Unlock()
 		if s.leases.held == nil {
@@ -64,25 +63,23 @@ func (s *storage) Lock(ctx context.Context, name string) error {
 	return ctx.Err()
 }
 
-// owns reports whether a lock is held by l.
-func (s *storage) owns(name string, l *lease) bool {
-	have, ok := s.secrets()[locksPrefix+name]
+func (s *storage) isHeldBy(name string, l *lease) bool {
+	secret, ok := s.allSecrets()[locksPrefix+name]
 	if !ok {
 		return false
 	}
-	text, err := s.open(locksPrefix+name, have)
+	text, err := s.decryptSecret(locksPrefix+name, secret)
 	return err == nil && text == l.token
 }
 
-// renew writes a lock again until it is given back or lost.
-func (s *storage) renew(ctx context.Context, name string, l *lease) {
+func (s *storage) renewLease(ctx context.Context, name string, l *lease) {
 	defer close(l.done)
-	for pause(ctx, nil, leaseRenew) && s.owns(name, l) {
-		_, _ = s.put(ctx, locksPrefix+name, l.token, s.secrets()[locksPrefix+name].Modified) // it is tried again well before the lease ends
+	for sleepOrChange(ctx, nil, renewInterval) && s.isHeldBy(name, l) {
+		_, _ = s.putSecret(ctx, locksPrefix+name, l.token, s.allSecrets()[locksPrefix+name].Modified) // retried before the lease expires
 	}
 }
 
-// Unlock gives a lock back.
+// Unlock releases the named lock.
 func (s *storage) Unlock(ctx context.Context, name string) error {
 	s.leases.mu.Lock()
 	l := s.leases.held[name]
@@ -91,19 +88,19 @@ func (s *storage) Unlock(ctx context.Context, name string) error {
 	if l == nil {
 		return fmt.Errorf("unlock %s: it is not locked here", name)
 	}
-	l.end()
+	l.stopRenewal()
 	<-l.done
-	have := s.secrets()[locksPrefix+name]
-	if !s.owns(name, l) {
-		return nil // it was lost, and may be somebody else's
+	secret := s.allSecrets()[locksPrefix+name]
+	if !s.isHeldBy(name, l) {
+		return nil // lost; another node may hold it
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()
-	if _, err := s.drop(ctx, locksPrefix+name, have.Modified); err != nil && !gone(err) {
+	if _, err := s.deleteSecret(ctx, locksPrefix+name, secret.Modified); err != nil && !isGone(err) {
 		return fmt.Errorf("unlock %s: %w", name, err)
 	}
 	return nil
 }
 
-// gone reports whether a text could not be forgotten because there is none.
-func gone(err error) bool { return errors.Is(err, errConflict) }
+// isGone reports whether a delete failed because the secret was already removed or replaced.
+func isGone(err error) bool { return errors.Is(err, errConflict) }

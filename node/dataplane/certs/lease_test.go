@@ -9,16 +9,16 @@ import (
 	"time"
 )
 
-// storages are what two servers have of one configuration.
-func storages(t *testing.T) (a, b *storage) {
-	one := alone(t)
-	return &storage{vault: &one.vault}, &storage{vault: &one.vault}
+// newStoragePair returns the storages of two servers that share one configuration.
+func newStoragePair(t *testing.T) (a, b *storage) {
+	term := startNode(t)
+	return &storage{vault: &term.vault}, &storage{vault: &term.vault}
 }
 
 func TestLockWaitsForItsHolder(t *testing.T) { synctest.Test(t, lockWaitsForItsHolder) }
 
 func lockWaitsForItsHolder(t *testing.T) {
-	a, b := storages(t)
+	a, b := newStoragePair(t)
 	if err := a.Lock(t.Context(), "x"); err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func lockWaitsForItsHolder(t *testing.T) {
 	}
 	locked := make(chan error, 1)
 	go func() { locked <- b.Lock(t.Context(), "x") }()
-	time.Sleep(5 * leaseEnd) // it is written again and again
+	time.Sleep(5 * leaseTimeout) // the holder keeps renewing the lease
 	select {
 	case err := <-locked:
 		t.Fatalf("two have the lock: %v", err)
@@ -45,33 +45,33 @@ func lockWaitsForItsHolder(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if len(a.secrets()) > 0 {
-		t.Errorf("a lock is left: %v", a.secrets())
+	if len(a.allSecrets()) > 0 {
+		t.Errorf("a lock is left: %v", a.allSecrets())
 	}
 	if err := a.Unlock(t.Context(), "x"); err == nil {
 		t.Error("what is not locked can be unlocked")
 	}
 }
 
-func TestLockOfTheDeadEnds(t *testing.T) { synctest.Test(t, lockOfTheDeadEnds) }
+func TestLockOfTheDeadEnds(t *testing.T) { synctest.Test(t, abandonedLockExpires) }
 
-func lockOfTheDeadEnds(t *testing.T) {
-	a, b := storages(t)
+func abandonedLockExpires(t *testing.T) {
+	a, b := newStoragePair(t)
 	if err := a.Lock(t.Context(), "x"); err != nil {
 		t.Fatal(err)
 	}
 	dead := a.leases.held["x"]
-	dead.end()
-	short, cancel := context.WithTimeout(t.Context(), leaseEnd/2)
+	dead.stopRenewal()
+	short, cancel := context.WithTimeout(t.Context(), leaseTimeout/2)
 	defer cancel()
 	if err := b.Lock(short, "x"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("before the lease has ended: %v", err)
 	}
 	begun := time.Now()
-	if err := b.Lock(t.Context(), "x"); err != nil || time.Since(begun) > leaseEnd+time.Second {
+	if err := b.Lock(t.Context(), "x"); err != nil || time.Since(begun) > leaseTimeout+time.Second {
 		t.Fatalf("%v after %v", err, time.Since(begun))
 	}
-	if err := a.Unlock(t.Context(), "x"); err != nil || !b.owns("x", b.leases.held["x"]) {
+	if err := a.Unlock(t.Context(), "x"); err != nil || !b.isHeldBy("x", b.leases.held["x"]) {
 		t.Errorf("who has lost a lock gives away that of another: %v", err)
 	}
 	if err := b.Unlock(t.Context(), "x"); err != nil {
@@ -79,10 +79,10 @@ func lockOfTheDeadEnds(t *testing.T) {
 	}
 }
 
-func TestStorage(t *testing.T) { synctest.Test(t, storageKeeps) }
+func TestStorage(t *testing.T) { synctest.Test(t, testStorage) }
 
-func storageKeeps(t *testing.T) {
-	a, b := storages(t)
+func testStorage(t *testing.T) {
+	a, b := newStoragePair(t)
 	ctx := t.Context()
 	for _, key := range []string{"acme/ca/users/x.json", "certificates/ca/a/a.crt", "certificates/ca/a/a.key", "certificates/ca/ab/ab.crt"} {
 		if err := a.Store(ctx, key, []byte("old")); err != nil {
@@ -100,7 +100,7 @@ func storageKeeps(t *testing.T) {
 	}
 	has := func(key string) bool { _, err := a.Load(ctx, key); return err == nil }
 	if err := b.Delete(ctx, "certificates/ca/a"); err != nil || has("certificates/ca/a/a.crt") || !has("certificates/ca/ab/ab.crt") {
-		t.Errorf("a folder is deleted: %v, %v", err, a.secrets())
+		t.Errorf("a folder is deleted: %v, %v", err, a.allSecrets())
 	}
 	if err := b.Delete(ctx, "certificates/ca/a"); err != nil {
 		t.Errorf("what is deleted already: %v", err)

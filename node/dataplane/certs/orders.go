@@ -21,177 +21,178 @@ import (
 )
 
 const (
-	atOnce     = 4                // orders (count)
-	lookEvery  = time.Hour        // how often a certificate is looked at, and the CA asked whether it wants it renewed
-	orderLimit = 3 * time.Minute  // how long one order may take
-	askLimit   = 20 * time.Second // how long the CA may take to say which certificates it wants renewed
-	answerTime = 30 * time.Second // after which a CA is silent
+	maxParallelOrders  = 4
+	checkInterval      = time.Hour // between renewal checks of a certificate
+	orderTimeout       = 3 * time.Minute
+	renewalInfoTimeout = 20 * time.Second
+	caRequestTimeout   = 30 * time.Second
 )
 
-// orders gets certificates and renews them while this server leads. What it knows can be found out again by the next leader.
-type orders struct {
-	t       *Terminator
+// orderManager obtains and renews certificates on the leader. The next leader can rebuild its state from the cluster configuration.
+type orderManager struct {
+	term    *Terminator
 	storage *storage
-	known   map[string]kept
-	hosts   map[string]*order
-	web     *http.Client
-	account string // and the CA: with another one all is tried anew
+	certs   map[string]storedCert
+	hosts   map[string]*hostState
+	client  *http.Client
+	account string // fingerprint of the CA settings; a change retries all hosts
 	outage  outage
 
 	checkRecordsAt time.Time
 }
 
-// order is how it stands with one host.
-type order struct {
-	host   string
-	tries  tries            // in vain
-	have   kept             // the certificate that there is
-	next   time.Time        // when to look again
-	waits  bool             // for the end of an outage, and not for next
-	tried  time.Time        // when the last order began
-	advice acme.RenewalInfo // what the CA says of the certificate (ARI, RFC 9773)
+type hostState struct {
+	host        string
+	retry       retryState
+	current     storedCert // zero if the host has no certificate
+	next        time.Time  // when the host is due for a check
+	inOutage    bool       // due at outage.next instead of next
+	lastAttempt time.Time
+	renewalInfo acme.RenewalInfo // the CA's suggested renewal time (ARI, RFC 9773)
 }
 
-// keepOrders is the leader's task: every host of an app whose certificates come by themselves has one.
-func (t *Terminator) keepOrders(ctx context.Context, s *store.Store) {
-	if t.vault.keys == nil || !t.ready(ctx) {
+// manageCerts is the leader task that maintains a certificate for every host with automatic TLS.
+func (t *Terminator) manageCerts(ctx context.Context, s *store.Store) {
+	if t.vault.keys == nil || !t.waitForMembers(ctx) {
 		return
 	}
-	o := t.orders()
-	defer o.web.CloseIdleConnections()
-	for changes := s.Watch(ctx); pause(ctx, changes, o.round(ctx, s.State())); {
+	m := t.newOrderManager()
+	defer m.client.CloseIdleConnections()
+	for changes := s.Watch(ctx); sleepOrChange(ctx, changes, m.reconcileHosts(ctx, s.State())); {
 	}
 }
 
-func (t *Terminator) orders() *orders {
-	return &orders{t: t, storage: &storage{vault: &t.vault}, hosts: make(map[string]*order), web: t.browser()}
+func (t *Terminator) newOrderManager() *orderManager {
+	return &orderManager{term: t, storage: &storage{vault: &t.vault}, hosts: make(map[string]*hostState), client: t.newHTTPClient()}
 }
 
-// round does what is due, and returns when to look again.
-func (o *orders) round(ctx context.Context, c *spec.Cluster) time.Duration {
-	o.known, _ = o.t.read(c)
-	ca, account := o.caOf(c)
-	if account != o.account {
-		o.account, o.outage, o.hosts = account, outage{}, make(map[string]*order)
+// reconcileHosts runs the checks and orders that are due, and returns the delay until its next call.
+func (m *orderManager) reconcileHosts(ctx context.Context, c *spec.Cluster) time.Duration {
+	m.certs, _ = m.term.readCerts(c)
+	ca, account := m.newCAClient(c)
+	if account != m.account {
+		m.account, m.outage, m.hosts = account, outage{}, make(map[string]*hostState)
 	}
-	now, next := time.Now(), time.Now().Add(lookEvery)
-	var due []*order
-	wanted := hostsOf(c)
-	o.prune(ctx, wanted, now)
-	ca.withdrawAll(ctx)
-	maps.DeleteFunc(o.hosts, func(host string, _ *order) bool { return wanted[host] == 0 })
-	for host, asked := range wanted {
-		h, have, asked := o.hosts[host], o.have(c, host), fmt.Sprintf("%d %s", asked, account)
+	now, next := time.Now(), time.Now().Add(checkInterval)
+	var due []*hostState
+	wanted := managedHosts(c)
+	m.pruneSecrets(ctx, wanted, now)
+	ca.removeStaleRecords(ctx)
+	maps.DeleteFunc(m.hosts, func(host string, _ *hostState) bool { return wanted[host] == 0 })
+	for host, releases := range wanted {
+		h, current, configID := m.hosts[host], m.issuedCert(c, host), fmt.Sprintf("%d %s", releases, account)
 		switch {
 		case h == nil:
-			h = &order{host: host, have: have, tries: o.t.triesOf(c, host)}
-			o.hosts[host] = h
-			o.resume(ctx, h, asked, now)
-		case h.tries.Asked != asked:
-			o.resume(ctx, h, asked, now)
-		case have.modified != h.have.modified:
-			h.next, h.advice = time.Time{}, acme.RenewalInfo{}
+			h = &hostState{host: host, current: current, retry: m.term.loadRetryState(c, host)}
+			m.hosts[host] = h
+			m.scheduleHost(ctx, h, configID, now)
+		case h.retry.ConfigID != configID:
+			m.scheduleHost(ctx, h, configID, now)
+		case current.modified != h.current.modified:
+			h.next, h.renewalInfo = time.Time{}, acme.RenewalInfo{}
 		}
-		h.have = have
+		h.current = current
 		at := h.next
-		if h.waits {
-			at = o.outage.next
+		if h.inOutage {
+			at = m.outage.next
 		}
-		if !at.After(now) && !o.brought(host, now) {
+		if !at.After(now) && !m.hasImportedCert(host, now) {
 			due = append(due, h)
 		} else if at.After(now) && at.Before(next) {
 			next = at
 		}
 	}
 	if len(due) == 0 {
-		return min(o.watchRecords(ctx), time.Until(next))
+		return min(m.retryOnDNSChange(ctx), time.Until(next))
 	}
-	if err := o.t.vault.ready(ctx); err != nil {
-		o.t.log.Warn("no certificate is ordered for now", "err", err)
-		return taskRetry
+	if err := m.term.vault.checkWritable(ctx); err != nil {
+		m.term.log.Warn("no certificate is ordered for now", "err", err)
+		return taskRetryDelay
 	}
-	if due = o.lookAt(ctx, ca, due); len(due) > 0 {
-		o.tend(ctx, ca, due)
+	if due = m.filterDue(ctx, ca, due); len(due) > 0 {
+		m.orderCerts(ctx, ca, due)
 	}
 	return 0
 }
 
-// resume goes on with a host that is new here. What has changed, the apps, the CA or the account, has it tried as soon as the CA allows.
-func (o *orders) resume(ctx context.Context, h *order, asked string, now time.Time) {
-	h.waits = false
-	switch r := &h.tries; {
-	case r.Why == "":
-		h.next = r.free(now, 0)
-	case r.Asked == asked && !r.Outage:
+// scheduleHost schedules a host that is new to this leader or whose apps, CA or account (configID) changed. A change cancels the backoff,
+// so the host is retried as soon as the CA's rate limit allows.
+func (m *orderManager) scheduleHost(ctx context.Context, h *hostState, configID string, now time.Time) {
+	h.inOutage = false
+	switch r := &h.retry; {
+	case r.Reason == "":
+		h.next = r.nextAllowed(now, 0)
+	case r.ConfigID == configID && !r.Outage:
 		h.next = time.Unix(r.Next, 0)
 	default:
-		h.next = r.free(now, 0)
-		r.Next, r.Way = h.next.Unix(), ""
+		h.next = r.nextAllowed(now, 0)
+		r.Next, r.AvoidType = h.next.Unix(), ""
 	}
-	h.tries.Asked = asked
-	o.keep(ctx, h)
+	h.retry.ConfigID = configID
+	m.saveRetryState(ctx, h)
 }
 
-// spread does something for each host, for some at once. Those have different places, from 0. It ends early when do returns false.
-func spread(hosts []*order, do func(place int, h *order) bool) {
-	var wait sync.WaitGroup
-	var over atomic.Bool
-	places := make(chan int, atOnce)
-	for i := range atOnce {
-		places <- i
+// forEachParallel calls do for each host until a call returns false. Concurrent calls get distinct tokens, numbered from 0.
+func forEachParallel(hosts []*hostState, do func(token int, h *hostState) bool) {
+	var wg sync.WaitGroup
+	var stopped atomic.Bool
+	tokens := make(chan int, maxParallelOrders)
+	for i := range maxParallelOrders {
+		tokens <- i
 	}
 	for _, h := range hosts {
-		place := <-places
-		if over.Load() {
+		token := <-tokens
+		if stopped.Load() {
 			break
 		}
-		wait.Go(func() {
-			if !do(place, h) {
-				over.Store(true)
+		wg.Go(func() {
+			if !do(token, h) {
+				stopped.Store(true)
 			}
-			places <- place
+			tokens <- token
 		})
 	}
-	wait.Wait()
+	wg.Wait()
 }
 
-// prune forgets ordered certificates that have expired and that no app asks for any more, or that a former CA gave, and with them why there were none.
-func (o *orders) prune(ctx context.Context, wanted map[string]uint64, now time.Time) {
-	c := o.t.vault.cluster.State()
-	var gone []string
-	for name, k := range o.known {
-		if k.pair != nil && !k.imported() && now.After(k.cert.Leaf.NotAfter) && (wanted[k.names[0]] == 0 || !k.of(c) && o.have(c, k.names[0]).pair != nil) {
-			gone = append(gone, path.Dir(strings.TrimPrefix(name, acmePrefix)))
+// pruneSecrets deletes expired ACME certificates that are unused or replaced by the current CA's, and obsolete failure and retry records.
+func (m *orderManager) pruneSecrets(ctx context.Context, wanted map[string]uint64, now time.Time) {
+	c := m.term.vault.cluster.State()
+	var obsolete []string
+	for name, sc := range m.certs {
+		if sc.keyPair != nil && !sc.isImported() && now.After(sc.cert.Leaf.NotAfter) &&
+			(wanted[sc.names[0]] == 0 || !sc.isFromCurrentCA(c) && m.issuedCert(c, sc.names[0]).keyPair != nil) {
+			obsolete = append(obsolete, path.Dir(strings.TrimPrefix(name, acmePrefix)))
 		}
 	}
 	for name := range c.Secrets {
-		host, why := strings.CutPrefix(name, failuresPrefix)
-		past := false
-		if !why && strings.HasPrefix(name, triesPrefix) && (wanted[path.Base(name)] == 0 || name != triesName(c, path.Base(name))) {
-			past = o.t.triesAt(c, name).Full <= now.Unix() // the CA has forgotten them too
+		host, isFailure := strings.CutPrefix(name, failuresPrefix)
+		expired := false
+		if !isFailure && strings.HasPrefix(name, retryPrefix) && (wanted[path.Base(name)] == 0 || name != retrySecret(c, path.Base(name))) {
+			expired = m.term.readRetrySecret(c, name).RefilledAt <= now.Unix() // the failures no longer count against the CA's rate limit
 		}
-		if why && wanted[host] == 0 || past {
-			gone = append(gone, strings.TrimPrefix(name, acmePrefix))
+		if isFailure && wanted[host] == 0 || expired {
+			obsolete = append(obsolete, strings.TrimPrefix(name, acmePrefix))
 		}
 	}
-	for _, name := range gone {
-		if err := o.storage.Delete(ctx, name); err != nil && ctx.Err() == nil {
-			o.t.log.Warn("a certificate that nobody asks for is still kept", "what", name, "err", err)
+	for _, name := range obsolete {
+		if err := m.storage.Delete(ctx, name); err != nil && ctx.Err() == nil {
+			m.term.log.Warn("a certificate that nobody asks for is still kept", "what", name, "err", err)
 		}
 	}
 }
 
-// hostsOf are the hosts that have their certificates by themselves, with the sum of the releases of the apps that name them. A wildcard needs the DNS hook.
-func hostsOf(c *spec.Cluster) map[string]uint64 {
+// managedHosts maps each host with automatic TLS to the sum of its apps' release numbers. Wildcards need the DNS hook.
+func managedHosts(c *spec.Cluster) map[string]uint64 {
 	found := make(map[string]uint64)
-	hooked := c.Setting(spec.SettingDNSHook) != ""
+	hasHook := c.Setting(spec.SettingDNSHook) != ""
 	public := c.Setting(spec.SettingCA) == certmagic.LetsEncryptProductionCA
-	for app := range c.Apps.Shared() {
-		if !app.Web.HTTP() || app.Web.TLS != "" && app.Web.TLS != spec.TLSAuto {
+	for app := range c.Apps.Pointers() {
+		if !app.Web.IsHTTP() || app.Web.TLS != "" && app.Web.TLS != spec.TLSAuto {
 			continue
 		}
 		for _, host := range app.Web.Hosts {
-			if (hooked || !strings.HasPrefix(host, "*.")) && (!public || publicName(host)) {
+			if (hasHook || !strings.HasPrefix(host, "*.")) && (!public || isPublicName(host)) {
 				found[host] += app.Release
 			}
 		}
@@ -199,9 +200,8 @@ func hostsOf(c *spec.Cluster) map[string]uint64 {
 	return found
 }
 
-// publicName reports whether a public CA may give a certificate for a host. It is not asked for names of private networks, nor for those that are reserved for examples and tests
-// (RFC 2606), which would count as failures of this cluster.
-func publicName(host string) bool {
+// isPublicName reports whether a public CA can issue for host. Orders for private or reserved (RFC 2606) names would count as failures.
+func isPublicName(host string) bool {
 	for _, reserved := range []string{"example.com", "example.net", "example.org", "example", "test", "invalid"} {
 		if host == reserved || strings.HasSuffix(host, "."+reserved) {
 			return false
@@ -210,147 +210,149 @@ func publicName(host string) bool {
 	return strings.Contains(host, ".") && certmagic.SubjectQualifiesForPublicCert(host)
 }
 
-// have is the certificate for a host that the present CA gave.
-func (o *orders) have(c *spec.Cluster, host string) kept {
-	k := o.known[acmePrefix+certmagic.StorageKeys.SiteCert(issuerOf(c), host)]
-	if k.pair == nil {
-		return kept{}
+// issuedCert returns the host's certificate from the current CA, or the zero value.
+func (m *orderManager) issuedCert(c *spec.Cluster, host string) storedCert {
+	sc := m.certs[acmePrefix+certmagic.StorageKeys.SiteCert(issuerKey(c), host)]
+	if sc.keyPair == nil {
+		return storedCert{}
 	}
-	return k
+	return sc
 }
 
-// brought reports whether an operator has imported a certificate that is good for the host. Shortly before its end the CA is asked: the site is not to be without one.
-func (o *orders) brought(host string, now time.Time) bool {
-	for _, k := range o.known {
-		if k.pair != nil && k.imported() && !k.ending(now) && (slices.Contains(k.names, host) || slices.Contains(k.names, spec.Wildcard(host))) {
+// hasImportedCert reports whether an imported certificate covers host. An expiring one is ignored, so that it is replaced in time.
+func (m *orderManager) hasImportedCert(host string, now time.Time) bool {
+	for _, sc := range m.certs {
+		if sc.keyPair != nil && sc.isImported() && !sc.isExpiring(now) &&
+			(slices.Contains(sc.names, host) || slices.Contains(sc.names, spec.Wildcard(host))) {
 			return true
 		}
 	}
 	return false
 }
 
-// lookAt returns those of the hosts whose certificate is to be ordered or renewed now. The others are looked at again later.
-func (o *orders) lookAt(ctx context.Context, ca *ca, hosts []*order) []*order {
-	ctx, cancel := context.WithTimeout(ctx, askLimit) // for all together: a CA that does not answer would hold up the orders of new hosts
+// filterDue returns the hosts that need a new or renewed certificate, and reschedules the others.
+func (m *orderManager) filterDue(ctx context.Context, ca *caClient, hosts []*hostState) []*hostState {
+	ctx, cancel := context.WithTimeout(ctx, renewalInfoTimeout) // shared, so that an unresponsive CA cannot hold up new hosts
 	defer cancel()
-	spread(hosts, func(place int, h *order) bool {
-		if h.have.pair == nil || h.waits {
+	forEachParallel(hosts, func(token int, h *hostState) bool {
+		if h.current.keyPair == nil || h.inOutage {
 			return true
 		}
-		if left := time.Until(ca.renewAt(ctx, h)); left > 0 {
-			h.next = time.Now().Add(min(left, lookEvery))
+		if left := time.Until(ca.renewalTime(ctx, h)); left > 0 {
+			h.next = time.Now().Add(min(left, checkInterval))
 		}
 		return true
 	})
 	now := time.Now()
-	return slices.DeleteFunc(hosts, func(h *order) bool { return h.next.After(now) })
+	return slices.DeleteFunc(hosts, func(h *hostState) bool { return h.next.After(now) })
 }
 
-// tend orders certificates, and says when to look again. During an outage one order finds out for all whether it is over.
-func (o *orders) tend(ctx context.Context, ca *ca, due []*order) {
-	some := due
-	if o.outage.fails > 0 {
-		some = []*order{slices.MinFunc(due, func(a, b *order) int { return a.tried.Compare(b.tried) })}
+// orderCerts orders certificates for the due hosts. During a CA outage, it only probes with the least recently tried host.
+func (m *orderManager) orderCerts(ctx context.Context, ca *caClient, due []*hostState) {
+	batch := due
+	if m.outage.fails > 0 {
+		batch = []*hostState{slices.MinFunc(due, func(a, b *hostState) int { return a.lastAttempt.Compare(b.lastAttempt) })}
 	}
-	var failed atomic.Pointer[error]
-	spread(some, func(place int, h *order) bool {
-		h.tried = time.Now()
-		way, err := o.attempt(ctx, ca, h)
+	var outageErr atomic.Pointer[error]
+	forEachParallel(batch, func(token int, h *hostState) bool {
+		h.lastAttempt = time.Now()
+		challenge, err := m.attemptOrder(ctx, ca, h)
 		if ctx.Err() != nil {
 			return false
 		}
 		if isOutage(err) {
-			failed.CompareAndSwap(nil, &err)
+			outageErr.CompareAndSwap(nil, &err)
 			return false
 		}
-		o.settle(ctx, h, way, err)
+		m.recordResult(ctx, h, challenge, err)
 		return true
 	})
-	switch why := failed.Load(); {
+	switch cause := outageErr.Load(); {
 	case ctx.Err() != nil:
-	case why != nil:
-		o.await(ctx, due, *why)
+	case cause != nil:
+		m.recordOutage(ctx, due, *cause)
 	default:
-		o.outage = outage{}
+		m.outage = outage{}
 	}
 }
 
-// attempt has the CA look once whether a host is this cluster's. That counts as a failure until it has turned out well, or the next leader would not know of it.
-func (o *orders) attempt(ctx context.Context, ca *ca, h *order) (way string, err error) {
-	full, looked := h.tries.Full, false
-	a := attempt{ca: ca, host: h.host, have: h.have, way: h.way(), looking: func(over bool) {
-		if looked = !over; over {
-			h.tries.Full = full
+// attemptOrder places one order. The validation is saved as failed until it passes, so that it still counts if this leader dies.
+func (m *orderManager) attemptOrder(ctx context.Context, ca *caClient, h *hostState) (challenge string, err error) {
+	refilledAt, charged := h.retry.RefilledAt, false
+	a := attempt{caClient: ca, host: h.host, current: h.current, challengeType: h.nextChallengeType(), onValidation: func(passed bool) {
+		if charged = !passed; passed {
+			h.retry.RefilledAt = refilledAt
 			return
 		}
-		h.tries.Full = spent(full, time.Now())
-		o.keep(ctx, h)
+		h.retry.RefilledAt = spendToken(refilledAt, time.Now())
+		m.saveRetryState(ctx, h)
 	}}
-	err = a.order(ctx)
-	if looked { // the CA counts from now on
-		h.tries.Full, h.tries.Way = spent(full, time.Now()), a.way
+	err = a.run(ctx)
+	if charged { // the CA counts the failure from this moment
+		h.retry.RefilledAt, h.retry.AvoidType = spendToken(refilledAt, time.Now()), a.challengeType
 	}
-	return a.way, err
+	return a.challengeType, err
 }
 
-// settle notes what the CA has decided about a host.
-func (o *orders) settle(ctx context.Context, h *order, way string, err error) {
-	h.waits = false
-	now, r := time.Now(), &h.tries
+// recordResult saves the result of an order and schedules the host's next check.
+func (m *orderManager) recordResult(ctx context.Context, h *hostState, challenge string, err error) {
+	h.inOutage = false
+	now, r := time.Now(), &h.retry
 	if err == nil {
-		h.next, *r = now.Add(lookEvery), tries{Asked: r.Asked, Way: other(way)}
-		o.keep(ctx, h)
-		o.t.log.Info("a certificate was given", "what", h.host)
+		h.next, *r = now.Add(checkInterval), retryState{ConfigID: r.ConfigID, AvoidType: otherChallenge(challenge)}
+		m.saveRetryState(ctx, h)
+		m.term.log.Info("a certificate was given", "what", h.host)
 		return
 	}
-	pause := o.t.refused.after(r.Fails)
-	if r.Fails == 0 && r.Way != "" {
-		pause = min(pause, otherWay)
+	delay := m.term.hostBackoff.delayAfter(r.Fails)
+	if r.Fails == 0 && r.AvoidType != "" {
+		delay = min(delay, fallbackDelay)
 	}
-	if r.Fails > weary {
-		pause = max(pause, weariedTry)
+	if r.Fails > slowRetryAfter {
+		delay = max(delay, slowRetryDelay)
 	}
-	h.next = latest(now.Add(pause), r.free(now, reserve))
-	if until, is := limited(err); !is || r.Why == "" { // the limit is not the cause
-		r.Why = reasonOf(err)
+	h.next = maxTime(now.Add(delay), r.nextAllowed(now, reservedTokens))
+	if until, limited := parseRateLimit(err); !limited || r.Reason == "" { // a rate limit error must not hide the original cause
+		r.Reason = describeError(err)
 	} else {
-		h.next = latest(h.next, until)
+		h.next = maxTime(h.next, until)
 	}
 	r.Fails, r.Next, r.Outage = r.Fails+1, h.next.Unix(), false
-	o.keep(ctx, h)
+	m.saveRetryState(ctx, h)
 	if strings.HasPrefix(h.host, "*.") {
-		o.t.log.Warn("no certificate was given; check the program of acme_dns", "what", h.host, "err", untilNext(r.Why, h.next))
+		m.term.log.Warn("no certificate was given; check the program of acme_dns", "what", h.host, "err", formatRetry(r.Reason, h.next))
 		return
 	}
-	o.t.log.Warn("no certificate was given; see that the host's address is that of these servers, and that ports 80 and 443 are reached", "what", h.host, "err", untilNext(r.Why, h.next))
+	m.term.log.Warn("no certificate was given; see that the host's address is that of these servers, and that ports 80 and 443 are reached",
+		"what", h.host, "err", formatRetry(r.Reason, h.next))
 }
 
-func latest(a, b time.Time) time.Time {
+func maxTime(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return b
 	}
 	return a
 }
 
-// renewAt is when a certificate is to be renewed: when the CA says so, else after two thirds of its life.
-func (a *ca) renewAt(ctx context.Context, h *order) time.Time {
-	leaf := h.have.cert.Leaf
-	if again := h.advice.RetryAfter; again == nil || time.Now().After(*again) {
-		info, err := a.GetRenewalInfo(ctx, leaf)
-		if err == nil && info.SameWindow(h.advice) { // the time within it is chosen at random, once
-			info.SelectedTime = h.advice.SelectedTime
+// renewalTime returns the CA's suggested time or, if that is missing or in the last 5% of the lifetime, the start of the last third.
+func (c *caClient) renewalTime(ctx context.Context, h *hostState) time.Time {
+	leaf := h.current.cert.Leaf
+	if retryAt := h.renewalInfo.RetryAfter; retryAt == nil || time.Now().After(*retryAt) {
+		info, err := c.GetRenewalInfo(ctx, leaf)
+		if err == nil && info.SameWindow(h.renewalInfo) { // keep the random time already chosen within this window
+			info.SelectedTime = h.renewalInfo.SelectedTime
 		}
 		if err == nil {
-			h.advice = info
+			h.renewalInfo = info
 		}
 	}
-	if at := h.advice.SelectedTime; !at.IsZero() && at.Before(late(leaf, 20)) {
+	if at := h.renewalInfo.SelectedTime; !at.IsZero() && at.Before(lastFractionStart(leaf, 20)) {
 		return at
 	}
-	return late(leaf, 3)
+	return lastFractionStart(leaf, 3)
 }
 
-// late is when one part in so many of a certificate's life is left.
-func late(leaf *x509.Certificate, parts time.Duration) time.Time {
-	return leaf.NotAfter.Add(-leaf.NotAfter.Sub(leaf.NotBefore) / parts)
+// lastFractionStart returns when the last 1/n of a certificate's lifetime begins.
+func lastFractionStart(leaf *x509.Certificate, n time.Duration) time.Time {
+	return leaf.NotAfter.Add(-leaf.NotAfter.Sub(leaf.NotBefore) / n)
 }

@@ -11,25 +11,25 @@ import (
 	"github.com/caddyserver/certmagic"
 )
 
-func TestPrune(t *testing.T) { synctest.Test(t, prunes) }
+func TestPrune(t *testing.T) { synctest.Test(t, testPrune) }
 
-func prunes(t *testing.T) {
-	a, root := alone(t), newRoot(t)
-	o := &orders{t: a, storage: &storage{vault: &a.vault}}
+func testPrune(t *testing.T) {
+	a, root := startNode(t), newRoot(t)
+	o := &orderManager{term: a, storage: &storage{vault: &a.vault}}
 	for _, host := range []string{"wanted.example.com", "gone.example.com"} {
-		cert, key := root.site(nil, host)
+		cert, key := root.issue(nil, host)
 		for name, text := range map[string]string{certmagic.StorageKeys.SitePrivateKey("ca", host): key, certmagic.StorageKeys.SiteCert("ca", host): cert, "failures/" + host: "no"} {
 			if err := o.storage.Store(t.Context(), name, []byte(text)); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	bring(t, a, root, "imported.example.com")
+	importCert(t, a, root, "imported.example.com")
 	wanted := map[string]uint64{"wanted.example.com": 1}
 	kept := func(after time.Duration) []string {
 		t.Helper()
-		o.known, _ = a.read(a.vault.cluster.State())
-		o.prune(t.Context(), wanted, time.Now().Add(after))
+		o.certs, _ = a.readCerts(a.vault.cluster.State())
+		o.pruneSecrets(t.Context(), wanted, time.Now().Add(after))
 		var out []string
 		for name := range a.vault.cluster.State().Secrets {
 			out = append(out, path.Base(name))

@@ -10,46 +10,44 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// outage is a time in which the CA gives nobody a certificate. All hosts wait for its end together, so that the number of attempts does not grow with that of the hosts.
+// outage tracks a period in which the CA issues nothing. All hosts share one backoff, so that retries do not grow with their number.
 type outage struct {
-	fails int       // attempts in a row (count); 0 = there is none
+	fails int       // consecutive failed attempts; 0 means no outage
 	next  time.Time // when to try again
 }
 
-// pauses are how long is waited after a failure: the first time, and at most when it has been doubled again and again.
-type pauses struct{ first, last time.Duration }
+type backoff struct{ initial, limit time.Duration }
 
 const (
-	otherWay       = time.Minute // after the first failure of a host, as the CA may reach it in another way
-	firstRetry     = 5 * time.Minute
-	lastRetry      = 6 * time.Hour // after a refusal: CAs allow few orders an hour that fail
-	weary          = 40            // failures in a row, after some ten days: then a host is tried once a day, which Let's Encrypt allows for ever
-	weariedTry     = 24 * time.Hour
-	lastOutageTry  = time.Hour // the attempt costs the CA nothing, and sites should not wait long once it is back
-	faultsOfServer = 500       // and above: the states of HTTP with which a server speaks of itself
+	fallbackDelay  = time.Minute // after a host's first failure, since the other challenge type may work
+	minRetryDelay  = 5 * time.Minute
+	maxRetryDelay  = 6 * time.Hour // after a refusal; CAs allow few failed orders per hour
+	slowRetryAfter = 40            // failures (about ten days); Let's Encrypt allows daily retries indefinitely
+	slowRetryDelay = 24 * time.Hour
+	maxOutageDelay = time.Hour // retries cost the CA nothing, and sites should recover soon after it does
+	minServerError = 500       // HTTP status
 )
 
-// after is the pause after a failure that others came before.
-func (p pauses) after(fails int) time.Duration { return min(p.first<<min(fails, 10), p.last) }
+func (b backoff) delayAfter(fails int) time.Duration { return min(b.initial<<min(fails, 10), b.limit) }
 
-// await has hosts wait for the end of an outage.
-func (o *orders) await(ctx context.Context, hosts []*order, why error) {
-	if now := time.Now(); !o.outage.next.After(now) { // a host that came in between changes nothing for the others
-		o.outage.next = now.Add(o.t.outage.after(o.outage.fails))
-		o.outage.fails++
+// recordOutage extends the outage and makes the hosts wait for its next retry.
+func (m *orderManager) recordOutage(ctx context.Context, hosts []*hostState, cause error) {
+	if now := time.Now(); !m.outage.next.After(now) { // a new host's attempt between retries does not extend the backoff
+		m.outage.next = now.Add(m.term.outageBackoff.delayAfter(m.outage.fails))
+		m.outage.fails++
 	}
-	text := untilNext(reasonOf(why), o.outage.next)
-	o.t.log.Warn("the CA gives no certificates; those that there are stay in use", "err", text)
+	text := formatRetry(describeError(cause), m.outage.next)
+	m.term.log.Warn("the CA gives no certificates; those that there are stay in use", "err", text)
 	for _, h := range hosts {
-		if !h.next.After(time.Now()) { // it has not been decided about
-			h.waits = true
-			h.tries.Why, h.tries.Next, h.tries.Outage = reasonOf(why), o.outage.next.Unix(), true
-			o.keep(ctx, h)
+		if !h.next.After(time.Now()) { // the host got no result in this round
+			h.inOutage = true
+			h.retry.Reason, h.retry.Next, h.retry.Outage = describeError(cause), m.outage.next.Unix(), true
+			m.saveRetryState(ctx, h)
 		}
 	}
 }
 
-// isOutage reports whether an order failed for a reason that every other host would meet too: the CA is not reached, does not answer in time, or has a fault of its own.
+// isOutage reports whether an order failed for a reason that affects all hosts: an unreachable, slow or faulty CA, or no account.
 func isOutage(err error) bool {
 	if errors.As(err, &dnsError{}) {
 		return false
@@ -58,9 +56,9 @@ func isOutage(err error) bool {
 		return true
 	}
 	if p := (acme.Problem{}); errors.As(err, &p) {
-		return p.Status >= faultsOfServer || p.Type == acme.ProblemTypeBadNonce // which the library has tried ten times
+		return p.Status >= minServerError || p.Type == acme.ProblemTypeBadNonce // acmez has already tried ten nonces
 	}
-	var failed *url.Error
-	return errors.As(err, &failed) || errors.Is(err, context.DeadlineExceeded) ||
-		err != nil && strings.Contains(err.Error(), ": HTTP 5") // of a proxy in front of the CA; the library has no type for it
+	var urlErr *url.Error
+	return errors.As(err, &urlErr) || errors.Is(err, context.DeadlineExceeded) ||
+		err != nil && strings.Contains(err.Error(), ": HTTP 5") // from a proxy in front of the CA; acmez has no error type for it
 }

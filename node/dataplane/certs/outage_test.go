@@ -24,20 +24,19 @@ import (
 	"meshnode/store/spec"
 )
 
-// logged is what a server has logged.
-type logged struct {
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *logged) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-// lines are those that hold a text.
-func (l *logged) lines(text string) (found []string) {
+// lines returns the lines that contain text.
+func (l *logBuffer) lines(text string) (found []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for line := range strings.Lines(l.text.String()) {
@@ -48,16 +47,17 @@ func (l *logged) lines(text string) (found []string) {
 	return found
 }
 
-// leading is a further server of a cluster, which writes a log and does not follow the configuration.
-func leading(of *Terminator) (*Terminator, *logged) {
-	log := &logged{}
-	term := New(Options{Cluster: of.vault.cluster, Keys: of.vault.keys, Older: of.vault.older, Logger: hclog.New(&hclog.LoggerOptions{Output: log, Level: hclog.Debug})})
-	of.vault.cluster.SetMembers(map[string]mesh.Member{})
+// newLeader returns another terminator in the cluster of first, and its log. It does not watch the configuration.
+func newLeader(first *Terminator) (*Terminator, *logBuffer) {
+	log := &logBuffer{}
+	term := New(Options{Cluster: first.vault.cluster, Keys: first.vault.keys, OutdatedNodes: first.vault.outdatedNodes,
+		Logger: hclog.New(&hclog.LoggerOptions{Output: log, Level: hclog.Debug})})
+	first.vault.cluster.SetMembers(map[string]mesh.Member{})
 	return term, log
 }
 
-// refusing returns the address of a CA whose port is taken and refuses every connection.
-func refusing(t *testing.T) string {
+// refusingCA returns a CA URL whose port is reserved but refuses all connections.
+func refusingCA(t *testing.T) string {
 	t.Helper()
 	s, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -74,13 +74,13 @@ func refusing(t *testing.T) string {
 	return fmt.Sprintf("https://127.0.0.1:%d/dir", at.(*unix.SockaddrInet4).Port)
 }
 
-// given keeps a certificate as the CA would have given it 80 days ago, for 90 days.
-func given(t *testing.T, term *Terminator, host string) {
+// storeIssuedCert stores a 90-day certificate as if the current CA had issued it 80 days ago.
+func storeIssuedCert(t *testing.T, term *Terminator, host string) {
 	t.Helper()
-	cert, key := newRoot(t).site(func(c *x509.Certificate) {
+	cert, key := newRoot(t).issue(func(c *x509.Certificate) {
 		c.NotBefore, c.NotAfter = time.Now().AddDate(0, 0, -80), time.Now().AddDate(0, 0, 10)
 	}, host)
-	s, ca := &storage{vault: &term.vault}, issuerOf(term.vault.cluster.State())
+	s, ca := &storage{vault: &term.vault}, issuerKey(term.vault.cluster.State())
 	for name, text := range map[string]string{certmagic.StorageKeys.SitePrivateKey(ca, host): key, certmagic.StorageKeys.SiteCert(ca, host): cert,
 		certmagic.StorageKeys.SiteMeta(ca, host): fmt.Sprintf(`{"sans": [%q]}`, host)} {
 		if err := s.Store(t.Context(), name, []byte(text)); err != nil {
@@ -92,34 +92,34 @@ func given(t *testing.T, term *Terminator, host string) {
 func TestCAIsGoneForADay(t *testing.T) { synctest.Test(t, caIsGoneForADay) }
 
 func caIsGoneForADay(t *testing.T) {
-	a := alone(t)
-	ca, hosts := refusing(t), []string{"old.example.com"} // with two of these the library would wait for a mutex, which holds the clock of this test
+	a := startNode(t)
+	ca, hosts := refusingCA(t), []string{"old.example.com"} // a second renewal would block on a mutex and stall the fake clock
 	for i := range 3 {
 		hosts = append(hosts, fmt.Sprintf("new-%d.example.com", i))
 	}
-	site(t, a, ca, hosts...)
-	given(t, a, hosts[0])
-	leader, log := leading(a)
-	stop := lead(t, leader)
+	putSite(t, a, ca, hosts...)
+	storeIssuedCert(t, a, hosts[0])
+	leader, log := newLeader(a)
+	stop := startOrdering(t, leader)
 	time.Sleep(24 * time.Hour)
 	synctest.Wait()
-	told := log.lines("[WARN]")
-	t.Logf("%d attempts in a day", len(told))
-	if len(told) < 24 || len(told) > 30 || !strings.Contains(told[0], "connection refused; next try: 2000-01-01 00:05 UTC") {
-		t.Errorf("%d lines in the log, as\n%s", len(told), strings.Join(told, ""))
+	warnings := log.lines("[WARN]")
+	t.Logf("%d attempts in a day", len(warnings))
+	if len(warnings) < 24 || len(warnings) > 30 || !strings.Contains(warnings[0], "connection refused; next try: 2000-01-01 00:05 UTC") {
+		t.Errorf("%d lines in the log, as\n%s", len(warnings), strings.Join(warnings, ""))
 	}
-	list, err := a.list(t.Context(), api.Request{}, api.None{})
+	list, err := a.listCerts(t.Context(), api.Request{}, api.None{})
 	if err != nil || len(list) != len(hosts) {
 		t.Fatalf("%d hosts, %v", len(list), err)
 	}
 	for _, c := range list {
 		why, next, _ := strings.Cut(c.Error, "; next try: ")
-		at, err := time.Parse(minute, next)
+		at, err := time.Parse(timeLayout, next)
 		if why != "the CA cannot be reached at "+ca+": dial tcp "+strings.TrimSuffix(strings.TrimPrefix(ca, "https://"), "/dir")+": connect: connection refused" || err != nil || time.Until(at) < -time.Minute || time.Until(at) > time.Hour {
 			t.Errorf("%s: %s", c.Name, c.Error)
 		}
 	}
-	if a.table.Load().find(hosts[0], nil) == nil {
+	if a.table.Load().findCert(hosts[0], nil) == nil {
 		t.Error("the certificate that there is is not served any more")
 	}
 	stop()
@@ -136,107 +136,107 @@ func certificateAfterAnOutage(t *testing.T, silent bool) {
 	if silent {
 		hosts = hosts[:1]
 	}
-	if !own(t, hosts...) {
+	if !runInNamespace(t, hosts...) {
 		return
 	}
-	a, root := alone(t), newRoot(t)
-	end, want := func() {}, "connection refused"
+	a, root := startNode(t), newRoot(t)
+	endOutage, want := func() {}, "connection refused"
 	if silent {
 		l, err := net.Listen("tcp", "127.0.0.1:14000")
 		if err != nil {
 			t.Fatal(err)
 		}
-		end, want = func() { l.Close() }, "the CA does not answer at "+caURL // connections are taken by the kernel
+		endOutage, want = func() { l.Close() }, "the CA does not answer at "+caURL // only the kernel accepts connections
 	}
-	site(t, a, caURL, hosts...)
-	answer(t, a, 80)
-	answer(t, a, 443)
-	leader, log := leading(a)
-	leader.roots, leader.outage = root.pool(), pauses{100 * time.Millisecond, 400 * time.Millisecond}
+	putSite(t, a, caURL, hosts...)
+	serveChallenges(t, a, 80)
+	serveChallenges(t, a, 443)
+	leader, log := newLeader(a)
+	leader.roots, leader.outageBackoff = root.pool(), backoff{100 * time.Millisecond, 400 * time.Millisecond}
 	if silent {
-		leader.silence = time.Second / 2
+		leader.caTimeout = time.Second / 2
 	}
-	defer lead(t, leader)()
-	if !within(t, time.Minute, func() bool { return strings.Contains(a.failure(a.vault.cluster.State(), hosts[0]), want) }) {
-		t.Fatalf("%q\n%s", a.failure(a.vault.cluster.State(), hosts[0]), log.text.String())
+	defer startOrdering(t, leader)()
+	if !waitFor(t, time.Minute, func() bool { return strings.Contains(a.loadFailure(a.vault.cluster.State(), hosts[0]), want) }) {
+		t.Fatalf("%q\n%s", a.loadFailure(a.vault.cluster.State(), hosts[0]), log.text.String())
 	}
-	end()
+	endOutage()
 	pebble := startPebble(t, root, 0)
-	if !within(t, time.Minute, func() bool { return a.Missing() == 0 }) {
+	if !waitFor(t, time.Minute, func() bool { return a.CountMissing() == 0 }) {
 		t.Fatalf("no certificate after the CA has come back\n%s", log.text.String())
 	}
-	if n := pebble.said("Added order"); n != len(hosts) && !silent { // with so little time one may be repeated
+	if n := pebble.countLogged("Added order"); n != len(hosts) && !silent { // the short timeout may repeat an order
 		t.Errorf("%d orders for %d names\n%s", n, len(hosts), pebble.text.String())
 	}
-	if !within(t, time.Minute, func() bool { return a.failure(a.vault.cluster.State(), hosts[0]) == "" }) {
+	if !waitFor(t, time.Minute, func() bool { return a.loadFailure(a.vault.cluster.State(), hosts[0]) == "" }) {
 		t.Error("the outage is still told of")
 	}
 }
 
-// badNonces is how many of a hundred requests are refused. The library gives up after ten in a row: once in 170,000 requests.
-const badNonces = 30
+// badNoncePercent is the share of requests that are refused. The library gives up after ten in a row: once in 170,000 requests.
+const badNoncePercent = 30
 
-// TestBadNonces is a CA that takes good nonces for bad ones, as one does whose servers do not know each other's.
+// Orders succeed although the CA rejects many valid nonces, as happens when its servers do not share them.
 func TestBadNonces(t *testing.T) {
 	hosts := []string{"shop.example.com", "www.example.com"}
-	if !own(t, hosts...) {
+	if !runInNamespace(t, hosts...) {
 		return
 	}
-	a, root := alone(t), newRoot(t)
-	ca := startPebble(t, root, badNonces)
-	site(t, a, caURL, hosts...)
-	answer(t, a, 80)
-	answer(t, a, 443)
-	leader, log := leading(a)
+	a, root := startNode(t), newRoot(t)
+	ca := startPebble(t, root, badNoncePercent)
+	putSite(t, a, caURL, hosts...)
+	serveChallenges(t, a, 80)
+	serveChallenges(t, a, 443)
+	leader, log := newLeader(a)
 	leader.roots = root.pool()
-	defer lead(t, leader)()
-	if !within(t, time.Minute, func() bool { return a.Missing() == 0 }) {
+	defer startOrdering(t, leader)()
+	if !waitFor(t, time.Minute, func() bool { return a.CountMissing() == 0 }) {
 		t.Fatalf("no certificate after a minute\n%s", log.text.String())
 	}
-	if n := ca.said("Added order"); n != len(hosts) {
+	if n := ca.countLogged("Added order"); n != len(hosts) {
 		t.Errorf("%d orders for %d names\n%s", n, len(hosts), ca.text.String())
 	}
-	t.Logf("%d requests, of which some were refused", ca.said("POST "))
+	t.Logf("%d requests, of which some were refused", ca.countLogged("POST "))
 }
 
-// TestOutageBehindAProxy is a CA whose proxy answers in its place, until an operator names another.
+// A 502 from the CA's proxy pauses all orders, and configuring another CA ends the pause.
 func TestOutageBehindAProxy(t *testing.T) {
-	var asked, right atomic.Int32
+	var requests, newCARequests atomic.Int32
 	ca := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if asked.Add(1); r.URL.Path == "/right" {
-			right.Add(1)
+		if requests.Add(1); r.URL.Path == "/right" {
+			newCARequests.Add(1)
 		}
 		http.Error(w, "<h1>Bad Gateway</h1>", http.StatusBadGateway)
 	}))
 	defer ca.Close()
-	a := alone(t)
+	a := startNode(t)
 	var hosts []string
-	for i := range 2 * atOnce {
+	for i := range 2 * maxParallelOrders {
 		hosts = append(hosts, fmt.Sprintf("%d.example.com", i))
 	}
-	site(t, a, ca.URL, hosts...)
-	leader, log := leading(a)
+	putSite(t, a, ca.URL, hosts...)
+	leader, log := newLeader(a)
 	leader.roots = x509.NewCertPool()
 	leader.roots.AddCert(ca.Certificate())
-	defer lead(t, leader)()
-	told := func() bool {
+	defer startOrdering(t, leader)()
+	allFailed := func() bool {
 		for _, h := range hosts {
-			if !strings.Contains(a.failure(a.vault.cluster.State(), h), "502") {
+			if !strings.Contains(a.loadFailure(a.vault.cluster.State(), h), "502") {
 				return false
 			}
 		}
 		return true
 	}
-	if !within(t, time.Minute, told) {
+	if !waitFor(t, time.Minute, allFailed) {
 		t.Fatalf("the hosts wait for nothing\n%s", log.text.String())
 	}
-	if n := asked.Load(); n > atOnce {
+	if n := requests.Load(); n > maxParallelOrders {
 		t.Errorf("the CA was asked %d times for %d hosts", n, len(hosts))
 	}
 	if _, err := a.vault.cluster.Propose(t.Context(), fsm.Command{Set: &fsm.Set{Values: map[string]string{spec.SettingCA: ca.URL + "/right"}}}); err != nil {
 		t.Fatal(err)
 	}
-	if !within(t, time.Minute, func() bool { return right.Load() > 0 }) {
+	if !waitFor(t, time.Minute, func() bool { return newCARequests.Load() > 0 }) {
 		t.Error("another CA is not asked before the pause is over")
 	}
 }

@@ -9,39 +9,38 @@ import (
 )
 
 const (
-	// checkRecordsEvery is how often the addresses of refused hosts are looked up.
-	checkRecordsEvery = 15 * time.Second
-	// maxRecordChanges keeps a CDN's ever new addresses from using up the CA's allowance.
+	dnsPollInterval = 15 * time.Second
+	// maxRecordChanges stops a CDN's rotating addresses from exhausting the CA's limit on failed validations.
 	maxRecordChanges = 8
 )
 
-// watchRecords has a refused host tried again as soon as its addresses change. It returns when to call it again.
-func (o *orders) watchRecords(ctx context.Context) time.Duration {
+// retryOnDNSChange reschedules hosts that the CA refused as soon as their addresses change. It returns the delay until its next call.
+func (m *orderManager) retryOnDNSChange(ctx context.Context) time.Duration {
 	var hosts []string
-	for host, h := range o.hosts {
-		if r := h.tries; r.Why != "" && !r.Outage && r.RecordChanges < maxRecordChanges && dns.IsDomain(host) {
+	for host, h := range m.hosts {
+		if r := h.retry; r.Reason != "" && !r.Outage && r.RecordChanges < maxRecordChanges && dns.IsDomain(host) {
 			hosts = append(hosts, host)
 		}
 	}
-	if len(hosts) == 0 || o.t.findAddresses == nil {
-		return lookEvery
-	} else if wait := time.Until(o.checkRecordsAt); wait > 0 {
+	if len(hosts) == 0 || m.term.findAddresses == nil {
+		return checkInterval
+	} else if wait := time.Until(m.checkRecordsAt); wait > 0 {
 		return wait
 	}
-	for host, found := range o.t.findAddresses(ctx, hosts) {
-		h, records := o.hosts[host], fmt.Sprint(found)
-		if r := &h.tries; r.Records != records {
-			if r.Records != "" { // the first answer is what the CA has seen
+	for host, addrs := range m.term.findAddresses(ctx, hosts) {
+		h, records := m.hosts[host], fmt.Sprint(addrs)
+		if r := &h.retry; r.Records != records {
+			if r.Records != "" { // the first lookup is the baseline that the CA saw
 				r.RecordChanges++
 			}
-			if r.Records != "" && len(found) > 0 {
-				h.next = r.free(time.Now(), 0)
-				r.Next, r.Fails, r.Way = h.next.Unix(), 0, ""
+			if r.Records != "" && len(addrs) > 0 {
+				h.next = r.nextAllowed(time.Now(), 0)
+				r.Next, r.Fails, r.AvoidType = h.next.Unix(), 0, ""
 			}
 			r.Records = records
-			o.keep(ctx, h)
+			m.saveRetryState(ctx, h)
 		}
 	}
-	o.checkRecordsAt = time.Now().Add(checkRecordsEvery)
+	m.checkRecordsAt = time.Now().Add(dnsPollInterval)
 	return 0
 }

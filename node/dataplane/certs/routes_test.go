@@ -16,9 +16,9 @@ import (
 
 func TestOnlyImportedCertificatesAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		term, root := alone(t), newRoot(t)
-		bring(t, term, root, "a.test", "www.a.test")
-		cert, key := root.site(nil, "b.test")
+		term, root := startNode(t), newRoot(t)
+		importCert(t, term, root, "a.test", "www.a.test")
+		cert, key := root.issue(nil, "b.test")
 		s, names := &storage{vault: &term.vault}, certmagic.StorageKeys
 		l, err := new(net.ListenConfig).Listen(t.Context(), "unix", t.TempDir()+"/s")
 		if err := errors.Join(err, s.Store(t.Context(), names.SitePrivateKey("ca", "b.test"), []byte(key)),

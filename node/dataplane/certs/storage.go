@@ -10,50 +10,50 @@ import (
 	"meshnode/store/spec"
 )
 
-// acmePrefix begins the names of secrets that have to do with CAs; behind it stands certmagic's name for a file.
+// acmePrefix prefixes the names of ACME secrets. The rest of a name is a certmagic storage key.
 const acmePrefix = "acme/"
 
 const (
-	writeLimit = 10 * time.Second       // how long a text may take to be agreed on
-	settle     = 500 * time.Millisecond // after which every server that is well can answer a challenge: followers hear of a commit within 50 ms
+	commitTimeout    = 10 * time.Second
+	replicationDelay = 500 * time.Millisecond // lets a challenge reach all healthy servers; followers see a commit within 50 ms
 )
 
-// storage keeps what orders need: accounts, certificates, and the challenges that any server answers.
+// storage stores ACME accounts, certificates and pending challenges as cluster secrets with path-like keys.
 type storage struct {
 	*vault
-	leases leases
+	leases leaseSet
 }
 
-// Store keeps a file. What has begun is ended, also when this server stops to lead meanwhile: half a certificate is none.
+// Store writes a value. The write continues if ctx is canceled by a loss of leadership, because a half-stored certificate is useless.
 func (s *storage) Store(ctx context.Context, key string, value []byte) error {
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeLimit)
+	writeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()
-	if _, err := s.put(ending, acmePrefix+key, string(value), fsm.Any); err != nil {
+	if _, err := s.putSecret(writeCtx, acmePrefix+key, string(value), fsm.Any); err != nil {
 		return err
 	}
-	if strings.Contains(key, challenges) && !pause(ctx, nil, settle) {
+	if strings.Contains(key, challengeDir) && !sleepOrChange(ctx, nil, replicationDelay) {
 		return ctx.Err()
 	}
 	return nil
 }
 
-// Load returns a file; fs.ErrNotExist where there is none.
+// Load returns the value of key, or fs.ErrNotExist.
 func (s *storage) Load(_ context.Context, key string) ([]byte, error) {
-	secret, ok := s.secrets()[acmePrefix+key]
+	secret, ok := s.allSecrets()[acmePrefix+key]
 	if !ok {
 		return nil, fs.ErrNotExist
 	}
-	text, err := s.open(acmePrefix+key, secret)
+	text, err := s.decryptSecret(acmePrefix+key, secret)
 	return []byte(text), err
 }
 
-// Delete forgets a file, or a folder with all that is in it.
+// Delete removes key and all keys below it.
 func (s *storage) Delete(ctx context.Context, key string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), writeLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()
-	for name := range s.secrets() {
+	for name := range s.allSecrets() {
 		if name == acmePrefix+key || strings.HasPrefix(name, acmePrefix+key+"/") {
-			if _, err := s.drop(ctx, name, fsm.Any); err != nil && !gone(err) {
+			if _, err := s.deleteSecret(ctx, name, fsm.Any); err != nil && !isGone(err) {
 				return err
 			}
 		}
@@ -61,4 +61,4 @@ func (s *storage) Delete(ctx context.Context, key string) error {
 	return nil
 }
 
-func (s *storage) secrets() map[string]spec.Secret { return s.cluster.State().Secrets }
+func (s *storage) allSecrets() map[string]spec.Secret { return s.cluster.State().Secrets }

@@ -7,49 +7,48 @@ import (
 	"meshnode/store/spec"
 )
 
-// table says which certificate a name has. It is immutable.
-type table struct {
-	names map[string]*pair // by a name, or one like *.example.com, or an IP address
-	rank  map[*pair]int    // of two that are good for a name, the one of the higher rank is served
-	rest  *pair            // for clients that name no host, where none is for the address that they came to; nil = there is no certificate
+// certTable maps host names to certificates. It is immutable.
+type certTable struct {
+	names    map[string]*keyPair // by host name, wildcard or IP address
+	rank     map[*keyPair]int    // the higher rank wins between an exact and a wildcard match
+	fallback *keyPair            // for clients without SNI; nil if the table is empty
 }
 
-// newTable returns the table of all pairs, the best ones last. Where several have one name it is the last one's.
-func newTable(pairs []*pair) *table {
-	t := &table{names: make(map[string]*pair)}
+// newCertTable indexes pairs, which must be sorted best last. If several cover a name, the last wins.
+func newCertTable(pairs []*keyPair) *certTable {
+	t := &certTable{names: make(map[string]*keyPair)}
 	for _, p := range pairs {
 		for _, name := range p.names {
 			t.names[name] = p
 		}
 	}
 	if len(pairs) > 0 {
-		t.rest = pairs[len(pairs)-1]
+		t.fallback = pairs[len(pairs)-1]
 	}
 	return t
 }
 
-// Certified reports whether there is a certificate for a host.
-func (t *Terminator) Certified(host string) bool {
-	return host != "" && t.table.Load().find(host, nil) != nil
+// HasCertificate reports whether there is a certificate for a host.
+func (t *Terminator) HasCertificate(host string) bool {
+	return host != "" && t.table.Load().findCert(host, nil) != nil
 }
 
-// find returns the certificate for a name; where the client gave none, that of the address that it came to, or the best one. nil = none.
-func (t *table) find(name string, local net.Addr) *pair {
+// findCert returns the certificate for name, or nil. For an empty name it tries the local IP address, then the fallback.
+func (t *certTable) findCert(name string, local net.Addr) *keyPair {
 	if name == "" {
 		if tcp, ok := local.(*net.TCPAddr); ok {
 			if p := t.names[tcp.AddrPort().Addr().Unmap().String()]; p != nil {
 				return p
 			}
 		}
-		return t.rest
+		return t.fallback
 	}
-	name = normal(name)
-	p, wide := t.names[name], t.names[spec.Wildcard(name)]
-	if p == nil || wide != nil && t.rank[wide] > t.rank[p] {
-		return wide
+	name = normalizeHost(name)
+	p, wildcard := t.names[name], t.names[spec.Wildcard(name)]
+	if p == nil || wildcard != nil && t.rank[wildcard] > t.rank[p] {
+		return wildcard
 	}
 	return p
 }
 
-// normal is a name as it is kept.
-func normal(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
+func normalizeHost(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }

@@ -20,54 +20,58 @@ import (
 	"meshnode/node/cluster/join"
 )
 
-// The protocols that clients are offered (ALPN). The request engine recognises HTTP/2 by its preface.
+// ALPN protocols offered to clients. The HTTP proxy recognizes HTTP/2 by its preface.
 const (
 	protocolHTTP2 = "h2"
 	protocolHTTP  = "http/1.1"
 )
 
-// ErrNoName says that a client asked for a name that there is no certificate for.
-var ErrNoName = errors.New("there is no certificate for the name")
+// ErrNoCertificate means that there is no certificate for the name that the client requested.
+var ErrNoCertificate = errors.New("there is no certificate for the name")
 
-// Terminator ends TLS of the clients of sites.
+// Terminator terminates TLS for sites and manages their certificates.
 type Terminator struct {
-	config          *tls.Config
-	table           atomic.Pointer[table]
-	known           atomic.Pointer[map[string]kept] // what Load has read last
-	loaded          loaded
-	asking          atomic.Pointer[asking]
-	vault           vault
-	log             hclog.Logger
-	roots           *x509.CertPool // by which the CA's own server is known; nil for those of the system
-	refused, outage pauses         // between orders that fail
-	silence         time.Duration  // after which the CA is taken for silent
-	environ         []string       // of the DNS hook
-	findAddresses   func(context.Context, []string) map[string][]netip.Addr
+	config                     *tls.Config
+	table                      atomic.Pointer[certTable]
+	certs                      atomic.Pointer[map[string]storedCert] // by secret name, as of the last Load
+	loaded                     loadState
+	clientCAs                  atomic.Pointer[clientCACache]
+	vault                      vault
+	log                        hclog.Logger
+	roots                      *x509.CertPool // verifies the CA's HTTPS server; nil means the system roots
+	hostBackoff, outageBackoff backoff
+	caTimeout                  time.Duration // per HTTP request
+	hookEnv                    []string
+	findAddresses              func(context.Context, []string) map[string][]netip.Addr
 }
 
-// Options are what New needs.
+// Options configures a Terminator.
 type Options struct {
 	Cluster *cluster.View
-	Keys    *join.Keyring // Keys seal what is kept; nil with -insecure, and then there are no certificates.
-	// Older names the living servers that are not known to read the newest form of the configuration.
-	Older   func(ctx context.Context) []string
-	Environ []string // Environ is the environment of the DNS hook.
-	Logger  hclog.Logger
+	Keys    *join.Keyring // Keys encrypts secrets. It is nil with -insecure, which disables certificates.
+	// OutdatedNodes lists the live nodes that are not known to support the latest configuration format.
+	OutdatedNodes func(ctx context.Context) []string
+	Environ       []string // Environ is the environment of the DNS hook.
+	Logger        hclog.Logger
 	// FindAddresses looks hosts up in DNS. Without it, a change of their records goes unnoticed.
 	FindAddresses func(ctx context.Context, hosts []string) map[string][]netip.Addr
 }
 
-// New returns a terminator without a certificate: every handshake fails until Run has found some.
-func New(o Options) *Terminator {
-	t := &Terminator{vault: vault{o.Cluster, o.Keys, o.Older}, log: o.Logger, environ: o.Environ, refused: pauses{firstRetry, lastRetry}, outage: pauses{firstRetry, lastOutageTry}, silence: answerTime}
-	t.findAddresses = o.FindAddresses
-	t.table.Store(&table{})
-	t.known.Store(&map[string]kept{})
-	t.config = &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{protocolHTTP2, protocolHTTP}, DynamicRecordSizingDisabled: true, GetCertificate: t.choose, GetConfigForClient: t.answers}
+// New returns a Terminator without certificates. Handshakes fail until Load or Run has found some.
+func New(opts Options) *Terminator {
+	t := &Terminator{vault: vault{opts.Cluster, opts.Keys, opts.OutdatedNodes}, log: opts.Logger, hookEnv: opts.Environ,
+		hostBackoff: backoff{minRetryDelay, maxRetryDelay}, outageBackoff: backoff{minRetryDelay, maxOutageDelay},
+		caTimeout: caRequestTimeout}
+	t.findAddresses = opts.FindAddresses
+	t.table.Store(&certTable{})
+	t.certs.Store(&map[string]storedCert{})
+	t.config = &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{protocolHTTP2, protocolHTTP},
+		DynamicRecordSizingDisabled: true, GetCertificate: t.getCertificate, GetConfigForClient: t.configForClient}
 	return t
 }
 
-// Handshake speaks TLS with a client until both can send, at most until ctx ends. On an error, which may be ErrChallenge, the caller closes raw. What is configured later does not touch the connection.
+// Handshake performs the server side of a TLS handshake, bounded by ctx. On any error, including ErrChallenge, the caller must close raw.
+// Later configuration changes do not affect the connection.
 func (t *Terminator) Handshake(ctx context.Context, raw *net.TCPConn) (*Conn, error) {
 	var r refusal
 	c := &Conn{tlsconn.Server(raw, nil, t.config)}
@@ -80,24 +84,23 @@ func (t *Terminator) Handshake(ctx context.Context, raw *net.TCPConn) (*Conn, er
 	return c, nil
 }
 
-// refusal is why a handshake was refused, where the TLS library's own error would not say it.
+// refusal carries the cause of a failed handshake through the context, since the error from crypto/tls omits it.
 type refusal struct{ err error }
 
 type refusalKey struct{}
 
-// choose finds the certificate for the name that a client asks for.
-func (t *Terminator) choose(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	if p := t.table.Load().find(hello.ServerName, hello.Conn.LocalAddr()); p != nil {
+func (t *Terminator) getCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	if p := t.table.Load().findCert(hello.ServerName, hello.Conn.LocalAddr()); p != nil {
 		return &p.cert, nil
 	}
 	if r, ok := hello.Context().Value(refusalKey{}).(*refusal); ok {
-		r.err = fmt.Errorf("%w %q", ErrNoName, hello.ServerName)
+		r.err = fmt.Errorf("%w %q", ErrNoCertificate, hello.ServerName)
 	}
-	return nil, nil // has the library answer unrecognized_name
+	return nil, nil // makes crypto/tls send unrecognized_name
 }
 
-// Conn is a client's connection after the handshake. Its socket can be taken away (Detach); then it turns bytes (Open, Seal, End) and does no input or output.
+// Conn is a client connection after the handshake. After Detach it only encrypts and decrypts, and does no I/O.
 type Conn struct{ *tlsconn.Conn }
 
-// ServerName is the name that the client asked for, in lower case; empty where it named none.
-func (c *Conn) ServerName() string { return normal(c.ConnectionState().ServerName) }
+// ServerName returns the client's lowercase SNI name, or "" if it sent none.
+func (c *Conn) ServerName() string { return normalizeHost(c.ConnectionState().ServerName) }

@@ -12,50 +12,50 @@ import (
 	"time"
 )
 
-// door is a listener on this host whose clients are handed to a terminator.
-type door struct {
+// testListener is a loopback listener that passes its connections to a TLS terminator.
+type testListener struct {
 	t    *testing.T
 	term *Terminator
-	l    *net.TCPListener
+	tcp  *net.TCPListener
 }
 
-func newDoor(t *testing.T, term *Terminator) *door {
+func newTestListener(t *testing.T, term *Terminator) *testListener {
 	t.Helper()
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	return &door{t, term, l}
+	return &testListener{t, term, l}
 }
 
-// connect has a client of that configuration connect, and returns both ends after the handshake.
-func (d *door) connect(config *tls.Config) (client *tls.Conn, server *Conn, clientErr, serverErr error) {
-	d.t.Helper()
+// connect dials with config and returns both ends after the handshake.
+func (ln *testListener) connect(config *tls.Config) (client *tls.Conn, server *Conn, clientErr, serverErr error) {
+	ln.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		raw, err := d.l.AcceptTCP()
+		raw, err := ln.tcp.AcceptTCP()
 		if err != nil {
 			serverErr = err
 			return
 		}
-		if server, serverErr = d.term.Handshake(ctx, raw); serverErr != nil {
+		if server, serverErr = ln.term.Handshake(ctx, raw); serverErr != nil {
 			raw.Close()
 		}
 	}()
-	raw, err := net.DialTCP("tcp", nil, d.l.Addr().(*net.TCPAddr))
+	raw, err := net.DialTCP("tcp", nil, ln.tcp.Addr().(*net.TCPAddr))
 	if err != nil {
-		d.t.Fatal(err)
+		ln.t.Fatal(err)
 	}
 	client = tls.Client(raw, config)
 	clientErr = client.HandshakeContext(ctx)
 	<-done
-	d.t.Cleanup(func() { client.Close() })
+	ln.t.Cleanup(func() { client.Close() })
 	if server != nil {
-		d.t.Cleanup(func() { server.Close() })
+		ln.t.Cleanup(func() { server.Close() })
 	}
 	return client, server, clientErr, serverErr
 }
@@ -63,28 +63,30 @@ func (d *door) connect(config *tls.Config) (client *tls.Conn, server *Conn, clie
 func TestHandshake(t *testing.T) {
 	root := newRoot(t)
 	term := New(Options{})
-	term.table.Store(newTable([]*pair{root.pair("shop.example.com", "127.0.0.1"), root.pair("*.example.com")}))
-	d := newDoor(t, term)
+	term.table.Store(newCertTable([]*keyPair{root.pair("shop.example.com", "127.0.0.1"), root.pair("*.example.com")}))
+	ln := newTestListener(t, term)
 	for name, c := range map[string]struct {
-		host    string
-		protos  []string
-		max     uint16
-		refused string // part of the client's error
-		own     error  // ours
+		host      string
+		protos    []string
+		max       uint16
+		refused   string // part of the client's error
+		serverErr error
 	}{
 		"exact":                   {host: "shop.example.com", protos: []string{"h2", "http/1.1"}},
 		"wildcard":                {host: "Other.Example.com"},
 		"no name":                 {host: "127.0.0.1"},
-		"two labels of a pattern": {host: "a.b.example.com", refused: "unrecognized name", own: ErrNoName},
-		"unknown":                 {host: "example.net", refused: "unrecognized name", own: ErrNoName},
+		"two labels of a pattern": {host: "a.b.example.com", refused: "unrecognized name", serverErr: ErrNoCertificate},
+		"unknown":                 {host: "example.net", refused: "unrecognized name", serverErr: ErrNoCertificate},
 		"HTTP/2 alone":            {host: "shop.example.com", protos: []string{"h2"}},
 		"HTTP/3 alone":            {host: "shop.example.com", protos: []string{"h3"}, refused: "no application protocol"},
 		"TLS 1.2":                 {host: "shop.example.com", max: tls.VersionTLS12},
 		"TLS 1.1":                 {host: "shop.example.com", max: tls.VersionTLS11, refused: "protocol version"},
 	} {
-		client, server, cerr, serr := d.connect(&tls.Config{ServerName: c.host, RootCAs: root.pool(), NextProtos: c.protos, MinVersion: tls.VersionTLS10, MaxVersion: c.max})
+		client, server, cerr, serr := ln.connect(&tls.Config{ServerName: c.host, RootCAs: root.pool(), NextProtos: c.protos,
+			MinVersion: tls.VersionTLS10, MaxVersion: c.max})
 		if c.refused != "" {
-			if cerr == nil || serr == nil || !strings.Contains(cerr.Error(), c.refused) || c.own != nil && !errors.Is(serr, c.own) {
+			if cerr == nil || serr == nil || !strings.Contains(cerr.Error(), c.refused) ||
+				c.serverErr != nil && !errors.Is(serr, c.serverErr) {
 				t.Errorf("%s: %v; %v", name, cerr, serr)
 			}
 			continue
@@ -109,14 +111,14 @@ func TestHandshake(t *testing.T) {
 func TestNewTableDisturbsNobody(t *testing.T) {
 	root, next := newRoot(t), newRoot(t)
 	term := New(Options{})
-	term.table.Store(newTable([]*pair{root.pair("shop.example.com")}))
-	d := newDoor(t, term)
-	client, server, cerr, serr := d.connect(&tls.Config{ServerName: "shop.example.com", RootCAs: root.pool()})
+	term.table.Store(newCertTable([]*keyPair{root.pair("shop.example.com")}))
+	ln := newTestListener(t, term)
+	client, server, cerr, serr := ln.connect(&tls.Config{ServerName: "shop.example.com", RootCAs: root.pool()})
 	if cerr != nil || serr != nil {
 		t.Fatal(cerr, serr)
 	}
-	term.table.Store(newTable([]*pair{next.pair("shop.example.com")}))
-	if _, _, cerr, serr := d.connect(&tls.Config{ServerName: "shop.example.com", RootCAs: next.pool()}); cerr != nil || serr != nil {
+	term.table.Store(newCertTable([]*keyPair{next.pair("shop.example.com")}))
+	if _, _, cerr, serr := ln.connect(&tls.Config{ServerName: "shop.example.com", RootCAs: next.pool()}); cerr != nil || serr != nil {
 		t.Errorf("the new certificate is not served: %v; %v", cerr, serr)
 	}
 	if _, err := client.Write([]byte("still here")); err != nil {
@@ -131,8 +133,8 @@ func TestNewTableDisturbsNobody(t *testing.T) {
 func TestDetachedClient(t *testing.T) {
 	root := newRoot(t)
 	term := New(Options{})
-	term.table.Store(newTable([]*pair{root.pair("shop.example.com")}))
-	client, server, cerr, serr := newDoor(t, term).connect(&tls.Config{ServerName: "shop.example.com", RootCAs: root.pool()})
+	term.table.Store(newCertTable([]*keyPair{root.pair("shop.example.com")}))
+	client, server, cerr, serr := newTestListener(t, term).connect(&tls.Config{ServerName: "shop.example.com", RootCAs: root.pool()})
 	if cerr != nil || serr != nil {
 		t.Fatal(cerr, serr)
 	}

@@ -12,34 +12,34 @@ import (
 	"meshnode/store/spec"
 )
 
-// ticketsName is the secret that holds the keys of session tickets, the newest first, one a line.
-const ticketsName = "tickets"
+// ticketsSecret names the secret that holds the session ticket keys, one per line, newest first.
+const ticketsSecret = "tickets"
 
 const (
-	ticketEvery = 24 * time.Hour // how often there is a new key
-	ticketsKept = 8              // keys: clients may come back with a ticket for seven days (RFC 8446, 4.6.1)
-	ticketBytes = 32             // the size of one
-	taskRetry   = time.Minute    // when the leader tries again what failed
-	taskStart   = 100 * time.Millisecond
+	rotateInterval     = 24 * time.Hour
+	maxTicketKeys      = 8 // a ticket may be used for seven days (RFC 8446, 4.6.1)
+	ticketKeySize      = 32
+	taskRetryDelay     = time.Minute
+	memberPollInterval = 100 * time.Millisecond
 )
 
-// Tasks run while this server leads.
+// Tasks returns the tasks to run while this node is the leader.
 func (t *Terminator) Tasks() []store.LeaderTask {
-	return []store.LeaderTask{t.keepTickets, t.keepOrders}
+	return []store.LeaderTask{t.manageTicketKeys, t.manageCerts}
 }
 
-// ready waits until this server has members, which is the last that a leader's task needs. It is false when ctx ends.
-func (t *Terminator) ready(ctx context.Context) bool {
+// waitForMembers waits for the member list, the last prerequisite of a leader task. It returns false if ctx is done first.
+func (t *Terminator) waitForMembers(ctx context.Context) bool {
 	for t.vault.cluster.Members() == nil {
-		if !pause(ctx, nil, taskStart) {
+		if !sleepOrChange(ctx, nil, memberPollInterval) {
 			return false
 		}
 	}
 	return true
 }
 
-// pause waits for a change, or for so long; it is false when ctx or the store ends.
-func pause(ctx context.Context, changes <-chan *spec.Cluster, d time.Duration) bool {
+// sleepOrChange waits for d or for a value on changes, which may be nil. It returns false if ctx is done or changes is closed.
+func sleepOrChange(ctx context.Context, changes <-chan *spec.Cluster, d time.Duration) bool {
 	timer, open := time.NewTimer(d), true
 	defer timer.Stop()
 	select {
@@ -50,66 +50,66 @@ func pause(ctx context.Context, changes <-chan *spec.Cluster, d time.Duration) b
 	return open && ctx.Err() == nil
 }
 
-// keepTickets is the leader's task: the servers share the keys of session tickets, so that a client resumes at any of them, and there is a new one each day.
-func (t *Terminator) keepTickets(ctx context.Context, s *store.Store) {
-	if !t.ready(ctx) {
+// manageTicketKeys is the leader task that rotates the session ticket keys daily. All servers share them, so clients can resume anywhere.
+func (t *Terminator) manageTicketKeys(ctx context.Context, s *store.Store) {
+	if !t.waitForMembers(ctx) {
 		return
 	}
 	changes := s.Watch(ctx)
 	for {
-		wait := ticketEvery
-		if c := s.State(); served(c) {
+		wait := rotateInterval
+		if c := s.State(); needsTicketKeys(c) {
 			var err error
-			if wait, err = t.renewTickets(ctx, c.Secrets[ticketsName]); err != nil && ctx.Err() == nil {
+			if wait, err = t.rotateTicketKeys(ctx, c.Secrets[ticketsSecret]); err != nil && ctx.Err() == nil {
 				t.log.Warn("clients resume with the old keys of session tickets for now", "err", err)
 			}
 		}
-		if !pause(ctx, changes, wait) {
+		if !sleepOrChange(ctx, changes, wait) {
 			return
 		}
 	}
 }
 
-// served reports whether there is a certificate: without one there is nobody to resume.
-func served(c *spec.Cluster) bool {
+// needsTicketKeys takes any other secret as a sign that certificates are in use. Without one there are no sessions to resume.
+func needsTicketKeys(c *spec.Cluster) bool {
 	for name := range c.Secrets {
-		if name != ticketsName {
+		if name != ticketsSecret {
 			return true
 		}
 	}
 	return false
 }
 
-// renewTickets puts a new key before the others when it is time, and returns when to look again.
-func (t *Terminator) renewTickets(ctx context.Context, s spec.Secret) (time.Duration, error) {
+// rotateTicketKeys prepends a new key if one is due, and returns the delay until the next check.
+func (t *Terminator) rotateTicketKeys(ctx context.Context, s spec.Secret) (time.Duration, error) {
 	age := time.Since(time.Unix(s.Time, 0))
-	if age < ticketEvery && age > -ticketEvery { // one of the far future was made by a clock that was wrong
-		return max(ticketEvery-age, time.Second), nil
+	if age < rotateInterval && age > -rotateInterval { // a timestamp far in the future came from a wrong clock
+		return max(rotateInterval-age, time.Second), nil
 	}
-	key := make([]byte, ticketBytes)
+	key := make([]byte, ticketKeySize)
 	if _, err := rand.Read(key); err != nil {
-		return taskRetry, err
+		return taskRetryDelay, err
 	}
 	lines := []string{base64.StdEncoding.EncodeToString(key)}
-	if old, err := t.vault.open(ticketsName, s); err == nil { // else they are lost, and clients make a whole handshake
+	if old, err := t.vault.decryptSecret(ticketsSecret, s); err == nil { // otherwise the old keys are lost and clients do a full handshake
 		lines = append(lines, strings.Split(old, "\n")...)
 	}
-	_, err := t.vault.put(ctx, ticketsName, strings.Join(lines[:min(len(lines), ticketsKept)], "\n"), s.Modified)
+	_, err := t.vault.putSecret(ctx, ticketsSecret, strings.Join(lines[:min(len(lines), maxTicketKeys)], "\n"), s.Modified)
 	if err != nil {
-		return taskRetry, err
+		return taskRetryDelay, err
 	}
-	return ticketEvery, nil
+	return rotateInterval, nil
 }
 
-// useTickets has tickets made with the first of the keys in a text, and taken with all of them.
-func (t *Terminator) useTickets(text string) error {
-	var keys [][ticketBytes]byte
+// setTicketKeys installs the keys in text. The first encrypts new tickets, and all of them decrypt.
+func (t *Terminator) setTicketKeys(text string) error {
+	var keys [][ticketKeySize]byte
 	for line := range strings.SplitSeq(text, "\n") {
 		key, err := base64.StdEncoding.DecodeString(line)
-		if err != nil || len(key) != ticketBytes {
+		if err != nil || len(key) != ticketKeySize {
 			return errors.New("a key of session tickets is malformed")
 		}
-		keys = append(keys, [ticketBytes]byte(key))
+		keys = append(keys, [ticketKeySize]byte(key))
 	}
 	t.config.SetSessionTicketKeys(keys)
 	return nil

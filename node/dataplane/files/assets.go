@@ -14,27 +14,26 @@ import (
 	"meshnode/node/secrets/secretfile"
 )
 
-// Assets are the hashed files of sites' other releases.
+// Assets provides the content-hashed files of a site's other releases, which pages still open in browsers may request.
 type Assets interface {
-	// Look reports whether an app's asset may have to answer for a path, as it stands in a request. It does not wait.
-	// folder is the bundle whose root lacks the path, or empty.
-	Look(app, folder string, path []byte) bool
-	// Idle returns a flag that is true while an app has only one release. A site without a root need not call Look then.
+	// MayServe reports without blocking whether an asset may match the URL-encoded path. bundle, if set, is the release that lacks it.
+	MayServe(app, bundle string, path []byte) bool
+	// Idle returns a flag that is true while an app has only one release. A site without a root can then skip MayServe.
 	Idle(app string) *atomic.Bool
-	// Find reports whether one must answer, and can. It waits within a limit.
-	Find(app, folder, path string) bool
+	// Find reports whether an asset should and can be served for path. It may block for a limited time.
+	Find(app, bundle, path string) bool
 	// Open opens an asset by its decoded path. It fails with fs.ErrNotExist if there is none.
 	Open(ctx context.Context, app, path string) (Asset, error)
 }
 
 // Asset is an open file of a release.
 type Asset struct {
-	Content *io.SectionReader
-	Tag     string // without quotation marks
-	Caching string // its Cache-Control; may be empty
+	Content      *io.SectionReader
+	ETag         string // unquoted
+	CacheControl string // may be empty
 }
 
-// IsPageCode reports whether a name is that of a script, a style or a font. A page breaks if it gets HTML in their place.
+// IsPageCode reports whether name is a script, stylesheet or font. A page breaks if it receives HTML in their place.
 func IsPageCode(name string) bool {
 	switch strings.ToLower(path.Ext(name)) {
 	case ".js", ".mjs", ".cjs", ".wasm", ".css", ".woff", ".woff2", ".ttf", ".otf", ".eot":
@@ -43,8 +42,7 @@ func IsPageCode(name string) bool {
 	return false
 }
 
-// asksForPageCode reports whether a request is for a script, a style or a font, by its name or by what the browser says.
-func asksForPageCode(r *http.Request) bool {
+func isPageCodeRequest(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Dest") {
 	case "script", "style", "font", "worker", "sharedworker", "serviceworker":
 		return true
@@ -56,8 +54,7 @@ func acceptsHTML(r *http.Request) bool {
 	return strings.Contains(strings.ToLower(strings.Join(r.Header.Values("Accept"), ",")), "text/html")
 }
 
-// openAsset refuses the files with secrets that root refuses.
-func openAsset(ctx context.Context, s Source, name string) (Asset, error) {
+func openPublicAsset(ctx context.Context, s Source, name string) (Asset, error) {
 	asset, err := s.Assets.Open(ctx, s.App, name)
 	if err != nil || asset.Content.Size() > secretfile.SizeLimit(name) {
 		return asset, err
@@ -70,7 +67,7 @@ func openAsset(ctx context.Context, s Source, name string) (Asset, error) {
 }
 
 func serveAsset(w http.ResponseWriter, r *http.Request, s Source) {
-	asset, err := openAsset(r.Context(), s, r.URL.Path)
+	asset, err := openPublicAsset(r.Context(), s, r.URL.Path)
 	if err != nil {
 		w.Header().Set("Cache-Control", "no-store")
 		if errors.Is(err, fs.ErrNotExist) {
@@ -80,10 +77,10 @@ func serveAsset(w http.ResponseWriter, r *http.Request, s Source) {
 		http.Error(w, "this file is not on this server, and no other one has sent it", http.StatusServiceUnavailable)
 		return
 	}
-	w.Header().Set("Etag", `"`+asset.Tag+`"`)
-	w.Header().Set("Content-Type", TypeOf(r.URL.Path))
-	if asset.Caching != "" {
-		w.Header().Set("Cache-Control", asset.Caching)
+	w.Header().Set("Etag", `"`+asset.ETag+`"`)
+	w.Header().Set("Content-Type", ContentType(r.URL.Path))
+	if asset.CacheControl != "" {
+		w.Header().Set("Cache-Control", asset.CacheControl)
 	}
 	normalizeConditions(r.Header, time.Now())
 	normalizeRange(r, asset.Content.Size())

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// fixedAssets has the files of the app web by path.
+// fixedAssets serves the assets of the app web from a map of path to contents.
 type fixedAssets struct {
 	Assets
 	files map[string]string
@@ -27,16 +27,16 @@ func (a fixedAssets) Open(_ context.Context, app, path string) (Asset, error) {
 	case !ok || app != "web":
 		return Asset{}, fs.ErrNotExist
 	}
-	return Asset{Content: io.NewSectionReader(strings.NewReader(text), 0, int64(len(text))), Tag: "tag", Caching: "immutable"}, nil
+	return Asset{Content: io.NewSectionReader(strings.NewReader(text), 0, int64(len(text))), ETag: "tag", CacheControl: "immutable"}, nil
 }
 
 func fetchFrom(s Source, method, path string, h http.Header) *httptest.ResponseRecorder {
-	ctx := context.WithValue(context.Background(), folderKey{}, s)
+	ctx := context.WithValue(context.Background(), sourceKey{}, s)
 	w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, method, path, nil)
 	if h != nil {
 		r.Header = h.Clone()
 	}
-	serve(w, r)
+	handleRequest(w, r)
 	return w
 }
 
@@ -71,7 +71,8 @@ func TestAssetsAnswerForMissingFiles(t *testing.T) {
 	if got := fetchFrom(s, http.MethodGet, "/own.pem", nil).Code; got != http.StatusNotFound {
 		t.Errorf("private file of the root: got %d, want 404", got)
 	}
-	if h := fetchFrom(s, http.MethodGet, "/old.js", nil).Header(); h.Get("Etag") != `"tag"` || h.Get("Content-Type") != TypeOf("a.js") {
+	if h := fetchFrom(s, http.MethodGet, "/old.js", nil).Header(); h.Get("Etag") != `"tag"` ||
+		h.Get("Content-Type") != ContentType("a.js") {
 		t.Errorf("got %v, want the asset's tag and type", h)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// normalizeConditions rewrites the conditions of a request where http.ServeContent would read them otherwise than RFC 9110, 13.1.
+// normalizeConditions rewrites conditional headers where http.ServeContent deviates from RFC 9110, 13.1.
 func normalizeConditions(h http.Header, now time.Time) {
 	for _, name := range [...]string{"If-Match", "If-None-Match"} {
 		if lines := h[name]; len(lines) > 1 || len(lines) == 1 && lines[0] == "" {
-			// ServeContent reads only the first line, and takes an empty list for no condition.
+			// ServeContent reads only the first line, and treats an empty list as no condition.
 			h.Set(name, strings.Join(lines, ",")+",")
 		}
 	}
@@ -28,8 +28,7 @@ func normalizeConditions(h http.Header, now time.Time) {
 	}
 }
 
-// expandYear gives a date in the format of RFC 850 the latest century that puts it at most 50 years ahead (RFC 9110, 5.6.7).
-// Package time has a fixed turning point, 1969. Other values are returned as they are.
+// expandYear puts an RFC 850 date in the latest century at most 50 years ahead (RFC 9110, 5.6.7); package time always pivots at 1969.
 func expandYear(value string, now time.Time) string {
 	if !strings.Contains(value, "day, ") {
 		return value
@@ -58,11 +57,11 @@ func normalizeRange(r *http.Request, size int64) {
 		return
 	}
 	ranges := strings.Split(set, ",")
-	for i, one := range ranges {
-		first, last, ok := strings.Cut(strings.TrimSpace(one), "-")
+	for i, byteRange := range ranges {
+		first, last, ok := strings.Cut(strings.TrimSpace(byteRange), "-")
 		switch {
 		case !ok:
-		case first == "" && last != "" && strings.Trim(last, "0") == "": // a suffix of no bytes cannot be satisfied
+		case first == "" && last != "" && strings.Trim(last, "0") == "": // a zero-length suffix is unsatisfiable
 			ranges[i] = strconv.FormatInt(size, 10) + "-"
 		default:
 			ranges[i] = clampPosition(first) + "-" + clampPosition(last)
@@ -71,7 +70,7 @@ func normalizeRange(r *http.Request, size int64) {
 	r.Header.Set("Range", "bytes="+strings.Join(ranges, ","))
 }
 
-// clampPosition replaces a number beyond int64 by the largest one, which is behind the end of any file too (RFC 9110, 14.1.2).
+// clampPosition limits a number to math.MaxInt64, which is still past the end of any file (RFC 9110, 14.1.2).
 func clampPosition(digits string) string {
 	if n, _ := strconv.ParseUint(digits, 10, 63); n == math.MaxInt64 && strings.Trim(digits, "0123456789") == "" {
 		return strconv.FormatUint(n, 10)

@@ -17,108 +17,102 @@ import (
 	"meshnode/node/secrets/secretfile"
 )
 
-// content is what is known of a file's bytes. Builds with fixed times change them, and neither time nor size.
-type content struct {
-	tag     string // without quotation marks
-	text    bool   // all of it is UTF-8
-	private bool   // it must not be served
+// contentInfo is derived from a file's bytes, because builds with fixed timestamps can change them without changing mtime or size.
+type contentInfo struct {
+	etag    string // unquoted
+	isUTF8  bool
+	private bool // must not be served
 }
 
-// contents caches the files that were served last, by what changes whenever a file does.
-type contents struct {
-	mu    sync.Mutex
-	known map[change]content
+type contentCache struct {
+	mu      sync.Mutex
+	entries map[fileVersion]contentInfo
 }
 
-// change tells one state of a file from another.
-type change struct {
+type fileVersion struct {
 	device, inode uint64
 	size          int64
-	at            unix.Timespec // when its bytes, or what the system knows of it, changed last
-	name          string        // the same bytes may be private under another name
+	ctime         unix.Timespec
+	name          string // the same bytes may be private under another name
 }
 
-// Bounds of looking into files.
 const (
-	contentMost  = 4096                // files that are remembered (count)
-	contentBytes = secretfile.MaxBytes // of a larger file size and time are its tag
+	maxCacheEntries = 4096
+	maxHashedBytes  = secretfile.MaxBytes // larger files get an ETag from mtime and size
 )
 
-// of looks into a file, once as long as it stays the same.
-func (c *contents) of(f file) (content, error) {
-	if f.Size > contentBytes {
-		return content{tag: fmt.Sprintf("%x-%x", f.Modified.UnixNano(), f.Size), text: true}, nil
+func (c *contentCache) inspectFile(f file) (contentInfo, error) {
+	if f.Size > maxHashedBytes {
+		return contentInfo{etag: fmt.Sprintf("%x-%x", f.Modified.UnixNano(), f.Size), isUTF8: true}, nil
 	}
 	st, err := f.Stat()
 	if err != nil {
-		return content{}, err
+		return contentInfo{}, err
 	}
-	key := change{uint64(st.Dev), st.Ino, st.Size, st.Ctim, f.name}
+	key := fileVersion{uint64(st.Dev), st.Ino, st.Size, st.Ctim, f.name}
 	c.mu.Lock()
-	known, ok := c.known[key]
+	info, ok := c.entries[key]
 	c.mu.Unlock()
 	if ok {
-		return known, nil
+		return info, nil
 	}
-	bytes, err := io.ReadAll(io.LimitReader(f, contentBytes))
-	if _, back := f.Seek(0, io.SeekStart); err != nil || back != nil {
-		return content{}, errors.Join(err, back)
+	data, err := io.ReadAll(io.LimitReader(f, maxHashedBytes))
+	if _, seekErr := f.Seek(0, io.SeekStart); err != nil || seekErr != nil {
+		return contentInfo{}, errors.Join(err, seekErr)
 	}
-	sum := sha256.Sum256(bytes)
-	known = content{tag: hex.EncodeToString(sum[:12]), text: utf8.Valid(bytes), private: secretfile.IsPrivate(f.name, bytes)}
+	sum := sha256.Sum256(data)
+	info = contentInfo{etag: hex.EncodeToString(sum[:12]), isUTF8: utf8.Valid(data), private: secretfile.IsPrivate(f.name, data)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.known == nil || len(c.known) >= contentMost {
-		c.known = make(map[change]content)
+	if c.entries == nil || len(c.entries) >= maxCacheEntries {
+		c.entries = make(map[fileVersion]contentInfo)
 	}
-	c.known[key] = known
-	return known, nil
+	c.entries[key] = info
+	return info, nil
 }
 
-// typeOf is the type of a file by its name: the same on every server, whatever else is installed there. Texts that are no UTF-8 name their encoding themselves.
-func typeOf(name string, has content) string {
-	kind := kindOf(strings.ToLower(strings.TrimPrefix(path.Ext(name), ".")))
-	if kind == "" && path.Ext(name) != "" {
+// contentType uses a built-in table, so that all servers agree. Text that is not UTF-8 must declare its own charset.
+func contentType(name string, info contentInfo) string {
+	mediaType := lookupMediaType(strings.ToLower(strings.TrimPrefix(path.Ext(name), ".")))
+	if mediaType == "" && path.Ext(name) != "" {
 		return "application/octet-stream"
 	}
-	if has.text && (strings.HasPrefix(kind, "text/") || kind == "application/json" || kind == "image/svg+xml") {
-		kind += "; charset=utf-8"
+	if info.isUTF8 && (strings.HasPrefix(mediaType, "text/") || mediaType == "application/json" || mediaType == "image/svg+xml") {
+		mediaType += "; charset=utf-8"
 	}
-	return kind
+	return mediaType
 }
 
-// TypeOf is the type of a page by its name.
-func TypeOf(name string) string { return typeOf(name, content{text: true}) }
+// ContentType returns the Content-Type for a file name, assuming that text is UTF-8.
+func ContentType(name string) string { return contentType(name, contentInfo{isUTF8: true}) }
 
-// head says what a client, and caches between, are to know of a file.
-func (f file) head(h http.Header, has content) {
-	h.Set("Etag", `"`+has.tag+`"`)
-	if kind := typeOf(f.name, has); kind != "" {
-		h.Set("Content-Type", kind)
+func (f file) setHeaders(h http.Header, info contentInfo) {
+	h.Set("Etag", `"`+info.etag+`"`)
+	if mediaType := contentType(f.name, info); mediaType != "" {
+		h.Set("Content-Type", mediaType)
 	}
-	if strings.HasPrefix(h.Get("Content-Type"), "text/html") && h.Get("Cache-Control") == "" { // the next release names other scripts
+	if strings.HasPrefix(h.Get("Content-Type"), "text/html") && h.Get("Cache-Control") == "" { // the next release links to other scripts
 		h.Set("Cache-Control", "no-cache")
 	}
 }
 
-// kindOf is the media type of an ending; empty where it is not known.
-func kindOf(ending string) string {
-	if ending == "" {
+func lookupMediaType(ext string) string {
+	if ext == "" {
 		return ""
 	}
-	for line := range strings.Lines(types) {
-		kind, endings, _ := strings.Cut(strings.TrimSpace(line), " ")
-		for one := range strings.SplitSeq(endings, " ") {
-			if one == ending {
-				return kind
+	for line := range strings.Lines(mediaTypes) {
+		mediaType, exts, _ := strings.Cut(strings.TrimSpace(line), " ")
+		for candidate := range strings.SplitSeq(exts, " ") {
+			if candidate == ext {
+				return mediaType
 			}
 		}
 	}
 	return ""
 }
 
-// types are the media types of files as IANA has them, with the endings of each.
-const types = `text/html html htm shtml
+// mediaTypes lists one IANA media type per line, followed by its extensions.
+const mediaTypes = `text/html html htm shtml
 text/css css
 text/plain txt log text conf ini
 text/markdown md markdown

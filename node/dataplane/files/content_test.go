@@ -10,22 +10,23 @@ import (
 	"time"
 )
 
-// A build with fixed times changes a file, and neither its time nor its size. Clients are told, ask again for pages after a release, and get types that hang on nothing else.
+// The ETag changes with a file's contents even if its time and size do not, as in builds with fixed times. Pages must be revalidated, and
+// the media type depends only on the file's extension.
 func TestContentsOfFiles(t *testing.T) {
 	dir := t.TempDir()
-	then := time.Unix(499162500, 0)
+	modTime := time.Unix(499162500, 0)
 	write := func(name, text string) {
 		t.Helper()
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Chtimes(path, then, then); err != nil {
+		if err := os.Chtimes(path, modTime, modTime); err != nil {
 			t.Fatal(err)
 		}
 	}
 	s := Site{Root: dir}
-	if err := s.open(nil); err != nil {
+	if err := s.openFolder(nil); err != nil {
 		t.Fatal(err)
 	}
 	get := func(path, tag string) *http.Response {

@@ -1,15 +1,14 @@
-// Package files answers requests with the files of a site: the ones that its app would serve with a library, and the node serves without waking a worker.
+// Package files serves a site's static files from the node, without involving a worker.
 //
-// It speaks HTTP on connections that it makes itself, so that an engine for requests has it as one more worker. Files are read with the rights of the app's user
-// (package rights), links are followed. Names that begin with a dot are not served, but for .well-known, nor are files with secrets (package secretfile).
+// It serves HTTP over socket pairs, so the HTTP engine can treat it as another worker. Files are read as the app's user (package rights),
+// and symlinks are followed. Dotfiles other than .well-known, and files with secrets (package secretfile), are never served.
 //
-// A disk may hang. Folder.Look never waits for it, the rest is called by goroutines that only requests for the same site wait for.
+// A disk may hang. Folder.Peek never waits for the disk, and other calls delay only requests for the same site.
 //
-// Concurrency: all methods of Server, Folder and Page may be called by several goroutines.
+// Concurrency: Server, Folder and Page are safe for concurrent use.
 //
-// Errors: what cannot be read is answered with a status.
+// Errors: read errors become HTTP statuses.
 //
-// Files in reading order: server.go (for an engine), folder.go (which file a path means), content.go (what is known of its bytes),
-// answer.go, assets.go (files of other releases), imported.go (files that app files take secrets from),
-// site.go (a server of its own), listing.go, pages.go (single files).
+// Read server.go, folder.go (path resolution), content.go (ETags, media types), response.go, assets.go (files of other releases),
+// imported.go (imported secrets), site.go (standalone server), listing.go and pages.go (error pages).
 package files

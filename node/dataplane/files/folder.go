@@ -15,129 +15,126 @@ import (
 	"meshnode/node/secrets/secretfile"
 )
 
-// index is the file that a folder is answered with.
-const index = "index.html"
+const indexFile = "index.html"
 
-// Folder is the files of a site.
+// Folder is the root folder of a site's static files.
 type Folder struct {
-	root string
-	user *rights.User
-	tree *rights.Tree
-	late atomic.Int32 // looks that the disk has not answered in time (count)
+	root    string
+	user    *rights.User
+	tree    *rights.Tree
+	stalled atomic.Int32 // lookups that timed out and still wait for the disk
 
-	contents contents
-	imports  imports
+	contents contentCache
+	imports  importCache
 }
 
-// NewFolder returns the files below the absolute path root, as a user may read them; nil = the user of this process.
+// NewFolder returns the folder at the absolute path root, read as user. A nil user means the user of this process.
 func NewFolder(root string, user *rights.User) *Folder {
 	return &Folder{root: root, user: user, tree: rights.NewTree(root, user)}
 }
 
-// Is reports whether the folder is the one that NewFolder would return.
+// Is reports whether the folder has this root and user. d may be nil.
 func (d *Folder) Is(root string, user *rights.User) bool {
-	return d != nil && d.root == root && d.user.Same(user)
+	return d != nil && d.root == root && d.user.Equal(user)
 }
 
-// within is where a path leads in the folder; ok is false for what is never served.
-func within(asked string) (name string, ok bool) {
-	if strings.ContainsRune(asked, 0) {
+// cleanPath normalizes a decoded request path. ok is false for paths that are never served.
+func cleanPath(urlPath string) (name string, ok bool) {
+	if strings.ContainsRune(urlPath, 0) {
 		return "", false
 	}
-	clean := path.Clean("/" + asked)
+	clean := path.Clean("/" + urlPath)
 	for part := range strings.SplitSeq(clean, "/") {
 		if strings.HasPrefix(part, ".") && part != ".well-known" {
 			return "", false
 		}
 	}
-	return clean, secretfile.Named(clean) != secretfile.Secret
+	return clean, secretfile.ClassifyName(clean) != secretfile.Secret
 }
 
-// pageEnding is that of pages which are asked for without it, as generators of static sites link them.
-const pageEnding = ".html"
+// pageExt is tried for paths without an extension, because static site generators link to pages that way.
+const pageExt = ".html"
 
-// isPage reports whether a path may mean a page without its ending.
-func isPage(clean string) bool { return clean != "/" && path.Ext(clean) == "" }
+func isExtensionless(clean string) bool { return clean != "/" && path.Ext(clean) == "" }
 
-// Look reports whether there is a file for the path of a request, as it stands there. It never waits for the disk: sure is false where that must tell.
-func (d *Folder) Look(asked string) (has, sure bool) { return d.has(asked, rights.Peek) }
+// Peek reports whether a file exists for a URL-encoded path, without blocking. certain is false if that requires disk access.
+func (d *Folder) Peek(urlPath string) (exists, certain bool) { return d.hasFile(urlPath, rights.Peek) }
 
-func (d *Folder) has(asked string, look func(string) rights.Kind) (has, sure bool) {
-	decoded, err := url.PathUnescape(asked)
+func (d *Folder) hasFile(urlPath string, stat func(string) rights.Kind) (exists, certain bool) {
+	decoded, err := url.PathUnescape(urlPath)
 	if err != nil {
 		return false, true
 	}
-	clean, ok := within(decoded)
+	clean, ok := cleanPath(decoded)
 	if !ok {
 		return false, true
 	}
 	name := filepath.Join(d.root, filepath.FromSlash(clean))
-	kind := look(name)
+	kind := stat(name)
 	if kind == rights.Directory {
-		kind = look(filepath.Join(name, index))
+		kind = stat(filepath.Join(name, indexFile))
 	}
-	if kind == rights.Absent && isPage(clean) {
-		kind = look(name + pageEnding)
+	if kind == rights.Absent && isExtensionless(clean) {
+		kind = stat(name + pageExt)
 	}
 	return kind == rights.Regular, kind != rights.Unknown
 }
 
-// findLimit is how long a request waits for the disk until the app answers it.
-const findLimit = time.Second
+// findTimeout is how long a request waits for the disk before it goes to the app instead.
+const findTimeout = time.Second
 
-// Find reports whether there is a file for the path of a request. Where the disk does not answer in time, the answer is no, and at once until it does.
-func (d *Folder) Find(asked string) bool {
-	if d.late.Load() > 0 {
+// Find is like Peek, but waits for the disk. After a timeout, all calls return false immediately until the disk responds.
+func (d *Folder) Find(urlPath string) bool {
+	if d.stalled.Load() > 0 {
 		return false
 	}
 	found := make(chan bool, 1)
-	go func() { // it ends when the disk answers
-		has, _ := d.has(asked, d.tree.Look)
-		found <- has
+	go func() { // exits when the disk responds
+		exists, _ := d.hasFile(urlPath, d.tree.StatKind)
+		found <- exists
 	}()
-	t := time.NewTimer(findLimit)
+	t := time.NewTimer(findTimeout)
 	defer t.Stop()
 	select {
-	case has := <-found:
-		return has
+	case exists := <-found:
+		return exists
 	case <-t.C:
 	}
-	d.late.Add(1)
+	d.stalled.Add(1)
 	go func() {
 		<-found
-		d.late.Add(-1)
+		d.stalled.Add(-1)
 	}()
 	return false
 }
 
-// file is a file of a site that is open.
 type file struct {
 	*rights.File
 	name    string
-	index   bool // it is the index of a folder
-	content content
+	isIndex bool // the request named its folder
+	content contentInfo
 }
 
-// open opens the file that a path means.
-func (d *Folder) open(asked string) (file, error) {
-	clean, ok := within(asked)
+// openFile opens the file for a decoded request path. Private files are reported as missing.
+func (d *Folder) openFile(urlPath string) (file, error) {
+	clean, ok := cleanPath(urlPath)
 	if !ok {
 		return file{}, fs.ErrNotExist
 	}
 	f := file{name: clean}
 	var err error
 	if f.File, err = d.tree.Open(f.name); errors.Is(err, rights.ErrFolder) {
-		f.name, f.index = path.Join(f.name, index), true
+		f.name, f.isIndex = path.Join(f.name, indexFile), true
 		f.File, err = d.tree.Open(f.name)
 	}
-	if errors.Is(err, fs.ErrNotExist) && isPage(clean) {
-		f.name, f.index = clean+pageEnding, false
+	if errors.Is(err, fs.ErrNotExist) && isExtensionless(clean) {
+		f.name, f.isIndex = clean+pageExt, false
 		f.File, err = d.tree.Open(f.name)
 	}
 	if err != nil {
 		return f, fmt.Errorf("open a file of a site: %w", err)
 	}
-	f.content, err = d.contents.of(f)
+	f.content, err = d.contents.inspectFile(f)
 	if f.content.private = f.content.private || d.isImportedSecret(f.name); err != nil || f.content.private {
 		f.Close()
 		return f, fs.ErrNotExist

@@ -12,35 +12,32 @@ import (
 	"meshnode/node/secrets/secretfile"
 )
 
-// importsEvery is how long the list of imported files is used before the app files are read again.
-const importsEvery = 2 * time.Second
+const importsTTL = 2 * time.Second
 
-// imports are the files from which the JavaScript app files at the top of a folder take their secrets. Nothing in such a
-// file shows that it is private.
-type imports struct {
-	reading sync.Mutex // held while the app files are read
-	last    atomic.Pointer[importList]
+// importCache lists the files from which top-level app files (JavaScript configs) import secrets. Their content does not look private.
+type importCache struct {
+	refreshMu sync.Mutex
+	last      atomic.Pointer[importList]
 }
 
 type importList struct {
-	names map[string]bool // by their paths in the site
-	read  time.Time
+	names  map[string]bool // paths within the site
+	readAt time.Time
 }
 
-// isImportedSecret reports whether an app file takes a secret from the file of this name.
 func (d *Folder) isImportedSecret(name string) bool {
 	list := d.imports.last.Load()
 	switch {
-	case list != nil && time.Since(list.read) < importsEvery:
+	case list != nil && time.Since(list.readAt) < importsTTL:
 		return list.names[name]
-	case list != nil && time.Since(list.read) < 2*importsEvery: // a busy site does not wait for the one request that reads
-		if !d.imports.reading.TryLock() {
+	case list != nil && time.Since(list.readAt) < 2*importsTTL: // use the slightly stale list while another request refreshes it
+		if !d.imports.refreshMu.TryLock() {
 			return list.names[name]
 		}
 	default:
-		d.imports.reading.Lock()
+		d.imports.refreshMu.Lock()
 	}
-	defer d.imports.reading.Unlock()
+	defer d.imports.refreshMu.Unlock()
 	if d.imports.last.Load() == list {
 		d.imports.last.Store(&importList{d.findImports(), time.Now()})
 	}
@@ -48,13 +45,13 @@ func (d *Folder) isImportedSecret(name string) bool {
 }
 
 func (d *Folder) findImports() map[string]bool {
-	const top = "/site" // above it, ../ leads out of the folder
+	const root = "/site" // virtual root, to detect imports that escape with ../
 	read := func(name string) ([]byte, error) {
-		inside, ok := strings.CutPrefix(name, top+"/")
+		rel, ok := strings.CutPrefix(name, root+"/")
 		if !ok {
 			return nil, fs.ErrNotExist
 		}
-		f, err := d.tree.Open("/" + inside)
+		f, err := d.tree.Open("/" + rel)
 		if err != nil {
 			return nil, err
 		}
@@ -62,14 +59,14 @@ func (d *Folder) findImports() map[string]bool {
 		return io.ReadAll(io.LimitReader(f, secretfile.MaxBytes))
 	}
 	found := make(map[string]bool)
-	names, _ := d.tree.Names("/") // a folder may let its files be read, and not be listed
+	names, _ := d.tree.Names("/") // the folder may be readable but not listable
 	for _, name := range names {
 		if !secretfile.IsConfigScript(name) {
 			continue
 		}
-		text, _ := read(path.Join(top, name)) // what cannot be read imports nothing
-		for _, file := range secretfile.PlainSecretFiles(path.Join(top, name), text, read) {
-			found[strings.TrimPrefix(file, top)] = true
+		text, _ := read(path.Join(root, name)) // an unreadable file imports nothing
+		for _, file := range secretfile.PlainSecretFiles(path.Join(root, name), text, read) {
+			found[strings.TrimPrefix(file, root)] = true
 		}
 	}
 	return found

@@ -14,19 +14,17 @@ import (
 	"meshnode/node/secrets/secretfile"
 )
 
-// listedMost is how many names one page shows (count).
-const listedMost = 10_000
+const maxListedNames = 10_000
 
-// list answers with what is in a folder that clients may have.
-func (d *Folder) list(w http.ResponseWriter, r *http.Request, clean string) {
+func (d *Folder) serveListing(w http.ResponseWriter, r *http.Request, dir string) {
 	if !strings.HasSuffix(r.URL.Path, "/") {
-		w.Header().Set("Location", "./"+(&url.URL{Path: filepath.Base(clean) + "/"}).String())
+		w.Header().Set("Location", "./"+(&url.URL{Path: filepath.Base(dir) + "/"}).String())
 		w.WriteHeader(http.StatusMovedPermanently)
 		return
 	}
-	names, err := d.tree.Names(clean)
+	names, err := d.tree.Names(dir)
 	if err != nil {
-		refuse(w, r, err)
+		serveError(w, r, err)
 		return
 	}
 	slices.Sort(names)
@@ -34,11 +32,11 @@ func (d *Folder) list(w http.ResponseWriter, r *http.Request, clean string) {
 	b.WriteString("<!doctype html>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n<pre>\n")
 	shown := 0
 	for _, name := range names {
-		if strings.HasPrefix(name, ".") && name != ".well-known" || shown == listedMost || d.isPrivate(path.Join(clean, name)) {
+		if strings.HasPrefix(name, ".") && name != ".well-known" || shown == maxListedNames || d.isPrivate(path.Join(dir, name)) {
 			continue
 		}
 		shown++
-		if d.tree.Look(filepath.Join(d.root, filepath.FromSlash(clean), name)) == rights.Directory {
+		if d.tree.StatKind(filepath.Join(d.root, filepath.FromSlash(dir), name)) == rights.Directory {
 			name += "/"
 		}
 		link := url.URL{Path: name}
@@ -46,15 +44,15 @@ func (d *Folder) list(w http.ResponseWriter, r *http.Request, clean string) {
 	}
 	b.WriteString("</pre>\n")
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	_, _ = w.Write([]byte(b.String())) // a client that has gone needs none
+	_, _ = w.Write([]byte(b.String())) // the client may have disconnected
 }
 
-// isPrivate reports whether a listing leaves a file out. It reads only those with a suspect name, so that a large folder stays fast.
+// isPrivate reports whether a listing must omit a file. It reads only files with suspicious names, to keep large listings fast.
 func (d *Folder) isPrivate(name string) bool {
-	if mark := secretfile.Named(name); mark != secretfile.Suspect {
-		return mark == secretfile.Secret
+	if class := secretfile.ClassifyName(name); class != secretfile.Suspect {
+		return class == secretfile.Secret
 	}
-	f, err := d.open(name)
+	f, err := d.openFile(name)
 	if err == nil {
 		f.Close()
 	}

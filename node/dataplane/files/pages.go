@@ -11,38 +11,38 @@ import (
 )
 
 const (
-	pageEvery = time.Second            // how often a page is looked at
-	pageFirst = 250 * time.Millisecond // how long the first look may take until others go on without it
-	pageMost  = 1 << 20                // of a page (bytes); the rest is cut off
+	pagePollInterval = time.Second
+	firstReadTimeout = 250 * time.Millisecond
+	maxPageBytes     = 1 << 20 // longer pages are truncated
 )
 
-// Page is a single file that clients see while an app is not there. A goroutine reads it, so that no request waits for a disk. It needs Close.
+// Page is an error or maintenance page, reloaded in the background so that no request waits for the disk. Call Close when done.
 type Page struct {
 	path string
 	user *rights.User
-	text atomic.Pointer[[]byte] // nil = it cannot be read
-	end  chan struct{}
+	text atomic.Pointer[[]byte] // nil if unreadable
+	done chan struct{}
 }
 
-// NewPage returns the file at an absolute path, as a user may read it. It waits a moment for the disk.
+// NewPage starts reading the file at an absolute path as user. It waits briefly for the first read.
 func NewPage(path string, user *rights.User) *Page {
-	p, first := &Page{path: path, user: user, end: make(chan struct{})}, make(chan struct{})
-	go p.follow(first) // ends with Close; a disk that hangs holds it until then
-	limit := time.NewTimer(pageFirst)
-	defer limit.Stop()
+	p, loaded := &Page{path: path, user: user, done: make(chan struct{})}, make(chan struct{})
+	go p.pollFile(loaded) // exits after Close, once any pending read returns
+	timeout := time.NewTimer(firstReadTimeout)
+	defer timeout.Stop()
 	select {
-	case <-first:
-	case <-limit.C:
+	case <-loaded:
+	case <-timeout.C:
 	}
 	return p
 }
 
-// Is reports whether the page is the one that NewPage would return.
+// Is reports whether the page has this path and user. p may be nil.
 func (p *Page) Is(path string, user *rights.User) bool {
-	return p != nil && p.path == path && p.user.Same(user)
+	return p != nil && p.path == path && p.user.Equal(user)
 }
 
-// Read returns what is in the file, nil if it cannot be read. It does not wait.
+// Read returns the cached content, or nil if the file is unreadable. It does not block.
 func (p *Page) Read() []byte {
 	if text := p.text.Load(); text != nil {
 		return *text
@@ -50,16 +50,15 @@ func (p *Page) Read() []byte {
 	return nil
 }
 
-// Close ends the reading.
-func (p *Page) Close() { close(p.end) }
+// Close stops reloading the page.
+func (p *Page) Close() { close(p.done) }
 
-// follow reads a page whenever it has changed.
-func (p *Page) follow(first chan struct{}) {
+func (p *Page) pollFile(loaded chan struct{}) {
 	dir, name := filepath.Split(p.path)
 	tree := rights.NewTree(dir, p.user)
 	var size int64
 	var modified time.Time
-	t := time.NewTicker(pageEvery)
+	t := time.NewTicker(pagePollInterval)
 	defer t.Stop()
 	for {
 		f, err := tree.Open(name)
@@ -68,8 +67,8 @@ func (p *Page) follow(first chan struct{}) {
 			p.text.Store(nil)
 		case p.text.Load() == nil || f.Size != size || !f.Modified.Equal(modified):
 			size, modified = f.Size, f.Modified
-			text, err := io.ReadAll(io.LimitReader(f, pageMost))
-			if err != nil || secretfile.Named(name) == secretfile.Secret || secretfile.IsPrivate(name, text) {
+			text, err := io.ReadAll(io.LimitReader(f, maxPageBytes))
+			if err != nil || secretfile.ClassifyName(name) == secretfile.Secret || secretfile.IsPrivate(name, text) {
 				p.text.Store(nil)
 			} else {
 				p.text.Store(&text)
@@ -78,13 +77,13 @@ func (p *Page) follow(first chan struct{}) {
 		if err == nil {
 			f.Close()
 		}
-		if first != nil {
-			close(first)
-			first = nil
+		if loaded != nil {
+			close(loaded)
+			loaded = nil
 		}
 		select {
 		case <-t.C:
-		case <-p.end:
+		case <-p.done:
 			return
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A page is there at once, follows its file, and no pipe in its place holds anybody up.
+// A page is available immediately, follows changes to its file, and does not block if the file becomes a FIFO.
 func TestPage(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "down.html")
 	if err := os.WriteFile(path, []byte("closed"), 0o600); err != nil {
@@ -20,7 +20,7 @@ func TestPage(t *testing.T) {
 	if got := string(p.Read()); got != "closed" {
 		t.Errorf("%q", got)
 	}
-	turns := func(want string) {
+	waitForText := func(want string) {
 		t.Helper()
 		for end := time.Now().Add(10 * time.Second); string(p.Read()) != want; {
 			if time.Now().After(end) {
@@ -31,14 +31,14 @@ func TestPage(t *testing.T) {
 	if err := os.WriteFile(path, []byte("until noon"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	turns("until noon")
+	waitForText("until noon")
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	if err := unix.Mkfifo(path, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	turns("")
+	waitForText("")
 	if !p.Is(path, nil) || p.Is(path+"x", nil) || (*Page)(nil).Is(path, nil) {
 		t.Error("it does not know itself")
 	}

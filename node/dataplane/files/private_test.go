@@ -29,7 +29,7 @@ func writeFiles(t *testing.T, dir string, files map[string]string) {
 func fetch(t *testing.T, s *Site, path string) *httptest.ResponseRecorder {
 	t.Helper()
 	if s.folder == nil {
-		if err := s.open(nil); err != nil {
+		if err := s.openFolder(nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -45,7 +45,7 @@ func TestAppFilesAreNotServed(t *testing.T) {
 	if err := os.Symlink("site.yaml", filepath.Join(dir, "link.css")); err != nil {
 		t.Fatal(err)
 	}
-	for _, site := range []Site{{Root: dir}, {Root: dir, Listing: true}, {Root: dir, Single: true, Home: "site.txt"}} {
+	for _, site := range []Site{{Root: dir}, {Root: dir, Listing: true}, {Root: dir, SPA: true, Home: "site.txt"}} {
 		for _, path := range []string{"/site.yaml", "/site.txt", "/link.css", "/users", "/404", "/missing"} {
 			if w := fetch(t, &site, path); w.Code != http.StatusNotFound || strings.Contains(w.Body.String(), "hunter2") {
 				t.Errorf("%+v, %s: %d %s", site, path, w.Code, w.Body)

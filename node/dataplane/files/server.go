@@ -14,57 +14,56 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// idleLimit is how long a connection may wait for a request: longer than an engine keeps it.
-const idleLimit = time.Minute
+// idleTimeout is longer than the HTTP proxy keeps an idle connection to this server.
+const idleTimeout = time.Minute
 
-// Server answers for the files of sites. It needs Close.
+// Server serves the static files of sites to the node's HTTP proxy, over socket pairs. Call Close when done.
 type Server struct {
-	srv   http.Server
-	conns chan net.Conn
-	done  chan struct{}
-	once  sync.Once
-	wait  sync.WaitGroup
+	srv       http.Server
+	conns     chan net.Conn
+	done      chan struct{}
+	closeOnce sync.Once
+	wg        sync.WaitGroup
 }
 
-// Source is what the files of one site come from. The folder is asked first.
+// Source describes where a site's files come from. Folder takes precedence over Assets.
 type Source struct {
 	App    string
 	Folder *Folder // nil if the site has no root
-	Bundle string  // from which Folder was unpacked, if it was
-	Assets Assets  // nil if there are none
+	Bundle string  // the packed release that Folder came from, if any
+	Assets Assets  // files of other releases; may be nil
 }
 
-// rooted is a connection to the files of one site.
-type rooted struct {
+type sourceConn struct {
 	net.Conn
 	source Source
 }
 
-type folderKey struct{}
+type sourceKey struct{}
 
 // New starts a server.
 func New() *Server {
 	s := &Server{conns: make(chan net.Conn), done: make(chan struct{})}
-	s.srv = http.Server{Handler: http.HandlerFunc(serve), IdleTimeout: idleLimit, ReadHeaderTimeout: idleLimit,
+	s.srv = http.Server{Handler: http.HandlerFunc(handleRequest), IdleTimeout: idleTimeout, ReadHeaderTimeout: idleTimeout,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, folderKey{}, c.(rooted).source)
+			return context.WithValue(ctx, sourceKey{}, c.(sourceConn).source)
 		}}
-	s.wait.Go(func() { _ = s.srv.Serve(pairs{s}) }) // ends with Close
+	s.wg.Go(func() { _ = s.srv.Serve(pairListener{s}) }) // ends with Close
 	return s
 }
 
-// Connect returns a socket at whose other end the files of a site are served. It does not block for long.
+// Connect returns a socket on which the source's files are served over HTTP. It blocks only briefly.
 func (s *Server) Connect(source Source) (fd int, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return -1, fmt.Errorf("connect to the files of a site: %w", err)
 	}
 	f := os.NewFile(uintptr(fds[1]), "files")
-	c, err := net.FileConn(f) // duplicates
+	c, err := net.FileConn(f) // duplicates the descriptor
 	f.Close()
 	if err == nil {
 		select {
-		case s.conns <- rooted{c, source}:
+		case s.conns <- sourceConn{c, source}:
 			return fds[0], nil
 		case <-s.done:
 			c.Close()
@@ -75,48 +74,47 @@ func (s *Server) Connect(source Source) (fd int, err error) {
 	return -1, fmt.Errorf("connect to the files of a site: %w", err)
 }
 
-// pairs is the listener of those connections.
-type pairs struct{ *Server }
+type pairListener struct{ *Server }
 
 // Accept implements net.Listener.
-func (s pairs) Accept() (net.Conn, error) {
+func (l pairListener) Accept() (net.Conn, error) {
 	select {
-	case c := <-s.conns:
+	case c := <-l.conns:
 		return c, nil
-	case <-s.done:
+	case <-l.done:
 		return nil, net.ErrClosed
 	}
 }
 
 // Addr implements net.Listener.
-func (s pairs) Addr() net.Addr { return &net.UnixAddr{Name: "files", Net: "unix"} }
+func (l pairListener) Addr() net.Addr { return &net.UnixAddr{Name: "files", Net: "unix"} }
 
 // Close implements net.Listener.
-func (s pairs) Close() error {
-	s.once.Do(func() { close(s.done) })
+func (l pairListener) Close() error {
+	l.closeOnce.Do(func() { close(l.done) })
 	return nil
 }
 
-// Close ends the server and all connections to it.
+// Close stops the server and closes its connections.
 func (s *Server) Close() error {
-	err := s.srv.Close() // and its listener
-	s.wait.Wait()
+	err := s.srv.Close() // also closes the listener
+	s.wg.Wait()
 	return err
 }
 
-func serve(w http.ResponseWriter, r *http.Request) {
-	s, _ := r.Context().Value(folderKey{}).(Source)
+func handleRequest(w http.ResponseWriter, r *http.Request) {
+	s, _ := r.Context().Value(sourceKey{}).(Source)
 	if s.Folder == nil {
 		serveAsset(w, r, s)
 		return
 	}
-	switch f, err := s.Folder.open(r.URL.Path); {
+	switch f, err := s.Folder.openFile(r.URL.Path); {
 	case err == nil:
 		defer f.Close()
-		f.answer(w, r)
+		f.serveContent(w, r)
 	case s.Assets != nil && errors.Is(err, fs.ErrNotExist) && !f.content.private:
 		serveAsset(w, r, s)
 	default:
-		refuse(w, r, err)
+		serveError(w, r, err)
 	}
 }

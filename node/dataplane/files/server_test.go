@@ -44,9 +44,9 @@ func TestFiles(t *testing.T) {
 	defer c.Close()
 	r := bufio.NewReader(c)
 	for _, v := range []struct {
-		path, field, want string
-		status            int
-		has               bool
+		path, header, want string
+		status             int
+		exists             bool
 	}{
 		{"/", "", "first", 200, true},
 		{"/a%20b.txt?q", "", "0123456789", 200, true},
@@ -72,13 +72,13 @@ func TestFiles(t *testing.T) {
 		if path == "/a%20b.txt?q" {
 			path = "/a%20b.txt"
 		}
-		if got := folder.Find(path); got != v.has {
+		if got := folder.Find(path); got != v.exists {
 			t.Errorf("%s: there is a file: %v", v.path, got)
 		}
-		if got, sure := folder.Look(path); got != v.has && sure {
+		if got, sure := folder.Peek(path); got != v.exists && sure {
 			t.Errorf("%s: by the kernel's memory there is a file: %v", v.path, got)
 		}
-		if _, err := io.WriteString(c, "GET "+v.path+" HTTP/1.1\r\nHost: a\r\n"+v.field+"\r\n"); err != nil {
+		if _, err := io.WriteString(c, "GET "+v.path+" HTTP/1.1\r\nHost: a\r\n"+v.header+"\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		resp, err := http.ReadResponse(r, nil)

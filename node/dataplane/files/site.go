@@ -18,32 +18,31 @@ import (
 	"meshnode/node/host/rights"
 )
 
-// Site is a folder that has an HTTP server of its own, as pm2 serve gives it one.
+// Site is a standalone static file server, like "pm2 serve".
 type Site struct {
 	Root           string
-	Single         bool   // Single: paths without a file get the home page, as apps of one page need it.
-	Home           string // Home is that page; empty = index.html.
-	Listing        bool   // Listing: folders without an index are listed.
-	User, Password string // User and Password are asked for; they are asked for where one is set.
+	SPA            bool   // single-page app: unknown paths get Home
+	Home           string // defaults to index.html
+	Listing        bool   // list folders that have no index
+	User, Password string // basic auth is required if either is set
 
 	folder *Folder
 }
 
-// closeLimit is how long answers that are under way have when the server ends.
-const closeLimit = 5 * time.Second
+const shutdownTimeout = 5 * time.Second
 
-// Variables begins the names of the variables that configure a site, as PM2 has them.
-const Variables = "PM2_SERVE_"
+// EnvPrefix is the prefix of the PM2-compatible environment variables that configure a Site.
+const EnvPrefix = "PM2_SERVE_"
 
-// With returns the site with the options that its variables add.
-func (s Site) With(variable func(name string) string) Site {
-	s.Single = s.Single || variable(Variables+"SPA") == "true"
-	s.Listing = s.Listing || variable(Variables+"FTP") == "true"
-	s.Home = variable(Variables + "HOMEPAGE")
+// WithEnv returns a copy of s with the options from its environment variables applied.
+func (s Site) WithEnv(getenv func(name string) string) Site {
+	s.SPA = s.SPA || getenv(EnvPrefix+"SPA") == "true"
+	s.Listing = s.Listing || getenv(EnvPrefix+"FTP") == "true"
+	s.Home = getenv(EnvPrefix + "HOMEPAGE")
 	return s
 }
 
-func (s *Site) open(user *rights.User) error {
+func (s *Site) openFolder(user *rights.User) error {
 	s.folder = NewFolder(s.Root, user)
 	return user.Do(func() error {
 		if info, err := os.Stat(s.Root); err != nil || !info.IsDir() {
@@ -53,15 +52,15 @@ func (s *Site) open(user *rights.User) error {
 	})
 }
 
-// Server returns a server that reads the site's files with the rights of user; nil = the user of this process.
+// Server returns a server that reads the site's files as user. A nil user means the user of this process.
 func (s Site) Server(user *rights.User) (*http.Server, error) {
-	if err := s.open(user); err != nil {
+	if err := s.openFolder(user); err != nil {
 		return nil, err
 	}
-	return &http.Server{Handler: s, ReadHeaderTimeout: idleLimit, IdleTimeout: idleLimit}, nil
+	return &http.Server{Handler: s, ReadHeaderTimeout: idleTimeout, IdleTimeout: idleTimeout}, nil
 }
 
-// Serve answers at an address until ctx ends.
+// Serve serves the site on addr until ctx is done.
 func (s Site) Serve(ctx context.Context, addr string) error {
 	srv, err := s.Server(nil)
 	if err != nil {
@@ -73,24 +72,24 @@ func (s Site) Serve(ctx context.Context, addr string) error {
 	if err != nil {
 		return fmt.Errorf("serve %s: %w", s.Root, err)
 	}
-	over := make(chan error, 1)
-	go func() { // ends with the server
+	stopped := make(chan error, 1)
+	go func() {
 		<-ctx.Done()
-		limit, cancel := context.WithTimeout(context.Background(), closeLimit)
+		shutdownCtx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 		defer cancel()
-		over <- srv.Shutdown(limit)
+		stopped <- srv.Shutdown(shutdownCtx)
 	}()
 	if err := srv.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve %s: %w", s.Root, err)
 	}
-	return <-over
+	return <-stopped
 }
 
 // ServeHTTP implements http.Handler.
 func (s Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Access-Control-Allow-Origin", "*") // pages of other hosts may use the files, as with PM2
+	w.Header().Set("Access-Control-Allow-Origin", "*") // same as PM2
 	switch user, password, _ := r.BasicAuth(); {
-	case s.User+s.Password != "" && !(same(user, s.User) && same(password, s.Password)):
+	case s.User+s.Password != "" && !(constantTimeEqual(user, s.User) && constantTimeEqual(password, s.Password)):
 		w.Header().Set("WWW-Authenticate", `Basic realm="files", charset="UTF-8"`)
 		http.Error(w, "401 Unauthorized", http.StatusUnauthorized)
 		return
@@ -100,34 +99,34 @@ func (s Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	d := s.folder
-	f, err := d.open(r.URL.Path)
-	clean, allowed := within(r.URL.Path)
-	if err != nil && s.Listing && allowed && d.tree.Look(filepath.Join(d.root, filepath.FromSlash(clean))) == rights.Directory {
-		d.list(w, r, clean)
+	f, err := d.openFile(r.URL.Path)
+	clean, allowed := cleanPath(r.URL.Path)
+	if err != nil && s.Listing && allowed && d.tree.StatKind(filepath.Join(d.root, filepath.FromSlash(clean))) == rights.Directory {
+		d.serveListing(w, r, clean)
 		return
 	}
-	isCode := err != nil && asksForPageCode(r)
-	if isCode { // a cache would keep the error, or the home page, under the name of a script
+	isCode := err != nil && isPageCodeRequest(r)
+	if isCode { // otherwise the error or home page would be cached under a script's URL
 		w.Header().Set("Cache-Control", "no-store")
 	}
-	if err != nil && s.Single && (!isCode || acceptsHTML(r)) {
-		f, err = d.open(path.Join("/", filepath.ToSlash(cmp.Or(s.Home, index))))
-		f.index = false // it stands for the path that was asked for
+	if err != nil && s.SPA && (!isCode || acceptsHTML(r)) {
+		f, err = d.openFile(path.Join("/", filepath.ToSlash(cmp.Or(s.Home, indexFile))))
+		f.isIndex = false // no trailing-slash redirect for the fallback page
 	}
 	if err != nil {
-		d.missing(w, r)
+		d.serveNotFound(w, r)
 		return
 	}
 	defer f.Close()
-	f.answer(w, r)
+	f.serveContent(w, r)
 }
 
-// same compares without telling by the time how much is right.
-func same(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+func constantTimeEqual(a, b string) bool {
+	return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1
+}
 
-// missing answers that there is nothing, with the site's own page for that if it has one.
-func (d *Folder) missing(w http.ResponseWriter, r *http.Request) {
-	f, err := d.open("/404.html")
+func (d *Folder) serveNotFound(w http.ResponseWriter, r *http.Request) {
+	f, err := d.openFile("/404.html")
 	if err != nil {
 		http.NotFound(w, r)
 		return
@@ -136,5 +135,5 @@ func (d *Folder) missing(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.Header().Set("Content-Length", strconv.FormatInt(f.Size, 10))
 	w.WriteHeader(http.StatusNotFound)
-	_, _ = io.Copy(w, f) // a client that has gone needs none
+	_, _ = io.Copy(w, f) // the client may have disconnected
 }

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// A folder that is served by itself behaves as under pm2 serve.
+// The standalone file server behaves like pm2 serve.
 func TestSite(t *testing.T) {
 	root := t.TempDir()
 	for name, text := range map[string]string{"index.html": "home", "app.js": "code", "404.html": "nothing here", "sub/a.txt": "a", "sub/.hidden": "secret", "start.html": "start"} {
@@ -31,10 +31,10 @@ func TestSite(t *testing.T) {
 		want               string
 	}{
 		{"index", "GET", "/", Site{}, 200, "home"},
-		{"file", "GET", "/app.js?v=1", Site{Single: true}, 200, "code"},
+		{"file", "GET", "/app.js?v=1", Site{SPA: true}, 200, "code"},
 		{"nothing", "GET", "/users/7", Site{}, 404, "nothing here"},
-		{"single page", "GET", "/users/7", Site{Single: true}, 200, "home"},
-		{"its home", "GET", "/users/7", Site{Single: true, Home: "./start.html"}, 200, "start"},
+		{"single page", "GET", "/users/7", Site{SPA: true}, 200, "home"},
+		{"its home", "GET", "/users/7", Site{SPA: true, Home: "./start.html"}, 200, "start"},
 		{"folder", "GET", "/sub/", Site{}, 404, "nothing here"},
 		{"listing", "GET", "/sub/", Site{Listing: true}, 200, "<a href=\"a.txt\">a.txt</a>"},
 		{"hidden", "GET", "/sub/.hidden", Site{Listing: true}, 404, "nothing here"},
@@ -44,7 +44,7 @@ func TestSite(t *testing.T) {
 		{"password", "GET", "/", Site{User: "me", Password: "word"}, 200, "home"},
 	} {
 		c.site.Root = root
-		if err := c.site.open(nil); err != nil {
+		if err := c.site.openFolder(nil); err != nil {
 			t.Fatal(err)
 		}
 		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, c.path, nil)
@@ -61,11 +61,11 @@ func TestSite(t *testing.T) {
 	addr := ln.Addr().String()
 	ln.Close()
 	ctx, cancel := context.WithCancel(t.Context())
-	over := make(chan error, 1)
-	go func() { over <- Site{Root: root}.Serve(ctx, addr) }()
+	done := make(chan error, 1)
+	go func() { done <- Site{Root: root}.Serve(ctx, addr) }()
 	for got := ""; got != "home"; {
-		if len(over) > 0 {
-			t.Fatal(<-over)
+		if len(done) > 0 {
+			t.Fatal(<-done)
 		}
 		if resp, err := http.Get("http://" + addr); err == nil {
 			b, _ := io.ReadAll(resp.Body)
@@ -75,7 +75,7 @@ func TestSite(t *testing.T) {
 	}
 	http.DefaultClient.CloseIdleConnections()
 	cancel()
-	if err := <-over; err != nil {
+	if err := <-done; err != nil {
 		t.Error(err)
 	}
 	if err := (Site{Root: root + "/none"}).Serve(t.Context(), addr); err == nil || !strings.Contains(err.Error(), "there is no folder") {
@@ -90,7 +90,7 @@ func TestSiteRedirectsAndFallbacks(t *testing.T) {
 	}
 	writeFiles(t, dir, map[string]string{"docs/index.html": "docs", "about.html": "about"})
 	env := map[string]string{"PM2_SERVE_SPA": "true", "PM2_SERVE_HOMEPAGE": "docs"}
-	s := Site{Root: dir}.With(func(name string) string { return env[name] })
+	s := Site{Root: dir}.WithEnv(func(name string) string { return env[name] })
 	if got := fetch(t, &s, "/docs?a=1").Header().Get("Location"); got != "./docs/?a=1" {
 		t.Errorf("got the location %q, want ./docs/?a=1", got)
 	}
@@ -100,7 +100,7 @@ func TestSiteRedirectsAndFallbacks(t *testing.T) {
 	if w := fetch(t, &s, "/gone.JS"); w.Code != http.StatusNotFound || w.Header().Get("Cache-Control") != "no-store" {
 		t.Errorf("missing script: got %d, %v; want 404 and no-store", w.Code, w.Header())
 	}
-	if has, _ := s.folder.has("/about", s.folder.tree.Look); !has || !s.folder.Is(dir, nil) || s.folder.Is(dir+"/docs", nil) {
+	if has, _ := s.folder.hasFile("/about", s.folder.tree.StatKind); !has || !s.folder.Is(dir, nil) || s.folder.Is(dir+"/docs", nil) {
 		t.Error("the folder does not know its page or its root")
 	}
 }

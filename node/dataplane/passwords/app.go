@@ -9,26 +9,27 @@ import (
 	"meshnode/store/spec"
 )
 
-// Hashed returns a copy of app with the hash of each password that its clients have to give. One that is given as spec.Masked, or that has not changed, is the one that
-// old has.
-func Hashed(app, old spec.App) (spec.App, error) {
+// HashAll returns a copy of app with its basic auth passwords hashed. An unchanged or spec.Masked password keeps its hash from old.
+func HashAll(app, old spec.App) (spec.App, error) {
 	if app.Web.Hashed() {
 		return app, nil
 	}
 	app = app.Clone()
-	had := old.Web.Passwords()
+	hashes := old.Web.Passwords()
 	for path, users := range app.Web.Passwords() {
 		for _, user := range slices.Sorted(maps.Keys(users)) {
-			password, there := users[user], had[path][user]
+			password, stored := users[user], hashes[path][user]
 			switch {
-			case password == spec.Masked && there == "":
-				return app, api.Errorf(api.CodeInvalid, "give the password", "%s has no user %s%s whose password could be kept", app.Name, user, at(path))
-			case password == spec.Masked, there != "" && !spec.Hashed(password) && Matches(there, password):
-				users[user] = there
-			case !spec.Hashed(password):
+			case password == spec.Masked && stored == "":
+				return app, api.Errorf(api.CodeInvalid, "give the password", "%s has no user %s%s whose password could be kept", app.Name,
+					user, formatPath(path))
+			case password == spec.Masked, stored != "" && !spec.IsHashed(password) && Matches(stored, password):
+				users[user] = stored
+			case !spec.IsHashed(password):
 				hash, err := Hash(password)
 				if err != nil {
-					return app, api.Errorf(api.CodeInvalid, "choose another one, or give its hash, as htpasswd makes it", "the password of %s%s: %v", user, at(path), err)
+					return app, api.Errorf(api.CodeInvalid, "choose another one, or give its hash, as htpasswd makes it",
+						"the password of %s%s: %v", user, formatPath(path), err)
 				}
 				users[user] = hash
 			}
@@ -37,20 +38,20 @@ func Hashed(app, old spec.App) (spec.App, error) {
 	return app, nil
 }
 
-func at(path string) string {
+func formatPath(path string) string {
 	if path == "" {
 		return ""
 	}
 	return " at " + path
 }
 
-// Kept names the passwords, as spec.App.Secrets does, that an app has already.
-func Kept(app spec.App, values map[string]string) (out []string) {
-	had := app.Web.Passwords()
+// ListUnchanged returns the keys of values whose passwords the app already has. Keys have the form path=user, as in spec.App.Secrets.
+func ListUnchanged(app spec.App, values map[string]string) (out []string) {
+	hashes := app.Web.Passwords()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		path, user, ok := strings.Cut(name, "=")
-		there, value := had[path][user], values[name]
-		if ok && there != "" && value != spec.Masked && (there == value || !spec.Hashed(value) && Matches(there, value)) {
+		stored, value := hashes[path][user], values[name]
+		if ok && stored != "" && value != spec.Masked && (stored == value || !spec.IsHashed(value) && Matches(stored, value)) {
 			out = append(out, name)
 		}
 	}

@@ -1,6 +1,6 @@
-// Package passwords makes hashes of passwords, and reads the hashes that htpasswd, openssl and crypt make. An app keeps hashes alone.
+// Package passwords hashes basic auth passwords, and verifies hashes made by htpasswd, openssl and crypt. Apps store only hashes.
 //
-// Concurrency: plain functions. They take as long as the hash is meant to take, some tens of milliseconds: no event loop may call them.
+// Concurrency: the functions are stateless. Hashing deliberately takes tens of milliseconds, so never call them from an event loop.
 //
-// Reading order: passwords.go (hashes), app.go (an app's passwords).
+// Read passwords.go (hashes), then app.go (an app's passwords).
 package passwords

@@ -8,17 +8,16 @@ import (
 	"strings"
 
 	"github.com/GehirnInc/crypt"
-	_ "github.com/GehirnInc/crypt/apr1_crypt"   // which htpasswd makes if it is told nothing
+	_ "github.com/GehirnInc/crypt/apr1_crypt"   // htpasswd's default
 	_ "github.com/GehirnInc/crypt/md5_crypt"    // openssl passwd -1
 	_ "github.com/GehirnInc/crypt/sha256_crypt" // htpasswd -2
 	_ "github.com/GehirnInc/crypt/sha512_crypt" // htpasswd -5
 	"golang.org/x/crypto/bcrypt"
 )
 
-// sha begins a hash of SHA-1.
-const sha = "{SHA}"
+const sha1Prefix = "{SHA}"
 
-// Hash makes a hash of a password.
+// Hash returns the bcrypt hash of a password.
 func Hash(password string) (string, error) {
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
@@ -27,11 +26,11 @@ func Hash(password string) (string, error) {
 	return string(hash), nil
 }
 
-// Matches reports whether a hash is that of a password; not for one that is not understood.
+// Matches reports whether password matches hash. It returns false for unknown hash formats.
 func Matches(hash, password string) bool {
-	if sum, ok := strings.CutPrefix(hash, sha); ok {
-		is := sha1.Sum([]byte(password)) //nolint:gosec // see above
-		return subtle.ConstantTimeCompare([]byte(base64.StdEncoding.EncodeToString(is[:])), []byte(sum)) == 1
+	if want, ok := strings.CutPrefix(hash, sha1Prefix); ok {
+		got := sha1.Sum([]byte(password)) //nolint:gosec // see above
+		return subtle.ConstantTimeCompare([]byte(base64.StdEncoding.EncodeToString(got[:])), []byte(want)) == 1
 	}
 	if strings.HasPrefix(hash, "$2") {
 		return bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil

@@ -13,15 +13,15 @@ import (
 	"meshnode/node/supervisor/serves"
 )
 
-// instance is a database whose arbiter reaches one witness.
+// instance simulates a database. Its arbiter, which decides whether it may serve as primary, posts claims to one witness.
 type instance struct {
-	arbiter *Arbiter
-	status  serves.Status
-	role    serves.Role
-	cut     bool // from the witness
-	alone   bool // and it does not count as cut off, as in a cluster of two
-	paused  bool // its node does not run
-	verdict error
+	arbiter      *Arbiter
+	status       serves.Status
+	role         serves.Role
+	disconnected bool // cannot reach the witness
+	alone        bool // disconnected but not counted as cut off, as in a cluster of two
+	paused       bool // its node does not run
+	verdict      error
 }
 
 func (i *instance) String() string {
@@ -38,11 +38,11 @@ func (i *instance) String() string {
 
 func (i *instance) start(board *Board, node, worker string) {
 	i.arbiter = board.newArbiter(api.PrimaryClaim{App: "db", Node: node, Worker: worker})
-	i.arbiter.announce = func(_ context.Context, claim api.PrimaryClaim, _ bool) round {
-		if i.cut {
-			return round{cutOff: !i.alone}
+	i.arbiter.announce = func(_ context.Context, claim api.PrimaryClaim, _ bool) roundResult {
+		if i.disconnected {
+			return roundResult{cutOff: !i.alone}
 		}
-		return round{claims: board.post(claim, time.Now()), complete: true, rivals: true}
+		return roundResult{claims: board.recordClaim(claim, time.Now()), complete: true, hasRivals: true}
 	}
 }
 
@@ -55,7 +55,7 @@ func (i *instance) apply(board *Board, node, event string) {
 	case "timeline":
 		i.status, i.role.Epoch = serves.StatusYes, 2
 	case "cut", "alone", "mended":
-		i.cut, i.alone = event != "mended", event == "alone"
+		i.disconnected, i.alone = event != "mended", event == "alone"
 	case "paused", "resumed":
 		i.paused = event == "paused"
 	case "reset":
@@ -66,7 +66,7 @@ func (i *instance) apply(board *Board, node, event string) {
 }
 
 func TestArbiter(t *testing.T) {
-	// A step is an event of a or b, a time that passes, or what both then do.
+	// Each step is an event of instance a or b ("a.down"), a duration to wait ("1s"), or the expected states of both ("-,serves").
 	for name, steps := range map[string]string{
 		"a former primary returns":                 "a.down b.yes 1s -,serves a.yes 1s conflict,serves",
 		"and stays out during a restart":           "a.down b.yes 1s a.yes 8s b.down 9s conflict,- b.yes 1s conflict,serves",
@@ -103,7 +103,7 @@ func playSteps(t *testing.T, steps []string) {
 		i.start(board, node, "first")
 	}
 	for n, step := range steps {
-		span, notTime := time.ParseDuration(step)
+		span, parseErr := time.ParseDuration(step)
 		for ; span > 0; span -= 500 * time.Millisecond {
 			time.Sleep(500 * time.Millisecond)
 			for _, i := range []*instance{all["a"], all["b"]} {
@@ -114,7 +114,7 @@ func playSteps(t *testing.T, steps []string) {
 		}
 		if node, event, found := strings.Cut(step, "."); found {
 			all[node].apply(board, node, event)
-		} else if got := all["a"].String() + "," + all["b"].String(); notTime != nil && got != step {
+		} else if got := all["a"].String() + "," + all["b"].String(); parseErr != nil && got != step {
 			t.Fatalf("after %v: %s, want %s", steps[:n], got, step)
 		}
 	}
@@ -140,20 +140,20 @@ func TestIsCutOff(t *testing.T) {
 	}
 }
 
-// What a server has sent when its link broke arrives when the link is back, and says that it serves.
+// A claim to be serving that was delayed by a broken link must not rank equal to the successor's claim.
 func TestClaimFromBeforeACutDoesNotTie(t *testing.T) {
 	b, now := NewBoard(nil), time.Now()
 	successor, stale := api.PrimaryClaim{App: "db", Node: "b", Rank: rankServing}, api.PrimaryClaim{App: "db", Node: "a", Rank: rankServing}
 	rankOfA := func(after time.Duration) int {
-		claims := b.post(successor, now.Add(after))
+		claims := b.recordClaim(successor, now.Add(after))
 		return claims[slices.IndexFunc(claims, func(c api.PrimaryClaim) bool { return c.Node == "a" })].Rank
 	}
-	b.post(successor, now)
-	b.post(stale, now)
-	if b.post(stale, now.Add(time.Millisecond)); rankOfA(time.Millisecond) >= rankServing {
+	b.recordClaim(successor, now)
+	b.recordClaim(stale, now)
+	if b.recordClaim(stale, now.Add(time.Millisecond)); rankOfA(time.Millisecond) >= rankServing {
 		t.Error("a late claim counts as much as the successor's")
 	}
-	if b.post(stale, now.Add(time.Second)); rankOfA(time.Second) != rankServing {
+	if b.recordClaim(stale, now.Add(time.Second)); rankOfA(time.Second) != rankServing {
 		t.Error("a claim that is renewed does not count")
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"meshnode/node/cluster"
 )
 
-// maxClaims is how many claims of one app a server keeps. Beyond it the weakest goes: it would lose against the others anyway.
+// maxClaims bounds the claims stored per app. The weakest are dropped, since they would lose anyway.
 const maxClaims = 64
 
-// renewTime is less than the time between two claims, and more than between two that a link delivers when it is back.
-const renewTime = 250 * time.Millisecond
+// minRenewalGap distinguishes a real renewal from a burst of delayed claims that arrives when a network link recovers.
+const minRenewalGap = 250 * time.Millisecond
 
-// Board keeps the claims that this server has heard, and sends those of its own instances. It needs Close.
+// Board stores received claims ("this instance is the primary") and sends the claims of local instances. Call Close when done.
 type Board struct {
 	cluster *cluster.View
 	sending sync.WaitGroup
@@ -26,19 +26,18 @@ type Board struct {
 	apps map[string]*appRecord
 }
 
-// appRecord is what a witness knows of one app.
 type appRecord struct {
-	id     uint64
-	claims []heardClaim
-	newest api.PrimaryClaim            // the last primary with the highest epoch
-	losers map[string]api.PrimaryClaim // by server
-	resets int
+	id       uint64
+	claims   []receivedClaim
+	newest   api.PrimaryClaim            // the last primary with the highest epoch
+	replaced map[string]api.PrimaryClaim // by server
+	resets   int
 }
 
-type heardClaim struct {
+type receivedClaim struct {
 	api.PrimaryClaim
-	at           time.Time // when it was heard last
-	servingSince time.Time // since when it has said without a gap that it serves; zero if it does not say so
+	receivedAt   time.Time
+	servingSince time.Time // start of its unbroken run of serving claims; zero if not serving
 }
 
 // NewBoard returns an empty board.
@@ -48,9 +47,9 @@ func NewBoard(view *cluster.View) *Board {
 
 // NewArbiter returns the arbiter of a worker on this server.
 func (b *Board) NewArbiter(app, worker string) *Arbiter {
-	b.forgetDeleted()
-	a := b.newArbiter(api.PrimaryClaim{App: app, AppID: b.cluster.State().Apps.Named(app).Created, Node: b.cluster.Node, Worker: worker})
-	a.announce = b.announce
+	b.pruneDeletedApps()
+	a := b.newArbiter(api.PrimaryClaim{App: app, AppID: b.cluster.State().Apps.Get(app).Created, Node: b.cluster.Node, Worker: worker})
+	a.announce = b.broadcastClaim
 	return a
 }
 
@@ -58,16 +57,16 @@ func (b *Board) newArbiter(claim api.PrimaryClaim) *Arbiter {
 	resets := func() int {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		return b.record(claim).resets
+		return b.ensureRecord(claim).resets
 	}
-	return &Arbiter{claim: claim, resets: resets, resetsSeen: resets()}
+	return &Arbiter{claim: claim, resetCount: resets, resetsSeen: resets()}
 }
 
-// record returns the record of a claim's app. The lock is held.
-func (b *Board) record(claim api.PrimaryClaim) *appRecord {
+// ensureRecord returns the record of a claim's app, creating it if necessary. The caller holds b.mu.
+func (b *Board) ensureRecord(claim api.PrimaryClaim) *appRecord {
 	r := b.apps[claim.App]
-	if r == nil || r.id < claim.AppID { // a deleted app had the name
-		r = &appRecord{id: claim.AppID, losers: make(map[string]api.PrimaryClaim)}
+	if r == nil || r.id < claim.AppID { // a lower ID belongs to a deleted app of the same name
+		r = &appRecord{id: claim.AppID, replaced: make(map[string]api.PrimaryClaim)}
 		b.apps[claim.App] = r
 	}
 	return r
@@ -80,62 +79,63 @@ func (b *Board) Reset(app string) {
 	if r := b.apps[app]; r != nil {
 		r.resets++
 		r.newest = api.PrimaryClaim{}
-		clear(r.losers)
+		clear(r.replaced)
 	}
 }
 
-// PeerRoutes are the operations that the board answers for peers.
+// PeerRoutes returns the API routes on which the board receives claims from peers.
 func (b *Board) PeerRoutes() []api.Route {
-	return []api.Route{api.OpClaimPrimary.By(func(_ context.Context, _ api.Request, claim api.PrimaryClaim) ([]api.PrimaryClaim, error) {
-		b.forgetDeleted()
-		return b.post(claim, time.Now()), nil
+	return []api.Route{api.OpClaimPrimary.Handle(func(_ context.Context, _ api.Request,
+		claim api.PrimaryClaim) ([]api.PrimaryClaim, error) {
+		b.pruneDeletedApps()
+		return b.recordClaim(claim, time.Now()), nil
 	})}
 }
 
-// post notes a claim, and returns the claims for its app that counted before.
-func (b *Board) post(claim api.PrimaryClaim, now time.Time) (before []api.PrimaryClaim) {
+// recordClaim stores a claim, and returns the app's claims that were in force before it.
+func (b *Board) recordClaim(claim api.PrimaryClaim, now time.Time) (prior []api.PrimaryClaim) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	r := b.record(claim)
-	claims := slices.DeleteFunc(r.claims, func(c heardClaim) bool { return now.Sub(c.at) > claimLife })
+	r := b.ensureRecord(claim)
+	claims := slices.DeleteFunc(r.claims, func(c receivedClaim) bool { return now.Sub(c.receivedAt) > claimTTL })
 	for _, c := range claims {
-		before = append(before, c.PrimaryClaim)
+		prior = append(prior, c.PrimaryClaim)
 	}
-	if lost, found := r.losers[claim.Node]; found {
-		before = append(before, lost)
+	if lost, found := r.replaced[claim.Node]; found {
+		prior = append(prior, lost)
 	}
 	since := findServingSince(claims, claim, now)
-	contested := slices.ContainsFunc(claims, func(c heardClaim) bool { return c.Node != claim.Node && c.Rank >= rankServing })
-	if claim.Rank == rankServing && contested && now.Sub(since) < renewTime { // the kernel may have kept it during a cut
+	contested := slices.ContainsFunc(claims, func(c receivedClaim) bool { return c.Node != claim.Node && c.Rank >= rankServing })
+	if claim.Rank == rankServing && contested && now.Sub(since) < minRenewalGap { // may have been buffered during a partition
 		claim.Rank = rankWaiting
 	}
-	claims = slices.DeleteFunc(claims, func(c heardClaim) bool { return c.Node == claim.Node && c.Worker == claim.Worker })
+	claims = slices.DeleteFunc(claims, func(c receivedClaim) bool { return c.Node == claim.Node && c.Worker == claim.Worker })
 	switch {
 	case claim.Rank == rankCleared:
-		delete(r.losers, claim.Node)
+		delete(r.replaced, claim.Node)
 	case claim.Rank == rankReplaced:
-		r.losers[claim.Node] = claim
+		r.replaced[claim.Node] = claim
 	case claim.Rank >= rankUnsure:
-		// A witness that has missed a reset must not end the service of the instance that the others have let in.
+		// A server that missed a reset must not stop an instance that the other servers have accepted.
 		if claim.Rank >= rankServing {
-			delete(r.losers, claim.Node)
+			delete(r.replaced, claim.Node)
 		}
-		newestIsGone := !slices.ContainsFunc(claims, func(c heardClaim) bool { return c.Node == r.newest.Node })
+		newestIsGone := !slices.ContainsFunc(claims, func(c receivedClaim) bool { return c.Node == r.newest.Node })
 		if claim.Node == r.newest.Node || claim.Epoch >= r.newest.Epoch || claim.Rank >= rankServing && newestIsGone {
 			r.newest = claim
 			r.newest.Rank = rankGone
 		}
-		claims = append(claims, heardClaim{claim, now, since})
+		claims = append(claims, receivedClaim{claim, now, since})
 	}
-	if r.newest.Epoch > claim.Epoch { // so that an older primary does not serve while that one restarts
-		before = append(before, r.newest)
+	if r.newest.Epoch > claim.Epoch { // keeps an older primary from serving while the newest restarts
+		prior = append(prior, r.newest)
 	}
-	slices.SortFunc(claims, func(a, b heardClaim) int { return compareClaims(b.PrimaryClaim, a.PrimaryClaim) })
+	slices.SortFunc(claims, func(a, b receivedClaim) int { return compareClaims(b.PrimaryClaim, a.PrimaryClaim) })
 	r.claims = claims[:min(len(claims), maxClaims)]
-	return before
+	return prior
 }
 
-func findServingSince(claims []heardClaim, claim api.PrimaryClaim, now time.Time) time.Time {
+func findServingSince(claims []receivedClaim, claim api.PrimaryClaim, now time.Time) time.Time {
 	if claim.Rank < rankServing {
 		return time.Time{}
 	}
@@ -147,15 +147,14 @@ func findServingSince(claims []heardClaim, claim api.PrimaryClaim, now time.Time
 	return now
 }
 
-// forgetDeleted drops what is known of apps that do not exist any more.
-func (b *Board) forgetDeleted() {
+func (b *Board) pruneDeletedApps() {
 	apps := b.cluster.State().Apps
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	maps.DeleteFunc(b.apps, func(app string, _ *appRecord) bool { return !apps.Has(app) })
 }
 
-// Close waits for the claims that are under way. The arbiters must not be used any more.
+// Close waits for the claims in flight. The arbiters must not be used afterwards.
 func (b *Board) Close() error {
 	b.sending.Wait()
 	return nil

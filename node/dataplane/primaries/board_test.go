@@ -11,15 +11,15 @@ import (
 	"meshnode/node/supervisor/serves"
 )
 
-// The old socket's repeats have backed off, so its claim arrives after those of new connections.
+// TCP retransmissions on the old connection have backed off, so its stale claim arrives after newer claims.
 func TestClaimFromBeforeACutIsOvertaken(t *testing.T) {
 	b, now := NewBoard(nil), time.Now()
 	successor := api.PrimaryClaim{App: "db", Node: "b", Rank: rankServing}
-	b.post(successor, now)
+	b.recordClaim(successor, now)
 	for i, rank := range []int{rankWaiting, rankWaiting, rankServing} {
-		b.post(api.PrimaryClaim{App: "db", Node: "a", Rank: rank}, now.Add(time.Duration(i)*400*time.Millisecond))
+		b.recordClaim(api.PrimaryClaim{App: "db", Node: "a", Rank: rank}, now.Add(time.Duration(i)*400*time.Millisecond))
 	}
-	claims := b.post(successor, now.Add(time.Second))
+	claims := b.recordClaim(successor, now.Add(time.Second))
 	if slices.ContainsFunc(claims, func(c api.PrimaryClaim) bool { return c.Node == "a" && c.Rank >= rankServing }) {
 		t.Errorf("the late claim ties with the successor's: %+v", claims)
 	}
@@ -27,9 +27,9 @@ func TestClaimFromBeforeACutIsOvertaken(t *testing.T) {
 
 func TestWitnessThatMissedAResetForgetsTheLoser(t *testing.T) {
 	b, now := NewBoard(nil), time.Now()
-	b.post(api.PrimaryClaim{App: "db", Node: "a", Rank: rankReplaced, Successor: "b"}, now)
-	b.post(api.PrimaryClaim{App: "db", Node: "a", Rank: rankServing}, now.Add(time.Minute))
-	claims := b.post(api.PrimaryClaim{App: "db", Node: "a", Worker: "next", Rank: rankWaiting}, now.Add(time.Hour))
+	b.recordClaim(api.PrimaryClaim{App: "db", Node: "a", Rank: rankReplaced, Successor: "b"}, now)
+	b.recordClaim(api.PrimaryClaim{App: "db", Node: "a", Rank: rankServing}, now.Add(time.Minute))
+	claims := b.recordClaim(api.PrimaryClaim{App: "db", Node: "a", Worker: "next", Rank: rankWaiting}, now.Add(time.Hour))
 	if len(claims) > 0 {
 		t.Errorf("the next worker of the primary hears %+v", claims)
 	}
@@ -39,13 +39,13 @@ func TestWitnessThatMissedAResetForgetsTheLoser(t *testing.T) {
 func TestOldPrimaryHearsEveryWitness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		own, restarted, third := NewBoard(nil), NewBoard(nil), NewBoard(nil)
-		third.post(api.PrimaryClaim{App: "db", Node: "b", Epoch: 2, Rank: rankServing}, time.Now().Add(-time.Minute))
+		third.recordClaim(api.PrimaryClaim{App: "db", Node: "b", Epoch: 2, Rank: rankServing}, time.Now().Add(-time.Minute))
 		all := []witness{{rival: true, voter: true}, {voter: true}}
 		old := own.newArbiter(api.PrimaryClaim{App: "db", Node: "a"})
-		old.announce = func(_ context.Context, claim api.PrimaryClaim, hearAll bool) round {
+		old.announce = func(_ context.Context, claim api.PrimaryClaim, hearAll bool) roundResult {
 			replies := make(chan reply, len(all))
-			replies <- reply{from: all[0], claims: restarted.post(claim, time.Now())}
-			replies <- reply{from: all[1], claims: third.post(claim, time.Now())}
+			replies <- reply{from: all[0], claims: restarted.recordClaim(claim, time.Now())}
+			replies <- reply{from: all[1], claims: third.recordClaim(claim, time.Now())}
 			return collectReplies(replies, all, 3, hearAll)
 		}
 		for round := range 30 {

@@ -1,10 +1,9 @@
-// Package primaries lets at most one instance of a service accept connections, if several call themselves the primary.
+// Package primaries ensures that at most one instance of a service gets connections when several report being the primary.
 //
-// Concurrency: a Board is safe for concurrent use. An Arbiter is for one goroutine.
+// Each such instance regularly sends a claim to its witnesses: the Raft voters and the servers that may run the app. The claim with the
+// highest epoch (the database's promotion count) wins; within an epoch, the highest rank wins.
 //
-// Files in reading order:
+// Concurrency: a Board is safe for concurrent use. An Arbiter is not.
 //
-//	arbiter.go   what one instance claims, and whether it wins
-//	board.go     the claims that this server has heard
-//	witnesses.go the servers that an instance tells
+// Read arbiter.go (one instance's decision), board.go (received claims), then witnesses.go (sending claims).
 package primaries

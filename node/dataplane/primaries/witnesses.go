@@ -11,19 +11,19 @@ import (
 	"meshnode/node/supervisor/serves"
 )
 
-// answerTimeout is how long a witness may take. A primary that is cut off must notice that within claimLife.
-const answerTimeout = 700 * time.Millisecond
+// witnessTimeout is short enough for a primary to notice within claimTTL that it is cut off.
+const witnessTimeout = 700 * time.Millisecond
 
-// witness is another server that hears the claims for an app.
+// witness is a peer that records which instances of an app claim to be the primary.
 type witness struct {
 	mesh.Member
-	rival bool // it may run an instance
+	rival bool // may run an instance of the app
 	voter bool
 }
 
-// witnesses are the voters, and the servers that may run the app. Two instances that reach most of them reach a common one.
-func (b *Board) witnesses(name string) (out []witness, voters int) {
-	app := b.cluster.State().Apps.Named(name)
+// listWitnesses returns the peers that are Raft voters or may run the app. Two instances that each reach a majority share a witness.
+func (b *Board) listWitnesses(name string) (out []witness, voters int) {
+	app := b.cluster.State().Apps.Get(name)
 	if app.Service.Connect == "" && app.Placement.Total == 1 { // its lease keeps it from running twice
 		return nil, 0
 	}
@@ -31,7 +31,7 @@ func (b *Board) witnesses(name string) (out []witness, voters int) {
 	members := b.cluster.Members()
 	for _, s := range servers {
 		m, known := members[cluster.ServerName(s.ID)]
-		if !known { // this node has started, and has not heard of that server since
+		if !known { // not seen since this node started
 			m = mesh.Member{Name: cluster.ServerName(s.ID), Addr: s.Addr, Status: mesh.Failed,
 				Zone: app.Placement.Zone, Tags: app.Placement.Tags}
 		}
@@ -50,8 +50,8 @@ func (b *Board) witnesses(name string) (out []witness, voters int) {
 	return out, voters
 }
 
-// isCutOff reports whether the silent witnesses could agree on another primary without this server.
-// Of two equal halves, the one with most voters goes on. With two servers both do, or the death of one would stop the other.
+// isCutOff reports whether the silent witnesses could agree on another primary without this server (the +1 below). In an even split, the
+// half with more voters continues. With two servers both continue, or one crash would stop the other.
 func isCutOff(all, silent []witness, voters int) bool {
 	silentVoters := 0
 	for _, w := range silent {
@@ -63,9 +63,9 @@ func isCutOff(all, silent []witness, voters int) bool {
 	return minority && slices.ContainsFunc(silent, func(w witness) bool { return w.rival })
 }
 
-// IsIsolated reports whether gossip has lost most witnesses of an app, and among them one that may run it.
+// IsIsolated reports whether gossip has lost most of an app's witnesses, including one that may run the app.
 func (b *Board) IsIsolated(app string) bool {
-	all, voters := b.witnesses(app)
+	all, voters := b.listWitnesses(app)
 	return isCutOff(all, slices.DeleteFunc(slices.Clone(all), func(w witness) bool { return w.Status == mesh.Alive }), voters)
 }
 
@@ -75,37 +75,36 @@ type reply struct {
 	err    error
 }
 
-// announce tells all witnesses of a claim.
-func (b *Board) announce(ctx context.Context, claim api.PrimaryClaim, hearAll bool) round {
-	all, voters := b.witnesses(claim.App)
-	own, replies := b.post(claim, time.Now()), make(chan reply, len(all))
+func (b *Board) broadcastClaim(ctx context.Context, claim api.PrimaryClaim, waitForAll bool) roundResult {
+	all, voters := b.listWitnesses(claim.App)
+	local, replies := b.recordClaim(claim, time.Now()), make(chan reply, len(all))
 	for _, w := range all {
 		b.sending.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+			ctx, cancel := context.WithTimeout(ctx, witnessTimeout)
 			defer cancel()
 			claims, err := api.Ask(ctx, b.cluster.Client(w.Member), api.OpClaimPrimary, claim)
 			replies <- reply{w, claims, err}
 		})
 	}
-	out := collectReplies(replies, all, voters, hearAll)
-	out.claims = append(own, out.claims...)
+	out := collectReplies(replies, all, voters, waitForAll)
+	out.claims = append(local, out.claims...)
 	return out
 }
 
-// collectReplies returns when most witnesses have answered, so that a dead server delays nothing. With hearAll it waits for each.
-func collectReplies(replies <-chan reply, all []witness, voters int, hearAll bool) round {
+// collectReplies returns once a majority, counting this server, has replied, so a dead server causes no delay unless waitForAll is set.
+func collectReplies(replies <-chan reply, all []witness, voters int, waitForAll bool) roundResult {
 	var silent []witness
-	out, answered := round{rivals: len(all) > 0}, 1
-	for pending := len(all); pending > 0 && (hearAll || 2*answered <= len(all)+1); pending-- {
+	out, replied := roundResult{hasRivals: len(all) > 0}, 1
+	for pending := len(all); pending > 0 && (waitForAll || 2*replied <= len(all)+1); pending-- {
 		switch r := <-replies; {
 		case r.err == nil:
-			answered++
+			replied++
 			out.claims = append(out.claims, r.claims...)
-		case !serves.IsAbsent(r.err): // a server whose port is closed runs no node, so it leads no client to an instance
+		case !serves.IsAbsent(r.err): // a closed port means no node runs there to route clients to a rival
 			silent = append(silent, r.from)
 		}
 	}
 	out.cutOff = isCutOff(all, silent, voters)
-	out.complete = 2*answered > len(all)+1 || !slices.ContainsFunc(silent, func(w witness) bool { return w.rival })
+	out.complete = 2*replied > len(all)+1 || !slices.ContainsFunc(silent, func(w witness) bool { return w.rival })
 	return out
 }

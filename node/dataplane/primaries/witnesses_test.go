@@ -29,7 +29,7 @@ func TestCollectReplies(t *testing.T) {
 			replies <- reply{all[i], []api.PrimaryClaim{{}}, err}
 		}
 		got := collectReplies(replies, all, 3, tc.hearAll)
-		if len(got.claims) != tc.claims || got.cutOff != tc.cutOff || got.complete != tc.complete || !got.rivals {
+		if len(got.claims) != tc.claims || got.cutOff != tc.cutOff || got.complete != tc.complete || !got.hasRivals {
 			t.Errorf("%s: got %+v, want %+v", name, got, tc)
 		}
 	}
@@ -42,11 +42,11 @@ func TestBoardForgetsAfterAResetOrANewApp(t *testing.T) {
 		want  []int
 	}{"same app": {"other", 1, []int{rankReplaced, rankGone}}, "reset": {"db", 1, nil}, "new app": {"other", 2, nil}} {
 		b, now := NewBoard(nil), time.Now()
-		b.post(api.PrimaryClaim{App: "db", AppID: 1, Node: "b", Epoch: 2, Rank: rankServing}, now)
-		b.post(api.PrimaryClaim{App: "db", AppID: 1, Node: "a", Rank: rankReplaced}, now)
+		b.recordClaim(api.PrimaryClaim{App: "db", AppID: 1, Node: "b", Epoch: 2, Rank: rankServing}, now)
+		b.recordClaim(api.PrimaryClaim{App: "db", AppID: 1, Node: "a", Rank: rankReplaced}, now)
 		b.Reset(tc.reset)
 		var got []int
-		for _, c := range b.post(api.PrimaryClaim{App: "db", AppID: tc.appID, Node: "a", Rank: rankWaiting}, now.Add(time.Hour)) {
+		for _, c := range b.recordClaim(api.PrimaryClaim{App: "db", AppID: tc.appID, Node: "a", Rank: rankWaiting}, now.Add(time.Hour)) {
 			got = append(got, c.Rank)
 		}
 		if !slices.Equal(got, tc.want) {

@@ -1,8 +1,7 @@
-// Package rules says for each part of a site what the configuration has an operator change about its requests, in the terms of the engine that serves them.
+// Package rules translates a site's configured redirects, access lists, headers and locations into rules for the HTTP engine. A part is a
+// subset of a site's requests with its own settings. The package does no I/O: callers supply files, passwords and rate limiters.
 //
-// It is pure: the caller hands in files, passwords and limits.
+// Concurrency: all functions are pure.
 //
-// Concurrency: plain functions over plain values.
-//
-// Reading order: parts.go (which parts a site has, and what holds there), rules.go (what the engine is told).
+// Read parts.go (splitting a site into parts), then rules.go (building the engine's rules).
 package rules

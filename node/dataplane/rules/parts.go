@@ -10,18 +10,20 @@ import (
 	"meshnode/store/spec"
 )
 
-// Part is a part of a site: the requests whose paths begin with a certain one.
+// Part is a subset of a site's requests with its own settings, like an NGINX location.
 type Part struct {
-	Path    string   // Path with which they begin; empty = all.
-	Web     spec.Web // Web is what holds for them.
-	Strip   string   // Strip is the beginning that workers do not see; empty = they see all.
-	Port    int      // Port of a worker that gets them; 0 = the usual one.
-	Limited bool     // Limited: its requests are counted apart from the site's.
+	Path         string   // path prefix; empty matches all requests
+	Web          spec.Web // effective settings
+	Strip        string   // prefix removed before workers see the path, if any
+	Port         int      // worker port; 0 means the default
+	OwnRateLimit bool     // requests are counted separately from the site's
 }
 
-// Parts are the parts of a site that have rules of their own, by path: see Named.
+// Parts returns the parts of a site that match by path. See also NamedParts.
 func Parts(w spec.Web) (out []Part) {
-	locations := slices.DeleteFunc(slices.Collect(maps.Keys(w.Locations)), func(word string) bool { return !strings.Contains(word, "/") })
+	locations := slices.DeleteFunc(slices.Collect(maps.Keys(w.Locations)), func(pattern string) bool {
+		return !strings.Contains(pattern, "/")
+	})
 	paths := slices.Clone(locations)
 	if w.Rules.StripPath {
 		paths = append(paths, w.Paths...)
@@ -30,56 +32,56 @@ func Parts(w spec.Web) (out []Part) {
 	for _, path := range slices.Compact(paths) {
 		p := Part{Path: path, Web: w}
 		if w.Rules.StripPath {
-			p.Strip = letters(web.Around(path, w.Paths))
+			p.Strip = literalPrefix(web.EnclosingPrefix(path, w.Paths))
 		}
-		if at := web.Around(path, locations); at != "" {
-			p.lay(at, w.Locations[at])
+		if enclosing := web.EnclosingPrefix(path, locations); enclosing != "" {
+			p.applyLocation(enclosing, w.Locations[enclosing])
 		}
 		out = append(out, p)
 	}
 	return out
 }
 
-// Stripped are the prefixes that a site as a whole takes off its paths.
-func Stripped(w spec.Web) (out []string) {
+// StrippedPrefixes returns the path prefixes removed by the site-wide strip_path setting.
+func StrippedPrefixes(w spec.Web) (out []string) {
 	if w.Rules.StripPath {
 		for _, path := range w.Paths {
-			out = append(out, strings.TrimSuffix(letters(path), "/"))
+			out = append(out, strings.TrimSuffix(literalPrefix(path), "/"))
 		}
 	}
 	return out
 }
 
-// Named are the parts of a site, or of one of its parts, that are files and folders with certain names. What keeps clients out comes first.
-func Named(w spec.Web, around Part) (out []Part) {
-	words := slices.DeleteFunc(slices.Sorted(maps.Keys(w.Locations)), func(word string) bool { return strings.Contains(word, "/") })
-	guards := func(word string) int {
-		if l := w.Locations[word]; len(l.Allow)+len(l.Deny)+len(l.Users) > 0 {
+// NamedParts returns the parts within parent that match by file or folder name. Parts that restrict access come first.
+func NamedParts(w spec.Web, parent Part) (out []Part) {
+	patterns := slices.DeleteFunc(slices.Sorted(maps.Keys(w.Locations)), func(pattern string) bool {
+		return strings.Contains(pattern, "/")
+	})
+	priority := func(pattern string) int {
+		if l := w.Locations[pattern]; len(l.Allow)+len(l.Deny)+len(l.Users) > 0 {
 			return 0
 		}
 		return 1
 	}
-	slices.SortStableFunc(words, func(a, b string) int { return guards(a) - guards(b) })
-	for _, word := range words {
-		p := around
-		p.lay(word, w.Locations[word])
-		p.Path, p.Strip, p.Port = around.Path+" "+word, around.Strip, cmp.Or(p.Port, around.Port)
+	slices.SortStableFunc(patterns, func(a, b string) int { return priority(a) - priority(b) })
+	for _, pattern := range patterns {
+		p := parent
+		p.applyLocation(pattern, w.Locations[pattern])
+		p.Path, p.Strip, p.Port = parent.Path+" "+pattern, parent.Strip, cmp.Or(p.Port, parent.Port)
 		out = append(out, p)
 	}
 	return out
 }
 
-// letters is the prefix that all matching paths share.
-func letters(beginning string) string {
-	return strings.TrimSuffix(strings.TrimPrefix(beginning, "="), "*")
+func literalPrefix(pattern string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(pattern, "="), "*")
 }
 
-// lay lays a location over what the site says.
-func (p *Part) lay(path string, l spec.Location) {
+func (p *Part) applyLocation(path string, l spec.Location) {
 	off := func(key string) bool { return slices.Contains(l.Off, key) }
 	w, r := &p.Web, &p.Web.Rules
-	r.Headers = fields(r.Headers, l.Headers, off("headers"))
-	r.RequestHeaders = fields(r.RequestHeaders, l.RequestHeaders, off("request_headers"))
+	r.Headers = mergeHeaders(r.Headers, l.Headers, off("headers"))
+	r.RequestHeaders = mergeHeaders(r.RequestHeaders, l.RequestHeaders, off("request_headers"))
 	if len(l.Allow)+len(l.Deny) > 0 {
 		r.Allow, r.Deny = l.Allow, l.Deny
 	}
@@ -99,7 +101,7 @@ func (p *Part) lay(path string, l spec.Location) {
 	maps.Copy(pages, l.ErrorPages)
 	r.ErrorPages = pages
 	if l.StripPath {
-		p.Strip = letters(path)
+		p.Strip = literalPrefix(path)
 	} else if off("strip_path") {
 		p.Strip = ""
 	}
@@ -110,15 +112,15 @@ func (p *Part) lay(path string, l spec.Location) {
 		w.ResponseTimeout = l.ResponseTimeout
 	}
 	if l.RateLimit != (spec.Rate{}) || off("rate_limit") {
-		w.RateLimit, p.Limited = l.RateLimit, true
+		w.RateLimit, p.OwnRateLimit = l.RateLimit, true
 	}
 	p.Port = l.Port
 }
 
-// fields are the changes of a site followed by a location's changes, which take precedence.
-func fields(site, here []string, off bool) []string {
+// mergeHeaders puts a location's header changes last, so that they take precedence. off drops the site's changes.
+func mergeHeaders(site, location []string, off bool) []string {
 	if off {
-		return here
+		return location
 	}
-	return slices.Concat(site, here)
+	return slices.Concat(site, location)
 }

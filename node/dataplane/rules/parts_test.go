@@ -15,7 +15,7 @@ func TestNamedPutsGuardsFirstAndInheritsItsPart(t *testing.T) {
 		"*.d": {Rules: spec.Rules{Users: map[string]string{"ann": "x"}}},
 	}}
 	var got []string
-	for _, p := range Named(site, Part{Path: "/p", Strip: "/s", Port: 1, Web: spec.Web{MaxBody: 9}}) {
+	for _, p := range NamedParts(site, Part{Path: "/p", Strip: "/s", Port: 1, Web: spec.Web{MaxBody: 9}}) {
 		got = append(got, fmt.Sprint(p.Path, " ", p.Strip, " ", p.Port, p.Web.MaxBody))
 	}
 	if want := []string{"/p *.b /s 1 9", "/p *.c /s 1 9", "/p *.d /s 1 9", "/p *.a /s 2 5"}; !slices.Equal(got, want) {
@@ -25,11 +25,11 @@ func TestNamedPutsGuardsFirstAndInheritsItsPart(t *testing.T) {
 
 func TestStripped(t *testing.T) {
 	site := spec.Web{Paths: []string{"/a/", "=/b", "/c*"}}
-	if got := Stripped(site); got != nil {
+	if got := StrippedPrefixes(site); got != nil {
 		t.Errorf("got %q without strip_path, want none", got)
 	}
 	site.Rules.StripPath = true
-	if got, want := Stripped(site), []string{"/a", "/b", "/c"}; !slices.Equal(got, want) {
+	if got, want := StrippedPrefixes(site), []string{"/a", "/b", "/c"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -10,56 +10,57 @@ import (
 	"meshnode/store/spec"
 )
 
-// Of says what the engine does in a part of a site; nil = it does nothing. The guard and the pages are left to the caller.
-func Of(p Part) *web.Rules {
+// Build returns the HTTP engine's rules for a part of a site, or nil if it has none. The caller adds basic auth and error pages.
+func Build(p Part) *web.Rules {
 	w := p.Web
 	if w.Rules.IsZero() && len(w.Redirects) == 0 && p.Strip == "" && p.Port == 0 {
 		return nil
 	}
 	return &web.Rules{
-		Redirects: web.NewRedirects(redirects(w.Redirects)),
-		Access:    web.NewAccess(networks(w.Rules.Allow), networks(w.Rules.Deny)),
-		Answers:   web.NewChanges(changes(w.Rules.Headers)),
-		Errors:    web.NewChanges(slices.DeleteFunc(changes(w.Rules.Headers), keeps)),
-		Requests:  web.NewChanges(changes(w.Rules.RequestHeaders)),
+		Redirects: web.NewRedirects(convertRedirects(w.Redirects)),
+		Access:    web.NewAccess(parseNetworks(w.Rules.Allow), parseNetworks(w.Rules.Deny)),
+		Answers:   web.NewHeaderEdits(parseHeaderChanges(w.Rules.Headers)),
+		Errors:    web.NewHeaderEdits(slices.DeleteFunc(parseHeaderChanges(w.Rules.Headers), enablesCaching)),
+		Requests:  web.NewHeaderEdits(parseHeaderChanges(w.Rules.RequestHeaders)),
 		Strip:     p.Strip,
 		Port:      p.Port,
 	}
 }
 
-func redirects(all []spec.Redirect) (out []web.Redirect) {
+func convertRedirects(all []spec.Redirect) (out []web.Redirect) {
 	for _, r := range all {
-		host, path, below := r.Host()
+		host, path, below := r.SplitFrom()
 		out = append(out, web.Redirect{Host: host, Path: path, Below: below, To: r.To, Code: r.Code})
 	}
 	return out
 }
 
-// networks reads what was checked. All addresses are the zero network.
-func networks(all []string) (out []netip.Prefix) {
+// parseNetworks expects validated input. The zero prefix stands for all addresses.
+func parseNetworks(all []string) (out []netip.Prefix) {
 	for _, text := range all {
-		p, _ := spec.Network(text)
+		p, _ := spec.ParseNetwork(text)
 		out = append(out, p)
 	}
 	return out
 }
 
-func changes(lines []string) (out []web.Change) {
+func parseHeaderChanges(lines []string) (out []web.HeaderEdit) {
 	for _, line := range lines {
-		f, _ := spec.ReadField(line) // which was checked
-		out = append(out, web.Change{Name: f.Name, Value: f.Value, More: f.More})
+		f, _ := spec.ParseHeaderRule(line) // already validated
+		out = append(out, web.HeaderEdit{Name: f.Name, Value: f.Value, Append: f.Add})
 	}
 	return out
 }
 
-// keeps reports whether a field has caches keep an answer. An error would stay there when it is over.
-func keeps(c web.Change) bool {
+// enablesCaching reports whether a header makes a response cacheable. A cached error would outlast the failure.
+func enablesCaching(c web.HeaderEdit) bool {
 	value := strings.ToLower(c.Value)
-	return strings.EqualFold(c.Name, "Expires") || strings.EqualFold(c.Name, "Cache-Control") && (strings.Contains(value, "public") || strings.Contains(value, "max-age=") && !strings.Contains(value, "max-age=0"))
+	return strings.EqualFold(c.Name, "Expires") || strings.EqualFold(c.Name, "Cache-Control") &&
+		(strings.Contains(value, "public") || strings.Contains(value, "max-age=") && !strings.Contains(value, "max-age=0"))
 }
 
-// PageOf is the file for a status, or for its class; empty = there is none.
-func PageOf(pages map[string]string, status int) string {
+// FindErrorPage returns the file for a status or its class (such as "5xx"), or "" if there is none.
+func FindErrorPage(pages map[string]string, status int) string {
 	if file := pages[strconv.Itoa(status)]; file != "" {
 		return file
 	}

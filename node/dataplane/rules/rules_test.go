@@ -8,7 +8,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// A location takes the place of what the site says, key by key, and the longest one holds.
+// A location overrides the site's settings key by key, and the longest matching location wins.
 func TestParts(t *testing.T) {
 	site := spec.Web{Paths: []string{"/shop", "/shop/old"}, MaxBody: 10, Edge: spec.Edge{RateLimit: spec.Rate{Requests: 1, Seconds: 1}}, Rules: spec.Rules{StripPath: true, Headers: []string{"A: site"}, Allow: []string{"10.0.0.0/8"},
 		Deny: []string{"10.0.0.1"}, Users: map[string]string{"ann": "x"}, ErrorPages: map[string]string{"404": "/a", "5xx": "/b"}},
@@ -28,9 +28,9 @@ func TestParts(t *testing.T) {
 	api := site
 	api.ResponseTimeout = -1
 	want := map[string]Part{
-		"/":               {Web: open, Limited: true},
-		"/shop":           {Web: open, Limited: true, Strip: "/shop"},
-		"/shop/old":       {Web: open, Limited: true, Strip: "/shop/old"},
+		"/":               {Web: open, OwnRateLimit: true},
+		"/shop":           {Web: open, OwnRateLimit: true, Strip: "/shop"},
+		"/shop/old":       {Web: open, OwnRateLimit: true, Strip: "/shop/old"},
 		"/shop/admin":     {Web: admin, Strip: "/shop"},
 		"/shop/admin/api": {Web: api, Strip: "/shop/admin/api", Port: 8081},
 		"/raw":            {Web: site},
@@ -50,11 +50,11 @@ func TestParts(t *testing.T) {
 func TestPages(t *testing.T) {
 	pages := map[string]string{"404": "a", "4xx": "b", "503": "c"}
 	for status, want := range map[int]string{404: "a", 403: "b", 503: "c", 502: ""} {
-		if got := PageOf(pages, status); got != want {
+		if got := FindErrorPage(pages, status); got != want {
 			t.Errorf("%d: %q, want %q", status, got, want)
 		}
 	}
-	if Of(Part{}) != nil {
+	if Build(Part{}) != nil {
 		t.Error("a site without rules has some")
 	}
 }

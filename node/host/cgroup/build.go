@@ -9,12 +9,11 @@ import (
 	"strconv"
 )
 
-// buildGroup lies beside the node's group and the workers'. Within one of these, an idle process would still get that group's share.
+// buildGroup is a sibling of the node's and the workers' cgroups. Inside either, an idle-priority build would still get their CPU share.
 const buildGroup = "meshnode-build"
 
-// ConfineBuild moves a process into the group for builds, which gets only the processor time that nobody else wants, and at most memory
-// bytes. A controller that the kernel lacks is left out.
-func (c *Groups) ConfineBuild(pid int, memory uint64) error {
+// ConfineBuild moves a process into the build cgroup: idle CPU time only, and at most maxMemory bytes. Missing controllers are skipped.
+func (c *Groups) ConfineBuild(pid int, maxMemory uint64) error {
 	if c == nil {
 		return nil
 	}
@@ -25,7 +24,7 @@ func (c *Groups) ConfineBuild(pid int, memory uint64) error {
 	if write(filepath.Join(dir, "cpu.idle"), "1") != nil { // before Linux 5.15
 		_ = write(filepath.Join(dir, "cpu.weight"), "1")
 	}
-	_ = write(filepath.Join(dir, "memory.max"), strconv.FormatUint(memory, 10))
+	_ = write(filepath.Join(dir, "memory.max"), strconv.FormatUint(maxMemory, 10))
 	_ = write(filepath.Join(dir, "memory.oom.group"), "1")
 	return write(filepath.Join(dir, "cgroup.procs"), strconv.Itoa(pid))
 }

@@ -4,5 +4,5 @@ package cgroup
 
 import "runtime"
 
-// UsableCores is the number of this machine's cores.
+// UsableCores returns the number of CPU cores of this machine.
 func UsableCores(string) int { return runtime.NumCPU() }

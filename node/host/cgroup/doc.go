@@ -1,8 +1,7 @@
-// Package cgroup keeps workers in control groups of their own, where the node may make some, and tells how many cores this process may use.
+// Package cgroup puts each worker in its own control group where the node may create them, and reads this process's resource limits. A
+// limit that cannot be enforced is an error. Without cgroups, a nil *Groups does nothing.
 //
-// Concurrency: Groups may be used from any goroutine, each number by one at a time.
+// Concurrency: Groups is safe for concurrent use, but calls for the same group number must not overlap.
 //
-// Errors: a limit that cannot be kept is one; whoever set it counts on it. Where there are no groups, a nil *Groups does nothing.
-//
-// Files in reading order: groups.go, build.go, cores.go.
+// Read groups.go, build.go, reserve.go, then cores.go and memory.go.
 package cgroup

@@ -10,11 +10,11 @@ import (
 	"strconv"
 )
 
-// commandsGroup lies within the workers' group, and shares its limit.
+// commandsGroup is a child of the workers' cgroup and shares its memory limit.
 const commandsGroup = "commands"
 
-// ReserveMemory keeps a tenth of the server's memory, from 128 MiB to 1 GiB, from all workers together. Their files in memory count too.
-// root is "/" outside tests. Without the memory controller it does nothing.
+// ReserveMemory limits the workers' total memory, in-memory files included, so that a tenth of the server's (128 MiB to 1 GiB, at most
+// half) is left over. It does nothing without the memory controller. root is "/" outside tests.
 func (c *Groups) ReserveMemory(root string) error {
 	kB, known := readNumber(filepath.Join(root, "proc/meminfo"), "MemTotal:")
 	if c == nil || !known {
@@ -28,7 +28,7 @@ func (c *Groups) ReserveMemory(root string) error {
 	return write(file, strconv.FormatUint(total-min(max(total/10, 128<<20), 1<<30, total/2), 10))
 }
 
-// ConfineCommand moves an app's process that is no worker out of the node's group.
+// ConfineCommand moves an app process other than a worker from the node's cgroup to commandsGroup.
 func (c *Groups) ConfineCommand(pid int) error {
 	if c == nil {
 		return nil
@@ -40,7 +40,7 @@ func (c *Groups) ConfineCommand(pid int) error {
 	return write(filepath.Join(dir, "cgroup.procs"), strconv.Itoa(pid))
 }
 
-// TaskLimit is how many processes and threads the kernel and the cgroups around this process allow. root is "/" outside tests.
+// TaskLimit returns how many processes and threads the kernel and this process's cgroups allow. root is "/" outside tests.
 func TaskLimit(root string) uint64 {
 	files := []string{"proc/sys/kernel/pid_max", "proc/sys/kernel/threads-max", "sys/fs/cgroup/pids.max"}
 	for dir := filepath.Clean("/" + unifiedPath(filepath.Join(root, "proc/self/cgroup"))); dir != "/"; dir = filepath.Dir(dir) {
@@ -48,7 +48,7 @@ func TaskLimit(root string) uint64 {
 	}
 	lowest := uint64(math.MaxUint32)
 	for _, file := range files {
-		if limit, has := readNumber(filepath.Join(root, file), ""); has {
+		if limit, ok := readNumber(filepath.Join(root, file), ""); ok {
 			lowest = min(lowest, limit)
 		}
 	}

@@ -11,24 +11,24 @@ import (
 	"sync"
 )
 
-// IsPublic reports whether the internet can have a route to an address.
+// IsPublic reports whether ip is routable on the internet.
 func IsPublic(ip netip.Addr) bool {
 	shared := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598; Tailscale uses it
 	return ip.IsGlobalUnicast() && !ip.IsPrivate() && !shared.Contains(ip)
 }
 
-// IsDomain reports whether a site's host is a name for which a DNS provider could have an address (RFC 6761, 6762).
+// IsDomain reports whether host could have a public DNS record: it is not an IP address, wildcard or local name (RFC 6761, 6762).
 func IsDomain(host string) bool {
 	_, err := netip.ParseAddr(host)
 	return err != nil && !strings.Contains(host, "*") && !slices.Contains([]string{"", ".localhost", ".local", ".test"}, path.Ext(host))
 }
 
-// Resolve returns a name's addresses in order. That it has none is no error.
+// Resolve returns the sorted addresses of name. A name without addresses is not an error.
 func Resolve(ctx context.Context, resolver *net.Resolver, name string) ([]netip.Addr, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookupLimit)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	found, err := resolver.LookupNetIP(ctx, "ip", name)
-	if failure, ok := errors.AsType[*net.DNSError](err); ok && failure.IsNotFound {
+	if dnsErr, ok := errors.AsType[*net.DNSError](err); ok && dnsErr.IsNotFound {
 		return nil, nil
 	}
 	for i, ip := range found {
@@ -38,19 +38,19 @@ func Resolve(ctx context.Context, resolver *net.Resolver, name string) ([]netip.
 	return slices.Compact(found), err
 }
 
-// findAddresses leaves aliases and delegated names to the system's resolver.
+// findAddresses queries the zone's name server, and falls back to the system resolver for CNAMEs and delegated names.
 func findAddresses(ctx context.Context, name string) ([]netip.Addr, error) {
 	zone := name
-	if strings.Count(name, ".") > 2 { // a question about the name itself would have the resolver remember that it is missing
+	if strings.Count(name, ".") > 2 { // querying the name itself could make the resolver cache it as missing
 		_, zone, _ = strings.Cut(name, ".")
 	}
-	if servers := findNameServers(ctx, zone); len(servers) > 0 {
+	if servers := findClosestNameServers(ctx, zone); len(servers) > 0 {
 		resolver := newResolver(servers[0])
 		found, err := Resolve(ctx, resolver, name)
 		if len(found) > 0 {
 			return found, nil
 		} else if err == nil {
-			if _, err := lookUp(ctx, resolver.LookupCNAME, name); err != nil {
+			if _, err := lookupWithTimeout(ctx, resolver.LookupCNAME, name); err != nil {
 				return nil, nil //nolint:nilerr // it is no alias either
 			}
 		}
@@ -58,17 +58,17 @@ func findAddresses(ctx context.Context, name string) ([]netip.Addr, error) {
 	return Resolve(ctx, net.DefaultResolver, name)
 }
 
-// FindAll returns the addresses of those hosts for which an answer comes within a few seconds.
+// FindAll returns the addresses of each host. It omits hosts whose lookup fails or takes more than a few seconds.
 func FindAll(ctx context.Context, hosts []string) map[string][]netip.Addr {
-	const atOnce = 8
-	ctx, cancel := context.WithTimeout(ctx, 2*lookupLimit)
+	const concurrency = 8
+	ctx, cancel := context.WithTimeout(ctx, 2*lookupTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	var running sync.WaitGroup
+	var wg sync.WaitGroup
 	all := map[string][]netip.Addr{}
-	for some := range slices.Chunk(hosts, len(hosts)/atOnce+1) {
-		running.Go(func() {
-			for _, host := range some {
+	for batch := range slices.Chunk(hosts, len(hosts)/concurrency+1) {
+		wg.Go(func() {
+			for _, host := range batch {
 				if found, err := findAddresses(ctx, host+"."); err == nil {
 					mu.Lock()
 					all[host] = found
@@ -77,6 +77,6 @@ func FindAll(ctx context.Context, hosts []string) map[string][]netip.Addr {
 			}
 		})
 	}
-	running.Wait()
+	wg.Wait()
 	return all
 }

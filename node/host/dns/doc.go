@@ -1,7 +1,6 @@
-// Package dns looks up the records of sites. It asks a zone's own name servers, because a resolver remembers for long that a record is
-// missing.
+// Package dns looks up the DNS records of sites. It queries authoritative name servers, because resolvers cache missing records.
 //
-// Concurrency: the functions keep no state, and wait for the network.
+// Concurrency: the functions are stateless and block on the network.
 //
 // Read addresses.go, then propagation.go.
 package dns

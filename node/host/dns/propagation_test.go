@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// resolveInMemory has the system's resolver answer only for one name and type. Both name and data are in the wire format of DNS.
+// resolveInMemory replaces the default resolver with a fake that has a single record. name and data are in DNS wire format.
 func resolveInMemory(t *testing.T, name string, kind byte, data string) {
 	t.Helper()
 	before := net.DefaultResolver
 	t.Cleanup(func() { net.DefaultResolver = before })
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		near, far := net.Pipe()
+		client, server := net.Pipe()
 		go func() {
-			defer far.Close()
+			defer server.Close()
 			query := make([]byte, 512)
-			if _, err := io.ReadAtLeast(far, query, 14); err != nil {
+			if _, err := io.ReadAtLeast(server, query, 14); err != nil {
 				return
 			}
 			question := query[14 : 14+bytes.IndexByte(query[14:], 0)+5]
@@ -28,9 +28,9 @@ func resolveInMemory(t *testing.T, name string, kind byte, data string) {
 				answer = append(append(answer, 0xc0, 12, 0, kind, 0, 1, 0, 0, 0, 0, 0, byte(len(data))), data...)
 			}
 			answer[1] = byte(len(answer) - 2)
-			_, _ = far.Write(answer)
+			_, _ = server.Write(answer)
 		}()
-		return near, nil
+		return client, nil
 	}}
 }
 
@@ -38,7 +38,7 @@ func TestNameServersAreThoseOfTheClosestZone(t *testing.T) {
 	const typeNS = 2
 	for zone, want := range map[string]int{"\x01x\x01a\x01b\x04test": 1, "\x01b\x04test": 1, "\x04test": 0} {
 		resolveInMemory(t, zone, typeNS, "\x02ns\x04test\x00")
-		if got := findNameServers(t.Context(), "x.a.b.test."); len(got) != want {
+		if got := findClosestNameServers(t.Context(), "x.a.b.test."); len(got) != want {
 			t.Errorf("zone %q: got %d servers, want %d", zone, len(got), want)
 		}
 	}

@@ -1,6 +1,6 @@
-// Package filewatch reports changes in folders. It wraps fsnotify so that adding a folder never waits for the reader of errors.
+// Package filewatch reports changes in folders. It wraps fsnotify so that Add never blocks on an unread error channel.
 //
-// Concurrency: all methods may be called by several goroutines.
+// Concurrency: all methods are safe for concurrent use.
 //
-// Errors: those of fsnotify, which wrap the kernel's.
+// Errors: fsnotify's errors, which wrap the kernel's, are returned unchanged.
 package filewatch

@@ -7,15 +7,15 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Watcher reports changes in the folders that were added. It needs Close.
+// Watcher reports changes in the folders added to it. The caller must close it.
 type Watcher struct {
 	// Events is closed by Close.
 	Events <-chan fsnotify.Event
 	// Overflow receives a value when the kernel has dropped events.
 	Overflow <-chan struct{}
 
-	inner   *fsnotify.Watcher
-	reading sync.WaitGroup
+	inner *fsnotify.Watcher
+	wg    sync.WaitGroup
 }
 
 // Open returns a Watcher without folders.
@@ -27,7 +27,7 @@ func Open() (*Watcher, error) {
 	overflow := make(chan struct{}, 1)
 	w := &Watcher{Events: inner.Events, Overflow: overflow, inner: inner}
 	// When a watched folder is renamed and then removed, fsnotify sends an error while it holds the lock that Add needs.
-	w.reading.Go(func() {
+	w.wg.Go(func() {
 		for err := range inner.Errors {
 			if errors.Is(err, fsnotify.ErrEventOverflow) && len(overflow) == 0 {
 				overflow <- struct{}{}
@@ -42,6 +42,6 @@ func (w *Watcher) Add(folder string) error { return w.inner.Add(folder) }
 
 // Close ends all watches.
 func (w *Watcher) Close() error {
-	defer w.reading.Wait()
+	defer w.wg.Wait()
 	return w.inner.Close()
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 )
 
-// Build tools replace their output this way.
+// Build tools replace their output folder by renaming and removing it.
 func TestWatchGoesOnAfterAFolderIsRenamedAndRemoved(t *testing.T) {
 	w, err := Open()
 	if err != nil {
@@ -18,7 +18,7 @@ func TestWatchGoesOnAfterAFolderIsRenamedAndRemoved(t *testing.T) {
 	}
 	defer w.Close()
 	dist := filepath.Join(t.TempDir(), "dist")
-	// Nobody reads the event of the file yet, so the folder is gone before fsnotify learns of its new name.
+	// The file's event is still unread, so the folder is gone before fsnotify sees the rename.
 	if err := errors.Join(os.Mkdir(dist, 0o700), w.Add(dist), os.WriteFile(filepath.Join(dist, "app.js"), nil, 0o600),
 		os.Rename(dist, dist+".old"), os.RemoveAll(dist+".old"), os.Mkdir(dist, 0o700)); err != nil {
 		t.Fatal(err)

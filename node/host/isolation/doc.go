@@ -1,8 +1,7 @@
-// Package isolation gives each project a Linux user of its own, and closes the data folder to those users.
+// Package isolation gives each project its own Linux user, and denies these users access to the rest of the node's data folder. An app
+// whose user cannot be prepared must not start, because it would run as root.
 //
-// Concurrency: a Manager may be used by several goroutines. Its methods may wait for the disk.
-//
-// Errors: an app whose user cannot be prepared must not start, because it would run as root.
+// Concurrency: a Manager is safe for concurrent use. Its methods may block on the disk.
 //
 // Read manager.go, users.go, datafolder.go, then limits.go.
 package isolation

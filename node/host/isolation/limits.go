@@ -8,8 +8,8 @@ import (
 	"meshnode/node/host/cgroup"
 )
 
-// limitProcesses lets each user have a quarter of the processes and threads that this server can have. It sets the limit on the processes
-// that start apps. They are root's, so it binds only their children (getrlimit(2)).
+// limitProcesses limits each user to a quarter of the server's processes and threads. It sets RLIMIT_NPROC on parents, the processes that
+// start apps. They run as root, so the limit applies only to their children (getrlimit(2)).
 func limitProcesses(parents ...int) (err error) {
 	share := cgroup.TaskLimit("/") / 4
 	for _, pid := range parents {

@@ -15,43 +15,42 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// Names in the data folder.
 const (
-	markerFile  = "isolated" // exists while this server isolates
+	markerFile  = "isolated" // exists in the data folder while isolation is on
 	homesFolder = "homes"
 	tempFolder  = "tmp"
 )
 
-// Options are what New needs.
+// Options configures a Manager.
 type Options struct {
 	Folder string // the data folder
-	// IsWanted reports whether the settings ask for isolation now.
+	// IsWanted reports whether the current settings enable isolation.
 	IsWanted func() bool
 	Logger   hclog.Logger
 }
 
-// Manager knows whether this server isolates, and makes the users. A nil *Manager does not isolate.
+// Manager decides whether this server runs each project as its own user, and creates the users. A nil *Manager means no isolation.
 type Manager struct {
-	o Options
+	opts Options
 
-	mu              sync.Mutex // guards the decision
+	mu              sync.Mutex // guards the next three fields
 	isDecided, isOn bool
 	groups          *cgroup.Groups
 
-	preparing sync.Mutex // is held while a user is made
+	prepareMu sync.Mutex // serializes PrepareUser
 }
 
 // New returns a manager that has not decided yet. It returns nil for a node that is not root.
-func New(o Options) *Manager {
+func New(opts Options) *Manager {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	return &Manager{o: o}
+	return &Manager{opts: opts}
 }
 
-// Begin tells the manager what the supervisor has found. With apps of the node's former process, the old decision holds. Only their
-// restarts may come before it.
-func (m *Manager) Begin(groups *cgroup.Groups, hasAdopted bool) {
+// Init is called once the supervisor has started. If it adopted workers of the previous node process, that process's decision stays in
+// force. Only restarts of adopted workers may precede Init.
+func (m *Manager) Init(groups *cgroup.Groups, hasAdopted bool) {
 	if m == nil {
 		return
 	}
@@ -70,10 +69,10 @@ func (m *Manager) IsOn() bool {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.isOn || !m.isDecided && m.o.IsWanted()
+	return m.isOn || !m.isDecided && m.opts.IsWanted()
 }
 
-// Decide is IsOn for a caller that acts on the answer, which then holds until the service restarts.
+// Decide is like IsOn, but fixes the result until the service restarts. Use it before acting on the result.
 func (m *Manager) Decide() bool {
 	if m == nil {
 		return false
@@ -83,42 +82,42 @@ func (m *Manager) Decide() bool {
 	if m.isDecided {
 		return m.isOn
 	}
-	if m.isDecided, m.isOn = true, m.o.IsWanted(); !m.isOn {
-		_ = os.Remove(filepath.Join(m.o.Folder, markerFile)) // there is usually none
+	if m.isDecided, m.isOn = true, m.opts.IsWanted(); !m.isOn {
+		_ = os.Remove(filepath.Join(m.opts.Folder, markerFile)) // there is usually none
 		return false
 	}
-	for _, path := range findPaths(m.o.Folder, tempFolder+"/*") {
-		if IsManaged(filepath.Base(path)) { // the rest is from apps whose home the data folder was
-			_ = os.RemoveAll(path) // what stays only takes room
+	for _, path := range globPaths(m.opts.Folder, tempFolder+"/*") {
+		if IsManaged(filepath.Base(path)) { // other entries belong to apps that used the data folder as their home
+			_ = os.RemoveAll(path) // leftovers only waste space
 		}
 	}
 	m.applyLimits()
-	_ = m.closeOnce() // PrepareUser tries again, and reports it
+	_ = m.restrictOnce() // PrepareUser retries and reports the error
 	return true
 }
 
 func (m *Manager) applyLimits() {
 	if err := errors.Join(limitProcesses(os.Getppid(), os.Getpid()), m.groups.ReserveMemory("/")); err != nil {
-		m.o.Logger.Warn("a project could use up the processes or the memory of this server", "err", err)
+		m.opts.Logger.Warn("a project could use up the processes or the memory of this server", "err", err)
 	}
 }
 
 func (m *Manager) hasMarker() bool {
-	_, err := os.Lstat(filepath.Join(m.o.Folder, markerFile))
+	_, err := os.Lstat(filepath.Join(m.opts.Folder, markerFile))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// Home is a user's home folder.
-func (m *Manager) Home(name string) string { return filepath.Join(m.o.Folder, homesFolder, name) }
+// Home returns a user's home folder.
+func (m *Manager) Home(name string) string { return filepath.Join(m.opts.Folder, homesFolder, name) }
 
-// TempDir is a user's folder for temporary files.
-func (m *Manager) TempDir(name string) string { return filepath.Join(m.o.Folder, tempFolder, name) }
+// TempDir returns a user's folder for temporary files.
+func (m *Manager) TempDir(name string) string { return filepath.Join(m.opts.Folder, tempFolder, name) }
 
-// PrepareUser makes a user with its folders, as far as they are missing.
+// PrepareUser creates a user and its home and temporary folders, if they are missing.
 func (m *Manager) PrepareUser(name string) (User, error) {
-	m.preparing.Lock()
-	defer m.preparing.Unlock()
-	if err := m.closeOnce(); err != nil {
+	m.prepareMu.Lock()
+	defer m.prepareMu.Unlock()
+	if err := m.restrictOnce(); err != nil {
 		return User{}, fmt.Errorf("close the data folder to projects: %w", err)
 	}
 	u, err := findOrAddUser(name, m.Home(name))
@@ -133,20 +132,20 @@ func (m *Manager) PrepareUser(name string) (User, error) {
 	return u, nil
 }
 
-func (m *Manager) closeOnce() error {
+func (m *Manager) restrictOnce() error {
 	if m.hasMarker() {
 		return nil
 	}
-	if err := closeDataFolder(m.o.Folder); err != nil {
+	if err := restrictDataFolder(m.opts.Folder); err != nil {
 		return err
 	}
-	return wholefile.Write(filepath.Join(m.o.Folder, markerFile), nil, 0o600)
+	return wholefile.Write(filepath.Join(m.opts.Folder, markerFile), nil, 0o600)
 }
 
-// makePrivateFolder also takes over a folder that has come from another server, where the user had another ID.
+// makePrivateFolder also chowns an existing folder, which may come from a server where the user had a different ID.
 func makePrivateFolder(dir string, u User) error {
-	if err := cmp.Or(MakePassable(filepath.Dir(dir)), os.MkdirAll(dir, 0o700)); err != nil {
+	if err := cmp.Or(MakeTraversable(filepath.Dir(dir)), os.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}
-	return GiveFolder(dir, u)
+	return ChownFolder(dir, u)
 }

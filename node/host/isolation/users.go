@@ -18,13 +18,12 @@ import (
 	"meshnode/node/host/tool"
 )
 
-// Beginnings of the names of users.
 const (
-	projectPrefix = "mn-"
-	appPrefix     = "mna-"
+	projectUserPrefix = "mn-"
+	appUserPrefix     = "mna-"
 )
 
-// The IDs of the users lie above those of people, and below those that useradd hands out for containers (SUB_UID_MIN).
+// This ID range lies above login accounts and below the subordinate IDs that useradd assigns for containers (SUB_UID_MIN).
 const (
 	firstID = 70000
 	lastID  = 99999
@@ -33,28 +32,28 @@ const (
 // User is the account of a project. Its group has the same name.
 type User struct{ UID, GID int }
 
-// ProjectUser is the name of a project's user, by the name of its folders.
-func ProjectUser(folder string) string { return nameUser(projectPrefix, folder) }
+// ProjectUser returns the user name for a project, given the project's folder name.
+func ProjectUser(folder string) string { return formatUserName(projectUserPrefix, folder) }
 
-// AppUser is the name of the user of an app that runs in place.
-func AppUser(app string) string { return nameUser(appPrefix, app) }
+// AppUser returns the user name for an app that runs in place rather than from a deployed release.
+func AppUser(app string) string { return formatUserName(appUserPrefix, app) }
 
-// IsManaged reports whether a user's name is one of those.
+// IsManaged reports whether a user name has the prefix of ProjectUser or AppUser.
 func IsManaged(name string) bool {
-	return strings.HasPrefix(name, projectPrefix) || strings.HasPrefix(name, appPrefix)
+	return strings.HasPrefix(name, projectUserPrefix) || strings.HasPrefix(name, appUserPrefix)
 }
 
-var unportable = regexp.MustCompile(`[^a-z0-9-]`)
+var unportableChars = regexp.MustCompile(`[^a-z0-9-]`)
 
-// nameUser keeps to what useradd(8) takes everywhere. Only a name with a hash has an underscore, so no plain name can equal it.
-func nameUser(prefix, name string) string {
-	const longest, hashBytes = 32, 5
-	plain := prefix + unportable.ReplaceAllString(strings.ToLower(name), "-")
-	if plain == prefix+name && len(plain) <= longest {
+// formatUserName returns a name that every useradd(8) accepts. Only hashed names contain "_", so they cannot collide with plain ones.
+func formatUserName(prefix, name string) string {
+	const maxLen, hashBytes = 32, 5
+	plain := prefix + unportableChars.ReplaceAllString(strings.ToLower(name), "-")
+	if plain == prefix+name && len(plain) <= maxLen {
 		return plain
 	}
 	sum := sha256.Sum256([]byte(name))
-	return fmt.Sprintf("%s_%x", plain[:min(len(plain), longest-1-2*hashBytes)], sum[:hashBytes])
+	return fmt.Sprintf("%s_%x", plain[:min(len(plain), maxLen-1-2*hashBytes)], sum[:hashBytes])
 }
 
 func findUser(name string) (User, error) {
@@ -84,31 +83,31 @@ func findOrAddUser(name, home string) (User, error) {
 	if err == nil {
 		err = runAccountTool(append(addUser, name))
 	}
-	u, missing := findUser(name) // another node of this machine may have been faster
-	if missing != nil {
-		return u, cmp.Or(err, missing)
+	u, lookupErr := findUser(name) // another node on this machine may have created the user first
+	if lookupErr != nil {
+		return u, cmp.Or(err, lookupErr)
 	}
 	return u, nil
 }
 
 // findFreeID returns "" if useradd has to choose, as in a container that has only 65,536 IDs.
 func findFreeID(name string) string {
-	if ranges, err := os.ReadFile("/proc/self/uid_map"); err == nil && !mapsID(string(ranges), lastID) {
+	if ranges, err := os.ReadFile("/proc/self/uid_map"); err == nil && !isIDMapped(string(ranges), lastID) {
 		return ""
 	}
 	const attempts = 100
 	for i := range uint32(attempts) {
 		id := fmt.Sprint(firstID + (crc32.ChecksumIEEE([]byte(name))+i)%(lastID-firstID+1))
-		_, noUser := user.LookupId(id)
-		if group, noGroup := user.LookupGroupId(id); noUser != nil && (noGroup != nil || group.Name == name) {
+		_, userErr := user.LookupId(id)
+		if group, groupErr := user.LookupGroupId(id); userErr != nil && (groupErr != nil || group.Name == name) {
 			return id
 		}
 	}
 	return ""
 }
 
-// mapsID reads the format of uid_map in user_namespaces(7).
-func mapsID(ranges string, id uint64) bool {
+// isIDMapped reports whether id is in ranges, which has the uid_map format of user_namespaces(7).
+func isIDMapped(ranges string, id uint64) bool {
 	for line := range strings.Lines(ranges) {
 		var first, outside, count uint64
 		if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && first <= id && id < first+count {
@@ -118,17 +117,17 @@ func mapsID(ranges string, id uint64) bool {
 	return false
 }
 
-// runAccountTool does not use the node's PATH, which may lack sbin or lead into a user's folder.
+// runAccountTool ignores the node's PATH, which may lack sbin or include a user's folder.
 func runAccountTool(command []string) error {
 	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/bin"} {
 		path := filepath.Join(dir, command[0])
 		if _, err := os.Stat(path); err != nil {
 			continue
 		}
-		answer, err := tool.Evaluate(context.Background(), tool.Evaluation{Command: append([]string{path}, command[1:]...),
+		result, err := tool.Evaluate(context.Background(), tool.Evaluation{Command: append([]string{path}, command[1:]...),
 			Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, Time: 30 * time.Second, Size: 64 << 10})
-		if err == nil && answer.Code != 0 {
-			err = fmt.Errorf("%s (exit code %d)", strings.Join(strings.Fields(string(answer.Err)), " "), answer.Code)
+		if err == nil && result.Code != 0 {
+			err = fmt.Errorf("%s (exit code %d)", strings.Join(strings.Fields(string(result.Err)), " "), result.Code)
 		}
 		return err
 	}
@@ -137,7 +136,7 @@ func runAccountTool(command []string) error {
 
 // AddProjectUsers makes the accounts of the projects that have files in a data folder, before any of them runs.
 func AddProjectUsers(dataDir string) error {
-	for _, path := range findPaths(dataDir, "releases/*") {
+	for _, path := range globPaths(dataDir, "releases/*") {
 		name := ProjectUser(filepath.Base(path))
 		if _, err := findOrAddUser(name, filepath.Join(dataDir, homesFolder, name)); err != nil {
 			return fmt.Errorf("make the user %s: %w", name, err)

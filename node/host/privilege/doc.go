@@ -1,7 +1,7 @@
-// Package privilege keeps the capabilities for floating addresses, CAP_NET_ADMIN and CAP_NET_RAW, from the programs
-// that the node starts. systemd grants them as ambient capabilities, which every child process would inherit.
+// Package privilege stops child processes from inheriting CAP_NET_ADMIN and CAP_NET_RAW, which the node needs for floating IP addresses.
+// systemd grants them as ambient capabilities, so every child would otherwise get them.
 //
-// Concurrency: any goroutine may call the functions.
+// Concurrency: all functions are safe for concurrent use.
 //
-// Read network.go; client.go stands in for it where there is no node.
+// Read network.go; client.go is the stub for client-only builds.
 package privilege

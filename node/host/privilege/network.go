@@ -11,35 +11,34 @@ import (
 
 const networkMask = 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW
 
-// sets are the capabilities of a thread. The first element holds the numbers below 32.
-type sets [2]unix.CapUserData
+// capSets holds the capability sets of a thread. The first element covers capabilities 0 to 31.
+type capSets [2]unix.CapUserData
 
-func current() (s sets, err error) {
+func readCapSets() (s capSets, err error) {
 	if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &s[0]); err != nil {
 		return s, fmt.Errorf("read the capabilities: %w", err)
 	}
 	return s, nil
 }
 
-func (s sets) apply() error {
+func (s capSets) applyToThread() error {
 	return unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &s[0])
 }
 
-// CheckNetwork returns EPERM unless this process has both capabilities.
+// CheckNetwork returns EPERM unless this process has both CAP_NET_ADMIN and CAP_NET_RAW.
 func CheckNetwork() error {
-	s, err := current()
+	s, err := readCapSets()
 	if err == nil && s[0].Effective&networkMask != networkMask {
 		return fmt.Errorf("no CAP_NET_ADMIN or CAP_NET_RAW: %w", unix.EPERM)
 	}
 	return err
 }
 
-// Withhold calls start. A program that start runs from the calling goroutine does not inherit the two capabilities,
-// unless it runs as root.
+// Withhold calls start. Programs started on the calling goroutine do not inherit the network capabilities, unless they run as root.
 func Withhold(start func() error) error {
 	runtime.LockOSThread() // capabilities belong to a thread
 	defer runtime.UnlockOSThread()
-	before, err := current()
+	before, err := readCapSets()
 	if err != nil {
 		return err
 	}
@@ -53,14 +52,14 @@ func Withhold(start func() error) error {
 		}
 	}
 	reduced := before
-	reduced[0].Inheritable &^= networkMask // the kernel lowers the ambient set with it: capabilities(7)
-	if err := reduced.apply(); err != nil {
+	reduced[0].Inheritable &^= networkMask // also lowers the ambient set; see capabilities(7)
+	if err := reduced.applyToThread(); err != nil {
 		return fmt.Errorf("withhold the network capabilities: %w", err)
 	}
-	// The keeper starts the next node process from the same thread. The program runs by then, so a failure to restore
-	// is not its failure: that node process would report the missing capabilities.
+	// Restore the capabilities, because the keeper (the node's parent process) starts the next node from this thread. Errors are ignored:
+	// the program has already started, and the next node would report missing capabilities.
 	defer func() {
-		_ = before.apply()
+		_ = before.applyToThread()
 		for _, c := range ambient {
 			_ = unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_RAISE, c, 0, 0)
 		}

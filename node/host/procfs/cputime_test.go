@@ -10,7 +10,7 @@ import (
 
 func TestCPUTimesIncludeChildren(t *testing.T) {
 	const burn = `while read -r _ _ _ _ _ _ _ _ _ _ _ _ _ user system _ </proc/self/stat && [ $((user + system)) -lt 10 ]; do :; done`
-	// One child has ended, and one in a session of its own is still there.
+	// One child has exited; another is still running in its own session.
 	c := exec.Command("sh", "-c", "sh -c '"+burn+"'; setsid sh -c '"+burn+"; echo done; read -r _'; true")
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	in, _ := c.StdinPipe()
@@ -22,8 +22,8 @@ func TestCPUTimesIncludeChildren(t *testing.T) {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-	var trees Trees
-	for range 2 { // the second time from what it knows
+	var trees CPUMeter
+	for range 2 { // the second call uses the cache
 		if got := trees.CPUTimes([]int{c.Process.Pid})[c.Process.Pid]; got < 200*time.Millisecond || got > 300*time.Millisecond {
 			t.Errorf("%s, want two children of 100 ms", got)
 		}

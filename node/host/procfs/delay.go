@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// Delay is how long the process's first thread, which is a Node.js program's event loop, has waited for a processor in its life; 0 where the kernel does not count it,
-// and for one that is gone.
-func Delay(pid int) time.Duration {
+// RunQueueDelay returns the total time that a process's main thread (the event loop in Node.js) has waited for a CPU core. It returns 0 if
+// the kernel does not track this or the process is gone.
+func RunQueueDelay(pid int) time.Duration {
 	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "schedstat"))
 	if err != nil {
 		return 0
 	}
-	fields := bytes.Fields(text) // nanoseconds on a processor, nanoseconds that it waited for one, turns
+	fields := bytes.Fields(text) // run time in ns, wait time in ns, time slices
 	if len(fields) < 2 {
 		return 0
 	}

@@ -1,10 +1,7 @@
-// Package procfs reads of /proc what the kernel tells of processes that are not ours: where they listen, how they are, and which of them descend from a worker. It
-// ends the latter, and borrows sockets.
+// Package procfs reads the listening sockets, resource usage and ancestry of other processes from /proc. It also kills a worker's
+// descendants and borrows sockets. Processes that have exited or belong to other users are skipped.
 //
-// Concurrency: all functions may be called from any goroutine; they keep nothing.
+// Concurrency: the package-level functions are stateless and safe for concurrent use.
 //
-// Errors: processes that are gone, and those of other users, are passed over.
-//
-// Files in reading order: listening.go, sockets.go, wildcard.go, orphans.go, usage.go (CPU time and sockets of a worker), family.go,
-// delay.go, programpages.go.
+// Read listening.go, sockets.go, wildcard.go, orphans.go, usage.go, family.go, delay.go, then programpages.go.
 package procfs

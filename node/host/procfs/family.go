@@ -11,23 +11,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// killPatience is how long Kill waits. A process that waits for a device ignores SIGKILL.
-const killPatience = 10 * time.Second
+// killTimeout bounds the wait in Kill, because a process blocked on a device ignores SIGKILL.
+const killTimeout = 10 * time.Second
 
-// Family finds the processes that a session's leader has started, also those that have left the session but kept its mark.
+// Family tracks the descendants of a session leader. Processes that left the session are recognized by an environment variable.
 type Family struct {
 	Leader int
-	Run    string // the value of RunVariable
+	Run    string // value of the environment variable RunVariable
 
-	known map[int]bool // whether each process that was seen belongs to it
+	isMember map[int]bool // cache, by PID
 }
 
-// Members lists them. It reads only of new processes who they are.
+// Members returns the PIDs of the family. Each process is examined only the first time it is seen.
 func (f *Family) Members() (pids []int) {
 	const session = 3 // field of Stat
-	seen := make(map[int]bool, len(f.known))
+	seen := make(map[int]bool, len(f.isMember))
 	for _, pid := range processIDs() {
-		belongs, known := f.known[pid]
+		belongs, known := f.isMember[pid]
 		if !known {
 			stat := Stat(pid)
 			belongs = len(stat) > session && stat[session] == strconv.Itoa(f.Leader) || RunOf(pid) == f.Run
@@ -36,45 +36,45 @@ func (f *Family) Members() (pids []int) {
 			pids = append(pids, pid)
 		}
 	}
-	f.known = seen
+	f.isMember = seen
 	return pids
 }
 
-// Kill sends SIGKILL to all members, and waits until they have ended: only then are their memory and their deleted files free.
+// Kill sends SIGKILL to all members and waits for them to exit, since only then are their memory and deleted files released.
 func (f *Family) Kill() {
-	for deadline := time.Now().Add(killPatience); time.Now().Before(deadline); <-time.After(killPause) {
-		ending := false
-		for _, pid := range slices.DeleteFunc(f.Members(), hasEnded) {
-			ending = unix.Kill(pid, unix.SIGKILL) == nil || ending // one that we may not kill, as after sudo, is not waited for
+	for deadline := time.Now().Add(killTimeout); time.Now().Before(deadline); <-time.After(killPause) {
+		signaled := false
+		for _, pid := range slices.DeleteFunc(f.Members(), hasExited) {
+			signaled = unix.Kill(pid, unix.SIGKILL) == nil || signaled // do not wait if the kill is denied, as after sudo
 		}
-		if !ending {
+		if !signaled {
 			return
 		}
 	}
 }
 
-// hasEnded also counts the threads, because a process is shown as a zombie as soon as its first one has ended.
-func hasEnded(pid int) bool {
+// hasExited also checks the thread count, because a process shows as a zombie as soon as its main thread exits.
+func hasExited(pid int) bool {
 	const state, threads = 0, 17 // fields of Stat
 	stat := Stat(pid)
 	return len(stat) <= threads || stat[state] == "X" || stat[state] == "Z" && stat[threads] == "1"
 }
 
-// OwnMemory is how many bytes a process keeps in memory, without files that the kernel can read again.
-func OwnMemory(pid int) uint64 {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid)) // one that has ended has none
+// PrivateMemory returns a process's resident memory in bytes, excluding file-backed pages.
+func PrivateMemory(pid int) uint64 {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid)) // empty if the process has exited
 	var size, resident, shared uint64
 	_, _ = fmt.Sscan(string(text), &size, &resident, &shared)
 	return (resident - min(shared, resident)) * uint64(os.Getpagesize())
 }
 
-// ProportionalMemory is OwnMemory, with each page divided among the processes that share it. It takes milliseconds.
+// ProportionalMemory is like PrivateMemory, but divides each page among the processes that share it. A call takes milliseconds.
 func ProportionalMemory(pid int) uint64 {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 	var kibibytes uint64
 	_, rest, _ := strings.Cut(string(text), "\nPss_Anon:")
 	if _, err := fmt.Sscan(rest, &kibibytes); err != nil { // an older kernel, or a process that hides its pages
-		return OwnMemory(pid)
+		return PrivateMemory(pid)
 	}
 	return kibibytes << 10
 }

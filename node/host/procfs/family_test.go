@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// startMarked returns once the process runs its program, so that its environment can be read.
+// startMarked starts a process marked with run. It waits for the exec, so that the process's environment can be read.
 func startMarked(t *testing.T, run string) int {
 	t.Helper()
 	c := exec.Command("sh", "-c", "echo; read -r _")
@@ -41,7 +41,7 @@ func TestMarksAreMatchedWhole(t *testing.T) {
 		t.Errorf("got run %v, want only %d", got, one)
 	}
 	f := Family{Leader: other, Run: node + "/a#1"}
-	for range 2 { // the second time from what it knows
+	for range 2 { // the second call uses the cache
 		if got := f.Members(); len(got) != 2 || !slices.Contains(got, one) || !slices.Contains(got, other) {
 			t.Fatalf("got members %v, want %d and %d", got, one, other)
 		}
@@ -49,7 +49,7 @@ func TestMarksAreMatchedWhole(t *testing.T) {
 	if n := KillOrphans(node, []string{node + "/a#1"}); n != 1 || Ending(one) || Ending(other) {
 		t.Errorf("got %d killed, want only %d", n, ten)
 	}
-	if f.Kill(); !hasEnded(one) || !hasEnded(other) {
+	if f.Kill(); !hasExited(one) || !hasExited(other) {
 		t.Error("a member has outlived Kill")
 	}
 }
@@ -57,7 +57,7 @@ func TestMarksAreMatchedWhole(t *testing.T) {
 func TestMemoryIsInBytes(t *testing.T) {
 	const size = 8 << 20
 	ballast := slices.Repeat([]byte{1}, size)
-	for name, measure := range map[string]func(int) uint64{"own": OwnMemory, "proportional": ProportionalMemory} {
+	for name, measure := range map[string]func(int) uint64{"own": PrivateMemory, "proportional": ProportionalMemory} {
 		if got := measure(os.Getpid()); got < size/2 || got > 2<<30 || measure(-1) != 0 {
 			t.Errorf("%s: got %d bytes, and %d for no process, want some megabytes and 0", name, got, measure(-1))
 		}

@@ -23,7 +23,7 @@ func TestMarkBehindALargeEnvironment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { in.Close(); _ = c.Wait() }() // it ends with its input
+	defer func() { in.Close(); _ = c.Wait() }() // the shell exits on EOF
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// AppendFile appends a file of the kernel, or nothing if that cannot be opened. It is for files that are read often: os.ReadFile needs
-// twice as many system calls, and allocates.
+// AppendFile appends the contents of a kernel file to b, or nothing if it cannot be opened. Use it for frequently read files: os.ReadFile
+// allocates and needs twice as many system calls.
 func AppendFile(b []byte, path string) []byte {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {

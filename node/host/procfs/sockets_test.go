@@ -63,7 +63,7 @@ func TestSocketsOfAGroup(t *testing.T) {
 	}
 	fds, err := Sockets(leader, addr.Port())
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.ENOSYS) {
-		return // the kernel lends no descriptors here
+		return // copying another process's descriptors is not possible here
 	}
 	if err != nil || len(fds) != 1 {
 		t.Fatalf("got %v, %v, want one socket", fds, err)
@@ -90,8 +90,8 @@ func TestStoppedAndEnding(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ended := c.signal == unix.SIGKILL; Stopped(pid) == ended || Ending(pid) != ended || hasEnded(pid) != ended {
-			t.Errorf("%v: got stopped %v, ending %v, ended %v", c.signal, Stopped(pid), Ending(pid), hasEnded(pid))
+		if ended := c.signal == unix.SIGKILL; Stopped(pid) == ended || Ending(pid) != ended || hasExited(pid) != ended {
+			t.Errorf("%v: got stopped %v, ending %v, ended %v", c.signal, Stopped(pid), Ending(pid), hasExited(pid))
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestWildcardsAreListenersOnAllAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := make(Wildcards)
-	if w.read(table); len(w) != 1 || w["socket:[12]"] != 80 {
+	if w.readTable(table); len(w) != 1 || w["socket:[12]"] != 80 {
 		t.Errorf("got %v, want socket 12 on port 80", w)
 	}
 }

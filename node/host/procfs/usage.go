@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// ListGroups returns the processes of each of these leaders: its group, or it alone if it leads none.
+// ListGroups returns the PIDs in each leader's process group. A process that leads no group maps to just itself.
 func ListGroups(leaders []int) map[int][]int {
 	out := make(map[int][]int, len(leaders))
 	for _, pid := range leaders {
@@ -27,22 +27,22 @@ func ListGroups(leaders []int) map[int][]int {
 // Scheduling is how long a thread has run, and how long it has waited for a CPU.
 type Scheduling struct{ Ran, Waited time.Duration }
 
-// ReadScheduling adds the threads of a process to a table by their IDs.
-func ReadScheduling(pid int, to map[string]Scheduling) {
-	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)) // one that has ended has none
+// ReadScheduling stores the times of a process's threads in byThread, keyed by thread ID.
+func ReadScheduling(pid int, byThread map[string]Scheduling) {
+	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)) // empty if the process has exited
 	for _, thread := range threads {
 		var s Scheduling
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/schedstat", pid, thread.Name()))
 		if _, err := fmt.Sscan(string(text), &s.Ran, &s.Waited); err == nil {
-			to[thread.Name()] = s
+			byThread[thread.Name()] = s
 		}
 	}
 }
 
-// ListSocketInodes returns the sockets that a process holds.
+// ListSocketInodes returns the inode numbers of a process's open sockets.
 func ListSocketInodes(pid int) (inodes []uint32) {
-	open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid)) // as above
-	for _, fd := range open {
+	fds, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid)) // empty if the process has exited
+	for _, fd := range fds {
 		if number, ok := strings.CutPrefix(Link(fmt.Sprintf("/proc/%d/fd/%s", pid, fd.Name())), "socket:["); ok {
 			inode, _ := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 32)
 			inodes = append(inodes, uint32(inode))

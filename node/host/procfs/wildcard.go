@@ -10,29 +10,29 @@ import (
 	"strings"
 )
 
-// Wildcards are the ports of the TCP sockets that listen on all addresses. The key is the target of a descriptor's link.
+// Wildcards holds the ports of TCP sockets that listen on all addresses, keyed by their link target in /proc/PID/fd ("socket:[inode]").
 type Wildcards map[string]uint16
 
 // ReadWildcards lists the sockets of this network namespace. Its cost does not grow with the number of connections.
 func ReadWildcards() Wildcards {
 	w := make(Wildcards)
-	w.read("/proc/net/tcp")
-	w.read("/proc/net/tcp6")
+	w.readTable("/proc/net/tcp")
+	w.readTable("/proc/net/tcp6")
 	return w
 }
 
-func (w Wildcards) read(table string) {
+func (w Wildcards) readTable(table string) {
 	file, err := os.Open(table)
 	if err != nil {
 		return // without IPv6 there is no second table
 	}
 	defer file.Close()
 	lines := bufio.NewScanner(file)
-	lines.Scan() // the heading
+	lines.Scan() // skip the header
 	for lines.Scan() {
 		f := strings.Fields(lines.Text())
 		if len(f) < 10 || f[3] != "0A" {
-			return // the kernel lists the listeners first
+			return // the kernel lists listeners (state 0A) first
 		}
 		if a, ok := Address(f[1]); ok && a.Addr().IsUnspecified() {
 			w["socket:["+f[9]+"]"] = a.Port()
@@ -40,13 +40,13 @@ func (w Wildcards) read(table string) {
 	}
 }
 
-// Bounds of HeldBy. A server opens its listeners at its start, so they have low descriptors.
+// Search limits for HeldBy. Programs open their listeners at startup, so these have low descriptor numbers.
 const (
 	maxChildren    = 8
 	maxDescriptors = 256
 )
 
-// HeldBy returns the ports whose sockets a process or one of its children holds: the process may be a shell.
+// HeldBy returns the ports held by a process or its children. Children are included because the process may be a shell.
 func (w Wildcards) HeldBy(pid int) (ports []uint16) {
 	if len(w) == 0 {
 		return nil

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// Open opens a regular file for reading. The client has only its own user's rights, so no link can lead it further than that user.
+// Open opens a regular file for reading. The client has only its user's permissions, so symlinks need no special care.
 func Open(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY, 0)
 	if err != nil {

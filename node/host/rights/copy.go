@@ -13,34 +13,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrInUse is the error for a file that a process has open for writing. A copy would miss what it writes next.
+// ErrInUse is returned by Copy for a file that is open for writing, because the copy would miss later writes.
 var ErrInUse = errors.New("it is open for writing, and cannot move to another disk; stop its app, and try again")
 
-// Resolve returns the folder and the name that a name leads to, which need not exist. The caller closes that folder. A link of another
-// user stays as it is, and its folder has that user's rights.
+// Resolve follows symlinks and returns the folder and name of the target, which need not exist. The caller must close the folder. Resolve
+// stops at a symlink owned by another user; the returned folder then has that user's permissions.
 func (d *Folder) Resolve(name string) (*Folder, string, error) {
-	at, err := d.Below(".")
-	for links := 0; err == nil && at.as == nil && at.Leads(name) != ""; links++ {
-		next, base, failed := at.link(name)
-		if at.Close(); failed == nil && links == maxLinks {
+	dir, err := d.OpenFolder(".")
+	for links := 0; err == nil && dir.user == nil && dir.LinkTarget(name) != ""; links++ {
+		next, base, linkErr := dir.resolveSymlink(name)
+		if dir.Close(); linkErr == nil && links == maxSymlinks {
 			next.Close()
-			failed = unix.ELOOP
+			linkErr = unix.ELOOP
 		}
-		if errors.Is(failed, unix.EISDIR) { // the link ends with a slash
-			next, failed = d.Below(name)
+		if errors.Is(linkErr, unix.EISDIR) { // the link ends with a slash
+			next, linkErr = d.OpenFolder(name)
 			base = "."
 		}
-		at, name, err = next, base, d.fail("open", name, failed)
+		dir, name, err = next, base, d.wrapError("open", name, linkErr)
 	}
-	return at, name, err
+	return dir, name, err
 }
 
-// Root opens the folder for operations that never leave it. They have the node's rights.
+// Root opens the folder as an os.Root, whose operations run with the node's permissions.
 func (d *Folder) Root() (*os.Root, error) { return os.OpenRoot("/proc/self/fd/" + strconv.Itoa(d.fd)) }
 
-// Copy copies a file, a link or a folder to another disk, with owners, modes and times. It skips files whose copy has their size and time,
-// or is newer. So a second call brings only what has changed, and spares what was written to the copy.
-func (d *Folder) Copy(name string, into *Folder, as string) error {
+// Copy copies a file, symlink or folder to another disk, with owners, modes and times. It skips a file if the destination has the same size
+// and time or is newer, so a second call copies only changes and preserves writes to the destination.
+func (d *Folder) Copy(name string, dst *Folder, dstName string) error {
 	st, err := d.Stat(name)
 	if err != nil {
 		return err
@@ -51,49 +51,49 @@ func (d *Folder) Copy(name string, into *Folder, as string) error {
 	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFDIR:
-		if err := into.Make(as, fs.FileMode(st.Mode), owner, group); err != nil {
+		if err := dst.Mkdir(dstName, fs.FileMode(st.Mode), owner, group); err != nil {
 			return err
 		}
-		return d.copyFolder(name, into, as)
+		return d.copyFolder(name, dst, dstName)
 	case unix.S_IFLNK:
-		return errors.Join(into.RemoveAll(as), into.makeOwnedLink(d.Leads(name), as, owner, group))
+		return errors.Join(dst.RemoveAll(dstName), dst.makeOwnedSymlink(d.LinkTarget(name), dstName, owner, group))
 	case unix.S_IFREG:
-		if there, err := into.Stat(as); err == nil && (there.Size == st.Size && there.Mtim == st.Mtim ||
-			there.Mtim.Nano() > st.Mtim.Nano()) {
+		if existing, err := dst.Stat(dstName); err == nil && (existing.Size == st.Size && existing.Mtim == st.Mtim ||
+			existing.Mtim.Nano() > st.Mtim.Nano()) {
 			return nil
 		}
-		return d.copyFile(name, into, as, owner, group)
+		return d.copyFile(name, dst, dstName, owner, group)
 	}
 	return nil // sockets, pipes and devices hold no data
 }
 
-// makeOwnedLink never has a link of root in a user's folder: the user could move it away before its owner changes.
-func (d *Folder) makeOwnedLink(to, name string, owner, group int) error {
-	var as *User
+// makeOwnedSymlink avoids creating a root-owned symlink in a user's folder, because the user could move it away before the chown.
+func (d *Folder) makeOwnedSymlink(target, name string, owner, group int) error {
+	var creator *User
 	if st, err := d.Stat("."); err == nil && owner > 0 && int(st.Uid) == owner {
-		as = &User{UID: st.Uid, GID: st.Gid}
+		creator = &User{UID: st.Uid, GID: st.Gid}
 	}
-	if err := cmp.Or(d.as, as).Do(func() error { return unix.Symlinkat(to, d.fd, name) }); err != nil {
-		return d.fail("symlink", name, err)
+	if err := cmp.Or(d.user, creator).Do(func() error { return unix.Symlinkat(target, d.fd, name) }); err != nil {
+		return d.wrapError("symlink", name, err)
 	}
-	return d.fail("chown", name, unix.Fchownat(d.fd, name, owner, group, unix.AT_SYMLINK_NOFOLLOW))
+	return d.wrapError("chown", name, unix.Fchownat(d.fd, name, owner, group, unix.AT_SYMLINK_NOFOLLOW))
 }
 
-func (d *Folder) copyFolder(name string, into *Folder, as string) error {
-	from, err := d.Below(name)
+func (d *Folder) copyFolder(name string, dst *Folder, dstName string) error {
+	from, err := d.OpenFolder(name)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
-	to, err := into.Below(as)
+	to, err := dst.OpenFolder(dstName)
 	if err != nil {
 		return err
 	}
 	defer to.Close()
 	names, err := from.Names()
-	for _, inner := range names {
+	for _, child := range names {
 		if err == nil {
-			if err = from.Copy(inner, to, inner); errors.Is(err, fs.ErrNotExist) { // the app has removed it
+			if err = from.Copy(child, to, child); errors.Is(err, fs.ErrNotExist) { // the app has removed it
 				err = nil
 			}
 		}
@@ -101,7 +101,7 @@ func (d *Folder) copyFolder(name string, into *Folder, as string) error {
 	return err
 }
 
-func (d *Folder) copyFile(name string, into *Folder, as string, owner, group int) error {
+func (d *Folder) copyFile(name string, dst *Folder, dstName string, owner, group int) error {
 	from, err := d.Open(name)
 	if err != nil {
 		return err
@@ -109,14 +109,14 @@ func (d *Folder) copyFile(name string, into *Folder, as string, owner, group int
 	defer from.Close()
 	// The kernel refuses a read lease while a process has the file open for writing (fcntl(2)).
 	if _, err := unix.FcntlInt(from.Fd(), unix.F_SETLEASE, unix.F_RDLCK); errors.Is(err, unix.EAGAIN) {
-		return d.fail("copy", name, ErrInUse)
+		return d.wrapError("copy", name, ErrInUse)
 	}
-	_, _ = unix.FcntlInt(from.Fd(), unix.F_SETLEASE, unix.F_UNLCK) // it would block the next writer
+	_, _ = unix.FcntlInt(from.Fd(), unix.F_SETLEASE, unix.F_UNLCK) // the lease would block the next writer
 	var st unix.Stat_t
-	if err := errors.Join(unix.Fstat(int(from.Fd()), &st), into.RemoveAll(as)); err != nil {
+	if err := errors.Join(unix.Fstat(int(from.Fd()), &st), dst.RemoveAll(dstName)); err != nil {
 		return err
 	}
-	to, err := into.OpenFile(as, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	to, err := dst.OpenFile(dstName, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
@@ -129,8 +129,8 @@ func (d *Folder) copyFile(name string, into *Folder, as string, owner, group int
 func (d *Folder) Sync() error {
 	file, err := os.Open("/proc/self/fd/" + strconv.Itoa(d.fd))
 	if err != nil {
-		return d.fail("sync", "", bare(err))
+		return d.wrapError("sync", "", unwrapPathError(err))
 	}
 	defer file.Close()
-	return d.fail("sync", "", unix.Syncfs(int(file.Fd())))
+	return d.wrapError("sync", "", unix.Syncfs(int(file.Fd())))
 }

@@ -13,47 +13,47 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OwnerChange says whose files go to which user.
+// OwnerChange describes a chown: files owned by one of the UIDs in From get UID and GID.
 type OwnerChange struct {
 	From     []uint32
 	UID, GID int
-	// SparesLink reports whether the link at a path keeps its owner. It may be nil.
-	SparesLink func(path string) bool
+	// SkipLink reports whether the symlink at path keeps its owner. It may be nil.
+	SkipLink func(path string) bool
 }
 
-// ChangeOwner changes the owner of a file, or of a folder and all in it. It follows no link, and leaves out the folders of third users.
-// A folder comes after its contents, and keeps its owner if one of them has failed.
+// ChangeOwner recursively chowns a file or folder. It does not follow symlinks, and skips folders of users not named in c. A folder is
+// changed after its contents, and only if they all succeeded.
 func (d *Folder) ChangeOwner(name string, c OwnerChange) error {
-	fd, err := openat(d.fd, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0) // a user may swap the name, but not the open file
+	fd, err := openatNoEINTR(d.fd, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0) // a user may swap the name, but not the open file
 	if errors.Is(err, unix.ENOENT) {
 		return nil
 	} else if err != nil {
-		return d.fail("open", name, err)
+		return d.wrapError("open", name, err)
 	}
 	entry := &Folder{fd: fd, path: filepath.Join(d.path, name)}
 	defer entry.Close()
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
-		return d.fail("stat", name, err)
+		return d.wrapError("stat", name, err)
 	}
 	switch kind := st.Mode & unix.S_IFMT; {
 	case !slices.Contains(c.From, st.Uid) && int(st.Uid) != c.UID,
-		kind != unix.S_IFDIR && st.Uid == 0 && st.Nlink > 1, // a user may have linked it here
+		kind != unix.S_IFDIR && st.Uid == 0 && st.Nlink > 1, // a user may have hard-linked root's file here
 		kind == unix.S_IFBLK, kind == unix.S_IFCHR,
-		kind == unix.S_IFLNK && c.SparesLink != nil && c.SparesLink(entry.path):
+		kind == unix.S_IFLNK && c.SkipLink != nil && c.SkipLink(entry.path):
 		return nil
 	case kind == unix.S_IFDIR:
-		if err := entry.changeContents(st, c); err != nil {
+		if err := entry.chownContents(st, c); err != nil {
 			return err
 		}
 	}
-	return d.fail("chown", name, unix.Fchownat(fd, "", c.UID, c.GID, unix.AT_EMPTY_PATH))
+	return d.wrapError("chown", name, unix.Fchownat(fd, "", c.UID, c.GID, unix.AT_EMPTY_PATH))
 }
 
-func (d *Folder) changeContents(st unix.Stat_t, c OwnerChange) error {
-	// A disk that is read-only or refuses root fails here, and not once for each file.
+func (d *Folder) chownContents(st unix.Stat_t, c OwnerChange) error {
+	// This no-op chown fails early on a disk that is read-only or refuses root, instead of once per file.
 	if err := unix.Fchownat(d.fd, "", int(st.Uid), -1, unix.AT_EMPTY_PATH); err != nil {
-		return d.fail("chown", "", err)
+		return d.wrapError("chown", "", err)
 	}
 	names, err := d.Names()
 	for _, name := range names {
@@ -62,16 +62,16 @@ func (d *Folder) changeContents(st unix.Stat_t, c OwnerChange) error {
 	return err
 }
 
-// CloseToOthers leaves the folder to its owner and its group.
-func (d *Folder) CloseToOthers() error {
+// DenyOthers removes all permissions for other users (chmod o-rwx).
+func (d *Folder) DenyOthers() error {
 	st, err := d.Stat(".")
 	if err != nil || st.Mode&0o007 == 0 {
 		return err
 	}
-	return d.fail("chmod", "", unix.Fchmodat(d.fd, ".", st.Mode&0o7770, 0))
+	return d.wrapError("chmod", "", unix.Fchmodat(d.fd, ".", st.Mode&0o7770, 0))
 }
 
-// RealPath is where the folder is, without links.
+// RealPath returns the folder's current path, with symlinks resolved.
 func (d *Folder) RealPath() (string, error) {
 	return os.Readlink("/proc/self/fd/" + strconv.Itoa(d.fd))
 }

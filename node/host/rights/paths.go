@@ -10,19 +10,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These do by an absolute path what package os does, in the folder that the path leads to by the rules of this package.
+// These functions mirror package os for absolute paths, but follow another user's symlinks only with that user's permissions.
 
 // Open opens a regular file for reading.
 func Open(path string) (f *os.File, err error) {
-	// The usual case: no links, and no second name.
-	if fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_RDONLY | always, Resolve: unix.RESOLVE_NO_SYMLINKS}); err == nil {
+	// Fast path: no symlinks and no hard links.
+	if fd, err := unix.Openat2(unix.AT_FDCWD, path,
+		&unix.OpenHow{Flags: unix.O_RDONLY | baseFlags, Resolve: unix.RESOLVE_NO_SYMLINKS}); err == nil {
 		var s unix.Stat_t
 		if unix.Fstat(fd, &s) == nil && s.Mode&unix.S_IFMT == unix.S_IFREG && s.Nlink == 1 {
 			return os.NewFile(uintptr(fd), path), nil
 		}
 		unix.Close(fd)
 	}
-	err = in(path, func(d *Folder, name string) (err error) {
+	err = withParent(path, func(d *Folder, name string) (err error) {
 		f, err = d.Open(name)
 		return err
 	})
@@ -31,24 +32,24 @@ func Open(path string) (f *os.File, err error) {
 
 // OpenFile opens a file as Folder.OpenFile does.
 func OpenFile(path string, flags int, mode fs.FileMode) (f *os.File, err error) {
-	err = in(path, func(d *Folder, name string) (err error) {
+	err = withParent(path, func(d *Folder, name string) (err error) {
 		f, err = d.OpenFile(name, flags, mode)
 		return err
 	})
 	return f, err
 }
 
-// Rename gives a file another name in its folder; that of to does not count.
-func Rename(path, to string) error {
-	return in(path, func(d *Folder, name string) error { return d.Rename(name, filepath.Base(to)) })
+// Rename renames a file within its folder. Only the base name of newPath is used.
+func Rename(path, newPath string) error {
+	return withParent(path, func(d *Folder, name string) error { return d.Rename(name, filepath.Base(newPath)) })
 }
 
-// Remove removes a file, or a link itself.
-func Remove(path string) error { return in(path, (*Folder).Remove) }
+// Remove removes a file. A final symlink is not followed.
+func Remove(path string) error { return withParent(path, (*Folder).Remove) }
 
-// Lstat describes a file, or a link itself.
+// Lstat returns a file's status. A final symlink is not followed.
 func Lstat(path string) (s unix.Stat_t, err error) {
-	err = in(path, func(d *Folder, name string) (err error) {
+	err = withParent(path, func(d *Folder, name string) (err error) {
 		s, err = d.Stat(name)
 		return err
 	})
@@ -65,11 +66,11 @@ func Names(path string) ([]string, error) {
 	return d.Names()
 }
 
-func in(path string, do func(d *Folder, name string) error) error {
+func withParent(path string, fn func(d *Folder, name string) error) error {
 	d, err := OpenFolder(filepath.Dir(path), 0)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	return do(d, filepath.Base(path))
+	return fn(d, filepath.Base(path))
 }

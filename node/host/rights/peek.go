@@ -8,22 +8,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kind is what is at a path.
+// Kind is the type of the file at a path.
 type Kind uint8
 
-// The kinds.
+// Values of Kind.
 const (
-	Unknown Kind = iota // Unknown: only the disk can tell.
+	Unknown Kind = iota // cannot be determined without disk access
 	Absent
 	Regular
 	Directory
-	Other // Other is a pipe, a socket or a device.
+	Other // a pipe, socket or device
 )
 
-// resolveCached has openat2 fail where it would have to ask a disk, since Linux 5.12.
+// resolveCached is RESOLVE_CACHED (Linux 5.12), which makes openat2 fail instead of accessing the disk.
 const resolveCached = 0x20
 
-// Peek tells what is at a path, by what the kernel has in memory. It never waits for a disk, and opens nothing: an event loop may call it. It says nothing of rights.
+// Peek returns the kind of file at path from the kernel's cache. It never blocks, so event loops may call it. Permissions are ignored.
 func Peek(path string) Kind {
 	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: resolveCached})
 	switch {
@@ -40,10 +40,10 @@ func Peek(path string) Kind {
 	return kindOf(uint32(s.Mode))
 }
 
-// Look tells what is at an absolute path, and may wait for the disk.
-func (t *Tree) Look(path string) Kind {
-	t.turns <- struct{}{}
-	defer func() { <-t.turns }()
+// StatKind returns the kind of file at an absolute path. Unlike Peek, it may block on the disk.
+func (t *Tree) StatKind(path string) Kind {
+	t.diskSem <- struct{}{}
+	defer func() { <-t.diskSem }()
 	var s unix.Stat_t
 	if unix.Stat(path, &s) != nil {
 		return Absent

@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	app    = 40001 // the user of an app
-	friend = 40002 // another one
+	appUID   = 40001
+	otherUID = 40002
 )
 
-// grounds are folders of root and of an app's user: app/ is the user's, own/ is closed to all but root, open/ is root's and anybody may read it.
-func grounds(t *testing.T) string {
+// makeTestTree creates four folders: app/ belongs to appUID, friend/ to otherUID, own/ is private to root, and open/ is root's but
+// world-readable.
+func makeTestTree(t *testing.T) string {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("only root can give files to other users")
@@ -36,7 +37,8 @@ func grounds(t *testing.T) string {
 		user int
 	}{
 		{"", 0o755, 0}, {"own", 0o700, 0}, {"own/key", 0o600, 0}, {"own/page", 0o644, 0}, {"open", 0o755, 0}, {"open/page", 0o644, 0}, {"open/key", 0o600, 0},
-		{"app", 0o755, app}, {"app/page", 0o644, app}, {"app/private", 0o600, app}, {"app/sub", 0o755, app}, {"app/sub/page", 0o644, app}, {"friend", 0o755, friend}, {"friend/key", 0o600, friend},
+		{"app", 0o755, appUID}, {"app/page", 0o644, appUID}, {"app/private", 0o600, appUID}, {"app/sub", 0o755, appUID},
+		{"app/sub/page", 0o644, appUID}, {"friend", 0o755, otherUID}, {"friend/key", 0o600, otherUID},
 	} {
 		full := filepath.Join(dir, f.name)
 		if strings.Contains(f.name, "page") || strings.Contains(f.name, "key") || strings.Contains(f.name, "private") {
@@ -51,33 +53,34 @@ func grounds(t *testing.T) string {
 	return dir
 }
 
-// linked makes a link that belongs to a user.
-func linked(t *testing.T, to, at string, user int) {
+// symlinkAs creates a symbolic link owned by user.
+func symlinkAs(t *testing.T, to, at string, user int) {
 	t.Helper()
 	if err := errors.Join(os.Symlink(to, at), os.Lchown(at, user, user)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// A site's files are read with the rights of the app's user, or of the owner of the links on the way; and so a second time, when the folder is known.
+// A site's files are read with the permissions of the app's user, or else of the owners of the links in the path. Each file is read twice
+// to cover the cache.
 func TestTreeReadsWhatTheUserMay(t *testing.T) {
-	dir := grounds(t)
+	dir := makeTestTree(t)
 	in := func(name string) string { return filepath.Join(dir, name) }
-	linked(t, in("own/key"), in("app/key"), app)
-	linked(t, in("open/key"), in("app/closed"), app)
-	linked(t, in("own"), in("app/own"), app)
-	linked(t, in("open"), in("app/open"), app)
-	linked(t, "sub", in("app/current"), app)
-	linked(t, in("own/key"), in("app/by-root"), 0)
-	linked(t, "/proc/self/environ", in("app/environ"), app)
-	linked(t, "loop", in("app/loop"), app)
+	symlinkAs(t, in("own/key"), in("app/key"), appUID)
+	symlinkAs(t, in("open/key"), in("app/closed"), appUID)
+	symlinkAs(t, in("own"), in("app/own"), appUID)
+	symlinkAs(t, in("open"), in("app/open"), appUID)
+	symlinkAs(t, "sub", in("app/current"), appUID)
+	symlinkAs(t, in("own/key"), in("app/by-root"), 0)
+	symlinkAs(t, "/proc/self/environ", in("app/environ"), appUID)
+	symlinkAs(t, "loop", in("app/loop"), appUID)
 	if err := errors.Join(unix.Mkfifo(in("app/pipe"), 0o666), os.WriteFile(in("app/roots"), []byte("app/roots"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	mine := &User{UID: app, GID: app}
+	appUser := &User{UID: appUID, GID: appUID}
 	for _, c := range []struct {
-		name       string
-		user, none string // what is read with the app's user, and where the app has none; empty = it fails
+		name                  string
+		withUser, withoutUser string // expected contents; "" = the read fails
 	}{
 		{"page", "app/page", "app/page"},
 		{"private", "app/private", "app/private"},
@@ -87,10 +90,10 @@ func TestTreeReadsWhatTheUserMay(t *testing.T) {
 		{"by-root", "", "own/key"}, // root has made the link
 		{"key", "", ""}, {"closed", "", ""}, {"own/page", "", ""}, {"open/key", "", ""}, {"environ", "", ""}, {"loop", "", ""}, {"pipe", "", ""}, {"sub", "", ""}, {"none", "", ""}, {"page/x", "", ""}, {".", "", ""},
 	} {
-		for what, tree := range map[string]*Tree{"user": NewTree(in("app"), mine), "no user": NewTree(in("app"), nil)} {
-			want := c.user
+		for what, tree := range map[string]*Tree{"user": NewTree(in("app"), appUser), "no user": NewTree(in("app"), nil)} {
+			want := c.withUser
 			if what == "no user" {
-				want = c.none
+				want = c.withoutUser
 			}
 			for range 2 {
 				if got := read(tree, c.name); got != want {
@@ -99,7 +102,7 @@ func TestTreeReadsWhatTheUserMay(t *testing.T) {
 			}
 		}
 	}
-	linked(t, in("own"), in("app/root"), app) // the whole root leads elsewhere
+	symlinkAs(t, in("own"), in("app/root"), appUID) // the tree's root is itself a link
 	if got := read(NewTree(in("app/root"), nil), "page"); got != "" {
 		t.Errorf("a root behind a link: %q", got)
 	}
@@ -121,25 +124,25 @@ func read(t *Tree, name string) string {
 	return string(b)
 }
 
-// What is written below a folder that a user controls stays there, or where that user may write.
+// A write through a user's link succeeds only where that user may write.
 func TestFolderWritesWhereTheOwnerOfALinkMay(t *testing.T) {
-	dir := grounds(t)
+	dir := makeTestTree(t)
 	in := func(name string) string { return filepath.Join(dir, name) }
-	linked(t, in("own"), in("app/own"), app)
-	linked(t, in("open"), in("app/open"), app)
-	linked(t, in("friend"), in("app/friend"), app)
-	linked(t, in("app/sub"), in("app/logs"), app)
-	linked(t, in("own"), in("app/by-root"), 0)
-	linked(t, in("own/cron"), in("app/cron"), app)
-	linked(t, in("open/key"), in("app/key"), app)
-	linked(t, in("app/sub/other"), in("app/other"), app)
-	linked(t, "../own/rel", in("app/rel"), 0)
+	symlinkAs(t, in("own"), in("app/own"), appUID)
+	symlinkAs(t, in("open"), in("app/open"), appUID)
+	symlinkAs(t, in("friend"), in("app/friend"), appUID)
+	symlinkAs(t, in("app/sub"), in("app/logs"), appUID)
+	symlinkAs(t, in("own"), in("app/by-root"), 0)
+	symlinkAs(t, in("own/cron"), in("app/cron"), appUID)
+	symlinkAs(t, in("open/key"), in("app/key"), appUID)
+	symlinkAs(t, in("app/sub/other"), in("app/other"), appUID)
+	symlinkAs(t, "../own/rel", in("app/rel"), 0)
 	for path, want := range map[string]string{
 		"app/new/deep/out": "app/new/deep/out", "app/out": "app/out", "own/out": "own/out", "app/logs/out": "app/sub/out", "app/by-root/out2": "own/out2", "app/other": "app/sub/other", "app/rel": "own/rel",
 		"app/own/x": "", "app/open/x": "", "app/friend/x": "", "app/own/deep/x": "", "app/cron": "", "app/key": "",
 	} {
-		for what, open := range map[string]func(string, fs.FileMode) (*Folder, error){"openat2": OpenFolder, "stepwise": stepwise} {
-			err := put(open, in(path), path)
+		for what, open := range map[string]func(string, fs.FileMode) (*Folder, error){"openat2": OpenFolder, "stepwise": openByWalking} {
+			err := appendFile(open, in(path), path)
 			switch got, _ := os.ReadFile(in(want)); {
 			case want == "" && err == nil:
 				t.Errorf("%s, %s: it was written", path, what)
@@ -148,9 +151,9 @@ func TestFolderWritesWhereTheOwnerOfALinkMay(t *testing.T) {
 			}
 		}
 	}
-	for _, never := range []string{"own/x", "open/x", "friend/x", "own/deep", "own/cron"} {
-		if _, err := os.Lstat(in(never)); err == nil {
-			t.Errorf("%s was made", never)
+	for _, forbidden := range []string{"own/x", "open/x", "friend/x", "own/deep", "own/cron"} {
+		if _, err := os.Lstat(in(forbidden)); err == nil {
+			t.Errorf("%s was made", forbidden)
 		}
 	}
 	if b, err := os.ReadFile(in("open/key")); string(b) != "open/key" || err != nil {
@@ -158,7 +161,7 @@ func TestFolderWritesWhereTheOwnerOfALinkMay(t *testing.T) {
 	}
 }
 
-func put(open func(string, fs.FileMode) (*Folder, error), path, text string) error {
+func appendFile(open func(string, fs.FileMode) (*Folder, error), path, text string) error {
 	d, err := open(filepath.Dir(path), 0o755)
 	if err != nil {
 		return err
@@ -172,17 +175,17 @@ func put(open func(string, fs.FileMode) (*Folder, error), path, text string) err
 	return errors.Join(err, f.Close())
 }
 
-// Standard output, as images of containers link their logs to it, is no path, and is reached all the same.
+// Container images link log files to standard output. Such /proc links work although their target is not a path.
 func TestFolderFollowsTheKernelsOwnLinks(t *testing.T) {
-	dir := grounds(t)
+	dir := makeTestTree(t)
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer r.Close()
 	defer w.Close()
-	linked(t, fmt.Sprintf("/proc/self/fd/%d", w.Fd()), filepath.Join(dir, "open/stdout"), 0)
-	if err := put(OpenFolder, filepath.Join(dir, "open/stdout"), "hello"); err != nil {
+	symlinkAs(t, fmt.Sprintf("/proc/self/fd/%d", w.Fd()), filepath.Join(dir, "open/stdout"), 0)
+	if err := appendFile(OpenFolder, filepath.Join(dir, "open/stdout"), "hello"); err != nil {
 		t.Fatal(err)
 	}
 	w.Close()
@@ -191,15 +194,16 @@ func TestFolderFollowsTheKernelsOwnLinks(t *testing.T) {
 	}
 }
 
-// A file that becomes a link, and a folder that becomes one, while they are opened: root's files are neither read nor written.
+// Root's files are neither read nor written while a folder and a link are swapped concurrently.
 func TestSwappedWhileItIsOpened(t *testing.T) {
-	dir := grounds(t)
+	dir := makeTestTree(t)
 	in := func(name string) string { return filepath.Join(dir, name) }
 	if err := os.Mkdir(in("app/d"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	linked(t, in("own"), in("app/l"), app)
-	if err := errors.Join(os.WriteFile(in("app/d/key"), []byte("app"), 0o644), os.WriteFile(in("app/d/page"), []byte("app"), 0o644), os.Chown(in("app/d"), app, app)); err != nil {
+	symlinkAs(t, in("own"), in("app/l"), appUID)
+	if err := errors.Join(os.WriteFile(in("app/d/key"), []byte("app"), 0o644), os.WriteFile(in("app/d/page"), []byte("app"), 0o644),
+		os.Chown(in("app/d"), appUID, appUID)); err != nil {
 		t.Fatal(err)
 	}
 	end := make(chan struct{})
@@ -217,25 +221,25 @@ func TestSwappedWhileItIsOpened(t *testing.T) {
 			}
 		}
 	})
-	with, without := NewTree(in("app"), &User{UID: app, GID: app}), NewTree(in("app"), nil)
-	read2 := 0
+	with, without := NewTree(in("app"), &User{UID: appUID, GID: appUID}), NewTree(in("app"), nil)
+	reads := 0
 	for i := range 3000 {
 		name := []string{"d/key", "l/page", "d/page", "l/key"}[i%4]
 		for _, tree := range []*Tree{with, without} {
 			switch got := read(tree, name); got {
 			case "app":
-				read2++
+				reads++
 			case "":
 			default:
 				t.Fatalf("%s: %q", name, got)
 			}
 		}
-		_ = put(OpenFolder, in("app/d/log"), "x")
+		_ = appendFile(OpenFolder, in("app/d/log"), "x")
 	}
 	close(end)
 	work.Wait()
-	if _, err := os.Lstat(in("own/log")); err == nil || read2 == 0 {
-		t.Errorf("a file was made in root's folder: %v; %d files were read", err == nil, read2)
+	if _, err := os.Lstat(in("own/log")); err == nil || reads == 0 {
+		t.Errorf("a file was made in root's folder: %v; %d files were read", err == nil, reads)
 	}
 }
 
@@ -245,7 +249,7 @@ func TestPeek(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]Kind{"file": Regular, "pipe": Other, ".": Directory, "none": Absent, "file/x": Absent} {
-		if got := NewTree(dir, nil).Look(filepath.Join(dir, name)); got != want { // and now the kernel knows it
+		if got := NewTree(dir, nil).StatKind(filepath.Join(dir, name)); got != want { // also fills the kernel's cache
 			t.Errorf("look %s: %d, want %d", name, got, want)
 		}
 		if got := Peek(filepath.Join(dir, name)); got != want && got != Unknown {
@@ -266,7 +270,7 @@ func BenchmarkTree(b *testing.B) {
 	if err := errors.Join(os.Chmod(dir, 0o755), os.WriteFile(filepath.Join(dir, "f"), []byte("x"), 0o644)); err != nil {
 		b.Fatal(err)
 	}
-	for what, tree := range map[string]*Tree{"node": NewTree(dir, nil), "user": NewTree(dir, &User{UID: app, GID: app})} {
+	for what, tree := range map[string]*Tree{"node": NewTree(dir, nil), "user": NewTree(dir, &User{UID: appUID, GID: appUID})} {
 		b.Run(what, func(b *testing.B) {
 			for b.Loop() {
 				if read(tree, "f") != "x" {

@@ -14,51 +14,49 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Tree opens files below a folder for reading, many times a second. It remembers for a moment which folders the user may enter, and so needs no more system calls
-// than os.Open and a look before it.
+// Tree opens files under a root folder for reading, at a high rate and with a user's permissions. It briefly caches which folders the user
+// may enter, so it needs no more system calls than os.Stat plus os.Open.
 type Tree struct {
-	root  string
-	user  *User         // nil = the node's rights, and the rights of a link's owner
-	turns chan struct{} // one for each system call that may wait for a disk
+	root    string
+	user    *User         // nil means the node, or the owner of a symlink on the path
+	diskSem chan struct{} // limits concurrent system calls that may block on the disk
 
 	mu    sync.Mutex
-	known map[string]entered // by the path of the folder, as it was asked for
+	cache map[string]cachedDir // by folder path as requested
 }
 
-// Bounds of a Tree.
 const (
-	enteredFor  = time.Second // how long a user may go on entering a folder that was closed to them
-	enteredMost = 1024        // folders that are remembered (count)
-	turnsMost   = 32          // threads that one hanging disk can hold (count)
+	cacheTTL      = time.Second // revoked access to a folder takes this long to apply
+	maxCachedDirs = 1024
+	maxDiskCalls  = 32 // bounds the threads that a hung disk can block
 )
 
-// entered is a folder that was entered with the rights that count.
-type entered struct {
+type cachedDir struct {
 	dev, ino uint64
-	real     string // real is its path without links.
-	as       *User
-	until    time.Time
+	realPath string // with symlinks resolved
+	user     *User
+	expires  time.Time
 }
 
-// NewTree returns the files below the absolute path root, as the user may read them.
+// NewTree returns a Tree that reads files under the absolute path root with user's permissions.
 func NewTree(root string, user *User) *Tree {
-	return &Tree{root: filepath.Clean(root), user: user, turns: make(chan struct{}, turnsMost), known: make(map[string]entered)}
+	return &Tree{root: filepath.Clean(root), user: user, diskSem: make(chan struct{}, maxDiskCalls), cache: make(map[string]cachedDir)}
 }
 
-// Open opens a regular file; name is relative, and has no "..". It fails with ErrIrregular for anything else, and with ErrFolder for a folder.
+// Open opens a regular file. name must be relative and free of "..". A folder gives ErrFolder, and other file types ErrNotRegular.
 func (t *Tree) Open(name string) (*File, error) {
-	t.turns <- struct{}{}
-	defer func() { <-t.turns }()
+	t.diskSem <- struct{}{}
+	defer func() { <-t.diskSem }()
 	dir, base := filepath.Split(filepath.Join(t.root, name))
 	if len(dir) > 1 {
 		dir = strings.TrimSuffix(dir, "/")
 	}
-	if filepath.Join(t.root, name) == t.root { // its own parent is none of its business
+	if filepath.Join(t.root, name) == t.root { // do not open the root's parent
 		dir, base = t.root, "."
 	}
-	f, err := t.again(dir, base)
+	f, err := t.openCached(dir, base)
 	if f == nil && err == nil {
-		f, err = t.first(dir, base)
+		f, err = t.openUncached(dir, base)
 	}
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: filepath.Join(dir, base), Err: err}
@@ -68,9 +66,9 @@ func (t *Tree) Open(name string) (*File, error) {
 
 // Names lists a folder; name is relative, as for Open.
 func (t *Tree) Names(name string) ([]string, error) {
-	t.turns <- struct{}{}
-	defer func() { <-t.turns }()
-	d, err := t.enter(filepath.Join(t.root, name))
+	t.diskSem <- struct{}{}
+	defer func() { <-t.diskSem }()
+	d, err := t.openDir(filepath.Join(t.root, name))
 	if err != nil {
 		return nil, err
 	}
@@ -78,16 +76,17 @@ func (t *Tree) Names(name string) ([]string, error) {
 	return d.Names()
 }
 
-// again opens a file of a folder that was entered a moment ago; nil = that has to be done anew.
-func (t *Tree) again(dir, base string) (*File, error) {
+// openCached opens a file in a cached folder. It returns nil, nil if the caller must fall back to openUncached.
+func (t *Tree) openCached(dir, base string) (*File, error) {
 	t.mu.Lock()
-	e := t.known[dir]
+	e := t.cache[dir]
 	t.mu.Unlock()
-	var now unix.Stat_t
-	if e.real == "" || time.Now().After(e.until) || unix.Stat(dir, &now) != nil || now.Dev != e.dev || now.Ino != e.ino {
+	var st unix.Stat_t
+	if e.realPath == "" || time.Now().After(e.expires) || unix.Stat(dir, &st) != nil || st.Dev != e.dev || st.Ino != e.ino {
 		return nil, nil //nolint:nilerr // it is opened anew, and that says what is wrong
 	}
-	fd, err := unix.Openat2(unix.AT_FDCWD, filepath.Join(e.real, base), &unix.OpenHow{Flags: unix.O_RDONLY | always, Resolve: unix.RESOLVE_NO_SYMLINKS})
+	fd, err := unix.Openat2(unix.AT_FDCWD, filepath.Join(e.realPath, base),
+		&unix.OpenHow{Flags: unix.O_RDONLY | baseFlags, Resolve: unix.RESOLVE_NO_SYMLINKS})
 	if errors.Is(err, unix.ENOENT) {
 		return nil, unix.ENOENT
 	}
@@ -95,54 +94,52 @@ func (t *Tree) again(dir, base string) (*File, error) {
 		return nil, nil //nolint:nilerr // it is opened anew, and that says what is wrong
 	}
 	f, s, err := newFile(t, fd)
-	if err != nil || e.as.may(mayRead, s) && (e.as != nil || s.Nlink == 1 || s.Mode&mayRead != 0) {
+	// The open ran as the node, so check the user's access by mode. Hard links that are not world-readable need the full check.
+	if err != nil || e.user.canAccess(permOtherRead, s) && (e.user != nil || s.Nlink == 1 || s.Mode&permOtherRead != 0) {
 		return f, err
 	}
 	f.Close()
 	return nil, nil
 }
 
-// first opens a file with the rights that count, and remembers its folder.
-func (t *Tree) first(dir, base string) (*File, error) {
-	d, err := t.enter(dir)
+func (t *Tree) openUncached(dir, base string) (*File, error) {
+	d, err := t.openDir(dir)
 	if err != nil {
-		return nil, bare(err)
+		return nil, unwrapPathError(err)
 	}
 	defer d.Close()
-	fd, _, err := d.open(base, unix.O_RDONLY, 0)
+	fd, _, err := d.openFollow(base, unix.O_RDONLY, 0)
 	if err != nil {
-		return nil, bare(err)
+		return nil, unwrapPathError(err)
 	}
-	t.remember(dir, d) // the user may go through it, as has been shown
+	t.cacheDir(dir, d) // the open proved that the user may traverse dir
 	f, _, err := newFile(t, fd)
 	return f, err
 }
 
-// enter opens a folder of the tree.
-func (t *Tree) enter(dir string) (*Folder, error) {
+func (t *Tree) openDir(dir string) (*Folder, error) {
 	if t.user == nil {
 		return OpenFolder(dir, 0)
 	}
-	fd, err := t.user.open(unix.AT_FDCWD, dir, folderFlags, 0)
-	return &Folder{fd: fd, path: dir, as: t.user}, err
+	fd, err := t.user.openFile(unix.AT_FDCWD, dir, folderFlags, 0)
+	return &Folder{fd: fd, path: dir, user: t.user}, err
 }
 
-func (t *Tree) remember(dir string, d *Folder) {
+func (t *Tree) cacheDir(dir string, d *Folder) {
 	var s unix.Stat_t
-	real, err := d.RealPath()
+	realPath, err := d.RealPath()
 	if err != nil || unix.Fstat(d.fd, &s) != nil {
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.known) >= enteredMost {
-		clear(t.known)
+	if len(t.cache) >= maxCachedDirs {
+		clear(t.cache)
 	}
-	t.known[dir] = entered{dev: s.Dev, ino: s.Ino, real: real, as: d.as, until: time.Now().Add(enteredFor)}
+	t.cache[dir] = cachedDir{dev: s.Dev, ino: s.Ino, realPath: realPath, user: d.user, expires: time.Now().Add(cacheTTL)}
 }
 
-// bare takes the path off an error that gets another one.
-func bare(err error) error {
+func unwrapPathError(err error) error {
 	var p *fs.PathError
 	if errors.As(err, &p) {
 		return p.Err
@@ -150,22 +147,22 @@ func bare(err error) error {
 	return err
 }
 
-// File is a regular file that is open for reading. It needs Close.
+// File is a regular file that is open for reading. The caller must close it.
 type File struct {
 	Size     int64
 	Modified time.Time
 	tree     *Tree
 	fd       int
-	at       int64
+	offset   int64
 }
 
-// Stat is what the system knows of the open file.
+// Stat returns the status of the open file.
 func (f *File) Stat() (s unix.Stat_t, err error) {
 	err = unix.Fstat(f.fd, &s)
 	return s, err
 }
 
-// ErrFolder is the error for a folder where a file is wanted.
+// ErrFolder is returned for a folder where a file is expected.
 var ErrFolder = errors.New("it is a folder")
 
 func newFile(t *Tree, fd int) (*File, *unix.Stat_t, error) {
@@ -176,7 +173,7 @@ func newFile(t *Tree, fd int) (*File, *unix.Stat_t, error) {
 	case kind == unix.S_IFDIR:
 		err = ErrFolder
 	case kind != unix.S_IFREG:
-		err = ErrIrregular
+		err = ErrNotRegular
 	}
 	if err != nil {
 		unix.Close(fd)
@@ -187,39 +184,39 @@ func newFile(t *Tree, fd int) (*File, *unix.Stat_t, error) {
 
 // Read implements io.Reader.
 func (f *File) Read(b []byte) (int, error) {
-	if f.at >= f.Size {
+	if f.offset >= f.Size {
 		return 0, io.EOF
 	}
-	f.tree.turns <- struct{}{}
-	defer func() { <-f.tree.turns }()
+	f.tree.diskSem <- struct{}{}
+	defer func() { <-f.tree.diskSem }()
 	for {
-		n, err := unix.Pread(f.fd, b, f.at)
+		n, err := unix.Pread(f.fd, b, f.offset)
 		switch {
 		case errors.Is(err, unix.EINTR):
 			continue
 		case err != nil:
 			return 0, err
-		case n == 0 && len(b) > 0: // it has become shorter
+		case n == 0 && len(b) > 0: // the file was truncated
 			return 0, io.EOF
 		}
-		f.at += int64(n)
+		f.offset += int64(n)
 		return n, nil
 	}
 }
 
 // Seek implements io.Seeker.
-func (f *File) Seek(to int64, whence int) (int64, error) {
+func (f *File) Seek(offset int64, whence int) (int64, error) {
 	switch whence {
 	case io.SeekCurrent:
-		to += f.at
+		offset += f.offset
 	case io.SeekEnd:
-		to += f.Size
+		offset += f.Size
 	}
-	if to < 0 {
-		return f.at, unix.EINVAL
+	if offset < 0 {
+		return f.offset, unix.EINVAL
 	}
-	f.at = to
-	return to, nil
+	f.offset = offset
+	return offset, nil
 }
 
 // Close closes the file.

@@ -14,23 +14,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// User is a user whose rights count. A nil one is the node's own.
+// User is an identity for file access checks. A nil *User is the node's own user.
 type User struct {
 	UID, GID uint32
-	Groups   []uint32 // Groups are the supplementary ones.
+	Groups   []uint32 // supplementary groups
 }
 
-// owner is the user that a file belongs to, with the groups that the system knows.
-func owner(uid uint32) *User {
-	u := &User{UID: uid, GID: nobody}
-	known, err := user.LookupId(strconv.FormatUint(uint64(uid), 10))
+func lookupUser(uid uint32) *User {
+	u := &User{UID: uid, GID: unknownUserGID}
+	account, err := user.LookupId(strconv.FormatUint(uint64(uid), 10))
 	if err != nil {
 		return u
 	}
-	if gid, err := strconv.ParseUint(known.Gid, 10, 32); err == nil {
+	if gid, err := strconv.ParseUint(account.Gid, 10, 32); err == nil {
 		u.GID = uint32(gid)
 	}
-	ids, _ := known.GroupIds() // without them fewer files are open to that user
+	ids, _ := account.GroupIds() // on error, the user just has less access
 	for _, id := range ids {
 		if gid, err := strconv.ParseUint(id, 10, 32); err == nil {
 			u.Groups = append(u.Groups, uint32(gid))
@@ -39,59 +38,58 @@ func owner(uid uint32) *User {
 	return u
 }
 
-// nobody is the group of a user that the system does not know.
-const nobody = 65534
+const unknownUserGID = 65534
 
-// foreign reports whether a file of this owner was made by a user with other rights than the node. A node that is not root has its own rights and no others.
-func foreign(uid uint32) bool { return uid != 0 && os.Geteuid() == 0 }
+// isUntrusted reports whether uid has fewer privileges than the node. It is always false if the node is not root and cannot switch users.
+func isUntrusted(uid uint32) bool { return uid != 0 && os.Geteuid() == 0 }
 
-// Number is the user's number.
-func (u *User) Number() int {
+// ID returns the UID, which for a nil User is the node's.
+func (u *User) ID() int {
 	if u == nil {
 		return os.Getuid()
 	}
 	return int(u.UID)
 }
 
-// Same reports whether two users have the same rights.
-func (u *User) Same(as *User) bool {
-	if u == nil || as == nil {
-		return u == as
+// Equal reports whether two users have the same UID and groups.
+func (u *User) Equal(other *User) bool {
+	if u == nil || other == nil {
+		return u == other
 	}
-	return u.UID == as.UID && u.GID == as.GID && slices.Equal(u.Groups, as.Groups)
+	return u.UID == other.UID && u.GID == other.GID && slices.Equal(u.Groups, other.Groups)
 }
 
-// Do calls f with the rights of the user on files. Only the calling goroutine has them, so f must not start others that need them.
+// Do calls f with the user's filesystem permissions. They do not extend to goroutines that f starts.
 func (u *User) Do(f func() error) error {
 	if u == nil || u.UID == 0 || os.Geteuid() != 0 {
 		return f()
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if unix.Gettid() == unix.Getpid() { // a change of identity takes the parent-death signal off the thread, and the main thread needs it
+	if unix.Gettid() == unix.Getpid() { // changing identity would clear the main thread's parent-death signal
 		done := make(chan error)
-		go func() { done <- u.Do(f) }() // this goroutine holds the main thread meanwhile
+		go func() { done <- u.Do(f) }() // runs on another thread, since the main thread is locked
 		return <-done
 	}
 	groups, err := unix.Getgroups()
 	if err != nil {
 		return fmt.Errorf("look up the groups of this process: %w", err)
 	}
-	defer u.back(groups)
-	if err := u.become(groups); err != nil {
+	defer u.restoreIdentity(groups)
+	if err := u.assumeIdentity(groups); err != nil {
 		return err
 	}
 	return f()
 }
 
-// open opens a path with the user's rights. The links in /proc/PID/ are refused: for those the kernel asks what the process may do, and
-// they lead into other users' folders.
-func (u *User) open(dir int, path string, flags int, mode uint32) (fd int, err error) {
+// openFile opens a path as the user. It rejects the magic links in /proc/PID/, which the kernel checks against the process's permissions
+// and which lead into other users' folders.
+func (u *User) openFile(dir int, path string, flags int, mode uint32) (fd int, err error) {
 	how := unix.OpenHow{Flags: uint64(flags)}
 	if flags&unix.O_CREAT != 0 {
 		how.Mode = uint64(mode)
 	}
-	if foreign(u.UID) {
+	if isUntrusted(u.UID) {
 		how.Resolve = unix.RESOLVE_NO_MAGICLINKS
 	}
 	err = u.Do(func() (err error) {
@@ -99,14 +97,14 @@ func (u *User) open(dir int, path string, flags int, mode uint32) (fd int, err e
 			fd, err = unix.Openat2(dir, path, &how)
 		}
 		if (errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM)) && !HasOpenat2() {
-			fd, err = openat(dir, path, flags, mode)
+			fd, err = openatNoEINTR(dir, path, flags, mode)
 		}
 		return err
 	})
 	return fd, err
 }
 
-// HasOpenat2 reports whether the kernel has that system call (Linux 5.6), and no filter blocks it.
+// HasOpenat2 reports whether openat2 is available (Linux 5.6) and not blocked by a system call filter.
 func HasOpenat2() bool {
 	fd, err := unix.Openat2(unix.AT_FDCWD, "/", &unix.OpenHow{Flags: folderFlags})
 	if err == nil {
@@ -115,8 +113,8 @@ func HasOpenat2() bool {
 	return !errors.Is(err, unix.ENOSYS) && !errors.Is(err, unix.EPERM)
 }
 
-// become gives the thread the identity. The user comes last: with it the right to change groups may go.
-func (u *User) become(groups []int) error {
+// assumeIdentity switches the thread to the user. The UID is set last, because that may drop the privilege to change groups.
+func (u *User) assumeIdentity(groups []int) error {
 	wanted := make([]int, len(u.Groups))
 	for i, g := range u.Groups {
 		wanted[i] = int(g)
@@ -128,41 +126,40 @@ func (u *User) become(groups []int) error {
 	}
 	_, err1 := unix.SetfsgidRetGid(int(u.GID))
 	_, err2 := unix.SetfsuidRetUid(int(u.UID))
-	now, err3 := unix.SetfsuidRetUid(-1) // the calls before do not say whether they have done it
-	group, err4 := unix.SetfsgidRetGid(-1)
-	if err := errors.Join(err1, err2, err3, err4); err != nil || now != int(u.UID) || group != int(u.GID) {
+	uid, err3 := unix.SetfsuidRetUid(-1) // read back, because the calls above do not report failure
+	gid, err4 := unix.SetfsgidRetGid(-1)
+	if err := errors.Join(err1, err2, err3, err4); err != nil || uid != int(u.UID) || gid != int(u.GID) {
 		return fmt.Errorf("take the rights of user %d: %w", u.UID, errors.Join(unix.EPERM, err))
 	}
 	return nil
 }
 
-// back gives the thread the node's identity again. A thread that keeps another one would spoil what runs on it later, so there is no way on.
-func (u *User) back(groups []int) {
+// restoreIdentity switches the thread back to the node's user. It panics on failure, since other goroutines would run as the wrong user.
+func (u *User) restoreIdentity(groups []int) {
 	_ = unix.Setfsuid(os.Geteuid())
 	_ = unix.Setfsgid(os.Getegid())
-	now, _ := unix.SetfsuidRetUid(-1)
-	group, _ := unix.SetfsgidRetGid(-1)
-	if err := unix.Setgroups(groups); err != nil || now != os.Geteuid() || group != os.Getegid() {
+	uid, _ := unix.SetfsuidRetUid(-1)
+	gid, _ := unix.SetfsgidRetGid(-1)
+	if err := unix.Setgroups(groups); err != nil || uid != os.Geteuid() || gid != os.Getegid() {
 		panic(fmt.Sprintf("a thread keeps the rights of user %d: %v", u.UID, err))
 	}
-	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0) // each change of identity takes it away, and the keeper reads this process's files in /proc
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0) // reset by each switch; the keeper (parent process) reads our /proc files
 }
 
-// What a mode lets others do.
 const (
-	mayRead  = 0o4
-	mayWrite = 0o2
+	permOtherRead  = 0o4
+	permOtherWrite = 0o2
 )
 
-// may reports whether the mode of a file lets the user do something. Access lists may allow more, which the kernel knows.
-func (u *User) may(do uint32, s *unix.Stat_t) bool {
+// canAccess reports whether a file's mode grants the user perm, a permOther bit. It ignores ACLs, which may allow more.
+func (u *User) canAccess(perm uint32, s *unix.Stat_t) bool {
 	switch {
 	case u == nil || u.UID == 0:
 		return true
 	case s.Uid == u.UID:
-		do <<= 6
+		perm <<= 6
 	case s.Gid == u.GID || slices.Contains(u.Groups, s.Gid):
-		do <<= 3
+		perm <<= 3
 	}
-	return s.Mode&do != 0
+	return s.Mode&perm != 0
 }

@@ -11,56 +11,54 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxLinks is how many links one path may have, as in the kernel (count).
-const maxLinks = 40
+// maxSymlinks matches the kernel's limit per path.
+const maxSymlinks = 40
 
-// errSwapped is a file that was another one a moment ago.
-var errSwapped = errors.New("it is replaced all the time")
+var errReplaced = errors.New("it is replaced all the time")
 
-// folderFlags open a directory to do something below it.
 const folderFlags = unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC
 
-// OpenFolder opens a directory. Folders that are missing are made with the mode; 0 = they are not.
+// OpenFolder opens a directory. Missing folders are created with mode, unless mode is 0.
 func OpenFolder(path string, mode fs.FileMode) (*Folder, error) {
 	path = filepath.Clean(path)
-	if fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: folderFlags, Resolve: unix.RESOLVE_NO_SYMLINKS}); err == nil { // the usual case: no links, so no questions
+	// fast path: no symlinks
+	if fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: folderFlags, Resolve: unix.RESOLVE_NO_SYMLINKS}); err == nil {
 		return &Folder{fd: fd, path: path}, nil
 	}
-	return stepwise(path, mode)
+	return openByWalking(path, mode)
 }
 
-// stepwise goes component by component, as kernels before 5.6 need it, and every path with links.
-func stepwise(path string, mode fs.FileMode) (*Folder, error) {
-	from := "."
+// openByWalking is the slow path, for paths with symlinks and for kernels before 5.6.
+func openByWalking(path string, mode fs.FileMode) (*Folder, error) {
+	start := "."
 	if filepath.IsAbs(path) {
-		from = "/"
+		start = "/"
 	}
-	root, err := unix.Open(from, folderFlags, 0)
+	root, err := unix.Open(start, folderFlags, 0)
 	if err != nil {
-		return nil, &fs.PathError{Op: "open", Path: from, Err: err}
+		return nil, &fs.PathError{Op: "open", Path: start, Err: err}
 	}
-	w := walk{Folder: Folder{fd: root, path: path}, left: parts(path), mode: uint32(mode.Perm())}
-	return w.end()
+	w := pathWalker{Folder: Folder{fd: root, path: path}, remaining: splitPath(path), mode: uint32(mode.Perm())}
+	return w.walkAll()
 }
 
-// walk is a way that is being gone: Folder is how far it has come.
-type walk struct {
+// pathWalker resolves a path one component at a time. The embedded Folder is the current position.
+type pathWalker struct {
 	Folder
-	left  []string // the components that are still to come
-	links int      // that were followed (count)
-	mode  uint32   // of folders that are made; 0 = none are
+	remaining []string // path components
+	links     int      // symlinks followed so far
+	mode      uint32   // for creating missing folders; 0 means do not create
 }
 
-func parts(path string) []string {
+func splitPath(path string) []string {
 	return strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
 }
 
-// end goes all the way.
-func (w *walk) end() (*Folder, error) {
-	for len(w.left) > 0 {
-		name := w.left[0]
-		w.left = w.left[1:]
-		if err := w.step(name); err != nil {
+func (w *pathWalker) walkAll() (*Folder, error) {
+	for len(w.remaining) > 0 {
+		name := w.remaining[0]
+		w.remaining = w.remaining[1:]
+		if err := w.walkComponent(name); err != nil {
 			w.Close()
 			return nil, &fs.PathError{Op: "open", Path: w.path, Err: err}
 		}
@@ -68,33 +66,32 @@ func (w *walk) end() (*Folder, error) {
 	return &w.Folder, nil
 }
 
-// step goes on by one component.
-func (w *walk) step(name string) error {
-	next, err := w.enter(name)
-	for made := 0; errors.Is(err, unix.ENOENT) && w.mode != 0 && made < swaps; made++ {
-		if err = w.as.Do(func() error { return unix.Mkdirat(w.fd, name, w.mode) }); err == nil || errors.Is(err, unix.EEXIST) {
-			next, err = w.enter(name)
+func (w *pathWalker) walkComponent(name string) error {
+	next, err := w.openChild(name)
+	for tries := 0; errors.Is(err, unix.ENOENT) && w.mode != 0 && tries < maxRaceRetries; tries++ {
+		if err = w.user.Do(func() error { return unix.Mkdirat(w.fd, name, w.mode) }); err == nil || errors.Is(err, unix.EEXIST) {
+			next, err = w.openChild(name)
 		}
 	}
-	if !errors.Is(err, unix.ELOOP) && !errors.Is(err, unix.ENOTDIR) || w.as != nil {
-		return w.goTo(next, err)
+	if !errors.Is(err, unix.ELOOP) && !errors.Is(err, unix.ENOTDIR) || w.user != nil {
+		return w.moveTo(next, err)
 	}
 	l, err := readLink(w.fd, name)
 	if err != nil {
 		return err
 	}
-	return w.follow(name, l)
+	return w.followSymlink(name, l)
 }
 
-// enter opens the folder of a name. With the rights of another user the kernel follows links, for it checks each step.
-func (w *walk) enter(name string) (fd int, err error) {
-	if w.as == nil {
-		return openat(w.fd, name, folderFlags|unix.O_NOFOLLOW, 0)
+// openChild opens a subfolder. With w.user set, the kernel may follow symlinks, because it checks that user's access at each component.
+func (w *pathWalker) openChild(name string) (fd int, err error) {
+	if w.user == nil {
+		return openatNoEINTR(w.fd, name, folderFlags|unix.O_NOFOLLOW, 0)
 	}
-	return w.as.open(w.fd, name, folderFlags, 0)
+	return w.user.openFile(w.fd, name, folderFlags, 0)
 }
 
-func (w *walk) goTo(fd int, err error) error {
+func (w *pathWalker) moveTo(fd int, err error) error {
 	if err != nil {
 		return err
 	}
@@ -103,84 +100,82 @@ func (w *walk) goTo(fd int, err error) error {
 	return nil
 }
 
-// follow goes where a link leads.
-func (w *walk) follow(name string, l link) error {
-	if w.links++; w.links > maxLinks {
+func (w *pathWalker) followSymlink(name string, l symlink) error {
+	if w.links++; w.links > maxSymlinks {
 		return unix.ELOOP
 	}
 	switch {
-	case foreign(l.owner): // from here on it is its owner's word
-		w.as = owner(l.owner)
-		return w.goTo(w.enter(name))
+	case isUntrusted(l.owner): // continue with the permissions of the symlink's owner
+		w.user = lookupUser(l.owner)
+		return w.moveTo(w.openChild(name))
 	case l.magic:
-		return w.goTo(openat(w.fd, name, folderFlags, 0))
+		return w.moveTo(openatNoEINTR(w.fd, name, folderFlags, 0))
 	}
-	w.left = append(parts(l.to), w.left...)
-	if !strings.HasPrefix(l.to, "/") {
+	w.remaining = append(splitPath(l.target), w.remaining...)
+	if !strings.HasPrefix(l.target, "/") {
 		return nil
 	}
-	return w.goTo(unix.Open("/", folderFlags, 0))
+	return w.moveTo(unix.Open("/", folderFlags, 0))
 }
 
-// link is a symbolic link.
-type link struct {
-	to    string
-	owner uint32
-	magic bool // magic: the kernel's own, whose text may be no path (/proc/self/fd/1)
+type symlink struct {
+	target string
+	owner  uint32
+	magic  bool // a procfs link such as /proc/self/fd/1, whose target may not be a path
 }
 
-// readLink reads a link, which must be one: errSwapped if it is none any more.
-func readLink(dir int, name string) (l link, err error) {
-	fd, err := openat(dir, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+// readLink returns errReplaced if name is no longer a symlink.
+func readLink(dir int, name string) (l symlink, err error) {
+	fd, err := openatNoEINTR(dir, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return l, err
 	}
 	defer unix.Close(fd)
 	var s unix.Stat_t
-	var on unix.Statfs_t
-	if err := errors.Join(unix.Fstat(fd, &s), unix.Fstatfs(fd, &on)); err != nil {
+	var fsStat unix.Statfs_t
+	if err := errors.Join(unix.Fstat(fd, &s), unix.Fstatfs(fd, &fsStat)); err != nil {
 		return l, err
 	}
 	text := make([]byte, unix.PathMax)
 	n, err := unix.Readlinkat(fd, "", text)
 	if s.Mode&unix.S_IFMT != unix.S_IFLNK || errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) {
-		return l, errSwapped
+		return l, errReplaced
 	}
-	return link{to: string(text[:n]), owner: s.Uid, magic: on.Type == unix.PROC_SUPER_MAGIC}, err
+	return symlink{target: string(text[:n]), owner: s.Uid, magic: fsStat.Type == unix.PROC_SUPER_MAGIC}, err
 }
 
-// link is the folder and the name that a link of this folder leads to.
-func (d *Folder) link(name string) (*Folder, string, error) {
+// resolveSymlink returns the folder and name of a symlink's target, or of the symlink itself if the kernel must follow it.
+func (d *Folder) resolveSymlink(name string) (*Folder, string, error) {
 	l, err := readLink(d.fd, name)
 	if err != nil {
 		return nil, "", err
 	}
-	here, err := unix.FcntlInt(uintptr(d.fd), unix.F_DUPFD_CLOEXEC, 0)
+	fd, err := unix.FcntlInt(uintptr(d.fd), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, "", err
 	}
-	w := walk{Folder: Folder{fd: here, path: d.path}}
+	w := pathWalker{Folder: Folder{fd: fd, path: d.path}}
 	switch {
-	case foreign(l.owner):
-		w.as = owner(l.owner)
+	case isUntrusted(l.owner):
+		w.user = lookupUser(l.owner)
 		return &w.Folder, name, nil
 	case l.magic:
-		w.as = new(User) // root: the kernel follows it
+		w.user = new(User) // let the kernel follow the link as root
 		return &w.Folder, name, nil
 	}
-	w.left = parts(l.to)
-	if len(w.left) == 0 || strings.HasSuffix(l.to, "/") {
+	w.remaining = splitPath(l.target)
+	if len(w.remaining) == 0 || strings.HasSuffix(l.target, "/") {
 		w.Close()
 		return nil, "", unix.EISDIR
 	}
-	if strings.HasPrefix(l.to, "/") {
-		if err := w.goTo(unix.Open("/", folderFlags, 0)); err != nil {
+	if strings.HasPrefix(l.target, "/") {
+		if err := w.moveTo(unix.Open("/", folderFlags, 0)); err != nil {
 			w.Close()
 			return nil, "", err
 		}
 	}
-	base := w.left[len(w.left)-1]
-	w.left = w.left[:len(w.left)-1]
-	to, err := w.end()
-	return to, base, err
+	base := w.remaining[len(w.remaining)-1]
+	w.remaining = w.remaining[:len(w.remaining)-1]
+	dir, err := w.walkAll()
+	return dir, base, err
 }

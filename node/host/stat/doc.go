@@ -1,4 +1,4 @@
-// Package stat answers yes-or-no questions about a path. All of them follow symbolic links.
+// Package stat provides predicates on file paths. All of them follow symlinks.
 //
-// Concurrency: it has no state.
+// Concurrency: the package is stateless.
 package stat

@@ -11,7 +11,7 @@ func Exists(path string) bool {
 	return err == nil
 }
 
-// MayExist is also true for a path that this user is not allowed to see.
+// MayExist is like Exists, but is also true for a path that cannot be checked, as when permission is denied.
 func MayExist(path string) bool {
 	_, err := os.Stat(path)
 	return !errors.Is(err, os.ErrNotExist)

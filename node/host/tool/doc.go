@@ -1,8 +1,6 @@
-// Package tool runs programs that answer and end: no workers, but what a verb needs.
+// Package tool runs short-lived helper programs. Exceeding a limit returns ErrEvaluation; a non-zero exit code is not an error.
 //
-// Concurrency: all functions block, and may be called from any goroutine.
+// Concurrency: all functions block and are safe for concurrent use.
 //
-// Errors: ErrEvaluation where a limit was reached; an exit code is none.
-//
-// Files in reading order: evaluate.go, unprivileged.go, run.go, version.go.
+// Read evaluate.go, unprivileged.go, run.go, then version.go.
 package tool

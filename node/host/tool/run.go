@@ -13,7 +13,7 @@ import (
 	"meshnode/node/host/privilege"
 )
 
-// Run runs a command to its end, with all that it prints going to out, and returns its exit code. It is ended, with all it started, when ctx ends.
+// Run runs a command, writes its stdout and stderr to out, and returns its exit code. Canceling ctx kills its process group.
 func Run(ctx context.Context, command []string, dir string, env []string, out io.Writer) (int, error) {
 	c := exec.CommandContext(ctx, command[0], command[1:]...)
 	c.Dir, c.Env, c.Stdout, c.Stderr = dir, env, out, out
@@ -31,17 +31,16 @@ func Run(ctx context.Context, command []string, dir string, env []string, out io
 	return c.ProcessState.ExitCode(), nil
 }
 
-// Limits of Word: for what a tool says at once, such as its version.
 const (
-	wordTime = 5 * time.Second
-	wordSize = 4 << 10 // bytes
+	outputTimeout  = 5 * time.Second
+	maxOutputBytes = 4 << 10
 )
 
-// Word is what a tool says in a word; "" where it is not installed, fails, or has nothing to say.
-func Word(ctx context.Context, dir string, env []string, command ...string) string {
-	answer, err := Evaluate(ctx, Evaluation{Command: command, Dir: dir, Env: env, Time: wordTime, Size: wordSize})
-	if err != nil || answer.Code != 0 {
+// Output returns the trimmed stdout of a quick command such as "node --version", or "" if the command is missing or fails.
+func Output(ctx context.Context, dir string, env []string, command ...string) string {
+	result, err := Evaluate(ctx, Evaluation{Command: command, Dir: dir, Env: env, Time: outputTimeout, Size: maxOutputBytes})
+	if err != nil || result.Code != 0 {
 		return ""
 	}
-	return strings.TrimSpace(string(answer.Out))
+	return strings.TrimSpace(string(result.Out))
 }

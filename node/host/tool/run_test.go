@@ -12,17 +12,17 @@ import (
 
 func TestRunWordAndVersion(t *testing.T) {
 	dir, env := t.TempDir(), []string{"WORD=hello"}
-	// The shell reads this file as its script when VersionOf starts it with the word "version".
+	// The shell reads this file as its script when it is started with the argument "version".
 	t.Chdir(dir)
 	script := `printf '%s' "$ANSWER"; [ "$1" = -json ] && exit "$CODE"`
 	if err := os.WriteFile(filepath.Join(dir, "version"), []byte(script), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const good = `{"version":"1.2"}`
-	for _, c := range []struct{ path, answer, code, want string }{
+	for _, c := range []struct{ path, output, code, want string }{
 		{"/bin/sh", good, "0", "1.2"}, {"/bin/sh", good, "1", ""}, {"/bin/sh", "{}", "0", ""}, {"sh", good, "0", ""},
 	} {
-		got, err := VersionOf(t.Context(), c.path, []string{"ANSWER=" + c.answer, "CODE=" + c.code}, time.Minute)
+		got, err := VersionOf(t.Context(), c.path, []string{"ANSWER=" + c.output, "CODE=" + c.code}, time.Minute)
 		if got != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%+v: got %q, %v", c, got, err)
 		}
@@ -42,7 +42,7 @@ func TestRunWordAndVersion(t *testing.T) {
 		t.Errorf("got %v, want the context's cause", err)
 	}
 	for script, want := range map[string]string{"echo $WORD *": "hello version", "echo $WORD; exit 1": ""} {
-		if got := Word(t.Context(), dir, env, "sh", "-c", script); got != want {
+		if got := Output(t.Context(), dir, env, "sh", "-c", script); got != want {
 			t.Errorf("Word(%q): got %q, want %q", script, got, want)
 		}
 	}

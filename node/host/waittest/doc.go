@@ -1,4 +1,4 @@
-// Package waittest lets a test wait for a condition that no event announces, such as the state of another process.
+// Package waittest lets a test poll for a condition, such as the state of another process.
 //
-// Concurrency: call it from the goroutine of the test.
+// Concurrency: call it from the test's goroutine.
 package waittest

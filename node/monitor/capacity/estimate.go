@@ -9,36 +9,34 @@ import (
 )
 
 const (
-	// Steps is how many steps of a server's history count.
-	Steps = 3
-	// fullLoad is the share of its cores beyond which a server is full.
-	fullLoad = 0.85
-	// spareMargin is the growth of demand that the remaining servers must hold before one is spare.
-	spareMargin = 1.25
-	// maxWanted ends the search, whatever a server reports.
-	maxWanted = 10_000
+	// Steps is the number of recent 5-second usage samples that an estimate averages.
+	Steps           = 3
+	fullUtilization = 0.85
+	// spareMargin is the growth in demand that the remaining servers must be able to absorb before a server counts as spare.
+	spareMargin      = 1.25
+	maxWantedServers = 10_000
 )
 
-// Server is one that is up.
+// Server describes a running server.
 type Server struct {
 	Name      string
 	Temporary bool
 	NoWorkers bool
 	LowMemory bool
-	Usage     *api.LocalUsage // nil if it has not said
+	Usage     *api.LocalUsage // nil if not reported
 }
 
-// host is a server that takes workers, in cores.
+// host is a server that runs workers. All amounts are in CPU cores.
 type host struct {
-	temporary   bool
-	cores, kept float64               // kept is the use that no other server can take
-	rules       map[string]api.Demand // its keys are the rules of restricted apps that it fits
+	temporary    bool
+	cores, fixed float64               // fixed is the usage that cannot move to another server
+	rules        map[string]api.Demand // keyed by the placement rules (zone, tags) that the host matches
 }
 
-// room is what a host has for apps that spread, if it may use a share of its cores.
-func (h host) room(share float64) float64 { return max(share*h.cores-h.kept, share*h.cores/3) }
+// availableCores returns the cores left for movable work at a utilization. A third always remains, as the kernel shares the CPU.
+func (h host) availableCores(util float64) float64 { return max(util*h.cores-h.fixed, util*h.cores/3) }
 
-// Estimate returns the capacity of a cluster whose servers are to use a share of their cores; nil if no server takes workers.
+// Estimate returns the cluster's capacity for a target CPU utilization (0 to 1), or nil if no server runs workers.
 func Estimate(servers []Server, target float64) *api.Capacity {
 	servers = slices.SortedFunc(slices.Values(servers), func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
 	var c api.Capacity
@@ -52,16 +50,16 @@ func Estimate(servers []Server, target float64) *api.Capacity {
 			c.Uncounted++
 			continue
 		}
-		use := meanOf(s.Usage.Steps, steps)
-		all = add(all, api.Demand{Spread: use.Spread, Doubtful: use.Doubtful}, 1)
-		for rule, d := range use.Restricted {
-			restricted[rule] = add(restricted[rule], d, 1)
+		usage := meanUsage(s.Usage.Steps, steps)
+		all = addDemand(all, api.Demand{Spread: usage.Spread, Doubtful: usage.Doubtful}, 1)
+		for rule, d := range usage.Restricted {
+			restricted[rule] = addDemand(restricted[rule], d, 1)
 		}
-		if c.Used += use.Spread + use.Doubtful; s.NoWorkers { // a drained server's last work is about to move
+		if c.Used += usage.Spread + usage.Doubtful; s.NoWorkers { // a drained server's remaining work is about to move
 			continue
 		}
-		c.Used, c.Cores = c.Used+use.Fixed+use.Node, c.Cores+s.Usage.Cores
-		hosts = append(hosts, host{s.Temporary, s.Usage.Cores, use.Fixed + use.Node + use.Others, use.Restricted})
+		c.Used, c.Cores = c.Used+usage.Fixed+usage.Node, c.Cores+s.Usage.Cores
+		hosts = append(hosts, host{s.Temporary, s.Usage.Cores, usage.Fixed + usage.Node + usage.Others, usage.Restricted})
 		if s.Usage.Cores > largest {
 			c.Largest, largest = s.Name, s.Usage.Cores
 		}
@@ -69,14 +67,14 @@ func Estimate(servers []Server, target float64) *api.Capacity {
 	if len(hosts) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(hosts, compareStay)
-	if c.Load = round(c.Used / c.Cores); len(hosts) > 1 {
-		c.LoadWithoutLargest = new(round(c.Used / (c.Cores - largest)))
+	slices.SortStableFunc(hosts, compareLifetime)
+	if c.Load = roundMilli(c.Used / c.Cores); len(hosts) > 1 {
+		c.LoadWithoutLargest = new(roundMilli(c.Used / (c.Cores - largest)))
 	}
-	missing, spare := balanceAll(hosts, all, restricted, target)
-	c.Used, c.Cores, c.Servers = round(c.Used), round(c.Cores), len(hosts)+c.Uncounted
+	missing, spare := sizeCluster(hosts, all, restricted, target)
+	c.Used, c.Cores, c.Servers = roundMilli(c.Used), roundMilli(c.Cores), len(hosts)+c.Uncounted
 	if c.Wanted, c.Limit = c.Servers+missing, api.LimitCPU; missing <= 0 {
-		c.Limit, c.LimitedBy = findOtherLimit(servers, steps)
+		c.Limit, c.LimitedBy = findBottleneck(servers, steps)
 	}
 	if c.Limit == api.LimitNone && c.Uncounted == 0 && steps == Steps {
 		c.Spare = spare
@@ -84,38 +82,39 @@ func Estimate(servers []Server, target float64) *api.Capacity {
 	return &c
 }
 
-// balanceAll is balance for all apps together, and for each rule among the hosts that fit it. The neediest decides.
-func balanceAll(hosts []host, all api.Demand, restricted map[string]api.Demand, target float64) (missing, spare int) {
-	missing, spare = balance(hosts, all, target)
+// sizeCluster applies sizePool to all apps, then to each placement rule and its matching hosts. The greatest need wins.
+func sizeCluster(hosts []host, all api.Demand, restricted map[string]api.Demand, target float64) (missing, spare int) {
+	missing, spare = sizePool(hosts, all, target)
 	isTemporary := func(h host) bool { return h.temporary }
 	for rule, demand := range restricted {
-		fitting := slices.DeleteFunc(slices.Clone(hosts), func(h host) bool { _, fits := h.rules[rule]; return !fits })
-		if len(fitting) == 0 {
+		matching := slices.DeleteFunc(slices.Clone(hosts), func(h host) bool { _, fits := h.rules[rule]; return !fits })
+		if len(matching) == 0 {
 			continue
 		}
-		lacks, has := balance(fitting, demand, target)
+		poolMissing, poolSpare := sizePool(matching, demand, target)
 		switch {
-		case slices.ContainsFunc(fitting, isTemporary), lacks > 0 && !slices.ContainsFunc(hosts, isTemporary):
-			missing, spare = max(missing, lacks), min(spare, has)
-		case lacks > 0: // new servers do not fit. If they went, one would be tried again.
+		case slices.ContainsFunc(matching, isTemporary), poolMissing > 0 && !slices.ContainsFunc(hosts, isTemporary):
+			missing, spare = max(missing, poolMissing), min(spare, poolSpare)
+		case poolMissing > 0: // new servers do not match the rule; removing them would only cause another to be added
 			spare = 0
 		}
 	}
 	return missing, spare
 }
 
-// balance returns how many hosts are missing for a demand, which is negative if there are too many, and how many are spare.
-func balance(hosts []host, d api.Demand, target float64) (missing, spare int) {
+// sizePool returns how many hosts are missing (negative for a surplus) and how many are spare. d.Spread is movable work; d.Doubtful is
+// unreliably measured work, which keeps existing hosts but never adds one.
+func sizePool(hosts []host, d api.Demand, target float64) (missing, spare int) {
 	wanted := max(countNeeded(hosts, d.Spread, target), min(countNeeded(hosts, d.Spread+d.Doubtful, target), len(hosts)))
 	return wanted - len(hosts), max(0, len(hosts)-countNeeded(hosts, spareMargin*(d.Spread+d.Doubtful), target))
 }
 
-func add(sum, d api.Demand, times float64) api.Demand {
-	return api.Demand{Spread: sum.Spread + d.Spread*times, Doubtful: sum.Doubtful + d.Doubtful*times}
+func addDemand(sum, d api.Demand, factor float64) api.Demand {
+	return api.Demand{Spread: sum.Spread + d.Spread*factor, Doubtful: sum.Doubtful + d.Doubtful*factor}
 }
 
-// compareStay puts the hosts first that stay longest. Any temporary one may be the next to go, so the small ones are assumed to stay.
-func compareStay(a, b host) int {
+// compareLifetime sorts permanent hosts first. Any temporary host may be removed next, so the smallest are assumed to stay longest.
+func compareLifetime(a, b host) int {
 	switch {
 	case a.temporary && b.temporary:
 		return cmp.Compare(a.cores, b.cores)
@@ -127,28 +126,28 @@ func compareStay(a, b host) int {
 	return cmp.Compare(b.cores, a.cores)
 }
 
-// countNeeded returns how many of the hosts, and of new ones after them, hold a demand.
+// countNeeded returns how many hosts, existing and then new, the demand needs. Two or more must also survive losing the largest.
 func countNeeded(hosts []host, demand, target float64) int {
-	added := host{cores: hosts[len(hosts)/2].cores}
+	newHost := host{cores: hosts[len(hosts)/2].cores}
 	if i := slices.IndexFunc(hosts, func(h host) bool { return h.temporary }); i >= 0 {
-		added.cores = hosts[i].cores
+		newHost.cores = hosts[i].cores
 	}
 	var room, fullRoom, largest float64
-	for i := range maxWanted {
-		h := added
+	for i := range maxWantedServers {
+		h := newHost
 		if i < len(hosts) {
 			h = hosts[i]
 		}
-		full := h.room(max(fullLoad, target))
-		room, fullRoom, largest = room+h.room(target), fullRoom+full, max(largest, full)
+		full := h.availableCores(max(fullUtilization, target))
+		room, fullRoom, largest = room+h.availableCores(target), fullRoom+full, max(largest, full)
 		if demand <= room && (i == 0 || demand <= fullRoom-largest) {
 			return i + 1
 		}
 	}
-	return maxWanted
+	return maxWantedServers
 }
 
-// countSteps returns the length of the longest history. A server that has just joined had no work before: the others had it.
+// countSteps returns the length of the longest history. A new server's missing steps count as idle, since others did that work.
 func countSteps(servers []Server) int {
 	steps := 1
 	for _, s := range servers {
@@ -159,16 +158,16 @@ func countSteps(servers []Server) int {
 	return steps
 }
 
-func meanOf(steps []api.UsageStep, count int) (mean api.UsageStep) {
+func meanUsage(steps []api.UsageStep, count int) (mean api.UsageStep) {
 	n, restricted := float64(count), make(map[string]api.Demand)
 	for _, s := range steps[:min(len(steps), count)] {
 		mean = api.UsageStep{Spread: mean.Spread + s.Spread/n, Doubtful: mean.Doubtful + s.Doubtful/n, Fixed: mean.Fixed + s.Fixed/n,
 			Node: mean.Node + s.Node/n, Others: mean.Others + s.Others/n, Restricted: restricted}
 		for rule, d := range s.Restricted {
-			restricted[rule] = add(restricted[rule], d, 1/n)
+			restricted[rule] = addDemand(restricted[rule], d, 1/n)
 		}
 	}
 	return mean
 }
 
-func round(x float64) float64 { return math.Round(x*1000) / 1000 }
+func roundMilli(x float64) float64 { return math.Round(x*1000) / 1000 }

@@ -6,27 +6,27 @@ import (
 	"meshnode/node/api"
 )
 
-// entryShare is the share of a full server's cores from which its node, and not its workers, is the limit.
-const entryShare = 0.5
+// nodeBottleneckShare is the share of a full server's cores at which the meshnode process, not the workers, is the bottleneck.
+const nodeBottleneckShare = 0.5
 
-// findOtherLimit returns what holds the cluster back although it has enough cores, and the app or server concerned.
-func findOtherLimit(servers []Server, steps int) (limit, subject string) {
+// findBottleneck returns the limiting factor of a cluster that has enough cores, and the app or server concerned.
+func findBottleneck(servers []Server, steps int) (limit, subject string) {
 	found := make(map[string]string)
-	for _, s := range slices.Backward(servers) { // the first by name is named
+	for _, s := range slices.Backward(servers) { // backward, so that the first server by name wins
 		if s.Usage == nil || len(s.Usage.Steps) == 0 {
 			continue
 		}
-		use, now := meanOf(s.Usage.Steps, steps), s.Usage.Steps[0]
-		full := use.Spread+use.Doubtful+use.Fixed+use.Node+use.Others >= fullLoad*s.Usage.Cores
-		lasts := !slices.ContainsFunc(s.Usage.Steps, func(step api.UsageStep) bool { return step.BusyApp != now.BusyApp })
-		if now.WaitingApp != "" {
-			found[api.LimitWaiting] = now.WaitingApp
+		usage, latest := meanUsage(s.Usage.Steps, steps), s.Usage.Steps[0]
+		full := usage.Spread+usage.Doubtful+usage.Fixed+usage.Node+usage.Others >= fullUtilization*s.Usage.Cores
+		sustained := !slices.ContainsFunc(s.Usage.Steps, func(step api.UsageStep) bool { return step.BusyApp != latest.BusyApp })
+		if latest.WaitingApp != "" {
+			found[api.LimitWaiting] = latest.WaitingApp
 		}
-		if full && use.Node >= entryShare*s.Usage.Cores {
+		if full && usage.Node >= nodeBottleneckShare*s.Usage.Cores {
 			found[api.LimitEntry] = s.Name
 		}
-		if now.BusyApp != "" && lasts && !full {
-			found[api.LimitWorkers] = now.BusyApp
+		if latest.BusyApp != "" && sustained && !full {
+			found[api.LimitWorkers] = latest.BusyApp
 		}
 		if s.LowMemory && !s.NoWorkers {
 			found[api.LimitMemory] = s.Name

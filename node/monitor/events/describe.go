@@ -16,73 +16,73 @@ import (
 	"meshnode/store/spec"
 )
 
-// DescribeChange returns the events between two configurations. All servers give them the same IDs.
-func DescribeChange(before, now *spec.Cluster) (out []api.Event) {
+// DescribeChange returns the events for a change of the cluster configuration. Their IDs are the same on all servers.
+func DescribeChange(before, after *spec.Cluster) (out []api.Event) {
 	deployed := make(map[string]bool)
-	for _, d := range now.Deployments {
+	for _, d := range after.Deployments {
 		old, known := before.Deployment(d.ID)
-		if known && old.State.Final() {
+		if known && old.State.IsFinal() {
 			continue
 		}
 		if project := describeDeployment(d, d.State).App; len(d.Items) == 1 && d.Items[0].App == project {
-			deployed[project] = true // the events of the deploy say it all
+			deployed[project] = true // the deploy's events already cover the app
 		}
 		if !known {
 			out = append(out, describeDeployment(d, spec.Running))
 		}
-		if d.State.Final() {
+		if d.State.IsFinal() {
 			out = append(out, describeDeployment(d, d.State))
 		}
 	}
-	for _, name := range now.ChangedApps(before) {
-		if e := describeApp(before.Apps.Named(name), now, name); e.Text != "" && (!deployed[name] || isHalted(now, name)) {
-			if _, isPart := before.Deploying(name); isPart && e.Code == api.EventRefused { // the webhook hears of the whole deploy
+	for _, name := range after.ChangedApps(before) {
+		if e := describeApp(before.Apps.Get(name), after, name); e.Text != "" && (!deployed[name] || isStoppedOrDeleted(after, name)) {
+			if _, inDeploy := before.Deploying(name); inDeploy && e.Code == api.EventRefused { // the webhook reports the whole deploy
 				e.Code = ""
 			}
 			out = append(out, e)
 		}
-		if e := describeMove(before.Apps.Named(name), now, name); e.Text != "" {
+		if e := describeMove(before.Apps.Get(name), after, name); e.Text != "" {
 			out = append(out, e)
 		}
 	}
-	for name, s := range now.Secrets {
+	for name, s := range after.Secrets {
 		host, imported := strings.CutPrefix(name, spec.ImportedPrefix)
-		if old := before.Secrets[name]; old.Modified == s.Modified || old.Time == s.Time { // a new cluster key seals it again
+		if old := before.Secrets[name]; old.Modified == s.Modified || old.Time == s.Time { // unchanged, or only re-encrypted with a new key
 			continue
 		} else if issued, ok := strings.CutSuffix(path.Base(name), ".crt"); ok && !imported {
 			host = "a certificate for " + strings.Replace(issued, "wildcard_", "*", 1) + " was issued"
 		} else if host = "a certificate for " + host + " was imported"; !imported {
 			continue
 		}
-		out = append(out, api.Event{ID: fmt.Sprintf("certificate/%.8s/%d", now.ID, s.Modified), Kind: "certificate", Text: host})
+		out = append(out, api.Event{ID: fmt.Sprintf("certificate/%.8s/%d", after.ID, s.Modified), Kind: "certificate", Text: host})
 	}
 	return out
 }
 
-func isHalted(c *spec.Cluster, name string) bool {
+func isStoppedOrDeleted(c *spec.Cluster, name string) bool {
 	app, exists := c.Apps.Lookup(name)
 	return !exists || app.Stopped
 }
 
 func describeDeployment(d spec.Deployment, state spec.Outcome) api.Event {
-	e, verb := api.Event{ID: fmt.Sprintf("deploy/%d/%d/%s", d.Time, d.ID, state), Kind: "deploy", App: d.Project}, "deploy"
+	e, action := api.Event{ID: fmt.Sprintf("deploy/%d/%d/%s", d.Time, d.ID, state), Kind: "deploy", App: d.Project}, "deploy"
 	if d.Rollback {
-		verb = "rollback"
+		action = "rollback"
 	}
 	var releases []string
-	why := ""
+	reason := ""
 	for _, item := range d.Items {
 		if e.App = cmp.Or(e.App, item.App); item.Release != 0 {
 			releases = append(releases, fmt.Sprintf("%s runs release %d", item.App, item.Release))
 		}
-		if f := item.Failure; item.State == spec.Failed || why == "" && f.Why != "" {
-			why = ": " + item.App + strings.TrimSuffix(" on "+f.Node, " on ") + ": " + f.Why
+		if f := item.Failure; item.State == spec.Failed || reason == "" && f.Why != "" {
+			reason = ": " + item.App + strings.TrimSuffix(" on "+f.Node, " on ") + ": " + f.Why
 		}
 	}
 	if len(releases) > 5 {
 		releases = append(releases[:5], fmt.Sprintf("and %d more", len(releases)-5))
 	}
-	switch e.Text = fmt.Sprintf("the %s of %s ", verb, e.App); state {
+	switch e.Text = fmt.Sprintf("the %s of %s ", action, e.App); state {
 	case spec.Running:
 		e.Text += "has begun"
 	case spec.Done:
@@ -91,9 +91,9 @@ func describeDeployment(d spec.Deployment, state spec.Outcome) api.Event {
 		}
 		e.Text += strings.TrimSuffix("is done: "+strings.Join(releases, ", "), ": ")
 	case spec.RolledBack:
-		e.Text, e.Severity = e.Text+"was taken back"+why, api.SeverityWarning
+		e.Text, e.Severity = e.Text+"was taken back"+reason, api.SeverityWarning
 	default:
-		e.Text, e.Severity = e.Text+"has failed"+why, api.SeverityWarning
+		e.Text, e.Severity = e.Text+"has failed"+reason, api.SeverityWarning
 	}
 	if e.Severity != "" && !slices.ContainsFunc(d.Items, func(item spec.Item) bool { return api.IsCancelled(item.Failure.Why) }) {
 		e.Code = api.EventRefused
@@ -101,11 +101,11 @@ func describeDeployment(d spec.Deployment, state spec.Outcome) api.Event {
 	return e
 }
 
-// describeApp returns an event without a text for a change that is of no interest.
-func describeApp(old spec.App, now *spec.Cluster, name string) api.Event {
-	app, exists := now.Apps.Lookup(name)
-	e := api.Event{ID: fmt.Sprintf("app/%.8s/%s/%d", now.ID, name, cmp.Or(app.Modified, old.Modified)), Kind: "app", App: name}
-	refused, _ := now.Past(name, app.Newest)
+// describeApp returns an event with empty Text if the change is not worth recording.
+func describeApp(old spec.App, after *spec.Cluster, name string) api.Event {
+	app, exists := after.Apps.Lookup(name)
+	e := api.Event{ID: fmt.Sprintf("app/%.8s/%s/%d", after.ID, name, cmp.Or(app.Modified, old.Modified)), Kind: "app", App: name}
+	refused, _ := after.Past(name, app.Newest)
 	switch {
 	case !exists:
 		e.ID, e.Text = e.ID+"/deleted", name+" was deleted"
@@ -118,7 +118,7 @@ func describeApp(old spec.App, now *spec.Cluster, name string) api.Event {
 	case app.Stopped && !old.Stopped:
 		e.Text = name + " was stopped"
 	case app.Release != old.Release || app.Created != old.Created:
-		e.ID, e.Text = fmt.Sprintf("release/%.8s/%d/%d", now.ID, app.Created, app.Release),
+		e.ID, e.Text = fmt.Sprintf("release/%.8s/%d/%d", after.ID, app.Created, app.Release),
 			fmt.Sprintf("%s gets release %d", name, app.Release)
 		e.Code, e.Release = api.EventReleased, app.Release
 	case old.Stopped && !app.Stopped:
@@ -127,13 +127,13 @@ func describeApp(old spec.App, now *spec.Cluster, name string) api.Event {
 	return e
 }
 
-// describeMove returns an event without a text unless one server has got workers that another one had. A single worker
-// that leaves a server that is up has no place in between.
-func describeMove(old spec.App, now *spec.Cluster, name string) api.Event {
-	app := now.Apps.Named(name)
-	from, to := listGains(app.Placed, old.Placed), listGains(old.Placed, app.Placed)
-	e := api.Event{ID: fmt.Sprintf("move/%.8s/%s/%d", now.ID, name, app.Modified), Kind: "app", App: name}
-	switch single := app.Placement.Single(); {
+// describeMove returns an event with empty Text unless workers moved between servers. A single-worker app that leaves a running server is
+// briefly placed nowhere, so its move produces two events.
+func describeMove(old spec.App, after *spec.Cluster, name string) api.Event {
+	app := after.Apps.Get(name)
+	from, to := listGainingServers(app.Placed, old.Placed), listGainingServers(old.Placed, app.Placed)
+	e := api.Event{ID: fmt.Sprintf("move/%.8s/%s/%d", after.ID, name, app.Modified), Kind: "app", App: name}
+	switch single := app.Placement.IsSingle(); {
 	case app.Created != old.Created:
 	case from != "" && to != "" && single:
 		e.Text = name + " moves from " + from + " to " + to
@@ -147,13 +147,12 @@ func describeMove(old spec.App, now *spec.Cluster, name string) api.Event {
 	return e
 }
 
-// listGains names the servers that have more workers than before.
-func listGains(before, now map[string]int) string {
-	servers := slices.DeleteFunc(slices.Sorted(maps.Keys(now)), func(server string) bool { return now[server] <= before[server] })
+func listGainingServers(before, after map[string]int) string {
+	servers := slices.DeleteFunc(slices.Sorted(maps.Keys(after)), func(server string) bool { return after[server] <= before[server] })
 	return strings.Join(servers, ", ")
 }
 
-// DescribeStandby returns the event of a worker that has gone on standby for a reason, or serves again without one.
+// DescribeStandby returns the event for a worker that went on standby or, if reason is empty, resumed serving.
 func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
 	e := api.Event{Kind: "service", App: w.App, Text: fmt.Sprintf("%s/%d on %s ", w.App, w.Slot, node)}
 	if reason == "" {
@@ -164,7 +163,7 @@ func DescribeStandby(w supervisor.Worker, reason, node string) api.Event {
 	return e
 }
 
-// DescribeExit returns an event without a text for a worker that was stopped as an operator has asked.
+// DescribeExit returns the event for a worker's exit. Text is empty if an operator stopped the worker.
 func DescribeExit(x supervisor.Exit, node string) api.Event {
 	e, worker := api.Event{Kind: "worker", App: x.App, Severity: api.SeverityWarning}, fmt.Sprintf("%s/%d on %s", x.App, x.Slot, node)
 	switch {
@@ -179,19 +178,19 @@ func DescribeExit(x supervisor.Exit, node string) api.Event {
 	return e
 }
 
-// describeMembers returns what has become of the other servers. Of the servers that see it, only the first keeper says so.
-// It cannot tell whether the other one has failed or it is cut off itself: the finding of the majority says that later.
-func describeMembers(before, now map[string]mesh.Member, self string, wasStopping func(mesh.Member) bool) (out []api.Event) {
-	own := mesh.Member{Name: self, ID: now[self].ID}
-	if own.IsTemporary() { // if it sees no permanent server, it is the one that is cut off
+// describeMembers returns events for status changes of peers. To avoid duplicates, only the first running server by name reports them. It
+// cannot tell a peer's failure from its own isolation; a later warning about the majority settles that.
+func describeMembers(before, after map[string]mesh.Member, self string, wasStopping func(mesh.Member) bool) (out []api.Event) {
+	own := mesh.Member{Name: self, ID: after[self].ID}
+	if own.IsTemporary() { // a temporary server that sees no permanent one is itself cut off
 		return nil
 	}
-	for _, m := range now {
-		if m.Status.Up() && cluster.CompareKeepers(m, own) < 0 && before[m.Name].Status.Up() {
+	for _, m := range after {
+		if m.Status.Up() && cluster.CompareDutyOrder(m, own) < 0 && before[m.Name].Status.Up() {
 			return nil
 		}
 	}
-	for name, m := range now {
+	for name, m := range after {
 		e := api.Event{Kind: "server"}
 		switch old, known := before[name]; {
 		case name == self || !known || old.Status == m.Status:

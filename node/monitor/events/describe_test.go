@@ -8,7 +8,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// textOf joins the texts of some events. A warning has an exclamation mark before it.
+// textOf joins the texts of events, prefixing warnings with "!".
 func textOf(events []api.Event) string {
 	var texts []string
 	for _, e := range events {
@@ -20,7 +20,7 @@ func textOf(events []api.Event) string {
 	return strings.Join(texts, "; ")
 }
 
-// clusterWith returns a configuration with the app web, which was changed at an index.
+// clusterWith returns a configuration whose app web was last modified at index.
 func clusterWith(index, release uint64, stopped bool, deployments ...spec.Deployment) *spec.Cluster {
 	app := spec.App{Name: "web"}
 	app.Created, app.Modified, app.Release, app.Newest, app.Stopped = 1, index, release, release, stopped
@@ -87,7 +87,7 @@ func TestChangesOfCertificates(t *testing.T) {
 func TestMovesOfWorkers(t *testing.T) {
 	placed := func(index uint64, total int, servers map[string]int) *spec.Cluster {
 		c := clusterWith(index, 1, false)
-		app := c.Apps.Named("web")
+		app := c.Apps.Get("web")
 		app.Placement.Total, app.Placed = total, servers
 		c.Apps = c.Apps.With("web", app)
 		return c
@@ -100,7 +100,7 @@ func TestMovesOfWorkers(t *testing.T) {
 		{1, map[string]int{"h1": 1}, map[string]int{"h2": 1}, "web moves from h1 to h2"},
 		{4, map[string]int{"h1": 2, "h2": 1, "h3": 1}, map[string]int{"h2": 2, "h3": 2}, "workers of web move from h1 to h2, h3"},
 		{2, map[string]int{"h1": 1}, map[string]int{"h1": 1, "h2": 1}, ""},
-		// The leader moves an app away from a server that is up in these two changes.
+		// Moving an app off a live server takes these two changes.
 		{1, map[string]int{"h1": 1}, nil, "web is taken off h1"},
 		{1, nil, map[string]int{"h2": 1}, "web is placed on h2"},
 	} {

@@ -1,9 +1,7 @@
-// Package events keeps what has happened in the cluster, over restarts and the loss of servers. node/monitor/DESIGN.md has the
-// rules.
+// Package events keeps a cluster event log that survives restarts and the loss of servers. Each server copies its events to the replicas,
+// the first three running servers. Failed writes and copies are retried from memory. See node/monitor/DESIGN.md.
 //
-// Concurrency: all methods may be called by any goroutine. Run writes the file and sends the copies.
+// Concurrency: all methods are safe for concurrent use. Run writes the file and replicates the events.
 //
-// Errors: events that cannot be written or sent stay in memory, and are tried again.
-//
-// Read log.go (one server's events), recorder.go (copies, and questions), then describe.go (their texts).
+// Read log.go (one server's events), recorder.go (replication and queries), then describe.go (event texts).
 package events

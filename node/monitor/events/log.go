@@ -15,80 +15,77 @@ import (
 )
 
 const (
-	// maxPerGroup is how many events of one kind an app or the cluster has.
-	maxPerGroup = 200
-	// maxText is the length of an event's text in bytes.
-	maxText = 600
+	maxEventsPerGroup = 200
+	maxTextBytes      = 600
 )
 
-// entry is an event with the order in which it has come here.
 type entry struct {
 	api.Event
-	number uint64
+	seq uint64 // order of arrival at this server
 }
 
-// group is what events displace each other within.
+// group is the unit of eviction: a full group drops its oldest event. app is empty for cluster-wide events.
 type group struct{ app, kind string }
 
 func groupOf(e api.Event) group {
 	if e.Kind == api.EventResolved {
 		return group{e.App, api.EventFinding}
 	}
-	if e.Run != nil { // the last success outlasts any number of failures
+	if e.Run != nil { // so that failed runs never evict a job's last success
 		return group{e.App, e.Run.Outcome}
 	}
-	if e.Code == api.EventReplaced { // crashes must not displace the reason
+	if e.Code == api.EventReplaced { // so that crashes never evict the reason for a replacement
 		return group{e.App, e.Code}
 	}
 	return group{e.App, e.Kind}
 }
 
-// Log holds the events that one server knows.
+// Log holds the events known to one server, in memory and in a file of JSON lines.
 type Log struct {
 	path string
 
-	mu      sync.Mutex // guards all below
+	mu      sync.Mutex // guards the next four fields
 	groups  map[group][]entry
 	ids     map[string]bool
-	last    uint64
+	lastSeq uint64
 	dropped uint64
 
-	saving sync.Mutex // guards all below
-	saved  uint64
-	lines  int // in the file; -1 = it must be written anew
+	saveMu   sync.Mutex // guards all below
+	savedSeq uint64
+	lines    int // lines in the file; -1 forces a rewrite
 }
 
-// OpenLog reads the events of a file, which need not exist. It skips lines that a crash has cut.
+// OpenLog loads events from a file, which need not exist. It skips lines truncated by a crash.
 func OpenLog(path string) *Log {
 	l := &Log{path: path, groups: make(map[group][]entry), ids: make(map[string]bool), lines: -1}
-	text, _ := os.ReadFile(path) // the keepers have copies
+	text, _ := os.ReadFile(path) // other servers have copies
 	for line := range bytes.Lines(text) {
 		var e api.Event
 		if json.Unmarshal(line, &e) == nil {
 			l.Add(e)
 		}
 	}
-	l.saved, l.dropped = l.last, 0
+	l.savedSeq, l.dropped = l.lastSeq, 0
 	return l
 }
 
-// Add keeps an event, and reports whether it is new.
+// Add stores an event and reports whether it is new.
 func (l *Log) Add(e api.Event) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.ID == "" || l.ids[e.ID] {
 		return false
 	}
-	if e = api.CompleteOldEvent(e); len(e.Text) > maxText {
-		e.Text = strings.ToValidUTF8(e.Text[:maxText], "") + "..."
+	if e = api.CompleteOldEvent(e); len(e.Text) > maxTextBytes {
+		e.Text = strings.ToValidUTF8(e.Text[:maxTextBytes], "") + "..."
 	}
-	l.last++
+	l.lastSeq++
 	g := groupOf(e)
-	at, _ := slices.BinarySearchFunc(l.groups[g], e, func(x entry, e api.Event) int { return cmp.Or(x.Time.Compare(e.Time), -1) })
-	l.groups[g], l.ids[e.ID] = slices.Insert(l.groups[g], at, entry{e, l.last}), true
-	if len(l.groups[g]) > maxPerGroup {
+	pos, _ := slices.BinarySearchFunc(l.groups[g], e, func(x entry, e api.Event) int { return cmp.Or(x.Time.Compare(e.Time), -1) })
+	l.groups[g], l.ids[e.ID] = slices.Insert(l.groups[g], pos, entry{e, l.lastSeq}), true
+	if len(l.groups[g]) > maxEventsPerGroup {
 		l.dropOldest(g)
-	} else if len(l.ids) > api.MaxEvents { // the cluster's own groups are few, and stay whole
+	} else if len(l.ids) > api.MaxEvents { // evict from the largest app group; the few cluster-wide groups are spared
 		for other, entries := range l.groups {
 			n := len(l.groups[g])
 			if other.app != "" && (g.app == "" || len(entries) > n || len(entries) == n && entries[0].Time.Before(l.groups[g][0].Time)) {
@@ -108,35 +105,34 @@ func (l *Log) dropOldest(g group) {
 	l.dropped++
 }
 
-// Dropped is how many events have given way to newer ones.
+// Dropped returns the number of evicted events.
 func (l *Log) Dropped() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.dropped
 }
 
-// after returns the events that have come after a number, and the newest number.
-func (l *Log) after(number uint64) (events []api.Event, last uint64) {
+func (l *Log) listAfter(seq uint64) (events []api.Event, lastSeq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entries := range l.groups {
 		for _, x := range entries {
-			if x.number > number {
+			if x.seq > seq {
 				events = append(events, x.Event)
 			}
 		}
 	}
-	return events, l.last
+	return events, l.lastSeq
 }
 
-// List returns the events that a query asks for.
+// List returns the events that match q.
 func (l *Log) List(q api.EventQuery) []api.Event {
-	all, _ := l.after(0)
-	return cutFor(q, slices.DeleteFunc(all, func(e api.Event) bool { return e.Time.Before(q.Since) || q.App != "" && e.App != q.App }))
+	all, _ := l.listAfter(0)
+	return applyLimit(q, slices.DeleteFunc(all, func(e api.Event) bool { return e.Time.Before(q.Since) || q.App != "" && e.App != q.App }))
 }
 
-// cutFor returns as many of the events as a query asks for.
-func cutFor(q api.EventQuery, all []api.Event) []api.Event {
+// applyLimit returns the newest q.Lines events. An overview adds up to as many older ones, skipping repetitive events such as crashes.
+func applyLimit(q api.EventQuery, all []api.Event) []api.Event {
 	if !q.Overview {
 		return keepNewest(all, q.Lines)
 	}
@@ -144,14 +140,14 @@ func cutFor(q api.EventQuery, all []api.Event) []api.Event {
 	all = keepNewest(all, len(all))
 	for _, e := range slices.Backward(all) {
 		if len(out) < q.Lines || len(out) < 2*q.Lines && !seen[groupOf(e)] {
-			out, seen[groupOf(e)] = append(out, e), e.Repeats()
+			out, seen[groupOf(e)] = append(out, e), e.IsRecurring()
 		}
 	}
 	slices.Reverse(out)
 	return out
 }
 
-// keepNewest returns so many events, each once with its earliest time, the oldest first.
+// keepNewest returns the newest count events, oldest first. Of events with the same ID, it keeps the earliest.
 func keepNewest(all []api.Event, count int) []api.Event {
 	slices.SortFunc(all, func(a, b api.Event) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.ID, b.ID)) })
 	seen := make(map[string]bool, len(all))
@@ -162,17 +158,17 @@ func keepNewest(all []api.Event, count int) []api.Event {
 	return append([]api.Event{}, all[max(len(all)-count, 0):]...)
 }
 
-// save appends the new events to the file, or writes it anew if it has grown too long or may be damaged.
-func (l *Log) save() error {
-	l.saving.Lock()
-	defer l.saving.Unlock()
-	events, last := l.after(l.saved)
-	if last == l.saved {
+// saveToFile appends new events to the file, or rewrites the file if it is too long or may be damaged.
+func (l *Log) saveToFile() error {
+	l.saveMu.Lock()
+	defer l.saveMu.Unlock()
+	events, lastSeq := l.listAfter(l.savedSeq)
+	if lastSeq == l.savedSeq {
 		return nil
 	}
-	anew := l.lines < 0 || l.lines > 2*api.MaxEvents
-	if anew {
-		events, last = l.after(0)
+	rewrite := l.lines < 0 || l.lines > 2*api.MaxEvents
+	if rewrite {
+		events, lastSeq = l.listAfter(0)
 		l.lines = 0
 	}
 	var text bytes.Buffer
@@ -184,20 +180,20 @@ func (l *Log) save() error {
 		}
 	}
 	var err error
-	if anew {
+	if rewrite {
 		err = wholefile.Write(l.path, text.Bytes(), 0o600)
 	} else {
-		err = appendTo(l.path, text.Bytes())
+		err = appendToFile(l.path, text.Bytes())
 	}
 	if err != nil {
 		l.lines = -1
 		return err
 	}
-	l.saved, l.lines = last, l.lines+len(events)
+	l.savedSeq, l.lines = lastSeq, l.lines+len(events)
 	return nil
 }
 
-func appendTo(path string, text []byte) error {
+func appendToFile(path string, text []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err

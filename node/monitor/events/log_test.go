@@ -18,7 +18,7 @@ func TestCrashLoopsDisplaceOnlyCrashes(t *testing.T) {
 	add := func(app, kind string) {
 		count++
 		l.Add(api.Event{ID: fmt.Sprint(count), Time: at.Add(time.Duration(count) * time.Second), App: app, Kind: kind, Text: "text"})
-		if count%1000 == 0 && l.save() != nil {
+		if count%1000 == 0 && l.saveToFile() != nil {
 			t.Fatal("not saved")
 		}
 	}
@@ -33,7 +33,7 @@ func TestCrashLoopsDisplaceOnlyCrashes(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = OpenLog(path)
-	if add("shop", "job"); l.save() != nil {
+	if add("shop", "job"); l.saveToFile() != nil {
 		t.Fatal("not saved")
 	}
 	all := OpenLog(path).List(api.EventQuery{Lines: 2 * api.MaxEvents})
@@ -79,17 +79,17 @@ func TestOneServerTellsOfAnother(t *testing.T) {
 func TestStopExplainsOnlyTheEndOfItsOwnRun(t *testing.T) {
 	l, member := OpenLog(filepath.Join(t.TempDir(), FileName)), mesh.Member{Name: "a", StartedAt: time.Unix(2000, 0)}
 	l.Add(api.Event{ID: stopID(member), Kind: "server", Text: "the node of a is stopping"})
-	if !l.wasStopping(member) {
+	if !l.hasAnnouncedStop(member) {
 		t.Error("the stop is missed")
 	}
-	if member.StartedAt = time.Unix(1000, 0); l.wasStopping(member) {
+	if member.StartedAt = time.Unix(1000, 0); l.hasAnnouncedStop(member) {
 		t.Error("a later run, whose clock is behind, has stopped too")
 	}
 }
 
 func TestCrashesLeaveTheReasonOfAReplacement(t *testing.T) {
 	l := OpenLog(filepath.Join(t.TempDir(), FileName))
-	for i := range 2 * maxPerGroup {
+	for i := range 2 * maxEventsPerGroup {
 		x := supervisor.Exit{Worker: supervisor.Worker{App: "shop"}}
 		if x.Cause.Failed = i > 0; i == 0 {
 			x.Cause.Replaced = "it uses 210 MiB"

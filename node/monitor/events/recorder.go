@@ -16,135 +16,133 @@ import (
 	"meshnode/store/spec"
 )
 
-// FileName is that of the events in the data folder.
+// FileName is the name of the event log in the data folder.
 const FileName = "events.log"
 
 const (
-	// keepers is how many servers have all events: the first ones by name that are up.
-	keepers = 3
-	// batchSize keeps a request below the limit of its body, also if each character is escaped.
-	batchSize = 200
-	// gatherTime is the pause between two writes, so that a burst costs few. retryTime is the pause after a failure.
-	gatherTime, retryTime = 200 * time.Millisecond, 5 * time.Second
+	// replicaCount servers, the replicas, store all events. They are the first running servers by name, permanent ones first.
+	replicaCount = 3
+	// batchSize keeps a request below the body size limit even if every character is escaped.
+	batchSize              = 200
+	batchDelay, retryDelay = 200 * time.Millisecond, 5 * time.Second
 )
 
-// Recorder takes this server's events, and has the keepers copy them.
+// Recorder records this server's events and copies them to the replicas.
 type Recorder struct {
 	*Log
-	cluster *cluster.View
-	log     hclog.Logger
-	wake    chan struct{}
-	news    chan struct{}
-	alert   atomic.Bool // the keepers are to be told, also without an event
+	cluster      *cluster.View
+	log          hclog.Logger
+	wake         chan struct{}
+	alerts       chan struct{}
+	alertPending atomic.Bool // notify the replicas even if there is no new event
 
-	sent map[string]copied // by keeper; only Run uses it
+	sent map[string]replicaProgress // by replica ID; used only by Run
 }
 
-// copied is what a keeper has got since it has come up.
-type copied struct {
-	up     time.Time
-	number uint64
+type replicaProgress struct {
+	upSince time.Time // when this changes, all events are sent again
+	seq     uint64    // last event sent
 }
 
-// NewRecorder reads the file of the events.
+// NewRecorder returns a Recorder with the events loaded from path.
 func NewRecorder(path string, view *cluster.View, log hclog.Logger) *Recorder {
-	return &Recorder{Log: OpenLog(path), cluster: view, log: log, wake: make(chan struct{}, 1), news: make(chan struct{}, 1),
-		sent: make(map[string]copied)}
+	return &Recorder{Log: OpenLog(path), cluster: view, log: log, wake: make(chan struct{}, 1), alerts: make(chan struct{}, 1),
+		sent: make(map[string]replicaProgress)}
 }
 
-func signal(c chan struct{}) {
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
 }
 
-// Record notes that something has happened now. Events that several servers see have one ID; others need none. It does not block.
+// Record adds an event without blocking. An event seen by several servers needs the same ID on each; otherwise ID may be empty.
 func (r *Recorder) Record(e api.Event) {
-	if e = r.stamp(e); e.Text != "" && r.Add(e) {
-		signal(r.wake)
-		r.announce(e)
+	if e = r.stampEvent(e); e.Text != "" && r.Add(e) {
+		trySignal(r.wake)
+		r.alertIfNotable(e)
 	}
 }
 
-func (r *Recorder) stamp(e api.Event) api.Event {
+func (r *Recorder) stampEvent(e api.Event) api.Event {
 	e.ID, e.Node, e.Time = cmp.Or(e.ID, rand.Text()[:16]), r.cluster.Node, cmp.Or(e.Time, time.Now().UTC())
 	return e
 }
 
-func (r *Recorder) announce(e api.Event) {
+func (r *Recorder) alertIfNotable(e api.Event) {
 	if e.Finding == "" && (e.Severity != "" || e.Kind == "server") {
-		signal(r.news)
+		trySignal(r.alerts)
 	}
 }
 
-// Alert says that the findings may have changed. It does not block.
+// Alert notifies this server and the replicas that the status warnings may have changed. It does not block.
 func (r *Recorder) Alert() {
-	r.alert.Store(true)
-	signal(r.wake)
-	signal(r.news)
+	r.alertPending.Store(true)
+	trySignal(r.wake)
+	trySignal(r.alerts)
 }
 
-// News signals, on this server if it is a keeper, that something has gone wrong or an Alert was given anywhere.
-func (r *Recorder) News() <-chan struct{} { return r.news }
+// Alerts is signaled after a problem event or a call to Alert. On a replica, this covers all servers.
+func (r *Recorder) Alerts() <-chan struct{} { return r.alerts }
 
-// MembersChanged has new keepers get the events. It does not block.
-func (r *Recorder) MembersChanged() { signal(r.wake) }
+// MembersChanged triggers copying the events to any new replicas. It does not block.
+func (r *Recorder) MembersChanged() { trySignal(r.wake) }
 
-// Run writes and sends the events, and records the changes of the configuration, until ctx ends.
+// Run saves and replicates events, and records configuration changes, until ctx is done.
 func (r *Recorder) Run(ctx context.Context) {
-	var following sync.WaitGroup
-	defer following.Wait()
-	following.Go(func() { r.followConfiguration(ctx) })
-	for again := (<-chan time.Time)(nil); ctx.Err() == nil; {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { r.recordConfigChanges(ctx) })
+	for retry := (<-chan time.Time)(nil); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
-		case <-again:
+		case <-retry:
 		case <-r.wake:
 		}
-		sent := r.sendCopies(ctx) // first, because this server's disk may be the trouble
-		err := r.save()
-		if err != nil && again == nil {
+		sent := r.replicateEvents(ctx) // before saving, because the local disk may be the problem
+		err := r.saveToFile()
+		if err != nil && retry == nil {
 			r.log.Warn("events are not written", "err", err)
 		}
-		if again = nil; !sent || err != nil {
-			again = time.After(retryTime)
+		if retry = nil; !sent || err != nil {
+			retry = time.After(retryDelay)
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(gatherTime):
+		case <-time.After(batchDelay):
 		}
 	}
 }
 
-// Close writes what has happened since Run has ended.
-func (r *Recorder) Close() error { return r.save() }
+// Close saves the events recorded since Run returned.
+func (r *Recorder) Close() error { return r.saveToFile() }
 
-func (r *Recorder) followConfiguration(ctx context.Context) {
-	r.cluster.AwaitCurrent(ctx) // what has happened while this server was away is no news
+func (r *Recorder) recordConfigChanges(ctx context.Context) {
+	r.cluster.AwaitCurrent(ctx) // skip changes made while this server was down
 	var before *spec.Cluster
-	for now := range r.cluster.Store.Watch(ctx) {
-		if _, self := r.cluster.Keepers(keepers); self && before != nil && before.ID != "" {
-			for _, e := range DescribeChange(before, now) {
+	for after := range r.cluster.Store.Watch(ctx) {
+		if _, isReplica := r.cluster.PickDutyServers(replicaCount); isReplica && before != nil && before.ID != "" {
+			for _, e := range DescribeChange(before, after) {
 				r.Record(e)
 			}
 		}
-		before = now
+		before = after
 	}
 }
 
-// sendCopies gives each keeper what it has not got from here, and reports whether all have taken it.
-func (r *Recorder) sendCopies(ctx context.Context) (ok bool) {
-	others, _ := r.cluster.Keepers(keepers)
-	next, alert := make([]copied, len(others)), r.alert.Swap(false)
-	var sending sync.WaitGroup
+// replicateEvents sends each replica its unsent events and reports whether all succeeded. An empty batch stands for an Alert.
+func (r *Recorder) replicateEvents(ctx context.Context) (ok bool) {
+	replicas, _ := r.cluster.PickDutyServers(replicaCount)
+	next, alert := make([]replicaProgress, len(replicas)), r.alertPending.Swap(false)
+	var wg sync.WaitGroup
 	var failed atomic.Bool
-	for i, m := range others {
-		if next[i] = r.sent[m.ID]; !next[i].up.Equal(m.Since) {
-			next[i] = copied{up: m.Since}
+	for i, m := range replicas {
+		if next[i] = r.sent[m.ID]; !next[i].upSince.Equal(m.Since) {
+			next[i] = replicaProgress{upSince: m.Since}
 		}
-		sending.Go(func() {
-			events, last := r.after(next[i].number)
+		wg.Go(func() {
+			events, last := r.listAfter(next[i].seq)
 			batches := slices.Collect(slices.Chunk(events, batchSize))
 			if alert {
 				batches = append(batches, nil)
@@ -152,65 +150,65 @@ func (r *Recorder) sendCopies(ctx context.Context) (ok bool) {
 			for _, batch := range batches {
 				ctx, cancel := context.WithTimeout(ctx, 2*cluster.PeerTimeout)
 				_, err := api.Ask(ctx, r.cluster.Client(m), api.OpCopyEvents, api.EventBatch{Events: batch})
-				if cancel(); api.IsUnknownRoute(err) { // it gets them after its upgrade
+				if cancel(); api.IsUnknownRoute(err) { // an older peer gets the events after its upgrade
 					return
 				} else if err != nil {
 					failed.Store(true)
 					return
 				}
 			}
-			next[i].number = last
+			next[i].seq = last
 		})
 	}
-	sending.Wait()
+	wg.Wait()
 	clear(r.sent)
-	for i, m := range others {
+	for i, m := range replicas {
 		r.sent[m.ID] = next[i]
 	}
 	return !failed.Load()
 }
 
-// Routes are the operations that this package answers for operators.
-func (r *Recorder) Routes() []api.Route { return []api.Route{api.OpEvents.By(r.Gather)} }
+// Routes returns the API routes for operators.
+func (r *Recorder) Routes() []api.Route { return []api.Route{api.OpEvents.Handle(r.Gather)} }
 
-// PeerRoutes are those for other servers.
+// PeerRoutes returns the API routes for peers.
 func (r *Recorder) PeerRoutes() []api.Route {
-	return []api.Route{api.OpLocalEvents.By(r.list), api.OpCopyEvents.By(r.keepCopies)}
+	return []api.Route{api.OpLocalEvents.Handle(r.handleList), api.OpCopyEvents.Handle(r.handleBatch)}
 }
 
-func (r *Recorder) keepCopies(_ context.Context, _ api.Request, in api.EventBatch) (api.None, error) {
+func (r *Recorder) handleBatch(_ context.Context, _ api.Request, in api.EventBatch) (api.None, error) {
 	if len(in.Events) == 0 {
-		signal(r.news)
+		trySignal(r.alerts)
 	}
 	for _, e := range in.Events {
 		if r.Add(e) {
-			signal(r.wake)
-			r.announce(e)
+			trySignal(r.wake)
+			r.alertIfNotable(e)
 		}
 	}
 	return api.None{}, nil
 }
 
-func (r *Recorder) list(_ context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
+func (r *Recorder) handleList(_ context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
 	return r.List(q), nil
 }
 
-// Gather returns the events that this server and the keepers know.
+// Gather returns the matching events from this server and the replicas.
 func (r *Recorder) Gather(ctx context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	others, _ := r.cluster.Keepers(keepers)
+	replicas, _ := r.cluster.PickDutyServers(replicaCount)
 	var all []api.Event
-	for _, a := range cluster.Ask(ctx, r.cluster, others, func(context.Context) ([]api.Event, error) { return r.List(q), nil },
+	for _, a := range cluster.FanOut(ctx, r.cluster, replicas, func(context.Context) ([]api.Event, error) { return r.List(q), nil },
 		func(ctx context.Context, peer *api.Client) ([]api.Event, error) {
 			return api.Ask(ctx, peer, api.OpLocalEvents, q)
 		}) {
-		all = append(all, a.Value...) // the others have what one that does not answer has
+		all = append(all, a.Value...) // the other replicas cover for one that does not respond
 	}
-	for _, e := range all { // what somebody has seen stays, also if its server fails before it has sent the copies
+	for _, e := range all { // keep events once shown, in case their server fails before replicating them
 		if r.Add(e) {
-			signal(r.wake)
+			trySignal(r.wake)
 		}
 	}
-	return cutFor(q, all), nil
+	return applyLimit(q, all), nil
 }

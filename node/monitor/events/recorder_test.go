@@ -26,7 +26,7 @@ func wasSignalled(c <-chan struct{}) bool {
 }
 
 func TestOnlyNewTroubleIsNews(t *testing.T) {
-	own, keeper := newTestRecorder(t), newTestRecorder(t)
+	origin, replica := newTestRecorder(t), newTestRecorder(t)
 	for _, c := range []struct {
 		event      api.Event
 		wake, news bool
@@ -38,20 +38,20 @@ func TestOnlyNewTroubleIsNews(t *testing.T) {
 		{api.Event{ID: "4", Severity: api.SeverityWarning, Finding: "key"}, true, false},
 	} {
 		c.event.Text = "text"
-		own.Record(c.event)
-		if _, err := keeper.keepCopies(t.Context(), api.Request{}, api.EventBatch{Events: []api.Event{c.event}}); err != nil {
+		origin.Record(c.event)
+		if _, err := replica.handleBatch(t.Context(), api.Request{}, api.EventBatch{Events: []api.Event{c.event}}); err != nil {
 			t.Fatal(err)
 		}
-		for _, r := range []*Recorder{own, keeper} {
-			if wake, news := wasSignalled(r.wake), wasSignalled(r.News()); wake != c.wake || news != c.news {
+		for _, r := range []*Recorder{origin, replica} {
+			if wake, news := wasSignalled(r.wake), wasSignalled(r.Alerts()); wake != c.wake || news != c.news {
 				t.Errorf("%+v: got wake %v, news %v", c, wake, news)
 			}
 		}
 	}
-	if own.Alert(); !own.alert.Load() || !wasSignalled(own.wake) || !wasSignalled(own.News()) {
+	if origin.Alert(); !origin.alertPending.Load() || !wasSignalled(origin.wake) || !wasSignalled(origin.Alerts()) {
 		t.Error("an alert does not reach the watcher and the keepers")
 	}
-	if _, err := keeper.keepCopies(t.Context(), api.Request{}, api.EventBatch{}); err != nil || !wasSignalled(keeper.News()) {
+	if _, err := replica.handleBatch(t.Context(), api.Request{}, api.EventBatch{}); err != nil || !wasSignalled(replica.Alerts()) {
 		t.Errorf("an empty batch is no alert: %v", err)
 	}
 }

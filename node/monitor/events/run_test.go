@@ -38,7 +38,7 @@ func TestRunSavesEventsAndAStopIsRemembered(t *testing.T) {
 		first := saved()
 		r.Record(api.Event{Kind: "app", Text: "two"})
 		burst := saved()
-		time.Sleep(gatherTime)
+		time.Sleep(batchDelay)
 		if later := saved(); first != 1 || burst != 1 || later != 2 {
 			t.Errorf("got %d, %d and %d saved events, want 1 at once, and 2 only after the pause", first, burst, later)
 		}
@@ -49,7 +49,7 @@ func TestRunSavesEventsAndAStopIsRemembered(t *testing.T) {
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if !OpenLog(path).wasStopping(self) {
+		if !OpenLog(path).hasAnnouncedStop(self) {
 			t.Error("the stop is not in the file")
 		}
 		if got, err := r.Gather(t.Context(), api.Request{}, api.EventQuery{Lines: 10}); err != nil || len(got) != 3 {

@@ -23,7 +23,7 @@ func NewRun(app spec.App, w supervisor.Worker, node string) *api.JobRun {
 		Schedule: app.Restart.Cron, Next: cron.FindNext(app.Restart.Cron, now).UTC()}
 }
 
-// DescribeRun is DescribeExit for a job.
+// DescribeRun returns the event for the exit of a scheduled job, with the run's outcome attached.
 func DescribeRun(app spec.App, x supervisor.Exit, node string) api.Event {
 	e, run := DescribeExit(x, node), NewRun(app, x.Worker, node)
 	run.AppID, run.Start, run.Reason = cmp.Or(x.AppID, app.Created), x.Started.UTC(), spec.Clip(x.Reason, 200)
@@ -40,7 +40,7 @@ func DescribeRun(app spec.App, x supervisor.Exit, node string) api.Event {
 	return e
 }
 
-// DescribeSkip is for a time that has come while an earlier run lasts.
+// DescribeSkip returns the event for a scheduled run that was skipped because the previous run was still going.
 func DescribeSkip(app spec.App, w supervisor.Worker, started time.Time, node string) api.Event {
 	run := NewRun(app, w, node)
 	run.Outcome, run.Reason = api.RunSkipped, fmt.Sprintf("the run before had not ended after %s", time.Since(started).Round(time.Second))
@@ -48,7 +48,7 @@ func DescribeSkip(app spec.App, w supervisor.Worker, started time.Time, node str
 		Text: fmt.Sprintf("%s/%d on %s has skipped a run: %s", w.App, w.Slot, node, run.Reason)}
 }
 
-// ListRuns returns the newest runs of each outcome: so many, and at least one for each worker.
+// ListRuns returns, for each outcome, a job's newest count runs plus the newest run of every other worker.
 func (l *Log) ListRuns(app spec.App, count int) (runs []api.JobRun) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,6 +1,6 @@
-// Package history keeps the requests and the memory of each app on this server, for a week, in a fixed amount of memory.
+// Package history keeps a week of request and memory statistics for each app on this server, in fixed-size ring buffers.
 //
-// Concurrency: a History belongs to one goroutine at a time. It has no clock: its owner calls Advance for each step.
+// Concurrency: a History is not safe for concurrent use. It has no clock: the caller calls Advance once per step (5 seconds).
 //
 // Read history.go, step.go, then saved.go.
 package history

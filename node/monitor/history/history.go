@@ -8,138 +8,137 @@ import (
 	"meshnode/node/api"
 )
 
-// Step is the finest resolution.
+// Step is the sampling interval, and the finest resolution.
 const Step = 5 * time.Second
 
-// MaxApps is the number of apps whose requests are kept. The memory of all apps is.
+// MaxApps limits how many apps have a request history. Memory usage is recorded for all apps.
 const MaxApps = 128
 
-// A ring has so many slots, each of so many steps, and begins at this index of an app's slots.
-type ring struct{ slots, steps, first int }
+// ring describes a ring buffer: its number of slots, the steps per slot, and its offset in the arrays of an appHistory.
+type ring struct{ slots, steps, offset int }
 
-// Five minutes, an hour, a day, and a week.
-func rings() [4]ring { return [4]ring{{60, 1, 0}, {60, 12, 60}, {96, 180, 120}, {168, 720, 216}} }
+// allRings returns the rings that cover five minutes, an hour, a day and a week.
+func allRings() [4]ring { return [4]ring{{60, 1, 0}, {60, 12, 60}, {96, 180, 120}, {168, 720, 216}} }
 
 const (
-	allSlots = 60 + 60 + 96 + 168
-	// idleSteps is how long an app has had no request before it gives its place to another one.
-	idleSteps = int64(10 * time.Minute / Step)
+	totalSlots          = 60 + 60 + 96 + 168
+	evictAfterIdleSteps = int64(10 * time.Minute / Step)
 )
 
-func (r ring) slot(at int64) int { return r.first + int(at/int64(r.steps))%r.slots }
+func (r ring) slotAt(at int64) int { return r.offset + int(at/int64(r.steps))%r.slots }
 
-type app struct {
-	requests *[allSlots]step  // nil = it has no place
-	memory   [allSlots]uint32 // the highest, in KiB
+type appHistory struct {
+	requests *[totalSlots]compactRequests // nil unless the app is among the MaxApps tracked ones
+	memory   [totalSlots]uint32           // peak, in KiB
 	lastUsed int64
 }
 
-// History is that of one server.
+// History holds one server's request and memory statistics by app.
 type History struct {
-	begun, now int64 // in steps since 1970, so that the slots of all servers begin together
-	apps       map[string]*app
-	places     int
-	oldest     int64 // as begun, with what was restored
+	start, now int64 // in steps since 1970, so that slots align across servers
+	apps       map[string]*appHistory
+	tracked    int   // apps with a request history
+	oldest     int64 // like start, but including restored data
 }
 
 // New returns a history whose first step ends with the first call of Advance.
 func New(now time.Time) *History {
 	at := now.UnixNano()/int64(Step) - 1
-	return &History{begun: at, oldest: at, now: at, apps: make(map[string]*app)}
+	return &History{start: at, oldest: at, now: at, apps: make(map[string]*appHistory)}
 }
 
-// Advance begins to record the step that has just ended, and forgets the apps that exist no longer.
+// Advance starts recording the step that has just ended, and drops deleted apps.
 func (h *History) Advance(exists func(app string) bool) {
 	h.now++
-	maps.DeleteFunc(h.apps, func(name string, a *app) bool {
+	maps.DeleteFunc(h.apps, func(name string, a *appHistory) bool {
 		if exists(name) {
 			return false
 		}
 		if a.requests != nil {
-			h.places--
+			h.tracked--
 		}
 		return true
 	})
-	for _, r := range rings() {
+	for _, r := range allRings() {
 		if h.now%int64(r.steps) != 0 {
 			continue
 		}
 		for _, a := range h.apps {
-			if a.memory[r.slot(h.now)] = 0; a.requests != nil {
-				a.requests[r.slot(h.now)] = step{}
+			if a.memory[r.slotAt(h.now)] = 0; a.requests != nil {
+				a.requests[r.slotAt(h.now)] = compactRequests{}
 			}
 		}
 	}
 }
 
-func (h *History) appOf(name string) *app {
+func (h *History) getOrAddApp(name string) *appHistory {
 	if h.apps[name] == nil {
-		h.apps[name] = &app{}
+		h.apps[name] = &appHistory{}
 	}
 	return h.apps[name]
 }
 
-// AddMemory records what an app's workers use.
+// AddMemory records the memory usage of an app's workers.
 func (h *History) AddMemory(name string, bytes uint64) {
-	a := h.appOf(name)
-	for _, r := range rings() {
-		a.memory[r.slot(h.now)] = max(a.memory[r.slot(h.now)], uint32(bytes>>10))
+	a := h.getOrAddApp(name)
+	for _, r := range allRings() {
+		a.memory[r.slotAt(h.now)] = max(a.memory[r.slotAt(h.now)], uint32(bytes>>10))
 	}
 }
 
-// AddRequests records requests, of which so many were slow. It reports false if the app gets no place.
+// AddRequests records requests and how many of them were slow. It returns false if MaxApps other apps are active.
 func (h *History) AddRequests(name string, requests *stats.Requests, slow uint64) bool {
-	a := h.appOf(name)
+	a := h.getOrAddApp(name)
 	if a.requests == nil {
-		if h.places == MaxApps && !h.freePlace() {
+		if h.tracked == MaxApps && !h.evictIdleApp() {
 			return false
 		}
-		a.requests = new([allSlots]step)
-		h.places++
+		a.requests = new([totalSlots]compactRequests)
+		h.tracked++
 	}
 	a.lastUsed = h.now
-	for _, r := range rings() {
-		a.requests[r.slot(h.now)].add(requests, slow)
+	for _, r := range allRings() {
+		a.requests[r.slotAt(h.now)].add(requests, slow)
 	}
 	return true
 }
 
-func (h *History) freePlace() bool {
-	var oldest *app
+func (h *History) evictIdleApp() bool {
+	var oldest *appHistory
 	for _, a := range h.apps {
-		if a.requests != nil && h.now-a.lastUsed >= idleSteps && (oldest == nil || a.lastUsed < oldest.lastUsed) {
+		if a.requests != nil && h.now-a.lastUsed >= evictAfterIdleSteps && (oldest == nil || a.lastUsed < oldest.lastUsed) {
 			oldest = a
 		}
 	}
 	if oldest != nil {
 		oldest.requests = nil
-		h.places--
+		h.tracked--
 	}
 	return oldest != nil
 }
 
-// Last returns the requests of an app's last steps, the newest first; nil if it has no place. There are fewer after a start.
+// Last returns an app's latest steps, newest first, or nil if its requests are not tracked. There are fewer steps just after startup.
 func (h *History) Last(name string, steps int) []stats.Requests {
 	a := h.apps[name]
 	if a == nil || a.requests == nil {
 		return nil
 	}
-	out := make([]stats.Requests, min(int64(steps), h.now-h.begun))
+	out := make([]stats.Requests, min(int64(steps), h.now-h.start))
 	for i := range out {
-		a.requests[rings()[0].slot(h.now-int64(i))].addTo(&out[i])
+		a.requests[allRings()[0].slotAt(h.now-int64(i))].addTo(&out[i])
 	}
 	return out
 }
 
-// Read returns the history of one app or of all, in one resolution.
+// Read returns the history of one app, or the sum of all apps, at the requested resolution, newest first.
 func (h *History) Read(q api.HistoryQuery) (out []api.LocalStep) {
-	r := rings()[0]
-	for _, coarser := range rings() {
+	r := allRings()[0]
+	for _, coarser := range allRings() {
 		if time.Duration(coarser.steps)*Step <= q.Step {
 			r = coarser
 		}
 	}
-	var apps []*app
+	var apps []*appHistory
 	for name, a := range h.apps {
 		if q.App == "" || name == q.App {
 			apps = append(apps, a)
@@ -149,9 +148,9 @@ func (h *History) Read(q api.HistoryQuery) (out []api.LocalStep) {
 		begin := max(end-end%int64(r.steps), h.oldest+1)
 		s, requests := api.LocalStep{Seconds: float64(end-begin+1) * Step.Seconds()}, &stats.Requests{}
 		for _, a := range apps {
-			if s.Memory += uint64(a.memory[r.slot(end)]) << 10; a.requests != nil {
-				a.requests[r.slot(end)].addTo(requests)
-				s.Slow += uint64(a.requests[r.slot(end)].slow)
+			if s.Memory += uint64(a.memory[r.slotAt(end)]) << 10; a.requests != nil {
+				a.requests[r.slotAt(end)].addTo(requests)
+				s.Slow += uint64(a.requests[r.slotAt(end)].slow)
 			}
 		}
 		if requests.Total() > 0 {

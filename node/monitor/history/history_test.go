@@ -10,7 +10,7 @@ import (
 	"meshnode/node/api"
 )
 
-func always(string) bool { return true }
+func keepAll(string) bool { return true }
 
 func TestEachResolutionHasTheSameRate(t *testing.T) {
 	begun := time.Unix(1_800_000_137, 0)
@@ -18,7 +18,7 @@ func TestEachResolutionHasTheSameRate(t *testing.T) {
 	step.Durations[stats.BucketOf(10*time.Millisecond)] = 50
 	const steps = int(30 * time.Hour / Step)
 	for i := range steps {
-		h.Advance(always)
+		h.Advance(keepAll)
 		h.AddRequests("shop", &step, 10)
 		h.AddMemory("shop", uint64(i)<<10)
 		h.AddMemory("idle", 1<<20)
@@ -45,7 +45,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	h, one, kept := New(time.Now()), stats.Requests{Classes: [5]uint64{1: 1}}, 0
-	h.Advance(always)
+	h.Advance(keepAll)
 	for i := range 1024 {
 		if h.AddMemory(fmt.Sprint(i), 1<<30); h.AddRequests(fmt.Sprint(i), &one, 0) {
 			kept++
@@ -57,8 +57,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	if t.Logf("1,024 apps: %d bytes", size); size > 12e6 || kept != MaxApps {
 		t.Errorf("%d apps have a place, in %d bytes", kept, size)
 	}
-	for range idleSteps {
-		h.Advance(always)
+	for range evictAfterIdleSteps {
+		h.Advance(keepAll)
 	}
 	if !h.AddRequests("1000", &one, 0) {
 		t.Error("no idle app gives way")
@@ -68,7 +68,7 @@ func TestHistoryIsBounded(t *testing.T) {
 func TestLastStepsAndSumOfApps(t *testing.T) {
 	h, want := New(time.Unix(1_800_000_000, 0)), stats.Requests{Overdue: 2, Time: stats.Phases{Queue: 1, Worker: 2, Client: 3}}
 	for range 2 {
-		h.Advance(always)
+		h.Advance(keepAll)
 		want.Classes[1]++
 		h.AddRequests("a", &want, 0)
 	}
@@ -81,7 +81,7 @@ func TestLastStepsAndSumOfApps(t *testing.T) {
 	if got := h.Read(api.HistoryQuery{Step: time.Minute}); got[0].Memory != 3<<20 {
 		t.Errorf("got %+v, want the sum of the peaks", got)
 	}
-	if h.Advance(func(string) bool { return false }); h.places != 0 {
+	if h.Advance(func(string) bool { return false }); h.tracked != 0 {
 		t.Error("a deleted app keeps its place")
 	}
 }

@@ -1,9 +1,7 @@
-// Package notify notices when findings begin and end, records that as events, and tells a webhook. node/monitor/DESIGN.md has the
-// rules.
+// Package notify records when findings (the problems shown by the status command) start and resolve, and posts this to a webhook. A failed
+// delivery becomes a finding itself. Errors never include the webhook's URL. See node/monitor/DESIGN.md.
 //
-// Concurrency: Run looks at the findings, and a goroutine of its own sends the messages. The other methods may be called by any goroutine.
+// Concurrency: Run polls the findings and sends messages from a separate goroutine. The other methods are safe for concurrent use.
 //
-// Errors: a message that cannot be sent becomes a finding. No error has the webhook's URL.
-//
-// Read tracker.go (pure), watcher.go, then webhook.go.
+// Read tracker.go (no I/O), watcher.go, then webhook.go.
 package notify

@@ -21,11 +21,10 @@ import (
 
 func TestEachFindingIsToldOnce(t *testing.T) {
 	begun, findings := time.Unix(1_800_000_000, 0), make(tracker)
-	var told []string
+	var sent []string
 	var log []api.Event
-	// Each character is a look, five seconds after the last: the finding is there (#), it is not (.), its server is silent (?) or forgotten
-	// (_), or
-	// another server takes over (!).
+	// Each character is one poll, five seconds apart: the finding is present (#) or absent (.), its server is silent (?) or forgotten (_),
+	// or another server takes over (!).
 	for i, state := range "#..####.##!##???___#....#" {
 		now, status := begun.Add(time.Duration(i)*5*time.Second),
 			api.Status{Members: []api.MemberStatus{{Node: "a", Status: "alive", Uptime: 1}}}
@@ -41,14 +40,14 @@ func TestEachFindingIsToldOnce(t *testing.T) {
 		case '?':
 			status.Members[0].Uptime = 0
 		}
-		findings.resume(log)
-		for _, c := range findings.update(status, func(string) bool { return true }, now) {
-			told = append(told, c.Event+" "+now.Sub(begun).String())
+		findings.restoreFromEvents(log)
+		for _, c := range findings.applyStatus(status, func(string) bool { return true }, now) {
+			sent = append(sent, c.Event+" "+now.Sub(begun).String())
 			log = append(log, api.Event{Time: now, Finding: c.Finding.Key(), Severity: c.Finding.Severity,
-				Kind: map[string]string{started: api.EventFinding, resolved: api.EventResolved}[c.Event]})
+				Kind: map[string]string{eventStarted: api.EventFinding, eventResolved: api.EventResolved}[c.Event]})
 		}
 	}
-	if got := strings.Join(told, ", "); got != "started 25s, resolved 1m50s" {
+	if got := strings.Join(sent, ", "); got != "started 25s, resolved 1m50s" {
 		t.Error(got)
 	}
 }
@@ -65,7 +64,7 @@ func TestFindingDoesNotBeginBeforeItsLastEnd(t *testing.T) {
 		"it has only been told": {api.Event{Kind: api.EventFinding, Time: now.Add(-time.Minute)}, time.Hour},
 	} {
 		findings := []api.Warning{{Code: api.FindingSlow, Since: now.Add(-time.Hour)}}
-		beginAfterLastEnd(findings, map[string]api.Event{findings[0].Key(): c.last}, now)
+		clampStartTimes(findings, map[string]api.Event{findings[0].Key(): c.last}, now)
 		if got := now.Sub(findings[0].Since); got != c.want {
 			t.Errorf("%s: it began %s ago, want %s", name, got, c.want)
 		}
@@ -74,18 +73,18 @@ func TestFindingDoesNotBeginBeforeItsLastEnd(t *testing.T) {
 
 func TestShortGapsDoNotEndAFinding(t *testing.T) {
 	begun, findings := time.Unix(1_800_000_000, 0), make(tracker)
-	var told []string
-	for i, state := range "###.##.##..." { // five seconds apart: the finding is there (#), or it is not (.)
+	var sent []string
+	for i, state := range "###.##.##..." { // polls five seconds apart: finding present (#) or absent (.)
 		now := begun.Add(time.Duration(i) * 5 * time.Second)
 		var status api.Status
 		if state == '#' {
 			status.Warnings = []api.Warning{{Code: "disk_low", Severity: api.SeverityWarning, Since: now, What: "the disk is full"}}
 		}
-		for _, c := range findings.update(status, func(string) bool { return true }, now) {
-			told = append(told, now.Sub(begun).String()+" "+c.Text)
+		for _, c := range findings.applyStatus(status, func(string) bool { return true }, now) {
+			sent = append(sent, now.Sub(begun).String()+" "+c.Text)
 		}
 	}
-	if got := strings.Join(told, ", "); got != "10s the disk is full, 55s over after 45s: the disk is full" {
+	if got := strings.Join(sent, ", "); got != "10s the disk is full, 55s over after 45s: the disk is full" {
 		t.Error(got)
 	}
 }
@@ -95,25 +94,25 @@ func TestMinorityTellsOnlyOfItself(t *testing.T) {
 	status := api.Status{Members: []api.MemberStatus{{Node: "a", Status: "alive", Uptime: 1}, {Node: "b", Status: "failed"},
 		{Node: "c", Status: "failed"}},
 		Warnings: []api.Warning{{Code: api.FindingMajority, Since: now}, {Code: api.FindingServer, Subject: "b", Since: now}}}
-	if told := make(tracker).update(status, func(string) bool { return true }, now.Add(time.Minute)); len(told) != 1 ||
-		told[0].Finding.Code != api.FindingMajority {
-		t.Errorf("%+v", told)
+	if sent := make(tracker).applyStatus(status, func(string) bool { return true }, now.Add(time.Minute)); len(sent) != 1 ||
+		sent[0].Finding.Code != api.FindingMajority {
+		t.Errorf("%+v", sent)
 	}
 }
 
-// A server that was cut off reaches the others one by one.
+// After a partition a server reconnects to its peers one by one, so it waits before reporting the rest as failed.
 func TestReturningServerDoubtsWhatItSaw(t *testing.T) {
 	now, findings := time.Unix(1_800_000_000, 0), make(tracker)
 	status := api.Status{Members: []api.MemberStatus{{Node: "a", Status: "alive", Uptime: 1}, {Node: "b", Status: "failed"},
 		{Node: "c", Status: "failed"}}, Warnings: []api.Warning{{Code: api.FindingServer, Subject: "c", Since: now}}}
-	look := func(after time.Duration) int {
-		return len(findings.update(status, func(string) bool { return true }, now.Add(after)))
+	poll := func(after time.Duration) int {
+		return len(findings.applyStatus(status, func(string) bool { return true }, now.Add(after)))
 	}
-	look(time.Minute)
-	if status.Members[1].Status = "alive"; look(time.Minute+time.Second) != 0 {
+	poll(time.Minute)
+	if status.Members[1].Status = "alive"; poll(time.Minute+time.Second) != 0 {
 		t.Error("c is reported before it could be reached")
 	}
-	if look(time.Minute+settleTime+time.Second) != 1 {
+	if poll(time.Minute+settleTime+time.Second) != 1 {
 		t.Error("c is never reported")
 	}
 }
@@ -122,8 +121,8 @@ func TestWorseFindingIsNoEnd(t *testing.T) {
 	for _, pair := range [][2]api.Warning{{{Code: "disk_low", Subject: "a"}, {Code: "disk_full", Subject: "a"}},
 		{{Code: "crash_loop", App: "shop"}, {Code: "app_failed", App: "shop"}}} {
 		begun, findings := time.Unix(1_800_000_000, 0), make(tracker)
-		var told []string
-		for i, state := range "00011111..." { // five seconds apart: which of the two is there
+		var sent []string
+		for i, state := range "00011111..." { // polls five seconds apart: index of the present finding
 			now := begun.Add(time.Duration(i) * 5 * time.Second)
 			var status api.Status
 			if state != '.' {
@@ -131,30 +130,30 @@ func TestWorseFindingIsNoEnd(t *testing.T) {
 				status.Warnings[0].Since = now
 				api.SortFindings(status.Warnings)
 			}
-			for _, c := range findings.update(status, func(string) bool { return false }, now) {
-				told = append(told, c.Event+" "+now.Sub(begun).String())
+			for _, c := range findings.applyStatus(status, func(string) bool { return false }, now) {
+				sent = append(sent, c.Event+" "+now.Sub(begun).String())
 			}
 		}
-		if got := strings.Join(told, ", "); got != "started 10s, started 25s, resolved 50s, resolved 50s" {
+		if got := strings.Join(sent, ", "); got != "started 10s, started 25s, resolved 50s, resolved 50s" {
 			t.Errorf("%s: %s", pair[0].Code, got)
 		}
 	}
 }
 
-// A receiver that routes by severity must get the end where it got the start.
+// The resolved message keeps the severity of the started message, because receivers may route by severity.
 func TestEndHasTheSeverityOfItsStart(t *testing.T) {
 	begun, findings := time.Unix(1_800_000_000, 0), make(tracker)
-	var told []string
+	var sent []string
 	for i, severity := range []string{api.SeverityCritical, api.SeverityCritical, api.SeverityWarning, "", ""} {
 		var status api.Status
 		if severity != "" {
 			status.Warnings = []api.Warning{{Code: api.FindingSlow, Severity: severity, Since: begun}}
 		}
-		for _, c := range findings.update(status, func(string) bool { return false }, begun.Add(time.Duration(i)*10*time.Second)) {
-			told = append(told, c.Event+" "+c.Finding.Severity)
+		for _, c := range findings.applyStatus(status, func(string) bool { return false }, begun.Add(time.Duration(i)*10*time.Second)) {
+			sent = append(sent, c.Event+" "+c.Finding.Severity)
 		}
 	}
-	if got := strings.Join(told, ", "); got != "started critical, resolved critical" {
+	if got := strings.Join(sent, ", "); got != "started critical, resolved critical" {
 		t.Error(got)
 	}
 }
@@ -164,14 +163,14 @@ func TestShortGapDoesNotDropARetry(t *testing.T) {
 	recorder.Record(api.Event{Kind: api.EventFinding, Finding: "key", Text: "it is slow"})
 	recorder.Record(api.Event{Kind: api.EventResolved, Finding: "other", Text: "told by another server"})
 	w := New(Options{Events: recorder})
-	w.wasFirst, w.findings["key"] = true, &tracked{told: true, gone: time.Now()}
-	if w.webhook.isOver(t.Context(), "key") || !w.webhook.isOver(t.Context(), "other") {
+	w.wasFirst, w.findings["key"] = true, &trackedFinding{reported: true, goneSince: time.Now()}
+	if w.webhook.isResolved(t.Context(), "key") || !w.webhook.isResolved(t.Context(), "other") {
 		t.Error("a finding is over only when its end is told")
 	}
 }
 
 func TestTextOfAppsStaysText(t *testing.T) {
-	c := Change{Event: started, Text: "<!channel> @everyone [a](b) & " + strings.Repeat("ü", 3000),
+	c := Change{Event: eventStarted, Text: "<!channel> @everyone [a](b) & " + strings.Repeat("ü", 3000),
 		Finding: api.Warning{Severity: "critical"}}
 	for address, want := range map[string]string{
 		"https://hooks.slack.com/services/T0/B0/X":         `"text":"CRITICAL: &lt;!channel&gt; @everyone [a](b) &amp; `,
@@ -187,7 +186,7 @@ func TestTextOfAppsStaysText(t *testing.T) {
 		if err != nil || !strings.Contains(text, want) || to.Host == "ntfy.sh" && len(body) > 4096 {
 			t.Errorf("%s: %.200s, %v", address, text, err)
 		}
-		if strings.Contains(address, "discord") && strings.Count(text, "ü") > maxMessage {
+		if strings.Contains(address, "discord") && strings.Count(text, "ü") > maxDiscordChars {
 			t.Error("the message is too long for Discord")
 		}
 	}
@@ -199,7 +198,7 @@ func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { retu
 
 func TestRetriesHaveABound(t *testing.T) {
 	for _, c := range []struct {
-		statuses []int // 0 = no connection; the last one stays
+		statuses []int // 0 = no connection; the last one repeats
 		attempts int
 		took     time.Duration
 		lost     uint64
@@ -215,8 +214,8 @@ func TestRetriesHaveABound(t *testing.T) {
 				return &http.Response{StatusCode: status, Body: http.NoBody,
 					Header: http.Header{"Retry-After": {map[int]string{429: "30"}[status]}, "Location": {"/elsewhere"}}}, nil
 			})
-			w.deliver(context.Background(), Change{})
-			failure := w.failure.Load()
+			w.sendWithRetries(context.Background(), Change{})
+			failure := w.lastError.Load()
 			if attempts != c.attempts || time.Since(begun) != c.took || w.lost.Load() != c.lost || failure != nil != (c.lost > 0) ||
 				failure != nil && strings.Contains(*failure, "secret") {
 				t.Errorf("%v: %d attempts in %s, %d lost, %v", c.statuses, attempts, time.Since(begun), w.lost.Load(), failure)
@@ -232,13 +231,13 @@ func TestFindingOfAnAppEndsUnlessItsServerIsSilent(t *testing.T) {
 	}{{"alive", "x on b:", true}, {"left", "x on a:", false}, {"failed", "x on a:", true}, {"failed", "x on ab:", false}} {
 		status := api.Status{Members: []api.MemberStatus{{Node: "a", Status: c.status}}}
 		nodes := api.CompleteOldEvent(api.Event{App: "x", Text: c.what, Finding: "app_failed"}).Nodes
-		if got := isHidden(api.Warning{Code: "app_failed", App: "x", Nodes: nodes}, status, nil); got != c.want {
+		if got := isSourceSilent(api.Warning{Code: "app_failed", App: "x", Nodes: nodes}, status, nil); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 	worse := api.Status{Warnings: []api.Warning{{App: "web", Severity: api.SeverityCritical},
 		{Subject: "a", Severity: api.SeverityCritical}}}
-	if hasBecomeWorse(api.Warning{App: "api"}, worse) || hasBecomeWorse(api.Warning{Subject: "b"}, worse) {
+	if isSuperseded(api.Warning{App: "api"}, worse) || isSuperseded(api.Warning{Subject: "b"}, worse) {
 		t.Error("a finding about something else holds back the end")
 	}
 }
@@ -248,7 +247,7 @@ func TestWarningThatTurnsCriticalIsSentAgain(t *testing.T) {
 	var sent []string
 	for _, severity := range []string{"warning", "warning", "critical", "warning", "critical"} {
 		status := api.Status{Quorum: true, Warnings: []api.Warning{{Code: "failing", Severity: severity, Since: now.Add(-time.Minute)}}}
-		for _, c := range all.update(status, nil, now) {
+		for _, c := range all.applyStatus(status, nil, now) {
 			sent = append(sent, c.Finding.Severity)
 		}
 	}

@@ -9,39 +9,39 @@ import (
 	"meshnode/node/api/findings"
 )
 
-// settleTime is how long a finding must be there, or gone, before that is told. A restart of a server or a worker takes less.
+// settleTime is how long a finding must be present, or absent, before that is reported. Restarting a server or worker takes less.
 const settleTime = 9 * time.Second
 
-// Change is the beginning or the end of a finding.
+// Change is a notification that a finding (a problem shown by the status command) has started or resolved.
 type Change struct {
 	Event   string      `json:"event"` // one of the constants below
 	Text    string      `json:"text"`
 	Cluster string      `json:"cluster"`
 	Finding api.Warning `json:"finding"`
 
-	isEscalation bool // its beginning was told before, as a warning
+	isEscalation bool // the finding was already reported as a warning
 }
 
 const (
-	started  = "started"
-	resolved = "resolved"
-	happened = "happened" // it has no end
+	eventStarted  = "started"
+	eventResolved = "resolved"
+	eventHappened = "happened" // a one-off that never resolves
 )
 
-type tracked struct {
+type trackedFinding struct {
 	api.Warning
-	told  bool
-	first api.Warning // as it was told
-	gone  time.Time   // since when it is missing
-	// doubted is when this server last saw it while it was cut off itself.
-	doubted time.Time
+	reported   bool
+	asReported api.Warning
+	goneSince  time.Time // zero while the finding is present
+	// lastSeenCutOff is when the finding was last seen while this server was cut off from the cluster.
+	lastSeenCutOff time.Time
 }
 
-// tracker holds the findings by their key.
-type tracker map[string]*tracked
+// tracker debounces findings. It is keyed by api.Warning.Key.
+type tracker map[string]*trackedFinding
 
-// update takes the findings of a moment, and returns what is to be told. isVoter knows servers that gossip has forgotten.
-func (t tracker) update(status api.Status, isVoter func(node string) bool, now time.Time) (changes []Change) {
+// applyStatus takes the current findings and returns the changes to report. isVoter recognizes servers that gossip has forgotten.
+func (t tracker) applyStatus(status api.Status, isVoter func(node string) bool, now time.Time) (changes []Change) {
 	present, cutOff := make(map[string]bool), isInMinority(status)
 	for _, w := range status.Warnings {
 		if present[w.Key()] {
@@ -50,68 +50,67 @@ func (t tracker) update(status api.Status, isVoter func(node string) bool, now t
 		present[w.Key()] = true
 		f := t[w.Key()]
 		if f == nil {
-			f = &tracked{Warning: api.Warning{Since: w.Since}}
+			f = &trackedFinding{Warning: api.Warning{Since: w.Since}}
 			t[w.Key()] = f
 		}
 		w.Since = f.Since
-		f.Warning, f.gone = w, time.Time{}
+		f.Warning, f.goneSince = w, time.Time{}
 		if cutOff && w.Code != api.FindingMajority {
-			f.doubted = now
+			f.lastSeenCutOff = now
 		}
-		hasTurnedCritical := w.Severity == api.SeverityCritical && f.first.Severity != w.Severity
-		if (!f.told || hasTurnedCritical) && isWorthTelling(w) && min(now.Sub(w.Since), now.Sub(f.doubted)) >= settleTime {
+		escalated := w.Severity == api.SeverityCritical && f.asReported.Severity != w.Severity
+		if (!f.reported || escalated) && isReportable(w) && min(now.Sub(w.Since), now.Sub(f.lastSeenCutOff)) >= settleTime {
 			c := f.describeStart(status.Cluster)
-			c.isEscalation, f.told, f.first = f.told, true, w
+			c.isEscalation, f.reported, f.asReported = f.reported, true, w
 			changes = append(changes, c)
 		}
 	}
 	for key, f := range t {
 		switch {
-		case present[key] || f.told && (cutOff || isHidden(f.Warning, status, isVoter)):
-		case f.told && hasBecomeWorse(f.Warning, status):
-			f.gone = time.Time{}
-		case f.told && f.gone.IsZero():
-			f.gone = now
-		case !f.told:
+		case present[key] || f.reported && (cutOff || isSourceSilent(f.Warning, status, isVoter)):
+		case f.reported && isSuperseded(f.Warning, status):
+			f.goneSince = time.Time{}
+		case f.reported && f.goneSince.IsZero():
+			f.goneSince = now
+		case !f.reported:
 			delete(t, key)
-		case now.Sub(f.gone) >= settleTime:
+		case now.Sub(f.goneSince) >= settleTime:
 			delete(t, key)
-			f.Severity = f.first.Severity // a receiver may route by it
-			text := fmt.Sprintf("over after %s: %s", f.gone.Sub(f.Since).Round(time.Second), f.first.What)
-			changes = append(changes, Change{Event: resolved, Text: text, Cluster: status.Cluster, Finding: f.Warning})
+			f.Severity = f.asReported.Severity // receivers may route by severity
+			text := fmt.Sprintf("over after %s: %s", f.goneSince.Sub(f.Since).Round(time.Second), f.asReported.What)
+			changes = append(changes, Change{Event: eventResolved, Text: text, Cluster: status.Cluster, Finding: f.Warning})
 		}
 	}
 	return changes
 }
 
-func (f *tracked) describeStart(cluster string) Change {
-	return Change{Event: started, Text: f.What, Cluster: cluster, Finding: f.Warning}
+func (f *trackedFinding) describeStart(cluster string) Change {
+	return Change{Event: eventStarted, Text: f.What, Cluster: cluster, Finding: f.Warning}
 }
 
-// isInMinority reports whether this server may be the one that is cut off. All that it sees of the others may then be wrong.
+// isInMinority reports whether this server may be cut off from the cluster, which makes its view of the others unreliable.
 func isInMinority(status api.Status) bool {
-	balance := 0
+	upMinusDown := 0
 	for _, m := range status.Members {
 		if !m.Temporary {
-			balance += map[string]int{"alive": 1, "suspect": 1, "failed": -1}[m.Status]
+			upMinusDown += map[string]int{"alive": 1, "suspect": 1, "failed": -1}[m.Status]
 		}
 	}
-	return !status.Quorum && balance < 0
+	return !status.Quorum && upMinusDown < 0
 }
 
-// hasUntold reports whether there is a finding that this server does not know to be told.
-func (t tracker) hasUntold(status api.Status) bool {
+func (t tracker) hasUnreported(status api.Status) bool {
 	return slices.ContainsFunc(status.Warnings,
-		func(w api.Warning) bool { return isWorthTelling(w) && (t[w.Key()] == nil || !t[w.Key()].told) })
+		func(w api.Warning) bool { return isReportable(w) && (t[w.Key()] == nil || !t[w.Key()].reported) })
 }
 
-// isWorthTelling is false for what an older server warns of, which may be mere advice.
-func isWorthTelling(w api.Warning) bool {
+// isReportable excludes notes, and unclassified warnings from older versions, which may be mere advice.
+func isReportable(w api.Warning) bool {
 	return w.Severity != api.SeverityNote && w.Code != api.FindingOther
 }
 
-// isHidden reports whether a finding may only be missing because the server that has it says nothing.
-func isHidden(w api.Warning, status api.Status, isVoter func(node string) bool) bool {
+// isSourceSilent reports whether a finding may be missing only because the server that raised it is not responding.
+func isSourceSilent(w api.Warning, status api.Status, isVoter func(node string) bool) bool {
 	listed := false
 	for _, m := range status.Members {
 		listed = listed || m.Node == w.Subject
@@ -123,24 +122,23 @@ func isHidden(w api.Warning, status api.Status, isVoter func(node string) bool) 
 	return !listed && w.Subject != "" && isVoter(w.Subject)
 }
 
-// hasBecomeWorse reports whether a warning may have given way to a critical finding about the same app or server.
-func hasBecomeWorse(w api.Warning, status api.Status) bool {
+// isSuperseded reports whether a warning may have been replaced by a critical finding about the same app or server.
+func isSuperseded(w api.Warning, status api.Status) bool {
 	return w.Severity != api.SeverityCritical && slices.ContainsFunc(status.Warnings, func(other api.Warning) bool {
 		return other.Severity == api.SeverityCritical && other.App == w.App && (w.App != "" || other.Subject == w.Subject)
 	})
 }
 
-// isBusy reports whether the beginning or the end of a finding is about to be told.
-func (t tracker) isBusy() bool {
+func (t tracker) hasPendingChange() bool {
 	for _, f := range t {
-		if !f.told && isWorthTelling(f.Warning) || !f.gone.IsZero() {
+		if !f.reported && isReportable(f.Warning) || !f.goneSince.IsZero() {
 			return true
 		}
 	}
 	return false
 }
 
-// findLastEvents returns each finding's last event, by its key. The events come oldest first.
+// findLastEvents returns the last event for each finding key. events must be sorted oldest first.
 func findLastEvents(events []api.Event) map[string]api.Event {
 	last := make(map[string]api.Event)
 	for _, e := range events {
@@ -151,24 +149,24 @@ func findLastEvents(events []api.Event) map[string]api.Event {
 	return last
 }
 
-// resume takes in what was told before, by this server or by another one. It returns each finding's last event.
-func (t tracker) resume(events []api.Event) (last map[string]api.Event) {
+// restoreFromEvents catches up on the notifications already sent by any server. It returns each finding's last event.
+func (t tracker) restoreFromEvents(events []api.Event) (last map[string]api.Event) {
 	last = findLastEvents(events)
 	for key, e := range last {
 		switch f := t[key]; {
-		case e.Kind == api.EventFinding && (f == nil || !f.told):
+		case e.Kind == api.EventFinding && (f == nil || !f.reported):
 			w := api.ParseKey(key)
 			w.What, w.Severity, w.Since, w.Nodes = e.Text, e.Severity, e.Time, e.Nodes
-			t[key] = &tracked{Warning: w, told: true, first: w}
-		case e.Kind == api.EventResolved && f != nil && f.told:
+			t[key] = &trackedFinding{Warning: w, reported: true, asReported: w}
+		case e.Kind == api.EventResolved && f != nil && f.reported:
 			delete(t, key)
 		}
 	}
 	return last
 }
 
-// beginAfterLastEnd keeps a finding from reaching back into the one before. One server may have stayed slow between the two.
-func beginAfterLastEnd(all []api.Warning, last map[string]api.Event, now time.Time) {
+// clampStartTimes stops a recurring finding from starting before it last resolved. One server may have stayed slow in between.
+func clampStartTimes(all []api.Warning, last map[string]api.Event, now time.Time) {
 	for i, w := range all {
 		if end := last[w.Key()]; end.Kind == api.EventResolved && w.Since.Before(end.Time) {
 			all[i].Since = now.Add(-max(now.Sub(end.Time), 0))

@@ -19,50 +19,48 @@ import (
 )
 
 const (
-	// startTime lets a node find the others, and get their events, before it says that they are missing.
-	startTime = 15 * time.Second
-	// The findings are looked at so often while one is about to be told, and so often while nothing happens.
-	busyEvery, calmEvery = 5 * time.Second, 30 * time.Second
-	// minPause is the time between two looks, however much happens.
-	minPause = 2 * time.Second
+	// startupDelay lets a node find its peers and get their events before it reports them as missing.
+	startupDelay                          = 15 * time.Second
+	pendingPollInterval, idlePollInterval = 5 * time.Second, 30 * time.Second
+	minPollInterval                       = 2 * time.Second
 )
 
-// Options are what New needs.
+// Options configures a Watcher.
 type Options struct {
-	Cluster *cluster.View
-	Events  *events.Recorder
-	// Look returns what status shows.
-	Look func(context.Context) api.Status
-	// OpenSecret opens one of the cluster's secrets.
+	Cluster       *cluster.View
+	Events        *events.Recorder
+	ClusterStatus func(context.Context) api.Status
+	// OpenSecret decrypts a cluster secret.
 	OpenSecret func(name, sealed string) (string, error)
 	// AppSecrets returns an app's secret variables as NAME=value.
 	AppSecrets func(spec.App) ([]string, error)
 }
 
-// Watcher follows the findings while its server is the first by name. A leader would not do: the loss of the majority must be told too.
+// Watcher polls the findings (the warnings in the cluster status) and reports changes to the event log and the webhook. It is active only
+// on the first server by name, rather than on the Raft leader, because the loss of quorum must be reported too.
 type Watcher struct {
-	o        Options
+	opts     Options
 	webhook  *webhook
-	target   spec.Secret     // at the last look
-	refusals map[string]bool // the IDs of such events at the last look
+	target   spec.Secret     // encrypted webhook URL at the last poll
+	refusals map[string]bool // IDs of the refused-deploy events at the last poll
 
 	mu       sync.Mutex // guards all below
 	wasFirst bool
 	findings tracker
 }
 
-// New returns a watcher that does nothing yet.
-func New(o Options) *Watcher {
-	w := &Watcher{o: o, findings: make(tracker)}
+// New returns a Watcher. Call Run to start it.
+func New(opts Options) *Watcher {
+	w := &Watcher{opts: opts, findings: make(tracker)}
 	w.webhook = newWebhook(func() (string, error) {
-		if s := o.Cluster.State().Secrets[spec.NotifySecret]; s.Text != "" {
-			return o.OpenSecret(spec.NotifySecret, s.Text)
+		if s := opts.Cluster.State().Secrets[spec.NotifySecret]; s.Text != "" {
+			return opts.OpenSecret(spec.NotifySecret, s.Text)
 		}
 		return "", nil
 	})
-	w.webhook.format = func() string { return o.Cluster.State().Setting(spec.SettingNotifyFormat) }
-	w.webhook.isOver = func(ctx context.Context, key string) bool { // another server may have told the end
-		all, _ := o.Events.Gather(ctx, api.Request{}, api.EventQuery{Lines: api.MaxEvents}) // it has no error
+	w.webhook.format = func() string { return opts.Cluster.State().Setting(spec.SettingNotifyFormat) }
+	w.webhook.isResolved = func(ctx context.Context, key string) bool { // another server may have resolved the finding
+		all, _ := opts.Events.Gather(ctx, api.Request{}, api.EventQuery{Lines: api.MaxEvents}) // never fails
 		return findLastEvents(all)[key].Kind == api.EventResolved
 	}
 	return w
@@ -70,31 +68,31 @@ func New(o Options) *Watcher {
 
 // Run watches until ctx ends.
 func (w *Watcher) Run(ctx context.Context) {
-	var sending sync.WaitGroup
-	defer sending.Wait()
-	sending.Go(func() { w.webhook.run(ctx) })
-	w.target = w.o.Cluster.State().Secrets[spec.NotifySecret]
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { w.webhook.run(ctx) })
+	w.target = w.opts.Cluster.State().Secrets[spec.NotifySecret]
 	w.sendRefusals("")
-	for pause, most := startTime, time.Duration(0); sleep(ctx, pause); {
+	for pause, interval := startupDelay, time.Duration(0); sleepContext(ctx, pause); {
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.o.Events.News():
-		case <-time.After(most - pause):
+		case <-w.opts.Events.Alerts():
+		case <-time.After(interval - pause):
 		}
-		begun := time.Now()
-		if most = calmEvery; w.look(ctx) {
-			most = busyEvery
+		start := time.Now()
+		if interval = idlePollInterval; w.pollFindings(ctx) {
+			interval = pendingPollInterval
 		}
-		pause = max(minPause, 5*time.Since(begun)) // a look at a large cluster takes long
+		pause = max(minPollInterval, 5*time.Since(start)) // back off, since polling a large cluster is slow
 	}
 }
 
-// isFirst reports whether no server that is up has a watcher and comes earlier. One of another version is asked whether it has.
+// isFirst reports whether no running peer with a Watcher sorts before this server. Peers of other versions are probed for support.
 func (w *Watcher) isFirst(ctx context.Context) bool {
-	v := w.o.Cluster
+	v := w.opts.Cluster
 	self := mesh.Member{Name: v.Node, ID: v.ID}
-	earlier := slices.DeleteFunc(v.Others(), func(m mesh.Member) bool { return cluster.CompareKeepers(m, self) > 0 })
+	earlier := slices.DeleteFunc(v.LivePeers(), func(m mesh.Member) bool { return cluster.CompareDutyOrder(m, self) > 0 })
 	if slices.ContainsFunc(earlier, func(m mesh.Member) bool { return m.Version == v.Version }) {
 		return false
 	}
@@ -107,75 +105,75 @@ func (w *Watcher) isFirst(ctx context.Context) bool {
 		})
 }
 
-func (w *Watcher) look(ctx context.Context) (busy bool) {
-	target := w.o.Cluster.State().Secrets[spec.NotifySecret]
+func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
+	target := w.opts.Cluster.State().Secrets[spec.NotifySecret]
 	newTarget := target.Time != w.target.Time
 	var status api.Status
 	first, all := w.isFirst(ctx), api.EventQuery{Lines: api.MaxEvents}
-	if newTarget || !first { // a server that was cut off sends no further message that could end the warning
-		w.webhook.failure.Store(nil)
+	if newTarget || !first { // an inactive watcher sends no message that could clear the failure
+		w.webhook.lastError.Store(nil)
 	}
 	if w.target = target; first {
-		status = w.o.Look(ctx)
+		status = w.opts.ClusterStatus(ctx)
 	}
-	for i, f := range status.Warnings { // a server of an older release does not hide its apps' secrets
-		values, _ := w.o.AppSecrets(w.o.Cluster.State().Apps.Named(f.App)) // one that cannot be opened has reached no worker
+	for i, f := range status.Warnings { // peers of older versions do not redact app secrets
+		values, _ := w.opts.AppSecrets(w.opts.Cluster.State().Apps.Get(f.App)) // an undecryptable secret never reached a worker
 		status.Warnings[i].What = secrets.Hide(f.What, values)
 	}
 	w.sendRefusals(status.Cluster)
 	w.mu.Lock()
-	unsure := first && (!w.wasFirst || w.findings.isBusy() || w.findings.hasUntold(status))
+	needsSync := first && (!w.wasFirst || w.findings.hasPendingChange() || w.findings.hasUnreported(status))
 	w.wasFirst = first
 	w.mu.Unlock()
-	if unsure { // another server may have told it while this one was away, or no keeper
-		_, _ = w.o.Events.Gather(ctx, api.Request{}, all) // it keeps what it finds, and has no error
+	if needsSync { // another server may have reported while this one was down or not receiving events
+		_, _ = w.opts.Events.Gather(ctx, api.Request{}, all) // stores the events locally and never fails
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if status.Cluster == "" || ctx.Err() != nil || w.o.Cluster.Draining.Load() {
+	if status.Cluster == "" || ctx.Err() != nil || w.opts.Cluster.Draining.Load() {
 		clear(w.findings)
 		return false
 	}
-	last := w.findings.resume(w.o.Events.List(all))
-	beginAfterLastEnd(status.Warnings, last, time.Now())
+	last := w.findings.restoreFromEvents(w.opts.Events.List(all))
+	clampStartTimes(status.Warnings, last, time.Now())
 	for _, f := range w.findings {
-		if newTarget && f.told && f.gone.IsZero() && f.Code != findings.NotifyFailing.Code { // an end needs a beginning
+		if newTarget && f.reported && f.goneSince.IsZero() && f.Code != findings.NotifyFailing.Code { // a new webhook needs the start too
 			w.webhook.enqueue(f.describeStart(status.Cluster))
 		}
 	}
-	for _, c := range w.findings.update(status, w.isVoter, time.Now()) {
+	for _, c := range w.findings.applyStatus(status, w.isVoter, time.Now()) {
 		e := api.Event{Kind: api.EventResolved, App: c.Finding.App, Text: c.Text, Finding: c.Finding.Key()}
-		if before := last[e.Finding].Time; time.Now().Before(before) { // another server's clock is ahead, and the order counts
+		if before := last[e.Finding].Time; time.Now().Before(before) { // keep the order if a peer's clock is ahead
 			e.Time = before.Add(time.Millisecond)
 		}
-		if c.Event == started {
+		if c.Event == eventStarted {
 			e.Kind, e.Severity, e.Nodes = api.EventFinding, c.Finding.Severity, c.Finding.Nodes
 		}
-		w.o.Events.Record(e)
+		w.opts.Events.Record(e)
 		if c.Finding.Code != findings.NotifyFailing.Code {
 			w.webhook.enqueue(c)
 		}
 	}
-	return w.findings.isBusy()
+	return w.findings.hasPendingChange()
 }
 
-// sendRefusals sends the refused deploys that are new since the last look. Without a cluster, it only notes them.
-func (w *Watcher) sendRefusals(cluster string) {
+// sendRefusals reports the deploys refused since the last poll. If clusterID is empty, it only marks them as seen.
+func (w *Watcher) sendRefusals(clusterID string) {
 	seen := make(map[string]bool)
-	for _, e := range w.o.Events.List(api.EventQuery{Lines: api.MaxEvents, Since: time.Now().Add(-4 * calmEvery)}) {
+	for _, e := range w.opts.Events.List(api.EventQuery{Lines: api.MaxEvents, Since: time.Now().Add(-4 * idlePollInterval)}) {
 		if e.Code != api.EventRefused {
 			continue
 		}
-		if seen[e.ID] = true; !w.refusals[e.ID] && cluster != "" {
-			w.webhook.enqueue(describeOnce(findings.DeployRefused.New(findings.App(e.App), e.Text), cluster))
+		if seen[e.ID] = true; !w.refusals[e.ID] && clusterID != "" {
+			w.webhook.enqueue(newOneOffChange(findings.DeployRefused.New(findings.App(e.App), e.Text), clusterID))
 		}
 	}
 	w.refusals = seen
 }
 
-func describeOnce(w api.Warning, cluster string) Change {
+func newOneOffChange(w api.Warning, clusterID string) Change {
 	w.Template, w.Since = "", time.Now().UTC().Truncate(time.Second)
-	return Change{Event: happened, Text: w.What, Cluster: cluster, Finding: w}
+	return Change{Event: eventHappened, Text: w.What, Cluster: clusterID, Finding: w}
 }
 
 // SendTest sends one message at once, and returns the receiver's response.
@@ -184,20 +182,20 @@ func (w *Watcher) SendTest(ctx context.Context, _ api.Request, _ api.None) (api.
 	if err != nil || target == "" {
 		return api.WebhookResponse{}, cmp.Or[error](err, api.Errorf(api.CodeNotFound, "", "no webhook is set"))
 	}
-	response, _, err := w.webhook.post(ctx, target, describeOnce(findings.NotifyTest.New(findings.About{}), w.o.Cluster.State().ID))
+	resp, _, err := w.webhook.postOnce(ctx, target, newOneOffChange(findings.NotifyTest.New(findings.About{}), w.opts.Cluster.State().ID))
 	if err != nil {
-		response.Error = err.Error()
+		resp.Error = err.Error()
 	}
-	return response, nil
+	return resp, nil
 }
 
-// isVoter goes by the identities of servers, which begin with their names.
+// isVoter relies on Raft server IDs having the form NAME-SUFFIX.
 func (w *Watcher) isVoter(node string) bool {
-	return slices.ContainsFunc(w.o.Cluster.Store.Servers(),
+	return slices.ContainsFunc(w.opts.Cluster.Store.Servers(),
 		func(s store.Server) bool { return s.ID[:max(strings.LastIndex(s.ID, "-"), 0)] == node })
 }
 
-// FirstSeen returns since when each finding is there, by its key.
+// FirstSeen returns the start time of each finding, by key.
 func (w *Watcher) FirstSeen() map[string]time.Time {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -208,14 +206,14 @@ func (w *Watcher) FirstSeen() map[string]time.Time {
 	return out
 }
 
-// Warnings say that the last message has not arrived.
+// Warnings returns a warning if the last webhook delivery failed.
 func (w *Watcher) Warnings() []api.Warning {
-	failure := w.webhook.failure.Load()
-	if failure == nil || w.o.Cluster.State().Secrets[spec.NotifySecret].Text == "" {
+	failure := w.webhook.lastError.Load()
+	if failure == nil || w.opts.Cluster.State().Secrets[spec.NotifySecret].Text == "" {
 		return nil
 	}
-	return []api.Warning{findings.NotifyFailing.New(findings.Subject(w.o.Cluster.Node), *failure)}
+	return []api.Warning{findings.NotifyFailing.New(findings.Subject(w.opts.Cluster.Node), *failure)}
 }
 
-// Lost is the number of messages that were given up, or found the queue full.
+// Lost returns the number of messages dropped because delivery failed or the queue was full.
 func (w *Watcher) Lost() uint64 { return w.webhook.lost.Load() }

@@ -23,7 +23,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// newTestWatcher watches on server b, which has one finding while present returns true.
+// newTestWatcher returns a watcher on server b, which has one finding while present returns true.
 func newTestWatcher(t *testing.T, present func() bool) *Watcher {
 	t.Helper()
 	st, err := clustertest.Open(t.Context(), t.TempDir(), "b-1")
@@ -34,7 +34,7 @@ func newTestWatcher(t *testing.T, present func() bool) *Watcher {
 	view := &cluster.View{Node: "b", ID: "b-1", Store: st}
 	return New(Options{Cluster: view, Events: events.NewRecorder(filepath.Join(t.TempDir(), events.FileName), view, hclog.NewNullLogger()),
 		AppSecrets: func(spec.App) ([]string, error) { return []string{"KEY=hunter2"}, nil },
-		Look: func(context.Context) api.Status {
+		ClusterStatus: func(context.Context) api.Status {
 			status := api.Status{Cluster: "c", Quorum: true}
 			if present() {
 				status.Warnings = []api.Warning{
@@ -66,7 +66,7 @@ func TestWatcherTellsStartAndEnd(t *testing.T) {
 		if !slices.Equal(posted, want) {
 			t.Errorf("got messages %q, want %q", posted, want)
 		}
-		for _, e := range w.o.Events.List(api.EventQuery{Lines: 9}) {
+		for _, e := range w.opts.Events.List(api.EventQuery{Lines: 9}) {
 			recorded = append(recorded, e.Kind+"/"+e.App+"/"+e.Severity)
 		}
 		if want := []string{api.EventFinding + "/web/critical", api.EventResolved + "/web/"}; !slices.Equal(recorded, want) {
@@ -78,23 +78,23 @@ func TestWatcherTellsStartAndEnd(t *testing.T) {
 func TestOnlyTheFirstServerWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTestWatcher(t, func() bool { return true })
-		look := func(what string, want int) {
+		poll := func(what string, want int) {
 			t.Helper()
-			if busy := w.look(t.Context()); len(w.FirstSeen()) != want || busy != (want > 0) {
+			if busy := w.pollFindings(t.Context()); len(w.FirstSeen()) != want || busy != (want > 0) {
 				t.Errorf("%s: got %v, busy %v; want %d findings", what, w.FirstSeen(), busy, want)
 			}
 		}
-		look("alone", 1)
-		w.webhook.failure.Store(new("refused"))
-		w.o.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive}})
-		if look("after a", 0); w.webhook.failure.Load() != nil {
+		poll("alone", 1)
+		w.webhook.lastError.Store(new("refused"))
+		w.opts.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive}})
+		if poll("after a", 0); w.webhook.lastError.Load() != nil {
 			t.Error("a server that sends nothing keeps its failure")
 		}
-		w.o.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Failed}})
-		look("a has failed", 1)
-		w.o.Cluster.Draining.Store(true)
-		look("stopping", 0)
-		if w.o.Cluster.SetMembers(map[string]mesh.Member{"c": {Name: "c", Status: mesh.Alive}}); !w.isFirst(t.Context()) {
+		w.opts.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Failed}})
+		poll("a has failed", 1)
+		w.opts.Cluster.Draining.Store(true)
+		poll("stopping", 0)
+		if w.opts.Cluster.SetMembers(map[string]mesh.Member{"c": {Name: "c", Status: mesh.Alive}}); !w.isFirst(t.Context()) {
 			t.Error("b is not first beside c")
 		}
 		if !w.isVoter("b") || w.isVoter("c") {
@@ -107,11 +107,11 @@ func TestNoEndIsSentWithoutItsStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		attempts := 0
 		w := newWebhook(func() (string, error) { attempts++; return "", errors.New("sealed") })
-		w.isOver = func(context.Context, string) bool { return true }
-		w.deliver(t.Context(), Change{Event: started})
-		w.deliver(t.Context(), Change{Event: resolved})
-		if attempts != 1 || len(w.untold) != 0 {
-			t.Errorf("got %d attempts and untold %v, want 1 and none", attempts, w.untold)
+		w.isResolved = func(context.Context, string) bool { return true }
+		w.sendWithRetries(t.Context(), Change{Event: eventStarted})
+		w.sendWithRetries(t.Context(), Change{Event: eventResolved})
+		if attempts != 1 || len(w.undelivered) != 0 {
+			t.Errorf("got %d attempts and untold %v, want 1 and none", attempts, w.undelivered)
 		}
 		for range maxQueued + 2 {
 			w.enqueue(Change{})

@@ -21,30 +21,29 @@ import (
 
 const (
 	maxQueued = 100
-	// A message is tried so often, after pauses that double: for four minutes.
-	maxAttempts, firstPause = 8, 2 * time.Second
-	// maxPause bounds Retry-After.
-	maxPause = 5 * time.Minute
-	// gapTime keeps to Slack's limit of one message a second.
-	gapTime     = time.Second
-	requestTime = 10 * time.Second
+	// The backoff doubles after each attempt, so retries span about four minutes.
+	maxAttempts, initialBackoff = 8, 2 * time.Second
+	maxRetryAfter               = 5 * time.Minute
+	// sendInterval respects Slack's limit of one message per second.
+	sendInterval   = time.Second
+	requestTimeout = 10 * time.Second
 )
 
-// webhook sends messages one after the other, so that an end never overtakes its beginning.
+// webhook posts messages about findings (status warnings) one at a time, so that "resolved" never overtakes "started".
 type webhook struct {
-	target  func() (string, error) // empty = there is none
-	format  func() string          // empty = by the URL
-	isOver  func(ctx context.Context, key string) bool
-	untold  map[string]bool // findings whose beginning has not arrived; only run uses it
-	client  *http.Client
-	queue   chan Change
-	lost    atomic.Uint64
-	failure atomic.Pointer[string] // of the last attempt
+	target      func() (string, error) // returns the URL, or "" if none is set
+	format      func() string          // "" means detect from the URL
+	isResolved  func(ctx context.Context, key string) bool
+	undelivered map[string]bool // findings whose start was not delivered; used only by run
+	client      *http.Client
+	queue       chan Change
+	lost        atomic.Uint64
+	lastError   atomic.Pointer[string] // nil after a success
 }
 
 func newWebhook(target func() (string, error)) *webhook {
-	return &webhook{target: target, isOver: func(context.Context, string) bool { return false }, untold: make(map[string]bool),
-		format: func() string { return "" }, queue: make(chan Change, maxQueued), client: &http.Client{Timeout: requestTime,
+	return &webhook{target: target, isResolved: func(context.Context, string) bool { return false }, undelivered: make(map[string]bool),
+		format: func() string { return "" }, queue: make(chan Change, maxQueued), client: &http.Client{Timeout: requestTimeout,
 			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
 			// A redirected POST would become a GET, and look delivered.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
@@ -64,49 +63,49 @@ func (w *webhook) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case c := <-w.queue:
-			w.deliver(ctx, c)
+			w.sendWithRetries(ctx, c)
 		}
 	}
 }
 
-func (w *webhook) deliver(ctx context.Context, c Change) {
+func (w *webhook) sendWithRetries(ctx context.Context, c Change) {
 	key := c.Finding.Key()
-	if c.Event == resolved && w.untold[key] {
-		delete(w.untold, key)
+	if c.Event == eventResolved && w.undelivered[key] {
+		delete(w.undelivered, key)
 		return
 	}
-	if len(w.untold) >= maxQueued { // their ends were another server's to tell
-		clear(w.untold)
+	if len(w.undelivered) >= maxQueued { // stale entries, left when another server reported the resolution
+		clear(w.undelivered)
 	}
-	w.untold[key] = w.untold[key] || !c.isEscalation
+	w.undelivered[key] = w.undelivered[key] || !c.isEscalation
 	for attempt := range maxAttempts {
-		if c.Event == started && attempt > 0 && w.isOver(ctx, key) { // an alarm about what is over would only wake somebody
+		if c.Event == eventStarted && attempt > 0 && w.isResolved(ctx, key) { // do not alert about a problem that is over
 			return
 		}
 		target, err := w.target()
 		if target == "" && err == nil {
-			delete(w.untold, key)
+			delete(w.undelivered, key)
 			return
 		}
-		var pause time.Duration
+		var retryAfter time.Duration
 		if err == nil {
-			_, pause, err = w.post(ctx, target, c)
+			_, retryAfter, err = w.postOnce(ctx, target, c)
 		}
 		if err == nil {
-			w.failure.Store(nil)
-			delete(w.untold, key)
-			sleep(ctx, gapTime)
+			w.lastError.Store(nil)
+			delete(w.undelivered, key)
+			sleepContext(ctx, sendInterval)
 			return
 		}
-		w.failure.Store(new(err.Error()))
-		if pause < 0 || attempt == maxAttempts-1 || !sleep(ctx, min(max(pause, firstPause<<attempt), maxPause)) {
+		w.lastError.Store(new(err.Error()))
+		if retryAfter < 0 || attempt == maxAttempts-1 || !sleepContext(ctx, min(max(retryAfter, initialBackoff<<attempt), maxRetryAfter)) {
 			break
 		}
 	}
 	w.lost.Add(1)
 }
 
-func sleep(ctx context.Context, d time.Duration) bool {
+func sleepContext(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -115,46 +114,46 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// post makes one attempt. After an error, pause is what the receiver has asked for, and negative if another attempt is useless.
-func (w *webhook) post(ctx context.Context, target string, c Change) (got api.WebhookResponse, pause time.Duration, err error) {
+// postOnce makes one attempt. After an error, retryAfter is the delay requested by the receiver, or negative if retrying is pointless.
+func (w *webhook) postOnce(ctx context.Context, target string, c Change) (out api.WebhookResponse, retryAfter time.Duration, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, nil)
 	if err != nil {
-		return got, -1, errors.New("its URL is not valid")
+		return out, -1, errors.New("its URL is not valid")
 	}
-	got.Format = cmp.Or(w.format(), detectFormat(request.URL))
-	body, err := encodeMessage(got.Format, c, request.Header)
+	out.Format = cmp.Or(w.format(), detectFormat(request.URL))
+	body, err := encodeMessage(out.Format, c, request.Header)
 	if err != nil {
-		return got, -1, err
+		return out, -1, err
 	}
 	request.Body, request.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	request.Header.Set("User-Agent", "meshnode")
 	response, err := w.client.Do(request)
 	if err != nil {
-		return got, 0, describeFailure(err)
+		return out, 0, describeFailure(err)
 	}
 	defer response.Body.Close()
-	text, _ := io.ReadAll(io.LimitReader(response.Body, 200)) // the status decides
-	got.Status, got.Body = response.StatusCode, strings.Join(strings.Fields(string(text)), " ")
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 200)) // only the status code determines success
+	out.Status, out.Body = response.StatusCode, strings.Join(strings.Fields(string(text)), " ")
 	switch code := response.StatusCode; {
 	case code < 300:
-		return got, 0, nil
+		return out, 0, nil
 	case code < 500 && code != http.StatusTooManyRequests && code != http.StatusRequestTimeout:
-		pause = -1
+		retryAfter = -1
 	default:
-		seconds, _ := strconv.ParseFloat(response.Header.Get("Retry-After"), 64) // without it, the pauses double
-		pause = time.Duration(min(max(seconds, 0), maxPause.Seconds()) * float64(time.Second))
+		seconds, _ := strconv.ParseFloat(response.Header.Get("Retry-After"), 64) // if absent, the backoff applies
+		retryAfter = time.Duration(min(max(seconds, 0), maxRetryAfter.Seconds()) * float64(time.Second))
 	}
-	return got, pause, fmt.Errorf("the webhook has responded with status %d", response.StatusCode)
+	return out, retryAfter, fmt.Errorf("the webhook has responded with status %d", response.StatusCode)
 }
 
-// describeFailure leaves out the host, which may be the secret part of the URL.
+// describeFailure returns an error that omits the host, which may be the secret part of the URL.
 func describeFailure(err error) error {
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return errors.New("the webhook's name cannot be resolved")
 	} else if errno, ok := errors.AsType[syscall.Errno](err); ok {
 		return errno
 	} else if os.IsTimeout(err) {
-		return fmt.Errorf("the webhook has not responded within %s", requestTime)
+		return fmt.Errorf("the webhook has not responded within %s", requestTimeout)
 	}
 	return errors.New("the connection to the webhook has failed, or its certificate is not trusted")
 }

@@ -7,126 +7,124 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// Steps is how many steps Detector.Judge looks back at most.
-const Steps = 12
+// MaxSteps is the maximum number of steps (5-second samples) that Detector.Evaluate examines.
+const MaxSteps = 12
 
-const step = 5 * time.Second
+const stepDuration = 5 * time.Second
 
 const (
-	// Memories of the baselines, in steps: half an hour with requests, and two minutes.
-	usualSteps, recentSteps = 360, 24
-	// A baseline needs so many steps and requests, and a verdict so many requests.
-	minSteps, minUsual, minRequests = 2.5, 30, 16
-	// minSlowRequests keeps chance from making an app with few requests slow.
+	// Decay times of the two baselines: half an hour of traffic, and two minutes.
+	usualSteps, recentSteps                                  = 360, 24
+	minBaselineSteps, minBaselineRequests, minWindowRequests = 2.5, 30, 16
+	// minSlowRequests prevents false alarms for apps with little traffic.
 	minSlowRequests = 12
-	// maxProbes is how many requests of a step may come from an uptime probe.
+	// maxProbes is how many requests per step may come from an uptime probe.
 	maxProbes = 2
 
-	// A slow request takes slowFactor times the usual median and minIncrease more, and half of them take minSlow.
+	// A slow request exceeds the usual median by both slowFactor and minIncrease. The median of all slow ones must reach minSlowP50.
 	slowFactor  = 3
 	minIncrease = 10 * time.Millisecond
-	minSlow     = 20 * time.Millisecond
-	// A slow time begins and lasts with these shares of slow requests.
+	minSlowP50  = 20 * time.Millisecond
+	// The shares of slow requests needed to start a slowdown and to sustain it.
 	beginShare, stayShare = 0.25, 0.15
 
-	// calmSteps end a slow time. After relearnSteps, six hours, it counts as usual.
-	calmSteps, relearnSteps = 3, 4320
-	// An app that has never responded is slow after so many steps. Most long polls end within that minute.
+	// A slowdown ends after recoverySteps normal steps. After relearnSteps (six hours) it becomes the new baseline.
+	recoverySteps, relearnSteps = 3, 4320
+	// An app that has never responded counts as slow after one minute, by which time most long polls have ended.
 	firstResponseSteps = 12
 )
 
-// Verdict describes the last seconds of an app, if they are suspicious.
+// Verdict describes an app's recent slow requests. Once SlowP50 is known, 2/5 of it is the boundary between fast and slow.
 type Verdict struct {
-	Share      float64       // of the requests that are slow; 0 = nothing is suspicious
-	Takes      time.Duration // their median
-	Longest    time.Duration // a longer wait belongs to none of them
-	Rate       float64       // of all requests in a second
-	Usual      time.Duration // the usual median of all; 0 = the app has never responded
-	Now, Was   stats.Phases  // means of all requests
-	NeedsCause bool          // long polls look like this too
+	Share      float64       // fraction of requests that are slow; 0 means all is normal
+	SlowP50    time.Duration // median latency of the slow requests
+	Longest    time.Duration // longer waits are unrelated to the slow requests
+	Rate       float64       // all requests per second
+	Usual      time.Duration // baseline median latency; 0 if the app has never responded
+	Now, Base  stats.Phases  // current and baseline mean times of all requests
+	NeedsCause bool          // could be long polls, so counts only if a cause is found
 	Ongoing    bool          // the last step has slow requests, so the workers may still show why
-	Unanswered uint64        // the requests that have hung, if the app has never responded
+	Unanswered uint64        // hung requests, if the app has never responded
 }
 
-// Detector follows one app on one server. The zero value knows nothing yet.
+// Detector detects slowdowns of one app on one server by comparing latencies with learned baselines. The zero value is ready to use.
 type Detector struct {
 	usual, recent baseline
 
-	suspicious, calm int // steps in a row
-	slow             int // steps since it has become slow; 0 = it is not
-	unlearned        int // the newest steps, which are yet to enter the baselines
+	suspicious, normal int // consecutive steps with and without slow requests
+	slowSteps          int // length of the current slowdown; 0 if none
+	unlearned          int // number of newest steps not yet added to the baselines
 
 	last    Verdict
-	hanging uint64 // overdue requests that have not ended
+	hanging uint64 // unfinished requests older than stats.OverdueTime
 
 	hasResponded bool
-	// Until it has, these count the overdue requests, and the steps in a row in which some have hung.
+	// Before the first response: the overdue requests, and the consecutive steps with hung requests.
 	unanswered      uint64
 	unansweredSteps int
 }
 
-// SlowSteps is for how many steps the app has been slow, or 0.
-func (d *Detector) SlowSteps() int { return d.slow }
+// SlowSteps returns the number of steps for which the app has been slow, or 0.
+func (d *Detector) SlowSteps() int { return d.slowSteps }
 
-// Judge is called once for each step, with the last steps, the newest first. hasCause says whether the last verdict has found a cause.
-func (d *Detector) Judge(steps []stats.Requests, hasCause bool) Verdict {
-	v := d.holdDuringHang(d.compare(steps), &steps[0])
+// Evaluate returns the current verdict. Call it once per step, with steps newest first. hasCause is true if a cause has been found.
+func (d *Detector) Evaluate(steps []stats.Requests, hasCause bool) Verdict {
+	v := d.holdDuringHang(d.compareToBaseline(steps), &steps[0])
 	if d.hasResponded = d.hasResponded || hasResponse(&steps[0]); !d.hasResponded {
-		v = d.judgeFirstRequests(&steps[0])
+		v = d.detectStartupHang(&steps[0])
 	}
 	if v.Share > 0 {
-		d.suspicious, d.calm = d.suspicious+1, 0
+		d.suspicious, d.normal = d.suspicious+1, 0
 	} else {
-		d.suspicious, d.calm = 0, d.calm+1
+		d.suspicious, d.normal = 0, d.normal+1
 	}
 	switch {
-	case d.slow > relearnSteps:
+	case d.slowSteps > relearnSteps:
 		*d = Detector{}
 		return Verdict{}
-	case d.slow > 0 && d.calm >= calmSteps:
-		d.slow = 0
-	case d.slow > 0:
-		d.slow++
+	case d.slowSteps > 0 && d.normal >= recoverySteps:
+		d.slowSteps = 0
+	case d.slowSteps > 0:
+		d.slowSteps++
 	case d.suspicious >= 2 && hasCause, d.suspicious >= 3 && !v.NeedsCause:
-		d.slow = d.suspicious
+		d.slowSteps = d.suspicious
 	}
-	if d.unlearned = min(d.unlearned+1, len(steps)); !d.hasResponded || d.slow > 0 || v.Share > 0 && d.suspicious <= Steps {
+	if d.unlearned = min(d.unlearned+1, len(steps)); !d.hasResponded || d.slowSteps > 0 || v.Share > 0 && d.suspicious <= MaxSteps {
 		d.unlearned = 0
 	}
-	// A step is learned when no verdict looks at it any more. Else the beginning of a slow time would become usual, and hide the rest.
-	for judged := min(countJudged(steps), Steps-1); d.unlearned > judged; d.unlearned-- {
-		d.learn(&steps[d.unlearned-1])
+	// Learn a step only once it has left the window. Otherwise the start of a slowdown would enter the baseline and mask the rest.
+	for window := min(windowLength(steps), MaxSteps-1); d.unlearned > window; d.unlearned-- {
+		d.learnStep(&steps[d.unlearned-1])
 	}
 	return v
 }
 
-// countJudged returns how many of the newest steps a verdict looks at: two, or more until they have enough requests.
-func countJudged(steps []stats.Requests) (length int) {
-	for requests := uint64(0); length < min(len(steps), Steps) && (length < 2 || requests < minRequests); length++ {
-		known := steps[length].Known()
-		requests += known.CountFrom(0)
+// windowLength returns how many of the newest steps a verdict covers: two, or more if needed to reach minWindowRequests.
+func windowLength(steps []stats.Requests) (length int) {
+	for requests := uint64(0); length < min(len(steps), MaxSteps) && (length < 2 || requests < minWindowRequests); length++ {
+		durations := steps[length].WithOverdue()
+		requests += durations.CountFrom(0)
 	}
 	return length
 }
 
-// learn adds a step to the baselines, unless many of its requests have failed: errors come much sooner or later than responses.
-func (d *Detector) learn(past *stats.Requests) {
+// learnStep adds a step to the baselines, unless over a quarter of its requests failed: errors have atypical latencies.
+func (d *Detector) learnStep(past *stats.Requests) {
 	if 4*past.Failed() > past.Total() {
 		return
 	}
-	if d.recent.absorb(past, recentSteps); past.Total()+past.Overdue > 0 { // a quiet night must not erase what is usual
-		d.usual.absorb(past, usualSteps)
+	if d.recent.addStep(past, recentSteps); past.Total()+past.Overdue > 0 { // a quiet night must not erase the baseline
+		d.usual.addStep(past, usualSteps)
 	}
 }
 
-// hasResponse reports whether the app has served a request. A 4xx may be a client that gave up, and a 3xx without a duration is a redirect
-// of meshnode's own.
+// hasResponse reports whether the app served a request. A 4xx may be a client giving up; an untimed 3xx is meshnode's own redirect.
 func hasResponse(r *stats.Requests) bool {
 	return r.Classes[0]+r.Classes[1] > 0 || r.Durations.CountFrom(0) > r.Classes[3]+r.Failed()
 }
 
-// judgeFirstRequests finds an app that has hung since its start, or since that of this node. It has no usual time to compare with.
-func (d *Detector) judgeFirstRequests(newest *stats.Requests) Verdict {
+// detectStartupHang detects an app that has hung ever since it or this node started, and so has no baseline.
+func (d *Detector) detectStartupHang(newest *stats.Requests) Verdict {
 	if d.hanging+newest.Overdue == 0 {
 		d.unanswered, d.unansweredSteps = 0, 0
 		return Verdict{}
@@ -136,26 +134,26 @@ func (d *Detector) judgeFirstRequests(newest *stats.Requests) Verdict {
 	if d.unansweredSteps < firstResponseSteps || d.unanswered < minSlowRequests {
 		return Verdict{}
 	}
-	waited := time.Duration(d.unansweredSteps+1) * step
-	return Verdict{Share: 1, Takes: 2 * stats.OverdueTime, Longest: waited, Rate: float64(d.unanswered) / waited.Seconds(), Ongoing: true,
+	waited := time.Duration(d.unansweredSteps+1) * stepDuration
+	return Verdict{Share: 1, SlowP50: 2 * stats.OverdueTime, Longest: waited, Rate: float64(d.unanswered) / waited.Seconds(), Ongoing: true,
 		Unanswered: d.unanswered}
 }
 
-// AllowEndlessCalls is for an app whose calls may all wait for ever, as gRPC's watches do.
+// AllowEndlessCalls disables startup hang detection, for apps whose calls may all wait forever, such as gRPC watches.
 func (d *Detector) AllowEndlessCalls() { d.hasResponded = true }
 
-// ForgetHanging is called when a worker has ended that counts its own requests. They are never reported as finished.
+// ForgetHanging must be called when a worker that counts its own requests exits, because its hung requests will never be reported done.
 func (d *Detector) ForgetHanging() { d.hanging = 0 }
 
-// holdDuringHang repeats the last verdict while requests hang and none ends. Callers that wait send nothing that could be counted.
-// The few requests of an uptime probe do not end the hang of many.
+// holdDuringHang repeats the last verdict while requests hang and none completes, because blocked clients send no new requests to count. A
+// few uptime probes do not end a hang of many requests.
 func (d *Detector) holdDuringHang(v Verdict, newest *stats.Requests) Verdict {
 	d.hanging += newest.Overdue
 	d.hanging -= min(d.hanging, countEndedHangs(newest))
 	onlyProbes := newest.Total() <= maxProbes && d.hanging >= minSlowRequests && countEndedHangs(newest) == 0
-	if v.Share == 0 && d.slow > 0 && d.last.Takes > stats.OverdueTime && d.hanging > 0 && (newest.Total() == 0 || onlyProbes) {
+	if v.Share == 0 && d.slowSteps > 0 && d.last.SlowP50 > stats.OverdueTime && d.hanging > 0 && (newest.Total() == 0 || onlyProbes) {
 		v = d.last
-		v.Longest, v.Ongoing = v.Longest+step, true
+		v.Longest, v.Ongoing = v.Longest+stepDuration, true
 	}
 	d.last = v
 	return v
@@ -165,72 +163,73 @@ func countEndedHangs(r *stats.Requests) uint64 {
 	return r.Durations.CountFrom(stats.BucketOf(stats.OverdueTime) + 1)
 }
 
-// compare looks for requests that have moved from their usual times to much longer ones.
-func (d *Detector) compare(steps []stats.Requests) Verdict {
+func (d *Detector) compareToBaseline(steps []stats.Requests) Verdict {
 	var window stats.Requests
-	length := countJudged(steps)
+	length := windowLength(steps)
 	for i := range length {
 		window.Add(&steps[i])
 	}
-	known := window.Known()
-	count := float64(known.CountFrom(0))
-	if count < minRequests || d.usual.steps < minSteps || d.usual.total() < minUsual {
+	durations := window.WithOverdue()
+	count := float64(durations.CountFrom(0))
+	if count < minWindowRequests || d.usual.steps < minBaselineSteps || d.usual.countAll() < minBaselineRequests {
 		return Verdict{}
 	}
-	v := Verdict{Usual: d.usual.median(), Now: window.Mean(), Was: stats.Phases{}.Plus(d.usual.time, 1/max(d.usual.ended, 1)),
-		Rate: count / float64(length) / step.Seconds()}
-	var excess stats.Histogram // more than twice as many as ever
+	v := Verdict{Usual: d.usual.medianLatency(), Now: window.Mean(), Base: stats.Phases{}.Plus(d.usual.time, 1/max(d.usual.completed, 1)),
+		Rate: count / float64(length) / stepDuration.Seconds()}
+	var excess stats.Histogram // slow requests beyond twice the expected count
 	for i := stats.BucketOf(max(slowFactor*v.Usual, v.Usual+minIncrease)) + 1; i < stats.Buckets; i++ {
-		expected := 2 * max(d.usual.perStep(i), d.recent.perStep(i)) * float64(length)
-		excess[i] = uint64(max(math.Round(float64(known[i])-expected), 0))
+		expected := 2 * max(d.usual.expectedPerStep(i), d.recent.expectedPerStep(i)) * float64(length)
+		excess[i] = uint64(max(math.Round(float64(durations[i])-expected), 0))
 	}
 	slow := float64(excess.CountFrom(0))
-	v.Share, v.Takes, v.Longest = slow/count, excess.Quantile(0.5), min(excess.Quantile(0.99), 4*excess.Quantile(0.5))
-	newest := steps[0].Known()
-	stillHangs := v.Takes > stats.OverdueTime && float64(d.hanging) > float64(countEndedHangs(&steps[0]))+slow/2 // not just a long poll
-	v.Ongoing = stillHangs || newest.CountFrom(stats.BucketOf(v.Takes*2/5)) > 0
-	if v.Takes > stats.OverdueTime { // they may hang since the beginning
-		v.Longest = time.Duration(max(d.suspicious, d.slow)+length+2) * step
+	v.Share, v.SlowP50, v.Longest = slow/count, excess.Quantile(0.5), min(excess.Quantile(0.99), 4*excess.Quantile(0.5))
+	newest := steps[0].WithOverdue()
+	stillHangs := v.SlowP50 > stats.OverdueTime && float64(d.hanging) > float64(countEndedHangs(&steps[0]))+slow/2 // not a long poll
+	v.Ongoing = stillHangs || newest.CountFrom(stats.BucketOf(v.SlowP50*2/5)) > 0
+	if v.SlowP50 > stats.OverdueTime { // requests may have hung since the slowdown began
+		v.Longest = time.Duration(max(d.suspicious, d.slowSteps)+length+2) * stepDuration
 	}
-	if v.Share < stayShare || v.Takes < minSlow || length > 2 && !stillHangs && hasRecovered(steps[:length], v.Takes, slow, count) {
+	if v.Share < stayShare || v.SlowP50 < minSlowP50 || length > 2 && !stillHangs && hasRecovered(steps[:length], v.SlowP50, slow, count) {
 		return Verdict{}
-	} else if d.slow > 0 {
+	} else if d.slowSteps > 0 {
 		return v
 	}
-	// Requests that are slow by nature come on top of the quick ones. Those that have become slow are missing among them.
-	quick := stats.BucketOf(v.Takes * 2 / 5)
-	before := d.recent.count(0, quick) / d.recent.steps * float64(length)
-	missing := before - (count - float64(known.CountFrom(quick)))
-	if v.Share < beginShare || slow < minSlowRequests || missing <= before/2 && (missing < slow/2 || missing < 3*math.Sqrt(before)) {
+	// Inherently slow requests add to the fast ones, whereas in a slowdown fast ones go missing. Require a loss of over half of them, or a
+	// loss that explains half of the slow requests and exceeds three standard deviations.
+	slowBucket := stats.BucketOf(v.SlowP50 * 2 / 5)
+	usualFast := d.recent.countRange(0, slowBucket) / d.recent.steps * float64(length)
+	missing := usualFast - (count - float64(durations.CountFrom(slowBucket)))
+	if v.Share < beginShare || slow < minSlowRequests || missing <= usualFast/2 && (missing < slow/2 || missing < 3*math.Sqrt(usualFast)) {
 		return Verdict{}
 	}
-	at := stats.BucketOf(v.Takes)
-	allHaveMoved := missing >= 0.9*before && before >= minSlowRequests && v.Share >= 0.75 && slow <= 2*missing
-	v.NeedsCause = d.usual.count(at-2, at+3) >= d.usual.total()/50
-	if v.Takes > stats.OverdueTime {
-		v.NeedsCause = !allHaveMoved && !d.wereGivenUp(&window, length, slow)
+	medianBucket := stats.BucketOf(v.SlowP50)
+	allTurnedSlow := missing >= 0.9*usualFast && usualFast >= minSlowRequests && v.Share >= 0.75 && slow <= 2*missing
+	// A latency that at least 2% of the requests usually have may be normal for this app.
+	v.NeedsCause = d.usual.countRange(medianBucket-2, medianBucket+3) >= d.usual.countAll()/50
+	if v.SlowP50 > stats.OverdueTime {
+		v.NeedsCause = !allTurnedSlow && !d.wereAbandoned(&window, length, slow)
 	}
 	return v
 }
 
-// wereGivenUp reports whether the slow requests end with a timeout or a client that leaves. Long polls end with a response.
-func (d *Detector) wereGivenUp(window *stats.Requests, steps int, slow float64) bool {
+// wereAbandoned reports whether the slow requests ended in a timeout or client disconnect. Long polls end with a response.
+func (d *Detector) wereAbandoned(window *stats.Requests, steps int, slow float64) bool {
 	ended := float64(countEndedHangs(window))
 	usualErrors := d.recent.errors / d.recent.steps * float64(steps)
 	return ended >= slow/2 && countErrors(window)-usualErrors >= 0.75*ended
 }
 
-// hasRecovered reports whether the newest steps have more quick requests in a row than chance explains. With few requests, the
-// steps of a verdict reach back for up to a minute.
-func hasRecovered(steps []stats.Requests, takes time.Duration, slow, all float64) bool {
-	quick := 0.0
+// hasRecovered reports whether the newest steps have more consecutive fast requests than chance explains. This matters under low traffic,
+// where the window reaches back up to a minute.
+func hasRecovered(steps []stats.Requests, slowP50 time.Duration, slow, all float64) bool {
+	fast := 0.0
 	for i := range steps {
-		known := steps[i].Known()
-		if known.CountFrom(stats.BucketOf(takes*2/5)) > 0 {
+		durations := steps[i].WithOverdue()
+		if durations.CountFrom(stats.BucketOf(slowP50*2/5)) > 0 {
 			break
 		}
-		quick += float64(known.CountFrom(0))
+		fast += float64(durations.CountFrom(0))
 	}
-	chanceOfQuick := max(1-slow/(all-quick), 0.1)
-	return math.Pow(chanceOfQuick, quick) < 0.005
+	pFast := max(1-slow/(all-fast), 0.1)
+	return math.Pow(pFast, fast) < 0.005
 }

@@ -24,7 +24,7 @@ func newSimulation(seed uint64) *simulation {
 	return &simulation{Rand: rand.New(rand.NewPCG(seed, 51))}
 }
 
-// send adds requests that arrive at random, so many a second.
+// send adds one step of randomly arriving requests, at rate per second. seconds draws each request's duration.
 func (s *simulation) send(rate float64, seconds func() float64) {
 	for at := s.ExpFloat64() / rate; at < 5; at += s.ExpFloat64() / rate {
 		took := time.Duration(seconds() * 1e9)
@@ -39,12 +39,12 @@ func (s *simulation) around(median float64) func() float64 {
 }
 
 func (s *simulation) endStep() (slow bool) {
-	s.steps = slices.Insert(s.steps[:min(len(s.steps), Steps)], 0, s.counter.TakeRecent())
-	s.detector.Judge(s.steps, s.hasCause)
+	s.steps = slices.Insert(s.steps[:min(len(s.steps), MaxSteps)], 0, s.counter.TakeRecent())
+	s.detector.Evaluate(s.steps, s.hasCause)
 	return s.detector.SlowSteps() > 0
 }
 
-// A day has a quiet night, visitors that come in bursts, deploys with cold workers, jobs that export, and clients that poll.
+// A day with a quiet night, bursts of visitors, cold workers after deploys, export jobs and long polls raises no false alarm.
 func TestADayOfMixedLoadIsNotSlow(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes seconds of CPU time")
@@ -70,7 +70,7 @@ func TestADayOfMixedLoadIsNotSlow(t *testing.T) {
 				s.send(2, s.around(1.5))
 			}
 			if s.endStep() {
-				t.Fatalf("seed %d: slow at step %d: %+v", seed, step, s.detector.compare(s.steps))
+				t.Fatalf("seed %d: slow at step %d: %+v", seed, step, s.detector.compareToBaseline(s.steps))
 			}
 		}
 	}
@@ -118,11 +118,11 @@ func TestRequestsThatNeverEndAreSlow(t *testing.T) {
 		slow = s.endStep()
 	}
 	if !slow {
-		t.Errorf("%+v", s.detector.compare(s.steps))
+		t.Errorf("%+v", s.detector.compareToBaseline(s.steps))
 	}
 }
 
-// No cause is found for either. Only their ends tell them apart.
+// Neither hangs nor long polls have a diagnosed cause here, so only the final status code distinguishes them.
 func TestHalfOfTheRequestsHangOrBecomeLongPolls(t *testing.T) {
 	for status, want := range map[int]bool{499: true, 504: true, 200: false} {
 		s, slow := newSimulation(1), false
@@ -153,12 +153,12 @@ func TestHalfOfTheRequestsHangOrBecomeLongPolls(t *testing.T) {
 
 func TestDiagnose(t *testing.T) {
 	const ms = time.Millisecond
-	slow := Verdict{Share: 1, Takes: 200 * ms, Usual: 10 * ms, Now: stats.Phases{Worker: 0.2}, Was: stats.Phases{Worker: 0.01}}
+	slow := Verdict{Share: 1, SlowP50: 200 * ms, Usual: 10 * ms, Now: stats.Phases{Worker: 0.2}, Base: stats.Phases{Worker: 0.01}}
 	queued, reading := slow, slow
 	queued.Now, reading.Now = stats.Phases{Queue: 0.19, Worker: 0.01}, stats.Phases{Client: 0.19, Worker: 0.01}
 	behindDatabase, download := slow, slow
 	download.Now.Client = 1
-	behindDatabase.Takes, behindDatabase.Now = 2*time.Second, stats.Phases{Queue: 1.8, Worker: 0.2}
+	behindDatabase.SlowP50, behindDatabase.Now = 2*time.Second, stats.Phases{Queue: 1.8, Worker: 0.2}
 	db := api.Wait{Address: "db", Seen: 100, Now: 4, Before: 0.2, Delay: 190 * ms}
 	for name, c := range map[string]struct {
 		v    Verdict
@@ -192,14 +192,14 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
-// Workers that are watched after the slow time show only what always waits.
+// A slowdown that is over must not count as ongoing, because inspecting the workers then would show only their usual waits.
 func TestVerdictOfPastRequestsIsNotOngoing(t *testing.T) {
 	for name, rateAfterwards := range map[string]float64{"quick requests": 10, "no requests": 1e-9} {
 		s := newSimulation(1)
 		judge := func(rate, seconds float64) Verdict {
 			s.send(rate, func() float64 { return seconds })
 			s.endStep()
-			return s.detector.compare(s.steps)
+			return s.detector.compareToBaseline(s.steps)
 		}
 		for range 20 {
 			judge(10, 0.06)
@@ -263,7 +263,7 @@ func TestHangLastsUntilARequestEnds(t *testing.T) {
 	for range 20 {
 		s.counter.Count(200, 0, 5*time.Minute, 0)
 	}
-	for range calmSteps - 1 {
+	for range recoverySteps - 1 {
 		s.endStep()
 	}
 	if s.endStep() {
@@ -271,7 +271,7 @@ func TestHangLastsUntilARequestEnds(t *testing.T) {
 	}
 }
 
-// Neither the quick errors nor the timeouts of an outage say how long the app's requests usually take.
+// Neither the fast errors nor the timeouts of an outage count towards the app's usual latency.
 func TestFailuresAreNotLearned(t *testing.T) {
 	for _, failAfter := range []time.Duration{time.Millisecond, 3 * time.Second} {
 		s := newSimulation(1)
@@ -351,14 +351,14 @@ func TestAppThatHangsFromItsStart(t *testing.T) {
 			s.send(10, s.around(0.01))
 			s.endStep()
 		}
-		if c.slow && (s.detector.SlowSteps() > 0 || s.detector.usual.median() > 20*time.Millisecond) {
+		if c.slow && (s.detector.SlowSteps() > 0 || s.detector.usual.medianLatency() > 20*time.Millisecond) {
 			t.Errorf("%s: after its recovery it is slow for %d steps, and usually takes %v", name, s.detector.SlowSteps(),
-				s.detector.usual.median())
+				s.detector.usual.medianLatency())
 		}
 	}
 }
 
-// A verdict looks back until it has enough requests, which is up to a minute if they are few.
+// With little traffic the detector looks back up to a minute for enough requests, but must still notice a recovery quickly.
 func TestSlowTimeWithFewRequestsIsFoundAndEndsSoon(t *testing.T) {
 	s := newSimulation(1)
 	s.hasCause = true
@@ -374,7 +374,7 @@ func TestSlowTimeWithFewRequestsIsFoundAndEndsSoon(t *testing.T) {
 		t.Fatal("it is slow too soon, or not after 14 slow requests")
 	}
 	for step := range 20 {
-		if run(1, 20*time.Millisecond) && step >= calmSteps {
+		if run(1, 20*time.Millisecond) && step >= recoverySteps {
 			t.Fatalf("it is slow in step %d of the recovery", step)
 		}
 	}

@@ -11,39 +11,41 @@ import (
 )
 
 const (
-	// mostly is the share of the added time that makes a phase the cause.
-	mostly = 0.6
-	// enough is the share of the requests in progress that a cause must keep busy.
-	enough = 0.4
-	// minSeen is how often a connection must have been seen waiting.
-	minSeen = 4
+	// dominantShare is the share of the added latency at which a request phase (queue, worker or client) counts as the cause.
+	dominantShare = 0.6
+	// minCauseShare is the share of the extra in-flight requests that a cause must account for.
+	minCauseShare  = 0.4
+	minWaitSamples = 4
 )
 
-// added is how much longer an average request takes, in seconds. Means would not do: a few long polls decide them.
-func (v Verdict) added() float64 { return v.Share * (v.Takes - v.Usual).Seconds() }
+// addedLatency returns the extra seconds per average request. It uses medians, because a few long polls would dominate a mean.
+func (v Verdict) addedLatency() float64 { return v.Share * (v.SlowP50 - v.Usual).Seconds() }
 
 // NeedsEvidence reports whether the workers have to be watched to find the cause.
 func (v Verdict) NeedsEvidence() bool {
-	return !v.waitsForClients() && (!v.queues() || v.Now.Worker >= 2.5*v.Was.Worker)
+	return !v.isClientBound() && (!v.isQueueBound() || v.Now.Worker >= 2.5*v.Base.Worker)
 }
 
-// waitsForClients also looks at the other phases, because one long download decides the clients' mean.
-func (v Verdict) waitsForClients() bool {
-	return v.Now.Client-v.Was.Client >= mostly*v.added() && v.Now.Worker+v.Now.Queue-v.Was.Worker-v.Was.Queue < (1-mostly)*v.added()
+// isClientBound also checks the other phases, because one long download can dominate the mean client time.
+func (v Verdict) isClientBound() bool {
+	return v.Now.Client-v.Base.Client >= dominantShare*v.addedLatency() &&
+		v.Now.Worker+v.Now.Queue-v.Base.Worker-v.Base.Queue < (1-dominantShare)*v.addedLatency()
 }
 
-func (v Verdict) queues() bool { return v.Now.Queue-v.Was.Queue >= mostly*v.added() }
+func (v Verdict) isQueueBound() bool {
+	return v.Now.Queue-v.Base.Queue >= dominantShare*v.addedLatency()
+}
 
-// Diagnose names the cause of a verdict, or none. A queue is the cause only if nothing has made the workers slower.
+// Diagnose returns the cause of a slowdown, or the zero value if unknown. Queueing is blamed only if no cause is found in the workers.
 func Diagnose(v Verdict, servers []api.Evidence) api.SlowCause {
-	if v.waitsForClients() {
+	if v.isClientBound() {
 		return api.SlowCause{Kind: api.CauseClients}
 	}
 	var cause api.SlowCause
 	if v.NeedsEvidence() {
 		cause = diagnoseWorkers(v, servers)
 	}
-	if cause.Kind == "" && v.queues() {
+	if cause.Kind == "" && v.isQueueBound() {
 		cause.Kind = api.CauseQueue
 	}
 	return cause
@@ -57,35 +59,35 @@ func diagnoseWorkers(v Verdict, servers []api.Evidence) api.SlowCause {
 			starved = e
 		}
 	}
-	if v.Takes > stats.OverdueTime { // requests that hang are not served
+	if v.SlowP50 > stats.OverdueTime { // hung requests are missing from Served
 		all.Served = max(all.Served, v.Rate)
 	}
-	inWorker := v.added()
-	if v.queues() {
-		inWorker = v.Now.Worker - v.Was.Worker
+	inWorker := v.addedLatency()
+	if v.isQueueBound() {
+		inWorker = v.Now.Worker - v.Base.Worker
 	}
-	// Little's law: so many more requests are in the workers at any time. A worker may work on one, and hold the others back.
+	// Little's law gives the number of extra in-flight requests. A worker may process just one of them while the rest wait.
 	pending := max(all.Served*inWorker, 0.05)
 	active := min(pending, float64(all.Workers))
-	wantsCPU, wait := all.CPU+all.CPUWait, findDependency(servers)
+	cpuDemand, wait := all.CPU+all.CPUWait, findDependency(servers)
 	waiting := wait.Now - wait.Before
-	computes := wantsCPU >= enough*active && all.CPU > 0
-	depends := waiting >= enough*pending || waiting >= enough*active && wait.Delay >= 2*v.Usual
-	computesMore := all.CPU >= 2*v.Usual.Seconds()*all.Served // each request uses more CPU time than all of it has taken before
+	cpuBound := cpuDemand >= minCauseShare*active && all.CPU > 0
+	ioBound := waiting >= minCauseShare*pending || waiting >= minCauseShare*active && wait.Delay >= 2*v.Usual
+	cpuGrew := all.CPU >= 2*v.Usual.Seconds()*all.Served // CPU time per request is at least twice the usual latency
 	switch {
 	case all.Workers == 0:
-	case depends && (!computes || waiting >= 2*wantsCPU || wait.Delay.Seconds() >= mostly*(v.Takes-v.Usual).Seconds()):
+	case ioBound && (!cpuBound || waiting >= 2*cpuDemand || wait.Delay.Seconds() >= dominantShare*(v.SlowP50-v.Usual).Seconds()):
 		return api.SlowCause{Kind: api.CauseDependency, Address: wait.Address, Service: wait.Service, Delay: wait.Delay}
-	case !computes || wantsCPU < 2*waiting:
-	case !computesMore && starved.Node != "" && all.CPUWait >= all.CPU:
+	case !cpuBound || cpuDemand < 2*waiting:
+	case !cpuGrew && starved.Node != "" && all.CPUWait >= all.CPU:
 		return api.SlowCause{Kind: api.CauseNeighbours, Node: starved.Node}
-	case computesMore || all.CPU >= enough*active:
+	case cpuGrew || all.CPU >= minCauseShare*active:
 		return api.SlowCause{Kind: api.CauseCPU}
 	}
 	return api.SlowCause{}
 }
 
-// findDependency returns the one address at which clearly more connections wait than before, and than at any other.
+// findDependency returns the address with at least twice its usual waiting connections and twice the increase of any other address.
 func findDependency(servers []api.Evidence) api.Wait {
 	byAddress := make(map[string]api.Wait)
 	for _, e := range servers {
@@ -97,7 +99,7 @@ func findDependency(servers []api.Evidence) api.Wait {
 		}
 	}
 	waits := slices.DeleteFunc(slices.Collect(maps.Values(byAddress)),
-		func(w api.Wait) bool { return w.Seen < minSeen || w.Now < 2*w.Before })
+		func(w api.Wait) bool { return w.Seen < minWaitSamples || w.Now < 2*w.Before })
 	slices.SortFunc(waits, func(a, b api.Wait) int { return cmp.Compare(b.Now-b.Before, a.Now-a.Before) })
 	if len(waits) == 0 || len(waits) > 1 && waits[0].Now-waits[0].Before < 2*(waits[1].Now-waits[1].Before) {
 		return api.Wait{}

@@ -9,11 +9,11 @@ import (
 	"meshnode/store/spec"
 )
 
-// Parsed data of every format is a tree of object, []any, literal, and nil for what is unknown. In JavaScript a []any also stands for
-// alternatives, as of a ? b : c, so lists within lists count as one list.
+// Every format is parsed into a tree of object, []any, literal and nil (an unknown value). For JavaScript, a []any can also hold
+// alternatives, such as the branches of a ? b : c, so nested lists are treated as one flat list.
 type object = map[string]any
 
-// literal is a text or a number, with the file in which it is written.
+// literal is a string or a number, and the file that it appears in.
 type literal struct{ text, file string }
 
 // Keys whose values are secret.
@@ -22,19 +22,18 @@ const (
 	basicAuthKey = "basic_auth"
 )
 
-// Bounds of a walk (counts). Variables of JavaScript can make a tree endless.
+// Limits on a tree walk. JavaScript variables can create cycles.
 const (
 	maxDepth = 128
 	maxSteps = 1_000_000
 )
 
-// findings are what is known of a parsed file.
 type findings struct {
 	isApp   bool
 	secrets []literal // in clear text
 }
 
-// withSource turns the strings of decoded data into literals of a file. It changes the tree.
+// withSource replaces, in place, each string in decoded data with a literal attributed to file.
 func withSource(tree any, file string) any {
 	switch v := tree.(type) {
 	case string:
@@ -51,22 +50,22 @@ func withSource(tree any, file string) any {
 	return tree
 }
 
-// walker visits a tree within the bounds.
+// walker traverses a tree, up to maxDepth and maxSteps, and collects its secrets.
 type walker struct {
 	steps, depth int
-	known        map[string]bool // the keys of an app; nil until they are needed
+	appKeys      map[string]bool // valid keys of an app; built on first use
 	secrets      []literal
 }
 
-// each calls visit for a value, or for each item of a list.
-func (w *walker) each(tree any, visit func(item any)) {
-	if w.steps += cost(tree); w.steps > maxSteps || w.depth > maxDepth {
+// forEach calls visit for a value, or for each item of a list.
+func (w *walker) forEach(tree any, visit func(item any)) {
+	if w.steps += visitCost(tree); w.steps > maxSteps || w.depth > maxDepth {
 		return
 	}
 	w.depth++
 	if items, ok := tree.([]any); ok {
 		for _, item := range items {
-			w.each(item, visit)
+			w.forEach(item, visit)
 		}
 	} else if tree != nil {
 		visit(tree)
@@ -74,8 +73,7 @@ func (w *walker) each(tree any, visit func(item any)) {
 	w.depth--
 }
 
-// cost is how many steps the visit of a value counts for.
-func cost(tree any) int {
+func visitCost(tree any) int {
 	switch v := tree.(type) {
 	case object:
 		return 1 + len(v)
@@ -85,9 +83,9 @@ func cost(tree any) int {
 	return 1
 }
 
-// anyObject reports whether an object, or one in a list, passes a test.
+// anyObject reports whether tree is an object that passes test, or a list that contains one.
 func (w *walker) anyObject(tree any, test func(object) bool) (found bool) {
-	w.each(tree, func(item any) {
+	w.forEach(tree, func(item any) {
 		o, ok := item.(object)
 		found = found || ok && test(o)
 	})
@@ -97,20 +95,20 @@ func (w *walker) anyObject(tree any, test func(object) bool) (found bool) {
 func inspectData(tree any) findings {
 	var w walker
 	isApp := w.isAppFile(tree)
-	w.collect(tree, isApp)
+	w.collectSecrets(tree, isApp)
 	return findings{isApp, w.secrets}
 }
 
-// inspectScript judges a script by what it exports. Functions may build that, so in an app file every object counts.
-// A script is loadable if it has the name of an app file.
+// inspectScript classifies a script by its exports. Functions may compute the exports, so in an app file every object literal is searched.
+// loadable means that the script is named like an app file.
 func inspectScript(m module, loadable bool) findings {
 	var w walker
 	hasApps := w.anyObject(m.exports, func(o object) bool { _, ok := o["apps"]; return ok })
 	isApp := w.isAppFile(m.exports) || loadable && hasApps && w.anyObject(m.objects, hasProgram) ||
 		(hasApps || loadable && m.hasExports) && w.anyObject(m.objects, w.isApp)
-	w.collect(m.exports, isApp)
+	w.collectSecrets(m.exports, isApp)
 	if isApp || loadable {
-		w.collect(m.objects, isApp)
+		w.collectSecrets(m.objects, isApp)
 	}
 	return findings{isApp, w.secrets}
 }
@@ -123,7 +121,7 @@ func (w *walker) isAppFile(tree any) bool {
 	})
 }
 
-// isAppList judges the value of the key apps. It may be a single app, but also a section of a translation.
+// isAppList reports whether the value of an "apps" key holds apps. An object there may be one app, or just part of a translation file.
 func (w *walker) isAppList(tree any) bool {
 	if o, ok := tree.(object); ok {
 		return w.isApp(o) || hasProgram(o) && w.countKnownKeys(o) == len(o) && len(o) > 1
@@ -131,12 +129,12 @@ func (w *walker) isAppList(tree any) bool {
 	return w.anyObject(tree, hasProgram)
 }
 
-// program returns what an app runs, serves or connects to.
-func program(o object) (text string, ok bool) {
+// findProgram returns the script, folder or address that an app runs, serves or connects to. text is empty if it is not a literal.
+func findProgram(o object) (text string, ok bool) {
 	for key, value := range o {
 		if _, isObject := value.(object); !isObject && appfile.IsProgramKey(appfile.NormalizeKey(key)) {
 			l, isLiteral := value.(literal)
-			if isLiteral && namesProgram(o, appfile.NormalizeKey(key), l.text) {
+			if isLiteral && isProgramValue(o, appfile.NormalizeKey(key), l.text) {
 				return l.text, true
 			}
 			ok = ok || !isLiteral
@@ -145,8 +143,8 @@ func program(o object) (text string, ok bool) {
 	return "", ok
 }
 
-// namesProgram tells an app's root and connect from those in a site's own data: the base path of its URLs, or a translated word.
-func namesProgram(o object, key, text string) bool {
+// isProgramValue distinguishes an app's root and connect from the same keys in site data, such as a base URL path or a translated word.
+func isProgramValue(o object, key, text string) bool {
 	switch key {
 	case "connect":
 		return strings.ContainsAny(text, "0123456789")
@@ -161,44 +159,45 @@ func namesProgram(o object, key, text string) bool {
 	return true
 }
 
-func hasProgram(o object) bool { _, ok := program(o); return ok }
+func hasProgram(o object) bool { _, ok := findProgram(o); return ok }
 
-// isStaticFolder reports whether an object is an entry of PM2's key static.
+// isStaticFolder reports whether o looks like an entry of PM2's "static" list.
 func isStaticFolder(o object) bool {
 	return o[basicAuthKey] != nil || o["path"] != nil && o["port"] != nil
 }
 
-// isApp reports whether an object that stands in no list of apps is an app. A few of an app's keys are not enough:
-// { name: 'Greek', script: 'Grek' } is a site's data, and a translation may have any word as a key.
+// isApp reports whether an object outside a list of apps is an app. A few matching keys are not enough: { name: 'Greek', script: 'Grek' }
+// is site data, and a translation file may use any word as a key. Some keys are conclusive; with a merely typical key, most keys must be
+// valid app keys; otherwise all must be.
 func (w *walker) isApp(o object) bool {
-	text, ok := program(o)
+	text, ok := findProgram(o)
 	if !ok {
 		return false
 	}
-	typical := false
+	hasTypicalKey := false
 	for key, value := range o {
 		l, isLiteral := value.(literal)
 		_, isObject := value.(object)
 		switch key = appfile.NormalizeKey(key); {
-		case key == "exec_mode", key == secretEnvKey && !isLiteral, key == basicAuthKey && (!isLiteral || login.MatchString(l.text)),
+		case key == "exec_mode", key == secretEnvKey && !isLiteral, key == basicAuthKey && (!isLiteral || userPassword.MatchString(l.text)),
 			key == "env" && isObject && text != "" && o["script"] != nil:
 			return true
 		case key == "env" || strings.HasPrefix(key, "env_"):
-			typical = typical || text != "" && !isLiteral
+			hasTypicalKey = hasTypicalKey || text != "" && !isLiteral
 		default:
-			typical = typical || slices.Contains([]string{"instances", "interpreter", "hosts", "locations", "spa"}, key) ||
+			hasTypicalKey = hasTypicalKey || slices.Contains([]string{"instances", "interpreter", "hosts", "locations", "spa"}, key) ||
 				key == basicAuthKey && !strings.Contains(l.text, " ") // the name of a file
 		}
 	}
 	known := w.countKnownKeys(o)
-	if typical {
+	if hasTypicalKey {
 		return 2*known > len(o)
 	}
 	return known == len(o) && strings.ContainsAny(text, "./") && len(o) > 2 // a name and a script alone reveal nothing
 }
 
-// login is user:password, and no sentence with a colon.
-var login = regexp.MustCompile(`^[^\s:]+:\S`)
+// userPassword matches user:password, but not a sentence with a colon.
+var userPassword = regexp.MustCompile(`^[^\s:]+:\S`)
 
 func (w *walker) countKnownKeys(o object) (count int) {
 	for key := range o {
@@ -210,43 +209,43 @@ func (w *walker) countKnownKeys(o object) (count int) {
 }
 
 func (w *walker) isKnownKey(key string) bool {
-	if w.known == nil {
-		w.known = make(map[string]bool)
+	if w.appKeys == nil {
+		w.appKeys = make(map[string]bool)
 		for _, option := range appfile.Options() {
 			for name := range strings.FieldsSeq(option.Keys) {
 				group, _, _ := strings.Cut(name, ".")
-				w.known[group] = true
+				w.appKeys[group] = true
 			}
 		}
 	}
-	return w.known[key]
+	return w.appKeys[key]
 }
 
-// urlWithReference is an address whose password comes from the shell.
+// urlWithReference matches a URL whose password is a ${NAME} reference to a shell variable.
 var urlWithReference = regexp.MustCompile(`^[\w+]+://[^:/@]*:\$\{\w+\}@[^?]*$`)
 
 // passwordFlag finds the password among the arguments of pm2 serve.
 var passwordFlag = regexp.MustCompile(`-basic-auth-password[= ]+["']?([^\s"']+)`)
 
-// collect gathers the secrets of a whole tree, whichever apps and environments are in use. Other files have a key basic_auth
-// too, as OpenAPI does, so passwords count in app files alone.
-func (w *walker) collect(tree any, inAppFile bool) {
+// collectSecrets gathers all secrets in tree, regardless of which apps and environments are in use. Other formats, such as OpenAPI, also
+// have a basic_auth key, so passwords are collected only from app files.
+func (w *walker) collectSecrets(tree any, inAppFile bool) {
 	w.anyObject(tree, func(o object) bool {
 		for key, value := range o {
 			switch name := appfile.NormalizeKey(key); {
 			case name == secretEnvKey:
-				w.anyObject(value, func(variables object) bool { w.eachLiteral(variables, w.add); return false })
-			case !inAppFile && name == "properties": // a schema describes keys
+				w.anyObject(value, func(variables object) bool { w.eachLiteral(variables, w.addSecret); return false })
+			case !inAppFile && name == "properties": // a JSON schema only describes keys
 			case !inAppFile:
-				w.collect(value, false)
+				w.collectSecrets(value, false)
 			case name == basicAuthKey:
 				w.collectPasswords(value)
 			case strings.EqualFold(key, spec.BasicAuthPassword), name == "basic_auth_password":
-				w.eachLiteral(value, w.add)
+				w.eachLiteral(value, w.addSecret)
 			case name == "args", appfile.IsProgramKey(name):
 				w.collectArguments(value)
 			default:
-				w.collect(value, true)
+				w.collectSecrets(value, true)
 			}
 		}
 		return false
@@ -256,11 +255,11 @@ func (w *walker) collect(tree any, inAppFile bool) {
 // collectPasswords reads the value of basic_auth: an object of users, lines of user:password, or the name of a file.
 func (w *walker) collectPasswords(value any) {
 	addPassword := func(password literal) {
-		if !spec.Hashed(strings.ReplaceAll(password.text, "$$", "$")) {
-			w.add(password)
+		if !spec.IsHashed(strings.ReplaceAll(password.text, "$$", "$")) {
+			w.addSecret(password)
 		}
 	}
-	w.each(value, func(item any) {
+	w.forEach(value, func(item any) {
 		switch v := item.(type) {
 		case literal:
 			if user, password, ok := strings.Cut(v.text, ":"); ok && !strings.Contains(user, "/") {
@@ -269,7 +268,7 @@ func (w *walker) collectPasswords(value any) {
 		case object:
 			_, hasPassword := v["password"]
 			for user, password := range v {
-				if user != "username" || !hasPassword { // the form of PM2's key static
+				if user != "username" || !hasPassword { // PM2's "static" entries use { username, password }
 					w.eachLiteral(password, addPassword)
 				}
 			}
@@ -281,16 +280,16 @@ func (w *walker) collectArguments(value any) {
 	var previous string
 	w.eachLiteral(value, func(word literal) {
 		if match := passwordFlag.FindStringSubmatch(word.text); match != nil {
-			w.add(literal{match[1], word.file})
+			w.addSecret(literal{match[1], word.file})
 		} else if strings.HasSuffix(previous, "-basic-auth-password") && !strings.HasPrefix(word.text, "-") {
-			w.add(word)
+			w.addSecret(word)
 		}
 		previous = word.text
 	})
 }
 
 func (w *walker) eachLiteral(tree any, visit func(literal)) {
-	w.each(tree, func(item any) {
+	w.forEach(tree, func(item any) {
 		switch v := item.(type) {
 		case literal:
 			visit(v)
@@ -302,7 +301,7 @@ func (w *walker) eachLiteral(tree any, visit func(literal)) {
 	})
 }
 
-func (w *walker) add(secret literal) {
+func (w *walker) addSecret(secret literal) {
 	if secret.text != "" && secret.text != spec.Masked && !spec.IsPlaceholder(secret.text) &&
 		!urlWithReference.MatchString(secret.text) &&
 		!strings.HasPrefix(secret.text, spec.SealedPrefix) {

@@ -13,11 +13,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// Sizes up to which a file is parsed (bytes).
 const (
-	// MaxBytes is the size of the largest app file.
+	// MaxBytes is the maximum size of an app file. Larger files are not parsed.
 	MaxBytes = 1 << 20
-	// maxPlainBytes holds for names that no app file is loaded from, so that bundles and media cost no time.
+	// maxPlainBytes is the limit for files not named like app files, to avoid parsing script bundles and media.
 	maxPlainBytes = 64 << 10
 )
 
@@ -26,43 +25,43 @@ var privateKey = regexp.MustCompile(`-----BEGIN ([A-Z0-9]+ )*PRIVATE KEY( BLOCK)
 // ReadFunc returns the text of a file that an app file imports.
 type ReadFunc func(path string) ([]byte, error)
 
-// SizeLimit returns the size up to which a file of this name can count as an app file (bytes).
+// SizeLimit returns the maximum size in bytes at which a file with this name can be recognized as an app file.
 func SizeLimit(name string) int64 {
-	if Named(name) == Plain {
+	if ClassifyName(name) == Plain {
 		return maxPlainBytes
 	}
 	return MaxBytes
 }
 
-// IsPrivate reports whether the content of a file keeps it from being served: it is an app file, a password file or a private key.
+// IsPrivate reports whether a file must not be served because its content is an app file, a password file or a private key.
 func IsPrivate(name string, text []byte) bool {
-	text = plaintext.Of(text)
-	if Named(name) != Plain && bytes.Contains(text, []byte("PRIVATE KEY")) && privateKey.Match(text) {
+	text = plaintext.ToUTF8(text)
+	if ClassifyName(name) != Plain && bytes.Contains(text, []byte("PRIVATE KEY")) && privateKey.Match(text) {
 		return true
 	}
 	if isPasswordFile, _ := readPasswordFile(name, text); isPasswordFile {
 		return true
 	}
-	found := inspect(name, text, nil)
+	found := inspectFile(name, text, nil)
 	return found.isApp || len(found.secrets) > 0
 }
 
-// PlainSecretFiles returns the files in which the secret variables and passwords of a file stand in clear text: the file at
-// path itself, and those that it imports them from. It is empty for a file that only names its secrets, or has hashes.
+// PlainSecretFiles returns the files that hold the secret variables and passwords of the file at path in clear text: that file itself, or
+// files that it imports. The result is empty if the file only names its secrets or has only hashes.
 func PlainSecretFiles(path string, text []byte, read ReadFunc) []string {
-	text = plaintext.Of(text)
+	text = plaintext.ToUTF8(text)
 	if _, plain := readPasswordFile(path, text); plain {
 		return []string{path}
 	}
 	var files []string
-	for _, secret := range inspect(path, text, read).secrets {
+	for _, secret := range inspectFile(path, text, read).secrets {
 		files = append(files, secret.file)
 	}
 	slices.Sort(files)
 	return slices.Compact(files)
 }
 
-// readPasswordFile reports whether a text has the lines that htpasswd writes, and whether a password in it is not hashed.
+// readPasswordFile reports whether text is in htpasswd format, and whether it contains an unhashed password.
 func readPasswordFile(name string, text []byte) (isPasswordFile, plain bool) {
 	isPasswordFile = isPasswordFileName(name)
 	for line := range bytes.Lines(text) {
@@ -75,46 +74,46 @@ func readPasswordFile(name string, text []byte) (isPasswordFile, plain bool) {
 		}
 		password, _, _ := bytes.Cut(rest, []byte(":"))
 		marked := bytes.HasPrefix(password, []byte("{PLAIN}"))
-		hashed := bytes.HasPrefix(password, []byte("{SSHA}")) || spec.Hashed(string(password))
+		hashed := bytes.HasPrefix(password, []byte("{SSHA}")) || spec.IsHashed(string(password))
 		isPasswordFile, plain = isPasswordFile || marked || hashed, plain || !hashed
 	}
 	return isPasswordFile, isPasswordFile && plain
 }
 
-// inspect parses a file. Its ending only says which parser is tried first: a link or a copy may have any name.
-func inspect(name string, text []byte, read ReadFunc) findings {
-	ext := ending(name)
+// inspectFile searches a file for apps and secrets. The extension only picks the first parser to try: a link or copy may have any name.
+func inspectFile(name string, text []byte, read ReadFunc) findings {
+	ext := fileExt(name)
 	loadable := IsConfigScript(name)
-	if int64(len(text)) > SizeLimit(name) || !loadable && (script(ext) && isMinified(text) || !hasAppKey(text)) {
+	if int64(len(text)) > SizeLimit(name) || !loadable && (isScriptExt(ext) && isMinified(text) || !hasAppKey(text)) {
 		return findings{}
 	}
-	if !script(ext) {
-		tree, err := decode(ext, text)
+	if !isScriptExt(ext) {
+		tree, err := decodeData(ext, text)
 		if found := inspectData(withSource(tree, name)); found.isApp || len(found.secrets) > 0 || errors.Is(err, appfile.ErrTooLarge) {
 			return found
 		}
-		if err != nil && (data(ext) || data(ending(strings.TrimSuffix(name, path.Ext(name))))) { // also a.yaml.sample
-			return inspectBroken(name, text)
+		if err != nil && (isDataExt(ext) || isDataExt(fileExt(strings.TrimSuffix(name, path.Ext(name))))) { // also a.yaml.sample
+			return inspectMalformed(name, text)
 		}
 	}
-	if data(ext) || !bytes.Contains(text, []byte("export")) || isDocument(ext) {
+	if isDataExt(ext) || !bytes.Contains(text, []byte("export")) || isDocument(ext) {
 		return findings{}
 	}
 	return inspectScript(readScript(name, text, &importer{read: read}), loadable)
 }
 
-// isMinified reports whether a script was written by a bundler: its lines are far longer than those of a person.
+// isMinified reports whether a script looks like bundler output, judging by its average line length.
 func isMinified(text []byte) bool {
-	const lineBytes = 2 << 10
-	return len(text) > lineBytes*(1+bytes.Count(text, []byte("\n")))
+	const maxAvgLineBytes = 2 << 10
+	return len(text) > maxAvgLineBytes*(1+bytes.Count(text, []byte("\n")))
 }
 
-// isDocument reports whether files of an ending are prose, whose examples of app files are not code.
+// isDocument reports whether ext denotes documentation, where an app file is only an example.
 func isDocument(ext string) bool {
 	return slices.Contains([]string{".md", ".mdx", ".markdown", ".rst", ".adoc", ".html", ".htm"}, ext)
 }
 
-func decode(ext string, text []byte) (any, error) {
+func decodeData(ext string, text []byte) (any, error) {
 	if ext == ".yaml" || ext == ".yml" {
 		return appfile.DecodeYAML(text)
 	}
@@ -125,7 +124,7 @@ func decode(ext string, text []byte) (any, error) {
 	return appfile.DecodeYAML(text)
 }
 
-// hasAppKey reports whether a key of an app stands before some colon. It spares most files the parsers.
+// hasAppKey reports whether any colon in text follows an app key. This cheap check avoids parsing most files, including binary ones.
 func hasAppKey(text []byte) bool {
 	if bytes.IndexByte(text[:min(len(text), 512)], 0) >= 0 {
 		return false
@@ -142,7 +141,6 @@ func hasAppKey(text []byte) bool {
 	}
 }
 
-// lastWord returns the word at the end of a text, without the quotes and spaces behind it.
 func lastWord(text []byte) []byte {
 	end := len(text)
 	for end > 0 && (text[end-1] <= ' ' || text[end-1] == '"' || text[end-1] == '\'') {
@@ -156,6 +154,7 @@ func lastWord(text []byte) []byte {
 }
 
 func isAppKey(word []byte) bool {
+	// Reject most words by length and lower-cased first letter before normalizing.
 	if len(word) < len("cmd") || len(word) > len("pm_exec_path") || strings.IndexByte("aceprs", word[0]|0x20) < 0 {
 		return false
 	}
@@ -163,11 +162,11 @@ func isAppKey(word []byte) bool {
 	return key == "apps" || key == "static" || key == secretEnvKey || appfile.IsProgramKey(key)
 }
 
-// keyPattern finds the keys of JSON and YAML that no parser accepts.
+// keyPattern matches keys in malformed JSON or YAML.
 var keyPattern = regexp.MustCompile(`(?m)(?:^|[{,])[\s-]*["']?([\w-]+)["']?\s*:`)
 
-// inspectBroken judges by its keys alone a file that no parser accepts, so that a typing error does not publish its secrets.
-func inspectBroken(name string, text []byte) (found findings) {
+// inspectMalformed classifies an unparsable file by its keys alone, so that a typo does not expose its secrets.
+func inspectMalformed(name string, text []byte) (found findings) {
 	has, hasProgram := make(map[string]bool), false
 	for _, match := range keyPattern.FindAllSubmatch(text, -1) {
 		key := appfile.NormalizeKey(string(match[1]))

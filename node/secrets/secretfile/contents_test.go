@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// fileKind is what is done with a file.
+// fileKind says whether a file may be served to clients and uploaded in a deploy.
 type fileKind string
 
 const (
@@ -172,7 +172,7 @@ func TestImportedSecrets(t *testing.T) {
 	}
 }
 
-// FuzzInspect checks that no file crashes or hangs a node that is asked for it.
+// FuzzInspect checks that no file content can crash or hang the node that inspects it.
 func FuzzInspect(f *testing.F) {
 	for _, s := range append(dataWithSecrets(), scriptsWithSecrets()...) {
 		f.Add(s.text)
@@ -187,7 +187,7 @@ func FuzzInspect(f *testing.F) {
 	})
 }
 
-// BenchmarkIsPrivate measures what a site pays once for each version of a file.
+// BenchmarkIsPrivate measures the check that a site runs once for each version of a file.
 func BenchmarkIsPrivate(b *testing.B) {
 	for _, s := range []sample{
 		{"main.js", strings.Repeat("function a(b){return b?{color:'red',size:3}:null}", 10_000)},

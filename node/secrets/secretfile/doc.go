@@ -1,13 +1,13 @@
-// Package secretfile tells which files of a project are private: app files, password files, private keys, and what programs read their
-// environment from. Sites do not serve them, and deploy leaves out those with plain values of secret variables or passwords.
+// Package secretfile detects the private files of a project: app files (such as ecosystem.config.js), password files, private keys and .env
+// files. Sites do not serve them, and deploy omits the ones that hold secret variables or passwords in clear text.
 //
-// A name decides where it is sure. Other files are parsed, JSON and YAML by the parsers of package appfile, so that a site's own data and
-// public certificates are served. JavaScript is never run here: a reader follows its literals, variables and imports.
+// Some file names are conclusive. Other files are parsed, JSON and YAML by package appfile, so that a site's own data and public
+// certificates are still served. JavaScript is never executed here: its literals, variables and imports are analyzed statically.
 //
-// Concurrency: all functions are pure, but for the ReadFunc that they are given.
+// Concurrency: all functions are pure, apart from calling the ReadFunc that they are given.
 //
-// Errors: there are none; what is not recognized counts as no secret.
+// Errors: there are none; unrecognized content is treated as not secret.
 //
-// Read names.go, contents.go (the questions, and which parser reads a file), apps.go (what an app and a secret are in parsed data),
-// evaluated.go (values that Node.js computed), then tokens.go, script.go and expressions.go (JavaScript).
+// Read names.go, contents.go (entry points and choice of parser), apps.go (finding apps and secrets in parsed data), evaluated.go (values
+// that Node.js computed), then tokens.go, script.go and expressions.go (JavaScript).
 package secretfile

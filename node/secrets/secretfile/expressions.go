@@ -9,38 +9,39 @@ import (
 	"meshnode/node/appfile"
 )
 
-// readExpression returns the values that an expression may have, as far as the script spells them out.
+// readExpression returns the possible values of a JavaScript expression, or nil if they cannot be determined statically.
 func (r *scriptReader) readExpression() any {
 	r.depth++
 	defer func() { r.depth-- }()
 	if r.depth >= maxDepth {
 		return nil
 	}
-	// The app needs a module that it shares with its app file. Node.js tells if the default of a variable there is in use.
-	ignoresDefault := r.importer.depth > 0 && r.at("process")
-	value := r.readSum()
+	// Ignore the fallback in process.env.X || 'default' in an imported module, which the app itself may need. Evaluation by Node.js shows
+	// whether the fallback is used (see EvaluatedSecretFiles).
+	ignoresDefault := r.importer.depth > 0 && r.nextIs("process")
+	value := r.readConcat()
 	for {
 		switch {
-		case ignoresDefault && r.take("||", "??"):
-			r.readSum()
-		case r.take("||", "??"):
-			value = either(value, r.readSum())
-		case r.take("&&"):
-			value = r.readSum()
-		case r.take("===", "!==", "==", "!=", "<", ">", "<=", ">=", "-", "*", "/", "%", "|", "&", "in", "instanceof"):
-			r.readSum()
+		case ignoresDefault && r.consumeIf("||", "??"):
+			r.readConcat()
+		case r.consumeIf("||", "??"):
+			value = eitherOf(value, r.readConcat())
+		case r.consumeIf("&&"):
+			value = r.readConcat()
+		case r.consumeIf("===", "!==", "==", "!=", "<", ">", "<=", ">=", "-", "*", "/", "%", "|", "&", "in", "instanceof"):
+			r.readConcat()
 			value = nil
-		case r.take("?"):
+		case r.consumeIf("?"):
 			value = r.readExpression()
-			r.take(":")
-			return either(value, r.readExpression())
+			r.consumeIf(":")
+			return eitherOf(value, r.readExpression())
 		default:
 			return value
 		}
 	}
 }
 
-func either(a, b any) any {
+func eitherOf(a, b any) any {
 	switch {
 	case a == nil:
 		return b
@@ -50,23 +51,23 @@ func either(a, b any) any {
 	return []any{a, b}
 }
 
-// readSum joins strings. The fixed parts around an unknown value are no secret, as in 'redis://:' + process.env.PASSWORD.
-func (r *scriptReader) readSum() any {
+// readConcat reads operands joined by +. Literal parts around an unknown value are not secret, as in 'redis://:' + process.env.PASSWORD.
+func (r *scriptReader) readConcat() any {
 	var joined literal
 	var variables any
 	for count, known := 0, true; ; count++ {
-		fixed := r.peek(0).kind == literalToken || r.at("__dirname")
+		fixed := r.peek(0).kind == literalToken || r.nextIs("__dirname")
 		value := r.readOperand()
-		more := r.take("+")
+		more := r.consumeIf("+")
 		if count == 0 && !more {
 			return value
 		}
 		part, isLiteral := value.(literal)
 		if known = known && isLiteral && part.file == r.file; known {
-			joined = literal{clip(clip(joined.text) + clip(part.text)), r.file}
+			joined = literal{truncateText(truncateText(joined.text) + truncateText(part.text)), r.file}
 		}
 		if !fixed {
-			variables = either(variables, value)
+			variables = eitherOf(variables, value)
 		}
 		switch {
 		case !more && known:
@@ -77,12 +78,12 @@ func (r *scriptReader) readSum() any {
 	}
 }
 
-// clip bounds the memory of joined strings. Their beginning tells a password from a hash.
-func clip(text string) string { return text[:min(len(text), 256)] }
+// truncateText limits the memory used by concatenation. A prefix is enough to distinguish a password from a hash.
+func truncateText(text string) string { return text[:min(len(text), 256)] }
 
-// readOperand reads a value with the keys, calls and the assignment that follow it.
+// readOperand reads a value and any member accesses, calls or assignment that follow it.
 func (r *scriptReader) readOperand() any {
-	for r.at("await", "new", "async", "return", "typeof", "!") {
+	for r.nextIs("await", "new", "async", "return", "typeof", "!") {
 		r.next()
 	}
 	var owner any = r.variables
@@ -90,25 +91,25 @@ func (r *scriptReader) readOperand() any {
 	value := r.readPrimary()
 	for {
 		switch {
-		case r.at(".", "?.") && r.peek(1).kind == nameToken:
+		case r.nextIs(".", "?.") && r.peek(1).kind == nameToken:
 			r.next()
 			owner, name = value, r.next().text
-			value = r.member(owner, literal{text: name})
-		case r.take("?."):
-		case r.at("["):
+			value = r.evalMember(owner, literal{text: name})
+		case r.consumeIf("?."):
+		case r.nextIs("["):
 			key := r.readGroup()
 			l, _ := key.(literal)
-			owner, name, value = value, l.text, r.member(value, key)
-		case r.at("("):
-			value = r.call(value, name, r.readItems())
-		case r.take("=>"): // a function stands for its result
-			if !r.at("{") {
+			owner, name, value = value, l.text, r.evalMember(value, key)
+		case r.nextIs("("):
+			value = r.evalCall(value, name, r.readItems())
+		case r.consumeIf("=>"): // treat an arrow function as its result
+			if !r.nextIs("{") {
 				return r.readExpression()
 			}
 			r.readBlock()
 			return nil
-		case r.take("="):
-			return r.assign(owner, name, r.readExpression())
+		case r.consumeIf("="):
+			return r.evalAssign(owner, name, r.readExpression())
 		default:
 			return value
 		}
@@ -121,11 +122,11 @@ func (r *scriptReader) readPrimary() any {
 		return literal{r.next().text, r.file}
 	case t.kind == nameToken:
 		return r.variables[r.next().text]
-	case r.at("("):
+	case r.nextIs("("):
 		return r.readGroup()
-	case r.at("["):
+	case r.nextIs("["):
 		return r.readItems()
-	case r.at("{"):
+	case r.nextIs("{"):
 		return r.readObject()
 	}
 	return nil
@@ -142,11 +143,11 @@ func (r *scriptReader) readGroup() any {
 // readItems reads a list or the arguments of a call, with its brackets.
 func (r *scriptReader) readItems() []any {
 	items := []any{}
-	for r.next(); !r.atClose(); r.take(",") {
+	for r.next(); !r.atClose(); r.consumeIf(",") {
 		before := len(r.tokens)
-		r.take("...")
+		r.consumeIf("...")
 		items = append(items, r.readExpression())
-		if r.skipItem(); len(r.tokens) == before && !r.at(",") { // nested too deeply
+		if r.skipItem(); len(r.tokens) == before && !r.nextIs(",") { // nested too deeply
 			r.next()
 		}
 	}
@@ -156,8 +157,8 @@ func (r *scriptReader) readItems() []any {
 
 func (r *scriptReader) readObject() object {
 	o := object{}
-	for r.next(); !r.atClose(); r.take(",") {
-		if r.take("...") {
+	for r.next(); !r.atClose(); r.consumeIf(",") {
+		if r.consumeIf("...") {
 			r.walker.anyObject(r.readExpression(), func(spread object) bool {
 				maps.Copy(o, spread)
 				return false
@@ -175,8 +176,8 @@ func (r *scriptReader) readObject() object {
 func (r *scriptReader) readProperty(o object) {
 	var key string
 	switch {
-	case r.at("["):
-		key = "[" + strconv.Itoa(len(o)) + "]" // for a key that is unknown
+	case r.nextIs("["):
+		key = "[" + strconv.Itoa(len(o)) + "]" // placeholder for an unknown computed key
 		if computed, ok := r.readGroup().(literal); ok {
 			key = computed.text
 		}
@@ -186,35 +187,35 @@ func (r *scriptReader) readProperty(o object) {
 	default:
 		key = r.next().text
 	}
-	if r.take(":") {
-		o[key] = either(o[key], r.readExpression())
+	if r.consumeIf(":") {
+		o[key] = eitherOf(o[key], r.readExpression())
 	} else {
 		o[key] = r.variables[key]
 	}
 }
 
-// member returns owner[key]. An unknown key may be any of an object's, and a method of a string gives that string.
-func (r *scriptReader) member(owner, key any) (value any) {
+// evalMember returns owner[key]. An unknown key yields all of the object's values, and a method of a string yields the string itself.
+func (r *scriptReader) evalMember(owner, key any) (value any) {
 	name, known := key.(literal)
 	if _, isList := owner.([]any); isList {
 		if _, err := strconv.Atoi(name.text); err == nil || slices.Contains([]string{"filter", "concat", "join"}, name.text) {
 			return owner
 		}
 	}
-	r.walker.each(owner, func(item any) {
+	r.walker.forEach(owner, func(item any) {
 		switch o, isObject := item.(object); {
 		case !isObject:
-			value = either(value, item)
+			value = eitherOf(value, item)
 		case known:
-			value = either(value, o[name.text])
+			value = eitherOf(value, o[name.text])
 		default:
-			value = either(value, slices.Collect(maps.Values(o)))
+			value = eitherOf(value, slices.Collect(maps.Values(o)))
 		}
 	})
 	return value
 }
 
-func (r *scriptReader) assign(owner any, name string, value any) any {
+func (r *scriptReader) evalAssign(owner any, name string, value any) any {
 	r.walker.anyObject(owner, func(o object) bool {
 		o[name] = value
 		return false
@@ -225,21 +226,21 @@ func (r *scriptReader) assign(owner any, name string, value any) any {
 	return value
 }
 
-// call returns the result of a call. The arguments of most functions name a value and are none, as in readSecret('DB').
-func (r *scriptReader) call(function any, name string, args []any) any {
-	first, named := literal{}, false
+// evalCall approximates the result of a call. Most arguments are dropped because they only name a value, as in readSecret('DB').
+func (r *scriptReader) evalCall(function any, name string, args []any) any {
+	first, isLiteral := literal{}, false
 	if len(args) > 0 {
-		first, named = args[0].(literal)
+		first, isLiteral = args[0].(literal)
 	}
 	switch {
-	case named && (name == "require" || name == "import"):
-		return r.importer.load(r.file, first.text)
-	case named && name == "readFileSync":
+	case isLiteral && (name == "require" || name == "import"):
+		return r.importer.loadModule(r.file, first.text)
+	case isLiteral && name == "readFileSync":
 		return r.importer.loadText(r.file, first.text)
-	case named && first.text == "." && (name == "join" || name == "resolve"):
+	case isLiteral && first.text == "." && (name == "join" || name == "resolve"):
 		return joinPath(args)
 	case slices.Contains([]string{"assign", "freeze", "concat", "parse", "stringify", "String", "defineConfig"}, name):
-		return either(function, args)
+		return eitherOf(function, args)
 	}
 	return function
 }
@@ -252,7 +253,7 @@ func joinPath(args []any) any {
 		if !ok {
 			return nil
 		}
-		joined = literal{clip(path.Join(joined.text, clip(part.text))), part.file}
+		joined = literal{truncateText(path.Join(joined.text, truncateText(part.text))), part.file}
 	}
 	return literal{"./" + joined.text, joined.file}
 }

@@ -12,12 +12,12 @@ import (
 
 var (
 	clusterKey = regexp.MustCompile(`m[kt]1-[A-Za-z0-9_-]{48}`)
-	// registryToken is a credential in .npmrc or .yarnrc.yml, unless a variable fills it in.
+	// registryToken matches a credential in .npmrc or .yarnrc.yml, unless it is a variable reference.
 	registryToken = regexp.MustCompile(
 		`(?m)^[^#;\n]*\b(_authToken|_auth|_password|npmAuthToken|npmAuthIdent)"?[ \t]*[=:][ \t]*["']?[^$"'\s]`)
 )
 
-// HasClusterKey reports whether a text holds a cluster key, a join token or an operator's certificate. Checksums tell them from examples.
+// HasClusterKey reports whether text contains a cluster key, a join token or an operator's certificate. Checksums rule out examples.
 func HasClusterKey(text []byte) bool {
 	if bytes.Contains(text, []byte("PRIVATE KEY-----")) {
 		if _, err := mux.ParsePass(text); err == nil {
@@ -28,9 +28,9 @@ func HasClusterKey(text []byte) bool {
 		return false
 	}
 	return slices.ContainsFunc(clusterKey.FindAll(text, -1), func(word []byte) bool {
-		_, noKey := mux.ParseKey(string(word))
-		_, noToken := admit.ParseToken(string(word))
-		return noKey == nil || noToken == nil
+		_, keyErr := mux.ParseKey(string(word))
+		_, tokenErr := admit.ParseToken(string(word))
+		return keyErr == nil || tokenErr == nil
 	})
 }
 

@@ -6,62 +6,66 @@ import (
 	"strings"
 )
 
-// Mark is what the name of a file says.
-type Mark uint8
+// NameClass describes how sensitive a file is, judging by its name alone.
+type NameClass uint8
 
-// The marks.
+// Name classes, from least to most sensitive.
 const (
-	Plain   Mark = iota // Plain says nothing: the file may still be a renamed app file.
-	Suspect             // Suspect is the name of a data file, a key or a configuration.
+	Plain   NameClass = iota // Plain is an ordinary name, though the file may still be a renamed app file.
+	Suspect                  // Suspect is the name of a data, key or configuration file; the content decides.
 	Secret
 )
 
-// Named tells what the name of a file says. A path counts by its last element.
-func Named(name string) Mark {
-	base := original(strings.ToLower(path.Base(name)))
+// ClassifyName classifies a file by the last element of its path. A Secret file is private whatever it contains.
+func ClassifyName(name string) NameClass {
+	base := trimBackupSuffixes(strings.ToLower(path.Base(name)))
 	ext := path.Ext(base)
-	first, _, _ := strings.Cut(base, ".")
+	stem, _, _ := strings.Cut(base, ".")
 	switch {
 	case isPasswordFileName(name):
 		return Secret
-	case ext == ".env", strings.HasPrefix(base, "cluster.key"), slices.Contains([]string{".p12", ".pfx", ".jks", ".keystore", ".ppk", ".kdbx"}, ext),
-		strings.HasPrefix(base, "id_") && slices.Contains([]string{"id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "id_ecdsa_sk", "id_ed25519_sk"}, base):
+	case ext == ".env", strings.HasPrefix(base, "cluster.key"),
+		slices.Contains([]string{".p12", ".pfx", ".jks", ".keystore", ".ppk", ".kdbx"}, ext),
+		strings.HasPrefix(base, "id_") &&
+			slices.Contains([]string{"id_rsa", "id_dsa", "id_ecdsa", "id_ed25519", "id_ecdsa_sk", "id_ed25519_sk"}, base):
 		return Secret
-	case data(ext) && slices.Contains([]string{"ecosystem", "pm2", "meshnode"}, first), script(ext) && strings.HasSuffix(base, ".config"+ext) && strings.HasPrefix(base, "ecosystem"):
+	case isDataExt(ext) && slices.Contains([]string{"ecosystem", "pm2", "meshnode"}, stem),
+		isScriptExt(ext) && strings.HasSuffix(base, ".config"+ext) && strings.HasPrefix(base, "ecosystem"):
 		return Secret
-	case data(ext), slices.Contains([]string{".pem", ".key", ".crt", ".cer", ".p8"}, ext), script(ext) && (strings.HasSuffix(base, ".config"+ext) || first == "ecosystem"):
+	case isDataExt(ext), slices.Contains([]string{".pem", ".key", ".crt", ".cer", ".p8"}, ext),
+		isScriptExt(ext) && (strings.HasSuffix(base, ".config"+ext) || stem == "ecosystem"):
 		return Suspect
 	}
 	return Plain
 }
 
 // IsConfigScript reports whether a JavaScript file has a name under which it may be loaded as an app file.
-func IsConfigScript(name string) bool { return script(ending(name)) && Named(name) != Plain }
+func IsConfigScript(name string) bool {
+	return isScriptExt(fileExt(name)) && ClassifyName(name) != Plain
+}
 
-// isPasswordFileName reports whether a file has one of the usual names of what htpasswd writes.
 func isPasswordFileName(name string) bool {
-	base := original(strings.ToLower(path.Base(name)))
+	base := trimBackupSuffixes(strings.ToLower(path.Base(name)))
 	return base == "htpasswd" || path.Ext(base) == ".htpasswd"
 }
 
-// ending returns the ending of a file in lower case, without what marks a backup.
-func ending(name string) string { return path.Ext(original(strings.ToLower(path.Base(name)))) }
+func fileExt(name string) string {
+	return path.Ext(trimBackupSuffixes(strings.ToLower(path.Base(name))))
+}
 
-// data reports whether files of an ending hold data that a program reads.
-func data(ext string) bool {
+func isDataExt(ext string) bool {
 	return slices.Contains([]string{".json", ".json5", ".jsonc", ".yaml", ".yml"}, ext)
 }
 
-func script(ext string) bool { return ext == ".js" || ext == ".cjs" || ext == ".mjs" }
+func isScriptExt(ext string) bool { return ext == ".js" || ext == ".cjs" || ext == ".mjs" }
 
-// original is the name of the file that a name says it is a copy of, as editors and people leave them.
-func original(name string) string {
+func trimBackupSuffixes(name string) string {
 	for {
-		was := name
-		for _, end := range []string{"~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".tmp"} {
-			name = strings.TrimSuffix(name, end)
+		prev := name
+		for _, suffix := range []string{"~", ".bak", ".backup", ".old", ".orig", ".save", ".swp", ".tmp"} {
+			name = strings.TrimSuffix(name, suffix)
 		}
-		if name == was {
+		if name == prev {
 			return name
 		}
 	}

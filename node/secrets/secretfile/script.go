@@ -9,26 +9,26 @@ import (
 	"meshnode/node/text/plaintext"
 )
 
-// maxImports is how many files are read for one script (count).
+// maxImports limits the number of files read for one script.
 const maxImports = 64
 
-// module is what can be known of a script without running it.
+// module is the result of analyzing a JavaScript file without running it.
 type module struct {
 	exports    any
-	hasExports bool  // also where their value is unknown
-	objects    []any // every object that is written in it
+	hasExports bool  // true even if the exported value is unknown
+	objects    []any // every object literal in the file
 }
 
 // importer reads the files that a script imports from its project.
 type importer struct {
-	read    ReadFunc // nil = imports are unknown
-	exports map[string]any
-	texts   int // calls of loadText
-	depth   int // of the imported script that is being read; 0 = none is
+	read      ReadFunc // if nil, imports are not followed
+	exports   map[string]any
+	textLoads int // number of loadText calls
+	depth     int // import nesting; 0 in the top-level script
 }
 
-// load returns what a file exports, which the script at from names as require does.
-func (i *importer) load(from, name string) any {
+// loadModule returns the result of require(name) in the script at from. Only relative names are resolved.
+func (i *importer) loadModule(from, name string) any {
 	if i.read == nil || !strings.HasPrefix(name, ".") {
 		return nil
 	}
@@ -39,14 +39,14 @@ func (i *importer) load(from, name string) any {
 	if i.exports == nil {
 		i.exports = make(map[string]any)
 	}
-	i.exports[base] = nil // files may import each other
+	i.exports[base] = nil // breaks import cycles
 	for _, file := range []string{base, base + ".js", base + ".json", base + "/index.js", base + "/index.json"} {
 		text, err := i.read(file)
 		if err != nil {
 			continue
 		}
-		if text = plaintext.Of(text); data(ending(file)) {
-			tree, _ := decode(ending(file), text) // what is broken exports nothing
+		if text = plaintext.ToUTF8(text); isDataExt(fileExt(file)) {
+			tree, _ := decodeData(fileExt(file), text) // a malformed file exports nothing
 			i.exports[base] = withSource(tree, file)
 		} else {
 			i.depth++
@@ -58,9 +58,9 @@ func (i *importer) load(from, name string) any {
 	return i.exports[base]
 }
 
-// loadText returns the text of a file that the script at from reads. The script's folder stands for the working directory.
+// loadText returns the result of readFileSync(name) in the script at from, assuming that the script's folder is the working directory.
 func (i *importer) loadText(from, name string) any {
-	if i.texts++; i.read == nil || path.IsAbs(name) || i.texts > maxImports {
+	if i.textLoads++; i.read == nil || path.IsAbs(name) || i.textLoads > maxImports {
 		return nil
 	}
 	file := path.Join(path.Dir(from), name)
@@ -68,16 +68,15 @@ func (i *importer) loadText(from, name string) any {
 	if err != nil {
 		return nil
 	}
-	if ending(file) == ".json" { // the script will parse it, and may use only a part
-		if tree, err := decode(".json", plaintext.Of(text)); err == nil {
+	if fileExt(file) == ".json" { // the script will parse it, and may use only a part
+		if tree, err := decodeData(".json", plaintext.ToUTF8(text)); err == nil {
 			return withSource(tree, file)
 		}
 	}
 	return literal{strings.TrimSpace(string(text)), file}
 }
 
-// scriptReader follows the values of a script from its top to its end. It knows one scope, takes every branch, and passes
-// over what it does not understand.
+// scriptReader tracks the values in a script in a single pass. It uses one scope, takes every branch, and skips unsupported syntax.
 type scriptReader struct {
 	walker    walker
 	file      string
@@ -95,11 +94,11 @@ func readScript(file string, text []byte, imports *importer) module {
 		variables: object{"module": self, "exports": exports, "__dirname": literal{".", file}}}
 	for len(r.tokens) > 0 {
 		r.readStatements()
-		r.next() // a bracket too many
+		r.next() // skip an unmatched closing bracket
 	}
 	last, isObject := self["exports"].(object)
 	replaced := reflect.ValueOf(last).Pointer() != reflect.ValueOf(exports).Pointer()
-	if len(exports) > 0 && replaced { // named exports beside a default one
+	if len(exports) > 0 && replaced { // named exports as well as a default export
 		return module{[]any{self["exports"], exports}, true, r.objects}
 	}
 	return module{self["exports"], !isObject || len(last) > 0, r.objects}
@@ -118,24 +117,21 @@ func (r *scriptReader) next() token {
 	return t
 }
 
-// at reports whether the next token is one of these symbols or names.
-func (r *scriptReader) at(texts ...string) bool {
+func (r *scriptReader) nextIs(texts ...string) bool {
 	t := r.peek(0)
 	return t.kind != literalToken && slices.Contains(texts, t.text)
 }
 
-// take is at, and consumes the token.
-func (r *scriptReader) take(texts ...string) bool {
-	found := r.at(texts...)
+func (r *scriptReader) consumeIf(texts ...string) bool {
+	found := r.nextIs(texts...)
 	if found {
 		r.next()
 	}
 	return found
 }
 
-func (r *scriptReader) atClose() bool { return len(r.tokens) == 0 || r.at(")", "]", "}") }
+func (r *scriptReader) atClose() bool { return len(r.tokens) == 0 || r.nextIs(")", "]", "}") }
 
-// readStatements reads up to a closing bracket.
 func (r *scriptReader) readStatements() {
 	for !r.atClose() {
 		r.readStatement()
@@ -146,13 +142,13 @@ func (r *scriptReader) readStatements() {
 func (r *scriptReader) readStatement() {
 	before := len(r.tokens)
 	switch {
-	case r.at("import") && r.peek(1).text != "(" && r.peek(1).text != ".":
+	case r.nextIs("import") && r.peek(1).text != "(" && r.peek(1).text != ".":
 		r.readImport()
-	case r.take("export"):
+	case r.consumeIf("export"):
 		r.readExport()
-	case r.take("const", "let", "var"):
+	case r.consumeIf("const", "let", "var"):
 		r.readDeclaration()
-	case r.at("{"):
+	case r.nextIs("{"):
 		r.readBlock()
 	default:
 		r.readExpression()
@@ -173,19 +169,19 @@ func (r *scriptReader) readBlock() {
 
 // readDeclaration reads { a, b: c } = value. A plain name = value is an expression.
 func (r *scriptReader) readDeclaration() {
-	if r.at("{") {
-		if names := r.readNames(); r.take("=") {
-			r.bind(names, r.readExpression())
+	if r.nextIs("{") {
+		if names := r.readNames(); r.consumeIf("=") {
+			r.bindNames(names, r.readExpression())
 		}
 	}
 }
 
-// readNames reads { a, b: c, d as e }, and returns the key for each new name.
+// readNames reads { a, b: c, d as e }, and maps each bound name to its source key.
 func (r *scriptReader) readNames() map[string]string {
 	names := make(map[string]string)
-	for r.next(); !r.atClose(); r.take(",") {
+	for r.next(); !r.atClose(); r.consumeIf(",") {
 		key := r.next().text
-		if r.take(":", "as") && r.peek(0).kind == nameToken {
+		if r.consumeIf(":", "as") && r.peek(0).kind == nameToken {
 			names[r.next().text] = key
 		} else {
 			names[key] = key
@@ -196,52 +192,51 @@ func (r *scriptReader) readNames() map[string]string {
 	return names
 }
 
-// skipItem reads the rest of an item of a list, up to its comma.
 func (r *scriptReader) skipItem() {
 	if r.depth++; r.depth < maxDepth {
-		for !r.atClose() && !r.at(",") {
+		for !r.atClose() && !r.nextIs(",") {
 			r.readStatement()
 		}
 	}
 	r.depth--
 }
 
-func (r *scriptReader) bind(names map[string]string, value any) {
+func (r *scriptReader) bindNames(names map[string]string, value any) {
 	for name, key := range names {
-		r.variables[name] = r.member(value, literal{text: key})
+		r.variables[name] = r.evalMember(value, literal{text: key})
 	}
 }
 
 func (r *scriptReader) readImport() {
 	r.next()
-	var whole []string
+	var moduleNames []string
 	var names map[string]string
 	for !r.atClose() && r.peek(0).kind != literalToken {
 		switch {
-		case r.at("{"):
+		case r.nextIs("{"):
 			names = r.readNames()
-		case !r.take("*", "as", "from", ","):
-			whole = append(whole, r.next().text)
+		case !r.consumeIf("*", "as", "from", ","):
+			moduleNames = append(moduleNames, r.next().text)
 		}
 	}
-	exports := r.importer.load(r.file, r.next().text)
-	for _, name := range whole {
+	exports := r.importer.loadModule(r.file, r.next().text)
+	for _, name := range moduleNames {
 		r.variables[name] = exports
 	}
-	r.bind(names, exports)
+	r.bindNames(names, exports)
 }
 
 func (r *scriptReader) readExport() {
 	self, _ := r.variables["module"].(object)
 	exports, _ := r.variables["exports"].(object)
 	switch {
-	case self == nil || exports == nil: // the script has other uses for these names
-	case r.take("default"):
+	case self == nil || exports == nil: // the script has reassigned module or exports
+	case r.consumeIf("default"):
 		self["exports"] = r.readExpression()
-	case r.take("const", "let", "var"):
+	case r.consumeIf("const", "let", "var"):
 		name := r.peek(0).text
 		exports[name] = r.readExpression()
-	case r.at("{"):
+	case r.nextIs("{"):
 		for name, variable := range r.readNames() {
 			if name == "default" {
 				self["exports"] = r.variables[variable]

@@ -20,11 +20,11 @@ type token struct {
 	text string
 }
 
-// tokenizer splits JavaScript into tokens, without its comments. It accepts any text.
+// tokenizer splits JavaScript into tokens and drops comments. It accepts any input.
 type tokenizer struct {
 	rest   string
 	tokens []token
-	depth  int // of template strings
+	depth  int // nesting of template strings
 }
 
 func tokenize(source string) []token {
@@ -37,7 +37,9 @@ func isWordByte(c byte) bool {
 	return c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' || c == '_' || c == '$' || c >= 0x80
 }
 
-func (t *tokenizer) emit(kind tokenKind, text string) { t.tokens = append(t.tokens, token{kind, text}) }
+func (t *tokenizer) addToken(kind tokenKind, text string) {
+	t.tokens = append(t.tokens, token{kind, text})
+}
 
 // readCode reads to the end of the text, or of a substitution in a template string.
 func (t *tokenizer) readCode(inTemplate bool) {
@@ -50,12 +52,12 @@ func (t *tokenizer) readCode(inTemplate bool) {
 		case strings.HasPrefix(t.rest, "/*"):
 			_, t.rest, _ = strings.Cut(t.rest[2:], "*/")
 		case c == '"', c == '\'':
-			t.emit(literalToken, unescape(t.readQuoted(c)))
+			t.addToken(literalToken, unescapeString(t.readQuoted(c)))
 		case c == '`' && t.depth < maxDepth:
 			t.readTemplate()
 		case c == '/' && t.expectsValue():
 			t.readQuoted(c)
-			t.emit(nameToken, "undefined") // a regular expression
+			t.addToken(nameToken, "undefined") // a regular expression
 		case isWordByte(c):
 			t.readWord()
 		case c == '}' && braces == 0 && inTemplate:
@@ -68,7 +70,7 @@ func (t *tokenizer) readCode(inTemplate bool) {
 	}
 }
 
-// expectsValue tells the slash that begins a regular expression from that of a division.
+// expectsValue reports whether a value comes next, in which case a slash starts a regular expression rather than a division.
 func (t *tokenizer) expectsValue() bool {
 	if len(t.tokens) == 0 {
 		return true
@@ -77,7 +79,7 @@ func (t *tokenizer) expectsValue() bool {
 	return last.kind == symbolToken && !strings.Contains(")]}", last.text) || last == token{nameToken, "return"}
 }
 
-// readQuoted returns what stands between two quotes or slashes. The end of the line ends it too.
+// readQuoted returns the text between two quotes or slashes. An unterminated literal ends with its line.
 func (t *tokenizer) readQuoted(quote byte) string {
 	end, inClass := 1, false
 	for ; end < len(t.rest) && t.rest[end] != '\n' && (t.rest[end] != quote || inClass); end++ {
@@ -93,7 +95,7 @@ func (t *tokenizer) readQuoted(quote byte) string {
 	return text
 }
 
-func unescape(text string) string {
+func unescapeString(text string) string {
 	if !strings.Contains(text, `\`) {
 		return text
 	}
@@ -109,7 +111,7 @@ func unescape(text string) string {
 // readTemplate turns `a${b}c` into the tokens of ('a' + (b) + 'c').
 func (t *tokenizer) readTemplate() {
 	t.depth++
-	t.emit(symbolToken, "(")
+	t.addToken(symbolToken, "(")
 	t.rest = t.rest[1:]
 	for {
 		end := 0
@@ -119,7 +121,7 @@ func (t *tokenizer) readTemplate() {
 			}
 		}
 		end = min(end, len(t.rest))
-		t.emit(literalToken, unescape(t.rest[:end]))
+		t.addToken(literalToken, unescapeString(t.rest[:end]))
 		rest, substitutes := strings.CutPrefix(t.rest[end:], "${")
 		if t.rest = rest; !substitutes {
 			break
@@ -129,7 +131,7 @@ func (t *tokenizer) readTemplate() {
 		t.tokens = append(t.tokens, token{symbolToken, ")"}, token{symbolToken, "+"})
 	}
 	t.rest = strings.TrimPrefix(t.rest, "`")
-	t.emit(symbolToken, ")")
+	t.addToken(symbolToken, ")")
 	t.depth--
 }
 
@@ -142,7 +144,7 @@ func (t *tokenizer) readWord() {
 	if t.rest[0] >= '0' && t.rest[0] <= '9' {
 		kind = literalToken
 	}
-	t.emit(kind, t.rest[:end])
+	t.addToken(kind, t.rest[:end])
 	t.rest = t.rest[end:]
 }
 
@@ -154,6 +156,6 @@ func (t *tokenizer) readSymbol() {
 			break
 		}
 	}
-	t.emit(symbolToken, symbol)
+	t.addToken(symbolToken, symbol)
 	t.rest = t.rest[len(symbol):]
 }

@@ -1,8 +1,8 @@
-// Package globs reads which paths of an app are watched, and which of those are of no interest, as people write them.
+// Package globs parses the paths and glob patterns that select which files of an app are watched or ignored.
 //
-// Concurrency: nothing changes once it is read.
+// Concurrency: values are immutable after parsing.
 //
-// Errors: none; a pattern that cannot be read fits nothing.
+// Errors: none; an invalid pattern matches nothing.
 //
-// Files in reading order: patterns.go, roots.go.
+// Read patterns.go, then roots.go.
 package globs

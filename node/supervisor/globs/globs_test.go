@@ -8,7 +8,7 @@ import (
 )
 
 func TestIgnorePatterns(t *testing.T) {
-	for pattern, paths := range map[string][2][]string{ // ignored, and not
+	for pattern, paths := range map[string][2][]string{ // ignored paths, then other paths
 		"node_modules": {{"node_modules/x.js", "a/node_modules/b/c.js", "node_modules"}, {"node_modules_x/a.js"}},
 		"*.log":        {{"a.log", "deep/er/b.log"}, {"a.log.js", "log"}},
 		"logs":         {{"logs/a.txt", "logs", "x/logs/y"}, {"logs2/a.txt"}},
@@ -51,7 +51,7 @@ func TestPatternsToWatch(t *testing.T) {
 	if err := errors.Join(os.Mkdir(dir+"/pages", 0o755), os.WriteFile(dir+"/pages/[id].js", nil, 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	for watched, paths := range map[string][2][]string{ // of interest, and not
+	for watched, paths := range map[string][2][]string{ // matching paths, then other paths
 		"dist/**/*.js":  {{"dist/a.js", "dist/x/y/a.js"}, {"dist/a.css", "a.js", "dist", "src/a.js"}},
 		"*.{js,json}":   {{"a.js", "package.json"}, {"a.ts", "x/a.js"}},
 		"src/*":         {{"src/a.js", "src/x"}, {"src/x/a.js"}},
@@ -60,10 +60,10 @@ func TestPatternsToWatch(t *testing.T) {
 		"a?.js":         {{"ab.js"}, {"a.js"}},
 		"**":            {{"a", "x/y/z.css"}, nil},
 	} {
-		roots := RootsOf([]string{filepath.Join(dir, watched)})
+		roots := ParseRoots([]string{filepath.Join(dir, watched)})
 		for i, list := range paths {
 			for _, path := range list {
-				if roots[0].Wants(filepath.Join(dir, path)) != (i == 0) {
+				if roots[0].Matches(filepath.Join(dir, path)) != (i == 0) {
 					t.Errorf("%s, %s: of interest %v (%+v)", watched, path, i != 0, roots[0])
 				}
 			}

@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// Root is one thing that an app has watched: a file, a folder with all below it, or what fits a pattern below a folder.
+// Root is one entry of an app's watch list: a file, a folder tree, or the paths below a folder that match a pattern.
 type Root struct {
-	Path string         // Path is the file or folder.
-	fits *regexp.Regexp // nil = all
+	Path    string         // Path is the file or folder.
+	pattern *regexp.Regexp // nil matches everything
 }
 
-// RootsOf reads what is to be watched. A path that is there is no pattern, whatever signs it holds.
-func RootsOf(watched []string) []Root {
+// ParseRoots parses a watch list. A path that exists is taken literally, even if it contains glob characters.
+func ParseRoots(watched []string) []Root {
 	out := make([]Root, len(watched))
 	for i, path := range watched {
 		out[i].Path = path
@@ -24,9 +24,9 @@ func RootsOf(watched []string) []Root {
 		}
 		re, err := regexp.Compile("^" + glob(path) + "$")
 		if err != nil {
-			continue // a class that is not closed is one of a name
+			continue // an unclosed bracket is part of a file name
 		}
-		out[i].fits = re
+		out[i].pattern = re
 		for strings.ContainsAny(out[i].Path, "*?[{") {
 			out[i].Path = filepath.Dir(out[i].Path)
 		}
@@ -34,16 +34,16 @@ func RootsOf(watched []string) []Root {
 	return out
 }
 
-// Has reports whether a path is what is watched, or below it.
-func (r Root) Has(path string) bool { return path == r.Path || below(r.Path, path) != "" }
+// Contains reports whether path is r.Path or lies below it.
+func (r Root) Contains(path string) bool { return path == r.Path || below(r.Path, path) != "" }
 
-// Wants reports whether a change of a path counts.
-func (r Root) Wants(path string) bool {
-	return r.Has(path) && (r.fits == nil || r.fits.MatchString(path))
+// Matches reports whether path is within the root and matches its pattern.
+func (r Root) Matches(path string) bool {
+	return r.Contains(path) && (r.pattern == nil || r.pattern.MatchString(path))
 }
 
-// PathsOf are the paths of roots, each once.
-func PathsOf(roots []Root) (out []string) {
+// UniquePaths returns the paths of roots without duplicates.
+func UniquePaths(roots []Root) (out []string) {
 	for _, r := range roots {
 		if !slices.Contains(out, r.Path) {
 			out = append(out, r.Path)

@@ -44,9 +44,9 @@ func TestCrashesInARowAreRetriedLaterAndLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := idleGuard()
 		g.served = true
-		crash := func(lived time.Duration) time.Duration {
+		crash := func(uptime time.Duration) time.Duration {
 			now := time.Now()
-			g.node = &process{ready: true, started: now.Add(-lived)}
+			g.node = &process{ready: true, started: now.Add(-uptime)}
 			g.nodeEnded(crashCode << 8)
 			return (<-g.retry.C).Sub(now)
 		}

@@ -7,26 +7,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// firstOther is the first descriptor behind standard input, output and error.
-const firstOther = 3
+const firstNonStdioFD = 3
 
-// keepToItself has no program that is started from here on get what this process was started with: a script's open file is not for workers, least of all for those of
-// other users.
-func keepToItself() error {
-	if err := unix.CloseRange(firstOther, ^uint(0), unix.CLOSE_RANGE_CLOEXEC); err == nil {
+// markInheritedCloseOnExec keeps descriptors inherited from, say, a start script from leaking to workers, which may run as other users.
+func markInheritedCloseOnExec() error {
+	if err := unix.CloseRange(firstNonStdioFD, ^uint(0), unix.CLOSE_RANGE_CLOEXEC); err == nil {
 		return nil
 	}
-	return keepEach()
+	return markEachCloseOnExec()
 }
 
-// keepEach does the same on kernels before 5.11.
-func keepEach() error {
+// markEachCloseOnExec is the fallback for kernels before 5.11.
+func markEachCloseOnExec() error {
 	open, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
 		return err
 	}
 	for _, f := range open {
-		if fd, err := strconv.Atoi(f.Name()); err == nil && fd >= firstOther {
+		if fd, err := strconv.Atoi(f.Name()); err == nil && fd >= firstNonStdioFD {
 			unix.CloseOnExec(fd)
 		}
 	}

@@ -6,16 +6,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What the keeper was started with is open in none of the programs that it starts.
+// File descriptors that the keeper inherited do not leak into the programs it starts.
 func TestNothingIsPassedOn(t *testing.T) {
-	for name, keep := range map[string]func() error{"close_range": keepToItself, "one by one": keepEach} {
+	for name, setCloseOnExec := range map[string]func() error{"close_range": markInheritedCloseOnExec, "one by one": markEachCloseOnExec} {
 		t.Run(name, func(t *testing.T) {
-			fd, err := unix.Open("/dev/null", unix.O_RDONLY, 0) // as a shell opens it for a program
+			fd, err := unix.Open("/dev/null", unix.O_RDONLY, 0) // without O_CLOEXEC, as if inherited from a shell
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer unix.Close(fd)
-			if err := keep(); err != nil {
+			if err := setCloseOnExec(); err != nil {
 				t.Fatal(err)
 			}
 			if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC == 0 {

@@ -36,10 +36,10 @@ func TestBoundsOfWhatIsKept(t *testing.T) {
 func TestOnlyTheServingNodeTouchesWhatIsKept(t *testing.T) {
 	k := newKeeper(hclog.NewNullLogger())
 	k.current = &link{}
-	for _, what := range []kind{kindHas, kindHold, kindUpdate, kindDrop, kindList, kindStart, kindReap, kindGroup} {
-		_, _, err := k.carryOut(request{from: &link{}, p: packet{Kind: what, Name: "a", PID: 1 << 30}})
+	for _, op := range []kind{kindHas, kindHold, kindUpdate, kindDrop, kindList, kindStart, kindReap, kindGroup} {
+		_, _, err := k.carryOut(request{from: &link{}, p: packet{Kind: op, Name: "a", PID: 1 << 30}})
 		if err == nil || !strings.Contains(err.Error(), "another node") {
-			t.Errorf("%s: got %v, want a refusal", what, err)
+			t.Errorf("%s: got %v, want a refusal", op, err)
 		}
 	}
 }

@@ -25,12 +25,12 @@ type Options struct {
 // when all has ended. When ctx ends the node is told to stop. The caller is locked to the main thread.
 func Main(ctx context.Context, o Options) int {
 	k := newKeeper(o.Logger.Named("keeper"))
-	told := newSystemd(sayToSystemd)
-	defer told.end()
-	if err := keepToItself(); err != nil {
+	told := newSystemdNotifier(sendToSystemd)
+	defer told.close()
+	if err := markInheritedCloseOnExec(); err != nil {
 		k.log.Warn("workers may have files open that this process was started with", "err", err)
 	}
-	g, err := newGuard(k, o, told.tell)
+	g, err := newGuard(k, o, told.queueState)
 	if err != nil {
 		k.log.Error("cannot start the node", "err", err)
 		return 1

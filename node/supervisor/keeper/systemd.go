@@ -6,33 +6,31 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// systemd is told how it stands, by a goroutine of its own: a systemd that does not read for a while, because it starts itself anew or has much to do, must not hold
-// up who starts a crashed node again.
-type systemd struct {
+// systemdNotifier sends sd_notify states from its own goroutine, so that a busy or restarting systemd cannot delay a node restart.
+type systemdNotifier struct {
 	states chan string
 	done   chan struct{}
 }
 
-// Bounds of what waits for systemd.
 const (
-	statesKept   = 16          // more are not told (count)
-	farewellWait = time.Second // how long the end waits until all is told
+	maxQueuedStates    = 16 // further states are dropped
+	notifyFlushTimeout = time.Second
 )
 
-// newSystemd returns one that hands each state to say, which may block.
-func newSystemd(say func(state string)) *systemd {
-	s := &systemd{states: make(chan string, statesKept), done: make(chan struct{})}
+// newSystemdNotifier returns a notifier that passes each state to send, which may block.
+func newSystemdNotifier(send func(state string)) *systemdNotifier {
+	s := &systemdNotifier{states: make(chan string, maxQueuedStates), done: make(chan struct{})}
 	go func() {
 		defer close(s.done)
 		for state := range s.states {
-			say(state)
+			send(state)
 		}
 	}()
 	return s
 }
 
-// tell does not block. A sign of life is left out while systemd has not taken what was said before.
-func (s *systemd) tell(state string) {
+// queueState never blocks. It drops a watchdog ping while earlier states are still queued.
+func (s *systemdNotifier) queueState(state string) {
 	if state == "WATCHDOG=1" && len(s.states) > 0 {
 		return
 	}
@@ -42,10 +40,10 @@ func (s *systemd) tell(state string) {
 	}
 }
 
-// end waits until systemd knows all, but not for ever. Nothing is told afterwards.
-func (s *systemd) end() {
+// close waits a limited time for the queue to drain. queueState must not be called afterwards.
+func (s *systemdNotifier) close() {
 	close(s.states)
-	t := time.NewTimer(farewellWait)
+	t := time.NewTimer(notifyFlushTimeout)
 	defer t.Stop()
 	select {
 	case <-s.done:
@@ -53,7 +51,6 @@ func (s *systemd) end() {
 	}
 }
 
-// sayToSystemd tells it, if that is who started us.
-func sayToSystemd(state string) {
-	_, _ = daemon.SdNotify(false, state) // without systemd there is nobody to tell
+func sendToSystemd(state string) {
+	_, _ = daemon.SdNotify(false, state) // a no-op without systemd
 }

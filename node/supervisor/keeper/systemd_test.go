@@ -5,24 +5,24 @@ import (
 	"testing"
 )
 
-// A systemd that does not read holds nobody up, and hears what counts when it reads again.
+// Notifications do not block while systemd is not reading, and all state changes arrive once it reads again.
 func TestSystemdThatDoesNotRead(t *testing.T) {
-	reads := make(chan struct{})
-	var heard []string
-	s := newSystemd(func(state string) {
-		<-reads
-		heard = append(heard, state)
+	resume := make(chan struct{})
+	var received []string
+	s := newSystemdNotifier(func(state string) {
+		<-resume
+		received = append(received, state)
 	})
-	s.tell("READY=1")
+	s.queueState("READY=1")
 	for range 100 {
-		s.tell("WATCHDOG=1")
+		s.queueState("WATCHDOG=1")
 	}
-	s.tell("READY=1")
-	s.tell("STOPPING=1")
-	close(reads)
-	s.end()
-	heard = slices.DeleteFunc(heard, func(state string) bool { return state == "WATCHDOG=1" })
-	if want := []string{"READY=1", "READY=1", "STOPPING=1"}; !slices.Equal(heard, want) {
-		t.Errorf("systemd heard %v, want %v", heard, want)
+	s.queueState("READY=1")
+	s.queueState("STOPPING=1")
+	close(resume)
+	s.close()
+	received = slices.DeleteFunc(received, func(state string) bool { return state == "WATCHDOG=1" })
+	if want := []string{"READY=1", "READY=1", "STOPPING=1"}; !slices.Equal(received, want) {
+		t.Errorf("systemd heard %v, want %v", received, want)
 	}
 }

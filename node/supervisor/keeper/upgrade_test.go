@@ -102,7 +102,9 @@ func TestUpgradeThatFails(t *testing.T) {
 			old := th.mark("serves-first")
 			if c.yields {
 				th.mark("serves-yield")
-				waittest.Until(t, patience, "the former binary serves again", func() bool { return th.told("READY=1") > 1 || th.has("serves-refused") })
+				waittest.Until(t, patience, "the former binary serves again", func() bool {
+					return th.told("READY=1") > 1 || th.has("serves-refused")
+				})
 			}
 			if got := th.outcome(); !strings.Contains(got.Error, c.why) {
 				t.Errorf("outcome %q, want %q", got.Error, c.why)

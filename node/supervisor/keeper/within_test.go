@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Where the kernel cannot fork into a control group, or a container does not let it, the worker runs all the same, and is moved there.
+// If the kernel or a container does not allow forking into a cgroup, the worker is started normally and then moved there.
 func TestForkWithoutClone3(t *testing.T) {
-	for _, refused := range []syscall.Errno{syscall.ENOSYS, syscall.EINVAL, syscall.E2BIG, syscall.EPERM} {
+	for _, errno := range []syscall.Errno{syscall.ENOSYS, syscall.EINVAL, syscall.E2BIG, syscall.EPERM} {
 		dir := t.TempDir()
 		procs := filepath.Join(dir, "cgroup.procs")
 		if err := os.WriteFile(procs, nil, 0o600); err != nil {
@@ -25,7 +25,7 @@ func TestForkWithoutClone3(t *testing.T) {
 		tries := 0
 		pid, err := within(func(path string, argv []string, attr *syscall.ProcAttr) (int, error) {
 			if tries++; attr.Sys.UseCgroupFD {
-				return 0, &os.PathError{Op: "fork/exec", Path: path, Err: refused}
+				return 0, &os.PathError{Op: "fork/exec", Path: path, Err: errno}
 			}
 			return fork(path, argv, attr)
 		}, "/bin/true", []string{"true"}, &syscall.ProcAttr{Sys: &syscall.SysProcAttr{Setpgid: true, UseCgroupFD: true, CgroupFD: int(group.Fd())}})
@@ -36,7 +36,7 @@ func TestForkWithoutClone3(t *testing.T) {
 			t.Error(err)
 		}
 		if text, err := os.ReadFile(procs); err != nil || string(text) != strconv.Itoa(pid) || tries != 2 {
-			t.Errorf("%v: the group was told %q, %v, after %d tries, want process %d", refused, text, err, tries, pid)
+			t.Errorf("%v: the group was told %q, %v, after %d tries, want process %d", errno, text, err, tries, pid)
 		}
 	}
 	missing := func(string, []string, *syscall.ProcAttr) (int, error) { return 0, syscall.ENOENT }

@@ -197,11 +197,11 @@ func (c *Channel) cluster(m inbound) error {
 	}
 	switch m.Act {
 	case "queryServer":
-		return c.query(m)
+		return c.handleListen(m)
 	case "listening":
 		c.handler.Listening()
 	case "close":
-		c.hold(m.Key, false)
+		c.setListening(m.Key, false)
 		c.handler.Unlisten(m.Key)
 	case "exitedAfterDisconnect":
 		return c.send(plain{Cmd: cmdCluster, Ack: &m.Seq})

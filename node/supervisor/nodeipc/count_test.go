@@ -15,8 +15,8 @@ func runScript(t *testing.T, script string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// Whatever could wake a worker is an async resource. The script lists those that the counting has made, while one request has ended and
-// another one hangs, and then what is left to report.
+// Only an async resource can wake a worker. With one request finished and another hanging, the script prints two reports and the resources
+// that the request counter has created.
 func TestCountingDoesNotWakeAnIdleWorker(t *testing.T) {
 	out, err := runScript(t, `
 		const http = require('http'), made = [];
@@ -69,7 +69,7 @@ func TestCountingOfConnectionsThatClose(t *testing.T) {
 	}
 }
 
-// The script moves the clock on by 5 s after each step, and prints the overdue requests and the durations that are reported then.
+// The script advances the clock by 5 s after each step, and prints the reported numbers of overdue requests and of durations.
 func TestCountingOfHangs(t *testing.T) {
 	for path, want := range map[string]string{"/head": "1 0, 0 1", "/stream": "1 0, 0 1", "/handed-on": "0 0, 0 0"} {
 		out, err := runScript(t, `

@@ -22,8 +22,8 @@
 // Errors: ErrClosed after the channel's end, ErrBusy where the worker does not read, ErrDetached where a successor has the channel. A worker
 // that writes something that is not Node's protocol, or that asks without reading the answers, ends the channel.
 //
-// Read channel.go (the channel and its loop), message.go (the messages), offer.go (passing sockets), query.go and desk.go (listen calls), end.go
-// (letting a worker exit), inspect.go (debugger ports), pulse.go (is it hung; messages to the app), family.go (all channels of a worker), holders.go
-// (which channel listens where), handover.go and estate.go (a successor goes on with one, with all), pair.go and preload.go (what a worker is started
-// with), then preload.cjs, the script on the other side.
+// Read channel.go (the channel and its loop), message.go (the messages), offer.go (passing sockets), query.go and requestsocket.go (listen
+// calls), allowexit.go (letting a worker exit), inspect.go (debugger ports), pulse.go (is it hung; messages to the app), family.go (all
+// channels of a worker), listeners.go (which channel listens where), handover.go and estate.go (a successor goes on with one, with all),
+// pair.go and preload.go (what a worker is started with), then preload.cjs, the script on the other side.
 package nodeipc

@@ -33,7 +33,7 @@ type Family struct {
 
 	mu      sync.Mutex
 	members map[*Channel]bool
-	holder  holders
+	holder  listenerTable
 	closed  bool
 	leaving bool // being handed over
 	done    chan struct{}
@@ -67,7 +67,7 @@ func NewFamily(ours *net.UnixConn, dir, id string, user int, h Handler) (*Family
 func Rendezvous(dir, id string) string { return filepath.Join(dir, rendezvousPrefix+id) }
 
 func emptyFamily(user int, h Handler) *Family {
-	return &Family{handler: h, user: user, members: make(map[*Channel]bool), holder: make(holders), done: make(chan struct{})}
+	return &Family{handler: h, user: user, members: make(map[*Channel]bool), holder: make(listenerTable), done: make(chan struct{})}
 }
 
 // open makes the socket that descendants of the worker come to.
@@ -107,10 +107,10 @@ func (f *Family) Run() error {
 	var err error
 	if f.root != nil {
 		if f.desk != nil {
-			f.branches.Go(f.attend)
+			f.branches.Go(f.serveRequestSocket)
 		}
 		err = f.root.Run()
-		f.closeDesk()
+		f.closeRequestSocket()
 		f.leave(f.root)
 	} else {
 		<-f.done
@@ -205,7 +205,7 @@ func (f *Family) Close() error {
 		if f.l != nil {
 			f.l.Close()
 		}
-		f.closeDesk()
+		f.closeRequestSocket()
 	}
 	f.mu.Unlock()
 	return f.each((*Channel).Close)
@@ -254,7 +254,7 @@ func (f *Family) TakesRequests(key string) bool {
 func (f *Family) listens(key string) (*Channel, string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.holder.next(key)
+	return f.holder.pickChannel(key)
 }
 
 // Drain asks all to let their clients go; see Channel.Drain.
@@ -359,7 +359,7 @@ func (m member) Unlisten(key string) {
 	m.f.calls.Lock()
 	defer m.f.calls.Unlock()
 	m.f.mu.Lock()
-	last := m.f.holder.drop(key, m.ch)
+	last := m.f.holder.remove(key, m.ch)
 	m.f.mu.Unlock()
 	if last {
 		m.f.handler.Unlisten(key)
@@ -385,7 +385,7 @@ func (m member) ending() {
 		return
 	}
 	m.f.mu.Lock()
-	keys := m.f.holder.of(m.ch)
+	keys := m.f.holder.listKeys(m.ch)
 	m.f.mu.Unlock()
 	for _, k := range keys {
 		m.Unlisten(k)

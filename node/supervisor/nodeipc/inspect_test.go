@@ -13,10 +13,10 @@ func TestInspectorPorts(t *testing.T) {
 		"node app.js --inspect=1": "node app.js --inspect=1", "python3 --inspect a.py": "python3 --inspect a.py", "node": "node", "node --inspector-x a.js": "node --inspector-x a.js",
 	} {
 		given := strings.Fields(command)
-		if got := strings.Join(Inspected(given, 2), " "); got != want {
+		if got := strings.Join(OffsetInspectorPort(given, 2), " "); got != want {
 			t.Errorf("%s: %s, want %s", command, got, want)
 		}
-		if strings.Join(given, " ") != command || strings.Join(Inspected(given, 0), " ") != command {
+		if strings.Join(given, " ") != command || strings.Join(OffsetInspectorPort(given, 0), " ") != command {
 			t.Errorf("%s has changed", command)
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// An answer that carries its own Connection header, as a proxy's does, has clients leave like all others; one that changes the protocol is left alone.
+// A draining worker sends Connection: close even if the app sets its own Connection header, as proxies do.
 func TestAnswersWithTheirOwnHeaderSayClose(t *testing.T) {
-	for name, answer := range map[string]string{
+	for name, respond := range map[string]string{
 		"setHeader":                `res.setHeader('Connection', 'keep-alive'); res.end('x')`,
 		"setHeader and writeHead":  `res.setHeader('connection', 'keep-alive'); res.writeHead(200, { 'X-A': '1' }); res.end('x')`,
 		"writeHead with an object": `res.writeHead(200, { Connection: 'keep-alive', 'Content-Length': 1 }); res.end('x')`,
@@ -19,31 +19,31 @@ func TestAnswersWithTheirOwnHeaderSayClose(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := startNode(t, `require('http').createServer((req, res) => { `+answer+` }).listen(3000);`)
+			w := startNode(t, `require('http').createServer((req, res) => { `+respond+` }).listen(3000);`)
 			key := await(t, "listen call", w.key)
 			await(t, "listening", w.rec.listening)
 			c, fd := w.dial()
 			if o := w.pass(key, fd, netip.AddrPort{}); o != Accepted {
 				t.Fatalf("outcome %d", o)
 			}
-			kept := client{c, bufio.NewReader(c)}
-			if body, closes := w.get(kept); body != "x" || closes {
+			keepAlive := client{c, bufio.NewReader(c)}
+			if body, closes := w.get(keepAlive); body != "x" || closes {
 				t.Fatalf("answer %q closes %v", body, closes)
 			}
 			if err := w.ch.Drain(); err != nil {
 				t.Fatal(err)
 			}
-			for closes := false; !closes; { // the request may overtake the message, on another descriptor
-				_, closes = w.get(kept)
+			for closes := false; !closes; { // the request may overtake the drain message
+				_, closes = w.get(keepAlive)
 			}
-			if _, err := kept.r.ReadByte(); err != io.EOF {
+			if _, err := keepAlive.r.ReadByte(); err != io.EOF {
 				t.Errorf("after Connection: close the worker closes: %v", err)
 			}
 		})
 	}
 }
 
-// A worker that drains lets go of connections on which nothing is asked, and of no other.
+// A draining worker closes idle connections, and no others.
 func TestIdleConnectionsAreDismissed(t *testing.T) {
 	w := startNode(t, `
 		require('http').createServer((req, res) => {
@@ -60,8 +60,8 @@ func TestIdleConnectionsAreDismissed(t *testing.T) {
 		}
 		return client{c, bufio.NewReader(c)}
 	}
-	unused, kept, busy := open(), open(), open()
-	w.get(kept)
+	unused, keepAlive, busy := open(), open(), open()
+	w.get(keepAlive)
 	if _, err := io.WriteString(busy.c, "GET /slow HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestIdleConnectionsAreDismissed(t *testing.T) {
 	if err := w.ch.Drain(); err != nil {
 		t.Fatal(err)
 	}
-	for name, c := range map[string]client{"never used": unused, "kept": kept} {
+	for name, c := range map[string]client{"never used": unused, "kept": keepAlive} {
 		if _, err := c.r.ReadByte(); err != io.EOF {
 			t.Errorf("%s: %v, want its end", name, err)
 		}
@@ -87,7 +87,7 @@ func TestIdleConnectionsAreDismissed(t *testing.T) {
 	}
 }
 
-// An app may keep its clients' connections for longer than a worker has to drain: it closes the idle ones when it is told a second time.
+// An app's keep-alive timeout may exceed the drain time, so a second drain message closes the idle connections.
 func TestKeptConnectionsEndBeforeTheWorker(t *testing.T) {
 	w := startNode(t, `require('http').createServer({ keepAliveTimeout: 3600e3 }, (req, res) => res.end('x')).listen(3000);`)
 	key := await(t, "listen call", w.key)
@@ -96,14 +96,14 @@ func TestKeptConnectionsEndBeforeTheWorker(t *testing.T) {
 	if o := w.pass(key, fd, netip.AddrPort{}); o != Accepted {
 		t.Fatalf("outcome %d", o)
 	}
-	kept := client{c, bufio.NewReader(c)}
-	w.get(kept)
+	keepAlive := client{c, bufio.NewReader(c)}
+	w.get(keepAlive)
 	for range 2 {
 		if err := w.ch.Drain(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := kept.r.ReadByte(); err != io.EOF {
+	if _, err := keepAlive.r.ReadByte(); err != io.EOF {
 		t.Errorf("a connection that is not used: %v, want its end", err)
 	}
 }

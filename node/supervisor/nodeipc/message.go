@@ -51,7 +51,7 @@ type fromPreload struct {
 	Version  int             `json:"version"`
 	Load     *Load           `json:"load"`
 	Requests *stats.Requests `json:"requests"` // since the last report
-	Ends     bool            `json:"ends"`     // it takes "end"; see Channel.End
+	Ends     bool            `json:"ends"`     // it takes "end"; see Channel.AllowExit
 }
 
 // Query is a worker's wish to listen. Address is "" for every address, an IP, a host name or an absolute path; Port is -1 for a

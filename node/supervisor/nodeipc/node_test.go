@@ -110,12 +110,12 @@ func startAs(t *testing.T, kind int, cmd *exec.Cmd, reply func(Query) Reply) *wo
 		cmd.ExtraFiles = []*os.File{theirs}
 		if kind == inheritsDesk {
 			var asks *os.File
-			if desk, asks, err = Desk(); err != nil {
+			if desk, asks, err = NewRequestSocket(); err != nil {
 				t.Fatal(err)
 			}
 			defer asks.Close()
 			cmd.ExtraFiles = append(cmd.ExtraFiles, asks)
-			cmd.Env = append(cmd.Env, EnvironProgram(3, 4)...)
+			cmd.Env = append(cmd.Env, StandaloneEnviron(3, 4)...)
 		} else {
 			cmd.Env = append(cmd.Env, Environ(3, 1)...)
 		}
@@ -125,7 +125,7 @@ func startAs(t *testing.T, kind int, cmd *exec.Cmd, reply func(Query) Reply) *wo
 	}
 	w.ch = w.fam.root
 	if desk != nil {
-		w.fam.Ask(desk)
+		w.fam.SetRequestSocket(desk)
 	}
 	preload, err := WritePreload(t.TempDir())
 	if err != nil {

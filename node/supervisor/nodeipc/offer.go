@@ -75,7 +75,7 @@ func (c *Channel) writeOffer(key string, fd int, n Note) error {
 	if a := n.Remote.Addr(); n.Remote.IsValid() {
 		b = appendString(append(b, `,"remote":{"address":`...), a.String())
 		b = strconv.AppendUint(append(b, `,"port":`...), uint64(n.Remote.Port()), 10)
-		b = append(appendString(append(b, `,"family":`...), family(a.Is6())), '}')
+		b = append(appendString(append(b, `,"family":`...), formatIPFamily(a.Is6())), '}')
 	}
 	if n.Requests {
 		b = append(b, `,"asks":true`...)

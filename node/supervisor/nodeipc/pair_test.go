@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// The script offers the accepted end of a Unix socket, prints what an app reads of it, and resets it.
+// The script passes a Unix socket to the preload code as a new connection, prints the addresses that an app would see, and resets the
+// socket.
 func TestSocketPairActsAsTCP(t *testing.T) {
 	for key, want := range map[string]string{
 		"null:3000:4": "127.0.0.1 3000 IPv4", "10.0.0.5:80:4": "10.0.0.5 80 IPv4",

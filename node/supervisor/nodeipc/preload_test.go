@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// An app that may read its own files alone is served all the same, where its Node.js loads what it is told to.
+// The preload script works for an app that --permission restricts to reading its own files.
 func TestPreloadUnderPermissions(t *testing.T) {
 	node := nodePath(t)
 	if out, err := exec.Command(node, "--permission", "-e", "0").CombinedOutput(); err != nil {
@@ -14,7 +14,7 @@ func TestPreloadUnderPermissions(t *testing.T) {
 	}
 	app := script(t, "app.js", hello)
 	flags := []string{"--permission", "--allow-fs-read=" + app}
-	if exec.Command(node, "--permission", "--allow-net", "-e", "0").Run() == nil { // from 25 on a server needs it
+	if exec.Command(node, "--permission", "--allow-net", "-e", "0").Run() == nil { // servers need this flag since Node.js 25
 		flags = append(flags, "--allow-net")
 	}
 	startTree(t, true, exec.Command(node, append(flags, app)...)).served("hello")

@@ -15,13 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// startProgram runs text as a program of its own.
+// startProgram runs text as a standalone Node.js program, not as a cluster worker.
 func startProgram(t *testing.T, text string, reply func(Query) Reply) *worker {
 	t.Helper()
 	return startAs(t, inheritsDesk, exec.Command(nodePath(t), script(t, "app.js", text)), reply)
 }
 
-// hands a client's connection to the worker and returns the client's end.
+// connect passes a new connection to the worker and returns the client's end.
 func (w *worker) connect(key string) client {
 	w.t.Helper()
 	c, fd := w.dial()
@@ -31,7 +31,7 @@ func (w *worker) connect(key string) client {
 	return client{c, bufio.NewReader(c)}
 }
 
-// A program sees what it would see under plain Node, is served, and ends when it has nothing left to do.
+// A standalone program sees the same state as under plain Node.js, gets connections, and exits when it has nothing left to do.
 func TestProgramIsItsOwnPrimary(t *testing.T) {
 	w := startProgram(t, `
 		const cluster = require('cluster');
@@ -58,7 +58,7 @@ func TestProgramIsItsOwnPrimary(t *testing.T) {
 	}
 }
 
-// A script without a server ends, with and without the socket for questions.
+// A script without a server exits by itself; its sockets to the node do not keep it alive.
 func TestProgramEndsByItself(t *testing.T) {
 	w := startProgram(t, `setTimeout(() => process.send('done'), 100);`, nil)
 	if got := w.message(); got != "done" {
@@ -69,7 +69,7 @@ func TestProgramEndsByItself(t *testing.T) {
 	}
 }
 
-// A port that cannot be had is the same error as under plain Node, and what the node leaves to the program it does by itself.
+// A port in use gives the same error as under plain Node.js, whether the node refuses the port or lets the program bind it.
 func TestProgramIsAnsweredAsBySystem(t *testing.T) {
 	text := `
 		const net = require('net');
@@ -97,12 +97,12 @@ func TestProgramIsAnsweredAsBySystem(t *testing.T) {
 	}
 }
 
-// The workers of a program's own cluster are served through it.
+// Connections reach the workers that a program forks with the cluster module.
 func TestProgramHasWorkersOfItsOwn(t *testing.T) {
 	w := startProgram(t, `
 		const cluster = require('cluster');
 		if (cluster.isPrimary) cluster.fork().on('listening', () => process.send('up'));
-		else require('http').createServer((req, res) => res.end('worker ' + cluster.worker.id)).listen(3000);`, ownListener(t))
+		else require('http').createServer((req, res) => res.end('worker ' + cluster.worker.id)).listen(3000);`, replyWithListener(t))
 	key := await(t, "listen call", w.key)
 	if got := w.message(); got != "up" {
 		t.Errorf("the app says %q", got)
@@ -112,14 +112,14 @@ func TestProgramHasWorkersOfItsOwn(t *testing.T) {
 	}
 }
 
-// ownListener answers with a listening socket for the worker, which nobody connects to.
-func ownListener(t *testing.T) func(Query) Reply {
+// replyWithListener returns a handler for listen calls that gives the worker its own listening socket.
+func replyWithListener(t *testing.T) func(Query) Reply {
 	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	at := l.Addr().(*net.TCPAddr)
+	addr := l.Addr().(*net.TCPAddr)
 	return func(q Query) Reply {
 		if !q.Own {
 			t.Error("the program is not known to take a socket of its own")
@@ -128,26 +128,26 @@ func ownListener(t *testing.T) func(Query) Reply {
 		if err != nil {
 			t.Error(err)
 		}
-		return Reply{Address: "127.0.0.1", Port: at.Port, Share: f}
+		return Reply{Address: "127.0.0.1", Port: addr.Port, Share: f}
 	}
 }
 
-// A program accepts by itself from a socket that it is given, beside what is passed to it, and lets go of both.
+// A program accepts from its own listening socket and also takes passed connections. Closing the server releases both.
 func TestProgramAcceptsByItself(t *testing.T) {
-	var at string
-	reply := ownListener(t)
+	var addr string
+	reply := replyWithListener(t)
 	w := startProgram(t, `
 		const server = require('http').createServer((req, res) => res.end('hello'));
 		server.listen(3000);
 		process.on('message', () => { server.close(); process.channel.unref(); });`, func(q Query) Reply {
 		r := reply(q)
-		at = net.JoinHostPort(r.Address, strconv.Itoa(r.Port))
+		addr = net.JoinHostPort(r.Address, strconv.Itoa(r.Port))
 		return r
 	})
 	key := await(t, "listen call", w.key)
 	await(t, "listening", w.rec.listening)
 	for w.rec.load.Load() == nil || w.rec.load.Load().Taken[key] == 0 {
-		c, err := net.DialTimeout("tcp4", at, limit)
+		c, err := net.DialTimeout("tcp4", addr, limit)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +167,7 @@ func TestProgramAcceptsByItself(t *testing.T) {
 	}
 }
 
-// A program may disconnect, and is served on.
+// A program still gets connections after process.disconnect.
 func TestProgramDisconnects(t *testing.T) {
 	w := startProgram(t, `
 		const server = require('http').createServer((req, res) => { res.end(said.join(' ')); server.close(); });
@@ -186,7 +186,7 @@ func TestProgramDisconnects(t *testing.T) {
 	}
 }
 
-// Without an answer the program listens over a socket of its own, as after an upgrade of the node.
+// If the socket for listen calls is closed, as after an upgrade of the node, the program opens a new one.
 func TestProgramAsksAnotherWay(t *testing.T) {
 	w := startProgram(t, `
 		process.once('message', () => require('http').createServer((req, res) => res.end('hello')).listen(3000, () => process.send('up')));

@@ -7,45 +7,45 @@ import (
 	"syscall"
 )
 
-// query answers a listen call that came over the channel.
-func (c *Channel) query(m inbound) error {
+// handleListen responds to a worker's listen call. A worker that reports its own connections may get a socket to accept from.
+func (c *Channel) handleListen(m inbound) error {
 	q := m.query()
 	q.Own = c.reports()
-	answer, socket := c.answer(m, q)
+	reply, socket := c.buildListenReply(m, q)
 	if socket == nil {
-		return c.send(answer)
+		return c.send(reply)
 	}
 	defer socket.Close()
 	kind := "net.Native"
-	if answer.udp {
+	if reply.udp {
 		kind = "dgram.Native"
 	}
-	return c.handOver(shared{Cmd: cmdHandle, Type: kind, Msg: answer}, socket)
+	return c.sendWithSocket(shared{Cmd: cmdHandle, Type: kind, Msg: reply}, socket)
 }
 
-// answer has the handler answer a listen call. The socket that comes with the answer, if there is one, is the caller's.
-func (c *Channel) answer(m inbound, q Query) (queryReply, *os.File) {
+// buildListenReply passes a listen call to the handler. The caller must close the returned socket, if any.
+func (c *Channel) buildListenReply(m inbound, q Query) (queryReply, *os.File) {
 	var r Reply
-	if c.holds(q.Key) {
+	if c.isListening(q.Key) {
 		r = Reply{Errno: -int(syscall.EADDRINUSE)}
 	} else {
 		r = c.handler.Listen(q)
 	}
 	out := queryReply{Cmd: cmdCluster, Ack: m.Seq, Key: q.Key, Data: r.Data, Alone: r.Alone, Plain: r.Plain, udp: q.UDP()}
 	if r.Data == nil || string(r.Data) == "null" {
-		out.Data = q.Data // also beside an error, or after a plain server: a TLS server reads its ticket keys first, and dies of null
+		out.Data = q.Data // even with an error or after a non-TLS server: a TLS server crashes on null ticket keys
 	}
 	if r.Errno != 0 {
 		out.Errno = &r.Errno
 		return out, r.Share
 	}
 	if !r.Plain {
-		c.hold(q.Key, true)
+		c.setListening(q.Key, true)
 	}
 	if q.Port >= 0 {
-		out.Sockname = &sockname{Address: r.Address, Family: family(r.IPv6), Port: r.Port}
+		out.Sockname = &sockname{Address: r.Address, Family: formatIPFamily(r.IPv6), Port: r.Port}
 	}
-	if q.Port > 0 { // Node takes any other for EADDRINUSE
+	if q.Port > 0 { // Node.js treats a different port as EADDRINUSE
 		out.Sockname.Port = q.Port
 	}
 	if r.Share != nil {
@@ -54,15 +54,13 @@ func (c *Channel) answer(m inbound, q Query) (queryReply, *os.File) {
 	return out, r.Share
 }
 
-// holds reports whether the worker listens on key.
-func (c *Channel) holds(key string) bool {
+func (c *Channel) isListening(key string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.held[key]
 }
 
-// hold notes that the worker listens on key, or does not any more.
-func (c *Channel) hold(key string, listens bool) {
+func (c *Channel) setListening(key string, listens bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if listens {
@@ -72,24 +70,24 @@ func (c *Channel) hold(key string, listens bool) {
 	}
 }
 
-// handOver sends a message with a socket. What the worker confirms of it is counted like an offer, and settles nothing.
-func (c *Channel) handOver(message any, socket *os.File) error {
+// sendWithSocket sends a message with a socket attached. The worker acknowledges every socket, so a placeholder joins c.unacked.
+func (c *Channel) sendWithSocket(message any, socket *os.File) error {
 	raw, err := socket.SyscallConn()
 	if err != nil {
 		return fmt.Errorf("pass a socket to the worker: %w", err)
 	}
-	var sent error
+	var writeErr error
 	err = raw.Control(func(fd uintptr) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if sent = c.write(message, int(fd)); sent == nil {
+		if writeErr = c.write(message, int(fd)); writeErr == nil {
 			c.unacked = append(c.unacked, &offer{seq: c.seq})
 		}
 	})
-	return errors.Join(err, sent)
+	return errors.Join(err, writeErr)
 }
 
-func family(v6 bool) string {
+func formatIPFamily(v6 bool) string {
 	if v6 {
 		return "IPv6"
 	}

@@ -1,6 +1,7 @@
-// Package policy decides when a worker is ready, and when it is replaced. Each policy takes a sample and returns a reason.
+// Package policy decides when a worker is ready and when it must be replaced. Each policy takes a sample and returns a reason to act. A
+// round replaces all workers of an app, one at a time.
 //
-// Concurrency: the caller guards each value, except Health and ReplacementQueue. A FileWatch has a goroutine of its own.
+// Concurrency: only Health and the rounds of a ReplacementQueue have their own locks. A FileWatch runs its own goroutine.
 //
 // Errors: only WatchFiles can fail.
 //

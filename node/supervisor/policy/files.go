@@ -60,9 +60,9 @@ func WatchFiles(o WatchOptions) (*FileWatch, error) {
 	}
 	a := &FileWatch{o: o, w: w, folders: make(map[string]bool)}
 	a.look(func() {
-		a.roots = globs.RootsOf(o.Paths)
-		a.ignored = globs.New(o.Dir, globs.PathsOf(a.roots), o.Ignored)
-		for _, path := range globs.PathsOf(a.roots) {
+		a.roots = globs.ParseRoots(o.Paths)
+		a.ignored = globs.New(o.Dir, globs.UniquePaths(a.roots), o.Ignored)
+		for _, path := range globs.UniquePaths(a.roots) {
 			a.addRoot(path)
 		}
 	})
@@ -142,7 +142,7 @@ func (a *FileWatch) addFolder(path string) bool {
 
 // relevant reports whether a changed path is, or is below, what is watched, and not ignored.
 func (a *FileWatch) relevant(path string) bool {
-	return !a.ignored.Fit(path) && slices.ContainsFunc(a.roots, func(r globs.Root) bool { return r.Wants(path) })
+	return !a.ignored.Fit(path) && slices.ContainsFunc(a.roots, func(r globs.Root) bool { return r.Matches(path) })
 }
 
 // run waits for changes, and for the quiet after them.
@@ -191,11 +191,11 @@ func (a *FileWatch) take(e fsnotify.Event) bool {
 	}
 	if e.Has(fsnotify.Remove) || e.Has(fsnotify.Rename) {
 		delete(a.folders, e.Name)
-		if slices.Contains(globs.PathsOf(a.roots), e.Name) {
+		if slices.Contains(globs.UniquePaths(a.roots), e.Name) {
 			a.addRoot(e.Name) // it may be there again already
 		}
 	}
-	if a.ignored.Fit(e.Name) || !slices.ContainsFunc(a.roots, func(r globs.Root) bool { return r.Has(e.Name) }) {
+	if a.ignored.Fit(e.Name) || !slices.ContainsFunc(a.roots, func(r globs.Root) bool { return r.Contains(e.Name) }) {
 		return false
 	}
 	if fi, err := os.Stat(e.Name); err == nil && fi.IsDir() && e.Has(fsnotify.Create) {
@@ -234,7 +234,7 @@ func (a *FileWatch) filled(folder string) bool {
 func (a *FileWatch) CatchUp(oldest time.Time) {
 	var changed string
 	var at time.Time
-	for _, root := range globs.PathsOf(a.roots) {
+	for _, root := range globs.UniquePaths(a.roots) {
 		_ = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 			switch {
 			case err != nil:

@@ -18,16 +18,16 @@ func touch(t *testing.T, path string) {
 
 func TestWhichChangesOfFilesCount(t *testing.T) {
 	dir := t.TempDir()
-	in := func(name string) string { return filepath.Join(dir, name) }
+	abs := func(name string) string { return filepath.Join(dir, name) }
 	for _, name := range []string{"src/deep/a.js", "src/logs/a.log", "conf/app.json"} {
-		touch(t, in(name))
+		touch(t, abs(name))
 	}
-	a, err := WatchFiles(WatchOptions{Dir: dir, Paths: []string{in("src"), in("conf/app.json"), in("later")}, Ignored: []string{"logs"}})
+	w, err := WatchFiles(WatchOptions{Dir: dir, Paths: []string{abs("src"), abs("conf/app.json"), abs("later")}, Ignored: []string{"logs"}})
 	if err != nil {
 		t.Skipf("files cannot be watched here: %v", err)
 	}
-	a.Close() // the test feeds it
-	expect(t, "folders", a.folders, map[string]bool{in("src"): true, in("src/deep"): true, in("conf"): true})
+	w.Close() // the test supplies the events
+	expect(t, "folders", w.folders, map[string]bool{abs("src"): true, abs("src/deep"): true, abs("conf"): true})
 	for _, c := range []struct {
 		name string
 		op   fsnotify.Op
@@ -36,15 +36,15 @@ func TestWhichChangesOfFilesCount(t *testing.T) {
 		{"src/deep/a.js", fsnotify.Write, true}, {"src/deep/a.js", fsnotify.Chmod, false}, {"src/logs/a.log", fsnotify.Write, false},
 		{"conf/app.json", fsnotify.Write, true}, {"conf/other.json", fsnotify.Write, false}, {"src/deep", fsnotify.Rename, true},
 	} {
-		expect(t, c.op.String()+" of "+c.name, a.take(fsnotify.Event{Name: in(c.name), Op: c.op}), c.want)
+		expect(t, c.op.String()+" of "+c.name, w.take(fsnotify.Event{Name: abs(c.name), Op: c.op}), c.want)
 	}
-	expect(t, "renamed folder is watched", a.folders[in("src/deep")], false)
-	expect(t, "path that came back", a.comeBack(), "")
-	touch(t, in("later/a.js"))
-	expect(t, "path that came back", a.comeBack(), in("later"))
-	if err := os.RemoveAll(in("src")); err != nil {
+	expect(t, "renamed folder is watched", w.folders[abs("src/deep")], false)
+	expect(t, "path that came back", w.comeBack(), "")
+	touch(t, abs("later/a.js"))
+	expect(t, "path that came back", w.comeBack(), abs("later"))
+	if err := os.RemoveAll(abs("src")); err != nil {
 		t.Fatal(err)
 	}
-	a.take(fsnotify.Event{Name: in("src"), Op: fsnotify.Remove})
-	expect(t, "missing", a.missing, []string{in("src")})
+	w.take(fsnotify.Event{Name: abs("src"), Op: fsnotify.Remove})
+	expect(t, "missing", w.missing, []string{abs("src")})
 }

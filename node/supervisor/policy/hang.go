@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// StuckTime is for how long a worker's event loop may be blocked before it gets no connections.
+// StuckTime is how long a worker's event loop may be blocked before the worker stops getting connections.
 const StuckTime = 2 * time.Second
 
-// HangSample is a look at a Node.js worker.
+// HangSample is one measurement of a Node.js worker's responsiveness.
 type HangSample struct {
-	Silent  time.Duration // since it owes an answer
-	CPUWait time.Duration // in its whole life; only needed while it is silent
-	Limit   time.Duration // the app's health.hang
-	Tie     time.Duration // how long its clients would rather wait than go to another worker
+	Silent     time.Duration // how long a ping has gone unanswered
+	CPUWait    time.Duration // total wait for a CPU core; needed only if Silent > 0
+	Limit      time.Duration // the app's health.hang
+	StickyWait time.Duration // how long clients wait before they go to another worker
 }
 
-// Hang replaces one worker whose event loop is blocked.
+// Hang is the policy that replaces a worker whose event loop is blocked. Each worker has its own.
 type Hang struct {
-	cpuWait time.Duration // when it was first found silent
+	baseCPUWait time.Duration // CPUWait when the silence was first seen
 }
 
-// Check does not count the wait for a CPU, up to half of the time. Without that bound, an endless loop would last for minutes.
+// Check evaluates a sample. CPU wait is deducted, but only up to half of the silence, or an endless loop could run for minutes.
 func (h *Hang) Check(s HangSample) (v Verdict) {
-	if s.Silent == 0 || h.cpuWait == 0 {
-		h.cpuWait = s.CPUWait
+	if s.Silent == 0 || h.baseCPUWait == 0 {
+		h.baseCPUWait = s.CPUWait
 	}
-	blocked := s.Silent - min(max(s.CPUWait-h.cpuWait, 0), s.Silent/2)
-	if blocked < max(StuckTime, min(s.Limit, s.Tie)) {
+	blocked := s.Silent - min(max(s.CPUWait-h.baseCPUWait, 0), s.Silent/2)
+	if blocked < max(StuckTime, min(s.Limit, s.StickyWait)) {
 		return v
 	}
 	if v.Unfit = fmt.Sprintf("its event loop is blocked for %s", blocked.Round(time.Second)); blocked >= s.Limit {

@@ -7,41 +7,41 @@ import (
 	"time"
 )
 
-// trialTime is how long all workers of an app fail before a fresh one is tried beside them.
-const trialTime = 2 * time.Minute
+// freshWorkerDelay is how long all workers of an app must fail before a fresh worker is tried beside them.
+const freshWorkerDelay = 2 * time.Minute
 
-// blameSamples is how many samples must find a worker failing on its own before it is replaced. Other servers may see theirs fail only at
-// the second, and their reports arrive after it.
-const blameSamples = 3
+// minSoloFailures is how many samples must show a worker failing alone before it is replaced. Other servers may notice the same failure
+// only at the second sample, and their reports arrive later still.
+const minSoloFailures = 3
 
-// ErrNotListening is the result of a check that has no port to ask.
+// ErrNotListening is the result of a check on a worker that has no port to probe.
 var ErrNotListening = errors.New("the worker does not listen")
 
-// Health takes one worker out after Fall failed checks, and replaces it after twice as many.
+// Health unroutes a worker after Fall failed checks and replaces it after twice as many. Rise passed checks make it healthy again.
 type Health struct {
 	Fall, Rise int
 
-	mu                     sync.Mutex // guards all below
-	problem                string
-	failed, passed, blamed int // in a row
-	isClosed               bool
-	allFailSince           time.Time
+	mu                           sync.Mutex // guards the fields below
+	problem                      string
+	failed, passed, soloFailures int // consecutive counts
+	portClosed                   bool
+	allFailSince                 time.Time
 }
 
 // HealthSample describes the other workers of the app.
 type HealthSample struct {
 	NoneHealthyHere bool
-	// AllFail needs at least two workers in the cluster. The cause is then elsewhere, and new ones would only add load.
+	// AllFail is set if the cluster has at least two workers and all fail. The cause is then external, and restarts only add load.
 	AllFail bool
-	// MayTryFresh holds for one worker, whose successor starts first, and so takes its place only if it passes.
+	// MayTryFresh is set for one worker. Its successor starts beside it, and replaces it only after passing the check.
 	MayTryFresh bool
 }
 
-// Record takes the result of a check.
+// Record adds the result of a health check.
 func (h *Health) Record(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.isClosed = errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, ErrNotListening); err != nil {
+	if h.portClosed = errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, ErrNotListening); err != nil {
 		if h.passed, h.failed = 0, h.failed+1; h.failed >= h.Fall {
 			h.problem = "its health check fails: " + err.Error()
 		}
@@ -50,29 +50,29 @@ func (h *Health) Record(err error) {
 	}
 }
 
-// IsHealthy is true until the checks fail.
+// IsHealthy reports whether the worker counts as healthy, as a new worker does.
 func (h *Health) IsHealthy() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.problem == ""
 }
 
-// Check is called once a second.
+// Check returns the verdict on the worker. Call it once a second.
 func (h *Health) Check(s HealthSample, now time.Time) Verdict {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	v := Verdict{Unfit: h.problem, LastResort: h.problem != "" && s.NoneHealthyHere && !h.isClosed}
-	switch h.blamed++; {
+	v := Verdict{Unfit: h.problem, LastResort: h.problem != "" && s.NoneHealthyHere && !h.portClosed}
+	switch h.soloFailures++; {
 	case h.problem == "":
-		h.blamed = 0
+		h.soloFailures = 0
 	case v.LastResort && s.AllFail:
-		h.blamed, h.failed = 0, min(h.failed, h.Fall) // so that the first worker to recover does not doom the others
+		h.soloFailures, h.failed = 0, min(h.failed, h.Fall) // or the first recovery would get all other workers replaced
 		if h.allFailSince.IsZero() {
 			h.allFailSince = now
-		} else if s.MayTryFresh && now.Sub(h.allFailSince) >= trialTime {
+		} else if s.MayTryFresh && now.Sub(h.allFailSince) >= freshWorkerDelay {
 			v.Replace = h.problem
 		}
-	case h.blamed >= blameSamples && h.failed >= 2*h.Fall:
+	case h.soloFailures >= minSoloFailures && h.failed >= 2*h.Fall:
 		v.Replace = h.problem
 	}
 	return v

@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// A worker that exceeds its limit from the start would be replaced without end. So each successor may stay longer, within these bounds.
+// A worker that exceeds its limit from the start would be replaced endlessly, so each successor's grace period doubles, in this range.
 const minGrace, maxGrace = 30 * time.Second, 30 * time.Minute
 
-// Memory replaces the workers of one slot that exceed their limit.
+// Memory is the policy that replaces a worker above its memory limit. One value tracks a worker and its successors.
 type Memory struct {
-	worker           string
-	exceededAt       time.Duration // at which age; 0 = it is within its limit
+	workerID         string
+	exceededAt       time.Duration // the worker's age at that time; 0 = within the limit
 	grace, nextGrace time.Duration
 	reason           string
 }
 
-// Sample takes a measurement. It returns the successor's grace when the worker has exceeded its limit early.
+// Sample records a measurement. If the worker exceeded its limit soon after starting, it returns the successor's grace period.
 func (m *Memory) Sample(worker string, age time.Duration, used, limit uint64) (nextGrace time.Duration) {
-	if m.worker != worker {
-		*m = Memory{worker: worker, grace: m.nextGrace, nextGrace: m.nextGrace}
+	if m.workerID != worker {
+		*m = Memory{workerID: worker, grace: m.nextGrace, nextGrace: m.nextGrace}
 	}
 	if used <= limit {
 		m.exceededAt, m.reason = 0, ""
@@ -37,9 +37,9 @@ func (m *Memory) Sample(worker string, age time.Duration, used, limit uint64) (n
 	return m.nextGrace
 }
 
-// Check returns why the worker is to be replaced, or "".
+// Check returns why the worker must be replaced, or "".
 func (m *Memory) Check(worker string) string {
-	if m.worker != worker {
+	if m.workerID != worker {
 		return ""
 	}
 	return m.reason

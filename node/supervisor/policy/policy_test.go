@@ -19,8 +19,8 @@ func expect(t *testing.T, what string, got, want any) {
 func TestScheduleWhenTheClockIsSet(t *testing.T) {
 	noon := time.Date(2026, 11, 30, 12, 0, 30, 0, time.UTC)
 	for name, c := range map[string]struct {
-		shown []time.Duration // what the clock shows at one look after the other, from noon
-		want  []bool
+		offsets []time.Duration // the clock's distance from noon at each check
+		want    []bool
 	}{
 		"in order": {[]time.Duration{time.Second, 29 * time.Second, 30 * time.Second, 31 * time.Second, 90 * time.Second},
 			[]bool{false, false, true, false, true}},
@@ -31,7 +31,7 @@ func TestScheduleWhenTheClockIsSet(t *testing.T) {
 	} {
 		s, patterns := Schedule{Due: map[string]DueTime{}}, map[string]string{"a": "* * * * *", "never": "0 0 31 2 *", "b": "nonsense"}
 		s.Check(patterns, noon)
-		for i, d := range c.shown {
+		for i, d := range c.offsets {
 			now := noon.Add(d)
 			if due := len(s.Check(patterns, now)) > 0; due != c.want[i] {
 				t.Errorf("%s: at %s due is %v", name, now, due)
@@ -59,11 +59,12 @@ func TestHealthCountsChecksInARow(t *testing.T) {
 }
 
 func TestReadiness(t *testing.T) {
-	expect(t, "an unasked message", AwaitsStart.Next(SaidReady).Next(MessageOverdue), AwaitsStart)
+	expect(t, "an unasked message", AwaitsStart.Next(ReadyMessage).Next(MessageOverdue), AwaitsStart)
 	expect(t, "wait_ready, and it listens", AwaitsBoth.Next(Started) == Up, false)
 	expect(t, "wait_ready, and nothing comes", AwaitsBoth.Next(MessageOverdue) == Up, false)
-	for i, state := range []Readiness{AwaitsStart.Next(Started), AwaitsBoth.Next(SaidReady), AwaitsBoth.Next(Started).Next(MessageOverdue),
-		AwaitsBoth.Next(MessageOverdue).Next(Started), AwaitsBoth.Next(MessageOverdue).Next(SaidReady)} {
+	for i, state := range []Readiness{AwaitsStart.Next(Started), AwaitsBoth.Next(ReadyMessage),
+		AwaitsBoth.Next(Started).Next(MessageOverdue),
+		AwaitsBoth.Next(MessageOverdue).Next(Started), AwaitsBoth.Next(MessageOverdue).Next(ReadyMessage)} {
 		expect(t, fmt.Sprint("way ", i), state, Up)
 	}
 }
@@ -89,10 +90,10 @@ func TestReplacementsTakeTurns(t *testing.T) {
 		step("while a slot starts", 0, true, "other")
 		all = all[:3]
 		step("the urgent one first", 0, false, "hung")
-		step("before its slot has begun", beginTime-1, false)
+		step("before its slot has begun", beginTimeout-1, false)
 		step("during the replacement", 1, true)
 		step("after it has failed", 0, false, "large")
-		step("soon after both have failed", retryTime-beginTime-1, false)
+		step("soon after both have failed", retryDelay-beginTimeout-1, false)
 		step("a minute later", 1, false, "hung")
 		all = all[1:2]
 		q.BeginRound("a", Round{Since: time.Now()})

@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	beginTime = 2 * time.Second // how long a slot may take to begin a replacement
-	retryTime = time.Minute     // after one that has failed
+	beginTimeout = 2 * time.Second // for the supervisor to begin a replacement
+	retryDelay   = time.Minute     // after a failed replacement
 )
 
-// Verdict is what a policy says of a worker. The zero value lets it serve on.
+// Verdict is a policy's decision about a worker. The zero value keeps the worker serving.
 type Verdict struct {
 	Unfit      string // why it gets no connections
-	LastResort bool   // it gets them while no other worker is healthy
-	Replace    string // why it is to be replaced
+	LastResort bool   // it still gets connections while no other worker is healthy
+	Replace    string // why it must be replaced
 	IsUrgent   bool   // it serves no client, and its connections may be stuck
 }
 
@@ -26,24 +26,24 @@ type Candidate struct {
 	ID, App   string
 	Slot      int
 	Started   time.Time
-	MayFinish bool // a run of a job, which its schedule does not end
+	MayFinish bool // a running job, which scheduled rounds skip
 	Verdict
 }
 
-// Round replaces all workers of an app that were started before it.
+// Round is a request to replace all workers of an app that were started before Since.
 type Round struct {
 	Since       time.Time `json:"since"`
 	Reason      string    `json:"reason"`
-	Told        bool      `json:"told,omitempty"` // slots without a worker were told to start one
+	Announced   bool      `json:"told,omitempty"` // Next has returned it, so that stopped workers are started
 	IsScheduled bool      `json:"scheduled,omitempty"`
 }
 
 type attempt struct {
-	worker string
-	begun  time.Time
+	worker  string
+	started time.Time
 }
 
-// ReplacementQueue lets each app have one replacement at a time. It stores no reasons: one that lasts comes with each call of Next.
+// ReplacementQueue allows one replacement per app at a time. It stores no verdicts: each call of Next must pass the current ones.
 type ReplacementQueue struct {
 	running map[string]attempt   // by app
 	failed  map[string]time.Time // by worker: when the last attempt began
@@ -57,25 +57,25 @@ func NewReplacementQueue() *ReplacementQueue {
 	return &ReplacementQueue{running: map[string]attempt{}, failed: map[string]time.Time{}, rounds: map[string]Round{}}
 }
 
-// BeginRound takes the place of the app's former round.
+// BeginRound starts a round, replacing the app's previous one.
 func (q *ReplacementQueue) BeginRound(app string, r Round) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.rounds[app] = r
 }
 
-// ListRounds returns those that have not ended.
+// ListRounds returns the unfinished rounds by app.
 func (q *ReplacementQueue) ListRounds() map[string]Round {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return maps.Clone(q.rounds)
 }
 
-// Next returns the workers to replace now, and the rounds that are new. isBusy reports whether a worker of an app is starting.
+// Next returns the workers to replace now, and the rounds that are new. hasPendingChange reports whether a worker of an app is starting.
 func (q *ReplacementQueue) Next(all []Candidate, isBusy func(app string) bool) (chosen []Candidate, begun map[string]Round) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	now := time.Now() // later than each round that it serves
+	now := time.Now() // read under the lock, so it is later than every round's start
 	q.endAttempts(all, isBusy, now)
 	waiting := q.listWaiting(all, now)
 	for _, c := range waiting {
@@ -85,8 +85,8 @@ func (q *ReplacementQueue) Next(all []Candidate, isBusy func(app string) bool) (
 	}
 	begun = make(map[string]Round)
 	for app, r := range q.rounds {
-		if !r.Told {
-			r.Told = true
+		if !r.Announced {
+			r.Announced = true
 			q.rounds[app], begun[app] = r, r
 		} else if !isBusy(app) && !slices.ContainsFunc(waiting, func(c Candidate) bool { return c.App == app }) {
 			delete(q.rounds, app)
@@ -96,21 +96,21 @@ func (q *ReplacementQueue) Next(all []Candidate, isBusy func(app string) bool) (
 }
 
 func (q *ReplacementQueue) endAttempts(all []Candidate, isBusy func(string) bool, now time.Time) {
-	serves := func(id string) bool { return slices.ContainsFunc(all, func(c Candidate) bool { return c.ID == id }) }
+	isServing := func(id string) bool { return slices.ContainsFunc(all, func(c Candidate) bool { return c.ID == id }) }
 	for app, a := range q.running {
-		if !isBusy(app) && (!serves(a.worker) || now.Sub(a.begun) >= beginTime) {
-			q.failed[a.worker] = a.begun
+		if !isBusy(app) && (!isServing(a.worker) || now.Sub(a.started) >= beginTimeout) {
+			q.failed[a.worker] = a.started
 			delete(q.running, app)
 		}
 	}
-	maps.DeleteFunc(q.failed, func(id string, _ time.Time) bool { return !serves(id) })
+	maps.DeleteFunc(q.failed, func(id string, _ time.Time) bool { return !isServing(id) })
 }
 
-// listWaiting puts the urgent ones first, then those that have waited longest.
+// listWaiting returns the workers due for replacement: urgent ones first, then by longest wait.
 func (q *ReplacementQueue) listWaiting(all []Candidate, now time.Time) []Candidate {
 	var urgent, others []Candidate
 	for _, c := range all {
-		switch r, mayRetry := q.rounds[c.App], now.Sub(q.failed[c.ID]) >= retryTime; {
+		switch r, mayRetry := q.rounds[c.App], now.Sub(q.failed[c.ID]) >= retryDelay; {
 		case c.IsUrgent && mayRetry:
 			urgent = append(urgent, c)
 		case c.Replace != "" && mayRetry:

@@ -1,9 +1,9 @@
 package policy
 
-// Readiness is how far a worker has come with its start. Its checks begin when it is Up.
+// Readiness is the startup state of a worker. Health checks begin when it is Up.
 type Readiness uint8
 
-// The states. A worker with wait_ready begins in AwaitsBoth, any other in AwaitsStart.
+// A worker with wait_ready begins in AwaitsBoth (its start and its "ready" message), any other in AwaitsStart.
 const (
 	AwaitsStart Readiness = iota
 	AwaitsBoth
@@ -12,23 +12,23 @@ const (
 	Up
 )
 
-// StartEvent is news of a worker that starts.
+// StartEvent is an input to the Readiness state machine.
 type StartEvent uint8
 
 // The events.
 const (
-	Started        StartEvent = iota // it listens, or has lived long enough without
-	SaidReady                        // counts only with wait_ready: many apps say it before they listen
-	MessageOverdue                   // PM2 waits for listen_timeout, and many apps never say it
+	Started        StartEvent = iota // the worker listens, or has run long enough without listening
+	ReadyMessage                     // counts only with wait_ready: many apps send it before they listen
+	MessageOverdue                   // many apps never send it, so the wait ends at listen_timeout, as in PM2
 )
 
 // Next returns the state after an event.
 func (r Readiness) Next(e StartEvent) Readiness {
 	return [...][3]Readiness{
-		AwaitsStart:   {Started: Up, SaidReady: AwaitsStart, MessageOverdue: AwaitsStart},
-		AwaitsBoth:    {Started: AwaitsMessage, SaidReady: Up, MessageOverdue: AwaitsEither},
-		AwaitsMessage: {Started: AwaitsMessage, SaidReady: Up, MessageOverdue: Up},
-		AwaitsEither:  {Started: Up, SaidReady: Up, MessageOverdue: AwaitsEither},
+		AwaitsStart:   {Started: Up, ReadyMessage: AwaitsStart, MessageOverdue: AwaitsStart},
+		AwaitsBoth:    {Started: AwaitsMessage, ReadyMessage: Up, MessageOverdue: AwaitsEither},
+		AwaitsMessage: {Started: AwaitsMessage, ReadyMessage: Up, MessageOverdue: Up},
+		AwaitsEither:  {Started: Up, ReadyMessage: Up, MessageOverdue: AwaitsEither},
 		Up:            {Up, Up, Up},
 	}[r][e]
 }

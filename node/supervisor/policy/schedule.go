@@ -7,22 +7,22 @@ import (
 	"meshnode/node/cron"
 )
 
-// DueTime is when a pattern comes next; zero for never.
+// DueTime holds the next time at which a cron pattern fires; a zero Next means never.
 type DueTime struct {
 	Pattern string    `json:"text"`
 	Next    time.Time `json:"next"`
 }
 
-// Schedule follows the cron patterns of all apps.
+// Schedule tracks the cron patterns of all apps.
 type Schedule struct {
-	Due  map[string]DueTime // by app
-	last time.Time
+	Due       map[string]DueTime // by app
+	lastCheck time.Time
 }
 
-// Check returns the apps whose time has come.
+// Check returns the apps that are due, and computes their next due times.
 func (s *Schedule) Check(patterns map[string]string, now time.Time) (apps []string) {
-	isSetBack := now.Before(s.last) // what was next may then be years away
-	s.last = now.Round(0)
+	clockWentBack := now.Before(s.lastCheck) // the stored due times may then be years away
+	s.lastCheck = now.Round(0)
 	maps.DeleteFunc(s.Due, func(app string, d DueTime) bool { return patterns[app] != d.Pattern })
 	for app, pattern := range patterns {
 		d, isKnown := s.Due[app]
@@ -30,7 +30,7 @@ func (s *Schedule) Check(patterns map[string]string, now time.Time) (apps []stri
 		if isDue {
 			apps = append(apps, app)
 		}
-		if isDue || isSetBack || !isKnown {
+		if isDue || clockWentBack || !isKnown {
 			s.Due[app] = DueTime{pattern, cron.FindNext(pattern, now)}
 		}
 	}

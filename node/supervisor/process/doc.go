@@ -1,8 +1,8 @@
-// Package process runs one program until it ends: a group of the kernel's processes, or a server within the node.
+// Package process signals and waits for a running worker, which is either an OS process group or a server inside the node.
 //
-// Concurrency: one goroutine calls Wait. Any may call the other methods.
+// Concurrency: one goroutine calls Wait. The other methods are safe for concurrent use.
 //
-// Errors: a failure to wait is part of the Exit. A signal to what has ended does nothing.
+// Errors: a failure to wait is reported in the Exit. Signalling an exited process has no effect.
 //
 // Read process.go, group.go, server.go, then memory.go.
 package process

@@ -10,19 +10,19 @@ import (
 	"meshnode/node/supervisor/keeper"
 )
 
-// groupPoll is how often a stopping group without its leader is counted. The kernel does not announce that it is empty.
-const groupPoll = 20 * time.Millisecond
+// groupPollInterval applies to a stopping group whose leader has exited. The kernel has no notification for an empty group.
+const groupPollInterval = 20 * time.Millisecond
 
-// Group is a child of the keeper with its process group.
+// Group is a worker's process group. Its leader is a child of the keeper, the parent process of node and workers.
 type Group struct {
 	Keeper     *keeper.Client
 	PID        int
-	Mark       string // in the environment of its descendants
-	LeaderOnly bool   // no signal goes to the others
-	// What a former process of the node has done.
+	Marker     string // in the environment of all descendants
+	LeaderOnly bool   // signal only the leader
+	// WasReaped and WasStopped are carried over from the previous node process.
 	WasReaped, WasStopped bool
 
-	mu                            sync.Mutex // guards the PID, which after reaping may be another's
+	mu                            sync.Mutex // guards the flags and signalling: a reaped PID may be reused
 	isStopped, isKilled, isReaped bool
 }
 
@@ -34,10 +34,10 @@ func (g *Group) Wait(handOver <-chan struct{}, onExit func()) (Exit, bool) {
 		return Exit{}, false
 	}
 	onExit()
-	exit, isOrderly := g.reap()
-	for isOrderly && g.awaitsMembers() {
+	exit, graceful := g.reapLeader()
+	for graceful && g.hasStoppingMembers() {
 		select {
-		case <-time.After(groupPoll):
+		case <-time.After(groupPollInterval):
 		case <-handOver:
 			return exit, false
 		}
@@ -45,31 +45,31 @@ func (g *Group) Wait(handOver <-chan struct{}, onExit func()) (Exit, bool) {
 	return exit, true
 }
 
-// reap kills the rest of the group, unless that was told to end and may still be at it.
-func (g *Group) reap() (exit Exit, isOrderly bool) {
+// reapLeader collects the exit status. It kills the rest of the group unless a graceful stop is in progress.
+func (g *Group) reapLeader() (exit Exit, graceful bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if isOrderly = (g.isStopped || g.WasStopped) && !g.isKilled; !isOrderly {
+	if graceful = (g.isStopped || g.WasStopped) && !g.isKilled; !graceful {
 		g.signalAll(unix.SIGKILL)
 	}
 	exit.Status, exit.Err = g.Keeper.Reap(g.PID)
 	g.isReaped, exit.WasKilled = true, g.isKilled
-	return exit, isOrderly && !g.LeaderOnly
+	return exit, graceful && !g.LeaderOnly
 }
 
-// awaitsMembers reports whether some are left that still have time to end.
-func (g *Group) awaitsMembers() bool {
+// hasStoppingMembers reports whether processes remain that still have time to exit. After Kill, it stops waiting for them.
+func (g *Group) hasStoppingMembers() bool {
 	g.mu.Lock()
 	isKilled := g.isKilled
 	g.mu.Unlock()
-	if g.WasReaped { // while no node ran, its number may have gone to another group
-		return !isKilled && len(procfs.ListRun(g.Mark)) > 0
+	if g.WasReaped { // the group ID may have been reused while no node was running
+		return !isKilled && len(procfs.ListRun(g.Marker)) > 0
 	}
-	lives := g.Keeper.GroupLives(g.PID)
-	if lives && isKilled {
-		_ = unix.Kill(-g.PID, unix.SIGKILL) // while a member is left, the kernel gives the number to no other
+	alive := g.Keeper.GroupLives(g.PID)
+	if alive && isKilled {
+		_ = unix.Kill(-g.PID, unix.SIGKILL) // the group ID is not reused while a member is left
 	}
-	return lives && !isKilled
+	return alive && !isKilled
 }
 
 func (g *Group) signalAll(signal unix.Signal) {

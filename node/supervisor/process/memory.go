@@ -11,7 +11,7 @@ import (
 	"meshnode/node/host/cgroup"
 )
 
-// TreeMemory is the resident memory of a process with all its descendants, in bytes.
+// TreeMemory returns the resident memory of a process and all its descendants, in bytes.
 func TreeMemory(pid int) uint64 {
 	dir := filepath.Join("/proc", strconv.Itoa(pid))
 	raw, err := os.ReadFile(filepath.Join(dir, "statm"))
@@ -23,7 +23,7 @@ func TreeMemory(pid int) uint64 {
 	sum := pages * uint64(os.Getpagesize())
 	lists, _ := filepath.Glob(filepath.Join(dir, "task", "[0-9]*", "children"))
 	for _, list := range lists {
-		raw, _ := os.ReadFile(list) // a thread that has ended has none
+		raw, _ := os.ReadFile(list) // the thread may have exited
 		for _, child := range strings.Fields(string(raw)) {
 			if n, err := strconv.Atoi(child); err == nil {
 				sum += TreeMemory(n)
@@ -33,43 +33,40 @@ func TreeMemory(pid int) uint64 {
 	return sum
 }
 
-// OOMCounter knows whether the kernel has ended processes of late because memory had run out. It says so of no process, but counts: of a
-// worker's control group where there is one, else of the whole server.
+// OOMCounter detects recent out-of-memory kills. The kernel does not name the victim; it only counts kills per cgroup and per server.
 type OOMCounter struct {
-	mu     sync.Mutex
-	before [2]uint64 // at the last two looks, the older first: an end is noticed a moment after it was counted
+	mu      sync.Mutex
+	samples [2]uint64 // the last two, older first: an exit is noticed shortly after it is counted
 }
 
-// vmstat is where the kernel counts for the whole server.
-const vmstat = "/proc/vmstat"
+const vmstatPath = "/proc/vmstat"
 
-// NewOOMCounter begins with the present count.
+// NewOOMCounter returns a counter that ignores earlier kills.
 func NewOOMCounter() *OOMCounter {
-	k := oomKills(vmstat)
-	return &OOMCounter{before: [2]uint64{k, k}}
+	kills := readOOMKills(vmstatPath)
+	return &OOMCounter{samples: [2]uint64{kills, kills}}
 }
 
-// Sample notes the count. It is called once a second.
-func (s *OOMCounter) Sample() {
-	k := oomKills(vmstat)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.before = [2]uint64{s.before[1], k}
+// Sample records the server's kill count. Call it once a second.
+func (c *OOMCounter) Sample() {
+	kills := readOOMKills(vmstatPath)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.samples = [2]uint64{c.samples[1], kills}
 }
 
-// HasKilled reports whether a process that the supervisor did not kill ended because memory had run out.
-func (s *OOMCounter) HasKilled(groups *cgroup.Groups, number int) bool {
-	if groups != nil && oomKills(filepath.Join(groups.Folder(number), "memory.events")) > 0 {
+// HasKilled reports whether an unexpected SIGKILL of the worker with this number probably came from the OOM killer.
+func (c *OOMCounter) HasKilled(groups *cgroup.Groups, number int) bool {
+	if groups != nil && readOOMKills(filepath.Join(groups.Folder(number), "memory.events")) > 0 {
 		return true
 	}
-	k := oomKills(vmstat)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return k > s.before[0]
+	kills := readOOMKills(vmstatPath)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return kills > c.samples[0]
 }
 
-// oomKills is the count in a file of the kernel's; 0 where it is not told.
-func oomKills(path string) uint64 {
+func readOOMKills(path string) uint64 {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0
@@ -77,8 +74,8 @@ func oomKills(path string) uint64 {
 	defer f.Close()
 	for lines := bufio.NewScanner(f); lines.Scan(); {
 		if text, ok := strings.CutPrefix(lines.Text(), "oom_kill "); ok {
-			k, _ := strconv.ParseUint(text, 10, 64)
-			return k
+			kills, _ := strconv.ParseUint(text, 10, 64)
+			return kills
 		}
 	}
 	return 0

@@ -17,7 +17,7 @@ func TestOOMCounter(t *testing.T) {
 	}
 	events := filepath.Join(own, "memory.events")
 	s := NewOOMCounter()
-	s.before = [2]uint64{1 << 62, 1 << 62} // what others on this machine do is of no matter here
+	s.samples = [2]uint64{1 << 62, 1 << 62} // ignores other OOM kills on this machine
 	for text, want := range map[string]bool{"low 0\noom 1\noom_kill 0\n": false, "low 0\noom 1\noom_kill 2\noom_group_kill 0\n": true,
 		"": false} {
 		if err := os.WriteFile(events, []byte(text), 0o644); err != nil {

@@ -6,23 +6,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is a program that runs.
+// Process is a running program.
 type Process interface {
-	// Wait returns when nothing of it is left, or false when handOver is closed first. It calls onExit as soon as it cannot serve.
+	// Wait blocks until the program and its children have exited. It returns false if handOver is closed first, which leaves the program to
+	// the next node process. onExit is called as soon as the program can no longer serve.
 	Wait(handOver <-chan struct{}, onExit func()) (Exit, bool)
-	// Stop begins an orderly end, in which its children may outlive it. The signal 0 is not sent.
+	// Stop begins a graceful stop, during which children may outlive the main process. Signal 0 sends nothing.
 	Stop(unix.Signal)
-	// Signal leaves its children out.
+	// Signal signals only the main process.
 	Signal(unix.Signal) error
 	Kill()
-	// MeasureMemory returns the resident bytes, with those of its children.
+	// MeasureMemory returns the resident memory in bytes, including children.
 	MeasureMemory() uint64
 }
 
-// Exit is how a Process has ended.
+// Exit describes how a Process ended.
 type Exit struct {
 	Status      unix.WaitStatus
-	Err         error // in place of a status
+	Err         error // if set, overrides Status
 	WasKilled   bool  // by Process.Kill
 	OutOfMemory bool
 }
@@ -39,7 +40,7 @@ func (e Exit) String() string {
 	return fmt.Sprintf("exited with code %d", e.Status.ExitStatus())
 }
 
-// Code is -1 without an exit code.
+// Code returns the exit code, or -1 if there is none.
 func (e Exit) Code() int {
 	if e.Err != nil {
 		return -1
@@ -47,5 +48,5 @@ func (e Exit) Code() int {
 	return e.Status.ExitStatus()
 }
 
-// SignalName is empty unless a signal has ended it.
+// SignalName returns the name of the signal that ended the process, or "".
 func (e Exit) SignalName() string { return unix.SignalName(e.Status.Signal()) }

@@ -14,13 +14,13 @@ type Server interface {
 }
 
 type runningServer struct {
-	server  Server
-	failed  chan error
-	stopped chan struct{}
-	stop    sync.Once
+	server   Server
+	failed   chan error
+	stopped  chan struct{}
+	stopOnce sync.Once
 }
 
-// Serve runs a server within the node. After a hand-over it finishes its connections, and ends with the node.
+// Serve runs a server inside the node. After a handover to a new node process, it finishes its connections and ends with the old one.
 func Serve(server Server, l net.Listener) Process {
 	s := &runningServer{server: server, failed: make(chan error, 1), stopped: make(chan struct{})}
 	go func() { s.failed <- server.Serve(l) }()
@@ -40,7 +40,7 @@ func (s *runningServer) Wait(handOver <-chan struct{}, onExit func()) (exit Exit
 	return exit, true
 }
 
-func (s *runningServer) Kill()                    { s.stop.Do(func() { close(s.stopped) }) }
+func (s *runningServer) Kill()                    { s.stopOnce.Do(func() { close(s.stopped) }) }
 func (s *runningServer) Stop(unix.Signal)         { s.Kill() }
 func (s *runningServer) Signal(unix.Signal) error { return unix.ESRCH }
 func (s *runningServer) MeasureMemory() uint64    { return 0 }

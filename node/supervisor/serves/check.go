@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	maxOutput = 64 << 10 // bytes that are read of a command's output or a response
-	maxReason = 200      // bytes of the output that operators see
+	maxOutput = 64 << 10 // bytes read from a command's output or a response
+	maxReason = 200      // bytes of output shown to operators
 )
 
-func dial(ctx context.Context, network, addr string) (net.Conn, error) {
+func dialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	var d net.Dialer
 	d.SetMultipathTCP(false)
 	return d.DialContext(ctx, network, addr)
 }
 
-// URL passes if a GET returns a status from 200 to 299. It follows no redirect: a standby may redirect to its primary.
-func URL(url string) Check {
+// NewURLCheck returns a check that passes if a GET returns 2xx. It follows no redirects: a standby may redirect to its primary.
+func NewURLCheck(url string) Check {
 	client := &http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true, DialContext: dial, MaxResponseHeaderBytes: maxOutput},
+		Transport:     &http.Transport{DisableKeepAlives: true, DialContext: dialContext, MaxResponseHeaderBytes: maxOutput},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return func(ctx context.Context) error {
@@ -36,10 +36,10 @@ func URL(url string) Check {
 		req.Header.Set("User-Agent", "meshnode-health")
 		res, err := client.Do(req)
 		if err != nil && strings.Contains(err.Error(), "x509: ") {
-			return fmt.Errorf("%w: %w; for a private certificate, use the command: curl -fsk URL", errNoAnswer, errors.Unwrap(err))
+			return fmt.Errorf("%w: %w; for a private certificate, use the command: curl -fsk URL", errInconclusive, errors.Unwrap(err))
 		}
 		if err != nil {
-			return fmt.Errorf("%w: %w", errNoAnswer, err)
+			return fmt.Errorf("%w: %w", errInconclusive, err)
 		}
 		defer res.Body.Close()
 		_, _ = io.CopyN(io.Discard, res.Body, maxOutput) // an unread body would cause a reset, which servers log
@@ -50,10 +50,10 @@ func URL(url string) Check {
 	}
 }
 
-// IsAbsent reports whether an error proves that a program does not run. After any other error it may run, and be out of reach.
+// IsAbsent reports whether a dial error proves that the program is not running, as opposed to being unreachable.
 func IsAbsent(err error) bool {
 	lookup, isLookup := errors.AsType[*net.DNSError](err)
-	return errors.Is(err, syscall.ECONNREFUSED) || isLookup && lookup.IsNotFound // the name of a container goes when it stops
+	return errors.Is(err, syscall.ECONNREFUSED) || isLookup && lookup.IsNotFound // a stopped container loses its DNS name
 }
 
 func firstLine(output []byte) string {

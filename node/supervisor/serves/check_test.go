@@ -36,26 +36,26 @@ func TestChecks(t *testing.T) {
 		want       string
 		unanswered bool
 	}{
-		{TCP(addr, nil), "<nil>", false},
-		{TCP(addr, listensOn("127.0.0.2")), "<nil>", false},
-		{TCP(addr, listensOn("127.0.0.1")), "leads back", false},
-		{TCP(addr, listensOn("[::]")), "leads back", false},
-		{URL(server.URL + "/primary"), "<nil>", false},
-		{URL(server.URL + "/moved"), "returned status 302", false},
-		{URL("http://ann:secret@" + addr + "/other"), "returned status 404", false},
-		{URL("http://ann:secret@" + addr + "/broken"), "no answer", true},
-		{URL(secure.URL + "/primary"), "curl -fsk", true},
-		{Command("test $PORT = 7", "", run), "<nil>", false},
-		{Command("echo out; echo err >&2; exit 3", "", run), "code 3: err", false},
-		{Command("no-such-client | grep -q yes", "", run), "not found", true},
-		{Command("echo 'Could not connect to Redis at 127.0.0.1:26379' >&2; false", "", run), "Could not connect", true},
-		{Command("cat no-such-file", "", run), "code 1", false},
-		{Command("kill -9 $$", "", run), "a signal", true},
-		{Command("yes", "", run), "more than 65536 bytes", true},
+		{NewTCPCheck(addr, nil), "<nil>", false},
+		{NewTCPCheck(addr, listensOn("127.0.0.2")), "<nil>", false},
+		{NewTCPCheck(addr, listensOn("127.0.0.1")), "leads back", false},
+		{NewTCPCheck(addr, listensOn("[::]")), "leads back", false},
+		{NewURLCheck(server.URL + "/primary"), "<nil>", false},
+		{NewURLCheck(server.URL + "/moved"), "returned status 302", false},
+		{NewURLCheck("http://ann:secret@" + addr + "/other"), "returned status 404", false},
+		{NewURLCheck("http://ann:secret@" + addr + "/broken"), "no answer", true},
+		{NewURLCheck(secure.URL + "/primary"), "curl -fsk", true},
+		{NewCommandCheck("test $PORT = 7", "", run), "<nil>", false},
+		{NewCommandCheck("echo out; echo err >&2; exit 3", "", run), "code 3: err", false},
+		{NewCommandCheck("no-such-client | grep -q yes", "", run), "not found", true},
+		{NewCommandCheck("echo 'Could not connect to Redis at 127.0.0.1:26379' >&2; false", "", run), "Could not connect", true},
+		{NewCommandCheck("cat no-such-file", "", run), "code 1", false},
+		{NewCommandCheck("kill -9 $$", "", run), "a signal", true},
+		{NewCommandCheck("yes", "", run), "more than 65536 bytes", true},
 	} {
 		err := c.check(t.Context())
 		got := fmt.Sprint(err)
-		if !strings.Contains(got, c.want) || strings.Contains(got, "secret") || errors.Is(err, errNoAnswer) != c.unanswered {
+		if !strings.Contains(got, c.want) || strings.Contains(got, "secret") || errors.Is(err, errInconclusive) != c.unanswered {
 			t.Errorf("check %d: got %s, want %s", i, got, c.want)
 		}
 	}
@@ -66,7 +66,7 @@ func TestCommandOfAnotherUserCannotGainPrivileges(t *testing.T) {
 		t.Skip("needs root")
 	}
 	run := tool.Evaluation{Dir: "/", Time: time.Minute, User: &syscall.Credential{Uid: 65534, Gid: 65534}}
-	if err := Command(`test $(id -u) = 65534 && grep -q 'NoNewPrivs:.1' /proc/self/status`, "", run)(t.Context()); err != nil {
+	if err := NewCommandCheck(`test $(id -u) = 65534 && grep -q 'NoNewPrivs:.1' /proc/self/status`, "", run)(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
@@ -80,7 +80,7 @@ func TestProgramDoesNotSeeTCPChecks(t *testing.T) {
 	defer l.Close()
 	const checks = 20
 	for range checks {
-		if err := TCP(l.Addr().String(), nil)(t.Context()); err != nil {
+		if err := NewTCPCheck(l.Addr().String(), nil)(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -101,7 +101,7 @@ func TestProgramDoesNotSeeTCPChecks(t *testing.T) {
 	t.Error("the program accepted the checks' connections")
 }
 
-// A full Redis answers with an error and closes, and redis-cli prints that error like an answer.
+// Redis at its client limit sends an error and closes, and redis-cli prints that error like a normal reply.
 func TestCommandOfAFullProgramHasNoAnswer(t *testing.T) {
 	for _, full := range []bool{true, false} {
 		server := httptest.NewUnstartedServer(http.NotFoundHandler())
@@ -113,8 +113,9 @@ func TestCommandOfAFullProgramHasNoAnswer(t *testing.T) {
 		}
 		server.Start()
 		defer server.Close()
-		check := Command("mkdir once 2>/dev/null", server.Listener.Addr().String(), tool.Evaluation{Dir: t.TempDir(), Time: time.Minute})
-		if first, second := check(t.Context()), check(t.Context()); first != nil || second == nil || isNo(second) == full {
+		check := NewCommandCheck("mkdir once 2>/dev/null", server.Listener.Addr().String(),
+			tool.Evaluation{Dir: t.TempDir(), Time: time.Minute})
+		if first, second := check(t.Context()), check(t.Context()); first != nil || second == nil || isDefiniteNo(second) == full {
 			t.Errorf("full %v: %v, then %v", full, first, second)
 		}
 	}

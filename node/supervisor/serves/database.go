@@ -11,70 +11,69 @@ import (
 
 // session is an open connection to a database.
 type session interface {
-	// askRole returns an error only if the database has not answered.
-	askRole(context.Context) (answer, error)
+	// queryRole returns an error only if the database did not report its role.
+	queryRole(context.Context) (instanceInfo, error)
 	close()
 }
 
-// answer is what a database says about itself.
-type answer struct {
-	replica bool
-	loading bool
-	no      string // why it accepts no writes; "" = it does
-	epoch   uint64
-	runID   string // Redis's name for the process
-	port    string // the port that Redis listens on
+type instanceInfo struct {
+	replica        bool
+	loading        bool
+	readOnlyReason string // "" = accepts writes
+	epoch          uint64
+	runID          string // Redis's unique ID for the process
+	port           string // the port that Redis listens on
 }
 
-// link keeps one session open, so that a database at its connection limit can still be asked.
-type link[S session] struct {
+// sessionCache keeps one session open, so that a database at its connection limit can still be queried.
+type sessionCache[S session] struct {
 	connect func(context.Context) (S, error)
 	session S
 	open    bool
 }
 
-// use calls f with the session. It connects anew if there is none, or if the old one has ended.
-func (l *link[S]) use(ctx context.Context, f func(S) error) (reused bool, err error) {
-	if l.open {
-		if err = f(l.session); err == nil {
+// withSession calls f with the cached session. If there is none or f fails on it, f is called with a new session.
+func (c *sessionCache[S]) withSession(ctx context.Context, f func(S) error) (reused bool, err error) {
+	if c.open {
+		if err = f(c.session); err == nil {
 			return true, nil
 		}
-		if l.close(); ctx.Err() != nil {
+		if c.close(); ctx.Err() != nil {
 			return false, err
 		}
 	}
-	if l.session, err = l.connect(ctx); err != nil {
+	if c.session, err = c.connect(ctx); err != nil {
 		return false, err
 	}
-	l.open = true
-	if err = f(l.session); err != nil {
-		l.close()
+	c.open = true
+	if err = f(c.session); err != nil {
+		c.close()
 	}
 	return false, err
 }
 
-func (l *link[S]) close() {
-	if l.open {
-		l.session.close()
-		l.open = false
+func (c *sessionCache[S]) close() {
+	if c.open {
+		c.session.close()
+		c.open = false
 	}
 }
 
 // Database is a built-in check that asks a database whether it is the primary. Its methods are for one goroutine at a time.
 type Database struct {
 	addr      string
-	link      link[session]
-	sentinels *sentinels // nil unless they decide
-	last      answer
+	cache     sessionCache[session]
+	sentinels *sentinelGroup // nil except for redis-sentinel
+	last      instanceInfo
 	role      Role
 	login     loginProbe
 }
 
-// NewDatabase returns the built-in check with that name and those arguments. getenv returns a variable of the app. It needs Close.
-func NewDatabase(words []string, addr string, getenv func(string) string) *Database {
+// NewDatabase returns the built-in check named args[0]. getenv looks up the app's variables. The caller must call Close.
+func NewDatabase(args []string, addr string, getenv func(string) string) *Database {
 	d := &Database{addr: addr}
-	d.link.connect = func(ctx context.Context) (session, error) {
-		switch words[0] {
+	d.cache.connect = func(ctx context.Context) (session, error) {
+		switch args[0] {
 		case "postgres-primary":
 			return connectPostgres(ctx, addr, getenv)
 		case "mariadb-primary", "mysql-primary":
@@ -82,18 +81,18 @@ func NewDatabase(words []string, addr string, getenv func(string) string) *Datab
 		}
 		return connectRedis(ctx, addr, getenv("REDIS_USER"), getenv("REDISCLI_AUTH"))
 	}
-	if words[0] == "redis-sentinel" {
-		_, d.last.port, _ = net.SplitHostPort(addr) // until Redis has answered
-		d.sentinels = newSentinels(words[1], words[2:], getenv)
+	if args[0] == "redis-sentinel" {
+		_, d.last.port, _ = net.SplitHostPort(addr) // until Redis reports its port
+		d.sentinels = newSentinelGroup(args[1], args[2:], getenv)
 	}
 	return d
 }
 
-// Check is a Check.
+// Check returns nil if the database is the primary. See the Check type for the errors.
 func (d *Database) Check(ctx context.Context) error {
-	var now answer
-	reused, err := d.link.use(ctx, func(s session) (err error) {
-		now, err = s.askRole(ctx)
+	var info instanceInfo
+	reused, err := d.cache.withSession(ctx, func(s session) (err error) {
+		info, err = s.queryRole(ctx)
 		return err
 	})
 	switch {
@@ -101,33 +100,33 @@ func (d *Database) Check(ctx context.Context) error {
 		return downError{"nothing listens on " + d.addr}
 	case isDown(err):
 		return err
-	case now.loading:
+	case info.loading:
 		return downError{"it is loading its data"}
 	case err != nil:
-		err = fmt.Errorf("%w: %s", errNoAnswer, firstLine([]byte(strings.Join(strings.Fields(err.Error()), " "))))
+		err = fmt.Errorf("%w: %s", errInconclusive, firstLine([]byte(strings.Join(strings.Fields(err.Error()), " "))))
 	default:
-		d.role, d.last = Role{Epoch: now.epoch, Promoted: reused && d.last.replica && !now.replica}, now
-		if now.no != "" {
-			return errors.New(now.no)
+		d.role, d.last = Role{Epoch: info.epoch, Promoted: reused && d.last.replica && !info.replica}, info
+		if info.readOnlyReason != "" {
+			return errors.New(info.readOnlyReason)
 		}
-		d.role.LoginRefusal = d.login.update(ctx, d.link.connect, !reused || d.role.Promoted)
+		d.role.LoginRefusal = d.login.probeIfDue(ctx, d.cache.connect, !reused || d.role.Promoted)
 	}
 	if d.sentinels == nil {
 		return err
 	}
-	// A Redis that is full or busy may have been replaced all the same.
-	if verdict := d.sentinels.check(ctx, d.addr, d.last); verdict != nil {
+	// Ask the Sentinels even after an error: an overloaded Redis may have been replaced.
+	if verdict := d.sentinels.checkPrimary(ctx, d.addr, d.last); verdict != nil {
 		return verdict
 	}
 	return err
 }
 
-// Role returns what the last answer says beyond yes.
+// Role returns the details from the database's last response.
 func (d *Database) Role() Role { return d.role }
 
 // Close closes the check's connections. A later Check opens new ones.
 func (d *Database) Close() {
-	d.link.close()
+	d.cache.close()
 	if d.sentinels != nil {
 		d.sentinels.close()
 	}

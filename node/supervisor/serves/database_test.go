@@ -13,52 +13,52 @@ import (
 	"testing"
 )
 
-// scriptedSession gives whatever answer the test has set.
+// scriptedSession returns the reply that the test has set, and err only once.
 type scriptedSession struct {
-	answer answer
-	err    error
-	open   int
+	reply instanceInfo
+	err   error
+	open  int
 }
 
-func (s *scriptedSession) askRole(context.Context) (answer, error) {
+func (s *scriptedSession) queryRole(context.Context) (instanceInfo, error) {
 	err := s.err
 	s.err = nil
-	return s.answer, err
+	return s.reply, err
 }
 
 func (s *scriptedSession) close() { s.open-- }
 
 func TestDatabaseFollowsItsRole(t *testing.T) {
 	s := &scriptedSession{}
-	var refusal error
+	var connectErr error
 	d := &Database{addr: "db:1"}
-	d.link.connect = func(context.Context) (session, error) {
-		if refusal == nil {
+	d.cache.connect = func(context.Context) (session, error) {
+		if connectErr == nil {
 			s.open++
 		}
-		return s, refusal
+		return s, connectErr
 	}
-	replica := answer{replica: true, no: "replica"}
+	replica := instanceInfo{replica: true, readOnlyReason: "replica"}
 	for i, c := range []struct {
-		answer       answer
-		err, refusal error
-		want         string // the error; whether it is a no, and down; the role; open sessions
+		reply           instanceInfo
+		err, connectErr error
+		want            string // the error; is it a definite no; is the database down; the role; open sessions
 	}{
 		{replica, nil, nil, "replica true false {0 false } 1"},
-		{answer{epoch: 2}, nil, nil, "<nil> false false {2 true } 1"},
-		{answer{epoch: 2}, nil, nil, "<nil> false false {2 false } 1"},
+		{instanceInfo{epoch: 2}, nil, nil, "<nil> false false {2 true } 1"},
+		{instanceInfo{epoch: 2}, nil, nil, "<nil> false false {2 false } 1"},
 		{replica, nil, nil, "replica true false {0 false } 1"},
-		{answer{epoch: 3}, io.EOF, nil, "<nil> false false {3 false } 1"}, // a new session may be with another process
-		{answer{loading: true}, nil, nil, "it is loading its data false true {3 false } 1"},
-		{answer{}, io.EOF, syscall.ECONNREFUSED, "nothing listens on db:1 false true {3 false } 0"},
-		{answer{}, nil, downError{"starts"}, "starts false true {3 false } 0"},
-		{answer{}, nil, errors.New("is\n full"), "the check got no answer: is full false false {3 false } 0"},
-		{answer{}, io.EOF, nil, "the check got no answer: EOF false false {3 false } 0"},
-		{answer{epoch: 4}, nil, nil, "<nil> false false {4 false } 1"},
+		{instanceInfo{epoch: 3}, io.EOF, nil, "<nil> false false {3 false } 1"}, // a new session may be with another process
+		{instanceInfo{loading: true}, nil, nil, "it is loading its data false true {3 false } 1"},
+		{instanceInfo{}, io.EOF, syscall.ECONNREFUSED, "nothing listens on db:1 false true {3 false } 0"},
+		{instanceInfo{}, nil, downError{"starts"}, "starts false true {3 false } 0"},
+		{instanceInfo{}, nil, errors.New("is\n full"), "the check got no answer: is full false false {3 false } 0"},
+		{instanceInfo{}, io.EOF, nil, "the check got no answer: EOF false false {3 false } 0"},
+		{instanceInfo{epoch: 4}, nil, nil, "<nil> false false {4 false } 1"},
 	} {
-		s.answer, s.err, refusal = c.answer, c.err, c.refusal
+		s.reply, s.err, connectErr = c.reply, c.err, c.connectErr
 		err := d.Check(t.Context())
-		if got := fmt.Sprintf("%v %v %v %v %d", err, isNo(err), isDown(err), d.Role(), s.open); got != c.want {
+		if got := fmt.Sprintf("%v %v %v %v %d", err, isDefiniteNo(err), isDown(err), d.Role(), s.open); got != c.want {
 			t.Errorf("check %d: got %q, want %q", i, got, c.want)
 		}
 	}
@@ -138,8 +138,8 @@ func TestRedisCheck(t *testing.T) {
 
 func TestSentinelRecognizesTheInstance(t *testing.T) {
 	for _, c := range []struct {
-		state, named string
-		mine         bool
+		state, primaryAddr string
+		mine               bool
 	}{
 		{"ip 127.0.0.1 port 1 runid me", "127.0.0.1 1", true},
 		{"ip 127.0.0.1 port 1 runid other", "127.0.0.1 1", false},
@@ -148,7 +148,7 @@ func TestSentinelRecognizesTheInstance(t *testing.T) {
 		{"ip 127.0.0.1 port 7 runid former", "127.0.0.1 7", true},
 	} {
 		addr := fakeRedis(t, map[string]string{"AUTH ann own": "+OK\r\n", "SENTINEL MASTER db": redisList(c.state + " config-epoch 12"),
-			"SENTINEL GET-MASTER-ADDR-BY-NAME db": redisList(c.named)})
+			"SENTINEL GET-MASTER-ADDR-BY-NAME db": redisList(c.primaryAddr)})
 		env := map[string]string{"SENTINEL_USER": "ann", "SENTINEL_AUTH": "own", "REDISCLI_AUTH": "other"}
 		words := []string{"redis-sentinel", "db", addr, "bare"}
 		s := NewDatabase(words, "127.0.0.1:7", func(name string) string { return env[name] }).sentinels
@@ -156,11 +156,11 @@ func TestSentinelRecognizesTheInstance(t *testing.T) {
 			t.Errorf("got address %q, want the default port", s.addrs[1])
 		}
 		var got vote
-		_, err := s.links[0].use(t.Context(), func(r redisSession) (err error) {
-			got, err = s.ask(t.Context(), r.conn, "127.0.0.1:7", answer{runID: "me", port: "7"})
+		_, err := s.sessions[0].withSession(t.Context(), func(r redisSession) (err error) {
+			got, err = s.fetchVote(t.Context(), r.conn, "127.0.0.1:7", instanceInfo{runID: "me", port: "7"})
 			return err
 		})
-		if want := (vote{epoch: 12, primary: strings.ReplaceAll(c.named, " ", ":"), mine: c.mine}); err != nil || got != want {
+		if want := (vote{epoch: 12, primary: strings.ReplaceAll(c.primaryAddr, " ", ":"), isSelf: c.mine}); err != nil || got != want {
 			t.Errorf("%+v: got %+v, %v, want %+v", c, got, err, want)
 		}
 		s.close()

@@ -17,26 +17,26 @@ const (
 	loginTimeout = 250 * time.Millisecond
 )
 
-// loginProbe logs in anew now and then. The open session hides a changed password until a restart, which would then be an outage.
+// loginProbe periodically tests a fresh login. The check's open session would hide a changed password until a restart caused an outage.
 type loginProbe struct {
-	tried   time.Time
-	refusal string
+	lastAttempt time.Time
+	refusal     string
 }
 
-// update returns why the last login was refused, or "". postpone is set after a login, and when clients wait for a failover.
-func (p *loginProbe) update(ctx context.Context, connect func(context.Context) (session, error), postpone bool) string {
+// probeIfDue returns why the last login was refused, or "". Set postpone after a login, and while clients wait for a failover.
+func (p *loginProbe) probeIfDue(ctx context.Context, connect func(context.Context) (session, error), postpone bool) string {
 	if postpone {
-		*p = loginProbe{tried: time.Now()}
+		*p = loginProbe{lastAttempt: time.Now()}
 	}
-	if time.Since(p.tried) < loginInterval {
+	if time.Since(p.lastAttempt) < loginInterval {
 		return p.refusal
 	}
-	p.tried = time.Now()
+	p.lastAttempt = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
 	s, err := connect(ctx)
 	if err == nil {
-		_, err = s.askRole(ctx) // Redis refuses only the first command of a client without a password
+		_, err = s.queryRole(ctx) // without a password, Redis rejects the first command, not the connection
 		s.close()
 	}
 	if err == nil {
@@ -47,7 +47,7 @@ func (p *loginProbe) update(ctx context.Context, connect func(context.Context) (
 	return p.refusal
 }
 
-// isLoginRefusal is false for a database that is full or slow.
+// isLoginRefusal reports whether err is an authentication failure, as opposed to an overloaded database.
 func isLoginRefusal(err error) bool {
 	const invalidAuthorization = "28" // a class of SQLSTATE
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {

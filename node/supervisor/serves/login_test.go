@@ -12,7 +12,7 @@ import (
 
 type primarySession struct{}
 
-func (primarySession) askRole(context.Context) (answer, error) { return answer{}, nil }
+func (primarySession) queryRole(context.Context) (instanceInfo, error) { return instanceInfo{}, nil }
 
 func (primarySession) close() {}
 
@@ -20,7 +20,7 @@ func TestChangedPasswordShowsBeforeARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var refusal error
 		var d Database
-		d.link.connect = func(context.Context) (session, error) { return primarySession{}, refusal }
+		d.cache.connect = func(context.Context) (session, error) { return primarySession{}, refusal }
 		for _, c := range []struct {
 			refusal error
 			want    bool

@@ -14,7 +14,7 @@ type mariaDBSession struct{ conn driver.Conn }
 
 func connectMariaDB(ctx context.Context, addr string, getenv func(string) string) (session, error) {
 	config := mysql.NewConfig()
-	config.Net, config.Addr, config.DialFunc, config.Logger = "tcp", addr, dial, &mysql.NopLogger{}
+	config.Net, config.Addr, config.DialFunc, config.Logger = "tcp", addr, dialContext, &mysql.NopLogger{}
 	config.User, config.Passwd, config.TLSConfig = cmp.Or(getenv("MYSQL_USER"), "root"), getenv("MYSQL_PWD"), "preferred"
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
@@ -24,25 +24,25 @@ func connectMariaDB(ctx context.Context, addr string, getenv func(string) string
 	return mariaDBSession{conn}, err
 }
 
-func (s mariaDBSession) askRole(ctx context.Context) (answer, error) {
+func (s mariaDBSession) queryRole(ctx context.Context) (instanceInfo, error) {
 	conn, ok := s.conn.(driver.QueryerContext)
 	if !ok {
-		return answer{}, errors.New("the driver cannot run a query")
+		return instanceInfo{}, errors.New("the driver cannot run a query")
 	}
 	rows, err := conn.QueryContext(ctx, "select concat(@@global.read_only)", nil)
 	if err != nil {
-		return answer{}, err
+		return instanceInfo{}, err
 	}
 	defer rows.Close()
 	row := make([]driver.Value, 1)
 	if err := rows.Next(row); err != nil {
-		return answer{}, err
+		return instanceInfo{}, err
 	}
 	// The variable is a number up to MariaDB 11 and in MySQL, and a word from MariaDB 12 on.
 	if value := fmt.Sprintf("%s", row[0]); value != "0" && value != "OFF" {
-		return answer{replica: true, no: "it is read-only"}, nil
+		return instanceInfo{replica: true, readOnlyReason: "it is read-only"}, nil
 	}
-	return answer{}, nil
+	return instanceInfo{}, nil
 }
 
 func (s mariaDBSession) close() { _ = s.conn.Close() }

@@ -8,10 +8,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// firstInterval applies after a start or a change, when clients probably wait.
-const firstInterval = 100 * time.Millisecond
+// initialInterval is the check interval after a worker starts or stops serving, when clients are probably waiting.
+const initialInterval = 100 * time.Millisecond
 
-// A worker on standby is checked at promotionInterval for promotionWait after the instance that served has gone.
+// After the serving instance disappears, a standby worker is checked every promotionInterval for the duration of promotionWait.
 const (
 	promotionInterval = 200 * time.Millisecond
 	promotionWait     = 15 * time.Second
@@ -20,19 +20,19 @@ const (
 // Options describe how a worker is checked. Run calls each function one at a time.
 type Options struct {
 	Check    Check
-	Confirm  Check         // Confirm tests that the worker listens, before it leaves standby and when Check has no answer. It may be nil.
+	Confirm  Check         // Confirm tests that the worker listens, before it leaves standby and when Check is inconclusive. It may be nil.
 	Interval time.Duration // Interval is the longest time between checks.
 	Timeout  time.Duration
-	Fall     int // Fall is the number of unanswered checks in a row after which other instances are preferred.
-	// Former is the worker's state in the node's former process, if it served there. It then needs no new yes to go on.
-	Former *State
-	// Role returns what the last answer of a built-in check says beyond yes. It may be nil.
+	Fall     int // Fall is the number of consecutive inconclusive checks after which other instances are preferred.
+	// Previous is the worker's state if it served under the previous node process. It then continues without passing a new check.
+	Previous *State
+	// Role returns the details from a built-in check's last response. It may be nil.
 	Role func() Role
 	// Arbiter lets at most one instance of the app serve. It may be nil.
 	Arbiter Arbiter
 	// OtherServes reports whether another instance serves and passes its check. It may be nil.
 	OtherServes func() bool
-	// Isolated reports whether this server is in a minority, and may not see another instance that serves. It may be nil.
+	// Isolated reports whether this server is in a minority partition, and so may not see another serving instance. It may be nil.
 	Isolated func() bool
 	// Report receives the state after each check.
 	Report func(State)
@@ -40,20 +40,20 @@ type Options struct {
 	OnReset func()
 }
 
-// State tells whether a worker gets connections.
+// State describes whether a worker gets connections.
 type State struct {
 	Standby string            `json:"Standby"` // why it gets none, or "" if it serves.
-	Doubt   string            `json:"Doubt"`   // why its check has no answer, if it serves all the same.
-	Cause   spec.StandbyCause `json:"Cause"`   // that of Standby or Doubt.
-	// LastResort is set if it gets connections only while no other instance serves.
+	Doubt   string            `json:"Doubt"`   // why its check is inconclusive, if it serves anyway.
+	Cause   spec.StandbyCause `json:"Cause"`   // classifies Standby or Doubt.
+	// LastResort is set if the worker gets connections only while no other instance serves.
 	LastResort bool   `json:"LastResort"`
-	Epoch      uint64 `json:"Epoch"` // that of the last yes.
+	Epoch      uint64 `json:"Epoch"` // Role.Epoch at the last passed check.
 }
 
-// Monitor holds the state of one worker. A new worker is on standby.
+// Monitor checks periodically whether one worker should serve. A new worker is on standby: it runs but gets no connections.
 type Monitor struct {
 	Sockets
-	refused, due chan struct{}
+	refused, checkNow chan struct{}
 
 	mu    sync.Mutex // guards the fields below
 	state State
@@ -62,7 +62,7 @@ type Monitor struct {
 
 // New returns a monitor that checks nothing until Run is called.
 func New() *Monitor {
-	return &Monitor{refused: make(chan struct{}, 1), due: make(chan struct{}, 1),
+	return &Monitor{refused: make(chan struct{}, 1), checkNow: make(chan struct{}, 1),
 		state: State{Standby: "its first check is running"}, since: time.Now()}
 }
 
@@ -76,7 +76,7 @@ func (m *Monitor) Standby() (reason string, since time.Time) {
 	return m.state.Standby, m.since
 }
 
-// State returns the zero value if m is nil.
+// State returns the worker's current state, or the zero value if m is nil.
 func (m *Monitor) State() State {
 	if m == nil {
 		return State{}
@@ -86,8 +86,8 @@ func (m *Monitor) State() State {
 	return m.state
 }
 
-// Refused reports that the worker refused a client's connection. It does not block.
-func (m *Monitor) Refused() {
+// ReportRefused notifies the monitor that the worker refused a client's connection. It does not block.
+func (m *Monitor) ReportRefused() {
 	select {
 	case m.refused <- struct{}{}:
 	default:
@@ -100,66 +100,68 @@ func (m *Monitor) CheckNow() {
 		return
 	}
 	select {
-	case m.due <- struct{}{}:
+	case m.checkNow <- struct{}{}:
 	default:
 	}
 }
 
 // Run checks the worker until ctx ends.
-func (m *Monitor) Run(ctx context.Context, o Options) {
-	w := newWatch(m, o)
-	defer w.renew.Stop()
+func (m *Monitor) Run(ctx context.Context, opts Options) {
+	e := newEvaluator(m, opts)
+	defer e.renewTimer.Stop()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for interval := firstInterval; ; {
-		served, begun := m.serving(), time.Now()
+	for interval := initialInterval; ; {
+		wasServing, start := m.isServing(), time.Now()
 		select {
 		case <-ctx.Done():
 			return
-		case <-w.renew.C:
-			w.apply(ctx)
+		case <-e.renewTimer.C:
+			e.applyResult(ctx)
 			continue
-		case <-m.due:
+		case <-m.checkNow:
 			timer.Reset(0)
 			continue
 		case <-m.refused:
-			if !served {
+			if !wasServing {
 				continue
 			}
-			w.note(downError{"it refused a connection"})
+			e.recordResult(downError{"it refused a connection"})
 		case <-timer.C:
-			begun = time.Now()
-			w.check(ctx)
+			start = time.Now()
+			e.runCheck(ctx)
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		if w.apply(ctx); served && !m.serving() {
-			interval = firstInterval
+		if e.applyResult(ctx); wasServing && !m.isServing() {
+			interval = initialInterval
 		}
-		if w.expectsPromotion() {
+		if e.expectsPromotion() {
 			interval = min(interval, promotionInterval)
 		}
-		timer.Reset(pause(min(interval, o.Interval), time.Since(begun)))
-		interval = min(interval*5/4, o.Interval)
+		timer.Reset(nextCheckDelay(min(interval, opts.Interval), time.Since(start)))
+		interval = min(interval*5/4, opts.Interval)
 	}
 }
 
-// pause returns the time until the next check. A check's duration counts towards the interval, or it would delay a failover
-// twice. Half of the interval always stays free, so that slow checks do not keep a core busy.
-func pause(interval, took time.Duration) time.Duration { return max(interval-took, interval/2) }
+// nextCheckDelay deducts the last check's duration from the interval, or that duration would delay a failover twice. At least half of the
+// interval remains, so that slow checks do not keep a CPU core busy.
+func nextCheckDelay(interval, took time.Duration) time.Duration {
+	return max(interval-took, interval/2)
+}
 
-func (m *Monitor) serving() bool {
+func (m *Monitor) isServing() bool {
 	reason, _ := m.Standby()
 	return reason == ""
 }
 
-func (m *Monitor) set(o Options, state State) {
+func (m *Monitor) setState(opts Options, state State) {
 	m.mu.Lock()
 	if m.state.Standby == "" {
 		m.since = time.Now()
 	}
 	m.state = state
 	m.mu.Unlock()
-	o.Report(state)
+	opts.Report(state)
 }

@@ -34,7 +34,7 @@ func TestMonitor(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				if got := play(t.Context(), strings.Fields(c.steps)); got != c.want {
+				if got := runSteps(t.Context(), strings.Fields(c.steps)); got != c.want {
 					t.Errorf("got %q, want %q", got, c.want)
 				}
 			})
@@ -42,21 +42,22 @@ func TestMonitor(t *testing.T) {
 	}
 }
 
-// play runs a monitor through the steps and returns what it did. A step is an answer, or turns a condition on (+) or off (-).
-func play(ctx context.Context, steps []string) string {
+// runSteps runs a monitor through the steps and returns what it did. A step is the result of a check, or turns a condition on (+) or off
+// (-).
+func runSteps(ctx context.Context, steps []string) string {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var events []string
-	m, is := New(), make(map[string]bool)
-	var former *State
+	m, conditions := New(), make(map[string]bool)
+	var previous *State
 	if steps[0] == "adopted" {
-		former, steps = &State{}, steps[1:]
+		previous, steps = &State{}, steps[1:]
 	}
-	m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3, Former: former,
-		OtherServes: func() bool { return is["other"] }, Isolated: func() bool { return is["isolated"] },
+	m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3, Previous: previous,
+		OtherServes: func() bool { return conditions["other"] }, Isolated: func() bool { return conditions["isolated"] },
 		Check: func(ctx context.Context) error {
 			for ; len(steps) > 0 && strings.ContainsAny(steps[0], "+-"); steps = steps[1:] {
-				is[steps[0][1:]] = steps[0][0] == '+'
+				conditions[steps[0][1:]] = steps[0][0] == '+'
 			}
 			if len(steps) == 0 {
 				cancel()
@@ -73,11 +74,11 @@ func play(ctx context.Context, steps []string) string {
 			case "slow":
 				<-ctx.Done()
 			case "refuses":
-				m.Refused()
+				m.ReportRefused()
 			}
 			return ctx.Err()
 		},
-		Confirm: func(context.Context) error { return map[bool]error{true: downError{"closed"}}[is["closed"]] },
+		Confirm: func(context.Context) error { return map[bool]error{true: downError{"closed"}}[conditions["closed"]] },
 		Report: func(state State) {
 			events = append(events, map[State]string{{}: "serves", {LastResort: true}: "last", {Standby: "-"}: "standby"}[State{
 				Standby: map[bool]string{true: "-"}[state.Standby != ""], LastResort: state.LastResort}])
@@ -94,7 +95,7 @@ func TestUnansweredChecksKeepTheirInterval(t *testing.T) {
 		defer cancel()
 		failsFrom := time.Now().Add(time.Minute)
 		New().Run(ctx, Options{Interval: time.Second, Timeout: time.Second, Fall: 3,
-			Check: func(context.Context) error { return map[bool]error{true: errNoAnswer}[time.Now().After(failsFrom)] },
+			Check: func(context.Context) error { return map[bool]error{true: errInconclusive}[time.Now().After(failsFrom)] },
 			Report: func(state State) {
 				if state.Doubt != "" {
 					cancel()
@@ -123,8 +124,8 @@ func TestRareChecksDoNotLetAClaimExpire(t *testing.T) {
 				time.Sleep(4 * time.Second)
 				return nil
 			}})
-		if least := int(55 * time.Second / RenewInterval); arbiter.calls < least {
-			t.Errorf("%d renewals in a minute, want %d", arbiter.calls, least)
+		if minCalls := int(55 * time.Second / RenewInterval); arbiter.calls < minCalls {
+			t.Errorf("%d renewals in a minute, want %d", arbiter.calls, minCalls)
 		}
 	})
 }

@@ -18,7 +18,7 @@ func pgMessage(kind byte, body string) string {
 }
 
 // fakePostgres sends its one client a reply to each message that it reads.
-func fakePostgres(t *testing.T, replies ...string) (addr string, heard <-chan string) {
+func fakePostgres(t *testing.T, replies ...string) (addr string, received <-chan string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -55,14 +55,14 @@ func TestPostgresCheck(t *testing.T) {
 		"it is a replica, down false, epoch 0": row("\xff\xff\xff\xff"),
 		"starting, down true, epoch 0":         {pgMessage('E', "SFATAL\x00C57P03\x00Mstarting\x00\x00")},
 	} {
-		addr, heard := fakePostgres(t, replies...)
+		addr, received := fakePostgres(t, replies...)
 		d := NewDatabase([]string{"postgres-primary"}, addr, func(name string) string { return env[name] })
 		err := d.Check(t.Context())
 		d.Close()
 		if got := fmt.Sprintf("%v, down %v, epoch %d", err, isDown(err), d.Role().Epoch); got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
-		if login := <-heard; !strings.Contains(login, "user\x00ann\x00") || !strings.Contains(login, "database\x00shop\x00") {
+		if login := <-received; !strings.Contains(login, "user\x00ann\x00") || !strings.Contains(login, "database\x00shop\x00") {
 			t.Errorf("got login %q, want the app's user and database", login)
 		}
 	}

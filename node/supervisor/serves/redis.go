@@ -10,9 +10,9 @@ import (
 
 type redisSession struct{ conn redis.Conn }
 
-// connectRedis connects to a Redis or a Sentinel. A password that the server does not want is no error: Sentinels often have none.
+// connectRedis connects to Redis or a Sentinel. An unneeded password is not an error, because Sentinels often have none.
 func connectRedis(ctx context.Context, addr, user, password string) (redisSession, error) {
-	conn, err := redis.DialContext(ctx, "tcp", addr, redis.DialContextFunc(dial))
+	conn, err := redis.DialContext(ctx, "tcp", addr, redis.DialContextFunc(dialContext))
 	if err != nil || password == "" {
 		return redisSession{conn}, err
 	}
@@ -28,22 +28,22 @@ func connectRedis(ctx context.Context, addr, user, password string) (redisSessio
 	return redisSession{conn}, nil
 }
 
-func (s redisSession) askRole(ctx context.Context) (answer, error) {
+func (s redisSession) queryRole(ctx context.Context) (instanceInfo, error) {
 	text, err := redis.String(redis.DoContext(s.conn, ctx, "INFO"))
 	if err != nil {
-		return answer{}, err
+		return instanceInfo{}, err
 	}
 	info := make(map[string]string)
 	for line := range strings.Lines(text) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		info[key] = value
 	}
-	out := answer{runID: info["run_id"], port: info["tcp_port"]}
+	out := instanceInfo{runID: info["run_id"], port: info["tcp_port"]}
 	switch {
 	case info["role"] == "":
-		return answer{}, errors.New("INFO names no role")
+		return instanceInfo{}, errors.New("INFO names no role")
 	case info["role"] != "master":
-		out.replica, out.no = true, "it is a replica"
+		out.replica, out.readOnlyReason = true, "it is a replica"
 	case info["loading"] == "1":
 		out.loading = true
 	}

@@ -7,22 +7,22 @@ import (
 )
 
 func TestCountVotes(t *testing.T) {
-	votes := map[string]vote{"me": {epoch: 2, mine: true}, "other": {epoch: 2}, "older": {epoch: 1}, "newer": {epoch: 3},
-		"closed": {err: errors.New("refused")}, "silent": {err: errors.New("timeout"), silent: true}}
-	for said, want := range map[string]string{
+	votes := map[string]vote{"me": {epoch: 2, isSelf: true}, "other": {epoch: 2}, "older": {epoch: 1}, "newer": {epoch: 3},
+		"closed": {err: errors.New("refused")}, "silent": {err: errors.New("timeout"), noContact: true}}
+	for replies, want := range map[string]string{
 		"me me me": "yes", "me me closed": "yes", "me me silent": "yes", "me older closed": "yes", "me": "yes",
 		"me me newer": "no", "other other me": "no", "newer silent silent": "no",
 		"me closed closed": "no answer", "me closed silent": "no answer", "closed closed closed": "no answer",
 		"me me silent silent": "no answer", "me silent silent": "cut off", "closed silent silent": "cut off",
 	} {
 		var all []vote
-		for word := range strings.FieldsSeq(said) {
+		for word := range strings.FieldsSeq(replies) {
 			all = append(all, votes[word])
 		}
 		err := countVotes(all)
-		if is := map[string]bool{"yes": err == nil, "no": isNo(err), "no answer": errors.Is(err, errNoAnswer),
-			"cut off": errors.Is(err, ErrCutOff)}; !is[want] {
-			t.Errorf("%s: %v, want %s", said, err, want)
+		if outcomes := map[string]bool{"yes": err == nil, "no": isDefiniteNo(err), "no answer": errors.Is(err, errInconclusive),
+			"cut off": errors.Is(err, ErrCutOff)}; !outcomes[want] {
+			t.Errorf("%s: %v, want %s", replies, err, want)
 		}
 	}
 }

@@ -8,52 +8,52 @@ import (
 	"meshnode/balancer/proxy/nonblock"
 )
 
-// Sockets are the sockets of a worker's connections. The data path owns and closes them.
+// Sockets tracks a worker's connections so that they can be paused or reset. The proxy code owns and closes the sockets.
 type Sockets struct {
-	mu       sync.Mutex     // guards the fields below
-	cookies  map[int]uint64 // by descriptor, so the limit on open files bounds the table
-	barred   bool           // Reset was called, and no check has passed since
-	paused   bool           // pause was called, and no check has passed since
-	filtered bool           // a socket is still paused, because no descriptor was free
+	mu            sync.Mutex     // guards the fields below
+	cookies       map[int]uint64 // SO_COOKIE by descriptor; bounded by the open file limit
+	rejecting     bool           // Reset was called, and no check has passed since
+	paused        bool           // pauseAll was called, and no check has passed since
+	resumePending bool           // a socket is still paused, because no descriptor was free
 }
 
 // Track adds a socket. It does not block.
 func (s *Sockets) Track(fd int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.barred { // the balancer chose the worker just before the reset
+	if s.rejecting { // the balancer chose the worker just before the reset
 		nonblock.Disconnect(fd)
 		return
 	}
 	if s.cookies == nil {
 		s.cookies = make(map[int]uint64)
 	}
-	s.cookies[fd] = cookieOf(fd)
+	s.cookies[fd] = socketCookie(fd)
 	if s.paused {
 		dropIncoming(fd)
 	}
 }
 
-// pause lets nothing from the worker reach its clients, so that it confirms no write. To both it looks like a link that loses packets.
-// It returns false if the process is out of descriptors.
-func (s *Sockets) pause() (done bool) {
+// pauseAll drops all packets from the worker, so that it cannot confirm writes to clients. Both sides see only packet loss. It returns
+// false if the process is out of descriptors.
+func (s *Sockets) pauseAll() (ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.paused, done = true, true
+	s.paused, ok = true, true
 	for fd, cookie := range s.cookies {
-		done = withSocket(fd, cookie, dropIncoming) && done
+		ok = withSocket(fd, cookie, dropIncoming) && ok
 	}
-	return done
+	return ok
 }
 
-// IsPaused reports whether the connections hear nothing of the worker, not even its end.
+// IsPaused reports whether packets from the worker are dropped, in which case clients do not notice its exit either.
 func (s *Sockets) IsPaused() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.paused
 }
 
-// dropIncoming attaches a filter that accepts no packet. It resets a socket that takes no filter.
+// dropIncoming attaches a filter that drops every packet. If that fails, it resets the socket.
 func dropIncoming(fd int) {
 	filter := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
 	if unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter) != nil {
@@ -61,22 +61,21 @@ func dropIncoming(fd int) {
 	}
 }
 
-// Reset resets all connections, including any that are added before the next yes. It returns false if they were reset already.
+// Reset resets all connections, including any added before a check passes again. It returns false if they were already reset.
 func (s *Sockets) Reset() bool {
 	s.mu.Lock()
-	cookies, already := s.cookies, s.barred
-	s.cookies, s.barred = nil, true
+	cookies, wasReset := s.cookies, s.rejecting
+	s.cookies, s.rejecting = nil, true
 	s.mu.Unlock()
 	for fd, cookie := range cookies {
 		if !withSocket(fd, cookie, nonblock.Disconnect) {
-			s.retryLater(fd, cookie)
+			s.keepForNextReset(fd, cookie)
 		}
 	}
-	return !already
+	return !wasReset
 }
 
-// retryLater keeps a socket for the next call of Reset.
-func (s *Sockets) retryLater(fd int, cookie uint64) {
+func (s *Sockets) keepForNextReset(fd int, cookie uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cookies == nil {
@@ -85,38 +84,38 @@ func (s *Sockets) retryLater(fd int, cookie uint64) {
 	s.cookies[fd] = cookie
 }
 
-func (s *Sockets) allow() {
+func (s *Sockets) resumeAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.paused || s.filtered {
-		s.filtered = false
+	if s.paused || s.resumePending {
+		s.resumePending = false
 		detach := func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) }
 		for fd, cookie := range s.cookies {
-			s.filtered = !withSocket(fd, cookie, detach) || s.filtered
+			s.resumePending = !withSocket(fd, cookie, detach) || s.resumePending
 		}
 	}
-	s.barred, s.paused = false, false
+	s.rejecting, s.paused = false, false
 }
 
 // withSocket calls f with fd if it is still the socket with that cookie. It returns false if the process is out of descriptors.
 func withSocket(fd int, cookie uint64, f func(fd int)) bool {
-	if cookie == 0 || cookieOf(fd) != cookie {
+	if cookie == 0 || socketCookie(fd) != cookie {
 		return true
 	}
-	// The owner may close the descriptor at any moment. A duplicate cannot turn into another socket.
-	own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
+	// The owner may close fd and reuse the number at any time, so work on a duplicate.
+	dup, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return false
 	}
-	defer unix.Close(own)
-	if cookieOf(own) == cookie {
-		f(own)
+	defer unix.Close(dup)
+	if socketCookie(dup) == cookie {
+		f(dup)
 	}
 	return true
 }
 
-// cookieOf returns the kernel's unique number of a socket, or 0 if fd is not a socket.
-func cookieOf(fd int) uint64 {
+// socketCookie returns the kernel's unique ID of a socket, or 0 if fd is not a socket.
+func socketCookie(fd int) uint64 {
 	cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_COOKIE)
 	if err != nil {
 		return 0

@@ -34,7 +34,7 @@ func TestResetSparesReusedDescriptors(t *testing.T) {
 	}
 	s.Reset()
 	s.Track(late)
-	s.allow()
+	s.resumeAll()
 	s.Track(allowed)
 	for i, fd := range []int{open, late, reused, allowed} {
 		if _, err := unix.Write(fd, []byte("x")); errors.Is(err, unix.ECONNRESET) != (i < 2) {

@@ -1,4 +1,4 @@
-// Package foldername gives an app or a project of any name a folder of its own in the data folder.
+// Package foldername maps any app or project name to a safe, unique folder name for use in the data folder.
 //
 // Concurrency: the function is pure.
 package foldername

@@ -7,27 +7,27 @@ import (
 	"strings"
 )
 
-// plain is a name that is fit for a folder as it is.
-var plain = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+// safeName matches names that can be used as folder names unchanged.
+var safeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// Of other names the folder has what is plain of them, and a mark that no other name has. The name itself lies in it.
+// Any other name becomes a sanitized prefix, HashSeparator and a hash. A caller that needs the name back stores it inside the folder.
 const (
-	MarkSign  = "~"
-	maxPlain  = 40 // bytes before the mark
-	markBytes = 8
+	HashSeparator  = "~"
+	maxPrefixBytes = 40
+	hashBytes      = 8
 )
 
-// Of is the name of an app's folder.
-func Of(app string) string {
-	if plain.MatchString(app) {
-		return app
+// Of returns the folder name for an app or project name.
+func Of(name string) string {
+	if safeName.MatchString(name) {
+		return name
 	}
-	letters := strings.Map(func(r rune) rune {
-		if r < 0x80 && plain.MatchString("a"+string(r)) {
+	sanitized := strings.Map(func(r rune) rune {
+		if r < 0x80 && safeName.MatchString("a"+string(r)) {
 			return r
 		}
 		return '-'
-	}, app)
-	sum := sha256.Sum256([]byte(app))
-	return strings.TrimLeft(letters[:min(len(letters), maxPlain)], "-.") + MarkSign + hex.EncodeToString(sum[:markBytes])
+	}, name)
+	sum := sha256.Sum256([]byte(name))
+	return strings.TrimLeft(sanitized[:min(len(sanitized), maxPrefixBytes)], "-.") + HashSeparator + hex.EncodeToString(sum[:hashBytes])
 }

@@ -1,6 +1,6 @@
-// Package plaintext reads texts as editors save them: Windows writes some in UTF-16, or with a mark before the first letter.
+// Package plaintext converts text files to plain UTF-8. Windows editors save some as UTF-16 or with a byte order mark.
 //
-// Concurrency: Of is pure.
+// Concurrency: ToUTF8 is pure.
 //
-// Errors: there are none; what is no such text stays as it is.
+// Errors: there are none; other input is returned unchanged.
 package plaintext

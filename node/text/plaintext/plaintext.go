@@ -6,16 +6,16 @@ import (
 	"unicode/utf16"
 )
 
-// Of returns a text in UTF-8, without a byte order mark.
-func Of(text []byte) []byte {
-	if bare, marked := bytes.CutPrefix(text, []byte("\xef\xbb\xbf")); marked {
-		return bare
+// ToUTF8 decodes text if it is UTF-16, and strips any byte order mark (BOM).
+func ToUTF8(text []byte) []byte {
+	if rest, hasBOM := bytes.CutPrefix(text, []byte("\xef\xbb\xbf")); hasBOM {
+		return rest
 	}
 	var order binary.ByteOrder
 	switch {
 	case len(text) < 2 || len(text)%2 != 0:
 		return text
-	case text[0] == 0xff && text[1] == 0xfe, text[0] != 0 && text[1] == 0: // the second without a mark: no text has a zero byte
+	case text[0] == 0xff && text[1] == 0xfe, text[0] != 0 && text[1] == 0: // without a BOM, a zero byte reveals UTF-16
 		order = binary.LittleEndian
 	case text[0] == 0xfe && text[1] == 0xff, text[0] == 0 && text[1] != 0:
 		order = binary.BigEndian

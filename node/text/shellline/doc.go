@@ -1,8 +1,8 @@
-// Package shellline says what a build's command and the scripts of a package.json do, so that a laptop and a server build alike.
+// Package shellline analyzes build commands and package.json scripts, so that builds behave the same on a laptop and on a server.
 //
 // Concurrency: it has no state.
 //
-// Errors: there are none. What it does not recognize counts as not there.
+// Errors: there are none; unrecognized commands are ignored.
 //
 // Read installs.go, then scripts.go.
 package shellline

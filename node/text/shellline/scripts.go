@@ -2,7 +2,7 @@ package shellline
 
 import "regexp"
 
-// BuildScript names the script of a package.json that builds it; empty if it has none. On Heroku, heroku-postbuild replaces build.
+// BuildScript returns the name of the build script in a package.json, or "". On Heroku, heroku-postbuild replaces build.
 func BuildScript(scripts map[string]string, hasProcfile bool) string {
 	switch {
 	case scripts["heroku-postbuild"] != "" && (hasProcfile || scripts["build"] == ""):
@@ -15,9 +15,9 @@ func BuildScript(scripts map[string]string, hasProcfile bool) string {
 
 var omitsDevPackages = regexp.MustCompile(`--omit|--prod|--only|\bprune\b|NODE_ENV=\S+ +(npm|pnpm|yarn) +(ci|i|install)\b`)
 
-// KeepDevPackages returns variables with which an install within a script brings the packages for development, despite
-// NODE_ENV=production. They would also beat npm's --omit, so there are none if the line or a script asks for that.
-func KeepDevPackages(line string, scripts map[string]string) []string {
+// DevPackagesEnv returns variables that make an install inside a script include devDependencies despite NODE_ENV=production. They would
+// also override npm's --omit, so the result is nil if line or a script omits these packages on purpose.
+func DevPackagesEnv(line string, scripts map[string]string) []string {
 	for _, script := range scripts {
 		line += "\n" + script
 	}

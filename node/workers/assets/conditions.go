@@ -8,12 +8,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// listGuards returns the keys by which rules keep clients out. A list of denied addresses changes often, and keeps nothing private.
+// listGuards returns the config keys of r's guards (access restrictions). Deny lists do not count: they change often and hide nothing.
 func listGuards(r spec.Rules) (keys []string) {
-	if len(r.Allow) > 0 && !slices.Contains(r.Allow, spec.Anybody) {
+	if len(r.Allow) > 0 && !slices.Contains(r.Allow, spec.AllClients) {
 		keys = append(keys, "allow")
 	}
-	if slices.Contains(r.Deny, spec.Anybody) {
+	if slices.Contains(r.Deny, spec.AllClients) {
 		keys = append(keys, "deny")
 	}
 	if len(r.Users) > 0 {
@@ -22,15 +22,15 @@ func listGuards(r spec.Rules) (keys []string) {
 	return keys
 }
 
-// listConditions names the guards and the public folders of a site.
+// listConditions returns a site's guards and public folders. A release's assets are served only while these conditions still hold.
 func listConditions(app spec.App) []string {
 	all := listGuards(app.Web.Rules)
-	for place, l := range app.Web.Locations {
+	for location, l := range app.Web.Locations {
 		for _, key := range listGuards(l.Rules) {
-			all = append(all, key+" "+place)
+			all = append(all, key+" "+location)
 		}
 	}
-	if app.AsksPassword() {
+	if app.NeedsPassword() {
 		all = append(all, "password")
 	}
 	if app.Web.ClientCA != "" {
@@ -47,17 +47,17 @@ func listConditions(app spec.App) []string {
 	return all
 }
 
-// listOpenings names the guards that a site's locations lift, each with its location.
-func listOpenings(w spec.Web) []string {
+// listLiftedGuards returns the guards that a site's locations turn off, each as "key location".
+func listLiftedGuards(w spec.Web) []string {
 	all := []string{}
-	for place, l := range w.Locations {
+	for location, l := range w.Locations {
 		own := listGuards(l.Rules)
 		if slices.Contains(own, "deny") {
 			continue
 		}
-		for _, key := range without([]string{"allow", "deny", "basic_auth"}, own) {
-			if liftsGuard(w, place, key) {
-				all = append(all, key+" "+place)
+		for _, key := range setDifference([]string{"allow", "deny", "basic_auth"}, own) {
+			if liftsGuard(w, location, key) {
+				all = append(all, key+" "+location)
 			}
 		}
 	}
@@ -65,51 +65,52 @@ func listOpenings(w spec.Web) []string {
 	return all
 }
 
-// liftsGuard reports whether a location may lack a guard that its files would have without it. A location of a path inherits from the
-// site only. One of file names inherits from whatever is around it, and hides those that rules.Named puts behind it.
-func liftsGuard(w spec.Web, place, key string) bool {
-	l := w.Locations[place]
+// liftsGuard reports whether a location may remove a guard that would otherwise cover its files. A path location inherits only from the
+// site. A file name location inherits from its enclosing location, and shadows the file name locations that rules.NamedParts orders after
+// it.
+func liftsGuard(w spec.Web, location, key string) bool {
+	l := w.Locations[location]
 	replaces := slices.Contains(l.Off, key) || key != "basic_auth" && len(l.Allow)+len(l.Deny) > 0
-	if isPath(place) && slices.Contains(listGuards(w.Rules), key) {
+	if isPath(location) && slices.Contains(listGuards(w.Rules), key) {
 		return replaces
 	}
 	for other, o := range w.Locations {
-		hides := isPath(other) && isPath(place) && encloses(other, place) ||
-			!isPath(other) && !isPath(place) && place < other && len(l.Allow)+len(l.Deny)+len(l.Users) > 0
-		if hides && slices.Contains(listGuards(o.Rules), key) {
+		shadows := isPath(other) && isPath(location) && coversPath(other, location) ||
+			!isPath(other) && !isPath(location) && location < other && len(l.Allow)+len(l.Deny)+len(l.Users) > 0
+		if shadows && slices.Contains(listGuards(o.Rules), key) {
 			return true
 		}
 	}
-	return replaces && !isPath(place)
+	return replaces && !isPath(location)
 }
 
-// isPath tells a location of a path from one of file names.
-func isPath(place string) bool { return strings.Contains(place, "/") }
+// isPath reports whether a location matches by path rather than by file name.
+func isPath(location string) bool { return strings.Contains(location, "/") }
 
-// encloses reports whether the location of one path has the requests of another.
-func encloses(outer, inner string) bool {
+// coversPath reports whether the path location outer matches the requests of inner.
+func coversPath(outer, inner string) bool {
 	inner = strings.TrimSuffix(strings.TrimPrefix(inner, "="), "*")
-	if letters, ok := strings.CutSuffix(outer, "*"); ok {
-		return strings.HasPrefix(inner, letters)
+	if prefix, ok := strings.CutSuffix(outer, "*"); ok {
+		return strings.HasPrefix(inner, prefix)
 	}
 	return spec.Within(inner, strings.TrimSuffix(outer, "/"))
 }
 
-// listGivenUp returns the guards and folders of a former release that a later one lacks, everywhere or in a location.
-func listGivenUp(former, later api.AssetRelease) []string {
-	lost := without(former.Conditions, later.Conditions)
-	for _, opening := range without(later.Openings, former.Openings) {
-		key, place, _ := strings.Cut(opening, " ")
-		wasGuarded := slices.ContainsFunc(former.Conditions, func(condition string) bool {
+// listLostConditions returns the guards and folders of prev that later lacks, site-wide or in a location.
+func listLostConditions(prev, later api.AssetRelease) []string {
+	lost := setDifference(prev.Conditions, later.Conditions)
+	for _, lifted := range setDifference(later.Exemptions, prev.Exemptions) {
+		key, location, _ := strings.Cut(lifted, " ")
+		wasGuarded := slices.ContainsFunc(prev.Conditions, func(condition string) bool {
 			guard, guarded, _ := strings.Cut(condition, " ")
-			return guard == key && (!isPath(guarded) || !isPath(place) || encloses(guarded, place))
+			return guard == key && (!isPath(guarded) || !isPath(location) || coversPath(guarded, location))
 		})
-		if wasGuarded && !slices.Contains(lost, opening) {
-			lost = append(lost, opening)
+		if wasGuarded && !slices.Contains(lost, lifted) {
+			lost = append(lost, lifted)
 		}
 	}
 	return lost
 }
 
-// meetsConditions reports whether a release has all guards and folders of another.
-func meetsConditions(r, of api.AssetRelease) bool { return len(listGivenUp(of, r)) == 0 }
+// meetsConditions reports whether r has all guards and folders of other.
+func meetsConditions(r, other api.AssetRelease) bool { return len(listLostConditions(other, r)) == 0 }

@@ -13,14 +13,14 @@ func TestLocationThatLiftsAGuardGivesItUp(t *testing.T) {
 	type locations = map[string]spec.Location
 	office, password := spec.Rules{Allow: []string{"10.0.0.0/8"}}, spec.Rules{Users: map[string]string{"ann": "hash"}}
 	noPassword, oneDenied := spec.Location{Off: []string{"basic_auth"}}, spec.Location{Rules: spec.Rules{Deny: []string{"10.0.0.1"}}}
-	anybody := []string{spec.Anybody}
-	allAllowed, allDenied := spec.Location{Rules: spec.Rules{Allow: anybody}}, spec.Location{Rules: spec.Rules{Deny: anybody}}
+	all := []string{spec.AllClients}
+	allAllowed, allDenied := spec.Location{Rules: spec.Rules{Allow: all}}, spec.Location{Rules: spec.Rules{Deny: all}}
 	admin, named := spec.Web{Locations: locations{"/admin": {Rules: password}}}, spec.Web{Locations: locations{"admin*": {Rules: password}}}
 	for name, c := range map[string]struct {
-		site  spec.Web
-		place string
-		added spec.Location
-		want  []string
+		site    spec.Web
+		pattern string
+		added   spec.Location
+		want    []string
 	}{
 		"off":                      {spec.Web{Rules: password}, "/assets", noPassword, []string{"basic_auth /assets"}},
 		"allow: all":               {spec.Web{Rules: office}, "/a", allAllowed, []string{"allow /a"}},
@@ -34,20 +34,20 @@ func TestLocationThatLiftsAGuardGivesItUp(t *testing.T) {
 		"it denies all":            {spec.Web{Rules: office}, "*.map", allDenied, nil},
 		"there was no guard":       {spec.Web{}, "*.js", noPassword, nil},
 	} {
-		var former, app spec.App
-		former.Web, app.Web = c.site, c.site
-		app.Web.Locations = locations{c.place: c.added}
+		var previous, app spec.App
+		previous.Web, app.Web = c.site, c.site
+		app.Web.Locations = locations{c.pattern: c.added}
 		maps.Copy(app.Web.Locations, c.site.Locations)
-		if got := listGivenUp(describeRelease(former), describeRelease(app)); !slices.Equal(got, c.want) {
+		if got := listLostConditions(describeRelease(previous), describeRelease(app)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %q are given up, want %q", name, got, c.want)
 		}
 	}
 }
 
 func TestNewPasswordWithAnOpenLocationGivesNothingUp(t *testing.T) {
-	former := api.AssetRelease{Conditions: []string{"basic_auth /admin"}}
-	later := api.AssetRelease{Conditions: []string{"basic_auth", "basic_auth /admin"}, Openings: []string{"basic_auth /health"}}
-	if lost := listGivenUp(former, later); len(lost) > 0 {
+	previous := api.AssetRelease{Conditions: []string{"basic_auth /admin"}}
+	later := api.AssetRelease{Conditions: []string{"basic_auth", "basic_auth /admin"}, Exemptions: []string{"basic_auth /health"}}
+	if lost := listLostConditions(previous, later); len(lost) > 0 {
 		t.Errorf("%q are given up", lost)
 	}
 }
@@ -60,30 +60,30 @@ func TestLedgerWithoutOpeningsIsCompletedFromTheHistory(t *testing.T) {
 		l.follow()
 	}
 	for i := range l.ledger.Releases {
-		l.ledger.Releases[i].Openings = nil
+		l.ledger.Releases[i].Exemptions = nil
 	}
 	table, _, _ := l.follow()
-	expectAnswered(t, "after the upgrade", table, 1)
+	expectServed(t, "after the upgrade", table, 1)
 	l.propose(false)
 	l.view.app.Web.Locations = map[string]spec.Location{"/health": open, "*.js": open}
 	table, _, _ = l.follow()
-	expectAnswered(t, "when the scripts are open to all", table)
+	expectServed(t, "when the scripts are open to all", table)
 }
 
 func TestEncloses(t *testing.T) {
 	for pair, want := range map[[2]string]bool{
 		{"/a/", "/a/b"}: true, {"/a", "=/a"}: true, {"/a*", "/ab"}: true, {"/a", "/ab"}: false, {"/a/b", "/a"}: false, {"/", "/a"}: true,
 	} {
-		if got := encloses(pair[0], pair[1]); got != want {
+		if got := coversPath(pair[0], pair[1]); got != want {
 			t.Errorf("%q: got %v, want %v", pair, got, want)
 		}
 	}
 }
 
 func TestRemovedGuardsAndFoldersAreGivenUp(t *testing.T) {
-	var former spec.App
-	former.Web.ClientCA, former.Web.Root, former.Web.Rules.Deny = "ca", spec.InRelease+"/dist", []string{spec.Anybody}
-	got := listGivenUp(describeRelease(former), describeRelease(spec.App{}))
+	var previous spec.App
+	previous.Web.ClientCA, previous.Web.Root, previous.Web.Rules.Deny = "ca", spec.InRelease+"/dist", []string{spec.AllClients}
+	got := listLostConditions(describeRelease(previous), describeRelease(spec.App{}))
 	if want := []string{"client_ca", "deny", "root dist"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

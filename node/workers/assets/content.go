@@ -11,7 +11,7 @@ import (
 	"meshnode/node/bundle"
 )
 
-// Chunks gives access to bundles.
+// Chunks gives access to bundles. A bundle holds a release's files, concatenated and split into content-addressed chunks.
 type Chunks interface {
 	// Open returns the root and the index of a bundle, and fetches them if necessary.
 	Open(ctx context.Context, name bundle.Name) (bundle.Root, bundle.Index, error)
@@ -23,71 +23,68 @@ type Chunks interface {
 	Read(name bundle.Name) ([]byte, error)
 }
 
-// span is a part of a bundle's contents, which are all its files one after the other.
+// span is a byte range in a bundle's concatenated files.
 type span struct{ offset, size int64 }
 
 func (s span) end() int64 { return s.offset + s.size }
 
-// piece is a chunk with its place in the contents.
-type piece struct {
+type chunkRef struct {
 	span
 	name bundle.Name
 }
 
-// pieces are ordered by their offsets.
-type pieces []piece
+// chunkRefs is sorted by offset.
+type chunkRefs []chunkRef
 
-// holding returns the pieces that hold a span.
-func (all pieces) holding(s span) pieces {
+func (refs chunkRefs) findOverlapping(s span) chunkRefs {
 	if s.size == 0 {
 		return nil
 	}
-	first, _ := slices.BinarySearchFunc(all, s.offset+1, func(p piece, at int64) int { return cmp.Compare(p.end(), at) })
-	last, _ := slices.BinarySearchFunc(all, s.end(), func(p piece, at int64) int { return cmp.Compare(p.offset, at) })
-	return all[first:max(first, last)]
+	first, _ := slices.BinarySearchFunc(refs, s.offset+1, func(c chunkRef, at int64) int { return cmp.Compare(c.end(), at) })
+	last, _ := slices.BinarySearchFunc(refs, s.end(), func(c chunkRef, at int64) int { return cmp.Compare(c.offset, at) })
+	return refs[first:max(first, last)]
 }
 
-func (all pieces) names() []bundle.Name {
-	seen := make(map[bundle.Name]bool, len(all))
+func (refs chunkRefs) uniqueNames() []bundle.Name {
+	seen := make(map[bundle.Name]bool, len(refs))
 	var names []bundle.Name
-	for _, p := range all {
-		if !seen[p.name] {
-			seen[p.name], names = true, append(names, p.name)
+	for _, c := range refs {
+		if !seen[c.name] {
+			seen[c.name], names = true, append(names, c.name)
 		}
 	}
 	return names
 }
 
-// fetchMissing brings the chunks of pieces to this server.
-func fetchMissing(ctx context.Context, chunks Chunks, all pieces) error {
-	if missing := chunks.Missing(all.names()); len(missing) > 0 {
+func fetchMissing(ctx context.Context, chunks Chunks, refs chunkRefs) error {
+	if missing := chunks.Missing(refs.uniqueNames()); len(missing) > 0 {
 		return chunks.Fetch(ctx, missing)
 	}
 	return nil
 }
 
-// contentReader reads pieces as one stream. One goroutine uses it at a time.
+// contentReader reads chunks as one stream. It is not safe for concurrent use.
 type contentReader struct {
-	pieces pieces
+	refs   chunkRefs
 	read   func(bundle.Name) ([]byte, error)
-	last   span
-	data   []byte // of last
+	cached span
+	data   []byte // contents of the cached span
 }
 
 // ReadAt implements io.ReaderAt.
 func (r *contentReader) ReadAt(b []byte, offset int64) (n int, err error) {
-	for _, p := range r.pieces.holding(span{offset, int64(len(b))}) {
-		if p.span != r.last {
-			data, err := r.read(p.name)
+	for _, c := range r.refs.findOverlapping(span{offset, int64(len(b))}) {
+		if c.span != r.cached {
+			data, err := r.read(c.name)
 			if err != nil {
 				return n, err
 			}
-			if int64(len(data)) != p.size {
+			if int64(len(data)) != c.size {
 				return n, errors.New("a chunk has another size than its bundle says")
 			}
-			r.last, r.data = p.span, data
+			r.cached, r.data = c.span, data
 		}
-		n += copy(b[n:], r.data[offset+int64(n)-p.offset:])
+		n += copy(b[n:], r.data[offset+int64(n)-c.offset:])
 	}
 	if n < len(b) {
 		return n, io.EOF
@@ -95,33 +92,32 @@ func (r *contentReader) ReadAt(b []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// openBundle is a bundle whose index is here.
-type openBundle struct {
-	chunks Chunks
-	name   bundle.Name
-	root   bundle.Root
-	index  bundle.Index
-	pieces pieces
-	read   pieces // of the files that readSmallFile has read
+// bundleReader reads a bundle whose index is available locally.
+type bundleReader struct {
+	chunks   Chunks
+	name     bundle.Name
+	root     bundle.Root
+	index    bundle.Index
+	refs     chunkRefs
+	usedRefs chunkRefs // chunks needed by readSmallFile so far
 }
 
-func open(ctx context.Context, chunks Chunks, text string) (b *openBundle, err error) {
-	b = &openBundle{chunks: chunks}
-	if b.name, err = bundle.ParseName(text); err != nil {
+func newBundleReader(ctx context.Context, chunks Chunks, name string) (b *bundleReader, err error) {
+	b = &bundleReader{chunks: chunks}
+	if b.name, err = bundle.ParseName(name); err != nil {
 		return b, err
 	}
 	b.root, b.index, err = chunks.Open(ctx, b.name)
-	b.pieces = make(pieces, len(b.index.Data))
+	b.refs = make(chunkRefs, len(b.index.Data))
 	var offset int64
-	for i, p := range b.index.Data {
-		b.pieces[i] = piece{span{offset, int64(p.Size)}, p.Name}
-		offset += int64(p.Size)
+	for i, c := range b.index.Data {
+		b.refs[i] = chunkRef{span{offset, int64(c.Size)}, c.Name}
+		offset += int64(c.Size)
 	}
 	return b, err
 }
 
-// regularFiles yields the path and the place of each file that is no folder or link.
-func (b *openBundle) regularFiles() iter.Seq2[string, span] {
+func (b *bundleReader) regularFiles() iter.Seq2[string, span] {
 	return func(yield func(string, span) bool) {
 		var offset int64
 		for _, f := range b.index.Files {
@@ -136,20 +132,19 @@ func (b *openBundle) regularFiles() iter.Seq2[string, span] {
 	}
 }
 
-// maxSmallFile is the size of the largest manifest of a framework that is read (bytes).
-const maxSmallFile = 16 << 20
+const maxSmallFileBytes = 16 << 20
 
-// readSmallFile returns nil for a file that the bundle lacks.
-func (b *openBundle) readSmallFile(ctx context.Context, name string) ([]byte, error) {
-	for file, at := range b.regularFiles() {
-		if file != name || at.size > maxSmallFile {
+// readSmallFile returns nil if the file is missing or too large.
+func (b *bundleReader) readSmallFile(ctx context.Context, name string) ([]byte, error) {
+	for file, extent := range b.regularFiles() {
+		if file != name || extent.size > maxSmallFileBytes {
 			continue
 		}
-		b.read = append(b.read, b.pieces.holding(at)...)
-		if err := fetchMissing(ctx, b.chunks, b.pieces.holding(at)); err != nil {
+		b.usedRefs = append(b.usedRefs, b.refs.findOverlapping(extent)...)
+		if err := fetchMissing(ctx, b.chunks, b.refs.findOverlapping(extent)); err != nil {
 			return nil, err
 		}
-		return io.ReadAll(io.NewSectionReader(&contentReader{pieces: b.pieces, read: b.chunks.Read}, at.offset, at.size))
+		return io.ReadAll(io.NewSectionReader(&contentReader{refs: b.refs, read: b.chunks.Read}, extent.offset, extent.size))
 	}
 	return nil, nil
 }

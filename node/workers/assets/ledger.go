@@ -10,25 +10,25 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxFormerReleases is how many releases of a site are kept beside those that serve.
-const maxFormerReleases = 32
+// maxOldReleases limits the releases that no longer serve in a site's ledger, the list of releases whose assets are kept.
+const maxOldReleases = 32
 
-// describeRelease returns the entry of an app's release, without its builds.
+// describeRelease returns the ledger entry for an app's release, without Layout.Builds.
 func describeRelease(app spec.App) api.AssetRelease {
 	return api.AssetRelease{Release: app.Release, Bundle: app.Bundle.Name, Layout: layoutOf(app), Conditions: listConditions(app),
-		Openings: listOpenings(app.Web)}
+		Exemptions: listLiftedGuards(app.Web)}
 }
 
-// keyOf is the same for releases that have the same assets.
-func keyOf(r api.AssetRelease) string { return fmt.Sprint(r.Bundle, r.Layout) }
+// releaseKey is equal for releases that have the same assets.
+func releaseKey(r api.AssetRelease) string { return fmt.Sprint(r.Bundle, r.Layout) }
 
 func isServing(r api.AssetRelease) bool { return r.Ended.IsZero() }
 
 // appView is an app as this server sees it.
 type appView struct {
-	c   *spec.Cluster
-	app spec.App
-	// running are the releases that have processes here. After a refusal they answer until their successors are ready.
+	config *spec.Cluster
+	app    spec.App
+	// running lists the releases with local processes. A refused release keeps serving until its replacement is ready.
 	running []uint64
 }
 
@@ -37,35 +37,35 @@ func (v appView) isLingering() bool {
 	return slices.ContainsFunc(v.running, func(r uint64) bool { return r != v.app.Release && r != v.app.Rollout.Stable })
 }
 
-// listServing returns the releases that may have workers, the present one first. One that is known gets no further builds: the app
-// that ran them may be deleted by now.
+// listServing returns the releases that may have workers, current release first. A release in known never gains build folders, because they
+// may belong to an app that has since been deleted.
 func listServing(v appView, known []api.AssetRelease) (serving []api.AssetRelease) {
 	apps := []spec.App{v.app}
-	for _, past := range slices.Backward(v.c.History[v.app.Name]) {
+	for _, past := range slices.Backward(v.config.History[v.app.Name]) {
 		if r := past.App.Release; (r == v.app.Rollout.Stable || slices.Contains(v.running, r)) && !past.App.Bundle.IsZero() {
 			apps = append(apps, past.App)
 		}
 	}
 	for _, a := range apps {
 		r := describeRelease(a)
-		r.Layout.Builds, _ = findBuilds(v.c, a)
+		r.Layout.Builds, _ = findBuilds(v.config, a)
 		if i := slices.IndexFunc(known, func(k api.AssetRelease) bool { return k.Release == r.Release }); i >= 0 {
-			r.Layout.Builds = without(r.Layout.Builds, without(r.Layout.Builds, known[i].Layout.Builds))
+			r.Layout.Builds = setDifference(r.Layout.Builds, setDifference(r.Layout.Builds, known[i].Layout.Builds))
 		}
 		serving = append(serving, r)
 	}
 	return serving
 }
 
-// followApp returns a ledger as an app is now. now is zero if this server may have been away since the last call.
-func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedger) {
-	c, app := v.c, v.app
+// updateLedger returns l updated to the app's current state. now is zero if this server may have been offline since the last call.
+func updateLedger(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedger) {
+	c, app := v.config, v.app
 	if l.Created != app.Created {
 		l = api.AssetLedger{}
 	}
 	next = api.AssetLedger{Created: app.Created, Seen: max(app.Newest, app.Release), Releases: listServing(v, l.Releases),
 		Incomplete: l.Incomplete, Forgotten: l.Forgotten}
-	for _, past := range c.History[app.Name] { // this server may have been away while the feature was off
+	for _, past := range c.History[app.Name] { // keeping assets may have been turned off while this server was offline
 		if past.App.Web.Assets.KeepTime() == 0 && past.Refused == "" {
 			next.Forgotten = max(next.Forgotten, past.App.Release)
 		}
@@ -80,7 +80,7 @@ func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedge
 	missed := seen < next.Seen
 	_, contested := findBuilds(c, app)
 	for _, r := range l.Releases {
-		switch r.Layout.Builds = without(r.Layout.Builds, contested); {
+		switch r.Layout.Builds = setDifference(r.Layout.Builds, contested); {
 		case hasRelease(next.Releases, r), r.Release <= next.Forgotten:
 			continue
 		case !isServing(r):
@@ -89,26 +89,27 @@ func followApp(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedge
 		default:
 			r.Ended = now
 		}
-		next.Releases = append(next.Releases, completeOpenings(r, c.History[app.Name]))
+		next.Releases = append(next.Releases, fillLiftedGuards(r, c.History[app.Name]))
 	}
 	next.Incomplete = next.Incomplete || missed
 	return next
 }
 
-// completeOpenings adds what a server of an older version has not recorded. A release that the history lacks counts as fully guarded.
-func completeOpenings(r api.AssetRelease, history []spec.Past) api.AssetRelease {
-	if i := slices.IndexFunc(history, func(past spec.Past) bool { return past.App.Release == r.Release }); r.Openings == nil && i >= 0 {
-		r.Openings = listOpenings(history[i].App.Web)
+// fillLiftedGuards sets r.Openings (the access restrictions lifted by locations), which older meshnode versions did not record. A release
+// missing from the history is assumed to have lifted none.
+func fillLiftedGuards(r api.AssetRelease, history []spec.Past) api.AssetRelease {
+	if i := slices.IndexFunc(history, func(past spec.Past) bool { return past.App.Release == r.Release }); r.Exemptions == nil && i >= 0 {
+		r.Exemptions = listLiftedGuards(history[i].App.Web)
 	}
 	return r
 }
 
 func hasRelease(all []api.AssetRelease, r api.AssetRelease) bool {
-	key := keyOf(r)
-	return slices.ContainsFunc(all, func(other api.AssetRelease) bool { return keyOf(other) == key })
+	key := releaseKey(r)
+	return slices.ContainsFunc(all, func(other api.AssetRelease) bool { return releaseKey(other) == key })
 }
 
-// guessEnd returns the earliest time at which a release can have stopped: when the next one was proposed, or it itself was.
+// guessEnd returns the earliest time at which a release can have stopped: the proposal time of its successor, or else its own.
 func guessEnd(c *spec.Cluster, app spec.App, release uint64) time.Time {
 	since := int64(1)
 	for _, past := range append(slices.Clone(c.History[app.Name]), spec.Past{App: app}) {
@@ -119,21 +120,21 @@ func guessEnd(c *spec.Cluster, app spec.App, release uint64) time.Time {
 	return time.Unix(since, 0)
 }
 
-// mergeLedger adds the former releases that a peer knows. peerNow is that peer's time at now.
+// mergeLedger adds the previous releases from a peer's ledger. peerNow is the peer's clock reading at local time now.
 func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedger {
 	if peer.Created != l.Created {
 		return l
 	}
 	l.Releases = slices.Clone(l.Releases)
 	for _, r := range peer.Releases {
-		isBehind := r.Release > l.Seen || isServing(r) && peer.Seen < l.Seen // one of the two servers is
+		isBehind := r.Release > l.Seen || isServing(r) && peer.Seen < l.Seen // either this server or the peer lags
 		servesHere := slices.ContainsFunc(l.Releases, func(own api.AssetRelease) bool { return isServing(own) && own.Release == r.Release })
 		if isBehind || servesHere || r.Release <= max(l.Forgotten, peer.Forgotten) {
 			continue
 		}
 		r.Ended = now.Add(min(cmp.Or(r.Ended, peerNow).Sub(peerNow), 0))
-		key := keyOf(r)
-		switch i := slices.IndexFunc(l.Releases, func(own api.AssetRelease) bool { return keyOf(own) == key }); {
+		key := releaseKey(r)
+		switch i := slices.IndexFunc(l.Releases, func(own api.AssetRelease) bool { return releaseKey(own) == key }); {
 		case i < 0:
 			l.Releases = append(l.Releases, r)
 		case !isServing(l.Releases[i]) && l.Releases[i].Ended.Before(r.Ended):
@@ -143,23 +144,23 @@ func mergeLedger(l, peer api.AssetLedger, now, peerNow time.Time) api.AssetLedge
 	return l
 }
 
-// without returns the words of a list that another lacks.
-func without(all, others []string) []string {
+func setDifference(all, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(word string) bool { return slices.Contains(others, word) })
 }
 
-// dropOutdated orders releases, and removes those whose time is over or whose conditions the newest one has given up.
-func dropOutdated(releases []api.AssetRelease, keep time.Duration, now time.Time) []api.AssetRelease {
-	var serving, former []api.AssetRelease
+// dropOutdated sorts releases, serving first and then newest first. It removes previous releases that have expired, or that had an access
+// restriction or public folder which the current release lacks.
+func dropOutdated(releases []api.AssetRelease, retention time.Duration, now time.Time) []api.AssetRelease {
+	var serving, previous []api.AssetRelease
 	for _, r := range releases {
 		switch {
 		case hasRelease(serving, r):
 		case isServing(r):
 			serving = append(serving, r)
-		case now.Before(r.Ended.Add(keep)) && meetsConditions(releases[0], r):
-			former = append(former, r)
+		case now.Before(r.Ended.Add(retention)) && meetsConditions(releases[0], r):
+			previous = append(previous, r)
 		}
 	}
-	slices.SortStableFunc(former, func(x, y api.AssetRelease) int { return y.Ended.Compare(x.Ended) })
-	return append(serving, former...)
+	slices.SortStableFunc(previous, func(x, y api.AssetRelease) int { return y.Ended.Compare(x.Ended) })
+	return append(serving, previous...)
 }

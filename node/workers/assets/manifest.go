@@ -14,18 +14,17 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxReleaseFiles is how many assets one release may have.
 const maxReleaseFiles = 50_000
 
-// manifest lists the assets of a release. It does not change.
+// manifest is an immutable list of a release's assets and their positions in its bundle (packed files, split into chunks).
 type manifest struct {
 	bundle  bundle.Name
-	sources []bundle.Name // the chunks from which a new server makes the same manifest
-	pieces  pieces        // of all assets, also after trimming: that server may trim otherwise
+	sources []bundle.Name // chunks that a new server needs to rebuild this manifest
+	refs    chunkRefs     // chunks of all assets, even if trimmed: a new server may trim differently
 	files   []assetFile   // ordered by URL
-	opaque  []string      // ordered URLs of links and shared paths: only the app knows what is there
+	opaque  []string      // sorted URLs of symlinks and shared paths, whose contents are not in the bundle
 	omitted int           // assets beyond the limit
-	trimmed bool          // it lacks the files that a later release has
+	trimmed bool          // files that a later release also has were removed
 }
 
 type assetFile struct {
@@ -34,7 +33,7 @@ type assetFile struct {
 	immutable bool
 }
 
-// rule gives the files of a folder their URLs.
+// rule maps a public folder to a URL prefix.
 type rule struct {
 	prefix, dir string
 	kind        ruleKind
@@ -43,13 +42,14 @@ type rule struct {
 type ruleKind int
 
 const (
-	rootRule ruleKind = iota
+	rootRule ruleKind = iota // from the config key "root"
+	// from the config key "assets"
 	namedRule
+	// from a recognized framework build
 	frameworkRule
 )
 
-// listNamedRules returns the folders of the keys assets and root.
-func listNamedRules(layout api.AssetLayout) (rules []rule) {
+func listConfiguredRules(layout api.AssetLayout) (rules []rule) {
 	for _, prefix := range slices.Sorted(maps.Keys(layout.Folders)) {
 		rules = append(rules, rule{prefix, layout.Folders[prefix], namedRule})
 	}
@@ -59,23 +59,23 @@ func listNamedRules(layout api.AssetLayout) (rules []rule) {
 	return rules
 }
 
-// listRules returns the public folders of a bundle. Those that the user has named come first.
-func listRules(ctx context.Context, b *openBundle, layout api.AssetLayout) (rules []rule, err error) {
-	rules = listNamedRules(layout)
+// listRules returns the rules for all public folders of a bundle, configured ones first.
+func listRules(ctx context.Context, b *bundleReader, layout api.AssetLayout) (rules []rule, err error) {
+	rules = listConfiguredRules(layout)
 	for _, found := range recognizeBuilds(b.index, layout.Builds) {
 		prefixes, err := found.readPrefixes(ctx, b, layout)
 		if err != nil {
 			return nil, err
 		}
 		for _, prefix := range prefixes {
-			rules = append(rules, rule{prefix, path.Join(found.dir, found.public), frameworkRule})
+			rules = append(rules, rule{prefix, path.Join(found.dir, found.publicDir), frameworkRule})
 		}
 	}
 	return rules, nil
 }
 
 func loadManifest(ctx context.Context, chunks Chunks, r api.AssetRelease) (*manifest, error) {
-	b, err := open(ctx, chunks, r.Bundle)
+	b, err := newBundleReader(ctx, chunks, r.Bundle)
 	if err != nil {
 		return nil, err
 	}
@@ -87,43 +87,43 @@ func loadManifest(ctx context.Context, chunks Chunks, r api.AssetRelease) (*mani
 	if err := m.dropUnusedMedia(ctx, b); err != nil {
 		return nil, err
 	}
-	m.sources = slices.Concat(b.root.Index, b.read.names())
+	m.sources = slices.Concat(b.root.Index, b.usedRefs.uniqueNames())
 	return m, nil
 }
 
-func newManifest(b *openBundle, rules []rule, shared []string) *manifest {
+func newManifest(b *bundleReader, rules []rule, shared []string) *manifest {
 	m := &manifest{bundle: b.name, opaque: listOpaqueURLs(b, rules, shared)}
 	bundled := findBundlerFolders(b, rules)
-	for file, at := range b.regularFiles() {
+	for file, extent := range b.regularFiles() {
 		if slices.ContainsFunc(shared, func(dir string) bool { return spec.Within(file, dir) }) {
 			continue
 		}
 		named := false
 		for _, r := range rules {
-			inside, ok := below(file, r.dir)
-			if !ok || named && r.kind == frameworkRule || !mayBePublic(inside) { // the user knows the prefix better
+			rel, ok := relativeTo(file, r.dir)
+			if !ok || named && r.kind == frameworkRule || !mayBePublic(rel) { // a configured prefix overrides a detected one
 				continue
 			}
 			named = named || r.kind == namedRule
-			url := path.Join(r.prefix, inside)
+			url := path.Join(r.prefix, rel)
 			switch asset, immutable := isAsset(url, r.kind == namedRule, bundled[path.Dir(file)]); {
 			case !asset:
 			case len(m.files) == maxReleaseFiles:
 				m.omitted++
-			default: // files of root get no Cache-Control while their release runs either
-				m.files = append(m.files, assetFile{at, url, immutable && r.kind != rootRule})
+			default: // files under root get no Cache-Control, as when their release was serving
+				m.files = append(m.files, assetFile{extent, url, immutable && r.kind != rootRule})
 			}
 		}
 	}
-	m.pieces = piecesOf(b.pieces, m.files)
+	m.refs = chunksOf(b.refs, m.files)
 	slices.SortStableFunc(m.files, func(x, y assetFile) int { return strings.Compare(x.url, y.url) })
 	m.files = slices.Clone(slices.CompactFunc(m.files, func(x, y assetFile) bool { return x.url == y.url }))
 	return m
 }
 
-// listOpaqueURLs returns the URLs of the links and shared paths that are in a public folder or hold one. Those of root are left
-// out: its real files come first anyway, and it would hide the folders of all other rules.
-func listOpaqueURLs(b *openBundle, rules []rule, shared []string) (urls []string) {
+// listOpaqueURLs returns the URLs of symlinks and shared paths that lie in or contain a public folder. The root rule is skipped: its files
+// on disk take precedence anyway, and it would shadow the folders of all other rules.
+func listOpaqueURLs(b *bundleReader, rules []rule, shared []string) (urls []string) {
 	paths := slices.Clone(shared)
 	for _, f := range b.index.Files {
 		if f.Link != "" {
@@ -132,8 +132,8 @@ func listOpaqueURLs(b *openBundle, rules []rule, shared []string) (urls []string
 	}
 	for _, p := range paths {
 		for _, r := range rules {
-			if inside, ok := below(p, r.dir); (ok || spec.Within(r.dir, p)) && r.kind != rootRule && len(urls) < maxReleaseFiles {
-				urls = append(urls, path.Join(r.prefix, inside))
+			if rel, ok := relativeTo(p, r.dir); (ok || spec.Within(r.dir, p)) && r.kind != rootRule && len(urls) < maxReleaseFiles {
+				urls = append(urls, path.Join(r.prefix, rel))
 			}
 		}
 	}
@@ -141,7 +141,7 @@ func listOpaqueURLs(b *openBundle, rules []rule, shared []string) (urls []string
 	return urls
 }
 
-// isOpaque reports whether a URL leads through a link or a shared path.
+// isOpaque reports whether a URL leads through a symlink or a shared path (a path that outlasts releases).
 func (m *manifest) isOpaque(url string) bool {
 	for ; ; url = path.Dir(url) {
 		if _, found := slices.BinarySearch(m.opaque, url); found || len(url) <= 1 {
@@ -151,7 +151,7 @@ func (m *manifest) isOpaque(url string) bool {
 }
 
 // findBundlerFolders returns the public folders that hold a hashed script, style or font.
-func findBundlerFolders(b *openBundle, rules []rule) map[string]bool {
+func findBundlerFolders(b *bundleReader, rules []rule) map[string]bool {
 	found := make(map[string]bool)
 	for file := range b.regularFiles() {
 		if isCovered(rules, file) && files.IsPageCode(file) && !found[path.Dir(file)] && rateHash(file) == likelyHash {
@@ -163,22 +163,20 @@ func findBundlerFolders(b *openBundle, rules []rule) map[string]bool {
 
 func isCovered(rules []rule, file string) bool {
 	return slices.ContainsFunc(rules, func(r rule) bool {
-		_, ok := below(file, r.dir)
+		_, ok := relativeTo(file, r.dir)
 		return ok
 	})
 }
 
-// piecesOf returns the pieces that hold any of the files.
-func piecesOf(all pieces, wanted []assetFile) (some pieces) {
+func chunksOf(all chunkRefs, wanted []assetFile) (refs chunkRefs) {
 	for _, f := range wanted {
-		some = append(some, all.holding(f.span)...)
+		refs = append(refs, all.findOverlapping(f.span)...)
 	}
-	slices.SortFunc(some, func(x, y piece) int { return cmp.Compare(x.offset, y.offset) })
-	return slices.Clone(slices.Compact(some))
+	slices.SortFunc(refs, func(x, y chunkRef) int { return cmp.Compare(x.offset, y.offset) })
+	return slices.Clone(slices.Compact(refs))
 }
 
-// find returns the asset with a URL, or nil.
-func (m *manifest) find(url string) *assetFile {
+func (m *manifest) findFile(url string) *assetFile {
 	i, found := slices.BinarySearchFunc(m.files, url, func(f assetFile, url string) int { return strings.Compare(f.url, url) })
 	if !found {
 		return nil
@@ -186,12 +184,12 @@ func (m *manifest) find(url string) *assetFile {
 	return &m.files[i]
 }
 
-// trim returns the manifest without the files of releases that are kept for longer.
-func (m *manifest) trim(later []*manifest) *manifest {
+// withoutFilesOf returns a trimmed copy of m that omits the files of later, whose releases are kept longer.
+func (m *manifest) withoutFilesOf(later []*manifest) *manifest {
 	trimmed := *m
 	trimmed.trimmed, trimmed.files, trimmed.opaque = true, nil, nil
 	for _, f := range m.files {
-		if !slices.ContainsFunc(later, func(l *manifest) bool { return l.find(f.url) != nil }) {
+		if !slices.ContainsFunc(later, func(l *manifest) bool { return l.findFile(f.url) != nil }) {
 			trimmed.files = append(trimmed.files, f)
 		}
 	}

@@ -19,14 +19,14 @@ import (
 	"meshnode/store/spec"
 )
 
-// localChunks is a real depot on a server without peers.
+// localChunks is a real chunk store on a server without peers.
 type localChunks struct {
-	*bundle.Depot
+	*bundle.ChunkStore
 	codec *bundle.Codec
 }
 
 func (c localChunks) Open(_ context.Context, name bundle.Name) (bundle.Root, bundle.Index, error) {
-	return c.Depot.Open(name)
+	return c.ChunkStore.Open(name)
 }
 func (c localChunks) Fetch(context.Context, []bundle.Name) error {
 	return errors.New("there is no peer")
@@ -39,11 +39,11 @@ func newChunks(t *testing.T) localChunks {
 	if err != nil {
 		t.Fatal(err)
 	}
-	depot, err := bundle.OpenDepot(t.TempDir(), codec)
+	store, err := bundle.OpenChunkStore(t.TempDir(), codec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return localChunks{depot, codec}
+	return localChunks{store, codec}
 }
 
 // pack makes a bundle of files like "name", "name=text" or "link->target", and returns its name.
@@ -70,7 +70,7 @@ func (c localChunks) pack(t *testing.T, files ...string) string {
 		}
 		return err
 	}
-	result, err := bundle.Pack(t.Context(), bundle.Source{Dir: dir, Keep: keep})
+	result, err := bundle.Pack(t.Context(), bundle.Source{Dir: dir, Store: keep})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,15 +100,15 @@ func TestWhatIsPublic(t *testing.T) {
 		return func(a *spec.App) { a.Web.Assets.Folders = map[string]string{prefix: spec.InRelease + "/" + dir} }
 	}
 	for name, c := range map[string]struct {
-		command, rival, files, want string
-		change                      func(*spec.App)
+		command, otherCommand, files, want string
+		change                             func(*spec.App)
 	}{
 		"Next.js":                {command: "npm start", files: next, want: nextURL},
-		"Next.js beside an API":  {command: "node @node_modules/.bin/next start", rival: "node @api.js", files: next, want: nextURL},
-		"the API beside Next.js": {command: "node @api.js", rival: "npm start", files: next},
+		"Next.js beside an API":  {command: "node @node_modules/.bin/next start", otherCommand: "node @api.js", files: next, want: nextURL},
+		"the API beside Next.js": {command: "node @api.js", otherCommand: "npm start", files: next},
 		"Next.js in a workspace": {command: "npm start -w apps/web", files: "apps/web/.next/BUILD_ID apps/web/.next/static/a.js",
 			want: "/_next/static/a.js"},
-		"standalone beside an API": {command: "node @.next/standalone/server.js", rival: "node @api.js", files: next, want: nextURL},
+		"standalone beside an API": {command: "node @.next/standalone/server.js", otherCommand: "node @api.js", files: next, want: nextURL},
 		"basePath and assetPrefix": {command: "npm start", want: "/cdn" + nextURL + " /shop" + nextURL,
 			files: next + `.next/required-server-files.json={"config":{"basePath":"/shop","assetPrefix":"https://cdn.test/cdn/"}}`},
 		"Nuxt's output alone": {command: "node @server/index.mjs", want: "/_nuxt/builds/meta/7.json /_nuxt/entry.js",
@@ -120,12 +120,12 @@ func TestWhatIsPublic(t *testing.T) {
 			want: "/shop/_app/immutable/a.js"},
 		"Nuxt with a base": {command: "npm start", want: "/shop/_nuxt/a.js",
 			files: `.output/nitro.json .output/public/_nuxt/a.js .output/server/chunks/nitro/nitro.mjs="baseURL":"/shop/","buildId":"9"`},
-		"Astro with a base": {command: "node @dist/server/entry.mjs", rival: "node @api.js", want: "/shop/_astro/a.js",
+		"Astro with a base": {command: "node @dist/server/entry.mjs", otherCommand: "node @api.js", want: "/shop/_astro/a.js",
 			files: `dist/client/_astro/a.js dist/server/chunks/server_V.mjs="base":"/shop","a":{"options":{"base":"/tmp"}}`},
 		"React Router with a base": {command: "npm start", want: "/shop/assets/manifest-a0540b0f.js",
 			files: `build/client/assets/manifest-a0540b0f.js="url":"/shop/assets/manifest-a0540b0f.js"`},
-		"an API in the build of another app": {command: "node @build/api.js", rival: "node build", files: router},
-		"an API beside a static build":       {command: "node @api.js", rival: "meshnode serve -here @build/client", files: router},
+		"an API in the build of another app": {command: "node @build/api.js", otherCommand: "node build", files: router},
+		"an API beside a static build":       {command: "node @api.js", otherCommand: "meshnode serve -here @build/client", files: router},
 		"a folder that only looks like a build": {command: "node @build/index.js",
 			files: "build/index.js build/client/assets/a-0a1b2c3d.js"},
 		"root": {command: "node @a.js", change: withRoot,
@@ -149,10 +149,10 @@ func TestWhatIsPublic(t *testing.T) {
 				c.change(&app)
 			}
 			all := clusterOf(app)
-			if c.rival != "" {
-				all = clusterOf(app, siteApp("other", c.rival))
+			if c.otherCommand != "" {
+				all = clusterOf(app, siteApp("other", c.otherCommand))
 			}
-			m, err := loadManifest(t.Context(), chunks, listServing(appView{c: all, app: app}, nil)[0])
+			m, err := loadManifest(t.Context(), chunks, listServing(appView{config: all, app: app}, nil)[0])
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -167,7 +167,7 @@ func TestWhatIsPublic(t *testing.T) {
 	}
 }
 
-// The collector may take all but what ListNeeded names, and a new server must still be able to make the manifest.
+// The chunks listed as needed are enough to rebuild the manifest and serve the assets after garbage collection.
 func TestAssetsAreReadFromWhatTheCollectorLeaves(t *testing.T) {
 	random, chunks := rand.NewChaCha8([32]byte{55}), newChunks(t)
 	files, want := []string{".next/BUILD_ID", `.next/required-server-files.json={"config":{"basePath":"/b"}}`}, make(map[string]string)
@@ -183,9 +183,9 @@ func TestAssetsAreReadFromWhatTheCollectorLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &Keeper{o: Options{Modified: neverModified, Chunks: chunks}, sites: map[string]*site{"web": {
-		ledger: api.AssetLedger{Releases: []api.AssetRelease{release}}, loads: map[string]*load{keyOf(release): {manifest: m}}}}}
-	_, index, _ := chunks.Depot.Open(m.bundle)
+	k := &Manager{opts: Options{Modified: neverModified, Chunks: chunks}, sites: map[string]*site{"web": {
+		ledger: api.AssetLedger{Releases: []api.AssetRelease{release}}, loads: map[string]*loadState{releaseKey(release): {manifest: m}}}}}
+	_, index, _ := chunks.ChunkStore.Open(m.bundle)
 	whole, needed := k.ListNeeded()
 	if err := chunks.Discard([]bundle.Name{m.bundle}, whole, needed...); err != nil || len(chunks.Missing(index.Names())) == 0 {
 		t.Fatalf("nothing was discarded: %v", err)
@@ -193,7 +193,7 @@ func TestAssetsAreReadFromWhatTheCollectorLeaves(t *testing.T) {
 	if m, err = loadManifest(t.Context(), chunks, release); err != nil {
 		t.Fatal(err)
 	}
-	k.tables.Store("web", &table{former: []*manifest{m}})
+	k.tables.Store("web", &table{previous: []*manifest{m}})
 	for url, text := range want {
 		asset, err := k.Open(t.Context(), "web", url)
 		if err != nil {
@@ -214,11 +214,11 @@ func TestMemoryOfTwentyThousandPaths(t *testing.T) {
 	}
 	const count, size = 20_000, 32 << 10 // so each file has a chunk of its own
 	load := func() *manifest {
-		b := &openBundle{}
+		b := &bundleReader{}
 		for i := range count {
 			name := fmt.Sprintf(".next/static/chunks/app/(shop)/products/[id]/page-%016x.js", i)
 			b.index.Files = append(b.index.Files, bundle.File{Path: name, Size: size})
-			b.pieces = append(b.pieces, piece{span: span{int64(i) * size, size}})
+			b.refs = append(b.refs, chunkRef{span: span{int64(i) * size, size}})
 		}
 		return newManifest(b, []rule{{"/_next/static", ".next/static", frameworkRule}}, nil)
 	}
@@ -234,17 +234,17 @@ func TestReport(t *testing.T) {
 	const actions = `.next/server/server-reference-manifest.json={"node":{%s},"edge":{},"encryptionKey":"%s"}`
 	chunks := newChunks(t)
 	for _, c := range []struct {
-		former, key string
-		changed     bool
+		previous, key string
+		changed       bool
 	}{{`"7f":{}`, "new", true}, {`"7f":{}`, "old", false}, {"", "new", false}} {
-		former, app := siteApp("web", "npm start"), siteApp("web", "npm start")
-		former.Bundle.Name = chunks.pack(t, ".next/BUILD_ID", fmt.Sprintf(actions, c.former, "old"))
+		previous, app := siteApp("web", "npm start"), siteApp("web", "npm start")
+		previous.Bundle.Name = chunks.pack(t, ".next/BUILD_ID", fmt.Sprintf(actions, c.previous, "old"))
 		app.Bundle.Name = chunks.pack(t, ".next/BUILD_ID", fmt.Sprintf(actions, "", c.key), ".next/static/css/a.css",
 			"admin/dist/assets/a-0a1b2c3d.js", "admin/dist/server/a-0a1b2c3d.js", "lib/settings.js",
 			"db/20260101120000-add.js", "lib/oauth2client.js",
 			"api/index.js", "api/chunk-ABCD2345.js")
 		all := clusterOf(app)
-		all.History = map[string][]spec.Past{"web": {{App: former}}}
+		all.History = map[string][]spec.Past{"web": {{App: previous}}}
 		r, err := makeReport(t.Context(), chunks, all, app)
 		if err != nil || r.ActionsKeyChanged != c.changed || !slices.Equal(r.Prefixes, []string{"/_next/static/"}) ||
 			!maps.Equal(r.Unlisted, map[string]string{"/assets": "admin/dist/assets"}) {
@@ -265,21 +265,21 @@ func TestAppAnswersForWhatHasBecomeALinkOrShared(t *testing.T) {
 		return []*manifest{m}
 	}
 	const dir = "out/static/"
-	former := load(dir+"config.js", dir+"themes/dark.css", dir+"uploads/a.js", dir+"uploads2/a.js")
+	previous := load(dir+"config.js", dir+"themes/dark.css", dir+"uploads/a.js", dir+"uploads2/a.js")
 	app.Bundle.SharedPaths = []string{dir + "uploads"}
 	serving := load(dir+"config.js->live.js", dir+"live.js", dir+"themes->.")
 	for path, want := range map[string]bool{"/s/config.js": false, "/s/themes/dark.css": false, "/s/uploads/a.js": false,
 		"/s/uploads2/a.js": true} {
-		if has, _ := (&table{serving: serving, former: former}).look(path); has != want {
+		if has, _ := (&table{serving: serving, previous: previous}).shouldServe(path); has != want {
 			t.Errorf("the former release answers for %s: %v", path, has)
 		}
 	}
 	app.Bundle.SharedPaths = []string{"out"}
-	if has, _ := (&table{serving: load("a.js"), former: former}).look("/s/config.js"); has {
+	if has, _ := (&table{serving: load("a.js"), previous: previous}).shouldServe("/s/config.js"); has {
 		t.Error("the former release answers for a folder inside a shared one")
 	}
 	app.Web.Root, app.Bundle.SharedPaths = spec.InRelease+"/public", []string{"public"}
-	if has, _ := (&table{serving: load("a.js"), former: former}).look("/s/config.js"); !has {
+	if has, _ := (&table{serving: load("a.js"), previous: previous}).shouldServe("/s/config.js"); !has {
 		t.Error("a shared root hides the scripts of another folder")
 	}
 }

@@ -10,21 +10,21 @@ import (
 	"unicode"
 )
 
-// maxScannedBytes is how much of a release's scripts and styles is searched for the names of media. With more, all media are kept.
+// maxScannedBytes limits the scripts and styles searched for media names. A release that exceeds it keeps all its media.
 const maxScannedBytes = 64 << 20
 
-// nameEnd is how many bytes at the end of a name are compared: a hash and an ending. Its beginning may be escaped, as in a%20b.
-const nameEnd = 12
+// suffixLen is how many trailing bytes of a name (hash and extension) are compared. The start may be escaped, as in a%20b.
+const suffixLen = 12
 
-// dropUnusedMedia removes the media that no kept script or style names. A name alone does not tell a bundler's logo-Ab3dE9xQ.png from a
-// person's team-jan-2026.jpg, which must be gone once it is deleted.
-func (m *manifest) dropUnusedMedia(ctx context.Context, b *openBundle) error {
-	unused := make(map[string]bool) // by the last part of the name
+// dropUnusedMedia removes media files that no kept script or style references. The name alone cannot distinguish a bundler's
+// logo-Ab3dE9xQ.png from a hand-named team-jan-2026.jpg, which must disappear once it is deleted.
+func (m *manifest) dropUnusedMedia(ctx context.Context, b *bundleReader) error {
+	unused := make(map[string]bool) // by nameSuffix
 	var code []assetFile
 	var size int64
 	for _, f := range m.files {
 		if isGuessedMedia(f.url) {
-			unused[lastNamePart(f.url)] = true
+			unused[nameSuffix(f.url)] = true
 		} else if slices.Contains([]string{".js", ".mjs", ".css"}, path.Ext(f.url)) {
 			code, size = append(code, f), size+f.size
 		}
@@ -32,37 +32,36 @@ func (m *manifest) dropUnusedMedia(ctx context.Context, b *openBundle) error {
 	if len(unused) == 0 || size > maxScannedBytes {
 		return nil
 	}
-	if err := fetchMissing(ctx, b.chunks, piecesOf(b.pieces, code)); err != nil {
+	if err := fetchMissing(ctx, b.chunks, chunksOf(b.refs, code)); err != nil {
 		return err
 	}
-	reader := &contentReader{pieces: b.pieces, read: b.chunks.Read}
+	reader := &contentReader{refs: b.refs, read: b.chunks.Read}
 	for _, f := range code {
 		text, err := io.ReadAll(io.NewSectionReader(reader, f.offset, f.size))
 		if err != nil {
 			return err
 		}
-		for word := range bytes.FieldsFuncSeq(text, endsFileName) {
-			delete(unused, string(word[max(len(word)-nameEnd, 0):]))
+		for word := range bytes.FieldsFuncSeq(text, isNameDelimiter) {
+			delete(unused, string(word[max(len(word)-suffixLen, 0):]))
 		}
 	}
-	m.files = slices.DeleteFunc(m.files, func(f assetFile) bool { return isGuessedMedia(f.url) && unused[lastNamePart(f.url)] })
-	m.pieces = piecesOf(b.pieces, m.files)
+	m.files = slices.DeleteFunc(m.files, func(f assetFile) bool { return isGuessedMedia(f.url) && unused[nameSuffix(f.url)] })
+	m.refs = chunksOf(b.refs, m.files)
 	return nil
 }
 
-// isGuessedMedia reports whether only its name makes a file of media an asset.
+// isGuessedMedia reports whether url is a media file that counts as an asset only because its name looks hashed.
 func isGuessedMedia(url string) bool {
 	_, immutable := cutImmutableFolder(url)
 	return isMedia(url) && !immutable
 }
 
-// lastNamePart returns the end of a URL that is compared.
-func lastNamePart(url string) string {
-	parts := strings.FieldsFunc(url, endsFileName)
+func nameSuffix(url string) string {
+	parts := strings.FieldsFunc(url, isNameDelimiter)
 	last := parts[len(parts)-1]
-	return last[max(len(last)-nameEnd, 0):]
+	return last[max(len(last)-suffixLen, 0):]
 }
 
-func endsFileName(r rune) bool {
+func isNameDelimiter(r rune) bool {
 	return r >= unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-~", r)
 }

@@ -9,7 +9,7 @@ import (
 	"meshnode/node/secrets/secretfile"
 )
 
-// cutImmutableFolder returns a URL up to the end of a folder in which a framework has only files that never change.
+// cutImmutableFolder returns the prefix of url that ends with a framework's folder for immutable files, if there is one.
 func cutImmutableFolder(url string) (prefix string, ok bool) {
 	for _, folder := range [...]string{"/_next/static/", "/_nuxt/", "/_app/immutable/", "/_astro/"} {
 		if i := strings.Index(url, folder); i >= 0 {
@@ -19,17 +19,17 @@ func cutImmutableFolder(url string) (prefix string, ok bool) {
 	return "", false
 }
 
-// hashPattern finds what may be a hash before the endings of a name: eight characters of base64url as Rollup writes them, hexadecimal
-// digits, or a long word. The first group is the separator, which a name that is only a hash lacks.
+// hashPattern matches a possible hash before a name's extensions: eight base64url characters (Rollup), hex digits, or a long word. The
+// first group is the separator, which is empty if the name starts with the hash.
 var hashPattern = regexp.MustCompile(
 	`(^|[-._~])([\w-]{8}|[0-9a-f]{5,64}|[0-9A-Za-z]{16,64})(?:\.(?:chunk|bundle|min|esm|module|entry))*\.\w+$`)
 
-// hashLevel says how sure it is that a name holds a hash.
+// hashLevel is the confidence that a file name contains a content hash.
 type hashLevel int
 
 const (
 	noHash       hashLevel = iota
-	possibleHash           // like admin-v2.js. One of a thousand hashes of Rollup looks like a word too
+	possibleHash           // like admin-v2.js; one in a thousand Rollup hashes also looks like a word
 	likelyHash
 )
 
@@ -50,7 +50,7 @@ func rateHash(name string) hashLevel {
 		}
 	}
 	size := len(found[2])
-	// Digits alone are the date of a photo, but hardly that of a script.
+	// Digits alone suggest a date in a photo's name, but a hash in a script's name.
 	isRandom := digits > 0 && (upper+lower > 0 || files.IsPageCode(name)) || size == 8 && upper >= 2
 	switch {
 	case isRandom && (found[1] != "" || size >= 16):
@@ -72,14 +72,14 @@ func isMedia(name string) bool {
 }
 
 // mayBePublic reports whether a path below a public folder may ever be served. Pages, documents and source maps never are.
-func mayBePublic(inside string) bool {
-	return (files.IsPageCode(inside) || isMedia(inside)) && !strings.Contains("/"+inside, "/.") &&
-		!strings.HasSuffix(inside, "builds/latest.json") && // Nuxt finds a new release by it
-		!strings.HasSuffix(inside, ".map.json") && secretfile.Named(inside) != secretfile.Secret
+func mayBePublic(rel string) bool {
+	return (files.IsPageCode(rel) || isMedia(rel)) && !strings.Contains("/"+rel, "/.") &&
+		!strings.HasSuffix(rel, "builds/latest.json") && // Nuxt detects new releases through this file
+		!strings.HasSuffix(rel, ".map.json") && secretfile.ClassifyName(rel) != secretfile.Secret
 }
 
-// isAsset decides by its URL whether a public file outlasts its release. named says that the user has named its folder, and bundled
-// that this folder holds a hashed script or style.
+// isAsset decides by URL whether a public file outlives its release. named means that the user configured the file's folder; bundled means
+// that the folder holds a hashed script or style.
 func isAsset(url string, named, bundled bool) (asset, immutable bool) {
 	if _, ok := cutImmutableFolder(url); ok {
 		return true, true
@@ -97,7 +97,7 @@ func isHashed(url string) bool {
 	return immutable || rateHash(url) == likelyHash
 }
 
-// isWorthWaiting reports whether a request may wait for a manifest. Other paths of the app must not be delayed.
+// isWorthWaiting reports whether a request may wait for an asset list to load. The app's other paths must not be delayed.
 func isWorthWaiting(url string) bool {
 	return mayBePublic(url) && isHashed(url) || files.IsPageCode(url) && rateHash(url) != noHash
 }

@@ -13,49 +13,48 @@ import (
 )
 
 const (
-	// maxAsks is how often the peers are asked for their ledgers until one knows. Requests wait for the first awaitedAsks of them.
-	maxAsks     = 10
-	awaitedAsks = 4
-	// askedPeers is how many are asked at once.
-	askedPeers = 5
+	// maxSyncAttempts limits the attempts to get a complete ledger from peers. Client requests wait during the first blockingAttempts.
+	maxSyncAttempts  = 10
+	blockingAttempts = 4
+	peersPerAttempt  = 5
 )
 
-// startAsking has a goroutine complete a site's ledger from those of other servers. again begins anew if one does already, because its
-// pause may be long by now. The lock is held.
-func (k *Keeper) startAsking(ctx context.Context, s *site, again bool) {
-	if !s.ledger.Incomplete || !k.current || s.asks > 0 && !again || ctx.Err() != nil {
+// startSync completes a site's ledger (the releases whose assets are kept) from peers, in the background. restart replaces a running sync,
+// whose backoff may have grown long. The caller holds mu.
+func (mgr *Manager) startSync(ctx context.Context, s *site, restart bool) {
+	if !s.ledger.Incomplete || !mgr.caughtUp || s.syncsLeft > 0 && !restart || ctx.Err() != nil {
 		return
 	}
-	if s.stopAsking != nil {
-		s.stopAsking()
+	if s.cancelSync != nil {
+		s.cancelSync()
 	}
-	attempts, stop := context.WithCancel(ctx)
-	s.asks, s.stopAsking = maxAsks, stop
-	k.work.Go(func() {
+	syncCtx, stop := context.WithCancel(ctx)
+	s.syncsLeft, s.cancelSync = maxSyncAttempts, stop
+	mgr.work.Go(func() {
 		defer stop()
-		k.retry(attempts, s, lastRetry, func() error { return k.askPeers(ctx, s) })
+		mgr.retryWithBackoff(syncCtx, s, maxRetryDelay, func() error { return mgr.syncLedger(ctx, s) })
 	})
 }
 
-// askPeers is done when a peer has a complete ledger, or when all servers have said what they know.
-func (k *Keeper) askPeers(ctx context.Context, s *site) (err error) {
-	others := k.o.Cluster.Others()
-	answers := k.collectLedgers(ctx, choosePeers(others), s.name)
-	heard := 0
-	k.update(ctx, s, func() {
+// syncLedger makes one attempt. It returns nil if a peer has a complete ledger, all peers have responded, or no attempts are left.
+func (mgr *Manager) syncLedger(ctx context.Context, s *site) (err error) {
+	others := mgr.opts.Cluster.LivePeers()
+	responses := mgr.collectLedgers(ctx, choosePeers(others), s.name)
+	responded := 0
+	mgr.updateSite(ctx, s, func() {
 		complete := false
-		for _, a := range answers {
-			if a.Err == nil || api.IsUnknownRoute(a.Err) { // an older version has no ledger
-				heard++
+		for _, resp := range responses {
+			if resp.Err == nil || api.IsUnknownRoute(resp.Err) { // an older version has no ledger
+				responded++
 			}
-			if peer, ok := a.Value.Apps[s.name]; ok && len(s.ledger.Releases) > 0 {
-				s.ledger = mergeLedger(s.ledger, peer, a.At, a.Value.Now)
+			if peer, ok := resp.Value.Apps[s.name]; ok && len(s.ledger.Releases) > 0 {
+				s.ledger = mergeLedger(s.ledger, peer, resp.At, resp.Value.Now)
 				complete = complete || !peer.Incomplete && peer.Created == s.ledger.Created && peer.Seen >= s.ledger.Seen
 			}
 		}
-		heardAll := heard == len(others) && (heard > 0 || len(k.o.Cluster.Store.Servers()) == 1)
-		if s.asks--; ctx.Err() == nil && (complete || heardAll || s.asks <= 0) {
-			s.asks, s.ledger.Incomplete = 0, false
+		allResponded := responded == len(others) && (responded > 0 || len(mgr.opts.Cluster.Store.Servers()) == 1)
+		if s.syncsLeft--; ctx.Err() == nil && (complete || allResponded || s.syncsLeft <= 0) {
+			s.syncsLeft, s.ledger.Incomplete = 0, false
 		} else {
 			err = errors.New("no other server has said which releases it keeps")
 		}
@@ -63,37 +62,37 @@ func (k *Keeper) askPeers(ctx context.Context, s *site) (err error) {
 	return err
 }
 
-// choosePeers prefers permanent servers, which have seen more. Each attempt draws anew.
+// choosePeers returns a random sample that prefers permanent servers, which have seen more releases.
 func choosePeers(others []mesh.Member) []mesh.Member {
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	permanent := slices.DeleteFunc(slices.Clone(others), mesh.Member.IsTemporary)
 	all := append(permanent, slices.DeleteFunc(slices.Clone(others), func(m mesh.Member) bool { return !m.IsTemporary() })...)
-	return all[:min(len(all), askedPeers)]
+	return all[:min(len(all), peersPerAttempt)]
 }
 
-func (k *Keeper) collectLedgers(ctx context.Context, peers []mesh.Member, app string) []cluster.Answer[api.AssetLedgers] {
+func (mgr *Manager) collectLedgers(ctx context.Context, peers []mesh.Member, app string) []cluster.Response[api.AssetLedgers] {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	here := func(context.Context) (api.AssetLedgers, error) { return api.AssetLedgers{}, errors.ErrUnsupported }
-	return cluster.Ask(ctx, k.o.Cluster, peers, here, func(ctx context.Context, c *api.Client) (api.AssetLedgers, error) {
+	local := func(context.Context) (api.AssetLedgers, error) { return api.AssetLedgers{}, errors.ErrUnsupported }
+	return cluster.FanOut(ctx, mgr.opts.Cluster, peers, local, func(ctx context.Context, c *api.Client) (api.AssetLedgers, error) {
 		return api.Ask(ctx, c, api.OpAssetLedgers, []string{app})
 	})
 }
 
-// PeerRoutes are the operations that this package answers for other servers.
-func (k *Keeper) PeerRoutes() []api.Route {
-	return []api.Route{api.OpAssetLedgers.By(func(_ context.Context, _ api.Request, apps []string) (api.AssetLedgers, error) {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		if !k.current { // its ledgers may be weeks old
+// PeerRoutes returns the API routes for peers.
+func (mgr *Manager) PeerRoutes() []api.Route {
+	return []api.Route{api.OpAssetLedgers.Handle(func(_ context.Context, _ api.Request, apps []string) (api.AssetLedgers, error) {
+		mgr.mu.Lock()
+		defer mgr.mu.Unlock()
+		if !mgr.caughtUp { // its ledgers may be weeks old
 			return api.AssetLedgers{}, api.Errorf(api.CodeFailed, "try again", "this server is catching up with the configuration")
 		}
-		answer := api.AssetLedgers{Now: time.Now(), Apps: make(map[string]api.AssetLedger)}
+		resp := api.AssetLedgers{Now: time.Now(), Apps: make(map[string]api.AssetLedger)}
 		for _, app := range apps {
-			if s := k.sites[app]; s != nil {
-				answer.Apps[app] = s.ledger
+			if s := mgr.sites[app]; s != nil {
+				resp.Apps[app] = s.ledger
 			}
 		}
-		return answer, nil
+		return resp, nil
 	})}
 }

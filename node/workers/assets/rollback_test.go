@@ -19,11 +19,11 @@ const (
 	secondScript = "/second-0a1b2c3d.js"
 )
 
-// deployedSite is a keeper whose app web has had two releases. Its manifests take loadTime.
+// deployedSite holds the assets of the app web after two releases. Loading a manifest takes loadTime.
 type deployedSite struct {
 	localChunks
 	t             *testing.T
-	keeper        *Keeper
+	assets        *Manager
 	app           spec.App
 	first, second string // bundles
 	running       []uint64
@@ -32,11 +32,11 @@ type deployedSite struct {
 }
 
 func (s *deployedSite) Open(ctx context.Context, name bundle.Name) (bundle.Root, bundle.Index, error) {
-	time.Sleep(s.loadTime) // a slow peer, on the fake clock of the bubble
+	time.Sleep(s.loadTime) // a slow peer, in fake time
 	return s.localChunks.Open(ctx, name)
 }
 
-// withTwoReleases runs a test in a bubble, after the deploys of two releases with one public file each.
+// withTwoReleases runs test under synctest, after deploying two releases with one public file each.
 func withTwoReleases(t *testing.T, firstPath, secondPath string, test func(*testing.T, *deployedSite)) {
 	t.Helper()
 	s := &deployedSite{localChunks: newChunks(t), app: siteApp("web", "node"), loadTime: time.Second}
@@ -44,19 +44,19 @@ func withTwoReleases(t *testing.T, firstPath, secondPath string, test func(*test
 	s.app.Web.Assets.Folders = map[string]string{"/": spec.InRelease + "/public"}
 	s.app.Web.Rules.Allow = []string{"10.0.0.0/8"}
 	synctest.Test(t, func(t *testing.T) {
-		s.t, s.keeper = t, New(Options{Folder: t.TempDir(), Chunks: s, Running: func(string) []uint64 { return s.running },
+		s.t, s.assets = t, New(Options{Folder: t.TempDir(), Chunks: s, Running: func(string) []uint64 { return s.running },
 			Modified: func(string) uint64 { return s.app.Modified }, Logger: hclog.NewNullLogger()})
-		defer s.keeper.work.Wait()
+		defer s.assets.work.Wait()
 		for _, name := range []string{s.first, s.second} {
 			s.commit(name)
 			s.follow()
 		}
-		s.keeper.work.Wait()
+		s.assets.work.Wait()
 		test(t, s)
 	})
 }
 
-// commit makes a release of which the keeper does not know yet.
+// commit creates a release, which s.assets does not see until follow is called.
 func (s *deployedSite) commit(name string) {
 	if s.app.Release > 0 {
 		s.history = append(s.history, spec.Past{App: s.app})
@@ -67,13 +67,13 @@ func (s *deployedSite) commit(name string) {
 func (s *deployedSite) follow(neighbours ...spec.App) {
 	c := clusterOf(append(neighbours, s.app)...)
 	c.History = map[string][]spec.Past{"web": s.history}
-	s.keeper.follow(s.t.Context(), nil, c, true)
+	s.assets.applyConfig(s.t.Context(), nil, c, true)
 }
 
-// request asks as the engine does, and returns when the request has its answer or waits.
+// request looks up path as the proxy does, and returns once the lookup has finished or is blocked.
 func (s *deployedSite) request(folder, path string) <-chan bool {
 	found := make(chan bool, 1)
-	go func() { found <- s.keeper.Look("web", folder, []byte(path)) && s.keeper.Find("web", folder, path) }()
+	go func() { found <- s.assets.MayServe("web", folder, []byte(path)) && s.assets.Find("web", folder, path) }()
 	synctest.Wait()
 	return found
 }
@@ -83,7 +83,7 @@ func TestReturningReleaseAnswersWhileItsManifestLoads(t *testing.T) {
 		s.running, s.loadTime = []uint64{2}, maxWait+time.Second
 		s.commit(s.first)
 		s.follow()
-		if _, err := s.keeper.Open(t.Context(), "web", "/plain.js"); err != nil || !<-s.request("", "/plain.js") {
+		if _, err := s.assets.Open(t.Context(), "web", "/plain.js"); err != nil || !<-s.request("", "/plain.js") {
 			t.Errorf("the file is not answered: %v", err)
 		}
 	})
@@ -104,7 +104,7 @@ func TestFoundFileWaitsWhileANeighbourMakesItsManifestLoadAgain(t *testing.T) {
 		withTwoReleases(t, "/plain.js", secondScript, func(t *testing.T, s *deployedSite) {
 			s.loadTime = loadTime
 			s.follow(siteApp("admin", "npm start"))
-			if _, err := s.keeper.Open(t.Context(), "web", "/plain.js"); !errors.Is(err, want) {
+			if _, err := s.assets.Open(t.Context(), "web", "/plain.js"); !errors.Is(err, want) {
 				t.Errorf("with a manifest after %v: got %v, want %v", loadTime, err, want)
 			}
 		})
@@ -115,7 +115,7 @@ func TestRequestWithTheFormerFolderGetsThePresentScript(t *testing.T) {
 	withTwoReleases(t, firstScript, "/index.html", func(t *testing.T, s *deployedSite) {
 		s.commit(s.first)
 		s.follow()
-		if s.keeper.work.Wait(); !<-s.request(s.second, firstScript) {
+		if s.assets.work.Wait(); !<-s.request(s.second, firstScript) {
 			t.Error("the script is left to the app")
 		}
 		if <-s.request(s.first, firstScript) || <-s.request("", firstScript) {
@@ -143,7 +143,7 @@ func TestFormerFileEndsAtTheCommitThatRemovesItsGuard(t *testing.T) {
 		s.app.Web.Rules.Allow = nil
 		found := s.request("", "/plain.js")
 		s.follow()
-		if _, err := s.keeper.Open(t.Context(), "web", "/plain.js"); <-found || !errors.Is(err, fs.ErrNotExist) {
+		if _, err := s.assets.Open(t.Context(), "web", "/plain.js"); <-found || !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("the file is answered without its guard: %v", err)
 		}
 	})
@@ -156,7 +156,7 @@ func TestWaitingRequestGetsItsFileWhenTheKeeperStops(t *testing.T) {
 		if len(found) > 0 {
 			t.Fatal("the request does not wait for the table")
 		}
-		if close(s.keeper.stopped); !<-found {
+		if close(s.assets.stopped); !<-found {
 			t.Error("the script is left to workers that lack it")
 		}
 	})

@@ -8,70 +8,70 @@ import (
 	"meshnode/node/api"
 )
 
-// Limits on the former releases of one site, after trimming. The oldest go first.
+// Limits on a site's previous releases, after trimming the files that later releases also have. The oldest are dropped first.
 const (
-	maxFormerFiles = 100_000
-	maxFormerBytes = 1 << 30
+	maxOldFiles = 100_000
+	maxOldBytes = 1 << 30
 )
 
-// site is the state of one app. The keeper's lock guards it.
+// site is the asset state of one app, guarded by Manager.mu.
 type site struct {
-	name    string
-	ledger  api.AssetLedger // without releases if the app keeps no assets
-	keep    time.Duration
-	loads   map[string]*load // by keyOf
-	asks    int              // how often the peers are still to be asked for their ledgers
-	lingers bool             // see appView.isLingering
-	saved   []byte           // what the ledger's file holds
-	// hadSeveral is set once there was a second release. From then on a request may be between Find and Open at any change.
+	name      string
+	ledger    api.AssetLedger // the releases whose assets are kept; may be empty
+	retention time.Duration
+	loads     map[string]*loadState // by releaseKey
+	syncsLeft int                   // remaining attempts to get the ledger from peers
+	lingering bool                  // a worker of a replaced release still runs here
+	saved     []byte                // contents of the ledger file
+	// hadSeveral is set once there is a second release. It stays set, because a request may be between Find and Open at any change.
 	hadSeveral bool
-	modified   uint64 // of the app, when the ledger last followed it
+	modified   uint64 // spec.App.Modified at the last ledger update
 
-	saving     bool // a goroutine writes it
-	stopAsking context.CancelFunc
+	saving     bool // saveLedger is running
+	cancelSync context.CancelFunc
 	timer      *time.Timer
 }
 
-// load is how far a release is here.
-type load struct {
+// loadState tracks the loading of one release's manifest (asset list) and chunks.
+type loadState struct {
 	manifest *manifest
-	standIn  *manifest // the trimmed one of a release that has come back; it answers while manifest is nil
-	failed   bool      // requests do not wait for it any more
+	fallback *manifest // after a rollback, the trimmed manifest, used while manifest is nil
+	failed   bool      // requests no longer wait for the manifest
 	fetched  bool      // the chunks of its assets are on this server
-	// cancel is not nil while a goroutine works for it.
+	// cancel is non-nil while a goroutine is loading.
 	cancel context.CancelFunc
 }
 
-// needsManifests reports whether there is anything to compare, or a request to finish.
-func (s *site) needsManifests() bool { return s.hadSeveral || s.asks > 0 }
+// needsManifests reports whether there may be releases to compare or a request in flight.
+func (s *site) needsManifests() bool { return s.hadSeveral || s.syncsLeft > 0 }
 
-// settle applies time and limits to the ledger, and returns the table for requests. dropped counts releases beyond a limit.
-func (s *site) settle(now time.Time) (t *table, dropped int) {
-	t = &table{replaced: make(chan struct{}), pending: s.asks > maxAsks-awaitedAsks, modified: s.modified}
+// buildTable prunes the ledger by age and limits, and returns the lookup table for requests. dropped counts releases over a limit.
+func (s *site) buildTable(now time.Time) (t *table, dropped int) {
+	t = &table{replaced: make(chan struct{}), pending: s.syncsLeft > maxSyncAttempts-blockingAttempts, modified: s.modified}
 	var kept []api.AssetRelease
-	var budget formerBudget
-	loads, loading := make(map[string]*load), false
-	for _, r := range dropOutdated(s.ledger.Releases, s.keep, now) {
-		if !meetsConditions(s.ledger.Releases[0], r) { // it still serves, but nothing of it is public any more
-			t.add(r, &load{})
+	var budget releaseBudget
+	loads, loading := make(map[string]*loadState), false
+	for _, r := range dropOutdated(s.ledger.Releases, s.retention, now) {
+		if !meetsConditions(s.ledger.Releases[0], r) { // still serving, but its assets are no longer public
+			t.addRelease(r, &loadState{})
 			kept = append(kept, r)
 			continue
 		}
-		l := s.loadOf(r)
+		l := s.loadStateOf(r)
 		if !isServing(r) {
 			if l.manifest != nil && !l.manifest.trimmed && !loading {
-				l.manifest = l.manifest.trim(listOutlasting(r, kept, loads))
+				l.manifest = l.manifest.withoutFilesOf(listOutlasting(r, kept, loads))
 			}
 			if l.manifest != nil && len(l.manifest.files) == 0 {
 				continue
 			}
-			if !budget.take(l.manifest) {
+			if !budget.tryAdd(l.manifest) {
 				dropped++
 				continue
 			}
 		}
-		t.add(r, l)
-		kept, loads[keyOf(r)], loading = append(kept, r), l, loading || l.manifest == nil && !l.failed
+		t.addRelease(r, l)
+		kept, loads[releaseKey(r)], loading = append(kept, r), l, loading || l.manifest == nil && !l.failed
 	}
 	for key, l := range s.loads {
 		if loads[key] == nil && l.cancel != nil {
@@ -84,30 +84,29 @@ func (s *site) settle(now time.Time) (t *table, dropped int) {
 }
 
 // listOutlasting returns the manifests of later releases that cannot be dropped before r.
-func listOutlasting(r api.AssetRelease, later []api.AssetRelease, loads map[string]*load) (all []*manifest) {
+func listOutlasting(r api.AssetRelease, later []api.AssetRelease, loads map[string]*loadState) (all []*manifest) {
 	for _, other := range later {
-		if l := loads[keyOf(other)]; l != nil && l.manifest != nil && meetsConditions(r, other) {
+		if l := loads[releaseKey(other)]; l != nil && l.manifest != nil && meetsConditions(r, other) {
 			all = append(all, l.manifest)
 		}
 	}
 	return all
 }
 
-// formerBudget counts former releases against the limits.
-type formerBudget struct {
+type releaseBudget struct {
 	releases, files int
 	bytes           int64
 }
 
-// take reports whether there is room for a release. The first always fits: a rollback needs its chunks too.
-func (b *formerBudget) take(m *manifest) bool {
+// tryAdd counts a previous release and reports whether it fits the limits. The first always fits: a rollback needs its chunks anyway.
+func (b *releaseBudget) tryAdd(m *manifest) bool {
 	if b.releases++; m != nil && m.trimmed {
 		b.files, b.bytes = b.files+len(m.files), b.bytes+m.countBytes()
 	}
-	return b.releases == 1 || b.releases <= maxFormerReleases && b.files <= maxFormerFiles && b.bytes <= maxFormerBytes
+	return b.releases == 1 || b.releases <= maxOldReleases && b.files <= maxOldFiles && b.bytes <= maxOldBytes
 }
 
-func (t *table) add(r api.AssetRelease, l *load) {
+func (t *table) addRelease(r api.AssetRelease, l *loadState) {
 	if isServing(r) {
 		if t.bundles = append(t.bundles, r.Bundle); l.manifest != nil {
 			t.serving = append(t.serving, l.manifest)
@@ -115,14 +114,14 @@ func (t *table) add(r api.AssetRelease, l *load) {
 		}
 		t.unloaded++
 	}
-	if m := cmp.Or(l.manifest, l.standIn); m != nil {
-		t.former = append(t.former, m)
+	if m := cmp.Or(l.manifest, l.fallback); m != nil {
+		t.previous = append(t.previous, m)
 	}
 }
 
-// loadOf returns the load of a release. It begins again if a trimmed release has come back.
-func (s *site) loadOf(r api.AssetRelease) *load {
-	key := keyOf(r)
+// loadStateOf returns a release's load state, resetting it if a trimmed release is serving again.
+func (s *site) loadStateOf(r api.AssetRelease) *loadState {
+	key := releaseKey(r)
 	l := s.loads[key]
 	if l != nil && (!isServing(r) || l.manifest == nil || !l.manifest.trimmed) {
 		return l
@@ -130,22 +129,22 @@ func (s *site) loadOf(r api.AssetRelease) *load {
 	if l != nil && l.cancel != nil {
 		l.cancel()
 	}
-	if s.loads[key] = new(load); l != nil {
-		s.loads[key].standIn = l.manifest
+	if s.loads[key] = new(loadState); l != nil {
+		s.loads[key].fallback = l.manifest
 	}
 	return s.loads[key]
 }
 
-// lingerCheck is how often a site looks whether the last worker of a former release has ended. Noticing that late loses nothing.
-const lingerCheck = time.Second
+// lingerPollInterval is how often to check whether a previous release's last worker has exited. Noticing late is harmless.
+const lingerPollInterval = time.Second
 
-// nextCheck returns how soon the site changes without a change of the configuration.
+// nextCheck returns the time until the site needs an update even without a configuration change.
 func (s *site) nextCheck() (time.Duration, bool) {
-	if s.lingers {
-		return lingerCheck, true
+	if s.lingering {
+		return lingerPollInterval, true
 	}
 	if n := len(s.ledger.Releases); n > 0 && !isServing(s.ledger.Releases[n-1]) {
-		return time.Until(s.ledger.Releases[n-1].Ended.Add(s.keep)), true
+		return time.Until(s.ledger.Releases[n-1].Ended.Add(s.retention)), true
 	}
 	return 0, false
 }

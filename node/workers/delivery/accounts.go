@@ -13,40 +13,40 @@ import (
 	"meshnode/store/spec"
 )
 
-// Isolation returns what the options gave.
-func (d *Delivery) Isolation() *isolation.Manager { return d.o.Isolation }
+// Isolation returns the manager of per-project system users, which may be nil.
+func (d *Delivery) Isolation() *isolation.Manager { return d.opts.Isolation }
 
-// AccountOf returns the user of an app on this server, which may not exist yet, and its files.
+// AccountOf returns an app's system user, which may not exist yet, and the location of its files.
 func (d *Delivery) AccountOf(app spec.App) supervisor.Account {
 	a := supervisor.Account{User: app.Process.User, Group: app.Process.Group, Files: d.Files(app)}
-	if !d.o.Isolation.Decide() || app.Process.ManagesCluster || app.Bundle.IsZero() && a.User != "" {
+	if !d.opts.Isolation.Decide() || app.Process.ManagesCluster || app.Bundle.IsZero() && a.User != "" {
 		return a
 	}
 	name := isolation.AppUser(app.Name)
 	if !app.Bundle.IsZero() {
 		name = isolation.ProjectUser(foldername.Of(app.Bundle.Project))
 	}
-	a.Project = supervisor.ProjectUser{Name: name, Home: d.o.Isolation.Home(name), Temp: d.o.Isolation.TempDir(name)}
+	a.Project = supervisor.ProjectUser{Name: name, Home: d.opts.Isolation.Home(name), Temp: d.opts.Isolation.TempDir(name)}
 	return a
 }
 
-// PrepareRights makes an app's user if it is missing, and returns its rights; nil = the node's.
+// PrepareRights creates an app's user if necessary and returns its credentials; nil means the node's own.
 func (d *Delivery) PrepareRights(app spec.App) (*rights.User, error) {
 	a := d.AccountOf(app)
 	var err error
 	switch {
-	case !app.Bundle.IsZero() && d.o.Isolation.IsOn():
+	case !app.Bundle.IsZero() && d.opts.Isolation.IsOn():
 		_, err = d.prepareProject(foldername.Of(app.Bundle.Project))
 	case a.Project.Name != "":
-		_, err = d.o.Isolation.PrepareUser(a.Project.Name)
+		_, err = d.opts.Isolation.PrepareUser(a.Project.Name)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return supervisor.Rights(a)
+	return supervisor.LookupRights(a)
 }
 
-// prepareOwner is PrepareRights for the owner of new files; -1 = the node's.
+// prepareOwner is like PrepareRights, but returns the IDs for new files; -1 means the node's own.
 func (d *Delivery) prepareOwner(app spec.App) (owner, group int, err error) {
 	user, err := d.PrepareRights(app)
 	if user == nil || err != nil {
@@ -55,23 +55,23 @@ func (d *Delivery) prepareOwner(app spec.App) (owner, group int, err error) {
 	return int(user.UID), int(user.GID), nil
 }
 
-// prepareProject makes a project's user, and closes the project's folders to all other groups.
+// prepareProject creates a project's user and restricts the project's folders to that user's group.
 func (d *Delivery) prepareProject(folder string) (isolation.User, error) {
-	u, err := d.o.Isolation.PrepareUser(isolation.ProjectUser(folder))
+	u, err := d.opts.Isolation.PrepareUser(isolation.ProjectUser(folder))
 	if err != nil {
 		return u, err
 	}
-	d.reportOwnerChange(isolation.OpenToGroup(filepath.Join(d.o.Folder, sharedFolder, folder), u.GID, 0o770))
-	return u, isolation.OpenToGroup(filepath.Join(d.o.Folder, releasesFolder, folder), u.GID, 0o750)
+	d.logChownError(isolation.MakeGroupFolder(filepath.Join(d.opts.Folder, sharedFolder, folder), u.GID, 0o770))
+	return u, isolation.MakeGroupFolder(filepath.Join(d.opts.Folder, releasesFolder, folder), u.GID, 0o750)
 }
 
-// PrepareAccount makes the user of a process that is about to start, and gives it the files that it is to work with.
+// PrepareAccount creates the user of a process that is about to start, and makes it the owner of the release and shared files.
 func (d *Delivery) PrepareAccount(a supervisor.Account) error {
 	if a.Project.Name == "" {
 		return nil
 	}
 	if a.Files.Folder == "" {
-		_, err := d.o.Isolation.PrepareUser(a.Project.Name)
+		_, err := d.opts.Isolation.PrepareUser(a.Project.Name)
 		return err
 	}
 	folder := filepath.Base(filepath.Dir(a.Files.Folder))
@@ -79,36 +79,36 @@ func (d *Delivery) PrepareAccount(a supervisor.Account) error {
 	if err != nil || a.User != "" {
 		return err
 	}
-	lock, _ := d.owning.LoadOrStore(folder, new(sync.Mutex))
+	lock, _ := d.chownLocks.LoadOrStore(folder, new(sync.Mutex))
 	lock.(*sync.Mutex).Lock()
 	defer lock.(*sync.Mutex).Unlock()
-	d.reportOwnerChange(d.planSharedChange(folder, u, a.Files.Shared).run())
-	return isolation.GiveFolder(a.Files.Folder, u)
+	d.logChownError(d.planChown(folder, u, a.Files.Shared).run())
+	return isolation.ChownFolder(a.Files.Folder, u)
 }
 
-// reportOwnerChange does not keep the app from starting: a network disk may refuse root, and still admit the app.
-func (d *Delivery) reportOwnerChange(err error) {
+// logChownError only warns, so that the app still starts: a network disk may deny root and yet allow the app's user.
+func (d *Delivery) logChownError(err error) {
 	if err != nil {
 		d.log.Warn("shared files keep their owner, so their project may be unable to write them", "err", err)
 	}
 }
 
-// mapRestoredOwner gives a project's user the files of a snapshot, except those of an account that an app may name with the key user.
+// mapRestoredOwner assigns restored files to the project's user, unless an app may name their saved owner in its "user" key.
 func (d *Delivery) mapRestoredOwner(folder string, saved backup.Owner) (backup.Owner, error) {
-	if !d.o.Isolation.Decide() {
+	if !d.opts.Isolation.Decide() {
 		return saved, nil
 	}
 	u, err := d.prepareProject(folder)
-	_, _, unknown := supervisor.Owner(supervisor.Account{User: saved.Name})
-	mayBeNamed := saved.UID != 0 && unknown == nil && !isolation.IsManaged(saved.Name) && !d.hasProject(folder) // files come before apps
-	if mayBeNamed || slices.Contains(d.listNamedUsers(folder), uint32(saved.UID)) {
+	_, _, lookupErr := supervisor.LookupOwner(supervisor.Account{User: saved.Name})
+	mayBeNamed := saved.UID != 0 && lookupErr == nil && !isolation.IsManaged(saved.Name) && !d.hasProject(folder) // restored before apps
+	if mayBeNamed || slices.Contains(d.listConfiguredUIDs(folder), uint32(saved.UID)) {
 		return saved, err
 	}
 	return backup.Owner{UID: u.UID, GID: u.GID}, err
 }
 
 func (d *Delivery) hasProject(folder string) bool {
-	for _, app := range d.deployedIn(d.o.Config()) {
+	for _, app := range d.deployedApps(d.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder {
 			return true
 		}
@@ -116,11 +116,10 @@ func (d *Delivery) hasProject(folder string) bool {
 	return false
 }
 
-// listNamedUsers returns the users that the apps of a project name.
-func (d *Delivery) listNamedUsers(folder string) (ids []uint32) {
-	for _, app := range d.deployedIn(d.o.Config()) {
+func (d *Delivery) listConfiguredUIDs(folder string) (ids []uint32) {
+	for _, app := range d.deployedApps(d.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder && app.Process.User != "" {
-			if uid, _, _ := supervisor.Owner(supervisor.Account{User: app.Process.User}); uid > 0 {
+			if uid, _, _ := supervisor.LookupOwner(supervisor.Account{User: app.Process.User}); uid > 0 {
 				ids = append(ids, uint32(uid))
 			}
 		}

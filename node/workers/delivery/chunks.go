@@ -7,36 +7,38 @@ import (
 	"meshnode/node/bundle"
 )
 
-// ChunkReader reads bundles without unpacking them. It fetches from other servers what this one lacks.
-type ChunkReader struct{ d *Delivery }
+// ChunkReader reads bundles (the packed files of releases) without unpacking them, fetching missing chunks from peers.
+type ChunkReader struct{ delivery *Delivery }
 
-// NewChunkReader returns the reader of a delivery's bundles.
+// NewChunkReader returns a reader for d's chunk store.
 func (d *Delivery) NewChunkReader() ChunkReader { return ChunkReader{d} }
 
 // Open returns the root and the index of a bundle. The caller must not change the index.
 func (r ChunkReader) Open(ctx context.Context, name bundle.Name) (bundle.Root, bundle.Index, error) {
 	for {
-		root, index, err := r.d.depot.Open(name)
+		root, index, err := r.delivery.chunks.Open(name)
 		missing, lacks := errors.AsType[*bundle.MissingError](err)
 		if !lacks {
 			return root, index, err
 		}
-		if err := r.d.get(ctx, missing.Names, nil); err != nil {
+		if err := r.delivery.fetchChunks(ctx, missing.Names, nil); err != nil {
 			return root, index, err
 		}
 	}
 }
 
 // Missing returns the chunks that are not on this server.
-func (r ChunkReader) Missing(names []bundle.Name) []bundle.Name { return r.d.depot.Missing(names) }
+func (r ChunkReader) Missing(names []bundle.Name) []bundle.Name {
+	return r.delivery.chunks.Missing(names)
+}
 
-// Fetch brings chunks to this server, unless that would use up the disk's reserve.
+// Fetch downloads chunks from peers. It fails if free disk space is below the reserve.
 func (r ChunkReader) Fetch(ctx context.Context, names []bundle.Name) error {
-	if err := roomFor(r.d.o.Folder, 0); err != nil {
+	if err := checkDiskSpace(r.delivery.opts.Folder, 0); err != nil {
 		return err
 	}
-	return r.d.get(ctx, names, nil)
+	return r.delivery.fetchChunks(ctx, names, nil)
 }
 
 // Read returns the bytes of a chunk that is on this server. A damaged one is removed.
-func (r ChunkReader) Read(name bundle.Name) ([]byte, error) { return r.d.depot.Get(name) }
+func (r ChunkReader) Read(name bundle.Name) ([]byte, error) { return r.delivery.chunks.Get(name) }

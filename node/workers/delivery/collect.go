@@ -9,54 +9,53 @@ import (
 	"meshnode/store/spec"
 )
 
-// What is kept of former releases that nobody runs, beside the last that served: so many of an app (count), and so much of all together (bytes).
+// Limits on unused releases, besides the last one that served: the count per app, and the total size.
 const (
-	keptReleases = 5
-	keptBytes    = 5 << 30
+	maxKeptReleases = 5
+	maxKeptBytes    = 5 << 30
 )
 
-// collect removes the files of releases that are not needed any more.
-func (d *collector) collect(c *spec.Cluster) {
+func (gc *collector) collectGarbage(c *spec.Cluster) {
 	if c.ID == "" {
 		return
 	}
-	d.collecting.Lock()
-	defer d.collecting.Unlock()
-	folders, bundles := d.needed(c)
-	all, _ := filepath.Glob(filepath.Join(d.o.Folder, releasesFolder, "*", "*"))
+	gc.collectMu.Lock()
+	defer gc.collectMu.Unlock()
+	folders, bundles := gc.listNeeded(c)
+	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, releasesFolder, "*", "*"))
 	for _, path := range all {
 		switch dir := strings.TrimSuffix(path, filepath.Ext(path)); {
 		case path == dir+retiredSuffix:
-			if !d.donors[dir] { // a former run of the node has left it
-				d.remove(c, dir)
+			if !gc.donors[dir] { // left behind by a previous node process
+				gc.removeRetired(c, dir)
 			}
-		case folders[dir] || d.wanted(dir):
+		case folders[dir] || gc.hasDownload(dir):
 		case path != dir: // half unpacked
-			d.removeAll(path)
-		case d.retire(dir):
-			d.remove(c, dir)
+			gc.removeAll(path)
+		case gc.tryRetire(dir):
+			gc.removeRetired(c, dir)
 		}
 	}
-	d.clearLedgers()
-	d.left.clearLeft()
-	whole, chunks := d.listAssets()
-	freed, err := d.depot.Collect(append(bundles, whole...), chunks...)
+	gc.removeStaleLedgers()
+	gc.leftovers.pruneOldest()
+	assetBundles, chunks := gc.listAssets()
+	freed, err := gc.chunks.Collect(append(bundles, assetBundles...), chunks...)
 	if err != nil {
-		d.log.Warn("files that nobody needs are not removed", "err", err)
+		gc.log.Warn("files that nobody needs are not removed", "err", err)
 	} else if freed > 0 {
-		d.log.Info("the files of former releases are removed")
+		gc.log.Info("the files of former releases are removed")
 	}
 }
 
-func (d *collector) listAssets() (bundles, chunks []bundle.Name) {
-	if d.o.Assets == nil {
+func (gc *collector) listAssets() (bundles, chunks []bundle.Name) {
+	if gc.opts.Assets == nil {
 		return nil, nil
 	}
-	return d.o.Assets()
+	return gc.opts.Assets()
 }
 
-// needed are the folders of releases that run here or are gone back to at once, and all bundles that are kept.
-func (d *Delivery) needed(c *spec.Cluster) (folders map[string]bool, bundles []bundle.Name) {
+// listNeeded returns the release folders that are in use or needed for an immediate rollback, and all bundles (packed releases) to keep.
+func (d *Delivery) listNeeded(c *spec.Cluster) (folders map[string]bool, bundles []bundle.Name) {
 	folders = make(map[string]bool)
 	seen := make(map[string]bool)
 	keep := func(b spec.Bundle) {
@@ -67,31 +66,31 @@ func (d *Delivery) needed(c *spec.Cluster) (folders map[string]bool, bundles []b
 		}
 	}
 	var old []spec.Bundle
-	for name, app := range d.deployedIn(c) {
-		inUse := append(d.o.Running(name), app.Release, app.Rollout.Stable)
+	for name, app := range d.deployedApps(c) {
+		inUse := append(d.opts.Running(name), app.Release, app.Rollout.Stable)
 		if last, ok := c.Served(name); ok {
 			inUse = append(inUse, last.App.Release)
 		}
-		further := 0
+		numOld := 0
 		for _, past := range slices.Backward(append(slices.Clone(c.History[name]), spec.Past{App: app})) {
 			switch a := past.App; {
 			case a.Bundle.IsZero():
 			case slices.Contains(inUse, a.Release):
-				folders[d.folder(a)] = true
+				folders[d.releaseDir(a)] = true
 				keep(a.Bundle)
-			case past.Refused == "" && further < keptReleases:
-				further++
+			case past.Refused == "" && numOld < maxKeptReleases:
+				numOld++
 				old = append(old, a.Bundle)
 			}
 		}
 	}
-	d.handOvers.stillUsed(c, folders)
-	if d.o.Sources != nil {
-		bundles = append(bundles, d.o.Sources()...)
+	d.handovers.addUsedFolders(c, folders)
+	if d.opts.Sources != nil {
+		bundles = append(bundles, d.opts.Sources()...)
 	}
 	var bytes int64
 	for _, b := range old {
-		if bytes += b.Bytes; bytes <= keptBytes {
+		if bytes += b.Bytes; bytes <= maxKeptBytes {
 			keep(b)
 		}
 	}

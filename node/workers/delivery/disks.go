@@ -12,30 +12,30 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// disksFile lists the shared paths of a project that have been seen on another disk than the data folder, one on each line.
+// disksFile returns the file that lists, one per line, a project's shared paths seen on a different disk than the data folder.
 func (d *Delivery) disksFile(project string) string {
-	return filepath.Join(d.o.Folder, "disks", project)
+	return filepath.Join(d.opts.Folder, "disks", project)
 }
 
 // findUnmounted records which shared paths are on another disk, and returns the recorded ones that no longer are. Without the record,
 // the mount point of a missing disk would look like a folder that the app has emptied.
 func (d *Delivery) findUnmounted(project string, paths []string) (unmounted []string) {
-	var own, st unix.Stat_t
-	if unix.Stat(d.o.Folder, &own) != nil {
+	var dataStat, st unix.Stat_t
+	if unix.Stat(d.opts.Folder, &dataStat) != nil {
 		return nil
 	}
 	file := d.disksFile(project)
 	record, _ := os.ReadFile(file) // most projects have none
 	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
-		name := filepath.Join(d.o.Folder, sharedFolder, project, path)
+		name := filepath.Join(d.opts.Folder, sharedFolder, project, path)
 		// The nearest folder counts: on overlayfs, a file can report another device than its folder.
 		for (unix.Stat(name, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFDIR) && name != filepath.Dir(name) {
 			name = filepath.Dir(name)
 		}
 		switch isRecorded := slices.Contains(strings.Split(string(record), "\n"), path); {
-		case isRecorded && st.Dev == own.Dev:
+		case isRecorded && st.Dev == dataStat.Dev:
 			unmounted = append(unmounted, path)
-		case !isRecorded && st.Dev != own.Dev:
+		case !isRecorded && st.Dev != dataStat.Dev:
 			record = append(record, path+"\n"...)
 			if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), wholefile.Write(file, record, 0o600)); err != nil {
 				d.log.Debug("the disk of a shared path is not recorded yet", "err", err)

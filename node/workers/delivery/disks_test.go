@@ -9,8 +9,8 @@ import (
 )
 
 func TestEmptyMountPointIsNoticed(t *testing.T) {
-	d, paths := opened(t), []string{"data", "uploads"}
-	uploads := filepath.Join(d.o.Folder, sharedFolder, "shop", "uploads")
+	d, paths := openDelivery(t), []string{"data", "uploads"}
+	uploads := filepath.Join(d.opts.Folder, sharedFolder, "shop", "uploads")
 	// /proc stands for another disk: it is always another file system, and a mount would need root.
 	if err := errors.Join(os.MkdirAll(filepath.Dir(uploads), 0o700), os.Symlink("/proc", uploads)); err != nil {
 		t.Fatal(err)

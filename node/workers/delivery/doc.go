@@ -1,14 +1,13 @@
-// Package delivery brings the files of what is deployed to this server, and takes those away that nobody needs any more.
+// Package delivery downloads and unpacks deployed releases on this server, and removes them when they are no longer needed.
 //
-// It follows the configuration: what a release here is to run on is fetched from other servers and unpacked beside the release before, ahead of the workers' turn.
-// How files become a bundle is node/bundle's; when workers are replaced is decided elsewhere, which asks here whether a release can start. DESIGN.md has the why.
+// A release's files travel as a bundle of chunks (node/bundle), and are unpacked into a new folder before its workers start. Package
+// workers decides when to start them. A shared path outlasts releases: its data lives at its home in the project's shared folder, and each
+// release folder has a symlink to it. A hand-over passes shared paths from one release folder to the next. See DESIGN.md.
 //
-// Concurrency: a Delivery is safe for concurrent use. Each folder that is being made has a goroutine of its own; Run waits for them.
+// Concurrency: Delivery is safe for concurrent use. Each download has its own goroutine; Run waits for them.
 //
-// Errors: what keeps files from arriving is in their api.Delivery, and tried again; nothing else needs them to go on.
+// Errors: a failed download is reported in its api.Delivery and retried; it blocks nothing else.
 //
-// Read delivery.go (what is wanted here), parcel.go (one folder from nothing to ready), fetch.go (from other servers), handover.go (shared
-// paths from release to release), with usage.go (where workers ran), place.go (one path), exclusive.go and mirror.go (single files); then
-// lost.go (files that an app has written), retire.go (folders of former releases), collect.go (what is not needed any more), leftover.go
-// (what an app has left in that), virtualenv.go (what has to fit its place), and answers.go (what others ask for).
+// Read delivery.go, download.go, fetch.go; for shared paths handover.go, usage.go, sharedpath.go, exclusive.go and mirror.go; for cleanup
+// lost.go, retire.go, collect.go and leftover.go; then virtualenv.go and handlers.go.
 package delivery

@@ -10,35 +10,35 @@ import (
 	"meshnode/store/spec"
 )
 
-// NeedsStopFirst reports whether an app's former workers must end before a new one starts on this server, because both would use one
-// shared file. moves is true if the new one runs in another folder: then that holds for all of them together.
-func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, moves bool) {
+// NeedsStopFirst reports whether an old worker must exit before a new one starts, because both would use the same shared file (a file that
+// outlasts releases). cdCommand means that the new worker uses another release folder, so all old workers must exit first.
+func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, changesFolder bool) {
 	if app.Bundle.IsZero() {
 		return false, false
 	}
 	last, shared, replaced := "", app.Bundle.SharedPaths, []string(nil)
-	_ = d.handOvers.update(d.folder(app), func(u *usage) error { // BeforeStart reports a usage that cannot be read
+	_ = d.handovers.withUsage(d.releaseDir(app), func(u *usage) error { // BeforeStart reports load errors
 		last, replaced = u.Last[app.Name].Folder, slices.Clone(u.Replaced)
-		if f := u.find(d.folder(app)); f != nil { // a refused release may have shared more of it
+		if f := u.findFolder(d.releaseDir(app)); f != nil { // a refused release may have shared more paths in this folder
 			shared = slices.Concat(shared, f.Shared)
 		}
 		return nil
 	})
 	stopFirst = slices.ContainsFunc(shared, func(name string) bool {
-		home := filepath.Join(d.shared(app), name)
-		if inside, mode := findOwn(last, name); last != "" && inside != "" { // only a whole folder moves under a running app
-			return mode.IsRegular() || exists(home)
+		target := filepath.Join(d.sharedDir(app), name)
+		if rel, mode := findUnshared(last, name); last != "" && rel != "" { // only whole folders can move while the app runs
+			return mode.IsRegular() || pathExists(target)
 		}
-		info, err := os.Stat(home)
+		info, err := os.Stat(target)
 		if err == nil && info.IsDir() || err != nil && !spec.LooksLikeFile(name) {
 			return false
 		}
-		return slices.Contains(replaced, name) || !spec.IsEnvFile(name) && !isSQLite(home)
+		return slices.Contains(replaced, name) || !spec.IsEnvFile(name) && !isSQLite(target)
 	})
-	return stopFirst, stopFirst && last != d.folder(app)
+	return stopFirst, stopFirst && last != d.releaseDir(app)
 }
 
-// isSQLite reports whether a file begins as a database of SQLite, which is changed in place and has locks of its own.
+// isSQLite reports whether a file has a SQLite header. SQLite writes in place and does its own locking.
 func isSQLite(path string) bool {
 	file, err := rights.Open(path)
 	if err != nil {

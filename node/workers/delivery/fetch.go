@@ -14,225 +14,224 @@ import (
 )
 
 const (
-	// maxSources is how many servers are asked at a time (count).
-	maxSources = 6
-	// batch is how many chunks one of them is asked for at once (count).
-	batch = 16
-	// askAgain is when a server that gave nothing is asked again: it may be fetching the same, or have others to serve. Each time it is twice as long, up to askLast.
-	askAgain = 50 * time.Millisecond
-	askLast  = 800 * time.Millisecond
-	// stalled is after how long without a chunk an attempt ends.
-	stalled = 15 * time.Second
-	// answerLimit is how long one answer may take.
-	answerLimit = 30 * time.Second
+	maxParallelPeers = 6
+	chunksPerRequest = 16
+	// Backoff for a peer that returned nothing. It may be busy, or still fetching the same chunks.
+	minPeerBackoff = 50 * time.Millisecond
+	maxPeerBackoff = 800 * time.Millisecond
+	// stallTimeout ends a fetch when no chunk has arrived for this long.
+	stallTimeout    = 15 * time.Second
+	responseTimeout = 30 * time.Second
 )
 
-// fetch gets what is missing of a bundle: its root, then its index, then the contents.
-func (p *parcel) fetch(ctx context.Context, name bundle.Name) (bundle.Root, error) {
-	root, index, err := ChunkReader{p.d}.Open(ctx, name)
+// fetchBundle downloads the missing chunks of a bundle (a release's packed files): root, then index, then contents.
+func (dl *download) fetchBundle(ctx context.Context, name bundle.Name) (bundle.Root, error) {
+	root, index, err := ChunkReader{dl.delivery}.Open(ctx, name)
 	if err != nil {
 		return root, err
 	}
 	sizes, total := make(map[bundle.Name]int64), int64(0)
-	for _, piece := range index.Data {
-		if sizes[piece.Name] == 0 {
-			sizes[piece.Name] = int64(piece.Size)
-			total += int64(piece.Size)
+	for _, chunk := range index.Data {
+		if sizes[chunk.Name] == 0 {
+			sizes[chunk.Name] = int64(chunk.Size)
+			total += int64(chunk.Size)
 		}
 	}
-	names := p.d.depot.Missing(index.Names())
-	left := int64(0)
+	names := dl.delivery.chunks.Missing(index.Names())
+	remaining := int64(0)
 	for _, n := range names {
-		left += sizes[n]
+		remaining += sizes[n]
 	}
-	p.set(func(s *api.Delivery) { s.Done, s.Total = total-left, total })
+	dl.updateState(func(s *api.Delivery) { s.Done, s.Total = total-remaining, total })
 	if len(names) == 0 {
 		return root, nil
 	}
-	room := left
-	if !p.packed {
-		room += root.Bytes
+	spaceNeeded := remaining
+	if !dl.packedOnly {
+		spaceNeeded += root.Bytes
 	}
-	if err := p.d.collector.makeRoom(p.dir, room); err != nil {
+	if err := dl.delivery.collector.makeRoom(dl.dir, spaceNeeded); err != nil {
 		return root, err
 	}
-	return root, p.d.get(ctx, names, func(n bundle.Name) { p.set(func(s *api.Delivery) { s.Done += sizes[n] }) })
+	return root, dl.delivery.fetchChunks(ctx, names, func(n bundle.Name) { dl.updateState(func(s *api.Delivery) { s.Done += sizes[n] }) })
 }
 
-// wanted are the chunks that are still to come. Those who ask other servers take of them.
-type wanted struct {
-	depot  *bundle.Depot
-	absent map[bundle.Name]bool // absent had no file when the fetch began. The others are fetched in any case: theirs may be unreadable.
+// fetchQueue holds the outstanding chunks of one fetch, shared by its per-peer goroutines.
+type fetchQueue struct {
+	chunks *bundle.ChunkStore
+	absent map[bundle.Name]bool // had no file at the start; the rest are always fetched, as their files may be corrupt
 
-	mu      sync.Mutex
-	reserve []mesh.Member // reserve are the servers that are not being asked.
-	left    []bundle.Name
-	asked   int       // asked is how many somebody is being asked for (count).
-	last    time.Time // last is when the last one came.
-	why     error     // why is what a server said that could not give any.
+	mu          sync.Mutex
+	idlePeers   []mesh.Member
+	pending     []bundle.Name
+	inFlight    int // number of chunks being requested
+	lastArrival time.Time
+	lastErr     error
 }
 
-// newWanted shuffles the chunks, so that servers that fetch the same have something for each other.
-func newWanted(depot *bundle.Depot, names []bundle.Name) *wanted {
-	w := &wanted{depot: depot, absent: make(map[bundle.Name]bool), left: slices.Clone(names), last: time.Now()}
-	rand.Shuffle(len(w.left), func(i, k int) { w.left[i], w.left[k] = w.left[k], w.left[i] })
-	for _, n := range depot.Missing(names) {
-		w.absent[n] = true
+// newFetchQueue shuffles the chunks, so that servers fetching the same bundle can supply each other.
+func newFetchQueue(chunks *bundle.ChunkStore, names []bundle.Name) *fetchQueue {
+	q := &fetchQueue{chunks: chunks, absent: make(map[bundle.Name]bool), pending: slices.Clone(names), lastArrival: time.Now()}
+	rand.Shuffle(len(q.pending), func(i, k int) { q.pending[i], q.pending[k] = q.pending[k], q.pending[i] })
+	for _, n := range chunks.Missing(names) {
+		q.absent[n] = true
 	}
-	return w
+	return q
 }
 
-// take returns chunks that were not asked for in vain; over is true when none is left at all.
-func (w *wanted) take(lacked map[bundle.Name]bool) (some []bundle.Name, over bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	kept := w.left[:0]
-	for i, n := range w.left {
-		if len(some) == batch {
-			kept = append(kept, w.left[i:]...)
+// takeBatch dequeues chunks that are not in peerLacks. done is true when nothing is pending or in flight.
+func (q *fetchQueue) takeBatch(peerLacks map[bundle.Name]bool) (batch []bundle.Name, done bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	kept := q.pending[:0]
+	for i, n := range q.pending {
+		if len(batch) == chunksPerRequest {
+			kept = append(kept, q.pending[i:]...)
 			break
 		}
-		if lacked[n] {
+		if peerLacks[n] {
 			kept = append(kept, n)
 		} else {
-			some = append(some, n)
+			batch = append(batch, n)
 		}
 	}
-	w.left = kept
-	w.asked += len(some)
-	return some, len(w.left)+w.asked == 0
+	q.pending = kept
+	q.inFlight += len(batch)
+	return batch, len(q.pending)+q.inFlight == 0
 }
 
-// skipArrived leaves out the chunks that another fetch has brought meanwhile, and reports them to got. A new server fetches
-// the current release and the one that a rollback needs at the same time, and they share most chunks.
-func (w *wanted) skipArrived(names []bundle.Name, got func(bundle.Name)) (needed []bundle.Name) {
-	missing := w.depot.Missing(names)
+// skipArrived filters out the chunks that another fetch has stored meanwhile, and reports them to onChunk. A new server fetches the current
+// and the rollback release concurrently, and they share most chunks.
+func (q *fetchQueue) skipArrived(names []bundle.Name, onChunk func(bundle.Name)) (needed []bundle.Name) {
+	missing := q.chunks.Missing(names)
 	for _, n := range names {
-		if !w.absent[n] || slices.Contains(missing, n) {
+		if !q.absent[n] || slices.Contains(missing, n) {
 			needed = append(needed, n)
-		} else if got != nil {
-			got(n)
+		} else if onChunk != nil {
+			onChunk(n)
 		}
 	}
 	return needed
 }
 
-// back returns the chunks of a take that did not come.
-func (w *wanted) back(taken, lacking []bundle.Name, err error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.asked -= len(taken)
-	w.left = append(w.left, lacking...)
-	if len(lacking) < len(taken) {
-		w.last = time.Now()
+// finishBatch requeues the chunks of a batch that did not arrive.
+func (q *fetchQueue) finishBatch(taken, missing []bundle.Name, err error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.inFlight -= len(taken)
+	q.pending = append(q.pending, missing...)
+	if len(missing) < len(taken) {
+		q.lastArrival = time.Now()
 	}
 	if err != nil {
-		w.why = err
+		q.lastErr = err
 	}
 }
 
-func (w *wanted) stalled() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return time.Since(w.last) > stalled
+func (q *fetchQueue) isStalled() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return time.Since(q.lastArrival) > stallTimeout
 }
 
-// swap returns the server to ask in place of one that gave nothing. Temporary servers have only what they run.
-func (w *wanted) swap(m mesh.Member) mesh.Member {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.reserve = append(w.reserve, m)
-	m, w.reserve = w.reserve[0], w.reserve[1:]
+// rotatePeer returns the peer to try after m returned nothing. Temporary servers store only the apps that they run.
+func (q *fetchQueue) rotatePeer(m mesh.Member) mesh.Member {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.idlePeers = append(q.idlePeers, m)
+	m, q.idlePeers = q.idlePeers[0], q.idlePeers[1:]
 	return m
 }
 
-// get brings chunks here, from several servers at once.
-func (d *Delivery) get(ctx context.Context, names []bundle.Name, got func(bundle.Name)) error {
-	w := newWanted(d.depot, names)
-	sources := d.o.Cluster.Others()
-	rand.Shuffle(len(sources), func(i, k int) { sources[i], sources[k] = sources[k], sources[i] })
-	first := min(len(sources), maxSources)
-	w.reserve = slices.Clone(sources[first:])
-	var asking sync.WaitGroup
-	for _, m := range sources[:first] {
-		asking.Go(func() { d.ask(ctx, m, w, got) })
+// fetchChunks downloads chunks from several peers in parallel. onChunk, if not nil, is called for each arrival.
+func (d *Delivery) fetchChunks(ctx context.Context, names []bundle.Name, onChunk func(bundle.Name)) error {
+	q := newFetchQueue(d.chunks, names)
+	peers := d.opts.Cluster.LivePeers()
+	rand.Shuffle(len(peers), func(i, k int) { peers[i], peers[k] = peers[k], peers[i] })
+	active := min(len(peers), maxParallelPeers)
+	q.idlePeers = slices.Clone(peers[active:])
+	var wg sync.WaitGroup
+	for _, m := range peers[:active] {
+		wg.Go(func() { d.fetchLoop(ctx, m, q, onChunk) })
 	}
-	asking.Wait()
+	wg.Wait()
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case len(w.left) == 0:
+	case len(q.pending) == 0:
 		return nil
-	case w.why != nil:
-		return fmt.Errorf("%d of the pieces are on no server that was asked: %w", len(w.left), w.why)
+	case q.lastErr != nil:
+		return fmt.Errorf("%d of the pieces are on no server that was asked: %w", len(q.pending), q.lastErr)
 	}
-	return fmt.Errorf("%d of the pieces are on no other server that can be reached; if the server that it was deployed from is gone for good, deploy again", len(w.left))
+	return fmt.Errorf("%d of the pieces are on no other server that can be reached; "+
+		"if the server that it was deployed from is gone for good, deploy again", len(q.pending))
 }
 
-// ask gets chunks from one server at a time, until there are none left or the attempt has stalled.
-func (d *Delivery) ask(ctx context.Context, m mesh.Member, w *wanted, got func(bundle.Name)) {
-	lacked := make(map[bundle.Name]bool)
-	wait := askAgain
-	for ctx.Err() == nil && !w.stalled() {
-		some, over := w.take(lacked)
-		if over {
+// fetchLoop requests chunks from one peer at a time, until the queue is empty or stalled.
+func (d *Delivery) fetchLoop(ctx context.Context, m mesh.Member, q *fetchQueue, onChunk func(bundle.Name)) {
+	peerLacks := make(map[bundle.Name]bool)
+	wait := minPeerBackoff
+	for ctx.Err() == nil && !q.isStalled() {
+		batch, done := q.takeBatch(peerLacks)
+		if done {
 			return
 		}
-		if len(some) > 0 {
-			lacking, err := d.receive(ctx, d.o.Cluster.Client(m), w.skipArrived(some, got), got)
-			w.back(some, lacking, err)
-			for _, n := range lacking {
-				lacked[n] = true
+		if len(batch) > 0 {
+			missing, err := d.requestChunks(ctx, d.opts.Cluster.Client(m), q.skipArrived(batch, onChunk), onChunk)
+			q.finishBatch(batch, missing, err)
+			for _, n := range missing {
+				peerLacks[n] = true
 			}
-			if err == nil && len(lacking) < len(some) {
-				wait = askAgain
+			if err == nil && len(missing) < len(batch) {
+				wait = minPeerBackoff
 				continue
 			}
-			if next := w.swap(m); next.Name != m.Name {
-				m, wait = next, askAgain
-				clear(lacked)
+			if next := q.rotatePeer(m); next.Name != m.Name {
+				m, wait = next, minPeerBackoff
+				clear(peerLacks)
 			}
 		} else {
-			clear(lacked)
+			clear(peerLacks)
 		}
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
 		}
-		wait = min(2*wait, askLast)
+		wait = min(2*wait, maxPeerBackoff)
 	}
 }
 
-// receive asks a server once, keeps what it gives, and returns what it did not.
-func (d *Delivery) receive(ctx context.Context, client *api.Client, names []bundle.Name, got func(bundle.Name)) (lacking []bundle.Name, err error) {
+// requestChunks sends one request, stores the chunks received, and returns the names of the rest.
+func (d *Delivery) requestChunks(ctx context.Context, client *api.Client, names []bundle.Name,
+	onChunk func(bundle.Name)) (missing []bundle.Name, err error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
-	answer, err := api.Ask(ctx, client, api.OpChunks, api.ChunkNames{Names: texts(names)})
+	resp, err := api.Ask(ctx, client, api.OpChunks, api.ChunkNames{Names: formatNames(names)})
 	if err != nil {
 		return names, err
 	}
-	chunks, err := bundle.Frames(answer)
-	here := make(map[bundle.Name]bool, len(chunks))
+	chunks, err := bundle.ParseFrames(resp)
+	received := make(map[bundle.Name]bool, len(chunks))
 	for _, c := range chunks {
-		if err = d.depot.Put(c); err != nil {
+		if err = d.chunks.Put(c); err != nil {
 			break
 		}
-		if here[c.Name] = true; got != nil {
-			got(c.Name)
+		if received[c.Name] = true; onChunk != nil {
+			onChunk(c.Name)
 		}
 	}
 	for _, n := range names {
-		if !here[n] {
-			lacking = append(lacking, n)
+		if !received[n] {
+			missing = append(missing, n)
 		}
 	}
-	return lacking, err
+	return missing, err
 }
 
-func texts(names []bundle.Name) []string {
+func formatNames(names []bundle.Name) []string {
 	out := make([]string, len(names))
 	for i, n := range names {
 		out[i] = n.String()

@@ -18,36 +18,38 @@ import (
 	"meshnode/store/spec"
 )
 
-// handOvers pass shared paths from one release's folder to the next. DESIGN.md has the rules.
-type handOvers struct {
-	d *Delivery
+// handoverManager passes shared paths (files and folders that outlast releases) from one release folder to the next. The data lives at the
+// path's home in the project's shared folder, and each release has a symlink to it. An app that saves by renaming replaces the link, so the
+// new file must be moved home. DESIGN.md has the rules.
+type handoverManager struct {
+	delivery *Delivery
 
-	mu      sync.Mutex                    // mu is held while shared paths are moved, and guards what follows.
-	usages  map[string]*usage             // by usage.project
-	watcher *filewatch.Watcher            // nil until a file is shared
-	watched map[string]string             // the folder of each shared file, by the file's path there
-	running map[string][]supervisor.Files // one for each process, by app
-	copied  map[string]bool               // homes that are only a second name of a saved file
-	work    sync.WaitGroup
+	mu       sync.Mutex                    // guards the fields below; held while shared paths are moved
+	usages   map[string]*usage             // by project folder name
+	watcher  *filewatch.Watcher            // nil until a file is shared
+	watched  map[string]string             // path of a shared file -> its release folder
+	running  map[string][]supervisor.Files // one for each process, by app
+	mirrored map[string]bool               // homes that are just hard links to a file saved in a release folder
+	work     sync.WaitGroup
 }
 
-// BeforeStart lets a worker that is about to start see at each shared path what the app saw there last.
+// BeforeStart ensures that a worker about to start finds the app's latest data at each shared path.
 func (d *Delivery) BeforeStart(worker supervisor.Spec) error {
 	if err := d.PrepareAccount(worker.Account); err != nil {
 		return err
 	}
-	next, h := worker.Account.Files, d.handOvers
+	next, h := worker.Account.Files, d.handovers
 	if next.Folder == "" {
-		d.Adopted(worker) // it may be the restart of an older version's worker
+		d.Adopted(worker) // may be a restart of a worker from an older meshnode version
 		return nil
 	}
-	return h.update(next.Folder, func(u *usage) error {
+	return h.withUsage(next.Folder, func(u *usage) error {
 		err := h.collectReplaced(u)
-		if u.Last[worker.App].Folder == next.Folder && u.find(next.Folder) != nil { // the files are where the worker looks for them
-			h.report(err)
+		if u.Last[worker.App].Folder == next.Folder && u.findFolder(next.Folder) != nil { // same folder, so the files are already in place
+			h.logError(err)
 			err = nil
 		} else if err == nil {
-			err = h.enter(u, worker)
+			err = h.switchFolder(u, worker)
 		}
 		if err == nil {
 			h.running[worker.App] = append(h.running[worker.App], next)
@@ -56,91 +58,91 @@ func (d *Delivery) BeforeStart(worker supervisor.Spec) error {
 	})
 }
 
-// Adopted counts a worker of the node's former process.
+// Adopted registers a worker inherited from the previous node process.
 func (d *Delivery) Adopted(worker supervisor.Spec) {
-	d.handOvers.mu.Lock()
-	defer d.handOvers.mu.Unlock()
-	if f := d.handOvers.filesOfWorker(worker); f.Folder != "" {
-		d.handOvers.running[worker.App] = append(d.handOvers.running[worker.App], f)
+	d.handovers.mu.Lock()
+	defer d.handovers.mu.Unlock()
+	if f := d.handovers.workerFiles(worker); f.Folder != "" {
+		d.handovers.running[worker.App] = append(d.handovers.running[worker.App], f)
 	}
 }
 
-// filesOfWorker takes them from the working directory if an older version has started the worker.
-func (h *handOvers) filesOfWorker(worker supervisor.Spec) supervisor.Files {
-	releases := filepath.Join(h.d.o.Folder, releasesFolder)
-	rest, inside := strings.CutPrefix(worker.Dir+"/", releases+"/")
-	if parts := strings.SplitN(rest, "/", 3); worker.Account.Files.Folder == "" && inside && len(parts) == 3 {
+// workerFiles falls back on the working directory for workers started by an older meshnode version.
+func (h *handoverManager) workerFiles(worker supervisor.Spec) supervisor.Files {
+	releases := filepath.Join(h.delivery.opts.Folder, releasesFolder)
+	rest, inReleases := strings.CutPrefix(worker.Dir+"/", releases+"/")
+	if parts := strings.SplitN(rest, "/", 3); worker.Account.Files.Folder == "" && inReleases && len(parts) == 3 {
 		return supervisor.Files{Folder: filepath.Join(releases, parts[0], parts[1]), AppDir: strings.TrimSuffix(parts[2], "/")}
 	}
 	return worker.Account.Files
 }
 
-// AfterExit brings home what a worker has saved by a rename. If it was a successor that is refused, the app is where its other workers are.
+// AfterExit moves home the files that a worker saved by renaming. If the worker belonged to a refused release, the app's last folder
+// reverts to the folder of its remaining workers.
 func (d *Delivery) AfterExit(worker supervisor.Spec) {
-	h, ended := d.handOvers, d.handOvers.filesOfWorker(worker)
-	if ended.Folder == "" {
+	h, exited := d.handovers, d.handovers.workerFiles(worker)
+	if exited.Folder == "" {
 		return
 	}
-	h.report(h.update(ended.Folder, func(u *usage) error {
-		runs, isThere := h.running[worker.App], func(f supervisor.Files) bool { return f.Folder == ended.Folder }
-		if i := slices.IndexFunc(runs, isThere); i >= 0 {
+	h.logError(h.withUsage(exited.Folder, func(u *usage) error {
+		runs, inSameFolder := h.running[worker.App], func(f supervisor.Files) bool { return f.Folder == exited.Folder }
+		if i := slices.IndexFunc(runs, inSameFolder); i >= 0 {
 			runs = slices.Delete(runs, i, i+1)
 		}
 		if h.running[worker.App] = runs; len(runs) == 0 {
 			delete(h.running, worker.App)
-		} else if isThere(u.Last[worker.App]) && !slices.ContainsFunc(runs, isThere) {
+		} else if inSameFolder(u.Last[worker.App]) && !slices.ContainsFunc(runs, inSameFolder) {
 			u.Last[worker.App] = runs[len(runs)-1]
-			h.report(h.save(u))
+			h.logError(h.saveUsage(u))
 		}
 		err := h.collectReplaced(u)
-		if f := u.find(ended.Folder); f != nil && err == nil {
-			err = h.relink(u, *f, true)
+		if f := u.findFolder(exited.Folder); f != nil && err == nil {
+			err = h.restoreLinks(u, *f, true)
 		}
 		return err
 	}))
 }
 
-func (h *handOvers) report(err error) {
+func (h *handoverManager) logError(err error) {
 	if err != nil {
-		h.d.log.Error("a shared path stays in the folder of its release", "err", err)
+		h.delivery.log.Error("a shared path stays in the folder of its release", "err", err)
 	}
 }
 
-func (h *handOvers) home(u *usage, name string) string {
-	return filepath.Join(h.d.o.Folder, sharedFolder, u.project, name)
+func (h *handoverManager) homePath(u *usage, name string) string {
+	return filepath.Join(h.delivery.opts.Folder, sharedFolder, u.project, name)
 }
 
-// collectReplaced moves home each file or folder that an app has put in the place of a link. Of two, the older release's wins: it is
-// the one that has served.
-func (h *handOvers) collectReplaced(u *usage) (err error) {
+// collectReplaced moves home the files and folders that replaced links. If two releases conflict, the older wins, as it was serving.
+func (h *handoverManager) collectReplaced(u *usage) (err error) {
 	moved := make(map[string]bool)
 	for _, f := range slices.Backward(u.Folders) {
 		for _, name := range f.Shared {
-			inside, mode := findOwn(f.Folder, name)
-			if inside == "" {
+			rel, mode := findUnshared(f.Folder, name)
+			if rel == "" {
 				continue
 			}
-			setAside := h.d.left.keepSuperseded(f.Folder)
+			setAside := h.delivery.leftovers.setAsideFunc(f.Folder)
 			if mode.IsRegular() && !moved[name] { // the app itself has replaced that version
-				setAside = func(home string) error { return moveOut(home, home+".older") }
+				setAside = func(home string) error { return moveSafely(home, home+".older") }
 			}
 			moved[name] = true
-			delete(h.copied, h.home(u, name))
+			delete(h.mirrored, h.homePath(u, name))
 			if !slices.Contains(u.Replaced, name) {
 				u.Replaced = append(u.Replaced, name)
-				h.report(h.save(u))
+				h.logError(h.saveUsage(u))
 			}
-			err = errors.Join(err, withPlace(f.Folder, inside, h.home(u, name), func(s *place) error { return s.moveHome(setAside) }))
+			err = errors.Join(err,
+				editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveHome(setAside) }))
 		}
 	}
 	return err
 }
 
-// isInUse reports whether a running worker of the project shares a path.
-func (h *handOvers) isInUse(u *usage, name string) bool {
+func (h *handoverManager) isSharedByWorker(u *usage, name string) bool {
 	for _, runs := range h.running {
 		for _, run := range runs {
-			if f := u.find(run.Folder); f != nil && slices.Contains(f.Shared, name) {
+			if f := u.findFolder(run.Folder); f != nil && slices.Contains(f.Shared, name) {
 				return true
 			}
 		}
@@ -148,59 +150,60 @@ func (h *handOvers) isInUse(u *usage, name string) bool {
 	return false
 }
 
-// relink makes the links of a folder again that are missing. If a path's last worker has just deleted one, the file leaves its home too.
-func (h *handOvers) relink(u *usage, f supervisor.Files, deleted bool) (err error) {
+// restoreLinks recreates a release folder's missing links. With afterExit, a missing link means that the worker deleted the file, so the
+// home is renamed to NAME.older; paths that other workers still use are skipped.
+func (h *handoverManager) restoreLinks(u *usage, f supervisor.Files, afterExit bool) (err error) {
 	for _, name := range f.Shared {
-		inside, outside := resolved(f.Folder, name)
-		if path := filepath.Join(f.Folder, inside); outside != nil || exists(path) || !exists(filepath.Dir(path)) ||
-			deleted && h.isInUse(u, name) {
+		rel, resolveErr := resolveParents(f.Folder, name)
+		if path := filepath.Join(f.Folder, rel); resolveErr != nil || pathExists(path) || !pathExists(filepath.Dir(path)) ||
+			afterExit && h.isSharedByWorker(u, name) {
 			continue
 		}
-		err = errors.Join(err, withPlace(f.Folder, inside, h.home(u, name), func(s *place) (err error) {
-			if deleted && kind(s.keeps, s.kept) == unix.S_IFREG {
-				err = s.keeps.Rename(s.kept, s.kept+".older")
+		err = errors.Join(err, editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) (err error) {
+			if afterExit && fileType(s.homeDir, s.homeName) == unix.S_IFREG {
+				err = s.homeDir.Rename(s.homeName, s.homeName+".older")
 			}
-			return errors.Join(err, s.in.Symlink(s.stays, s.name))
+			return errors.Join(err, s.dir.Symlink(s.homePath, s.name))
 		}))
 	}
 	return err
 }
 
-// findOwn returns where a folder has a file or a folder of its own at a path, and not a link; "" = it has none.
-func findOwn(folder, name string) (inside string, mode fs.FileMode) {
-	inside, err := resolved(folder, name)
+// findUnshared returns the resolved relative path of name if it is a real file or folder, and "" if it is a link or missing.
+func findUnshared(folder, name string) (rel string, mode fs.FileMode) {
+	rel, err := resolveParents(folder, name)
 	if err != nil {
 		return "", 0
 	}
-	info, err := os.Lstat(filepath.Join(folder, inside))
+	info, err := os.Lstat(filepath.Join(folder, rel))
 	if err != nil || !info.IsDir() && !info.Mode().IsRegular() {
 		return "", 0
 	}
-	return inside, info.Mode()
+	return rel, info.Mode()
 }
 
-// enter makes a folder the one in which an app runs. A crash at any point leaves a state from which it can begin again.
-func (h *handOvers) enter(u *usage, worker supervisor.Spec) error {
-	next, known := worker.Account.Files, u.find(worker.Account.Files.Folder) != nil
-	owner, group, err := supervisor.Owner(worker.Account)
+// switchFolder hands the shared paths over to the worker's release folder. It can be rerun after a crash at any point.
+func (h *handoverManager) switchFolder(u *usage, worker supervisor.Spec) error {
+	next, known := worker.Account.Files, u.findFolder(worker.Account.Files.Folder) != nil
+	owner, group, err := supervisor.LookupOwner(worker.Account)
 	for _, name := range next.Shared {
 		if err == nil {
-			err = makeFolders(h.home(u, ""), filepath.Dir(name), owner, group)
+			err = makeFolders(h.homePath(u, ""), filepath.Dir(name), owner, group)
 		}
 		if err == nil {
-			err = h.followMove(u, worker, name)
+			err = h.relocateHome(u, worker, name)
 		}
-		for _, f := range h.sources(u, worker, name) {
+		for _, f := range h.listSourceFolders(u, worker, name) {
 			if err == nil {
-				err = h.takeOver(u, f, name)
+				err = h.shareInOldFolder(u, f, name)
 			}
 		}
 		if err == nil && !known {
-			err = h.linkNew(u, next, name, owner, group)
+			err = h.linkInNewFolder(u, next, name, owner, group)
 		}
 	}
 	if err == nil && known {
-		err = h.relink(u, *u.find(next.Folder), false)
+		err = h.restoreLinks(u, *u.findFolder(next.Folder), false)
 	}
 	if err != nil {
 		return err
@@ -211,125 +214,126 @@ func (h *handOvers) enter(u *usage, worker supervisor.Spec) error {
 		u.Folders = append(u.Folders, next)
 		h.forgetDroppedSeeds(u, next)
 	}
-	if err := h.save(u); err != nil && !known && len(next.Shared) > 0 { // else a full disk is no reason not to start
+	if err := h.saveUsage(u); err != nil && !known && len(next.Shared) > 0 { // otherwise a full disk must not block the start
 		u.Folders, u.Last[worker.App] = folders, last
 		return err
 	}
-	h.watch(u)
+	h.watchShared(u)
 	return nil
 }
 
-// sources are the last folders of the apps that are to share a path. A step or a new app may start before the one that has the data.
-func (h *handOvers) sources(u *usage, worker supervisor.Spec, name string) (out []*supervisor.Files) {
-	c := h.d.o.Config()
+// listSourceFolders returns the last release folders of all apps that will share a path. Other apps count because a migration or a new app
+// may start before the app that has the data.
+func (h *handoverManager) listSourceFolders(u *usage, worker supervisor.Spec, name string) (out []*supervisor.Files) {
+	c := h.delivery.opts.Config()
 	apps := slices.DeleteFunc(slices.Sorted(maps.Keys(u.Last)), func(app string) bool {
-		return app == worker.App || !slices.Contains(comingPaths(c, app), name)
+		return app == worker.App || !slices.Contains(nextSharedPaths(c, app), name)
 	})
-	if worker.Restart.Off { // its own folder may be of a much older release
+	if worker.Restart.Off { // a run-once program's own folder may be much older
 		apps = append(apps, worker.App)
 	} else {
 		apps = slices.Insert(apps, 0, worker.App)
 	}
 	for _, app := range apps {
-		if f := u.find(u.Last[app].Folder); f != nil && f.Folder != worker.Account.Files.Folder && exists(f.Folder) {
+		if f := u.findFolder(u.Last[app].Folder); f != nil && f.Folder != worker.Account.Files.Folder && pathExists(f.Folder) {
 			out = append(out, f)
 		}
 	}
 	return out
 }
 
-// comingPaths are the shared paths of an app, or those that an open deployment is about to give it.
-func comingPaths(c *spec.Cluster, app string) []string {
+// nextSharedPaths returns an app's shared paths according to its open deployment, or else its configuration.
+func nextSharedPaths(c *spec.Cluster, app string) []string {
 	if d, open := c.Deploying(app); open && d.Items[d.IndexOf(app)].Want != nil {
 		return d.Items[d.IndexOf(app)].Want.Bundle.SharedPaths
 	}
-	return c.Apps.Named(app).Bundle.SharedPaths
+	return c.Apps.Get(app).Bundle.SharedPaths
 }
 
-// takeOver shares a path in a folder that has run without that. It is linked even if it is empty, as the new release may be refused.
-func (h *handOvers) takeOver(u *usage, f *supervisor.Files, name string) error {
-	inside, err := resolved(f.Folder, name)
-	if err != nil || slices.Contains(f.Shared, name) { // it is within a wider shared path, or not the release's
+// shareInOldFolder shares a path in a folder that ran without it. Even an empty path is linked, as the new release may be refused.
+func (h *handoverManager) shareInOldFolder(u *usage, f *supervisor.Files, name string) error {
+	rel, err := resolveParents(f.Folder, name)
+	if err != nil || slices.Contains(f.Shared, name) { // already shared, perhaps through a parent, or outside the release
 		return nil //nolint:nilerr // there is nothing to take
 	}
 	var owner unix.Stat_t
 	if err = unix.Stat(f.Folder, &owner); err == nil {
-		err = makeFolders(f.Folder, filepath.Dir(inside), int(owner.Uid), int(owner.Gid))
+		err = makeFolders(f.Folder, filepath.Dir(rel), int(owner.Uid), int(owner.Gid))
 	}
 	if errors.Is(err, unix.ENOTDIR) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	return withPlace(f.Folder, inside, h.home(u, name), func(s *place) error {
-		if s.in.Leads(s.name) != "" && !s.isLinked() { // a link of the project or the app
+	return editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) error {
+		if s.dir.LinkTarget(s.name) != "" && !s.isLinked() { // the project's or app's own symlink
 			return nil
 		}
-		if err := h.share(s, *f, inside); err != nil {
+		if err := h.mergeAndLink(s, *f, rel); err != nil {
 			return err
 		}
-		h.noteSeeded(u, *f, name)
+		h.recordSeeded(u, *f, name)
 		f.Shared = append(slices.DeleteFunc(f.Shared, func(p string) bool { return spec.Within(p, name) }), name)
-		return h.save(u)
+		return h.saveUsage(u)
 	})
 }
 
-// followMove moves a home whose name changes with the app's folder in the project, as when its whole workspace is deployed.
-func (h *handOvers) followMove(u *usage, worker supervisor.Spec, name string) error {
+// relocateHome moves a home when the app's folder within the project changes, as when its whole workspace is deployed.
+func (h *handoverManager) relocateHome(u *usage, worker supervisor.Spec, name string) error {
 	last, next := u.Last[worker.App], worker.Account.Files
-	f, former := u.find(last.Folder), formerName(last.AppDir, next.AppDir, name)
-	inside, _ := findOwn(h.home(u, ""), former)
-	if f == nil || inside == "" || !slices.Contains(f.Shared, former) || slices.Contains(next.Shared, former) {
+	f, prev := u.findFolder(last.Folder), previousName(last.AppDir, next.AppDir, name)
+	rel, _ := findUnshared(h.homePath(u, ""), prev)
+	if f == nil || rel == "" || !slices.Contains(f.Shared, prev) || slices.Contains(next.Shared, prev) {
 		return nil
 	}
-	setAside := h.d.left.keepSuperseded(last.Folder)
-	return withPlace(h.home(u, ""), inside, h.home(u, name), func(s *place) error { return s.moveHome(setAside) })
+	setAside := h.delivery.leftovers.setAsideFunc(last.Folder)
+	return editSharedPath(h.homePath(u, ""), rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveHome(setAside) })
 }
 
-// formerName is where a shared path was when the app had another folder in the project.
-func formerName(before, now, name string) string {
-	if rest, ok := strings.CutPrefix("/"+name, strings.TrimSuffix("/"+now, "/")+"/"); ok {
-		return path.Join(before, rest)
+// previousName returns the name that a shared path had before the app moved from oldDir to newDir.
+func previousName(oldDir, newDir, name string) string {
+	if rest, ok := strings.CutPrefix("/"+name, strings.TrimSuffix("/"+newDir, "/")+"/"); ok {
+		return path.Join(oldDir, rest)
 	}
 	return name
 }
 
-// linkNew makes a path a link in a folder that has not run yet. Deployed files fill only a home that does not exist.
-func (h *handOvers) linkNew(u *usage, f supervisor.Files, name string, owner, group int) error {
-	inside, err := resolved(f.Folder, name)
+// linkInNewFolder links a shared path in a release folder that has not run yet. Deployed files only seed a home that does not exist.
+func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name string, owner, group int) error {
+	rel, err := resolveParents(f.Folder, name)
 	if err == nil {
-		err = makeFolders(f.Folder, filepath.Dir(inside), owner, group)
+		err = makeFolders(f.Folder, filepath.Dir(rel), owner, group)
 	}
 	if err != nil {
 		return err
 	}
-	return withPlace(f.Folder, inside, h.home(u, name), func(s *place) (err error) {
-		switch to := s.in.Leads(s.name); {
-		case has(s.keeps, s.kept):
-			err = s.link(h.d.left.rescuer(s, f, inside))
-		case to != "" && !filepath.IsAbs(to): // within the project, where it leads to the same files in each release
-		case !spec.LooksLikeFile(name) && (s.isLinked() || !has(s.in, s.name)):
-			err = errors.Join(s.keeps.Make(s.kept, 0o755, owner, group), h.share(s, f, inside))
+	return editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) (err error) {
+		switch target := s.dir.LinkTarget(s.name); {
+		case hasEntry(s.homeDir, s.homeName):
+			err = s.replaceWithLink(h.delivery.leftovers.rescueFunc(s, f, rel))
+		case target != "" && !filepath.IsAbs(target): // a link within the project leads to the same files in each release
+		case !spec.LooksLikeFile(name) && (s.isLinked() || !hasEntry(s.dir, s.name)):
+			err = errors.Join(s.homeDir.Mkdir(s.homeName, 0o755, owner, group), h.mergeAndLink(s, f, rel))
 		default:
-			err = h.share(s, f, inside)
-			h.noteSeeded(u, f, name)
+			err = h.mergeAndLink(s, f, rel)
+			h.recordSeeded(u, f, name)
 		}
 		if err != nil {
 			return err
 		}
-		return s.giveRootFiles(owner, group)
+		return s.chownRootFiles(owner, group)
 	})
 }
 
-// share moves home what the home lacks of a path, and links it. Other files that the app has written there are set aside.
-func (h *handOvers) share(s *place, f supervisor.Files, inside string) error {
-	setAside, rescue := h.d.left.keepSuperseded(f.Folder), h.d.left.rescuer(s, f, inside)
-	if err := s.merge(setAside); err != nil {
+// mergeAndLink moves home the files that the home lacks, and links the path. Other files that the app wrote there are set aside.
+func (h *handoverManager) mergeAndLink(s *sharedPath, f supervisor.Files, rel string) error {
+	setAside, rescue := h.delivery.leftovers.setAsideFunc(f.Folder), h.delivery.leftovers.rescueFunc(s, f, rel)
+	if err := s.mergeIntoHome(setAside); err != nil {
 		return err
 	}
-	return s.link(func(name string) error {
-		late := *s // what an app that runs has written meanwhile
+	return s.replaceWithLink(func(name string) error {
+		late := *s // for files that a running app wrote in the meantime
 		late.name = name
-		return errors.Join(late.merge(setAside), rescue(name))
+		return errors.Join(late.mergeIntoHome(setAside), rescue(name))
 	})
 }

@@ -18,136 +18,134 @@ import (
 	"meshnode/node/supervisor"
 )
 
-// leftFolder keeps what apps have written and no release shows any more, in the data folder: by project and release.
-const leftFolder = "left"
+// leftoverFolder, in the data folder, preserves files written by apps that no release contains any more, by project and release.
+const leftoverFolder = "left"
 
-// supersededSuffix marks the folders there that hold versions of shared paths. Only the operator removes those.
+// supersededSuffix marks leftover folders with replaced versions of shared paths. Only the operator removes them.
 const supersededSuffix = ".shared"
 
-// leftWarning is the size of leftFolder from which status warns (bytes).
-const leftWarning = keptBytes / 5 * 4
+const leftoverWarnBytes = maxKeptBytes / 5 * 4
 
-// maxNotices is how many paths of leftFolder status names at most.
-const maxNotices = 16
+const maxPathWarnings = 16
 
-// leftovers keep leftFolder.
-type leftovers struct {
-	d *Delivery
+type leftoverStore struct {
+	delivery *Delivery
 
-	mu         sync.Mutex // mu guards what the operator is told.
-	superseded []string
-	bytes      int64
-	hasShared  bool // there are versions of shared paths, perhaps from before the node's start
+	mu            sync.Mutex // guards the fields below, which feed the warnings
+	superseded    []string
+	bytes         int64
+	hasSuperseded bool // includes versions from before the node started
 }
 
-// keepLeft moves a file or folder to leftFolder under a name that is free, and returns that.
-func (l *leftovers) keepLeft(from, folder, rel string) (string, error) {
-	to := filepath.Join(l.d.beside(folder, leftFolder), rel)
-	for n := 2; exists(to); n++ {
-		to = filepath.Join(fmt.Sprint(l.d.beside(folder, leftFolder), "-", n), rel)
+// moveIn moves a file or folder into leftoverFolder under an unused name, and returns the new path.
+func (l *leftoverStore) moveIn(from, folder, rel string) (string, error) {
+	to := filepath.Join(l.delivery.parallelPath(folder, leftoverFolder), rel)
+	for n := 2; pathExists(to); n++ {
+		to = filepath.Join(fmt.Sprint(l.delivery.parallelPath(folder, leftoverFolder), "-", n), rel)
 	}
-	parent, err := rights.OpenFolder(filepath.Dir(to), 0o700) // what was left before may hold an app's links
+	parent, err := rights.OpenFolder(filepath.Dir(to), 0o700) // earlier leftovers may contain an app's symlinks
 	if err != nil {
 		return to, err
 	}
 	defer parent.Close()
-	return to, moveOut(from, to)
+	return to, moveSafely(from, to)
 }
 
-// keepSuperseded returns a function that keeps a home which gives way to the version of a release's folder.
-func (l *leftovers) keepSuperseded(folder string) func(home string) error {
+// setAsideFunc returns a function that preserves home, a path in the shared folder, before the version from folder replaces it.
+func (l *leftoverStore) setAsideFunc(folder string) func(home string) error {
 	return func(home string) error {
-		rel := strings.TrimPrefix(home, filepath.Dir(l.d.beside(folder, sharedFolder))+"/")
-		to, err := l.keepLeft(home, folder+supersededSuffix, rel)
+		rel := strings.TrimPrefix(home, filepath.Dir(l.delivery.parallelPath(folder, sharedFolder))+"/")
+		to, err := l.moveIn(home, folder+supersededSuffix, rel)
 		if err == nil {
-			l.noteSuperseded(to)
+			l.recordSuperseded(to)
 		}
 		return err
 	}
 }
 
-func (l *leftovers) noteSuperseded(path string) {
-	l.d.log.Warn("a shared path had two versions, and the one that gave way is kept", "path", path)
+func (l *leftoverStore) recordSuperseded(path string) {
+	l.delivery.log.Warn("a shared path had two versions, and the one that gave way is kept", "path", path)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.superseded = slices.DeleteFunc(l.superseded, isGone); len(l.superseded) < maxNotices {
+	if l.superseded = slices.DeleteFunc(l.superseded, isGone); len(l.superseded) < maxPathWarnings {
 		l.superseded = append(l.superseded, path)
 	}
 }
 
-func isGone(path string) bool { return !exists(path) }
+func isGone(path string) bool { return !pathExists(path) }
 
-// rescuer returns a function that keeps the written files of what a link has replaced at the path inside.
-func (l *leftovers) rescuer(s *place, f supervisor.Files, inside string) func(name string) error {
+// rescueFunc returns a function that preserves app-written files from the file or folder that a symlink has replaced at linkPath.
+func (l *leftoverStore) rescueFunc(s *sharedPath, f supervisor.Files, linkPath string) func(name string) error {
 	return func(name string) (err error) {
-		if !has(s.in, name) {
+		if !hasEntry(s.dir, name) {
 			return nil
 		}
-		isWritten := l.d.writtenIn(f)
-		return eachFile(s.in, []string{name}, "", func(found string, at time.Time) error {
-			if rel := inside + strings.TrimPrefix(found, name); isWritten(rel, at) {
-				to, err := l.keepLeft(filepath.Join(s.in.Path(), found), f.Folder+supersededSuffix, rel)
+		isWritten := l.delivery.newWrittenFunc(f)
+		return walkFiles(s.dir, []string{name}, "", func(found string, mtime time.Time) error {
+			if rel := linkPath + strings.TrimPrefix(found, name); isWritten(rel, mtime) {
+				to, err := l.moveIn(filepath.Join(s.dir.Path(), found), f.Folder+supersededSuffix, rel)
 				if err != nil {
 					return err
 				}
-				l.noteSuperseded(to)
+				l.recordSuperseded(to)
 			}
 			return nil
 		})
 	}
 }
 
-// leave takes the files that an app has written out of a retired folder.
-func (l *leftovers) leave(f supervisor.Files) error {
-	files, err := l.d.written(f, f.Folder+retiredSuffix)
+// saveWrittenFiles moves app-written files out of a release folder that is about to be removed.
+func (l *leftoverStore) saveWrittenFiles(f supervisor.Files) error {
+	files, err := l.delivery.listWritten(f, f.Folder+retiredSuffix)
 	for _, rel := range files {
-		_, failed := l.keepLeft(filepath.Join(f.Folder+retiredSuffix, rel), f.Folder, rel)
-		err = errors.Join(err, failed)
+		_, moveErr := l.moveIn(filepath.Join(f.Folder+retiredSuffix, rel), f.Folder, rel)
+		err = errors.Join(err, moveErr)
 	}
 	if len(files) > 0 {
-		l.d.log.Info("files that an app wrote into a former release are kept", "path", l.d.beside(f.Folder, leftFolder),
+		l.delivery.log.Info("files that an app wrote into a former release are kept", "path",
+			l.delivery.parallelPath(f.Folder, leftoverFolder),
 			"count", len(files))
 	}
 	return err
 }
 
-// moveOut moves a file or folder of an app, but not through a link of the app's user.
-func moveOut(from, to string) error {
-	return openPlace(filepath.Dir(from), filepath.Base(from), to, (*place).moveAnywhere)
+// moveSafely moves a file or folder, but refuses to follow symlinks owned by the app's user.
+func moveSafely(from, to string) error {
+	return withSharedPath(filepath.Dir(from), filepath.Base(from), to, (*sharedPath).moveWithoutLink)
 }
 
-// clearLeft removes the older of what was left that exceeds keptBytes, but only after status has warned. The newest always stays.
-func (l *leftovers) clearLeft() {
-	dirs, _ := filepath.Glob(filepath.Join(l.d.o.Folder, leftFolder, "*", "*"))
-	made := make(map[string]time.Time)
+// pruneOldest removes the oldest leftovers beyond maxKeptBytes, but only after a status warning. The newest always stays.
+func (l *leftoverStore) pruneOldest() {
+	dirs, _ := filepath.Glob(filepath.Join(l.delivery.opts.Folder, leftoverFolder, "*", "*"))
+	mtimes := make(map[string]time.Time)
 	for _, dir := range dirs {
 		if info, err := os.Lstat(dir); err == nil {
-			made[dir] = info.ModTime()
+			mtimes[dir] = info.ModTime()
 		}
 	}
-	slices.SortFunc(dirs, func(a, b string) int { return made[b].Compare(made[a]) })
+	slices.SortFunc(dirs, func(a, b string) int { return mtimes[b].Compare(mtimes[a]) })
 	l.mu.Lock()
-	warned := l.bytes > leftWarning
+	warned := l.bytes > leftoverWarnBytes
 	l.mu.Unlock()
 	var sum int64
-	hasShared := false
+	hasSuperseded := false
 	for _, dir := range dirs {
 		if size := sizeOf(dir); strings.Contains(filepath.Base(dir), supersededSuffix) {
-			hasShared = hasShared || size > 0
-		} else if !warned || sum == 0 || sum+size <= keptBytes {
+			hasSuperseded = hasSuperseded || size > 0
+		} else if !warned || sum == 0 || sum+size <= maxKeptBytes {
 			sum += size
 		} else {
-			l.d.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
+			l.delivery.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
 			_ = os.RemoveAll(dir) // the next round tries again
 		}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.bytes, l.hasShared = sum, hasShared
+	l.bytes, l.hasSuperseded = sum, hasSuperseded
 }
 
 func sizeOf(dir string) (bytes int64) {
-	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, _ error) error { // what cannot be read counts for nothing
+	_ = filepath.WalkDir(dir, func(_ string, entry fs.DirEntry, _ error) error { // unreadable entries count as zero
 		if entry != nil && entry.Type().IsRegular() {
 			if info, err := entry.Info(); err == nil {
 				bytes += info.Size()
@@ -158,22 +156,22 @@ func sizeOf(dir string) (bytes int64) {
 	return bytes
 }
 
-// Warnings name the versions of shared files that gave way, and say when leftFolder is nearly full.
-func (d *Delivery) Warnings() []api.Warning { return d.left.warnings() }
+// Warnings reports superseded versions of shared files, and a nearly full leftover folder.
+func (d *Delivery) Warnings() []api.Warning { return d.leftovers.listWarnings() }
 
-func (l *leftovers) warnings() (out []api.Warning) {
+func (l *leftoverStore) listWarnings() (out []api.Warning) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, path := range slices.DeleteFunc(slices.Clone(l.superseded), isGone) {
-		out = append(out, findings.SharedConflict.New(findings.Subject(l.d.o.Cluster.Node), path))
+		out = append(out, findings.SharedConflict.New(findings.Subject(l.delivery.opts.Cluster.Node), path))
 	}
-	if l.hasShared && len(l.superseded) == 0 {
-		out = append(out, findings.SharedVersions.New(findings.Subject(l.d.o.Cluster.Node),
-			filepath.Join(l.d.o.Folder, leftFolder, "*", "*"+supersededSuffix+"*")))
+	if l.hasSuperseded && len(l.superseded) == 0 {
+		out = append(out, findings.SharedVersions.New(findings.Subject(l.delivery.opts.Cluster.Node),
+			filepath.Join(l.delivery.opts.Folder, leftoverFolder, "*", "*"+supersededSuffix+"*")))
 	}
-	if l.bytes > leftWarning {
-		out = append(out, findings.LeftFull.New(findings.Subject(l.d.o.Cluster.Node), l.bytes>>20, keptBytes>>20,
-			filepath.Join(l.d.o.Folder, leftFolder)))
+	if l.bytes > leftoverWarnBytes {
+		out = append(out, findings.LeftoversFull.New(findings.Subject(l.delivery.opts.Cluster.Node), l.bytes>>20, maxKeptBytes>>20,
+			filepath.Join(l.delivery.opts.Folder, leftoverFolder)))
 	}
 	return out
 }

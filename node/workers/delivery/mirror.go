@@ -12,14 +12,14 @@ import (
 	"meshnode/node/supervisor"
 )
 
-// A file that an app has saved by a rename gets a second name at its home, for backups and for other apps that read it. No hand-over
-// depends on that.
+// A shared file is a symlink from a release folder to its home in the project's shared folder. When an app replaces that link by renaming,
+// the new file is hard-linked to the home, for backups and other apps. Switching releases does not depend on this.
 
-// watch asks the kernel to report saves of a project's shared files. The caller holds the lock.
-func (h *handOvers) watch(u *usage) {
+// watchShared starts watching a project's shared files for saves. The caller holds mu.
+func (h *handoverManager) watchShared(u *usage) {
 	for _, f := range u.Folders {
 		for _, name := range f.Shared {
-			inside, err := resolved(f.Folder, name)
+			rel, err := resolveParents(f.Folder, name)
 			if err != nil || h.watched == nil {
 				continue
 			}
@@ -29,63 +29,65 @@ func (h *handOvers) watch(u *usage) {
 					h.work.Go(func() { h.mirrorSaves(watcher) })
 				}
 			}
-			if path := filepath.Join(f.Folder, inside); err == nil {
+			if path := filepath.Join(f.Folder, rel); err == nil {
 				h.watched[path], err = f.Folder, h.watcher.Add(filepath.Dir(path))
 			}
 			if err != nil {
-				h.d.log.Warn("a shared file cannot be watched; its copy in the shared folder may lag until a worker ends", "err", err)
+				h.delivery.log.Warn("a shared file cannot be watched; its copy in the shared folder may lag until a worker ends",
+					"err", err)
 			}
 		}
 	}
 }
 
-func (h *handOvers) mirrorSaves(watcher *filewatch.Watcher) {
+func (h *handoverManager) mirrorSaves(watcher *filewatch.Watcher) {
 	for e := range watcher.Events {
 		h.mu.Lock()
 		if folder := h.watched[e.Name]; folder != "" && e.Has(fsnotify.Create) {
-			h.mirror(h.usages[filepath.Base(filepath.Dir(folder))])
+			h.mirrorProject(h.usages[filepath.Base(filepath.Dir(folder))])
 		}
 		h.mu.Unlock()
 	}
 }
 
-// mirror leaves out a file that two releases have saved: collectReplaced keeps both versions.
-func (h *handOvers) mirror(u *usage) {
+// mirrorProject hard-links saved files to their homes. It skips a file saved by two releases: collectReplaced keeps both versions.
+func (h *handoverManager) mirrorProject(u *usage) {
 	for _, f := range u.Folders {
 		for _, name := range f.Shared {
-			inside, mode := findOwn(f.Folder, name)
+			rel, mode := findUnshared(f.Folder, name)
 			savedToo := func(other supervisor.Files) bool {
-				own, _ := findOwn(other.Folder, name)
-				return other.Folder != f.Folder && own != "" && slices.Contains(other.Shared, name)
+				otherRel, _ := findUnshared(other.Folder, name)
+				return other.Folder != f.Folder && otherRel != "" && slices.Contains(other.Shared, name)
 			}
-			if mode.IsDir() { // it cannot have a second name
-				h.report(h.collectReplaced(u))
+			if mode.IsDir() { // folders cannot be hard-linked
+				h.logError(h.collectReplaced(u))
 			}
-			if inside == "" || !mode.IsRegular() || slices.ContainsFunc(u.Folders, savedToo) {
+			if rel == "" || !mode.IsRegular() || slices.ContainsFunc(u.Folders, savedToo) {
 				continue
 			}
-			_ = withPlace(f.Folder, inside, h.home(u, name), func(s *place) error { // it fails if the app has saved again meanwhile
-				if !h.copied[s.stays] && !s.isAtHome() && has(s.keeps, s.kept) { // the app may have renamed the link, to keep that version
-					if err := addName(s, s.keeps, s.kept, s.kept+".older"); err != nil {
+			_ = editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) error { // fails if the app saved again
+				// the app may have renamed the link to keep that version
+				if !h.mirrored[s.homePath] && !s.isHardLinked() && hasEntry(s.homeDir, s.homeName) {
+					if err := linkIntoHome(s, s.homeDir, s.homeName, s.homeName+".older"); err != nil {
 						return err
 					}
 				}
-				h.copied[s.stays] = true
-				return addName(s, s.in, s.name, s.kept)
+				h.mirrored[s.homePath] = true
+				return linkIntoHome(s, s.dir, s.name, s.homeName)
 			})
 		}
 	}
 }
 
-// addName gives a file a second name beside its home, in place of what has that name.
-func addName(s *place, from *rights.Folder, name, second string) error {
-	arriving := beside(s.kept, "new")
-	return errors.Join(from.Link(name, s.keeps, arriving), s.keeps.Rename(arriving, second), s.keeps.RemoveAll(arriving))
+// linkIntoHome hard-links a file into the home's folder as newName, atomically replacing any existing file.
+func linkIntoHome(s *sharedPath, from *rights.Folder, name, newName string) error {
+	tmp := tempName(s.homeName, "new")
+	return errors.Join(from.Link(name, s.homeDir, tmp), s.homeDir.Rename(tmp, newName), s.homeDir.RemoveAll(tmp))
 }
 
-// Close ends the watch of shared files.
+// Close stops watching shared files.
 func (d *Delivery) Close() (err error) {
-	h := d.handOvers
+	h := d.handovers
 	h.mu.Lock()
 	watcher := h.watcher
 	h.watched = nil

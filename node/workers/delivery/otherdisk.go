@@ -6,55 +6,53 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A shared folder may be on another disk than the releases. Then a move is a copy, which appears whole, and only then is the original
-// removed.
+// The home of a shared path (its location in the project's shared folder) may be on a different disk than the releases. A move then copies
+// to a temporary name, renames the copy, and only then removes the original.
 
-// copyToHome copies what is at the place, and lets the copy appear in one step.
-func (s *place) copyToHome() error {
-	arriving := beside(s.kept, "new")
-	err := s.keeps.RemoveAll(arriving)
+func (s *sharedPath) copyToHome() error {
+	tmp := tempName(s.homeName, "new")
+	err := s.homeDir.RemoveAll(tmp)
 	if err == nil {
-		err = s.in.Copy(s.name, s.keeps, arriving)
+		err = s.dir.Copy(s.name, s.homeDir, tmp)
 	}
 	if err == nil {
-		err = s.keeps.Sync()
+		err = s.homeDir.Sync()
 	}
 	if err == nil {
-		err = s.keeps.Rename(arriving, s.kept)
+		err = s.homeDir.Rename(tmp, s.homeName)
 	}
 	if err != nil {
-		return errors.Join(err, s.keeps.RemoveAll(arriving))
+		return errors.Join(err, s.homeDir.RemoveAll(tmp))
 	}
 	return nil
 }
 
-// moveToOtherDisk is moveOne for a home that does not exist. A second copy brings what a running app has written during the first.
-func (s *place) moveToOtherDisk() error {
+// moveToOtherDisk moves the path to a new home and leaves a symlink. A second copy picks up the app's writes during the first.
+func (s *sharedPath) moveToOtherDisk() error {
 	if err := s.copyToHome(); err != nil {
 		return err
 	}
 	first := true
-	return s.link(func(former string) error {
-		if first { // link asks first for what a crash has left, which is older
+	return s.replaceWithLink(func(displaced string) error {
+		if first { // the first call is for stale data left by a crash
 			first = false
 			return nil
 		}
-		return errors.Join(s.in.Copy(former, s.keeps, s.kept), s.keeps.Sync())
+		return errors.Join(s.dir.Copy(displaced, s.homeDir, s.homeName), s.homeDir.Sync())
 	})
 }
 
-// moveAnywhere moves what is at the place to a home that may be on another disk, and leaves no link.
-func (s *place) moveAnywhere() error {
-	err := s.in.Move(s.name, s.keeps, s.kept)
+func (s *sharedPath) moveWithoutLink() error {
+	err := s.dir.Move(s.name, s.homeDir, s.homeName)
 	if !errors.Is(err, unix.EXDEV) {
 		return err
 	}
 	if err := s.copyToHome(); err != nil {
 		return err
 	}
-	leaving := beside(s.name, "former") // half a folder must not stay under its name
-	if err := errors.Join(s.in.RemoveAll(leaving), s.in.Rename(s.name, leaving)); err != nil {
+	trash := tempName(s.name, "former") // never leave a half-removed folder under the real name
+	if err := errors.Join(s.dir.RemoveAll(trash), s.dir.Rename(s.name, trash)); err != nil {
 		return err
 	}
-	return s.in.RemoveAll(leaving)
+	return s.dir.RemoveAll(trash)
 }

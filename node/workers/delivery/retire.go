@@ -15,94 +15,90 @@ import (
 	"meshnode/store/spec"
 )
 
-// The folder of a former release is retired as soon as no worker and no rollback needs it. The next release of the
-// project takes its unchanged files, and the rest is removed.
+// A release folder is retired (renamed for removal) as soon as no worker or rollback needs it. It may then act as a donor: the project's
+// next release takes its unchanged files before the rest is removed.
 
-// retiredSuffix ends the name of a retired folder, so that no worker starts in what may be incomplete.
+// retiredSuffix is appended to a retired folder's name, so that no worker starts in an incomplete folder.
 const retiredSuffix = ".old"
 
-// ledgersFolder has a file for each folder of a release, in the data folder: see bundle.Target.Ledger.
+// ledgersFolder, in the data folder, has a ledger (a list of the unpacked files) per release folder; see bundle.Target.Ledger.
 const ledgersFolder = "ledgers"
 
-// tidyAfter is how soon after a change former releases are removed, and how often that is tried while one is in use.
-const tidyAfter = 2 * time.Second
+// cleanupDelay is the time from a configuration change to the removal of old releases, and the retry interval while one is in use.
+const cleanupDelay = 2 * time.Second
 
-// collector removes the files of former releases.
+// collector removes the files of previous releases.
 type collector struct {
 	*Delivery
-	collecting sync.Mutex      // collecting is held while folders are retired or removed, and guards donors.
-	donors     map[string]bool // donors are the retired folders from which files are being taken.
+	collectMu sync.Mutex      // guards donors; held while folders are retired or removed
+	donors    map[string]bool // retired folders from which files are being taken
 }
 
-// keepTidy removes files that are not needed any more, until ctx ends.
-func (d *collector) keepTidy(ctx context.Context) {
-	tick := time.NewTicker(collectEvery)
+func (gc *collector) cleanupLoop(ctx context.Context) {
+	tick := time.NewTicker(collectInterval)
 	defer tick.Stop()
 	var due <-chan time.Time
-	for changes := d.o.Cluster.Store.Watch(ctx); ; {
+	for changes := gc.opts.Cluster.Store.Watch(ctx); ; {
 		select {
 		case _, open := <-changes:
 			if !open {
 				return
 			}
 			if due == nil {
-				due = time.After(tidyAfter)
+				due = time.After(cleanupDelay)
 			}
 		case <-due:
-			if due = nil; !d.tidy() {
-				due = time.After(tidyAfter)
+			if due = nil; !gc.removeUnneeded() {
+				due = time.After(cleanupDelay)
 			}
 		case <-tick.C:
-			d.collect(d.o.Cluster.State())
+			gc.collectGarbage(gc.opts.Cluster.State())
 		}
 	}
 }
 
-// tidy removes the folders of former releases. It reports false if it has to look again.
-func (d *collector) tidy() (done bool) {
-	d.collecting.Lock()
-	defer d.collecting.Unlock()
-	c := d.o.Cluster.State()
-	done = !d.draining(c)
-	for _, app := range d.unneeded(c) {
-		if d.arriving(app.Bundle.Project) { // the new release may take its files
+// removeUnneeded removes the folders of previous releases. It returns false if a retry is needed.
+func (gc *collector) removeUnneeded() (done bool) {
+	gc.collectMu.Lock()
+	defer gc.collectMu.Unlock()
+	c := gc.opts.Cluster.State()
+	done = !gc.hasOldWorkers(c)
+	for _, app := range gc.listUnneeded(c) {
+		if gc.isDownloading(app.Bundle.Project) { // the new release may take its files
 			done = false
 			continue
 		}
-		if dir := d.folder(app); d.retire(dir) {
-			d.remove(c, dir)
+		if dir := gc.releaseDir(app); gc.tryRetire(dir) {
+			gc.removeRetired(c, dir)
 		}
 	}
 	return done
 }
 
-// draining reports whether a deployed app has workers of another release than its newest.
-func (d *collector) draining(c *spec.Cluster) bool {
-	for name, app := range d.deployedIn(c) {
-		if slices.ContainsFunc(d.o.Running(name), func(r uint64) bool { return r != app.Release }) {
+func (gc *collector) hasOldWorkers(c *spec.Cluster) bool {
+	for name, app := range gc.deployedApps(c) {
+		if slices.ContainsFunc(gc.opts.Running(name), func(r uint64) bool { return r != app.Release }) {
 			return true
 		}
 	}
 	return false
 }
 
-// deployedIn yields the apps of which any known release was deployed.
-func (d *Delivery) deployedIn(c *spec.Cluster) iter.Seq2[string, spec.App] {
-	return api.Only(d.deployed.In(c, hasBundles)...).In(c)
+func (d *Delivery) deployedApps(c *spec.Cluster) iter.Seq2[string, spec.App] {
+	return api.Only(d.deployed.Filter(c, hasBundles)...).Select(c)
 }
 
-// hasBundles reports whether any known release of an app was deployed.
 func hasBundles(c *spec.Cluster, app spec.App) bool {
 	return !app.Bundle.IsZero() ||
-		slices.ContainsFunc(c.History[app.Name], func(p spec.Past) bool { return !p.App.Bundle.IsZero() })
+		slices.ContainsFunc(c.History[app.Name], func(dl spec.Past) bool { return !dl.App.Bundle.IsZero() })
 }
 
-// unneeded returns the former releases whose folders are here and may go, newest first for each app.
-func (d *collector) unneeded(c *spec.Cluster) (out []spec.App) {
-	needed, _ := d.needed(c)
+// listUnneeded returns the previous releases whose local folders can be removed, newest first for each app.
+func (gc *collector) listUnneeded(c *spec.Cluster) (out []spec.App) {
+	needed, _ := gc.listNeeded(c)
 	for _, history := range c.History {
 		for _, past := range slices.Backward(history) {
-			if a := past.App; !a.Bundle.IsZero() && !needed[d.folder(a)] && exists(d.folder(a)) {
+			if a := past.App; !a.Bundle.IsZero() && !needed[gc.releaseDir(a)] && pathExists(gc.releaseDir(a)) {
 				out = append(out, a)
 			}
 		}
@@ -110,47 +106,46 @@ func (d *collector) unneeded(c *spec.Cluster) (out []spec.App) {
 	return out
 }
 
-// arriving reports whether a folder of the project is being made.
-func (d *collector) arriving(project string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, p := range d.parcels {
-		if p.app.Bundle.Project == project && !p.packed && !p.state.Ready {
+func (gc *collector) isDownloading(project string) bool {
+	gc.mu.Lock()
+	defer gc.mu.Unlock()
+	for _, dl := range gc.downloads {
+		if dl.app.Bundle.Project == project && !dl.packedOnly && !dl.state.Ready {
 			return true
 		}
 	}
 	return false
 }
 
-func (d *collector) wanted(dir string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.parcels[dir] != nil || d.making[dir] != nil
+func (gc *collector) hasDownload(dir string) bool {
+	gc.mu.Lock()
+	defer gc.mu.Unlock()
+	return gc.downloads[dir] != nil || gc.inFlight[dir] != nil
 }
 
-// retire renames a folder, unless a rollback has just asked for it or it still has a shared file. It reports whether it did.
-func (d *collector) retire(dir string) bool {
-	if d.handOvers.update(dir, d.handOvers.collectReplaced) != nil {
+// tryRetire retires a folder and reports success. It fails if a rollback has just requested the folder or a shared file is stuck in it.
+func (gc *collector) tryRetire(dir string) bool {
+	if gc.handovers.withUsage(dir, gc.handovers.collectReplaced) != nil {
 		return false
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.parcels[dir] == nil && os.Rename(dir, dir+retiredSuffix) == nil
+	gc.mu.Lock()
+	defer gc.mu.Unlock()
+	return gc.downloads[dir] == nil && os.Rename(dir, dir+retiredSuffix) == nil
 }
 
-// remove removes a retired folder, and keeps what the app has written there. The caller holds collecting.
-func (d *collector) remove(c *spec.Cluster, dir string) {
-	if err := d.left.leave(d.madeOf(c, dir)); err != nil {
-		d.log.Warn("a former release stays, because a file that an app wrote there cannot be kept", "path", dir, "err", err)
+// removeRetired deletes a retired folder, preserving the files that the app wrote there. The caller holds collectMu.
+func (gc *collector) removeRetired(c *spec.Cluster, dir string) {
+	if err := gc.leftovers.saveWrittenFiles(gc.describeFolder(c, dir)); err != nil {
+		gc.log.Warn("a former release stays, because a file that an app wrote there cannot be kept", "path", dir, "err", err)
 		return
 	}
-	d.removeAll(dir + retiredSuffix)
-	d.clearLedgers()
+	gc.removeAll(dir + retiredSuffix)
+	gc.removeStaleLedgers()
 }
 
-// madeOf finds the bundle of a folder, if the configuration still knows it.
-func (d *Delivery) madeOf(c *spec.Cluster, dir string) supervisor.Files {
-	for name, app := range d.deployedIn(c) {
+// describeFolder returns the details of a release folder, or only its path if the configuration no longer has the release.
+func (d *Delivery) describeFolder(c *spec.Cluster, dir string) supervisor.Files {
+	for name, app := range d.deployedApps(c) {
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
 			if f := d.Files(past.App); f.Folder == dir {
 				return f
@@ -160,66 +155,64 @@ func (d *Delivery) madeOf(c *spec.Cluster, dir string) supervisor.Files {
 	return supervisor.Files{Folder: dir}
 }
 
-func (d *collector) removeAll(path string) {
+func (gc *collector) removeAll(path string) {
 	if err := os.RemoveAll(path); err != nil {
-		d.log.Warn("the files of a former release cannot be removed", "path", path, "err", err)
+		gc.log.Warn("the files of a former release cannot be removed", "path", path, "err", err)
 	}
 }
 
-// beside returns the path that has the same project and name as path, in another part of the data folder.
-func (d *Delivery) beside(path, part string) string {
-	return filepath.Join(d.o.Folder, part, filepath.Base(filepath.Dir(path)), filepath.Base(path))
+// parallelPath maps .../PROJECT/NAME to subdir/PROJECT/NAME in the data folder.
+func (d *Delivery) parallelPath(path, subdir string) string {
+	return filepath.Join(d.opts.Folder, subdir, filepath.Base(filepath.Dir(path)), filepath.Base(path))
 }
 
-// clearLedgers removes the ledgers of folders that are gone.
-func (d *collector) clearLedgers() {
-	all, _ := filepath.Glob(filepath.Join(d.o.Folder, ledgersFolder, "*", "*"))
+func (gc *collector) removeStaleLedgers() {
+	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, ledgersFolder, "*", "*"))
 	for _, ledger := range all {
-		dir := d.beside(ledger, releasesFolder)
-		if !d.wanted(dir) && !exists(dir) && !exists(dir+retiredSuffix) {
-			d.removeAll(ledger)
+		dir := gc.parallelPath(ledger, releasesFolder)
+		if !gc.hasDownload(dir) && !pathExists(dir) && !pathExists(dir+retiredSuffix) {
+			gc.removeAll(ledger)
 		}
 	}
 }
 
-// donorsOf returns the folders from which a project's new release takes files: one that is retired for it, and the one
-// that runs. The caller calls done afterwards.
-func (d *collector) donorsOf(project, running string) (donors []bundle.Donor, done func()) {
+// acquireDonors returns a new release's donors: the running folder, and one retired for this purpose. Call done after unpacking.
+func (gc *collector) acquireDonors(project, running string) (donors []bundle.Donor, done func()) {
 	if running != "" {
-		donors = []bundle.Donor{{Dir: running, Ledger: d.beside(running, ledgersFolder)}}
+		donors = []bundle.Donor{{Dir: running, Manifest: gc.parallelPath(running, ledgersFolder)}}
 	}
-	d.collecting.Lock()
-	defer d.collecting.Unlock()
-	c := d.o.Cluster.State()
-	unneeded := d.unneeded(c)
+	gc.collectMu.Lock()
+	defer gc.collectMu.Unlock()
+	c := gc.opts.Cluster.State()
+	unneeded := gc.listUnneeded(c)
 	for _, app := range unneeded {
-		dir := d.folder(app)
-		if app.Bundle.Project != project || dir == running || !d.retire(dir) {
+		dir := gc.releaseDir(app)
+		if app.Bundle.Project != project || dir == running || !gc.tryRetire(dir) {
 			continue
 		}
-		d.donors[dir] = true
-		spent := bundle.Donor{Dir: dir + retiredSuffix, Ledger: d.beside(dir, ledgersFolder), Spent: true}
+		gc.donors[dir] = true
+		spent := bundle.Donor{Dir: dir + retiredSuffix, Manifest: gc.parallelPath(dir, ledgersFolder), Disposable: true}
 		return append(donors, spent), func() {
-			d.collecting.Lock()
-			defer d.collecting.Unlock()
-			delete(d.donors, dir)
-			d.remove(c, dir)
+			gc.collectMu.Lock()
+			defer gc.collectMu.Unlock()
+			delete(gc.donors, dir)
+			gc.removeRetired(c, dir)
 		}
 	}
 	return donors, func() {}
 }
 
-// makeRoom is roomFor, but removes all that is not needed before it refuses.
-func (d *collector) makeRoom(dir string, bytes int64) error {
-	if roomFor(dir, bytes) == nil {
+// makeRoom checks for free disk space, removing everything unneeded before it gives up.
+func (gc *collector) makeRoom(dir string, bytes int64) error {
+	if checkDiskSpace(dir, bytes) == nil {
 		return nil
 	}
-	c := d.o.Cluster.State()
-	d.collect(c)
-	if roomFor(dir, bytes) == nil {
+	c := gc.opts.Cluster.State()
+	gc.collectGarbage(c)
+	if checkDiskSpace(dir, bytes) == nil {
 		return nil
 	}
-	_, kept := d.needed(c)
+	_, kept := gc.listNeeded(c)
 	var dropped []bundle.Name
 	for _, history := range c.History {
 		for _, past := range history {
@@ -228,9 +221,9 @@ func (d *collector) makeRoom(dir string, bytes int64) error {
 			}
 		}
 	}
-	whole, chunks := d.listAssets()
-	if err := d.depot.Discard(dropped, append(kept, whole...), chunks...); err != nil {
-		d.log.Warn("the chunks of former releases are not removed", "err", err)
+	assetBundles, chunks := gc.listAssets()
+	if err := gc.chunks.Discard(dropped, append(kept, assetBundles...), chunks...); err != nil {
+		gc.log.Warn("the chunks of former releases are not removed", "err", err)
 	}
-	return roomFor(dir, bytes)
+	return checkDiskSpace(dir, bytes)
 }

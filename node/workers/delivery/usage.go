@@ -15,32 +15,33 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// usageFolder has a usage for each project, in the data folder.
+// usageFolder, in the data folder, has one usage file per project.
 const usageFolder = "usage"
 
-// usage records where a project's workers have run on this server. The configuration cannot tell: a server may miss deploys.
+// usage records the release folders in which a project's workers have run on this server, and their shared paths (symlinks to data that
+// outlasts releases). The configuration cannot supply this, because a server may miss deploys.
 type usage struct {
-	// Folders are in the order of their first use. Their Shared are the paths that were made links.
+	// Folders is in order of first use. Each entry's Shared lists the paths that were linked.
 	Folders []supervisor.Files `json:"folders"`
-	// Last is where each app has run last.
+	// Last is the folder in which each app last ran.
 	Last map[string]supervisor.Files `json:"last"`
-	// Replaced are the shared paths whose link an app has ever replaced.
+	// Replaced lists the shared paths whose link an app has ever replaced.
 	Replaced []string `json:"replaced,omitempty"`
-	// Seeded has the time of each file in the shared folder that came with a release, in milliseconds. The map is replaced, never changed.
+	// Seeded holds the mtime, in milliseconds, of each shared file that came from a release. The map is copy-on-write.
 	Seeded map[string]int64 `json:"seeded,omitzero"`
 
 	project string // the name of the project's folders
 }
 
-func (u *usage) find(folder string) *supervisor.Files {
+func (u *usage) findFolder(folder string) *supervisor.Files {
 	if i := slices.IndexFunc(u.Folders, func(f supervisor.Files) bool { return f.Folder == folder }); i >= 0 {
 		return &u.Folders[i]
 	}
 	return nil
 }
 
-// usageOf returns the usage of the project that has a folder. The caller holds the lock.
-func (h *handOvers) usageOf(folder string) (*usage, error) {
+// loadUsage returns the usage of the project that owns a release folder, reading it on first use. The caller holds mu.
+func (h *handoverManager) loadUsage(folder string) (*usage, error) {
 	project := filepath.Base(filepath.Dir(folder))
 	if u := h.usages[project]; u != nil {
 		return u, nil
@@ -48,7 +49,7 @@ func (h *handOvers) usageOf(folder string) (*usage, error) {
 	u := &usage{Last: make(map[string]supervisor.Files), project: project}
 	text, err := os.ReadFile(h.usageFile(u))
 	if errors.Is(err, fs.ErrNotExist) {
-		h.inferUsage(u, h.d.o.Config())
+		h.inferUsage(u, h.delivery.opts.Config())
 	} else if err = errors.Join(err, json.Unmarshal(text, u)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", h.usageFile(u), err)
 	}
@@ -59,41 +60,42 @@ func (h *handOvers) usageOf(folder string) (*usage, error) {
 		last.Folder = filepath.Join(filepath.Dir(folder), filepath.Base(last.Folder))
 		u.Last[app] = last
 	}
-	if u.Seeded == nil { // an older version has kept no record
+	if u.Seeded == nil { // not recorded by older meshnode versions
 		for _, f := range u.Folders {
-			h.noteSeeded(u, f, f.Shared...)
+			h.recordSeeded(u, f, f.Shared...)
 		}
 	}
 	h.usages[project] = u
-	h.watch(u)
-	h.report(h.collectReplaced(u))
+	h.watchShared(u)
+	h.logError(h.collectReplaced(u))
 	return u, nil
 }
 
-// inferUsage is for folders of versions that keep no usage, and link a folder when they unpack it. This version saves the usage first.
-func (h *handOvers) inferUsage(u *usage, c *spec.Cluster) {
-	for name, app := range h.d.deployedIn(c) {
-		present, _ := c.For(app, h.d.o.Cluster.Node)
+// inferUsage reconstructs the usage for folders from older meshnode versions, which kept none and linked shared paths while unpacking. This
+// version always saves the usage before unpacking.
+func (h *handoverManager) inferUsage(u *usage, c *spec.Cluster) {
+	for name, app := range h.delivery.deployedApps(c) {
+		current, _ := c.For(app, h.delivery.opts.Cluster.Node)
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
-			f := h.d.Files(past.App)
-			if filepath.Base(filepath.Dir(f.Folder)) != u.project || !exists(f.Folder) {
+			f := h.delivery.Files(past.App)
+			if filepath.Base(filepath.Dir(f.Folder)) != u.project || !pathExists(f.Folder) {
 				continue
 			}
-			if u.find(f.Folder) == nil {
+			if u.findFolder(f.Folder) == nil {
 				u.Folders = append(u.Folders, f)
 			}
-			if past.Refused == "" && past.App.Release <= present.Release {
-				u.Last[name] = h.d.Files(past.App) // not f: a hand-over changes its Shared in place
+			if past.Refused == "" && past.App.Release <= current.Release {
+				u.Last[name] = h.delivery.Files(past.App) // a separate copy: f.Shared is later modified in place
 			}
 		}
 	}
 }
 
-func (h *handOvers) usageFile(u *usage) string {
-	return filepath.Join(h.d.o.Folder, usageFolder, u.project)
+func (h *handoverManager) usageFile(u *usage) string {
+	return filepath.Join(h.delivery.opts.Folder, usageFolder, u.project)
 }
 
-func (h *handOvers) save(u *usage) error {
+func (h *handoverManager) saveUsage(u *usage) error {
 	text, err := json.Marshal(u)
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(h.usageFile(u)), 0o700)
@@ -104,34 +106,33 @@ func (h *handOvers) save(u *usage) error {
 	return err
 }
 
-// update calls change with the usage of the project that has a folder.
-func (h *handOvers) update(folder string, change func(*usage) error) error {
+// withUsage calls fn under mu with the usage of the project that owns a release folder.
+func (h *handoverManager) withUsage(folder string, fn func(*usage) error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	u, err := h.usageOf(folder)
+	u, err := h.loadUsage(folder)
 	if err != nil {
 		return err
 	}
-	return change(u)
+	return fn(u)
 }
 
-// beginUnpacking forgets the folders that are gone, so that a new one of the same name does not count as linked. It returns the files
-// on which the app ran last.
-func (h *handOvers) beginUnpacking(app, folder string) (last supervisor.Files, err error) {
-	err = h.update(folder, func(u *usage) error {
-		u.Folders = slices.DeleteFunc(u.Folders, func(f supervisor.Files) bool { return !exists(f.Folder) })
-		maps.DeleteFunc(u.Last, func(_ string, f supervisor.Files) bool { return u.find(f.Folder) == nil })
-		maps.DeleteFunc(h.watched, func(_, folder string) bool { return !exists(folder) })
-		if f := u.find(u.Last[app].Folder); f != nil {
+// beginUnpacking forgets removed folders, so that a new one of the same name does not count as linked. It returns the app's last folder.
+func (h *handoverManager) beginUnpacking(app, folder string) (last supervisor.Files, err error) {
+	err = h.withUsage(folder, func(u *usage) error {
+		u.Folders = slices.DeleteFunc(u.Folders, func(f supervisor.Files) bool { return !pathExists(f.Folder) })
+		maps.DeleteFunc(u.Last, func(_ string, f supervisor.Files) bool { return u.findFolder(f.Folder) == nil })
+		maps.DeleteFunc(h.watched, func(_, folder string) bool { return !pathExists(folder) })
+		if f := u.findFolder(u.Last[app].Folder); f != nil {
 			last = *f
 		}
-		return h.save(u)
+		return h.saveUsage(u)
 	})
 	return last, err
 }
 
-// stillUsed adds the folders in which a worker may still run, or from which an app has yet to take a path that it shares now.
-func (h *handOvers) stillUsed(c *spec.Cluster, folders map[string]bool) {
+// addUsedFolders adds the folders that may still have a worker, or that still hold the data of a newly shared path.
+func (h *handoverManager) addUsedFolders(c *spec.Cluster, folders map[string]bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, runs := range h.running {
@@ -141,8 +142,9 @@ func (h *handOvers) stillUsed(c *spec.Cluster, folders map[string]bool) {
 	}
 	for _, u := range h.usages {
 		for app, last := range u.Last {
-			f := u.find(last.Folder)
-			if f != nil && slices.ContainsFunc(comingPaths(c, app), func(path string) bool { return !slices.Contains(f.Shared, path) }) {
+			f := u.findFolder(last.Folder)
+			if f != nil &&
+				slices.ContainsFunc(nextSharedPaths(c, app), func(path string) bool { return !slices.Contains(f.Shared, path) }) {
 				folders[f.Folder] = true
 			}
 		}

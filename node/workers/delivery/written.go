@@ -14,55 +14,55 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxSeeded is how many deployed files a project's usage remembers. Further ones count as written.
+// maxSeeded limits the seeded files recorded per project; any more count as written by the app. A seeded file came from a release as the
+// initial content of a shared path (a path that outlasts releases).
 const maxSeeded = 20_000
 
-// noteSeeded remembers the files of a release that have become the first contents of a shared path. The caller holds the lock.
-func (h *handOvers) noteSeeded(u *usage, f supervisor.Files, paths ...string) {
+// recordSeeded records the files with which release f has seeded paths. The caller holds mu.
+func (h *handoverManager) recordSeeded(u *usage, f supervisor.Files, paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
-	name, _ := bundle.ParseName(f.Bundle) // the ledger is enough without it
-	deployed, _ := h.d.depot.Times(name, h.d.beside(f.Folder, ledgersFolder))
+	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's ledger of unpacked files suffices
+	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, ledgersFolder))
 	seeded := make(map[string]int64)
 	maps.Copy(seeded, u.Seeded)
-	for rel, at := range deployed {
+	for rel, mtime := range deployed {
 		if len(seeded) < maxSeeded && slices.ContainsFunc(paths, func(path string) bool { return spec.Within(rel, path) }) {
-			if st, err := rights.Lstat(h.home(u, rel)); err == nil && modified(st).UnixMilli() == at {
-				seeded[rel] = at
+			if st, err := rights.Lstat(h.homePath(u, rel)); err == nil && modTime(st).UnixMilli() == mtime {
+				seeded[rel] = mtime
 			}
 		}
 	}
 	u.Seeded = seeded
 }
 
-// forgetDroppedSeeds lets the files that a new release lacks count as data, because no deploy would bring them back.
-func (h *handOvers) forgetDroppedSeeds(u *usage, f supervisor.Files) {
+// forgetDroppedSeeds reclassifies seeded files that a new release lacks as app data, because no deploy would restore them.
+func (h *handoverManager) forgetDroppedSeeds(u *usage, f supervisor.Files) {
 	if len(u.Seeded) == 0 {
 		return
 	}
 	name, _ := bundle.ParseName(f.Bundle)
-	deployed, _ := h.d.depot.Times(name, h.d.beside(f.Folder, ledgersFolder))
-	u.Seeded = maps.Clone(u.Seeded) // readShared has handed it out
+	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, ledgersFolder))
+	u.Seeded = maps.Clone(u.Seeded) // callers of readShared may still hold the old map
 	maps.DeleteFunc(u.Seeded, func(rel string, _ int64) bool { _, has := deployed[rel]; return !has })
 }
 
-// sharedState is what a project's usage says at one moment.
+// sharedState is a snapshot of a project's usage record.
 type sharedState struct {
 	seeded map[string]int64
-	paths  []string                    // that any folder has shared
-	last   map[string]supervisor.Files // as in usage
+	paths  []string                    // shared by any release folder
+	last   map[string]supervisor.Files // the folder in which each app last ran
 }
 
-func (s sharedState) isSeeded(rel string, at time.Time) bool {
+func (s sharedState) isSeeded(rel string, mtime time.Time) bool {
 	deployed, known := s.seeded[rel]
-	return known && deployed == at.UnixMilli()
+	return known && deployed == mtime.UnixMilli()
 }
 
-// readShared returns the state of a project, by the name of its folders.
-func (d *Delivery) readShared(folder string) (s sharedState) {
-	h := d.handOvers
-	h.report(h.update(filepath.Join(d.o.Folder, releasesFolder, folder, "any"), func(u *usage) error {
+func (d *Delivery) readShared(projectFolder string) (s sharedState) {
+	h := d.handovers
+	h.logError(h.withUsage(filepath.Join(d.opts.Folder, releasesFolder, projectFolder, "any"), func(u *usage) error {
 		s = sharedState{seeded: u.Seeded, last: maps.Clone(u.Last)}
 		for _, f := range u.Folders {
 			s.paths = append(s.paths, f.Shared...)
@@ -72,30 +72,31 @@ func (d *Delivery) readShared(folder string) (s sharedState) {
 	return s
 }
 
-// WrittenPaths returns the shared paths in which this server has files that no release has brought, by Bundle.Project. It is never nil.
+// WrittenPaths returns, by Bundle.Project, the shared paths with local files that did not come from a release. It never returns nil.
 func (d *Delivery) WrittenPaths() map[string][]string {
-	c, out := d.o.Config(), make(map[string][]string)
+	c, out := d.opts.Config(), make(map[string][]string)
 	candidates := make(map[string][]string) // by project
-	names, _ := rights.Names(filepath.Join(d.o.Folder, sharedFolder))
-	for _, name := range names { // deleted projects too, if the folder has their name
+	names, _ := rights.Names(filepath.Join(d.opts.Folder, sharedFolder))
+	for _, name := range names { // includes deleted projects whose folder name is the project name
 		if name == foldername.Of(name) && spec.ValidateName(name) == nil {
 			candidates[name] = nil
 		}
 	}
 	for project, servers := range c.Data {
-		candidates[project] = slices.Clone(servers[d.o.Cluster.Node])
+		candidates[project] = slices.Clone(servers[d.opts.Cluster.Node])
 	}
-	for _, app := range d.deployedIn(c) {
+	for _, app := range d.deployedApps(c) {
 		if len(app.Bundle.SharedPaths) > 0 {
 			candidates[app.Bundle.Project] = append(candidates[app.Bundle.Project], app.Bundle.SharedPaths...)
 		}
 	}
 	for project, paths := range candidates {
-		state, dir := d.readShared(foldername.Of(project)), filepath.Join(d.o.Folder, sharedFolder, foldername.Of(project))
+		state, dir := d.readShared(foldername.Of(project)), filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project))
 		unmounted := d.findUnmounted(foldername.Of(project), paths)
 		for _, path := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(paths, state.paths)))) {
-			isAway := slices.Contains(unmounted, path) && slices.Contains(c.Data[project][d.o.Cluster.Node], path)
-			if len(out[project]) < spec.MaxShared && (isAway || backup.HasData(dir, path, state.isSeeded) || d.hasUnsharedData(state, path)) {
+			isOffline := slices.Contains(unmounted, path) && slices.Contains(c.Data[project][d.opts.Cluster.Node], path)
+			if len(out[project]) < spec.MaxShared &&
+				(isOffline || backup.HasData(dir, path, state.isSeeded) || d.hasUnsharedData(state, path)) {
 				out[project] = append(out[project], path)
 			}
 		}
@@ -103,12 +104,12 @@ func (d *Delivery) WrittenPaths() map[string][]string {
 	return out
 }
 
-// hasUnsharedData reports whether an app has written to a path in its last folder, from where the next release takes it home.
+// hasUnsharedData reports whether an app's last release folder has written data at path that has yet to move to the shared folder.
 func (d *Delivery) hasUnsharedData(state sharedState, path string) bool {
 	for _, f := range state.last {
-		if inside, _ := findOwn(f.Folder, path); inside != "" {
-			isWritten := d.writtenIn(f)
-			if backup.HasData(f.Folder, inside, func(rel string, at time.Time) bool { return !isWritten(rel, at) }) {
+		if rel, _ := findUnshared(f.Folder, path); rel != "" {
+			isWritten := d.newWrittenFunc(f)
+			if backup.HasData(f.Folder, rel, func(rel string, mtime time.Time) bool { return !isWritten(rel, mtime) }) {
 				return true
 			}
 		}

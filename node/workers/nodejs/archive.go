@@ -11,27 +11,26 @@ import (
 	"strings"
 )
 
-// maxUnpacked is the size of all files in an archive (bytes).
-const maxUnpacked = 1 << 30
+const maxUnpackedBytes = 1 << 30
 
-// Archive is a build whose checksum was right.
+// Archive is a downloaded Node.js build with a verified checksum.
 type Archive struct {
 	Version string // such as v24.1.0
 	file    string
 }
 
-// Unpack writes the programs and npm into a folder, for an owner and a group. Headers and manuals are left out.
+// Unpack extracts the binaries and npm into folder, skipping headers and manuals. owner is a UID and a GID.
 func (a Archive) Unpack(root *os.Root, folder string, owner [2]int) error {
 	file, err := os.Open(a.file)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	plain, err := gzip.NewReader(file)
+	gz, err := gzip.NewReader(file)
 	if err != nil {
 		return err
 	}
-	for entries := tar.NewReader(io.LimitReader(plain, maxUnpacked)); ; {
+	for entries := tar.NewReader(io.LimitReader(gz, maxUnpackedBytes)); ; {
 		h, err := entries.Next()
 		if errors.Is(err, io.EOF) {
 			break
@@ -59,13 +58,13 @@ func writeEntry(root *os.Root, name string, h *tar.Header, body io.Reader) error
 	case tar.TypeSymlink:
 		return root.Symlink(h.Linkname, name)
 	case tar.TypeReg:
-		to, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, h.FileInfo().Mode()&0o755)
+		dst, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, h.FileInfo().Mode()&0o755)
 		if err != nil {
 			return err
 		}
-		_, err = io.Copy(to, body)
-		// With the same times, the next release takes the files from this one.
-		return errors.Join(err, to.Close(), root.Chtimes(name, h.ModTime, h.ModTime))
+		_, err = io.Copy(dst, body)
+		// Stable mtimes let the next release reuse these files.
+		return errors.Join(err, dst.Close(), root.Chtimes(name, h.ModTime, h.ModTime))
 	}
 	return nil
 }

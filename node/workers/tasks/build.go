@@ -29,23 +29,23 @@ import (
 	"meshnode/store/spec"
 )
 
-// buildTime is how long a build may take, without the wait for its turn.
-const buildTime = time.Hour
+// buildTimeout excludes time spent waiting for other builds.
+const buildTimeout = time.Hour
 
 func (r *Runner) describeBuilder(ctx context.Context, _ api.Request, _ api.None) (api.Builder, error) {
 	tools := slices.DeleteFunc(api.BuildTools(), func(name string) bool {
 		_, err := findProgram(name, "/", supervisor.Foreign())
 		return err != nil
 	})
-	return api.Builder{Tools: tools, Node: r.o.Cluster.Node, Platform: runtime.GOOS + "/" + runtime.GOARCH, NoWorkers: r.o.NoWorkers,
-		NodeJS: tool.Word(ctx, "", supervisor.Foreign(), "node", "--version")}, nil
+	return api.Builder{Tools: tools, Node: r.opts.Cluster.Node, Platform: runtime.GOOS + "/" + runtime.GOARCH, NoWorkers: r.opts.NoWorkers,
+		NodeJS: tool.Output(ctx, "", supervisor.Foreign(), "node", "--version")}, nil
 }
 
-// build is one run from sources to a bundle.
+// build turns uploaded sources into a bundle (a release's packed files).
 type build struct {
 	*Runner
 	request api.BuildRequest
-	space   *workspace
+	ws      *workspace
 	env     []string
 	user    *rights.User
 	stdio   api.Stdio
@@ -63,25 +63,26 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 			return nil, api.Errorf(api.CodeInvalid, "", "the folder %q is not in the project", dir)
 		}
 	}
-	b := &build{Runner: r, request: in, space: newWorkspace(r.o.Folder, in.App.Bundle.Project)}
+	b := &build{Runner: r, request: in, ws: newWorkspace(r.opts.Folder, in.App.Bundle.Project)}
 	if err := b.prepareEnvironment(); err != nil {
 		return nil, err
 	}
 	return func(ctx context.Context, stdio api.Stdio) (api.BuildResult, error) {
 		b.stdio = api.Stdio{Out: stdio.Out, Err: stdio.Out}
-		done, err := b.awaitTurn(ctx)
+		done, err := b.acquireBuildLock(ctx)
 		if err != nil {
 			return api.BuildResult{}, err
 		}
 		defer done()
-		ctx, cancel := context.WithTimeoutCause(ctx, buildTime, fmt.Errorf("it has not ended within %.0f minutes", buildTime.Minutes()))
+		ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout,
+			fmt.Errorf("it has not ended within %.0f minutes", buildTimeout.Minutes()))
 		defer cancel()
 		out, err := b.run(ctx, sources)
-		if unkept := b.space.putAway(errors.Is(err, errDiskFull)); unkept != nil {
-			r.o.Logger.Warn("the folder of a build is not put away", "err", unkept)
+		if cleanupErr := b.ws.cleanUp(errors.Is(err, errDiskFull)); cleanupErr != nil {
+			r.opts.Logger.Warn("the folder of a build is not put away", "err", cleanupErr)
 		}
 		if err != nil {
-			return out, api.Errorf(api.CodeFailed, "nothing was deployed", "the build on %s has failed: %v", r.o.Cluster.Node, err).
+			return out, api.Errorf(api.CodeFailed, "nothing was deployed", "the build on %s has failed: %v", r.opts.Cluster.Node, err).
 				WithReason(api.ReasonOf(err))
 		}
 		return out, nil
@@ -91,7 +92,7 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 // prepareEnvironment gives the build the app's user and variables, and a home of its own for caches.
 func (b *build) prepareEnvironment() error {
 	app := b.request.App
-	variables, err := b.o.OpenSecrets(app)
+	variables, err := b.opts.OpenSecrets(app)
 	if err != nil {
 		return err
 	}
@@ -99,39 +100,39 @@ func (b *build) prepareEnvironment() error {
 		variables = slices.Insert(variables, 0, name+"="+app.Env[name])
 	}
 	for i, entry := range variables {
-		variables[i] = spec.MovePaths(entry, spec.InRelease, b.space.project)
+		variables[i] = spec.MovePaths(entry, spec.InRelease, b.ws.project)
 	}
-	app.Process.ManagesCluster = false // its install scripts do not
-	worker := supervisor.Spec{App: app.Name, Env: variables, Account: b.o.Workers.Files.AccountOf(app)}
+	app.Process.ManagesCluster = false // install scripts get no cluster access
+	worker := supervisor.Spec{App: app.Name, Env: variables, Account: b.opts.Workers.Files.AccountOf(app)}
 	worker.Account.FilterEnv = app.Process.FilterEnv
-	if b.user, err = b.o.Workers.Files.PrepareRights(app); err != nil {
-		return api.Errorf(api.CodeInvalid, "", "%s cannot build: %v", b.o.Cluster.Node, err)
+	if b.user, err = b.opts.Workers.Files.PrepareRights(app); err != nil {
+		return api.Errorf(api.CodeInvalid, "", "%s cannot build: %v", b.opts.Cluster.Node, err)
 	}
-	if b.env, err = supervisor.CommandEnviron(worker, b.o.Cluster.Node, packageDefaults()...); err != nil {
+	if b.env, err = supervisor.CommandEnviron(worker, b.opts.Cluster.Node, packageDefaults()...); err != nil {
 		return err
 	}
-	if settings := filepath.Join(valueOf(b.env, "HOME"), ".npmrc"); exists(settings) && valueOf(b.env, "NPM_CONFIG_USERCONFIG") == "" {
+	if settings := filepath.Join(getEnv(b.env, "HOME"), ".npmrc"); pathExists(settings) && getEnv(b.env, "NPM_CONFIG_USERCONFIG") == "" {
 		b.env = append(b.env, "NPM_CONFIG_USERCONFIG="+settings) // the registry and its token
 	}
-	b.env = append(b.env, "HOME="+b.space.home)
+	b.env = append(b.env, "HOME="+b.ws.home)
 	if len(app.Command) > 0 && strings.HasSuffix(app.Command[0], "/node") && !spec.Within(app.Command[0], spec.InRelease) {
-		b.env = withPath(b.env, filepath.Dir(app.Command[0])) // modules are made for the Node.js that will load them
+		b.env = prependPath(b.env, filepath.Dir(app.Command[0])) // build native modules for the Node.js that will load them
 	}
 	return nil
 }
 
-func (b *build) awaitTurn(ctx context.Context) (done func(), err error) {
-	free, err := b.takePlace(b.builds, "builds")
+func (b *build) acquireBuildLock(ctx context.Context) (done func(), err error) {
+	free, err := b.tryAcquire(b.buildSem, "builds")
 	if err != nil {
 		return nil, err
 	}
-	if len(b.builds) > 1 {
-		b.say("waiting for another build on %s", b.o.Cluster.Node)
+	if len(b.buildSem) > 1 {
+		b.printLine("waiting for another build on %s", b.opts.Cluster.Node)
 	}
 	select {
-	case b.building <- struct{}{}:
+	case b.buildLock <- struct{}{}:
 		return func() {
-			<-b.building
+			<-b.buildLock
 			free()
 		}, nil
 	case <-ctx.Done():
@@ -140,8 +141,7 @@ func (b *build) awaitTurn(ctx context.Context) (done func(), err error) {
 	}
 }
 
-// say prints a line of meshnode's own among those of the build.
-func (b *build) say(format string, args ...any) { fmt.Fprintf(b.stdio.Out, format+"\n", args...) }
+func (b *build) printLine(format string, args ...any) { fmt.Fprintf(b.stdio.Out, format+"\n", args...) }
 
 func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, error) {
 	if b.chooseNode(ctx); len(b.request.Installs)+len(b.request.Builds)+len(b.request.Tools) == 0 && b.node.Version == "" &&
@@ -149,38 +149,37 @@ func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, 
 		from := b.request.App.Bundle
 		return api.BuildResult{Name: from.Name, Files: from.Files, Bytes: from.Bytes, Notes: b.notes}, nil
 	}
-	key := b.identify()
-	if last := readState(b.space.dir); last.Built == key && b.o.Workers.Files.HasBundle(last.Result.Name) {
-		b.say("sources and settings are those of the last build, so its result counts")
+	key := b.cacheKey()
+	if last := readState(b.ws.dir); last.Built == key && b.opts.Workers.Files.HasBundle(last.Result.Name) {
+		b.printLine("sources and settings are those of the last build, so its result counts")
 		return last.Result, nil
 	}
 	b.request.Memory = cmp.Or(b.request.Memory, defaultBuildMemory())
-	root, err := b.space.unpack(ctx, b.o.Workers.Files, sources, b.user)
+	root, err := b.ws.unpackSources(ctx, b.opts.Workers.Files, sources, b.user)
 	if err != nil {
 		return api.BuildResult{}, fmt.Errorf("unpack the sources: %w", err)
 	}
-	if err := b.makeFiles(ctx); err != nil {
+	if err := b.installAndBuild(ctx); err != nil {
 		return api.BuildResult{}, err
 	}
-	if len(b.request.Installs)+len(b.request.Builds) > 0 { // else the next deploy may send this machine's files again
+	if len(b.request.Installs)+len(b.request.Builds) > 0 { // otherwise the next deploy may again upload locally built files
 		root.BuildOn = cmp.Or(root.BuildOn, "auto")
 	}
-	made, err := b.o.Workers.Files.PackFolder(ctx, bundle.Source{Dir: b.space.project, From: root.From, Start: root.Start,
+	packed, err := b.opts.Workers.Files.PackFolder(ctx, bundle.Source{Dir: b.ws.project, From: root.From, Start: root.Start,
 		Kind:    root.Kind,
-		BuildOn: root.BuildOn, Ignore: b.request.Ignore, Screened: true, Cache: b.space.chunks,
-		Node: b.boundNodeVersion(ctx)})
+		BuildOn: root.BuildOn, Ignore: b.request.Ignore, SkipSecretScan: true, Cache: b.ws.chunkCache,
+		Node: b.systemNodeVersion(ctx)})
 	if err != nil {
 		return api.BuildResult{}, err
 	}
-	b.space.state.Built = key
-	b.space.state.Result = api.BuildResult{Name: made.Name.String(), Files: made.Files, Bytes: made.Bytes,
-		Notes: append(b.notes, made.Notes...),
-		Nodes: made.Nodes, Loaders: made.Loaders}
-	return b.space.state.Result, b.space.saveState()
+	b.ws.state.Built = key
+	b.ws.state.Result = api.BuildResult{Name: packed.Name.String(), Files: packed.Files, Bytes: packed.Bytes,
+		Notes: append(b.notes, packed.Notes...),
+		Nodes: packed.NodePaths, Loaders: packed.Loaders}
+	return b.ws.state.Result, b.ws.saveState()
 }
 
-// makeFiles installs and builds in the unpacked sources.
-func (b *build) makeFiles(ctx context.Context) error {
+func (b *build) installAndBuild(ctx context.Context) error {
 	if err := b.addNode(); err != nil {
 		return fmt.Errorf("unpack Node.js %s: %w", b.node.Version, err)
 	}
@@ -192,87 +191,87 @@ func (b *build) makeFiles(ctx context.Context) error {
 		return err
 	}
 	for _, dir := range b.request.Builds {
-		m, folder := managers.nearest(dir), filepath.Join(b.space.project, dir)
-		script := shellline.BuildScript(readManifest(folder).Scripts, exists(filepath.Join(folder, "Procfile")))
+		m, folder := managers.findNearest(dir), filepath.Join(b.ws.project, dir)
+		script := shellline.BuildScript(readManifest(folder).Scripts, pathExists(filepath.Join(folder, "Procfile")))
 		if err := b.runBuild(ctx, dir, m, cmp.Or(b.request.App.Bundle.Build, m.name+" run "+cmp.Or(script, "build"))); err != nil {
 			return err
 		}
 	}
 	for _, output := range b.request.Outputs {
-		if !exists(filepath.Join(b.space.project, output)) {
+		if !pathExists(filepath.Join(b.ws.project, output)) {
 			return fmt.Errorf("it has made no %s; name the script to run, or a static site's folder with -root", output)
 		}
 	}
 	return nil
 }
 
-// identify returns a hash of all that goes into a build. A repeated deploy must give the same release, or it would run migrations again.
-func (b *build) identify() string {
+// cacheKey hashes all inputs of a build. A repeated deploy must produce the same release, or it would run migrations again.
+func (b *build) cacheKey() string {
 	r := b.request
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", [][]string{{r.App.Bundle.Name, r.App.Bundle.Build, r.App.Process.User, r.App.Process.Group,
-		b.identifyNode()}, r.Tools, r.Outputs, b.notes, r.Installs, r.Builds, r.Ignore,
-		slices.DeleteFunc(slices.Clone(b.env), isOfOneRun)}))
+		b.nodeFingerprint()}, r.Tools, r.Outputs, b.notes, r.Installs, r.Builds, r.Ignore,
+		slices.DeleteFunc(slices.Clone(b.env), isVolatileVar)}))
 	return hex.EncodeToString(sum[:])
 }
 
-// isOfOneRun reports whether a variable changes with each start of the node: see systemd.exec(5).
-func isOfOneRun(entry string) bool {
+// isVolatileVar reports whether a variable changes with each start of the node: see systemd.exec(5).
+func isVolatileVar(entry string) bool {
 	name, _, _ := strings.Cut(entry, "=")
 	return slices.Contains([]string{"INVOCATION_ID", "JOURNAL_STREAM", "SYSTEMD_EXEC_PID"}, name)
 }
 
-// boundNodeVersion is the version of this server's Node.js, unless the build has had another one.
-func (b *build) boundNodeVersion(ctx context.Context) string {
-	used, _ := findProgram("node", "/", withProjectTools(b.env, b.space.project, b.space.project))
-	if servers, _ := findProgram("node", "/", supervisor.Foreign()); used != servers {
+// systemNodeVersion returns the version of this server's Node.js, or "" if the build uses a different one.
+func (b *build) systemNodeVersion(ctx context.Context) string {
+	used, _ := findProgram("node", "/", withProjectTools(b.env, b.ws.project, b.ws.project))
+	if system, _ := findProgram("node", "/", supervisor.Foreign()); used != system {
 		return ""
 	}
-	return tool.Word(ctx, "", supervisor.Foreign(), "node", "--version")
+	return tool.Output(ctx, "", supervisor.Foreign(), "node", "--version")
 }
 
-// runStep runs a line of a shell in a folder of the project, within the limits of a build.
-func (b *build) runStep(ctx context.Context, dir string, m manager, line string) error {
-	b.say("%s", strings.TrimPrefix(dir+": "+line, ".: "))
-	gate, open, err := os.Pipe()
+// runShell runs a shell command in a project folder, under the build's resource limits.
+func (b *build) runShell(ctx context.Context, dir string, m manager, line string) error {
+	b.printLine("%s", strings.TrimPrefix(dir+": "+line, ".: "))
+	gate, gateWriter, err := os.Pipe()
 	if err != nil {
 		return err
 	}
 	defer gate.Close()
-	defer open.Close()
+	defer gateWriter.Close()
 	var monitor sync.WaitGroup
 	defer monitor.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	dir = filepath.Join(b.space.project, dir)
-	p := process{dir: dir, user: b.user, mark: b.newMark(), extra: []*os.File{gate},
+	dir = filepath.Join(b.ws.project, dir)
+	p := process{dir: dir, user: b.user, runID: b.newRunID(), extraFiles: []*os.File{gate},
 		env: slices.Concat(workers.ReleaseVariables(dir, b.request.App.Bundle.Revision),
-			shellline.KeepDevPackages(line, readManifest(dir).Scripts), withProjectTools(m.addToPath(b.env), b.space.project, dir),
+			shellline.DevPackagesEnv(line, readManifest(dir).Scripts), withProjectTools(m.addToPath(b.env), b.ws.project, dir),
 			[]string{"PWD=" + dir}),
-		// The shell waits at the gate until it has its limits, so that all its children inherit them.
+		// The shell blocks on the gate pipe until its limits are set, so that all its children inherit them.
 		command: []string{"/bin/sh", "-c", `read -r _ <&3 && exec /bin/sh -c "$0" 3<&- 2>&1`, shellline.ClearNodeEnvOfInstalls(line)}}
-	var exceeded error
-	p.started = func(pid int) {
-		if err := errors.Join(makeIdle(pid), b.o.Groups.ConfineBuild(pid, b.request.Memory)); err != nil {
-			b.say("warning: the build may slow the workers down: %v", err)
+	var limitErr error
+	p.onStart = func(pid int) {
+		if err := errors.Join(setIdlePriority(pid), b.opts.Groups.ConfineBuild(pid, b.request.Memory)); err != nil {
+			b.printLine("warning: the build may slow the workers down: %v", err)
 		}
-		_, _ = open.WriteString("\n") // a shell that has ended shows in its exit code
+		_, _ = gateWriter.WriteString("\n") // if the shell has died, its exit code reports that
 		monitor.Go(func() {
-			exceeded = enforceLimits(ctx, &procfs.Family{Leader: pid, Run: p.mark}, b.request.Memory, b.space.dir)
+			limitErr = enforceLimits(ctx, &procfs.Family{Leader: pid, Run: p.runID}, b.request.Memory, b.ws.dir)
 		})
 	}
 	code, err := p.run(ctx, b.stdio)
 	cancel(nil)
 	monitor.Wait()
-	const notFound = 127 // of a shell
+	const notFound = 127 // shell exit code
 	switch limit := b.request.Memory >> 20; {
 	case err != nil:
 		return err
-	case exceeded != nil:
-		return exceeded
+	case limitErr != nil:
+		return limitErr
 	case code == 128+int(syscall.SIGKILL):
 		return fmt.Errorf("it was killed, probably for needing more than its %d MiB of memory (free some there, or set -build-memory)",
 			limit)
-	case code == notFound && valueOf(b.env, "NODE_ENV") == "production":
+	case code == notFound && getEnv(b.env, "NODE_ENV") == "production":
 		return fmt.Errorf("%s has not found a program; with NODE_ENV=production, an install within a script needs --include=dev", line)
 	case code != 0:
 		return fmt.Errorf("%s ended with exit code %d", line, code)

@@ -59,20 +59,20 @@ func TestBuildRequestsStayInTheProject(t *testing.T) {
 func TestBuildsTakeTurns(t *testing.T) {
 	var out bytes.Buffer
 	b := &build{Runner: newRunner(t), stdio: api.Stdio{Out: &out}}
-	done, err := b.awaitTurn(t.Context())
+	done, err := b.acquireBuildLock(t.Context())
 	if err != nil || out.Len() > 0 {
 		t.Fatalf("the first: %v, %q", err, &out)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := b.awaitTurn(ctx); !errors.Is(err, context.Canceled) || !strings.Contains(out.String(), "waiting") {
+	if _, err := b.acquireBuildLock(ctx); !errors.Is(err, context.Canceled) || !strings.Contains(out.String(), "waiting") {
 		t.Errorf("the second: got %v, %q; want it to wait", err, &out)
 	}
-	if done(); len(b.builds)+len(b.building) > 0 {
+	if done(); len(b.buildSem)+len(b.buildLock) > 0 {
 		t.Error("a place is still taken")
 	}
 	for i := range maxBuilds + 1 {
-		if _, err := b.takePlace(b.builds, "builds"); (err != nil) != (i == maxBuilds) {
+		if _, err := b.tryAcquire(b.buildSem, "builds"); (err != nil) != (i == maxBuilds) {
 			t.Errorf("build %d: got %v", i, err)
 		}
 	}
@@ -88,8 +88,8 @@ func TestWhatMakesAnotherBuild(t *testing.T) {
 	} {
 		b := new(build)
 		change(b)
-		key := b.identify()
-		if b.env = append(b.env, "INVOCATION_ID=1", "JOURNAL_STREAM=2"); seen[key] || b.identify() != key {
+		key := b.cacheKey()
+		if b.env = append(b.env, "INVOCATION_ID=1", "JOURNAL_STREAM=2"); seen[key] || b.cacheKey() != key {
 			t.Errorf("case %d: repeats a former build (%v), or depends on the run of the node", i, seen[key])
 		}
 		seen[key] = true
@@ -97,14 +97,14 @@ func TestWhatMakesAnotherBuild(t *testing.T) {
 }
 
 func TestBuildEnvironment(t *testing.T) {
-	b := &build{Runner: newRunner(t), space: newWorkspace(t.TempDir(), "shop")}
+	b := &build{Runner: newRunner(t), ws: newWorkspace(t.TempDir(), "shop")}
 	b.request.App = spec.App{Name: "web", Command: []string{"/opt/n/node"}, Env: map[string]string{"A": "/@release/a", "SECRET": "plain"}}
 	if err := b.prepareEnvironment(); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{"A": b.space.project + "/a", "SECRET": "open", "HOME": b.space.home, "PATH": "/opt/n",
+	for name, want := range map[string]string{"A": b.ws.project + "/a", "SECRET": "open", "HOME": b.ws.home, "PATH": "/opt/n",
 		"MESHNODE_NODE": "h1"} {
-		if got, _, _ := strings.Cut(valueOf(b.env, name), ":"); got != want {
+		if got, _, _ := strings.Cut(getEnv(b.env, name), ":"); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
 		}
 	}
@@ -112,34 +112,34 @@ func TestBuildEnvironment(t *testing.T) {
 
 func TestOnlyCachesOutliveABuild(t *testing.T) {
 	r := newRunner(t)
-	files, w := r.o.Workers.Files, newWorkspace(r.o.Folder, "shop")
+	files, w := r.opts.Workers.Files, newWorkspace(r.opts.Folder, "shop")
 	sources, err := files.PackFolder(t.Context(),
 		bundle.Source{Dir: writeFiles(t, t.TempDir(), map[string]string{manifestName: "{}", "ui/package.json": "{}"})})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.unpack(t.Context(), files, sources.Name, nil); err != nil {
+	if _, err := w.unpackSources(t.Context(), files, sources.Name, nil); err != nil {
 		t.Fatal(err)
 	}
 	kept := map[string]bool{"node_modules/a": true, "ui/.next/cache/a": true, "ui/.next/a": false, "dist/a": false}
 	for name := range kept {
 		writeFiles(t, w.project, map[string]string{name: ""})
 	}
-	if err := w.putAway(false); err != nil || os.Mkdir(filepath.Join(w.project, "x"), 0o700) == nil {
+	if err := w.cleanUp(false); err != nil || os.Mkdir(filepath.Join(w.project, "x"), 0o700) == nil {
 		t.Errorf("the folder can be written between builds (%v)", err)
 	}
-	if _, err := w.unpack(t.Context(), files, sources.Name, nil); err != nil {
+	if _, err := w.unpackSources(t.Context(), files, sources.Name, nil); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range kept {
-		if got := exists(filepath.Join(w.project, name)); got != want {
+		if got := pathExists(filepath.Join(w.project, name)); got != want {
 			t.Errorf("%s: kept %v, want %v", name, got, want)
 		}
 	}
-	if got := ListSources(r.o.Folder); len(got) != 1 || got[0] != sources.Name {
+	if got := ListSources(r.opts.Folder); len(got) != 1 || got[0] != sources.Name {
 		t.Errorf("got sources %v, want %v", got, sources.Name)
 	}
-	if err := w.putAway(true); err != nil || exists(w.dir) {
+	if err := w.cleanUp(true); err != nil || pathExists(w.dir) {
 		t.Errorf("the workspace is not removed (%v)", err)
 	}
 }
@@ -180,9 +180,9 @@ func TestTerminalHasItsSizeAndHangsUp(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	p := process{command: []string{"sh", "-c", "stty size; exec sleep 600"}, dir: t.TempDir(), env: os.Environ(),
-		mark: newRunner(t).newMark(), terminal: &api.WindowSize{Columns: 91, Rows: 37}}
+		runID: newRunner(t).newRunID(), terminal: &api.WindowSize{Columns: 91, Rows: 37}}
 	want := 128 + int(syscall.SIGHUP)
-	probe := process{command: []string{"sh", "-c", "kill -HUP $$"}, dir: p.dir, env: p.env, mark: newRunner(t).newMark()}
+	probe := process{command: []string{"sh", "-c", "kill -HUP $$"}, dir: p.dir, env: p.env, runID: newRunner(t).newRunID()}
 	if code, _ := probe.run(ctx, api.Stdio{Out: io.Discard, Err: io.Discard}); code == 0 {
 		want = 128 + int(syscall.SIGKILL) // under nohup, children ignore the hangup
 	}
@@ -214,8 +214,8 @@ func TestExecChoosesAServerThatRunsTheApp(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer st.Close()
-		r.o.Cluster.Store = st
-		r.o.Gather = func(context.Context, api.Scope) map[string]api.LocalStatus {
+		r.opts.Cluster.Store = st
+		r.opts.Gather = func(context.Context, api.Scope) map[string]api.LocalStatus {
 			return map[string]api.LocalStatus{"h0": {}, "h1": {}, "h2": {}, "h3": {}}
 		}
 		for _, tt := range []struct{ placed, wanted, want, code string }{{"h0 h1", "", "h1", ""}, {"h0 h1", "h0", "h0", ""},

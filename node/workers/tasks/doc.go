@@ -1,9 +1,9 @@
-// Package tasks runs processes for operators that are no workers: commands in an app's release, and builds. DESIGN.md has the rules.
+// Package tasks runs one-off processes for operators: commands in an app's release, and builds. DESIGN.md has the rules.
 //
 // Concurrency: each task runs on the goroutine of its request. One build runs at a time.
 //
-// Errors: they are for the operator. The exit code of a command is its result; that of a build's step is an error.
+// Errors: they are worded for the operator. A command's exit code is a result; a non-zero exit code during a build is an error.
 //
-// Read tasks.go, process.go and terminal.go (one process), exec.go, build.go, limits.go (what a build may take), workspace.go (where it
-// runs), packages.go (npm, pnpm, Yarn and Bun), then runtimes.go (what a release gets for its workers).
+// Read tasks.go, process.go and terminal.go (one process), exec.go, build.go, limits.go, workspace.go (build folders), packages.go (npm,
+// pnpm, Yarn and Bun), then runtimes.go (Node.js and tools added to a release).
 package tasks

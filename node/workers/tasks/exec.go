@@ -14,10 +14,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// exitNoProgram is what shells return for a program that is not there.
+// exitNoProgram is the shell's exit code for "command not found".
 const exitNoProgram = 127
 
-// acceptExec chooses the server for a command.
+// acceptExec runs a command locally or forwards the session to a server that has the app.
 func (r *Runner) acceptExec(ctx context.Context, req api.Request, in api.ExecRequest) (api.Session[api.ExecResult], error) {
 	app, err := r.findApp(ctx, req.App)
 	if err != nil {
@@ -27,13 +27,13 @@ func (r *Runner) acceptExec(ctx context.Context, req api.Request, in api.ExecReq
 	if err != nil {
 		return nil, err
 	}
-	if api.Note(ctx, "node", node); node == r.o.Cluster.Node {
+	if api.Note(ctx, "node", node); node == r.opts.Cluster.Node {
 		return r.acceptLocalExec(ctx, req, in)
 	}
-	peer := r.o.Cluster.Client(r.o.Cluster.Members()[node])
+	peer := r.opts.Cluster.Client(r.opts.Cluster.Members()[node])
 	return func(ctx context.Context, stdio api.Stdio) (api.ExecResult, error) {
 		out, err := api.RunSession(ctx, peer, api.OpLocalExec,
-			api.SessionRequest[api.ExecRequest]{Parts: []string{app.Name}, Body: in, Stdio: stdio})
+			api.SessionRequest[api.ExecRequest]{Params: []string{app.Name}, Body: in, Stdio: stdio})
 		if api.IsUnknownRoute(err) {
 			return out, api.Errorf(api.CodeOutdated, "upgrade it first",
 				"the server %s runs an older version of meshnode, which has no exec", node)
@@ -45,27 +45,27 @@ func (r *Runner) acceptExec(ctx context.Context, req api.Request, in api.ExecReq
 }
 
 func (r *Runner) findApp(ctx context.Context, name string) (spec.App, error) {
-	if !r.o.Cluster.State().Apps.Has(name) {
-		_ = r.o.Cluster.CatchUp(ctx) // if it fails, the refusal stands
+	if !r.opts.Cluster.State().Apps.Has(name) {
+		_ = r.opts.Cluster.CatchUp(ctx) // on failure, the app is reported as not found
 	}
-	app, ok := r.o.Cluster.State().Apps.Lookup(name)
+	app, ok := r.opts.Cluster.State().Apps.Lookup(name)
 	if !ok {
 		return app, api.Errorf(api.CodeNotFound, "see: meshnode list", "there is no app %q", name)
 	}
 	return app, nil
 }
 
-// chooseServer returns a server that has an app's workers, or would if it were not stopped: the wanted one, else this one, else any.
+// chooseServer picks a server that runs the app, or would if the app were not stopped. The default is this server, then any other.
 func (r *Runner) chooseServer(ctx context.Context, app spec.App, wanted string) (string, error) {
-	here := r.o.Cluster.Node
-	if cmp.Or(wanted, here) == here && r.o.Workers.Given(app) > 0 {
-		return here, nil
+	self := r.opts.Cluster.Node
+	if cmp.Or(wanted, self) == self && r.opts.Workers.AssignedCount(app) > 0 {
+		return self, nil
 	}
 	var names []string
-	for name, status := range r.o.Gather(ctx, api.Brief()) {
+	for name, status := range r.opts.Gather(ctx, api.Brief()) {
 		m := status.Member
 		if app.Placed[name] > 0 ||
-			len(app.Placed) == 0 && !m.NoWorkers && !r.o.Cluster.State().IsDrained(name) && m.MayRun(app) {
+			len(app.Placed) == 0 && !m.NoWorkers && !r.opts.Cluster.State().IsDrained(name) && m.MayRun(app) {
 			names = append(names, name)
 		}
 	}
@@ -86,7 +86,7 @@ func (r *Runner) acceptLocalExec(ctx context.Context, req api.Request, in api.Ex
 	return func(ctx context.Context, stdio api.Stdio) (api.ExecResult, error) {
 		code, err := r.runCommand(ctx, app, in, stdio)
 		if errors.Is(err, errNoProgram) {
-			_, err = fmt.Fprintf(stdio.Err, "meshnode: %v on %s%s\r\n", err, r.o.Cluster.Node, suggestShell(in))
+			_, err = fmt.Fprintf(stdio.Err, "meshnode: %v on %s%s\r\n", err, r.opts.Cluster.Node, suggestShell(in))
 			code = exitNoProgram
 		}
 		return api.ExecResult{Code: code}, err
@@ -101,17 +101,17 @@ func suggestShell(in api.ExecRequest) string {
 }
 
 func (r *Runner) runCommand(ctx context.Context, app spec.App, in api.ExecRequest, stdio api.Stdio) (code int, err error) {
-	free, err := r.takePlace(r.commands, "commands")
+	free, err := r.tryAcquire(r.commandSem, "commands")
 	if err != nil {
 		return 0, err
 	}
 	defer free()
-	app, _ = r.o.Cluster.State().For(app, r.o.Cluster.Node)
-	running, release, ok := r.o.Workers.Files.HoldRelease(app)
+	app, _ = r.opts.Cluster.State().For(app, r.opts.Cluster.Node)
+	running, release, ok := r.opts.Workers.Files.HoldRelease(app)
 	if !ok {
-		return 0, api.Errorf(api.CodeUnavailable, "see: meshnode describe "+api.Word(app.Name),
+		return 0, api.Errorf(api.CodeUnavailable, "see: meshnode describe "+api.ShellQuote(app.Name),
 			"the files of %s are not ready on %s: no worker has started on them", app.Name,
-			r.o.Cluster.Node)
+			r.opts.Cluster.Node)
 	}
 	defer release()
 	p, err := r.prepareCommand(running, in)
@@ -119,28 +119,28 @@ func (r *Runner) runCommand(ctx context.Context, app spec.App, in api.ExecReques
 		return 0, err
 	}
 	if in.Terminal != nil {
-		fmt.Fprintf(stdio.Err, "%s, release %d, on %s\r\n", app.Name, running.Release, r.o.Cluster.Node)
+		fmt.Fprintf(stdio.Err, "%s, release %d, on %s\r\n", app.Name, running.Release, r.opts.Cluster.Node)
 	}
 	return p.run(ctx, stdio)
 }
 
 func (r *Runner) prepareCommand(app spec.App, in api.ExecRequest) (p process, err error) {
-	worker, err := r.o.Workers.SpecOf(app)
+	worker, err := r.opts.Workers.BuildSpec(app)
 	if err == nil {
-		err = r.o.Workers.Files.PrepareAccount(worker.Account)
+		err = r.opts.Workers.Files.PrepareAccount(worker.Account)
 	}
 	if err != nil {
 		return p, err
 	}
-	p = process{dir: worker.Dir, mark: r.newMark(), terminal: in.Terminal, started: func(pid int) {
+	p = process{dir: worker.Dir, runID: r.newRunID(), terminal: in.Terminal, onStart: func(pid int) {
 		setOOMScore(pid, commandScore)
-		_ = r.o.Groups.ConfineCommand(pid) // it may have ended
+		_ = r.opts.Groups.ConfineCommand(pid) // the process may have exited
 	}}
 	defaults := []string{"PWD=" + worker.Dir}
 	if in.Terminal != nil && in.Term != "" {
-		defaults = append(defaults, "TERM="+in.Term, "LANG=C.UTF-8") // the client's own language may be missing here
+		defaults = append(defaults, "TERM="+in.Term, "LANG=C.UTF-8") // the client's locale may not be installed here
 	}
-	if p.env, err = supervisor.CommandEnviron(worker, r.o.Cluster.Node, defaults...); err != nil {
+	if p.env, err = supervisor.CommandEnviron(worker, r.opts.Cluster.Node, defaults...); err != nil {
 		return p, err
 	}
 	if app.Bundle.IsZero() {
@@ -155,6 +155,6 @@ func (r *Runner) prepareCommand(app spec.App, in api.ExecRequest) (p process, er
 			p.command = []string{"sh"}
 		}
 	}
-	p.user, err = supervisor.Rights(worker.Account)
+	p.user, err = supervisor.LookupRights(worker.Account)
 	return p, err
 }

@@ -25,31 +25,31 @@ import (
 
 const manifestName = "package.json"
 
-// packageDefaults are variables that keep package managers from asking, and their packages inside the project.
+// packageDefaults returns environment variables that disable prompts and keep packages inside the project.
 func packageDefaults() []string {
 	return []string{"npm_config_update_notifier=false", "COREPACK_ENABLE_DOWNLOAD_PROMPT=0", "YARN_ENABLE_GLOBAL_CACHE=false"}
 }
 
 // manager is the package manager of one folder.
 type manager struct {
-	name    string // npm, pnpm, yarn or bun
-	release string // the package of npm that has it, with a version; empty = the server's
-	pinned  bool   // package.json asks for that version
-	install string // the line that installs by the lock file, with the packages for development
-	tools   string // where release is installed; empty = it is not
+	name     string // npm, pnpm, yarn or bun
+	pkg      string // npm package providing the manager, as name@version; empty = use the server's
+	pinned   bool   // the project requires this version
+	install  string // shell command that installs all dependencies, including dev ones
+	toolsDir string // where pkg is installed; empty = not installed
 }
 
 func (m manager) addToPath(env []string) []string {
-	if m.tools == "" {
+	if m.toolsDir == "" {
 		return env
 	}
-	return withPath(env, filepath.Join(m.tools, "node_modules", ".bin"))
+	return prependPath(env, filepath.Join(m.toolsDir, "node_modules", ".bin"))
 }
 
-// managers are by the folder of their lock file.
+// managers is keyed by the folder of the lock file.
 type managers map[string]manager
 
-func (all managers) nearest(dir string) manager {
+func (all managers) findNearest(dir string) manager {
 	for ; ; dir = path.Dir(dir) {
 		if m, ok := all[dir]; ok {
 			return m
@@ -64,45 +64,44 @@ type manifest struct {
 	Scripts        map[string]string `json:"scripts"`
 }
 
-// maxInput is the largest file that is read to decide about an install (bytes).
-const maxInput = 64 << 20
+const maxInputBytes = 64 << 20
 
-// readInput returns nothing for a file that cannot be read. The package manager reports those that it needs.
+// readInput returns nil for an unreadable file. The package manager reports the error if it needs the file.
 func readInput(name string) []byte {
 	f, err := rights.Open(name)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	text, _ := io.ReadAll(io.LimitReader(f, maxInput))
+	text, _ := io.ReadAll(io.LimitReader(f, maxInputBytes))
 	return text
 }
 
 func readManifest(dir string) (m manifest) {
-	_ = json.Unmarshal(plaintext.Of(readInput(filepath.Join(dir, manifestName))), &m) // as above
+	_ = json.Unmarshal(plaintext.ToUTF8(readInput(filepath.Join(dir, manifestName))), &m) // the package manager reports errors
 	return m
 }
 
 var (
-	pinnedManager = regexp.MustCompile(`^(npm|pnpm|yarn|bun)@(\d+\.\d+\.\d+(?:-[\w.]+)?)`)
-	pnpmLockForm  = regexp.MustCompile(`(?m)^lockfileVersion: '?(\d+)`)
+	pinnedManager   = regexp.MustCompile(`^(npm|pnpm|yarn|bun)@(\d+\.\d+\.\d+(?:-[\w.]+)?)`)
+	pnpmLockVersion = regexp.MustCompile(`(?m)^lockfileVersion: '?(\d+)`)
 )
 
-// chooseManager goes by the lock file, and among several by packageManager in package.json.
+// chooseManager picks the package manager by lock file. If there are several, packageManager in package.json decides.
 func chooseManager(dir string) manager {
 	var name, version string
 	if pin := pinnedManager.FindStringSubmatch(readManifest(dir).PackageManager); pin != nil {
 		name, version = pin[1], pin[2]
 	}
 	pnpmLock, yarnLock := readInput(filepath.Join(dir, "pnpm-lock.yaml")), readInput(filepath.Join(dir, "yarn.lock"))
-	hasNPM := exists(filepath.Join(dir, "package-lock.json")) || exists(filepath.Join(dir, "npm-shrinkwrap.json"))
-	hasBun := exists(filepath.Join(dir, "bun.lock")) || exists(filepath.Join(dir, "bun.lockb"))
+	hasNPM := pathExists(filepath.Join(dir, "package-lock.json")) || pathExists(filepath.Join(dir, "npm-shrinkwrap.json"))
+	hasBun := pathExists(filepath.Join(dir, "bun.lock")) || pathExists(filepath.Join(dir, "bun.lockb"))
 	switch noOther := pnpmLock == nil && yarnLock == nil && !hasNPM; {
 	case hasBun && (name == "bun" || noOther):
 		if name != "bun" {
 			version = ""
 		}
-		return manager{name: "bun", release: "bun@" + cmp.Or(version, "1"), pinned: name == "bun", install: "bun install --frozen-lockfile"}
+		return manager{name: "bun", pkg: "bun@" + cmp.Or(version, "1"), pinned: name == "bun", install: "bun install --frozen-lockfile"}
 	case noOther:
 		return chooseWithoutLock(name, version)
 	case name == "npm" && hasNPM, pnpmLock == nil && yarnLock == nil:
@@ -111,11 +110,12 @@ func chooseManager(dir string) manager {
 		m := manager{name: "pnpm", pinned: name == "pnpm", install: "CI=true NODE_ENV= pnpm install --frozen-lockfile"}
 		if !m.pinned {
 			version = "10"
-			if form := pnpmLockForm.FindSubmatch(pnpmLock); form != nil {
-				version = cmp.Or(map[string]string{"5": "7", "6": "8"}[string(form[1])], version)
+			// lock file formats 5 and 6 belong to pnpm 7 and 8
+			if match := pnpmLockVersion.FindSubmatch(pnpmLock); match != nil {
+				version = cmp.Or(map[string]string{"5": "7", "6": "8"}[string(match[1])], version)
 			}
 		}
-		m.release = "pnpm@" + version
+		m.pkg = "pnpm@" + version
 		return m
 	}
 	m := manager{name: "yarn", pinned: name == "yarn", install: "yarn install --frozen-lockfile --production=false --non-interactive " +
@@ -123,29 +123,28 @@ func chooseManager(dir string) manager {
 	if !m.pinned {
 		version = ""
 	}
-	if m.release = "yarn@" + cmp.Or(version, "1"); bytes.Contains(yarnLock, []byte("\n__metadata:")) { // Yarn 2 and later
-		m.release, m.pinned, m.install = "@yarnpkg/cli-dist@"+cmp.Or(version, "4"), true, "yarn install --immutable"
+	if m.pkg = "yarn@" + cmp.Or(version, "1"); bytes.Contains(yarnLock, []byte("\n__metadata:")) { // Yarn 2 and later
+		m.pkg, m.pinned, m.install = "@yarnpkg/cli-dist@"+cmp.Or(version, "4"), true, "yarn install --immutable"
 	}
 	return m
 }
 
-// chooseWithoutLock is for a folder that has only its package.json. name and version are those of packageManager, if it has that key.
+// chooseWithoutLock handles a folder without a lock file. name and version come from packageManager and may be empty.
 func chooseWithoutLock(name, version string) manager {
-	m := manager{name: name, release: name + "@" + version, pinned: true, install: "NODE_ENV= " + name + " install"}
+	m := manager{name: name, pkg: name + "@" + version, pinned: true, install: "NODE_ENV= " + name + " install"}
 	switch {
 	case name == "" || name == "npm":
 		return manager{name: "npm", install: "npm install --include=dev --no-audit --no-fund --no-package-lock"}
 	case name == "yarn" && !strings.HasPrefix(version, "1."):
-		m.release, m.install = "@yarnpkg/cli-dist@"+version, "touch yarn.lock && yarn install --no-immutable"
+		m.pkg, m.install = "@yarnpkg/cli-dist@"+version, "touch yarn.lock && yarn install --no-immutable"
 	}
 	return m
 }
 
-// installPackages brings each folder's packages to what its lock file says.
 func (b *build) installPackages(ctx context.Context) (managers, error) {
 	all := make(managers)
 	for _, dir := range b.request.Installs {
-		m, err := b.provideManager(ctx, chooseManager(filepath.Join(b.space.project, dir)))
+		m, err := b.ensureManager(ctx, chooseManager(filepath.Join(b.ws.project, dir)))
 		if all[dir] = m; err != nil {
 			return nil, err
 		}
@@ -159,23 +158,23 @@ func (b *build) installPackages(ctx context.Context) (managers, error) {
 	return all, nil
 }
 
-// provideManager installs pnpm or yarn into the workspace, if the server lacks it or the project names its version.
-func (b *build) provideManager(ctx context.Context, m manager) (manager, error) {
-	if _, err := findProgram(m.name, "/", withProjectTools(b.env, b.space.project, b.space.project)); err == nil && !m.pinned {
+// ensureManager installs the package manager into the workspace if the server lacks it or the project pins its version.
+func (b *build) ensureManager(ctx context.Context, m manager) (manager, error) {
+	if _, err := findProgram(m.name, "/", withProjectTools(b.env, b.ws.project, b.ws.project)); err == nil && !m.pinned {
 		return m, nil
 	}
-	if _, err := findProgram("npm", "/", withProjectTools(b.env, b.space.project, b.space.project)); err != nil {
+	if _, err := findProgram("npm", "/", withProjectTools(b.env, b.ws.project, b.ws.project)); err != nil {
 		return m, api.Errorf(api.CodeFailed, "", "npm is not installed there, or not in the node's PATH").WithReason(api.ReasonNoNPM)
 	}
-	m.tools = filepath.Join(b.space.home, "tools", foldername.Of(m.release))
-	if exists(filepath.Join(m.tools, "node_modules", ".package-lock.json")) { // npm writes it last
+	m.toolsDir = filepath.Join(b.ws.home, "tools", foldername.Of(m.pkg))
+	if pathExists(filepath.Join(m.toolsDir, "node_modules", ".package-lock.json")) { // npm writes it last
 		return m, nil
 	}
-	return m, b.runStep(ctx, ".", manager{}, installTool(m.tools, m.release))
+	return m, b.runShell(ctx, ".", manager{}, npmInstallCommand(m.toolsDir, m.pkg))
 }
 
-// identifyNode returns a text that changes with the build's Node.js. The program is not run: the app's user may have chosen it.
-func (b *build) identifyNode() string {
+// nodeFingerprint identifies the build's Node.js without running it, because the app's user may have chosen the binary.
+func (b *build) nodeFingerprint() string {
 	if b.node.Version != "" {
 		return b.node.Version
 	}
@@ -187,48 +186,47 @@ func (b *build) identifyNode() string {
 	return fmt.Sprint(program, info.Size(), info.ModTime().Unix())
 }
 
-// maxMade is how many files of an install are remembered.
-const maxMade = 256
+const maxGeneratedFiles = 256
 
 func (b *build) installFolder(ctx context.Context, dir string, m manager) error {
-	folder, state := filepath.Join(b.space.project, dir), b.space.state
+	folder, state := filepath.Join(b.ws.project, dir), b.ws.state
 	inputs, reusable, err := hashInstallInputs(folder, m)
-	sources, unlisted := listSourceFiles(folder)
-	if err := cmp.Or(err, unlisted); err != nil {
+	sources, listErr := listSourceFiles(folder)
+	if err := cmp.Or(err, listErr); err != nil {
 		return err
 	}
-	inputs += " " + b.identifyNode() + " " + m.release
+	inputs += " " + b.nodeFingerprint() + " " + m.pkg
 	if reusable && state.Installed[dir] == installKey(folder, inputs) {
-		b.say("%s", strings.TrimPrefix(dir+": the packages are unchanged", ".: "))
-		for _, script := range installScripts(readManifest(folder)) { // what they make is outside node_modules
-			if err := b.runStep(ctx, dir, m, m.name+" run "+script); err != nil {
+		b.printLine("%s", strings.TrimPrefix(dir+": the packages are unchanged", ".: "))
+		for _, script := range installScripts(readManifest(folder)) { // their output is outside the cached node_modules
+			if err := b.runShell(ctx, dir, m, m.name+" run "+script); err != nil {
 				return err
 			}
 		}
-		missing := slices.IndexFunc(state.Made[dir], func(file string) bool { return !exists(filepath.Join(folder, file)) })
+		missing := slices.IndexFunc(state.Made[dir], func(file string) bool { return !pathExists(filepath.Join(folder, file)) })
 		if missing < 0 {
 			return nil
 		}
-		b.say("but their install makes %s", state.Made[dir][missing])
+		b.printLine("but their install makes %s", state.Made[dir][missing])
 	}
 	delete(state.Installed, dir)
-	if err := b.space.saveState(); err != nil {
+	if err := b.ws.saveState(); err != nil {
 		return err
 	}
-	if err := b.runStep(ctx, dir, m, m.install); err != nil {
+	if err := b.runShell(ctx, dir, m, m.install); err != nil {
 		return err
 	}
-	made, err := listSourceFiles(folder)
+	generated, err := listSourceFiles(folder)
 	if err != nil {
 		return err
 	}
 	slices.Sort(sources)
-	made = slices.DeleteFunc(made, func(file string) bool {
+	generated = slices.DeleteFunc(generated, func(file string) bool {
 		_, isSource := slices.BinarySearch(sources, file)
 		return isSource
 	})
-	state.Installed[dir], state.Made[dir] = installKey(folder, inputs), made[:min(len(made), maxMade)]
-	return b.space.saveState()
+	state.Installed[dir], state.Made[dir] = installKey(folder, inputs), generated[:min(len(generated), maxGeneratedFiles)]
+	return b.ws.saveState()
 }
 
 func installScripts(m manifest) []string {
@@ -236,7 +234,7 @@ func installScripts(m manifest) []string {
 		func(name string) bool { return m.Scripts[name] == "" })
 }
 
-// hashInstallInputs covers the files that decide what an install makes. reusable is false if any source may have a part in it.
+// hashInstallInputs hashes the files that determine an install's result. reusable is false if other source files may affect it too.
 func hashInstallInputs(folder string, m manager) (sum string, reusable bool, err error) {
 	names := []string{manifestName, "package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "pnpm-workspace.yaml", ".pnpmfile.cjs",
 		"yarn.lock", "bun.lock", "bun.lockb", "bunfig.toml", ".npmrc", ".yarnrc", ".yarnrc.yml", "binding.gyp"}
@@ -259,7 +257,7 @@ func hashInstallInputs(folder string, m manager) (sum string, reusable bool, err
 	return hex.EncodeToString(hash.Sum(nil)), reusable, err
 }
 
-// installKey adds the managers' own records to the inputs, so that it differs after a build has pruned the packages, or a move has failed.
+// installKey combines inputs with the package managers' state files, so the key changes if packages were pruned or not carried over.
 func installKey(folder, inputs string) string {
 	hash := sha256.New()
 	for _, record := range []string{"node_modules/.package-lock.json", "node_modules/.modules.yaml", "node_modules/.yarn-integrity",

@@ -33,7 +33,7 @@ func TestChooseManager(t *testing.T) {
 		"yarn yarn@1":                  {"yarn.lock": "# yarn lockfile v1"},
 		"yarn @yarnpkg/cli-dist@4.5.0": {"yarn.lock": berry, manifestName: "\ufeff" + `{"packageManager": "yarn@4.5.0"}`},
 	} {
-		if m := chooseManager(writeFiles(t, t.TempDir(), files)); m.name+" "+m.release != want {
+		if m := chooseManager(writeFiles(t, t.TempDir(), files)); m.name+" "+m.pkg != want {
 			t.Errorf("got %+v, want %s", m, want)
 		}
 	}

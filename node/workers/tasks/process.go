@@ -23,32 +23,32 @@ import (
 )
 
 const (
-	// stopTime is how long a process has from SIGTERM to SIGKILL. A node that stops waits for it.
-	stopTime = 2 * time.Second
-	// outputPatience is how long output may pause after a process has ended. Only a child that has escaped can hold it open.
-	outputPatience = time.Second
+	// stopTimeout is the time between SIGTERM and SIGKILL. Node shutdown waits for it.
+	stopTimeout = 2 * time.Second
+	// outputTimeout bounds each wait for output after the process exits. Only an escaped child can still hold the stream open.
+	outputTimeout = time.Second
 )
 
-// process is one program of a task.
+// process describes a program to run for a command or build.
 type process struct {
-	command  []string
-	dir      string
-	env      []string
-	user     *rights.User
-	mark     string
-	terminal *api.WindowSize // nil = pipes
-	extra    []*os.File      // from descriptor 3 on
-	started  func(pid int)   // may be nil
+	command    []string
+	dir        string
+	env        []string
+	user       *rights.User
+	runID      string          // inherited through the environment, to find descendants
+	terminal   *api.WindowSize // nil = pipes
+	extraFiles []*os.File      // from descriptor 3 on
+	onStart    func(pid int)   // may be nil
 }
 
-// run runs the process to its end, ends what it has left behind, and returns its exit code.
+// run waits for the process to finish, kills its remaining children, and returns its exit code.
 func (p process) run(ctx context.Context, stdio api.Stdio) (code int, err error) {
 	path, err := findProgram(p.command[0], p.dir, p.env)
 	if err != nil {
 		return 0, err
 	}
-	cmd := &exec.Cmd{Path: path, Args: p.command, Dir: p.dir, Env: append(slices.Clip(p.env), procfs.RunVariable+"="+p.mark),
-		ExtraFiles:  p.extra,
+	cmd := &exec.Cmd{Path: path, Args: p.command, Dir: p.dir, Env: append(slices.Clip(p.env), procfs.RunVariable+"="+p.runID),
+		ExtraFiles:  p.extraFiles,
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true, Setctty: p.terminal != nil, Pdeathsig: syscall.SIGKILL}}
 	if p.user != nil && os.Geteuid() == 0 {
 		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: p.user.UID, Gid: p.user.GID, Groups: p.user.Groups}
@@ -62,56 +62,55 @@ func (p process) run(ctx context.Context, stdio api.Stdio) (code int, err error)
 		if err := cmd.Start(); err != nil {
 			return fmt.Errorf("start %s in %s: %w", p.command[0], p.dir, cmp.Or(errors.Unwrap(err), err))
 		}
-		finish := streams.connect(stdio)
+		finish := streams.startCopying(stdio)
 		defer finish()
-		if p.started != nil {
-			p.started(cmd.Process.Pid)
+		if p.onStart != nil {
+			p.onStart(cmd.Process.Pid)
 		}
-		code = p.wait(ctx, cmd)
+		code = p.waitAndKill(ctx, cmd)
 		return context.Cause(ctx)
 	})
 	return code, err
 }
 
-// wait stops the process when ctx ends. Nothing of it is left when it returns.
-func (p process) wait(ctx context.Context, cmd *exec.Cmd) (code int) {
-	pid, ended := cmd.Process.Pid, make(chan struct{})
+// waitAndKill waits for the process to exit, stopping it if ctx ends, and then kills all its descendants.
+func (p process) waitAndKill(ctx context.Context, cmd *exec.Cmd) (code int) {
+	pid, exited := cmd.Process.Pid, make(chan struct{})
 	go func() {
-		defer close(ended)
-		// WNOWAIT: until it is reaped, no other process can get the number of its group.
+		defer close(exited)
+		// WNOWAIT leaves the process unreaped, so that its group ID cannot be reused.
 		for errors.Is(unix.Waitid(unix.P_PID, pid, nil, unix.WEXITED|unix.WNOWAIT, nil), unix.EINTR) {
 		}
 	}()
 	select {
-	case <-ended:
+	case <-exited:
 	case <-ctx.Done():
-		stop := syscall.SIGTERM
+		sig := syscall.SIGTERM
 		if p.terminal != nil { // shells ignore SIGTERM
-			stop = syscall.SIGHUP
+			sig = syscall.SIGHUP
 		}
-		_ = syscall.Kill(-pid, stop) // it may have ended, here and below
+		_ = syscall.Kill(-pid, sig) // the process may have exited, here and below
 		select {
-		case <-ended:
-		case <-time.After(stopTime):
+		case <-exited:
+		case <-time.After(stopTimeout):
 		}
 	}
 	_ = syscall.Kill(-pid, syscall.SIGKILL)
-	(&procfs.Family{Leader: pid, Run: p.mark}).Kill()
-	procfs.KillRun(p.mark)
-	<-ended
-	_ = cmd.Wait() // the state says how it has ended
+	(&procfs.Family{Leader: pid, Run: p.runID}).Kill()
+	procfs.KillRun(p.runID)
+	<-exited
+	_ = cmd.Wait() // ProcessState has the result
 	if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		return 128 + int(status.Signal())
 	}
 	return cmd.ProcessState.ExitCode()
 }
 
-// errNoProgram is wrapped by the error for a program that is not there.
 var errNoProgram = errors.New("there is no such program")
 
-// findProgram looks in the PATH of the process to be, which exec.LookPath cannot.
+// findProgram is like exec.LookPath, but uses the child's PATH and working directory.
 func findProgram(name, dir string, env []string) (string, error) {
-	folders := filepath.SplitList(valueOf(env, "PATH"))
+	folders := filepath.SplitList(getEnv(env, "PATH"))
 	if strings.Contains(name, "/") {
 		folders = []string{""}
 	}
@@ -127,7 +126,7 @@ func findProgram(name, dir string, env []string) (string, error) {
 	return "", fmt.Errorf("%s: %w", name, errNoProgram)
 }
 
-func valueOf(env []string, name string) (value string) {
+func getEnv(env []string, name string) (value string) {
 	for _, entry := range env {
 		if v, ok := strings.CutPrefix(entry, name+"="); ok {
 			value = v
@@ -136,12 +135,11 @@ func valueOf(env []string, name string) (value string) {
 	return value
 }
 
-// withPath returns an environment whose PATH begins with a folder.
-func withPath(env []string, folder string) []string {
-	return append(slices.Clip(env), "PATH="+folder+":"+cmp.Or(valueOf(env, "PATH"), "/usr/local/bin:/usr/bin:/bin"))
+func prependPath(env []string, folder string) []string {
+	return append(slices.Clip(env), "PATH="+folder+":"+cmp.Or(getEnv(env, "PATH"), "/usr/local/bin:/usr/bin:/bin"))
 }
 
 // withProjectTools puts node_modules/.bin of dir, and of the folders above it up to top, in front of PATH, as npm run does.
 func withProjectTools(env []string, top, dir string) []string {
-	return withPath(env, strings.Join(supervisor.ListToolFolders(top, dir), ":"))
+	return prependPath(env, strings.Join(supervisor.ListToolFolders(top, dir), ":"))
 }

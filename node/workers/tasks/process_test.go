@@ -12,18 +12,18 @@ import (
 	"meshnode/node/host/procfs"
 )
 
-// A killed process keeps its files and its memory until it has ended, and the next build needs that room.
+// A killed process holds its files and memory until it has exited, and the next build needs these resources.
 func TestRunWaitsForTheChildrenThatItKills(t *testing.T) {
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("needs Node.js")
 	}
-	// The child has much memory to give back, and holds none of the task's streams.
+	// The child is slow to exit because of its large heap, and holds none of the task's streams.
 	const script = `mkfifo ready
 		node -e 'kept = Buffer.alloc(3e8, 1); console.log(process.pid); setInterval(() => {}, 1000)' >ready 2>&1 </dev/null &
 		head -n 1 ready`
 	var out bytes.Buffer
 	p := process{command: []string{"/bin/sh", "-c", script}, dir: t.TempDir(), env: os.Environ(),
-		mark: t.Name() + strconv.Itoa(os.Getpid())}
+		runID: t.Name() + strconv.Itoa(os.Getpid())}
 	if code, err := p.run(t.Context(), api.Stdio{Out: &out, Err: &bytes.Buffer{}}); code != 0 || err != nil {
 		t.Fatalf("exit code %d, %v", code, err)
 	}

@@ -15,48 +15,49 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// Limits of one server.
 const (
 	maxCommands = 32
 	maxBuilds   = 4 // one runs, and the others wait
 )
 
-// Options are what New needs.
+// Options configures New.
 type Options struct {
 	Folder    string // the data folder
 	NoWorkers bool
 	Cluster   *cluster.View
 	Workers   *workers.Workers
 	Groups    *cgroup.Groups
-	// Gather returns what each server that answers says of itself.
+	// Gather returns the status of each reachable server.
 	Gather func(context.Context, api.Scope) map[string]api.LocalStatus
-	// OpenSecrets returns the secret variables of an app that an operator has sent, as "NAME=value".
+	// OpenSecrets returns the secret variables of an operator-submitted app, as "NAME=value".
 	OpenSecrets func(spec.App) ([]string, error)
 	Logger      hclog.Logger
 	Metrics     *metrics.Metrics
 }
 
-// Runner answers the requests for tasks.
+// Runner runs commands and builds for operators.
 type Runner struct {
-	o        Options
-	commands chan struct{} // holds one for each command
-	builds   chan struct{} // holds one for each build that runs or waits
-	building chan struct{} // holds one while a workspace is in use
+	opts       Options
+	commandSem chan struct{}
+	buildSem   chan struct{} // counts running and waiting builds
+	buildLock  chan struct{} // held while a workspace (a project's build folder) is in use
 }
 
-// New returns a runner that does nothing yet.
-func New(o Options) *Runner {
-	return &Runner{o: o, commands: make(chan struct{}, maxCommands), builds: make(chan struct{}, maxBuilds),
-		building: make(chan struct{}, 1)}
+// New returns an idle Runner.
+func New(opts Options) *Runner {
+	return &Runner{opts: opts, commandSem: make(chan struct{}, maxCommands), buildSem: make(chan struct{}, maxBuilds),
+		buildLock: make(chan struct{}, 1)}
 }
 
-// Routes are the operations that this package answers for operators.
+// Routes returns the API routes for operators.
 func (r *Runner) Routes() []api.Route {
-	return []api.Route{api.OpExec.By(r.acceptExec), api.OpBuilder.By(r.describeBuilder), api.OpBuild.By(r.acceptBuild)}
+	return []api.Route{api.OpExec.Handle(r.acceptExec), api.OpBuilder.Handle(r.describeBuilder), api.OpBuild.Handle(r.acceptBuild)}
 }
 
-// PeerRoutes are those for other servers.
-func (r *Runner) PeerRoutes() []api.Route { return []api.Route{api.OpLocalExec.By(r.acceptLocalExec)} }
+// PeerRoutes returns the API routes for peers.
+func (r *Runner) PeerRoutes() []api.Route {
+	return []api.Route{api.OpLocalExec.Handle(r.acceptLocalExec)}
+}
 
 // Run removes old workspaces until ctx ends.
 func (r *Runner) Run(ctx context.Context) {
@@ -69,27 +70,26 @@ func (r *Runner) Run(ctx context.Context) {
 		case <-tick.C:
 		}
 		select {
-		case r.building <- struct{}{}:
-			if err := removeOldWorkspaces(r.o.Folder, r.o.Cluster.State(), time.Now()); err != nil {
-				r.o.Logger.Warn("the folder of a former build is not removed", "err", err)
+		case r.buildLock <- struct{}{}:
+			if err := removeOldWorkspaces(r.opts.Folder, r.opts.Cluster.State(), time.Now()); err != nil {
+				r.opts.Logger.Warn("the folder of a former build is not removed", "err", err)
 			}
-			<-r.building
+			<-r.buildLock
 		default:
 		}
 	}
 }
 
-// takePlace returns the function that frees the place again, or refuses if all are taken.
-func (r *Runner) takePlace(places chan struct{}, what string) (free func(), err error) {
+func (r *Runner) tryAcquire(sem chan struct{}, kind string) (free func(), err error) {
 	select {
-	case places <- struct{}{}:
-		return func() { <-places }, nil
+	case sem <- struct{}{}:
+		return func() { <-sem }, nil
 	default:
-		r.o.Metrics.IncrCounter(metricRefused, 1)
-		return nil, api.Errorf(api.CodeUnavailable, "try again when one has ended", "%s has %d %s already", r.o.Cluster.Node,
-			cap(places), what)
+		r.opts.Metrics.IncrCounter(metricRefused, 1)
+		return nil, api.Errorf(api.CodeUnavailable, "try again when one has ended", "%s has %d %s already", r.opts.Cluster.Node,
+			cap(sem), kind)
 	}
 }
 
-// newMark returns a value of procfs.RunVariable. If the node is killed, the next one ends what has it.
-func (r *Runner) newMark() string { return r.o.Cluster.ID + "/task-" + rand.Text() }
+// newRunID returns a value for procfs.RunVariable. After a crash, the next node process kills all processes that carry it.
+func (r *Runner) newRunID() string { return r.opts.Cluster.ID + "/task-" + rand.Text() }

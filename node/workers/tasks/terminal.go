@@ -16,27 +16,27 @@ import (
 
 // streams are the node's ends of a process's pipes, or of its terminal.
 type streams struct {
-	in, out, errs *os.File   // with a terminal, in is out, and there is no errs
-	theirs        []*os.File // the ends that the process gets
+	stdin, stdout, stderr *os.File // with a terminal, stdin == stdout and stderr is nil
+	childEnds             []*os.File
 }
 
-// openStreams gives a command its standard streams. The result needs close, also after an error.
+// openStreams sets up cmd's standard streams. The caller must close the result, even after an error.
 func (p process) openStreams(cmd *exec.Cmd) (s *streams, err error) {
 	s = &streams{}
 	if p.terminal != nil {
 		var device *os.File
-		s.in, device, err = openTerminal(*p.terminal)
-		s.out, s.theirs = s.in, []*os.File{device}
+		s.stdin, device, err = openTerminal(*p.terminal)
+		s.stdout, s.childEnds = s.stdin, []*os.File{device}
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = device, device, device
 	} else {
-		var failed [3]error
-		s.theirs = make([]*os.File, 3)
-		s.theirs[0], s.in, failed[0] = os.Pipe()
-		s.out, s.theirs[1], failed[1] = os.Pipe()
-		s.errs, s.theirs[2], failed[2] = os.Pipe()
-		cmd.Stdin, cmd.Stdout, cmd.Stderr, err = s.theirs[0], s.theirs[1], s.theirs[2], errors.Join(failed[:]...)
+		var errs [3]error
+		s.childEnds = make([]*os.File, 3)
+		s.childEnds[0], s.stdin, errs[0] = os.Pipe()
+		s.stdout, s.childEnds[1], errs[1] = os.Pipe()
+		s.stderr, s.childEnds[2], errs[2] = os.Pipe()
+		cmd.Stdin, cmd.Stdout, cmd.Stderr, err = s.childEnds[0], s.childEnds[1], s.childEnds[2], errors.Join(errs[:]...)
 	}
-	for _, f := range s.theirs {
+	for _, f := range s.childEnds {
 		if err == nil && p.user != nil { // else the process cannot open /dev/stdin or /dev/tty
 			err = f.Chown(int(p.user.UID), -1)
 		}
@@ -45,57 +45,57 @@ func (p process) openStreams(cmd *exec.Cmd) (s *streams, err error) {
 }
 
 func (s *streams) close() {
-	for _, f := range append(s.theirs, s.in, s.out, s.errs) {
+	for _, f := range append(s.childEnds, s.stdin, s.stdout, s.stderr) {
 		f.Close()
 	}
 }
 
-// connect copies between the streams and stdio. finish is called when the process has ended, and returns when its output is sent.
-func (s *streams) connect(stdio api.Stdio) (finish func()) {
-	for _, f := range s.theirs {
+// startCopying copies between the streams and stdio. Call finish after the process exits; it returns once all output is sent.
+func (s *streams) startCopying(stdio api.Stdio) (finish func()) {
+	for _, f := range s.childEnds {
 		f.Close()
 	}
-	go func() { // it ends with the session, which closes stdio.In
+	go func() { // exits when the session closes stdio.In
 		var err error
 		if stdio.In != nil {
-			_, err = io.Copy(s.in, stdio.In)
+			_, err = io.Copy(s.stdin, stdio.In)
 		}
-		if err == nil && s.errs != nil {
-			s.in.Close()
+		if err == nil && s.stderr != nil {
+			s.stdin.Close()
 		}
 	}()
 	var output sync.WaitGroup
-	ended := make(chan struct{})
-	output.Go(func() { copyOutput(stdio.Out, s.out, ended) })
-	if s.errs != nil {
-		output.Go(func() { copyOutput(stdio.Err, s.errs, ended) })
+	exited := make(chan struct{})
+	output.Go(func() { copyOutput(stdio.Out, s.stdout, exited) })
+	if s.stderr != nil {
+		output.Go(func() { copyOutput(stdio.Err, s.stderr, exited) })
 	} else {
-		output.Go(func() { followWindow(s.out, stdio.Resized, ended) })
+		output.Go(func() { forwardResizes(s.stdout, stdio.Resized, exited) })
 	}
 	return func() {
-		close(ended)
-		for _, f := range []*os.File{s.out, s.errs} {
-			_ = f.SetReadDeadline(time.Now()) // wakes a read that waits, so that it gets its limit
+		close(exited)
+		for _, f := range []*os.File{s.stdout, s.stderr} {
+			_ = f.SetReadDeadline(time.Now()) // wake a blocked read, so that copyOutput applies outputTimeout
 		}
 		output.Wait()
 	}
 }
 
-// copyOutput copies until the stream ends, or pauses after the process has ended. A slow reader loses nothing.
-func copyOutput(to io.Writer, from *os.File, ended <-chan struct{}) {
+// copyOutput copies until EOF, or until src is silent for outputTimeout after the process exits. A slow dst loses no data.
+func copyOutput(dst io.Writer, src *os.File, exited <-chan struct{}) {
 	for data := make([]byte, 32<<10); ; {
-		var limit time.Time
+		var deadline time.Time
 		select {
-		case <-ended:
-			limit = time.Now().Add(outputPatience)
-			_ = from.SetReadDeadline(limit)
+		case <-exited:
+			deadline = time.Now().Add(outputTimeout)
+			_ = src.SetReadDeadline(deadline)
 		default:
 		}
-		n, err := from.Read(data)
-		if _, failed := to.Write(data[:n]); failed != nil {
+		n, err := src.Read(data)
+		if _, writeErr := dst.Write(data[:n]); writeErr != nil {
 			return
 		}
-		if err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || !limit.IsZero() && !time.Now().Before(limit)) {
+		if err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || !deadline.IsZero() && !time.Now().Before(deadline)) {
 			return
 		}
 	}
@@ -117,21 +117,21 @@ func openTerminal(size api.WindowSize) (master, device *os.File, err error) {
 	return master, device, err
 }
 
-func followWindow(master *os.File, resized <-chan api.WindowSize, ended <-chan struct{}) {
+func forwardResizes(master *os.File, resized <-chan api.WindowSize, exited <-chan struct{}) {
 	for {
 		select {
 		case size := <-resized:
 			resizeTerminal(master, size)
-		case <-ended:
+		case <-exited:
 			return
 		}
 	}
 }
 
-// resizeTerminal leaves the size as it is if that fails.
 func resizeTerminal(master *os.File, size api.WindowSize) {
 	if raw, err := master.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
+			// on failure the size stays unchanged
 			_ = unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, &unix.Winsize{Row: size.Rows, Col: size.Columns})
 		})
 	}

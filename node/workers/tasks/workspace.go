@@ -25,29 +25,29 @@ import (
 // buildsFolder has a workspace for each project, in the data folder.
 const buildsFolder = "builds"
 
-// How long a workspace stays after its last build.
+// How long a workspace is kept after its last build.
 const (
-	workspaceKept = 30 * 24 * time.Hour
-	orphanKept    = 24 * time.Hour // if the cluster has no such project
+	workspaceTTL = 30 * 24 * time.Hour
+	orphanTTL    = 24 * time.Hour // if the cluster has no such project
 )
 
-// workspace is where a project is built. Its path never changes, because caches hold it.
+// workspace is the folder in which a project is built. Its path never changes, because caches embed it.
 type workspace struct {
-	dir     string // the node's
-	project string // sources and results; the user's
-	home    string // caches of tools; the user's
-	chunks  string // see bundle.Source.Cache
-	state   workspaceState
+	dir        string // owned by the node
+	project    string // sources and output; owned by the app's user
+	home       string // tool caches; owned by the app's user
+	chunkCache string // see bundle.Source.Cache
+	state      workspaceState
 }
 
-// workspaceState only saves work: without it, all is sent and installed again.
+// workspaceState is only a cache: without it, everything is uploaded and installed again.
 type workspaceState struct {
-	Built     string              `json:"built"` // see build.identify
+	Built     string              `json:"built"` // build.cacheKey of Result
 	Result    api.BuildResult     `json:"result"`
 	Sources   string              `json:"sources"`
 	Owner     [2]int              `json:"owner"`     // user and group
 	Installed map[string]string   `json:"installed"` // by folder: see installKey
-	Made      map[string][]string `json:"made"`      // by folder: some files that its install has made outside node_modules
+	Made      map[string][]string `json:"made"`      // by folder: some files that the install created outside node_modules
 }
 
 const stateFile = "state.json"
@@ -55,7 +55,7 @@ const stateFile = "state.json"
 func newWorkspace(dataFolder, project string) *workspace {
 	dir := filepath.Join(dataFolder, buildsFolder, foldername.Of(project))
 	return &workspace{dir: dir, project: filepath.Join(dir, "project"), home: filepath.Join(dir, "home"),
-		chunks: filepath.Join(dir, "chunks")}
+		chunkCache: filepath.Join(dir, "chunks")}
 }
 
 func readState(dir string) (state workspaceState) {
@@ -89,8 +89,9 @@ func ListSources(dataFolder string) (names []bundle.Name) {
 	return names
 }
 
-// unpack makes the project's folder anew, so that no result of a former build gets into this one. Only packages and caches move over.
-func (w *workspace) unpack(ctx context.Context, files *delivery.Delivery, sources bundle.Name, user *rights.User) (bundle.Root, error) {
+// unpackSources recreates the project folder, so that no earlier output leaks into this build. Only packages and caches carry over.
+func (w *workspace) unpackSources(ctx context.Context, files *delivery.Delivery, sources bundle.Name,
+	user *rights.User) (bundle.Root, error) {
 	owner := [2]int{-1, -1}
 	if user != nil {
 		owner = [2]int{int(user.UID), int(user.GID)}
@@ -103,47 +104,47 @@ func (w *workspace) unpack(ctx context.Context, files *delivery.Delivery, source
 	}
 	w.state.Sources = sources.String()
 	err := cmp.Or(os.MkdirAll(w.dir, 0o711), os.MkdirAll(w.home, 0o700), os.Lchown(w.home, owner[0], owner[1]), w.saveState(),
-		w.putAway(false), os.Remove(w.project))
+		w.cleanUp(false), os.Remove(w.project))
 	if err == nil && user != nil {
-		err = isolation.OpenToGroup(w.dir, owner[1], 0o750)
+		err = isolation.MakeGroupFolder(w.dir, owner[1], 0o750)
 	}
 	if err != nil {
 		return bundle.Root{}, err
 	}
-	root, err := files.UnpackSources(ctx, sources, bundle.Target{Dir: w.project, Owner: owner[0], Group: owner[1], Processors: 1})
+	root, err := files.UnpackSources(ctx, sources, bundle.Target{Dir: w.project, Owner: owner[0], Group: owner[1], Concurrency: 1})
 	if err != nil {
 		return root, err
 	}
-	return root, errors.Join(os.Chmod(w.project, 0o700), w.moveCaches(formerFolder, owner),
-		os.RemoveAll(filepath.Join(w.dir, formerFolder)))
+	return root, errors.Join(os.Chmod(w.project, 0o700), w.moveCaches(previousFolder, owner),
+		os.RemoveAll(filepath.Join(w.dir, previousFolder)))
 }
 
-// formerFolder is where the project's folder waits for the next build.
-const formerFolder = "former"
+// previousFolder is the name of the project folder between builds.
+const previousFolder = "former"
 
-// putAway leaves a file where the project's folder was, or removes the whole workspace. Bundlers write that path into their results, and
-// what an app saved there would be lost with the next build.
-func (w *workspace) putAway(remove bool) error {
+// cleanUp moves the project folder aside and puts a plain file at its path, or removes the whole workspace. Bundlers embed that path in
+// their output; the file stops apps from saving data there, which the next build would delete.
+func (w *workspace) cleanUp(remove bool) error {
 	if remove {
 		return os.RemoveAll(w.dir)
 	}
 	if info, err := os.Lstat(w.project); err == nil && info.IsDir() {
-		former := filepath.Join(w.dir, formerFolder)
-		if err := cmp.Or(os.RemoveAll(former), os.Rename(w.project, former)); err != nil {
+		previous := filepath.Join(w.dir, previousFolder)
+		if err := cmp.Or(os.RemoveAll(previous), os.Rename(w.project, previous)); err != nil {
 			return err
 		}
 	}
 	return os.WriteFile(w.project, []byte("This is a folder only during a build.\n"), 0o644)
 }
 
-// keptPaths are what stays from build to build, beside each package.json.
-func keptPaths() []string {
+// cachedPaths returns the paths, relative to each package.json, that carry over between builds.
+func cachedPaths() []string {
 	return []string{"node_modules", ".next/cache", ".yarn/cache", ".yarn/unplugged", ".yarn/install-state.gz", ".pnp.cjs",
 		".pnp.loader.mjs"}
 }
 
-// moveCaches works below an os.Root, because the app's user may have put links anywhere.
-func (w *workspace) moveCaches(former string, owner [2]int) error {
+// moveCaches carries cachedPaths over from the previous build. It uses os.Root, because the app's user may have put symlinks anywhere.
+func (w *workspace) moveCaches(previous string, owner [2]int) error {
 	root, err := os.OpenRoot(w.dir)
 	if err != nil {
 		return err
@@ -154,16 +155,16 @@ func (w *workspace) moveCaches(former string, owner [2]int) error {
 		if path.Base(file) != manifestName {
 			continue
 		}
-		for _, kept := range keptPaths() {
-			from, to := path.Join(former, path.Dir(file), kept), path.Join(filepath.Base(w.project), path.Dir(file), kept)
-			_, absent := root.Lstat(from)
-			if _, err := root.Lstat(to); absent != nil || err == nil {
+		for _, cached := range cachedPaths() {
+			from, to := path.Join(previous, path.Dir(file), cached), path.Join(filepath.Base(w.project), path.Dir(file), cached)
+			_, statErr := root.Lstat(from)
+			if _, err := root.Lstat(to); statErr != nil || err == nil {
 				continue
 			}
 			if root.Mkdir(path.Dir(to), 0o755) == nil {
 				_ = root.Lchown(path.Dir(to), owner[0], owner[1])
 			}
-			_ = root.Rename(from, to) // what does not move is made again
+			_ = root.Rename(from, to) // on failure, the cache is rebuilt
 		}
 	}
 	return err
@@ -195,21 +196,21 @@ func removeOldWorkspaces(dataFolder string, state *spec.Cluster, now time.Time) 
 	for _, app := range state.Apps.All() {
 		inUse[foldername.Of(app.Bundle.Project)] = true
 	}
-	inUse[nodeArchives] = true
+	inUse[nodeCacheFolder] = true
 	entries, _ := os.ReadDir(filepath.Join(dataFolder, buildsFolder)) // it need not exist
 	for _, e := range entries {
-		info, gone := e.Info()
-		if gone != nil {
+		info, statErr := e.Info()
+		if statErr != nil {
 			continue
 		}
-		if age := now.Sub(info.ModTime()); age > workspaceKept || age > orphanKept && !inUse[e.Name()] {
+		if age := now.Sub(info.ModTime()); age > workspaceTTL || age > orphanTTL && !inUse[e.Name()] {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dataFolder, buildsFolder, e.Name())))
 		}
 	}
 	return err
 }
 
-func exists(path string) bool {
+func pathExists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil
 }

@@ -2,23 +2,23 @@ package http1
 
 import "bytes"
 
-// Bounds of what stands between the chunks of a body (bytes).
+// Size limits, in bytes.
 const (
 	maxChunkLine = 4 << 10
 	maxTrailers  = 16 << 10
 )
 
-// Chunks reads a body that comes in chunks (RFC 9112, 7.1). The zero value is the beginning of one.
-type Chunks struct {
-	// Internal raises the limit on trailers to MaxInternal: they come from a worker or a peer.
+// ChunkDecoder decodes a chunked body (RFC 9112, 7.1). The zero value is ready to use.
+type ChunkDecoder struct {
+	// Internal raises the trailer limit to MaxInternal, for bodies from a worker or a peer.
 	Internal bool
 
-	left  int64 // of the present chunk
-	state chunkState
-	line  int    // bytes of the present line
-	size  int    // digits of its size
-	rest  []byte // fields behind the last chunk
-	from  int    // where the last line of rest began that was looked at
+	remaining  int64 // bytes left in the current chunk
+	state      chunkState
+	lineLen    int
+	sizeDigits int
+	trailers   []byte
+	lineStart  int // offset of the current line in trailers
 }
 
 type chunkState uint8
@@ -27,112 +27,111 @@ const (
 	inSize   chunkState = iota
 	inBlanks            // between the size and an extension
 	inExtension
-	inLineEnd // behind the CR of the line with the size
+	inLineEnd // after the CR of the size line
 	inData
-	inDataEnd // behind the data, before CR
+	inDataEnd // after the data, before CR
 	inDataLF
-	inRest
-	chunksOver
+	inTrailers
+	chunksDone
 )
 
-// Read appends the data of b to dst, which may be an earlier part of the same memory, and returns what follows the body. over means that the body has ended.
-func (c *Chunks) Read(dst, b []byte) (data, after []byte, over bool, why *Refusal) {
-	for len(b) > 0 && c.state != chunksOver {
-		if c.state == inData {
-			n := int(min(c.left, int64(len(b))))
+// Decode appends the chunk data in b to dst, which may be an earlier part of the same buffer. Once done, rest follows the body.
+func (d *ChunkDecoder) Decode(dst, b []byte) (data, rest []byte, done bool, err *StatusError) {
+	for len(b) > 0 && d.state != chunksDone {
+		if d.state == inData {
+			n := int(min(d.remaining, int64(len(b))))
 			dst = append(dst, b[:n]...)
 			b = b[n:]
-			if c.left -= int64(n); c.left == 0 {
-				c.state = inDataEnd
+			if d.remaining -= int64(n); d.remaining == 0 {
+				d.state = inDataEnd
 			}
 			continue
 		}
-		if c.state == inRest {
-			if b, why = c.trailers(b); why != nil {
-				return dst, b, false, why
+		if d.state == inTrailers {
+			if b, err = d.readTrailers(b); err != nil {
+				return dst, b, false, err
 			}
 			continue
 		}
-		if !c.step(b[0]) {
-			return dst, b, false, bad("a chunk that is none")
+		if !d.parseFramingByte(b[0]) {
+			return dst, b, false, badRequest("a chunk that is none")
 		}
 		b = b[1:]
 	}
-	return dst, b, c.state == chunksOver, nil
+	return dst, b, d.state == chunksDone, nil
 }
 
-// step takes one character between the data of two chunks; false means that it does not belong there.
-func (c *Chunks) step(x byte) bool {
-	c.line++
-	switch c.state {
+// parseFramingByte consumes one byte between the data of two chunks and reports whether it is valid.
+func (d *ChunkDecoder) parseFramingByte(c byte) bool {
+	d.lineLen++
+	switch d.state {
 	case inSize:
 		switch {
-		case hex(x) && c.size < 15:
-			c.size++
-			c.left = c.left<<4 | int64(digit(x))
-		case c.size == 0:
+		case isHex(c) && d.sizeDigits < 15:
+			d.sizeDigits++
+			d.remaining = d.remaining<<4 | int64(hexValue(c))
+		case d.sizeDigits == 0:
 			return false
-		case x == ';':
-			c.state = inExtension
-		case x == '\r':
-			c.state = inLineEnd
-		case x == ' ' || x == '\t':
-			c.state = inBlanks
+		case c == ';':
+			d.state = inExtension
+		case c == '\r':
+			d.state = inLineEnd
+		case c == ' ' || c == '\t':
+			d.state = inBlanks
 		default:
 			return false
 		}
 	case inBlanks:
-		if x == ';' {
-			c.state = inExtension
+		if c == ';' {
+			d.state = inExtension
 		}
-		return (x == ';' || x == ' ' || x == '\t') && c.line <= maxChunkLine
+		return (c == ';' || c == ' ' || c == '\t') && d.lineLen <= maxChunkLine
 	case inExtension:
 		switch {
-		case x == '\r':
-			c.state = inLineEnd
-		case x < ' ' && x != '\t' || x == 0x7f || c.line > maxChunkLine:
+		case c == '\r':
+			d.state = inLineEnd
+		case c < ' ' && c != '\t' || c == 0x7f || d.lineLen > maxChunkLine:
 			return false
 		}
 	case inLineEnd:
-		if x != '\n' {
+		if c != '\n' {
 			return false
 		}
-		c.line, c.size = 0, 0
-		if c.state = inData; c.left == 0 {
-			c.state = inRest
+		d.lineLen, d.sizeDigits = 0, 0
+		if d.state = inData; d.remaining == 0 {
+			d.state = inTrailers
 		}
 	case inDataEnd:
-		c.state = inDataLF
-		return x == '\r'
+		d.state = inDataLF
+		return c == '\r'
 	case inDataLF:
-		c.state, c.line = inSize, 0
-		return x == '\n'
+		d.state, d.lineLen = inSize, 0
+		return c == '\n'
 	}
 	return true
 }
 
-// trailers takes the fields behind the last chunk, up to the empty line.
-func (c *Chunks) trailers(b []byte) ([]byte, *Refusal) {
+func (d *ChunkDecoder) readTrailers(b []byte) ([]byte, *StatusError) {
 	for {
 		i := bytes.IndexByte(b, '\n')
 		if i < 0 {
 			i = len(b) - 1
 		}
-		c.rest = append(c.rest, b[:i+1]...)
+		d.trailers = append(d.trailers, b[:i+1]...)
 		b = b[i+1:]
-		switch n := len(c.rest); {
-		case n > maxTrailers && !c.Internal, n > MaxInternal:
-			return b, bad("too much behind the last chunk")
-		case n == 0 || c.rest[n-1] != '\n':
+		switch n := len(d.trailers); {
+		case n > maxTrailers && !d.Internal, n > MaxInternal:
+			return b, badRequest("too much behind the last chunk")
+		case n == 0 || d.trailers[n-1] != '\n':
 			return b, nil
-		case n-c.from < 2 || c.rest[n-2] != '\r':
-			return b, bad("a line does not end with CR LF")
-		case n-c.from == 2:
-			c.state = chunksOver
-			_, why := c.fields()
-			return b, why
+		case n-d.lineStart < 2 || d.trailers[n-2] != '\r':
+			return b, badRequest("a line does not end with CR LF")
+		case n-d.lineStart == 2:
+			d.state = chunksDone
+			_, err := d.parseTrailers()
+			return b, err
 		default:
-			c.from = n
+			d.lineStart = n
 		}
 		if len(b) == 0 {
 			return b, nil
@@ -140,58 +139,57 @@ func (c *Chunks) trailers(b []byte) ([]byte, *Refusal) {
 	}
 }
 
-func (c *Chunks) fields() ([]Field, *Refusal) {
-	if c.Internal {
-		return fields(c.rest, nil, MaxInternal, true)
+func (d *ChunkDecoder) parseTrailers() ([]Header, *StatusError) {
+	if d.Internal {
+		return parseHeaders(d.trailers, nil, MaxInternal, true)
 	}
-	return fields(c.rest, nil, MaxFields, false)
+	return parseHeaders(d.trailers, nil, MaxHeaders, false)
 }
 
-// Trailers are the fields behind the last chunk, as lines, once the body is over. Those that would frame or route a message are left out (RFC 9110, 6.5.1),
-// and those that skip names; skip may be nil.
-func (c *Chunks) Trailers(skip func(name []byte) bool) (out []byte) {
-	all, _ := c.fields()
+// Trailers returns a completed body's trailer lines, without framing and routing headers (RFC 9110, 6.5.1) or matches of a non-nil skip.
+func (d *ChunkDecoder) Trailers(skip func(name []byte) bool) (out []byte) {
+	all, _ := d.parseTrailers()
 	for _, f := range all {
-		if (&Head{}).own(f.Name) || Is(f.Name, "host") || Is(f.Name, "trailer") || skip != nil && skip(f.Name) {
+		if (&Message{}).isHopByHop(f.Name) || Is(f.Name, "host") || Is(f.Name, "trailer") || skip != nil && skip(f.Name) {
 			continue
 		}
-		out = appendField(out, f)
+		out = appendHeader(out, f)
 	}
 	return out
 }
 
-func digit(x byte) byte {
+func hexValue(c byte) byte {
 	switch {
-	case x <= '9':
-		return x - '0'
-	case x >= 'a':
-		return x - 'a' + 10
+	case c <= '9':
+		return c - '0'
+	case c >= 'a':
+		return c - 'a' + 10
 	}
-	return x - 'A' + 10
+	return c - 'A' + 10
 }
 
-// Room is what AppendChunk needs before the data, and behind it (bytes).
+// The space, in bytes, that EncodeChunk needs before and after the data.
 const (
 	RoomBefore = 10
 	RoomAfter  = 2
 )
 
-// Chunk makes a chunk of the data in b[RoomBefore:], in place; b has room for RoomAfter more. The part of b that is the chunk is returned.
-func Chunk(b []byte) []byte {
-	n, at := len(b)-RoomBefore, RoomBefore
+// EncodeChunk frames the data in b[RoomBefore:] in place and returns the chunk. b needs RoomAfter bytes of spare capacity.
+func EncodeChunk(b []byte) []byte {
+	n, pos := len(b)-RoomBefore, RoomBefore
 	b = append(b, '\r', '\n')
-	b[at-1], b[at-2] = '\n', '\r'
-	at -= 2
+	b[pos-1], b[pos-2] = '\n', '\r'
+	pos -= 2
 	for {
-		at--
-		b[at] = "0123456789abcdef"[n&15]
+		pos--
+		b[pos] = "0123456789abcdef"[n&15]
 		if n >>= 4; n == 0 {
-			return b[at:]
+			return b[pos:]
 		}
 	}
 }
 
-// LastChunk ends a body in chunks; fields may stand between its two parts.
+// LastChunk and LastLine end a chunked body. Trailers go between them.
 const (
 	LastChunk = "0\r\n"
 	LastLine  = "\r\n"

@@ -1,11 +1,11 @@
-// Package http1 reads and writes the heads and bodies of HTTP/1.1 messages (RFC 9112), for a proxy: what two readers could take for different messages is
-// refused, and what is sent on is written anew, never the bytes that came.
+// Package http1 parses and writes HTTP/1.1 messages (RFC 9112) for a proxy. It rejects input that two parsers could interpret differently,
+// and always re-encodes a message instead of forwarding the received bytes.
 //
-// It does no input or output, and keeps nothing: what it returns are parts of the bytes that it was given.
+// It does no I/O, and parsed values are slices of the input. A header block is the start line, the headers and the empty line.
 //
-// Concurrency: a Request, an Answer and Chunks are one goroutine's at a time; all else may be used from any.
+// Concurrency: Request, Response and ChunkDecoder are not safe for concurrent use; everything else is.
 //
-// Errors: a *Refusal, which is the status that the client is to see.
+// Errors: a *StatusError holds the status to send to the client.
 //
-// Files in reading order: head.go (lines and fields), request.go, path.go, answer.go, write.go (what is sent on), chunks.go (bodies without a length).
+// Read header.go (lines and headers), request.go, path.go, response.go, write.go (encoding), chunks.go (chunked bodies).
 package http1

@@ -1,17 +1,17 @@
 package http1
 
-// Plain returns a path in the one form that decides whose it is: bytes that were written as %XX stand for themselves, there are no empty segments, and none of "." and ".." (RFC 3986, 6.2.2).
-// It is the path itself where that has this form already, else it is appended to b. A %2F separates segments as well, for many programs take it so.
-func Plain(path, b []byte) []byte {
-	if isPlain(path) {
+// NormalizePath returns the form of path used for routing: %XX is decoded, and empty, "." and ".." segments are resolved (RFC 3986, 6.2.2).
+// %2F also separates segments, as it does in many programs. The result is path itself, or else is appended to b.
+func NormalizePath(path, b []byte) []byte {
+	if isNormalized(path) {
 		return path
 	}
 	start := len(b)
 	b = append(b, '/')
 	for i := 0; i < len(path); i++ {
 		c := path[i]
-		if c == '%' && i+2 < len(path) && hex(path[i+1]) && hex(path[i+2]) {
-			c = digit(path[i+1])<<4 | digit(path[i+2])
+		if c == '%' && i+2 < len(path) && isHex(path[i+1]) && isHex(path[i+2]) {
+			c = hexValue(path[i+1])<<4 | hexValue(path[i+2])
 			i += 2
 		}
 		if c == '/' {
@@ -21,14 +21,13 @@ func Plain(path, b []byte) []byte {
 		b = append(b, c)
 	}
 	last := len(b)
-	if b = endSegment(b, start); len(b) == last+1 { // the last segment had no slash behind it
+	if b = endSegment(b, start); len(b) == last+1 { // the path had no trailing slash
 		b = b[:last]
 	}
 	return b[start:]
 }
 
-// isPlain reports whether a path has nothing that Plain changes.
-func isPlain(path []byte) bool {
+func isNormalized(path []byte) bool {
 	for i, c := range path {
 		if c == '%' || i > 0 && path[i-1] == '/' && (c == '/' || c == '.') {
 			return false
@@ -37,32 +36,32 @@ func isPlain(path []byte) bool {
 	return len(path) > 0 && path[0] == '/'
 }
 
-// endSegment takes a slash behind the path that begins at start.
+// endSegment ends the last segment of the path in b[start:] with a slash, or resolves it if it is empty, "." or "..".
 func endSegment(b []byte, start int) []byte {
-	at := len(b) - 1
-	for b[at] != '/' {
-		at--
+	slash := len(b) - 1
+	for b[slash] != '/' {
+		slash--
 	}
-	switch string(b[at+1:]) {
+	switch string(b[slash+1:]) {
 	case "", ".":
-		return b[:at+1]
+		return b[:slash+1]
 	case "..":
-		if at == start {
-			return b[:at+1]
+		if slash == start {
+			return b[:slash+1]
 		}
-		for at--; b[at] != '/'; at-- {
+		for slash--; b[slash] != '/'; slash-- {
 		}
-		return b[:at+1]
+		return b[:slash+1]
 	}
 	return append(b, '/')
 }
 
-// Unescape appends a path with each %XX decoded that decodes accepts; nil accepts all. b may be the beginning of path.
-func Unescape(b, path []byte, decodes func(byte) bool) []byte {
+// Unescape appends path to b, decoding each %XX whose byte shouldDecode accepts; nil accepts all. b may be path[:0].
+func Unescape(b, path []byte, shouldDecode func(byte) bool) []byte {
 	for i := 0; i < len(path); i++ {
 		c := path[i]
-		if c == '%' && i+2 < len(path) && hex(path[i+1]) && hex(path[i+2]) {
-			if d := digit(path[i+1])<<4 | digit(path[i+2]); decodes == nil || decodes(d) {
+		if c == '%' && i+2 < len(path) && isHex(path[i+1]) && isHex(path[i+2]) {
+			if d := hexValue(path[i+1])<<4 | hexValue(path[i+2]); shouldDecode == nil || shouldDecode(d) {
 				c, i = d, i+2
 			}
 		}

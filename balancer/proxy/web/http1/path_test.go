@@ -13,23 +13,23 @@ func TestPlain(t *testing.T) {
 		"/a/b/../../c/": "/c/", "/..": "/", "/../../etc": "/etc", "/uploads/..%2fsettings.txt": "/settings.txt", "/uploads/%2e%2e/x": "/x", "/a%2Fb": "/a/b", "/100%": "/100%", "/%zz": "/%zz",
 		"/%2561": "/%61", "/.well-known/x": "/.well-known/x", "/a/...": "/a/...", "/a/..b": "/a/..b", "/a//": "/a/", "": "/", "*": "/*", "/%": "/%",
 	} {
-		if got := string(Plain([]byte(in), nil)); got != want {
+		if got := string(NormalizePath([]byte(in), nil)); got != want {
 			t.Errorf("%s: %s, want %s", in, got, want)
 		}
 	}
 }
 
-// FuzzPlain compares with the standard library, which has the parts of it.
+// FuzzPlain compares path normalization with url.PathUnescape followed by path.Clean.
 func FuzzPlain(f *testing.F) {
 	for _, s := range []string{"/a/../b", "/%2e%2e/%2F/x", "//a/./", "/%", "/a%41/"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		s = "/" + s
-		got := string(Plain([]byte(s), make([]byte, 3, 8)))
+		got := string(NormalizePath([]byte(s), make([]byte, 3, 8)))
 		decoded, err := url.PathUnescape(s)
 		if err != nil {
-			return // a percent sign that stands for itself
+			return // a literal percent sign
 		}
 		want := path.Clean(decoded)
 		if want != "/" && (strings.HasSuffix(decoded, "/") || strings.HasSuffix(decoded, "/.") || strings.HasSuffix(decoded, "/..")) {

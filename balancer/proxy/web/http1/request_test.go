@@ -13,12 +13,12 @@ const get = "GET /next HTTP/1.1\r\nHost: a\r\n\r\n"
 func TestVectors(t *testing.T) {
 	for _, v := range vectors.All() {
 		t.Run(v.Name, func(t *testing.T) {
-			for _, step := range []int{1, 7, 1 << 20} { // however it comes
-				got, after := take([]byte(v.Bytes+get), step)
+			for _, step := range []int{1, 7, 1 << 20} { // bytes per read
+				got, after := parseInSteps([]byte(v.Bytes+get), step)
 				if got != v.Want {
 					t.Fatalf("%q in steps of %d, want %q", got, step, v.Want)
 				}
-				if next, _ := take(after, step); len(v.Want) > 3 && next != "GET /next a " {
+				if next, _ := parseInSteps(after, step); len(v.Want) > 3 && next != "GET /next a " {
 					t.Fatalf("%q behind it", next)
 				}
 			}
@@ -26,35 +26,36 @@ func TestVectors(t *testing.T) {
 	}
 }
 
-// take reads the request that b begins with, which comes in steps of so many bytes, and tells what it is.
-func take(b []byte, step int) (what string, after []byte) {
+// parseInSteps parses the first request in b, step bytes at a time. It returns a summary (or the status of a refusal) and the remaining
+// bytes.
+func parseInSteps(b []byte, step int) (summary string, after []byte) {
 	line, n := 0, 0
 	for have := min(step, len(b)); n == 0; have = min(have+step, len(b)) {
-		var why *Refusal
-		if n, line, why = End(b[:have], line, MaxHead); why != nil {
-			return fmt.Sprint(why.Status), nil
+		var refusal *StatusError
+		if n, line, refusal = FindHeaderEnd(b[:have], line, MaxHeaderBytes); refusal != nil {
+			return fmt.Sprint(refusal.Status), nil
 		}
 		if n == 0 && have == len(b) {
 			return "more", nil
 		}
 	}
 	var r Request
-	if why := r.Read(b[:n]); why != nil {
-		return fmt.Sprint(why.Status), nil
+	if refusal := r.Parse(b[:n]); refusal != nil {
+		return fmt.Sprint(refusal.Status), nil
 	}
 	b = b[n:]
 	var data []byte
 	switch r.Body {
-	case Length:
+	case FixedLength:
 		data, b = b[:r.Size], b[r.Size:]
 	case Chunked:
-		var c Chunks
-		for over := false; !over; {
+		var c ChunkDecoder
+		for done := false; !done; {
 			part := b[:min(step, len(b))]
 			var rest []byte
-			var why *Refusal
-			if data, rest, over, why = c.Read(data, part); why != nil {
-				return fmt.Sprint(why.Status), nil
+			var refusal *StatusError
+			if data, rest, done, refusal = c.Decode(data, part); refusal != nil {
+				return fmt.Sprint(refusal.Status), nil
 			}
 			b = b[len(part)-len(rest):]
 		}
@@ -62,13 +63,13 @@ func take(b []byte, step int) (what string, after []byte) {
 	return fmt.Sprintf("%s %s %s %s", r.Method, r.Target, bytes.ToLower(r.Host), data), b
 }
 
-// A client that offers HTTP/2 in plain text, as Java's does by itself, is served in HTTP/1.1, and the worker hears nothing of it.
+// A client that offers cleartext HTTP/2, as Java's does by default, is served over HTTP/1.1, and the worker does not see the offer.
 func TestUpgradeToHTTP2IsNotPassedOn(t *testing.T) {
 	for offer, want := range map[string]string{"h2c": "", "H2C": "", "websocket, h2c": "", "websocket": "Connection: Upgrade\r\nUpgrade: websocket\r\n"} {
 		b := []byte("GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade, HTTP2-Settings\r\nHTTP2-Settings: AAMA\r\nUpgrade: " + offer + "\r\n\r\n")
 		var r Request
-		if why := r.Read(b); why != nil {
-			t.Fatal(why)
+		if refusal := r.Parse(b); refusal != nil {
+			t.Fatal(refusal)
 		}
 		got := r.Append(nil, func([]byte) bool { return false }, func(b []byte) []byte { return b })
 		if string(got) != "GET / HTTP/1.1\r\nHost: a\r\n"+want+"\r\n" {
@@ -77,7 +78,7 @@ func TestUpgradeToHTTP2IsNotPassedOn(t *testing.T) {
 	}
 }
 
-// FuzzRequest: what is sent on is read as the same request, by whoever reads it.
+// FuzzRequest checks that a forwarded request parses to the same request again.
 func FuzzRequest(f *testing.F) {
 	for _, v := range vectors.All() {
 		if len(v.Bytes) < 2000 {
@@ -85,21 +86,21 @@ func FuzzRequest(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		n, _, why := End(b, 0, MaxHead)
-		if n == 0 || why != nil {
+		n, _, refusal := FindHeaderEnd(b, 0, MaxHeaderBytes)
+		if n == 0 || refusal != nil {
 			return
 		}
 		var r, again Request
-		if r.Read(b[:n]) != nil {
+		if r.Parse(b[:n]) != nil {
 			return
 		}
 		out := r.Append(nil, func([]byte) bool { return false }, func(b []byte) []byte { return b })
-		m, _, why := End(out, 0, MaxHead)
-		if m != len(out) || why != nil {
-			t.Fatalf("%q becomes %q, which ends at %d: %v", b[:n], out, m, why)
+		m, _, refusal := FindHeaderEnd(out, 0, MaxHeaderBytes)
+		if m != len(out) || refusal != nil {
+			t.Fatalf("%q becomes %q, which ends at %d: %v", b[:n], out, m, refusal)
 		}
-		if why := again.Read(out); why != nil {
-			t.Fatalf("%q becomes %q: %v", b[:n], out, why)
+		if refusal := again.Parse(out); refusal != nil {
+			t.Fatalf("%q becomes %q: %v", b[:n], out, refusal)
 		}
 		if !bytes.Equal(r.Method, again.Method) || !bytes.Equal(r.Target, again.Target) || !bytes.Equal(r.Host, again.Host) || r.Body != again.Body || r.Size != again.Size {
 			t.Fatalf("%q becomes %q", b[:n], out)
@@ -107,26 +108,26 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// FuzzChunks: chunks are read alike however they come, and nothing is read beyond their end.
+// FuzzChunks checks that a chunked body decodes the same however it is split, and that nothing past its end is consumed.
 func FuzzChunks(f *testing.F) {
 	f.Add([]byte("1;a=b\r\nx\r\n0\r\nT: v\r\n\r\nGET"), 1)
 	f.Add([]byte("a\r\n0123456789\r\n0\r\n\r\n"), 3)
 	f.Fuzz(func(t *testing.T, b []byte, step int) {
-		var whole, parts Chunks
-		data, after, over, why := whole.Read(nil, b)
+		var whole, parts ChunkDecoder
+		data, after, done, refusal := whole.Decode(nil, b)
 		step = max(step, 1)
 		var got []byte
 		rest, ended, bad := b, false, false
 		for len(rest) > 0 && !ended && !bad {
 			part := rest[:min(step, len(rest))]
 			var left []byte
-			var reason *Refusal
-			got, left, ended, reason = parts.Read(got, part)
+			var reason *StatusError
+			got, left, ended, reason = parts.Decode(got, part)
 			bad = reason != nil
 			rest = rest[len(part)-len(left):]
 		}
-		if bad != (why != nil) || ended != over || why == nil && !bytes.Equal(got, data) || over && !bytes.Equal(rest, after) {
-			t.Fatalf("%q: %q %v %v at once, %q %v %v in steps of %d", b, data, over, why, got, ended, bad, step)
+		if bad != (refusal != nil) || ended != done || refusal == nil && !bytes.Equal(got, data) || done && !bytes.Equal(rest, after) {
+			t.Fatalf("%q: %q %v %v at once, %q %v %v in steps of %d", b, data, done, refusal, got, ended, bad, step)
 		}
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// Large buffers have a pool of their own. Otherwise a stream that holds one byte could pin one.
+// Large buffers have their own pool, so that a stream holding a single byte cannot pin a large buffer.
 const (
 	maxSmallBuffer = 128 << 10
 	maxLargeBuffer = 4 * maxWrite
@@ -13,11 +13,11 @@ const (
 
 type bufferPools struct {
 	small, large sync.Pool
-	lent         *bytes.Buffer // the last Read has returned its bytes
+	lent         *bytes.Buffer // backs the result of the last Stream.Read
 }
 
-// buffer returns *b, which it takes from the pool if necessary. Idle connections and streams hold no buffers.
-func (l *Shared) buffer(b **bytes.Buffer) *bytes.Buffer {
+// ensureBuffer returns *b, first taking it from the pool if it is nil. Idle connections and streams hold no buffers.
+func (l *LoopState) ensureBuffer(b **bytes.Buffer) *bytes.Buffer {
 	if *b == nil {
 		if *b, _ = l.buffers.small.Get().(*bytes.Buffer); *b == nil {
 			*b = new(bytes.Buffer)
@@ -26,15 +26,15 @@ func (l *Shared) buffer(b **bytes.Buffer) *bytes.Buffer {
 	return *b
 }
 
-// largeBuffer is buffer for bytes that leave in this turn, or that a grown window accounts for.
-func (l *Shared) largeBuffer(b **bytes.Buffer) *bytes.Buffer {
+// ensureLargeBuffer is ensureBuffer for data that is sent in this loop iteration, or is accounted for by a grown receive window.
+func (l *LoopState) ensureLargeBuffer(b **bytes.Buffer) *bytes.Buffer {
 	if *b == nil {
 		*b, _ = l.buffers.large.Get().(*bytes.Buffer)
 	}
-	return l.buffer(b)
+	return l.ensureBuffer(b)
 }
 
-func (l *Shared) release(b **bytes.Buffer) {
+func (l *LoopState) releaseBuffer(b **bytes.Buffer) {
 	if *b == nil {
 		return
 	}
@@ -46,18 +46,17 @@ func (l *Shared) release(b **bytes.Buffer) {
 	*b = nil
 }
 
-// lend takes all bytes of a buffer without a copy. They are valid until its next call.
-func (l *Shared) lend(from **bytes.Buffer) []byte {
-	l.release(&l.buffers.lent)
+// lendBytes takes over a buffer and returns its contents without copying. They are valid until the next call.
+func (l *LoopState) lendBytes(from **bytes.Buffer) []byte {
+	l.releaseBuffer(&l.buffers.lent)
 	l.buffers.lent, *from = *from, nil
 	return l.buffers.lent.Bytes()
 }
 
-// take moves up to n bytes from a buffer to b.
-func (l *Shared) take(b []byte, from **bytes.Buffer, n int) []byte {
+func (l *LoopState) moveBytes(b []byte, from **bytes.Buffer, n int) []byte {
 	if *from != nil {
 		if b = append(b, (*from).Next(n)...); (*from).Len() == 0 {
-			l.release(from)
+			l.releaseBuffer(from)
 		}
 	}
 	return b

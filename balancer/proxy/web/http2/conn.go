@@ -21,55 +21,55 @@ type Transport interface {
 	Write(b []byte) error
 	Full() bool
 	Unsent() int
-	// Again asks for a call of Dispatch at the end of the loop's turn.
-	Again()
+	// ScheduleReady requests a call of Dispatch at the end of the loop iteration.
+	ScheduleReady()
 }
 
-// Stats are counters of all loops.
+// Stats holds counters summed over all event loops.
 type Stats struct {
-	Floods    atomic.Int64 // Floods are connections closed for too many unproductive frames.
-	Errors    atomic.Int64 // Errors are connections closed for a protocol error or a timeout.
-	Refused   atomic.Int64 // Refused are streams beyond a limit.
-	Throttled atomic.Int64 // Throttled counts how often a memory limit kept a window small or a stream waiting.
+	Floods    atomic.Int64 // connections closed for too many unproductive frames
+	Errors    atomic.Int64 // connections closed for a protocol error or a timeout
+	Refused   atomic.Int64 // streams refused because of a limit
+	Throttled atomic.Int64 // times a memory limit kept a window small or a stream waiting
 }
 
-// Shared is what the connections of one event loop share.
-type Shared struct {
+// LoopState holds the buffers and memory accounting shared by the connections of one event loop.
+type LoopState struct {
 	Now   func() time.Duration
 	Stats *Stats
 
-	buffers bufferPools
-	head    decodedHead
-	block   bytes.Buffer // the header block that is being encoded
-	fields  []hpack.HeaderField
-	parsed  fieldCache
-	scratch []byte
-	grown   int // bytes by which receive windows have grown
-	held    int // bytes that wait for send windows
+	buffers      bufferPools
+	decoded      decodedHeaders
+	block        bytes.Buffer // the header block that is being encoded
+	fields       []hpack.HeaderField
+	cache        fieldCache
+	scratch      []byte
+	windowGrowth int // bytes by which receive windows have grown
+	pendingBytes int // waiting for send windows
 }
 
 type connState uint8
 
 const (
-	connOpen     connState = iota
-	connWarned             // the first GOAWAY and its PING were sent; new streams are still served
-	connDraining           // no new streams
+	connOpen      connState = iota
+	connGoingAway           // the first GOAWAY and its PING were sent; new streams are still served
+	connDraining            // no new streams
 	connClosed
 )
 
 // Conn is one HTTP/2 connection.
 type Conn struct {
-	loop   *Shared
+	loop   *LoopState
 	wire   Transport
 	accept func(*Stream) relay.Handler // nil in the client's role
 	state  connState
 	err    error
 
-	streams map[uint32]*Stream
-	lastID  uint32    // the highest stream ID so far
-	served  uint32    // the highest stream ID that was let in
-	ready   []*Stream // have news for their handlers
-	blocked []*Stream // wait for a window or for the socket, in turns
+	streams      map[uint32]*Stream
+	lastID       uint32    // the highest stream ID so far
+	lastAccepted uint32    // the highest stream ID that was not refused
+	ready        []*Stream // have events for their handlers
+	blocked      []*Stream // wait for a window or the socket; served round-robin
 
 	in     receiver
 	out    sender
@@ -77,7 +77,6 @@ type Conn struct {
 	worker workerState // in the client's role
 }
 
-// sender is the sending direction of a connection.
 type sender struct {
 	buf           *bytes.Buffer
 	encoder       encoder
@@ -93,44 +92,43 @@ const (
 	flushSize = 48 << 10                // larger batches gain nothing by waiting
 )
 
-func newConn(loop *Shared, wire Transport) *Conn {
+func newConn(loop *LoopState, wire Transport) *Conn {
 	c := &Conn{loop: loop, wire: wire, streams: make(map[uint32]*Stream)}
 	c.in.decoder = hpack.NewDecoder(tableSize, c.addField)
 	c.out = sender{encoder: newEncoder(&loop.block), window: defaultWindow, initialWindow: defaultWindow}
 	now := loop.Now()
-	c.in.since, c.budget = now, budget{ticked: now, used: now, moved: now}
+	c.in.since, c.budget = now, budget{lastTick: now, idleSince: now, lastProgress: now}
 	return c
 }
 
 // NewServer starts the server's side of a connection. accept returns the handler of a new stream, or nil to refuse it.
-func NewServer(loop *Shared, wire Transport, accept func(*Stream) relay.Handler) *Conn {
+func NewServer(loop *LoopState, wire Transport, accept func(*Stream) relay.Handler) *Conn {
 	c := newConn(loop, wire)
 	c.accept, c.in.preface = accept, Preface
-	c.greet(appendSetting(appendSetting(nil, settingMaxStreams, MaxStreams), settingConnectProtocol, 1))
+	c.sendSettings(appendSetting(appendSetting(nil, settingMaxStreams, MaxStreams), settingConnectProtocol, 1))
 	return c
 }
 
-// NewClient starts the client's side. The connections to one server share known, which applies until the server has named
-// its limits on this one.
-func NewClient(loop *Shared, wire Transport, known *PeerLimits) *Conn {
+// NewClient starts the client's side. known caches a server's limits across connections, and applies until its SETTINGS arrive.
+func NewClient(loop *LoopState, wire Transport, known *PeerLimits) *Conn {
 	c := newConn(loop, wire)
-	c.worker.known, c.out.limits = known, PeerLimits{streams: cmp.Or(known.streams, MaxStreams), headerList: known.headerList}
-	loop.buffer(&c.out.buf).WriteString(Preface)
-	c.greet(appendSetting(nil, settingEnablePush, 0))
+	c.worker.knownLimits, c.out.limits = known, PeerLimits{streams: cmp.Or(known.streams, MaxStreams), headerList: known.headerList}
+	loop.ensureBuffer(&c.out.buf).WriteString(Preface)
+	c.sendSettings(appendSetting(nil, settingEnablePush, 0))
 	return c
 }
 
-func (c *Conn) greet(settings []byte) {
-	c.send(frame{kind: frameSettings, payload: appendSetting(settings, settingMaxHeaderList, uint32(c.maxHead()))})
-	c.sendNumber(frameWindowUpdate, 0, connWindow-defaultWindow)
+func (c *Conn) sendSettings(settings []byte) {
+	c.sendFrame(frame{kind: frameSettings, payload: appendSetting(settings, settingMaxHeaderList, uint32(c.maxHeaderSize()))})
+	c.sendUint32Frame(frameWindowUpdate, 0, connWindow-defaultWindow)
 }
 
 func (c *Conn) isServer() bool { return c.accept != nil }
 
-// maxHead limits the header lists that the peer sends. A worker's error details may be large.
-func (c *Conn) maxHead() int {
+// maxHeaderSize limits the header lists that the peer sends. A worker's error details may be large.
+func (c *Conn) maxHeaderSize() int {
 	if c.isServer() {
-		return http1.MaxHead
+		return http1.MaxHeaderBytes
 	}
 	return http1.MaxInternal
 }
@@ -143,70 +141,70 @@ func (c *Conn) Open(h relay.Handler) *Stream {
 	return s
 }
 
-// Dispatch tells the handlers what has happened, and sends the frames that have gathered. more asks for another call.
+// Dispatch delivers pending events to the stream handlers and flushes the buffered frames. If more is true, call it again.
 func (c *Conn) Dispatch() (more bool) {
 	c.out.scheduled = true
 	n := len(c.ready)
 	for i := range n {
-		c.ready[i].dispatch()
+		c.ready[i].callHandler()
 	}
 	c.ready = slices.Delete(c.ready, 0, n)
 	kept, n := 0, 0
 	for waiting := len(c.blocked); n < waiting && !c.wire.Full(); n++ {
-		if s := c.blocked[n]; c.out.window <= 0 && s.out.held != nil { // it keeps its place, ahead of those that have had their turn
+		if s := c.blocked[n]; c.out.window <= 0 && s.out.pending != nil { // stays ahead of the streams already served
 			c.blocked[kept], kept = s, kept+1
 		} else {
-			s.resume()
+			s.resumeSending()
 		}
 	}
 	c.blocked = slices.Delete(c.blocked, kept, n)
-	c.flush()
+	c.flushFrames()
 	c.out.scheduled = false
-	return slices.ContainsFunc(c.ready, func(s *Stream) bool { return !s.conn.budget.defers(s) })
+	return slices.ContainsFunc(c.ready, func(s *Stream) bool { return !s.conn.budget.shouldDefer(s) })
 }
 
-func (c *Conn) schedule() {
+func (c *Conn) scheduleDispatch() {
 	if !c.out.scheduled {
 		c.out.scheduled = true
-		c.wire.Again()
+		c.wire.ScheduleReady()
 	}
 }
 
-func (c *Conn) send(f frame) {
+func (c *Conn) sendFrame(f frame) {
 	if c.state == connClosed {
 		return
 	}
 	if c.out.buf != nil && c.out.buf.Len()+len(f.payload) > maxWrite {
-		c.flush()
+		c.flushFrames()
 	}
-	header, buf := f.header(), c.loop.largeBuffer(&c.out.buf)
+	header, buf := f.encodeHeader(), c.loop.ensureLargeBuffer(&c.out.buf)
 	buf.Write(header[:])
 	buf.Write(f.payload)
-	c.schedule()
+	c.scheduleDispatch()
 }
 
-func (c *Conn) sendNumber(kind byte, stream, n uint32) {
+func (c *Conn) sendUint32Frame(kind byte, stream, n uint32) {
 	var payload [4]byte
 	binary.BigEndian.PutUint32(payload[:], n)
-	c.send(frame{kind: kind, stream: stream, payload: payload[:]})
+	c.sendFrame(frame{kind: kind, stream: stream, payload: payload[:]})
 }
 
-func (c *Conn) sendGoAway(last, code uint32, why string) {
+func (c *Conn) sendGoAway(last, code uint32, reason string) {
 	payload := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, last), code)
-	c.send(frame{kind: frameGoAway, payload: append(payload, why...)})
+	c.sendFrame(frame{kind: frameGoAway, payload: append(payload, reason...)})
 }
 
-func (c *Conn) flush() {
+func (c *Conn) flushFrames() {
 	if c.out.buf == nil {
 		return
 	}
-	// A worker may have answered before it closed the connection. The next read finds the answer, and then the error.
+	// A worker may have responded before closing the connection. The next read returns the response, and then the error.
 	if err := c.wire.Write(c.out.buf.Bytes()); err != nil && c.state != connClosed {
 		if c.state = connDraining; c.isServer() {
 			c.state, c.err = connClosed, err
 		}
 	}
-	c.loop.release(&c.out.buf)
+	c.loop.releaseBuffer(&c.out.buf)
 }
 
 const shutdownPing = "shutdown"
@@ -216,18 +214,18 @@ func (c *Conn) Shutdown() {
 	switch {
 	case c.state != connOpen:
 	case c.isServer():
-		c.state, c.budget.warned = connWarned, c.loop.Now()
+		c.state, c.budget.goAwaySent = connGoingAway, c.loop.Now()
 		c.sendGoAway(maxInt31, codeNoError, "")
-		c.send(frame{kind: framePing, payload: []byte(shutdownPing)})
+		c.sendFrame(frame{kind: framePing, payload: []byte(shutdownPing)})
 	default:
 		c.state = connDraining
-		c.schedule()
+		c.scheduleDispatch()
 	}
 }
 
 func (c *Conn) finishShutdown() {
 	c.state = connDraining
-	c.sendGoAway(c.served, codeNoError, "")
+	c.sendGoAway(c.lastAccepted, codeNoError, "")
 }
 
 // Done reports whether a graceful shutdown is complete. A client must have received everything by then: its next
@@ -236,11 +234,10 @@ func (c *Conn) Done() bool {
 	return c.state == connDraining && len(c.streams) == 0 && (!c.isServer() || !c.wire.Full() && c.wire.Unsent() == 0)
 }
 
-// Err is why the connection has failed, or nil. After a failure the caller calls Close.
+// Err returns the error that ended the connection, or nil. After an error the caller must call Close.
 func (c *Conn) Err() error { return c.err }
 
-// fail ends the connection with a GOAWAY that names the reason.
-func (c *Conn) fail(code uint32, why string) {
+func (c *Conn) failWithGoAway(code uint32, reason string) {
 	if c.state == connClosed {
 		return
 	}
@@ -249,17 +246,17 @@ func (c *Conn) fail(code uint32, why string) {
 	} else {
 		c.loop.Stats.Errors.Add(1)
 	}
-	c.sendGoAway(c.served, code, why)
-	c.flush()
-	c.state, c.err = connClosed, errors.New(why)
+	c.sendGoAway(c.lastAccepted, code, reason)
+	c.flushFrames()
+	c.state, c.err = connClosed, errors.New(reason)
 }
 
 // Close ends all streams. It does not close the socket, and no handler may call it.
 func (c *Conn) Close() {
 	c.state, c.err = connClosed, cmp.Or(c.err, net.ErrClosed)
-	c.loop.release(&c.out.buf)
+	c.loop.releaseBuffer(&c.out.buf)
 	for _, s := range c.streams {
-		s.terminate()
+		s.abortLocally()
 	}
 	for more := true; more; {
 		more = c.Dispatch()

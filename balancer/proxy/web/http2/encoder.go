@@ -6,55 +6,53 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// encoder compresses the header fields of one connection. Most fields repeat in every answer. The encoder remembers their
-// index, which saves the library's searches in two tables.
+// encoder compresses one connection's headers. Most repeat in every response, so caching their indexes saves two HPACK table lookups.
 type encoder struct {
-	library *hpack.Encoder
-	block   *bytes.Buffer
-	known   []knownField // valid until the dynamic table changes
+	inner *hpack.Encoder
+	block *bytes.Buffer
+	cache []indexedField // valid until the dynamic table changes
 }
 
-type knownField struct {
+type indexedField struct {
 	name, value string
 	code        byte
 }
 
-// maxKnown limits the fields that a connection remembers. The library finds the others.
-const maxKnown = 16
+const maxCachedIndexes = 16
 
-// lengthName begins a Content-Length that is never indexed: entry 28 of the static table (RFC 7541, 6.2.3). Nearly every
-// answer has one. A pseudo-field precedes it, so the library has already written any change of the table's size.
-const lengthName = "\x1f\x0d"
+// lengthPrefix starts a never-indexed Content-Length (static table entry 28; RFC 7541, 6.2.3), which nearly every response has. Bypassing
+// hpack is safe, because any table size update was written with the preceding pseudo-header.
+const lengthPrefix = "\x1f\x0d"
 
 func newEncoder(block *bytes.Buffer) encoder {
-	return encoder{library: hpack.NewEncoder(block), block: block}
+	return encoder{inner: hpack.NewEncoder(block), block: block}
 }
 
-func (e *encoder) write(f hpack.HeaderField) {
+func (e *encoder) writeField(f hpack.HeaderField) {
 	if f.Name == "content-length" && len(f.Value) < 0x7f {
-		e.block.Write(append(append(e.block.AvailableBuffer(), lengthName[0], lengthName[1], byte(len(f.Value))), f.Value...))
+		e.block.Write(append(append(e.block.AvailableBuffer(), lengthPrefix[0], lengthPrefix[1], byte(len(f.Value))), f.Value...))
 		return
 	}
-	for i := range e.known {
-		if k := &e.known[i]; k.value == f.Value && k.name == f.Name {
+	for i := range e.cache {
+		if k := &e.cache[i]; k.value == f.Value && k.name == f.Name {
 			e.block.WriteByte(k.code)
 			return
 		}
 	}
 	start := e.block.Len()
-	_ = e.library.WriteField(f) // it writes to memory
+	_ = e.inner.WriteField(f) // writing to memory cannot fail
 	switch code := e.block.Bytes()[start:]; {
 	case code[0]&0x80 != 0: // an index (RFC 7541, 6.1)
-		if len(code) == 1 && len(e.known) < maxKnown {
-			e.known = append(e.known, knownField{f.Name, f.Value, code[0]})
+		if len(code) == 1 && len(e.cache) < maxCachedIndexes {
+			e.cache = append(e.cache, indexedField{f.Name, f.Value, code[0]})
 		}
 	case code[0]&0x60 != 0: // a new entry or a new size, which moves or evicts the other entries (6.2.1, 6.3)
-		e.forget()
+		e.clearCache()
 	}
 }
 
-// neverIndexed reports the fields that stay out of the dynamic table: secrets, and values that differ in each answer.
-func neverIndexed(name string) bool {
+// isNeverIndexed reports whether a header stays out of the dynamic table, because it is secret or differs in each response.
+func isNeverIndexed(name string) bool {
 	switch name {
 	case "set-cookie", "etag", "content-length", "content-range", "last-modified", "location":
 		return true
@@ -63,11 +61,11 @@ func neverIndexed(name string) bool {
 }
 
 func (e *encoder) limitTable(size uint32) {
-	e.library.SetMaxDynamicTableSizeLimit(size)
-	e.forget()
+	e.inner.SetMaxDynamicTableSizeLimit(size)
+	e.clearCache()
 }
 
-func (e *encoder) forget() {
-	clear(e.known)
-	e.known = e.known[:0]
+func (e *encoder) clearCache() {
+	clear(e.cache)
+	e.cache = e.cache[:0]
 }

@@ -28,11 +28,11 @@ func TestEncoderWritesWhatTheLibraryWrites(t *testing.T) {
 		if random.IntN(30) == 0 {
 			value += strings.Repeat("x", random.IntN(1500))
 		}
-		f := hpack.HeaderField{Name: name, Value: value, Sensitive: neverIndexed(name)}
-		if slices.ContainsFunc(e.known, func(k knownField) bool { return k.name == name && k.value == value }) {
+		f := hpack.HeaderField{Name: name, Value: value, Sensitive: isNeverIndexed(name)}
+		if slices.ContainsFunc(e.cache, func(k indexedField) bool { return k.name == name && k.value == value }) {
 			remembered++
 		}
-		e.write(f)
+		e.writeField(f)
 		if err := library.WriteField(f); err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +51,7 @@ func TestEncoderWritesContentLength(t *testing.T) {
 	for _, value := range []string{"0", "1048576", strings.Repeat("0", 126), strings.Repeat("0", 127)} {
 		var block bytes.Buffer
 		e, want := newEncoder(&block), hpack.HeaderField{Name: "content-length", Value: value, Sensitive: true}
-		e.write(want)
+		e.writeField(want)
 		if got, err := hpack.NewDecoder(tableSize, nil).DecodeFull(block.Bytes()); err != nil || len(got) != 1 || got[0] != want {
 			t.Errorf("%s: %v, %v", value, got, err)
 		}

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// fieldCache turns lines of HTTP/1.1 into fields. Most lines repeat from answer to answer, and then cost no allocation.
-// Each line may stand in one of two places, so two frequent lines with the same hash do not evict each other.
+// fieldCache converts HTTP/1.1 header lines to HPACK fields. Most lines repeat across responses and then need no allocation. The cache is
+// two-way set-associative, so two frequent lines with the same hash do not evict each other.
 type fieldCache struct {
 	seed maphash.Seed
 	sets [128][2]cachedField // the newer line is first
@@ -21,21 +21,20 @@ type cachedField struct {
 	field hpack.HeaderField
 }
 
-// maxCachedLine keeps the cache of a loop at about 512 KiB, and still takes a long Content-Security-Policy.
+// maxCachedLine limits each event loop's cache to about 512 KiB, but still fits a long Content-Security-Policy.
 const maxCachedLine = 2 << 10
 
-// appendFields appends the field of each line.
 func (c *fieldCache) appendFields(fields []hpack.HeaderField, lines []byte) []hpack.HeaderField {
 	if c.seed == (maphash.Seed{}) {
 		c.seed = maphash.MakeSeed()
 	}
 	for line := range bytes.Lines(lines) {
-		fields = append(fields, c.field(line))
+		fields = append(fields, c.lookupOrParse(line))
 	}
 	return fields
 }
 
-func (c *fieldCache) field(line []byte) hpack.HeaderField {
+func (c *fieldCache) lookupOrParse(line []byte) hpack.HeaderField {
 	if len(line) > maxCachedLine {
 		return parseField(string(line))
 	}
@@ -54,5 +53,5 @@ func (c *fieldCache) field(line []byte) hpack.HeaderField {
 func parseField(line string) hpack.HeaderField {
 	name, value, _ := strings.Cut(line, ":")
 	name = strings.ToLower(name)
-	return hpack.HeaderField{Name: name, Value: textproto.TrimString(value), Sensitive: neverIndexed(name)}
+	return hpack.HeaderField{Name: name, Value: textproto.TrimString(value), Sensitive: isNeverIndexed(name)}
 }

@@ -13,7 +13,7 @@ import (
 func TestFieldCacheReturnsTheFieldOfEachLine(t *testing.T) {
 	var cache fieldCache
 	random := rand.New(rand.NewPCG(1, 2))
-	for range 20000 { // more lines than places
+	for range 20000 { // more distinct lines than the cache holds
 		n := random.IntN(1000)
 		value := fmt.Sprint("V", n, strings.Repeat("x", n%3*maxCachedLine/2))
 		lines := fmt.Appendf(nil, "X-Name-%d:\t%s \r\nSet-Cookie: a=%d", n%7, value, n)

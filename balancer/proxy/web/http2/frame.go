@@ -2,7 +2,7 @@ package http2
 
 import "encoding/binary"
 
-// Preface is what a client sends first.
+// Preface is the byte sequence that a client sends to start a connection.
 const Preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 
 const (
@@ -65,7 +65,7 @@ type frame struct {
 	payload     []byte
 }
 
-// frameSize is the size of the frame that b begins with, or that of a frame header while b holds less.
+// frameSize returns the total size of the frame at the start of b, or frameHeaderSize if its header is incomplete.
 func frameSize(b []byte) int {
 	if len(b) < frameHeaderSize {
 		return frameHeaderSize
@@ -74,13 +74,12 @@ func frameSize(b []byte) int {
 }
 
 func parseFrame(b []byte) frame {
-	return frame{kind: b[3], flags: b[4], stream: uint31(b[5:]), payload: b[frameHeaderSize:]}
+	return frame{kind: b[3], flags: b[4], stream: readUint31(b[5:]), payload: b[frameHeaderSize:]}
 }
 
-func uint31(b []byte) uint32 { return binary.BigEndian.Uint32(b) & maxInt31 }
+func readUint31(b []byte) uint32 { return binary.BigEndian.Uint32(b) & maxInt31 }
 
-// unpadded returns the payload of a DATA or HEADERS frame without its padding.
-func (f frame) unpadded() (payload []byte, ok bool) {
+func (f frame) stripPadding() (payload []byte, ok bool) {
 	if f.flags&flagPadded == 0 {
 		return f.payload, true
 	}
@@ -90,7 +89,7 @@ func (f frame) unpadded() (payload []byte, ok bool) {
 	return f.payload[1 : len(f.payload)-int(f.payload[0])], true
 }
 
-func (f frame) header() (h [frameHeaderSize]byte) {
+func (f frame) encodeHeader() (h [frameHeaderSize]byte) {
 	binary.BigEndian.PutUint32(h[:], uint32(len(f.payload))<<8|uint32(f.kind))
 	h[4] = f.flags
 	binary.BigEndian.PutUint32(h[5:], f.stream)

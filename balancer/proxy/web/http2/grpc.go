@@ -52,20 +52,20 @@ func grpcCode(status string) string {
 	return grpcUnknown
 }
 
-// errorMessage describes an answer that is not gRPC. body is its beginning, and length its Content-Length.
+// errorMessage builds a grpc-message for a non-gRPC response, given the start of its body and its Content-Length.
 func errorMessage(status string, fields []hpack.HeaderField, body []byte, length int64) string {
 	const maxText = 200
-	switch to := valueOf(fields, "location"); {
-	case to != "":
-		return "HTTP " + status + ": the site redirects to " + to
-	case length > 0 && strings.HasPrefix(valueOf(fields, "content-type"), "text/plain"):
+	switch location := getHeader(fields, "location"); {
+	case location != "":
+		return "HTTP " + status + ": the site redirects to " + location
+	case length > 0 && strings.HasPrefix(getHeader(fields, "content-type"), "text/plain"):
 		return "HTTP " + status + " " + strings.TrimPrefix(string(body[:min(len(body), maxText)]), status+" ")
 	}
 	return "HTTP " + status
 }
 
-// deadline adds a grpc-timeout to now. It returns 0 for a missing, invalid or very long timeout.
-func deadline(now time.Duration, timeout string) time.Duration {
+// parseDeadline adds a grpc-timeout to now. It returns 0 for a missing, invalid or very long timeout.
+func parseDeadline(now time.Duration, timeout string) time.Duration {
 	if timeout == "" {
 		return 0
 	}
@@ -78,46 +78,46 @@ func deadline(now time.Duration, timeout string) time.Duration {
 	return now + time.Duration(n)*units[unit]
 }
 
-func (s *Stream) expired() bool { return s.deadline != 0 && s.conn.loop.Now() >= s.deadline }
+func (s *Stream) isExpired() bool { return s.deadline != 0 && s.conn.loop.Now() >= s.deadline }
 
-// failCall ends a call with a status, after the messages that wait for a window.
+// failCall sends the client a final gRPC status, after any messages that are waiting for a flow-control window.
 func (s *Stream) failCall(code, message string) {
-	if s.expired() { // a worker resets a call at its deadline
+	if s.isExpired() { // a worker resets a call at its deadline
 		code, message = grpcDeadlineExceeded, deadlinePassed
 	}
 	s.out.trailers = []hpack.HeaderField{{Name: "grpc-status", Value: code}, {Name: "grpc-message", Value: percentEncode(message)}}
-	if s.out.phase == phaseHead {
-		s.conn.out.encode(":status", "200", "content-type", "application/grpc")
+	if s.out.phase == phaseHeaders {
+		s.conn.out.encodePairs(":status", "200", "content-type", "application/grpc")
 	}
 	s.sendBody(nil, true)
-	s.abandon()
+	s.cancelHandler()
 }
 
-// fitMetadata leaves out the largest fields until a call's last ones are within the client's limit. The client would
-// otherwise replace the status with an error of its own, or end its connection.
+// fitMetadata drops the largest headers until the rest, plus reserved bytes, fit the client's limit. The client would otherwise replace the
+// status with its own error, or close the connection.
 func (l PeerLimits) fitMetadata(fields []hpack.HeaderField, reserved int) []hpack.HeaderField {
 	limit := l.headerList
-	if limit == 0 || reserved+listSize(fields) <= limit {
+	if limit == 0 || reserved+headerListSize(fields) <= limit {
 		return fields
 	}
 	room, dropped := limit-reserved, make(map[string]bool)
-	for _, f := range slices.SortedStableFunc(slices.Values(fields), func(a, b hpack.HeaderField) int { return rank(a) - rank(b) }) {
-		if room -= int(f.Size()); room < 0 && rank(f) > 0 {
+	for _, f := range slices.SortedStableFunc(slices.Values(fields), func(a, b hpack.HeaderField) int { return cutRank(a) - cutRank(b) }) {
+		if room -= int(f.Size()); room < 0 && cutRank(f) > 0 {
 			dropped[f.Name] = true
 		}
 	}
 	return slices.DeleteFunc(fields, func(f hpack.HeaderField) bool { return dropped[f.Name] })
 }
 
-// rank is 0 for the fields that a call cannot do without, and else their size.
-func rank(f hpack.HeaderField) int {
+// cutRank returns 0 for essential headers, and otherwise the header's size. The highest ranks are cut first.
+func cutRank(f hpack.HeaderField) int {
 	if f.Name == "grpc-status" || f.Name == "content-type" {
 		return 0
 	}
 	return int(f.Size())
 }
 
-func listSize(fields []hpack.HeaderField) (size int) {
+func headerListSize(fields []hpack.HeaderField) (size int) {
 	for _, f := range fields {
 		size += int(f.Size())
 	}

@@ -23,7 +23,7 @@ func TestTimeoutOfACall(t *testing.T) {
 		"2H": now + 2*time.Hour, "2M": now + 2*time.Minute, "2S": now + 2*time.Second, "2m": now + 2*time.Millisecond,
 		"2u": now + 2*time.Microsecond, "2n": now + 2, "": 0, "S": 0, "2s": 0, "-2S": 0, "99999999H": 0,
 	} {
-		if got := deadline(now, timeout); got != want {
+		if got := parseDeadline(now, timeout); got != want {
 			t.Errorf("%q: got %v, want %v", timeout, got, want)
 		}
 	}

@@ -12,32 +12,31 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// pseudoFields are the fields whose names begin with a colon.
-type pseudoFields struct{ method, scheme, authority, path, protocol, status string }
+type pseudoHeaders struct{ method, scheme, authority, path, protocol, status string }
 
-// decodedHead is a header block whose fields are safe to write as HTTP/1.1 text, unless it is malformed.
-type decodedHead struct {
-	pseudo    pseudoFields
-	lines     []byte // all other fields, except the next three
-	cookies   []byte
-	host      string
-	length    int64 // -1 = there is no Content-Length
-	grpc      bool
-	duplex    bool   // the client may wait for an answer before it ends its body
-	fragile   bool   // the client corrupts its body if its window is large
-	timeout   string // of a gRPC call
-	size      int    // as SETTINGS_MAX_HEADER_LIST_SIZE counts it
-	regular   bool   // a field without a colon has appeared
-	malformed bool
-	longPath  bool // the head became too large with its path
+// decodedHeaders is a decoded header block. Unless malformed is set, it is safe to write as HTTP/1.1 text.
+type decodedHeaders struct {
+	pseudo      pseudoHeaders
+	lines       []byte // regular headers, except cookie, host and content-length
+	cookies     []byte
+	host        string
+	length      int64 // -1 = there is no Content-Length
+	grpc        bool
+	duplex      bool   // the client may wait for a response before it ends its body
+	fixedWindow bool   // the client corrupts its body if its window is large
+	timeout     string // of a gRPC call
+	size        int    // as SETTINGS_MAX_HEADER_LIST_SIZE counts it
+	sawRegular  bool   // a non-pseudo header has appeared
+	malformed   bool
+	longPath    bool // :path pushed the block over the size limit
 }
 
-// decode decodes a block into h, the head that addField fills. Refused blocks are decoded too, because they change the HPACK table.
-func (in *receiver) decode(h *decodedHead, block []byte) error {
+// decodeBlock decodes a block into h by way of addField. Refused blocks must be decoded too, because they change the HPACK table.
+func (in *receiver) decodeBlock(h *decodedHeaders, block []byte) error {
 	d := in.decoder
-	*h = decodedHead{lines: h.lines[:0], cookies: h.cookies[:0], length: -1}
+	*h = decodedHeaders{lines: h.lines[:0], cookies: h.cookies[:0], length: -1}
 	d.SetEmitEnabled(true)
-	// RFC 7541, 4.2 allows two table size updates. The library takes one for each block, so the first is a block of its own.
+	// RFC 7541, 4.2 allows two table size updates, but package hpack accepts one per block, so decode the first separately.
 	n := sizeUpdateLength(block)
 	for _, part := range [...][]byte{block[:n], block[n:]} {
 		if _, err := d.Write(part); err != nil {
@@ -63,46 +62,46 @@ func sizeUpdateLength(block []byte) int {
 }
 
 func (c *Conn) addField(f hpack.HeaderField) {
-	h := &c.loop.head
+	h := &c.loop.decoded
 	switch h.size += int(f.Size()); {
-	case h.size > c.maxHead():
+	case h.size > c.maxHeaderSize():
 		h.longPath = f.Name == ":path"
 		c.in.decoder.SetEmitEnabled(false)
 	case !httpguts.ValidHeaderFieldValue(f.Value):
 		h.malformed = true
 	case f.IsPseudo():
-		h.malformed = h.malformed || h.regular || !h.pseudo.set(f.Name, f.Value)
+		h.malformed = h.malformed || h.sawRegular || !h.pseudo.set(f.Name, f.Value)
 	default:
-		h.regular = true
-		h.malformed = h.malformed || !h.add(f.Name, f.Value)
+		h.sawRegular = true
+		h.malformed = h.malformed || !h.addRegular(f.Name, f.Value)
 	}
 }
 
-func (p *pseudoFields) set(name, value string) (ok bool) {
-	var to *string
+func (p *pseudoHeaders) set(name, value string) (ok bool) {
+	var dst *string
 	switch name {
 	case ":method":
-		to = &p.method
+		dst = &p.method
 	case ":scheme":
-		to = &p.scheme
+		dst = &p.scheme
 	case ":authority":
-		to = &p.authority
+		dst = &p.authority
 	case ":path":
-		to = &p.path
+		dst = &p.path
 	case ":protocol":
-		to = &p.protocol
+		dst = &p.protocol
 	case ":status":
-		to = &p.status
+		dst = &p.status
 	default:
 		return false
 	}
-	ok = *to == "" && value != "" && strings.IndexByte(value, ' ') < 0
-	*to = value
+	ok = *dst == "" && value != "" && strings.IndexByte(value, ' ') < 0
+	*dst = value
 	return ok
 }
 
-// add applies the rules of RFC 9113, 8.2.
-func (h *decodedHead) add(name, value string) (ok bool) {
+// addRegular adds a non-pseudo header and reports whether it is valid under RFC 9113, 8.2.
+func (h *decodedHeaders) addRegular(name, value string) (ok bool) {
 	switch name {
 	case "te":
 		if !strings.EqualFold(value, "trailers") {
@@ -127,19 +126,19 @@ func (h *decodedHead) add(name, value string) (ok bool) {
 	case "expect":
 		h.duplex = true
 	case "user-agent": // Debian 12's git uses libcurl 7.88 with GnuTLS, which sends data twice when its socket is full
-		h.fragile = strings.HasPrefix(value, "git/2.39.")
+		h.fixedWindow = strings.HasPrefix(value, "git/2.39.")
 	case "grpc-timeout":
 		h.timeout = value
 	case "sec-websocket-key":
-		if h.pseudo.protocol != "" { // the stream makes its own key
+		if h.pseudo.protocol != "" { // appendHandshake generates the key
 			return true
 		}
 	}
 	h.lines = appendLine(h.lines, name, value)
-	return httpguts.ValidHeaderFieldName(name) && strings.ToLower(name) == name && !connectionSpecific(name)
+	return httpguts.ValidHeaderFieldName(name) && strings.ToLower(name) == name && !isConnectionSpecific(name)
 }
 
-func connectionSpecific(name string) bool {
+func isConnectionSpecific(name string) bool {
 	switch name {
 	case "connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade":
 		return true
@@ -151,10 +150,10 @@ func appendLine[T string | []byte](b []byte, name string, value T) []byte {
 	return append(append(append(append(b, name...), ": "...), value...), "\r\n"...)
 }
 
-// validRequest applies the rules of RFC 9113, 8.3.1 and 8.5, and of RFC 8441, 4.
-func (h *decodedHead) validRequest() bool {
+// isValidRequest applies the rules of RFC 9113, 8.3.1 and 8.5, and of RFC 8441, 4.
+func (h *decodedHeaders) isValidRequest() bool {
 	switch p := h.pseudo; {
-	case h.malformed, p.status != "", p.method == "", h.host != "" && p.authority != "" && !sameHost(h.host, p.authority, p.scheme):
+	case h.malformed, p.status != "", p.method == "", h.host != "" && p.authority != "" && !isSameHost(h.host, p.authority, p.scheme):
 		return false
 	case p.method == "CONNECT" && p.protocol == "":
 		return p.scheme == "" && p.path == "" && p.authority != ""
@@ -163,8 +162,8 @@ func (h *decodedHead) validRequest() bool {
 	}
 }
 
-// sameHost compares two authorities without the default port of their scheme (RFC 9113, 8.3.1).
-func sameHost(a, b, scheme string) bool {
+// isSameHost compares two authorities without the default port of their scheme (RFC 9113, 8.3.1).
+func isSameHost(a, b, scheme string) bool {
 	port := ":80"
 	if scheme == "https" {
 		port = ":443"
@@ -173,58 +172,58 @@ func sameHost(a, b, scheme string) bool {
 }
 
 func (c *Conn) onHeaderBlock(f frame) {
-	if err := c.in.decode(&c.loop.head, f.payload); err != nil {
-		c.fail(codeCompression, "invalid header compression")
+	if err := c.in.decodeBlock(&c.loop.decoded, f.payload); err != nil {
+		c.failWithGoAway(codeCompression, "invalid header compression")
 		return
 	}
-	h, s, last := &c.loop.head, c.streams[f.stream], f.flags&flagEndStream != 0
-	c.charge(expansionCost(len(f.payload), h.size))
+	h, s, endStream := &c.loop.decoded, c.streams[f.stream], f.flags&flagEndStream != 0
+	c.addDebt(expansionCost(len(f.payload), h.size))
 	switch {
 	case c.isServer() && f.stream > c.lastID && f.stream%2 == 1:
-		c.onRequest(f.stream, last)
+		c.onRequest(f.stream, endStream)
 	case c.isIdle(f.stream), s == nil && h.pseudo.method != "":
-		c.fail(codeProtocol, "invalid stream ID")
-	case s == nil: // the block was on its way when we reset the stream
-		c.charge(costFrame + len(f.payload)>>10)
+		c.failWithGoAway(codeProtocol, "invalid stream ID")
+	case s == nil: // the block was in flight when we reset the stream
+		c.addDebt(costFrame + len(f.payload)>>10)
 	case s.in.phase == phaseEnded:
-		s.reject(codeStreamClosed)
-	case h.size > c.maxHead():
-		s.endCall(grpcResourceExhausted, "the worker's metadata is larger than 1 MiB")
-		s.reject(codeProtocol)
+		s.resetWithPenalty(codeStreamClosed)
+	case h.size > c.maxHeaderSize():
+		s.injectStatus(grpcResourceExhausted, "the worker's metadata is larger than 1 MiB")
+		s.resetWithPenalty(codeProtocol)
 	case h.malformed:
-		s.reject(codeProtocol)
-	case s.in.phase == phaseHead:
-		s.receiveAnswer(h, last)
-	case !last || h.pseudo != pseudoFields{}:
-		s.reject(codeProtocol)
+		s.resetWithPenalty(codeProtocol)
+	case s.in.phase == phaseHeaders:
+		s.receiveResponse(h, endStream)
+	case !endStream || h.pseudo != pseudoHeaders{}:
+		s.resetWithPenalty(codeProtocol)
 	default:
-		s.in.trailers = bytes.Clone(h.withCookies())
-		s.receive(nil, true)
+		s.in.trailers = bytes.Clone(h.linesWithCookies())
+		s.receiveBody(nil, true)
 	}
 }
 
-func (c *Conn) onRequest(id uint32, last bool) {
+func (c *Conn) onRequest(id uint32, endStream bool) {
 	c.lastID = id
-	h, s := &c.loop.head, c.newStream(id)
+	h, s := &c.loop.decoded, c.newStream(id)
 	if c.state >= connDraining || len(c.streams) > MaxStreams {
-		s.refuse()
+		s.refuseRequest()
 		return
 	}
-	c.served = id
+	c.lastAccepted = id
 	switch {
-	case h.size > http1.MaxHead:
-		c.charge(costTooLarge)
+	case h.size > http1.MaxHeaderBytes:
+		c.addDebt(costTooLarge)
 		s.state, s.in.phase = streamDetached, phaseBody
-		s.receive(nil, last)
+		s.receiveBody(nil, endStream)
 		s.refuseLargeRequest(h)
-	case !h.validRequest():
-		s.reject(codeProtocol)
+	case !h.isValidRequest():
+		s.resetWithPenalty(codeProtocol)
 	default:
-		s.receiveRequest(h, last)
+		s.receiveRequest(h, endStream)
 	}
 }
 
-func (s *Stream) refuseLargeRequest(h *decodedHead) {
+func (s *Stream) refuseLargeRequest(h *decodedHeaders) {
 	switch {
 	case h.grpc:
 		s.kind = kindGRPC
@@ -236,27 +235,27 @@ func (s *Stream) refuseLargeRequest(h *decodedHead) {
 	}
 }
 
-// withCookies returns the lines of all fields but host and content-length.
-func (h *decodedHead) withCookies() []byte {
+// linesWithCookies returns all header lines except host and content-length.
+func (h *decodedHeaders) linesWithCookies() []byte {
 	if len(h.cookies) > 0 {
 		h.lines, h.cookies = appendLine(h.lines, "cookie", h.cookies), h.cookies[:0]
 	}
 	return h.lines
 }
 
-func (s *Stream) receiveRequest(h *decodedHead, last bool) {
+func (s *Stream) receiveRequest(h *decodedHeaders, endStream bool) {
 	p := h.pseudo
 	switch {
 	case strings.EqualFold(p.protocol, "websocket"):
 		s.kind, p.method, h.length = kindHandshake, "GET", -1
-		h.lines, s.accept = appendHandshake(h.lines)
+		h.lines, s.wantAccept = appendHandshake(h.lines)
 	case p.method == "HEAD":
 		s.kind = kindHead
 	case h.grpc:
-		s.kind, s.deadline = kindGRPC, deadline(s.conn.loop.Now(), h.timeout)
+		s.kind, s.deadline = kindGRPC, parseDeadline(s.conn.loop.Now(), h.timeout)
 	}
-	s.in.fixed = h.fragile
-	text := s.conn.loop.buffer(&s.in.text)
+	s.in.fixedWindow = h.fixedWindow
+	text := s.conn.loop.ensureBuffer(&s.in.text)
 	b := append(append(text.AvailableBuffer(), p.method...), ' ')
 	b = append(append(b, cmp.Or(p.path, p.authority)...), " HTTP/1.1\r\n"...)
 	if host := cmp.Or(p.authority, h.host); host != "" {
@@ -265,45 +264,45 @@ func (s *Stream) receiveRequest(h *decodedHead, last bool) {
 	if len(h.cookies) > 0 {
 		b = appendLine(b, "cookie", h.cookies)
 	}
-	b, s.in.phase, s.in.left = append(b, h.lines...), phaseBody, h.length
+	b, s.in.phase, s.in.remaining = append(b, h.lines...), phaseBody, h.length
 	if unknown := h.length < 0 && s.kind != kindHandshake; unknown && !h.duplex {
 		s.state, s.in.needsLength = streamMeasuring, p.method == "POST" || p.method == "PUT" || p.method == "PATCH"
 	} else {
-		s.in.chunked = unknown && !last
+		s.in.chunked = unknown && !endStream
 		b = appendFraming(b, s.in.chunked, h.length)
 	}
 	text.Write(b)
-	s.receive(nil, last)
+	s.receiveBody(nil, endStream)
 }
 
-func (s *Stream) receiveAnswer(h *decodedHead, last bool) {
-	status, text := h.pseudo.status, s.conn.loop.buffer(&s.in.text)
-	if len(status) != 3 || h.pseudo != (pseudoFields{status: status}) || status == "101" || status[0] == '1' && last || text.Len() > http1.MaxHead {
-		s.reject(codeProtocol)
+func (s *Stream) receiveResponse(h *decodedHeaders, endStream bool) {
+	status, text := h.pseudo.status, s.conn.loop.ensureBuffer(&s.in.text)
+	if len(status) != 3 || h.pseudo != (pseudoHeaders{status: status}) || status == "101" || status[0] == '1' && endStream ||
+		text.Len() > http1.MaxHeaderBytes {
+		s.resetWithPenalty(codeProtocol)
 		return
 	}
 	switch {
 	case status[0] == '1':
 		h.length = -1
-	case last && (s.kind == kindHead || status == "304"):
+	case endStream && (s.kind == kindHead || status == "304"):
 		s.in.phase = phaseBody
-	case last:
+	case endStream:
 		s.in.phase, h.length = phaseBody, max(h.length, 0)
 	default: // only chunks can carry trailers
-		s.in.phase, s.in.chunked, s.in.left = phaseBody, true, h.length
+		s.in.phase, s.in.chunked, s.in.remaining = phaseBody, true, h.length
 	}
-	if s.kind == kindGRPC && status[0] != '1' && !h.grpc { // trailers would make a part of such a body look like all of it
+	if s.kind == kindGRPC && status[0] != '1' && !h.grpc { // gRPC trailers would make a truncated plain body look complete
 		s.kind = kindPlain
 	}
 	if s.kind == kindHead || status == "304" { // the length describes a body that is not sent
-		s.in.left = -1
+		s.in.remaining = -1
 	}
 	b := append(append(append(text.AvailableBuffer(), "HTTP/1.1 "...), status...), " \r\n"...)
-	text.Write(appendFraming(append(b, h.withCookies()...), s.in.chunked, h.length))
-	s.receive(nil, last)
+	text.Write(appendFraming(append(b, h.linesWithCookies()...), s.in.chunked, h.length))
+	s.receiveBody(nil, endStream)
 }
 
-// appendFraming appends the field that says where the body ends, and the empty line.
 func appendFraming(b []byte, chunked bool, length int64) []byte {
 	if chunked {
 		b = appendLine(b, "transfer-encoding", "chunked")

@@ -2,17 +2,17 @@ package http2
 
 import "time"
 
-// HTTP/2 needs no Content-Length, so many clients send none. Django and other WSGI apps take a chunked body for an empty
-// one. A request without a length therefore waits for the end of its body, unless the body is large or slow.
+// HTTP/2 does not require Content-Length, so many clients omit it, but Django and other WSGI apps treat a chunked body as empty. A request
+// without a length is therefore buffered until its body ends, unless the body is large or slow.
 const (
-	maxMeasured = defaultWindow - maxFrameSize // a client may wait for room for a whole frame
-	measureTime = 250 * time.Millisecond
+	maxMeasured    = defaultWindow - maxFrameSize // a client may wait for room for a whole frame
+	measureTimeout = 250 * time.Millisecond
 )
 
-// measureBody gives the request to the engine once its framing is known.
+// measureBody releases the request to its handler once the length is known, or falls back to chunked encoding.
 func (s *Stream) measureBody() {
 	in, length := &s.in, int64(s.Unread())
-	if in.phase != phaseEnded && length <= maxMeasured && s.conn.loop.Now()-s.opened < measureTime {
+	if in.phase != phaseEnded && length <= maxMeasured && s.conn.loop.Now()-s.openedAt < measureTimeout {
 		return
 	}
 	in.chunked = in.phase != phaseEnded || len(in.trailers) > 0
@@ -21,5 +21,5 @@ func (s *Stream) measureBody() {
 	}
 	in.text.Write(appendFraming(in.text.AvailableBuffer(), in.chunked, length))
 	s.state = streamNew
-	s.notify()
+	s.markReady()
 }

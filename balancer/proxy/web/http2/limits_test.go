@@ -12,17 +12,17 @@ import (
 func TestFloodsEndTheConnection(t *testing.T) {
 	large := "|x=" + strings.Repeat("x", 3000)
 	for name, step := range map[string]func(p *peer, id uint32){
-		"rapid reset":      func(p *peer, id uint32) { p.whole(id, get).deliver().raw(frameReset, 0, id, number(codeCancel)) },
-		"made you reset":   func(p *peer, id uint32) { p.whole(id, get).deliver().raw(frameWindowUpdate, 0, id, number(0)) },
+		"rapid reset":      func(p *peer, id uint32) { p.finish(id, get).deliver().raw(frameReset, 0, id, be32(codeCancel)) },
+		"made you reset":   func(p *peer, id uint32) { p.finish(id, get).deliver().raw(frameWindowUpdate, 0, id, be32(0)) },
 		"settings":         func(p *peer, _ uint32) { p.raw(frameSettings, 0, 0, "") },
 		"ping":             func(p *peer, _ uint32) { p.raw(framePing, 0, 0, "12345678") },
 		"empty data":       func(p *peer, _ uint32) { p.raw(frameData, 0, 1, "") },
 		"priority":         func(p *peer, id uint32) { p.raw(framePriority, 0, id, "12345") },
 		"unknown frames":   func(p *peer, _ uint32) { p.raw(0xf0, 0, 0, "") },
-		"window updates":   func(p *peer, _ uint32) { p.raw(frameWindowUpdate, 0, 0, number(5000)) },
-		"zero windows":     func(p *peer, id uint32) { p.set(settingInitialWindow, 0).whole(id, get) },
-		"too many streams": func(p *peer, id uint32) { p.whole(id, get) },
-		"header bombs":     func(p *peer, id uint32) { p.whole(id, get+strings.Repeat(large, 100)) },
+		"window updates":   func(p *peer, _ uint32) { p.raw(frameWindowUpdate, 0, 0, be32(5000)) },
+		"zero windows":     func(p *peer, id uint32) { p.set(settingInitialWindow, 0).finish(id, get) },
+		"too many streams": func(p *peer, id uint32) { p.finish(id, get) },
+		"header bombs":     func(p *peer, id uint32) { p.finish(id, get+strings.Repeat(large, 100)) },
 		"continuation": func(p *peer, id uint32) {
 			if id == 3 {
 				p.raw(frameHeaders, 0, 3, "")
@@ -40,12 +40,12 @@ func TestFloodsEndTheConnection(t *testing.T) {
 	}
 }
 
-// withoutWindows is a client that has sent 100 requests without a window, and whose first answers wait.
-func withoutWindows(t *testing.T) *peer {
+// newStarvedClient returns a client that has sent 100 requests with a zero flow-control window, so the first responses are blocked.
+func newStarvedClient(t *testing.T) *peer {
 	t.Helper()
 	p := newClient(t).set(settingInitialWindow, 0)
 	for i := range uint32(100) {
-		p.whole(1+2*i, get)
+		p.finish(1+2*i, get)
 		if p.deliver(); len(p.handlers) > int(i) {
 			p.write("HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\nok")
 		}
@@ -61,12 +61,12 @@ func TestRequestsWithoutAWindowTakeTurns(t *testing.T) {
 		do   func(*peer)
 		more int
 	}{
-		"an answer is taken":          {func(p *peer) { p.raw(frameWindowUpdate, 0, 1, number(2)) }, 1},
-		"an answer is cancelled":      {func(p *peer) { p.raw(frameReset, 0, 1, number(codeCancel)) }, 1},
-		"a waiting request's window":  {func(p *peer) { p.raw(frameWindowUpdate, 0, 199, number(defaultWindow)) }, 1},
+		"an answer is taken":          {func(p *peer) { p.raw(frameWindowUpdate, 0, 1, be32(2)) }, 1},
+		"an answer is cancelled":      {func(p *peer) { p.raw(frameReset, 0, 1, be32(codeCancel)) }, 1},
+		"a waiting request's window":  {func(p *peer) { p.raw(frameWindowUpdate, 0, 199, be32(defaultWindow)) }, 1},
 		"all windows, by one setting": {func(p *peer) { p.set(settingInitialWindow, defaultWindow) }, 100 - maxStarved},
 	} {
-		p := withoutWindows(t)
+		p := newStarvedClient(t)
 		c.do(p)
 		if more := len(p.deliver().handlers) - maxStarved; more != c.more || p.conn.Err() != nil {
 			t.Errorf("%s: %d more requests reached a worker, want %d; the connection's error is %v", name, more, c.more, p.conn.Err())
@@ -77,7 +77,7 @@ func TestRequestsWithoutAWindowTakeTurns(t *testing.T) {
 func TestOpeningEachWindowIsNoFlood(t *testing.T) {
 	p := newClient(t).set(settingInitialWindow, 0)
 	for i := range uint32(200) {
-		p.whole(1+2*i, get).raw(frameWindowUpdate, 0, 1+2*i, number(defaultWindow))
+		p.finish(1+2*i, get).raw(frameWindowUpdate, 0, 1+2*i, be32(defaultWindow))
 	}
 	if err := p.deliver().conn.Err(); err != nil {
 		t.Error(err)
@@ -88,7 +88,7 @@ func TestOpeningEachWindowIsNoFlood(t *testing.T) {
 func TestQuietAnswersGiveUpTheirTurn(t *testing.T) {
 	p := newClient(t).set(settingInitialWindow, 500)
 	for i := range uint32(maxStarved + 1) {
-		p.whole(1+2*i, get)
+		p.finish(1+2*i, get)
 	}
 	if before, after := len(p.deliver().handlers), len(p.wait(time.Second).handlers); before != maxStarved || after != maxStarved+1 {
 		t.Errorf("%d requests reached a worker at once, and %d after a second", before, after)
@@ -98,7 +98,7 @@ func TestQuietAnswersGiveUpTheirTurn(t *testing.T) {
 func TestAnswersThatAreNeverTakenEndTheConnection(t *testing.T) {
 	p := newClient(t)
 	for i := range uint32(MaxStreams) {
-		p.whole(1+2*i, get).write("HTTP/1.1 200 \r\nContent-Length: 999999\r\n\r\n" + strings.Repeat("x", 10000))
+		p.finish(1+2*i, get).write("HTTP/1.1 200 \r\nContent-Length: 999999\r\n\r\n" + strings.Repeat("x", 10000))
 	}
 	if p.wait(stallGrace).conn.Err() != nil || p.wait(5*time.Second).loop.Stats.Floods.Load() != 1 {
 		t.Errorf("after %s: %v", p.now, p.conn.Err())
@@ -108,12 +108,12 @@ func TestAnswersThatAreNeverTakenEndTheConnection(t *testing.T) {
 func TestBusyClientsAreNoFlood(t *testing.T) {
 	p := newClient(t).begin(1, post+"|content-length=9").write(chunked)
 	for range 5000 { // as gRPC for Go measures the bandwidth
-		p.write("1\r\nx\r\n").raw(frameWindowUpdate, 0, 0, number(1)).raw(framePing, 0, 0, "12345678")
+		p.write("1\r\nx\r\n").raw(frameWindowUpdate, 0, 0, be32(1)).raw(framePing, 0, 0, "12345678")
 	}
 	id := uint32(3)
 	for range 20 { // a user leaves a page with 200 pictures every five seconds
 		for range 200 {
-			p.whole(id, get).deliver().raw(frameReset, 0, id, number(codeCancel))
+			p.finish(id, get).deliver().raw(frameReset, 0, id, be32(codeCancel))
 			id += 2
 		}
 		p.wait(5 * time.Second)
@@ -130,13 +130,13 @@ func TestCancelledRequests(t *testing.T) {
 		for range 150 {
 			first := id
 			for range perSecond / 10 {
-				p.whole(id, get).raw(frameWindowUpdate, 0, id, number(12<<20)) // as Firefox does
+				p.finish(id, get).raw(frameWindowUpdate, 0, id, be32(12<<20)) // as Firefox does
 				id += 2
 			}
 			p.deliver().now += 100 * time.Millisecond
 			p.conn.Tick(time.Hour)
 			for ; first < id; first += 2 {
-				p.raw(frameReset, 0, first, number(codeCancel))
+				p.raw(frameReset, 0, first, be32(codeCancel))
 			}
 		}
 		if err := p.deliver().conn.Err(); (err != nil) != isFlood {
@@ -147,8 +147,10 @@ func TestCancelledRequests(t *testing.T) {
 
 // Whatever a client sends, it gets valid frames, and each stream delivers at most one request.
 func FuzzServer(f *testing.F) {
-	seed := newClient(f).whole(1, get+"|cookie=a").begin(3, call+"|grpc-timeout=1S").raw(frameData, 0, 3, "hi").whole(3, "a=b").set(settingInitialWindow, 1)
-	seed.begin(5, post+"|content-length=1").raw(frameData, flagEndStream, 5, "x").raw(frameWindowUpdate, 0, 1, number(9)).raw(frameReset, 0, 3, number(8))
+	seed := newClient(f).finish(1, get+"|cookie=a").begin(3, call+"|grpc-timeout=1S").raw(frameData, 0, 3, "hi").finish(3,
+		"a=b").set(settingInitialWindow, 1)
+	seed.begin(5, post+"|content-length=1").raw(frameData, flagEndStream, 5, "x").raw(frameWindowUpdate, 0, 1, be32(9)).raw(frameReset,
+		0, 3, be32(8))
 	f.Add(seed.toConn.Bytes())
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		p := newClient(t)
@@ -170,14 +172,14 @@ func FuzzServer(f *testing.F) {
 
 func afterRequest(text []byte) []byte {
 	var r http1.Request
-	n, _, why := http1.End(text, 0, http1.MaxHead)
-	if why != nil || n == 0 || r.Read(text[:n]) != nil {
+	n, _, refusal := http1.FindHeaderEnd(text, 0, http1.MaxHeaderBytes)
+	if refusal != nil || n == 0 || r.Parse(text[:n]) != nil {
 		return nil
 	}
 	if r.Body != http1.Chunked {
 		return text[min(int64(len(text)), int64(n)+r.Size):]
 	}
-	if _, after, _, why := new(http1.Chunks).Read(nil, text[n:]); why == nil {
+	if _, after, _, refusal := new(http1.ChunkDecoder).Decode(nil, text[n:]); refusal == nil {
 		return after
 	}
 	return nil
@@ -185,7 +187,8 @@ func afterRequest(text []byte) []byte {
 
 // Whatever a worker sends, it gets valid frames, and every stream ends once.
 func FuzzClient(f *testing.F) {
-	seed := newWorker(f).begin(1, ":status=200").raw(frameData, 0, 1, "ho").whole(1, "grpc-status=0").raw(frameGoAway, 0, 0, number(1)+number(0))
+	seed := newWorker(f).begin(1, ":status=200").raw(frameData, 0, 1, "ho").finish(1, "grpc-status=0").raw(frameGoAway, 0, 0,
+		be32(1)+be32(0))
 	f.Add(seed.toConn.Bytes())
 	f.Fuzz(func(t *testing.T, sent []byte) {
 		p := newWorker(t).set(settingInitialWindow, 1).call("POST / HTTP/1.1\r\nContent-Length: 9\r\n\r\nhello").call("HEAD / HTTP/1.1\r\nHost: a\r\n\r\n")

@@ -18,7 +18,7 @@ import (
 type peer struct {
 	t        testing.TB
 	conn     *Conn
-	loop     *Shared
+	loop     *LoopState
 	now      time.Duration
 	full     bool
 	toConn   bytes.Buffer
@@ -53,17 +53,17 @@ func (h *handler) Gone(relay.Cause) { h.gone++ }
 func (p *peer) Write(b []byte) error { p.fromConn.Write(b); return nil }
 func (p *peer) Full() bool           { return p.full }
 func (p *peer) Unsent() int          { return 0 }
-func (p *peer) Again()               {}
+func (p *peer) ScheduleReady()       {}
 
 func newPeer(t testing.TB) *peer {
 	t.Helper()
 	p := &peer{t: t}
-	p.loop = &Shared{Now: func() time.Duration { return p.now }, Stats: new(Stats)}
+	p.loop = &LoopState{Now: func() time.Duration { return p.now }, Stats: new(Stats)}
 	p.framer, p.encoder = xhttp2.NewFramer(&p.toConn, &p.fromConn), hpack.NewEncoder(&p.block)
 	p.framer.ReadMetaHeaders = hpack.NewDecoder(tableSize, nil)
 	t.Cleanup(func() {
 		for _, h := range p.handlers {
-			if h.stream.out.phase == phaseEnded { // the engine closes a stream after its answer
+			if h.stream.out.phase == phaseEnded { // the engine closes a stream after its response
 				h.stream.Close(false)
 			}
 		}
@@ -76,14 +76,15 @@ func newPeer(t testing.TB) *peer {
 				t.Errorf("stream %d: Gone was called %d times", h.stream.id, h.gone)
 			}
 		}
-		if p.loop.grown != 0 || p.loop.held != 0 || p.conn.budget.starved != 0 {
-			t.Errorf("after the end, windows have %d bytes, %d bytes are held and %d streams starve", p.loop.grown, p.loop.held, p.conn.budget.starved)
+		if p.loop.windowGrowth != 0 || p.loop.pendingBytes != 0 || p.conn.budget.starved != 0 {
+			t.Errorf("after the end, windows have %d bytes, %d bytes are held and %d streams starve", p.loop.windowGrowth,
+				p.loop.pendingBytes, p.conn.budget.starved)
 		}
 	})
 	return p
 }
 
-// silentClient has not sent its preface yet.
+// silentClient returns a client that has not sent its preface yet.
 func silentClient(t testing.TB) *peer {
 	t.Helper()
 	p := newPeer(t)
@@ -138,7 +139,7 @@ func (p *peer) raw(kind, flags byte, id uint32, payload string) *peer {
 	return p
 }
 
-func number(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
+func be32(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
 
 func (p *peer) set(id uint16, v uint32) *peer {
 	return p.raw(frameSettings, 0, 0, string(appendSetting(nil, id, v)))
@@ -161,12 +162,13 @@ func (p *peer) encode(fields string) string {
 	return p.block.String()
 }
 
-// begin sends a header block that leaves the stream open, and whole one that ends it.
+// begin sends a header block that leaves the stream open.
 func (p *peer) begin(id uint32, fields string) *peer {
 	return p.raw(frameHeaders, flagEndHeaders, id, p.encode(fields))
 }
 
-func (p *peer) whole(id uint32, fields string) *peer {
+// finish sends a header block that ends the stream.
+func (p *peer) finish(id uint32, fields string) *peer {
 	return p.raw(frameHeaders, flagEndHeaders|flagEndStream, id, p.encode(fields))
 }
 
@@ -180,7 +182,7 @@ func (p *peer) deliver() *peer {
 	return p
 }
 
-// wait lets time pass.
+// wait advances the fake clock in ticks of 500 ms.
 func (p *peer) wait(d time.Duration) *peer {
 	for end := p.deliver().now + d; p.now < end; p.deliver() {
 		p.now += 500 * time.Millisecond

@@ -14,84 +14,84 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-var errPartialHead = errors.New("a head must be written in one piece")
+var errPartialHeaders = errors.New("a head must be written in one piece")
 
-// outbound is what a stream sends.
+// outbound is the sending state of a stream.
 type outbound struct {
-	phase    phase
-	endless  bool          // a WebSocket or a gRPC answer, whose client may stop reading for any time
-	starved  bool          // the stream counts against maxStarved
-	left     int64         // bytes of a body with a length; -1 = it has none
-	chunks   *http1.Chunks // nil unless Write gets the body in chunks
-	held     *bytes.Buffer // waits for a window
-	trailers []hpack.HeaderField
-	headSize int // of a request, as a header list
-	window   int64
-	moved    time.Duration
+	phase        phase
+	longLived    bool                // a WebSocket or gRPC response, whose client may stop reading indefinitely
+	starved      bool                // the stream counts against maxStarved
+	remaining    int64               // body bytes left according to Content-Length; -1 = unknown
+	chunks       *http1.ChunkDecoder // nil unless Write gets the body in chunks
+	pending      *bytes.Buffer       // data waiting for a flow-control window
+	trailers     []hpack.HeaderField
+	headerSize   int // header list size of a request
+	window       int64
+	lastProgress time.Duration
 }
 
-// Write sends the next bytes of an HTTP/1.1 message that package http1 has written. The stream ends with the message.
-// Bytes beyond the peer's window are held: see Full.
+// Write sends the next bytes of an HTTP/1.1 message encoded by package http1. The stream ends with the message. Bytes beyond the peer's
+// window are buffered; see Full.
 func (s *Stream) Write(b []byte) error {
 	c := s.conn
 	if s.Failed() {
 		return errReset
 	}
-	c.charge(-creditWrite)
-	s.out.moved = c.loop.Now()
-	for s.out.phase == phaseHead && len(b) > 0 {
-		head, body, ok := bytes.Cut(b, []byte("\r\n\r\n"))
+	c.addDebt(-creditWrite)
+	s.out.lastProgress = c.loop.Now()
+	for s.out.phase == phaseHeaders && len(b) > 0 {
+		headers, body, ok := bytes.Cut(b, []byte("\r\n\r\n"))
 		if !ok {
-			return errPartialHead
+			return errPartialHeaders
 		}
 		if b = body; c.isServer() {
-			s.sendAnswerHead(head, body)
+			s.sendResponseHeaders(headers, body)
 		} else {
-			s.sendRequestHead(head)
+			s.sendRequestHeaders(headers)
 		}
 	}
 	switch {
 	case s.out.phase != phaseBody:
 	case s.out.chunks != nil:
-		data, _, last, why := s.out.chunks.Read(c.loop.scratch[:0], b)
-		if why != nil {
-			return why
+		data, _, last, err := s.out.chunks.Decode(c.loop.scratch[:0], b)
+		if err != nil {
+			return err
 		}
 		if c.loop.scratch = data; last {
-			if s.out.trailers = c.loop.parsed.appendFields(nil, s.out.chunks.Trailers(nil)); s.kind == kindGRPC {
+			if s.out.trailers = c.loop.cache.appendFields(nil, s.out.chunks.Trailers(nil)); s.kind == kindGRPC {
 				s.out.trailers = c.out.limits.fitMetadata(s.out.trailers, 0)
 			}
 		}
 		s.sendBody(data, last)
-	case s.out.left > 0:
-		s.out.left -= int64(len(b))
-		s.sendBody(b, s.out.left <= 0)
+	case s.out.remaining > 0:
+		s.out.remaining -= int64(len(b))
+		s.sendBody(b, s.out.remaining <= 0)
 	default:
 		s.sendBody(b, false)
 	}
 	if c.out.buf != nil && c.out.buf.Len() >= flushSize {
-		c.flush()
+		c.flushFrames()
 	}
 	return nil
 }
 
-// parseHead returns the first line of a head, and the fields that HTTP/2 allows. It notes the framing of the body.
-func (out *outbound) parseHead(l *Shared, head []byte) (first []byte, fields []hpack.HeaderField) {
-	first, lines, _ := bytes.Cut(head, []byte("\n"))
-	l.fields = l.parsed.appendFields(l.fields[:0], lines)
-	out.left, out.chunks = 0, nil
-	return first, slices.DeleteFunc(l.fields, func(f hpack.HeaderField) bool {
+// parseHeaders returns the start line and the headers that HTTP/2 allows, and records the body framing.
+func (out *outbound) parseHeaders(l *LoopState, headers []byte) (startLine []byte, fields []hpack.HeaderField) {
+	startLine, lines, _ := bytes.Cut(headers, []byte("\n"))
+	l.fields = l.cache.appendFields(l.fields[:0], lines)
+	out.remaining, out.chunks = 0, nil
+	return startLine, slices.DeleteFunc(l.fields, func(f hpack.HeaderField) bool {
 		switch f.Name {
 		case "content-length":
-			out.left, _ = strconv.ParseInt(f.Value, 10, 64) // package http1 has checked it
+			out.remaining, _ = strconv.ParseInt(f.Value, 10, 64) // package http1 has checked it
 		case "transfer-encoding":
-			out.left, out.chunks = -1, &http1.Chunks{Internal: true}
+			out.remaining, out.chunks = -1, &http1.ChunkDecoder{Internal: true}
 		}
-		return connectionSpecific(f.Name)
+		return isConnectionSpecific(f.Name)
 	})
 }
 
-func valueOf(fields []hpack.HeaderField, name string) string {
+func getHeader(fields []hpack.HeaderField, name string) string {
 	for _, f := range fields {
 		if f.Name == name {
 			return f.Value
@@ -100,84 +100,82 @@ func valueOf(fields []hpack.HeaderField, name string) string {
 	return ""
 }
 
-func withoutField(fields []hpack.HeaderField, name string) []hpack.HeaderField {
+func deleteHeader(fields []hpack.HeaderField, name string) []hpack.HeaderField {
 	return slices.DeleteFunc(fields, func(f hpack.HeaderField) bool { return f.Name == name })
 }
 
-func (s *Stream) sendRequestHead(head []byte) {
-	first, fields := s.out.parseHead(s.conn.loop, head)
-	method, rest, _ := strings.Cut(string(first), " ")
+func (s *Stream) sendRequestHeaders(headers []byte) {
+	startLine, fields := s.out.parseHeaders(s.conn.loop, headers)
+	method, rest, _ := strings.Cut(string(startLine), " ")
 	path, _, _ := strings.Cut(rest, " ")
 	if method == "HEAD" {
 		s.kind = kindHead
-	} else if IsGRPC(valueOf(fields, "content-type")) {
-		s.kind, s.deadline = kindGRPC, deadline(s.conn.loop.Now(), valueOf(fields, "grpc-timeout"))
+	} else if IsGRPC(getHeader(fields, "content-type")) {
+		s.kind, s.deadline = kindGRPC, parseDeadline(s.conn.loop.Now(), getHeader(fields, "grpc-timeout"))
 	}
-	pseudo := [...]string{":method", method, ":scheme", "http", ":path", path, ":authority", cmp.Or(valueOf(fields, "host"), "localhost")}
-	fields = withoutField(fields, "host")
-	s.out.headSize = listSize(fields)
+	pseudo := [...]string{":method", method, ":scheme", "http", ":path", path, ":authority", cmp.Or(getHeader(fields, "host"), "localhost")}
+	fields = deleteHeader(fields, "host")
+	s.out.headerSize = headerListSize(fields)
 	for _, text := range pseudo {
-		s.out.headSize += len(text) + fieldOverhead/2
+		s.out.headerSize += len(text) + fieldOverhead/2
 	}
-	if s.conn.out.limits.exceededBy(s.out.headSize) {
-		s.terminate() // the worker has not heard of the stream
+	if s.conn.out.limits.isExceededBy(s.out.headerSize) {
+		s.abortLocally() // nothing was sent, so no RST_STREAM is needed
 		return
 	}
-	s.out.phase, s.out.endless = phaseBody, true
-	s.conn.worker.alone = s.conn.out.limits.isRisky(s.out.headSize)
-	s.conn.out.encode(pseudo[:]...)
-	s.sendHeaders(fields, s.out.left == 0)
+	s.out.phase, s.out.longLived = phaseBody, true
+	s.conn.worker.exclusive = s.conn.out.limits.isRisky(s.out.headerSize)
+	s.conn.out.encodePairs(pseudo[:]...)
+	s.sendHeaders(fields, s.out.remaining == 0)
 }
 
-func (s *Stream) sendAnswerHead(head, body []byte) {
-	first, fields := s.out.parseHead(s.conn.loop, head)
-	status := string(first[len("HTTP/1.1 "):len("HTTP/1.1 200")])
+func (s *Stream) sendResponseHeaders(headers, body []byte) {
+	startLine, fields := s.out.parseHeaders(s.conn.loop, headers)
+	status := string(startLine[len("HTTP/1.1 "):len("HTTP/1.1 200")])
 	switch {
 	case s.kind == kindHandshake && (status == "101" || status[0] == '2'):
-		s.answerHandshake(status, fields)
+		s.finishHandshake(status, fields)
 		return
 	case s.kind == kindHandshake && status == "421":
-		// Chromium does not repeat a WebSocket after a 421. It repeats a refused one, on another connection if this one ends.
+		// Chromium does not retry a WebSocket after a 421. It does retry a refused stream, on a new connection if this one ends.
 		s.conn.Shutdown()
-		s.reset(codeRefused)
+		s.sendReset(codeRefused)
 		return
 	case status[0] == '1':
-	case s.kind == kindGRPC && !IsGRPC(valueOf(fields, "content-type")):
-		s.failCall(grpcCode(status), errorMessage(status, fields, body, s.out.left))
+	case s.kind == kindGRPC && !IsGRPC(getHeader(fields, "content-type")):
+		s.failCall(grpcCode(status), errorMessage(status, fields, body, s.out.remaining))
 		return
 	case s.kind == kindGRPC: // a length would forbid the trailers of failCall, and clients show it as metadata
-		s.out.phase, s.out.endless, fields = phaseBody, true, withoutField(fields, "content-length")
+		s.out.phase, s.out.longLived, fields = phaseBody, true, deleteHeader(fields, "content-length")
 		fields = s.conn.out.limits.fitMetadata(fields, len(":status200")+fieldOverhead)
 		s.conn.budget.hasCalls = true
 	case s.kind == kindHead || status == "204" || status == "304":
-		s.out.phase, s.out.left = phaseBody, 0
+		s.out.phase, s.out.remaining = phaseBody, 0
 	default:
 		s.out.phase = phaseBody
 	}
-	s.conn.out.encode(":status", status)
-	s.sendHeaders(fields, s.out.phase == phaseBody && s.out.left == 0)
+	s.conn.out.encodePairs(":status", status)
+	s.sendHeaders(fields, s.out.phase == phaseBody && s.out.remaining == 0)
 }
 
-// encode begins a header block with pairs of names and values.
-func (out *sender) encode(pairs ...string) {
+// encodePairs begins a header block with pairs of names and values.
+func (out *sender) encodePairs(pairs ...string) {
 	for ; len(pairs) > 0; pairs = pairs[2:] {
-		out.encoder.write(hpack.HeaderField{Name: pairs[0], Value: pairs[1]})
+		out.encoder.writeField(hpack.HeaderField{Name: pairs[0], Value: pairs[1]})
 	}
 }
 
-// sendStatus sends an answer without a body.
 func (s *Stream) sendStatus(status string) {
-	if s.conn.out.encode(":status", status); status[0] == '4' { // RFC 9110, 6.6.1
-		s.conn.out.encode("date", time.Now().UTC().Format(http1.DateLayout))
+	if s.conn.out.encodePairs(":status", status); status[0] == '4' { // RFC 9110, 6.6.1
+		s.conn.out.encodePairs("date", time.Now().UTC().Format(http1.DateLayout))
 	}
 	s.sendHeaders(nil, true)
 }
 
-// sendHeaders completes the header block and sends it.
 func (s *Stream) sendHeaders(fields []hpack.HeaderField, last bool) {
 	c, block := s.conn, &s.conn.loop.block
 	for _, f := range fields {
-		c.out.encoder.write(f)
+		c.out.encoder.writeField(f)
 	}
 	f := frame{kind: frameHeaders, stream: s.id}
 	if last {
@@ -187,7 +185,7 @@ func (s *Stream) sendHeaders(fields []hpack.HeaderField, last bool) {
 		if f.payload = block.Next(maxFrameSize); block.Len() == 0 {
 			f.flags |= flagEndHeaders
 		}
-		c.send(f)
+		c.sendFrame(f)
 	}
 	if last {
 		s.out.phase = phaseEnded
@@ -199,17 +197,17 @@ func (s *Stream) sendBody(b []byte, last bool) {
 	if last {
 		s.out.phase = phaseEnding
 	}
-	if s.out.held == nil {
+	if s.out.pending == nil {
 		b = b[s.sendData(b):]
 	}
 	if len(b) > 0 {
-		s.conn.loop.buffer(&s.out.held).Write(b)
-		s.conn.hold(len(b))
-		s.block()
+		s.conn.loop.ensureBuffer(&s.out.pending).Write(b)
+		s.conn.addPending(len(b))
+		s.markBlocked()
 	}
 }
 
-// sendData sends as much of b as the windows allow. In phaseEnding, b is all that is left, and the end follows it.
+// sendData sends as much of b as the windows allow. In phaseEnding, b is the rest of the body, and the stream ends after it.
 func (s *Stream) sendData(b []byte) (sent int) {
 	c, ending := s.conn, s.out.phase == phaseEnding
 	for {
@@ -222,9 +220,9 @@ func (s *Stream) sendData(b []byte) (sent int) {
 		}
 		s.out.window -= int64(n)
 		c.out.window -= int64(n)
-		s.out.moved = c.loop.Now()
-		c.budget.sent(n, s.out.moved)
-		if c.send(f); f.flags == flagEndStream {
+		s.out.lastProgress = c.loop.Now()
+		c.budget.recordSent(n, s.out.lastProgress)
+		if c.sendFrame(f); f.flags == flagEndStream {
 			s.out.phase = phaseEnded
 			s.removeIfEnded()
 			return sent
@@ -236,36 +234,35 @@ func (s *Stream) sendData(b []byte) (sent int) {
 	return sent
 }
 
-// SendWindow is how many bytes of the body the peer takes now.
+// SendWindow returns the number of body bytes that flow control currently allows.
 func (s *Stream) SendWindow() int { return int(min(s.out.window, s.conn.out.window)) }
 
-// Full reports whether the handler should stop writing. If so, its Ready is called when it can go on.
+// Full reports whether the handler should stop writing. If so, its Ready method is called when it can continue.
 func (s *Stream) Full() bool {
-	full := s.out.phase != phaseEnded && (s.out.held != nil || s.conn.wire.Full() || s.conn.holdsTooMuch())
+	full := s.out.phase != phaseEnded && (s.out.pending != nil || s.conn.wire.Full() || s.conn.isOverMemoryLimit())
 	if full {
-		s.block()
+		s.markBlocked()
 	}
 	return full
 }
 
-func (s *Stream) block() {
+func (s *Stream) markBlocked() {
 	if !s.inBlocked {
 		s.inBlocked = true
 		s.conn.blocked = append(s.conn.blocked, s)
 	}
 }
 
-// resume gives a blocked stream its turn.
-func (s *Stream) resume() {
+func (s *Stream) resumeSending() {
 	s.inBlocked = false
-	if held := s.out.held; held != nil {
-		s.out.held = nil // the stream may end in sendData, which must not release the buffer
-		s.conn.hold(-len(held.Next(s.sendData(held.Bytes()))))
-		if s.out.held = held; held.Len() == 0 {
-			s.conn.loop.release(&s.out.held)
+	if pending := s.out.pending; pending != nil {
+		s.out.pending = nil // the stream may end in sendData, which must not release the buffer
+		s.conn.addPending(-len(pending.Next(s.sendData(pending.Bytes()))))
+		if s.out.pending = pending; pending.Len() == 0 {
+			s.conn.loop.releaseBuffer(&s.out.pending)
 		}
 	}
 	if !s.Full() && s.state == streamAttached && s.handler.Ready() {
-		s.notify()
+		s.markReady()
 	}
 }

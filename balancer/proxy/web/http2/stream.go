@@ -19,24 +19,23 @@ var errReset = errors.New("the stream was reset")
 type streamState uint8
 
 const (
-	streamNew       streamState = iota // it has no handler yet
-	streamMeasuring                    // its head waits for the length of its body
-	streamAttached                     // its handler reads and writes
-	streamFailed                       // it was reset, and the handler does not know it yet
-	streamDetached                     // the handler is done; the end of the answer may still wait for a window
+	streamNew       streamState = iota // no handler yet
+	streamMeasuring                    // buffering the body to determine its length
+	streamAttached                     // the handler is reading and writing
+	streamFailed                       // reset, but the handler has not been notified yet
+	streamDetached                     // the handler is done; the rest of the response may still wait for a window
 )
 
-// phase is how far one direction of a stream has come.
+// phase is the progress of one direction of a stream.
 type phase uint8
 
 const (
-	phaseHead phase = iota
+	phaseHeaders phase = iota
 	phaseBody
-	phaseEnding // the end follows the bytes that wait for a window
+	phaseEnding // END_STREAM follows once the pending data is sent
 	phaseEnded
 )
 
-// streamKind marks the requests that need special treatment.
 type streamKind uint8
 
 const (
@@ -47,7 +46,7 @@ const (
 	kindTunnel    // a WebSocket that the worker has accepted
 )
 
-// Stream is one request and its answer. It behaves like a relay.Socket that speaks HTTP/1.1.
+// Stream is one request and its response. It behaves like a relay.Socket that speaks HTTP/1.1.
 type Stream struct {
 	conn    *Conn
 	handler relay.Handler
@@ -56,59 +55,59 @@ type Stream struct {
 	kind    streamKind
 	refused bool
 
-	inReady, inBlocked bool // the stream is in that list of its connection
+	inReady, inBlocked bool // listed in conn.ready, conn.blocked
 
-	opened   time.Duration
-	deadline time.Duration // of a gRPC call; 0 = none
-	accept   string        // the answer that a WebSocket's key demands
+	openedAt   time.Duration
+	deadline   time.Duration // of a gRPC call; 0 = none
+	wantAccept string        // the expected Sec-WebSocket-Accept value
 
 	in  inbound
 	out outbound
 }
 
-// inbound is what a stream has received.
+// inbound is the receiving state of a stream.
 type inbound struct {
 	phase       phase
 	chunked     bool          // Read frames the body in chunks, and has not returned the last chunk yet
 	needsLength bool          // the method expects a body, so an empty one has a Content-Length too (RFC 9110, 8.6)
-	fixed       bool          // the window does not grow
-	stalled     bool          // it counts in workerState.stalled
-	text        *bytes.Buffer // comes before body
+	fixedWindow bool          // the window does not grow
+	stalled     bool          // counted in workerState.stalled
+	text        *bytes.Buffer // HTTP/1.1 text that Read returns before body
 	body        *bytes.Buffer
 	trailers    []byte
-	left        int64 // bytes that Content-Length still promises; -1 = unknown
+	remaining   int64 // body bytes left according to Content-Length; -1 = unknown
 	window      int   // bytes that the peer may still send
-	size        int   // of the whole window
-	updated     time.Duration
-	discarded   time.Duration // when bytes last came that the handler no longer wants
+	windowSize  int   // the full size of the window
+	lastUpdate  time.Duration
+	lastDiscard time.Duration // when data last arrived after the handler had detached
 }
 
 func (c *Conn) newStream(id uint32) *Stream {
 	s, now := &Stream{conn: c, id: id}, c.loop.Now()
-	s.opened = now
-	s.in = inbound{left: -1, window: defaultWindow, size: defaultWindow, updated: now}
-	s.out = outbound{left: -1, window: c.out.initialWindow, moved: now}
+	s.openedAt = now
+	s.in = inbound{remaining: -1, window: defaultWindow, windowSize: defaultWindow, lastUpdate: now}
+	s.out = outbound{remaining: -1, window: c.out.initialWindow, lastProgress: now}
 	c.streams[id] = s
 	return s
 }
 
-// receive takes a part of the body. A body that contradicts its length could smuggle a request (RFC 9113, 8.1.1).
-func (s *Stream) receive(data []byte, last bool) {
-	if s.in.left >= 0 {
-		if s.in.left -= int64(len(data)); s.in.left < 0 || last && s.in.left > 0 {
-			s.reject(codeProtocol)
+// receiveBody buffers body data. It enforces Content-Length, because a mismatch could smuggle a request (RFC 9113, 8.1.1).
+func (s *Stream) receiveBody(data []byte, last bool) {
+	if s.in.remaining >= 0 {
+		if s.in.remaining -= int64(len(data)); s.in.remaining < 0 || last && s.in.remaining > 0 {
+			s.resetWithPenalty(codeProtocol)
 			return
 		}
 	}
 	switch {
 	case len(data) == 0:
 	case s.state == streamDetached:
-		s.in.discarded = s.conn.loop.Now()
+		s.in.lastDiscard = s.conn.loop.Now()
 		s.in.discardBody(s)
-	case s.in.size >= firstGrowth:
-		s.conn.loop.largeBuffer(&s.in.body).Write(data)
+	case s.in.windowSize >= firstGrowth:
+		s.conn.loop.ensureLargeBuffer(&s.in.body).Write(data)
 	default:
-		s.conn.loop.buffer(&s.in.body).Write(data)
+		s.conn.loop.ensureBuffer(&s.in.body).Write(data)
 	}
 	if last {
 		s.in.phase = phaseEnded
@@ -117,43 +116,43 @@ func (s *Stream) receive(data []byte, last bool) {
 	if s.state == streamMeasuring {
 		s.measureBody()
 	} else {
-		s.notify()
+		s.markReady()
 	}
 }
 
-func (s *Stream) notify() {
+func (s *Stream) markReady() {
 	if !s.inReady && s.state != streamDetached {
 		s.inReady = true
 		s.conn.ready = append(s.conn.ready, s)
-		s.conn.schedule()
+		s.conn.scheduleDispatch()
 	}
 }
 
-// defers reports whether a new request has to wait. A client that does not read must not cause more answers.
-func (b *budget) defers(s *Stream) bool {
+// shouldDefer reports whether a new request has to wait. A client that is not reading must not trigger more responses.
+func (b *budget) shouldDefer(s *Stream) bool {
 	return s.state == streamNew && (s.conn.wire.Full() || s.out.window < smallWindow && b.starved >= maxStarved)
 }
 
-func (s *Stream) dispatch() {
+func (s *Stream) callHandler() {
 	s.inReady = false
-	if s.conn.budget.defers(s) {
-		s.notify()
+	if s.conn.budget.shouldDefer(s) {
+		s.markReady()
 		return
 	}
 	if s.state == streamNew && s.conn.state != connClosed {
 		s.conn.budget.setStarved(s, s.out.window < smallWindow)
 		if s.state, s.handler = streamAttached, s.conn.accept(s); s.handler == nil {
-			s.refuse()
+			s.refuseRequest()
 		}
 	}
 	if s.state == streamFailed {
-		s.detach(relay.Broken)
+		s.detachHandler(relay.Broken)
 	} else if s.state == streamAttached && s.handler.Ready() {
-		s.notify()
+		s.markReady()
 	}
 }
 
-// chunkOverhead is more than the size line and the line end of a chunk.
+// chunkOverhead is an upper bound for a chunk's size line and final CRLF.
 const chunkOverhead = 16
 
 // Read returns the next bytes of the message, no more than buf holds, or syscall.EAGAIN. They are valid until the next
@@ -163,40 +162,40 @@ func (s *Stream) Read(buf []byte) ([]byte, error) {
 		return nil, errReset
 	}
 	loop, in, b := s.conn.loop, &s.in, buf[:0:len(buf)]
-	b = loop.take(b, &in.text, len(buf))
+	b = loop.moveBytes(b, &in.text, len(buf))
 	if room := len(buf) - len(b) - chunkOverhead; in.body != nil && room > 0 && s.kind != kindHandshake {
 		switch {
 		case in.chunked:
 			b = append(strconv.AppendInt(b, int64(min(room, in.body.Len())), 16), "\r\n"...)
-			b = append(loop.take(b, &in.body, room), "\r\n"...)
+			b = append(loop.moveBytes(b, &in.body, room), "\r\n"...)
 		case len(b) == 0 && in.body.Len() <= room:
-			b = loop.lend(&in.body)
+			b = loop.lendBytes(&in.body)
 		default:
-			b = loop.take(b, &in.body, room)
+			b = loop.moveBytes(b, &in.body, room)
 		}
 	}
 	if in.chunked && in.body == nil && in.phase == phaseEnded {
 		in.chunked = false
-		text := s.conn.loop.buffer(&in.text)
+		text := s.conn.loop.ensureBuffer(&in.text)
 		text.Write(append(append(append(text.AvailableBuffer(), http1.LastChunk...), in.trailers...), http1.LastLine...))
-		b = loop.take(b, &in.text, len(buf)-len(b))
+		b = loop.moveBytes(b, &in.text, len(buf)-len(b))
 	}
 	in.updateWindow(s.conn, s.id)
-	s.conn.worker.noteStall(s)
+	s.conn.worker.updateStalled(s)
 	switch {
 	case len(b) > 0:
 		return b, nil
 	case in.phase == phaseEnded && (s.kind == kindTunnel || !s.conn.isServer()):
 		return nil, io.EOF
 	}
-	return nil, syscall.EAGAIN // also after a whole request: its client is still there
+	return nil, syscall.EAGAIN // even after a complete request, because the client is still connected
 }
 
 // Readable reports whether Read may return bytes.
 func (s *Stream) Readable() bool { return s.in.text != nil || s.in.body != nil }
 
-// Unread is how many bytes of the body wait for Read.
-func (s *Stream) Unread() int { return s.in.unread() }
+// Unread returns the number of buffered body bytes.
+func (s *Stream) Unread() int { return s.in.unreadBytes() }
 
 // Failed reports whether the stream is reset or closed.
 func (s *Stream) Failed() bool { return s.state >= streamFailed }
@@ -206,95 +205,95 @@ func (s *Stream) Refused() bool { return s.refused }
 
 // WrongProtocol reports whether the peer has begun the connection with something other than HTTP/2.
 func (s *Stream) WrongProtocol() bool {
-	return !s.conn.in.greeted && s.conn.err != nil && !errors.Is(s.conn.err, net.ErrClosed)
+	return !s.conn.in.gotSettings && s.conn.err != nil && !errors.Is(s.conn.err, net.ErrClosed)
 }
 
-// Close ends the handler's use of the stream and calls its Gone. A complete answer is still delivered.
+// Close detaches the handler and calls its Gone method. A complete response is still delivered.
 func (s *Stream) Close(reset bool) {
 	switch {
 	case s.state == streamDetached:
 		return
-	case s.conn.streams[s.id] == nil: // it has ended
-	case !s.conn.isServer() && s.out.phase == phaseHead: // the server has not heard of the stream
-		s.remove()
+	case s.conn.streams[s.id] == nil: // already ended
+	case !s.conn.isServer() && s.out.phase == phaseHeaders: // nothing was sent to the server yet
+		s.removeFromConn()
 	case !s.conn.isServer():
-		s.reset(codeCancel)
+		s.sendReset(codeCancel)
 	case s.out.phase >= phaseEnding:
 	case s.kind == kindTunnel && !reset:
 		s.sendBody(nil, true)
 	case s.kind == kindGRPC:
 		s.failCall(grpcUnavailable, "the connection to the worker has ended")
 	default:
-		s.reset(codeInternal)
+		s.sendReset(codeInternal)
 	}
-	s.detach(relay.Ended)
+	s.detachHandler(relay.Ended)
 }
 
-func (s *Stream) detach(why relay.Cause) {
+func (s *Stream) detachHandler(cause relay.Cause) {
 	h := s.handler
 	s.state, s.handler = streamDetached, nil
-	s.conn.loop.release(&s.in.text)
-	s.conn.loop.release(&s.in.body)
-	s.in.resize(s.conn, defaultWindow)
+	s.conn.loop.releaseBuffer(&s.in.text)
+	s.conn.loop.releaseBuffer(&s.in.body)
+	s.in.resizeWindow(s.conn, defaultWindow)
 	s.in.discardBody(s)
 	if h != nil {
-		h.Gone(why)
+		h.Gone(cause)
 	}
 }
 
-// abandon tells the handler that the rest of its answer is not needed.
-func (s *Stream) abandon() {
+// cancelHandler notifies the handler that the rest of its response is not needed.
+func (s *Stream) cancelHandler() {
 	s.state = max(s.state, streamFailed)
-	s.notify()
+	s.markReady()
 }
 
-func (s *Stream) refuse() {
+func (s *Stream) refuseRequest() {
 	s.conn.loop.Stats.Refused.Add(1)
-	s.reject(codeRefused)
+	s.resetWithPenalty(codeRefused)
 }
 
-// reject resets a stream for the peer's fault. That costs as much as the peer's own reset (CVE-2025-8671).
-func (s *Stream) reject(code uint32) {
-	s.endCall(grpcInternal, "the worker's answer breaks the rules of HTTP/2")
-	s.reset(code)
-	s.conn.charge(costReset)
+// resetWithPenalty resets a stream after an error by the peer, and charges it like a reset sent by the peer (CVE-2025-8671).
+func (s *Stream) resetWithPenalty(code uint32) {
+	s.injectStatus(grpcInternal, "the worker's answer breaks the rules of HTTP/2")
+	s.sendReset(code)
+	s.conn.addDebt(costReset)
 }
 
-func (s *Stream) reset(code uint32) {
-	s.conn.sendNumber(frameReset, s.id, code)
+func (s *Stream) sendReset(code uint32) {
+	s.conn.sendUint32Frame(frameReset, s.id, code)
 	s.conn.worker.cancelled = true
 	if s.in.phase != phaseEnded {
 		s.conn.in.inFlight = min(s.conn.in.inFlight+s.in.window, 2*maxConnGrowth)
 	}
-	s.terminate()
+	s.abortLocally()
 }
 
-// terminate ends a stream that was reset. A worker's complete answer stays readable (RFC 9113, 8.1).
-func (s *Stream) terminate() {
-	if s.in.phase == phaseHead && s.conn.out.limits.exceededBy(s.out.headSize) {
-		s.refuseHead()
+// abortLocally ends a stream without sending a frame. A worker's complete response stays readable (RFC 9113, 8.1).
+func (s *Stream) abortLocally() {
+	if s.in.phase == phaseHeaders && s.conn.out.limits.isExceededBy(s.out.headerSize) {
+		s.refuseLargeHeaders()
 	}
 	if s.conn.isServer() || s.in.phase != phaseEnded {
 		s.state = max(s.state, streamFailed)
 	}
-	s.remove()
-	s.notify()
+	s.removeFromConn()
+	s.markReady()
 }
 
 func (s *Stream) removeIfEnded() {
 	if s.in.phase == phaseEnded && s.out.phase == phaseEnded {
-		s.remove()
+		s.removeFromConn()
 	}
 }
 
-func (s *Stream) remove() {
+func (s *Stream) removeFromConn() {
 	c := s.conn
 	delete(c.streams, s.id)
 	c.budget.setStarved(s, false)
-	s.conn.worker.noteStall(s)
-	if s.out.held != nil {
-		c.hold(-s.out.held.Len())
-		c.loop.release(&s.out.held)
+	s.conn.worker.updateStalled(s)
+	if s.out.pending != nil {
+		c.addPending(-s.out.pending.Len())
+		c.loop.releaseBuffer(&s.out.pending)
 	}
-	s.out.phase, c.budget.used = phaseEnded, c.loop.Now()
+	s.out.phase, c.budget.idleSince = phaseEnded, c.loop.Now()
 }

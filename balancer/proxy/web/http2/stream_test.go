@@ -12,10 +12,10 @@ const (
 )
 
 func TestRequestsBecomeText(t *testing.T) {
-	newClient(t).whole(1, get+"|cookie=a=1|x=y|cookie=b=2").expectText("GET / HTTP/1.1\nhost: a\ncookie: a=1; b=2\nx: y\n\n")
+	newClient(t).finish(1, get+"|cookie=a=1|x=y|cookie=b=2").expectText("GET / HTTP/1.1\nhost: a\ncookie: a=1; b=2\nx: y\n\n")
 	newClient(t).begin(1, post+"|content-length=2").raw(frameData, flagPadded|flagEndStream, 1, "\x01hi\x00").
 		expectText("POST / HTTP/1.1\nhost: a\ncontent-length: 2\n\nhi")
-	newClient(t).begin(1, post).raw(frameData, 0, 1, "hi").whole(1, "sum=1").
+	newClient(t).begin(1, post).raw(frameData, 0, 1, "hi").finish(1, "sum=1").
 		expectText("POST / HTTP/1.1\nhost: a\ntransfer-encoding: chunked\n\n2\nhi\n0\nsum: 1\n\n")
 	p := newClient(t)
 	block := p.encode(get)
@@ -25,7 +25,7 @@ func TestRequestsBecomeText(t *testing.T) {
 
 func TestAnswersBecomeFrames(t *testing.T) {
 	long := strings.Repeat("~", 40000)
-	for _, c := range []struct{ request, answer, want string }{
+	for _, c := range []struct{ request, response, want string }{
 		{get, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\nConnection: close\r\nX-A: B\r\n\r\nhi", ":status=200|content-length=2|x-a=B; DATA hi END"},
 		{get, chunked + "2\r\nhi\r\n0\r\nSum: 1\r\n\r\n", ":status=200; DATA hi; sum=1 END"},
 		{get, "HTTP/1.1 103 \r\n\r\n" + chunked + "0\r\n\r\n", ":status=103; :status=200; DATA  END"},
@@ -34,18 +34,19 @@ func TestAnswersBecomeFrames(t *testing.T) {
 		{call, "HTTP/1.1 503 \r\nContent-Type: text/plain\r\nContent-Length: 7\r\n\r\n9% ü\r\n", ":status=200|content-type=application/grpc|grpc-status=14|grpc-message=HTTP 503 9%25 %C3%BC END"},
 		{call + "-web", "HTTP/1.1 503 \r\nContent-Length: 0\r\n\r\n", ":status=503|content-length=0 END"},
 	} {
-		newClient(t).whole(1, c.request).write(c.answer).expect(c.want)
+		newClient(t).finish(1, c.request).write(c.response).expect(c.want)
 	}
 }
 
-// RFC 9113, 6.9. The answer outlives its handler, and a changed setting may make the window negative.
+// RFC 9113, 6.9. The response outlives its handler, and a changed setting may make the window negative.
 func TestSendWindow(t *testing.T) {
-	p := newClient(t).set(settingInitialWindow, 2).whole(1, get).write(chunked + "5\r\nhello\r\n0\r\nA: b\r\n\r\n").expect("SETTINGS; :status=200; DATA he")
+	p := newClient(t).set(settingInitialWindow, 2).finish(1, get).write(chunked +
+		"5\r\nhello\r\n0\r\nA: b\r\n\r\n").expect("SETTINGS; :status=200; DATA he")
 	if !p.last().stream.Full() {
 		t.Error("a stream without a window is not full")
 	}
 	p.last().stream.Close(false)
-	p.set(settingInitialWindow, 1).raw(frameWindowUpdate, 0, 1, number(2)).expect("SETTINGS; DATA l")
+	p.set(settingInitialWindow, 1).raw(frameWindowUpdate, 0, 1, be32(2)).expect("SETTINGS; DATA l")
 	p.set(settingInitialWindow, 3).expect("SETTINGS; DATA lo; a=b END")
 }
 
@@ -55,7 +56,7 @@ func TestReceiveWindow(t *testing.T) {
 	for range 32 {
 		p.raw(frameData, 0, 3, part).frames()
 	}
-	if size := p.last().stream.in.size; size != maxWindow {
+	if size := p.last().stream.in.windowSize; size != maxWindow {
 		t.Errorf("the worker keeps up, and the window has %d bytes", size)
 	}
 	p.paused = true
@@ -72,7 +73,7 @@ func TestWindowOfDebian12GitStaysSmall(t *testing.T) {
 		for range 32 {
 			p.raw(frameData, 0, 1, strings.Repeat("x", maxFrameSize)).frames()
 		}
-		if size := p.last().stream.in.size; size != want {
+		if size := p.last().stream.in.windowSize; size != want {
 			t.Errorf("%s: the window has %d bytes, want %d", agent, size, want)
 		}
 	}
@@ -81,9 +82,9 @@ func TestWindowOfDebian12GitStaysSmall(t *testing.T) {
 func TestUnfinishedMessages(t *testing.T) {
 	p := newClient(t).begin(1, post+"|content-length=9").write("HTTP/1.1 413 \r\nContent-Length: 0\r\n\r\n").expect(":status=413|content-length=0 END")
 	p.wait(time.Second).expect("RST 1 NO_ERROR")
-	p.whole(3, get).write(chunked).last().stream.Close(true)
+	p.finish(3, get).write(chunked).last().stream.Close(true)
 	p.expect(":status=200; RST 3 INTERNAL_ERROR")
-	p.whole(5, call+"|grpc-timeout=2S").wait(time.Second).expect("").wait(time.Second)
+	p.finish(5, call+"|grpc-timeout=2S").wait(time.Second).expect("").wait(time.Second)
 	p.expect(":status=200|content-type=application/grpc|grpc-status=4|grpc-message=the deadline has passed END")
 }
 
@@ -92,21 +93,21 @@ func TestShutdown(t *testing.T) {
 	p := newClient(t)
 	p.conn.Shutdown()
 	p.expect("GOAWAY 2147483647 NO_ERROR; PING shutdown false")
-	p.whole(1, get).raw(framePing, flagAck, 0, "shutdown").whole(3, get).expect("GOAWAY 1 NO_ERROR; RST 3 REFUSED_STREAM")
+	p.finish(1, get).raw(framePing, flagAck, 0, "shutdown").finish(3, get).expect("GOAWAY 1 NO_ERROR; RST 3 REFUSED_STREAM")
 	if p.conn.Done() || !p.write("HTTP/1.1 204 \r\n\r\n").expect(":status=204 END").conn.Done() {
 		t.Error("the connection does not end with its last answer")
 	}
 }
 
 func TestTimeouts(t *testing.T) {
-	silentClient(t).wait(headTimeout).expect("GOAWAY 0 PROTOCOL_ERROR")
-	newClient(t).raw(frameHeaders, 0, 1, "").wait(headTimeout).expect("GOAWAY 0 PROTOCOL_ERROR")
+	silentClient(t).wait(headerTimeout).expect("GOAWAY 0 PROTOCOL_ERROR")
+	newClient(t).raw(frameHeaders, 0, 1, "").wait(headerTimeout).expect("GOAWAY 0 PROTOCOL_ERROR")
 	newClient(t).wait(74 * time.Second).expect("").wait(4 * time.Second).expect("GOAWAY 2147483647 NO_ERROR; PING shutdown false; GOAWAY 0 NO_ERROR")
 	newClient(t).begin(1, call).wait(time.Hour).expect("")
-	p := newClient(t).set(settingInitialWindow, 0).whole(1, get).write(chunked + "1\r\nx\r\n")
+	p := newClient(t).set(settingInitialWindow, 0).finish(1, get).write(chunked + "1\r\nx\r\n")
 	p.wait(stallTimeout - time.Second).expect("SETTINGS; :status=200").wait(time.Second).expect("RST 1 CANCEL")
 	p.full = true
-	p.whole(3, get).wait(stallTimeout).expect("GOAWAY 3 NO_ERROR")
+	p.finish(3, get).wait(stallTimeout).expect("GOAWAY 3 NO_ERROR")
 	if len(p.handlers) != 1 {
 		t.Error("a client that reads nothing has started another request")
 	}
@@ -114,9 +115,9 @@ func TestTimeouts(t *testing.T) {
 
 // A browser takes any 2xx for an open WebSocket.
 func TestWorkerMustAcceptWebSocket(t *testing.T) {
-	for _, answer := range []string{chunked, "HTTP/1.1 101 \r\nSec-WebSocket-Accept: wrong\r\n\r\n"} {
+	for _, response := range []string{chunked, "HTTP/1.1 101 \r\nSec-WebSocket-Accept: wrong\r\n\r\n"} {
 		p := newClient(t).begin(1, ":method=CONNECT|:protocol=websocket|:scheme=https|:path=/|:authority=a").raw(frameData, 0, 1, "early")
-		if text := string(p.write(answer).expect(":status=502 END").last().text); strings.Contains(text, "\nearly") {
+		if text := string(p.write(response).expect(":status=502 END").last().text); strings.Contains(text, "\nearly") {
 			t.Errorf("the worker got bytes before it accepted: %q", text)
 		}
 	}
@@ -125,12 +126,12 @@ func TestWorkerMustAcceptWebSocket(t *testing.T) {
 func TestClientRole(t *testing.T) {
 	const request = "POST /m HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\nConnection: TE\r\nTE: trailers\r\n\r\n2\r\nhi\r\n"
 	p := newWorker(t).call(request).expect(":method=POST|:scheme=http|:path=/m|:authority=a|te=trailers; DATA hi")
-	p.begin(1, ":status=200").raw(frameData, 0, 1, "ho").whole(1, "grpc-status=0").raw(frameReset, 0, 1, number(codeNoError))
+	p.begin(1, ":status=200").raw(frameData, 0, 1, "ho").finish(1, "grpc-status=0").raw(frameReset, 0, 1, be32(codeNoError))
 	p.expectText("HTTP/1.1 200 \ntransfer-encoding: chunked\n\n2\nho\n0\ngrpc-status: 0\n\n")
-	if p.call(request).call(request).call(request).set(settingMaxStreams, 3).deliver().conn.Fits(nil) {
+	if p.call(request).call(request).call(request).set(settingMaxStreams, 3).deliver().conn.CanTakeRequest(nil) {
 		t.Error("the worker's limit on streams is ignored")
 	}
-	p.raw(frameReset, 0, 3, number(codeRefused)).raw(frameGoAway, 0, 0, number(5)+number(0)).deliver()
+	p.raw(frameReset, 0, 3, be32(codeRefused)).raw(frameGoAway, 0, 0, be32(5)+be32(0)).deliver()
 	for i, want := range []bool{false, true, false, true} {
 		if h := p.handlers[i]; h.stream.Refused() != want || (h.gone == 1) != want {
 			t.Errorf("stream %d: refused %v, gone %d", h.stream.id, h.stream.Refused(), h.gone)
@@ -141,7 +142,7 @@ func TestClientRole(t *testing.T) {
 // Django and other WSGI apps take a chunked body for an empty one, and some servers refuse a POST without a length.
 func TestSmallBodiesGetALength(t *testing.T) {
 	const head, inChunks = "POST / HTTP/1.1\nhost: a\n", "transfer-encoding: chunked\n\n"
-	newClient(t).whole(1, post).expectText(head + "content-length: 0\n\n")
+	newClient(t).finish(1, post).expectText(head + "content-length: 0\n\n")
 	newClient(t).begin(1, get).deliver().raw(frameData, flagEndStream, 1, "").expectText("GET / HTTP/1.1\nhost: a\n\n")
 	newClient(t).begin(1, post).deliver().raw(frameData, 0, 1, "hi").deliver().raw(frameData, flagEndStream, 1, "ho").
 		expectText(head + "content-length: 4\n\nhiho")

@@ -11,8 +11,8 @@ import (
 // websocketGUID is from RFC 6455, 1.3.
 const websocketGUID = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 
-// appendHandshake appends the fields that a WebSocket needs in HTTP/1.1 and lacks in HTTP/2 (RFC 8441, 5).
-// accept is what the worker must answer to its key.
+// appendHandshake appends the headers that a WebSocket needs in HTTP/1.1 but lacks in HTTP/2 (RFC 8441, 5). accept is the
+// Sec-WebSocket-Accept value that the worker must return.
 func appendHandshake(lines []byte) (all []byte, accept string) {
 	var nonce [16]byte
 	_, _ = rand.Read(nonce[:]) // it never fails
@@ -22,15 +22,15 @@ func appendHandshake(lines []byte) (all []byte, accept string) {
 	return appendLine(append(lines, "connection: upgrade\r\nupgrade: websocket\r\n"...), "sec-websocket-key", key), accept
 }
 
-// answerHandshake opens the tunnel. The client cannot check the worker's answer: it takes any 2xx for an open WebSocket.
-func (s *Stream) answerHandshake(status string, fields []hpack.HeaderField) {
-	if status != "101" || valueOf(fields, "sec-websocket-accept") != s.accept {
+// finishHandshake verifies the worker's response and opens the tunnel. The client cannot verify it, and treats any 2xx as success.
+func (s *Stream) finishHandshake(status string, fields []hpack.HeaderField) {
+	if status != "101" || getHeader(fields, "sec-websocket-accept") != s.wantAccept {
 		s.sendStatus("502")
-		s.abandon()
+		s.cancelHandler()
 		return
 	}
-	s.kind, s.accept = kindTunnel, ""
-	s.out.phase, s.out.left, s.out.endless = phaseBody, -1, true
-	s.conn.out.encode(":status", "200")
-	s.sendHeaders(withoutField(fields, "sec-websocket-accept"), false)
+	s.kind, s.wantAccept = kindTunnel, ""
+	s.out.phase, s.out.remaining, s.out.longLived = phaseBody, -1, true
+	s.conn.out.encodePairs(":status", "200")
+	s.sendHeaders(deleteHeader(fields, "sec-websocket-accept"), false)
 }

@@ -15,21 +15,21 @@ func TestWindowGrowsWithinItsBudgets(t *testing.T) {
 		"half the loop taken": {firstGrowth, 0, maxLoopGrowth / 2, firstGrowth},
 	} {
 		p := newClient(t)
-		p.conn.budget.grown, p.loop.grown = c.conn, c.loop
-		in := inbound{size: c.size, left: -1}
-		in.grow(p.conn)
-		if throttled := p.loop.Stats.Throttled.Load(); in.size != c.want || (throttled == 1) != (c.want == c.size) {
-			t.Errorf("%s: got the size %d and %d throttled, want %d", name, in.size, throttled, c.want)
+		p.conn.budget.windowGrowth, p.loop.windowGrowth = c.conn, c.loop
+		in := inbound{windowSize: c.size, remaining: -1}
+		in.growWindow(p.conn)
+		if throttled := p.loop.Stats.Throttled.Load(); in.windowSize != c.want || (throttled == 1) != (c.want == c.size) {
+			t.Errorf("%s: got the size %d and %d throttled, want %d", name, in.windowSize, throttled, c.want)
 		}
-		if in.resize(p.conn, c.size); p.conn.budget.grown != c.conn || p.loop.grown != c.loop {
+		if in.resizeWindow(p.conn, c.size); p.conn.budget.windowGrowth != c.conn || p.loop.windowGrowth != c.loop {
 			t.Errorf("%s: the growth is not given back", name)
 		}
-		p.loop.grown = 0
+		p.loop.windowGrowth = 0
 	}
 }
 
 func TestIdleTimeBeginsWithTheLastAnswer(t *testing.T) {
-	p := newClient(t).whole(1, get).wait(100 * time.Second).write("HTTP/1.1 204 No Content\r\n\r\n").expect(":status=204 END")
+	p := newClient(t).finish(1, get).wait(100 * time.Second).write("HTTP/1.1 204 No Content\r\n\r\n").expect(":status=204 END")
 	p.wait(74500 * time.Millisecond).expect("")
 	if got := p.wait(500 * time.Millisecond).frames(); !strings.HasPrefix(got, "GOAWAY") {
 		t.Errorf("got %q, want GOAWAY", got)
@@ -37,9 +37,9 @@ func TestIdleTimeBeginsWithTheLastAnswer(t *testing.T) {
 }
 
 func TestClientThatTakesALittleIsNotStalled(t *testing.T) {
-	p := newClient(t).set(4, 0).whole(1, get).write("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabcd")
+	p := newClient(t).set(4, 0).finish(1, get).write("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nabcd")
 	p.frames()
 	for _, want := range []string{"DATA a", "DATA b", "DATA c", "DATA d END"} {
-		p.wait(55*time.Second).raw(frameWindowUpdate, 0, 1, number(1)).expect(want)
+		p.wait(55*time.Second).raw(frameWindowUpdate, 0, 1, be32(1)).expect(want)
 	}
 }

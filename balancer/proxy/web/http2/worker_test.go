@@ -7,67 +7,67 @@ import (
 )
 
 const (
-	callText   = "POST /m HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\n"
-	callAnswer = "HTTP/1.1 200 \r\nContent-Type: application/grpc\r\nTransfer-Encoding: chunked\r\n\r\n"
-	callHead   = ":status=200|content-type=application/grpc"
+	callRequest  = "POST /m HTTP/1.1\r\nHost: a\r\nContent-Type: application/grpc\r\n"
+	callResponse = "HTTP/1.1 200 \r\nContent-Type: application/grpc\r\nTransfer-Encoding: chunked\r\n\r\n"
+	callHeaders  = ":status=200|content-type=application/grpc"
 )
 
-// Node.js refuses new streams on a connection that holds 10 MB of answers.
+// Node.js refuses new streams on a connection that holds 10 MB of responses.
 func TestNoCallJoinsASlowReader(t *testing.T) {
-	p := newWorker(t).call(callText+"\r\n").begin(1, callHead)
+	p := newWorker(t).call(callRequest+"\r\n").begin(1, callHeaders)
 	p.paused = true
 	for i := range 3 {
-		if !p.deliver().conn.Fits(nil) {
+		if !p.deliver().conn.CanTakeRequest(nil) {
 			t.Fatalf("no room after %d frames", i)
 		}
 		p.raw(frameData, 0, 1, strings.Repeat("x", maxFrameSize))
 	}
-	if p.deliver().conn.Fits(nil) {
+	if p.deliver().conn.CanTakeRequest(nil) {
 		t.Error("a call may join an answer that has used up its window")
 	}
 	p.paused = false
-	if p.last().Ready(); !p.conn.Fits(nil) {
+	if p.last().Ready(); !p.conn.CanTakeRequest(nil) {
 		t.Error("no room although the answer is read")
 	}
 }
 
 func TestResetAtTheDeadline(t *testing.T) {
-	p := newWorker(t).call(callText+"Grpc-Timeout: 1S\r\n\r\n").wait(time.Second).raw(frameReset, 0, 1, number(codeCancel))
+	p := newWorker(t).call(callRequest+"Grpc-Timeout: 1S\r\n\r\n").wait(time.Second).raw(frameReset, 0, 1, be32(codeCancel))
 	if text := string(p.deliver().last().text); !strings.Contains(text, "grpc-status: 4\r\n") {
 		t.Errorf("%q", text)
 	}
 }
 
-// The first call leaves before the worker has named its limit.
+// The first call is sent before the worker has announced its header limit.
 func TestWorkerEndsConnectionForLargeMetadata(t *testing.T) {
-	p := newWorker(t).call(callText+"A: "+strings.Repeat("x", 9000)+"\r\n\r\n").set(settingMaxHeaderList, 8192).deliver()
+	p := newWorker(t).call(callRequest+"A: "+strings.Repeat("x", 9000)+"\r\n\r\n").set(settingMaxHeaderList, 8192).deliver()
 	if p.conn.Close(); !strings.Contains(string(p.last().text), "grpc-status: 8\r\n") {
 		t.Errorf("%q", p.last().text)
 	}
 }
 
 func TestCallMayPauseBeforeItsEnd(t *testing.T) {
-	p := newClient(t).set(settingInitialWindow, 2).whole(1, call).write(callAnswer + "5\r\nhello\r\n0\r\ngrpc-status: 0\r\n\r\n")
-	p.expect("SETTINGS; " + callHead + "; DATA he").last().stream.Close(false)
+	p := newClient(t).set(settingInitialWindow, 2).finish(1, call).write(callResponse + "5\r\nhello\r\n0\r\ngrpc-status: 0\r\n\r\n")
+	p.expect("SETTINGS; " + callHeaders + "; DATA he").last().stream.Close(false)
 	p.wait(time.Hour).expect("")
-	p.full = true // its process is stopped
+	p.full = true // as if the client's process were suspended
 	p.wait(time.Hour).expect("")
 	p.full = false
-	p.raw(frameWindowUpdate, 0, 1, number(3)).expect("DATA llo; grpc-status=0 END")
+	p.raw(frameWindowUpdate, 0, 1, be32(3)).expect("DATA llo; grpc-status=0 END")
 }
 
 // A busy stream must not take each update of the connection's window.
 func TestStreamsTakeTurnsAtTheWindow(t *testing.T) {
 	p := newClient(t).set(settingInitialWindow, maxInt31)
-	p.whole(1, get).write("HTTP/1.1 200 \r\nContent-Length: 99999\r\n\r\n" + strings.Repeat("a", defaultWindow+10))
-	p.whole(3, get).write("HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\nbb").frames()
+	p.finish(1, get).write("HTTP/1.1 200 \r\nContent-Length: 99999\r\n\r\n" + strings.Repeat("a", defaultWindow+10))
+	p.finish(3, get).write("HTTP/1.1 200 \r\nContent-Length: 2\r\n\r\nbb").frames()
 	for _, want := range []string{"DATA a", "DATA b", "DATA a", "DATA b END"} {
-		p.raw(frameWindowUpdate, 0, 0, number(1)).expect(want)
+		p.raw(frameWindowUpdate, 0, 0, be32(1)).expect(want)
 	}
 }
 
 func TestOnlyCallsMayPause(t *testing.T) {
-	p := newClient(t).whole(1, call).write(callAnswer+"0\r\ngrpc-status: 0\r\n\r\n").wait(time.Second).whole(3, get).write(chunked)
+	p := newClient(t).finish(1, call).write(callResponse+"0\r\ngrpc-status: 0\r\n\r\n").wait(time.Second).finish(3, get).write(chunked)
 	p.full = true
 	if p.wait(stallTimeout).conn.Err() == nil {
 		t.Error("a download that is not read stays open, because its connection once had a call")
@@ -75,7 +75,7 @@ func TestOnlyCallsMayPause(t *testing.T) {
 }
 
 func TestPausedClientCannotGatherPings(t *testing.T) {
-	p := newClient(t).whole(1, call).write(callAnswer)
+	p := newClient(t).finish(1, call).write(callResponse)
 	p.full = true
 	for range 2 * maxDebt {
 		p.raw(framePing, 0, 0, "12345678").wait(time.Second)

@@ -1,4 +1,4 @@
-// Package vectors has requests that readers have taken in different ways, for the tests of whoever reads them.
+// Package vectors provides test requests that HTTP parsers are known to interpret differently.
 //
-// Concurrency: none; each call makes them anew.
+// Concurrency: there is no shared state; each call returns new values.
 package vectors

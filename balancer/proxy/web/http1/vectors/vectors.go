@@ -2,22 +2,22 @@ package vectors
 
 import "strings"
 
-// Vector is what somebody sends, and what becomes of it.
+// Vector is a raw request and the expected result of parsing it.
 type Vector struct {
 	Name  string
 	Bytes string
-	Want  string // Want is a status, or what is read before the request behind it: method, target, host and body.
+	Want  string // an error status, or the parsed method, target, host and body
 }
 
 const (
-	post  = "POST /v HTTP/1.1\r\nHost: a\r\n"
-	codes = post + "Transfer-Encoding: chunked\r\n\r\n"
+	post    = "POST /v HTTP/1.1\r\nHost: a\r\n"
+	chunked = post + "Transfer-Encoding: chunked\r\n\r\n"
 )
 
-// All returns them.
-func All() []Vector { return append(refused(), served()...) }
+// All returns the invalid vectors, followed by the valid ones.
+func All() []Vector { return append(invalidVectors(), validVectors()...) }
 
-func refused() []Vector {
+func invalidVectors() []Vector {
 	return []Vector{
 		{"length and chunks", post + "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "400"},
 		{"chunks and length", post + "Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n0\r\n\r\n", "400"},
@@ -37,7 +37,8 @@ func refused() []Vector {
 		{"chunked twice", post + "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "400"},
 		{"vertical tab", post + "Transfer-Encoding: \x0bchunked\r\n\r\n0\r\n\r\n", "400"},
 		{"folded coding", post + "Transfer-Encoding:\r\n chunked\r\n\r\n0\r\n\r\n", "400"},
-		{"chunks in HTTP/1.0", "POST /v HTTP/1.0\r\nHost: a\r\nTransfer-Encoding: chunked\r\nConnection: keep-alive\r\n\r\n0\r\n\r\n", "400"},
+		{"chunks in HTTP/1.0", "POST /v HTTP/1.0\r\nHost: a\r\nTransfer-Encoding: chunked\r\nConnection: keep-alive\r\n\r\n0\r\n\r\n",
+			"400"},
 		{"folded field", post + "X: a\r\n b\r\n\r\n", "400"},
 		{"folded first line", "GET /v HTTP/1.1\r\n Host: a\r\n\r\n", "400"},
 		{"bare LF", "GET /v HTTP/1.1\nHost: a\n\n", "400"},
@@ -63,29 +64,29 @@ func refused() []Vector {
 		{"HTTP/0.9", "GET /v\r\n\r\n", "400"},
 		{"CONNECT", "CONNECT a:443 HTTP/1.1\r\nHost: a\r\n\r\n", "405"},
 		{"expects more", post + "Expect: more\r\n\r\n", "417"},
-		{"chunk 0x", codes + "0x1\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk +", codes + "+1\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk of 17 digits", codes + "10000000000000001\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk and a blank", codes + "1 \r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk with bare LF", codes + "1\nx\r\n0\r\n\r\n", "400"},
-		{"extension with bare LF", codes + "1;a\nx\r\n0\r\n\r\n", "400"},
-		{"extension with bare CR", codes + "1;a\rb\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk without its end", codes + "1\r\nxy0\r\n\r\n", "400"},
-		{"last line without CR", codes + "0\r\n\n", "400"},
+		{"chunk 0x", chunked + "0x1\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk +", chunked + "+1\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk of 17 digits", chunked + "10000000000000001\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk and a blank", chunked + "1 \r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk with bare LF", chunked + "1\nx\r\n0\r\n\r\n", "400"},
+		{"extension with bare LF", chunked + "1;a\nx\r\n0\r\n\r\n", "400"},
+		{"extension with bare CR", chunked + "1;a\rb\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk without its end", chunked + "1\r\nxy0\r\n\r\n", "400"},
+		{"last line without CR", chunked + "0\r\n\n", "400"},
 		{"200 fields", post + strings.Repeat("X: a\r\n", 200) + "\r\n", "431"},
 		{"field of 70 KB", post + "X: " + strings.Repeat("a", 70000) + "\r\n\r\n", "431"},
 		{"lower-case method", "get / HTTP/1.1\r\nHost: a\r\n\r\n", "400"},
 	}
 }
 
-func served() []Vector {
+func validVectors() []Vector {
 	return []Vector{
 		{"length", post + "Content-Length: 1\r\n\r\nx", "POST /v a x"},
 		{"chunks", post + "Transfer-Encoding: Chunked\r\n\r\n1;a=b\r\nx\r\n0A\r\n0123456789\r\n0\r\nT: v\r\n\r\n", "POST /v a x0123456789"},
 		{"absolute", "GET http://a?q HTTP/1.1\r\nHost: A\r\n\r\n", "GET /?q a "},
 		{"absolute, another host", "GET http://b/v HTTP/1.1\r\nHost: a\r\n\r\n", "GET /v b "},
 		{"HTTP/1.2", "GET /v HTTP/1.2\r\nHost: a\r\n\r\n", "GET /v a "},
-		{"blank before an extension", codes + "1 ;a\r\nx\r\n0\r\n\r\n", "POST /v a x"},
+		{"blank before an extension", chunked + "1 ;a\r\nx\r\n0\r\n\r\n", "POST /v a x"},
 		{"star", "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n", "OPTIONS * a "},
 		{"address and port", "GET / HTTP/1.1\r\nHost: [::1]:80\r\n\r\n", "GET / [::1]:80 "},
 		{"HTTP/1.0 without a host", "GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n", "GET /  "},

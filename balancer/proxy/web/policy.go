@@ -1,0 +1,146 @@
+package web
+
+import (
+	"net/netip"
+	"slices"
+	"strconv"
+	"time"
+
+	"meshnode/balancer"
+	"meshnode/balancer/proxy/web/http1"
+)
+
+// Policy holds a site's limits, hooks and proxy settings.
+type Policy struct {
+	Trusted []netip.Prefix // Trusted lists the proxies that may report the client's address and scheme.
+	Limit   *RateLimit     // Limit is the per-client rate limit; nil means none.
+	// Enter, if set, counts a connection against the site's limit. It returns nil if the limit is reached.
+	Enter    func(client netip.Addr) (release func())
+	Log      func(line []byte) // Log, if set, receives one JSON line per request. It must not block.
+	Compress bool              // Compress enables gzip for text responses.
+	Patience time.Duration     // Patience is the timeout for a worker's response headers; 0 means no limit.
+	Page     func() []byte     // Page, if set, returns the 503 page for when no worker is up, or nil. It must not block.
+	Stopped  bool              // Stopped rejects requests with 503.
+	Clients  string            // Clients holds CA certificates (PEM); if set, clients need a certificate from one.
+	// Judge, if set, receives the status of each request sent to a worker, even if it failed to respond. It is called concurrently.
+	Judge func(worker string, status int)
+	// ReleaseOf returns stats.Request.Release for a target. It may be nil.
+	ReleaseOf  func(target string) uint64
+	Workers    Protocol // Workers is the workers' protocol.
+	SendsProxy bool     // SendsProxy is set if the workers expect a PROXY protocol header.
+}
+
+// Protocol is the protocol that a site's workers serve.
+type Protocol uint8
+
+// Worker protocols.
+const (
+	HTTP1 Protocol = iota
+	GRPC           // GRPC is HTTP/2 without TLS. Requests may be idle indefinitely.
+	TLS            // TLS is passed through to the workers; only plaintext requests are read here.
+)
+
+// checkPolicy enforces rate limits, the connection limit and client certificates. To reject r, it returns a refusal or sets rt.reply.
+func (c *client) checkPolicy(r *http1.Request, rt *routeResult) (refusal *http1.StatusError) {
+	s := rt.site
+	c = c.connOwner() // the streams of a connection share its count and its certificate
+	if c.shard.applyRateLimit(s.Limit, rt) ||
+		slices.ContainsFunc(s.derived.limits, func(l *RateLimit) bool { return c.shard.applyRateLimit(l, rt) }) {
+		return nil
+	}
+	if s.Enter != nil && c.conn.App == "" && !c.acquireSite(s) {
+		return &http1.StatusError{Status: 503, Reason: textConnections}
+	}
+	if s.Clients == "" && s.Workers != TLS || c.conn.App != "" {
+		return nil
+	}
+	// A TLS connection opened for another host may have skipped the checks that this site requires, hence the 421.
+	switch {
+	case c.conn.Secure && (s.Workers == TLS || c.conn.ServerName != string(normalizeHost(make([]byte, 0, 256), r.Host))):
+		return &http1.StatusError{Status: 421, Reason: "this site needs a connection of its own"}
+	case c.conn.Secure && c.hasValidCert(s.Clients):
+		rt.cert = c.certCheck.cert
+		return nil
+	case !c.conn.Secure && !rt.secure:
+		if rt.reply = c.shard.redirectToHTTPS(r); rt.reply != nil { // the TLS handshake will request the certificate
+			return nil
+		}
+	}
+	return &http1.StatusError{Status: 403, Reason: "this site serves only those who have a certificate for it"}
+}
+
+// applyRateLimit counts a request against l, which may be nil. If the limit is exceeded, it sets rt.reply and returns true.
+func (s *shard) applyRateLimit(l *RateLimit, rt *routeResult) bool {
+	if l == nil {
+		return false
+	}
+	wait, evicted := l.Take(rt.client.Addr(), time.Now())
+	stats := &s.engine.stats
+	stats.evicted.Add(int64(evicted))
+	if wait > 0 {
+		stats.limited.Add(1)
+		rt.reply = &localReply{status: 429, text: "this site takes fewer requests of one client", retryAfter: wait}
+	}
+	return wait > 0
+}
+
+// countedSite records that a connection counts against a site's connection limit.
+type countedSite struct {
+	app     string
+	release func()
+}
+
+// acquireSite counts the connection once per site, and returns false at the limit. A trusted proxy is counted under its own address.
+func (c *client) acquireSite(s *Site) bool {
+	if slices.ContainsFunc(c.sites, func(v countedSite) bool { return v.app == s.App }) {
+		return true
+	}
+	release := s.Enter(c.conn.Client.Addr())
+	if release != nil {
+		c.sites = append(c.sites, countedSite{s.App, release})
+	}
+	return release != nil
+}
+
+func releaseSites(sites []countedSite) {
+	for _, v := range sites {
+		v.release()
+	}
+}
+
+func (x *exchange) reportStatus() {
+	if x.site.Judge != nil && x.up != nil && x.up.target.Kind == balancer.KindWorker && x.rec.status != statusClientGone {
+		x.site.Judge(x.up.target.ID, x.rec.status)
+	}
+}
+
+// certCheck caches the verification of a client certificate for the life of the connection.
+type certCheck struct {
+	authorities string // empty if not yet checked
+	cert        string // empty if verification failed
+}
+
+func (c *client) hasValidCert(authorities string) bool {
+	if c.certCheck.authorities != authorities {
+		c.certCheck = certCheck{authorities: authorities}
+		if c.conn.VerifyCert != nil {
+			if cert, ok := c.conn.VerifyCert(authorities); ok {
+				c.certCheck.cert = cert
+			}
+		}
+	}
+	return c.certCheck.cert != ""
+}
+
+func (s *shard) refuseUnavailable(site *Site, reason string) *http1.StatusError {
+	r := &http1.StatusError{Status: 503, Reason: reason}
+	if site.Page != nil {
+		r.Page = site.Page()
+	}
+	return r
+}
+
+// appendCeilSeconds appends d rounded up to whole seconds, at least 1.
+func appendCeilSeconds(b []byte, d time.Duration) []byte {
+	return strconv.AppendInt(b, int64(max(1, (d+time.Second-1)/time.Second)), 10)
+}

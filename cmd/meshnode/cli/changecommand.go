@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"maps"
+	"slices"
+	"strings"
+
+	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/rollout"
+	"meshnode/node/api"
+	"meshnode/node/appfile"
+	"meshnode/store/spec"
+)
+
+func changeVerb() verb {
+	return verb{
+		name: "change", args: "<project|app>", brief: "change variables, secrets, hosts or placement, without the source",
+		more: []string{
+			"It needs neither the source nor the other secrets, and runs no step. What it sets outlasts",
+			"later deploys of the app file. -env NAME-, or a flag with an empty value, removes a setting,",
+			"and the next deploy takes the file's.",
+		},
+		examples: []string{"meshnode change shop -env LOG_LEVEL=debug", "meshnode change shop -secret-env STRIPE_KEY",
+			"meshnode change shop -only mailer -on-node web-4"},
+		declare: func(fs *flag.FlagSet) action {
+			f, flags := declareStarting(fs), appfile.NewOverrideFlags(fs)
+			f.declareLeaveFiles(fs)
+			only := fs.String("only", "", "`apps` only these apps of the project, like api,mailer")
+			return func(ctx context.Context, c *console, in input) error {
+				if len(in.args) != 1 || in.after != nil || flags.IsEmpty() {
+					return usagef("give one project or app, and what changes: meshnode change shop -env LOG_LEVEL=debug")
+				}
+				return f.with(c, func(client *api.Client) error {
+					apps, err := fetchProjectApps(ctx, client, in.args[0], *only)
+					if err != nil {
+						return err
+					}
+					return f.applyOverrides(ctx, c, client, apps, flags)
+				})
+			}
+		},
+	}
+}
+
+// fetchProjectApps returns the apps of the project named by arg, or else the apps matching arg, oldest first. only is the -only filter.
+func fetchProjectApps(ctx context.Context, client *api.Client, arg, only string) ([]spec.App, error) {
+	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+	if err != nil {
+		return nil, err
+	}
+	names := appsOfProject(status, arg)
+	if len(names) == 0 {
+		if names, err = matching(status.Apps, arg); err != nil {
+			return nil, err
+		}
+		if main := appsOfProject(status, projectOfMainApp(status, arg)); len(main) > 0 {
+			names = main
+		}
+	}
+	if only != "" {
+		candidates := slices.DeleteFunc(status.Apps, func(a api.AppStatus) bool { return !slices.Contains(names, a.App) })
+		var chosen []string
+		for name := range strings.FieldsFuncSeq(only, func(r rune) bool { return r == ',' }) {
+			found, err := findByName(candidates, name)
+			if err != nil || found == "" {
+				return nil, cmp.Or(err, usagef("-only: %s has no app %q; it has %s", arg, name, strings.Join(names, ", ")))
+			}
+			chosen = append(chosen, found)
+		}
+		names = chosen
+	}
+	var apps []spec.App
+	for _, name := range names {
+		d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
+		if err != nil {
+			return nil, err
+		}
+		apps = append(apps, d.App)
+	}
+	slices.SortFunc(apps, func(a, b spec.App) int { return int(a.Created) - int(b.Created) })
+	return slices.CompactFunc(apps, isSameName), nil
+}
+
+func projectOfMainApp(status api.Status, app string) string {
+	if i := slices.IndexFunc(status.Apps, func(a api.AppStatus) bool { return a.App == app && a.Main }); i >= 0 {
+		return status.Apps[i].Project
+	}
+	return ""
+}
+
+func appsOfProject(status api.Status, project string) (names []string) {
+	for _, a := range status.Apps {
+		if project != "" && a.Project == project {
+			names = append(names, a.App)
+		}
+	}
+	return names
+}
+
+// applyOverrides rolls the apps out with the flags set as overrides: settings that outlast later deploys of the app file.
+func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *api.Client, apps []spec.App, flags *appfile.Flags) error {
+	if len(apps) == 0 {
+		return usagef("there are no apps")
+	}
+	for _, name := range []string{"i", "total", "pinned", "host"} {
+		if flags.IsSet(name) && len(apps) > 1 {
+			return usagef("-%s is for one app; choose one of %s with -only", name, strings.Join(spec.NamesOf(apps), ", "))
+		}
+	}
+	opts, before := rollout.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: rollout.AsOneUnit,
+		LeaveFiles: f.leaveFiles || flags.IsSet("on-node")}, api.Apps{}
+	var wanted []spec.App
+	for _, old := range apps {
+		app, err := flags.ApplyOverrides(old, c.environ, false)
+		if err != nil {
+			return &usageError{err: err}
+		}
+		for _, name := range slices.Sorted(maps.Keys(app.Env)) {
+			if project.IsPublic(name) && app.Env[name] != old.Env[name] && !app.Bundle.IsZero() {
+				c.say("warning: builds write %s into the pages of %s, so they get the new value with the next deploy", name, app.Name)
+			}
+		}
+		warnOfEnvChanges(c, old, app)
+		if old.Step.IsZero() || flags.IsSet("pinned") { // a step, such as a migration, follows the app that has the files
+			c.pinToSharedFiles(&app, flags.IsSet("pinned") || old.Placement.Total == 1)
+		}
+		app.Order = app.Order.Lasting()
+		if wanted, before[old.Name] = append(wanted, app), old; old.ProjectName() != opts.Project {
+			opts.Project = ""
+		}
+	}
+	plan, err := makePlan(ctx, c, client, planInput{before, wanted}, opts)
+	if err != nil {
+		return err
+	}
+	return f.applyPlan(ctx, c, client, plan, wording{})
+}

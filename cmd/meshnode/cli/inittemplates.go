@@ -1,0 +1,112 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"meshnode/cmd/meshnode/kinds"
+	"meshnode/cmd/meshnode/project"
+	"meshnode/store/spec"
+)
+
+// fileTemplate holds the format strings that "meshnode init" uses to write an app file in JavaScript or YAML.
+type fileTemplate struct {
+	fileFormat, migrationExample, extraAppFormat string
+	keyFormat, commentPrefix                     string
+	quote                                        func(string) string
+}
+
+func (f fileTemplate) commandKeys(script string, args []string) []string {
+	keys, quoted := []string{"script: " + f.quote(script)}, make([]string, len(args))
+	for i, arg := range args {
+		quoted[i] = f.quote(arg)
+	}
+	if len(args) > 0 {
+		keys = append(keys, "args: ["+strings.Join(quoted, ", ")+"]")
+	}
+	return keys
+}
+
+// listKeys returns the main app's "key: value" lines. A line may end in a tab and a comment.
+func (f fileTemplate) listKeys(r kinds.Recipe) (keys []string) {
+	switch {
+	case r.Root != "":
+		return []string{"root: " + f.quote(r.Root), "spa: " + strconv.FormatBool(r.SPA) + "\tpaths without a file get index.html"}
+	case r.Script == "":
+		keys = []string{f.commentPrefix + " script: ''\tfill in what to run"}
+	default:
+		keys = f.commandKeys(r.Script, r.Args)
+	}
+	if r.Build != "" {
+		keys = append(keys, "build: "+f.quote(r.Build))
+	}
+	if r.PortPerWorker {
+		keys = append(keys, "mode: "+f.quote(string(spec.ModePort)))
+	}
+	if r.NeedsPort {
+		keys = append(keys, "port: "+project.DefaultPort+"\tthe program must listen on the port in PORT; with hosts, remove this")
+	}
+	return append(keys, "instances: "+f.quote("max")+"\tworkers on each server: a number, or max for one per core")
+}
+
+func (f fileTemplate) formatKeys(keys []string) (text string) {
+	for _, key := range keys {
+		key, comment, hasComment := strings.Cut(key, "\t")
+		if text += fmt.Sprintf(f.keyFormat, key); hasComment {
+			text += " " + f.commentPrefix + " " + comment
+		}
+		text += "\n"
+	}
+	return text
+}
+
+var plainYAMLScalar = regexp.MustCompile(`^[A-Za-z.][\w./-]*[A-Za-z]$`)
+
+func newJSTemplate() fileTemplate {
+	return fileTemplate{keyFormat: "      %s,", commentPrefix: "//", extraAppFormat: "    { %s },\n",
+		quote: func(s string) string { return "'" + strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(s) + "'" },
+		migrationExample: `    // A migration runs once in each deploy, before the apps below it:
+    // { name: 'migrate', script: 'migrate.js', total: 1, autorestart: false, secret_env: ['DATABASE_URL'] },
+`, fileFormat: `// Deploy it: meshnode deploy. Only check it: meshnode validate. PM2's keys work too.
+module.exports = {
+  apps: [
+%s    {
+      name: '%s',
+%s      env: { NODE_ENV: 'production' },
+      // hosts: ['app.example.com'], // served on ports 80 and 443, with a certificate
+      // own_port: false, // with hosts: closes the port that the script listens on
+      // secret_env: ['DATABASE_URL'], // taken from your shell, and stored encrypted
+      // shared_paths: ['uploads'], // outlast releases; each server has its own copy
+      // health: { path: '/healthz' },
+      // max_memory_restart: '500M',
+    },
+%s  ],
+};
+`}
+}
+
+func newYAMLTemplate() fileTemplate {
+	return fileTemplate{keyFormat: "    %s", commentPrefix: "#", extraAppFormat: "  - { %s }\n",
+		quote: func(s string) string {
+			if plainYAMLScalar.MatchString(s) && !slices.Contains([]string{"true", "false", "null"}, s) {
+				return s
+			}
+			return "'" + strings.ReplaceAll(s, "'", "''") + "'"
+		},
+		migrationExample: `  # A migration runs once in each deploy, before the apps below it:
+  # - { name: migrate, script: migrate.js, total: 1, autorestart: false, secret_env: [DATABASE_URL] }
+`, fileFormat: `# Deploy it: meshnode deploy. Only check it: meshnode validate.
+apps:
+%s  - name: '%s'
+%s    env: { NODE_ENV: production }
+    # hosts: [app.example.com] # served on ports 80 and 443, with a certificate
+    # own_port: false # with hosts: closes the port that the script listens on
+    # secret_env: [DATABASE_URL] # taken from your shell, and stored encrypted
+    # shared_paths: [uploads] # outlast releases; each server has its own copy
+    # health: { path: /healthz }
+    # max_memory_restart: 500M
+%s`}
+}

@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+// runPreflight warns of servers that could not start an app, before it starts anywhere. isDeploy means its files are being uploaded.
+func runPreflight(ctx context.Context, c *console, client *api.Client, apps []spec.App, isDeploy bool) {
+	remedy := "To bring its files to every server: meshnode deploy"
+	if isDeploy {
+		remedy = "Install the program there"
+	}
+	for _, app := range apps {
+		if app.Stopped || !app.Bundle.IsZero() {
+			continue
+		}
+		if isDeploy { // the files are not on the servers yet, so only a program in PATH can be checked
+			if len(app.Command) == 0 || strings.Contains(app.Command[0], "/") {
+				continue
+			}
+			app.Dir, app.Command = "/", app.Command[:1]
+		}
+		results, err := api.Ask(ctx, client, api.OpPreflight, api.LookRequest{App: app})
+		if err != nil {
+			return // older nodes do not support the check
+		}
+		for _, line := range listPreflightWarnings(app.Name, results, remedy) {
+			c.say("warning: %s", line)
+		}
+	}
+}
+
+// listPreflightWarnings reports differences between servers. A failure on all servers is left for the start itself to report.
+func listPreflightWarnings(app string, results []api.Look, remedy string) (out []string) {
+	var failed, versions []string
+	reason, majors := "", make(map[string]bool)
+	for _, r := range results {
+		if r.Error != "" {
+			failed, reason = append(failed, r.Node), r.Error
+		}
+		if r.NodeJS != "" {
+			major, _, _ := strings.Cut(r.NodeJS, ".")
+			majors[major], versions = true, append(versions, r.Node+" "+r.NodeJS)
+		}
+	}
+	if len(failed) > 0 && len(failed) < len(results) {
+		out = append(out, fmt.Sprintf("%s cannot start on %s: %s. %s", app, strings.Join(failed, ", "), reason, remedy))
+	}
+	if len(majors) > 1 {
+		out = append(out, fmt.Sprintf("%s runs with different versions of Node.js: %s. "+
+			"Modules that were built for one may not load with the other", app, strings.Join(versions, ", ")))
+	}
+	return out
+}
+
+// refuseDeployed prevents a deployed app from silently switching from its uploaded files to whatever is on the servers' disks.
+func refuseDeployed(apps []spec.App, current map[string]spec.App) error {
+	var problems []error
+	for _, app := range apps {
+		if old, known := current[app.Name]; known && !old.Bundle.IsZero() {
+			word := api.ShellQuote(app.Name)
+			problems = append(problems, api.Errorf(api.CodeConflict,
+				fmt.Sprintf("use: meshnode deploy; to run the files that lie on the servers: meshnode delete %s, and start it", word),
+				"%s runs on files that were deployed", app.Name))
+		}
+	}
+	return errors.Join(problems...)
+}

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// sinceFlag is a flag.Value for a point in time, given as a duration ago or as a local date or time.
+type sinceFlag struct {
+	at                 time.Time
+	timeOnly, dateOnly bool
+}
+
+func (f *sinceFlag) String() string { return "" }
+
+func (f *sinceFlag) Set(v string) (err error) {
+	*f, err = parseSince(v, time.Now())
+	return err
+}
+
+var daysOrWeeksPattern = regexp.MustCompile(`^(\d{1,4}(?:\.\d+)?)([dw])(.*)$`)
+
+func parseSince(text string, now time.Time) (sinceFlag, error) {
+	text = strings.TrimSpace(text)
+	ago := strings.TrimSuffix(text, " ago")
+	if m := daysOrWeeksPattern.FindStringSubmatch(ago); m != nil {
+		count, _ := strconv.ParseFloat(m[1], 64) // validated by the pattern
+		ago = fmt.Sprintf("%fh%s", count*map[string]float64{"d": 24, "w": 7 * 24}[m[2]], m[3])
+	}
+	if d, err := time.ParseDuration(ago); err == nil && d >= 0 {
+		return sinceFlag{at: now.Add(-d)}, nil
+	}
+	stamp, isUTC := strings.CutSuffix(text, " UTC") // the format that status and events print
+	if isUTC {
+		now = now.UTC()
+	}
+	today := now.Format(time.DateOnly)
+	stamp = strings.NewReplacer("today", today, "yesterday", now.AddDate(0, 0, -1).Format(time.DateOnly), " ", "T").Replace(stamp)
+	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, stamp, now.Location()); err == nil {
+			return sinceFlag{at: t, dateOnly: layout == time.DateOnly}, nil
+		}
+		if t, err := time.ParseInLocation(layout, today+"T"+stamp, now.Location()); err == nil {
+			if t.After(now) {
+				t = t.AddDate(0, 0, -1)
+			}
+			return sinceFlag{at: t, timeOnly: true}, nil
+		}
+	}
+	return sinceFlag{}, fmt.Errorf("%q is no time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'", text)
+}
+
+// rangeEnd interprets f as the end of a range. A date includes the whole day; a time of day is its next occurrence after since.
+func (f *sinceFlag) rangeEnd(since time.Time) time.Time {
+	if f.dateOnly {
+		return f.at.AddDate(0, 0, 1)
+	} else if !f.timeOnly || since.IsZero() {
+		return f.at
+	}
+	year, month, day := since.In(f.at.Location()).Date()
+	end := time.Date(year, month, day, f.at.Hour(), f.at.Minute(), f.at.Second(), 0, f.at.Location())
+	if end.Before(since) {
+		return end.AddDate(0, 0, 1)
+	}
+	return end
+}

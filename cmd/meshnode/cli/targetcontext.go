@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/local"
+	"meshnode/node/api"
+	"meshnode/node/appfile"
+	"meshnode/node/config"
+	"meshnode/node/host/stat"
+)
+
+// nodeLocator holds the default locations in which a command looks for a node, and the means to connect.
+type nodeLocator struct {
+	userDir  string // data folder of the user's own node
+	rootDir  string // data folder of root's node, for users without their own
+	contexts connect.ContextStore
+	tunnel   *connect.Tunnel // the command's SSH tunnel; nil until needed
+	dial     func(socket, skippedContext string) connect.Dialer
+}
+
+func newNodeLocator() nodeLocator {
+	l := nodeLocator{userDir: config.DefaultDataDir(os.Environ()), rootDir: rootData, dial: connect.DialSocket}
+	if folder, err := os.UserConfigDir(); err == nil { // on error there are no contexts; "context add" explains why
+		l.contexts.Folder = filepath.Join(folder, "meshnode")
+	}
+	return l
+}
+
+// isServer reports whether this machine belongs to a cluster: a node runs here, or root's node is set up but stopped.
+func (l nodeLocator) isServer() bool {
+	return l.userDir != "" && stat.MayExist(filepath.Join(l.userDir, config.SocketName)) ||
+		stat.MayExist(filepath.Join(l.rootDir, config.SocketName)) ||
+		stat.MayExist(filepath.Join(l.rootDir, config.IdentityFile))
+}
+
+// namedContext is a context (a cluster's saved addresses and credentials) with its name, which is empty for a bare ssh:// address.
+type namedContext struct {
+	name string
+	connect.Context
+}
+
+// resolveContext returns the context that the command uses, or nil for none. The precedence is: flags, environment variables, a local node,
+// the current context. A command typed on a server therefore goes to that server, even if a context was once selected there.
+func (t *target) resolveContext(c *console) (*namedContext, error) {
+	switch {
+	case connect.IsSSH(t.addr) && t.cert != "":
+		return nil, usagef("SSH needs no certificate; leave out -cert")
+	case connect.IsSSH(t.addr):
+		return newSSHContext(t.context, t.addr)
+	case t.context == connect.NoContext:
+		return nil, nil
+	case t.context != "":
+		if t.cert != "" || t.dataDir != "" {
+			return nil, usagef("-context says which cluster is meant, and by which certificate; leave out -cert and -data-dir")
+		}
+		return t.loadContext(c, t.context)
+	case t.cert != "" || t.dataDir != "" || t.addr != "" && (local.HasNode || strings.Contains(t.addr, "/")):
+		return nil, nil // in a client-only build, a bare -addr instead selects a server of the context
+	}
+	name := c.getenv("CONTEXT")
+	for _, key := range []string{"ADDR", "DATA_DIR"} {
+		switch {
+		case c.getenv(key) == "":
+		case (name == "" || name == connect.NoContext) && connect.IsSSH(c.getenv(key)):
+			return newSSHContext("", c.getenv(key))
+		case name == "" || name == connect.NoContext:
+			return nil, nil
+		default:
+			return nil, usagef("MESHNODE_CONTEXT and MESHNODE_%s both say which node is meant; unset one of them, or say it by a flag", key)
+		}
+	}
+	if name != "" {
+		return t.loadContext(c, name)
+	}
+	name, err := c.places.contexts.ReadCurrent()
+	switch {
+	case c.places.isServer(): // ignore err: a local command does not need the current context
+		t.passed = name
+		return nil, nil
+	case err != nil || name == "":
+		return nil, err
+	}
+	return t.loadContext(c, name)
+}
+
+// loadContext loads the named context. If -addr is set, it narrows the context to that server.
+func (t *target) loadContext(c *console, name string) (*namedContext, error) {
+	if name == connect.NoContext {
+		return nil, nil
+	}
+	saved, err := c.places.contexts.LoadContext(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, c.unknownContextError(name)
+	}
+	if err == nil && t.addr != "" && saved.UsesSSH() {
+		if addr := findSSHAddress(saved, t.addr); connect.IsSSH(addr) {
+			return newSSHContext(name, addr)
+		}
+		return nil, usagef("the context %s has no server %q; it has %s. For another one: -addr ssh://root@%[2]s", name, t.addr,
+			strings.Join(saved.Addresses, ", "))
+	} else if err == nil && t.addr != "" {
+		var addr string
+		if addr, err = config.JoinHostPort(t.addr, config.PeerPort); err != nil || strings.Contains(t.addr, "/") {
+			return nil, usagef("-addr beside -context is the address of a server, like web-1:%s", config.PeerPort)
+		}
+		saved.Addresses = []string{addr}
+	}
+	return &namedContext{name: name, Context: saved}, err
+}
+
+func (c *console) unknownContextError(name string) error {
+	names, err := c.places.contexts.ListNames()
+	if err != nil {
+		return err
+	}
+	if suggestion := config.Nearest(name, names); suggestion != "" {
+		return usagef("there is no context %q; did you mean %s?", name, suggestion)
+	}
+	return usagef("there is no context %q; to see those that there are: meshnode context list; to add it: meshnode context add", name)
+}
+
+// requireSingleServer rejects a context that may connect to any of its servers, for commands that act on one specific server.
+func (t *target) requireSingleServer(c *console) error {
+	nc, err := t.resolveContext(c)
+	if err != nil || nc == nil || t.addr != "" || nc.UsesSSH() && len(nc.Addresses) == 1 {
+		return err
+	}
+	return usagef("this is about one server, and a context leads to any of its cluster; name it, like: -context %s -addr %s", nc.name,
+		nc.Addresses[0])
+}
+
+// newClient returns a client for the first server that responds. The client prints the context's name before its first change.
+func (nc *namedContext) newClient(c *console) (client *api.Client, err error) {
+	if nc.UsesSSH() {
+		client = nc.newSSHClient(c)
+	} else if client, err = nc.newCertClient(); err != nil {
+		return nil, err
+	}
+	if client.Remote = true; nc.name != "" {
+		client.BeforeChange(sync.OnceFunc(func() { c.say("context %s: %s", nc.name, strings.Join(nc.Addresses, ", ")) }))
+	}
+	return client, nil
+}
+
+func (nc *namedContext) newCertClient() (*api.Client, error) {
+	cert, err := connect.ReadCertificate([]byte(nc.Certificate))
+	replaceCmd := fmt.Sprintf("meshnode context add -replace %s %s -cert <file>", nc.name, strings.Join(nc.Addresses, " "))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the context %s has no certificate that can be used; give it another: %s", nc.name, replaceCmd)
+	case time.Now().After(cert.Expires):
+		return nil, fmt.Errorf("the certificate of the context %s has expired on %s; "+
+			"have another made on one of the servers (meshnode operator create %s), then: %s",
+			nc.name, utcTime(cert.Expires), api.ShellQuote(cert.Name), replaceCmd)
+	}
+	return api.NewClient(connect.DialContext(nc.name, nc.Context)), nil
+}
+
+// isRemoteClient reports whether the command reaches the node over the network (including SSH) rather than by its local socket.
+func isRemoteClient(ctx context.Context, client *api.Client) bool {
+	if client.Remote {
+		return true
+	}
+	caller, err := api.Ask(ctx, client, api.OpWhoAmI, api.None{})
+	return err == nil && caller.Via == api.ViaRemote
+}
+
+// minServerCores returns the lowest core count among the servers, the base for a negative instance count. It is 0 for a local client.
+func minServerCores(client *api.Client, status api.Status) (cores int) {
+	for _, m := range status.Members {
+		if client.Remote && m.Status == "alive" && !m.NoWorkers && m.Cores > 0 {
+			cores = min(m.Cores, cmp.Or(cores, m.Cores))
+		}
+	}
+	return cores
+}
+
+func useServerCores(ctx context.Context, client *api.Client, flags *appfile.Flags) {
+	if client.Remote && flags.IsSet("i") {
+		status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // the next request reports an unreachable node
+		flags.Servers.Cores = minServerCores(client, status)
+	}
+}

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"meshnode/node/supervisor"
+	"meshnode/node/telemetry"
+)
+
+// collectAppMetrics returns the per-app values for /metrics. The key "" holds the requests that matched no app.
+func (n *Node) collectAppMetrics() map[string]telemetry.AppStats {
+	all := map[string]telemetry.AppStats{"": {Requests: new(n.plane.Counters.Unrouted.Totals())}}
+	for name, counter := range n.plane.Counters.List(n.cluster.State()) {
+		all[name] = telemetry.AppStats{Requests: new(counter.Totals())}
+	}
+	for _, s := range n.plane.Supervisor.Status() {
+		f := all[s.App]
+		if f.Memory += n.sampler.Process(s.PID).Memory; s.State == supervisor.StateReady {
+			f.Workers++
+		}
+		all[s.App] = f
+	}
+	return all
+}

@@ -1,0 +1,48 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/node/cluster"
+	"meshnode/node/supervisor"
+	"meshnode/node/supervisor/nodeipc"
+)
+
+// handlePreflight asks every server whether an app could start there. Unresponsive and outdated servers are omitted.
+func (d *Doctor) handlePreflight(ctx context.Context, _ api.Request, in api.LookRequest) ([]api.Look, error) {
+	c := d.opts.Joiner.Cluster
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout+cluster.PeerTimeout)
+	defer cancel()
+	var out []api.Look
+	for _, resp := range cluster.FanOut(ctx, c, c.LivePeers(), func(ctx context.Context) (api.Look, error) {
+		return d.handleLocalPreflight(ctx, api.Request{}, in)
+	},
+		func(ctx context.Context, peer *api.Client) (api.Look, error) {
+			return api.Ask(ctx, peer, api.OpLocalPreflight, in)
+		}) {
+		if resp.Err == nil {
+			out = append(out, resp.Value)
+		}
+	}
+	return out, nil
+}
+
+func (d *Doctor) handleLocalPreflight(ctx context.Context, _ api.Request, in api.LookRequest) (api.Look, error) {
+	out := api.Look{Node: d.opts.Joiner.Cluster.Node}
+	if len(in.App.Command) == 0 || d.opts.AssignedCount(in.App.WithDefaults()) == 0 {
+		return out, nil
+	}
+	path, err := supervisor.FindProgram(in.App.Dir, in.App.Command)
+	if err != nil {
+		out.Error, _, _ = strings.Cut(err.Error(), "; ")
+		return out, nil
+	}
+	if nodeipc.IsNode(path) {
+		if result, err := queryNodeJSVersion(ctx, path, d.opts.Files.Isolation().IsOn()); err == nil && result.Code == 0 {
+			out.NodeJS = strings.TrimSpace(string(result.Out))
+		}
+	}
+	return out, nil
+}

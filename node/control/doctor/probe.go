@@ -1,0 +1,214 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"meshnode/mesh"
+	"meshnode/mesh/mux"
+	"meshnode/node/api"
+	"meshnode/node/cluster/join"
+)
+
+const (
+	dnsTimeout      = time.Second
+	dialTimeout     = 2 * time.Second
+	responseTimeout = 5 * time.Second        // includes the peer's dial back
+	udpTimeout      = time.Second            // wait for UDP probes after receiving a request
+	udpInterval     = 50 * time.Millisecond  // also delays the first probe, so an older peer can reject the request first
+	minUDPProbes    = 8                      // enough to tolerate occasional packet loss
+	udpGracePeriod  = 300 * time.Millisecond // wait for UDP probes after the peer's response
+)
+
+// prober tests the links between this server and its peers. A UDP probe is a datagram with a random ID that both sides know.
+type prober struct {
+	self     mux.Identity
+	addr     string // advertised "ip:port"
+	peerPort *mux.Mux
+	udp      *mesh.UDPProber
+}
+
+func formatPeer(name, addr string) string {
+	if name == "" || name == addr {
+		return addr
+	}
+	return fmt.Sprintf("%s (%s)", name, addr)
+}
+
+type probeResult struct {
+	peer      string    // name; empty if the peer did not respond
+	peerTime  time.Time // the peer's clock at its response
+	localTime time.Time // this server's clock at that moment
+	checks    []api.Check
+}
+
+// probePeer tests TCP and UDP in both directions. name is the peer's name, or equals addr if the name is not known.
+func (p prober) probePeer(ctx context.Context, name, addr string) probeResult {
+	conn, tcpCheck := p.dialPeer(ctx, name, addr)
+	if conn == nil {
+		return probeResult{checks: []api.Check{tcpCheck}}
+	}
+	peer, _ := mux.PeerOf(conn)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	sendID, recvID := rand.Uint64(), rand.Uint64()
+	arrived, unregister, err := p.udp.Expect(recvID)
+	if err != nil {
+		_ = conn.Close()
+		return probeResult{checks: []api.Check{tcpCheck, inconclusive("udp", p.self.Name, err.Error())}}
+	}
+	defer unregister()
+	sendCtx, stop := context.WithCancel(ctx)
+	var sender sync.WaitGroup
+	defer sender.Wait()
+	defer stop()
+	sender.Go(func() { p.sendUDPProbes(sendCtx, addr, sendID, 0) })
+
+	client := api.NewClient(singleUseDialer(conn))
+	defer client.Close()
+	resp, err := api.Ask(ctx, client, api.OpProbe, api.Knock{Addr: p.addr, Sent: sendID, Back: recvID})
+	stop()
+	switch {
+	case api.CodeOf(err) == api.CodeNotFound:
+		return probeResult{checks: []api.Check{tcpCheck, p.describeOutdatedPeer(ctx, client, peer.Name)}}
+	case err != nil:
+		return probeResult{checks: []api.Check{tcpCheck, failed("answer", peer.Name,
+			fmt.Sprintf("%s takes connections of %s and does not answer: %v", formatPeer(peer.Name, addr), p.self.Name, err),
+			"it may have too much to do, or hang; look there with: meshnode status")}}
+	}
+	out := probeResult{peer: peer.Name, peerTime: resp.Time, localTime: time.Now(), checks: append(resp.Checks, tcpCheck)}
+	timeout := time.NewTimer(udpGracePeriod)
+	defer timeout.Stop()
+	select {
+	case <-arrived:
+		out.checks = append(out.checks, udpPassed(peer.Name, p.self.Name))
+	case <-timeout.C:
+		out.checks = append(out.checks, udpFailed(peer.Name, addr, p.self.Name, p.addr))
+	}
+	out.checks = p.explainNAT(out.checks, peer.Name, conn.LocalAddr(), resp.From)
+	return out
+}
+
+func (p prober) describeOutdatedPeer(ctx context.Context, client *api.Client, name string) api.Check {
+	version := "an older version"
+	if status, err := api.Ask(ctx, client, api.OpLocalStatus, api.Scope{}); err == nil && status.Member.Version != "" {
+		version = "release " + status.Member.Version
+	}
+	c := inconclusive("release", name,
+		fmt.Sprintf("%s runs %s, which does not know what doctor asks: UDP between it and %s, "+
+			"the way back and the server itself were not looked at", name, version, p.self.Name))
+	c.Remedy = "upgrade it, or type meshnode status there"
+	return c
+}
+
+// dialPeer opens a new connection to a peer and verifies its identity. On failure the connection is nil and the check has the reason.
+func (p prober) dialPeer(ctx context.Context, name, addr string) (net.Conn, api.Check) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := p.peerPort.Dial(ctx, mux.API, addr)
+	if err != nil {
+		return nil, explainDialError(p.self.Name, formatPeer(name, addr), addr, err)
+	}
+	peer, _ := mux.PeerOf(conn)
+	if name != "" && name != addr && peer.Name != name {
+		_ = conn.Close()
+		return nil, failed("tcp", p.self.Name, fmt.Sprintf("at %s answers %s, and not %s", addr, peer.Name, name), advertiseRemedy(name))
+	}
+	if peer.ID == p.self.ID && peer.Name == p.self.Name {
+		_ = conn.Close()
+		return nil, failed("address", p.self.Name, fmt.Sprintf("%s leads back to %s itself, which is behind NAT", addr, p.self.Name),
+			fmt.Sprintf("start %s with -advertise %s", p.self.Name, addr))
+	}
+	return conn, passed("tcp", p.self.Name, fmt.Sprintf("%s reaches %s", p.self.Name, formatPeer(peer.Name, addr)))
+}
+
+func advertiseRemedy(node string) string {
+	return fmt.Sprintf("start %s with the address at which the others reach it: -advertise <ip>", node)
+}
+
+func explainDialError(from, to, addr string, err error) api.Check {
+	_, port, _ := net.SplitHostPort(addr)
+	var netErr net.Error
+	var opErr *net.OpError
+	reason, remedy := join.Explain(err).Error(), "look at both servers' addresses, and at what is between them"
+	switch {
+	case errors.Is(err, mux.ErrWrongKey):
+		return failed("key", from, fmt.Sprintf("%s and %s have different cluster keys", from, to),
+			fmt.Sprintf("give %s the key of the cluster that it is to be in: the text of cluster.key in the data folder there, "+
+				"as MESHNODE_KEY", from))
+	case errors.Is(err, mux.ErrPeerInsecure), errors.Is(err, mux.ErrPeerSecure):
+		return failed("key", from, fmt.Sprintf("%s cannot talk to %s: %s", from, to, reason), "have -insecure on all servers, or on none")
+	case errors.Is(err, syscall.ECONNREFUSED):
+		reason, remedy = "connection refused",
+			fmt.Sprintf("start meshnode there; if it runs, its port is another one (-bind), or a firewall refuses port %s", port)
+	case errors.As(err, &netErr) && netErr.Timeout() && !(errors.As(err, &opErr) && opErr.Op == "dial"): // handshake timeout
+		return failed("tcp", from, fmt.Sprintf("%s takes a connection of %s and says nothing", to, from),
+			"meshnode hangs there, or has far too much to do: see what it prints, and start it again")
+	case netErr != nil && netErr.Timeout():
+		reason, remedy = "no answer", fmt.Sprintf("if that server is up, have its firewall let %s in at port %s, TCP and UDP", from, port)
+	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		remedy = "see whether that server is up, and whether the address is right"
+	}
+	return failed("tcp", from, fmt.Sprintf("%s cannot connect to %s over TCP: %s", from, to, reason), remedy)
+}
+
+func udpPassed(from, to string) api.Check {
+	return passed("udp", to, fmt.Sprintf("UDP from %s arrives at %s", from, to))
+}
+
+func udpFailed(from, fromAddr, to, toAddr string) api.Check {
+	host, _, _ := net.SplitHostPort(fromAddr)
+	_, port, _ := net.SplitHostPort(toAddr)
+	return failed("udp", to, fmt.Sprintf("UDP from %s does not arrive at %s", formatPeer(from, fromAddr), formatPeer(to, toAddr)),
+		fmt.Sprintf("have the firewall of %s, and what is between the two, let %s in at port %s over UDP", to, host, port))
+}
+
+// sendUDPProbes sends probes until ctx has ended and at least minCount have been sent.
+func (p prober) sendUDPProbes(ctx context.Context, addr string, id uint64, minCount int) {
+	t := time.NewTicker(udpInterval)
+	defer t.Stop()
+	for sent := 0; ; sent++ {
+		select {
+		case <-t.C:
+		case <-ctx.Done():
+			if sent >= minCount {
+				return
+			}
+			<-t.C
+		}
+		_ = p.udp.Send(addr, id) // a send error shows up as a lost probe
+	}
+}
+
+func singleUseDialer(conn net.Conn) func(context.Context) (net.Conn, error) {
+	var used atomic.Bool
+	return func(context.Context) (net.Conn, error) {
+		if used.Swap(true) {
+			return nil, net.ErrClosed
+		}
+		return conn, nil
+	}
+}
+
+func passed(subject, node, msg string) api.Check {
+	return api.Check{Subject: subject, Node: node, State: api.CheckWell, What: msg}
+}
+
+func failed(subject, node, msg, remedy string) api.Check {
+	return api.Check{Subject: subject, Node: node, State: api.CheckFinding, What: msg, Remedy: remedy}
+}
+
+func inconclusive(subject, node, msg string) api.Check {
+	return api.Check{Subject: subject, Node: node, State: api.CheckUnknown, What: msg}
+}
+
+func warningToCheck(subject, node string, w api.Warning) api.Check {
+	return failed(subject, node, w.What, w.Remedy)
+}

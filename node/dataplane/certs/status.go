@@ -1,0 +1,169 @@
+package certs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"meshnode/node/api/findings"
+
+	"github.com/mholt/acmez/v3/acme"
+
+	"meshnode/node/api"
+	"meshnode/store/fsm"
+	"meshnode/store/spec"
+)
+
+// failuresPrefix prefixes the secrets that record why a host's order failed, so that every server can report it.
+const failuresPrefix = acmePrefix + "failures/"
+
+const (
+	expiryWarning = 14 * 24 * time.Hour // warn this long before a certificate expires
+	maxReasonLen  = 300                 // runes kept of a CA's error message
+	timeLayout    = "2006-01-02 15:04 UTC"
+)
+
+// saveFailure stores why a host's order failed. An empty reason clears the entry.
+func (t *Terminator) saveFailure(ctx context.Context, host, reason string) {
+	name, err := failuresPrefix+host, error(nil)
+	if _, exists := t.vault.cluster.State().Secrets[name]; reason != "" {
+		_, err = t.vault.putSecret(ctx, name, reason, fsm.Any)
+	} else if exists {
+		_, err = t.vault.deleteSecret(ctx, name, fsm.Any)
+	}
+	if err != nil && ctx.Err() == nil {
+		t.log.Warn("other servers do not hear how an order went", "what", host, "err", err)
+	}
+}
+
+func formatRetry(reason string, next time.Time) string {
+	return reason + "; next try: " + next.UTC().Format(timeLayout)
+}
+
+// describeError formats an ACME or network error as one line for the operator.
+func describeError(err error) string {
+	text, urlErr := err.Error(), (*url.Error)(nil)
+	if p := (acme.Problem{}); errors.As(err, &p) {
+		text = cmp.Or(p.Detail, text)
+	} else if errors.As(err, &urlErr) {
+		text = fmt.Sprintf("the CA cannot be reached at %s: %s", urlErr.URL, urlErr.Err)
+		if urlErr.Timeout() {
+			text = fmt.Sprintf("the CA does not answer at %s", urlErr.URL)
+		}
+	} else if errors.Is(err, context.DeadlineExceeded) {
+		text = fmt.Sprintf("the CA has not decided within %s", orderTimeout)
+	}
+	text = strings.Join(strings.Fields(text), " ")
+	if r := []rune(text); len(r) > maxReasonLen {
+		text = string(r[:maxReasonLen/2]) + "..." + string(r[len(r)-maxReasonLen/2:]) // the cause comes last
+	}
+	if p := (acme.Problem{}); errors.As(err, &p) && p.Type == acme.ProblemTypeExternalAccountRequired {
+		text += "; give the key id and the MAC key of your account there: meshnode set acme_eab=<key id>:<MAC key>"
+	}
+	return text
+}
+
+// loadFailure returns why the host's last order failed, or "" if it did not.
+func (t *Terminator) loadFailure(c *spec.Cluster, host string) string {
+	s, ok := c.Secrets[failuresPrefix+host]
+	if !ok {
+		return ""
+	}
+	text, err := t.vault.decryptSecret(failuresPrefix+host, s)
+	if err != nil {
+		return err.Error()
+	}
+	return text
+}
+
+// listMissing returns the app hosts that have no certificate, each with the reason.
+func (t *Terminator) listMissing(c *spec.Cluster, certs map[string]storedCert) []api.Certificate {
+	served, managed := buildTable(c, certs), managedHosts(c)
+	found := make(map[string]api.Certificate)
+	for app := range c.Apps.Pointers() {
+		mode := cmp.Or(app.Web.TLS, spec.TLSAuto)
+		if !app.Web.IsHTTP() || mode != spec.TLSAuto && mode != spec.TLSManual {
+			continue
+		}
+		for _, host := range app.Web.Hosts {
+			if served.findCert(host, nil) != nil {
+				continue
+			}
+			entry := api.Certificate{Name: host, Hosts: []string{host}, Source: api.CertificateImported,
+				Error: "none was imported; see: meshnode help cert"}
+			switch {
+			case mode == spec.TLSManual:
+			case managed[host] > 0:
+				entry.Source, entry.Error = api.CertificateACME, cmp.Or(t.loadFailure(c, host), reasonPending)
+			case strings.HasPrefix(host, "*.") && c.Setting(spec.SettingDNSHook) == "":
+				entry.Error = reasonNeedsHook
+			default:
+				entry.Error = "a CA gives none for such a name by itself: import one; see: meshnode help cert"
+			}
+			found[host] = entry
+		}
+	}
+	return slices.Collect(maps.Values(found))
+}
+
+const reasonNeedsHook = "the CA wants a TXT record: name a program that adds it (meshnode set acme_dns=<program>), " +
+	"or import a certificate; see: meshnode help cert"
+
+const reasonPending = "it is being ordered"
+
+// CountMissing returns the number of app hosts without a certificate.
+func (t *Terminator) CountMissing() int {
+	return len(t.listMissing(t.vault.cluster.State(), *t.certs.Load()))
+}
+
+// EarliestExpiry returns the earliest expiry among the served certificates, or the zero time if there are none.
+func (t *Terminator) EarliestExpiry() time.Time {
+	var first time.Time
+	for _, p := range t.table.Load().names {
+		if at := p.cert.Leaf.NotAfter; first.IsZero() || at.Before(first) {
+			first = at
+		}
+	}
+	return first
+}
+
+// Warnings returns problems that need the operator's attention. Each server checks its DNS hook; only the leader checks certificates.
+func (t *Terminator) Warnings() []api.Warning {
+	c := t.vault.cluster.State()
+	out := t.hookWarnings(c)
+	if t.vault.cluster.Store.Status().State != "leader" {
+		return out
+	}
+	certs, _ := t.readCerts(c)
+	for _, missing := range t.listMissing(c, certs) {
+		if missing.Source != api.CertificateACME || t.loadFailure(c, missing.Name) != "" {
+			out = append(out, findings.CertificateMissing.New(findings.Subject(missing.Name), missing.Error))
+		}
+	}
+	served, managed := buildTable(c, certs), managedHosts(c)
+	for _, sc := range certs {
+		if sc.keyPair == nil || served.findCert(sc.names[0], nil) != sc.keyPair { // unreadable or superseded
+			continue
+		}
+		leaf := sc.cert.Leaf
+		if lifetime := leaf.NotAfter.Sub(leaf.NotBefore); time.Until(leaf.NotAfter) < min(expiryWarning, lifetime/4) {
+			kind, reason := findings.CertificateExpiring, t.loadFailure(c, sc.names[0])
+			switch {
+			case sc.isImported():
+				kind = findings.ImportExpiring
+			case !sc.isFromCurrentCA(c) && managed[sc.names[0]] == 0:
+				kind = findings.NotRenewable
+			case reason != "":
+				kind = findings.RenewalFailing
+			}
+			out = append(out, kind.New(findings.Subject(sc.names[0]), leaf.NotAfter.UTC().Format(timeLayout), reason))
+		}
+	}
+	return out
+}

@@ -1,0 +1,194 @@
+package dataplane
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"meshnode/balancer/proxy"
+	"meshnode/balancer/proxy/relay"
+	"meshnode/balancer/proxy/web"
+	"meshnode/store/spec"
+)
+
+// TLS holds the callbacks that terminate TLS for sites.
+type TLS struct {
+	// Handshake performs the server side of a TLS handshake. On error, the caller must close raw.
+	Handshake func(ctx context.Context, raw *net.TCPConn) (net.Conn, error)
+	// ServerName extracts the SNI host from a client's first bytes. complete is false if more bytes are needed.
+	ServerName     func(hello []byte) (host string, complete bool)
+	HasCertificate func(host string) bool
+	// Challenge returns the response to a certificate authority's HTTP challenge.
+	Challenge func(host, path string) (response string, ok bool)
+}
+
+const (
+	handshakeTimeout = 10 * time.Second
+	maxHandshakes    = 1024 // concurrent; further clients are refused
+
+	maxClientHelloBytes = 16 << 10
+)
+
+// tlsConn exposes the SNI host and the client certificate of a completed handshake.
+type tlsConn interface {
+	ServerName() string
+	VerifyClientCert(caPEM string) (cert string, ok bool)
+}
+
+// handshakeGroup limits and tracks the TLS handshakes in progress.
+type handshakeGroup struct {
+	ctx       context.Context
+	cancel    context.CancelFunc
+	semaphore chan struct{}
+	// unclassified counts the clients that may still be handed to a TLS passthrough app.
+	unclassified atomic.Int64
+
+	mu     sync.Mutex // guards closed, and orders wg.Go before wg.Wait
+	closed bool
+	wg     sync.WaitGroup
+}
+
+func (g *handshakeGroup) init() {
+	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g.semaphore = make(chan struct{}, maxHandshakes)
+}
+
+func (g *handshakeGroup) cancelAndWait() {
+	g.cancel()
+	g.mu.Lock()
+	g.closed = true
+	g.mu.Unlock()
+	g.wg.Wait()
+}
+
+// classifyTimeout is how long an upgrade waits for clients to send their SNI host. New clients of all sites wait meanwhile.
+const classifyTimeout = time.Second
+
+func (g *handshakeGroup) awaitClassified() {
+	ticker := time.NewTicker(time.Millisecond)
+	defer ticker.Stop()
+	for deadline := time.Now().Add(classifyTimeout); g.unclassified.Load() > 0 && time.Now().Before(deadline); {
+		<-ticker.C
+	}
+}
+
+// tryGo runs f in a goroutine. It returns false if the group is full or closed.
+func (g *handshakeGroup) tryGo(f func()) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed {
+		return false
+	}
+	select {
+	case g.semaphore <- struct{}{}:
+	default:
+		return false
+	}
+	g.wg.Go(func() {
+		defer func() { <-g.semaphore }()
+		f()
+	})
+	return true
+}
+
+func (h *httpProxy) serveTLS(accepted proxy.HTTPClient) {
+	h.handshakes.unclassified.Add(1)
+	if !h.handshakes.tryGo(func() {
+		if !h.handshakeAndServe(accepted) {
+			accepted.Over()
+		}
+	}) {
+		h.handshakes.unclassified.Add(-1)
+		unix.Close(accepted.FD)
+		accepted.Over()
+	}
+}
+
+// handshakeAndServe hands a client to a passthrough app or, after the handshake, to the HTTP engine. It reports success.
+func (h *httpProxy) handshakeAndServe(accepted proxy.HTTPClient) bool {
+	client, release := accepted.Client, accepted.Over
+	f := os.NewFile(uintptr(accepted.FD), "client")
+	raw, err := net.FileConn(f) // duplicates the descriptor
+	f.Close()
+	ctx, cancel := context.WithTimeout(h.handshakes.ctx, handshakeTimeout)
+	defer cancel()
+	passed := err == nil && len(*h.sites.passthrough.Load()) > 0 && h.tryPassthrough(ctx, raw.(*net.TCPConn), client, release)
+	if h.handshakes.unclassified.Add(-1); passed || err != nil {
+		return passed
+	}
+	c, err := h.opts.TLS.Handshake(ctx, raw.(*net.TCPConn))
+	if err != nil {
+		h.log.Debug("a client gets no TLS", "addr", client, "err", err)
+		raw.Close()
+		return false
+	}
+	arrival := web.Incoming{Client: client, Local: accepted.Local, Secure: true, OnClose: release}
+	if t, ok := c.(tlsConn); ok {
+		arrival.ServerName, arrival.VerifyCert = t.ServerName(), t.VerifyClientCert
+	}
+	if arrival.Side, err = relay.SideOf(c); err != nil {
+		c.Close()
+		return false
+	}
+	h.engine.Serve(arrival)
+	return true
+}
+
+// tryPassthrough hands the unread connection to the app that terminates TLS itself for the requested host, if there is such an app.
+func (h *httpProxy) tryPassthrough(ctx context.Context, raw *net.TCPConn, client netip.AddrPort, release func()) bool {
+	app, ok := h.findPassthroughApp(h.peekServerName(ctx, raw))
+	if !ok {
+		return false
+	}
+	h.plane.kept[0].awaitTaken(ctx, app) // after an upgrade, this port may open before the app's own
+	fd := -1
+	sys, err := raw.SyscallConn()
+	if err == nil {
+		err = errors.Join(sys.Control(func(rawFD uintptr) { fd, err = unix.FcntlInt(rawFD, unix.F_DUPFD_CLOEXEC, 0) }), err)
+	}
+	raw.Close()
+	release() // from here on, the connection counts towards the app
+	if err == nil {
+		h.Proxy.ServeConn(app, fd, client)
+	}
+	return true
+}
+
+func (h *httpProxy) peekServerName(ctx context.Context, raw *net.TCPConn) (host string) {
+	sys, err := raw.SyscallConn()
+	if err != nil {
+		return ""
+	}
+	deadline, _ := ctx.Deadline()
+	_ = raw.SetReadDeadline(deadline)
+	defer func() { _ = raw.SetReadDeadline(time.Time{}) }()
+	hello := make([]byte, maxClientHelloBytes)
+	_ = sys.Read(func(fd uintptr) (done bool) { // the handshake will hit the same error
+		n, _, err := unix.Recvfrom(int(fd), hello, unix.MSG_PEEK|unix.MSG_DONTWAIT)
+		if errors.Is(err, unix.EAGAIN) {
+			return false
+		}
+		if err == nil && n > 0 {
+			host, done = h.opts.TLS.ServerName(hello[:n])
+		}
+		return done || err != nil || n == 0 || n == len(hello)
+	})
+	return host
+}
+
+// httpsPort returns the port on which host is served over TLS, or 0 if there is none yet.
+func (h *httpProxy) httpsPort(host string) int {
+	if _, passthrough := h.findPassthroughApp(host); !passthrough && !h.opts.TLS.HasCertificate(host) {
+		return 0
+	}
+	n, _ := strconv.Atoi(h.cluster.State().Setting(spec.SettingHTTPSPort)) // already validated
+	return n
+}
