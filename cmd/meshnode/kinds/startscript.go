@@ -135,3 +135,17 @@ func detectProductionScript(d projectDir) (Recipe, error) {
 	}
 	return d.recipeForScript("start:prod"), nil
 }
+
+var webpackServerRE = regexp.MustCompile(`(webpack|vue-cli-service) serve\b|webpack-dev-server|(craco|docusaurus) start\b`)
+
+// detectWebpack never falls back to the development server, which can respond to a site's host with "Invalid Host header".
+func detectWebpack(d projectDir) (Recipe, error) {
+	switch {
+	case !isOnlyDevServer(d.start) || !webpackServerRE.MatchString(d.start) || !project.HasBuildScript(d.dir):
+		return Recipe{}, nil
+	case d.HasDep("html-webpack-plugin"):
+		return Recipe{Root: "dist", SPA: true}, nil
+	}
+	return Recipe{}, fmt.Errorf("%s is a development server; name the folder that the build makes, like: meshnode deploy -root dist",
+		d.start)
+}

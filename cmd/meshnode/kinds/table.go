@@ -34,6 +34,7 @@ func allKinds() []projectKind {
 		newStaticKind("Create React App", "react-scripts", "the single-page app in `build`", fixedOutput("build"), true),
 		newStaticKind("Eleventy", "@11ty/eleventy", "the files in `_site`", findEleventyOutput, false),
 		newStaticKind("Vite", "vite", "the single-page app in `dist`", findViteOutput, true),
+		{"webpack", "`html-webpack-plugin`, and `webpack serve` as start script", "the single-page app in `dist`", true, detectWebpack},
 		{"start script", "`start` in `package.json`", "that script", false, detectStartScript},
 		{kindMainFile, "`main`, or `server.js`, `app.js`, `index.js` or `main.js`, also in `src`", "that file", false, detectMainFile},
 		{"production script", "`start:prod` in `package.json`", "that script", false, detectProductionScript},

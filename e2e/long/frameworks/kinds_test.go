@@ -95,6 +95,10 @@ func listKinds() []kind {
 		{name: "eleventy", create: withPackages(`"start": "eleventy --serve", "build": "eleventy"`, "@11ty/eleventy@3"),
 			wantOutput: "Eleventy",
 			files:      map[string]string{"index.md": "# first-text"}},
+		{name: "webpack", wantOutput: "is for development",
+			create: withPackages(`"start": "webpack serve", "build": "webpack"`, "webpack@5 webpack-cli@6 html-webpack-plugin@5"),
+			files: map[string]string{"src/index.js": "", "src/index.ejs": htmlPage,
+				"webpack.config.js": "import Html from 'html-webpack-plugin'\nexport default { plugins: [new Html()] }"}},
 		{name: "vite", wantOutput: "the files in dist", path: "/a/route",
 			create: "npx -y create-vite@6 app --template react-ts && sed -i 's/<title>/&first-text/' app/index.html"},
 		{name: "turborepo", wantOutput: "the app of this workspace is apps/web", files: map[string]string{
