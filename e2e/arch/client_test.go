@@ -39,11 +39,11 @@ func TestClientLeavesTheNodeOut(t *testing.T) {
 	for system, tags := range map[string]string{"darwin": "", "linux": "client"} {
 		libraries := make(map[string]bool)
 		for pkg, owner := range listDependencies(t, system, tags) {
-			room := strings.TrimPrefix(pkg, module+"/")
+			dir := strings.TrimPrefix(pkg, module+"/")
 			if owner != module {
 				libraries[owner] = true
-			} else if !under(room, append(sharedWithClient, "cmd/...")) {
-				t.Errorf("the client for %s imports %s", system, room)
+			} else if !under(dir, append(sharedWithClient, "cmd/...")) {
+				t.Errorf("the client for %s imports %s", system, dir)
 			}
 		}
 		t.Logf("%s: %d modules", system, len(libraries))

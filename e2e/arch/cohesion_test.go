@@ -27,24 +27,24 @@ type part struct {
 	names map[types.Object]bool // the names of the package that the files declare or use, fields and methods included
 }
 
-func checkResponsibilities(h *house) []string {
+func checkResponsibilities(tree *sourceTree) []string {
 	var out []string
-	for _, room := range h.rooms() {
-		if inner, rest, found := separatePart(partsOf(h, room)); found {
+	for _, dir := range tree.packages() {
+		if inner, rest, found := separatePart(partsOf(tree, dir)); found {
 			out = append(out, fmt.Sprintf("%s has two responsibilities: %s (%d lines) share only %d names with the other %d lines; make them a package",
-				room, strings.Join(inner.files, ", "), inner.lines, sharedNames(inner, rest), rest.lines))
+				dir, strings.Join(inner.files, ", "), inner.lines, sharedNames(inner, rest), rest.lines))
 		}
 	}
 	return out
 }
 
 // partsOf returns one part for each file of a package, without tests.
-func partsOf(h *house, room string) []part {
+func partsOf(tree *sourceTree, dir string) []part {
 	var files []*ast.File
 	var parts []part
 	index := make(map[string]int)
-	for _, s := range h.sources {
-		if s.room == room && !s.test {
+	for _, s := range tree.sources {
+		if s.dir == dir && !s.test {
 			index[s.path] = len(parts)
 			files = append(files, s.file)
 			parts = append(parts, part{[]string{path.Base(s.path)}, strings.Count(s.text, "\n"), make(map[types.Object]bool)})
@@ -52,11 +52,11 @@ func partsOf(h *house, room string) []part {
 	}
 	// Only the package's own names count, so the checker gets no importer and its errors about imports are expected.
 	info := &types.Info{Defs: make(map[*ast.Ident]types.Object), Uses: make(map[*ast.Ident]types.Object)}
-	pkg, _ := (&types.Config{Error: func(error) {}}).Check(room, h.set, files, info)
+	pkg, _ := (&types.Config{Error: func(error) {}}).Check(dir, tree.set, files, info)
 	for _, idents := range []map[*ast.Ident]types.Object{info.Defs, info.Uses} {
 		for ident, name := range idents {
 			if name != nil && name.Pkg() == pkg && (name.Parent() == nil || name.Parent() == pkg.Scope()) {
-				parts[index[h.set.File(ident.Pos()).Name()]].names[name] = true
+				parts[index[tree.set.File(ident.Pos()).Name()]].names[name] = true
 			}
 		}
 	}
@@ -114,8 +114,8 @@ func sharedNames(a, b part) int {
 
 // Two real packages pass the rule. In one folder they must fail it, and the rule must separate them again.
 func TestTwoPackagesInOneAreFound(t *testing.T) {
-	h := open(t)
-	one, other := partsOf(h, "balancer/proxy/relay"), partsOf(h, "node/dataplane/certs")
+	tree := open(t)
+	one, other := partsOf(tree, "balancer/proxy/relay"), partsOf(tree, "node/dataplane/certs")
 	inner, _, found := separatePart(slices.Concat(one, other))
 	if !found {
 		t.Fatal("the relay and the certificates pass as one responsibility")

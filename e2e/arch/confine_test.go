@@ -19,16 +19,16 @@ const (
 	sysUnix   = "golang.org/x/sys/unix"
 )
 
-// confined is something that only some rooms may use.
+// confined is something that only some packages may use.
 type confined struct {
 	what  []string // import paths, or "path.Name" of functions; "path..." for a path and all below it
-	rooms []string // "x/..." for a room and all below it; nil = nobody
-	tests bool     // tests of every room may
+	packages []string // "x/..." for a package and all below it; nil = nobody
+	tests bool     // tests of every package may
 	why   string
 }
 
 var confinedImports = []confined{
-	{[]string{gossip + "..."}, []string{"mesh"}, false, "gossip could be replaced by changing one room"},
+	{[]string{gossip + "..."}, []string{"mesh"}, false, "gossip could be replaced by changing one package"},
 	{[]string{raft}, []string{"store", "store/raftlog", "e2e/long/faults"}, false,
 		"so could the agreement; a test plays a server that lies"},
 	{[]string{"github.com/hashicorp/raft-boltdb...", "go.etcd.io/bbolt...", "github.com/boltdb..."}, []string{"store/raftlog"}, false, "and the store on disk"},
@@ -42,7 +42,7 @@ var confinedImports = []confined{
 		"one package asks the kernel about sockets, two about addresses"},
 	{[]string{"github.com/pires..."}, []string{"balancer/proxy"}, false, "connections come in and go out in one place"},
 	{[]string{successor + "...", armonProm, "github.com/prometheus..."}, []string{"node/telemetry", "e2e/cli"}, false,
-		"one room configures metrics; a test reads them as Prometheus does"},
+		"one package configures metrics; a test reads them as Prometheus does"},
 	{[]string{"go.yaml.in..."}, []string{"node/config", "node/appfile"}, false,
 		"the settings file and app files; nobody else reads what people write"},
 	{[]string{"github.com/gofrs/flock"}, []string{"node/cluster/join", "cmd/meshnode/setup", "e2e/lab/binaries"}, false,
@@ -50,7 +50,7 @@ var confinedImports = []confined{
 	{[]string{"crypto/tls", "crypto/x509", "crypto/ecdsa", "crypto/ed25519", "crypto/hkdf"},
 		[]string{"mesh/mux", "mesh/tlsconn", "node/dataplane/certs", "node/config/certfile", "e2e/bench/front",
 			"e2e/lab", "e2e/suite", "e2e/fixture", "e2e/random"}, true,
-		"one room holds the keys of the cluster, one the certificates of the sites that apps serve, and both leave the connection to a third; the benchmark makes some for HAProxy, and the lab for sites"},
+		"one package holds the keys of the cluster, one the certificates of the sites that apps serve, and both leave the connection to a third; the benchmark makes some for HAProxy, and the lab for sites"},
 	{[]string{"github.com/caddyserver/certmagic...", "github.com/mholt/acmez..."}, []string{"node/dataplane/certs"}, false,
 		"CAs are asked in one place, and the library could be replaced there"},
 	{[]string{"software.sslmate.com..."}, []string{"node/config/certfile"}, true, "files of certificates are read in one place"},
@@ -89,13 +89,13 @@ var confinedCalls = []confined{
 	{[]string{"fmt.Print", "fmt.Println", "fmt.Printf"}, []string{"e2e/..."}, false, "what an operator reads goes through the writer that is handed in"},
 }
 
-func checkConfinedImports(h *house) []string {
+func checkConfinedImports(tree *sourceTree) []string {
 	var out []string
-	for _, s := range h.sources {
+	for _, s := range tree.sources {
 		for _, i := range s.file.Imports {
 			for _, c := range confinedImports {
 				if c.names(pathOf(i)) && !c.allows(s) {
-					out = append(out, h.at(i, "%s may not import %s: %s", s.room, pathOf(i), c.why))
+					out = append(out, tree.at(i, "%s may not import %s: %s", s.dir, pathOf(i), c.why))
 				}
 			}
 		}
@@ -103,9 +103,9 @@ func checkConfinedImports(h *house) []string {
 	return out
 }
 
-func checkConfinedCalls(h *house) []string {
+func checkConfinedCalls(tree *sourceTree) []string {
 	var out []string
-	for _, s := range h.sources {
+	for _, s := range tree.sources {
 		imports := importsOf(s)
 		ast.Inspect(s.file, func(n ast.Node) bool {
 			e, ok := n.(ast.Expr)
@@ -118,7 +118,7 @@ func checkConfinedCalls(h *house) []string {
 			}
 			for _, c := range confinedCalls {
 				if slices.Contains(c.what, pkg+"."+name) && !c.allows(s) {
-					out = append(out, h.at(n, "%s may not use %s.%s: %s", s.room, pkg, name, c.why))
+					out = append(out, tree.at(n, "%s may not use %s.%s: %s", s.dir, pkg, name, c.why))
 				}
 			}
 			return true
@@ -134,14 +134,14 @@ func (c confined) names(p string) bool {
 	})
 }
 
-func (c confined) allows(s source) bool { return under(s.room, c.rooms) || c.tests && s.test }
+func (c confined) allows(s source) bool { return under(s.dir, c.packages) || c.tests && s.test }
 
 // checkPlainTCP finds sockets that Go would open with MPTCP: workers cannot use those, and they cannot be steered.
-func checkPlainTCP(h *house) []string {
+func checkPlainTCP(tree *sourceTree) []string {
 	var out []string
-	each(h, func(s source) bool { return !s.test && !under(s.room, []string{"e2e/..."}) }, func(s source, f *ast.FuncDecl) {
+	each(tree, func(s source) bool { return !s.test && !under(s.dir, []string{"e2e/..."}) }, func(s source, f *ast.FuncDecl) {
 		imports := importsOf(s)
-		body := s.text[h.set.Position(f.Pos()).Offset:h.set.Position(f.End()).Offset]
+		body := s.text[tree.set.Position(f.Pos()).Offset:tree.set.Position(f.End()).Offset]
 		plain := strings.Contains(body, "SetMultipathTCP(false)") || strings.Contains(body, `"unix"`) && !strings.Contains(body, `"tcp`)
 		ast.Inspect(f, func(n ast.Node) bool {
 			switch n := n.(type) {
@@ -151,11 +151,11 @@ func checkPlainTCP(h *house) []string {
 					break
 				}
 				if network, ok := literal(n.Args[0]); !ok || strings.HasPrefix(network, "tcp") {
-					out = append(out, h.at(n, "net.%s opens MPTCP sockets; use a net.ListenConfig or net.Dialer with SetMultipathTCP(false)", name))
+					out = append(out, tree.at(n, "net.%s opens MPTCP sockets; use a net.ListenConfig or net.Dialer with SetMultipathTCP(false)", name))
 				}
 			case *ast.SelectorExpr:
 				if pkg, name, ok := named(imports, n); ok && pkg == "net" && (name == "ListenConfig" || name == "Dialer") && !plain {
-					out = append(out, h.at(n, "this net.%s lacks SetMultipathTCP(false)", name))
+					out = append(out, tree.at(n, "this net.%s lacks SetMultipathTCP(false)", name))
 				}
 			}
 			return true

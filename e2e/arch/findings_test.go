@@ -11,17 +11,17 @@ import (
 
 // Scripts go by the code of a finding, so the manual lists each one with its severity.
 func TestManualListsEachFinding(t *testing.T) {
-	h := open(t)
-	manual, err := os.ReadFile(filepath.Join(root, "docs/monitoring.md"))
+	tree := open(t)
+	manual, err := os.ReadFile(filepath.Join(root, "docs/reference-monitoring.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	each(h, code, func(f source, c *ast.CompositeLit) {
-		if fmt.Sprint(c.Type) != "Kind" || f.room != "node/api/findings" {
+	each(tree, code, func(f source, c *ast.CompositeLit) {
+		if fmt.Sprint(c.Type) != "Kind" || f.dir != "node/api/findings" {
 			return
 		}
 		if word, ok := literal(c.Elts[0]); ok && !regexp.MustCompile(fmt.Sprintf("`%s` [|].*`%s`", c.Elts[1], word)).Match(manual) {
-			t.Error(h.at(c, "the manual lacks the code %s with this severity", word))
+			t.Error(tree.at(c, "the manual lacks the code %s with this severity", word))
 		}
 	})
 }

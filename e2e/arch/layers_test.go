@@ -47,21 +47,21 @@ func findComponent(pkg string) (layer, index int) {
 	return -1, -1
 }
 
-func checkLayers(h *house) []string {
+func checkLayers(tree *sourceTree) []string {
 	var out []string
-	for _, s := range h.sources {
-		layer, index := findComponent(s.room)
+	for _, s := range tree.sources {
+		layer, index := findComponent(s.dir)
 		if layer < 0 {
-			out = append(out, h.at(s.file, "the package %s is in no layer", s.room))
+			out = append(out, tree.at(s.file, "the package %s is in no layer", s.dir))
 			continue
 		}
 		for _, i := range s.file.Imports {
 			pkg, ours := strings.CutPrefix(pathOf(i), module+"/")
-			if !ours || s.test && upwardTestImports[s.room] == pkg {
+			if !ours || s.test && upwardTestImports[s.dir] == pkg {
 				continue
 			}
 			if toLayer, toIndex := findComponent(pkg); toLayer < layer || toLayer == layer && toIndex != index {
-				out = append(out, h.at(i, "%s may not import %s, which is not in a layer below it", s.room, pkg))
+				out = append(out, tree.at(i, "%s may not import %s, which is not in a layer below it", s.dir, pkg))
 			}
 		}
 	}

@@ -16,8 +16,8 @@ var pageRules = []rule{{"links", checkLinks}, {"first screen", checkFirstScreen}
 // readmeLines is how long README.md may be: what a new user needs, and the way to the rest.
 const readmeLines = 119
 
-func checkFirstScreen(h *house) []string {
-	if k := strings.Count(h.files["README.md"], "\n"); k > readmeLines {
+func checkFirstScreen(tree *sourceTree) []string {
+	if k := strings.Count(tree.files["README.md"], "\n"); k > readmeLines {
 		return []string{fmt.Sprintf("README.md: %d lines, at most %d: the rest has a page in docs", k, readmeLines)}
 	}
 	return nil
@@ -30,9 +30,9 @@ var (
 )
 
 // checkLinks follows every relative link of the pages, to its file and to its heading.
-func checkLinks(h *house) []string {
+func checkLinks(tree *sourceTree) []string {
 	var out []string
-	for name, text := range h.files {
+	for name, text := range tree.files {
 		if path.Ext(name) != ".md" {
 			continue
 		}
@@ -46,7 +46,7 @@ func checkLinks(h *house) []string {
 				if file != "" {
 					target = path.Join(path.Dir(name), file)
 				}
-				page, known := h.files[target]
+				page, known := tree.files[target]
 				switch {
 				case !known && !there(target):
 					out = append(out, fmt.Sprintf("%s:%d: the link %s leads to no file", name, i+1, m[1]))
@@ -60,7 +60,7 @@ func checkLinks(h *house) []string {
 	return out
 }
 
-// there reports whether the house has a file or folder that rules do not read.
+// there reports whether the source tree has a file or folder that rules do not read.
 func there(name string) bool {
 	_, err := os.Stat(filepath.Join(root, filepath.FromSlash(name)))
 	return err == nil && !strings.HasPrefix(name, "../")
@@ -119,9 +119,9 @@ func anchor(title string) string {
 var unusualWords = regexp.MustCompile(`(?i)\b(verbs?|processors?|release of meshnode|head of (a|the) request|(request|response) fields?|` +
 	`answers? [1-5]\d\d)\b([^.]|$|\.\s)`)
 
-func checkManualWords(h *house) []string {
+func checkManualWords(tree *sourceTree) []string {
 	var out []string
-	for name, text := range h.files {
+	for name, text := range tree.files {
 		if name != "README.md" && !strings.HasPrefix(name, "docs/") {
 			continue
 		}

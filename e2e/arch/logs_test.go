@@ -20,9 +20,9 @@ var logWrappers = map[string]string{
 	"balancer/proxy/loglimit.go: warn": "lets one line a second through",
 }
 
-func checkLogs(h *house) []string {
+func checkLogs(tree *sourceTree) []string {
 	var out []string
-	for _, s := range h.sources {
+	for _, s := range tree.sources {
 		if s.test || strings.HasPrefix(s.path, "e2e/") {
 			continue
 		}
@@ -44,7 +44,7 @@ func checkLogs(h *house) []string {
 					return true
 				}
 				if at, ok := logMethods[sel.Sel.Name]; ok && len(c.Args) > at {
-					out = append(out, h.checkLog(c, c.Args[at:])...)
+					out = append(out, tree.checkLog(c, c.Args[at:])...)
 				}
 				return true
 			})
@@ -54,25 +54,25 @@ func checkLogs(h *house) []string {
 }
 
 // checkLog looks at a message and the pairs behind it.
-func (h *house) checkLog(c *ast.CallExpr, args []ast.Expr) []string {
+func (tree *sourceTree) checkLog(c *ast.CallExpr, args []ast.Expr) []string {
 	msg, ok := literal(args[0])
 	if !ok {
-		return []string{h.at(c, "the message of a log line is a constant; what varies stands in pairs behind it")}
+		return []string{tree.at(c, "the message of a log line is a constant; what varies stands in pairs behind it")}
 	}
 	var out []string
 	if first := []rune(msg); len(first) == 0 || unicode.IsUpper(first[0]) {
-		out = append(out, h.at(c, "log messages begin in lower case: %q", msg))
+		out = append(out, tree.at(c, "log messages begin in lower case: %q", msg))
 	}
 	if strings.HasSuffix(msg, ".") || strings.Contains(msg, "\n") {
-		out = append(out, h.at(c, "log messages are one line without a full stop: %q", msg))
+		out = append(out, tree.at(c, "log messages are one line without a full stop: %q", msg))
 	}
 	pairs := args[1:]
 	if len(pairs)%2 != 0 || c.Ellipsis.IsValid() {
-		return append(out, h.at(c, "a key without a value, or pairs that cannot be seen, behind %q", msg))
+		return append(out, tree.at(c, "a key without a value, or pairs that cannot be seen, behind %q", msg))
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		if key, ok := literal(pairs[i]); !ok || !slices.Contains(logKeys, key) {
-			out = append(out, h.at(pairs[i], "%q is not one of the keys %v", key, logKeys))
+			out = append(out, tree.at(pairs[i], "%q is not one of the keys %v", key, logKeys))
 		}
 	}
 	return out
@@ -81,16 +81,16 @@ func (h *house) checkLog(c *ast.CallExpr, args []ast.Expr) []string {
 // emitters are the methods that a metric is emitted with.
 var emitters = []string{"IncrCounter", "IncrCounterWithLabels", "SetGauge", "SetGaugeWithLabels", "AddSample", "AddSampleWithLabels", "MeasureSince", "MeasureSinceWithLabels"}
 
-// checkMetricNames finds names of metrics that do not stand in the room's metrics.go.
-func checkMetricNames(h *house) []string {
+// checkMetricNames finds names of metrics that do not stand in the package's metrics.go.
+func checkMetricNames(tree *sourceTree) []string {
 	var out []string
-	each(h, code, func(s source, c *ast.CallExpr) {
+	each(tree, code, func(s source, c *ast.CallExpr) {
 		sel, ok := c.Fun.(*ast.SelectorExpr)
 		if !ok || !slices.Contains(emitters, sel.Sel.Name) || len(c.Args) == 0 || strings.HasSuffix(s.path, "/metrics.go") {
 			return
 		}
 		if _, inPlace := c.Args[0].(*ast.CompositeLit); inPlace {
-			out = append(out, h.at(c, "the name of this metric belongs into %s/metrics.go", s.room))
+			out = append(out, tree.at(c, "the name of this metric belongs into %s/metrics.go", s.dir))
 		}
 	})
 	return out

@@ -55,11 +55,11 @@ var modules = map[string]string{
 }
 
 // checkModules compares what go.mod requires directly, what is imported, and the list above.
-func checkModules(h *house) []string {
+func checkModules(tree *sourceTree) []string {
 	var out []string
-	required := directly(h.files["go.mod"])
+	required := directly(tree.files["go.mod"])
 	imported := make(map[string]bool)
-	for _, s := range h.sources {
+	for _, s := range tree.sources {
 		for _, i := range s.file.Imports {
 			if p := pathOf(i); !standard(p) && !strings.HasPrefix(p, module+"/") {
 				imported[owner(p, required)] = true
@@ -138,9 +138,9 @@ const allowedReplace = "replace " + successor + " => " + successor + " v0.6.0\n"
 
 type requirementReason struct{ version, why string }
 
-func checkVersions(h *house) []string {
+func checkVersions(tree *sourceTree) []string {
 	var out []string
-	text := h.files["go.mod"]
+	text := tree.files["go.mod"]
 	required := directly(text)
 	for m, o := range oldest {
 		if have := required[m].version; older(have, o.version) {

@@ -11,20 +11,20 @@ type fault struct {
 	name  string
 	path  string
 	text  string
-	check func(h *house) []string
+	check func(tree *sourceTree) []string
 	want  string // "" = no violation
 }
 
 var faults = []fault{
-	{"pillar imports pillar", "mesh/a.go", "package mesh\nimport _ \"meshnode/store\"\n",
+	{"import within a layer", "mesh/a.go", "package mesh\nimport _ \"meshnode/store\"\n",
 		checkLayers, "mesh/a.go:2: mesh may not import store"},
-	{"room that nobody knows", "helpers/a.go", "package helpers\n", checkLayers, "in no layer"},
+	{"package that nobody knows", "helpers/a.go", "package helpers\n", checkLayers, "in no layer"},
 	{"import from above", "node/dataplane/files/a.go", "package files\nimport _ \"meshnode/node/workers\"\n",
 		checkLayers, "may not import"},
 	{"import from below", "node/workers/a.go", "package workers\nimport _ \"meshnode/node/dataplane/files\"\n", checkLayers, ""},
 	{"test library in code", "node/api/a.go", "package api\nimport _ \"github.com/google/go-cmp/cmp\"\n",
 		checkConfinedImports, "for tests"},
-	{"gossip outside mesh", "node/a.go", "package node\nimport _ \"github.com/hashicorp/memberlist\"\n", checkConfinedImports, "replaced by changing one room"},
+	{"gossip outside mesh", "node/a.go", "package node\nimport _ \"github.com/hashicorp/memberlist\"\n", checkConfinedImports, "replaced by changing one package"},
 	{"part of a library", "node/a.go", "package node\nimport _ \"go.etcd.io/bbolt/errors\"\n", checkConfinedImports, "store on disk"},
 	{"process outside the supervisor", "cmd/meshnode/a.go", "package main\nimport _ \"os/exec\"\n", checkConfinedImports, "only the supervisor"},
 	{"exit below main", "node/a.go", "package node\nimport \"os\"\nfunc f() { os.Exit(1) }\n", checkConfinedCalls, "node/a.go:3: node may not use os.Exit"},
@@ -41,9 +41,9 @@ var faults = []fault{
 	{"reading an address", "store/spec/a.go", "package spec\nimport \"net\"\nvar a = net.ParseIP(\"\")\n", checkPurity, ""},
 	{"no doc.go", "mesh/a.go", "package mesh\n", checkPackageDocs, "no doc.go"},
 	{"doc of nothing", "mesh/doc.go", "// Package mesh is.\n//\n// Concurrency: none.\n//\n// Read gone.go.\npackage mesh\n", checkPackageDocs, "gone.go"},
-	{"drawer", "mesh/helpers_test.go", "package mesh\n", checkDrawers, "helpers"},
-	{"drawer by its end", "mesh/netutil/a.go", "package netutil\n", checkDrawers, "netutil"},
-	{"something at the top", "pkg/a.go", "package pkg\n", checkTopLevel, "top of the house"},
+	{"vague name", "mesh/helpers_test.go", "package mesh\n", checkVagueNames, "helpers"},
+	{"vague name by its end", "mesh/netutil/a.go", "package netutil\n", checkVagueNames, "netutil"},
+	{"something at the top", "pkg/a.go", "package pkg\n", checkTopLevel, "top level"},
 	{"code in deploy", "deploy/a.go", "package deploy\n", checkTopLevel, "no Go"},
 	{"mark", "mesh/a.go", "package mesh\n// " + marks[0] + ": later\n", checkMarks, "mesh/a.go:2"},
 	{"error text", "mesh/a.go", "package mesh\nimport \"fmt\"\nvar e = fmt.Errorf(\"failed to %w\", nil)\n", checkErrorTexts, "plain words"},
@@ -67,13 +67,13 @@ var faults = []fault{
 func TestPlantedFaults(t *testing.T) {
 	for _, c := range faults {
 		t.Run(c.name, func(t *testing.T) {
-			h := &house{set: token.NewFileSet(), files: make(map[string]string)}
-			if err := h.add(c.path, c.text); err != nil {
+			tree := &sourceTree{set: token.NewFileSet(), files: make(map[string]string)}
+			if err := tree.add(c.path, c.text); err != nil {
 				t.Fatal(err)
 			}
 			var found []string
-			for _, v := range c.check(h) {
-				if !strings.HasPrefix(v, "table of ") && !strings.HasPrefix(v, "list of ") { // those speak of what this small house lacks
+			for _, v := range c.check(tree) {
+				if !strings.HasPrefix(v, "table of ") && !strings.HasPrefix(v, "list of ") { // those speak of what this small source tree lacks
 					found = append(found, v)
 				}
 			}

@@ -9,10 +9,10 @@ import (
 
 var purityRules = []rule{{"purity", checkPurity}}
 
-// pureRooms decide and do nothing else: time and entropy are handed in, so that tests drive exactly what serves.
-var pureRooms = []string{"balancer", "balancer/sim", "balancer/sim/traffic", "store/spec", "store/fsm", "node/cluster/deployment"}
+// purePackages decide and do nothing else: time and entropy are handed in, so that tests drive exactly what serves.
+var purePackages = []string{"balancer", "balancer/sim", "balancer/sim/traffic", "store/spec", "store/fsm", "node/cluster/deployment"}
 
-// pureFiles are pure in rooms that are not.
+// pureFiles are pure in packages that are not.
 var pureFiles = []string{"plan.go", "voters.go", "inputs.go", "turns.go"}
 
 // impureImports have no place in pure code; "..." for a path and all below it.
@@ -29,29 +29,29 @@ var pureParts = map[string][]string{
 }
 
 func pure(s source) bool {
-	return !s.test && (slices.Contains(pureRooms, s.room) || slices.Contains(pureFiles, path.Base(s.path)) && !strings.HasPrefix(s.path, "e2e/"))
+	return !s.test && (slices.Contains(purePackages, s.dir) || slices.Contains(pureFiles, path.Base(s.path)) && !strings.HasPrefix(s.path, "e2e/"))
 }
 
-func checkPurity(h *house) []string {
+func checkPurity(tree *sourceTree) []string {
 	var out []string
-	for _, s := range h.sources {
+	for _, s := range tree.sources {
 		if !pure(s) {
 			continue
 		}
 		imports := importsOf(s)
 		for _, i := range s.file.Imports {
 			if _, partly := pureParts[pathOf(i)]; !partly && impureImports.names(pathOf(i)) {
-				out = append(out, h.at(i, "pure code may not import %s", pathOf(i)))
+				out = append(out, tree.at(i, "pure code may not import %s", pathOf(i)))
 			}
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.GoStmt:
-				out = append(out, h.at(n, "pure code starts no goroutine"))
+				out = append(out, tree.at(n, "pure code starts no goroutine"))
 			case *ast.SelectorExpr:
 				pkg, name, ok := named(imports, n)
 				if parts, partly := pureParts[pkg]; ok && partly && parts != nil && !slices.Contains(parts, name) {
-					out = append(out, h.at(n, "pure code may not use %s.%s", pkg, name))
+					out = append(out, tree.at(n, "pure code may not use %s.%s", pkg, name))
 				}
 			}
 			return true

@@ -22,10 +22,10 @@ var update = flag.Bool("update", false, "write the tables of docs that are made 
 
 // TestReference holds docs/json.md and docs/metrics.md against the source, between their marks.
 func TestReference(t *testing.T) {
-	h := open(t)
-	block(t, "docs/json.md", "fields", h.jsonText(t))
-	block(t, "docs/metrics.md", "counts", h.countText())
-	block(t, "docs/metrics.md", "events", h.eventText(t))
+	tree := open(t)
+	block(t, "docs/json.md", "fields", tree.jsonText(t))
+	block(t, "docs/metrics.md", "counts", tree.countText())
+	block(t, "docs/metrics.md", "events", tree.eventText(t))
 }
 
 // block compares what stands between the marks of a page with text, or puts it there.
@@ -97,7 +97,7 @@ var printed = map[string]string{
 	"version.go":    "`version`: object with `version`, `go`, `os`, `arch`, and `revision` where it was built in a clone",
 }
 
-// shapes are the types of the house's JSON, and the texts of its constants.
+// shapes are the types of the source tree's JSON, and the texts of its constants.
 type shapes struct {
 	structs map[string]*ast.StructType // by package and name
 	said    map[string]string          // the comments on them
@@ -106,12 +106,12 @@ type shapes struct {
 	seen    []string                   // types in the order in which they were named
 }
 
-func (h *house) shapes() *shapes {
+func (tree *sourceTree) shapes() *shapes {
 	s := &shapes{structs: map[string]*ast.StructType{}, said: map[string]string{}, plain: map[string]string{}, words: map[string]string{}}
-	for _, f := range h.sources {
+	for _, f := range tree.sources {
 		if f.test ||
 			!slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/rollout", "cmd/meshnode/restore"},
-				f.room) {
+				f.dir) {
 			continue
 		}
 		ast.Inspect(f.file, func(n ast.Node) bool {
@@ -149,11 +149,11 @@ var (
 )
 
 // jsonText is the table of verbs, and one table for each type that they print.
-func (h *house) jsonText(t *testing.T) string {
-	s := h.shapes()
+func (tree *sourceTree) jsonText(t *testing.T) string {
+	s := tree.shapes()
 	printing := map[string]bool{}
-	each(h, code, func(f source, c *ast.CallExpr) {
-		if sel, ok := c.Fun.(*ast.SelectorExpr); ok && f.room == "cmd/meshnode/cli" &&
+	each(tree, code, func(f source, c *ast.CallExpr) {
+		if sel, ok := c.Fun.(*ast.SelectorExpr); ok && f.dir == "cmd/meshnode/cli" &&
 			(sel.Sel.Name == "printJSON" || sel.Sel.Name == "Encode") {
 			printing[path.Base(f.path)] = true
 		}
@@ -341,9 +341,9 @@ func plural(kind string) string {
 }
 
 // countText lists the metrics that are read from plain numbers, as telemetry.Total and telemetry.Gauge make them.
-func (h *house) countText() string {
+func (tree *sourceTree) countText() string {
 	rows := map[string]string{}
-	each(h, code, func(f source, c *ast.CallExpr) {
+	each(tree, code, func(f source, c *ast.CallExpr) {
 		pkg, made, ok := named(importsOf(f), c.Fun)
 		if !ok || pkg != module+"/node/telemetry" || made != "Total" && made != "Gauge" {
 			return
@@ -387,9 +387,9 @@ var unsaid = map[string]string{
 }
 
 // eventText lists the metrics that are sent as something happens: the constants of each metrics.go with their comments.
-func (h *house) eventText(t *testing.T) string {
+func (tree *sourceTree) eventText(t *testing.T) string {
 	var rows []string
-	each(h, code, func(f source, d *ast.GenDecl) {
+	each(tree, code, func(f source, d *ast.GenDecl) {
 		if path.Base(f.path) != "metrics.go" || d.Tok != token.CONST && d.Tok != token.VAR {
 			return
 		}
@@ -399,7 +399,7 @@ func (h *house) eventText(t *testing.T) string {
 				continue
 			}
 			name, ok := literal(v.Values[0])
-			name = cmp.Or(metricPrefixes[f.room], f.file.Name.Name) + "_" + name
+			name = cmp.Or(metricPrefixes[f.dir], f.file.Name.Name) + "_" + name
 			if list, is := v.Values[0].(*ast.CompositeLit); is {
 				var parts []string
 				for _, e := range list.Elts {

@@ -7,9 +7,9 @@ import (
 
 var rightsRules = []rule{{"files of other users", checkFileCalls}}
 
-// sharedGround are rooms that handle paths which the user of an app, or another one, can change. There files are the
+// untrustedPathPackages are packages that handle paths which the user of an app, or another one, can change. There files are the
 // business of node/host/rights.
-var sharedGround = []string{"node/dataplane/files", "node/supervisor", "node/logs", "node/supervisor/globs",
+var untrustedPathPackages = []string{"node/dataplane/files", "node/supervisor", "node/logs", "node/supervisor/globs",
 	"node/supervisor/policy", "node/dataplane", "node/workers/delivery", "node/bundle"}
 
 // fileCalls open, make, move or change what is at a path.
@@ -22,8 +22,8 @@ var fileCalls = map[string][]string{
 	"net/http": {"Dir", "FileServer", "FileServerFS", "ServeFile", "ServeFileFS"},
 }
 
-// ownGround are the files of these rooms that may: what they open no other user can change, or they have taken that user's rights before.
-var ownGround = map[string]string{
+// fileCallExceptions are the files of these packages that may: what they open no other user can change, or they have taken that user's rights before.
+var fileCallExceptions = map[string]string{
 	"node/bundle/store.go":                "pieces in the data folder",
 	"node/bundle/reuse.go":                "below an os.Root, without following links, and only the inodes that the ledger names",
 	"node/bundle/stamp.go":                "ledgers in the data folder, and the cache of the user who deploys",
@@ -46,11 +46,11 @@ var ownGround = map[string]string{
 	"node/logs/folder.go":                 "their names",
 }
 
-func checkFileCalls(h *house) []string {
+func checkFileCalls(tree *sourceTree) []string {
 	var out []string
 	used := make(map[string]bool)
-	for _, s := range h.sources {
-		if s.test || !slices.Contains(sharedGround, s.room) {
+	for _, s := range tree.sources {
+		if s.test || !slices.Contains(untrustedPathPackages, s.dir) {
 			continue
 		}
 		imports := importsOf(s)
@@ -63,16 +63,16 @@ func checkFileCalls(h *house) []string {
 			if !ok || !slices.Contains(fileCalls[pkg], name) {
 				return true
 			}
-			if used[s.path] = true; ownGround[s.path] == "" {
-				out = append(out, h.at(n, "%s may not use %s.%s: another user may have put a link or a pipe there; see node/host/rights",
-					s.room, pkg, name))
+			if used[s.path] = true; fileCallExceptions[s.path] == "" {
+				out = append(out, tree.at(n, "%s may not use %s.%s: another user may have put a link or a pipe there; see node/host/rights",
+					s.dir, pkg, name))
 			}
 			return true
 		})
 	}
-	for file := range ownGround {
+	for file := range fileCallExceptions {
 		if !used[file] {
-			out = append(out, "table of files on their own ground: "+file+" needs no exception any more")
+			out = append(out, "table of exceptions: "+file+" needs no exception any more")
 		}
 	}
 	return out

@@ -10,72 +10,72 @@ import (
 )
 
 var wordRules = []rule{{"package docs", checkPackageDocs},
-	{"drawer names", checkDrawers}, {"top level", checkTopLevel}, {"design pages", checkDesignPages},
+	{"vague names", checkVagueNames}, {"top level", checkTopLevel}, {"design pages", checkDesignPages},
 	{"marks", checkMarks}, {"error texts", checkErrorTexts}}
 
 var fileName = regexp.MustCompile(`\b[A-Za-z0-9_/]+\.(go|md|cjs|js)\b`)
 
-// checkPackageDocs wants a doc.go in every room, with the concurrency rule and the files in reading order, and only files that exist.
-func checkPackageDocs(h *house) []string {
+// checkPackageDocs wants a doc.go in every package, with the concurrency rule and the files in reading order, and only files that exist.
+func checkPackageDocs(tree *sourceTree) []string {
 	var out []string
-	for _, room := range h.rooms() {
-		i := slices.IndexFunc(h.sources, func(s source) bool { return s.path == room+"/doc.go" })
+	for _, dir := range tree.packages() {
+		i := slices.IndexFunc(tree.sources, func(s source) bool { return s.path == dir+"/doc.go" })
 		if i < 0 {
-			out = append(out, room+": there is no doc.go")
+			out = append(out, dir+": there is no doc.go")
 			continue
 		}
-		s := h.sources[i]
+		s := tree.sources[i]
 		doc := s.file.Doc.Text()
 		begin := "Package " + s.file.Name.Name + " "
 		if s.file.Name.Name == "main" {
-			begin = "Command " + path.Base(room) + " "
+			begin = "Command " + path.Base(dir) + " "
 		}
 		if !strings.HasPrefix(doc, begin) {
-			out = append(out, h.at(s.file, "the package comment does not begin with %q", strings.TrimSpace(begin)))
+			out = append(out, tree.at(s.file, "the package comment does not begin with %q", strings.TrimSpace(begin)))
 		}
-		if !strings.Contains(doc, "Concurrency: ") && h.codeFiles(room) > 1 {
-			out = append(out, h.at(s.file, "the package comment has no line on concurrency"))
+		if !strings.Contains(doc, "Concurrency: ") && tree.codeFiles(dir) > 1 {
+			out = append(out, tree.at(s.file, "the package comment has no line on concurrency"))
 		}
-		if !strings.Contains(doc, "eading order") && !strings.Contains(doc, "\nRead ") && h.codeFiles(room) > 2 {
-			out = append(out, h.at(s.file, "the package comment does not say in which order to read the files"))
+		if !strings.Contains(doc, "eading order") && !strings.Contains(doc, "\nRead ") && tree.codeFiles(dir) > 2 {
+			out = append(out, tree.at(s.file, "the package comment does not say in which order to read the files"))
 		}
 		for _, name := range fileName.FindAllString(doc, -1) {
-			_, inRoom := h.files[room+"/"+name]
-			if _, fromTop := h.files[name]; !inRoom && !fromTop && !slices.Contains([]string{"Node.js", "Next.js"}, name) {
-				out = append(out, h.at(s.file, "the package comment names %s, which does not exist", name))
+			_, inPackage := tree.files[dir+"/"+name]
+			if _, fromTop := tree.files[name]; !inPackage && !fromTop && !slices.Contains([]string{"Node.js", "Next.js"}, name) {
+				out = append(out, tree.at(s.file, "the package comment names %s, which does not exist", name))
 			}
 		}
 	}
-	for _, s := range h.sources {
+	for _, s := range tree.sources {
 		if s.file.Doc != nil && path.Base(s.path) != "doc.go" {
-			out = append(out, h.at(s.file, "the package comment belongs into doc.go"))
+			out = append(out, tree.at(s.file, "the package comment belongs into doc.go"))
 		}
 	}
 	return out
 }
 
-// codeFiles is the number of a room's files that are no tests (count).
-func (h *house) codeFiles(room string) int {
+// codeFiles is the number of a package's files that are no tests (count).
+func (tree *sourceTree) codeFiles(dir string) int {
 	k := 0
-	for _, s := range h.sources {
-		if s.room == room && !s.test {
+	for _, s := range tree.sources {
+		if s.dir == dir && !s.test {
 			k++
 		}
 	}
 	return k
 }
 
-var drawers = strings.Fields("util utils common helper helpers misc base lib types shared pkg internal tools stuff general")
+var vagueNames = strings.Fields("util utils common helper helpers misc base lib types shared pkg internal tools stuff general")
 
-// checkDrawers refuses names that everything fits into.
-func checkDrawers(h *house) []string {
+// checkVagueNames refuses names that everything fits into.
+func checkVagueNames(tree *sourceTree) []string {
 	var out []string
 	bad := func(name string) bool {
-		return slices.Contains(drawers, name) || len(name) > 5 && (strings.HasSuffix(name, "util") || strings.HasSuffix(name, "utils"))
+		return slices.Contains(vagueNames, name) || len(name) > 5 && (strings.HasSuffix(name, "util") || strings.HasSuffix(name, "utils"))
 	}
-	for _, s := range h.sources {
+	for _, s := range tree.sources {
 		stem := strings.TrimSuffix(strings.TrimSuffix(path.Base(s.path), ".go"), "_test")
-		for _, part := range append(strings.Split(s.room, "/"), s.file.Name.Name, stem) {
+		for _, part := range append(strings.Split(s.dir, "/"), s.file.Name.Name, stem) {
 			if bad(part) {
 				out = append(out, fmt.Sprintf("%s: %q says nothing about what is inside", s.path, part))
 			}
@@ -84,15 +84,15 @@ func checkDrawers(h *house) []string {
 	return out
 }
 
-// top is what may lie at the top of the house.
+// top is what may lie at the top level.
 var top = strings.Fields("cmd node mesh balancer store deploy docs e2e go.mod go.sum README.md .ci Makefile .git .gitignore .golangci.yml LICENSE")
 
-func checkTopLevel(h *house) []string {
+func checkTopLevel(tree *sourceTree) []string {
 	var out []string
-	for name := range h.files {
+	for name := range tree.files {
 		first, _, _ := strings.Cut(name, "/")
 		if !slices.Contains(top, first) {
-			out = append(out, name+": does not belong to the top of the house")
+			out = append(out, name+": does not belong to the top level")
 		}
 		if first == "deploy" && path.Ext(name) == ".go" {
 			out = append(out, name+": deploy holds files, no Go")
@@ -102,13 +102,13 @@ func checkTopLevel(h *house) []string {
 	return out
 }
 
-// pillars have a DESIGN.md each.
-var pillars = []string{"mesh", "balancer", "store", "node"}
+// topPackages have a DESIGN.md each.
+var topPackages = []string{"mesh", "balancer", "store", "node"}
 
-func checkDesignPages(h *house) []string {
+func checkDesignPages(tree *sourceTree) []string {
 	var out []string
-	for _, p := range pillars {
-		if _, ok := h.files[p+"/DESIGN.md"]; !ok {
+	for _, p := range topPackages {
+		if _, ok := tree.files[p+"/DESIGN.md"]; !ok {
 			out = append(out, p+"/DESIGN.md is missing")
 		}
 	}
@@ -120,9 +120,9 @@ var marks = []string{"TO" + "DO", "FIX" + "ME", "XX" + "X", "HA" + "CK"}
 
 var word = regexp.MustCompile(`[A-Z]+`)
 
-func checkMarks(h *house) []string {
+func checkMarks(tree *sourceTree) []string {
 	var out []string
-	for name, text := range h.files {
+	for name, text := range tree.files {
 		if name == "go.sum" { // hashes spell anything
 			continue
 		}
@@ -139,16 +139,16 @@ func checkMarks(h *house) []string {
 }
 
 // checkErrorTexts wants errors that read well behind the operation that wraps them.
-func checkErrorTexts(h *house) []string {
+func checkErrorTexts(tree *sourceTree) []string {
 	var out []string
-	each(h, code, func(s source, c *ast.CallExpr) {
+	each(tree, code, func(s source, c *ast.CallExpr) {
 		pkg, name, ok := named(importsOf(s), c.Fun)
 		if !ok || pkg+"."+name != "errors.New" && pkg+"."+name != "fmt.Errorf" || len(c.Args) == 0 {
 			return
 		}
 		text, _ := literal(c.Args[0])
 		if strings.HasPrefix(strings.ToLower(text), "failed to ") || strings.HasPrefix(text, "error ") || strings.HasSuffix(text, ".") || strings.HasSuffix(text, "\n") {
-			out = append(out, h.at(c, "errors say the operation in plain words, with no full stop: %q", text))
+			out = append(out, tree.at(c, "errors say the operation in plain words, with no full stop: %q", text))
 		}
 	})
 	return out

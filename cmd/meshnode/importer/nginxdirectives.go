@@ -41,20 +41,21 @@ func nginxReasons() reasons {
 	r := reasons{}
 	r.add(harmlessNginxDirectives, "")
 	r.add(unsupportedGuards+
-		` add_header expires more_set_headers more_clear_headers proxy_hide_header proxy_set_header more_set_input_headers more_clear_input_headers
-		allow deny auth_basic auth_basic_user_file auth_request_set satisfy internal error_page gzip brotli limit_req limit_conn limit_req_zone limit_conn_zone
-		client_max_body_size proxy_read_timeout root try_files set set_real_ip_from
-		ssl_verify_client ssl_client_certificate ssl_trusted_certificate ssl_verify_depth ssl_crl ssl_ocsp ssl_protocols index
-		secure_link_md5`, "") // handled elsewhere, mostly by buildRules
-	r.add(`gzip_buffers gzip_comp_level gzip_disable gzip_http_version gzip_min_length gzip_proxied gzip_static gzip_types gzip_vary gunzip
-		brotli_comp_level brotli_min_length brotli_static brotli_types limit_req_status limit_conn_status
-		limit_req_log_level limit_conn_log_level
-		proxy_cache_path proxy_cache_valid proxy_cache_key proxy_cache_use_stale proxy_cache_lock proxy_cache_lock_timeout proxy_cache_methods
-		proxy_cache_min_uses proxy_cache_revalidate proxy_cache_background_update fastcgi_cache_path fastcgi_cache_valid fastcgi_cache_key autoindex_exact_size
-		autoindex_localtime autoindex_format fastcgi_param fastcgi_index fastcgi_split_path_info fastcgi_buffers fastcgi_buffer_size fastcgi_read_timeout fastcgi_intercept_errors
-		fastcgi_connect_timeout fastcgi_send_timeout fastcgi_busy_buffers_size fastcgi_temp_file_write_size uwsgi_param uwsgi_read_timeout uwsgi_send_timeout uwsgi_buffering
-		proxy_ssl_certificate proxy_ssl_certificate_key proxy_ssl_name proxy_ssl_protocols proxy_ssl_server_name proxy_ssl_session_reuse proxy_ssl_verify
-		grpc_set_header grpc_read_timeout grpc_send_timeout`, "") // covered by the main directive of each module
+		` add_header expires more_set_headers more_clear_headers proxy_hide_header proxy_set_header more_set_input_headers
+		more_clear_input_headers allow deny auth_basic auth_basic_user_file auth_request_set satisfy internal error_page gzip brotli
+		limit_req limit_conn limit_req_zone limit_conn_zone client_max_body_size proxy_read_timeout root try_files set
+		set_real_ip_from ssl_verify_client ssl_client_certificate ssl_trusted_certificate ssl_verify_depth ssl_crl ssl_ocsp
+		ssl_protocols index secure_link_md5`, "") // handled elsewhere, mostly by buildRules
+	r.add(`gzip_buffers gzip_comp_level gzip_disable gzip_http_version gzip_min_length gzip_proxied gzip_static gzip_types gzip_vary
+		gunzip brotli_comp_level brotli_min_length brotli_static brotli_types limit_req_status limit_conn_status limit_req_log_level
+		limit_conn_log_level proxy_cache_path proxy_cache_valid proxy_cache_key proxy_cache_use_stale proxy_cache_lock
+		proxy_cache_lock_timeout proxy_cache_methods proxy_cache_min_uses proxy_cache_revalidate proxy_cache_background_update
+		fastcgi_cache_path fastcgi_cache_valid fastcgi_cache_key autoindex_exact_size autoindex_localtime autoindex_format
+		fastcgi_param fastcgi_index fastcgi_split_path_info fastcgi_buffers fastcgi_buffer_size fastcgi_read_timeout
+		fastcgi_intercept_errors fastcgi_connect_timeout fastcgi_send_timeout fastcgi_busy_buffers_size fastcgi_temp_file_write_size
+		uwsgi_param uwsgi_read_timeout uwsgi_send_timeout uwsgi_buffering proxy_ssl_certificate proxy_ssl_certificate_key
+		proxy_ssl_name proxy_ssl_protocols proxy_ssl_server_name proxy_ssl_session_reuse proxy_ssl_verify grpc_set_header
+		grpc_read_timeout grpc_send_timeout`, "") // covered by the main directive of each module
 	r.addInfo("proxy_cache fastcgi_cache", "responses are not kept on the server; browsers and CDNs keep them as Cache-Control says")
 	r.addInfo("limit_rate limit_rate_after proxy_limit_rate", "responses go out as fast as clients take them")
 	r.addInfo("http3 http3_hq quic_retry", infoHTTP3)

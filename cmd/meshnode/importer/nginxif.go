@@ -9,7 +9,9 @@ import (
 
 // forgeableVarRE matches variables that any client can forge. Conditions on them filter out bots and mistakes, but are not access control.
 var forgeableVarRE = regexp.MustCompile(
-	`\$(http_user_agent|request_method|request_uri|uri|args|arg_\w+|query_string|http_referer|invalid_referer|bad_\w+|http_x_forwarded_proto|https|scheme|host|http_host|http_upgrade|http_accept\w*|http_origin|http_cookie|is_mobile|content_type|request_filename|document_root\S*|remote_user)`)
+	`\$(http_user_agent|request_method|request_uri|uri|args|arg_\w+|query_string|http_referer|invalid_referer|bad_\w+|` +
+		`http_x_forwarded_proto|https|scheme|host|http_host|http_upgrade|http_accept\w*|http_origin|http_cookie|` +
+		`is_mobile|content_type|request_filename|document_root\S*|remote_user)`)
 
 // secretCheckRE matches conditions that test a user name or require a secret value.
 var secretCheckRE = regexp.MustCompile(`\$remote_user|\$(arg_\w+|args|query_string|http_cookie)\s*!`)

@@ -12,7 +12,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// maxOutage is the limit that docs/address.md promises.
+// maxOutage is the limit that docs/reference-traffic.md promises.
 const maxOutage = 6 * time.Second
 
 // singleFault is the failure of one link or process.

@@ -15,8 +15,8 @@ import (
 	"testing"
 )
 
-// house is the source of the module, parsed.
-type house struct {
+// sourceTree is the source of the module, parsed.
+type sourceTree struct {
 	set     *token.FileSet
 	sources []source
 	files   map[string]string // every text file that rules look at, by slash path from the root; Go files included
@@ -25,16 +25,16 @@ type house struct {
 // source is one Go file.
 type source struct {
 	path string // slash path from the root
-	room string // its folder
+	dir string // its folder
 	test bool
 	file *ast.File
 	text string
 }
 
-// rule looks at the house and returns its violations, one line each.
+// rule looks at the source tree and returns its violations, one line each.
 type rule struct {
 	name  string
-	check func(h *house) []string
+	check func(tree *sourceTree) []string
 }
 
 func rules() []rule {
@@ -42,11 +42,11 @@ func rules() []rule {
 		wordRules, logRules, moduleRules, pageRules)
 }
 
-func TestHouse(t *testing.T) {
-	h := open(t)
+func TestRules(t *testing.T) {
+	tree := open(t)
 	for _, r := range rules() {
 		t.Run(r.name, func(t *testing.T) {
-			for _, v := range r.check(h) {
+			for _, v := range r.check(tree) {
 				t.Error(v)
 			}
 		})
@@ -59,9 +59,9 @@ const root = "../.."
 // looked are the endings of files, beside Go's, that rules look at.
 var looked = []string{".go", ".md", ".mod", ".js", ".cjs", ".mjs", ".service", ".yml", ".yaml", ".sh"}
 
-func open(t *testing.T) *house {
+func open(t *testing.T) *sourceTree {
 	t.Helper()
-	h := &house{set: token.NewFileSet(), files: make(map[string]string)}
+	tree := &sourceTree{set: token.NewFileSet(), files: make(map[string]string)}
 	err := filepath.WalkDir(root, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -84,49 +84,49 @@ func open(t *testing.T) *house {
 		if err != nil {
 			return err
 		}
-		return h.add(rel, string(text))
+		return tree.add(rel, string(text))
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(h.sources) == 0 {
+	if len(tree.sources) == 0 {
 		t.Fatal("no source found")
 	}
-	return h
+	return tree
 }
 
-func (h *house) add(rel, text string) error {
-	h.files[rel] = text
+func (tree *sourceTree) add(rel, text string) error {
+	tree.files[rel] = text
 	if path.Ext(rel) != ".go" {
 		return nil
 	}
-	f, err := parser.ParseFile(h.set, rel, text, parser.ParseComments|parser.SkipObjectResolution)
+	f, err := parser.ParseFile(tree.set, rel, text, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return err
 	}
-	h.sources = append(h.sources, source{path: rel, room: path.Dir(rel), test: strings.HasSuffix(rel, "_test.go"), file: f, text: text})
+	tree.sources = append(tree.sources, source{path: rel, dir: path.Dir(rel), test: strings.HasSuffix(rel, "_test.go"), file: f, text: text})
 	return nil
 }
 
 // at is a violation at a place of the source.
-func (h *house) at(n ast.Node, format string, args ...any) string {
-	p := h.set.Position(n.Pos())
+func (tree *sourceTree) at(n ast.Node, format string, args ...any) string {
+	p := tree.set.Position(n.Pos())
 	return fmt.Sprintf("%s:%d: %s", p.Filename, p.Line, fmt.Sprintf(format, args...))
 }
 
-// rooms are the folders that hold Go files, sorted.
-func (h *house) rooms() []string {
+// packages are the folders that hold Go files, sorted.
+func (tree *sourceTree) packages() []string {
 	var out []string
-	for _, s := range h.sources {
-		out = append(out, s.room)
+	for _, s := range tree.sources {
+		out = append(out, s.dir)
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
 }
 
 // each calls f for every node of type N in the sources that want accepts.
-func each[N ast.Node](h *house, want func(source) bool, f func(s source, n N)) {
-	for _, s := range h.sources {
+func each[N ast.Node](tree *sourceTree, want func(source) bool, f func(s source, n N)) {
+	for _, s := range tree.sources {
 		if !want(s) {
 			continue
 		}
@@ -198,11 +198,11 @@ func literal(e ast.Expr) (string, bool) {
 	return "", false
 }
 
-// under reports whether a room is one of the given, or below one that ends in "/...".
-func under(room string, places []string) bool {
+// under reports whether a package is one of the given, or below one that ends in "/...".
+func under(dir string, places []string) bool {
 	for _, p := range places {
 		base, deep := strings.CutSuffix(p, "/...")
-		if room == base || deep && strings.HasPrefix(room, base+"/") {
+		if dir == base || deep && strings.HasPrefix(dir, base+"/") {
 			return true
 		}
 	}
