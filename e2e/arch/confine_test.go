@@ -21,10 +21,10 @@ const (
 
 // confined is something that only some packages may use.
 type confined struct {
-	what  []string // import paths, or "path.Name" of functions; "path..." for a path and all below it
+	what     []string // import paths, or "path.Name" of functions; "path..." for a path and all below it
 	packages []string // "x/..." for a package and all below it; nil = nobody
-	tests bool     // tests of every package may
-	why   string
+	tests    bool     // tests of every package may
+	why      string
 }
 
 var confinedImports = []confined{
@@ -50,7 +50,8 @@ var confinedImports = []confined{
 	{[]string{"crypto/tls", "crypto/x509", "crypto/ecdsa", "crypto/ed25519", "crypto/hkdf"},
 		[]string{"mesh/mux", "mesh/tlsconn", "node/dataplane/certs", "node/config/certfile", "e2e/bench/front",
 			"e2e/lab", "e2e/suite", "e2e/fixture", "e2e/random"}, true,
-		"one package holds the keys of the cluster, one the certificates of the sites that apps serve, and both leave the connection to a third; the benchmark makes some for HAProxy, and the lab for sites"},
+		"one package holds the keys of the cluster, one the certificates of the sites that apps serve, " +
+			"and both leave the connection to a third; the benchmark makes some for HAProxy, and the lab for sites"},
 	{[]string{"github.com/caddyserver/certmagic...", "github.com/mholt/acmez..."}, []string{"node/dataplane/certs"}, false,
 		"CAs are asked in one place, and the library could be replaced there"},
 	{[]string{"software.sslmate.com..."}, []string{"node/config/certfile"}, true, "files of certificates are read in one place"},
@@ -151,7 +152,8 @@ func checkPlainTCP(tree *sourceTree) []string {
 					break
 				}
 				if network, ok := literal(n.Args[0]); !ok || strings.HasPrefix(network, "tcp") {
-					out = append(out, tree.at(n, "net.%s opens MPTCP sockets; use a net.ListenConfig or net.Dialer with SetMultipathTCP(false)", name))
+					out = append(out,
+						tree.at(n, "net.%s opens MPTCP sockets; use a net.ListenConfig or net.Dialer with SetMultipathTCP(false)", name))
 				}
 			case *ast.SelectorExpr:
 				if pkg, name, ok := named(imports, n); ok && pkg == "net" && (name == "ListenConfig" || name == "Dialer") && !plain {

@@ -24,7 +24,8 @@ var faults = []fault{
 	{"import from below", "node/workers/a.go", "package workers\nimport _ \"meshnode/node/dataplane/files\"\n", checkLayers, ""},
 	{"test library in code", "node/api/a.go", "package api\nimport _ \"github.com/google/go-cmp/cmp\"\n",
 		checkConfinedImports, "for tests"},
-	{"gossip outside mesh", "node/a.go", "package node\nimport _ \"github.com/hashicorp/memberlist\"\n", checkConfinedImports, "replaced by changing one package"},
+	{"gossip outside mesh", "node/a.go", "package node\nimport _ \"github.com/hashicorp/memberlist\"\n", checkConfinedImports,
+		"replaced by changing one package"},
 	{"part of a library", "node/a.go", "package node\nimport _ \"go.etcd.io/bbolt/errors\"\n", checkConfinedImports, "store on disk"},
 	{"process outside the supervisor", "cmd/meshnode/a.go", "package main\nimport _ \"os/exec\"\n", checkConfinedImports, "only the supervisor"},
 	{"exit below main", "node/a.go", "package node\nimport \"os\"\nfunc f() { os.Exit(1) }\n", checkConfinedCalls, "node/a.go:3: node may not use os.Exit"},
@@ -73,7 +74,8 @@ func TestPlantedFaults(t *testing.T) {
 			}
 			var found []string
 			for _, v := range c.check(tree) {
-				if !strings.HasPrefix(v, "table of ") && !strings.HasPrefix(v, "list of ") { // those speak of what this small source tree lacks
+				// those speak of what this small source tree lacks
+				if !strings.HasPrefix(v, "table of ") && !strings.HasPrefix(v, "list of ") {
 					found = append(found, v)
 				}
 			}

@@ -29,7 +29,8 @@ var pureParts = map[string][]string{
 }
 
 func pure(s source) bool {
-	return !s.test && (slices.Contains(purePackages, s.dir) || slices.Contains(pureFiles, path.Base(s.path)) && !strings.HasPrefix(s.path, "e2e/"))
+	return !s.test &&
+		(slices.Contains(purePackages, s.dir) || slices.Contains(pureFiles, path.Base(s.path)) && !strings.HasPrefix(s.path, "e2e/"))
 }
 
 func checkPurity(tree *sourceTree) []string {

@@ -22,7 +22,8 @@ var fileCalls = map[string][]string{
 	"net/http": {"Dir", "FileServer", "FileServerFS", "ServeFile", "ServeFileFS"},
 }
 
-// fileCallExceptions are the files of these packages that may: what they open no other user can change, or they have taken that user's rights before.
+// fileCallExceptions are the files of these packages that may: what they open no other user can change, or they have taken that user's
+// rights before.
 var fileCallExceptions = map[string]string{
 	"node/bundle/store.go":                "pieces in the data folder",
 	"node/bundle/reuse.go":                "below an os.Root, without following links, and only the inodes that the ledger names",

@@ -25,7 +25,7 @@ type sourceTree struct {
 // source is one Go file.
 type source struct {
 	path string // slash path from the root
-	dir string // its folder
+	dir  string // its folder
 	test bool
 	file *ast.File
 	text string
@@ -104,7 +104,8 @@ func (tree *sourceTree) add(rel, text string) error {
 	if err != nil {
 		return err
 	}
-	tree.sources = append(tree.sources, source{path: rel, dir: path.Dir(rel), test: strings.HasSuffix(rel, "_test.go"), file: f, text: text})
+	tree.sources = append(tree.sources,
+		source{path: rel, dir: path.Dir(rel), test: strings.HasSuffix(rel, "_test.go"), file: f, text: text})
 	return nil
 }
 

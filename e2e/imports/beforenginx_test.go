@@ -216,7 +216,9 @@ type nginxHost struct {
 }
 
 var strippedLines = regexp.MustCompile(
-	`(?m)^\s*(?:user|pid|error_log|access_log|daemon|worker_processes|load_module)\s[^;]*;|ssl_(?:certificate|certificate_key|dhparam|trusted_certificate|stapling|stapling_verify)\s[^;]*;|include\s[^;]*(?:options-ssl-nginx\.conf|mime\.types|modules-enabled)[^;]*;`)
+	`(?m)^\s*(?:user|pid|error_log|access_log|daemon|worker_processes|load_module)\s[^;]*;|` +
+		`ssl_(?:certificate|certificate_key|dhparam|trusted_certificate|stapling|stapling_verify)\s[^;]*;|` +
+		`include\s[^;]*(?:options-ssl-nginx\.conf|mime\.types|modules-enabled)[^;]*;`)
 
 // serve runs NGINX with a configuration until the end of the test.
 func (h *nginxHost) serve(c *configuration) {

@@ -48,11 +48,13 @@ func TestRuleKeys(t *testing.T) {
 			{`redirects: "# moved\n/a /b 302 # for now\n\n/c /d\n"`, redirects(spec.Redirect{From: "/a", To: "/b", Code: 302}, spec.Redirect{From: "/c", To: "/d", Code: 301})},
 			{`redirects: { "https://www.A.test": "https://a.test" }`, redirects(spec.Redirect{From: "www.a.test/*", To: "https://a.test/*", Code: 301})},
 			{
-				`locations: { "/admin/*": { allow: "10.0.0.0/8", basic_auth: { ann: "secret" }, headers: false, rate_limit: false }, "/x": null }`, location("/admin",
+				`locations: { "/admin/*": { allow: "10.0.0.0/8", basic_auth: { ann: "secret" }, ` +
+					`headers: false, rate_limit: false }, "/x": null }`, location("/admin",
 					spec.Location{Rules: spec.Rules{Allow: []string{"10.0.0.0/8"}, Users: map[string]string{"ann": "secret"}},
 						Off: []string{"headers", "rate_limit"}})},
 			{
-				`locations: { "/ws": { port: 8081, max_body: "50M", response_timeout: 0, rate_limit: "5/s", strip_path: true, error_pages: { 404: "x" } } }`, location("/ws",
+				`locations: { "/ws": { port: 8081, max_body: "50M", response_timeout: 0, rate_limit: "5/s", ` +
+					`strip_path: true, error_pages: { 404: "x" } } }`, location("/ws",
 					spec.Location{Rules: spec.Rules{StripPath: true, ErrorPages: map[string]string{"404": in("x")}}, Port: 8081,
 						MaxBody: 50 << 20, ResponseTimeout: -1, RateLimit: spec.Rate{Requests: 5, Seconds: 1}})},
 			{`locations: { "/a": { basic_auth: "users" } }`,

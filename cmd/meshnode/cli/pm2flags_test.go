@@ -12,13 +12,16 @@ import (
 
 // All flags of "pm2 start" in PM2 7.0.4.
 const (
-	pm2Switches = `s silent m mini-list time disable-logs a update-env f force shutdown-with-message x execute-command wait-ip w write no-daemon source-map-support
-		disable-source-map-support wait-ready merge-logs watch no-color no-vizion no-autostart no-autorestart no-treekill no-pmx no-automation trace disable-trace attach v8
-		event-loop-inspector deep-monitoring fresh daemon container dist dockerdaemon`
-	pm2Options = `ext=js n=a name=a interpreter=none interpreter-args=--x node-args=--x o=o.log output=o.log e=e.log error=e.log l=l.log log=l.log filter-env=A log-type=json
-		log-date-format=HH env=production i=2 instances=2 parallel=2 p=a.pid pid=a.pid k=3000 kill-timeout=3000 listen-timeout=3000 max-memory-restart=300M restart-delay=100
-		exp-backoff-restart-delay=100 max-restarts=3 u=www uid=www gid=www namespace=x cwd=sub hp=/x service-name=x c=@daily cron=@daily cron-restart=@daily ignore-watch=a
-		watch-delay=4 stop-exit-codes=0 sort=name image-name=x node-version=20`
+	pm2Switches = `s silent m mini-list time disable-logs a update-env f force shutdown-with-message x execute-command wait-ip w write
+		no-daemon source-map-support disable-source-map-support wait-ready merge-logs watch no-color no-vizion no-autostart
+		no-autorestart no-treekill no-pmx no-automation trace disable-trace attach v8 event-loop-inspector deep-monitoring
+		fresh daemon container dist dockerdaemon`
+	pm2Options = `ext=js n=a name=a interpreter=none interpreter-args=--x node-args=--x o=o.log output=o.log e=e.log error=e.log
+		l=l.log log=l.log filter-env=A log-type=json log-date-format=HH env=production i=2 instances=2 parallel=2 p=a.pid
+		pid=a.pid k=3000 kill-timeout=3000 listen-timeout=3000 max-memory-restart=300M restart-delay=100
+		exp-backoff-restart-delay=100 max-restarts=3 u=www uid=www gid=www namespace=x cwd=sub hp=/x service-name=x
+		c=@daily cron=@daily cron-restart=@daily ignore-watch=a watch-delay=4 stop-exit-codes=0 sort=name image-name=x
+		node-version=20`
 )
 
 func TestFlagsOfPM2(t *testing.T) {

@@ -8,11 +8,13 @@ import (
 )
 
 // pm2Commands lists all commands of PM2 7.0.4.
-const pm2Commands = `start trigger deploy startOrRestart startOrReload pid create startOrGracefulReload stop restart scale profile:mem profile:cpu reload id inspect delete del sendSignal
-	ping updatePM2 update install module:install module:update module:generate uninstall module:uninstall package publish module:publish set multiset get conf config unset report link
-	unlink monitor unmonitor open plus register login logout dump save cleardump send attach resurrect unstartup startup logrotate ecosystem init reset describe desc info show env list ls l
-	ps status jlist slist sysinfos prettylist monit imonit dashboard dash flush reloadLogs logs log kill pull forward backward deepUpdate serve expose autoinstall examples install-otel
-	uninstall-otel help`
+const pm2Commands = `start trigger deploy startOrRestart startOrReload pid create startOrGracefulReload stop restart scale profile:mem
+	profile:cpu reload id inspect delete del sendSignal ping updatePM2 update install module:install module:update
+	module:generate uninstall module:uninstall package publish module:publish set multiset get conf config unset report
+	link unlink monitor unmonitor open plus register login logout dump save cleardump send attach resurrect unstartup
+	startup logrotate ecosystem init reset describe desc info show env list ls l ps status jlist slist sysinfos
+	prettylist monit imonit dashboard dash flush reloadLogs logs log kill pull forward backward deepUpdate serve expose
+	autoinstall examples install-otel uninstall-otel help`
 
 var suggestedCommand = regexp.MustCompile(`meshnode ([a-z-]+)`)
 
