@@ -10,12 +10,12 @@ import (
 func assetOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "assets", Flags: "assets", Path: true,
-			Usage: "`prefix=folder` public folder of hashed files that open pages keep after a deploy, like /assets=dist/assets",
-			Text:  "further public folders of [hashed files](deploy.md#open-pages), by URL prefix: `{ /assets: dist/assets }`",
+			Usage: "`prefix=folder` public folder of hashed files that open pages need after a deploy, like /assets=dist/assets",
+			Text:  "additional public folders of [hashed files](deploy.md#open-pages), by URL prefix: `{ /assets: dist/assets }`",
 			set: ownWord("assets",
 				setter{key: bindKey(readAssetFolders, &c.run.assets), flag: bindRepeated(readAssetFlag, &c.run.assets)})},
 		{Keys: "keep_assets", Flags: "keep-assets",
-			Usage: "`time` for which a former release's hashed files are served (default 24h, 0 turns that off)",
+			Usage: "`time` how long to keep serving a previous release's hashed files (default 24h, 0 to disable)",
 			set:   ownWord("keep_assets", bindValue(readKeepTime, &c.app.Web.Assets.Keep))},
 	}
 }

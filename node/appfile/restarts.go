@@ -16,47 +16,46 @@ import (
 func restartOptions(c *appConfig) []Option {
 	r := &c.app.Restart
 	return []Option{
-		{Keys: "autorestart auto_restart", Flags: "no-autorestart", Policy: Ignored, Usage: "leave a worker that ended by itself ended",
-			Text: "`false`: do not restart a worker that exits",
-			set:  bindNegated(&r.Off)},
+		{Keys: "autorestart auto_restart", Flags: "no-autorestart", Policy: Ignored, Usage: "do not restart a worker that exits",
+			Text: "`false`: do not restart a worker that exits", set: bindNegated(&r.Off)},
 		{Keys: "watch", Flags: "watch", Path: true, Policy: Applied, Usage: "replace the workers when files in their folder change",
-			Text: "`true`, or files and folders whose change replaces the workers",
+			Text: "replace the workers when files change: `true`, or the files and folders to watch",
 			set: setter{flag: bindBool(&c.watching).flag,
 				key: bindKey(func(v value) ([]string, error) { return v.textsOr(".") }, &c.watch)}},
-		{Keys: "ignore_watch ignored_watch", Flags: "ignore-watch", Policy: Applied, Usage: "`patterns` files whose change does not count",
+		{Keys: "ignore_watch ignored_watch", Flags: "ignore-watch", Policy: Applied, Usage: "`patterns` files to ignore when watching",
 			set: setter{key: setIgnoreWatch, flag: bindFlag(splitLine, &r.IgnoreWatch)}},
 		{Keys: "watch_delay", Flags: "watch-delay", Policy: Ignored,
-			Usage: "`time` how long after the last change (default 1s; a bare number is in seconds, as in PM2)",
-			Text:  "how long after the last change the workers are replaced (default 1s; a bare number is in seconds, as in PM2)",
+			Usage: "`time` delay after the last file change (default 1s; a bare number is in seconds, as in PM2)",
+			Text:  "delay after the last file change (default 1s); as in PM2, a bare number is milliseconds, but seconds for the flag",
 			set:   bindWith(value.seconds, readWatchDelay, &r.WatchDelay)},
 		{Keys: "max_memory_restart", Flags: "max-memory-restart", Policy: Ignored,
-			Usage: "`size` replace a worker that uses more memory, like 300M",
+			Usage: "`size` replace a worker that uses more memory than this, like 300M",
 			set:   bindValue(value.bytes, &r.MaxMemory)},
-		{Keys: "min_uptime", Flags: "min-uptime", Usage: "`time` how long a worker must live for its start to count as good (default 1s)",
+		{Keys: "min_uptime", Flags: "min-uptime", Usage: "`time` a worker that exits sooner counts as a failed start (default 1s)",
 			set: bindWith(func(v value) (float64, error) {
 				seconds, err := v.seconds()
 				return cmp.Or(seconds, 0.001), err // 0 means no minimum, but storing 0 would select the default
 			}, parsePositiveSeconds, &r.MinUptime)},
 		{Keys: "max_restarts", Flags: "max-restarts", Policy: Ignored,
-			Usage: "`n` failed starts in a row until it is given up (default 16)",
+			Usage: "`n` give up after this many failed starts in a row (default 16)",
 			set: bindWith(func(v value) (int, error) {
 				n, err := v.count()
 				return max(n, 1), err // 0 means give up at the first failure, but storing 0 would select the default
 			}, parsePositiveInt, &r.Max)},
-		{Keys: "restart_delay", Flags: "restart-delay", Policy: Ignored, Usage: "`time` fixed wait before a start (default one that grows)",
+		{Keys: "restart_delay", Flags: "restart-delay", Policy: Ignored, Usage: "`time` fixed restart delay (default exponential backoff)",
 			set: bindValue(value.seconds, &r.Delay)},
 		{Keys: "exp_backoff_restart_delay", Flags: "exp-backoff-restart-delay", Policy: Ignored,
-			Usage: "`time` first of the growing waits before a start (default 100ms)",
+			Usage: "`time` initial restart delay of the exponential backoff (default 100ms)",
 			set:   bindValue(value.seconds, &r.Backoff)},
 		{Keys: "stop_exit_codes", Flags: "stop-exit-codes", Policy: Ignored,
-			Usage: "`codes` exit codes after which a worker is not started again, like 0,42",
+			Usage: "`codes` do not restart a worker that exits with these codes, like 0,42",
 			set:   setter{key: bindKey(value.counts, &r.StopExitCodes), flag: bindLaxFlag(readExitCodes, &r.StopExitCodes, &c.flagErr)}},
 		{Keys: "cron_restart cron", Flags: "cron-restart cron c", Policy: Ignored,
 			Usage: "`pattern` when to replace the workers, like \"0 4 * * *\" or @daily",
 			set:   setter{key: setCron, flag: bindFlag(readCron, &r.Cron)}},
-		{Keys: "timeout", Flags: "timeout", Usage: "`time` how long a run of a job or a step may take, like 30m (default no limit)",
+		{Keys: "timeout", Flags: "timeout", Usage: "`time` time limit for each run of a job or step, like 30m (default no limit)",
 			set: bindNonPM2("timeout", readTimeout, &r.Timeout)},
-		{Keys: "overlap", Flags: "overlap", Usage: "`rule` when a job still runs at its next time: skip that time (default), or replace",
+		{Keys: "overlap", Flags: "overlap", Usage: "`rule` if a job is due while still running: skip (default), or replace the old run",
 			set: bindNonPM2("overlap", readOverlap, &r.ReplacesRun)},
 	}
 }
@@ -71,8 +70,8 @@ func healthOptions(c *appConfig) []Option {
 				return word == "tcp", err
 			}, &h.TCP)},
 		{Keys: "path", Flags: "health",
-			Usage: "`path` what to ask a worker for over HTTP, to see that it is well; or grpc; or tcp, to connect only",
-			Text:  "path that is asked for over HTTP; 200 to 399 is healthy",
+			Usage: "`path` health check: an HTTP path, grpc, or tcp (connect only)",
+			Text:  "HTTP path to request; status 200 to 399 is healthy",
 			set:   setter{key: bindKey(value.scalar, &h.Path), flag: bindHealthFlag(h)}},
 		{Keys: "service", Text: "service that a gRPC check asks about (default the whole server)",
 			set: bindValue(value.scalar, &h.Service)},
@@ -80,7 +79,7 @@ func healthOptions(c *appConfig) []Option {
 		{Keys: "timeout", Text: "how long a response may take (default 1s)", set: bindSeconds(&h.Timeout)},
 		{Keys: "fall", Text: "failed checks in a row until a worker is unhealthy (default 3)", set: bindCount(&h.Fall)},
 		{Keys: "rise", Text: "passed checks in a row until it is healthy again (default 2)", set: bindCount(&h.Rise)},
-		{Keys: "hang", Text: "how long the event loop of a Node.js worker may be blocked before it is replaced (default 10s, 0 for ever)",
+		{Keys: "hang", Text: "replace a Node.js worker whose event loop is blocked for this long (default 10s, 0 to disable)",
 			set: bindValue(orNever, &h.Hang)},
 	}
 }

@@ -14,28 +14,28 @@ import (
 // location (a path prefix or file name pattern).
 func ruleOptions(r *spec.Rules) []Option {
 	return []Option{
-		{Keys: "headers", Flags: "header", Usage: "`header` of responses, like 'X-Frame-Options: DENY'; 'Name:' removes one, " +
-			"'+Name: value' adds one; repeat it for more",
-			Text: "response headers: `{ 'X-Frame-Options': 'DENY' }` sets one, `null` takes it away, `'+Link'` adds one beside others",
+		{Keys: "headers", Flags: "header", Usage: "`header` set a response header, like 'X-Frame-Options: DENY'; 'Name:' removes one, " +
+			"'+Name: value' adds one; repeatable",
+			Text: "response headers: `{ 'X-Frame-Options': 'DENY' }` sets one, `null` removes it, `'+Link'` appends one",
 			set:  setter{key: bindKey(readHeaders, &r.Headers), flag: bindRepeated(parseHeader, &r.Headers)}},
 		{Keys: "request_headers", Flags: "request-header",
-			Usage: "`header` of the requests that the app gets, written as for -header; repeat it for more",
-			Text:  "the same for the requests that the app gets",
+			Usage: "`header` set a request header for the app, with the syntax of -header; repeatable",
+			Text:  "request headers for the app, with the syntax of `headers`",
 			set:   setter{key: bindKey(readHeaders, &r.RequestHeaders), flag: bindRepeated(parseHeader, &r.RequestHeaders)}},
 		{Keys: "strip_path", Flags: "strip-path",
-			Usage: "give the app paths without the beginning that is named by -path; it gets that in X-Forwarded-Prefix",
+			Usage: "remove the -path prefix from requests, and pass it in X-Forwarded-Prefix",
 			Text:  "remove the matched prefix of `paths` or the location, and pass it in `X-Forwarded-Prefix`",
 			set:   bindBool(&r.StripPath)},
 		{Keys: "allow", Flags: "allow",
-			Usage: "`network` or address of clients that may come, like 10.0.0.0/8, while others may not; repeat it for more",
+			Usage: "`network` allow only clients from this network or address, like 10.0.0.0/8; repeatable",
 			Text:  "allowed networks and addresses, like `10.0.0.0/8`, or `all`; other clients are refused",
 			set:   setter{key: bindKey(readNameList, &r.Allow), flag: bindRepeated(splitNames, &r.Allow)}},
-		{Keys: "deny", Flags: "deny", Usage: "`network` or address of clients that may not come; repeat it for more",
-			Text: "refused networks and addresses, or `all`; the smallest network of both lists decides",
+		{Keys: "deny", Flags: "deny", Usage: "`network` refuse clients from this network or address; repeatable",
+			Text: "refused networks and addresses, or `all`; the most specific match in `allow` and `deny` wins",
 			set:  setter{key: bindKey(readNameList, &r.Deny), flag: bindRepeated(splitNames, &r.Deny)}},
 		{Keys: "basic_auth", Flags: "basic-auth",
-			Usage: "`user:password` that clients have to give, or a file made by htpasswd; repeat it for more",
-			Text:  "users with their passwords, `{ ann: 'secret' }`, or a file made by `htpasswd`: clients have to give one",
+			Usage: "`user:password` require this login, or one from an htpasswd file; repeatable",
+			Text:  "require a login: users and passwords like `{ ann: 'secret' }`, or an `htpasswd` file",
 			set:   setter{key: bindKey(readBasicAuth, &r.Users), flag: bindUsersFlag(&r.Users)}},
 		{Keys: "error_pages", Text: "files that replace meshnode's own error pages: `{ 404: '404.html', '5xx': 'down.html' }`",
 			set: setter{key: bindKey(readErrorPages, &r.ErrorPages)}},
@@ -46,15 +46,15 @@ func ruleOptions(r *spec.Rules) []Option {
 func siteRuleOptions(c *appConfig) []Option {
 	w := &c.app.Web
 	return append([]Option{
-		{Keys: "redirects", Flags: "redirect", Usage: "`/old=/new` sends clients of a path to another path or URL, " +
-			"'/blog/*=https://blog.example.com/*' with all below it; repeat it for more",
+		{Keys: "redirects", Flags: "redirect", Usage: "`/old=/new` redirect a path to another path or URL; " +
+			"'/blog/*=https://blog.example.com/*' includes subpaths; repeatable",
 			Text: "redirects by path: `{ '/old': '/new', '/blog/*': 'https://blog.example.com/*' }`, or a list of `{ from, to, " +
 				"code }` (default 301)",
 			set: setter{key: bindKey(readRedirects, &w.Redirects), flag: bindRepeated(parseRedirect, &w.Redirects)}},
 	}, append(ruleOptions(&w.Rules),
 		Option{Keys: "locations",
 			Text: "rules for a path prefix (as in `paths`), or for file and folder names like `'*.php .git*'`: `{ '/admin*': { allow: " +
-				"['10.0.0.0/8'] } }`, with `headers` to `error_pages`, `max_body`, `response_timeout`, " +
+				"['10.0.0.0/8'] } }`. Accepts the keys from `headers` to `error_pages` above, `max_body`, `response_timeout`, " +
 				"`rate_limit`, and `port` for another port of the app; `false` cancels the app's rule",
 			set: setter{key: bindKey(readLocations, &w.Locations)}})...)
 }

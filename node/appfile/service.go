@@ -12,14 +12,14 @@ import (
 func serviceOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "serves", Flags: "serves",
-			Usage: "`check` such as postgres-primary, a URL or a command: whether a worker accepts connections now",
-			Text:  "a built-in check, a URL or a command: whether a worker [accepts connections now](services.md#the-serves-check)",
+			Usage: "`check` send a worker connections only while this check passes: a built-in like postgres-primary, a URL or a command",
+			Text:  "a built-in check, URL or command that decides whether a worker [accepts connections now](services.md#the-serves-check)",
 			set:   bindValue(readCheck, &c.app.Service.Serves)},
-		{Keys: "one_primary", Flags: "one-primary", Usage: "with -serves: the instance of at most one server accepts connections",
-			Text: "with `serves`: the instance of [at most one server](services.md#one-primary) accepts connections",
+		{Keys: "one_primary", Flags: "one-primary", Usage: "with -serves: send connections to at most one server's instance",
+			Text: "with `serves`: send connections to [at most one server's instance](services.md#one-primary)",
 			set:  bindBool(&c.app.Service.OnePrimary)},
-		{Keys: "connect", Flags: "connect", Usage: "`host:port` in place of a script: the address of a program that something else runs",
-			Text: "in place of `script`: the address of [a program that something else runs](services.md#a-database-under-systemd)",
+		{Keys: "connect", Flags: "connect", Usage: "`host:port` instead of a script: the address of a program run outside meshnode",
+			Text: "instead of `script`: the address of [a program run outside meshnode](services.md#a-database-under-systemd)",
 			set:  bindValue(readConnect, &c.app.Service.Connect)},
 	}
 }

@@ -15,31 +15,30 @@ import (
 func workerOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "instances", Flags: "i instances", Policy: Ignored,
-			Usage: "`n` how many workers on each server, or max for one per core (a new script has max, an app file 1)",
-			Text: "workers on each server (default 1), or `max` (also `auto`) for one a core; " +
-				"`-1` is one less than there are cores where you type",
+			Usage: "`n` workers per server, or max for one per CPU core (default max for a new script, 1 in an app file)",
+			Text: "workers on each server (default 1), or `max` (also `auto`) for one per CPU core; " +
+				"`-1` is the number of CPU cores minus one, counted on the server where you run the command (from a laptop: the smallest)",
 			set: setter{key: bindKey(value.scalar, &c.instances), flag: func(set *flag.FlagSet, name, usage string) {
 				set.Func(name, usage, func(word string) error {
 					c.instances = cmp.Or(word, "max")
 					return nil
 				})
 			}}},
-		{Keys: "exec_mode exec_type", Text: "`fork`: each worker is a program of its own; `cluster`: workers of the `cluster` module",
+		{Keys: "exec_mode exec_type", Text: "`fork`: each worker is a standalone program; `cluster`: workers of the `cluster` module",
 			set: setter{key: bindKey(oneOf([]string{"fork", "cluster"}, func(word string) string {
 				return strings.TrimSuffix(word, "_mode")
 			}), &c.execMode)}},
 		{Keys: "execute_command", Flags: "execute-command x", Policy: Ignored,
-			Usage: "run each Node.js worker as a program of its own, as PM2's fork mode does",
+			Usage: "run each Node.js worker as a standalone program, like PM2's fork mode",
 			set:   setter{key: bindKey(value.flag, &c.execute), flag: bindBool(&c.app.Process.Fork).flag}},
-		{Keys: "port", Flags: "port", Usage: "`port` port or host:port clients connect to, with /udp behind it for datagrams; " +
-			"repeat it for more (Node.js apps seldom need it)",
-			Text: "as `listen`, and as a `PORT` in `env`",
+		{Keys: "port", Flags: "port", Usage: "`port` port or host:port that clients connect to; append /udp for UDP; " +
+			"repeatable (Node.js apps seldom need it)",
+			Text: "the port that clients connect to, like `listen`; for a Node.js app in PM2's files, like `PORT` in `env`",
 			set:  setter{flag: bindRepeated(readPort, &c.app.Listen), key: bindKey(value.scalar, &c.port)}},
-		{Keys: "autostart", Flags: "no-autostart", Policy: Ignored, Usage: "only make the app known; start it later by its name",
-			Text: "`false`: register the app without starting it",
-			set:  bindNegated(&c.app.Stopped)},
+		{Keys: "autostart", Flags: "no-autostart", Policy: Ignored, Usage: "register the app without starting it",
+			Text: "`false`: register the app without starting it", set: bindNegated(&c.app.Stopped)},
 		{Keys: "wait_ready", Flags: "wait-ready", Policy: Ignored,
-			Usage: "a worker is ready only when it says so: process.send('ready') or READY=1",
+			Usage: "wait for each worker to report that it is ready: process.send('ready') or READY=1",
 			set:   bindBool(&c.app.WaitReady)},
 		{Keys: "listen_timeout", Flags: "listen-timeout", Policy: Ignored,
 			Usage: "`time` how long a worker may take to get ready (default 30s)",
@@ -50,16 +49,15 @@ func workerOptions(c *appConfig) []Option {
 func stopOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "kill_timeout", Flags: "kill-timeout k", Policy: Ignored,
-			Usage: "`time` how long a worker may take to end before it is killed (default 10s)",
+			Usage: "`time` how long a worker may take to exit before it is killed (default 10s)",
 			set:   bindSeconds(&c.app.Timeouts.Kill)},
 		{Keys: "shutdown_with_message", Flags: "shutdown-with-message", Policy: Ignored,
-			Usage: "send a Node.js worker the message shutdown in the place of the signal",
-			Text:  "send a Node.js worker the message `shutdown` in place of the signal",
+			Usage: "send a Node.js worker the message 'shutdown' instead of the stop signal",
+			Text:  "send a Node.js worker the message `shutdown` instead of the stop signal",
 			set:   bindBool(&c.app.Process.StopMessage)},
-		{Keys: "treekill tree_kill", Flags: "no-treekill", Policy: Ignored, Usage: "leave the processes that a worker has started to it",
-			Text: "`false`: do not stop a worker's child processes",
-			set:  bindNegated(&c.app.Process.LeaveTree)},
-		{Keys: "pid_file pid pm_pid_path", Text: "is not written, with a warning: `meshnode pid <app>`",
+		{Keys: "treekill tree_kill", Flags: "no-treekill", Policy: Ignored, Usage: "do not stop a worker's child processes",
+			Text: "`false`: do not stop a worker's child processes", set: bindNegated(&c.app.Process.LeaveTree)},
+		{Keys: "pid_file pid pm_pid_path", Text: "ignored, with a warning; use `meshnode pid <app>`",
 			set: setter{key: func(d *draft, _ value) error {
 				d.warnOnce("pid_file: none is written; use: meshnode pid <app>")
 				return nil
@@ -80,11 +78,11 @@ func lifecycleOptions(c *appConfig) []Option {
 				d.app.Mode, err = oneOf(modes)(v)
 				return err
 			}}},
-		{Keys: "stop_signal", Flags: "stop-signal", Usage: "`signal` what asks a worker to end (default SIGTERM)",
-			Text: "what asks a worker to end (default SIGTERM; in PM2's files SIGINT)",
+		{Keys: "stop_signal", Flags: "stop-signal", Usage: "`signal` signal that stops a worker (default SIGTERM)",
+			Text: "signal that stops a worker (default SIGTERM; in PM2's files SIGINT)",
 			set:  bindWith(oneOf(spec.StopSignals(), signal), readSignal, &c.app.Process.StopSignal)},
 		{Keys: "drain_timeout", Flags: "drain-timeout",
-			Usage: "`time` how long open connections may take before a worker is stopped (default 30s)",
+			Usage: "`time` how long to wait for open connections before stopping a worker (default 30s)",
 			set:   bindSeconds(&c.app.Timeouts.Drain)},
 	}
 }
@@ -96,10 +94,10 @@ func rolloutOptions(c *appConfig) []Option {
 		{Keys: "order", Flags: "order", Usage: "`order` how workers are replaced: start-first or stop-first (default start-first)",
 			set: bindWith(oneOf(orders, dashed), enumParser(orders), &c.app.Order)},
 		{Keys: "watch", Flags: "watch-time",
-			Usage: "`time` how long a worker of a new release must stay up before it takes its place (default 1s, 0 for not at all)",
+			Usage: "`time` how long a new release's worker must stay up before it replaces an old one (default 1s, 0 to skip)",
 			set:   bindValue(orNever, &c.app.Timeouts.Watch)},
 		{Keys: "wave", Flags: "wave",
-			Usage: "`n` the most workers that are replaced at a time in the cluster, or a share of them (default 50%)",
+			Usage: "`n` maximum number or percentage of the cluster's workers to replace at once (default 50%)",
 			set:   bindValue(readWave, &c.app.Wave)},
 	}
 }
@@ -124,23 +122,18 @@ func readWave(v value) (spec.Wave, error) {
 func placementOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "total", Flags: "total",
-			Usage: "`n` how many workers in the whole cluster, in place of -i on every server; of 1 there are never two at once",
-			Text:  "workers in the whole cluster, in place of `instances` on every server; of 1 there are never two at once",
+			Usage: "`n` workers in the whole cluster, instead of -i per server; with 1, two never run at once",
+			Text:  "workers in the whole cluster, instead of `instances` per server; with 1, two never run at once",
 			set:   bindCount(&c.app.Placement.Total)},
 		{Keys: "pinned", Flags: "pinned",
-			Usage: "with -total: workers stay on the server that they were given to, also while it is away, as their data does",
-			Text:  "with `total`: workers stay on the server that they were given to, also while it is away",
-			set:   bindBool(&c.app.Placement.Pinned)},
+			Usage: "with -total: keep workers on their server, with their data, even while it is down",
+			Text:  "with `total`: keep workers on their server, even while it is down", set: bindBool(&c.app.Placement.Pinned)},
 		newGroup("on", []Option{
-			{Keys: "nodes node", Flags: "on-node", Usage: "`names` run it on these servers only",
-				Text: "servers that may run the app, by name",
-				set:  bindList(splitNames, &c.app.Placement.Nodes)},
-			{Keys: "zone", Flags: "on-zone", Usage: "`zone` run it on the servers of this zone only",
-				Text: "zone of the servers that may run the app",
-				set:  bindString(&c.app.Placement.Zone)},
-			{Keys: "tag tags", Flags: "on-tag", Usage: "`k=v` run it on servers with this tag only; repeat it for more",
-				Text: "tags that these servers have: `\"disk=ssd\"`, a list, or an object",
-				set:  bindTags(&c.app.Placement.Tags)},
+			{Keys: "nodes node", Flags: "on-node", Usage: "`names` run only on these servers",
+				Text: "servers that may run the app, by name", set: bindList(splitNames, &c.app.Placement.Nodes)},
+			{Keys: "zone", Flags: "on-zone", Usage: "`zone` run only on servers in this zone", set: bindString(&c.app.Placement.Zone)},
+			{Keys: "tag tags", Flags: "on-tag", Usage: "`k=v` run only on servers with this tag; repeatable",
+				Text: "tags that a server needs to run the app: `\"disk=ssd\"`, a list, or an object", set: bindTags(&c.app.Placement.Tags)},
 		}),
 	}
 }

@@ -167,7 +167,7 @@ func (c *appController) checkAppFiles(ctx context.Context, app spec.App, checked
 	if app.Bundle.IsZero() {
 		if fi, err := os.Stat(app.Dir); err != nil || !fi.IsDir() {
 			return app, api.Errorf(api.CodeInvalid,
-				"copy the app to the same path on every server, or name the one where it lies there as cwd",
+				"copy the app to the same path on every server, or set cwd to its path on the servers",
 				"the app's folder %s is not on the server %s", app.Dir, c.cluster.Node)
 		}
 		return app, nil
@@ -200,7 +200,7 @@ func (c *appController) countCanaryServers(canary, percent int) int {
 }
 
 func noCanaryError(app string) error {
-	return api.Errorf(api.CodeInvalid, "leave -canary out", "%s does not run on several servers, of which some could try the release", app)
+	return api.Errorf(api.CodeInvalid, "leave -canary out", "%s does not run on several servers, which a canary needs", app)
 }
 
 // handleReload replaces an app's workers by creating a new release. A step (a one-time task such as a migration) runs again.
@@ -252,7 +252,7 @@ func (c *appController) handleScale(ctx context.Context, r api.Request, in api.S
 			n, err := parseWorkerCount(total, in.Workers)
 			if err == nil && n == 0 {
 				err = api.Errorf(api.CodeInvalid, "give a number, +n or -n",
-					"%s has %d workers in the whole cluster, and no number for each core", r.App, total)
+					"%s has %d workers in the whole cluster, so it cannot have one per CPU core", r.App, total)
 			}
 			a.Placement.Total = n
 			return false, err
@@ -270,7 +270,7 @@ func parseWorkerCount(current int, target string) (int, error) {
 	}
 	n, err := strconv.Atoi(target)
 	if err != nil {
-		return 0, api.Errorf(api.CodeInvalid, "give a number, +n, -n or max", "%q is no number of workers", target)
+		return 0, api.Errorf(api.CodeInvalid, "give a number, +n, -n or max", "%q is not a valid number of workers", target)
 	}
 	if target[0] == '+' || target[0] == '-' {
 		n += current

@@ -179,9 +179,9 @@ func (c *recoveryController) handleRestoreRecords(ctx context.Context, _ api.Req
 	var commands []fsm.Command
 	for name, s := range in.Secrets {
 		if c.keys == nil {
-			return api.None{}, api.Errorf(api.CodeInvalid, "start the servers with the former cluster key", "this node runs with -insecure")
+			return api.None{}, api.Errorf(api.CodeInvalid, "start the servers with the old cluster key", "this node runs with -insecure")
 		} else if _, err := c.keys.OpenShared(name, s.Text); err != nil {
-			return api.None{}, api.Errorf(api.CodeInvalid, "start the servers with the former cluster key", "%s: %v", name, err)
+			return api.None{}, api.Errorf(api.CodeInvalid, "start the servers with the old cluster key", "%s: %v", name, err)
 		}
 		if _, exists := c.cluster.State().Secrets[name]; !exists {
 			commands = append(commands, fsm.Command{Secret: &fsm.Secret{Name: name, Text: s.Text, Time: s.Time}})

@@ -117,8 +117,8 @@ func TestOpenRolloutIsPromotedOrTakenBack(t *testing.T) {
 		wantError(t, errorOf(rollback(0)), api.CodeNotFound, "web")
 		wantError(t, errorOf(f.promote(ctx, web, api.None{})), api.CodeNotFound, "web")
 		f.put(newApp("web", "one"), false)
-		wantError(t, errorOf(rollback(0)), api.CodeInvalid, "no former release")
-		wantError(t, errorOf(rollback(1)), api.CodeInvalid, "is the present one")
+		wantError(t, errorOf(rollback(0)), api.CodeInvalid, "no previous release")
+		wantError(t, errorOf(rollback(1)), api.CodeInvalid, "is the current one")
 		wantError(t, errorOf(rollback(9)), api.CodeInvalid, "has no release 9")
 		for _, release := range []uint64{0, 1} {
 			f.commit(fsm.Command{Put: &fsm.Put{App: newApp("web", "two"), PrevModified: fsm.Any, Serves: true, Hold: 1, Time: 1}})
@@ -127,7 +127,7 @@ func TestOpenRolloutIsPromotedOrTakenBack(t *testing.T) {
 			wantError(t, errorOf(f.createOrReplace(ctx, api.StartRequest{App: newApp("web", "x"), Replace: true})), api.CodeConflict,
 				"no node has")
 			must(t, errorOf(f.promote(ctx, web, api.None{})))
-			wantError(t, errorOf(f.promote(ctx, web, api.None{})), api.CodeInvalid, "no release of web waits")
+			wantError(t, errorOf(f.promote(ctx, web, api.None{})), api.CodeInvalid, "web has no canary to promote")
 
 			f.setOthers(member("a", mesh.Alive), member("b", mesh.Failed))
 			f.everywhere(ctx, api.Change{App: "web", Release: f.app("web").Release})
@@ -175,8 +175,8 @@ func TestOperatorCountsUntilReplacedRevokedOrExpired(t *testing.T) {
 		verify := func(o api.Operator) error {
 			return r.checkOperator(ctx, api.Caller{Certificate: o.Name, Role: o.Role, Serial: o.Serial})
 		}
-		wantError(t, errorOf(create("bob", 0.5)), api.CodeInvalid, "from 1 second")
-		wantError(t, errorOf(create("bob", spec.MaxOperatorSeconds+1)), api.CodeInvalid, "from 1 second")
+		wantError(t, errorOf(create("bob", 0.5)), api.CodeInvalid, "valid for 1 second")
+		wantError(t, errorOf(create("bob", spec.MaxOperatorSeconds+1)), api.CodeInvalid, "valid for 1 second")
 		replaced, err := create("bob", 1)
 		must(t, err)
 		bob, err := create("bob", spec.MaxOperatorSeconds)
@@ -243,7 +243,7 @@ func TestRestoreRecordsKeepsWhatIsThere(t *testing.T) {
 		}
 		got := f.cluster.State().Secrets[spec.NotifySecret]
 		equal(t, "secret", spec.Secret{Text: got.Text, Time: got.Time}, first)
-		wantError(t, restore(api.RestoredRecords{Secrets: map[string]spec.Secret{"other": first}}), api.CodeInvalid, "former cluster key")
+		wantError(t, restore(api.RestoredRecords{Secrets: map[string]spec.Secret{"other": first}}), api.CodeInvalid, "old cluster key")
 		wantError(t, restore(api.RestoredRecords{Operators: map[string]spec.Operator{"ann": {}}}), api.CodeForbidden, "user of a server")
 	})
 }

@@ -63,7 +63,7 @@ func (c *appController) gatherAll(ctx context.Context, scope api.Scope) (map[str
 			return reports, nil
 		case time.Since(start) > gatherTimeout:
 			return nil, api.Errorf(api.CodeFailed, "see: meshnode doctor; then try again",
-				"the server %s is up and does not answer, so it cannot be told whether it could run the app", silent)
+				"the server %s is up and does not answer, so it is unknown whether it can run the app", silent)
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):

@@ -89,7 +89,7 @@ func separateFolderNotes(apps []spec.App) (notes []string) {
 			if other, shared := first[path]; !shared {
 				first[path] = app
 			} else if other.Bundle.Project != app.Bundle.Project {
-				notes = append(notes, fmt.Sprintf("%s and %s were first deployed apart, so each keeps its own %s: in shared/%s and "+
+				notes = append(notes, fmt.Sprintf("%s and %s were first deployed separately, so each keeps its own %s: in shared/%s and "+
 					"shared/%s",
 					other.Name, app.Name, path, other.Bundle.Project, app.Bundle.Project))
 			}
@@ -217,13 +217,13 @@ func deployInProgressError(d spec.Deployment) error {
 	arg := api.ShellQuote(cmp.Or(d.Project, item.App))
 	if d.Hold > 0 {
 		return api.Errorf(api.CodeConflict,
-			fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", arg, arg),
+			fmt.Sprintf("finish it: meshnode promote %s; or cancel it: meshnode rollback %s", arg, arg),
 			"release %d of %s is a canary, and waits to be promoted", item.Release, item.App)
 	}
 	if item.Role.RunsStep() && item.State == spec.Running {
-		return api.Errorf(api.CodeConflict, "wait for it, or end it and take that deploy back: meshnode stop "+api.ShellQuote(item.App),
+		return api.Errorf(api.CodeConflict, "wait for it, or stop it and cancel that deploy: meshnode stop "+api.ShellQuote(item.App),
 			"release %d of %s is still being rolled out: its run has not ended", item.Release, item.App)
 	}
-	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+arg,
+	return api.Errorf(api.CodeConflict, "wait for it to finish, or cancel it: meshnode rollback "+arg,
 		"release %d of %s is still being rolled out", item.Release, item.App)
 }

@@ -77,7 +77,7 @@ func TestDeploymentNotes(t *testing.T) {
 		apart[i].Bundle = spec.Bundle{Project: app.Name, SharedPaths: []string{"uploads"}}
 	}
 	equal(t, "notes", separateFolderNotes(apart),
-		[]string{"web and mailer were first deployed apart, so each keeps its own uploads: in shared/web and shared/mailer"})
+		[]string{"web and mailer were first deployed separately, so each keeps its own uploads: in shared/web and shared/mailer"})
 	running, stopped := spec.App{Name: "web"}, spec.App{Name: "web", Stopped: true}
 	equal(t, "notes", rollbackNotes(running, stopped), []string{"web did not run before the last deployment, and is stopped"})
 	equal(t, "notes", rollbackNotes(stopped, stopped), nil)

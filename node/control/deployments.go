@@ -123,7 +123,7 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 		return api.Deployment{}, api.Errorf(api.CodeNotFound, "see: meshnode status", "there is no project %q", name)
 	case rolledBack && !in.Force: // after a failed deploy, the release that the user wants is already restored
 		return api.Deployment{}, api.Errorf(api.CodeInvalid, "for the one before that: meshnode rollback -force "+api.ShellQuote(name),
-			"the last deployment of %s was refused, and the former one goes on already", name)
+			"the last deployment of %s was refused, and the previous one is already running", name)
 	}
 	reports, err := c.gatherForDeployment(ctx, apps)
 	if err != nil {
@@ -136,7 +136,7 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 	}
 	var notes []string
 	if deployment.KeepsFiles(wanted, state) {
-		notes = append(notes, "this undoes a change of settings, and the files stay; for the files before: meshnode rollback -force "+
+		notes = append(notes, "this undoes a change of settings, and the files stay; for the previous files: meshnode rollback -force "+
 			api.ShellQuote(name))
 	}
 	if slices.ContainsFunc(wanted, func(w deployment.DesiredApp) bool { return w.Switches }) {
@@ -159,7 +159,7 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 // rollbackNotes describes what a rollback changes besides the code.
 func rollbackNotes(current, restored spec.App) (notes []string) {
 	if guards := changedGuards(current, restored); guards != "" {
-		notes = append(notes, fmt.Sprintf("for %s the rollback %s; if they are to stay, set them again now", current.Name, guards))
+		notes = append(notes, fmt.Sprintf("for %s the rollback %s; to keep those settings, set them again now", current.Name, guards))
 	}
 	if restored.Stopped && !current.Stopped {
 		notes = append(notes, fmt.Sprintf("%s did not run before the last deployment, and is stopped", current.Name))

@@ -234,7 +234,7 @@ func describeNextRun(app spec.App, s supervisor.Status) string {
 	}
 	when := "by the clock (" + app.Restart.Cron + ")"
 	if s.PID > 0 {
-		return fmt.Sprintf("%s; the run of release %d goes on to its end", when, s.Release)
+		return fmt.Sprintf("%s; the run of release %d continues until it ends", when, s.Release)
 	}
 	return when
 }

@@ -79,7 +79,7 @@ func (t *tailing) look(ctx context.Context, q api.LogQuery) error {
 		var read source = t.c.handleLocalLogs
 		if name != t.c.cluster.Node {
 			if !m.Status.Up() {
-				if err := t.unreachable(name, "gossip calls it "+string(m.Status)); err != nil {
+				if err := t.unreachable(name, "its status is "+string(m.Status)); err != nil {
 					return err
 				}
 				continue

@@ -38,7 +38,7 @@ func TestLogsMergeThePastThenFollow(t *testing.T) {
 			tail.in <- a
 		}
 		must(t, tail.past(t.Context()))
-		equal(t, "past", *got, []string{"down/" + api.KindUnreachable + "/gossip calls it failed", "b//2", "a//3", "b//4"})
+		equal(t, "past", *got, []string{"down/" + api.KindUnreachable + "/its status is failed", "b//2", "a//3", "b//4"})
 		*got = nil
 		ctx, cancel := context.WithTimeout(t.Context(), 3*lookAround)
 		defer cancel()

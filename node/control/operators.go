@@ -63,7 +63,7 @@ func (c *accessController) handleCreateOperator(ctx context.Context, _ api.Reque
 			"there are no certificates without a cluster key, and this node runs with -insecure")
 	}
 	if !(r.TTL >= 1 && r.TTL <= spec.MaxOperatorSeconds) {
-		return api.Operator{}, api.Errorf(api.CodeInvalid, "", "a certificate counts from 1 second to %d days",
+		return api.Operator{}, api.Errorf(api.CodeInvalid, "", "a certificate can be valid for 1 second to %d days",
 			spec.MaxOperatorSeconds/86400)
 	}
 	now := time.Now()

@@ -164,7 +164,7 @@ func (j judgement) matches(servers []asked, names []string, alive int) error {
 func mayGoOn(self string, servers []asked) error {
 	i := slices.IndexFunc(servers, func(s asked) bool { return s.ID == self })
 	if i < 0 {
-		return refuse("run it on one that is", "this server is none of the configuration's")
+		return refuse("run it on one that is", "this server is not a member in the stored configuration")
 	}
 	best := servers[i]
 	for _, s := range servers {
@@ -184,7 +184,7 @@ func mayGoOn(self string, servers []asked) error {
 	case mesh.IsTemporary(self) && !mesh.IsTemporary(best.ID):
 		return refuse("run it on "+best.name, "this server is temporary, and %s is not", best.name)
 	}
-	return refuse("run it on "+best.name, "%s has as much of the log as this server, and of such servers the first by name goes on", best.name)
+	return refuse("run it on "+best.name, "%s has as much of the log as this server, and comes first by name", best.name)
 }
 
 func better(a, b asked) bool {

@@ -128,8 +128,8 @@ func (c *appController) goBack(ctx context.Context, name string, release uint64)
 	case app.Rollout.Open() && (release == 0 || release == app.Rollout.Stable):
 		return c.takeBack(ctx, app)
 	case release == app.Release:
-		return api.Change{}, api.Errorf(api.CodeInvalid, "for new processes of it: meshnode reload "+api.ShellQuote(name),
-			"release %d of %s is the present one", release, name)
+		return api.Change{}, api.Errorf(api.CodeInvalid, "to replace its workers: meshnode reload "+api.ShellQuote(name),
+			"release %d of %s is the current one", release, name)
 	}
 	past, ok := state.Past(name, release)
 	if release == 0 {
@@ -140,10 +140,10 @@ func (c *appController) goBack(ctx context.Context, name string, release uint64)
 	case ok && release == 0 && isRolledBack(app):
 		return api.Change{}, api.Errorf(api.CodeInvalid,
 			fmt.Sprintf("for the one before that: meshnode rollback %s %d", api.ShellQuote(name), past.App.Release),
-			"release %d of %s was refused, and release %d goes on already", app.Newest, name, app.Release)
+			"release %d of %s was refused, and release %d is already running", app.Newest, name, app.Release)
 	case !ok && release == 0:
 		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(name),
-			"%s has no former release that served", name)
+			"%s has no previous release that served", name)
 	case !ok:
 		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(name),
 			"%s has no release %d, or it is not kept any more", name, release)
@@ -214,7 +214,7 @@ func (c *appController) promote(ctx context.Context, r api.Request, _ api.None) 
 	case app.Rollout.Hold == 0 && state.Projects[app.ProjectName()].Promoted && len(state.AppsOf(app.ProjectName())) > 1:
 		return api.Change{App: app.Name, Index: app.Modified, Release: app.Release}, nil // with another app of its project
 	case app.Rollout.Hold == 0:
-		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(r.App), "no release of %s waits for it",
+		return api.Change{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(r.App), "%s has no canary to promote",
 			r.App)
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Advance: &fsm.Advance{App: app.Name, Release: app.Release, Promote: true}})

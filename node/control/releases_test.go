@@ -31,7 +31,8 @@ func TestRollbackAfterARefusal(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := c.rollback(t.Context(), api.Request{App: "web"}, api.RollbackRequest{})
-		if want := "release 3 of web was refused, and release 2 goes on already; for the one before that: meshnode rollback web 1"; err == nil || !strings.Contains(err.Error(), want) {
+		want := "release 3 of web was refused, and release 2 is already running; for the one before that: meshnode rollback web 1"
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 		if app := c.cluster.State().Apps.Get("web"); app.Release != 2 {

@@ -41,14 +41,14 @@ func rolloutInProgressError(app spec.App) error {
 	arg := api.ShellQuote(app.Name)
 	if app.Rollout.Held() {
 		return api.Errorf(api.CodeConflict,
-			fmt.Sprintf("go on with it: meshnode promote %s; or take it back: meshnode rollback %s", arg, arg),
+			fmt.Sprintf("finish it: meshnode promote %s; or cancel it: meshnode rollback %s", arg, arg),
 			"release %d of %s runs on %s, and waits to be promoted", app.Release, app.Name, strings.Join(app.Rollout.Nodes, ", "))
 	}
 	position := "no node has it yet"
 	if k := len(app.Rollout.Nodes); k > 0 {
-		position = app.Rollout.Nodes[k-1] + " is at it"
+		position = app.Rollout.Nodes[k-1] + " is updating"
 	}
-	return api.Errorf(api.CodeConflict, "wait for its end, or take it back: meshnode rollback "+arg,
+	return api.Errorf(api.CodeConflict, "wait for it to finish, or cancel it: meshnode rollback "+arg,
 		"release %d of %s is still being rolled out, %s", app.Release, app.Name, position)
 }
 

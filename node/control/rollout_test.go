@@ -73,7 +73,7 @@ func TestRolloutInNumbers(t *testing.T) {
 	if d := cmp.Diff(&api.Rollout{Stable: 1, Node: "b", Done: 1, Nodes: 3}, describeRollout(app, all)); d != "" {
 		t.Error(d)
 	}
-	if err := rolloutInProgressError(app); api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "b is at it") {
+	if err := rolloutInProgressError(app); api.CodeOf(err) != api.CodeConflict || !strings.Contains(err.Error(), "b is updating") {
 		t.Error(err)
 	}
 	app.Rollout = spec.Rollout{}

@@ -28,7 +28,7 @@ func TestWhatIsWrongWithAServer(t *testing.T) {
 		what, remedy    string
 	}{
 		{"alive", true, true, "", ""},
-		{"alive", false, true, "web-2 does not answer: its workers and warnings are missing here", "ask again"},
+		{"alive", false, true, "web-2 does not answer: its workers and warnings are missing here", "try again"},
 		{"left", false, true, "", ""},
 		{"failed", false, true, "web-2 (10.0.0.2:7946) has failed", "meshnode force-leave web-2"},
 		{"failed", false, false, "web-2 (10.0.0.2:7946) has failed", "its configuration are kept"},

@@ -16,7 +16,7 @@ func (c *Control) handleUpgrade(ctx context.Context, _ api.Request, in api.Upgra
 	path := in.Path
 	version, err := tool.VersionOf(ctx, path, supervisor.Foreign(), versionTimeout)
 	if err != nil {
-		return api.Upgrade{}, api.Errorf(api.CodeInvalid, "the node goes on as it is", "%s is no meshnode for this server: %v", path, err)
+		return api.Upgrade{}, api.Errorf(api.CodeInvalid, "the node goes on as it is", "%s is not a usable meshnode binary: %v", path, err)
 	}
 	c.log.Info("upgrade asked for", "path", path, "version", version)
 	if err := c.opts.Keeper.Upgrade(path); err != nil {

@@ -13,6 +13,6 @@ func TestUpgradeRefusesWhatIsNoMeshnode(t *testing.T) {
 	must(t, os.WriteFile(path, nil, 0o600))
 	for _, path := range []string{path, "meshnode"} {
 		_, err := new(Control).handleUpgrade(t.Context(), api.Request{}, api.UpgradeRequest{Path: path})
-		wantError(t, err, api.CodeInvalid, path+" is no meshnode for this server")
+		wantError(t, err, api.CodeInvalid, path+" is not a usable meshnode binary")
 	}
 }

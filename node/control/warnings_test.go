@@ -75,7 +75,7 @@ func TestFilesOfARefusedReload(t *testing.T) {
 		f.put(newApp("web", "x"), false)
 		f.refuse(newApp("web", "x"))
 		advanceClock(time.Minute)
-		for uptime, want := range map[float64]string{90: "started again runs those", 30: "release 1 were started since"} {
+		for uptime, want := range map[float64]string{90: "restarts will run them", 30: "release 1 have restarted with them"} {
 			status := api.LocalStatus{Workers: []api.WorkerStatus{{App: "web", Release: 1, PID: 7, Uptime: uptime}}}
 			got := l.refusedWarnings(status, api.Scope{})
 			if len(got) != 1 || got[0].Code != "refused_files" || got[0].App != "web" || !strings.Contains(got[0].What, want) {

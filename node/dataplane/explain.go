@@ -48,7 +48,7 @@ func (p *Plane) decision(d balancer.Decision) api.Decision {
 
 // reasonOf says in a sentence why a decision went as it did.
 func reasonOf(d balancer.Decision) string {
-	gain := fmt.Sprintf("the way (%s) and the margin (%s)", short(d.Hop), short(d.Margin))
+	gain := fmt.Sprintf("the network hop (%s) plus the margin (%s)", short(d.Hop), short(d.Margin))
 	switch d.Why {
 	case balancer.WhyIdle:
 		return "a worker here is idle, and this node is no slower than most"
@@ -57,9 +57,9 @@ func reasonOf(d balancer.Decision) string {
 	case balancer.WhyOnlyThere:
 		return "no worker here could take it"
 	case balancer.WhyCheaperHere:
-		return "no other serves it sooner by more than " + gain
+		return "no other server is faster by more than " + gain
 	case balancer.WhyCheaperThere:
-		return "there it is served sooner by more than " + gain
+		return "that server is faster by more than " + gain
 	case balancer.WhySoft:
 		return "the others have reached the soft limit, and this node has not"
 	case balancer.WhyForwarded:
@@ -67,19 +67,19 @@ func reasonOf(d balancer.Decision) string {
 	case balancer.WhyTurn:
 		return "it is its turn"
 	case balancer.WhyFewest:
-		return "it has the fewest per worker of those that came in here"
+		return "it has the fewest connections per worker, counting those that arrived here"
 	case balancer.WhyChance:
 		return "by chance"
 	case balancer.WhyAddress:
-		return "the client's address belongs there"
+		return "the client's address hashes to it"
 	case balancer.WhyCookie:
 		return "the client has the cookie of a worker there"
 	case balancer.WhyTrial:
-		return "a release that waits to be promoted has its share of the connections, and this one goes to the other"
+		return "connections are split between a canary and the previous release, and this one belongs to the other release"
 	case balancer.WhyFull:
 		return "every worker is busy or has max_connections; it waits here until one has room"
 	case balancer.WhyFaster:
-		return "only a slow node has room, and a place at a faster one is free sooner; it waits here"
+		return "only a slow node has room, and waiting for a faster one takes less time; it waits here"
 	case balancer.WhyLine:
 		return fmt.Sprintf("%d wait already; it waits behind them", d.Waiting)
 	case balancer.WhySuspect:
@@ -91,7 +91,7 @@ func reasonOf(d balancer.Decision) string {
 	case balancer.WhyBlocked:
 		return "the workers here take nothing at this moment; it waits for them"
 	}
-	return "no worker is ready, here or on any node that is heard"
+	return "no worker is ready, here or on any reachable server"
 }
 
 func short(d time.Duration) string { return d.Round(10 * time.Microsecond).String() }

@@ -61,11 +61,11 @@ func Identify(c Claim, all api.Projects) (Decision, error) {
 	case c.Name != "":
 		return c.newProject(c.Name, all), nil
 	case c.hasConflict(same):
-		return Decision{}, c.ambiguityError(same[0], "and the project "+same[1].Name+" both come from here")
+		return Decision{}, c.ambiguityError(same[0], "and the project "+same[1].Name+" both match this folder")
 	case len(same) > 0:
 		return c.joinProjects(same, all), nil
 	case len(possible) > 0:
-		return Decision{}, c.ambiguityError(possible[0], "may be this one, or another that is like it")
+		return Decision{}, c.ambiguityError(possible[0], "resembles this folder, but may be a different project")
 	}
 	name, err := c.chooseName(all)
 	return c.newProject(name, all), err

@@ -104,18 +104,18 @@ func TestFoldersThatLookAlike(t *testing.T) {
 		claim   Claim
 		want    string
 	}{
-		"one folder of CI, before the record": {project("/ci", "", shop, false, nil), claimOf("/ci", "blog", blog), "may be this one"},
-		"one folder of CI, without packages":  {project("/ci", "", shop, true, nil), claimOf("/ci", "", blog), "may be this one"},
-		"a second file with the same address": {project(repository, "shop", shop, true, nil), testCopy, "may be this one"},
-		"a rename without the flag's host":    {hostByFlag, renamed, "may be this one"},
+		"one folder of CI, before the record": {project("/ci", "", shop, false, nil), claimOf("/ci", "blog", blog), "a different project"},
+		"one folder of CI, without packages":  {project("/ci", "", shop, true, nil), claimOf("/ci", "", blog), "a different project"},
+		"a second file with the same address": {project(repository, "shop", shop, true, nil), testCopy, "a different project"},
+		"a rename without the flag's host":    {hostByFlag, renamed, "a different project"},
 		"that rename with -project":           {hostByFlag, confirmed, "map[store:web]"},
 		"one subfolder of two repositories": {project("git.test/team/shop/api", "api", shop, true, nil),
-			claimOf("git.test/team/blog/api", "api", shop), "may be this one"},
-		"a second app file":             {project(repository, "shop", shop, true, nil), otherFile, "may be this one"},
-		"one program for two customers": {project(repository, "shop", "acme", true, nil), otherBot, "may be this one"},
+			claimOf("git.test/team/blog/api", "api", shop), "a different project"},
+		"a second app file":             {project(repository, "shop", shop, true, nil), otherFile, "a different project"},
+		"one program for two customers": {project(repository, "shop", "acme", true, nil), otherBot, "a different project"},
 		"a renamed repository without a host": {project(repository, "", "bot", false, nil), claimOf("git.test/team/bot /ci", "", "bot"),
-			"may be this one"},
-		"a new folder and a new host": {project("/ci/1", "", shop, false, nil), claimOf("/ci/2", "", blog), "may be this one"},
+			"a different project"},
+		"a new folder and a new host": {project("/ci/1", "", shop, false, nil), claimOf("/ci/2", "", blog), "a different project"},
 		"an app named like a project": {project(repository, "shop", shop, true, nil), claimOf("git.test/team/blog", "blog", "shop"),
 			"blog/shop"},
 		"a rename after its rollback": {

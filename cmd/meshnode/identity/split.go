@@ -42,7 +42,7 @@ func PlanSplit(p api.Project, apps []string, name string, all api.Projects) (s S
 		}
 	}
 	if len(s.Stays.Apps) == 0 || len(s.Leaves.Apps) == 0 {
-		return s, api.Errorf(api.CodeInvalid, "name the apps that leave, but not all of them",
+		return s, api.Errorf(api.CodeInvalid, "name the apps to split off, but not all of them",
 			"nothing tells the apps of %s apart: they come from %s", p.Name, p.Source.Origins.Latest())
 	}
 	s.Leaves.Source.MainApp = cmp.Or(s.Leaves.Source.MainApp, s.Leaves.Apps[0])

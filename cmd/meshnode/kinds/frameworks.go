@@ -95,7 +95,7 @@ func detectAstro(d projectDir) (Recipe, error) {
 	case !astroAdapterRE.MatchString(config) && findString(config, "output") != "server":
 		return Recipe{Root: out}, nil
 	}
-	return Recipe{}, errors.New("this Astro app has no adapter that runs by itself on a server of your own; add it: npx astro add node")
+	return Recipe{}, errors.New("this Astro app has no standalone adapter for self-hosting; add it: npx astro add node")
 }
 
 var ssrDisabledRE = regexp.MustCompile(`\bssr\s*:\s*false`)

@@ -94,7 +94,7 @@ func (p *Project) CheckLockFiles() {
 		if locks := listLockFiles(dir); len(locks) == 0 {
 			p.Logf("warning: %s has no lock file, so it gets the newest packages that package.json allows; make one with: npm install", dir)
 		} else if len(locks) > 1 && m.PackageManager == "" {
-			p.Logf("warning: %s counts, and %s does not; remove one of them, or set packageManager in package.json", locks[0], locks[1])
+			p.Logf("warning: %s is used, and %s is ignored; remove one of them, or set packageManager in package.json", locks[0], locks[1])
 		}
 	}
 }

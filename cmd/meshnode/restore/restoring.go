@@ -245,7 +245,7 @@ func (r *Plan) DescribeOutcome(o rollout.Outcome) string {
 	case r.awaitsFiles[o.App]:
 		return o.App + ": has its settings and secrets, and waits for its files; bring them with: meshnode deploy"
 	case app.Stopped:
-		return o.App + ": is known and stopped"
+		return o.App + ": is saved and stopped"
 	}
 	return o.Text()
 }

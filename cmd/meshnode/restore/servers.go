@@ -95,7 +95,7 @@ func findNewHosts(current *spec.Cluster, apps []spec.App, usable []string) []str
 }
 
 func (s serverMapping) checkTarget(snap *Snapshot, node string, pinned []spec.App) error {
-	const remedy = "nothing was changed; start a server that takes workers, with the former zone and tags"
+	const remedy = "nothing was changed; start a server that takes workers, with the previous zone and tags"
 	switch to := s.target[node]; {
 	case to == "" && len(pinned) > 0:
 		return api.Errorf(api.CodeConflict, remedy, "no server may take the place of %s: none that is up may run %s", node,
@@ -103,7 +103,7 @@ func (s serverMapping) checkTarget(snap *Snapshot, node string, pinned []spec.Ap
 	case to == "" && slices.ContainsFunc(snap.Shared, func(f SharedFolder) bool { return f.Node == node }):
 		return api.Errorf(api.CodeConflict, remedy, "no server may take the place of %s, which has shared files", node)
 	case findBarredApp(pinned, s.members[to]) != "":
-		return api.Errorf(api.CodeConflict, "nothing was changed; start it with its former zone and tags, and without -no-workers",
+		return api.Errorf(api.CodeConflict, "nothing was changed; start it with its previous zone and tags, and without -no-workers",
 			"%s may not run %s, which the snapshot has pinned to it", to, findBarredApp(pinned, s.members[to]))
 	}
 	return nil

@@ -79,7 +79,7 @@ func OpenSnapshot(path string) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	} else if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is no file; a snapshot is checked before it is used, so it cannot come from a pipe", path)
+		return nil, fmt.Errorf("%s is not a regular file; a snapshot is checked before it is used, so it cannot come from a pipe", path)
 	}
 	file, err := os.Open(path)
 	if err != nil {
@@ -93,7 +93,7 @@ func OpenSnapshot(path string) (*Snapshot, error) {
 	} else if n == 0 {
 		err = errors.New("it is empty")
 	} else if info.Size() > maxConfigBytes {
-		err = errors.New("it is no snapshot of meshnode")
+		err = errors.New("it is not a meshnode snapshot")
 	} else {
 		var raw []byte
 		if raw, err = io.ReadAll(file); err == nil {

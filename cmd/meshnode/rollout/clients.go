@@ -35,10 +35,10 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, showHints bool)
 	}
 	impact := "no client reaches it"
 	if !everywhere {
-		impact = "clients do not reach it by every server"
+		impact = "clients cannot reach it through every server"
 	}
 	o.Outcome = Failed
-	return fmt.Errorf("%s: runs, but %s (%s); it is opened by itself once that is mended", o.App, impact, strings.Join(reasons, "; "))
+	return fmt.Errorf("%s: runs, but %s (%s); the port opens once that is fixed", o.App, impact, strings.Join(reasons, "; "))
 }
 
 // findClosedPorts describes the client addresses that failed to open, and reports whether all servers that run the app are affected. A
@@ -69,7 +69,7 @@ func describeAccess(d api.Description) string {
 	case len(addrs) == 0 && appfile.StartsNode(d.App.Command):
 		return "it listens on no port"
 	case len(addrs) == 0: // ports are only detected for Node.js
-		return "if it listens on a port, it serves that by itself; for connections that are balanced, say which: port"
+		return "if it listens on a port, its connections are not balanced; to balance them, set port or -port"
 	}
 	for _, addr := range addrs {
 		host, _, _ := strings.Cut(strings.TrimSuffix(addr, "/udp"), ":")

@@ -92,8 +92,7 @@ func describePin(app spec.App, dataNodes []string) string {
 	if len(dataNodes) > 0 {
 		where = fmt.Sprintf("on %s, where its shared files are (%s)", strings.Join(dataNodes, ", "), paths)
 	}
-	return fmt.Sprintf("%s is pinned: it stays %s, also while that one is away; pinned: false, or -pinned=false, lets it go on "+
-		"without them",
+	return fmt.Sprintf("%s is pinned: it stays %s, even if that server is down; pinned: false or -pinned=false lets it move without them",
 		app.Name, where)
 }
 

@@ -133,7 +133,7 @@ func (r *Runner) confirmRollback(ctx context.Context, o Outcome, item api.Deploy
 		return o, err
 	}
 	if item.Step && item.Node == "" {
-		r.notef("warning: what %s has done is not undone, and a run that has begun goes on to its end; to end it: meshnode stop %s",
+		r.notef("warning: what %s has done is not undone, and a run in progress continues; to end it: meshnode stop %s",
 			o.App, api.ShellQuote(o.App))
 	}
 	o, err = outcomeFromNodes(o)

@@ -129,10 +129,10 @@ func describeRunning(o Outcome) string {
 		}
 	}
 	if want == 0 {
-		return fmt.Sprintf("%s: release %d, no workers are wanted", o.App, o.Release)
+		return fmt.Sprintf("%s: release %d, no server is assigned any workers", o.App, o.Release)
 	}
 	if waiting > 0 && waiting == ended && ready == 0 {
-		return fmt.Sprintf("%s: release %d is there; it runs %s", o.App, o.Release, note)
+		return fmt.Sprintf("%s: release %d is ready; it runs %s", o.App, o.Release, note)
 	}
 	if ended > 0 {
 		return describeFinishedWorkers(o, ready, want, ended, note)
@@ -159,7 +159,6 @@ func describeHeld(o Outcome) string {
 		return fmt.Sprintf("%s: release %d waits for the promotion", o.App, o.Release)
 	}
 	app := api.ShellQuote(o.App)
-	return fmt.Sprintf("%s: release %d runs on %s, and the release before on the other servers; for all of them: meshnode promote %s; "+
-		"to take it back: meshnode rollback %s",
-		o.App, o.Release, strings.Join(nodes, ", "), app, app)
+	return fmt.Sprintf("%s: release %d runs on %s, and the previous release on the other servers; to finish: meshnode promote %s; "+
+		"to cancel: meshnode rollback %s", o.App, o.Release, strings.Join(nodes, ", "), app, app)
 }

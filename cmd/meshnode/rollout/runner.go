@@ -97,7 +97,7 @@ func (r *Runner) runDeployment(ctx context.Context, p Plan) bool {
 	}
 	parts := splitBySize(req.Apps)
 	if len(parts) > 1 && req.Project != "" {
-		r.notef("warning: these are too many apps for one deployment, so they change in %d, which go back one by one", len(parts))
+		r.notef("warning: too many apps for one deployment; they are split into %d deployments, which roll back separately", len(parts))
 	}
 	for i, part := range parts {
 		req.Apps = part

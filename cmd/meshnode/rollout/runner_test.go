@@ -17,7 +17,7 @@ import (
 
 func TestNodeGoesAwayWhileWaiting(t *testing.T) {
 	err := wrapWaitError("api", &connect.DialError{Path: "/s", Err: context.DeadlineExceeded})
-	want := "api: the change is made, but how far it is cannot be told: the node cannot be reached at /s: context deadline exceeded"
+	want := "api: the change is made, but its progress is unknown: the node cannot be reached at /s: context deadline exceeded"
 	if err.Error() != want {
 		t.Error(err)
 	}
@@ -69,7 +69,7 @@ func TestReachText(t *testing.T) {
 		}
 	}
 	d := api.Description{App: spec.App{Command: []string{"python3", "/app.py"}}}
-	if got := describeAccess(d); !strings.HasPrefix(got, "if it listens on a port, it serves that by itself") {
+	if got := describeAccess(d); !strings.HasPrefix(got, "if it listens on a port, its connections are not balanced") {
 		t.Errorf("a program that may hold a port itself: %q", got)
 	}
 	if d.App.Web.Hosts = []string{"shop.test"}; describeAccess(d) != "" {

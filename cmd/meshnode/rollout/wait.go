@@ -74,7 +74,7 @@ func wrapWaitError(app string, err error) error {
 	if errors.As(err, new(*GaveUpError)) {
 		return fmt.Errorf("%s: %w, the change goes on; look with: meshnode describe %s", app, err, api.ShellQuote(app))
 	}
-	return fmt.Errorf("%s: the change is made, but how far it is cannot be told: %w", app, err)
+	return fmt.Errorf("%s: the change is made, but its progress is unknown: %w", app, err)
 }
 
 func (w *watcher) awaitOutcome(ctx context.Context, o Outcome) (Outcome, error) {

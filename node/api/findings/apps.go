@@ -5,7 +5,7 @@ import "meshnode/store/spec"
 // Findings about apps and their workers. Each lists its code, severity, text and remedy.
 var (
 	AppFailed = Kind{"app_failed", critical, "{app} on {nodes}: {why}",
-		"see: meshnode logs {app}; mend it, then: meshnode reload {app}"}
+		"see: meshnode logs {app}; fix it, then: meshnode reload {app}"}
 	JobSkipped = Kind{"job_skipped", warning, "{app} has skipped its run of {time} on {nodes}: {why}",
 		"give it a longer interval, or a shorter timeout; to end a run that hangs: meshnode reload {app}"}
 	JobMissed = Kind{"job_missed", warning, "{app} was due at {time}, and has not run",
@@ -14,12 +14,12 @@ var (
 		"{app}: workers failed {times} times within {minutes} minutes, on {nodes}, and were started again; the last {why}",
 		"see: meshnode logs {app}"}
 	WorkerHung = Kind{"worker_hung", warning, "{app}/{worker} on {nodes} hangs for {time}: {why}",
-		"connections go to others, where there are any; if it does not go on by itself, see: meshnode logs {app}"}
+		"connections go to other workers, if any; if it does not recover, see: meshnode logs {app}"}
 	SecretUnreadable = Kind{"secret_unreadable", critical, "{app}: no worker can be started on {nodes}: {why}",
 		"give the value again: meshnode start or apply; the servers must have one cluster key"}
 	LogsLost = Kind{"logs_lost", warning,
 		"the output of {app} on {nodes} is not stored ({lines} lines so far): {path}: {why}",
-		"make room there; it goes on by itself, and what is missing is told of in the log"}
+		"free disk space there; logging then resumes, and the log notes the gap"}
 	LogsForbidden = LogsLost.newVariant("",
 		"let the app's user write there, or name another file; meshnode logs has the lines all the same")
 	LocalData = Kind{"local_data", note, "{check}",
@@ -27,7 +27,7 @@ var (
 
 	NoLease = Kind{"no_lease", critical,
 		"{app} does not run on {nodes}: no majority of the servers confirms that it runs nowhere else",
-		"it starts by itself as soon as one does"}
+		"it starts automatically once a majority confirms that"}
 	Unplaced = Kind{"unplaced", warning, "{app} runs nowhere: no server that is up fits {rule}",
 		"it starts as soon as there is one; see: meshnode members"}
 	PartlyPlaced = Kind{"unplaced", warning,
@@ -45,28 +45,28 @@ var (
 			"again: {why}",
 		"it is tried again until it does; see: meshnode logs {app}"}
 	refusedFiles = Kind{"refused_files", note,
-		"{app}: the files of release {refused}, which was refused, lie on the disk",
-		"put the former files back, or mend them, then: meshnode reload {app}"}
-	RefusedFilesWait = refusedFiles.newVariant("; a worker that is started again runs those",
+		"{app}: the files of release {refused}, which was refused, are still on disk",
+		"restore the previous files, or fix these, then: meshnode reload {app}"}
+	RefusedFilesWait = refusedFiles.newVariant("; a worker that restarts will run them",
 		refusedFiles.Remedy)
 	RefusedFilesRun = refusedFiles.newVariant(
-		", and run: workers of release {former} were started since, with those",
+		" and in use: workers of release {former} have restarted with them",
 		refusedFiles.Remedy)
 
 	PortTaken = Kind{"port_closed", critical, "{app}: {address} is not open on {nodes}: {why}",
 		"stop what holds it, or give the app another port"}
 	PortForbidden = PortTaken.newVariant("",
-		"run meshnode as root, or give its binary the right: setcap cap_net_bind_service=+ep")
+		"run meshnode as root, or give its binary the capability: setcap cap_net_bind_service=+ep")
 	portBypassed = Kind{"port_bypassed", note,
 		"{app} listens on {address} by itself on {nodes}, past meshnode",
 		""}
 	PortIgnored = portBypassed.newVariant(", and ignores PORT: only one worker of it can run there",
-		"have it listen on the port in PORT, and say so: mode: port, port: {port}")
+		"have it listen on the port in PORT, and set mode: port, port: {port}")
 	PortNotBalanced = portBypassed.newVariant(
 		": its connections are not balanced, and a second worker may find the port taken",
-		"if clients connect to it, have it listen on the port in PORT, and say so: mode: port, port: {port}")
+		"if clients connect to it, have it listen on the port in PORT, and set mode: port, port: {port}")
 	PortRelayed = portBypassed.newVariant(": it runs in mode port there, and sees clients as 127.0.0.1",
-		"say so: mode: port, port: {port}; or keep NODE_OPTIONS for its Node.js, and stop and start it")
+		"set mode: port, port: {port}; or keep NODE_OPTIONS for its Node.js, and stop and start it")
 	ServiceExposed = Kind{"exposed", note, "{exposure}",
 		"{remedy}"}
 	OwnPortExposed = ServiceExposed.newVariant("", spec.CloseOwnPort)
@@ -96,7 +96,7 @@ var (
 	NoSuccessor = NoInstance.newVariant("",
 		"bring its successor back; to use the one on {node} again, which lacks the successor's writes: meshnode reset {app}")
 	InstanceCutOff = NoInstance.newVariant("",
-		"mend this server's links; look at another server before you promote anything")
+		"fix this server's network; check another server before you promote anything")
 	ProgramDown   = NoInstance.newVariant("", "start the program, or correct connect")
 	CheckNotFound = NoInstance.newVariant("",
 		"correct serves: a URL begins with http://, and a command may need its full path; built in are postgres-primary, "+

@@ -42,17 +42,17 @@ var (
 		"it listens on no port (but perhaps on a Unix socket, or on any free port)",
 		"have the program listen on a fixed port, such as that in its variable PORT")
 	WorkerSpeaksTLS = unreachable.newVariant("it speaks TLS itself",
-		"have the program speak plain HTTP, as behind any proxy; or hand it its clients' TLS: tls: passthrough")
+		"have the program speak plain HTTP, as behind any proxy; or let it handle TLS with tls: passthrough")
 
 	SitePortClosed = Kind{"port_closed", critical, "{subject} does not serve any site at port {port}: {why}",
-		"have the sites on another port, as in: meshnode set {setting}=8080"}
+		"move the sites to another port, as in: meshnode set {setting}=8080"}
 	SitePortOfApp = SitePortClosed.newVariant("",
 		"give {holder} another port, or hosts if it has none; or move the sites: meshnode set {setting}=8080")
 	SitePortForbidden = SitePortClosed.newVariant("",
-		"let the node open it: have systemd run it (meshnode startup), or give its program the right (setcap "+
+		"let the node open it: have systemd run it (meshnode startup), or give its binary the capability (setcap "+
 			"cap_net_bind_service=+ep {program}), or: sysctl net.ipv4.ip_unprivileged_port_start=80")
 	SitePortTaken = SitePortClosed.newVariant("",
-		"end the program that listens there (ss -ltnp sport = :{port}), or have the sites on another port, as in: meshnode set "+
+		"end the program that listens there (ss -ltnp sport = :{port}), or move the sites to another port, as in: meshnode set "+
 			"{setting}=8080")
 
 	CertificateMissing = Kind{"certificate_missing", warning, "{subject} has no certificate: {why}",
@@ -62,7 +62,7 @@ var (
 	RenewalFailing = CertificateExpiring.newVariant("", "{why}")
 	ImportExpiring = CertificateExpiring.newVariant("", "import another: meshnode cert import")
 	NotRenewable   = CertificateExpiring.newVariant("",
-		"the present CA gives none for such a name, see meshnode set; import one: meshnode cert import")
+		"the current CA does not issue certificates for such a name, see meshnode set; import one: meshnode cert import")
 	DNSHookMissing = Kind{"dns_hook", warning, "{subject} cannot run {program} (acme_dns): {why}",
 		"install the program on every server, executable for the node's user"}
 )

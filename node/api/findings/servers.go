@@ -23,17 +23,17 @@ var (
 		"start it again; this becomes critical after {minutes} minutes"}
 	ServerSilent = Kind{"server_silent", warning,
 		"{subject} does not answer: its workers and warnings are missing here",
-		"it may have too much to do, or hang; ask again, or look there with: meshnode status"}
+		"it may be overloaded or hung; try again, or run there: meshnode status"}
 	ServerGivenUp = Kind{"server_given_up", note, "{subject} ({address}) was given up",
 		"empty its data folder before it is started again, or forget it: meshnode force-leave {subject}"}
 	Drained = Kind{"drained", note, "{subject} is drained, and runs no workers{pinned}",
 		"after the maintenance: meshnode drain -undo {subject}"}
 	PeerEjected = Kind{"peer_ejected", warning,
-		"{subject} sends no connections to {peer}, which did not answer ({times} in a row): one tries it again in {time}",
+		"{subject} sends no connections to {peer}, which did not answer ({times} in a row): next attempt in {time}",
 		"if it lasts, look at {peer} and the network between the two"}
 	ClockWrong = Kind{"clock", warning, "the clock of {node} is {offset}",
-		"set it, and have it kept (chronyd, systemd-timesyncd); traffic goes on, but times in logs are wrong, cron_restart " +
-			"comes at other times, and that server judges the ends of operators' certificates and join tokens by it"}
+		"synchronize it (chronyd, systemd-timesyncd); traffic goes on, but times in logs are wrong, cron_restart " +
+			"fires at the wrong time, and that server misjudges when operator certificates and join tokens expire"}
 	ClocksApart = Kind{"clock", warning, "the clocks of {nodes} are up to {time} apart",
 		ClockWrong.Remedy}
 
@@ -43,21 +43,20 @@ var (
 		"make room there; logs, releases and left/ in the data folder grow"}
 	DiskFull = Kind{"disk_full", critical,
 		"the disk of {subject} is full: {size} KB are left for {folder}",
-		"make room there; it goes on by itself"}
+		"free disk space there; the node recovers automatically"}
 	DiskSlow = Kind{"disk_slow", warning,
 		"the disk of {subject} is slow: a change of the configuration took {time} to write",
 		"see what else writes there, or move -data-dir; until then another server leads"}
 	DiskFailing = Kind{"disk_failing", critical,
 		"the disk of {subject} fails, and it takes no part in changes of the configuration: {why}",
-		"see the kernel's messages (dmesg) and replace the disk; traffic goes on, and once the disk works again so does all " +
-			"else"}
+		"see the kernel's messages (dmesg) and replace the disk; traffic goes on, and the node recovers once the disk works"}
 	ConfigurationBehind = Kind{"configuration_behind", warning, "{subject} does not follow the configuration: {why}",
 		"use the same version of meshnode on all servers"}
 	ConfigurationCorrupt = ConfigurationBehind.newVariant("",
-		"see the kernel's messages (dmesg) and mend the disk, then start this server again; traffic goes on until then")
+		"see the kernel's messages (dmesg) and repair the disk, then start this server again; traffic goes on until then")
 	AuditGap = Kind{"audit_gap", warning,
 		"changes asked of {subject} are not in its audit log ({number} since its start): {why}",
-		"make room on its disk, or mend its data folder"}
+		"make room on its disk, or repair its data folder"}
 
 	FewDescriptors = Kind{"few_descriptors", note,
 		"meshnode may have only {limit} files open on {subject}: no more than {connections} connections can cross it",
@@ -77,17 +76,17 @@ var (
 	PortsShort = Kind{"descriptors", warning,
 		"{subject} has no ports left to dial other servers or workers from: {times} connections were refused, had to wait or " +
 			"were served elsewhere, the last {time} ago",
-		"widen the range: sysctl net.ipv4.ip_local_port_range; have ports used again sooner: sysctl net.ipv4.tcp_tw_reuse=1; or" +
+		"widen the range: sysctl net.ipv4.ip_local_port_range; reuse ports sooner: sysctl net.ipv4.tcp_tw_reuse=1; or" +
 			" let this server have workers of its own"}
 
 	SharedConflict = Kind{"shared_conflict", warning,
-		"a shared path on {subject} had two versions; the one that gave way is {path}",
+		"a shared path on {subject} had two versions; the replaced one is {path}",
 		"take from it what you need, and remove it"}
 	SharedVersions = Kind{"shared_versions", note,
-		"versions of shared paths that gave way are kept on {subject}, in {path}",
+		"replaced versions of shared paths are kept on {subject}, in {path}",
 		"take from them what you need, and remove them"}
 	LeftoversFull = Kind{"left_full", warning,
-		"apps have left {size} MiB in former releases on {subject}; above {limit} MiB the oldest files are removed",
+		"apps have left {size} MiB in previous releases on {subject}; above {limit} MiB the oldest files are removed",
 		"take what you need from {folder} and empty it; list what is to stay in shared_paths"}
 
 	address = Kind{"address", warning, "the address {subject} ",
@@ -97,7 +96,7 @@ var (
 		"may not answer: {node} has no route to its network through {interface}",
 		"add the length of its network: meshnode set address={subject}/LENGTH@{interface}")
 	AddressUnserved = address.newVariant(
-		"stays on {node}, which reaches no worker of {apps}: no server serves more",
+		"stays on {node}, which reaches no worker of {apps}: no other server reaches more apps",
 		"check these apps, and the network between the servers")
 	AddressDuplicate = address.newVariant("is on several servers: {servers}",
 		"ARP must pass between the servers: turn off ARP suppression (EVPN); in a cloud, move the provider's address with a job")
@@ -110,9 +109,9 @@ var (
 		"apps can read the cluster key and each other's secrets on {nodes}",
 		"give each project a user of its own; see: meshnode help isolate"}
 	OperatorExpiring = Kind{"operator_expiring", warning, "the certificate of the operator {subject} expires at {time}",
-		"end it: meshnode operator revoke {subject}; then make a new one on a server: meshnode operator create {subject}"}
+		"revoke it: meshnode operator revoke {subject}; then make a new one on a server: meshnode operator create {subject}"}
 	NotifyFailing = Kind{"notify_failing", warning, "a notification from {subject} has not arrived: {why}",
-		"check the webhook and this server's way to it, then set it again: meshnode set notify=<url>"}
+		"check the webhook and that this server can reach it, then set it again: meshnode set notify=<url>"}
 	NotifyTest = Kind{"test", note, "meshnode will send its alarms here",
 		""}
 )

@@ -93,7 +93,7 @@ func (r appRequirements) checkCgroups(node string, cgroupErr error) api.Check {
 			fmt.Sprintf("workers have no control groups on %s, and no app there has limits that need them", node))
 	}
 	_, remedy, _ := strings.Cut(cgroupErr.Error(), ": ")
-	return failed("cgroups", node, fmt.Sprintf("the limits of %s cannot be kept on %s: there are no control groups for workers",
+	return failed("cgroups", node, fmt.Sprintf("the limits of %s cannot be enforced on %s: there are no control groups for workers",
 		r.limitedApp, node), remedy)
 }
 

@@ -44,7 +44,7 @@ func TestNeeds(t *testing.T) {
 		"no limits": {appRequirements{}.checkCgroups("n", cgroup.Missing()), api.CheckWell, "no control groups on n", ""},
 		"limits":    {appRequirements{limitedApp: "web"}.checkCgroups("n", nil), api.CheckWell, "control groups of their own", ""},
 		"not to keep": {appRequirements{limitedApp: "web"}.checkCgroups("n", cgroup.Missing()), api.CheckFinding,
-			"the limits of web cannot be kept on n", "take the limits out"},
+			"the limits of web cannot be enforced on n", "take the limits out"},
 	} {
 		if c.got.State != c.state || !strings.Contains(c.got.What, c.what) || !strings.Contains(c.got.Remedy, c.remedy) {
 			t.Errorf("%s: %+v", name, c.got)

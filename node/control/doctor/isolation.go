@@ -36,7 +36,7 @@ func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice
 	case len(unisolated) == 0:
 		return append(checks, passed(subject, "", "each project runs as a user of its own")), nil
 	case d.opts.Joiner.Cluster.State().Setting(spec.SettingIsolation) == spec.IsolationOn:
-		return append(checks, failed(subject, "", advice[0].What, "on one of them after the other, as root: meshnode isolate")), nil
+		return append(checks, failed(subject, "", advice[0].What, "run as root on each, one at a time: meshnode isolate")), nil
 	}
 	return checks, advice
 }

@@ -80,8 +80,8 @@ func (p prober) probePeer(ctx context.Context, name, addr string) probeResult {
 		return probeResult{checks: []api.Check{tcpCheck, p.describeOutdatedPeer(ctx, client, peer.Name)}}
 	case err != nil:
 		return probeResult{checks: []api.Check{tcpCheck, failed("answer", peer.Name,
-			fmt.Sprintf("%s takes connections of %s and does not answer: %v", formatPeer(peer.Name, addr), p.self.Name, err),
-			"it may have too much to do, or hang; look there with: meshnode status")}}
+			fmt.Sprintf("%s accepts connections from %s but does not respond: %v", formatPeer(peer.Name, addr), p.self.Name, err),
+			"it may be overloaded or hung; run there: meshnode status")}}
 	}
 	out := probeResult{peer: peer.Name, peerTime: resp.Time, localTime: time.Now(), checks: append(resp.Checks, tcpCheck)}
 	timeout := time.NewTimer(udpGracePeriod)
@@ -102,8 +102,8 @@ func (p prober) describeOutdatedPeer(ctx context.Context, client *api.Client, na
 		version = "release " + status.Member.Version
 	}
 	c := inconclusive("release", name,
-		fmt.Sprintf("%s runs %s, which does not know what doctor asks: UDP between it and %s, "+
-			"the way back and the server itself were not looked at", name, version, p.self.Name))
+		fmt.Sprintf("%s runs %s, which does not support doctor's checks: UDP between it and %s, "+
+			"the return path and the server itself were not checked", name, version, p.self.Name))
 	c.Remedy = "upgrade it, or type meshnode status there"
 	return c
 }
@@ -119,7 +119,7 @@ func (p prober) dialPeer(ctx context.Context, name, addr string) (net.Conn, api.
 	peer, _ := mux.PeerOf(conn)
 	if name != "" && name != addr && peer.Name != name {
 		_ = conn.Close()
-		return nil, failed("tcp", p.self.Name, fmt.Sprintf("at %s answers %s, and not %s", addr, peer.Name, name), advertiseRemedy(name))
+		return nil, failed("tcp", p.self.Name, fmt.Sprintf("the server at %s is %s, not %s", addr, peer.Name, name), advertiseRemedy(name))
 	}
 	if peer.ID == p.self.ID && peer.Name == p.self.Name {
 		_ = conn.Close()
@@ -149,8 +149,8 @@ func explainDialError(from, to, addr string, err error) api.Check {
 		reason, remedy = "connection refused",
 			fmt.Sprintf("start meshnode there; if it runs, its port is another one (-bind), or a firewall refuses port %s", port)
 	case errors.As(err, &netErr) && netErr.Timeout() && !(errors.As(err, &opErr) && opErr.Op == "dial"): // handshake timeout
-		return failed("tcp", from, fmt.Sprintf("%s takes a connection of %s and says nothing", to, from),
-			"meshnode hangs there, or has far too much to do: see what it prints, and start it again")
+		return failed("tcp", from, fmt.Sprintf("%s accepts a connection from %s but does not respond", to, from),
+			"meshnode is hung or overloaded there: check its log, and restart it")
 	case netErr != nil && netErr.Timeout():
 		reason, remedy = "no answer", fmt.Sprintf("if that server is up, have its firewall let %s in at port %s, TCP and UDP", from, port)
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):

@@ -55,7 +55,7 @@ func (d *Doctor) checkLocalServer(ctx context.Context) []api.Check {
 
 func hungDiskFinding(node string) api.Check {
 	return failed("disk", node, fmt.Sprintf("the files of apps, or the data folder, on %s do not answer within %s", node, diskTimeout),
-		"see whether a network's disk hangs there: mount, dmesg")
+		"check for a hung network mount there: mount, dmesg")
 }
 
 // checkKernel checks the Linux version, and lists the kernel features that the proxy cannot use.
@@ -90,7 +90,7 @@ func checkOpenFileLimit(node string) api.Check {
 	if w, tooLow := dataplane.FewDescriptors(node); tooLow {
 		return warningToCheck("open files", node, w)
 	}
-	return passed("open files", node, "meshnode may have enough files open on "+node)
+	return passed("open files", node, "the limit on open files is high enough on "+node)
 }
 
 func checkDataDir(node, dir string) []api.Check {
@@ -104,7 +104,7 @@ func checkDataDir(node, dir string) []api.Check {
 	switch fi, err := os.Stat(path); {
 	case err != nil: // -insecure, or no key yet
 	case fi.Mode().Perm()&0o077 != 0:
-		out = append(out, failed("key", node, fmt.Sprintf("others than its owner may use the cluster key on %s: %s has mode %04o", node,
+		out = append(out, failed("key", node, fmt.Sprintf("other users can access the cluster key on %s: %s has mode %04o", node,
 			path, fi.Mode().Perm()), "chmod 600 "+api.ShellQuote(path)))
 	default:
 		out = append(out, passed("key", node, fmt.Sprintf("only its owner may read %s on %s", path, node)))
@@ -120,7 +120,7 @@ func checkJoinAddrDNS(node string, seeds []join.Seed) []api.Check {
 			continue
 		}
 		if seed.Err == nil {
-			out = append(out, passed("names", node, fmt.Sprintf("%s is known on %s", host, node)))
+			out = append(out, passed("names", node, fmt.Sprintf("%s resolves on %s", host, node)))
 			continue
 		}
 		reason := seed.Err.Error()
@@ -128,8 +128,8 @@ func checkJoinAddrDNS(node string, seeds []join.Seed) []api.Check {
 		if errors.As(seed.Err, &dnsErr) {
 			reason = dnsErr.Err
 		}
-		out = append(out, failed("names", node, fmt.Sprintf("%s does not know the name %s of a join address: %s", node, host, reason),
-			"mend the name, or /etc/resolv.conf there; or give the server's IP address to -join"))
+		out = append(out, failed("names", node, fmt.Sprintf("%s cannot resolve the join address %s: %s", node, host, reason),
+			"fix the name, or /etc/resolv.conf there; or give the server's IP address to -join"))
 	}
 	return out
 }

@@ -50,7 +50,7 @@ func DiagnoseStopped(ctx context.Context, s config.Settings) []api.Check {
 		out = append(out, checkOutbound(ctx, s.Node, key, addrs)...)
 		return sortChecks(append(out, failed("node", s.Node, fmt.Sprintf("a meshnode (pid %s) has the data folder %s, and takes no "+
 			"commands: it is about to start or to end, or waits to be let in", holder, s.DataDir),
-			"see what it prints; a code that it shows is typed on a server of the cluster: meshnode admit <code>")))
+			"check its output; if it shows a code, run on a server of the cluster: meshnode admit <code>")))
 	}
 	s.Join = slices.Collect(maps.Values(addrs)) // avoids a second DNS lookup, which would have no timeout
 	if err := resolveAdvertiseHost(ctx, &s); err != nil {
@@ -59,8 +59,8 @@ func DiagnoseStopped(ctx context.Context, s config.Settings) []api.Check {
 	}
 	out = append(out, checkFromPeerPort(ctx, s, key, addrs)...)
 	if len(seeds) == 0 {
-		c := inconclusive("tcp", s.Node, "no other server is named, so the ways to the others were not looked at")
-		c.Remedy = "name one as the node is to be given it: meshnode doctor -join <addr>"
+		c := inconclusive("tcp", s.Node, "no other server is named, so the network was not checked")
+		c.Remedy = "name the server that the node will join: meshnode doctor -join <addr>"
 		out = append(out, c)
 	}
 	return sortChecks(out)
@@ -113,8 +113,8 @@ func checkWithoutKey(ctx context.Context, node string, addrs map[string]string) 
 			}
 			_ = conn.Close()
 			c := inconclusive("udp", node,
-				fmt.Sprintf("%s reaches %s; without the cluster key UDP and the way back cannot be looked at", node, addr))
-			c.Remedy = "give the key as the node is to be given it: MESHNODE_KEY, or -key-file"
+				fmt.Sprintf("%s reaches %s; checking UDP and the return path needs the cluster key", node, addr))
+			c.Remedy = "pass the key that the node will use: MESHNODE_KEY, or -key-file"
 			return []api.Check{c}
 		})
 	}

@@ -80,7 +80,7 @@ func TestStopped(t *testing.T) {
 func TestNamesThatAreNone(t *testing.T) {
 	all := checkJoinAddrDNS("n",
 		resolveSeeds(t.Context(), config.Settings{Join: []string{"a..b:7946", "127.0.0.9:7946"}, Bind: "127.0.0.1:7946"}))
-	if len(all) != 1 || all[0].State != api.CheckFinding || !strings.Contains(all[0].What, "n does not know the name a..b") {
+	if len(all) != 1 || all[0].State != api.CheckFinding || !strings.Contains(all[0].What, "n cannot resolve the join address a..b") {
 		t.Errorf("found %+v", all)
 	}
 }
