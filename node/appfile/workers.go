@@ -133,7 +133,7 @@ func placementOptions(c *appConfig) []Option {
 				Text: "servers that may run the app, by name", set: bindList(splitNames, &c.app.Placement.Nodes)},
 			{Keys: "zone", Flags: "on-zone", Usage: "`zone` run only on servers in this zone", set: bindString(&c.app.Placement.Zone)},
 			{Keys: "tag tags", Flags: "on-tag", Usage: "`k=v` run only on servers with this tag; repeatable",
-				Text: "tags that a server needs to run the app: `\"disk=ssd\"`, a list, or an object", set: bindTags(&c.app.Placement.Tags)},
+				Text: "tags that a server must have: `\"disk=ssd\"`, a list, or an object", set: bindTags(&c.app.Placement.Tags)},
 		}),
 	}
 }
