@@ -39,10 +39,12 @@ func (f *fakeNode) revokeOperator(_ context.Context, r api.Request, _ api.None) 
 
 func TestWhoAmI(t *testing.T) {
 	for want, me := range map[string]api.Caller{
-		"root (logged in as deploy), on the server itself: may do everything":                 {Via: api.ViaSocket, User: "root", Login: "deploy"},
-		"uid 1234, on the server itself: may do everything":                                   {Via: api.ViaSocket, UID: 1234},
-		"vera, by a certificate of the role viewer: may look, but not change anything":        {Via: api.ViaRemote, Certificate: "vera", Role: api.RoleViewer},
-		"ci, by a certificate of the role admin: may look and change, but not let anybody in": {Via: api.ViaRemote, Certificate: "ci", Role: api.RoleAdmin},
+		"root (logged in as deploy), on the server itself: may do everything": {Via: api.ViaSocket, User: "root", Login: "deploy"},
+		"uid 1234, on the server itself: may do everything":                   {Via: api.ViaSocket, UID: 1234},
+		"vera, by a certificate with the role viewer: may read, but not change anything": {Via: api.ViaRemote, Certificate: "vera",
+			Role: api.RoleViewer},
+		"ci, by a certificate with the role admin: may read and change, but not grant access": {Via: api.ViaRemote, Certificate: "ci",
+			Role: api.RoleAdmin},
 	} {
 		f := example()
 		f.caller = me
@@ -56,7 +58,8 @@ func TestWhoAmI(t *testing.T) {
 
 func TestAudit(t *testing.T) {
 	term := online(t, example())
-	if code := term.run(t, "audit"); code != exitDone || term.errs.String() != "meshnode: web-3 has not answered, its entries are missing: no answer\n" {
+	if code := term.run(t, "audit"); code != exitDone ||
+		term.errs.String() != "meshnode: web-3 did not respond, so its entries are missing: no answer\n" {
 		t.Errorf("exit code %d, %s", code, term.errs)
 	}
 	golden(t, "audit", term.out.String())
@@ -72,7 +75,7 @@ func TestAudit(t *testing.T) {
 func TestOperator(t *testing.T) {
 	f := example()
 	term := online(t, f)
-	term.expect(t, "operator create vera", exitDone, "vera.pem: viewer until 2026-03-04 05:06:07 UTC; keep it as you keep a password\n", "")
+	term.expect(t, "operator create vera", exitDone, "vera.pem: viewer until 2026-03-04 05:06:07 UTC; protect it like a password\n", "")
 	file := filepath.Join(term.dir, "vera.pem")
 	text, err := os.ReadFile(file)
 	info, serr := os.Stat(file)
@@ -82,16 +85,17 @@ func TestOperator(t *testing.T) {
 	if got := f.asked[len(f.asked)-1]; got != "create vera viewer 720h0m0s" {
 		t.Errorf("asked %q", got)
 	}
-	term.expect(t, "operator create vera", exitFailed, "", "meshnode: vera.pem is there already; name another file with -out\nsee: meshnode help operator\n")
+	term.expect(t, "operator create vera", exitFailed, "",
+		"meshnode: vera.pem already exists; name another file with -out\nsee: meshnode help operator\n")
 	term.expect(t, "operator create -role admin -ttl 8h -out - ci", exitDone, "the private key\n", "")
 	if code := term.run(t, "operator create -json -out ci.pem ci"); code != exitDone || strings.Contains(term.out.String(), "private") {
 		t.Errorf("exit code %d, %s", code, term.out)
 	}
 	term.expect(t, "operator list", exitDone,
 		"NAME  ROLE    CREATED                  EXPIRES                  SERIAL\nvera  viewer  2026-03-04 05:06:07 UTC  2026-03-04 06:06:07 UTC  4a\n", "")
-	term.expect(t, "operator revoke vera", exitDone, "vera: the certificate counts no more\n", "")
+	term.expect(t, "operator revoke vera", exitDone, "vera: the certificate is revoked\n", "")
 	usage := "see: meshnode help operator\n"
-	say := "meshnode: say what: operator create <name>, operator list, or operator revoke <name>\n" + usage
+	say := "meshnode: choose a subcommand: operator create <name>, operator list, or operator revoke <name>\n" + usage
 	term.expect(t, "operator", exitFailed, "", say)
 	term.expect(t, "operator creat vera", exitFailed, "", say)
 	for _, line := range []string{"operator create", "operator revoke", "operator list vera"} {
@@ -109,10 +113,12 @@ func TestOtherServers(t *testing.T) {
 	term := offline(t)
 	term.touch(t, "bad.pem")
 	for line, want := range map[string]string{
-		"status -addr web-1:7946":                   "to talk to web-1:7946 a certificate is needed: have one made there with meshnode operator create, and name it with -cert\nsee: meshnode help status\n",
-		"status -addr web-1:7946 -cert none.pem":    "read the certificate: open " + filepath.Join(term.dir, "none.pem") + ": no such file or directory\n",
-		"status -addr web-1 -cert bad.pem":          "bad.pem: this is no operator's certificate with its private key, as meshnode operator create writes it\n",
-		"kill -addr web-1:7946 -cert bad.pem":       "a node is ended on its own server; log in there, or take it out of the cluster with: meshnode leave\nsee: meshnode help kill\n",
+		"status -addr web-1:7946": "web-1:7946 requires a certificate; run meshnode operator create there, " +
+			"and pass the file with -cert\nsee: meshnode help status\n",
+		"status -addr web-1:7946 -cert none.pem": "read the certificate: open " + filepath.Join(term.dir, "none.pem") + ": no such file or directory\n",
+		"status -addr web-1 -cert bad.pem":       "bad.pem: this is no operator's certificate with its private key, as meshnode operator create writes it\n",
+		"kill -addr web-1:7946 -cert bad.pem": "kill works only on the node's own server; log in there, " +
+			"or take it out of the cluster with: meshnode leave\nsee: meshnode help kill\n",
 		"status -addr unix:/x/y.sock -cert bad.pem": "-cert is for another server; name it: -addr web-1:7946\nsee: meshnode help status\n",
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want)

@@ -18,7 +18,7 @@ func formatAddress(a api.AddressStatus) string {
 	case a.Node != "":
 		return fmt.Sprintf("%s on %s (%s)", a.Address, a.Node, a.Interface)
 	case a.State == api.AddressOwned:
-		return fmt.Sprintf("%s on a server that does not answer (%s)", a.Address, a.MAC)
+		return fmt.Sprintf("%s on a server that does not respond (%s)", a.Address, a.MAC)
 	case a.State == api.AddressForeign:
 		return fmt.Sprintf("%s on a foreign machine (%s)", a.Address, a.MAC)
 	}

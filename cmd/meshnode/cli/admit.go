@@ -43,7 +43,7 @@ func (t *target) waiting(ctx context.Context, c *console, client *api.Client) er
 	case t.json:
 		return c.printJSON(list)
 	case len(list) == 0:
-		return c.print("no server waits to be admitted")
+		return c.print("no server is waiting to be admitted")
 	}
 	table := layout.NewTable("NODE", "ADDR", "VERSION", "SINCE", "ASKS")
 	for _, a := range list {

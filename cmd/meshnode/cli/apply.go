@@ -15,7 +15,7 @@ import (
 
 func applyVerb() verb {
 	return verb{
-		name: "apply", args: "[file]", brief: "start or update the apps of a file whose programs are on the servers already",
+		name: "apply", args: "[file]", brief: "start or update the apps of a file whose programs are already on the servers",
 		more: []string{
 			"The file describes its apps completely: a key that you remove is reset. Unchanged apps are",
 			"left alone, stopped ones stay stopped, and apps that are not in the file are not touched. To",
@@ -45,7 +45,7 @@ func renew(fs *flag.FlagSet, order spec.Order) action {
 	v.Send = func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: order, AllowProductionSecrets: *allow}, name)
 	}
-	fs.Bool("update-env", false, "PM2's; an app file's variables hold without it")
+	fs.Bool("update-env", false, "accepted for PM2 compatibility; an app file's variables always apply")
 	return withPM2Flags(fs, func(ctx context.Context, c *console, in input) error {
 		args := append(in.args, in.after...)
 		if len(args) != 1 || !isFile(args[0]) {
@@ -131,7 +131,7 @@ func existing(ctx context.Context, client *api.Client, apps []spec.App) (map[str
 		}
 		for _, value := range old.Env {
 			if value == spec.Unseen {
-				return nil, api.Errorf(api.CodeForbidden, "ask somebody with the role admin", "a viewer sees no values of variables, so what would change cannot be told")
+				return nil, api.Errorf(api.CodeForbidden, "ask an admin", "a viewer cannot preview changes: values of variables are hidden")
 			}
 		}
 		if err := keepSecrets(ctx, client, app); err != nil {

@@ -52,7 +52,7 @@ func describeAssets(app spec.App, r api.AssetReport, filesChanged bool) (lines [
 	case !app.Web.IsHTTP():
 		lines = append(lines, lossWarning+"; to keep them, set hosts or protocol: http")
 	default:
-		lines = append(lines, fmt.Sprintf("%s: open pages keep their files in %s for %s after a deploy, from up to %d former releases",
+		lines = append(lines, fmt.Sprintf("%s: open pages keep their files in %s for %s after a deploy, from up to %d previous releases",
 			app.Name, prefixes, formatKeepTime(r.KeepSeconds), r.MaxReleases))
 	}
 	if r.KeepSeconds > 0 && app.Web.IsHTTP() {

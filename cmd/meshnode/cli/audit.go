@@ -18,15 +18,15 @@ func auditVerb() verb {
 	return verb{
 		name: "audit", brief: "show who changed what, when and from where, on every server",
 		more: []string{
-			"Each server keeps the last 40 MiB of the changes that it was asked for, and of the refused",
-			"ones, in audit.log and refused.log of its data folder. Values of variables are left out.",
+			"Each server keeps the last 40 MiB of requested and refused changes, in audit.log and",
+			"refused.log in its data folder. Values of variables are left out.",
 		},
 		examples: []string{"meshnode audit", "meshnode audit -since 24h -n 1000", "meshnode audit -json"},
 		declare: func(fs *flag.FlagSet) action {
 			t, lines := declareTarget(fs), 50
 			var since sinceFlag
-			fs.Var(countFlag{&lines}, "n", "`n` how many of the newest (default 50)")
-			fs.Var(&since, "since", "`when` only what is newer: 10m, 7d, 03:00, yesterday, or a date")
+			fs.Var(countFlag{&lines}, "n", "`n` number of entries to show (default 50)")
+			fs.Var(&since, "since", "`when` start at this time: 10m, 7d, 03:00, yesterday, or a date")
 			return func(ctx context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err
@@ -40,7 +40,7 @@ func auditVerb() verb {
 						return c.printJSON(a)
 					}
 					for _, m := range a.Missing {
-						c.say("meshnode: %s has not answered, its entries are missing: %s", m.Node, m.Why)
+						c.say("meshnode: %s did not respond, so its entries are missing: %s", m.Node, m.Why)
 					}
 					if len(a.Entries) == 0 {
 						return c.print("nothing was changed")

@@ -102,7 +102,7 @@ func (f *deployFlags) runLocalBuild(ctx context.Context, c *console, client *api
 	if isPrivate := func(entry string) bool { return !project.IsPublic(entry) }; f.server.localCmd == "" &&
 		!project.IsBuildOnly(dir, build) {
 		if slices.ContainsFunc(variables, func(entry string) bool { return isPrivate(entry) && !strings.HasPrefix(entry, "NODE_ENV=") }) {
-			c.say("this command may do more than build, so of the app's variables it gets only those for pages, like VITE_*")
+			c.say("this command may do more than build, so it gets only the app's public variables, like VITE_*")
 		}
 		variables = slices.DeleteFunc(variables, isPrivate)
 	}
@@ -121,7 +121,7 @@ func (f *deployFlags) runLocalBuild(ctx context.Context, c *console, client *api
 	record.End(variables, err == nil && code == 0)
 	if p.Unbuilt = false; err == nil && code == 0 && f.server.localCmd != "" {
 		if p.IncludeWorkspace(); p.FindMissing() != "" {
-			err = fmt.Errorf("it has made no %s; name the script to run, or a static site's folder with -root", p.FindMissing())
+			err = fmt.Errorf("it did not create %s; name the script to run, or a static site's folder with -root", p.FindMissing())
 		}
 	}
 	if err == nil && code != 0 {

@@ -60,9 +60,9 @@ func (f *certFlags) runSubcommand(ctx context.Context, c *console, args []string
 	case "list":
 	default:
 		if suggestion := config.Nearest(args[0], []string{"import", "list", "delete"}); suggestion != "" {
-			return usagef("there is no %q of certificates; did you mean %s?", args[0], suggestion)
+			return usagef("unknown subcommand %q; did you mean %s?", args[0], suggestion)
 		}
-		return usagef("there is no %q of certificates; there are import, list and delete", args[0])
+		return usagef("unknown subcommand %q; use import, list or delete", args[0])
 	}
 	switch {
 	case len(args) > maxArgs:

@@ -44,8 +44,8 @@ func TestCert(t *testing.T) {
 	term.expect(t, "cert import cert.pem none.pem", exitFailed, "", "meshnode: open "+filepath.Join(term.dir, "none.pem")+": no such file or directory\n")
 	for line, want := range map[string]string{
 		"cert":                          "import, list or delete?",
-		"cert imprt":                    "there is no \"imprt\" of certificates; did you mean import?",
-		"cert renew":                    "there is no \"renew\" of certificates; there are import, list and delete",
+		"cert imprt":                    "unknown subcommand \"imprt\"; did you mean import?",
+		"cert renew":                    "unknown subcommand \"renew\"; use import, list or delete",
 		"cert import":                   "which certificate? give its file, and those of its chain and key",
 		"cert delete":                   "which certificate? give its host; see: meshnode cert list",
 		"cert list x":                   "\"x\" is one argument too many",

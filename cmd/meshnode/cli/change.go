@@ -36,23 +36,23 @@ type changeFlags struct {
 func declareChange(fs *flag.FlagSet) *changeFlags {
 	f := &changeFlags{target: declareTarget(fs), wait: 10 * time.Minute, settle: rollout.DefaultSettle, parallel: defaultParallel}
 	fs.BoolVar(&f.detach, "detach", false, "do not wait until it is done")
-	fs.Var(timeFlag{&f.wait}, "wait", "`time` how long to wait at most (default 10m)")
+	fs.Var(timeFlag{&f.wait}, "wait", "`time` maximum time to wait (default 10m)")
 	return f
 }
 
 // declareStarting adds what concerns verbs that start workers.
 func declareStarting(fs *flag.FlagSet) *changeFlags {
 	f := declareChange(fs)
-	fs.Func("settle", "`time` how long workers must stay up where none ran before (default 4s, 0 for not at all)", func(word string) (err error) {
+	fs.Func("settle", "`time` how long an app's first workers must stay up (default 4s, 0 to skip)", func(word string) (err error) {
 		if f.settle, err = time.ParseDuration(word); err != nil || f.settle < 0 {
-			return fmt.Errorf("%q is no time; give one with its unit, like 10s, or 0", word)
+			return fmt.Errorf("%q is not a valid time; give one with its unit, like 10s, or 0", word)
 		}
 		f.settleGiven = true
 		return nil
 	})
 	fs.Func("parallel", "`n` how many apps of a file change at a time (default 10)", func(word string) (err error) {
 		if f.parallel, err = strconv.Atoi(word); err != nil || f.parallel < 1 {
-			return fmt.Errorf("%q is no number of apps; give 1 or more", word)
+			return fmt.Errorf("%q is not a valid number of apps; give 1 or more", word)
 		}
 		f.parallel = min(f.parallel, maxParallel)
 		return nil
@@ -61,7 +61,7 @@ func declareStarting(fs *flag.FlagSet) *changeFlags {
 }
 
 func (f *changeFlags) declareLeaveFiles(fs *flag.FlagSet) {
-	fs.BoolVar(&f.leaveFiles, "leave-files", false, "let an app start away from the files that it has written")
+	fs.BoolVar(&f.leaveFiles, "leave-files", false, "let an app start even if that leaves behind files it has written")
 }
 
 // appVerb is a verb that changes each app that its arguments name.
@@ -145,9 +145,9 @@ func (f timeFlag) Set(v string) error {
 	d, err := time.ParseDuration(v)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%q is no time; give one with its unit, like 30s", v)
+		return fmt.Errorf("%q is not a valid time; give one with its unit, like 30s", v)
 	case d <= 0:
-		return fmt.Errorf("%q must be more than nothing", v)
+		return fmt.Errorf("%q must be greater than 0", v)
 	}
 	*f.to = d
 	return nil

@@ -250,9 +250,10 @@ func TestRollbackSaysWhatCameBack(t *testing.T) {
 		releases []api.Release
 		says     string
 	}{
-		{"variables", []api.Release{{Release: 3, Changed: []string{"env.V"}, Same: 1}}, "api: release 3 is as release 1 was; files are not kept, and stay as they are on the servers\n"},
-		{"files alone", []api.Release{{Release: 3}}, "api: release 3 differs from the one before it in nothing that is kept: its workers run the files that are on the servers now. " +
-			"For older ones put those back, then: meshnode reload api\n"},
+		{"variables", []api.Release{{Release: 3, Changed: []string{"env.V"}, Same: 1}},
+			"api: release 3 has the settings of release 1; files in place are not restored\n"},
+		{"files alone", []api.Release{{Release: 3}}, "api: release 3 has the same settings as the previous one, " +
+			"and runs the files now on the servers; for older code, restore the files, then: meshnode reload api\n"},
 		{"a rollout is taken back", []api.Release{{Release: 4}, {Release: 3}}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -19,9 +19,9 @@ func changeVerb() verb {
 	return verb{
 		name: "change", args: "<project|app>", brief: "change variables, secrets, hosts or placement, without the source",
 		more: []string{
-			"It needs neither the source nor the other secrets, and runs no step. What it sets outlasts",
-			"later deploys of the app file. -env NAME-, or a flag with an empty value, removes a setting,",
-			"and the next deploy takes the file's.",
+			"You need neither the source nor the other secrets, and no step runs. The new values override",
+			"the app file, also in later deploys. To remove one, use -env NAME- or give the flag an empty",
+			"value; the next deploy then uses the file's value.",
 		},
 		examples: []string{"meshnode change shop -env LOG_LEVEL=debug", "meshnode change shop -secret-env STRIPE_KEY",
 			"meshnode change shop -only mailer -on-node web-4"},
@@ -31,7 +31,7 @@ func changeVerb() verb {
 			only := fs.String("only", "", "`apps` only these apps of the project, like api,mailer")
 			return func(ctx context.Context, c *console, in input) error {
 				if len(in.args) != 1 || in.after != nil || flags.IsEmpty() {
-					return usagef("give one project or app, and what changes: meshnode change shop -env LOG_LEVEL=debug")
+					return usagef("give one project or app, and what to change: meshnode change shop -env LOG_LEVEL=debug")
 				}
 				return f.with(c, func(client *api.Client) error {
 					apps, err := fetchProjectApps(ctx, client, in.args[0], *only)
@@ -120,7 +120,7 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 		}
 		for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 			if project.IsPublic(name) && app.Env[name] != old.Env[name] && !app.Bundle.IsZero() {
-				c.say("warning: builds write %s into the pages of %s, so they get the new value with the next deploy", name, app.Name)
+				c.say("warning: %s is built into the pages of %s, so they get the new value only with the next deploy", name, app.Name)
 			}
 		}
 		warnOfEnvChanges(c, old, app)

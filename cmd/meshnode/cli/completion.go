@@ -15,11 +15,11 @@ func completionVerb() verb {
 	return verb{
 		name: "completion", args: "bash|zsh|fish", brief: "print a script that completes commands, flags and app names in your shell",
 		more: []string{
-			"The packages for Debian and Fedora bring it along. Elsewhere, for bash in ~/.bashrc, for zsh",
-			"in ~/.zshrc behind compinit:",
+			"The Debian and Fedora packages install it. Otherwise, add the line for your shell to ~/.bashrc,",
+			"or to ~/.zshrc after compinit:",
 			`  eval "$(meshnode completion bash)"`,
 			`  eval "$(meshnode completion zsh)"`,
-			"and for fish:",
+			"For fish, run:",
 			"  meshnode completion fish > ~/.config/fish/completions/meshnode.fish",
 		},
 		examples: []string{"meshnode completion bash"},

@@ -41,9 +41,9 @@ func declareTarget(fs *flag.FlagSet) *target {
 // declare adds those that are not also flags of the node.
 func (t *target) declare(fs *flag.FlagSet) {
 	fs.BoolVar(&t.json, "json", false, "print JSON, for scripts")
-	fs.StringVar(&t.addr, "addr", "", "`addr` socket of the node to talk to, or with -cert host[:port] of a server (or MESHNODE_ADDR)")
-	fs.StringVar(&t.cert, "cert", "", "`file` certificate to talk to another server with, as operator create makes it (or MESHNODE_CERT)")
-	fs.StringVar(&t.context, "context", "", "`name` context of the cluster to talk to, as meshnode context add keeps it (or MESHNODE_CONTEXT)")
+	fs.StringVar(&t.addr, "addr", "", "`addr` the node's socket, or a server's host[:port] with -cert (or MESHNODE_ADDR)")
+	fs.StringVar(&t.cert, "cert", "", "`file` certificate for a remote server, from operator create (or MESHNODE_CERT)")
+	fs.StringVar(&t.context, "context", "", "`name` cluster to talk to, saved by meshnode context add (or MESHNODE_CONTEXT)")
 }
 
 // socket returns the path of the node's socket: what -addr names, else the one in the data folder. Where neither is
@@ -98,7 +98,7 @@ func (t *target) client(c *console) (*api.Client, error) {
 	}
 	client := api.NewClient(c.places.dial(path, t.passed))
 	if t.passed != "" {
-		client.BeforeChange(sync.OnceFunc(func() { c.say("the cluster of this server is meant; for the other one: -context %s", t.passed) }))
+		client.BeforeChange(sync.OnceFunc(func() { c.say("using this server's cluster; for the other one: -context %s", t.passed) }))
 	}
 	return client, nil
 }
@@ -107,7 +107,7 @@ func (t *target) client(c *console) (*api.Client, error) {
 func (t *target) remoteClient(c *console, addr string) (*api.Client, error) {
 	cert := cmp.Or(t.cert, c.getenv("CERT"))
 	if cert == "" {
-		return nil, usagef("to talk to %s a certificate is needed: have one made there with meshnode operator create, and name it with -cert", addr)
+		return nil, usagef("%s requires a certificate; run meshnode operator create there, and pass the file with -cert", addr)
 	}
 	bundle, err := os.ReadFile(c.path(cert))
 	if err != nil {

@@ -45,8 +45,8 @@ func contextVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			f := &contextFlags{}
 			fs.StringVar(&f.cert, "cert", "",
-				"`file` add: certificate, as operator create makes it; - for standard input (or MESHNODE_CERT)")
-			fs.BoolVar(&f.replace, "replace", false, "add: take the place of the context of that name")
+				"`file` add: certificate from operator create; - for standard input (or MESHNODE_CERT)")
+			fs.BoolVar(&f.replace, "replace", false, "add: replace an existing context with the same name")
 			fs.BoolVar(&f.json, "json", false, "print JSON, for scripts")
 			return func(_ context.Context, c *console, in input) error {
 				return f.runSubcommand(c, append(in.args, in.after...))
@@ -77,22 +77,22 @@ func (f *contextFlags) runSubcommand(c *console, args []string) error {
 		return f.deleteContext(c, rest[0])
 	}
 	if suggestion := config.Nearest(sub, []string{"add", "list", "use", "delete"}); suggestion != "" {
-		return usagef("there is no %q of contexts; did you mean %s?", sub, suggestion)
+		return usagef("unknown subcommand %q; did you mean %s?", sub, suggestion)
 	}
-	return usagef("there is no %q of contexts; there are add, list, use and delete", sub)
+	return usagef("unknown subcommand %q; choose add, list, use or delete", sub)
 }
 
 func (f *contextFlags) addContext(c *console, name string, addrs []string) error {
 	store := c.places.contexts
 	switch {
 	case name == connect.NoContext:
-		return usagef("%s stands for no context; give another name", connect.NoContext)
+		return usagef("%s is reserved, and means no context; choose another name", connect.NoContext)
 	case !connect.IsContextName(name):
 		return usagef("%q cannot be the name of a context; use up to 64 letters, digits, dots, dashes and underscores", name)
 	}
 	_, err := store.LoadContext(name)
 	if !f.replace && !errors.Is(err, fs.ErrNotExist) {
-		return usagef("there is a context %s already; give another name, or replace it with -replace", name)
+		return usagef("the context %s already exists; choose another name, or add -replace", name)
 	}
 	saved := connect.Context{}
 	if saved.Addresses, err = parseAddresses(addrs); err != nil {
@@ -146,10 +146,10 @@ func parseAddresses(args []string) (all []string, err error) {
 				return nil, &usageError{err: err}
 			}
 		case strings.Contains(addr, "@"):
-			return nil, usagef("%q is no address of a server; for SSH write %s", addr, api.ShellQuote(connect.SSHPrefix+addr))
+			return nil, usagef("%q is not a valid server address; for SSH write %s", addr, api.ShellQuote(connect.SSHPrefix+addr))
 		default:
 			if full, err = config.JoinHostPort(addr, config.PeerPort); err != nil || full[0] == ':' || screen.Line(full) != full {
-				return nil, usagef("%q is no address of a server; give one like web-1:%s", addr, config.PeerPort)
+				return nil, usagef("%q is not a valid server address; give one like web-1:%s", addr, config.PeerPort)
 			}
 		}
 		if !slices.Contains(all, full) {
@@ -165,8 +165,7 @@ func (f *contextFlags) loadOperatorCert(c *console) (string, error) {
 	var err error
 	switch file {
 	case "":
-		return "", usagef("a certificate is needed: have one made on a server with meshnode operator create, and name it with -cert; " +
-			"or use SSH, with an address like ssh://root@web-1")
+		return "", usagef("a certificate is needed: pass -cert with one from meshnode operator create, or use SSH: ssh://root@web-1")
 	case "-":
 		var data []byte
 		data, err = io.ReadAll(io.LimitReader(c.in, maxCertFileBytes))
@@ -184,8 +183,8 @@ func (f *contextFlags) loadOperatorCert(c *console) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("%s: %w", file, err)
 	case time.Now().After(cert.Expires):
-		return "", fmt.Errorf("%s: the certificate of %s has expired on %s; have another made on one of the servers: "+
-			"meshnode operator create %s", file, cert.Name, utcTime(cert.Expires), cert.Name)
+		return "", fmt.Errorf("%s: the certificate of %s expired on %s; create a new one on a server: meshnode operator create %s", file,
+			cert.Name, utcTime(cert.Expires), cert.Name)
 	}
 	return text, nil
 }
@@ -260,7 +259,7 @@ func (c *console) warnIfContextOverridden(current string) {
 	case name != "":
 		c.say("MESHNODE_CONTEXT is set: commands go to the context %s", name)
 	case current != "" && c.places.isServer():
-		c.say("this is a server of a cluster, and commands go to that one; for the other: -context %s", current)
+		c.say("this machine is a server, so commands go to its own cluster; for the other one: -context %s", current)
 	}
 }
 
@@ -313,5 +312,5 @@ func (f *contextFlags) deleteContext(c *console, name string) error {
 	if saved.UsesSSH() {
 		return c.print("deleted %s", name)
 	}
-	return c.print("deleted %s; its certificate counts until it expires, or until meshnode operator revoke", name)
+	return c.print("deleted %s; its certificate is valid until it expires, or until meshnode operator revoke", name)
 }

@@ -91,7 +91,8 @@ func TestContexts(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
-	term.expect(t, "context delete test", exitDone, "deleted test; its certificate counts until it expires, or until meshnode operator revoke\n", "no context is in use now\n")
+	term.expect(t, "context delete test", exitDone,
+		"deleted test; its certificate is valid until it expires, or until meshnode operator revoke\n", "no context is in use now\n")
 	term.expect(t, "context use default", exitDone, "no context is in use; commands talk to the node of this machine\n", "")
 	if names, err := term.places.contexts.ListNames(); err != nil || len(names) != 1 {
 		t.Errorf("%q, %v", names, err)
@@ -104,25 +105,27 @@ func TestContextMistakes(t *testing.T) {
 	term.run(t, "context add prod web-1 -cert ci.pem")
 	for line, want := range map[string]string{
 		"context":            "add, list, use or delete?",
-		"context ad prod":    "there is no \"ad\" of contexts; did you mean add?",
-		"context frobnicate": "there is no \"frobnicate\" of contexts; there are add, list, use and delete",
+		"context ad prod":    "unknown subcommand \"ad\"; did you mean add?",
+		"context frobnicate": "unknown subcommand \"frobnicate\"; choose add, list, use or delete",
 		"context list x":     "\"x\" is one argument too many",
 		"context add x":      "give a name and the address of a server: meshnode context add prod ssh://root@web-1",
-		"context add x web-1": "a certificate is needed: have one made on a server with meshnode operator " +
-			"create, and name it with -cert; or use SSH, with an address like ssh://root@web-1",
-		"context add prod web-1 -cert ci.pem":    "there is a context prod already; give another name, or replace it with -replace",
-		"context add default web-1 -cert ci.pem": "default stands for no context; give another name",
+		"context add x web-1": "a certificate is needed: pass -cert with one from meshnode operator create, " +
+			"or use SSH: ssh://root@web-1",
+		"context add prod web-1 -cert ci.pem":    "the context prod already exists; choose another name, or add -replace",
+		"context add default web-1 -cert ci.pem": "default is reserved, and means no context; choose another name",
 		"context add ../x web-1 -cert ci.pem":    "\"../x\" cannot be the name of a context; use up to 64 letters, digits, dots, dashes and underscores",
-		"context add x :7946 -cert ci.pem":       "\":7946\" is no address of a server; give one like web-1:7946",
-		"context add x a\x1b[2J -cert ci.pem":    "\"a\\x1b[2J\" is no address of a server; give one like web-1:7946",
+		"context add x :7946 -cert ci.pem":       "\":7946\" is not a valid server address; give one like web-1:7946",
+		"context add x a\x1b[2J -cert ci.pem":    "\"a\\x1b[2J\" is not a valid server address; give one like web-1:7946",
 		"context use":                            "which context? give one name; see: meshnode context list",
 		"context use prdo":                       "there is no context \"prdo\"; did you mean prod?",
-		"context delete ../../s":                 "there is no context \"../../s\"; to see those that there are: meshnode context list; to add it: meshnode context add",
+		"context delete ../../s": "there is no context \"../../s\"; to list them: meshnode context list; to add it: " +
+			"meshnode context add",
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help context\n")
 	}
 	term.expect(t, "context add x web-1 -cert old.pem", exitFailed, "",
-		"meshnode: old.pem: the certificate of old has expired on 2020-03-04 05:06:07 UTC; have another made on one of the servers: meshnode operator create old\n")
+		"meshnode: old.pem: the certificate of old expired on 2020-03-04 05:06:07 UTC; create a new one on a server: "+
+			"meshnode operator create old\n")
 	term.expect(t, "context add x web-1 -cert ca.pem", exitFailed, "", "meshnode: read the certificate: open "+filepath.Join(term.dir, "ca.pem")+": no such file or directory\n")
 	term.places.contexts.Folder = ""
 	term.expect(t, "context add x web-1 -cert ci.pem", exitFailed, "", "meshnode: there is no folder for your contexts: set HOME, or XDG_CONFIG_HOME\n")
@@ -134,7 +137,7 @@ func TestWhichClusterIsMeant(t *testing.T) {
 	for _, name := range []string{"used", "other"} {
 		term.run(t, "context add "+name+" web-1 web-2 -cert ci.pem")
 	}
-	const conflict = "unset one of them, or say it by a flag"
+	const conflict = "unset one of them, or use a flag"
 	for _, server := range []bool{false, true} {
 		fallback := "used"
 		if server {
@@ -162,7 +165,7 @@ func TestWhichClusterIsMeant(t *testing.T) {
 			{target{dataDir: "/d"}, "CONTEXT=other", ""},
 			{target{context: "other", cert: "x"}, "", "leave out -cert"},
 			{target{context: "other", dataDir: "x"}, "", "leave out -cert and -data-dir"},
-			{target{context: "other", addr: "/s"}, "", "-addr beside -context is the address of a server"},
+			{target{context: "other", addr: "/s"}, "", "with -context, -addr must be a server address"},
 			{target{context: "nowhere"}, "", `there is no context "nowhere"`},
 		} {
 			term.environ = nil
@@ -195,7 +198,7 @@ func TestContextOnAServer(t *testing.T) {
 	if err := os.Symlink("s", filepath.Join(term.dir, "meshnode.sock")); err != nil {
 		t.Fatal(err)
 	}
-	const reminder = "this is a server of a cluster, and commands go to that one; for the other: -context prod\n"
+	const reminder = "this machine is a server, so commands go to its own cluster; for the other one: -context prod\n"
 	if term.run(t, "context add prod web-1 -cert ci.pem"); term.errs.String() != reminder {
 		t.Errorf("%s", term.errs)
 	}
@@ -203,7 +206,8 @@ func TestContextOnAServer(t *testing.T) {
 	if code := term.run(t, "list"); code != exitDone || term.errs.Len() > 0 {
 		t.Errorf("%d %s", code, term.errs)
 	}
-	if code := term.run(t, "stop api"); code != exitDone || !strings.HasPrefix(term.errs.String(), "the cluster of this server is meant; for the other one: -context prod\n") {
+	if code := term.run(t, "stop api"); code != exitDone ||
+		!strings.HasPrefix(term.errs.String(), "using this server's cluster; for the other one: -context prod\n") {
 		t.Errorf("%d %s", code, term.errs)
 	}
 	// Commands do not fall back to the context when the local node has stopped.
@@ -218,10 +222,12 @@ func TestContextOfOneServer(t *testing.T) {
 	term := laptop(t)
 	term.run(t, "context add prod web-1 web-2 -cert ci.pem")
 	for _, line := range []string{"leave", "upgrade ./meshnode"} {
-		term.expect(t, line, exitFailed, "", "meshnode: this is about one server, and a context leads to any of its cluster; name it, like: -context prod -addr web-1:7946\n"+
-			"see: meshnode help "+strings.Fields(line)[0]+"\n")
+		term.expect(t, line, exitFailed, "",
+			"meshnode: this command acts on one server, but a context may reach any; name it, like: -context prod -addr web-1:7946\n"+
+				"see: meshnode help "+strings.Fields(line)[0]+"\n")
 	}
-	term.expect(t, "kill", exitFailed, "", "meshnode: a node is ended on its own server; log in there, or take it out of the cluster with: meshnode leave\nsee: meshnode help kill\n")
+	term.expect(t, "kill", exitFailed, "", "meshnode: kill works only on the node's own server; log in there, "+
+		"or take it out of the cluster with: meshnode leave\nsee: meshnode help kill\n")
 }
 
 func TestExpiredContext(t *testing.T) {
@@ -234,9 +240,10 @@ func TestExpiredContext(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	term.expect(t, "status -context prod", exitFailed, "", "meshnode: the certificate of the context prod has expired on 2020-03-04 05:06:07 UTC; "+
-		"have another made on one of the servers (meshnode operator create old), then: meshnode context add -replace prod web-1:7946 -cert <file>\n")
-	term.expect(t, "status -context bad", exitFailed, "", "meshnode: the context bad has no certificate that can be used; give it another: meshnode context add -replace bad web-1:7946 -cert <file>\n")
+	term.expect(t, "status -context prod", exitFailed, "", "meshnode: the certificate of context prod expired on 2020-03-04 05:06:07 UTC; "+
+		"run meshnode operator create old on a server, then: meshnode context add -replace prod web-1:7946 -cert <file>\n")
+	term.expect(t, "status -context bad", exitFailed, "",
+		"meshnode: the context bad has no usable certificate; replace it: meshnode context add -replace bad web-1:7946 -cert <file>\n")
 	if term.run(t, "context list"); !strings.Contains(term.out.String(), "2020-03-04 05:06:07 UTC (expired)") {
 		t.Errorf("%s", term.out)
 	}

@@ -23,7 +23,7 @@ func (t *target) withSource(ctx context.Context, c *console, in input, do func(*
 	if err := in.noArgs(); err != nil {
 		return err
 	} else if t.json {
-		return usagef("for scripts, there are meshnode status -json and meshnode events -json")
+		return usagef("for scripts, use meshnode status -json or meshnode events -json")
 	}
 	return t.with(c, func(client *api.Client) error {
 		source := &dashboard.Source{Client: client}
@@ -42,14 +42,14 @@ func dashboardVerb() verb {
 	return verb{
 		name: "dashboard", aliases: []string{"dash"}, brief: "open the cluster's dashboard in your browser",
 		more: []string{
-			"The page is served on this machine's loopback until Ctrl-C, and asks the cluster as any command",
-			"does. Its address holds a key. On a server, forward the port: ssh -L 7948:127.0.0.1:7948.",
+			"The page is served on localhost until Ctrl-C, and reaches the cluster like any other command.",
+			"Its URL contains an access key. On a server, forward the port: ssh -L 7948:127.0.0.1:7948.",
 		},
 		examples: []string{"meshnode dashboard", "meshnode dashboard -context prod", "meshnode dashboard -port 7948 -no-open"},
 		declare: func(fs *flag.FlagSet) action {
 			t := declareTarget(fs)
-			port := fs.Uint("port", 0, "`port` of the page (default: a free one)")
-			noOpen := fs.Bool("no-open", false, "only print the address, and start no browser")
+			port := fs.Uint("port", 0, "`port` port to serve the page on (default: a free one)")
+			noOpen := fs.Bool("no-open", false, "print the URL without opening a browser")
 			return func(ctx context.Context, c *console, in input) error {
 				return t.withSource(ctx, c, in, func(source *dashboard.Source, _ dashboard.Snapshot) error {
 					return serveDashboard(ctx, c, dashboard.NewServer(source), *port, !*noOpen && c.typed)
@@ -71,7 +71,7 @@ func serveDashboard(ctx context.Context, c *console, page *dashboard.Server, por
 	if err := c.print("%s", page.URL(listener.Addr())); err != nil {
 		return err
 	}
-	if c.say("until Ctrl-C"); open {
+	if c.say("serving until Ctrl-C"); open {
 		dashboard.OpenBrowser(page.TicketURL(listener.Addr()), c.environ)
 	}
 	if err := server.Serve(listener); ctx.Err() == nil {
@@ -83,7 +83,7 @@ func serveDashboard(ctx context.Context, c *console, page *dashboard.Server, por
 func topVerb() verb {
 	return verb{
 		name: "top", aliases: []string{"monit"}, brief: "show the dashboard in the terminal",
-		more: []string{"Tab goes through apps, servers, events and findings; Enter opens an app; q ends it.",
+		more: []string{"Tab switches between apps, servers, events and findings; Enter opens an app; q quits.",
 			"Without a terminal it prints one screen."},
 		examples: []string{"meshnode top", "meshnode top -context prod"},
 		declare: func(fs *flag.FlagSet) action {

@@ -25,13 +25,13 @@ func deployVerb() verb {
 	return verb{
 		name: "deploy", args: "[folder|script|file] [-- args]", brief: "upload a project to every server and run it, without downtime",
 		more: []string{
-			"The app file says what to run. Without one, name a script, or the kind of project decides:",
+			"The app file says what to run. Without one, name a script, or let meshnode detect the project:",
 			"a start script, a Procfile, Next.js, Vite and others. The folder is uploaded with node_modules,",
 			"except .git and what .meshnodeignore lists. If packages or the build's output are missing, out",
 			"of date or made for a Mac, a server installs and builds.",
 			"",
 			"The apps of a file deploy as one unit, even if you interrupt this command. If one fails, all",
-			"go back. To go back later: meshnode rollback.",
+			"roll back. To undo a deploy later: meshnode rollback.",
 			"",
 			"Each release has its own folder. Files that an app writes there are gone with the next",
 			"release, unless shared_paths or -shared lists them. Without an app file, a flag that you leave",
@@ -44,13 +44,13 @@ func deployVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			f := &deployFlags{startFlags: startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs),
 				file: declareFile(fs, "")}}
-			fs.Func("build", "`command` run this in the folder before it is uploaded", func(command string) error {
+			fs.Func("build", "`command` build command to run in the project's folder", func(command string) error {
 				f.build = &command
 				return nil
 			})
-			fs.Func("canary", "`n` try the release on n servers, or on a share of the connections like 10%, until: meshnode promote",
+			fs.Func("canary", "`n` try the release on n servers, or on a share of connections like 10%, until meshnode promote",
 				f.parseCanary)
-			fs.Func("shared", "`path` a file or folder that outlasts releases; repeat it for more", func(path string) error {
+			fs.Func("shared", "`path` a file or folder to keep across releases; repeat it for more", func(path string) error {
 				if path == "" { // an empty value clears the list
 					f.shared, f.resetShared = nil, true
 					return nil
@@ -62,12 +62,12 @@ func deployVerb() verb {
 			f.server.declareFlags(fs)
 			f.declareLeaveFiles(fs)
 			f.allowProductionSecrets = declareProductionSecrets(fs)
-			fs.Func("project", "`name` deploy as this project, whatever the folder looks like", func(name string) error {
+			fs.Func("project", "`name` deploy as this project, instead of the one detected from the folder", func(name string) error {
 				f.project = name
 				return spec.ValidateProject(name)
 			})
-			fs.BoolVar(&f.dryRun, "dry-run", false, "build and compare, show what would change, and send nothing")
-			fs.Func("stage", "`name` deploy a copy beside the project, like staging, with its own apps, hosts and data",
+			fs.BoolVar(&f.dryRun, "dry-run", false, "build and show what would change, without uploading anything")
+			fs.Func("stage", "`name` deploy a separate copy of the project, like staging, with its own apps, hosts and data",
 				func(name string) error {
 					f.file.cluster.Stage = name
 					return appfile.ValidateStage(name)
@@ -95,9 +95,9 @@ func (f *deployFlags) parseCanary(value string) (err error) {
 	n, err := strconv.Atoi(share)
 	switch {
 	case isPercent && (err != nil || n < 1 || n > 99):
-		return fmt.Errorf("%q is no share from 1%% to 99%%", value)
+		return fmt.Errorf("%q is not a share from 1%% to 99%%", value)
 	case err != nil || n < 1:
-		return fmt.Errorf("%q is no number of servers, and no share of the connections like 10%%", value)
+		return fmt.Errorf("%q is neither a number of servers nor a share of connections like 10%%", value)
 	case isPercent:
 		f.canary.share = n
 	default:
@@ -133,7 +133,7 @@ func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error
 		} else if f.dryRun {
 			return f.showDryRun(c, plan, f.server.hasWork(&p))
 		}
-		err = f.applyPlan(ctx, c, client, plan, wording{unchanged: "it runs on these files already; for new processes: meshnode reload",
+		err = f.applyPlan(ctx, c, client, plan, wording{unchanged: "it already runs these files; for new processes: meshnode reload",
 			done: func(o rollout.Outcome) string {
 				if c := plan.Find(o.App); c.Want.Stopped && c.Before.Name != "" && !c.Before.Stopped {
 					return o.App + ": is replaced and stopped; once you need no rollback: meshnode delete " +
@@ -197,7 +197,7 @@ func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.C
 	}
 	if (p.File != "" || p.Kind == kinds.Procfile) && f.file.only == "" {
 		for _, name := range identity.ListOrphanedApps(decision, f.id.cluster) {
-			c.say("warning: %s is not in the file any more, and keeps its former files; to end it: meshnode delete %s", name,
+			c.say("warning: %s is no longer in the file, and keeps its previous files; to remove it: meshnode delete %s", name,
 				api.ShellQuote(name))
 		}
 	}
@@ -210,12 +210,12 @@ func (f *deployFlags) planRelease(ctx context.Context, c *console, client *api.C
 
 func (f *deployFlags) showDryRun(c *console, plan rollout.Plan, onServer bool) error {
 	if onServer {
-		c.say("a server would install and build; whether that changes any file is not known before, so only settings are compared")
+		c.say("a server would install and build; a dry run skips that, so only settings are compared")
 	}
 	for _, change := range plan.Changes {
 		old := change.Before
 		if old.Rollout.Hold > 0 {
-			c.say("%s is a canary: a deploy changes nothing before a promote or a rollback", change.App)
+			c.say("%s is a canary: a deploy changes nothing until you promote it or roll it back", change.App)
 		}
 		if change.Want.LooksLikeStep() && (!old.SameProcess(change.Want) || old.Step.State == spec.Failed) {
 			c.say("%s would run", change.App)
@@ -266,7 +266,7 @@ func warnOfEnvChanges(c *console, old, app spec.App) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(old.Process.SecretEnv)) {
 		if _, plain := app.Env[name]; plain && app.Process.SecretEnv[name] == "" {
-			c.say("warning: %s is no secret any more in %s; to keep it one, give it with -secret-env", name, app.Name)
+			c.say("warning: %s is no longer a secret in %s; to keep it encrypted, set it with -secret-env", name, app.Name)
 		}
 	}
 }
@@ -274,8 +274,8 @@ func warnOfEnvChanges(c *console, old, app spec.App) {
 func warnOfUnsharedPaths(c *console, old, app spec.App) {
 	for _, path := range old.Bundle.SharedPaths {
 		if !slices.ContainsFunc(app.Bundle.SharedPaths, func(shared string) bool { return spec.Within(path, shared) }) {
-			c.say("warning: %s is no shared path of %s any more: the new release has what was deployed there, "+
-				"and what the app has written stays behind; it is back with -shared %s, or in shared_paths", path, app.Name, path)
+			c.say("warning: %s is no longer a shared path of %s, so the new release sees only deployed files there, "+
+				"not those the app wrote; to get them back, use -shared %s or shared_paths", path, app.Name, path)
 		}
 	}
 }

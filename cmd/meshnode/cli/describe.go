@@ -20,8 +20,8 @@ func describeVerb() verb {
 	return verb{
 		name: "describe", aliases: []string{"show", "info", "desc"}, args: "<app>...|all", brief: "show everything about an app",
 		more: []string{
-			"The values of the app's variables are left out; -json, which prints a list with one entry",
-			"per app, has them.",
+			"Values of variables are left out. To see them, use -json, which prints a list with one entry",
+			"per app.",
 		},
 		examples: []string{"meshnode describe api", "meshnode describe api -json"},
 		declare: func(fs *flag.FlagSet) action {
@@ -73,7 +73,8 @@ func descriptionText(d api.Description) string {
 	var b strings.Builder
 	b.WriteString(d.App.Name + "\n" + specTable(d.App, d.Status))
 	if r := d.Refused; r != nil {
-		fmt.Fprintf(&b, "\nrelease %d was refused, and release %d went on: %s\n", r.Release, r.Kept, strings.TrimPrefix(r.Node+": "+r.Reason, ": "))
+		fmt.Fprintf(&b, "\nrelease %d was refused, and release %d kept running: %s\n", r.Release, r.Kept,
+			strings.TrimPrefix(r.Node+": "+r.Reason, ": "))
 		for _, line := range r.Tail {
 			b.WriteString("    " + screen.Line(line) + "\n")
 		}
@@ -181,7 +182,7 @@ func specTable(a spec.App, s api.AppStatus) string {
 	row("state", state)
 	release := fmt.Sprint(a.Release)
 	if s.Rollout != nil {
-		release = fmt.Sprintf("%d, in the place of %d: %s", a.Release, s.Rollout.Stable, rolloutText(*s.Rollout))
+		release = fmt.Sprintf("%d, replacing %d: %s", a.Release, s.Rollout.Stable, rolloutText(*s.Rollout))
 	}
 	row("release", release)
 	for _, r := range [][2]string{{"project", s.Project}, {"site", strings.Join(s.URLs, " ")}, {"step", s.Step},
@@ -244,7 +245,7 @@ func programRow(a spec.App) (name, value string) {
 
 func workersText(n int) string {
 	if n == 0 {
-		return "max (one per core)"
+		return "max (one per CPU core)"
 	}
 	return fmt.Sprint(n)
 }

@@ -50,6 +50,6 @@ func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, 
 		}
 	}
 	if certPending {
-		c.say("HTTPS begins by itself once the records are right; see: meshnode cert list")
+		c.say("HTTPS starts automatically once the DNS records are correct; see: meshnode cert list")
 	}
 }

@@ -33,12 +33,12 @@ func doctorVerb() verb {
 		},
 		examples: []string{"meshnode doctor", "meshnode doctor -v", "MESHNODE_KEY=mk1-... meshnode doctor -join 10.0.0.1"},
 		groups: func() []flagGroup {
-			return []flagGroup{{"This command", "v json addr cert context data-dir"}, {"Where no node runs: its flags", ""}}
+			return []flagGroup{{"This command", "v json addr cert context data-dir"}, {"Node flags, used if no node is running", ""}}
 		},
 		declare: func(fs *flag.FlagSet) action {
 			var t target
 			var verbose bool
-			fs.BoolVar(&verbose, "v", false, "show what is well too")
+			fs.BoolVar(&verbose, "v", false, "also show the checks that passed")
 			t.declare(fs)
 			nodeFlags := config.NewFlags(fs)
 			return func(ctx context.Context, c *console, in input) error {
@@ -89,25 +89,24 @@ func (t *target) runDiagnosis(ctx context.Context, c *console, nodeFlags *config
 	switch {
 	case local.HasNode && errors.As(err, &dial) && !dial.Remote && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)):
 	case errors.Is(err, context.DeadlineExceeded):
-		return d, fmt.Errorf("the node does not answer within %s: it hangs, or has far too much to do; see what it prints, "+
-			"and start it again", doctorTimeout)
+		return d, fmt.Errorf("the node did not respond within %s: it is stuck or overloaded; check its log, and restart it", doctorTimeout)
 	default:
 		if err == nil && flagsGiven && t.dataDir == "" {
-			c.say("a node runs here and was asked; flags of a node count where none runs")
+			c.say("the running node did the checks; node flags apply only if no node is running")
 		}
 		return d, err
 	}
 	suffix, environ := "", c.environ
 	if !c.sets() && !flagsGiven {
 		if flags, variables, unit := c.readServiceConfig(); flags != nil {
-			nodeFlags, environ, suffix = flags, variables, " as "+unit+" starts one"
+			nodeFlags, environ, suffix = flags, variables, " as "+unit+" configures them"
 		}
 	}
 	settings, err := nodeFlags.Resolve(environ)
 	if err != nil {
 		return d, err
 	}
-	c.say("no node is running here (%s); looking at this server and the join addresses%s", dial.Path, suffix)
+	c.say("no node is running here (%s); checking this server and the join addresses%s", dial.Path, suffix)
 	return api.Diagnosis{Checks: local.DiagnoseServer(ctx, settings)}, nil
 }
 
@@ -125,13 +124,13 @@ func formatDiagnosis(d api.Diagnosis, verbose bool, width int) string {
 	if len(findings) > 0 {
 		b.WriteString(upperFirst(layout.Plural(len(findings), "finding")) + ":\n" + remedied(findings, width))
 	} else {
-		b.WriteString("Nothing is wrong that could be seen from here.\n")
+		b.WriteString("No problems were found from here.\n")
 	}
 	if len(d.Advice) > 0 {
 		b.WriteString("\nAdvice:\n" + screen.Text(remedied(d.Advice, width)))
 	}
 	if len(skipped) > 0 {
-		b.WriteString("\nNot looked at:\n" + remedied(skipped, width))
+		b.WriteString("\nNot checked:\n" + remedied(skipped, width))
 	}
 	switch {
 	case len(good) == 0:

@@ -15,7 +15,7 @@ func TestDoctor(t *testing.T) {
 		{Subject: "kernel", Node: "web-2", State: api.CheckWell, What: "Linux 6.1 too"},
 	}
 	term := online(t, f)
-	term.expect(t, "doctor", exitDone, "Nothing is wrong that could be seen from here.\n\nWell: disk, kernel (3 checks; -v shows them)\n", "")
+	term.expect(t, "doctor", exitDone, "No problems were found from here.\n\nWell: disk, kernel (3 checks; -v shows them)\n", "")
 	f.checks = append([]api.Check{
 		{Subject: "udp", Node: "web-2", State: api.CheckFinding, What: "UDP from web-1 does not arrive\x1b[2J at web-2", Remedy: "let it in"},
 		{Subject: "release", Node: "web-3", State: api.CheckUnknown, What: "web-3 runs an older version"},

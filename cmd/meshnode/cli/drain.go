@@ -23,7 +23,7 @@ func drainVerb() verb {
 		name: "drain", args: "<server>", brief: "take the workers off a server for maintenance; it stays a member",
 		more: []string{
 			"Open connections may finish, and apps with total move to other servers. Pinned apps stop and",
-			"wait. The server keeps its vote and passes its clients on, also after a restart, until -undo.",
+			"wait. The server keeps its vote and forwards its clients, even after a restart, until -undo.",
 		},
 		examples: []string{"meshnode drain web-2", "meshnode drain -undo web-2"},
 		declare: func(fs *flag.FlagSet) action {
@@ -45,7 +45,7 @@ func drainVerb() verb {
 }
 
 func declareYes(fs *flag.FlagSet) *bool {
-	return fs.Bool("yes", false, "do not ask, although apps or data exist only on that server")
+	return fs.Bool("yes", false, "do not ask, even if apps or data exist only on that server")
 }
 
 // drainResult is the result of drain -json.
@@ -114,7 +114,7 @@ func listLosses(ctx context.Context, client *api.Client, status api.Status, node
 	apps, err := client.Apps(ctx, appNames(status))
 	losses := listLostAppsAndData(node, status, apps, findEmptyProjects(ctx, client, status, node))
 	if err != nil {
-		losses = []string{fmt.Sprintf("it is not known which apps and data only %s has: %v", node, err)}
+		losses = []string{fmt.Sprintf("cannot tell which apps and data only %s has: %v", node, err)}
 	}
 	workers, _ := api.Ask(ctx, client, api.OpWorkers, api.WorkersQuery{}) // on error, skip the warning about primaries
 	return append(losses, listLostPrimaries(node, workers)...)
@@ -136,7 +136,7 @@ func confirmLosses(c *console, losses []string, yes bool) bool {
 	for _, loss := range losses {
 		c.say("warning: %s", loss)
 	}
-	if len(losses) > 0 && c.typed && !yes && !c.confirm("Go on?") {
+	if len(losses) > 0 && c.typed && !yes && !c.confirm("Continue?") {
 		c.say("meshnode: nothing was changed")
 		return false
 	}
@@ -160,7 +160,7 @@ func listLostAppsAndData(node string, status api.Status, apps api.Apps, emptyPro
 		case !runs:
 		case slices.ContainsFunc(app.Step.Runs, func(r spec.StepRun) bool { return r.Node == node && !r.Ended }) &&
 			app.Step.State == spec.Running:
-			losses = append(losses, fmt.Sprintf("the step %s is running on %s, and would be ended in the middle", name, node))
+			losses = append(losses, fmt.Sprintf("the step %s is running on %s, and would be interrupted", name, node))
 		case app.Placement.Pinned:
 			losses = append(losses, fmt.Sprintf("%s is pinned to %s, where its data is, and does not move to another server", name, node))
 		case !app.Stopped && !slices.ContainsFunc(rollout.FindHosts(status.Members, app), isOther):

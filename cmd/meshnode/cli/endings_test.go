@@ -7,7 +7,7 @@ func TestAppFileIsFoundInAnyCase(t *testing.T) {
 		term := offline(t)
 		withFile(t, term, name, `{ "script": "server.js" }`)
 		for _, line := range []string{"validate", "validate " + name} {
-			term.expect(t, line, exitDone, name+" is good: 1 app: server\n", "")
+			term.expect(t, line, exitDone, name+" is valid: 1 app: server\n", "")
 		}
 	}
 }

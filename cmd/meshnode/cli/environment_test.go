@@ -22,7 +22,7 @@ func production(term *terminal) []spec.App {
 // An app keeps the environment it was started with until another is named, so omitting -env changes no variable.
 func TestEnvironmentIsRemembered(t *testing.T) {
 	term, f := cluster(t, production)
-	const notice = "api: -env production, as before; for the variables of env alone: -env default\n"
+	const notice = "api: -env production, as before; to use only the env key: -env default\n"
 	term.expect(t, "plan eco.json -only api", exitDone, "api: unchanged\n", notice)
 	term.expect(t, "start eco.json -only api", exitDone, "api: unchanged; for new code: meshnode reload eco.json\n", notice)
 	term.expect(t, "apply eco.json -only api", exitDone, "api: unchanged\n", notice)

@@ -24,16 +24,16 @@ func eventsVerb() verb {
 	return verb{
 		name: "events", args: "[app]", brief: "show what has happened: deploys, crashes, failed servers",
 		more: []string{
-			"Events outlast restarts and the loss of a server. The newest 200 of each kind are kept for",
+			"Events survive restarts and the loss of a server. The newest 200 of each kind are kept for",
 			"each app, and 4,000 in all. -json prints one object on each line.",
 		},
 		examples: []string{"meshnode events", "meshnode events -since 12h", "meshnode events api -f"},
 		declare: func(fs *flag.FlagSet) action {
 			t, lines := declareTarget(fs), -1
 			var since sinceFlag
-			fs.Var(countFlag{&lines}, "n", "`n` how many of the newest (default 50, or all with -since)")
-			fs.Var(&since, "since", "`when` only what is newer: 10m, 7d, 03:00, yesterday, or a date")
-			follow := fs.Bool("f", false, "go on with new events until Ctrl-C")
+			fs.Var(countFlag{&lines}, "n", "`n` number of events to show (default 50, or all with -since)")
+			fs.Var(&since, "since", "`when` start at this time: 10m, 7d, 03:00, yesterday, or a date")
+			follow := fs.Bool("f", false, "follow new events until Ctrl-C")
 			return func(ctx context.Context, c *console, in input) error {
 				q := api.EventQuery{Since: since.at, Lines: lines}
 				if len(in.args) > 1 {

@@ -17,22 +17,22 @@ func execVerb() verb {
 	return verb{
 		name: "exec", args: "<app> [-- command]", brief: "run a command or a shell with an app's files and variables",
 		more: []string{
-			"It runs on one server that has the app, in the app's folder; without a command, a shell. It",
-			"gets a terminal if you type at one. The exit code is the command's. The command ends when the",
-			"connection does. It needs the role admin; the audit log has the program, without arguments.",
+			"Runs in the app's folder on one of its servers. Without a command, it opens a shell. The",
+			"command gets a terminal if you use one, and ends if the connection does. exec returns its exit",
+			"code. You need the admin role. The audit log records the program, but not its arguments.",
 		},
 		examples: []string{"meshnode exec api -- node scripts/seed.js", "meshnode exec api -node web-2",
 			"meshnode exec db -- psql < dump.sql"},
 		declare: func(fs *flag.FlagSet) action {
 			t := declareTarget(fs)
-			node := fs.String("node", "", "run it on the server of this `name`")
+			node := fs.String("node", "", "run it on the server with this `name`")
 			return func(ctx context.Context, c *console, in input) error {
 				if len(in.args) == 0 || in.args[0] == allApps {
 					return usagef("in which app? give its name: meshnode exec api -- node seed.js")
 				} else if t.json {
-					return usagef("exec prints what its command prints, and takes no -json; flags of the command stand behind --")
+					return usagef("exec has no -json, because it prints the command's own output; put the command's flags after --")
 				} else if len(in.args) > 1 && in.after != nil {
-					return usagef("the command and all its flags stand behind --: meshnode exec api -- node seed.js")
+					return usagef("put the command and all its flags after --: meshnode exec api -- node seed.js")
 				}
 				request := api.ExecRequest{Node: *node}
 				for _, word := range slices.Concat(in.args[1:], in.after) {

@@ -12,7 +12,7 @@ func explainVerb() verb {
 	return verb{
 		name: "explain", args: "<app>", brief: "show where an app's connections go, and why",
 		more: []string{
-			"Each node decides about the connections that arrive there. This asks the node that you talk",
+			"Each node routes the connections that it accepts. This command asks the node that you talk",
 			"to, or the one in -node. It opens no connection to the app. The other nodes in the comparison",
 			"are drawn at random each time.",
 		},
@@ -20,9 +20,9 @@ func explainVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			t := declareTarget(fs)
 			var q api.ExplainQuery
-			fs.StringVar(&q.Node, "node", "", "ask the node of this `name`")
+			fs.StringVar(&q.Node, "node", "", "ask the node with this `name`")
 			fs.IntVar(&q.Count, "n", 5, "`n` how many of the last decisions to show, up to 64")
-			fs.StringVar(&q.Client, "client", "", "`ip` address that the next connection comes from; it matters to the policy hash")
+			fs.StringVar(&q.Client, "client", "", "`ip` client address of the next connection, for the hash policy")
 			return func(ctx context.Context, c *console, in input) error {
 				app, err := in.oneApp()
 				if err == nil && app == "" {
@@ -33,7 +33,7 @@ func explainVerb() verb {
 				}
 				if err == nil && q.Client != "" {
 					if _, bad := netip.ParseAddr(q.Client); bad != nil {
-						err = usagef("-client: %q is no IP address", q.Client)
+						err = usagef("-client: %q is not a valid IP address", q.Client)
 					}
 				}
 				if err != nil {

@@ -23,13 +23,13 @@ func comparedBy(policy string) compared {
 	score := func(c api.Candidate) string { return fmt.Sprintf("%.2f", c.Score) }
 	switch spec.Policy(policy) {
 	case spec.PolicyRoundRobin:
-		return compared{">TURN", "turn", "TURN: the least is next; a connection moves its node's on by 1/WORKERS", score}
+		return compared{">TURN", "turn", "TURN: the lowest is next; each connection adds 1/WORKERS to its node's turn", score}
 	case spec.PolicyLeastConnections:
-		return compared{">PER WORKER", "per worker", "PER WORKER: open ones that came in here, with this one; the least has it", score}
+		return compared{">PER WORKER", "per worker", "PER WORKER: open connections from this node, plus this one; the lowest wins", score}
 	case spec.PolicyRandom:
-		return compared{">SCORE", "score", "SCORE: drawn anew for each connection; the least has it", score}
+		return compared{">SCORE", "score", "SCORE: random for each connection; the lowest wins", score}
 	case spec.PolicyHash:
-		return compared{">SCORE", "score", "SCORE: of the client's address and the node's name; the least has it", score}
+		return compared{">SCORE", "score", "SCORE: a hash of the client's address and the node's name; the lowest wins", score}
 	}
 	return compared{">EXPECTED", "expected", "", func(c api.Candidate) string { return figureTime(c.Expected) }}
 }
@@ -40,26 +40,27 @@ func explanationText(e api.Explanation) string {
 	fmt.Fprintf(&b, "%s on %s, policy %s\n\n", e.App, e.Node, e.Policy)
 	b.WriteString(wrapped("the next connection goes "+placedText(d)+": "+d.Reason, 2))
 	if spec.Policy(e.Policy) == spec.PolicyHash && d.Client == "" {
-		b.WriteString("(of a client without an address; name one: -client 10.1.2.3)\n")
+		b.WriteString("(for a client without an address; to set one: -client 10.1.2.3)\n")
 	}
 	b.WriteString("\n" + consideredTable(d, by) + "\n" + wrapped(marginsText(e, by), 0))
 	if e.Direct > 0 {
-		b.WriteString(wrapped(layout.Plural(e.Direct, "connection")+" accepted by workers themselves are open here: while there is "+
-			"room for more here, nothing is decided about them", 0))
+		b.WriteString(wrapped(layout.Plural(e.Direct, "connection")+
+			" open here went directly to workers: balancing is skipped while this server has room for more", 0))
 	}
 	for _, h := range e.Hung {
-		b.WriteString(wrapped(fmt.Sprintf("worker %s here hangs for %s, and is asked only where nobody else can be: %s", h.Worker, figureTime(h.For), h.Reason), 0))
+		b.WriteString(wrapped(fmt.Sprintf("worker %s here has hung for %s, and is used only as a last resort: %s", h.Worker,
+			figureTime(h.For), h.Reason), 0))
 	}
 	for _, s := range e.Suspects {
 		name := "the server " + s.Node
 		if s.Worker != "" {
 			name = "worker " + s.Worker + " here"
 		}
-		b.WriteString(wrapped(fmt.Sprintf("%s is a suspect, and gets almost no requests: %.0f %% of its last ones failed, and %.0f %% of "+
-			"the others'", name, 100*s.Failed, 100*s.Usual), 0))
+		b.WriteString(wrapped(fmt.Sprintf("%s is a suspect, and gets almost no requests: %.0f %% of its recent ones failed, "+
+			"against %.0f %% elsewhere", name, 100*s.Failed, 100*s.Usual), 0))
 	}
 	if len(e.Last) > 0 {
-		b.WriteString("\nthe last ones, the newest first, times in UTC; in brackets how old a report was:\n")
+		b.WriteString("\nrecent decisions, newest first (UTC; the age of each load report in brackets):\n")
 	}
 	for _, d := range e.Last {
 		at := d.Time.Format("  15:04:05.000  ")
@@ -78,7 +79,7 @@ func consideredTable(d api.Decision, by compared) string {
 	for _, c := range d.Considered {
 		free, figure, state := "-", "-", stateText(c)
 		if c.Here && d.Kind == api.PlacedHere || d.Kind == api.PlacedThere && c.Node == d.Target {
-			state = "has it"
+			state = "chosen"
 		}
 		if c.Free >= 0 {
 			free = fmt.Sprint(c.Free)
@@ -99,7 +100,8 @@ func consideredTable(d api.Decision, by compared) string {
 func marginsText(e api.Explanation, by compared) string {
 	d, text := e.Next, by.meant
 	if text == "" {
-		text = fmt.Sprintf("median service %s, the way to another node %s, margin %s", figureTime(d.Median), figureTime(d.Hop), figureTime(d.Margin))
+		text = fmt.Sprintf("median service %s, hop to another node %s, margin %s", figureTime(d.Median), figureTime(d.Hop),
+			figureTime(d.Margin))
 		for _, c := range d.Considered {
 			if c.OtherZ {
 				text += fmt.Sprintf(", to another zone %s more", figureTime(d.ZoneMargin))

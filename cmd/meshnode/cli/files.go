@@ -32,7 +32,7 @@ type fileFlags struct {
 func declareFile(fs *flag.FlagSet, env string) *fileFlags {
 	f := &fileFlags{}
 	if env != "" {
-		fs.StringVar(&f.profile, env, "", "`name` with an app file: lay its env_name over env")
+		fs.StringVar(&f.profile, env, "", "`name` with an app file: add the variables of env_<name>, which override env")
 	}
 	fs.StringVar(&f.only, "only", "", "`apps` with an app file: only these of its apps, like api,mailer")
 	return f
@@ -130,7 +130,7 @@ func (f *fileFlags) loadFor(ctx context.Context, c *console, client *api.Client,
 	}
 	delete(with, "")
 	for _, env := range slices.Sorted(maps.Keys(with)) {
-		c.say("%s: -env %s, as before; for the variables of env alone: -env %s", strings.Join(with[env], ", "), env, appfile.NoEnv)
+		c.say("%s: -env %s, as before; to use only the env key: -env %s", strings.Join(with[env], ", "), env, appfile.NoEnv)
 	}
 	return apps, nil
 }
@@ -142,14 +142,14 @@ func (c *console) oneFile(in input) (string, error) {
 	case len(args) > 1:
 		return "", usagef("%q is one argument too many; give one file", args[1])
 	case len(args) == 1 && !isFile(args[0]):
-		return "", usagef("%s is no app file; those end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml", args[0])
+		return "", usagef("%s is not an app file; the name must end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml", args[0])
 	case len(args) == 1:
 		return args[0], nil
 	}
 	if name := c.usualFile(); name != "" {
 		return name, nil
 	}
-	return "", usagef("which file? there is no %s here; to make one: meshnode init", appfile.Names()[0])
+	return "", usagef("which file? there is no %s here; to make one: meshnode init -yaml", appfile.Names()[0])
 }
 
 // usualFile returns the app file in this folder that has one of the usual names, or "". Others are not read, and it says so.
@@ -173,7 +173,7 @@ func (c *console) usualFile() string {
 		return ""
 	}
 	if len(found) > 1 {
-		c.say("warning: %s is read, and not %s; to read another one, name it", found[0], strings.Join(found[1:], ", "))
+		c.say("warning: using %s and ignoring %s; to use another file, name it", found[0], strings.Join(found[1:], ", "))
 	}
 	return found[0]
 }

@@ -61,7 +61,8 @@ func none(*terminal) []spec.App { return nil }
 func TestStartFile(t *testing.T) {
 	term, f := cluster(t, none)
 	term.expect(t, "start eco.json -env production", exitDone, "api: release 3 runs, 2 of 2 workers ready on 1 node\n"+
-		"mailer: is known and stopped; start it with: meshnode start mailer\n", "api: is new\nmailer: is new\napi on a: done, 2 of 2 workers ready\nmailer on a: done, 2 of 2 workers ready\n")
+		"mailer: is known and stopped; start it with: meshnode start mailer\n",
+		"api: is new\nmailer: is new\napi on a: done, 2 of 2 workers ready\nmailer on a: done, 2 of 2 workers ready\n")
 	want := apiApp(term)
 	want.Env["A"], want.Process.Environment, want.Standing = "2", "production", spec.Standing{}
 	if d := cmp.Diff(api.StartRequest{App: want}, f.started[0]); d != "" {
@@ -219,7 +220,7 @@ func TestPlan(t *testing.T) {
 func TestValidateAndInit(t *testing.T) {
 	term := offline(t)
 	withFile(t, term, "eco.json", ecosystem)
-	term.expect(t, "validate eco.json", exitDone, "eco.json is good: 2 apps: api, mailer\n", "")
+	term.expect(t, "validate eco.json", exitDone, "eco.json is valid: 2 apps: api, mailer\n", "")
 	term.run(t, "validate eco.json -only api -json")
 	var got []spec.App
 	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Timeouts.Drain != 30 {
@@ -234,21 +235,23 @@ func TestValidateAndInit(t *testing.T) {
 	term.expect(t, "validate bad.json", exitFailed, "", "meshnode: there are 2 problems:\n  "+path+":3: app number 1: wach: there is no such key; did you mean watch?\n  "+
 		path+":4: app number 1: autorestart: must be true or false, and not \"3\"\n")
 	for line, want := range map[string]string{
-		"validate": "which file? there is no ecosystem.config.js here; to make one: meshnode init", "validate a.json b.json": "\"b.json\" is one argument too many; give one file",
-		"validate server.js": "server.js is no app file; those end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml",
+		"validate":               "which file? there is no ecosystem.config.js here; to make one: meshnode init -yaml",
+		"validate a.json b.json": "\"b.json\" is one argument too many; give one file",
+		"validate server.js": "server.js is not an app file; the name must end in .config.js, .config.cjs, .config.mjs, .json, " +
+			".yaml or .yml",
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help validate\n")
 	}
 	for _, c := range []struct{ line, file, next, warning string }{
 		{"init", "ecosystem.config.js", "meshnode deploy", ""},
 		{"init -yaml", "meshnode.yaml", "meshnode deploy meshnode.yaml",
-			"warning: ecosystem.config.js is read, and not meshnode.yaml; to read another one, name it\n"},
+			"warning: using ecosystem.config.js and ignoring meshnode.yaml; to use another file, name it\n"},
 	} {
 		path := filepath.Join(term.dir, c.file)
-		term.expect(t, c.line, exitDone, path+" is written; check it, then: "+c.next+"\n", "")
-		term.expect(t, c.line, exitFailed, "", c.warning+"meshnode: there is a file "+path+" already; it stays as it is\n")
+		term.expect(t, c.line, exitDone, "created "+path+"; check it, then run: "+c.next+"\n", "")
+		term.expect(t, c.line, exitFailed, "", c.warning+"meshnode: "+path+" already exists, and was not changed\n")
 	}
-	term.expect(t, "validate meshnode.yaml", exitDone, "meshnode.yaml is good: 1 app: "+filepath.Base(term.dir)+"\n", "")
+	term.expect(t, "validate meshnode.yaml", exitDone, "meshnode.yaml is valid: 1 app: "+filepath.Base(term.dir)+"\n", "")
 }
 
 // Every key that the comments of init's files offer is one.
@@ -265,7 +268,7 @@ func TestInitOffersValidKeys(t *testing.T) {
 	for _, asYAML := range []bool{true, false} {
 		name, text, _ := makeAppFile(term.dir, asYAML)
 		withFile(t, term, name, commented.ReplaceAllString(text, "$1$2"))
-		term.expect(t, "validate "+name, exitDone, name+" is good: 2 apps: migrate, shop\n", "")
+		term.expect(t, "validate "+name, exitDone, name+" is valid: 2 apps: migrate, shop\n", "")
 	}
 	_, text, _ := makeAppFile(term.dir, false)
 	withFile(t, term, "ecosystem.config.js", text)
@@ -286,18 +289,18 @@ func TestDeliveredExamples(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		term.expect(t, "validate "+path, exitDone, path+" is good: "+apps+"\n", "")
+		term.expect(t, "validate "+path, exitDone, path+" is valid: "+apps+"\n", "")
 	}
 }
 
 func TestFileMistakes(t *testing.T) {
 	term, f := cluster(t, none)
 	for line, want := range map[string]string{
-		"start eco.json -mode port":          "-mode does not fit an app file; write it into eco.json",
+		"start eco.json -mode port":          "-mode cannot be used with an app file; set it in eco.json",
 		"start eco.json -env A=1":            "-env with an app file is the name of one of its env_*; variables belong into the file",
-		"start eco.json -replace":            "-replace does not fit an app file; write it into eco.json",
-		"start eco.json x":                   "give one app file, and nothing behind it",
-		"start eco.json -- x":                "give one app file, and nothing behind it",
+		"start eco.json -replace":            "-replace cannot be used with an app file; make the change in eco.json",
+		"start eco.json x":                   "too many arguments; give only one app file",
+		"start eco.json -- x":                "too many arguments; give only one app file",
 		"start server.js -only x":            "-only needs an app file, like ecosystem.config.js",
 		"reload api -env production":         "-env needs an app file, like ecosystem.config.js",
 		"stop api -only x":                   "-only needs an app file, like ecosystem.config.js",
@@ -409,7 +412,8 @@ func TestRunFile(t *testing.T) {
 	}
 	term.expect(t, "run eco.json -only api", exitDone, "", "")
 	term.expect(t, "run eco.json", exitFailed, "", "meshnode: eco.json holds 2 apps; pick one with -only, or run the node and then: meshnode start eco.json\nsee: meshnode help run\n")
-	term.expect(t, "run -", exitFailed, "", "meshnode: run reads its app anew when the node is started again; name a file\nsee: meshnode help run\n")
+	term.expect(t, "run -", exitFailed, "",
+		"meshnode: run cannot use standard input, because it rereads the app when the node restarts; name a file\nsee: meshnode help run\n")
 	if d := cmp.Diff([]string{"api"}, ran); d != "" {
 		t.Error(d)
 	}

@@ -13,10 +13,10 @@ import (
 
 func helpVerb() verb {
 	return verb{
-		name: "help", args: "[command]", brief: "show this, or the help of a command",
+		name: "help", args: "[command]", brief: "list the commands, or show help for one",
 		examples: []string{"meshnode help deploy", "meshnode help deploy -all", "meshnode help -man > meshnode.1"},
 		declare: func(fs *flag.FlagSet) action {
-			man := fs.Bool("man", false, "print the help of all commands as a page for man")
+			man := fs.Bool("man", false, "print the help of all commands as a man page")
 			all := fs.Bool("all", false, "also show the flags that are rarely needed; without a command, describe all commands")
 			return func(_ context.Context, c *console, in input) error {
 				if *man {

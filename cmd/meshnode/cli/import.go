@@ -12,10 +12,10 @@ func importVerb() verb {
 	return verb{
 		name: "import", args: "<file>", brief: "convert an NGINX or Caddy configuration to an app file",
 		more: []string{
-			"Give an nginx.conf, a file of sites-enabled, a folder such as /etc/nginx, or a Caddyfile.",
+			"Give an nginx.conf, a file from sites-enabled, a folder such as /etc/nginx, or a Caddyfile.",
 			"Nothing is changed. The app file goes to standard output; fill in each app's script. The",
-			"remaining tasks and the differences in behaviour go to standard error. An access rule that has",
-			"no key closes its paths with deny: [all]. Other restrictions that are lost are listed at the",
+			"remaining tasks and the differences in behaviour go to standard error. If an access rule",
+			"cannot be converted, its paths get deny: [all]. Other lost restrictions are listed at the",
 			"top of the file.",
 		},
 		examples: []string{"meshnode import /etc/nginx > meshnode.yaml", "meshnode import Caddyfile > meshnode.yaml"},
@@ -37,7 +37,7 @@ func importVerb() verb {
 					case !note.Done:
 						todo++
 					case i == todo:
-						c.say("different, with nothing to do:")
+						c.say("differences that need no action:")
 					}
 					c.say("%s", note)
 				}

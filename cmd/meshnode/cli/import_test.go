@@ -16,7 +16,8 @@ func TestImport(t *testing.T) {
 		"# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.\napps:\n" +
 		"  - name: shop\n    script: # the command that listens on port 3000, like server.js or npm start\n    env: { PORT: 3000 }\n    hosts: [shop.example.com]\n" +
 		"    tls: off # plain text, as before; without this line the cluster gets a certificate\n    compress: true\n"
-	term.expect(t, "import shop.conf", exitDone, want, "different, with nothing to do:\n"+path+":1: server: requests for other names, or for an address, get 404, and not the first site\n"+
+	term.expect(t, "import shop.conf", exitDone, want, "differences that need no action:\n"+path+":1: server: requests for other names, "+
+		"or for an address, get 404, and not the first site\n"+
 		"1 app, 0 things to do; fill in the commands, then: meshnode validate meshnode.yaml\n")
 	withFile(t, term, "meshnode.yaml", want)
 	term.expect(t, "validate meshnode.yaml", exitFailed, "", "meshnode: "+filepath.Join(term.dir, "meshnode.yaml")+":4: app shop: script: missing: name the script or program to run\n")
@@ -28,7 +29,7 @@ func TestImport(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(term.dir, "bin", "node"), nil, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	term.expect(t, "validate meshnode.yaml", exitDone, "meshnode.yaml is good: 1 app: shop\n", "")
+	term.expect(t, "validate meshnode.yaml", exitDone, "meshnode.yaml is valid: 1 app: shop\n", "")
 
 	term.expect(t, "import gone.conf", exitFailed, "", "meshnode: there is no file "+filepath.Join(term.dir, "gone.conf")+"\n")
 	for line, message := range map[string]string{

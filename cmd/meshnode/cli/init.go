@@ -21,15 +21,15 @@ import (
 
 func initVerb() verb {
 	return verb{
-		name: "init", aliases: []string{"ecosystem"}, brief: "write an app file to start from",
+		name: "init", aliases: []string{"ecosystem"}, brief: "create an app file for this folder",
 		more: []string{
-			"It writes ecosystem.config.js (.cjs in an ES module), or meshnode.yaml with -yaml, and replaces",
-			"or overrides no app file. It says what deploy would run in this folder.",
+			"Writes meshnode.yaml with -yaml, otherwise ecosystem.config.js (.cjs in an ES module). The file",
+			"describes what deploy would run here. An existing app file is never replaced or overridden.",
 		},
-		examples: []string{"meshnode init", "meshnode init -yaml"},
+		examples: []string{"meshnode init -yaml", "meshnode init"},
 		declare: func(set *flag.FlagSet) action {
 			var asYAML bool
-			set.BoolVar(&asYAML, "yaml", false, "write meshnode.yaml")
+			set.BoolVar(&asYAML, "yaml", false, "write meshnode.yaml instead of ecosystem.config.js")
 			return func(_ context.Context, c *console, in input) error {
 				if !slices.Equal(in.args, []string{"simple"}) { // PM2's word for a shorter file
 					if err := in.noArgs(); err != nil {
@@ -51,11 +51,11 @@ func initVerb() verb {
 				case rankAppFile(other) < rankAppFile(name):
 					next += " " + name
 				default:
-					return fmt.Errorf("there is an app file %s already; a new %s would be deployed in its place", c.path(other), name)
+					return fmt.Errorf("the app file %s already exists, and a new %s would override it", c.path(other), name)
 				}
 				f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 				if errors.Is(err, fs.ErrExist) {
-					return fmt.Errorf("there is a file %s already; it stays as it is", path)
+					return fmt.Errorf("%s already exists, and was not changed", path)
 				}
 				if err != nil {
 					return fmt.Errorf("write the app file: %w", err)
@@ -65,11 +65,11 @@ func initVerb() verb {
 					return fmt.Errorf("write the app file: %w", err)
 				}
 				if errors.Is(unknown, kinds.ErrNoKind) {
-					c.say("warning: nothing to run was found here; fill in the key script")
+					c.say("warning: nothing to run was found here; fill in the script key")
 				} else if unknown != nil {
 					c.say("warning: the file has no script, because %v", unknown)
 				}
-				return c.print("%s is written; check it, then: %s", path, next)
+				return c.print("created %s; check it, then run: %s", path, next)
 			}
 		},
 	}

@@ -9,8 +9,8 @@ import (
 func TestInitDoesNotOverrideAnAppFile(t *testing.T) {
 	term := offline(t)
 	withFile(t, term, "Meshnode.yaml", "apps: [{ name: shop, script: server.js, hosts: [shop.test] }]")
-	term.expect(t, "init", exitFailed, "", "meshnode: there is an app file "+filepath.Join(term.dir, "Meshnode.yaml")+
-		" already; a new ecosystem.config.js would be deployed in its place\n")
+	term.expect(t, "init", exitFailed, "", "meshnode: the app file "+filepath.Join(term.dir, "Meshnode.yaml")+
+		" already exists, and a new ecosystem.config.js would override it\n")
 }
 
 func TestInitKeepsTheArgumentsOfTheStartScript(t *testing.T) {

@@ -49,7 +49,7 @@ func (f fileTemplate) listKeys(r kinds.Recipe) (keys []string) {
 	if r.NeedsPort {
 		keys = append(keys, "port: "+project.DefaultPort+"\tthe program must listen on the port in PORT; with hosts, remove this")
 	}
-	return append(keys, "instances: "+f.quote("max")+"\tworkers on each server: a number, or max for one per core")
+	return append(keys, "instances: "+f.quote("max")+"\tworkers on each server: a number, or max for one per CPU core")
 }
 
 func (f fileTemplate) formatKeys(keys []string) (text string) {

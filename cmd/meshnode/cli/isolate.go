@@ -61,7 +61,7 @@ func isolateVerb() verb {
 		},
 		examples: []string{"meshnode isolate", "meshnode isolate -print"},
 		declare: func(fs *flag.FlagSet) action {
-			show := fs.Bool("print", false, "print the lines for the service and change nothing")
+			show := fs.Bool("print", false, "print the systemd drop-in without changing anything")
 			return func(ctx context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err
@@ -70,7 +70,7 @@ func isolateVerb() verb {
 					return c.printText(isolationDropIn)
 				}
 				if !c.boot.systemd {
-					return errors.New("systemd does not run this server; start the node again as root, with -isolate")
+					return errors.New("this server does not use systemd; restart the node as root, with -isolate")
 				}
 				if err := c.mayBoot("isolate"); err != nil {
 					return err
@@ -91,13 +91,12 @@ func (c *console) isolateServer(ctx context.Context) error {
 	}
 	if c.boot.systemctl(ctx, "is-active", "--quiet", unitName) != nil {
 		if answers(ctx, filepath.Join(dataDir, config.SocketName)) {
-			return errors.New("the node here runs, and not as a service; start it again as root, with -isolate")
+			return errors.New("the node is not running as a service; restart it as root, with -isolate")
 		}
 		if err := c.writeIsolation(ctx); err != nil {
 			return err
 		}
-		return c.print("the service isolates projects from its next start on; a cluster with files from before also needs: " +
-			"meshnode set isolation=on")
+		return c.print("the service isolates projects from its next start; with existing files, also run: meshnode set isolation=on")
 	}
 	client := api.NewClient(connect.DialSocket(filepath.Join(dataDir, config.SocketName), ""))
 	defer client.Close()

@@ -13,7 +13,7 @@ func jlistVerb() verb {
 	return verb{
 		name: "jlist", aliases: []string{"prettylist"}, args: "[app|namespace|/regex/]...",
 		brief: "the same as list -json, with PM2's fields", examples: []string{"meshnode jlist"},
-		more: []string{"Beside the fields of list -json are those that scripts read most: name, pm_id, monit, pm2_env."},
+		more: []string{"Adds the PM2 fields that scripts use most: name, pm_id, monit and pm2_env."},
 		declare: func(fs *flag.FlagSet) action {
 			t, node := declareTarget(fs), declareNode(fs)
 			t.json, t.likePM2 = true, true

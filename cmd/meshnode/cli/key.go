@@ -16,7 +16,7 @@ func keyVerb() verb {
 		more: []string{
 			"First all servers accept both keys, then all use the new one, then all forget the old one. If",
 			"a server is down, nothing is done, unless -force leaves it out; it must then be admitted",
-			"again. If the command stops halfway, repeat it. Join tokens and operators' certificates end",
+			"again. If the command stops halfway, repeat it. Join tokens and operators' certificates expire",
 			"with the old key. The new one is in cluster.key in the data folder: keep a copy of it, because",
 			"later backups need it.",
 		},
@@ -30,7 +30,7 @@ func keyVerb() verb {
 				case len(words) == 0:
 					return usagef("rotate?")
 				case words[0] != "rotate":
-					return usagef("there is no %q of a key; there is rotate", words[0])
+					return usagef("unknown subcommand %q; use rotate", words[0])
 				case len(words) > 1:
 					return usagef("%q is one argument too many", words[1])
 				}
@@ -51,14 +51,13 @@ func (t *target) rotate(ctx context.Context, c *console, client *api.Client, for
 	}
 	text := fmt.Sprintf("the cluster key is replaced on %s", layout.Plural(len(r.Nodes), "server"))
 	if len(r.Left) > 0 {
-		text += "; to be admitted again: " + strings.Join(r.Left, ", ")
+		text += "; admit these again: " + strings.Join(r.Left, ", ")
 	}
 	if len(r.Operators) > 0 {
-		text += "; to be given another certificate: " + strings.Join(r.Operators, ", ")
+		text += "; these operators need a new certificate: " + strings.Join(r.Operators, ", ")
 	}
 	if !isSaved {
-		c.say("keep a copy of the new key, cluster.key in a server's data folder: later backups need it. Keep the former one for earlier " +
-			"backups")
+		c.say("keep a copy of the new key, cluster.key in a server's data folder, for later backups, and the old key for earlier ones")
 	}
 	return c.print("%s", text)
 }

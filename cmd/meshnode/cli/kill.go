@@ -12,7 +12,7 @@ import (
 
 func killVerb() verb {
 	return verb{
-		name: "kill", needsNode: true, brief: "stop this server's node; the other servers go on",
+		name: "kill", needsNode: true, brief: "stop this server's node; the other servers keep running",
 		more: []string{
 			"The node ends as with Ctrl-C: its workers finish their connections, and its apps stay",
 			"configured. systemd would start it again: use systemctl stop meshnode there.",
@@ -21,7 +21,7 @@ func killVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			t := declareTarget(fs)
 			wait := 10 * time.Minute
-			fs.Var(timeFlag{&wait}, "wait", "`time` how long to wait at most (default 10m)")
+			fs.Var(timeFlag{&wait}, "wait", "`time` maximum time to wait (default 10m)")
 			return func(ctx context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err
@@ -73,7 +73,7 @@ func (t *target) nodePID(ctx context.Context, c *console) (int, error) {
 		return 0, err
 	}
 	if by != nil || t.cert != "" || t.remote(c) != "" {
-		return 0, usagef("a node is ended on its own server; log in there, or take it out of the cluster with: meshnode leave")
+		return 0, usagef("kill works only on the node's own server; log in there, or take it out of the cluster with: meshnode leave")
 	}
 	conn, err := c.places.dial(t.socket(c), "")(ctx)
 	if err != nil {

@@ -17,8 +17,8 @@ func leaveVerb() verb {
 		name: "leave", args: "[<server>]", brief: "take a server out of the cluster and stop its node",
 		more: []string{
 			"Without a name, this server leaves. The others stop sending it connections, open ones may",
-			"finish, and the node ends. It names pinned apps and shared files that only that server has,",
-			"and asks on a terminal.",
+			"finish, and the node stops. If only that server has some pinned apps or shared files, the",
+			"command lists them and, in a terminal, asks for confirmation.",
 			"To come back, start the node again with -join. systemd does that by itself: run",
 			"systemctl disable meshnode before, and systemctl stop meshnode afterwards. A server that",
 			"you name stays out until its service is started again.",
@@ -134,7 +134,7 @@ func (f *changeFlags) waitLeft(ctx context.Context, client *api.Client, node str
 		case status.Members[i].Status == "left" && !status.Quorum && status.Members[i].Role == "non-voter":
 			return nil
 		case status.Members[i].Status == "left" && costsMajority(status, node):
-			return fmt.Errorf("%s has stopped, but there is no majority to take its vote; start it again, or another voter", node)
+			return fmt.Errorf("%s has stopped, but there is no majority to remove its vote; start it again, or another voter", node)
 		}
 	}
 	return fmt.Errorf("not waiting any longer for %s to leave; see: meshnode status", node)

@@ -45,7 +45,7 @@ func TestLeaveWaitsForTheNamedServer(t *testing.T) {
 			"a:alive:leader b:left:":                    {exitDone, "b has left the cluster"},
 			"a:alive:leader b:left:non-voter":           {exitDone, "b has left the cluster"},
 			"a:alive:leader b:failed:":                  {exitFailed, "b is down, and has not said that it has left"},
-			"a:alive:voter b:left:voter c:failed:voter": {exitFailed, "there is no majority to take its vote"},
+			"a:alive:voter b:left:voter c:failed:voter": {exitFailed, "there is no majority to remove its vote"},
 		} {
 			term := mockTerm(t, always(api.OpLeaveMember, api.None{}), always(api.OpStatus, before, before, parseMembers(members)))
 			term.check(t, "leave b -wait 30s", want.code, want.output)

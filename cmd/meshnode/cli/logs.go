@@ -60,20 +60,20 @@ func logsVerb() verb {
 func declareLogs(fs *flag.FlagSet) *logFlags {
 	f := &logFlags{target: declareTarget(fs), node: declareNode(fs), lines: -1}
 	fs.BoolVar(&f.query.Follow, "f", false, appfile.AliasUsage+"follow")
-	fs.BoolVar(&f.query.Follow, "follow", false, "go on with new lines until Ctrl-C")
-	fs.BoolVar(&f.stay, "nostream", false, "do not follow, whatever else is said")
+	fs.BoolVar(&f.query.Follow, "follow", false, "follow new lines until Ctrl-C")
+	fs.BoolVar(&f.stay, "nostream", false, "do not follow new lines, even with -follow")
 	fs.Var(countFlag{&f.lines}, "n", appfile.AliasUsage+"lines")
-	fs.Var(countFlag{&f.lines}, "lines", "`n` how many lines of the past (default 15; with -since: all)")
+	fs.Var(countFlag{&f.lines}, "lines", "`n` number of past lines to show (default 15; with -since: all)")
 	fs.BoolVar(&f.out, "out", false, "only standard output")
 	fs.BoolVar(&f.errs, "err", false, "only standard error")
-	fs.BoolVar(&f.access, "access", false, "requests, of apps with access_log")
-	fs.Var(&f.since, "since", "`when` only what is newer: 10m, 7d, 03:00, yesterday, or a date")
+	fs.BoolVar(&f.access, "access", false, "show requests, for apps with access_log")
+	fs.Var(&f.since, "since", "`when` start at this time: 10m, 7d, 03:00, yesterday, or a date")
 	fs.StringVar(&f.query.Grep, "grep", "", "`pattern` only lines that match this regular expression")
-	fs.Var(&f.until, "until", "`when` only what is older")
+	fs.Var(&f.until, "until", "`when` end at this time")
 	fs.Var(countFlag{&f.query.Around}, "around", "`n` with -grep: also n lines before and after each match")
 	fs.Var(countFlag{&f.query.Around}, "C", appfile.AliasUsage+"around")
-	fs.StringVar(&f.query.Worker, "worker", "", "`n` only the workers of this number")
-	fs.BoolVar(&f.raw, "raw", false, "only what was printed, without where it comes from")
+	fs.StringVar(&f.query.Worker, "worker", "", "`n` only workers with this number")
+	fs.BoolVar(&f.raw, "raw", false, "omit the app, worker and server from each line")
 	fs.BoolVar(&f.stamped, "timestamp", false, "begin each line with its time")
 	fs.Bool("format", false, ignoredPM2Usage)
 	fs.String("highlight", "", ignoredPM2Usage)
@@ -115,7 +115,7 @@ func (f countFlag) String() string { return "" }
 func (f countFlag) Set(v string) error {
 	n, err := strconv.Atoi(v)
 	if err != nil || n < 0 {
-		return fmt.Errorf("%q is no number of lines", v)
+		return fmt.Errorf("%q is not a valid number of lines", v)
 	}
 	*f.to = n
 	return nil
@@ -162,7 +162,7 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 		case f.json:
 			return c.encode(line, "")
 		case line.Kind == api.KindDropped:
-			return c.print("... %d lines dropped on %s: this screen was too slow", line.Dropped, line.Node)
+			return c.print("... %d lines dropped on %s: the output was read too slowly", line.Dropped, line.Node)
 		}
 		text := line.Text
 		if !f.raw {
@@ -180,7 +180,7 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 	case query.Follow && ctx.Err() != nil: // Ctrl-C is the way to end it
 		return nil
 	case query.Follow && err == nil:
-		return fmt.Errorf("the node has stopped sending; look with: meshnode status")
+		return fmt.Errorf("the node stopped sending logs; see: meshnode status")
 	}
 	return err
 }

@@ -141,7 +141,8 @@ func TestNarrowing(t *testing.T) {
 	term.expect(t, "list -node web-3", exitDone, "no workers\n", "")
 	term.expect(t, "list aip", exitFailed, "", "meshnode: there is no app \"aip\"; did you mean api?\n")
 	term.expect(t, "list /zz/", exitFailed, "", "meshnode: no app matches /zz/\nsee: meshnode help list\n")
-	term.expect(t, "list /(/", exitFailed, "", "meshnode: /(/ is no regular expression: error parsing regexp: missing closing ): `(`\nsee: meshnode help list\n")
+	term.expect(t, "list /(/", exitFailed, "",
+		"meshnode: /(/ is not a valid regular expression: error parsing regexp: missing closing ): `(`\nsee: meshnode help list\n")
 }
 
 func TestLogs(t *testing.T) {
@@ -156,12 +157,15 @@ func TestLogs(t *testing.T) {
 		`{"time":"2026-03-04T05:06:07Z","node":"web-1","app":"api","worker":"2","stream":"out","text":"listening <3000>"}`+"\n", "")
 	term.expect(t, "logs -node web-2 all", exitDone, "mailer|0@web-2 | trouble\n", "")
 	term.expect(t, "logs -raw /(mail)|(other)/", exitDone, "trouble\n", "")
-	term.expect(t, "logs -n -1", exitFailed, "", "meshnode: -n: \"-1\" is no number of lines\nsee: meshnode help logs\n")
+	term.expect(t, "logs -n -1", exitFailed, "", "meshnode: -n: \"-1\" is not a valid number of lines\nsee: meshnode help logs\n")
 	term.expect(t, "logs api mailer -since 10m -grep x -worker 2 -nostream -f", exitDone, "api|2@web-1 | listening <3000>\nmailer|0@web-2 | trouble\n", "")
 	term.expect(t, "logs -since never", exitFailed, "",
-		"meshnode: -since: \"never\" is no time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'\nsee: meshnode help logs\n")
-	term.expect(t, "logs -grep (", exitRefused, "", "meshnode: the pattern is no regular expression: error parsing regexp: missing closing ): `(`\n")
-	term.expect(t, "logs -f api", exitFailed, "api|2@web-1 | listening <3000>\n", "meshnode: the node has stopped sending; look with: meshnode status\n")
+		"meshnode: -since: \"never\" is not a valid time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'\nsee: "+
+			"meshnode help logs\n")
+	term.expect(t, "logs -grep (", exitRefused, "",
+		"meshnode: the pattern is no regular expression: error parsing regexp: missing closing ): `(`\n")
+	term.expect(t, "logs -f api", exitFailed, "api|2@web-1 | listening <3000>\n",
+		"meshnode: the node stopped sending logs; see: meshnode status\n")
 }
 
 func TestLogGaps(t *testing.T) {
@@ -169,7 +173,7 @@ func TestLogGaps(t *testing.T) {
 		{Node: "web-1", Kind: api.KindUnreachable, Text: "gossip calls it failed"},
 		{Node: "web-2", App: "api", Stream: api.StreamOut, Text: "x"}, {Node: "web-2", Kind: api.KindDropped, Dropped: 120},
 	}})
-	term.expect(t, "logs", exitDone, "api|*@web-2 | x\n... 120 lines dropped on web-2: this screen was too slow\n",
+	term.expect(t, "logs", exitDone, "api|*@web-2 | x\n... 120 lines dropped on web-2: the output was read too slowly\n",
 		"meshnode: web-1 cannot be reached, its lines are missing: gossip calls it failed\n")
 }
 
@@ -187,9 +191,9 @@ func TestOrders(t *testing.T) {
 	f := &fakeNode{}
 	term := online(t, f)
 	term.expect(t, "flush api", exitFailed, "web-1: log files are emptied\n", "meshnode: web-2: no answer\n")
-	term.expect(t, "reopen-logs", exitFailed, "web-1: log files are opened anew\n", "meshnode: web-2: no answer\n")
+	term.expect(t, "reopen-logs", exitFailed, "web-1: log files are reopened\n", "meshnode: web-2: no answer\n")
 	term.expect(t, "sendSignal USR2 api", exitFailed, "web-1: SIGUSR2 is sent\n", "meshnode: web-2: no answer\n")
-	term.expect(t, "reset all", exitFailed, "web-1: restarts are counted from 0\n", "meshnode: web-2: no answer\n")
+	term.expect(t, "reset all", exitFailed, "web-1: restart counts are reset\n", "meshnode: web-2: no answer\n")
 	if d := cmp.Diff([]string{"flush api", "reopen ", "signal SIGUSR2 api", "reset "}, f.asked); d != "" {
 		t.Error(d)
 	}
@@ -239,12 +243,13 @@ func TestRolloutOnTheScreens(t *testing.T) {
 	if term.run(t, "status"); !strings.Contains(term.out.String(), "\napi: release 3 -> 4, at web-2, 1 of 3 nodes done\n") {
 		t.Errorf("status:\n%s", term.out)
 	}
-	if term.run(t, "describe api"); !strings.Contains(term.out.String(), "4, in the place of 3: at web-2, 1 of 3 nodes done\n") {
+	if term.run(t, "describe api"); !strings.Contains(term.out.String(), "4, replacing 3: at web-2, 1 of 3 nodes done\n") {
 		t.Errorf("describe:\n%s", term.out)
 	}
 	d.Status.Rollout, d.Refused = nil, &api.Refusal{Release: 5, Kept: 4, Node: "web-2", Reason: "exited with code 1", Tail: []string{"Error: boom"}}
 	f.apps["api"] = d
-	if term.run(t, "describe api"); !strings.Contains(term.out.String(), "release 5 was refused, and release 4 went on: web-2: exited with code 1\n    Error: boom\n") {
+	if term.run(t, "describe api"); !strings.Contains(term.out.String(),
+		"release 5 was refused, and release 4 kept running: web-2: exited with code 1\n    Error: boom\n") {
 		t.Errorf("describe:\n%s", term.out)
 	}
 }

@@ -181,7 +181,8 @@ func TestOneCopyStays(t *testing.T) {
 	}{
 		{"-total 1 -shared data", true, "it stays on its server"}, {"-max-restarts 3", true, ""},
 		{"-pinned=false", false, "may move to a server that has none"},
-		{"-max-restarts 4", false, "may move"}, {"-pinned", true, ""}, {"-total 2", true, ""}, {"-total 1 -shared ''", true, "data is no shared path"},
+		{"-max-restarts 4", false, "may move"}, {"-pinned", true, ""}, {"-total 2", true, ""}, {"-total 1 -shared ''", true,
+			"data is no longer a shared path"},
 	} {
 		writeTree(t, term.dir, map[string]string{"server.js": strings.Repeat("x", i+1)})
 		f.started = nil

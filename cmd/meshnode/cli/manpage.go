@@ -13,7 +13,7 @@ func manPage(version string) string {
 	var b strings.Builder
 	line := func(words ...string) { b.WriteString(strings.Join(words, "") + "\n") }
 	line(`.TH MESHNODE 1 "" "meshnode `, escapeRoff(version), `"`)
-	line(".SH NAME\nmeshnode \\- run apps on every core of every server, and share their connections")
+	line(".SH NAME\nmeshnode \\- run apps on every core of every server, and balance their traffic")
 	line(".SH SYNOPSIS\n.B meshnode\n[flags]\n.br\n.B meshnode\n.I command\n[flags] ...")
 	line(".SH DESCRIPTION\nWithout a command, meshnode runs this server's node in the foreground. A command talks to the node " +
 		"that runs on this server.")
@@ -45,7 +45,7 @@ func manPage(version string) string {
 	}
 	line(".SH EXIT STATUS")
 	for code, meaning := range []string{exitDone: "done", exitFailed: "failed",
-		exitRefused: "refused or rolled back: what was there before still is"} {
+		exitRefused: "refused or rolled back: the previous state remains"} {
 		line(fmt.Sprintf(".TP\n%d\n%s", code, meaning))
 	}
 	line(".SH FILES")

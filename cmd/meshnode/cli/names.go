@@ -74,7 +74,7 @@ func matching(apps []api.AppStatus, word string) ([]string, error) {
 	if len(word) > 2 && word[0] == '/' && word[len(word)-1] == '/' {
 		pattern, err := regexp.Compile(word[1 : len(word)-1])
 		if err != nil {
-			return nil, usagef("%s is no regular expression: %v", word, err)
+			return nil, usagef("%s is not a valid regular expression: %v", word, err)
 		}
 		found := pick(func(a api.AppStatus) bool { return pattern.MatchString(a.App) })
 		if found == nil {

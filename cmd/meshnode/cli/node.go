@@ -46,11 +46,11 @@ func (c *console) foreground(ctx context.Context, args []string) error {
 const howToBegin = `Nothing is set up on this server yet. To begin:
 
   meshnode run server.js      run an app here, on every core; Ctrl-C ends it
-  meshnode -bind 10.0.0.1     found a cluster; 10.0.0.1 is this server's address
+  meshnode -bind 10.0.0.1     create a cluster; 10.0.0.1 is this server's address
   meshnode -join 10.0.0.1     join the cluster of the server that has this address
 
 Then, on any server of the cluster: meshnode start server.js
-To have it start with the server: meshnode help startup. All else: meshnode help
+To have it start with the server: meshnode help startup. More: meshnode help
 `
 
 // newcomer reports whether the bare command comes from somebody who sees it for the first time: it is typed, no variable sets anything, and there

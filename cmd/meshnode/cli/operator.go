@@ -34,15 +34,15 @@ func operatorVerb() verb {
 			"  meshnode status -addr web-1:7946 -cert alice.pem",
 			"",
 			"To save that for all commands: meshnode context add.",
-			"A viewer sees no values of variables. operator create and admit work only on a server, because",
+			"A viewer cannot see values of variables. operator create and admit work only on a server, as",
 			"their effect could outlast a certificate. A new certificate replaces the one with the same",
-			"name. A new cluster key ends all of them.",
+			"name. A new cluster key revokes all of them.",
 		},
 		examples: []string{"meshnode operator create alice", "meshnode operator create -role admin -ttl 8h -out ci.pem ci", "meshnode operator list", "meshnode operator revoke alice"},
 		declare: func(fs *flag.FlagSet) action {
 			f := &operatorFlags{target: declareTarget(fs), ttl: 720 * time.Hour}
 			fs.StringVar(&f.role, "role", api.RoleViewer, "`role` viewer or admin (default viewer)")
-			fs.Var(timeFlag{&f.ttl}, "ttl", "`time` how long the certificate counts (default 720h)")
+			fs.Var(timeFlag{&f.ttl}, "ttl", "`time` how long the certificate is valid (default 720h)")
 			fs.StringVar(&f.out, "out", "", "`file` file to write, or - for standard output (default <name>.pem)")
 			return f.act
 		},
@@ -61,7 +61,7 @@ func (f *operatorFlags) act(ctx context.Context, c *console, in input) error {
 	do := map[string]func(context.Context, *console, *api.Client, string) error{"create": f.create, "list": f.list, "revoke": f.revoke}[word]
 	switch {
 	case do == nil:
-		return usagef("say what: operator create <name>, operator list, or operator revoke <name>")
+		return usagef("choose a subcommand: operator create <name>, operator list, or operator revoke <name>")
 	case (word == "list") != (name == ""):
 		return usagef("operator create and revoke take one name, list takes none")
 	}
@@ -74,7 +74,7 @@ func (f *operatorFlags) create(ctx context.Context, c *console, client *api.Clie
 	}
 	file := cmp.Or(f.out, name+".pem")
 	if file != "-" && stat.MayExist(c.path(file)) {
-		return usagef("%s is there already; name another file with -out", file)
+		return usagef("%s already exists; name another file with -out", file)
 	}
 	o, err := api.Ask(ctx, client, api.OpCreateOperator, api.OperatorRequest{Name: name, Role: f.role, TTL: f.ttl.Seconds()})
 	if err != nil {
@@ -84,13 +84,13 @@ func (f *operatorFlags) create(ctx context.Context, c *console, client *api.Clie
 		return c.printText(o.Bundle)
 	}
 	if err := writeNew(c.path(file), o.Bundle); err != nil {
-		return fmt.Errorf("the certificate was made and could not be kept: %w; make another", err)
+		return fmt.Errorf("the certificate was created but could not be saved: %w; create another", err)
 	}
 	o.Bundle = ""
 	if f.json {
 		return c.printJSON(o)
 	}
-	return c.print("%s: %s until %s; keep it as you keep a password", file, o.Role, o.Expires.UTC().Format(time.DateTime+" UTC"))
+	return c.print("%s: %s until %s; protect it like a password", file, o.Role, o.Expires.UTC().Format(time.DateTime+" UTC"))
 }
 
 // writeNew writes a file for its owner alone, which must not be there.
@@ -129,5 +129,5 @@ func (f *operatorFlags) revoke(ctx context.Context, c *console, client *api.Clie
 	case f.json:
 		return c.printJSON(map[string]any{"operator": name, "index": change.Index})
 	}
-	return c.print("%s: the certificate counts no more", name)
+	return c.print("%s: the certificate is revoked", name)
 }

@@ -30,17 +30,17 @@ func reloadLogsVerb() verb {
 		},
 		examples: []string{"meshnode reloadLogs"},
 		declare: func(fs *flag.FlagSet) action {
-			return order(declareTarget(fs), api.OrderReopen, "log files are opened anew")
+			return order(declareTarget(fs), api.OrderReopen, "log files are reopened")
 		},
 	}
 }
 
 func resetVerb() verb {
 	return verb{
-		name: "reset", args: "[app]", brief: "count restarts from 0; let an app's former primary serve",
+		name: "reset", args: "[app]", brief: "reset restart counts; let an app's previous primary serve again",
 		examples: []string{"meshnode reset api", "meshnode reset all"},
 		declare: func(fs *flag.FlagSet) action {
-			return order(declareTarget(fs), api.OrderReset, "restarts are counted from 0")
+			return order(declareTarget(fs), api.OrderReset, "restart counts are reset")
 		},
 	}
 }

@@ -29,7 +29,7 @@ func warnOfDuplicateJobs(ctx context.Context, c *console, client *api.Client, ap
 	}
 	for _, job := range jobs {
 		if n, servers := countJobWorkers(status, job); n > 1 {
-			c.say("warning: %s runs %d times at once when its time has come (%s), on %s; for once in the cluster: %s", job.Name, n,
+			c.say("warning: %s runs %d times at once on its schedule (%s), on %s; to run it once in the cluster: %s", job.Name, n,
 				job.Restart.Cron, layout.Plural(servers, "server"), remedy)
 		}
 	}

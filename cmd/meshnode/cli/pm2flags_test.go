@@ -61,7 +61,7 @@ func TestFlagsOfPM2BesideAFile(t *testing.T) {
 	if a.Namespace != "shop" || !slices.Equal(a.Restart.Watch, []string{term.dir}) || !slices.Equal(a.Restart.IgnoreWatch, []string{"tmp"}) || a.Workers != 2 {
 		t.Errorf("%+v", a)
 	}
-	if !strings.Contains(term.errs.String(), "warning: -i is left out, as by PM2: write it into eco.json\n") {
+	if !strings.Contains(term.errs.String(), "warning: -i is ignored, as in PM2; set it in eco.json\n") {
 		t.Error(term.errs)
 	}
 	if code := term.run(t, "reload eco.json -only api --update-env --parallel 2 -f"); code != exitDone {

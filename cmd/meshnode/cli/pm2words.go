@@ -25,12 +25,12 @@ func wordVerb(name, brief, says string) verb {
 }
 
 func saveVerb() verb {
-	return wordVerb("save dump", "PM2's: nothing to do here, all is saved already",
-		"everything is saved already: the cluster keeps its apps on the disks of its servers, also over a reboot")
+	return wordVerb("save dump", "for PM2 compatibility; apps are always saved",
+		"everything is saved already: apps are stored on the servers' disks, and survive a reboot")
 }
 
 func resurrectVerb() verb {
-	return wordVerb("resurrect", "PM2's: nothing to do here, apps come back with the node",
+	return wordVerb("resurrect", "for PM2 compatibility; apps always start with the node",
 		"nothing to do: apps come back by themselves when the node starts; to have it start with the server: meshnode startup")
 }
 
@@ -39,21 +39,21 @@ func resurrectVerb() verb {
 func elsewhere(word string) string {
 	for _, e := range []struct{ words, says string }{
 		{"imonit monitor unmonitor htop", "to see how the apps are doing: meshnode top, or meshnode dashboard"},
-		{"plus register link unlink login logout open report", "to see how the cluster is: meshnode status; for Prometheus there is /metrics"},
+		{"plus register link unlink login logout open report", "to check the cluster: meshnode status; for Prometheus, use /metrics"},
 		{"pull forward backward", "to bring new files to the servers: meshnode deploy; to go back: meshnode rollback"},
 		{"install uninstall module:install module:uninstall module:update module:generate package publish module:publish autoinstall install-otel uninstall-otel",
-			"there are no modules; log files turn over by themselves, and /metrics is built in"},
-		{"logrotate", "log files turn over by themselves; how, is said by log_rotate in an app file"},
-		{"update updatePM2 deepUpdate", "to go on with another version of meshnode: meshnode upgrade <binary>"},
+			"there are no modules; log files rotate automatically, and /metrics is built in"},
+		{"logrotate", "log files rotate automatically; to configure that, set log_rotate in the app file"},
+		{"update updatePM2 deepUpdate", "to switch to another version of meshnode: meshnode upgrade <binary>"},
 		{"get conf config multiset unset", "to see and change settings of the cluster: meshnode set; those of an app are in its file"},
 		{"id ids", "the ids of apps are in: meshnode list"},
-		{"ping health", "to see whether the node answers: meshnode status"},
+		{"ping health", "to see whether the node responds: meshnode status"},
 		{"send attach trigger", "workers take no input; to follow what they print: meshnode logs -f <app>; to send a signal: meshnode signal"},
 		{"inspect profile:cpu profile:mem", "start the app with -node-args --inspect, or see: meshnode describe <app>"},
-		{"slist sysinfos", "for scripts there are: meshnode list -json and meshnode status -json"},
+		{"slist sysinfos", "for scripts, use meshnode list -json or meshnode status -json"},
 		{"cleardump", "nothing is dumped: the cluster keeps its apps by itself; to see them: meshnode list"},
-		{"create", "to write an app file: meshnode init"},
-		{"examples", "with examples for each command: meshnode help <command>"},
+		{"create", "to write an app file: meshnode init -yaml"},
+		{"examples", "for examples of each command: meshnode help <command>"},
 		{"node nodes servers", "to see the servers: meshnode members"},
 		{"apps processes", "to see the apps: meshnode list"},
 	} {

@@ -66,7 +66,7 @@ func refuseDeployed(apps []spec.App, current map[string]spec.App) error {
 		if old, known := current[app.Name]; known && !old.Bundle.IsZero() {
 			word := api.ShellQuote(app.Name)
 			problems = append(problems, api.Errorf(api.CodeConflict,
-				fmt.Sprintf("use: meshnode deploy; to run the files that lie on the servers: meshnode delete %s, and start it", word),
+				fmt.Sprintf("use: meshnode deploy; to run the files already on the servers: meshnode delete %s, and start it", word),
 				"%s runs on files that were deployed", app.Name))
 		}
 	}

@@ -87,7 +87,7 @@ func formatItemProgress(item api.DeploymentItem, columns int) string {
 	}
 	where := strings.TrimSuffix(" on "+strings.Join(activeNodes, ", "), " on ")
 	if item.WaitsFor != nil {
-		return "waits for its former run on " + item.WaitsFor.Node
+		return "waiting for its previous run on " + item.WaitsFor.Node
 	} else if item.Step {
 		return "running" + where + "; later apps wait for its end"
 	}

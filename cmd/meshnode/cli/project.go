@@ -75,7 +75,7 @@ func (f *deployFlags) resolveProject(ctx context.Context, c *console, client *ap
 
 func checkProjectRoot(c *console, root string) error {
 	if root == "/" || slices.Contains(c.environ, "HOME="+root) {
-		return usagef("the folder %s is no project of its own; go to that of the app, or name it", root)
+		return usagef("%s is not a project folder; change to your app's folder, or name it", root)
 	}
 	return nil
 }
@@ -266,7 +266,7 @@ func (f *deployFlags) chooseDefaultScript(c *console, p *project.Project, m proj
 		}
 	}
 	if strings.Count(strings.TrimSpace(project.ReadText(c.dir, "Procfile")), "\n") > 0 {
-		c.say("%s was first deployed without its Procfile, and stays so; to run all its lines: meshnode init", old.Name)
+		c.say("%s was first deployed without its Procfile, which is still ignored; to run all its lines: meshnode init -yaml", old.Name)
 	}
 	if args == nil {
 		args = []string{}
@@ -278,7 +278,7 @@ func (f *deployFlags) chooseDefaultScript(c *console, p *project.Project, m proj
 		return "", nil, f.app.Serve(f.app.Root(), "", nil, nil)
 	case canKeep && !followsStart:
 		if p.TracksStart = strings.HasSuffix(oldCmd, "/"+startCmd) || oldCmd == startCmd; !p.TracksStart && len(m.Scripts["start"]) > 0 {
-			c.say("%s runs on as it did: %s; for what package.json starts: meshnode deploy -n %s npm -- start", old.Name,
+			c.say("%s keeps its command: %s; to use the start script of package.json: meshnode deploy -n %s npm -- start", old.Name,
 				strings.ReplaceAll(oldCmd, p.Root+"/", ""), api.ShellQuote(old.Name))
 		}
 		return "", nil, nil
@@ -287,7 +287,7 @@ func (f *deployFlags) chooseDefaultScript(c *console, p *project.Project, m proj
 	case script == "" && stat.IsRegular(filepath.Join(c.dir, "index.html")) && m.Scripts["build"] == "":
 		return "", nil, f.app.Serve(c.dir, "", nil, nil)
 	case script == "":
-		return "", nil, usagef("what runs in %s? name its script, or write an app file: meshnode init", c.dir)
+		return "", nil, usagef("what runs in %s? name its script, or write an app file: meshnode init -yaml", c.dir)
 	}
 	p.TracksStart = true
 	return script, args, nil
@@ -315,9 +315,8 @@ func findDeployedName(ctx context.Context, c *console, client *api.Client, guess
 	case err != nil || len(found) == 0:
 		return guess, err
 	case len(found) > 1:
-		return "", usagef("%s were deployed from here; say which is meant: -name %s", strings.Join(found, " and "),
-			api.ShellQuote(found[0]))
+		return "", usagef("%s were deployed from here; choose one: -name %s", strings.Join(found, " and "), api.ShellQuote(found[0]))
 	}
-	c.say("%s was deployed from here, and is deployed again; for another app beside it: -name", found[0])
+	c.say("redeploying %s, which was deployed from this folder; to add a separate app, use -name", found[0])
 	return found[0], nil
 }

@@ -12,7 +12,7 @@ func promoteVerb() verb {
 	return verb{
 		name: "promote", args: "<project|app>...|all", brief: "finish a canary: roll its release out everywhere",
 		more: []string{
-			"Until then the other workers run the former release, and meshnode rollback ends the canary.",
+			"Until then the other workers run the previous release, and meshnode rollback ends the canary.",
 			"Apps that were deployed together are promoted together.",
 		},
 		examples: []string{"meshnode promote api"},

@@ -106,7 +106,7 @@ func (f *deployFlags) chooseRecipe(c *console, p *project.Project, old spec.App)
 		p.TracksStart = script == r.Script
 	}
 	if old.Name == "" && r.IsFramework {
-		c.say("this is a project of %s: %s", r.Kind, cmp.Or(strings.TrimSpace(r.CommandLine()), "the files in "+r.Root))
+		c.say("detected %s: %s", r.Kind, cmp.Or(strings.TrimSpace(r.CommandLine()), "serving the files in "+r.Root))
 	}
 	for _, note := range r.Notes {
 		c.say("%s", note)
@@ -133,8 +133,8 @@ func (f *deployFlags) refuseLostHosts(ctx context.Context, client *api.Client, p
 			continue
 		}
 		if d, _ := api.Ask(ctx, client, api.OpDescribe, api.None{}, old.Name); d.Start || record.Source.File == spec.NoFile {
-			return usagef("%s serves %s, and %s has no hosts; add hosts: ['%s'] and its other flags there, or hosts: [] to end that",
-				app.Name, old.Web.Hosts[0], p.File, strings.Join(old.Web.Hosts, "', '"))
+			return usagef("%s serves %s, but %s has no hosts; add hosts: ['%s'] and any other settings you gave as flags (such as tls), "+
+				"or hosts: [] to remove the site", app.Name, old.Web.Hosts[0], p.File, strings.Join(old.Web.Hosts, "', '"))
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ const recoverLimit = 3 * time.Minute
 
 func recoverVerb() verb {
 	return verb{
-		name: "recover", args: "-lost <server>,...", brief: "go on after a majority of the voting servers is lost for good",
+		name: "recover", args: "-lost <server>,...", brief: "recover the cluster after it has lost its majority for good",
 		more: []string{
 			"Run it on a remaining server. It is refused while a majority could still form, or if another",
 			"server has a newer configuration; the message names that server. Workers and connections are",
@@ -30,7 +30,7 @@ func recoverVerb() verb {
 			var lost string
 			var yes bool
 			fs.StringVar(&lost, "lost", "", "`servers` names of the voting servers that are gone for good, like web-1,web-3")
-			fs.BoolVar(&yes, "yes", false, "do not ask")
+			fs.BoolVar(&yes, "yes", false, "do not ask for confirmation")
 			return func(ctx context.Context, c *console, in input) error {
 				if err := in.noArgs(); err != nil {
 					return err
@@ -59,7 +59,7 @@ func (t *target) recover(ctx context.Context, c *console, client *api.Client, lo
 	if _, err := api.Ask(ctx, client, api.OpRecover, api.RecoverRequest{Lost: lost}); err != nil {
 		return err
 	}
-	c.say("the node starts anew, its workers go on")
+	c.say("restarting the node; its workers keep running")
 	out, err := recovered(ctx, client)
 	if err != nil {
 		return err
@@ -88,13 +88,12 @@ func recoveryText(r api.Recovery) string {
 		t.Row("  "+s.Node, s.Addr, s.ID)
 	}
 	b.WriteString(t.String())
-	fmt.Fprintf(&b, "%s goes on with the configuration that it has, index %d, as the only voter.\n", r.Node, r.Index)
+	fmt.Fprintf(&b, "%s continues with its own configuration, index %d, as the only voter.\n", r.Node, r.Index)
 	if len(r.Others) > 0 {
-		fmt.Fprintf(&b, "The others that answer follow it: %s.\n", strings.Join(r.Others, ", "))
+		fmt.Fprintf(&b, "The other reachable servers follow it: %s.\n", strings.Join(r.Others, ", "))
 	}
-	b.WriteString("What cannot be seen from here: whether they are only cut off. Servers that live on a side of their\n" +
-		"own go on there with a configuration of their own until they reach this cluster again, and are then\n" +
-		"told to end. A change that only they have is lost.")
+	b.WriteString("This server cannot tell whether they are down or only cut off. If they are still running, they keep\n" +
+		"their own configuration until they reach this cluster again, and are then told to stop.\nChanges that only they have are lost.")
 	return b.String()
 }
 
@@ -109,6 +108,6 @@ func lostNames(lost []api.LostServer) string {
 // recovered waits until the recovery is over.
 func recovered(ctx context.Context, client *api.Client) (api.Recovery, error) {
 	return restartWait[api.Recovery]{op: api.OpRecoveryStatus, limit: recoverLimit,
-		goesOn: "the recovery goes on; look with: meshnode status",
+		goesOn: "the recovery continues; see: meshnode status",
 		over:   func(r api.Recovery) bool { return !r.Running && (r.Node != "" || r.Error != "") }}.run(ctx, client)
 }

@@ -7,9 +7,9 @@ func reloadVerb() verb {
 		name: "reload", aliases: []string{"startOrReload", "startOrGracefulReload", "gracefulReload"},
 		args: "<app|namespace|/regex/|file>...|all", brief: "replace an app's workers in waves, without losing a connection",
 		more: []string{
-			"One worker proves the release, then more change at a time (see -wave). A worker gets no new",
-			"connections before it is told to stop. If a new one does not get ready on any one server, all",
-			"servers keep the former release or go back to it, and the exit code is 2.",
+			"One worker is replaced first, then several at a time (see -wave). A worker stops getting new",
+			"connections before it is told to stop. If a new worker fails to get ready on any server, all",
+			"servers keep the previous release or roll back to it, and the exit code is 2.",
 			"Given an app file, it applies the file and reloads all its apps, changed or not. Without -env",
 			"they keep their environment; -env default selects none.",
 		},

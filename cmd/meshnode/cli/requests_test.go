@@ -107,7 +107,7 @@ func TestFlagsArriveInRequests(t *testing.T) {
 		term.check(t, line, exitFailed, "see: meshnode help "+strings.Fields(line)[0])
 		reqs.expect(t, line)
 	}
-	term.check(t, "logs -follow", exitFailed, "the node has stopped sending")
+	term.check(t, "logs -follow", exitFailed, "the node stopped sending logs")
 	reqs.expect(t, "logs -follow", request{In: api.LogQuery{Lines: 15, Follow: true}})
 	term.check(t, "rollback web -detach", exitDone, "only web goes back; for all apps of its project: meshnode rollback shop")
 }
@@ -181,7 +181,7 @@ func TestUpgradeReportsItsEnd(t *testing.T) {
 	term.expect(t, "upgrade new", exitDone, "the node runs v2 from /bin/m\n", takesOver)
 	reqs.expect(t, "upgrade new", request{In: api.UpgradeRequest{Path: term.dir + "/new"}})
 	term.expect(t, "upgrade /new", exitRefused, "",
-		takesOver+"meshnode: /new did not take over: it crashed; the former binary goes on (v1)\n")
+		takesOver+"meshnode: /new did not take over: it crashed; the previous binary keeps running (v1)\n")
 	term.check(t, "upgrade /new -json", exitRefused, `"it crashed"`)
 }
 

@@ -48,9 +48,10 @@ func TestSnapshotSave(t *testing.T) {
 	if b, readErr := os.ReadFile(path); err != nil || readErr != nil || info.Mode().Perm() != 0o600 || string(b) != string(f.snapshot.State) {
 		t.Errorf("%v %v %v", info.Mode(), err, readErr)
 	}
-	term.expect(t, "snapshot save b.snap", exitRefused, "", "meshnode: "+path+" is there already; name another, or replace it with -force\n")
+	term.expect(t, "snapshot save b.snap", exitRefused, "", "meshnode: "+path+" already exists; name another, or replace it with -force\n")
 	f.snapshot.Current = false
-	if code := term.run(t, "snapshot save -force -json b.snap"); code != exitDone || !strings.Contains(term.errs.String(), "no majority answers; this is what web-1 knows") {
+	if code := term.run(t, "snapshot save -force -json b.snap"); code != exitDone ||
+		!strings.Contains(term.errs.String(), "no majority is reachable; this is the configuration on web-1") {
 		t.Errorf("%d %s", code, term.errs)
 	}
 	var got saveResult
@@ -60,7 +61,8 @@ func TestSnapshotSave(t *testing.T) {
 	if files, err := os.ReadDir(term.dir); err != nil || slices.ContainsFunc(files, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), ".b.snap") }) {
 		t.Errorf("%v, %v: something is left behind", files, err)
 	}
-	term.expect(t, "snapshot keep b.snap", exitFailed, "", "meshnode: \"keep\": say save, inspect or restore, and name a file\nsee: meshnode help snapshot\n")
+	term.expect(t, "snapshot keep b.snap", exitFailed, "",
+		"meshnode: \"keep\": choose save, inspect or restore, and name a file\nsee: meshnode help snapshot\n")
 }
 
 func TestSnapshotInspect(t *testing.T) {
@@ -126,12 +128,14 @@ func TestSnapshotRestore(t *testing.T) {
 		"setting idle_timeout: becomes its default",
 		"",
 	}, "\n")
-	term.expect(t, "snapshot restore b.snap", exitRefused, "", plan+"Make it so? [y/N] \nmeshnode: nothing was changed\n")
+	term.expect(t, "snapshot restore b.snap", exitRefused, "", plan+"Apply these changes? [y/N] \nmeshnode: nothing was changed\n")
 	if len(f.asked) > 0 {
 		t.Fatalf("asked %q", f.asked)
 	}
 	term.in = strings.NewReader("y\n")
-	if code := term.run(t, "snapshot restore b.snap"); code != exitDone || !strings.Contains(term.out.String(), "other: deleted\n") || !strings.Contains(term.out.String(), "job: is known and stopped\n") {
+	if code := term.run(t, "snapshot restore b.snap"); code != exitDone ||
+		!strings.Contains(term.out.String(), "other: deleted\n") ||
+		!strings.Contains(term.out.String(), "job: is known and stopped\n") {
 		t.Errorf("%d %s%s", code, term.out, term.errs)
 	}
 	if want := []string{"set", "delete other", "start web", "start job"}; !slices.Equal(f.asked, want) {
@@ -142,7 +146,7 @@ func TestSnapshotRestore(t *testing.T) {
 		t.Errorf("%+v", f.started)
 	}
 	f.snapshot.State = frameOf(t, kept("c1"))
-	term.expect(t, "snapshot restore -yes b.snap", exitDone, "all is as in the file already\n",
+	term.expect(t, "snapshot restore -yes b.snap", exitDone, "the cluster already matches the snapshot\n",
 		"This is a snapshot of this cluster at index 42; it is at 42 now.\njob: unchanged\nweb: unchanged\n")
 	f.snapshot.Current = false
 	term.expect(t, "snapshot restore -yes b.snap", exitRefused, "", "meshnode: nothing can be restored now: no majority of the voting servers answers; see: meshnode status\n")
@@ -158,11 +162,11 @@ func TestRecover(t *testing.T) {
 		"2 of 3 voting servers cannot be reached:",
 		"  web-1  10.0.0.1:7946  web-1-0a",
 		"  web-3  10.0.0.3:7946  web-3-0c",
-		"web-2 goes on with the configuration that it has, index 42, as the only voter.",
-		"The others that answer follow it: web-4.",
-		"What cannot be seen from here: whether they are only cut off. Servers that live on a side of their",
-		"own go on there with a configuration of their own until they reach this cluster again, and are then",
-		"told to end. A change that only they have is lost.",
+		"web-2 continues with its own configuration, index 42, as the only voter.",
+		"The other reachable servers follow it: web-4.",
+		"This server cannot tell whether they are down or only cut off. If they are still running, they keep",
+		"their own configuration until they reach this cluster again, and are then told to stop.",
+		"Changes that only they have are lost.",
 		"",
 	}, "\n")
 	term.expect(t, "recover -lost web-1,web-3", exitRefused, "", text+"Give up web-1, web-3 for good? [y/N] \nmeshnode: nothing was changed\n")
@@ -170,9 +174,11 @@ func TestRecover(t *testing.T) {
 		t.Errorf("asked %q", f.asked)
 	}
 	term.expect(t, "recover -lost web-1,web-3 -yes", exitDone,
-		"web-2 leads the cluster, without web-1, web-3; start new servers with -join, and they get votes by themselves\n", text+"the node starts anew, its workers go on\n")
+		"web-2 leads the cluster, without web-1, web-3; start new servers with -join, and they get votes by themselves\n",
+		text+"restarting the node; its workers keep running\n")
 	f.recovered = []api.Recovery{{Error: "no space left on device"}}
-	term.expect(t, "recover -lost web-1,web-3 -yes", exitFailed, "", text+"the node starts anew, its workers go on\nmeshnode: nothing was changed: no space left on device\n")
+	term.expect(t, "recover -lost web-1,web-3 -yes", exitFailed, "",
+		text+"restarting the node; its workers keep running\nmeshnode: nothing was changed: no space left on device\n")
 	f.fail = api.Errorf(api.CodeConflict, "see: meshnode status", "there is a quorum")
 	term.expect(t, "recover", exitRefused, "", "meshnode: there is a quorum; see: meshnode status\n")
 }

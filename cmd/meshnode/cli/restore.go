@@ -28,9 +28,9 @@ func (s *snapshotFlags) restoreSnapshot(ctx context.Context, c *console, client 
 	case plan.IsEmpty() && s.json:
 		err = c.printJSON([]rollout.Outcome{})
 	case plan.IsEmpty() && isComplete:
-		err = c.print("all is as in the file already")
+		err = c.print("the cluster already matches the snapshot")
 	case plan.IsEmpty():
-	case !s.yes && !c.confirm("Make it so?"):
+	case !s.yes && !c.confirm("Apply these changes?"):
 		c.say("meshnode: nothing was changed")
 		return quiet{exitRefused}
 	default:

@@ -13,11 +13,11 @@ import (
 
 func rollbackVerb() verb {
 	return verb{
-		name: "rollback", args: "<project|app> [release]", brief: "undo the last deploy of a project, or go back to a release of one app",
+		name: "rollback", args: "<project|app> [release]", brief: "undo a project's last deploy, or return one app to an earlier release",
 		more: []string{
 			"For a project, all apps return to their state before its last deploy, and no step runs. With a",
-			"number, or the name of another app of the project, only that app goes back. It comes back as a",
-			"new release, on all servers at once.",
+			"release number, or the name of another app of the project, only that app rolls back. The old",
+			"release returns under a new number, on all servers at once.",
 			"During a rollout, rollback cancels it. After a refused release it changes nothing.",
 			"Deployed files come back with their release. For an app that runs in place, put the old files",
 			"back first.",
@@ -25,22 +25,22 @@ func rollbackVerb() verb {
 		examples: []string{"meshnode rollback api", "meshnode rollback api 3"},
 		declare: func(fs *flag.FlagSet) action {
 			f := declareChange(fs)
-			force := fs.Bool("force", false, "go back further: past a deploy that has gone back by itself, or past changes of settings")
+			force := fs.Bool("force", false, "roll back further: past a deploy that was rolled back automatically, or past setting changes")
 			return func(ctx context.Context, c *console, in input) error {
 				args := append(in.args, in.after...)
 				if len(args) < 1 || len(args) > 2 {
-					return usagef("give an app and, if you like, a release: meshnode rollback api 3")
+					return usagef("give a project or an app, and optionally a release: meshnode rollback api 3")
 				}
 				release := uint64(0)
 				if len(args) == 2 {
 					n, err := strconv.ParseUint(args[1], 10, 64)
 					if err != nil || n == 0 {
-						return usagef("%q is no number of a release; see: meshnode releases %s", args[1], api.ShellQuote(args[0]))
+						return usagef("%q is not a valid release number; see: meshnode releases %s", args[1], api.ShellQuote(args[0]))
 					}
 					release = n
 				}
 				if args[0] == allApps {
-					return usagef("name the app: releases are counted for each by itself")
+					return usagef("name one app; each app has its own release numbers")
 				}
 				return changeNamed(f, &fileFlags{}, appVerb{
 					takesProject: true,
@@ -122,17 +122,17 @@ func sayFormer(ctx context.Context, c *console, client *api.Client, changed api.
 	case r.Deployed != nil:
 		c.say("%s: release %d has the files of an earlier deploy (%s)", changed.App, r.Release, deployedText(*r.Deployed))
 	case r.Same != 0:
-		c.say("%s: release %d is as release %d was; files are not kept, and stay as they are on the servers", changed.App, r.Release, r.Same)
+		c.say("%s: release %d has the settings of release %d; files in place are not restored", changed.App, r.Release, r.Same)
 	case len(r.Changed) == 0:
-		c.say("%s: release %d differs from the one before it in nothing that is kept: its workers run the files that are on the servers now. For older ones put those back, then: meshnode reload %s",
-			changed.App, r.Release, api.ShellQuote(changed.App))
+		c.say("%s: release %d has the same settings as the previous one, and runs the files now on the servers; for older code, "+
+			"restore the files, then: meshnode reload %s", changed.App, r.Release, api.ShellQuote(changed.App))
 	}
 }
 
 // warnOfGuards says that a rollback has brought back the passwords and address rules of its release, which may open a site.
 func warnOfGuards(c *console, changed api.Change) {
 	if changed.Guards != "" {
-		c.say("warning: %s has the passwords, secrets and address rules of the former release again: the rollback %s; "+
-			"if they are to stay, set them again now", changed.App, changed.Guards)
+		c.say("warning: %s has the passwords, secrets and address rules of the previous release again: the rollback %s; "+
+			"to keep the newer ones, set them again now", changed.App, changed.Guards)
 	}
 }

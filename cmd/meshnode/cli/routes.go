@@ -22,7 +22,7 @@ func routesVerb() verb {
 	return verb{
 		name: "routes", args: "[app] [route]", brief: "show which routes of a site fail or are slow, and why",
 		more: []string{
-			"It lists the last half hour: first what fails most, then what takes most time. With a route,",
+			"Lists the routes of the last half hour, sorted by failures, then by time taken. With a route,",
 			"it shows that route's last failures, and what the worker printed during the newest one. Give",
 			"a request ID in place of the route for another of those failures.",
 		},

@@ -14,7 +14,7 @@ func runVerb() verb {
 		name: "run", needsNode: true,
 		args: "<script|program|file> [-- args]", brief: "run this server's node in the foreground, with an app on it",
 		more: []string{
-			"One command in place of two: meshnode, and meshnode start. Ctrl-C stops both. It takes the",
+			"Combines meshnode and meshnode start. Ctrl-C stops both the node and the app. It takes the",
 			"flags of the node and those of start. An app file must hold one app, or -only must pick it.",
 		},
 		examples: []string{"meshnode run server.js", "meshnode run -join a.example.com -i 4 server.js -- --verbose"},
@@ -24,13 +24,13 @@ func runVerb() verb {
 			return func(ctx context.Context, c *console, in input) error {
 				switch len(in.args) {
 				case 0:
-					return usagef("what shall be run? name a script or a program")
+					return usagef("nothing to run; name a script or a program")
 				case 1:
 				default:
-					return usagef("%q is one argument too many; arguments for the app stand behind --", in.args[1])
+					return usagef("%q is one argument too many; put the app's arguments after --", in.args[1])
 				}
 				if in.args[0] == "-" {
-					return usagef("run reads its app anew when the node is started again; name a file")
+					return usagef("run cannot use standard input, because it rereads the app when the node restarts; name a file")
 				}
 				return c.runWith(ctx, node, func(ctx context.Context) (*spec.App, error) { return f.one(ctx, c, in) })
 			}

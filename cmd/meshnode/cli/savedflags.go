@@ -20,7 +20,7 @@ func (f *deployFlags) applySavedDeployFlags(ctx context.Context, c *console, cli
 		// The first meshnode version with deploy recorded neither the flags nor the project's origin, so infer the flags.
 		if savedFlags := appfile.UnrecordedFlags(old, app, p.Subdir); len(savedFlags) > 0 {
 			if d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, old.Name); err != nil || d.From == "" {
-				c.say("%s keeps -%s, which the file does not say; an empty value resets a flag", app.Name, strings.Join(savedFlags, " -"))
+				c.say("%s keeps -%s from an earlier deploy; an empty value resets a flag", app.Name, strings.Join(savedFlags, " -"))
 				old.Process.Typed = savedFlags
 				p.Current[app.Name] = old
 			}
@@ -72,8 +72,8 @@ func applySavedFlags(c *console, apps []spec.App, current map[string]spec.App, f
 		apps[i].Process.Typed = savedFlags
 		var overridden []string
 		if apps[i], overridden = appfile.KeepOverrides(apps[i], current[apps[i].Name]); len(overridden) > 0 {
-			c.say("%s keeps what flags have set for %s, and not what the file says; see: meshnode help change", apps[i].Name,
-				strings.Join(overridden, ", "))
+			c.say("%s: the app file's %s is overridden by an earlier flag; to use the file's value, see: meshnode help change",
+				apps[i].Name, strings.Join(overridden, ", "))
 		}
 	}
 	return nil
@@ -101,7 +101,7 @@ func warnOfMissingVariables(c *console, apps []spec.App, current map[string]spec
 			return plain || secret || counts[name] < deployed
 		})
 		if len(missing) > 0 {
-			c.say("warning: %s is new, and lacks %s, which flags have set for the other apps; give -env or -secret-env again", app.Name,
+			c.say("warning: the new app %s lacks %s, which the other apps got from flags; give -env or -secret-env again", app.Name,
 				strings.Join(missing, ", "))
 		}
 	}

@@ -14,7 +14,7 @@ import (
 func scaleVerb() verb {
 	return verb{
 		name: "scale", args: "<app|namespace|/regex/>|all <n>|+<n>|-<n>|max", brief: "set how many workers an app has on each server",
-		more:     []string{"max is one worker per usable core. The next deploy of an app file takes the number in the file."},
+		more:     []string{"max is one worker per usable CPU core. The next deploy of an app file restores its number."},
 		examples: []string{"meshnode scale api 4", "meshnode scale api +2", "meshnode scale api max"},
 		declare: func(fs *flag.FlagSet) action {
 			f := declareChange(fs)
@@ -72,13 +72,13 @@ func parseScale(word string) (string, error) {
 	relative := strings.HasPrefix(word, "+") || strings.HasPrefix(word, "-")
 	switch {
 	case err != nil:
-		return "", usagef("%q is no number of workers; give one like 4, +2, -2 or max", word)
+		return "", usagef("%q is not a valid number of workers; give one like 4, +2, -2 or max", word)
 	case n > spec.MaxWorkers || n < -spec.MaxWorkers:
-		return "", usagef("%s is more than %d workers on a node", word, spec.MaxWorkers)
+		return "", usagef("%s exceeds the limit of %d workers per server", word, spec.MaxWorkers)
 	case n == 0 && relative:
 		return "", usagef("%q changes nothing; give one like +2", word)
 	case n == 0:
-		return "", usagef("an app with 0 workers is a stopped one: meshnode stop")
+		return "", usagef("cannot scale to 0 workers; to stop the app: meshnode stop")
 	case relative && n > 0:
 		return "+" + strconv.Itoa(n), nil
 	}

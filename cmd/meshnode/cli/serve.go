@@ -23,20 +23,20 @@ func serveVerb() verb {
 		brief: "serve the files of a folder on every server, as pm2 serve does",
 		more: []string{
 			"The default is this folder on port 8080. It is an ordinary app: -host makes it a site, and",
-			"meshnode delete ends it. In an app file, write root without a script.",
+			"meshnode delete removes it. In an app file, write root without a script.",
 		},
 		examples: []string{"meshnode serve dist 8080", "meshnode serve -spa -host shop.example.com dist", "meshnode serve -here dist"},
 		groups: func() []flagGroup {
-			return []flagGroup{{"The files", "here spa ftp basic-auth-username basic-auth-password"}, {"The app, as start has it", ""}}
+			return []flagGroup{{"The files", "here spa ftp basic-auth-username basic-auth-password"}, {"The app (as for start)", ""}}
 		},
 		declare: func(fs *flag.FlagSet) action {
 			f := &serveFlags{startFlags: startFlags{app: appfile.NewFlags(fs), changeFlags: declareChange(fs)}}
 			fs.BoolVar(&f.replace, "replace", false,
-				"take the place of the app of that name, worker by worker; options that are not mentioned stay")
+				"replace the app with this name, worker by worker; omitted options keep their values")
 			fs.BoolVar(&f.inProcess, "here", false, "serve in this process until Ctrl-C; no node is needed")
 			fs.BoolVar(&f.listing, "ftp", false, "list folders that have no index.html")
-			fs.Func("basic-auth-username", "`name` that clients have to give, with a password", setCredential(&f.user))
-			fs.Func("basic-auth-password", "`password` that clients have to give", setCredential(&f.password))
+			fs.Func("basic-auth-username", "`name` user name for basic authentication", setCredential(&f.user))
+			fs.Func("basic-auth-password", "`password` password for basic authentication", setCredential(&f.password))
 			return withPM2Flags(fs, f.runServe)
 		},
 	}
@@ -60,7 +60,7 @@ type serveFlags struct {
 
 func (f *serveFlags) runServe(ctx context.Context, c *console, in input) error {
 	if len(in.args) > 2 || in.after != nil {
-		return usagef("give a folder and a port, and nothing behind them")
+		return usagef("too many arguments; give only a folder and a port")
 	}
 	in.args = append(in.args, "", "")
 	folder, port := in.args[0], in.args[1]

@@ -38,7 +38,7 @@ func serverVerb() verb {
 	return verb{
 		name: "server", args: "add <login>...|upgrade|remove <server>|setup", brief: "set up, upgrade and remove servers over SSH",
 		more: []string{
-			"add installs Node.js and meshnode's service. It founds a cluster, or joins that of the context",
+			"add installs Node.js and meshnode's service. It creates a cluster, or joins that of the context",
 			"in use. A login is [user@]host[:port], of root or of a user with sudo. If add is interrupted,",
 			"repeat it.",
 			"",
@@ -56,11 +56,11 @@ func serverVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			f := &serverFlags{AddOptions: servers.AddOptions{Flags: setup.Variables{}}}
 			fs.StringVar(&f.context, "context", "",
-				"`name` context of the cluster; a new name founds one (default the one in use, or prod)")
+				"`name` context of the cluster; a new name creates one (default the one in use, or prod)")
 			fs.StringVar(&f.keyFile, "key-file", "", "`file` cluster key for a new cluster, such as that of a backup")
 			fs.BoolVar(&f.OpenFirewall, "open-firewall", false, "add: open the needed ports in ufw or firewalld")
-			fs.BoolVar(&f.Force, "force", false, "go on despite a problem whose message offers this")
-			fs.BoolVar(&f.yes, "yes", false, "remove: go on despite warnings about data and DNS")
+			fs.BoolVar(&f.Force, "force", false, "continue despite a problem whose message suggests -force")
+			fs.BoolVar(&f.yes, "yes", false, "remove: continue despite warnings about data and DNS")
 			fs.BoolVar(&f.json, "json", false, "print JSON, for scripts")
 			node := flag.NewFlagSet("", flag.ContinueOnError)
 			config.NewFlags(node)
@@ -145,8 +145,7 @@ func (f *serverFlags) withCluster(ctx context.Context, c *console, logins []stri
 		return err
 	}
 	if f.context = cmp.Or(f.context, c.getenv("CONTEXT")); f.context == "" && (c.places.isServer() || c.getenv("ADDR") != "") {
-		return usagef("commands here use no context, and this one needs one; name it with -context. To make one for an existing " +
-			"cluster: meshnode context add prod ssh://root@web-1")
+		return usagef("name a context with -context, or create one for an existing cluster: meshnode context add prod ssh://root@web-1")
 	}
 	if f.context = cmp.Or(f.context, current, "prod"); f.context == connect.NoContext || !connect.IsContextName(f.context) {
 		return usagef("%q cannot be the name of a context; give one like -context prod", f.context)
@@ -185,7 +184,7 @@ func (c *console) askSudoPassword(ctx context.Context, login string, attempt int
 		return "", missing
 	}
 	if attempt > 0 {
-		fmt.Fprintln(terminal, "sudo has refused it")
+		fmt.Fprintln(terminal, "sudo rejected the password")
 	}
 	fmt.Fprintf(terminal, "sudo password of %s: ", screen.Line(login))
 	defer fmt.Fprintln(terminal)
@@ -209,7 +208,7 @@ func (f *serverFlags) addServers(ctx context.Context, c *console, logins []strin
 	case f.Flags["join"] != "":
 		return usagef("add joins the cluster of the context, so leave out -join; to save one: meshnode context add prod ssh://root@web-1")
 	case len(logins) > 1 && f.Flags["node"]+f.Flags["advertise"] != "":
-		return usagef("-node and -advertise fit only one server; add them one at a time")
+		return usagef("-node and -advertise apply to only one server; add them one at a time")
 	}
 	f.NewKey = c.newKey
 	return f.withCluster(ctx, c, logins, func(cluster *servers.Cluster) error {
@@ -249,7 +248,7 @@ func (f *serverFlags) removeServer(ctx context.Context, c *console, server strin
 		if !confirmLosses(c, warnings, f.yes) {
 			return quiet{exitRefused}
 		} else if len(warnings) > 0 && !c.typed && !f.yes {
-			c.say("meshnode: nothing was changed; to go on, add -yes")
+			c.say("meshnode: nothing was changed; to continue, add -yes")
 			return quiet{exitRefused}
 		}
 		if err := removal.Run(ctx); err != nil {
@@ -269,7 +268,7 @@ func (t *target) renewSavedKey(ctx context.Context, c *console) bool {
 	}
 	err := (&serverFlags{context: r.name}).withCluster(ctx, c, nil, (*servers.Cluster).FetchKey)
 	if err != nil {
-		c.say("warning: %s still has the former key: %v", c.places.contexts.KeyPath(r.name), err)
+		c.say("warning: %s still has the previous key: %v", c.places.contexts.KeyPath(r.name), err)
 	}
 	return err == nil
 }

@@ -102,7 +102,7 @@ func (b *serverBuild) findRuntimes(ctx context.Context, client *api.Client, p *p
 }
 
 func (b *serverBuild) declareFlags(fs *flag.FlagSet) {
-	fs.Func("build-on", "`place` where to install and build: server, here, or auto, which is a server unless the folder is ready",
+	fs.Func("build-on", "`place` where to install and build: server, here, or auto (a server, unless the folder is ready to run)",
 		func(value string) error {
 			b.buildOn = cmp.Or(value, buildAuto)
 			return config.OneOf(b.buildOn, []string{buildAuto, buildServer, buildHere})
@@ -200,7 +200,7 @@ func (b *serverBuild) runBuild(ctx context.Context, c *console, client *api.Clie
 			NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs}})
 	output.flush()
 	if api.CodeOf(err) == api.CodeFailed && len(b.plan.SourceIgnore) > 0 {
-		c.say("%s has kept these from the server: %s", bundle.IgnoreFile,
+		c.say("%s excluded these from the upload: %s", bundle.IgnoreFile,
 			strings.Join(b.plan.SourceIgnore[:min(len(b.plan.SourceIgnore), 10)], ", "))
 	}
 	switch {
@@ -208,7 +208,7 @@ func (b *serverBuild) runBuild(ctx context.Context, c *console, client *api.Clie
 		return result, api.Errorf(api.CodeOutdated, "upgrade it first, or use -build-on here",
 			"the server runs an older version of meshnode, which cannot build")
 	case b.forcedByModules && api.ReasonOf(err) == api.ReasonNoNPM:
-		return result, fmt.Errorf("%w. To send this machine's modules all the same: -build-on here", err)
+		return result, fmt.Errorf("%w. To send this machine's modules anyway: -build-on here", err)
 	case err != nil && api.CodeOf(err) != api.CodeFailed && ctx.Err() == nil:
 		return result, fmt.Errorf("the build did not finish, so nothing was deployed: %w", err)
 	case err != nil && b.forcedByStaleFiles && ctx.Err() == nil:

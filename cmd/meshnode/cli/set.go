@@ -18,27 +18,27 @@ func setVerb() verb {
 	return verb{
 		name: "set", args: "<setting>=<value>...", brief: "change settings of the whole cluster; without any, show them",
 		more: []string{
-			"acme_ca=url         where the certificates of sites come from: the directory of an",
-			"                    ACME CA (default Let's Encrypt's, whose terms you agree to).",
+			"acme_ca=url         directory URL of the ACME CA that issues the certificates of",
+			"                    sites (default Let's Encrypt, whose terms you agree to).",
 			"acme_dns=program    adds and removes TXT records, for wildcard certificates. The",
 			"                    leader runs: <program> add|remove NAME VALUE.",
-			"acme_eab=id:key     key id and MAC key of your account at the CA, where it asks",
+			"acme_eab=id:key     key id and MAC key of your account at the CA, if it asks",
 			"                    for one (external account binding: ZeroSSL, Google). The",
 			"                    MAC key is kept encrypted, and never shown again.",
 			"acme_email=address  your address for mail from the CA (default none).",
 			"address=ip,...      floating addresses: one server holds each, and another takes",
 			"                    it when that server fails. ip@eth1 names the interface.",
-			"deploy_rate=10      how many megabytes of deployed files a server gives to the",
-			"                    others in a second; 0 for no limit.",
+			"deploy_rate=10      megabytes of deployed files that a server may send to the",
+			"                    others per second; 0 for no limit.",
 			"forward=tls|plain   how connections go from server to server (default tls).",
 			"                    plain is for trusted networks: the servers prove to each",
 			"                    other that they have the cluster key, and the clients' bytes",
 			"                    are neither encrypted nor protected.",
 			"http_port=port      where the sites of all apps are served (default 80).",
 			"https_port=port     where sites are served with TLS (default 443).",
-			"idle_timeout=time   when a connection that crosses a server, to a peer or to a",
-			"                    program that is no Node.js, is reset because no byte",
-			"                    moves, like 1h (default 0: never).",
+			"idle_timeout=time   reset a connection after this long without data, like 1h, if",
+			"                    it is forwarded to another server or to a program other",
+			"                    than Node.js (default 0: never).",
 			"isolation=on|off    whether each project runs as a user of its own. A server that",
 			"                    runs apps follows at its next start: meshnode help isolate.",
 			"keepalive_timeout=time",
@@ -46,13 +46,13 @@ func setVerb() verb {
 			"                    (default 75s). It must be longer than that of a load",
 			"                    balancer in front, such as 650s for Google Cloud's 600.",
 			"node_mirror=url     where servers get the Node.js that a project asks for",
-			"                    (default https://nodejs.org/dist); off for nowhere.",
+			"                    (default https://nodejs.org/dist); off to disable.",
 			"notify=url          a webhook, such as Slack's or Discord's, that is told when a",
 			"                    finding begins and ends. It is kept encrypted.",
 			"notify_format=name  json, slack, discord, teams, google-chat or ntfy (default by",
 			"                    the URL). Both settings send a test message.",
-			"target_load=60      the share of their cores, in percent, above which status",
-			"                    wants more servers; 10 to 90.",
+			"target_load=60      load on the servers' CPU cores, in percent, above which status",
+			"                    recommends more servers; 10 to 90.",
 		},
 		examples: []string{"meshnode set", "meshnode set address=10.0.0.100", "meshnode set forward=plain", "meshnode set idle_timeout=1h forward=tls"},
 		declare: func(fs *flag.FlagSet) action {
@@ -74,7 +74,7 @@ func parseSettings(args []string) (map[string]string, error) {
 	for _, arg := range args {
 		key, value, ok := strings.Cut(arg, "=")
 		if !ok {
-			return nil, usagef("%q is no setting=value", arg)
+			return nil, usagef("%q is not in the form setting=value", arg)
 		}
 		if _, twice := values[key]; twice {
 			return nil, usagef("%s is given twice", key)
@@ -123,7 +123,7 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 	}
 	switch values[spec.SettingIsolation] {
 	case spec.IsolationOn:
-		defer c.say("to convert the servers, run on one after the other: meshnode isolate")
+		defer c.say("to convert the servers, run this on each in turn: meshnode isolate")
 	case spec.IsolationOff:
 		defer c.say("warning: from its next start on, a server whose node is root runs all apps as root")
 	}

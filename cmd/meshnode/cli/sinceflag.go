@@ -50,7 +50,7 @@ func parseSince(text string, now time.Time) (sinceFlag, error) {
 			return sinceFlag{at: t, timeOnly: true}, nil
 		}
 	}
-	return sinceFlag{}, fmt.Errorf("%q is no time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'", text)
+	return sinceFlag{}, fmt.Errorf("%q is not a valid time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'", text)
 }
 
 // rangeEnd interprets f as the end of a range. A date includes the whole day; a time of day is its next occurrence after since.

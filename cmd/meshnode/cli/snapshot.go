@@ -17,28 +17,28 @@ import (
 
 func snapshotVerb() verb {
 	return verb{
-		name: "snapshot", args: "save|inspect|restore <file>", brief: "back the cluster up in one file, look into one, or restore it",
+		name: "snapshot", args: "save|inspect|restore <file>", brief: "back up the cluster to one file, or inspect or restore a backup",
 		more: []string{
 			"save writes apps, settings, encrypted secrets, certificates, operators and the files of the",
 			"running releases; - is standard output. Plain variables are readable in it.",
 			"inspect needs no node, and shows no variables. It reads configuration.bin of a data folder too.",
-			"restore makes apps and settings what they are in the file, shows what that changes, and asks.",
+			"restore shows what would change, asks, and then resets apps and settings to those in the file.",
 			"Apps that are not in it are deleted; shared files are never replaced. Secrets need the",
-			"cluster key of that time. Servers, and how they are let in, stay.",
+			"cluster key they were saved with. The servers and the rules for joining do not change.",
 		},
 		examples: []string{"meshnode snapshot save -shared backup.snap", "meshnode snapshot inspect backup.snap",
 			"meshnode snapshot restore backup.snap"},
 		declare: func(fs *flag.FlagSet) action {
 			s := snapshotFlags{changeFlags: declareChange(fs)}
-			fs.BoolVar(&s.force, "force", false, "with save: replace a file that is there, if the new one is complete")
-			fs.BoolVar(&s.shared, "shared", false, "with save: add what apps have in shared_paths, from all servers")
-			fs.BoolVar(&s.yes, "yes", false, "with restore: do not ask")
-			fs.StringVar(&s.formerKey, "key-file", "", "`file` with restore: the cluster key of the snapshot's time, if it was another")
-			fs.BoolVar(&s.partial, "partial", false, "with restore: leave out what has secrets of another cluster key")
+			fs.BoolVar(&s.force, "force", false, "with save: replace an existing file, if the new one is complete")
+			fs.BoolVar(&s.shared, "shared", false, "with save: include the apps' shared_paths from all servers")
+			fs.BoolVar(&s.yes, "yes", false, "with restore: do not ask for confirmation")
+			fs.StringVar(&s.formerKey, "key-file", "", "`file` with restore: the cluster key the snapshot was saved with, if different")
+			fs.BoolVar(&s.partial, "partial", false, "with restore: skip items whose secrets need another cluster key")
 			return func(ctx context.Context, c *console, in input) error {
 				args := append(in.args, in.after...)
 				if len(args) != 2 {
-					return usagef("say save, inspect or restore, and name a file")
+					return usagef("choose save, inspect or restore, and name a file")
 				}
 				path := c.path(args[1])
 				switch args[0] {
@@ -52,7 +52,7 @@ func snapshotVerb() verb {
 				case "restore":
 					return s.with(c, func(client *api.Client) error { return s.restoreSnapshot(ctx, c, client, path) })
 				}
-				return usagef("%q: say save, inspect or restore, and name a file", args[0])
+				return usagef("%q: choose save, inspect or restore, and name a file", args[0])
 			}
 		},
 	}

@@ -50,7 +50,7 @@ func (s *snapshotFlags) saveSnapshot(ctx context.Context, c *console, client *ap
 	}
 	switch {
 	case path == "" && (s.json || c.width > 0):
-		return usagef("a snapshot on standard output needs a pipe or a file there, and no -json")
+		return usagef("to write a snapshot to standard output, redirect it to a pipe or file, and leave out -json")
 	case path == "":
 		err = write(c.out)
 	case stat.MayExist(path) && !s.force: // fail before downloading
@@ -112,7 +112,7 @@ func (s *snapshotFlags) downloadSnapshot(ctx context.Context, client *api.Client
 		return content, err
 	}
 	if content.State, err = fsm.ReadSnapshot(snap.State); err != nil {
-		return content, fmt.Errorf("what the node sent cannot be read: %w", err)
+		return content, fmt.Errorf("cannot read the node's snapshot: %w", err)
 	}
 	content.Node, content.Current = snap.Node, snap.Current
 	_, err = dst.Write(snap.State)
@@ -121,7 +121,7 @@ func (s *snapshotFlags) downloadSnapshot(ctx context.Context, client *api.Client
 
 func (s *snapshotFlags) warnOfGaps(c *console, content restore.Content) {
 	if !content.Current {
-		c.say("warning: no majority answers; this is what %s knows, and there may be newer changes", content.Node)
+		c.say("warning: no majority is reachable; this is the configuration on %s, and there may be newer changes", content.Node)
 	}
 	for _, note := range content.Notes {
 		c.say("warning: %s", note)
@@ -155,7 +155,7 @@ func describeSnapshotFiles(content restore.Content) (text string) {
 }
 
 func fileExistsError(path string) error {
-	return api.Errorf(api.CodeConflict, "name another, or replace it with -force", "%s is there already", path)
+	return api.Errorf(api.CodeConflict, "name another, or replace it with -force", "%s already exists", path)
 }
 
 // writeSnapshot writes the file atomically, synced to disk and readable only by its owner.

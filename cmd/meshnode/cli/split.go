@@ -35,8 +35,8 @@ func splitVerb() verb {
 		examples: []string{"meshnode split shop", "meshnode split shop blog -project blog"},
 		declare: func(fs *flag.FlagSet) action {
 			f := splitFlags{changeFlags: declareChange(fs)}
-			fs.BoolVar(&f.yes, "yes", false, "do not ask")
-			fs.Func("project", "`name` of the new project (default that of its repository)", func(name string) error {
+			fs.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+			fs.Func("project", "`name` name of the new project (default: its repository's name)", func(name string) error {
 				f.project = name
 				return spec.ValidateProject(name)
 			})
@@ -80,7 +80,7 @@ func (f *splitFlags) splitProject(ctx context.Context, c *console, client *api.C
 		c.say("the step %s is deleted; each project's next deploy brings its own, and needs -secret-env again if that flag gave it "+
 			"secrets", step)
 	}
-	if !f.yes && c.typed && !c.confirm("Go on?") {
+	if !f.yes && c.typed && !c.confirm("Continue?") {
 		c.say("meshnode: nothing was changed")
 		return quiet{exitRefused}
 	}
@@ -89,7 +89,7 @@ func (f *splitFlags) splitProject(ctx context.Context, c *console, client *api.C
 		return err
 	}
 	if r.Succeeded() {
-		c.say("check the secrets of both projects: a change of %s has reached the apps of both", name)
+		c.say("check the secrets of both projects: earlier changes to %s applied to the apps of both", name)
 	}
 	return f.finishRollout(ctx, c, r)
 }
@@ -123,7 +123,7 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 		return err
 	}
 	if silentRunner.ApplyEach(ctx, plan.Steps, rollout.Operation{Send: sendDelete}); !silentRunner.Succeeded() {
-		return errors.New("no app has moved, because a step is left")
+		return errors.New("no app has moved, because a step could not be deleted")
 	}
 	current, err := client.Apps(ctx, plan.Leaves.Apps)
 	var apps []spec.App

@@ -46,10 +46,10 @@ func (f *deployFlags) stageApps(ctx context.Context, c *console, client *api.Cli
 func newStagedCopy(c *console, original spec.App, stage string) (spec.App, error) {
 	app, err := appfile.CopyForStage(original, original, stage)
 	if len(original.Secrets()) > len(original.Process.SecretEnv) {
-		return app, usagef("the passwords of %s cannot be copied; describe it in an app file: meshnode init", original.Name)
+		return app, usagef("the passwords of %s cannot be copied; describe it in an app file: meshnode init -yaml", original.Name)
 	}
 	if names := slices.Sorted(maps.Keys(app.Process.SecretEnv)); len(names) > 0 {
-		c.say("%s does not get the secrets of %s (%s); give it its own with -secret-env", app.Name, original.Name,
+		c.say("%s does not get the secrets of %s (%s); set separate ones with -secret-env", app.Name, original.Name,
 			strings.Join(names, ", "))
 	}
 	app.Process.SecretEnv, app.Standing = nil, spec.Standing{}
@@ -67,7 +67,7 @@ func warnOfSameValues(ctx context.Context, c *console, client *api.Client, app s
 		}
 	}
 	if slices.Sort(same); len(same) > 0 {
-		c.say("warning: %s has the same %s as %s; give it its own in env_%s, or with -env and -secret-env",
+		c.say("warning: %s has the same %s as %s; set a separate value with -secret-env or, if it is not secret, in env_%s or with -env",
 			app.Name, strings.Join(same, ", "), original, app.Stage())
 	}
 }
@@ -81,12 +81,12 @@ func (f *deployFlags) checkStageBuild(ctx context.Context, client *api.Client, p
 	same, err := api.Ask(ctx, client, api.OpMatchSecrets, api.KeptRequest{Values: main.Process.SecretEnv},
 		f.id.originalAppName(main.Name, stage))
 	if len(same.Names) > 0 {
-		return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
+		return api.Errorf(api.CodeConflict, "give the stage its own secrets with -secret-env, or allow it with -same-secrets",
 			"the build of %s would run with the same %s as production, so nothing was changed", main.Name, strings.Join(same.Names, ", "))
 	}
 	return err
 }
 
 func declareProductionSecrets(fs *flag.FlagSet) *bool {
-	return fs.Bool("same-secrets", false, "let a stage's step or build run with secrets that production has too")
+	return fs.Bool("same-secrets", false, "let a stage's step or build run with the same secrets as production")
 }

@@ -18,9 +18,9 @@ import (
 func startVerb() verb {
 	return verb{
 		name: "start", args: "<script|program|app|file>... [-- args]",
-		brief: "run a program that is on the servers already, or start a stopped app",
+		brief: "run a program that is already on the servers, or start a stopped app",
 		more: []string{
-			"The script's ending chooses the interpreter: node for .js .cjs .mjs .ts, python3 for .py, bash",
+			"The file extension selects the interpreter: node for .js .cjs .mjs .ts, python3 for .py, bash",
 			"for .sh, ruby for .rb, php for .php, perl for .pl. Arguments after -- go to the script. The",
 			"files must be at the same path on every server; to upload them, use meshnode deploy.",
 			"Given an app file (- for standard input), it starts the file's apps as meshnode apply does.",
@@ -39,7 +39,7 @@ func startVerb() verb {
 		groups: startFlagGroups,
 		declare: func(fs *flag.FlagSet) action {
 			f := &startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs), file: declareFile(fs, "")}
-			fs.BoolVar(&f.replace, "replace", false, "take the place of the app of that name, worker by worker; options that are not mentioned stay")
+			fs.BoolVar(&f.replace, "replace", false, "replace the app with this name, worker by worker; omitted options keep their values")
 			return withPM2Flags(fs, f.start)
 		},
 	}
@@ -65,7 +65,7 @@ func (f *startFlags) start(ctx context.Context, c *console, in input) error {
 	}
 	switch {
 	case len(in.args) == 0:
-		return usagef("what shall be started? name a script, a program, an app or an app file")
+		return usagef("nothing to start; name a script, a program, an app or an app file")
 	case isFile(in.args[0]):
 		return f.startFile(ctx, c, in)
 	case f.file.only != "":
@@ -97,7 +97,7 @@ func (f *startFlags) more(c *console, in input) (input, error) {
 		case err == nil && info.Mode().IsRegular() && f.app.Name() == "":
 			scripts = append(scripts, word)
 		default:
-			return in, usagef("%q is one argument too many; arguments for the app stand behind --", word)
+			return in, usagef("%q is one argument too many; put the app's arguments after --", word)
 		}
 	}
 	in.args = scripts
@@ -124,22 +124,22 @@ func (f *startFlags) startFile(ctx context.Context, c *console, in input) error 
 // Without a client no cluster is asked what its apps were started with.
 func (f *startFlags) load(ctx context.Context, c *console, client *api.Client, in input) ([]spec.App, error) {
 	if len(in.args) > 1 || in.after != nil {
-		return nil, usagef("give one app file, and nothing behind it")
+		return nil, usagef("too many arguments; give only one app file")
 	}
 	profile, err := f.app.Profile()
 	if err != nil {
 		return nil, &usageError{err: err}
 	}
 	if f.replace {
-		return nil, usagef("-replace does not fit an app file; write it into %s", in.args[0])
+		return nil, usagef("-replace cannot be used with an app file; make the change in %s", in.args[0])
 	}
 	for _, o := range f.app.GivenOptions() {
 		switch {
 		case f.app.IsOverride(o.Flags):
 		case o.Policy == appfile.Refused:
-			return nil, usagef("-%s does not fit an app file; write it into %s", o.Flags, in.args[0])
+			return nil, usagef("-%s cannot be used with an app file; set it in %s", o.Flags, in.args[0])
 		case o.Policy == appfile.Ignored:
-			c.say("warning: -%s is left out, as by PM2: write it into %s", o.Flags, in.args[0])
+			c.say("warning: -%s is ignored, as in PM2; set it in %s", o.Flags, in.args[0])
 		}
 	}
 	f.file.profile, f.file.dir = profile, f.app.Dir()
@@ -221,7 +221,7 @@ func (f *startFlags) known(ctx context.Context, client *api.Client, words []stri
 	}
 	for _, w := range words {
 		if !slices.Contains(all, w) {
-			return nil, usagef("%q is no app, but %q is; start them one by one", w, words[0])
+			return nil, usagef("%q is not an app, but %q is; start them one by one", w, words[0])
 		}
 	}
 	return words, nil
@@ -247,7 +247,8 @@ func (f *startFlags) startKnown(ctx context.Context, c *console, client *api.Cli
 		if len(given) > 0 {
 			what = "-" + given[0].Flags
 		}
-		return usagef("%s does not fit: %s is there already; to change it: meshnode scale, or meshnode start -replace <script>", what, strings.Join(apps, ", "))
+		return usagef("cannot use %s, because %s already exists; to change it: meshnode scale, or meshnode start -replace <script>", what,
+			strings.Join(apps, ", "))
 	}
 	have, err := client.Apps(ctx, apps)
 	if err != nil {

@@ -114,10 +114,12 @@ func TestStartMistakes(t *testing.T) {
 		"-send-proxy v3 server.js":        "-send-proxy: \"v3\": use v1 or v2",
 		"-trusted-proxy 10.1 -proxy-protocol server.js": "clients.trusted_proxies: \"10.1\" is neither an address nor a network like 10.0.0.0/8",
 		"-n all server.js": "-name: \"all\" stands for every app and cannot be the name of one",
-		"server.js more":   "\"more\" is one argument too many; arguments for the app stand behind --",
-		"api -i 4":         "-i does not fit: api is there already; to change it: meshnode scale, or meshnode start -replace <script>",
-		"api -- x":         "-- does not fit: api is there already; to change it: meshnode scale, or meshnode start -replace <script>",
-		"api other":        "\"other\" is no app, but \"api\" is; start them one by one",
+		"server.js more":   "\"more\" is one argument too many; put the app's arguments after --",
+		"api -i 4": "cannot use -i, because api already exists; to change it: meshnode scale, " +
+			"or meshnode start -replace <script>",
+		"api -- x": "cannot use --, because api already exists; to change it: meshnode scale, " +
+			"or meshnode start -replace <script>",
+		"api other": "\"other\" is not an app, but \"api\" is; start them one by one",
 	} {
 		term.expect(t, "start "+line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help start\n")
 	}
@@ -187,8 +189,9 @@ func TestJobsThatRunSeveralTimes(t *testing.T) {
 		flags   string
 		says    string
 	}{
-		{"a worker for each core of one server", []api.MemberStatus{one}, "", "runs 4 times at once when its time has come (@daily), on 1 server; for once in the cluster: -total 1"},
-		{"one on each of two", []api.MemberStatus{one, two}, " -i 1", "runs 2 times at once when its time has come (@daily), on 2 servers"},
+		{"a worker for each core of one server", []api.MemberStatus{one}, "",
+			"runs 4 times at once on its schedule (@daily), on 1 server; to run it once in the cluster: -total 1"},
+		{"one on each of two", []api.MemberStatus{one, two}, " -i 1", "runs 2 times at once on its schedule (@daily), on 2 servers"},
 		{"as many as there are cores", []api.MemberStatus{one, two}, "", "runs 6 times at once"},
 		{"one on one server", []api.MemberStatus{one}, " -i 1", ""},
 		{"once in the cluster", []api.MemberStatus{one, two}, " -total 1", ""},

@@ -72,7 +72,7 @@ func startupVerb() verb {
 			var u unit
 			var show bool
 			fs.BoolVar(&show, "print", false, "print the unit and change nothing")
-			fs.StringVar(&u.user, "user", "", "`user` whom the node runs as (default who calls this)")
+			fs.StringVar(&u.user, "user", "", "`user` user to run the node as (default: you)")
 			fs.StringVar(&u.user, "u", "", appfile.AliasUsage+"user")
 			fs.StringVar(&u.dataDir, "data-dir", "", "`dir` data folder of the node (default that user's)")
 			return withPM2Flags(fs, func(ctx context.Context, c *console, in input) error {
@@ -136,7 +136,7 @@ func onlySystemd(args []string) error {
 func (c *console) mayBoot(words ...string) error {
 	switch {
 	case !c.boot.systemd:
-		return errors.New("systemd does not run this server; start the node by what does, in the foreground: meshnode")
+		return errors.New("this server does not use systemd; have its init system run the node in the foreground: meshnode")
 	case c.boot.user != "root":
 		line := append([]string{"sudo", "env", "PATH=" + c.variable("PATH"), c.boot.program}, words...)
 		return fmt.Errorf("only root may do that; run: %s", commandText(line))
@@ -152,7 +152,7 @@ func (c *console) install(ctx context.Context, u unit) error {
 	}
 	active := c.boot.systemctl(ctx, "is-active", "--quiet", unitName) == nil
 	if !active && answers(ctx, filepath.Join(u.dataDir, config.SocketName)) {
-		return fmt.Errorf("a node runs with the data folder %s already, and not as a service; stop it, then do this again", u.dataDir)
+		return fmt.Errorf("a node is already using the data folder %s outside the service; stop it, then try again", u.dataDir)
 	}
 	path := filepath.Join(c.boot.folder, unitName)
 	old, err := os.ReadFile(path)
@@ -172,9 +172,9 @@ func (c *console) install(ctx context.Context, u unit) error {
 		}
 	}
 	if active && changed {
-		return c.print("the node starts with this server; the one that runs keeps its old flags until: systemctl restart meshnode")
+		return c.print("the node starts with this server; the running node keeps its old flags until: systemctl restart meshnode")
 	}
-	return c.print("the node starts now, and with this server; look with: systemctl status meshnode")
+	return c.print("the node starts now, and with this server; see: systemctl status meshnode")
 }
 
 // answers reports whether a node listens on a socket.
@@ -210,7 +210,7 @@ type unit struct {
 func (u *unit) settle(c *console, args []string) error {
 	u.program, u.path, u.args = c.boot.program, c.variable("PATH"), args
 	if u.program == "" {
-		return errors.New("the path of this program cannot be told; write the unit by hand, from deploy/meshnode.service")
+		return errors.New("cannot find this program's path; write the unit by hand, from deploy/meshnode.service")
 	}
 	if u.user == "" {
 		u.user = c.boot.user
@@ -223,10 +223,10 @@ func (u *unit) settle(c *console, args []string) error {
 	node := config.NewFlags(flags)
 	rest, after, err := config.ParseArgs(flags, args)
 	if err != nil {
-		return usagef("behind --: %v", err)
+		return usagef("after --: %v", err)
 	}
 	if rest = append(rest, after...); len(rest) > 0 {
-		return usagef("behind -- stand flags of the node; %q is none", rest[0])
+		return usagef("only node flags may follow --; %q is not one", rest[0])
 	}
 	// Only the flags are checked here. Without a folder, the check would fail for every caller but root.
 	if _, err := node.Resolve([]string{"MESHNODE_DATA_DIR=" + rootData}); err != nil {

@@ -107,7 +107,8 @@ func TestStartup(t *testing.T) {
 	path := filepath.Join(term.dir, "meshnode.service")
 	term.expect(t, "unstartup", exitDone, "there is no "+path+"; nothing to undo\n", "")
 	term.expect(t, "unstartup systemd", exitDone, "there is no "+path+"; nothing to undo\n", "") // as PM2 tells its users to type
-	term.expect(t, "startup -user deploy -- -join a:7946 -http off", exitDone, "the node starts now, and with this server; look with: systemctl status meshnode\n", path+" is written\n")
+	term.expect(t, "startup -user deploy -- -join a:7946 -http off", exitDone,
+		"the node starts now, and with this server; see: systemctl status meshnode\n", path+" is written\n")
 	raw, err := os.ReadFile(path)
 	want := unit{program: "/usr/bin/meshnode", user: "deploy", dataDir: "/home/deploy/.local/state/meshnode", path: "/usr/bin:/opt/node/bin", args: []string{"-join", "a:7946", "-http", "off"}}
 	if err != nil || string(raw) != want.text() {
@@ -115,7 +116,7 @@ func TestStartup(t *testing.T) {
 	}
 	term.touch(t, "active")
 	term.expect(t, "startup -user deploy -- -join b:7946", exitDone,
-		"the node starts with this server; the one that runs keeps its old flags until: systemctl restart meshnode\n", path+" is written\n")
+		"the node starts with this server; the running node keeps its old flags until: systemctl restart meshnode\n", path+" is written\n")
 	term.expect(t, "unstartup", exitDone, "meshnode.service is stopped and removed\n", "")
 	if stat.MayExist(path) {
 		t.Error("the unit is still there")
@@ -134,7 +135,8 @@ func TestStartupBesideARunningNode(t *testing.T) {
 	if err := os.Symlink(filepath.Join(term.dir, "s"), filepath.Join(term.dir, "meshnode.sock")); err != nil {
 		t.Fatal(err)
 	}
-	term.expect(t, "startup -data-dir .", exitFailed, "", "meshnode: a node runs with the data folder "+term.dir+" already, and not as a service; stop it, then do this again\n")
+	term.expect(t, "startup -data-dir .", exitFailed, "",
+		"meshnode: a node is already using the data folder "+term.dir+" outside the service; stop it, then try again\n")
 	if len(*calls) != 1 {
 		t.Errorf("%q", *calls)
 	}
@@ -152,13 +154,15 @@ func TestStartupRefusals(t *testing.T) {
 	}
 	term.expect(t, "startup -u nobody", exitFailed, "", "meshnode: there is no user \"nobody\" on this server\n")
 	for line, want := range map[string]string{
-		"startup -- -jion a": "behind --: there is no flag -jion; did you mean -join?", "startup -- start x": "behind -- stand flags of the node; \"start\" is none",
+		"startup -- -jion a":      "after --: there is no flag -jion; did you mean -join?",
+		"startup -- start x":      "only node flags may follow --; \"start\" is not one",
 		"startup -- -data-dir /x": "-data-dir belongs before --", "startup x": "\"x\" is one argument too many",
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help startup\n")
 	}
 	term.boot.systemd = false
-	term.expect(t, "startup", exitFailed, "", "meshnode: systemd does not run this server; start the node by what does, in the foreground: meshnode\n")
+	term.expect(t, "startup", exitFailed, "",
+		"meshnode: this server does not use systemd; have its init system run the node in the foreground: meshnode\n")
 	if len(*calls) > 0 {
 		t.Errorf("%q", *calls)
 	}
@@ -170,7 +174,7 @@ func TestStartupTwiceAsksForNoRestart(t *testing.T) {
 	term.environ = append(term.environ, "PATH=/last")
 	term.touch(t, "active")
 	term.check(t, "startup", exitDone, "keeps its old flags")
-	term.expect(t, "startup", exitDone, "the node starts now, and with this server; look with: systemctl status meshnode\n", "")
+	term.expect(t, "startup", exitDone, "the node starts now, and with this server; see: systemctl status meshnode\n", "")
 	term.check(t, "startup -print", exitDone, "PATH=/last")
 	term.boot.systemctl = func(context.Context, ...string) error { return errors.New("no bus") }
 	term.check(t, "startup", exitFailed, "no bus")

@@ -39,7 +39,7 @@ func statusVerb() verb {
 }
 
 func declareNode(fs *flag.FlagSet) *string {
-	return fs.String("node", "", "show only what is on the node of this `name`")
+	return fs.String("node", "", "show only the server with this `name`")
 }
 
 // status asks for the cluster, and keeps only the member called node where that is not empty.
@@ -112,7 +112,7 @@ func doctorHint(s api.Status) string {
 	if len(s.Warnings) == 0 || s.Cluster != "" && s.Quorum && !slices.ContainsFunc(s.Members, away) {
 		return ""
 	}
-	return "  What is in the way between servers: meshnode doctor\n"
+	return "  To check the network between servers: meshnode doctor\n"
 }
 
 // headText is about the cluster as a whole: on a terminal in as few lines as it takes.

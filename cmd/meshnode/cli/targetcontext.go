@@ -62,7 +62,7 @@ func (t *target) resolveContext(c *console) (*namedContext, error) {
 		return nil, nil
 	case t.context != "":
 		if t.cert != "" || t.dataDir != "" {
-			return nil, usagef("-context says which cluster is meant, and by which certificate; leave out -cert and -data-dir")
+			return nil, usagef("-context already selects the cluster and the certificate; leave out -cert and -data-dir")
 		}
 		return t.loadContext(c, t.context)
 	case t.cert != "" || t.dataDir != "" || t.addr != "" && (local.HasNode || strings.Contains(t.addr, "/")):
@@ -77,7 +77,7 @@ func (t *target) resolveContext(c *console) (*namedContext, error) {
 		case name == "" || name == connect.NoContext:
 			return nil, nil
 		default:
-			return nil, usagef("MESHNODE_CONTEXT and MESHNODE_%s both say which node is meant; unset one of them, or say it by a flag", key)
+			return nil, usagef("MESHNODE_CONTEXT and MESHNODE_%s both select a node; unset one of them, or use a flag", key)
 		}
 	}
 	if name != "" {
@@ -112,7 +112,7 @@ func (t *target) loadContext(c *console, name string) (*namedContext, error) {
 	} else if err == nil && t.addr != "" {
 		var addr string
 		if addr, err = config.JoinHostPort(t.addr, config.PeerPort); err != nil || strings.Contains(t.addr, "/") {
-			return nil, usagef("-addr beside -context is the address of a server, like web-1:%s", config.PeerPort)
+			return nil, usagef("with -context, -addr must be a server address, like web-1:%s", config.PeerPort)
 		}
 		saved.Addresses = []string{addr}
 	}
@@ -127,7 +127,7 @@ func (c *console) unknownContextError(name string) error {
 	if suggestion := config.Nearest(name, names); suggestion != "" {
 		return usagef("there is no context %q; did you mean %s?", name, suggestion)
 	}
-	return usagef("there is no context %q; to see those that there are: meshnode context list; to add it: meshnode context add", name)
+	return usagef("there is no context %q; to list them: meshnode context list; to add it: meshnode context add", name)
 }
 
 // requireSingleServer rejects a context that may connect to any of its servers, for commands that act on one specific server.
@@ -136,7 +136,7 @@ func (t *target) requireSingleServer(c *console) error {
 	if err != nil || nc == nil || t.addr != "" || nc.UsesSSH() && len(nc.Addresses) == 1 {
 		return err
 	}
-	return usagef("this is about one server, and a context leads to any of its cluster; name it, like: -context %s -addr %s", nc.name,
+	return usagef("this command acts on one server, but a context may reach any; name it, like: -context %s -addr %s", nc.name,
 		nc.Addresses[0])
 }
 
@@ -158,10 +158,9 @@ func (nc *namedContext) newCertClient() (*api.Client, error) {
 	replaceCmd := fmt.Sprintf("meshnode context add -replace %s %s -cert <file>", nc.name, strings.Join(nc.Addresses, " "))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("the context %s has no certificate that can be used; give it another: %s", nc.name, replaceCmd)
+		return nil, fmt.Errorf("the context %s has no usable certificate; replace it: %s", nc.name, replaceCmd)
 	case time.Now().After(cert.Expires):
-		return nil, fmt.Errorf("the certificate of the context %s has expired on %s; "+
-			"have another made on one of the servers (meshnode operator create %s), then: %s",
+		return nil, fmt.Errorf("the certificate of context %s expired on %s; run meshnode operator create %s on a server, then: %s",
 			nc.name, utcTime(cert.Expires), api.ShellQuote(cert.Name), replaceCmd)
 	}
 	return api.NewClient(connect.DialContext(nc.name, nc.Context)), nil

@@ -29,7 +29,7 @@ func tokenVerb() verb {
 		examples: []string{"meshnode token create", "meshnode token create -ttl 10m -uses 20", "meshnode token list", "meshnode token revoke 3f2a9c1e"},
 		declare: func(fs *flag.FlagSet) action {
 			f := &tokenFlags{target: declareTarget(fs), ttl: time.Hour}
-			fs.Var(timeFlag{&f.ttl}, "ttl", "`time` create: how long it holds (default 1h)")
+			fs.Var(timeFlag{&f.ttl}, "ttl", "`time` create: how long the token is valid (default 1h)")
 			fs.IntVar(&f.uses, "uses", 1, "`n` create: how many servers it lets in (default 1)")
 			return func(ctx context.Context, c *console, in input) error {
 				return f.act(ctx, c, append(in.args, in.after...))
@@ -59,9 +59,9 @@ func (f *tokenFlags) act(ctx context.Context, c *console, words []string) error 
 		return f.with(c, func(client *api.Client) error { return f.revoke(ctx, c, client, words[1]) })
 	}
 	if near := config.Nearest(words[0], []string{"create", "list", "revoke"}); near != "" {
-		return usagef("there is no %q of tokens; did you mean %s?", words[0], near)
+		return usagef("unknown subcommand %q; did you mean %s?", words[0], near)
 	}
-	return usagef("there is no %q of tokens; there are create, list and revoke", words[0])
+	return usagef("unknown subcommand %q; use create, list or revoke", words[0])
 }
 
 func (f *tokenFlags) create(ctx context.Context, c *console, client *api.Client) error {

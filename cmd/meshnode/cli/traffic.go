@@ -40,7 +40,7 @@ func formatAppTraffic(app api.AppStatus) string {
 		causes = append(causes, fmt.Sprint(cause, " ", r.Causes[cause]))
 	}
 	if len(causes) > 0 {
-		text += "\nerror responses of meshnode's own, by cause: " + strings.Join(causes, ", ") + "\n"
+		text += "\nerror responses from meshnode itself, by cause: " + strings.Join(causes, ", ") + "\n"
 	}
 	return text
 }

@@ -19,7 +19,7 @@ func upgradeVerb() verb {
 		brief: "switch this server's node to another binary; no worker restarts",
 		more: []string{
 			"The new binary takes over workers, listening sockets and logs, and no connection is lost. If",
-			"it does not start, the former one goes on, and the exit code is 2. Upgrade one server after",
+			"it does not start, the previous one stays, and the exit code is 2. Upgrade one server after",
 			"the other.",
 		},
 		examples: []string{"meshnode upgrade /usr/local/bin/meshnode", "meshnode upgrade ./meshnode-1.3"},
@@ -35,7 +35,7 @@ func upgradeVerb() verb {
 				}
 				return f.with(c, func(client *api.Client) error {
 					if client.Remote && !filepath.IsAbs(args[0]) {
-						return usagef("the binary must be on the server; give its whole path there")
+						return usagef("the binary must be on the server; give its absolute path there")
 					}
 					return upgrade(ctx, c, client, c.path(args[0]), f.json)
 				})
@@ -64,7 +64,7 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 		}
 	}
 	if out.Error != "" {
-		c.say("meshnode: %s did not take over: %s; the former binary goes on (%s)", path, out.Error, out.Version)
+		c.say("meshnode: %s did not take over: %s; the previous binary keeps running (%s)", path, out.Error, out.Version)
 		return quiet{exitRefused}
 	}
 	return nil
@@ -73,7 +73,7 @@ func upgrade(ctx context.Context, c *console, client *api.Client, path string, a
 // upgraded waits until the upgrade is over.
 func upgraded(ctx context.Context, client *api.Client) (api.Upgrade, error) {
 	return restartWait[api.Upgrade]{op: api.OpUpgradeStatus, limit: upgradeLimit,
-		goesOn: "the upgrade goes on; look with: meshnode version",
+		goesOn: "the upgrade continues; see: meshnode version",
 		over:   func(u api.Upgrade) bool { return !u.Running }}.run(ctx, client)
 }
 
@@ -96,5 +96,5 @@ func (w restartWait[T]) run(ctx context.Context, client *api.Client) (out T, err
 	if ctx.Err() != nil {
 		return out, fmt.Errorf("not waiting any longer, %s", w.goesOn)
 	}
-	return out, fmt.Errorf("not done after %s; look at the node's own output", w.limit)
+	return out, fmt.Errorf("not done after %s; check the node's log", w.limit)
 }

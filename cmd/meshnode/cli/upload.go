@@ -72,7 +72,7 @@ func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Upl
 		}
 		var ignored []string
 		if src.Ignore, ignored = p.ExcludeGenerated(ctx, f.server.plan, c.environ, f.shared); len(ignored) > 0 {
-			c.say("the server builds, so the folders that git ignores stay behind: %s; a line such as !%s in %s sends one",
+			c.say("the server builds, so the folders that git ignores are not uploaded: %s; a line such as !%s in %s sends one",
 				strings.Join(ignored[:min(len(ignored), 10)], ", "), ignored[0], bundle.IgnoreFile)
 		}
 	} else {

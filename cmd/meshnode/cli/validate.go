@@ -12,8 +12,8 @@ func validateVerb() verb {
 	return verb{
 		name: "validate", args: "[file]", brief: "check an app file; no node is needed",
 		more: []string{
-			"Every problem is shown at once, with its place. -json prints the apps as they would be",
-			"handed to the cluster.",
+			"Every problem is shown at once, with its location. -json prints the apps as they would be",
+			"sent to the cluster.",
 		},
 		examples: []string{"meshnode validate ecosystem.config.js", "meshnode validate meshnode.yaml -env production -json"},
 		declare: func(fs *flag.FlagSet) action {
@@ -39,7 +39,7 @@ func validateVerb() verb {
 				for i, app := range apps {
 					names[i] = app.Name
 				}
-				return c.print("%s is good: %s: %s", word, layout.Plural(len(apps), "app"), strings.Join(names, ", "))
+				return c.print("%s is valid: %s: %s", word, layout.Plural(len(apps), "app"), strings.Join(names, ", "))
 			}
 		},
 	}

@@ -100,7 +100,7 @@ func (c *console) dispatch(ctx context.Context, args []string) error {
 	case errors.Is(err, flag.ErrHelp):
 		return c.helpOn(v, false)
 	case err != nil && v.name == "exec":
-		return &usageError{verb: v.name, err: fmt.Errorf("%w; a command with flags stands behind --: meshnode exec api -- ls -l", err)}
+		return &usageError{verb: v.name, err: fmt.Errorf("%w; put a command with flags after --: meshnode exec api -- ls -l", err)}
 	case err != nil:
 		return &usageError{verb: v.name, err: err}
 	case v.needsNode && !local.HasNode:

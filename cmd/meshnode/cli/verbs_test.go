@@ -74,19 +74,20 @@ func TestMistakes(t *testing.T) {
 		"status x":       "meshnode: \"x\" is one argument too many\nsee: meshnode help status\n",
 		"leave a b":      "meshnode: name one server, as `meshnode members` shows it\nsee: meshnode help leave\n",
 		"reload":         "meshnode: which app? give its name, or all\nsee: meshnode help reload\n",
-		"rollback":       "meshnode: give an app and, if you like, a release: meshnode rollback api 3\nsee: meshnode help rollback\n",
-		"rollback all":   "meshnode: name the app: releases are counted for each by itself\nsee: meshnode help rollback\n",
-		"rollback api x": "meshnode: \"x\" is no number of a release; see: meshnode releases api\nsee: meshnode help rollback\n",
+		"rollback": "meshnode: give a project or an app, and optionally a release: meshnode rollback api 3\nsee: " +
+			"meshnode help rollback\n",
+		"rollback all":   "meshnode: name one app; each app has its own release numbers\nsee: meshnode help rollback\n",
+		"rollback api x": "meshnode: \"x\" is not a valid release number; see: meshnode releases api\nsee: meshnode help rollback\n",
 		"releases":       "meshnode: which app? give its name\nsee: meshnode help releases\n",
 		"scale api":      "meshnode: give an app and a number of workers: meshnode scale api 4\nsee: meshnode help scale\n",
-		"scale api four": "meshnode: \"four\" is no number of workers; give one like 4, +2, -2 or max\nsee: meshnode help scale\n",
-		"scale api 0":    "meshnode: an app with 0 workers is a stopped one: meshnode stop\nsee: meshnode help scale\n",
+		"scale api four": "meshnode: \"four\" is not a valid number of workers; give one like 4, +2, -2 or max\nsee: meshnode help scale\n",
+		"scale api 0":    "meshnode: cannot scale to 0 workers; to stop the app: meshnode stop\nsee: meshnode help scale\n",
 		"scale api +0":   "meshnode: \"+0\" changes nothing; give one like +2\nsee: meshnode help scale\n",
-		"scale api 5000": "meshnode: 5000 is more than 1024 workers on a node\nsee: meshnode help scale\n",
-		"start":          "meshnode: what shall be started? name a script, a program, an app or an app file\nsee: meshnode help start\n",
-		"run":            "meshnode: what shall be run? name a script or a program\nsee: meshnode help run\n",
-		"run a b":        "meshnode: \"b\" is one argument too many; arguments for the app stand behind --\nsee: meshnode help run\n",
-		"stop -wait x a": "meshnode: -wait: \"x\" is no time; give one with its unit, like 30s\nsee: meshnode help stop\n",
+		"scale api 5000": "meshnode: 5000 exceeds the limit of 1024 workers per server\nsee: meshnode help scale\n",
+		"start":          "meshnode: nothing to start; name a script, a program, an app or an app file\nsee: meshnode help start\n",
+		"run":            "meshnode: nothing to run; name a script or a program\nsee: meshnode help run\n",
+		"run a b":        "meshnode: \"b\" is one argument too many; put the app's arguments after --\nsee: meshnode help run\n",
+		"stop -wait x a": "meshnode: -wait: \"x\" is not a valid time; give one with its unit, like 30s\nsee: meshnode help stop\n",
 	} {
 		term.expect(t, line, exitFailed, "", want)
 	}
@@ -207,7 +208,7 @@ func TestKeygenAndVersion(t *testing.T) {
 func TestAdmit(t *testing.T) {
 	f := &fakeNode{}
 	term := online(t, f)
-	term.expect(t, "admit", exitDone, "no server waits to be admitted\n", "")
+	term.expect(t, "admit", exitDone, "no server is waiting to be admitted\n", "")
 	term.expect(t, "admit -json", exitDone, "[]\n", "")
 	term.expect(t, "admit abcd-efgh-jklm", exitDone, "admitted web-4 (10.0.0.4): it has the cluster key now, and joins\n", "")
 	if d := cmp.Diff([]string{"admit abcd-efgh-jklm"}, f.asked); d != "" {
@@ -233,8 +234,8 @@ func TestToken(t *testing.T) {
 	}
 	for line, want := range map[string]string{
 		"token":            "create, list or revoke?",
-		"token crate":      "there is no \"crate\" of tokens; did you mean create?",
-		"token frobnicate": "there is no \"frobnicate\" of tokens; there are create, list and revoke",
+		"token crate":      "unknown subcommand \"crate\"; did you mean create?",
+		"token frobnicate": "unknown subcommand \"frobnicate\"; use create, list or revoke",
 		"token revoke":     "which token? give its id; see: meshnode token list",
 		"token list x":     "\"x\" is one argument too many",
 		"token revoke a b": "\"b\" is one argument too many",
@@ -263,14 +264,13 @@ func TestForceLeave(t *testing.T) {
 
 func TestKey(t *testing.T) {
 	term := online(t, &fakeNode{})
-	const keep = "keep a copy of the new key, cluster.key in a server's data folder: later backups need it. " +
-		"Keep the former one for earlier backups\n"
+	const keep = "keep a copy of the new key, cluster.key in a server's data folder, for later backups, and the old key for earlier ones\n"
 	term.expect(t, "key rotate", exitDone, "the cluster key is replaced on 2 servers\n", keep)
 	term.expect(t, "key rotate -force", exitDone,
-		"the cluster key is replaced on 2 servers; to be admitted again: web-2; to be given another certificate: deploy\n", keep)
+		"the cluster key is replaced on 2 servers; admit these again: web-2; these operators need a new certificate: deploy\n", keep)
 	term.expect(t, "key rotate -json", exitDone, "{\n  \"key\": \"aa\",\n  \"nodes\": [\n    \"web-1\",\n    \"web-3\"\n  ],\n  \"left\": [],\n  \"operators\": []\n}\n", "")
 	term.expect(t, "key", exitFailed, "", "meshnode: rotate?\nsee: meshnode help key\n")
-	term.expect(t, "key turn", exitFailed, "", "meshnode: there is no \"turn\" of a key; there is rotate\nsee: meshnode help key\n")
+	term.expect(t, "key turn", exitFailed, "", "meshnode: unknown subcommand \"turn\"; use rotate\nsee: meshnode help key\n")
 	term = online(t, &fakeNode{fail: api.Errorf(api.CodeConflict, "bring it back", "web-2 is down")})
 	term.expect(t, "key rotate", exitRefused, "", "meshnode: web-2 is down; bring it back\n")
 }

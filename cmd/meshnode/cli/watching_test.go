@@ -58,9 +58,9 @@ func TestSetWaitsForTheOwnersOfAddresses(t *testing.T) {
 		}
 		for want, then := range map[string]api.Status{
 			"has no owner\n  for 192.0.2.1 no rights": vacant,
-			"on a (eth1)":                            with(api.AddressStatus{State: api.AddressOwned, Node: "a", Interface: "eth1"}),
-			"on a server that does not answer (mac)": with(api.AddressStatus{State: api.AddressOwned}),
-			"on a foreign machine (mac)":             with(api.AddressStatus{State: api.AddressForeign}),
+			"on a (eth1)": with(api.AddressStatus{State: api.AddressOwned, Node: "a", Interface: "eth1"}),
+			"on a server that does not respond (mac)": with(api.AddressStatus{State: api.AddressOwned}),
+			"on a foreign machine (mac)":              with(api.AddressStatus{State: api.AddressForeign}),
 		} {
 			term, begun := offline(t), time.Now()
 			client := pipedClient(t, always(api.OpSet, api.Change{}), always(api.OpStatus, vacant, vacant, vacant, then))

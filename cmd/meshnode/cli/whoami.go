@@ -12,7 +12,7 @@ import (
 func whoamiVerb() verb {
 	return verb{
 		name: "whoami", brief: "show your name and role in the cluster",
-		more:     []string{"The audit log has your changes under this name."},
+		more:     []string{"The audit log records your changes under this name."},
 		examples: []string{"meshnode whoami", "meshnode whoami -addr web1:7946 -cert alice.pem"},
 		declare: func(fs *flag.FlagSet) action {
 			t := declareTarget(fs)
@@ -37,11 +37,11 @@ func whoamiVerb() verb {
 
 func describeCaller(caller api.Caller) string {
 	if caller.Via == api.ViaRemote {
-		rights := "may look, but not change anything"
+		rights := "may read, but not change anything"
 		if caller.Role == api.RoleAdmin {
-			rights = "may look and change, but not let anybody in"
+			rights = "may read and change, but not grant access"
 		}
-		return fmt.Sprintf("%s, by a certificate of the role %s: %s", caller.Certificate, caller.Role, rights)
+		return fmt.Sprintf("%s, by a certificate with the role %s: %s", caller.Certificate, caller.Role, rights)
 	}
 	name := cmp.Or(caller.User, fmt.Sprint("uid ", caller.UID))
 	if caller.Login != "" {
