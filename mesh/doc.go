@@ -1,5 +1,5 @@
-// Package mesh knows who is alive and how busy: membership by gossip (SWIM with Lifeguard, through hashicorp/memberlist) and load records by
-// persistent streams between peers.
+// Package mesh tracks which nodes are alive and how busy they are: membership by gossip (SWIM with Lifeguard, through hashicorp/memberlist)
+// and load records by persistent streams between peers.
 //
 // It does not choose where a connection goes (package balancer), does not hold the configuration (package store) and opens no socket: the
 // peer port's packet socket, listeners and dialers are passed in. What gossip says is advice: routing stops using a peer at its own first

@@ -1,5 +1,5 @@
-// Package node is the process: start, stop and wiring. It opens the peer port, the configuration, the data plane and gossip in that order, hands them to each other,
-// and closes them in reverse.
+// Package node starts, connects and stops the components of a server's meshnode process. It opens the peer port, the configuration, the
+// data plane and gossip in that order, and closes them in reverse.
 //
 //	      operators, peers                        clients
 //	             |                                   |

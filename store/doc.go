@@ -1,4 +1,4 @@
-// Package store is the cluster's configuration, agreed through Raft: what should run, the same on every node.
+// Package store replicates the cluster's configuration (what should run) to every node through Raft.
 //
 // A Store is one server of the Raft cluster. Any server reads from its own copy (State, Watch, WaitIndex); only the leader
 // changes it (Apply), and the others say who that is. The package knows nothing of gossip, routing or workers, does not

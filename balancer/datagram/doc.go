@@ -1,5 +1,5 @@
-// Package datagram carries the datagrams of clients to workers that have no socket in common with the node, has the kernel choose among the sockets of those that have, and
-// carries them to peers where no worker is ready here, and brings back the answers, from the address that the client spoke to.
+// Package datagram proxies UDP. It relays clients' datagrams to local workers, or to a peer if none is ready, and sends replies from the
+// address that the client used. For workers with their own sockets, it has the kernel choose the socket.
 //
 // A client and the address it speaks to are a session. All of its datagrams go to one worker, or to one peer, which has them all go to one worker of its own;
 // one hop at most. A session ends when nothing moved for a while, when its worker leaves and when its peer does not answer any more; the next datagram

@@ -1,5 +1,5 @@
-// Package proxy is the data path: it accepts the clients' connections on every app's addresses, asks package balancer where each
-// goes, and takes it there: hands it off to a local worker, or forwards it to a peer, one hop at most.
+// Package proxy is the TCP proxy. It accepts client connections on every app's addresses, asks package balancer for a target, and hands
+// each connection to a local worker or forwards it to a peer, one hop at most.
 //
 // It decides nothing itself and knows neither processes nor gossip: workers and the way to peers are given to it. Bytes cross it only
 // for forwarded connections and for workers that do not take sockets; a socket that was handed off to a Node worker is

@@ -1,6 +1,6 @@
-// Package sim runs clusters of 4 to 1,000 nodes by discrete events, with the shipped code of package balancer: each node has a Balancer of its own,
-// picks and gives back as the data path does, and hears of the others by reports of a certain age. Beside it runs an oracle that joins the shortest
-// queue of the whole cluster with perfect knowledge and no way to go, on the same arrivals and the same work.
+// Package sim is a discrete-event simulator of load balancing in clusters of 4 to 1,000 nodes. Each node has a real Balancer, picks and
+// releases targets as the data path does, and gets delayed load reports from its peers. For comparison, an oracle places the same arrivals
+// and work in the cluster's shortest queue, with perfect knowledge and no forwarding delay.
 //
 // It is not the data path: a forward takes a constant time, and costs no CPU. Runs with the same seed are the same. What a policy knows of service
 // times it has measured itself, on connections that end in the simulation.

@@ -1,4 +1,4 @@
-// Package admit lets a server into a cluster whose key it does not have. The server that asks is the newcomer; the one it asks has a desk.
+// Package admit gives the cluster key to a new server, the newcomer, which requests it from the Desk of an existing member.
 //
 //	newcomer                                   desk
 //	ask: H(rN), who it is, release       ->

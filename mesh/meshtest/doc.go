@@ -1,5 +1,5 @@
-// Package meshtest is a network in memory for tests: hosts with addresses, packets and streams between them, and faults to order (loss,
-// delay, cuts in one direction or both, hosts that stop or die).
+// Package meshtest provides an in-memory network for tests, with hosts, packets, streams and injectable faults (loss, delay, one-way or
+// two-way cuts, hosts that stop or die).
 //
 // It needs no socket and no real time, so that gossip runs in testing/synctest bubbles with production time-outs. Unlike memberlist's own mock
 // transport nothing in it waits for ever: a dial to a host that is gone fails, a dial to a host out of reach ends with its context.

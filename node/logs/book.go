@@ -58,7 +58,7 @@ func Open(o Options) *Book {
 	return b
 }
 
-// Close ends what the book does by itself, once all is written. Every Run and Slot is over before; a Journal may go on.
+// Close ends what the book does by itself, once all is written. Every Run and Slot is over before; an AccessLog may go on.
 func (b *Book) Close() {
 	b.mu.Lock()
 	was := b.closed
@@ -154,7 +154,7 @@ func (b *Book) chosen(name string) []*app {
 	return out
 }
 
-// settle waits until everything is on disk that was taken from pipes, or written to journals, before.
+// settle waits until everything is on disk that was taken from pipes, or written to access logs, before.
 func (b *Book) settle(a *app) {
 	for _, j := range a.journals.list() {
 		j.flush()

@@ -1,5 +1,5 @@
-// Package logs keeps what workers print: it reads their pipes, stores the lines in files that turn over and never fill the disk, reads
-// them back, and passes them on as they come.
+// Package logs stores the output of workers. It reads their pipes, writes the lines to rotating files that never fill the disk, reads them
+// back, and streams new lines to followers.
 //
 // A worker is never held up for its logs. A pipe is emptied in big gulps, and not watched between two of them, so that the worker does
 // not wake this process with every line; where the disk is too slow or full, lines are dropped, counted, and spoken of in the file.

@@ -12,7 +12,7 @@ import (
 const (
 	StreamOut    = "out"
 	StreamErr    = "err"
-	StreamAccess = "access" // StreamAccess has a line for each request: see Journal.
+	StreamAccess = "access" // StreamAccess has a line for each request: see AccessLog.
 )
 
 // Bounds of what waits for one slow follower.

@@ -1,5 +1,5 @@
-// Package reconcile makes this node match the cluster's configuration: Plan compares what should run with what runs and lists the steps
-// between, Loop carries them out whenever either side has changed. Next is the rule by which the leader leads a release over the nodes.
+// Package reconcile makes this node's workers match the cluster's configuration. Plan lists the steps from the running to the wanted state,
+// and Loop performs them whenever either changes. Next decides how the leader rolls a release out across the nodes.
 //
 // It is level-triggered: every round looks at the whole, so a lost event or a failed step is made good by the next round. It
 // starts no process and reads no clock; package node gives it both sides and an Actuator.

@@ -1,5 +1,5 @@
-// Package supervisor runs the worker processes of this node: it starts them, knows when they are ready, starts them again when they
-// die, replaces them one by one on a new release, has their output kept, and ends them so that nothing of theirs is left behind.
+// Package supervisor runs this node's worker processes. It starts them, detects readiness, restarts them when they die, replaces them on a
+// new release, passes their output to package logs, and stops them without leaving processes behind.
 //
 // It decides nothing about how many workers there should be (node/reconcile does) nor where connections go (balancer does). It and
 // tool are the only packages that start processes.

@@ -12,7 +12,7 @@ import (
 	"meshnode/node/supervisor/policy"
 )
 
-// slot is one place for a worker of an app. Its goroutine feeds events to the state machine (next), and performs the actions.
+// slot is one place for a worker of an app. Its goroutine feeds events to the state machine (nextState), and performs the actions.
 type slot struct {
 	sup    *Supervisor
 	app    string

@@ -1,4 +1,4 @@
-// Package telemetry is the one room that configures logs and metrics; all others are handed a logger and a metrics instance.
+// Package telemetry configures the node's logging and metrics; all other packages are given a logger and a metrics instance.
 //
 // It measures nothing itself. Raft emits to the global instance of armon/go-metrics, and memberlist to that of hashicorp/go-metrics, its
 // renamed successor. A bridge takes both into our instance, or they would be lost without a word.

@@ -161,7 +161,7 @@ func TestSettingsNeedTheThirdFrame(t *testing.T) {
 	}
 }
 
-// TestAdmissionsNeedTheFourthFrame is the same for what is kept about who may join.
+// TestAdmissionsNeedTheNewestFrame is the same for what is kept about who may join.
 func TestAdmissionsNeedTheNewestFrame(t *testing.T) {
 	trusted := map[string]spec.Trusted{"a-1": {Since: 1, By: spec.TrustedByCode}}
 	for want, c := range map[string]Command{

@@ -1,5 +1,4 @@
-// Package quorum decides who votes: which servers join the Raft configuration, which of them get a vote, whose is taken
-// away, who is removed.
+// Package quorum decides which servers join or leave the Raft configuration, and which of them gain or lose a vote.
 //
 // Plan is pure: it looks at one picture of the cluster and names at most one change. Loop gathers the picture, plans and
 // applies, again and again, while this server leads. The package knows neither raft nor gossip; both come in through

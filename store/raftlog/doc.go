@@ -1,4 +1,4 @@
-// Package raftlog keeps a server's Raft log, its vote and the marker that tells whose they are, on disk.
+// Package raftlog stores a server's Raft log and vote on disk, with a marker file that identifies their server.
 //
 // It wraps raft-boltdb and adds what no log store does by itself: the data folder belongs to one server and to one
 // process at a time; a log that was emptied, cut or damaged is noticed when it is opened instead of silently giving the

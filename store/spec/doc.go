@@ -1,5 +1,4 @@
-// Package spec holds the values the cluster agrees on: which apps exist, how many workers each has per node, which
-// release is current.
+// Package spec defines the cluster's replicated configuration: the apps, their worker counts per node and their current releases.
 //
 // It is pure: no I/O, no clock, no goroutines, and it imports no other package of the project. It does not say how a
 // value changes (store/fsm does) nor how a node follows it (node/reconcile does).

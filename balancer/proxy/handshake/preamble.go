@@ -15,7 +15,7 @@ const (
 	Queued   byte = 3
 )
 
-// ErrLine means that a stream is to be a line, and ErrRequests that it carries requests.
+// ErrLine means that a stream is to be a relay.PeerStream, and ErrRequests that it carries requests.
 var (
 	ErrLine     = errors.New("the stream is a line")
 	ErrRequests = errors.New("the stream carries requests")
@@ -26,14 +26,14 @@ var ErrPreamble = errors.New("not a forward's preamble")
 
 // The preamble of a forward, before any byte of the client: magic, version, the client's address (16 bytes, 4 in 6 for IPv4, :: if unknown) and port,
 // in version 2 the same of the address that the client connected to, then the app's name and the listener's key, each behind its length in one byte. All
-// numbers are big-endian. Version 2 is written only where that address is known: older nodes read version 1. Version 3 makes the stream a line: nothing but zeros follows in
-// the place of the address, and then the frames of package relay.
+// numbers are big-endian. Version 2 is written only where that address is known: older nodes read version 1. Version 3 makes
+// the stream a peer stream: nothing but zeros follows in the place of the address, and then the frames of package relay.
 // A name beyond maxName bytes stands behind a zero and its length in two bytes. Older nodes never get one: their load records cannot name such an app.
 const (
 	preambleMagic   = "MF"
 	preamblePlain   = 1
 	preambleLocal   = 2
-	preambleLine    = 3 // no connection: the stream is a line from here on
+	preambleLine    = 3 // no connection: the stream is a peer stream from here on
 	preambleAsk     = 4 // no connection either: requests of HTTP/1.1 follow
 	preambleAddress = 16 + 2
 	preambleFixed   = len(preambleMagic) + 1 + preambleAddress
@@ -68,7 +68,7 @@ func (p Preamble) Append(b []byte) []byte {
 	return append(b, key...)
 }
 
-// Line is what a line begins with: as long as what every Preamble has in common.
+// Line is what a peer stream begins with: as long as what every Preamble has in common.
 func Line() []byte { return bare(preambleLine) }
 
 // Requests is what a stream begins with that carries requests.

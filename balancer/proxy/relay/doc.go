@@ -1,5 +1,5 @@
-// Package relay carries bytes between pairs of sockets, both ways, until both directions have ended: the data path of forwarded connections
-// and of workers that do not take sockets.
+// Package relay copies bytes both ways between pairs of sockets until both directions have ended. It is the data path of forwarded
+// connections and of workers that do not take sockets.
 //
 // It is an event loop beside Go's scheduler: a few goroutines, each with an epoll descriptor of its own, read and write thousands of sockets
 // without a goroutine, a stack or a buffer for any of them. An idle pair costs its two descriptors and some hundred bytes.
@@ -11,7 +11,7 @@
 //
 // An end is passed on as an end, after all bytes before it; an error on either side ends both as a reset, behind what that side has said.
 //
-// A Line is a stream to another node that outlives the connections on it: one after the other, each framed, so that its end is no end of the stream.
+// A PeerStream is a stream to another node that carries one connection after another. Each is framed, so its end leaves the stream open.
 //
 // It knows neither apps nor peers, and bounds neither the number of pairs nor who they are: the caller does.
 //
@@ -21,7 +21,7 @@
 // Errors: none of a pair's; the caller is told in over how it ended.
 //
 // Files in reading order: engine.go (life, Carry), loop.go (events, time), table.go, buffers.go, poll.go (how it waits), rush.go (a loop
-// that is busy), link.go (one pair: what to do next), peerstream.go, transfer.go, frames.go, delayed.go (lines), socket.go (one side),
+// that is busy), link.go (one pair: what to do next), peerstream.go, transfer.go, frames.go, delayed.go (PeerStream), socket.go (one side),
 // side.go (a side from a net.Conn), linger.go (clients that still send when their server is gone), keepalive.go (keep-alive), bulk.go
 // (pipes), attached.go (sockets that others serve).
 package relay

@@ -30,7 +30,7 @@ const (
 	watched = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET&0xffffffff
 )
 
-// carried is what a loop serves: a pair of sockets (link), or a line between two nodes (Line).
+// carried is what a loop serves: a pair of sockets (link), or a stream between two nodes (PeerStream).
 type carried interface {
 	place() *seat
 	// watch has the kernel tell of the sockets.
@@ -56,7 +56,7 @@ type seat struct {
 // place implements carried.
 func (s *seat) place() *seat { return s }
 
-// Loop serves its pairs, lines and sockets, in one goroutine. Only what the mutex guards and the atomics are others' to touch.
+// Loop serves its pairs, peer streams and sockets, in one goroutine. Only what the mutex guards and the atomics are others' to touch.
 type Loop struct {
 	e *Engine
 	poll
@@ -108,7 +108,7 @@ func newLoop(e *Engine) (*Loop, error) {
 	return l, nil
 }
 
-// add gives a pair or a line to the loop; false means that the loop is closed.
+// add gives a pair or a peer stream to the loop; false means that the loop is closed.
 func (l *Loop) add(k carried) bool {
 	l.in.mu.Lock()
 	defer l.in.mu.Unlock()
@@ -201,7 +201,7 @@ func (l *Loop) take(ev *unix.EpollEvent) {
 	l.serve(k)
 }
 
-// serve does what can be done for a pair or a line now, and ends it when it is over.
+// serve does what can be done for a pair or a peer stream now, and ends it when it is over.
 func (l *Loop) serve(k carried) {
 	more, why := k.serve(l)
 	switch at := k.place(); {
@@ -283,7 +283,7 @@ func (l *Loop) watch(fd, slot, i int, mark int32) error {
 	return nil
 }
 
-// finish ends a pair or a line for good.
+// finish ends a pair or a peer stream for good.
 func (l *Loop) finish(k carried, why Cause) {
 	l.slots.remove(k)
 	k.end(l, why)

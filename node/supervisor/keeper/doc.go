@@ -1,5 +1,5 @@
-// Package keeper is the small process that stays: it forks the node and, for the node, the workers, and keeps a duplicate of every
-// descriptor that must outlive the node: listening sockets, workers' IPC channels, the pipes of their output.
+// Package keeper implements the small parent process of the node and its workers. It forks both, and holds a duplicate of every descriptor
+// that must outlive the node: listening sockets, and the workers' IPC channels and output pipes.
 //
 // A node that dies leaves its workers serving and its listening sockets open; the next one takes them over. An upgrade is the same,
 // in good order. The keeper knows nothing of apps, connections or the cluster, and reads nothing of what it keeps; that is

@@ -1,5 +1,5 @@
-// Package nodeipc plays the primary of Node.js's cluster module for one worker: it answers the listen calls of the worker's processes and
-// passes accepted sockets to them. After that no byte of the connection crosses meshnode.
+// Package nodeipc implements the primary's side of Node.js's cluster protocol for one worker. It handles the listen calls of the worker's
+// processes and passes accepted sockets to them. After that no byte of the connection crosses meshnode.
 //
 // It is not a supervisor: it starts no process, binds no address and chooses no worker. The protocol is Node's own, JSON messages one
 // a line over a stream socket, the same from Node 14 to 26; it is not documented by Node, and was read from lib/internal/cluster
