@@ -105,7 +105,7 @@ func fromElsewhere(t *testing.T, l *lab.Lab, nodes []*lab.Node, dir string) {
 		{0, "PLAIN=visible\nTOKEN=(secret)", admin, []string{"env", "web"}},
 		{0, "web", admin, []string{"scale", "web", "1"}},
 		{2, "on one of the servers", admin, []string{"operator", "create", "eve", "-out", filepath.Join(dir, "eve.pem")}},
-		{0, "counts no more", admin, []string{"operator", "revoke", "vera"}},
+		{0, "the certificate is revoked", admin, []string{"operator", "revoke", "vera"}},
 	} {
 		if code, out := remote(c.cert, c.args[0], c.args[1:]...); code != c.code || !strings.Contains(out, c.words) {
 			t.Errorf("%v: exit %d, want %d and %q:\n%s", c.args, code, c.code, c.words, out)

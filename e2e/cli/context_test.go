@@ -73,7 +73,7 @@ func TestContextFromElsewhere(t *testing.T) {
 
 	nodes[0].Kill()
 	began := time.Now()
-	expect("meshnode whoami", 0, "ci, by a certificate of the role admin")
+	expect("meshnode whoami", 0, "ci, by a certificate with the role admin")
 	if took := time.Since(began); took > 3*time.Second {
 		t.Errorf("with one server down an answer took %s", took)
 	}

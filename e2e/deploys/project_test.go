@@ -134,7 +134,7 @@ func TestDeployThatWasUndoneWhileItSleptFails(t *testing.T) {
 func TestFirstDeployWarnsOfWhatItMayMiss(t *testing.T) {
 	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, autorestart: false", shopApp)
 	project.ExpectText(t, p.Release("1-breaks-migrate", 2, "-secret-env", "GREETING=!"), "For a migration, set total: 1")
-	project.ExpectText(t, p.Release("2", 0), "shop is new, and lacks GREETING")
+	project.ExpectText(t, p.Release("2", 0), "the new app shop lacks GREETING")
 }
 
 func TestRollbackNamesThePasswordThatItRemoves(t *testing.T) {

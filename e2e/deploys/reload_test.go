@@ -133,7 +133,7 @@ func TestBrokenReleaseIsRefused(t *testing.T) {
 	if after := suite.Pids(t, nodes[0]); !maps.Equal(before, after) {
 		t.Errorf("the workers were %v and are %v", before, after)
 	}
-	lies := "web: the files of release 2, which was refused, lie on the disk"
+	lies := "web: the files of release 2, which was refused, are still on disk"
 	if out := nodes[0].Must("status").Out; strings.Count(out, lies) != 1 {
 		t.Errorf("status does not say once that %s:\n%s", lies, out)
 	}

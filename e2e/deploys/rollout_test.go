@@ -162,7 +162,7 @@ func TestFirstReleaseThatFailsAndServerThatJoins(t *testing.T) {
 	if strings.Contains(r.Err, "turn") || !strings.Contains(r.Out, "release 2 runs, 3 of 3 workers ready on 3 nodes") {
 		t.Errorf("what mends it:\n%s%s", r.Out, r.Err)
 	}
-	if r := nodes[2].Run("rollback", "web"); r.Code != 2 || !strings.Contains(r.Err, "no former release that served") {
+	if r := nodes[2].Run("rollback", "web"); r.Code != 2 || !strings.Contains(r.Err, "no previous release that served") {
 		t.Errorf("rollback to what never served: exit %d\n%s", r.Code, r.Err)
 	}
 	nodes[0].Must("start", append([]string{"-env", "V=3", "-env", "START_MS=1500", "-detach"}, script...)...)

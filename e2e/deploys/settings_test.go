@@ -38,7 +38,7 @@ func TestChangeNeedsNoSource(t *testing.T) {
 	}
 	project.ExpectText(t, p.Release("2", 0, "-dry-run"), "migrate would run", "shop: changes, and its workers are replaced")
 	p.ExpectAnswer(3000, "/", "1 secret")
-	project.ExpectText(t, p.Deploy(0), "shop keeps what flags have set for env.GREETING")
+	project.ExpectText(t, p.Deploy(0), "shop: the app file's env.GREETING is overridden")
 	project.ExpectText(t, p.Deploy(0, "-dry-run"), "shop: unchanged", "migrate: unchanged")
 	project.ExpectText(t, p.N.Must("describe", "mailer"), "1, on h2")
 	p.ExpectAnswer(3000, "/", "2 secret")
@@ -111,7 +111,7 @@ func TestDeployNamesWhatItLeavesBehind(t *testing.T) {
 	p, _ := newProject(t, 1, site, mailerApp)
 	p.Release("1", 0, "-settle", "0", "-secret-env", "GREETING=!")
 	p.Apps(site)
-	project.ExpectText(t, p.Release("2", 0), "mailer is not in the file any more", "meshnode delete mailer")
+	project.ExpectText(t, p.Release("2", 0), "mailer is no longer in the file", "meshnode delete mailer")
 	project.ExpectText(t, p.Deploy(2, "-stage", "qa", "-host", "shop.test"), "shop has the host shop.test")
-	project.ExpectText(t, p.N.Must("change", "shop", "-env", "GREETING=?"), "GREETING is no secret any more")
+	project.ExpectText(t, p.N.Must("change", "shop", "-env", "GREETING=?"), "GREETING is no longer a secret")
 }

@@ -51,7 +51,7 @@ func TestReleaseThatBreaksOnTheSecondNode(t *testing.T) {
 	if a, err := lab.Get(l.Client(true), nodes[0].URL(3000, "/")); err != nil || a.Version != "1" {
 		t.Errorf("after the rollback: %+v, %v\n%s", a, err, r.Err)
 	}
-	for args, want := range map[string]string{"4": "release 4 of web is the present one", "17": "web has no release 17"} {
+	for args, want := range map[string]string{"4": "release 4 of web is the current one", "17": "web has no release 17"} {
 		if r := nodes[0].Run("rollback", "web", args); r.Code != 2 || !strings.Contains(r.Err, want) {
 			t.Errorf("rollback to %s: exit %d, %s", args, r.Code, r.Err)
 		}

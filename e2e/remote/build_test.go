@@ -51,7 +51,7 @@ func TestServerBuildsWhatDoesNotFit(t *testing.T) {
 	m.useCertificate("admin", nodes[0])
 	m.writeMacProject()
 	m.expect("TOKEN=t0ken meshnode deploy -settle 0 -i 1 -on-node h2 -user nobody -secret-env TOKEN -build 'npm run build'", 0,
-		"@lib was installed for darwin", "so h1 installs and builds", "stay behind: dist;", "npm ci",
+		"@lib was installed for darwin", "so h1 installs and builds", "are not uploaded: dist;", "npm ci",
 		"by nobody with t0ken, policy 5, run 1")
 	m.expectAnswer(l, nodes[1], "installed old.js,server.js")
 	m.expect("meshnode exec shop cat config/.env", 0, "A=1")
@@ -115,7 +115,7 @@ func TestBuildGetsAllThatItNeeds(t *testing.T) {
 		"Not a directory")
 	m.expect("meshnode exec shop -- ls maps", 0, "world.map")
 	m.expect("meshnode exec shop -- sh -c 'sleep 0.5; cat; echo ended' 0>/dev/null", 0, "ended") // as under nohup
-	m.expect(deploy+"-build false", 1, ".meshnodeignore has kept these from the server: dist")
+	m.expect(deploy+"-build false", 1, ".meshnodeignore excluded these from the upload: dist")
 
 	forks := `node -e "a = Buffer.alloc(2e8, 1)
 		for (const end = Date.now() + 3000; Date.now() < end; ) require('child_process').spawnSync('true')"`

@@ -143,6 +143,6 @@ func TestExecInStepsAndJobs(t *testing.T) {
 	for _, app := range []string{"shop", "migrate", "report"} {
 		m.expect("meshnode exec "+app+" cat version.js", 0, "'1'")
 	}
-	m.expect("meshnode exec shop ls -la", 1, "stands behind --")
+	m.expect("meshnode exec shop ls -la", 1, "with flags after --")
 	m.expect("meshnode exec shop -- 'ls -la'", 127, "sh -c")
 }

@@ -96,6 +96,7 @@ func TestBuildThatMigratesGetsNoSecretUnasked(t *testing.T) {
 	m.expect("rm -r dist; "+deploy, 1, "-build-on server")
 	m.expect(deploy+"-build-on server -stage preview", 2, "the same DB", "-same-secrets")
 	m.expect(deploy+"-build-on server -stage preview -same-secrets", 0)
+	m.expect("sed -i 's/\"build\"/\"heroku-postbuild\"/' package.json; "+deployFast+"-stage preview", 2, "the same DB") // the stored value
 }
 
 func TestStaticSiteHasOnlyItsOutput(t *testing.T) {

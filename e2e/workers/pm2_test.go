@@ -381,7 +381,7 @@ var differences = []difference{
 	{regexp.MustCompile(`^(cron backup|next next|program none|shell shell|python ml)-0: (speaks to its parent|environment NODE_CHANNEL_\w+)$`), "| `process.send`, the parent |"},
 	{regexp.MustCompile(`^input fed-0: standard input has ended$`), "in cluster mode too, where PM2's is at its end"},
 	{regexp.MustCompile(`^nest nest-0: arguments of node$`), "which `process.execArgv` shows"},
-	{regexp.MustCompile(`^logs files-0: split-\d+\.log$`), "with the worker's number where several have one each, not its id"},
+	{regexp.MustCompile(`^logs files-0: split-\d+\.log$`), "with the worker's number, not its id, if each worker has its own file"},
 }
 
 // launcherFacts matches facts that differ because PM2 starts programs through its own wrapper script.

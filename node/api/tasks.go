@@ -56,6 +56,8 @@ type BuildRequest struct {
 	Tools []string `json:"tools,omitempty"`
 	// Outputs must exist after the build.
 	Outputs []string `json:"outputs,omitempty"`
+	// CheckStage refuses the build if App has a secret that production has too.
+	CheckStage bool `json:"check_stage,omitempty"`
 }
 
 func (r BuildRequest) note(audit *draft) { audit.about(r.App.Name) }

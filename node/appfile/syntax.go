@@ -13,7 +13,7 @@ import (
 // This file diagnoses mistakes common to all app file formats, mostly caused by pasting from a web page, a chat or a document.
 
 const (
-	emptyFileHint = "; write an app into it, or remove it and run: meshnode init"
+	emptyFileHint = "; write an app into it, or remove it and run: meshnode init -yaml"
 	smartQuotes   = "“”„‘’‚«»"
 )
 

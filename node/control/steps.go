@@ -1,9 +1,6 @@
 package control
 
 import (
-	"strings"
-
-	"meshnode/node/api"
 	"meshnode/store/spec"
 )
 
@@ -24,15 +21,8 @@ func (c *appController) checkStageSecrets(d spec.Deployment, state *spec.Cluster
 		if item.Want == nil || item.Role == spec.RoleIdleStep || !item.Want.IsStaged() || !item.Want.LooksLikeStep() {
 			continue
 		}
-		for other := range state.Apps.Pointers() {
-			if other.IsStaged() {
-				continue
-			}
-			if names := c.keys.CommonSecrets(*item.Want, *other); len(names) > 0 {
-				return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
-					"%s would run with the same %s as %s in production, so nothing was changed", item.App, strings.Join(names, ", "),
-					other.Name)
-			}
+		if err := c.keys.CheckStageSecrets(*item.Want, state); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -89,7 +89,7 @@ func TestDecisionIsExplained(t *testing.T) {
 			Ejected: 9 * s, Load: balancer.Load{Workers: 1, Open: 2, Long: 3, Service: 4 * s}}}}
 	state := d.Considered[0].State.String()
 	check(t, "decision", p.decision(d), api.Decision{Time: d.At.UTC(), Client: "192.0.2.1", Policy: "p", Kind: api.PlacedThere,
-		Target: "h2", Why: d.Why.String(), Reason: "there it is served sooner by more than the way (2s) and the margin (3s)",
+		Target: "h2", Why: d.Why.String(), Reason: "that server is faster by more than the network hop (2s) plus the margin (3s)",
 		Median: 1, Hop: 2, Margin: 3, ZoneMargin: 4, Waiting: 5, Peers: 6, Considered: []api.Candidate{
 			{Node: "h1", Here: true, Compared: true, State: state}, {Node: "h3", State: state},
 			{Node: "h2", Compared: true, State: state, OtherZ: true, Workers: 1, Open: 2, Long: 3, Service: 4, Free: 5, Expected: 6,

@@ -115,8 +115,10 @@ func TestOtherServers(t *testing.T) {
 	for line, want := range map[string]string{
 		"status -addr web-1:7946": "web-1:7946 requires a certificate; run meshnode operator create there, " +
 			"and pass the file with -cert\nsee: meshnode help status\n",
-		"status -addr web-1:7946 -cert none.pem": "read the certificate: open " + filepath.Join(term.dir, "none.pem") + ": no such file or directory\n",
-		"status -addr web-1 -cert bad.pem":       "bad.pem: this is no operator's certificate with its private key, as meshnode operator create writes it\n",
+		"status -addr web-1:7946 -cert none.pem": "read the certificate: open " + filepath.Join(term.dir, "none.pem") +
+			": no such file or directory\n",
+		"status -addr web-1 -cert bad.pem": "bad.pem: this is no operator's certificate with its private key, " +
+			"as meshnode operator create writes it\n",
 		"kill -addr web-1:7946 -cert bad.pem": "kill works only on the node's own server; log in there, " +
 			"or take it out of the cluster with: meshnode leave\nsee: meshnode help kill\n",
 		"status -addr unix:/x/y.sock -cert bad.pem": "-cert is for another server; name it: -addr web-1:7946\nsee: meshnode help status\n",

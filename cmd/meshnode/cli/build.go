@@ -152,9 +152,8 @@ func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *a
 			}
 		}
 	case f.server.hasWork(p):
-		if err := f.checkStageBuild(ctx, client, p, apps); err != nil {
-			return err
-		}
+		f.server.checksStage = f.file.cluster.Stage != "" && !*f.allowProductionSecrets && p.OnServer &&
+			p.BuildMayUseDatabase(f.server.command)
 		result, err := f.server.runBuild(ctx, c, client, apps, p.Current)
 		if err != nil {
 			return err

@@ -25,8 +25,9 @@ func testCompletions(t *testing.T) {
 	node := &fakeNode{status: api.Status{Apps: []api.AppStatus{{App: "api"}, {App: "shop"}}}}
 	term := pipedTerminal(t, node.routes()...)
 	for typed, want := range map[string]string{
-		"versi": "version\t" + versionVerb().brief + "\n", "-jo": "-join\thost[:port] of a server to join; repeat it, or separate with commas\n",
-		"start -namesp": "-namespace\tgroup of apps; commands take it in place of an app\n",
+		"versi":         "version\t" + versionVerb().brief + "\n",
+		"-jo":           "-join\thost[:port] of a server to join; repeatable, or comma-separated\n",
+		"start -namesp": "-namespace\tgroup of apps; commands accept it as an app name\n",
 		"help versi":    "version\t" + versionVerb().brief + "\n",
 		"reload s":      "shop\n", "reload a": "all\napi\n", "token re": "revoke\n", "snapshot i": "inspect\n", "start a": "",
 		"versoin x": "",

@@ -50,7 +50,7 @@ func deployVerb() verb {
 			})
 			fs.Func("canary", "`n` try the release on n servers, or on a share of connections like 10%, until meshnode promote",
 				f.parseCanary)
-			fs.Func("shared", "`path` a file or folder to keep across releases; repeat it for more", func(path string) error {
+			fs.Func("shared", "`path` a file or folder to keep across releases; repeatable", func(path string) error {
 				if path == "" { // an empty value clears the list
 					f.shared, f.resetShared = nil, true
 					return nil
@@ -165,6 +165,9 @@ func (f *deployFlags) prepareReleaseApps(ctx context.Context, c *console, client
 			next.Bundle.SharedPaths[i] = path.Join(p.Subdir, shared)
 		}
 		unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
+		// A Procfile cannot name a server for its worker, so the worker stays free to move while the web app runs everywhere.
+		unpinned = unpinned ||
+			p.Kind == kinds.Procfile && slices.ContainsFunc(p.Apps, func(a spec.App) bool { return a.Placement.Total == 0 })
 		if !needsNoPin[app.Name] {
 			c.pinToSharedFiles(&next, unpinned || f.app.IsSet("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
 				slices.Contains(next.Overrides(), spec.PinnedOverride))

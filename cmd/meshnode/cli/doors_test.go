@@ -16,7 +16,7 @@ func TestPortHeldOnOneServer(t *testing.T) {
 	open := func(node string) api.Listener {
 		return api.Listener{App: "api", Node: node, Addr: ":80", State: api.ListenerOpen}
 	}
-	const retryHint = "; it is opened by itself once that is mended\n"
+	const retryHint = "; the port opens once that is fixed\n"
 	for _, c := range []struct {
 		name      string
 		listeners []api.Listener
@@ -25,11 +25,11 @@ func TestPortHeldOnOneServer(t *testing.T) {
 	}{
 		{"open", []api.Listener{open("a"), open("b")}, []api.NodeProgress{done("a", 1), done("b", 1)}, ""},
 		{"held on one", []api.Listener{open("a"), inUse("b", false)}, []api.NodeProgress{done("a", 1), done("b", 1)},
-			"clients do not reach it by every server (b: :80 is not open: the port is in use by nginx)"},
+			"clients cannot reach it through every server (b: :80 is not open: the port is in use by nginx)"},
 		{"held on all", []api.Listener{inUse("a", false), inUse("b", false)}, []api.NodeProgress{done("a", 1), done("b", 1)},
 			"no client reaches it (a: :80 is not open: the port is in use by nginx; b: :80 is not open: the port is in use by nginx)"},
 		{"held where no worker runs", []api.Listener{open("a"), inUse("b", true)}, []api.NodeProgress{done("a", 1), done("b", 0)},
-			"clients do not reach it by every server (b: :80 is not open: the port is in use by nginx)"},
+			"clients cannot reach it through every server (b: :80 is not open: the port is in use by nginx)"},
 		{"a Node.js worker has found another port", []api.Listener{open("a"), inUse("a", true)}, []api.NodeProgress{done("a", 1)}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

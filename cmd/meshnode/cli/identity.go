@@ -213,7 +213,8 @@ func findSuccessor(app spec.App, all api.Apps) string {
 		return ""
 	}
 	for _, other := range all {
-		if !other.Stopped && other.ProjectName() == app.ProjectName() && identity.ShareAddress(api.OutlineOf(app), api.OutlineOf(other)) {
+		isOfLaterDeploy := other.ProjectName() == app.ProjectName() && other.Bundle.Name != app.Bundle.Name
+		if isOfLaterDeploy && !other.Stopped && identity.ShareAddress(api.OutlineOf(app), api.OutlineOf(other)) {
 			return other.Name
 		}
 	}

@@ -175,7 +175,7 @@ func (f *deployFlags) addProcfileApps(ctx context.Context, c *console, client *a
 		app.Env, app.Process.SecretEnv = maps.Clone(web.Env), maps.Clone(web.Process.SecretEnv)
 		app.Process.User, app.Process.Group = web.Process.User, web.Process.Group
 		if !known && !process.IsStep() { // steps (run once per deploy) get their paths from ShareWithSteps
-			app.Bundle.SharedPaths = slices.Clone(web.Bundle.SharedPaths)
+			app.Bundle.SharedPaths = slices.DeleteFunc(slices.Clone(web.Bundle.SharedPaths), p.MayBeSavedByRename)
 		}
 		if app, _ = appfile.KeepOverrides(app, old); process.IsStep() {
 			p.Apps = slices.Insert(p.Apps, 0, app)

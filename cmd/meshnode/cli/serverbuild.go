@@ -30,6 +30,8 @@ const (
 
 // serverBuild decides whether a project is built on a server or on this machine, and runs the server build.
 type serverBuild struct {
+	checksStage bool // the build must not get a secret of production
+
 	buildOn         string // from -build-on or the last deploy; empty = not known yet
 	memory          uint64
 	plan            project.ServerBuild
@@ -64,10 +66,6 @@ func (b *serverBuild) fetchBuilderInfo(ctx context.Context, client *api.Client) 
 // hasWork reports whether a server builds the project, or adds programs to it.
 func (b *serverBuild) hasWork(p *project.Project) bool {
 	return p.OnServer || len(b.nodeRanges)+len(b.tools) > 0
-}
-
-func (b *serverBuild) mayUseDatabase(p *project.Project) bool {
-	return !project.IsBuildOnly(path.Join(p.Root, p.Subdir), cmp.Or(b.command, "npm run build"))
 }
 
 // findRuntimes records which Node.js and tools the server must add. localNode is the Node.js version that installed the local packages.
@@ -195,9 +193,13 @@ func (b *serverBuild) runBuild(ctx context.Context, c *console, client *api.Clie
 	main := apps[slices.Index(spec.NamesOf(apps), project.MainApp(apps))]
 	main.Name = cmp.Or(current[main.Name].Name, main.Name) // a renamed app's secrets are stored under its previous name
 	output := &lineSanitizer{out: c.errs}
-	result, err = api.RunSession(ctx, client, api.OpBuild, api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
+	request := api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
 		Body: api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.memory,
-			NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs}})
+			NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs, CheckStage: b.checksStage}}
+	if result, err = api.RunSession(ctx, client, api.OpBuild, request); api.IsUnknownField(err, "check_stage") {
+		request.Body.CheckStage = false // an older server; deploy has warned of equal secrets
+		result, err = api.RunSession(ctx, client, api.OpBuild, request)
+	}
 	output.flush()
 	if api.CodeOf(err) == api.CodeFailed && len(b.plan.SourceIgnore) > 0 {
 		c.say("%s excluded these from the upload: %s", bundle.IgnoreFile,
@@ -209,9 +211,9 @@ func (b *serverBuild) runBuild(ctx context.Context, c *console, client *api.Clie
 			"the server runs an older version of meshnode, which cannot build")
 	case b.forcedByModules && api.ReasonOf(err) == api.ReasonNoNPM:
 		return result, fmt.Errorf("%w. To send this machine's modules anyway: -build-on here", err)
-	case err != nil && api.CodeOf(err) != api.CodeFailed && ctx.Err() == nil:
+	case err != nil && api.CodeOf(err) != api.CodeFailed && api.CodeOf(err) != api.CodeConflict && ctx.Err() == nil:
 		return result, fmt.Errorf("the build did not finish, so nothing was deployed: %w", err)
-	case err != nil && b.forcedByStaleFiles && ctx.Err() == nil:
+	case api.CodeOf(err) == api.CodeFailed && b.forcedByStaleFiles && ctx.Err() == nil:
 		return result, fmt.Errorf("%w. To build on this machine: -build-on here", err)
 	case err != nil:
 		return result, err

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/store/spec"
@@ -70,21 +69,6 @@ func warnOfSameValues(ctx context.Context, c *console, client *api.Client, app s
 		c.say("warning: %s has the same %s as %s; set a separate value with -secret-env or, if it is not secret, in env_%s or with -env",
 			app.Name, strings.Join(same, ", "), original, app.Stage())
 	}
-}
-
-// checkStageBuild rejects a stage's build that could migrate the production database. The server checks secrets only after the build.
-func (f *deployFlags) checkStageBuild(ctx context.Context, client *api.Client, p *project.Project, apps []spec.App) error {
-	stage, main := f.file.cluster.Stage, apps[slices.Index(spec.NamesOf(apps), project.MainApp(apps))]
-	if stage == "" || *f.allowProductionSecrets || !p.OnServer || !f.server.mayUseDatabase(p) {
-		return nil
-	}
-	same, err := api.Ask(ctx, client, api.OpMatchSecrets, api.KeptRequest{Values: main.Process.SecretEnv},
-		f.id.originalAppName(main.Name, stage))
-	if len(same.Names) > 0 {
-		return api.Errorf(api.CodeConflict, "give the stage its own secrets with -secret-env, or allow it with -same-secrets",
-			"the build of %s would run with the same %s as production, so nothing was changed", main.Name, strings.Join(same.Names, ", "))
-	}
-	return err
 }
 
 func declareProductionSecrets(fs *flag.FlagSet) *bool {

@@ -28,7 +28,7 @@ func (f *deployFlags) scheduleBuildIfStale(ctx context.Context, c *console, p *p
 		if p.Unbuilt, f.server.localCmd, f.server.localDir = true, p.BuildCommand(install), p.Root; install {
 			p.CheckLockFiles()
 		}
-	case f.server.buildOn == "" && f.server.protectSecrets && f.server.mayUseDatabase(p):
+	case f.server.buildOn == "" && f.server.protectSecrets && p.BuildMayUseDatabase(""):
 		return usagef("%s, and the build may run tests or migrations; use -build-on here, or -build-on server to give it the app's secrets",
 			reason)
 	default:

@@ -153,7 +153,8 @@ func testStartKnownApps(t *testing.T) {
 	f.progress = []api.Progress{{Done: true, Nodes: []api.NodeProgress{done("web-1", 2)}}}
 	term.expect(t, "start all", exitDone,
 		"mailer: release 3 runs, 2 of 2 workers ready on 1 node\napi runs already, 1 of 2 workers ready\n",
-		"mailer on web-1: done, 2 of 2 workers ready\nmailer: if it listens on a port, it serves that by itself; for connections that are balanced, say which: port\n")
+		"mailer on web-1: done, 2 of 2 workers ready\nmailer: if it listens on a port, its connections are not balanced; "+
+			"to balance them, set port or -port\n")
 	want := f.apps["mailer"].App
 	want.Stopped = false
 	if d := cmp.Diff([]api.StartRequest{{App: want, Replace: true}}, f.started); d != "" {

@@ -130,7 +130,7 @@ func detectMainFile(d projectDir) (Recipe, error) {
 }
 
 func detectProductionScript(d projectDir) (Recipe, error) {
-	if d.Scripts["start:prod"] == "" {
+	if d.Scripts["start:prod"] == "" || project.IsWorkspace(d.dir) {
 		return Recipe{}, nil
 	}
 	return d.recipeForScript("start:prod"), nil
@@ -146,6 +146,6 @@ func detectWebpack(d projectDir) (Recipe, error) {
 	case d.HasDep("html-webpack-plugin"):
 		return Recipe{Root: "dist", SPA: true}, nil
 	}
-	return Recipe{}, fmt.Errorf("%s is a development server; name the folder that the build makes, like: meshnode deploy -root dist",
+	return Recipe{}, fmt.Errorf("%s is a development server; name the build's folder, usually dist or build: meshnode deploy -root DIR",
 		d.start)
 }

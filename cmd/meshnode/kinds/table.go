@@ -37,9 +37,9 @@ func allKinds() []projectKind {
 		{"webpack", "`html-webpack-plugin`, and `webpack serve` as start script", "the single-page app in `dist`", true, detectWebpack},
 		{"start script", "`start` in `package.json`", "that script", false, detectStartScript},
 		{kindMainFile, "`main`, or `server.js`, `app.js`, `index.js` or `main.js`, also in `src`", "that file", false, detectMainFile},
-		{"production script", "`start:prod` in `package.json`", "that script", false, detectProductionScript},
 		{"Go", "`go.mod`", "the program of the top folder, or the only one in `cmd`, built on your machine", false, detectGo},
 		{"static site", "`publish` in `netlify.toml`, or `index.html` without a build", "those files", false, detectStaticSite},
+		{"production script", "`start:prod` in `package.json`", "that script", false, detectProductionScript},
 	}
 }
 

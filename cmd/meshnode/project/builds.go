@@ -97,3 +97,23 @@ func ListPackages(root string) (dirs []string) {
 	}
 	return dirs
 }
+
+// listBuildFolders is findBuilds for a project whose Root has not been widened to its workspace yet.
+func (p *Project) listBuildFolders() []string {
+	projectDir, workspace := filepath.Join(p.Root, p.Subdir), Project{Root: p.InstallRoot(), Apps: p.Apps}
+	workspace.Subdir = strings.TrimPrefix(strings.TrimPrefix(projectDir, workspace.Root), "/")
+	return workspace.findBuilds(projectDir, p.FindInstallFolders())
+}
+
+// BuildMayUseDatabase reports whether a build may run tests or migrations. An empty command stands for the build scripts.
+func (p *Project) BuildMayUseDatabase(command string) bool {
+	if command != "" {
+		return !IsBuildOnly(filepath.Join(p.Root, p.Subdir), command)
+	}
+	return slices.ContainsFunc(p.listBuildFolders(), func(dir string) bool { return scriptMayUseDatabase(dir, findBuildScript(dir)) })
+}
+
+func scriptMayUseDatabase(dir, name string) bool {
+	m, _ := ReadManifest(dir)
+	return usesDatabaseRE.MatchString(m.Scripts["pre"+name] + " " + m.Scripts[name] + " " + m.Scripts["post"+name])
+}

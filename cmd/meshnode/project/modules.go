@@ -143,7 +143,6 @@ func readVersion(dir, folder string) (version string, installed bool) {
 // BuildCommand returns a shell command that builds the project locally as a server would, after an optional package install.
 func (p *Project) BuildCommand(install bool) string {
 	var lines []string
-	projectDir, folders := filepath.Join(p.Root, p.Subdir), p.FindInstallFolders()
 	add := func(dir, line string) {
 		if rel, _ := filepath.Rel(p.Root, dir); rel != "." {
 			line = "(cd " + api.ShellQuote(rel) + " && " + line + ")"
@@ -151,7 +150,7 @@ func (p *Project) BuildCommand(install bool) string {
 		lines = append(lines, line)
 	}
 	manager := "npm"
-	for _, dir := range folders {
+	for _, dir := range p.FindInstallFolders() {
 		line := "npm install --include=dev"
 		if locks := listLockFiles(dir); len(locks) > 0 {
 			line = cmp.Or(map[string]string{"pnpm": "pnpm install --frozen-lockfile", "yarn": "yarn install",
@@ -161,9 +160,7 @@ func (p *Project) BuildCommand(install bool) string {
 			add(dir, line)
 		}
 	}
-	workspace := Project{Root: p.InstallRoot(), Apps: p.Apps}
-	workspace.Subdir = strings.TrimPrefix(strings.TrimPrefix(projectDir, workspace.Root), "/")
-	for _, dir := range workspace.findBuilds(projectDir, folders) {
+	for _, dir := range p.listBuildFolders() {
 		add(dir, manager+" run "+findBuildScript(dir))
 	}
 	return strings.Join(lines, " && ")

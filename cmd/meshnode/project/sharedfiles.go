@@ -23,7 +23,7 @@ func (p *Project) CheckSharedFiles(apps []spec.App) error {
 				return err
 			}
 			other := firstUser[name]
-			if app.LooksLikeStep() || !p.mayBeSavedByRename(name) {
+			if app.LooksLikeStep() || !p.MayBeSavedByRename(name) {
 				continue
 			}
 			if other == "" {
@@ -55,8 +55,8 @@ func (p *Project) checkSharedPath(app spec.App, name string) error {
 	return nil
 }
 
-// mayBeSavedByRename reports whether a shared path is a file other than a SQLite database or an env file.
-func (p *Project) mayBeSavedByRename(name string) bool {
+// MayBeSavedByRename reports whether a shared path is a file other than a SQLite database or an env file.
+func (p *Project) MayBeSavedByRename(name string) bool {
 	isFile, isDatabase := spec.LooksLikeFile(name), slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if info, err := os.Stat(filepath.Join(p.Root, name)); err == nil {
 		isFile = !info.IsDir()

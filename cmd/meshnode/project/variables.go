@@ -79,11 +79,9 @@ func IsPublic(entry string) bool {
 
 // IsBuildOnly reports whether command only installs and builds. Others may run tests, which must not reach the production database.
 func IsBuildOnly(dir, command string) bool {
-	m, _ := ReadManifest(dir)
 	return !slices.ContainsFunc(strings.Split(command, "&&"), func(part string) bool {
 		found := plainBuildRE.FindStringSubmatch(part)
-		return found == nil || found[1] != "" &&
-			usesDatabaseRE.MatchString(m.Scripts["pre"+found[1]]+" "+m.Scripts[found[1]]+" "+m.Scripts["post"+found[1]])
+		return found == nil || found[1] != "" && scriptMayUseDatabase(dir, found[1])
 	})
 }
 

@@ -116,7 +116,7 @@ func forced(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 		suite.AwaitMember(t, n, down.Name, "failed", 15*time.Second)
 	}
 	r := left[0].Must("key", "rotate", "-force")
-	if !strings.Contains(r.Out, "to be admitted again: "+down.Name) {
+	if !strings.Contains(r.Out, "admit these again: "+down.Name) {
 		t.Errorf("key rotate -force: %s", r.Out)
 	}
 	settled(t, left, before)

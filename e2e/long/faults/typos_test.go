@@ -101,7 +101,7 @@ func TestTyposChangeNothing(t *testing.T) {
 		{"did you mean -kill-timeout?", []string{"start", "-kill-timout", "3s", "-n", "other", lab.App(t, "plain.js")}},
 		{"plane.js", []string{"start", strings.Replace(lab.App(t, "plain.js"), "plain", "plane", 1)}},
 		{"there is no flag -worker", []string{"scale", "web", "-worker", "3"}},
-		{"is no number of workers", []string{"scale", "web", "three"}},
+		{"is not a valid number of workers", []string{"scale", "web", "three"}},
 		{`did you mean "web"?`, []string{"scale", "wbe", "3"}},
 		{`did you mean "web"?`, []string{"delete", "wbe"}},
 		{"did you mean reload?", []string{"relaod", "web"}},

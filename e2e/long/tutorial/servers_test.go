@@ -58,7 +58,7 @@ func (w *world) tryBrokenUpgrades() {
 	w.expectRefusal("meshnode server upgrade", "does not start there")
 	w.must("for s in web-1 web-2 web-3; do scp " + lab.Binary(w.t) + " root@$s:/opt/meshnode; done")
 	fixture.WriteFile(w.t, program, "#!/bin/sh\ncase $1 in ssh-setup | version) exec /opt/meshnode \"$@\" ;; *) exit 3 ;; esac\n")
-	if out := w.expectRefusal("meshnode server upgrade", "the former binary goes on"); strings.Count(out, "upgrading") != 1 {
+	if out := w.expectRefusal("meshnode server upgrade", "the previous binary keeps running"); strings.Count(out, "upgrading") != 1 {
 		w.t.Error("it has not stopped at the first server")
 	}
 	w.onEachServer(`meshnode list | grep -q "shop .*$(hostname) .*ready"`) // fails if the broken binary was installed

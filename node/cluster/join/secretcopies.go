@@ -3,6 +3,7 @@ package join
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
@@ -83,4 +84,16 @@ func (k *Keyring) Reseal(r api.ResealRequest) ([]api.SealedText, error) {
 		}
 	}
 	return out, nil
+}
+
+// CheckStageSecrets rejects an app of a stage (a copy of a project) that has a secret in common with any production app.
+func (k *Keyring) CheckStageSecrets(app spec.App, state *spec.Cluster) error {
+	for other := range state.Apps.Pointers() {
+		if names := k.CommonSecrets(app, *other); len(names) > 0 && !other.IsStaged() {
+			return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
+				"%s would run with the same %s as %s in production, so nothing was changed", app.Name, strings.Join(names, ", "),
+				other.Name)
+		}
+	}
+	return nil
 }

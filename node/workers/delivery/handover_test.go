@@ -88,7 +88,7 @@ func expectSetAside(t *testing.T, d *Delivery, name, want string) {
 	if len(warnings) != 1 {
 		t.Fatalf("the warnings are %v", warnings)
 	}
-	_, path, _ := strings.Cut(warnings[0].What, "gave way is ")
+	_, path, _ := strings.Cut(warnings[0].What, "replaced one is ")
 	expectText(t, want, filepath.Join(path, name))
 }
 

@@ -92,7 +92,7 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 // prepareEnvironment gives the build the app's user and variables, and a home of its own for caches.
 func (b *build) prepareEnvironment() error {
 	app := b.request.App
-	variables, err := b.opts.OpenSecrets(app)
+	variables, err := b.opts.OpenSecrets(app, b.request.CheckStage)
 	if err != nil {
 		return err
 	}

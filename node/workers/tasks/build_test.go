@@ -36,7 +36,7 @@ func newRunner(t *testing.T) *Runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secrets := func(spec.App) ([]string, error) { return []string{"SECRET=open"}, nil }
+	secrets := func(spec.App, bool) ([]string, error) { return []string{"SECRET=open"}, nil }
 	return New(Options{Folder: dir, Cluster: view, Logger: log, Metrics: counts, OpenSecrets: secrets,
 		Workers: workers.New(workers.Options{Cluster: view, Files: files, Secrets: secrets})})
 }

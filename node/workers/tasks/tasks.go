@@ -29,8 +29,8 @@ type Options struct {
 	Groups    *cgroup.Groups
 	// Gather returns the status of each reachable server.
 	Gather func(context.Context, api.Scope) map[string]api.LocalStatus
-	// OpenSecrets returns the secret variables of an operator-submitted app, as "NAME=value".
-	OpenSecrets func(spec.App) ([]string, error)
+	// OpenSecrets returns the secret variables of an operator-submitted app, as "NAME=value". See api.BuildRequest.CheckStage.
+	OpenSecrets func(app spec.App, checkStage bool) ([]string, error)
 	Logger      hclog.Logger
 	Metrics     *metrics.Metrics
 }
