@@ -108,7 +108,7 @@ func (f *changeFlags) showAndApply(ctx context.Context, c *console, client *api.
 	}
 	return f.applyPlan(ctx, c, client, plan, wording{unchanged: remedy, done: func(o rollout.Outcome) string {
 		if plan.Find(o.App).Want.Stopped {
-			return o.App + ": is known and stopped; start it with: meshnode start " + api.ShellQuote(o.App)
+			return o.App + ": is saved and stopped; start it with: meshnode start " + api.ShellQuote(o.App)
 		}
 		return o.Text()
 	}})

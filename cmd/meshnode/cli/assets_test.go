@@ -20,7 +20,7 @@ func TestDescribeAssets(t *testing.T) {
 		{site, api.AssetReport{KeepSeconds: 60}, true, ""},
 		{site, api.AssetReport{Files: 2, Omitted: 1}, true, ""},
 		{site, api.AssetReport{KeepSeconds: 7 * 86400, Files: 2, MaxReleases: 5, Prefixes: []string{"/a/"}}, true, "/a/ for 7d after"},
-		{site, api.AssetReport{KeepSeconds: 86400, Files: 2, MaxReleases: 5}, true, "for 24h after a deploy, from up to 5 former"},
+		{site, api.AssetReport{KeepSeconds: 86400, Files: 2, MaxReleases: 5}, true, "for 24h after a deploy, from up to 5 previous"},
 		{spec.App{}, api.AssetReport{KeepSeconds: 60, Files: 2}, true, "to keep them, set hosts"},
 		{site, api.AssetReport{KeepSeconds: 60, Files: 2, Omitted: 1}, true, "keep only 2 of its files, and lose 1"},
 		{site, api.AssetReport{KeepSeconds: 60, EmptyPrefixes: []string{"/a/"}}, true, "/a/ in assets has no deployed script"},

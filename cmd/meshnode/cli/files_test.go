@@ -61,7 +61,7 @@ func none(*terminal) []spec.App { return nil }
 func TestStartFile(t *testing.T) {
 	term, f := cluster(t, none)
 	term.expect(t, "start eco.json -env production", exitDone, "api: release 3 runs, 2 of 2 workers ready on 1 node\n"+
-		"mailer: is known and stopped; start it with: meshnode start mailer\n",
+		"mailer: is saved and stopped; start it with: meshnode start mailer\n",
 		"api: is new\nmailer: is new\napi on a: done, 2 of 2 workers ready\nmailer on a: done, 2 of 2 workers ready\n")
 	want := apiApp(term)
 	want.Env["A"], want.Process.Environment, want.Standing = "2", "production", spec.Standing{}

@@ -135,7 +135,7 @@ func TestSnapshotRestore(t *testing.T) {
 	term.in = strings.NewReader("y\n")
 	if code := term.run(t, "snapshot restore b.snap"); code != exitDone ||
 		!strings.Contains(term.out.String(), "other: deleted\n") ||
-		!strings.Contains(term.out.String(), "job: is known and stopped\n") {
+		!strings.Contains(term.out.String(), "job: is saved and stopped\n") {
 		t.Errorf("%d %s%s", code, term.out, term.errs)
 	}
 	if want := []string{"set", "delete other", "start web", "start job"}; !slices.Equal(f.asked, want) {

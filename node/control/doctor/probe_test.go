@@ -76,10 +76,10 @@ func TestKnock(t *testing.T) {
 		known, addr, state, what, remedy string
 	}{
 		"well":         {"c", same.addr, api.CheckWell, "UDP from c arrives at a", ""},
-		"older":        {"b", older.addr, api.CheckUnknown, "b runs release v1.0.0, which does not know", "upgrade it"},
+		"older":        {"b", older.addr, api.CheckUnknown, "b runs release v1.0.0, which does not support", "upgrade it"},
 		"no datagrams": {"d", deaf.addr, api.CheckFinding, "UDP from d (" + deaf.addr + ") does not arrive at a", "over UDP"},
 		"another key":  {"e", other.addr, api.CheckFinding, "a and e (" + other.addr + ") have different cluster keys", "MESHNODE_KEY"},
-		"another one":  {"f", same.addr, api.CheckFinding, "at " + same.addr + " answers c, and not f", "-advertise"},
+		"another one":  {"f", same.addr, api.CheckFinding, "at " + same.addr + " is c, not f", "-advertise"},
 		"nobody":       {"g", "127.0.0.1:1", api.CheckFinding, "a cannot connect to g (127.0.0.1:1) over TCP: connection refused", "start meshnode there"},
 	} {
 		got := a.probePeer(t.Context(), c.known, c.addr)

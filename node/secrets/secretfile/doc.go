@@ -1,4 +1,4 @@
-// Package secretfile detects the private files of a project: app files (such as ecosystem.config.js), password files, private keys and .env
+// Package secretfile detects the private files of a project: app files, password files, private keys and .env
 // files. Sites do not serve them, and deploy omits the ones that hold secret variables or passwords in clear text.
 //
 // Some file names are conclusive. Other files are parsed, JSON and YAML by package appfile, so that a site's own data and public

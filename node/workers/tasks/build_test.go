@@ -36,9 +36,10 @@ func newRunner(t *testing.T) *Runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secrets := func(spec.App, bool) ([]string, error) { return []string{"SECRET=open"}, nil }
-	return New(Options{Folder: dir, Cluster: view, Logger: log, Metrics: counts, OpenSecrets: secrets,
-		Workers: workers.New(workers.Options{Cluster: view, Files: files, Secrets: secrets})})
+	secrets := func(spec.App) ([]string, error) { return []string{"SECRET=open"}, nil }
+	return New(Options{Folder: dir, Cluster: view, Logger: log, Metrics: counts,
+		OpenSecrets: func(app spec.App, _ bool) ([]string, error) { return secrets(app) },
+		Workers:     workers.New(workers.Options{Cluster: view, Files: files, Secrets: secrets})})
 }
 
 func TestBuildRequestsStayInTheProject(t *testing.T) {
