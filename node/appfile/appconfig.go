@@ -80,7 +80,7 @@ func parseWorkers(arg string, cores int) (int, error) {
 	}
 	n, err := strconv.Atoi(arg)
 	if err != nil || n > spec.MaxWorkers || n < -spec.MaxWorkers {
-		return 0, fmt.Errorf("%q is no number of workers; give 1 to %d, or max for one per core", clip(arg), spec.MaxWorkers)
+		return 0, fmt.Errorf("%q is not a valid number of workers; use 1 to %d, or max for one per CPU core", clip(arg), spec.MaxWorkers)
 	}
 	if n < 0 {
 		n = max(1, cores+n)

@@ -7,6 +7,7 @@ import (
 )
 
 // assetOptions returns the options that keep a previous release's hashed files available to pages still open in browsers.
+// ownWord marks a key that PM2 lacks: in a PM2 file, an invalid value is ignored.
 func assetOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "assets", Flags: "assets", Path: true,
@@ -25,9 +26,9 @@ func readKeepTime(v value) (float64, error) {
 	if strings.EqualFold(v.word, "off") || strings.EqualFold(v.word, "false") {
 		return -1, nil
 	}
-	seconds, err := orNever(v)
+	seconds, err := orNever(v) // a duration, with 0 mapped to -1
 	if _, numErr := strconv.ParseFloat(v.word, 64); err != nil || numErr == nil && seconds > 0 {
-		return 0, fmt.Errorf("%s is no time with a unit, like 12h or 7d; 0 turns it off", v.shown())
+		return 0, fmt.Errorf("%s is not a time with a unit, like 12h or 7d; 0 turns it off", v.shown())
 	}
 	return seconds, nil
 }
@@ -36,7 +37,7 @@ type assetFolder struct{ prefix, dir string }
 
 func newAssetFolder(prefix, dir string) (assetFolder, error) {
 	if !strings.HasPrefix(prefix, "/") {
-		return assetFolder{}, fmt.Errorf("%q is no URL prefix; begin it with a slash, like /assets", clip(prefix))
+		return assetFolder{}, fmt.Errorf("%q is not a URL prefix; begin it with a slash, like /assets", clip(prefix))
 	}
 	if dir == "" {
 		return assetFolder{}, fmt.Errorf("%s has no folder; name one, like dist/assets", clip(prefix))
@@ -46,7 +47,7 @@ func newAssetFolder(prefix, dir string) (assetFolder, error) {
 
 func readAssetFolders(v value) (folders []assetFolder, err error) {
 	if v.kind != object {
-		return nil, fmt.Errorf("must name each folder by its URL prefix, like { /assets: dist/assets }, and not be %s", v.kind)
+		return nil, fmt.Errorf("must map URL prefixes to folders, like { /assets: dist/assets }, but is %s", v.kind)
 	}
 	for _, e := range v.keys {
 		dir, err := e.value.scalar()
@@ -65,7 +66,7 @@ func readAssetFolders(v value) (folders []assetFolder, err error) {
 func readAssetFlag(arg string) ([]assetFolder, error) {
 	prefix, dir, ok := strings.Cut(arg, "=")
 	if !ok {
-		return nil, fmt.Errorf("%q is no URL prefix with a folder, like /assets=dist/assets", clip(arg))
+		return nil, fmt.Errorf("%q is not of the form prefix=folder, like /assets=dist/assets", clip(arg))
 	}
 	folder, err := newAssetFolder(prefix, dir)
 	return []assetFolder{folder}, err

@@ -110,12 +110,12 @@ func IsWithin(dir, path string) bool {
 // withoutDerived returns a copy of a without its run state and without settings derived from other options, which the flags may change.
 func withoutDerived(a spec.App) spec.App {
 	a = a.Clone()
-	a.Stopped, a.Standing = false, spec.Standing{}
+	a.Stopped, a.Standing = false, spec.Standing{} // Standing: state that the cluster maintains
 	singleFork := a.Process.Fork && a.Order == spec.OrderStopFirst
 	if a.Placement.Total == 1 || a.Process.Fork && a.Workers == 1 || a.Order == spec.OrderRestart {
 		a.Order = ""
 	}
-	if singleFork && a.Timeouts.Drain == spec.DefaultAloneDrainSeconds {
+	if singleFork && a.Timeouts.Drain == spec.DefaultAloneDrainSeconds { // the default for a single fork-mode worker
 		a.Timeouts.Drain = 0
 	}
 	if !a.Process.PM2 && StartsNode(a.Command) && exitsWhenIdle(a) {
@@ -152,7 +152,7 @@ func (f *Flags) clearReplaced() {
 
 type commandParts struct {
 	interp string   // interpreter; empty if the script is executed directly
-	byArgs []string // byArgs stand between the two.
+	byArgs []string // the interpreter's arguments
 	script string
 	args   []string
 }
@@ -206,7 +206,7 @@ func (f *Flags) updateCommand(c *appConfig, p programs) (warnings []Warning, err
 	if r.script == "" {
 		prev, ok := splitCommand(old, "")
 		if !ok {
-			return nil, fmt.Errorf("%s runs %s; name the script too, so that its arguments can be told from it", f.record.oldApp.Name,
+			return nil, fmt.Errorf("%s runs %s; name the script too, to separate it from its arguments", f.record.oldApp.Name,
 				clip(strings.Join(old, " ")))
 		}
 		r.script = prev.script
@@ -221,7 +221,7 @@ func (f *Flags) updateCommand(c *appConfig, p programs) (warnings []Warning, err
 		prev, _ = splitCommand(old, "")
 		if len(prev.args) > 0 && r.args == nil {
 			warnings = append(warnings,
-				Warning(fmt.Sprintf("%s runs another script now, without the arguments of the one before, %s; give them behind --",
+				Warning(fmt.Sprintf("%s now runs a different script, without the previous arguments %s; to keep them, add them after --",
 					f.record.oldApp.Name, clip(strings.Join(prev.args, " ")))))
 		}
 	}

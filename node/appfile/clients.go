@@ -24,8 +24,9 @@ func clientOptions(c *appConfig) []Option {
 		{Keys: "proxy_protocol", Flags: "proxy-protocol", Usage: "read the client's address from a PROXY protocol header (v1 or v2)",
 			set: bindBool(&c.proxied)},
 		{Keys: "trusted_proxies", Flags: "trusted-proxy",
-			Usage: "`network` accept PROXY headers only from this network, like 10.0.0.0/8; repeatable (default any)",
-			Text:  "networks that may send PROXY headers (default any)", set: bindList(parseItem, &c.app.Clients.TrustedProxies)},
+			Usage: "`network` trust PROXY headers (default any) and X-Forwarded-For (default none) only from here; repeatable",
+			Text:  "networks, like `10.0.0.0/8`, trusted to send PROXY protocol headers (default any) and `X-Forwarded-For` (default none)",
+			set:   bindList(parseItem, &c.app.Clients.TrustedProxies)},
 		{Keys: "send_proxy", Flags: "send-proxy",
 			Usage: "`version` send non-Node.js workers the client's address in a PROXY protocol header: v1 or v2",
 			set:   bindWith(sendProxy, readSendProxy, &c.app.Process.SendProxy)},
@@ -119,7 +120,7 @@ func setListen(d *draft, v value) error {
 		if e.kind != object {
 			word, err := e.scalar()
 			if err != nil {
-				return fmt.Errorf("an address must be a text or an object with address, and not %s", e.kind)
+				return fmt.Errorf("an address must be a string or an object with an address key, not %s", e.kind)
 			}
 			l.address = word
 		} else if err := l.read(e); err != nil {
@@ -266,13 +267,13 @@ func eachOf(words []string, read func(string) (string, error)) ([]string, error)
 func hostOf(word string) (string, error) {
 	word = strings.TrimSpace(word)
 	if before, after, ok := strings.Cut(word, "://"); ok && (before == "http" || before == "https") {
-		return "", fmt.Errorf("%q: a host is a name alone, like %s", clip(word), clip(strings.TrimRight(after, "/")))
+		return "", fmt.Errorf("%q: use only the host name, like %s", clip(word), clip(strings.TrimRight(after, "/")))
 	}
 	name, wild := strings.CutPrefix(strings.TrimSuffix(word, "."), "*.")
 	ascii, err := idna.Lookup.ToASCII(name)
 	if err != nil || ascii == "" {
 		if ascii = strings.ToLower(name); strings.IndexFunc(name, func(r rune) bool { return r > 127 }) >= 0 || ascii == "" { // _ is none of its letters
-			return "", fmt.Errorf("%q is no name like shop.example.com", clip(word))
+			return "", fmt.Errorf("%q is not a valid host name, like shop.example.com", clip(word))
 		}
 	}
 	if wild {
@@ -291,7 +292,7 @@ func webPath(word string) (string, error) {
 		p = strings.TrimSuffix(p, "/")
 	}
 	if !strings.HasPrefix(strings.TrimPrefix(p, "="), "/") {
-		return "", fmt.Errorf("%q: a path begins with /", clip(word))
+		return "", fmt.Errorf("%q: a path must begin with /", clip(word))
 	}
 	return p, nil
 }
@@ -309,7 +310,7 @@ func rateOf(v value) (spec.Rate, error) {
 	n, err := strconv.Atoi(strings.TrimSuffix(number, "r")) // as NGINX has it
 	seconds, serr := parseSeconds(period)
 	if err != nil || serr != nil || n < 1 || seconds == 0 {
-		return spec.Rate{}, fmt.Errorf("%q is no rate; give one like 100/m, or 50/10s", clip(word))
+		return spec.Rate{}, fmt.Errorf("%q is not a valid rate, like 100/m or 50/10s", clip(word))
 	}
 	return spec.Rate{Requests: n, Seconds: seconds}, nil
 }

@@ -25,7 +25,7 @@ type draft struct {
 func (f *file) app(v value, index int) (_ spec.App, ok bool) {
 	d := &draft{file: f, line: v.line, label: fmt.Sprintf("number %d", index+1), appConfig: appConfig{pm2: !f.own(), environ: f.Environ}}
 	if v.kind != object {
-		d.problem(v.line, "", fmt.Errorf("must be an object, and not %s", v.kind))
+		d.problem(v.line, "", fmt.Errorf("must be an object, not %s", v.kind))
 		return d.app, false
 	}
 	if name, ok := v.get("name"); ok && name.kind == text && name.word != "" {
@@ -131,7 +131,7 @@ func (d *draft) countWorkers() (err error) {
 	}
 	d.app.Workers, err = parseWorkers(d.instances, d.file.Cores)
 	if strings.HasPrefix(d.instances, "-") && d.app.Workers > 0 {
-		d.warnOnce(fmt.Sprintf("instances: %s is %d on this server, and so it is %d on every server", d.instances, d.app.Workers, d.app.Workers))
+		d.warnOnce(fmt.Sprintf("instances: %s means %d on this server, so every server runs %d", d.instances, d.app.Workers, d.app.Workers))
 	}
 	return err
 }
@@ -146,7 +146,7 @@ func (d *draft) clients() error {
 	switch {
 	case port == "":
 	case spec.ValidateListen(address(port)) != nil:
-		return fmt.Errorf("%q is no port from 1 to 65535", clip(port))
+		return fmt.Errorf("%q is not a port from 1 to 65535", clip(port))
 	case node && (d.pm2 || d.app.Process.IncrementVar == "PORT"): // which the workers ask for themselves
 		if d.app.Env == nil {
 			d.app.Env = map[string]string{}

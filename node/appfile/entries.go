@@ -37,7 +37,7 @@ func (d *draft) readKeys(v value) {
 			cur, prev = prev, cur
 		}
 		if dup && prev.value.isPresent() && prev.value.json() != cur.value.json() {
-			d.warnOnce(fmt.Sprintf("app %s: %s is left out: %s says the same and comes first", d.label, clip(prev.key), clip(cur.key)))
+			d.warnOnce(fmt.Sprintf("app %s: %s is ignored: its alias %s takes precedence", d.label, clip(prev.key), clip(cur.key)))
 		}
 		found[i] = cur
 		if !dup {
@@ -153,7 +153,7 @@ func unknownKeyError(key string, known []Option) error {
 	if len(known) > 12 {
 		return fmt.Errorf("there is no such key")
 	}
-	return fmt.Errorf("there is no such key; there are %s", strings.Join(names, ", "))
+	return fmt.Errorf("there is no such key; use one of %s", strings.Join(names, ", "))
 }
 
 // ignoredPM2Keys lists the PM2 keys that have no effect in meshnode and are safe to ignore.

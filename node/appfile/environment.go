@@ -31,7 +31,7 @@ func (f *file) selectProfile(v value) (string, error) {
 		return f.Cluster.Stage, nil
 	}
 	if found := f.findProfileSuffixes(name); appendsProfile(v) && len(found) > 1 {
-		return "", fmt.Errorf("runs as %s-%s; say which is meant with -env", name, strings.Join(found, " and as "+name+"-"))
+		return "", fmt.Errorf("runs as %s-%s; choose one with -env", name, strings.Join(found, " and as "+name+"-"))
 	} else if appendsProfile(v) && len(found) == 1 {
 		return found[0], nil
 	}
@@ -54,7 +54,7 @@ func (f *file) findProfileSuffixes(name string) (out []string) {
 	return out
 }
 
-// findCommonProfile sets f.common if all running apps of the file were started with the same profile.
+// findCommonProfile sets f.common to the profile that all running apps of the file share, if there is one.
 func (f *file) findCommonProfile(apps []value) {
 	var envs []string
 	for _, v := range apps {
@@ -130,7 +130,7 @@ func (c *appConfig) applyEnvFlags(plain, secret []string) (err error) {
 		}
 	}
 	if c.app.Env, err = updateVariables(env, plain, nil); err != nil {
-		return fmt.Errorf("-env: %w of the form NAME=value", err) // completes the only possible error, "number N is not"
+		return fmt.Errorf("-env: %w of the form NAME=value", err) // completes the only possible error, "argument N is not"
 	}
 	if c.app.Process.SecretEnv, err = updateVariables(secrets, secret, c.environ); err != nil {
 		return fmt.Errorf("-secret-env: %w", err)
@@ -152,13 +152,13 @@ func updateVariables(vars map[string]string, args, environ []string) (map[string
 			delete(vars, target)
 			continue
 		case name == "" && environ != nil:
-			return nil, fmt.Errorf("number %d is not of the form NAME or NAME=value", i+1)
+			return nil, fmt.Errorf("argument %d is not of the form NAME or NAME=value", i+1)
 		case name == "" || !hasValue && environ == nil:
-			return nil, fmt.Errorf("number %d is not", i+1)
+			return nil, fmt.Errorf("argument %d is not", i+1)
 		case !hasValue:
 			at := slices.IndexFunc(environ, func(kv string) bool { return strings.HasPrefix(kv, name+"=") })
 			if at < 0 {
-				return nil, fmt.Errorf("there is no variable %s in this environment whose value could be taken", name)
+				return nil, fmt.Errorf("there is no variable %s in this environment; export it, or use NAME=value", name)
 			}
 			value = strings.TrimPrefix(environ[at], name+"=")
 		}

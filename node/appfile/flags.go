@@ -17,7 +17,7 @@ import (
 type Flags struct {
 	site string // the app that -host applies to; see ChooseSite
 	appConfig
-	Servers Cluster // Servers describes the target cluster. Only Elsewhere, Unbuilt and Cores are used.
+	Servers Cluster // Servers describes the target cluster. Only Elsewhere (remote), Unbuilt (built on a server) and Cores are used.
 	set     *flag.FlagSet
 	record  flagRecord
 }
@@ -39,7 +39,7 @@ func NewFlags(set *flag.FlagSet) *Flags {
 				o.set.flag(set, name, usage)
 				fl := set.Lookup(name)
 				recorder := &recordingValue{Value: fl.Value, name: name, record: &f.record}
-				if o.Policy != Refused {
+				if o.Policy != Refused { // PM2 has this flag, so accept the values that PM2 accepts
 					recorder.convert = conversionFor(o)
 				}
 				fl.Value = recorder
@@ -127,7 +127,7 @@ func (f *Flags) Profile() (string, error) {
 	}
 	profile := strings.Join(args, "")
 	if len(args) > 1 || strings.Contains(profile, "=") {
-		return "", errors.New("-env with an app file is the name of one of its env_*; variables belong into the file")
+		return "", errors.New("with an app file, -env selects one of its env_* sections; put variables in the file")
 	}
 	return profile, nil
 }
@@ -158,7 +158,7 @@ func (f *Flags) App(dir string, environ []string, script string, args []string) 
 		}
 	}
 	if slices.ContainsFunc(f.env, isProfile) {
-		warnings = append(warnings, "-env with a bare word is for app files; a variable is NAME=value")
+		warnings = append(warnings, "-env with a bare word is for app files; to set a variable, use NAME=value")
 	}
 	if err := c.applyEnvFlags(slices.DeleteFunc(slices.Clone(f.env), isProfile), f.secretEnv); err != nil {
 		return *a, warnings, err
@@ -168,7 +168,7 @@ func (f *Flags) App(dir string, environ []string, script string, args []string) 
 	}
 	c.timestamps = c.timestamps && a.Logs.DateFormat == ""
 	c.deriveSettings(dir)
-	if _, err := c.site(dir); err != nil {
+	if _, err := c.site(dir); err != nil { // resolves the paths and files of the HTTP options
 		return *a, warnings, err
 	}
 	a.Mode, a.Order = cmp.Or(a.Mode, spec.ModeAuto), cmp.Or(a.Order, spec.OrderStartFirst)

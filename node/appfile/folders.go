@@ -79,6 +79,6 @@ func existsIn(dir, name string) bool {
 // warnImplicitWorkDir warns that the workers will run in the current directory, dirs[0], if the app file's folder lies outside it.
 func (d *draft) warnImplicitWorkDir(dirs []string) {
 	if len(dirs) > 1 && !strings.HasPrefix(dirs[1]+"/", strings.TrimSuffix(dirs[0], "/")+"/") {
-		d.warnOnce(fmt.Sprintf("app %s: its workers run in %s, where you type, as under PM2; cwd names another folder", d.label, dirs[0]))
+		d.warnOnce(fmt.Sprintf("app %s: its workers run in the current folder, %s, as in PM2; set cwd to change that", d.label, dirs[0]))
 	}
 }

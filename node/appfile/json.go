@@ -24,7 +24,7 @@ func parseJSON(source []byte) (value, error) {
 	v, err := p.value(0)
 	if err == nil {
 		if err = p.space(); err == nil && p.rest != "" {
-			err = fmt.Errorf("%s is behind the end", p.next())
+			err = fmt.Errorf("unexpected %s after the end of the JSON value", p.next())
 		}
 	}
 	if err != nil {
@@ -69,7 +69,7 @@ func (p *jsonReader) space() error {
 		case strings.HasPrefix(p.rest, "/*"):
 			end := strings.Index(p.rest[2:], "*/")
 			if end < 0 {
-				return errors.New("a comment has no end")
+				return errors.New("a comment is not closed")
 			}
 			p.skip(end + 4)
 		default:
@@ -101,7 +101,7 @@ func (p *jsonReader) value(depth int) (value, error) {
 	var err error
 	switch {
 	case p.rest == "":
-		return v, errors.New("the file ends where a value is wanted")
+		return v, errors.New("expected a value, found the end of the file")
 	case p.rest[0] == '{':
 		v.kind = object
 		err = p.object(&v, depth)
@@ -130,7 +130,7 @@ func (p *jsonReader) object(v *value, depth int) error {
 			return err
 		}
 		if colon, err := p.take(':'); err != nil || !colon {
-			return errors.Join(err, fmt.Errorf("a colon is wanted behind %q, and not %s", clip(e.key), p.next()))
+			return errors.Join(err, fmt.Errorf("expected a colon after %q, found %s", clip(e.key), p.next()))
 		}
 		if e.value, err = p.value(depth + 1); err != nil {
 			return err
@@ -169,7 +169,7 @@ func (p *jsonReader) separated(end byte) (bool, error) {
 	}
 	done, err := p.take(end)
 	if err == nil && !done {
-		err = fmt.Errorf("a comma or %q is wanted, and not %s", end, p.next())
+		err = fmt.Errorf("expected a comma or %q, found %s", end, p.next())
 	}
 	return done, err
 }
@@ -183,7 +183,7 @@ func (p *jsonReader) key() (string, error) {
 	}
 	name := p.identifier()
 	if name == "" {
-		return "", fmt.Errorf("a key is wanted, and not %s", p.next())
+		return "", fmt.Errorf("expected a key, found %s", p.next())
 	}
 	return name, nil
 }
@@ -219,7 +219,7 @@ func (p *jsonReader) bare(v *value) error {
 	case "Infinity", "-Infinity":
 		v.kind = text
 	case "":
-		return fmt.Errorf("a value is wanted, and not %s", p.next())
+		return fmt.Errorf("expected a value, found %s", p.next())
 	default:
 		v.kind = number
 		if json.Valid([]byte(strings.TrimPrefix(v.word, "+"))) {
@@ -227,7 +227,7 @@ func (p *jsonReader) bare(v *value) error {
 		}
 		n, ok := v.toFloat()
 		if !ok || !jsNumber.MatchString(v.word) {
-			return fmt.Errorf("%q is no value; put a text between quotes", clip(v.word))
+			return fmt.Errorf("%q is not a valid value; put strings in quotes", clip(v.word))
 		}
 		v.word = numberValue(n).word
 	}
@@ -245,7 +245,7 @@ func (p *jsonReader) quoted() (string, error) {
 			p.skip(i + 1)
 			return b.String(), nil
 		case c == '\n':
-			return "", errors.New("a text does not end on its line")
+			return "", errors.New("a string is not closed on its line")
 		case c == '\\':
 			n, err := escape(&b, p.rest[i:])
 			if err != nil {
@@ -257,13 +257,13 @@ func (p *jsonReader) quoted() (string, error) {
 			i++
 		}
 	}
-	return "", errors.New("a text does not end")
+	return "", errors.New("a string is not closed")
 }
 
 // escape writes the character that an escape at the start of s stands for, and returns the length of the escape.
 func escape(b *strings.Builder, s string) (int, error) {
 	if len(s) < 2 {
-		return 0, errors.New("a text does not end")
+		return 0, errors.New("a string is not closed")
 	}
 	if i := strings.IndexByte("bfnrtv0", s[1]); i >= 0 {
 		b.WriteByte("\b\f\n\r\t\v\x00"[i])
@@ -291,11 +291,11 @@ func escape(b *strings.Builder, s string) (int, error) {
 
 func hex(b *strings.Builder, s string, from, to int) (int, error) {
 	if len(s) < to {
-		return 0, errors.New("a text does not end")
+		return 0, errors.New("a string is not closed")
 	}
 	n, err := strconv.ParseUint(s[from:to], 16, 16)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no character", s[:to])
+		return 0, fmt.Errorf("%q is not a valid escape sequence", s[:to])
 	}
 	b.WriteRune(rune(n))
 	return to, nil

@@ -268,10 +268,10 @@ func TestBalanceKeys(t *testing.T) {
 	dir := place(t)
 	for keys, want := range map[string]string{
 		`policy: "fastest"`:                 `balance.policy: "fastest": use one of least_load, round_robin, least_connections, random, hash`,
-		`max_conns: 3`:                      "balance.max_conns: there is no such key; there are",
+		`max_conns: 3`:                      "balance.max_conns: there is no such key; use one of",
 		`max_connections: 3, soft_limit: 4`: "balance.soft_limit: 4 is more than balance.max_connections, which is 3",
 		`queue: 1000000`:                    "balance.queue: 1e+06 is not between 0 and 65536",
-		`margin: -1`:                        `balance.margin: must be a number like 0.2, in service times, and not "-1"`,
+		`margin: -1`:                        `balance.margin: must be a multiple of the median service time, like 0.2, not "-1"`,
 	} {
 		_, _, err := load(t, dir, "ecosystem.json", `{ apps: [{ script: "server.js", balance: { `+keys+` } }] }`)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > 0 {
@@ -283,13 +283,14 @@ func TestBalanceKeys(t *testing.T) {
 func TestClientKeysRefused(t *testing.T) {
 	dir := place(t)
 	for keys, want := range map[string]string{
-		`listen: { addr: 80 }`:                                   "listen: addr: there is no such key; did you mean address?",
-		`listen: { proxy_protocol: true }`:                       `listen: "": want host:port or :port`,
-		`listen: [{ address: 80, proxy_protocol: 3 }]`:           `listen: proxy_protocol: must be true or false, and not "3"`,
-		`listen: [[80]]`:                                         "listen: an address must be a text or an object with address, and not a list",
+		`listen: { addr: 80 }`:                         "listen: addr: there is no such key; did you mean address?",
+		`listen: { proxy_protocol: true }`:             `listen: "": want host:port or :port`,
+		`listen: [{ address: 80, proxy_protocol: 3 }]`: `listen: proxy_protocol: must be true or false, not "3"`,
+		`listen: [[80]]`: "listen: an address must be a string " +
+			"or an object with an address key, not a list",
 		`trusted_proxies: ["10.0.0.0/40"], proxy_protocol: true`: `clients.trusted_proxies: "10.0.0.0/40" is neither an address nor a network like 10.0.0.0/8`,
-		`send_proxy: "3"`:                                        `send_proxy: "3": use one of v1, v2`,
-		`health: { type: "icmp" }`:                               `health.type: "icmp": use one of http, grpc, tcp`,
+		`send_proxy: "3"`:          `send_proxy: "3": use one of v1, v2`,
+		`health: { type: "icmp" }`: `health.type: "icmp": use one of http, grpc, tcp`,
 	} {
 		_, _, err := load(t, dir, "ecosystem.json", `{ apps: [{ script: "server.js", `+keys+` }] }`)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Count(err.Error(), "\n") > 0 {

@@ -166,7 +166,7 @@ func (f *file) load(ctx context.Context) ([]spec.App, error) {
 		return nil, err
 	}
 	if len(f.ignored) > 0 {
-		f.warnings = append(f.warnings, Warning(fmt.Sprintf("%s: keys without a meaning here are left out: %s", f.place(0), strings.Join(f.ignored, ", "))))
+		f.warnings = append(f.warnings, Warning(fmt.Sprintf("%s: ignored keys: %s", f.place(0), strings.Join(f.ignored, ", "))))
 	}
 	return apps, nil
 }
@@ -209,7 +209,7 @@ func (f *file) read(ctx context.Context) (value, error) {
 		return value{}, err
 	}
 	if f.Path != "-" && !f.isScript() && !Is(f.Path) {
-		return value{}, errors.New("it is no app file; those end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml")
+		return value{}, errors.New("not an app file; the name must end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml")
 	}
 	if strings.TrimSpace(string(source)) == "" {
 		return value{}, errEmpty
@@ -254,7 +254,7 @@ func (f *file) source() ([]byte, error) {
 		return nil, err
 	}
 	if len(source) > maxBytes {
-		return nil, errors.New("it is larger than 1 MiB; that is no app file")
+		return nil, errors.New("it is larger than 1 MiB, the limit for an app file")
 	}
 	return plaintext.ToUTF8(source), nil
 }
@@ -273,7 +273,7 @@ func (f *file) apps(root value) ([]value, error) {
 		case ok:
 			where = apps
 		case npm:
-			return nil, fmt.Errorf("%s: it has no key apps", f.place(0))
+			return nil, fmt.Errorf("%s: it has no apps key", f.place(0))
 		case !f.describesApp(root):
 			return nil, f.noApps(root)
 		}
@@ -289,7 +289,7 @@ func (f *file) apps(root value) ([]value, error) {
 	}
 	switch {
 	case where.kind != list:
-		return nil, fmt.Errorf("%s: apps must be a list of apps, and not %s", f.place(where.line), where.kind)
+		return nil, fmt.Errorf("%s: apps must be a list of apps, not %s", f.place(where.line), where.kind)
 	case len(where.list) == 0:
 		return nil, fmt.Errorf("%s: there are no apps in it", f.place(where.line))
 	case len(where.list) > spec.MaxApps:

@@ -20,7 +20,7 @@ func TestMistakes(t *testing.T) {
 	for _, c := range []struct{ name, source, want string }{
 		{"a.json", "{\n  apps: [\n    { script: 'server.js',\n      instnces: 2,\n      kill_timeout: 'soon',\n      name: 'api' },\n    { script: 'sever.js', wach: true }\n  ]\n}",
 			"a.json:4: app api: instnces: there is no such key; did you mean instances?\n" +
-				"a.json:5: app api: kill_timeout: \"soon\" is no time; give one with its unit, like 30s, or a number of milliseconds\n" +
+				"a.json:5: app api: kill_timeout: \"soon\" is not a valid time; use a unit, like 30s, or a number of milliseconds\n" +
 				"a.json:7: app number 2: wach: there is no such key; did you mean watch?"},
 		{"b.yaml", "apps:\n  - script: server.js\n    nmae: api\n", "b.yaml:3: app number 1: nmae: there is no such key; did you mean name?"},
 		{"meshnode.json", `{"script": "server.js", "zzzzqqqq": 1}`, "meshnode.json:1: app number 1: zzzzqqqq: there is no such key"},
@@ -28,42 +28,47 @@ func TestMistakes(t *testing.T) {
 		{"e.json", `{"apps": [{"name": "x"}]}`, "e.json:1: app x: script: missing: name the script or program to run"},
 		{"f.json", `{"apps": [{"script": "server.js", "health": {"pth": "/"}, "limits": 3, "log_rotate": {"keep": 0}}]}`,
 			"f.json:1: app number 1: health.pth: there is no such key; did you mean path?\n" +
-				"f.json:1: app number 1: limits: must be an object, and not a number\nf.json:1: app number 1: log_rotate.keep: must be more than 0"},
+				"f.json:1: app number 1: limits: must be an object, not a number\n" +
+				"f.json:1: app number 1: log_rotate.keep: must be more than 0"},
 		{"g.json", `{"apps": [{"script": "server.js", "rollout": {"x": 1}}]}`,
-			"g.json:1: app number 1: rollout.x: there is no such key; there are order, watch, wave"},
+			"g.json:1: app number 1: rollout.x: there is no such key; use one of order, watch, wave"},
 		{"h.json", `{"apps": [{"script": "server.js"}, {"script": "server.js"}]}`, "h.json:1: app server: there are two apps of that name"},
 		{"j.json", `{"apps": [{"script": "server.js", "name": "-a"}]}`, "j.json:1: app -a: name: \"-a\" begins with a dash, as flags do"},
 		{"meshnode.yaml", `{"apps": [{"script": "server.js", "__proto__": {}}]}`, "meshnode.yaml:1: app number 1: __proto__: there is no such key"},
 		{"l.json", `{"apps": [{"script": "server.js", "instances": 2000, "port": "http"}]}`,
-			"l.json:1: app server: instances: \"2000\" is no number of workers; give 1 to 1024, or max for one per core\nl.json:1: app server: port: \"http\" is no port from 1 to 65535"},
-		{"m.json", `{"apps": [{"script": "server.js", "cron_restart": "every day", "exec_mode": "x", "watch": 3.5e, "env": 1}]}`, "m.json:1: \"3.5e\" is no value; put a text between quotes"},
+			"l.json:1: app server: instances: \"2000\" is not a valid number of workers; use 1 to 1024, or max for one per CPU core\n" +
+				"l.json:1: app server: port: \"http\" is not a port from 1 to 65535"},
+		{"m.json", `{"apps": [{"script": "server.js", "cron_restart": "every day", "exec_mode": "x", "watch": 3.5e, "env": 1}]}`,
+			"m.json:1: \"3.5e\" is not a valid value; put strings in quotes"},
 		{"n.json", `{"apps": [{"script": "server.js", "env": 1, "autorestart": "no", "max_restarts": -1, "stop_exit_codes": "a"}]}`,
-			"n.json:1: app number 1: env: must be an object of variables, and not a number\n" +
-				"n.json:1: app number 1: autorestart: must be true or false, and not \"no\"\nn.json:1: app number 1: max_restarts: must be a whole number, and not \"-1\"\n" +
-				"n.json:1: app number 1: stop_exit_codes: must be a whole number, and not \"a\""},
+			"n.json:1: app number 1: env: must be an object of variables, not a number\n" +
+				"n.json:1: app number 1: autorestart: must be true or false, not \"no\"\n" +
+				"n.json:1: app number 1: max_restarts: must be a whole number, not \"-1\"\n" +
+				"n.json:1: app number 1: stop_exit_codes: must be a whole number, not \"a\""},
 		{"o.json", `{"apps": [{"script": "server.js", "exec_mode": "x", "stop_signal": "KILL", "listen": "x", "max_memory_restart": "1 cow", "interpreter": {}}]}`,
 			"o.json:1: app number 1: exec_mode: \"x\": use one of fork, cluster\n" +
 				"o.json:1: app number 1: stop_signal: \"SIGKILL\": use one of SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2\n" +
-				"o.json:1: app number 1: listen: \"x\": want host:port or :port\no.json:1: app number 1: max_memory_restart: \"1 cow\" is no size; give one like 300M or 1.5G\n" +
-				"o.json:1: app number 1: interpreter: must be a text, and not an object"},
+				"o.json:1: app number 1: listen: \"x\": want host:port or :port\n" +
+				"o.json:1: app number 1: max_memory_restart: \"1 cow\" is not a valid size, like 300M or 1.5G\n" +
+				"o.json:1: app number 1: interpreter: must be a string, not an object"},
 		{"p.json", `{"apps": [{"script": "server.js", "interpreter": "ruby"}, {"script": "app.py", "interpreter": "node@18"}]}`,
 			"p.json:1: app number 1: script: ruby is not installed here (it is not in PATH); install it, or name another with interpreter\n" +
 				"p.json:1: app number 2: script: node 18 is not at /home/me/.nvm/versions/node/v18/bin/node; install it with nvm, or name the path of the program with interpreter"},
 		{"q.json", `{"aps": [{"script": "server.js"}]}`, "q.json:1: aps: there is no such key; did you mean apps?"},
 		{"r.json", `{"hello": 1}`, "r.json: there are no apps in it; it must hold a list under the key apps, or be one app with a script"},
 		{"s.json", `{"apps": []}`, "s.json:1: there are no apps in it"},
-		{"t.json", `{"apps": "x"}`, "t.json:1: apps must be a list of apps, and not a text"},
-		{"u.json", `["x"]`, "u.json:1: app number 1: must be an object, and not a text"},
+		{"t.json", `{"apps": "x"}`, "t.json:1: apps must be a list of apps, not a string"},
+		{"u.json", `["x"]`, "u.json:1: app number 1: must be an object, not a string"},
 		{"v.json", `{"apps": [{"script": "server.js"}], "script": "x", "depoly": 1}`, "v.json:1: depoly: there is no such key; did you mean deploy?"},
 		{"meshnode.yml", `{"apps": [{"script": "server.js"}], "script": "x", "aps": 1}`,
-			"meshnode.yml:1: script: this key belongs into an app\nmeshnode.yml:1: aps: there is no such key; did you mean apps?"},
+			"meshnode.yml:1: script: this key belongs inside an app\nmeshnode.yml:1: aps: there is no such key; did you mean apps?"},
 		{"w.json", `{"apps": [{"script": "server.js", "script": "x"}]}`,
 			"w.json:1: \"script\" is given on line 1 already; remove one of them"},
 		{"x.yaml", "apps: [\n", "x.yaml:2: "},
 		{"y.yaml", "apps:\n  - script: server.js\n    script: x\n", "y.yaml:3: \"script\" is given on line 2 already; remove one of them"},
-		{"z.json", "{ a:", "z.json:1: the file ends where a value is wanted"},
-		{"package.json", `{"name": "x", "scripts": {}}`, "package.json: it has no key apps"},
-		{"notes.txt", "", "notes.txt: it is no app file; those end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml"},
+		{"z.json", "{ a:", "z.json:1: expected a value, found the end of the file"},
+		{"package.json", `{"name": "x", "scripts": {}}`, "package.json: it has no apps key"},
+		{"notes.txt", "", "notes.txt: not an app file; the name must end in .config.js, .config.cjs, .config.mjs, .json, .yaml or .yml"},
 		{"cron.json", `{"script": "server.js", "cron_restart": "every day"}`, "cron.json:1: app number 1: cron_restart: "},
 		{"range.json", `{"script": "server.js", "kill_timeout": "2d", "health": {"path": "x"}}`, "range.json:1: app server: timeouts.kill_seconds: 172800 is not between 0 and 86400\n" +
 			"range.json:1: app server: health.path: \"x\" must begin with / and hold no space"},
@@ -152,7 +157,7 @@ func TestProfilesAndSelection(t *testing.T) {
 	if d := cmp.Diff(map[string]string{"A": "1", "B": "2", "D": `{"x":1}`}, apps[0].Env); d != "" {
 		t.Error(d)
 	}
-	if want := []Warning{Warning(dir + "/e.json: keys without a meaning here are left out: pmx, vizion")}; cmp.Diff(want, warnings) != "" {
+	if want := []Warning{Warning(dir + "/e.json: ignored keys: pmx, vizion")}; cmp.Diff(want, warnings) != "" {
 		t.Errorf("%q", warnings)
 	}
 	apps, _, err = load(t, dir, "e.json", source, func(o *Source) { o.Only = []string{"job"} })
@@ -160,7 +165,8 @@ func TestProfilesAndSelection(t *testing.T) {
 		t.Errorf("%v %v", names(apps), err)
 	}
 	_, _, err = load(t, dir, "e.json", source, func(o *Source) { o.Only = []string{"jbo", "zzzzzz"} })
-	if want := dir + "/e.json: there is no app \"jbo\"; there is job\n" + dir + "/e.json: there is no app \"zzzzzz\"; there is web, job"; fmt.Sprint(err) != want {
+	if want := dir + "/e.json: there is no app \"jbo\"; the file has job\n" +
+		dir + "/e.json: there is no app \"zzzzzz\"; the file has web, job"; fmt.Sprint(err) != want {
 		t.Error(err)
 	}
 	_, _, err = load(t, dir, "e.json", source, func(o *Source) { o.Env = "prodution" })
@@ -179,8 +185,9 @@ func TestWarnings(t *testing.T) {
 	if err != nil || apps[0].Workers != 3 || apps[1].Workers != 1 {
 		t.Errorf("%+v %v", apps, err)
 	}
-	want := []Warning{"e.json: pid_file: none is written; use: meshnode pid <app>", "e.json: instances: -1 is 3 on this server, and so it is 3 on every server",
-		"e.json: instances: -100 is 1 on this server, and so it is 1 on every server"}
+	want := []Warning{"e.json: pid_file: no PID file is written; use: meshnode pid <app>",
+		"e.json: instances: -1 means 3 on this server, so every server runs 3",
+		"e.json: instances: -100 means 1 on this server, so every server runs 1"}
 	for i := range warnings {
 		warnings[i] = Warning(strings.TrimPrefix(string(warnings[i]), dir+"/"))
 	}
@@ -240,7 +247,7 @@ func TestScripts(t *testing.T) {
 		{"b.config.js", "const x = 1;\nthrow new Error('no database\\nsecond line');", ":2: no database"},
 		{"c.config.js", "module.exports = { apps: [{ script: undefinedThing }] }", ":1: ReferenceError: undefinedThing is not defined"},
 		{"d.config.js", "module.exports = () => ({})", ": it exports a function; export the object that the function returns"},
-		{"e.config.js", "process.exit(3)", ": it ends the program before it has exported anything"},
+		{"e.config.js", "process.exit(3)", ": it exits before exporting anything"},
 		{"f.config.js", "require('./nowhere')", ": Cannot find module './nowhere'"},
 		{"g.config.js", "const a = {}; a.a = a; module.exports = a", ": TypeError: Converting circular structure to JSON"},
 		{"h.config.mjs", "import x from './nowhere.js'", ": Cannot find module "},
@@ -265,7 +272,8 @@ func TestScripts(t *testing.T) {
 // A day that no year has is a way to switch the clock off: it is taken, and named.
 func TestCronThatNeverComes(t *testing.T) {
 	apps, warnings, err := load(t, place(t), "e.json", `{"name": "a", "script": "server.js", "cron_restart": "0 0 31 2 *"}`)
-	if err != nil || len(apps) != 1 || !strings.Contains(fmt.Sprint(warnings), "cron_restart: 0 0 31 2 * never comes, so nothing is restarted by it") {
+	if err != nil || len(apps) != 1 ||
+		!strings.Contains(fmt.Sprint(warnings), "cron_restart: 0 0 31 2 * matches no date, so it restarts nothing") {
 		t.Errorf("%v %q %v", names(apps), warnings, err)
 	}
 }

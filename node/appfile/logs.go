@@ -50,7 +50,7 @@ func logOptions(c *appConfig) []Option {
 				if err != nil {
 					return err
 				}
-				return one(word, "json", "raw")
+				return one(word, "json", "raw") // an error unless word is one of these
 			}}},
 	}
 }

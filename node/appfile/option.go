@@ -65,7 +65,7 @@ func flattenOptions(table []Option) (out []Option) {
 func newGroup(name string, nested []Option) Option {
 	return Option{Keys: name, group: nested, set: setter{key: func(d *draft, v value) error {
 		if v.kind != object {
-			return fmt.Errorf("must be an object, and not %s", v.kind)
+			return fmt.Errorf("must be an object, not %s", v.kind)
 		}
 		for _, e := range v.keys {
 			i, _ := findOption(nested, toSnakeCase(e.key))
@@ -201,7 +201,7 @@ func bindCount(field *int) setter { return bindWith(value.count, parsePositiveIn
 func parsePositiveSeconds(arg string) (float64, error) {
 	seconds, err := parseSeconds(arg)
 	if err == nil && seconds == 0 {
-		err = fmt.Errorf("%q must be more than nothing", arg)
+		err = fmt.Errorf("%q must be more than 0", arg)
 	}
 	return seconds, err
 }
@@ -209,7 +209,7 @@ func parsePositiveSeconds(arg string) (float64, error) {
 func parsePositiveInt(arg string) (int, error) {
 	n, err := strconv.Atoi(arg)
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%q is no number from 1", arg)
+		return 0, fmt.Errorf("%q is not a whole number of 1 or more", arg)
 	}
 	return n, nil
 }
@@ -218,7 +218,7 @@ func parsePositiveInt(arg string) (int, error) {
 func parseCountOrNone(arg string) (int, error) {
 	n, err := strconv.Atoi(arg)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%q is no number from 0", arg)
+		return 0, fmt.Errorf("%q is not a whole number of 0 or more", arg)
 	}
 	if n == 0 {
 		n = -1
@@ -243,7 +243,6 @@ func splitNames(arg string) ([]string, error) {
 	return strings.FieldsFunc(arg, func(r rune) bool { return r == ',' || r == ' ' }), nil
 }
 
-// splitLine splits line into words as a shell does.
 func splitLine(line string) ([]string, error) {
 	if line == "" {
 		return nil, nil
@@ -263,5 +262,5 @@ func readSignal(arg string) (string, error) {
 	if name := signal(arg); slices.Contains(spec.StopSignals(), name) {
 		return name, nil
 	}
-	return "", fmt.Errorf("%q cannot be; use one of %s", arg, strings.Join(spec.StopSignals(), ", "))
+	return "", fmt.Errorf("%q is not a supported signal; use one of %s", arg, strings.Join(spec.StopSignals(), ", "))
 }

@@ -107,7 +107,7 @@ func (f *Flags) finishOverrides(marks map[string]bool) (_ spec.App, err error) {
 	}
 	if f.instances != "" {
 		if f.app.Workers, err = parseWorkers(f.instances, 1); err != nil || strings.HasPrefix(f.instances, "-") {
-			return f.app, fmt.Errorf("-i: %q is no number of workers; give 1 to %d, or max", clip(f.instances), spec.MaxWorkers)
+			return f.app, fmt.Errorf("-i: %q is not a valid number of workers; use 1 to %d, or max", clip(f.instances), spec.MaxWorkers)
 		}
 	}
 	app := f.app
@@ -141,7 +141,7 @@ func KeepOverrides(app, old spec.App) (_ spec.App, hidden []string) {
 // UnrecordedFlags infers the flags that may have accompanied the app file if the deployed version, old, has none stored: they are the
 // options that old has and the file lacks. subdir is the app's folder within its workspace.
 func UnrecordedFlags(old, app spec.App, subdir string) (flags []string) {
-	if old.Bundle.IsZero() || len(old.Process.Typed) > 0 {
+	if old.Bundle.IsZero() || len(old.Process.Typed) > 0 { // not deployed from a folder, or its flags are stored (Typed)
 		return nil
 	}
 	for _, o := range [][3]string{{"user", old.Process.User, app.Process.User}, {"group", old.Process.Group, app.Process.Group},

@@ -124,7 +124,7 @@ func TestTwoNamesOfAKey(t *testing.T) {
 func TestKeysThatNobodyKnows(t *testing.T) {
 	dir := place(t)
 	_, warnings, err := load(t, dir, "e.json", `{ name: "shop", apps: [{ script: "server.js", env_file: ".env", description: "x", host: "a", node: 16, id: 3, pmx: true }, { script: "app.py", tags: [], _comment: "" }] }`)
-	want := []Warning{Warning(dir + "/e.json: keys without a meaning here are left out: name, env_file, description, host, node, id, pmx, tags, _comment")}
+	want := []Warning{Warning(dir + "/e.json: ignored keys: name, env_file, description, host, node, id, pmx, tags, _comment")}
 	if err != nil || cmp.Diff(want, warnings) != "" {
 		t.Errorf("%q %v", warnings, err)
 	}

@@ -20,7 +20,7 @@ func convertCron(v value) (value, string) {
 		return v, ""
 	}
 	if isoDate.MatchString(v.word) {
-		return value{}, `a single date is left out; write a pattern like "0 4 * * *"`
+		return value{}, `a single date is ignored; write a pattern like "0 4 * * *"`
 	}
 	// The ranges of second (optional), minute, hour, day, month and weekday.
 	ranges := []struct{ low, high int }{{0, 59}, {0, 59}, {0, 23}, {1, 31}, {1, 12}, {0, 7}}

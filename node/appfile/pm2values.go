@@ -132,7 +132,7 @@ func convertInstances(v value) (value, string) {
 	case digits != "":
 		return value{kind: number, word: digits}, fmt.Sprintf("%s is read as %s, as in PM2", v.shown(), clip(digits))
 	}
-	return value{kind: text, word: "max"}, v.shown() + " is not a number, so it means one worker per core, as in PM2"
+	return value{kind: text, word: "max"}, v.shown() + " is not a number, so it means one worker per CPU core, as in PM2"
 }
 
 // convertDelay caps a delay, and drops one that is not positive: Node.js does not wait for a negative time.
@@ -169,8 +169,8 @@ func convertUptime(v value) (value, string) {
 func convertMemory(size float64) (value, string) {
 	switch {
 	case size < 0:
-		return value{}, "a negative limit is left out"
-	case size > 1<<60:
+		return value{}, "a negative limit is ignored"
+	case size > 1<<60: // too large to store, so no limit
 		return value{}, ""
 	}
 	return numberValue(size), ""
@@ -188,7 +188,7 @@ func convertPort(n float64) (value, string) {
 	case n == 0:
 		return value{}, ""
 	case n < 0 || n > math.MaxUint16 || n != math.Trunc(n):
-		return value{}, fmt.Sprintf("%v is no port from 1 to 65535, and is left out", n)
+		return value{}, fmt.Sprintf("%v is not a port from 1 to 65535, and is ignored", n)
 	}
 	return numberValue(n), ""
 }
@@ -217,7 +217,7 @@ func convertExitCodes(v value) (_ value, warning string) {
 		if n, ok := e.toFloat(); ok && n >= 0 && n <= maxCount && n == math.Trunc(n) {
 			codes.list = append(codes.list, numberValue(n))
 		} else if e.kind != null {
-			warning = e.shown() + " is no exit code, and is left out"
+			warning = e.shown() + " is not an exit code, and is ignored"
 		}
 	}
 	return codes, warning
@@ -274,7 +274,7 @@ func convertPatterns(v value) (_ value, warning string) {
 		case e.kind == list:
 			rest = slices.Concat(e.list, rest)
 		case e.kind == object:
-			warning = "an object in the list is left out"
+			warning = "an object in the list is ignored"
 		case e.isPresent():
 			patterns.list = append(patterns.list, e)
 		}

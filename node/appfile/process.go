@@ -2,7 +2,6 @@ package appfile
 
 import "strings"
 
-// scriptKeys returns the aliases of the key that names an app's program.
 func scriptKeys() []string { return []string{"script", "exec", "cmd", "command", "pm_exec_path"} }
 
 func processOptions(c *appConfig) []Option {

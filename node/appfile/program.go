@@ -149,7 +149,7 @@ func (p programs) script(path string, info os.FileInfo) (program, error) {
 	case executable:
 		return program{Command: []string{path}, Name: name, Script: path}, nil
 	}
-	return program{}, fmt.Errorf("%s is not executable; say what runs it with %s, or make it a program with: chmod +x %s", path, p.Key, path)
+	return program{}, fmt.Errorf("%s is not executable; set %s, or run: chmod +x %s", path, p.Key, path)
 }
 
 // by is what runs the file at path: what the operator says, what the file says of itself, or what its ending stands for. "" is the file itself.

@@ -51,7 +51,7 @@ func readRedirects(v value) (out []spec.Redirect, err error) {
 		}
 		return out, nil
 	}
-	return nil, fmt.Errorf("must be an object like { '/old': '/new' }, and not %s", v.kind)
+	return nil, fmt.Errorf("must be an object like { '/old': '/new' }, not %s", v.kind)
 }
 
 func readRedirectObject(from string, v value) (spec.Redirect, error) {
@@ -78,7 +78,7 @@ func readRedirectObject(from string, v value) (spec.Redirect, error) {
 func readRedirectLines(v value) (out []spec.Redirect, err error) {
 	all, err := v.scalar()
 	if err != nil {
-		return nil, fmt.Errorf("must hold objects like { from: '/old', to: '/new' }, and not %s", v.kind)
+		return nil, fmt.Errorf("must hold objects like { from: '/old', to: '/new' }, not %s", v.kind)
 	}
 	for line := range strings.SplitSeq(all, "\n") {
 		if line, _, _ = strings.Cut(strings.TrimSpace(line), " #"); line == "" || line[0] == '#' {
@@ -102,12 +102,12 @@ func parseRedirect(line string) ([]spec.Redirect, error) {
 	if len(words) == 3 {
 		n, err := strconv.Atoi(words[2])
 		if err != nil {
-			return nil, fmt.Errorf("%q is no status like 302", clip(words[2]))
+			return nil, fmt.Errorf("%q is not a status code, like 302", clip(words[2]))
 		}
 		code = n
 	}
 	if len(words) < 2 || len(words) > 3 {
-		return nil, fmt.Errorf("%q: must be a path and where it leads, like /old /new", clip(line))
+		return nil, fmt.Errorf("%q: must be a path and its target, like /old /new", clip(line))
 	}
 	r, err := newRedirect(words[0], words[1], code)
 	return []spec.Redirect{r}, err
@@ -126,7 +126,7 @@ func newRedirect(from, to string, code int) (r spec.Redirect, err error) {
 	case from == "" || to == "":
 		return r, errors.New("a redirect needs from and to, like { from: '/old', to: '/new' }")
 	case unsupportedPattern.MatchString(from) || unsupportedPattern.MatchString(to):
-		return r, fmt.Errorf("%s to %s: the one pattern is /* at the end, as in '/blog/*': '/news/*'", clip(from), clip(to))
+		return r, fmt.Errorf("%s to %s: the only supported pattern is a trailing /*, like '/blog/*': '/news/*'", clip(from), clip(to))
 	}
 	if _, rest, ok := strings.Cut(from, "://"); ok {
 		from = rest
@@ -157,7 +157,7 @@ func isHostOnly(to string) bool {
 func normalizePath(p string) (string, error) {
 	unescaped, err := url.PathUnescape(p)
 	if err != nil || !strings.HasPrefix(unescaped, "/") {
-		return "", fmt.Errorf("%q: a path begins with /", clip(p))
+		return "", fmt.Errorf("%q: a path must begin with /", clip(p))
 	}
 	clean := path.Clean(unescaped)
 	if strings.HasSuffix(unescaped, "/") && clean != "/" {

@@ -80,7 +80,7 @@ func healthOptions(c *appConfig) []Option {
 		{Keys: "fall", Text: "failed checks in a row until a worker is unhealthy (default 3)", set: bindCount(&h.Fall)},
 		{Keys: "rise", Text: "passed checks in a row until it is healthy again (default 2)", set: bindCount(&h.Rise)},
 		{Keys: "hang", Text: "replace a Node.js worker whose event loop is blocked for this long (default 10s, 0 to disable)",
-			set: bindValue(orNever, &h.Hang)},
+			set: bindValue(orNever, &h.Hang)}, // a duration; 0 or false turns it off
 	}
 }
 
@@ -96,7 +96,7 @@ func setIgnoreWatch(d *draft, v value) error {
 	d.app.Restart.IgnoreWatch = nil
 	for _, p := range patterns {
 		if d.file.isScript() && len(p) > 2 && p[0] == '/' && p[len(p)-1] == '/' {
-			d.warnOnce("ignore_watch: regular expressions are left out; write patterns like node_modules or *.log")
+			d.warnOnce("ignore_watch: regular expressions are ignored; write patterns like node_modules or *.log")
 			continue
 		}
 		d.app.Restart.IgnoreWatch = append(d.app.Restart.IgnoreWatch, p)
@@ -116,7 +116,7 @@ func readExitCodes(list string) (codes []int, err error) {
 	for _, word := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' }) {
 		code, err := strconv.Atoi(word)
 		if err != nil {
-			return nil, fmt.Errorf("%q is no exit code", word)
+			return nil, fmt.Errorf("%q is not an exit code", word)
 		}
 		codes = append(codes, code)
 	}
@@ -143,7 +143,7 @@ func bindNonPM2[T any](key string, read func(string) (T, error), field *T) sette
 			*field, err = read(word)
 		}
 		if err != nil && d.pm2 {
-			d.warnOnce(fmt.Sprintf("%s is left out: %v", key, err))
+			d.warnOnce(fmt.Sprintf("%s is ignored: %v", key, err))
 			return nil
 		}
 		return err
@@ -159,7 +159,7 @@ func readOverlap(word string) (bool, error) {
 func readTimeout(word string) (float64, error) {
 	seconds, err := parseSeconds(word)
 	if bare, _ := strconv.ParseFloat(word, 64); err != nil || bare != 0 {
-		return 0, fmt.Errorf("%q is no time with a unit, like 90s, 30m or 2h", clip(word))
+		return 0, fmt.Errorf("%q is not a time with a unit, like 90s, 30m or 2h", clip(word))
 	}
 	return seconds, nil
 }
@@ -169,10 +169,10 @@ func (d *draft) checkJob() {
 	r := &d.app.Restart
 	if d.pm2 && r.Timeout > 0 && !r.Off {
 		r.Timeout = 0
-		d.warnOnce("timeout is left out: it limits a job or a step, which has autorestart: false")
+		d.warnOnce("timeout is ignored: it applies only to jobs and steps, which have autorestart: false")
 	}
 	if zone := d.app.Env["TZ"]; zone != "" && zone != "UTC" && r.Cron != "" && !strings.Contains(r.Cron, "TZ=") {
-		d.warnOnce(fmt.Sprintf("cron uses the server's time zone, and not the app's TZ; to name one, write %q", "TZ="+zone+" "+r.Cron))
+		d.warnOnce(fmt.Sprintf("cron uses the server's time zone, not the app's TZ; to set the zone, write %q", "TZ="+zone+" "+r.Cron))
 	}
 }
 
@@ -185,7 +185,7 @@ func setCron(d *draft, v value) error {
 	d.app.Restart.Cron = pattern
 	err = checkCron(pattern)
 	if errors.Is(err, errNeverDue) { // PM2 accepts this as a way to disable the schedule
-		d.warnOnce("cron_restart: " + err.Error() + ", so nothing is restarted by it")
+		d.warnOnce("cron_restart: " + err.Error() + ", so it restarts nothing")
 		return nil
 	}
 	return err
@@ -199,7 +199,7 @@ func readCron(pattern string) (string, error) {
 }
 
 // errNeverDue reports a cron pattern that matches no day in the next five years.
-var errNeverDue = errors.New("never comes")
+var errNeverDue = errors.New("matches no date")
 
 func checkCron(pattern string) error {
 	if strings.Contains(strings.TrimSpace(pattern), " TZ=") {

@@ -61,7 +61,7 @@ func siteRuleOptions(c *appConfig) []Option {
 
 func readLocations(v value) (map[string]spec.Location, error) {
 	if v.kind != object {
-		return nil, fmt.Errorf("must be an object of paths, and not %s", v.kind)
+		return nil, fmt.Errorf("must be an object of paths, not %s", v.kind)
 	}
 	all := make(map[string]spec.Location)
 	for _, e := range v.keys {
@@ -107,7 +107,7 @@ func normalizeLocation(key string) (string, error) {
 // readLocation reads a location's options. Setting a key listed in spec.LocationOffKeys to false turns off the rule inherited from the app.
 func readLocation(v value) (l spec.Location, err error) {
 	if v.kind != object {
-		return l, fmt.Errorf("must be an object, and not %s", v.kind)
+		return l, fmt.Errorf("must be an object, not %s", v.kind)
 	}
 	known := append(ruleOptions(&l.Rules),
 		Option{Keys: "port", set: bindCount(&l.Port)},
@@ -147,7 +147,7 @@ func readHeaders(v value) (out []string, err error) {
 	if v.kind != object {
 		words, err := v.texts()
 		if err != nil {
-			return nil, fmt.Errorf("must be an object of names and values, and not %s", v.kind)
+			return nil, fmt.Errorf("must be an object of names and values, not %s", v.kind)
 		}
 		for _, word := range words {
 			rule, err := parseHeader(word)
@@ -187,7 +187,7 @@ func parseHeader(line string) ([]string, error) {
 // readErrorPages maps statuses to files. As in NGINX, one key may list several statuses separated by spaces.
 func readErrorPages(v value) (map[string]string, error) {
 	if v.kind != object {
-		return nil, fmt.Errorf("must be an object like { 404: '404.html' }, and not %s", v.kind)
+		return nil, fmt.Errorf("must be an object like { 404: '404.html' }, not %s", v.kind)
 	}
 	pages := make(map[string]string)
 	for _, e := range v.keys {
@@ -243,7 +243,7 @@ func readRawUsers(v value) (map[string]string, error) {
 			return nil, nil
 		}
 	}
-	return nil, fmt.Errorf("must be an object of users with their passwords, or a file made by htpasswd, and not %s", v.kind)
+	return nil, fmt.Errorf("must be an object of users with their passwords, or a file made by htpasswd, not %s", v.kind)
 }
 
 func addUser(users map[string]string, word string) error {
@@ -291,7 +291,7 @@ func (c *appConfig) resolveRuleFiles(w *spec.Web, dir string) error {
 			continue
 		}
 		delete(users, htpasswdKey)
-		text, err := readOwn(c.absPath(dir, file))
+		text, err := readOwn(c.absPath(dir, file)) // guards against links and pipes placed by the app's user
 		if err == nil {
 			err = parseHtpasswd(users, string(text))
 		}
@@ -317,8 +317,8 @@ func parseHtpasswd(users map[string]string, text string) error {
 			password = plain
 		}
 		if !ok || !isPlain && !spec.IsHashed(password) {
-			return fmt.Errorf("line %d of the file is no user with a password that htpasswd has hashed with bcrypt, MD5 or SHA; "+
-				"make it anew with htpasswd -B", i+1)
+			return fmt.Errorf("line %d of the file is not an htpasswd entry hashed with bcrypt, MD5 or SHA; "+
+				"recreate it with htpasswd -B", i+1)
 		}
 		if _, exists := users[name]; !exists {
 			users[name] = password

@@ -41,7 +41,7 @@ const keepUsers = (k, x) => (/^(basic[_-]?auth|secret[_-]?env)$/i.test(k) && x &
   ? Object.fromEntries(Object.entries(x).map(([k, v]) => [k, v ?? null])) : x);
 process.on('uncaughtException', fail);
 process.on('unhandledRejection', fail);
-process.on('exit', () => { if (!done) fs.writeSync(3, JSON.stringify({ error: 'it ends the program before it has exported anything', line: 0 })); });
+process.on('exit', () => { if (!done) fs.writeSync(3, JSON.stringify({ error: 'it exits before exporting anything', line: 0 })); });
 const href = url.pathToFileURL(file).href, ending = require('path').extname(file);
 const load = async () => { // import knows its endings in lower case only
   if (ending === ending.toLowerCase()) return import(href);

@@ -25,7 +25,7 @@ func (d *draft) readSecrets(v value) (map[string]string, error) {
 		return d.readSecretNames(v)
 	}
 	if v.kind != object {
-		return nil, fmt.Errorf("must be a list of names or an object of variables, and not %s", v.kind)
+		return nil, fmt.Errorf("must be a list of names or an object of variables, not %s", v.kind)
 	}
 	secrets, unset, err := v.variables()
 	for _, e := range v.keys {
@@ -42,7 +42,7 @@ func (d *draft) readSecretNames(v value) (map[string]string, error) {
 	secrets := make(map[string]string)
 	for i, name := range v.list {
 		if name.kind != text || !variableName.MatchString(name.word) { // may be a secret value, so keep it out of the message
-			return nil, fmt.Errorf("number %d of the list is no name of a variable; list names only, like [STRIPE_KEY]", i+1)
+			return nil, fmt.Errorf("item %d of the list is not a variable name; list names only, like [STRIPE_KEY]", i+1)
 		}
 		if secrets[name.word] = d.shellValue(name.word); secrets[name.word] == "" {
 			secrets[name.word] = spec.Masked
@@ -86,7 +86,7 @@ func (d *draft) expandSecret(key, secret string) (_ string, err error) {
 
 // shellValue returns "" for both unset and empty variables, because CI systems pass a missing secret as an empty string.
 func (d *draft) shellValue(name string) string {
-	for _, pair := range slices.Backward(withoutKey(d.environ)) {
+	for _, pair := range slices.Backward(withoutKey(d.environ)) { // hides the cluster key
 		if value, ok := strings.CutPrefix(pair, name+"="); ok {
 			return value
 		}

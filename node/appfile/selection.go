@@ -72,7 +72,7 @@ func (f *file) unknownAppError(want string, names []string) error {
 	if near == "" {
 		near = strings.Join(names, ", ")
 	}
-	return fmt.Errorf("%s: there is no app %q; there is %s", f.place(0), clip(want), near)
+	return fmt.Errorf("%s: there is no app %q; the file has %s", f.place(0), clip(want), near)
 }
 
 // peekName returns an app's name without validating its other keys. The name defaults to that of the script.

@@ -8,7 +8,6 @@ import (
 	"meshnode/store/spec"
 )
 
-// serviceOptions returns the options for databases and similar programs.
 func serviceOptions(c *appConfig) []Option {
 	return []Option{
 		{Keys: "serves", Flags: "serves",
@@ -27,7 +26,7 @@ func serviceOptions(c *appConfig) []Option {
 // readCheck accepts only strings, because the booleans true and false would be valid shell commands.
 func readCheck(v value) (string, error) {
 	if v.kind != text {
-		return "", fmt.Errorf("must be a URL or a command, and not %s", v.kind)
+		return "", fmt.Errorf("must be a URL or a command, not %s", v.kind)
 	}
 	return v.word, nil
 }

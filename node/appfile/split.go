@@ -43,7 +43,7 @@ func split(line string) ([]string, error) {
 	case quote != 0:
 		return nil, errors.New("a quote is not closed")
 	case escaped:
-		return nil, errors.New("nothing stands behind the last backslash")
+		return nil, errors.New("it ends with an unescaped backslash")
 	}
 	if begun {
 		words = append(words, word.String())

@@ -17,7 +17,7 @@ const maxStageName = 40
 // ValidateStage checks the name of a stage, a separate copy of a project such as "staging". The name becomes part of host names.
 func ValidateStage(stage string) error {
 	if !stageName.MatchString(stage) || len(stage) > maxStageName {
-		return fmt.Errorf("%q cannot name a stage; use up to %d small letters, digits and dashes, like staging", clip(stage), maxStageName)
+		return fmt.Errorf("%q cannot name a stage; use up to %d of a-z, 0-9 and -, like staging", clip(stage), maxStageName)
 	}
 	return nil
 }
@@ -38,7 +38,7 @@ func CopyForStage(app, original spec.App, stage string) (spec.App, error) {
 		app.Namespace = StagedName(app.Namespace, stage)
 	}
 	if len(app.Web.Hosts) == 0 && len(app.Web.Paths) > 0 {
-		return app, fmt.Errorf("%s has paths and no hosts, so its copy would take its requests; give it hosts", app.Name)
+		return app, fmt.Errorf("%s has paths and no hosts, so it would take the original app's requests; give it hosts", app.Name)
 	}
 	for i, r := range app.Web.Redirects {
 		app.Web.Redirects[i] = stagedRedirect(r, app.Web.Hosts, stage)

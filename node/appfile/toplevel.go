@@ -45,7 +45,7 @@ func (f *file) readTopLevel(root value) {
 		case key == "project":
 			f.readProject(e)
 		case key == "deploy":
-			f.deployed = e.value
+			f.deployed = e.value // PM2's deploy section; only its env is used
 			f.ignore(e.key)
 		case key == "static": // PM2's static sites; read by the statics function
 		case slices.Contains([]string{"module", "pm2"}, key):
@@ -65,7 +65,7 @@ func (f *file) checkUnknownKey(e entry, key string) {
 	case near != "":
 		err = fmt.Errorf("there is no such key; did you mean %s?", near)
 	case f.own() && appOption >= 0:
-		err = errors.New("this key belongs into an app")
+		err = errors.New("this key belongs inside an app")
 	case f.own():
 		err = unknownKeyError(e.key, top)
 	default:

@@ -27,7 +27,7 @@ const (
 
 // String is the kind as an operator calls it.
 func (k kind) String() string {
-	return [...]string{"nothing", "true or false", "a number", "a text", "a list", "an object"}[k]
+	return [...]string{"null", "a boolean", "a number", "a string", "a list", "an object"}[k]
 }
 
 // value is one value of a file, whatever its format. Objects keep the order of their keys, as the file has them.

@@ -18,7 +18,7 @@ func (v value) scalar() (string, error) {
 	case text, number, boolean:
 		return v.word, nil
 	}
-	return "", fmt.Errorf("must be a text, and not %s", v.kind)
+	return "", fmt.Errorf("must be a string, not %s", v.kind)
 }
 
 // flag reads true or false, also as a text.
@@ -31,7 +31,7 @@ func (v value) flag() (bool, error) {
 			return false, nil
 		}
 	}
-	return false, fmt.Errorf("must be true or false, and not %s", v.shown())
+	return false, fmt.Errorf("must be true or false, not %s", v.shown())
 }
 
 // shown is v for a message that says what was wanted.
@@ -46,7 +46,7 @@ func (v value) shown() string {
 func (v value) count() (int, error) {
 	f, err := strconv.ParseFloat(v.word, 64)
 	if (v.kind != number && v.kind != text) || err != nil || f != math.Trunc(f) || f < 0 || f > maxCount {
-		return 0, fmt.Errorf("must be a whole number, and not %s", v.shown())
+		return 0, fmt.Errorf("must be a whole number, not %s", v.shown())
 	}
 	return int(f), nil
 }
@@ -54,7 +54,7 @@ func (v value) count() (int, error) {
 // seconds reads a time: a number is in milliseconds, as PM2 has it, and a text may have a unit.
 func (v value) seconds() (float64, error) {
 	if v.kind != number && v.kind != text {
-		return 0, fmt.Errorf("must be a time like 3000 (milliseconds) or 3s, and not %s", v.shown())
+		return 0, fmt.Errorf("must be a time like 3000 (milliseconds) or 3s, not %s", v.shown())
 	}
 	return parseSeconds(v.word)
 }
@@ -62,7 +62,7 @@ func (v value) seconds() (float64, error) {
 // parseSeconds reads a time as PM2's users write it: a bare number is in milliseconds; with a unit (ms, s, m, h, d) it is what it says. The
 // result is in seconds.
 func parseSeconds(word string) (float64, error) {
-	bad := fmt.Errorf("%q is no time; give one with its unit, like 30s, or a number of milliseconds", clip(word))
+	bad := fmt.Errorf("%q is not a valid time; use a unit, like 30s, or a number of milliseconds", clip(word))
 	word = strings.TrimSpace(word)
 	s, err := strconv.ParseFloat(word, 64)
 	s /= 1000
@@ -83,7 +83,7 @@ func parseSeconds(word string) (float64, error) {
 // bytes reads a size: a number is in bytes.
 func (v value) bytes() (uint64, error) {
 	if v.kind != number && v.kind != text {
-		return 0, fmt.Errorf("must be a size like 300M, and not %s", v.shown())
+		return 0, fmt.Errorf("must be a size like 300M, not %s", v.shown())
 	}
 	return ParseBytes(v.word)
 }
@@ -91,7 +91,7 @@ func (v value) bytes() (uint64, error) {
 // ParseBytes reads a size as PM2's users write it: a bare number is in bytes; K, M, G and T are powers of 1024, and may be followed by B
 // or iB.
 func ParseBytes(word string) (uint64, error) {
-	bad := fmt.Errorf("%q is no size; give one like 300M or 1.5G", clip(word))
+	bad := fmt.Errorf("%q is not a valid size, like 300M or 1.5G", clip(word))
 	upper := strings.ToUpper(strings.TrimSpace(word))
 	digits := strings.TrimSuffix(strings.TrimSuffix(upper, "B"), "I")
 	unit := 1.0
@@ -114,7 +114,7 @@ func (v value) texts() ([]string, error) {
 	if v.kind != list {
 		word, err := v.scalar()
 		if err != nil {
-			return nil, fmt.Errorf("must be a text or a list of texts, and not %s", v.kind)
+			return nil, fmt.Errorf("must be a string or a list of strings, not %s", v.kind)
 		}
 		return []string{word}, nil
 	}
@@ -122,7 +122,7 @@ func (v value) texts() ([]string, error) {
 	for _, e := range v.list {
 		word, err := e.scalar()
 		if err != nil {
-			return nil, fmt.Errorf("the list must hold texts, and not %s", e.kind)
+			return nil, fmt.Errorf("the list must contain strings, not %s", e.kind)
 		}
 		out = append(out, word)
 	}
@@ -143,7 +143,7 @@ func (v value) words() ([]string, error) {
 // variables reads the variables of a worker. An object or a list arrives as JSON. One that is null is unset: it is in the result's gone.
 func (v value) variables() (set map[string]string, gone []string, err error) {
 	if v.kind != object {
-		return nil, nil, fmt.Errorf("must be an object of variables, and not %s", v.kind)
+		return nil, nil, fmt.Errorf("must be an object of variables, not %s", v.kind)
 	}
 	set = make(map[string]string, len(v.keys))
 	for _, e := range v.keys {
@@ -226,7 +226,7 @@ func address(word string) string {
 func times(v value) (float64, error) {
 	f, err := strconv.ParseFloat(v.word, 64)
 	if err != nil || !(f >= 0) || v.kind != number && v.kind != text {
-		return 0, fmt.Errorf("must be a number like 0.2, in service times, and not %s", v.shown())
+		return 0, fmt.Errorf("must be a multiple of the median service time, like 0.2, not %s", v.shown())
 	}
 	if f == 0 {
 		f = -1
@@ -238,7 +238,7 @@ func times(v value) (float64, error) {
 func cores(v value) (float64, error) {
 	f, err := strconv.ParseFloat(v.word, 64)
 	if err != nil || f < 0 || v.kind != number && v.kind != text {
-		return 0, fmt.Errorf("must be a number of cores like 0.5, and not %s", v.shown())
+		return 0, fmt.Errorf("must be a number of CPU cores like 0.5, not %s", v.shown())
 	}
 	return f, nil
 }

@@ -59,7 +59,7 @@ func stopOptions(c *appConfig) []Option {
 			Text: "`false`: do not stop a worker's child processes", set: bindNegated(&c.app.Process.LeaveTree)},
 		{Keys: "pid_file pid pm_pid_path", Text: "ignored, with a warning; use `meshnode pid <app>`",
 			set: setter{key: func(d *draft, _ value) error {
-				d.warnOnce("pid_file: none is written; use: meshnode pid <app>")
+				d.warnOnce("pid_file: no PID file is written; use: meshnode pid <app>")
 				return nil
 			}}},
 	}
@@ -95,7 +95,7 @@ func rolloutOptions(c *appConfig) []Option {
 			set: bindWith(oneOf(orders, dashed), enumParser(orders), &c.app.Order)},
 		{Keys: "watch", Flags: "watch-time",
 			Usage: "`time` how long a new release's worker must stay up before it replaces an old one (default 1s, 0 to skip)",
-			set:   bindValue(orNever, &c.app.Timeouts.Watch)},
+			set:   bindValue(orNever, &c.app.Timeouts.Watch)}, // a duration; 0 or false turns it off
 		{Keys: "wave", Flags: "wave",
 			Usage: "`n` maximum number or percentage of the cluster's workers to replace at once (default 50%)",
 			set:   bindValue(readWave, &c.app.Wave)},
@@ -111,7 +111,7 @@ func readWave(v value) (spec.Wave, error) {
 	digits, isPercent := strings.CutSuffix(strings.TrimSpace(word), "%")
 	switch n, err := strconv.Atoi(strings.TrimSpace(digits)); {
 	case err != nil || n < 1 || isPercent && n > 100:
-		return spec.Wave{}, fmt.Errorf("%q is neither a number of workers like 1 nor a share like 25%%", clip(word))
+		return spec.Wave{}, fmt.Errorf("%q is neither a number of workers like 1 nor a percentage like 25%%", clip(word))
 	case isPercent:
 		return spec.Wave{Percent: n}, nil
 	default:

@@ -145,7 +145,7 @@ func (w *yamlWalker) merge(v *value, m value, seen map[string]int) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("<< takes an object, and not %s", m.kind)
+	return fmt.Errorf("<< takes an object, not %s", m.kind)
 }
 
 func scalar(n *yaml.Node) value {

@@ -127,10 +127,10 @@ func translateYAML(lines []string, e *yaml.LoadError) (line int, cause error) {
 		return start.Line,
 			errors.New("the object that begins here lacks a comma or its closing }; add it, or put the whole value in quotes")
 	case mentions("expected ':'"):
-		return start.Line, errors.New("this line is no key with a value; write key: value, or begin a comment with #")
+		return start.Line, errors.New("this line is not a key with a value; write key: value, or begin a comment with #")
 	case mentions("mapping values"):
-		return here.Line, errors.New("a colon stands where no key can begin; check the indentation and the line above, " +
-			"or put a value that holds a colon in quotes")
+		return here.Line, errors.New("unexpected colon; check the indentation and the line above, " +
+			"or quote a value that contains a colon")
 	case mentions("expected key", "'-' indicator", "sequence entries", "<document start>"):
 		return here.Line, errors.New("this line does not fit the lines above it; check its indentation and its quotes")
 	case mentions("node content"):

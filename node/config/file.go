@@ -77,15 +77,15 @@ func (r *resolver) entries(path string, root *yaml.Node) {
 func unknownKey(place, key string, keys []string) error {
 	switch near := Nearest(key, keys); {
 	case key == "key":
-		return fmt.Errorf("%s: the key itself does not belong into this file; name its file with key_file", place)
+		return fmt.Errorf("%s: the key itself does not belong in this file; name its file with key_file", place)
 	case key == "token":
-		return fmt.Errorf("%s: the token itself does not belong into this file; name its file with token_file", place)
+		return fmt.Errorf("%s: the token itself does not belong in this file; name its file with token_file", place)
 	case key == "config":
-		return fmt.Errorf("%s: a settings file names no other", place)
+		return fmt.Errorf("%s: a settings file cannot include another one", place)
 	case near != "":
 		return fmt.Errorf("%s: there is no such key; did you mean %s?", place, near)
 	default:
-		return fmt.Errorf("%s: there is no such key; there are %s", place, strings.Join(keys, ", "))
+		return fmt.Errorf("%s: there is no such key; use one of %s", place, strings.Join(keys, ", "))
 	}
 }
 
@@ -101,7 +101,7 @@ func fileValues(v *yaml.Node, o option) ([]string, error) {
 		var out []string
 		for _, e := range v.Content {
 			if e.Kind != yaml.ScalarNode {
-				return nil, errors.New("the list must hold plain words")
+				return nil, errors.New("the list must contain strings")
 			}
 			out = append(out, e.Value)
 		}
@@ -110,13 +110,13 @@ func fileValues(v *yaml.Node, o option) ([]string, error) {
 		var out []string
 		for i := 0; i+1 < len(v.Content); i += 2 {
 			if v.Content[i+1].Kind != yaml.ScalarNode {
-				return nil, fmt.Errorf("the value of %q must be a plain word", v.Content[i].Value)
+				return nil, fmt.Errorf("the value of %q must be a string", v.Content[i].Value)
 			}
 			out = append(out, v.Content[i].Value+"="+v.Content[i+1].Value)
 		}
 		return out, nil
 	default:
-		return nil, errors.New("must be one plain value")
+		return nil, errors.New("must be a single value")
 	}
 }
 
@@ -131,7 +131,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("read the settings file: %w", err)
 	}
 	if len(text) > maxFileBytes {
-		return nil, fmt.Errorf("%s is larger than 1 MiB; that is no settings file", path)
+		return nil, fmt.Errorf("%s is larger than 1 MiB, the limit for a settings file", path)
 	}
 	return text, nil
 }

@@ -136,7 +136,7 @@ func TestProblems(t *testing.T) {
 		{"all at once", []string{"-cores", "many", "-log-level", "inof", "-advertise", "0.0.0.0", "-join", ":7946"}, nil, []string{
 			`-cores: "many" is not a whole number; leave it out to use all cores`,
 			`-join: ":7946" names no server; give the host name or address of one`,
-			`-advertise: "0.0.0.0:7946" reaches no one; give the address that the other servers see`,
+			`-advertise: "0.0.0.0:7946" is not a reachable address; give the address that the other servers see`,
 			`-log-level: there is no level "inof"; did you mean info?`,
 		}},
 		{"an address reported once", []string{"-bind", "a:b:c"}, nil, []string{`-bind: "a:b:c" is not an address of the form host:port`}},
@@ -152,7 +152,8 @@ func TestProblems(t *testing.T) {
 		{"key twice", nil, []string{"MESHNODE_KEY=mk1-secret", "MESHNODE_KEY_FILE=/k"}, []string{"MESHNODE_KEY_FILE: MESHNODE_KEY is set too; leave one of the two out"}},
 		{"tags", []string{"-tag", "disk", "-node", "a"}, nil, []string{`-tag: "disk" is not of the form name=value`}},
 		{"tag twice", []string{"-tag", "a=1,a=2"}, nil, []string{`-tag: "a" is given twice, as "1" and as "2"`}},
-		{"node name", []string{"-node", "a b"}, nil, []string{`-node: "a b" is no usable name; use up to 63 letters, digits, dots, dashes and underscores`}},
+		{"node name", []string{"-node", "a b"}, nil,
+			[]string{`-node: "a b" is not a valid name; use up to 63 letters, digits, dots, dashes and underscores`}},
 		{"app-bind", []string{"-app-bind", "eth0"}, nil, []string{`-app-bind: "eth0" is not an IP address; leave it out for all addresses`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -177,12 +178,12 @@ func TestFileProblems(t *testing.T) {
 	_, _, err := Load([]string{"-config", path}, []string{home})
 	want := []string{
 		":1: jion: there is no such key; did you mean join?",
-		":2: cores: must be one plain value",
-		":3: key: the key itself does not belong into this file; name its file with key_file",
+		":2: cores: must be a single value",
+		":3: key: the key itself does not belong in this file; name its file with key_file",
 		":5: node: is given on line 4 already",
 		`:7: tag: "b" is not of the form name=value`,
-		":8: join: must be one plain value",
-		":9: config: a settings file names no other",
+		":8: join: must be a single value",
+		":9: config: a settings file cannot include another one",
 		`:6: log-level: there is no level "loud"; use one of trace, debug, info, warn, error`,
 	}
 	if err == nil {

@@ -111,7 +111,7 @@ func setWeight(s *Settings, values []string) error {
 	last := strings.TrimSpace(values[len(values)-1])
 	w, err := strconv.ParseFloat(last, 64)
 	if err != nil {
-		return fmt.Errorf("%q is no number like 2 or 0.5", last)
+		return fmt.Errorf("%q is not a number like 2 or 0.5", last)
 	}
 	s.Weight = w
 	return nil

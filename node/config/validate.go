@@ -29,7 +29,7 @@ func (s Settings) check(where func(name string) string) []error {
 	s.checkNames(report)
 	switch {
 	case s.DataDir == "":
-		report("data-dir", "no home folder is known to keep state in; give one with -data-dir")
+		report("data-dir", "there is no home folder to keep state in; choose a folder with -data-dir")
 	case !filepath.IsAbs(s.DataDir):
 		report("data-dir", "%q is not an absolute path", s.DataDir)
 	}
@@ -65,7 +65,7 @@ type reporter func(name, format string, args ...any)
 
 func (s Settings) checkAddresses(report reporter) {
 	if len(s.Join) > maxJoinEntries {
-		report("join", "%d addresses are more than %d; a few seeds are enough", len(s.Join), maxJoinEntries)
+		report("join", "%d addresses exceed the limit of %d; a few servers are enough", len(s.Join), maxJoinEntries)
 	}
 	for _, addr := range s.Join {
 		host, port, err := net.SplitHostPort(addr)
@@ -75,7 +75,7 @@ func (s Settings) checkAddresses(report reporter) {
 		case host == "" || isWildcard(host):
 			report("join", "%q names no server; give the host name or address of one", addr)
 		case port == "0":
-			report("join", "%q has no port to reach", addr)
+			report("join", "%q has port 0; give the port that the server listens on", addr)
 		}
 	}
 	if _, _, err := net.SplitHostPort(s.Bind); err != nil {
@@ -87,7 +87,7 @@ func (s Settings) checkAddresses(report reporter) {
 		case err != nil:
 			report("advertise", "%q is not an address of the form host:port", s.Advertise)
 		case host == "" || isWildcard(host):
-			report("advertise", "%q reaches no one; give the address that the other servers see", s.Advertise)
+			report("advertise", "%q is not a reachable address; give the address that the other servers see", s.Advertise)
 		}
 	}
 	if s.HTTP != "" {
@@ -107,17 +107,17 @@ func (s Settings) checkNames(report reporter) {
 	case s.Node == "":
 		report("node", "this host has no name; give the node one with -node")
 	case !isName(s.Node):
-		report("node", "%q is no usable name; use up to %d letters, digits, dots, dashes and underscores", s.Node, maxNameBytes)
+		report("node", "%q is not a valid name; use up to %d letters, digits, dots, dashes and underscores", s.Node, maxNameBytes)
 	}
 	if s.Zone != "" && !isName(s.Zone) {
-		report("zone", "%q is no usable name; use up to %d letters, digits, dots, dashes and underscores", s.Zone, maxNameBytes)
+		report("zone", "%q is not a valid name; use up to %d letters, digits, dots, dashes and underscores", s.Zone, maxNameBytes)
 	}
 	if len(s.Tags) > maxTags {
-		report("tag", "%d tags are more than %d", len(s.Tags), maxTags)
+		report("tag", "%d tags exceed the limit of %d", len(s.Tags), maxTags)
 	}
 	for _, k := range slices.Sorted(maps.Keys(s.Tags)) {
 		if !isName(k) {
-			report("tag", "%q is no usable name; use up to %d letters, digits, dots, dashes and underscores", k, maxNameBytes)
+			report("tag", "%q is not a valid name; use up to %d letters, digits, dots, dashes and underscores", k, maxNameBytes)
 		}
 		if len(s.Tags[k]) > maxNameBytes {
 			report("tag", "the value of %q is longer than %d bytes", k, maxNameBytes)

@@ -75,7 +75,7 @@ func notePathVariants(t *routeTable) {
 	for _, a := range t.apps {
 		if slices.ContainsFunc(a.locations, func(p appLocation) bool { return slices.ContainsFunc(p.keys, isGuard) }) {
 			t.notes.addInfo(directive{name: t.sites[0].source.name, pos: t.sites[0].source.pos},
-				"access rules also hold for other spellings of their paths (capitals, dots, doubled slashes), and exceptions do not")
+				"access rules also cover other spellings of their paths (upper case, dots, double slashes); exceptions to them do not")
 			return
 		}
 	}
@@ -85,7 +85,7 @@ func notePathVariants(t *routeTable) {
 func (t *routeTable) noteUnknownHosts() {
 	if len(t.hosts) > 0 && !t.seen.unknownHosts && !slices.Contains(t.hosts, "") {
 		t.notes.addInfo(directive{name: t.sites[0].source.name, pos: t.sites[0].source.pos},
-			"requests for other names, or for an address, get 404, and not the first site")
+			"requests for unknown host names or for an IP address get 404 instead of the first site")
 	}
 }
 
@@ -93,7 +93,7 @@ func (t *routeTable) noteHTTPSRedirect() {
 	idx := slices.IndexFunc(t.sites, func(s site) bool { return s.tls != spec.TLSOff && len(s.routes) > 0 && s.source.name == "server" })
 	if idx >= 0 && !t.seen.plainHTTP {
 		t.notes.addInfo(directive{name: "server", pos: t.sites[idx].source.pos},
-			"nothing answered in plain text; now such clients are sent to https://")
+			"NGINX did not listen for plain HTTP; plain HTTP requests are now redirected to https://")
 	}
 }
 
@@ -102,8 +102,8 @@ func (t *routeTable) noteStaticFileBehavior() {
 		for _, path := range slices.Sorted(maps.Keys(t.routes[host])) {
 			if r := t.routes[host][path]; r.backend != nil && r.backend.root != "" && !r.backend.hasScripts && r.source.name != "" {
 				t.notes.addInfo(directive{name: r.source.name, pos: r.source.pos},
-					"of the files those are not served whose names begin with a dot, /about is about.html as well, "+
-						"and folders are asked for with a slash at the end")
+					"static files: dotfiles are not served, /about also matches about.html, "+
+						"and folder URLs end with a slash")
 				return
 			}
 		}
@@ -123,7 +123,7 @@ func (t *routeTable) addSite(s site) {
 		added := map[string]bool{}
 		for i := range s.routes {
 			r := &s.routes[i]
-			if r.inexact != "" {
+			if r.inexact != "" { // matches only some requests for its path
 				t.partial = append(t.partial, partialRoute{host, r})
 				continue
 			}
@@ -220,7 +220,7 @@ func (t *routeTable) addHostApps(host string) {
 	var order []*backend
 	for _, path := range slices.Sorted(maps.Keys(t.routes[host])) {
 		r := t.routes[host][path]
-		if r.backend.isFilesOnly() && !r.backend.hasScripts {
+		if r.backend.isFilesOnly() && !r.backend.hasScripts { // a static site, with no PHP scripts
 			r.rules = r.rules.forStaticFiles()
 		}
 		if byBackend[r.backend] == nil {
@@ -238,16 +238,16 @@ func (t *routeTable) addHostApps(host string) {
 		source := byBackend[to][0].source
 		if idx < 0 {
 			if slices.ContainsFunc(t.apps, func(a app) bool { return a.backend == to }) && !to.isFilesOnly() {
-				t.notes.addInfo(source, "this program has other paths or rules here than at its other names, so it is there twice, "+
-					"each with workers of its own")
+				t.notes.addInfo(source, "this program has different paths or rules on its other hosts, so it becomes separate apps, "+
+					"each with its own workers")
 			}
 			t.apps = append(t.apps, next)
 			idx = len(t.apps) - 1
 		}
 		a := &t.apps[idx]
 		if a.tls != spec.TLSOff && next.tls == spec.TLSOff && host != "" {
-			t.notes.addTodo(source, "%s was served in plain text; its clients are sent to https:// now, "+
-				"and those that speak no TLS need an app of their own with tls: off", host)
+			t.notes.addTodo(source, "%s was served without TLS; plain HTTP requests are now redirected to https://, "+
+				"so clients without TLS need a separate app with tls: off", host)
 		}
 		if a.tls = mergeTLSModes(a.tls, next.tls); host != "" {
 			a.hosts = append(a.hosts, host)
@@ -268,7 +268,7 @@ func (t *routeTable) newApp(host string, to *backend, routes []*route) app {
 	for _, r := range routes {
 		respHeaders, reqHeaders = append(respHeaders, r.rules.respHeaders), append(reqHeaders, r.rules.reqHeaders)
 	}
-	baseOnly := rules{maxBody: -1}
+	baseOnly := rules{maxBody: -1} // headers for the first path only; -1 = unset
 	base.rules.respHeaders, baseOnly.respHeaders = base.rules.respHeaders.splitCommon(respHeaders)
 	base.rules.reqHeaders, baseOnly.reqHeaders = base.rules.reqHeaders.splitCommon(reqHeaders)
 	a.keys = slices.Concat(base.rules.toEntries(), base.rules.appWide)

@@ -15,19 +15,19 @@ func caddyReasons() reasons {
 	r := reasons{}
 	r.add("log log_skip log_name log_append skip_log tracing vars map push timeouts", "")            // harmless
 	r.add("internal basicauth basic_auth header request_header encode gzip bind root try_files", "") // handled elsewhere
-	r.add("intercept errors", "responses go out as the app makes them; change them there")
-	r.add("fs ext index", "files come from the folder in root, and the page of a folder is index.html")
-	r.addInfo("metrics", "numbers are at 127.0.0.1:7947/metrics of each server")
+	r.add("intercept errors", "the app's responses are sent unchanged; change them in the app")
+	r.add("fs ext index", "files are served from the root folder, and the index page is always index.html")
+	r.addInfo("metrics", "metrics are at 127.0.0.1:7947/metrics on each server")
 	r.add("copy_response_headers", whyVariable)
-	r.add("rewrite uri method", "the app gets the path as the client sent it; have it answer there")
-	r.add("respond", "the app gets these requests now; answer them there")
-	r.add("handle_errors", "write the files of these pages into error_pages of the app")
-	r.add("php_fastcgi php_server fastcgi", "PHP-FPM speaks FastCGI, which is not spoken here; run PHP behind HTTP (FrankenPHP, "+
-		"or php -S for a small site), or leave this site to Caddy")
-	r.addUnless("rate_limit", "", reason{why: "write into the app: rate_limit: 100/m, with the numbers that you have", unenforced: true})
-	r.add("templates", "files go out as they are; make pages in the app")
-	r.add("acme_server", "no certificates are given to others")
-	r.addInfo("cache", "responses are not kept on the server; browsers and CDNs keep them as Cache-Control says")
+	r.add("rewrite uri method", "requests are not rewritten; make the app handle the original path")
+	r.add("respond", "these requests now reach the app; respond to them in the app")
+	r.add("handle_errors", "add the files of these pages to error_pages in the app file")
+	r.add("php_fastcgi php_server fastcgi", "PHP-FPM needs FastCGI, which is not supported; serve PHP over HTTP (FrankenPHP, "+
+		"or php -S for a small site), or keep this site on Caddy")
+	r.addUnless("rate_limit", "", reason{why: "add your limit to the app file, like rate_limit: 100/m", unenforced: true})
+	r.add("templates", "files are served unchanged; render templates in the app")
+	r.add("acme_server", "meshnode cannot act as an ACME server")
+	r.addInfo("cache", "meshnode has no response cache; browsers and CDNs still follow Cache-Control")
 	return r
 }
 
@@ -81,19 +81,19 @@ func (c *caddyImporter) readGlobalOptions(global directive) {
 		case "default_bind":
 			c.defaultBind = d
 		case "acme_ca":
-			c.notes.addTodo(d, "the certificates of the cluster come from Let's Encrypt, unless you say: meshnode set acme_ca=%s",
+			c.notes.addTodo(d, "certificates come from Let's Encrypt by default; to use this CA, run: meshnode set acme_ca=%s",
 				excerptOf(d.arg(0)))
 		case "acme_eab":
 			c.notes.addTodo(directive{name: d.name, pos: d.pos},
-				"tell the cluster of your account at the CA: meshnode set acme_eab=<key_id>:<mac_key>")
+				"to use your account at the CA, run: meshnode set acme_eab=<key_id>:<mac_key>")
 		case "email", "acme_ca_root", "cert_issuer", "on_demand_tls", "acme_dns", "dns":
-			c.notes.addInfo(d, "certificates are the cluster's")
+			c.notes.addInfo(d, "not imported: the cluster manages certificates itself")
 		case "auto_https":
-			c.notes.addInfo(d, "an app without certificates says tls: off")
+			c.notes.addInfo(d, "to turn off automatic HTTPS for an app, set tls: off")
 		case "servers":
 			c.readServerOptions(d)
 		case "http_port", "https_port":
-			c.notes.addInfo(d, "sites are answered at ports 80 and 443, unless you say: meshnode set %s=%s", d.name, excerptOf(d.arg(0)))
+			c.notes.addInfo(d, "sites use ports 80 and 443 by default; to change that: meshnode set %s=%s", d.name, excerptOf(d.arg(0)))
 		default:
 			if !hasWord(harmlessGlobals, d.name) {
 				c.notes.addTodo(directive{name: d.name, pos: d.pos}, whyUnknown) // its arguments may be a token
@@ -110,7 +110,7 @@ type caddySite struct {
 	matchers   map[string][]directive
 	subsites   []*site   // one per host list: a host matcher may select a subset of the site
 	overlays   []overlay // applied once all routes are known
-	redirected []string
+	redirected []string  // hosts that only redirect to another site
 }
 
 // overlay changes the rules for the selected requests, regardless of their backend.
@@ -186,7 +186,7 @@ func (s *caddySite) readAddress(word string) (secure bool, path string) {
 	}
 	u, err := url.Parse(full)
 	if err != nil {
-		s.notes.addTodo(s.source, "%s is no address of a site", excerptOf(word))
+		s.notes.addTodo(s.source, "%s is not a valid site address", excerptOf(word))
 		return false, ""
 	}
 	if port := u.Port(); port != "" && port != "80" && port != "443" {
@@ -199,7 +199,7 @@ func (s *caddySite) readAddress(word string) (secure bool, path string) {
 	}
 	host, ok := normalizeHost(u.Hostname())
 	if !ok {
-		s.notes.addTodo(s.source, "%s is no name that hosts takes, like shop.example.com or *.example.com", excerptOf(u.Hostname()))
+		s.notes.addTodo(s.source, "%s is not a valid host name, like shop.example.com or *.example.com", excerptOf(u.Hostname()))
 		return secure, path
 	}
 	s.hosts = append(s.hosts, host)
@@ -207,7 +207,7 @@ func (s *caddySite) readAddress(word string) (secure bool, path string) {
 		strings.HasSuffix(host, ".internal"); local && secure {
 		if !slices.ContainsFunc(s.source.block, func(d directive) bool { return d.name == "tls" }) {
 			s.notes.addTodo(s.source,
-				"nobody gives certificates for %s; import one of your own (see: meshnode cert), and write tls: manual", host)
+				"no public CA issues certificates for %s; import your own (see: meshnode cert), and set tls: manual", host)
 		}
 		return false, path
 	}
@@ -248,7 +248,7 @@ func (s *caddySite) readDirective(d directive, block []directive, i int, sel sel
 	case "root":
 	case "try_files":
 		if has("reverse_proxy") {
-			s.notes.addTodo(d, "the app gets the path as the client sent it; have it answer there")
+			s.notes.addTodo(d, "requests are not rewritten; make the app handle the original path")
 		}
 	case "handle", "handle_path", "route":
 		inner, args := s.readMatcher(d, sel)
@@ -307,7 +307,7 @@ func (s *caddySite) addRoutes(d directive, sel selector, to *backend, r rules) {
 			to.sticky = spec.StickyCookie
 		}
 		if prefix := strings.Trim(path, "=*"); sel.prefix != "" && prefix != sel.prefix {
-			s.notes.addTodo(d, "strip_path takes off %s, where Caddy took off %s alone; have the app answer there", prefix, sel.prefix)
+			s.notes.addTodo(d, "strip_path removes %s, but Caddy removed only %s; adjust the app's routes", prefix, sel.prefix)
 		}
 		sub.routes = append(sub.routes, route{path: path, backend: to, rules: r.clone(), source: d, inexact: sel.inexact})
 	}
@@ -368,7 +368,7 @@ func (s *caddySite) addRedirects(d directive, sel selector, to, code string) boo
 		from, exact := strings.CutPrefix(path, "=")
 		from, wildcard := strings.CutSuffix(from, "*")
 		if wildcard && !strings.HasSuffix(from, "/") {
-			s.notes.addTodo(d, "only %s and the paths below it are redirected; others that begin with these letters reach the app", from)
+			s.notes.addTodo(d, "only %s and the paths below it are redirected; other paths with this prefix reach the app", from)
 		}
 		target := to
 		if keepURI {

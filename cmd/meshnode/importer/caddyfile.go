@@ -81,7 +81,7 @@ type caddyParser struct {
 // parseBlock parses up to the brace that closes the block, or to the end of the file if opened is zero.
 func (p *caddyParser) parseBlock(opened position) ([]directive, error) {
 	if p.depth++; p.depth > maxDepth {
-		return nil, opened.errorf("more than %d blocks stand in each other", maxDepth)
+		return nil, opened.errorf("blocks are nested more than %d deep", maxDepth)
 	}
 	defer func() { p.depth-- }()
 	var out []directive
@@ -91,7 +91,7 @@ func (p *caddyParser) parseBlock(opened position) ([]directive, error) {
 		if first.isBrace("}") {
 			p.tokens = p.tokens[1:]
 			if opened.line == 0 {
-				return nil, pos.errorf("this } closes nothing; take it out, or see that a blank stands before its {")
+				return nil, pos.errorf("unmatched }; remove it, or check that there is a space before its {")
 			}
 			return out, nil
 		}
@@ -207,7 +207,7 @@ func (r *caddyReader) expandImports(dir string, block []directive) ([]directive,
 
 func (r *caddyReader) expandImport(dir string, d directive) ([]directive, error) {
 	if slices.ContainsFunc(d.args, func(a string) bool { return len(a) > maxWordLen }) {
-		return nil, fmt.Errorf("an argument is longer than %d letters", maxWordLen)
+		return nil, fmt.Errorf("an argument is longer than %d bytes", maxWordLen)
 	}
 	if snippet, ok := r.snippets[d.arg(0)]; ok {
 		name := "(" + d.arg(0) + ")"

@@ -12,7 +12,7 @@ import (
 func (s *caddySite) addGuard(d directive, sel selector, apply func(*rules)) {
 	if sel.inexact != "" || len(sel.onlyNets)+len(sel.exceptNets) > 0 {
 		s.notes.addTodo(directive{name: d.name, args: d.args[:min(1, len(d.args))], pos: d.pos},
-			"its matcher has no key, so the rule holds for more requests than before; narrow it with locations")
+			"its matcher cannot be imported, so the rule applies to more requests than before; narrow it with locations")
 		sel.inexact = ""
 	}
 	s.overlays = append(s.overlays, overlay{sel, apply})
@@ -22,7 +22,7 @@ func (s *caddySite) addGuard(d directive, sel selector, apply func(*rules)) {
 func (s *caddySite) failClosed(d directive, sel selector) {
 	s.notes.addTodo(d, whyClosed)
 	sel.inexact = ""
-	s.overlays = append(s.overlays, overlay{sel, func(r *rules) { r.closedBy = d.name }})
+	s.overlays = append(s.overlays, overlay{sel, func(r *rules) { r.closedBy = d.name }}) // closedBy denies all clients
 }
 
 func (s *caddySite) readBasicAuth(d directive, sel selector) {
@@ -71,18 +71,18 @@ func (s *caddySite) readClientAuth(d directive) {
 			}
 		case c.name == "mode" && c.arg(0) == "require_and_verify":
 		case c.name == "mode":
-			s.notes.addTodo(c, "client_ca requires a valid certificate of every client; take it out if others may come")
+			s.notes.addTodo(c, "client_ca requires a valid certificate from every client; remove it if certificates are optional")
 		default: // it may refuse certificates that client_ca would admit
 			s.failClosed(c, wholeSite)
 		}
 	}
 	if len(files) == 0 {
-		s.notes.addTodo(d, "write into the app: client_ca, with the file of the authority")
+		s.notes.addTodo(d, "set client_ca in the app file to the CA's certificate file")
 		s.overlays = append(s.overlays, overlay{wholeSite, func(r *rules) { r.closedBy = d.name }})
 		return
 	}
 	if len(files) > 1 {
-		s.notes.addTodo(d, "client_ca is one file; append to it: %s", excerptOf(strings.Join(files[1:], ", ")))
+		s.notes.addTodo(d, "client_ca takes one file; append these files to it: %s", excerptOf(strings.Join(files[1:], ", ")))
 	}
 	s.overlays = append(s.overlays,
 		overlay{wholeSite, func(r *rules) { r.appWide = append(r.appWide, entry{key: "client_ca", value: quoteYAML(files[0])}) }})

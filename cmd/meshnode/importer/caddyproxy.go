@@ -11,7 +11,7 @@ import (
 
 func (s *caddySite) readReverseProxy(d directive, sel selector) {
 	sel, targets := s.readMatcher(d, sel)
-	settings, r := backend{}, rules{maxBody: -1}
+	settings, r := backend{}, rules{maxBody: -1} // -1 = unset
 	for _, c := range d.block {
 		if c.name == "to" {
 			targets = append(slices.Clone(targets), c.args...)
@@ -25,7 +25,7 @@ func (s *caddySite) readReverseProxy(d directive, sel selector) {
 	}
 	if len(addrs) == 0 {
 		if len(targets) == 0 {
-			s.notes.addTodo(d, "it names no program")
+			s.notes.addTodo(d, "no upstream address is given")
 		}
 		return
 	}
@@ -61,7 +61,7 @@ func (s *caddySite) parseUpstream(d directive, word string) []string {
 	for _, hostPort := range expandPortRange(rest) {
 		addr, ok := normalizeAddr(hostPort)
 		if !ok {
-			s.notes.addTodo(d, "%s is no address of a program", excerptOf(word))
+			s.notes.addTodo(d, "%s is not a valid upstream address", excerptOf(word))
 			return nil
 		}
 		out = append(out, addr)
@@ -110,7 +110,7 @@ func (s *caddySite) readProxyOption(d directive, to *backend, r *rules) {
 		if strings.HasPrefix(d.arg(0), "/") {
 			to.healthPath = d.arg(0)
 		}
-	case "without":
+	case "without": // Caddy 1: remove the path prefix
 		r.strip = true
 	case "header_up", "header_upstream":
 		s.readRequestHeader(d, &r.reqHeaders, d.args)
@@ -125,7 +125,7 @@ func (s *caddySite) readProxyOption(d directive, to *backend, r *rules) {
 	case "trusted_proxies":
 		r.appWide = append(r.appWide, entry{key: "trusted_proxies", value: formatList(parseNetworks(d.args))})
 	case "dynamic", "handle_response", "replace_status", "copy_response", "rewrite", "method":
-		s.notes.addTodo(d, "requests and responses go through as they are; do it in the app")
+		s.notes.addTodo(d, "requests and responses are proxied unchanged; do this in the app")
 	default:
 		if !hasWord(harmlessProxyOpts, d.name) && !strings.HasPrefix(d.name, "health_") && !strings.HasPrefix(d.name, "@") {
 			s.notes.addTodo(d, whyUnknown)
@@ -137,13 +137,13 @@ func (s *caddySite) readTLS(d directive) {
 	switch {
 	case d.arg(0) == "internal":
 		s.tls = spec.TLSManual
-		s.notes.addTodo(d, "there is no authority of its own: import a certificate that your clients trust (see: meshnode cert), "+
-			"or take out tls: manual if the names are public")
+		s.notes.addTodo(d, "there is no internal CA for sites; import a certificate that your clients trust (see: meshnode cert), "+
+			"or remove tls: manual if the host names are public")
 	case len(d.args) > 1:
 		s.tls = spec.TLSManual
 		s.notes.addTodo(d, whyCert, quoteShellArg(d.arg(0)), quoteShellArg(d.arg(1)))
 	case len(d.args) == 1:
-		s.notes.addInfo(d, "the cluster has one account for all certificates")
+		s.notes.addInfo(d, "the cluster uses one ACME account for all certificates")
 	}
 	for _, c := range d.block {
 		switch c.name {
@@ -156,8 +156,8 @@ func (s *caddySite) readTLS(d directive) {
 		case "client_auth":
 			s.readClientAuth(c)
 		default:
-			s.notes.addTodo(c, "certificates are the cluster's; for names that the Internet does not see, import one (see: "+
-				"meshnode cert) and write tls: manual")
+			s.notes.addTodo(c, "the cluster manages certificates itself; for private host names, import your own (see: "+
+				"meshnode cert) and set tls: manual")
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-const whyMatcher = "requests are told apart by names, addresses and paths alone; look at them in the app"
+const whyMatcher = "meshnode matches requests only by host, file name, client address and path; check this condition in the app"
 
 // readMatcher narrows sel by the optional matcher in the first argument of d, and also returns the remaining arguments.
 func (s *caddySite) readMatcher(d directive, sel selector) (selector, []string) {
@@ -25,7 +25,7 @@ func (s *caddySite) readMatcher(d directive, sel selector) (selector, []string) 
 			sel = s.applyMatcherLine(sel, m)
 		}
 		if len(s.matchers[first]) == 0 || len(sel.hosts) == 0 && len(s.hosts) > 0 {
-			sel.inexact = whyMatcher
+			sel.inexact = whyMatcher // inexact: why an app file cannot express the matcher
 		}
 		return sel, d.restArgs()
 	}
@@ -109,7 +109,7 @@ func (s *caddySite) selectPaths(sel selector, patterns []string) selector {
 		path, ok := normalizePath(prefix)
 		switch {
 		case !ok:
-			sel.inexact = "write the beginnings of these paths into paths of the app, like /api"
+			sel.inexact = "this path pattern is not supported; add path prefixes like /api to paths in the app file"
 			continue
 		case !wildcard:
 			path = "=" + path
@@ -135,10 +135,10 @@ func (s *caddySite) readBind(block []directive) {
 			listens[i] = directive{name: "listen", args: []string{strings.Replace(word, "unix/", "unix:", 1)}}
 		}
 		if allowed := (&nginxServer{block: listens}).reachableFrom(); allowed != nil {
-			s.notes.addInfo(d, "only those came to %s who reached that address; others get 403", strings.Join(s.hosts, ", "))
+			s.notes.addInfo(d, "%s listened only on a private address, so clients from other networks get 403", strings.Join(s.hosts, ", "))
 			s.overlays = append(s.overlays, overlay{selector{paths: []string{"/"}}, func(r *rules) {
 				if s.mergeAddressRules(d, r, allowed, nil); len(allowed) == 0 {
-					r.closedBy = d.name
+					r.closedBy = d.name // only Unix sockets: deny all clients
 				}
 			}})
 		} else if !slices.Contains(d.args, "0.0.0.0") {
@@ -207,7 +207,7 @@ func (s *caddySite) noteInexactMatcher(d directive, sel selector) {
 	case sel.inexact != "":
 		s.notes.addTodo(d, "%s", sel.inexact)
 	case len(sel.onlyNets)+len(sel.exceptNets) > 0:
-		s.notes.addTodo(d, "it holds for clients of all addresses now; tell them apart in the app")
+		s.notes.addTodo(d, "this now applies to all clients; check the client's address in the app")
 	}
 }
 
@@ -240,7 +240,7 @@ func formatUsers(block []directive) string {
 	var users headerChanges
 	for _, d := range block {
 		hash := d.arg(0)
-		// older Caddy versions
+		// Older Caddy versions encode the hash in base64.
 		if plain, err := base64.StdEncoding.DecodeString(hash); err == nil && strings.HasPrefix(string(plain), "$") {
 			hash = string(plain)
 		}
@@ -271,7 +271,7 @@ func (s *caddySite) readHeaderChange(d directive, to *headerChanges, line []stri
 	}
 	switch removed, ok := strings.CutPrefix(name, "-"); {
 	case strings.Contains(name, "*"):
-		s.notes.addTodo(d, "patterns are not available; name each header in the app")
+		s.notes.addTodo(d, "wildcards are not supported; list each header in the app file")
 	case !isValidHeader(strings.TrimPrefix(name, "-"), strings.ReplaceAll(value, "{", ""), false):
 		s.notes.addTodo(d, whyFixedHeader)
 	case ok:
@@ -286,7 +286,7 @@ func (s *caddySite) readHeaderChange(d directive, to *headerChanges, line []stri
 // applyOverlay changes the rules of the routes that o selects. A selected path inside a wider route gets a route of its own.
 func (s *site) applyOverlay(o overlay) {
 	if len(o.names) > 0 {
-		r := rules{maxBody: -1}
+		r := rules{maxBody: -1} // -1 = unset
 		o.apply(&r)
 		s.nameRules = append(s.nameRules, nameRule{names: strings.Join(o.names, " "), keys: r.toEntries(), source: s.source})
 	}

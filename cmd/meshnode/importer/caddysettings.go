@@ -30,19 +30,19 @@ func (c *caddyImporter) readServerOptions(servers directive) {
 		case d.name == "trusted_proxies" && d.arg(0) == "static" && len(parseNetworks(d.restArgs())) >= max(1, len(d.restArgs())):
 			c.trustedProxies = append(c.trustedProxies, parseNetworks(d.restArgs())...)
 		case d.name == "trusted_proxies":
-			c.notes.addTodo(d, "write the addresses of these proxies into trusted_proxies of the app")
+			c.notes.addTodo(d, "add the addresses of these proxies to trusted_proxies in the app file")
 		case d.name == "client_ip_headers":
 			if !slices.Equal(d.args, []string{"X-Forwarded-For"}) {
 				c.notes.addTodo(d, whyRealIP)
 			}
 		case d.name == "listener_wrappers":
-			c.notes.addTodo(d, "if proxies send a PROXY protocol header, write proxy_protocol: true and trusted_proxies into the app")
+			c.notes.addTodo(d, "if proxies send a PROXY protocol header, set proxy_protocol: true and trusted_proxies in the app file")
 		case d.name == "protocols":
 			c.notes.addInfo(d, "clients may use HTTP/1.1 and HTTP/2")
 		case d.name == "max_header_size":
-			c.notes.addInfo(d, "the headers of a request may have 64 KiB")
+			c.notes.addInfo(d, "request headers are limited to 64 KiB")
 		case d.name == "strict_sni_host":
-			c.notes.addInfo(d, "only a site with client_ca needs a connection that was made for its own name")
+			c.notes.addInfo(d, "the TLS server name must match the host only for sites with client_ca")
 		case !hasWord(harmlessServerOpts, d.name):
 			c.notes.addTodo(d, whyUnknown)
 		}
@@ -66,7 +66,7 @@ func (s *caddySite) readTransport(d directive, r *rules) {
 			s.notes.addTodo(c, "the app gets no PROXY protocol header; have it read X-Real-IP")
 		case c.name == "versions":
 			if !slices.Equal(c.args, []string{"1.1"}) {
-				s.notes.addTodo(c, "the app gets requests in HTTP/1.1; one that needs HTTP/2 needs protocol: grpc")
+				s.notes.addTodo(c, "the app gets requests over HTTP/1.1; if it needs HTTP/2, set protocol: grpc")
 			}
 		case c.name == "max_conns_per_host":
 			s.notes.addTodo(c, whyMaxConnections)
@@ -93,7 +93,7 @@ func (s *caddySite) readRequestHeader(d directive, to *headerChanges, line []str
 	switch {
 	case hasWord(values, strings.Replace(value, "{http.request.", "{", 1)):
 	case hasDefault && (value == "" || strings.Contains(value, "{") || !isValidHeader(name, value, true)):
-		s.notes.addTodo(d, "the app gets %s as the server sets it; see whether it needs this value", excerptOf(name))
+		s.notes.addTodo(d, "meshnode sets %s itself; check whether the app needs this value instead", excerptOf(name))
 	case !isValidHeader(name, strings.ReplaceAll(value, "{", ""), true):
 		s.notes.addTodo(d, whyFixedHeader)
 	default:
@@ -108,11 +108,11 @@ func (s *caddySite) readRequestBody(d directive, addOverlay func(func(*rules))) 
 	for _, c := range d.block {
 		switch n, ok := parseSize(c.arg(0)); {
 		case c.name != "max_size":
-			s.notes.addTodo(c, "the app gets the body that the client sent; handle it there")
+			s.notes.addTodo(c, "the request body reaches the app unchanged; handle it in the app")
 		case ok:
 			addOverlay(func(r *rules) { r.maxBody = n })
 		default:
-			s.notes.addUnenforced(c, "write this size into max_body of the app")
+			s.notes.addUnenforced(c, "set this size as max_body in the app file")
 		}
 	}
 }

@@ -36,21 +36,21 @@ func (r rules) clone() rules {
 
 // resolveConflict decides between two routes for the same host and path. Within one site the guarded route wins; otherwise prev does.
 func (t *routeTable) resolveConflict(host string, prev, r *route, sameSite bool) {
-	name := cmp.Or(host, "all names")
+	name := cmp.Or(host, "any host")
 	switch lost := r.rules.isRestricted() && !r.rules.hasSameGuards(prev.rules); {
 	case lost && sameSite && r.rules.hasGuards() && !prev.rules.hasGuards() && (r.backend == nil || r.backend == prev.backend):
 		merged := *r
 		merged.backend, merged.rules.strip = prev.backend, prev.rules.strip
 		t.routes[host][r.path] = &merged
-		t.notes.addTodo(r.source, "its access rules hold for all of %s now; narrow them with locations", r.path)
+		t.notes.addTodo(r.source, "its access rules now apply to all of %s; narrow them with locations", r.path)
 	case lost:
-		t.notes.addUnenforced(r.source, "%s of %s has other access rules already; it stays with those", r.path, name)
+		t.notes.addUnenforced(r.source, "path %s on %s already has different access rules, so these are ignored", r.path, name)
 	case prev.backend != r.backend:
-		t.notes.addTodo(r.source, "%s of %s has an app already; it stays with that", r.path, name)
+		t.notes.addTodo(r.source, "path %s on %s is already routed to another app, so this route is ignored", r.path, name)
 	default:
 		prev.rules.maxBody = looserLimit(prev.rules.maxBody, r.rules.maxBody)
 		if !slices.Equal(prev.rules.reqHeaders, r.rules.reqHeaders) || prev.rules.strip != r.rules.strip {
-			t.notes.addInfo(r.source, "%s of %s has other changes to requests already; it stays with those", r.path, name)
+			t.notes.addInfo(r.source, "path %s on %s already has different request rewrites, so these are ignored", r.path, name)
 		}
 	}
 }
@@ -63,7 +63,7 @@ func (t *routeTable) checkRefusals() {
 				return other != host && len(t.routes[other]) > 0 && (other == "" || coversHosts([]string{other}, []string{host}))
 			})
 			if reached && t.routes[host]["/"] == nil {
-				t.notes.addUnenforced(r.source, "requests for %s reach the app of a wider name now; give it an app with deny: [all]", host)
+				t.notes.addUnenforced(r.source, "host %s now reaches a wildcard or catch-all app; give it an app with deny: [all]", host)
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func (t *routeTable) checkRefusals() {
 func (t *routeTable) checkNameRules(host string, served map[*backend][]*route) {
 	for _, rule := range t.nameRules[host] {
 		if rule.backend != nil && served[rule.backend] == nil {
-			t.notes.addTodo(rule.source, "file names choose no app, so these requests go to another one; give them a path of their own")
+			t.notes.addTodo(rule.source, "routing by file name is not supported, so these requests go to another app; route them by path")
 		}
 	}
 }
@@ -82,12 +82,12 @@ func (t *routeTable) checkNameRules(host string, served map[*backend][]*route) {
 func (t *routeTable) checkAppWideKeys(r *route, app rules) rules {
 	out := r.rules
 	if ca := out.clientCA(); ca != "" && ca != app.clientCA() {
-		out.closedBy = "the client certificate"
-		t.notes.addTodo(r.source, "client_ca holds for a whole app, so %s is closed; give it a host of its own", r.path)
+		out.closedBy = "the client certificate" // denies all clients, with this as the reason
+		t.notes.addTodo(r.source, "client_ca applies to a whole app, so %s denies all clients; move it to its own host", r.path)
 	}
 	for _, e := range out.appWide {
 		if e.key == "trusted_proxies" && !slices.Contains(app.appWide, e) {
-			t.notes.addTodo(r.source, "trusted_proxies holds for a whole app; add these to it: %s", excerptOf(e.value))
+			t.notes.addTodo(r.source, "trusted_proxies applies to a whole app; add these to it: %s", excerptOf(e.value))
 		}
 	}
 	return out

@@ -59,7 +59,7 @@ func Read(src Source) (Result, error) {
 	apps := s.buildApps()
 	out := Result{Apps: len(apps), Notes: s.notes.sortedByPriority()}
 	if len(apps) == 0 {
-		return out, fmt.Errorf("%s has no site that an app could answer; name the file with its server or its reverse_proxy", src.Path)
+		return out, fmt.Errorf("%s has no site to import; name the file that has the server block or reverse_proxy", src.Path)
 	}
 	out.File = formatAppFile(src.Path, apps, s.notes.lost)
 	return out, nil
@@ -67,7 +67,7 @@ func Read(src Source) (Result, error) {
 
 // newFormatError rejects a file in another format, which would otherwise produce a note for every line.
 func newFormatError(path string) error {
-	return fmt.Errorf("%s is no configuration of NGINX or Caddy; name an nginx.conf or a Caddyfile", path)
+	return fmt.Errorf("%s is not an NGINX or Caddy configuration; name an nginx.conf or a Caddyfile", path)
 }
 
 // nginxBaseDir returns the base for relative paths: the directory of nginx.conf, which is above sites-enabled and conf.d.

@@ -7,8 +7,8 @@ func TestKindsOfNginxLocations(t *testing.T) {
 	for _, o := range []outcome{
 		{"location /api/ { " + other + "/; }", "strip|/api: /api/", ""},
 		{"location /api/ { " + other + "/api/; }", "PORT: 4000|!strip", ""},
-		{"location /api/ { " + other + "/v1/; }", "!strip", "gets /api/x where NGINX gave it /v1/x"},
-		{"location = /api { " + other + "/; }", "!strip", "where NGINX gave it"},
+		{"location /api/ { " + other + "/v1/; }", "!strip", "gets /api/x where NGINX sent /v1/x"},
+		{"location = /api { " + other + "/; }", "!strip", "where NGINX sent"},
 		{"location /api { " + other + "; }", "PORT: 4000|!redirects", ""},
 		{"location /api { try_files $uri =404; " + other + "; }", "PORT: 4000", "look for these files"},
 		{"location /socket.io/ { " + other + "; }", "sticky: cookie", ""},
@@ -21,15 +21,15 @@ func TestKindsOfNginxLocations(t *testing.T) {
 		{"location /a/ { alias files/; }", "!root:", whyRelativeRoot},
 		{"location /a/ { root files; }", "!root:", whyRelativeRoot},
 		{"location = /robots.txt { alias /srv/x/robots.txt; }", "root: /srv/x|!strip", ""},
-		{"location = /robots.txt { alias /srv/x/other.txt; }", "!root:", "found by their path"},
+		{"location = /robots.txt { alias /srv/x/other.txt; }", "!root:", "under another name"},
 		{"location /a { root /srv/x; try_files $uri /index.html; }", "root: /srv/x|spa", ""},
 		{"location /a { root /srv/x; error_page 404 /index.html; }", "spa", ""},
 		{"location /a { root /srv/x; try_files $uri =404; }", "root: /srv/x|!spa", ""},
 		{"location /a { try_files $uri @b; } location @b { " + other + "; }", "PORT: 4000", ""},
-		{"location /a { uwsgi_pass 127.0.0.1:4000; }", "PORT: 4000", "uwsgi is not spoken"},
+		{"location /a { uwsgi_pass 127.0.0.1:4000; }", "PORT: 4000", "uwsgi is not supported"},
 		{"location /a { fastcgi_pass 127.0.0.1:4000; }", "!PORT: 4000", "FastCGI"},
-		{"location /a { }", "", "had no file there"},
-		{`location ~ \.png$ { ` + other + "; }", "", "file names choose no app"},
+		{"location /a { }", "", "has no root folder"},
+		{`location ~ \.png$ { ` + other + "; }", "", "routing by file name"},
 	} {
 		o.check(t, "nginx.conf", tlsServer(o.text+"\n"+rootToApp))
 	}
@@ -45,11 +45,11 @@ func TestRedirectsAndConflictsBetweenServers(t *testing.T) {
 		{named("b.test", "return 301 https://c.test$request_uri;"), "b.test/*: https://c.test/*", ""},
 		{named("b.test", old+rootToApp), "b.test/old: /new|!a.test/old", ""},
 		{named("b.test", "location = /old { return 301 https://b.test/new?x=1; }"+rootToApp), "/new?x=1|!https://b.test/new", ""},
-		{named("*.test", old+rootToApp), "!/new", "would catch a.test too"},
-		{named("a.test", "location / { proxy_pass http://127.0.0.1:4000; }"), "!PORT: 4000", "has an app already"},
-		{named("a.test", "allow 10.0.0.1; deny all; "+rootToApp), openLine, "other access rules already"},
-		{named("a.test", "proxy_set_header X-A b; "+rootToApp), "!X-A", "other changes to requests"},
-		{named("*.b.test", rootToApp) + named("x.b.test", "return 444;"), openLine, "x.b.test reach the app of a wider name"},
+		{named("*.test", old+rootToApp), "!/new", "would also match a.test"},
+		{named("a.test", "location / { proxy_pass http://127.0.0.1:4000; }"), "!PORT: 4000", "already routed to another app"},
+		{named("a.test", "allow 10.0.0.1; deny all; "+rootToApp), openLine, "already has different access rules"},
+		{named("a.test", "proxy_set_header X-A b; "+rootToApp), "!X-A", "different request rewrites"},
+		{named("*.b.test", rootToApp) + named("x.b.test", "return 444;"), openLine, "x.b.test now reaches a wildcard"},
 	} {
 		o.check(t, "nginx.conf", tlsServer(rootToApp)+o.text)
 	}

@@ -22,7 +22,7 @@ func (t *routeTable) assignNames(apps []app) {
 			base, _, _ = strings.Cut(base, ".")
 		}
 		base = strings.Trim(strings.Map(sanitizeNameRune, strings.ToLower(base)), "-._")
-		base = cmp.Or(base[:min(len(base), 60)], "app")
+		base = cmp.Or(base[:min(len(base), 60)], "app") // leave room for a numeric suffix
 		a.name = base
 		for k := 2; taken[a.name]; k++ {
 			a.name = fmt.Sprintf("%s-%d", base, k)
@@ -51,7 +51,7 @@ func (t *routeTable) assignPorts(apps []app) {
 	}
 	for i := range apps {
 		a := &apps[i]
-		if a.backend.isFilesOnly() && !a.backend.hasScripts {
+		if a.backend.isFilesOnly() && !a.backend.hasScripts { // a static site needs no port
 			continue
 		}
 		original := 0
@@ -60,7 +60,7 @@ func (t *routeTable) assignPorts(apps []app) {
 		}
 		owner, used := taken[original]
 		a.port = original
-		if original < 1024 || used && (owner != "" || hostOf(a.backend.addrs[0]) != "") {
+		if original < 1024 || used && (owner != "" || hostOf(a.backend.addrs[0]) != "") { // privileged, or another program's
 			for a.port = max(original, 3000); a.port < 65535; a.port++ {
 				if _, used := taken[a.port]; !used {
 					break
@@ -72,7 +72,7 @@ func (t *routeTable) assignPorts(apps []app) {
 		case owner != "":
 			a.portNote = fmt.Sprintf("%d is the port of %s", original, owner)
 		default:
-			a.portNote = fmt.Sprintf("so far it is %d", original)
+			a.portNote = fmt.Sprintf("previously %d", original)
 		}
 		taken[a.port] = a.name
 	}

@@ -82,7 +82,7 @@ func (s scope) enterBlock(block []directive) scope {
 			continue
 		}
 		if isAccessCheck(d) {
-			s.groups[failClosedGroup] = append(slices.Clone(s.groups[failClosedGroup]), d)
+			s.groups[failClosedGroup] = append(slices.Clone(s.groups[failClosedGroup]), d) // untranslatable: deny all clients
 		}
 		for _, c := range d.block {
 			if c.name == "set" { // its value depends on the request
@@ -142,7 +142,7 @@ func (n *nginxImporter) readTopLevel(block []directive, s scope) {
 			n.readServer(d, s.enterBlock(d.block))
 		case "upstream":
 		case "location":
-			n.notes.addTodo(d, "it stands in no server; import the file that includes this one")
+			n.notes.addTodo(d, "this location is outside a server block; import the file that includes this one")
 		default:
 			n.noteUntranslated(d)
 		}
@@ -156,7 +156,7 @@ const defaultKeepalive = 75
 func (n *nginxImporter) noteUntranslated(d directive) {
 	r, known := n.reasons[d.name]
 	if secs, ok := parseSeconds(d.arg(0)); d.name == "keepalive_timeout" && ok && secs > defaultKeepalive {
-		n.notes.addTodo(d, "clients' connections are kept for %d s without a request; for more: meshnode set keepalive_timeout=%ds",
+		n.notes.addTodo(d, "idle client connections are closed after %d s; to keep them longer: meshnode set keepalive_timeout=%ds",
 			defaultKeepalive, secs)
 		return
 	}
@@ -225,7 +225,7 @@ func (n *nginxImporter) readUpstream(u directive) {
 			addr, ok := normalizeAddr(d.arg(0))
 			if !ok || slices.Contains(d.args, "down") {
 				if !slices.Contains(d.args, "down") {
-					n.notes.addTodo(d, "no program is there; it is left out")
+					n.notes.addTodo(d, "this is not a valid upstream address, so it is ignored")
 				}
 				continue
 			}
@@ -235,7 +235,7 @@ func (n *nginxImporter) readUpstream(u directive) {
 					n.notes.addTodo(d, whyMaxConnections)
 				}
 				if word == "backup" || strings.HasPrefix(word, "weight=") && word != "weight=1" {
-					n.notes.addInfo(d, "each request goes to the worker that is least busy, so %s has no meaning", excerptOf(word))
+					n.notes.addInfo(d, "each request goes to the least-loaded worker, so %s is ignored", excerptOf(word))
 				}
 			}
 		case "ip_hash":
@@ -277,7 +277,7 @@ func (n *nginxImporter) resolveProxyPass(d directive, s scope) (_ *backend, path
 		return n.getOrAddProgram(containerName(addr), []string{addr}), strings.TrimPrefix(m[3], ":")
 	}
 	if m == nil || strings.Contains(m[2], "$") {
-		n.notes.addTodo(d, "where it leads is decided by a variable; write an app for each place that it may be")
+		n.notes.addTodo(d, "the upstream depends on a variable; add an app for each possible upstream")
 		return nil, ""
 	}
 	path = strings.TrimPrefix(m[3], ":")
@@ -289,7 +289,7 @@ func (n *nginxImporter) resolveProxyPass(d directive, s scope) (_ *backend, path
 		}
 		addr, ok := normalizeAddr(word)
 		if !ok {
-			n.notes.addTodo(d, "this is no address of a program")
+			n.notes.addTodo(d, "this is not a valid upstream address")
 			return nil, ""
 		}
 		host := hostOf(addr)

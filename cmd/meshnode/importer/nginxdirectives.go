@@ -56,28 +56,28 @@ func nginxReasons() reasons {
 		uwsgi_param uwsgi_read_timeout uwsgi_send_timeout uwsgi_buffering proxy_ssl_certificate proxy_ssl_certificate_key
 		proxy_ssl_name proxy_ssl_protocols proxy_ssl_server_name proxy_ssl_session_reuse proxy_ssl_verify grpc_set_header
 		grpc_read_timeout grpc_send_timeout`, "") // covered by the main directive of each module
-	r.addInfo("proxy_cache fastcgi_cache", "responses are not kept on the server; browsers and CDNs keep them as Cache-Control says")
-	r.addInfo("limit_rate limit_rate_after proxy_limit_rate", "responses go out as fast as clients take them")
+	r.addInfo("proxy_cache fastcgi_cache", "meshnode has no response cache; browsers and CDNs still follow Cache-Control")
+	r.addInfo("limit_rate limit_rate_after proxy_limit_rate", "the bandwidth of responses is not limited")
 	r.addInfo("http3 http3_hq quic_retry", infoHTTP3)
 	r.addInfo("autoindex", infoListing)
-	r.add("proxy_cookie_path proxy_cookie_domain", "cookies go out as the app sets them; set their path and domain there")
-	r.addInfo("stub_status", "numbers are at 127.0.0.1:7947/metrics of each server")
+	r.add("proxy_cookie_path proxy_cookie_domain", "cookies are not rewritten; set their path and domain in the app")
+	r.addInfo("stub_status", "metrics are at 127.0.0.1:7947/metrics on each server")
 	r.add("add_trailer", whyVariable)
 	r.add("passenger_enabled passenger_app_root passenger_startup_file",
-		"Passenger started the app; write its command into an app of its own")
+		"Passenger started this program; add an app with its start command")
 	r.add("dav_methods dav_access dav_ext_methods create_full_put_path image_filter ssi userid",
-		"files are served as they are, and nothing writes them; run a program that does")
-	r.add("rewrite", "the app gets the path as the client sent it; have it answer there")
-	r.add("geo geoip_country geoip_city geoip2", "clients are not told apart by country; a CDN or a firewall does that")
+		"static files are read-only and served unchanged; run a program that provides this feature")
+	r.add("rewrite", "requests are not rewritten; make the app handle the original path")
+	r.add("geo geoip_country geoip_city geoip2", "matching clients by country is not supported; use a CDN or a firewall")
 	r.add("fastcgi_pass uwsgi_pass scgi_pass memcached_pass", whyProtocol)
 	r.add("grpc_pass", whyGRPC)
 	r.add("stream", "a program that does not speak HTTP needs an app with the keys port and connect; see docs/services.md")
 	r.add("mail", whyProtocol)
-	r.add("modsecurity_rules_file modsecurity_rules", "requests are not searched for attacks; a CDN or another proxy in front does that")
+	r.add("modsecurity_rules_file modsecurity_rules", "meshnode has no web application firewall; use a CDN or another proxy in front")
 	r.add("sub_filter sub_filter_once sub_filter_types body_filter_by_lua_block content_by_lua_block rewrite_by_lua_block js_import "+
 		"js_content perl_set lua_package_path",
-		"nothing is done to requests and responses on their way; do it in the app")
-	r.add("split_clients mirror", "all requests are treated alike; tell them apart in the app")
+		"filters and scripts for requests and responses are not supported; do this in the app")
+	r.add("split_clients mirror", "requests are not split or mirrored; do this in the app")
 	r.add("if", whyIf)
 	addNginxSettings(r)
 	return r

@@ -139,7 +139,7 @@ type nginxParser struct {
 // parseBlock parses up to the brace that closes the block, or to the end of the file if opened is zero.
 func (p *nginxParser) parseBlock(opened position) ([]directive, error) {
 	if p.depth++; p.depth > maxDepth {
-		return nil, opened.errorf("more than %d blocks stand in each other", maxDepth)
+		return nil, opened.errorf("blocks are nested more than %d deep", maxDepth)
 	}
 	defer func() { p.depth-- }()
 	var out []directive
@@ -152,11 +152,11 @@ func (p *nginxParser) parseBlock(opened position) ([]directive, error) {
 		case tok.kind == tokenEOF && opened.line > 0:
 			return nil, opened.errorf("the { of this line is never closed; add its }")
 		case tok.kind == tokenClose && opened.line == 0:
-			return nil, pos.errorf("this } closes nothing; take it out, or add the { before it")
+			return nil, pos.errorf("unmatched }; remove it, or add the missing {")
 		case tok.kind == tokenEOF || tok.kind == tokenClose:
 			return out, nil
 		case tok.kind != tokenWord:
-			return nil, pos.errorf("%q stands where a directive begins", string(rune(tok.kind)))
+			return nil, pos.errorf("expected a directive, found %q", string(rune(tok.kind)))
 		}
 		if p.files.numDirectives++; p.files.numDirectives > maxDirectives {
 			return nil, pos.errorf("there are more than %d directives", int(maxDirectives))

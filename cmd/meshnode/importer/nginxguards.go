@@ -23,21 +23,21 @@ func (srv *nginxServer) readClientAuth(s scope, r *rules) {
 		case required: // client_ca alone would admit revoked certificates
 			srv.failClosed(r, d)
 		default:
-			srv.notes.addUnenforced(d, "revoked certificates are not looked up; check them in the app")
+			srv.notes.addUnenforced(d, "certificate revocation is not checked; check it in the app")
 		}
 	}
 	if d := s.last("ssl_verify_depth"); d.name != "" {
-		srv.notes.addUnenforced(d, "a chain of any length is accepted; check its length in the app, if other authorities stand below yours")
+		srv.notes.addUnenforced(d, "a certificate chain of any length is accepted; with intermediate CAs, check its length in the app")
 	}
 	if !required {
-		srv.notes.addTodo(verify, "clients are not asked for a certificate, and the app gets none; client_ca requires one of every client")
+		srv.notes.addTodo(verify, "optional client certificates are not supported, so the app gets none; client_ca makes them mandatory")
 		return
 	}
 	ca, trusted := s.last("ssl_client_certificate"), s.last("ssl_trusted_certificate")
 	if ca.name == "" {
 		ca = trusted
 	} else if trusted.name != "" && trusted.arg(0) != ca.arg(0) {
-		srv.notes.addInfo(trusted, "clients of these authorities are refused, unless the file in client_ca has them too")
+		srv.notes.addInfo(trusted, "client certificates from these CAs are refused, unless you add the CAs to the client_ca file")
 	}
 	file := s.expandVars(ca.arg(0))
 	if file == "" || strings.Contains(file, "$") {
@@ -56,7 +56,7 @@ func (srv *nginxServer) readTrustedProxies(s scope, r *rules) {
 		if _, ok := parseNetwork(d.arg(0)); ok {
 			trusted = append(trusted, d.arg(0))
 		} else {
-			srv.notes.addTodo(d, "write the addresses of this proxy into trusted_proxies of the app")
+			srv.notes.addTodo(d, "add the addresses of this proxy to trusted_proxies in the app file")
 		}
 	}
 	if len(trusted) == 0 {
@@ -74,13 +74,13 @@ func (srv *nginxServer) readConnLimit(s scope, r *rules) {
 	for _, d := range slices.Backward(s.groups["limit_conn"]) {
 		n, err := strconv.Atoi(d.lastArg())
 		if found || err != nil || n < 1 || !strings.Contains(srv.global.zones[d.arg(0)].arg(0), "remote_addr") {
-			srv.notes.addUnenforced(d, "write it into limits of the app: connections_per_client for each address, or connections for all")
+			srv.notes.addUnenforced(d, "add this to limits in the app file: connections_per_client per address, or connections in total")
 			continue
 		}
 		found = true
 		r.appWide = append(r.appWide, entry{key: "limits", value: fmt.Sprintf("{ connections_per_client: %d }", n)})
 		if d.pos != srv.scope.last("limit_conn").pos || !slices.Equal(d.args, srv.scope.last("limit_conn").args) {
-			srv.notes.addUnenforced(d, "connections are limited for a whole app, not for a location; check limits in the app")
+			srv.notes.addUnenforced(d, "connection limits apply to a whole app, not to a location; check limits in the app file")
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (srv *nginxServer) keepGuards(l location, s, parent scope) {
 // skipLocation omits a location that meshnode serves itself, but keeps its access rules.
 func (srv *nginxServer) skipLocation(l location, parent scope) {
 	if hasDirective(l.source.block, "proxy_pass") && strings.Contains(l.path, "acme-challenge") {
-		srv.notes.addInfo(l.source, "the cluster answers its own challenges; other requests here follow the paths and rules around it")
+		srv.notes.addInfo(l.source, "the cluster handles its own ACME challenges; other requests here follow the enclosing path's rules")
 	}
 	if hasDirective(l.source.block, append(strings.Fields(unsupportedGuards), "deny", "auth_basic_user_file")...) {
 		srv.keepGuards(l, parent.enterBlock(l.source.block), parent)

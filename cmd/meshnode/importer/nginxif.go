@@ -45,20 +45,20 @@ func (srv *nginxServer) readIf(d directive, s scope, l location) (routed bool) {
 		case c.name == "return" && (httpsUpgradeRE.MatchString(to) || m != nil && strings.Contains(cond, "$scheme")) &&
 			!strings.Contains(cond, "$request"):
 			srv.listener.forcesHTTPS = srv.listener.forcesHTTPS || !srv.listener.https
-		case c.name == "proxy_pass" && strings.HasPrefix(cond, "!-") && s.root != "":
+		case c.name == "proxy_pass" && strings.HasPrefix(cond, "!-") && s.root != "": // !-f: proxy if there is no such file
 			if to, _ := srv.resolveProxyPass(c, s); to != nil {
 				srv.addProxyRoute(l, srv.backendWithRoot(to, s.root), s, s)
 				routed = true
 			}
 		case c.name == "break" || c.name == "set" || c.name == "access_log" || c.name == "expires":
-		case strings.Contains(cond, "document_root") && strings.Contains(cond, "-f"):
-			srv.notes.addInfo(d, "meshnode stop shows the page in maintenance_page")
+		case strings.Contains(cond, "document_root") && strings.Contains(cond, "-f"): // tests for a maintenance page
+			srv.notes.addInfo(d, "for a maintenance page, set maintenance_page; it is served after meshnode stop")
 			return routed
 		case strings.Contains(cond, "$request_method") && strings.Contains(cond, "OPTIONS"):
-			srv.notes.addTodo(d, "the app gets OPTIONS as well; answer it there (Express: cors)")
+			srv.notes.addTodo(d, "OPTIONS requests now reach the app; handle them in the app (Express: cors)")
 			return routed
 		case strings.Contains(cond, "$http_user_agent") || strings.Contains(cond, "$request_method") || strings.Contains(cond, "referer"):
-			srv.notes.addInfo(d, "the app gets these requests as well")
+			srv.notes.addInfo(d, "this condition is not imported, so matching requests reach the app")
 			return routed
 		default:
 			srv.notes.addTodo(d, whyIf)

@@ -26,7 +26,7 @@ func (l location) displayPath() string {
 	return strings.Trim(l.path, "=*")
 }
 
-const whyRegexp = "regular expressions are not available; write the beginnings of these paths into paths of the app, like /api"
+const whyRegexp = "regular expressions are not supported; add path prefixes like /api to paths in the app file"
 
 // readLocations translates the locations in block. If none covers the whole site, the remaining paths are served from root.
 func (srv *nginxServer) readLocations(block []directive, s scope) {
@@ -98,7 +98,7 @@ func (srv *nginxServer) parseLocation(d directive) []location {
 	clean, ok := normalizePath(word)
 	switch {
 	case !ok:
-		srv.notes.addTodo(d, "this is no beginning of a path like /api")
+		srv.notes.addTodo(d, "this is not a valid path prefix, like /api")
 		return nil
 	case modifier == "=":
 		clean = "=" + clean
@@ -118,7 +118,7 @@ func (srv *nginxServer) readLocation(l location, s, parent scope) {
 	}
 	if inner := s.last("internal"); inner.name != "" {
 		if !hasDirective(srv.block, "auth_request") {
-			srv.notes.addTodo(inner, "the app cannot hand clients over to this path (X-Accel-Redirect); have it send these files itself")
+			srv.notes.addTodo(inner, "X-Accel-Redirect to this path is not supported; make the app send these files itself")
 		}
 		srv.denyLocation(l)
 		return
@@ -128,7 +128,7 @@ func (srv *nginxServer) readLocation(l location, s, parent scope) {
 		case "proxy_pass":
 			handled = true
 			if s.tryFiles.name != "" {
-				srv.notes.addTodo(s.tryFiles, "the app gets every request here with its path as it came; have it look for these files")
+				srv.notes.addTodo(s.tryFiles, "requests here reach the app with their original path; make the app look for these files")
 			}
 			if to, passPath := srv.resolveProxyPass(c, s); to != nil {
 				srv.addProxyRoute(srv.applyProxyPath(l, c, passPath), to, s, parent)
@@ -160,7 +160,7 @@ func (srv *nginxServer) readLocation(l location, s, parent scope) {
 		srv.keepGuards(l, s, parent)
 	}
 	if l.inexact == whyRegexp && (l.names != "" || l.path != "/") && !srv.buildRules(s).hasSameGuards(srv.buildRules(parent)) {
-		srv.notes.addInfo(l.source, "its access rules now hold for %s, which is more than this expression matched", cmp.Or(l.names, l.path))
+		srv.notes.addInfo(l.source, "its access rules now apply to %s, which is wider than this expression", cmp.Or(l.names, l.path))
 	}
 	srv.readNestedLocations(l, s)
 }
@@ -212,7 +212,7 @@ func (srv *nginxServer) addLocation(l location, to *backend, r rules, parent sco
 		return
 	}
 	if l.inexact != "" {
-		srv.notes.addInfo(l.source, "what it sets for these paths is left out; they are answered as all others")
+		srv.notes.addInfo(l.source, "this location's settings are not imported; its paths are served like all others")
 		return
 	}
 	srv.nameRules = append(srv.nameRules, nameRule{names: l.names, backend: to, keys: keys, source: l.source, hasGuards: r.hasGuards()})
@@ -226,7 +226,7 @@ func (srv *nginxServer) applyProxyPath(l location, d directive, passPath string)
 	case passPath == "/" && !strings.HasPrefix(l.path, "="):
 		l.strip = true
 	default:
-		srv.notes.addTodo(d, "the app gets %s/x where NGINX gave it %s/x; have it answer there (Express: app.use('%s', ...))", prefix,
+		srv.notes.addTodo(d, "the app gets %s/x where NGINX sent %s/x; adjust its routes (Express: app.use('%s', ...))", prefix,
 			strings.TrimSuffix(passPath, "/"), prefix)
 	}
 	return l
@@ -234,8 +234,8 @@ func (srv *nginxServer) applyProxyPath(l location, d directive, passPath string)
 
 func (srv *nginxServer) readNonHTTPPass(l location, d directive, s, parent scope) {
 	if d.name == "fastcgi_pass" { // PHP: addFileRoute marks the root as containing scripts
-		srv.notes.addTodo(d, "PHP-FPM speaks FastCGI, which is not spoken here; run PHP behind HTTP (FrankenPHP, "+
-			"or php -S for a small site), or leave this site to NGINX")
+		srv.notes.addTodo(d, "PHP-FPM needs FastCGI, which is not supported; serve PHP over HTTP (FrankenPHP, "+
+			"or php -S for a small site), or keep this site on NGINX")
 		if l.names == "" && s.root != "" {
 			srv.addFileRoute(l, s, parent)
 		}
@@ -251,7 +251,7 @@ func (srv *nginxServer) readNonHTTPPass(l location, d directive, s, parent scope
 		return
 	}
 	to.protocol = strings.TrimSuffix(d.name, "_pass")
-	srv.notes.addTodo(d, "%s is not spoken here; have the program speak HTTP (uWSGI: --http-socket 127.0.0.1:$PORT)", to.protocol)
+	srv.notes.addTodo(d, "%s is not supported; make the program serve HTTP (uWSGI: --http-socket 127.0.0.1:$PORT)", to.protocol)
 	srv.addProxyRoute(l, to, s, parent)
 }
 
@@ -262,12 +262,12 @@ func (srv *nginxServer) readAlias(l location, d directive, s, parent scope) {
 	case !strings.HasPrefix(dir, "/") || strings.Contains(dir, "$"):
 		srv.notes.addTodo(d, whyRelativeRoot)
 	case l.inexact != "" || l.names != "":
-		srv.notes.addTodo(d, "write the beginning of these paths into paths of an app with root: %s", excerptOf(dir))
+		srv.notes.addTodo(d, "this pattern cannot be imported; add an app with a path prefix in paths, and root: %s", excerptOf(dir))
 	case path.Ext(dir) != "" && path.Base(dir) == path.Base(prefix) && path.Dir(prefix) == "/" && len(srv.hosts) > 0: // one file
 		s.root, l.path = path.Dir(dir), "="+prefix
 		srv.addFileRoute(l, s, parent)
 	case path.Ext(dir) != "" && !strings.HasSuffix(d.arg(0), "/") && strings.HasPrefix(l.path, "="):
-		srv.notes.addTodo(d, "files are found by their path; put this one into a folder as %s", excerptOf(prefix))
+		srv.notes.addTodo(d, "a file cannot be served under another name; put it in a root folder as %s", excerptOf(prefix))
 	default:
 		s.root, l.strip = dir, true
 		s.tryFiles = directive{}
@@ -298,7 +298,7 @@ func (srv *nginxServer) addFileRoute(l location, s, parent scope) {
 				if _, err := os.Stat(path.Join(s.root, "index.html")); err == nil &&
 					!slices.ContainsFunc(s.tryFiles.args, func(a string) bool { return strings.HasPrefix(a, "$uri/") }) {
 					srv.notes.addTodo(s.tryFiles,
-						"%s/index.html is the page at / now, and not the app's; move it elsewhere if the app has one", excerptOf(s.root))
+						"%s/index.html is now served at / instead of the app's home page; move it if the app has one", excerptOf(s.root))
 				}
 			}
 			srv.addProxyRoute(l, to, inner, parent)
@@ -316,7 +316,7 @@ func (srv *nginxServer) addFileRoute(l location, s, parent scope) {
 		srv.denyLocation(l)
 	case s.root == "":
 		if l.path != "/" && l.inexact == "" {
-			srv.notes.addInfo(l.source, "NGINX had no file there; the app answers now")
+			srv.notes.addInfo(l.source, "this location has no root folder; its requests now reach the app")
 		}
 	case !strings.HasPrefix(s.root, "/"):
 		srv.notes.addTodo(directive{name: "root", args: []string{s.root}, pos: l.source.pos}, whyRelativeRoot)

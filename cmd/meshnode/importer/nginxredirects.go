@@ -32,11 +32,11 @@ func (srv *nginxServer) readErrorPages(s scope) map[string]string {
 		case strings.Contains(file, "/usr/share/nginx/") || strings.HasPrefix(file, "/var/www/html/50x."):
 			continue
 		case !strings.HasPrefix(file, "/"):
-			srv.notes.addTodo(d, "write the file of this page into error_pages of the app")
+			srv.notes.addTodo(d, "add the file of this page to error_pages in the app file")
 			continue
 		}
 		if s.last("proxy_intercept_errors").arg(0) == "on" {
-			srv.notes.addTodo(d, "the app's error responses go out as they are; have it show this page")
+			srv.notes.addTodo(d, "the app's own error responses are sent unchanged; make the app show this page")
 		}
 		for _, word := range d.args[:len(d.args)-1] {
 			// 497 is internal to NGINX
@@ -134,11 +134,11 @@ func (srv *nginxServer) readRewrite(d directive, path string) (strips bool) {
 			}
 		}
 	case isRedirect:
-		srv.notes.addTodo(d, "regular expressions are not available; write these paths into redirects of the app, or answer them there")
+		srv.notes.addTodo(d, "regular expressions are not supported; add these paths to redirects in the app file, or redirect in the app")
 	case path != "/" && (to == "/$1" || to == "$1") &&
 		slices.ContainsFunc(paths, func(p string) bool { return strings.TrimSuffix(p, "*") == path }),
 		path != "/" && (to == "/$1" || to == "$1") && slices.Contains(names, path[1:]+"*"): // pattern without ^
-		srv.notes.addInfo(d, "%s alone reaches the app as /", path)
+		srv.notes.addInfo(d, "a request for exactly %s reaches the app as /", path)
 		return true
 	case hasDirective(srv.block, "proxy_pass"):
 		srv.noteUntranslated(d)

@@ -12,7 +12,7 @@ import (
 )
 
 func (srv *nginxServer) buildRules(s scope) rules {
-	r := rules{maxBody: -1}
+	r := rules{maxBody: -1} // -1 = unset
 	srv.readGuards(s, &r)
 	srv.readResponseHeaders(s, &r)
 	srv.readRequestHeaders(s, &r)
@@ -32,7 +32,7 @@ func (srv *nginxServer) readGuards(s scope, r *rules) {
 		case d.name == "deny":
 			srv.failClosed(r, d)
 		default:
-			srv.notes.addTodo(d, "this is no address or network; write the one that is meant into allow of the app")
+			srv.notes.addTodo(d, "this is not a valid address or network; add the correct one to allow in the app file")
 		}
 	}
 	r.allow, r.deny = buildAccessLists(acl)
@@ -62,7 +62,7 @@ func (srv *nginxServer) readGuards(s scope, r *rules) {
 		srv.failClosed(r, srv.firstListen())
 	default:
 		r.allow = allowed
-		srv.notes.addInfo(srv.firstListen(), "only those came to %s who reached that address; others get 403",
+		srv.notes.addInfo(srv.firstListen(), "%s listened only on a private address, so clients from other networks get 403",
 			strings.Join(srv.hosts, ", "))
 	}
 }
@@ -209,7 +209,7 @@ func (srv *nginxServer) readRequestHeaders(s scope, r *rules) {
 	for _, d := range s.groups["more_set_input_headers"] {
 		for _, line := range d.args {
 			if strings.HasPrefix(line, "-") || strings.Contains(line, "*") && d.name == "more_clear_input_headers" {
-				srv.notes.addTodo(d, "options and patterns are not available; write each header into request_headers of the app")
+				srv.notes.addTodo(d, "options and wildcards are not supported; add each header to request_headers in the app file")
 				break
 			}
 			name, value, _ := strings.Cut(line, ":")
@@ -225,16 +225,16 @@ func (srv *nginxServer) readRequestHeader(d directive, r *rules, name, value str
 	case hasWord(values, value), lower == "connection", value == "" && hasWord("expect te proxy", lower):
 	case value != "" && srv.forwardedHeaders()[lower] == value: // meshnode sends the same value
 	case hasDefault && (value == "" || value == "$proxy_host" || value == "$http_x_forwarded_proto" || lower == "upgrade"):
-		srv.notes.addInfo(d, "the app gets %s for the request as it came, unless trusted_proxies names its sender", excerptOf(name))
+		srv.notes.addInfo(d, "meshnode sets %s from the incoming request, unless the sender is in trusted_proxies", excerptOf(name))
 	case hasWord("x-forwarded-server x-nginx-proxy x-request-start x-queue-start", lower):
 		srv.notes.addInfo(d, "the app gets no %s", excerptOf(name))
 	case !hasDefault && value == "$http_"+strings.ReplaceAll(lower, "-", "_"): // passed through unchanged
 	case strings.Contains(expanded, "$ssl_client_"):
 		srv.notes.addTodo(d, "the app gets the client's certificate in Client-Cert")
 	case strings.Contains(expanded, "$remote_user"):
-		srv.notes.addTodo(d, "the app gets the name of the user in Authorization alone")
+		srv.notes.addTodo(d, "the app gets the user name only in the Authorization header")
 	case strings.Contains(expanded, "$"):
-		srv.notes.addTodo(d, "the app gets no %s; have it take X-Real-IP, X-Request-Id, or X-Forwarded-For, -Proto, -Host or -Port",
+		srv.notes.addTodo(d, "the app gets no %s; use X-Real-IP, X-Request-Id, or X-Forwarded-For, -Proto, -Host or -Port",
 			excerptOf(name))
 	case !isValidHeader(name, expanded, true):
 		srv.notes.addTodo(d, whyFixedHeader)
@@ -257,7 +257,7 @@ func (srv *nginxServer) readLimits(s scope, r *rules) {
 	if n, ok := parseSize(s.last("client_max_body_size").arg(0)); ok && s.last("client_max_body_size").name != "" {
 		r.maxBody = n
 	}
-	// a day or more is meant for WebSockets
+	// Keep a timeout above meshnode's default or below NGINX's 60 s. A day or more is meant for WebSockets.
 	if n, ok := parseSeconds(s.last("proxy_read_timeout").arg(0)); ok && (n > spec.DefaultResponseSeconds && n < 86400 || n > 0 && n < 60) {
 		r.timeout = n
 	}
@@ -266,7 +266,7 @@ func (srv *nginxServer) readLimits(s scope, r *rules) {
 		return
 	}
 	for _, other := range s.groups["limit_req"][:len(s.groups["limit_req"])-1] {
-		srv.notes.addUnenforced(other, "a part has one rate_limit, made of its last limit_req; choose the one that matters")
+		srv.notes.addUnenforced(other, "an app or location has one rate_limit, taken from its last limit_req; choose the one you need")
 	}
 	burst, zone := 0, directive{}
 	for _, word := range d.args {
@@ -281,7 +281,7 @@ func (srv *nginxServer) readLimits(s scope, r *rules) {
 	rate, err := strconv.Atoi(number)
 	if key := zone.arg(0); err != nil || rate < 1 || !strings.Contains(key, "remote_addr") && !strings.Contains(key, "forwarded_for") {
 		srv.notes.addUnenforced(d,
-			"requests are counted for each client address alone; write rate_limit: 100/m into the app, with your numbers")
+			"requests can be limited only per client address; add your limit to the app file, like rate_limit: 100/m")
 		return
 	}
 	interval := 1 / float64(rate)

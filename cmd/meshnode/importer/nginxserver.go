@@ -79,7 +79,7 @@ func (srv *nginxServer) finishSite() {
 		}
 		if strings.HasPrefix(srv.cert.arg(0), "/etc/letsencrypt/") {
 			srv.notes.addInfo(directive{name: srv.cert.name, pos: srv.cert.pos},
-				"the cluster gets one of its own; so that no client waits for it: meshnode cert import %s %s",
+				"the cluster gets its own certificate; so that no client waits for it, run: meshnode cert import %s %s",
 				quoteShellArg(srv.cert.arg(0)), quoteShellArg(key))
 			break
 		}
@@ -88,10 +88,10 @@ func (srv *nginxServer) finishSite() {
 	}
 	if srv.listener.proxyProtocol && len(srv.scope.groups["set_real_ip_from"]) == 0 {
 		srv.notes.addTodo(directive{name: "listen", args: []string{"proxy_protocol"}, pos: srv.source.pos},
-			"write into the app who may say so: trusted_proxies: [10.0.0.0/8], with your network")
+			"any client can send a PROXY header; add your proxy's network to the app file, like trusted_proxies: [10.0.0.0/8]")
 	}
 	if d := srv.scope.last("ssl_reject_handshake"); d.arg(0) == "on" && len(srv.routes) == 0 {
-		srv.notes.addInfo(d, "requests for a name that no app has get 404, if the client accepts a certificate of the cluster")
+		srv.notes.addInfo(d, "the handshake is not rejected: a host without an app gets 404, if the client accepts the certificate")
 		srv.seen.refusals = append(srv.seen.refusals, refusal{srv.hosts, d})
 	}
 	srv.siteSet.seen.unknownHosts = srv.siteSet.seen.unknownHosts || len(srv.hosts) == 0 || len(srv.routes) == 0 && srv.redirectTo == "" &&
@@ -148,7 +148,7 @@ func (srv *nginxServer) readServerNames(d directive) {
 			continue
 		case !ok:
 			name := strings.Trim(strings.Map(sanitizeNameRune, strings.ToLower(word)), "-._")
-			srv.notes.addTodo(d, "write the whole name into hosts, in the place of %s.example.com", name)
+			srv.notes.addTodo(d, "this name cannot be imported; replace %s.example.com in hosts with the full host name", name)
 			if host, ok = normalizeHost(name + ".example.com"); ok {
 				srv.hosts = append(srv.hosts, host)
 			}
@@ -222,10 +222,10 @@ func (srv *nginxServer) readReturn(d directive, l location) {
 		if wildcard && srv.hasLiteralLocation(path+"/") { // another location serves the paths below
 			exact = true
 		}
-		if l.inexact != "" || !srv.addRedirect(d, path, !exact, to, code) {
+		if l.inexact != "" || !srv.addRedirect(d, path, !exact, to, code) { // inexact: an app file cannot express the match
 			srv.notes.addTodo(d, whyHandleInApp, l.displayPath())
 		} else if !exact {
-			srv.notes.addInfo(d, "%s and all below it is redirected, and %s-more is not", path, path)
+			srv.notes.addInfo(d, "%s and the paths below it are redirected, but a path like %s-more is not", path, path)
 		}
 	case isRefusalStatus(code) && l.path == "/" && l.names == "" && l.inexact == "": // unrouted hosts are refused anyway
 		srv.seen.refusals = append(srv.seen.refusals, refusal{srv.hosts, d})
@@ -247,14 +247,14 @@ func (srv *nginxServer) hasLiteralLocation(path string) bool {
 }
 
 func (srv *nginxServer) denyLocation(l location) {
-	denyAll := rules{maxBody: -1, deny: []string{"all"}}
+	denyAll := rules{maxBody: -1, deny: []string{"all"}} // -1 = unset
 	if l.names != "" {
 		srv.nameRules = append(srv.nameRules, nameRule{names: l.names, keys: denyAll.toEntries()})
 		return
 	}
 	if strings.HasSuffix(l.source.lastArg(), "/") || strings.HasPrefix(l.source.arg(0), "~") && !strings.HasPrefix(l.path, "=") &&
 		!strings.HasSuffix(l.path, "*") {
-		srv.notes.addInfo(l.source, "%s itself is closed too", l.path)
+		srv.notes.addInfo(l.source, "%s itself is denied too", l.path)
 	}
 	srv.routes = append(srv.routes, route{path: l.path, rules: denyAll, source: l.source, inexact: l.inexact})
 }

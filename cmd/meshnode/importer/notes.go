@@ -94,32 +94,32 @@ func excerptOf(s string) string {
 
 // Note texts shared by the NGINX and Caddy importers.
 const (
-	whyHandleInApp  = "the app gets %s now; answer it there"
+	whyHandleInApp  = "requests for %s now reach the app; handle them in the app"
 	whyGRPC         = "this program needs an app with protocol: grpc; see gRPC in docs/sites.md"
-	whyProtocol     = "this protocol is not spoken; run a program that speaks HTTP: see Other programs in docs/apps.md"
-	whyRelativeRoot = "which folder that is depends on how the server was started; write its whole path, and import again"
-	whyIf           = "the app gets these requests as well; look at them there"
-	whyUnknown      = "not known here; see whether the app needs it"
-	whyClosed       = "nobody gets in until you have decided who may: see deny in the app file"
+	whyProtocol     = "this protocol is not supported; run a program that serves HTTP: see Other programs in docs/apps.md"
+	whyRelativeRoot = "this folder depends on how the web server was started; use an absolute path, and import again"
+	whyIf           = "this condition is not imported, so matching requests reach the app; check for them in the app"
+	whyUnknown      = "unknown directive, not imported; check whether the app needs it"
+	whyClosed       = "this access rule cannot be imported, so all clients are denied; replace deny: [all] in the app file"
 	whyVariable     = "its value depends on the request; set it in the app"
-	whyCert         = "the certificate stays yours: meshnode cert import %s %s"
+	whyCert         = "to keep using your certificate, run: meshnode cert import %s %s"
 	whyFixedHeader  = "this header cannot be changed"
-	whyBalancing    = "each request goes to the worker that is least busy; sticky: cookie keeps a client on one"
-	whyPlainHTTP    = "the app is spoken to in plain HTTP; have it listen without TLS"
-	whyPort         = "sites are answered at ports 80 and 443 of every server; lead clients there"
-	whyExternalSite = "requests are not passed on to other sites; have the app ask there, or let clients do so"
+	whyBalancing    = "each request goes to the least-loaded worker; use sticky: cookie to keep a client on one worker"
+	whyPlainHTTP    = "meshnode connects to the app over plain HTTP; make the app listen without TLS"
+	whyPort         = "sites are served on ports 80 and 443 of every server; point clients at these ports"
+	whyExternalSite = "meshnode does not proxy to external sites; call that site from the app or from the client"
 
-	whyRealIP         = "the client's address is read from X-Forwarded-For or Forwarded alone; have the proxy in front set one of them"
-	whyTLS12          = "clients with TLS 1.2 are accepted too; if they must not be, end TLS in the app (tls: passthrough)"
-	whyMaxConnections = "write this limit into the app: balance: { max_connections: 100 }, with your number"
+	whyRealIP         = "meshnode reads the client's address only from X-Forwarded-For or Forwarded; make your proxy set one of them"
+	whyTLS12          = "TLS 1.2 is accepted too; to require TLS 1.3, terminate TLS in the app (tls: passthrough)"
+	whyMaxConnections = "add your limit to the app file, like balance: { max_connections: 100 }"
 
 	// Informational notes.
-	infoAllAddresses  = "the site is answered at every address of the servers; allow limits who may come"
+	infoAllAddresses  = "the site is served on every IP address of the servers; use the allow key to restrict clients"
 	infoCiphers       = "ciphers, curves and ALPN protocols cannot be chosen"
-	infoStreamed      = "the app gets a body as it comes, and may get it in chunks"
-	infoHTTP3         = "there is no HTTP/3; clients use HTTP/2"
-	infoHeaderCleared = "clients cannot send this header here either"
-	infoListing       = "folders are not listed; meshnode serve -ftp does that"
+	infoStreamed      = "request bodies are not buffered: they are streamed to the app, possibly in chunks"
+	infoHTTP3         = "HTTP/3 is not supported; clients use HTTP/2"
+	infoHeaderCleared = "meshnode also removes this header from requests, so a client's value never reaches the app"
+	infoListing       = "directory listings are off; to get them, use meshnode serve -ftp"
 )
 
 // reason describes the note for an untranslated directive. An empty why means that no note is needed.

@@ -77,21 +77,23 @@ func TestSlips(t *testing.T) {
 		{"a.conf", "server {\n  listen 80\n  server_name x;\n}\n", "$:2: listen has no ; at its end"},
 		{"a.conf", "server {\n  listen 80\n}\n", "$:2: listen has no ; at its end"},
 		{"a.conf", "server {\n  listen 80;\n", "$:1: the { of this line is never closed; add its }"},
-		{"a.conf", minimal + "}\n" + minimal, "$:6: this } closes nothing; take it out, or add the { before it"},
+		{"a.conf", minimal + "}\n" + minimal, "$:6: unmatched }; remove it, or add the missing {"},
 		{"a.conf", "server {\n  server_name \"x;\n}\n", "$:2: the quote that begins here is never closed"},
-		{"a.conf", "server {\n  ;\n}\n", "$:2: \";\" stands where a directive begins"},
+		{"a.conf", "server {\n  ;\n}\n", "$:2: expected a directive, found \";\""},
 		{"a.conf", "", "$ is empty; name an nginx.conf or a Caddyfile"},
-		{"a.conf", "# nothing\n", "$ is no configuration of NGINX or Caddy; name an nginx.conf or a Caddyfile"},
-		{"a.conf", "<VirtualHost *:80>\n</VirtualHost>\n", "$ is no configuration of NGINX or Caddy; name an nginx.conf or a Caddyfile"},
-		{"compose.yml", "services:\n  web:\n", "$ is no configuration of NGINX or Caddy; name an nginx.conf or a Caddyfile"},
-		{"haproxy.cfg", "backend app\n  server a 127.0.0.1:3000\n", "$ is no configuration of NGINX or Caddy; name an nginx.conf or a Caddyfile"},
-		{"a.conf", "gzip_types text/css;\n", "$ has no site that an app could answer; name the file with its server or its reverse_proxy"},
-		{"a.conf", "a\x00b", "$ is no text; name an nginx.conf or a Caddyfile"},
-		{"a.conf", strings.Repeat("#", 1<<20+1), "$ is larger than 1 MiB; that is no configuration"},
-		{"a.conf", strings.Repeat("a{", 100), "$:1: more than 64 blocks stand in each other"},
+		{"a.conf", "# nothing\n", "$ is not an NGINX or Caddy configuration; name an nginx.conf or a Caddyfile"},
+		{"a.conf", "<VirtualHost *:80>\n</VirtualHost>\n", "$ is not an NGINX or Caddy configuration; name an nginx.conf or a Caddyfile"},
+		{"compose.yml", "services:\n  web:\n", "$ is not an NGINX or Caddy configuration; name an nginx.conf or a Caddyfile"},
+		{"haproxy.cfg", "backend app\n  server a 127.0.0.1:3000\n",
+			"$ is not an NGINX or Caddy configuration; name an nginx.conf or a Caddyfile"},
+		{"a.conf", "gzip_types text/css;\n", "$ has no site to import; name the file that has the server block or reverse_proxy"},
+		{"a.conf", "a\x00b", "$ is not a text file; name an nginx.conf or a Caddyfile"},
+		{"a.conf", strings.Repeat("#", 1<<20+1), "$ is larger than 1 MiB, the limit for a configuration file"},
+		{"a.conf", strings.Repeat("a{", 100), "$:1: blocks are nested more than 64 deep"},
 		{"a.conf", "include a.conf;\n", "$:1: $ includes itself"},
 		{"Caddyfile", "a.example.com {\n\treverse_proxy :3000\n", "$:1: the { of this line is never closed; add its }"},
-		{"Caddyfile", "a.example.com{\n\treverse_proxy :3000\n}\n", "$:3: this } closes nothing; take it out, or see that a blank stands before its {"},
+		{"Caddyfile", "a.example.com{\n\treverse_proxy :3000\n}\n",
+			"$:3: unmatched }; remove it, or check that there is a space before its {"},
 		{"Caddyfile", "a.example.com {\n\trespond \"x\n}\n", "$:2: the quote that begins here is never closed"},
 		{"Caddyfile", "import Caddyfile\n", "$:1: $ includes itself"},
 		{"Caddyfile", "import\n", "$:1: import names no file"},
@@ -154,7 +156,7 @@ func TestNoRights(t *testing.T) {
 			_, err := Read(Source{Path: path})
 			done <- err
 		}()
-		want := path + " may not be read by this user; run the command with sudo, or copy the configuration"
+		want := path + " is not readable by this user; run the command with sudo, or copy the configuration"
 		if err := <-done; err == nil || err.Error() != want {
 			t.Errorf("%s: %v", name, err)
 		}

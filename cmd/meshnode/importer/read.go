@@ -115,13 +115,13 @@ func (f *fileReader) readText(path string) (string, error) {
 	case err != nil:
 		return "", err
 	case len(text) > maxFileBytes:
-		return "", fmt.Errorf("%s is larger than 1 MiB; that is no configuration", path)
+		return "", fmt.Errorf("%s is larger than 1 MiB, the limit for a configuration file", path)
 	case f.numFiles > maxFiles:
 		return "", fmt.Errorf("%s: it includes more than %d files", path, maxFiles)
 	case len(text) == 0 && len(f.stack) == 0:
 		return "", fmt.Errorf("%s is empty; name an nginx.conf or a Caddyfile", path)
 	case slices.Contains(text, 0):
-		return "", fmt.Errorf("%s is no text; name an nginx.conf or a Caddyfile", path)
+		return "", fmt.Errorf("%s is not a text file; name an nginx.conf or a Caddyfile", path)
 	}
 	return strings.ReplaceAll(strings.TrimPrefix(string(text), "\ufeff"), "\r\n", "\n"), nil
 }
@@ -132,7 +132,7 @@ func (e missingFileError) Error() string        { return "there is no file " + s
 func (e missingFileError) Is(target error) bool { return target == fs.ErrNotExist }
 
 func newPermissionError(path string) error {
-	return fmt.Errorf("%s may not be read by this user; run the command with sudo, or copy the configuration", path)
+	return fmt.Errorf("%s is not readable by this user; run the command with sudo, or copy the configuration", path)
 }
 
 // pushFile adds path to the include stack, rejecting cycles. After a success the caller must call popFile.
@@ -141,7 +141,7 @@ func (f *fileReader) pushFile(path string) error {
 		return fmt.Errorf("%s includes itself", path)
 	}
 	if len(f.stack) >= maxDepth {
-		return fmt.Errorf("%s: more than %d files include each other", path, maxDepth)
+		return fmt.Errorf("%s: includes are nested more than %d deep", path, maxDepth)
 	}
 	f.stack = append(f.stack, path)
 	return nil
@@ -163,7 +163,7 @@ func (f *fileReader) resolveInclude(base string, d directive) ([]string, error) 
 	}
 	paths, err := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^")) // accept shell-style negation
 	if err != nil {
-		return nil, fmt.Errorf("%q is no pattern of files", pattern)
+		return nil, fmt.Errorf("%q is not a valid file pattern", pattern)
 	}
 	return slices.DeleteFunc(paths, func(path string) bool {
 		info, err := os.Stat(path)
@@ -175,7 +175,7 @@ func (f *fileReader) resolveInclude(base string, d directive) ([]string, error) 
 func findConfigFiles(path string) ([]string, error) {
 	info, err := os.Stat(path)
 	if err != nil || !info.IsDir() {
-		return []string{path}, nil //nolint:nilerr // its reader says what is wrong
+		return []string{path}, nil //nolint:nilerr // readText reports the error
 	}
 	for _, name := range []string{"nginx.conf", "Caddyfile"} {
 		if _, err := os.Stat(filepath.Join(path, name)); err == nil {

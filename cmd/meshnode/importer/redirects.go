@@ -39,7 +39,7 @@ func (t *routeTable) dropWideRedirects(a *app) {
 				!slices.ContainsFunc(all, func(o redirect) bool { return o.host == host && o.from == r.from })
 		})
 		if caught >= 0 {
-			t.notes.addTodo(r.source, "a redirect of %s would catch %s too; name each host in redirects of the app", r.host,
+			t.notes.addTodo(r.source, "a redirect for %s would also match %s; list each host under redirects in the app file", r.host,
 				a.hosts[caught])
 		}
 		return caught >= 0
@@ -86,7 +86,7 @@ func (t *routeTable) assignPathRedirect(host string, rd redirect) {
 			return
 		}
 	}
-	t.notes.addTodo(rd.source, "no app has this path; give it to one, with the redirect")
+	t.notes.addTodo(rd.source, "no app serves this path; add the path and its redirect to an app")
 }
 
 // assignSiteRedirect adds the hosts of a redirect-only site to an app that serves a whole site, preferably the target site.
@@ -102,7 +102,7 @@ func (t *routeTable) assignSiteRedirect(s site) {
 		idx = slices.IndexFunc(t.apps, eligible)
 	}
 	if idx < 0 {
-		t.notes.addTodo(s.source, "no app has a whole site; write this name into hosts of one, with the redirect")
+		t.notes.addTodo(s.source, "no app serves a whole site; add this host and its redirect to an app")
 		return
 	}
 	for _, host := range s.hosts {

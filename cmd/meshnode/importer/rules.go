@@ -74,7 +74,7 @@ func (r rules) toEntries() (out []entry) {
 	}
 	add(r.strip, "strip_path", "true")
 	if r.closedBy != "" {
-		out = append(out, entry{"deny", "[all]", "closed, as nothing here does what " + r.closedBy + " did: decide who may come"})
+		out = append(out, entry{"deny", "[all]", "closed because " + r.closedBy + " cannot be imported; add your own access rules"})
 	} else {
 		add(len(r.allow) > 0, "allow", formatList(r.allow))
 		add(len(r.deny) > 0, "deny", formatList(r.deny))

@@ -118,7 +118,7 @@ func (s *siteSet) noteRemoteHosts(d directive, addrs []string) {
 		}
 	}
 	if len(hosts) > 0 {
-		s.notes.addTodo(d, "an app runs on the servers of the cluster; let those that it is to run on join: %s",
+		s.notes.addTodo(d, "apps run only on the cluster's servers; to keep the app on these servers, add them to the cluster: %s",
 			excerptOf(strings.Join(hosts, ", ")))
 	}
 }
@@ -166,7 +166,7 @@ func normalizeAddr(word string) (string, bool) {
 
 func isLocalHost(host string) bool {
 	ip := net.ParseIP(host)
-	// last two: Docker host
+	// The last two are how a Docker container reaches its host.
 	isAlias := slices.Contains([]string{"", "localhost", "host.docker.internal", "172.17.0.1"}, strings.ToLower(host))
 	return isAlias || ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
 }

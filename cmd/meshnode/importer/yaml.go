@@ -13,9 +13,9 @@ import (
 
 func formatAppFile(sourcePath string, apps []app, unenforced []string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Apps for meshnode, from %s. Fill in what is missing behind script, then: meshnode validate meshnode.yaml\n",
+	fmt.Fprintf(&b, "# Apps for meshnode, from %s. Fill in each empty script, then run: meshnode validate meshnode.yaml\n",
 		toPrintable(sourcePath))
-	b.WriteString("# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.\n")
+	b.WriteString("# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.\n")
 	for _, restriction := range unenforced {
 		fmt.Fprintf(&b, "# Open to everybody until you replace the restriction at %s.\n", restriction)
 	}
@@ -29,7 +29,7 @@ func formatAppFile(sourcePath string, apps []app, unenforced []string) string {
 func (a app) writeYAML(b *strings.Builder) {
 	line := func(format string, args ...any) { fmt.Fprintf(b, "    "+format+"\n", args...) }
 	fmt.Fprintf(b, "  - name: %s\n", quoteYAML(a.name))
-	isStatic := a.backend.isFilesOnly() && !a.backend.hasScripts
+	isStatic := a.backend.isFilesOnly() && !a.backend.hasScripts // hasScripts: PHP files, which need a program
 	if isStatic {
 		line("root: %s", quoteYAML(a.backend.root))
 		if a.backend.spa {
@@ -43,7 +43,7 @@ func (a app) writeYAML(b *strings.Builder) {
 		line("script: # %s", a.commandHint())
 		line("%s", env)
 		if !a.backend.hasScripts && a.backend.root != "" {
-			line("root: %s # its files come before the app", quoteYAML(a.backend.root))
+			line("root: %s # static files are tried before the app", quoteYAML(a.backend.root))
 		}
 	}
 	if n := a.countInstances(); n > 1 {
@@ -73,11 +73,11 @@ func (a app) writeRouting(line func(string, ...any)) {
 	}
 	if a.isInContainer() &&
 		slices.ContainsFunc(a.keys, func(e entry) bool { return e.key == "allow" || e.key == "deny" || e.key == "basic_auth" }) {
-		line("protocol: http # the same holds at its own port, which a container did not open")
+		line("protocol: http # also applies the access rules to the app's own port, which the container kept private")
 	}
 	switch {
 	case a.tls == spec.TLSOff && len(a.hosts) > 0:
-		line("tls: off # plain text, as before; without this line the cluster gets a certificate")
+		line("tls: off # plain HTTP, as before; without this line the cluster gets a certificate")
 	case a.tls == spec.TLSManual:
 		line("tls: manual")
 	}
@@ -146,7 +146,7 @@ func (a app) commandHint() string {
 	}
 	addr := a.backend.addrs[0]
 	if socket, ok := strings.CutPrefix(addr, "unix:"); ok {
-		return "the command of the program behind " + toPrintable(socket) + "; let it listen at the port in PORT"
+		return "the command of the program behind " + toPrintable(socket) + "; make it listen on the port in PORT"
 	}
 	var ports []string
 	for _, other := range a.backend.addrs {

@@ -1,5 +1,5 @@
-# Apps for meshnode, from apex.conf. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from apex.conf. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: example
     script: # the command that listens on port 3000, like server.js or npm start
@@ -13,4 +13,4 @@ apps:
     env: { PORT: 3100 }
     hosts: [status.example.com]
     paths: [/api*]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate

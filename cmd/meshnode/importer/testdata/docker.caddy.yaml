@@ -1,5 +1,5 @@
-# Apps for meshnode, from docker.caddy. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from docker.caddy. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: web
     script: # the command of the container web (CMD in its Dockerfile), like server.js or npm start
@@ -9,10 +9,10 @@ apps:
     script: # the command of the container grafana (CMD in its Dockerfile), like server.js or npm start
     env: { PORT: 3001 } # 3000 is the port of web
     hosts: [grafana.example.com]
-    protocol: http # the same holds at its own port, which a container did not open
+    protocol: http # also applies the access rules to the app's own port, which the container kept private
     basic_auth: { admin: "$2a$14$abc" }
   - name: intern
     script: # the command of the container intern (CMD in its Dockerfile), like server.js or npm start
-    env: { PORT: 3002 } # so far it is 80
+    env: { PORT: 3002 } # previously 80
     hosts: [intern.example.com]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate

@@ -1,24 +1,24 @@
-# Apps for meshnode, from multi-domain.conf. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from multi-domain.conf. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: one
     script: # the command that listens on port 3001, like server.js or npm start
     env: { PORT: 3001 }
     hosts: [one.example.com, "*.one.example.com"]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     max_body: 8M
   - name: two
     script: # the command that listens on port 3002, like server.js or npm start
     env: { PORT: 3002 }
     hosts: [two.example.com]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     max_body: 8M
   - name: one-2
     script: # the command that listens on port 3001, like server.js or npm start
     env: { PORT: 3004 } # 3001 is the port of one
     hosts: [two.example.com]
     paths: [/shared]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     max_body: 8M
     redirects:
       /shared: /shared/
@@ -26,4 +26,4 @@ apps:
     script: # the command that listens on port 3003, like server.js or npm start
     env: { PORT: 3003 }
     hosts: ["*.users.example.com", three.example.com, "*.three.example.com"]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate

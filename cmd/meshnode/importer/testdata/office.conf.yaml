@@ -1,11 +1,11 @@
-# Apps for meshnode, from office.conf. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from office.conf. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: intranet
     script: # the command that listens on port 8080, like server.js or npm start
     env: { PORT: 8080 }
     hosts: [intranet.example.org]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     allow: [10.0.0.0/8, 192.168.1.20]
     locations:
       /reports*: { allow: [10.0.0.0/16], deny: [10.0.0.5] }

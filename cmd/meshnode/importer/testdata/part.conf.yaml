@@ -1,5 +1,5 @@
-# Apps for meshnode, from part.conf. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from part.conf. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 # Open to everybody until you replace the restriction at part.conf:11 (if).
 apps:
   - name: wiki
@@ -9,4 +9,4 @@ apps:
     redirects:
       /wiki: /wiki/
     locations:
-      "=/wiki/login": { deny: [all] } # closed, as nothing here does what auth_request did: decide who may come
+      "=/wiki/login": { deny: [all] } # closed because auth_request cannot be imported; add your own access rules

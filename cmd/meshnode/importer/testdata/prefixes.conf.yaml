@@ -1,11 +1,11 @@
-# Apps for meshnode, from prefixes.conf. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from prefixes.conf. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: tools
     script: # the command that listens on port 3000, like server.js or npm start
     env: { PORT: 3000 }
     hosts: [tools.example.com]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     max_body: 20M
     redirects:
       /old: /new
@@ -14,7 +14,7 @@ apps:
     env: { PORT: 5000 }
     hosts: [tools.example.com]
     paths: [/api]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     max_body: 20M
     redirects:
       /api: /api/
@@ -23,7 +23,7 @@ apps:
     env: { PORT: 3001 }
     hosts: [tools.example.com]
     paths: [/grafana]
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     strip_path: true
     request_headers: { X-Scope-OrgID: "7" }
     max_body: 20M

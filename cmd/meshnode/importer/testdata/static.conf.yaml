@@ -1,5 +1,5 @@
-# Apps for meshnode, from static.conf. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from static.conf. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: docs
     root: "/srv/my docs"

@@ -1,5 +1,5 @@
-# Apps for meshnode, from tools.caddy. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from tools.caddy. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: grafana
     script: # the command of the container grafana (CMD in its Dockerfile), like server.js or npm start
@@ -16,7 +16,7 @@ apps:
     env: { PORT: 9090 }
     hosts: [tools.example.org]
     paths: [/prometheus*]
-    protocol: http # the same holds at its own port, which a container did not open
+    protocol: http # also applies the access rules to the app's own port, which the container kept private
     basic_auth: { ops: "$2a$14$Zkx19XLiW6VYouLHR5NmfOFU0z2GTNmpkT/5qqR7hx4IjWJPDhjvG" }
     locations:
       ".git *.env": { deny: [all] }

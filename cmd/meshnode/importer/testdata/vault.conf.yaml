@@ -1,10 +1,10 @@
-# Apps for meshnode, from vault.conf. Fill in what is missing behind script, then: meshnode validate meshnode.yaml
-# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.
+# Apps for meshnode, from vault.conf. Fill in each empty script, then run: meshnode validate meshnode.yaml
+# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.
 apps:
   - name: dagster
     script: # the command of the container dagster (CMD in its Dockerfile), like server.js or npm start
     env: { PORT: 3000 }
     hosts: [vault.example.org]
-    protocol: http # the same holds at its own port, which a container did not open
-    tls: off # plain text, as before; without this line the cluster gets a certificate
+    protocol: http # also applies the access rules to the app's own port, which the container kept private
+    tls: off # plain HTTP, as before; without this line the cluster gets a certificate
     basic_auth: /etc/nginx/.htpasswd
