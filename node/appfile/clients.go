@@ -24,7 +24,7 @@ func clientOptions(c *appConfig) []Option {
 		{Keys: "proxy_protocol", Flags: "proxy-protocol", Usage: "read the client's address from a PROXY protocol header (v1 or v2)",
 			set: bindBool(&c.proxied)},
 		{Keys: "trusted_proxies", Flags: "trusted-proxy",
-			Usage: "`network` trust PROXY headers (default any) and X-Forwarded-For (default none) only from here; repeatable",
+			Usage: "`network` accept PROXY headers only from this network, like 10.0.0.0/8; repeatable (default any)",
 			Text:  "networks, like `10.0.0.0/8`, trusted to send PROXY protocol headers (default any) and `X-Forwarded-For` (default none)",
 			set:   bindList(parseItem, &c.app.Clients.TrustedProxies)},
 		{Keys: "send_proxy", Flags: "send-proxy",

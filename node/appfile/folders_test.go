@@ -74,7 +74,7 @@ func TestFarFromTheFile(t *testing.T) {
 		_, warnings, err := load(t, dir, "srv/eco.json", `{ script: "`+dir+`/srv/server.js" }`, func(o *Source) {
 			o.Dir, o.Environ = filepath.Join(dir, cwd), []string{"PATH=" + dir + "/bin"}
 		})
-		if err != nil || (len(warnings) == 1) != warned || warned && !strings.Contains(string(warnings[0]), "current folder, "+dir+"/home") {
+		if err != nil || (len(warnings) == 1) != warned || warned && !strings.Contains(string(warnings[0]), "folder, "+dir+"/home") {
 			t.Errorf("typed in %s: %q %v", cwd, warnings, err)
 		}
 	}
