@@ -187,7 +187,7 @@ func explainsDifference(note string, r request, diff string) bool {
 	}
 	field, isField := strings.CutPrefix(diff, "field ")
 	return isField && strings.Contains(strings.ToLower(text), strings.ToLower(field)) ||
-		strings.Contains(text, "other names") && r.host == unknownHost || strings.Contains(text, "in plain text") && !r.secure ||
-		strings.Contains(text, "of the files") && filesDiffer(r.path) ||
+		strings.Contains(text, "unknown host") && r.host == unknownHost || strings.Contains(text, "plain HTTP requests") && !r.secure ||
+		strings.Contains(text, "dotfiles are not served") && filesDiffer(r.path) ||
 		strings.Contains(text, r.host) || r.method != "GET" && strings.Contains(text, r.method)
 }

@@ -75,7 +75,7 @@ func TestAppendedEnvironments(t *testing.T) {
 	term, f := cluster(t, twins)
 	withFile(t, term, "eco.json", `{ name: "api", script: "server.js", append_env_to_name: true, env_production: {A: 1}, env_staging: {A: 2} }`)
 	term.expect(t, "reload eco.json", exitFailed, "", "meshnode: "+filepath.Join(term.dir, "eco.json")+
-		":1: app api: runs as api-production and as api-staging; say which is meant with -env\n")
+		":1: app api: runs as api-production and as api-staging; choose one with -env\n")
 	f.status.Apps = f.status.Apps[:1]
 	term.run(t, "reload eco.json")
 	if len(f.started) != 1 || f.started[0].App.Name != "api-production" || f.started[0].App.Env["A"] != "1" {

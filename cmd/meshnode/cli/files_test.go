@@ -84,7 +84,7 @@ func TestStartFile(t *testing.T) {
 	}
 	term.in = strings.NewReader("- {name: piped, script: server.js, pmx: false}")
 	term.expect(t, "start - -detach", exitDone, "piped: the change is on its way; look with: meshnode describe piped\n",
-		"warning: standard input: keys without a meaning here are left out: pmx\npiped: is new\n")
+		"warning: standard input: ignored keys: pmx\npiped: is new\n")
 }
 
 func TestStartFileAgain(t *testing.T) {
@@ -233,7 +233,7 @@ func TestValidateAndInit(t *testing.T) {
 	withFile(t, term, "bad.json", "{\n script: 'server.js',\n wach: true,\n autorestart: 3\n}")
 	path := filepath.Join(term.dir, "bad.json")
 	term.expect(t, "validate bad.json", exitFailed, "", "meshnode: there are 2 problems:\n  "+path+":3: app number 1: wach: there is no such key; did you mean watch?\n  "+
-		path+":4: app number 1: autorestart: must be true or false, and not \"3\"\n")
+		path+":4: app number 1: autorestart: must be true or false, not \"3\"\n")
 	for line, want := range map[string]string{
 		"validate":               "which file? there is no ecosystem.config.js here; to make one: meshnode init -yaml",
 		"validate a.json b.json": "\"b.json\" is one argument too many; give one file",
@@ -296,18 +296,19 @@ func TestDeliveredExamples(t *testing.T) {
 func TestFileMistakes(t *testing.T) {
 	term, f := cluster(t, none)
 	for line, want := range map[string]string{
-		"start eco.json -mode port":          "-mode cannot be used with an app file; set it in eco.json",
-		"start eco.json -env A=1":            "-env with an app file is the name of one of its env_*; variables belong into the file",
-		"start eco.json -replace":            "-replace cannot be used with an app file; make the change in eco.json",
-		"start eco.json x":                   "too many arguments; give only one app file",
-		"start eco.json -- x":                "too many arguments; give only one app file",
-		"start server.js -only x":            "-only needs an app file, like ecosystem.config.js",
-		"reload api -env production":         "-env needs an app file, like ecosystem.config.js",
-		"stop api -only x":                   "-only needs an app file, like ecosystem.config.js",
-		"start server.js -cron-restart x":    "-cron-restart: expected 5 to 6 fields, found 1: [x]",
-		"start server.js -stop-signal KILL":  "-stop-signal: \"KILL\" cannot be; use one of SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2",
-		"start server.js -max-restarts -1":   "-max-restarts: \"-1\" is no number from 1",
-		"start server.js -stop-exit-codes x": "-stop-exit-codes: \"x\" is no exit code",
+		"start eco.json -mode port":       "-mode cannot be used with an app file; set it in eco.json",
+		"start eco.json -env A=1":         "with an app file, -env selects one of its env_* sections; put variables in the file",
+		"start eco.json -replace":         "-replace cannot be used with an app file; make the change in eco.json",
+		"start eco.json x":                "too many arguments; give only one app file",
+		"start eco.json -- x":             "too many arguments; give only one app file",
+		"start server.js -only x":         "-only needs an app file, like ecosystem.config.js",
+		"reload api -env production":      "-env needs an app file, like ecosystem.config.js",
+		"stop api -only x":                "-only needs an app file, like ecosystem.config.js",
+		"start server.js -cron-restart x": "-cron-restart: expected 5 to 6 fields, found 1: [x]",
+		"start server.js -stop-signal KILL": "-stop-signal: \"KILL\" is not a supported signal; " +
+			"use one of SIGTERM, SIGINT, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2",
+		"start server.js -max-restarts -1":   "-max-restarts: \"-1\" is not a whole number of 1 or more",
+		"start server.js -stop-exit-codes x": "-stop-exit-codes: \"x\" is not an exit code",
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help "+strings.Fields(line)[0]+"\n")
 	}

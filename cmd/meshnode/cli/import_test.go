@@ -12,12 +12,12 @@ func TestImport(t *testing.T) {
 	term := offline(t)
 	withFile(t, term, "shop.conf", "server {\n  listen 80;\n  server_name shop.example.com;\n  gzip on;\n  location / { proxy_pass http://localhost:3000; }\n}\n")
 	path := filepath.Join(term.dir, "shop.conf")
-	want := "# Apps for meshnode, from " + path + ". Fill in what is missing behind script, then: meshnode validate meshnode.yaml\n" +
-		"# Paths start at this file; cwd names another folder, and instances: max has one worker for each core.\napps:\n" +
+	want := "# Apps for meshnode, from " + path + ". Fill in each empty script, then run: meshnode validate meshnode.yaml\n" +
+		"# Paths are relative to this file unless cwd is set. instances: max runs one worker per CPU core.\napps:\n" +
 		"  - name: shop\n    script: # the command that listens on port 3000, like server.js or npm start\n    env: { PORT: 3000 }\n    hosts: [shop.example.com]\n" +
-		"    tls: off # plain text, as before; without this line the cluster gets a certificate\n    compress: true\n"
-	term.expect(t, "import shop.conf", exitDone, want, "differences that need no action:\n"+path+":1: server: requests for other names, "+
-		"or for an address, get 404, and not the first site\n"+
+		"    tls: off # plain HTTP, as before; without this line the cluster gets a certificate\n    compress: true\n"
+	term.expect(t, "import shop.conf", exitDone, want, "differences that need no action:\n"+path+":1: server: requests for unknown "+
+		"host names or for an IP address get 404 instead of the first site\n"+
 		"1 app, 0 things to do; fill in the commands, then: meshnode validate meshnode.yaml\n")
 	withFile(t, term, "meshnode.yaml", want)
 	term.expect(t, "validate meshnode.yaml", exitFailed, "", "meshnode: "+filepath.Join(term.dir, "meshnode.yaml")+":4: app shop: script: missing: name the script or program to run\n")
