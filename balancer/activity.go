@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// activity tracks the last connection. totals.placing includes connections that workers accept directly, but not forwarded ones.
+// activity records when the last connection arrived. Picker.used tracks one app. Balancer.totals.placing tracks the whole node, including
+// connections that workers accept directly but not ones forwarded by peers.
 type activity struct {
 	last     atomic.Int64 // Unix time in nanoseconds
 	onActive atomic.Pointer[func()]

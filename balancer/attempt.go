@@ -13,7 +13,7 @@ const (
 	StartupTimeout = time.Minute
 	// MaxPeerWait is how long a forwarded request may wait for a busy worker before it is returned to the sending node.
 	MaxPeerWait = 25 * time.Millisecond
-	// retryInterval is how often a waiting client polls, because nothing signals the end of a peer's ejection.
+	// retryInterval is how often a waiting client polls, because nothing signals when an unresponsive peer may be tried again.
 	retryInterval = 100 * time.Millisecond
 )
 
@@ -29,10 +29,10 @@ type Attempt struct {
 	// The picker's lock guards the rest.
 	wake       func()
 	woken      bool // since the last call to Next
-	gated      bool // waiting for a gate (see gate.go), not for a configured limit
+	gated      bool // waiting for busy workers to catch up, not for a configured limit
 	waitStart  time.Time
-	queuedAt   time.Time // when it last entered queue.line
-	lane       *lane
+	queuedAt   time.Time // when it last entered queue.line, the main queue
+	lane       *lane     // the list that it waits in (see planWait), or nil
 	prev, next *Attempt
 }
 
@@ -80,6 +80,7 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 	}
 	if err == nil {
 		if a.lane == &p.queue.line {
+			// Record that the queue is moving, along with the expected wait given overload and the median service time.
 			p.queue.notePlaced(p.set.waitInLine(p.view.over, p.view.median), now)
 		}
 		p.dequeue(a)
@@ -96,7 +97,8 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 }
 
 // planWait refuses an attempt that found no target, or queues it in one of three lanes: line for local clients waiting for capacity,
-// forwarded for clients of peers, and apart for clients waiting for a ready or sticky worker.
+// forwarded for clients of peers, and apart for clients waiting for a ready or sticky worker. lookIn gives the polling interval. ErrFull
+// means that all targets are at capacity, and ErrBusy that the workers have yet to accept earlier connections.
 func (p *Picker) planWait(a *Attempt, err error, starting bool, now time.Time) Step {
 	full, busy := errors.Is(err, ErrFull), errors.Is(err, ErrBusy)
 	if a.waitStart.IsZero() {
@@ -111,7 +113,7 @@ func (p *Picker) planWait(a *Attempt, err error, starting bool, now time.Time) S
 		return waitUntil(a.waitStart.Add(hold), p.lookIn(a, now), err, now)
 	case a.Forwarded && !busy:
 		return Step{Err: err}
-	case a.Forwarded && !p.set.tied(): // with PolicyHash, a client waits for its own worker and must not block the others
+	case a.Forwarded && !p.set.tied(): // if clients are tied to workers by hash, one must not block the others
 		p.enqueue(a, &q.forwarded)
 		return waitUntil(a.Deadline, p.lookIn(a, now), err, now)
 	case full, busy && a.lane == &q.line:
@@ -129,6 +131,7 @@ func (p *Picker) planWait(a *Attempt, err error, starting bool, now time.Time) S
 	return waitUntil(a.Deadline, retryInterval, err, now)
 }
 
+// waitForCapacity puts a in the main queue if there is room. Refusals and timeouts are counted per app (q.became) and per node.
 func (p *Picker) waitForCapacity(a *Attempt, now time.Time) Step {
 	q := &p.queue
 	if a.lane != &q.line {

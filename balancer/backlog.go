@@ -18,7 +18,8 @@ type backlog struct {
 	shedding    bool
 }
 
-// growBacklog counts a newly queued attempt and detects overload.
+// growBacklog counts a newly queued request. It detects overload only if requests wait for busy workers (gated) rather than for a
+// configured limit. q.begun is when the queue became non-empty, and p.set holds the app's settings.
 func (p *Picker) growBacklog(now time.Time) {
 	q, b := &p.queue, &p.queue.backlog
 	if q.line.n == 1 {
@@ -27,7 +28,7 @@ func (p *Picker) growBacklog(now time.Time) {
 	if b.size++; b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a draining burst may exceed its peak by chance
 		return
 	}
-	// A peak after a pause starts a new burst. Under steady overload, peaks are an eighth of the queue's age apart.
+	// A new peak after a pause starts a new burst. The pause scales with the queue's age, since growing by an eighth takes ever longer.
 	if now.Sub(b.peakAt) > max(maxBurstTime/2, now.Sub(q.begun)/4) {
 		b.growthStart = now
 	}
@@ -57,6 +58,7 @@ func (b *backlog) maxWait(settings *Settings) time.Duration {
 // shedTimeout is how long a request may wait under sustained overload.
 func (s *Settings) shedTimeout() time.Duration { return max(s.QueueTimeout/10, time.Millisecond) }
 
+// countReadyWorkers counts the app's ready workers on this node (ledger.order) and on peers.
 func (p *Picker) countReadyWorkers() int {
 	n := len(p.ledger.order)
 	for peer := range p.peers.serving {

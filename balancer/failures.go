@@ -35,7 +35,7 @@ type failureStats struct {
 	rate      float64 // fraction of recent responses that failed
 	samples   int
 	sampledAt time.Time
-	score     float64
+	score     float64 // log-likelihood ratio: failures raise it, each success subtracts ln 2
 
 	suspect    bool
 	recovering bool          // has succeeded since its last failure
@@ -61,7 +61,8 @@ func (f *failureStats) addSample(failed float64, now time.Time) {
 	f.rate += (failed - f.rate) / float64(f.samples)
 }
 
-// shouldAvoid reports whether a target is a suspect that is not due for a probe by this request.
+// shouldAvoid reports whether a target is a suspect that is not due for a probe. A Repeatable request can be retried elsewhere, so it may
+// probe after half the cooldown, or at any time during a rollout (Rolling). v.suspects is the result of canAvoidSuspects.
 func (v *view) shouldAvoid(f *failureStats) bool {
 	if !v.suspects || !f.suspect {
 		return false
@@ -71,7 +72,7 @@ func (v *view) shouldAvoid(f *failureStats) bool {
 	return !due || !v.info.Repeatable && (now.Sub(f.failedAt) < f.cooldown || v.picks-f.failedPick < riskyProbeGap)
 }
 
-// forEachTarget yields each target's stats and worker count. withPeers is false for forwarded requests, which stay on this node.
+// forEachTarget yields the stats and worker count of each ready local worker (ledger.order) and, if withPeers is set, of each peer.
 func (p *Picker) forEachTarget(withPeers bool, yield func(f *failureStats, workers int)) {
 	for _, w := range p.ledger.order {
 		yield(&w.failures, 1)
@@ -119,6 +120,7 @@ func (p *Picker) baselineRate(exclude *failureStats, withPeers bool, now time.Ti
 	return 1
 }
 
+// targetStats returns the stats of the target that c, a request's reservation, was made on.
 func (c *claim) targetStats() *failureStats {
 	if c.peer != nil {
 		return &c.peer.failures
@@ -138,7 +140,7 @@ func (r PickResult) RecordResponse(now time.Time, o Outcome) {
 		return
 	}
 	if c.releaseMark(now); c.peer != nil {
-		c.peer.gate.reopen() // one of the peer's workers is free again
+		c.peer.gate.reopen() // the peer has a free worker again, so stop holding requests back
 	}
 	p.queue.wakeNext()
 	if o == Unknown || c.outcome != Unknown {
@@ -158,7 +160,7 @@ func (r PickResult) RecordResponse(now time.Time, o Outcome) {
 }
 
 func (p *Picker) recordFailure(c *claim, now time.Time) {
-	// flags.door means that the client connected to this node.
+	// Compare with peers only if the client connected to this node (flags.door): a forwarded request cannot leave it.
 	f, withPeers := c.targetStats(), c.flags.door || c.peer != nil
 	f.addSample(1, now)
 	baseline := max(p.baselineRate(f, withPeers, now), minFailureRate)

@@ -31,8 +31,8 @@ type workerGate struct {
 	waitStart    time.Time     // when the wait for the next receipt began
 	reports      int           // loop reports since waitStart
 	epoch        int           // incremented when marks are dropped
-	debt         time.Duration // estimated unfinished work as of debtAt
-	debtAt       time.Time
+	unfinished   time.Duration // estimated work left as of unfinishedAt
+	unfinishedAt time.Time
 	loop         loopMeter
 }
 
@@ -48,12 +48,12 @@ type loopMeter struct {
 	requests     float64
 
 	// Since the last sample:
-	hadWork    bool // the worker had a request
-	sawDelayed bool // a request arrived after waiting
-	sawPrompt  bool // a request arrived without waiting
+	hadWork      bool // the worker had a request
+	sawDelayed   bool // a request arrived after waiting
+	sawUndelayed bool // a request arrived without waiting
 }
 
-// SetLoop records a worker's event loop report. Unknown workers are ignored.
+// SetLoop records a worker's event loop report; unknown workers are ignored. A worker has work if not all open requests are long-lived.
 func (p *Picker) SetLoop(worker string, t LoopTimes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,8 +64,8 @@ func (p *Picker) SetLoop(worker string, t LoopTimes) {
 	}
 }
 
-// dropLostMarks is called after a loop report, which proves that the loop is running, and reports whether it dropped the marks. A receipt
-// still missing after several reports will never arrive, and its request may be a long poll.
+// dropLostMarks is called after each loop report and reports whether it dropped the marks. Reports prove that the loop is running, so a
+// receipt still missing after several is lost. Waiting for the response instead could take as long as a long poll.
 func (g *workerGate) dropLostMarks() bool {
 	const maxReports = 3
 	if g.reports++; g.marks == 0 || g.reports <= maxReports {
@@ -95,13 +95,13 @@ func (m *loopMeter) addSample(t LoopTimes, hasWork bool) bool {
 	m.active, m.idle = m.active+float64(active), m.idle+float64(idle)
 	decay := math.Exp(-float64(active+idle) / float64(loopDecay))
 	// A loop that idles while all requests wait is limited by round trips, as on a CPU-starved server, so allow more pending work.
-	if m.sawDelayed && !m.sawPrompt && max(m.active/(m.active+m.idle), float64(active)/float64(active+idle)) < saturation {
+	if m.sawDelayed && !m.sawUndelayed && max(m.active/(m.active+m.idle), float64(active)/float64(active+idle)) < saturation {
 		m.budget = min(2*m.budget, maxBudget)
 	} else {
 		m.budget = max(time.Duration(decay*float64(m.budget)), minBudget)
 	}
 	m.active, m.idle, m.work, m.requests = decay*m.active, decay*m.idle, decay*m.work, decay*m.requests
-	m.times, m.hadWork, m.sawDelayed, m.sawPrompt = t, hasWork, false, false
+	m.times, m.hadWork, m.sawDelayed, m.sawUndelayed = t, hasWork, false, false
 	return true
 }
 
@@ -115,26 +115,26 @@ func (m *loopMeter) maxPending() time.Duration {
 	return m.budget
 }
 
-func (w *workerState) isGateClosed(set *Settings, now time.Time) bool {
+func (w *workerState) isGateClosed(settings *Settings, now time.Time) bool {
 	g, m := &w.gate, &w.gate.loop
 	switch {
 	case m.cost == 0:
-		return set.Concurrency > 0 && g.marks >= set.Concurrency
+		return settings.Concurrency > 0 && g.marks >= settings.Concurrency
 	case g.marks > 0 && (g.markedWork+g.unmarkedWork+m.cost > m.maxPending() || now.Sub(g.waitStart) >= m.maxPending()):
 		return true
 	}
 	// An app that computes after a database query sends receipts immediately, so limit its estimated unfinished work too.
-	return w.estimateDebt(now) > max(paceBurst, 3*m.cost)
+	return w.estimateUnfinished(now) > max(paceBurst, 3*m.cost)
 }
 
-// estimateDebt returns the work sent to the worker that is probably unfinished. WebSockets and long polls do not count.
-func (w *workerState) estimateDebt(now time.Time) time.Duration {
+// estimateUnfinished returns the work that the worker probably has left. Long-lived requests (w.long), such as WebSockets, do not count.
+func (w *workerState) estimateUnfinished(now time.Time) time.Duration {
 	g := &w.gate
-	paid := time.Duration(paceFactor * float64(g.loop.budget) / float64(minBudget) * float64(min(now.Sub(g.debtAt), time.Hour)))
-	return min(max(g.debt-paid, 0), time.Duration(w.open-w.long)*g.loop.cost)
+	finished := time.Duration(paceFactor * float64(g.loop.budget) / float64(minBudget) * float64(min(now.Sub(g.unfinishedAt), time.Hour)))
+	return min(max(g.unfinished-finished, 0), time.Duration(w.open-w.long)*g.loop.cost)
 }
 
-// passWorkerGate counts a request against its worker's gate. Cheap requests share a mark, because each receipt costs a write.
+// passWorkerGate counts request c against its worker's gate, if gates apply (v.gated). Cheap requests share a mark to save receipts.
 func (v *view) passWorkerGate(c *claim) {
 	g, m, now := &c.worker.gate, &c.worker.gate.loop, v.info.Now
 	m.requests, m.hadWork = m.requests+1, true
@@ -143,8 +143,8 @@ func (v *view) passWorkerGate(c *claim) {
 	}
 	if m.cost > 0 {
 		waited := v.info.attempt != nil && now.Sub(v.info.attempt.ArrivedAt) >= MaxPeerWait
-		m.sawDelayed, m.sawPrompt = m.sawDelayed || waited, m.sawPrompt || !waited
-		g.debt, g.debtAt = c.worker.estimateDebt(now)+m.cost, now
+		m.sawDelayed, m.sawUndelayed = m.sawDelayed || waited, m.sawUndelayed || !waited
+		g.unfinished, g.unfinishedAt = c.worker.estimateUnfinished(now)+m.cost, now
 		if g.unmarkedWork += m.cost; g.unmarkedWork < m.maxPending()/2 && now.Sub(g.markedAt) < m.maxPending()/2 {
 			return
 		}

@@ -5,6 +5,8 @@ import "time"
 // enforceOrder decides whether a client takes the chosen target (peer, or this node if nil) or waits, either behind queued clients or for a
 // faster server. A slow server pays off only if the queue is so long that waiting would take longer (Lin and Kumar, "Optimal Control of a
 // Queueing System with Two Heterogeneous Servers", IEEE TAC 1984).
+// q.line queues local clients and q.forwarded the clients of peers. v is the state of this pick: gated means that requests queue while
+// workers are busy, over that local workers are overloaded, and look.Why records the reason for the decision.
 func (p *Picker) enforceOrder(v *view, peer *peerApp) (*peerApp, error) {
 	q, a := &p.queue, v.info.attempt
 	switch {
@@ -17,11 +19,11 @@ func (p *Picker) enforceOrder(v *view, peer *peerApp) (*peerApp, error) {
 	case v.info.LocalOnly, p.set.MaxConnections == 0 && !v.over && !v.gated:
 		return peer, nil
 	}
-	ahead, measured := q.countAhead(a), v.self.Service
+	ahead, serviceTime := q.countAhead(a), v.self.Service
 	if peer != nil {
-		measured = peer.report.Service
+		serviceTime = peer.report.Service
 	}
-	if service := smoothService(measured, v.median); v.isTooSlow(service) {
+	if service := smoothService(serviceTime, v.median); v.isTooSlow(service) {
 		if f := v.fastest(); f != nil && ahead == 0 {
 			v.look.Why = WhyCheaperThere
 			return f, nil
@@ -49,10 +51,10 @@ func (p *Picker) enforceOrder(v *view, peer *peerApp) (*peerApp, error) {
 	return peer, nil
 }
 
-// slowFactor times the median service time marks a server as slow. It exceeds serviceBand because a few heavy requests skew a mean.
+// slowFactor times the median service time marks a server as slow. It exceeds the noise margin, serviceBand, as heavy requests skew a mean.
 const slowFactor = 3
 
-// isTooSlow reports whether waiting may be better than using a target with this service time.
+// isTooSlow reports whether waiting may beat using a target with this service time. v.full means that a full target was passed over.
 func (v *view) isTooSlow(service time.Duration) bool {
 	if v.gated {
 		return v.full && service > slowFactor*v.median
@@ -88,11 +90,12 @@ func (q *queue) countAhead(a *Attempt) int {
 // estimateWait estimates the wait at queue position ahead for a node that is clearly faster than slow. It returns false if none is.
 func (v *view) estimateWait(ahead int, slow time.Duration) (time.Duration, bool) {
 	rate := 0.0 // completed connections per nanosecond
-	add := func(workers float64, measured time.Duration) {
-		if s := smoothService(measured, v.median); float64(s)*serviceBand < float64(slow) {
+	add := func(workers float64, serviceTime time.Duration) {
+		if s := smoothService(serviceTime, v.median); float64(s)*serviceBand < float64(slow) {
 			rate += workers * float64(v.set.concurrency()) / float64(s)
 		}
 	}
+	// Count this node unless its best worker (v.here) keeps failing, then the peers in this zone and in others.
 	if v.here == nil || v.rank != rankSuspect {
 		add(v.self.Workers, v.self.Service)
 	}

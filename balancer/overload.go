@@ -29,7 +29,7 @@ func (q *acceptQueue) isLong() bool {
 	return q.length >= minLongQueue && float64(q.length) > q.rate*maxAcceptDelay.Seconds()
 }
 
-// detectOverload records the length of w's accept queue and reports whether all ready workers have long queues.
+// detectOverload records the length of w's accept queue (direct.line) and reports whether all ready workers (l.order) have long queues.
 func (l *ledger) detectOverload(w *workerState, length int) bool {
 	if w.direct.line.length = length; !w.direct.line.isLong() {
 		return false
@@ -42,7 +42,8 @@ func (l *ledger) detectOverload(w *workerState, length int) bool {
 	return true
 }
 
-// isOverloaded reports whether workers must stop accepting directly. Connection limits and PolicyHash take precedence.
+// isOverloaded reports whether workers must stop accepting directly. It is false with a connection limit or with clients tied to workers by
+// hash. q.crowded is when overload was last seen, and is refreshed while clients wait in q.line.
 func (q *queue) isOverloaded(settings *Settings, now time.Time) bool {
 	switch {
 	case q.crowded.IsZero() || settings.MaxConnections > 0 || settings.tied():

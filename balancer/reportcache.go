@@ -12,7 +12,6 @@ type dirtyMutex struct {
 	dirty atomic.Bool
 }
 
-// Lock implements sync.Locker.
 func (m *dirtyMutex) Lock() {
 	m.Mutex.Lock()
 	if !m.dirty.Load() { // a load is cheaper than a store on every request
@@ -26,7 +25,7 @@ type LocalReportCache struct {
 	settled bool // the report will not change with time alone
 }
 
-// Read returns the results of Picker.Local and Picker.Accepted, from the cache if possible.
+// Read returns the picker's load report and its open short connections per worker (accepted), from the cache if possible.
 func (c *LocalReportCache) Read(p *Picker, now time.Time) (r Report, accepted float64) {
 	if c.settled && !p.mu.dirty.Load() {
 		return c.report, 0
@@ -35,6 +34,7 @@ func (c *LocalReportCache) Read(p *Picker, now time.Time) (r Report, accepted fl
 	defer p.mu.Unlock()
 	p.mu.dirty.Store(false)
 	c.report, accepted = p.localReport(now), p.acceptedWork()
+	// Settled: the smoothed load (usual) has decayed, no short connection is open (young, held) or queued, and overload (crowded) is over.
 	c.settled = accepted == 0 && c.report.Outstanding == 0 && c.report.Service == 0 && p.usual < idleThreshold &&
 		p.ledger.young.n+p.ledger.held.n+p.queue.line.n == 0 && p.queue.crowded.IsZero()
 	return c.report, accepted

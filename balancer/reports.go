@@ -7,13 +7,15 @@ import "time"
 // idleThreshold is the mean number of connections per worker below which an app counts as idle.
 const idleThreshold = 1.0 / 1024
 
-// SetReport records a peer's load report, received at now on the local clock. settled means that a repeat would change nothing.
+// SetReport records a peer's load report, received at now on the local clock. settled means that a repeat would change nothing. It wakes
+// the waiting clients if the peer started or stopped serving, or one if its short (Outstanding) and Long connections leave room.
 func (p *Picker) SetReport(peer string, r Report, now time.Time) (settled bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	state := p.peers.byName[peer]
 	if state == nil {
 		state = &peerApp{name: peer, hash: hashName(peer)}
+		// The peer's zone and weight, and whether its link is up.
 		state.node, state.heard = p.links.of(peer)
 		p.peers.byName[peer] = state
 	}
@@ -53,7 +55,7 @@ func (b *Balancer) MarkPeerSeen(peer string, now time.Time) (canSkip bool) {
 	return b.totals.waiting.Load() == 0
 }
 
-// isSettled reports whether the peer has been idle long enough for its mean load to decay.
+// isSettled reports whether the peer has no starting worker (Coming) and has been idle long enough for its mean load to decay.
 func (p *peerApp) isSettled() bool {
 	return p.report.Outstanding == 0 && !p.report.Coming && p.mean < idleThreshold
 }

@@ -2,9 +2,9 @@ package balancer
 
 import "slices"
 
-// findStickyTarget returns the local worker or the peer that holds a client's session. All results are nil if that target is gone; the
-// client is then balanced like any other. If the peer may be only briefly unreachable, as during a node restart, a client that can wait
-// (PickInfo.Patient) gets ErrBusy, because no other worker has its session.
+// findStickyTarget returns the ready local worker (l.order) or the peer that holds a client's session, as told by info.Belongs. All results
+// are nil if that target is gone; the client is then balanced like any other. If the peer may be only briefly unreachable, as during a node
+// restart, a client that can wait (info.Patient) gets ErrBusy, because no other worker has its session.
 func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 	info, decision := v.info, v.look
 	for _, w := range l.order {
@@ -17,6 +17,7 @@ func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 	if info.LocalOnly {
 		return nil, nil, nil
 	}
+	// Early: this node has just started and may not know all peers. Peers are near (same zone), far, or mute (link down).
 	mayReturn := info.Early
 	for _, list := range [][]*peerApp{v.peers.near, v.peers.far} {
 		for _, peer := range list {

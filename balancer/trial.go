@@ -22,7 +22,8 @@ const (
 	TrialSide
 )
 
-// chooseSide sets v.meant, the release that should serve the connection. For a forwarded connection the sender has already chosen.
+// chooseSide sets v.meant, the release that should serve the connection, using v.unit, a random number in (0,1). For a forwarded connection
+// (LocalOnly) the sender has already chosen.
 func (v *view) chooseSide() {
 	switch {
 	case v.set.Trial == Trial{} || v.info.LocalOnly:
@@ -35,7 +36,7 @@ func (v *view) chooseSide() {
 	}
 }
 
-// releaseRank demotes a node (nil for this one) to a last resort if it runs the wrong release for the connection or its link is down.
+// releaseRank demotes a node (nil for this one) to rankOther, a last resort, if it runs the wrong release or its link is down (!p.heard).
 func (v *view) releaseRank(p *peerApp) rank {
 	if v.meant == AnySide {
 		return 0

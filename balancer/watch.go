@@ -28,7 +28,7 @@ func (p *Picker) wakeWaitersLocked() {
 	p.queue.wakeAll()
 }
 
-// HasQueuedBefore reports whether a request that arrived before t is still waiting for a busy worker.
+// HasQueuedBefore reports whether a request that arrived before t still waits for a busy worker (gated), not for a configured limit.
 func (p *Picker) HasQueuedBefore(t time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

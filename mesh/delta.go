@@ -84,11 +84,10 @@ func (r *recordReader) readFrame(frame []byte) (l Load, complete bool, err error
 	}
 	l, err = DecodeLoad(frame)
 	slices.SortFunc(l.Apps, byName)
-	// Skip a partial record: the peer sends it in full as soon as it reads cmdDeltas.
+	// Skip a record that omits some apps: the peer sends all of them as soon as it reads cmdDeltas.
 	return l, err == nil && !l.partial(), err
 }
 
-// applyEdit applies the first edit of b and returns the rest.
 func (r *recordReader) applyEdit(b []byte) ([]byte, error) {
 	if len(b) < editHeaderLen {
 		return nil, fmt.Errorf("%w: an edit is cut short", errBadLoad)

@@ -2,12 +2,12 @@ package mesh
 
 import "time"
 
-// The mesh is idle while this node is resting (see SetResting), no peer wants all its load records, and its load streams are alive. No
+// The mesh is idle while this node has no connections to balance, no peer wants all its load records, and its load streams are alive. No
 // traffic then needs fast failure detection. A small cluster relies on its streams, a large one on memberlist's constant-cost probes.
 const (
 	maxSmallCluster  = 5               // nodes
 	idleLoadInterval = 2 * time.Minute // between gossiped records that differ only in load figures
-	// Peers with a stream do not relay records, so with 20 nodes a single round misses a third of the others.
+	// loadRepeats is how often a change is gossiped. Peers with a stream do not relay it, so one round misses a third of 20 nodes.
 	loadRepeats = 15
 )
 
@@ -19,6 +19,7 @@ func untilTick(d time.Duration) time.Duration {
 	return now.Truncate(d).Add(d).Sub(now)
 }
 
+// allStreamsAlive reports whether load records arrive on every link. It runs on the keeper, the goroutine that owns the member roster.
 func (k *keeper) allStreamsAlive() bool {
 	for name := range k.links {
 		if e := k.roster.entries[name]; e == nil || !e.streaming {
@@ -28,8 +29,8 @@ func (k *keeper) allStreamsAlive() bool {
 	return true
 }
 
-// gossipOwnLoad gossips this node's load record for peers that have no stream from it. While idle, it sends a state change (see Load.tells)
-// loadRepeats times, and otherwise one record per idleLoadInterval.
+// gossipOwnLoad gossips this node's load record for peers that have no stream from it. While idle, it sends one record per
+// idleLoadInterval, or loadRepeats records if more than the load figures changed (own.tells).
 func (k *keeper) gossipOwnLoad(now time.Time) {
 	own := k.own.Load()
 	idle, _ := k.mesh.idle.get()

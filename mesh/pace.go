@@ -32,7 +32,7 @@ func (p pace) commandBytes() []byte {
 	return [...][]byte{paceFull: {cmdFull}, paceSlow: {cmdSlow}, paceRare: {cmdSlow, cmdRare}}[p]
 }
 
-// recordTimeout is how long a stream may go without a record before it counts as dead.
+// recordTimeout is how long a stream may be silent before it counts as dead: 3 send intervals at full pace, else 2.5 intervals (beats).
 func (p pace) recordTimeout() time.Duration {
 	return [...]time.Duration{paceFull: linkDead, paceSlow: restBeat * 5 / 2, paceRare: rareBeat * 5 / 2}[p]
 }
@@ -40,7 +40,7 @@ func (p pace) recordTimeout() time.Duration {
 // paceState controls how closely this node tracks its peers.
 type paceState struct {
 	pace   watchable[pace]
-	idle   watchable[bool] // see idle.go
+	idle   watchable[bool] // no traffic needs fast failure detection; see idle.go
 	noApps watchable[bool] // see SetHasApps
 
 	alertUntil atomic.Pointer[time.Time] // nil until StayAlert is called
@@ -93,7 +93,7 @@ func (m *Mesh) SetResting(resting bool) {
 	}
 }
 
-// alertTime matches the idle timeout of streams to peers: a partition must close them before a request is written to one.
+// alertTime matches how long idle request streams to peers stay open, so that a partition is noticed before a dead stream is reused.
 const alertTime = 30 * time.Second
 
 // StayAlert makes the node detect partitions and failures within seconds for the next 30 s, even while resting.
@@ -104,7 +104,7 @@ func (m *Mesh) isAlert() bool {
 	return until != nil && time.Now().Before(*until)
 }
 
-// HasActiveReader reports whether any peer wants every load record of this node.
+// HasActiveReader reports whether any peer has a stream at paceFull, and so wants every load record of this node.
 func (m *Mesh) HasActiveReader() bool {
 	on, _ := m.report.beats[paceFull].used.get()
 	return on

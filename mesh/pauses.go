@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// While the mesh is idle (see idle.go), memberlist's loops pause until the next wall-clock multiple of these intervals.
+// While no traffic needs fast failure detection, memberlist's loops pause until the next wall-clock multiple of these intervals.
 const (
 	idleProbeInterval    = 5 * time.Second // in a small cluster
-	idleGossipInterval   = restBeat        // in a small cluster, while there is nothing to gossip
+	idleGossipInterval   = restBeat        // 500 ms; in a small cluster, while there is nothing to gossip
 	idleExchangeInterval = time.Minute
 )
 
@@ -67,7 +67,6 @@ func (p *pauser) intervalIfSmall(interval time.Duration) time.Duration {
 	return probeInterval
 }
 
-// AckPayload implements memberlist.PingDelegate.
 func (*pauser) AckPayload() []byte { return nil }
 
 // NotifyPingComplete implements memberlist.PingDelegate. Only a successful probe is reported.
@@ -75,12 +74,12 @@ func (p *pauser) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 	p.pauseIfIdle("probeNode", p.intervalIfSmall(idleProbeInterval))
 }
 
-// GetBroadcasts implements memberlist.Delegate. It pauses only if there is nothing to send. A limit below maxPayload means that the packet
-// already holds a probe or memberlist's own messages.
+// GetBroadcasts implements memberlist.Delegate. It pauses only if there is nothing to send: the queue holds just its permanent
+// placeholders, and the packet is empty. A limit below maxPayload means that it already holds a probe or memberlist's own messages.
 func (p *pauser) GetBroadcasts(overhead, limit int) [][]byte {
 	if limit == p.maxPayload && p.mesh.queue.NumQueued() <= placeholders {
 		interval := p.intervalIfSmall(idleGossipInterval)
-		if p.mesh.isAlert() { // refuting a suspicion late would reset this node's connections
+		if p.mesh.isAlert() { // recent traffic: if this node refuted a suspicion late, peers would reset its connections
 			interval = probeInterval
 		}
 		p.pauseIfIdle("gossip", interval)

@@ -11,7 +11,8 @@ import (
 // placeholders is the number of dummy entries in each gossip queue. node/telemetry/bridge.go subtracts the same number.
 const placeholders = 1
 
-// startGossip starts memberlist with a placeholder in each queue. A queue that runs empty loses messages; see decision 23 in DESIGN.md.
+// startGossip starts memberlist with a placeholder in each queue. An empty queue restarts its message IDs, so that a new message can
+// overwrite another (hashicorp/memberlist#263).
 func (m *Mesh) startGossip(config *memberlist.Config) (err error) {
 	if m.list, err = memberlist.Create(config); err != nil {
 		return err

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TemporaryMark appears in a temporary server's ID, between the last dash and the eight random digits.
+// TemporaryMark precedes the eight random digits that end the ID of a temporary server, which may vanish at any moment.
 const TemporaryMark = "tmp"
 
 // ProtocolLevel is the level of the peer protocol that this version supports. It is advertised in Member.Forwards.
@@ -21,16 +21,16 @@ func IsTemporary(id string) bool {
 	return marked && len(digits) == 8
 }
 
-// IsTemporary reports whether the member may vanish at any moment.
+// IsTemporary reports whether the member is a temporary server.
 func (m Member) IsTemporary() bool { return IsTemporary(m.ID) }
 
 // IsGone reports whether the member is not expected back.
 func (m Member) IsGone() bool { return m.Status == Left || m.Status == Failed && m.IsTemporary() }
 
-// SupportsTemporary reports whether the member's meshnode version recognizes temporary servers.
+// SupportsTemporary reports whether the member's protocol level (Forwards) is high enough to recognize temporary servers.
 func (m Member) SupportsTemporary() bool { return m.Forwards >= minTemporaryLevel }
 
-// memberRetention returns how long a member stays listed after it has failed or left.
+// memberRetention returns how long a member stays listed after it has failed or left: a day (keepGone), unless it is temporary.
 func memberRetention(m Member) time.Duration {
 	if m.IsTemporary() {
 		return temporaryRetention

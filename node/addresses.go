@@ -10,11 +10,11 @@ import (
 	"meshnode/node/host/privilege"
 )
 
-// reachInterval is how often this server checks which apps it can serve.
+// reachInterval is how often this server measures its reach: which apps it can serve, locally or through a peer.
 const reachInterval = 250 * time.Millisecond
 
 func (n *Node) newAddressManager() *address.Manager {
-	return address.New(address.Options{AppBind: n.s.AppBind, Privileged: privilege.CheckNetwork,
+	return address.New(address.Options{AppBind: n.s.AppBind, CheckPrivileges: privilege.CheckNetwork,
 		IsAlone: func() bool { return len(n.cluster.PermanentPeers()) == 0 }, Logger: n.log,
 		OnTakeover: func(ip string) {
 			n.insights.Events.Record(api.Event{Kind: "address", Text: "the address " + ip + " has moved to " + n.s.Node})
@@ -38,8 +38,7 @@ func (n *Node) openAddresses(ctx context.Context) error {
 	return nil
 }
 
-// serveAddresses allows this server to acquire floating addresses once it opens its listeners. While any address is configured, it keeps
-// the manager informed of the apps that cannot be served from here.
+// serveAddresses lets this server acquire floating addresses once it listens, and keeps reporting its reach while any is configured.
 func (n *Node) serveAddresses(ctx context.Context) {
 	if n.cluster.IsTemporary() {
 		return

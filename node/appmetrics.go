@@ -12,11 +12,11 @@ func (n *Node) collectAppMetrics() map[string]telemetry.AppStats {
 		all[name] = telemetry.AppStats{Requests: new(counter.Totals())}
 	}
 	for _, s := range n.plane.Supervisor.Status() {
-		f := all[s.App]
-		if f.Memory += n.sampler.Process(s.PID).Memory; s.State == supervisor.StateReady {
-			f.Workers++
+		appStats := all[s.App]
+		if appStats.Memory += n.sampler.Process(s.PID).Memory; s.State == supervisor.StateReady {
+			appStats.Workers++
 		}
-		all[s.App] = f
+		all[s.App] = appStats
 	}
 	return all
 }

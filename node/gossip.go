@@ -11,6 +11,8 @@ import (
 	"meshnode/mesh/mux"
 )
 
+// openGossip starts membership gossip and load reports. Forwards advertises the version of the forwarding protocol. RestHooks fire when a
+// peer subscribes to the reports, and when idle gossip is delayed. AlsoKey is a second key, accepted during a key rotation.
 func (n *Node) openGossip(ctx context.Context) error {
 	packets, err := net.ListenPacket("udp", n.cluster.Mux.Addr().String())
 	if err != nil {
@@ -53,7 +55,6 @@ func (n *Node) openGossip(ctx context.Context) error {
 	return nil
 }
 
-// refreshMembers publishes the current member list and drops the state of members that are gone.
 func (n *Node) refreshMembers() {
 	current := make(map[string]mesh.Member)
 	for _, m := range n.cluster.Gossip.Members() {
@@ -80,8 +81,8 @@ func (n *Node) refreshMembers() {
 		n.log.Warn("the cluster loses its majority if this server stops; see: meshnode status")
 	}
 	n.control.MembersChanged()
-	// The leader picks voters by which peers it currently hears from, so it needs fresh peer state. Doing this on every server would add
-	// load to an overloaded cluster each time a member is suspected.
+	// The leader picks voters by which peers it hears from, and MarkActive keeps their load reports fresh. Doing this on every server would
+	// add load to an overloaded cluster each time a member is suspected.
 	if n.cluster.Store.Status().LeaderID == n.cluster.ID {
 		n.plane.Balancer.MarkActive(time.Now())
 	}
@@ -129,7 +130,7 @@ func (n *Node) onLink(peer string, up bool) {
 	}
 }
 
-// onReachable resets the connections relayed to or from an unreachable peer, so that their clients do not hang.
+// onReachable has Pauses reset the connections relayed to or from an unreachable peer. Sessions of services (databases) pause first.
 func (n *Node) onReachable(peer string, reachable bool) {
 	if reachable { // must precede onLink, or a returning service instance could be mistaken for its replacement
 		n.plane.Pauses.PeerReturned(peer)
@@ -139,7 +140,6 @@ func (n *Node) onReachable(peer string, reachable bool) {
 	n.plane.Pauses.PeerLost(peer)
 }
 
-// onConflict logs that two servers use the same name, or that a server has changed its address.
 func (n *Node) onConflict(existing, other mesh.Member) {
 	if existing.ID == other.ID {
 		n.log.Info("a server comes back with another address; it is a member there when its old one has failed", "peer", existing.Name,
@@ -157,7 +157,7 @@ func (n *Node) watchClusterConfig(ctx context.Context) {
 		n.cluster.Gossip.SetHasApps(c.Apps.Len() > 0)
 		if c.ID != clusterID || c.Index >= reportedIndex+reportAfter {
 			reportedIndex = c.Index
-			n.reportSoon() // the leader waits to learn that this server has caught up
+			n.reportSoon() // the leader learns from load reports that this server has caught up
 		}
 		if c.ID != "" && c.ID != clusterID {
 			clusterID = c.ID

@@ -10,7 +10,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// initialSettings returns the cluster settings to use if this server founds the cluster.
+// initialSettings returns the settings for a cluster that this server founds. -isolate runs each project as its own user.
 func (n *Node) initialSettings() map[string]string {
 	if !n.s.Isolate {
 		return nil

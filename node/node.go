@@ -262,16 +262,16 @@ func (n *Node) openPlane(ctx context.Context) error {
 		return err
 	}
 	kept := assets.New(assets.Options{Folder: n.dir.Path("assets"), Cluster: n.cluster, Chunks: files.NewChunkReader(),
-		Modified: func(app string) uint64 { return n.cluster.State().Apps.Get(app).Modified },
-		Running:  func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
+		AppVersion: func(app string) uint64 { return n.cluster.State().Apps.Get(app).Modified },
+		Running:    func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
 	n.closeLater("shared files", files.Close)
 	board := primaries.NewBoard(n.cluster)
 	n.closeLater("claims of primaries", board.Close)
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper,
 		OnReadyChange: n.reportSoon, OnExit: n.insights.AddExit, OnSkip: n.insights.AddSkip, OnStandby: n.insights.AddStandby,
-		IsVacant:   func(ctx context.Context, app, key string) bool { return n.control.IsListenerUnused(ctx, app, key) },
-		CookieKeys: n.joiner.Keys.CookieKeys,
-		Deployed:   dataplane.Deployed{ResolvePaths: files.ResolvePaths, LookupUser: files.PrepareRights, Assets: kept}, Files: files,
+		IsListenerUnused: func(ctx context.Context, app, key string) bool { return n.control.IsListenerUnused(ctx, app, key) },
+		CookieKeys:       n.joiner.Keys.CookieKeys,
+		Deployed:         dataplane.Deployed{ResolvePaths: files.ResolvePaths, LookupUser: files.PrepareRights, Assets: kept}, Files: files,
 		Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.SniffServerName, HasCertificate: n.certs.HasCertificate,
 			Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})

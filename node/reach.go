@@ -9,11 +9,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxUnservedNames limits how many apps a warning lists.
 const maxUnservedNames = 3
 
-// maxLinkedServers is the largest cluster in which every server has the load records of all others. In a larger cluster, a server counts
-// unserved apps only when it cannot reach a majority.
+// maxLinkedServers is the largest cluster in which every server has the load records (per-app worker status) of all others. In a larger
+// cluster, a server counts unserved apps only when it cannot reach a majority.
 const maxLinkedServers = 17
 
 // measureReach finds the apps that this server cannot serve, locally or through a peer. The result decides where floating addresses go.
@@ -38,7 +37,8 @@ func (n *Node) measureReach() address.Reach {
 	return computeReach(n.cluster.State().Apps, records, 2*reachable < servers)
 }
 
-// computeReach counts the apps without a healthy worker. records holds one load record, sorted by app, per reachable server.
+// computeReach counts the apps that have clients but no healthy worker. records holds one load record, sorted by app, per reachable server.
+// Learned are ports that an app opened itself, Serves is the check that finds a database's primary, and TierFront means public.
 func computeReach(apps spec.Apps, records [][]mesh.AppLoad, minority bool) address.Reach {
 	var r address.Reach
 	for app := range apps.Pointers() {

@@ -11,14 +11,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// stopWorkers drains and stops all workers. It is idempotent.
 func (n *Node) stopWorkers() error {
 	n.plane.Supervisor.Close(context.Background())
 	return nil
 }
 
-// forwardDrainTimeout returns how long a stopping node waits for connections forwarded to peers, counted from the start of the drain. They
-// get as long as local connections: the longest drain timeout of any app.
+// forwardDrainTimeout gives connections forwarded to peers as long to finish as local ones: the longest drain timeout of any app.
 func forwardDrainTimeout(apps spec.Apps) time.Duration {
 	var longest float64
 	for _, app := range apps.All() {
@@ -27,8 +25,8 @@ func forwardDrainTimeout(apps spec.Apps) time.Duration {
 	return min(time.Duration(longest*float64(time.Second)), supervisor.DrainLimit)
 }
 
-// drain begins a graceful shutdown while the rest of the node keeps running: it stops accepting, notifies the peers, transfers leadership
-// and lets the workers finish. It runs only once, because a server that leaves the cluster drains before it stops.
+// drain begins a graceful shutdown while the rest of the node keeps running: it stops accepting, notifies the peers (depart), transfers
+// leadership and lets the workers finish. It runs only once, because a server that leaves the cluster drains before it stops.
 func (n *Node) drain() { n.life.drain.Do(n.runDrain) }
 
 func (n *Node) runDrain() {
@@ -52,7 +50,8 @@ func (n *Node) runDrain() {
 		n.log.Info("leadership handed over")
 	}
 	start := time.Now()
-	// Stop tier by tier (public apps, internal apps, databases): workers use the later tiers even in their shutdown handlers.
+	// Stop tier by tier (public apps, internal apps, databases): workers use the later tiers even in their shutdown handlers. Peers get a
+	// new load report after each tier.
 	for tier := spec.TierFront; tier < spec.TierData; tier++ {
 		n.plane.Supervisor.StopApps(inTier(tier))
 		n.report()

@@ -21,7 +21,8 @@ import (
 	"meshnode/store/quorum"
 )
 
-// openStore opens the Raft store that holds the cluster configuration. On a founding server it also creates the cluster.
+// openStore opens the Raft store that holds the cluster configuration. On a founding server, the option Found creates the cluster; May
+// authorizes peers. Foreign is the environment without the node's own variables, such as the cluster key.
 func (n *Node) openStore(context.Context) error {
 	newClusterID := ""
 	if n.joiner.Founder {

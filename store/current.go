@@ -19,9 +19,9 @@ type catchUp struct {
 	store  *Store
 	server atomic.Pointer[raft.Raft] // nil until Raft has started
 
-	mu       sync.Mutex // guards all below
-	target   uint64     // the leader's commit index; 0 = not behind
-	withheld *spec.Cluster
+	mu       sync.Mutex    // guards all below
+	target   uint64        // the leader's commit index; 0 = not behind
+	withheld *spec.Cluster // the newest configuration not yet published to watchers
 	timer    *time.Timer
 	caughtUp chan struct{} // closed when this server has caught up for the first time
 	once     sync.Once
@@ -85,7 +85,7 @@ func (c *catchUp) publishOrWithhold(config *spec.Cluster) {
 	}
 }
 
-// pollProgress ends the catch-up once all commands up to target are applied. It polls as Raft's own entries bypass the state machine.
+// pollProgress ends the catch-up once target is applied. Polling is needed because Raft's internal entries never reach the state machine.
 func (c *catchUp) pollProgress() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -139,8 +139,7 @@ func (s *Store) hasUnappliedCommands(index uint64) bool {
 	return false
 }
 
-// CaughtUp returns a channel that is closed once State includes everything that, according to a leader, was committed when the store was
-// opened. Until then, State may lack all changes made while this server was down.
+// CaughtUp returns a channel that is closed once State includes all changes that a leader committed before the store was opened.
 func (s *Store) CaughtUp() <-chan struct{} { return s.catchUp.caughtUp }
 
 // isProvablyCurrent reports whether State is known to be up to date without a leader: this server is one of at most two voters, so nothing

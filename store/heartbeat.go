@@ -8,15 +8,15 @@ import (
 	"meshnode/store/tick"
 )
 
-// Raft sends each follower a heartbeat every 100 to 200 ms at random, waking both servers. While heartbeats return quickly, they are
-// delayed to the next half second, when the node's other timers fire. That leaves half a second before the follower or lease times out.
+// Raft sends each follower a heartbeat every 100 to 200 ms. To save wake-ups on a healthy connection, heartbeats are delayed to the next
+// half second, when the node's other timers fire. This is safe because the follower's timeout and the leader's lease are one second.
 const (
 	idleHeartbeat = 500 * time.Millisecond
 	idleAfter     = 5 * time.Second // how long heartbeats must be healthy before they are delayed
 	leaderLease   = 2 * idleHeartbeat
 )
 
-// AppendEntries implements raft.Transport. While a follower has a pipeline, Raft sends only heartbeats this way.
+// AppendEntries implements raft.Transport. While a follower has a replication pipeline, Raft uses this method only for heartbeats.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, r *raft.AppendEntriesRequest,
 	response *raft.AppendEntriesResponse) error {
 	p, s := t.stream.pipelines.get(id), t.server.Load()
@@ -39,7 +39,7 @@ func (p *quietPipeline) delayHeartbeat() bool {
 	p.mu.Lock()
 	stable := !p.healthySince.IsZero() && time.Since(p.healthySince) >= idleAfter
 	p.mu.Unlock()
-	if !stable || p.group.isVerifying() {
+	if !stable || p.group.areDelaysSuspended() {
 		return false
 	}
 	start := time.Now()
@@ -53,11 +53,11 @@ func (p *quietPipeline) delayHeartbeat() bool {
 	return true
 }
 
-// suspendDelays releases delayed heartbeats, and prevents further delays until done is called.
+// suspendDelays sends heartbeats without delay until done is called. It is used for leadership checks and at shutdown.
 func (ps *pipelines) suspendDelays() (done func()) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	ps.verifying++
+	ps.suspensions++
 	for _, p := range ps.open {
 		select {
 		case p.skipDelay <- struct{}{}:
@@ -67,12 +67,12 @@ func (ps *pipelines) suspendDelays() (done func()) {
 	return func() {
 		ps.mu.Lock()
 		defer ps.mu.Unlock()
-		ps.verifying--
+		ps.suspensions--
 	}
 }
 
-func (ps *pipelines) isVerifying() bool {
+func (ps *pipelines) areDelaysSuspended() bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	return ps.verifying > 0
+	return ps.suspensions > 0
 }

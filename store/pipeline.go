@@ -7,16 +7,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft repeats an empty AppendEntries request every 50 to 100 ms, so that followers learn the commit index quickly. These repeats are most
-// of an idle Raft's cost, so they are skipped. If everything is committed, the replication loop also blocks until the log grows.
-//
-// A leader also treats the responses as proof of contact, and steps down if a majority sends none for leaderLease. Heartbeats alone are
-// enough only while they return quickly.
+// Raft repeats an empty AppendEntries request every 50 to 100 ms, so that followers learn the commit index quickly. These "repeats" are
+// most of an idle Raft's cost, so they are skipped, and once everything is committed the replication loop blocks until the log grows. They
+// resume while heartbeats are slow, because a leader steps down if it gets no responses from a majority for leaderLease.
 const (
-	repeatInterval = 200 * time.Millisecond // while heartbeats are slow or fail
-	maxHealthyRTT  = 50 * time.Millisecond
-	heartbeatDue   = idleHeartbeat + 2*maxHealthyRTT
-	maxRepeatDelay = 20 * time.Second
+	repeatInterval        = 200 * time.Millisecond // while heartbeats are slow or fail
+	maxHealthyRTT         = 50 * time.Millisecond
+	heartbeatOverdueAfter = idleHeartbeat + 2*maxHealthyRTT
+	maxRepeatDelay        = 20 * time.Second
 )
 
 // pipelines tracks the leader's open replication pipelines, by follower.
@@ -25,9 +23,9 @@ type pipelines struct {
 
 	onPause func(follower string, d time.Duration) // reports a delayed heartbeat; may be nil
 
-	mu        sync.Mutex
-	open      map[raft.ServerID]*quietPipeline
-	verifying int // calls of Verify that wait for heartbeats
+	mu          sync.Mutex
+	open        map[raft.ServerID]*quietPipeline
+	suspensions int // heartbeats are not delayed while > 0, as during a leadership check
 }
 
 func (ps *pipelines) add(p *quietPipeline) {
@@ -89,7 +87,7 @@ type quietPipeline struct {
 	raft.AppendPipeline
 	follower  raft.ServerID
 	group     *pipelines
-	wakeup    chan struct{}
+	wakeup    chan struct{} // unblocks awaitRepeat
 	skipDelay chan struct{} // releases a delayed heartbeat
 	lastSent  *raft.AppendEntriesRequest
 
@@ -135,7 +133,7 @@ func (p *quietPipeline) recordHeartbeat(healthy bool) {
 	if p.suspect = p.suspect || !healthy; p.suspect {
 		p.wakeLoop()
 	} else if time.Since(p.sentAt) < maxRepeatDelay {
-		p.repeatTimer.Reset(heartbeatDue)
+		p.repeatTimer.Reset(heartbeatOverdueAfter)
 	}
 }
 

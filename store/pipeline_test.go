@@ -85,8 +85,8 @@ func TestPipelineOfAnIdleClusterWaits(t *testing.T) {
 	}{
 		"the log grows":     {time.Second, func(p *quietPipeline) { p.group.wakeAll() }, time.Second, false},
 		"a heartbeat fails": {time.Second, func(p *quietPipeline) { p.recordHeartbeat(false) }, time.Second, false},
-		"heartbeats stop":   {time.Second, func(*quietPipeline) {}, time.Second + heartbeatDue, true},
-		"nothing happens":   {time.Minute, func(*quietPipeline) {}, maxRepeatDelay - 100*time.Millisecond + heartbeatDue, true},
+		"heartbeats stop":   {time.Second, func(*quietPipeline) {}, time.Second + heartbeatOverdueAfter, true},
+		"nothing happens":   {time.Minute, func(*quietPipeline) {}, maxRepeatDelay - 100*time.Millisecond + heartbeatOverdueAfter, true},
 		"they are all slow": {0, func(*quietPipeline) {}, repeatInterval, true},
 	} {
 		t.Run(name, func(t *testing.T) {

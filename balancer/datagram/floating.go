@@ -30,7 +30,7 @@ const (
 	unansweredTime  = time.Second
 )
 
-// SyncFloating opens and closes sockets after a change of Options.Floating.
+// SyncFloating opens and closes the sockets of all apps after a change of the addresses that Options.Floating returns.
 func (s *Server) SyncFloating() {
 	for _, k := range s.all("") {
 		k.syncFloating()
@@ -105,7 +105,7 @@ func enableSockopt(raw syscall.RawConn, level, option int) error {
 	return errors.Join(controlErr, err)
 }
 
-// readFloating passes the datagrams from c to sessions of the wildcard socket, which sends the replies.
+// readFloating passes datagrams from c to sessions of the wildcard socket (k.take), which sends the replies. It pauses after a read error.
 func (k *socket) readFloating(c *net.UDPConn, local netip.Addr) {
 	buf := make([]byte, maxPayload)
 	var first time.Time

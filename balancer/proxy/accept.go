@@ -19,22 +19,22 @@ import (
 
 // RequestHandler serves HTTP connections, which are balanced per request instead of per connection.
 type RequestHandler interface {
-	// Wants reports whether the handler serves the connections of the given listener.
-	Wants(app, key string) bool
+	// Handles reports whether the handler serves the connections of the given listener.
+	Handles(app, key string) bool
 	// Serve takes over a client connection. It does not block.
 	Serve(client HTTPClient)
-	// Peer takes over a stream on which a peer forwards requests.
-	Peer(stream net.Conn)
+	// ServePeer takes over a stream on which a peer forwards requests.
+	ServePeer(stream net.Conn)
 }
 
 // HTTPClient is a client connection passed to the RequestHandler.
 type HTTPClient struct {
-	App, Key string // identify the listener that accepted it
-	FD       int    // the socket, owned by the handler
-	Client   netip.AddrPort
-	Local    netip.AddrPort // the address that the client connected to, if already known
-	Here     bool           // the caller runs on the relay's first event loop
-	Over     func()         // must be called once the socket is closed
+	App, Key    string // identify the listener that accepted it
+	FD          int    // the socket, owned by the handler
+	Client      netip.AddrPort
+	Local       netip.AddrPort // the address that the client connected to, if already known
+	OnFirstLoop bool           // the caller runs on the relay's first event loop
+	OnClose     func()         // must be called once the socket is closed
 }
 
 // WorkerConn is a connection from the RequestHandler to a local worker.
@@ -56,9 +56,11 @@ func (wc WorkerConn) Watch(s *Server) {
 		path: sockdiag.Path{Worker: worker.Addr(), Ours: wc.Local}, moved: wc.OnMoved})
 }
 
-func (l *listener) isHTTP() bool { return l.s.o.Requests != nil && l.s.o.Requests.Wants(l.app, l.key) }
+func (l *listener) isHTTP() bool {
+	return l.s.o.Requests != nil && l.s.o.Requests.Handles(l.app, l.key)
+}
 
-// serveHTTP passes an admitted connection to the RequestHandler. It counts against the relay limit, as its bytes cross this node.
+// serveHTTP passes an admitted connection to the RequestHandler. takeRoom counts it against the node's limit on relayed connections.
 func (c *conn) serveHTTP(l *listener, onLoop bool) {
 	if !c.takeRoom() {
 		c.s.stats.stopped.Add(1)
@@ -68,10 +70,12 @@ func (c *conn) serveHTTP(l *listener, onLoop bool) {
 	if !l.options.noDelay {
 		nonblock.SetOption(c.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) // no keep-alive: the handler detects dead clients itself
 	}
-	c.s.o.Requests.Serve(HTTPClient{App: c.app, Key: c.key, FD: c.fd, Client: c.client, Local: c.local, Here: onLoop, Over: c.end})
+	c.s.o.Requests.Serve(HTTPClient{App: c.app, Key: c.key, FD: c.fd, Client: c.client, Local: c.local, OnFirstLoop: onLoop,
+		OnClose: c.end})
 }
 
-// acceptHTTP admits and serves a new HTTP connection. onLoop means that the caller runs on the relay's first event loop.
+// acceptHTTP checks a new connection against the app's limits (enter) and serves it. onLoop means that the caller runs on the relay's first
+// event loop. conn.way holds the arrival time and the deadline for finding a worker.
 func (l *listener) acceptHTTP(fd int, client netip.AddrPort, onLoop bool) {
 	now := time.Now()
 	c := &conn{s: l.s, app: l.app, key: l.key, fd: fd, way: newWay(now),
@@ -86,7 +90,7 @@ type loopAccept struct {
 	loop    *relay.Loop    // nil = a goroutine accepts
 	sock    *relay.Socket  // the loop's duplicate of the listening socket
 	fd      int            // sock's descriptor
-	paused  bool           // the last accepted connection is still being placed; loop only
+	paused  bool           // the last connection is still being placed (given to a worker or peer); loop only
 	placing sync.WaitGroup // the goroutine that places that connection
 	options socketOptions
 	halt    chan struct{} // closed when accepting ends
@@ -98,10 +102,9 @@ type socketOptions struct {
 	clientFirst clientFirstDetector
 }
 
-// acceptBatch is the number of connections accepted before yielding to the loop's other sockets.
-const acceptBatch = 64
+const maxAcceptsPerWakeup = 64
 
-// moveToLoop prepares accepting on the event loop; call it before accept. If descriptors are short, a goroutine accepts instead.
+// moveToLoop duplicates the descriptor (l.number) for the event loop; call it before accept. On failure, a goroutine accepts instead.
 func (l *listener) moveToLoop() {
 	fd, err := unix.FcntlInt(uintptr(l.number()), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
@@ -195,7 +198,7 @@ func (l *listener) Ready() (more bool) {
 	if l.paused {
 		return false
 	}
-	for range acceptBatch {
+	for range maxAcceptsPerWakeup {
 		fd, client, err := nonblock.Accept(l.fd)
 		if errors.Is(err, unix.EAGAIN) {
 			return false
@@ -237,7 +240,7 @@ func (l *listener) pauseDuring(f func()) bool {
 	return started
 }
 
-// handleOffLoop pauses accepting while a goroutine handles a newly accepted connection or an accept error.
+// handleOffLoop pauses accepting while a goroutine runs took, the blocking handler for a new connection or an accept error.
 func (l *listener) handleOffLoop(fd int, client netip.AddrPort, err error) {
 	if !l.pauseDuring(func() { l.took(fd, client, err) }) && err == nil {
 		reset(fd)
@@ -246,7 +249,7 @@ func (l *listener) handleOffLoop(fd int, client netip.AddrPort, err error) {
 
 // tryPlace passes a connection to a worker or peer without blocking. It returns false if it had to pause accepting.
 func (l *listener) tryPlace(fd int, client netip.AddrPort) bool {
-	// Placing may block if the last client found no target, or if a PROXY header must be read.
+	// Placing may block if the last client found no target (l.dry is set), or if the app's settings require reading a PROXY header.
 	if !l.dry.IsZero() || l.s.gates.of(l.app).set.Load().proxied(l.key) {
 		l.handleOffLoop(fd, client, nil)
 		return false
@@ -261,6 +264,7 @@ func (l *listener) tryPlace(fd int, client netip.AddrPort) bool {
 	case placed && p.pause == nil:
 		return true
 	case placed:
+		// No worker is accepting: follow blocks while c is queued, so further clients stay in the kernel's backlog.
 		l.pauseDuring(func() { l.follow(arrived, p) })
 	case !l.pauseDuring(func() { l.place(c) }):
 		c.refuse(ErrClosed)
@@ -268,7 +272,7 @@ func (l *listener) tryPlace(fd int, client netip.AddrPort) bool {
 	return false
 }
 
-// Gone implements relay.Handler.
+// Gone implements relay.Handler. Nothing needs cleanup when the socket closes.
 func (l *listener) Gone(relay.Cause) {}
 
 // Clients are expected to send first once clientFirstThreshold of them have. A silent client adds clientFirstPenalty to that number.

@@ -14,17 +14,17 @@ import (
 // fakeHTTP stands in for the HTTP engine and responds to every client with "page".
 type fakeHTTP struct{ wants atomic.Bool }
 
-func (h *fakeHTTP) Wants(string, string) bool { return h.wants.Load() }
+func (h *fakeHTTP) Handles(string, string) bool { return h.wants.Load() }
 
 func (h *fakeHTTP) Serve(v HTTPClient) {
 	_, _ = nonblock.Read(v.FD, make([]byte, 4)) // closing with unread data would reset the client
 	_, _ = nonblock.Write(v.FD, []byte("page"))
 	_ = nonblock.Shutdown(v.FD, unix.SHUT_WR)
 	nonblock.Close(v.FD)
-	v.Over()
+	v.OnClose()
 }
 
-func (h *fakeHTTP) Peer(stream net.Conn) { stream.Close() }
+func (h *fakeHTTP) ServePeer(stream net.Conn) { stream.Close() }
 
 // An HTTP client is accepted once it has sent data, or after a short delay if it stays silent. If the app may send first, clients are
 // accepted at once.

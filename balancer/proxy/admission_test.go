@@ -91,9 +91,9 @@ func TestHTTPClientHoldsItsSlotsUntilItIsOver(t *testing.T) {
 	isReset(t, extra)
 	awaitSlots(1, 1)
 	unix.Close(got.FD)
-	got.Over()
+	got.OnClose()
 	awaitSlots(0, 0)
-	got.FD, got.Over, got.Here = 0, nil, false
+	got.FD, got.OnClose, got.OnFirstLoop = 0, nil, false
 	want := HTTPClient{App: app, Key: key, Client: addrOf("127.0.0.8:1000"), Local: addrOf("127.0.0.9:443")}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -12,7 +12,8 @@ import (
 // ServeForwards accepts streams from peers until ln or the server is closed. Their connections are never forwarded again.
 func (s *Server) ServeForwards(ln net.Listener) error { return s.transport.peers.Serve(ln) }
 
-// placeIncoming finds a local worker for a connection forwarded by a peer. Any blocking work runs in a new goroutine.
+// placeIncoming finds a local worker for a connection forwarded by a peer, without blocking. It refuses the connection if no worker is
+// found in time (ingressPatience, the deadline in c.way), or if the node is at its limit of relayed connections (takeRoom).
 func (s *Server) placeIncoming(in *forward.Incoming) {
 	now := time.Now()
 	c := &conn{s: s, app: in.App, key: in.Key, fd: -1, in: in,
@@ -33,7 +34,8 @@ func (s *Server) placeIncoming(in *forward.Incoming) {
 	}
 }
 
-// dispatchIncoming passes a forwarded connection to the picked worker without blocking.
+// dispatchIncoming passes a forwarded connection to the picked worker without blocking: over a socket pair, by an immediate loopback dial
+// (nearby), or else in a goroutine that falls back to other workers (giveOrPlace).
 func (c *conn) dispatchIncoming(r balancer.PickResult) {
 	switch s, w := c.s, c.s.Workers.get(r.Target.ID); {
 	case w != nil && w.TakesSockets():

@@ -39,7 +39,7 @@ func (ls *ListenerSet) Listen(app, key, network, addr string) (netip.AddrPort, e
 	return l.startAccepting()
 }
 
-// startAccepting starts a new listener and registers it with the server and with Keep, which holds sockets open across restarts.
+// startAccepting starts and registers a new listener. Its descriptor (l.number) goes to Keep, which holds sockets open across restarts.
 func (l *listener) startAccepting() (netip.AddrPort, error) {
 	s, app, key := l.s, l.app, l.key
 	l.moveToLoop()
@@ -108,7 +108,8 @@ func (ls *ListenerSet) removeListener(id listenerID) {
 	delete(ls.listeners, id)
 }
 
-// HandOver leaves the matching apps' listeners to the next node process, ahead of Server.LetGo. Site listeners have the app "".
+// HandOver stops accepting for the matching apps and leaves their sockets and backlogs to the process that replaces this one in an upgrade.
+// Server.LetGo later does so for all the rest. The listeners that HTTP sites share have the app "".
 func (ls *ListenerSet) HandOver(match func(app string) bool) {
 	ls.mu.Lock()
 	all := maps.Clone(ls.listeners)
@@ -124,7 +125,7 @@ func (ls *ListenerSet) HandOver(match func(app string) bool) {
 	}
 }
 
-// StopAccepting closes all listeners within fadeTime, without blocking; connections stay open. Workers must stop accepting first.
+// StopAccepting closes all listeners after a grace period, without blocking; connections stay open. Workers must stop accepting first.
 func (ls *ListenerSet) StopAccepting() { ls.StopAcceptingFor(func(string) bool { return true }) }
 
 // StopAcceptingFor is like StopAccepting, but only for the matching apps. Site listeners have the app "".
@@ -137,7 +138,7 @@ func (ls *ListenerSet) StopAcceptingFor(match func(app string) bool) {
 	}
 	ls.mu.Unlock()
 	for _, l := range all {
-		l.fade() // graceful stop; takes the group's lock, which precedes ls.mu in lock order
+		l.fade() // lets pending TCP handshakes finish; takes a lock that must not be acquired under ls.mu
 	}
 }
 

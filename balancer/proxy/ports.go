@@ -10,7 +10,7 @@ import (
 
 // Listener describes an open listener.
 type Listener struct {
-	App, Key string
+	App, Key string // Key distinguishes the listeners of an app
 	Addr     netip.AddrPort
 }
 
@@ -52,14 +52,14 @@ func (ls *ListenerSet) Move(app, key, network, addr string) (netip.AddrPort, err
 	return l.startAccepting()
 }
 
-// PreferLocal marks a listener that the app opened for this server only. Local workers serve its connections while there are any.
+// PreferLocal flags (l.home) a listener that the app opened for this server only. Local workers, if any, serve its connections.
 func (ls *ListenerSet) PreferLocal(app, key string) {
 	if l := ls.findListener(app, key); l != nil {
 		l.home.Store(true)
 	}
 }
 
-// Release closes an app's listener immediately, so that another app can use the port. Clients in the backlog are not served.
+// Release closes an app's listener immediately (leave), so that another app can use the port. Clients in the backlog are not served.
 func (ls *ListenerSet) Release(app, key string) {
 	id := listenerID{app, key}
 	ls.mu.Lock()
@@ -75,7 +75,7 @@ func (ls *ListenerSet) Release(app, key string) {
 	awaitClosed(l)
 }
 
-// awaitClosed waits up to releaseLimit for the sockets to close. A client waiting for relay capacity can delay its listener longer.
+// awaitClosed waits for the sockets to close, but only up to releaseLimit: a listener stays open while its last client waits to be relayed.
 func awaitClosed(stopped ...*listener) {
 	timeout := time.After(releaseLimit)
 	for _, l := range stopped {

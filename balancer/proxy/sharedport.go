@@ -23,13 +23,16 @@ func (s *Server) ServeConn(app string, fd int, client netip.AddrPort) {
 	defer s.wg.Done()
 	l := slices.MinFunc(listeners, func(a, b *listener) int { return strings.Compare(a.key, b.key) })
 	now := time.Now()
+	// way holds the arrival time and the deadline for finding a target; scope says whether local workers are preferred.
 	c := &conn{s: s, app: app, key: l.key, picker: s.o.Balancer.Picker(app), fd: fd, way: newWay(now),
 		origin: origin{client: client}}
 	c.scope = l.scope()
 	s.stats.accepted.Add(1)
+	// The app's gate limits its connections in total (pass) and per client address (admit). Both refuse c when over the limit.
 	if g := s.gates.of(app); !c.pass(g) || !c.admit(g.set.Load()) {
 		return
 	}
+	// Before picking a target, report to the balancer the connections that workers accepted directly through SO_REUSEPORT.
 	if l.group != nil {
 		l.group.credit(c.picker)
 	}

@@ -23,8 +23,8 @@ type pairOffer struct {
 	ended bool
 }
 
-// handOffPair serves a connection forwarded by a peer with a worker that takes sockets. The worker gets one end of a socket pair, and the
-// other end is relayed to the peer. It does not block.
+// handOffPair serves a connection forwarded by a peer (c.in), without blocking. The worker gets one end of a socket pair and the client's
+// address in the listener's address family (c.shown). The other end is relayed to the peer.
 func (s *Server) handOffPair(c *conn, r balancer.PickResult, w Worker) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
@@ -50,7 +50,6 @@ func (s *Server) handOffPair(c *conn, r balancer.PickResult, w Worker) {
 	}
 }
 
-// startWaiting adds the offer to the wait list and starts its timer. It returns false if the server is closed.
 func (o *pairOffer) startWaiting() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -63,7 +62,7 @@ func (o *pairOffer) startWaiting() bool {
 
 func (o *pairOffer) wakeUp() { go o.checkTimeout() }
 
-// checkTimeout first notifies the peer that the worker is busy, then refuses the connection after the usual client timeout.
+// checkTimeout first notifies the peer that the worker is busy, then refuses the connection at the client's deadline (way.Deadline).
 func (o *pairOffer) checkTimeout() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -78,6 +77,7 @@ func (o *pairOffer) checkTimeout() {
 	}
 }
 
+// handleOutcome starts relaying (taken) if the worker accepted. Otherwise it excludes the worker (again) and schedules a retry (later).
 func (o *pairOffer) handleOutcome(outcome Outcome) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

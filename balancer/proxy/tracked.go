@@ -1,9 +1,9 @@
 package proxy
 
-// Tracker is a dialed worker whose open connections may have to be reset.
+// Tracker is a worker that keeps track of the proxy's connections to it, so that they can be reset on demand.
 type Tracker interface {
 	Worker
-	// Track receives a socket of a connection to the worker. The data path still owns the socket. Track does not block.
+	// Track receives a socket of a connection to the worker. The proxy still owns the socket. Track does not block.
 	Track(fd int)
 }
 
@@ -13,7 +13,7 @@ func trackSockets(c *conn, w Worker, workerFD int) {
 		return
 	}
 	t.Track(workerFD)
-	if c.in == nil { // a direct client: the relay would delay its reset right after a response
+	if c.in == nil { // not forwarded by a peer: track the client too, as the relay delays resets that follow a response
 		t.Track(c.fd)
 	}
 }

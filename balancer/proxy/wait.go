@@ -13,7 +13,7 @@ type waitState struct {
 	mu      sync.Mutex // guards all below, and the connection while it waits
 	waiting bool
 	timer   *time.Timer
-	pause   chan bool
+	pause   chan bool // see placement.pause
 }
 
 // placement is the result of trying to find a target for a connection that the caller no longer owns.
@@ -24,7 +24,7 @@ type placement struct {
 	pause <-chan bool
 }
 
-// claimTarget asks the balancer to reserve a worker or peer for c. If claimed is false, c has been queued or refused.
+// claimTarget reserves a worker or peer for c; c.way is the state of that search. If claimed is false, c has been queued or refused.
 func (c *conn) claimTarget() (r balancer.PickResult, claimed bool, out placement) {
 	c.wait.mu.Lock()
 	defer c.wait.mu.Unlock()
@@ -39,7 +39,7 @@ func (c *conn) claimTargetLocked() (r balancer.PickResult, claimed bool, out pla
 		} else {
 			w.timer.Reset(time.Until(step.Until))
 		}
-		if c.in != nil || errors.Is(step.Err, balancer.ErrFull) { // the queue has a limit of its own
+		if c.in != nil || errors.Is(step.Err, balancer.ErrFull) { // forwarded by a peer, or in a bounded queue: keep accepting
 			w.endPause(false)
 		} else if w.pause == nil {
 			w.pause = make(chan bool, 1)
@@ -68,7 +68,7 @@ func (w *waitState) endPause(refused bool) {
 // WakeFunc implements balancer.Client.
 func (c *conn) WakeFunc() func() { return c.wakeUp }
 
-// IsWorkerComing implements balancer.Client.
+// IsWorkerComing implements balancer.Client. It reports whether a worker of the app is expected soon.
 func (c *conn) IsWorkerComing() bool {
 	return c.s.o.Coming != nil && c.s.o.Coming(c.app) || c.s.o.Balancer.Coming(c.app, time.Now())
 }
@@ -80,7 +80,7 @@ func (c *conn) wakeUp() {
 	}
 }
 
-// retryPlacement passes a waiting connection to a target if one is available. It does not block.
+// retryPlacement passes a waiting connection to a free target without blocking (giveNow). If that fails, a goroutine retries (later).
 func (c *conn) retryPlacement() {
 	c.wait.mu.Lock()
 	if !c.wait.waiting {
@@ -103,7 +103,6 @@ func (c *conn) retryPlacement() {
 // waiter is woken when its waitList closes. wakeUp must not remove it from the list synchronously.
 type waiter interface{ wakeUp() }
 
-// waitList holds the clients that are waiting for capacity at a worker.
 type waitList struct {
 	mu      sync.Mutex // guards all below
 	waiters map[waiter]*sync.WaitGroup

@@ -17,7 +17,7 @@ const (
 	Lost                        // the worker died without reading from it
 )
 
-// Worker is the data path's view of a local worker.
+// Worker is the proxy's view of a local worker process.
 type Worker interface {
 	// TakesSockets reports whether the worker receives client sockets through Offer. Otherwise it is reached through Dial.
 	TakesSockets() bool

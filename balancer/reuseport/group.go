@@ -28,7 +28,7 @@ type Kind[M any] interface {
 	Begin() error
 	// Prepare sets the options of a new socket before it is bound.
 	Prepare(fd int) error
-	// Join is called before a worker's socket takes a slot. It returns the kernel's socket table to insert it into.
+	// Join is called before a worker's socket takes a slot. It returns the kernel's socket table and the new member's state.
 	Join(slot int) (Sockets, M, error)
 	// Leave drains the socket of a departed worker, then calls done. If it cannot, it returns false and never calls done.
 	Leave(m *Member[M], done func()) bool

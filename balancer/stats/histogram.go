@@ -14,7 +14,7 @@ const unit = 125 * time.Microsecond
 // Histogram counts requests by their duration.
 type Histogram [Buckets]uint64
 
-// BucketOf returns the first bucket whose upper bound is at least d.
+// BucketOf returns the first bucket whose upper bound is at least d. Each power of two has two buckets, chosen by the second-highest bit.
 func BucketOf(d time.Duration) int {
 	units := uint64(max(d-1, 0) / unit)
 	if units < 2 {

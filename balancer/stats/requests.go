@@ -50,7 +50,7 @@ func (r *Requests) Mean() Phases {
 	return Phases{}.Plus(r.Time, 1/float64(max(r.Durations.CountFrom(0), 1)))
 }
 
-// IsPlausible sanity-checks a single worker report, since an app can write anything to its channel to the node.
+// IsPlausible checks a worker's report, which an app could forge: counts must be of a sane size, and only worker time may be set.
 func (r *Requests) IsPlausible() bool {
 	const limit = 1 << 24
 	return slices.Max(r.Classes[:]) < limit && slices.Max(r.Durations[:]) < limit && r.Overdue < limit &&
@@ -82,7 +82,7 @@ type Counter struct {
 
 	mu      sync.Mutex // guards all below
 	recent  Requests   // since TakeRecent
-	earlier Requests
+	earlier Requests   // before the last TakeRecent
 	causes  map[string]uint64
 	served  uint64
 }

@@ -8,8 +8,9 @@ import (
 
 // Names of pseudo routes, which have no path pattern.
 const (
+	// OtherRoute collects the requests that match no tracked route.
 	OtherRoute = "(other)"
-	// WholeSite has only a Comparison.
+	// WholeSite is the sum of all tracked routes. Its report has only a Comparison.
 	WholeSite = "(all)"
 )
 
@@ -70,7 +71,7 @@ func (c Comparison) Plus(o Comparison) Comparison {
 	return Comparison{c.Now.Plus(o.Now), c.HalfHour.Plus(o.HalfHour), c.LastMinute.Plus(o.LastMinute), c.OldWorkers.Plus(o.OldWorkers)}
 }
 
-// Baseline returns the outcomes that the release must match: the worst of the reference periods.
+// Baseline returns the outcomes that the release must match: the worst reference period. A short period needs two failures to count.
 func (c Comparison) Baseline() Outcomes {
 	worst := c.HalfHour.Plus(c.OldWorkers)
 	for _, period := range []Outcomes{c.LastMinute.Plus(c.OldWorkers), c.OldWorkers} {
@@ -121,8 +122,8 @@ type routeCounts struct {
 	failureStreak, successStreak uint64
 	lastSuccess                  time.Time
 	hasSucceeded                 bool   // since lastSuccess was set
-	rejectedFails                uint64 // failures caused by releases that were rolled back
-	rejectedTick                 int    // when rejectedFails was last updated
+	rolledBackFails              uint64 // failures caused by releases that were rolled back
+	rolledBackTick               int    // when rolledBackFails was last updated
 }
 
 func (c *routeCounts) countRequest(r *Request) {
@@ -140,6 +141,7 @@ func (c *routeCounts) countRequest(r *Request) {
 
 func (c *routeCounts) recordFailure(r *Request) {
 	now := time.Now()
+	// Date earlier successes 1 ns before this failure. A request that reached no worker does not affect the streaks.
 	if c.updateLastSuccess(now.Add(-1)); r.HadWorker {
 		c.failureStreak, c.successStreak = c.failureStreak+1, 0
 	}
@@ -163,10 +165,10 @@ func (c *routeCounts) sumHalfHour() (sum Outcomes) {
 
 func (c *routeCounts) findBaseline(tick int) Comparison {
 	before := Comparison{HalfHour: c.sumHalfHour(), LastMinute: c.current.Plus(c.previous.Outcomes)}
-	if tick-c.rejectedTick <= 1 {
-		before.LastMinute.Failed -= min(before.LastMinute.Failed, c.rejectedFails)
+	if tick-c.rolledBackTick <= 1 {
+		before.LastMinute.Failed -= min(before.LastMinute.Failed, c.rolledBackFails)
 	}
-	before.HalfHour.Failed -= min(before.HalfHour.Failed, c.rejectedFails)
+	before.HalfHour.Failed -= min(before.HalfHour.Failed, c.rolledBackFails)
 	return before
 }
 
@@ -175,8 +177,8 @@ func (c *routeCounts) startTick(tick int) {
 	if c.previous, c.current = c.current, (TimedOutcomes{}); tick%ticksPerWindow == 0 {
 		c.windows[tick/ticksPerWindow%numWindows] = TimedOutcomes{}
 	}
-	if tick-c.rejectedTick > numWindows*ticksPerWindow {
-		c.rejectedFails = 0
+	if tick-c.rolledBackTick > numWindows*ticksPerWindow {
+		c.rolledBackFails = 0
 	}
 	c.updateLastSuccess(time.Now())
 }

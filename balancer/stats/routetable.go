@@ -25,7 +25,7 @@ type Request struct {
 	Status              int
 	Took                time.Duration
 	Cause, Node, Worker string
-	HadWorker           bool
+	HadWorker           bool // the request reached a worker
 	// Release is the worker's release during a rollout, and 0 otherwise.
 	Release uint64
 }
@@ -44,14 +44,14 @@ type RouteTable struct {
 	root     segment
 	size     int
 	tick     int  // number of calls to Advance
-	isPruned bool // during this tick
+	isPruned bool // rare routes were already pruned during this tick
 
-	release  uint64
-	watchEnd int // the tick at which the comparison with the previous release ends
-	site     Comparison
+	release  uint64     // the current release; a higher number in a request was rolled back or is unknown
+	watchEnd int        // the tick at which the comparison with the previous release ends
+	site     Comparison // outcomes of all routes before and since the release
 }
 
-// Count counts a request.
+// Count counts a request. A failure of a rolled-back release does not extend the route's failure streak.
 func (t *RouteTable) Count(r *Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -62,7 +62,7 @@ func (t *RouteTable) Count(r *Request) {
 	streak := s.counts.failureStreak
 	if s.counts.countRequest(r); r.HadWorker {
 		if r.Status >= 500 && r.Release > t.release {
-			s.counts.rejectedFails, s.counts.rejectedTick, s.counts.failureStreak = s.counts.rejectedFails+1, t.tick, streak
+			s.counts.rolledBackFails, s.counts.rolledBackTick, s.counts.failureStreak = s.counts.rolledBackFails+1, t.tick, streak
 		}
 		t.addToComparison(&s.counts.comparison, r)
 		if s != &t.root {
@@ -292,7 +292,7 @@ func (t *RouteTable) SetRelease(release uint64) {
 	t.forEachRoute(func(name string, c *routeCounts) {
 		if isRollback { // the rejected release's failures must not count against the restored one or inflate the next baseline
 			c.failureStreak -= min(c.failureStreak, c.comparison.Now.Failed)
-			c.rejectedFails, c.rejectedTick = c.rejectedFails+c.comparison.Now.Failed, t.tick
+			c.rolledBackFails, c.rolledBackTick = c.rolledBackFails+c.comparison.Now.Failed, t.tick
 		}
 		c.comparison = c.findBaseline(t.tick)
 		if name != OtherRoute {

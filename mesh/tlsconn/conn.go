@@ -28,7 +28,6 @@ func (wouldBlockError) Temporary() bool { return true }
 // Is makes the error match EAGAIN, like that of a non-blocking socket.
 func (wouldBlockError) Is(target error) bool { return target == syscall.EAGAIN }
 
-// Read implements net.Conn.
 func (tr *transport) Read(b []byte) (n int, err error) {
 	switch {
 	case len(tr.prefix) > 0:
@@ -45,7 +44,6 @@ func (tr *transport) Read(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// Write implements net.Conn.
 func (tr *transport) Write(b []byte) (int, error) {
 	if !tr.detached {
 		return tr.TCPConn.Write(b)
@@ -54,7 +52,6 @@ func (tr *transport) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// SetDeadline implements net.Conn.
 func (tr *transport) SetDeadline(t time.Time) error {
 	if tr.detached {
 		return nil

@@ -43,7 +43,7 @@ const (
 )
 
 type sighting struct {
-	from mac
+	from mac // sender of the last message of some kind
 	at   time.Time
 }
 
@@ -56,18 +56,19 @@ type bidder struct {
 	penalty penalty // grows with the apps that the bidder cannot serve
 }
 
-// election is this server's state machine for electing the owner of one floating address.
+// election is this server's state machine for electing the owner of one floating address. An owner is leaving when it shuts down, degraded
+// while it has a penalty, yielding once a better server has offered to take over, and isolated just after a network outage.
 type election struct {
 	self          mac
 	role          role
 	probes        int       // sent in this role
 	waitUntil     time.Time // a standby does not bid before this time
-	heartbeat     sighting  // from another server
+	heartbeat     sighting  // the last one from another server
 	leaving       sighting  // from an owner that wants a successor
 	reply         sighting  // from any other machine that has the address
 	claim         sighting
 	bidders       map[mac]bidder
-	ownerPenalty  penalty   // reported since the last step
+	ownerPenalty  penalty   // the owner's, if reported since the last step
 	penaltyToBeat penalty   // a yielding owner's penalty; its successor needs a lower one
 	ownership     ownership // valid only in the owner role
 }
@@ -76,10 +77,10 @@ type stepInput struct {
 	now       time.Time
 	renewDue  bool // also means that present was just refreshed
 	present   bool // the kernel has the address, and a node process has added it
-	carrier   bool
+	carrier   bool // the interface's link is up
 	isolated  bool // until recently the interface received almost nothing
 	eligible  bool // this server may take an address
-	leaving   bool
+	leaving   bool // this server is shutting down
 	preferred bool // chosen by spreadAddresses
 	warmedUp  bool // this process has had time to find its peers
 	penalty   penalty
@@ -164,7 +165,6 @@ func (e *election) resetProbes() {
 	}
 }
 
-// step decides what this server does in one tick.
 func (e *election) step(in stepInput) actions {
 	maps.DeleteFunc(e.bidders, func(_ mac, b bidder) bool { return in.now.Sub(b.at) >= messageTTL })
 	var offer []messageKind
@@ -173,13 +173,13 @@ func (e *election) step(in stepInput) actions {
 		offer = []messageKind{kindOffer}
 	}
 	e.ownerPenalty = 0
-	barred := e.penaltyToBeat > 0 && in.penalty >= e.penaltyToBeat && e.leaving.isWithin(heartbeatTimeout, in.now)
+	noBetterThanOwner := e.penaltyToBeat > 0 && in.penalty >= e.penaltyToBeat && e.leaving.isWithin(heartbeatTimeout, in.now)
 	switch {
 	case e.role == owner:
 		return e.stepAsOwner(in)
 	case in.renewDue && in.present && in.carrier: // left by the previous node process
 		return e.takeOwnership(in)
-	case !in.eligible || !in.carrier || in.leaving || barred:
+	case !in.eligible || !in.carrier || in.leaving || noBetterThanOwner:
 		e.setRole(standby)
 		return actions{}
 	case in.now.Before(e.waitUntil):

@@ -15,12 +15,12 @@ import (
 type floatingIP struct {
 	spec.FloatingAddress
 	election      election
-	link          link
-	socket        *socket // nil while this server cannot take part in the election
-	rx            rxMonitor
+	link          link      // the network interface
+	socket        *socket   // nil while this server cannot take part in the election
+	rx            rxMonitor // detects outages from the received-packet counter
 	present       bool      // the kernel has the address on link
 	offSubnet     bool      // not in any of this server's networks
-	unrouted      bool      // replies to its neighbours do not leave through the interface
+	unrouted      bool      // replies to hosts in the address's network would not leave through link
 	prefixChanged bool      // the configured prefix length has changed
 	listedFirst   bool      // the kernel lists it before a regular address, and so prefers it as a source
 	problem       error     // why this server cannot hold the address
@@ -37,7 +37,7 @@ func errConfiguredByOther() fixableError {
 		"stop that program (keepalived?) or remove the address from the network configuration; the cluster then takes it"}
 }
 
-// findLink returns the interface for the address and updates f from the kernel's address list.
+// findLink returns the interface with the most specific network that contains the address, and updates f from the kernel's address list.
 func (f *floatingIP) findLink(k *kernel, all []ifaceAddr) (link, error) {
 	var network ifaceAddr
 	holderIndex := 0
@@ -106,6 +106,7 @@ func (f *floatingIP) leaveElection() {
 	f.socket, f.election = nil, election{}
 }
 
+// localStatus reports this server's view. Holder is the MAC of another machine with the address; Foreign means outside the cluster.
 func (f *floatingIP) localStatus(now time.Time) api.LocalAddress {
 	e := &f.election
 	r := api.LocalAddress{Address: f.IP.String(), Interface: f.link.name, MAC: f.link.mac.String(),

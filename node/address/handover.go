@@ -26,15 +26,15 @@ type Reach struct {
 	Minority bool
 }
 
-// penalty packs a Reach into one number; lower is better. The encoding is part of the wire format and must not change.
+// penalty packs a Reach for the wire, so it must not change: Unserved in bits 8-15, Impaired in 1-7, Minority in 0. Lower is better.
 type penalty uint16
 
 func (r Reach) toPenalty() penalty {
-	h := penalty(min(r.Unserved, math.MaxUint8)<<8 | min(r.Impaired, math.MaxInt8)<<1)
+	packed := penalty(min(r.Unserved, math.MaxUint8)<<8 | min(r.Impaired, math.MaxInt8)<<1)
 	if r.Minority {
-		h++
+		packed++
 	}
-	return h
+	return packed
 }
 
 // handover tracks whether the owner of a floating address should yield it to a server with a lower penalty.

@@ -12,13 +12,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernel reads and changes this server's addresses through rtnetlink(7).
+// kernel reads and changes this server's addresses through rtnetlink(7). Byte offsets refer to struct ifaddrmsg (1: prefix length, 2:
+// flags, 4: index) and struct ifinfomsg (2: type, 4: index, 8: flags). Attributes are padded to a multiple of 4 bytes.
 type kernel struct{ conn *netlink.Conn }
 
 type ifaceAddr struct {
 	prefix    netip.Prefix
 	index     int  // interface index
-	floating  bool // added by a node process
+	floating  bool // added by a node process; moves between servers
 	secondary bool // IPv4: listed behind all primary addresses, and never chosen as a source
 }
 
@@ -115,7 +116,6 @@ func (k *kernel) listAddresses() ([]ifaceAddr, error) {
 	return out, nil
 }
 
-// lookupLink finds an interface by name, or by index if name is empty.
 func (k *kernel) lookupLink(index int, name string) (link, error) {
 	query := make([]byte, unix.SizeofIfInfomsg)
 	if name == "" {
@@ -151,7 +151,6 @@ func (k *kernel) lookupLink(index int, name string) (link, error) {
 	return l, nil
 }
 
-// encodeHostAddress encodes ip as a /32 or /128 on an interface.
 func encodeHostAddress(ip netip.Addr, index int) []byte {
 	return slices.Concat([]byte{ipFamily(ip), byte(ip.BitLen()), 0, unix.RT_SCOPE_UNIVERSE}, encodeUint32(index),
 		encodeAttr(unix.IFA_LOCAL, ip.AsSlice()), encodeAttr(unix.IFA_ADDRESS, ip.AsSlice()))

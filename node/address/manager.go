@@ -22,8 +22,8 @@ const (
 // Options configures a Manager.
 type Options struct {
 	AppBind string // AppBind is the only address that apps listen on; empty for all.
-	// Privileged returns EPERM if this process may not change addresses.
-	Privileged func() error
+	// CheckPrivileges returns EPERM if this process may not change addresses.
+	CheckPrivileges func() error
 	// IsAlone reports whether no other server is up. It is called only while this server has an address.
 	IsAlone func() bool
 	// OnTakeover is called when this server acquires an address. It must not block, and may be nil.
@@ -31,7 +31,7 @@ type Options struct {
 	Logger     hclog.Logger
 }
 
-// Manager holds this server's share of the floating addresses.
+// Manager holds this server's share of the floating IP addresses. The servers elect an owner for each address.
 type Manager struct {
 	opts               Options
 	log                hclog.Logger
@@ -42,11 +42,11 @@ type Manager struct {
 
 	// The remaining fields are owned by Run.
 	kernel                kernel
-	tag                   clusterTag
+	tag                   clusterTag // marks this cluster's election packets
 	addrs                 []*floatingIP
 	lastStep, lastRenewal time.Time
-	warmUpEnd             time.Time
-	penalty               penalty // of reach, as of the current election step
+	warmUpEnd             time.Time // no voluntary handovers before this time
+	penalty               penalty   // reach as one number, as of the current election step; lower is better
 }
 
 // snapshot is the immutable state published after each election step.
@@ -69,8 +69,7 @@ func (m *Manager) SetReach(r Reach) { m.reach.Store(&r) }
 // KeepForSuccessor makes Run leave the addresses in the kernel when it ends, for the next node process.
 func (m *Manager) KeepForSuccessor() { m.upgrading.Store(true) }
 
-// Leave offers this server's addresses to the others, and waits until they have moved. An address that no server takes
-// stays until Run ends. Only the first call waits.
+// Leave offers this server's addresses to the others. The first call waits for them to move; any that remain are kept until Run ends.
 func (m *Manager) Leave() {
 	if m.leaving.Swap(true) {
 		return

@@ -48,7 +48,7 @@ func TestConfigureKeepsKnownAddresses(t *testing.T) {
 
 func TestUnfitServerSaysWhy(t *testing.T) {
 	for bind, want := range map[string]string{"": "CAP_NET_ADMIN", "0.0.0.0": "CAP_NET_ADMIN", "127.0.0.1": "-app-bind"} {
-		m, now := newTestManager(Options{AppBind: bind, Privileged: func() error { return unix.EPERM }}), time.Now()
+		m, now := newTestManager(Options{AppBind: bind, CheckPrivileges: func() error { return unix.EPERM }}), time.Now()
 		m.addrs = []*floatingIP{{election: election{role: owner}}, {retryAt: now.Add(time.Second)}}
 		m.step(now)
 		m.publishSnapshot()

@@ -9,12 +9,12 @@ const handoverOverlap = 500 * time.Millisecond
 type ownership struct {
 	renewedAt     time.Time
 	lastSent      messageKind // kind of the last heartbeat
-	announceAt    time.Time
-	announcements int       // sent since restartAnnouncing
-	lost          bool      // another owner has precedence
-	replacedAt    time.Time // when a leaving owner first heard from its successor
-	conflictSince time.Time // when another machine began to reply for the address too
-	handover      handover
+	announceAt    time.Time   // when the next announcement is due
+	announcements int         // sent since restartAnnouncing
+	lost          bool        // another owner has precedence
+	replacedAt    time.Time   // when a leaving owner first heard from its successor
+	conflictSince time.Time   // when another machine began to reply for the address too
+	handover      handover    // decides when to yield to a server with a lower penalty (fewer unserved apps)
 }
 
 func (o *ownership) wantsSuccessor() bool {

@@ -120,6 +120,7 @@ func (c codec) encodeNDP(icmpType, flags byte, options []byte) []byte {
 	source, to := c.source.As16(), netip.IPv6LinkLocalAllNodes().As16()
 	b := slices.Concat([]byte{0x60, 0, 0, 0, 0, length, protocolICMPv6, ndpHopLimit}, source[:], to[:],
 		[]byte{icmpType, 0, 0, 0, flags, 0, 0, 0}, c.ip.AsSlice(), options)
+	// Compute the ICMPv6 checksum, which also covers the addresses, length and protocol from the IPv6 header.
 	sum := uint32(length) + protocolICMPv6
 	for word := range slices.Chunk(b[ipSource:], 2) {
 		sum += uint32(binary.BigEndian.Uint16(word))

@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Layout of struct inet_diag_msg: sock_diag(7).
+// Byte offsets in struct inet_diag_msg (socket ID, source address) and the size of the socket ID. See sock_diag(7).
 const (
 	diagID     = 4
 	diagSource = 8
 	diagIDSize = 48
 )
 
-// Sets of TCP states.
+// Bit sets of TCP states, for the connections to reset when a floating IP address moves away. 0xfff covers the kernel's states.
 const (
 	// Once the address has moved, open connections receive nothing more. Without a reset, idle clients would not reconnect, and workers
 	// would wait for them for the whole drain time.

@@ -28,6 +28,7 @@ func openSocket(index int, c codec) (*socket, error) {
 	}
 	protocol, broadcast := uint16(unix.ETH_P_ARP), [8]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff}
 	if c.ip.Is6() {
+		// The Ethernet multicast address of the IPv6 all-nodes group.
 		protocol, broadcast = unix.ETH_P_IPV6, [8]byte{0x33, 0x33, 0, 0, 0, 1}
 	}
 	protocol = binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, protocol))
@@ -53,7 +54,6 @@ func openSocket(index int, c codec) (*socket, error) {
 	return s, nil
 }
 
-// maxPacketSize is the most bytes that decodePacket reads.
 const maxPacketSize = ndpOptions + 2*optionSize
 
 // buildFilter returns a BPF program that keeps unrelated traffic out of the socket buffer.

@@ -11,7 +11,7 @@ func (m *Manager) checkEligible() error {
 	if ip, _ := netip.ParseAddr(m.opts.AppBind); m.opts.AppBind != "" && !ip.IsUnspecified() {
 		return fixableError{"apps listen only on the address of -app-bind", "start the node without -app-bind"}
 	}
-	return m.opts.Privileged()
+	return m.opts.CheckPrivileges()
 }
 
 func (m *Manager) refreshInterfaces(now time.Time) {
@@ -71,7 +71,8 @@ func (m *Manager) dispatchMessages(now time.Time) (active []*floatingIP, electio
 	return active, elections
 }
 
-// step advances the owner election of every floating address by one tick and applies the results.
+// step advances the owner election of every floating address by one tick and applies the results. reach describes the apps that this server
+// cannot serve (nil until measured); elections favour the server with the lowest resulting penalty.
 func (m *Manager) step(now time.Time) {
 	renewDue := now.Sub(m.lastRenewal) >= renewInterval
 	if renewDue {
@@ -133,7 +134,7 @@ func (m *Manager) logRenewal(f *floatingIP, prevRole role) {
 
 func (m *Manager) renewAddresses(due []*floatingIP, ttl time.Duration) {
 	for _, f := range due {
-		if f.listedFirst || f.prefixChanged && f.present { // re-adding moves the address to the end of the kernel's list
+		if f.listedFirst || f.prefixChanged && f.present { // re-add it: outgoing connections use the first address, and old routes linger
 			f.listedFirst, f.prefixChanged = false, false
 			if err := m.kernel.removeAddress(f.IP, f.link.index); err != nil {
 				m.log.Warn("a floating address may be the source of outgoing connections", "addr", f.IP, "err", err)

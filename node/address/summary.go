@@ -31,7 +31,7 @@ type addrSummary struct {
 	status   api.AddressStatus
 	owners   []string
 	problems map[fixableError][]string // names of the affected servers
-	owner    api.LocalAddress
+	owner    api.LocalAddress          // the owner's report; its Holder is the MAC of another machine that has the address
 }
 
 func (s *addrSummary) add(node string, reports []api.LocalAddress) {

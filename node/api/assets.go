@@ -2,7 +2,7 @@ package api
 
 import "time"
 
-// AssetReport describes the files of a deployed app that pages open in a browser can still load after the next deploy.
+// AssetReport describes an app's assets: static files that stay available after a deploy, for pages still open in a browser.
 type AssetReport struct {
 	Bundle      string   `json:"bundle"`       // names the release's packed files
 	KeepSeconds float64  `json:"keep_seconds"` // 0 if keep_assets turns the feature off
@@ -11,7 +11,7 @@ type AssetReport struct {
 	Files       int      `json:"files"`        // number of assets
 	// Omitted is the number of assets over the per-release limit.
 	Omitted int `json:"omitted,omitempty"`
-	// Unlisted are folders of the project with hashed scripts that no rule makes public, by their likely URL prefixes.
+	// Unlisted are folders that look like assets (scripts with hashed names) but are not public, by their likely URL prefixes.
 	Unlisted map[string]string `json:"unlisted,omitempty"`
 	// Dropped are the access rules and public folders removed since the previous release. If any, earlier releases are no longer served.
 	Dropped []string `json:"given_up,omitempty"`
@@ -31,7 +31,7 @@ type AssetLedgers struct {
 
 // AssetLedger lists the releases of a site whose assets are served.
 type AssetLedger struct {
-	Created  uint64         `json:"created"`  // identifies the app
+	Created  uint64         `json:"created"`  // distinguishes the app from a deleted one of the same name
 	Seen     uint64         `json:"seen"`     // the highest release number that the server has seen
 	Releases []AssetRelease `json:"releases"` // serving releases first, then the most recently stopped
 	// Incomplete is true while the server has missed updates and is still querying its peers.
@@ -47,16 +47,16 @@ type AssetRelease struct {
 	Layout  AssetLayout `json:"layout"`
 	// Conditions are the access rules and public folders that the site had. If one is removed, the files are no longer served.
 	Conditions []string `json:"conditions,omitempty"`
-	// Exemptions are the access rules that the site's locations lifted; nil if the entry's server does not record them.
+	// Exemptions are the access rules that the site turned off for some paths; nil if an older server made this entry.
 	Exemptions []string  `json:"openings,omitzero"`
 	Ended      time.Time `json:"ended,omitzero"` // when it stopped serving; zero while it serves
 }
 
 // AssetLayout lists the folders of a release that may hold public files, relative to the release's root, ".".
 type AssetLayout struct {
-	Root     string            `json:"root,omitempty"`
+	Root     string            `json:"root,omitempty"`      // the site's folder of static files
 	Folders  map[string]string `json:"folders,omitempty"`   // by URL prefix
 	Builds   []string          `json:"builds,omitempty"`    // folders that may hold a build of the app's framework
 	NuxtBase string            `json:"nuxt_base,omitempty"` // NUXT_APP_BASE_URL, which replaces the base of a build
-	Shared   []string          `json:"shared,omitempty"`    // shared paths, which belong to no release
+	Shared   []string          `json:"shared,omitempty"`    // paths that persist across releases
 }

@@ -22,6 +22,7 @@ type RefusalReport struct {
 	Message string `json:"message"`
 }
 
+// note sets the command name in the pending audit entry.
 func (r RefusalReport) note(audit *draft) {
 	if audit != nil && r.Command != "" {
 		audit.entry.What = clip(r.Command)
@@ -80,12 +81,13 @@ func (a *Attempt) setHeader(h http.Header) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// Control characters are invalid in a header value.
 	if a.apps != "" && !strings.ContainsFunc(a.apps, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		h.Set(appsHeader, a.apps)
 	}
 }
 
-// recordResponse records the outcome of a request. action is the operation's name in the audit log.
+// recordResponse records a request's outcome. action is its audit log name, or "" for a read. Only errors from the node have a code.
 func (a *Attempt) recordResponse(c *Client, action string, err error) {
 	if a == nil {
 		return

@@ -22,7 +22,7 @@ type Capacity struct {
 	LimitedBy string `json:"limited_by,omitempty"` // the app or server that has reached the limit
 }
 
-// Values of Capacity.Limit, the bottleneck. Adding servers helps only with LimitCPU.
+// Values of Capacity.Limit, the bottleneck. More servers help only with LimitCPU. LimitEntry means that the proxy itself is CPU-bound.
 const (
 	LimitCPU     = "cpu"
 	LimitWorkers = "workers"
@@ -32,7 +32,7 @@ const (
 	LimitNone    = "none"
 )
 
-// String returns the one-line summary that all views display.
+// String returns a one-line summary. Core counts that round to less than 1 get two decimals.
 func (c Capacity) String() string {
 	format := func(cores float64) string {
 		if cores < 0.995 {
@@ -68,16 +68,16 @@ type LocalUsage struct {
 	Steps []UsageStep `json:"steps"` // the newest first
 }
 
-// UsageStep is the CPU usage over five seconds, in cores. See node/monitor/capacity/DESIGN.md for the categories.
+// UsageStep is a five-second sample of CPU usage, in cores.
 type UsageStep struct {
 	Spread     float64 `json:"spread,omitempty"`      // load that a new server would share
-	Doubtful   float64 `json:"doubtful,omitempty"`    // load of starting, hung or waiting workers
-	Fixed      float64 `json:"fixed,omitempty"`       // load that cannot move
+	Doubtful   float64 `json:"doubtful,omitempty"`    // load of starting, hung or waiting workers; never calls for more servers
+	Fixed      float64 `json:"fixed,omitempty"`       // load tied to this server, such as jobs and databases
 	Node       float64 `json:"node,omitempty"`        // meshnode itself
 	Others     float64 `json:"others,omitempty"`      // other programs
 	BusyApp    string  `json:"busy_app,omitempty"`    // an app whose workers are all occupied
-	WaitingApp string  `json:"waiting_app,omitempty"` // an app that is slow because another service is
-	// Restricted are the parts of Spread and Doubtful limited to a zone or tags, by placement rule. A server lists the rules it matches.
+	WaitingApp string  `json:"waiting_app,omitempty"` // an app that is slowed down by another service
+	// Restricted is the part of Spread and Doubtful from apps limited to a zone or tags, for each such rule that this server matches.
 	Restricted map[string]Demand `json:"restricted,omitempty"`
 }
 

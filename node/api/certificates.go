@@ -27,8 +27,10 @@ type CertificateRequest struct {
 	Key         string `json:"key"`         // PEM: a secret
 }
 
+// note adds the host to the pending audit entry.
 func (c Certificate) note(audit *draft) { audit.note("host", c.Name) }
 
+// filled makes nil Hosts encode as [] instead of null.
 func (c Certificate) filled() Certificate {
 	if c.Hosts == nil {
 		c.Hosts = []string{}

@@ -12,21 +12,21 @@ import (
 type DeployRequest struct {
 	// Project is empty for apps that run in place (not uploaded). Without a Source, apps that already have a project stay in it.
 	Project string `json:"project,omitempty"`
-	// Source identifies the project in later deploys.
+	// Source is the project's repository or folder, by which later deploys recognize it.
 	Source *spec.Source `json:"source,omitempty"`
 	// Renamed maps each new app to the app of the project that it replaces, whose secrets and shared folder it inherits.
 	Renamed map[string]string `json:"renamed,omitempty"`
-	// Splits moves the apps out of their current project, and gives them the shared folder of Project.
+	// Splits is true to move the apps from their current project into Project, and to use its shared folder (persistent files).
 	Splits bool `json:"splits,omitempty"`
 	// AllowProductionSecrets lets a stage (a copy of the project) run its steps with secrets that production also uses.
 	AllowProductionSecrets bool `json:"allow_production_secrets,omitempty"`
-	// Apps are the new definitions. The Modified of each is the version it is based on, or 0 for a new app.
+	// Apps are the new definitions. Each app's Modified field is the version that it replaces, or 0 for a new app.
 	Apps []spec.App `json:"apps"`
 	// Renew names the apps that get new workers even if nothing has changed.
 	Renew []string `json:"renew,omitempty"`
 	// SkipSteps updates the settings of steps (run-once programs such as migrations) without running them.
 	SkipSteps bool `json:"skip_steps,omitempty"`
-	// Canary and Share are as in StartRequest.
+	// Canary is how many servers run the release until it is promoted; Share is a percentage of connections instead. 0 for no canary.
 	Canary int `json:"canary,omitempty"`
 	Share  int `json:"share,omitempty"`
 	// Parallel is how many apps change at a time.
@@ -35,6 +35,7 @@ type DeployRequest struct {
 	Settle float64 `json:"settle_seconds"`
 }
 
+// note adds the app names to the pending audit entry.
 func (r DeployRequest) note(audit *draft) {
 	names := make([]string, len(r.Apps))
 	for i, app := range r.Apps {
@@ -96,6 +97,7 @@ func (d Deployment) note(audit *draft) {
 	audit.note("project", d.Project)
 }
 
+// filled makes nil Apps encode as [] instead of null.
 func (d Deployment) filled() Deployment {
 	d.Apps = orEmpty(d.Apps)
 	return d

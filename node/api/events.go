@@ -35,7 +35,7 @@ func (e Event) IsRecurring() bool {
 	return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service"
 }
 
-// Values of Event.Kind for the start and the end of a finding (see Warning).
+// Values of Event.Kind for the start and the end of a finding, a problem that the operator should act on.
 const (
 	EventFinding  = "finding"
 	EventResolved = "resolved"
@@ -44,11 +44,11 @@ const (
 // MaxEvents is how many events a server keeps.
 const MaxEvents = 4000
 
-// EventQuery requests the most recent events, which are returned oldest first.
+// EventQuery requests the most recent events, oldest first. The values method encodes it as a URL query, and from decodes it.
 type EventQuery struct {
 	App   string // empty = all
 	Since time.Time
-	Lines int
+	Lines int // maximum number of events
 	// Overview adds up to Lines older events, omitting repeated crashes and runs of an app so that they do not crowd out the rest.
 	Overview bool
 }
@@ -74,7 +74,7 @@ func (EventQuery) from(r Request) (q EventQuery, err error) {
 	return q, nil
 }
 
-// EventBatch carries events to a server that stores copies. An empty batch only triggers a check of the findings.
+// EventBatch carries events to a server that stores copies. An empty batch only makes that server check for new or resolved findings.
 type EventBatch struct {
 	Events []Event `json:"events"`
 }

@@ -33,7 +33,7 @@ func (d Description) filled() Description {
 	return d
 }
 
-// redactFor masks the values of secret variables for all callers, and the values of all variables for viewers.
+// redactFor hides the values of secret variables from all callers (Masked), and of all variables from read-only callers (Viewed).
 func (d Description) redactFor(c Caller) Description {
 	if c.Role == RoleViewer {
 		d.App = d.App.Viewed()

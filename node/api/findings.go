@@ -13,7 +13,7 @@ type Warning struct {
 	What    string `json:"what"`
 	Remedy  string `json:"remedy"`
 	Sites   bool   `json:"sites,omitempty"`   // it concerns the app's hosts, or all hosts
-	Standby bool   `json:"standby,omitempty"` // all workers of the app are on standby
+	Standby bool   `json:"standby,omitempty"` // all workers of the app are on standby, and get no connections
 	Exposed bool   `json:"exposed,omitempty"` // the app's program opens a service port to the network by itself
 
 	Code     string    `json:"code,omitempty"`     // its kind, one of the [codes](monitoring.md#codes)
@@ -72,7 +72,7 @@ func SortFindings(all []Warning) {
 		w := &all[i]
 		w.Code, w.Severity, w.Template = cmp.Or(w.Code, FindingOther), cmp.Or(w.Severity, defaultSeverity(w.Code)), ""
 	}
-	// These findings cause many others, so they come first within a severity.
+	// Root causes come first within a severity. A later position in this list sorts earlier; other codes rank -1.
 	causeRank := func(w Warning) int {
 		return slices.Index([]string{FindingSlow, FindingServer, FindingMajority}, w.Code)
 	}

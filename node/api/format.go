@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// ShellQuote quotes a name for a shell if it contains spaces or special characters. Use it for names in commands shown to users.
+// ShellQuote quotes a name for use in a shell command shown to users, if necessary. zsh would expand an unquoted leading "=".
 func ShellQuote(name string) string {
 	if name != "" && name[0] != '=' && !strings.ContainsFunc(name, func(r rune) bool { return r < 0x80 && !isShellSafe(byte(r)) }) {
 		return name
@@ -17,7 +17,7 @@ func isShellSafe(b byte) bool {
 	return b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z' || b >= '0' && b <= '9' || strings.IndexByte("._-/:@%+,=", b) >= 0
 }
 
-var untaggedVersion = regexp.MustCompile(`^v.*[-.]\d{14}-([0-9a-f]{8})[0-9a-f]{4}`)
+var pseudoVersion = regexp.MustCompile(`^v.*[-.]\d{14}-([0-9a-f]{8})[0-9a-f]{4}`)
 
 // ShortVersion shortens a Go pseudo-version to its commit hash. Tagged versions are returned unchanged.
-func ShortVersion(version string) string { return untaggedVersion.ReplaceAllString(version, "$1") }
+func ShortVersion(version string) string { return pseudoVersion.ReplaceAllString(version, "$1") }

@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// Frame kinds of the session protocol. A frame is a kind byte, a big-endian uint32 length, and the data. Readers skip unknown kinds.
+// Frame kinds of a session, a remote process's I/O. A frame is a kind byte, a big-endian uint32 length and data. Unknown kinds are skipped.
 const (
 	frameStdin     = 'i'
 	frameStdinEOF  = 'z'
@@ -48,7 +48,6 @@ func (w *frameWriter) writeJSON(kind byte, value any) error {
 	return w.writeFrame(kind, data)
 }
 
-// frameStream writes bytes as frames of one kind.
 type frameStream struct {
 	frames *frameWriter
 	kind   byte

@@ -47,7 +47,7 @@ func (p NodeProgress) ReadStandby() (reason string, cause spec.StandbyCause) {
 	return reason, cause
 }
 
-// CompleteOldFinding adds the fields that an older server leaves out of its own findings.
+// CompleteOldFinding fills in what an older server omits. It derives Template by replacing the server and request count with placeholders.
 func CompleteOldFinding(w Warning, node string) Warning {
 	before, after, isNamed := strings.Cut(w.What, " on "+node)
 	switch {
@@ -88,7 +88,7 @@ func CompleteOldEvent(e Event) Event {
 	return e
 }
 
-// IsAboutOwnPort reports whether a finding says that clients can bypass a site at its app's own port.
+// IsAboutOwnPort reports whether a finding says that clients can bypass a site's access rules by connecting directly to the app's port.
 func (w Warning) IsAboutOwnPort() bool {
 	return w.Sites && (w.Code == "exposed" || w.Code == "" && w.Remedy == spec.CloseOwnPort)
 }

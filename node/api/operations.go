@@ -23,12 +23,10 @@ type Operation[In, Out any] struct {
 // LineOperation is an endpoint that responds with a stream of log lines.
 type LineOperation struct{ pattern, role string }
 
-// Roles that no operator's certificate has.
+// Roles that no remote operator can have: roleServer admits only a server's local users, and rolePeer only other nodes.
 const (
-	// only local users of a server
 	roleServer = "server"
-	// only other nodes
-	rolePeer = "peer"
+	rolePeer   = "peer"
 )
 
 // ifRefused prefixes the audit action of an operation that only prepares a change. Such an operation is audited only if it fails.
@@ -36,37 +34,37 @@ const ifRefused = "?"
 
 func isChange(action string) bool { return action != "" && !strings.HasPrefix(action, ifRefused) }
 
-// Operator endpoints for apps. A change returns once it is committed; the nodes apply it asynchronously.
+// Operator endpoints for apps. A change returns once it is committed; the nodes apply it asynchronously. An Order is a one-off action on
+// workers, such as a signal. OpPreflight checks whether an app could start, and returns one result (Look) per server.
 var (
 	OpWorkers  = Operation[WorkersQuery, []WorkerStatus]{"GET /v1/workers", RoleViewer, ""}
 	OpApps     = Operation[Scope, Apps]{"GET /v1/apps", RoleViewer, ""}
 	OpDescribe = Operation[None, Description]{"GET /v1/apps/{app}", RoleViewer, ""}
 	// OpProgress never reports a change as done on a node that is behind the responding node's Raft index. A deleted app is done on a node
 	// once all its workers there have exited.
-	OpProgress  = Operation[ProgressQuery, Progress]{"GET /v1/apps/{app}/progress", RoleViewer, ""}
-	OpAssets    = Operation[None, AssetReport]{"GET /v1/apps/{app}/assets", RoleViewer, ""}
-	OpReleases  = Operation[None, []Release]{"GET /v1/apps/{app}/releases", RoleViewer, ""}
-	OpExplain   = Operation[ExplainQuery, Explanation]{"GET /v1/apps/{app}/explain", RoleViewer, ""}
-	OpCheckData = Operation[None, []Warning]{"GET /v1/apps/{app}/data", RoleViewer, ""}
-	OpLogs      = LineOperation{"GET /v1/logs", RoleViewer}
-	OpStart     = Operation[StartRequest, Change]{"POST /v1/apps", RoleAdmin, "start"}
-	OpReload    = Operation[ReloadRequest, Change]{"POST /v1/apps/{app}/reload", RoleAdmin, "reload"}
-	OpScale     = Operation[ScaleRequest, Change]{"POST /v1/apps/{app}/scale", RoleAdmin, "scale"}
-	OpStop      = Operation[None, Change]{"POST /v1/apps/{app}/stop", RoleAdmin, "stop"}
-	OpDelete    = Operation[None, Change]{"DELETE /v1/apps/{app}", RoleAdmin, "delete"}
-	OpRollback  = Operation[RollbackRequest, Change]{"POST /v1/apps/{app}/rollback", RoleAdmin, "rollback"}
-	OpSendOrder = Operation[Order, []OrderAnswer]{"POST /v1/orders/{order}", RoleAdmin, "{order}"}
-	OpPromote   = Operation[None, Change]{"POST /v1/apps/{app}/promote", RoleAdmin, "promote"}
-	// OpDeploy starts a deployment, and OpDeployment reports its progress.
+	OpProgress        = Operation[ProgressQuery, Progress]{"GET /v1/apps/{app}/progress", RoleViewer, ""}
+	OpAssets          = Operation[None, AssetReport]{"GET /v1/apps/{app}/assets", RoleViewer, ""}
+	OpReleases        = Operation[None, []Release]{"GET /v1/apps/{app}/releases", RoleViewer, ""}
+	OpExplain         = Operation[ExplainQuery, Explanation]{"GET /v1/apps/{app}/explain", RoleViewer, ""}
+	OpCheckData       = Operation[None, []Warning]{"GET /v1/apps/{app}/data", RoleViewer, ""}
+	OpLogs            = LineOperation{"GET /v1/logs", RoleViewer}
+	OpStart           = Operation[StartRequest, Change]{"POST /v1/apps", RoleAdmin, "start"}
+	OpReload          = Operation[ReloadRequest, Change]{"POST /v1/apps/{app}/reload", RoleAdmin, "reload"}
+	OpScale           = Operation[ScaleRequest, Change]{"POST /v1/apps/{app}/scale", RoleAdmin, "scale"}
+	OpStop            = Operation[None, Change]{"POST /v1/apps/{app}/stop", RoleAdmin, "stop"}
+	OpDelete          = Operation[None, Change]{"DELETE /v1/apps/{app}", RoleAdmin, "delete"}
+	OpRollback        = Operation[RollbackRequest, Change]{"POST /v1/apps/{app}/rollback", RoleAdmin, "rollback"}
+	OpSendOrder       = Operation[Order, []OrderAnswer]{"POST /v1/orders/{order}", RoleAdmin, "{order}"}
+	OpPromote         = Operation[None, Change]{"POST /v1/apps/{app}/promote", RoleAdmin, "promote"}
 	OpDeploy          = Operation[DeployRequest, Deployment]{"POST /v1/deployments", RoleAdmin, "deploy"}
 	OpDeployment      = Operation[None, Deployment]{"GET /v1/deployments/{id}", RoleViewer, ""}
 	OpRollbackProject = Operation[ProjectRollbackRequest, Deployment]{"POST /v1/projects/{project}/rollback", RoleAdmin, "rollback"}
 	OpProjects        = Operation[None, Projects]{"GET /v1/projects", RoleViewer, ""}
-	// OpMissingChunks and OpUploadChunks upload a release's files before anything changes. Only the release's start is audited.
+	// OpMissingChunks and OpUploadChunks upload a release's files before a deploy. They are audited only if they fail.
 	OpMissingChunks = Operation[ChunkNames, ChunkNames]{"POST /v1/chunks/missing", RoleAdmin, ifRefused + "deploy"}
 	OpUploadChunks  = Operation[Blob, None]{"POST /v1/chunks", RoleAdmin, ifRefused + "deploy"}
 	OpPreflight     = Operation[LookRequest, []Look]{"POST /v1/look", RoleAdmin, ""}
-	// OpMatchSecrets is read-only, but uses POST to keep secrets out of the URL. It leaks nothing: an admin could make the app print them.
+	// OpMatchSecrets compares values with stored secrets, which an admin could make the app print anyway. POST keeps them out of URLs.
 	OpMatchSecrets = Operation[KeptRequest, KeptAnswer]{"POST /v1/apps/{app}/secrets", RoleAdmin, ""}
 	// OpReportRefusal audits a command that failed before it requested its change; see Attempt.
 	OpReportRefusal = Operation[RefusalReport, None]{"POST /v1/refusals", RoleViewer, ifRefused + "change"}
@@ -93,8 +91,8 @@ var (
 	OpInspect      = Operation[InspectRequest, Evidence]{"POST /peer/v1/inspect", rolePeer, ""}
 )
 
-// Operator endpoints for servers and the cluster. Endpoints that create or reveal something that outlives an admin's certificate (other
-// certificates, the cluster key) require roleServer.
+// Operator endpoints for servers and the cluster. An Admission is a request to join; OpReseal re-encrypts a snapshot's secrets. Endpoints
+// that create or reveal something that outlives an admin's certificate (other certificates, the cluster key) require roleServer.
 var (
 	OpStatus            = Operation[None, Status]{"GET /v1/status", RoleViewer, ""}
 	OpDoctor            = Operation[None, Diagnosis]{"GET /v1/doctor", RoleViewer, ""}
@@ -130,7 +128,8 @@ var (
 )
 
 // Peer endpoints. Unknown fields are ignored, because a newer node may send more during a cluster upgrade. Only the leader handles OpApply,
-// OpForget and OpRenewLease; other nodes return CodeNotLeader. After an error that is not an *Error, the outcome is unknown.
+// OpForget and OpRenewLease; other nodes return CodeNotLeader. After an error that is not an *Error, the outcome is unknown. OpForget
+// removes a server, OpStepKey runs one phase of a key rotation, and OpProbe tests connectivity in both directions (Knock, Knocked).
 var (
 	OpHello              = Operation[Hello, Hello]{"POST /peer/v1/hello", rolePeer, ""}
 	OpApply              = Operation[Command, Applied]{"POST /peer/v1/apply", rolePeer, ""}
@@ -172,7 +171,7 @@ type Route struct {
 	lines                 func(context.Context, LogQuery, func(LogLine) error) error // replaces handler
 	transfer              func(context.Context, Request, io.Reader, io.Writer) error // replaces handler
 	pace                  Pace
-	configs               func(context.Context) <-chan *spec.Cluster // see Watchable
+	configs               func(context.Context) <-chan *spec.Cluster // signals configuration changes; nil = no long polling
 }
 
 // Pace throttles a response. It blocks until some of the remaining bytes may be sent, and returns how many to send immediately.

@@ -18,11 +18,11 @@ type Projects struct {
 	Projects []Project `json:"projects"`
 	// InPlace are the apps that were not deployed, but run from files already on the servers.
 	InPlace []Outline `json:"in_place,omitempty"`
-	// Folders are the shared folders that any server has, by their names on the disk.
+	// Folders are the names of the shared folders on any server. Each holds a project's files that persist across releases.
 	Folders []string `json:"folders,omitempty"`
 	// Data lists the shared paths that hold files: as each server reports them, or as last recorded if it does not respond.
 	Data spec.DataMap `json:"data,omitempty"`
-	// Recording is false while a server cannot read the records of projects.
+	// Recording is true if all servers are new enough to store where projects come from and where their files are.
 	Recording bool `json:"recording"`
 }
 
@@ -39,12 +39,12 @@ type Project struct {
 type Outline struct {
 	Name    string `json:"name"`
 	From    string `json:"from,omitempty"`   // the repository or folder that its files came from
-	Folder  string `json:"folder,omitempty"` // its Bundle.Project
+	Folder  string `json:"folder,omitempty"` // the name of its shared folder
 	Kind    string `json:"kind,omitempty"`   // KindStep, KindJob, or empty
 	Stopped bool   `json:"stopped,omitempty"`
 	// Earlier are the origins of its past releases, if its project has no record.
 	Earlier spec.Origins `json:"earlier,omitempty"`
-	// Sites are its hosts, each with its paths. Ports are its client addresses, if it is no site.
+	// Sites are its hosts, each with its paths. Ports are its listen addresses, if it has no hosts.
 	Sites []string `json:"sites,omitempty"`
 	Ports []string `json:"ports,omitempty"`
 	// HostsByFlag is true if a flag set the hosts, so they may differ from the app file.
@@ -55,13 +55,13 @@ type Outline struct {
 	HasState bool `json:"has_state,omitempty"`
 }
 
-// Kinds of an Outline.
+// Values of Outline.Kind. A step runs once during a deploy, like a migration; a job runs on a schedule.
 const (
 	KindStep = "step"
 	KindJob  = "job"
 )
 
-// OutlineOf returns the outline of an app, without its origin.
+// OutlineOf summarizes an app, leaving From empty. Kind ignores Stopped; an app that opened ports itself (Learned) is never a step.
 func OutlineOf(app spec.App) Outline {
 	o := Outline{Name: app.Name, Folder: app.Bundle.Project, Stopped: app.Stopped,
 		HostsByFlag: slices.Contains(app.Overrides(), spec.HostsOverride), HasState: len(app.Bundle.SharedPaths)+len(app.Secrets()) > 0}
@@ -99,7 +99,8 @@ func (p Projects) Find(name string) (Project, bool) {
 	return Project{}, false
 }
 
-// ListProjects returns all projects of c, including deleted ones. originOf returns where a bundle was packed, or "" if unknown.
+// ListProjects returns all projects of c, including deleted ones and apps still waiting to be deployed. originOf returns the repository or
+// folder of a release's files, or "". A project without a stored record gets its origins from the releases that did not fail.
 func ListProjects(c *spec.Cluster, originOf func(spec.Bundle) string) (out Projects) {
 	apps, all := maps.Collect(c.Apps.All()), make(map[string]*Project)
 	for _, d := range c.Deployments {

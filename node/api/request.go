@@ -21,8 +21,8 @@ type Request struct {
 	App    string // the app named in the path, if any; a valid name, never "all"
 	http   *http.Request
 	body   []byte
-	audit  *draft
-	strict bool // reject unknown fields, so that a misspelled or newer request is never partly applied
+	audit  *draft // the pending audit log entry; nil if not audited
+	strict bool   // reject unknown fields, so that a misspelled or newer request is never partly applied
 }
 
 // Param returns a path parameter, such as "node".
@@ -56,7 +56,7 @@ func decodeInput[In any](r Request) (in In, err error) {
 		return any(Command(r.body)).(In), nil
 	case Blob:
 		return any(Blob(r.body)).(In), nil
-	case KeyStep: // a key change with unknown fields must not be partly applied
+	case KeyStep: // a key rotation step with unknown fields must not be partly applied
 		r.strict = true
 		err = r.decodeJSON(&in)
 	default:
@@ -77,7 +77,7 @@ func (r Request) decodeJSON(v any) error {
 		d.DisallowUnknownFields()
 	}
 	if err := d.Decode(v); err != nil {
-		r.audit.misread("the request is not understood") // keep the full error out of the audit log: it may quote a value
+		r.audit.misread("the request is not understood") // audit this text instead of err, which may quote a value
 		return Errorf(CodeInvalid, sameVersion, "the request is not understood: %v", err)
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
@@ -86,8 +86,7 @@ func (r Request) decodeJSON(v any) error {
 	return nil
 }
 
-// prepareResponse adds out to the audit entry and returns the value to send: nil for None, otherwise out with nil slices made empty
-// (scripts never get null) and without the values that the caller may not see.
+// prepareResponse audits out and returns the value to send: nil for None, otherwise out redacted for the caller, with [] for nil slices.
 func prepareResponse[Out any](c Caller, audit *draft, out Out) any {
 	if n, ok := any(out).(auditable); ok {
 		n.note(audit)
@@ -147,7 +146,7 @@ type RollbackRequest struct {
 	Release uint64 `json:"release"`
 }
 
-// KeptRequest checks which secret variables already have the given values, to detect changes that have no effect.
+// KeptRequest checks which secret variables would keep their values, to detect changes that have no effect.
 type KeptRequest struct {
 	Values map[string]string `json:"values"`
 }
@@ -167,7 +166,7 @@ type UpgradeRequest struct {
 	Path string `json:"path"`
 }
 
-// LeaseRequest asks the leader to renew the named server's lease.
+// LeaseRequest asks the leader to renew a server's lease, its permission to run apps that must not run twice.
 type LeaseRequest struct {
 	Node string `json:"node"`
 }
@@ -191,7 +190,7 @@ func (r UpgradeRequest) note(audit *draft) { audit.note("path", r.Path) }
 
 func (r SetRequest) note(audit *draft) {
 	for key, value := range r.Values {
-		if i := strings.LastIndexByte(value, ':'); key == spec.SettingEAB { // the part after the colon is secret
+		if i := strings.LastIndexByte(value, ':'); key == spec.SettingEAB { // ACME account, "key id:secret"
 			value = value[:i+1] + spec.Masked
 		} else if key == spec.SettingNotify && value != "" {
 			value = spec.Masked

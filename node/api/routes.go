@@ -10,7 +10,7 @@ import (
 	"meshnode/balancer/stats"
 )
 
-// RoutesQuery asks for the routes of a site.
+// RoutesQuery requests a site's statistics per route. The values method encodes it as a URL query, and from decodes it.
 type RoutesQuery struct{ App string }
 
 func (q RoutesQuery) values() url.Values { return url.Values{"app": {q.App}} }
@@ -31,8 +31,8 @@ type SiteRoute struct {
 	Seconds  float64         `json:"seconds"`     // total time spent in workers
 	P50      float64         `json:"p50_seconds"` // median latency
 	P99      float64         `json:"p99_seconds"` // 99th percentile latency
-	Release  stats.Outcomes  `json:"release"`     // the first requests of the current release
-	Before   stats.Outcomes  `json:"before"`      // the requests before that release
+	Release  stats.Outcomes  `json:"release"`     // outcomes of the first requests of the current release
+	Before   stats.Outcomes  `json:"before"`      // outcomes of the requests before that release
 	Failures []stats.Failure `json:"failures"`    // the last five, the newest first
 }
 

@@ -10,13 +10,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// Scope limits a request to some apps, so that its cost does not grow with the total number of apps. The zero value means all apps. A
-// response may exceed its scope, because older versions ignore it.
+// Scope limits a request to some apps, to bound its cost. The zero value means all. Older versions ignore it and return all apps.
 type Scope struct {
 	Limited bool     // include only Apps, which may be empty
 	Apps    []string // may name apps that do not exist
 	Brief   bool     // omit warnings, listeners and exits from a LocalStatus
-	Data    bool     // include LocalStatus.Data and the server's shared folders
+	Data    bool     // include which persistent folders and files the server holds
 }
 
 // Only returns a scope with full detail for the named apps.
@@ -45,11 +44,12 @@ func (s Scope) Select(c *spec.Cluster) iter.Seq2[string, spec.App] {
 	}
 }
 
-const maxScopeBytes = 8 << 10
+const maxScopeQueryBytes = 8 << 10
 
+// values encodes the scope as a URL query, which from decodes. A list of apps that is too long is widened to all apps.
 func (s Scope) values() url.Values {
 	v := url.Values{"limited": {"true"}, "app": s.Apps}
-	if !s.Limited || len(v.Encode()) > maxScopeBytes {
+	if !s.Limited || len(v.Encode()) > maxScopeQueryBytes {
 		clear(v)
 	}
 	if s.Brief {

@@ -16,7 +16,7 @@ func TestScopeSurvivesTheAddress(t *testing.T) {
 		{Scope{}, true, true},
 		{Brief(), false, false},
 		{Only("my shop&"), true, false},
-		{Brief(strings.Repeat("x", maxScopeBytes)), true, true},
+		{Brief(strings.Repeat("x", maxScopeQueryBytes)), true, true},
 	} {
 		got, err := Scope{}.from(Request{http: httptest.NewRequestWithContext(t.Context(), "GET", "/?"+c.scope.values().Encode(), nil)})
 		if err != nil || got.Has("my shop&") != c.shop || got.Has("other") != c.other || got.Brief != c.scope.Brief {

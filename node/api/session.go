@@ -65,9 +65,9 @@ func (o SessionOperation[In, Out]) Handle(accept func(ctx context.Context, r Req
 
 // sessionGroup tracks a Server's sessions, which outlive their HTTP requests.
 type sessionGroup struct {
-	open gate // counts running sessions; rejects new ones once shut
-	ctx  context.Context
-	stop func()
+	running gate // enter adds a session, in.Done removes it; enter fails after shutAndWait
+	ctx     context.Context
+	stop    func()
 }
 
 func newSessionGroup() *sessionGroup {
@@ -77,7 +77,7 @@ func newSessionGroup() *sessionGroup {
 		cancel()
 		ended := make(chan struct{})
 		go func() {
-			s.open.shutAndWait()
+			s.running.shutAndWait()
 			close(ended)
 		}()
 		select {
@@ -92,19 +92,19 @@ func newSessionGroup() *sessionGroup {
 func (s *Server) EndSessions() { s.sessions.stop() }
 
 func (s *Server) serveSession(w http.ResponseWriter, r *http.Request, route Route, run Session[any]) {
-	if !s.sessions.open.enter() {
+	if !s.sessions.running.enter() {
 		s.fail(w, r, Errorf(CodeUnavailable, "try again", "this node is stopping, or being upgraded"))
 		return
 	}
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
-		s.sessions.open.in.Done()
+		s.sessions.running.in.Done()
 		s.fail(w, r, err)
 		return
 	}
 	ctx := context.WithoutCancel(r.Context())
 	go func() {
-		defer s.sessions.open.in.Done()
+		defer s.sessions.running.in.Done()
 		s.runSession(ctx, conn, buffered, route, run)
 	}()
 }
@@ -145,7 +145,6 @@ func (s *Server) runSession(ctx context.Context, conn net.Conn, buffered io.Read
 	}
 }
 
-// readInput dispatches the client's frames until the connection ends.
 func readInput(r io.Reader, inputWriter *io.PipeWriter, resized chan WindowSize) {
 	for {
 		kind, data, err := readFrame(r)

@@ -21,7 +21,7 @@ type SessionRequest[In any] struct {
 }
 
 // RunSession runs a process on the client's node, connected to r.Stdio, and returns its result. Cancelling ctx ends the session. A blocked
-// read of Stdio.In outlives the call.
+// read of Stdio.In outlives the call. Mutating operations first call the hook c.change; the outcome is tracked for the audit log.
 func RunSession[In, Out any](ctx context.Context, c *Client, op SessionOperation[In, Out], r SessionRequest[In]) (out Out, err error) {
 	if isChange(op.action) && c.change != nil {
 		c.change()
@@ -42,7 +42,7 @@ func RunSession[In, Out any](ctx context.Context, c *Client, op SessionOperation
 	frames := &frameWriter{conn: conn}
 	go sendInput(frames, r.Stdio.In, cancel)
 	go sendResizes(ctx, frames, r.Stdio.Resized)
-	result, err := readOutput(bufio.NewReader(conn), r.Stdio)
+	result, err := copyOutputUntilResult(bufio.NewReader(conn), r.Stdio)
 	if err != nil {
 		return out, cmp.Or(context.Cause(ctx), err)
 	}
@@ -77,7 +77,7 @@ func sendInput(frames *frameWriter, in io.Reader, abort func(error)) {
 	for data := make([]byte, maxFrameBytes); in != nil; {
 		n, err := in.Read(data)
 		if n > 0 && frames.writeFrame(frameStdin, data[:n]) != nil {
-			return // readOutput reports the broken connection
+			return // copyOutputUntilResult reports the broken connection
 		}
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.EBADF) { // nohup opens the input for writing only
 			break
@@ -93,15 +93,14 @@ func sendResizes(ctx context.Context, frames *frameWriter, resized <-chan Window
 	for {
 		select {
 		case size := <-resized:
-			_ = frames.writeJSON(frameResize, size) // readOutput reports a broken connection
+			_ = frames.writeJSON(frameResize, size) // copyOutputUntilResult reports a broken connection
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// readOutput copies the node's output frames to stdio, and returns the session's result as JSON.
-func readOutput(r io.Reader, stdio Stdio) ([]byte, error) {
+func copyOutputUntilResult(r io.Reader, stdio Stdio) ([]byte, error) {
 	for {
 		kind, data, err := readFrame(r)
 		switch {

@@ -18,11 +18,11 @@ func TestSessionKeepsItsStreamsApart(t *testing.T) {
 	for _, kind := range []byte{frameStdout, frameKeepAlive, frameStderr, '?', frameResult} {
 		_ = w.writeFrame(kind, []byte{kind})
 	}
-	result, err := readOutput(&wire, Stdio{Out: &out, Err: &errs})
+	result, err := copyOutputUntilResult(&wire, Stdio{Out: &out, Err: &errs})
 	if got := out.String() + " " + errs.String() + " " + string(result); got != "o e r" || err != nil {
 		t.Errorf("got output, errors and result %q, %v", got, err)
 	}
-	if _, err := readOutput(&wire, Stdio{}); !errors.Is(err, io.EOF) {
+	if _, err := copyOutputUntilResult(&wire, Stdio{}); !errors.Is(err, io.EOF) {
 		t.Errorf("got %v for a session without a result", err)
 	}
 }

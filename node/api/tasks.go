@@ -14,7 +14,7 @@ type ExecRequest struct {
 	Term     string      `json:"term,omitempty"`     // value of TERM
 }
 
-// note records only the program name, because the arguments may be secret.
+// note adds the program name to the pending audit entry. It omits the arguments, which may be secret.
 func (r ExecRequest) note(audit *draft) {
 	audit.note("program", "a shell")
 	if len(r.Command) > 0 {
@@ -32,9 +32,9 @@ type ExecResult struct {
 // Builder describes the server that would run a build.
 type Builder struct {
 	Node      string `json:"node"`
-	Platform  string `json:"platform"` // such as linux/amd64
-	NodeJS    string `json:"nodejs"`   // empty = not installed
-	NoWorkers bool   `json:"no_workers"`
+	Platform  string `json:"platform"`   // such as linux/amd64
+	NodeJS    string `json:"nodejs"`     // empty = not installed
+	NoWorkers bool   `json:"no_workers"` // the server runs no apps
 	// Tools are the BuildTools that the server has; nil if it is too old to know the optional fields of BuildRequest.
 	Tools []string `json:"tools"`
 }
@@ -44,7 +44,7 @@ func BuildTools() []string { return []string{"pnpm", "yarn", "bun", "deno"} }
 
 // BuildRequest asks a server to build a release from uploaded sources. Folders are relative to the project root.
 type BuildRequest struct {
-	// App gives the build its user and variables. Its bundle holds the sources.
+	// App gives the build its user and variables. Its bundle (the uploaded files) holds the sources.
 	App      spec.App `json:"app"`
 	Installs []string `json:"installs"` // folders with a lock file
 	Builds   []string `json:"builds"`   // folders in which to run App.Bundle.Build, or else package.json's "build" script
@@ -56,7 +56,7 @@ type BuildRequest struct {
 	Tools []string `json:"tools,omitempty"`
 	// Outputs must exist after the build.
 	Outputs []string `json:"outputs,omitempty"`
-	// CheckStage refuses the build if App has a secret that production has too.
+	// CheckStage is set for a copy of a project, such as staging. The build is refused if App shares a secret with production.
 	CheckStage bool `json:"check_stage,omitempty"`
 }
 
@@ -69,6 +69,6 @@ type BuildResult struct {
 	Bytes int64    `json:"bytes"`
 	Notes []string `json:"notes"`
 	Nodes []string `json:"nodes"` // paths of Node.js binaries installed as npm packages
-	// Loaders are the files of Yarn's Plug'n'Play.
+	// Loaders are the module loader files of Yarn's Plug'n'Play.
 	Loaders []string `json:"loaders,omitempty"`
 }

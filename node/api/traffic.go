@@ -39,8 +39,8 @@ type Free struct {
 // LocalTraffic is one server's request statistics for an app.
 type LocalTraffic struct {
 	Recent      stats.Requests    `json:"recent"`
-	Seconds     float64           `json:"seconds"` // the period that Recent covers
-	Causes      map[string]uint64 `json:"causes,omitempty"`
+	Seconds     float64           `json:"seconds"`                // the period that Recent covers
+	Causes      map[string]uint64 `json:"causes,omitempty"`       // meshnode's own error responses by cause
 	FailedSteps uint8             `json:"failed_steps,omitempty"` // one bit for each interval of Recent that had a failure
 	Slow        *Slowness         `json:"slow,omitempty"`
 	Failing     *Failures         `json:"failing,omitempty"`
@@ -82,7 +82,7 @@ type SlowCause struct {
 	Node    string        `json:"node,omitempty"`    // with CauseNeighbours: the busy server
 }
 
-// Kinds of SlowCause.
+// Values of SlowCause.Kind. CauseNeighbours means that other programs on the server use up the CPU.
 const (
 	CauseDependency = "dependency"
 	CauseCPU        = "cpu"
@@ -114,11 +114,11 @@ type Wait struct {
 	Service string        `json:"service,omitempty"`
 	Seen    int           `json:"seen"`   // times a connection was seen waiting
 	Now     float64       `json:"now"`    // average number of waiting connections
-	Before  float64       `json:"before"` // the earlier baseline; subscriptions, for example, always wait
-	Delay   time.Duration `json:"delay"`
+	Before  float64       `json:"before"` // the same average before the slowdown; subscriptions always wait
+	Delay   time.Duration `json:"delay"`  // estimated mean response time
 }
 
-// HistoryQuery requests the traffic history of one app, or of all apps.
+// HistoryQuery requests the traffic history of one app, or of all. The values method encodes it as a URL query, and from decodes it.
 type HistoryQuery struct {
 	App  string
 	Step time.Duration // 5 s, a minute, 15 minutes or an hour
@@ -140,9 +140,9 @@ func (HistoryQuery) from(r Request) (HistoryQuery, error) {
 // LocalStep is one interval of a server's history. Lists are sorted newest first.
 type LocalStep struct {
 	Requests *stats.Requests `json:"r,omitempty"`
-	Slow     uint64          `json:"s,omitempty"`
-	Memory   uint64          `json:"m,omitempty"`
-	Seconds  float64         `json:"t"` // duration; the newest and oldest intervals are partial
+	Slow     uint64          `json:"s,omitempty"` // number of slow requests
+	Memory   uint64          `json:"m,omitempty"` // bytes
+	Seconds  float64         `json:"t"`           // duration; the newest and oldest intervals are partial
 }
 
 // Point is one interval of the combined history of all servers.
@@ -156,7 +156,7 @@ type Point struct {
 	Memory   uint64    `json:"memory_bytes"`
 }
 
-// FormatLatency formats a request duration with two significant digits. All views use it.
+// FormatLatency formats a duration with two significant digits. The thresholds 995 and 9.95 are where rounding adds a digit.
 func FormatLatency(d time.Duration) string {
 	unit, value := " ms", float64(d)/float64(time.Millisecond)
 	if value >= 995 {

@@ -36,7 +36,6 @@ func (op TransferOperation) Handle(f func(ctx context.Context, r Request, in io.
 // HasQuery reports whether the request's URL has the named query parameter.
 func (r Request) HasQuery(name string) bool { return r.http.URL.Query().Has(name) }
 
-// deadlineStream extends a request's deadlines on each read and write.
 type deadlineStream struct {
 	w       http.ResponseWriter
 	body    io.Reader
@@ -61,6 +60,7 @@ func (s *deadlineStream) Write(b []byte) (int, error) {
 	return s.w.Write(b)
 }
 
+// serveTransfer runs the handler and writes the audit entry. An error is sent as the response, or as a trailer once output has started.
 func (s *Server) serveTransfer(w http.ResponseWriter, r *http.Request, route Route, audit *draft) {
 	w.Header().Set("Trailer", errorTrailer)
 	stream := &deadlineStream{w: w, body: r.Body}
@@ -98,6 +98,7 @@ func (c *Client) beginTransfer(ctx context.Context, op TransferOperation, t Tran
 	if err != nil {
 		return nil, fmt.Errorf("make the request: %w", err)
 	}
+	// c.patient is the HTTP client for responses that may wait for a slow disk.
 	return c.do(request, c.patient)
 }
 

@@ -15,7 +15,7 @@ import (
 const (
 	// afterHeader carries the ETag of the client's last response. A watchable route waits until its response has a different ETag.
 	afterHeader = "Meshnode-After"
-	// longPollTimeout limits that wait. It is short so that clients soon detect a hung node, and the node a revoked certificate.
+	// longPollTimeout limits that wait. It is short so that a hung node or a revoked client certificate is detected quickly.
 	longPollTimeout = 5 * time.Second
 	// pollInterval is how often the node polls the workers' progress, which is not part of the configuration.
 	pollInterval  = 200 * time.Millisecond
@@ -69,7 +69,7 @@ func Watch[In, Out any](ctx context.Context, c *Client, op Operation[In, Out], i
 				return
 			}
 			if err != nil && CodeOf(err) == "" {
-				c.Close() // drop pooled connections to this server; a new one may reach another
+				c.Close() // network error: drop pooled connections, as a new one may reach another server
 			}
 			if etag = next; etag != "" {
 				continue

@@ -31,7 +31,7 @@ type prefetchedFile struct {
 	err   error
 }
 
-// newConcatReader starts prefetching. Bytes appended after a file was listed are ignored; if it shrank, its Size in files is updated.
+// newConcatReader reads files as one stream. Bytes appended since the listing are ignored; if a file shrank, its Size is updated.
 func newConcatReader(ctx context.Context, dir string, files []File) *concatReader {
 	c := &concatReader{ctx: ctx, queue: make(chan chan prefetchedFile, readAhead), files: files}
 	go func() {

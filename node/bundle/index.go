@@ -20,17 +20,17 @@ const (
 
 const formatVersion = 1
 
-// Root lists the chunks of a bundle's index. The name of the root chunk identifies the bundle.
+// Root holds a bundle's metadata and lists the chunks of its index. Chunks are named by hash; the root's name identifies the bundle.
 type Root struct {
 	Version   int             `json:"version"`
 	Index     []Name          `json:"index"`
-	Files     int             `json:"files"` // number of regular files
-	Bytes     int64           `json:"bytes"` // total size of the files
-	Native    []NativePackage `json:"native,omitempty"`
+	Files     int             `json:"files"`                // number of regular files
+	Bytes     int64           `json:"bytes"`                // total size of the files
+	Native    []NativePackage `json:"native,omitempty"`     // packages with platform-specific code
 	From      string          `json:"from,omitempty"`       // the repository or folder that was packed
-	Start     bool            `json:"start,omitempty"`      // the bundle's package.json determines what runs
-	Kind      string          `json:"kind,omitempty"`       // project kind that determined what runs; empty if the operator chose
-	BuildOn   string          `json:"build_on,omitempty"`   // the operator's choice of build location, for the next deploy
+	Start     bool            `json:"start,omitempty"`      // the start command comes from package.json
+	Kind      string          `json:"kind,omitempty"`       // detected project type; empty if the operator chose the command
+	BuildOn   string          `json:"build_on,omitempty"`   // the -build-on flag, remembered for the next deploy
 	HasOutput bool            `json:"has_output,omitempty"` // the files include the output of a build
 }
 

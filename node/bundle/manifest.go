@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// A manifest records each file that Unpack wrote to a folder. A deploy reads three manifests, so the format is built for speed:
-// manifestHeader, then per file the path length (u32); inode, size, ctime and mtime (u64 each); content ID; and path.
+// A manifest records each file that Unpack wrote to a folder. It is binary for speed, as a deploy reads three manifests. After the header
+// line, each file has: path length (u32); inode, size, ctime and mtime (u64 each); content ID; and path.
 const (
 	manifestHeader = "ledger 1\n"
 	entryFixedSize = 4 + 4*8 + len(Name{})
 )
 
 type manifestEntry struct {
-	Contents Name // content ID; equal for files that cover the same range of the same chunks
-	Stamp    fileStamp
-	Time     int64 // File.Time
+	Contents Name      // content ID; equal for files that cover the same range of the same chunks
+	Stamp    fileStamp // detects later changes to the file
+	Time     int64     // mtime in Unix milliseconds
 }
 
 func appendManifestEntry(b []byte, path string, e manifestEntry) []byte {

@@ -71,7 +71,7 @@ func findNativePackages(f *fileList, node string) []NativePackage {
 	return out
 }
 
-// FindNative lists the native packages that Pack would find in dir. node is the Node.js version, as in Source.Node.
+// FindNative lists the native packages that Pack would find in dir. node is the Node.js version that installed them.
 func FindNative(dir, node string) ([]NativePackage, error) {
 	f, err := listFiles(dir, nil)
 	if err != nil {
@@ -114,7 +114,7 @@ func packageName(file string) string {
 	return name
 }
 
-// detectPlatform returns a binary's target platform and whether it is tied to a Node.js version. Node-API modules are not.
+// detectPlatform recognizes ELF, Mach-O and PE files by magic number. Modules without Node-API are tied to a Node.js version.
 func detectPlatform(name string) (platform string, versionTied bool) {
 	f, err := rights.Open(name)
 	if err != nil {

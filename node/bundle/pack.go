@@ -27,14 +27,14 @@ const (
 // Source describes a folder to pack and where to send its chunks.
 type Source struct {
 	Dir       string
-	Start     bool     // the folder's package.json determines what runs
+	Start     bool     // the start command comes from package.json
 	From      string   // identifies the project regardless of Dir's location; empty if unknown
 	Ignore    []string // extra patterns in IgnoreFile syntax
 	Secrets   []string // absolute paths of known secret files; Pack excludes these and any others it detects
 	Node      string   // Node.js version that installed the modules, e.g. 20.11.1; empty if unknown
-	BuildOn   string   // copied to the Root
-	HasOutput bool     // copied to the Root
-	Kind      string   // copied to the Root
+	BuildOn   string   // the -build-on flag, remembered for the next deploy
+	HasOutput bool     // Dir includes the output of a build
+	Kind      string   // detected project type; empty if the operator chose the command
 	// SkipSecretScan means that secret files were filtered out earlier, so any that remain are intentional.
 	SkipSecretScan bool
 	// CheckNative, if non-nil, can reject the folder because of its native code before any chunk is stored.
@@ -43,7 +43,7 @@ type Source struct {
 	Store func(ctx context.Context, chunks []Chunk) error
 	// Cache is an optional file that records Dir's chunks between calls. It requires Missing.
 	Cache string
-	// Missing returns the chunks that must be passed to Store again.
+	// Missing reports which of the cached chunks the destination lacks.
 	Missing func(ctx context.Context, names []Name) ([]Name, error)
 	// Progress, if non-nil, receives byte counts. It is never called concurrently.
 	Progress func(done, total int64)
@@ -58,12 +58,11 @@ type Result struct {
 	// EnvFiles are the first few files named .env or .env.* outside node_modules.
 	EnvFiles []string
 	// NodePaths are the paths of Node.js executables installed as npm packages.
-	NodePaths []string
-	// Loaders are the paths of Yarn Plug'n'Play loader files.
-	Loaders []string
+	NodePaths      []string
+	YarnPnPLoaders []string
 }
 
-// Pack splits a folder into the chunks of a bundle. It blocks until s.Store has received them all or has failed.
+// Pack turns a folder into a bundle: content chunks, an index of the files, and a root chunk. It blocks until s.Store has all or fails.
 func Pack(ctx context.Context, s Source) (Result, error) {
 	listedAt := time.Now()
 	f, err := listFiles(s.Dir, s.Ignore)
@@ -95,8 +94,8 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	index.Files = f.files
 	name, err := s.storeIndexAndRoot(ctx, root, index)
 	return Result{Name: name, Files: root.Files, Bytes: root.Bytes, Notes: f.allWarnings(), EnvFiles: f.envFiles(),
-		NodePaths: f.nodePaths(),
-		Loaders:   f.findPnPLoaders()}, err
+		NodePaths:      f.nodePaths(),
+		YarnPnPLoaders: f.findPnPLoaders()}, err
 }
 
 func (s Source) storeIndexAndRoot(ctx context.Context, root Root, index Index) (Name, error) {
@@ -130,7 +129,7 @@ type splitter struct {
 	chunks      []Chunk     // the pending batch
 	refs        []*ChunkRef // parallel to chunks
 	batchSize   int
-	done, total int64
+	done, total int64 // progress in bytes
 }
 
 // newSplitter returns a splitter and the context to pass to its methods. The caller must call flushAndWait.

@@ -15,11 +15,11 @@ import (
 // Donor is a folder created by an earlier Unpack whose files may be reused.
 type Donor struct {
 	Dir        string
-	Manifest   string // the Target.Manifest it was unpacked with
+	Manifest   string // path of the file in which Unpack recorded the folder's files
 	Disposable bool   // the folder is about to be deleted, so files are moved instead of copied
 }
 
-// ModTimes returns File.Time for each file of a bundle, by path. It prefers the manifest, which is faster to read than the index.
+// ModTimes maps each path in a bundle to its mtime in Unix milliseconds. It prefers the manifest, which is faster to read than the index.
 func (s *ChunkStore) ModTimes(bundle Name, manifest string) (map[string]int64, error) {
 	if times := loadManifest(manifest, func(f manifestEntry) int64 { return f.Time }); len(times) > 0 {
 		return times, nil
@@ -32,7 +32,7 @@ func (s *ChunkStore) ModTimes(bundle Name, manifest string) (map[string]int64, e
 	return times, err
 }
 
-// contentID returns an identifier for the next size bytes without reading them.
+// contentID identifies the next size bytes without reading them, by hashing their offset, length and chunk names.
 func (r *chunkReader) contentID(size int64) Name {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 256), uint64(r.skip))
 	b = binary.BigEndian.AppendUint64(b, uint64(size))

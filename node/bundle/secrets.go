@@ -17,8 +17,8 @@ const (
 )
 
 // findSecrets maps the real path of each file that must not be uploaded to the reason.
-func (f *fileList) findSecrets(known []string) map[string]string {
-	names, found := slices.Clone(known), make(map[string]string)
+func (f *fileList) findSecrets(knownSecrets []string) map[string]string {
+	names, found := slices.Clone(knownSecrets), make(map[string]string)
 	for _, file := range f.files {
 		if !file.Mode.IsRegular() || file.Size > secretfile.MaxBytes || strings.Contains("/"+file.Path, "/node_modules/") {
 			continue
@@ -44,10 +44,10 @@ func (f *fileList) findSecrets(known []string) map[string]string {
 }
 
 // dropSecrets removes known and detected secret files from the list, unless the ignore file includes them with a "!" line.
-func (f *fileList) dropSecrets(known []string) {
-	secrets, kept := f.findSecrets(known), 0
+func (f *fileList) dropSecrets(knownSecrets []string) {
+	secrets, kept := f.findSecrets(knownSecrets), 0
 	for i, file := range f.files {
-		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] != "" && !slices.Contains(f.includes, "!"+file.Path) {
+		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] != "" && !slices.Contains(f.forceIncludes, "!"+file.Path) {
 			f.bytes -= file.Size
 			f.warnings = append(f.warnings, file.Path+" stays behind: "+secrets[filepath.Join(f.dir, file.Path)]+
 				" by the line !"+file.Path+" in "+IgnoreFile)

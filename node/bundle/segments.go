@@ -16,7 +16,7 @@ const (
 	// Folders smaller than minSegmentedBytes are fast to read, so they are neither segmented nor cached.
 	minSegmentedBytes  = 16 << 20
 	avgFilesPerSegment = 128
-	// minAgeCoarse is how old a change must be to be cached. With coarse timestamps, a newer file could change again undetected.
+	// A file is cached only once its ctime is this old: with one-second timestamps, a second write could leave the ctime unchanged.
 	minAgeCoarse = 2 * time.Second
 	// minAgeFine is the equivalent for sub-second timestamps. It is short because a build often ends just before its deploy.
 	minAgeFine = 10 * clockTick
@@ -25,8 +25,8 @@ const (
 type segment struct {
 	files []File
 	bytes int64
-	key   string // cache key, changes whenever a file does; empty if not cacheable
-	refs  []*ChunkRef
+	key   string      // cache key, changes whenever a file does; empty if not cacheable
+	refs  []*ChunkRef // its chunks; nil until read or found in the cache
 }
 
 // splitSegments groups the files, whose listing began at listedAt. Boundaries depend on path hashes, so a new file changes only one

@@ -39,7 +39,7 @@ func saveCache(path string, cache any) error {
 	return writeChecksummed(path, b.Bytes())
 }
 
-// writeChecksummed writes data followed by its checksum, because a corrupt cache could point to the wrong contents.
+// writeChecksummed writes data followed by its SHA-256 (NameOf), because a corrupt cache could point to the wrong contents.
 func writeChecksummed(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

@@ -124,7 +124,7 @@ func (s *ChunkStore) readChunk(n Name) (Packed, []byte, error) {
 	return p, data, nil
 }
 
-// Root returns the root of a bundle, or a *MissingError if the root chunk is not in the store.
+// Root returns the metadata of a bundle (a release's packed files), or a *MissingError if its root chunk is not in the store.
 func (s *ChunkStore) Root(name Name) (Root, error) {
 	data, err := s.Get(name)
 	if err != nil {
@@ -164,7 +164,7 @@ func (s *ChunkStore) Open(root Name) (Root, Index, error) {
 // gcGracePeriod is how long an unreferenced chunk is kept after it was last touched. Its bundle may still be in transit.
 const gcGracePeriod = time.Hour
 
-// touchAfter is the age at which Missing refreshes an mtime. A deploy checks each chunk three times, and a touch costs a journal write.
+// touchAfter is the age at which Missing refreshes an mtime. Touching on each of a deploy's three checks would waste disk writes.
 const touchAfter = gcGracePeriod / 6
 
 // Collect deletes old chunks that are in neither bundles nor keptChunks, and returns the bytes freed. If opening a bundle fails with

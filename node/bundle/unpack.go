@@ -84,7 +84,7 @@ func (s *ChunkStore) populateDir(ctx context.Context, dir string, r Root, index 
 		return err
 	}
 	defer root.Close()
-	// Lock the owner out until all symlinks are chowned. The node trusts root-owned symlinks, so the owner must not be able to move one.
+	// Keep t.Owner out until all symlinks are chowned: the node trusts root-owned symlinks, so that user must not be able to move one.
 	if err := root.Chmod(".", 0o700); err != nil {
 		return err
 	}
@@ -281,7 +281,7 @@ func (r *chunkReader) copyTo(fd int, size int64) error {
 	return nil
 }
 
-// setMetadata sets a file's owner, mode and mtime, skipping values that already match since each change costs a journal write.
+// setMetadata sets a file's owner, mode and mtime. It skips values that already match, to save file system journal writes.
 func (t Target) setMetadata(fd int, st *unix.Stat_t, f File) error {
 	if t.Owner >= 0 && !t.matchesOwner(st) {
 		if err := unix.Fchown(fd, t.Owner, t.Group); err != nil {

@@ -26,13 +26,13 @@ const defaultIgnoreRules = ".git\n.hg\n.svn\n.DS_Store\n**/node_modules/.cache\n
 const maxWarnings = 10
 
 type fileList struct {
-	dir      string // with symlinks resolved
-	files    []File
-	stamps   []fileStamp // parallel to files
-	bytes    int64
-	warnings []string
-	omitted  int      // number of warnings beyond maxWarnings
-	includes []string // "!" lines of ignore files, which force files to be included
+	dir           string // with symlinks resolved
+	files         []File
+	stamps        []fileStamp // inode, size and ctime; parallel to files
+	bytes         int64
+	warnings      []string
+	omitted       int      // number of warnings beyond maxWarnings
+	forceIncludes []string // "!" lines of ignore files
 }
 
 func (f *fileList) addWarning(format string, args ...any) {
@@ -50,8 +50,7 @@ func (f *fileList) allWarnings() []string {
 	return f.warnings
 }
 
-// listFiles walks dir and returns the entries to pack. patterns are additional ignore rules.
-func listFiles(dir string, patterns []string) (*fileList, error) {
+func listFiles(dir string, extraIgnoreRules []string) (*fileList, error) {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return nil, err
@@ -59,7 +58,7 @@ func listFiles(dir string, patterns []string) (*fileList, error) {
 	rules := gitignore.New("")
 	rules.AddPatterns([]byte(defaultIgnoreRules), "")
 	f := &fileList{dir: dir}
-	if err := f.loadIgnoreFile(rules, "", patterns...); err != nil {
+	if err := f.loadIgnoreFile(rules, "", extraIgnoreRules...); err != nil {
 		return nil, err
 	}
 	err = filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
@@ -116,7 +115,7 @@ func (f *fileList) loadIgnoreFile(rules *gitignore.Matcher, rel string, extra ..
 	}
 	for _, line := range normalizeRules(text, extra) {
 		if path, negated := strings.CutPrefix(line, "!"); negated {
-			f.includes = append(f.includes, "!"+strings.TrimPrefix(rel+"/"+path, "/"))
+			f.forceIncludes = append(f.forceIncludes, "!"+strings.TrimPrefix(rel+"/"+path, "/"))
 		}
 	}
 	return nil

@@ -7,7 +7,7 @@ import (
 	"meshnode/store/fsm"
 )
 
-// CatchUp waits until this server has applied every change committed before the call. It does so by committing a no-op.
+// CatchUp waits until this server has applied all earlier commits. It commits a no-op: a repeat of the command that founded the cluster.
 func (v *View) CatchUp(ctx context.Context) error {
 	_, err := v.Propose(ctx, fsm.Command{Found: &fsm.Found{ClusterID: v.State().ID}})
 	return err

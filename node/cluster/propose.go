@@ -28,7 +28,7 @@ func (v *View) Propose(ctx context.Context, c fsm.Command) (index uint64, err er
 	return index, ToAPIError(err)
 }
 
-// WithLeader calls fn and retries for up to leaderWaitTimeout while there is no leader, unless too many voters have failed to elect one.
+// WithLeader calls fn, and retries for up to leaderWaitTimeout while there is no leader. It gives up at once if the quorum is lost.
 func (v *View) WithLeader(ctx context.Context, fn func() error) error {
 	deadline := time.Now().Add(leaderWaitTimeout)
 	for {

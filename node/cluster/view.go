@@ -19,13 +19,13 @@ type View struct {
 	Node    string       // Node is this server's name.
 	ID      string       // ID is this server's unique ID.
 	Version string       // Version is this server's meshnode version.
-	Mux     *mux.Mux     // Mux is the peer port.
+	Mux     *mux.Mux     // Mux multiplexes all streams between servers over one port.
 	Store   *store.Store // Store holds the replicated configuration; nil until opened.
 	Gossip  *mesh.Mesh   // Gossip is nil until gossip has started.
 	Logger  hclog.Logger
 	// Draining is set when shutdown begins. The server then starts no new work, including leader work.
 	Draining atomic.Bool
-	// TemporaryJoined is signalled when HasTemporary becomes true. It has a buffer of one, and may be nil.
+	// TemporaryJoined is signalled when the first temporary (short-lived) server joins. It has a buffer of one, and may be nil.
 	TemporaryJoined chan struct{}
 
 	members atomic.Pointer[map[string]mesh.Member]

@@ -15,7 +15,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// appController handles changes to apps. It responds once a change is committed; the nodes apply the change asynchronously.
+// appController commits changes to apps, which the nodes apply later. In a response, Alone means that no old release is a fallback.
 type appController struct {
 	base
 	view *overview
@@ -34,7 +34,7 @@ func (c *appController) routes() []api.Route {
 	}
 }
 
-// updateApp applies edit to a copy of the app and commits the result. It retries after a concurrent modification.
+// updateApp commits an edited copy of the app. It tries up to five times if the app is modified concurrently.
 func (c *appController) updateApp(ctx context.Context, name string, edit func(*spec.App) (newRelease bool, err error)) (api.Change, error) {
 	c.catchUpIfBlocked(ctx, name)
 	var err error
@@ -49,8 +49,8 @@ func (c *appController) updateApp(ctx context.Context, name string, edit func(*s
 		if isNew, err = edit(&app); err != nil {
 			return api.Change{}, err
 		}
-		if open, locked := c.cluster.State().Deploying(name); isNew && locked {
-			return api.Change{}, deployInProgressError(open)
+		if active, locked := c.cluster.State().Deploying(name); isNew && locked {
+			return api.Change{}, deployInProgressError(active)
 		}
 		if isNew && app.Rollout.Open() {
 			return api.Change{}, rolloutInProgressError(app)
@@ -78,10 +78,10 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 	if isChanging(c.cluster.State(), r.App.Name) {
 		_ = c.cluster.CatchUp(ctx) // best effort: the local state may be stale
 	}
-	checked := make(map[string]bool)
-	noFiles := c.lacksRestoredFiles(ctx, r, checked)
+	checkedBundles := make(map[string]bool)
+	noFiles := c.lacksRestoredFiles(ctx, r, checkedBundles)
 	r.App.Stopped = r.App.Stopped || noFiles
-	app, err := c.prepareApp(ctx, r.App, c.cluster.State().Apps.Get(r.App.Name), checked)
+	app, err := c.prepareApp(ctx, r.App, c.cluster.State().Apps.Get(r.App.Name), checkedBundles)
 	if err == nil {
 		r.Restored, err = c.compatibleRestored(ctx, r.Restored)
 	}
@@ -105,24 +105,25 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 		prev = app.Modified
 	}
 	old, ok := c.cluster.State().Apps.Lookup(app.Name)
-	if open, locked := c.cluster.State().Deploying(app.Name); locked && !app.SameProcess(old) {
-		return api.Change{}, deployInProgressError(open)
+	if active, locked := c.cluster.State().Deploying(app.Name); locked && !app.SameProcess(old) {
+		return api.Change{}, deployInProgressError(active)
 	}
 	api.Note(ctx, "changed", strings.Join(changedIn(old, app), ","))
-	hold, err := c.planCanary(app, r)
+	canaryServers, err := c.planCanary(app, r)
 	if err != nil {
 		return api.Change{}, err
 	}
-	put := fsm.Put{App: app, PrevModified: prev, Time: time.Now().Unix(), Hold: hold, Share: r.Share, Restored: r.Restored}
-	starts := true
+	put := fsm.Put{App: app, PrevModified: prev, Time: time.Now().Unix(), Hold: canaryServers, Share: r.Share, Restored: r.Restored}
+	startsWorkers := true
 	if ok && prev != 0 {
+		// Carry over the listen addresses that the workers have requested at run time.
 		app.Learned = old.Learned
 		isNew := !app.SameProcess(old)
 		if isNew && old.Rollout.Open() {
 			return api.Change{}, rolloutInProgressError(old)
 		}
 		put.Serves = isNew && c.isServing(ctx, app.Name)
-		starts = isNew || old.Stopped
+		startsWorkers = isNew || old.Stopped
 		put.NewRelease = old.Stopped && !app.Stopped && app.Job() // a resumed job runs at once, not only on schedule
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Put: &put})
@@ -130,12 +131,12 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 		return api.Change{}, err
 	}
 	changed := c.newChange(app.Name, index)
-	changed.Alone, changed.AwaitsFiles, changed.Goal = starts && !app.Stopped && !put.Serves, noFiles, api.GoalOf(app)
+	changed.Alone, changed.AwaitsFiles, changed.Goal = startsWorkers && !app.Stopped && !put.Serves, noFiles, api.GoalOf(app)
 	return changed, nil
 }
 
 // prepareApp validates app, encrypts its secrets and hashes its passwords. Unchanged passwords keep their hashes from old.
-func (c *appController) prepareApp(ctx context.Context, app, old spec.App, checked map[string]bool) (spec.App, error) {
+func (c *appController) prepareApp(ctx context.Context, app, old spec.App, checkedBundles map[string]bool) (spec.App, error) {
 	app = app.WithDefaults()
 	if err := app.Validate(); err != nil {
 		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -143,7 +144,7 @@ func (c *appController) prepareApp(ctx context.Context, app, old spec.App, check
 	if c.keys != nil { // encryption requires a cluster key
 		app = app.MovePasswordToSecrets()
 	}
-	app, err := c.checkAppFiles(ctx, app, checked)
+	app, err := c.checkAppFiles(ctx, app, checkedBundles)
 	if err == nil {
 		app, err = c.keys.SealSecrets(app, c.cluster.State().Apps.Get(app.Name))
 	}
@@ -153,17 +154,17 @@ func (c *appController) prepareApp(ctx context.Context, app, old spec.App, check
 	return passwords.HashAll(app, old)
 }
 
-// checkBundle fails if no server has all of b, a release's packed files. It skips bundles in checked, and adds b to the set.
-func (c *appController) checkBundle(ctx context.Context, b spec.Bundle, checked map[string]bool) error {
-	if b.IsZero() || checked[b.Name] {
+// checkBundle fails if no server has all of b, a release's packed files. It skips bundles in checkedBundles, and adds b to the set.
+func (c *appController) checkBundle(ctx context.Context, b spec.Bundle, checkedBundles map[string]bool) error {
+	if b.IsZero() || checkedBundles[b.Name] {
 		return nil
 	}
-	checked[b.Name] = true
+	checkedBundles[b.Name] = true
 	return c.opts.Workers.Files.CheckAvailable(ctx, b)
 }
 
 // checkAppFiles fails if the app's folder or bundle is missing. For a bundle it also records the deploying operator.
-func (c *appController) checkAppFiles(ctx context.Context, app spec.App, checked map[string]bool) (spec.App, error) {
+func (c *appController) checkAppFiles(ctx context.Context, app spec.App, checkedBundles map[string]bool) (spec.App, error) {
 	if app.Bundle.IsZero() {
 		if fi, err := os.Stat(app.Dir); err != nil || !fi.IsDir() {
 			return app, api.Errorf(api.CodeInvalid,
@@ -172,7 +173,7 @@ func (c *appController) checkAppFiles(ctx context.Context, app spec.App, checked
 		}
 		return app, nil
 	}
-	if err := c.checkBundle(ctx, app.Bundle, checked); err != nil {
+	if err := c.checkBundle(ctx, app.Bundle, checkedBundles); err != nil {
 		return app, err
 	}
 	if prev := c.cluster.State().Apps.Get(app.Name).Bundle; prev.Name == app.Bundle.Name {
@@ -183,13 +184,13 @@ func (c *appController) checkAppFiles(ctx context.Context, app spec.App, checked
 	return app, nil
 }
 
-// planCanary returns how many servers run the release until it is promoted. 0 means that no promotion is needed.
+// planCanary returns how many servers run the release until it is promoted: r.Canary, or r.Share percent. 0 means no canary.
 func (c *appController) planCanary(app spec.App, r api.StartRequest) (int, error) {
-	hold := c.countCanaryServers(r.Canary, r.Share)
-	if hold > 0 && (app.Placement.Total > 0 || c.cluster.CountAlive() < 2) {
+	canaryServers := c.countCanaryServers(r.Canary, r.Share)
+	if canaryServers > 0 && (app.Placement.Total > 0 || c.cluster.CountAlive() < 2) {
 		return 0, noCanaryError(app.Name)
 	}
-	return hold, nil
+	return canaryServers, nil
 }
 
 func (c *appController) countCanaryServers(canary, percent int) int {
@@ -217,7 +218,8 @@ func (c *appController) handleReload(ctx context.Context, r api.Request, in api.
 	})
 }
 
-// releaseOrder returns the worker replacement order for a reload. requested applies to this release only; "" keeps the app's order.
+// releaseOrder returns the worker replacement order for a reload; "" requests the app's own. OrderRestart means stop-first for one release
+// only, and Lasting resets it to start-first.
 func releaseOrder(configured, requested spec.Order) spec.Order {
 	configured = configured.Lasting()
 	if configured == spec.OrderStartFirst && requested == spec.OrderStopFirst {

@@ -16,7 +16,7 @@ import (
 
 const (
 	auditCopiesFile = "audit-copies.log"
-	// auditReplicas is the number of live servers that store copies. They are chosen by name, permanent servers first.
+	// auditReplicas is how many live servers store copies of all audit entries. PickDutyServers picks by name, permanent servers first.
 	auditReplicas = 3
 	// auditCopyTimeout limits how long a change waits for replication. A replica fetches missed entries when it returns.
 	auditCopyTimeout = 500 * time.Millisecond
@@ -58,7 +58,6 @@ func (c *accessController) readCopies(q api.AuditQuery) (out []api.AuditEntry, e
 
 func entryKey(e api.AuditEntry) string { return fmt.Sprint(e.Time.UnixNano(), e.Node, e.Route, e.App) }
 
-// lastEntries returns the newest count entries without duplicates, oldest first.
 func lastEntries(all []api.AuditEntry, count int) []api.AuditEntry {
 	slices.SortStableFunc(all, func(x, y api.AuditEntry) int { return cmp.Or(x.Time.Compare(y.Time), cmp.Compare(x.Node, y.Node)) })
 	all = slices.CompactFunc(all, func(x, y api.AuditEntry) bool { return x.Time.Equal(y.Time) && entryKey(x) == entryKey(y) })
@@ -94,6 +93,7 @@ func (c *accessController) syncCopies(ctx context.Context) {
 	}
 }
 
+// fetchCopies stores a peer's entries that are missing here, except rejected requests. pastTime is the timeout for log queries.
 func (c *accessController) fetchCopies(ctx context.Context, from mesh.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, pastTime)
 	defer cancel()

@@ -15,7 +15,6 @@ import (
 	"meshnode/node/control/audit"
 )
 
-// accessController manages the audit log and the certificates of remote operators.
 type accessController struct {
 	base
 	audit *audit.Log
@@ -52,6 +51,7 @@ func (c *accessController) recordAudit(e api.AuditEntry) {
 	}
 }
 
+// handleClusterAudit merges the audit logs of all servers that respond within pastTime, the timeout for log queries.
 func (c *accessController) handleClusterAudit(ctx context.Context, r api.Request, q api.AuditQuery) (api.Audit, error) {
 	ctx, cancel := context.WithTimeout(ctx, pastTime)
 	defer cancel()
@@ -102,7 +102,7 @@ func readNewestEntries(src *audit.Log, q api.AuditQuery) (out []api.AuditEntry, 
 	return out, err
 }
 
-// auditWarnings warns while the audit log cannot be written. It first tries to append a "gap" entry that counts the lost changes.
+// auditWarnings warns while the audit log cannot be written. It first has Mend append a "gap" entry that counts the lost changes.
 func (c *accessController) auditWarnings() []api.Warning {
 	count, writeErr := c.audit.Failed()
 	if writeErr == nil {

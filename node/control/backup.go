@@ -17,10 +17,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// handleBackup streams an archive of the configuration and the files of the running releases. On request it adds every server's shared
-// paths, which hold the app data that outlasts releases.
+// handleBackup streams an archive of the settled configuration (without unfinished deployments) and the files of the running releases. On
+// request it adds every server's shared paths, which hold the app data that outlasts releases.
 func (c *recoveryController) handleBackup(ctx context.Context, r api.Request, _ io.Reader, out io.Writer) error {
-	state, current, err := c.latestState(ctx)
+	state, isCurrent, err := c.latestState(ctx)
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (c *recoveryController) handleBackup(ctx context.Context, r api.Request, _ 
 		return err
 	}
 	w := backup.NewWriter(out)
-	w.Summary.Node, w.Summary.Current = c.cluster.Node, current
+	w.Summary.Node, w.Summary.Current = c.cluster.Node, isCurrent
 	w.Summary.Sources, w.Summary.Data = make(map[string]spec.Source), api.CurrentData(data, nil, c.cluster.PermanentNames())
 	for app := range state.Apps.Pointers() {
 		if source, recorded := sources[app.ProjectName()]; recorded {
@@ -60,7 +60,7 @@ func (c *recoveryController) addSharedPaths(ctx context.Context, w *backup.Write
 		var err error
 		started := false
 		switch m := members[name]; {
-		case m.IsTemporary(): // skipped: a restore would put its files in place of another server's
+		case m.IsTemporary(): // skipped: restoring a short-lived server's files would replace another server's
 		case name == c.cluster.Node:
 			started, err = true, c.opts.Workers.Files.AddShared(w)
 		case m.Status == mesh.Left:
@@ -122,7 +122,7 @@ func (c *recoveryController) handleLocalBackup(_ context.Context, _ api.Request,
 	return w.Close()
 }
 
-// addReleases adds the files of each app's stable release. It uses a single export, because releases share most of their chunks.
+// addReleases adds each app's stable release, which For returns for the server "". A single export stores common chunks only once.
 func (c *recoveryController) addReleases(ctx context.Context, w *backup.Writer, state *spec.Cluster) error {
 	entries, export := 0, c.opts.Workers.Files.NewExport()
 	for name, app := range state.Apps.All() {
@@ -144,7 +144,6 @@ func (c *recoveryController) addReleases(ctx context.Context, w *backup.Writer, 
 	return nil
 }
 
-// handleRestoreShared forwards an archive of shared paths to the target server. The response is a backup.Result.
 func (c *recoveryController) handleRestoreShared(ctx context.Context, r api.Request, in io.Reader, out io.Writer) error {
 	node := r.Param("node")
 	if node == c.cluster.Node {
@@ -171,7 +170,6 @@ func (c *recoveryController) handleReseal(_ context.Context, _ api.Request, in a
 	return c.keys.Reseal(in)
 }
 
-// handleRestoreRecords adds the certificates and operators of a snapshot that the cluster lacks, and records its project sources.
 func (c *recoveryController) handleRestoreRecords(ctx context.Context, _ api.Request, in api.RestoredRecords) (api.None, error) {
 	if len(in.Operators) > 0 && api.CallerOf(ctx).Via != api.ViaSocket { // same rule as for "operator create"
 		return api.None{}, api.Errorf(api.CodeForbidden, "restore again on a server", "only a user of a server may restore operators")
@@ -204,9 +202,9 @@ func (c *recoveryController) handleRestoreRecords(ctx context.Context, _ api.Req
 }
 
 // lacksRestoredFiles reports whether no server has a restored app's files. Such an app is created stopped, and keeps its secrets.
-func (c *appController) lacksRestoredFiles(ctx context.Context, r api.StartRequest, checked map[string]bool) bool {
+func (c *appController) lacksRestoredFiles(ctx context.Context, r api.StartRequest, checkedBundles map[string]bool) bool {
 	old, exists := c.cluster.State().Apps.Lookup(r.App.Name)
-	return r.Restored != nil && (!exists || old.Stopped) && api.CodeOf(c.checkBundle(ctx, r.App.Bundle, checked)) == api.CodeNotFound
+	return r.Restored != nil && (!exists || old.Stopped) && api.CodeOf(c.checkBundle(ctx, r.App.Bundle, checkedBundles)) == api.CodeNotFound
 }
 
 // compatibleRestored returns r, or nil if an older server could not read it. It fails if dropping r would repeat a step (a one-time task

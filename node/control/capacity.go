@@ -14,9 +14,9 @@ import (
 func (c *overview) estimateCapacity(reports map[string]api.LocalStatus) *api.Capacity {
 	var servers []capacity.Server
 	for name, m := range c.cluster.Members() {
-		l := reports[name]
-		s := capacity.Server{Name: name, Temporary: m.IsTemporary(), NoWorkers: l.Member.NoWorkers || c.cluster.State().IsDrained(name),
-			LowMemory: isLowOnMemory(l.Member.Free), Usage: l.Usage}
+		local := reports[name]
+		s := capacity.Server{Name: name, Temporary: m.IsTemporary(), NoWorkers: local.Member.NoWorkers || c.cluster.State().IsDrained(name),
+			LowMemory: isLowOnMemory(local.Member.Free), Usage: local.Usage}
 		if m.Status.Up() && (s.Usage != nil || !s.NoWorkers) {
 			servers = append(servers, s)
 		}
@@ -31,7 +31,7 @@ type capacityCache struct {
 	value   *api.Capacity
 }
 
-// Capacity returns the estimate that "meshnode status" shows, cached for history.Step. It is nil if no server accepts workers.
+// Capacity returns the estimate that "meshnode status" shows, cached for one sampling interval. It is nil if no server accepts workers.
 func (c *Control) Capacity() *api.Capacity {
 	cache := &c.capacity
 	cache.mu.Lock()

@@ -12,10 +12,10 @@ import (
 	"meshnode/store/spec"
 )
 
-// compatibleApp returns app in a form that every server can read during a rolling upgrade. An older server would halt at a Raft log entry
-// with an unknown format (frame) version. Dropped options return with the app's next release once all servers support them.
+// compatibleApp returns app in a form that every server can read during a rolling upgrade. A server halts at a Raft log entry whose format
+// version exceeds its Server.Frames. Dropped options return with the app's next release once all servers support them.
 func (c *appController) compatibleApp(ctx context.Context, app spec.App) (spec.App, error) {
-	if fsm.MinVersion(app) < fsm.VersionOfSites { // supported by every version
+	if fsm.MinVersion(app) < fsm.VersionOfSites { // every version reads the formats from before sites were added
 		return app, nil
 	}
 	reports, err := c.gatherAll(ctx, api.Brief())
@@ -28,18 +28,20 @@ func (c *appController) compatibleApp(ctx context.Context, app spec.App) (spec.A
 // dropUnsupported removes the optional features that some server lacks, and fails if a server lacks a required feature.
 func (c *appController) dropUnsupported(app spec.App, servers map[string]api.LocalStatus) (spec.App, error) {
 	names := slices.Sorted(maps.Keys(servers))
-	for _, f := range fsm.Features() {
+	for _, feature := range fsm.Features() {
 		i := slices.IndexFunc(names,
-			func(name string) bool { return servers[name].Server == nil || servers[name].Server.Frames < f.Version })
+			func(name string) bool {
+				return servers[name].Server == nil || servers[name].Server.Frames < feature.Version
+			})
 		switch {
-		case i < 0 || !f.UsedBy(&app):
-		case f.Drop != nil:
-			f.Drop(&app)
+		case i < 0 || !feature.UsedBy(&app):
+		case feature.Drop != nil:
+			feature.Drop(&app)
 			c.log.Warn("an option is left out until the app is started again when all servers are upgraded", "app", app.Name, "peer",
 				names[i])
-		case f.Refusal != nil:
-			return app, api.Errorf(api.CodeInvalid, strings.TrimSuffix("upgrade that server first, or "+f.Remedy, ", or "),
-				"the server %s runs an older version of meshnode, %s", names[i], f.Refusal(&app))
+		case feature.Refusal != nil:
+			return app, api.Errorf(api.CodeInvalid, strings.TrimSuffix("upgrade that server first, or "+feature.Remedy, ", or "),
+				"the server %s runs an older version of meshnode, %s", names[i], feature.Refusal(&app))
 		}
 	}
 	return app, nil
@@ -52,18 +54,18 @@ const gatherTimeout = 10 * time.Second
 func (c *appController) gatherAll(ctx context.Context, scope api.Scope) (map[string]api.LocalStatus, error) {
 	for start := time.Now(); ; {
 		reports := c.view.gather(ctx, scope)
-		silent := ""
+		unresponsive := ""
 		for name, m := range c.cluster.Members() {
 			if _, ok := reports[name]; m.Status.Up() && !ok {
-				silent = name
+				unresponsive = name
 			}
 		}
 		switch {
-		case silent == "":
+		case unresponsive == "":
 			return reports, nil
 		case time.Since(start) > gatherTimeout:
 			return nil, api.Errorf(api.CodeFailed, "see: meshnode doctor; then try again",
-				"the server %s is up and does not answer, so it is unknown whether it can run the app", silent)
+				"the server %s is up and does not answer, so it is unknown whether it can run the app", unresponsive)
 		}
 		select {
 		case <-time.After(100 * time.Millisecond):
@@ -73,8 +75,7 @@ func (c *appController) gatherAll(ctx context.Context, scope api.Scope) (map[str
 	}
 }
 
-// isListenerUnused reports whether no worker in the cluster uses the app's listener with that key. It returns false if a server does not
-// respond, or is too old to read the removal of the address.
+// isListenerUnused reports whether no worker in the cluster holds that listener. It is false if a server is unresponsive or outdated.
 func (c *appController) isListenerUnused(ctx context.Context, app, key string) bool {
 	if len(c.listOutdated(ctx, fsm.VersionOfSites)) > 0 {
 		return false
@@ -87,7 +88,7 @@ func (c *appController) isListenerUnused(ctx context.Context, app, key string) b
 	return true
 }
 
-// listOutdated returns the sorted names of the live servers not known to read that frame version. It tries twice, in case one is slow.
+// listOutdated returns the sorted names of the live servers not known to read that log format. It tries twice, in case one is slow.
 func (c *appController) listOutdated(ctx context.Context, version int) []string {
 	var out []string
 	for range 2 {

@@ -25,14 +25,14 @@ import (
 // Options configures New.
 type Options struct {
 	Settings config.Settings
-	Cores    int // CPU cores available to workers
-	Folder   *join.Folder
-	Joiner   *join.Joiner
-	Plane    *dataplane.Plane
+	Cores    int              // CPU cores available to workers
+	Folder   *join.Folder     // the node's data folder
+	Joiner   *join.Joiner     // provides the cluster view and keys
+	Plane    *dataplane.Plane // proxy, load balancer and supervisor
 	Workers  *workers.Workers
-	Insights *Insights
+	Insights *Insights // events, monitoring and notifications
 	Sampler  *load.Sampler
-	Keeper   *keeper.Client
+	Keeper   *keeper.Client // talks to the parent process, which performs upgrades
 	// CertWarnings reports the sites that lack a certificate.
 	CertWarnings func() []api.Warning
 	// Addresses returns the status of the floating IP addresses.
@@ -56,9 +56,9 @@ type base struct {
 // Control serves the API for operators and peers by delegating to one controller per area.
 type Control struct {
 	base
-	view     *overview
+	view     *overview // cluster-wide status and membership
 	apps     *appController
-	logs     *output
+	logs     *output // worker logs
 	access   *accessController
 	recovery *recoveryController
 
@@ -77,10 +77,10 @@ const (
 // New returns a Control that is ready to serve. Close it after all of its users have stopped.
 func New(o Options) *Control {
 	b := base{opts: o, cluster: o.Joiner.Cluster, plane: o.Plane, sup: o.Plane.Supervisor, keys: o.Joiner.Keys, log: o.Logger}
-	r := newAccessController(b, o.Folder.Path)
-	view := &overview{base: b, self: &localController{base: b, access: r}}
+	access := newAccessController(b, o.Folder.Path)
+	view := &overview{base: b, self: &localController{base: b, access: access}}
 	o.Insights.initMonitoring(b, view)
-	return &Control{base: b, view: view, apps: &appController{base: b, view: view}, logs: &output{b}, access: r,
+	return &Control{base: b, view: view, apps: &appController{base: b, view: view}, logs: &output{b}, access: access,
 		recovery: &recoveryController{base: b, wake: make(chan struct{}, 1)}}
 }
 
@@ -119,7 +119,7 @@ func (c *Control) Gather(ctx context.Context, scope api.Scope) map[string]api.Lo
 	return c.view.gather(ctx, scope)
 }
 
-// Status returns the cluster status that "meshnode status" shows.
+// Status returns the cluster status as seen from this node, which "meshnode status" shows.
 func (c *Control) Status(ctx context.Context) api.Status {
 	return c.view.seen(c.view.gather(ctx, api.Scope{}))
 }
@@ -144,13 +144,12 @@ func (c *Control) Routes() []api.Route {
 func (c base) appNotFoundError(name string) error {
 	names := slices.Collect(c.cluster.State().Apps.Names())
 	remedy := "see: meshnode list"
-	if near := config.Nearest(name, names); near != "" {
-		remedy = fmt.Sprintf("did you mean %q?", near)
+	if suggestion := config.Nearest(name, names); suggestion != "" {
+		remedy = fmt.Sprintf("did you mean %q?", suggestion)
 	}
 	return api.Errorf(api.CodeNotFound, remedy, "there is no app %q", name)
 }
 
-// checkAppExists also accepts "", which stands for all apps.
 func (c base) checkAppExists(app string) error {
 	if app != "" && !c.cluster.State().Apps.Has(app) {
 		return c.appNotFoundError(app)
@@ -163,6 +162,7 @@ func (c base) watchConfig(ctx context.Context) <-chan *spec.Cluster {
 	return c.cluster.Store.Watch(ctx)
 }
 
+// raftState returns this server's Raft position and, in Frames, the newest log format version that it can read.
 func (c base) raftState() *api.ServerState {
 	st := c.cluster.Store.Status()
 	s := &api.ServerState{ID: c.cluster.ID, Leader: st.LeaderID, Quorum: st.Quorum, Frames: fsm.Version}

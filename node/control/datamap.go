@@ -13,19 +13,20 @@ import (
 // dataMapInterval is the minimum time between scans. Live servers are queried directly, so the map only matters once a server is down.
 const dataMapInterval = 5 * time.Second
 
-// syncDataMap records in spec.Cluster.Data which shared paths (app data that outlasts releases) have files here, until ctx ends.
+// syncDataMap records in spec.Cluster.Data which shared paths (app data that outlasts releases) hold files here, until ctx ends. It commits
+// each change as a Hold command, and only if all servers are new enough to read that command.
 func (c *appController) syncDataMap(ctx context.Context) {
-	var sharing spec.Selection
+	var filterCache spec.Selection
 	hasSharedPaths := func(_ *spec.Cluster, app spec.App) bool { return len(app.Bundle.SharedPaths) > 0 }
-	for pause, shared := dataMapInterval, false; ; {
+	for pause, anyShared := dataMapInterval, false; ; {
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return
 		}
-		state, sharedBefore := c.cluster.State(), shared
-		shared = len(sharing.Filter(state, hasSharedPaths)) > 0
-		if c.cluster.Members() == nil || c.cluster.IsTemporary() || !shared && !sharedBefore && len(state.Data) == 0 {
+		state, wasShared := c.cluster.State(), anyShared
+		anyShared = len(filterCache.Filter(state, hasSharedPaths)) > 0
+		if c.cluster.Members() == nil || c.cluster.IsTemporary() || !anyShared && !wasShared && len(state.Data) == 0 {
 			continue
 		}
 		start := time.Now()

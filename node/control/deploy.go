@@ -17,7 +17,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// handleDeploy validates the requested apps and commits a deployment, which locks them while it is open (in progress).
+// handleDeploy validates the requested apps and commits a deployment, which locks them while it is open (in progress). A canary runs on
+// Hold servers with Share percent of the connections until it is promoted. Settle is how many seconds newly started apps must stay up.
 func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.DeployRequest) (api.Deployment, error) {
 	if len(in.Apps) == 0 || len(in.Apps) > spec.MaxItems {
 		return api.Deployment{}, api.Errorf(api.CodeInvalid, "", "a deployment has 1 to %d apps, and not %d", spec.MaxItems, len(in.Apps))
@@ -58,14 +59,15 @@ func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.
 	return out, nil
 }
 
+// prepareApps validates the apps. Renew forces new workers; Switches marks an app that is only stopped because it was renamed.
 func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, apps []spec.App, reports map[string]api.LocalStatus) (
 	wanted []deployment.DesiredApp, err error,
 ) {
-	checked, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
+	checkedBundles, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
 	for _, app := range apps {
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
 			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.canRecordProjects(reports)}
-		if w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checked); err == nil {
+		if w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checkedBundles); err == nil {
 			w.App, err = c.dropUnsupported(w.App, reports)
 		}
 		if err == nil && !w.Switches {
@@ -114,7 +116,7 @@ func checkStageHosts(app spec.App, state *spec.Cluster) error {
 	return nil
 }
 
-// gatherForDeployment fetches the status of apps from all live servers. It fails if a server is too old to support deployments.
+// gatherForDeployment fetches the status of apps from all live servers. It fails if a server's log format (Frames) predates deployments.
 func (c *appController) gatherForDeployment(ctx context.Context, apps []spec.App) (map[string]api.LocalStatus, error) {
 	scope := api.Brief()
 	for _, app := range apps {
@@ -124,12 +126,13 @@ func (c *appController) gatherForDeployment(ctx context.Context, apps []spec.App
 	if err != nil {
 		return nil, err
 	}
-	inUse, members := len(c.cluster.State().Deployments) > 0, c.cluster.Members()
+	hasDeployments, members := len(c.cluster.State().Deployments) > 0, c.cluster.Members()
 	for _, name := range slices.Sorted(maps.Keys(members)) { // sorted, so that the error is deterministic
 		m := members[name]
-		// An outdated server that is down would halt at the deployment's log entry when it returns.
-		outdated := m.Status == mesh.Failed && !m.SupportsTemporary() && m.Version != c.cluster.Version && !inUse
-		if l, ok := reports[name]; outdated || ok && (l.Server == nil || l.Server.Frames < fsm.VersionOfDeployments) {
+		// An outdated server that is down would halt at the deployment's log entry when it returns. Such a server sends no report, so its
+		// gossiped support for temporary servers stands in for a version check.
+		outdated := m.Status == mesh.Failed && !m.SupportsTemporary() && m.Version != c.cluster.Version && !hasDeployments
+		if report, ok := reports[name]; outdated || ok && (report.Server == nil || report.Server.Frames < fsm.VersionOfDeployments) {
 			return nil, api.Errorf(api.CodeOutdated, "upgrade that server first",
 				"the server %s runs an older version of meshnode, which cannot change several apps as one unit", name)
 		}
@@ -137,7 +140,6 @@ func (c *appController) gatherForDeployment(ctx context.Context, apps []spec.App
 	return reports, nil
 }
 
-// commitDeploy proposes the deployment to Raft, unless nothing would change or an identical deployment is already open.
 func (c *appController) commitDeploy(ctx context.Context, r deployment.Request, state *spec.Cluster, reports map[string]api.LocalStatus) (
 	api.Deployment, error,
 ) {
@@ -204,8 +206,7 @@ func isChanging(state *spec.Cluster, app string) bool {
 	return deploying || state.Apps.Get(app).Rollout.Open()
 }
 
-// catchUpIfBlocked syncs with the leader if the app seems missing or locked. The previous command may have created the app, or seen its
-// rollout finish, through another server.
+// catchUpIfBlocked syncs with the leader if the app seems missing or locked: the previous command may have gone through another server.
 func (c base) catchUpIfBlocked(ctx context.Context, app string) {
 	if state := c.cluster.State(); !state.Apps.Has(app) || isChanging(state, app) {
 		_ = c.cluster.CatchUp(ctx) // best effort: on failure the change is rejected

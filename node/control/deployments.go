@@ -59,6 +59,8 @@ func (c *appController) describeWithProgress(ctx context.Context, d spec.Deploym
 	return out
 }
 
+// describeDeployment converts d for the API. A step is a run-once app such as a migration; an idle step gets a release but does not run. A
+// canary deployment (Hold > 0) is held once every app has finished or is waiting for the promotion.
 func describeDeployment(d spec.Deployment, state *spec.Cluster) api.Deployment {
 	out := api.Deployment{ID: d.ID, Project: d.Project, State: string(d.State), Atomic: d.IsAtomic()}
 	held := d.IsOpen() && d.Hold > 0
@@ -117,6 +119,7 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 		return out, err
 	}
 	apps := state.AppsOf(name)
+	// Without an undo record for the project, check whether the newest release of any app was rolled back.
 	rolledBack := state.Projects[name].RolledBack || len(state.Projects[name].Undo) == 0 && slices.ContainsFunc(apps, isRolledBack)
 	switch {
 	case len(apps) == 0:
@@ -139,13 +142,14 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 		notes = append(notes, "this undoes a change of settings, and the files stay; for the previous files: meshnode rollback -force "+
 			api.ShellQuote(name))
 	}
+	// Undoing a rename switches back to the old app, which may be placed away from its files.
 	if slices.ContainsFunc(wanted, func(w deployment.DesiredApp) bool { return w.Switches }) {
 		data := api.CurrentData(state.Data, c.view.gather(ctx, api.DataScope()), c.cluster.PermanentNames())
 		notes = append(notes, deployment.WarnOfStrandedFiles(wanted, state, data)...)
 	}
-	checked := make(map[string]bool)
+	checkedBundles := make(map[string]bool)
 	for _, w := range wanted {
-		if err := c.checkBundle(ctx, w.App.Bundle, checked); err != nil {
+		if err := c.checkBundle(ctx, w.App.Bundle, checkedBundles); err != nil {
 			return api.Deployment{}, err
 		}
 		notes = append(notes, rollbackNotes(state.Apps.Get(w.App.Name), w.App)...)
@@ -156,7 +160,7 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 	return out, err
 }
 
-// rollbackNotes describes what a rollback changes besides the code.
+// rollbackNotes describes what a rollback changes besides the code, such as secrets and guards (access restrictions).
 func rollbackNotes(current, restored spec.App) (notes []string) {
 	if guards := changedGuards(current, restored); guards != "" {
 		notes = append(notes, fmt.Sprintf("for %s the rollback %s; to keep those settings, set them again now", current.Name, guards))
@@ -167,11 +171,10 @@ func rollbackNotes(current, restored spec.App) (notes []string) {
 	return notes
 }
 
-// isAlreadyRolledBack reports whether app was just rolled back with its project. Without this check, a script that rolls back each app of a
-// project in turn would roll the app forward again.
+// isAlreadyRolledBack reports whether app was just rolled back with its project. Rolling it back on its own would then undo that.
 func isAlreadyRolledBack(state *spec.Cluster, app spec.App) bool {
 	project := state.Projects[app.ProjectName()]
 	i := slices.IndexFunc(project.Undo, func(u spec.Undo) bool { return u.App == app.Name })
-	last, _ := state.Served(app.Name)
-	return project.Restored && i >= 0 && project.Undo[i].Release == last.App.Release
+	previous, _ := state.Served(app.Name)
+	return project.Restored && i >= 0 && project.Undo[i].Release == previous.App.Release
 }

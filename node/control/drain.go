@@ -14,7 +14,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// handleDrain takes all workers off a server, or with in.Undo lets the server run workers again.
+// handleDrain takes all workers off a server, or with in.Undo lets it run workers again. The drain is stored as a cluster setting. For a
+// temporary (short-lived) server the value is its ID, because another server may reuse the name.
 func (c *appController) handleDrain(ctx context.Context, r api.Request, in api.DrainRequest) (api.Change, error) {
 	node, value := r.Param("node"), ""
 	if _, known := c.cluster.Members()[node]; !known && !c.cluster.State().IsDrained(node) {
@@ -34,7 +35,7 @@ func (c *appController) handleDrain(ctx context.Context, r api.Request, in api.D
 	return api.Change{Index: index}, err
 }
 
-// listUnableToDrain lists the servers that may be too old for draining. Gossip supplies the version of a server that was just turned off.
+// listUnableToDrain lists the servers that may be too old to drain. Gossiped support for temporary servers also proves a recent version.
 func (c *appController) listUnableToDrain(ctx context.Context) []string {
 	return slices.DeleteFunc(c.listOutdated(ctx, fsm.VersionOfDeployments), func(name string) bool {
 		return c.cluster.Members()[name].SupportsTemporary()

@@ -7,7 +7,6 @@ import (
 	"meshnode/node/cluster"
 )
 
-// handleExplain reports how a node balances an app's connections. The default is this node.
 func (c *overview) handleExplain(ctx context.Context, r api.Request, q api.ExplainQuery) (api.Explanation, error) {
 	if q.Node == "" || q.Node == c.cluster.Node {
 		return c.handleLocalExplain(ctx, r, q)

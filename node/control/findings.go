@@ -25,16 +25,15 @@ func mergeFindings(reports map[string]api.LocalStatus) (out []api.Warning) {
 	return findings.Merge(out)
 }
 
-// rankFindings sorts findings by severity and sets the time at which each was first seen.
 func rankFindings(found []api.Warning, reports map[string]api.LocalStatus, now time.Time) []api.Warning {
 	for i := range found {
 		w := &found[i]
 		w.Since = cmp.Or(w.Since, now)
 	}
 	api.SortFindings(found)
-	for _, l := range reports {
+	for _, report := range reports {
 		for i := range found {
-			if first, seen := l.FirstSeen[found[i].Key()]; seen {
+			if first, seen := report.FirstSeen[found[i].Key()]; seen {
 				found[i].Since = first
 			}
 		}
@@ -45,7 +44,7 @@ func rankFindings(found []api.Warning, reports map[string]api.LocalStatus, now t
 	return found
 }
 
-// Free memory is low only below both the fraction and the size, because a large server may be meant to use nearly all of its memory.
+// Memory counts as low only if both limits apply, because 5% of a large server's memory may still be plenty.
 const (
 	lowMemoryShare, lowMemoryBytes = 0.05, 1 << 30
 	lowDiskShare                   = 0.05
@@ -80,7 +79,6 @@ func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
 	return out
 }
 
-// appFindings returns the servers' own findings, plus the findings about apps that follow from their combined reports.
 func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api.AppStatus) []api.Warning {
 	out := slices.Concat(mergeFindings(all), failedApps(all, state), crashWarnings(all, state), standbyWarnings(all, state.Apps))
 	monitor.ExplainHungWorkers(out, all)
@@ -98,8 +96,8 @@ const rebootGracePeriod = 10 * time.Minute
 
 // hasAnnouncedStop reports whether node stopped cleanly. It checks every report, because only a few servers store all events.
 func hasAnnouncedStop(node string, reports map[string]api.LocalStatus) bool {
-	for _, l := range reports {
-		if slices.Contains(l.Stopped, node) {
+	for _, report := range reports {
+		if slices.Contains(report.Stopped, node) {
 			return true
 		}
 	}
@@ -114,7 +112,7 @@ func findExpiringOperators(operators map[string]spec.Operator, now time.Time) (o
 		notice := min(max((o.Expires-o.Created)/4, hour), 14*day)
 		if remaining := o.Expires - now.Unix(); remaining <= notice {
 			w := findings.OperatorExpiring.New(findings.Subject(name), time.Unix(o.Expires, 0).UTC().Format("2006-01-02 15:04 UTC"))
-			if remaining < -notice { // long expired: downgrade only, as removal would be announced as "resolved"
+			if remaining < -notice { // long expired: kept as a note, because removing it would be announced as "resolved"
 				w.Severity = api.SeverityNote
 			}
 			out = append(out, w)

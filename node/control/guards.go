@@ -9,8 +9,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// changedGuards describes how the secrets and guards (access restrictions) differ between two versions of an app, such as "removes
-// basic_auth, changes allow of /admin". It returns "" if nothing differs or old had none.
+// changedGuards describes changes to secrets and guards (access restrictions), like "removes basic_auth". It is "" if old had none.
 func changedGuards(old, app spec.App) string {
 	before, after := guardFingerprints(old), guardFingerprints(app)
 	if len(before) == 0 {
@@ -37,7 +36,7 @@ func changedGuards(old, app spec.App) string {
 	return strings.Join(changes, ", ")
 }
 
-// guardFingerprints maps the name of each guard to a string that changes whenever the guard does.
+// guardFingerprints maps each guard's name to a string that changes with it. location.Off lists the site's guards disabled for a path.
 func guardFingerprints(app spec.App) map[string]string {
 	guards := make(map[string]string)
 	add := func(name string, isSet bool, value ...any) {

@@ -23,9 +23,9 @@ import (
 // Insights groups the event log, monitoring and notifications. It is separate from Control because events occur before Control exists.
 type Insights struct {
 	Events  *events.Recorder
-	Monitor *monitor.Monitor // Monitor and Watcher are set by New
-	Watcher *notify.Watcher
-	exits   Exits
+	Monitor *monitor.Monitor // Monitor and Watcher are nil until initMonitoring
+	Watcher *notify.Watcher  // sends notifications about warnings
+	exits   Exits            // recent worker exits
 	folder  string
 	cluster *cluster.View
 	keys    *join.Keyring
@@ -37,13 +37,13 @@ func NewInsights(file string, view *cluster.View, keys *join.Keyring, log hclog.
 }
 
 // AddExit records a worker's exit. It does not block.
-func (i *Insights) AddExit(x supervisor.Exit) {
-	x.Reason = i.redactSecrets(i.cluster.State().Apps.Get(x.App), x.Reason)
-	i.exits.Add(x)
-	if app := i.cluster.State().Apps.Get(x.App); app.Job() {
-		i.Events.Record(events.DescribeRun(app, x, i.cluster.Node))
+func (i *Insights) AddExit(exit supervisor.Exit) {
+	exit.Reason = i.redactSecrets(i.cluster.State().Apps.Get(exit.App), exit.Reason)
+	i.exits.Add(exit)
+	if app := i.cluster.State().Apps.Get(exit.App); app.Job() {
+		i.Events.Record(events.DescribeRun(app, exit, i.cluster.Node))
 	} else {
-		i.Events.Record(events.DescribeExit(x, i.cluster.Node))
+		i.Events.Record(events.DescribeExit(exit, i.cluster.Node))
 	}
 }
 

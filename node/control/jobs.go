@@ -18,7 +18,7 @@ const missedRunGrace = time.Minute
 
 const runTimeLayout = time.DateTime + " UTC"
 
-// listRuns returns, by job name, the runs in progress on this server and the runs in its event log.
+// listRuns returns, by job name, this server's active and logged runs. Unless scope names specific apps, only the latest are read.
 func (c *localController) listRuns(scope api.Scope, slots map[string][]supervisor.Status) map[string][]api.JobRun {
 	all, count := make(map[string][]api.JobRun), 1
 	if scope.Limited {
@@ -40,11 +40,10 @@ func (c *localController) listRuns(scope api.Scope, slots map[string][]superviso
 	return all
 }
 
-// mergeRuns returns a job's runs from all reports without duplicates, latest end time first.
 func mergeRuns(app string, reports map[string]api.LocalStatus) []api.JobRun {
 	runs := []api.JobRun{}
-	for _, l := range reports {
-		runs = append(runs, l.Runs[app]...)
+	for _, report := range reports {
+		runs = append(runs, report.Runs[app]...)
 	}
 	compare := func(a, b api.JobRun) int {
 		return cmp.Or(b.End.Compare(a.End), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Worker, b.Worker))
@@ -71,15 +70,16 @@ func describeJob(app spec.App, reports map[string]api.LocalStatus, now time.Time
 	return job
 }
 
-// findDueTime returns the first scheduled time with no known run, or the zero time if that cannot be determined.
+// findDueTime returns the first scheduled time with no known run, or the zero time if that cannot be determined. runs is sorted newest
+// first. app.Since and app.Ran.Time are the Unix times of the current release and of the last finished run.
 func findDueTime(app spec.App, runs []api.JobRun, reports map[string]api.LocalStatus, now time.Time) time.Time {
 	since := max(app.Since, app.Ran.Time)
-	for _, l := range reports {
-		if l.Runs == nil { // older versions do not record runs
+	for _, report := range reports {
+		if report.Runs == nil { // older versions do not record runs
 			return time.Time{}
 		}
-		if !l.Member.Temporary { // before its last start, the node may have run such a version
-			since = max(since, now.Unix()-int64(l.Member.Uptime))
+		if !report.Member.Temporary { // before its last start, the node may have run such a version
+			since = max(since, now.Unix()-int64(report.Member.Uptime))
 		}
 	}
 	if len(runs) > 0 && runs[0].Schedule == app.Restart.Cron && max(app.Since, app.Ran.Time) < runs[0].Next.Unix() {
@@ -109,6 +109,7 @@ func findJobProblems(app spec.App, reports map[string]api.LocalStatus, now time.
 		case slot != "" && !slices.ContainsFunc(reports[r.Node].Workers, inSameSlot):
 		case r.Outcome == api.RunSkipped:
 			out = append(out, findings.JobSkipped.New(about, r.End.Format(runTimeLayout), r.Reason))
+		// Report a failed run only if the server reports no error for the app itself, and the app serves no clients.
 		case r.Outcome == api.RunFailed && reports[r.Node].Progress[app.Name].Error == "" && len(app.Addresses()) == 0 && !app.Web.IsSite():
 			out = append(out, findings.AppFailed.New(about, "its run of "+r.Start.Format(runTimeLayout)+" "+r.Reason))
 		}

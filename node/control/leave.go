@@ -48,6 +48,7 @@ func (c *overview) handleLeaveMember(ctx context.Context, r api.Request, _ api.N
 			"%s is down", node)
 	case node == c.cluster.Node:
 		return c.handleLocalLeave(ctx, r, api.None{})
+	// Versions from before temporary servers cannot be told to leave remotely.
 	case !m.SupportsTemporary():
 		return api.None{}, api.Errorf(api.CodeOutdated, "run `meshnode leave` there", "%s runs an older version of meshnode", node)
 	default:
@@ -69,7 +70,6 @@ func (c *overview) handleLocalLeave(context.Context, api.Request, api.None) (api
 	return api.None{}, err
 }
 
-// beginLeave marks this node as leaving. It fails if no other server could take over the configuration.
 func (c *overview) beginLeave() error {
 	const remedy = "stop the node instead; its configuration is kept"
 	node, health := c.cluster.Node, newVoterHealth(c.cluster.PermanentServers(), c.cluster.Members())
@@ -93,6 +93,7 @@ func (c *overview) announceLeave(ctx context.Context) bool {
 	for deadline := time.Now().Add(demoteTimeout); c.cluster.IsVoter(); <-time.After(20 * time.Millisecond) {
 		health := newVoterHealth(c.cluster.PermanentServers(), c.cluster.Members())
 		others := slices.DeleteFunc(health.voters, func(name string) bool { return name == cluster.ServerName(c.cluster.ID) })
+		// Give up early if the live voters, including this one, are no majority.
 		if health.totalVoters > 1 && 2*len(others) < health.totalVoters || time.Now().After(deadline) {
 			c.log.Warn("the other servers have no majority to take this one's vote, so it keeps its data; start it again to bring it back")
 			return false

@@ -16,13 +16,13 @@ import (
 	"meshnode/store/spec"
 )
 
-// localController reports this node's own status.
 type localController struct {
 	base
 	access *accessController
 }
 
-// buildStatus returns the status of this node and of the apps in scope. A slot is a worker's numbered place within its app.
+// buildStatus returns the status of this node and of the apps in scope. A slot is a worker's numbered place within its app. Deliveries
+// tracks the download of deployed files, and Answers counts each release's HTTP responses during a rollout.
 func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 	allSlots := dataplane.Slots(c.sup, scope)
 	out := api.LocalStatus{Time: time.Now().UTC(), Member: c.memberStatus(), Progress: make(map[string]api.NodeProgress),
@@ -72,7 +72,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 	out.Addresses = c.opts.Addresses()
 	if !scope.Brief {
 		out.Exits = slices.DeleteFunc(c.opts.Insights.exits.list(c.cluster.Node, state.Apps),
-			func(x api.Exit) bool { return !scope.Has(x.App) })
+			func(exit api.Exit) bool { return !scope.Has(exit.App) })
 		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
 		out.Member.IPs, out.Runs = listOwnIPs(), c.listRuns(scope, byApp)
 		out.Member.Free = measureFreeResources(c.opts.Folder.Dir)
@@ -102,6 +102,7 @@ func (c *localController) memberStatus() api.MemberStatus {
 	return m
 }
 
+// workerStatus converts a slot's status. s.Busy holds a Node.js worker's event loop load, and why a worker gets no connections.
 func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 	w := api.WorkerStatus{App: s.App, Worker: strconv.Itoa(s.Slot), Node: c.cluster.Node, PID: s.PID, Status: string(s.State),
 		Mode:    string(s.Mode),
@@ -126,6 +127,7 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 	return w
 }
 
+// releaseProgress reports how far this node is with the app's release. app.Step is the state of a run-once app, such as a migration.
 func (c *localController) releaseProgress(app spec.App, slots []supervisor.Status) api.NodeProgress {
 	want := 0
 	if !app.Stopped {
@@ -165,7 +167,7 @@ func (c *localController) releaseProgress(app spec.App, slots []supervisor.Statu
 	return p
 }
 
-// canaryFailure returns why a canary release has failed, or "". Only canaries fail on a single crash or unhealthy worker.
+// canaryFailure returns why a canary release (Hold > 0) has failed, or "". Only canaries fail on a single crash or unhealthy (Ill) worker.
 func (c *localController) canaryFailure(app spec.App, slots []supervisor.Status) string {
 	if app.Rollout.Hold == 0 {
 		return ""
@@ -175,14 +177,16 @@ func (c *localController) canaryFailure(app spec.App, slots []supervisor.Status)
 			return s.Busy.Ill
 		}
 	}
-	for _, x := range c.opts.Insights.exits.list(c.cluster.Node, c.cluster.State().Apps) {
-		if x.App == app.Name && x.Release == app.Release && x.Failed {
-			return x.Reason
+	for _, exit := range c.opts.Insights.exits.list(c.cluster.Node, c.cluster.State().Apps) {
+		if exit.App == app.Name && exit.Release == app.Release && exit.Failed {
+			return exit.Reason
 		}
 	}
 	return ""
 }
 
+// slotProgress counts the slots that have reached the app's release. A slot is Asleep while it waits for its first scheduled run, and Spare
+// if it stays empty because the app can run only one worker. Refused is the last release that failed to become ready there.
 func slotProgress(app spec.App, slots []supervisor.Status, wantSlots int) api.NodeProgress {
 	p := api.NodeProgress{Release: app.Release, State: api.StateWorking, Want: wantSlots}
 	slotCount, serving := p.Want, 0
@@ -239,6 +243,7 @@ func describeNextRun(app spec.App, s supervisor.Status) string {
 	return when
 }
 
+// describeLastExit says how the slot's last process ended. s.Again says when it is restarted, and is empty if never.
 func describeLastExit(s supervisor.Status) string {
 	if s.Again == "" {
 		return s.LastExit
@@ -246,6 +251,7 @@ func describeLastExit(s supervisor.Status) string {
 	return s.LastExit + ", and is started again " + s.Again
 }
 
+// isSlotFailing counts an overdue (Late) start and a final exit (Done) with an error, but not a worker that completed its work (Ran).
 func isSlotFailing(s supervisor.Status) bool {
 	switch s.State {
 	case supervisor.StateFailed:

@@ -27,10 +27,8 @@ func (c *output) handleLocalLogs(ctx context.Context, q api.LogQuery, emit func(
 	return c.sup.Logs().Read(ctx, query, func(l prints.Line) error { return emit(c.toLogLine(l)) })
 }
 
-// maxPreviews is how many matches a node shows before its search has ended.
 const maxPreviews = 5
 
-// newSearchReporter returns a callback that emits the newest matches and the progress of a long search.
 func (c *output) newSearchReporter(q api.LogQuery, emit func(api.LogLine) error) func(prints.Progress) error {
 	shown := 0
 	return func(p prints.Progress) error {
@@ -57,7 +55,7 @@ func (c *output) handleLocalCommand(_ context.Context, _ api.Request, cmd api.Or
 		return api.None{}, c.sup.Logs().Reopen(cmd.App)
 	case api.OrderReset:
 		c.sup.ResetRestarts(cmd.App)
-		c.plane.ResetPrimaries(cmd.App) // only for a named app: a blanket reset must not choose database primaries
+		c.plane.ResetPrimaries(cmd.App) // lets replaced database primaries serve again; deliberately a no-op unless an app is named
 		return api.None{}, nil
 	case api.OrderSignal:
 		if err := c.sup.Signal(cmd.App, cmd.Signal); err != nil {

@@ -9,7 +9,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// setNotifyURL stores the webhook URL as a cluster secret. An empty value removes it.
+// setNotifyURL stores the webhook URL as a cluster secret. An empty value removes it, and the placeholder spec.Masked keeps it.
 func (c *overview) setNotifyURL(ctx context.Context, value string) (index uint64, err error) {
 	state := c.cluster.State()
 	switch err := spec.ValidateNotify(value); {
@@ -21,6 +21,7 @@ func (c *overview) setNotifyURL(ctx context.Context, value string) (index uint64
 		return 0, api.Errorf(api.CodeInvalid, "start the servers with a cluster key",
 			"the URL is sealed with that key, and this node runs with -insecure")
 	}
+	// Cluster secrets need the log format that added sites. If a secret exists, that format is already in use.
 	if old := (&appController{base: c.base, view: c}).listOutdated(ctx, fsm.VersionOfSites); len(state.Secrets) == 0 && len(old) > 0 {
 		return 0, api.Errorf(api.CodeConflict, "upgrade that server first",
 			"the server %s runs an older version of meshnode, or does not answer", old[0])

@@ -56,7 +56,8 @@ func describeOperator(name string, o spec.Operator) api.Operator {
 		Expires: time.Unix(o.Expires, 0).UTC()}
 }
 
-// handleCreateOperator issues a certificate, which revokes any earlier certificate of the same name.
+// handleCreateOperator issues a pass (a client certificate with its private key), which revokes any earlier one of the same name. It fails
+// during a rotation of the cluster key. The serial "-" is a placeholder for validation.
 func (c *accessController) handleCreateOperator(ctx context.Context, _ api.Request, r api.OperatorRequest) (api.Operator, error) {
 	if c.keys == nil {
 		return api.Operator{}, api.Errorf(api.CodeInvalid, "use the control socket of a server, over ssh for example",

@@ -22,7 +22,6 @@ func (c *Control) PeerRoutes() []api.Route {
 	}
 }
 
-// handleApply commits a command forwarded by a follower. It fails with CodeNotLeader if this node is not the leader.
 func (c *Control) handleApply(ctx context.Context, _ api.Request, in api.Command) (api.Applied, error) {
 	command, err := fsm.Decode(in)
 	if err != nil {

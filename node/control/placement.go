@@ -36,7 +36,7 @@ func (c *overview) placementWarnings(state *spec.Cluster) []api.Warning {
 	return out
 }
 
-// lacksEligibleServer reports whether an app placed by zone or tag matches no live server. No other warning covers lost temporary servers.
+// lacksEligibleServer reports whether an app placed by zone or tag matches no live server, as when its last temporary server is gone.
 func (c *overview) lacksEligibleServer(app spec.App) bool {
 	if p := app.Placement; p.IsZero() || p.Total > 0 || len(p.Nodes) > 0 {
 		return false
@@ -56,7 +56,6 @@ func (c *appController) checkPlacement(ctx context.Context, app spec.App) error 
 	return c.checkPlacementWith(app, c.view.gather(ctx, api.Brief()))
 }
 
-// checkPlacementWith fails if no live server may run the app, judging by the given status reports.
 func (c *appController) checkPlacementWith(app spec.App, byNode map[string]api.LocalStatus) error {
 	if app.Placement.IsZero() {
 		return nil
@@ -92,10 +91,10 @@ func formatRule(p spec.Placement) string {
 	return cmp.Or(strings.Join(out, ", "), "(all are started with -no-workers)")
 }
 
+// isFullyPlaced reports whether all of the app's workers (Total, cluster-wide) are assigned to a server.
 func isFullyPlaced(app spec.App) bool { return numPlaced(app) >= app.Placement.Total }
 
-// isPlacementSettled reports whether the leader has reassigned the workers since the placement rule changed. Until then, the previous
-// servers report progress for workers that they are about to lose.
+// isPlacementSettled reports whether the workers' servers match the placement rule. Until then, progress comes from the wrong servers.
 func (c *overview) isPlacementSettled(app spec.App) bool {
 	members := c.cluster.Members()
 	for node := range app.Placed {
@@ -106,10 +105,9 @@ func (c *overview) isPlacementSettled(app spec.App) bool {
 	return numPlaced(app) == app.Placement.Total
 }
 
-// numPlaced returns how many of the app's workers are assigned to a server.
 func numPlaced(app spec.App) (sum int) {
-	for _, k := range app.Placed {
-		sum += k
+	for _, count := range app.Placed {
+		sum += count
 	}
 	return sum
 }

@@ -16,8 +16,8 @@ import (
 // handleProjects lists all projects and the locations of their shared files (data that outlasts releases).
 func (c *appController) handleProjects(ctx context.Context, _ api.Request, _ api.None) (api.Projects, error) {
 	reports := c.view.gather(ctx, api.DataScope())
-	for _, l := range reports {
-		if l.Member.AppliedIndex > c.cluster.State().Index { // the last deploy may have gone through that server
+	for _, report := range reports {
+		if report.Member.AppliedIndex > c.cluster.State().Index { // the last deploy may have gone through that server
 			_ = c.cluster.CatchUp(ctx) // safe to ignore: without a leader, a deploy fails anyway
 			break
 		}
@@ -25,8 +25,8 @@ func (c *appController) handleProjects(ctx context.Context, _ api.Request, _ api
 	state := c.cluster.State()
 	out := c.listProjects(ctx, state)
 	out.Data, out.Recording = api.CurrentData(state.Data, reports, c.cluster.PermanentNames()), c.canRecordProjects(reports)
-	for _, l := range reports {
-		out.Folders = append(out.Folders, l.Member.SharedFolders...)
+	for _, report := range reports {
+		out.Folders = append(out.Folders, report.Member.SharedFolders...)
 	}
 	for project := range out.Data {
 		out.Folders = append(out.Folders, foldername.Of(project))
@@ -38,6 +38,7 @@ func (c *appController) handleProjects(ctx context.Context, _ api.Request, _ api
 	return out, nil
 }
 
+// listProjects reads each project's origin (repository or folder) from the root, or metadata, of its packed release files.
 func (c *appController) listProjects(ctx context.Context, state *spec.Cluster) api.Projects {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout) // total for all lookups on peers
 	defer cancel()
@@ -50,8 +51,8 @@ func (c *appController) listProjects(ctx context.Context, state *spec.Cluster) a
 	})
 }
 
-// canRecordProjects reports whether every server can read the log entries for project sources and data. They are written without a user's
-// request, so a server that is down counts too: an outdated one would halt at the first entry.
+// canRecordProjects reports whether every server's log format (Frames) covers project sources and data. These entries are written without a
+// user's request, so a server that is down counts too: an outdated one would halt at the first entry.
 func (c base) canRecordProjects(reports map[string]api.LocalStatus) bool {
 	if state := c.cluster.State(); len(state.Sources)+len(state.Data) > 0 {
 		return true
@@ -86,8 +87,8 @@ func guessProject(in api.DeployRequest, state *spec.Cluster, reports map[string]
 		project = cmp.Or(project, state.Apps.Get(app.Name).ProjectName())
 	}
 	for _, app := range in.Apps { // reconnect a deleted project with its shared files
-		for _, l := range reports {
-			if slices.Contains(l.SharedFolders, app.Name) && len(state.AppsOf(app.Name)) == 0 {
+		for _, report := range reports {
+			if slices.Contains(report.SharedFolders, app.Name) && len(state.AppsOf(app.Name)) == 0 {
 				project = cmp.Or(project, app.Name)
 			}
 		}
@@ -107,8 +108,7 @@ func (c base) recordSource(ctx context.Context, project string, source *spec.Sou
 	return err
 }
 
-// preserveSource records the source of an app that is about to be deleted, if only its releases name the source. The shared files remain,
-// and a later deploy must be able to match them to the project.
+// preserveSource records the source of an app before its deletion, so that a later deploy can match the remaining shared files to it.
 func (c *appController) preserveSource(ctx context.Context, app spec.App) {
 	if _, recorded := c.cluster.State().Sources[app.ProjectName()]; recorded || len(app.Bundle.SharedPaths) == 0 {
 		return

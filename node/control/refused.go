@@ -14,15 +14,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// A refused release failed or was canceled during its rollout. This file reports the workers and files that it leaves behind.
-
 // maxRollbackFailures is the number of consecutive failed starts at which a rollback is reported as failed. Retries continue.
 const maxRollbackFailures = 5
 
-// isRolledBack reports whether the app's newest release was refused, so that all servers should run an earlier release.
+// isRolledBack reports whether the app's newest release was refused (its rollout failed or was canceled), leaving an earlier one active.
 func isRolledBack(app spec.App) bool { return app.Newest > app.Release && !app.Rollout.Open() }
 
-// tolerateRollbackFailures reports a failing rollback as still in progress, until a worker gives up or reaches maxRollbackFailures.
 func tolerateRollbackFailures(rolledBack bool, p api.NodeProgress, slots []supervisor.Status) api.NodeProgress {
 	if !rolledBack || p.State != api.StateFailed {
 		return p
@@ -53,6 +50,7 @@ func (c *localController) refusedWarnings(status api.LocalStatus, scope api.Scop
 		if p := status.Progress[name]; isRefusedStillServing(app, p) {
 			out = append(out, findings.RefusedReleaseServes.New(findings.App(name, c.cluster.Node), p.Release, app.Release, p.Error))
 		}
+		// Only an app that runs in place (no deployed bundle) shares its folder with the refused release.
 		if !app.Bundle.IsZero() || c.opts.Workers.AssignedCount(app) == 0 || !refused.App.SameProcess(app) && !hasCommandFileChanged(app) {
 			continue
 		}
@@ -65,6 +63,7 @@ func (c *localController) refusedWarnings(status api.LocalStatus, scope api.Scop
 	return out
 }
 
+// hasCommandFileChanged reports whether a file in the app's command is newer than its release. app.Since is rounded down, hence the +1.
 func hasCommandFileChanged(app spec.App) bool {
 	for _, arg := range app.Command {
 		if !filepath.IsAbs(arg) {
@@ -78,7 +77,6 @@ func hasCommandFileChanged(app spec.App) bool {
 	return false
 }
 
-// hasWorkerStartedAfter reports whether a worker of the app's release started after since, a Unix time truncated to seconds.
 func hasWorkerStartedAfter(workers []api.WorkerStatus, app spec.App, since int64) bool {
 	return slices.ContainsFunc(workers, func(w api.WorkerStatus) bool {
 		uptime := time.Duration(w.Uptime * float64(time.Second))

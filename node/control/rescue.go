@@ -31,7 +31,7 @@ func (c *recoveryController) routes() []api.Route {
 		api.OpReseal.Handle(c.handleReseal)}
 }
 
-// handleSnapshot returns the whole configuration, in a form that older versions read.
+// handleSnapshot returns the whole configuration except deployments, so that older versions can read it.
 func (c *recoveryController) handleSnapshot(ctx context.Context, _ api.Request, _ api.None) (api.Snapshot, error) {
 	state, current, err := c.latestState(ctx)
 	if err != nil {
@@ -53,9 +53,9 @@ func (c *recoveryController) latestState(ctx context.Context) (state *spec.Clust
 	return c.cluster.State(), err == nil, nil
 }
 
-// handleRecover restores the quorum by dropping the lost servers; a dry run only returns the plan. It saves the request and has the keeper
-// (the parent process) restart the node as in an upgrade, which preserves workers and listeners. The new process applies the request when
-// it opens the store.
+// handleRecover restores the quorum by dropping the lost servers. judge checks the other servers' responses and returns a plan if that is
+// safe; a dry run ends there. The request is saved, and the keeper (the parent process) restarts the node as in an upgrade, which preserves
+// workers and listeners. The new process applies the request when it opens the store.
 func (c *recoveryController) handleRecover(ctx context.Context, _ api.Request, q api.RecoverRequest) (api.Recovery, error) {
 	if c.cluster.State().ID == "" {
 		return api.Recovery{}, c.cluster.NoQuorumError()

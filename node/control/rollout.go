@@ -11,15 +11,15 @@ import (
 	"meshnode/store/spec"
 )
 
-// describeRollout returns the progress of an app's server-by-server rollout, or nil if none is in progress.
+// describeRollout returns the progress of a server-by-server rollout, or nil if none is open. A held rollout is awaiting promotion.
 func describeRollout(app spec.App, reports map[string]api.LocalStatus) *api.Rollout {
 	if !app.Rollout.Open() {
 		return nil
 	}
 	out := &api.Rollout{Stable: app.Rollout.Stable, Nodes: len(reports), Held: app.Rollout.Held()}
 	for i, name := range app.Rollout.Nodes {
-		l, ok := reports[name]
-		switch done := ok && l.Member.AppliedIndex >= app.Modified && l.Progress[app.Name].State == api.StateDone; {
+		report, ok := reports[name]
+		switch done := ok && report.Member.AppliedIndex >= app.Modified && report.Progress[app.Name].State == api.StateDone; {
 		case done:
 			out.Done++
 		case i == len(app.Rollout.Nodes)-1:
@@ -52,18 +52,18 @@ func rolloutInProgressError(app spec.App) error {
 		"release %d of %s is still being rolled out, %s", app.Release, app.Name, position)
 }
 
-// isServing reports whether the app is working on any reachable node. Only then can a failing new release be refused.
+// isServing reports whether the app is working on any reachable node, so that a failing new release has a fallback.
 func (c *appController) isServing(ctx context.Context, app string) bool {
 	scope := api.Brief(app)
 	return isServingOn(c.view.self.buildStatus(scope), app) ||
-		slices.ContainsFunc(slices.Collect(maps.Values(c.view.gather(ctx, scope))), func(l api.LocalStatus) bool {
-			return isServingOn(l, app)
+		slices.ContainsFunc(slices.Collect(maps.Values(c.view.gather(ctx, scope))), func(report api.LocalStatus) bool {
+			return isServingOn(report, app)
 		})
 }
 
 // isServingOn reports whether the app has a ready or standby worker on a node, or a finished run, as a scheduled job has between runs.
-func isServingOn(l api.LocalStatus, app string) bool {
-	return l.Progress[app].Ended > 0 || slices.ContainsFunc(l.Workers, func(w api.WorkerStatus) bool {
+func isServingOn(report api.LocalStatus, app string) bool {
+	return report.Progress[app].Ended > 0 || slices.ContainsFunc(report.Workers, func(w api.WorkerStatus) bool {
 		return w.App == app && (w.Status == api.WorkerReady || w.Status == api.WorkerStandby)
 	})
 }

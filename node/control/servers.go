@@ -17,7 +17,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// handleForceLeave removes a failed server as if it had left. It refuses to remove a running server, which would simply rejoin.
+// handleForceLeave removes a failed or unseen (known only to Raft) server as if it had left. A running server would simply rejoin.
 func (c *overview) handleForceLeave(ctx context.Context, r api.Request, _ api.None) (api.None, error) {
 	node := r.Param("node")
 	if err := c.cluster.WithLeader(ctx, func() error {
@@ -47,6 +47,7 @@ func (c *overview) handleSetSettings(ctx context.Context, _ api.Request, in api.
 	if err := c.checkFloatingAddresses(in.Values[spec.SettingAddress]); err != nil {
 		return api.Change{}, err
 	}
+	// Newer settings need the same Raft log format as project records.
 	if key := fsm.FindNewSetting(in.Values); key != "" && !c.canRecordProjects(c.gather(ctx, api.Brief())) {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade and start all servers first",
 			"a server is down, or runs an older version of meshnode, which lacks %s", key)
@@ -76,8 +77,8 @@ func (c *overview) handleSetSettings(ctx context.Context, _ api.Request, in api.
 	return api.Change{Index: index}, err
 }
 
-// checkIsolation refuses to enable isolation (one user per project) if apps could lose access to their files. An app that runs in place,
-// without a deploy, may keep files anywhere, so their ownership cannot be transferred.
+// checkIsolation refuses to enable isolation (one user per project) if an app that runs in place, without a deployed bundle, would change
+// its user. Such an app may keep files anywhere, so their ownership cannot be transferred. Connect marks an external program.
 func (c *overview) checkIsolation(value string) error {
 	if value != spec.IsolationOn || c.cluster.State().Setting(spec.SettingIsolation) == value {
 		return nil

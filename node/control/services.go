@@ -28,7 +28,7 @@ func (c *localController) exposureWarnings(scope api.Scope) []api.Warning {
 		if port := findExposedPort(scan, app); port != 0 {
 			kind, keys := findings.ProgramExposed, strings.Join(app.Web.GuardKeys(), ", ")
 			if keys != "" {
-				kind = findings.GuardsExposed
+				kind = findings.AccessRulesBypassed
 			}
 			out = append(out, kind.New(findings.About{App: name, Nodes: []string{c.cluster.Node}, Exposed: true}, port, keys))
 		}
@@ -36,8 +36,8 @@ func (c *localController) exposureWarnings(scope api.Scope) []api.Warning {
 	return out
 }
 
-// findExposedPort returns a port on which a service or a restricted site accepts outside clients directly, bypassing the proxy, or 0. In
-// the filters, private marks the port that the worker was given in $PORT.
+// findExposedPort returns a port on which a service or a site with guards (access restrictions) accepts outside clients directly, bypassing
+// the proxy, or 0. In the filters, assigned marks the port that the worker was given in $PORT.
 func findExposedPort(scan supervisor.PortScan, app spec.App) uint16 {
 	if app.Web.OwnPortClosed || len(app.Web.GuardKeys()) > 0 {
 		isLocationPort := func(port uint16) bool {
@@ -45,17 +45,17 @@ func findExposedPort(scan supervisor.PortScan, app spec.App) uint16 {
 				return l.Port == int(port)
 			})
 		}
-		return scan.Find(app.Name, func(port uint16, private bool) bool { return private || isLocationPort(port) })
+		return scan.Find(app.Name, func(port uint16, assigned bool) bool { return assigned || isLocationPort(port) })
 	}
 	local := app.IsLocalService()
 	if !local && len(app.Listen)+len(app.Web.Hosts)+len(app.Web.Paths) > 0 {
 		return 0
 	}
-	return scan.Find(app.Name, func(port uint16, private bool) bool { return local && private || spec.IsServicePort(port) })
+	return scan.Find(app.Name, func(port uint16, assigned bool) bool { return local && assigned || spec.IsServicePort(port) })
 }
 
-// workerCheckWarning describes a worker whose health check fails or whose "serves" check gets no response. The "serves" check decides
-// whether a worker gets connections (like a database primary) or is on standby.
+// workerCheckWarning describes a worker whose health check fails (the reason is in Busy.Ill) or whose "serves" check gets no response
+// (Busy.Doubt). The "serves" check decides whether a worker gets connections, like a database primary, or is on standby.
 func workerCheckWarning(s supervisor.Status, node string) (w api.Warning, failing bool) {
 	switch about := findings.App(s.App, node); {
 	case s.Busy.Ill != "" && s.Busy.AllFail:
@@ -99,7 +99,7 @@ func standbyWarnings(reports map[string]api.LocalStatus, apps spec.Apps) []api.W
 		}
 		if !served && len(reasons) > 0 {
 			kind, detail := chooseStandbyKind(configured.Service, causes[0]), credentialEnvVars(configured.Service.Serves)
-			if len(conflicts) == 1 { // the instance that replaced the excluded primary is no longer a primary
+			if len(conflicts) == 1 { // a primary was excluded in favour of another, which has stopped serving too
 				conflicts, reasons = nil, append(reasons, strings.Join(excluded, ": "))
 				kind, detail = findings.NoSuccessor, excluded[0]
 			}
@@ -122,7 +122,7 @@ func chooseStandbyKind(s spec.Service, cause spec.StandbyCause) findings.Kind {
 		return findings.NoSentinels
 	case s.IsBuiltIn() && cause == spec.StandbyNoAnswer:
 		return findings.CheckCannotQuery
-	case !s.IsURLCheck() && !s.IsBuiltIn() && !strings.Contains(s.Serves, "PORT"): // on the default port it waits for its own result
+	case !s.IsURLCheck() && !s.IsBuiltIn() && !strings.Contains(s.Serves, "PORT"): // the check command ignores the instance's $PORT
 		return findings.CheckWithoutPort
 	}
 	return findings.NoInstance

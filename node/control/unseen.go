@@ -23,6 +23,7 @@ func (c *overview) listUnseenServers() []store.Server {
 	})
 }
 
+// unseenServerWarnings reports unseen servers as failed. A server is given up if "meshnode recover" has removed it.
 func (c *overview) unseenServerWarnings(quorum bool) (out []api.Warning) {
 	if time.Since(c.opts.Joiner.Started) < discoveryGracePeriod {
 		return nil
@@ -59,7 +60,6 @@ func (c *overview) removeUnseenServer(ctx context.Context, s store.Server) error
 	})
 }
 
-// handleRemoveServer runs on the leader and removes a server from Raft, provided that it is down and a quorum remains.
 func (c *overview) handleRemoveServer(ctx context.Context, _ api.Request, in api.ForgetRequest) (api.None, error) {
 	name := cluster.ServerName(in.ID)
 	others := newVoterHealth(slices.DeleteFunc(slices.Clone(c.cluster.Store.Servers()), func(s store.Server) bool { return s.ID == in.ID }),

@@ -14,6 +14,7 @@ const versionTimeout = 10 * time.Second
 // handleUpgrade has the keeper (the parent process) start the binary at in.Path. This node hands over once the new process is ready.
 func (c *Control) handleUpgrade(ctx context.Context, _ api.Request, in api.UpgradeRequest) (api.Upgrade, error) {
 	path := in.Path
+	// Foreign is the environment without the node's own variables, such as the cluster key.
 	version, err := tool.VersionOf(ctx, path, supervisor.Foreign(), versionTimeout)
 	if err != nil {
 		return api.Upgrade{}, api.Errorf(api.CodeInvalid, "the node goes on as it is", "%s is not a usable meshnode binary: %v", path, err)
@@ -25,8 +26,7 @@ func (c *Control) handleUpgrade(ctx context.Context, _ api.Request, in api.Upgra
 	return api.Upgrade{Path: path, Version: version, Running: true}, nil
 }
 
-// handleUpgradeStatus reports on the last upgrade. An upgrade counts as running until the node has rejoined its cluster, because scripts
-// move on to the next server as soon as it ends.
+// handleUpgradeStatus reports the last upgrade as running until the node has rejoined, because scripts then move on to the next server.
 func (c *Control) handleUpgradeStatus(context.Context, api.Request, api.None) (api.Upgrade, error) {
 	outcome, err := c.opts.Keeper.Outcome()
 	if err != nil {

@@ -12,7 +12,6 @@ import (
 	"meshnode/store"
 )
 
-// voterHealth groups the names of the Raft servers by liveness and voting right.
 type voterHealth struct {
 	voters, nonVoters []string // live servers only
 	totalVoters       int      // including voters that are down

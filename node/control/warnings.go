@@ -20,13 +20,13 @@ import (
 
 func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scope) []api.Warning {
 	var out []api.Warning
-	for _, x := range status.Listeners {
-		if x.State == api.ListenerFailed {
+	for _, listener := range status.Listeners {
+		if listener.State == api.ListenerFailed {
 			kind := findings.PortTaken
-			if x.Denied {
+			if listener.Denied {
 				kind = findings.PortForbidden
 			}
-			out = append(out, kind.New(findings.App(x.App, x.Node), x.Addr, x.Error))
+			out = append(out, kind.New(findings.App(listener.App, listener.Node), listener.Addr, listener.Error))
 		}
 	}
 	for _, s := range dataplane.Slots(c.sup, scope) {
@@ -98,12 +98,12 @@ func (c *localController) leaseWarnings(scope api.Scope) []api.Warning {
 
 func (c *localController) lostLogWarnings() []api.Warning {
 	var out []api.Warning
-	for _, x := range c.sup.Logs().Troubles() {
+	for _, failure := range c.sup.Logs().Troubles() {
 		kind := findings.LogsLost
-		if errors.Is(x.Err, fs.ErrPermission) {
+		if errors.Is(failure.Err, fs.ErrPermission) {
 			kind = findings.LogsForbidden
 		}
-		out = append(out, kind.New(findings.App(x.App, c.cluster.Node), x.Lost, x.Path, x.Err))
+		out = append(out, kind.New(findings.App(failure.App, c.cluster.Node), failure.Lost, failure.Path, failure.Err))
 	}
 	return out
 }
@@ -118,7 +118,7 @@ func (c *localController) unreadableSecretWarnings(scope api.Scope) []api.Warnin
 	return out
 }
 
-// portBypassWarnings reports the Node.js apps that bind their ports directly, bypassing meshnode.
+// portBypassWarnings reports the Node.js apps that bind their ports directly, because meshnode did not catch their listen calls.
 func (c *localController) portBypassWarnings() []api.Warning {
 	var out []api.Warning
 	all := c.sup.Uncaught()
@@ -128,6 +128,7 @@ func (c *localController) portBypassWarnings() []api.Warning {
 	return out
 }
 
+// portBypassWarning picks the wording. u.Alone: the app ignores PORT, so one worker runs. u.Seen: no two workers have collided yet.
 func portBypassWarning(app, node string, u supervisor.Uncaught) api.Warning {
 	addrs := u.Wanted()
 	addrList := strings.Join(addrs, ", ")

@@ -39,7 +39,7 @@ func (c *Counters) ForApp(app spec.App) *stats.Counter {
 	return c.byApp[id]
 }
 
-// List returns the counters by app name, and drops the counters of deleted apps.
+// List returns the counters by app name and drops the counters of deleted apps. An app newer than state keeps its counter.
 func (c *Counters) List(state *spec.Cluster) map[string]*stats.Counter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +61,7 @@ func (c *Counters) addReport(app spec.App, r *stats.Requests) {
 	}
 }
 
-// IsServerError reports whether the named failure cause of the HTTP engine has a 5xx status.
+// IsServerError reports whether cause, the HTTP engine's keyword for why it responded in place of the app, has a 5xx status.
 func IsServerError(cause string) bool {
 	return slices.ContainsFunc(web.Causes(), func(c web.Cause) bool { return c.Word == cause && c.Status >= 500 })
 }

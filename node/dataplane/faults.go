@@ -6,7 +6,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// requesterExited replaces a worker's ID in routes.asked when the worker exits.
+// requesterExited replaces a worker's ID in routes.asked (the last worker to request each failed listener) when that worker exits.
 const requesterExited = "-"
 
 // recordRequester records which worker requested a listener that failed to open, since its address may not be in the configuration.
@@ -23,7 +23,7 @@ func (r *routes) clearFault(k listenKey) {
 }
 
 // pruneFaults drops the listen errors of stopped and deleted apps, and of addresses that are neither configured nor requested by a worker.
-// A worker that exits on such an error retries after its restart, so the error stays until another worker is ready.
+// If the requester has exited, the error stays until the app has a ready worker, since the restarted worker may hit it again.
 func (r *routes) pruneFaults(c *spec.Cluster) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -38,6 +38,7 @@ func (r *routes) pruneFaults(c *spec.Cluster) {
 	}
 }
 
+// wantsListener reports whether key is a TCP or UDP address of the app: configured, learned from a worker, or of its last stable release.
 func wantsListener(c *spec.Cluster, app spec.App, key string) bool {
 	return slices.ContainsFunc(slices.Concat(app.Listen, app.Learned, stableAddrs(c, app)), func(addr string) bool {
 		if tcpKey, _, _, ok := parseListenAddr(addr); ok && tcpKey == key {

@@ -8,7 +8,7 @@ import (
 	"meshnode/node/dataplane/files"
 )
 
-// fileSource adapts a site's root folder and assets to web.Files, for the HTTP engine.
+// fileSource implements web.Files for the HTTP engine. It serves a site's root folder, then Assets (files kept from other releases).
 type fileSource struct {
 	files.Source
 	server *files.Server
@@ -19,10 +19,9 @@ func newFileSource(s files.Source, server *files.Server) *fileSource {
 	return &fileSource{s, server, fmt.Sprintf("%p", s.Folder)} // connections keep the folder alive, so its address is unique
 }
 
-// Name implements web.Files.
 func (f *fileSource) Name() string { return f.name }
 
-// Lookup implements web.Files.
+// Lookup checks for a file without waiting for the disk. If the result is not definite, the engine calls Find, which may block.
 func (f *fileSource) Lookup(path []byte) web.Presence {
 	exists, certain := false, true
 	if f.Folder != nil {
@@ -39,15 +38,13 @@ func (f *fileSource) Lookup(path []byte) web.Presence {
 	return web.Absent
 }
 
-// HasPages implements web.Files.
+// HasPages reports whether a path may resolve to a file with another name, such as index.html.
 func (f *fileSource) HasPages() bool { return f.Folder != nil }
 
-// Find implements web.Files.
 func (f *fileSource) Find(path string) bool {
 	return f.Folder != nil && f.Folder.Find(path) || f.Assets != nil && f.Assets.Find(f.App, f.Bundle, path)
 }
 
-// Connect implements web.Files.
 func (f *fileSource) Connect() (web.WorkerConn, error) {
 	fd, err := f.server.Connect(f.Source)
 	return web.WorkerConn{Side: relay.Side{FD: fd}}, err

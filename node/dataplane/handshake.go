@@ -37,7 +37,6 @@ const (
 	maxClientHelloBytes = 16 << 10
 )
 
-// tlsConn exposes the SNI host and the client certificate of a completed handshake.
 type tlsConn interface {
 	ServerName() string
 	VerifyClientCert(caPEM string) (cert string, ok bool)
@@ -48,7 +47,7 @@ type handshakeGroup struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	semaphore chan struct{}
-	// unclassified counts the clients that may still be handed to a TLS passthrough app.
+	// unclassified counts the clients that may still turn out to be for a passthrough app, which terminates TLS itself.
 	unclassified atomic.Int64
 
 	mu     sync.Mutex // guards closed, and orders wg.Go before wg.Wait
@@ -99,22 +98,23 @@ func (g *handshakeGroup) tryGo(f func()) bool {
 	return true
 }
 
+// serveTLS handles an HTTPS client in the background. accepted.Over must be called once the client's socket is closed.
 func (h *httpProxy) serveTLS(accepted proxy.HTTPClient) {
 	h.handshakes.unclassified.Add(1)
 	if !h.handshakes.tryGo(func() {
 		if !h.handshakeAndServe(accepted) {
-			accepted.Over()
+			accepted.OnClose()
 		}
 	}) {
 		h.handshakes.unclassified.Add(-1)
 		unix.Close(accepted.FD)
-		accepted.Over()
+		accepted.OnClose()
 	}
 }
 
 // handshakeAndServe hands a client to a passthrough app or, after the handshake, to the HTTP engine. It reports success.
 func (h *httpProxy) handshakeAndServe(accepted proxy.HTTPClient) bool {
-	client, release := accepted.Client, accepted.Over
+	client, release := accepted.Client, accepted.OnClose
 	f := os.NewFile(uintptr(accepted.FD), "client")
 	raw, err := net.FileConn(f) // duplicates the descriptor
 	f.Close()
@@ -130,15 +130,15 @@ func (h *httpProxy) handshakeAndServe(accepted proxy.HTTPClient) bool {
 		raw.Close()
 		return false
 	}
-	arrival := web.Incoming{Client: client, Local: accepted.Local, Secure: true, OnClose: release}
+	incoming := web.Incoming{Client: client, Local: accepted.Local, Secure: true, OnClose: release}
 	if t, ok := c.(tlsConn); ok {
-		arrival.ServerName, arrival.VerifyCert = t.ServerName(), t.VerifyClientCert
+		incoming.ServerName, incoming.VerifyCert = t.ServerName(), t.VerifyClientCert
 	}
-	if arrival.Side, err = relay.SideOf(c); err != nil {
+	if incoming.Side, err = relay.SideOf(c); err != nil {
 		c.Close()
 		return false
 	}
-	h.engine.Serve(arrival)
+	h.engine.Serve(incoming)
 	return true
 }
 
@@ -148,7 +148,7 @@ func (h *httpProxy) tryPassthrough(ctx context.Context, raw *net.TCPConn, client
 	if !ok {
 		return false
 	}
-	h.plane.kept[0].awaitTaken(ctx, app) // after an upgrade, this port may open before the app's own
+	h.plane.kept[0].awaitTaken(ctx, app) // after an upgrade, wait until the app's inherited listener is open again
 	fd := -1
 	sys, err := raw.SyscallConn()
 	if err == nil {

@@ -17,7 +17,7 @@ type addrChange struct {
 	app, addr string
 	remove    bool
 	key       string // listener key, to check that a worker still listens; "" if unknown
-	since     time.Time
+	queuedAt  time.Time
 }
 
 // minListenTime is how long a worker must listen before its address is recorded. Programs that search for a free port open many briefly.
@@ -43,7 +43,7 @@ func (l *learner) learnAddr(app, addr, key string) {
 	if !ok || slices.Contains(a.Listen, addr) || slices.Contains(a.Learned, addr) {
 		return
 	}
-	l.enqueueChange(addrChange{app: app, addr: addr, key: key, since: time.Now()})
+	l.enqueueChange(addrChange{app: app, addr: addr, key: key, queuedAt: time.Now()})
 }
 
 func (l *learner) enqueueChange(change addrChange) {
@@ -89,12 +89,11 @@ func (l *learner) run(ctx context.Context) {
 	}
 }
 
-// isStillListening waits out minListenTime, then reports whether a worker still listens on the address.
 func (l *learner) isStillListening(ctx context.Context, change addrChange) bool {
 	if change.key == "" {
 		return true
 	}
-	t := time.NewTimer(time.Until(change.since.Add(minListenTime)))
+	t := time.NewTimer(time.Until(change.queuedAt.Add(minListenTime)))
 	defer t.Stop()
 	select {
 	case <-t.C:
@@ -116,7 +115,7 @@ func (l *learner) recordAddr(ctx context.Context, change addrChange) {
 
 func (l *learner) removeAddr(ctx context.Context, change addrChange) {
 	key, _, _, ok := parseListenAddr(change.addr)
-	if !ok || !l.opts.IsVacant(ctx, change.app, key) {
+	if !ok || !l.opts.IsListenerUnused(ctx, change.app, key) {
 		return
 	}
 	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: change.app, Gone: []string{change.addr}}}); err != nil &&

@@ -16,6 +16,7 @@ func (r *routes) ensureGate(name string) {
 	}
 }
 
+// appGate returns the gate of an app's own ports. Named passes each connection's local address on, for the worker's PROXY header.
 func (b base) appGate(app spec.App) proxy.Gate {
 	c := app.Clients
 	g := proxy.Gate{Connections: c.Connections, PerClient: c.PerClient, Named: ProxyHeaderVersion(app.Process) != 0}
@@ -38,8 +39,8 @@ func (b base) appGate(app spec.App) proxy.Gate {
 	return g
 }
 
-// sharedGate returns the gate of the ports that all sites share. A PROXY protocol header arrives before the host is known, so a proxy that
-// any site expects the header from must send it for all sites.
+// sharedGate returns the gate of the ports that all sites share. A PROXY protocol header arrives before the host is known, so a proxy
+// trusted by one site must send it for all sites. Direct lets clients outside the trusted networks connect without the header.
 func (b base) sharedGate(c *spec.Cluster) proxy.Gate {
 	var g proxy.Gate
 	trustAll := false

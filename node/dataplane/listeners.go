@@ -15,7 +15,7 @@ import (
 
 const listenRetryInterval = 2 * time.Second
 
-// parseListenAddr also derives the listener key, host:port:family, which must match the key that Node.js workers send.
+// parseListenAddr splits addr and derives its listener key as Node.js workers send it: host:port:family, with "null" for any host.
 func parseListenAddr(addr string) (key, host string, port int, ok bool) {
 	host, portText, err := net.SplitHostPort(addr)
 	port, perr := strconv.Atoi(portText)
@@ -50,7 +50,7 @@ func (p *Plane) syncListeners(previous *spec.Cluster) *spec.Cluster {
 			p.routes.close(l.App)
 		} else if ok && ModeOf(app) != supervisor.ModeCluster && !wantsListener(c, app, l.Key) &&
 			!p.routes.hasListeningWorker(listenKey{l.App, l.Key}) {
-			p.Proxy.Listeners.Release(l.App, l.Key) // the address changed; releaseVacant covers Node.js workers
+			p.Proxy.Listeners.Release(l.App, l.Key) // the address changed; for Node.js cluster mode, see releaseVacant
 		}
 	}
 	for _, name := range p.routes.shared.apps() {
@@ -70,13 +70,14 @@ func (p *Plane) syncListeners(previous *spec.Cluster) *spec.Cluster {
 		p.syncDatagrams(app, addrs)
 		for _, addr := range addrs {
 			key, host, port, ok := parseListenAddr(addr)
+			// Skip ports served by the shared HTTP(S) listeners, and unconfigured addresses that the app has lost or left.
 			if !ok || servesOnSitePort(c, app.Name, port) || !slices.Contains(app.Listen, addr) &&
 				(p.routes.isUsedByOtherApp(app.Name, port) || p.routes.hasMoved(app.Name, key, port)) {
 				continue
 			}
 			if held, unsure := p.isHeldByProgram(app, addr); held {
 				p.awaitsProgram = p.awaitsProgram || unsure
-				p.routes.dropListener(listenKey{app.Name, key}) // the app's external program may have moved here
+				p.routes.dropListener(listenKey{app.Name, key}) // an external program behind the app, such as a database, owns addr
 				continue
 			}
 			if _, err := p.routes.open(listenKey{app.Name, key}, host, port, false); err != nil {
@@ -112,8 +113,8 @@ func stableAddrs(c *spec.Cluster, app spec.App) []string {
 	})
 }
 
-// inheritedSocketTimeout is how long unused sockets from the previous process stay open. The configuration is restored gradually, so an app
-// may appear late, and the connections in its backlog must not be lost.
+// inheritedSocketTimeout is how long unused sockets and UDP sessions from the previous process stay open. The configuration is restored
+// gradually, so an app may appear late, and the connections in its backlog must not be lost.
 const inheritedSocketTimeout = 30 * time.Second
 
 func (p *Plane) maintainListeners(ctx context.Context) {
@@ -135,6 +136,7 @@ func (p *Plane) maintainListeners(ctx context.Context) {
 				expiry.Reset(inheritedSocketTimeout) // no configuration yet
 				continue
 			}
+			// Close the inherited sockets and UDP sessions that no app has taken over.
 			for _, k := range p.kept {
 				k.dropLeft()
 			}

@@ -110,7 +110,7 @@ func testVacantAddressIsGivenBack(t *testing.T, p *testPlane) {
 	gone := <-p.learner.queue
 	check(t, "address to forget", gone, addrChange{app: "web", addr: ":3001", remove: true})
 	for vacant, want := range []int{1, 0} {
-		p.learner.opts.IsVacant = func(context.Context, string, string) bool { return vacant == 1 }
+		p.learner.opts.IsListenerUnused = func(context.Context, string, string) bool { return vacant == 1 }
 		p.learner.removeAddr(t.Context(), gone)
 		check(t, "learned addresses", len(p.cluster.State().Apps.Get("web").Learned), want)
 	}

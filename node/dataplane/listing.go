@@ -14,7 +14,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// Listeners returns this server's open and failed listeners, sorted by app and address.
+// Listeners returns this server's open and failed listeners, sorted. Learned means not configured; Held means that a worker listens.
 func (p *Plane) Listeners() []api.Listener {
 	apps := p.cluster.State().Apps
 	isLearned := func(app, key string) bool {
@@ -40,13 +40,13 @@ func (p *Plane) Listeners() []api.Listener {
 	return out
 }
 
-// Warnings returns the data plane problems on this server that need the operator's attention.
+// Warnings reports hung or failing workers, overloaded apps, ejected peers, resource shortages, failed ports and unreachable workers.
 func (p *Plane) Warnings(scope api.Scope) []api.Warning {
 	return slices.Concat(p.hungWarnings(), p.suspectWarnings(time.Now()), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()),
 		p.shortageWarnings(), p.requests.portWarnings(), upstreamDialer{p.requests}.unreached(scope, time.Now()))
 }
 
-// Slots returns the status of the worker slots of the apps in scope.
+// Slots returns the status of each slot (a worker's numbered place in its app) of the apps in scope.
 func Slots(sup *supervisor.Supervisor, scope api.Scope) (out []supervisor.Status) {
 	if !scope.Limited {
 		return sup.Status()
@@ -89,7 +89,7 @@ func (p *Plane) describeListenError(key string, err error) string {
 	return err.Error()
 }
 
-// CountClosedPorts returns how many ports for external clients failed to open on this server.
+// CountClosedPorts returns how many public ports failed to open here: the shared HTTP(S) ports and the ports of client-facing apps.
 func (p *Plane) CountClosedPorts() int {
 	count, apps := len(p.requests.portWarnings()), p.cluster.State().Apps
 	for k := range p.routes.faults() {

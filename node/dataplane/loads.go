@@ -32,7 +32,7 @@ type Loads struct {
 }
 
 type peerReport struct {
-	name string // later records share this string, so comparing it is a pointer check
+	name string // shares memory with the name in later records, which makes comparing them fast
 	last balancer.PeerReportCache
 }
 
@@ -59,6 +59,7 @@ func (s *Loads) currentPickers() []namedPicker {
 			continue
 		}
 		list = append(list, namedPicker{name, s.plane.Balancer.Picker(name)})
+		// An app with UDP addresses has a second picker.
 		if all := slices.Concat(app.Listen, app.Learned); len(spec.Streams(all)) < len(all) {
 			list = append(list, namedPicker{datagramsOf(name), s.plane.Balancer.Picker(datagramsOf(name))})
 		}
@@ -81,8 +82,8 @@ func (s *Loads) invalidatePickers() {
 	s.config = nil
 }
 
-// Local returns the load of each app that has or awaits a worker here, sorted by name, and the highest accepted work
-// per worker of any app. The caller must not change the list.
+// Local returns the load of each app with a ready or starting (Coming) worker here, sorted by name; the caller must not change the list.
+// accepted is the highest count of open short connections per local worker of any app, including connections forwarded to peers.
 func (s *Loads) Local(now time.Time) (apps []mesh.AppLoad, accepted float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,6 +92,7 @@ func (s *Loads) Local(now time.Time) (apps []mesh.AppLoad, accepted float64) {
 		r, work := s.ownReports[i].Read(app.picker, now)
 		accepted = max(accepted, work)
 		if r.Ready > 0 || s.plane.Supervisor.Coming(app.name) {
+			// Outstanding and Long count short and long-lived connections; Service is the mean duration of a short one.
 			apps = append(apps, mesh.AppLoad{App: app.name, Ready: uint16(r.Ready), Hung: r.Hung, Coming: r.Ready == 0,
 				Outstanding: uint32(r.Outstanding), Long: uint32(r.Long), Service: r.Service})
 		}
@@ -110,10 +112,10 @@ func (s *Loads) Reported() []mesh.AppLoad {
 
 // ApplyRecord applies a peer's load record. The peer does not serve apps that the record omits.
 func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
-	// If the peer is draining, local workers ask forwarded clients to reconnect.
+	// If the peer is about to stop, part makes local workers ask forwarded clients to reconnect.
 	s.plane.routes.part(peer, l.Draining, l.ForwardedOut, time.Now())
 	entries := l.Apps
-	if l.Draining { // its services stop last; keep them as a last resort
+	if l.Draining { // only its services, such as databases, keep running; marking them Hung makes them a last resort
 		apps := s.plane.cluster.State().Apps
 		isGone := func(a mesh.AppLoad) bool { return a.Ready == 0 || !apps.Get(a.App).IsService() }
 		entries = slices.DeleteFunc(slices.Clone(entries), isGone)

@@ -108,7 +108,7 @@ func testMarkedWorkerIsNotDrained(t *testing.T, p *testPlane) {
 	marks.files[w.ID] = f
 	marks.keep([]string{w.ID})
 	check(t, "waits for the mark", errors.Is(p.routes.Drained(ended, w), context.Canceled), true)
-	p.routes.resetCarried(w)
+	p.routes.resetLingering(w)
 	check(t, "reset requested", carried.ResetRequested(f), true)
 	p.requests.peerStreams.Add(1)
 	check(t, "streams left", p.Plane.HasPeerStreams() && p.Plane.AwaitPeerStreams(ended) == 1, true)

@@ -10,7 +10,8 @@ import (
 // metricLearnedDropped counts client addresses that were not recorded because the queue was full; the next worker reports them again.
 var metricLearnedDropped = []string{"node", "learned_dropped"}
 
-// Counts returns the data plane's metrics. Their values are read on demand.
+// Counts returns the data plane's metrics, read on demand. A target is a worker or peer, a claim reserves one for a connection, and a
+// suspect is a target that fails unusually often. GateStats("") sums the admission counts of all apps.
 func (p *Plane) Counts() []telemetry.Count {
 	return slices.Concat(p.shortageCounts(), p.requests.httpCounts(), []telemetry.Count{
 		telemetry.Total("connections_accepted_total", "Connections accepted from clients and peers.", func() float64 {

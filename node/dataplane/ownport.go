@@ -13,7 +13,7 @@ type ownPorts struct{ *routes }
 
 // listenerLocks serializes opening and moving listeners.
 type listenerLocks struct {
-	sync.Mutex // see openForWorker
+	sync.Mutex // held throughout a worker's listen call
 
 	moveMu   sync.Mutex         // guards confined, and keeps a caller with an older configuration from moving a listener back
 	confined map[listenKey]bool // listeners that are on the loopback because of own_port
@@ -37,6 +37,7 @@ func (r ownPorts) openOrMove(k listenKey, host string, port int, ipv6Only bool) 
 	}
 	addr := net.JoinHostPort(host, strconv.Itoa(port))
 	bound, err := r.Proxy.Listeners.Listen(k.app, k.key, network, addr)
+	// Listen returns an existing listener as it is. Rebind it only if own_port puts it on the loopback or takes it off.
 	if isLoopback := bound.Addr().IsLoopback(); err != nil || confined == isLoopback || !confined && !wasConfined {
 		return bound, err
 	}
@@ -54,7 +55,7 @@ func (r ownPorts) forgetApp(app string) {
 	}
 }
 
-// stopDirectAccepts asks a listener's workers to close the sockets on which they accept connections directly.
+// stopDirectAccepts asks the workers that listen on k (IDs in r.held, looked up in r.takes) to close their own listening sockets.
 func (r ownPorts) stopDirectAccepts(k listenKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

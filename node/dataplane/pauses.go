@@ -11,7 +11,7 @@ import (
 const (
 	// pauseTimeout is how long a service's sessions wait for an unreachable peer.
 	pauseTimeout = 30 * time.Second
-	// poolPauseTimeout applies instead if the service already had other instances.
+	// poolPauseTimeout is the wait before sessions fail over within a pool: a service that already had other healthy instances.
 	poolPauseTimeout     = 5 * time.Second
 	failoverPollInterval = 50 * time.Millisecond
 )
@@ -22,7 +22,7 @@ type Pauses struct {
 	plane *Plane
 	wake  chan struct{}
 
-	mu    sync.Mutex // guards the field below
+	mu    sync.Mutex // guards peers
 	peers map[string]pausedPeer
 }
 
@@ -44,6 +44,7 @@ func (p *Pauses) PeerLost(peer string) {
 				continue
 			}
 			paused.services[name], paused.failoverAt[name] = true, paused.since
+			// A service with a single primary or a built-in database check is not a pool: it fails over as soon as it can.
 			if !app.Service.OnePrimary && !app.Service.IsBuiltIn() && p.plane.hasHealthyInstance(name) {
 				paused.failoverAt[name] = paused.since.Add(poolPauseTimeout)
 			}
@@ -113,7 +114,7 @@ func (p *Pauses) expirePauses(now time.Time) bool {
 	return len(p.peers) > 0
 }
 
-// hasHealthyInstance reports whether an app has a reachable instance that passes its checks, on any server.
+// hasHealthyInstance reports whether any worker of the app accepts connections, here or on a peer. Relief("") excludes no worker.
 func (p *Plane) hasHealthyInstance(app string) bool {
 	picker := p.Balancer.Lookup(app)
 	if picker == nil {

@@ -47,10 +47,10 @@ type Options struct {
 	OnSkip func(supervisor.Worker, time.Time)
 	// OnStandby is called when a worker enters standby, or leaves it (empty reason). It must not block.
 	OnStandby func(w supervisor.Worker, reason string)
-	// IsVacant reports whether no worker in the cluster listens on an app's listener key. It returns false if unsure.
-	IsVacant func(ctx context.Context, app, key string) bool
-	Deployed Deployed
-	// Files hands shared paths, which outlast releases, from worker to worker.
+	// IsListenerUnused reports whether no worker in the cluster listens on an app's listener key. It returns false if unsure.
+	IsListenerUnused func(ctx context.Context, app, key string) bool
+	Deployed         Deployed
+	// Files passes an app's persistent files and folders, which outlast releases, from one worker to the next.
 	Files supervisor.FileKeeper
 	// Primaries ensures that at most one instance of a service acts as primary.
 	Primaries *primaries.Board
@@ -71,7 +71,6 @@ type Deployed struct {
 	Assets files.Assets
 }
 
-// base holds the dependencies shared by all parts of the data plane.
 type base struct {
 	Balancer  *balancer.Balancer
 	Proxy     *proxy.Server
@@ -92,7 +91,7 @@ type Plane struct {
 	Loads      Loads           // load reports exchanged with peers
 	Pauses     Pauses          // sessions waiting for unreachable peers
 	kept       [2]*keptSockets // held by the keeper: [0] proxy listeners, [1] sockets shared by workers
-	inherited  bool
+	inherited  bool            // the previous process left sockets or workers
 
 	awaitsProgram bool // a listener waits for an external program to start; owned by maintainListeners
 
@@ -106,14 +105,15 @@ func Open(opts Options) (*Plane, error) {
 	if err != nil {
 		return nil, fmt.Errorf("take over from the former run: %w", err)
 	}
-	run := filepath.Join(opts.Folder, "run")
+	runDir := filepath.Join(opts.Folder, "run")
+	// Remove the lock files of previous node processes that were killed.
 	carried.Sweep(opts.Folder)
 	if len(kept) == 0 { // no surviving worker uses these files
-		nodeipc.Sweep(run)
+		nodeipc.Sweep(runDir)
 	}
 	preload := ""
 	if !opts.Settings.NoPreload {
-		if preload, err = nodeipc.WritePreload(run); err != nil {
+		if preload, err = nodeipc.WritePreload(runDir); err != nil {
 			return nil, err
 		}
 	}
@@ -147,6 +147,8 @@ func Open(opts Options) (*Plane, error) {
 	return p, nil
 }
 
+// openEngines creates the balancer and the TCP and UDP proxies. Direct lets workers accept clients themselves, Coming and Runs report a
+// starting and a running worker, and Passed holds the UDP sessions of the previous process.
 func (p *Plane) openEngines(kept []keeper.Kept, relayEngine *relay.Engine) {
 	s := p.opts.Settings
 	p.Balancer = balancer.New(p.cluster.Node)
@@ -169,8 +171,8 @@ func (p *Plane) Run(ctx context.Context) {
 		p.cluster.AwaitCurrent(ctx)
 	}
 	var wg sync.WaitGroup
-	for _, run := range []func(context.Context){p.watchApps, p.watchSettings, p.maintainListeners, p.learner.run, p.Pauses.run} {
-		wg.Go(func() { run(ctx) })
+	for _, task := range []func(context.Context){p.watchApps, p.watchSettings, p.maintainListeners, p.learner.run, p.Pauses.run} {
+		wg.Go(func() { task(ctx) })
 	}
 	wg.Wait()
 }
@@ -194,7 +196,7 @@ func (p *Plane) watchApps(ctx context.Context) {
 	}
 }
 
-// applyRollouts is the fast path for changes that affect only rollouts. It returns false if a full update is needed.
+// applyRollouts updates only balancing and kernel socket steering if just rollouts changed. It returns false if a full update is needed.
 func (p *Plane) applyRollouts(previous, c *spec.Cluster) bool {
 	changed, onlyRollouts := c.OnlyRollouts(previous)
 	if !onlyRollouts {
@@ -245,7 +247,7 @@ func (p *Plane) HasApplied(app spec.App) bool {
 	return p.learner.hasRecordedAll(app.Name) && p.requests.sites.index.Load() >= app.Modified
 }
 
-// canReuseStreams reports whether a node's protocol level allows successive connections on one stream.
+// canReuseStreams reports whether a peer's protocol level (Forwards) allows successive connections on one stream.
 func (p *Plane) canReuseStreams(node string) bool { return p.cluster.Members()[node].Forwards >= 1 }
 
 func (p *Plane) dialForward(ctx context.Context, node string) (net.Conn, error) {

@@ -14,7 +14,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// listenEphemeral handles a worker's listen on port 0. The socket is not shared, because its clients want that particular process.
+// listenEphemeral opens a socket for a worker's listen on port 0. No other worker gets it (Alone): its clients want that one process.
 func (r *routes) listenEphemeral(q nodeipc.Query) nodeipc.Reply {
 	if q.UDP() {
 		sock, err := bindUDP(q)
@@ -58,8 +58,8 @@ type listenInfo struct {
 	order   int // higher is later
 }
 
-// findSiteListener picks the worker's listener that receives the site's requests. Its other listeners, such as metrics or admin pages, must
-// not become public. If to.Port is set, only that port matches.
+// findSiteListener picks which of a worker's listeners (r.held has the worker IDs of each) receives the site's requests. The others, such
+// as metrics or admin pages, must not become public. If to.Port is set, only that port matches.
 func (r *routes) findSiteListener(to web.Endpoint) (key string, ok bool) {
 	port := cmp.Or(to.Port, configuredPort(r.cluster.State().Apps.Get(to.App)))
 	r.mu.Lock()
@@ -95,7 +95,6 @@ func (l listenInfo) isLoopback() bool {
 	return l.address == "localhost" || err == nil && a.IsLoopback()
 }
 
-// configuredPort returns the port on which an app should serve clients, or 0 if none is set.
 func configuredPort(app spec.App) int {
 	if port, err := strconv.Atoi(app.Env["PORT"]); err == nil {
 		return port
@@ -136,8 +135,8 @@ func (r sitePorts) emulateListen(k listenKey, port int) (netip.AddrPort, error) 
 	return netip.AddrPortFrom(netip.IPv4Unspecified(), uint16(port)), nil
 }
 
-// findExclusiveOwner returns an app without hosts that listens on a site port. Only an app with hosts may share the port with the sites:
-// the kernel would give any other app their clients.
+// findExclusiveOwner returns an app that listens on a site port without being served through it. The port must then not be opened for the
+// sites, because the kernel would give that app some of their clients.
 func (r sitePorts) findExclusiveOwner(port int) (app string, ok bool) {
 	for _, l := range r.listenersOnPort(port) {
 		if l.App != "" && !servesOnSitePort(r.cluster.State(), l.App, port) {
@@ -170,8 +169,8 @@ func (r sitePorts) reopenAppListeners(c *spec.Cluster) {
 	missing := make(map[listenKey]listenInfo)
 	r.mu.Lock()
 	for k, workers := range r.held {
-		check := !open[k] || c.Apps.Get(k.app).Web.OwnPortClosed // own_port also applies to addresses not yet recorded
-		if info := r.data[k]; len(workers) > 0 && info.port > 0 && check && !c.Apps.Get(k.app).Stopped &&
+		needsOpen := !open[k] || c.Apps.Get(k.app).Web.OwnPortClosed // an open listener may have to move to the loopback
+		if info := r.data[k]; len(workers) > 0 && info.port > 0 && needsOpen && !c.Apps.Get(k.app).Stopped &&
 			!servesOnSitePort(c, k.app, info.port) {
 			missing[k] = info
 		}

@@ -54,7 +54,7 @@ type httpProxy struct {
 	sites      siteState
 	// peerPortClosed is closed once this process has released the peer port. Until then, dialing this server would loop back.
 	peerPortClosed chan struct{}
-	// peerStreams counts the open streams from peers. The TCP proxy counts only clients, and the engine omits WebSockets.
+	// peerStreams counts the open request streams from peers, which neither the TCP proxy's nor the engine's statistics fully cover.
 	peerStreams atomic.Int64
 
 	mu    sync.Mutex // guards ports; held while perRequest and the route table are rebuilt
@@ -76,6 +76,7 @@ func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
 	h.sites.passthrough.Store(&map[string]string{}) // an upgrade may come before the first configuration
 	h.files = files.New()
 	p.routes.retire = func(w supervisor.Worker) { h.engine.Retire(w.App, w.ID) }
+	// Before an app's listener opens, the routes must show whether the app is balanced per request.
 	p.routes.learns = func(app string) {
 		if _, known := h.isPerRequest(app); !known {
 			h.rebuildRoutes()
@@ -111,7 +112,7 @@ func (h *httpProxy) syncSitePort(c *spec.Cluster, key, setting string, wanted bo
 		state.setting, state.number = setting, c.Setting(setting)
 	}
 	if number, _ := strconv.Atoi(state.number); state.addr != "" {
-		sitePorts{h.routes}.closeAppListeners(number) // the site port has taken over their clients
+		sitePorts{h.routes}.closeAppListeners(number) // their clients use the site port instead
 	}
 	h.ports[key] = state
 }
@@ -138,8 +139,8 @@ func (h *httpProxy) retryFailedPorts() {
 	}
 }
 
-// Wants implements proxy.RequestHandler.
-func (h *httpProxy) Wants(app, _ string) bool {
+// Handles reports whether the HTTP engine serves an app's connections. With Serve and Peer, it implements proxy.RequestHandler.
+func (h *httpProxy) Handles(app, _ string) bool {
 	wants, _ := h.isPerRequest(app)
 	return wants || app == ""
 }
@@ -151,18 +152,17 @@ func (h *httpProxy) isPerRequest(app string) (perRequest, known bool) {
 	return perRequest, known
 }
 
-// Serve implements proxy.RequestHandler.
 func (h *httpProxy) Serve(c proxy.HTTPClient) {
 	if c.App == "" && c.Key == keyHTTPS {
 		h.serveTLS(c)
 		return
 	}
-	h.engine.Serve(web.Incoming{Side: relay.Side{FD: c.FD}, Client: c.Client, Local: c.Local, App: c.App, OnClose: c.Over,
-		OnFirstLoop: c.Here})
+	h.engine.Serve(web.Incoming{Side: relay.Side{FD: c.FD}, Client: c.Client, Local: c.Local, App: c.App, OnClose: c.OnClose,
+		OnFirstLoop: c.OnFirstLoop})
 }
 
-// Peer implements proxy.RequestHandler.
-func (h *httpProxy) Peer(stream net.Conn) {
+// ServePeer serves a stream of requests forwarded by another node.
+func (h *httpProxy) ServePeer(stream net.Conn) {
 	side, err := relay.SideOf(stream)
 	if err != nil {
 		stream.Close()
@@ -172,14 +172,13 @@ func (h *httpProxy) Peer(stream net.Conn) {
 	h.engine.Serve(web.Incoming{Side: side, Peer: cmp.Or(mux.NameOf(stream), "a peer"), OnClose: func() { h.peerStreams.Add(-1) }})
 }
 
-// upstreamDialer opens the HTTP engine's connections to workers and peers.
+// upstreamDialer implements web.Dialer: it opens the HTTP engine's connections to workers and peers.
 type upstreamDialer struct{ *httpProxy }
 
 var errNotListening = errors.New("the worker listens on nothing")
 
-// DialWorker implements web.Dialer.
+// DialWorker connects to a live local worker. If the worker later closes without a response, d.silent checks whether it expects TLS.
 func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedicated bool) (web.WorkerConn, error) {
-	// taking finds a live worker that is or was ready.
 	w, ok := d.routes.taking(to.Worker)
 	if !ok {
 		return web.WorkerConn{}, errNotListening
@@ -220,19 +219,18 @@ func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedic
 		return web.WorkerConn{}, fmt.Errorf("connect to a worker: %w", err)
 	}
 	defer unix.Close(fds[1]) // the sent message holds its own reference
-	var taken atomic.Bool
-	conn := web.WorkerConn{Side: relay.Side{FD: fds[0]}, Accepted: taken.Load, Crashed: crashed, OnNoResponse: onNoResponse}
-	onOutcome := func(o nodeipc.Outcome) { taken.Store(o == nodeipc.Accepted) }
-	conn.WantsClient = w.Channel.TakesRequests(key) && !dedicated
-	// Without per-request client headers, the preload script pins the first client's address, even if the app declines a protocol upgrade.
-	conn.OneRequest = !conn.WantsClient && w.Channel.Preloaded()
-	if err = w.Channel.OfferWith(key, fds[1], nodeipc.Note{Remote: client, Requests: conn.WantsClient}, onOutcome); err != nil {
+	var accepted atomic.Bool
+	conn := web.WorkerConn{Side: relay.Side{FD: fds[0]}, Accepted: accepted.Load, Crashed: crashed, OnNoResponse: onNoResponse}
+	onOutcome := func(o nodeipc.Outcome) { accepted.Store(o == nodeipc.Accepted) }
+	conn.ReadsClientHeader = w.Channel.TakesRequests(key) && !dedicated
+	// Unless each request names its client, the worker attributes all requests on the connection to the first client, so send only one.
+	conn.OneRequest = !conn.ReadsClientHeader && w.Channel.Preloaded()
+	if err = w.Channel.OfferWith(key, fds[1], nodeipc.Note{Remote: client, Requests: conn.ReadsClientHeader}, onOutcome); err != nil {
 		unix.Close(fds[0])
 	}
 	return conn, err
 }
 
-// DialPeer implements web.Dialer.
 func (d upstreamDialer) DialPeer(ctx context.Context, node string) (relay.Side, error) {
 	if d.cluster.Members()[node].Forwards < minLevelRequests {
 		return relay.Side{}, fmt.Errorf("%s is of an older version, and takes no requests", node)
@@ -258,7 +256,7 @@ func (d upstreamDialer) DialPeer(ctx context.Context, node string) (relay.Side, 
 	return relay.Side{}, err
 }
 
-// ExpectsWorker implements web.Dialer.
+// ExpectsWorker reports whether a worker of the app is starting, here or on a peer.
 func (d upstreamDialer) ExpectsWorker(app string) bool {
 	return d.plane.Supervisor.Coming(app) || d.plane.Balancer.Coming(app, time.Now())
 }
@@ -277,9 +275,9 @@ func (h *httpProxy) portWarnings() []api.Warning {
 
 func newPortWarning(node string, p sitePort) api.Warning {
 	about := findings.About{Subject: node, Sites: true}
-	switch held, byApp := errors.AsType[portOwnedError](p.err); {
+	switch owned, byApp := errors.AsType[portOwnedError](p.err); {
 	case byApp:
-		return findings.SitePortOfApp.New(about, p.number, p.err, held.app, p.setting)
+		return findings.SitePortOfApp.New(about, p.number, p.err, owned.app, p.setting)
 	case errors.Is(p.err, unix.EACCES):
 		return findings.SitePortForbidden.New(about, p.number, p.err, executablePath())
 	case errors.Is(p.err, unix.EADDRINUSE):

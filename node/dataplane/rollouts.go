@@ -26,12 +26,12 @@ type rolloutTracker struct {
 type siteRollout struct {
 	current    atomic.Pointer[rolloutStats] // nil outside a rollout
 	canary     atomic.Pointer[web.Canary]
-	mixedUntil atomic.Pointer[time.Time] // until then, workers of a rejected release may still serve
+	mixedUntil atomic.Pointer[time.Time] // until then, workers of a rolled-back release may still serve
 }
 
 type rolloutStats struct {
-	created, release uint64                 // identify the app and its new release
-	responses        map[uint64]api.Answers // by release
+	created, release uint64                 // the app's creation index, and the release being rolled out
+	responses        map[uint64]api.Answers // request and failure counts, by release
 }
 
 func (h *httpProxy) updateRollout(c *spec.Cluster, app spec.App) {
@@ -40,7 +40,7 @@ func (h *httpProxy) updateRollout(c *spec.Cluster, app spec.App) {
 	}
 }
 
-// newReleaseLookup maps workers to releases. The lookup returns 0 except during a rollout and for a minute after a rollback.
+// newReleaseLookup maps live workers (routes.taking) to releases. It yields 0 except during a rollout and for a minute after a rollback.
 func (h *httpProxy) newReleaseLookup(name string) func(target string) uint64 {
 	site := h.sites.rollouts.ensureSite(name)
 	return func(target string) uint64 {

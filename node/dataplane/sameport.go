@@ -28,7 +28,7 @@ func (r *routes) shouldSkipPort(c *spec.Cluster, name string, port int) bool {
 			return l.App != "" && (hasTCPPort(c.Apps.Get(l.App).Listen, port) || !r.isVacant(listenKey{l.App, l.Key}))
 		})
 	}
-	// After a restart, the port returns to its previous owner, regardless of which worker listens first.
+	// After a restart, the port returns to the app that has it configured or last opened it (Learned), whichever worker listens first.
 	for other := range c.Apps.Pointers() {
 		if !other.Stopped && !hasTCPPort(app.Learned, port) && (hasTCPPort(other.Learned, port) || hasTCPPort(other.Listen, port)) {
 			return true

@@ -16,7 +16,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// serviceTarget is a worker of a service, such as a database, that has a "serves" check or a "connect" address.
+// serviceTarget is a worker of a service, such as a database. Its monitor checks the service and can reset its tracked connections.
 type serviceTarget struct{ target }
 
 var _ proxy.Tracker = serviceTarget{}
@@ -28,7 +28,6 @@ func newProxyWorker(w supervisor.Worker) proxy.Worker {
 	return newTarget(w)
 }
 
-// Track implements proxy.Tracker.
 func (t serviceTarget) Track(fd int) { t.worker.Monitor().Track(fd) }
 
 // Dial implements proxy.Worker. It leaves TCP keep-alive on, because the program may run on another machine.
@@ -42,14 +41,14 @@ func (t serviceTarget) Dial(ctx context.Context) (net.Conn, error) {
 	return conn, err
 }
 
-// resetCarried asks the node's previous processes, which linger after an upgrade, to reset their connections to a worker.
-func (b base) resetCarried(w supervisor.Worker) {
+// resetLingering asks the node's previous processes, which linger after an upgrade, to reset their connections to a worker.
+func (b base) resetLingering(w supervisor.Worker) {
 	if err := carried.RequestReset(b.opts.Folder, w.ID); err != nil {
 		b.log.Warn("connections from before the upgrade cannot be reset", "worker", w.ID, "err", err)
 	}
 }
 
-// handleResetRequests runs in a previous process, and performs the resets requested by resetCarried.
+// handleResetRequests serves resetLingering in a previous process. m.files has a lock file for each worker that it still relays to.
 func (m *Marks) handleResetRequests() {
 	for id, mark := range m.files {
 		if w, ok := m.plane.routes.taking(id); ok && w.Monitor() != nil && carried.ResetRequested(mark) {
@@ -58,7 +57,7 @@ func (m *Marks) handleResetRequests() {
 	}
 }
 
-// isHeldByProgram reports whether addr belongs to the app's local external program; if unsure, that may change when the program starts. The
+// isHeldByProgram reports whether addr belongs to the external program at Service.Connect; if unsure, that may change when it starts. The
 // node must not bind addr even while the program is down: the program could not restart, and the node would connect to itself.
 func (b base) isHeldByProgram(app spec.App, addr string) (held, unsure bool) {
 	self := spec.Server{Name: b.cluster.Node, Zone: b.opts.Settings.Zone, Tags: b.opts.Settings.Tags, Temporary: b.cluster.IsTemporary()}
@@ -95,7 +94,7 @@ func (r *routes) dropListener(k listenKey) {
 }
 
 func (r *routes) serviceHooks() supervisor.ServiceHooks {
-	hooks := supervisor.ServiceHooks{OnReset: r.resetCarried, Listeners: func(app string) (out []netip.AddrPort) {
+	hooks := supervisor.ServiceHooks{OnReset: r.resetLingering, Listeners: func(app string) (out []netip.AddrPort) {
 		for _, l := range r.Proxy.Listeners.List() {
 			if l.App == app {
 				out = append(out, l.Addr)
@@ -111,7 +110,7 @@ func (r *routes) serviceHooks() supervisor.ServiceHooks {
 	return hooks
 }
 
-// publishRank notifies the balancer and the peers whether a worker is only a last resort.
+// publishRank updates the balancer and the peers after a worker became, or stopped being, a last resort because of its checks.
 func (r *routes) publishRank(w supervisor.Worker) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -127,7 +126,7 @@ func (b base) findOtherWorkers(w supervisor.Worker) supervisor.Others {
 		return supervisor.Others{}
 	}
 	local, remote := picker.Relief(w.ID)
-	// With "connect", all workers on a server are placeholders for the same external program.
+	// Relief reports other usable workers. Local ones do not count with Service.Connect: all stand for the same external program.
 	local = local && b.cluster.State().Apps.Get(w.App).Service.Connect == ""
 	return supervisor.Others{Routed: picker.Elsewhere(), Healthy: local || remote}
 }

@@ -107,19 +107,19 @@ func testSiteCarriesTheAppsSettings(t *testing.T, p *testPlane) {
 	app.Stopped, app.Process.SendProxy = true, spec.SendProxyV1
 	app.Clients = spec.Clients{PerClient: 1, TrustedProxies: []string{"10.0.0.0/8"}}
 	s := p.requests.buildSite(app, rules.Part{Web: app.Web}, siteFiles{})
-	check(t, "has hooks", s.Enter != nil && s.Judge != nil && s.Picker == p.Balancer.Picker("web"), true)
-	s.Enter, s.Judge, s.ReleaseOf, s.Picker = nil, nil, nil, nil
+	check(t, "has hooks", s.AcquireConn != nil && s.OnResponse != nil && s.Picker == p.Balancer.Picker("web"), true)
+	s.AcquireConn, s.OnResponse, s.ReleaseOf, s.Picker = nil, nil, nil, nil
 	check(t, "site", *s, web.Site{App: "web", Secure: true, Cookie: true, MaxBody: 7, Policy: web.Policy{Compress: true,
-		Patience: 3 * time.Second, Stopped: true, Clients: "ca", Workers: web.GRPC, SendsProxy: true,
+		ResponseTimeout: 3 * time.Second, Stopped: true, ClientCAs: "ca", Protocol: web.GRPC, ProxyProtocol: true,
 		Trusted: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}})
-	check(t, "gRPC at another port", p.requests.buildSite(app, rules.Part{Web: app.Web, Port: 1}, siteFiles{}).Workers == web.GRPC, false)
+	check(t, "gRPC at another port", p.requests.buildSite(app, rules.Part{Web: app.Web, Port: 1}, siteFiles{}).Protocol == web.GRPC, false)
 	check(t, "default patience", responseTimeout(spec.Web{}), spec.DefaultResponseSeconds*time.Second)
 	check(t, "patience with gRPC", responseTimeout(spec.Web{Protocol: spec.ProtocolGRPC}), 0)
 	check(t, "unlimited patience", responseTimeout(spec.Web{Edge: spec.Edge{ResponseTimeout: -1}}), 0)
 	guard := func(hash string) *web.BasicAuth {
-		p.requests.sites.guards.nextGeneration()
+		p.requests.sites.basicAuth.nextGeneration()
 		return p.requests.buildRules(app, rules.Part{Web: spec.Web{Rules: spec.Rules{Users: map[string]string{"ann": hash}}}},
-			siteFiles{}).Guard
+			siteFiles{}).Auth
 	}
 	before := guard("a")
 	check(t, "the guard lasts until a password changes", before != nil && guard("a") == before && guard("b") != before, true)
@@ -134,7 +134,7 @@ func testPassthroughHostsAndOwnPorts(t *testing.T, p *testPlane) {
 		check(t, "TLS port of "+host, p.requests.httpsPort(host), want)
 	}
 	for app, want := range map[string]bool{"": true, "own": true, "through": false, "unknown": false} {
-		check(t, "reads requests of "+app, p.requests.Wants(app, ""), want)
+		check(t, "reads requests of "+app, p.requests.Handles(app, ""), want)
 	}
 	p.cluster.Draining.Store(true)
 	p.requests.rebuildRoutes()
@@ -280,7 +280,7 @@ func testFailedHandshakeGivesBackItsPlace(t *testing.T, p *testPlane) {
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		must(t, err)
 		closed := 0
-		p.requests.Serve(proxy.HTTPClient{Key: keyHTTPS, FD: fd, Over: func() { closed++ }})
+		p.requests.Serve(proxy.HTTPClient{Key: keyHTTPS, FD: fd, OnClose: func() { closed++ }})
 		p.requests.handshakes.cancelAndWait() // waits for the handshake, and refuses the next client
 		check(t, fmt.Sprint("ends and unsorted, refused ", refused), [2]int{closed, int(p.requests.handshakes.unclassified.Load())},
 			[2]int{1, 0})

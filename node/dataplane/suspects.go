@@ -10,7 +10,7 @@ import (
 	"meshnode/node/api"
 )
 
-// listSuspects returns the workers and peers that get almost none of an app's requests because they fail unusually often.
+// listSuspects returns the live workers (routes.taking) and peers that get almost no requests because they fail more often than usual.
 func (p *Plane) listSuspects(app string, now time.Time) []api.Suspect {
 	picker := p.Balancer.Lookup(app)
 	if picker == nil {

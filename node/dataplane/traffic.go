@@ -12,6 +12,7 @@ const idleAfter = 5 * time.Second
 // appTraffic implements supervisor.Traffic.
 type appTraffic struct{ balancer *balancer.Balancer }
 
+// StickyWait returns how long clients tied to an unresponsive worker wait for it before they go to another.
 func (t appTraffic) StickyWait(app string) time.Duration {
 	if picker := t.balancer.Lookup(app); picker != nil {
 		return picker.Tie()

@@ -16,13 +16,13 @@ import (
 
 // This file manages the Unix sockets that an app's workers share. A worker chooses the path, so all file operations run as its user.
 
-// listenUnix listens on path and adds mode to the default permissions. It replaces a stale socket file, but not a live one.
+// listenUnix listens on path, replacing a stale socket file, and adds mode to its permissions. The made field identifies the new file.
 func listenUnix(path string, mode uint32, user *rights.User) (*sharedSocket, error) {
 	fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
-	e := &sharedSocket{file: os.NewFile(uintptr(fd), path), path: path, user: user, users: make(map[string]bool)}
+	sock := &sharedSocket{file: os.NewFile(uintptr(fd), path), path: path, user: user, users: make(map[string]bool)}
 	err = user.Do(func() error {
 		removeStaleSocket(path)
 		err := unix.Bind(fd, &unix.SockaddrUnix{Name: path})
@@ -30,17 +30,17 @@ func listenUnix(path string, mode uint32, user *rights.User) (*sharedSocket, err
 			err = unix.Listen(fd, unix.SOMAXCONN)
 		}
 		var statErr error
-		e.made, statErr = os.Lstat(path)
+		sock.made, statErr = os.Lstat(path)
 		if err == nil && statErr == nil && mode != 0 {
-			err = os.Chmod(path, e.made.Mode().Perm()|os.FileMode(mode))
+			err = os.Chmod(path, sock.made.Mode().Perm()|os.FileMode(mode))
 		}
 		return errors.Join(err, statErr)
 	})
 	if err != nil {
-		e.file.Close()
+		sock.file.Close()
 		return nil, err
 	}
-	return e, nil
+	return sock, nil
 }
 
 func removeStaleSocket(path string) {
@@ -62,20 +62,22 @@ func isStaleSocket(path string) bool {
 	return errors.Is(unix.Connect(fd, &unix.SockaddrUnix{Name: path}), syscall.ECONNREFUSED)
 }
 
-func (e *sharedSocket) isAtPath(path string) bool {
+func (sock *sharedSocket) isAtPath(path string) bool {
 	same := false
-	_ = e.user.Do(func() error {
+	_ = sock.user.Do(func() error {
 		info, err := os.Lstat(path)
-		same = err == nil && e.made != nil && os.SameFile(info, e.made)
+		same = err == nil && sock.made != nil && os.SameFile(info, sock.made)
 		return nil
 	})
 	return same
 }
 
-func (e *sharedSocket) isUnlinked() bool { return e.path != "" && e.made != nil && !e.isAtPath(e.path) }
+func (sock *sharedSocket) isUnlinked() bool {
+	return sock.path != "" && sock.made != nil && !sock.isAtPath(sock.path)
+}
 
-func (e *sharedSocket) removeLink(path string) {
-	_ = e.user.Do(func() error { return os.Remove(path) }) // may already be gone
+func (sock *sharedSocket) removeLink(path string) {
+	_ = sock.user.Do(func() error { return os.Remove(path) }) // may already be gone
 }
 
 func backupPath(path string) string { return path + ".meshnode" }
@@ -86,19 +88,19 @@ func (s *sharedSockets) backUpLinks(w supervisor.Worker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.leaving[w.ID] = w.App
-	for k, e := range s.open {
-		if k.app != w.App || e.path == "" || e.isUnlinked() || e.users[w.ID] && len(e.users) == 1 {
+	for k, sock := range s.open {
+		if k.app != w.App || sock.path == "" || sock.isUnlinked() || sock.users[w.ID] && len(sock.users) == 1 {
 			continue
 		}
-		e.removeLink(backupPath(e.path))
-		if e.addLink(e.path, backupPath(e.path)) == nil { // on failure, the worker may still leave the file intact
+		sock.removeLink(backupPath(sock.path))
+		if sock.addLink(sock.path, backupPath(sock.path)) == nil { // best effort: the worker may not remove the file at all
 			s.guarded = time.Now().Add(guardTimeout)
-			s.watchFolder(filepath.Dir(e.path))
+			s.watchFolder(filepath.Dir(sock.path))
 		}
 	}
 }
 
-// Socket files are watched while workers stop. A busy server notices an exit late, and clients would find no file until then.
+// While workers stop, a watcher (s.guards) restores removed socket files at once, until s.guarded. Waiting for the exit may take too long.
 const (
 	guardPollInterval = time.Second // in case the kernel reports no changes
 	guardTimeout      = time.Minute // from the last stop; a slower worker's file is restored at exit
@@ -137,8 +139,8 @@ func (s *sharedSockets) guardLinks(w *filewatch.Watcher) {
 func (s *sharedSockets) guardOnce() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, e := range s.open {
-		e.restoreFromBackup()
+	for _, sock := range s.open {
+		sock.restoreFromBackup()
 	}
 	if len(s.leaving) > 0 && time.Now().Before(s.guarded) {
 		return false
@@ -148,22 +150,22 @@ func (s *sharedSockets) guardOnce() bool {
 }
 
 // restoreFromBackup recreates a missing socket file from its backup link. It reports whether the backup exists.
-func (e *sharedSocket) restoreFromBackup() bool {
-	if e.path == "" {
+func (sock *sharedSocket) restoreFromBackup() bool {
+	if sock.path == "" {
 		return false
 	}
-	if !e.isAtPath(backupPath(e.path)) {
+	if !sock.isAtPath(backupPath(sock.path)) {
 		return false
 	}
-	_ = e.addLink(backupPath(e.path), e.path) // fails if the path exists, or if the folder is gone too
+	_ = sock.addLink(backupPath(sock.path), sock.path) // fails if the path exists, or if the folder is gone too
 	return true
 }
 
-func (e *sharedSocket) addLink(from, to string) error {
-	return e.user.Do(func() error { return os.Link(from, to) })
+func (sock *sharedSocket) addLink(from, to string) error {
+	return sock.user.Do(func() error { return os.Link(from, to) })
 }
 
-// restoreLinks runs after a worker has exited or returned to service. The app's last stopping worker also removes the backups.
+// restoreLinks runs after a worker has exited or returned to service. It removes the backups once no worker of the app is stopping.
 func (s *sharedSockets) restoreLinks(w supervisor.Worker) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,9 +174,9 @@ func (s *sharedSockets) restoreLinks(w supervisor.Worker) {
 	for _, app := range s.leaving {
 		othersStopping = othersStopping || app == w.App
 	}
-	for k, e := range s.open {
-		if k.app == w.App && e.restoreFromBackup() && !othersStopping {
-			e.removeLink(backupPath(e.path))
+	for k, sock := range s.open {
+		if k.app == w.App && sock.restoreFromBackup() && !othersStopping {
+			sock.removeLink(backupPath(sock.path))
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 // vacantTimeout is how long an unused listener stays open: an app may open its ports one by one, or close one briefly.
 const vacantTimeout = 10 * time.Second
 
-// releaseVacant closes the learned (worker-requested) addresses that no worker listens on any more. Servers open every address in the
-// configuration, so an address is removed from there first.
+// releaseVacant closes the learned (worker-requested) addresses that no worker listens on, unless a worker is starting (Coming). Servers
+// open every address in the configuration, so an address is removed from there first.
 func (p *Plane) releaseVacant(c *spec.Cluster, now time.Time) {
 	for _, l := range p.Proxy.Listeners.List() {
 		k := listenKey{l.App, l.Key}
@@ -51,7 +51,7 @@ func (p *Plane) releaseVacant(c *spec.Cluster, now time.Time) {
 	}
 }
 
-// isVacant reports whether no local worker listens on k, although the app has ready workers that report their listen calls.
+// isVacant reports whether no local worker listens on k (r.held), although the app has ready workers that report their listen calls.
 func (r *routes) isVacant(k listenKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +66,7 @@ func (r *routes) isVacant(k listenKey) bool {
 	return false
 }
 
-// markVacant returns when k was first found vacant.
+// markVacant records in r.empty when k was first found vacant, and returns that time.
 func (r *routes) markVacant(k listenKey, now time.Time) time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -15,7 +15,6 @@ const (
 	accessFlushBytes = 32 << 10
 )
 
-// maxDetachedBytes limits how much a detached AccessLog buffers between flushes.
 const maxDetachedBytes = 1 << 20
 
 // AccessLog records an app's requests on this node. It is stored, capped and read like worker output, but shown only when asked for.
@@ -23,8 +22,8 @@ const maxDetachedBytes = 1 << 20
 // Requests can outlive the log store (Book), during shutdown or in the old process after an upgrade. The AccessLog is then detached: it
 // appends to the file directly, reopening it by name because the next node process may rotate it.
 type AccessLog struct {
-	sink *sink
-	set  *accessLogSet
+	sink *sink         // writes to the log store's files and to live readers
+	set  *accessLogSet // the app's open access logs (app.journals)
 	path string
 
 	mu       sync.Mutex // guards the fields below
@@ -34,7 +33,7 @@ type AccessLog struct {
 	closed   bool
 }
 
-// OpenAccessLog opens the access log of the named app. The caller must close it.
+// OpenAccessLog opens the access log of the named app, one file for all workers (mergedSlot). The caller must close it.
 func (b *Book) OpenAccessLog(name string) *AccessLog {
 	a := b.app(name)
 	path := filepath.Join(a.dir, mergedSlot+"-"+StreamAccess+".log")
@@ -105,7 +104,7 @@ func (l *AccessLog) flush() {
 	l.writeToStore()
 }
 
-// writeToStore passes the buffered lines to the log store as one batch. The caller must hold l.mu.
+// writeToStore passes the buffered lines to the log store through a pen, the sink's batch writer. The caller must hold l.mu.
 func (l *AccessLog) writeToStore() {
 	if len(l.lines) == 0 {
 		return
@@ -138,7 +137,6 @@ func (l *AccessLog) appendToFile(lines []byte) {
 	}
 }
 
-// detach flushes to the log store, which is closing, and switches to direct writes.
 func (l *AccessLog) detach() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

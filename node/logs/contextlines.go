@@ -6,7 +6,8 @@ type contextLines map[*source]struct {
 	remaining int    // older lines still to show for the last match
 }
 
-// selectLines takes the current line of s and returns the lines to show, newest first.
+// selectLines takes the stream's current line (s.head) and returns the lines to show, newest first. q.picks tests a line for a match, and
+// q.Around is the number of context lines on each side.
 func (c contextLines) selectLines(s *source, q Query) (shown []Line) {
 	state := c[s]
 	switch {

@@ -93,7 +93,6 @@ func appendLower(dst, text []byte) []byte {
 	return dst
 }
 
-// mayMatch reports false if no line of the text matches.
 func (f *filter) mayMatch(text []byte) bool {
 	if f.words == nil {
 		return true
@@ -140,7 +139,6 @@ func (f *filter) hasWord(text []byte) bool {
 	return slices.ContainsFunc(f.words, func(word []byte) bool { return bytes.Contains(text, word) })
 }
 
-// appendMatches appends the matching lines of a block, as they are stored.
 func (f *filter) appendMatches(dst, block []byte) []byte {
 	if f.pattern == nil {
 		return append(dst, block...)
@@ -160,7 +158,6 @@ func (f *filter) appendMatches(dst, block []byte) []byte {
 	return dst
 }
 
-// cutTime splits a stored line into timestamp and text. The time is zero if the line has no timestamp.
 func cutTime(line []byte) (at time.Time, text []byte) {
 	if n := len(timeFormat); len(line) > n && at.UnmarshalText(line[:n]) == nil {
 		return at, line[n+1:]

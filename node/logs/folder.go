@@ -8,7 +8,7 @@ import (
 	"meshnode/node/text/foldername"
 )
 
-// nameFile stores an app's name in its log folder if the folder's name differs from the app's.
+// nameFile stores an app's name in its log folder if foldername.Of had to put a hash in the folder's name.
 const nameFile = "name"
 
 func (b *Book) appDir(app string) string { return filepath.Join(b.o.Dir, foldername.Of(app)) }
@@ -20,7 +20,6 @@ func (a *app) writeNameFile() error {
 	return os.WriteFile(filepath.Join(a.dir, nameFile), []byte(a.name), 0o640)
 }
 
-// listApps returns the apps that have a log folder.
 func (b *Book) listApps() []string {
 	var out []string
 	for _, entry := range names(b.o.Dir) {
@@ -36,8 +35,8 @@ func (b *Book) listApps() []string {
 	return out
 }
 
-// chooseCustomMode returns the mode of a user-configured log file. In the app's own folders, which other users cannot enter, the file stays
-// world-readable so that the app can read it.
+// chooseCustomMode returns the mode of a user-configured log file. A private file still stays world-readable inside the data folder (the
+// parent of the log store's folder, book.o.Dir): the app must read it, and other users cannot enter the app's folders there.
 func (a *app) chooseCustomMode(path string) os.FileMode {
 	a.mu.Lock()
 	defer a.mu.Unlock()

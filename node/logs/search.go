@@ -17,20 +17,19 @@ type Progress struct {
 type search struct {
 	Progress
 	filter     *filter
-	buffer     []byte
+	buffer     []byte // holds the longest possible line (maxStored bytes)
 	ctxErr     func() error
 	report     func(Progress) error
 	lastReport time.Time
 }
 
 func newSearch(ctx context.Context, q Query) *search {
-	if q.Around > 0 { // every line may be needed
+	if q.Around > 0 { // context lines are wanted, so non-matching lines must be read too
 		q.Grep = nil
 	}
 	return &search{filter: newFilter(q.Grep), ctxErr: ctx.Err, report: q.Progress, lastReport: time.Now()}
 }
 
-// addProgress counts bytes as searched and reports the progress when due. An error aborts the search.
 func (s *search) addProgress(bytes int64) error {
 	s.Done += bytes
 	if err := s.ctxErr(); err != nil || s.report == nil || time.Since(s.lastReport) < progressInterval {

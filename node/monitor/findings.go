@@ -81,7 +81,7 @@ func FindProblems(servers map[string]api.LocalStatus, app api.AppStatus, now tim
 	}
 	routes := sumRoutes(all, app.Release)
 	if e, worst := mergeSlowness(servers, app.App); e.affectedShare() >= minSlowShare && app.Ready > 0 { // without workers the app is down
-		// A request counts as slow from 2/5 of Takes, the median latency of the slow requests.
+		// Rank the routes by slow requests. Throughout this file, a request is slow from 2/5 of the slow requests' median latency.
 		e.routes = topRoutes(routes, func(t *stats.TimedOutcomes) uint64 {
 			return t.Durations.CountFrom(stats.BucketOf(worst.Median * 2 / 5))
 		})
@@ -114,10 +114,10 @@ func mergeSlowness(servers map[string]api.LocalStatus, app string) (e *clusterEp
 	e, worst.Cause, worst.Recovering = &clusterEpisode{}, findMajorityCause(causes), recovering
 	for _, node := range slices.Sorted(maps.Keys(servers)) {
 		t := servers[node].Traffic[app]
-		known := t.Recent.WithOverdue()
-		all, slowCount := known.CountFrom(0), known.CountFrom(stats.BucketOf(worst.Median*2/5))
+		durations := t.Recent.WithOverdue()
+		all, slowCount := durations.CountFrom(0), durations.CountFrom(stats.BucketOf(worst.Median*2/5))
 		switch {
-		case t.Slow != nil && all == 0 && t.Slow.Median > stats.OverdueTime: // hung since before the window of Recent
+		case t.Slow != nil && all == 0 && t.Slow.Median > stats.OverdueTime: // hung requests, all older than t.Recent
 			e.addServer(node, max(t.Slow.Affected, 1), &t.Slow.Episode)
 		case t.Slow != nil:
 			e.addServer(node, all, &t.Slow.Episode)
@@ -133,18 +133,18 @@ func mergeSlowness(servers map[string]api.LocalStatus, app string) (e *clusterEp
 func mergeFailures(servers map[string]api.LocalStatus, app string) (e *clusterEpisode, cause string) {
 	e = &clusterEpisode{}
 	var failed uint64
-	var steps uint8
+	var failureBits uint8
 	for _, node := range slices.Sorted(maps.Keys(servers)) {
 		t := servers[node].Traffic[app]
-		if failed, steps = failed+t.Recent.Failed(), steps|t.FailedSteps; t.Failing == nil {
+		if failed, failureBits = failed+t.Recent.Failed(), failureBits|t.FailedSteps; t.Failing == nil {
 			e.addServer(node, t.Recent.Total(), nil)
 		} else {
 			e.addServer(node, t.Recent.Total(), &t.Failing.Episode)
 			cause = cmp.Or(cause, t.Failing.Cause)
 		}
 	}
-	// Failures can be too few for any one server to report, yet significant in total.
-	if len(e.nodes) == 0 && failed >= minFailures && float64(failed) >= 2*failingShare*e.requests && isSustained(steps) {
+	// Failures can be too few for any one server to report, yet significant in total. failureBits has one bit per 5-second interval.
+	if len(e.nodes) == 0 && failed >= minFailures && float64(failed) >= 2*failingShare*e.requests && isSustained(failureBits) {
 		e.Affected, e.affectedNow = failed, float64(failed)
 	}
 	return e, cause
@@ -174,7 +174,7 @@ func describeSlowness(app string, e *clusterEpisode, worst api.Slowness) api.War
 		usual = "it has not responded to any of them"
 	}
 	state, delay := e.describeScope(), ", which responds after about "+api.FormatLatency(cause.Delay)
-	if worst.Recovering { // the measured delay is stale
+	if worst.Recovering { // cause.Delay, estimated as twice the observed wait, is then stale
 		state, delay = ", but recovering", ""
 	} else if cause.Delay > 2*stats.OverdueTime {
 		delay = ", which has not responded for " + api.FormatLatency(cause.Delay/2)

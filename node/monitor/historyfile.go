@@ -20,7 +20,7 @@ const (
 type savedApp struct {
 	Cluster string        `json:"cluster"`
 	Name    string        `json:"app"`
-	Created uint64        `json:"created"`
+	Created uint64        `json:"created"` // distinguishes the app from a deleted one of the same name
 	History history.Saved `json:"history"`
 }
 

@@ -25,7 +25,7 @@ type inspector struct {
 
 	mu       sync.Mutex // guards all below
 	byApp    map[string]*inspection
-	baseline waitBaseline
+	baseline waitBaseline // connections that wait even when no app is slow
 }
 
 type inspection struct {
@@ -63,6 +63,7 @@ func (in *inspector) inspectApp(ctx context.Context, _ api.Request, q api.Inspec
 	}
 }
 
+// watchWorkers measures requests per second (Served), cores used and waited for, and the CPU share of other programs (Others).
 func (in *inspector) watchWorkers(ctx context.Context, q api.InspectRequest) api.Evidence {
 	var leaders, pids []int
 	for _, s := range in.opts.Plane.Supervisor.StatusOf(q.App) {
@@ -108,7 +109,7 @@ func readScheduling(pids []int) map[string]procfs.Scheduling {
 	return threads
 }
 
-// sampleBaseline records which connections wait during normal operation, if the server has had traffic since the last sample.
+// sampleBaseline records which connections wait during normal operation, if the connection (Taken) or request (Served) counts have grown.
 func (in *inspector) sampleBaseline() {
 	activity := in.opts.Plane.Balancer.Counts().Taken
 	for _, counter := range in.opts.Plane.Counters.List(in.opts.Cluster.State()) {

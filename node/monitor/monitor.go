@@ -54,9 +54,9 @@ type Monitor struct {
 	history    *history.History
 	apps       map[string]*appState
 	counters   map[string]*stats.Counter
-	steps      int
-	diagnosing int // diagnoses in progress
-	unrecorded uint64
+	steps      int    // recorded since the start
+	diagnosing int    // diagnoses in progress
+	unrecorded uint64 // requests left out of the history
 }
 
 type appState struct {
@@ -172,6 +172,7 @@ func (m *Monitor) recordStep() map[string]slowness.Verdict {
 	return suspects
 }
 
+// trackWorkers forgets hung requests when a worker exits, if the workers count requests themselves because the node does not parse HTTP.
 func (a *appState) trackWorkers(app spec.App, pids []int) {
 	if app.Web.Protocol == spec.ProtocolGRPC {
 		a.detector.AllowEndlessCalls()
@@ -217,7 +218,7 @@ func failureMask(steps []stats.Requests) (mask uint8) {
 	return mask
 }
 
-// isSustained is false for a short burst of failures, as from a quickly rejected release, and if none occurred in the last 15 s.
+// isSustained requires failures in three steps, one of them in the last 15 s. This ignores bursts, as from a quickly rejected release.
 func isSustained(mask uint8) bool {
 	return bits.OnesCount8(mask) >= 3 && mask&0b111 != 0
 }

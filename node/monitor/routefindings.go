@@ -13,7 +13,7 @@ import (
 
 const maxReportedRoutes = 3
 
-// isAlwaysFailing reports whether enough failures are newer than the last success on any server.
+// isAlwaysFailing reports whether an HTTP route has failed at least stats.MaxFailures times since its last success on any server.
 func (s *routeSum) isAlwaysFailing() bool {
 	sinceSuccess, failures := time.Duration(math.MaxInt64), 0
 	for _, r := range s.perServer {
@@ -51,7 +51,7 @@ func findFailingRoutes(app string, routes map[string]*routeSum) (out []api.Warni
 	return out
 }
 
-// findWorseRelease warns if more requests fail under the current release than before. It names a route if one is worse on its own.
+// findWorseRelease warns if the current release (Comparison.Now) fails more than the previous one, naming a route that is itself worse.
 func findWorseRelease(app api.AppStatus, routes map[string]*routeSum) []api.Warning {
 	isWorse := func(s *routeSum) bool {
 		before := s.Comparison.Baseline()
@@ -79,7 +79,6 @@ func findWorseRelease(app api.AppStatus, routes map[string]*routeSum) []api.Warn
 	return []api.Warning{w}
 }
 
-// topRoutes returns the routes with the most affected requests, omitting any with a tenth of the top count or less.
 func topRoutes(routes map[string]*routeSum, affected func(recent *stats.TimedOutcomes) uint64) []string {
 	weights := make(map[string]uint64)
 	for name, s := range routes {

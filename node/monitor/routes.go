@@ -23,6 +23,7 @@ func topByWeight(weights map[string]uint64, count int) []string {
 	return names[:min(len(names), count)]
 }
 
+// listTroubled returns the worst routes with a weight for ranking. A request is slow from 2/5 of the slow requests' median latency.
 func (a *appState) listTroubled() map[string]uint64 {
 	var slowThreshold time.Duration
 	if a.detector.SlowSteps() > 0 {
@@ -91,7 +92,7 @@ func (m *Monitor) AddRoutes(ctx context.Context, servers map[string]api.LocalSta
 	}
 }
 
-// routeSum sums the statistics of one HTTP route over all servers.
+// routeSum sums one HTTP route's statistics over all servers. Its Comparison sets the current release against the previous one.
 type routeSum struct {
 	stats.Route
 	perServer []stats.Route
@@ -145,7 +146,7 @@ func (m *Monitor) addWorkerOnlyApps(traffic map[string]api.LocalTraffic, scope a
 	}
 }
 
-// advanceRoutes is called once per history.Step, with m.mu held.
+// advanceRoutes ages the route statistics every history.Step. Failure streaks are reset during an app-wide outage. m.mu must be held.
 func (m *Monitor) advanceRoutes() {
 	m.steps++
 	for name, counter := range m.counters {

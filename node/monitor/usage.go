@@ -24,11 +24,12 @@ const (
 	busyLoopUtilization = 0.85
 )
 
-// usageMeter records this server's CPU usage for package capacity, in steps of five seconds.
+// usageMeter records this server's CPU usage for package capacity, in steps of five seconds. A step splits the used cores into Spread (work
+// that a new server would share), Doubtful, Fixed (cannot move), Node (meshnode itself) and Others (other programs).
 type usageMeter struct {
 	opts Options
 
-	// Only Run uses these.
+	// Only the goroutine of Monitor.Run uses these.
 	cpu       procfs.CPUMeter
 	sampledAt time.Time
 	nodeCPU   time.Duration
@@ -44,9 +45,9 @@ func newUsageMeter(opts Options) *usageMeter {
 
 // recordStep records the CPU usage since the previous call. causes maps each slow app to the cause of its slowness.
 func (u *usageMeter) recordStep(causes map[string]string) {
-	slots := slices.DeleteFunc(u.opts.Plane.Supervisor.Status(), func(s supervisor.Status) bool { return s.PID <= 0 })
+	statuses := slices.DeleteFunc(u.opts.Plane.Supervisor.Status(), func(s supervisor.Status) bool { return s.PID <= 0 })
 	var pids []int
-	for _, s := range slots {
+	for _, s := range statuses {
 		pids = append(pids, s.PID)
 	}
 	now, node, workers := time.Now(), readOwnCPUTime(), u.cpu.CPUTimes(pids)
@@ -56,19 +57,19 @@ func (u *usageMeter) recordStep(causes map[string]string) {
 	}
 	inCores := func(d time.Duration) float64 { return max(d, 0).Seconds() / now.Sub(last).Seconds() }
 	step, state := api.UsageStep{Node: inCores(node - lastNode), Restricted: make(map[string]api.Demand)}, u.opts.Cluster.State()
-	for _, s := range slots {
+	for _, s := range statuses {
 		before, known := lastWorkers[s.PID]
 		if !known && s.StartedAt.Before(last) { // a replacement worker that started earlier and has just taken over
 			before = workers[s.PID]
 		}
-		// The CPU time of a warming, blocked or unhealthy worker is doubtful: it keeps existing servers but does not justify new ones.
+		// The CPU time of a warming, blocked or unhealthy (Ill) worker is doubtful: it keeps existing servers but justifies no new ones.
 		doubtful := now.Sub(s.StartedAt) < warmUpTime || causes[s.App] == api.CauseDependency || s.Busy.Ill != "" && !s.Busy.AllFail
 		addWorker(&step, state.Apps.Get(s.App), inCores(workers[s.PID]-before), doubtful)
 	}
 	// A busy or waiting app prevents scaling down, so ignore apps that would never run on a new server.
-	slots = slices.DeleteFunc(slots, func(s supervisor.Status) bool { return !canScaleOut(state.Apps.Get(s.App)) })
+	statuses = slices.DeleteFunc(statuses, func(s supervisor.Status) bool { return !canScaleOut(state.Apps.Get(s.App)) })
 	maps.DeleteFunc(causes, func(app, _ string) bool { return !canScaleOut(state.Apps.Get(app)) })
-	step.BusyApp, step.WaitingApp = cmp.Or(findBusyApp(slots), findApp(causes, api.CauseQueue)), findApp(causes, api.CauseDependency)
+	step.BusyApp, step.WaitingApp = cmp.Or(findBusyApp(statuses), findApp(causes, api.CauseQueue)), findApp(causes, api.CauseDependency)
 	cores := min(cgroup.ExactCores("/"), float64(u.opts.Cores))
 	if machine := float64(u.opts.Sampler.Cores()); cores >= machine { // otherwise other programs may be on other cores
 		step.Others = max(0, u.opts.Sampler.Busy()*machine-step.Spread-step.Doubtful-step.Fixed-step.Node)
@@ -98,15 +99,14 @@ func addWorker(step *api.UsageStep, app spec.App, used float64, doubtful bool) {
 	}
 }
 
-// canScaleOut reports whether a new server would take a share of an app's work.
+// canScaleOut reports whether a new server would share an app's work. Jobs and one-off deploy steps (app.Step) do not scale.
 func canScaleOut(app spec.App) bool {
 	return !app.NeedsPermanentServer() && len(app.Placement.Nodes) == 0 && !app.Job() && app.Step.IsZero()
 }
 
-// findBusyApp returns the first app, by name, whose event loops are all saturated.
-func findBusyApp(slots []supervisor.Status) string {
+func findBusyApp(statuses []supervisor.Status) string {
 	busy := make(map[string]bool)
-	for _, s := range slots {
+	for _, s := range statuses {
 		allBusy, seen := busy[s.App]
 		busy[s.App] = (allBusy || !seen) && s.Busy.Known && s.Busy.Share >= busyLoopUtilization
 	}

@@ -20,8 +20,8 @@ const (
 	baselinePause = 25 * time.Second
 )
 
-// watchConnections samples the outgoing connections of pids that are waiting for a response, grouped by remote address. others is the mean
-// number of connections from other processes that were waiting for the same addresses.
+// watchConnections samples the outgoing connections of pids that are waiting for a response, by remote address. Wait.Seen is their total
+// over all samples, and Wait.Now the mean per sample. others is that mean for other processes that wait for the same addresses.
 func watchConnections(ctx context.Context, pids []int, maxWait time.Duration) (
 	waits map[netip.AddrPort]api.Wait, others map[netip.AddrPort]float64,
 ) {
@@ -50,7 +50,7 @@ func watchConnections(ctx context.Context, pids []int, maxWait time.Duration) (
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(max(sampleInterval, min(9*time.Since(start), inspectDuration/4))): // back off if sampling is slow
+		case <-time.After(max(sampleInterval, min(9*time.Since(start), inspectDuration/4))): // aim to sample 10% of the time at most
 		}
 	}
 	for address, w := range waits { // on average a sample lands halfway through a wait, so double the delay
@@ -90,10 +90,10 @@ func findListeningApp(listeners []api.Listener, address netip.AddrPort) string {
 
 // waitBaseline holds samples of the connections that wait during normal operation, such as queue consumers and subscriptions.
 type waitBaseline struct {
-	samples        [][]waitingConn // the oldest first
-	fresh          int             // samples taken since the last pause
-	activity       uint64          // traffic counter at the last sample
-	next, pausedAt time.Time
+	samples        [][]waitingConn       // the oldest first
+	fresh          int                   // samples taken since the last pause
+	activity       uint64                // traffic counter at the last sample
+	next, pausedAt time.Time             // earliest time of the next sample; start of the last pause
 	detector       sockdiag.WaitDetector // stateful: a single sample misses a long poll that is renewed at once
 }
 
@@ -119,7 +119,6 @@ func (b *waitBaseline) pauseSampling(now time.Time) {
 	b.pausedAt, b.fresh = now, 0
 }
 
-// meanWaiting returns the mean number of connections per sample that had been waiting for address for at most maxWait.
 func (b *waitBaseline) meanWaiting(address netip.AddrPort, maxWait time.Duration) float64 {
 	count := 0
 	for _, sample := range b.samples {

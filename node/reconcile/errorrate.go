@@ -11,7 +11,7 @@ type ResponseCounts struct{ Requests, Failed uint64 }
 // minFailures is the number of failed requests needed for a meaningful error rate.
 const minFailures = 10
 
-// A finished rollout stays open for a limited time, until the new release has served enough requests to be judged.
+// After replacing all workers, a rollout waits a limited time for the new release to serve enough requests for a comparison.
 const (
 	minResponses     = 100
 	normalWait       = 2 * time.Second

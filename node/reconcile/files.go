@@ -7,9 +7,9 @@ import (
 	"meshnode/store/spec"
 )
 
-// ApplyFileAffinity returns the hosts that Spread may choose from for an app with shared paths (files that outlast releases). checkAppFiles
-// names the servers that hold these files and that the app's placement rules allow. A pinned app must stay with its files, so it is placed
-// only on one of these servers, even if it has to wait.
+// ApplyFileAffinity returns the candidate hosts for an app with shared paths (files that outlast releases). withFiles names the servers
+// that hold these files and that the app's placement rules allow. A pinned single-worker app must stay with its files, so it is placed only
+// on one of these servers, even if it has to wait. App.Placed is the current worker count by server.
 func ApplyFileAffinity(hosts []Host, app spec.App, withFiles []string, others iter.Seq2[string, spec.App]) []Host {
 	hosts = slices.Clone(hosts)
 	for i := range hosts {

@@ -11,7 +11,7 @@ type Host struct {
 	Name         string
 	OtherWorkers int  // workers of other such apps on this server
 	Unavailable  bool // keeps its workers but gets no new ones
-	HasFiles     bool // holds the app's files: first to get a worker, last to lose all
+	HasFiles     bool // holds the app's files, so it wins ties for getting or keeping a worker
 }
 
 func (h Host) fileRank() int {

@@ -17,6 +17,7 @@ import (
 
 // account is the system user that a worker runs as. A nil *account means the node's own user.
 type account struct {
+	// UID, GID and Groups
 	keeper.Account
 	name, home string
 	tempDir    string // set only for a project's dedicated user
@@ -67,10 +68,10 @@ func lookupAccount(want Account) (*account, error) {
 	if os.Getuid() != 0 { // same user as the node, which lacks the privilege to set groups
 		return nil, nil
 	}
-	return a, a.joinProject(want.Project)
+	return a, a.applyProjectUser(want.Project)
 }
 
-func (a *account) joinProject(p ProjectUser) error {
+func (a *account) applyProjectUser(p ProjectUser) error {
 	switch p.Name {
 	case "":
 	case a.name:
@@ -107,7 +108,6 @@ func (a *account) fileRights() *rights.User {
 	return &rights.User{UID: a.UID, GID: a.GID, Groups: a.Groups}
 }
 
-// loadUser fills in a, including all groups, from a user name or UID.
 func (a *account) loadUser(name string) error {
 	u, err := user.Lookup(name)
 	if err != nil {

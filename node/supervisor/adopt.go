@@ -94,7 +94,7 @@ func (s *Supervisor) adopt(k keeper.Kept, r workerRecord) {
 	p := sl.newWorker(r)
 	p.updateRecord(func(r *workerRecord) { r.Root, r.PartialLines = nil, [2][]byte{} }) // they hold for one hand-over
 	p.PID, p.Adopted = k.PID, true
-	p.process = newGroup(p, k.Reaped)
+	p.process = newProcessGroup(p, k.Reaped)
 	if !k.Reaped { // else the number may be another's
 		p.started = startOf(k.PID, r.Started)
 	}

@@ -20,7 +20,7 @@ type descriptors struct {
 	cgroup    int        // cgroup directory; -1 = none
 	kept      []int      // the node's ends: stdout, stderr, notify socket, optional IPC channel
 	env       []string
-	listener  *os.File // only in ModeSocket
+	listener  *os.File // the listening socket to inherit; only in ModeSocket
 }
 
 func (d *descriptors) openAll(p *workerProcess) error {
@@ -88,7 +88,8 @@ func (d *descriptors) openOutputPipes(p *workerProcess) error {
 	return nil
 }
 
-// openIPCChannel sets up IPC with a Node.js worker. Node.js itself inherits a channel; processes behind a launcher like npm dial in.
+// openIPCChannel sets up IPC with a Node.js worker. If the command is Node.js itself, it inherits a channel; processes behind a launcher
+// like npm connect to a Unix socket instead. A nodeipc.Family combines all channels of one worker.
 func (d *descriptors) openIPCChannel(p *workerProcess) error {
 	var nodeEnd, requests *net.UnixConn
 	if inherits(p.spec.Command) {
@@ -98,7 +99,7 @@ func (d *descriptors) openIPCChannel(p *workerProcess) error {
 		}
 		nodeEnd = conn
 		d.inherited, d.kept = append(d.inherited, inherited), append(d.kept, rawFD(nodeEnd))
-		if !p.spec.Account.Fork || !p.sup.o.preloads(p) { // fork mode needs the preload script to intercept listen calls
+		if !p.spec.Account.Fork || !p.sup.o.preloads(p) { // fork mode needs meshnode's preload script to intercept listen calls
 			d.env = append(d.env, nodeipc.Environ(ipcFD, p.number)...)
 		} else if requests, err = d.openRequestSocket(); err != nil {
 			nodeEnd.Close()
@@ -120,7 +121,7 @@ func (d *descriptors) openIPCChannel(p *workerProcess) error {
 	return nil
 }
 
-// openRequestSocket creates the socket for the synchronous listen requests of a fork-mode worker.
+// openRequestSocket creates the socket for the synchronous listen requests of a fork-mode (non-cluster) Node.js worker.
 func (d *descriptors) openRequestSocket() (*net.UnixConn, error) {
 	requests, inherited, err := nodeipc.NewRequestSocket()
 	if err != nil {
@@ -143,7 +144,6 @@ func (d *descriptors) listFDs() []int {
 	return append(out, d.kept...)
 }
 
-// close closes the node's copies of the worker's descriptors.
 func (d *descriptors) close() {
 	for _, f := range d.inherited {
 		f.Close()

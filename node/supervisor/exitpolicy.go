@@ -18,12 +18,11 @@ func (p *workerProcess) hasCompleted() bool {
 	return p.spec.isStopCode(p.exit.Code()) || p.exit.Code() == 0 && !p.spec.mustServe() && !p.startup.askedForPort.Load()
 }
 
-// isStopCode reports whether the app declares an exit code as a normal end.
 func (s Spec) isStopCode(code int) bool {
 	return code >= 0 && slices.Contains(s.Restart.StopExitCodes, code)
 }
 
-// mustServe reports whether the app is known to have clients, from its configuration or because it has listened before.
+// mustServe reports whether the app is known to have clients: by configuration (Serves), or because it has listen addresses (Clients).
 func (s Spec) mustServe() bool { return s.Serves || len(s.Clients) > 0 }
 
 // explainExit adds causes that the exit status does not show: an OOM kill, a timeout or a failed health check.
@@ -37,7 +36,8 @@ func explainExit(p *workerProcess, exit process.Exit) process.Exit {
 	return exit
 }
 
-// describeExit builds the report of a worker's exit. It must run in the slot's goroutine, which owns p.retired.
+// describeExit builds the report of a worker's exit; a failure gets the most informative of its last output lines (Headline). It must run
+// in the goroutine of the worker's slot, which sets p.retired when the supervisor stops the worker.
 func describeExit(p *workerProcess) Exit {
 	e := Exit{Worker: p.Worker, AppID: p.spec.Account.AppID, Code: p.exit.Code(), Signal: p.exit.SignalName(), Reason: p.exit.String()}
 	switch {

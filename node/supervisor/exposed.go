@@ -16,7 +16,8 @@ type PortScan struct {
 // NewPortScan returns a scan of the supervisor's workers.
 func (s *Supervisor) NewPortScan() PortScan { return PortScan{s, sync.OnceValue(procfs.ReadWildcards)} }
 
-// Find returns a wildcard port of the app's workers that match accepts, or 0. private is true for the port in the worker's $PORT.
+// Find returns a port that the app's workers have bound on a wildcard address and for which match is true, or 0. private is true for the
+// port in the worker's $PORT. Workers in ModeCluster are skipped, because the node listens for them.
 func (s PortScan) Find(app string, match func(port uint16, private bool) bool) uint16 {
 	for _, sl := range s.sup.listSlots(app) {
 		p := sl.serving.Load()

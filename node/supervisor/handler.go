@@ -15,9 +15,10 @@ import (
 // ipcHandler handles the messages that a Node.js worker sends over its IPC channel.
 type ipcHandler struct{ worker *workerProcess }
 
+// Listen handles a listen call of the app. q.Port is 0 for any free port and -1 for a Unix socket.
 func (h ipcHandler) Listen(q nodeipc.Query) nodeipc.Reply {
 	if !q.UDP() && q.Port >= 0 {
-		// Record that the worker listens through the node instead of binding ports itself.
+		// The listen call was intercepted, so record that this worker does not bind ports itself.
 		h.worker.caught()
 	}
 	reply := h.worker.routing.router.Listen(h.worker.Worker, q)
@@ -39,12 +40,14 @@ func (h ipcHandler) Unlisten(key string) {
 	h.worker.routing.router.Unlisten(h.worker.Worker, key)
 }
 
+// Listening marks the worker as listening. For a site (an app routed by host or path), only a fixed port counts.
 func (h ipcHandler) Listening() {
 	if !h.worker.spec.Site || h.worker.startup.hasFixedPort.Load() {
 		h.worker.startup.markListening()
 	}
 }
 
+// NotePulse handles a heartbeat. An overdue one triggers a check, so that the worker gets connections again at once.
 func (h ipcHandler) NotePulse() {
 	if trySignal(h.worker.startup.ipcActivity); h.worker.routing.overdue.Load() {
 		h.worker.sup.monitor.heartbeats.requestCheck()

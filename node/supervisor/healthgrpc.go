@@ -21,7 +21,6 @@ const (
 	grpcServing    = "\x08\x01" // field 1 = SERVING
 )
 
-// checkGRPC probes a worker with the gRPC health checking protocol.
 func checkGRPC(ctx context.Context, h Health, dial func(context.Context) (net.Conn, error)) error {
 	var protocols http.Protocols
 	protocols.SetUnencryptedHTTP2(true)
@@ -40,6 +39,7 @@ func checkGRPC(ctx context.Context, h Health, dial func(context.Context) (net.Co
 	return nil
 }
 
+// requestGRPCHealth reads at most maxAnswer bytes of the response. gRPC status 12 is UNIMPLEMENTED, 5 is NOT_FOUND and 0 is OK.
 func requestGRPCHealth(ctx context.Context, conn http.RoundTripper, h Health) error {
 	message := append(binary.AppendUvarint([]byte{grpcServiceTag}, uint64(len(h.GRPCName))), h.GRPCName...)
 	body := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))), message...)

@@ -29,7 +29,7 @@ type heartbeatChecker struct {
 	timer  *time.Timer
 	due    time.Time // when the timer fires; zero = stopped
 
-	pausedUntil time.Time
+	pausedUntil time.Time // end of the catchUpTime after a stall
 }
 
 func newHeartbeatChecker(s *Supervisor) *heartbeatChecker {
@@ -38,7 +38,7 @@ func newHeartbeatChecker(s *Supervisor) *heartbeatChecker {
 
 func (h *heartbeatChecker) requestCheck() { trySignal(h.wakeup) }
 
-// updateIdleWorkers stops the heartbeat timer in the workers of idle apps, and restarts it in the others.
+// updateIdleWorkers stops the heartbeat timer in the workers of idle apps (SetResting), and restarts it in the others.
 func (h *heartbeatChecker) updateIdleWorkers() {
 	idle := make(map[string]bool)
 	for _, p := range h.sup.listServingWorkers() {
@@ -58,7 +58,7 @@ func (h *heartbeatChecker) scheduleCheck(d time.Duration) {
 }
 
 // checkWorkers unroutes quiet workers and routes the others again. If all workers of an app are quiet, they stay routed: the whole server
-// may be stalled, and no worker would be left.
+// may be stalled, and no worker would be left. A negative Health.Hang disables the check.
 func (h *heartbeatChecker) checkWorkers() {
 	if !h.due.IsZero() && time.Since(h.due) > maxCheckDelay {
 		h.scheduleCheck(catchUpTime)
@@ -74,6 +74,7 @@ func (h *heartbeatChecker) checkWorkers() {
 		if p.Channel != nil && p.spec.Health.Hang >= 0 {
 			p.routing.overdue.Store(true) // set first, so that a concurrent heartbeat is not missed
 			waited := p.Channel.Awaited()
+			// A heartbeat is overdue after QuietAfter, or after the app's Traffic.StickyWait (returned by o.tie) if that is longer.
 			left := max(nodeipc.QuietAfter, h.sup.o.tie(p.App)) - waited
 			quiet[p] = left <= 0
 			p.routing.overdue.Store(quiet[p])
@@ -88,6 +89,6 @@ func (h *heartbeatChecker) checkWorkers() {
 	}
 	h.due = time.Time{}
 	if h.timer.Stop(); nextCheck > 0 {
-		h.scheduleCheck(min(nextCheck, nodeipc.QuietAfter)) // o.tie, which returns Traffic.StickyWait, may shrink meanwhile
+		h.scheduleCheck(min(nextCheck, nodeipc.QuietAfter)) // capped, because StickyWait may shrink meanwhile
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 const inactiveKeyPrefix = "rest/"
 
-// inactiveEntry is a handle to a slot's inactiveRecord in the keeper.
+// inactiveEntry is a handle to a slot's inactiveRecord in the keeper. Each slot has one, in its field rest.
 type inactiveEntry struct {
 	keeper recordStore
 	key    string

@@ -8,7 +8,7 @@ import (
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// mayFinish reports whether p is a job that may keep running past its next scheduled time. A server is never a job.
+// mayFinish reports whether p is a job (neither restarted on exit nor a server) that may keep running past its next scheduled time.
 func mayFinish(p *workerProcess) bool {
 	return p.spec.Restart.Off && !p.spec.Restart.ReplacesRun && !isServer(p)
 }
@@ -17,7 +17,6 @@ func isServer(p *workerProcess) bool {
 	return p.spec.mustServe() || slices.ContainsFunc(p.loadRecord().Listens, func(q nodeipc.Query) bool { return q.Port != 0 })
 }
 
-// reportSkippedRuns calls OnSkip for each worker of a job that is still running when the next run is due.
 func (s *Supervisor) reportSkippedRuns(app string, due time.Time) {
 	for _, sl := range s.listSlots(app) {
 		p := cmp.Or(sl.serving.Load(), sl.latest.Load())
@@ -27,14 +26,15 @@ func (s *Supervisor) reportSkippedRuns(app string, due time.Time) {
 	}
 }
 
-// enforceTimeout stops a run that exceeds its timeout and marks it as failed, whatever its exit code.
+// enforceTimeout stops a run that exceeds its timeout and marks it as failed, whatever its exit code. dead is closed when it exits.
 func enforceTimeout(p *workerProcess, dead <-chan struct{}) {
 	left := p.spec.Restart.Timeout - time.Since(p.started)
 	if p.Adopted { // started by the previous node process; may have exited in time unobserved
 		left = max(left, time.Second)
 	}
+	// If the process is still alive after the time left, write the reason to its log and stop it.
 	outlive(left, dead, func() {
-		if isServer(p) && p.spec.Account.PM2 { // PM2 ignores this setting
+		if isServer(p) && p.spec.Account.PM2 { // PM2 compatibility: PM2 ignores the timeout setting
 			return
 		}
 		p.updateRecord(func(r *workerRecord) { r.TimedOut = true })

@@ -27,7 +27,7 @@ import (
 const ipcFD = 3
 
 // Embedded creates the server of a worker that runs inside the node. The server must read files with the permissions of user. Such a worker
-// has a slot and a private port like any other, but its PID is 0 and it restarts with the node.
+// is supervised and has a private port like any other, but its PID is 0 and it restarts with the node.
 type Embedded func(user *rights.User) (Server, error)
 
 // Server is the in-process server of an embedded worker.
@@ -55,10 +55,10 @@ func launchProcess(p *workerProcess) (process.Process, error) {
 		p.sup.groups.Remove(p.number)
 		return nil, err
 	}
-	return newGroup(p, false), nil
+	return newProcessGroup(p, false), nil
 }
 
-func newGroup(p *workerProcess, isReaped bool) *process.Group {
+func newProcessGroup(p *workerProcess, isReaped bool) *process.Group {
 	return &process.Group{Keeper: p.sup.o.Keeper, PID: p.PID, Marker: p.marker, LeaderOnly: p.spec.Account.LeaveTree, WasReaped: isReaped,
 		WasStopped: p.loadRecord().StopSent}
 }
@@ -79,7 +79,8 @@ func launchServer(p *workerProcess) (process.Process, error) {
 	return process.Serve(server, l), nil
 }
 
-// choosePort assigns the worker's private address. In ModeSocket it returns the socket for the worker to inherit.
+// choosePort assigns the worker's private address, unless it has no clients or gets them over IPC (ModeCluster). Service.Connect is the
+// address of an external program that serves instead. In ModeSocket it returns the listening socket for the worker to inherit.
 func choosePort(p *workerProcess) (listener *os.File, err error) {
 	switch {
 	case p.spec.Mode == ModeCluster || !p.spec.Serves:
@@ -96,6 +97,7 @@ func choosePort(p *workerProcess) (listener *os.File, err error) {
 	return listener, err
 }
 
+// forkWorker starts the process through the keeper, the parent process of node and workers, so that it survives node restarts.
 func forkWorker(p *workerProcess, path string) (err error) {
 	fds := &descriptors{cgroup: -1}
 	defer fds.close()
@@ -160,7 +162,6 @@ func resolveExecutable(name, dir string) (string, error) {
 	return filepath.Abs(path)
 }
 
-// selfExecutable returns a path to the running binary, falling back to /proc if the file is gone.
 func selfExecutable() string {
 	if path, err := os.Executable(); err == nil {
 		if _, err := os.Stat(path); err == nil {

@@ -27,10 +27,10 @@ type monitor struct {
 	lastTick    time.Time
 	queue       *policy.ReplacementQueue
 	schedule    policy.Schedule
-	watches     map[string]appWatch
-	withoutPort []*workerProcess // workers whose port was taken at the last tick
-	saved       monitorRecord
-	isRestored  bool // saved was restored since the last tick
+	watches     map[string]appWatch // file watches, by app
+	withoutPort []*workerProcess    // workers whose port was taken at the last tick
+	saved       monitorRecord       // state last saved for the next node process
+	isRestored  bool                // saved was restored since the last tick
 }
 
 func newMonitor(s *Supervisor) *monitor {
@@ -38,6 +38,7 @@ func newMonitor(s *Supervisor) *monitor {
 		schedule: policy.Schedule{Due: make(map[string]policy.DueTime)}}
 }
 
+// run polls until the node hands its workers to its next process (sup.frozen) or forces its shutdown (sup.hurry).
 func (m *monitor) run() {
 	t := time.NewTimer(tick.Until(monitorInterval))
 	defer m.watchFiles(nil)
@@ -64,10 +65,11 @@ func (m *monitor) runChecks(now time.Time) {
 	defer m.mu.Unlock()
 	m.sup.oom.Sample()
 	candidates := m.evaluateWorkers(now)
-	if m.sup.isStopping() { // services keep serving while the apps that use them drain, but nothing is started
+	if m.sup.isStopping() { // workers that still serve during shutdown are checked, but none is started
 		return
 	}
 	m.checkHeldPorts()
+	// A round replaces all workers of an app, on a schedule or a file change. It also starts (revives) the stopped ones.
 	m.beginRounds(now)
 	chosen, begun := m.queue.Next(candidates, m.sup.hasStartingWorker)
 	for app, round := range begun {
@@ -91,7 +93,7 @@ func (m *monitor) evaluateWorkers(now time.Time) (all []policy.Candidate) {
 	}
 	for _, workers := range apps {
 		slices.SortFunc(workers, func(a, b *workerProcess) int { return a.Slot - b.Slot })
-		// Uncaught is set if the app binds its ports itself and was therefore switched to ModePort.
+		// Uncaught lists addresses that the app binds without asking the node. Such an app is switched to private ports (ModePort).
 		usesModePort := slices.ContainsFunc(workers, func(p *workerProcess) bool { return len(p.Uncaught) > 0 })
 		for _, p := range workers {
 			v := checkHealth(p, workers, now)
@@ -123,7 +125,8 @@ func checkHealth(p *workerProcess, workers []*workerProcess, now time.Time) poli
 	return p.health.Check(s, now)
 }
 
-// checkHang detects a blocked event loop. Time before the worker listened does not count, because no client was waiting.
+// checkHang detects a blocked event loop. Time before the worker listened does not count, because no client was waiting. A worker that has
+// never listened is checked only if the user set the limit (Strict). o.tie returns how long clients wait for a blocked worker.
 func checkHang(p *workerProcess) policy.Verdict {
 	if p.Channel == nil || p.spec.Health.Hang < 0 || !p.hasListened() && !p.spec.Health.Strict {
 		return policy.Verdict{}
@@ -135,7 +138,6 @@ func checkHang(p *workerProcess) policy.Verdict {
 	return p.hang.Check(s)
 }
 
-// measureCPUWait returns the longest time that any process of a worker has waited for a CPU core.
 func measureCPUWait(marker string) (longest time.Duration) {
 	for _, pid := range procfs.ListRun(marker) {
 		longest = max(longest, procfs.RunQueueDelay(pid))
@@ -153,6 +155,7 @@ func (m *monitor) checkMemory(p *workerProcess, now time.Time) string {
 	return p.slot.memory.Check(p.ID)
 }
 
+// routeByVerdict suspends or resumes the worker's connections, and signals a status change (poke) if the reason is new.
 func routeByVerdict(p *workerProcess, v policy.Verdict) {
 	rankChanged := p.sup.o.setLastResort(p.Worker, &p.Checks.unhealthy, v.LastResort)
 	switch routeChanged := p.setUnhealthy(v.Unfit != "" && !v.LastResort); {

@@ -40,7 +40,7 @@ func (s *Spec) needsMonitor() bool {
 		s.Restart.Cron != "" || len(s.Restart.Watch) > 0
 }
 
-// setSpec records the spec for the slot's worker. A monitored slot stays monitored, because an older worker may still be running.
+// setSpec stores the spec of the slot's worker in s.runs. A monitored slot stays monitored, because an older worker may still be running.
 func setSpec(s *slot, spec *Spec) {
 	s.runs.Store(spec)
 	if spec.needsMonitor() {

@@ -19,7 +19,7 @@ import (
 // A Node.js worker's port may be held by another program, often the one that served the app before meshnode did. Whether the app then logs
 // the error, exits or crashes, it serves no clients. The monitor polls the port and restarts the worker once it is free.
 
-// trackDeniedPort records a listen call that failed with EADDRINUSE, until the worker gets that TCP port.
+// trackDeniedPort records a listen call that failed with EADDRINUSE until the worker gets that TCP port, up to maxOwn calls per worker.
 func (p *workerProcess) trackDeniedPort(q nodeipc.Query, reply nodeipc.Reply) {
 	denied := reply.Errno == -int(syscall.EADDRINUSE)
 	same := func(other nodeipc.Query) bool { return other.Key == q.Key }
@@ -34,7 +34,6 @@ func (p *workerProcess) trackDeniedPort(q nodeipc.Query, reply nodeipc.Reply) {
 	})
 }
 
-// missingPort returns the first denied listen request of a worker that has never listened.
 func (p *workerProcess) missingPort() (q nodeipc.Query, ok bool) {
 	if p.hasListened() {
 		return q, false
@@ -46,7 +45,8 @@ func (p *workerProcess) missingPort() (q nodeipc.Query, ok bool) {
 	return denied[0], true
 }
 
-// isPortFree tests the port by briefly listening on the worker's behalf. The node opens the port at once, and clients queue there.
+// isPortFree tests the port by briefly listening on the worker's behalf. The node opens the port at once, and clients queue there. The
+// probe needs no listening socket for the worker, so it requests none (q.Own) and closes any that is returned (r.Share).
 func (p *workerProcess) isPortFree(q nodeipc.Query) bool {
 	w := p.Worker
 	w.Adopted, q.Own = false, false

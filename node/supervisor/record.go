@@ -25,33 +25,32 @@ const workerKeyPrefix = "worker/"
 type workerRecord struct {
 	Spec     Spec      `json:"spec"`
 	ID       string    `json:"id"`
-	Slot     int       `json:"slot"`
-	Number   int       `json:"number"`
-	Marker   string    `json:"run"` // in the environment of all its processes
+	Slot     int       `json:"slot"`   // index among the app's workers
+	Number   int       `json:"number"` // counts the worker starts on this node
+	Marker   string    `json:"run"`    // environment value that identifies the worker's processes
 	Addr     string    `json:"addr,omitempty"`
 	Started  time.Time `json:"started"`
 	Restarts int       `json:"restarts,omitempty"`
-	Finished uint64    `json:"finished,omitempty"` // as in Status
+	Finished uint64    `json:"finished,omitempty"` // last replaced release whose job had completed; 0 = none
 
 	TimeToListen time.Duration `json:"opened,omitempty"` // 0 = never listened
-	Up           bool          `json:"up,omitempty"`     // reached policy.Up
-	Ready        bool          `json:"ready,omitempty"`  // has been routed
+	Up           bool          `json:"up,omitempty"`     // has started, so health checks may run
+	Ready        bool          `json:"ready,omitempty"`  // has been given connections
 	ReportsLoad  bool          `json:"reports,omitempty"`
 	Retiring     bool          `json:"retiring,omitempty"`  // draining or stopping
-	Replacing    uint64        `json:"replacing,omitempty"` // as in Status, when retiring began
+	Replacing    uint64        `json:"replacing,omitempty"` // the release that replaces a retiring worker; 0 = none
 	StopSent     bool          `json:"asked,omitempty"`
 	TimedOut     bool          `json:"timed_out,omitempty"`
 
 	Denied       []nodeipc.Query `json:"denied,omitempty"`  // listen requests for ports that another program held
-	Serving      *serves.State   `json:"serving,omitempty"` // nil unless the serves check allows connections
+	Serving      *serves.State   `json:"serving,omitempty"` // set while a standby check (such as "is primary") allows connections
 	Listens      []nodeipc.Query `json:"listens,omitempty"`
-	User         int             `json:"user"`
+	User         int             `json:"user"`  // UID
 	PartialLines [2][]byte       `json:"lines"` // unterminated output on stdout and stderr
 	// Root is the state of the main process's IPC channel after a clean handover. Child processes reconnect by themselves.
 	Root *nodeipc.Remains `json:"root,omitempty"`
 }
 
-// clientPorts returns the TCP ports on which a Node.js worker listens.
 func (r workerRecord) clientPorts() (ports []uint16) {
 	for _, q := range r.Listens {
 		if !q.UDP() && q.Port > 0 {

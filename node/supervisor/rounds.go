@@ -17,7 +17,7 @@ type monitorRecord struct {
 	Rounds map[string]policy.Round   `json:"rounds,omitempty"` // by app
 }
 
-// monitorRecordKey must be the same in all meshnode versions.
+// monitorRecordKey is the name under which the keeper stores the monitorRecord. It must be the same in all meshnode versions.
 const monitorRecordKey = "minder"
 
 type appWatch struct {
@@ -80,6 +80,7 @@ func (m *monitor) watchFiles(running map[string]*Spec) {
 	}
 }
 
+// startWatch watches an app's files. After a node restart it also catches up on changes since the oldest surviving worker started.
 func (m *monitor) startWatch(spec *Spec) (*policy.FileWatch, error) {
 	user, err := LookupRights(spec.Account)
 	if err != nil {

@@ -17,7 +17,7 @@ type routingState struct {
 	standby   bool // healthy, but must not serve, like a database replica
 	removed   bool
 
-	unfitReason atomic.Pointer[string] // shown in the slot's Status
+	unfitReason atomic.Pointer[string] // why the worker is unhealthy, for its Status
 	overdue     atomic.Bool            // the next heartbeat must wake the heartbeatChecker
 }
 
@@ -37,7 +37,7 @@ func (p *workerProcess) removeFromRouting() bool {
 	p.routing.mu.Lock()
 	defer p.routing.mu.Unlock()
 	wasAdded := p.routing.routed || p.routing.suspended
-	// The router also protects shared Unix socket files, which a stopping worker may delete even if it never served.
+	// Unroute a stopping worker even if it was never added: the call also protects shared Unix socket files, which it may delete.
 	if p.routing.routed || !wasAdded && !p.routing.removed && p.loadRecord().Retiring {
 		p.routing.router.Unroute(p.Worker)
 	}
@@ -45,7 +45,6 @@ func (p *workerProcess) removeFromRouting() bool {
 	return wasAdded
 }
 
-// setUnhealthy suspends or resumes the worker, and reports whether that is a change.
 func (p *workerProcess) setUnhealthy(unhealthy bool) bool {
 	p.routing.mu.Lock()
 	defer p.routing.mu.Unlock()

@@ -30,7 +30,7 @@ func FindToolFolders(root, dir string) []string {
 	})
 }
 
-// findTool returns the path of the named executable in folders, or name unchanged if there is none.
+// findTool returns the path of the named executable in folders. It returns name unchanged if there is none, or for meshnode itself (Self).
 func findTool(name string, folders []string) string {
 	for _, folder := range folders {
 		path := filepath.Join(folder, name)

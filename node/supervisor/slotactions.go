@@ -10,10 +10,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// slotAction is an output of the state machine that runs one worker slot. runIn runs in the slot's goroutine; its result may be nil.
+// slotAction is an output of the state machine of a slot (a worker's numbered place). runIn runs in its goroutine and may return nil.
 type slotAction interface{ runIn(s *slot) slotEvent }
 
-// spawnAction starts a process. Its result is a spawnedEvent, a spawnFailedEvent or an exclusiveEvent.
+// spawnAction drops the slot's saved inactive state (s.rest) and starts a process. Its result is a spawnedEvent, a spawnFailedEvent, or an
+// exclusiveEvent if the app binds a fixed port itself and so can run only one worker (sup.alone).
 type spawnAction struct {
 	spec      *Spec
 	successor bool // starts beside the worker that it will replace
@@ -21,8 +22,8 @@ type spawnAction struct {
 
 func (a spawnAction) runIn(s *slot) slotEvent {
 	s.rest.dropRecord()
-	if u, exclusive := s.sup.alone(*a.spec); exclusive && (a.successor || u.Slot != s.index) {
-		problem := fmt.Sprintf("it would listen on %s by itself, as worker %d does", strings.Join(u.Addrs, ", "), u.Slot)
+	if portOwner, exclusive := s.sup.alone(*a.spec); exclusive && (a.successor || portOwner.Slot != s.index) {
+		problem := fmt.Sprintf("it would listen on %s by itself, as worker %d does", strings.Join(portOwner.Addrs, ", "), portOwner.Slot)
 		return exclusiveEvent{a.spec, problem}
 	}
 	if a.successor {
@@ -43,7 +44,8 @@ func (p *workerProcess) describeWorker(phase workerPhase) workerState {
 	return workerState{phase: phase, id: p.ID, pid: p.PID, spec: &p.spec, startedAt: p.started}
 }
 
-// inspectAction finds out why a worker is not ready. Its result is an inspectedEvent.
+// inspectAction finds out what a starting worker has yet to do (p.awaited). Time spent waiting for a CPU core extends its start limit, at
+// most to double. The result is an inspectedEvent.
 type inspectAction struct {
 	id       string
 	portHeld bool // another program holds its port, so waiting does not help
@@ -95,7 +97,6 @@ func (a resumeAction) runIn(s *slot) slotEvent {
 	return nil
 }
 
-// drainPolicy decides whether a worker's connections may finish before it is stopped.
 type drainPolicy uint8
 
 const (
@@ -114,7 +115,7 @@ type retireAction struct {
 
 func (a retireAction) runIn(s *slot) slotEvent {
 	p := s.processes[a.id]
-	if r := p.loadRecord(); a.adopted && !r.StopSent && s.sup.o.OnDraining != nil { // after StopSent the drain is over
+	if r := p.loadRecord(); a.adopted && !r.StopSent && s.sup.o.OnDraining != nil { // once stopped, it no longer drains
 		s.sup.o.OnDraining(p.Worker, r.clientPorts())
 	}
 	if a.drain == drainUnlessBlocked && p.Channel != nil && p.Channel.Silent() >= policy.StuckTime {

@@ -3,10 +3,11 @@ package supervisor
 import "time"
 
 // slotEvent is an input to the state machine of a slot (a worker's numbered place): a command, a process event, the result of an action, or
-// a timeout. A slot has a main worker and, during a replacement, its successor.
+// a timeout. A slot has a main worker and, during a replacement, its successor. A new release is on probation (status.Unproven) until a
+// worker has stayed up for Times.Watch. Times.Listen is the start timeout.
 type slotEvent interface{ applyTo(t *transition) }
 
-// renewal is a replacement within a release: the worker is too large, hangs, or its schedule is due.
+// renewal is a replacement within a release: the worker uses too much memory, hangs, or its schedule is due.
 type renewal struct {
 	workerID string
 	reason   string
@@ -16,7 +17,7 @@ type renewal struct {
 // startCommand starts the slot's worker, or replaces it with another release.
 type startCommand struct {
 	spec  *Spec
-	order Order
+	order Order // whether the old worker stops before the new one starts
 }
 
 func (c startCommand) applyTo(t *transition) {
@@ -63,7 +64,7 @@ func (c stopCommand) applyTo(t *transition) {
 	}
 }
 
-// renewCommand replaces a worker with one of the same release, if it still serves.
+// renewCommand replaces a worker that still serves with one of the same release. With Restart.Alone, the two must not overlap.
 type renewCommand struct{ renewal }
 
 func (c renewCommand) applyTo(t *transition) {
@@ -105,7 +106,7 @@ type resetRestartsCommand struct{}
 
 func (resetRestartsCommand) applyTo(t *transition) { t.status.Restarts = 0 }
 
-// vacancyEvent makes a spare slot take over an app that can run only one worker, after that worker's slot was removed.
+// vacancyEvent reports that the slot of an app's only worker was removed. An empty slot takes over, unless Asleep until its schedule.
 type vacancyEvent struct{}
 
 func (vacancyEvent) applyTo(t *transition) {
@@ -114,7 +115,7 @@ func (vacancyEvent) applyTo(t *transition) {
 	}
 }
 
-// portHeldEvent reports that a worker cannot become ready because another program holds its port.
+// portHeldEvent reports that another program holds a starting worker's port. status.Late means that the delay was already reported.
 type portHeldEvent struct{ id string }
 
 func (e portHeldEvent) applyTo(t *transition) {
@@ -123,7 +124,6 @@ func (e portHeldEvent) applyTo(t *transition) {
 	}
 }
 
-// portFreeEvent reports that the port denied to a worker has become free.
 type portFreeEvent struct{ id, reason string }
 
 func (e portFreeEvent) applyTo(t *transition) {
@@ -152,7 +152,6 @@ func (e readyEvent) applyTo(t *transition) {
 	t.addActions(routeAction{e.id})
 }
 
-// drainedEvent reports that a stopping worker's drain has finished or was cut short.
 type drainedEvent struct{ id string }
 
 func (e drainedEvent) applyTo(t *transition) {
@@ -195,7 +194,7 @@ type adoptEvent struct{ workers []adoptedWorker }
 type adoptedWorker struct {
 	workerState // workerStarting, workerServing or workerTerminating
 	restarts    int
-	finished    uint64
+	finished    uint64 // last replaced release whose job had completed; 0 = none
 	replacing   uint64 // the release that waits for its exit; 0 = none
 }
 

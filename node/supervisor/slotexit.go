@@ -12,12 +12,12 @@ type exitEvent struct {
 	id        string
 	reason    string // such as "exited with code 1"
 	code      int
-	noRestart bool // the app's restart policy leaves it stopped
-	finished  bool // completed its work, like a job
-	tail      []string
+	noRestart bool     // the app's restart policy leaves it stopped
+	finished  bool     // completed its work, like a job
+	tail      []string // last lines of output
 
-	// The fields below are set only if slotState.restartsOnExit is true.
-	portConflict bool   // its port was taken, so the app switches to another Mode
+	// The fields below are set only for a successor, or a main worker that was not being stopped or replaced.
+	portConflict bool   // its port was taken, so the app restarts in another listening Mode
 	portHint     string // appended to reason
 }
 
@@ -50,7 +50,7 @@ func (e exitEvent) applyTo(t *transition) {
 	}
 }
 
-// takeOver continues with only the successor. If it is ready, it is routed without waiting out its probation (Times.Watch).
+// takeOver continues with only the successor. If it is ready, it is routed at once, without its usual trial period (probation).
 func (t *transition) takeOver(e exitEvent) {
 	t.phase = phaseTakingOver
 	if e.noRestart {
@@ -95,7 +95,6 @@ func (t *transition) handleSuccessorExit(e exitEvent) {
 	}
 }
 
-// handleMainExit applies the restart policy.
 func (t *transition) handleMainExit(w workerState, e exitEvent) {
 	switch {
 	case e.portConflict:
@@ -109,6 +108,8 @@ func (t *transition) handleMainExit(w workerState, e exitEvent) {
 	}
 }
 
+// leaveStopped records a final exit. In the status, Done means no restart, Ran that the work was completed, and Again describes the next
+// start. The error of a release that failed to start (Refused) is kept.
 func (t *transition) leaveStopped(e exitEvent) {
 	t.setInactive(StateStopped)
 	st := &t.status
@@ -145,7 +146,7 @@ func (t *transition) scheduleRestart(last run, problem string, tail []string) {
 	st.Error, st.Tail, st.Ran, st.Again, st.Failures = problem, tail, false, "", t.backoff.failures
 }
 
-// refuseRelease records that a release failed to start, and when the planner (package reconcile) may retry it.
+// refuseRelease records that a release failed to start. The planner (package reconcile) may retry it after a backoff (restAfter).
 func (t *transition) refuseRelease(release uint64, problem string, tail []string) {
 	st := &t.status
 	if st.Refused != release {

@@ -6,9 +6,10 @@ import (
 )
 
 // This file holds the state transitions with which a slot (a worker's numbered place) starts its main worker, or a successor to replace it.
-// A spec with Restart.Asleep is not started until its schedule is due.
+// A spec with Restart.Asleep is not started until its schedule is due. A renewal is a replacement within the same release.
+// In the status, Done means that the worker is not restarted, Ran that it completed its work, and Again describes its next start. Late
+// marks a slow start, and Unproven a new release that has not yet stayed up for Times.Watch.
 
-// changeRelease moves a slot that has no successor to another release.
 func (t *transition) changeRelease(c startCommand) {
 	if t.phase == phaseFinishing {
 		t.pending, t.status.Asleep, t.status.Replacing = nil, false, 0
@@ -172,7 +173,7 @@ func (e spawnFailedEvent) applyTo(t *transition) {
 	t.cancelSuccessor()
 }
 
-// exclusiveEvent is the result of a spawnAction for an app that binds a fixed port itself and already has a running worker.
+// exclusiveEvent reports that the app binds a fixed port itself, so a second worker cannot start. Extra slots stay empty (Spare).
 type exclusiveEvent struct {
 	spec    *Spec
 	problem string
@@ -235,7 +236,7 @@ type inspectedEvent struct {
 	almostReady bool          // only its "ready" message was missing, and that wait has ended
 	lacksPort   bool
 	problem     string
-	tail        []string
+	tail        []string // last lines of output
 }
 
 // applyTo kills a slow worker only if it is a successor. A main worker may take any time to start, unless it fails its health check.

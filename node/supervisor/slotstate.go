@@ -14,7 +14,7 @@ const (
 	phaseRestarting              // the main worker is stopping; the pending spec starts after its exit
 	phaseFinishing               // like phaseRestarting, but the main worker is a job that may finish
 	phaseBackoff                 // no worker runs until restartAt
-	phaseInactive                // no worker runs: it has finished, waits for its schedule, is spare, or has failed too often
+	phaseInactive                // no worker runs: it has finished, waits for its schedule, is not needed, or has failed too often
 	phaseStopping                // nothing starts any more; the slot ends with its last process
 )
 
@@ -43,7 +43,7 @@ type workerState struct {
 	startedAt   time.Time
 	deadline    time.Time // zero = none
 	timedOut    bool      // killed for starting too slowly; a readyEvent may still arrive
-	readyWaived bool      // never sent "ready", so a failing health check may just be a slow start
+	readyWaived bool      // the wait for its "ready" message has ended; it may still be starting
 }
 
 func (w workerState) hasID(id string) bool { return w.phase != workerAbsent && w.id == id }
@@ -65,7 +65,6 @@ type slotState struct {
 	status        Status
 }
 
-// nextDeadline returns when the next timeoutEvent is due; zero = never.
 func (s *slotState) nextDeadline() time.Time {
 	var first time.Time
 	for _, at := range []time.Time{s.main.deadline, s.successor.deadline, s.restartAt} {
@@ -95,7 +94,6 @@ func (s *slotState) visibleStatus() Status {
 	return status
 }
 
-// isEmpty reports whether the slot has a spec and no worker.
 func (s *slotState) isEmpty() bool { return s.phase == phaseBackoff || s.phase == phaseInactive }
 
 // restartsOnExit reports whether the cause of a worker's exit decides what is started next.

@@ -32,22 +32,22 @@ type Service struct {
 	OnePrimary bool `json:"OnePrimary"`
 }
 
-// ServiceHooks connect the serves check to the data path. Each may be nil.
+// ServiceHooks connect the serves check to the proxy and the cluster. Each may be nil.
 type ServiceHooks struct {
 	OnReset   func(Worker)                      // OnReset is called after the connections of a worker were reset.
 	Listeners func(app string) []netip.AddrPort // Listeners are the addresses that the node has open for an app.
-	Isolated  func(app string) bool             // Isolated is serves.Options.Isolated.
-	Arbiter   func(Worker) serves.Arbiter       // Arbiter returns the arbiter for a worker with Service.OnePrimary.
+	Isolated  func(app string) bool             // Isolated reports whether this server is in a minority partition.
+	Arbiter   func(Worker) serves.Arbiter       // Arbiter returns the primary election for a worker with Service.OnePrimary.
 	// OnStandby is called when a ready worker goes on standby, and with an empty reason when it serves again. It must not block.
 	OnStandby func(w Worker, reason string)
 }
 
-// Checks is the state of a worker's checks, which the data path shares.
+// Checks is the state of a worker's checks. The proxy reads it too.
 type Checks struct {
 	Port   atomic.Uint32   // Port is the source port of the running health check, or 0.
 	Serves *serves.Monitor // Serves is nil unless the worker's Spec has a Service.
 
-	unhealthy, uncertain atomic.Bool // last-resort flags of the health check and the serves check
+	unhealthy, uncertain atomic.Bool // set if the health check, or the serves check, makes the worker a last resort
 
 	up      chan struct{} // closed when only the serves check keeps the worker from being ready
 	decided chan struct{} // closed when the serves check stops delaying readiness
@@ -111,7 +111,6 @@ type standbyWatcher struct {
 	slot   *slot
 }
 
-// run checks the worker until dead is closed.
 func (w standbyWatcher) run(dead <-chan struct{}) {
 	p, checks := w.worker, w.worker.Checks
 	markDecided := sync.OnceFunc(func() { close(checks.decided) })
@@ -147,7 +146,8 @@ func (w standbyWatcher) run(dead <-chan struct{}) {
 	<-dead
 	cancel()
 	wg.Wait()
-	// Clients do not see the exit of a placeholder or a paused worker, so reset them. At a node handover the process has not exited.
+	// Reset the connections if clients cannot see the exit: they talk to an external program, or the worker's packets are being dropped.
+	// dead is also closed when the node restarts, but then the process has not exited.
 	exitUnseen := p.spec.Health.Service.Connect != "" || checks.Serves.IsPaused()
 	if exitUnseen && isClosed(p.exited) && checks.Serves.Reset() {
 		opts.OnReset()
@@ -162,7 +162,6 @@ func (w standbyWatcher) reportFailover(state serves.State) {
 	}
 }
 
-// saveState records for the next node process whether the worker serves.
 func (w standbyWatcher) saveState(state serves.State) {
 	var serving *serves.State
 	if state.Standby == "" {
@@ -238,7 +237,6 @@ func (w standbyWatcher) newEnvLookup() func(string) string {
 	return func(name string) string { return values[name] }
 }
 
-// newCommandCheck returns a check that runs with the worker's user, folder and environment.
 func (w standbyWatcher) newCommandCheck() serves.Check {
 	p := w.worker
 	user, err := lookupAccount(p.spec.Account) // p.account is unset in a worker adopted from the previous node process
@@ -259,7 +257,6 @@ func (w standbyWatcher) newCommandCheck() serves.Check {
 	return serves.NewCommandCheck(p.spec.Health.Service.Command, p.Addr, run)
 }
 
-// setStandby unroutes the worker, or routes it again if reason is empty.
 func (w standbyWatcher) setStandby(reason string) {
 	p := w.worker
 	p.routing.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"meshnode/node/supervisor/policy"
 )
 
-// startup detects when a worker has started, and drives its policy.Readiness state machine.
+// startup detects when a worker has started, and drives its policy.Readiness state machine. Its waits end when dead is closed.
 type startup struct {
 	worker      *workerProcess
 	socket      int           // the node's descriptor of an inherited socket; -1 = none
@@ -36,7 +36,6 @@ func (s *startup) initFromRecord(p *workerProcess) {
 	}
 }
 
-// handleEvent applies e and reports whether it moved the worker to policy.Up.
 func (s *startup) handleEvent(e policy.StartEvent) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,7 +53,8 @@ func (s *startup) lastCheckFailure() string {
 	return text
 }
 
-// detectStart probes the worker's port, or waits until it has stayed alive long enough. Node.js reports listening over IPC instead.
+// detectStart probes the worker's port. A worker without a port counts as started once it outlives the duration aliveAfter. Node.js workers
+// report listening over IPC (p.Channel) instead.
 func (s *startup) detectStart(dead <-chan struct{}) {
 	switch p := s.worker; {
 	case p.Adopted && isClosed(s.up):
@@ -99,7 +99,7 @@ func (s *startup) awaitEventLoop(dead <-chan struct{}) {
 		waitUntil(func() bool { return p.Channel.Silent() == 0 })
 	}
 	if waitUntil(func() bool { _, lacksPort := p.missingPort(); return !lacksPort }); !isClosed(dead) {
-		// Check whether the worker has bound a port without asking the node.
+		// Record any public ports that the worker has bound without asking the node.
 		p.see()
 		s.handleEvent(policy.Started)
 	}
@@ -126,7 +126,8 @@ func (t *startTimes) add(app string, took time.Duration) {
 	t.longest[app] = max(t.longest[app], took)
 }
 
-// findListenWait returns startup.listenWait for a worker without a predecessor, in an app where only some workers may listen.
+// findListenWait returns startup.listenWait for a worker without a predecessor, in an app where only some workers may listen. spec.quiet is
+// the default wait: the constant Quiet, or longer behind a launcher such as npm.
 func (t *startTimes) findListenWait(spec Spec) time.Duration {
 	t.mu.Lock()
 	took := t.longest[spec.App]

@@ -20,20 +20,20 @@ type workerProcess struct {
 	sup     *Supervisor
 	slot    *slot
 	number  int      // unique while the keeper (parent of node and workers) runs
-	marker  string   // in the environment of all its processes
+	marker  string   // environment value that identifies the worker's processes
 	account *account // nil = the node's user
 	started time.Time
 
 	process process.Process
-	notify  *notifier // nil without a PID
-	output  *logs.Run // nil without a PID
+	notify  *notifier // sd_notify socket; nil if the worker runs inside the node
+	output  *logs.Run // captures stdout and stderr; nil like notify
 	startup startup
 	routing routingState
 	health  policy.Health
 	hang    policy.Hang
 
-	rec   atomic.Pointer[workerRecord]
-	recMu sync.Mutex // serializes updates of rec
+	rec   atomic.Pointer[workerRecord] // state saved for the next node process
+	recMu sync.Mutex                   // serializes updates of rec
 
 	retired    *retireAction // set once it is being stopped; owned by the slot's goroutine
 	abortDrain chan struct{}
@@ -50,6 +50,7 @@ func (s *slot) newWorker(r workerRecord) *workerProcess {
 		routing:    routingState{router: s.sup.o.Router, standby: spec.Health.Service != Service{}},
 		health:     policy.Health{Fall: spec.Health.Fall, Rise: spec.Health.Rise},
 		abortDrain: make(chan struct{}, 1), exited: make(chan struct{}), done: make(chan struct{})}
+	// Uncaught holds the addresses that the app tried to bind itself. The node serves them, unless the app ignores $PORT (Alone).
 	if u := spec.Uncaught; u != nil && !u.Alone {
 		p.Uncaught = u.Addrs
 	}
@@ -58,7 +59,7 @@ func (s *slot) newWorker(r workerRecord) *workerProcess {
 	return p
 }
 
-// startWorker launches a worker, which reports its readiness and its exit to the slot.
+// startWorker launches a worker. fallBack switches the spec to a private port if the app is known to bind its ports itself.
 func (s *slot) startWorker(spec Spec) (p *workerProcess, err error) {
 	spec = s.sup.fallBack(spec)
 	files, number := s.sup.o.Files, int(s.sup.starts.Add(1))
@@ -84,8 +85,8 @@ func (s *slot) watchWorker(p *workerProcess) {
 	s.sup.wg.Go(p.superviseProcess)
 }
 
-// superviseProcess waits for the exit, kills leftover processes and notifies the slot. It returns early if sup.frozen is closed, which
-// means that the node is handing its workers over to its next process.
+// superviseProcess waits for the exit, kills leftover processes (unless LeaveTree is set) and notifies the slot. It returns early if
+// sup.frozen is closed, which means that the node is handing its workers over to its next process.
 func (p *workerProcess) superviseProcess() {
 	defer p.slot.alive.track(p)()
 	dead := make(chan struct{})
@@ -191,7 +192,7 @@ func (p *workerProcess) detachForHandover() {
 const detachTimeout = time.Second
 
 // serveIPC runs a Node.js worker's IPC channel until it closes. A worker that outlives its channel is unrouted, gets time to finish its
-// open connections, and is then killed.
+// open connections, and is then killed. A forced shutdown (sup.hurry) ends the wait.
 func (p *workerProcess) serveIPC(dead <-chan struct{}) {
 	s := p.slot
 	err := p.Channel.Run()

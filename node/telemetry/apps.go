@@ -12,7 +12,7 @@ import (
 type AppStats struct {
 	Requests *stats.Totals // nil if requests are not counted
 	Workers  int           // ready workers
-	Memory   uint64
+	Memory   uint64        // resident bytes
 }
 
 type appCollector struct{ read func() map[string]AppStats }

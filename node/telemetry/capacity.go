@@ -4,10 +4,10 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // CapacityStats holds the capacity metrics of the whole cluster.
 type CapacityStats struct {
-	Cores, Used        float64
+	Cores, Used        float64  // CPU cores: total and in use
 	LoadWithoutLargest *float64 // nil with one server
-	Servers, Wanted    int
-	Limit              string
+	Servers, Wanted    int      // current and needed server counts
+	Limit              string   // the bottleneck, such as "cpu"
 }
 
 // capacityCollector reads all values at once, so that they are consistent.

@@ -72,7 +72,6 @@ func (m *Metrics) Gather() ([]*dto.MetricFamily, error) {
 	return all, err
 }
 
-// convertFamily returns a copy of f under its conventional name, or nil if f already has that name.
 func (m *Metrics) convertFamily(f *dto.MetricFamily, conversions map[string]conversion) *dto.MetricFamily {
 	old := strings.TrimPrefix(f.GetName(), namePrefix)
 	conv := conversions[old]

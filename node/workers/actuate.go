@@ -22,10 +22,10 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 		wanted, slots := reconcile.Want{App: name, Stopped: true}, w.listSlots(name)
 		if exists && !w.RunsDeletedApp(app) {
 			wanted = w.desiredState(c, app)
-			wanted.Wave = memory.limitWave(wanted, w.plane.Supervisor.StatusOf(name))
+			wanted.Wave = memory.fitWaveToMemory(wanted, w.plane.Supervisor.StatusOf(name))
 		}
 		deleted = deleted || !exists
-		if resync && reconcile.AtRest(wanted, slots) && !app.Placement.IsMovableSingle() { // a lease may end at any time
+		if resync && reconcile.AtRest(wanted, slots) && !app.Placement.IsMovableSingle() { // a singleton's lease to run may expire
 			delete(w.dirty.apps, name)
 			continue
 		}
@@ -39,6 +39,8 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 	return want, have, true
 }
 
+// desiredState returns the app as this server should run it; during a rollout, c.For may select the previous release. Wave is the number of
+// workers replaced at once. Trial means that a release which fails to start is refused, not retried.
 func (w *Workers) desiredState(c *spec.Cluster, app spec.App) reconcile.Want {
 	trial := app.Rollout.Open() && slices.Contains(app.Rollout.Nodes, w.cluster.Node)
 	app, _ = c.For(app, w.cluster.Node)
@@ -50,6 +52,7 @@ func (w *Workers) desiredState(c *spec.Cluster, app spec.App) reconcile.Want {
 		Trial: trial}
 }
 
+// listSlots converts supervisor statuses. Resting: a failed release awaits its retry. Unproven: ready, but not yet for long enough.
 func (w *Workers) listSlots(app string) (have []reconcile.Have) {
 	for _, s := range w.plane.Supervisor.StatusOf(app) {
 		have = append(have, reconcile.Have{App: s.App, Slot: s.Slot, Release: s.Release, Replacing: s.Replacing, Refused: s.Refused,
@@ -82,7 +85,7 @@ func (w *Workers) Do(s reconcile.Step) {
 		w.log.Error("a worker cannot be started", "app", s.App, "err", err)
 		return
 	}
-	if app.Service.IsZero() { // service checks need a real process
+	if app.Service.IsZero() { // health checks for databases and the like need a real process
 		worker.Account.Embedded = newStaticServer(worker)
 	}
 	slots := w.plane.Supervisor.StatusOf(s.App)
@@ -97,10 +100,11 @@ func (w *Workers) Do(s reconcile.Step) {
 	if isSlotExclusive(c, s, slots) || sharesFile {
 		order = supervisor.StopFirst
 	}
+	// Alone forbids overlapping workers in the slot. Asleep installs the release without running it now.
 	worker.Restart.Alone = worker.Restart.Alone || sharesFile
 	w.completed.recordSlot(slotID{s.App, s.Slot}, app, slots)
-	worker.Restart.Asleep = shouldStayAsleep(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
-		w.startup.hasCompleted(app)
+	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
+		w.startup.completedEarlier(app)
 	// A step, such as a migration, runs only after this server has claimed it through Raft.
 	if !app.Step.IsZero() {
 		action := w.steps.chooseAction(app, w.cluster.Node, s.Slot, slots)
@@ -112,8 +116,8 @@ func (w *Workers) Do(s reconcile.Step) {
 	w.plane.Supervisor.Start(s.Slot, worker, order)
 }
 
-// isSharedFileInUse reports whether a worker in another release folder still uses a shared file that app's release must take over. The
-// current worker of exceptSlot is ignored, but a predecessor draining in that slot counts.
+// isSharedFileInUse reports whether a worker in another release folder still uses a shared file (data kept across releases) that app's
+// release must take over. The current worker of exceptSlot is ignored, but a predecessor draining in that slot counts.
 func (w *Workers) isSharedFileInUse(app spec.App, exceptSlot int) bool {
 	if app.Bundle.IsZero() {
 		return false
@@ -165,7 +169,7 @@ func replacementOrder(app spec.App, slot int, slots []supervisor.Status) supervi
 	return supervisor.StartFirst
 }
 
-// HasCompleted reports whether a slot's last worker ran to completion, even if the slot is already starting again.
+// HasCompleted reports whether a slot's last worker ran to completion (Ran), even if it is restarting. A Spare slot is left empty.
 func HasCompleted(s supervisor.Status) bool {
 	switch s.State {
 	case supervisor.StateStopped:

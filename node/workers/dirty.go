@@ -10,14 +10,14 @@ import (
 	"meshnode/store/spec"
 )
 
-// resyncInterval is how often all apps are reconciled, to catch any that looked stable while a supervisor command was still unread.
+// resyncInterval is how often all apps are reconciled. This catches apps that looked stable while a start or stop was still queued.
 const resyncInterval = 10 * time.Second
 
 // dirtySet holds the apps to reconcile, so that a change to one app costs nothing for the others. An app is added when its configuration
 // changes, and removed when a resync finds it stable. The reconcile loop owns all fields except resyncDue.
 type dirtySet struct {
 	apps      map[string]bool
-	config    *spec.Cluster
+	config    *spec.Cluster // as of the current round
 	resyncDue atomic.Bool
 }
 
@@ -35,7 +35,7 @@ func (d *dirtySet) beginRound(c *spec.Cluster, slots func() []supervisor.Status)
 	for name := range c.Apps.Names() {
 		d.apps[name] = true
 	}
-	for _, s := range slots() { // adopted workers may belong to deleted apps
+	for _, s := range slots() { // workers inherited from the previous node process may belong to deleted apps
 		d.apps[s.App] = true
 	}
 	return true

@@ -14,24 +14,24 @@ import (
 // manualRunWindow is how long an operator's start or reload triggers a job. A server that sees it later waits for the schedule.
 const manualRunWindow = 10 * time.Minute
 
-// shouldStayAsleep reports whether a one-shot program must not start now: a scheduled job that is not due, or a program that already ran
-// once for the whole cluster. A job runs immediately when an operator starts or reloads it, but not because of new files or settings, a
-// move to another server, or a server start.
-func shouldStayAsleep(c *spec.Cluster, app spec.App, now time.Time) bool {
+// shouldSkipRun reports whether a one-shot program must not start now: a scheduled job that is not due, or a program that already ran once
+// for the whole cluster. A job runs immediately when an operator starts or reloads it, but not because of new files or settings, a move to
+// another server, or a server start. app.Ran is the last finished run, and app.Since is when the release was created.
+func shouldSkipRun(c *spec.Cluster, app spec.App, now time.Time) bool {
 	recorded := tracksRuns(c, app) && app.Ran.Time != 0
 	ranRelease := recorded && app.Ran.Release == app.Release
 	if !app.Job() {
 		return ranRelease && app.Restart.Off
 	}
-	// its server was lost before the run ended
+	// Catch up on a scheduled run that never finished, for example because its server was lost.
 	if recorded && cron.IsDue(app.Restart.Cron, time.Unix(max(app.Ran.Time, app.Since), 0), now) {
 		return false
 	}
 	return ranRelease || !isManualRun(c, app) || now.Sub(time.Unix(app.Since, 0)) > manualRunWindow
 }
 
-// tracksRuns reports whether the cluster records an app's last run. This covers apps with one worker in the whole cluster, and deployed
-// migrations that are pinned to one server by their shared paths but must still run only once.
+// tracksRuns reports whether the cluster records an app's last run. This covers single-worker apps that can move between servers, and
+// deployed migrations pinned to one server. An app with Learned addresses (ports that it has opened itself) is not a migration.
 func tracksRuns(_ *spec.Cluster, app spec.App) bool {
 	return app.Placement.IsMovableSingle() || app.Placement.IsSingle() && !app.Bundle.IsZero() && app.LooksLikeStep() &&
 		len(app.Learned) == 0
@@ -40,7 +40,7 @@ func tracksRuns(_ *spec.Cluster, app spec.App) bool {
 // isManualRun reports whether a job's release is an operator's request to run it: the first release, or one equal to its predecessor.
 func isManualRun(c *spec.Cluster, app spec.App) bool {
 	history := c.History[app.Name]
-	if served, ok := c.Served(app.Name); ok { // refused releases do not count as predecessors
+	if served, ok := c.Served(app.Name); ok { // the last previous release that was not refused
 		return served.App.SameProcess(app)
 	}
 	return len(history) == 0 || history[len(history)-1].App.SameProcess(app)
@@ -55,8 +55,8 @@ type slotID struct {
 // refused, the cluster rolls back, and the finished migration must not run again.
 type completedRuns map[slotID]uint64
 
-// recordSlot updates the entry of a slot that is about to get next's release. The map is lost on a node restart, so it draws on the slot's
-// status, which survives the node process, and on the cluster's record, which survives the server.
+// recordSlot updates the entry of a slot that is about to get next's release. The map does not survive a node restart, so the entry is
+// rebuilt from the supervisor's status and from the run recorded in the cluster.
 func (r completedRuns) recordSlot(id slotID, next spec.App, slots []supervisor.Status) {
 	if tracksRuns(nil, next) && next.Ran.Time != 0 && next.Ran.Release < next.Release {
 		r[id] = max(r[id], next.Ran.Release)
@@ -88,8 +88,8 @@ func (w *Workers) recordRunsLoop(ctx context.Context) {
 	}
 }
 
-// recordRuns commits finished runs to the cluster, so that the app's next server does not repeat them. A sleeping migration is included: it
-// has run before, but the run of a refused release may have overwritten its record.
+// recordRuns commits finished runs to the cluster, so that the app's next server does not repeat them. A skipped (Asleep) migration is
+// included: it has run before, but the run of a refused release may have overwritten its record.
 func (w *Workers) recordRuns(ctx context.Context) {
 	c := w.cluster.Store.State()
 	var slots []supervisor.Status
@@ -99,9 +99,10 @@ func (w *Workers) recordRuns(ctx context.Context) {
 	for _, s := range slots {
 		app := c.Apps.Get(s.App)
 		adopted := HasCompleted(s) && !s.Asleep && !app.Job() && s.Release == app.Release // finished under the previous node process
-		if s.StartedAt.IsZero() && (adopted || w.startup.hasCompleted(app)) {
+		if s.StartedAt.IsZero() && (adopted || w.startup.completedEarlier(app)) {
 			s.StartedAt = time.Unix(max(app.Since, 1), 0)
 		}
+		// Skip restarting apps, deploy steps, unfinished runs, unused (Spare) slots, and jobs that await their first run.
 		if !app.Restart.Off || !app.Step.IsZero() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
 			continue
 		}

@@ -51,7 +51,7 @@ func TestWaits(t *testing.T) {
 		{"a migration that has run elsewhere", job(func(a *spec.App) { ranOnce(2, 4)(a); a.Restart.Cron = "" }), nil, true},
 		{"the next migration", job(func(a *spec.App) { ranOnce(1, 4)(a); a.Restart.Cron = "" }), before("v1"), false},
 	} {
-		if got := shouldStayAsleep(&spec.Cluster{History: map[string][]spec.Past{"job": c.history}}, c.app, now); got != c.want {
+		if got := shouldSkipRun(&spec.Cluster{History: map[string][]spec.Past{"job": c.history}}, c.app, now); got != c.want {
 			t.Errorf("%s: waits %v", c.what, got)
 		}
 	}

@@ -34,8 +34,8 @@ type lease struct {
 }
 
 type savedLease struct {
-	Boot  string        `json:"boot"`
-	Until time.Duration `json:"until"`
+	Boot  string        `json:"boot"`  // kernel boot ID
+	Until time.Duration `json:"until"` // time since that boot
 }
 
 func (l *lease) setExpiry(until time.Duration) {
@@ -109,7 +109,7 @@ func (w *Workers) leaseLoop(ctx context.Context) {
 			w.lease.setExpiry(requestedAt + leaseDuration)
 			w.saveLease(savedLease{Boot: boot, Until: requestedAt + leaseDuration})
 			if halted = false; !couldRun {
-				w.plane.Supervisor.Poke() // singletons placed here may start
+				w.plane.Supervisor.Poke() // trigger a reconcile, so that singletons assigned here start
 			}
 		case <-ctx.Done():
 			return

@@ -17,8 +17,7 @@ type memoryBudget struct {
 	free     uint64
 }
 
-// limitWave returns the app's wave size, reduced to fit the remaining memory.
-func (b *memoryBudget) limitWave(w reconcile.Want, slots []supervisor.Status) int {
+func (b *memoryBudget) fitWaveToMemory(w reconcile.Want, slots []supervisor.Status) int {
 	i := slices.IndexFunc(slots, func(s supervisor.Status) bool { return s.Release != w.Release && s.PID > 0 })
 	if w.Wave <= 1 || i < 0 {
 		return w.Wave

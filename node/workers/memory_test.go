@@ -25,7 +25,7 @@ func TestWaveIsLimitedByTheSizeOfAnOldWorker(t *testing.T) {
 	want, old := reconcile.Want{Release: 2, Wave: 4}, []supervisor.Status{{Release: 1, PID: os.Getpid()}}
 	for free, wave := range map[uint64]int{1 << 10: 1, 1 << 50: 4} {
 		b := memoryBudget{measured: true, free: free}
-		if got := b.limitWave(want, old); got != wave {
+		if got := b.fitWaveToMemory(want, old); got != wave {
 			t.Errorf("with %d bytes free the wave is %d, want %d", free, got, wave)
 		}
 	}

@@ -61,7 +61,7 @@ func setUpFinishedJob(t *testing.T) (*Workers, spec.App) {
 	t.Helper()
 	w, _, app := setUpJob(t)
 	w.dirty.apps, w.dirty.config = map[string]bool{}, new(spec.Cluster)
-	w.startup.completed = map[string]stepID{"job": {app.Created, app.Release}}
+	w.startup.completed = map[string]releaseID{"job": {app.Created, app.Release}}
 	want, have, _ := w.State()
 	for _, step := range reconcile.Plan(want, have) {
 		w.Do(step)
@@ -81,7 +81,7 @@ func setUpFinishedJob(t *testing.T) (*Workers, spec.App) {
 func TestFirstProcessOfANodeHasNoFormerRun(t *testing.T) {
 	w, k, app := setUpJob(t)
 	w.RecordStartupState(k)
-	if w.startup.hasCompleted(app) || w.startup.appIDs["job"] != app.Created {
+	if w.startup.completedEarlier(app) || w.startup.appIDs["job"] != app.Created {
 		t.Errorf("got %+v, want the identity %d and no ended program", w.startup, app.Created)
 	}
 	if noted, err := k.Holds(recordsExitsKey); err != nil || !noted {
@@ -105,7 +105,7 @@ func TestRunOfTheFormerProcessIsNotedOnce(t *testing.T) {
 			w.startup.completed = nil
 			var want spec.Ran
 			if app := st.State().Apps.Get("job"); ended {
-				w.startup.completed, want = map[string]stepID{"job": {app.Created, app.Release}}, spec.Ran{Release: 1, Time: 1000}
+				w.startup.completed, want = map[string]releaseID{"job": {app.Created, app.Release}}, spec.Ran{Release: 1, Time: 1000}
 			}
 			w.recordRuns(t.Context())
 			if got := st.State().Apps.Get("job").Ran; got != want {

@@ -32,8 +32,10 @@ func (w *Workers) BuildSpec(app spec.App) (supervisor.Spec, error) {
 }
 
 func toWorkerSpec(app spec.App) supervisor.Spec {
-	customDelay, customHang := app.Restart.Delay > 0 || app.Restart.Backoff > 0, app.Health.Hang > 0
+	// The flags below become Restart.Settled and Health.Strict: the operator chose the restart delay or the event loop hang limit.
+	customDelay, customHangLimit := app.Restart.Delay > 0 || app.Restart.Backoff > 0, app.Health.Hang > 0
 	app = app.WithDefaults() // apps stored by older versions lack some defaults
+	// ModeCluster passes connections to Node.js over IPC. Serves: the worker must listen. Watch: how long a new worker must stay up.
 	mode := dataplane.ModeOf(app)
 	s := supervisor.Spec{App: app.Name, Release: app.Release, Command: app.Command, Dir: app.Dir, Mode: mode,
 		WaitReady: app.WaitReady,
@@ -43,11 +45,12 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 			Kill:  spec.Seconds(app.Timeouts.Kill)},
 		Account: toAccount(app.Process), Restart: toRestart(app.Restart), Health: toHealth(app), Logs: toLogPolicy(app.Logs)}
 	s.Account.AppID = app.Created
-	if app.Process.PM2 && !app.WaitReady { // in PM2 this only bounds a reload's wait; workers need not listen by then
+	if app.Process.PM2 && !app.WaitReady { // PM2's timeout only bounds a reload's wait, so enforce a minimum
 		s.Times.Listen = max(s.Times.Listen, supervisor.Quiet)
 	}
-	s.Restart.Alone, s.Restart.Settled, s.Health.Strict = app.Order == spec.OrderStopFirst, customDelay, customHang
-	// A Node.js app that has never listened may have no clients at all, like a queue consumer.
+	s.Restart.Alone, s.Restart.Settled, s.Health.Strict = app.Order == spec.OrderStopFirst, customDelay, customHangLimit
+	// A Node.js app with no configured or Learned (self-opened) port may have no clients, like a queue consumer. It is Undecided: it counts
+	// as ready after running for supervisor.Quiet.
 	site := app.Web.IsSite() || app.Web.IsHTTP()
 	s.Serves, s.Site = s.Serves || site, !app.Bundle.IsZero() && app.Web.IsSite()
 	s.Undecided = app.Mode == spec.ModeAuto && mode == supervisor.ModeCluster && len(app.Listen)+len(app.Learned) == 0 && !site
@@ -61,16 +64,17 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 		s.Env = append(s.Env, k+"="+v)
 	}
 	slices.Sort(s.Env)
-	streams := spec.Streams(app.Listen)
-	s.Datagrams = mode != supervisor.ModeCluster && len(app.Listen) > 0 && len(streams) == 0
-	if mode == supervisor.ModeCluster && len(streams) > 0 {
-		if _, port, err := net.SplitHostPort(streams[0]); err == nil {
+	streamAddrs := spec.Streams(app.Listen)
+	s.Datagrams = mode != supervisor.ModeCluster && len(app.Listen) > 0 && len(streamAddrs) == 0
+	if mode == supervisor.ModeCluster && len(streamAddrs) > 0 {
+		if _, port, err := net.SplitHostPort(streamAddrs[0]); err == nil {
 			s.Port, _ = strconv.Atoi(port)
 		}
 	}
 	return s
 }
 
+// toAccount converts the process settings. LeaveTree spares child processes on stop; Header is the PROXY protocol version.
 func toAccount(p spec.Process) supervisor.Account {
 	return supervisor.Account{User: p.User, Group: p.Group, InstanceVar: p.InstanceVar, IncrementVar: p.IncrementVar,
 		FilterEnv:  p.FilterEnv,

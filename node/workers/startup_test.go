@@ -62,7 +62,7 @@ func TestSlotsFollowAnAppAndNotItsNamesake(t *testing.T) {
 		Secrets: func(spec.App) ([]string, error) { return nil, nil }})
 	w.dirty.apps, w.dirty.config = map[string]bool{}, new(spec.Cluster)
 	app = st.State().Apps.Get("job")
-	w.startup.completed = map[string]stepID{"job": {app.Created, app.Release}}
+	w.startup.completed = map[string]releaseID{"job": {app.Created, app.Release}}
 	// applyPlan executes one plan and waits until done returns true for the slots.
 	applyPlan := func(done func([]reconcile.Have) bool) []reconcile.Want {
 		t.Helper()

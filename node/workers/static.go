@@ -54,7 +54,7 @@ func parseStaticCommand(command []string) (root string, spa, ok bool) {
 	return args[0], spa, len(args) == 1 && filepath.IsAbs(args[0])
 }
 
-// needsProcess reports whether a site has process limits, or may inherit settings from the node's environment.
+// needsProcess reports whether a site needs its own process: for its mode, its limits, or inherited variables (supervisor.Foreign).
 func needsProcess(s supervisor.Spec) bool {
 	return s.Mode != supervisor.ModePort || s.Account.Limits != supervisor.Limits{} || s.Restart.MaxMemory > 0 ||
 		slices.ContainsFunc(supervisor.Foreign(), func(pair string) bool { return strings.HasPrefix(pair, files.EnvPrefix) })

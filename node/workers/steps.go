@@ -25,23 +25,23 @@ const (
 	stepSkip                    // accept the release without running it
 )
 
-// stepRunner starts each step at most once on this server, normally after committing a claim on it through Raft. The reconcile loop owns
-// all fields except claims.
+// stepRunner starts each step at most once on this server, normally after committing a claim (a record that this server is about to run it)
+// through Raft. The reconcile loop owns all fields except claims.
 type stepRunner struct {
-	token   string // identifies this process
+	token   string // identifies this node process in its claims
 	claims  chan fsm.Claim
-	started map[slotID]stepID // the last step that each slot has started
+	started map[slotID]releaseID // the last step that each slot has started
 	// markerDir records the runs of a temporary server; it is empty on other servers. Claims would not work there: they are keyed by server
 	// name, which temporary servers reuse, and each new server would grow the configuration.
 	markerDir string
-	marked    map[string]stepID // markers created by this process, by app
+	marked    map[string]releaseID // markers created by this process, by app
 }
 
-type stepID struct{ created, release uint64 }
+type releaseID struct{ appID, release uint64 }
 
 func newStepRunner() *stepRunner {
-	return &stepRunner{token: rand.Text()[:12], claims: make(chan fsm.Claim, spec.MaxOpenDeployments), started: make(map[slotID]stepID),
-		marked: make(map[string]stepID)}
+	return &stepRunner{token: rand.Text()[:12], claims: make(chan fsm.Claim, spec.MaxOpenDeployments), started: make(map[slotID]releaseID),
+		marked: make(map[string]releaseID)}
 }
 
 // chooseAction decides what a slot does with a step's release, and queues a claim if one is needed.
@@ -50,30 +50,31 @@ func (r *stepRunner) chooseAction(app spec.App, node string, slot int, slots []s
 	last := r.started[id]
 	run, claimed := app.Step.RunOn(node)
 	switch {
-	case last == stepID{app.Created, app.Release} && slices.ContainsFunc(slots, func(s supervisor.Status) bool {
+	case last == releaseID{app.Created, app.Release} && slices.ContainsFunc(slots, func(s supervisor.Status) bool {
 		return s.Slot == slot && s.Release < app.Release
 	}):
-		return stepWait // the slot has not read its command yet
-	case last.created == app.Created && last.release >= app.Release:
+		return stepWait // started, but the supervisor has not acted on it yet
+	case last.appID == app.Created && last.release >= app.Release:
 		return stepSkip
 	case claimed && run.Token == r.token && !run.Ended && app.Step.State != spec.Failed:
 		r.markRun(app)
-		r.started[id] = stepID{app.Created, app.Release}
+		r.started[id] = releaseID{app.Created, app.Release}
 		return stepStart
+	// A temporary server catches up on a finished step that runs on every server (Total == 0).
 	case r.markerDir != "" && app.Step.State == spec.Done && app.Placement.Total == 0:
-		if r.marked[app.Name] != (stepID{app.Created, app.Release}) && slices.ContainsFunc(slots, supervisor.Status.Runs) {
+		if r.marked[app.Name] != (releaseID{app.Created, app.Release}) && slices.ContainsFunc(slots, supervisor.Status.Runs) {
 			return stepWait
 		} else if !r.markRun(app) {
 			return stepSkip
 		}
-		r.started[id] = stepID{app.Created, app.Release}
+		r.started[id] = releaseID{app.Created, app.Release}
 		return stepStart
 	case !app.IsStepDue(node):
 		return stepSkip
 	case app.MayClaimStep(node) && !slices.ContainsFunc(slots, supervisor.Status.Runs):
 		select {
 		case r.claims <- fsm.Claim{App: app.Name, Created: app.Created, Release: app.Release, Node: node, Token: r.token}:
-		default: // every proposal triggers another round, which retries
+		default: // queue full; the next reconcile round retries
 		}
 	}
 	return stepWait
@@ -81,7 +82,7 @@ func (r *stepRunner) chooseAction(app spec.App, node string, slot int, slots []s
 
 // markRun creates a step's marker on a temporary server, and reports whether this process was the first to do so.
 func (r *stepRunner) markRun(app spec.App) bool {
-	step := stepID{app.Created, app.Release}
+	step := releaseID{app.Created, app.Release}
 	if r.markerDir != "" && r.marked[app.Name] != step && os.MkdirAll(r.markerDir, 0o700) == nil &&
 		os.Mkdir(filepath.Join(r.markerDir, fmt.Sprint(app.Created, "-", app.Release)), 0o700) == nil {
 		r.marked[app.Name] = step

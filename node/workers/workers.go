@@ -22,8 +22,8 @@ type Options struct {
 	Folder   string // the data folder
 	Cores    int    // CPU cores available to workers
 	Cluster  *cluster.View
-	Plane    *dataplane.Plane
-	Files    *delivery.Delivery
+	Plane    *dataplane.Plane   // owns the listeners and the process supervisor
+	Files    *delivery.Delivery // downloads and unpacks releases
 	Assets   *assets.Manager
 	Secrets  func(spec.App) ([]string, error)  // returns an app's secret variables as "NAME=value"
 	Renew    func(node string) (uint64, error) // grants a lease locally when this node is the leader
@@ -32,7 +32,6 @@ type Options struct {
 
 // Workers keeps this server's worker processes in line with the cluster configuration.
 type Workers struct {
-	// Files manages the deployed files that workers run from.
 	Files *delivery.Delivery
 	// Assets serves files of other releases to pages that are still open in browsers.
 	Assets *assets.Manager
@@ -41,10 +40,10 @@ type Workers struct {
 	cluster    *cluster.View
 	plane      *dataplane.Plane
 	log        hclog.Logger
-	lease      lease
+	lease      lease         // the leader's time-limited permission to run singletons
 	completed  completedRuns // owned by the reconcile loop
 	dirty      dirtySet
-	steps      *stepRunner
+	steps      *stepRunner // starts run-once deploy steps, such as migrations
 	startup    startupState
 	tracked    spec.Selection // apps whose last run the cluster records
 	singletons spec.Selection // apps with one worker in the whole cluster
@@ -61,7 +60,7 @@ func New(opts Options) *Workers {
 		steps:     steps}
 }
 
-// Run reconciles workers until ctx ends. The lease on singletons is renewed until leaseCtx ends, as shutdown may outlast a lease.
+// Run reconciles workers until ctx ends. The lease is renewed until leaseCtx ends, because a shutdown may take longer than a lease lasts.
 func (w *Workers) Run(ctx, leaseCtx context.Context) {
 	w.loadLease() // before the first round, or running singletons would be restarted
 	var wg sync.WaitGroup
@@ -73,7 +72,7 @@ func (w *Workers) Run(ctx, leaseCtx context.Context) {
 	for _, run := range []func(context.Context){w.recordRunsLoop, w.proposeClaimsLoop} {
 		wg.Go(func() { run(ctx) })
 	}
-	w.cluster.AwaitCurrent(ctx) // running workers are unaffected by the wait
+	w.cluster.AwaitCurrent(ctx) // wait for an up-to-date configuration; running workers are unaffected
 	for _, run := range []func(context.Context){w.Files.Run, loop.Run} {
 		wg.Go(func() { run(ctx) })
 	}
@@ -92,10 +91,10 @@ func (w *Workers) AssignedCount(app spec.App) int {
 	switch p := app.Placement; {
 	case w.opts.Settings.NoWorkers, w.cluster.IsTemporary() && app.NeedsPermanentServer():
 		return 0
-	// On a drained server, stop the apps that the leader will not move.
+	// A drained server stops the apps that the leader will not move. Total is the cluster-wide worker count; 0 means every server.
 	case (p.Total == 0 || p.Pinned || len(app.Placed) == 0) && w.cluster.State().IsDrained(w.cluster.Node):
 		return 0
-	case p.Total > 1 && len(app.Placed) == 0: // until just now it ran everywhere; keep its workers until it is placed
+	case p.Total > 1 && len(app.Placed) == 0: // not yet assigned to servers (Placed); keep the current workers
 		return min(len(w.plane.Supervisor.StatusOf(app.Name)), p.Total)
 	case p.Total > 0:
 		return app.Placed[w.cluster.Node]
@@ -105,7 +104,7 @@ func (w *Workers) AssignedCount(app spec.App) int {
 	return w.PerServerCount(app)
 }
 
-// minCopies is how many servers store an app's files even if fewer may run it. Its server may be lost and replaced under the same name.
+// minCopies is the minimum number of servers that store an app's files, so that a replacement for a lost server can fetch them.
 const minCopies = 2
 
 // ShouldStoreFiles reports whether this server stores an app's files in case it must run the app later or a peer needs them.

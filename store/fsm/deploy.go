@@ -9,8 +9,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// Deploy is the command that opens a deployment, which has one item per app. An item's Want.Modified is the version it is based on, or 0
-// for a new app. Each item must be Waiting, or Skipped with a reason if the proposer rejected it.
+// Deploy is the command that opens a deployment, with one item per app. Want is an item's new definition, and Want.Modified the version
+// that it replaces (0 for a new app). Each item must be Waiting, or Skipped with a reason if the proposer rejected it.
 type Deploy struct {
 	Deployment spec.Deployment `json:"deployment"`
 }
@@ -32,6 +32,7 @@ func (d *Deploy) validate() error {
 		case item.State != spec.Waiting || item.Want == nil || item.Want.Name != item.App:
 			return fmt.Errorf("items: %s is not a waiting app", item.App)
 		}
+		// Validate it like a single-app update. Hold and Share are the canary's server count and traffic percentage.
 		put := Put{App: *item.Want, Hold: d.Deployment.Hold, Share: d.Deployment.Share}
 		if _, err := put.normal(); err != nil {
 			return err
@@ -60,7 +61,7 @@ func applyDeploy(next *spec.Cluster, c *Deploy) error {
 	return nil
 }
 
-// admitItem checks that the app is unchanged since the proposer read it, and saves the current version in item.Before.
+// admitItem checks that the app is unchanged since it was read, saves it in Before, and clears Want's cluster-managed fields (Standing).
 func admitItem(next *spec.Cluster, item *spec.Item) error {
 	if item.State != spec.Waiting || item.Want == nil {
 		item.State, item.Want, item.Before = spec.Skipped, nil, nil
@@ -134,7 +135,8 @@ func dropEmptyProjects(next *spec.Cluster) {
 	}
 }
 
-// closeIfFinal ends a deployment once all its items are in a final state. d must not be used afterwards.
+// closeIfFinal ends a deployment once all its items are final, and invalidates d. The project records whether the deployment was undone
+// (RolledBack), or was itself a requested rollback (Restored).
 func closeIfFinal(next *spec.Cluster, d *spec.Deployment) {
 	if slices.ContainsFunc(d.Items, func(i spec.Item) bool { return !i.State.IsFinal() }) {
 		return
@@ -165,7 +167,7 @@ func closeIfFinal(next *spec.Cluster, d *spec.Deployment) {
 	dropEmptyProjects(next)
 }
 
-// buildUndo returns the records needed to roll back the releases that a deployment leaves in place.
+// buildUndo returns rollback records for the apps that got a new release, or were only stopped or started (Switches).
 func buildUndo(d spec.Deployment) (undo []spec.Undo) {
 	for _, item := range d.Items {
 		if item.State != spec.Done && item.State != spec.Failed {

@@ -20,7 +20,7 @@ const (
 	Begin Action = "begin"
 	// Finish records that a running app works, or that a step has succeeded on all servers.
 	Finish Action = "finish"
-	// Demote records that a presumed step turned out to be a long-running program, and finishes its item.
+	// Demote records that an app configured like a step kept running instead of exiting. It becomes an ordinary app.
 	Demote Action = "demote"
 	// EndRun records that a step has succeeded on Proceed.Nodes.
 	EndRun Action = "end-run"
@@ -28,7 +28,7 @@ const (
 	Fail Action = "fail"
 	// Cancel ends a whole deployment as if it had failed.
 	Cancel Action = "cancel"
-	// Promote lets canaries and deferred apps continue.
+	// Promote releases a canary to all servers, and lets the apps that waited for it begin.
 	Promote Action = "promote"
 )
 
@@ -44,13 +44,14 @@ type Proceed struct {
 // Claim is the command by which one node process reserves the run of a step. It fails with ErrConflict if the server may not run it.
 type Claim struct {
 	App string `json:"app"`
-	// Created is App.Created, which identifies the app.
+	// Created is the Raft index of the app's creation, which distinguishes it from a deleted app of the same name.
 	Created uint64 `json:"created"`
 	Release uint64 `json:"release"`
 	Node    string `json:"node"`
-	Token   string `json:"token"`
+	Token   string `json:"token"` // identifies the node process
 }
 
+// validate limits Nodes to the size of a rollout (MaxTurns). It reuses the Refuse command's checks for the failure text.
 func (p *Proceed) validate() error {
 	if !slices.Contains([]Action{Begin, Finish, Demote, EndRun, Fail, Cancel, Promote}, p.Action) || len(p.Nodes) > spec.MaxTurns {
 		return fmt.Errorf("action: %q with %d servers", p.Action, len(p.Nodes))
@@ -87,12 +88,12 @@ func applyProceed(next *spec.Cluster, p *Proceed) error {
 		beginItem(next, d, i, p.Nodes)
 	case Finish:
 		d.Items[i].State = spec.Done
-		editStep(next, d.Items[i], func(s *spec.Step) { s.State = spec.Done })
+		editStepIfBegun(next, d.Items[i], func(s *spec.Step) { s.State = spec.Done })
 	case Demote:
-		editStep(next, d.Items[i], func(s *spec.Step) { *s = spec.Step{} })
+		editStepIfBegun(next, d.Items[i], func(s *spec.Step) { *s = spec.Step{} })
 		d.Items[i].State, d.Items[i].Role = spec.Done, ""
 	case EndRun:
-		editStep(next, d.Items[i], func(s *spec.Step) {
+		editStepIfBegun(next, d.Items[i], func(s *spec.Step) {
 			for k, run := range s.Runs {
 				s.Runs[k].Ended = run.Ended || slices.Contains(p.Nodes, run.Node)
 			}
@@ -125,8 +126,7 @@ func isActionAllowed(d spec.Deployment, p *Proceed) bool {
 	return d.Items[i].State == spec.Running
 }
 
-// editStep applies change to the app's Step, if the item has begun and is a step that this deployment runs.
-func editStep(next *spec.Cluster, item spec.Item, change func(*spec.Step)) {
+func editStepIfBegun(next *spec.Cluster, item spec.Item, change func(*spec.Step)) {
 	if app, exists := next.Apps.Lookup(item.App); exists && item.Role.RunsStep() && app.Release == item.Release {
 		app.Step.Runs = slices.Clone(app.Step.Runs)
 		change(&app.Step)
@@ -156,7 +156,7 @@ func beginItem(next *spec.Cluster, d *spec.Deployment, i int, nodes []string) {
 	switch {
 	case item.Role.RunsStep():
 		app.Step, app.Rollout = spec.Step{State: spec.Running}, spec.Rollout{}
-	case item.Role == spec.RoleIdleStep && item.Condition == spec.Broken: // the step must still succeed before later apps change
+	case item.Role == spec.RoleIdleStep && item.Condition == spec.Broken: // not run this time, so its earlier failure stands
 		app.Step, app.Rollout = spec.Step{State: spec.Failed, Why: cmp.Or(old.Step.Why, "it has not ended well yet")}, spec.Rollout{}
 	case item.Role == spec.RoleIdleStep && app.Release != old.Release:
 		app.Step, app.Rollout = spec.Step{State: spec.Skipped}, spec.Rollout{}
@@ -181,6 +181,7 @@ func withOperatorChanges(target, base, cur spec.App) spec.App {
 	return target
 }
 
+// promoteCanaries lifts the canary limits on servers (Hold) and on the percentage of traffic (Share).
 func promoteCanaries(next *spec.Cluster, d *spec.Deployment) {
 	d.Hold, d.Share = 0, 0
 	for _, item := range d.Items {
@@ -197,7 +198,7 @@ func failItem(next *spec.Cluster, d *spec.Deployment, i int, f spec.Failure) {
 	item := &d.Items[i]
 	begun := item.Index != 0
 	if item.Failure = f; begun {
-		editStep(next, *item, func(s *spec.Step) { s.State, s.Why = spec.Failed, f.Why })
+		editStepIfBegun(next, *item, func(s *spec.Step) { s.State, s.Why = spec.Failed, f.Why })
 	}
 	cause := spec.Failure{Why: item.App + " has failed"}
 	switch {
@@ -253,7 +254,8 @@ func rollBackAll(next *spec.Cluster, d *spec.Deployment, cause spec.Failure) {
 	d.State = spec.RolledBack
 }
 
-// rollBackItem restores an app under its previous release number, so servers that were not yet updated have nothing to do.
+// rollBackItem restores an app under its previous release number, so servers that were not yet updated have nothing to do. The app keeps
+// its discovered ports (Learned), servers (Placed), last job run (Ran) and highest release number. Lasting drops a one-time restart order.
 func rollBackItem(next *spec.Cluster, item *spec.Item) {
 	item.State = spec.RolledBack
 	cur := next.Apps.Get(item.App)
@@ -272,14 +274,14 @@ func rollBackItem(next *spec.Cluster, item *spec.Item) {
 	}
 	if cur.Release != prev.Release {
 		if !cur.Service.IsZero() && !cur.Rollout.Open() && !cur.Placement.IsSingle() && !prev.Stopped && item.Condition == spec.Serving {
-			prev.Rollout.Stable = cur.Release // replicas must not restart together
+			prev.Rollout.Stable = cur.Release // roll back server by server: database replicas must not restart together
 		}
 		cur.Rollout = spec.Rollout{}
 		next.History = maps.Clone(next.History)
 		next.History[item.App] = slices.DeleteFunc(slices.Clone(next.History[item.App]), func(p spec.Past) bool {
 			return p.App.Release == prev.Release
 		})
-		// Keep the failed release in the history.
+		// file adds the failed release to the history.
 		file(next, spec.Past{App: cur, Refused: item.Failure.Why, Node: item.Failure.Node, Tail: item.Failure.Tail}, prev.Rollout.Stable)
 	}
 	store(next, prev)
@@ -292,7 +294,7 @@ func dropNewApp(next *spec.Cluster, item *spec.Item, cur spec.App) {
 		item.State, item.Failure = spec.Done, spec.Failure{}
 	case cur.Step.State == spec.Running && running:
 		item.State = spec.Failed
-		editStep(next, *item, func(s *spec.Step) { s.State, s.Why = spec.Failed, item.Failure.Why })
+		editStepIfBegun(next, *item, func(s *spec.Step) { s.State, s.Why = spec.Failed, item.Failure.Why })
 	default:
 		forget(next, item.App)
 	}
@@ -302,7 +304,7 @@ func changesPlacement(item spec.Item) bool {
 	return !reflect.DeepEqual(item.Before.Placement, item.Want.Placement)
 }
 
-// mayBeRegression reports whether the deployment may have caused the failure of an item.
+// mayBeRegression reports whether the deployment may have caused an item's failure. Condition is its prior health; "" if new or stopped.
 func mayBeRegression(item spec.Item) bool {
 	switch {
 	case item.Role.RunsStep() || item.Condition == "":

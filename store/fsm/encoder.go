@@ -12,7 +12,7 @@ import (
 // value is ready to use. It is not safe for concurrent use.
 type StateEncoder struct {
 	apps  []*encodedApp // sorted by name
-	frame []byte
+	frame []byte        // reused output buffer: a binary header, then JSON
 }
 
 // encodedApp caches an app and its history as JSON object members. Any command that changes either one replaces the *spec.App, so the cache
@@ -20,10 +20,10 @@ type StateEncoder struct {
 type encodedApp struct {
 	source       *spec.App
 	app, history []byte
-	version      byte
+	version      byte // lowest storage format version that can represent both
 }
 
-// Encode returns the encoding of c, which is valid until the next call. It fails with ErrTooLarge above MaxStateBytes.
+// Encode splices the cached apps into c's JSON. The result is valid until the next call. It fails with ErrTooLarge above MaxStateBytes.
 func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 	if err := e.refreshCache(c); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -53,6 +53,7 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 	return fillHeader(kindState, required, e.frame, MaxStateBytes)
 }
 
+// refreshCache walks the cache and c's apps in name order, dropping stale entries and encoding new or changed apps.
 func (e *StateEncoder) refreshCache(c *spec.Cluster) (err error) {
 	cached, all := e.apps, make([]*encodedApp, 0, c.Apps.Len())
 	for app := range c.Apps.Pointers() {
@@ -74,20 +75,19 @@ func (e *StateEncoder) refreshCache(c *spec.Cluster) (err error) {
 func encodeApp(c *spec.Cluster, app *spec.App) (entry *encodedApp, err error) {
 	name := app.Name
 	entry = &encodedApp{source: app, version: versionOfApp(*app)}
-	if entry.app, err = encodeMember(name, app); err != nil {
+	if entry.app, err = encodeJSONMember(name, app); err != nil {
 		return nil, err
 	}
 	if history, ok := c.History[name]; ok {
 		for _, past := range history {
 			entry.version = max(entry.version, versionOfApp(past.App))
 		}
-		entry.history, err = encodeMember(name, history)
+		entry.history, err = encodeJSONMember(name, history)
 	}
 	return entry, err
 }
 
-// encodeMember returns `"name":value`, without braces.
-func encodeMember(name string, value any) ([]byte, error) {
+func encodeJSONMember(name string, value any) ([]byte, error) {
 	text, err := json.Marshal(map[string]any{name: value})
 	if err != nil {
 		return nil, err

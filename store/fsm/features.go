@@ -25,7 +25,8 @@ func unknownKey(key string) func(*spec.App) string {
 	return func(*spec.App) string { return "which does not know " + key }
 }
 
-// Features returns all version-dependent features, newest first.
+// Features returns all version-dependent features, newest first. Process.Typed holds saved CLI flags, Rollout.Hold marks a canary, Ran is a
+// job's last run, and spec.Self is the meshnode binary. A Plain app needs only the base format, plainVersion.
 func Features() []Feature {
 	return []Feature{
 		{Version: 13, UsedBy: func(a *spec.App) bool { return a.Process.ManagesCluster }, Refusal: unknownKey("manages_cluster")},

@@ -9,7 +9,7 @@ import (
 // Place is the command that assigns workers to servers, for an app with a cluster-wide worker count.
 type Place struct {
 	App string `json:"app"`
-	// PrevModified is the App.Modified that this is based on.
+	// PrevModified is the app version (App.Modified) that the proposer read. The command fails if it has changed.
 	PrevModified uint64 `json:"prev_modified"`
 	// Placed is the number of workers by server name.
 	Placed map[string]int `json:"placed"`

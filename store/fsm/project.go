@@ -17,7 +17,7 @@ type SetSource struct {
 
 // SetDataPaths is the command that records which of a project's shared paths (paths that outlast releases) hold files on one server.
 type SetDataPaths struct {
-	// Project is a Bundle.Project.
+	// Project names the project's folder of shared paths.
 	Project string `json:"project"`
 	Node    string `json:"node"`
 	// Paths is empty if the server has no such files, or has left the cluster.
@@ -39,6 +39,7 @@ func (c *SetDataPaths) validate() error {
 	return errors.Join(problems...)
 }
 
+// applySetSource stores the source. At the limit, it evicts a project that has neither apps nor files.
 func applySetSource(next *spec.Cluster, c *SetSource) error {
 	all := make(map[string]spec.Source, len(next.Sources)+1)
 	maps.Copy(all, next.Sources)
@@ -58,6 +59,7 @@ func applySetSource(next *spec.Cluster, c *SetSource) error {
 	return nil
 }
 
+// applySetDataPaths stores the paths. MaxTurns, the limit on servers in a rollout, also limits the servers per project.
 func applySetDataPaths(next *spec.Cluster, c *SetDataPaths) error {
 	servers, known := next.Data[c.Project]
 	isNew := len(c.Paths) > 0 && servers[c.Node] == nil

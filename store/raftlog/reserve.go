@@ -10,8 +10,8 @@ import (
 // reserveBytes is the disk space preallocated past the end of the log: enough for about a thousand typical changes.
 const reserveBytes = 2 << 20
 
-// reserveSpace preallocates the log file plus reserveBytes, so that this server can still store changes after other programs fill the disk.
-// Deleting a spare file instead would hand the space to these programs. The caller must hold the write lock.
+// reserveSpace preallocates reserveBytes past the end of the log, so that changes can be stored on a full disk. Unlike space freed by
+// deleting a spare file, other programs cannot take it. Stat counts 512-byte blocks. The caller must hold the write lock.
 func (d *database) reserveSpace() {
 	var st unix.Stat_t
 	path := filepath.Join(d.dir, logFile)

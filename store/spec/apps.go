@@ -76,8 +76,7 @@ func (t Apps) All() iter.Seq2[string, App] {
 	}
 }
 
-// Pointers yields the apps without copying them, sorted by name. The caller must not modify them. An app's pointer stays the same in later
-// tables until With replaces the app.
+// Pointers yields read-only pointers to the apps, sorted by name. A pointer stays the same in later tables until With replaces the app.
 func (t Apps) Pointers() iter.Seq[*App] { return slices.Values(t.apps) }
 
 // With returns a copy of the table with the named app added or replaced.

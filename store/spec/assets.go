@@ -38,11 +38,12 @@ func (a Assets) KeepTime() time.Duration {
 	return Seconds(max(a.Keep, 0))
 }
 
-// KeepsAssets reports whether the nodes parse the app's requests and may respond with its asset files.
+// KeepsAssets reports whether the proxy serves the app's old assets. That requires uploaded files (a Bundle), HTTP and no password.
 func (a App) KeepsAssets() bool {
 	return !a.Bundle.IsZero() && a.Web.IsHTTP() && a.Web.Assets.KeepTime() > 0 && !a.NeedsPassword()
 }
 
+// validate checks the limits; the negated comparison also rejects NaN. passable requires valid UTF-8 without NUL bytes.
 func (a Assets) validate() error {
 	var problems []error
 	if !(a.Keep <= MaxKeepAssets.Seconds()) {

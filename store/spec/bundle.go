@@ -60,7 +60,7 @@ func (b Bundle) clone() Bundle {
 	return b
 }
 
-// WithSharedPaths returns b plus the shared paths of a newer bundle, so that an older release sees the files written since.
+// WithSharedPaths adds a newer bundle's shared paths to b, replacing any that overlap, so that a rollback keeps the files written since.
 func (b Bundle) WithSharedPaths(newer Bundle) Bundle {
 	if b.IsZero() || newer.Project != b.Project {
 		return b

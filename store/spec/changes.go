@@ -14,7 +14,7 @@ type commit struct {
 	app      string // the only app that it may have changed; empty = none
 }
 
-// Record records that one command turned before into c, and changed at most the named app. app may be empty.
+// Record notes that a single command changed the configuration from before to c, and touched at most the named app ("" for none).
 func (c *Cluster) Record(before *Cluster, app string) {
 	kept := before.recent[max(len(before.recent)+1-maxRecent, 0):]
 	c.recent = append(slices.Clip(kept), commit{before.Index, c.Index, app})
@@ -32,7 +32,6 @@ func (c *Cluster) RecordAny(before *Cluster) {
 	}
 }
 
-// commitsSince returns the commits that lead from before to c, or false if they are not all recorded.
 func (c *Cluster) commitsSince(before *Cluster) ([]commit, bool) {
 	i := slices.IndexFunc(c.recent, func(m commit) bool { return m.from == before.Index })
 	if i < 0 || c.recent[len(c.recent)-1].to != c.Index {
@@ -92,7 +91,7 @@ func (c *Cluster) OnlyRollouts(before *Cluster) (names []string, only bool) {
 	})
 }
 
-// IsMidRollout reports whether every command since before belongs to a rollout still in progress, and changed no app setting.
+// IsMidRollout reports whether the commits since before only advanced open rollouts: no canary (Hold), job run (Ran) or changed setting.
 func (c *Cluster) IsMidRollout(before *Cluster) bool {
 	commits, known := c.commitsSince(before)
 	if !known || slices.ContainsFunc(commits, func(m commit) bool {
@@ -105,6 +104,7 @@ func (c *Cluster) IsMidRollout(before *Cluster) bool {
 	return only
 }
 
+// withoutRollout clears the cluster-managed state (Standing), except for the app's identity and the ports it opened itself (Learned).
 func (a App) withoutRollout() App {
 	a.Standing = Standing{Created: a.Created, Learned: a.Learned}
 	return a

@@ -10,7 +10,7 @@ import (
 // DataMap is an immutable record of the shared paths (kept across releases) that hold files, by Bundle.Project and then by server.
 type DataMap map[string]map[string][]string
 
-// ServersOf returns the servers that hold written files in the shared paths of a bundle, sorted.
+// ServersOf returns the servers that hold files in the shared paths of a release's bundle, sorted.
 func (m DataMap) ServersOf(b Bundle) (servers []string) {
 	for node, paths := range m[b.Project] {
 		if slices.ContainsFunc(paths, b.Overlaps) {
@@ -43,8 +43,8 @@ func (b Bundle) Overlaps(path string) bool {
 	return slices.ContainsFunc(b.SharedPaths, func(own string) bool { return Within(own, path) || Within(path, own) })
 }
 
-// HasOwnFiles reports whether the app keeps files on the server it runs on. An unpinned step (such as a migration) does not: it only
-// inherits the shared paths of an app that runs on every server.
+// HasOwnFiles reports whether the app keeps files on its server. A run-once step, such as a migration, counts only if it is pinned (tied to
+// one server); otherwise its shared paths belong to another app, which runs on every server.
 func (a App) HasOwnFiles() bool {
 	return !a.Stopped && len(a.Bundle.SharedPaths) > 0 && (!a.LooksLikeStep() || a.Placement.Pinned)
 }

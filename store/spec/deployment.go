@@ -6,7 +6,6 @@ import (
 	"strings"
 )
 
-// Limits of deployments.
 const (
 	// MaxItems is the largest number of apps in one deployment.
 	MaxItems = 256
@@ -39,9 +38,9 @@ type Role string
 const (
 	// RoleStep is a program that must succeed before later apps change.
 	RoleStep Role = "step"
-	// RoleUntriedStep is a presumed step that has never exited, and may turn out to be a long-running program.
+	// RoleUntriedStep is configured like a step but has not succeeded yet, so it may turn out to be a long-running program.
 	RoleUntriedStep Role = "untried-step"
-	// RoleIdleStep is a step that gets a release and does not run.
+	// RoleIdleStep is a step that the deployment updates without running it.
 	RoleIdleStep Role = "idle-step"
 )
 
@@ -65,7 +64,7 @@ type Deployment struct {
 	Project string `json:"project,omitempty"`
 	// Rollback is true if it restores previous releases.
 	Rollback bool `json:"rollback,omitempty"`
-	// Hold and Share limit the rollouts of canary apps (see Rollout) until the deployment is promoted.
+	// Hold is how many servers run a canary release until it is promoted, and Share its percentage of connections; 0 for no limit.
 	Hold  int `json:"hold,omitempty"`
 	Share int `json:"share,omitempty"`
 	// Parallel is how many apps change at a time.
@@ -89,7 +88,7 @@ type Item struct {
 	Renew bool `json:"renew,omitempty"`
 	// Switches is true if the app is only stopped or started, because one app replaces another. A rollback reverses this.
 	Switches bool `json:"switches,omitempty"`
-	// Canary is true if the app's rollout is held. Deferred is true if the app waits for the promotion.
+	// Canary is true if Hold and Share apply to the app. Deferred is true if the app changes only after the canary is promoted.
 	Canary   bool `json:"canary,omitempty"`
 	Deferred bool `json:"deferred,omitempty"`
 	// Want and Before are the app's new and previous version, while the deployment is open. A new app has no Before.
@@ -106,7 +105,7 @@ type Item struct {
 type Failure struct {
 	Why  string   `json:"why"`
 	Node string   `json:"node,omitempty"`
-	Tail []string `json:"tail,omitempty"`
+	Tail []string `json:"tail,omitempty"` // last output of the worker that failed
 }
 
 // MakesRelease reports whether the app of an open deployment gets a new release.
@@ -155,7 +154,7 @@ func (c *Cluster) findDeployment(match func(Deployment) bool) (Deployment, bool)
 	return Deployment{}, false
 }
 
-// PendingVersions returns the versions of an app that open deployments hold.
+// PendingVersions returns the new and previous versions of an app in all open deployments.
 func (c *Cluster) PendingVersions(app string) (versions []App) {
 	for _, d := range c.Deployments {
 		if i := d.IndexOf(app); i >= 0 {
@@ -169,7 +168,7 @@ func (c *Cluster) PendingVersions(app string) (versions []App) {
 	return versions
 }
 
-// WithoutDeployments returns the configuration to save in a snapshot. Apps that may still roll back have their previous version.
+// WithoutDeployments returns the configuration to save in a snapshot. Apps that may still roll back are saved in their previous version.
 func (c *Cluster) WithoutDeployments() *Cluster {
 	return c.stripDeployments(func(app App) App {
 		app.Project, app.Step = "", Step{}
@@ -182,7 +181,7 @@ func (c *Cluster) Settled() *Cluster { return c.stripDeployments(func(app App) A
 
 func (c *Cluster) stripDeployments(strip func(App) App) *Cluster {
 	out, apps := *c, make(map[string]App, c.Apps.Len())
-	out.Sources, out.Data = nil, nil // older CLIs could not read them; the snapshot's summary has the sources
+	out.Sources, out.Data = nil, nil // older CLIs cannot read these; a snapshot stores the sources separately
 	out.Projects, out.Deployments, out.History = nil, nil, make(map[string][]Past, len(c.History))
 	for name, app := range c.Apps.All() {
 		if d, open := c.Deploying(name); open && d.IsAtomic() {
@@ -200,6 +199,6 @@ func (c *Cluster) stripDeployments(strip func(App) App) *Cluster {
 		}
 	}
 	out.Apps, out.Settings = NewApps(apps), maps.Clone(c.Settings)
-	maps.DeleteFunc(out.Settings, func(key, _ string) bool { return strings.HasPrefix(key, DrainPrefix) }) // servers are not restored
+	maps.DeleteFunc(out.Settings, func(key, _ string) bool { return strings.HasPrefix(key, DrainPrefix) }) // drop drained-server marks
 	return &out
 }

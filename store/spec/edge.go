@@ -49,6 +49,7 @@ func (r Rate) validate(key string) error {
 	return nil
 }
 
+// validate checks the options of the site w. passable requires valid UTF-8 without NUL bytes.
 func (e Edge) validate(w Web) error {
 	problems := []error{e.RateLimit.validate("web.rate_limit"),
 		validateRange("web.response_timeout", max(e.ResponseTimeout, 0), MaxTimeout)}

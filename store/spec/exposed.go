@@ -11,7 +11,7 @@ import (
 // Exposure is a warning that an app opens a well-known service port on all addresses.
 type Exposure struct{ What, Remedy string }
 
-// Exposures lists the service ports that the app opens to all addresses. bind is the host for addresses that name none.
+// Exposures lists the service ports that the app opens to the network. bind is the default host. Datagrams strips a "/udp" suffix.
 func (a App) Exposures(bind string) []Exposure {
 	if a.Stopped {
 		return nil
@@ -36,7 +36,7 @@ func (a App) Exposures(bind string) []Exposure {
 	return out
 }
 
-// IsLocalService reports whether the app offers a well-known service port, and only on loopback addresses.
+// IsLocalService reports whether the app's TCP addresses (Streams) are all loopback and include a well-known service port.
 func (a App) IsLocalService() (known bool) {
 	for _, addr := range Streams(a.Listen) {
 		host, port, _ := net.SplitHostPort(addr)

@@ -10,6 +10,7 @@ const maxServiceName = 256
 // UsesGRPC reports whether the app needs servers that speak gRPC.
 func (a App) UsesGRPC() bool { return a.Web.Protocol == ProtocolGRPC || a.Health.GRPC }
 
+// validateGRPC rejects settings that conflict with gRPC. passable requires valid UTF-8 without NUL bytes.
 func (a App) validateGRPC() error {
 	switch h := a.Health; {
 	case a.UsesGRPC() && a.IsFileServer():

@@ -9,7 +9,6 @@ import (
 	"strings"
 )
 
-// Limits of a site's locations and redirects.
 const (
 	// MaxLocations is the largest number of Locations of an app.
 	MaxLocations = 256
@@ -66,7 +65,7 @@ func (l Location) clone() Location {
 	return l
 }
 
-// isCanonicalPath reports whether p is absolute and clean, the form in which paths are compared. A trailing slash is allowed.
+// isCanonicalPath reports whether p is absolute, clean apart from a trailing slash, and passable (valid UTF-8 without NUL bytes).
 func isCanonicalPath(p string) bool {
 	clean := path.Clean(p)
 	return strings.HasPrefix(p, "/") && !strings.Contains(p, "//") && (p == clean || p == clean+"/") && passable(p) && len(p) <= MaxTarget
@@ -150,7 +149,7 @@ func isRedirectTarget(to string) bool {
 	return ok && len(to) <= MaxTarget && !strings.ContainsFunc(to, func(r rune) bool { return r <= ' ' || r >= 0x7f })
 }
 
-// isRedirectLoop reports whether r matches its own target. Without a star in To, the whole subtree redirects to the same target.
+// isRedirectLoop reports whether r's target matches its own From, so that a client would be redirected again.
 func (w Web) isRedirectLoop(r Redirect) bool {
 	host, from, subtree := r.SplitFrom()
 	to := r.To
@@ -173,8 +172,7 @@ func (w Web) isRedirectLoop(r Redirect) bool {
 
 const maxFileNameBytes = 255
 
-// parsePathPattern strips the modifier from a path pattern. "/api" matches that path and everything below it, "/api*" any path with that
-// prefix, and "=/api" only that path.
+// parsePathPattern strips "=" or "*". "/api" matches that path and all below it, "/api*" any suffix, and "=/api" only that path.
 func parsePathPattern(pattern string) (path string, hasModifier bool) {
 	if exactPath, ok := strings.CutPrefix(pattern, "="); ok {
 		return exactPath, true
@@ -187,8 +185,7 @@ func hasPathModifier(patterns []string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool { _, ok := parsePathPattern(p); return ok })
 }
 
-// isLocationPattern reports whether pattern is a path pattern, or a space-separated list of file and folder names. A star at the start or
-// end of a name matches any characters.
+// isLocationPattern reports whether pattern is a path pattern, or space-separated file or folder names such as "*.php .git".
 func isLocationPattern(pattern string) bool {
 	if p, _ := parsePathPattern(pattern); strings.HasPrefix(p, "/") {
 		return isCanonicalPath(p) && p == path.Clean(p) && !strings.ContainsAny(p, "?#*")

@@ -17,8 +17,7 @@ var plainNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 const maxPlainName = 63
 
-// ValidateName checks an app name. Any script is allowed, as are spaces, colons and slashes. It rejects invisible characters, which would
-// corrupt the output that the name appears in, and names that the command line would misinterpret.
+// ValidateName allows any app name, even with spaces or slashes, unless it has invisible characters or the CLI would misinterpret it.
 func ValidateName(name string) error {
 	if strings.EqualFold(name, "all") {
 		return fmt.Errorf("name: %q stands for every app and cannot be the name of one", name)
@@ -44,7 +43,7 @@ func validateLabel(key, name string) error {
 	return nil
 }
 
-// isInvisible reports whether r is unprintable. The zero-width joiner and non-joiner are exempt, because some scripts need them.
+// isInvisible reports whether r is unprintable. The zero-width joiner and non-joiner are exempt, because some languages need them.
 func isInvisible(r rune) bool {
 	const joiner, nonJoiner = '\u200d', '\u200c'
 	return !unicode.IsPrint(r) && r != joiner && r != nonJoiner

@@ -15,7 +15,7 @@ const (
 
 var webhookURL = regexp.MustCompile(`^https?://[\w\[][!-~]*$`)
 
-// ValidateNotify checks a value of SettingNotify. Errors never include the value, which is secret.
+// ValidateNotify checks a webhook URL. The placeholder Masked stands for the stored URL. Errors never include the value, which is secret.
 func ValidateNotify(value string) error {
 	if value == "" || value == Masked {
 		return nil

@@ -17,7 +17,7 @@ func (w Web) BindHost(host, bind string) string {
 	return host
 }
 
-// Addresses returns the app's configured addresses and the ones its workers requested, as clients reach them.
+// Addresses returns the app's configured addresses and the ones it opened itself (Learned). OwnPortClosed moves TCP ones to loopback.
 func (a App) Addresses() []string {
 	all := slices.Concat([]string{}, a.Listen, a.Learned)
 	for i, addr := range all {
@@ -56,11 +56,11 @@ func (w Web) GuardKeys() (keys []string) {
 // CloseOwnPort is the advice shown when an app's own port bypasses its site's access control.
 const CloseOwnPort = "close it with own_port: false, or -no-own-port"
 
-// DescribeBypass returns a warning if clients can avoid the site's access control through the app's own ports, or else "". bind is the
-// default host, and sitePort the HTTP port of all sites. portUnknown means that the program will open a port that is not known yet.
+// DescribeBypass returns a warning if the app's own TCP ports (Streams) bypass the site's access control, or else "". bind is the default
+// host, and sitePort the HTTP port of all sites. portUnknown means that the program will open a port that is not known yet.
 func (a App) DescribeBypass(bind, sitePort string, portUnknown bool) string {
 	keys := a.Web.GuardKeys()
-	if a.Web.IsHTTPOnOwnPort() { // the rules apply on the own port too, but there is no TLS
+	if a.Web.IsHTTPOnOwnPort() { // the proxy enforces the rules there too, except client_ca, which needs TLS
 		keys = slices.DeleteFunc(keys, func(key string) bool { return key != "client_ca" })
 	}
 	if len(keys) == 0 || a.Stopped || a.Web.OwnPortClosed {

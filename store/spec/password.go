@@ -28,7 +28,7 @@ func ReadBasicAuth(getenv func(name string) string) (user, password string, err 
 	return user, password, nil
 }
 
-// IsFileServer reports whether the app runs meshnode's built-in file server.
+// IsFileServer reports whether the app runs "meshnode serve", the built-in file server.
 func (a App) IsFileServer() bool {
 	return len(a.Command) > 1 && a.Command[0] == Self && a.Command[1] == "serve"
 }

@@ -47,14 +47,14 @@ func (p Placement) Allows(node, zone string, tags map[string]string) bool {
 	return true
 }
 
-// NeedsPermanentServer reports whether an app stays off temporary servers: it has a fixed number of workers, or one of them is a primary.
+// NeedsPermanentServer reports whether an app must avoid temporary servers: it has a fixed total, or a check (Serves) picks its primary.
 func (a App) NeedsPermanentServer() bool { return a.Placement.Total > 0 || a.Service.Serves != "" }
 
 // Server holds the attributes of a server that placement rules match against.
 type Server struct {
 	Name, Zone string
 	Tags       map[string]string
-	Temporary  bool
+	Temporary  bool // short-lived, for example added by an autoscaler
 }
 
 // MayRun reports whether the app's placement rules allow workers on the server.
@@ -76,7 +76,7 @@ func (p Placement) validate() error {
 	return errors.Join(problems...)
 }
 
-// Ran is the last finished run of a job.
+// Ran is the last finished run of a scheduled job.
 type Ran struct {
 	// Release is the release that ran.
 	Release uint64 `json:"release"`

@@ -12,11 +12,11 @@ type Project struct {
 	Created uint64 `json:"created"`
 	// Undo describes how to roll back the last deployment that created releases.
 	Undo []Undo `json:"undo,omitempty"`
-	// RolledBack is true if its last deployment was rolled back.
+	// RolledBack is true if its last deployment failed or was cancelled, and was undone.
 	RolledBack bool `json:"rolled_back,omitempty"`
 	// Promoted is true if its last deployment was a canary and was promoted.
 	Promoted bool `json:"promoted,omitempty"`
-	// Restored is true if its last deployment was a rollback.
+	// Restored is true if its last deployment was a rollback that an operator requested.
 	Restored bool `json:"restored,omitempty"`
 }
 
@@ -31,8 +31,7 @@ type Undo struct {
 	Switches bool `json:"switches,omitempty"`
 }
 
-// ProjectName returns the project of a deployed app, or "" for an app that runs from files already on the servers. Until a deployment sets
-// Project, it falls back to the bundle's project.
+// ProjectName returns the app's project, or that of its uploaded files until a deployment sets it. It is "" if nothing was uploaded.
 func (a App) ProjectName() string { return cmp.Or(a.Project, a.Bundle.Project) }
 
 // AppsOf returns the apps of a project, in the order of their creation.
@@ -70,7 +69,8 @@ func (a App) WithStage(stage string) App {
 	return a
 }
 
-// SameSettings reports whether replacing a with b would change nothing. Bundle metadata, such as the deploying user, is ignored.
+// SameSettings reports whether replacing a with b would change nothing. It ignores a one-time restart order (which Lasting drops),
+// cluster-managed state (Standing), upload metadata such as the deploying user, and the order of saved flags.
 func (a App) SameSettings(b App) bool {
 	a.Order = a.Order.Lasting()
 	if !a.SameProcess(b) {
@@ -81,7 +81,7 @@ func (a App) SameSettings(b App) bool {
 	return len(Diff(a, b)) == 0
 }
 
-// HaveSharedPath reports whether two apps name the same shared path.
+// HaveSharedPath reports whether two apps have a shared path (a path that persists across releases) in common.
 func HaveSharedPath(a, b App) bool {
 	return slices.ContainsFunc(a.Bundle.SharedPaths, func(path string) bool { return slices.Contains(b.Bundle.SharedPaths, path) })
 }
@@ -91,8 +91,8 @@ type Restored struct {
 	Project string `json:"project,omitempty"`
 	// Step is the outcome of a run-once app, which does not run again.
 	Step Outcome `json:"step,omitempty"`
-	// Since is App.Since. A job runs at once only if its release is new.
+	// Since is when the release was made, in Unix seconds. It keeps a restored job from running at once, as a new release would.
 	Since int64 `json:"since,omitempty"`
-	// Placed are the servers that received the data of a pinned app (an app that stays with its data).
+	// Placed is the number of workers on each server that received the data of a pinned app (an app that stays with its data).
 	Placed map[string]int `json:"placed,omitempty"`
 }

@@ -65,8 +65,7 @@ type HeaderRule struct {
 	Add bool
 }
 
-// headerName matches a valid header name (RFC 9110, 5.6.2).
-var headerName = regexp.MustCompile("^[!#$%&'*.^_`|~0-9A-Za-z-][!#$%&'*+.^_`|~0-9A-Za-z-]*$")
+var headerNamePattern = regexp.MustCompile("^[!#$%&'*.^_`|~0-9A-Za-z-][!#$%&'*+.^_`|~0-9A-Za-z-]*$")
 
 // ParseHeaderRule parses a rule: "Name: value" sets a header, "Name:" removes it, and "+Name: value" adds one.
 func ParseHeaderRule(line string) (h HeaderRule, err error) {
@@ -74,7 +73,7 @@ func ParseHeaderRule(line string) (h HeaderRule, err error) {
 	h.Name, h.Add = strings.CutPrefix(strings.TrimSpace(name), "+")
 	h.Value = strings.Trim(value, " \t")
 	switch {
-	case !ok || !headerName.MatchString(h.Name):
+	case !ok || !headerNamePattern.MatchString(h.Name):
 		return h, fmt.Errorf("%q is no header like X-Frame-Options: DENY", clip(line))
 	case len(line) > MaxHeaderRuleBytes:
 		return h, fmt.Errorf("%s: %d bytes, at most %d are allowed", clip(h.Name), len(line), MaxHeaderRuleBytes)
@@ -98,7 +97,6 @@ func (h HeaderRule) String() string {
 	return line
 }
 
-// framingHeaders returns the headers that delimit a message or control its connection.
 func framingHeaders() []string {
 	return []string{"connection", "content-length", "expect", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
 		"upgrade"}
@@ -157,12 +155,12 @@ func validateNetworks(key string, all []string) error {
 	return errors.Join(problems...)
 }
 
-// hashPrefix matches the start of a password hash written by htpasswd or crypt.
-var hashPrefix = regexp.MustCompile(`^(\$(2[abxy]?|apr1|1|5|6)\$|\{SHA\})`)
+var htpasswdHashPrefix = regexp.MustCompile(`^(\$(2[abxy]?|apr1|1|5|6)\$|\{SHA\})`)
 
 // IsHashed reports whether a password is a hash.
-func IsHashed(password string) bool { return hashPrefix.MatchString(password) }
+func IsHashed(password string) bool { return htpasswdHashPrefix.MatchString(password) }
 
+// validate prefixes errors with key. Credentials reuse the length limit of host names. passable requires UTF-8 without NUL bytes.
 func (r Rules) validate(key string) error {
 	problems := []error{
 		validateHeaders(key+"headers", r.Headers, false),

@@ -16,7 +16,7 @@ type Selection struct {
 }
 
 // Filter returns the sorted names of the apps in c that pass test. The caller must not modify the result. test must be the same on every
-// call. It may read an app and its history, but not App.Ran, which changes without updating Modified.
+// call. It may read an app and its history, but not App.Ran (a job's last run), because ChangedApps does not report changes to that field.
 func (s *Selection) Filter(c *Cluster, test func(*Cluster, App) bool) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Placeholder is the meshnode subcommand that runs as the idle stand-in worker of an app with Service.Connect.
+// Placeholder is the meshnode subcommand that idles in place of a worker when an app only proxies to an external program (Connect).
 const Placeholder = "placeholder"
 
 var checkURL = regexp.MustCompile(`^https?://([^\s/]*@)?([\w.-]+|\[[\w:.]+\])(:(\d+|\$PORT|\$\{PORT\}))?([/?]\S*)?$`)
@@ -56,8 +56,7 @@ func (s Service) IsURLCheck() bool {
 	return found && !strings.ContainsAny(scheme, " \t=")
 }
 
-// Occupies reports whether the program at Connect already uses the app's listen address on the servers that connect to it. localIPs are the
-// other IP addresses of such a server.
+// Occupies reports whether the external program at Connect already binds the address listen. localIPs are its server's other IPs.
 func (s Service) Occupies(listen string, localIPs ...string) bool {
 	host, port, err := net.SplitHostPort(s.Connect)
 	listenHost, listenPort, listenErr := net.SplitHostPort(listen)
@@ -71,7 +70,7 @@ func (s Service) Occupies(listen string, localIPs ...string) bool {
 	return host == listenHost || usesLocalhost && isLoopback(host) && isLoopback(listenHost)
 }
 
-// MayOccupy reports whether the program at Connect would take the app's loopback address listen, if it bound all addresses.
+// MayOccupy reports whether the program at Connect would conflict with the loopback address listen if it bound all interfaces.
 func (s Service) MayOccupy(listen string, localIPs ...string) bool {
 	host, port, _ := net.SplitHostPort(s.Connect)
 	listenHost, listenPort, err := net.SplitHostPort(listen)
@@ -102,6 +101,7 @@ func (a App) validateService() error {
 	return errors.Join(a.Service.validateServes(), a.validateConnect())
 }
 
+// validateServes checks the syntax of Serves. passable requires valid UTF-8 without NUL bytes.
 func (s Service) validateServes() error {
 	if !passable(s.Serves) || s.Serves != "" && strings.TrimSpace(s.Serves) == "" {
 		return fmt.Errorf("serves: %q is neither a URL nor a command", clip(s.Serves))
@@ -173,9 +173,9 @@ type StandbyCause string
 const (
 	StandbyOther       StandbyCause = "other"
 	StandbyConflict    StandbyCause = "two_primaries"
-	StandbyCutOff      StandbyCause = "cut_off"
+	StandbyCutOff      StandbyCause = "cut_off" // may have been replaced behind a network partition
 	StandbyNoAnswer    StandbyCause = "no_answer"
-	StandbyNoCommand   StandbyCause = "no_command"
-	StandbyNoSentinels StandbyCause = "no_sentinels"
-	StandbyNoLogin     StandbyCause = "no_login"
+	StandbyNoCommand   StandbyCause = "no_command"   // the check's command was not found
+	StandbyNoSentinels StandbyCause = "no_sentinels" // too few Redis Sentinels responded
+	StandbyNoLogin     StandbyCause = "no_login"     // the check cannot log in
 )

@@ -2,7 +2,7 @@ package spec
 
 import "strings"
 
-// URLs returns the addresses of an app's site, one for each host.
+// URLs returns one URL for each of an app's hosts. Each ends in the app's first path pattern, without the modifiers "=" and "*".
 func (c *Cluster) URLs(app App) (urls []string) {
 	scheme, port, defaultPort := "https", c.Setting(SettingHTTPSPort), "443"
 	if app.Web.TLS == TLSOff {

@@ -9,7 +9,6 @@ import (
 	"strings"
 )
 
-// Limits of Cluster.Sources.
 const (
 	// MaxSources is the maximum number of recorded projects, including deleted ones.
 	MaxSources = 2 * MaxApps
@@ -19,10 +18,10 @@ const (
 	maxSourceText = 4096
 )
 
-// NoFile is Source.File of a project that has no app file.
+// NoFile is the value of Source.File for a project that has no app file (configuration file).
 const NoFile = "-"
 
-// Source identifies the folder that a project is deployed from. Like the project's shared files, it outlasts the project.
+// Source identifies the folder that a project is deployed from. It is kept after the project is deleted, as are the project's data files.
 type Source struct {
 	// Origins are the repositories and folders that it was deployed from, newest last.
 	Origins Origins `json:"origins,omitempty"`
@@ -80,9 +79,9 @@ func (o Origins) Folders() Origins {
 }
 
 // Overlaps reports whether two lists have an origin in common. Repository hosts are ignored, because ssh lets users alias them.
-func (o Origins) Overlaps(other Origins) bool { return o.overlapsBy(other, trimHost) }
+func (o Origins) Overlaps(other Origins) bool { return o.overlapsBy(other, trimHostAndPort) }
 
-func trimHost(origin string) string {
+func trimHostAndPort(origin string) string {
 	if isFolder(origin) {
 		return origin
 	}
@@ -93,10 +92,10 @@ func trimHost(origin string) string {
 	return cmp.Or(name, origin)
 }
 
-// mayBeFork reports whether two repository paths match apart from the owner. The last element alone is not enough, because an origin can
-// end in a subfolder such as apps/web. Either path may have extra leading groups.
+// mayBeFork reports whether either repository path, without its owner, is a suffix of the other: team/shop matches me/shop. Comparing only
+// the last element would not do, because an origin can end in a subfolder such as apps/web.
 func mayBeFork(a, b string) bool {
-	a, b = trimHost(a), trimHost(b)
+	a, b = trimHostAndPort(a), trimHostAndPort(b)
 	endsLike := func(x, y string) bool { return strings.HasSuffix("/"+x, "/"+y[strings.IndexByte(y, '/')+1:]) }
 	return endsLike(a, b) || endsLike(b, a)
 }

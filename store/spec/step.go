@@ -40,8 +40,8 @@ func (s Step) OpenRun() (StepRun, bool) {
 	return StepRun{}, false
 }
 
-// IsStepDue reports whether a server still has to run the app's step. A step that runs on every server is also due on a server that missed
-// the deployment, because it may prepare the local disk.
+// IsStepDue reports whether a server still has to run the step. Without a cluster-wide Total, it is due even on a server that missed the
+// deployment, because it may prepare the local disk. MaxTurns limits the number of servers.
 func (a App) IsStepDue(node string) bool {
 	if _, ran := a.Step.RunOn(node); ran || len(a.Step.Runs) >= MaxTurns {
 		return false
@@ -52,7 +52,7 @@ func (a App) IsStepDue(node string) bool {
 	return a.Step.State == Running || a.Step.State == Done
 }
 
-// MayClaimStep reports whether a server may start its run. During the deployment, only one server runs the step at a time.
+// MayClaimStep reports whether a server may reserve and start its run. During the deployment, only one server runs the step at a time.
 func (a App) MayClaimStep(node string) bool {
 	_, busy := a.Step.OpenRun()
 	return a.IsStepDue(node) && (!busy || a.Step.State == Done)

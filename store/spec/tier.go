@@ -8,14 +8,13 @@ import (
 // Tier is an app's position in the dependency order. Apps depend on higher tiers, so a server stops higher tiers later.
 type Tier int
 
-// Values of Tier.
 const (
 	TierFront    Tier = iota // TierFront has sites, apps with a public port, and apps without a port.
 	TierInternal             // TierInternal has apps that listen only on loopback addresses.
-	TierData                 // TierData has databases: apps with serves, connect, or a well-known service port.
+	TierData                 // TierData has databases: external (Connect), checked for a primary (Serves), or on a well-known port.
 )
 
-// Tier returns an app's tier.
+// Tier classifies an app by its configured addresses and the ones it opened itself (Learned). Streams selects the TCP addresses.
 func (a App) Tier() Tier {
 	all := slices.Concat(a.Listen, a.Learned)
 	switch {

@@ -16,7 +16,7 @@ type Wave struct {
 	Percent int `json:"percent,omitempty"`
 }
 
-// ChangesOneByOne reports whether the app's workers must be replaced one at a time.
+// ChangesOneByOne reports whether workers are replaced singly: old and new must not overlap (Alone, OrderRestart), or it is a database.
 func (a App) ChangesOneByOne() bool {
 	return a.Alone() || a.Order == OrderRestart || !a.Service.IsZero()
 }
@@ -32,6 +32,7 @@ func (a App) WaveSize(workers int) int {
 	return max(workers*cmp.Or(a.Wave.Percent, DefaultWavePercent)/100, 1)
 }
 
+// validate limits Workers to the maximum per server times the maximum number of servers (MaxTurns).
 func (w Wave) validate() error {
 	return errors.Join(validateRange("wave.workers", float64(w.Workers), MaxWorkers*MaxTurns),
 		validateRange("wave.percent", float64(w.Percent), 100))

@@ -10,7 +10,6 @@ import (
 	"strings"
 )
 
-// Protocols at which the node proxies an app's traffic.
 const (
 	// ProtocolTCP assigns a whole connection to one worker, without parsing it.
 	ProtocolTCP = "tcp"
@@ -46,7 +45,6 @@ const (
 	StickyCookie Sticky = "cookie"
 )
 
-// Limits of Web.
 const (
 	// MaxHosts is the maximum number of hosts, and separately of paths, of an app.
 	MaxHosts = 256
@@ -167,6 +165,7 @@ func isWebHost(h string) bool {
 		!slices.ContainsFunc(strings.Split(h, "."), func(label string) bool { return len(label) > maxDNSLabel })
 }
 
+// validate returns all problems, joined. passable requires valid UTF-8 without NUL bytes; clip shortens a value for the message.
 func (w Web) validate() error {
 	problems := []error{
 		oneOf("web.protocol", w.Protocol, "", ProtocolHTTP, ProtocolGRPC, ProtocolTCP),

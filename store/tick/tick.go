@@ -2,8 +2,7 @@ package tick
 
 import "time"
 
-// Until returns the time until the next multiple of d on the wall clock. Timers aligned this way share one wake-up, which on an idle server
-// costs more than the work that follows.
+// Until returns the time until the next wall-clock multiple of d. Aligned timers share one wake-up, the main cost on an idle server.
 func Until(d time.Duration) time.Duration {
 	now := time.Now()
 	return now.Truncate(d).Add(d).Sub(now)

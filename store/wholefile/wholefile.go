@@ -14,7 +14,7 @@ func Write(path string, data []byte, mode os.FileMode) error {
 	return renameio.WriteFile(path, data, mode, renameio.WithTempDir(filepath.Dir(path)))
 }
 
-var tempName = regexp.MustCompile(`^\..+[0-9]{9,19}$`)
+var renameioTempName = regexp.MustCompile(`^\..+[0-9]{9,19}$`)
 
 // staleAfter is the age at which a temporary file counts as abandoned. No write takes that long.
 const staleAfter = time.Minute
@@ -23,7 +23,7 @@ const staleAfter = time.Minute
 func Sweep(dir string) {
 	entries, _ := os.ReadDir(dir) // a missing folder needs no cleanup
 	for _, f := range entries {
-		if info, err := f.Info(); err == nil && info.Mode().IsRegular() && tempName.MatchString(f.Name()) &&
+		if info, err := f.Info(); err == nil && info.Mode().IsRegular() && renameioTempName.MatchString(f.Name()) &&
 			time.Since(info.ModTime()) > staleAfter {
 			_ = os.Remove(filepath.Join(dir, f.Name())) // the next start tries again
 		}

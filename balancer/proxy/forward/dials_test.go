@@ -140,7 +140,7 @@ func TestIdleStreamsAreKeptForRequests(t *testing.T) {
 		}
 		request := make(chan *stream)
 		w.add(request, true)
-		if w.othersNext = true; !w.canTakeStream(1) || w.popForStream(1) != request {
+		if w.silentNext = true; !w.canTakeStream(1) || w.popForStream(1) != request {
 			t.Error("the request does not get the last stream")
 		}
 		if w.canTakeStream(reservedStreams) || !w.canTakeStream(reservedStreams+1) {

@@ -19,9 +19,9 @@ type oldStream struct {
 	node string
 }
 
-// sendRequest blocks until the peer has responded.
+// sendRequest writes the signed request (handshake.Ask) and blocks until the peer accepts or refuses the connection.
 func (s *oldStream) sendRequest(req *Request) bool {
-	req.setState(stateSent, s)
+	req.setStateUnlessEnded(stateSent, s)
 	_, err := s.Write(handshake.Ask(s.Conn, 0, req.client.Preamble()))
 	status, buf := byte(handshake.Queued), make([]byte, 1+handshake.MACSize(s.Conn))
 	for err == nil && status == handshake.Queued {
@@ -52,7 +52,7 @@ func (s *oldStream) startRelay(e relay.Endpoint, outbound bool) error {
 		return err
 	}
 	pair := relay.Pair{A: side, B: relay.Side{FD: e.FD, Alive: e.KeepAlive}, Peer: s.node, Tag: e.Tag, Said: e.OnServerEOF, Over: e.OnClose}
-	if outbound { // A is the client's side
+	if outbound { // A is the client's side; Said fires at B's EOF, Over when both are closed
 		pair.A, pair.B = pair.B, pair.A
 	}
 	if s.pool.opts.Relay.Carry(pair) != nil {

@@ -31,7 +31,7 @@ type Options struct {
 	Logger         hclog.Logger
 }
 
-// Pool holds the streams between this server and its peers. Reuse saves each connection a dial and a TLS handshake.
+// Pool holds the streams (reusable connections) to and from peers. Reuse saves each forwarded client a dial and a TLS handshake.
 type Pool struct {
 	opts       Options
 	handshakes chan struct{} // semaphore for inbound streams that have not sent their first bytes
@@ -88,7 +88,6 @@ func (dest *peer) takeIdle() (s *stream) {
 	return s
 }
 
-// putStream gives a free stream to the first waiter, or keeps it idle.
 func (p *Pool) putStream(s *stream) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -132,8 +131,7 @@ func (p *Pool) removeStream(s *stream) {
 	}
 }
 
-// Drop closes the idle streams to a node. With an empty name it closes the idle streams to all nodes, and the busy
-// streams when their connections end.
+// Drop closes the idle streams to a node. An empty name means all nodes, and also closes busy streams when their connections end.
 func (p *Pool) Drop(node string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -57,7 +57,7 @@ const (
 type Request struct {
 	pool        *Pool
 	peer        string
-	maxDeadline time.Time
+	maxDeadline time.Time // limit for extensions of deadline
 	slowAfter   time.Duration
 	client      Client
 
@@ -65,7 +65,7 @@ type Request struct {
 	state     requestState
 	deadline  time.Time
 	responded bool // possibly after the request ended
-	timerOff  bool
+	timerOff  bool // the timer is suspended while waiting for a stream
 	stream    Stream
 	sentAt    time.Time
 	timer     *time.Timer
@@ -88,14 +88,14 @@ func (r *Request) SendOnIdle() bool {
 
 // SendOnNew sends the request on a new stream, or on a stream that becomes free meanwhile. It blocks.
 func (r *Request) SendOnNew() {
-	for r.setState(stateWaiting, nil) {
+	for r.setStateUnlessEnded(stateWaiting, nil) {
 		free, deadline, err := r.pool.wait(r.peer, Deadline{r.Deadline(), r.maxDeadline}, r)
 		r.mu.Lock()
 		r.deadline = deadline
 		r.mu.Unlock()
 		var s Stream = free
 		if free == nil && err == nil {
-			r.setState(stateDialing, nil)
+			r.setStateUnlessEnded(stateDialing, nil)
 			s, err = r.pool.openStream(r.peer)
 		}
 		if err != nil {
@@ -113,8 +113,7 @@ func (r *Request) Deadline() time.Time {
 	return r.deadline
 }
 
-// setState returns false if the request has already ended.
-func (r *Request) setState(state requestState, s Stream) bool {
+func (r *Request) setStateUnlessEnded(state requestState, s Stream) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state == stateEnded {
@@ -131,6 +130,7 @@ func (r *Request) setState(state requestState, s Stream) bool {
 
 func (r *Request) hasRequest() bool { return r.client.HasRequest() }
 
+// peerFailed is called when the peer becomes unreachable. It fires the suspended timer, so that the client is notified.
 func (r *Request) peerFailed() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -41,36 +41,36 @@ func TestRequestTimeLimits(t *testing.T) {
 		want []string
 	}{
 		"silent peer": {
-			func(q *Request, l *timeline) { q.setState(stateSent, l) },
+			func(q *Request, l *timeline) { q.setStateUnlessEnded(stateSent, l) },
 			[]string{"20ms [slow false]", "250ms [cancel]", "250ms [ended false]"},
 		},
 		"peer that answers others": {
-			func(q *Request, l *timeline) { l.responsive = true; q.setState(stateSent, l) },
+			func(q *Request, l *timeline) { l.responsive = true; q.setStateUnlessEnded(stateSent, l) },
 			[]string{"20ms [slow false]", "1s [cancel]", "1s [ended false]"},
 		},
 		"queued at the peer": {func(q *Request, l *timeline) {
-			q.setState(stateSent, l)
+			q.setStateUnlessEnded(stateSent, l)
 			time.Sleep(5 * ms)
 			q.recordResponse(handshake.Queued, true)
 			q.recordResponse(handshake.Queued, false)
 		}, []string{"5ms [heard true 5ms]", "1s [cancel]", "1s [ended true]"}},
 		"asked after a long wait": {func(q *Request, l *timeline) {
-			q.setState(stateWaiting, nil)
+			q.setStateUnlessEnded(stateWaiting, nil)
 			time.Sleep(500 * ms)
-			q.setState(stateSent, l)
+			q.setStateUnlessEnded(stateSent, l)
 		}, []string{"520ms [slow false]", "750ms [cancel]", "750ms [ended false]"}},
 		"asked again on another stream": {func(q *Request, l *timeline) {
-			q.setState(stateSent, l)
+			q.setStateUnlessEnded(stateSent, l)
 			time.Sleep(100 * ms)
-			q.setState(stateSent, l)
+			q.setStateUnlessEnded(stateSent, l)
 		}, []string{"20ms [slow false]", "120ms [slow false]", "350ms [cancel]", "350ms [ended false]"}},
 		"slow dial": {func(q *Request, _ *timeline) {
-			q.setState(stateDialing, nil)
+			q.setStateUnlessEnded(stateDialing, nil)
 			time.Sleep(300 * ms)
 			q.deliverResult(nil, errBroken)
 		}, []string{"20ms [slow false]", "270ms [slow false]", "300ms [ended false]"}},
 		"peer fails during the wait": {func(q *Request, _ *timeline) {
-			q.setState(stateWaiting, nil)
+			q.setStateUnlessEnded(stateWaiting, nil)
 			time.Sleep(100 * ms)
 			q.pool.mu.Lock()
 			q.pool.ensurePeer("b").unreachable = true
@@ -86,7 +86,7 @@ func TestRequestTimeLimits(t *testing.T) {
 				q := New(Options{}).NewRequest("b", Deadline{l.begun.Add(time.Second), l.begun.Add(time.Minute)}, 20*ms, l)
 				c.run(q, l)
 				time.Sleep(2 * time.Minute)
-				if q.deliverResult(nil, nil) || q.setState(stateSent, l) {
+				if q.deliverResult(nil, nil) || q.setStateUnlessEnded(stateSent, l) {
 					t.Error("the request has not ended")
 				}
 				l.mu.Lock()

@@ -22,7 +22,6 @@ type Incoming struct {
 	wire *relay.PeerStream // nil if the peer runs meshnode's first release
 }
 
-// responder is the end of a stream that receives requests.
 type responder interface {
 	sendResponse(seq int, status byte) error
 	acceptConn(seq int, worker relay.Endpoint) error
@@ -72,7 +71,8 @@ func (p *Pool) Serve(ln net.Listener) error {
 	}
 }
 
-// readHandshake dispatches on a stream's preamble; ErrLine means a reusable stream. It releases the caller's p.handshakes token.
+// readHandshake dispatches on a stream's preamble: ErrLine announces a reusable stream, ErrRequests forwarded HTTP requests, and no error a
+// single connection from an older peer. It releases the caller's p.handshakes token.
 func (p *Pool) readHandshake(c net.Conn, seq int) {
 	old := &oldStream{c, p, p.opts.PeerOf(c)}
 	p.addInbound(old, seq == 0)
@@ -132,8 +132,8 @@ type inboundState uint8
 
 const (
 	inboundIdle inboundState = iota
-	inboundPlacing
-	inboundCarrying
+	inboundFindingWorker
+	inboundRelaying
 )
 
 func (s *inboundStream) setState(state inboundState) {
@@ -162,13 +162,13 @@ func (s *inboundStream) closeIfDraining() {
 func (s *inboundStream) OnMessage(msg []byte) bool {
 	s.mu.Lock()
 	seq, prev := s.seq, s.state
-	s.seq, s.state = seq+1, max(prev, inboundPlacing)
+	s.seq, s.state = seq+1, max(prev, inboundFindingWorker)
 	s.mu.Unlock()
 	switch preamble, err := handshake.Read(bytes.NewReader(msg), s.signer, seq); {
-	case err != nil || prev == inboundPlacing:
+	case err != nil || prev == inboundFindingWorker:
 		s.pool.opts.Logger.Debug("a stream without a valid request", "addr", s.signer.RemoteAddr(), "err", err)
 		s.wire.Close()
-	case prev == inboundCarrying: // a slow worker is still reading the previous connection
+	case prev == inboundRelaying: // a slow worker is still reading the previous connection
 		_ = s.sendResponse(seq, handshake.Refused) // an error ends the stream
 	default:
 		s.pool.opts.Place(&Incoming{Preamble: preamble, from: s, seq: seq, wire: s.wire})
@@ -201,6 +201,6 @@ func (s *inboundStream) refuseConn(seq int) {
 }
 
 func (s *inboundStream) acceptConn(seq int, worker relay.Endpoint) error {
-	s.setState(inboundCarrying)
+	s.setState(inboundRelaying)
 	return s.wire.Carry(worker, handshake.Answer(s.signer, seq, handshake.Accepted))
 }

@@ -28,13 +28,13 @@ type Stream interface {
 	cancelRequest(req *Request) bool
 }
 
-// stream is the requesting end of a reusable stream to a peer.
+// stream is the requesting end of a reusable connection to a peer. Each request (handshake.Ask) offers the peer one client connection.
 type stream struct {
 	signer    net.Conn // used for MACs; wire owns the socket
 	pool      *Pool
 	node      string
 	wire      *relay.PeerStream
-	epoch     int
+	epoch     int       // Pool.epoch when dialed; outdated after an encryption change
 	earlyData bool      // the peer accepts client bytes with the request
 	idleSince time.Time // guarded by the pool's lock
 
@@ -45,6 +45,7 @@ type stream struct {
 	sent      int  // client bytes sent with the last request
 }
 
+// openStream dials a peer. The preface handshake.Line announces a reusable stream; older peers get a single-use one.
 func (p *Pool) openStream(node string) (Stream, error) {
 	c, epoch, err := p.dial(node)
 	if err != nil {
@@ -73,7 +74,7 @@ func (p *Pool) moveToLoop(c net.Conn, node string, h relay.StreamHandler, prefac
 func (s *stream) sendRequest(req *Request) bool {
 	var first []byte
 	s.mu.Lock()
-	if !req.setState(stateSent, s) {
+	if !req.setStateUnlessEnded(stateSent, s) {
 		s.mu.Unlock()
 		s.pool.putStream(s)
 		return true
@@ -122,7 +123,7 @@ func (s *stream) cancelRequest(req *Request) bool {
 // OnMessage implements relay.StreamHandler. Each message is a response from the peer.
 func (s *stream) OnMessage(msg []byte) (pause bool) {
 	s.mu.Lock()
-	req, bare, cancelled := s.pending, s.sent == 0, s.withdrawn
+	req, noClientData, cancelled := s.pending, s.sent == 0, s.withdrawn
 	status, err := handshake.Check(s.signer, s.seq, msg)
 	final := err == nil && (status == handshake.Accepted || status == handshake.Refused)
 	if final {
@@ -133,7 +134,7 @@ func (s *stream) OnMessage(msg []byte) (pause bool) {
 		s.wire.Close()
 		return false
 	}
-	if req.recordResponse(status, bare); status == handshake.Refused {
+	if req.recordResponse(status, noClientData); status == handshake.Refused {
 		s.pool.putStream(s)
 		req.deliverResult(nil, ErrRefused)
 	}
@@ -172,7 +173,7 @@ func (s *stream) Close() error {
 
 // Carry implements Stream.
 func (s *stream) Carry(client relay.Endpoint) error {
-	if s.sent > 0 { // no request can change it before the stream is free
+	if s.sent > 0 { // discard the bytes that were only peeked; no lock needed while the stream is busy
 		_ = nonblock.Skip(client.FD, s.sent) // the next read reports any error
 	}
 	client.IsClient = true

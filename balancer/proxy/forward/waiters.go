@@ -12,27 +12,27 @@ const (
 
 // waiters queues the connections that need a stream to one peer. Each receives a stream, or nil as permission to dial.
 //
-// Clients that have sent a complete request alternate with the others, so a client that expects its server to send first never starves.
-// They also get a reserve of idle streams, because half-open clients never return theirs and could block them.
+// Clients that have sent a complete request alternate with silent clients, which may be waiting for the server to send first. A few idle
+// streams are reserved for clients with a request, because silent clients may hold their streams indefinitely.
 type waiters struct {
-	requested, others []chan *stream // each in order of arrival
-	othersNext        bool
-	lastRequest       time.Time
+	withRequest, silent []chan *stream // each in order of arrival
+	silentNext          bool
+	lastRequest         time.Time
 }
 
-func (w *waiters) isEmpty() bool { return len(w.requested)+len(w.others) == 0 }
+func (w *waiters) isEmpty() bool { return len(w.withRequest)+len(w.silent) == 0 }
 
-func (w *waiters) add(ch chan *stream, requested bool) {
-	if requested {
-		w.requested, w.lastRequest = append(w.requested, ch), time.Now()
+func (w *waiters) add(ch chan *stream, hasRequest bool) {
+	if hasRequest {
+		w.withRequest, w.lastRequest = append(w.withRequest, ch), time.Now()
 	} else {
-		w.others = append(w.others, ch)
+		w.silent = append(w.silent, ch)
 	}
 }
 
 // remove returns false if the waiter has already been served.
 func (w *waiters) remove(ch chan *stream) bool {
-	for _, list := range []*[]chan *stream{&w.requested, &w.others} {
+	for _, list := range []*[]chan *stream{&w.withRequest, &w.silent} {
 		if i := slices.Index(*list, ch); i >= 0 {
 			*list = slices.Delete(*list, i, i+1)
 			return true
@@ -42,7 +42,7 @@ func (w *waiters) remove(ch chan *stream) bool {
 }
 
 func (w *waiters) canTakeStream(idleCount int) bool {
-	return idleCount > 0 && len(w.requested) > 0 || idleCount > w.reserveSize()
+	return idleCount > 0 && len(w.withRequest) > 0 || idleCount > w.reserveSize()
 }
 
 func (w *waiters) reserveSize() int {
@@ -54,7 +54,7 @@ func (w *waiters) reserveSize() int {
 
 // hasOnlySilent reports whether only clients without a request are waiting, while clients with one are being served.
 func (w *waiters) hasOnlySilent() bool {
-	return len(w.requested) == 0 && len(w.others) > 0 && w.reserveSize() > 0
+	return len(w.withRequest) == 0 && len(w.silent) > 0 && w.reserveSize() > 0
 }
 
 // popForStream dequeues the waiter that gets an idle stream. canTakeStream must have returned true.
@@ -62,16 +62,16 @@ func (w *waiters) popForStream(idle int) chan *stream {
 	if idle > w.reserveSize() {
 		return w.popNext()
 	}
-	return popFront(&w.requested)
+	return popFront(&w.withRequest)
 }
 
 // popNext dequeues a waiter, alternating between the two lists. There must be at least one.
 func (w *waiters) popNext() chan *stream {
-	list := &w.requested
-	if len(w.requested) == 0 || w.othersNext && len(w.others) > 0 {
-		list = &w.others
+	list := &w.withRequest
+	if len(w.withRequest) == 0 || w.silentNext && len(w.silent) > 0 {
+		list = &w.silent
 	}
-	w.othersNext = list == &w.requested
+	w.silentNext = list == &w.withRequest
 	return popFront(list)
 }
 

@@ -51,7 +51,7 @@ func TestWaitersTakeTurns(t *testing.T) {
 
 func TestReserveOfStreamsExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := waiters{othersNext: true}
+		w := waiters{silentNext: true}
 		request := make(chan *stream)
 		w.add(make(chan *stream), false)
 		w.add(request, true)

@@ -100,7 +100,7 @@ func errnoToError(err unix.Errno) error {
 // SetOption sets an integer socket option.
 func SetOption(fd, level, option, value int) {
 	v := int32(value)
-	// callers use only supported options
+	// The error is ignored, because callers use only supported options.
 	_, _, _ = unix.RawSyscall6(unix.SYS_SETSOCKOPT, uintptr(fd), uintptr(level), uintptr(option), uintptr(unsafe.Pointer(&v)),
 		unsafe.Sizeof(v), 0)
 }

@@ -18,9 +18,10 @@ type Handler interface {
 // Socket is a socket that is attached to an event loop but served by a Handler, such as the HTTP proxy. Its methods must be called on the
 // loop: from a Handler, or from a function passed to Run.
 type Socket struct {
+	// position in the loop's table; slot is -1 once closed, and queued means listed in Loop.busy
 	seat
 	loop        *Loop
-	side        side
+	side        side // descriptor and readiness flags
 	handler     Handler
 	pending     []byte // written, but not yet accepted by the kernel
 	pendingBuf  []byte // the pooled buffer behind pending
@@ -29,13 +30,14 @@ type Socket struct {
 	watched     bool   // registered with epoll
 }
 
+// attachedSockets is a loop's bookkeeping for its Sockets, stored in Loop.guests.
 type attachedSockets struct {
 	count    int
 	closed   bool
 	lastTick int64
 	onTick   []func()
 
-	lingering []*lingeringClient // ordered by deadline
+	lingering []*lingeringClient // clients whose reset is delayed, ordered by deadline
 }
 
 const tickInterval = 500 * time.Millisecond
@@ -43,7 +45,7 @@ const tickInterval = 500 * time.Millisecond
 // Loops returns the engine's event loops.
 func (e *Engine) Loops() []*Loop { return e.loops }
 
-// Run schedules f on the loop and returns false if the loop is closed. It may be called from any goroutine.
+// Run queues f and wakes the loop (ring). It returns false if the loop is closed, and may be called from any goroutine.
 func (l *Loop) Run(f func()) bool {
 	l.in.mu.Lock()
 	defer l.in.mu.Unlock()
@@ -97,8 +99,8 @@ func (l *Loop) Attach(s Side, peer string, h Handler) (*Socket, error) {
 	return sock, nil
 }
 
-// AttachClient is Attach for a newly accepted client. It delays epoll registration until a read or write would block, because most clients
-// have sent data by the time they are served, and many close after one response.
+// AttachClient is Attach for a newly accepted client that already has TCP_NODELAY (prompt). It delays epoll registration until a read or
+// write would block, because most clients have sent data by the time they are served, and many close after one response.
 func (l *Loop) AttachClient(s Side, h Handler) (*Socket, error) {
 	if s.Layer != nil {
 		return l.Attach(s, "", h)
@@ -178,6 +180,7 @@ func (sock *Socket) Write(b []byte) error {
 	return sock.sendOrBuffer(b)
 }
 
+// sendOrBuffer writes b and buffers the unsent rest. The helper again absorbs EAGAIN by marking the socket unwritable.
 func (sock *Socket) sendOrBuffer(b []byte) error {
 	for len(b) > 0 && len(sock.pending) == 0 && sock.side.writable {
 		n, err := sock.side.write(b)
@@ -255,7 +258,7 @@ func (sock *Socket) Release() Side {
 	return sock.side.Side
 }
 
-// watch implements carried, the interface of everything that a loop serves.
+// watch is the loop's hook for epoll registration, which Attach and Watch perform instead.
 func (sock *Socket) watch(*Loop) error { return nil }
 
 // event records epoll events. mark filters out stale events for an earlier user of the same table slot.

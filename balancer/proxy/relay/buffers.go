@@ -2,18 +2,18 @@ package relay
 
 const (
 	// LargeSize is the number of bytes that a Handler may read or write at once while HasLargeBuffers is true.
-	LargeSize = 256 << 10
-	// maxLarge limits the large buffers that hold data for slow receivers.
-	maxLarge = 64
-	// decryptRoom leaves space for a partial record that a Layer (such as TLS) has kept from the previous read.
+	LargeSize       = 256 << 10
+	maxLargeBuffers = 64
+	// decryptRoom is the buffer space beyond one encrypted read (layeredSize), for a partial TLS record from the previous read.
 	decryptRoom = bufferSize - layeredSize
 )
 
+// loopBuffers holds an event loop's scratch buffers and free lists. sealRoom is extra space for encryption overhead.
 type loopBuffers struct {
-	plain []byte // relayed plaintext
-	wire  []byte // encrypted input
-	out   []byte // encrypted output
-	spare [][]byte
+	plain []byte   // relayed plaintext
+	wire  []byte   // encrypted input
+	out   []byte   // encrypted output
+	spare [][]byte // free buffers for data that slow receivers have not taken yet
 
 	sealed     []byte // encrypted input and output of a Socket
 	spareLarge [][]byte
@@ -26,12 +26,12 @@ func newLoopBuffers() loopBuffers {
 }
 
 // HasLargeBuffers reports whether the loop can buffer the unsent part of another large write.
-func (l *Loop) HasLargeBuffers() bool { return l.mem.largeInUse < maxLarge }
+func (l *Loop) HasLargeBuffers() bool { return l.mem.largeInUse < maxLargeBuffers }
 
 func (lb *loopBuffers) get() []byte { return takeSpare(&lb.spare, bufferSize) }
 
 func (lb *loopBuffers) getForSize(size int) []byte {
-	if size <= bufferSize+sealRoom || lb.largeInUse >= maxLarge {
+	if size <= bufferSize+sealRoom || lb.largeInUse >= maxLargeBuffers {
 		return lb.get()
 	}
 	lb.largeInUse++

@@ -21,7 +21,7 @@ func TestSlowReceiversUseUpTheLargeBuffers(t *testing.T) {
 	l.Run(func() {
 		defer close(done)
 		var slow []*Socket
-		for l.HasLargeBuffers() && len(slow) <= maxLarge {
+		for l.HasLargeBuffers() && len(slow) <= maxLargeBuffers {
 			fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 			if err != nil {
 				t.Error(err)
@@ -36,7 +36,7 @@ func TestSlowReceiversUseUpTheLargeBuffers(t *testing.T) {
 			}
 			slow = append(slow, k)
 		}
-		if slow[0].Close(true); len(slow) != maxLarge || !l.HasLargeBuffers() {
+		if slow[0].Close(true); len(slow) != maxLargeBuffers || !l.HasLargeBuffers() {
 			t.Errorf("%d receivers got large buffers; one is free again: %v", len(slow), l.HasLargeBuffers())
 		}
 	})

@@ -10,9 +10,9 @@ type delayedCloses struct {
 }
 
 type delayedFrame struct {
-	stream *PeerStream
-	mark   int32 // identifies the connection on the stream
-	since  int64 // on the loop's clock
+	stream  *PeerStream
+	connGen int32 // identifies the connection on the stream
+	since   int64 // on the loop's clock
 }
 
 // maxFrameDelay is the time, in nanoseconds, after which a delayed frame is sent on its own.
@@ -20,13 +20,13 @@ const maxFrameDelay = int64(5e6)
 
 // delayEnd holds back the current connection's end frame until the next request. The caller holds s.mu.
 func (d *delayedCloses) delayEnd(s *PeerStream, now int64) {
-	s.state.delayedEnd = s.conn.mark
+	s.state.delayedEnd = s.conn.gen
 	d.scheduleFlush(s, now)
 }
 
 // scheduleFlush ensures that the stream's delayed frames are eventually sent. The caller holds s.mu.
 func (d *delayedCloses) scheduleFlush(s *PeerStream, now int64) {
-	d.queue = append(d.queue, delayedFrame{stream: s, mark: s.conn.mark, since: now})
+	d.queue = append(d.queue, delayedFrame{stream: s, connGen: s.conn.gen, since: now})
 }
 
 // flushDue sends the frames that have waited for maxFrameDelay, or all frames if the loop is not busy.
@@ -43,7 +43,7 @@ func (d *delayedCloses) flushDue(now int64, busy bool) {
 func (f delayedFrame) flushIfCurrent() {
 	f.stream.mu.Lock()
 	defer f.stream.mu.Unlock()
-	if f.stream.state.delayedEnd == f.mark || f.stream.conn.mark == f.mark {
+	if f.stream.state.delayedEnd == f.connGen || f.stream.conn.gen == f.connGen {
 		f.stream.flushDelayed()
 	}
 }

@@ -28,7 +28,7 @@ func TestEndGoesWithTheNextQuestion(t *testing.T) {
 	const end, ms = "\x02\x00\x00\x00", int64(time.Millisecond)
 	n, delayed := &PeerStream{loopSlot: -1, wire: side{Side: Side{FD: fds[1]}, writable: true}}, delayedCloses{enabled: true}
 	delayEnd := func(now int64) {
-		n.conn.mark++
+		n.conn.gen++
 		delayed.delayEnd(n, now)
 	}
 	send := func(msg string) {

@@ -17,7 +17,7 @@ const (
 	maxEarlyData = 16 << 10 // connection bytes that may accompany a request
 
 	maxDelayedResponse = 60 // largest response, in bytes, that may wait for the first data frame
-	headroom           = headerSize + maxDelayedResponse
+	responseHeadroom   = headerSize + maxDelayedResponse
 )
 
 var errFrame = errors.New("not a frame of a line")

@@ -24,7 +24,7 @@ func (s *keepAliveScanner) recordNewConn() {
 	}
 }
 
-// scanIfDue enables keep-alive on all open connections. A connection that starts meanwhile is covered by the next scan.
+// scanIfDue enables keep-alive on all socket pairs (links) and peer streams. Connections that start meanwhile wait for the next scan.
 func (s *keepAliveScanner) scanIfDue(l *Loop) {
 	if l.now-s.lastScan < int64(keepAliveScanInterval) || !s.hasNew.Swap(false) {
 		return
@@ -59,5 +59,5 @@ func (s *side) enableKeepAlive() {
 	nonblock.SetOption(s.FD, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 	nonblock.SetOption(s.FD, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, seconds)
 	nonblock.SetOption(s.FD, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, seconds)
-	s.Alive = 0 // set the options only once
+	s.Alive = 0 // Alive is the requested probe interval; clear it to set the options only once
 }

@@ -16,7 +16,7 @@ const (
 
 // lingeringClient is a client that is still sending after its server has responded and reset the connection, typically because the request
 // was too large. Most clients give up at the first failed write and never read the response. The loop therefore discards the client's data
-// and delays the reset by lingerTime.
+// and delays the reset by lingerTime. Such clients are listed in Loop.guests, the state of the loop's attached sockets.
 type lingeringClient struct {
 	loop     *Loop
 	sock     *Socket
@@ -25,7 +25,7 @@ type lingeringClient struct {
 }
 
 // shouldLinger reports whether to delay the reset of a client whose server is gone: the server has only just responded, or has responded
-// and left client data unread. A client still waiting for a response (respondedAt is 0) is reset immediately.
+// and left client data unread. A client that has no response yet (respondedAt is 0) or rejects writes (deaf) is reset immediately.
 func (l *Loop) shouldLinger(client *side, respondedAt int64, hasUnread bool) bool {
 	if respondedAt == 0 || client.failed || client.deaf || len(l.guests.lingering) >= maxLingering {
 		return false
@@ -50,7 +50,7 @@ func (l *Loop) startLinger(client *side, peer string, onClose func()) {
 	l.guests.lingering = append(l.guests.lingering, c)
 }
 
-// Ready implements Handler by discarding the client's data.
+// Ready implements Handler by discarding the client's data. It yields to other sockets after turnReads reads.
 func (c *lingeringClient) Ready() (more bool) {
 	for range turnReads {
 		if _, err := c.sock.Read(c.loop.mem.plain); err != nil {
@@ -63,7 +63,7 @@ func (c *lingeringClient) Ready() (more bool) {
 	return true
 }
 
-// Gone implements Handler.
+// Gone implements Handler. It is called when the socket has closed.
 func (c *lingeringClient) Gone(Cause) {
 	all := c.loop.guests.lingering
 	if i := slices.Index(all, c); i >= 0 {

@@ -18,15 +18,16 @@ var ErrWithdrawn = errors.New("the other node has given the connection up")
 //
 // EOFs and resets are propagated. Bulk data is spliced unless the stream has a Layer (TLS). All methods are safe for concurrent use.
 type PeerStream struct {
+	// slot in the loop's table, and generation number (mark) for detecting stale epoll events
 	seat
 	loop    *Loop
 	handler StreamHandler
 
 	mu        sync.Mutex // guards all below
-	loopSlot  int        // index in the loop's table; -1 until registered
+	loopSlot  int        // copy of slot for other goroutines; -1 until registered
 	wire      side       // the socket to the peer
 	local     side       // the socket of the carried connection; FD is -1 if there is none
-	out       flow       // from local to wire
+	out       flow       // from local to wire; unwritten data is in left (buffer) or piped (splice)
 	in        flow       // from wire to local
 	parser    frameParser
 	unparsed  []byte // bytes read past the last message, end or reset frame
@@ -52,16 +53,16 @@ type StreamHandler interface {
 type Endpoint struct {
 	FD          int           // non-blocking socket; the stream takes ownership
 	IsClient    bool          // FD leads to the client, and the peer serves the connection
-	KeepAlive   time.Duration // see Side.Alive
-	Tag         Tag
-	OnServerEOF func()      // called at most once, when all data from the server has arrived; may be nil
-	OnClose     func(Cause) // called once, when the connection has ended and FD is closed
+	KeepAlive   time.Duration // TCP keep-alive interval; 0 = off
+	Tag         Tag           // app and direction, for Engine.CutPeer
+	OnServerEOF func()        // called at most once, when all data from the server has arrived; may be nil
+	OnClose     func(Cause)   // called once, when the connection has ended and FD is closed
 }
 
 type carriedConn struct {
 	Endpoint
 	active       bool
-	mark         int32 // distinguishes its epoll events from the previous connection's
+	gen          int32 // generation number, to ignore epoll events of earlier connections
 	lastActive   int64 // last transfer in either direction, on the loop's clock
 	lastRecv     int64 // last data from the peer
 	pendingFrame byte  // kind of the closing frame still to be sent; 0 = none
@@ -79,14 +80,14 @@ type streamState struct {
 	withdrawn  bool // the peer withdrew the last requested connection
 	closing    bool
 	closed     bool
-	delayedEnd int32  // mark of a finished connection whose end frame is still unsent; 0 = none
+	delayedEnd int32  // gen of a finished connection whose end frame is still unsent; 0 = none
 	readErr    error  // reported after the data that was read with it
 	preface    []byte // sent before the first frame
 }
 
 // NewPeerStream starts a PeerStream on wire and takes ownership of the socket, even on error. preface is sent before the first frame.
 func (e *Engine) NewPeerStream(wire Side, peer string, h StreamHandler, preface []byte) (*PeerStream, error) {
-	// Start as readable: a Layer may already have buffered data, for which epoll reports no event.
+	// Start as readable: a Layer may have buffered data, for which epoll reports no event. prompt means TCP_NODELAY is already set.
 	s := &PeerStream{seat: seat{slot: -1, peer: peer}, loop: e.pick(), handler: h, loopSlot: -1,
 		wire: side{Side: wire, readable: true, writable: true, prompt: true}, local: side{Side: Side{FD: -1}},
 		state: streamState{preface: preface}}
@@ -104,8 +105,7 @@ func (s *PeerStream) SendMessage(msg []byte) error {
 	return s.sendFrame(frameMessage, msg, nil)
 }
 
-// SendRequest sends a message that asks the peer to take a connection, followed by the connection's first bytes. The peer delivers
-// earlyData if it accepts, and discards it otherwise.
+// SendRequest offers the peer a connection. earlyData, its first bytes, is delivered if the peer accepts and discarded otherwise.
 func (s *PeerStream) SendRequest(msg, earlyData []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -141,7 +141,7 @@ func (s *PeerStream) Withdraw() error {
 	}
 	wasPaused := s.state.paused
 	if s.state.paused = false; wasPaused && s.loopSlot >= 0 {
-		// Re-arm epoll, so that the loop resumes reading.
+		// look re-arms epoll, so that the loop resumes reading.
 		return s.loop.look(s.wire.FD, s.loopSlot, s.mark)
 	}
 	return nil
@@ -158,16 +158,17 @@ func (s *PeerStream) Carry(c Endpoint, msg []byte) error {
 	case s.state.withdrawn:
 		return ErrWithdrawn
 	}
-	mark := s.conn.mark + 1
+	mark := s.conn.gen + 1
 	if s.loopSlot >= 0 {
 		if err := s.loop.watch(c.FD, s.loopSlot, 0, mark); err != nil {
 			return err
 		}
 	}
 	s.local = side{Side: Side{FD: c.FD, Alive: c.KeepAlive}, writable: true} // epoll reports pending data immediately
-	s.conn = carriedConn{Endpoint: c, active: true, mark: mark, lastActive: int64(time.Since(s.loop.start))}
+	s.conn = carriedConn{Endpoint: c, active: true, gen: mark, lastActive: int64(time.Since(s.loop.start))}
 	s.state.paused = false
 	s.loop.open.Add(1)
+	// Have TCP keep-alive enabled later if the connection lasts.
 	s.loop.lasting.recordNewConn()
 	hasEarlyData := s.earlyData != nil || len(s.unparsed) > 0
 	if len(s.earlyData) > 0 {
@@ -248,7 +249,7 @@ func (s *PeerStream) watch(l *Loop) error {
 	s.loopSlot = s.slot
 	err := l.watch(s.wire.FD, s.slot, 1, s.mark)
 	if err == nil && s.conn.active {
-		err = l.watch(s.local.FD, s.slot, 0, s.conn.mark)
+		err = l.watch(s.local.FD, s.slot, 0, s.conn.gen)
 	}
 	return err
 }
@@ -260,7 +261,7 @@ func (s *PeerStream) event(i int, mark int32, events uint32) {
 	switch {
 	case i == 1 && mark == s.mark:
 		s.wire.event(events)
-	case i == 0 && mark == s.conn.mark && s.local.FD >= 0:
+	case i == 0 && mark == s.conn.gen && s.local.FD >= 0:
 		s.local.event(events)
 	}
 }
@@ -282,6 +283,7 @@ func (s *PeerStream) sweep(l *Loop, since int64) Cause {
 	return cause
 }
 
+// end closes both sockets, returns their buffers to the loop (give) and notifies the handler.
 func (s *PeerStream) end(l *Loop, cause Cause) {
 	s.mu.Lock()
 	s.state.closed = true
@@ -313,7 +315,7 @@ type transferResult struct {
 	cause     Cause
 }
 
-// serve relays data for a limited number of rounds and calls the handler without holding the lock.
+// serve relays for up to turnReads rounds and calls the handler without holding the lock. l.tardy is the loop's queue of delayed frames.
 func (s *PeerStream) serve(l *Loop) (more bool, cause Cause) {
 	for range turnReads {
 		s.mu.Lock()

@@ -7,14 +7,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// detachable is a connection, such as TLS, that can give up its socket and then act as a Layer on top of it.
+// detachable is a connection, such as TLS, that can give up its socket and then only encrypt and decrypt bytes (a Layer).
 type detachable interface {
 	Layer
 	// Detach transfers the socket to the caller. On error the connection is unchanged.
 	Detach() (fd int, err error)
 }
 
-// SideOf takes a connection's socket out of Go's poller for use on an event loop. On error the connection is unchanged.
+// SideOf takes a connection's socket out of Go's poller and returns it as one side of a relay. On error the connection is unchanged.
 func SideOf(c net.Conn) (Side, error) {
 	if d, ok := c.(detachable); ok {
 		fd, err := d.Detach()

@@ -3,7 +3,7 @@ package relay
 // slotTable maps an index that fits into an epoll event (a slot) to the socket pair, stream or socket that a loop serves. Slots are reused,
 // so each entry also gets a generation number (its mark) to detect stale events.
 type slotTable struct {
-	entries  []carried
+	entries  []carried // by slot; an entry's place method returns its slot and mark
 	free     []int
 	used     int
 	lastMark int32

@@ -8,8 +8,9 @@ import (
 )
 
 // This file relays data between a PeerStream's local socket and its framed connection to the peer (wire). All methods run on the event loop
-// with s.mu held. Bulk data is spliced through a pipe while at least `thin` bytes move at once. Loop.give releases a direction's buffer and
-// pipe. A deaf socket rejects writes but may still have data to read.
+// with s.mu held. A read takes up to firstRead bytes, or layeredSize with a Layer (TLS). Bulk data is spliced through a pipe while at least
+// `thin` bytes move at once. A direction's unwritten data is in its buffer (left) or pipe (piped); Loop.give releases both. A deaf socket
+// rejects writes but may still have data to read.
 
 // transferOnce relays in both directions without blocking, and returns the first event for the handler.
 func (s *PeerStream) transferOnce(l *Loop) (res transferResult, err error) {
@@ -38,7 +39,7 @@ func (s *PeerStream) transferOnce(l *Loop) (res transferResult, err error) {
 		}
 		l.give(&s.in)
 		l.give(&s.out)
-		s.conn = carriedConn{mark: s.conn.mark}
+		s.conn = carriedConn{gen: s.conn.gen}
 	}
 	return res, nil
 }
@@ -64,7 +65,7 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 	case c.pendingFrame != 0:
 		kind := c.pendingFrame
 		c.pendingFrame = 0
-		return true, s.writeFrames(l, l.mem.plain[headroom:headroom], kind)
+		return true, s.writeFrames(l, l.mem.plain[responseHeadroom:responseHeadroom], kind)
 	case !c.active || c.sendDone || !s.local.readable:
 		return false, nil
 	case s.out.bulk:
@@ -72,11 +73,11 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 	}
 	limit := firstRead
 	if s.wire.Layer != nil {
-		limit = layeredSize - headroom - 2*headerSize
+		limit = layeredSize - responseHeadroom - 2*headerSize
 	}
-	buf := l.mem.plain[headroom+headerSize:][:limit]
+	buf := l.mem.plain[responseHeadroom+headerSize:][:limit]
 	size, kind := 0, byte(0)
-	for { // read on if EOF is pending, to send it together with the data
+	for { // keep reading if EOF is pending (ending), to send it together with the data
 		b, err := s.local.read(buf[size:], nil)
 		size += len(b)
 		switch {
@@ -97,20 +98,21 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 	if size == 0 && kind == 0 {
 		return false, nil
 	}
+	// A busy loop queues the final end frame in l.tardy, so that it can share a packet with the next request.
 	if size == 0 && kind == frameEnd && c.recvDone && l.tardy.enabled {
 		l.tardy.delayEnd(s, l.now)
 		return true, nil
 	}
 	s.out.bulk = size == limit && s.wire.Layer == nil
-	b := l.mem.plain[headroom:headroom]
+	b := l.mem.plain[responseHeadroom:responseHeadroom]
 	if size > 0 {
-		putHeader(l.mem.plain[headroom:], frameData, size)
+		putHeader(l.mem.plain[responseHeadroom:], frameData, size)
 		b = b[:headerSize+size]
 	}
 	return true, s.writeFrames(l, b, kind)
 }
 
-// flushWire writes pending output to the peer and reports whether all of it was written.
+// flushWire writes pending output to the peer and reports whether all of it was written. The helper again filters out EAGAIN.
 func (s *PeerStream) flushWire(l *Loop) (bool, error) {
 	flushed, err := l.flush(&s.out, &s.wire, &s.conn.lastActive)
 	if err != nil || !flushed {
@@ -129,10 +131,10 @@ func (s *PeerStream) flushWire(l *Loop) (bool, error) {
 	return true, nil
 }
 
-// writeFrames sends any delayed response, then b, then a frame of kind endKind unless that is 0. b starts at l.mem.plain[headroom].
+// writeFrames sends any delayed response, then b, then a frame of kind endKind unless that is 0. b starts at l.mem.plain[responseHeadroom].
 func (s *PeerStream) writeFrames(l *Loop, b []byte, endKind byte) error {
 	if size := len(s.conn.response); size > 0 {
-		b = l.mem.plain[headroom-size:][:size+len(b)]
+		b = l.mem.plain[responseHeadroom-size:][:size+len(b)]
 		copy(b, s.conn.response)
 		s.conn.response = nil
 	}
@@ -151,7 +153,6 @@ func (s *PeerStream) writeFrames(l *Loop, b []byte, endKind byte) error {
 	return l.write(&s.out, &s.wire, b, buf)
 }
 
-// spliceToPeer moves bulk data from the local socket into a pipe and queues it as one frame.
 func (s *PeerStream) spliceToPeer(l *Loop) (moved bool, err error) {
 	f := &s.out
 	if f.pipe == nil {
@@ -282,7 +283,6 @@ func (s *PeerStream) handleEndFrame(l *Loop, endKind byte, res *transferResult) 
 	}
 }
 
-// spliceFromPeer moves the available part of a large data frame into a pipe.
 func (s *PeerStream) spliceFromPeer(l *Loop, res *transferResult) error {
 	f := &s.in
 	if f.pipe == nil {
@@ -360,7 +360,6 @@ func (s *PeerStream) lingerIfNeeded(l *Loop) {
 	s.local.FD = -1
 }
 
-// abortConn resets the local socket and schedules a reset frame for the peer.
 func (s *PeerStream) abortConn(l *Loop, cause Cause) {
 	c := &s.conn
 	if s.local.FD >= 0 {

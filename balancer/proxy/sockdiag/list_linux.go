@@ -24,7 +24,7 @@ type Socket struct {
 	Listen bool       // a listener rather than a connection
 }
 
-// All lists the TCP sockets in this network namespace that are still in use.
+// All lists the TCP sockets in this network namespace, except in the dead states TIME_WAIT, CLOSE and NEW_SYN_RECV.
 func All() ([]Socket, error) { return listSockets(allButDead) }
 
 // ListenAddrs lists the IP addresses on which sockets listen at a TCP port.

@@ -38,7 +38,7 @@ const maxSkippedPorts = 256
 
 // Outgoing is an established connection that this machine has opened.
 type Outgoing struct {
-	Cookie uint64
+	Cookie uint64 // the kernel's unique socket ID
 	Inode  uint32
 	Remote netip.AddrPort
 	// Time since the last data sent, data received and ACK received, at the resolution of the kernel's tick.
@@ -86,21 +86,21 @@ func ListOutgoing() ([]Outgoing, error) {
 	return out, nil
 }
 
-// buildPortFilter returns a netlink attribute with a filter that drops these local ports. Each operation has a code and two jump offsets,
-// for match and mismatch. A jump to the end keeps the socket; a jump 4 bytes past the end drops it.
+// buildPortFilter returns a netlink attribute with a filter that drops these local ports. An operation is 4 bytes (code, jump on match,
+// jump on mismatch), plus 4 for the port in a comparison. A jump to the end keeps the socket; 4 bytes past the end drops it.
 func buildPortFilter(ports []uint16) []byte {
-	const perPort = 20
+	const bytesPerPort = 20
 	if len(ports) == 0 {
 		return nil
 	}
-	b := binary.NativeEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, uint16(4+perPort*len(ports))), diagBytecode)
+	b := binary.NativeEndian.AppendUint16(binary.NativeEndian.AppendUint16(nil, uint16(4+bytesPerPort*len(ports))), diagBytecode)
 	operation := func(code, yes byte, no int) { b = binary.NativeEndian.AppendUint16(append(b, code, yes), uint16(no)) }
 	for i, port := range ports {
-		operation(opSourceAtLeast, 8, perPort)
+		operation(opSourceAtLeast, 8, bytesPerPort)
 		operation(0, 0, int(port))
-		operation(opSourceAtMost, 8, perPort-8)
+		operation(opSourceAtMost, 8, bytesPerPort-8)
 		operation(0, 0, int(port))
-		operation(opJump, 4, perPort*(len(ports)-i-1)+8)
+		operation(opJump, 4, bytesPerPort*(len(ports)-i-1)+8)
 	}
 	return b
 }
@@ -132,7 +132,7 @@ type WaitDetector struct{ last map[uint64]exchangeState }
 
 type exchangeState struct {
 	sent, bareAcks uint32
-	// The increase of both counters since the sample before the last request.
+	// How much both counters grew in the most recent sampling interval in which data was sent.
 	newSent, newAcks uint32
 }
 

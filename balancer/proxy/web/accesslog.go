@@ -15,16 +15,16 @@ type requestRecord struct {
 	sentAt      time.Duration // latest dispatch to a worker or peer; 0 if none
 	respondedAt time.Duration // arrival of the response headers; 0 if none
 	status      int
-	label       requestLabel
-	cause       string // see Cause; empty if the app responded
+	label       requestLabel // method, path and ID for the per-route statistics
+	cause       string       // see Cause; empty if the app responded
 
 	clientStalled bool // the client was slow to read the response
 	workerStalled bool // the worker was slow to read the request body
 	noWorker      bool // the request waited because the app had no workers
 	returned      bool // returned to the forwarding peer because local workers are busy
 	dropped       bool // a peer's worker closed the connection without responding
-	overdue       bool // already counted as overdue
-	counted       bool
+	overdue       bool // already counted as exceeding stats.OverdueTime
+	counted       bool // already added to the statistics
 
 	grpcStatus string // from the response headers; calls with messages use the trailers instead
 }
@@ -32,7 +32,6 @@ type requestRecord struct {
 // statusClientGone is NGINX's status for a client that disconnected before the response.
 const statusClientGone = 499
 
-// startLogLine appends the log fields that are known when the request arrives.
 func (o *origin) startLogLine(b []byte, r *http1.Request) []byte {
 	b = time.Now().UTC().AppendFormat(append(b, `{"time":"`...), "2006-01-02T15:04:05.000000Z")
 	b = appendQuoted(append(b, `","id":`...), o.id)

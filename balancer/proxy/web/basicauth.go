@@ -58,10 +58,9 @@ func (a *BasicAuth) Is(users map[string]string) bool { return a != nil && maps.E
 
 type login struct {
 	user, password []byte
-	buf            [192]byte
+	buf            [192]byte // backs user and password if they fit
 }
 
-// parseHeader decodes an Authorization value and reports whether it holds Basic credentials.
 func (l *login) parseHeader(value []byte) (ok bool) {
 	scheme, text, _ := bytes.Cut(value, []byte{' '})
 	if !http1.Is(scheme, "basic") {
@@ -169,6 +168,7 @@ func (a *BasicAuth) runCheck(key [sha256.Size]byte, user, password string, done 
 	}
 }
 
+// authenticateAndServe resumes the request after a background password check, unless it has ended meanwhile (x.gen has changed).
 func (a *BasicAuth) authenticateAndServe(x *exchange, file Presence, path []byte) {
 	c, gen := x.client, x.gen
 	if !a.startCheck(&c.shard.scratch.login, x.info.client.Addr(), c.shard.engine, func(valid bool) {
@@ -184,6 +184,6 @@ func (a *BasicAuth) authenticateAndServe(x *exchange, file Presence, path []byte
 			c.wake()
 		})
 	}) {
-		x.fail(&http1.StatusError{Status: 503, Reason: textPasswords})
+		x.fail(&http1.StatusError{Status: 503, Reason: textPasswordQueue})
 	}
 }

@@ -34,7 +34,7 @@ func (f *bodyFramer) skipTrailers(skip func(name []byte) bool) {
 }
 
 // reframe consumes the body bytes in b. It returns the bytes to send, which alias b or scratch, and any bytes that follow the body. scratch
-// needs capacity for b plus the chunk framing.
+// needs capacity for b plus the chunk framing; its first bytes are reserved for the chunk's size line.
 func (f *bodyFramer) reframe(b, scratch []byte) (out, rest []byte, refusal *http1.StatusError) {
 	switch f.in {
 	case http1.FixedLength:
@@ -49,16 +49,16 @@ func (f *bodyFramer) reframe(b, scratch []byte) (out, rest []byte, refusal *http
 		if f.out != http1.Chunked || len(b) == 0 { // an empty chunk would end the body
 			return b, nil, nil
 		}
-		return http1.EncodeChunk(append(scratch[:http1.RoomBefore], b...)), nil, nil
+		return http1.EncodeChunk(append(scratch[:http1.ChunkHeadroom], b...)), nil, nil
 	case http1.Chunked:
-		data, rest, done, refusal := f.chunks.Decode(scratch[:http1.RoomBefore], b)
-		n := len(data) - http1.RoomBefore
+		data, rest, done, refusal := f.chunks.Decode(scratch[:http1.ChunkHeadroom], b)
+		n := len(data) - http1.ChunkHeadroom
 		f.sent, f.done = f.sent+int64(n), done
 		if refusal != nil {
 			return nil, nil, refusal
 		}
 		if f.out != http1.Chunked {
-			return data[http1.RoomBefore:], rest, nil
+			return data[http1.ChunkHeadroom:], rest, nil
 		}
 		if out = data[:0]; n > 0 {
 			out = http1.EncodeChunk(data)

@@ -146,7 +146,7 @@ func expectNext(t *testing.T, c *rawConn, id uint32, want ...string) {
 
 // Clients do not share a worker connection, so that one client cannot disrupt the calls of another.
 func testClientsShareNoWorkerConnection(t *testing.T, at topology) {
-	s := at.siteWith(t, Policy{Workers: GRPC})
+	s := at.siteWith(t, Policy{Protocol: GRPC})
 	nextCall, ann, bob := s.rawWorker(), s.rawHTTP2(), s.rawHTTP2()
 	ann.call(1)
 	first := nextCall()
@@ -168,7 +168,7 @@ func testClientsShareNoWorkerConnection(t *testing.T, at topology) {
 func testLargeMetadataAffectsOnlyItsCall(t *testing.T, at topology) {
 	token := strings.Repeat("x", 12000)
 	t.Run("the worker names its limit", func(t *testing.T) {
-		s := at.siteWith(t, Policy{Workers: GRPC})
+		s := at.siteWith(t, Policy{Protocol: GRPC})
 		nextCall, c := s.rawWorker(xhttp2.Setting{ID: xhttp2.SettingMaxHeaderListSize, Val: 8192}), s.rawHTTP2()
 		c.call(1)
 		open := nextCall()
@@ -182,7 +182,7 @@ func testLargeMetadataAffectsOnlyItsCall(t *testing.T, at topology) {
 		}
 	})
 	t.Run("it names none", func(t *testing.T) {
-		s := at.siteWith(t, Policy{Workers: GRPC})
+		s := at.siteWith(t, Policy{Protocol: GRPC})
 		nextCall, c := s.rawWorker(), s.rawHTTP2()
 		c.call(1, "authorization", token)
 		large := nextCall()
@@ -220,7 +220,7 @@ func testStatusOfACallIsKept(t *testing.T, at topology) {
 			"grpc-status=0 authorization=a set-cookie=b cookie=c"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := at.siteWith(t, Policy{Workers: GRPC})
+			s := at.siteWith(t, Policy{Protocol: GRPC})
 			nextCall, client := s.rawWorker(), s.rawHTTP2(xhttp2.Setting{ID: xhttp2.SettingMaxHeaderListSize, Val: c.clientLimit})
 			client.call(1)
 			call := nextCall()
@@ -239,7 +239,7 @@ func testStatusOfACallIsKept(t *testing.T, at topology) {
 
 // Chromium repeats a refused WebSocket on a new connection, and does nothing after a 421.
 func TestMisdirectedWebSocketIsRefused(t *testing.T) {
-	s := local.siteWith(t, Policy{Clients: "a CA"})
+	s := local.siteWith(t, Policy{ClientCAs: "a CA"})
 	s.arrival.Store(&Incoming{Secure: true, ServerName: "other.test"})
 	c := s.rawHTTP2()
 	c.request(1, false, ":method", "CONNECT", ":protocol", "websocket")

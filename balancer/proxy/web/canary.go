@@ -27,10 +27,10 @@ func (c *Canary) sideOf(node string) balancer.Side {
 // canaryVisit is the per-request state while a canary is active.
 type canaryVisit struct {
 	*Canary
-	side       balancer.Side // side that should serve the request
-	cookieSide balancer.Side
-	secure     bool
-	wantsPage  bool
+	side       balancer.Side // side that should serve the request; TrialSide is the canary
+	cookieSide balancer.Side // side in the client's cookie; AnySide if it has none
+	secure     bool          // the client uses TLS
+	wantsPage  bool          // the client accepts HTML
 	browser    bool
 
 	// A local static file, deferred while a server on the other side may respond instead.
@@ -38,7 +38,6 @@ type canaryVisit struct {
 	path []byte
 }
 
-// newVisit assigns a request to a side, based on its cookie or else on Share.
 func (c *Canary) newVisit(s *shard, r *http1.Request, rt *routeResult) *canaryVisit {
 	v := &canaryVisit{Canary: c, secure: rt.secure, wantsPage: bytes.Contains(getHeader(&r.Message, "accept"), []byte("text/html")),
 		browser: getHeader(&r.Message, "sec-fetch-dest") != nil || getHeader(&r.Message, "referer") != nil}
@@ -71,7 +70,8 @@ func (c *Canary) cookieValue(s *shard, key []byte, side balancer.Side) string {
 		s.macs.get(key, balancer.Target{Kind: kindCanary + balancer.Kind(side), ID: c.ID})
 }
 
-// deferFile postpones serving a local file if the request is assigned to the other side's release, and reports whether it did.
+// deferFile postpones serving a local file if the request is assigned to the other side's release, and reports whether it did. Assets,
+// which are identical in all releases, and ACME challenges are never deferred.
 func (x *exchange) deferFile(file Presence, path []byte) bool {
 	v := x.info.sticky.canary
 	if v == nil || v.path != nil || file == MaybeAsset || isChallenge(path) ||

@@ -11,18 +11,18 @@ import (
 
 // Error messages that share a status code with other errors. Peers report only status and message, so the message identifies the cause.
 const (
-	textBusy        = "all workers are busy"
-	textNoneFree    = "no worker is free here"
-	textNoWorker    = "no worker is there for this site"
-	textConnections = "too many connections to this site"
-	textPasswords   = "too many passwords are being checked"
-	textUnknownPath = "nothing is served at this path"
-	textAddress     = "this site does not serve your address"
+	textBusy          = "all workers are busy"
+	textNoneFree      = "no worker is free here"
+	textNoWorker      = "no worker is there for this site"
+	textConnLimit     = "too many connections to this site"
+	textPasswordQueue = "too many passwords are being checked"
+	textUnknownPath   = "nothing is served at this path"
+	textAddressDenied = "this site does not serve your address"
 )
 
 // Cause describes why meshnode responded instead of the app. The Word values are a stable, user-facing interface.
 type Cause struct {
-	Word   string
+	Word   string // identifier in logs and metrics
 	Status int
 	Text   string // empty matches any message
 }
@@ -32,7 +32,7 @@ func Causes() []Cause {
 	return []Cause{
 		{"bad_request", 400, ""},
 		{"password", 401, ""},
-		{"address_denied", 403, textAddress},
+		{"address_denied", 403, textAddressDenied},
 		{"client_certificate", 403, ""},
 		{"unknown_path", 404, textUnknownPath},
 		{"unknown_host", 404, ""},
@@ -48,8 +48,8 @@ func Causes() []Cause {
 		{causeBadResponse, 502, ""},
 		{"workers_busy", 503, textBusy},
 		{"workers_busy", 503, textNoneFree},
-		{"connection_limit", 503, textConnections},
-		{"password_queue", 503, textPasswords},
+		{"connection_limit", 503, textConnLimit},
+		{"password_queue", 503, textPasswordQueue},
 		{causeNoWorker, 503, ""},
 		{"worker_timeout", 504, ""},
 		{"http_version", 505, ""},
@@ -95,7 +95,7 @@ func (c *client) countRefusal(site *Site, refusal *http1.StatusError) (cause str
 // A streamed response is timed up to its headers, unless the client was slow to read it.
 func (x *exchange) countExchange() {
 	rec, counter := &x.rec, x.site.derived.counter
-	if rec.cause == "" && rec.status >= 400 && (x.site.derived.static || x.up != nil && x.up.target.Kind == kindFiles) {
+	if rec.cause == "" && rec.status >= 400 && (x.site.derived.isStatic || x.up != nil && x.up.target.Kind == kindFiles) {
 		rec.cause = causeFile
 	}
 	if counter == nil || rec.counted {
@@ -123,7 +123,7 @@ func (x *exchange) countExchange() {
 	if rec.cause == causeBadResponse { // even if a success status was already sent
 		status = 502
 	}
-	// Instant refusals and waits for a missing worker are not app latency. Overdue requests need a duration, or they stay counted as hung.
+	// Instant refusals and waits for a missing worker are not app latency. A request counted as overdue looks hung until it is timed.
 	if rec.sentAt == 0 && rec.cause != "" && now-rec.start < time.Millisecond || rec.cause == causeNoWorker && !rec.overdue {
 		counter.CountRefused(status)
 	} else {
@@ -144,7 +144,7 @@ func (x *exchange) abortResponse() {
 	x.client.sock.Close(true)
 }
 
-// countOverdue counts the request as overdue, at most once, if it has exceeded stats.OverdueTime.
+// countOverdue counts a request that has taken longer than stats.OverdueTime, at most once, so that hung requests are visible.
 func (x *exchange) countOverdue(now time.Duration) {
 	if rec := &x.rec; now-rec.start > stats.OverdueTime && !rec.overdue && x.site.derived.counter != nil && x.client.conn.Peer == "" {
 		rec.overdue = true

@@ -47,12 +47,12 @@ func TestTimeToReadTheLastAnswer(t *testing.T) {
 func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 	const head = "PUT / HTTP/1.1\r\nHost: shop.test\r\nContent-Length: 4\r\n\r\n"
 	s := canaryShard()
-	site := &Site{App: "shop", Cookie: true, Policy: Policy{SendsProxy: true}}
+	site := &Site{App: "shop", Cookie: true, Policy: Policy{ProxyProtocol: true}}
 	s.loop = idleShard().loop
 	s.engine.SetTable(NewTable([]Route{{Site: site}}))
 	want := requestInfo{client: netip.MustParseAddrPort("127.0.0.8:1"), local: netip.MustParseAddrPort("127.0.0.9:2"), port: 81}
 	want.sticky.cookie = strings.Repeat("c", cookieSize)
-	for state, body := range map[exchangeState]string{stateOffered: "", stateSent: "body"} {
+	for state, body := range map[exchangeState]string{stateBodyHeld: "", stateSent: "body"} {
 		x := &exchange{client: clientOn(s, &Incoming{}), site: site, rawReq: []byte(head + "body"), bodyStart: len(head),
 			state: state, info: want}
 		sent := (&upstream{target: target{Target: balancer.Target{Kind: balancer.KindPeer}}}).addInternalHeaders(x)
@@ -68,7 +68,7 @@ func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 		}
 		onPeer.initFromRequest(&r, &m)
 		if got := onPeer.info; got.client != want.client || got.local != want.local || got.port != want.port ||
-			got.sticky != (stickiness{cookie: want.sticky.cookie, forwarded: true}) || got.bodyWithheld != (state == stateOffered) ||
+			got.sticky != (stickiness{cookie: want.sticky.cookie, forwarded: true}) || got.bodyHeld != (state == stateBodyHeld) ||
 			!got.idempotent {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

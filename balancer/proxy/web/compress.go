@@ -133,7 +133,7 @@ func markCompressed(resp *http1.Response) {
 
 func (c *compressor) compressChunk(b []byte, last bool) []byte {
 	c.out.Reset()
-	var reserved [http1.RoomBefore]byte
+	var reserved [http1.ChunkHeadroom]byte
 	c.out.Write(reserved[:])
 	_, _ = c.gz.Write(b) // writes to memory cannot fail
 	if last {
@@ -141,7 +141,7 @@ func (c *compressor) compressChunk(b []byte, last bool) []byte {
 	} else if len(b) > 0 {
 		_ = c.gz.Flush()
 	}
-	n := c.out.Len() - http1.RoomBefore
+	n := c.out.Len() - http1.ChunkHeadroom
 	c.sent += int64(n)
 	var out []byte
 	if n > 0 {
@@ -153,6 +153,7 @@ func (c *compressor) compressChunk(b []byte, last bool) []byte {
 	return out
 }
 
+// acceptsGzip reports whether Accept-Encoding lists gzip with a quality above zero.
 func acceptsGzip(r *http1.Request) (ok bool) {
 	for _, f := range r.Headers {
 		if !http1.Is(f.Name, "accept-encoding") {

@@ -122,7 +122,6 @@ func (s *shard) cookieForWorker(key []byte, worker balancer.Target) string {
 	return s.macs.get(key, balancer.Target{Kind: balancer.KindPeer, ID: s.engine.opts.Node}) + s.macs.get(key, worker)
 }
 
-// stickiness is the session affinity state of a request.
 type stickiness struct {
 	cookie    string // value sent by the client
 	secure    bool   // the client uses TLS
@@ -151,8 +150,9 @@ func (x *exchange) extractCookie(up *upstream, resp *http1.Response) (value stri
 	case !x.site.Cookie:
 	case up.target.Kind == balancer.KindWorker:
 		s := x.client.shard
-		name, _, _ := strings.Cut(up.target.ID, "#")
-		value = s.cookieForWorker(s.engine.opts.Secrets()[0], balancer.Target{Kind: balancer.KindWorker, ID: name})
+		// A worker ID is "app/slot#number". Without the number, the cookie also matches the worker's replacement.
+		slot, _, _ := strings.Cut(up.target.ID, "#")
+		value = s.cookieForWorker(s.engine.opts.Secrets()[0], balancer.Target{Kind: balancer.KindWorker, ID: slot})
 	case up.target.Kind == balancer.KindPeer:
 		value = string(getHeader(&resp.Message, headerCookie))
 		resp.Headers = slices.DeleteFunc(resp.Headers, func(f http1.Header) bool { return isInternalHeader(f.Name) })

@@ -17,9 +17,10 @@ func BenchmarkDirectives(b *testing.B) {
 	guard := NewBasicAuth("x", map[string]string{"ann": "secret"}, func(string, string) bool { return false })
 	guard.accepted["ann"] = sha256.Sum256([]byte("secret"))
 	changes := NewHeaderEdits([]HeaderEdit{{Name: "X-Frame-Options", Value: "DENY"}, {Name: "X-Powered-By"}})
-	five := &Rules{Guard: guard, Answers: changes, Errors: changes, Requests: NewHeaderEdits([]HeaderEdit{{Name: "X-Tenant", Value: "eu"}}),
-		Access:    NewAccess(nil, nets("203.0.113.0/24")),
-		Redirects: NewRedirects([]Redirect{{Path: "/old", Below: true, To: "/new/*", Code: 301}})}
+	five := &Rules{Auth: guard, ResponseHeaders: changes, ErrorHeaders: changes,
+		RequestHeaders: NewHeaderEdits([]HeaderEdit{{Name: "X-Tenant", Value: "eu"}}),
+		Access:         NewAccess(nil, nets("203.0.113.0/24")),
+		Redirects:      NewRedirects([]Redirect{{Path: "/old", Below: true, To: "/new/*", Code: 301}})}
 	rawRequest := []byte("GET / HTTP/1.1\r\nHost: shop.test\r\n" + basicAuth("ann:secret") + "\r\n")
 	rawResponse := []byte("HTTP/1.1 200 OK\r\nServer: nginx\r\nDate: Mon, 21 Dec 2026 22:20:19 GMT\r\nContent-Type: text/plain\r\n" +
 		"Content-Length: 3\r\n\r\n")

@@ -17,9 +17,9 @@ const (
 	maxDials = 16
 )
 
-// dialQueue holds the requests that wait for a stream to a peer. The limits on clients bound its length.
+// dialQueue holds the requests that wait for a stream (a connection to a peer). The limits on client connections bound its length.
 type dialQueue struct {
-	active  int
+	active  int // dials in progress
 	waiting []waitingRequest
 }
 

@@ -31,6 +31,7 @@ type dispatchState struct {
 
 func (d *dispatchState) canReuseConn(r requestInfo) bool { return r.upgrade == nil && !d.needsNewConn }
 
+// pickTarget asks the balancer for a target. A forwarded request that its peer cannot take back goes even to a busy worker (Ungated).
 func (x *exchange) pickTarget() balancer.Step {
 	now, fromPeer := time.Now(), x.client.conn.Peer != ""
 	if x.attempt.ArrivedAt.IsZero() {
@@ -41,6 +42,7 @@ func (x *exchange) pickTarget() balancer.Step {
 		Repeatable: x.info.readOnly && !x.hiddenClaim.HideFailure, Ungated: fromPeer && !x.info.queue.mayReturn}
 	if x.info.sticky.cookie != "" {
 		info.Belongs = x.matchesCookie
+		// Briefly wait for the cookie's server if it is unresponsive (Patient), or not yet known because this node just started (Early).
 		info.Patient, info.Early = now.Sub(x.attempt.ArrivedAt) < stickyTimeout, now.Sub(x.client.shard.engine.started) < stickyTimeout
 	}
 	if visit := x.info.sticky.canary; visit != nil {
@@ -55,7 +57,7 @@ func (x *exchange) dispatch() {
 		x.fail(x.info.sources.fileOnly)
 		return
 	}
-	if x.info.sources.recheck && !x.attempt.ArrivedAt.IsZero() && x.recheckAssets() {
+	if x.info.sources.tryFiles && !x.attempt.ArrivedAt.IsZero() && x.recheckAssets() {
 		return
 	}
 	untried, step := len(x.attempt.Tried) == 0, x.pickTarget()
@@ -82,7 +84,6 @@ func (x *exchange) dispatch() {
 	}
 }
 
-// scheduleDispatch calls dispatch again after d, unless the balancer wakes the request sooner.
 func (x *exchange) scheduleDispatch(d time.Duration) {
 	if x.timer != nil {
 		x.timer.Reset(d)
@@ -127,7 +128,7 @@ func (x *exchange) connectToTarget() {
 	if t.Kind == balancer.KindWorker {
 		t.port = x.info.port
 	}
-	// In a meshnode upgrade, skip even idle connections and go through the new process, or it could stop the worker mid-request.
+	// In an upgrade, skip even idle connections and go through the new meshnode process, which could otherwise stop a worker mid-request.
 	if t.Kind == balancer.KindWorker && s.engine.handedOver.Load() {
 		t = target{app: t.app, Target: balancer.Target{Kind: balancer.KindPeer, ID: s.engine.opts.Node}}
 	}

@@ -15,7 +15,7 @@ import (
 func TestRequestWaitsLongerForAComingWorker(t *testing.T) {
 	for coming, limit := range map[bool]time.Duration{false: 5 * time.Second, true: time.Minute} {
 		page := func() []byte { return []byte("back soon") }
-		s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Page: page}}})
+		s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{DownPage: page}}})
 		setComing := func(coming bool) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
@@ -84,14 +84,14 @@ func TestBodyInChunksIsLimited(t *testing.T) {
 func TestInterimAnswersAreBounded(t *testing.T) {
 	s := newSite(t, "a")
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
-		for range maxInterims + len(r.URL.RawQuery) {
+		for range max1xxResponses + len(r.URL.RawQuery) {
 			w.WriteHeader(http.StatusProcessing)
 		}
 	})
 	for target, want := range map[string]string{"/": "HTTP/1.1 200", "/?x": "HTTP/1.1 502"} {
 		got := s.fetch("GET " + target + " HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n")
-		if n := strings.Count(got, "HTTP/1.1 102"); n != maxInterims || !strings.Contains(got, want) {
-			t.Errorf("got %d interim answers, want %d and then %q", n, maxInterims, want)
+		if n := strings.Count(got, "HTTP/1.1 102"); n != max1xxResponses || !strings.Contains(got, want) {
+			t.Errorf("got %d interim answers, want %d and then %q", n, max1xxResponses, want)
 		}
 	}
 }

@@ -53,13 +53,13 @@ func (x *exchange) recheckAssets() bool {
 	if end < 0 || x.site.Files.Lookup(target[:end]) != MaybeAsset {
 		return false
 	}
-	x.info.sources.recheck = false
+	x.info.sources.tryFiles = false
 	x.releaseClaim(balancer.DoneInfo{})
 	x.findOnDisk(string(target[:end]))
 	return true
 }
 
-// findOnDisk looks for the file in a goroutine, so that a hung disk cannot block the event loop, and then resumes the request.
+// findOnDisk looks for the file in a goroutine, as the disk may hang. The request then resumes, unless it has ended (x.gen has changed).
 func (x *exchange) findOnDisk(path string) {
 	c, gen, files := x.client, x.gen, x.site.Files
 	if !c.shard.engine.tryGo(func() {

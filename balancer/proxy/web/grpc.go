@@ -41,22 +41,21 @@ type workerSession struct {
 	conn   *http2.Conn
 }
 
-// hasGRPCWorkers reports whether the request reaches its worker over HTTP/2. Further ports of a gRPC app speak HTTP/1.1.
-func (x *exchange) hasGRPCWorkers() bool { return x.site.Workers == GRPC && x.info.port == 0 }
+// hasGRPCWorkers reports whether the request reaches its worker over HTTP/2, which a gRPC app speaks only on its main port (0).
+func (x *exchange) hasGRPCWorkers() bool { return x.site.Protocol == GRPC && x.info.port == 0 }
 
-// sessionFor returns an open connection to a worker that has room for a call, or nil.
 func (s *shard) sessionFor(t target, x *exchange) *workerSession {
 	pool := s.http2.workers[t]
 	if pool == nil {
 		return nil
 	}
 	for _, w := range pool.byClient[x.info.client] {
-		if w.canCarry(x) {
+		if w.canTakeCall(x) {
 			return w
 		}
 	}
 	for _, w := range slices.Backward(pool.idle) {
-		if w.canCarry(x) {
+		if w.canTakeCall(x) {
 			w.unassignClient()
 			w.assignClient(x.info.client)
 			return w
@@ -65,7 +64,8 @@ func (s *shard) sessionFor(t target, x *exchange) *workerSession {
 	return nil
 }
 
-func (w *workerSession) canCarry(x *exchange) bool {
+// canTakeCall also shuts down a connection that was moved to another worker because the original one was not accepting.
+func (w *workerSession) canTakeCall(x *exchange) bool {
 	if w.dialed.Moved != nil && w.dialed.Moved() {
 		w.conn.Shutdown()
 	}
@@ -93,10 +93,9 @@ func removeSession(sessions []*workerSession, w *workerSession) []*workerSession
 	return slices.DeleteFunc(sessions, func(other *workerSession) bool { return other == w })
 }
 
-// dialSession opens another connection to a worker, and sends a request on it.
 func (s *shard) dialSession(t target, x *exchange) (err error) {
 	w, client := &workerSession{shard: s, target: t}, x.info.client
-	if !x.site.SendsProxy { // otherwise the worker would attribute all calls to the first client
+	if !x.site.ProxyProtocol { // report loopback, or the worker would attribute all calls to the first client
 		client = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), client.Port())
 	}
 	if w.dialed, err = s.engine.opts.Dialer.DialWorker(Endpoint{t.app, t.ID, t.port, x.info.local}, client, true); err != nil {
@@ -148,7 +147,7 @@ func (w *workerSession) markIdle() {
 	w.idle, w.pool.idle = true, append(w.pool.idle, w)
 }
 
-// Gone implements relay.Handler.
+// Gone implements relay.Handler. It removes the closed connection from its pool.
 func (w *workerSession) Gone(relay.Cause) {
 	w.removeFromIdle()
 	if w.unassignClient(); len(w.pool.byClient) == 0 {

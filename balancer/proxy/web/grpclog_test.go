@@ -10,7 +10,7 @@ import (
 // A failed gRPC call has the HTTP status 200. Its own status is in the trailers, or in the headers if it has no messages.
 func testLogHasTheStatusOfACall(t *testing.T, at topology) {
 	lines := make(chan string, 1)
-	s := at.siteWith(t, Policy{Workers: GRPC, Log: func(line []byte) { lines <- string(line) }})
+	s := at.siteWith(t, Policy{Protocol: GRPC, Log: func(line []byte) { lines <- string(line) }})
 	worker := &http.Server{Protocols: new(http.Protocols), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/grpc")
 		if r.Header.Get("Status-In") == "trailers" {

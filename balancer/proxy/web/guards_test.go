@@ -90,7 +90,7 @@ func plainGuard(users map[string]string) *BasicAuth {
 // guardKinds each refuse the requests of testNoPathPassesAGuard with their status.
 var guardKinds = map[int]func() *Site{
 	401: func() *Site {
-		return &Site{App: "shop", Rules: &Rules{Guard: plainGuard(map[string]string{"ann": "secret"})}}
+		return &Site{App: "shop", Rules: &Rules{Auth: plainGuard(map[string]string{"ann": "secret"})}}
 	},
 	403: func() *Site { return &Site{App: "shop", Rules: &Rules{Access: NewAccess(nets("10.0.0.0/8"), nil)}} },
 	413: func() *Site { return &Site{App: "shop", MaxBody: 1} },
@@ -156,7 +156,7 @@ func sendRandomRequest(s *site, stream http.RoundTripper, random *rand.Rand) int
 // Paths that no app would read as a guarded path need no password, and the password works for every spelling.
 func testUnusualPathsAreServed(t *testing.T, at topology) {
 	guard := func(user string) *Site {
-		return &Site{App: "shop", Rules: &Rules{Guard: plainGuard(map[string]string{user: "secret"})}}
+		return &Site{App: "shop", Rules: &Rules{Auth: plainGuard(map[string]string{user: "secret"})}}
 	}
 	s := at.site(t,
 		Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Locations: []Location{{Path: "/admin", Site: guard("ann")},
@@ -222,7 +222,7 @@ func testGuardsOfPagesHoldWithoutTheirEnding(t *testing.T, at topology) {
 	files := newSomeFiles(t)
 	for static, hidden := range map[bool]string{true: "403", false: "worker"} {
 		denied := func() *Site {
-			return &Site{App: "shop", Files: files, Rules: &Rules{Access: NewAccess(nil, nets("all")), Own: static}}
+			return &Site{App: "shop", Files: files, Rules: &Rules{Access: NewAccess(nil, nets("all")), IsStatic: static}}
 		}
 		s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files},
 			Locations: []Location{{Path: "/a/there.html", Site: denied()}, {Path: "=/b/there/index.html", Site: denied()}},
@@ -240,8 +240,8 @@ func testGuardsOfPagesHoldWithoutTheirEnding(t *testing.T, at topology) {
 // With strip_path on /app*, the worker gets /admin for /appadmin as for /app/admin.
 func testGuardsHoldForStrippedPaths(t *testing.T, at topology) {
 	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop"}, Locations: []Location{
-		{Path: "/app*", Site: &Site{App: "shop", Rules: &Rules{Strip: "/app"}}},
-		{Path: "/app/admin", Site: &Site{App: "shop", Rules: &Rules{Strip: "/app", Access: NewAccess(nil, nets("all"))}}}}})
+		{Path: "/app*", Site: &Site{App: "shop", Rules: &Rules{StripPrefix: "/app"}}},
+		{Path: "/app/admin", Site: &Site{App: "shop", Rules: &Rules{StripPrefix: "/app", Access: NewAccess(nil, nets("all"))}}}}})
 	s.worker("w", hello)
 	for path, want := range map[string]int{"/app/admin": 403, "/appadmin": 403, "/%61ppADMIN;x": 403, "/apple": 200} {
 		if res, _ := parseResponse(t, s.fetch("GET "+path+" HTTP/1.1\r\n"+shopEnd)); res.StatusCode != want {
@@ -255,7 +255,7 @@ func testGuardsHoldOnEveryWayToAPath(t *testing.T, at topology) {
 	files := newSomeFiles(t)
 	location := func(path, strip string, deny ...string) Location {
 		return Location{Path: path,
-			Site: &Site{App: "shop", Files: files, Rules: &Rules{Strip: strip, Access: NewAccess(nil, nets(deny...))}}}
+			Site: &Site{App: "shop", Files: files, Rules: &Rules{StripPrefix: strip, Access: NewAccess(nil, nets(deny...))}}}
 	}
 	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Files: files}, Stripped: []string{"/app"},
 		Locations: []Location{location("/app", "/app"), location("/app/api", "/app/api"), location("/app/private", "/app", "all")}})

@@ -13,13 +13,13 @@ const (
 	headerClient     = "Meshnode-Client"   // client address
 	headerSite       = "Meshnode-Site"     // app name
 	headerWorkerPort = "Meshnode-Port"     // set unless the app's main port is meant
-	headerWaits      = "Meshnode-Waits"    // the body is withheld; echoed in a 1xx response once a worker is found
+	headerBodyHeld   = "Meshnode-Waits"    // the body is withheld; echoed in a 1xx response once a worker is found
 	headerRefused    = "Meshnode-Refused"  // no worker on the peer has capacity
 	headerError      = "Meshnode-Error"    // message of an error that the peer generated
 	headerCookie     = "Meshnode-Cookie"   // the client's sticky cookie or "-"; in a response, the new cookie
 	headerNoFiles    = "Meshnode-No-Files" // bypass static files
 	headerLocal      = "Meshnode-Local"    // address the client connected to
-	headerQueue      = "Meshnode-Queue"    // a busy peer may return the request; see queueInfo
+	headerQueue      = "Meshnode-Queue"    // time queued so far; allows a busy peer to return the request
 	headerReceipt    = "Meshnode-Receipt"  // in a 1xx response: the target has started on the request
 	headerFor        = "X-Forwarded-For"
 	headerProto      = "X-Forwarded-Proto" // http or https

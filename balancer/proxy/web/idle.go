@@ -14,7 +14,7 @@ const (
 	// idleMargin is how much earlier than the worker the proxy closes. A non-idempotent request that races with the worker's close is lost.
 	idleMargin       = time.Second
 	maxIdlePerTarget = 256
-	// retiredTTL is how long the shard remembers that a worker is about to stop. No drain takes longer.
+	// retiredTTL is how long a stopping worker's connections are kept out of the pool. No worker takes longer to drain.
 	retiredTTL = time.Hour
 )
 
@@ -42,11 +42,12 @@ func (s *shard) getIdle(t target) *upstream {
 	return nil
 }
 
+// putIdleOrClose pools a connection, unless it is unusable, was moved to another worker, leads to a stopping worker, or the pool is full.
 func (s *shard) putIdleOrClose(up *upstream) {
 	timeout := up.idleTimeout
 	switch {
 	case up.target.Kind == balancer.KindPeer:
-		timeout, up.noReuse = peerIdleTimeout, up.noReuse || up.uses > 0 && up.sock.Readable() // a stopping peer waits for this close
+		timeout, up.noReuse = peerIdleTimeout, up.noReuse || up.uses > 0 && up.sock.Readable() // readable means EOF from a stopping peer
 	case timeout == 0:
 		timeout = defaultIdleTimeout
 	}

@@ -87,7 +87,6 @@ func (c *client) sendLocalReply(r *http1.Request, reply *localReply, b []byte, r
 
 const contentTypeText = "text/plain; charset=utf-8"
 
-// localResponse is a local reply or refusal, ready to be serialized.
 type localResponse struct {
 	status      int
 	headers     []http1.Header
@@ -105,8 +104,8 @@ func (r *localResponse) addHeader(name, value string) {
 func (s *shard) encodeResponse(resp *localResponse, rules *Rules) []byte {
 	resp.addHeader("Content-Type", resp.contentType)
 	resp.headers = append(resp.headers, s.dateHeader())
-	if resp.status == 401 && rules != nil && rules.Guard != nil {
-		resp.addHeader("WWW-Authenticate", rules.Guard.challenge)
+	if resp.status == 401 && rules != nil && rules.Auth != nil {
+		resp.addHeader("WWW-Authenticate", rules.Auth.challenge)
 	}
 	if rules != nil {
 		if c := rules.editsFor(resp.status); c != nil {

@@ -8,8 +8,8 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// A location is a part of a site with its own rules. A request is routed by its normalized path, but must satisfy the restrictions of every
-// location that the worker could interpret the path as belonging to. See pathForms.
+// A location is a part of a site with its own rules, selected by path prefix or by a name pattern such as "*.php". A request is routed by
+// its normalized path, but must satisfy the restrictions of every location that the worker might map the raw path to. See pathForms.
 
 type restrictions struct {
 	access  *Access
@@ -21,7 +21,7 @@ type restrictions struct {
 func (s *Site) ownRestrictions() restrictions {
 	set := restrictions{limit: s.Limit, maxBody: s.MaxBody}
 	if s.Rules != nil {
-		set.access, set.auth = s.Rules.Access, s.Rules.Guard
+		set.access, set.auth = s.Rules.Access, s.Rules.Auth
 	}
 	return set
 }
@@ -44,15 +44,15 @@ func (s *Site) classifyLocations() {
 		if location.derived.class = slices.IndexFunc(classes, set.equal); location.derived.class < 0 {
 			location.derived.class, classes = len(classes), append(classes, set)
 		}
-		s.derived.static = s.derived.static || location.Rules != nil && location.Rules.Own
+		s.derived.isStatic = s.derived.isStatic || location.Rules != nil && location.Rules.IsStatic
 	}
 	for _, loc := range append([]prefixRoute{{site: s}}, s.derived.locations...) {
 		classify(loc.site)
-		for _, named := range loc.site.derived.named {
-			classify(named.site)
+		for _, byGlob := range loc.site.derived.globRoutes {
+			classify(byGlob.site)
 		}
 	}
-	s.derived.mixed = len(classes) > 1
+	s.derived.hasMixedClasses = len(classes) > 1
 }
 
 // locator collects the restrictions that apply to one request.
@@ -65,25 +65,25 @@ type locator struct {
 // resolveLocation replaces rt.site with the location that serves the request, plus the restrictions of other possible matches.
 func (c *client) resolveLocation(r *http1.Request, rt *routeResult) {
 	site := rt.site
-	if rt.site = site.findLocation(rt.path); !site.derived.mixed {
+	if rt.site = site.findLocation(rt.path); !site.derived.hasMixedClasses {
 		return
 	}
-	l := locator{site, &c.shard.scratch.pathForms, (site.Files != nil && site.Files.HasPages() || site.derived.static) && canServeFile(r)}
+	l := locator{site, &c.shard.scratch.pathForms, (site.Files != nil && site.Files.HasPages() || site.derived.isStatic) && canServeFile(r)}
 	rt.site = l.restrictByPath(rt.site, "", r.Path, false)
 	prefix, visible := "", r.Path // the stripped prefix, and the path that the worker sees
-	if rules := rt.site.Rules; rules != nil && rules.Strip != "" {
+	if rules := rt.site.Rules; rules != nil && rules.StripPrefix != "" {
 		stripped := http1.Request{Target: r.Path, Path: r.Path}
-		stripPrefix(&stripped, rt.path, rules.Strip)
-		prefix, visible = strings.TrimSuffix(rules.Strip, "/"), stripped.Path
+		stripPrefix(&stripped, rt.path, rules.StripPrefix)
+		prefix, visible = strings.TrimSuffix(rules.StripPrefix, "/"), stripped.Path
 		if n := len(prefix); n < len(rt.path) && rt.path[n] != '/' { // with /app*, /appadmin and /app/admin both become /admin
 			rt.site = l.restrictByPath(rt.site, prefix, visible, false)
 		}
 	} else if c.conn.App != "" { // /admin on the app's own port is equivalent to /app/admin on the site
-		for _, other := range site.derived.stripped {
+		for _, other := range site.derived.stripPrefixes {
 			rt.site = l.restrictByPath(rt.site, other, visible, false)
 		}
 	}
-	if (l.servesPages || site.Files != nil && canServeFile(r)) && (prefix != "" || len(site.derived.named) > 0) {
+	if (l.servesPages || site.Files != nil && canServeFile(r)) && (prefix != "" || len(site.derived.globRoutes) > 0) {
 		l.restrictFile(rt, prefix, visible)
 	}
 }
@@ -92,7 +92,7 @@ func (c *client) resolveLocation(r *http1.Request, rt *routeResult) {
 // has an app, enforcing them would block the app's paths, so the request bypasses the files instead.
 func (l locator) restrictFile(rt *routeResult, prefix string, name []byte) {
 	file := rt.site
-	switch prefixes := l.site.derived.stripped; {
+	switch prefixes := l.site.derived.stripPrefixes; {
 	case len(prefixes) == 0:
 		file = l.restrictByPath(file, "", name, true)
 	case slices.Contains(prefixes, prefix):
@@ -102,12 +102,12 @@ func (l locator) restrictFile(rt *routeResult, prefix string, name []byte) {
 			file = l.restrictByPath(file, stripped, name, true)
 		}
 	}
-	if l.site.derived.static {
+	if l.site.derived.isStatic {
 		rt.site = file
 		return
 	}
 	before, after := rt.site.ownRestrictions(), file.ownRestrictions()
-	rt.sources.noFiles = before.access != after.access || before.auth != after.auth || after.auth != nil && file.Rules.ambiguous
+	rt.sources.noFiles = before.access != after.access || before.auth != after.auth || after.auth != nil && file.Rules.authConflict
 }
 
 // restrictByPath returns s plus the restrictions of every location that path may match. If withPages is set, name patterns are also matched
@@ -129,9 +129,9 @@ func (l locator) restrictByPath(s *Site, prefix string, path []byte, withPages b
 
 // restrictByLocation returns s plus the restrictions that loc, or a name pattern within it, imposes on the path.
 func (s *Site) restrictByLocation(loc *Site, p *pathForms, withPages bool) *Site {
-	for _, named := range loc.derived.named {
-		if p.mayMatchGlobs(named.globs) || withPages && p.pageMatchesGlobs(named.globs) {
-			if s = s.mergeRestrictions(named.site); p.alwaysMatchesGlobs(named.globs) {
+	for _, byGlob := range loc.derived.globRoutes {
+		if p.mayMatchGlobs(byGlob.globs) || withPages && p.pageMatchesGlobs(byGlob.globs) {
+			if s = s.mergeRestrictions(byGlob.site); p.alwaysMatchesGlobs(byGlob.globs) {
 				return s
 			}
 		}
@@ -159,10 +159,10 @@ func (s *Site) mergeRestrictions(other *Site) *Site {
 		access := *extra.access
 		access.also, rules.Access = rules.Access, &access
 	}
-	if rules.Guard == nil {
-		rules.Guard = extra.auth
-	} else if extra.auth != nil && !rules.Guard.Is(extra.auth.users) {
-		rules.ambiguous = true
+	if rules.Auth == nil {
+		rules.Auth = extra.auth
+	} else if extra.auth != nil && !rules.Auth.Is(extra.auth.users) {
+		rules.authConflict = true
 	}
 	return &merged
 }

@@ -9,12 +9,13 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
+// reportOutcome informs the balancer how the picked worker or peer (x.claim) handled the request.
 func (x *exchange) reportOutcome(o balancer.Outcome) {
 	if !x.claimed {
 		return
 	}
 	if x.claim.RecordResponse(time.Now(), o); o == balancer.Failed {
-		x.hiddenClaim.ResetCooldown() // the retry failed too, so the first target was not at fault; no-op without a retry
+		x.hiddenClaim.ResetCooldown() // after a failed retry, the first target is not at fault: lift its penalty
 	}
 }
 

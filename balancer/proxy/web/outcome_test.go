@@ -14,7 +14,7 @@ import (
 
 func testFailuresOfASuspectAreHidden(t *testing.T, at topology) {
 	var judged, posts atomic.Int64
-	s := at.siteWith(t, Policy{Judge: func(_ string, status int) { judged.Add(int64(status / 500)) }})
+	s := at.siteWith(t, Policy{OnResponse: func(_ string, status int) { judged.Add(int64(status / 500)) }})
 	s.worker("good", hello)
 	s.worker("bad", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
@@ -46,7 +46,7 @@ func testFailuresOfASuspectAreHidden(t *testing.T, at topology) {
 func testFailedCallsMakeASuspect(t *testing.T, at topology) {
 	for status, avoided := range map[string]bool{"13": true, "5": false} { // INTERNAL and NOT_FOUND
 		t.Run(status, func(t *testing.T) {
-			s := at.siteWith(t, Policy{Workers: GRPC})
+			s := at.siteWith(t, Policy{Protocol: GRPC})
 			var failed atomic.Int64
 			for id, status := range map[string]string{"good": "0", "bad": status} {
 				worker := &http.Server{Protocols: new(http.Protocols)}

@@ -22,7 +22,6 @@ type pathForms struct {
 	pages [2][]byte
 }
 
-// parsePath computes all forms of path, reusing p's buffers.
 func (p *pathForms) parsePath(path []byte, servesFiles bool) {
 	p.literal = http1.Unescape(p.literal[:0], path, func(c byte) bool { return c == ' ' || c >= 0x80 })
 	p.decoded = http1.Unescape(p.decoded[:0], path, nil)
@@ -77,11 +76,12 @@ func (p *pathForms) parseSegments() {
 // isNameTerminator reports whether some programs ignore what follows c in a segment.
 func isNameTerminator(c byte) bool { return c == ';' || c == 0 || c == '?' || c == '#' }
 
-// trimSpace removes what Python, Java and JavaScript strip from a path, in Latin-1 and in UTF-8.
+// trimSpace removes the whitespace that Python, Java and JavaScript strip from a path, in Latin-1 and in UTF-8.
 func trimSpace(b []byte) []byte {
 	for len(b) > 0 && b[0] <= ' ' {
 		b = b[1:]
 	}
+	// 0x85 and 0xa0 are NEL and no-break space; 0xc2 is their UTF-8 lead byte.
 	for n := len(b) - 1; n >= 0 && (b[n] <= ' ' || b[n] == 0x85 || b[n] == 0xa0 || b[n] == 0xc2); n-- {
 		b = b[:n]
 	}
@@ -108,7 +108,7 @@ func appendFolded(b, text []byte) []byte {
 func (prefix pathPrefix) toLoose() pathPrefix {
 	var p pathForms
 	p.parsePath([]byte(prefix.text), false)
-	return pathPrefix{string(p.loose), prefix.mark}
+	return pathPrefix{string(p.loose), prefix.kind}
 }
 
 // mayMatch reports whether some interpretation of the path matches location.
@@ -117,7 +117,7 @@ func (p *pathForms) mayMatch(location prefixRoute) bool {
 		location.matchesPath(p.pages[0]) || location.matchesPath(p.pages[1])
 }
 
-// occursIn reports whether path contains the prefix's segments in order, not necessarily adjacent.
+// occursIn reports whether path contains the prefix's segments in order, possibly with gaps. With '*', the last may match partially.
 func (p pathPrefix) occursIn(path []byte) bool {
 	wanted := p.text
 	for segment := range bytes.SplitSeq(path, []byte{'/'}) {
@@ -127,7 +127,7 @@ func (p pathPrefix) occursIn(path []byte) bool {
 		switch n := 1 + len(segment); {
 		case len(wanted) >= n && wanted[1:n] == string(segment) && (len(wanted) == n || wanted[n] == '/'):
 			wanted = wanted[n:]
-		case p.mark == '*' && len(wanted) < n && wanted[1:] == string(segment[:len(wanted)-1]):
+		case p.kind == '*' && len(wanted) < n && wanted[1:] == string(segment[:len(wanted)-1]):
 			wanted = ""
 		}
 	}

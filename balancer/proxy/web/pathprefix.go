@@ -8,8 +8,8 @@ import (
 
 // pathPrefix is a path pattern: "/api" matches that path and all below it, "/api*" also matches "/apidocs", and "=/api" only "/api".
 type pathPrefix struct {
-	text string // without the mark; for whole segments, also without a trailing slash
-	mark byte   // '*', '=', or 0 for whole segments
+	text string // without the * or =; for whole segments, also without a trailing slash
+	kind byte   // '*', '=', or 0 for whole segments
 }
 
 func parsePathPrefix(pattern string) pathPrefix {
@@ -28,12 +28,12 @@ func (p pathPrefix) matchesPath(path []byte) bool {
 	if len(path) < n || string(path[:n]) != p.text {
 		return false
 	}
-	return len(path) == n || p.mark == '*' || p.mark == 0 && path[n] == '/'
+	return len(path) == n || p.kind == '*' || p.kind == 0 && path[n] == '/'
 }
 
 // compare orders the more specific prefix first: longer text, then "=/api" before "/api" before "/api*".
 func (p pathPrefix) compare(other pathPrefix) int {
-	return cmp.Or(len(other.text)-len(p.text), strings.IndexByte("=\x00*", p.mark)-strings.IndexByte("=\x00*", other.mark))
+	return cmp.Or(len(other.text)-len(p.text), strings.IndexByte("=\x00*", p.kind)-strings.IndexByte("=\x00*", other.kind))
 }
 
 // EnclosingPrefix returns the most specific candidate that matches every path that pattern matches, or "" if there is none.
@@ -50,7 +50,7 @@ func EnclosingPrefix(pattern string, candidates []string) (best string) {
 // coversPrefix reports whether p matches every path that other matches.
 func (p pathPrefix) coversPrefix(other pathPrefix) bool {
 	rest, ok := strings.CutPrefix(other.text, p.text)
-	return ok && (p.mark == '*' || p == other || p.mark == 0 && (rest != "" && rest[0] == '/' || rest == "" && other.mark == '='))
+	return ok && (p.kind == '*' || p == other || p.kind == 0 && (rest != "" && rest[0] == '/' || rest == "" && other.kind == '='))
 }
 
 // globs match file and directory names at any depth, as in "*.php .git*". Only a leading or trailing star is a wildcard.
@@ -79,31 +79,30 @@ func (g globs) matchesPath(path []byte) bool {
 	return false
 }
 
-// matchGlob expects pattern in lower case.
-func matchGlob(pattern string, name []byte) bool {
-	leadingStar, trailingStar := strings.HasPrefix(pattern, "*"), len(pattern) > 1 && strings.HasSuffix(pattern, "*")
+func matchGlob(lowerGlob string, name []byte) bool {
+	leadingStar, trailingStar := strings.HasPrefix(lowerGlob, "*"), len(lowerGlob) > 1 && strings.HasSuffix(lowerGlob, "*")
 	if leadingStar {
-		pattern = pattern[1:]
+		lowerGlob = lowerGlob[1:]
 	}
 	if trailingStar {
-		pattern = pattern[:len(pattern)-1]
+		lowerGlob = lowerGlob[:len(lowerGlob)-1]
 	}
-	last := len(name) - len(pattern)
+	last := len(name) - len(lowerGlob)
 	if last < 0 || !leadingStar && !trailingStar && last > 0 {
 		return false
 	}
 	switch {
 	case leadingStar && trailingStar:
 		for i := 0; i <= last; i++ {
-			if equalFold(pattern, name[i:i+len(pattern)]) {
+			if equalFold(lowerGlob, name[i:i+len(lowerGlob)]) {
 				return true
 			}
 		}
 		return false
 	case leadingStar:
-		return equalFold(pattern, name[last:])
+		return equalFold(lowerGlob, name[last:])
 	}
-	return equalFold(pattern, name[:len(pattern)])
+	return equalFold(lowerGlob, name[:len(lowerGlob)])
 }
 
 func equalFold(lower string, b []byte) bool {

@@ -109,7 +109,7 @@ func TestStreamIsNotReusedAfterADeclineThatEndsIt(t *testing.T) {
 
 // A peer asks for the body, loses its worker, declines and resets the stream, all before the body is sent.
 func TestRequestIsPlacedAgainAfterADeclineBehindContinue(t *testing.T) {
-	const askForBody = "HTTP/1.1 100 Continue\r\n" + headerWaits + ": 1\r\n\r\n"
+	const askForBody = "HTTP/1.1 100 Continue\r\n" + headerBodyHeld + ": 1\r\n\r\n"
 	decline, entry := declineWithUnreadBody(t), newSite(t, "entry")
 	accept := fakePeers(t, entry, "a", "b")
 	client := dialSmallBuffers(t, entry, "")

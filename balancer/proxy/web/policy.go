@@ -14,20 +14,20 @@ import (
 type Policy struct {
 	Trusted []netip.Prefix // Trusted lists the proxies that may report the client's address and scheme.
 	Limit   *RateLimit     // Limit is the per-client rate limit; nil means none.
-	// Enter, if set, counts a connection against the site's limit. It returns nil if the limit is reached.
-	Enter    func(client netip.Addr) (release func())
-	Log      func(line []byte) // Log, if set, receives one JSON line per request. It must not block.
-	Compress bool              // Compress enables gzip for text responses.
-	Patience time.Duration     // Patience is the timeout for a worker's response headers; 0 means no limit.
-	Page     func() []byte     // Page, if set, returns the 503 page for when no worker is up, or nil. It must not block.
-	Stopped  bool              // Stopped rejects requests with 503.
-	Clients  string            // Clients holds CA certificates (PEM); if set, clients need a certificate from one.
-	// Judge, if set, receives the status of each request sent to a worker, even if it failed to respond. It is called concurrently.
-	Judge func(worker string, status int)
-	// ReleaseOf returns stats.Request.Release for a target. It may be nil.
-	ReleaseOf  func(target string) uint64
-	Workers    Protocol // Workers is the workers' protocol.
-	SendsProxy bool     // SendsProxy is set if the workers expect a PROXY protocol header.
+	// AcquireConn, if set, counts a connection against the site's limit. It returns nil if the limit is reached.
+	AcquireConn     func(client netip.Addr) (release func())
+	Log             func(line []byte) // Log, if set, receives one JSON line per request. It must not block.
+	Compress        bool              // Compress enables gzip for text responses.
+	ResponseTimeout time.Duration     // ResponseTimeout limits the wait for a worker's response headers; 0 means no limit.
+	DownPage        func() []byte     // DownPage, if set, returns the 503 page while no worker is up, or nil. It must not block.
+	Stopped         bool              // Stopped rejects requests with 503.
+	ClientCAs       string            // ClientCAs, if set, holds the CAs (PEM) from which clients need a certificate.
+	// OnResponse, if set, receives the status of each request sent to a worker, even if it failed to respond. It is called concurrently.
+	OnResponse func(worker string, status int)
+	// ReleaseOf, if set, returns a worker's release number during a rollout, and 0 otherwise, for the per-route statistics.
+	ReleaseOf     func(target string) uint64
+	Protocol      Protocol
+	ProxyProtocol bool // ProxyProtocol is set if the workers expect a PROXY protocol header.
 }
 
 // Protocol is the protocol that a site's workers serve.
@@ -40,7 +40,8 @@ const (
 	TLS            // TLS is passed through to the workers; only plaintext requests are read here.
 )
 
-// checkPolicy enforces rate limits, the connection limit and client certificates. To reject r, it returns a refusal or sets rt.reply.
+// checkPolicy enforces rate limits and, except on an app's own port (c.conn.App), the connection limit and client certificates. To reject
+// r, it returns a refusal or sets rt.reply.
 func (c *client) checkPolicy(r *http1.Request, rt *routeResult) (refusal *http1.StatusError) {
 	s := rt.site
 	c = c.connOwner() // the streams of a connection share its count and its certificate
@@ -48,17 +49,17 @@ func (c *client) checkPolicy(r *http1.Request, rt *routeResult) (refusal *http1.
 		slices.ContainsFunc(s.derived.limits, func(l *RateLimit) bool { return c.shard.applyRateLimit(l, rt) }) {
 		return nil
 	}
-	if s.Enter != nil && c.conn.App == "" && !c.acquireSite(s) {
-		return &http1.StatusError{Status: 503, Reason: textConnections}
+	if s.AcquireConn != nil && c.conn.App == "" && !c.acquireSite(s) {
+		return &http1.StatusError{Status: 503, Reason: textConnLimit}
 	}
-	if s.Clients == "" && s.Workers != TLS || c.conn.App != "" {
+	if s.ClientCAs == "" && s.Protocol != TLS || c.conn.App != "" {
 		return nil
 	}
 	// A TLS connection opened for another host may have skipped the checks that this site requires, hence the 421.
 	switch {
-	case c.conn.Secure && (s.Workers == TLS || c.conn.ServerName != string(normalizeHost(make([]byte, 0, 256), r.Host))):
+	case c.conn.Secure && (s.Protocol == TLS || c.conn.ServerName != string(normalizeHost(make([]byte, 0, 256), r.Host))):
 		return &http1.StatusError{Status: 421, Reason: "this site needs a connection of its own"}
-	case c.conn.Secure && c.hasValidCert(s.Clients):
+	case c.conn.Secure && c.hasValidCert(s.ClientCAs):
 		rt.cert = c.certCheck.cert
 		return nil
 	case !c.conn.Secure && !rt.secure:
@@ -84,7 +85,6 @@ func (s *shard) applyRateLimit(l *RateLimit, rt *routeResult) bool {
 	return wait > 0
 }
 
-// countedSite records that a connection counts against a site's connection limit.
 type countedSite struct {
 	app     string
 	release func()
@@ -95,7 +95,7 @@ func (c *client) acquireSite(s *Site) bool {
 	if slices.ContainsFunc(c.sites, func(v countedSite) bool { return v.app == s.App }) {
 		return true
 	}
-	release := s.Enter(c.conn.Client.Addr())
+	release := s.AcquireConn(c.conn.Client.Addr())
 	if release != nil {
 		c.sites = append(c.sites, countedSite{s.App, release})
 	}
@@ -109,8 +109,8 @@ func releaseSites(sites []countedSite) {
 }
 
 func (x *exchange) reportStatus() {
-	if x.site.Judge != nil && x.up != nil && x.up.target.Kind == balancer.KindWorker && x.rec.status != statusClientGone {
-		x.site.Judge(x.up.target.ID, x.rec.status)
+	if x.site.OnResponse != nil && x.up != nil && x.up.target.Kind == balancer.KindWorker && x.rec.status != statusClientGone {
+		x.site.OnResponse(x.up.target.ID, x.rec.status)
 	}
 }
 
@@ -134,8 +134,8 @@ func (c *client) hasValidCert(authorities string) bool {
 
 func (s *shard) refuseUnavailable(site *Site, reason string) *http1.StatusError {
 	r := &http1.StatusError{Status: 503, Reason: reason}
-	if site.Page != nil {
-		r.Page = site.Page()
+	if site.DownPage != nil {
+		r.Page = site.DownPage()
 	}
 	return r
 }

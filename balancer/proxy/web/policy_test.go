@@ -253,7 +253,7 @@ func testCompress(t *testing.T, at topology) {
 
 // While an app is stopped, clients get its maintenance page.
 func testMaintenance(t *testing.T, at topology) {
-	s := at.siteWith(t, Policy{Stopped: true, Page: func() []byte { return []byte("<h1>/down.html</h1>") }})
+	s := at.siteWith(t, Policy{Stopped: true, DownPage: func() []byte { return []byte("<h1>/down.html</h1>") }})
 	s.worker("w", hello)
 	resp, body := parseResponse(t, s.fetch("GET / HTTP/1.1\r\n"+shopEnd))
 	if resp.StatusCode != 503 || body != "<h1>/down.html</h1>" || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/html") || resp.Header.Get("Retry-After") == "" {
@@ -263,7 +263,7 @@ func testMaintenance(t *testing.T, at topology) {
 
 // A site that requires client certificates refuses clients without one, even on a connection opened for another site.
 func testClientCertificates(t *testing.T, at topology) {
-	s := at.siteWith(t, Policy{Clients: "staff"})
+	s := at.siteWith(t, Policy{ClientCAs: "staff"})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header["Client-Cert"]) })
 	var checks atomic.Int64
 	ann := func(to string) (string, bool) {

@@ -34,8 +34,9 @@ func parseQueueInfo(value []byte) queueInfo {
 	return queueInfo{mayReturn: err == nil, wantsReceipt: wantsReceipt, waited: time.Duration(us) * time.Microsecond}
 }
 
+// appendQueueInfo adds headerQueue if the balancer allows the peer to return the request when its workers are busy (Gated).
 func (x *exchange) appendQueueInfo(b []byte) []byte {
-	if !x.claim.Gated || x.claim.Target.Kind != balancer.KindPeer { // a worker target here means forwarding to this process's successor
+	if !x.claim.Gated || x.claim.Target.Kind != balancer.KindPeer { // during an upgrade, requests for workers also use a peer stream
 		return b
 	}
 	b = strconv.AppendInt(append(b, "\r\n"+headerQueue+": "...), time.Since(x.attempt.ArrivedAt).Microseconds(), 10)
@@ -47,8 +48,8 @@ func (x *exchange) appendQueueInfo(b []byte) []byte {
 
 // sendReceipts issues the receipts that are due when a request gets its upstream connection. It returns false if the exchange has ended.
 func (x *exchange) sendReceipts(up *upstream) bool {
-	if x.claimed && x.claim.WantsReceipt && x.claim.Target.Kind == balancer.KindWorker && !up.dialed.WantsClient {
-		x.claim.WantsReceipt = false // this worker cannot send receipts
+	if x.claimed && x.claim.WantsReceipt && x.claim.Target.Kind == balancer.KindWorker && !up.dialed.ReadsClientHeader {
+		x.claim.WantsReceipt = false // the worker does not read headerClient, so it cannot send receipts
 		x.claim.RecordReceipt(time.Now(), false)
 	}
 	queue, value := &x.info.queue, "1"

@@ -24,8 +24,8 @@ type Redirects struct {
 
 // hostRedirects are the redirects of one host, by path. A prefix is stored without its final slash.
 type hostRedirects struct {
-	exact, below map[string]*Redirect
-	lengths      uint64 // bit set of the key lengths in below, to skip lookups
+	exact, prefixes map[string]*Redirect
+	lengths         uint64 // bit set of the key lengths in prefixes (capped at 63), to skip lookups
 }
 
 // NewRedirects indexes rules for lookup. It returns nil if there are none.
@@ -44,7 +44,7 @@ func NewRedirects(rules []Redirect) *Redirects {
 			}
 		}
 		if rule.Below {
-			forHost.below[rule.Path] = rule
+			forHost.prefixes[rule.Path] = rule
 			forHost.lengths |= 1 << min(len(rule.Path), 63)
 		} else {
 			forHost.exact[rule.Path] = rule
@@ -54,7 +54,7 @@ func NewRedirects(rules []Redirect) *Redirects {
 }
 
 func newHostRedirects() hostRedirects {
-	return hostRedirects{exact: make(map[string]*Redirect), below: make(map[string]*Redirect)}
+	return hostRedirects{exact: make(map[string]*Redirect), prefixes: make(map[string]*Redirect)}
 }
 
 // findRule returns the redirect for a normalized path, or nil, and the number of path bytes it matched.
@@ -81,7 +81,7 @@ func (h *hostRedirects) findRule(path []byte) (*Redirect, int) {
 	}
 	for n := len(path); h.lengths != 0 && n >= 0; n = bytes.LastIndexByte(path[:n], '/') {
 		if h.lengths>>min(n, 63)&1 != 0 {
-			if rule := h.below[string(path[:n])]; rule != nil {
+			if rule := h.prefixes[string(path[:n])]; rule != nil {
 				return rule, n
 			}
 		}

@@ -10,23 +10,23 @@ import (
 
 // requestInfo holds the properties of a request that are still needed after its parsed headers have been overwritten.
 type requestInfo struct {
-	client       netip.AddrPort
-	minor        byte // HTTP/1.x minor version
-	isHEAD       bool
-	closeAfter   bool // close the client connection after the response
-	idempotent   bool
-	readOnly     bool // GET, HEAD or OPTIONS without a body
-	queue        queueInfo
-	upgrade      []byte // protocols offered in the Upgrade header, or nil
-	bodyWithheld bool   // the forwarding peer sends the body once a worker is found
-	trailers     bool   // the client accepts trailers
-	encoding     acceptedEncoding
-	replays      int // retries after a target may already have read the request
-	sticky       stickiness
-	local        netip.AddrPort // address the client connected to; only for the PROXY protocol
-	port         int            // worker port; 0 for the main port
-	rules        *Rules         // nil if there are none or the forwarding peer applied them
-	sources      sources
+	client     netip.AddrPort
+	minor      byte // HTTP/1.x minor version
+	isHEAD     bool
+	closeAfter bool // close the client connection after the response
+	idempotent bool
+	readOnly   bool      // GET, HEAD or OPTIONS without a body
+	queue      queueInfo // flow control state from a forwarding peer
+	upgrade    []byte    // protocols offered in the Upgrade header, or nil
+	bodyHeld   bool      // the forwarding peer sends the body once a worker is found
+	trailers   bool      // the client accepts trailers
+	encoding   acceptedEncoding
+	replays    int            // retries after a target may already have read the request
+	sticky     stickiness     // sticky and canary cookies
+	local      netip.AddrPort // address the client connected to; only for the PROXY protocol
+	port       int            // worker port; 0 for the main port
+	rules      *Rules         // nil if there are none or the forwarding peer applied them
+	sources    sources        // whether static files, workers or both may serve the request
 }
 
 type acceptedEncoding struct {
@@ -37,8 +37,8 @@ type acceptedEncoding struct {
 func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	c, fromPeer := x.client, x.client.conn.Peer != ""
 	x.info = requestInfo{client: rt.client, minor: r.Minor, isHEAD: isHead(r), closeAfter: r.Close, idempotent: r.IsIdempotent(),
-		upgrade:      bytes.Clone(r.Upgrade),
-		bodyWithheld: fromPeer && getHeader(&r.Message, headerWaits) != nil, port: rt.port, rules: c.rulesFor(rt.site), sources: rt.sources}
+		upgrade:  bytes.Clone(r.Upgrade),
+		bodyHeld: fromPeer && getHeader(&r.Message, headerBodyHeld) != nil, port: rt.port, rules: c.rulesFor(rt.site), sources: rt.sources}
 	if fromPeer {
 		x.info.queue = parseQueueInfo(getHeader(&r.Message, headerQueue))
 		x.rec.label.set(r, getHeader(&r.Message, "x-request-id"))
@@ -50,7 +50,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	if rt.site.Cookie {
 		x.info.sticky = c.stickinessOf(r, rt)
 	}
-	if rt.site.SendsProxy {
+	if rt.site.ProxyProtocol {
 		x.info.local = c.clientDialedAddr(r)
 	}
 	if holder := rt.site.derived.canary; holder != nil && !fromPeer {

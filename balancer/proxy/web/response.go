@@ -9,8 +9,7 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// maxInterims limits the 1xx responses per request.
-const maxInterims = 64
+const max1xxResponses = 64
 
 // maxSmallBody is the maximum number of body bytes sent in the same write as the headers.
 const maxSmallBody = 16 << 10
@@ -30,17 +29,17 @@ func (x *exchange) readResponse(up *upstream, b []byte) bool {
 	}
 	resp := &up.shard.resp
 	for {
-		n, line, refusal := http1.FindHeaderEnd(b, up.scanPos, up.maxHeaderSize())
+		n, scanPos, refusal := http1.FindHeaderEnd(b, up.scanPos, up.maxHeaderSize())
 		// Tolerate header lines that end in a bare LF.
 		if refusal != nil && refusal.Status == 400 {
 			b = http1.FixLineEndings(b)
-			n, line, refusal = http1.FindHeaderEnd(b, 0, up.maxHeaderSize())
+			n, scanPos, refusal = http1.FindHeaderEnd(b, 0, up.maxHeaderSize())
 		}
 		if refusal == nil && n == 0 {
 			if len(up.pending) != len(b) || len(b) == 0 {
 				up.setPending(b)
 			}
-			up.scanPos = line
+			up.scanPos = scanPos
 			return true
 		}
 		up.scanPos = 0
@@ -67,13 +66,14 @@ func (x *exchange) readResponse(up *upstream, b []byte) bool {
 	}
 }
 
-// handleInterim consumes or forwards a 1xx response and reports whether the exchange continues.
+// handleInterim handles a 1xx response and reports whether the exchange continues. Two internal kinds are not forwarded: a receipt, which
+// signals that the target has started on the request, and a peer's signal to send the withheld body.
 func (x *exchange) handleInterim(up *upstream, resp *http1.Response) bool {
 	if x.handleReceipt(up, resp) {
 		return true
 	}
-	if up.target.Kind == balancer.KindPeer && getHeader(&resp.Message, headerWaits) != nil {
-		if x.state != stateOffered { // duplicate; the body is already being sent
+	if up.target.Kind == balancer.KindPeer && getHeader(&resp.Message, headerBodyHeld) != nil {
+		if x.state != stateBodyHeld { // duplicate; the body is already being sent
 			return up.exch == x
 		}
 		x.state = stateSent
@@ -86,7 +86,7 @@ func (x *exchange) handleInterim(up *upstream, resp *http1.Response) bool {
 		}
 		return up.exch == x
 	}
-	if x.progress.interims++; x.progress.interims > maxInterims {
+	if x.progress.interims++; x.progress.interims > max1xxResponses {
 		x.fail(&http1.StatusError{Status: 502, Reason: "the worker has too much to say before its answer"})
 		return false
 	}
@@ -103,7 +103,7 @@ func (x *exchange) handleInterim(up *upstream, resp *http1.Response) bool {
 
 // handlePeerError fails or retries the request if a peer, not its worker, generated resp. It reports whether that was the case.
 func (x *exchange) handlePeerError(up *upstream, resp *http1.Response) bool {
-	if reason := getHeader(&resp.Message, headerError); reason != nil { // the site's error pages are applied here
+	if reason := getHeader(&resp.Message, headerError); reason != nil { // fail renders the site's error page on this node
 		x.fail(&http1.StatusError{Status: resp.Status, Reason: string(reason)})
 		return true
 	}
@@ -171,7 +171,7 @@ func (x *exchange) startResponse(up *upstream, resp *http1.Response, b []byte) b
 	up.setKeepAliveHint(resp.IdleSeconds)
 	x.rec.status, x.rec.respondedAt = resp.Status, s.now()
 	if x.rec.overdue {
-		x.countExchange() // otherwise a stream would count as hung until it ends
+		x.countExchange() // count it early, or a slow stream would appear hung until it ends
 	}
 	if x.req.isGRPC {
 		x.rec.grpcStatus = string(getHeader(&resp.Message, "grpc-status"))
@@ -180,10 +180,10 @@ func (x *exchange) startResponse(up *upstream, resp *http1.Response, b []byte) b
 		out = http1.UntilClose // unframed; the compressor adds the chunk framing
 	}
 	x.resp.reset(&resp.Message, out, x.info.trailers)
-	if x.resp.chunks.Internal = true; !x.req.isGRPC {
+	if x.resp.chunks.LargeTrailers = true; !x.req.isGRPC {
 		x.resp.skipTrailers(isCredential)
 	}
-	if x.state == stateOffered { // the peer responded without requesting the body
+	if x.state == stateBodyHeld { // the peer responded without requesting the body
 		x.req.flow = stopped
 	}
 	x.state = stateStreaming
@@ -278,7 +278,6 @@ func (x *exchange) flushBuffered() {
 	}
 }
 
-// setKeepAliveHint derives the idle timeout from the keep-alive time that the worker advertised.
 func (up *upstream) setKeepAliveHint(seconds int) {
 	if seconds > 0 {
 		up.idleTimeout = max(time.Duration(seconds)*time.Second-idleMargin, idleMargin/2)

@@ -24,11 +24,10 @@ type routeResult struct {
 // sources controls whether static files, workers or both may serve a request.
 type sources struct {
 	fileOnly *http1.StatusError // if set, sent instead of using a worker when no file matches
-	noFiles  bool               // the file has restrictions that the request was not checked against
-	recheck  bool               // files are eligible, and are checked again if the request queues
+	noFiles  bool               // skip static files: the matching one has stricter access rules
+	tryFiles bool               // files are eligible, and are checked again if the request queues
 }
 
-// routeRequest finds the site of a request and applies its rules.
 func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.StatusError) {
 	rt.origin = origin{client: c.conn.Client, secure: c.conn.Secure, host: r.Host, target: r.Target, http2: c.isStream()}
 	if refusal = c.findSite(r, &rt); refusal != nil || rt.reply != nil {
@@ -48,17 +47,17 @@ func (c *client) routeRequest(r *http1.Request) (rt routeResult, refusal *http1.
 	case rt.site.MaxBody > 0 && r.Body == http1.FixedLength && r.Size > rt.site.MaxBody && c.conn.Peer == "":
 		return rt, refuseTooLarge()
 	}
-	if rules := c.rulesFor(rt.site); rules != nil && rules.Strip != "" {
-		stripPrefix(r, rt.path, rules.Strip)
+	if rules := c.rulesFor(rt.site); rules != nil && rules.StripPrefix != "" {
+		stripPrefix(r, rt.path, rules.StripPrefix)
 	}
-	rt.sources.recheck = rt.site.Files != nil && rt.port == 0 && canServeFile(r) && !rt.sources.noFiles
-	if idle := rt.site.derived.filesEmpty; rt.sources.recheck && (idle == nil || !idle.Load()) {
+	rt.sources.tryFiles = rt.site.Files != nil && rt.port == 0 && canServeFile(r) && !rt.sources.noFiles
+	if empty := rt.site.derived.filesEmpty; rt.sources.tryFiles && (empty == nil || !empty.Load()) {
 		rt.file = rt.site.Files.Lookup(r.Path)
 	}
 	return rt, nil
 }
 
-// findSite sets rt.site, or rt.reply for an ACME challenge.
+// findSite sets rt.site from a peer's headers, the app that owns the port, or the host and path. For an ACME challenge it sets rt.reply.
 func (c *client) findSite(r *http1.Request, rt *routeResult) *http1.StatusError {
 	t := c.shard.engine.table.Load()
 	if c.conn.Peer != "" {

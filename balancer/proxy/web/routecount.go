@@ -50,7 +50,7 @@ func (x *exchange) countRoute(table *stats.RouteTable) {
 	table.Count(&r)
 }
 
-// targetNames returns the node and worker that received the request. worker is empty if it went to a peer.
+// targetNames returns the node that received the request and, for a local worker, the slot part of its ID ("app/slot#number").
 func (x *exchange) targetNames() (node, worker string) {
 	switch x.claim.Target.Kind {
 	case balancer.KindPeer:

@@ -13,19 +13,19 @@ import (
 
 // Rules holds the configured request handling of a site or one of its locations. It is immutable.
 type Rules struct {
-	Redirects *Redirects   // Redirects may be nil.
-	Access    *Access      // Access admits clients by address; nil admits all.
-	Guard     *BasicAuth   // Guard, if set, requires a password.
-	Answers   *HeaderEdits // Answers, if set, edits the headers of responses below status 400.
-	Errors    *HeaderEdits // Errors, if set, edits the headers of all other responses.
-	Requests  *HeaderEdits // Requests, if set, edits the headers sent to workers.
-	Strip     string       // Strip is a path prefix to remove before forwarding.
-	Port      int          // Port is the worker port; 0 means the main port.
-	Own       bool         // Own is set if the workers are meshnode's file servers, whose errors also get Page.
-	// Page, if set, returns the custom page for an error that meshnode generates, or nil. It must not block.
-	Page func(status int) *Page
+	Redirects       *Redirects   // Redirects may be nil.
+	Access          *Access      // Access admits clients by address; nil admits all.
+	Auth            *BasicAuth   // Auth, if set, requires a password.
+	ResponseHeaders *HeaderEdits // ResponseHeaders, if set, applies to responses below status 400.
+	ErrorHeaders    *HeaderEdits // ErrorHeaders, if set, applies to all other responses.
+	RequestHeaders  *HeaderEdits // RequestHeaders, if set, applies to requests sent to workers.
+	StripPrefix     string       // StripPrefix is removed from the path before forwarding.
+	Port            int          // Port is the worker port; 0 means the main port.
+	IsStatic        bool         // IsStatic is set if the workers are meshnode's file servers; their errors get ErrorPage.
+	// ErrorPage, if set, returns the custom page for an error that meshnode generates, or nil. It must not block.
+	ErrorPage func(status int) *Page
 
-	ambiguous bool // the path may also match a location with different users than Guard
+	authConflict bool // the path may also match a location with different users than Auth
 }
 
 // Page is a custom error page.
@@ -50,7 +50,7 @@ type HeaderEdit struct {
 // HeaderEdits is a compiled list of header edits.
 type HeaderEdits struct {
 	remove             []string // lower-case header names
-	lengths            uint64   // bit set of the name lengths in remove, to skip comparisons
+	lengths            uint64   // bit set of the name lengths in remove (capped at 63), to skip comparisons
 	add                []http1.Header
 	removesProxyHeader bool   // remove includes a header that the proxy itself adds
 	host               []byte // Host override, or nil
@@ -123,7 +123,6 @@ type Access struct {
 	also         *Access // if set, must also allow the client
 }
 
-// prefixSet holds networks with the same prefix length.
 type prefixSet struct {
 	bits  int
 	allow map[netip.Prefix]bool
@@ -175,8 +174,8 @@ func (a *Access) isAllowed(client netip.Addr) bool {
 
 // errorBody returns the site's error page for status, or else a line of text with the reason. r may be nil.
 func (r *Rules) errorBody(status int, reason string) (text []byte, contentType string) {
-	if r != nil && r.Page != nil {
-		if p := r.Page(status); p != nil {
+	if r != nil && r.ErrorPage != nil {
+		if p := r.ErrorPage(status); p != nil {
 			return p.Body, p.ContentType
 		}
 	}
@@ -191,13 +190,12 @@ func (c *client) rulesFor(s *Site) *Rules {
 	return s.Rules
 }
 
-// appendRequest serializes r for forwarding, with the site's header edits applied.
 func (c *client) appendRequest(b []byte, r *http1.Request, rt *routeResult) []byte {
 	rules := rt.site.Rules
-	if rules.Requests == nil && rules.Strip == "" {
+	if rules.RequestHeaders == nil && rules.StripPrefix == "" {
 		return r.Append(b, c.shouldDropHeader, func(b []byte) []byte { return c.appendForwarded(b, &rt.origin) })
 	}
-	edits := rules.Requests
+	edits := rules.RequestHeaders
 	if edits == nil {
 		edits = &HeaderEdits{}
 	}
@@ -205,12 +203,12 @@ func (c *client) appendRequest(b []byte, r *http1.Request, rt *routeResult) []by
 		r.Host = edits.host
 	}
 	return r.Append(b, func(name []byte) bool {
-		return c.shouldDropHeader(name) || edits.shouldRemove(name) || rules.Strip != "" && http1.Is(name, "x-forwarded-prefix")
+		return c.shouldDropHeader(name) || edits.shouldRemove(name) || rules.StripPrefix != "" && http1.Is(name, "x-forwarded-prefix")
 	}, func(b []byte) []byte {
 		from := len(b)
 		b = c.appendForwarded(b, &rt.origin)
-		if rules.Strip != "" {
-			b = append(append(append(append(b, headerPrefix+": "...), rt.prefix...), rules.Strip...), "\r\n"...)
+		if rules.StripPrefix != "" {
+			b = append(append(append(append(b, headerPrefix+": "...), rt.prefix...), rules.StripPrefix...), "\r\n"...)
 		}
 		if edits.removesProxyHeader {
 			b = edits.removeLines(b, from)
@@ -241,14 +239,14 @@ func (c *client) checkAccess(r *http1.Request, rt *routeResult) {
 	rules := rt.site.Rules
 	switch {
 	case !rules.Access.isAllowed(rt.client.Addr()):
-		rt.reply = &localReply{status: 403, text: textAddress}
-	case rules.ambiguous && getHeader(&r.Message, "authorization") != nil:
+		rt.reply = &localReply{status: 403, text: textAddressDenied}
+	case rules.authConflict && getHeader(&r.Message, "authorization") != nil:
 		rt.reply = &localReply{status: 400, text: "the path may mean locations with different passwords; write it as the site does"}
-	case rules.Guard != nil:
-		c.checkPassword(rules.Guard, r, rt)
+	case rules.Auth != nil:
+		c.checkPassword(rules.Auth, r, rt)
 	}
 	// ACME validation comes from any address and has no password, so let it read the challenge file that certbot wrote.
-	if rt.reply != nil && rt.site.Files != nil && rules.Strip == "" && canServeFile(r) && isChallenge(r.Path) {
+	if rt.reply != nil && rt.site.Files != nil && rules.StripPrefix == "" && canServeFile(r) && isChallenge(r.Path) {
 		rt.sources.fileOnly, rt.reply = &http1.StatusError{Status: rt.reply.status, Reason: rt.reply.text}, nil
 	}
 }
@@ -281,14 +279,14 @@ const textWrongPassword = "the user name or the password is wrong"
 
 func (r *Rules) editsFor(status int) *HeaderEdits {
 	if status >= 400 {
-		return r.Errors
+		return r.ErrorHeaders
 	}
-	return r.Answers
+	return r.ResponseHeaders
 }
 
 // restorePrefix adds the stripped path prefix to a Location header, unless the worker already did so using X-Forwarded-Prefix.
 func (x *exchange) restorePrefix(resp *http1.Response) {
-	prefix := strings.TrimSuffix(x.info.rules.Strip, "/")
+	prefix := strings.TrimSuffix(x.info.rules.StripPrefix, "/")
 	for i, f := range resp.Headers {
 		if prefix == "" || !http1.Is(f.Name, "location") {
 			continue
@@ -311,10 +309,10 @@ func (x *exchange) restorePrefix(resp *http1.Response) {
 
 // applyToResponse edits the response headers. It returns b, the start of the body, or the site's error page if a file server failed.
 func (r *Rules) applyToResponse(up *upstream, resp *http1.Response, b []byte) []byte {
-	// meshnode's file servers send no-store for a missing script. Keep it: the location's caching headers are meant for the script.
-	uncached := (r.Own || up.target.Kind == kindFiles) && string(getHeader(&resp.Message, "cache-control")) == "no-store"
-	if r.Own && resp.Status >= 400 && r.Page != nil {
-		if page := r.Page(resp.Status); page != nil {
+	// Keep the no-store that meshnode's file servers send for a missing script, or the site's header edits could make the 404 cacheable.
+	uncached := (r.IsStatic || up.target.Kind == kindFiles) && string(getHeader(&resp.Message, "cache-control")) == "no-store"
+	if r.IsStatic && resp.Status >= 400 && r.ErrorPage != nil {
+		if page := r.ErrorPage(resp.Status); page != nil {
 			b = replaceBody(up, resp, b, page)
 		}
 	}

@@ -52,13 +52,13 @@ var shopRules = func() Route {
 		return nil
 	}
 	part := func(path string, r Rules) Location {
-		r.Redirects, r.Answers, r.Errors, r.Page = redirects, changes, changes, page
+		r.Redirects, r.ResponseHeaders, r.ErrorHeaders, r.ErrorPage = redirects, changes, changes, page
 		return Location{Path: path, Site: &Site{App: "shop", Rules: &r, Policy: Policy{Trusted: nets("127.0.0.0/8")}}}
 	}
-	root := part("/", Rules{Requests: requests}).Site
+	root := part("/", Rules{RequestHeaders: requests}).Site
 	return Route{Hosts: []string{"shop.test", "www.shop.test", "*.eu.test"}, Site: root, Locations: []Location{
 		part("/admin", Rules{Access: NewAccess(nets("10.0.0.0/8", "2001:db8::/32"), nets("10.0.0.66/32"))}),
-		part("/staff", Rules{Guard: guard}), part("/api", Rules{Strip: "/api"}), part("/api/v1/raw", Rules{}),
+		part("/staff", Rules{Auth: guard}), part("/api", Rules{StripPrefix: "/api"}), part("/api/v1/raw", Rules{}),
 	}}
 }
 
@@ -157,7 +157,8 @@ func testGuardIsSlowOnce(t *testing.T, at topology) {
 		<-slow
 		return hash == password
 	})
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Guard: g}}}, Route{Hosts: []string{"open.test"}, Site: &Site{App: "shop"}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Auth: g}}},
+		Route{Hosts: []string{"open.test"}, Site: &Site{App: "shop"}})
 	s.worker("w", hello)
 	const clients = 20
 	responses := make(chan string, clients)
@@ -216,7 +217,7 @@ func TestGuardDoesNotRepeatAFinishedCheck(t *testing.T) {
 // Every request on a keep-alive connection needs the password, and a different password is checked anew.
 func testPasswordOnAKeptConnection(t *testing.T, at topology) {
 	g := NewBasicAuth("x", map[string]string{"ann": "secret", "bob": "word"}, func(hash, password string) bool { return hash == password })
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Guard: g}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Auth: g}}})
 	s.worker("w", hello)
 	// a wrong password closes the connection when first checked
 	for _, logins := range [][]string{{"ann:secret", "ann:secret", "ann:secret2"},

@@ -18,7 +18,8 @@ import (
 func testCookieFollowsTheClient(t *testing.T, at topology) {
 	part := func(path string, responses, requests []HeaderEdit) Location {
 		return Location{Path: path,
-			Site: &Site{App: "shop", Cookie: true, Rules: &Rules{Answers: NewHeaderEdits(responses), Requests: NewHeaderEdits(requests)}}}
+			Site: &Site{App: "shop", Cookie: true,
+				Rules: &Rules{ResponseHeaders: NewHeaderEdits(responses), RequestHeaders: NewHeaderEdits(requests)}}}
 	}
 	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true}, Locations: []Location{
 		part("/cached", []HeaderEdit{{Name: "Cache-Control", Value: "public"}}, nil),
@@ -50,7 +51,7 @@ func testCookieFollowsTheClient(t *testing.T, at topology) {
 
 func testOwnErrorsGetTheSitesPage(t *testing.T, at topology) {
 	page := func(status int) *Page { return &Page{"text/html", fmt.Append(nil, "page for ", status)} }
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Page: page}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{ErrorPage: page}}})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/cut" {
 			panic(http.ErrAbortHandler)
@@ -68,7 +69,7 @@ func testOwnErrorsGetTheSitesPage(t *testing.T, at topology) {
 // Header limits count only the client's headers, not the ones that the servers add.
 func testLargestHeadsAreServed(t *testing.T, at topology) {
 	added := NewHeaderEdits([]HeaderEdit{{Name: "api_key", Value: "1"}})
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true, Rules: &Rules{Requests: added}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Cookie: true, Rules: &Rules{RequestHeaders: added}}})
 	s.scriptedWorker("w", func(c net.Conn) {
 		const head = "HTTP/1.1 200 OK\r\nConnection: close\r\nX: "
 		fmt.Fprint(c, head, strings.Repeat("x", http1.MaxHeaderBytes-len(head)-4), "\r\n\r\n")
@@ -87,7 +88,7 @@ func testLargestHeadsAreServed(t *testing.T, at topology) {
 
 func testSiteAddsFieldsWithUnderscores(t *testing.T, at topology) {
 	added := NewHeaderEdits([]HeaderEdit{{Name: "api_key", Value: "1"}, {Name: "Via"}})
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{Requests: added}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Rules: &Rules{RequestHeaders: added}}})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.Header["Api_key"], r.Header["Of_client"], r.Header["Via"])
 	})
@@ -97,7 +98,7 @@ func testSiteAddsFieldsWithUnderscores(t *testing.T, at topology) {
 }
 
 func testOtherPortOfAGRPCAppSpeaksHTTP1(t *testing.T, at topology) {
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Workers: GRPC}},
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Protocol: GRPC}},
 		Locations: []Location{{Path: "/metrics", Site: &Site{App: "shop", Rules: &Rules{Port: 9090}}}}})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Proto) })
 	if _, body := parseResponse(t, s.fetch("GET /metrics HTTP/1.1\r\n"+shopEnd)); body != "HTTP/1.1" {
@@ -134,7 +135,7 @@ func testEarlyHintsNeedHTTP2(t *testing.T, at topology) {
 
 // Each connection to a worker that expects the PROXY protocol names the client of its requests.
 func testWorkersGetAProxyHeader(t *testing.T, at topology) {
-	s := at.siteWith(t, Policy{SendsProxy: true, Trusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
+	s := at.siteWith(t, Policy{ProxyProtocol: true, Trusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}})
 	ln := s.listenAsWorker("w")
 	defer ln.Close()
 	s.wg.Go(func() {

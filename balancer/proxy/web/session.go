@@ -17,6 +17,7 @@ type socket interface {
 	Readable() bool
 	Failed() bool
 	Write(b []byte) error
+	// Full reports that output is pending, so the caller should stop writing.
 	Full() bool
 	Close(reset bool)
 }
@@ -34,7 +35,6 @@ func (c *client) isHTTP2Preface(header []byte) bool {
 	return c.served == 0 && c.session == nil && c.conn.Peer == "" && string(header) == http2.Preface[:len("PRI * HTTP/2.0\r\n\r\n")]
 }
 
-// startSession switches a connection to HTTP/2. received is all that the client has sent.
 func (c *client) startSession(received []byte) {
 	c.state, c.session, c.pending = clientMultiplexed, &session{owner: c}, nil
 	c.shard.engine.stats.sessions.Add(1)
@@ -104,7 +104,7 @@ func (s *shard) readFrames(sock *relay.Socket, conn *http2.Conn) (more, ended bo
 	return more || sock.Readable(), err != nil && !errors.Is(err, unix.EAGAIN)
 }
 
-// largeBuffer returns a buffer of about size bytes. Large bodies need a quarter less CPU time with it.
+// largeBuffer returns a read buffer of up to size bytes, memory permitting. Large reads cut the CPU time of big bodies by a quarter.
 func (s *shard) largeBuffer(size int) []byte {
 	switch {
 	case size <= readBufSize:

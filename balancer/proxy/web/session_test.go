@@ -63,7 +63,7 @@ func grpcCall(body io.Reader) *http.Request {
 // grpcSite starts a site whose worker echoes each call. The call's status comes from user_id, a metadata key with an underscore.
 func (at topology) grpcSite(t *testing.T, maxStreams int) (*site, *http.Server) {
 	t.Helper()
-	s := at.siteWith(t, Policy{Workers: GRPC})
+	s := at.siteWith(t, Policy{Protocol: GRPC})
 	srv := &http.Server{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxConcurrentStreams: maxStreams}}
 	srv.Protocols.SetUnencryptedHTTP2(true)
 	srv.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -114,9 +114,9 @@ func testStreamsKeepTheirBytes(t *testing.T, at topology) {
 func testConnectionReuse(t *testing.T, at topology) {
 	var counted atomic.Int64
 	enter := func(netip.Addr) func() { counted.Add(1); return func() {} }
-	s := at.site(t, Route{Hosts: []string{"shop.test", "www.test"}, Site: &Site{App: "shop", Policy: Policy{Enter: enter}}},
-		Route{Hosts: []string{"staff.test"}, Site: &Site{App: "staff", Policy: Policy{Clients: "a CA"}}},
-		Route{Hosts: []string{"own.test"}, Site: &Site{App: "own", Policy: Policy{Workers: TLS}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test", "www.test"}, Site: &Site{App: "shop", Policy: Policy{AcquireConn: enter}}},
+		Route{Hosts: []string{"staff.test"}, Site: &Site{App: "staff", Policy: Policy{ClientCAs: "a CA"}}},
+		Route{Hosts: []string{"own.test"}, Site: &Site{App: "own", Policy: Policy{Protocol: TLS}}})
 	s.worker("w1", hello)
 	s.arrival.Store(&Incoming{Secure: true, ServerName: "shop.test"})
 	conn := s.http2Client()
@@ -229,7 +229,7 @@ func testWrongProtocolIsNamed(t *testing.T, at topology) {
 	for _, s := range []*site{needsGRPC, needsGRPC.workerSide()} {
 		s.e.SetTable(NewTable([]Route{{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Picker: s.bal.Picker("shop")}}}))
 	}
-	needsHTTP := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Workers: GRPC}}})
+	needsHTTP := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Protocol: GRPC}}})
 	needsHTTP.worker("w1", hello)
 	for want, s := range map[string]*site{"needs protocol: grpc": needsGRPC, "needs protocol: http": needsHTTP} {
 		res, err := s.http2Client().RoundTrip(grpcCall(strings.NewReader("hello")))

@@ -54,7 +54,7 @@ func TestClientTimeLimits(t *testing.T) {
 		"hang": {"GET /hang" + host + "\r\n", sentSince, time.Hour, "504"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Patience: time.Hour}}})
+			s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{ResponseTimeout: time.Hour}}})
 			s.worker("w", func(_ http.ResponseWriter, r *http.Request) {
 				if _, _ = io.Copy(io.Discard, r.Body); r.URL.Path == "/hang" {
 					<-r.Context().Done()
@@ -141,8 +141,8 @@ func TestEachDirectionRestartsItsTimer(t *testing.T) {
 func TestAbandonedRequestGivesEverythingBack(t *testing.T) {
 	var entered, left int
 	var judged []int
-	site := &Site{App: "shop", Policy: Policy{Compress: true, Judge: func(_ string, status int) { judged = append(judged, status) }}}
-	site.Enter = countingGate(&entered, &left)
+	site := &Site{App: "shop", Policy: Policy{Compress: true, OnResponse: func(_ string, status int) { judged = append(judged, status) }}}
+	site.AcquireConn = countingGate(&entered, &left)
 	s := newSite(t, "a", Route{Hosts: []string{"shop.test"}, Site: site})
 	s.worker("w", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/first" {

@@ -11,7 +11,7 @@ import (
 func testClosedWebSocketFreesItsPlace(t *testing.T, at topology) {
 	freed := make(chan struct{})
 	enter := func(netip.Addr) func() { return func() { close(freed) } }
-	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{Enter: enter}}})
+	s := at.site(t, Route{Hosts: []string{"shop.test"}, Site: &Site{App: "shop", Policy: Policy{AcquireConn: enter}}})
 	s.worker("w", upgradeAndEcho)
 	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.addr)
 	if err != nil {

@@ -25,7 +25,7 @@ type sim struct {
 	rng      *rand.Rand
 	workers  []*worker
 	result   Result
-	pending  int
+	pending  int // requests that have not ended
 	// send passes a request to the balancer under test, which calls c.done once unless the client has given up.
 	send func(c *call)
 }
@@ -33,13 +33,13 @@ type sim struct {
 // call is a request in flight.
 type call struct {
 	Request
-	ended bool // the client got a response or gave up
-	done  func(status, server int)
+	ended bool                     // the client got a response or gave up
+	done  func(status, server int) // status 0 means that the client timed out
 }
 
 type event struct {
 	at  time.Duration
-	seq int
+	seq int // orders events with the same time
 	do  func()
 }
 

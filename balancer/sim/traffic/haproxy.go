@@ -13,7 +13,7 @@ type haproxy struct {
 
 const errorLimit = 5
 
-// RunHAProxy simulates a scenario with HAProxy, tuned for it.
+// RunHAProxy simulates a scenario with HAProxy, tuned for it. A health check every 500 ms marks failing, slow or blocked workers down.
 func RunHAProxy(s Scenario, run Run) *Result {
 	h := &haproxy{sim: newSim(s, run), Tuning: s.HAProxy, open: make([]int, Servers*Workers), errors: make([]int, Servers*Workers)}
 	h.send = func(c *call) {

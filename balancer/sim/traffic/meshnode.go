@@ -53,8 +53,8 @@ func (c *cluster) exchangeReports() {
 		}
 		p.SetWorkers(responsive)
 		report := p.Local(c.wallTime())
-		for j, peer := range c.pickers {
-			if j != i {
+		for t, peer := range c.pickers {
+			if t != i {
 				peer.SetReport(strconv.Itoa(i)+".test", report, c.wallTime())
 			}
 		}
@@ -66,16 +66,16 @@ func (c *cluster) exchangeReports() {
 // statusBusy is the pseudo status of a peer whose workers have no capacity.
 const statusBusy = -1
 
-// exchange handles one request on one server, mirroring package web.
+// exchange handles one request on one server, as the real HTTP proxy does. It implements balancer.Client.
 type exchange struct {
 	c            *cluster
 	call         *call
 	server       int
 	attempt      balancer.Attempt
 	generation   int                  // invalidates stale retry timers
-	failedProbe  *balancer.PickResult // a failed pick that is being retried elsewhere
+	failedProbe  *balancer.PickResult // a pick whose failure is hidden from the client by a retry elsewhere
 	reply        func(status, server int)
-	receipt      func(waited bool) // acknowledges a forwarded request; nil once sent
+	receipt      func(waited bool) // tells the forwarding peer that a worker has the request; nil once sent
 	wantsReceipt bool              // the sending peer requested a receipt
 }
 
@@ -84,10 +84,8 @@ func (x *exchange) start(arrivedAt time.Time) {
 	x.pickTarget()
 }
 
-// WakeFunc implements balancer.Client.
 func (x *exchange) WakeFunc() func() { return func() { x.retryAfter(0) } }
 
-// IsWorkerComing implements balancer.Client.
 func (x *exchange) IsWorkerComing() bool { return false }
 
 func (x *exchange) retryAfter(d time.Duration) {
@@ -127,14 +125,15 @@ func (x *exchange) sendToWorker(r balancer.PickResult) {
 		x.receipt(x.attempt.HasWaited())
 		x.receipt = nil
 	}
-	j := &task{call: x.call, respond: func(status int) { x.handleResponse(r, status, x.server) }}
+	t := &task{call: x.call, respond: func(status int) { x.handleResponse(r, status, x.server) }}
 	if r.WantsReceipt {
-		j.receipt = func() { r.RecordReceipt(x.c.wallTime(), false) }
+		t.receipt = func() { r.RecordReceipt(x.c.wallTime(), false) }
 	}
 	i, _ := strconv.Atoi(r.Target.ID) // worker IDs are indexes; see newWorker
-	x.c.workers[i].addTask(j)
+	x.c.workers[i].addTask(t)
 }
 
+// forwardToPeer continues the request on the picked peer. Peers are named "N.test", where N is the server's index.
 func (x *exchange) forwardToPeer(r balancer.PickResult) {
 	r.Taken()
 	c := x.c

@@ -14,11 +14,11 @@ const (
 type Result struct {
 	Length                   time.Duration // duration of the run
 	Sent, Succeeded, Refused int
-	finalTotal, finalFaulty  int
+	finalTotal, finalFaulty  int // successes in finalWindow: all, and by the faulty server
 	latencies                []time.Duration
 }
 
-// Add records a finished request. ended is relative to the start of the run, and status is 0 if the client gave up.
+// Add records a finished request, unless it fails by design (Broken). ended is relative to the run's start; status 0 is a client timeout.
 func (r *Result) Add(request Request, status, server int, ended time.Duration) {
 	if request.At <= warmUp || request.Broken {
 		return

@@ -84,7 +84,6 @@ func surgeRate(base, high float64, from, to time.Duration) func(time.Duration) f
 	}
 }
 
-// mixIn returns a generator that replaces the given share of the usual requests with unusual.
 func mixIn(share float64, unusual Request, usual func(time.Duration, *rand.Rand) Request) func(time.Duration, *rand.Rand) Request {
 	return func(at time.Duration, r *rand.Rand) Request {
 		if r.Float64() < share {

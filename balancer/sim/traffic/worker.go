@@ -20,15 +20,14 @@ type worker struct {
 	unread        []*task
 	timers        []func() time.Duration // each returns how long it blocks the loop
 	running       bool
-	active        time.Duration
+	active        time.Duration // total time that the loop was busy
 	reportedAt    time.Duration
 	report        func(balancer.LoopTimes) // may be nil
 }
 
-// task is a request inside a worker. receipt may be nil.
 type task struct {
 	*call
-	receipt   func()
+	receipt   func() // tells the balancer that the request was read; may be nil
 	respond   func(status int)
 	responded bool
 }
@@ -115,7 +114,7 @@ func (w *worker) runSteps(steps []func() time.Duration, then func()) {
 	})
 }
 
-// runHandler runs a request's handler and returns how long it blocks the loop.
+// runHandler starts a request, which computes (Block), awaits I/O (Wait) and computes again. It returns how long the loop is blocked.
 func (w *worker) runHandler(t *task) time.Duration {
 	end := func(took time.Duration, status int) time.Duration {
 		t.responded = true

@@ -10,8 +10,7 @@ import (
 	"meshnode/node/api"
 )
 
-// addressTimeout is how long "meshnode set" waits for servers to take over new floating IP addresses.
-const addressTimeout = 3 * time.Second
+const takeoverTimeout = 3 * time.Second
 
 func formatAddress(a api.AddressStatus) string {
 	switch {
@@ -25,10 +24,11 @@ func formatAddress(a api.AddressStatus) string {
 	return a.Address + " has no owner"
 }
 
+// awaitAddressReport waits for servers to take over the floating IPs, then lists each owner and its warnings (formatted by remedied).
 func awaitAddressReport(ctx context.Context, client *api.Client) (string, error) {
 	isVacant := func(a api.AddressStatus) bool { return a.State == api.AddressVacant }
 	var status api.Status
-	for start := time.Now(); time.Since(start) < addressTimeout; {
+	for start := time.Now(); time.Since(start) < takeoverTimeout; {
 		select {
 		case <-time.After(300 * time.Millisecond):
 		case <-ctx.Done():

@@ -21,7 +21,7 @@ const maxAssetReports = 10
 // reportKeptAssets prints which assets (scripts, styles, fonts) will outlast the next deploy, for pages still open in a browser.
 func reportKeptAssets(ctx context.Context, c *console, client *api.Client, p project.Project, apps []spec.App) {
 	apps = slices.DeleteFunc(slices.Clone(apps), func(app spec.App) bool { return app.Bundle.IsZero() || app.LooksLikeStep() || app.Job() })
-	// If there is a site, assume that the other apps are only its helpers.
+	// If some apps serve HTTP, report only on them. Apps without uploaded files (Bundle), run-once steps and jobs are already excluded.
 	if slices.ContainsFunc(apps, func(app spec.App) bool { return app.Web.IsHTTP() }) {
 		apps = slices.DeleteFunc(apps, func(app spec.App) bool { return !app.Web.IsHTTP() })
 	}
@@ -32,8 +32,8 @@ func reportKeptAssets(ctx context.Context, c *console, client *api.Client, p pro
 			continue
 		}
 		for _, line := range describeAssets(app, report, p.Current[app.Name].Bundle.Name != app.Bundle.Name) {
-			if rest := strings.Replace(line, app.Name, "", 1); app.Web.IsHTTP() || !slices.Contains(printed, rest) {
-				printed = append(printed, rest)
+			if withoutName := strings.Replace(line, app.Name, "", 1); app.Web.IsHTTP() || !slices.Contains(printed, withoutName) {
+				printed = append(printed, withoutName)
 				c.say("%s", line)
 			}
 		}
@@ -80,8 +80,9 @@ func listAssetHints(app spec.App, r api.AssetReport, filesChanged bool) (lines [
 		lines = append(lines, fmt.Sprintf("%s: the hashed files in %s are not kept for open pages; if this app serves them to everybody, "+
 			"add them with their URL prefix, like assets: { %s: %s }", app.Name, dir, api.ShellQuote(prefix), dir))
 	}
-	hadFolder := slices.ContainsFunc(r.Dropped, func(condition string) bool { return strings.HasPrefix(condition, "assets ") })
-	if len(r.Dropped) > 0 && filesChanged && (r.Files > 0 || hadFolder) {
+	// Dropped lists the access rules and asset folders that were removed since the previous release.
+	droppedFolder := slices.ContainsFunc(r.Dropped, func(condition string) bool { return strings.HasPrefix(condition, "assets ") })
+	if len(r.Dropped) > 0 && filesChanged && (r.Files > 0 || droppedFolder) {
 		warn("pages that are open now lose their files, because this release no longer has %s", strings.Join(r.Dropped, ", "))
 	}
 	if r.Omitted > 0 {
@@ -97,7 +98,6 @@ func relativeToApp(app spec.App, dir string) string {
 	return api.ShellQuote(dir)
 }
 
-// formatKeepTime formats a duration in the syntax of keep_assets, such as 7d or 12h.
 func formatKeepTime(seconds float64) string {
 	const day = 24 * time.Hour
 	d := spec.Seconds(seconds)

@@ -18,7 +18,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// This file runs a project's build command before a deploy, either on this machine or on a server.
+// This file runs a project's build command before a deploy, either on this machine or on a server. f.server holds the state of both.
 
 func (f *deployFlags) buildCommandOr(fallback string) string {
 	if f.build != nil {
@@ -44,6 +44,7 @@ func (f *deployFlags) useServerBuild(p *project.Project) {
 	p.OnServer, f.app.Servers.Unbuilt, f.file.cluster.Unbuilt = true, true, true
 }
 
+// buildUnlessOnServer decides where to build. cluster.Recording (project records are supported) implies that all servers are upgraded.
 func (f *deployFlags) buildUnlessOnServer(ctx context.Context, c *console, client *api.Client, p *project.Project,
 	build string) (err error) {
 	f.server.command, f.server.allUpgraded = build, f.id.cluster.Recording
@@ -57,8 +58,8 @@ func (f *deployFlags) buildUnlessOnServer(ctx context.Context, c *console, clien
 			f.useServerBuild(p)
 		}
 	}
-	if !p.OnServer && !p.Built && (build != "" || f.server.unbuilt) && f.server.canAutoSelect(p) { // otherwise Pack checks native modules
-		native, _ := bundle.FindNative(p.InstallRoot(), localNodeVersion(ctx, c, p)) // Pack reports read errors
+	if !p.OnServer && !p.Built && (build != "" || f.server.unbuilt) && f.server.canAutoSelect(p) { // else bundle.Pack checks them later
+		native, _ := bundle.FindNative(p.InstallRoot(), localNodeVersion(ctx, c, p)) // bundle.Pack reports read errors
 		err = f.server.checkNativeModules(ctx, client, p, native)
 	}
 	switch {
@@ -71,7 +72,7 @@ func (f *deployFlags) buildUnlessOnServer(ctx context.Context, c *console, clien
 	return f.runLocalBuild(ctx, c, client, p, cmp.Or(build, f.server.localCmd))
 }
 
-// buildForScript builds a folder that has no app file. The app may depend on the build output, so a placeholder supplies the variables.
+// buildForScript builds a folder that has no app file. The real app is only known after the build, so a placeholder holds its variables.
 func (f *deployFlags) buildForScript(ctx context.Context, c *console, client *api.Client, p *project.Project, old spec.App) error {
 	placeholder := spec.App{Name: "app", Command: []string{"node"}, Dir: p.Root, Env: old.Env}
 	if withFlags, err := f.app.ApplyEnv(placeholder, c.environ); err == nil { // an error is reported later, for the real app
@@ -133,12 +134,12 @@ func (f *deployFlags) runLocalBuild(ctx context.Context, c *console, client *api
 	return nil
 }
 
-// completeRelease runs the server build, if any, and points the apps at the Node.js and package loaders in the resulting release.
+// completeRelease runs the server build, if any, and points the apps at the release's own Node.js and Yarn Plug'n'Play (PnP) loaders.
 func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *api.Client, p *project.Project,
 	apps []spec.App) error {
 	switch {
-	case f.server.hasWork(p) && f.dryRun: // assume the same output as last time
-		for i, app := range apps { // the new packed files are sources, the old ones build output
+	case f.server.hasWork(p) && f.dryRun: // a dry run skips the build, so assume the same output as last time
+		for i, app := range apps { // the new bundle holds only sources, so comparing it would show a false change
 			if old, to := p.Current[app.Name].Bundle, &apps[i].Bundle; !old.IsZero() {
 				to.Name, to.Files, to.Bytes = old.Name, old.Files, old.Bytes
 			}
@@ -152,7 +153,7 @@ func (f *deployFlags) completeRelease(ctx context.Context, c *console, client *a
 			}
 		}
 	case f.server.hasWork(p):
-		f.server.checksStage = f.file.cluster.Stage != "" && !*f.allowProductionSecrets && p.OnServer &&
+		f.server.rejectProdSecrets = f.file.cluster.Stage != "" && !*f.allowProductionSecrets && p.OnServer &&
 			p.BuildMayUseDatabase(f.server.command)
 		result, err := f.server.runBuild(ctx, c, client, apps, p.Current)
 		if err != nil {
@@ -174,7 +175,6 @@ func (f *deployFlags) suggestBuild(p *project.Project, err error) error {
 	return err
 }
 
-// readGitRevision returns the project's commit, or "" without git.
 func readGitRevision(ctx context.Context, c *console, p *project.Project) string {
 	return tool.Output(ctx, p.Root, c.environ, "git", "describe", "--always", "--dirty", "--abbrev=12", "--exclude=*")
 }

@@ -124,9 +124,10 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 			}
 		}
 		warnOfEnvChanges(c, old, app)
-		if old.Step.IsZero() || flags.IsSet("pinned") { // a step, such as a migration, follows the app that has the files
+		if old.Step.IsZero() || flags.IsSet("pinned") { // a run-once step is placed with the app that owns the files
 			c.pinToSharedFiles(&app, flags.IsSet("pinned") || old.Placement.Total == 1)
 		}
+		// Lasting drops a worker replacement order that was requested for one release only.
 		app.Order = app.Order.Lasting()
 		if wanted, before[old.Name] = append(wanted, app), old; old.ProjectName() != opts.Project {
 			opts.Project = ""

@@ -25,7 +25,7 @@ func completionVerb() verb {
 		examples: []string{"meshnode completion bash"},
 		declare: func(*flag.FlagSet) action {
 			return func(ctx context.Context, c *console, in input) error {
-				if len(in.args) == 1 && in.args[0] == "words" && in.after != nil { // called by the scripts with the words typed so far
+				if len(in.args) == 1 && in.args[0] == "words" && in.after != nil { // the scripts call "completion words -- <typed words>"
 					return c.printText(c.listCompletions(ctx, in.after))
 				}
 				if len(in.args) == 0 {

@@ -27,8 +27,8 @@ func (t *target) withSource(ctx context.Context, c *console, in input, do func(*
 	}
 	return t.with(c, func(client *api.Client) error {
 		source := &dashboard.Source{Client: client}
-		if r, _ := t.resolveContext(c); r != nil { // t.with already checked this error
-			source.Name = r.name
+		if namedCtx, _ := t.resolveContext(c); namedCtx != nil { // t.with already checked this error
+			source.Name = namedCtx.name
 		}
 		first, err := source.Take(ctx, api.HistoryQuery{Step: time.Minute})
 		if err != nil {
@@ -59,6 +59,7 @@ func dashboardVerb() verb {
 	}
 }
 
+// serveDashboard serves page on localhost. open starts a browser with a single-use URL; it is set for interactive use (c.typed).
 func serveDashboard(ctx context.Context, c *console, page *dashboard.Server, port uint, open bool) error {
 	var lc net.ListenConfig
 	lc.SetMultipathTCP(false)

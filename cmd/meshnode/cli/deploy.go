@@ -80,14 +80,14 @@ func deployVerb() verb {
 type deployFlags struct {
 	startFlags
 	build                  *string                      // nil = not given
-	canary                 struct{ servers, share int } // share is a percentage of connections
-	shared                 []string
+	canary                 struct{ servers, share int } // number of servers, or percentage of connections
+	shared                 []string                     // -shared: files and folders that outlast releases
 	dryRun                 bool
-	project                string // value of -project
-	id                     folderProject
+	project                string        // value of -project
+	id                     folderProject // the folder's project; cluster.Recording = all servers support project records
 	allowProductionSecrets *bool
-	server                 serverBuild
-	resetShared            bool // shared replaces the previous shared paths
+	server                 serverBuild // where and how to build
+	resetShared            bool        // shared replaces the previous shared paths
 }
 
 func (f *deployFlags) parseCanary(value string) (err error) {
@@ -164,12 +164,13 @@ func (f *deployFlags) prepareReleaseApps(ctx context.Context, c *console, client
 		for i, shared := range next.Bundle.SharedPaths {
 			next.Bundle.SharedPaths[i] = path.Join(p.Subdir, shared)
 		}
-		unpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
+		// Without an app file (no file.keys), a deployed single-worker app with shared paths keeps its choice of being pinned or not.
+		keepUnpinned := len(f.file.keys) == 0 && old.Placement.Total == 1 && len(old.Bundle.SharedPaths) > 0
 		// A Procfile cannot name a server for its worker, so the worker stays free to move while the web app runs everywhere.
-		unpinned = unpinned ||
+		keepUnpinned = keepUnpinned ||
 			p.Kind == kinds.Procfile && slices.ContainsFunc(p.Apps, func(a spec.App) bool { return a.Placement.Total == 0 })
 		if !needsNoPin[app.Name] {
-			c.pinToSharedFiles(&next, unpinned || f.app.IsSet("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
+			c.pinToSharedFiles(&next, keepUnpinned || f.app.IsSet("pinned") || slices.Contains(f.file.keys[app.Name], "pinned") ||
 				slices.Contains(next.Overrides(), spec.PinnedOverride))
 		}
 		warnOfUnsharedPaths(c, old, next)
@@ -217,6 +218,7 @@ func (f *deployFlags) showDryRun(c *console, plan rollout.Plan, onServer bool) e
 	}
 	for _, change := range plan.Changes {
 		old := change.Before
+		// Hold > 0: the rollout is limited to some servers until it is promoted.
 		if old.Rollout.Hold > 0 {
 			c.say("%s is a canary: a deploy changes nothing until you promote it or roll it back", change.App)
 		}
@@ -240,18 +242,18 @@ func (f *deployFlags) attachBundle(app spec.App, packed spec.Bundle) spec.App {
 	packed.SharedPaths = app.Bundle.SharedPaths
 	app = app.WithDefaults()
 	if !project.UsesFiles(app) {
-		return app // a new release would reset the app's connections
+		return app // attaching a new bundle would restart the app and reset its connections for nothing
 	}
 	app.Bundle = packed
 	return app
 }
 
 // pinToSharedFiles pins a single-worker app to the server that holds its shared files. If the user has opted out, it only warns.
-func (c *console) pinToSharedFiles(app *spec.App, userDecided bool) {
+func (c *console) pinToSharedFiles(app *spec.App, optedOut bool) {
 	paths := strings.Join(app.Bundle.SharedPaths, ", ")
 	switch {
 	case app.Placement.Total != 1 || app.Placement.Pinned || paths == "":
-	case userDecided:
+	case optedOut:
 		c.say("warning: %s may move to a server that has none of its shared files (%s); pinned keeps it where they are", app.Name, paths)
 	default:
 		app.Placement.Pinned = true // the rollout plan picks the server

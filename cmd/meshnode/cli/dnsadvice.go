@@ -34,17 +34,17 @@ func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, 
 			}
 		}
 	}
-	found := dns.FindAll(ctx, slices.Collect(maps.Keys(ordersCertificate)))
-	if len(found) == 0 {
+	records := dns.FindAll(ctx, slices.Collect(maps.Keys(ordersCertificate)))
+	if len(records) == 0 {
 		return
 	}
-	var logins []string
-	if r, _ := t.resolveContext(c); r != nil { // the deploy already resolved this context
-		logins = r.Addresses
+	var contextAddrs []string
+	if namedCtx, _ := t.resolveContext(c); namedCtx != nil { // the deploy already resolved this context
+		contextAddrs = namedCtx.Addresses
 	}
-	entryPoints, certPending := servers.FindIngressAddrs(ctx, status, logins, c.environ), false
-	for _, host := range slices.Sorted(maps.Keys(found)) {
-		if advice := entryPoints.AdviseRecords(host, found[host]); advice != "" {
+	entryPoints, certPending := servers.FindIngressAddrs(ctx, status, contextAddrs, c.environ), false
+	for _, host := range slices.Sorted(maps.Keys(records)) {
+		if advice := entryPoints.AdviseRecords(host, records[host]); advice != "" {
 			c.say("%s", advice)
 			certPending = certPending || ordersCertificate[host]
 		}

@@ -48,7 +48,7 @@ func doctorVerb() verb {
 				t.dataDir = fs.Lookup("data-dir").Value.String()
 				flagsGiven := hasNodeFlags(fs)
 				if t.context == "" && (flagsGiven || c.sets() && c.getenv("CONTEXT") == "") {
-					t.context = connect.NoContext // node flags and variables refer to this machine
+					t.context = connect.NoContext // node flags and MESHNODE_* variables (c.sets) refer to this machine
 				}
 				d, err := t.runDiagnosis(ctx, c, nodeFlags, flagsGiven)
 				if err != nil {
@@ -75,8 +75,7 @@ func hasNodeFlags(fs *flag.FlagSet) (given bool) {
 	return given
 }
 
-// runDiagnosis asks the node to run the checks. If no node runs here, it runs them in this process, with the node flags and variables that
-// were given, or else with the settings of the systemd service.
+// runDiagnosis has the node run the checks. Without a node it runs them here, with the given node settings or else the systemd service's.
 func (t *target) runDiagnosis(ctx context.Context, c *console, nodeFlags *config.Flags, flagsGiven bool) (api.Diagnosis, error) {
 	ctx, cancel := context.WithTimeout(ctx, doctorTimeout)
 	defer cancel()
@@ -110,6 +109,7 @@ func (t *target) runDiagnosis(ctx context.Context, c *console, nodeFlags *config
 	return api.Diagnosis{Checks: local.DiagnoseServer(ctx, settings)}, nil
 }
 
+// formatDiagnosis groups the checks by result; CheckWell means passed. remedied formats each entry with its remedy.
 func formatDiagnosis(d api.Diagnosis, verbose bool, width int) string {
 	var b strings.Builder
 	byState := make(map[string][]api.Warning)

@@ -85,7 +85,6 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 	return c.print("%s runs no workers; after the maintenance: meshnode drain -undo %s", node, api.ShellQuote(node))
 }
 
-// listLostPrimaries returns a warning for each service that is ready only on node and on standby elsewhere.
 func listLostPrimaries(node string, workers []api.WorkerStatus) (losses []string) {
 	here, elsewhere, standby := make(map[string]bool), make(map[string]bool), make(map[string]bool)
 	for _, w := range workers {
@@ -101,7 +100,7 @@ func listLostPrimaries(node string, workers []api.WorkerStatus) (losses []string
 	return losses
 }
 
-// confirmServerLoss warns of apps and data that only node has ("" = the connected node), and asks for confirmation on a terminal.
+// confirmServerLoss warns of apps and data that only node has ("" = the connected node), and asks if the session is interactive (c.typed).
 func confirmServerLoss(ctx context.Context, c *console, client *api.Client, node string, yes bool) bool {
 	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err != nil {
@@ -122,7 +121,7 @@ func listLosses(ctx context.Context, client *api.Client, status api.Status, node
 
 // findEmptyProjects returns the projects known to have no files on node in their shared paths (the paths that outlast releases).
 func findEmptyProjects(ctx context.Context, client *api.Client, status api.Status, node string) (names []string) {
-	all, _ := api.Ask(ctx, client, api.OpProjects, api.None{}) // on error, assume that every project has files
+	all, _ := api.Ask(ctx, client, api.OpProjects, api.None{}) // Recording (all servers track project data) is false on error
 	m := servers.FindMember(status, node)
 	for _, p := range all.Projects {
 		if all.Recording && m.Uptime > 0 && !m.Temporary && len(all.Data[p.Name][node]) == 0 {
@@ -152,6 +151,7 @@ func listLostAppsAndData(node string, status api.Status, apps api.Apps, emptyPro
 	isOther := func(h reconcile.Host) bool { return h.Name != node }
 	for _, name := range slices.Sorted(maps.Keys(apps)) {
 		app := apps[name]
+		// Without a cluster-wide Total, an app runs on every eligible server. A drain also sets NoWorkers.
 		runs := app.Placed[node] > 0 || app.Placement.Total == 0 && (!m.NoWorkers || m.Drained) && m.MayRun(app)
 		if runs {
 			paths[app.Bundle.Project] = append(paths[app.Bundle.Project], app.Bundle.SharedPaths...)

@@ -47,6 +47,7 @@ func eventsVerb() verb {
 					q.Lines = api.MaxEvents
 				}
 				return t.with(c, func(client *api.Client) (err error) {
+					// oneNamed resolves an app's ID or short name to its full name.
 					if q.App, err = oneNamed(ctx, client, q.App); err != nil {
 						return err
 					}
@@ -82,7 +83,7 @@ func (t *target) showEvents(ctx context.Context, c *console, client *api.Client,
 	return t.followEvents(ctx, c, client, q, events)
 }
 
-// followEvents polls for new events until ctx ends. It keeps retrying through an outage, when events matter most.
+// followEvents polls for new events until ctx ends, even through an outage. Events dated over a minute ahead do not advance q.Since.
 func (t *target) followEvents(ctx context.Context, c *console, client *api.Client, q api.EventQuery, batch []api.Event) error {
 	seen, failing := make(map[string]time.Time), false
 	for {

@@ -44,6 +44,7 @@ func execVerb() verb {
 	}
 }
 
+// execInApp runs request in an app (oneNamed resolves its name), with a terminal if interactive (c.typed). quiet only sets the exit code.
 func execInApp(ctx context.Context, c *console, client *api.Client, appArg string, request api.ExecRequest) error {
 	app, err := oneNamed(ctx, client, appArg)
 	if err != nil {
@@ -76,7 +77,6 @@ func execInApp(ctx context.Context, c *console, client *api.Client, appArg strin
 	return err
 }
 
-// followWindowSize sends a terminal's size whenever it changes, until ctx ends.
 func followWindowSize(ctx context.Context, terminal *os.File) <-chan api.WindowSize {
 	changed, sizes := make(chan os.Signal, 1), make(chan api.WindowSize)
 	signal.Notify(changed, syscall.SIGWINCH)

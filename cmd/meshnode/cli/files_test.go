@@ -405,7 +405,7 @@ func TestRunFile(t *testing.T) {
 	withFile(t, term, "eco.json", ecosystem)
 	var ran []string
 	term.runNode = func(ctx context.Context, _ config.Settings, o local.NodeOptions) error {
-		app, err := o.App(ctx)
+		app, err := o.LoadApp(ctx)
 		if err == nil {
 			ran = append(ran, app.Name)
 		}

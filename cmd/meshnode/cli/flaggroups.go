@@ -8,7 +8,6 @@ import (
 	"meshnode/node/appfile"
 )
 
-// flagGroup is a titled section of flags in a command's help.
 type flagGroup struct {
 	title string
 	names string // space-separated, in display order; empty = all remaining flags, sorted
@@ -54,7 +53,7 @@ func addUngroupedFlags(options []appfile.Option, groups []flagGroup) []flagGroup
 		name, _, _ := strings.Cut(o.Flags, " ")
 		i := slices.IndexFunc(groups, func(g flagGroup) bool { return slices.Contains(strings.Fields(g.names), name) })
 		switch {
-		case i > 0: // group 0 holds the common flags of all subjects
+		case i > 0: // group 0, "Common flags", never gets additions
 			last = i
 		case i < 0 && name != "":
 			groups[last].names += " " + name

@@ -21,8 +21,8 @@ import (
 type folderProject struct {
 	identity.Decision
 	original      identity.Decision // for a stage (a copy of a project): the project it copies
-	cluster       api.Projects
-	tracksSources bool // the server is new enough to track project sources and renamed apps
+	cluster       api.Projects      // all projects in the cluster
+	tracksSources bool              // the server is new enough to track project sources and renamed apps
 }
 
 // folderApps holds a folder's apps under their local names, which may differ from their names in the cluster.
@@ -68,7 +68,7 @@ func (f folderApps) newClaim(stage string) identity.Claim {
 	return c
 }
 
-// describeFile describes the app file that f loaded last. dir is the file's folder.
+// describeFile describes the app file that f loaded last, from folder dir. A default file name, or "-" for stdin, is recorded as "".
 func (f *fileFlags) describeFile(dir, file string, apps []spec.App) folderApps {
 	name := filepath.Base(file)
 	if slices.Contains(appfile.Names(), strings.ToLower(name)) || file == "-" {
@@ -113,7 +113,7 @@ func (f *deployFlags) loadAsProject(ctx context.Context, c *console, client *api
 func (f *deployFlags) identifyScript(ctx context.Context, c *console, client *api.Client, name string) (err error) {
 	source := identity.ReadSource(c.dir, spec.NoFile, f.file.cluster.Stage)
 	names := []string{name}
-	for _, suffix := range listProcessSuffixes(c.dir) { // a failed first deploy may have left only a step, such as a migration
+	for _, suffix := range listProcessSuffixes(c.dir) { // a failed first deploy may have created only a Procfile's other apps
 		names = append(names, name+suffix)
 	}
 	f.id, err = identifyProject(ctx, client, f.withProjectFlag(folderApps{source: source, apps: []spec.App{{Name: name}}, allNames: names}))
@@ -153,7 +153,6 @@ func (id folderProject) originalAppName(app, stage string) string {
 	return id.original.NameOf(strings.TrimSuffix(spec.ShortName(id.Project, app), "-"+stage))
 }
 
-// reportNames prints project and app names that the user may not expect, such as renames.
 func (id folderProject) reportNames(c *console, apps []spec.App, deployed api.Apps) {
 	for _, note := range id.Notes {
 		c.say("%s", note)
@@ -172,7 +171,7 @@ func (id folderProject) reportNames(c *console, apps []spec.App, deployed api.Ap
 	}
 }
 
-// resolveFile returns names that select exactly the apps of an app file, qualified where needed to exclude other projects' apps.
+// resolveFile returns selectors for an app file's apps, as "project/app" where ambiguous. InPlace apps were started without a deploy.
 func (f *fileFlags) resolveFile(ctx context.Context, c *console, client *api.Client, file string) ([]string, error) {
 	namesOnly := *f
 	namesOnly.names = true
@@ -193,8 +192,8 @@ func (f *fileFlags) resolveFile(ctx context.Context, c *console, client *api.Cli
 	}
 	selectors := spec.NamesOf(apps)
 	for i, name := range selectors {
-		notDeployed := id.IsNew && slices.ContainsFunc(all.InPlace, func(a api.Outline) bool { return a.Name == name })
-		if !notDeployed && slices.ContainsFunc(all.Projects, func(p api.Project) bool {
+		runsInPlace := id.IsNew && slices.ContainsFunc(all.InPlace, func(a api.Outline) bool { return a.Name == name })
+		if !runsInPlace && slices.ContainsFunc(all.Projects, func(p api.Project) bool {
 			return slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return spec.MatchesName(p.Name, a.Name, name) })
 		}) {
 			selectors[i] = id.NameOf(name)
@@ -213,16 +212,15 @@ func findSuccessor(app spec.App, all api.Apps) string {
 		return ""
 	}
 	for _, other := range all {
-		isOfLaterDeploy := other.ProjectName() == app.ProjectName() && other.Bundle.Name != app.Bundle.Name
-		if isOfLaterDeploy && !other.Stopped && identity.ShareAddress(api.OutlineOf(app), api.OutlineOf(other)) {
+		isFromOtherDeploy := other.ProjectName() == app.ProjectName() && other.Bundle.Name != app.Bundle.Name
+		if isFromOtherDeploy && !other.Stopped && identity.ShareAddress(api.OutlineOf(app), api.OutlineOf(other)) {
 			return other.Name
 		}
 	}
 	return ""
 }
 
-// warnOfSharedHosts warns of running apps in other projects that serve one of the deployed hosts. The cluster allows this for two copies of
-// the same code, so that one can take over from the other.
+// warnOfSharedHosts warns if another project serves a deployed host. That is allowed, so that one copy of an app can replace another.
 func (id folderProject) warnOfSharedHosts(c *console, apps []spec.App) {
 	for _, app := range apps {
 		own := api.OutlineOf(app)

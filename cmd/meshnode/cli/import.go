@@ -36,6 +36,7 @@ func importVerb() verb {
 					switch {
 					case !note.Done:
 						todo++
+					// The notes that need action come first, so this is the first note that needs none.
 					case i == todo:
 						c.say("differences that need no action:")
 					}

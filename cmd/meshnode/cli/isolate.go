@@ -19,10 +19,9 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// isolationFile is the path of the systemd drop-in, relative to the unit folder.
 const isolationFile = unitName + ".d/isolation.conf"
 
-// isolationDropIn must work with every version of the unit that "meshnode startup" or a package has installed.
+// isolationDropIn is a systemd drop-in. It must work with every version of the unit that "meshnode startup" or a package has installed.
 const isolationDropIn = `# Written by meshnode isolate: the node runs as root, to start each project as a user of its own.
 [Service]
 User=root
@@ -72,6 +71,7 @@ func isolateVerb() verb {
 				if !c.boot.systemd {
 					return errors.New("this server does not use systemd; restart the node as root, with -isolate")
 				}
+				// c.boot gives access to the init system; mayBoot fails unless the user is root.
 				if err := c.mayBoot("isolate"); err != nil {
 					return err
 				}
@@ -90,6 +90,7 @@ func (c *console) isolateServer(ctx context.Context) error {
 		return err
 	}
 	if c.boot.systemctl(ctx, "is-active", "--quiet", unitName) != nil {
+		// answers reports whether a node is listening on the socket.
 		if answers(ctx, filepath.Join(dataDir, config.SocketName)) {
 			return errors.New("the node is not running as a service; restart it as root, with -isolate")
 		}

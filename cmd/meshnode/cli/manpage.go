@@ -25,11 +25,11 @@ func manPage(version string) string {
 	for _, v := range verbs() {
 		line(".SS ", escapeRoff(strings.TrimSpace("meshnode "+v.name+" "+v.args)))
 		line(escapeRoff(upperFirst(v.brief)), ".")
-		for i, more := range v.more {
-			if strings.HasPrefix(more, " ") || i > 0 && strings.HasPrefix(v.more[i-1], " ") {
+		for i, helpLine := range v.more {
+			if strings.HasPrefix(helpLine, " ") || i > 0 && strings.HasPrefix(v.more[i-1], " ") {
 				line(".br") // keep each indented example on its own line
 			}
-			line(escapeRoff(more))
+			line(escapeRoff(helpLine))
 		}
 		if len(v.aliases) > 0 {
 			line(".br\nAlso: ", escapeRoff(strings.Join(v.aliases, ", ")))

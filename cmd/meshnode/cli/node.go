@@ -75,7 +75,7 @@ func (c *console) runWith(ctx context.Context, flags *config.Flags, app func(con
 	if err != nil {
 		return err
 	}
-	err = c.runNode(ctx, settings, local.NodeOptions{Out: c.out, Version: c.version, App: app})
+	err = c.runNode(ctx, settings, local.NodeOptions{Out: c.out, Version: c.version, LoadApp: app})
 	if exit, ok := errors.AsType[local.ExitError](err); ok {
 		return quiet{exit.Code}
 	} else if err != nil {

@@ -46,7 +46,6 @@ func countJobWorkers(status api.Status, job spec.App) (workers, servers int) {
 	return workers, len(hosts)
 }
 
-// formatPlacedServers lists the servers assigned to an app with a cluster-wide worker count, like "on web-1 (2), web-2".
 func formatPlacedServers(a spec.App) string {
 	var out []string
 	for _, node := range slices.Sorted(maps.Keys(a.Placed)) {

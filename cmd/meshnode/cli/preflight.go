@@ -36,7 +36,7 @@ func runPreflight(ctx context.Context, c *console, client *api.Client, apps []sp
 	}
 }
 
-// listPreflightWarnings reports differences between servers. A failure on all servers is left for the start itself to report.
+// listPreflightWarnings compares the servers' results (one api.Look each). A failure on all servers is left for the start to report.
 func listPreflightWarnings(app string, results []api.Look, remedy string) (out []string) {
 	var failed, versions []string
 	reason, majors := "", make(map[string]bool)
@@ -64,9 +64,9 @@ func refuseDeployed(apps []spec.App, current map[string]spec.App) error {
 	var problems []error
 	for _, app := range apps {
 		if old, known := current[app.Name]; known && !old.Bundle.IsZero() {
-			word := api.ShellQuote(app.Name)
+			quotedName := api.ShellQuote(app.Name)
 			problems = append(problems, api.Errorf(api.CodeConflict,
-				fmt.Sprintf("use: meshnode deploy; to run the files already on the servers: meshnode delete %s, and start it", word),
+				fmt.Sprintf("use: meshnode deploy; to run the files already on the servers: meshnode delete %s, and start it", quotedName),
 				"%s runs on files that were deployed", app.Name))
 		}
 	}

@@ -16,11 +16,10 @@ type printer struct {
 	*console
 	wording
 	json           bool
-	table          progressView
-	explainRefusal func(app string)
+	table          progressView     // redrawn in place if the session is interactive (console.typed)
+	explainRefusal func(app string) // prints the warnings of an app whose release was refused
 }
 
-// wording customizes a command's result messages.
 type wording struct {
 	done      func(o rollout.Outcome) string // success message; nil = the default, that the app runs
 	unchanged string                         // hint for an app that did not change

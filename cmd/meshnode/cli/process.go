@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Run executes a command line and returns the exit code.
+// Run executes a command line and returns the exit code. It wires the console to the real terminal, environment and init system (boot).
 func Run(ctx context.Context, args []string) int {
 	dir, err := os.Getwd()
 	if err != nil {
@@ -24,7 +24,7 @@ func Run(ctx context.Context, args []string) int {
 		in:         os.Stdin,
 		out:        os.Stdout,
 		screenSize: screenSize{width, height},
-		typed:      stdinTTY && stdoutTTY && os.Getpid() != 1, // a container's PID 1 is not interactive
+		typed:      stdinTTY && stdoutTTY && os.Getpid() != 1, // typed = interactive, which a container's PID 1 is not
 		colour:     stdoutTTY && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb",
 		errs:       os.Stderr,
 		environ:    os.Environ(),

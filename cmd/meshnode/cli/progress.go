@@ -14,7 +14,7 @@ import (
 type progressView struct {
 	console    *console
 	announced  map[string]bool // apps whose start line was printed
-	redraws    bool
+	redraws    bool            // the output is a terminal, so the table is updated in place
 	drawnLines int
 }
 
@@ -69,6 +69,7 @@ func formatItemStart(item api.DeploymentItem) string {
 	return fmt.Sprintf("rolling out release %d", item.Release)
 }
 
+// formatItemProgress returns an app's row. Live, the progress per server, is nil unless the app is being rolled out.
 func formatItemProgress(item api.DeploymentItem, columns int) string {
 	const textWidth = 40 // reserved for the name and counts, which matter more than the bar
 	barWidth := min(max(columns-textWidth, 3), 20)

@@ -38,7 +38,7 @@ func (f *deployFlags) resolveProject(ctx context.Context, c *console, client *ap
 			p.Root, arg = c.path(arg), ""
 		}
 	}
-	inRoot := *c // behave as if run in the project's folder
+	inRoot := *c // behave as if run in the project's folder; usualFile finds its default app file
 	inRoot.dir = p.Root
 	if arg == "" && in.after == nil {
 		arg = inRoot.usualFile()
@@ -126,6 +126,7 @@ func (f *deployFlags) loadFromAppFile(ctx context.Context, c *console, client *a
 	if p.Current, err = existing(ctx, client, p.Apps); err != nil {
 		return err
 	}
+	// guessed returns the apps that the file gives no explicit name.
 	if f.project == "" && f.file.header.Project == "" {
 		err = project.CheckNameClashes(ctx, client, f.file.guessed(), p.Current, p.Root)
 	}
@@ -151,7 +152,6 @@ func (f *deployFlags) addPredecessors(ctx context.Context, client *api.Client, p
 	return err
 }
 
-// readRegularFile reads path only if it is a regular file. An app file may also have read from devices or pipes.
 func readRegularFile(path string) ([]byte, error) {
 	if !stat.IsRegular(path) {
 		return nil, fs.ErrNotExist
@@ -205,8 +205,8 @@ func (f *deployFlags) loadFromScript(ctx context.Context, c *console, client *ap
 	if err != nil {
 		return &usageError{err: err}
 	}
-	app.Name, app.Process.Typed = name, nil // remembered flags apply only to app files
-	if old.IsStaged() {                     // even if selected by -name, without -stage
+	app.Name, app.Process.Typed = name, nil // Typed: saved flags, which apply only to app files
+	if old.IsStaged() {                     // a stage's app keeps its saved flags, even if selected by -name without -stage
 		app.Process.Typed = old.Process.Typed
 	}
 	p.Apps = []spec.App{app}

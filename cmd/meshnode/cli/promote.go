@@ -17,6 +17,7 @@ func promoteVerb() verb {
 		},
 		examples: []string{"meshnode promote api"},
 		declare: func(fs *flag.FlagSet) action {
+			// changeNamed runs the operation on each app or project named on the command line.
 			return changeNamed(declareChange(fs), &fileFlags{}, appVerb{
 				takesProject: true,
 				Operation: rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {

@@ -44,8 +44,7 @@ type scriptInputs struct {
 	oldDesc  api.Description
 }
 
-// chooseScript runs the build, then returns the recipe (what to run): from the command line, from the detected kind of project, or from the
-// previous deploy. Nil Args mean that the app keeps its arguments.
+// chooseScript builds, then takes the recipe (what to run) from the command line, detection or the last deploy. Nil Args mean unchanged.
 func (f *deployFlags) chooseScript(ctx context.Context, c *console, client *api.Client, p *project.Project, s scriptInputs) (
 	r kinds.Recipe, err error,
 ) {
@@ -75,7 +74,7 @@ func (f *deployFlags) chooseScript(ctx context.Context, c *console, client *api.
 	return r, err
 }
 
-// chooseRecipe detects the kind of project, such as Next.js, and sets the flags it implies. -root overrides a static site's folder.
+// chooseRecipe detects the kind of project, such as Next.js, and sets the flags it implies. Recording means that all servers are upgraded.
 func (f *deployFlags) chooseRecipe(c *console, p *project.Project, old spec.App) (kinds.Recipe, error) {
 	r, err := kinds.Detect(c.dir, f.id.cluster.Recording)
 	switch {
@@ -132,6 +131,7 @@ func (f *deployFlags) refuseLostHosts(ctx context.Context, client *api.Client, p
 			slices.Contains(old.Overrides(), spec.HostsOverride) {
 			continue
 		}
+		// d.Start (the app runs package.json's start script) and NoFile both mean that the last deploy had no app file.
 		if d, _ := api.Ask(ctx, client, api.OpDescribe, api.None{}, old.Name); d.Start || record.Source.File == spec.NoFile {
 			return usagef("%s serves %s, but %s has no hosts; add hosts: ['%s'] and any other settings you gave as flags (such as tls), "+
 				"or hosts: [] to remove the site", app.Name, old.Web.Hosts[0], p.File, strings.Join(old.Web.Hosts, "', '"))
@@ -186,7 +186,7 @@ func (f *deployFlags) addProcfileApps(ctx context.Context, c *console, client *a
 	return nil
 }
 
-// addDefaultVariables gives a new project production defaults. Others are warned of a missing NODE_ENV once, when first recorded.
+// addDefaultVariables gives a new project production defaults. An older one that has no record yet gets a warning if NODE_ENV is unset.
 func (f *deployFlags) addDefaultVariables(c *console, p *project.Project) {
 	record, _ := f.id.cluster.Find(f.id.Project)
 	isNew := len(record.Apps) == 0 && !slices.ContainsFunc(p.Apps, func(app spec.App) bool { return p.Current[app.Name].Name != "" })

@@ -38,6 +38,7 @@ func routesVerb() verb {
 	}
 }
 
+// findSite returns the app in args[0] (oneNamed resolves IDs and short names), or else the only app that has URLs.
 func findSite(ctx context.Context, client *api.Client, args []string) (string, error) {
 	if len(args) > 0 {
 		return oneNamed(ctx, client, args[0])

@@ -17,7 +17,7 @@ import (
 func (f *deployFlags) applySavedDeployFlags(ctx context.Context, c *console, client *api.Client, p *project.Project) (err error) {
 	for _, app := range p.Apps {
 		old := p.Current[app.Name]
-		// The first meshnode version with deploy recorded neither the flags nor the project's origin, so infer the flags.
+		// Apps deployed by early meshnode versions have neither saved flags (Process.Typed) nor an origin (d.From), so infer the flags.
 		if savedFlags := appfile.UnrecordedFlags(old, app, p.Subdir); len(savedFlags) > 0 {
 			if d, err := api.Ask(ctx, client, api.OpDescribe, api.None{}, old.Name); err != nil || d.From == "" {
 				c.say("%s keeps -%s from an earlier deploy; an empty value resets a flag", app.Name, strings.Join(savedFlags, " -"))
@@ -79,8 +79,7 @@ func applySavedFlags(c *console, apps []spec.App, current map[string]spec.App, f
 	return nil
 }
 
-// warnOfMissingVariables warns if a new app lacks variables that flags set for all deployed apps of the file. The new app does not inherit
-// them, because each secret is encrypted for one app.
+// warnOfMissingVariables warns if a new app lacks variables that flags gave all others. It inherits none: secrets are encrypted per app.
 func warnOfMissingVariables(c *console, apps []spec.App, current map[string]spec.App) {
 	counts, deployed := make(map[string]int), 0
 	for _, app := range apps {

@@ -9,7 +9,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// preserveSecrets keeps a stored secret if its new value is empty, as CI systems pass undefined ones. It also warns of dropped secrets.
+// preserveSecrets replaces an empty secret, as CI passes undefined ones, with spec.Masked ("keep the stored value"). It warns of lost ones.
 func preserveSecrets(c *console, old, app spec.App) {
 	for _, name := range slices.Sorted(maps.Keys(old.Process.SecretEnv)) {
 		_, plain := app.Env[name]

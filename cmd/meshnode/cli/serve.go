@@ -64,7 +64,7 @@ func (f *serveFlags) runServe(ctx context.Context, c *console, in input) error {
 	}
 	in.args = append(in.args, "", "")
 	folder, port := in.args[0], in.args[1]
-	if _, err := strconv.ParseUint(folder, 10, 16); err == nil && port == "" && !stat.MayExist(c.path(folder)) { // a port, unlike in PM2
+	if _, err := strconv.ParseUint(folder, 10, 16); err == nil && port == "" && !stat.MayExist(c.path(folder)) { // a lone number is a port
 		folder, port = "", folder
 	}
 	if (f.user == "") != (f.password == "") {
@@ -90,7 +90,7 @@ func (f *serveFlags) runServe(ctx context.Context, c *console, in input) error {
 	})
 }
 
-// workerEnv returns the file server's variables. The password is stored as a secret if the cluster has a key to encrypt it with.
+// workerEnv returns the file server's variables. The password becomes a secret if the cluster has a key (a member reports Trusted).
 func (f *serveFlags) workerEnv(ctx context.Context, client *api.Client) (env, secret map[string]string, err error) {
 	env = make(map[string]string)
 	if f.listing {

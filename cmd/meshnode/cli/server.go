@@ -24,7 +24,6 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// forwardedNodeFlags lists the node flags that "server add" and "server setup" pass on to the service.
 const forwardedNodeFlags = "zone temporary tag node advertise bind no-workers weight cores app-bind http direct no-preload log-level " +
 	"log-json join"
 
@@ -155,7 +154,7 @@ func (f *serverFlags) withCluster(ctx context.Context, c *console, logins []stri
 		addresses = append(addresses, toSSHAddress(login))
 	}
 	const passwordVar = config.EnvPrefix + "SUDO_PASSWORD="
-	cluster, err := servers.Open(ctx, servers.Options{Contexts: c.places.contexts, Context: f.context, Program: c.boot.program,
+	cluster, err := servers.Open(ctx, servers.Options{Contexts: c.places.contexts, Context: f.context, Executable: c.boot.program,
 		Version: c.version, Notices: c.errs, Printf: c.say,
 		Environ:     slices.DeleteFunc(slices.Clone(c.environ), func(v string) bool { return strings.HasPrefix(v, passwordVar) }),
 		AskPassword: func(login string, attempt int) (string, error) { return c.askSudoPassword(ctx, login, attempt) }}, addresses)
@@ -227,6 +226,7 @@ func (f *serverFlags) addServers(ctx context.Context, c *console, logins []strin
 	})
 }
 
+// removeServer takes a server out of the cluster. Unless interactive (c.typed), warnings require -yes. left is the -json result type.
 func (f *serverFlags) removeServer(ctx context.Context, c *console, server string) error {
 	var logins []string
 	if strings.ContainsAny(server, "@:") {

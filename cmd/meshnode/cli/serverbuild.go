@@ -30,17 +30,17 @@ const (
 
 // serverBuild decides whether a project is built on a server or on this machine, and runs the server build.
 type serverBuild struct {
-	checksStage bool // the build must not get a secret of production
+	rejectProdSecrets bool // fail the build of a stage (a copy of a project) if it has a production secret
 
 	buildOn         string // from -build-on or the last deploy; empty = not known yet
-	memory          uint64
+	memory          uint64 // -build-memory, in bytes; 0 = the server's default
 	plan            project.ServerBuild
 	forcedByModules bool   // incompatible native modules forced a server build
 	unbuilt         bool   // the project's scripts may be missing until it is built
 	command         string // from -build or the app file
-	// protectSecrets is set if the project has secrets and was never built on a server. Its build might run tests against a database.
+	// protectSecrets: the app has secrets and was never built on a server, where its build might use them to test against a live database.
 	protectSecrets     bool
-	forcedByStaleFiles bool
+	forcedByStaleFiles bool     // missing or outdated local files forced a server build
 	localCmd           string   // installs and builds on this machine; empty if not needed
 	localDir           string   // working directory of localCmd
 	variables          []string // for a local build that runs before the apps are known
@@ -63,7 +63,6 @@ func (b *serverBuild) fetchBuilderInfo(ctx context.Context, client *api.Client) 
 	return *b.builder, nil
 }
 
-// hasWork reports whether a server builds the project, or adds programs to it.
 func (b *serverBuild) hasWork(p *project.Project) bool {
 	return p.OnServer || len(b.nodeRanges)+len(b.tools) > 0
 }
@@ -143,7 +142,6 @@ func (b *serverBuild) canAutoSelect(p *project.Project) bool {
 // errIncompatibleModules aborts packing, so that a server can install the modules instead.
 var errIncompatibleModules = errors.New("the native modules do not fit the server")
 
-// checkNativeModules prints the reason and returns errIncompatibleModules if local native modules cannot run on the server.
 func (b *serverBuild) checkNativeModules(ctx context.Context, client *api.Client, p *project.Project,
 	modules []bundle.NativePackage) error {
 	// Skip the project's own programs, and Windows-only helpers, which a package may ship but not need.
@@ -163,7 +161,7 @@ func (b *serverBuild) checkNativeModules(ctx context.Context, client *api.Client
 		server.NodeJS = ""
 	}
 	if ranges := p.ListNodeRanges(); b.allUpgraded && !project.Satisfies(server.NodeJS, ranges) {
-		server.NodeJS = "the version that the release gets" // only the build knows whether that version is available
+		server.NodeJS = "the version that the release gets" // a placeholder: the exact version is only known in the build
 	}
 	if server.NoWorkers { // the servers that run workers may have another architecture
 		modules = slices.DeleteFunc(modules, func(n bundle.NativePackage) bool {
@@ -195,9 +193,9 @@ func (b *serverBuild) runBuild(ctx context.Context, c *console, client *api.Clie
 	output := &lineSanitizer{out: c.errs}
 	request := api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output},
 		Body: api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.memory,
-			NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs, CheckStage: b.checksStage}}
+			NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs, CheckStage: b.rejectProdSecrets}}
 	if result, err = api.RunSession(ctx, client, api.OpBuild, request); api.IsUnknownField(err, "check_stage") {
-		request.Body.CheckStage = false // an older server; deploy has warned of equal secrets
+		request.Body.CheckStage = false // an older server cannot check; the user was already warned of shared secrets
 		result, err = api.RunSession(ctx, client, api.OpBuild, request)
 	}
 	output.flush()

@@ -17,7 +17,7 @@ import (
 func (c *console) describeMachine() setup.Machine {
 	dataDir, _ := c.readServicePaths()
 	return setup.Machine{Program: c.boot.program, Version: c.version, DataDir: dataDir, EnvFile: envFile, Environ: c.environ,
-		ReadVariables: func() []string { return readEnvFile(envFile) }, Report: func(note string) { c.say("%s", note) }}
+		ReadEnvFile: func() []string { return readEnvFile(envFile) }, Report: func(note string) { c.say("%s", note) }}
 }
 
 func (f *serverFlags) setUpThisServer(ctx context.Context, c *console) error {

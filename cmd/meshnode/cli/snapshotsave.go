@@ -39,7 +39,7 @@ func (w *countingWriter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// saveSnapshot writes a snapshot to a file, or to standard output if path is empty.
+// saveSnapshot writes a snapshot to a file or, if path is empty, to standard output, unless that is a terminal (c.width > 0).
 func (s *snapshotFlags) saveSnapshot(ctx context.Context, c *console, client *api.Client, path string) (err error) {
 	var content restore.Content
 	var out countingWriter

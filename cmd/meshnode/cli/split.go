@@ -58,6 +58,7 @@ type splitFlags struct {
 
 func (f *splitFlags) splitProject(ctx context.Context, c *console, client *api.Client, name string, chosen []string) error {
 	all, err := api.Ask(ctx, client, api.OpProjects, api.None{})
+	// Recording is true only if all servers support project records.
 	if api.IsUnknownRoute(err) || err == nil && !all.Recording {
 		return api.Errorf(api.CodeOutdated, "upgrade and start all servers first", "a server is down, or runs an older version of meshnode")
 	} else if err != nil {
@@ -129,6 +130,7 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 	var apps []spec.App
 	for _, name := range plan.Leaves.Apps {
 		app := before[name].Clone()
+		// Lasting drops a worker replacement order that was requested for one release only.
 		app.Bundle.Project, app.Order = plan.Leaves.Project, app.Order.Lasting()
 		apps = append(apps, app)
 	}
@@ -143,7 +145,7 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 	return err
 }
 
-// copyToNewProject copies the shared paths on each server. In a folder that both projects use, it skips files that predate the new one.
+// copyToNewProject copies the shared paths on each server. Where both projects use a path, it skips files older than the leaving apps.
 func copyToNewProject(ctx context.Context, c *console, client *api.Client, plan identity.Split, apps api.Apps) error {
 	uses := func(names []string, folder, rel string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {

@@ -14,7 +14,7 @@ import (
 	"meshnode/node/config"
 )
 
-// newSSHClient returns a client that connects through SSH. All clients of a command share one login.
+// newSSHClient returns a client that connects through SSH. The tunnel is cached in c.places, so a command logs in only once.
 func (nc *namedContext) newSSHClient(c *console) *api.Client {
 	if c.places.tunnel == nil {
 		c.places.tunnel = connect.NewTunnel(nc.displayName(), nc.Addresses, c.environ, c.errs)

@@ -41,7 +41,7 @@ func (f *deployFlags) stageApps(ctx context.Context, c *console, client *api.Cli
 	return nil
 }
 
-// newStagedCopy returns the settings for a stage's first deploy without an app file: the original's, minus its secrets.
+// newStagedCopy returns the app for a stage's first deploy without an app file: the original, minus secrets and runtime state (Standing).
 func newStagedCopy(c *console, original spec.App, stage string) (spec.App, error) {
 	app, err := appfile.CopyForStage(original, original, stage)
 	if len(original.Secrets()) > len(original.Process.SecretEnv) {
@@ -57,7 +57,7 @@ func newStagedCopy(c *console, original spec.App, stage string) (spec.App, error
 
 // warnOfSameValues warns of secrets and URLs that a stage shares with its original, because its migrations could hit the same database.
 func warnOfSameValues(ctx context.Context, c *console, client *api.Client, app spec.App, original string) {
-	originals, _ := client.Apps(ctx, []string{original}) // on error there is nothing to compare
+	originals, _ := client.Apps(ctx, []string{original}) // on error, skip the comparison; OpMatchSecrets names the equal secrets
 	equalSecrets, _ := api.Ask(ctx, client, api.OpMatchSecrets, api.KeptRequest{Values: app.Process.SecretEnv}, original)
 	same := equalSecrets.Names
 	for variable, value := range app.Env {

@@ -12,7 +12,6 @@ import (
 	"meshnode/store/spec"
 )
 
-// scheduleBuildIfStale arranges an install and build if the project's packages or build output are missing or out of date.
 func (f *deployFlags) scheduleBuildIfStale(ctx context.Context, c *console, p *project.Project) error {
 	hasCommand := slices.ContainsFunc(p.Apps, func(app spec.App) bool { return f.buildCommandOr(app.Bundle.Build) != "" })
 	if p.OnServer || p.Built || hasCommand || f.server.buildOn == buildServer || !slices.ContainsFunc(p.Apps, project.UsesPackages) {
@@ -45,7 +44,7 @@ func (f *deployFlags) findRebuildReason(ctx context.Context, c *console, p *proj
 	if m, _ := project.ReadManifest(p.Root); m.IsStandalone(p.Root) && p.IsInstalled() {
 		return "", false
 	}
-	modulesReason, absent := p.CheckModules()
+	modulesReason, noModules := p.CheckModules()
 	install = modulesReason != "" || !p.IsInstalled()
 	missing := p.FindMissing()
 	if !p.HasBuild() {
@@ -68,7 +67,7 @@ func (f *deployFlags) findRebuildReason(ctx context.Context, c *console, p *proj
 		return cmp.Or(modulesReason, "there is no "+strings.TrimPrefix(missing, p.Root+"/")+" here"), install
 	case stale != "":
 		return stale, install
-	case found && absent && (p.IsStatic() || sentAsIs):
+	case found && noModules && (p.IsStatic() || sentAsIs):
 		return "", false
 	case !found && (!sentAsIs || f.server.hadOutput):
 		f.server.hasOutput = true
@@ -96,7 +95,6 @@ func findVariableMismatch(c *console, p *project.Project, output project.Output,
 	return ""
 }
 
-// warnOfShellVariables warns of public variables, such as VITE_*, that are set in this shell but missing from a server build.
 func warnOfShellVariables(c *console, p *project.Project) {
 	for _, entry := range c.environ {
 		name, _, _ := strings.Cut(entry, "=")

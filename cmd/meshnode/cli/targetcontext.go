@@ -20,7 +20,7 @@ import (
 	"meshnode/node/host/stat"
 )
 
-// nodeLocator holds the default locations in which a command looks for a node, and the means to connect.
+// nodeLocator, stored in console.places, holds the default locations in which a command looks for a node, and the means to connect.
 type nodeLocator struct {
 	userDir  string // data folder of the user's own node
 	rootDir  string // data folder of root's node, for users without their own
@@ -50,8 +50,7 @@ type namedContext struct {
 	connect.Context
 }
 
-// resolveContext returns the context that the command uses, or nil for none. The precedence is: flags, environment variables, a local node,
-// the current context. A command typed on a server therefore goes to that server, even if a context was once selected there.
+// resolveContext returns the command's context, or nil. The precedence is: flags, environment variables, a local node, the current context.
 func (t *target) resolveContext(c *console) (*namedContext, error) {
 	switch {
 	case connect.IsSSH(t.addr) && t.cert != "":
@@ -85,7 +84,7 @@ func (t *target) resolveContext(c *console) (*namedContext, error) {
 	}
 	name, err := c.places.contexts.ReadCurrent()
 	switch {
-	case c.places.isServer(): // ignore err: a local command does not need the current context
+	case c.places.isServer(): // the local node wins, so ignore err; t.passed names the skipped context in errors
 		t.passed = name
 		return nil, nil
 	case err != nil || name == "":
@@ -94,7 +93,6 @@ func (t *target) resolveContext(c *console) (*namedContext, error) {
 	return t.loadContext(c, name)
 }
 
-// loadContext loads the named context. If -addr is set, it narrows the context to that server.
 func (t *target) loadContext(c *console, name string) (*namedContext, error) {
 	if name == connect.NoContext {
 		return nil, nil
@@ -166,7 +164,6 @@ func (nc *namedContext) newCertClient() (*api.Client, error) {
 	return api.NewClient(connect.DialContext(nc.name, nc.Context)), nil
 }
 
-// isRemoteClient reports whether the command reaches the node over the network (including SSH) rather than by its local socket.
 func isRemoteClient(ctx context.Context, client *api.Client) bool {
 	if client.Remote {
 		return true
@@ -175,7 +172,7 @@ func isRemoteClient(ctx context.Context, client *api.Client) bool {
 	return err == nil && caller.Via == api.ViaRemote
 }
 
-// minServerCores returns the lowest core count among the servers, the base for a negative instance count. It is 0 for a local client.
+// minServerCores returns the lowest core count among the servers, for "-i -1" (all cores but one). It is 0 for a local client.
 func minServerCores(client *api.Client, status api.Status) (cores int) {
 	for _, m := range status.Members {
 		if client.Remote && m.Status == "alive" && !m.NoWorkers && m.Cores > 0 {

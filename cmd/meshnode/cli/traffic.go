@@ -12,6 +12,7 @@ import (
 )
 
 func formatTrafficTable(apps []api.AppStatus, width int) string {
+	// A leading ">" right-aligns the column.
 	t, rows := layout.NewTable("LAST 30 S", ">P50", ">P99", ">FAILED", ">REQ/S"), 0
 	for _, a := range apps {
 		if a.Requests != nil && a.Requests.Total > 0 {

@@ -9,8 +9,8 @@ import (
 	"meshnode/node/config"
 )
 
-// readServiceConfig reads the node's flags and variables from the systemd unit, in the format that unit.text writes. flags is nil if there
-// is no unit, or if its ExecStart has arguments other than node flags.
+// readServiceConfig reads the node's flags and variables from the systemd unit that "meshnode startup" wrote to c.boot.folder. flags is nil
+// if there is no unit, or if its ExecStart has arguments other than node flags.
 func (c *console) readServiceConfig() (flags *config.Flags, environ []string, unit string) {
 	unit = filepath.Join(c.boot.folder, unitName)
 	raw, err := os.ReadFile(unit)
@@ -52,7 +52,7 @@ func readEnvFile(path string) (out []string) {
 	return out
 }
 
-// splitUnitWords splits a line of a systemd unit into words, undoing the quoting and escaping of unitWord.
+// splitUnitWords splits a line of a systemd unit into words, undoing double quotes, backslash escapes and %%.
 func splitUnitWords(line string) (out []string) {
 	var b strings.Builder
 	quoted, inWord := false, false

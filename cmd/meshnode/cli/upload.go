@@ -52,7 +52,7 @@ func (f *deployFlags) packAndUpload(ctx context.Context, c *console, client *api
 	c.say("%s: %s, %s; %s %s", filepath.Base(p.Root), layout.Plural(result.Files, "file"),
 		layout.HumanBytes(uint64(result.Bytes)),
 		layout.HumanBytes(up.Sent.Load()), map[bool]string{false: "uploaded", true: "to upload"}[f.dryRun])
-	p.NodeBinaries, p.PnPLoaders = result.NodePaths, result.Loaders
+	p.NodeBinaries, p.PnPLoaders = result.NodePaths, result.YarnPnPLoaders
 	packed.Name, packed.Files, packed.Bytes = result.Name.String(), result.Files, result.Bytes
 	packed.Revision = readGitRevision(ctx, c, p)
 	return packed, nil
@@ -60,6 +60,7 @@ func (f *deployFlags) packAndUpload(ctx context.Context, c *console, client *api
 
 func (f *deployFlags) sendFiles(ctx context.Context, c *console, up *project.Uploader, p *project.Project,
 	build string) (bundle.Result, error) {
+	// cluster.Recording means that all servers are upgraded; HasOutput is only stored then.
 	src := bundle.Source{Start: p.TracksStart, Kind: p.Kind, BuildOn: f.server.explicitBuildOn(), Secrets: p.Secrets, Store: up.Upload,
 		Missing: up.FindMissing, HasOutput: f.server.hasOutput && f.id.cluster.Recording}
 	if p.OnServer {
@@ -89,7 +90,6 @@ func (c *console) cacheFolder() string {
 	return cmp.Or(c.variable("XDG_CACHE_HOME"), filepath.Join(c.variable("HOME"), ".cache"))
 }
 
-// packProgress prints the progress of packing a large project at 25, 50 and 75 percent.
 type packProgress struct {
 	console     *console
 	name        string

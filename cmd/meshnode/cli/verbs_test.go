@@ -156,7 +156,7 @@ func TestForeground(t *testing.T) {
 		settings, options = s, o
 		return nil
 	}
-	if code := term.run(t, "-join a,b -node n --insecure"); code != exitDone || options.App != nil || options.Version != "v1.2.3" {
+	if code := term.run(t, "-join a,b -node n --insecure"); code != exitDone || options.LoadApp != nil || options.Version != "v1.2.3" {
 		t.Errorf("%d %+v %s", code, options, term.errs)
 	}
 	if d := cmp.Diff([]string{"a:7946", "b:7946"}, settings.Join); d != "" || settings.Node != "n" || !settings.Insecure {
@@ -166,7 +166,7 @@ func TestForeground(t *testing.T) {
 		t.Fatalf("%d %s", code, term.errs)
 	}
 	want := []string{"node", filepath.Join(term.dir, "server.js"), "-x", "--y"}
-	app, err := options.App(t.Context())
+	app, err := options.LoadApp(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func warnOfOwnPorts(ctx context.Context, c *console, client *api.Client, apps []
 		old, exists := current[app.Name]
 		app.Learned = old.Learned
 		isNodeJS := app.Mode == spec.ModeCluster || cmp.Or(app.Mode, spec.ModeAuto) == spec.ModeAuto && appfile.StartsNode(app.Command)
-		// a Node.js app chooses its port when it starts
+		// Learned holds the ports that the app has opened itself. A new Node.js app has none yet, so its port is unknown.
 		if bypass := app.DescribeBypass("", defaultSitePort, isNodeJS && !exists); bypass != "" {
 			c.say("warning: %s; %s", bypass, spec.CloseOwnPort)
 			c.warnedOfOwnPort[app.Name] = true

@@ -17,31 +17,31 @@ type Certificate struct {
 	Expires time.Time
 }
 
-// ReadCertificate parses an operator certificate without checking its expiry. certAndKey must include the private key.
+// ReadCertificate parses an operator's certificate and private key, together called a pass in package mux. It does not check the expiry.
 func ReadCertificate(certAndKey []byte) (Certificate, error) {
-	pass, err := mux.ParsePass(certAndKey)
+	cert, err := mux.ParsePass(certAndKey)
 	if err != nil {
 		return Certificate{}, err
 	}
-	return Certificate{Name: pass.Name, Role: pass.Role, Expires: pass.Expires}, nil
+	return Certificate{Name: cert.Name, Role: cert.Role, Expires: cert.Expires}, nil
 }
 
 // DialWithCertificate returns a Dialer for addr ("host:port"). It fails if the operator certificate is invalid or has expired.
 func DialWithCertificate(certAndKey []byte, addr string) (Dialer, error) {
-	pass, err := mux.ParsePass(certAndKey)
+	cert, err := mux.ParsePass(certAndKey)
 	switch {
 	case err != nil:
 		return nil, err
-	case time.Now().After(pass.Expires):
+	case time.Now().After(cert.Expires):
 		return nil,
 			fmt.Errorf("the certificate of %s has expired on %s; have another made on one of the servers: meshnode operator create %s",
-				pass.Name, pass.Expires.UTC().Format(time.DateTime+" UTC"), pass.Name)
+				cert.Name, cert.Expires.UTC().Format(time.DateTime+" UTC"), cert.Name)
 	}
 	return func(ctx context.Context) (net.Conn, error) {
-		c, err := pass.Dial(ctx, addr)
+		c, err := cert.Dial(ctx, addr)
 		if errors.Is(err, mux.ErrWrongKey) {
 			return nil, fmt.Errorf("the certificate of %s is of another cluster, or of before its key was replaced; "+
-				"have another made there: meshnode operator create %s", pass.Name, pass.Name)
+				"have another made there: meshnode operator create %s", cert.Name, cert.Name)
 		}
 		return c, err
 	}, nil

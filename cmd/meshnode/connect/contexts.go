@@ -18,8 +18,7 @@ import (
 // NoContext is the reserved context name that makes a command find its node as if no context existed.
 const NoContext = "default"
 
-// ContextStore keeps a user's contexts on disk: one file per context, plus a file that names the current one. Files are written atomically,
-// so processes that add contexts concurrently do not overwrite each other's changes.
+// ContextStore keeps one file per context, so that concurrent adds cannot collide, and a file naming the current one. Writes are atomic.
 type ContextStore struct{ Folder string }
 
 // Context holds the addresses and credentials of a remote cluster.

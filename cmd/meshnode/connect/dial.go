@@ -15,7 +15,7 @@ import (
 // Dialer opens a connection to a node's control API.
 type Dialer func(ctx context.Context) (net.Conn, error)
 
-// DialSocket returns a Dialer for the local node's Unix socket. skippedContext is only used in errors; see DialError.Passed.
+// DialSocket returns a Dialer for the local node's Unix socket. skippedContext is only used in errors; see DialError.
 func DialSocket(path, skippedContext string) Dialer {
 	return func(ctx context.Context) (net.Conn, error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "unix", path)
@@ -30,7 +30,7 @@ func DialSocket(path, skippedContext string) Dialer {
 type DialError struct {
 	Path   string
 	Remote bool   // Path is a remote address or names a context, not a socket
-	Passed string // the current context, if it was passed over for the local node
+	Passed string // the selected context (a saved remote cluster), if it was passed over for the local node
 	Err    error
 }
 

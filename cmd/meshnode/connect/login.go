@@ -100,7 +100,7 @@ func (l *Login) AwaitLine(prefix string) (string, error) {
 	return "", &loginError{code: code, stdout: skipped.String(), stderr: l.stderr.String()}
 }
 
-// AwaitRelay waits until the remote command has called ServeRelay. After that, OpenStream may be used.
+// AwaitRelay waits for the greeting (minus its leading newline) that ServeRelay prints on the server. Then OpenStream may be used.
 func (l *Login) AwaitRelay() (err error) {
 	if _, err = l.AwaitLine(relayGreeting[1:]); err == nil {
 		l.session, err = yamux.Client(pipePair{l.stdout, l.WriteCloser}, newMuxConfig())
@@ -138,7 +138,6 @@ func (t *tailBuffer) String() string {
 	return strings.ReplaceAll(string(t.text), "\r", "")
 }
 
-// loginError reports that ssh exited early, with the tail of its output.
 type loginError struct {
 	code           int
 	stdout, stderr string

@@ -22,7 +22,7 @@ func newMuxConfig() *yamux.Config {
 	c := yamux.DefaultConfig()
 	c.LogOutput = io.Discard
 	c.MaxStreamWindowSize = 2 << 20 // matches ssh's channel window
-	// An upload can saturate a slow link for a long time, and ssh detects dead servers itself.
+	// Relax yamux's timeouts: an upload can saturate a slow link for a long time, and ssh detects dead servers itself.
 	c.EnableKeepAlive, c.ConnectionWriteTimeout, c.StreamOpenTimeout = false, 10*time.Minute, 0
 	return c
 }

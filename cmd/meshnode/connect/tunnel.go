@@ -79,6 +79,7 @@ func (t *Tunnel) openSession(addr string) (*yamux.Session, error) {
 	return l.session, nil
 }
 
+// explainMissingRelay recognizes an old or absent meshnode. "meshnode: this user" begins a permission error, so meshnode did run.
 func explainMissingRelay(err error) error {
 	const exitNotFound = 127
 	switch loginErr, ok := errors.AsType[*loginError](err); {

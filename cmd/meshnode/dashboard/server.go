@@ -36,9 +36,9 @@ var (
 // Server is the dashboard's HTTP handler. Its access key is part of every URL, since a cookie would leak to other servers on localhost.
 type Server struct {
 	source      *Source
-	key, ticket string
+	key, ticket string // random secrets; see URL and TicketURL
 	ticketUsed  atomic.Bool
-	page, csp   string
+	page, csp   string // the HTML and its Content-Security-Policy
 }
 
 // NewServer returns a Server with a random access key.
@@ -97,12 +97,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) serveData(w http.ResponseWriter, r *http.Request) {
-	steps := map[string]time.Duration{"5m": 5 * time.Second, "1h": time.Minute, "24h": 15 * time.Minute, "7d": time.Hour}
-	step, ok := steps[r.URL.Query().Get("span")]
+	resolutionBySpan := map[string]time.Duration{"5m": 5 * time.Second, "1h": time.Minute, "24h": 15 * time.Minute, "7d": time.Hour}
+	resolution, ok := resolutionBySpan[r.URL.Query().Get("span")]
 	if !ok {
-		step = time.Minute
+		resolution = time.Minute
 	}
-	snapshot, err := s.source.Take(r.Context(), api.HistoryQuery{App: r.URL.Query().Get("app"), Step: step})
+	snapshot, err := s.source.Take(r.Context(), api.HistoryQuery{App: r.URL.Query().Get("app"), Step: resolution})
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
@@ -110,7 +110,7 @@ func (s *Server) serveData(w http.ResponseWriter, r *http.Request) {
 	var failure stats.Failure
 	if json.Unmarshal([]byte(r.URL.Query().Get("failure")), &failure) == nil {
 		if snapshot.FailureLogs, err = s.source.readFailureLogs(r.Context(), r.URL.Query().Get("app"), failure); err != nil {
-			snapshot.Missing = err.Error()
+			snapshot.PartialError = err.Error()
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")

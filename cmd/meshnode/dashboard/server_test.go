@@ -93,7 +93,7 @@ func TestDataOfAnApp(t *testing.T) {
 	for span, step := range map[string]float64{"5m": 5, "1h": 60, "24h": 900, "": 60} {
 		body := doRequest(t, s, "GET", "http://localhost/data?app=web&span="+span+"&key="+s.key).Body
 		var got Snapshot
-		if err := json.Unmarshal(body.Bytes(), &got); err != nil || len(got.Logs) != 1 || got.Missing != "" {
+		if err := json.Unmarshal(body.Bytes(), &got); err != nil || len(got.Logs) != 1 || got.PartialError != "" {
 			t.Fatalf("got %s, %v; want a whole snapshot with one log line", body, err)
 		}
 		if got.Name != "prod" || got.Status.Node != "a" || got.History[0].Requests != step || got.History[0].Failed != 3 ||
@@ -105,8 +105,8 @@ func TestDataOfAnApp(t *testing.T) {
 
 func TestOlderServerStillHasAStatus(t *testing.T) {
 	got, err := newTestSource(t, statusRoute()).Take(t.Context(), api.HistoryQuery{})
-	if err != nil || !strings.HasPrefix(got.Missing, "a runs an older version") {
-		t.Errorf("got %q, %v; want a note on the version", got.Missing, err)
+	if err != nil || !strings.HasPrefix(got.PartialError, "a runs an older version") {
+		t.Errorf("got %q, %v; want a note on the version", got.PartialError, err)
 	}
 }
 

@@ -31,10 +31,10 @@ type Snapshot struct {
 	Logs     []api.LogLine      `json:"logs,omitempty"`
 	Job      *api.JobStatus     `json:"job,omitempty"`
 	Releases []api.Release      `json:"releases,omitempty"`
-	Routes   []api.SiteRoute    `json:"routes,omitempty"` // of the selected app, or else of the result of chooseSite
+	Routes   []api.SiteRoute    `json:"routes,omitempty"` // of the selected app, or else of the site that chooseSite picks
 	// FailureLogs is the worker's output during the failure selected on the page.
-	FailureLogs []api.LogLine `json:"failure_logs,omitempty"`
-	Missing     string        `json:"missing,omitempty"` // why part of the snapshot is missing
+	FailureLogs  []api.LogLine `json:"failure_logs,omitempty"`
+	PartialError string        `json:"missing,omitempty"` // why part of the snapshot is missing
 }
 
 // Source fetches snapshots from a cluster. It caches responses so that several views can share them.
@@ -89,9 +89,9 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 	}
 	recordError := func(err error) {
 		if api.IsUnknownRoute(err) {
-			out.Missing = status.Node + " runs an older version of meshnode, which keeps no history"
+			out.PartialError = status.Node + " runs an older version of meshnode, which keeps no history"
 		} else if err != nil {
-			out.Missing = err.Error()
+			out.PartialError = err.Error()
 		}
 	}
 	maxAge := max(min(q.Step/4, time.Minute), RefreshInterval, perServer(600*time.Millisecond))
@@ -125,6 +125,7 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 
 func (s *Source) readLogs(ctx context.Context, app string) (lines []api.LogLine, err error) {
 	err = s.Client.ReadLines(ctx, api.OpLogs, api.LogQuery{Apps: []string{app}, Lines: maxLogLines}, func(l api.LogLine) error {
+		// Entries with a Kind are notices, such as "lines dropped", not app output.
 		if l.Kind == "" {
 			lines = append(lines, l)
 		}
@@ -147,7 +148,7 @@ func chooseSite(status api.Status) (name string) {
 	return name
 }
 
-// ChooseRoutes picks count routes: half with the most failures (these must come first in routes), the rest with the most total time.
+// ChooseRoutes picks count routes from a list sorted by failures: half from its top, and the rest by highest total time.
 func ChooseRoutes(routes []api.SiteRoute, count int) []api.SiteRoute {
 	if len(routes) <= count {
 		return routes

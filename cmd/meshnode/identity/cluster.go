@@ -11,7 +11,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// ReadSource collects the facts that identify the project in dir. For file and stage, see spec.Source.
+// ReadSource collects the facts that identify the project in dir. file is its app file's name; stage names a copy, such as staging.
 func ReadSource(dir, file, stage string) spec.Source {
 	m, _ := project.ReadManifest(dir) // package.json is optional
 	if real, err := filepath.EvalSymlinks(dir); err == nil {
@@ -38,17 +38,17 @@ func FetchProjects(ctx context.Context, client *api.Client, names []string) (all
 		appNames = append(appNames, a.App)
 	}
 	apps, err := client.Apps(ctx, appNames)
-	origins := make(map[string]string)
+	originByBundle := make(map[string]string)
 	for _, name := range slices.Sorted(maps.Keys(apps)) {
 		app := apps[name]
-		if _, known := origins[app.Bundle.Name]; err == nil && !known && !app.Bundle.IsZero() &&
+		if _, known := originByBundle[app.Bundle.Name]; err == nil && !known && !app.Bundle.IsZero() &&
 			(slices.Contains(matching, app.ProjectName()) || slices.Contains(names, name)) {
 			var d api.Description
 			d, err = api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
-			origins[app.Bundle.Name] = d.From
+			originByBundle[app.Bundle.Name] = d.From
 		}
 	}
-	all = api.ListProjects(&spec.Cluster{Apps: spec.NewApps(apps)}, func(b spec.Bundle) string { return origins[b.Name] })
+	all = api.ListProjects(&spec.Cluster{Apps: spec.NewApps(apps)}, func(b spec.Bundle) string { return originByBundle[b.Name] })
 	for _, m := range status.Members {
 		all.Folders = append(all.Folders, m.SharedFolders...)
 	}

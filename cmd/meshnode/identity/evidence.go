@@ -8,7 +8,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// verdict is the result of comparing a local folder (a Claim) with a project in the cluster.
+// verdict is the result of comparing a local folder (a Claim) with a project in the cluster. If the project is not Recorded, its Source is
+// only derived from its releases. An app with an empty Kind is long-running, not a helper such as a migration or a scheduled job.
 type verdict int
 
 const (
@@ -24,7 +25,7 @@ type evidence struct {
 	samePackage, otherPackage       bool
 	oneHasPackage                   bool // only one side has a package.json name
 	sameName                        bool // repository or folder name, as in a fork or fresh clone
-	sameAddress, otherAddresses     bool
+	sameAddress, otherAddresses     bool // the apps' sites or ports overlap, or are disjoint
 	sharesApp                       bool // an app name matches; helpers like "migrate" count only if a side has no other apps
 }
 
@@ -96,7 +97,7 @@ func (c Claim) matchProject(p api.Project) verdict {
 	case c.Source.Stage != p.Source.Stage && !(c.Source.File == spec.NoFile && c.Source.Stage == "" && e.sharesApp):
 		return otherProject
 	case len(p.Apps) == 0:
-		return c.matchDeleted(p, e, sameCode)
+		return c.matchDeletedProject(p, e, sameCode)
 	case sameCode && e.sharesApp && e.otherAddresses && c.mayBeColocated(p, e):
 		return ambiguous
 	case sameCode && e.sharesApp:
@@ -128,17 +129,17 @@ func (c Claim) mayBeColocated(p api.Project, e evidence) bool {
 	byFlag := func(a api.Outline) bool { return a.HostsByFlag }
 	overridesFile := slices.ContainsFunc(c.Apps, byFlag) && !slices.ContainsFunc(p.Apps, byFlag) // the file's hosts may still match
 	return p.Recorded && c.Source.File != p.Source.File ||
-		!e.sameRepository && !e.samePackage && (packageDiffers || !overridesFile && slices.ContainsFunc(p.Apps, hasState))
+		!e.sameRepository && !e.samePackage && (packageDiffers || !overridesFile && slices.ContainsFunc(p.Apps, hasDataOrSecrets))
 }
 
 // mayHaveMoved reports whether p has no recorded source, has exactly the folder's apps, and differs in repository or hosts, not both.
 func (c Claim) mayHaveMoved(p api.Project, e evidence) bool {
 	return !p.Recorded && e.otherRepository != e.otherAddresses && !e.sameAddress && len(p.Apps) == len(c.AllNames) &&
 		!slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return !c.hasApp(p, a) }) &&
-		(e.sameFolder || slices.ContainsFunc(p.Apps, hasState))
+		(e.sameFolder || slices.ContainsFunc(p.Apps, hasDataOrSecrets))
 }
 
-func hasState(a api.Outline) bool { return a.HasState }
+func hasDataOrSecrets(a api.Outline) bool { return a.HasState }
 
 func ambiguousIf(cond bool) verdict {
 	if cond {
@@ -157,7 +158,7 @@ func matchOtherCode(e evidence) verdict {
 
 // matchRenamed handles the same code with different app names: either the apps were renamed, or this is a second instance.
 func (c Claim) matchRenamed(p api.Project) verdict {
-	sameProgram := false // inconclusive: each customer may have an app file for the same program
+	sameProgram := false // not proof by itself: several projects may run one program, such as one per customer
 	for _, previous := range c.findRenamed(p) {
 		sameAddress, _ := compareAddresses(c.Apps, []api.Outline{previous})
 		if previous.Kind == "" || !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { return a.Kind == "" }) {
@@ -167,11 +168,10 @@ func (c Claim) matchRenamed(p api.Project) verdict {
 		}
 	}
 	return ambiguousIf(sameProgram || c.Source.File != spec.NoFile && p.Recorded && c.Source.File == p.Source.File &&
-		slices.ContainsFunc(p.Apps, hasState) && slices.ContainsFunc(c.Apps, hasState))
+		slices.ContainsFunc(p.Apps, hasDataOrSecrets) && slices.ContainsFunc(c.Apps, hasDataOrSecrets))
 }
 
-// matchDeleted handles a deleted project whose shared files are still on a server.
-func (c Claim) matchDeleted(p api.Project, e evidence, sameCode bool) verdict {
+func (c Claim) matchDeletedProject(p api.Project, e evidence, sameCode bool) verdict {
 	sharesName := slices.Contains(c.AllNames, p.Name) || slices.Contains(c.AllNames, spec.ShortName(p.Name, p.Source.MainApp))
 	switch noFile := c.Source.File == spec.NoFile; {
 	case sameCode && sharesName:

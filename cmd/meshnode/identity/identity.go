@@ -29,7 +29,7 @@ type Claim struct {
 type Decision struct {
 	Project string
 	IsNew   bool
-	Source  spec.Source       // to be recorded
+	Source  spec.Source       // the folder's origins (repositories and paths), to be stored in the project's record
 	Names   map[string]string // local app name -> name in the cluster
 	Renamed map[string]string // new name in the cluster -> previous name
 	Notes   []string
@@ -209,9 +209,10 @@ func (c Claim) chooseName(all api.Projects) (string, error) {
 			bases[i] = appfile.StagedName(path.Base(name), c.Source.Stage)
 		}
 	}
-	for _, name := range c.orderedNames() { // projects deleted by older versions left files but no record
+	for _, name := range c.orderedNames() { // older versions kept no record of a deleted project, only its data folder
 		switch {
 		case !c.isNameFree(name, all) || !slices.Contains(all.Folders, foldername.Of(name)):
+		// Adopt the folder if the name fits, if there is no package or repository name, or if servers keep no records (Recording).
 		case slices.Contains(bases, name) || bases[1]+bases[2] == "" || c.Source.File == spec.NoFile || !all.Recording:
 			return name, nil
 		default:
@@ -231,6 +232,7 @@ func (c Claim) chooseName(all api.Projects) (string, error) {
 		if i := slices.IndexFunc(names, isUnused); i >= 0 {
 			return names[i], nil
 		}
+		// Append a number, truncating the name to keep it within the length limit.
 		names = []string{fmt.Sprintf("%.90s-%d", c.Source.MainApp, n)}
 	}
 }
@@ -260,7 +262,8 @@ func (c Claim) ambiguityError(p api.Project, reason string) error {
 		cmp.Or(p.Source.Origins.Latest(), "an unknown folder"), reason)
 }
 
-// checkNotMerged fails if an older meshnode deployed two folders into p: its steps (migrations) may hold the other folder's secrets.
+// checkNotMerged fails if an older meshnode deployed two folders into p, whose migrations may then hold the other folder's secrets. It
+// compares the current (From) and past (Earlier) origins of the long-running apps (empty Kind).
 func (c Claim) checkNotMerged(p api.Project) error {
 	var local, foreign *api.Outline
 	for i, a := range p.Apps {

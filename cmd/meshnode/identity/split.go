@@ -10,7 +10,7 @@ import (
 
 // Split is a plan to separate a project into which an older version deployed two different folders.
 type Split struct {
-	Stays, Leaves Part
+	Stays, Leaves Part     // the apps that remain in the project, and the apps that form the new one
 	Steps         []string // run-once apps; deleted because they may hold either side's files and secrets
 }
 
@@ -21,7 +21,7 @@ type Part struct {
 	Apps    []string
 }
 
-// PlanSplit plans moving apps out of p, by default all apps from one other origin. name optionally names the new project.
+// PlanSplit plans moving apps out of p, by default all apps from one other repository or folder. name optionally names the new project.
 func PlanSplit(p api.Project, apps []string, name string, all api.Projects) (s Split, err error) {
 	nonSteps := slices.DeleteFunc(slices.Clone(p.Apps), func(a api.Outline) bool { return a.Kind == api.KindStep })
 	sameOrigin := func(a, b api.Outline) bool { return spec.Origins{a.From}.SharesName(spec.Origins{b.From}) }

@@ -23,7 +23,7 @@ type Recipe struct {
 	SPA         bool   // paths without a file get index.html
 	// NeedsPort is set if the listening port cannot be detected, as with programs other than Node.js.
 	NeedsPort     bool
-	PortPerWorker bool
+	PortPerWorker bool      // each worker needs a separate port
 	Others        []Process // Procfile processes other than web
 	Notes         []string
 }
@@ -38,7 +38,7 @@ type projectDir struct {
 	dir string
 	project.Manifest
 	start      string // command of the start script, with an alias resolved
-	canRunBins bool   // see Detect
+	canRunBins bool   // the servers can run executables from the release's node_modules
 }
 
 func (d projectDir) hasFile(name string) bool {
@@ -46,8 +46,7 @@ func (d projectDir) hasFile(name string) bool {
 	return name != "" && err == nil && info.Mode().IsRegular()
 }
 
-// Detect returns the recipe of the first matching kind. canRunBins is false for older servers, which cannot find a release's own
-// executables and must start everything through node or npm.
+// Detect returns the recipe of the first matching kind. canRunBins is false for older servers, which need node or npm to start anything.
 func Detect(dir string, canRunBins bool) (Recipe, error) {
 	m, err := project.ReadManifest(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

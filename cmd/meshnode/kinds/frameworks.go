@@ -33,8 +33,8 @@ func findString(config, key string) string {
 	return ""
 }
 
-// usesStock reports whether the project uses framework with a stock start script: none, a dev server, or one of defaults.
-func (d projectDir) usesStock(framework string, defaults ...string) bool {
+// usesDefaultStart reports whether the project uses framework, and its start script is absent, a dev server, or one of defaults.
+func (d projectDir) usesDefaultStart(framework string, defaults ...string) bool {
 	return d.HasDep(framework) && (d.start == "" || isOnlyDevServer(d.start) || slices.Contains(defaults, d.start))
 }
 
@@ -43,7 +43,7 @@ func detectNext(d projectDir) (Recipe, error) {
 	switch {
 	case strings.HasPrefix(d.start, "next start") && d.IsStandalone(d.dir):
 		return Recipe{Script: "server.js"}, nil
-	case !d.usesStock("next", "next start", "node .next/standalone/server.js") &&
+	case !d.usesDefaultStart("next", "next start", "node .next/standalone/server.js") &&
 		!(d.HasDep("next") && strings.HasPrefix(d.start, "next start")):
 		return Recipe{}, nil
 	case findString(config, "output") == "export":
@@ -55,12 +55,12 @@ func detectNext(d projectDir) (Recipe, error) {
 	case !d.canRunBins:
 		return Recipe{Script: "npx", Args: []string{"next", "start"}}, nil
 	}
-	return Recipe{Script: "next", Args: []string{"start"}}, nil // the standalone output lacks the static assets
+	return Recipe{Script: "next", Args: []string{"start"}}, nil // not .next/standalone/server.js, which lacks static assets
 }
 
 func detectNuxt(d projectDir) (Recipe, error) {
 	switch {
-	case !d.usesStock("nuxt", "nuxt start", "nuxi start", "node .output/server/index.mjs") || strings.HasPrefix(
+	case !d.usesDefaultStart("nuxt", "nuxt start", "nuxi start", "node .output/server/index.mjs") || strings.HasPrefix(
 		strings.TrimLeft(d.Deps["nuxt"]+d.DevDeps["nuxt"], "^~"), "2."):
 		return Recipe{}, nil
 	case strings.Contains(d.Scripts["build"], " generate") && !strings.Contains(d.Scripts["build"], "nuxt build"):
@@ -72,7 +72,7 @@ func detectNuxt(d projectDir) (Recipe, error) {
 func detectSvelteKit(d projectDir) (Recipe, error) {
 	config := d.readConfig("svelte.config") + d.readConfig("vite.config")
 	switch {
-	case !d.usesStock("@sveltejs/kit"):
+	case !d.usesDefaultStart("@sveltejs/kit"):
 		return Recipe{}, nil
 	case strings.Contains(config, "@sveltejs/adapter-node"):
 		return Recipe{Script: path.Join(cmp.Or(findString(config, "out"), "build"), "index.js")}, nil
@@ -88,7 +88,7 @@ var astroAdapterRE = regexp.MustCompile(`\badapter\s*:`)
 func detectAstro(d projectDir) (Recipe, error) {
 	config := d.readConfig("astro.config")
 	switch out := cmp.Or(findString(config, "outDir"), "dist"); {
-	case !d.usesStock("astro"):
+	case !d.usesDefaultStart("astro"):
 		return Recipe{}, nil
 	case strings.Contains(config, "@astrojs/node") && findString(config, "mode") != "middleware":
 		return Recipe{Script: path.Join(out, "server/entry.mjs")}, nil
@@ -103,7 +103,7 @@ var ssrDisabledRE = regexp.MustCompile(`\bssr\s*:\s*false`)
 func detectReactRouter(d projectDir) (Recipe, error) {
 	config := d.readConfig("react-router.config")
 	switch out := cmp.Or(findString(config, "buildDirectory"), "build"); {
-	case !d.usesStock("@react-router/dev") && !(d.HasDep("@react-router/dev") && strings.HasPrefix(d.start, "react-router-serve")):
+	case !d.usesDefaultStart("@react-router/dev") && !(d.HasDep("@react-router/dev") && strings.HasPrefix(d.start, "react-router-serve")):
 		return Recipe{}, nil
 	case ssrDisabledRE.MatchString(config):
 		return Recipe{Root: path.Join(out, "client"), SPA: true}, nil
@@ -116,7 +116,7 @@ func detectReactRouter(d projectDir) (Recipe, error) {
 
 func detectNest(d projectDir) (Recipe, error) {
 	switch {
-	case !d.usesStock("@nestjs/core"):
+	case !d.usesDefaultStart("@nestjs/core"):
 		return Recipe{}, nil
 	case d.Scripts["start:prod"] != "":
 		return d.recipeForScript("start:prod"), nil
@@ -124,10 +124,10 @@ func detectNest(d projectDir) (Recipe, error) {
 	return Recipe{Script: "dist/main.js"}, nil
 }
 
-// newStaticKind returns the kind for a static site generator. It does not match projects that also contain a server.
+// newStaticKind returns the kind for a static site generator; it skips projects that contain a server. runs is the text for the manual.
 func newStaticKind(name, tool, runs string, findOutput func(projectDir) string, isSPA bool) projectKind {
 	return projectKind{name, "`" + tool + "`", runs, true, func(d projectDir) (Recipe, error) {
-		if !d.usesStock(tool) || d.start == "" && d.hasServer() {
+		if !d.usesDefaultStart(tool) || d.start == "" && d.hasServer() {
 			return Recipe{}, nil
 		}
 		return Recipe{Root: findOutput(d), SPA: isSPA}, nil

@@ -34,7 +34,7 @@ func detectProcfile(d projectDir) (r Recipe, err error) {
 			recipe = Recipe{Script: command, NeedsPort: !plainWordsRE.MatchString(command) || !appfile.StartsNode(strings.Fields(command))}
 		}
 		switch {
-		case name == "web" && (command == "npm start" && IsDevServer(d.start) || d.hasFile("go.mod")): // leave web to another kind
+		case name == "web" && (command == "npm start" && IsDevServer(d.start) || d.hasFile("go.mod")): // detect the web process instead
 		case name == "web":
 			r = recipe
 			r.Notes = DevServerWarnings(command)
@@ -49,7 +49,7 @@ func detectProcfile(d projectDir) (r Recipe, err error) {
 	return r, nil
 }
 
-// detectWebProcess tries the other kinds for a Procfile without a usable web line. If none matches, the first worker is the main app.
+// detectWebProcess tries the project kinds after Procfile if there is no usable web line. Otherwise the first non-step is the main app.
 func (d projectDir) detectWebProcess(others []Process) (Recipe, error) {
 	for _, kind := range allKinds()[1:] {
 		r, err := kind.detect(d)

@@ -78,7 +78,7 @@ func (d projectDir) recipeForScript(name string) Recipe {
 	if name == "start" {
 		r.Args = r.Args[1:]
 	}
-	if serveCommandRE.MatchString(line) { // serve picks a random port if another worker holds the requested one
+	if serveCommandRE.MatchString(line) { // the "serve" package picks a random port if another worker holds its port
 		r.NeedsPort, r.PortPerWorker = true, true
 	}
 	if project.UsesPlugAndPlay(d.dir) {

@@ -2,7 +2,7 @@ package layout
 
 import "unicode"
 
-// Columns returns the width of text in terminal columns. Combining marks count as 0, East Asian characters and emoji as 2.
+// Columns returns the terminal width of text. Combining marks (U+0300 and up) count as 0; CJK, fullwidth forms and emoji count as 2.
 func Columns(text string) int {
 	n := 0
 	for _, r := range text {

@@ -47,8 +47,8 @@ func (g *grid) columnWidths() []int {
 	return out
 }
 
-// Cells are truncated to at least preferredMinWidth terminal columns while a table column can still be dropped, then to minCellWidth.
 const (
+	// Optional columns are dropped before any cell is truncated below this width.
 	preferredMinWidth = 16
 	minCellWidth      = 8
 )
@@ -59,11 +59,11 @@ func (g *grid) fitWidth(width, padding, border int, optional ...string) {
 	if width <= 0 {
 		return
 	}
-	totalWidth := func(limit int) int {
+	totalWidth := func(maxCellWidth int) int {
 		sum := border
 		for i, w := range g.columnWidths() {
 			if !g.alignRight[i] {
-				w = min(w, max(limit, Columns(g.header[i])))
+				w = min(w, max(maxCellWidth, Columns(g.header[i])))
 			}
 			sum += w + padding
 		}

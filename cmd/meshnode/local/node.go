@@ -66,7 +66,7 @@ func RunNode(ctx context.Context, s config.Settings, o NodeOptions) error {
 
 // appToPut is the app of the command line, unless it was put on the cluster before.
 func appToPut(ctx context.Context, o NodeOptions, client *keeper.Client) (*spec.App, error) {
-	if o.App == nil {
+	if o.LoadApp == nil {
 		return nil, nil
 	}
 	done, err := client.Holds(node.KeptApp)
@@ -76,7 +76,7 @@ func appToPut(ctx context.Context, o NodeOptions, client *keeper.Client) (*spec.
 	if done {
 		return nil, nil
 	}
-	return o.App(ctx)
+	return o.LoadApp(ctx)
 }
 
 // outlivePipes keeps the node alive when the program that reads its output is gone. The signal is caught and not

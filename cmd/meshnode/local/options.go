@@ -16,9 +16,9 @@ var ErrClientOnly = errors.New("this needs a node, which runs only on Linux, and
 type NodeOptions struct {
 	Out     io.Writer
 	Version string
-	// App, if non-nil, loads the app given to "meshnode run". It is called only if the app has not been submitted to the cluster yet: a
+	// LoadApp, if non-nil, loads the app given to "meshnode run". It is called only if the app has not been submitted to the cluster yet: a
 	// config file is evaluated once, and the files it refers to may be gone when the node restarts.
-	App func(ctx context.Context) (*spec.App, error)
+	LoadApp func(ctx context.Context) (*spec.App, error)
 }
 
 // ExitError carries the exit code of a node that has already printed why it exited.
@@ -26,11 +26,11 @@ type ExitError struct{ Code int }
 
 func (e ExitError) Error() string { return fmt.Sprintf("exit code %d", e.Code) }
 
-// FileServer holds the flags of "serve -here". The remaining settings come from PM2-compatible environment variables.
+// FileServer holds the flags of "serve -here", which serves files without a node. Other settings come from PM2's environment variables.
 type FileServer struct {
 	Folder, Port   string
-	SPA, Listing   bool
-	User, Password string
+	SPA, Listing   bool   // fall back to index.html; list directories
+	User, Password string // for basic auth
 	Getenv         func(name string) string
 	Abs            func(path string) string
 	Printf         func(format string, args ...any)

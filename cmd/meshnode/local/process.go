@@ -32,10 +32,10 @@ func PeerPID(conn net.Conn) (pid int, err error) {
 var errStillRunning = errors.New("the node was told to end, and has not yet; its workers finish their connections")
 
 // TerminateProcess sends SIGTERM to a process and waits up to timeout for it to exit.
-func TerminateProcess(ctx context.Context, pid int, timeout, interval time.Duration) error {
+func TerminateProcess(ctx context.Context, pid int, timeout, pollInterval time.Duration) error {
 	fd, err := unix.PidfdOpen(pid, 0)                                    // a pidfd is safe against PID reuse
 	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) { // kernel before 5.3, or a restricted container
-		return terminateByPID(ctx, pid, timeout, interval)
+		return terminateByPID(ctx, pid, timeout, pollInterval)
 	}
 	if err != nil {
 		return fmt.Errorf("find the node's process %d: %w", pid, err)
@@ -43,7 +43,7 @@ func TerminateProcess(ctx context.Context, pid int, timeout, interval time.Durat
 	defer unix.Close(fd)
 	err = unix.PidfdSendSignal(fd, syscall.SIGTERM, nil, 0)
 	if errors.Is(err, syscall.ENOSYS) || errors.Is(err, syscall.EPERM) {
-		return terminateByPID(ctx, pid, timeout, interval)
+		return terminateByPID(ctx, pid, timeout, pollInterval)
 	}
 	if err != nil {
 		return fmt.Errorf("tell the node's process %d to end: %w", pid, err)
@@ -51,7 +51,7 @@ func TerminateProcess(ctx context.Context, pid int, timeout, interval time.Durat
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for ctx.Err() == nil {
-		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(interval.Milliseconds()))
+		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(pollInterval.Milliseconds()))
 		switch {
 		case errors.Is(err, syscall.EINTR):
 		case err != nil:
@@ -64,13 +64,13 @@ func TerminateProcess(ctx context.Context, pid int, timeout, interval time.Durat
 }
 
 // terminateByPID is the fallback for systems without pidfds. It relies on the PID having been looked up just before.
-func terminateByPID(ctx context.Context, pid int, timeout, interval time.Duration) error {
+func terminateByPID(ctx context.Context, pid int, timeout, pollInterval time.Duration) error {
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		return fmt.Errorf("tell the node's process %d to end: %w", pid, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	ticker := time.NewTicker(interval)
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
 		if errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {

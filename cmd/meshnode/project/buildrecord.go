@@ -49,7 +49,7 @@ func (r BuildRecord) writeState(text string) {
 	}
 }
 
-// Check returns why output built at builtAt is stale for these variables, or "". known is false if the record is not about that build.
+// Check returns why output built at builtAt is stale for these variables, or "". known is false if the record is missing or predates it.
 func (r BuildRecord) Check(builtAt time.Time, variables []string) (reason string, known bool) {
 	info, err := os.Stat(string(r))
 	switch text := ReadText("/", string(r)); {

@@ -98,7 +98,7 @@ func ListPackages(root string) (dirs []string) {
 	return dirs
 }
 
-// listBuildFolders is findBuilds for a project whose Root has not been widened to its workspace yet.
+// listBuildFolders calls findBuilds with Root set to the workspace (monorepo) root, even if p.Root is still the app's own folder.
 func (p *Project) listBuildFolders() []string {
 	projectDir, workspace := filepath.Join(p.Root, p.Subdir), Project{Root: p.InstallRoot(), Apps: p.Apps}
 	workspace.Subdir = strings.TrimPrefix(strings.TrimPrefix(projectDir, workspace.Root), "/")

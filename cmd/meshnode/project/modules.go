@@ -23,7 +23,7 @@ func (p *Project) CheckModules() (reason string, absent bool) {
 			if p.hasRuntimeDeps(dir) {
 				return "there is no node_modules here", true
 			}
-		} else if reason = cmp.Or(p.findMissingPackage(dir), compareWithLock(dir)); reason != "" {
+		} else if reason = cmp.Or(p.findMissingPackage(dir), findLockMismatch(dir)); reason != "" {
 			return reason, false
 		}
 	}
@@ -87,8 +87,7 @@ func listInstallRecords() []installRecord {
 
 var bunPackageRE = regexp.MustCompile(`(?m)^    "([^"]+)": \["([^"]+)@(\d[^"]*)"`)
 
-// compareWithLock returns a message if the installed packages match none of the lock files in dir, and "" otherwise.
-func compareWithLock(dir string) (reason string) {
+func findLockMismatch(dir string) (reason string) {
 	for _, name := range listLockFiles(dir) {
 		if lock := ReadText(dir, name); !differsFromLock(dir, name, lock) {
 			return ""
@@ -153,6 +152,7 @@ func (p *Project) BuildCommand(install bool) string {
 	for _, dir := range p.FindInstallFolders() {
 		line := "npm install --include=dev"
 		if locks := listLockFiles(dir); len(locks) > 0 {
+			// The first four characters of a lock file's name identify its package manager.
 			line = cmp.Or(map[string]string{"pnpm": "pnpm install --frozen-lockfile", "yarn": "yarn install",
 				"bun.": "bun install --frozen-lockfile"}[locks[0][:4]], "npm ci --include=dev")
 		}

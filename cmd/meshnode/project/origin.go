@@ -77,7 +77,7 @@ func DeployedFrom(ctx context.Context, client *api.Client, names []string, origi
 		return nil, err
 	}
 	isScript := func(word string) bool { return strings.HasSuffix(word, "/"+filepath.Clean(script)) }
-	origins := make(map[string]string) // cached per bundle, because each request fans out to all servers
+	origins := make(map[string]string) // cached per bundle (a release's files), as each request queries all servers
 	for _, name := range names {
 		app := apps[name]
 		if app.Bundle.IsZero() || app.IsStaged() || script != "" && !slices.ContainsFunc(app.Command, isScript) {

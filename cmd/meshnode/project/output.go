@@ -20,9 +20,8 @@ import (
 )
 
 var (
-	// outputDirRE matches folders that are build output whether or not git ignores them.
 	outputDirRE = regexp.MustCompile(`^(dist|out|_site|\.next|\.output)$`)
-	// ignoredOutputRE matches names that are build output only if git ignores them.
+	// ignoredOutputRE matches names that are build output only if git ignores them; outputDirRE applies regardless.
 	ignoredOutputRE = regexp.MustCompile(`^(build|lib|public|static|_static|www)$|\.([cm]?js|css|html)$`)
 	dataFileRE      = regexp.MustCompile(`\.(log|db|sqlite3?|tsbuildinfo|tgz|gz|zip|pid|DS_Store)$`)
 	// nonSourceRE matches paths that CI jobs and tools write after a build, or that no build reads.
@@ -88,8 +87,8 @@ func pickNewer(a, b fileTime) fileTime {
 
 type artifact struct {
 	fileTime
-	rank      int // 2: contains an app's entry point; 1: other folder; 0: single file
-	isTracked bool
+	rank      int  // 2: contains an app's entry point; 1: other folder; 0: single file
+	isTracked bool // committed to git
 }
 
 // folderScan finds the newest source and the output of each package in a folder.
@@ -129,7 +128,7 @@ func (s *folderScan) scanFiles() {
 		name, full, scope := entry.Name(), filepath.Join(s.dir, rel), scopes[path.Dir(rel)]
 		isEntry := slices.ContainsFunc(entryPoints, func(n string) bool { return appfile.IsWithin(full, n) })
 		switch {
-		case name == "node_modules" || name == "coverage" && !s.tracked[rel] || s.isShared(rel):
+		case name == "node_modules" || name == "coverage" && !s.tracked[rel] || s.isSharedDataPath(rel):
 		case entry.IsDir() && scope == path.Dir(rel) && (outputDirRE.MatchString(name) || name == "build" && (isEntry || !s.tracked[rel])),
 			s.ignored[rel] && (isEntry || outputDirRE.MatchString(name) || ignoredOutputRE.MatchString(name)):
 			s.addOutput(scope, rel, entry.IsDir(), isEntry)
@@ -149,7 +148,7 @@ func (s *folderScan) scanFiles() {
 	})
 }
 
-// addSource also accepts folders, whose modification time reveals removed files.
+// addSource records the newest source of a scope. Folders count too, because their modification time reveals removed files.
 func (s *folderScan) addSource(scope, rel string, entry fs.DirEntry) {
 	isCopy := s.prebuilt && !s.tracked["."] && !s.IsStatic() &&
 		(copiedDirRE.MatchString(rel) || path.Dir(rel) == "." && path.Ext(rel) == ".js")
@@ -181,7 +180,7 @@ func (s *folderScan) findLastOutput() (last artifact) {
 	return last
 }
 
-// findStale returns why the output is stale, or "". A package with no output may feed any other, so it is compared with last.
+// findStale returns why the output is stale, or "". A package without its own output is compared with last, the newest output of all.
 func (s *folderScan) findStale(last artifact) string {
 	for _, scope := range slices.Sorted(maps.Keys(s.sources)) {
 		o, ok := s.outputs[scope]
@@ -226,7 +225,7 @@ func (s *folderScan) findChangeSinceCommit(output string) string {
 	return ""
 }
 
-func (p *Project) isShared(rel string) bool {
+func (p *Project) isSharedDataPath(rel string) bool {
 	return slices.ContainsFunc(p.Apps, func(app spec.App) bool { return slices.Contains(app.Bundle.SharedPaths, rel) })
 }
 

@@ -29,8 +29,8 @@ func (p *Project) HasExplicitNode() bool {
 	return slices.ContainsFunc(p.Apps, hasPath) || len(p.Apps) == 0 && slices.ContainsFunc(slices.Collect(maps.Values(p.Current)), hasPath)
 }
 
-// UseOwnNode makes a deployed app run on the Node.js that "npm start" would find among p.NodeBinaries. The binary is part of the release,
-// so a rollback restores the previous version.
+// UseOwnNode makes a deployed app run on the Node.js that "npm start" would find among p.NodeBinaries. The binary is inside the release
+// folder, for which spec.InRelease is the placeholder, so a rollback restores the previous version.
 func (p *Project) UseOwnNode(app spec.App) spec.App {
 	isOwn := func(command []string) bool {
 		return len(command) > 0 && spec.Within(command[0], spec.InRelease) && strings.HasSuffix(command[0], "/"+bundle.ProjectNodePath)

@@ -14,8 +14,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// ResolveAppDir handles an app whose working directory exists only on the servers, such as /srv/shop/current/api. It moves the app to the
-// matching subfolder of root (here "api"), or else to root itself.
+// ResolveAppDir maps a working directory that exists only on the servers, like /srv/shop/api, to root/api if that exists, or else to root.
 func (p *Project) ResolveAppDir(app spec.App, root string) spec.App {
 	if stat.MayExist(app.Dir) || strings.HasPrefix(app.Dir, root+"/") {
 		return app
@@ -43,7 +42,7 @@ func CommonFolder(folders []string) string {
 	return out
 }
 
-// Localize translates the paths of an app from the cluster to paths on this machine.
+// Localize translates an app's paths on the servers to local paths. An app without a Bundle was never uploaded, and has real paths.
 func (p *Project) Localize(app spec.App) spec.App {
 	root := p.Root
 	switch subdir := p.workspaceSubdir(); {

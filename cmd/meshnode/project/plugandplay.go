@@ -21,7 +21,7 @@ const (
 
 var packageLocationRE = regexp.MustCompile(`"packageLocation": "((?:\.\./)+)([^"]+?)/[^/"]+\.zip`)
 
-// WithPnPLoaders replaces a deployed app's Plug'n'Play flags to preload the nearest p.PnPLoaders at or above its folder, like Yarn.
+// WithPnPLoaders makes node preload the nearest Plug'n'Play files in the release folder (spec.InRelease), replacing earlier flags.
 func (p *Project) WithPnPLoaders(app spec.App) spec.App {
 	if len(app.Command) < 2 || filepath.Base(app.Command[0]) != "node" {
 		return app

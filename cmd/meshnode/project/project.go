@@ -26,12 +26,11 @@ type Project struct {
 	TracksStart bool
 	// Secrets are the files in which Node.js found secret values when it evaluated the app file.
 	Secrets []string
-	// NodeBinaries are the Node.js executables in the release; see bundle.Result.
+	// NodeBinaries and PnPLoaders are the paths of the Node.js executables and Yarn Plug'n'Play loaders in the release.
 	NodeBinaries []string
 	PnPLoaders   []string
 	// Kind is the detected project kind that chose the command; empty if the operator or an earlier deploy chose it.
 	Kind string
-	// Logf prints a note for the operator.
 	Logf func(format string, args ...any)
 }
 
@@ -44,7 +43,7 @@ func MainApp(apps []spec.App) string {
 	return apps[i].Name
 }
 
-// UsesFiles reports whether an app needs the project's files. An app with the "connect" setting needs them only if it sets cwd.
+// UsesFiles reports whether an app needs the project's files. A proxy to an external service (Connect) does only if it sets its cwd.
 func UsesFiles(app spec.App) bool { return app.Service.Connect == "" || app.Dir != "/" }
 
 // Check verifies that each app's working directory and script are inside Root.

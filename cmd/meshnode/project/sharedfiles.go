@@ -55,7 +55,7 @@ func (p *Project) checkSharedPath(app spec.App, name string) error {
 	return nil
 }
 
-// MayBeSavedByRename reports whether a shared path is a file other than a SQLite database or an env file.
+// MayBeSavedByRename reports whether an app may save a shared path by renaming over it: any file but a SQLite database or an env file.
 func (p *Project) MayBeSavedByRename(name string) bool {
 	isFile, isDatabase := spec.LooksLikeFile(name), slices.Contains([]string{".db", ".db3", ".sqlite", ".sqlite3"}, path.Ext(name))
 	if info, err := os.Stat(filepath.Join(p.Root, name)); err == nil {

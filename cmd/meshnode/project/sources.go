@@ -124,8 +124,7 @@ func (p *Project) PlanServerBuild(command string) (plan ServerBuild) {
 	return plan
 }
 
-// extensionGlobRE matches ignore lines like *.map. Other lines, like dist or node_modules, keep local output from being uploaded and must
-// not remove the server's output from the release.
+// extensionGlobRE matches ignore lines like *.map, which also apply to a server's build output. Lines like dist only limit the upload.
 var extensionGlobRE = regexp.MustCompile(`\*\.[\w.]+$`)
 
 // readIgnoreLines returns the lines of the workspace's and the project's ignore files, rewritten relative to Root.

@@ -16,31 +16,31 @@ func (p *Project) IsStatic() bool {
 	return !slices.ContainsFunc(p.Apps, func(app spec.App) bool { return UsesFiles(app) && !app.IsFileServer() })
 }
 
-// KeepOnlyServed returns ignore lines that reduce a static project to its served files and shared paths (the apps' plus shared).
+// KeepOnlyServed returns gitignore-style lines that keep only a static project's served files and shared paths (data kept across releases).
 func (p *Project) KeepOnlyServed(shared []string) (lines []string) {
 	if !p.IsStatic() {
 		return nil
 	}
-	var trees, folders []string
+	var keptTrees, workDirs []string
 	for _, app := range slices.DeleteFunc(slices.Clone(p.Apps), func(app spec.App) bool { return !UsesFiles(app) }) {
 		root := app.Command[len(app.Command)-1]
 		if !filepath.IsAbs(root) || hasSymlinks(root) || app.Env["PM2_SERVE_PATH"] != "" {
 			return nil
 		}
-		trees, folders, shared = append(trees, root), append(folders, app.Dir), slices.Concat(shared, app.Bundle.SharedPaths)
-		app.Web.MapPaths(func(name string) string { trees = append(trees, name); return name })
+		keptTrees, workDirs, shared = append(keptTrees, root), append(workDirs, app.Dir), slices.Concat(shared, app.Bundle.SharedPaths)
+		app.Web.MapPaths(func(name string) string { keptTrees = append(keptTrees, name); return name })
 	}
 	for _, name := range shared {
-		trees = append(trees, filepath.Join(p.Root, p.Subdir, name))
+		keptTrees = append(keptTrees, filepath.Join(p.Root, p.Subdir, name))
 	}
-	trees = slices.DeleteFunc(trees, func(name string) bool { return name == "" || !appfile.IsWithin(p.Root, name) })
-	if slices.Contains(trees, p.Root) {
+	keptTrees = slices.DeleteFunc(keptTrees, func(name string) bool { return name == "" || !appfile.IsWithin(p.Root, name) })
+	if slices.Contains(keptTrees, p.Root) {
 		return nil
 	}
 	keepAll := map[string]bool{} // per kept path: whether all its contents are kept too
-	for _, name := range slices.Concat(trees, folders) {
+	for _, name := range slices.Concat(keptTrees, workDirs) {
 		for ; appfile.IsWithin(p.Root, name) && name != p.Root; name = filepath.Dir(name) {
-			keepAll[name] = slices.ContainsFunc(trees, func(kept string) bool { return appfile.IsWithin(kept, name) })
+			keepAll[name] = slices.ContainsFunc(keptTrees, func(kept string) bool { return appfile.IsWithin(kept, name) })
 		}
 	}
 	lines = []string{"/*"}

@@ -35,8 +35,8 @@ func (p *Project) ShareWithSteps() (unpinned map[string]bool) {
 	return unpinned
 }
 
-// placeWithOwner places a step on the server of the app whose files it changes, unless the step has an explicit placement. New apps need no
-// help: the leader puts them on one server if they share files.
+// placeWithOwner places a step on the server of the app whose files it changes, unless the step has an explicit placement. Placed holds an
+// app's current workers by server. New apps have none; the leader puts them on one server if they share files.
 func (p *Project) placeWithOwner(step *spec.App, owner spec.App) {
 	rule, old := &step.Placement, p.Current[step.Name]
 	if len(rule.Nodes)+len(rule.Tags) > 0 || rule.Zone != "" {

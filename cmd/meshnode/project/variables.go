@@ -21,8 +21,8 @@ var (
 	portFallbackRE = regexp.MustCompile(`\bPORT\b[^\n;]{0,12}(\|\||\?|:-)|\bPORT\s*=\s*\d`)
 )
 
-// AddDefaultVariables sets NODE_ENV, and PORT where it may be needed, on the apps of a new project. An app file is reread on each deploy,
-// so the defaults are reapplied to its apps as long as the deployed version still has them.
+// AddDefaultVariables sets NODE_ENV, and PORT where it may be needed, on the apps of a new project. Each deploy rebuilds the apps from the
+// app file, which lacks these defaults, so they are added again if the deployed version (p.Current) has them.
 func (p *Project) AddDefaultVariables(isNew bool) {
 	isProduction := func(app spec.App) bool { return app.Env["NODE_ENV"] == defaultNodeEnv }
 	for i, app := range p.Apps {

@@ -23,6 +23,7 @@ func resealSecrets(ctx context.Context, client *api.Client, opts Options, snap *
 	}
 	var texts []api.SealedText
 	for name, app := range snap.Apps.All() {
+		// For, given no server, returns the app's stable release if a rollout was in progress.
 		app, _ = snap.For(app, "")
 		for _, variable := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
 			texts = append(texts, api.SealedText{App: name, Name: variable, Text: app.Process.SecretEnv[variable]})
@@ -31,6 +32,7 @@ func resealSecrets(ctx context.Context, client *api.Client, opts Options, snap *
 	for _, name := range slices.Sorted(maps.Keys(records.Secrets)) {
 		texts = append(texts, api.SealedText{Name: name, Text: records.Secrets[name].Text})
 	}
+	// Size the batches to fit one request even if every secret has the maximum size.
 	for batch := range slices.Chunk(texts, api.MaxBlob/spec.MaxAppBytes-1) {
 		request.Texts = batch
 		resp, err := api.Ask(ctx, client, api.OpReseal, request)
@@ -55,7 +57,6 @@ func resealSecrets(ctx context.Context, client *api.Client, opts Options, snap *
 	return unreadable, nil
 }
 
-// skipUnreadable drops the apps and records whose secrets cannot be decrypted, and returns a message for each secret.
 func (r *Plan) skipUnreadable(unreadable []api.SealedText) (notes []string) {
 	for _, t := range unreadable {
 		if t.App == "" {
@@ -93,7 +94,7 @@ func checkFolders(snap Content, current api.Projects) error {
 	return nil
 }
 
-// missingSources returns the snapshot's project sources that the cluster lacks, or has recorded with a different origin.
+// missingSources returns the project origins that the cluster lacks or has differently; none if it cannot store them (!Recording).
 func missingSources(snap Content, current api.Projects) map[string]spec.Source {
 	sources := maps.Clone(snap.Sources)
 	maps.DeleteFunc(sources, func(name string, source spec.Source) bool {

@@ -173,7 +173,7 @@ func formatRecords(r api.RestoredRecords) string {
 	return b.String()
 }
 
-// restoreRecords returns a message for each record that fails. It continues after errors, because apps may work without the records.
+// restoreRecords sends r to the cluster and returns a message per failure. It does not stop, as apps may work without the records.
 func restoreRecords(ctx context.Context, client *api.Client, r api.RestoredRecords) (missing []string) {
 	send := func(label string, records api.RestoredRecords) {
 		if _, err := api.Ask(ctx, client, api.OpRestoreRecords, records); err != nil {

@@ -48,49 +48,49 @@ func listSharedRoots(c *spec.Cluster) (paths []backup.Path) {
 	return paths
 }
 
-func (s *Content) countFile(declared []backup.Path, node, project, rel string) {
+func (content *Content) countFile(declared []backup.Path, node, project, rel string) {
 	holds := func(p backup.Path) bool { return p.Project == project && p.Contains(rel) }
-	for i, p := range slices.Backward(s.Paths) {
+	for i, p := range slices.Backward(content.Paths) {
 		if p.Node == node && holds(p.Path) {
-			s.Paths[i].Files++
+			content.Paths[i].Files++
 			return
 		}
 	}
 	if i := slices.IndexFunc(declared, holds); i >= 0 {
-		s.Paths = append(s.Paths, SharedPath{Path: declared[i], Node: node, Files: 1})
+		content.Paths = append(content.Paths, SharedPath{Path: declared[i], Node: node, Files: 1})
 	}
 }
 
 // ListItems lists everything that was saved in the snapshot or reported missing.
-func (s Content) ListItems() []SnapshotItem {
+func (content Content) ListItems() []SnapshotItem {
 	items := []SnapshotItem{}
-	for name, app := range s.State.Apps.All() {
+	for name, app := range content.State.Apps.All() {
 		items = append(items, SnapshotItem{Kind: "app", Name: name, State: ItemSaved})
 		for _, secret := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
 			items = append(items, SnapshotItem{Kind: "secret", Name: secret + " of " + name, State: ItemSaved})
 		}
 	}
-	for _, p := range s.Paths {
+	for _, p := range content.Paths {
 		items = append(items, SnapshotItem{Kind: "shared", Name: p.String(), Node: p.Node, State: ItemSaved})
 	}
-	for _, missing := range s.Missing {
+	for _, missing := range content.Missing {
 		items = append(items, SnapshotItem{Kind: "other", Name: missing, State: ItemMissing})
 	}
 	return items
 }
 
 // listUnsaved returns a message for each shared path that held data at snapshot time, but is in neither the snapshot nor the cluster.
-func (s Content) listUnsaved(current spec.DataMap) (notes []string) {
-	if len(s.Missing) > 0 { // the snapshot already lists what it lacks
+func (content Content) listUnsaved(current spec.DataMap) (notes []string) {
+	if len(content.Missing) > 0 { // the snapshot already lists what it lacks
 		return nil
 	}
-	for _, project := range slices.Sorted(maps.Keys(s.Data)) {
-		for _, node := range slices.Sorted(maps.Keys(s.Data[project])) {
-			for _, name := range s.Data[project][node] {
+	for _, project := range slices.Sorted(maps.Keys(content.Data)) {
+		for _, node := range slices.Sorted(maps.Keys(content.Data[project])) {
+			for _, name := range content.Data[project][node] {
 				b := spec.Bundle{Project: project, SharedPaths: []string{name}}
 				overlaps := func(p backup.Path) bool { return p.Project == foldername.Of(project) && b.Overlaps(p.Name) }
-				if slices.ContainsFunc(listSharedRoots(s.State), overlaps) && len(current.ServersOf(b)) == 0 &&
-					!slices.ContainsFunc(s.Paths, func(p SharedPath) bool { return overlaps(p.Path) }) {
+				if slices.ContainsFunc(listSharedRoots(content.State), overlaps) && len(current.ServersOf(b)) == 0 &&
+					!slices.ContainsFunc(content.Paths, func(p SharedPath) bool { return overlaps(p.Path) }) {
 					notes = append(notes, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; snapshot save -shared includes it", project,
 						name, node))
 				}

@@ -142,7 +142,7 @@ func (s serverMapping) moveAppsToFiles(current, want *spec.Cluster, snap *Snapsh
 	return stuck
 }
 
-// renameServers returns snap with the mapping applied to placement rules. An app that is still waiting for a server keeps waiting.
+// renameServers returns snap with the mapping applied to placement rules, except for servers that the app's current rule still names.
 func (s serverMapping) renameServers(current, snap *spec.Cluster) *spec.Cluster {
 	out := *snap
 	for name, app := range snap.Apps.All() {
@@ -157,6 +157,7 @@ func (s serverMapping) renameServers(current, snap *spec.Cluster) *spec.Cluster 
 	return &out
 }
 
+// restoredState returns the runtime state to restore. A step (run-once app) that was running at snapshot time counts as failed.
 func (s serverMapping) restoredState(saved spec.App) *spec.Restored {
 	restored := &spec.Restored{Project: saved.Project, Step: saved.Step.State, Since: saved.Since, Placed: make(map[string]int)}
 	if restored.Step == spec.Running {

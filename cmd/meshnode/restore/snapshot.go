@@ -22,9 +22,9 @@ const maxConfigBytes = 128 << 20
 type Content struct {
 	backup.Summary
 	State        *spec.Cluster
-	ReleaseBytes int64
-	Shared       []SharedFolder
-	Paths        []SharedPath
+	ReleaseBytes int64          // size of the releases' packed files
+	Shared       []SharedFolder // app data that outlasts releases, by server and project
+	Paths        []SharedPath   // the same data, by path
 }
 
 // SharedFolder is the saved content of one project's shared paths on one server.

@@ -47,7 +47,7 @@ func Compare(old, app spec.App) Change {
 		}
 		return c
 	}
-	if app.Bundle.By = old.Bundle.By; old.Bundle.Name == app.Bundle.Name { // identical files are no change, even from another operator
+	if app.Bundle.By = old.Bundle.By; old.Bundle.Name == app.Bundle.Name { // By, the deploying user, is no change
 		app.Bundle.Revision = old.Bundle.Revision
 	}
 	c.Differences = Diff(old, app)
@@ -61,7 +61,8 @@ func Compare(old, app spec.App) Change {
 	return c
 }
 
-// Diff returns the settings in which two apps differ, sorted by key. It ignores fields that an app file cannot set.
+// Diff returns the settings in which two apps differ, sorted by key. It ignores what an app file cannot set: runtime state (Standing),
+// saved flags (Typed), and a one-time replacement order (which Lasting drops).
 func Diff(old, app spec.App) []Difference {
 	old.Order = old.Order.Lasting()
 	old.Standing, old.Stopped, old.Name, old.Process.Typed = app.Standing, app.Stopped, app.Name, app.Process.Typed

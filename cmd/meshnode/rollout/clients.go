@@ -22,6 +22,7 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, showHints bool)
 	}
 	reasons, everywhere := findClosedPorts(d, o.Nodes)
 	for _, w := range d.Warnings {
+		// Show the warnings about access: host problems (Sites), all workers on standby, or a service port open to the network.
 		if (w.Sites || w.Standby || w.Exposed) && (!w.IsAboutOwnPort() || !r.WarnedOfOwnPort[o.App]) {
 			r.notef("warning: %s; %s", w.What, w.Remedy)
 		}
@@ -42,10 +43,10 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, showHints bool)
 }
 
 // findClosedPorts describes the client addresses that failed to open, and reports whether all servers that run the app are affected. A
-// Node.js worker that is denied a port tries another or fails, so ports learned from workers count only on servers without workers.
+// Learned port (opened by the app itself) counts only on servers without workers; elsewhere the worker gets the error and handles it.
 func findClosedPorts(d api.Description, nodes []api.NodeProgress) (reasons []string, everywhere bool) {
 	everywhere = true
-	isSite := d.App.Web.IsSite() // many sites listen on 3000, but are routed by host name
+	isSite := d.App.Web.IsSite() // a site is routed by host name, so a clash on its own port is harmless
 	for _, n := range nodes {
 		i := slices.IndexFunc(d.Listeners, func(l api.Listener) bool {
 			return l.Node == n.Node && l.State == api.ListenerFailed && (!l.Learned || n.Want == 0 && !isSite)

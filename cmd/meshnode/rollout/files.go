@@ -38,7 +38,7 @@ func (p Plan) CheckFiles() (notes []string, err error) {
 	return notes, err
 }
 
-// RestoreWarnings lists the files that a restore would separate from their apps. A deleted pinned app returns to its saved servers.
+// RestoreWarnings lists the files that restoring the saved apps would leave behind. Placed holds an app's workers by server.
 func RestoreWarnings(current Cluster, saved []spec.App) (notes []string) {
 	p := Plan{Options: Options{LeaveFiles: true}, current: current}
 	for _, app := range saved {
@@ -67,7 +67,7 @@ func (p Plan) checkApp(old, app spec.App) (note string, err error) {
 	})
 	paths, to := strings.Join(app.Bundle.SharedPaths, ", "), strings.Join(slices.Sorted(maps.Keys(targets)), ", ")
 	keepsSome := slices.ContainsFunc(dataNodes, isTarget)
-	// The operator has chosen among the servers with files, or has allowed the app to move.
+	// Only warn if the operator has chosen among the servers with files, named a run-once step's server, or allowed the app to move.
 	isChosen := keepsSome && (!app.Placement.Pinned || old.Stopped || !old.Placement.Pinned && len(app.Placement.Nodes) > 0) ||
 		app.LooksLikeStep() && len(app.Placement.Nodes) > 0 ||
 		app.Placement.IsMovableSingle() && slices.ContainsFunc(dataNodes, func(node string) bool { return p.mayRunOn(app, node) })

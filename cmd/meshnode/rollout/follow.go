@@ -12,7 +12,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// followDeployment watches d until it ends or is held for promotion, then records each app's outcome, in the order of names.
+// followDeployment watches d until it ends or pauses as a canary (held), then records each app's outcome, in the order of names.
 func (r *Runner) followDeployment(ctx context.Context, d api.Deployment, names []string) {
 	for _, note := range d.Notes {
 		r.notef("warning: %s", note)
@@ -26,7 +26,7 @@ func (r *Runner) followDeployment(ctx context.Context, d api.Deployment, names [
 				w.reportDeployment(d)
 			}
 			for _, item := range d.Apps {
-				if item.Live != nil { // promote and rollback set no goal, so expect the first one seen
+				if item.Live != nil { // in progress; without a requested goal (started, stopped, deleted), expect the first one seen
 					r.setGoal(item.App, cmp.Or(r.goals[item.App], item.Live.Goal))
 				}
 			}
@@ -63,7 +63,7 @@ func (w *watcher) reportDeployment(d api.Deployment) {
 	w.Observer.Deployment(d)
 }
 
-// resolveOutcome returns one app's outcome in d. watchErr is non-nil if the watch ended before the deployment did.
+// resolveOutcome returns one app's outcome in d. A step is a run-once app. watchErr is set if the watch ended before the deployment.
 func (r *Runner) resolveOutcome(ctx context.Context, d api.Deployment, name string, watchErr error) (Outcome, error) {
 	i := slices.IndexFunc(d.Apps, func(a api.DeploymentItem) bool { return a.App == name })
 	if i < 0 && watchErr == nil {
@@ -116,7 +116,6 @@ func (r *Runner) resolveOutcome(ctx context.Context, d api.Deployment, name stri
 	return o, fmt.Errorf("%s: does not run (%s); look with: meshnode logs %s", name, reason, api.ShellQuote(name))
 }
 
-// confirmDone checks the servers' current state for an app that the leader reports as done.
 func (r *Runner) confirmDone(ctx context.Context, o Outcome) (Outcome, error) {
 	o, err := (&watcher{Runner: r, quiet: true}).awaitOutcome(ctx, o)
 	if err == nil {

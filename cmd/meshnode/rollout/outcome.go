@@ -115,6 +115,7 @@ func describeFinishedWorkers(o Outcome, ready, want, ended int, note string) str
 		layout.Plural(want, "worker"), ended, note)
 }
 
+// describeRunning sums up all nodes. Ended counts finished workers, Waits the ones that await their schedule, and Note has the details.
 func describeRunning(o Outcome) string {
 	ready, want, nodes, ended, waiting, note := 0, 0, 0, 0, 0, ""
 	for _, n := range o.Nodes {

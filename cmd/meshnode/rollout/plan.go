@@ -9,7 +9,7 @@ import (
 type Cluster struct {
 	Apps    api.Apps           // must include every existing app that the plan touches
 	Servers []api.MemberStatus // may be empty if no app has a placement
-	Data    spec.DataMap       // may be empty if no app has shared paths
+	Data    spec.DataMap       // which servers hold app data; may be empty if no app has shared paths
 }
 
 // Options controls how a plan is applied.
@@ -22,13 +22,13 @@ type Options struct {
 	Grouping      Grouping
 	Project       string // empty for apps that run in place, without a deploy
 	SkipSteps     bool   // update steps (run-once apps, like migrations) without running them
-	Canary, Share int    // as in api.StartRequest
+	Canary, Share int    // limit the release to this many servers, or percent of connections, until promoted
 	LeaveFiles    bool   // allow moving an app away from the files it has written
 
-	// See api.DeployRequest for these fields.
+	// Source is stored with the project, so that later deploys recognize its folder.
 	Source                         *spec.Source
-	Renamed                        map[string]string
-	Splits, AllowProductionSecrets bool
+	Renamed                        map[string]string // new app name -> previous name
+	Splits, AllowProductionSecrets bool              // move the apps to a new project; let a staging copy use production's secrets
 	// StopsRenamed stops the apps that Renamed replaces. It needs servers that record projects.
 	StopsRenamed bool
 }
@@ -67,8 +67,8 @@ func NewPlan(current Cluster, desired []spec.App, opts Options) Plan {
 	return p
 }
 
-// withPredecessor returns c and, for a renamed app, a change that stops the old app. A site is stopped once the new workers are ready.
-// Other apps are stopped first, because the new app may need their port or must not run twice.
+// withPredecessor returns c and, for a renamed app, a change that stops the old app: a site once the new workers are ready, other apps
+// first, because they hold a port or must not run twice (Alone). Lasting drops a one-time replacement order.
 func (p Plan) withPredecessor(c Change) []Change {
 	old := p.current.Apps[p.Renamed[c.App]]
 	if !p.StopsRenamed || old.Name == "" || old.Stopped {
@@ -83,7 +83,7 @@ func (p Plan) withPredecessor(c Change) []Change {
 	return []Change{stop, c}
 }
 
-// InheritState fills in app's defaults, and takes the version and stopped state from old, which is zero for a new app.
+// InheritState fills in app's defaults, and copies the runtime state (Standing) and stopped flag from old, which is zero for a new app.
 func InheritState(app, old spec.App, start bool) spec.App {
 	app = app.WithDefaults()
 	if old.Name == "" {
@@ -137,7 +137,7 @@ func (p Plan) Summary() string {
 	return Describe(shown)
 }
 
-// hasStep reports whether the plan has a step that other apps may have to wait for, or whose outcome is recorded.
+// hasStep reports whether the plan has a step to wait for or record. An app that has opened ports itself (Learned) is not a step.
 func (p Plan) hasStep() bool {
 	for i, c := range p.Changes {
 		if c.Want.LooksLikeStep() && len(c.Before.Learned) == 0 && p.mayBeStep(i) {

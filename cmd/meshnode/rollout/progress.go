@@ -13,7 +13,7 @@ const LargeUpload = 64 << 20
 
 func (w *watcher) reportNodeChanges(p api.Progress) {
 	for _, n := range p.Nodes {
-		if n.State == api.StateWaiting || n.State == api.StateDone && n.Want == 0 && w.shown[n.Node] == "" && !p.Done { // may get workers
+		if n.State == api.StateWaiting || n.State == api.StateDone && n.Want == 0 && w.shown[n.Node] == "" && !p.Done { // no news yet
 			continue
 		}
 		line := DescribeProgress(n)
@@ -33,7 +33,7 @@ func (r *Runner) reportLogTail(app string, refusal *api.Refusal) {
 	}
 }
 
-// DescribeProgress formats one node's progress.
+// DescribeProgress formats one node's progress. Ended counts finished workers, and Waits the ones that await their next scheduled run.
 func DescribeProgress(n api.NodeProgress) string {
 	ready := fmt.Sprintf("%d of %s ready", n.Ready, layout.Plural(n.Want, "worker"))
 	switch {
@@ -58,7 +58,7 @@ func DescribeProgress(n api.NodeProgress) string {
 	}
 }
 
-// reportFiles prints transfer progress, and warns of incompatible modules and of app-written files that the new release lacks.
+// reportFiles prints transfer progress in 25% steps, and warns of incompatible modules (Unfit) and app-written files left behind (Lost).
 func (w *watcher) reportFiles(p api.Progress) {
 	for _, n := range p.Nodes {
 		if n.Files == nil {

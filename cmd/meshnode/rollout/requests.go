@@ -22,7 +22,7 @@ func (p Plan) Request() api.DeployRequest {
 	return req
 }
 
-// withOrder applies the plan's worker replacement order to app, for this release only.
+// withOrder applies the plan's worker replacement order to app. OrderRestart means stop-first for this release only.
 func (p Plan) withOrder(app spec.App) spec.App {
 	if p.Order == spec.OrderStopFirst && app.Order == spec.OrderStartFirst && !app.Job() {
 		app.Order = spec.OrderRestart
@@ -71,7 +71,7 @@ func sendWithRebase[T any](ctx context.Context, client *api.Client, apps []spec.
 	}
 }
 
-// rebaseApps bases apps on their latest versions if only the bookkeeping has changed, and reports whether a retry may succeed.
+// rebaseApps gives apps their latest bookkeeping (Standing) if nothing else has changed, and reports whether a retry may succeed.
 func rebaseApps(ctx context.Context, client *api.Client, apps []spec.App, before api.Apps) (changed bool) {
 	current, err := client.Apps(ctx, spec.NamesOf(apps))
 	for i, app := range apps {

@@ -37,13 +37,13 @@ type Runner struct {
 	Client   *api.Client
 	Observer Observer
 	Limits
-	// WarnedOfOwnPort holds the apps for which the command has already printed the warning about a site's own port.
+	// WarnedOfOwnPort holds the apps already warned about a port that bypasses their site's access rules.
 	WarnedOfOwnPort map[string]bool
 
 	operation   Operation
 	before      api.Apps          // the versions that the plan is based on
 	goals       map[string]string // requested state by app: started, stopped or deleted
-	grace       time.Duration     // added to Wait
+	grace       time.Duration     // added to Wait, to cover the Settle time of a deployment
 	outcomes    []Outcome
 	observerErr error // stops the run
 }
@@ -177,7 +177,7 @@ func (r *Runner) failAll(ctx context.Context, names []string, err error) {
 	}
 }
 
-// awaitChange waits for one app's change to finish. changed and err are the node's response to the request.
+// awaitChange waits for the change in the node's response (changed, err). If no old workers serve (Alone), it also waits for Settle.
 func (r *Runner) awaitChange(ctx context.Context, name string, changed api.Change, err error) (Outcome, error) {
 	r.setGoal(name, cmp.Or(changed.Goal, r.goals[name]))
 	o := Outcome{App: name, Outcome: Failed}

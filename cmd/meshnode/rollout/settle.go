@@ -11,8 +11,7 @@ import (
 	"meshnode/node/api"
 )
 
-// DefaultSettle is how long new workers must stay up if there is no previous release to fall back to. Programs that cannot reach their
-// database often exit within seconds after they start listening.
+// DefaultSettle is how long workers with no previous release must stay up. Apps that cannot reach their database often exit in seconds.
 const DefaultSettle = 4 * time.Second
 
 // awaitSettled waits until the app's youngest worker has been up for w.Settle. It fails if a worker fails in the meantime.
@@ -57,7 +56,7 @@ func shortestUptime(workers []api.WorkerStatus) time.Duration {
 	return up
 }
 
-// findNewFailure returns an error if a worker of the release has failed since the first call. Active rollouts are left to the leader.
+// findNewFailure fails if a worker has failed since the first call. The leader handles rollouts in progress (Open) unless paused (Held).
 func (w *watcher) findNewFailure(ctx context.Context, o Outcome) error {
 	desc, err := api.Ask(ctx, w.Client, api.OpDescribe, api.None{}, o.App)
 	if err != nil || desc.App.Rollout.Open() && !desc.App.Rollout.Held() {

@@ -46,7 +46,7 @@ func (w *watcher) timeoutError() error { return &GaveUpError{"not done after " +
 
 // WatchUntil consumes updates until isDone returns true. Otherwise it returns the reason for giving up.
 func WatchUntil[T any](ctx context.Context, updates iter.Seq2[T, error], isDone func(T) bool) error {
-	var failingSince time.Time // the first error is retried however long it took: another server may respond
+	var failingSince time.Time // start of the outage; set after the first error, so there is always a retry
 	for update, err := range updates {
 		switch {
 		case err == nil && isDone(update):
@@ -85,7 +85,7 @@ func (w *watcher) awaitOutcome(ctx context.Context, o Outcome) (Outcome, error) 
 	return outcomeFromNodes(o)
 }
 
-// awaitNodes waits until all nodes have finished a change, successfully or not, or until it is held for promotion.
+// awaitNodes waits until all nodes have finished a change, successfully or not, or until it pauses as a canary (Held).
 func (w *watcher) awaitNodes(ctx context.Context, o Outcome) (Outcome, error) {
 	query := api.ProgressQuery{Release: o.Release}
 	if w.operation.AnyRelease {
@@ -97,7 +97,7 @@ func (w *watcher) awaitNodes(ctx context.Context, o Outcome) (Outcome, error) {
 	o.Outcome = Failed
 	err := WatchUntil(ctx, api.Watch(ctx, w.Client, api.OpProgress, query, o.App), func(p api.Progress) bool {
 		if fault = w.findFault(ctx, o, p); fault != nil || p.Contradicts(w.goals[o.App]) {
-			return fault != nil // without a fault, this server has not seen the change yet
+			return fault != nil // the goal (started, stopped, deleted) may differ just because this server lags
 		}
 		if !w.quiet {
 			w.reportNodeChanges(p)

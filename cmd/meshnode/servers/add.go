@@ -20,7 +20,7 @@ import (
 
 // AddOptions are the flags of "server add".
 type AddOptions struct {
-	Flags setup.Variables
+	Flags setup.Variables // node flags for the new servers
 	// Key, if set, is the key for a new cluster, instead of the saved or a generated key.
 	Key    string
 	NewKey func() (string, error)
@@ -33,19 +33,19 @@ type addOperation struct {
 	AddOptions
 	members, newServers []*server
 	lastStatus          api.Status // zero if there is no cluster yet
-	network             network
+	network             network    // the address chosen for each server's peer traffic
 }
 
-// Add joins the servers named on the command line to the cluster, and returns the cluster's status once they are serving.
+// Add joins the given servers to the cluster through a setup agent on each, and returns the cluster's status once they are serving.
 func (c *Cluster) Add(ctx context.Context, opts AddOptions) (api.Status, error) {
 	a := &addOperation{Cluster: c, AddOptions: opts,
-		newServers: c.filterServers(func(s *server) bool { return s.isNamed && !s.isMember() })}
-	for _, step := range []func() error{a.findClusterAndKey, a.checkServers, a.connectServers, a.installNodeJS, a.recordFounder} {
+		newServers: c.filterServers(func(s *server) bool { return s.inArgs && !s.isMember() })}
+	for _, step := range []func() error{a.findClusterAndKey, a.checkServers, a.connectServers, a.installNodeJS, a.saveKeyAndFirstServer} {
 		if err := step(); err != nil {
 			return api.Status{}, cmp.Or(ctx.Err(), err)
 		}
 	}
-	for _, s := range c.filterServers(func(s *server) bool { return s.isNamed }) {
+	for _, s := range c.filterServers(func(s *server) bool { return s.inArgs }) {
 		if err := a.startServer(ctx, s); err != nil {
 			return api.Status{}, cmp.Or(ctx.Err(), s.prefixError(err))
 		}
@@ -61,7 +61,7 @@ func (a *addOperation) findClusterAndKey() (err error) {
 	if a.members, err = a.listMembers(); err != nil {
 		return err
 	}
-	if a.Key = cmp.Or(a.Key, saved); len(a.members) > 0 && slices.Contains(a.saved.Addresses, a.members[0].addr) {
+	if a.Key = cmp.Or(a.Key, saved); len(a.members) > 0 && slices.Contains(a.savedContext.Addresses, a.members[0].addr) {
 		a.Key = a.members[0].Key
 	}
 	if err := forEach(a.servers, a.checkSameCluster); err != nil {
@@ -79,7 +79,8 @@ func (a *addOperation) findClusterAndKey() (err error) {
 			return errors.New("this cluster does not isolate projects, so apps would have other rights on a new server; " +
 				"convert it first: meshnode help isolate (or go on with -force)")
 		}
-	case len(a.saved.Addresses) > 0 && !a.saved.IsFounding:
+	// IsFounding: an earlier run began to create the cluster, but never saw its first server running.
+	case len(a.savedContext.Addresses) > 0 && !a.savedContext.IsFounding:
 		return fmt.Errorf("no server of the context %s has its cluster; name one that has: "+
 			"meshnode context add -replace %[1]s ssh://LOGIN; "+
 			"if all are lost, begin anew after: meshnode context delete %[1]s", a.opts.Context)
@@ -99,11 +100,11 @@ func (a *addOperation) checkSameCluster(s *server) error {
 		s.report("warning: " + s.err.Error())
 	case s.isMember() && s.Key == "":
 		return errors.New("its cluster runs with -insecure; add servers to it by hand")
-	case !s.isNamed && len(a.members) > 0:
+	case !s.inArgs && len(a.members) > 0:
 	case (s.HasState || s.Key != "") && (s.Key == "" || s.Key != a.Key):
 		return fmt.Errorf("it belongs to another cluster; to use that one: meshnode context add NAME %s; to give it up, stop meshnode "+
 			"there, and move %s and /etc/meshnode away", api.ShellQuote(s.addr), s.DataDir)
-	case s.HasState && (len(a.members) == 0 || s.Status.Node == ""): // only a running node reports its cluster and version
+	case s.HasState && (len(a.members) == 0 || s.Status.Node == ""): // has a node's data, but only a running node reports its cluster
 		return fmt.Errorf("%w; or, to add it as a new server, stop the service and move %s away", errStopped, s.DataDir)
 	}
 	return nil
@@ -121,7 +122,7 @@ func (a *addOperation) sitePorts() []string {
 }
 
 func (a *addOperation) checkServers() error {
-	return forEach(a.filterServers(func(s *server) bool { return s.isNamed }), func(s *server) error {
+	return forEach(a.filterServers(func(s *server) bool { return s.inArgs }), func(s *server) error {
 		if s.isMember() && !s.Variables.Contains(a.Flags) {
 			return errors.New("it is a member, with other flags; change them in /etc/meshnode/meshnode.env there, and restart the service")
 		} else if s.isMember() {
@@ -157,22 +158,22 @@ func (a *addOperation) installNodeJS() error {
 	return forEach(a.newServers, func(s *server) error { return runOnAgent(s, setup.InstallNodeJS, api.None{}) })
 }
 
-// recordFounder saves the key and a new cluster's first server before any service starts, so a rerun with any arguments finds it.
-func (a *addOperation) recordFounder() error {
+// saveKeyAndFirstServer runs before any service starts, so that a rerun with any arguments finds a half-created cluster.
+func (a *addOperation) saveKeyAndFirstServer() error {
 	if err := a.saveKey(a.Key); err != nil || len(a.members) > 0 {
 		return err
 	}
 	return a.addToContext(a.newServers[0])
 }
 
-// addToContext saves the server's address on the client. It skips temporary servers, whose addresses will soon be reassigned.
+// addToContext saves s in the client's address list for the cluster. It skips temporary servers, whose addresses are soon reassigned.
 func (a *addOperation) addToContext(s *server) error {
-	if !slices.Contains(a.saved.Addresses, s.addr) && (!s.memberStatus().Temporary || len(a.saved.Addresses) == 0) {
-		a.saved.Addresses = append(a.saved.Addresses, s.addr)
+	if !slices.Contains(a.savedContext.Addresses, s.addr) && (!s.memberStatus().Temporary || len(a.savedContext.Addresses) == 0) {
+		a.savedContext.Addresses = append(a.savedContext.Addresses, s.addr)
 	}
-	a.saved.IsFounding = !s.isMember()
+	a.savedContext.IsFounding = !s.isMember()
 	current, err := a.opts.Contexts.ReadCurrent()
-	if err = cmp.Or(err, a.opts.Contexts.SaveContext(a.opts.Context, a.saved)); err != nil || current != "" {
+	if err = cmp.Or(err, a.opts.Contexts.SaveContext(a.opts.Context, a.savedContext)); err != nil || current != "" {
 		return err
 	}
 	return a.opts.Contexts.SetCurrent(a.opts.Context)
@@ -233,8 +234,7 @@ func (a *addOperation) chooseVariables(s *server) setup.Variables {
 
 var invalidNameChars = regexp.MustCompile(`[^A-Za-z0-9.-]+`)
 
-// chooseName picks a node name, preferring the host name. A name that is in use is reused only by the server at the same address, because
-// pinned apps (apps tied to one server) follow the node name.
+// chooseName prefers the host name. Only the server at the same address may reuse a node name, since apps can be pinned to that name.
 func chooseName(s *server, cluster api.Status) string {
 	if s.HasState {
 		return s.Variables["node"]

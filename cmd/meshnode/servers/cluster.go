@@ -20,49 +20,48 @@ import (
 
 // Options configures Open.
 type Options struct {
-	Contexts connect.ContextStore
-	Context  string // name of the cluster's saved address list; need not exist yet
-	// Program and Version are the path and version of this executable.
-	Program, Version string
-	Environ          []string
-	Notices          io.Writer
-	Printf           func(format string, args ...any)
+	Contexts            connect.ContextStore
+	Context             string // name of the cluster's saved address list; need not exist yet
+	Executable, Version string
+	Environ             []string
+	Notices             io.Writer // receives ssh's stderr during a slow login
+	Printf              func(format string, args ...any)
 	// AskPassword prompts for a login's sudo password. attempt starts at 0.
 	AskPassword func(login string, attempt int) (string, error)
 }
 
-// Cluster holds SSH sessions to a set of servers. Each reachable server runs an agent (see package setup). Callers must call Close.
+// Cluster holds SSH sessions to servers, each running an agent (a temporary meshnode process that does the setup). Callers must Close it.
 type Cluster struct {
-	opts      Options
-	saved     connect.Context
-	servers   []*server         // the context's servers come first
-	passwords map[string]string // sudo passwords by user name
+	opts         Options
+	savedContext connect.Context
+	servers      []*server         // the context's servers come first
+	passwords    map[string]string // sudo passwords by user name
 }
 
 type server struct {
 	addr    string
 	ssh     connect.SSHAddress
-	isNamed bool  // named on the command line
+	inArgs  bool  // given on the command line
 	err     error // why the login or the agent failed
 	login   *connect.Login
 	account account
 	report  func(msg string)
 
 	setup.Facts
-	clockOffset time.Duration
+	clockOffset time.Duration // the server's clock minus this machine's
 }
 
 // Open logs in to the context's servers and the named servers. It fails if a named server is unreachable.
 func Open(ctx context.Context, opts Options, named []string) (*Cluster, error) {
 	c := &Cluster{opts: opts, passwords: map[string]string{}}
 	var err error
-	if c.saved, err = opts.Contexts.LoadContext(opts.Context); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if c.savedContext, err = opts.Contexts.LoadContext(opts.Context); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
-	} else if err == nil && !c.saved.UsesSSH() {
+	} else if err == nil && !c.savedContext.UsesSSH() {
 		return nil, fmt.Errorf("the context %s uses a certificate, and this needs SSH; name another with -context", opts.Context)
 	}
-	for _, addr := range slices.Concat(c.saved.Addresses, named) {
-		s := &server{addr: addr, isNamed: slices.Contains(named, addr)}
+	for _, addr := range slices.Concat(c.savedContext.Addresses, named) {
+		s := &server{addr: addr, inArgs: slices.Contains(named, addr)}
 		if s.ssh, err = connect.ParseSSHAddress(addr); err != nil {
 			return nil, err
 		}
@@ -74,10 +73,10 @@ func Open(ctx context.Context, opts Options, named []string) (*Cluster, error) {
 	for _, s := range c.servers { // sequential, because ssh and sudo may prompt on the terminal
 		s.err = c.openRootShell(ctx, s)
 	}
-	err = forEach(c.filterServers(func(s *server) bool { return s.isNamed }), func(s *server) error { return s.err })
+	err = forEach(c.filterServers(func(s *server) bool { return s.inArgs }), func(s *server) error { return s.err })
 	if err == nil {
 		err = forEach(c.filterServers((*server).isReachable), func(s *server) error {
-			if s.err = c.startAgent(s); s.isNamed {
+			if s.err = c.startAgent(s); s.inArgs {
 				return s.err
 			}
 			return nil

@@ -52,9 +52,9 @@ func resolveLogin(ctx context.Context, addr string, environ []string) []netip.Ad
 // IngressAddrs are the IP addresses at which visitors can reach a cluster.
 type IngressAddrs struct{ all, recommended []netip.Addr }
 
-// FindIngressAddrs collects addresses from the cluster's status and from logins, the server addresses saved on the client.
+// FindIngressAddrs collects the cluster's floating IPs, its servers' IPs, and the IPs of logins (server addresses saved on the client).
 func FindIngressAddrs(ctx context.Context, status api.Status, logins, environ []string) (ingress IngressAddrs) {
-	var floating, permanent, peers []netip.Addr
+	var floating, permanent, peerIPs []netip.Addr
 	for _, a := range status.Addresses {
 		if ip, err := netip.ParseAddr(a.Address); err == nil {
 			floating = append(floating, ip)
@@ -63,7 +63,7 @@ func FindIngressAddrs(ctx context.Context, status api.Status, logins, environ []
 	for _, m := range status.Members {
 		if ips := listAddresses(m); m.Status != "left" && len(ips) > 0 {
 			if ingress.all = append(ingress.all, ips...); !m.Temporary {
-				permanent, peers = append(permanent, ips...), append(peers, ips[len(ips)-1])
+				permanent, peerIPs = append(permanent, ips...), append(peerIPs, ips[len(ips)-1])
 			}
 		}
 	}
@@ -71,7 +71,8 @@ func FindIngressAddrs(ctx context.Context, status api.Status, logins, environ []
 		permanent = append(permanent, resolveLogin(ctx, addr, environ)...)
 	}
 	ingress.all = slices.Concat(ingress.all, floating, permanent)
-	for _, choice := range [][]netip.Addr{filterPublic(floating), filterPublic(permanent), floating, peers} {
+	// Recommend the first non-empty group.
+	for _, choice := range [][]netip.Addr{filterPublic(floating), filterPublic(permanent), floating, peerIPs} {
 		if len(ingress.recommended) == 0 {
 			ingress.recommended = slices.Compact(slices.SortedFunc(slices.Values(choice), netip.Addr.Compare))
 		}

@@ -39,9 +39,10 @@ func CheckSafeToRestart(s api.Status) error {
 	return nil
 }
 
+// hasAllWorkers also counts workers that have finished, such as jobs between runs.
 func hasAllWorkers(app api.AppStatus) bool { return app.Ready+app.Ended >= app.Workers }
 
-// checkServing returns why the server that sent current is not serving yet. It ignores apps that were already short of workers.
+// checkServing returns an error until the server has joined and caught up (Raft Index), and previously healthy apps have recovered.
 func checkServing(before, current api.Status) error {
 	if self := FindMember(current, current.Node); current.Cluster == "" || !current.Quorum || self.Status != "alive" || self.Role == "" ||
 		current.Index < before.Index {
@@ -63,7 +64,7 @@ func checkServing(before, current api.Status) error {
 	return nil
 }
 
-// AwaitServing waits until client's server is a member and the apps that had all their workers in before have them again.
+// AwaitServing waits until client's server has joined and its apps have recovered, compared with the earlier status before.
 func AwaitServing(ctx context.Context, client *api.Client, before api.Status) error {
 	return awaitStatus(ctx, client, func(current api.Status) error { return checkServing(before, current) })
 }

@@ -24,11 +24,10 @@ const shellCommand = `sh -c 'echo; echo meshnode-answer; while read -r m l; do c
 
 const responseMarker = "meshnode-answer"
 
-// account describes the SSH user, and the server's OS and architecture as reported by uname.
 type account struct {
-	name, system, cpu string
-	uid               int
-	needsPassword     bool
+	name, osName, arch string // the SSH user's name, and the output of uname -sm
+	uid                int
+	needsPassword      bool // for sudo
 }
 
 // sendScript sends a script and its input to the remote shell. Write errors are ignored: the next read returns ssh's own error.
@@ -43,7 +42,7 @@ func (s *server) runScript(script string, input ...string) (string, error) {
 
 func (c *Cluster) openRootShell(ctx context.Context, s *server) (err error) {
 	s.login, err = connect.StartLogin(ctx, connect.LoginOptions{To: s.ssh, Command: shellCommand, Environ: c.opts.Environ,
-		Notices: c.opts.Notices, Compress: true, HasAlternative: !s.isNamed && len(c.saved.Addresses) > 1})
+		Notices: c.opts.Notices, Compress: true, HasAlternative: !s.inArgs && len(c.savedContext.Addresses) > 1})
 	if err != nil {
 		return err
 	}
@@ -55,7 +54,7 @@ func (c *Cluster) openRootShell(ctx context.Context, s *server) (err error) {
 		return err
 	}
 	a := &s.account
-	if _, err := fmt.Sscan(output, &a.system, &a.cpu, &a.uid, &a.name); err != nil || a.system != "Linux" {
+	if _, err := fmt.Sscan(output, &a.osName, &a.arch, &a.uid, &a.name); err != nil || a.osName != "Linux" {
 		return fmt.Errorf("a server needs Linux, and this one says %q", output)
 	}
 	if a.uid == 0 {
@@ -106,12 +105,13 @@ func (c *Cluster) findPassword(s *server) (err error) {
 	}
 }
 
+// findBinaryForCPU returns this executable if it can run a node on cpu, or else a Linux binary installed next to it.
 func (c *Cluster) findBinaryForCPU(cpu string) (string, error) {
 	arch := map[string]string{"x86_64": "amd64", "aarch64": "arm64"}[cpu]
 	if arch == "" {
 		return "", fmt.Errorf("there is no program for its CPU %s; build one there, and run: meshnode server setup", cpu)
 	}
-	self, err := filepath.EvalSymlinks(c.opts.Program)
+	self, err := filepath.EvalSymlinks(c.opts.Executable)
 	if err != nil || local.HasNode && arch == runtime.GOARCH {
 		return self, err
 	}
@@ -126,7 +126,7 @@ func (c *Cluster) findBinaryForCPU(cpu string) (string, error) {
 
 // startAgent runs meshnode's setup agent on the server, uploading it if needed. It uses /usr/local/bin because /tmp may be noexec.
 func (c *Cluster) startAgent(s *server) error {
-	path, err := c.findBinaryForCPU(s.account.cpu)
+	path, err := c.findBinaryForCPU(s.account.arch)
 	if err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (a *addOperation) connectServers() error {
 	return forEach(a.newServers, a.checkLinksToMembers)
 }
 
-// findTarget returns the server's peer address to probe. The IP is unspecified if it has yet to be chosen.
+// findTarget returns the address to probe; its IP is unspecified if not yet chosen. A new server gets a token to echo as identification.
 func (a *addOperation) findTarget(s *server) setup.Target {
 	if addr, err := netip.ParseAddrPort(s.memberStatus().Addr); err == nil {
 		return setup.Target{Addr: addr}
@@ -115,7 +115,7 @@ func (n network) isMixed() bool {
 	return len(kinds) > 1
 }
 
-// chooseNetwork sets a.network to the first fully connected candidate, or else the one most likely to need only a firewall rule.
+// chooseNetwork sets a.network to the first fully connected candidate, or else prefers one where SSH works, which suggests a firewall.
 func (a *addOperation) chooseNetwork(targets network) (best blockedSources, _ error) {
 	candidates, err := a.listNetworks(targets)
 	if err != nil {

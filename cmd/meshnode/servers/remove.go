@@ -24,16 +24,16 @@ type Removal struct {
 	logins  []*server // SSH logins of the server being removed
 }
 
-// PlanRemoval prepares the removal of the server identified by name: a node name, a host, or an address in the client's context.
+// PlanRemoval prepares to remove a server, given its node name, its host, or its entry in the context (the client's saved addresses).
 func (c *Cluster) PlanRemoval(name string) (*Removal, error) {
 	members, err := c.requireMembers()
 	if err != nil {
 		return nil, err
 	}
 	r := &Removal{cluster: c, Node: FindMember(members[0].Status, name).Node}
-	r.logins = c.filterServers(func(s *server) bool { return s.isNamed || s.ssh.Host == name || s.addr == name })
+	r.logins = c.filterServers(func(s *server) bool { return s.inArgs || s.ssh.Host == name || s.addr == name })
 	for _, s := range r.logins {
-		if s.Key != "" && s.Key != members[0].Key && s.isNamed {
+		if s.Key != "" && s.Key != members[0].Key && s.inArgs {
 			return nil, fmt.Errorf("%s belongs to another cluster; name that with -context", s.ssh.Host)
 		}
 		node := s.findNode(members[0].Status)
@@ -47,7 +47,7 @@ func (c *Cluster) PlanRemoval(name string) (*Removal, error) {
 	}
 	remaining := slices.IndexFunc(members, func(s *server) bool { return s.Status.Node != r.Node })
 	switch {
-	case r.Node == "" && !slices.ContainsFunc(r.logins, func(s *server) bool { return slices.Contains(c.saved.Addresses, s.addr) }):
+	case r.Node == "" && !slices.ContainsFunc(r.logins, func(s *server) bool { return slices.Contains(c.savedContext.Addresses, s.addr) }):
 		return nil, fmt.Errorf("the cluster has no server %q; see: meshnode members", name)
 	case remaining < 0:
 		return nil, fmt.Errorf("%s is the only server of the context that answers; to end a cluster, run there: meshnode unstartup", r.Node)
@@ -67,7 +67,7 @@ func (s *server) findNode(status api.Status) string {
 	}
 	for _, m := range status.Members {
 		addr, _ := netip.ParseAddrPort(m.Addr) // the zero value matches nothing
-		// Other clusters may have the same private addresses.
+		// Match by IP only if the member is down: a server of another cluster may have the same private IP.
 		hasSameAddr := m.Status != "alive" && slices.Contains(s.Addresses, addr.Addr())
 		if hasSameAddr || !s.isReachable() && (s.ssh.Host == m.Node || s.ssh.Host == addr.Addr().String()) {
 			return m.Node
@@ -92,7 +92,7 @@ func (r *Removal) CheckDNSRecords(ctx context.Context) (warnings []string) {
 	return warnings
 }
 
-// Run removes the server from the cluster and from the context.
+// Run makes the server leave the cluster, by force if it is down, and deletes its saved addresses.
 func (r *Removal) Run(ctx context.Context) error {
 	c, key := r.cluster, r.cluster.filterServers((*server).isMember)[0].Key
 	if i := slices.IndexFunc(r.logins, func(s *server) bool { return s.isReachable() && s.HasState && s.Key == key }); i >= 0 {
@@ -116,8 +116,8 @@ func (r *Removal) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.saved.Addresses = slices.DeleteFunc(c.saved.Addresses, func(addr string) bool {
+	c.savedContext.Addresses = slices.DeleteFunc(c.savedContext.Addresses, func(addr string) bool {
 		return slices.ContainsFunc(r.logins, func(s *server) bool { return s.addr == addr })
 	})
-	return c.opts.Contexts.SaveContext(c.opts.Context, c.saved)
+	return c.opts.Contexts.SaveContext(c.opts.Context, c.savedContext)
 }

@@ -28,7 +28,7 @@ func (c *Cluster) Upgrade(ctx context.Context, force bool) (api.Status, error) {
 		members[i], members[len(members)-1] = members[len(members)-1], members[i] // leader last, so there is only one election
 	}
 	for _, s := range members {
-		if c.isCurrent(s) {
+		if c.isUpToDate(s) {
 			s.report("runs this version already")
 		} else if err := c.upgradeServer(ctx, s); err != nil {
 			return api.Status{}, cmp.Or(ctx.Err(), fmt.Errorf("%w; no further server was upgraded", s.prefixError(err)))
@@ -40,8 +40,8 @@ func (c *Cluster) Upgrade(ctx context.Context, force bool) (api.Status, error) {
 	return members[0].Status, c.reportOtherVersions(members[0].Status)
 }
 
-func (c *Cluster) isCurrent(s *server) bool {
-	return s.IsInstalled && s.memberStatus().Version == c.opts.Version
+func (c *Cluster) isUpToDate(s *server) bool {
+	return s.HasSameBinary && s.memberStatus().Version == c.opts.Version
 }
 
 func (c *Cluster) checkUpgradable(s *server) error {
@@ -51,8 +51,8 @@ func (c *Cluster) checkUpgradable(s *server) error {
 	if err := c.checkNotNewer(s); err != nil {
 		return err
 	}
-	// A rerun must not continue past the server at which the previous run failed.
-	if c.isCurrent(s) && slices.ContainsFunc(c.servers, func(other *server) bool { return !c.isCurrent(other) }) {
+	// After a partial upgrade, critical warnings on an upgraded server may be why the last run stopped, so do not continue.
+	if c.isUpToDate(s) && slices.ContainsFunc(c.servers, func(other *server) bool { return !c.isUpToDate(other) }) {
 		if err := checkNoNewCritical(api.Status{}, s.Status); err != nil {
 			return fmt.Errorf("it has this version, and %w", err)
 		}

@@ -39,7 +39,7 @@ const (
 	DialNode Call[api.None, api.None] = "dial node"
 )
 
-// message is a request, a progress note or a result. It has no trailing newline, since after DialNode the stream carries node traffic.
+// message is a request, a progress note or a result. It is sent without a newline, which after DialNode would be read as node traffic.
 type message struct {
 	Call  string          `json:"call,omitempty"`
 	Note  string          `json:"note,omitempty"`
@@ -120,8 +120,8 @@ func (m Machine) newHandlers() handlers {
 func (m Machine) ServeAgent(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	m.listener = &probeListener{}
-	defer m.listener.close()
+	m.probeListener = &probeListener{}
+	defer m.probeListener.close()
 	connected, disconnect := context.WithCancel(ctx)
 	defer disconnect()
 	return connect.ServeRelay(ctx, in, out, func(context.Context) (net.Conn, error) {

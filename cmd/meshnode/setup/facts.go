@@ -32,19 +32,19 @@ type Facts struct {
 	// Blockers are the problems that prevent setup. Each message includes a remedy.
 	Blockers []string `json:"obstacles"`
 
-	DataDir     string     `json:"data_dir"`
-	Variables   Variables  `json:"variables"`
-	Key         string     `json:"key"`          // the stored or configured cluster key
-	HasState    bool       `json:"has_state"`    // a node has run here and has not left its cluster
-	IsInstalled bool       `json:"is_installed"` // the service's binary is identical to the agent's
-	Status      api.Status `json:"status"`       // zero if no node responds
+	DataDir       string     `json:"data_dir"`
+	Variables     Variables  `json:"variables"`    // node settings from the service's environment file
+	Key           string     `json:"key"`          // the stored or configured cluster key
+	HasState      bool       `json:"has_state"`    // a node has run here and has not left its cluster
+	HasSameBinary bool       `json:"is_installed"` // the service's binary is identical to the agent's
+	Status        api.Status `json:"status"`       // zero if no node responds
 }
 
 func (m Machine) gatherFacts(ctx context.Context, _ api.None) (f Facts, err error) {
 	err = m.runLocked(ctx, func() (err error) {
 		f = Facts{Version: m.Version, Addresses: local.ListAddresses(), Blockers: m.findBlockers(ctx), DataDir: m.DataDir,
-			Variables: parseVariables(m.ReadVariables()), HasState: m.hasState(), Status: m.fetchStatus(ctx),
-			IsInstalled: haveSameContent(m.Program, m.findServiceProgram(ctx))}
+			Variables: parseVariables(m.ReadEnvFile()), HasState: m.hasState(), Status: m.fetchStatus(ctx),
+			HasSameBinary: haveSameContent(m.Program, m.findServiceProgram(ctx))}
 		stored, _ := os.ReadFile(filepath.Join(m.DataDir, keyFile)) // a new server has none
 		f.Key = cmp.Or(strings.TrimSpace(string(stored)), f.Variables["key"])
 		synchronized, _ := m.runCommand(ctx, "timedatectl", "show", "--value", "--property=NTPSynchronized") // unknown counts as no
@@ -121,7 +121,7 @@ func (m Machine) describePortOwner(ctx context.Context, port string) string {
 
 // runDiagnostics runs the "meshnode doctor" checks for a node configured with v. Given the key, it also tests UDP to running nodes.
 func (m Machine) runDiagnostics(ctx context.Context, v Variables) ([]api.Check, error) {
-	m.listener.close()
+	m.probeListener.close()
 	settings, _, err := config.Load([]string{"-data-dir", m.DataDir}, v.Environ())
 	if err != nil {
 		return nil, err

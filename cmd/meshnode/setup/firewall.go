@@ -22,7 +22,7 @@ type Access struct {
 // Rules holds the firewall commands that grant an Access. It is empty if the server has no firewall.
 type Rules struct {
 	Commands [][]string `json:"commands"`
-	// Persistent is false if a reboot would undo the rules. Only the operator knows where to save such rules.
+	// Persistent is false for plain nftables and iptables rules, which a reboot undoes unless the operator saves them.
 	Persistent bool `json:"are_lasting"`
 }
 

@@ -28,12 +28,12 @@ type Machine struct {
 	Program, Version string
 	// DataDir and EnvFile are the systemd service's data directory and environment file.
 	DataDir, EnvFile string
-	// ReadVariables returns the lines of EnvFile as NAME=value.
-	ReadVariables func() []string
-	Environ       []string
-	Report        func(note string)
+	// ReadEnvFile returns the lines of EnvFile as NAME=value.
+	ReadEnvFile func() []string
+	Environ     []string
+	Report      func(note string) // shows progress to the operator
 
-	listener *probeListener
+	probeListener *probeListener // holds the peer port open for connectivity tests
 }
 
 func (m Machine) socketPath() string { return filepath.Join(m.DataDir, config.SocketName) }
@@ -63,7 +63,7 @@ func lookSystemPath(name string) string {
 	return ""
 }
 
-// runCommand runs a command and returns its stdout. If the command fails, the error includes its last lines of output.
+// runCommand returns a command's stdout, within limits on time and output size. On failure, the error includes the last lines of output.
 func (m Machine) runCommand(ctx context.Context, name string, args ...string) (string, error) {
 	environ := slices.DeleteFunc(slices.Clone(m.Environ), func(v string) bool { return strings.HasPrefix(v, config.EnvPrefix) })
 	result, err := tool.Evaluate(ctx, tool.Evaluation{Command: append([]string{cmp.Or(lookSystemPath(name), name)}, args...), Dir: "/",

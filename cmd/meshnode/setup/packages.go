@@ -59,7 +59,7 @@ func (m Machine) installNodeJS(ctx context.Context, _ api.None) error {
 
 var nodeVersionPattern = regexp.MustCompile(`(?:^v|Candidate: (?:\d+:)?)(\d+)\.`)
 
-// checkNodeJS fails if the installed Node.js, or else apt's candidate, is too old for the script that meshnode preloads into workers.
+// checkNodeJS fails if the installed Node.js, or else the version apt would install, is too old for meshnode's preload script.
 func (m Machine) checkNodeJS(ctx context.Context) error {
 	const minMajor = 18
 	text, err := m.runCommand(ctx, "node", "--version")

@@ -63,9 +63,9 @@ func (m Machine) listenForProbes(ctx context.Context, t Target) (none api.None, 
 		tcp.Close()
 		return none, errors.New(m.describePortOwner(ctx, port) + ", or choose another port with -bind")
 	}
-	m.listener.mu.Lock()
-	defer m.listener.mu.Unlock()
-	m.listener.sockets = append(m.listener.sockets, tcp, udp)
+	m.probeListener.mu.Lock()
+	defer m.probeListener.mu.Unlock()
+	m.probeListener.sockets = append(m.probeListener.sockets, tcp, udp)
 	go func() {
 		for conn, err := tcp.Accept(); err == nil; conn, err = tcp.Accept() {
 			_, _ = io.WriteString(conn, t.Token) // the prober detects a failed write

@@ -31,7 +31,6 @@ func (m Machine) readProperty(ctx context.Context, name string) string {
 	return value
 }
 
-// findServiceProgram returns the path of the service's binary, or "" if there is no service.
 func (m Machine) findServiceProgram(ctx context.Context) string {
 	_, rest, _ := strings.Cut(m.readProperty(ctx, "ExecStart"), "path=")
 	path, _, _ := strings.Cut(rest, " ; ")
@@ -61,7 +60,7 @@ func copyProgram(from, to string) error {
 
 // startService installs the binary and its service and waits for the node. An existing unit, such as a package's, is kept.
 func (m Machine) startService(ctx context.Context, v Variables) error {
-	m.listener.close()
+	m.probeListener.close()
 	if m.fetchStatus(ctx).Cluster != "" { // the node joined after the machine was inspected
 		return nil
 	}
@@ -71,7 +70,7 @@ func (m Machine) startService(ctx context.Context, v Variables) error {
 	if program == "" {
 		program = defaultProgram
 		commands = [][]string{{program, "isolate"}, {program, "startup"}}
-	} else if m.hasState() { // do not run "isolate" on a stopped member or downgrade it as a side effect
+	} else if m.hasState() { // a stopped member keeps its binary and skips "isolate" (per-project users)
 		source, commands = program, slices.Delete(commands, 1, 2)
 	}
 	err := checkProgramName(program)
@@ -108,7 +107,7 @@ func (m Machine) awaitCluster(ctx context.Context) error {
 	return fmt.Errorf("the node has not joined a cluster yet, and goes on trying (%s); run there: meshnode doctor", joinLastLines(log))
 }
 
-// grantSocket gives the node's socket to uid, so commands need no sudo, and reports whether uid owns it. The owner survives restarts.
+// grantSocket chowns a root-owned node socket to uid, so commands need no sudo, even after restarts. It reports whether uid owns it.
 func (m Machine) grantSocket(_ context.Context, uid int) (bool, error) {
 	var st syscall.Stat_t
 	if err := syscall.Lstat(m.socketPath(), &st); err != nil || st.Uid != 0 {

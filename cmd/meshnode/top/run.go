@@ -84,7 +84,7 @@ func (v *View) applyResult(res fetchResult) bool {
 	return res.app == v.app
 }
 
-// handleKey applies a key press and returns false if the key means quit.
+// handleKey returns false on q, Ctrl-C or Ctrl-D. The other cases are Tab, up, down, back (Esc, Backspace) and open (Enter).
 func (v *View) handleKey(key string) bool {
 	switch key {
 	case "q", "\x03", "\x04":

@@ -20,7 +20,7 @@ type View struct {
 	Width, Height int
 	Colour        bool
 
-	staleReason string
+	staleReason string // why the data is out of date; empty if it is current
 	app         string // the app shown in detail; "" for the overview
 	tab         int
 	row         int // selected row, or scroll offset
@@ -43,7 +43,7 @@ func severityMarker(severity string) string {
 // Lines renders the screen, one string per line.
 func (v *View) Lines() []string {
 	all := []screenLine{{"", fmt.Sprintf("%s   %s, %s", cmp.Or(v.app, v.Name, "meshnode"), layout.Plural(len(v.Status.Members), "server"),
-		layout.Plural(len(v.Status.Apps), "app"))}, {api.SeverityCritical, cmp.Or(v.staleReason, v.Missing)}}
+		layout.Plural(len(v.Status.Apps), "app"))}, {api.SeverityCritical, cmp.Or(v.staleReason, v.PartialError)}}
 	height := v.Height - len(all) - 1
 	switch {
 	case v.app != "":
@@ -148,10 +148,11 @@ func (v *View) drawChart() screenLine {
 	}
 	var chart []rune
 	for _, p := range v.History {
+		// Shade intervals in which at least a tenth of the requests were slow or failed.
 		if p.Slow+p.Failed >= p.Requests/10 && p.Requests > 0 {
-			chart = append(chart, '▒') // slow or failing
+			chart = append(chart, '▒')
 		} else {
-			// Scale to bars 1-8; the blank bar 0 is for no traffic.
+			// Scale to bars 1-8. The min term adds 1 for any traffic at all, so only idle intervals are blank.
 			chart = append(chart, bars[int(p.Requests/peak*7.99+min(p.Requests*1e6, 1))%len(bars)])
 		}
 	}
@@ -166,7 +167,7 @@ func FormatTraffic(t *api.Traffic) []string {
 	return []string{FormatSeconds(t.P50), FormatSeconds(t.P99), fmt.Sprint(t.Failed), layout.HumanRate(t.PerSecond)}
 }
 
-// FormatWorkers returns an app's ready and desired worker counts, or the reason why no workers are expected.
+// FormatWorkers returns "ready/desired", or the state of a stopped app or of a run-once program (a job or a deploy step).
 func FormatWorkers(a api.AppStatus) string {
 	switch {
 	case a.Stopped:
@@ -239,7 +240,7 @@ func (v *View) drawTable(height int) []screenLine {
 	return lines
 }
 
-// drawEvents renders events, newest first. Unless full is set, each gets one line, and only an app's last crash, run or failover shows.
+// drawEvents renders events, newest first. Unless full is set, lines are not wrapped and recurring events show once per app.
 func (v *View) drawEvents(full bool) (lines []screenLine) {
 	seen := make(map[string]bool)
 	for _, e := range slices.Backward(v.Events) {

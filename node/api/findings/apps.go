@@ -2,7 +2,8 @@ package findings
 
 import "meshnode/store/spec"
 
-// Findings about apps and their workers. Each lists its code, severity, text and remedy.
+// Findings (problems shown to operators) about apps. Each lists its code, severity, text and remedy; callers fill in the {placeholders}.
+// newVariant appends to the text and replaces the remedy. "serves" is the app setting whose check selects a database's primary.
 var (
 	AppFailed = Kind{"app_failed", critical, "{app} on {nodes}: {why}",
 		"see: meshnode logs {app}; fix it, then: meshnode reload {app}"}
@@ -73,7 +74,7 @@ var (
 	ProgramExposed = Kind{"exposed", note,
 		"{app}: its program listens on all addresses of {nodes}, so port {port} is open to the network",
 		"set the program's own bind address to 127.0.0.1"}
-	GuardsExposed = ProgramExposed.newVariant(", and clients there bypass {keys}", ProgramExposed.Remedy)
+	AccessRulesBypassed = ProgramExposed.newVariant(", and clients there bypass {keys}", ProgramExposed.Remedy)
 
 	NoWorkerHealthy = Kind{"check_failing", warning, "{app}: no worker is healthy, so all keep serving: {why}",
 		"look at what the check depends on, such as a database; see: meshnode logs {app}"}

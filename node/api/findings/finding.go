@@ -24,8 +24,8 @@ const (
 type About struct {
 	App, Subject string
 	Nodes        []string
-	Requests     uint64
-	// Copied to the api.Warning fields of the same names.
+	Requests     uint64 // number of affected requests
+	// Sites: it concerns site hosts. Standby: the app's workers get no connections. Exposed: the app opens a port to the network.
 	Sites, Standby, Exposed bool
 }
 
@@ -37,7 +37,7 @@ func Subject(name string) About { return About{Subject: name} }
 
 var placeholder = regexp.MustCompile(`\{[a-z]+}`)
 
-// New returns a finding of this kind.
+// New returns a finding of this kind. Its Template keeps markers for the servers and the count, so that Merge can render it again.
 func (k Kind) New(a About, args ...any) api.Warning {
 	values := map[string]string{"{app}": a.App, "{subject}": a.Subject, "{nodes}": api.NodesMark, "{count}": api.CountMark}
 	fill := func(name string) string {

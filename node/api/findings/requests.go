@@ -1,6 +1,6 @@
 package findings
 
-// Findings about requests, sites and certificates. Each lists its code, severity, text and remedy.
+// Problems with requests, sites and certificates: code, severity, text, remedy. newVariant appends to the text and replaces the remedy.
 var (
 	Slow = Kind{"slow", warning,
 		"{app} is slow{where}: {percent} % of its requests take {time}, and {usual}",

@@ -1,6 +1,6 @@
 package findings
 
-// Findings about servers and the cluster. Each lists its code, severity, text and remedy.
+// Problems with servers and the cluster: code, severity, text, remedy. newVariant appends to the text and replaces the remedy.
 var (
 	NoCluster = Kind{"no_cluster", note, "this server is not part of a cluster yet",
 		"see the node's own output for what it waits for"}
@@ -89,20 +89,20 @@ var (
 		"apps have left {size} MiB in previous releases on {subject}; above {limit} MiB the oldest files are removed",
 		"take what you need from {folder} and empty it; list what is to stay in shared_paths"}
 
-	address = Kind{"address", warning, "the address {subject} ",
+	floatingAddress = Kind{"address", warning, "the address {subject} ",
 		""}
-	AddressCannotMove = address.newVariant("cannot move to {servers}: {why}", "{remedy}")
-	AddressUnrouted   = address.newVariant(
+	AddressCannotMove = floatingAddress.newVariant("cannot move to {servers}: {why}", "{remedy}")
+	AddressUnrouted   = floatingAddress.newVariant(
 		"may not answer: {node} has no route to its network through {interface}",
 		"add the length of its network: meshnode set address={subject}/LENGTH@{interface}")
-	AddressUnserved = address.newVariant(
+	AddressUnserved = floatingAddress.newVariant(
 		"stays on {node}, which reaches no worker of {apps}: no other server reaches more apps",
 		"check these apps, and the network between the servers")
-	AddressDuplicate = address.newVariant("is on several servers: {servers}",
+	AddressDuplicate = floatingAddress.newVariant("is on several servers: {servers}",
 		"ARP must pass between the servers: turn off ARP suppression (EVPN); in a cloud, move the provider's address with a job")
-	AddressShared = address.newVariant("is on {node} and also on the machine {mac}",
+	AddressShared = floatingAddress.newVariant("is on {node} and also on the machine {mac}",
 		"remove it from that machine, or choose another address")
-	AddressForeign = address.newVariant("is held by the foreign machine {mac}",
+	AddressForeign = floatingAddress.newVariant("is held by the foreign machine {mac}",
 		"remove it from that machine, and the cluster takes it; or choose another address")
 
 	NotIsolated = Kind{"not_isolated", note,

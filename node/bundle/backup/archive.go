@@ -44,9 +44,9 @@ type Summary struct {
 	Current bool     `json:"current"`           // a majority agreed on the configuration
 	Notes   []string `json:"notes,omitempty"`   // warnings
 	Missing []string `json:"missing,omitempty"` // requested items that could not be saved
-	// Sources are the projects' sources. They are kept out of the configuration so that older versions can read it.
+	// Sources are the folders that projects were deployed from. They are kept out of the configuration so older versions can read it.
 	Sources map[string]spec.Source `json:"sources,omitempty"`
-	// Data records where the cluster had written files, whether or not the snapshot includes them.
+	// Data records which servers held app-written files, whether or not the snapshot includes the files.
 	Data spec.DataMap `json:"data,omitempty"`
 	// Paths lists the shared paths (app data that outlasts releases) in a stream sent to a server during a restore.
 	Paths []Path `json:"paths,omitzero"`

@@ -27,8 +27,7 @@ func isSystemEntry(name string) bool {
 	return name == "lost+found" || strings.HasPrefix(name, stagingPrefix)
 }
 
-// isPlaceholder reports whether a file exists only to keep its folder in version control.
-func isPlaceholder(name string, st unix.Stat_t) bool {
+func isVCSPlaceholder(name string, st unix.Stat_t) bool {
 	return st.Size == 0 && slices.Contains([]string{".gitkeep", ".keep", ".gitignore", ".empty"}, name)
 }
 
@@ -48,6 +47,7 @@ func HasData(dir, name string, isSeeded SeededFunc) bool {
 		}
 		return true
 	}
+	// A SQLite database may have all its new data in the -wal file.
 	return slices.ContainsFunc([]string{"", "-wal"}, func(ext string) bool { return entryHasData(parent, base+ext, name+ext, isSeeded) })
 }
 
@@ -64,7 +64,7 @@ func entryHasData(parent *rights.Folder, name, rel string, isSeeded SeededFunc) 
 	case err != nil:
 		return !errors.Is(err, fs.ErrNotExist)
 	case kind == unix.S_IFREG:
-		return !isPlaceholder(name, st) && !isSeeded(rel, time.Unix(st.Mtim.Unix()))
+		return !isVCSPlaceholder(name, st) && !isSeeded(rel, time.Unix(st.Mtim.Unix()))
 	case kind == unix.S_IFDIR:
 		subdir, err := parent.OpenFolder(name)
 		if err != nil {

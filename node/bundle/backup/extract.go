@@ -39,13 +39,13 @@ func Extract(src io.Reader, dir string, seededFor func(project string) SeededFun
 
 type extractor struct {
 	root          *rights.Folder
-	seededFor     func(string) SeededFunc
+	seededFor     func(string) SeededFunc // by project; recognizes files copied from a release, which are not data
 	owners        ownerCache
 	summary       Summary
-	pathsDeclared bool
-	declared      []Path // the shared paths listed by the sender
-	targets       []*target
-	createdDirs   []string // parent folders created for the targets
+	pathsDeclared bool      // false for older senders, which list no paths
+	declared      []Path    // the shared paths listed by the sender
+	targets       []*target // one per path being restored
+	createdDirs   []string  // parent folders created for the targets
 }
 
 func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {

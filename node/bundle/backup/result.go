@@ -34,7 +34,7 @@ func (p Path) Contains(rel string) bool {
 // Result is the outcome of restoring a snapshot's shared folders on one server.
 type Result struct {
 	Paths         []Path `json:"paths"`
-	pathsDeclared bool   // the client declared its paths, so it understands the JSON response
+	pathsDeclared bool   // the request listed its paths, as only clients that expect JSON do
 }
 
 // Encode writes the response to a restore request. Older clients get the projects that were not restored, one per line.

@@ -81,7 +81,7 @@ func (t treeWriter) copyLocked(dir *rights.Folder, db *os.File, name string, cop
 			err = errors.Join(err, openErr)
 		}
 	}
-	if err == nil && hasChanged(db, before) { // the first connection opened after the check for -shm
+	if err == nil && hasChanged(db, before) { // the app opened the database after the -shm check, so the WAL locks were not held
 		return errBusy
 	}
 	return err

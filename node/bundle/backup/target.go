@@ -21,16 +21,16 @@ import (
 // target is a shared path (app data that outlasts releases) being restored. Files are staged on the destination disk or volume.
 type target struct {
 	Path
-	declared bool // the sender listed it as a shared path
-	isSeeded SeededFunc
+	declared bool       // the sender listed it as a shared path
+	isSeeded SeededFunc // recognizes files copied from a release, which do not count as data
 
-	projectDir string
-	destDir    *rights.Folder // the path itself if it is a folder, otherwise its parent
-	base       string         // the path's name in destDir; "." if it is destDir
-	staging    string         // name of the staging folder in destDir
-	root       *os.Root       // the opened staging folder; nil if the server already has data
-	differs    bool           // the existing data lacks a file from the snapshot
-	err        error
+	projectDir  string
+	destDir     *rights.Folder // the path itself if it is a folder, otherwise its parent
+	base        string         // the path's name in destDir; "." if it is destDir
+	staging     string         // name of the staging folder in destDir
+	stagingRoot *os.Root       // nil if the server already has data
+	differs     bool           // the existing data lacks a file from the snapshot
+	err         error
 }
 
 // openDest opens the destination and, if it has no data, a staging folder. id makes the staging folder's name unique.
@@ -49,7 +49,7 @@ func (t *target) openDest(sharedDir *rights.Folder, id int) {
 			return
 		}
 	}
-	if _, err := t.destDir.Stat(t.base); err != nil && isLink { // a new folder there would conflict with the unmounted disk
+	if _, err := t.destDir.Stat(t.base); err != nil && isLink { // dangling link, probably to an unmounted disk
 		t.err = fmt.Errorf("it is a link to %s, which does not exist; mount that disk, or remove the link",
 			parent.LinkTarget(path.Base(t.Name)))
 	} else if !t.hasData() {
@@ -68,7 +68,7 @@ func (t *target) openStaging() error {
 		return err
 	}
 	defer staging.Close()
-	t.root, err = staging.Root()
+	t.stagingRoot, err = staging.Root()
 	return err
 }
 
@@ -79,10 +79,10 @@ func (t *target) addEntry(rel string, h *tar.Header, body io.Reader) {
 	case t.err != nil:
 	case t.base == "." && (!strings.HasPrefix(rel+"/", t.Name+"/") || rel == t.Name && h.Typeflag != tar.TypeDir):
 		t.differs = true // the server has a folder where the snapshot has a file
-		if t.root != nil {
+		if t.stagingRoot != nil {
 			t.err = errors.New("it is a folder on this server, and a file in the snapshot; remove the folder")
 		}
-	case t.root == nil:
+	case t.stagingRoot == nil:
 		t.differs = t.differs || !t.hasMatchingEntry(name, h)
 	case name != ".":
 		t.err = t.stageEntry(name, h, body)
@@ -106,18 +106,18 @@ func (t *target) stageEntry(name string, h *tar.Header, body io.Reader) (err err
 	mode := fs.FileMode(h.Mode).Perm()
 	switch h.Typeflag {
 	case tar.TypeDir:
-		err = errors.Join(t.root.Mkdir(name, 0o700), t.root.Chmod(name, mode|0o700))
+		err = errors.Join(t.stagingRoot.Mkdir(name, 0o700), t.stagingRoot.Chmod(name, mode|0o700))
 	case tar.TypeSymlink:
-		err = t.root.Symlink(h.Linkname, name)
+		err = t.stagingRoot.Symlink(h.Linkname, name)
 	default:
 		var file *os.File
-		if file, err = t.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+		if file, err = t.stagingRoot.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 			_, err = io.Copy(file, body)
-			err = errors.Join(err, file.Chmod(mode), file.Close(), t.root.Chtimes(name, h.ModTime, h.ModTime))
+			err = errors.Join(err, file.Chmod(mode), file.Close(), t.stagingRoot.Chtimes(name, h.ModTime, h.ModTime))
 		}
 	}
 	if err == nil && h.Uid >= 0 {
-		err = t.root.Lchown(name, h.Uid, h.Gid)
+		err = t.stagingRoot.Lchown(name, h.Uid, h.Gid)
 	}
 	return err
 }
@@ -125,9 +125,9 @@ func (t *target) stageEntry(name string, h *tar.Header, body io.Reader) (err err
 func (t *target) commitStaged() {
 	switch {
 	case t.err != nil:
-	case t.root == nil && !t.differs:
+	case t.stagingRoot == nil && !t.differs:
 		t.State = Present
-	case t.root == nil || t.hasData(): // an app may have written meanwhile
+	case t.stagingRoot == nil || t.hasData(): // an app may have written meanwhile
 		t.State = Kept
 	default:
 		if t.err = t.destDir.Sync(); t.err == nil {
@@ -140,7 +140,7 @@ func (t *target) commitStaged() {
 	}
 }
 
-// mergeFolder moves the entries of one folder into another. Any files that it overwrites came from a release.
+// mergeFolder moves the entries of one folder into another. Overwriting is safe: the caller has checked that there is no app data.
 func mergeFolder(fromParent *rights.Folder, fromName string, toParent *rights.Folder, toName string) error {
 	from, err := fromParent.OpenFolder(fromName)
 	if err != nil {
@@ -169,8 +169,8 @@ func isFolder(dir *rights.Folder, name string) bool {
 }
 
 func (t *target) close() {
-	if t.root != nil {
-		t.root.Close()
+	if t.stagingRoot != nil {
+		t.stagingRoot.Close()
 		_ = t.destDir.RemoveAll(t.staging) // a leftover never counts as data, and the next restore removes it
 	}
 	if t.destDir != nil {

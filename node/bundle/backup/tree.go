@@ -26,9 +26,9 @@ import (
 type treeWriter struct {
 	*Writer
 	Tree
-	rootName      string // the folder's name in the snapshot
-	tempDir       string // for copies of databases
-	users, groups map[uint32]string
+	rootName      string            // the folder's name in the snapshot
+	tempDir       string            // for copies of databases
+	users, groups map[uint32]string // cached names by ID
 }
 
 // Tree is a project's shared folder, which holds the data that outlasts releases.

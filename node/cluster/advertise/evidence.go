@@ -22,12 +22,12 @@ type Contact struct {
 // evidence collects the observations that show whether the advertised address (current) is right.
 type evidence struct {
 	current      netip.Addr
-	host         Host
+	host         Host      // this server's interface addresses
 	missingSince time.Time // when the host lost the address; zero while the address is present
 	confirmed    bool      // a contact has used the address as its local end
-	// mismatch is the latest contact on another local address; first and last span such contacts. A contact on current clears it.
-	mismatch    Contact
-	first, last time.Time
+	// mismatch is the latest contact whose local end was not current. A contact that uses current clears it.
+	mismatch                    Contact
+	firstMismatch, lastMismatch time.Time
 }
 
 func (e *evidence) setHost(h Host, now time.Time) {
@@ -45,14 +45,15 @@ func (e *evidence) addContact(c Contact, now time.Time) {
 	case e.missingSince.IsZero() && (c.Local == e.current || e.host.findStable(c.Local) == e.current):
 		e.confirmed, e.mismatch = true, Contact{}
 	case e.mismatch.Direct && !c.Direct: // an indirect contact is weaker evidence
-	case e.mismatch.Direct && now.Sub(e.last) < longWait: // a longer gap means that the peer was down and could not dial us
-		e.mismatch, e.last = c, now
+	case e.mismatch.Direct && now.Sub(e.lastMismatch) < longWait: // a longer gap means that the peer was down and could not dial us
+		e.mismatch, e.lastMismatch = c, now
 	default:
-		e.mismatch, e.first, e.last = c, now, now
+		e.mismatch, e.firstMismatch, e.lastMismatch = c, now, now
 	}
 }
 
-// findCorrection returns the address to switch to, if any, and the earliest time to switch. alone means a single-server cluster.
+// findCorrection returns the address to switch to, if any, and the earliest time to switch. alone means a single-server cluster. A
+// last-resort address is down, expiring or on a container bridge; any other is good. findStable avoids expiring and floating addresses.
 func (e *evidence) findCorrection(alone bool) (netip.Addr, time.Time) {
 	observed := e.host.findStable(e.mismatch.Local)
 	if !e.missingSince.IsZero() {
@@ -60,7 +61,7 @@ func (e *evidence) findCorrection(alone bool) (netip.Addr, time.Time) {
 	}
 	currentAddr, _ := e.host.findByIP(e.current)
 	switch unproven := alone && !e.confirmed; {
-	case observed.IsValid() && (unproven || e.mismatch.Direct && e.last.Sub(e.first) >= longWait):
+	case observed.IsValid() && (unproven || e.mismatch.Direct && e.lastMismatch.Sub(e.firstMismatch) >= longWait):
 		return observed, time.Time{}
 	case unproven && (currentAddr.isLastResort() || e.current.IsLoopback()):
 		return e.host.findGood(), time.Time{}

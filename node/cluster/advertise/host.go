@@ -88,8 +88,7 @@ func (h Host) findGoodInSubnet(ip netip.Addr) netip.Addr {
 	return h.findBest(func(a Address) bool { return !a.isLastResort() && a.Prefix.Contains(ip) })
 }
 
-// findStable returns the address to advertise in place of a connection's local one, or the zero value. The kernel prefers temporary
-// IPv6 addresses as the source, and may pick a floating one.
+// findStable maps a connection's local address, which may be temporary (IPv6) or floating, to one fit to advertise, or the zero value.
 func (h Host) findStable(local netip.Addr) netip.Addr {
 	a, ok := h.findByIP(local)
 	switch {

@@ -56,6 +56,7 @@ type addrMessage struct {
 	flags  byte
 }
 
+// mayBeFloating reports whether a looks like a floating address, which moves between servers: a host address with a limited lifetime.
 func (a addrMessage) mayBeFloating() bool {
 	return a.prefix.IsSingleIP() && a.flags&unix.IFA_F_PERMANENT == 0
 }
@@ -83,7 +84,6 @@ func parseAddrMessage(m netlink.Message) (addrMessage, bool) {
 // maxRouteBytes bounds the search for the default route: a router's table has a million lines.
 const maxRouteBytes = 64 << 10
 
-// readDefaultInterface returns the interface of the default IPv4 route, or "".
 func readDefaultInterface() string {
 	f, err := os.Open("/proc/net/route")
 	if err != nil {
@@ -91,8 +91,8 @@ func readDefaultInterface() string {
 	}
 	defer f.Close()
 	for lines := bufio.NewScanner(io.LimitReader(f, maxRouteBytes)); lines.Scan(); {
-		const mask = 7 // the columns: Iface Destination Gateway Flags RefCnt Use Metric Mask
-		if columns := strings.Fields(lines.Text()); len(columns) > mask && columns[mask] == "00000000" {
+		const maskColumn = 7 // the columns: Iface Destination Gateway Flags RefCnt Use Metric Mask
+		if columns := strings.Fields(lines.Text()); len(columns) > maskColumn && columns[maskColumn] == "00000000" {
 			return columns[0]
 		}
 	}

@@ -14,8 +14,8 @@ const (
 	maxBackoff = 5 * time.Minute
 )
 
-// maxFailedChanges is how many address changes may fail before the old address is given to peers again. The keeper (the parent process)
-// refuses a restart while the node is still starting.
+// maxFailedChanges is how many address changes may fail before the old address is given to peers again. A few failures are normal: a change
+// needs a restart, which the keeper (the parent process) refuses while the node is still starting.
 const maxFailedChanges = 4
 
 // Options configures a Monitor.
@@ -34,7 +34,7 @@ type Monitor struct {
 	wake chan struct{}
 
 	mu            sync.Mutex // guards the fields below
-	evidence      evidence
+	evidence      evidence   // observations that show whether the advertised address is right
 	failedChanges int
 }
 

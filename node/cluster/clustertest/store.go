@@ -11,8 +11,7 @@ import (
 // ClusterID is the ID of the cluster that Open creates.
 const ClusterID = "c1"
 
-// Open creates a single-server cluster with the given server ID and its Raft log in dir, and waits until the server is leader. The caller
-// must close the store. Open also works under testing/synctest.
+// Open founds a one-server cluster in dir and waits until server id leads. The caller must close the store. It works under synctest.
 func Open(ctx context.Context, dir, id string) (*store.Store, error) {
 	st, err := store.Open(store.Options{ID: id, Addr: id + ":7946", Dir: dir, Found: ClusterID,
 		Listener: &idleListener{closed: make(chan struct{})}, Dial: refuseDial})

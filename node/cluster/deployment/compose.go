@@ -10,7 +10,7 @@ import (
 
 // Request is an operator's deploy request, after the node has validated the apps and encrypted their secrets.
 type Request struct {
-	// Deployment has everything but the items.
+	// Deployment has no items (one per app) yet. A canary runs on Hold servers with Share percent of the connections until promoted.
 	Deployment spec.Deployment
 	Apps       []DesiredApp
 	// RunsSteps enables steps (run-once apps, like migrations). It is false for rollbacks and settings changes.
@@ -50,7 +50,7 @@ var ErrNoCanary = errors.New("no app can take a canary")
 func Compose(r Request, c *spec.Cluster, reports map[string]api.LocalStatus) (spec.Deployment, error) {
 	d, blockReason := r.Deployment, ""
 	for i, w := range r.Apps {
-		// The last app of a PM2 file may be long-running even though it is not restarted.
+		// An app without restarts is usually a step, but the last app of a PM2 file may be a daemon.
 		mayBeDaemon := i == len(r.Apps)-1 && d.Project == "" && w.App.Placement.Total != 1
 		item, changes := composeItem(w, c, SummarizeActivity(w.App.Name, reports), r.RunsSteps, mayBeDaemon)
 		switch {
@@ -77,6 +77,7 @@ func Compose(r Request, c *spec.Cluster, reports map[string]api.LocalStatus) (sp
 func composeItem(w DesiredApp, c *spec.Cluster, activity Activity, runsSteps, mayBeDaemon bool) (item spec.Item, changes bool) {
 	want := w.App
 	old, exists := c.Apps.Lookup(want.Name)
+	// Standing holds the fields that the state machine manages. Keep only the version that this change is based on.
 	want.Standing = spec.Standing{Modified: old.Modified}
 	item = spec.Item{App: want.Name, Want: &want, State: spec.Waiting, Switches: w.Switches, Exclusive: !isIndependent(old, want)}
 	if exists {
@@ -104,7 +105,7 @@ func composeItem(w DesiredApp, c *spec.Cluster, activity Activity, runsSteps, ma
 	return item, changes
 }
 
-// chooseRole distinguishes steps from other programs that are not restarted. An untried step may still turn out to be a daemon.
+// chooseRole returns "" for an ordinary app. An untried step has never finished, and may still turn out to be a daemon.
 func chooseRole(want, old spec.App, activity Activity, mayBeDaemon bool) spec.Role {
 	switch {
 	case !want.LooksLikeStep():
@@ -113,7 +114,7 @@ func chooseRole(want, old spec.App, activity Activity, mayBeDaemon bool) spec.Ro
 		return spec.RoleStep
 	case old.Step.State == spec.Failed:
 		return spec.RoleUntriedStep
-	// already running, or known to listen on a port
+	// already running, or has opened a port itself (Learned)
 	case activity.Alive || len(old.Learned) > 0:
 		return ""
 	case activity.Ended:
@@ -124,7 +125,7 @@ func chooseRole(want, old spec.App, activity Activity, mayBeDaemon bool) spec.Ro
 	return spec.RoleUntriedStep
 }
 
-// decideStepRun decides whether a step runs: once per version of its files and settings, and again only after a failure.
+// decideStepRun runs a step once per version of its files and settings, and again only after a failure. An idle step does not run.
 func decideStepRun(item *spec.Item, c *spec.Cluster, activity Activity, runsSteps bool) {
 	if item.Before == nil {
 		return
@@ -151,8 +152,8 @@ func isIndependent(old, app spec.App) bool {
 	return app.Stopped || old.Name != "" && !old.Stopped && slices.Equal(old.Listen, app.Listen) && !mayRefuseClients(old)
 }
 
-// mayRefuseClients reports whether an app may bind its own port, which is closed while the worker is replaced. A later app that connects at
-// startup would then fail. On a port held by the node, clients wait instead.
+// mayRefuseClients reports whether an app stops before its replacement starts (Alone) and may bind its own port, which is then closed. A
+// later app that connects at startup would fail. On a port held by the node, clients wait instead.
 func mayRefuseClients(app spec.App) bool {
 	return app.Alone() && len(app.Listen)+len(app.Learned) == 0 && !app.Process.Fork && !app.Job()
 }

@@ -15,7 +15,8 @@ type Owner struct {
 	Splits  bool         // the apps leave their project on purpose
 }
 
-// sharedFolderName keeps an app's folder name while it stays in its project, because files cannot be moved on all servers at once.
+// sharedFolderName names the folder for data that outlasts releases. An app keeps its folder (Bundle.Project) while it stays in its
+// project, because files cannot be moved on all servers at once.
 func (o Owner) sharedFolderName(old spec.App) string {
 	if o.Splits || old.Bundle.Project == "" {
 		return o.Project
@@ -31,7 +32,7 @@ type SecretStore interface {
 
 // Adopt returns the apps of a request with their project's shared folder and secrets.
 func Adopt(in api.DeployRequest, o Owner, c *spec.Cluster, secrets SecretStore) (apps []spec.App, err error) {
-	siblings := slices.DeleteFunc(c.AppsOf(o.Project), func(app spec.App) bool { return app.Stopped }) // their secrets may be stale
+	siblings := slices.DeleteFunc(c.AppsOf(o.Project), func(app spec.App) bool { return app.Stopped }) // stopped apps may have old secrets
 	for _, app := range in.Apps {
 		old, predecessor := c.Apps.Get(app.Name), c.Apps.Get(in.Renamed[app.Name])
 		if oldName, renamed := in.Renamed[app.Name]; renamed && (predecessor.ProjectName() != o.Project || o.Project == "") {
@@ -56,8 +57,8 @@ func (o Owner) Check(apps []spec.App, c *spec.Cluster, all api.Projects) error {
 	for _, p := range all.Projects {
 		for _, app := range apps {
 			old := c.Apps.Get(app.Name)
-			takes := old.ProjectName() == p.Name && old.Bundle.Name != app.Bundle.Name || old.Name == "" && p.Name == o.Project
-			if takes && !o.Splits && o.isUnrelatedTo(p, apps) {
+			changesProject := old.ProjectName() == p.Name && old.Bundle.Name != app.Bundle.Name || old.Name == "" && p.Name == o.Project
+			if changesProject && !o.Splits && o.isUnrelatedTo(p, apps) {
 				return api.Errorf(api.CodeConflict, "deploy again with the current version of meshnode, which keeps projects apart",
 					"%s would become part of the project %s, which comes from %s", app.Name, p.Name, p.Source.Origins.Latest())
 			}
@@ -74,7 +75,7 @@ func (o Owner) Check(apps []spec.App, c *spec.Cluster, all api.Projects) error {
 	return nil
 }
 
-// isUnrelatedTo reports whether the request clearly comes from a different code base than p.
+// isUnrelatedTo reports whether the request clearly comes from a different code base than p. Main apps exclude run-once and cron apps.
 func (o Owner) isUnrelatedTo(p api.Project, apps []spec.App) bool {
 	if len(o.Origins) == 0 || len(p.Source.Origins) == 0 {
 		return false
@@ -91,7 +92,6 @@ func (o Owner) isUnrelatedTo(p api.Project, apps []spec.App) bool {
 		hasMain && !sharesMain && slices.ContainsFunc(p.Apps, isMain) && !o.Origins.SharesName(p.Source.Origins)
 }
 
-// checkConflict fails if app would take the shared folder or a host of other, an app of project p.
 func (o Owner) checkConflict(app, old spec.App, p api.Project, other api.Outline) error {
 	if !app.Bundle.IsZero() && app.Bundle.Project != old.Bundle.Project && app.Bundle.Project == other.Folder {
 		return api.Errorf(api.CodeConflict, "give the project another name with -project",

@@ -27,8 +27,8 @@ type Server struct {
 
 // Tracker holds the timers of one deployment. It is lost when the leader changes, which only restarts the timers.
 type Tracker struct {
-	since   map[string]time.Duration
-	crashes map[string]int // by app: number of failed exits at the time its workers first became ready
+	since   map[string]time.Duration // by condition: when it became true
+	crashes map[string]int           // by app: number of failed exits at the time its workers first became ready
 }
 
 // trueFor returns how long the condition named by key has been continuously true.
@@ -48,7 +48,8 @@ func (t *Tracker) trueFor(key string, condition bool, now time.Duration) time.Du
 	return 0
 }
 
-// StatusScope returns the status that Plan needs from the servers. It omits apps in a rollout, which reconcile.Next evaluates.
+// StatusScope returns the status that Plan needs from the servers. It omits apps in a rollout, which reconcile.Next evaluates. An app that
+// must settle (stay up for a while) needs the full status, which includes worker exits.
 func StatusScope(d spec.Deployment, c *spec.Cluster) api.Scope {
 	scope := api.Brief()
 	for _, item := range d.Items {
@@ -84,26 +85,26 @@ func Plan(d spec.Deployment, v View, t *Tracker) (commands []fsm.Proceed) {
 	return nil
 }
 
-// actionPriority puts finished steps (run-once apps) first, so that they are recorded even if an app fails. Failures come next.
+// actionPriority records finished steps (run-once apps) first, even if an app fails. Demote turns a step into an ordinary app.
 func actionPriority(p fsm.Proceed) int {
 	return slices.Index([]fsm.Action{fsm.EndRun, fsm.Fail, fsm.Demote, fsm.Finish}, p.Action)
 }
 
 // nextToBegin returns the first waiting app and whether it may begin. A step runs alone. An exclusive app waits until earlier apps are
-// ready, and later apps wait for it.
+// ready, and later apps wait for it. Held and deferred apps are skipped while a canary awaits promotion (Hold > 0).
 func nextToBegin(d spec.Deployment, phases map[string]phase) (spec.Item, bool) {
 	var unready, unfinished int
-	var barrier, exclusive bool
+	var stepRunning, exclusive bool
 	for _, item := range d.Items {
 		switch {
 		case item.State.IsFinal(), item.State == spec.Waiting && item.Deferred && d.Hold > 0, phases[item.App] == phaseHeld:
 		case item.State == spec.Waiting:
-			blocked := barrier || unfinished >= d.Parallel || item.Role.RunsStep() && unfinished > 0 || (exclusive || item.Exclusive) &&
+			blocked := stepRunning || unfinished >= d.Parallel || item.Role.RunsStep() && unfinished > 0 || (exclusive || item.Exclusive) &&
 				unready > 0
 			return item, !blocked
 		default:
 			unfinished++
-			barrier = barrier || item.Role.RunsStep()
+			stepRunning = stepRunning || item.Role.RunsStep()
 			if phases[item.App] != phaseReady {
 				unready++
 				exclusive = exclusive || item.Exclusive
@@ -113,8 +114,8 @@ func nextToBegin(d spec.Deployment, phases map[string]phase) (spec.Item, bool) {
 	return spec.Item{}, false
 }
 
-// rollbackServers returns the servers that may roll back at once instead of taking turns. The previous release is known to work, whereas
-// the current one may be failing every request.
+// rollbackServers returns the servers that may roll back together instead of one by one, up to the rollout's limit of MaxTurns. The
+// previous release is known to work, whereas the current one may be failing every request.
 func rollbackServers(d spec.Deployment, item spec.Item, v View) (nodes []string) {
 	if !d.Rollback || item.Want.ChangesOneByOne() {
 		return nil

@@ -9,7 +9,7 @@ import (
 )
 
 // PlanRollback returns a project's apps as they were before its last deployment. Added apps are stopped, not deleted, to keep their
-// settings and secrets. A settings-only deployment is skipped if isFilesOnly is set or if it left nothing to undo.
+// settings and secrets. A settings-only deployment is skipped if filesOnly is set or if it left nothing to undo.
 func PlanRollback(project string, c *spec.Cluster, filesOnly bool) ([]DesiredApp, error) {
 	desired, err := applyUndo(findUndo(project, c), project, c)
 	changes := slices.ContainsFunc(desired, func(w DesiredApp) bool { return !c.Apps.Get(w.App.Name).SameSettings(w.App) })
@@ -21,7 +21,7 @@ func PlanRollback(project string, c *spec.Cluster, filesOnly bool) ([]DesiredApp
 	return desired, err
 }
 
-// KeepsFiles reports whether every app would keep its current bundle (the release's packed files).
+// KeepsFiles reports whether every app keeps its bundle (the release's packed files), and none switches (starts or stops) for a rename.
 func KeepsFiles(desired []DesiredApp, c *spec.Cluster) bool {
 	return !slices.ContainsFunc(desired, func(w DesiredApp) bool {
 		return w.Switches || w.App.Bundle.Name != c.Apps.Get(w.App.Name).Bundle.Name
@@ -44,7 +44,7 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (desired []Desi
 		if !exists || cur.ProjectName() != project {
 			continue
 		}
-		// Release 0 means a new app, but is also recorded for an app that was stopped during a rollback.
+		// Release 0 means a new app, but is also recorded for an app stopped by a rollback. Served finds its last accepted release.
 		if last, served := c.Served(undo.App); undo.Release == 0 && !undo.Switches && served && last.App.Bundle.Name != cur.Bundle.Name {
 			undo.Release = last.App.Release
 		}
@@ -109,7 +109,8 @@ func undoAddedApps(project string, others []spec.Undo, c *spec.Cluster) (undo []
 	return undo
 }
 
-// RestoreRelease returns the app as rolled back to past. Shared paths (which outlast releases) and secrets added since are kept.
+// RestoreRelease returns the app as rolled back to past. It keeps cur's worker count, placement, bookkeeping fields (Standing), shared
+// paths (which outlast releases) and added secrets. Lasting drops a worker replacement order that applied to one release only.
 func RestoreRelease(past, cur spec.App) spec.App {
 	app := past.Clone().Scaled(cur)
 	if !app.Bundle.IsZero() && !cur.Bundle.IsZero() { // it may have left another project since
@@ -118,21 +119,20 @@ func RestoreRelease(past, cur spec.App) spec.App {
 	app.Standing, app.Bundle = cur.Standing, app.Bundle.WithSharedPaths(cur.Bundle)
 	app.Stopped = false
 	app.Order = app.Order.Lasting()
-	kept := []string{spec.WorkersOverride, spec.TotalOverride, spec.PinnedOverride, spec.ServersOverride}
+	keptOverrides := []string{spec.WorkersOverride, spec.TotalOverride, spec.PinnedOverride, spec.ServersOverride}
 	for _, name := range slices.Sorted(maps.Keys(cur.Process.SecretEnv)) {
 		_, secret := past.Process.SecretEnv[name]
 		if _, plain := past.Env[name]; !plain && !secret && name != spec.BasicAuthPassword {
-			app, kept = app.WithSetting(spec.VariableOverride+name, cur), append(kept, spec.VariableOverride+name)
+			app, keptOverrides = app.WithSetting(spec.VariableOverride+name, cur), append(keptOverrides, spec.VariableOverride+name)
 		}
 	}
-	for _, key := range kept {
+	for _, key := range keptOverrides {
 		app = app.WithOverride(key, slices.Contains(cur.Overrides(), key))
 	}
 	return app
 }
 
-// WarnOfStrandedFiles warns about apps that a rollback would start away from the servers holding their files. Such an app still has the
-// placement from before another app replaced it.
+// WarnOfStrandedFiles warns about replaced apps that a rollback would start with their old placement, away from their files' servers.
 func WarnOfStrandedFiles(desired []DesiredApp, c *spec.Cluster, data spec.DataMap) (notes []string) {
 	for _, w := range desired {
 		app, rule := w.App, w.App.Placement

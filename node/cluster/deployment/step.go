@@ -22,7 +22,7 @@ const unknownOutcome = "it is unknown whether it has finished, so it is not star
 // evaluateStep decides whether a step (an app that runs once during a deploy, like a migration) has finished or failed.
 func evaluateStep(item spec.Item, app spec.App, v View, t *Tracker) verdict {
 	run, running := app.Step.OpenRun()
-	idle := t.trueFor("idle "+app.Name, !running, v.Now)
+	idleFor := t.trueFor("idle "+app.Name, !running, v.Now)
 	switch {
 	case app.Stopped:
 		return failVerdict("", "it was stopped", nil)
@@ -42,7 +42,7 @@ func evaluateStep(item spec.Item, app spec.App, v View, t *Tracker) verdict {
 	switch {
 	case len(app.Step.Runs) > 0 && (complete || app.Placement.Total == 1):
 		return verdict{action: fsm.Finish}
-	case idle > readyTimeout:
+	case idleFor > readyTimeout:
 		for _, r := range reports {
 			if run := FindPreviousRun(app, *r); run != nil {
 				return failVerdict(run.Node, run.Describe(app.Name), nil)
@@ -63,7 +63,8 @@ func FindPreviousRun(step spec.App, report api.LocalStatus) *api.Run {
 	return nil
 }
 
-// evaluateRun checks the step's progress on the server that has claimed the current run.
+// evaluateRun checks the step's progress on the server that runs it. An untried step that opens a port (Learned) or keeps running is
+// demoted to an ordinary app. p.Want, p.Ended and p.Waits count the workers that are assigned, not running any more, and never started.
 func evaluateRun(item spec.Item, app spec.App, node string, v View, t *Tracker) verdict {
 	i := slices.IndexFunc(v.Servers, func(s Server) bool { return s.Name == node })
 	if t.trueFor("lost "+app.Name, i < 0 || v.Servers[i].Down > 0, v.Now) > serverDownTimeout {

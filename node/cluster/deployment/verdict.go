@@ -37,7 +37,7 @@ func failVerdict(node, reason string, tail []string) verdict {
 	return verdict{action: fsm.Fail, failure: spec.Failure{Node: node, Why: reason, Tail: spec.Tail(tail)}}
 }
 
-// needsSettling reports whether an item's workers replace no serving workers, and so must stay up for d.Settle seconds.
+// needsSettling reports whether an ordinary app (no Role) replaces no serving workers, and so must stay up for d.Settle seconds.
 func needsSettling(d spec.Deployment, item spec.Item) bool {
 	return d.Settle > 0 && item.Role == "" && item.Condition != spec.Serving
 }
@@ -45,6 +45,7 @@ func needsSettling(d spec.Deployment, item spec.Item) bool {
 func evaluateItem(d spec.Deployment, item spec.Item, v View, t *Tracker) verdict {
 	app := v.Config.Apps.Get(item.App)
 	switch {
+	// A step is a run-once app, like a migration. An idle step gets a release but does not run.
 	case item.Role == spec.RoleIdleStep:
 		return verdict{action: fsm.Finish}
 	case item.Role.RunsStep():
@@ -77,7 +78,8 @@ func evaluateItem(d spec.Deployment, item spec.Item, v View, t *Tracker) verdict
 	return verdict{action: fsm.Finish}
 }
 
-// currentReports returns the reports that reflect the app's last change, sorted by server, and whether every live server sent one.
+// currentReports returns the reports that reflect the app's last change, sorted by server, and whether every server sent one. A server that
+// has been down for longer than the grace period reconcile.Absence is not awaited.
 func currentReports(app spec.App, v View) (reports []*api.LocalStatus, complete bool) {
 	complete = true
 	for _, s := range v.Servers {

@@ -32,8 +32,7 @@ type chosenAddress struct {
 	host      advertise.Host
 }
 
-// chooseAddress returns the address to advertise to peers. member is true if this server already belongs to a cluster.
-func (f *Folder) chooseAddress(s config.Settings, bound netip.AddrPort, member bool) (chosenAddress, error) {
+func (f *Folder) chooseAddress(s config.Settings, bound netip.AddrPort, isMember bool) (chosenAddress, error) {
 	configured := bound
 	if s.Advertise != "" {
 		var err error
@@ -50,13 +49,12 @@ func (f *Folder) chooseAddress(s config.Settings, bound netip.AddrPort, member b
 	}
 	stored, _ := netip.ParseAddrPort(f.readLine(addressFile)) // a new server has none
 	join, err := os.ReadFile(f.Path(joinFile))
-	ip := host.Choose(advertise.Startup{Stored: stored.Addr(), Member: member, JoinChanged: err == nil && string(join) != formatJoin(s),
-		Routes: func() []advertise.Route { return findRoutes(s.Join, member) }})
+	ip := host.Choose(advertise.Startup{Stored: stored.Addr(), Member: isMember, JoinChanged: err == nil && string(join) != formatJoin(s),
+		Routes: func() []advertise.Route { return findRoutes(s.Join, isMember) }})
 	return chosenAddress{addr: netip.AddrPortFrom(ip, configured.Port()), automatic: true, host: host}, nil
 }
 
-// resolveAdvertise resolves the -advertise setting. Debian maps a server's own name to 127.0.1.1, which only means "this server", so the
-// bound address is used for such a name.
+// resolveAdvertise resolves -advertise. A name that yields 127.0.1.1, Debian's entry for the host's own name, means the bound address.
 func resolveAdvertise(setting string, bound netip.Addr) (netip.AddrPort, error) {
 	name, service, err := net.SplitHostPort(setting)
 	if err != nil {
@@ -78,10 +76,10 @@ func resolveAdvertise(setting string, bound netip.Addr) (netip.AddrPort, error) 
 }
 
 // findRoutes asks the kernel for the route to each join address. Dialing UDP sends no packet.
-func findRoutes(join []string, member bool) []advertise.Route {
+func findRoutes(join []string, isMember bool) []advertise.Route {
 	var dialer net.Dialer
 	dialer.SetMultipathTCP(false)
-	if member {
+	if isMember {
 		dialer.Timeout = routeLookupTimeout
 	}
 	var routes []advertise.Route
@@ -94,7 +92,6 @@ func findRoutes(join []string, member bool) []advertise.Route {
 	return routes
 }
 
-// parseIP returns the IP address of an "ip:port", or the zero value.
 func parseIP(addr string) netip.Addr {
 	addrPort, _ := netip.ParseAddrPort(addr)
 	return addrPort.Addr().Unmap()

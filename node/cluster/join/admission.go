@@ -26,7 +26,7 @@ type AdmissionDesk struct {
 	joinAddr     string
 	log          hclog.Logger
 	incrCounter  func(metric []string)
-	server       *admit.Desk   // talks to the servers that are waiting for admission
+	server       *admit.Desk   // talks to waiting servers; redeems their tokens and sends them the key
 	codeLimiter  admit.Tries   // limits wrong codes entered on this server
 	tokenLimiter admit.TriesBy // limits wrong tokens per source address
 }
@@ -54,7 +54,6 @@ func ErrRotating() *api.Error {
 		"the cluster key is being replaced")
 }
 
-// listLocalAdmissions lists the servers waiting for admission at this node, without their codes.
 func (d *AdmissionDesk) listLocalAdmissions(context.Context, api.Request, api.None) ([]api.Admission, error) {
 	var out []api.Admission
 	for _, w := range d.server.Waiting() {
@@ -85,7 +84,8 @@ func (d *AdmissionDesk) listAllAdmissions(ctx context.Context, r api.Request, _ 
 	return out, nil
 }
 
-// admitLocally admits the server waiting at this node with the given code, or fails with CodeNotFound.
+// admitLocally admits the server waiting at this node with the given code, or fails with CodeNotFound. The key must be settled (not being
+// rotated). order.By is the node at which the code was entered, and remember records how the server was admitted.
 func (d *AdmissionDesk) admitLocally(ctx context.Context, _ api.Request, order api.AdmitOrder) (api.Admission, error) {
 	code, err := admit.ParseCode(order.Code)
 	if err != nil {
@@ -159,7 +159,6 @@ func (d *AdmissionDesk) admitByCode(ctx context.Context, _ api.Request, in api.A
 		"%s", msg)
 }
 
-// admitAnywhere sends the order to all live nodes, including this one. The first success cancels the other requests.
 func (d *AdmissionDesk) admitAnywhere(ctx context.Context, order api.AdmitOrder) []cluster.Response[api.Admission] {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

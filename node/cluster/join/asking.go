@@ -44,7 +44,7 @@ func (j *Joiner) askAdmission(ctx context.Context) (*mux.Key, error) {
 	}
 	a := &applicant{j: j, token: token}
 	for ctx.Err() == nil {
-		if j.contacts.mayFound && token == nil && founds(j.opts.Settings) {
+		if j.contacts.mayBootstrap && token == nil && founds(j.opts.Settings) {
 			return nil, errOwnSeed
 		}
 		for _, addr := range j.Join {

@@ -22,8 +22,8 @@ const maxObservedAddrs = 1024
 
 // contacts holds the local and peer addresses learned from the hello requests that servers exchange.
 type contacts struct {
-	monitor  *advertise.Monitor // nil if a setting fixes the address
-	mayFound bool               // this new server founds the cluster if the first join address turns out to be its own
+	monitor      *advertise.Monitor // corrects the advertised address; nil if a setting fixes the address
+	mayBootstrap bool               // this new server creates the cluster if the first join address turns out to be its own
 
 	mu   sync.Mutex            // guards seen
 	seen map[string]netip.Addr // by server name: the last remote address that differed from the advertised one
@@ -57,7 +57,6 @@ func (j *Joiner) LacksAddress() bool {
 	return j.contacts.monitor != nil && j.contacts.monitor.IsMissing()
 }
 
-// changeAddress saves the new address and restarts the node to use it. If that fails, the old address is restored.
 func (j *Joiner) changeAddress(ctx context.Context, to netip.AddrPort) error {
 	err := j.dir.storeAddress(to.String(), j.opts.Settings)
 	if err == nil {
@@ -110,18 +109,18 @@ func (j *Joiner) ObservedAddr(node string) netip.Addr {
 }
 
 // handleOwnSeed is called when the first join address resolves to this server, which may not have been true at startup. The server then
-// founds the cluster and advertises that address. resolved lists the "ip:port" results.
+// creates the cluster and advertises that address, provided that every "ip:port" in resolved is its own (ownForms).
 func (j *Joiner) handleOwnSeed(ctx context.Context, resolved []string) {
-	shared := slices.ContainsFunc(resolved, func(addr string) bool { return !ownForms(addr, []string{addr}, j.opts.Settings) })
+	includesOthers := slices.ContainsFunc(resolved, func(addr string) bool { return !ownForms(addr, []string{addr}, j.opts.Settings) })
 	switch {
 	case len(resolved) == 0 || !j.isAlone():
-	case j.contacts.mayFound && !shared && j.Cluster.State().ID == "":
+	case j.contacts.mayBootstrap && !includesOthers && j.Cluster.State().ID == "":
 		j.log.Info("the first join address is this server's own now; restarting to found the cluster", "addr", j.Join[0])
 		_ = os.Remove(j.dir.Path(addressFile)) // the address was a guess; if removal fails, it is corrected after founding
 		if err := j.restartNode(ctx); err != nil {
 			j.log.Warn("the cluster was not founded", "err", err)
 		}
-	case j.contacts.monitor != nil && !shared:
+	case j.contacts.monitor != nil && !includesOthers:
 		seed := resolved[max(0, slices.Index(resolved, j.Addr))]
 		if ip := parseIP(seed); !ip.IsLoopback() {
 			j.contacts.monitor.RecordContact(advertise.Contact{Local: ip})

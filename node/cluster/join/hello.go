@@ -9,8 +9,8 @@ import (
 	"meshnode/node/api"
 )
 
-// handleHello responds to the hello request with which a peer introduces itself. It rejects duplicate names and IDs. If two clusters with
-// the same key meet, a newly founded, empty one yields to the other.
+// handleHello responds to a peer's introduction, and rejects duplicate names and IDs. Unseen tells the peer that it is not yet a live
+// member here. If two clusters with the same key meet, a newly founded, empty one yields: its node shuts down to join the other.
 func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello) (api.Hello, error) {
 	self := j.hello()
 	self.Unseen = !j.isLiveMember(from)
@@ -46,6 +46,7 @@ func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello)
 			}
 		}
 	}
+	// Temporary (short-lived, non-voting) servers must not share a cluster with older versions, which would give them a vote.
 	if mesh.IsTemporary(from.ID) && self.Unseen {
 		if err := j.checkTemporarySupport(); err != nil {
 			return self, err
@@ -65,7 +66,6 @@ func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello)
 	return self, nil
 }
 
-// isLiveMember reports whether the sender is up and known by the ID and address that it states.
 func (j *Joiner) isLiveMember(from api.Hello) bool {
 	m, ok := j.Cluster.Members()[from.Node]
 	return ok && m.ID == from.ID && m.Addr == from.Addr && m.Status.Up()
@@ -80,10 +80,9 @@ func checkProtocol(a, b api.Hello) error {
 		a.Node, a.Version, a.Protocol, b.Node, b.Version, b.Protocol)
 }
 
-// oldAddressTimeout must expire before the sender's own hello request times out.
+// oldAddressTimeout must expire before the sender's own hello request times out after helloLimit.
 const oldAddressTimeout = helloLimit / 2
 
-// checkOldAddress fails if a server with the sender's ID still responds at addr.
 func (j *Joiner) checkOldAddress(ctx context.Context, from api.Hello, addr string) error {
 	ctx, cancel := context.WithTimeout(ctx, oldAddressTimeout)
 	defer cancel()
@@ -124,7 +123,7 @@ func (j *Joiner) stopAsGivenUp() {
 	j.opts.Shutdown(j.dir.givenUpError())
 }
 
-// verifyCaller rejects a hello whose name or ID differs from the sender's certificate.
+// verifyCaller rejects a hello whose name or ID differs from the sender's certificate. Via is empty for an unidentified caller.
 func (j *Joiner) verifyCaller(ctx context.Context, from api.Hello) error {
 	peer := api.CallerOf(ctx)
 	if peer.Via == "" || peer.Certificate == from.Node && peer.Serial == from.ID {

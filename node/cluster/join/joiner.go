@@ -25,8 +25,8 @@ import (
 // Options configures Open.
 type Options struct {
 	Settings config.Settings
-	Version  string // Version of the binary.
-	Folder   *Folder
+	Version  string           // Version of the binary.
+	Folder   *Folder          // the node's data folder
 	Out      io.Writer        // Out receives progress messages for the operator.
 	OnWait   func() error     // OnWait is called when this server starts waiting for admission, which may take days.
 	Shutdown func(why error)  // Shutdown stops the node asynchronously.
@@ -40,7 +40,7 @@ type Self struct {
 	Identity
 	Addr    string // advertised peer address
 	Started time.Time
-	Founder bool     // this run founded the cluster
+	Founder bool     // this run creates (founds) the cluster: it has no join address, or the first is its own
 	NewKey  bool     // this run generated the cluster key
 	Join    []string // addresses of servers to join
 }
@@ -55,10 +55,10 @@ type Joiner struct {
 	opts       Options
 	log        hclog.Logger
 	dir        *Folder
-	Admissions *AdmissionDesk
-	rotateMu   sync.Mutex  // held while this node replaces the cluster key
-	triedAll   atomic.Bool // Run has sent a hello to each initial target
-	contacts   contacts
+	Admissions *AdmissionDesk // gives the cluster key to new servers
+	rotateMu   sync.Mutex     // held while this node replaces the cluster key
+	triedAll   atomic.Bool    // Run has tried to contact each initial peer
+	contacts   contacts       // addresses observed on peer connections
 }
 
 // YieldError stops a node that abandons its own empty cluster to join another.
@@ -90,7 +90,7 @@ func Open(ctx context.Context, opts Options, yield *YieldError) (*Joiner, error)
 	j.Cluster = &cluster.View{Node: opts.Settings.Node, ID: id.ID, Version: opts.Version, Logger: opts.Logger,
 		TemporaryJoined: make(chan struct{}, 1)}
 	j.Founder = !hasState && yield == nil && founds(opts.Settings)
-	j.contacts.mayFound = !hasState && yield == nil && !j.Founder && !opts.Settings.Temporary
+	j.contacts.mayBootstrap = !hasState && yield == nil && !j.Founder && !opts.Settings.Temporary
 	if yield != nil {
 		j.Join = append([]string{yield.Addr}, opts.Settings.Join...)
 	}
@@ -98,6 +98,7 @@ func Open(ctx context.Context, opts Options, yield *YieldError) (*Joiner, error)
 	if errors.Is(err, ErrNoKey) {
 		key, err = j.askAdmission(ctx)
 	}
+	// Start over as the founder if the first join address has become this server's own.
 	if errors.Is(err, errOwnSeed) {
 		return Open(ctx, opts, yield)
 	}
@@ -119,7 +120,7 @@ func Open(ctx context.Context, opts Options, yield *YieldError) (*Joiner, error)
 	return j, nil
 }
 
-// openPeerPort accepts a nil key for -insecure.
+// openPeerPort takes a nil key for -insecure. During a key rotation the port also accepts a second key (opts.Also).
 func (j *Joiner) openPeerPort(key *mux.Key) error {
 	opts := mux.Options{Bind: j.opts.Settings.Bind, Self: mux.Identity{ID: j.ID, Name: j.Cluster.Node, Role: mux.RoleServer}, Logger: j.log,
 		Metrics: j.opts.Metrics}

@@ -20,7 +20,7 @@ type Seed struct {
 	Err      error    // Err is the lookup error, if any.
 }
 
-// ResolveSeeds resolves the join addresses concurrently and omits this server's own. ctx limits the lookups.
+// ResolveSeeds resolves the join addresses concurrently, within ctx, and omits any that ownForms identifies as this server's own.
 func ResolveSeeds(ctx context.Context, s config.Settings) []Seed {
 	all := make([]Seed, len(s.Join))
 	var wg sync.WaitGroup
@@ -48,7 +48,7 @@ func FindClusterKey(s config.Settings) (*mux.Key, error) {
 
 // FindAdvertisedAddr returns the address that a node would advertise if its peer port listened on bound.
 func FindAdvertisedAddr(s config.Settings, bound netip.AddrPort) (string, error) {
-	c, err := (&Folder{Dir: s.DataDir}).chooseAddress(s, bound, false) // a member could pick a missing, untestable address
+	c, err := (&Folder{Dir: s.DataDir}).chooseAddress(s, bound, false) // as a non-member: never picks an address that is gone
 	return c.addr.String(), err
 }
 

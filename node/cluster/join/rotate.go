@@ -88,7 +88,6 @@ type keyRotation struct {
 	skipped []string      // servers that are down
 }
 
-// findParticipants selects all live members. Unless force is set, it fails if a permanent server is down.
 func (r *keyRotation) findParticipants(force bool) error {
 	r.peers = r.joiner.Cluster.LivePeers()
 	up := map[string]bool{r.joiner.ID: true}
@@ -118,7 +117,7 @@ func (r *keyRotation) serverName(s store.Server) string {
 	return s.ID
 }
 
-// run completes each step on all servers before it starts the next.
+// run completes each step on all servers before it starts the next. Steps name the key by its fingerprint; Left lists skipped servers.
 func (r *keyRotation) run(ctx context.Context) (api.Rotation, error) {
 	states, err := callParticipants(ctx, r,
 		func(ctx context.Context) (api.KeyState, error) {
@@ -171,8 +170,8 @@ func (r *keyRotation) run(ctx context.Context) (api.Rotation, error) {
 	return out, nil
 }
 
-// resealSecrets re-encrypts all secret variables and cluster secrets with the key to.
-func (j *Joiner) resealSecrets(ctx context.Context, from []mux.Key, to mux.Key) error {
+// resealSecrets re-encrypts all cluster secrets and app secrets with newKey, including apps that a deployment has yet to create.
+func (j *Joiner) resealSecrets(ctx context.Context, oldKeys []mux.Key, newKey mux.Key) error {
 	c := j.Cluster.Store.State()
 	apps := slices.Collect(c.Apps.Names())
 	for _, d := range c.Deployments {
@@ -183,14 +182,14 @@ func (j *Joiner) resealSecrets(ctx context.Context, from []mux.Key, to mux.Key) 
 		}
 	}
 	for _, app := range apps {
-		for _, values := range splitIntoBatches(resealed(c, app, from, to)) {
+		for _, values := range splitIntoBatches(resealed(c, app, oldKeys, newKey)) {
 			if _, err := j.Cluster.Propose(ctx, fsm.Command{Reseal: &fsm.Reseal{App: app, Values: values}}); err != nil &&
 				api.CodeOf(err) != api.CodeNotFound {
 				return fmt.Errorf("seal the secret variables of %s: %w", app, err)
 			}
 		}
 	}
-	for _, values := range splitIntoBatches(resealedShared(c, from, to)) {
+	for _, values := range splitIntoBatches(resealedShared(c, oldKeys, newKey)) {
 		if _, err := j.Cluster.Propose(ctx, fsm.Command{Reseal: &fsm.Reseal{Secrets: true, Values: values}}); err != nil {
 			return fmt.Errorf("seal the certificates: %w", err)
 		}
@@ -198,17 +197,16 @@ func (j *Joiner) resealSecrets(ctx context.Context, from []mux.Key, to mux.Key) 
 	return nil
 }
 
-// splitIntoBatches splits a map of old to new ciphertexts so that each batch fits into one Raft command. An app with all its previous
-// releases can exceed that size, but a single pair always fits.
+// splitIntoBatches splits a map of old to new ciphertexts into batches that fit one Raft command, with a margin. One pair always fits.
 func splitIntoBatches(values map[string]string) (out []map[string]string) {
 	const maxBytes, overhead = fsm.MaxCommandBytes * 3 / 4, 16
 	size := maxBytes
-	for _, from := range slices.Sorted(maps.Keys(values)) {
-		entrySize := len(from) + len(values[from]) + overhead
+	for _, oldText := range slices.Sorted(maps.Keys(values)) {
+		entrySize := len(oldText) + len(values[oldText]) + overhead
 		if size+entrySize > maxBytes {
 			out, size = append(out, make(map[string]string)), 0
 		}
-		out[len(out)-1][from], size = values[from], size+entrySize
+		out[len(out)-1][oldText], size = values[oldText], size+entrySize
 	}
 	return out
 }
@@ -254,7 +252,8 @@ func callParticipants[T any](ctx context.Context, r *keyRotation, local func(con
 }
 
 // chooseKey returns the new key of an interrupted rotation if this node has it, and otherwise generates one. replace is true if some server
-// may have installed a different, unused key.
+// may have installed a different, unused key. States name keys by fingerprint (printOf): Key signs, Other is only accepted, and Using means
+// that Key is already the new one.
 func chooseKey(states []api.KeyState, keyring *Keyring) (key mux.Key, replace bool, err error) {
 	used, inProgress := map[string]bool{}, false
 	for _, s := range states {

@@ -10,8 +10,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// Inherit fills in the secrets that an app lists without a value and does not have yet. Values come from predecessor (the app before a
-// rename; may be zero), or else from the project's other apps if they agree.
+// Inherit fills in the secrets that an app lists with the placeholder spec.Masked and does not have yet. Values come from predecessor (the
+// app before a rename; may be zero), or else from the project's other apps if they agree.
 func (k *Keyring) Inherit(app, old, predecessor spec.App, siblings []spec.App) spec.App {
 	app = app.Clone()
 	for name, value := range app.Process.SecretEnv {
@@ -29,7 +29,7 @@ func (k *Keyring) Inherit(app, old, predecessor spec.App, siblings []spec.App) s
 	return app
 }
 
-// secretValues returns the distinct plaintext values of a secret across apps.
+// secretValues returns the distinct decrypted values of a secret across apps. A purpose binds a ciphertext to its app and name.
 func (k *Keyring) secretValues(name string, apps ...spec.App) (values []string) {
 	for _, app := range apps {
 		if sealed, has := app.Process.SecretEnv[name]; has && k != nil {

@@ -14,8 +14,8 @@ import (
 	"meshnode/store"
 )
 
-// CheckTemporary fails if -temporary (a short-lived, non-voting server) contradicts the data folder, or if such a server would have to
-// found a cluster. It takes no folder lock, so an upgrade can call it while the old node is still serving.
+// CheckTemporary fails if -temporary (a short-lived, non-voting server) contradicts the data folder, or if such a server has only its own
+// address to join. It takes no folder lock, so an upgrade can call it while the old node is still serving.
 func CheckTemporary(s config.Settings) error {
 	isMember, err := store.HasState(filepath.Join(s.DataDir, "raft"))
 	var id Identity

@@ -14,11 +14,10 @@ import (
 const (
 	// maxLag is how many log entries a server may lack and still count as caught up. Its reported index is up to 50 ms old.
 	maxLag = 64
-	// maxRecordAge is how long a gossiped load record (a peer's status report) is trusted. Streamed records are always current.
+	// maxRecordAge is how long a gossiped load record (a peer's status report) is trusted. With a live stream (Link) it is always current.
 	maxRecordAge = 3 * time.Second
 )
 
-// setLogProgress sets m.CaughtUp and m.Behind by comparing the member's last load record with the leader's log index.
 func setLogProgress(m *quorum.Member, status mesh.Status, l mesh.PeerLoad, index uint64) {
 	recent := l.Link || time.Since(l.ReceivedAt) < maxRecordAge
 	withinLag := l.AppliedIndex > 0 && l.AppliedIndex+maxLag >= index
@@ -78,6 +77,7 @@ func markGossipedFresh(loads map[string]mesh.PeerLoad) {
 	}
 }
 
+// eligibleMembers omits members of other clusters and servers given up (removed) by "meshnode recover".
 func eligibleMembers(members map[string]mesh.Member, loads map[string]mesh.PeerLoad, state *spec.Cluster) []quorum.Member {
 	var out []quorum.Member
 	for _, m := range members {

@@ -18,7 +18,7 @@ func chooseComparison(current, old reconcile.ResponseCounts,
 	if baseline = old; isReliable(old) && reconcile.IsWorse(current, old) { // regardless of earlier outages
 		return current, old, ""
 	}
-	// Prefer the site's history if it has more requests, unless the old workers are also failing more than usual.
+	// Prefer the site's history if it has more requests, unless the old workers have failed repeatedly and more often than usual.
 	if usual := routes[stats.WholeSite].Baseline(); usual.Requests > old.Requests &&
 		(old.Failed < 2 || stats.Outcomes(old).FailedShare() <= usual.FailedShare()) {
 		baseline = reconcile.ResponseCounts(usual)
@@ -33,8 +33,7 @@ func chooseComparison(current, old reconcile.ResponseCounts,
 
 func isReliable(a reconcile.ResponseCounts) bool { return a.Requests >= a.Failed+minBaselineRequests }
 
-// isRouteBroken reports whether a route that worked before fails every request. A looser test would let a visitor get a release rejected by
-// sending malformed requests.
+// isRouteBroken requires every request of a previously working route to fail, so that a visitor's bad requests cannot reject a release.
 func isRouteBroken(route stats.Comparison) bool {
 	current, baseline := reconcile.ResponseCounts(route.Now), reconcile.ResponseCounts(route.Baseline())
 	return isReliable(baseline) && current.Failed == current.Requests && reconcile.IsWorse(current, baseline)

@@ -13,14 +13,15 @@ import (
 	"meshnode/store/spec"
 )
 
-// deployer advances the open deployments from one app to the next while this node is the leader. One goroutine owns it.
+// deployer advances the open (unfinished) deployments from one app to the next while this node is the leader. One goroutine owns it.
 type deployer struct {
 	leader    *Leader
 	store     *store.Store
-	trackers  map[uint64]*deployment.Tracker // by deployment ID
+	trackers  map[uint64]*deployment.Tracker // timers, by deployment ID
 	startedAt time.Time
 }
 
+// runDeployments reacts to configuration changes, and polls at the interval rolloutEvery while a deployment is open.
 func (l *Leader) runDeployments(ctx context.Context, s *store.Store) {
 	d := deployer{leader: l, store: s, trackers: make(map[uint64]*deployment.Tracker), startedAt: time.Now()}
 	for changes := s.Watch(ctx); ctx.Err() == nil; {
@@ -35,7 +36,6 @@ func (l *Leader) runDeployments(ctx context.Context, s *store.Store) {
 	}
 }
 
-// advanceAll commits the next commands of every open deployment, and reports whether any is open.
 func (d deployer) advanceAll(ctx context.Context) (open bool) {
 	c := d.store.State()
 	for id := range d.trackers {
@@ -72,7 +72,7 @@ func (d deployer) tryCommit(ctx context.Context, cmd fsm.Proceed) bool {
 	return err == nil
 }
 
-// queryServers fetches each server's status of the apps that the deployment is waiting for.
+// queryServers fetches each server's status of the apps that the deployment is waiting for. Down is at least 1 ns, as 0 means up.
 func (d deployer) queryServers(ctx context.Context, c *spec.Cluster, record spec.Deployment) (servers []deployment.Server) {
 	var reports map[string]api.LocalStatus
 	if scope := deployment.StatusScope(record, c); len(scope.Apps) > 0 {

@@ -11,7 +11,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// clearStaleDrains is the leader task that removes a temporary server's drain setting once the server is gone or its name is reused.
+// clearStaleDrains is the leader task that removes the drain setting of a temporary (short-lived) server once the server is gone or its
+// name is reused. The setting keeps workers off the server; its key has the server's name, and its value is the server's ID.
 func (l *Leader) clearStaleDrains(ctx context.Context, s *store.Store) {
 	for changes := s.Watch(ctx); ctx.Err() == nil; {
 		var poll <-chan time.Time

@@ -25,13 +25,13 @@ type Leader struct {
 	opts    Options
 	cluster *cluster.View
 	log     hclog.Logger
-	leases  leaseTable
+	leases  leaseTable // time-limited permissions to run single-instance apps
 }
 
 // New returns a Leader that is idle until its Tasks are run.
 func New(opts Options) *Leader { return &Leader{opts: opts, cluster: opts.Cluster, log: opts.Logger} }
 
-// Tasks returns the tasks to run while this server is the leader.
+// Tasks returns the tasks to run while this server is the leader. They drive voter changes, rollouts, placement, deployments and drains.
 func (l *Leader) Tasks() []store.LeaderTask {
 	return []store.LeaderTask{l.manageVoters, l.keepRollouts, l.runPlacement, l.runDeployments, l.clearStaleDrains}
 }

@@ -57,7 +57,7 @@ func (l *Leader) runPlacement(ctx context.Context, s *store.Store) {
 	}
 }
 
-// placeApps updates all placements, and reports whether any app needs placement at all.
+// placeApps updates each app's Placed (workers per server), and reports whether any app needs placement at all.
 func (p *placer) placeApps(ctx context.Context) bool {
 	c := p.store.State()
 	load := make(map[string]int)
@@ -108,7 +108,7 @@ func (p *placer) planPlacement(ctx context.Context, app spec.App, load map[strin
 		return placed, true
 	}
 	hasFiles := len(app.Bundle.SharedPaths) > 0
-	if time.Since(p.gatheredAt) >= gatherInterval || hasFiles && p.filesIndex < app.Modified { // gossip omits -no-workers
+	if time.Since(p.gatheredAt) >= gatherInterval || hasFiles && p.filesIndex < app.Modified { // only reports show -no-workers
 		if p.filesIndex = 0; hasFiles {
 			p.filesIndex = p.store.State().Index
 		}
@@ -127,11 +127,11 @@ func (p *placer) planPlacement(ctx context.Context, app spec.App, load map[strin
 	return placed, p.isStoppedEverywhere(app, reports)
 }
 
-// hostsNearFiles is like candidateHosts, but favours the servers that hold the app's shared files.
+// hostsNearFiles is like candidateHosts, but favours the servers that hold the app's shared files (data that outlasts releases).
 func (p *placer) hostsNearFiles(app spec.App, load map[string]int, reports map[string]api.LocalStatus) []reconcile.Host {
 	c, members := p.store.State(), p.leader.cluster.Members()
 	fileServers := api.CurrentData(c.Data, reports, p.leader.cluster.PermanentNames()).ServersOf(app.Bundle)
-	fileServers = slices.DeleteFunc(fileServers, func(name string) bool { // excluded by the operator, after a warning about the files
+	fileServers = slices.DeleteFunc(fileServers, func(name string) bool { // ignore servers that the operator has excluded
 		m := reports[name].Member
 		return !app.Placement.Allows(name, members[name].Zone, members[name].Tags) || m.NoWorkers && !m.Drained
 	})
@@ -159,7 +159,8 @@ func (p *placer) isStoppedEverywhere(app spec.App, reports map[string]api.LocalS
 	return true
 }
 
-// canMoveFrom reports whether the app's workers on node may be reassigned. For a singleton it revokes the node's expired lease.
+// canMoveFrom reports whether the app's workers on node may be reassigned: for a singleton, once the node's lease (its time-limited
+// permission to run singletons) has expired, which revokes it; otherwise once the node has been down for reconcile.Absence.
 func (p *placer) canMoveFrom(app spec.App, node string) bool {
 	m, known := p.leader.cluster.Members()[node]
 	switch {
@@ -182,6 +183,7 @@ func (p *placer) candidateHosts(app spec.App, load map[string]int, reports map[s
 		up := m.Status.Up() && p.store.IsServer(m.ID) && !reports[name].Member.NoWorkers && !drained && !m.IsTemporary()
 		switch {
 		case !app.Placement.Allows(name, m.Zone, m.Tags):
+		// Omit a live server that is drained or temporary (short-lived), so that its workers move away.
 		case (drained || m.IsTemporary()) && !app.Placement.Pinned && m.Status.Up():
 		case assigned == 0 && up, assigned > 0 && !p.canMoveFrom(app, name):
 			out = append(out, reconcile.Host{Name: name, OtherWorkers: load[name] - assigned, Unavailable: !up})

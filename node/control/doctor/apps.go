@@ -39,6 +39,7 @@ func (d *Doctor) collectRequirements() appRequirements {
 		if app.Stopped || d.opts.AssignedCount(app) == 0 {
 			continue
 		}
+		// The folder of a deployed app starts with a placeholder for its release folder.
 		subdir, deployed := strings.CutPrefix(app.Dir, spec.InRelease)
 		app, arrived := d.opts.ResolveApp(app)
 		if !arrived {
@@ -46,17 +47,17 @@ func (d *Doctor) collectRequirements() appRequirements {
 				"see: meshnode describe "+api.ShellQuote(name)))
 			continue
 		}
-		var tools []string
+		var binDirs []string
 		if deployed {
-			tools = supervisor.FindToolFolders(strings.TrimSuffix(app.Dir, subdir), app.Dir)
+			binDirs = supervisor.FindToolFolders(strings.TrimSuffix(app.Dir, subdir), app.Dir)
 		}
-		path, err := supervisor.FindProgram(app.Dir, app.Command, tools...)
+		path, err := supervisor.FindProgram(app.Dir, app.Command, binDirs...)
 		if err != nil {
 			out.checks = append(out.checks, cannotStartFinding(name, node, err))
 			continue
 		}
 		out.checks = append(out.checks, passed("paths", node, fmt.Sprintf("the files of %s are on %s", name, node)))
-		if nodeipc.IsNode(path) && !slices.Contains(tools, filepath.Dir(path)) { // meshnode must not execute a binary shipped by a project
+		if nodeipc.IsNode(path) && !slices.Contains(binDirs, filepath.Dir(path)) { // never execute a binary shipped by a project
 			out.nodeBinaries[path] = name
 		}
 		if l := app.Process.Limits; l.Memory > 0 || l.CPU > 0 || l.Tasks > 0 {
@@ -66,7 +67,6 @@ func (d *Doctor) collectRequirements() appRequirements {
 	return out
 }
 
-// checkRuntime checks cgroups and Node.js versions. cgroupErr is the reason that limits cannot be enforced, or nil.
 func (r appRequirements) checkRuntime(ctx context.Context, node string, cgroupErr error) []api.Check {
 	out := []api.Check{r.checkCgroups(node, cgroupErr)}
 	for _, path := range slices.Sorted(maps.Keys(r.nodeBinaries)) {
@@ -75,7 +75,6 @@ func (r appRequirements) checkRuntime(ctx context.Context, node string, cgroupEr
 	return out
 }
 
-// cannotStartFinding converts err to a failed check. Any text after a semicolon in err is the remedy.
 func cannotStartFinding(app, node string, err error) api.Check {
 	problem, remedy, _ := strings.Cut(err.Error(), "; ")
 	if remedy == "" {
@@ -105,6 +104,7 @@ func checkNodeJS(ctx context.Context, node, path, app string, isolated bool) api
 		_, err = fmt.Sscanf(version, "v%d.", &major)
 	}
 	switch {
+	// ErrEvaluation: the command exceeded its time or output limit.
 	case errors.Is(err, tool.ErrEvaluation), ctx.Err() != nil:
 		return inconclusive("Node.js", node, fmt.Sprintf("%s on %s has not said its version within %s", path, node, versionTimeout))
 	case isolated && errors.Is(err, fs.ErrPermission):

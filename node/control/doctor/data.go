@@ -53,7 +53,6 @@ func (d *Doctor) checkData(ctx context.Context, apps []string) (out []api.Check)
 	return out
 }
 
-// handleLocalData scans folders on this server, and gives up on a disk that hangs.
 func (d *Doctor) handleLocalData(ctx context.Context, _ api.Request, in api.DataRequest) ([]api.Check, error) {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
@@ -82,7 +81,7 @@ func (d *Doctor) scanApps(ctx context.Context, in api.DataRequest) (out []api.Ch
 	var partial []string
 	for _, name := range in.Apps {
 		app, known := state.Apps.Lookup(name)
-		// A service, such as a database with a "serves" check, replicates its own data.
+		// A service, such as a database with a primary and replicas, replicates its own data.
 		if !known || app.Stopped || d.opts.AssignedCount(app) == 0 || !app.Service.IsZero() || app.Dir == "/" {
 			continue
 		}
@@ -113,6 +112,7 @@ func (d *Doctor) scanApps(ctx context.Context, in api.DataRequest) (out []api.Ch
 	return out
 }
 
+// scanApp scans the folder of an app that runs in place, or else the shared and release folders of its bundle (deployed files).
 func (d *Doctor) scanApp(ctx context.Context, state *spec.Cluster, app spec.App) (s dataScan) {
 	if ctx.Err() != nil {
 		return s
@@ -126,7 +126,7 @@ func (d *Doctor) scanApp(ctx context.Context, state *spec.Cluster, app spec.App)
 	}
 	written, err := d.opts.Files.WrittenFilter(app)
 	if err != nil {
-		return s // the "paths" check reports missing files
+		return s // missing files are reported by another check
 	}
 	s.isWritten, s.exact = written, true
 	for _, path := range app.Bundle.SharedPaths { // shared between releases, not between servers
@@ -163,8 +163,8 @@ func (d *Doctor) countServersRunning(app spec.App, noWorkers []string) (n int) {
 	return n
 }
 
-// hasSingleServerSibling reports whether another app uses the same folder and runs only on this server. The data then probably belongs to
-// that app. If not, the scans on the other servers still find their own copies.
+// hasSingleServerSibling reports whether another app uses the same folder and runs only on this server, without failover. The data then
+// probably belongs to that app. If not, the scans on the other servers still find their own copies.
 func (d *Doctor) hasSingleServerSibling(state *spec.Cluster, app spec.App, noWorkers []string) bool {
 	for _, other := range state.Apps.All() {
 		if other.Dir == app.Dir && other.Bundle.Project == app.Bundle.Project &&

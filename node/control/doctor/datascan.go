@@ -21,11 +21,11 @@ const (
 
 // dataScan finds the SQLite databases and uploads that an app has written.
 type dataScan struct {
-	isWritten func(rel string, entry fs.DirEntry) bool
+	isWritten func(rel string, entry fs.DirEntry) bool // reports whether the app itself wrote the file
 	// exact is set if isWritten compares against the deployed files. Otherwise a new image file could also be build output.
 	exact bool
 
-	entries            int
+	entries            int      // visited so far
 	databases, uploads []string // paths within the project
 }
 
@@ -88,7 +88,6 @@ func isInTempFolder(rel string) bool {
 	return strings.Contains("/"+rel, "/tmp/") || strings.Contains("/"+rel, "/temp/")
 }
 
-// findUploadFolder returns the outermost folder of rel whose name suggests uploads, or "".
 func findUploadFolder(rel string) string {
 	parts := strings.Split(filepath.Dir(rel), "/")
 	for i, part := range parts {

@@ -27,9 +27,9 @@ const (
 // Options configures New.
 type Options struct {
 	Settings      config.Settings
-	Folder        *join.Folder
-	Joiner        *join.Joiner
-	Plane         *dataplane.Plane
+	Folder        *join.Folder     // the node's data folder
+	Joiner        *join.Joiner     // this server's identity and view of the cluster
+	Plane         *dataplane.Plane // proxy, load balancer and supervisor
 	Control       *control.Control
 	AssignedCount func(spec.App) int // number of an app's workers assigned to this server
 	// ResolveApp returns the app with the paths of its files on this server. ok is false until the files have arrived.
@@ -104,7 +104,7 @@ func runConcurrently(tasks []func() []api.Check) []api.Check {
 	return slices.Concat(results...)
 }
 
-// sortChecks orders checks by state (failed, unknown, passed) and then by subject, and removes duplicates.
+// sortChecks puts failed checks (CheckFinding) first and passed ones (CheckWell) last, then orders by subject and removes duplicates.
 func sortChecks(checks []api.Check) []api.Check {
 	states := []string{api.CheckFinding, api.CheckUnknown, api.CheckWell}
 	slices.SortStableFunc(checks, func(a, b api.Check) int {
@@ -114,7 +114,6 @@ func sortChecks(checks []api.Check) []api.Check {
 	return slices.CompactFunc(checks, func(a, b api.Check) bool { return a.What == b.What })
 }
 
-// peerAddrs returns the addresses of the peers that have not left, by name. Without a cluster, it adds the join addresses.
 func (d *Doctor) peerAddrs(ctx context.Context) map[string]string {
 	out := make(map[string]string)
 	for _, m := range d.opts.Joiner.Cluster.ExpectedPeers() {
@@ -145,7 +144,6 @@ func seedAddrs(seeds []join.Seed) map[string]string {
 	return out
 }
 
-// checkStatus converts the warnings of "meshnode status" to checks, and also compares the servers' versions.
 func (d *Doctor) checkStatus(ctx context.Context) []api.Check {
 	status := d.opts.Control.Status(ctx)
 	var out []api.Check

@@ -14,8 +14,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// checkIsolation reports the servers on which apps run as the node's user. Unless the cluster has isolation turned on, this is only advice,
-// so that upgrading meshnode does not change the exit code of "meshnode doctor".
+// checkIsolation reports servers whose apps run as the node's user. With isolation off this is advice, which leaves the exit code alone.
 func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice []api.Warning) {
 	const subject = "isolation"
 	var unisolated []string
@@ -41,7 +40,7 @@ func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice
 	return checks, advice
 }
 
-// queryNodeJSVersion runs an app's Node.js binary. With isolation it must not run as root, as the app may have replaced the file.
+// queryNodeJSVersion runs path without the node's own variables (Foreign). With isolation it drops root: an app may have replaced path.
 func queryNodeJSVersion(ctx context.Context, path string, isolated bool) (tool.Answer, error) {
 	const nobodyID = 65534
 	run := tool.Evaluation{Command: []string{path, "--version"}, Env: supervisor.Foreign(), Time: versionTimeout, Size: maxVersionBytes}

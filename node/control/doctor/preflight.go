@@ -10,7 +10,7 @@ import (
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// handlePreflight asks every server whether an app could start there. Unresponsive and outdated servers are omitted.
+// handlePreflight checks whether an app could start, and returns one result (api.Look) per server, except unresponsive and outdated ones.
 func (d *Doctor) handlePreflight(ctx context.Context, _ api.Request, in api.LookRequest) ([]api.Look, error) {
 	c := d.opts.Joiner.Cluster
 	ctx, cancel := context.WithTimeout(ctx, versionTimeout+cluster.PeerTimeout)

@@ -73,6 +73,7 @@ func (p prober) probePeer(ctx context.Context, name, addr string) probeResult {
 
 	client := api.NewClient(singleUseDialer(conn))
 	defer client.Close()
+	// The Knock request asks the peer to dial p.addr, to expect probes with sendID, and to send probes with recvID.
 	resp, err := api.Ask(ctx, client, api.OpProbe, api.Knock{Addr: p.addr, Sent: sendID, Back: recvID})
 	stop()
 	switch {
@@ -108,7 +109,6 @@ func (p prober) describeOutdatedPeer(ctx context.Context, client *api.Client, na
 	return c
 }
 
-// dialPeer opens a new connection to a peer and verifies its identity. On failure the connection is nil and the check has the reason.
 func (p prober) dialPeer(ctx context.Context, name, addr string) (net.Conn, api.Check) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -170,7 +170,6 @@ func udpFailed(from, fromAddr, to, toAddr string) api.Check {
 		fmt.Sprintf("have the firewall of %s, and what is between the two, let %s in at port %s over UDP", to, host, port))
 }
 
-// sendUDPProbes sends probes until ctx has ended and at least minCount have been sent.
 func (p prober) sendUDPProbes(ctx context.Context, addr string, id uint64, minCount int) {
 	t := time.NewTicker(udpInterval)
 	defer t.Stop()

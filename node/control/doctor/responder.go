@@ -8,7 +8,8 @@ import (
 	"meshnode/node/api"
 )
 
-// handleProbe serves a peer's link test. It dials back, exchanges UDP probes with the peer, and adds this server's own checks.
+// handleProbe serves a peer's link test (a Knock request). It dials back to in.Addr, expects UDP probes with the ID in.Sent, sends probes
+// with the ID in.Back, and adds this server's own checks.
 func (d *Doctor) handleProbe(ctx context.Context, _ api.Request, in api.Knock) (api.Knocked, error) {
 	select {
 	case d.probeSem <- struct{}{}:
@@ -16,7 +17,7 @@ func (d *Doctor) handleProbe(ctx context.Context, _ api.Request, in api.Knock) (
 	default:
 		return api.Knocked{}, api.Errorf(api.CodeUnavailable, "ask again", "too many servers ask at once")
 	}
-	p, from := d.newProber(), api.CallerOf(ctx).Certificate
+	p, peerName := d.newProber(), api.CallerOf(ctx).Certificate
 	arrived, unregister, err := p.udp.Expect(in.Sent)
 	if err != nil {
 		return api.Knocked{}, err
@@ -29,18 +30,18 @@ func (d *Doctor) handleProbe(ctx context.Context, _ api.Request, in api.Knock) (
 	sender.Go(func() { p.sendUDPProbes(sendCtx, in.Addr, in.Back, minUDPProbes) })
 	wg.Go(func() { localChecks = d.checkLocalServer(ctx) })
 	wg.Go(func() {
-		conn, check := p.dialPeer(ctx, from, in.Addr)
+		conn, check := p.dialPeer(ctx, peerName, in.Addr)
 		if dialBack = check; conn != nil {
 			_ = conn.Close()
 		}
 	})
 	timeout := time.NewTimer(udpTimeout)
 	defer timeout.Stop()
-	udp := udpPassed(from, p.self.Name)
+	udp := udpPassed(peerName, p.self.Name)
 	select {
 	case <-arrived:
 	case <-timeout.C:
-		udp = udpFailed(from, in.Addr, p.self.Name, p.addr)
+		udp = udpFailed(peerName, in.Addr, p.self.Name, p.addr)
 	}
 	wg.Wait()
 	stop()

@@ -47,6 +47,7 @@ func (d *Doctor) checkLocalServer(ctx context.Context) []api.Check {
 	}()
 	select {
 	case reqs := <-found:
+		// Unlimited returns why the workers' resource limits cannot be enforced, or nil.
 		return append(append(out, reqs.checks...), reqs.checkRuntime(ctx, node, d.opts.Plane.Supervisor.Unlimited())...)
 	case <-t.C:
 		return append(out, hungDiskFinding(node))
@@ -58,7 +59,7 @@ func hungDiskFinding(node string) api.Check {
 		"check for a hung network mount there: mount, dmesg")
 }
 
-// checkKernel checks the Linux version, and lists the kernel features that the proxy cannot use.
+// checkKernel checks the Linux version. If workers are to accept connections directly, it also lists missing kernel features.
 func checkKernel(node string, s config.Settings) api.Check {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {

@@ -46,10 +46,10 @@ func DiagnoseStopped(ctx context.Context, s config.Settings) []api.Check {
 		problem, remedy, _ := strings.Cut(err.Error(), "; ")
 		return sortChecks(append(out, failed("key", s.Node, problem, remedy)))
 	}
-	if holder := join.LockHolderPID(s.DataDir); holder != "" {
+	if lockPID := join.LockHolderPID(s.DataDir); lockPID != "" {
 		out = append(out, checkOutbound(ctx, s.Node, key, addrs)...)
 		return sortChecks(append(out, failed("node", s.Node, fmt.Sprintf("a meshnode (pid %s) has the data folder %s, and takes no "+
-			"commands: it is about to start or to end, or waits to be let in", holder, s.DataDir),
+			"commands: it is about to start or to end, or waits to be let in", lockPID, s.DataDir),
 			"check its output; if it shows a code, run on a server of the cluster: meshnode admit <code>")))
 	}
 	s.Join = slices.Collect(maps.Values(addrs)) // avoids a second DNS lookup, which would have no timeout
@@ -80,7 +80,6 @@ func resolveAdvertiseHost(ctx context.Context, s *config.Settings) error {
 	return err
 }
 
-// checkDataDirPath checks the data folder, or its nearest existing parent if the folder has not been created.
 func checkDataDirPath(node, dir string) []api.Check {
 	path := dir
 	for !stat.MayExist(path) && path != filepath.Dir(path) {
@@ -100,7 +99,6 @@ func accessDenied(subject, node, problem string) api.Check {
 	return c
 }
 
-// checkWithoutKey checks TCP reachability, which is all that can be tested without the cluster key.
 func checkWithoutKey(ctx context.Context, node string, addrs map[string]string) []api.Check {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -143,7 +141,6 @@ func checkOutbound(ctx context.Context, node string, key *mux.Key, addrs map[str
 	return runConcurrently(tasks)
 }
 
-// checkFromPeerPort opens the peer port and tests the link to each address in both directions.
 func checkFromPeerPort(ctx context.Context, s config.Settings, key *mux.Key, addrs map[string]string) []api.Check {
 	self := mux.Identity{ID: doctorID, Name: s.Node, Role: mux.RoleServer}
 	port, err := mux.Open(mux.Options{Bind: s.Bind, Key: key, Self: self})
@@ -187,12 +184,12 @@ func checkClocks(node string, now time.Time, clocks map[string]time.Time) []api.
 		return nil
 	}
 	clocks[node] = now
-	wrong := control.WrongClocks(clocks)
-	if len(wrong) == 0 {
+	skewWarnings := control.WrongClocks(clocks)
+	if len(skewWarnings) == 0 {
 		return []api.Check{passed("clock", node, "the clock of "+node+" agrees with the others'")}
 	}
 	var out []api.Check
-	for _, w := range wrong {
+	for _, w := range skewWarnings {
 		out = append(out, warningToCheck("clock", "", w))
 	}
 	return out

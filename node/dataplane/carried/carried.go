@@ -88,7 +88,7 @@ func isAtPath(f *os.File, path string) bool {
 	return err == nil && os.SameFile(opened, current)
 }
 
-// RequestReset asks previous processes to reset their connections to a worker. It grows the marks sparsely, which needs no disk space.
+// RequestReset asks previous processes to reset their connections to a worker by setting each mark's size to 1, which works on a full disk.
 func RequestReset(folder, worker string) error {
 	marks, err := filepath.Glob(markPath(folder, worker) + "*")
 	for _, path := range marks {

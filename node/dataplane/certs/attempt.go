@@ -30,7 +30,7 @@ type attempt struct {
 	onValidation  func(passed bool) // called with false before the CA validates, and with true on success
 }
 
-// run obtains or renews the host's certificate under a cluster-wide lock.
+// run obtains or renews the host's certificate under a cluster-wide lock. a.hook, if set, is the operator's program for DNS challenges.
 func (a *attempt) run(ctx context.Context) error {
 	timeout := orderTimeout
 	if a.hook != nil {
@@ -201,7 +201,6 @@ func (c *caClient) accountDir() string {
 	return path.Join("acme", certmagic.StorageKeys.Safe(c.issuer), "users", certmagic.StorageKeys.Safe(user))
 }
 
-// ensureAccount loads the cluster's ACME account, registering it first if necessary.
 func (c *caClient) ensureAccount(ctx context.Context) (acme.Account, error) {
 	user, _, _ := strings.Cut(c.email, "@")
 	if user == "" {
@@ -245,6 +244,7 @@ func (c *caClient) ensureAccount(ctx context.Context) (acme.Account, error) {
 	return account, errors.Join(c.Store(ctx, file+".key", key), c.Store(ctx, file+".json", data))
 }
 
+// registerAccount creates an ACME account, tied to the operator's existing account at the CA (c.binding) if there is one.
 func (c *caClient) registerAccount(ctx context.Context) (acme.Account, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

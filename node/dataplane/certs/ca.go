@@ -19,14 +19,13 @@ import (
 // eabSecret names the secret with the MAC key for external account binding (RFC 8555, 7.3.4). The key ID is a cluster setting.
 const eabSecret = acmePrefix + "eab"
 
-// caClient is an ACME client for the configured CA.
 type caClient struct {
 	*acme.Client
 	*storage
 	issuer  string    // identifies the CA in storage paths
 	email   string    // contact of the cluster's account
 	binding *acme.EAB // the operator's external account; nil if not needed
-	hook    *dnsHook  // nil if not configured
+	hook    *dnsHook  // the operator's program for DNS-01 challenges; nil if not configured
 }
 
 // newCAClient returns a client for the configured CA and a fingerprint that changes with the CA, the account or the DNS hook.
@@ -52,7 +51,7 @@ func (t *Terminator) newHTTPClient() *http.Client {
 	return &http.Client{Timeout: t.caTimeout, Transport: transport}
 }
 
-// MaskSetting stores the secret part of a setting, if any, in the vault and returns the value with that part masked.
+// MaskSetting stores the MAC key of a "keyID:MACkey" setting as a secret and returns the value with it masked. Other settings pass through.
 func (t *Terminator) MaskSetting(ctx context.Context, key, value string) (string, error) {
 	if key != spec.SettingEAB {
 		return value, nil

@@ -16,7 +16,8 @@ var (
 	// ErrIncompleteHello means that more bytes of the ClientHello are needed.
 	ErrIncompleteHello = errors.New("the greeting is not there as a whole")
 	// ErrNotTLS means that the data is not a TLS handshake.
-	ErrNotTLS      = errors.New("this is no TLS")
+	ErrNotTLS = errors.New("this is no TLS")
+	// errHelloParsed aborts the handshake once the name is known.
 	errHelloParsed = errors.New("read")
 )
 
@@ -53,30 +54,22 @@ type sniffConn struct {
 	hitEOF bool
 }
 
-// Read implements net.Conn.
 func (c *sniffConn) Read(b []byte) (int, error) {
 	n, err := c.Reader.Read(b)
 	c.hitEOF = c.hitEOF || err == io.EOF
 	return n, err
 }
 
-// Write implements net.Conn.
 func (*sniffConn) Write(b []byte) (int, error) { return len(b), nil }
 
-// Close implements net.Conn.
 func (*sniffConn) Close() error { return nil }
 
-// LocalAddr implements net.Conn.
 func (*sniffConn) LocalAddr() net.Addr { return &net.TCPAddr{} }
 
-// RemoteAddr implements net.Conn.
 func (*sniffConn) RemoteAddr() net.Addr { return &net.TCPAddr{} }
 
-// SetDeadline implements net.Conn.
 func (*sniffConn) SetDeadline(time.Time) error { return nil }
 
-// SetReadDeadline implements net.Conn.
 func (*sniffConn) SetReadDeadline(time.Time) error { return nil }
 
-// SetWriteDeadline implements net.Conn.
 func (*sniffConn) SetWriteDeadline(time.Time) error { return nil }

@@ -28,7 +28,7 @@ const (
 	// propagationTimeout limits the wait for a record to appear. Validation then proceeds anyway, because this server may see a different
 	// zone than the CA or be unable to reach the name servers.
 	propagationTimeout = 2 * time.Minute
-	// secondaryDelay is for name servers that this server cannot see, such as other machines behind an anycast address.
+	// secondaryDelay is an extra wait for name servers that this server cannot query, such as other machines behind an anycast address.
 	secondaryDelay = 5 * time.Second
 	dnsTimeout     = hookTimeout + propagationTimeout + secondaryDelay
 

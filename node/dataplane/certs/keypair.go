@@ -11,7 +11,6 @@ import (
 	"time"
 )
 
-// keyPair is a certificate with its chain and its key.
 type keyPair struct {
 	cert    tls.Certificate
 	names   []string // lowercase DNS names, then IP addresses

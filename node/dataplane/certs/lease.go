@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A cluster-wide lock is a secret that its holder rewrites periodically. A node may take it over after seeing it unchanged for leaseTimeout
-// on its own clock. Clocks are never compared, and a dead holder's lock expires.
+// A cluster-wide lock is a secret in the replicated configuration that its holder rewrites periodically. A node may take it over after
+// seeing its version (Modified) unchanged for leaseTimeout. Clocks are never compared, and a dead holder's lock expires.
 const (
 	locksPrefix   = acmePrefix + "locks/"
 	renewInterval = 10 * time.Second
@@ -28,7 +28,6 @@ type lease struct {
 	done        chan struct{} // closed when renewal has stopped
 }
 
-// Lock acquires the named lock, waiting until it is free or ctx is done.
 func (s *storage) Lock(ctx context.Context, name string) error {
 	l := &lease{token: rand.Text(), done: make(chan struct{})}
 	changes := s.cluster.Store.Watch(ctx)
@@ -79,7 +78,6 @@ func (s *storage) renewLease(ctx context.Context, name string, l *lease) {
 	}
 }
 
-// Unlock releases the named lock.
 func (s *storage) Unlock(ctx context.Context, name string) error {
 	s.leases.mu.Lock()
 	l := s.leases.held[name]

@@ -16,7 +16,7 @@ import (
 type storedCert struct {
 	*keyPair   // nil if unreadable
 	secretName string
-	modified   uint64
+	modified   uint64    // configuration index of the last write
 	sealed     [2]string // encrypted certificate and key; rotating the cluster key changes only this field
 }
 
@@ -34,8 +34,8 @@ func (t *Terminator) Run(ctx context.Context) {
 }
 
 type loadState struct {
-	tickets string // encrypted session ticket keys
-	issuer  string
+	tickets string    // encrypted session ticket keys
+	issuer  string    // storage name of the CA that the table was built for
 	builtAt time.Time // when the certificate table was built
 }
 

@@ -36,9 +36,9 @@ type orderManager struct {
 	hosts   map[string]*hostState
 	client  *http.Client
 	account string // fingerprint of the CA settings; a change retries all hosts
-	outage  outage
+	outage  outage // shared backoff while the CA is down
 
-	checkRecordsAt time.Time
+	nextDNSCheck time.Time
 }
 
 type hostState struct {
@@ -132,24 +132,24 @@ func (m *orderManager) scheduleHost(ctx context.Context, h *hostState, configID 
 	m.saveRetryState(ctx, h)
 }
 
-// forEachParallel calls do for each host until a call returns false. Concurrent calls get distinct tokens, numbered from 0.
-func forEachParallel(hosts []*hostState, do func(token int, h *hostState) bool) {
+// forEachParallel calls do for each host until a call returns false. Concurrent calls get distinct slots, numbered from 0.
+func forEachParallel(hosts []*hostState, do func(slot int, h *hostState) bool) {
 	var wg sync.WaitGroup
 	var stopped atomic.Bool
-	tokens := make(chan int, maxParallelOrders)
+	slots := make(chan int, maxParallelOrders)
 	for i := range maxParallelOrders {
-		tokens <- i
+		slots <- i
 	}
 	for _, h := range hosts {
-		token := <-tokens
+		slot := <-slots
 		if stopped.Load() {
 			break
 		}
 		wg.Go(func() {
-			if !do(token, h) {
+			if !do(slot, h) {
 				stopped.Store(true)
 			}
-			tokens <- token
+			slots <- slot
 		})
 	}
 	wg.Wait()
@@ -182,7 +182,8 @@ func (m *orderManager) pruneSecrets(ctx context.Context, wanted map[string]uint6
 	}
 }
 
-// managedHosts maps each host with automatic TLS to the sum of its apps' release numbers. Wildcards need the DNS hook.
+// managedHosts maps each host with automatic TLS to the sum of its apps' release numbers, which changes with each new release. Wildcards
+// need the DNS hook, the operator's program for DNS-01 challenges.
 func managedHosts(c *spec.Cluster) map[string]uint64 {
 	found := make(map[string]uint64)
 	hasHook := c.Setting(spec.SettingDNSHook) != ""
@@ -234,7 +235,7 @@ func (m *orderManager) hasImportedCert(host string, now time.Time) bool {
 func (m *orderManager) filterDue(ctx context.Context, ca *caClient, hosts []*hostState) []*hostState {
 	ctx, cancel := context.WithTimeout(ctx, renewalInfoTimeout) // shared, so that an unresponsive CA cannot hold up new hosts
 	defer cancel()
-	forEachParallel(hosts, func(token int, h *hostState) bool {
+	forEachParallel(hosts, func(slot int, h *hostState) bool {
 		if h.current.keyPair == nil || h.inOutage {
 			return true
 		}
@@ -254,7 +255,7 @@ func (m *orderManager) orderCerts(ctx context.Context, ca *caClient, due []*host
 		batch = []*hostState{slices.MinFunc(due, func(a, b *hostState) int { return a.lastAttempt.Compare(b.lastAttempt) })}
 	}
 	var outageErr atomic.Pointer[error]
-	forEachParallel(batch, func(token int, h *hostState) bool {
+	forEachParallel(batch, func(slot int, h *hostState) bool {
 		h.lastAttempt = time.Now()
 		challenge, err := m.attemptOrder(ctx, ca, h)
 		if ctx.Err() != nil {
@@ -276,7 +277,8 @@ func (m *orderManager) orderCerts(ctx context.Context, ca *caClient, due []*host
 	}
 }
 
-// attemptOrder places one order. The validation is saved as failed until it passes, so that it still counts if this leader dies.
+// attemptOrder places one order. The CA limits failed validations with a token bucket, which is full again at RefilledAt. A token is spent
+// in advance and refunded on success, so that a failure still counts if this leader dies. AvoidType is the challenge not to try next.
 func (m *orderManager) attemptOrder(ctx context.Context, ca *caClient, h *hostState) (challenge string, err error) {
 	refilledAt, charged := h.retry.RefilledAt, false
 	a := attempt{caClient: ca, host: h.host, current: h.current, challengeType: h.nextChallengeType(), onValidation: func(passed bool) {
@@ -294,7 +296,6 @@ func (m *orderManager) attemptOrder(ctx context.Context, ca *caClient, h *hostSt
 	return a.challengeType, err
 }
 
-// recordResult saves the result of an order and schedules the host's next check.
 func (m *orderManager) recordResult(ctx context.Context, h *hostState, challenge string, err error) {
 	h.inOutage = false
 	now, r := time.Now(), &h.retry

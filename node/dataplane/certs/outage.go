@@ -24,7 +24,7 @@ const (
 	maxRetryDelay  = 6 * time.Hour // after a refusal; CAs allow few failed orders per hour
 	slowRetryAfter = 40            // failures (about ten days); Let's Encrypt allows daily retries indefinitely
 	slowRetryDelay = 24 * time.Hour
-	maxOutageDelay = time.Hour // retries cost the CA nothing, and sites should recover soon after it does
+	maxOutageDelay = time.Hour // shorter: these retries use up no rate limit, and sites should recover soon
 	minServerError = 500       // HTTP status
 )
 

@@ -14,7 +14,8 @@ const (
 	maxRecordChanges = 8
 )
 
-// retryOnDNSChange reschedules hosts that the CA refused as soon as their addresses change. It returns the delay until its next call.
+// retryOnDNSChange retries hosts whose last order the CA refused (Reason) once their DNS records change, resetting the backoff and the
+// choice of challenge (AvoidType). It returns the delay until its next call.
 func (m *orderManager) retryOnDNSChange(ctx context.Context) time.Duration {
 	var hosts []string
 	for host, h := range m.hosts {
@@ -24,7 +25,7 @@ func (m *orderManager) retryOnDNSChange(ctx context.Context) time.Duration {
 	}
 	if len(hosts) == 0 || m.term.findAddresses == nil {
 		return checkInterval
-	} else if wait := time.Until(m.checkRecordsAt); wait > 0 {
+	} else if wait := time.Until(m.nextDNSCheck); wait > 0 {
 		return wait
 	}
 	for host, addrs := range m.term.findAddresses(ctx, hosts) {
@@ -41,6 +42,6 @@ func (m *orderManager) retryOnDNSChange(ctx context.Context) time.Duration {
 			m.saveRetryState(ctx, h)
 		}
 	}
-	m.checkRecordsAt = time.Now().Add(dnsPollInterval)
+	m.nextDNSCheck = time.Now().Add(dnsPollInterval)
 	return 0
 }

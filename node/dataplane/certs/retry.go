@@ -33,7 +33,7 @@ type retryState struct {
 	Fails      int    `json:"fails,omitempty"`  // consecutive failures
 	RefilledAt int64  `json:"full,omitempty"`   // when the token bucket is full again
 	AvoidType  string `json:"way,omitempty"`    // challenge type not to try next
-	Outage     bool   `json:"outage,omitempty"` // the CA gave no verdict; another leader may reach it
+	Outage     bool   `json:"outage,omitempty"` // the CA was down or unreachable; a new leader retries at once
 
 	Records       string `json:"records,omitempty"` // the host's addresses at the last DNS lookup
 	RecordChanges int    `json:"record_changes,omitempty"`

@@ -25,7 +25,7 @@ func (t *Terminator) listCerts(context.Context, api.Request, api.None) ([]api.Ce
 	certs, _ := t.readCerts(c)
 	out, served := t.listMissing(c, certs), buildTable(c, certs)
 	for _, sc := range certs {
-		// hide a previous CA's spares
+		// List a certificate from a previous CA only while it is still served.
 		if sc.keyPair != nil && (sc.isImported() || sc.isFromCurrentCA(c) || served.findCert(sc.names[0], nil) == sc.keyPair) {
 			entry := toAPICert(sc, now)
 			entry.Error = t.loadFailure(c, entry.Name)

@@ -29,7 +29,7 @@ const (
 	timeLayout    = "2006-01-02 15:04 UTC"
 )
 
-// saveFailure stores why a host's order failed. An empty reason clears the entry.
+// saveFailure stores why a host's order failed, overwriting any version (fsm.Any). An empty reason clears the entry.
 func (t *Terminator) saveFailure(ctx context.Context, host, reason string) {
 	name, err := failuresPrefix+host, error(nil)
 	if _, exists := t.vault.cluster.State().Secrets[name]; reason != "" {
@@ -46,7 +46,6 @@ func formatRetry(reason string, next time.Time) string {
 	return reason + "; next try: " + next.UTC().Format(timeLayout)
 }
 
-// describeError formats an ACME or network error as one line for the operator.
 func describeError(err error) string {
 	text, urlErr := err.Error(), (*url.Error)(nil)
 	if p := (acme.Problem{}); errors.As(err, &p) {

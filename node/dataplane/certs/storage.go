@@ -37,7 +37,6 @@ func (s *storage) Store(ctx context.Context, key string, value []byte) error {
 	return nil
 }
 
-// Load returns the value of key, or fs.ErrNotExist.
 func (s *storage) Load(_ context.Context, key string) ([]byte, error) {
 	secret, ok := s.allSecrets()[acmePrefix+key]
 	if !ok {
@@ -47,7 +46,7 @@ func (s *storage) Load(_ context.Context, key string) ([]byte, error) {
 	return []byte(text), err
 }
 
-// Delete removes key and all keys below it.
+// Delete removes key and all keys below it, whatever their version (fsm.Any).
 func (s *storage) Delete(ctx context.Context, key string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()

@@ -36,11 +36,11 @@ type Terminator struct {
 	certs                      atomic.Pointer[map[string]storedCert] // by secret name, as of the last Load
 	loaded                     loadState
 	clientCAs                  atomic.Pointer[clientCACache]
-	vault                      vault
+	vault                      vault // encrypted secrets in the cluster configuration
 	log                        hclog.Logger
 	roots                      *x509.CertPool // verifies the CA's HTTPS server; nil means the system roots
-	hostBackoff, outageBackoff backoff
-	caTimeout                  time.Duration // per HTTP request
+	hostBackoff, outageBackoff backoff        // retry delays after a refused order, and while the CA is down
+	caTimeout                  time.Duration  // per HTTP request
 	hookEnv                    []string
 	findAddresses              func(context.Context, []string) map[string][]netip.Addr
 }
@@ -51,7 +51,7 @@ type Options struct {
 	Keys    *join.Keyring // Keys encrypts secrets. It is nil with -insecure, which disables certificates.
 	// OutdatedNodes lists the live nodes that are not known to support the latest configuration format.
 	OutdatedNodes func(ctx context.Context) []string
-	Environ       []string // Environ is the environment of the DNS hook.
+	Environ       []string // Environ is the environment of the DNS hook, the operator's program for DNS-01 challenges.
 	Logger        hclog.Logger
 	// FindAddresses looks hosts up in DNS. Without it, a change of their records goes unnoticed.
 	FindAddresses func(ctx context.Context, hosts []string) map[string][]netip.Addr

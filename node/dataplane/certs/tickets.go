@@ -28,7 +28,6 @@ func (t *Terminator) Tasks() []store.LeaderTask {
 	return []store.LeaderTask{t.manageTicketKeys, t.manageCerts}
 }
 
-// waitForMembers waits for the member list, the last prerequisite of a leader task. It returns false if ctx is done first.
 func (t *Terminator) waitForMembers(ctx context.Context) bool {
 	for t.vault.cluster.Members() == nil {
 		if !sleepOrChange(ctx, nil, memberPollInterval) {

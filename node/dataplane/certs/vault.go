@@ -29,7 +29,7 @@ func (v *vault) checkWritable(ctx context.Context) error {
 		return api.Errorf(api.CodeInvalid, "start the servers with a cluster key",
 			"certificates are sealed with the cluster key, and this node runs with -insecure")
 	}
-	if len(v.cluster.State().Secrets) > 0 { // any outdated node has already stopped
+	if len(v.cluster.State().Secrets) > 0 { // a node too old for secrets would already have stopped
 		return nil
 	}
 	if outdated := v.outdatedNodes(ctx); len(outdated) > 0 {
@@ -46,8 +46,8 @@ func (v *vault) decryptSecret(name string, s spec.Secret) (string, error) {
 	return v.keys.OpenShared(name, s.Text)
 }
 
-// putSecret stores a secret and returns once this node has applied it. prev is the expected spec.Secret.Modified, 0 if the secret must not
-// exist, or fsm.Any. A mismatch returns errConflict.
+// putSecret stores a secret and returns its Raft index once this node has applied it. prev is the expected version (spec.Secret.Modified),
+// 0 if the secret must not exist, or fsm.Any to overwrite any version. A mismatch returns errConflict.
 func (v *vault) putSecret(ctx context.Context, name, text string, prev uint64) (uint64, error) {
 	sealed := v.keys.SealShared(name, text)
 	if len(sealed) > spec.MaxSecretBytes {

@@ -16,10 +16,10 @@ import (
 
 // Assets provides the content-hashed files of a site's other releases, which pages still open in browsers may request.
 type Assets interface {
-	// MayServe reports without blocking whether an asset may match the URL-encoded path. bundle, if set, is the release that lacks it.
+	// MayServe reports without blocking whether an asset may match the URL-encoded path. bundle, if set, names a release without that file.
 	MayServe(app, bundle string, path []byte) bool
-	// Idle returns a flag that is true while an app has only one release. A site without a root can then skip MayServe.
-	Idle(app string) *atomic.Bool
+	// SingleRelease returns a flag that is true while an app has only one release. A site without a root folder can then skip MayServe.
+	SingleRelease(app string) *atomic.Bool
 	// Find reports whether an asset should and can be served for path. It may block for a limited time.
 	Find(app, bundle, path string) bool
 	// Open opens an asset by its decoded path. It fails with fs.ErrNotExist if there is none.
@@ -54,6 +54,7 @@ func acceptsHTML(r *http.Request) bool {
 	return strings.Contains(strings.ToLower(strings.Join(r.Header.Values("Accept"), ",")), "text/html")
 }
 
+// openPublicAsset reports an asset that contains secrets as missing. Files above the size limit are not scanned.
 func openPublicAsset(ctx context.Context, s Source, name string) (Asset, error) {
 	asset, err := s.Assets.Open(ctx, s.App, name)
 	if err != nil || asset.Content.Size() > secretfile.SizeLimit(name) {

@@ -21,7 +21,7 @@ import (
 type contentInfo struct {
 	etag    string // unquoted
 	isUTF8  bool
-	private bool // must not be served
+	private bool // contains secrets, so must not be served
 }
 
 type contentCache struct {
@@ -91,7 +91,7 @@ func (f file) setHeaders(h http.Header, info contentInfo) {
 	if mediaType := contentType(f.name, info); mediaType != "" {
 		h.Set("Content-Type", mediaType)
 	}
-	if strings.HasPrefix(h.Get("Content-Type"), "text/html") && h.Get("Cache-Control") == "" { // the next release links to other scripts
+	if strings.HasPrefix(h.Get("Content-Type"), "text/html") && h.Get("Cache-Control") == "" { // cached HTML would link to old scripts
 		h.Set("Cache-Control", "no-cache")
 	}
 }
@@ -111,7 +111,6 @@ func lookupMediaType(ext string) string {
 	return ""
 }
 
-// mediaTypes lists one IANA media type per line, followed by its extensions.
 const mediaTypes = `text/html html htm shtml
 text/css css
 text/plain txt log text conf ini

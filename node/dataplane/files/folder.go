@@ -21,7 +21,7 @@ const indexFile = "index.html"
 type Folder struct {
 	root    string
 	user    *rights.User
-	tree    *rights.Tree
+	tree    *rights.Tree // opens files below root with user's permissions
 	stalled atomic.Int32 // lookups that timed out and still wait for the disk
 
 	contents contentCache
@@ -115,7 +115,7 @@ type file struct {
 	content contentInfo
 }
 
-// openFile opens the file for a decoded request path. Private files are reported as missing.
+// openFile opens the file for a decoded request path. Private files (files with secrets) are reported as missing.
 func (d *Folder) openFile(urlPath string) (file, error) {
 	clean, ok := cleanPath(urlPath)
 	if !ok {

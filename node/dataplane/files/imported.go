@@ -14,7 +14,7 @@ import (
 
 const importsTTL = 2 * time.Second
 
-// importCache lists the files from which top-level app files (JavaScript configs) import secrets. Their content does not look private.
+// importCache lists the files from which JavaScript configs in the site's root import secrets. Their content alone would not reveal that.
 type importCache struct {
 	refreshMu sync.Mutex
 	last      atomic.Pointer[importList]

@@ -47,7 +47,7 @@ func (d *Folder) serveListing(w http.ResponseWriter, r *http.Request, dir string
 	_, _ = w.Write([]byte(b.String())) // the client may have disconnected
 }
 
-// isPrivate reports whether a listing must omit a file. It reads only files with suspicious names, to keep large listings fast.
+// isPrivate reports whether a file holds secrets. To keep listings fast, it reads the file only if the name is inconclusive (Suspect).
 func (d *Folder) isPrivate(name string) bool {
 	if class := secretfile.ClassifyName(name); class != secretfile.Suspect {
 		return class == secretfile.Secret

@@ -20,7 +20,7 @@ const (
 type Page struct {
 	path string
 	user *rights.User
-	text atomic.Pointer[[]byte] // nil if unreadable
+	text atomic.Pointer[[]byte] // nil if the file is unreadable or contains secrets
 	done chan struct{}
 }
 

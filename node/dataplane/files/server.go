@@ -74,9 +74,9 @@ func (s *Server) Connect(source Source) (fd int, err error) {
 	return -1, fmt.Errorf("connect to the files of a site: %w", err)
 }
 
+// pairListener is a net.Listener that accepts the connections made by Connect.
 type pairListener struct{ *Server }
 
-// Accept implements net.Listener.
 func (l pairListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
@@ -86,10 +86,8 @@ func (l pairListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Addr implements net.Listener.
 func (l pairListener) Addr() net.Addr { return &net.UnixAddr{Name: "files", Net: "unix"} }
 
-// Close implements net.Listener.
 func (l pairListener) Close() error {
 	l.closeOnce.Do(func() { close(l.done) })
 	return nil

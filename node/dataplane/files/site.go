@@ -34,7 +34,7 @@ const shutdownTimeout = 5 * time.Second
 // EnvPrefix is the prefix of the PM2-compatible environment variables that configure a Site.
 const EnvPrefix = "PM2_SERVE_"
 
-// WithEnv returns a copy of s with the options from its environment variables applied.
+// WithEnv returns a copy of s with the options from its environment variables applied. FTP is PM2's name for folder listings.
 func (s Site) WithEnv(getenv func(name string) string) Site {
 	s.SPA = s.SPA || getenv(EnvPrefix+"SPA") == "true"
 	s.Listing = s.Listing || getenv(EnvPrefix+"FTP") == "true"
@@ -106,7 +106,7 @@ func (s Site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	isCode := err != nil && isPageCodeRequest(r)
-	if isCode { // otherwise the error or home page would be cached under a script's URL
+	if isCode { // a missing script, style or font: do not cache the error or home page under its URL
 		w.Header().Set("Cache-Control", "no-store")
 	}
 	if err != nil && s.SPA && (!isCode || acceptsHTML(r)) {

@@ -9,7 +9,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// HashAll returns a copy of app with its basic auth passwords hashed. An unchanged or spec.Masked password keeps its hash from old.
+// HashAll returns a copy of app with its basic auth passwords hashed. An unchanged or redacted (Masked) password keeps its hash from old.
 func HashAll(app, old spec.App) (spec.App, error) {
 	if app.Web.Hashed() {
 		return app, nil

@@ -26,7 +26,7 @@ func Hash(password string) (string, error) {
 	return string(hash), nil
 }
 
-// Matches reports whether password matches hash. It returns false for unknown hash formats.
+// Matches reports whether password matches a SHA-1, bcrypt ("$2") or crypt hash. It returns false for other formats.
 func Matches(hash, password string) bool {
 	if want, ok := strings.CutPrefix(hash, sha1Prefix); ok {
 		got := sha1.Sum([]byte(password)) //nolint:gosec // see above

@@ -41,7 +41,7 @@ type roundResult struct {
 	hasRivals bool // other servers may run the app
 }
 
-// Arbiter decides whether one worker may serve. It implements serves.Arbiter.
+// Arbiter decides whether one instance of a database may serve as its only primary. It implements serves.Arbiter.
 type Arbiter struct {
 	announce   func(ctx context.Context, claim api.PrimaryClaim, waitForAll bool) roundResult
 	resetCount func() int // how often the operator has reset the app
@@ -49,16 +49,17 @@ type Arbiter struct {
 
 	confirmedAt  time.Time // start of the last round that was not cut off
 	promotedAt   time.Time
-	losingSince  time.Time
+	losingSince  time.Time // since when a rival has had a better claim; zero if none has
 	firstClaimAt time.Time
 	successor    string // the server whose instance has replaced this one
 	resetsSeen   int
 	knowsHistory bool // has learned from the witnesses whether this server was replaced
 	wasReplica   bool // its check reported "not primary", and it has not served since
-	cutOff       bool
+	cutOff       bool // stopped serving for lack of a majority
 }
 
-// Confirm implements serves.Arbiter.
+// Confirm returns an error if the instance must not serve as the primary. status is the result of its "is primary" check, in ascending
+// order: StatusNo, StatusDown, StatusUnsure, StatusYes.
 func (a *Arbiter) Confirm(ctx context.Context, status serves.Status, role serves.Role) error {
 	resets := a.resetCount()
 	// Clear the replaced status after an operator's reset, a demotion to replica or a new epoch.
@@ -90,11 +91,11 @@ func (a *Arbiter) Confirm(ctx context.Context, status serves.Status, role serves
 
 func (a *Arbiter) sendClaim(ctx context.Context, rank int) roundResult {
 	a.claim.Rank, a.claim.Successor = rank, a.successor
-	// A majority knows every live claim, but after restarts only one witness may remember that this instance was replaced.
+	// Before starting to serve, wait for all witnesses: after restarts, only one may remember that this instance was replaced.
 	return a.announce(ctx, a.claim, rank == rankWaiting && !a.wasReplica)
 }
 
-// confirmWinner returns an error if an instance without a known rival may have an unknown one.
+// confirmWinner lets the best known claim serve, unless a partition or a simultaneous start may be hiding a rival.
 func (a *Arbiter) confirmWinner(r roundResult, start time.Time) error {
 	waiting := a.claim.Rank == rankWaiting
 	// A cut-off instance resumes only after a round that would have revealed a successor.
@@ -163,7 +164,7 @@ func (a *Arbiter) checkRivals(r roundResult) error {
 		a.losingSince = time.Time{}
 		return nil
 	case order == 0:
-		a.confirmedAt = time.Now() // both keep their ranks, so that chance does not decide
+		a.confirmedAt = time.Now() // keep the claim from lapsing, or timing would break the tie
 		return serves.WithCause(spec.StandbyConflict,
 			errors.New(rival.Node+" calls itself the primary too, and nothing tells which one is right"))
 	case a.losingSince.IsZero():

@@ -22,16 +22,16 @@ type Board struct {
 	cluster *cluster.View
 	sending sync.WaitGroup
 
-	mu   sync.Mutex // guards the field below
+	mu   sync.Mutex // guards apps
 	apps map[string]*appRecord
 }
 
 type appRecord struct {
-	id       uint64
+	appID    uint64
 	claims   []receivedClaim
-	newest   api.PrimaryClaim            // the last primary with the highest epoch
-	replaced map[string]api.PrimaryClaim // by server
-	resets   int
+	newest   api.PrimaryClaim            // the last primary with the highest epoch (promotion count)
+	replaced map[string]api.PrimaryClaim // primaries that lost to another instance, by server
+	resets   int                         // calls to Reset
 }
 
 type receivedClaim struct {
@@ -45,7 +45,7 @@ func NewBoard(view *cluster.View) *Board {
 	return &Board{cluster: view, apps: make(map[string]*appRecord)}
 }
 
-// NewArbiter returns the arbiter of a worker on this server.
+// NewArbiter returns an Arbiter, which decides whether a local worker may serve as the primary.
 func (b *Board) NewArbiter(app, worker string) *Arbiter {
 	b.pruneDeletedApps()
 	a := b.newArbiter(api.PrimaryClaim{App: app, AppID: b.cluster.State().Apps.Get(app).Created, Node: b.cluster.Node, Worker: worker})
@@ -65,8 +65,8 @@ func (b *Board) newArbiter(claim api.PrimaryClaim) *Arbiter {
 // ensureRecord returns the record of a claim's app, creating it if necessary. The caller holds b.mu.
 func (b *Board) ensureRecord(claim api.PrimaryClaim) *appRecord {
 	r := b.apps[claim.App]
-	if r == nil || r.id < claim.AppID { // a lower ID belongs to a deleted app of the same name
-		r = &appRecord{id: claim.AppID, replaced: make(map[string]api.PrimaryClaim)}
+	if r == nil || r.appID < claim.AppID { // a lower ID belongs to a deleted app of the same name
+		r = &appRecord{appID: claim.AppID, replaced: make(map[string]api.PrimaryClaim)}
 		b.apps[claim.App] = r
 	}
 	return r
@@ -92,7 +92,8 @@ func (b *Board) PeerRoutes() []api.Route {
 	})}
 }
 
-// recordClaim stores a claim, and returns the app's claims that were in force before it.
+// recordClaim stores a claim and returns the app's claims that were in force before it. Ranks below rankUnsure withdraw a claim, and ranks
+// from rankServing up mean that the instance serves or was just promoted.
 func (b *Board) recordClaim(claim api.PrimaryClaim, now time.Time) (prior []api.PrimaryClaim) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -116,7 +117,7 @@ func (b *Board) recordClaim(claim api.PrimaryClaim, now time.Time) (prior []api.
 	case claim.Rank == rankReplaced:
 		r.replaced[claim.Node] = claim
 	case claim.Rank >= rankUnsure:
-		// A server that missed a reset must not stop an instance that the other servers have accepted.
+		// Other servers have accepted a serving instance, so its entry in replaced is stale: this server missed a Reset.
 		if claim.Rank >= rankServing {
 			delete(r.replaced, claim.Node)
 		}

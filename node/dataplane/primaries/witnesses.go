@@ -24,7 +24,7 @@ type witness struct {
 // listWitnesses returns the peers that are Raft voters or may run the app. Two instances that each reach a majority share a witness.
 func (b *Board) listWitnesses(name string) (out []witness, voters int) {
 	app := b.cluster.State().Apps.Get(name)
-	if app.Service.Connect == "" && app.Placement.Total == 1 { // its lease keeps it from running twice
+	if app.Service.Connect == "" && app.Placement.Total == 1 { // a single managed instance is already kept unique by its lease
 		return nil, 0
 	}
 	servers := b.cluster.PermanentServers()

@@ -15,10 +15,11 @@ func TestOfPassesEveryRule(t *testing.T) {
 			"Cache-Control: max-age=0", "A: public"}}}})
 	all := []web.HeaderEdit{{Name: "expires", Value: "never"}, {Name: "Cache-Control", Value: "Public"},
 		{Name: "Cache-Control", Value: "max-age=5"}, {Name: "Cache-Control", Value: "max-age=0"}, {Name: "A", Value: "public"}}
-	want := &web.Rules{Strip: "/s", Port: 8, Redirects: web.NewRedirects(nil), Answers: web.NewHeaderEdits(all),
-		Errors:   web.NewHeaderEdits(all[3:]), // caches must not keep errors
-		Requests: web.NewHeaderEdits([]web.HeaderEdit{{Name: "B", Value: "2"}}),
-		Access:   web.NewAccess([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}, []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")})}
+	want := &web.Rules{StripPrefix: "/s", Port: 8, Redirects: web.NewRedirects(nil), ResponseHeaders: web.NewHeaderEdits(all),
+		ErrorHeaders:   web.NewHeaderEdits(all[3:]), // caches must not keep errors
+		RequestHeaders: web.NewHeaderEdits([]web.HeaderEdit{{Name: "B", Value: "2"}}),
+		Access: web.NewAccess([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")},
+			[]netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")})}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}

@@ -77,6 +77,7 @@ func literalPrefix(pattern string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(pattern, "="), "*")
 }
 
+// applyLocation overrides the part's settings with a location's. l.Off names the inherited settings to disable.
 func (p *Part) applyLocation(path string, l spec.Location) {
 	off := func(key string) bool { return slices.Contains(l.Off, key) }
 	w, r := &p.Web, &p.Web.Rules

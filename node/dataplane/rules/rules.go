@@ -17,20 +17,20 @@ func Build(p Part) *web.Rules {
 		return nil
 	}
 	return &web.Rules{
-		Redirects: web.NewRedirects(convertRedirects(w.Redirects)),
-		Access:    web.NewAccess(parseNetworks(w.Rules.Allow), parseNetworks(w.Rules.Deny)),
-		Answers:   web.NewHeaderEdits(parseHeaderChanges(w.Rules.Headers)),
-		Errors:    web.NewHeaderEdits(slices.DeleteFunc(parseHeaderChanges(w.Rules.Headers), enablesCaching)),
-		Requests:  web.NewHeaderEdits(parseHeaderChanges(w.Rules.RequestHeaders)),
-		Strip:     p.Strip,
-		Port:      p.Port,
+		Redirects:       web.NewRedirects(convertRedirects(w.Redirects)),
+		Access:          web.NewAccess(parseNetworks(w.Rules.Allow), parseNetworks(w.Rules.Deny)),
+		ResponseHeaders: web.NewHeaderEdits(parseHeaderChanges(w.Rules.Headers)),
+		ErrorHeaders:    web.NewHeaderEdits(slices.DeleteFunc(parseHeaderChanges(w.Rules.Headers), enablesCaching)),
+		RequestHeaders:  web.NewHeaderEdits(parseHeaderChanges(w.Rules.RequestHeaders)),
+		StripPrefix:     p.Strip,
+		Port:            p.Port,
 	}
 }
 
 func convertRedirects(all []spec.Redirect) (out []web.Redirect) {
 	for _, r := range all {
-		host, path, below := r.SplitFrom()
-		out = append(out, web.Redirect{Host: host, Path: path, Below: below, To: r.To, Code: r.Code})
+		host, path, subpaths := r.SplitFrom()
+		out = append(out, web.Redirect{Host: host, Path: path, Below: subpaths, To: r.To, Code: r.Code})
 	}
 	return out
 }

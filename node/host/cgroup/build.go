@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// buildGroup is a sibling of the node's and the workers' cgroups. Inside either, an idle-priority build would still get their CPU share.
+// buildGroup is the cgroup for builds. It lies beside the node's and the workers', since inside either it would use their CPU share.
 const buildGroup = "meshnode-build"
 
 // ConfineBuild moves a process into the build cgroup: idle CPU time only, and at most maxMemory bytes. Missing controllers are skipped.

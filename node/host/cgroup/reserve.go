@@ -13,8 +13,8 @@ import (
 // commandsGroup is a child of the workers' cgroup and shares its memory limit.
 const commandsGroup = "commands"
 
-// ReserveMemory limits the workers' total memory, in-memory files included, so that a tenth of the server's (128 MiB to 1 GiB, at most
-// half) is left over. It does nothing without the memory controller. root is "/" outside tests.
+// ReserveMemory limits the workers' total memory, in-memory files included, so that a tenth of the server's memory (128 MiB to 1 GiB, at
+// most half) is left over. It does nothing without the memory controller. root is "/" outside tests.
 func (c *Groups) ReserveMemory(root string) error {
 	kB, known := readNumber(filepath.Join(root, "proc/meminfo"), "MemTotal:")
 	if c == nil || !known {

@@ -41,7 +41,7 @@ func Resolve(ctx context.Context, resolver *net.Resolver, name string) ([]netip.
 // findAddresses queries the zone's name server, and falls back to the system resolver for CNAMEs and delegated names.
 func findAddresses(ctx context.Context, name string) ([]netip.Addr, error) {
 	zone := name
-	if strings.Count(name, ".") > 2 { // querying the name itself could make the resolver cache it as missing
+	if strings.Count(name, ".") > 2 { // a subdomain: use its parent, or the resolver could cache the name as missing
 		_, zone, _ = strings.Cut(name, ".")
 	}
 	if servers := findClosestNameServers(ctx, zone); len(servers) > 0 {

@@ -26,7 +26,7 @@ func Open() (*Watcher, error) {
 	}
 	overflow := make(chan struct{}, 1)
 	w := &Watcher{Events: inner.Events, Overflow: overflow, inner: inner}
-	// When a watched folder is renamed and then removed, fsnotify sends an error while it holds the lock that Add needs.
+	// Always drain the errors: when a watched folder is renamed and removed, fsnotify sends one while holding the lock that Add needs.
 	w.wg.Go(func() {
 		for err := range inner.Errors {
 			if errors.Is(err, fsnotify.ErrEventOverflow) && len(overflow) == 0 {

@@ -21,7 +21,7 @@ func holdsProjectFiles(name string) bool {
 	return slices.Contains([]string{"releases", "shared", "builds", "run", homesFolder, tempFolder}, name)
 }
 
-// isNodeEntry distinguishes the node's own files from files that apps wrote while the data folder was their home directory.
+// isNodeEntry tells the node's own files and subfolders (listed by name) from files of apps that had the data folder as their home.
 func isNodeEntry(e fs.DirEntry) bool {
 	if e.IsDir() || e.Type() == fs.ModeSymlink {
 		return holdsProjectFiles(e.Name()) ||
@@ -56,7 +56,7 @@ func ChownDataFolder(dir string) error {
 			group = -1
 		}
 		err := cmp.Or(os.Lchown(path, 0, group), os.Chown(path, 0, group)) // path may be a symlink to another disk
-		if err != nil && path != filepath.Join(dir, "shared") {            // a network disk may refuse root
+		if err != nil && path != filepath.Join(dir, "shared") {            // app data may be on a network disk that refuses root
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // limitProcesses limits each user to a quarter of the server's processes and threads. It sets RLIMIT_NPROC on parents, the processes that
-// start apps. They run as root, so the limit applies only to their children (getrlimit(2)).
+// start apps. Root is exempt from the limit (getrlimit(2)), so it affects only the apps, which inherit it.
 func limitProcesses(parents ...int) (err error) {
 	share := cgroup.TaskLimit("/") / 4
 	for _, pid := range parents {

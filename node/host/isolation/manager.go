@@ -48,8 +48,8 @@ func New(opts Options) *Manager {
 	return &Manager{opts: opts}
 }
 
-// Init is called once the supervisor has started. If it adopted workers of the previous node process, that process's decision stays in
-// force. Only restarts of adopted workers may precede Init.
+// Init is called once the supervisor has started. hasAdopted means that workers of the previous node process are still running; isolation
+// then stays on or off as it was. Before Init, only these workers may be restarted.
 func (m *Manager) Init(groups *cgroup.Groups, hasAdopted bool) {
 	if m == nil {
 		return

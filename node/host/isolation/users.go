@@ -90,9 +90,9 @@ func findOrAddUser(name, home string) (User, error) {
 	return u, nil
 }
 
-// findFreeID returns "" if useradd has to choose, as in a container that has only 65,536 IDs.
+// findFreeID derives an unused UID and GID from name. It returns "" if useradd has to choose, as in a container with only 65,536 IDs.
 func findFreeID(name string) string {
-	if ranges, err := os.ReadFile("/proc/self/uid_map"); err == nil && !isIDMapped(string(ranges), lastID) {
+	if uidMap, err := os.ReadFile("/proc/self/uid_map"); err == nil && !isIDMapped(string(uidMap), lastID) {
 		return ""
 	}
 	const attempts = 100
@@ -106,9 +106,8 @@ func findFreeID(name string) string {
 	return ""
 }
 
-// isIDMapped reports whether id is in ranges, which has the uid_map format of user_namespaces(7).
-func isIDMapped(ranges string, id uint64) bool {
-	for line := range strings.Lines(ranges) {
+func isIDMapped(uidMap string, id uint64) bool {
+	for line := range strings.Lines(uidMap) {
 		var first, outside, count uint64
 		if _, err := fmt.Sscan(line, &first, &outside, &count); err == nil && first <= id && id < first+count {
 			return true

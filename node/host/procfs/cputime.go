@@ -20,7 +20,7 @@ type ancestry struct{ parent, group int }
 
 // CPUTimes returns the CPU time of each root's process tree, including exited children. Unrelated processes are read only once.
 func (m *CPUMeter) CPUTimes(roots []int) map[int]time.Duration {
-	const parent, group, firstTime, lastTime = 1, 2, 11, 14 // fields of Stat
+	const parent, group, firstTime, lastTime = 1, 2, 11, 14 // indexes into Stat: ppid, pgrp, and utime to cstime
 	times := make(map[int]time.Duration, len(roots))
 	for _, pid := range roots {
 		times[pid] = 0

@@ -17,7 +17,7 @@ const killTimeout = 10 * time.Second
 // Family tracks the descendants of a session leader. Processes that left the session are recognized by an environment variable.
 type Family struct {
 	Leader int
-	Run    string // value of the environment variable RunVariable
+	Run    string // value of that variable (MESHNODE_RUN), which RunOf reads from a process
 
 	isMember map[int]bool // cache, by PID
 }

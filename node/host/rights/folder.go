@@ -62,7 +62,6 @@ func (d *Folder) OpenFile(name string, flags int, mode fs.FileMode) (*os.File, e
 	return f, nil
 }
 
-// maxRaceRetries limits the retries when a file is replaced while it is being opened.
 const maxRaceRetries = 8
 
 // openFollow opens name. Symlinks owned by another user are followed with that user's permissions.

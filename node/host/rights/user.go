@@ -143,7 +143,7 @@ func (u *User) restoreIdentity(groups []int) {
 	if err := unix.Setgroups(groups); err != nil || uid != os.Geteuid() || gid != os.Getegid() {
 		panic(fmt.Sprintf("a thread keeps the rights of user %d: %v", u.UID, err))
 	}
-	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0) // reset by each switch; the keeper (parent process) reads our /proc files
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 1, 0, 0, 0) // a switch clears this flag, which the parent needs to read our /proc files
 }
 
 const (

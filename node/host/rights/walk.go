@@ -21,7 +21,6 @@ const folderFlags = unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC
 // OpenFolder opens a directory. Missing folders are created with mode, unless mode is 0.
 func OpenFolder(path string, mode fs.FileMode) (*Folder, error) {
 	path = filepath.Clean(path)
-	// fast path: no symlinks
 	if fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: folderFlags, Resolve: unix.RESOLVE_NO_SYMLINKS}); err == nil {
 		return &Folder{fd: fd, path: path}, nil
 	}
@@ -124,7 +123,6 @@ type symlink struct {
 	magic  bool // a procfs link such as /proc/self/fd/1, whose target may not be a path
 }
 
-// readLink returns errReplaced if name is no longer a symlink.
 func readLink(dir int, name string) (l symlink, err error) {
 	fd, err := openatNoEINTR(dir, name, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"meshnode/node/host/privilege"
 )
 
-// Run runs a command, writes its stdout and stderr to out, and returns its exit code. Canceling ctx kills its process group.
+// Run runs a command without the node's network capabilities, writes its stdout and stderr to out, and returns its exit code. Canceling ctx
+// kills its process group. After the exit, its children may keep the output open for evaluationGrace.
 func Run(ctx context.Context, command []string, dir string, env []string, out io.Writer) (int, error) {
 	c := exec.CommandContext(ctx, command[0], command[1:]...)
 	c.Dir, c.Env, c.Stdout, c.Stderr = dir, env, out, out

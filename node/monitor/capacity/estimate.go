@@ -20,20 +20,21 @@ const (
 // Server describes a running server.
 type Server struct {
 	Name      string
-	Temporary bool
-	NoWorkers bool
+	Temporary bool // may be removed at any time, as by an autoscaler
+	NoWorkers bool // accepts no workers
 	LowMemory bool
 	Usage     *api.LocalUsage // nil if not reported
 }
 
-// host is a server that runs workers. All amounts are in CPU cores.
+// host is a server that runs workers. All amounts are in CPU cores. Reported usage is split into Spread (movable work), Doubtful
+// (unreliably measured work), Fixed (work that cannot move), Node (meshnode itself) and Others (other programs).
 type host struct {
 	temporary    bool
 	cores, fixed float64               // fixed is the usage that cannot move to another server
 	rules        map[string]api.Demand // keyed by the placement rules (zone, tags) that the host matches
 }
 
-// availableCores returns the cores left for movable work at a utilization. A third always remains, as the kernel shares the CPU.
+// availableCores returns the cores left for movable work at a utilization. It assumes at least a third, as fixed work must share the CPU.
 func (h host) availableCores(util float64) float64 { return max(util*h.cores-h.fixed, util*h.cores/3) }
 
 // Estimate returns the cluster's capacity for a target CPU utilization (0 to 1), or nil if no server runs workers.
@@ -102,8 +103,7 @@ func sizeCluster(hosts []host, all api.Demand, restricted map[string]api.Demand,
 	return missing, spare
 }
 
-// sizePool returns how many hosts are missing (negative for a surplus) and how many are spare. d.Spread is movable work; d.Doubtful is
-// unreliably measured work, which keeps existing hosts but never adds one.
+// sizePool returns how many hosts are missing (negative for a surplus) and spare. Doubtful work keeps existing hosts but never adds one.
 func sizePool(hosts []host, d api.Demand, target float64) (missing, spare int) {
 	wanted := max(countNeeded(hosts, d.Spread, target), min(countNeeded(hosts, d.Spread+d.Doubtful, target), len(hosts)))
 	return wanted - len(hosts), max(0, len(hosts)-countNeeded(hosts, spareMargin*(d.Spread+d.Doubtful), target))

@@ -6,10 +6,11 @@ import (
 	"meshnode/node/api"
 )
 
-// nodeBottleneckShare is the share of a full server's cores at which the meshnode process, not the workers, is the bottleneck.
+// nodeBottleneckShare is the share of a full server's cores at which the meshnode process (usage.Node) is the bottleneck: LimitEntry.
 const nodeBottleneckShare = 0.5
 
-// findBottleneck returns the limiting factor of a cluster that has enough cores, and the app or server concerned.
+// findBottleneck returns what limits a cluster that has enough cores, and the app or server concerned. It averages steps samples, in which
+// Spread, Doubtful and Fixed are the workers' cores. A WaitingApp is slowed by another service; a BusyApp has all its workers saturated.
 func findBottleneck(servers []Server, steps int) (limit, subject string) {
 	found := make(map[string]string)
 	for _, s := range slices.Backward(servers) { // backward, so that the first server by name wins

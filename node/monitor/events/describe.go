@@ -101,7 +101,7 @@ func describeDeployment(d spec.Deployment, state spec.Outcome) api.Event {
 	return e
 }
 
-// describeApp returns an event with empty Text if the change is not worth recording.
+// describeApp leaves Text empty if the change is not worth recording. app.Newest is the latest release, even if it failed (was Refused).
 func describeApp(old spec.App, after *spec.Cluster, name string) api.Event {
 	app, exists := after.Apps.Lookup(name)
 	e := api.Event{ID: fmt.Sprintf("app/%.8s/%s/%d", after.ID, name, cmp.Or(app.Modified, old.Modified)), Kind: "app", App: name}
@@ -178,11 +178,11 @@ func DescribeExit(x supervisor.Exit, node string) api.Event {
 	return e
 }
 
-// describeMembers returns events for status changes of peers. To avoid duplicates, only the first running server by name reports them. It
-// cannot tell a peer's failure from its own isolation; a later warning about the majority settles that.
+// describeMembers returns events for status changes of peers. To avoid duplicates, only the first running server (CompareDutyOrder:
+// permanent ones first, then by name) reports them. It cannot tell a peer's failure from its own isolation; a later quorum warning does.
 func describeMembers(before, after map[string]mesh.Member, self string, wasStopping func(mesh.Member) bool) (out []api.Event) {
 	own := mesh.Member{Name: self, ID: after[self].ID}
-	if own.IsTemporary() { // a temporary server that sees no permanent one is itself cut off
+	if own.IsTemporary() { // an autoscaled server comes first only if it is cut off from all permanent ones
 		return nil
 	}
 	for _, m := range after {

@@ -69,7 +69,7 @@ func OpenLog(path string) *Log {
 	return l
 }
 
-// Add stores an event and reports whether it is new.
+// Add stores an event and reports whether it is new. Fields that older meshnode versions omit are filled in.
 func (l *Log) Add(e api.Event) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -158,7 +158,6 @@ func keepNewest(all []api.Event, count int) []api.Event {
 	return append([]api.Event{}, all[max(len(all)-count, 0):]...)
 }
 
-// saveToFile appends new events to the file, or rewrites the file if it is too long or may be damaged.
 func (l *Log) saveToFile() error {
 	l.saveMu.Lock()
 	defer l.saveMu.Unlock()

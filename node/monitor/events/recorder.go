@@ -20,7 +20,7 @@ import (
 const FileName = "events.log"
 
 const (
-	// replicaCount servers, the replicas, store all events. They are the first running servers by name, permanent ones first.
+	// replicaCount servers, the replicas, store all events. PickDutyServers chooses running servers by name, permanent ones first.
 	replicaCount = 3
 	// batchSize keeps a request below the body size limit even if every character is escaped.
 	batchSize              = 200

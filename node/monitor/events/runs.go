@@ -16,7 +16,7 @@ import (
 // ShownRuns is how many runs of a job are listed.
 const ShownRuns = 10
 
-// NewRun returns the record of a run that starts and ends now.
+// NewRun returns the record of a job run that starts and ends now. app.Created, a Raft index, serves as the app's unique ID.
 func NewRun(app spec.App, w supervisor.Worker, node string) *api.JobRun {
 	now := time.Now()
 	return &api.JobRun{AppID: app.Created, Node: node, Worker: strconv.Itoa(w.Slot), Release: w.Release, Start: now.UTC(), End: now.UTC(),
@@ -48,7 +48,7 @@ func DescribeSkip(app spec.App, w supervisor.Worker, started time.Time, node str
 		Text: fmt.Sprintf("%s/%d on %s has skipped a run: %s", w.App, w.Slot, node, run.Reason)}
 }
 
-// ListRuns returns, for each outcome, a job's newest count runs plus the newest run of every other worker.
+// ListRuns returns, for each outcome, a job's newest count runs, plus the newest run of each worker that has none among them.
 func (l *Log) ListRuns(app spec.App, count int) (runs []api.JobRun) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

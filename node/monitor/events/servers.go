@@ -9,10 +9,10 @@ import (
 	"meshnode/node/cluster"
 )
 
-// stopID returns the event ID for a node process's graceful stop. Gossip cannot tell a stop from a failure: both stay members.
+// stopID returns the event ID for a node process's graceful stop. The event is needed because gossip reports a stop as a failure.
 func stopID(m mesh.Member) string { return fmt.Sprintf("stop/%s/%d", m.Name, m.StartedAt.UnixMilli()) }
 
-// RecordStop records this node's graceful stop. It sends the event to the log's replicas directly, because Run may have returned.
+// RecordStop records this node's graceful stop. Run may have returned, so it sends the event itself to the servers that replicate the log.
 func (r *Recorder) RecordStop(ctx context.Context) {
 	self := r.cluster.Node
 	e := r.stampEvent(api.Event{ID: stopID(r.cluster.Members()[self]), Kind: "server", Text: "the node of " + self + " is stopping"})

@@ -30,7 +30,7 @@ func (r ring) slotAt(at int64) int { return r.offset + int(at/int64(r.steps))%r.
 type appHistory struct {
 	requests *[totalSlots]compactRequests // nil unless the app is among the MaxApps tracked ones
 	memory   [totalSlots]uint32           // peak, in KiB
-	lastUsed int64
+	lastUsed int64                        // the last step with requests
 }
 
 // History holds one server's request and memory statistics by app.

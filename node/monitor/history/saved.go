@@ -24,7 +24,7 @@ func (h *History) Save(name string) Saved {
 	return s
 }
 
-// Restore adds history saved by a previous process. Last does not return it, because slowness detection starts from scratch.
+// Restore adds history saved by a previous process. History.Last omits these steps, so that slowness detection starts from scratch.
 func (h *History) Restore(name string, s Saved) {
 	a := h.getOrAddApp(name)
 	h.oldest = min(h.oldest, s.Oldest)

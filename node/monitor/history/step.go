@@ -2,12 +2,12 @@ package history
 
 import "meshnode/balancer/stats"
 
-// compactRequests stores a stats.Requests in half the space. All requests that did not fail count as 2xx.
+// compactRequests stores a stats.Requests in half the space. Failed requests count as 5xx (Classes[4]), all others as 2xx (Classes[1]).
 type compactRequests struct {
 	served, failed        uint32
-	durations             [stats.Buckets]uint32
-	queue, worker, client float32
-	slow, overdue         uint32
+	durations             [stats.Buckets]uint32 // latency histogram
+	queue, worker, client float32               // total seconds spent in each phase
+	slow, overdue         uint32                // counts: slower than usual, and running past stats.OverdueTime
 }
 
 func (c *compactRequests) add(r *stats.Requests, slow uint64) {

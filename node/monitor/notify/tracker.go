@@ -40,7 +40,7 @@ type trackedFinding struct {
 // tracker debounces findings. It is keyed by api.Warning.Key.
 type tracker map[string]*trackedFinding
 
-// applyStatus takes the current findings and returns the changes to report. isVoter recognizes servers that gossip has forgotten.
+// applyStatus takes the current findings and returns the changes to report. isVoter finds Raft members missing from status.Members.
 func (t tracker) applyStatus(status api.Status, isVoter func(node string) bool, now time.Time) (changes []Change) {
 	present, cutOff := make(map[string]bool), isInMinority(status)
 	for _, w := range status.Warnings {
@@ -109,7 +109,8 @@ func isReportable(w api.Warning) bool {
 	return w.Severity != api.SeverityNote && w.Code != api.FindingOther
 }
 
-// isSourceSilent reports whether a finding may be missing only because the server that raised it is not responding.
+// isSourceSilent reports whether a finding may be missing only because the server that raised it is not responding (reports no uptime). For
+// an app's finding that may be any server not yet declared failed, or the only server on which the app had failed.
 func isSourceSilent(w api.Warning, status api.Status, isVoter func(node string) bool) bool {
 	listed := false
 	for _, m := range status.Members {
@@ -138,7 +139,6 @@ func (t tracker) hasPendingChange() bool {
 	return false
 }
 
-// findLastEvents returns the last event for each finding key. events must be sorted oldest first.
 func findLastEvents(events []api.Event) map[string]api.Event {
 	last := make(map[string]api.Event)
 	for _, e := range events {
@@ -165,7 +165,7 @@ func (t tracker) restoreFromEvents(events []api.Event) (last map[string]api.Even
 	return last
 }
 
-// clampStartTimes stops a recurring finding from starting before it last resolved. One server may have stayed slow in between.
+// clampStartTimes moves the start of a recurring finding up to its last resolution. A server that stayed slow may report an older start.
 func clampStartTimes(all []api.Warning, last map[string]api.Event, now time.Time) {
 	for i, w := range all {
 		if end := last[w.Key()]; end.Kind == api.EventResolved && w.Since.Before(end.Time) {

@@ -45,7 +45,7 @@ type Watcher struct {
 	refusals map[string]bool // IDs of the refused-deploy events at the last poll
 
 	mu       sync.Mutex // guards all below
-	wasFirst bool
+	wasFirst bool       // this server was the active watcher at the last poll
 	findings tracker
 }
 
@@ -137,7 +137,7 @@ func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
 	last := w.findings.restoreFromEvents(w.opts.Events.List(all))
 	clampStartTimes(status.Warnings, last, time.Now())
 	for _, f := range w.findings {
-		if newTarget && f.reported && f.goneSince.IsZero() && f.Code != findings.NotifyFailing.Code { // a new webhook needs the start too
+		if newTarget && f.reported && f.goneSince.IsZero() && f.Code != findings.NotifyFailing.Code { // resend open ones to a new URL
 			w.webhook.enqueue(f.describeStart(status.Cluster))
 		}
 	}
@@ -157,7 +157,7 @@ func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
 	return w.findings.hasPendingChange()
 }
 
-// sendRefusals reports the deploys refused since the last poll. If clusterID is empty, it only marks them as seen.
+// sendRefusals reports the deploys that failed or were rolled back since the last poll. An empty clusterID only marks them as seen.
 func (w *Watcher) sendRefusals(clusterID string) {
 	seen := make(map[string]bool)
 	for _, e := range w.opts.Events.List(api.EventQuery{Lines: api.MaxEvents, Since: time.Now().Add(-4 * idlePollInterval)}) {

@@ -8,11 +8,11 @@ import (
 
 // baseline is an exponentially decaying sum of the request statistics of past steps (5-second samples).
 type baseline struct {
-	durations [stats.Buckets]float64
-	time      stats.Phases
-	completed float64 // number of requests that time covers
-	errors    float64 // 4xx and 5xx
-	steps     float64
+	durations [stats.Buckets]float64 // latency histogram, including overdue (long-running, possibly unfinished) requests
+	time      stats.Phases           // total seconds in the queue, worker and client phases
+	completed float64                // number of requests summed in the time field
+	errors    float64                // 4xx (Classes[3]) and 5xx responses
+	steps     float64                // number of steps, decayed like the sums
 }
 
 // addStep adds a step, whose weight falls to about a third (1/e) after decaySteps further steps.

@@ -56,7 +56,7 @@ type Detector struct {
 	unlearned          int // number of newest steps not yet added to the baselines
 
 	last    Verdict
-	hanging uint64 // unfinished requests older than stats.OverdueTime
+	hanging uint64 // unfinished requests that are overdue: older than stats.OverdueTime (about 4 s)
 
 	hasResponded bool
 	// Before the first response: the overdue requests, and the consecutive steps with hung requests.
@@ -118,7 +118,8 @@ func (d *Detector) learnStep(past *stats.Requests) {
 	}
 }
 
-// hasResponse reports whether the app served a request. A 4xx may be a client giving up; an untimed 3xx is meshnode's own redirect.
+// hasResponse reports whether the app served a request. Classes[0] to [4] count 1xx to 5xx. A 4xx may be a client giving up, and a 3xx
+// counts only if it has a duration, which meshnode's own redirects lack.
 func hasResponse(r *stats.Requests) bool {
 	return r.Classes[0]+r.Classes[1] > 0 || r.Durations.CountFrom(0) > r.Classes[3]+r.Failed()
 }
@@ -219,8 +220,8 @@ func (d *Detector) wereAbandoned(window *stats.Requests, steps int, slow float64
 	return ended >= slow/2 && countErrors(window)-usualErrors >= 0.75*ended
 }
 
-// hasRecovered reports whether the newest steps have more consecutive fast requests than chance explains. This matters under low traffic,
-// where the window reaches back up to a minute.
+// hasRecovered reports whether the newest steps have more consecutive fast requests than chance explains (p < 0.005). This matters under
+// low traffic, where the window reaches back up to a minute.
 func hasRecovered(steps []stats.Requests, slowP50 time.Duration, slow, all float64) bool {
 	fast := 0.0
 	for i := range steps {

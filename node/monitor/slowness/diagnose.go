@@ -21,7 +21,7 @@ const (
 // addedLatency returns the extra seconds per average request. It uses medians, because a few long polls would dominate a mean.
 func (v Verdict) addedLatency() float64 { return v.Share * (v.SlowP50 - v.Usual).Seconds() }
 
-// NeedsEvidence reports whether the workers have to be watched to find the cause.
+// NeedsEvidence reports whether the workers must be inspected to find the cause. v.Now and v.Base are the current and usual phase times.
 func (v Verdict) NeedsEvidence() bool {
 	return !v.isClientBound() && (!v.isQueueBound() || v.Now.Worker >= 2.5*v.Base.Worker)
 }
@@ -51,6 +51,8 @@ func Diagnose(v Verdict, servers []api.Evidence) api.SlowCause {
 	return cause
 }
 
+// diagnoseWorkers chooses between a slow dependency, other programs taking the CPU (CauseNeighbours) and the app's own CPU use. Served is
+// in requests per second, CPU and CPUWait are in cores, and Others is the share of a server's CPU that other programs use.
 func diagnoseWorkers(v Verdict, servers []api.Evidence) api.SlowCause {
 	var all, starved api.Evidence
 	for _, e := range servers {
@@ -87,7 +89,7 @@ func diagnoseWorkers(v Verdict, servers []api.Evidence) api.SlowCause {
 	return api.SlowCause{}
 }
 
-// findDependency returns the address with at least twice its usual waiting connections and twice the increase of any other address.
+// findDependency returns the address whose waiting connections have at least doubled (Before to Now), by twice as many as for any other.
 func findDependency(servers []api.Evidence) api.Wait {
 	byAddress := make(map[string]api.Wait)
 	for _, e := range servers {

@@ -17,7 +17,6 @@ const (
 	notifyFlushTimeout = time.Second
 )
 
-// newSystemdNotifier returns a notifier that passes each state to send, which may block.
 func newSystemdNotifier(send func(state string)) *systemdNotifier {
 	s := &systemdNotifier{states: make(chan string, maxQueuedStates), done: make(chan struct{})}
 	go func() {

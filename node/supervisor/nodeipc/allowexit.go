@@ -1,7 +1,7 @@
 package nodeipc
 
-// AllowExit makes a stopping worker unref its servers and the channel, so that it exits once idle. The channel stays open until then. If
-// the worker's preload script does not support the message, the worker is disconnected instead.
+// AllowExit makes a stopping Node.js worker unref its servers and the still open IPC channel, so that it exits once idle. If meshnode's
+// preload script in the worker has not announced support for the "end" message (pulse.ends), the worker is disconnected instead.
 func (c *Channel) AllowExit() error {
 	c.mu.Lock()
 	supported := c.pulse.ends

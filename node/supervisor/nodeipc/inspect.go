@@ -34,7 +34,6 @@ func OffsetInspectorPort(command []string, slot int) []string {
 	return command
 }
 
-// parseInspectorAddr parses "host:port", "port" or "host".
 func parseInspectorAddr(addr string) (host string, port int) {
 	if n, err := strconv.Atoi(addr); err == nil {
 		return "", n

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// listenerTable maps a Query.Key to the channels of the processes that listen on it. Only listeners with reusePort share a key.
+// listenerTable maps a key ("address:port:family") to the IPC channels of the processes listening on it; several only with reusePort.
 type listenerTable map[string][]*Channel
 
 func (t listenerTable) add(key string, ch *Channel) { t[key] = append(t[key], ch) }

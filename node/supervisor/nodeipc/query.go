@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// handleListen responds to a worker's listen call. A worker that reports its own connections may get a socket to accept from.
+// handleListen responds to a Node.js worker's listen call. A worker that reports its connections may get its own listening socket (q.Own).
 func (c *Channel) handleListen(m inbound) error {
 	q := m.query()
 	q.Own = c.reports()
@@ -23,7 +23,8 @@ func (c *Channel) handleListen(m inbound) error {
 	return c.sendWithSocket(shared{Cmd: cmdHandle, Type: kind, Msg: reply}, socket)
 }
 
-// buildListenReply passes a listen call to the handler. The caller must close the returned socket, if any.
+// buildListenReply passes a listen call to the handler. The caller must close the returned socket (r.Share), if any. r.Alone marks a socket
+// that only this worker has, r.Plain tells the worker to bind the address itself, and Data holds TLS ticket keys.
 func (c *Channel) buildListenReply(m inbound, q Query) (queryReply, *os.File) {
 	var r Reply
 	if c.isListening(q.Key) {
@@ -48,6 +49,7 @@ func (c *Channel) buildListenReply(m inbound, q Query) (queryReply, *os.File) {
 	if q.Port > 0 { // Node.js treats a different port as EADDRINUSE
 		out.Sockname.Port = q.Port
 	}
+	// For Node.js, errno 0 means that a socket is attached, and null that connections are passed one by one.
 	if r.Share != nil {
 		out.Errno = &r.Errno
 	}

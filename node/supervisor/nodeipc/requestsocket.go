@@ -16,8 +16,8 @@ const requestFDVariable = "MESHNODE_DESK"
 // listenTimeoutSeconds is how long a program waits for the response to a listen request before it binds the port itself.
 const listenTimeoutSeconds = 5
 
-// NewRequestSocket creates the socket pair for the listen requests of a standalone (fork-mode) program. They are synchronous, because plain
-// Node.js has bound the port when listen returns. After a node restart the program connects like its child processes.
+// NewRequestSocket creates the socket pair ("desk") for the listen requests of a standalone (non-cluster) program. They are synchronous,
+// because plain Node.js has bound the port when listen returns. After a node restart the program reconnects as its child processes do.
 func NewRequestSocket() (nodeEnd *net.UnixConn, workerEnd *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -56,6 +56,7 @@ func (f *Family) serveRequestSocket() {
 			continue // the program continues without a response
 		}
 		q := m.query()
+		// The worker can accept from its own socket, and is a standalone program.
 		q.Own, q.Program = true, true
 		reply, listener := f.root.buildListenReply(m, q)
 		raw, err := json.Marshal(reply)

@@ -12,7 +12,7 @@ const StuckTime = 2 * time.Second
 type HangSample struct {
 	Silent     time.Duration // how long a ping has gone unanswered
 	CPUWait    time.Duration // total wait for a CPU core; needed only if Silent > 0
-	Limit      time.Duration // the app's health.hang
+	Limit      time.Duration // blocked time after which the worker is replaced
 	StickyWait time.Duration // how long clients wait before they go to another worker
 }
 

@@ -30,7 +30,7 @@ type Health struct {
 
 // HealthSample describes the other workers of the app.
 type HealthSample struct {
-	NoneHealthyHere bool
+	NoneHealthyHere bool // no worker on this server is healthy
 	// AllFail is set if the cluster has at least two workers and all fail. The cause is then external, and restarts only add load.
 	AllFail bool
 	// MayTryFresh is set for one worker. Its successor starts beside it, and replaces it only after passing the check.
@@ -57,7 +57,7 @@ func (h *Health) IsHealthy() bool {
 	return h.problem == ""
 }
 
-// Check returns the verdict on the worker. Call it once a second.
+// Check returns the verdict on the worker. A LastResort worker is unhealthy but keeps getting connections. Call it once a second.
 func (h *Health) Check(s HealthSample, now time.Time) Verdict {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -66,7 +66,7 @@ func (h *Health) Check(s HealthSample, now time.Time) Verdict {
 	case h.problem == "":
 		h.soloFailures = 0
 	case v.LastResort && s.AllFail:
-		h.soloFailures, h.failed = 0, min(h.failed, h.Fall) // or the first recovery would get all other workers replaced
+		h.soloFailures, h.failed = 0, min(h.failed, h.Fall) // capped, so that the others are not replaced once one recovers
 		if h.allFailSince.IsZero() {
 			h.allFailSince = now
 		} else if s.MayTryFresh && now.Sub(h.allFailSince) >= freshWorkerDelay {

@@ -11,8 +11,8 @@ const minGrace, maxGrace = 30 * time.Second, 30 * time.Minute
 // Memory is the policy that replaces a worker above its memory limit. One value tracks a worker and its successors.
 type Memory struct {
 	workerID         string
-	exceededAt       time.Duration // the worker's age at that time; 0 = within the limit
-	grace, nextGrace time.Duration
+	exceededAt       time.Duration // the worker's age when it exceeded the limit; 0 = within the limit
+	grace, nextGrace time.Duration // minimum age for replacing this worker, and its successor
 	reason           string
 }
 

@@ -24,7 +24,7 @@ type Verdict struct {
 // Candidate is a ready worker.
 type Candidate struct {
 	ID, App   string
-	Slot      int
+	Slot      int // index among the app's workers
 	Started   time.Time
 	MayFinish bool // a running job, which scheduled rounds skip
 	Verdict
@@ -34,8 +34,8 @@ type Candidate struct {
 type Round struct {
 	Since       time.Time `json:"since"`
 	Reason      string    `json:"reason"`
-	Announced   bool      `json:"told,omitempty"` // Next has returned it, so that stopped workers are started
-	IsScheduled bool      `json:"scheduled,omitempty"`
+	Announced   bool      `json:"told,omitempty"`      // Next has returned it, so that stopped workers are started
+	IsScheduled bool      `json:"scheduled,omitempty"` // triggered by cron, not by a file change
 }
 
 type attempt struct {
@@ -71,7 +71,7 @@ func (q *ReplacementQueue) ListRounds() map[string]Round {
 	return maps.Clone(q.rounds)
 }
 
-// Next returns the workers to replace now, and the rounds that are new. hasPendingChange reports whether a worker of an app is starting.
+// Next returns the workers to replace now, and the rounds that are new. isBusy reports whether a worker of an app is starting.
 func (q *ReplacementQueue) Next(all []Candidate, isBusy func(app string) bool) (chosen []Candidate, begun map[string]Round) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -95,6 +95,7 @@ func (q *ReplacementQueue) Next(all []Candidate, isBusy func(app string) bool) (
 	return chosen, begun
 }
 
+// endAttempts ends replacements that are no longer in progress. An attempt has failed if its worker is still serving.
 func (q *ReplacementQueue) endAttempts(all []Candidate, isBusy func(string) bool, now time.Time) {
 	isServing := func(id string) bool { return slices.ContainsFunc(all, func(c Candidate) bool { return c.ID == id }) }
 	for app, a := range q.running {

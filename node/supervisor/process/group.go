@@ -17,7 +17,7 @@ const groupPollInterval = 20 * time.Millisecond
 type Group struct {
 	Keeper     *keeper.Client
 	PID        int
-	Marker     string // in the environment of all descendants
+	Marker     string // environment value by which procfs.ListRun finds all descendants
 	LeaderOnly bool   // signal only the leader
 	// WasReaped and WasStopped are carried over from the previous node process.
 	WasReaped, WasStopped bool

@@ -9,7 +9,6 @@ import (
 	"syscall"
 )
 
-// session is an open connection to a database.
 type session interface {
 	// queryRole returns an error only if the database did not report its role.
 	queryRole(context.Context) (instanceInfo, error)
@@ -20,7 +19,7 @@ type instanceInfo struct {
 	replica        bool
 	loading        bool
 	readOnlyReason string // "" = accepts writes
-	epoch          uint64
+	epoch          uint64 // grows with each promotion; 0 if the database has no such number
 	runID          string // Redis's unique ID for the process
 	port           string // the port that Redis listens on
 }
@@ -88,7 +87,7 @@ func NewDatabase(args []string, addr string, getenv func(string) string) *Databa
 	return d
 }
 
-// Check returns nil if the database is the primary. See the Check type for the errors.
+// Check returns nil if the database is the primary, a downError if it accepts no clients, and errInconclusive if its role is unknown.
 func (d *Database) Check(ctx context.Context) error {
 	var info instanceInfo
 	reused, err := d.cache.withSession(ctx, func(s session) (err error) {

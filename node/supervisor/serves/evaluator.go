@@ -16,17 +16,18 @@ const (
 	rejoinTime = 5 * time.Second
 )
 
-// evaluator decides from a worker's check results whether it serves or is on standby. The goroutine of Monitor.Run owns it.
+// evaluator decides from a worker's check results whether it serves or is on standby (gets no connections, like a database replica). An
+// optional arbiter elects one primary among the app's instances. The goroutine of Monitor.Run owns the evaluator.
 type evaluator struct {
 	monitor    *Monitor
 	opts       Options
 	renewTimer *time.Timer // for the next Arbiter.Confirm; stopped without an arbiter
 
 	lastErr, prevErr  error // results of the last two checks
-	role              Role
-	passing           bool // the last conclusive check passed
-	inconclusive      int  // consecutive checks without a definite result
-	otherServedAtPass bool // another instance was serving when the check last passed
+	role              Role  // details from the last passed database check
+	passing           bool  // the last conclusive check passed
+	inconclusive      int   // consecutive checks without a definite result; opts.Fall is the threshold
+	otherServedAtPass bool  // another instance was serving when the check last passed
 
 	pausedAt, isolatedAt, otherServedAt time.Time
 }
@@ -40,7 +41,6 @@ func newEvaluator(m *Monitor, opts Options) *evaluator {
 	return e
 }
 
-// runCheck runs one check, and keeps renewing with the arbiter meanwhile.
 func (e *evaluator) runCheck(ctx context.Context) {
 	result, serving := make(chan error, 1), e.monitor.isServing()
 	go func() { result <- checkAndConfirm(ctx, e.opts, serving) }()
@@ -55,6 +55,7 @@ func (e *evaluator) runCheck(ctx context.Context) {
 	}
 }
 
+// checkAndConfirm runs the check. opts.Confirm then probes the port, if the worker would leave standby or the result is inconclusive.
 func checkAndConfirm(ctx context.Context, opts Options, serving bool) error {
 	err := checkWithTimeout(ctx, opts.Timeout, opts.Check)
 	switch {
@@ -121,7 +122,7 @@ func (e *evaluator) decideServing(ctx context.Context, isolated bool) error {
 		e.passing = false // a failover may happen meanwhile, so only a passed check ends the pause
 	case uncertain && isolated:
 		err = fmt.Errorf("%w from most servers, and %s", ErrCutOff, err.Error())
-	case uncertain && e.opts.Role == nil: // built-in checks keep StatusYes: they detect a real promotion elsewhere
+	case uncertain && e.opts.Role == nil: // a database check (with Role) keeps StatusYes: it detects a promotion elsewhere
 		err, status = nil, StatusUnsure
 	default:
 		err, status = nil, StatusYes

@@ -17,7 +17,7 @@ const (
 	promotionWait     = 15 * time.Second
 )
 
-// Options describe how a worker is checked. Run calls each function one at a time.
+// Options describe how a worker is checked. An instance is one copy of the checked program. Run calls each function one at a time.
 type Options struct {
 	Check    Check
 	Confirm  Check         // Confirm tests that the worker listens, before it leaves standby and when Check is inconclusive. It may be nil.
@@ -47,7 +47,7 @@ type State struct {
 	Cause   spec.StandbyCause `json:"Cause"`   // classifies Standby or Doubt.
 	// LastResort is set if the worker gets connections only while no other instance serves.
 	LastResort bool   `json:"LastResort"`
-	Epoch      uint64 `json:"Epoch"` // Role.Epoch at the last passed check.
+	Epoch      uint64 `json:"Epoch"` // the database's promotion counter at the last passed check.
 }
 
 // Monitor checks periodically whether one worker should serve. A new worker is on standby: it runs but gets no connections.
@@ -145,8 +145,8 @@ func (m *Monitor) Run(ctx context.Context, opts Options) {
 	}
 }
 
-// nextCheckDelay deducts the last check's duration from the interval, or that duration would delay a failover twice. At least half of the
-// interval remains, so that slow checks do not keep a CPU core busy.
+// nextCheckDelay deducts the last check's duration from the interval, so that slow checks do not delay a failover further. At least half of
+// the interval remains, so that they do not keep a CPU core busy either.
 func nextCheckDelay(interval, took time.Duration) time.Duration {
 	return max(interval-took, interval/2)
 }

@@ -45,7 +45,7 @@ type Status uint8
 const (
 	StatusNo     Status = iota // a definite no
 	StatusDown                 // inconclusive, and the instance does not serve
-	StatusUnsure               // passed earlier, then Options.Fall inconclusive checks
+	StatusUnsure               // passed earlier, but several checks in a row were inconclusive
 	StatusYes                  // the check passes
 )
 

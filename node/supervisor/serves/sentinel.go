@@ -56,7 +56,6 @@ func newSentinelGroup(name string, hosts []string, getenv func(string) string) *
 	return s
 }
 
-// checkPrimary asks all Sentinels whether the Redis at addr is the primary.
 func (s *sentinelGroup) checkPrimary(ctx context.Context, addr string, instance instanceInfo) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), sentinelTimeout)
 	defer cancel()
@@ -102,7 +101,6 @@ func (s *sentinelGroup) fetchVote(ctx context.Context, conn redis.Conn, addr str
 	return v, err
 }
 
-// isSameHost reports whether a name or IP address belongs to the machine that addr leads to.
 func isSameHost(ctx context.Context, name, addr string) (bool, error) {
 	host, _, _ := net.SplitHostPort(addr)
 	nameIPs, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)

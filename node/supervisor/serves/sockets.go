@@ -11,9 +11,9 @@ import (
 // Sockets tracks a worker's connections so that they can be paused or reset. The proxy code owns and closes the sockets.
 type Sockets struct {
 	mu            sync.Mutex     // guards the fields below
-	cookies       map[int]uint64 // SO_COOKIE by descriptor; bounded by the open file limit
-	rejecting     bool           // Reset was called, and no check has passed since
-	paused        bool           // pauseAll was called, and no check has passed since
+	cookies       map[int]uint64 // SO_COOKIE (the kernel's unique socket ID) by descriptor; bounded by the open file limit
+	rejecting     bool           // from Reset until resumeAll
+	paused        bool           // from pauseAll until resumeAll
 	resumePending bool           // a socket is still paused, because no descriptor was free
 }
 
@@ -61,7 +61,7 @@ func dropIncoming(fd int) {
 	}
 }
 
-// Reset resets all connections, including any added before a check passes again. It returns false if they were already reset.
+// Reset resets all connections, including any added until the worker serves again. It returns false if they were already reset.
 func (s *Sockets) Reset() bool {
 	s.mu.Lock()
 	cookies, wasReset := s.cookies, s.rejecting
@@ -114,7 +114,6 @@ func withSocket(fd int, cookie uint64, f func(fd int)) bool {
 	return true
 }
 
-// socketCookie returns the kernel's unique ID of a socket, or 0 if fd is not a socket.
 func socketCookie(fd int) uint64 {
 	cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_COOKIE)
 	if err != nil {

@@ -22,7 +22,7 @@ func listGuards(r spec.Rules) (keys []string) {
 	return keys
 }
 
-// listConditions returns a site's guards and public folders. A release's assets are served only while these conditions still hold.
+// listConditions returns a site's guards and public folders. Old assets stop being served if a later release removes any of these.
 func listConditions(app spec.App) []string {
 	all := listGuards(app.Web.Rules)
 	for location, l := range app.Web.Locations {
@@ -65,9 +65,8 @@ func listLiftedGuards(w spec.Web) []string {
 	return all
 }
 
-// liftsGuard reports whether a location may remove a guard that would otherwise cover its files. A path location inherits only from the
-// site. A file name location inherits from its enclosing location, and shadows the file name locations that rules.NamedParts orders after
-// it.
+// liftsGuard reports whether a location (per-URL settings, as in NGINX) may remove a guard. Path locations inherit only from the site. File
+// name locations inherit from the enclosing location; one with access rules overrides other file name locations that sort after it.
 func liftsGuard(w spec.Web, location, key string) bool {
 	l := w.Locations[location]
 	replaces := slices.Contains(l.Off, key) || key != "basic_auth" && len(l.Allow)+len(l.Deny) > 0

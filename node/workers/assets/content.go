@@ -33,7 +33,7 @@ type chunkRef struct {
 	name bundle.Name
 }
 
-// chunkRefs is sorted by offset.
+// chunkRefs lists chunks and their byte ranges, sorted by offset.
 type chunkRefs []chunkRef
 
 func (refs chunkRefs) findOverlapping(s span) chunkRefs {
@@ -92,7 +92,6 @@ func (r *contentReader) ReadAt(b []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-// bundleReader reads a bundle whose index is available locally.
 type bundleReader struct {
 	chunks   Chunks
 	name     bundle.Name

@@ -59,7 +59,6 @@ type build struct {
 	dir string
 }
 
-// recognizeBuilds returns the folders that hold the build of a known framework.
 func recognizeBuilds(index bundle.Index, folders []string) (found []build) {
 	for _, dir := range folders {
 		for _, f := range knownFrameworks() {
@@ -82,7 +81,7 @@ func (b build) matchesAny(file string, patterns []string) bool {
 
 const maxBaseFiles = 8
 
-// readPrefixes returns the URL paths of the build's public folder. A wrong prefix would bypass the access rules of the real one.
+// readPrefixes returns the URL paths of the build's public folder. They must be exact, because access rules match by URL.
 func (b build) readPrefixes(ctx context.Context, reader *bundleReader, layout api.AssetLayout) (prefixes []string, err error) {
 	if b.output == nuxtOutput && layout.NuxtBase != "" {
 		return []string{path.Join("/", layout.NuxtBase)}, nil

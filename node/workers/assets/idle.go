@@ -15,8 +15,8 @@ type idleFlags struct {
 	byApp map[string]weak.Pointer[atomic.Bool]
 }
 
-// Idle implements files.Assets.
-func (mgr *Manager) Idle(app string) *atomic.Bool {
+// SingleRelease implements files.Assets. The flag is true while the app has no assets of other releases to serve.
+func (mgr *Manager) SingleRelease(app string) *atomic.Bool {
 	mgr.idle.mu.Lock()
 	defer mgr.idle.mu.Unlock()
 	flag := mgr.idle.byApp[app].Value()

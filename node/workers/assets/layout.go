@@ -10,7 +10,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// bundlePath makes a configured path relative to the root of its bundle (the release's packed files). It fails for paths outside.
+// bundlePath strips the spec.InRelease placeholder (the root of a release's files) from a configured path. It fails for other paths.
 func bundlePath(p string) (string, bool) {
 	if p = path.Clean(p); !spec.Within(p, spec.InRelease) {
 		return "", false
@@ -101,7 +101,7 @@ func findBuilds(c *spec.Cluster, app spec.App) (builds, contested []string) {
 	return slices.Sorted(maps.Keys(dirs)), contested
 }
 
-// listSiblings returns the other apps of a project that have clients.
+// listSiblings returns the project's other apps that accept connections.
 func listSiblings(c *spec.Cluster, app spec.App) (siblings []spec.App) {
 	add := func(other spec.App) {
 		hasClients := other.Web.IsHTTP() || other.Service.IsZero() && len(other.Addresses()) > 0 // a database serves no pages
@@ -109,7 +109,7 @@ func listSiblings(c *spec.Cluster, app spec.App) (siblings []spec.App) {
 			siblings = append(siblings, other)
 		}
 	}
-	if d, ok := c.Deploying(app.Name); ok { // some apps of the deployment may not exist yet
+	if d, ok := c.Deploying(app.Name); ok { // include the apps that a running deploy is about to create (Want)
 		for _, item := range d.Items {
 			if item.Want != nil {
 				add(*item.Want)

@@ -10,7 +10,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxOldReleases limits the releases that no longer serve in a site's ledger, the list of releases whose assets are kept.
+// maxOldReleases limits the previous releases in a site's ledger (the list of releases whose assets are kept).
 const maxOldReleases = 32
 
 // describeRelease returns the ledger entry for an app's release, without Layout.Builds.
@@ -24,7 +24,6 @@ func releaseKey(r api.AssetRelease) string { return fmt.Sprint(r.Bundle, r.Layou
 
 func isServing(r api.AssetRelease) bool { return r.Ended.IsZero() }
 
-// appView is an app as this server sees it.
 type appView struct {
 	config *spec.Cluster
 	app    spec.App
@@ -32,8 +31,8 @@ type appView struct {
 	running []uint64
 }
 
-// isLingering reports whether this server has a worker of a release that the configuration no longer runs.
-func (v appView) isLingering() bool {
+// hasObsoleteWorker reports whether a local worker runs neither the current release nor the one that a rollout is replacing (Stable).
+func (v appView) hasObsoleteWorker() bool {
 	return slices.ContainsFunc(v.running, func(r uint64) bool { return r != v.app.Release && r != v.app.Rollout.Stable })
 }
 
@@ -57,7 +56,9 @@ func listServing(v appView, known []api.AssetRelease) (serving []api.AssetReleas
 	return serving
 }
 
-// updateLedger returns l updated to the app's current state. now is zero if this server may have been offline since the last call.
+// updateLedger returns l updated to the app's current state. now is zero if this server may have been offline since the last call. Created
+// identifies the app, Seen is the highest release number observed, and releases up to Forgotten are never kept. If releases were missed,
+// the ledger is marked Incomplete, to be filled in from peers.
 func updateLedger(l api.AssetLedger, v appView, now time.Time) (next api.AssetLedger) {
 	c, app := v.config, v.app
 	if l.Created != app.Created {
@@ -95,8 +96,7 @@ func updateLedger(l api.AssetLedger, v appView, now time.Time) (next api.AssetLe
 	return next
 }
 
-// fillLiftedGuards sets r.Openings (the access restrictions lifted by locations), which older meshnode versions did not record. A release
-// missing from the history is assumed to have lifted none.
+// fillLiftedGuards recovers r.Exemptions (access rules that locations turn off) from history, as older versions did not record them.
 func fillLiftedGuards(r api.AssetRelease, history []spec.Past) api.AssetRelease {
 	if i := slices.IndexFunc(history, func(past spec.Past) bool { return past.App.Release == r.Release }); r.Exemptions == nil && i >= 0 {
 		r.Exemptions = listLiftedGuards(history[i].App.Web)
@@ -111,13 +111,13 @@ func hasRelease(all []api.AssetRelease, r api.AssetRelease) bool {
 
 // guessEnd returns the earliest time at which a release can have stopped: the proposal time of its successor, or else its own.
 func guessEnd(c *spec.Cluster, app spec.App, release uint64) time.Time {
-	since := int64(1)
+	proposedAt := int64(1)
 	for _, past := range append(slices.Clone(c.History[app.Name]), spec.Past{App: app}) {
 		if past.App.Release <= release+1 {
-			since = max(since, past.App.Since)
+			proposedAt = max(proposedAt, past.App.Since)
 		}
 	}
-	return time.Unix(since, 0)
+	return time.Unix(proposedAt, 0)
 }
 
 // mergeLedger adds the previous releases from a peer's ledger. peerNow is the peer's clock reading at local time now.

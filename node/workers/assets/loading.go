@@ -23,7 +23,7 @@ const (
 func (mgr *Manager) startLoads(ctx context.Context, s *site) {
 	for _, r := range s.ledger.Releases {
 		l := s.loads[releaseKey(r)]
-		// Serving releases need no prefetch: their chunks arrive with the release folder.
+		// Prefetch only trimmed manifests, which belong to previous releases. A serving release's chunks arrive with its folder.
 		if l == nil || l.cancel != nil || !s.needsManifests() || ctx.Err() != nil ||
 			l.manifest != nil && (!l.manifest.trimmed || l.fetched) {
 			continue
@@ -55,9 +55,9 @@ func (mgr *Manager) startLoads(ctx context.Context, s *site) {
 func (mgr *Manager) loadThrottled(ctx context.Context, r api.AssetRelease) (*manifest, error) {
 	ctx, cancel := context.WithTimeout(ctx, loadTimeout)
 	defer cancel()
-	sem := mgr.previousSem
+	sem := mgr.previousLoadSem
 	if isServing(r) {
-		sem = mgr.servingSem
+		sem = mgr.servingLoadSem
 	}
 	select {
 	case sem <- struct{}{}:
@@ -74,7 +74,7 @@ func (mgr *Manager) retryWithBackoff(ctx context.Context, s *site, maxDelay time
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		if failures == blockingAttempts { // not earlier: a node that has just started knows no peers yet
+		if failures == blockingAttempts { // warn once, and late: a node that has just started knows no peers yet
 			mgr.opts.Logger.Warn("open pages may not find the assets of other releases here, trying again", "app", s.name, "err", err)
 		}
 		select {

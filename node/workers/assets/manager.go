@@ -28,24 +28,23 @@ type Options struct {
 	Chunks  Chunks
 	// Running returns the releases of an app that have processes on this server.
 	Running func(app string) []uint64
-	// Modified returns an app's current spec.App.Modified. A change may reach its access rules, folder and workers before its table.
-	Modified func(app string) uint64
-	Logger   hclog.Logger
+	// AppVersion returns the Raft index of an app's last change, so that requests can detect an outdated table.
+	AppVersion func(app string) uint64
+	Logger     hclog.Logger
 }
 
 // Manager serves the assets of all sites. For each site it maintains a ledger (the list of serving and previous releases), loads each
 // release's manifest (the list of its assets), and publishes an immutable table for requests.
 type Manager struct {
-	opts    Options
-	tables  sync.Map // *table by app
-	idle    idleFlags
-	waiting atomic.Int32  // requests waiting for a table or chunks
-	stopped chan struct{} // closed when Run returns and tables stop updating
-	counts  struct{ served, failed, dropped atomic.Uint64 }
-	wake    chan struct{} // signals that due is not empty
-	work    sync.WaitGroup
-	// Semaphores that limit concurrent manifest loads.
-	servingSem, previousSem chan struct{}
+	opts                            Options
+	tables                          sync.Map      // *table by app
+	idle                            idleFlags     // marks the sites that need no asset lookups
+	waiting                         atomic.Int32  // requests waiting for a table or chunks
+	stopped                         chan struct{} // closed when Run returns and tables stop updating
+	counts                          struct{ served, failed, dropped atomic.Uint64 }
+	wake                            chan struct{} // signals that due is not empty
+	work                            sync.WaitGroup
+	servingLoadSem, previousLoadSem chan struct{}
 
 	mu    sync.Mutex // guards the fields below
 	sites map[string]*site
@@ -62,7 +61,7 @@ type ledgerFile struct {
 // New loads the ledgers saved by the previous node process. Requests for their assets wait for Run.
 func New(opts Options) *Manager {
 	mgr := &Manager{opts: opts, sites: make(map[string]*site), wake: make(chan struct{}, 1), stopped: make(chan struct{}),
-		servingSem: make(chan struct{}, maxLoading), previousSem: make(chan struct{}, maxLoading)}
+		servingLoadSem: make(chan struct{}, maxLoading), previousLoadSem: make(chan struct{}, maxLoading)}
 	wholefile.Sweep(opts.Folder)
 	entries, _ := os.ReadDir(opts.Folder) // missing until the first ledger is saved
 	for _, entry := range entries {
@@ -70,7 +69,7 @@ func New(opts Options) *Manager {
 		text, err := os.ReadFile(filepath.Join(opts.Folder, entry.Name()))
 		if err == nil && json.Unmarshal(text, &file) == nil && foldername.Of(file.App) == entry.Name() { // else recovered from peers
 			mgr.sites[file.App] = &site{name: file.App, ledger: file.AssetLedger, saved: text, loads: make(map[string]*loadState)}
-			// After an upgrade, clients come as soon as the workers are adopted. They wait for the first table.
+			// After a node upgrade, requests arrive before Run starts. This placeholder makes them wait for the first real table.
 			mgr.tables.Store(file.App, &table{pending: true, replaced: make(chan struct{})})
 		}
 	}
@@ -133,9 +132,9 @@ func (mgr *Manager) applyConfig(ctx context.Context, prev, c *spec.Cluster, caug
 			seen := s.ledger.Seen
 			s.ledger = updateLedger(s.ledger, view, now)
 			mgr.startSync(ctx, s, s.ledger.Seen != seen)
-			s.retention, s.lingering, s.modified = app.Web.Assets.KeepTime(), view.isLingering(), app.Modified
+			s.retention, s.hasOldWorker, s.appVersion = app.Web.Assets.KeepTime(), view.hasObsoleteWorker(), app.Modified
 		case s != nil:
-			s.ledger, s.lingering = api.AssetLedger{}, false
+			s.ledger, s.hasOldWorker = api.AssetLedger{}, false
 		default:
 			continue
 		}

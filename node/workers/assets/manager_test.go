@@ -19,11 +19,11 @@ func TestKeeperServesAFormerReleaseUntilItsTimeIsOver(t *testing.T) {
 	chunks := newChunks(t)
 	bundles := []string{chunks.pack(t, "public"+old+"=former"), chunks.pack(t, "public"+current)}
 	synctest.Test(t, func(t *testing.T) {
-		o := Options{Folder: t.TempDir(), Chunks: chunks, Running: func(string) []uint64 { return nil }, Modified: neverModified,
+		o := Options{Folder: t.TempDir(), Chunks: chunks, Running: func(string) []uint64 { return nil }, AppVersion: neverModified,
 			Logger: hclog.NewNullLogger()}
 		k, app := New(o), siteApp("web", "node")
 		app.Web.Root = spec.InRelease + "/public"
-		idle, c := k.Idle("web"), clusterOf()
+		idle, c := k.SingleRelease("web"), clusterOf()
 		follow := func(next *spec.Cluster) {
 			k.applyConfig(t.Context(), c, next, true)
 			k.work.Wait()

@@ -20,7 +20,7 @@ const maxReleaseFiles = 50_000
 type manifest struct {
 	bundle  bundle.Name
 	sources []bundle.Name // chunks that a new server needs to rebuild this manifest
-	refs    chunkRefs     // chunks of all assets, even if trimmed: a new server may trim differently
+	refs    chunkRefs     // chunks of all assets, even trimmed ones, which a peer may need
 	files   []assetFile   // ordered by URL
 	opaque  []string      // sorted URLs of symlinks and shared paths, whose contents are not in the bundle
 	omitted int           // assets beyond the limit
@@ -30,37 +30,34 @@ type manifest struct {
 type assetFile struct {
 	span
 	url       string
-	immutable bool
+	immutable bool // browsers may cache it forever
 }
 
-// rule maps a public folder to a URL prefix.
-type rule struct {
-	prefix, dir string
-	kind        ruleKind
+type folderRule struct {
+	urlPrefix, dir string
+	kind           ruleKind
 }
 
 type ruleKind int
 
 const (
-	rootRule ruleKind = iota // from the config key "root"
-	// from the config key "assets"
-	namedRule
-	// from a recognized framework build
+	rootKeyRule ruleKind = iota // config key "root"; the others stand for the key "assets" and a detected build
+	assetsKeyRule
 	frameworkRule
 )
 
-func listConfiguredRules(layout api.AssetLayout) (rules []rule) {
+func listConfiguredRules(layout api.AssetLayout) (rules []folderRule) {
 	for _, prefix := range slices.Sorted(maps.Keys(layout.Folders)) {
-		rules = append(rules, rule{prefix, layout.Folders[prefix], namedRule})
+		rules = append(rules, folderRule{prefix, layout.Folders[prefix], assetsKeyRule})
 	}
 	if layout.Root != "" {
-		rules = append(rules, rule{"/", layout.Root, rootRule})
+		rules = append(rules, folderRule{"/", layout.Root, rootKeyRule})
 	}
 	return rules
 }
 
 // listRules returns the rules for all public folders of a bundle, configured ones first.
-func listRules(ctx context.Context, b *bundleReader, layout api.AssetLayout) (rules []rule, err error) {
+func listRules(ctx context.Context, b *bundleReader, layout api.AssetLayout) (rules []folderRule, err error) {
 	rules = listConfiguredRules(layout)
 	for _, found := range recognizeBuilds(b.index, layout.Builds) {
 		prefixes, err := found.readPrefixes(ctx, b, layout)
@@ -68,7 +65,7 @@ func listRules(ctx context.Context, b *bundleReader, layout api.AssetLayout) (ru
 			return nil, err
 		}
 		for _, prefix := range prefixes {
-			rules = append(rules, rule{prefix, path.Join(found.dir, found.publicDir), frameworkRule})
+			rules = append(rules, folderRule{prefix, path.Join(found.dir, found.publicDir), frameworkRule})
 		}
 	}
 	return rules, nil
@@ -91,27 +88,27 @@ func loadManifest(ctx context.Context, chunks Chunks, r api.AssetRelease) (*mani
 	return m, nil
 }
 
-func newManifest(b *bundleReader, rules []rule, shared []string) *manifest {
+func newManifest(b *bundleReader, rules []folderRule, shared []string) *manifest {
 	m := &manifest{bundle: b.name, opaque: listOpaqueURLs(b, rules, shared)}
 	bundled := findBundlerFolders(b, rules)
 	for file, extent := range b.regularFiles() {
 		if slices.ContainsFunc(shared, func(dir string) bool { return spec.Within(file, dir) }) {
 			continue
 		}
-		named := false
+		configured := false
 		for _, r := range rules {
 			rel, ok := relativeTo(file, r.dir)
-			if !ok || named && r.kind == frameworkRule || !mayBePublic(rel) { // a configured prefix overrides a detected one
+			if !ok || configured && r.kind == frameworkRule || !mayBePublic(rel) { // a configured prefix overrides a detected one
 				continue
 			}
-			named = named || r.kind == namedRule
-			url := path.Join(r.prefix, rel)
-			switch asset, immutable := isAsset(url, r.kind == namedRule, bundled[path.Dir(file)]); {
+			configured = configured || r.kind == assetsKeyRule
+			url := path.Join(r.urlPrefix, rel)
+			switch asset, immutable := isAsset(url, r.kind == assetsKeyRule, bundled[path.Dir(file)]); {
 			case !asset:
 			case len(m.files) == maxReleaseFiles:
 				m.omitted++
-			default: // files under root get no Cache-Control, as when their release was serving
-				m.files = append(m.files, assetFile{extent, url, immutable && r.kind != rootRule})
+			default: // files under "root" never get Cache-Control, in any release
+				m.files = append(m.files, assetFile{extent, url, immutable && r.kind != rootKeyRule})
 			}
 		}
 	}
@@ -123,7 +120,7 @@ func newManifest(b *bundleReader, rules []rule, shared []string) *manifest {
 
 // listOpaqueURLs returns the URLs of symlinks and shared paths that lie in or contain a public folder. The root rule is skipped: its files
 // on disk take precedence anyway, and it would shadow the folders of all other rules.
-func listOpaqueURLs(b *bundleReader, rules []rule, shared []string) (urls []string) {
+func listOpaqueURLs(b *bundleReader, rules []folderRule, shared []string) (urls []string) {
 	paths := slices.Clone(shared)
 	for _, f := range b.index.Files {
 		if f.Link != "" {
@@ -132,8 +129,8 @@ func listOpaqueURLs(b *bundleReader, rules []rule, shared []string) (urls []stri
 	}
 	for _, p := range paths {
 		for _, r := range rules {
-			if rel, ok := relativeTo(p, r.dir); (ok || spec.Within(r.dir, p)) && r.kind != rootRule && len(urls) < maxReleaseFiles {
-				urls = append(urls, path.Join(r.prefix, rel))
+			if rel, ok := relativeTo(p, r.dir); (ok || spec.Within(r.dir, p)) && r.kind != rootKeyRule && len(urls) < maxReleaseFiles {
+				urls = append(urls, path.Join(r.urlPrefix, rel))
 			}
 		}
 	}
@@ -151,7 +148,7 @@ func (m *manifest) isOpaque(url string) bool {
 }
 
 // findBundlerFolders returns the public folders that hold a hashed script, style or font.
-func findBundlerFolders(b *bundleReader, rules []rule) map[string]bool {
+func findBundlerFolders(b *bundleReader, rules []folderRule) map[string]bool {
 	found := make(map[string]bool)
 	for file := range b.regularFiles() {
 		if isCovered(rules, file) && files.IsPageCode(file) && !found[path.Dir(file)] && rateHash(file) == likelyHash {
@@ -161,8 +158,8 @@ func findBundlerFolders(b *bundleReader, rules []rule) map[string]bool {
 	return found
 }
 
-func isCovered(rules []rule, file string) bool {
-	return slices.ContainsFunc(rules, func(r rule) bool {
+func isCovered(rules []folderRule, file string) bool {
+	return slices.ContainsFunc(rules, func(r folderRule) bool {
 		_, ok := relativeTo(file, r.dir)
 		return ok
 	})
@@ -184,7 +181,7 @@ func (m *manifest) findFile(url string) *assetFile {
 	return &m.files[i]
 }
 
-// withoutFilesOf returns a trimmed copy of m that omits the files of later, whose releases are kept longer.
+// withoutFilesOf returns a trimmed copy of m without the files that are also in the later manifests, which outlive m.
 func (m *manifest) withoutFilesOf(later []*manifest) *manifest {
 	trimmed := *m
 	trimmed.trimmed, trimmed.files, trimmed.opaque = true, nil, nil

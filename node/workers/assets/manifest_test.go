@@ -183,7 +183,7 @@ func TestAssetsAreReadFromWhatTheCollectorLeaves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := &Manager{opts: Options{Modified: neverModified, Chunks: chunks}, sites: map[string]*site{"web": {
+	k := &Manager{opts: Options{AppVersion: neverModified, Chunks: chunks}, sites: map[string]*site{"web": {
 		ledger: api.AssetLedger{Releases: []api.AssetRelease{release}}, loads: map[string]*loadState{releaseKey(release): {manifest: m}}}}}
 	_, index, _ := chunks.ChunkStore.Open(m.bundle)
 	whole, needed := k.ListNeeded()
@@ -220,7 +220,7 @@ func TestMemoryOfTwentyThousandPaths(t *testing.T) {
 			b.index.Files = append(b.index.Files, bundle.File{Path: name, Size: size})
 			b.refs = append(b.refs, chunkRef{span: span{int64(i) * size, size}})
 		}
-		return newManifest(b, []rule{{"/_next/static", ".next/static", frameworkRule}}, nil)
+		return newManifest(b, []folderRule{{"/_next/static", ".next/static", frameworkRule}}, nil)
 	}
 	before := heap()
 	m := load()

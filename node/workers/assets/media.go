@@ -13,7 +13,7 @@ import (
 // maxScannedBytes limits the scripts and styles searched for media names. A release that exceeds it keeps all its media.
 const maxScannedBytes = 64 << 20
 
-// suffixLen is how many trailing bytes of a name (hash and extension) are compared. The start may be escaped, as in a%20b.
+// suffixLen is how many trailing bytes of a file name (hash and extension) are compared, since scripts may URL-escape the rest.
 const suffixLen = 12
 
 // dropUnusedMedia removes media files that no kept script or style references. The name alone cannot distinguish a bundler's

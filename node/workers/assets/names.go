@@ -61,7 +61,6 @@ func rateHash(name string) hashLevel {
 	return noHash
 }
 
-// isMedia reports whether a name is that of an image, a sound, a video or data that a bundler may have emitted.
 func isMedia(name string) bool {
 	switch strings.ToLower(path.Ext(name)) {
 	case ".svg", ".png", ".apng", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".ico",
@@ -78,17 +77,17 @@ func mayBePublic(rel string) bool {
 		!strings.HasSuffix(rel, ".map.json") && secretfile.ClassifyName(rel) != secretfile.Secret
 }
 
-// isAsset decides by URL whether a public file outlives its release. named means that the user configured the file's folder; bundled means
-// that the folder holds a hashed script or style.
-func isAsset(url string, named, bundled bool) (asset, immutable bool) {
+// isAsset reports whether a public file is still served after its release is replaced, and whether it may be cached forever. configured
+// means that the user listed its folder; bundled, that the folder has hashed page code (scripts, styles or fonts).
+func isAsset(url string, configured, bundled bool) (asset, immutable bool) {
 	if _, ok := cutImmutableFolder(url); ok {
 		return true, true
 	}
 	level := rateHash(url)
 	if files.IsPageCode(url) {
-		return named || level == likelyHash || level == possibleHash && bundled, level == likelyHash
+		return configured || level == likelyHash || level == possibleHash && bundled, level == likelyHash
 	}
-	return level == likelyHash && (named || bundled), true
+	return level == likelyHash && (configured || bundled), true
 }
 
 // isHashed reports whether a URL stands for the same bytes in every release.

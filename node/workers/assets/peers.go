@@ -49,6 +49,7 @@ func (mgr *Manager) syncLedger(ctx context.Context, s *site) (err error) {
 			}
 			if peer, ok := resp.Value.Apps[s.name]; ok && len(s.ledger.Releases) > 0 {
 				s.ledger = mergeLedger(s.ledger, peer, resp.At, resp.Value.Now)
+				// The peer's ledger must be for the same app (Created) and cover at least the same releases (Seen).
 				complete = complete || !peer.Incomplete && peer.Created == s.ledger.Created && peer.Seen >= s.ledger.Seen
 			}
 		}
@@ -79,7 +80,7 @@ func (mgr *Manager) collectLedgers(ctx context.Context, peers []mesh.Member, app
 	})
 }
 
-// PeerRoutes returns the API routes for peers.
+// PeerRoutes returns the API route through which peers read this server's ledgers.
 func (mgr *Manager) PeerRoutes() []api.Route {
 	return []api.Route{api.OpAssetLedgers.Handle(func(_ context.Context, _ api.Request, apps []string) (api.AssetLedgers, error) {
 		mgr.mu.Lock()

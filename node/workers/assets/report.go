@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// maxReported limits both the prefixes and the unlisted folders in a report.
+	// maxReported limits a report's URL prefixes, and its unlisted folders (which seem to hold assets but are not configured as public).
 	maxReported   = 3
 	reportTimeout = 10 * time.Second
 )
@@ -48,15 +48,16 @@ func makeReport(ctx context.Context, chunks Chunks, c *spec.Cluster, app spec.Ap
 		return report, err
 	}
 	layout, scripts := layoutOf(app), listCommandFiles(app)
-	var contested []string
-	layout.Builds, contested = findBuilds(c, app)
+	var ambiguousDirs []string
+	layout.Builds, ambiguousDirs = findBuilds(c, app)
 	rules, err := listRules(ctx, b, layout)
 	if err != nil {
 		return report, err
 	}
 	m, builds := newManifest(b, rules, layout.Shared), recognizeBuilds(b.index, layout.Builds)
 	report.Prefixes, report.Files, report.Omitted = listPrefixes(m), len(m.files), m.omitted
-	if others := recognizeBuilds(b.index, contested); len(others) > 0 && len(m.files) == 0 && !belongsToSibling(c, app, others[0]) {
+	// If the only build found may equally belong to a sibling (another app of the project), suggest configuring it explicitly.
+	if others := recognizeBuilds(b.index, ambiguousDirs); len(others) > 0 && len(m.files) == 0 && !belongsToSibling(c, app, others[0]) {
 		prefixes, err := others[0].readPrefixes(ctx, b, layout)
 		if err != nil {
 			return report, err
@@ -87,7 +88,7 @@ func belongsToSibling(c *spec.Cluster, app spec.App, b build) bool {
 }
 
 // listSiblingRules returns the public folders configured by the project's other apps. The report must not suggest them for this app.
-func listSiblingRules(c *spec.Cluster, app spec.App) (rules []rule) {
+func listSiblingRules(c *spec.Cluster, app spec.App) (rules []folderRule) {
 	for _, sibling := range listSiblings(c, app) {
 		rules = append(rules, listConfiguredRules(layoutOf(sibling))...)
 	}
@@ -152,7 +153,7 @@ var webRoot = regexp.MustCompile(`^(.*/)?(public|dist|build|client|out|www|brows
 
 // findUnlisted returns the innermost folders with hashed scripts or styles that no rule covers, keyed by likely URL prefix. A folder
 // containing an index.js or the app's script is assumed to be server code.
-func findUnlisted(b *bundleReader, rules []rule, builds []build, scripts []string) map[string]string {
+func findUnlisted(b *bundleReader, rules []folderRule, builds []build, scripts []string) map[string]string {
 	hashed := make(map[string]bool)
 	for file := range b.regularFiles() {
 		inBuild := slices.ContainsFunc(builds, func(found build) bool { return found.dir == "." || spec.Within(file, found.dir) })
@@ -173,14 +174,13 @@ func findUnlisted(b *bundleReader, rules []rule, builds []build, scripts []strin
 	return found
 }
 
-// actionsManifest is the list of server actions in a Next.js build.
-type actionsManifest struct {
+type nextServerActions struct {
 	Node map[string]json.RawMessage `json:"node"`
 	Edge map[string]json.RawMessage `json:"edge"`
 	Key  string                     `json:"encryptionKey"`
 }
 
-func readActions(ctx context.Context, b *bundleReader, dir string) (m actionsManifest) {
+func readActions(ctx context.Context, b *bundleReader, dir string) (m nextServerActions) {
 	if text, err := b.readSmallFile(ctx, path.Join(dir, "server/server-reference-manifest.json")); err == nil {
 		_ = json.Unmarshal(text, &m) // an unreadable manifest causes no warning
 	}

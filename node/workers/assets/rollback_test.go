@@ -45,7 +45,7 @@ func withTwoReleases(t *testing.T, firstPath, secondPath string, test func(*test
 	s.app.Web.Rules.Allow = []string{"10.0.0.0/8"}
 	synctest.Test(t, func(t *testing.T) {
 		s.t, s.assets = t, New(Options{Folder: t.TempDir(), Chunks: s, Running: func(string) []uint64 { return s.running },
-			Modified: func(string) uint64 { return s.app.Modified }, Logger: hclog.NewNullLogger()})
+			AppVersion: func(string) uint64 { return s.app.Modified }, Logger: hclog.NewNullLogger()})
 		defer s.assets.work.Wait()
 		for _, name := range []string{s.first, s.second} {
 			s.commit(name)

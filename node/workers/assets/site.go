@@ -16,16 +16,16 @@ const (
 
 // site is the asset state of one app, guarded by Manager.mu.
 type site struct {
-	name      string
-	ledger    api.AssetLedger // the releases whose assets are kept; may be empty
-	retention time.Duration
-	loads     map[string]*loadState // by releaseKey
-	syncsLeft int                   // remaining attempts to get the ledger from peers
-	lingering bool                  // a worker of a replaced release still runs here
-	saved     []byte                // contents of the ledger file
-	// hadSeveral is set once there is a second release. It stays set, because a request may be between Find and Open at any change.
-	hadSeveral bool
-	modified   uint64 // spec.App.Modified at the last ledger update
+	name         string
+	ledger       api.AssetLedger       // the releases whose assets are kept; may be empty
+	retention    time.Duration         // how long assets are kept after their release stops serving
+	loads        map[string]*loadState // by releaseKey
+	syncsLeft    int                   // remaining attempts to get the ledger from peers
+	hasOldWorker bool                  // a worker of a replaced release still runs here
+	saved        []byte                // contents of the ledger file
+	// hadManyReleases is set once there is a second release. It is never cleared, because a request in flight may still need a manifest.
+	hadManyReleases bool
+	appVersion      uint64 // Raft index of the app's last change, as of the last ledger update
 
 	saving     bool // saveLedger is running
 	cancelSync context.CancelFunc
@@ -42,17 +42,18 @@ type loadState struct {
 	cancel context.CancelFunc
 }
 
-// needsManifests reports whether there may be releases to compare or a request in flight.
-func (s *site) needsManifests() bool { return s.hadSeveral || s.syncsLeft > 0 }
+// needsManifests is false for a site that has only had one release and expects no others from peers.
+func (s *site) needsManifests() bool { return s.hadManyReleases || s.syncsLeft > 0 }
 
 // buildTable prunes the ledger by age and limits, and returns the lookup table for requests. dropped counts releases over a limit.
 func (s *site) buildTable(now time.Time) (t *table, dropped int) {
-	t = &table{replaced: make(chan struct{}), pending: s.syncsLeft > maxSyncAttempts-blockingAttempts, modified: s.modified}
+	// Requests wait on a pending table, but only during the first few attempts to get the ledger from peers.
+	t = &table{replaced: make(chan struct{}), pending: s.syncsLeft > maxSyncAttempts-blockingAttempts, appVersion: s.appVersion}
 	var kept []api.AssetRelease
 	var budget releaseBudget
 	loads, loading := make(map[string]*loadState), false
 	for _, r := range dropOutdated(s.ledger.Releases, s.retention, now) {
-		if !meetsConditions(s.ledger.Releases[0], r) { // still serving, but its assets are no longer public
+		if !meetsConditions(s.ledger.Releases[0], r) { // still serving, but an access rule or public folder was removed since
 			t.addRelease(r, &loadState{})
 			kept = append(kept, r)
 			continue
@@ -78,7 +79,7 @@ func (s *site) buildTable(now time.Time) (t *table, dropped int) {
 			l.cancel()
 		}
 	}
-	s.ledger.Releases, s.loads, s.hadSeveral = kept, loads, s.hadSeveral || len(kept) > 1
+	s.ledger.Releases, s.loads, s.hadManyReleases = kept, loads, s.hadManyReleases || len(kept) > 1
 	t.pending = t.pending || loading && s.needsManifests()
 	return t, dropped
 }
@@ -140,7 +141,7 @@ const lingerPollInterval = time.Second
 
 // nextCheck returns the time until the site needs an update even without a configuration change.
 func (s *site) nextCheck() (time.Duration, bool) {
-	if s.lingering {
+	if s.hasOldWorker {
 		return lingerPollInterval, true
 	}
 	if n := len(s.ledger.Releases); n > 0 && !isServing(s.ledger.Releases[n-1]) {

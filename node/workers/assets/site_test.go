@@ -139,7 +139,7 @@ func TestOnlyHashedScriptsWaitForAManifest(t *testing.T) {
 }
 
 func TestSiteWithOneReleaseAllocatesNothing(t *testing.T) {
-	l, k, path := newTimeline(), &Manager{opts: Options{Modified: neverModified}}, []byte(scriptOf(1))
+	l, k, path := newTimeline(), &Manager{opts: Options{AppVersion: neverModified}}, []byte(scriptOf(1))
 	l.propose(false)
 	table, _, _ := l.follow()
 	app := l.view.app.Name
@@ -221,7 +221,7 @@ func TestAppCreatedAgainInheritsNoAssets(t *testing.T) {
 }
 
 func TestCachingOfAssets(t *testing.T) {
-	k := &Manager{opts: Options{Modified: neverModified}}
+	k := &Manager{opts: Options{AppVersion: neverModified}}
 	k.tables.Store("web", &table{serving: []*manifest{{files: []assetFile{{url: "/new", immutable: true}}}},
 		previous: []*manifest{{files: []assetFile{{url: "/new", immutable: true}, {url: "/old", immutable: true}, {url: "/plain"}}}}})
 	for path, want := range map[string]string{"/new": "max-age=60", "/old": "max-age=31536000, immutable", "/plain": ""} {

@@ -27,8 +27,8 @@ var errTooManyWaiting = errors.New("too many requests wait for assets")
 type table struct {
 	serving, previous []*manifest   // loaded manifests, newest first
 	unloaded          int           // serving releases that are not loaded or no longer public
-	bundles           []string      // bundle names of all serving releases
-	modified          uint64        // the spec.App.Modified that this table reflects
+	bundles           []string      // IDs of the serving releases' file sets
+	appVersion        uint64        // Raft index of the app's last change that this table reflects
 	pending           bool          // more manifests are expected shortly
 	replaced          chan struct{} // closed when this table is superseded
 }
@@ -38,7 +38,7 @@ func (t *table) isIdle() bool {
 	return t == nil || len(t.serving)+t.unloaded < 2 && len(t.previous) == 0 && !t.pending
 }
 
-// shouldServe reports whether path is a known asset that some serving release lacks. final is false if a pending table may differ.
+// shouldServe reports whether path is a known asset that some serving release lacks. final is false if the next table may differ.
 func (t *table) shouldServe(path string) (has, final bool) {
 	holders := 0
 	for _, m := range t.serving {
@@ -51,6 +51,7 @@ func (t *table) shouldServe(path string) (has, final bool) {
 		has = holders < len(t.serving) || t.unloaded > 0 && isHashed(path)
 		return has, has || t.unloaded == 0 || !t.pending || !isWorthWaiting(path)
 	}
+	// Old files must not shadow opaque paths: symlinks and persistent data, which manifests do not list.
 	inPrevious := slices.ContainsFunc(t.previous, func(m *manifest) bool { return m.findFile(path) != nil }) &&
 		!slices.ContainsFunc(t.serving, func(m *manifest) bool { return m.isOpaque(path) })
 	if inPrevious && (len(t.serving) > 0 || isHashed(path)) {
@@ -59,13 +60,13 @@ func (t *table) shouldServe(path string) (has, final bool) {
 	return false, !t.pending || !isWorthWaiting(path)
 }
 
-// isStaleFolder reports whether a request was routed to the folder of a release that is not serving. folder is a bundle name.
+// isStaleFolder reports whether a request was routed to the folder of a release that is not serving. folder is an ID as in t.bundles.
 func (t *table) isStaleFolder(folder string) bool {
 	return folder != "" && !slices.Contains(t.bundles, folder)
 }
 
-// shouldServeMissing is shouldServe for a path missing from a release's folder. That release counts as serving, because the app itself may
-// not serve the files under the site's root.
+// shouldServeMissing is shouldServe for a path not found in a release's static folder. If that folder is stale, files of the serving
+// releases are served too, because the app itself may not serve static files.
 func (t *table) shouldServeMissing(folder, path string) (has, final bool) {
 	if t.isStaleFolder(folder) && slices.ContainsFunc(t.serving, func(m *manifest) bool { return m.findFile(path) != nil }) {
 		return true, true
@@ -97,16 +98,16 @@ func (mgr *Manager) tableOf(app string) *table {
 }
 
 // isBehind reports whether t predates the given version of its app and will still be updated.
-func (mgr *Manager) isBehind(t *table, modified uint64) bool {
+func (mgr *Manager) isBehind(t *table, appVersion uint64) bool {
 	select {
 	case <-mgr.stopped:
 		return false
 	default:
-		return t.modified < modified
+		return t.appVersion < appVersion
 	}
 }
 
-// MayServe implements files.Assets. It does not allocate for a site with one release, or for a path without an extension.
+// MayServe is the non-blocking check before Find. It does not allocate for a site with one release, or a path without an extension.
 func (mgr *Manager) MayServe(app, folder string, path []byte) bool {
 	if bytes.IndexByte(path, '.') < 0 {
 		return false
@@ -115,7 +116,7 @@ func (mgr *Manager) MayServe(app, folder string, path []byte) bool {
 	if t == nil {
 		return false
 	}
-	isBehind := mgr.isBehind(t, mgr.opts.Modified(app))
+	isBehind := mgr.isBehind(t, mgr.opts.AppVersion(app))
 	if t.isIdle() && !isBehind && !t.isStaleFolder(folder) {
 		return false
 	}
@@ -124,7 +125,7 @@ func (mgr *Manager) MayServe(app, folder string, path []byte) bool {
 	return err == nil && (has || !final || isBehind && isWorthWaiting(decoded))
 }
 
-// Find implements files.Assets. It fetches the file's chunks up front, so that the request can still go to the app on failure.
+// Find reports whether to serve path as an asset. It fetches the file's chunks first, so that on failure the app can take the request.
 func (mgr *Manager) Find(app, folder, path string) bool {
 	decoded, err := url.PathUnescape(path)
 	if err != nil {
@@ -141,11 +142,11 @@ func (mgr *Manager) Find(app, folder, path string) bool {
 // awaitTable waits for a table in which lookup finds path. It returns fs.ErrNotExist once a miss is final.
 func (mgr *Manager) awaitTable(app, path string, lookup func(*table, string) (has, final bool)) (*table, error) {
 	var timeout <-chan time.Time
-	modified := mgr.opts.Modified(app) // read once, so that later changes do not prolong the wait
+	appVersion := mgr.opts.AppVersion(app) // read once, so that later changes do not prolong the wait
 	stopped := mgr.stopped
 	for t := mgr.tableOf(app); t != nil; t = mgr.tableOf(app) {
 		switch has, final := lookup(t, path); {
-		case mgr.isBehind(t, modified) && (has || isWorthWaiting(path)): // wait: the file may no longer be public
+		case mgr.isBehind(t, appVersion) && (has || isWorthWaiting(path)): // wait: the file may no longer be public
 		case has:
 			return t, nil
 		case final:

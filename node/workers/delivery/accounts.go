@@ -16,7 +16,8 @@ import (
 // Isolation returns the manager of per-project system users, which may be nil.
 func (d *Delivery) Isolation() *isolation.Manager { return d.opts.Isolation }
 
-// AccountOf returns an app's system user, which may not exist yet, and the location of its files.
+// AccountOf returns an app's system user, which may not exist yet, and the location of its files. Decide reports whether projects get users
+// of their own, and fixes that choice until a restart. An app with a zero Bundle was not deployed and runs in place.
 func (d *Delivery) AccountOf(app spec.App) supervisor.Account {
 	a := supervisor.Account{User: app.Process.User, Group: app.Process.Group, Files: d.Files(app)}
 	if !d.opts.Isolation.Decide() || app.Process.ManagesCluster || app.Bundle.IsZero() && a.User != "" {
@@ -93,15 +94,15 @@ func (d *Delivery) logChownError(err error) {
 	}
 }
 
-// mapRestoredOwner assigns restored files to the project's user, unless an app may name their saved owner in its "user" key.
+// mapRestoredOwner assigns restored files to the project's user, unless an app is, or may later be, configured to run as the saved owner.
 func (d *Delivery) mapRestoredOwner(folder string, saved backup.Owner) (backup.Owner, error) {
 	if !d.opts.Isolation.Decide() {
 		return saved, nil
 	}
 	u, err := d.prepareProject(folder)
 	_, _, lookupErr := supervisor.LookupOwner(supervisor.Account{User: saved.Name})
-	mayBeNamed := saved.UID != 0 && lookupErr == nil && !isolation.IsManaged(saved.Name) && !d.hasProject(folder) // restored before apps
-	if mayBeNamed || slices.Contains(d.listConfiguredUIDs(folder), uint32(saved.UID)) {
+	mayBeConfigured := saved.UID != 0 && lookupErr == nil && !isolation.IsManaged(saved.Name) && !d.hasProject(folder) // no apps yet
+	if mayBeConfigured || slices.Contains(d.listConfiguredUIDs(folder), uint32(saved.UID)) {
 		return saved, err
 	}
 	return backup.Owner{UID: u.UID, GID: u.GID}, err

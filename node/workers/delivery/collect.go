@@ -9,12 +9,13 @@ import (
 	"meshnode/store/spec"
 )
 
-// Limits on unused releases, besides the last one that served: the count per app, and the total size.
+// Limits on old releases kept for rollbacks: the count per app, and the total size. The most recent one is always kept.
 const (
 	maxKeptReleases = 5
 	maxKeptBytes    = 5 << 30
 )
 
+// collectGarbage removes unused release folders and chunks. A folder is first retired (renamed), so that no worker starts in it.
 func (gc *collector) collectGarbage(c *spec.Cluster) {
 	if c.ID == "" {
 		return
@@ -26,7 +27,7 @@ func (gc *collector) collectGarbage(c *spec.Cluster) {
 	for _, path := range all {
 		switch dir := strings.TrimSuffix(path, filepath.Ext(path)); {
 		case path == dir+retiredSuffix:
-			if !gc.donors[dir] { // left behind by a previous node process
+			if !gc.donors[dir] { // no unpack is reusing its files, so a previous node process left it behind
 				gc.removeRetired(c, dir)
 			}
 		case folders[dir] || gc.hasDownload(dir):
@@ -36,7 +37,7 @@ func (gc *collector) collectGarbage(c *spec.Cluster) {
 			gc.removeRetired(c, dir)
 		}
 	}
-	gc.removeStaleLedgers()
+	gc.removeStaleManifests()
 	gc.leftovers.pruneOldest()
 	assetBundles, chunks := gc.listAssets()
 	freed, err := gc.chunks.Collect(append(bundles, assetBundles...), chunks...)
@@ -54,7 +55,7 @@ func (gc *collector) listAssets() (bundles, chunks []bundle.Name) {
 	return gc.opts.Assets()
 }
 
-// listNeeded returns the release folders that are in use or needed for an immediate rollback, and all bundles (packed releases) to keep.
+// listNeeded returns the release folders in use or needed for a rollback (Stable, Served), and all bundles (packed releases) to keep.
 func (d *Delivery) listNeeded(c *spec.Cluster) (folders map[string]bool, bundles []bundle.Name) {
 	folders = make(map[string]bool)
 	seen := make(map[string]bool)

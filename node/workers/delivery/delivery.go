@@ -27,7 +27,7 @@ type Options struct {
 	Cores   int    // CPU cores available to workers
 	Cluster *cluster.View
 	Logger  hclog.Logger
-	// Isolation may be nil.
+	// Isolation manages per-project system users. It may be nil.
 	Isolation *isolation.Manager
 	// AssignedCount returns how many workers of an app are assigned to this server.
 	AssignedCount func(spec.App) int
@@ -55,12 +55,12 @@ type Delivery struct {
 	mu          sync.Mutex
 	downloads   map[string]*download // by destination folder
 	inFlight    map[string]*download // the latest download still running for each folder, even if cancelled
-	configIndex uint64               // the configuration that downloads reflects
+	configIndex uint64               // Raft index of the configuration that downloads reflects
 
-	collector *collector
-	handovers *handoverManager
-	leftovers *leftoverStore
-	deployed  spec.Selection
+	collector *collector       // removes old releases
+	handovers *handoverManager // moves shared paths (persistent app data) between releases
+	leftovers *leftoverStore   // keeps files that apps wrote into removed releases
+	deployed  spec.Selection   // cached list of the apps that have bundles
 
 	restoreMu  sync.Mutex
 	chownLocks sync.Map // *sync.Mutex by project
@@ -114,7 +114,7 @@ func (d *Delivery) Run(ctx context.Context) {
 				return
 			}
 			d.syncDownloads(ctx, c, &work)
-		case <-d.opts.Cluster.TemporaryJoined: // affects ShouldStore
+		case <-d.opts.Cluster.TemporaryJoined: // a temporary server has joined, which affects ShouldStore
 			d.syncDownloads(ctx, d.opts.Cluster.State(), &work)
 		}
 	}
@@ -133,7 +133,7 @@ func (d *Delivery) syncDownloads(ctx context.Context, c *spec.Cluster, work *syn
 		dlCtx, cancel := context.WithCancel(ctx)
 		dl := &download{delivery: d, app: a, dir: dir, packedOnly: packedOnly, cancel: cancel, state: api.Delivery{Bundle: a.Bundle.Name}}
 		dl.state.Ready = !packedOnly && pathExists(dir)
-		if unpacked := d.downloads[d.releaseDir(a)]; packedOnly && unpacked != nil { // its fetch has checked every chunk
+		if unpacked := d.downloads[d.releaseDir(a)]; packedOnly && unpacked != nil { // a completed download already has every chunk
 			dl.state.Ready = unpacked.state.Ready && unpacked.state.Total > 0
 		}
 		if d.downloads[dir] = dl; !dl.state.Ready {
@@ -144,13 +144,13 @@ func (d *Delivery) syncDownloads(ctx context.Context, c *spec.Cluster, work *syn
 	}
 	for name, app := range d.deployedApps(c) {
 		current, _ := c.For(app, d.opts.Cluster.Node)
-		releases := []spec.App{current, app} // the release to run now goes first
+		releases := []spec.App{current, app} // mid-rollout, this server may still run the previous release
 		for _, a := range releases {
 			if !a.Bundle.IsZero() && !a.Stopped && d.opts.AssignedCount(a) > 0 {
 				want(a, d.releaseDir(a), false)
 			}
 		}
-		if last, ok := c.Served(name); ok { // for a rollback
+		if last, ok := c.Served(name); ok { // the previous release, for a rollback
 			releases = append(releases, last.App)
 		}
 		for _, a := range releases {
@@ -214,8 +214,8 @@ func (d *Delivery) State(app spec.App) *api.Delivery {
 	return &out
 }
 
-// standbyProgress returns the progress of an unfinished packed-only download, which a deploy waits for if the app may be running only on
-// temporary servers. It returns nil after a failure, so that the deploy continues.
+// standbyProgress returns the progress of a bundle that is stored here but not run. A deploy waits for this copy, because the app may be
+// running only on temporary servers. It returns nil once the download has finished or failed, so that the deploy continues.
 func (d *Delivery) standbyProgress(app spec.App) *api.Delivery {
 	if !d.opts.Cluster.HasTemporary() || !d.opts.ShouldStore(app) {
 		return nil

@@ -167,7 +167,7 @@ func TestDamagedChunk(t *testing.T) {
 	if err := os.Truncate(filepath.Join(d.opts.Folder, chunksFolder, text[:2], text[2:]), 0); err != nil { // as a power cut may leave it
 		t.Fatal(err)
 	}
-	if sent := d.encodeChunks(index.Names()); len(sent) > 0 {
+	if sent := d.encodeAvailableChunks(index.Names()); len(sent) > 0 {
 		t.Errorf("%d bytes are given", len(sent))
 	}
 	if missing, err := d.handleMissingChunks(t.Context(), api.Request{}, all); err != nil || !slices.Equal(missing.Names, all.Names[:1]) {

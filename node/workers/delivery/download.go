@@ -46,7 +46,7 @@ func (dl *download) runAfter(ctx context.Context, prev *download) {
 	if prev != nil {
 		<-prev.done
 	}
-	dl.run(ctx)
+	dl.runWithRetries(ctx)
 	dl.delivery.mu.Lock()
 	defer dl.delivery.mu.Unlock()
 	if close(dl.done); dl.delivery.inFlight[dl.dir] == dl {
@@ -54,8 +54,7 @@ func (dl *download) runAfter(ctx context.Context, prev *download) {
 	}
 }
 
-// run retries the download until it succeeds or ctx ends.
-func (dl *download) run(ctx context.Context) {
+func (dl *download) runWithRetries(ctx context.Context) {
 	wait := minRetryDelay
 	for {
 		err := dl.fetchAndUnpack(ctx)
@@ -130,27 +129,27 @@ func (dl *download) fetchAndUnpack(ctx context.Context) error {
 		lost := dl.delivery.listLostPaths(prev, dl.app.Bundle.SharedPaths)
 		dl.updateState(func(s *api.Delivery) { s.Lost = lost })
 	}
+	// Donors are earlier release folders whose unchanged files can be reused.
 	donors, done := dl.delivery.collector.acquireDonors(dl.app.Bundle.Project, prev.Folder)
 	defer done()
 	// Leave half of the CPU cores to the workers.
 	return dl.delivery.chunks.Unpack(ctx, name,
 		bundle.Target{Dir: dl.dir, Owner: owner, Group: group, Concurrency: max(dl.delivery.opts.Cores/2, 1),
-			Manifest: dl.delivery.parallelPath(dl.dir, ledgersFolder), Donors: donors,
+			Manifest: dl.delivery.parallelPath(dl.dir, manifestsFolder), Donors: donors,
 			Finish: func(dir string) error {
 				return errors.Join(relocateVenvs(dir, dl.dir), dl.makeSharedFolder(owner, group), dl.linkExisting(dir, owner, group))
 			}})
 }
 
 func (dl *download) makeSharedFolder(owner, group int) error {
-	if dl.delivery.opts.Isolation.IsOn() { // PrepareRights created it, and its owner shows whether its files still need a chown
+	if dl.delivery.opts.Isolation.IsOn() { // already created; its owner marks a pending chown and must not change here
 		return nil
 	}
 	return createSharedDir(dl.delivery.sharedDir(dl.app), owner, group)
 }
 
-// linkExisting symlinks the shared paths that already exist in the shared folder, without changing that folder. Removing their deployed
-// files can be slow, and at worker start would add downtime for a stop-first app. A path that escapes the project is rejected here, before
-// any worker is replaced.
+// linkExisting symlinks the shared paths (data kept across releases) that already exist, without changing the shared folder. Doing this at
+// worker start could add downtime, as deleting the deployed copies is slow. A path that escapes the project is thus rejected early.
 func (dl *download) linkExisting(dir string, owner, group int) error {
 	for _, name := range dl.app.Bundle.SharedPaths {
 		rel, err := resolveParents(dir, name)
@@ -168,7 +167,7 @@ func (dl *download) linkExisting(dir string, owner, group int) error {
 // traverseOnly lets workers of other users pass through a folder without listing it.
 const traverseOnly = 0o711
 
-// nodeVersion returns the local Node.js version if a native module depends on it, and "" otherwise or if it is unknown.
+// nodeVersion returns the local Node.js version if known and a native module depends on it, or "". Foreign is the inherited environment.
 func nodeVersion(ctx context.Context, root bundle.Root) string {
 	for _, n := range root.Native {
 		if n.Node == "" {
@@ -203,7 +202,7 @@ func (d *Delivery) releaseDir(app spec.App) string {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%q", append(slices.Clone(app.Bundle.SharedPaths), app.Process.User, app.Process.Group)))
 		name += "-" + hex.EncodeToString(sum[:4])
 	}
-	if app.Process.ManagesCluster { // the project's other apps must not change its code
+	if app.Process.ManagesCluster { // a privileged app gets its own copy, which the project's other apps cannot change
 		name += "-manager"
 	}
 	return filepath.Join(d.opts.Folder, releasesFolder, foldername.Of(app.Bundle.Project), name)

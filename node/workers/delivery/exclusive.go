@@ -11,34 +11,34 @@ import (
 )
 
 // NeedsStopFirst reports whether an old worker must exit before a new one starts, because both would use the same shared file (a file that
-// outlasts releases). cdCommand means that the new worker uses another release folder, so all old workers must exit first.
+// outlasts releases). changesFolder means that the new worker uses another release folder, so all old workers must exit first.
 func (d *Delivery) NeedsStopFirst(app spec.App) (stopFirst, changesFolder bool) {
 	if app.Bundle.IsZero() {
 		return false, false
 	}
-	last, shared, replaced := "", app.Bundle.SharedPaths, []string(nil)
+	lastFolder, shared, replaced := "", app.Bundle.SharedPaths, []string(nil)
 	_ = d.handovers.withUsage(d.releaseDir(app), func(u *usage) error { // BeforeStart reports load errors
-		last, replaced = u.Last[app.Name].Folder, slices.Clone(u.Replaced)
-		if f := u.findFolder(d.releaseDir(app)); f != nil { // a refused release may have shared more paths in this folder
+		lastFolder, replaced = u.Last[app.Name].Folder, slices.Clone(u.Replaced)
+		if f := u.findFolder(d.releaseDir(app)); f != nil { // a rolled-back release may have shared more paths in this folder
 			shared = slices.Concat(shared, f.Shared)
 		}
 		return nil
 	})
 	stopFirst = slices.ContainsFunc(shared, func(name string) bool {
 		target := filepath.Join(d.sharedDir(app), name)
-		if rel, mode := findUnshared(last, name); last != "" && rel != "" { // only whole folders can move while the app runs
+		if rel, mode := findUnshared(lastFolder, name); lastFolder != "" && rel != "" { // only whole folders can move while in use
 			return mode.IsRegular() || pathExists(target)
 		}
 		info, err := os.Stat(target)
 		if err == nil && info.IsDir() || err != nil && !spec.LooksLikeFile(name) {
 			return false
 		}
+		// Env files and SQLite databases (which lock themselves) allow overlap, unless the app has ever replaced their symlink.
 		return slices.Contains(replaced, name) || !spec.IsEnvFile(name) && !isSQLite(target)
 	})
-	return stopFirst, stopFirst && last != d.releaseDir(app)
+	return stopFirst, stopFirst && lastFolder != d.releaseDir(app)
 }
 
-// isSQLite reports whether a file has a SQLite header. SQLite writes in place and does its own locking.
 func isSQLite(path string) bool {
 	file, err := rights.Open(path)
 	if err != nil {

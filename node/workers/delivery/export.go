@@ -45,6 +45,7 @@ func (e *Export) Add(ctx context.Context, b spec.Bundle, emit func([]byte) error
 		if err != nil && e.delivery.fetchChunks(ctx, []bundle.Name{chunk}, nil) == nil { // the local copy is corrupt
 			packed, err = e.delivery.chunks.GetPacked(chunk)
 		}
+		// 64 bytes leave room for the frame header.
 		if len(body) > 0 && (err != nil || len(body)+len(packed.Data)+64 > api.MaxBlob) {
 			if err := emit(body); err != nil {
 				return err
@@ -59,7 +60,7 @@ func (e *Export) Add(ctx context.Context, b spec.Bundle, emit func([]byte) error
 	return emit(body)
 }
 
-// AddShared adds this server's shared folders of the deployed apps to a snapshot.
+// AddShared adds the apps' shared folders (data kept across releases) to a snapshot, except paths with only seeded (deployed) files.
 func (d *Delivery) AddShared(w *backup.Writer) error {
 	paths, folders := make(map[string][]string), make(map[string]string) // by shared folder
 	for _, app := range d.deployedApps(d.opts.Config()) {
@@ -68,7 +69,7 @@ func (d *Delivery) AddShared(w *backup.Writer) error {
 		}
 	}
 	for _, dir := range slices.Sorted(maps.Keys(paths)) {
-		if err := d.handovers.withUsage(folders[dir], d.handovers.collectReplaced); err != nil {
+		if err := d.handovers.withUsage(folders[dir], d.handovers.syncToShared); err != nil {
 			return err
 		}
 		for _, path := range d.findUnmounted(filepath.Base(dir), paths[dir]) {

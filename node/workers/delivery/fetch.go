@@ -59,7 +59,7 @@ func (dl *download) fetchBundle(ctx context.Context, name bundle.Name) (bundle.R
 // fetchQueue holds the outstanding chunks of one fetch, shared by its per-peer goroutines.
 type fetchQueue struct {
 	chunks *bundle.ChunkStore
-	absent map[bundle.Name]bool // had no file at the start; the rest are always fetched, as their files may be corrupt
+	absent map[bundle.Name]bool // not on disk at the start; others are refetched, as they may be corrupt
 
 	mu          sync.Mutex
 	idlePeers   []mesh.Member
@@ -114,13 +114,12 @@ func (q *fetchQueue) skipArrived(names []bundle.Name, onChunk func(bundle.Name))
 	return needed
 }
 
-// finishBatch requeues the chunks of a batch that did not arrive.
-func (q *fetchQueue) finishBatch(taken, missing []bundle.Name, err error) {
+func (q *fetchQueue) finishBatch(batch, missing []bundle.Name, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.inFlight -= len(taken)
+	q.inFlight -= len(batch)
 	q.pending = append(q.pending, missing...)
-	if len(missing) < len(taken) {
+	if len(missing) < len(batch) {
 		q.lastArrival = time.Now()
 	}
 	if err != nil {
@@ -134,7 +133,7 @@ func (q *fetchQueue) isStalled() bool {
 	return time.Since(q.lastArrival) > stallTimeout
 }
 
-// rotatePeer returns the peer to try after m returned nothing. Temporary servers store only the apps that they run.
+// rotatePeer swaps m, which returned nothing, for an idle peer. Not every server stores every bundle.
 func (q *fetchQueue) rotatePeer(m mesh.Member) mesh.Member {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -167,7 +166,6 @@ func (d *Delivery) fetchChunks(ctx context.Context, names []bundle.Name, onChunk
 		"if the server that it was deployed from is gone for good, deploy again", len(q.pending))
 }
 
-// fetchLoop requests chunks from one peer at a time, until the queue is empty or stalled.
 func (d *Delivery) fetchLoop(ctx context.Context, m mesh.Member, q *fetchQueue, onChunk func(bundle.Name)) {
 	peerLacks := make(map[bundle.Name]bool)
 	wait := minPeerBackoff

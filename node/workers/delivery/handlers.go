@@ -87,7 +87,7 @@ func (d *Delivery) handleGetChunks(_ context.Context, r api.Request, in api.Chun
 	select {
 	case d.uploadSem <- struct{}{}:
 		r.OnDone(func() { <-d.uploadSem })
-		return d.encodeChunks(names), nil
+		return d.encodeAvailableChunks(names), nil
 	default:
 		return api.Blob{}, nil
 	}
@@ -106,8 +106,7 @@ func (d *Delivery) waitForBurst(ctx context.Context, remaining int) (int, error)
 	return n, d.limiter.WaitN(ctx, n)
 }
 
-// encodeChunks encodes as many of the named chunks as fit in one response, skipping any that this server lacks.
-func (d *Delivery) encodeChunks(names []bundle.Name) api.Blob {
+func (d *Delivery) encodeAvailableChunks(names []bundle.Name) api.Blob {
 	out := api.Blob{}
 	for _, n := range names {
 		p, err := d.chunks.GetPacked(n)

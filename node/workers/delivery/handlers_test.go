@@ -147,7 +147,7 @@ func TestFormerFoldersGoOnceNothingNeedsThem(t *testing.T) {
 		}
 		running = []uint64{3}
 		if !d.collector.removeUnneeded() || pathExists(folders[0]) || pathExists(folders[0]+retiredSuffix) ||
-			pathExists(d.parallelPath(folders[0], ledgersFolder)) {
+			pathExists(d.parallelPath(folders[0], manifestsFolder)) {
 			t.Error("the oldest folder is not removed")
 		}
 		if !pathExists(folders[1]) || !pathExists(folders[2]) {

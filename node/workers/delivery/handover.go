@@ -25,7 +25,7 @@ type handoverManager struct {
 	delivery *Delivery
 
 	mu       sync.Mutex                    // guards the fields below; held while shared paths are moved
-	usages   map[string]*usage             // by project folder name
+	usages   map[string]*usage             // each project's record of the release folders it has run in
 	watcher  *filewatch.Watcher            // nil until a file is shared
 	watched  map[string]string             // path of a shared file -> its release folder
 	running  map[string][]supervisor.Files // one for each process, by app
@@ -40,11 +40,11 @@ func (d *Delivery) BeforeStart(worker supervisor.Spec) error {
 	}
 	next, h := worker.Account.Files, d.handovers
 	if next.Folder == "" {
-		d.Adopted(worker) // may be a restart of a worker from an older meshnode version
+		d.Adopted(worker) // an older meshnode version may have left Files unset
 		return nil
 	}
 	return h.withUsage(next.Folder, func(u *usage) error {
-		err := h.collectReplaced(u)
+		err := h.syncToShared(u)
 		if u.Last[worker.App].Folder == next.Folder && u.findFolder(next.Folder) != nil { // same folder, so the files are already in place
 			h.logError(err)
 			err = nil
@@ -77,8 +77,8 @@ func (h *handoverManager) workerFiles(worker supervisor.Spec) supervisor.Files {
 	return worker.Account.Files
 }
 
-// AfterExit moves home the files that a worker saved by renaming. If the worker belonged to a refused release, the app's last folder
-// reverts to the folder of its remaining workers.
+// AfterExit moves files that a worker saved by renaming to their homes. If the worker belonged to a rolled-back release, u.Last (the folder
+// in which each app last ran) reverts to the folder of the remaining workers.
 func (d *Delivery) AfterExit(worker supervisor.Spec) {
 	h, exited := d.handovers, d.handovers.workerFiles(worker)
 	if exited.Folder == "" {
@@ -95,7 +95,7 @@ func (d *Delivery) AfterExit(worker supervisor.Spec) {
 			u.Last[worker.App] = runs[len(runs)-1]
 			h.logError(h.saveUsage(u))
 		}
-		err := h.collectReplaced(u)
+		err := h.syncToShared(u)
 		if f := u.findFolder(exited.Folder); f != nil && err == nil {
 			err = h.restoreLinks(u, *f, true)
 		}
@@ -113,8 +113,8 @@ func (h *handoverManager) homePath(u *usage, name string) string {
 	return filepath.Join(h.delivery.opts.Folder, sharedFolder, u.project, name)
 }
 
-// collectReplaced moves home the files and folders that replaced links. If two releases conflict, the older wins, as it was serving.
-func (h *handoverManager) collectReplaced(u *usage) (err error) {
+// syncToShared moves the files and folders that replaced links to their homes. In a conflict the older release wins, as it was serving.
+func (h *handoverManager) syncToShared(u *usage) (err error) {
 	moved := make(map[string]bool)
 	for _, f := range slices.Backward(u.Folders) {
 		for _, name := range f.Shared {
@@ -123,7 +123,7 @@ func (h *handoverManager) collectReplaced(u *usage) (err error) {
 				continue
 			}
 			setAside := h.delivery.leftovers.setAsideFunc(f.Folder)
-			if mode.IsRegular() && !moved[name] { // the app itself has replaced that version
+			if mode.IsRegular() && !moved[name] { // an ordinary save, so keep just one older version
 				setAside = func(home string) error { return moveSafely(home, home+".older") }
 			}
 			moved[name] = true
@@ -133,7 +133,7 @@ func (h *handoverManager) collectReplaced(u *usage) (err error) {
 				h.logError(h.saveUsage(u))
 			}
 			err = errors.Join(err,
-				editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveHome(setAside) }))
+				editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveToHome(setAside) }))
 		}
 	}
 	return err
@@ -214,7 +214,7 @@ func (h *handoverManager) switchFolder(u *usage, worker supervisor.Spec) error {
 		u.Folders = append(u.Folders, next)
 		h.forgetDroppedSeeds(u, next)
 	}
-	if err := h.saveUsage(u); err != nil && !known && len(next.Shared) > 0 { // otherwise a full disk must not block the start
+	if err := h.saveUsage(u); err != nil && !known && len(next.Shared) > 0 { // fatal only if new links would go unrecorded
 		u.Folders, u.Last[worker.App] = folders, last
 		return err
 	}
@@ -250,7 +250,7 @@ func nextSharedPaths(c *spec.Cluster, app string) []string {
 	return c.Apps.Get(app).Bundle.SharedPaths
 }
 
-// shareInOldFolder shares a path in a folder that ran without it. Even an empty path is linked, as the new release may be refused.
+// shareInOldFolder links a newly shared path in an old release folder, even if it has no data yet, in case of a rollback.
 func (h *handoverManager) shareInOldFolder(u *usage, f *supervisor.Files, name string) error {
 	rel, err := resolveParents(f.Folder, name)
 	if err != nil || slices.Contains(f.Shared, name) { // already shared, perhaps through a parent, or outside the release
@@ -278,7 +278,7 @@ func (h *handoverManager) shareInOldFolder(u *usage, f *supervisor.Files, name s
 	})
 }
 
-// relocateHome moves a home when the app's folder within the project changes, as when its whole workspace is deployed.
+// relocateHome moves a home when the app's folder within the project changes, as when its whole monorepo is deployed.
 func (h *handoverManager) relocateHome(u *usage, worker supervisor.Spec, name string) error {
 	last, next := u.Last[worker.App], worker.Account.Files
 	f, prev := u.findFolder(last.Folder), previousName(last.AppDir, next.AppDir, name)
@@ -287,7 +287,7 @@ func (h *handoverManager) relocateHome(u *usage, worker supervisor.Spec, name st
 		return nil
 	}
 	setAside := h.delivery.leftovers.setAsideFunc(last.Folder)
-	return editSharedPath(h.homePath(u, ""), rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveHome(setAside) })
+	return editSharedPath(h.homePath(u, ""), rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveToHome(setAside) })
 }
 
 // previousName returns the name that a shared path had before the app moved from oldDir to newDir.
@@ -325,7 +325,7 @@ func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name str
 	})
 }
 
-// mergeAndLink moves home the files that the home lacks, and links the path. Other files that the app wrote there are set aside.
+// mergeAndLink moves files that the home lacks into it, and links the path. Conflicting app-written files go to the leftover folder.
 func (h *handoverManager) mergeAndLink(s *sharedPath, f supervisor.Files, rel string) error {
 	setAside, rescue := h.delivery.leftovers.setAsideFunc(f.Folder), h.delivery.leftovers.rescueFunc(s, f, rel)
 	if err := s.mergeIntoHome(setAside); err != nil {

@@ -39,7 +39,7 @@ func unpackShop(t *testing.T, d *Delivery, shared []string, files ...string) *re
 	app := deployedApp(spec.Bundle{Name: name.String(), Project: "shop", SharedPaths: shared})
 	dir := d.releaseDir(app)
 	_, err := d.handovers.beginUnpacking(app.Name, dir)
-	target := bundle.Target{Dir: dir, Owner: -1, Concurrency: 1, Manifest: d.parallelPath(dir, ledgersFolder)}
+	target := bundle.Target{Dir: dir, Owner: -1, Concurrency: 1, Manifest: d.parallelPath(dir, manifestsFolder)}
 	if err = errors.Join(err, createSharedDir(d.sharedDir(app), -1, -1), d.chunks.Unpack(t.Context(), name, target)); err != nil {
 		t.Fatal(err)
 	}

@@ -18,10 +18,10 @@ import (
 	"meshnode/node/supervisor"
 )
 
-// leftoverFolder, in the data folder, preserves files written by apps that no release contains any more, by project and release.
+// leftoverFolder, in the data folder, preserves app-written files from removed releases, by project and release.
 const leftoverFolder = "left"
 
-// supersededSuffix marks leftover folders with replaced versions of shared paths. Only the operator removes them.
+// supersededSuffix marks folders with overwritten versions of shared paths (data kept across releases). Only the operator removes them.
 const supersededSuffix = ".shared"
 
 const leftoverWarnBytes = maxKeptBytes / 5 * 4
@@ -32,9 +32,9 @@ type leftoverStore struct {
 	delivery *Delivery
 
 	mu            sync.Mutex // guards the fields below, which feed the warnings
-	superseded    []string
-	bytes         int64
-	hasSuperseded bool // includes versions from before the node started
+	superseded    []string   // paths of recently preserved versions
+	bytes         int64      // total size, without superseded versions
+	hasSuperseded bool       // includes versions from before the node started
 }
 
 // moveIn moves a file or folder into leftoverFolder under an unused name, and returns the new path.
@@ -51,11 +51,11 @@ func (l *leftoverStore) moveIn(from, folder, rel string) (string, error) {
 	return to, moveSafely(from, to)
 }
 
-// setAsideFunc returns a function that preserves home, a path in the shared folder, before the version from folder replaces it.
-func (l *leftoverStore) setAsideFunc(folder string) func(home string) error {
-	return func(home string) error {
-		rel := strings.TrimPrefix(home, filepath.Dir(l.delivery.parallelPath(folder, sharedFolder))+"/")
-		to, err := l.moveIn(home, folder+supersededSuffix, rel)
+// setAsideFunc returns a function that preserves a shared file before the version from the release folder replaces it.
+func (l *leftoverStore) setAsideFunc(folder string) func(sharedFile string) error {
+	return func(sharedFile string) error {
+		rel := strings.TrimPrefix(sharedFile, filepath.Dir(l.delivery.parallelPath(folder, sharedFolder))+"/")
+		to, err := l.moveIn(sharedFile, folder+supersededSuffix, rel)
 		if err == nil {
 			l.recordSuperseded(to)
 		}

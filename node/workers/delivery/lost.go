@@ -23,8 +23,8 @@ type writtenFunc func(rel string, mtime time.Time) bool
 
 // newWrittenFunc returns the writtenFunc for a release folder. If the deployed files are no longer known, every file counts as written.
 func (d *Delivery) newWrittenFunc(f supervisor.Files) writtenFunc {
-	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's ledger of unpacked files suffices
-	deployed, _ := d.chunks.ModTimes(name, d.parallelPath(f.Folder, ledgersFolder))
+	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's manifest of unpacked files suffices
+	deployed, _ := d.chunks.ModTimes(name, d.parallelPath(f.Folder, manifestsFolder))
 	return func(rel string, mtime time.Time) bool {
 		deployedAt, known := deployed[rel]
 		return !known || deployedAt != mtime.UnixMilli()
@@ -97,8 +97,8 @@ func modTime(s unix.Stat_t) time.Time { return time.Unix(s.Mtim.Unix()) }
 
 const maxLostPaths = 5
 
-// listLostPaths returns the top-level paths of the old release with app-written files that the next release will lack, for a deploy
-// warning. Caches and logs are preserved like other files, but not listed.
+// listLostPaths returns, for a deploy warning, the old release's top-level paths with app-written files that are not shared with the next
+// release. NAME-wal and the like count as part of NAME. Caches and logs are not worth a warning.
 func (d *Delivery) listLostPaths(old supervisor.Files, shared []string) (out []string) {
 	files, _ := d.listWritten(old, old.Folder) // best effort
 	count := make(map[string]int)

@@ -50,7 +50,7 @@ func (h *handoverManager) mirrorSaves(watcher *filewatch.Watcher) {
 	}
 }
 
-// mirrorProject hard-links saved files to their homes. It skips a file saved by two releases: collectReplaced keeps both versions.
+// mirrorProject hard-links saved files to their homes. It skips a file saved by two releases: syncToShared keeps both versions.
 func (h *handoverManager) mirrorProject(u *usage) {
 	for _, f := range u.Folders {
 		for _, name := range f.Shared {
@@ -59,14 +59,14 @@ func (h *handoverManager) mirrorProject(u *usage) {
 				otherRel, _ := findUnshared(other.Folder, name)
 				return other.Folder != f.Folder && otherRel != "" && slices.Contains(other.Shared, name)
 			}
-			if mode.IsDir() { // folders cannot be hard-linked
-				h.logError(h.collectReplaced(u))
+			if mode.IsDir() { // folders cannot be hard-linked, so move it
+				h.logError(h.syncToShared(u))
 			}
 			if rel == "" || !mode.IsRegular() || slices.ContainsFunc(u.Folders, savedToo) {
 				continue
 			}
 			_ = editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) error { // fails if the app saved again
-				// the app may have renamed the link to keep that version
+				// Keep the original as NAME.older: an app that renames the file as a backup has only renamed the symlink.
 				if !h.mirrored[s.homePath] && !s.isHardLinked() && hasEntry(s.homeDir, s.homeName) {
 					if err := linkIntoHome(s, s.homeDir, s.homeName, s.homeName+".older"); err != nil {
 						return err

@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The home of a shared path (its location in the project's shared folder) may be on a different disk than the releases. A move then copies
-// to a temporary name, renames the copy, and only then removes the original.
+// A shared path is app data that is moved out of a release folder to a permanent location, its home. If the home is on another disk, the
+// move copies to a temporary name, renames the copy, and only then removes the original.
 
 func (s *sharedPath) copyToHome() error {
 	tmp := tempName(s.homeName, "new")
@@ -34,7 +34,7 @@ func (s *sharedPath) moveToOtherDisk() error {
 	}
 	first := true
 	return s.replaceWithLink(func(displaced string) error {
-		if first { // the first call is for stale data left by a crash
+		if first { // called twice: for leftovers of a crash, then for the entry that the link displaced
 			first = false
 			return nil
 		}

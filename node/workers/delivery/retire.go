@@ -21,13 +21,12 @@ import (
 // retiredSuffix is appended to a retired folder's name, so that no worker starts in an incomplete folder.
 const retiredSuffix = ".old"
 
-// ledgersFolder, in the data folder, has a ledger (a list of the unpacked files) per release folder; see bundle.Target.Ledger.
-const ledgersFolder = "ledgers"
+// manifestsFolder, in the data folder, has a manifest (a list of the unpacked files) per release folder.
+const manifestsFolder = "ledgers"
 
 // cleanupDelay is the time from a configuration change to the removal of old releases, and the retry interval while one is in use.
 const cleanupDelay = 2 * time.Second
 
-// collector removes the files of previous releases.
 type collector struct {
 	*Delivery
 	collectMu sync.Mutex      // guards donors; held while folders are retired or removed
@@ -90,7 +89,7 @@ func (d *Delivery) deployedApps(c *spec.Cluster) iter.Seq2[string, spec.App] {
 
 func hasBundles(c *spec.Cluster, app spec.App) bool {
 	return !app.Bundle.IsZero() ||
-		slices.ContainsFunc(c.History[app.Name], func(dl spec.Past) bool { return !dl.App.Bundle.IsZero() })
+		slices.ContainsFunc(c.History[app.Name], func(past spec.Past) bool { return !past.App.Bundle.IsZero() })
 }
 
 // listUnneeded returns the previous releases whose local folders can be removed, newest first for each app.
@@ -123,9 +122,9 @@ func (gc *collector) hasDownload(dir string) bool {
 	return gc.downloads[dir] != nil || gc.inFlight[dir] != nil
 }
 
-// tryRetire retires a folder and reports success. It fails if a rollback has just requested the folder or a shared file is stuck in it.
+// tryRetire retires a folder and reports success. It fails if a rollback has just requested the folder or app data cannot be moved out.
 func (gc *collector) tryRetire(dir string) bool {
-	if gc.handovers.withUsage(dir, gc.handovers.collectReplaced) != nil {
+	if gc.handovers.withUsage(dir, gc.handovers.syncToShared) != nil {
 		return false
 	}
 	gc.mu.Lock()
@@ -140,7 +139,7 @@ func (gc *collector) removeRetired(c *spec.Cluster, dir string) {
 		return
 	}
 	gc.removeAll(dir + retiredSuffix)
-	gc.removeStaleLedgers()
+	gc.removeStaleManifests()
 }
 
 // describeFolder returns the details of a release folder, or only its path if the configuration no longer has the release.
@@ -166,12 +165,12 @@ func (d *Delivery) parallelPath(path, subdir string) string {
 	return filepath.Join(d.opts.Folder, subdir, filepath.Base(filepath.Dir(path)), filepath.Base(path))
 }
 
-func (gc *collector) removeStaleLedgers() {
-	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, ledgersFolder, "*", "*"))
-	for _, ledger := range all {
-		dir := gc.parallelPath(ledger, releasesFolder)
+func (gc *collector) removeStaleManifests() {
+	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, manifestsFolder, "*", "*"))
+	for _, manifest := range all {
+		dir := gc.parallelPath(manifest, releasesFolder)
 		if !gc.hasDownload(dir) && !pathExists(dir) && !pathExists(dir+retiredSuffix) {
-			gc.removeAll(ledger)
+			gc.removeAll(manifest)
 		}
 	}
 }
@@ -179,7 +178,7 @@ func (gc *collector) removeStaleLedgers() {
 // acquireDonors returns a new release's donors: the running folder, and one retired for this purpose. Call done after unpacking.
 func (gc *collector) acquireDonors(project, running string) (donors []bundle.Donor, done func()) {
 	if running != "" {
-		donors = []bundle.Donor{{Dir: running, Manifest: gc.parallelPath(running, ledgersFolder)}}
+		donors = []bundle.Donor{{Dir: running, Manifest: gc.parallelPath(running, manifestsFolder)}}
 	}
 	gc.collectMu.Lock()
 	defer gc.collectMu.Unlock()
@@ -191,8 +190,8 @@ func (gc *collector) acquireDonors(project, running string) (donors []bundle.Don
 			continue
 		}
 		gc.donors[dir] = true
-		spent := bundle.Donor{Dir: dir + retiredSuffix, Manifest: gc.parallelPath(dir, ledgersFolder), Disposable: true}
-		return append(donors, spent), func() {
+		retired := bundle.Donor{Dir: dir + retiredSuffix, Manifest: gc.parallelPath(dir, manifestsFolder), Disposable: true}
+		return append(donors, retired), func() {
 			gc.collectMu.Lock()
 			defer gc.collectMu.Unlock()
 			delete(gc.donors, dir)

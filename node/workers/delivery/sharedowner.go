@@ -22,7 +22,7 @@ type chownPlan struct {
 	paths           []string // shared paths that the project's user needs
 	exemptUIDs      []uint32 // users explicitly configured by the project's apps
 	change          rights.OwnerChange
-	// clusterIsolated is false until isolation is on cluster-wide. Until then, peers may need the previous owner on a network disk.
+	// clusterIsolated is true once all servers use per-project users. Until then, peers may need the previous owner on a network disk.
 	clusterIsolated bool
 }
 
@@ -31,7 +31,7 @@ func (d *Delivery) planChown(folder string, to isolation.User, paths []string) c
 		exemptUIDs: d.listConfiguredUIDs(folder),
 		change:     rights.OwnerChange{From: []uint32{0}, UID: to.UID, GID: to.GID}}
 	c.clusterIsolated = d.opts.Config().Setting(spec.SettingIsolation) == spec.IsolationOn
-	// Files of the usual previous user can also appear later, from a restore or a newly mounted disk.
+	// Files of "meshnode", the usual previous user, can also appear later, from a restore or a newly mounted disk.
 	if uid, _, _ := supervisor.LookupOwner(supervisor.Account{User: "meshnode"}); c.clusterIsolated && uid > 0 &&
 		!slices.Contains(c.exemptUIDs, uint32(uid)) {
 		c.change.From = append(c.change.From, uint32(uid))
@@ -85,7 +85,7 @@ func (c chownPlan) isOnSharedPath(link string) bool {
 	return slices.ContainsFunc(c.paths, func(path string) bool { return spec.Within(filepath.Join(c.dir, path), link) })
 }
 
-// chownPath walks the components of a shared path and transfers any that have a previous owner. They may be on another disk.
+// chownPath transfers each component of a shared path, even on another disk. A folder behind another user's symlink is not trusted.
 func (c chownPlan) chownPath(parent *rights.Folder, names []string) error {
 	if len(names) == 0 || !parent.IsTrusted() || !hasEntry(parent, names[0]) {
 		return nil
@@ -108,7 +108,7 @@ func (c chownPlan) chownPath(parent *rights.Folder, names []string) error {
 	return parent.ChangeOwner(names[0], c.change)
 }
 
-// chownLinkTarget transfers the target of an operator's symlink. The link goes to root: the node moves files only through root's links.
+// chownLinkTarget transfers the target of an operator's symlink. The link itself is chowned to root, so that the node trusts it.
 func (c chownPlan) chownLinkTarget(parent *rights.Folder, name string) error {
 	link, err := parent.Stat(name)
 	if err != nil || !slices.Contains(c.change.From, link.Uid) {
@@ -126,6 +126,7 @@ func (c chownPlan) chownLinkTarget(parent *rights.Folder, name string) error {
 	if err != nil {
 		return nil //nolint:nilerr // a file that the app has yet to make
 	}
+	// Behind an untrusted link, transfer only a target that belongs to the link's own, non-root owner.
 	if !c.isProjectVolume(targetDir, base, st) || !targetDir.IsTrusted() && (st.Uid == 0 || st.Uid != link.Uid) {
 		if int(st.Uid) == c.change.UID {
 			return nil

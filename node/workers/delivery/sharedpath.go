@@ -53,7 +53,7 @@ func withSharedPath(dir, rel, home string, fn func(*sharedPath) error) error {
 	return fn(&sharedPath{dir: folder, name: filepath.Base(rel), homeDir: homeDir, homeName: filepath.Base(home), homePath: home})
 }
 
-// undoPartialMove removes the self-referencing link that a crash during moveHome leaves at the home. The data is still in the release.
+// undoPartialMove removes the self-referencing link that a crash in moveToHome leaves at the home. The data is still in the release.
 func (s *sharedPath) undoPartialMove() error {
 	if s.homeDir.LinkTarget(s.homeName) == s.homePath {
 		return s.homeDir.Remove(s.homeName)
@@ -72,9 +72,9 @@ func (s *sharedPath) isHardLinked() bool {
 // journalSuffixes identify the SQLite side files that must move together with their database.
 func journalSuffixes() []string { return []string{"-wal", "-shm", "-journal"} }
 
-// moveHome atomically exchanges the release's file or folder for a link to its home, so a running app never finds it missing. setAside is
-// called to move any existing home out of the way.
-func (s *sharedPath) moveHome(setAside func(home string) error) error {
+// moveToHome moves the release's file or folder to its home. It creates the link at the home and atomically swaps the two, so a running app
+// never finds the path missing. setAside is called to move any existing home out of the way.
+func (s *sharedPath) moveToHome(setAside func(home string) error) error {
 	for _, ext := range append(journalSuffixes(), "") { // the database last, so it never arrives without its journals
 		entry := *s
 		entry.name, entry.homeName, entry.homePath = s.name+ext, s.homeName+ext, s.homePath+ext
@@ -121,7 +121,7 @@ func (s *sharedPath) moveEntry(setAside func(home string) error) error {
 	return s.dir.Symlink(s.homePath, s.name)
 }
 
-// mergeIntoHome moves home only the entries that the home lacks. setAside receives orphaned journals.
+// mergeIntoHome moves only the entries that the home lacks. setAside receives orphaned SQLite journals.
 func (s *sharedPath) mergeIntoHome(setAside func(home string) error) error {
 	st, err := s.dir.Stat(s.name)
 	switch homeType := fileType(s.homeDir, s.homeName); {
@@ -132,7 +132,7 @@ func (s *sharedPath) mergeIntoHome(setAside func(home string) error) error {
 	case homeType == unix.S_IFDIR && st.Mode&unix.S_IFMT == unix.S_IFDIR:
 		return s.mergeFolder(setAside)
 	case homeType == 0:
-		return s.moveHome(setAside)
+		return s.moveToHome(setAside)
 	}
 	return nil
 }

@@ -11,12 +11,12 @@ import (
 )
 
 // HoldRelease returns the app as it runs on this server, and protects its folder from removal until unhold is called. ok is false if the
-// files are missing, or no worker has linked their shared paths yet.
+// files are missing, or no worker has yet linked their shared paths (data kept across releases).
 func (d *Delivery) HoldRelease(app spec.App) (running spec.App, unhold func(), ok bool) {
 	if app.Bundle.IsZero() {
 		return app, func() {}, true
 	}
-	h, holder := d.handovers, app.Name+"\x00command" // a separate key, so that commands do not affect the app's last folder
+	h, holder := d.handovers, app.Name+"\x00command" // registered like a worker, but under a key that is no app's name
 	releases := []spec.App{app}
 	for _, past := range slices.Backward(d.opts.Config().History[app.Name]) {
 		if !past.App.Bundle.IsZero() {
@@ -24,6 +24,7 @@ func (d *Delivery) HoldRelease(app spec.App) (running spec.App, unhold func(), o
 		}
 	}
 	h.logError(h.withUsage(d.releaseDir(app), func(u *usage) error {
+		// u records the release folders that have been used (Folders), and where each app last ran (Last).
 		folder, current := cmp.Or(u.Last[app.Name].Folder, d.releaseDir(app)), d.releaseDir(app)
 		if len(h.running[app.Name]) == 0 && pathExists(current) { // a migration or job may not have run on its release yet
 			if u.findFolder(current) == nil && len(app.Bundle.SharedPaths) == 0 {
@@ -47,7 +48,7 @@ func (d *Delivery) HoldRelease(app spec.App) (running spec.App, unhold func(), o
 			if h.running[holder] = slices.Delete(h.running[holder], i, i+1); len(h.running[holder]) == 0 {
 				delete(h.running, holder)
 			}
-			return h.collectReplaced(u)
+			return h.syncToShared(u)
 		}))
 	}, ok
 }

@@ -15,7 +15,6 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// usageFolder, in the data folder, has one usage file per project.
 const usageFolder = "usage"
 
 // usage records the release folders in which a project's workers have run on this server, and their shared paths (symlinks to data that
@@ -25,12 +24,12 @@ type usage struct {
 	Folders []supervisor.Files `json:"folders"`
 	// Last is the folder in which each app last ran.
 	Last map[string]supervisor.Files `json:"last"`
-	// Replaced lists the shared paths whose link an app has ever replaced.
+	// Replaced lists the shared paths whose symlink an app has ever overwritten with a real file or folder.
 	Replaced []string `json:"replaced,omitempty"`
 	// Seeded holds the mtime, in milliseconds, of each shared file that came from a release. The map is copy-on-write.
 	Seeded map[string]int64 `json:"seeded,omitzero"`
 
-	project string // the name of the project's folders
+	project string // folder name of the project
 }
 
 func (u *usage) findFolder(folder string) *supervisor.Files {
@@ -67,7 +66,7 @@ func (h *handoverManager) loadUsage(folder string) (*usage, error) {
 	}
 	h.usages[project] = u
 	h.watchShared(u)
-	h.logError(h.collectReplaced(u))
+	h.logError(h.syncToShared(u))
 	return u, nil
 }
 

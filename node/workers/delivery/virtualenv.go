@@ -67,7 +67,7 @@ func relocateVenv(root *os.Root, venv, finalDir string) error {
 		if _, err := root.Lstat(filepath.Join(venv, "bin", interpreter)); updated == nil || err != nil {
 			continue
 		}
-		if err := rewriteFile(root, name, updated, info); err != nil {
+		if err := rewriteKeepingMtime(root, name, updated, info); err != nil {
 			return err
 		}
 	}
@@ -99,7 +99,7 @@ func relocateEditables(root *os.Root, venv, finalDir string) error {
 				return err
 			}
 			if updated := spec.MovePaths(string(text), oldDir, finalDir); updated != string(text) {
-				if err := rewriteFile(root, name, []byte(updated), info); err != nil {
+				if err := rewriteKeepingMtime(root, name, []byte(updated), info); err != nil {
 					return err
 				}
 			}
@@ -108,8 +108,7 @@ func relocateEditables(root *os.Root, venv, finalDir string) error {
 	return nil
 }
 
-// rewriteFile replaces a file's contents, preserving its mode and mtime.
-func rewriteFile(root *os.Root, name string, text []byte, info fs.FileInfo) error {
+func rewriteKeepingMtime(root *os.Root, name string, text []byte, info fs.FileInfo) error {
 	f, err := root.OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0)
 	if err != nil {
 		return err
@@ -136,6 +135,7 @@ func rewriteShebang(text []byte, venv, finalDir string) (updated []byte, interpr
 	}
 	program := finalDir + "/bin/" + interpreter
 	switch {
+	// The script already uses the /bin/sh wrapper.
 	case line == "":
 		return fmt.Appendf(nil, "#!/bin/sh\n%s\"%s\" \"$0\"%s\n%s", execPrefix, program, args, rest), interpreter
 	case len(program)+len(args)+3 > maxShebangLen && strings.HasPrefix(interpreter, "python") && args == "":

@@ -18,13 +18,13 @@ import (
 // initial content of a shared path (a path that outlasts releases).
 const maxSeeded = 20_000
 
-// recordSeeded records the files with which release f has seeded paths. The caller holds mu.
+// recordSeeded records the files under paths that are unchanged copies from release f. The caller holds mu.
 func (h *handoverManager) recordSeeded(u *usage, f supervisor.Files, paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
-	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's ledger of unpacked files suffices
-	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, ledgersFolder))
+	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's manifest of unpacked files suffices
+	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, manifestsFolder))
 	seeded := make(map[string]int64)
 	maps.Copy(seeded, u.Seeded)
 	for rel, mtime := range deployed {
@@ -43,14 +43,13 @@ func (h *handoverManager) forgetDroppedSeeds(u *usage, f supervisor.Files) {
 		return
 	}
 	name, _ := bundle.ParseName(f.Bundle)
-	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, ledgersFolder))
+	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, manifestsFolder))
 	u.Seeded = maps.Clone(u.Seeded) // callers of readShared may still hold the old map
 	maps.DeleteFunc(u.Seeded, func(rel string, _ int64) bool { _, has := deployed[rel]; return !has })
 }
 
-// sharedState is a snapshot of a project's usage record.
 type sharedState struct {
-	seeded map[string]int64
+	seeded map[string]int64            // mtime in Unix milliseconds, by path
 	paths  []string                    // shared by any release folder
 	last   map[string]supervisor.Files // the folder in which each app last ran
 }
@@ -62,6 +61,7 @@ func (s sharedState) isSeeded(rel string, mtime time.Time) bool {
 
 func (d *Delivery) readShared(projectFolder string) (s sharedState) {
 	h := d.handovers
+	// withUsage finds the project's record by the parent of a release folder, so any name will do.
 	h.logError(h.withUsage(filepath.Join(d.opts.Folder, releasesFolder, projectFolder, "any"), func(u *usage) error {
 		s = sharedState{seeded: u.Seeded, last: maps.Clone(u.Last)}
 		for _, f := range u.Folders {
@@ -82,6 +82,7 @@ func (d *Delivery) WrittenPaths() map[string][]string {
 			candidates[name] = nil
 		}
 	}
+	// c.Data lists the paths that each server is already known to have data in.
 	for project, servers := range c.Data {
 		candidates[project] = slices.Clone(servers[d.opts.Cluster.Node])
 	}

@@ -45,7 +45,7 @@ func localPlatform() string { return "linux-" + strings.Replace(runtime.GOARCH, 
 
 func archiveName(version string) string { return "node-" + version + "-" + localPlatform() + ".tar.gz" }
 
-// Fetch returns the newest build that satisfies the semver ranges, preferring LTS. If the mirror is down, it chooses from the cache.
+// Fetch returns the newest build in the semver ranges (most important first), preferring LTS. If the mirror is down, it uses the cache.
 func (m Mirror) Fetch(ctx context.Context, ranges []string) (Archive, error) {
 	var index bytes.Buffer
 	var all []release
@@ -55,7 +55,7 @@ func (m Mirror) Fetch(ctx context.Context, ranges []string) (Archive, error) {
 	}
 	version := chooseVersion(all, ranges)
 	if err != nil {
-		version = chooseVersion(m.listCached(), ranges[:1])
+		version = chooseVersion(m.pruneAndListCache(), ranges[:1])
 	}
 	if version == "" && err == nil {
 		err = fmt.Errorf("the mirror has no such version for %s", localPlatform())
@@ -64,6 +64,7 @@ func (m Mirror) Fetch(ctx context.Context, ranges []string) (Archive, error) {
 		return Archive{}, err
 	}
 	archive, now := Archive{Version: version, file: filepath.Join(m.Cache, archiveName(version))}, time.Now()
+	// Touching the archive marks it as used, and fails if it is not cached.
 	if os.Chtimes(archive.file, now, now) != nil {
 		if err := m.downloadArchive(ctx, archive); err != nil {
 			return Archive{}, err
@@ -98,8 +99,7 @@ func chooseVersion(all []release, ranges []string) string {
 	return "v" + best.String()
 }
 
-// listCached returns the cached releases and removes expired archives.
-func (m Mirror) listCached() (all []release) {
+func (m Mirror) pruneAndListCache() (all []release) {
 	entries, _ := os.ReadDir(m.Cache) // it need not exist
 	for _, e := range entries {
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > cacheTTL {
@@ -113,7 +113,7 @@ func (m Mirror) listCached() (all []release) {
 
 // downloadArchive adds an archive to the cache, provided that it matches the published checksum.
 func (m Mirror) downloadArchive(ctx context.Context, a Archive) error {
-	m.listCached()
+	m.pruneAndListCache()
 	var sums strings.Builder
 	if err := errors.Join(os.MkdirAll(filepath.Dir(m.Cache), 0o711), os.MkdirAll(m.Cache, 0o700),
 		m.downloadFile(ctx, a.Version+"/SHASUMS256.txt", &sums, maxListBytes, listTimeout)); err != nil {

@@ -32,6 +32,7 @@ import (
 // buildTimeout excludes time spent waiting for other builds.
 const buildTimeout = time.Hour
 
+// describeBuilder lists this server's build tools. supervisor.Foreign is the environment without the node's own variables.
 func (r *Runner) describeBuilder(ctx context.Context, _ api.Request, _ api.None) (api.Builder, error) {
 	tools := slices.DeleteFunc(api.BuildTools(), func(name string) bool {
 		_, err := findProgram(name, "/", supervisor.Foreign())
@@ -50,7 +51,7 @@ type build struct {
 	user    *rights.User
 	stdio   api.Stdio
 	node    nodejs.Archive // zero = the server's Node.js is used
-	notes   []string
+	notes   []string       // warnings for the operator
 }
 
 func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
@@ -144,13 +145,14 @@ func (b *build) acquireBuildLock(ctx context.Context) (done func(), err error) {
 func (b *build) printLine(format string, args ...any) { fmt.Fprintf(b.stdio.Out, format+"\n", args...) }
 
 func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, error) {
+	// If the request was only for a Node.js version and none was fetched, the sources are the result.
 	if b.chooseNode(ctx); len(b.request.Installs)+len(b.request.Builds)+len(b.request.Tools) == 0 && b.node.Version == "" &&
 		len(b.request.NodeRanges) > 0 {
 		from := b.request.App.Bundle
 		return api.BuildResult{Name: from.Name, Files: from.Files, Bytes: from.Bytes, Notes: b.notes}, nil
 	}
 	key := b.cacheKey()
-	if last := readState(b.ws.dir); last.Built == key && b.opts.Workers.Files.HasBundle(last.Result.Name) {
+	if last := readState(b.ws.dir); last.BuildKey == key && b.opts.Workers.Files.HasBundle(last.Result.Name) {
 		b.printLine("sources and settings are those of the last build, so its result counts")
 		return last.Result, nil
 	}
@@ -162,7 +164,7 @@ func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, 
 	if err := b.installAndBuild(ctx); err != nil {
 		return api.BuildResult{}, err
 	}
-	if len(b.request.Installs)+len(b.request.Builds) > 0 { // otherwise the next deploy may again upload locally built files
+	if len(b.request.Installs)+len(b.request.Builds) > 0 { // remember for the next deploy that the server built this release
 		root.BuildOn = cmp.Or(root.BuildOn, "auto")
 	}
 	packed, err := b.opts.Workers.Files.PackFolder(ctx, bundle.Source{Dir: b.ws.project, From: root.From, Start: root.Start,
@@ -172,10 +174,10 @@ func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, 
 	if err != nil {
 		return api.BuildResult{}, err
 	}
-	b.ws.state.Built = key
+	b.ws.state.BuildKey = key
 	b.ws.state.Result = api.BuildResult{Name: packed.Name.String(), Files: packed.Files, Bytes: packed.Bytes,
 		Notes: append(b.notes, packed.Notes...),
-		Nodes: packed.NodePaths, Loaders: packed.Loaders}
+		Nodes: packed.NodePaths, Loaders: packed.YarnPnPLoaders}
 	return b.ws.state.Result, b.ws.saveState()
 }
 
@@ -229,32 +231,31 @@ func (b *build) systemNodeVersion(ctx context.Context) string {
 	return tool.Output(ctx, "", supervisor.Foreign(), "node", "--version")
 }
 
-// runShell runs a shell command in a project folder, under the build's resource limits.
-func (b *build) runShell(ctx context.Context, dir string, m manager, line string) error {
+func (b *build) runShell(ctx context.Context, dir string, m pkgManager, line string) error {
 	b.printLine("%s", strings.TrimPrefix(dir+": "+line, ".: "))
-	gate, gateWriter, err := os.Pipe()
+	startPipe, startWriter, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	defer gate.Close()
-	defer gateWriter.Close()
+	defer startPipe.Close()
+	defer startWriter.Close()
 	var monitor sync.WaitGroup
 	defer monitor.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	dir = filepath.Join(b.ws.project, dir)
-	p := process{dir: dir, user: b.user, runID: b.newRunID(), extraFiles: []*os.File{gate},
+	p := process{dir: dir, user: b.user, runID: b.newRunID(), extraFiles: []*os.File{startPipe},
 		env: slices.Concat(workers.ReleaseVariables(dir, b.request.App.Bundle.Revision),
 			shellline.DevPackagesEnv(line, readManifest(dir).Scripts), withProjectTools(m.addToPath(b.env), b.ws.project, dir),
 			[]string{"PWD=" + dir}),
-		// The shell blocks on the gate pipe until its limits are set, so that all its children inherit them.
+		// The shell blocks on startPipe (fd 3) until its limits are set, so that all its children inherit them.
 		command: []string{"/bin/sh", "-c", `read -r _ <&3 && exec /bin/sh -c "$0" 3<&- 2>&1`, shellline.ClearNodeEnvOfInstalls(line)}}
 	var limitErr error
 	p.onStart = func(pid int) {
 		if err := errors.Join(setIdlePriority(pid), b.opts.Groups.ConfineBuild(pid, b.request.Memory)); err != nil {
 			b.printLine("warning: the build may slow the workers down: %v", err)
 		}
-		_, _ = gateWriter.WriteString("\n") // if the shell has died, its exit code reports that
+		_, _ = startWriter.WriteString("\n") // if the shell has died, its exit code reports that
 		monitor.Go(func() {
 			limitErr = enforceLimits(ctx, &procfs.Family{Leader: pid, Run: p.runID}, b.request.Memory, b.ws.dir)
 		})

@@ -170,7 +170,7 @@ func TestInstallsThatDependOnSourcesAreRepeated(t *testing.T) {
 		want                bool
 	}{{"binding.gyp", "", "npm", false}, {"ui/package.json", script, "npm", false}, {manifestName, script, "npm", true},
 		{manifestName, `{"a": "file:a"}`, "pnpm", false}, {manifestName, `{"a": "file:a"}`, "npm", true}} {
-		_, got, err := hashInstallInputs(writeFiles(t, t.TempDir(), map[string]string{tt.file: tt.text}), manager{name: tt.manager})
+		_, got, err := hashInstallInputs(writeFiles(t, t.TempDir(), map[string]string{tt.file: tt.text}), pkgManager{name: tt.manager})
 		if err != nil || got != tt.want {
 			t.Errorf("%+v: got reusable = %v, %v", tt, got, err)
 		}

@@ -14,10 +14,9 @@ import (
 	"meshnode/store/spec"
 )
 
-// exitNoProgram is the shell's exit code for "command not found".
-const exitNoProgram = 127
+const exitCommandNotFound = 127
 
-// acceptExec runs a command locally or forwards the session to a server that has the app.
+// acceptExec runs a command locally or forwards it to a server that has the app. api.Note records the server in the audit log.
 func (r *Runner) acceptExec(ctx context.Context, req api.Request, in api.ExecRequest) (api.Session[api.ExecResult], error) {
 	app, err := r.findApp(ctx, req.App)
 	if err != nil {
@@ -87,7 +86,7 @@ func (r *Runner) acceptLocalExec(ctx context.Context, req api.Request, in api.Ex
 		code, err := r.runCommand(ctx, app, in, stdio)
 		if errors.Is(err, errNoProgram) {
 			_, err = fmt.Fprintf(stdio.Err, "meshnode: %v on %s%s\r\n", err, r.opts.Cluster.Node, suggestShell(in))
-			code = exitNoProgram
+			code = exitCommandNotFound
 		}
 		return api.ExecResult{Code: code}, err
 	}, nil
@@ -106,6 +105,7 @@ func (r *Runner) runCommand(ctx context.Context, app spec.App, in api.ExecReques
 		return 0, err
 	}
 	defer free()
+	// During a rollout, this server may still run the previous release.
 	app, _ = r.opts.Cluster.State().For(app, r.opts.Cluster.Node)
 	running, release, ok := r.opts.Workers.Files.HoldRelease(app)
 	if !ok {
@@ -133,7 +133,7 @@ func (r *Runner) prepareCommand(app spec.App, in api.ExecRequest) (p process, er
 		return p, err
 	}
 	p = process{dir: worker.Dir, runID: r.newRunID(), terminal: in.Terminal, onStart: func(pid int) {
-		setOOMScore(pid, commandScore)
+		setOOMScore(pid, commandOOMScore)
 		_ = r.opts.Groups.ConfineCommand(pid) // the process may have exited
 	}}
 	defaults := []string{"PWD=" + worker.Dir}

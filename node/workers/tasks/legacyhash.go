@@ -14,7 +14,7 @@ const md4ErrorCode = "ERR_OSSL_EVP_UNSUPPORTED"
 
 // runBuild runs a build command. If a package script fails because of MD4, it is retried with MD4 enabled for the build only. An operator's
 // custom command is not retried, because it may have side effects.
-func (b *build) runBuild(ctx context.Context, dir string, m manager, line string) error {
+func (b *build) runBuild(ctx context.Context, dir string, m pkgManager, line string) error {
 	stdio, env := b.stdio, b.env
 	defer func() { b.stdio, b.env = stdio, env }()
 	finder := &textFinder{text: []byte(md4ErrorCode)}

@@ -17,8 +17,8 @@ import (
 
 // OOM score adjustments. The kernel kills the highest first; workers have 500.
 const (
-	commandScore = 600
-	buildScore   = 1000
+	commandOOMScore = 600
+	buildOOMScore   = 1000
 )
 
 const limitCheckInterval = 100 * time.Millisecond
@@ -35,16 +35,16 @@ func defaultBuildMemory() uint64 { return cgroup.FreeMemory("/") / 4 * 3 }
 func setIdlePriority(pid int) error {
 	const whoProcess, classIdle = 1, 3 << 13                                         // ioprio_set(2)
 	_, _, _ = unix.Syscall(unix.SYS_IOPRIO_SET, whoProcess, uintptr(pid), classIdle) // not all disks have priorities
-	// With autogroups, sched(7), each session gets an equal share, whatever the policy of its processes.
+	// Also set the session's nice value: with autogroups (sched(7)), sessions get equal shares regardless of policy.
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/autogroup", pid), []byte("19"), 0)
-	setOOMScore(pid, buildScore)
+	setOOMScore(pid, buildOOMScore)
 	return unix.SchedSetAttr(pid, &unix.SchedAttr{Policy: unix.SCHED_IDLE, Nice: 19}, 0)
 }
 
 // errDiskFull aborts a build before apps and the configuration run out of space.
 var errDiskFull = errors.New("the disk is nearly full (free some space there)")
 
-// enforceLimits polls until ctx ends, without cgroups. If the processes exceed memory or fill dir's disk, it kills them and returns why.
+// enforceLimits polls a process tree until ctx ends. If the tree exceeds memory or fills dir's disk, it kills the tree and returns why.
 func enforceLimits(ctx context.Context, family *procfs.Family, memory uint64, dir string) (err error) {
 	tick := time.NewTicker(limitCheckInterval)
 	defer tick.Stop()

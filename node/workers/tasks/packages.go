@@ -30,8 +30,7 @@ func packageDefaults() []string {
 	return []string{"npm_config_update_notifier=false", "COREPACK_ENABLE_DOWNLOAD_PROMPT=0", "YARN_ENABLE_GLOBAL_CACHE=false"}
 }
 
-// manager is the package manager of one folder.
-type manager struct {
+type pkgManager struct {
 	name     string // npm, pnpm, yarn or bun
 	pkg      string // npm package providing the manager, as name@version; empty = use the server's
 	pinned   bool   // the project requires this version
@@ -39,7 +38,7 @@ type manager struct {
 	toolsDir string // where pkg is installed; empty = not installed
 }
 
-func (m manager) addToPath(env []string) []string {
+func (m pkgManager) addToPath(env []string) []string {
 	if m.toolsDir == "" {
 		return env
 	}
@@ -47,14 +46,14 @@ func (m manager) addToPath(env []string) []string {
 }
 
 // managers is keyed by the folder of the lock file.
-type managers map[string]manager
+type managers map[string]pkgManager
 
-func (all managers) findNearest(dir string) manager {
+func (all managers) findNearest(dir string) pkgManager {
 	for ; ; dir = path.Dir(dir) {
 		if m, ok := all[dir]; ok {
 			return m
 		} else if dir == "." {
-			return manager{name: "npm"}
+			return pkgManager{name: "npm"}
 		}
 	}
 }
@@ -88,7 +87,7 @@ var (
 )
 
 // chooseManager picks the package manager by lock file. If there are several, packageManager in package.json decides.
-func chooseManager(dir string) manager {
+func chooseManager(dir string) pkgManager {
 	var name, version string
 	if pin := pinnedManager.FindStringSubmatch(readManifest(dir).PackageManager); pin != nil {
 		name, version = pin[1], pin[2]
@@ -101,13 +100,13 @@ func chooseManager(dir string) manager {
 		if name != "bun" {
 			version = ""
 		}
-		return manager{name: "bun", pkg: "bun@" + cmp.Or(version, "1"), pinned: name == "bun", install: "bun install --frozen-lockfile"}
+		return pkgManager{name: "bun", pkg: "bun@" + cmp.Or(version, "1"), pinned: name == "bun", install: "bun install --frozen-lockfile"}
 	case noOther:
-		return chooseWithoutLock(name, version)
+		return chooseManagerWithoutLockFile(name, version)
 	case name == "npm" && hasNPM, pnpmLock == nil && yarnLock == nil:
-		return manager{name: "npm", install: "npm ci --include=dev --no-audit --no-fund"}
+		return pkgManager{name: "npm", install: "npm ci --include=dev --no-audit --no-fund"}
 	case pnpmLock != nil && (name != "yarn" || yarnLock == nil):
-		m := manager{name: "pnpm", pinned: name == "pnpm", install: "CI=true NODE_ENV= pnpm install --frozen-lockfile"}
+		m := pkgManager{name: "pnpm", pinned: name == "pnpm", install: "CI=true NODE_ENV= pnpm install --frozen-lockfile"}
 		if !m.pinned {
 			version = "10"
 			// lock file formats 5 and 6 belong to pnpm 7 and 8
@@ -118,7 +117,7 @@ func chooseManager(dir string) manager {
 		m.pkg = "pnpm@" + version
 		return m
 	}
-	m := manager{name: "yarn", pinned: name == "yarn", install: "yarn install --frozen-lockfile --production=false --non-interactive " +
+	m := pkgManager{name: "yarn", pinned: name == "yarn", install: "yarn install --frozen-lockfile --production=false --non-interactive " +
 		"--ignore-engines"}
 	if !m.pinned {
 		version = ""
@@ -129,12 +128,11 @@ func chooseManager(dir string) manager {
 	return m
 }
 
-// chooseWithoutLock handles a folder without a lock file. name and version come from packageManager and may be empty.
-func chooseWithoutLock(name, version string) manager {
-	m := manager{name: name, pkg: name + "@" + version, pinned: true, install: "NODE_ENV= " + name + " install"}
+func chooseManagerWithoutLockFile(name, version string) pkgManager {
+	m := pkgManager{name: name, pkg: name + "@" + version, pinned: true, install: "NODE_ENV= " + name + " install"}
 	switch {
 	case name == "" || name == "npm":
-		return manager{name: "npm", install: "npm install --include=dev --no-audit --no-fund --no-package-lock"}
+		return pkgManager{name: "npm", install: "npm install --include=dev --no-audit --no-fund --no-package-lock"}
 	case name == "yarn" && !strings.HasPrefix(version, "1."):
 		m.pkg, m.install = "@yarnpkg/cli-dist@"+version, "touch yarn.lock && yarn install --no-immutable"
 	}
@@ -159,7 +157,7 @@ func (b *build) installPackages(ctx context.Context) (managers, error) {
 }
 
 // ensureManager installs the package manager into the workspace if the server lacks it or the project pins its version.
-func (b *build) ensureManager(ctx context.Context, m manager) (manager, error) {
+func (b *build) ensureManager(ctx context.Context, m pkgManager) (pkgManager, error) {
 	if _, err := findProgram(m.name, "/", withProjectTools(b.env, b.ws.project, b.ws.project)); err == nil && !m.pinned {
 		return m, nil
 	}
@@ -170,10 +168,10 @@ func (b *build) ensureManager(ctx context.Context, m manager) (manager, error) {
 	if pathExists(filepath.Join(m.toolsDir, "node_modules", ".package-lock.json")) { // npm writes it last
 		return m, nil
 	}
-	return m, b.runShell(ctx, ".", manager{}, npmInstallCommand(m.toolsDir, m.pkg))
+	return m, b.runShell(ctx, ".", pkgManager{}, npmInstallCommand(m.toolsDir, m.pkg))
 }
 
-// nodeFingerprint identifies the build's Node.js without running it, because the app's user may have chosen the binary.
+// nodeFingerprint identifies the build's Node.js without running it: the app may have chosen the binary, so it is untrusted.
 func (b *build) nodeFingerprint() string {
 	if b.node.Version != "" {
 		return b.node.Version
@@ -188,7 +186,7 @@ func (b *build) nodeFingerprint() string {
 
 const maxGeneratedFiles = 256
 
-func (b *build) installFolder(ctx context.Context, dir string, m manager) error {
+func (b *build) installFolder(ctx context.Context, dir string, m pkgManager) error {
 	folder, state := filepath.Join(b.ws.project, dir), b.ws.state
 	inputs, reusable, err := hashInstallInputs(folder, m)
 	sources, listErr := listSourceFiles(folder)
@@ -203,11 +201,11 @@ func (b *build) installFolder(ctx context.Context, dir string, m manager) error 
 				return err
 			}
 		}
-		missing := slices.IndexFunc(state.Made[dir], func(file string) bool { return !pathExists(filepath.Join(folder, file)) })
+		missing := slices.IndexFunc(state.Generated[dir], func(file string) bool { return !pathExists(filepath.Join(folder, file)) })
 		if missing < 0 {
 			return nil
 		}
-		b.printLine("but their install makes %s", state.Made[dir][missing])
+		b.printLine("but their install makes %s", state.Generated[dir][missing])
 	}
 	delete(state.Installed, dir)
 	if err := b.ws.saveState(); err != nil {
@@ -225,7 +223,7 @@ func (b *build) installFolder(ctx context.Context, dir string, m manager) error 
 		_, isSource := slices.BinarySearch(sources, file)
 		return isSource
 	})
-	state.Installed[dir], state.Made[dir] = installKey(folder, inputs), generated[:min(len(generated), maxGeneratedFiles)]
+	state.Installed[dir], state.Generated[dir] = installKey(folder, inputs), generated[:min(len(generated), maxGeneratedFiles)]
 	return b.ws.saveState()
 }
 
@@ -235,7 +233,7 @@ func installScripts(m manifest) []string {
 }
 
 // hashInstallInputs hashes the files that determine an install's result. reusable is false if other source files may affect it too.
-func hashInstallInputs(folder string, m manager) (sum string, reusable bool, err error) {
+func hashInstallInputs(folder string, m pkgManager) (sum string, reusable bool, err error) {
 	names := []string{manifestName, "package-lock.json", "npm-shrinkwrap.json", "pnpm-lock.yaml", "pnpm-workspace.yaml", ".pnpmfile.cjs",
 		"yarn.lock", "bun.lock", "bun.lockb", "bunfig.toml", ".npmrc", ".yarnrc", ".yarnrc.yml", "binding.gyp"}
 	files, err := listSourceFiles(folder)
@@ -248,8 +246,8 @@ func hashInstallInputs(folder string, m manager) (sum string, reusable bool, err
 		text := readInput(filepath.Join(folder, file))
 		fmt.Fprintf(hash, "%q %d %s", file, len(text), text)
 		isInnerPackage := base == manifestName && file != manifestName
-		copiesFolders := base == manifestName && m.name != "npm" && bytes.Contains(text, []byte(`"file:`))
-		if base == "binding.gyp" || copiesFolders || isInnerPackage &&
+		copiesLocalDeps := base == manifestName && m.name != "npm" && bytes.Contains(text, []byte(`"file:`))
+		if base == "binding.gyp" || copiesLocalDeps || isInnerPackage &&
 			len(installScripts(readManifest(filepath.Join(folder, path.Dir(file))))) > 0 {
 			reusable = false
 		}

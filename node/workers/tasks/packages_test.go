@@ -43,8 +43,8 @@ func TestWhatCausesAnInstall(t *testing.T) {
 	for file, installs := range map[string]bool{"server.js": false, "node_modules/a/package.json": false, "package-lock.json": true,
 		"packages/ui/package.json": true, "prisma/schema.prisma": true, "patches/a+1.0.0.patch": true, ".npmrc": true} {
 		dir := writeFiles(t, t.TempDir(), map[string]string{manifestName: "{}", "package-lock.json": "{}"})
-		before, _, _ := hashInstallInputs(dir, manager{})
-		after, reusable, err := hashInstallInputs(writeFiles(t, dir, map[string]string{file: "{ }"}), manager{})
+		before, _, _ := hashInstallInputs(dir, pkgManager{})
+		after, reusable, err := hashInstallInputs(writeFiles(t, dir, map[string]string{file: "{ }"}), pkgManager{})
 		if err != nil || !reusable || before != after != installs {
 			t.Errorf("%s: %s, then %s; reusable %t, %v", file, before, after, reusable, err)
 		}

@@ -25,11 +25,10 @@ import (
 const (
 	// stopTimeout is the time between SIGTERM and SIGKILL. Node shutdown waits for it.
 	stopTimeout = 2 * time.Second
-	// outputTimeout bounds each wait for output after the process exits. Only an escaped child can still hold the stream open.
+	// outputTimeout bounds each wait for output after the process exits, in case a surviving child holds the stream open.
 	outputTimeout = time.Second
 )
 
-// process describes a program to run for a command or build.
 type process struct {
 	command    []string
 	dir        string
@@ -73,7 +72,7 @@ func (p process) run(ctx context.Context, stdio api.Stdio) (code int, err error)
 	return code, err
 }
 
-// waitAndKill waits for the process to exit, stopping it if ctx ends, and then kills all its descendants.
+// waitAndKill waits for the process to exit, stopping it if ctx ends. It then kills descendants by process group, session and run ID.
 func (p process) waitAndKill(ctx context.Context, cmd *exec.Cmd) (code int) {
 	pid, exited := cmd.Process.Pid, make(chan struct{})
 	go func() {

@@ -13,7 +13,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// nodeCacheFolder holds Node.js downloads next to the workspaces. It cannot collide: no project folder begins with a dot.
+// nodeCacheFolder holds Node.js downloads next to the projects' build folders, whose names never begin with a dot.
 const nodeCacheFolder = ".nodejs"
 
 // chooseNode fetches the Node.js version that the project requires. On failure, the build uses the server's Node.js and adds a note.
@@ -48,7 +48,7 @@ func (b *build) addNode() error {
 	return b.node.Unpack(root, spec.NodeFolder, b.ws.state.Owner)
 }
 
-// addTools puts the programs that workers need into the release, because other servers may lack them.
+// addTools installs the package managers or runtimes that workers need into the release, because other servers may lack them.
 func (b *build) addTools(ctx context.Context, all managers) error {
 	for _, name := range b.request.Tools {
 		m := chooseManager(b.ws.project)
@@ -58,12 +58,12 @@ func (b *build) addTools(ctx context.Context, all managers) error {
 			}
 		}
 		if m.name != name {
-			m = manager{name: name, pkg: name + "@latest"}
+			m = pkgManager{name: name, pkg: name + "@latest"}
 		}
 		if _, err := findProgram(name, "/", b.env); err == nil && !m.pinned || !slices.Contains(api.BuildTools(), name) {
 			continue
 		}
-		if err := b.runShell(ctx, ".", manager{}, npmInstallCommand(spec.ToolsFolder, m.pkg)); err != nil {
+		if err := b.runShell(ctx, ".", pkgManager{}, npmInstallCommand(spec.ToolsFolder, m.pkg)); err != nil {
 			return fmt.Errorf("the app needs %s; install it on every server, or let npm reach its registry: %w", name, err)
 		}
 	}

@@ -23,13 +23,13 @@ const (
 // Options configures New.
 type Options struct {
 	Folder    string // the data folder
-	NoWorkers bool
+	NoWorkers bool   // this server is configured to run no workers
 	Cluster   *cluster.View
 	Workers   *workers.Workers
 	Groups    *cgroup.Groups
 	// Gather returns the status of each reachable server.
 	Gather func(context.Context, api.Scope) map[string]api.LocalStatus
-	// OpenSecrets returns the secret variables of an operator-submitted app, as "NAME=value". See api.BuildRequest.CheckStage.
+	// OpenSecrets returns an app's secret variables as "NAME=value". checkStage rejects secrets that production also uses.
 	OpenSecrets func(app spec.App, checkStage bool) ([]string, error)
 	Logger      hclog.Logger
 	Metrics     *metrics.Metrics
@@ -91,5 +91,5 @@ func (r *Runner) tryAcquire(sem chan struct{}, kind string) (free func(), err er
 	}
 }
 
-// newRunID returns a value for procfs.RunVariable. After a crash, the next node process kills all processes that carry it.
+// newRunID returns an ID that marks a task's processes in their environment, so that the next node process can kill them after a crash.
 func (r *Runner) newRunID() string { return r.opts.Cluster.ID + "/task-" + rand.Text() }

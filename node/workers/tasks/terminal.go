@@ -16,8 +16,8 @@ import (
 
 // streams are the node's ends of a process's pipes, or of its terminal.
 type streams struct {
-	stdin, stdout, stderr *os.File // with a terminal, stdin == stdout and stderr is nil
-	childEnds             []*os.File
+	stdin, stdout, stderr *os.File   // with a terminal, stdin == stdout and stderr is nil
+	childEnds             []*os.File // the process's ends; closed once it has started
 }
 
 // openStreams sets up cmd's standard streams. The caller must close the result, even after an error.

@@ -22,7 +22,6 @@ import (
 	"meshnode/store/wholefile"
 )
 
-// buildsFolder has a workspace for each project, in the data folder.
 const buildsFolder = "builds"
 
 // How long a workspace is kept after its last build.
@@ -36,18 +35,18 @@ type workspace struct {
 	dir        string // owned by the node
 	project    string // sources and output; owned by the app's user
 	home       string // tool caches; owned by the app's user
-	chunkCache string // see bundle.Source.Cache
+	chunkCache string // file that lets packing skip unchanged files
 	state      workspaceState
 }
 
 // workspaceState is only a cache: without it, everything is uploaded and installed again.
 type workspaceState struct {
-	Built     string              `json:"built"` // build.cacheKey of Result
+	BuildKey  string              `json:"built"` // hash of the inputs that produced Result
 	Result    api.BuildResult     `json:"result"`
-	Sources   string              `json:"sources"`
+	Sources   string              `json:"sources"`   // name of the last source bundle (uploaded files)
 	Owner     [2]int              `json:"owner"`     // user and group
-	Installed map[string]string   `json:"installed"` // by folder: see installKey
-	Made      map[string][]string `json:"made"`      // by folder: some files that the install created outside node_modules
+	Installed map[string]string   `json:"installed"` // by folder: hash of the last package install's inputs
+	Generated map[string][]string `json:"made"`      // by folder: some files that the install created outside node_modules
 }
 
 const stateFile = "state.json"
@@ -60,14 +59,14 @@ func newWorkspace(dataFolder, project string) *workspace {
 
 func readState(dir string) (state workspaceState) {
 	text, _ := os.ReadFile(filepath.Join(dir, stateFile))
-	if json.Unmarshal(text, &state) != nil || state.Installed == nil || state.Made == nil {
+	if json.Unmarshal(text, &state) != nil || state.Installed == nil || state.Generated == nil {
 		return newState([2]int{})
 	}
 	return state
 }
 
 func newState(owner [2]int) workspaceState {
-	return workspaceState{Owner: owner, Installed: make(map[string]string), Made: make(map[string][]string)}
+	return workspaceState{Owner: owner, Installed: make(map[string]string), Generated: make(map[string][]string)}
 }
 
 func (w *workspace) saveState() error {

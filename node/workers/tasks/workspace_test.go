@@ -13,7 +13,8 @@ func TestWorkspaceRemembersItsLastBuild(t *testing.T) {
 	data := t.TempDir()
 	w, damaged := newWorkspace(data, "shop"), newWorkspace(data, "blog")
 	w.state = newState([2]int{7, 8})
-	w.state.Built, w.state.Sources, w.state.Installed["."], w.state.Made["."] = "id", strings.Repeat("ab", 32), "key", []string{"made"}
+	w.state.BuildKey, w.state.Sources, w.state.Installed["."], w.state.Generated["."] =
+		"id", strings.Repeat("ab", 32), "key", []string{"made"}
 	if err := errors.Join(os.MkdirAll(w.dir, 0o700), w.saveState(), os.MkdirAll(damaged.dir, 0o700),
 		os.WriteFile(filepath.Join(damaged.dir, stateFile), []byte(`{"built": "id"}`), 0o600)); err != nil {
 		t.Fatal(err)

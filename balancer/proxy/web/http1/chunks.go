@@ -2,16 +2,15 @@ package http1
 
 import "bytes"
 
-// Size limits, in bytes.
 const (
-	maxChunkLine = 4 << 10
-	maxTrailers  = 16 << 10
+	maxChunkLineBytes = 4 << 10
+	maxTrailerBytes   = 16 << 10
 )
 
 // ChunkDecoder decodes a chunked body (RFC 9112, 7.1). The zero value is ready to use.
 type ChunkDecoder struct {
-	// Internal raises the trailer limit to MaxInternal, for bodies from a worker or a peer.
-	Internal bool
+	// LargeTrailers raises the trailer limit to MaxInternal, for bodies from a worker or a peer.
+	LargeTrailers bool
 
 	remaining  int64 // bytes left in the current chunk
 	state      chunkState
@@ -61,7 +60,7 @@ func (d *ChunkDecoder) Decode(dst, b []byte) (data, rest []byte, done bool, err 
 	return dst, b, d.state == chunksDone, nil
 }
 
-// parseFramingByte consumes one byte between the data of two chunks and reports whether it is valid.
+// parseFramingByte consumes one byte between two chunks and reports whether it is valid. Sizes have at most 15 digits, to fit an int64.
 func (d *ChunkDecoder) parseFramingByte(c byte) bool {
 	d.lineLen++
 	switch d.state {
@@ -85,12 +84,12 @@ func (d *ChunkDecoder) parseFramingByte(c byte) bool {
 		if c == ';' {
 			d.state = inExtension
 		}
-		return (c == ';' || c == ' ' || c == '\t') && d.lineLen <= maxChunkLine
+		return (c == ';' || c == ' ' || c == '\t') && d.lineLen <= maxChunkLineBytes
 	case inExtension:
 		switch {
 		case c == '\r':
 			d.state = inLineEnd
-		case c < ' ' && c != '\t' || c == 0x7f || d.lineLen > maxChunkLine:
+		case c < ' ' && c != '\t' || c == 0x7f || d.lineLen > maxChunkLineBytes:
 			return false
 		}
 	case inLineEnd:
@@ -120,7 +119,7 @@ func (d *ChunkDecoder) readTrailers(b []byte) ([]byte, *StatusError) {
 		d.trailers = append(d.trailers, b[:i+1]...)
 		b = b[i+1:]
 		switch n := len(d.trailers); {
-		case n > maxTrailers && !d.Internal, n > MaxInternal:
+		case n > maxTrailerBytes && !d.LargeTrailers, n > MaxInternal:
 			return b, badRequest("too much behind the last chunk")
 		case n == 0 || d.trailers[n-1] != '\n':
 			return b, nil
@@ -140,7 +139,7 @@ func (d *ChunkDecoder) readTrailers(b []byte) ([]byte, *StatusError) {
 }
 
 func (d *ChunkDecoder) parseTrailers() ([]Header, *StatusError) {
-	if d.Internal {
+	if d.LargeTrailers {
 		return parseHeaders(d.trailers, nil, MaxInternal, true)
 	}
 	return parseHeaders(d.trailers, nil, MaxHeaders, false)
@@ -170,13 +169,13 @@ func hexValue(c byte) byte {
 
 // The space, in bytes, that EncodeChunk needs before and after the data.
 const (
-	RoomBefore = 10
-	RoomAfter  = 2
+	ChunkHeadroom = 10
+	ChunkTailroom = 2
 )
 
-// EncodeChunk frames the data in b[RoomBefore:] in place and returns the chunk. b needs RoomAfter bytes of spare capacity.
+// EncodeChunk frames the data in b[ChunkHeadroom:] in place and returns the chunk. b needs ChunkTailroom bytes of spare capacity.
 func EncodeChunk(b []byte) []byte {
-	n, pos := len(b)-RoomBefore, RoomBefore
+	n, pos := len(b)-ChunkHeadroom, ChunkHeadroom
 	b = append(b, '\r', '\n')
 	b[pos-1], b[pos-2] = '\n', '\r'
 	pos -= 2

@@ -82,7 +82,7 @@ func parseHeaders(b []byte, dst []Header, limit int, isResponse bool) ([]Header,
 			return dst, &StatusError{Status: 431, Reason: "too many headers"}
 		}
 		value := trimSpace(line[colon+1:])
-		if !isText(value) {
+		if !hasNoControlChars(value) {
 			return dst, badRequest("a control character in a header")
 		}
 		dst = append(dst, Header{name, value})
@@ -119,8 +119,7 @@ func isValidToken(b []byte) bool {
 	return len(b) > 0
 }
 
-// isText reports whether b is free of control characters other than tabs.
-func isText(b []byte) bool {
+func hasNoControlChars(b []byte) bool {
 	// Eight bytes at a time, until a word has a byte below 0x20 or the byte 0x7f.
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for ; len(b) >= 8; b = b[8:] {
@@ -163,6 +162,7 @@ func forEachListItem(value []byte, yield func([]byte)) {
 	}
 }
 
+// parseLength accepts at most 18 digits, which always fit an int64.
 func parseLength(value []byte) (int64, bool) {
 	if len(value) == 0 || len(value) > 18 {
 		return 0, false

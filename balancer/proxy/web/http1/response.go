@@ -16,14 +16,14 @@ type Response struct {
 // IsInterim reports whether the final response is still to come.
 func (r *Response) IsInterim() bool { return r.Status < 200 && r.Status != 101 }
 
-// Parse parses a complete header block, as found by FindHeaderEnd. isHead means that the request method was HEAD.
+// Parse parses a complete header block that starts with "HTTP/1.x NNN[ reason]". isHead means that the request method was HEAD.
 func (r *Response) Parse(b []byte, isHead bool) *StatusError {
 	*r = Response{Message: Message{Headers: r.Headers[:0], hopByHop: r.hopByHop[:0]}}
 	first := bytes.IndexByte(b, '\n')
 	line := b[:first-1]
 	switch {
 	case len(line) < 12 || string(line[:7]) != "HTTP/1." || line[8] != ' ' || line[7] < '0' || line[7] > '9' ||
-		len(line) > 12 && line[12] != ' ' || !isText(line):
+		len(line) > 12 && line[12] != ' ' || !hasNoControlChars(line):
 		return &StatusError{Status: 502, Reason: "the worker does not speak HTTP/1.1"}
 	}
 	r.Minor = min(line[7]-'0', 1)

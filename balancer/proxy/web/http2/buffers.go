@@ -26,7 +26,7 @@ func (l *LoopState) ensureBuffer(b **bytes.Buffer) *bytes.Buffer {
 	return *b
 }
 
-// ensureLargeBuffer is ensureBuffer for data that is sent in this loop iteration, or is accounted for by a grown receive window.
+// ensureLargeBuffer prefers the large pool. Use it only for data that is sent at once, or whose receive window has reserved the memory.
 func (l *LoopState) ensureLargeBuffer(b **bytes.Buffer) *bytes.Buffer {
 	if *b == nil {
 		*b, _ = l.buffers.large.Get().(*bytes.Buffer)

@@ -16,7 +16,7 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-// Transport is the sending side of a connection's socket; see relay.Socket.
+// Transport is the sending side of a socket. Full reports that writes are backing up; Unsent counts unacknowledged bytes in the kernel.
 type Transport interface {
 	Write(b []byte) error
 	Full() bool
@@ -73,7 +73,7 @@ type Conn struct {
 
 	in     receiver
 	out    sender
-	budget budget
+	budget budget      // flood, memory and timeout accounting
 	worker workerState // in the client's role
 }
 
@@ -87,14 +87,14 @@ type sender struct {
 }
 
 const (
-	tableSize = 4096
-	maxWrite  = relay.LargeSize + 2<<10 // with its TLS records this fits into the relay's buffer
-	flushSize = 48 << 10                // larger batches gain nothing by waiting
+	hpackTableSize = 4096
+	maxWrite       = relay.LargeSize + 2<<10 // with its TLS records this fits into the relay's buffer
+	flushSize      = 48 << 10                // larger batches gain nothing by waiting
 )
 
 func newConn(loop *LoopState, wire Transport) *Conn {
 	c := &Conn{loop: loop, wire: wire, streams: make(map[uint32]*Stream)}
-	c.in.decoder = hpack.NewDecoder(tableSize, c.addField)
+	c.in.decoder = hpack.NewDecoder(hpackTableSize, c.addField)
 	c.out = sender{encoder: newEncoder(&loop.block), window: defaultWindow, initialWindow: defaultWindow}
 	now := loop.Now()
 	c.in.since, c.budget = now, budget{lastTick: now, idleSince: now, lastProgress: now}
@@ -133,7 +133,7 @@ func (c *Conn) maxHeaderSize() int {
 	return http1.MaxInternal
 }
 
-// Open starts a stream in the client's role. The caller writes its request before it opens the next stream.
+// Open starts a client stream with the next odd ID. The caller writes its request before it opens the next stream.
 func (c *Conn) Open(h relay.Handler) *Stream {
 	c.lastID = (c.lastID + 1) | 1
 	s := c.newStream(c.lastID)

@@ -15,7 +15,7 @@ type encoder struct {
 
 type indexedField struct {
 	name, value string
-	code        byte
+	code        byte // the field's one-byte HPACK encoding
 }
 
 const maxCachedIndexes = 16

@@ -17,7 +17,7 @@ func TestEncoderWritesWhatTheLibraryWrites(t *testing.T) {
 	e, library := newEncoder(&got), hpack.NewEncoder(&want)
 	random := rand.New(rand.NewPCG(1, 2))
 	names := []string{":status", "server", "x-a", "x-b", "etag", "set-cookie"}
-	remembered, size := 0, uint32(tableSize)
+	remembered, size := 0, uint32(hpackTableSize)
 	for i := range 50000 {
 		if i%5000 == 4999 {
 			size /= 2
@@ -52,7 +52,7 @@ func TestEncoderWritesContentLength(t *testing.T) {
 		var block bytes.Buffer
 		e, want := newEncoder(&block), hpack.HeaderField{Name: "content-length", Value: value, Sensitive: true}
 		e.writeField(want)
-		if got, err := hpack.NewDecoder(tableSize, nil).DecodeFull(block.Bytes()); err != nil || len(got) != 1 || got[0] != want {
+		if got, err := hpack.NewDecoder(hpackTableSize, nil).DecodeFull(block.Bytes()); err != nil || len(got) != 1 || got[0] != want {
 			t.Errorf("%s: %v, %v", value, got, err)
 		}
 	}

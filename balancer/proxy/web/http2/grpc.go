@@ -10,7 +10,6 @@ import (
 	"golang.org/x/net/http2/hpack"
 )
 
-// Status codes of gRPC.
 const (
 	grpcCancelled         = "1"
 	grpcUnknown           = "2"
@@ -87,7 +86,7 @@ func (s *Stream) failCall(code, message string) {
 	}
 	s.out.trailers = []hpack.HeaderField{{Name: "grpc-status", Value: code}, {Name: "grpc-message", Value: percentEncode(message)}}
 	if s.out.phase == phaseHeaders {
-		s.conn.out.encodePairs(":status", "200", "content-type", "application/grpc")
+		s.conn.out.encodeHeaderPairs(":status", "200", "content-type", "application/grpc")
 	}
 	s.sendBody(nil, true)
 	s.cancelHandler()

@@ -23,7 +23,7 @@ type decodedHeaders struct {
 	length      int64 // -1 = there is no Content-Length
 	grpc        bool
 	duplex      bool   // the client may wait for a response before it ends its body
-	fixedWindow bool   // the client corrupts its body if its window is large
+	fixedWindow bool   // keep the window small, to work around a client bug (see addRegular)
 	timeout     string // of a gRPC call
 	size        int    // as SETTINGS_MAX_HEADER_LIST_SIZE counts it
 	sawRegular  bool   // a non-pseudo header has appeared
@@ -171,20 +171,21 @@ func isSameHost(a, b, scheme string) bool {
 	return strings.EqualFold(strings.TrimSuffix(a, port), strings.TrimSuffix(b, port))
 }
 
+// onHeaderBlock handles a request, response or trailers. Wasteful blocks add flood points; an ignored block costs one more per KiB.
 func (c *Conn) onHeaderBlock(f frame) {
 	if err := c.in.decodeBlock(&c.loop.decoded, f.payload); err != nil {
 		c.failWithGoAway(codeCompression, "invalid header compression")
 		return
 	}
 	h, s, endStream := &c.loop.decoded, c.streams[f.stream], f.flags&flagEndStream != 0
-	c.addDebt(expansionCost(len(f.payload), h.size))
+	c.addFloodPoints(expansionCost(len(f.payload), h.size))
 	switch {
 	case c.isServer() && f.stream > c.lastID && f.stream%2 == 1:
 		c.onRequest(f.stream, endStream)
-	case c.isIdle(f.stream), s == nil && h.pseudo.method != "":
+	case c.isUnopenedStream(f.stream), s == nil && h.pseudo.method != "":
 		c.failWithGoAway(codeProtocol, "invalid stream ID")
 	case s == nil: // the block was in flight when we reset the stream
-		c.addDebt(costFrame + len(f.payload)>>10)
+		c.addFloodPoints(costFrame + len(f.payload)>>10)
 	case s.in.phase == phaseEnded:
 		s.resetWithPenalty(codeStreamClosed)
 	case h.size > c.maxHeaderSize():
@@ -212,7 +213,7 @@ func (c *Conn) onRequest(id uint32, endStream bool) {
 	c.lastAccepted = id
 	switch {
 	case h.size > http1.MaxHeaderBytes:
-		c.addDebt(costTooLarge)
+		c.addFloodPoints(costTooLarge)
 		s.state, s.in.phase = streamDetached, phaseBody
 		s.receiveBody(nil, endStream)
 		s.refuseLargeRequest(h)
@@ -235,7 +236,6 @@ func (s *Stream) refuseLargeRequest(h *decodedHeaders) {
 	}
 }
 
-// linesWithCookies returns all header lines except host and content-length.
 func (h *decodedHeaders) linesWithCookies() []byte {
 	if len(h.cookies) > 0 {
 		h.lines, h.cookies = appendLine(h.lines, "cookie", h.cookies), h.cookies[:0]
@@ -247,7 +247,7 @@ func (s *Stream) receiveRequest(h *decodedHeaders, endStream bool) {
 	p := h.pseudo
 	switch {
 	case strings.EqualFold(p.protocol, "websocket"):
-		s.kind, p.method, h.length = kindHandshake, "GET", -1
+		s.kind, p.method, h.length = kindWSHandshake, "GET", -1
 		h.lines, s.wantAccept = appendHandshake(h.lines)
 	case p.method == "HEAD":
 		s.kind = kindHead
@@ -265,7 +265,7 @@ func (s *Stream) receiveRequest(h *decodedHeaders, endStream bool) {
 		b = appendLine(b, "cookie", h.cookies)
 	}
 	b, s.in.phase, s.in.remaining = append(b, h.lines...), phaseBody, h.length
-	if unknown := h.length < 0 && s.kind != kindHandshake; unknown && !h.duplex {
+	if unknown := h.length < 0 && s.kind != kindWSHandshake; unknown && !h.duplex {
 		s.state, s.in.needsLength = streamMeasuring, p.method == "POST" || p.method == "PUT" || p.method == "PATCH"
 	} else {
 		s.in.chunked = unknown && !endStream

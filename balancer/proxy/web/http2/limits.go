@@ -5,11 +5,11 @@ import "time"
 // MaxStreams limits the open streams of one connection.
 const MaxStreams = 250
 
-// Flood protection: unproductive frames add points to a client's debt; time and responses reduce it. Exceeding maxDebt disconnects.
+// Flood protection: unproductive frames add points to a client's score; time and responses reduce it. Exceeding maxFloodScore disconnects.
 const (
-	maxDebt         = 1000
+	maxFloodScore   = 1000
 	creditPerSecond = 100
-	creditWrite     = 4 // a gRPC client may follow each message with a PING and window updates
+	creditWrite     = 4 // per response write; a gRPC client may follow each message with a PING and window updates
 	costFrame       = 1
 	costReset       = 2   // a browser that leaves a page may reset all its streams at once
 	costTooLarge    = 500 // the whole block had to be decoded
@@ -20,46 +20,46 @@ const (
 // their responses may be undeliverable. Further such requests wait.
 const maxStarved = 2
 
-// A client may cancel a request free of charge after waiting for the response, as a map view does while the user drags it.
+// A client may cancel requests without penalty after waiting for the response, as a map view does while the user drags it.
 const (
 	rapidReset       = 20 * time.Millisecond // an earlier reset is always charged
-	maxCancels       = 1000
+	maxFreeCancels   = 1000
 	cancelsPerSecond = 500
 )
 
-// Limits on memory, in bytes.
+// Memory limits, in bytes. A stream's receive window grows in steps up to maxWindow; total growth is capped per connection and per loop.
 const (
-	connWindow     = 1 << 30
-	firstGrowth    = 1 << 20
-	maxWindow      = 8 << 20
-	workerWindow   = 256 << 10 // workers are on this server
-	maxConnGrowth  = 16 << 20
-	maxLoopGrowth  = 256 << 20 // windows beyond firstGrowth may use half of it
-	maxLoopPending = 16 << 20  // data waiting for send windows, per event loop
+	connWindow       = 1 << 30
+	firstGrownWindow = 1 << 20
+	maxWindow        = 8 << 20
+	workerWindow     = 256 << 10 // workers are on this server
+	maxConnGrowth    = 16 << 20
+	maxLoopGrowth    = 256 << 20 // windows beyond firstGrownWindow may use half of it
+	maxLoopPending   = 16 << 20  // data waiting for send windows, per event loop
 	// applies only while the loop exceeds maxLoopPending
 	maxConnPending = 256 << 10
 )
 
 const (
-	headerTimeout = 10 * time.Second // for the preface, and for a header block
-	stallGrace    = 10 * time.Second // after this, responses blocked on a window add debt
-	stallTimeout  = 60 * time.Second
-	pingTimeout   = 2 * time.Second // between the two GOAWAY frames
-	resetDelay    = 200 * time.Millisecond
-	uploadGrace   = time.Second      // until the first byte of an upload that continues after its response
-	uploadPause   = 5 * time.Second  // between bytes of such an upload
-	uploadTimeout = 30 * time.Second // for the whole of such an upload
+	headerTimeout    = 10 * time.Second // for the preface, and for a header block
+	stallGrace       = 10 * time.Second // after this, responses blocked on a window add flood points
+	stallTimeout     = 60 * time.Second
+	pingTimeout      = 2 * time.Second // between the two GOAWAY frames
+	uploadResetDelay = 200 * time.Millisecond
+	uploadGrace      = time.Second      // until the first byte of an upload that continues after its response
+	uploadPause      = 5 * time.Second  // between bytes of such an upload
+	uploadTimeout    = 30 * time.Second // for the whole of such an upload
 )
 
 // budget tracks a connection's usage against its limits.
 type budget struct {
-	debt                       int
-	cancels                    int
+	floodScore                 int
+	cancels                    int   // recent penalty-free cancellations; decays by cancelsPerSecond
 	starved                    int   // streams that count against maxStarved
 	updatesOwed                int64 // bytes of window updates that our DATA frames justify
 	windowGrowth, pendingBytes int   // this connection's share of the LoopState totals
 	unsent                     int   // bytes in the kernel at the last tick
-	hasCalls                   bool  // a gRPC response is open or in flight; its client may stop reading indefinitely
+	hasGRPCCalls               bool  // a gRPC response is open or in flight; its client may stop reading indefinitely
 
 	lastTick     time.Duration
 	idleSince    time.Duration // when the last stream ended
@@ -72,19 +72,19 @@ func (b *budget) recordSent(n int, now time.Duration) {
 	b.lastProgress = now
 }
 
-// addDebt adjusts a client's debt and fails the connection above maxDebt. Workers are exempt.
-func (c *Conn) addDebt(points int) {
+// addFloodPoints adjusts a client's score and fails the connection above maxFloodScore. Workers are exempt.
+func (c *Conn) addFloodPoints(points int) {
 	if !c.isServer() {
 		return
 	}
-	if c.budget.debt = max(c.budget.debt+points, 0); c.budget.debt > maxDebt {
+	if c.budget.floodScore = max(c.budget.floodScore+points, 0); c.budget.floodScore > maxFloodScore {
 		c.failWithGoAway(codeEnhanceYourCalm, "too many unproductive frames")
 	}
 }
 
 // resetCost credits a legitimate cancellation like a response, to offset the frames that came with the request.
 func (b *budget) resetCost(waited bool) int {
-	if !waited || b.cancels >= maxCancels {
+	if !waited || b.cancels >= maxFreeCancels {
 		return costReset
 	}
 	b.cancels++
@@ -100,8 +100,8 @@ func (b *budget) updateCost(n int64) int {
 	return 0
 }
 
-// expansionCost charges a header block that expands more than Huffman coding and one use of both tables explain.
-func expansionCost(encoded, decoded int) int { return max(decoded-2*encoded-3*tableSize, 0) >> 10 }
+// expansionCost charges a point per KiB that a header block expands beyond what Huffman coding and one use of both HPACK tables explain.
+func expansionCost(encoded, decoded int) int { return max(decoded-2*encoded-3*hpackTableSize, 0) >> 10 }
 
 func (b *budget) setStarved(s *Stream, starved bool) {
 	if s.out.starved == starved {
@@ -129,8 +129,8 @@ func (c *Conn) isOverMemoryLimit() bool {
 // Tick applies the time limits; call it twice a second. A connection without streams shuts down after idle.
 func (c *Conn) Tick(idle time.Duration) {
 	now, b := c.loop.Now(), &c.budget
-	if !b.hasCalls || !c.wire.Full() { // otherwise our PING replies could pile up without limit
-		c.addDebt(-int((now - b.lastTick) * creditPerSecond / time.Second))
+	if !b.hasGRPCCalls || !c.wire.Full() { // otherwise our PING replies could pile up without limit
+		c.addFloodPoints(-int((now - b.lastTick) * creditPerSecond / time.Second))
 	}
 	b.cancels = max(b.cancels-int((now-b.lastTick)*cancelsPerSecond/time.Second), 0)
 	b.lastTick = now
@@ -140,7 +140,7 @@ func (c *Conn) Tick(idle time.Duration) {
 			stalled++
 		}
 	}
-	b.hasCalls = b.hasCalls && (calls || c.wire.Full() || c.wire.Unsent() > 0)
+	b.hasGRPCCalls = b.hasGRPCCalls && (calls || c.wire.Full() || c.wire.Unsent() > 0)
 	b.checkProgress(c, now, stalled)
 	switch {
 	case c.isServer() && (!c.in.gotSettings || c.in.headers.stream != 0) && now-c.in.since >= headerTimeout:
@@ -155,9 +155,9 @@ func (c *Conn) Tick(idle time.Duration) {
 	}
 }
 
-// checkProgress fails the connection if the client has stopped reading.
+// checkProgress fails the connection if the client has stopped reading. stalled is the number of responses blocked on a window.
 func (b *budget) checkProgress(c *Conn, now time.Duration, stalled int) {
-	if !c.isServer() || stalled == 0 && (b.hasCalls || !c.wire.Full() && (c.state != connDraining || len(c.streams) > 0)) {
+	if !c.isServer() || stalled == 0 && (b.hasGRPCCalls || !c.wire.Full() && (c.state != connDraining || len(c.streams) > 0)) {
 		b.lastProgress = now
 		return
 	}
@@ -170,7 +170,7 @@ func (b *budget) checkProgress(c *Conn, now time.Duration, stalled int) {
 	case waited >= stallTimeout:
 		c.failWithGoAway(codeNoError, "the client takes no data")
 	case waited >= stallGrace && unsent == 0:
-		c.addDebt(stalled * costFrame)
+		c.addFloodPoints(stalled * costFrame)
 	}
 }
 

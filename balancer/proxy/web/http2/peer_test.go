@@ -60,7 +60,7 @@ func newPeer(t testing.TB) *peer {
 	p := &peer{t: t}
 	p.loop = &LoopState{Now: func() time.Duration { return p.now }, Stats: new(Stats)}
 	p.framer, p.encoder = xhttp2.NewFramer(&p.toConn, &p.fromConn), hpack.NewEncoder(&p.block)
-	p.framer.ReadMetaHeaders = hpack.NewDecoder(tableSize, nil)
+	p.framer.ReadMetaHeaders = hpack.NewDecoder(hpackTableSize, nil)
 	t.Cleanup(func() {
 		for _, h := range p.handlers {
 			if h.stream.out.phase == phaseEnded { // the engine closes a stream after its response

@@ -71,7 +71,7 @@ func (c *Conn) handleFrame(f frame) {
 	case frameWindowUpdate:
 		c.onWindowUpdate(f)
 	default: // PRIORITY, and extensions
-		c.addDebt(costFrame)
+		c.addFloodPoints(costFrame)
 	}
 }
 
@@ -90,14 +90,15 @@ func (c *Conn) validateFrame(f frame) (code uint32, reason string) {
 		return codeProtocol, "frame on the wrong stream"
 	case !hasValidSize(f):
 		return codeFrameSize, "frame of the wrong size"
-	case (f.kind == frameData || f.kind == frameReset || f.kind == frameWindowUpdate) && f.stream != 0 && c.isIdle(f.stream):
+	case (f.kind == frameData || f.kind == frameReset || f.kind == frameWindowUpdate) && f.stream != 0 && c.isUnopenedStream(f.stream):
 		return codeProtocol, "frame on an idle stream"
 	}
 	return codeNoError, ""
 }
 
-func (c *Conn) isIdle(id uint32) bool { return id > c.lastID || id%2 == 0 }
+func (c *Conn) isUnopenedStream(id uint32) bool { return id > c.lastID || id%2 == 0 }
 
+// hasValidSize checks the payload sizes of RFC 9113, 6: priority data has 5 bytes, and each setting has 6.
 func hasValidSize(f frame) bool {
 	switch n := len(f.payload); f.kind {
 	case framePriority:
@@ -126,14 +127,14 @@ func (c *Conn) onData(f frame) {
 	}
 	s, endStream := c.streams[f.stream], f.flags&flagEndStream != 0
 	if len(data) == 0 && (!endStream || s == nil) {
-		c.addDebt(costFrame)
+		c.addFloodPoints(costFrame)
 	}
 	switch {
 	case s == nil && c.in.inFlight >= len(f.payload):
 		c.in.inFlight -= len(f.payload)
 	case s == nil:
 		c.sendUint32Frame(frameReset, f.stream, codeStreamClosed)
-		c.addDebt(costReset)
+		c.addFloodPoints(costReset)
 	case s.in.phase == phaseEnded:
 		s.resetWithPenalty(codeStreamClosed)
 	case len(f.payload) > s.in.window:
@@ -177,13 +178,13 @@ func (c *Conn) onContinuation(f frame) {
 		c.in.headers = frame{}
 		c.onHeaderBlock(whole)
 	default:
-		c.addDebt(costFrame)
+		c.addFloodPoints(costFrame)
 	}
 }
 
 func (c *Conn) onReset(f frame) {
 	s := c.streams[f.stream]
-	c.addDebt(c.budget.resetCost(s != nil && c.loop.Now()-s.openedAt >= rapidReset))
+	c.addFloodPoints(c.budget.resetCost(s != nil && c.loop.Now()-s.openedAt >= rapidReset))
 	if s == nil {
 		return
 	}
@@ -195,7 +196,7 @@ func (c *Conn) onReset(f frame) {
 }
 
 func (c *Conn) onSettings(f frame) {
-	c.addDebt(costFrame * (1 + len(f.payload)/6))
+	c.addFloodPoints(costFrame * (1 + len(f.payload)/6))
 	if f.flags&flagAck != 0 {
 		return
 	}
@@ -237,7 +238,7 @@ func (c *Conn) setInitialWindow(size int64) {
 }
 
 func (c *Conn) onPing(f frame) {
-	c.addDebt(costFrame)
+	c.addFloodPoints(costFrame)
 	if f.flags&flagAck == 0 {
 		c.sendFrame(frame{kind: framePing, flags: flagAck, payload: f.payload})
 	} else if c.state == connGoingAway && string(f.payload) == shutdownPing {
@@ -246,7 +247,7 @@ func (c *Conn) onPing(f frame) {
 }
 
 func (c *Conn) onGoAway(f frame) {
-	if c.addDebt(costFrame); c.isServer() { // the client closes the connection once it has its responses
+	if c.addFloodPoints(costFrame); c.isServer() { // the client closes the connection once it has its responses
 		return
 	}
 	c.Shutdown()
@@ -260,7 +261,7 @@ func (c *Conn) onGoAway(f frame) {
 
 func (c *Conn) onWindowUpdate(f frame) {
 	n, s := int64(readUint31(f.payload)), c.streams[f.stream]
-	c.addDebt(c.budget.updateCost(n))
+	c.addFloodPoints(c.budget.updateCost(n))
 	switch {
 	case f.stream == 0 && n == 0:
 		c.failWithGoAway(codeProtocol, "empty window update")

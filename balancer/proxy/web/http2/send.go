@@ -16,11 +16,10 @@ import (
 
 var errPartialHeaders = errors.New("a head must be written in one piece")
 
-// outbound is the sending state of a stream.
 type outbound struct {
 	phase        phase
 	longLived    bool                // a WebSocket or gRPC response, whose client may stop reading indefinitely
-	starved      bool                // the stream counts against maxStarved
+	starved      bool                // started with almost no send window; counts against maxStarved
 	remaining    int64               // body bytes left according to Content-Length; -1 = unknown
 	chunks       *http1.ChunkDecoder // nil unless Write gets the body in chunks
 	pending      *bytes.Buffer       // data waiting for a flow-control window
@@ -37,7 +36,7 @@ func (s *Stream) Write(b []byte) error {
 	if s.Failed() {
 		return errReset
 	}
-	c.addDebt(-creditWrite)
+	c.addFloodPoints(-creditWrite)
 	s.out.lastProgress = c.loop.Now()
 	for s.out.phase == phaseHeaders && len(b) > 0 {
 		headers, body, ok := bytes.Cut(b, []byte("\r\n\r\n"))
@@ -85,7 +84,7 @@ func (out *outbound) parseHeaders(l *LoopState, headers []byte) (startLine []byt
 		case "content-length":
 			out.remaining, _ = strconv.ParseInt(f.Value, 10, 64) // package http1 has checked it
 		case "transfer-encoding":
-			out.remaining, out.chunks = -1, &http1.ChunkDecoder{Internal: true}
+			out.remaining, out.chunks = -1, &http1.ChunkDecoder{LargeTrailers: true}
 		}
 		return isConnectionSpecific(f.Name)
 	})
@@ -124,8 +123,8 @@ func (s *Stream) sendRequestHeaders(headers []byte) {
 		return
 	}
 	s.out.phase, s.out.longLived = phaseBody, true
-	s.conn.worker.exclusive = s.conn.out.limits.isRisky(s.out.headerSize)
-	s.conn.out.encodePairs(pseudo[:]...)
+	s.conn.worker.hasRiskyHeaders = s.conn.out.limits.mayExceedLimit(s.out.headerSize)
+	s.conn.out.encodeHeaderPairs(pseudo[:]...)
 	s.sendHeaders(fields, s.out.remaining == 0)
 }
 
@@ -133,10 +132,10 @@ func (s *Stream) sendResponseHeaders(headers, body []byte) {
 	startLine, fields := s.out.parseHeaders(s.conn.loop, headers)
 	status := string(startLine[len("HTTP/1.1 "):len("HTTP/1.1 200")])
 	switch {
-	case s.kind == kindHandshake && (status == "101" || status[0] == '2'):
+	case s.kind == kindWSHandshake && (status == "101" || status[0] == '2'):
 		s.finishHandshake(status, fields)
 		return
-	case s.kind == kindHandshake && status == "421":
+	case s.kind == kindWSHandshake && status == "421":
 		// Chromium does not retry a WebSocket after a 421. It does retry a refused stream, on a new connection if this one ends.
 		s.conn.Shutdown()
 		s.sendReset(codeRefused)
@@ -148,26 +147,25 @@ func (s *Stream) sendResponseHeaders(headers, body []byte) {
 	case s.kind == kindGRPC: // a length would forbid the trailers of failCall, and clients show it as metadata
 		s.out.phase, s.out.longLived, fields = phaseBody, true, deleteHeader(fields, "content-length")
 		fields = s.conn.out.limits.fitMetadata(fields, len(":status200")+fieldOverhead)
-		s.conn.budget.hasCalls = true
+		s.conn.budget.hasGRPCCalls = true
 	case s.kind == kindHead || status == "204" || status == "304":
 		s.out.phase, s.out.remaining = phaseBody, 0
 	default:
 		s.out.phase = phaseBody
 	}
-	s.conn.out.encodePairs(":status", status)
+	s.conn.out.encodeHeaderPairs(":status", status)
 	s.sendHeaders(fields, s.out.phase == phaseBody && s.out.remaining == 0)
 }
 
-// encodePairs begins a header block with pairs of names and values.
-func (out *sender) encodePairs(pairs ...string) {
-	for ; len(pairs) > 0; pairs = pairs[2:] {
-		out.encoder.writeField(hpack.HeaderField{Name: pairs[0], Value: pairs[1]})
+func (out *sender) encodeHeaderPairs(namesAndValues ...string) {
+	for ; len(namesAndValues) > 0; namesAndValues = namesAndValues[2:] {
+		out.encoder.writeField(hpack.HeaderField{Name: namesAndValues[0], Value: namesAndValues[1]})
 	}
 }
 
 func (s *Stream) sendStatus(status string) {
-	if s.conn.out.encodePairs(":status", status); status[0] == '4' { // RFC 9110, 6.6.1
-		s.conn.out.encodePairs("date", time.Now().UTC().Format(http1.DateLayout))
+	if s.conn.out.encodeHeaderPairs(":status", status); status[0] == '4' { // RFC 9110, 6.6.1
+		s.conn.out.encodeHeaderPairs("date", time.Now().UTC().Format(http1.DateLayout))
 	}
 	s.sendHeaders(nil, true)
 }

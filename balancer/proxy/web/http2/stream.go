@@ -15,15 +15,14 @@ import (
 
 var errReset = errors.New("the stream was reset")
 
-// streamState is a stream's relation to its handler.
-type streamState uint8
+type handlerState uint8
 
 const (
-	streamNew       streamState = iota // no handler yet
-	streamMeasuring                    // buffering the body to determine its length
-	streamAttached                     // the handler is reading and writing
-	streamFailed                       // reset, but the handler has not been notified yet
-	streamDetached                     // the handler is done; the rest of the response may still wait for a window
+	streamNew       handlerState = iota // no handler yet
+	streamMeasuring                     // buffering the body to determine its length
+	streamAttached                      // the handler is reading and writing
+	streamFailed                        // reset, but the handler has not been notified yet
+	streamDetached                      // the handler is done; the rest of the response may still wait for a window
 )
 
 // phase is the progress of one direction of a stream.
@@ -42,8 +41,8 @@ const (
 	kindPlain streamKind = iota
 	kindHead
 	kindGRPC
-	kindHandshake // of a WebSocket
-	kindTunnel    // a WebSocket that the worker has accepted
+	kindWSHandshake // a WebSocket that awaits the worker's response
+	kindTunnel      // a WebSocket that the worker has accepted
 )
 
 // Stream is one request and its response. It behaves like a relay.Socket that speaks HTTP/1.1.
@@ -51,9 +50,9 @@ type Stream struct {
 	conn    *Conn
 	handler relay.Handler
 	id      uint32
-	state   streamState
+	state   handlerState
 	kind    streamKind
-	refused bool
+	refused bool // see Refused
 
 	inReady, inBlocked bool // listed in conn.ready, conn.blocked
 
@@ -65,13 +64,12 @@ type Stream struct {
 	out outbound
 }
 
-// inbound is the receiving state of a stream.
 type inbound struct {
 	phase       phase
 	chunked     bool          // Read frames the body in chunks, and has not returned the last chunk yet
 	needsLength bool          // the method expects a body, so an empty one has a Content-Length too (RFC 9110, 8.6)
 	fixedWindow bool          // the window does not grow
-	stalled     bool          // counted in workerState.stalled
+	stalled     bool          // a worker's response has used up its window
 	text        *bytes.Buffer // HTTP/1.1 text that Read returns before body
 	body        *bytes.Buffer
 	trailers    []byte
@@ -104,7 +102,7 @@ func (s *Stream) receiveBody(data []byte, last bool) {
 	case s.state == streamDetached:
 		s.in.lastDiscard = s.conn.loop.Now()
 		s.in.discardBody(s)
-	case s.in.windowSize >= firstGrowth:
+	case s.in.windowSize >= firstGrownWindow:
 		s.conn.loop.ensureLargeBuffer(&s.in.body).Write(data)
 	default:
 		s.conn.loop.ensureBuffer(&s.in.body).Write(data)
@@ -152,18 +150,16 @@ func (s *Stream) callHandler() {
 	}
 }
 
-// chunkOverhead is an upper bound for a chunk's size line and final CRLF.
-const chunkOverhead = 16
+const maxChunkFramingSize = 16
 
-// Read returns the next bytes of the message, no more than buf holds, or syscall.EAGAIN. They are valid until the next
-// Read of any stream of the loop.
+// Read returns up to len(buf) bytes of the message, or syscall.EAGAIN. They are valid until the next Read on any stream of the loop.
 func (s *Stream) Read(buf []byte) ([]byte, error) {
 	if s.Failed() {
 		return nil, errReset
 	}
 	loop, in, b := s.conn.loop, &s.in, buf[:0:len(buf)]
 	b = loop.moveBytes(b, &in.text, len(buf))
-	if room := len(buf) - len(b) - chunkOverhead; in.body != nil && room > 0 && s.kind != kindHandshake {
+	if room := len(buf) - len(b) - maxChunkFramingSize; in.body != nil && room > 0 && s.kind != kindWSHandshake {
 		switch {
 		case in.chunked:
 			b = append(strconv.AppendInt(b, int64(min(room, in.body.Len())), 16), "\r\n"...)
@@ -256,7 +252,7 @@ func (s *Stream) refuseRequest() {
 func (s *Stream) resetWithPenalty(code uint32) {
 	s.injectStatus(grpcInternal, "the worker's answer breaks the rules of HTTP/2")
 	s.sendReset(code)
-	s.conn.addDebt(costReset)
+	s.conn.addFloodPoints(costReset)
 }
 
 func (s *Stream) sendReset(code uint32) {

@@ -31,6 +31,6 @@ func (s *Stream) finishHandshake(status string, fields []hpack.HeaderField) {
 	}
 	s.kind, s.wantAccept = kindTunnel, ""
 	s.out.phase, s.out.remaining, s.out.longLived = phaseBody, -1, true
-	s.conn.out.encodePairs(":status", "200")
+	s.conn.out.encodeHeaderPairs(":status", "200")
 	s.sendHeaders(deleteHeader(fields, "sec-websocket-accept"), false)
 }

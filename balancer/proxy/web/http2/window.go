@@ -29,11 +29,11 @@ func (in *inbound) discardBody(s *Stream) {
 // canFinishUpload reports whether the client may keep sending after the response has ended. A gRPC call ends with its status.
 func (s *Stream) canFinishUpload() bool { return s.kind == kindPlain && s.conn.state == connOpen }
 
-// isUploadExpired reports whether the time for finishing an upload after the response has run out, as in HTTP/1.1.
+// isUploadExpired reports whether an upload that outlasts its response has timed out: before its first byte, in a pause, or in total.
 func (in *inbound) isUploadExpired(s *Stream, now time.Duration) bool {
 	switch waited := now - s.out.lastProgress; {
 	case !s.canFinishUpload():
-		return waited >= resetDelay
+		return waited >= uploadResetDelay
 	case in.lastDiscard == 0:
 		return waited >= uploadGrace
 	default:
@@ -48,11 +48,12 @@ func (in *inbound) unreadBytes() int {
 	return in.body.Len()
 }
 
+// growWindow enlarges the window eightfold within the memory limits. Half of the loop's limit is reserved for streams' first growth.
 func (in *inbound) growWindow(c *Conn) {
-	size, loopLimit := min(max(8*in.windowSize, firstGrowth), maxWindow), maxLoopGrowth
+	size, loopLimit := min(max(8*in.windowSize, firstGrownWindow), maxWindow), maxLoopGrowth
 	if !c.isServer() {
 		size = workerWindow
-	} else if size > firstGrowth {
+	} else if size > firstGrownWindow {
 		loopLimit /= 2
 	}
 	switch growth := size - in.windowSize; {

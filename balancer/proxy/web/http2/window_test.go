@@ -8,11 +8,11 @@ import (
 
 func TestWindowGrowsWithinItsBudgets(t *testing.T) {
 	for name, c := range map[string]struct{ size, conn, loop, want int }{
-		"first step":          {defaultWindow, 0, maxLoopGrowth - firstGrowth + defaultWindow, firstGrowth},
-		"loop is full":        {defaultWindow, 0, maxLoopGrowth - firstGrowth + defaultWindow + 1, defaultWindow},
-		"second step":         {firstGrowth, maxConnGrowth - maxWindow + firstGrowth, 0, maxWindow},
-		"connection is full":  {firstGrowth, maxConnGrowth - maxWindow + firstGrowth + 1, 0, firstGrowth},
-		"half the loop taken": {firstGrowth, 0, maxLoopGrowth / 2, firstGrowth},
+		"first step":          {defaultWindow, 0, maxLoopGrowth - firstGrownWindow + defaultWindow, firstGrownWindow},
+		"loop is full":        {defaultWindow, 0, maxLoopGrowth - firstGrownWindow + defaultWindow + 1, defaultWindow},
+		"second step":         {firstGrownWindow, maxConnGrowth - maxWindow + firstGrownWindow, 0, maxWindow},
+		"connection is full":  {firstGrownWindow, maxConnGrowth - maxWindow + firstGrownWindow + 1, 0, firstGrownWindow},
+		"half the loop taken": {firstGrownWindow, 0, maxLoopGrowth / 2, firstGrownWindow},
 	} {
 		p := newClient(t)
 		p.conn.budget.windowGrowth, p.loop.windowGrowth = c.conn, c.loop

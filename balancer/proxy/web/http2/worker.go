@@ -14,13 +14,13 @@ type PeerLimits struct {
 
 // workerState determines whether more gRPC calls may share a connection to a worker.
 type workerState struct {
-	knownLimits *PeerLimits
-	stalled     int  // streams whose response has used up its window
-	exclusive   bool // the open stream's metadata may make the worker close the connection
-	cancelled   bool // we have reset a stream
+	knownLimits     *PeerLimits // shared by all connections to the worker
+	stalled         int         // streams whose response has used up its window
+	hasRiskyHeaders bool        // the open stream's metadata may make the worker close the connection
+	cancelled       bool        // we have reset a stream
 }
 
-// safeHeaderList is the smallest default limit of gRPC servers.
+// safeHeaderList is the smallest default header list limit among gRPC servers, in bytes.
 const safeHeaderList = 8 << 10
 
 // fieldOverhead is the number of bytes that each header adds to the size of a header list (RFC 9113, 6.5.2).
@@ -37,11 +37,11 @@ func (c *Conn) CanTakeRequest(headers []byte) bool {
 	}
 	const extraPseudoHeaders = 3 // the request line counts as one, but becomes four
 	size := len(headers) + fieldOverhead*(bytes.Count(headers, []byte{'\n'})+extraPseudoHeaders)
-	return !c.worker.exclusive && !c.out.limits.isRisky(size) && c.worker.stalled == 0 && c.budget.pendingBytes == 0
+	return !c.worker.hasRiskyHeaders && !c.out.limits.mayExceedLimit(size) && c.worker.stalled == 0 && c.budget.pendingBytes == 0
 }
 
-// isRisky reports whether the worker may end the whole connection for a header list of this size.
-func (l PeerLimits) isRisky(size int) bool { return l.headerList == 0 && size > safeHeaderList }
+// mayExceedLimit reports whether a header list may exceed an unannounced limit, so that the worker closes the whole connection.
+func (l PeerLimits) mayExceedLimit(size int) bool { return l.headerList == 0 && size > safeHeaderList }
 
 // Idle reports whether the connection is usable and has no streams.
 func (c *Conn) Idle() bool { return c.state == connOpen && len(c.streams) == 0 }
@@ -49,7 +49,6 @@ func (c *Conn) Idle() bool { return c.state == connOpen && len(c.streams) == 0 }
 // HasCancelled reports whether we have reset a stream of a worker. Servers count resets, and end the connection after many.
 func (c *Conn) HasCancelled() bool { return c.worker.cancelled }
 
-// updateStalled maintains the count of worker responses that are blocked by a slow reader.
 func (w *workerState) updateStalled(s *Stream) {
 	stalled := !s.conn.isServer() && s.in.window < maxFrameSize && s.conn.streams[s.id] != nil
 	switch {
@@ -94,7 +93,7 @@ func (s *Stream) injectStatus(code, message string) {
 	s.in.phase = phaseEnded
 }
 
-// resetStatus follows the table of errors in "gRPC over HTTP2".
+// resetStatus maps an RST_STREAM error code to a gRPC status, as in the "gRPC over HTTP2" specification.
 func resetStatus(code uint32) string {
 	switch code {
 	case codeCancel:

@@ -77,7 +77,7 @@ func TestOnlyCallsMayPause(t *testing.T) {
 func TestPausedClientCannotGatherPings(t *testing.T) {
 	p := newClient(t).finish(1, call).write(callResponse)
 	p.full = true
-	for range 2 * maxDebt {
+	for range 2 * maxFloodScore {
 		p.raw(framePing, 0, 0, "12345678").wait(time.Second)
 	}
 	if p.conn.Err() == nil {
