@@ -13,7 +13,7 @@
 //
 // An arrow is an import: a package knows nothing of those above it. What a package decides stands in its doc.go.
 //
-// Concurrency: Run blocks and owns every goroutine below it. Callbacks of the pillars only hand over.
+// Concurrency: Run blocks and owns every goroutine below it. Callbacks of lower layers only hand over.
 //
 // Errors: Run returns one error, in words for the operator, with the remedy where there is one.
 //

@@ -18,7 +18,7 @@ func (r *Runner) checkReachable(ctx context.Context, o *Outcome, showHints bool)
 	}
 	d, err := api.Ask(ctx, r.Client, api.OpDescribe, api.None{}, o.App)
 	if err != nil {
-		return nil //nolint:nilerr // the change is made, as it was asked for
+		return nil //nolint:nilerr // the change itself has succeeded
 	}
 	reasons, everywhere := findClosedPorts(d, o.Nodes)
 	for _, w := range d.Warnings {

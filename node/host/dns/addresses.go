@@ -51,7 +51,7 @@ func findAddresses(ctx context.Context, name string) ([]netip.Addr, error) {
 			return found, nil
 		} else if err == nil {
 			if _, err := lookupWithTimeout(ctx, resolver.LookupCNAME, name); err != nil {
-				return nil, nil //nolint:nilerr // it is no alias either
+				return nil, nil //nolint:nilerr // a name that cannot be resolved is not an alias
 			}
 		}
 	}

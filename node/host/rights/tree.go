@@ -83,7 +83,7 @@ func (t *Tree) openCached(dir, base string) (*File, error) {
 	t.mu.Unlock()
 	var st unix.Stat_t
 	if e.realPath == "" || time.Now().After(e.expires) || unix.Stat(dir, &st) != nil || st.Dev != e.dev || st.Ino != e.ino {
-		return nil, nil //nolint:nilerr // it is opened anew, and that says what is wrong
+		return nil, nil //nolint:nilerr // openUncached reports the error
 	}
 	fd, err := unix.Openat2(unix.AT_FDCWD, filepath.Join(e.realPath, base),
 		&unix.OpenHow{Flags: unix.O_RDONLY | baseFlags, Resolve: unix.RESOLVE_NO_SYMLINKS})
@@ -91,7 +91,7 @@ func (t *Tree) openCached(dir, base string) (*File, error) {
 		return nil, unix.ENOENT
 	}
 	if err != nil {
-		return nil, nil //nolint:nilerr // it is opened anew, and that says what is wrong
+		return nil, nil //nolint:nilerr // openUncached reports the error
 	}
 	f, s, err := newFile(t, fd)
 	// The open ran as the node, so check the user's access by mode. Hard links that are not world-readable need the full check.
