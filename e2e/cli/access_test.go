@@ -179,7 +179,7 @@ func outlivesTheKey(t *testing.T, nodes []*lab.Node, secret, admin string) {
 		t.Errorf("%d of %d workers have the secret, there were %d before", seen, len(after), len(before))
 	}
 	c := nodes[1].Command(lab.Binary(t), "status", "-addr", nodes[0].IP+":7946", "-cert", admin)
-	if out, err := c.CombinedOutput(); err == nil || !strings.Contains(string(out), "before its key was replaced") {
+	if out, err := c.CombinedOutput(); err == nil || !strings.Contains(string(out), "older than the cluster key") {
 		t.Errorf("a certificate of before: %v %s", err, out)
 	}
 	if out := nodes[0].Must("operator", "list").Out; !strings.Contains(out, "there are no operators") {

@@ -129,7 +129,7 @@ func TestLastStepIsAStepAndHungStepIsNamed(t *testing.T) {
 	p.AwaitRun("2")
 	project.ExpectText(t, p.Release("3", 2), "meshnode stop migrate")
 	project.ExpectText(t, p.N.Must("rollback", "shop"), "meshnode stop migrate")
-	project.ExpectText(t, p.Release("3", 1, "-wait", "3s", "-settle", "0"), "the former run of release 2 on h1 has not ended")
+	project.ExpectText(t, p.Release("3", 1, "-wait", "3s", "-settle", "0"), "the previous run of release 2 on h1 has not ended")
 	p.ExpectRuns("1 2")
 }
 

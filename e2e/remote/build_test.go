@@ -106,7 +106,7 @@ func TestBuildGetsAllThatItNeeds(t *testing.T) {
 	m.expect(deploy+"-build-on auto -build 'npm ci && npm run build && echo built for [$NODE_ENV]'", 0, "so h1 installs and builds",
 		"built for [production]")
 	m.expect(deploy+"-build 'npm run build'", 0, "so h1 installs and builds")
-	m.expect(deploy, 0, "its result counts", "shop: unchanged")
+	m.expect(deploy, 0, "its result is reused", "shop: unchanged")
 	m.expect(deploy+"-dry-run", 0, "only settings are compared", "shop: unchanged")
 	m.expect(deploy+"-build no-such-program", 1, "--include=dev")
 	m.expect("touch server.js; "+deploy, 0, "their install makes generated/client.js")

@@ -24,7 +24,7 @@ func (a Access) permit(ctx context.Context, route Route) error {
 		return nil
 	case ViaRemote:
 	default:
-		return Errorf(CodeForbidden, "", "it is not known who asks")
+		return Errorf(CodeForbidden, "", "the caller is not identified")
 	}
 	if a.Known == nil {
 		return Errorf(CodeForbidden, "", "this node knows no operators")
@@ -34,11 +34,11 @@ func (a Access) permit(ctx context.Context, route Route) error {
 	}
 	switch {
 	case c.Role != RoleViewer && c.Role != RoleAdmin:
-		return Errorf(CodeForbidden, "", "the role %s of %s means nothing here", strconv.Quote(clip(c.Role)), c.Certificate)
+		return Errorf(CodeForbidden, "", "the role %s of %s is unknown to this node", strconv.Quote(clip(c.Role)), c.Certificate)
 	case route.role == RoleViewer, route.role == RoleAdmin && c.Role == RoleAdmin:
 		return nil
 	case route.role == RoleAdmin:
 		return Errorf(CodeForbidden, "ask somebody with the role admin, or do it on one of the servers", "%s has the role viewer, which may not do this", c.Certificate)
 	}
-	return Errorf(CodeForbidden, "do it on one of the servers, as root or as the node's user", "this cannot be done from elsewhere")
+	return Errorf(CodeForbidden, "do it on one of the servers, as root or as the node's user", "this cannot be done remotely")
 }

@@ -247,7 +247,7 @@ func TestRefusedRequests(t *testing.T) {
 		{"bad method", "PUT", "/v1/status", "", 404, "there is no route PUT /v1/status"},
 		{"bad lines", "GET", "/v1/logs?lines=x", "", 400, "not understood"},
 		{"negative lines", "GET", "/v1/logs?lines=-1", "", 400, "not between"},
-		{"bad pattern", "GET", "/v1/logs?grep=(", "", 400, "no regular expression"},
+		{"bad pattern", "GET", "/v1/logs?grep=(", "", 400, "not a valid regular expression"},
 		{"bad since", "GET", "/v1/logs?since=never", "", 400, "not understood"},
 		{"bad order", "POST", "/v1/orders/burn", "", 400, "nothing is known of"},
 		{"bad stream", "GET", "/v1/logs?stream=both", "", 400, "there is no stream"},

@@ -260,7 +260,7 @@ func (AuditQuery) from(r Request) (q AuditQuery, err error) {
 	q.Copies = v.Has("copies")
 	if text := v.Get("since"); text != "" {
 		if q.Since, err = time.Parse(time.RFC3339Nano, text); err != nil {
-			return q, Errorf(CodeInvalid, sameVersion, "the time to begin with is not understood")
+			return q, Errorf(CodeInvalid, sameVersion, "the start time is not valid")
 		}
 	}
 	return q, nil

@@ -163,7 +163,7 @@ func (c *Client) do(request *http.Request, via *http.Client) (*http.Response, er
 	text, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
 	var e Error
 	if err != nil || json.Unmarshal(text, &e) != nil || e.Code == "" {
-		return nil, Errorf(CodeFailed, "is another program answering on this address?", "the node gave an answer that is none of ours (%s)", response.Status)
+		return nil, Errorf(CodeFailed, "is another program answering on this address?", "not a meshnode response (%s)", response.Status)
 	}
 	return nil, &e
 }

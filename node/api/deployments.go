@@ -86,7 +86,7 @@ type Run struct {
 
 // Describe returns a message that the step is waiting for this run, with the command that stops it.
 func (r Run) Describe(step string) string {
-	return fmt.Sprintf("the former run of release %d on %s has not ended; to end it: meshnode stop %s, and deploy again", r.Release, r.Node,
+	return fmt.Sprintf("the previous run of release %d on %s has not ended; to end it: meshnode stop %s, and redeploy", r.Release, r.Node,
 		ShellQuote(step))
 }
 

@@ -68,7 +68,7 @@ func (EventQuery) from(r Request) (q EventQuery, err error) {
 	}
 	if text := v.Get("since"); text != "" {
 		if q.Since, err = time.Parse(time.RFC3339Nano, text); err != nil {
-			return q, Errorf(CodeInvalid, sameVersion, "the time to begin with is not understood")
+			return q, Errorf(CodeInvalid, sameVersion, "the start time is not valid")
 		}
 	}
 	return q, nil

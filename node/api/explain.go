@@ -98,7 +98,7 @@ func (ExplainQuery) from(r Request) (ExplainQuery, error) {
 	q := ExplainQuery{App: r.App, Node: v.Get("node"), Client: v.Get("client")}
 	if q.Client != "" {
 		if _, err := netip.ParseAddr(q.Client); err != nil {
-			return q, Errorf(CodeInvalid, "", "%q is no IP address of a client", q.Client)
+			return q, Errorf(CodeInvalid, "", "%q is not a valid client IP address", q.Client)
 		}
 	}
 	var err error

@@ -120,7 +120,7 @@ type ProgressQuery struct{ Release uint64 }
 func (ProgressQuery) from(r Request) (ProgressQuery, error) {
 	release, err := strconv.ParseUint(r.http.URL.Query().Get("release"), 10, 64)
 	if err != nil {
-		return ProgressQuery{}, Errorf(CodeInvalid, sameVersion, "the release asked about is no number")
+		return ProgressQuery{}, Errorf(CodeInvalid, sameVersion, "the release is not a valid number")
 	}
 	return ProgressQuery{Release: release}, nil
 }

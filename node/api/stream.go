@@ -92,7 +92,7 @@ func (q LogQuery) validate() error {
 		return Errorf(CodeInvalid, "", "the pattern is longer than %d bytes", maxGrep)
 	}
 	if _, err := regexp.Compile(q.Grep); err != nil {
-		return Errorf(CodeInvalid, "", "the pattern is no regular expression: %v", err)
+		return Errorf(CodeInvalid, "", "the pattern is not a valid regular expression: %v", err)
 	}
 	return nil
 }

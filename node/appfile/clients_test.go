@@ -64,7 +64,8 @@ func TestEdgeKeys(t *testing.T) {
 	for source, wantErr := range map[string]string{
 		`"rate_limit": "100"`: "not a valid rate", `"rate_limit": "0/s"`: "not a valid rate",
 		`"client_ca": "none.pem"`: "no such file", `"client_ca": "server.js"`: "holds no certificate",
-		`"tls": "off", "client_ca": "ca.pem"`: "need hosts that are served over TLS", `"tls": "passthrough", "compress": true`: "compress means nothing here: with tls passthrough",
+		`"tls": "off", "client_ca": "ca.pem"`:    "need hosts that are served over TLS",
+		`"tls": "passthrough", "compress": true`: "compress has no effect here: with tls passthrough",
 	} {
 		_, _, err := load(t, dir, "meshnode.json", `{"apps": [{"script": "server.js", "hosts": "shop.example.com", `+source+`}]}`)
 		if err == nil || !strings.Contains(err.Error(), wantErr) {

@@ -78,23 +78,23 @@ func TestWrongRules(t *testing.T) {
 		}
 	}
 	for keys, want := range map[string]string{
-		`headers: "DENY"`:                                  `headers: "DENY" is no header like X-Frame-Options: DENY`,
+		`headers: "DENY"`:                                  `headers: "DENY" is not a valid header like X-Frame-Options: DENY`,
 		`headers: { "X-A": "a\r\nSet-Cookie: b" }`:         `X-A: the value holds a line break`,
 		`headers: { "X-A": { b: 1 } }`:                     `X-A: must be a string or a list of strings`,
 		`headers: { "Content-Length": 3 }`:                 `Content-Length cannot be changed`,
 		`request_headers: { Host: null }`:                  `Host: can only be set`,
-		`request_headers: { "X-Real-IP": "$remote_addr" }`: `$remote_addr would be sent as it stands`,
+		`request_headers: { "X-Real-IP": "$remote_addr" }`: `$remote_addr would be sent literally`,
 		`allow: "localhost"`:                               `"localhost" is neither an address nor a network like 10.0.0.0/8`,
 		`basic_auth: true`:                                 `must be an object of users with their passwords, or a file made by htpasswd`,
 		`basic_auth: "nowhere"`:                            `basic_auth: open`,
 		`basic_auth: "plain"`:                              `basic_auth: line 1 of the file is not an htpasswd entry hashed with`,
 		`basic_auth: "none"`:                               `basic_auth: the file names no user`,
 		`basic_auth: { ann: "" }`:                          `the password of ann must have 1 to`,
-		`error_pages: { 200: "x" }`:                        `"200" is no status of an error like 404 or 5xx`,
+		`error_pages: { 200: "x" }`:                        `"200" is not an error status like 404 or 5xx`,
 		`error_pages: "404.html"`:                          `must be an object like { 404: '404.html' }`,
-		`redirects: { "/a": "b" }`:                         `"b" is no path like /new, and no URL`,
-		`redirects: { "/a": "//b.test/" }`:                 `"//b.test/" is no path`,
-		`redirects: { "/a*": "/b" }`:                       `/a*: is no path like /old or /blog/*; a star stands at the end alone`,
+		`redirects: { "/a": "b" }`:                         `"b" is not a path like /new or a URL`,
+		`redirects: { "/a": "//b.test/" }`:                 `"//b.test/" is not a path`,
+		`redirects: { "/a*": "/b" }`:                       `/a*: is not a path like /old or /blog/*; a * is allowed only at the end`,
 		`redirects: { "^/a/(.*)$": "/b/$1" }`:              `the only supported pattern is a trailing /*`,
 		`redirects: { "/a/*": "/b/:splat" }`:               `the only supported pattern is a trailing /*`,
 		`redirects: { "/a/*": "/a/b" }`:                    `/a/*: leads to /a/b, which it would redirect again`,
@@ -117,7 +117,7 @@ func TestWrongRules(t *testing.T) {
 		}
 	}
 	_, _, err := load(t, dir, "ecosystem.json", `{"apps": [{script: "server.js", allow: "10.0.0.0/8"}]}`)
-	if err == nil || !strings.Contains(err.Error(), "allow means nothing here: the app has no hosts") {
+	if err == nil || !strings.Contains(err.Error(), "allow has no effect here: the app has no hosts") {
 		t.Errorf("without hosts: %v", err)
 	}
 }

@@ -66,10 +66,10 @@ func parseRoot(data []byte) (Root, error) {
 	}
 	switch {
 	case r.Version != formatVersion:
-		return r, fmt.Errorf("the bundle has the form %d, and this version of meshnode reads %d: upgrade this server", r.Version,
+		return r, fmt.Errorf("the bundle has format %d, and this version of meshnode reads %d: upgrade this server", r.Version,
 			formatVersion)
 	case r.Files < 0 || r.Files > MaxFiles || r.Bytes < 0 || r.Bytes > MaxBytes || len(r.Index) == 0:
-		return r, errors.New("the root of the bundle is beyond all limits")
+		return r, errors.New("the root of the bundle exceeds the limits")
 	}
 	return r, nil
 }
@@ -95,9 +95,9 @@ func (x Index) validateEntries(r Root) error {
 	for _, f := range x.Files {
 		switch kind := f.Mode.Type(); {
 		case !fs.ValidPath(f.Path) || f.Path == "." || strings.ContainsRune(f.Path, 0):
-			return fmt.Errorf("the bundle has a file that belongs nowhere: %q", f.Path)
+			return fmt.Errorf("the bundle has an invalid file path: %q", f.Path)
 		case !folders[path.Dir(f.Path)]:
-			return fmt.Errorf("the bundle has a file in no folder of its own: %q", f.Path)
+			return fmt.Errorf("the bundle has a file without a parent folder: %q", f.Path)
 		case seen[f.Path]:
 			return fmt.Errorf("the bundle has two files %q", f.Path)
 		case kind == fs.ModeDir:

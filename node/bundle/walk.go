@@ -189,7 +189,7 @@ func (f *fileList) linkTarget(rel, name string) (string, error) {
 		if dir, err := filepath.EvalSymlinks(filepath.Dir(abs)); err == nil && f.containsPath(filepath.Join(dir, filepath.Base(abs))) {
 			return filepath.Rel(filepath.Dir(name), filepath.Join(dir, filepath.Base(abs)))
 		}
-		f.addWarning("%s leads to %s, out of the folder: that has to be on every server", rel, target)
+		f.addWarning("%s leads to %s, outside the folder: that path must exist on every server", rel, target)
 		return target, nil
 	}
 	if filepath.IsAbs(target) {

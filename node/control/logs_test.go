@@ -88,5 +88,5 @@ func TestLocalSearchReportsProgress(t *testing.T) {
 	equal(t, "line", tail.c.toLogLine(prints.Line{Time: at, App: "web", Worker: "1", Stream: "err", Text: "x", Dropped: 2}),
 		api.LogLine{Time: at, Node: "h2", App: "web", Worker: "1", Stream: "err", Text: "x", Dropped: 2, Kind: api.KindDropped})
 	equal(t, "kind", tail.c.toLogLine(prints.Line{Now: true}).Kind, api.KindNow)
-	wantError(t, tail.c.handleLocalLogs(t.Context(), api.LogQuery{Grep: "("}, tail.emit), api.CodeInvalid, "no regular expression")
+	wantError(t, tail.c.handleLocalLogs(t.Context(), api.LogQuery{Grep: "("}, tail.emit), api.CodeInvalid, "not a valid regular expression")
 }

@@ -54,7 +54,7 @@ func (a Assets) validate() error {
 	}
 	for _, prefix := range slices.Sorted(maps.Keys(a.Folders)) {
 		if !isCanonicalPath(prefix) || strings.ContainsAny(prefix, "?#*%") {
-			problems = append(problems, fmt.Errorf("web.assets: %q is no URL prefix like /assets", clip(prefix)))
+			problems = append(problems, fmt.Errorf("web.assets: %q is not a URL prefix like /assets", clip(prefix)))
 		}
 		if dir := a.Folders[prefix]; !filepath.IsAbs(dir) || !passable(dir) {
 			problems = append(problems, fmt.Errorf("web.assets: %q is not an absolute path", clip(dir)))

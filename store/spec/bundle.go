@@ -86,13 +86,13 @@ func (b Bundle) processFields() Bundle {
 func (b Bundle) validate(dir string) error {
 	if b.IsZero() {
 		if Within(dir, InRelease) {
-			return errors.New("dir: there is no bundle that it could be in")
+			return errors.New("dir: refers to a bundle, but the app has none")
 		}
 		return nil
 	}
 	problems := []error{
-		matches("bundle.name", b.Name, bundleName.MatchString, "is no name of a bundle"),
-		matches("bundle.revision", b.Revision, bundleRevision.MatchString, "is no revision"),
+		matches("bundle.name", b.Name, bundleName.MatchString, "is not a valid bundle name"),
+		matches("bundle.revision", b.Revision, bundleRevision.MatchString, "is not a valid revision"),
 		ValidateName(b.Project),
 	}
 	if len(b.SharedPaths) > MaxShared {
@@ -117,7 +117,7 @@ func (b Bundle) validate(dir string) error {
 // ValidateShared checks that p is a valid shared path: clean, relative and inside the project's folder.
 func ValidateShared(p string) error {
 	if p == "" || p == "." || path.IsAbs(p) || path.Clean(p) != p || p == ".." || strings.HasPrefix(p, "../") || !passable(p) {
-		return fmt.Errorf("%q is no path below the project's folder, like uploads or data/app.db", clip(p))
+		return fmt.Errorf("%q is not a path below the project's folder, like uploads or data/app.db", clip(p))
 	}
 	return nil
 }

@@ -167,7 +167,7 @@ func (c Care) validate() error {
 		problems = append(problems, validateRange("health.hang_seconds", h.Hang, MaxTimeout))
 	}
 	if h.TCP && h.Path != "" {
-		problems = append(problems, fmt.Errorf("health.path: %q is asked for over HTTP, and health.tcp only connects", clip(h.Path)))
+		problems = append(problems, fmt.Errorf("health.path: %q needs an HTTP check, but health.tcp only connects", clip(h.Path)))
 	}
 	if l.FileBytes < MinLogFileBytes || l.FileBytes > l.Cap {
 		problems = append(problems, fmt.Errorf("logs.file_bytes: %d is not between %d and logs.cap_bytes, which is %d", l.FileBytes, MinLogFileBytes, l.Cap))

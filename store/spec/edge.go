@@ -76,7 +76,7 @@ func validateClientCA(text string) error {
 			break
 		}
 		if b.Type != "CERTIFICATE" {
-			return fmt.Errorf("web.client_ca: holds a %s, and is to hold certificates alone", clip(b.Type))
+			return fmt.Errorf("web.client_ca: holds a %s, but only certificates are allowed", clip(b.Type))
 		}
 	}
 	if found == 0 {

@@ -60,7 +60,7 @@ func parseFloatingAddress(entry string) (FloatingAddress, error) {
 	case hasInterface && !interfaceName.MatchString(name):
 		return FloatingAddress{}, fmt.Errorf("%q is not the name of an interface, like eth1", clip(name))
 	case hasLength && network.Bits() < 1:
-		return FloatingAddress{}, fmt.Errorf("%q is not the length of a network; write a number from 1 to %d", clip(length), ip.BitLen())
+		return FloatingAddress{}, fmt.Errorf("%q is not a valid prefix length; write a number from 1 to %d", clip(length), ip.BitLen())
 	case hasLength && !hasInterface:
 		return FloatingAddress{}, fmt.Errorf("write %s without /%s, or name the interface: %s@eth1", ip, length, network)
 	case IsReservedAddress(ip, network):

@@ -22,7 +22,7 @@ func (a App) validateGRPC() error {
 	case !h.GRPC && h.Service != "":
 		return errors.New("health.service: only a gRPC check has a service; set health.type to grpc")
 	case len(h.Service) > maxServiceName || !passable(h.Service):
-		return fmt.Errorf("health.service: %q is no name like shop.Orders", clip(h.Service))
+		return fmt.Errorf("health.service: %q is not a valid name like shop.Orders", clip(h.Service))
 	}
 	return nil
 }

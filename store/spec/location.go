@@ -87,7 +87,7 @@ func (w Web) validateRouting() error {
 		l, key := w.Locations[p], "web.locations."+clip(p)+"."
 		if !isLocationPattern(p) {
 			problems = append(problems,
-				fmt.Errorf("web.locations: %q is no beginning of a path like /admin, and no name like *.php", clip(p)))
+				fmt.Errorf("web.locations: %q is not a path prefix like /admin or a file name like *.php", clip(p)))
 		}
 		problems = append(problems, l.Rules.validate(key), validateRange(key+"port", float64(l.Port), 65535),
 			validateRange(key+"max_body", float64(l.MaxBody), MaxBody),
@@ -110,11 +110,11 @@ func (w Web) validateRedirect(r Redirect) error {
 	host, from, _ := r.SplitFrom()
 	switch {
 	case from != "" && !isCanonicalPath(from) || strings.ContainsAny(from, "*?"):
-		return errors.New("is no path like /old or /blog/*; a star stands at the end alone")
+		return errors.New("is not a path like /old or /blog/*; a * is allowed only at the end")
 	case host != "" && !w.servesHost(host):
 		return fmt.Errorf("%s is not among the hosts of the app", clip(host))
 	case !isRedirectTarget(r.To):
-		return fmt.Errorf("%q is no path like /new, and no URL that begins with https:// or http://", clip(r.To))
+		return fmt.Errorf("%q is not a path like /new or a URL that begins with https:// or http://", clip(r.To))
 	case !slices.Contains(RedirectCodes(), r.Code):
 		return fmt.Errorf("%d is none of the statuses 301, 302, 303, 307 and 308", r.Code)
 	case w.isRedirectLoop(r) && host == "" && strings.Contains(r.To, "://"):

@@ -71,8 +71,8 @@ func (p Process) validate() error {
 		return errors.New("manages_cluster: such an app runs as the node's user; leave out user")
 	}
 	return errors.Join(
-		matches("process.user", p.User, named(accountName, maxAccount), "is no name or number of a user"),
-		matches("process.group", p.Group, named(accountName, maxAccount), "is no name or number of a group"),
+		matches("process.user", p.User, named(accountName, maxAccount), "is not a valid user name or ID"),
+		matches("process.group", p.Group, named(accountName, maxAccount), "is not a valid group name or ID"),
 		matches("process.instance_var", p.InstanceVar, named(variableName, maxVariable), "cannot be the name of a variable"),
 		matches("process.increment_var", p.IncrementVar, named(variableName, maxVariable), "cannot be the name of a variable"),
 		oneOf("process.stop_signal", p.StopSignal, append(StopSignals(), "")...),

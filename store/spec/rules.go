@@ -74,7 +74,7 @@ func ParseHeaderRule(line string) (h HeaderRule, err error) {
 	h.Value = strings.Trim(value, " \t")
 	switch {
 	case !ok || !headerNamePattern.MatchString(h.Name):
-		return h, fmt.Errorf("%q is no header like X-Frame-Options: DENY", clip(line))
+		return h, fmt.Errorf("%q is not a valid header like X-Frame-Options: DENY", clip(line))
 	case len(line) > MaxHeaderRuleBytes:
 		return h, fmt.Errorf("%s: %d bytes, at most %d are allowed", clip(h.Name), len(line), MaxHeaderRuleBytes)
 	case !passable(h.Value) || strings.ContainsFunc(h.Value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
@@ -120,7 +120,7 @@ func validateHeaders(key string, lines []string, isRequest bool) error {
 		case lower == "host" && isRequest && (h.Value == "" || h.Add || strings.ContainsAny(h.Value, " /")):
 			err = errors.New("Host: can only be set, to a name like shop.example.com")
 		case proxyVariable.MatchString(h.Value):
-			err = fmt.Errorf("%s: %s would be sent as it stands, for a value is plain text; apps get X-Real-IP, "+
+			err = fmt.Errorf("%s: %s would be sent literally, because a value is plain text; apps get X-Real-IP, "+
 				"X-Request-Id and X-Forwarded-For, -Proto, -Host and -Port without it", h.Name, clip(h.Value))
 		}
 		if err != nil {
@@ -182,7 +182,7 @@ func (r Rules) validate(key string) error {
 	}
 	for _, status := range slices.Sorted(maps.Keys(r.ErrorPages)) {
 		if !isErrorStatus(status) {
-			problems = append(problems, fmt.Errorf("%serror_pages: %q is no status of an error like 404 or 5xx", key, clip(status)))
+			problems = append(problems, fmt.Errorf("%serror_pages: %q is not an error status like 404 or 5xx", key, clip(status)))
 		}
 		if p := r.ErrorPages[status]; !filepath.IsAbs(p) || !passable(p) {
 			problems = append(problems, fmt.Errorf("%serror_pages: %q is not an absolute path", key, clip(p)))

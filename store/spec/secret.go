@@ -158,7 +158,7 @@ func (a App) validateSecrets() error {
 		case name == "" || strings.Contains(name, "=") || !passable(name):
 			problems = append(problems, fmt.Errorf("secret_env: %q cannot be the name of a variable", clip(name)))
 		case twice:
-			problems = append(problems, fmt.Errorf("secret_env: %s stands in env too, where anybody can read it", clip(name)))
+			problems = append(problems, fmt.Errorf("secret_env: %s is in env too, where anybody can read it", clip(name)))
 		case !passable(a.Process.SecretEnv[name]):
 			problems = append(problems, fmt.Errorf("secret_env: the value of %s holds a zero byte or is not UTF-8", clip(name)))
 		}

@@ -24,7 +24,7 @@ func TestSecretVariables(t *testing.T) {
 		t.Error(err)
 	}
 	for name, secrets := range map[string]map[string]string{
-		"secret_env: A stands in env too": {"A": "x"}, `"" cannot be the name`: {"": "x"}, `"B=" cannot be the name`: {"B=": "x"},
+		"secret_env: A is in env too": {"A": "x"}, `"" cannot be the name`: {"": "x"}, `"B=" cannot be the name`: {"B=": "x"},
 		"the value of B holds a zero byte": {"B": "s3cret\x00"},
 	} {
 		bad := a.WithDefaults()

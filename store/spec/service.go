@@ -131,7 +131,7 @@ func validateBuiltIn(words []string) error {
 	}
 	for i, addr := range words[2:] {
 		if _, ipErr := netip.ParseAddr(addr); ipErr != nil && !sentinelAddr.MatchString(addr) || slices.Contains(words[2:2+i], addr) {
-			return fmt.Errorf("serves: %q is not a further Sentinel; write each one once, as host or host:port, with spaces between",
+			return fmt.Errorf("serves: %q is an invalid or repeated Sentinel; write each one once, as host or host:port, space-separated",
 				clip(addr))
 		}
 	}

@@ -101,20 +101,20 @@ func NormalSetting(key, value string) (string, error) {
 			d, err = time.Duration(min(n, 1<<30))*time.Second, nil
 		}
 		if err != nil || d < MinIdle || d > MaxKeepAlive {
-			return "", fmt.Errorf("%s: %q is no time from %s to %s, like 650s", key, clip(value), MinIdle, "24h")
+			return "", fmt.Errorf("%s: %q is not a valid time from %s to %s, like 650s", key, clip(value), MinIdle, "24h")
 		}
 		value = strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "s"
 	case SettingHTTPPort, SettingHTTPSPort:
 		if n, err := strconv.ParseUint(value, 10, 16); value != "" && (err != nil || n == 0) {
-			return "", fmt.Errorf("%s: %q is no port from 1 to 65535", key, value)
+			return "", fmt.Errorf("%s: %q is not a valid port from 1 to 65535", key, value)
 		}
 	case SettingCA:
 		if value != "" && (len(value) > 512 || !settingCA.MatchString(value)) {
-			return "", fmt.Errorf("%s: %q is no address like %s", key, clip(value), defaultCA)
+			return "", fmt.Errorf("%s: %q is not a valid address like %s", key, clip(value), defaultCA)
 		}
 	case SettingEmail:
 		if value != "" && (len(value) > 254 || !settingEmail.MatchString(value)) {
-			return "", fmt.Errorf("%s: %q is no address like ops@example.com", key, clip(value))
+			return "", fmt.Errorf("%s: %q is not a valid address like ops@example.com", key, clip(value))
 		}
 	case SettingNodeMirror:
 		return normalNodeMirror(value)
@@ -165,7 +165,7 @@ func normalDeployRate(value string) (string, error) {
 	case value == "" || strconv.FormatUint(n, 10) == defaults()[SettingDeployRate]:
 		return "", nil
 	case err != nil:
-		return "", fmt.Errorf("%s: %q is no number of megabytes per second, and not 0 for no limit", SettingDeployRate, clip(value))
+		return "", fmt.Errorf("%s: %q is not a valid number of megabytes per second (0 means no limit)", SettingDeployRate, clip(value))
 	}
 	return strconv.FormatUint(n, 10), nil
 }
@@ -177,7 +177,7 @@ func normalTargetLoad(value string) (string, error) {
 	case value == "" || strconv.Itoa(percent) == defaults()[SettingTargetLoad]:
 		return "", nil
 	case err != nil || percent < 10 || percent > 90:
-		return "", fmt.Errorf("%s: %q is no percentage from 10 to 90, like 60", SettingTargetLoad, clip(value))
+		return "", fmt.Errorf("%s: %q is not a percentage from 10 to 90, like 60", SettingTargetLoad, clip(value))
 	}
 	return strconv.Itoa(percent), nil
 }
@@ -216,7 +216,7 @@ func normalEAB(value string) (string, error) {
 	}
 	key = strings.NewReplacer("+", "-", "/", "_", "=", "").Replace(key)
 	if raw, err := base64.RawURLEncoding.DecodeString(key); err != nil || len(raw) < 16 || len(key) > 512 {
-		return "", fmt.Errorf("%s: what stands behind %s: is no MAC key (text in Base64); copy it from your account at the CA", SettingEAB, clip(id))
+		return "", fmt.Errorf("%s: the text after %s: is not a MAC key (Base64); copy it from your account at the CA", SettingEAB, clip(id))
 	}
 	return id + ":" + key, nil
 }
@@ -278,7 +278,7 @@ func normalIdle(value string) (string, error) {
 	}
 	d, err := time.ParseDuration(value)
 	if err != nil || d < MinIdle {
-		return "", fmt.Errorf("%s: %q is no time of at least %s, like 10m, and not 0 for never", SettingIdle, value, MinIdle)
+		return "", fmt.Errorf("%s: %q is not a valid time of at least %s, like 10m (0 means never)", SettingIdle, value, MinIdle)
 	}
 	return d.String(), nil
 }

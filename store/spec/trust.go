@@ -54,7 +54,7 @@ func (t Token) Validate() error {
 // ValidateTokenHash checks the hash that a token is filed under: SHA-256 in hexadecimal.
 func ValidateTokenHash(hash string) error {
 	if b, err := hex.DecodeString(hash); err != nil || len(b) != 32 || hex.EncodeToString(b) != hash {
-		return errors.New("hash: no SHA-256 in hexadecimal")
+		return errors.New("hash: not a SHA-256 in hexadecimal")
 	}
 	return nil
 }

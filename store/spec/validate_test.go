@@ -190,7 +190,7 @@ func TestSettingsThatNeedEachOther(t *testing.T) {
 		{"web.own_port", func(a *App) { a.Web.OwnPortClosed = true }},
 		{"web.tls", func(a *App) { a.Web.TLS = TLSPassthrough }},
 		{"protocol tcp", func(a *App) { a.Web = Web{Protocol: ProtocolTCP, Hosts: []string{"a"}} }},
-		{"sticky means nothing", func(a *App) { a.Web.Sticky = StickyCookie }},
+		{"sticky has no effect", func(a *App) { a.Web.Sticky = StickyCookie }},
 		{"", func(a *App) { a.Web.Protocol, a.Clients.TrustedProxies = ProtocolHTTP, []string{"::1"} }},
 	} {
 		a := valid()

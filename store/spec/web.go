@@ -179,7 +179,7 @@ func (w Web) validate() error {
 	for i, h := range w.Hosts {
 		switch {
 		case !isWebHost(h):
-			problems = append(problems, fmt.Errorf("web.hosts: %q is no name like shop.example.com or *.example.com", clip(h)))
+			problems = append(problems, fmt.Errorf("web.hosts: %q is not a valid name like shop.example.com or *.example.com", clip(h)))
 		case slices.Contains(w.Hosts[:i], h):
 			problems = append(problems, fmt.Errorf("web.hosts: %q is named twice", clip(h)))
 		}
@@ -188,7 +188,7 @@ func (w Web) validate() error {
 		switch p, _ := parsePathPattern(pattern); {
 		case !strings.HasPrefix(p, "/") || strings.ContainsAny(p, "?#% ") || !passable(p) || strings.Contains(p, "//") ||
 			slices.ContainsFunc(strings.Split(p, "/"), func(s string) bool { return s == "." || s == ".." }):
-			problems = append(problems, fmt.Errorf("web.paths: %q is no beginning of a path like /api", clip(pattern)))
+			problems = append(problems, fmt.Errorf("web.paths: %q is not a path prefix like /api", clip(pattern)))
 		case slices.Contains(w.Paths[:i], pattern):
 			problems = append(problems, fmt.Errorf("web.paths: %q is named twice", clip(pattern)))
 		}
@@ -201,7 +201,7 @@ func (w Web) validate() error {
 			errors.New("web.own_port: without hosts, no client could reach the app; name its hosts, or leave own_port out"))
 	}
 	if w.TLS == TLSPassthrough && len(w.Hosts) == 0 {
-		problems = append(problems, errors.New("web.tls: with passthrough a connection is told by its host, and there are no hosts"))
+		problems = append(problems, errors.New("web.tls: passthrough routes connections by host, but the app has no hosts"))
 	}
 	if keys := strings.Join(w.HTTPOnlyKeys(), ", "); keys != "" && !w.IsHTTP() {
 		why := "the app has no hosts; name them, or set protocol http"
@@ -210,7 +210,7 @@ func (w Web) validate() error {
 		} else if w.Protocol == ProtocolTCP {
 			why = "with protocol tcp no request is read"
 		}
-		problems = append(problems, fmt.Errorf("web: %s means nothing here: %s", keys, why))
+		problems = append(problems, fmt.Errorf("web: %s has no effect here: %s", keys, why))
 	}
 	return errors.Join(append(problems, w.Edge.validate(w), w.Rules.validate("web."), w.validateRouting(), w.Assets.validate())...)
 }

@@ -153,7 +153,7 @@ func TestSecretVariables(t *testing.T) {
 		"start -n new -secret-env NOT_HERE server.js": "-secret-env: there is no variable NOT_HERE in this environment; " +
 			"export it, or use NAME=value",
 		"start -n new -secret-env =s3cret server.js":           "-secret-env: argument 1 is not of the form NAME or NAME=value",
-		"start -n new -env A=1 -secret-env A=s3cret server.js": "secret_env: A stands in env too, where anybody can read it",
+		"start -n new -env A=1 -secret-env A=s3cret server.js": "secret_env: A is in env too, where anybody can read it",
 	} {
 		term.expect(t, line, exitFailed, "", "meshnode: "+want+"\nsee: meshnode help start\n")
 	}

@@ -163,7 +163,7 @@ func TestLogs(t *testing.T) {
 		"meshnode: -since: \"never\" is not a valid time; give one like 10m, 7d, 03:00, yesterday or '2026-01-31 12:00'\nsee: "+
 			"meshnode help logs\n")
 	term.expect(t, "logs -grep (", exitRefused, "",
-		"meshnode: the pattern is no regular expression: error parsing regexp: missing closing ): `(`\n")
+		"meshnode: the pattern is not a valid regular expression: error parsing regexp: missing closing ): `(`\n")
 	term.expect(t, "logs -f api", exitFailed, "api|2@web-1 | listening <3000>\n",
 		"meshnode: the node stopped sending logs; see: meshnode status\n")
 }

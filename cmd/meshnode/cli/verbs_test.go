@@ -97,7 +97,7 @@ func TestNoNode(t *testing.T) {
 	term := offline(t)
 	socket := filepath.Join(term.dir, "s")
 	term.touch(t, "server.js", "bin/node*")
-	none := "meshnode: no node is running here (no socket at " + socket + "); start one with: meshnode; what is in its way: meshnode doctor\n"
+	none := "meshnode: no node is running here (no socket at " + socket + "); start one with: meshnode; to find problems: meshnode doctor\n"
 	for _, line := range []string{
 		"list", "status", "members", "describe api", "logs", "reload api", "restart all", "stop api", "delete api", "scale api 2", "leave", "releases api", "rollback api",
 		"start server.js", "start missing.js", "start api", "list -json",
@@ -114,8 +114,8 @@ func TestNoNode(t *testing.T) {
 
 func TestDialErrors(t *testing.T) {
 	for err, want := range map[error]string{
-		fs.ErrNotExist:       "no node is running here (no socket at /s); start one with: meshnode; what is in its way: meshnode doctor",
-		syscall.ECONNREFUSED: "no node is running here (nobody answers at /s); start one with: meshnode; what is in its way: meshnode doctor",
+		fs.ErrNotExist:       "no node is running here (no socket at /s); start one with: meshnode; to find problems: meshnode doctor",
+		syscall.ECONNREFUSED: "no node is running here (nobody answers at /s); start one with: meshnode; to find problems: meshnode doctor",
 		syscall.EACCES: "you may not talk to the node here (no permission for /s); " +
 			"try it as root or as the node's user; an app needs manages_cluster",
 		syscall.EMFILE: "the node cannot be reached at /s: dial: too many open files",

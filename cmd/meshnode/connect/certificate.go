@@ -40,7 +40,7 @@ func DialWithCertificate(certAndKey []byte, addr string) (Dialer, error) {
 	return func(ctx context.Context) (net.Conn, error) {
 		c, err := cert.Dial(ctx, addr)
 		if errors.Is(err, mux.ErrWrongKey) {
-			return nil, fmt.Errorf("the certificate of %s is of another cluster, or of before its key was replaced; "+
+			return nil, fmt.Errorf("the certificate of %s is from another cluster, or older than the cluster key; "+
 				"have another made there: meshnode operator create %s", cert.Name, cert.Name)
 		}
 		return c, err

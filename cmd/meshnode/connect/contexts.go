@@ -111,7 +111,7 @@ func (s ContextStore) SetCurrent(name string) error {
 		return s.writePrivateFile(s.currentFilePath(), name+"\n")
 	}
 	if err := os.Remove(s.currentFilePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("put no context in use: %w", err)
+		return fmt.Errorf("clear the current context: %w", err)
 	}
 	return nil
 }

@@ -44,10 +44,10 @@ func (e *DialError) Error() string {
 	case e.Remote:
 		return fmt.Sprintf("%s cannot be reached: %v", e.Path, e.Err)
 	case errors.Is(e.Err, fs.ErrNotExist):
-		return fmt.Sprintf("no node is running here (no socket at %s); start one with: meshnode; what is in its way: meshnode doctor",
+		return fmt.Sprintf("no node is running here (no socket at %s); start one with: meshnode; to find problems: meshnode doctor",
 			e.Path)
 	case errors.Is(e.Err, syscall.ECONNREFUSED):
-		return fmt.Sprintf("no node is running here (nobody answers at %s); start one with: meshnode; what is in its way: meshnode "+
+		return fmt.Sprintf("no node is running here (nobody answers at %s); start one with: meshnode; to find problems: meshnode "+
 			"doctor", e.Path)
 	case errors.Is(e.Err, fs.ErrPermission):
 		return fmt.Sprintf("you may not talk to the node here (no permission for %s); try it as root or as the node's user; "+

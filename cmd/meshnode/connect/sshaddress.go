@@ -38,7 +38,7 @@ func ParseSSHAddress(addr string) (SSHAddress, error) {
 			return a, nil
 		}
 	}
-	return SSHAddress{}, fmt.Errorf("%q is no address for SSH; give one like ssh://root@web-1 or ssh://deploy@web-1:2222", addr)
+	return SSHAddress{}, fmt.Errorf("%q is not a valid SSH address; give one like ssh://root@web-1 or ssh://deploy@web-1:2222", addr)
 }
 
 func (a SSHAddress) buildArgs(command string) []string {

@@ -81,7 +81,7 @@ func (a *addOperation) findClusterAndKey() (err error) {
 		}
 	// IsFounding: an earlier run began to create the cluster, but never saw its first server running.
 	case len(a.savedContext.Addresses) > 0 && !a.savedContext.IsFounding:
-		return fmt.Errorf("no server of the context %s has its cluster; name one that has: "+
+		return fmt.Errorf("no server of the context %s is in its cluster; name one that is: "+
 			"meshnode context add -replace %[1]s ssh://LOGIN; "+
 			"if all are lost, begin anew after: meshnode context delete %[1]s", a.opts.Context)
 	case a.startupSettings(a.newServers[0]).Temporary:

@@ -77,7 +77,7 @@ func (m Machine) findBlockers(ctx context.Context) (found []string) {
 		found = append(found, err.Error())
 	}
 	if !stat.Exists("/run/systemd/system") {
-		found = append(found, "systemd does not run it; have its init system run: meshnode -isolate -join ADDRESS")
+		found = append(found, "it does not use systemd; have its init system run: meshnode -isolate -join ADDRESS")
 	}
 	if len(listMissingPackages()) > 0 && lookSystemPath("apt-get")+lookSystemPath("dnf") == "" {
 		found = append(found, "it has neither apt nor dnf; install Node.js with npm there first")

@@ -139,7 +139,7 @@ func (m Machine) upgradeNode(ctx context.Context, _ api.None) error {
 		return nil
 	}
 	return errors.Join(
-		errors.New("the new program does not stay up, so the service restarts with the former one; see there: journalctl -u meshnode"),
+		errors.New("the new program does not stay up, so the service restarts with the previous one; see there: journalctl -u meshnode"),
 		os.Rename(previous, program), m.runCommands(ctx, systemctlArgs("restart", "--no-block")))
 }
 

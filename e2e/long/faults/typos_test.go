@@ -107,7 +107,7 @@ func TestTyposChangeNothing(t *testing.T) {
 		{"did you mean reload?", []string{"relaod", "web"}},
 		{"there is no setting", []string{"set", "forwrd=plain", "idle_timeout=1h"}},
 		{"is neither tls nor plain", []string{"set", "idle_timeout=1h", "forward=plane"}},
-		{"is no time", []string{"set", "forward=plain", "idle_timeout=soon"}},
+		{"is not a valid time", []string{"set", "forward=plain", "idle_timeout=soon"}},
 	} {
 		refused(strings.Join(c.args, " "), c.want, n.Run(c.args[0], c.args[1:]...))
 	}

@@ -51,7 +51,7 @@ type extractor struct {
 func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
 	_, project, rel, ok := SplitShared(h.Name)
 	if !ok || rel == "" && h.Typeflag != tar.TypeDir {
-		return fmt.Errorf("%s is no shared file", h.Name)
+		return fmt.Errorf("%s is not a shared file", h.Name)
 	}
 	if e.summary.Paths != nil {
 		e.declared, e.pathsDeclared = e.summary.Paths, true

@@ -36,7 +36,7 @@ func Adopt(in api.DeployRequest, o Owner, c *spec.Cluster, secrets SecretStore) 
 	for _, app := range in.Apps {
 		old, predecessor := c.Apps.Get(app.Name), c.Apps.Get(in.Renamed[app.Name])
 		if oldName, renamed := in.Renamed[app.Name]; renamed && (predecessor.ProjectName() != o.Project || o.Project == "") {
-			return nil, api.Errorf(api.CodeConflict, "deploy again", "%s is no app of the project %s any more", oldName, o.Project)
+			return nil, api.Errorf(api.CodeConflict, "deploy again", "%s is no longer an app of the project %s", oldName, o.Project)
 		}
 		if !app.Bundle.IsZero() {
 			if app.Bundle.Project = o.sharedFolderName(old); old.Name == "" {

@@ -61,7 +61,7 @@ func applyUndo(all []spec.Undo, project string, c *spec.Cluster) (desired []Desi
 		desired = append(desired, DesiredApp{App: app, Switches: undo.Switches && app.Stopped != cur.Stopped})
 	}
 	if len(desired) == 0 {
-		return nil, fmt.Errorf("%s has no former release that served", project)
+		return nil, fmt.Errorf("%s has no previous release that served", project)
 	}
 	return desired, nil
 }

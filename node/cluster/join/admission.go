@@ -89,7 +89,7 @@ func (d *AdmissionDesk) listAllAdmissions(ctx context.Context, r api.Request, _ 
 func (d *AdmissionDesk) admitLocally(ctx context.Context, _ api.Request, order api.AdmitOrder) (api.Admission, error) {
 	code, err := admit.ParseCode(order.Code)
 	if err != nil {
-		return api.Admission{}, api.Errorf(api.CodeInvalid, "copy it from the screen of the server that waits", "%v", err)
+		return api.Admission{}, api.Errorf(api.CodeInvalid, "copy it from the screen of the waiting server", "%v", err)
 	}
 	if d.keys != nil {
 		if _, ok := d.keys.Settled(); !ok {
@@ -106,7 +106,7 @@ func (d *AdmissionDesk) admitLocally(ctx context.Context, _ api.Request, order a
 			"the last six letters of the code are not what %s shows", w.Name)
 	case err != nil:
 		d.log.Warn("a server was not admitted", "peer", w.Name, "addr", w.Addr, "what", order.By, "err", err)
-		return api.Admission{}, api.Errorf(api.CodeFailed, "look at what it says itself; it asks again by itself",
+		return api.Admission{}, api.Errorf(api.CodeFailed, "see that server's output; it retries automatically",
 			"%s was not admitted: %v", w.Name, err)
 	}
 	d.log.Info("admitted a server: it was given the cluster key", "peer", w.Name, "addr", w.Addr, "version", w.Release, "what",
@@ -120,7 +120,7 @@ func (d *AdmissionDesk) admitByCode(ctx context.Context, _ api.Request, in api.A
 	code, err := admit.ParseCode(in.Code)
 	switch {
 	case err != nil:
-		return api.Admission{}, api.Errorf(api.CodeInvalid, "copy it from the screen of the server that waits", "%q is no code: %v",
+		return api.Admission{}, api.Errorf(api.CodeInvalid, "copy it from the screen of the waiting server", "%q is not a valid code: %v",
 			in.Code, err)
 	case d.keys == nil:
 		return api.Admission{}, api.Errorf(api.CodeInvalid, "start the new server with -insecure too",

@@ -21,7 +21,7 @@ const maxMisproved = 5
 
 var (
 	errOwnSeed     = errors.New("the first join address has become this server's own")
-	errUnsignedKey = errors.New("the key that was received is not of the server that sent it")
+	errUnsignedKey = errors.New("the key that was received does not match the server that sent it")
 	errMisproved   = errors.New("servers that were not told the code have answered five times: either it is mistyped on a server of the cluster, or somebody else answers at the join address; see to it and start this server again")
 )
 
@@ -108,7 +108,7 @@ func (a *applicant) ask(ctx context.Context, addr string) (*mux.Key, error) {
 		}
 		a.j.log.Warn("not admitted", "addr", addr, "reason", admit.ErrWrongProof)
 	case errors.Is(err, mux.ErrOtherAuthority):
-		return nil, fmt.Errorf("the join token is of another cluster than the server at %s", addr)
+		return nil, fmt.Errorf("the join token is from another cluster than the server at %s", addr)
 	case errors.As(err, &refusal) && refusal.Final():
 		return nil, fmt.Errorf("cannot be admitted by %s: %w", addr, refusal)
 	case errors.Is(err, mux.ErrPeerInsecure), errors.Is(err, errUnsignedKey):

@@ -131,6 +131,6 @@ func (j *Joiner) verifyCaller(ctx context.Context, from api.Hello) error {
 	}
 	j.incrCounter(metricFalseNames)
 	j.log.Warn("a peer claims to be another", "peer", peer.Certificate, "what", from.Node)
-	return api.Errorf(api.CodeInvalid, "", "the stream is of %s (%s), and not of %s (%s)", peer.Certificate, peer.Serial,
+	return api.Errorf(api.CodeInvalid, "", "the stream is from %s (%s), not from %s (%s)", peer.Certificate, peer.Serial,
 		from.Node, from.ID)
 }

@@ -144,7 +144,7 @@ func (r *keyRotation) run(ctx context.Context) (api.Rotation, error) {
 	} {
 		if name := r.findNewMember(); name != "" {
 			return api.Rotation{}, api.Errorf(api.CodeConflict, "repeat it: it goes on from where it is",
-				"%s came while the cluster key was being replaced", name)
+				"%s appeared while the cluster key was being replaced", name)
 		}
 		if step.Step == api.KeyRemove {
 			err = r.joiner.resealSecrets(ctx, oldKeys, key)

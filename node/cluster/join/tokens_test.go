@@ -110,7 +110,8 @@ func TestTokenOfAnotherCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := redeemer(t, token.String()).ask(t.Context(), j.Addr); err == nil || !strings.Contains(err.Error(), "of another cluster") {
+	if _, err := redeemer(t, token.String()).ask(t.Context(), j.Addr); err == nil ||
+		!strings.Contains(err.Error(), "from another cluster") {
 		t.Error(err)
 	}
 	if s := j.Admissions.Stats(); s.Places != 0 || s.Refused != 0 {

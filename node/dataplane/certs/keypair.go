@@ -29,7 +29,7 @@ func parseKeyPair(chain, key string) (*keyPair, error) {
 	case len(certs) == 0 && len(keys) == 0:
 		return nil, errors.New("neither file is PEM text (-----BEGIN ...); to convert a .pfx: openssl pkcs12 -in site.pfx -nodes")
 	case hasBlock(keys, pemTypeCert) && !hasBlock(keys, pemTypeKey) && hasBlock(certs, pemTypeKey):
-		return nil, errors.New("the files stand in the wrong order: the certificate comes first, then the key")
+		return nil, errors.New("the files are in the wrong order: the certificate comes first, then the key")
 	case !hasBlock(certs, pemTypeCert):
 		return nil, errors.New("there is no certificate in the first file (-----BEGIN CERTIFICATE-----)")
 	case !hasBlock(keys, pemTypeKey):
@@ -94,7 +94,7 @@ func (p *keyPair) checkUsable(now time.Time) error {
 		!slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny):
 		return errors.New("the certificate is not made for servers (extendedKeyUsage serverAuth)")
 	case len(p.cert.Certificate) == 1 && len(leaf.IssuingCertificateURL) > 0: // the CA expects servers to send its intermediate
-		return fmt.Errorf("the chain is missing: behind the certificate belongs that of %q; give that file too (ca_bundle.crt, "+
+		return fmt.Errorf("the chain is missing: the certificate of the issuer %q must follow; give that file too (ca_bundle.crt, "+
 			"chain.pem), or fullchain.pem in place of both", leaf.Issuer.CommonName)
 	}
 	return nil

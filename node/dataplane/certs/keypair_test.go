@@ -39,7 +39,7 @@ func TestReadPair(t *testing.T) {
 		"certificate twice":        {cert, cert, "no private key in the second"},
 		"key twice":                {key, key, "no certificate in the first"},
 		"no PEM":                   {"\x30\x82", "\x30\x82", "neither file is PEM"},
-		"chain missing":            {cert, key, `the chain is missing: behind the certificate belongs that of "middle"`},
+		"chain missing":            {cert, key, `the chain is missing: the certificate of the issuer "middle" must follow`},
 		"chain of another":         {cert + pemOf(root.issuer("else").cert), key, "the chain is missing"},
 		"expired":                  {expired, expiredKey, "expired at 2004-11-09"},
 		"not valid yet":            {early, earlyKey, "is valid from"},

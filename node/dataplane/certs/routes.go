@@ -77,7 +77,7 @@ func (t *Terminator) deleteImport(ctx context.Context, r api.Request, _ api.None
 	if !ok {
 		for _, other := range certs {
 			if other.keyPair != nil && !other.isImported() && other.names[0] == host {
-				return api.Certificate{}, api.Errorf(api.CodeConflict, "take the host out of the app, or give that tls: off",
+				return api.Certificate{}, api.Errorf(api.CodeConflict, "remove the host from the app, or set tls: off for the app",
 					"the certificate for %s was not imported: the cluster orders and renews it as long as an app names the host", host)
 			}
 			if other.keyPair != nil && slices.Contains(other.names, host) {

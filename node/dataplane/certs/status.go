@@ -103,7 +103,7 @@ func (t *Terminator) listMissing(c *spec.Cluster, certs map[string]storedCert) [
 			case strings.HasPrefix(host, "*.") && c.Setting(spec.SettingDNSHook) == "":
 				entry.Error = reasonNeedsHook
 			default:
-				entry.Error = "a CA gives none for such a name by itself: import one; see: meshnode help cert"
+				entry.Error = "no CA issues one automatically for such a name: import one; see: meshnode help cert"
 			}
 			found[host] = entry
 		}

@@ -45,8 +45,9 @@ func hostsWithoutACertificate(t *testing.T) {
 	}
 	want := []string{"*.shop.app imported the CA wants a TXT record: name a program that adds it (meshnode set acme_dns=<program>), or import a certificate; see: meshnode help cert",
 		"by-hand.shop.dev imported none was imported; see: meshnode help cert", "failed.shop.dev acme the address is private; next try: 2000-01-01 01:00 UTC", "imported.shop.dev imported ",
-		"intranet imported a CA gives none for such a name by itself: import one; see: meshnode help cert", "new.shop.dev acme it is being ordered",
-		"site.test imported a CA gives none for such a name by itself: import one; see: meshnode help cert"}
+		"intranet imported no CA issues one automatically for such a name: import one; see: meshnode help cert",
+		"new.shop.dev acme it is being ordered",
+		"site.test imported no CA issues one automatically for such a name: import one; see: meshnode help cert"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}

@@ -24,7 +24,7 @@ const baseFlags = unix.O_CLOEXEC | unix.O_NONBLOCK | unix.O_NOCTTY
 // ErrNotRegular is returned for a pipe, socket, device or folder.
 var ErrNotRegular = errors.New("it is no regular file")
 
-var errUnsafeHardLink = errors.New("it has a second name elsewhere, and belongs to another user than its folder")
+var errUnsafeHardLink = errors.New("it has a hard link elsewhere, and belongs to another user than its folder")
 
 func (d *Folder) wrapError(op, name string, err error) error {
 	if err == nil {

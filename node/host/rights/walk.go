@@ -14,7 +14,7 @@ import (
 // maxSymlinks matches the kernel's limit per path.
 const maxSymlinks = 40
 
-var errReplaced = errors.New("it is replaced all the time")
+var errReplaced = errors.New("it keeps being replaced")
 
 const folderFlags = unix.O_PATH | unix.O_DIRECTORY | unix.O_CLOEXEC
 

@@ -71,7 +71,7 @@ func (d *Delivery) storeChunks(in api.Blob) error {
 	for _, c := range chunks {
 		var pathErr *os.PathError
 		if err := d.chunks.Put(c); errors.As(err, &pathErr) {
-			return api.Errorf(api.CodeFailed, "see to the disk of that server", "keep the files on %s: %v", d.opts.Cluster.Node, err)
+			return api.Errorf(api.CodeFailed, "check the disk of that server", "keep the files on %s: %v", d.opts.Cluster.Node, err)
 		} else if err != nil {
 			return api.Errorf(api.CodeInvalid, "try again", "%v", err)
 		}
@@ -133,7 +133,7 @@ func uploadLimit(c *spec.Cluster) rate.Limit {
 // CheckAvailable verifies that every chunk of a bundle is on this server or a peer. Its errors are worded for the operator.
 func (d *Delivery) CheckAvailable(ctx context.Context, b spec.Bundle) error {
 	notFound := func() error {
-		return api.Errorf(api.CodeNotFound, "deploy them again", "the files of that release are on no server any more")
+		return api.Errorf(api.CodeNotFound, "deploy them again", "the files of that release are no longer on any server")
 	}
 	name, err := bundle.ParseName(b.Name)
 	if err != nil {

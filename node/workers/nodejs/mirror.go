@@ -51,7 +51,7 @@ func (m Mirror) Fetch(ctx context.Context, ranges []string) (Archive, error) {
 	var all []release
 	err := m.downloadFile(ctx, "index.json", &index, maxListBytes, listTimeout)
 	if err == nil && json.Unmarshal(index.Bytes(), &all) != nil {
-		err = errors.New("the mirror's index.json is no list of versions")
+		err = errors.New("the mirror's index.json is not a list of versions")
 	}
 	version := chooseVersion(all, ranges)
 	if err != nil {

@@ -153,7 +153,7 @@ func (b *build) run(ctx context.Context, sources bundle.Name) (api.BuildResult, 
 	}
 	key := b.cacheKey()
 	if last := readState(b.ws.dir); last.BuildKey == key && b.opts.Workers.Files.HasBundle(last.Result.Name) {
-		b.printLine("sources and settings are those of the last build, so its result counts")
+		b.printLine("sources and settings are those of the last build, so its result is reused")
 		return last.Result, nil
 	}
 	b.request.Memory = cmp.Or(b.request.Memory, defaultBuildMemory())

@@ -94,7 +94,7 @@ func (r *Runner) acceptLocalExec(ctx context.Context, req api.Request, in api.Ex
 
 func suggestShell(in api.ExecRequest) string {
 	if len(in.Command) > 0 && bytes.ContainsAny(in.Command[0], " =|;&") {
-		return "; for a line of a shell: -- sh -c '...'"
+		return "; for a shell command: -- sh -c '...'"
 	}
 	return ""
 }
