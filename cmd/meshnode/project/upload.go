@@ -43,10 +43,9 @@ type Uploader struct {
 	lastReport atomic.Int64  // Unix nanoseconds
 }
 
-// Upload limits. On a slow link, more or larger requests would only compete with each other and delay progress reports.
+// Upload limits. On a slow link, more requests would only compete with each other and delay progress reports.
 const (
 	maxInFlight    = 4
-	maxBody        = 1 << 20
 	reportInterval = 5 * time.Second
 )
 
@@ -116,13 +115,13 @@ func (u *Uploader) Upload(ctx context.Context, chunks []bundle.Chunk) error {
 			continue
 		}
 		delete(missing, names[i]) // chunks may contain duplicates
-		packed := u.Codec.Pack(chunk)
-		if len(body)+len(packed.Data) > maxBody {
+		frame := bundle.AppendFrame(nil, u.Codec.Pack(chunk))
+		if len(body)+len(frame) > api.MaxBlob {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
-		body = bundle.AppendFrame(body, packed)
+		body = append(body, frame...)
 	}
 	return flush()
 }

@@ -68,3 +68,25 @@ func TestUploader(t *testing.T) {
 		t.Errorf("counted %d bytes, and %d in a dry run; want %d", u.Sent.Load(), dry.Sent.Load(), want)
 	}
 }
+
+// The data of these chunks fits one request, but not together with the last chunk's frame header.
+func TestUploadCountsFrameHeaders(t *testing.T) {
+	codec, err := bundle.NewCodec(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	random, header := rand.NewChaCha8([32]byte{}), len(bundle.AppendFrame(nil, bundle.Packed{}))
+	var chunks []bundle.Chunk
+	for room := api.MaxBlob; room > 0; {
+		data := make([]byte, min(room-header+1, 10_000))
+		_, _ = random.Read(data)
+		chunk := bundle.Chunk{Name: bundle.NameOf(data), Data: data}
+		chunks, room = append(chunks, chunk), room-header-len(codec.Pack(chunk).Data)
+	}
+	client := socketClient(t,
+		api.OpMissingChunks.Handle(func(_ context.Context, _ api.Request, in api.ChunkNames) (api.ChunkNames, error) { return in, nil }),
+		api.OpUploadChunks.Handle(func(context.Context, api.Request, api.Blob) (api.None, error) { return api.None{}, nil }))
+	if err := (&Uploader{Client: client, Codec: codec}).Upload(t.Context(), chunks); err != nil {
+		t.Error(err)
+	}
+}
