@@ -132,6 +132,6 @@ func TestClusterKeyStaysOutOfReleases(t *testing.T) {
 		"terraform.tfstate": strings.Repeat(" ", 200<<10) + l.Key, ".npmrc": "//npm.example.com/:_authToken=abc\n"})
 	n.RunLong(folder, "operator", "create", "ci")
 	project.ExpectText(t, n.RunLong(folder, "deploy", "-settle", "0", "-n", "scale", "-total", "1", "scale.js"),
-		"cloud-init.yaml stays behind", "ci.pem stays behind", ".npmrc has a registry's token")
+		"cloud-init.yaml is not uploaded", "ci.pem is not uploaded", ".npmrc has a registry's token")
 	awaitInApp(t, n, "scale", "echo *", "example.yaml scale.js")
 }

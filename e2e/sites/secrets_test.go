@@ -137,7 +137,7 @@ func TestDeployLeavesSecretsOut(t *testing.T) {
 		out := runIn(t, n, writeProject(t, files), append([]string{"deploy", "-settle", "0"}, project.args...)...)
 		var omitted []string
 		for line := range strings.Lines(out) {
-			if file, _, ok := strings.Cut(strings.TrimPrefix(line, "warning: "), " stays behind"); ok {
+			if file, _, ok := strings.Cut(strings.TrimPrefix(line, "warning: "), " is not uploaded"); ok {
 				omitted = append(omitted, file)
 			}
 		}

@@ -156,7 +156,8 @@ func TestThereAndBack(t *testing.T) {
 	}
 	d := openStore(t, t.TempDir())
 	r, _ := packDir(t, d, dir)
-	if notes := strings.Join(r.Notes, "; "); len(r.Notes) != 2 || !strings.Contains(notes, "outside leads to /etc/hosts") || !strings.Contains(notes, "pipe stays behind") {
+	if notes := strings.Join(r.Notes, "; "); len(r.Notes) != 2 || !strings.Contains(notes, "outside leads to /etc/hosts") ||
+		!strings.Contains(notes, "pipe is not uploaded") {
 		t.Errorf("notes: %q", r.Notes)
 	}
 	to := filepath.Join(t.TempDir(), "release")

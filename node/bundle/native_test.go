@@ -50,7 +50,7 @@ func TestListOfAFolder(t *testing.T) {
 	for range maxWarnings {
 		f.addWarning("x")
 	}
-	if n := f.allWarnings(); len(n) != maxWarnings+1 || !strings.HasPrefix(n[0], "data stays behind") ||
+	if n := f.allWarnings(); len(n) != maxWarnings+1 || !strings.HasPrefix(n[0], "data is not uploaded") ||
 		n[maxWarnings] != "and 1 more of the kind" {
 		t.Errorf("got the notes %q", n)
 	}

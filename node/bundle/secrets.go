@@ -49,8 +49,8 @@ func (f *fileList) dropSecrets(knownSecrets []string) {
 	for i, file := range f.files {
 		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] != "" && !slices.Contains(f.forceIncludes, "!"+file.Path) {
 			f.bytes -= file.Size
-			f.warnings = append(f.warnings, file.Path+" stays behind: "+secrets[filepath.Join(f.dir, file.Path)]+
-				" by the line !"+file.Path+" in "+IgnoreFile)
+			f.warnings = append(f.warnings, file.Path+" is not uploaded: "+secrets[filepath.Join(f.dir, file.Path)]+
+				" with the line !"+file.Path+" in "+IgnoreFile)
 			continue
 		}
 		f.files[kept], f.stamps[kept] = file, f.stamps[i]

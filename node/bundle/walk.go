@@ -77,7 +77,7 @@ func listFiles(dir string, extraIgnoreRules []string) (*fileList, error) {
 			return nil
 		}
 		if entry.IsDir() && isDataFolder(name) {
-			f.addWarning("%s stays behind: it is the data folder of a node, with the cluster key", rel)
+			f.addWarning("%s is not uploaded: it is the data folder of a node, with the cluster key", rel)
 			return fs.SkipDir
 		}
 		if entry.IsDir() && !strings.Contains("/"+rel+"/", "/node_modules/") {
@@ -130,7 +130,7 @@ func (f *fileList) addEntry(rel, name string, entry fs.DirEntry) error {
 		return err
 	}
 	if !utf8.ValidString(rel) {
-		f.addWarning("%q stays behind: its name is not UTF-8", rel)
+		f.addWarning("%q is not uploaded: its name is not UTF-8", rel)
 		if entry.IsDir() {
 			return fs.SkipDir
 		}
@@ -147,7 +147,7 @@ func (f *fileList) addEntry(rel, name string, entry fs.DirEntry) error {
 			return err
 		}
 	default:
-		f.addWarning("%s stays behind: it is neither a file, a folder nor a link", rel)
+		f.addWarning("%s is not uploaded: it is neither a file, a folder nor a link", rel)
 		return nil
 	}
 	f.stamps = append(f.stamps, stampFromInfo(info))

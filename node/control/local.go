@@ -236,7 +236,7 @@ func describeNextRun(app spec.App, s supervisor.Status) string {
 	if app.Restart.Cron == "" {
 		return "it has run before on another server"
 	}
-	when := "by the clock (" + app.Restart.Cron + ")"
+	when := "on schedule (" + app.Restart.Cron + ")"
 	if s.PID > 0 {
 		return fmt.Sprintf("%s; the run of release %d continues until it ends", when, s.Release)
 	}

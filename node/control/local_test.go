@@ -33,7 +33,7 @@ func TestProgressOfSleepingSpareAndLateSlots(t *testing.T) {
 	ready := supervisor.Status{State: supervisor.StateReady, Release: 2}
 	asleep := supervisor.Status{Slot: 1, Release: 1, Replacing: 2, PID: 1, Trouble: supervisor.Trouble{Asleep: true}}
 	equal(t, "asleep", slotProgress(app, []supervisor.Status{ready, asleep}, 2), api.NodeProgress{Release: 2, State: api.StateDone, Want: 2,
-		Ready: 1, Ended: 1, Waits: 1, Scaled: true, Note: "by the clock (@daily); the run of release 1 continues until it ends"})
+		Ready: 1, Ended: 1, Waits: 1, Scaled: true, Note: "on schedule (@daily); the run of release 1 continues until it ends"})
 	spare := supervisor.Status{Slot: 1, Release: 2, State: supervisor.StateStopped,
 		Trouble: supervisor.Trouble{Spare: true, Done: true, Error: "port taken"}}
 	equal(t, "spare", slotProgress(app, []supervisor.Status{ready, spare}, 2),

@@ -11,52 +11,40 @@ import (
 var metricLearnedDropped = []string{"node", "learned_dropped"}
 
 // Counts returns the data plane's metrics, read on demand. A target is a worker or peer, a claim reserves one for a connection, and a
-// suspect is a target that fails unusually often. GateStats("") sums the admission counts of all apps.
+// suspect is a target that fails unusually often.
 func (p *Plane) Counts() []telemetry.Count {
-	return slices.Concat(p.shortageCounts(), p.requests.httpCounts(), []telemetry.Count{
-		telemetry.Total("connections_accepted_total", "Connections accepted from clients and peers.", func() float64 {
-			return float64(p.Proxy.Stats().Accepted)
-		}),
+	return slices.Concat(p.shortageCounts(), p.requests.httpCounts(), p.admissionCounts(), p.datagramCounts(), []telemetry.Count{
+		telemetry.Total("connections_accepted_total", "Connections accepted from clients and peers.",
+			func() float64 { return float64(p.Proxy.Stats().Accepted) }),
 		telemetry.Gauge("connections_open", "Connections open now.", func() float64 { return float64(p.Proxy.Stats().Open) }),
-		telemetry.Total("connections_handed_off_total", "Sockets that workers took.", func() float64 {
-			return float64(p.Proxy.Stats().HandedOff)
-		}),
-		telemetry.Total("connections_forwarded_out_total", "Connections that peers took.", func() float64 {
-			return float64(p.Proxy.Stats().ForwardedOut)
-		}),
-		telemetry.Total("connections_forwarded_in_total", "Connections that came from peers and were taken.", func() float64 {
-			return float64(p.Proxy.Stats().ForwardedIn)
-		}),
-		telemetry.Total("connections_refused_total", "Connections that no worker could serve.", func() float64 {
-			return float64(p.Proxy.Stats().Refused)
-		}),
+		telemetry.Total("connections_handed_off_total", "Sockets that workers took.",
+			func() float64 { return float64(p.Proxy.Stats().HandedOff) }),
+		telemetry.Total("connections_forwarded_out_total", "Connections that peers took.",
+			func() float64 { return float64(p.Proxy.Stats().ForwardedOut) }),
+		telemetry.Total("connections_forwarded_in_total", "Connections that came from peers and were taken.",
+			func() float64 { return float64(p.Proxy.Stats().ForwardedIn) }),
+		telemetry.Total("connections_refused_total", "Connections that no worker could serve.",
+			func() float64 { return float64(p.Proxy.Stats().Refused) }),
 		telemetry.Total("connections_hedged_total", "Peers that did not answer soon, so that another target was asked as well.",
 			func() float64 { return float64(p.Proxy.Stats().Hedged) }),
 		telemetry.Total("connections_unhedged_total", "Slow peers for which no second target was asked, because the budget was spent.",
 			func() float64 { return float64(p.Proxy.Stats().Unhedged) }),
 		telemetry.Total("connections_rescued_total", "Connections that a worker did not accept, so that another was given them.",
 			func() float64 { return float64(p.Proxy.Stats().Rescued) }),
-		telemetry.Gauge("workers_hung", "Workers that accept nothing, though connections wait for them.", func() float64 {
-			return float64(len(p.Proxy.Hung()))
-		}),
-		telemetry.Total("connections_idle_total", "Relayed connections that were reset because no byte moved.", func() float64 {
-			return float64(p.Proxy.Stats().TimedOut)
-		}),
-		telemetry.Total("connections_retried_total", "Targets that did not take a connection, so that another was asked.", func() float64 {
-			return float64(p.Proxy.Stats().Retried)
-		}),
-		telemetry.Gauge("connections_waiting", "Connections that wait because all workers are full.", func() float64 {
-			return float64(p.Balancer.Waits().Waiting)
-		}),
-		telemetry.Total("queue_refused_total", "Connections refused because the queue was full.", func() float64 {
-			return float64(p.Balancer.Waits().Refused)
-		}),
-		telemetry.Total("queue_timeouts_total", "Connections refused because they waited too long.", func() float64 {
-			return float64(p.Balancer.Waits().TimedOut)
-		}),
-		telemetry.Gauge("peers_ejected", "Peers that get no connections because they did not answer.", func() float64 {
-			return float64(len(p.Balancer.Ejected(time.Now())))
-		}),
+		telemetry.Gauge("workers_hung", "Workers that accept nothing, though connections wait for them.",
+			func() float64 { return float64(len(p.Proxy.Hung())) }),
+		telemetry.Total("connections_idle_total", "Relayed connections that were reset because no byte moved.",
+			func() float64 { return float64(p.Proxy.Stats().TimedOut) }),
+		telemetry.Total("connections_retried_total", "Targets that did not take a connection, so that another was asked.",
+			func() float64 { return float64(p.Proxy.Stats().Retried) }),
+		telemetry.Gauge("connections_waiting", "Connections that wait because all workers are full.",
+			func() float64 { return float64(p.Balancer.Waits().Waiting) }),
+		telemetry.Total("queue_refused_total", "Connections refused because the queue was full.",
+			func() float64 { return float64(p.Balancer.Waits().Refused) }),
+		telemetry.Total("queue_timeouts_total", "Connections refused because they waited too long.",
+			func() float64 { return float64(p.Balancer.Waits().TimedOut) }),
+		telemetry.Gauge("peers_ejected", "Peers that get no connections because they did not answer.",
+			func() float64 { return float64(len(p.Balancer.Ejected(time.Now()))) }),
 		telemetry.Total("ejections_total", "How often a peer was ejected.", func() float64 {
 			done, _ := p.Balancer.Ejections()
 			return float64(done)
@@ -65,69 +53,64 @@ func (p *Plane) Counts() []telemetry.Count {
 			_, spared := p.Balancer.Ejections()
 			return float64(spared)
 		}),
-		telemetry.Total("connections_over_limit_total", "Connections refused at their app's limit.", func() float64 {
-			return float64(p.Proxy.GateStats("").OverLimit)
-		}),
-		telemetry.Total("connections_over_client_limit_total", "Connections refused at the limit per client.", func() float64 {
-			return float64(p.Proxy.GateStats("").OverPerClient)
-		}),
-		telemetry.Total("connections_bad_header_total",
-			"Connections refused because they did not begin with a valid PROXY protocol header.", func() float64 {
-				return float64(p.Proxy.GateStats("").BadHeader)
-			}),
-		telemetry.Total("connections_untrusted_total", "Connections refused because their address may not send PROXY protocol headers.",
-			func() float64 { return float64(p.Proxy.GateStats("").Untrusted) }),
-		telemetry.Total("connections_uncounted_total", "Connections admitted uncounted because the client table was full.", func() float64 {
-			return float64(p.Proxy.GateStats("").Uncounted)
-		}),
-		telemetry.Gauge("clients_counted", "Client addresses that are counted now.", func() float64 {
-			return float64(p.Proxy.GateStats("").Clients)
-		}),
-		telemetry.Gauge("datagram_sessions", "Clients whose datagrams cross this node now.", func() float64 {
-			return float64(p.Datagrams.Stats().Open)
-		}),
-		telemetry.Total("datagrams_in_total", "Datagrams read from clients.", func() float64 { return float64(p.Datagrams.Stats().In) }),
-		telemetry.Total("datagrams_answered_total", "Datagrams sent back to clients.", func() float64 {
-			return float64(p.Datagrams.Stats().Answered)
-		}),
-		telemetry.Total("datagrams_forwarded_out_total", "Datagrams given to peers.", func() float64 {
-			return float64(p.Datagrams.Stats().Forwarded)
-		}),
-		telemetry.Total("datagrams_forwarded_in_total", "Datagrams that came from peers.", func() float64 {
-			return float64(p.Datagrams.Stats().FromPeers)
-		}),
-		telemetry.Total("datagrams_no_target_total", "Datagrams dropped because no worker was ready anywhere.", func() float64 {
-			return float64(p.Datagrams.Stats().NoTarget)
-		}),
-		telemetry.Total("datagrams_no_room_total", "Datagrams dropped because a socket or a stream took no more.", func() float64 {
-			return float64(p.Datagrams.Stats().NoRoom)
-		}),
-		telemetry.Total("datagrams_no_session_total", "Datagrams dropped at the limit on sessions.", func() float64 {
-			return float64(p.Datagrams.Stats().NoSession)
-		}),
-		telemetry.Total("datagram_sessions_failed_total", "Sessions that ended because their worker or peer was not there.",
-			func() float64 { return float64(p.Datagrams.Stats().Failed) }),
 		telemetry.Total("claims_taken_total", "Claims made on targets.", func() float64 { return float64(p.Balancer.Counts().Taken) }),
 		telemetry.Total("claims_returned_total", "Claims given back.", func() float64 { return float64(p.Balancer.Counts().Returned) }),
 	})
 }
 
+// admissionCounts uses GateStats(""), which sums the counts of all apps.
+func (p *Plane) admissionCounts() []telemetry.Count {
+	return []telemetry.Count{
+		telemetry.Total("connections_over_limit_total", "Connections refused at their app's limit.",
+			func() float64 { return float64(p.Proxy.GateStats("").OverLimit) }),
+		telemetry.Total("connections_over_client_limit_total", "Connections refused at the limit per client.",
+			func() float64 { return float64(p.Proxy.GateStats("").OverPerClient) }),
+		telemetry.Total("connections_bad_header_total",
+			"Connections refused because they did not begin with a valid PROXY protocol header.",
+			func() float64 { return float64(p.Proxy.GateStats("").BadHeader) }),
+		telemetry.Total("connections_untrusted_total", "Connections refused because their address may not send PROXY protocol headers.",
+			func() float64 { return float64(p.Proxy.GateStats("").Untrusted) }),
+		telemetry.Total("connections_uncounted_total", "Connections admitted uncounted because the client table was full.",
+			func() float64 { return float64(p.Proxy.GateStats("").Uncounted) }),
+		telemetry.Gauge("clients_counted", "Client addresses that are counted now.",
+			func() float64 { return float64(p.Proxy.GateStats("").Clients) }),
+	}
+}
+
+func (p *Plane) datagramCounts() []telemetry.Count {
+	return []telemetry.Count{
+		telemetry.Gauge("datagram_sessions", "Clients whose datagrams cross this node now.",
+			func() float64 { return float64(p.Datagrams.Stats().Open) }),
+		telemetry.Total("datagrams_in_total", "Datagrams read from clients.", func() float64 { return float64(p.Datagrams.Stats().In) }),
+		telemetry.Total("datagrams_answered_total", "Datagrams sent back to clients.",
+			func() float64 { return float64(p.Datagrams.Stats().Answered) }),
+		telemetry.Total("datagrams_forwarded_out_total", "Datagrams given to peers.",
+			func() float64 { return float64(p.Datagrams.Stats().Forwarded) }),
+		telemetry.Total("datagrams_forwarded_in_total", "Datagrams that came from peers.",
+			func() float64 { return float64(p.Datagrams.Stats().FromPeers) }),
+		telemetry.Total("datagrams_no_target_total", "Datagrams dropped because no worker was ready anywhere.",
+			func() float64 { return float64(p.Datagrams.Stats().NoTarget) }),
+		telemetry.Total("datagrams_no_room_total", "Datagrams dropped because a socket or a stream took no more.",
+			func() float64 { return float64(p.Datagrams.Stats().NoRoom) }),
+		telemetry.Total("datagrams_no_session_total", "Datagrams dropped at the limit on sessions.",
+			func() float64 { return float64(p.Datagrams.Stats().NoSession) }),
+		telemetry.Total("datagram_sessions_failed_total", "Sessions that ended because their worker or peer was not there.",
+			func() float64 { return float64(p.Datagrams.Stats().Failed) }),
+	}
+}
+
 func (h *httpProxy) httpCounts() []telemetry.Count {
 	return []telemetry.Count{
-		telemetry.Gauge("http_connections", "Clients' connections on which requests are placed one by one.", func() float64 {
-			return float64(h.engine.Stats().Open)
-		}),
-		telemetry.Total("http_requests_total", "Requests that came in, also from other servers.", func() float64 {
-			return float64(h.engine.Stats().Requests)
-		}),
-		telemetry.Total("http_requests_failed_total", "Requests that no worker answered.", func() float64 {
-			return float64(h.engine.Stats().Failed)
-		}),
+		telemetry.Gauge("http_connections", "Clients' connections on which requests are placed one by one.",
+			func() float64 { return float64(h.engine.Stats().Open) }),
+		telemetry.Total("http_requests_total", "Requests that came in, also from other servers.",
+			func() float64 { return float64(h.engine.Stats().Requests) }),
+		telemetry.Total("http_requests_failed_total", "Requests that no worker answered.",
+			func() float64 { return float64(h.engine.Stats().Failed) }),
 		telemetry.Total("http_requests_limited_total", "Requests refused because their client had sent too many for the site.",
 			func() float64 { return float64(h.engine.Stats().Limited) }),
-		telemetry.Total("http_clients_forgotten_total", "Clients dropped early from the full table of the rate limit.", func() float64 {
-			return float64(h.engine.Stats().Evicted)
-		}),
+		telemetry.Total("http_clients_forgotten_total", "Clients dropped early from the full table of the rate limit.",
+			func() float64 { return float64(h.engine.Stats().Evicted) }),
 		telemetry.Total("http_failures_hidden_total",
 			"5xx responses of suspects that no client saw, because another worker got the request.",
 			func() float64 { return float64(h.engine.Stats().Hidden) }),
@@ -135,22 +118,17 @@ func (h *httpProxy) httpCounts() []telemetry.Count {
 			func() float64 { return float64(h.engine.Stats().Retried) }),
 		telemetry.Total("http_dial_waits_total", "Requests that waited because 16 connections to the same server were being opened.",
 			func() float64 { return float64(h.engine.Stats().DialWaits) }),
-		telemetry.Gauge("http2_connections", "Clients' connections that speak HTTP/2.", func() float64 {
-			return float64(h.engine.Stats().Sessions)
-		}),
-		telemetry.Gauge("http2_streams", "Requests, WebSockets and gRPC calls in progress on these connections.", func() float64 {
-			return float64(h.engine.Stats().Streams)
-		}),
-		telemetry.Total("http2_floods_total", "HTTP/2 connections closed for too many unproductive frames.", func() float64 {
-			return float64(h.engine.Stats().HTTP2.Floods.Load())
-		}),
-		telemetry.Total("http2_errors_total", "HTTP/2 connections closed for a protocol error or a timeout.", func() float64 {
-			return float64(h.engine.Stats().HTTP2.Errors.Load())
-		}),
+		telemetry.Gauge("http2_connections", "Clients' connections that speak HTTP/2.",
+			func() float64 { return float64(h.engine.Stats().Sessions) }),
+		telemetry.Gauge("http2_streams", "Requests, WebSockets and gRPC calls in progress on these connections.",
+			func() float64 { return float64(h.engine.Stats().Streams) }),
+		telemetry.Total("http2_floods_total", "HTTP/2 connections closed for too many unproductive frames.",
+			func() float64 { return float64(h.engine.Stats().HTTP2.Floods.Load()) }),
+		telemetry.Total("http2_errors_total", "HTTP/2 connections closed for a protocol error or a timeout.",
+			func() float64 { return float64(h.engine.Stats().HTTP2.Errors.Load()) }),
 		telemetry.Total("http2_streams_refused_total", "HTTP/2 streams refused at a limit or during a shutdown; clients may repeat them.",
 			func() float64 { return float64(h.engine.Stats().HTTP2.Refused.Load()) }),
-		telemetry.Total("http2_throttled_total", "Times that a memory limit slowed an HTTP/2 stream down.", func() float64 {
-			return float64(h.engine.Stats().HTTP2.Throttled.Load())
-		}),
+		telemetry.Total("http2_throttled_total", "Times that a memory limit slowed an HTTP/2 stream down.",
+			func() float64 { return float64(h.engine.Stats().HTTP2.Throttled.Load()) }),
 	}
 }

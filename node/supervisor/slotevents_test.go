@@ -72,7 +72,7 @@ func TestStatusOfAJob(t *testing.T) {
 	s.send(exitEvent{id: "w3", reason: "died", code: 1, noRestart: true})
 	s.expectStatus("", "stopped w3 of 2, restarts 1, done, finished 1, error died")
 	s.send(startCommand{spec: simSpec(3, asScheduled)})
-	s.expectStatus("", "stopped w3 of 3, restarts 1, done, ran, finished 1, asleep, again by the clock (@daily), error died")
+	s.expectStatus("", "stopped w3 of 3, restarts 1, done, ran, finished 1, asleep, again on schedule (@daily), error died")
 	s.send(reviveCommand{since: s.now}, readyEvent{"w4"})
 	if st := s.status; st.Done || st.Asleep || !st.Unproven || st.Error != "" {
 		t.Errorf("got %q, want a worker that is awake and unproven", summarize(st))

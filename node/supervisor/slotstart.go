@@ -74,7 +74,7 @@ func describeSchedule(spec *Spec) string {
 	if spec.Restart.Cron == "" {
 		return ""
 	}
-	return "by the clock (" + spec.Restart.Cron + ")"
+	return "on schedule (" + spec.Restart.Cron + ")"
 }
 
 func (t *transition) setInactive(state State) {

@@ -146,7 +146,8 @@ func TestPlaceIsLeftForGood(t *testing.T) {
 		t.Error("it was never in the routing, and is not to enter after its end")
 	}
 	q := &workerProcess{Worker: Worker{ID: "w"}, routing: routingState{router: r}}
-	if !q.addToRouting() || !q.addToRouting() || !q.removeFromRouting() || q.removeFromRouting() || q.addToRouting() {
+	added := q.addToRouting()
+	if !added || !q.addToRouting() || !q.removeFromRouting() || q.removeFromRouting() || q.addToRouting() {
 		t.Error("in once, out once")
 	}
 	if got := strings.Join(r.said(), ","); got != "route w,unroute w" {

@@ -88,8 +88,7 @@ func (s *PeerStream) sendToPeer(l *Loop) (moved bool, err error) {
 			s.local.readable = false
 		case err != nil:
 			s.abortConn(l, Broken)
-			c.pendingFrame = 0
-			kind = frameReset
+			c.pendingFrame, kind = 0, frameReset
 		case s.local.ending && size < limit:
 			continue
 		}

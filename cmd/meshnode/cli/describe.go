@@ -195,7 +195,8 @@ func specTable(a spec.App, s api.AppStatus) string {
 	if b := a.Bundle; b.IsZero() {
 		row("folder", a.Dir)
 	} else {
-		row("folder", spec.MovePaths(a.Dir, spec.InRelease, ".")+" of what was deployed: "+deployedText(api.Deployed{By: b.By, Revision: b.Revision, Files: b.Files, Bytes: b.Bytes}))
+		row("folder", spec.MovePaths(a.Dir, spec.InRelease, ".")+" in the release "+
+			deployedText(api.Deployed{By: b.By, Revision: b.Revision, Files: b.Files, Bytes: b.Bytes}))
 		row("shared paths", layout.ListOrDash(b.SharedPaths))
 	}
 	row("mode", string(a.Mode))

@@ -138,7 +138,8 @@ func (f *fakeNode) explain(_ context.Context, _ api.Request, q api.ExplainQuery)
 	here := api.Candidate{Node: "web-1", Here: true, Compared: true, State: "free", Workers: 2, Open: 7, Free: -1, Service: 0.0102, Expected: 0.0402}
 	b := api.Candidate{Node: "web-2", Compared: true, State: "free", Workers: 4, Open: 1.63, Long: 2, Free: 5, Service: 0.0098, Expected: 0.01, Age: 0.023}
 	e := api.Explanation{App: q.App, Node: "web-1", Policy: "least_load", Direct: 3, Next: api.Decision{Time: at, Kind: api.PlacedThere, Target: "web-2",
-		Reason: "there it is served sooner by more than the way (420µs) and the margin (2.5ms)", Median: 0.01, Hop: 0.00042, Margin: 0.0025, ZoneMargin: 0.01, Waiting: 1,
+		Reason: "that node is faster, even with the hop (420µs) and the margin (2.5ms)", Median: 0.01, Hop: 0.00042, Margin: 0.0025,
+		ZoneMargin: 0.01, Waiting: 1,
 		Considered: []api.Candidate{here, b, {Node: "web-3", State: "ejected", Ejected: 0.7, OtherZ: true, Workers: 2, Free: -1, Expected: 0.01, Age: 0.4}, {Node: "web-4", State: "no worker", Age: 0.05}}}}
 	e.Last = []api.Decision{
 		{Time: at, Kind: api.PlacedHere, Target: "api/0#7", Reason: "a worker here is idle, and this node is no slower than most", Considered: []api.Candidate{here}},

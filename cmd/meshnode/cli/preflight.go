@@ -66,7 +66,8 @@ func refuseDeployed(apps []spec.App, current map[string]spec.App) error {
 		if old, known := current[app.Name]; known && !old.Bundle.IsZero() {
 			quotedName := api.ShellQuote(app.Name)
 			problems = append(problems, api.Errorf(api.CodeConflict,
-				fmt.Sprintf("use: meshnode deploy; to run the files already on the servers: meshnode delete %s, and start it", quotedName),
+				fmt.Sprintf("use: meshnode deploy (-dry-run shows the changes); to run the files already on the servers: "+
+					"meshnode delete %s, and start it", quotedName),
 				"%s runs on files that were deployed", app.Name))
 		}
 	}

@@ -130,7 +130,7 @@ func describeRunning(o Outcome) string {
 		}
 	}
 	if want == 0 {
-		return fmt.Sprintf("%s: release %d, no server is assigned any workers", o.App, o.Release)
+		return fmt.Sprintf("%s: release %d, no workers: it is stopped, or not placed on any server", o.App, o.Release)
 	}
 	if waiting > 0 && waiting == ended && ready == 0 {
 		return fmt.Sprintf("%s: release %d is ready; it runs %s", o.App, o.Release, note)

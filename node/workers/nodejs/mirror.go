@@ -145,7 +145,7 @@ func (m Mirror) downloadFile(ctx context.Context, path string, dst io.Writer, li
 	request.Close = true
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return fmt.Errorf("%s is not reached (%w)", request.URL.Host, errors.Unwrap(err))
+		return fmt.Errorf("%s cannot be reached (%w)", request.URL.Host, errors.Unwrap(err))
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {

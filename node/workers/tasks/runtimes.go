@@ -29,8 +29,9 @@ func (b *build) chooseNode(ctx context.Context) {
 		b.node, err = mirror.Fetch(ctx, ranges)
 	}
 	if err != nil {
-		b.notes = append(b.notes, fmt.Sprintf("the project asks for Node.js %s, and runs on the servers' %s: %v; see: meshnode help set",
-			ranges[0], b.systemNodeVersion(ctx), err))
+		b.notes = append(b.notes,
+			fmt.Sprintf("the project asks for Node.js %s, and runs on the servers' %s: %v; see node_mirror in: meshnode help set",
+				ranges[0], b.systemNodeVersion(ctx), err))
 		return
 	}
 	b.printLine("the project asks for Node.js %s, so the release gets %s", ranges[0], b.node.Version)

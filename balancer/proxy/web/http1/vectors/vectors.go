@@ -1,6 +1,9 @@
 package vectors
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Vector is a raw request and the expected result of parsing it.
 type Vector struct {
@@ -15,9 +18,23 @@ const (
 )
 
 // All returns the invalid vectors, followed by the valid ones.
-func All() []Vector { return append(invalidVectors(), validVectors()...) }
+func All() []Vector { return slices.Concat(invalidHeaders(), invalidChunks(), validVectors()) }
 
-func invalidVectors() []Vector {
+func invalidChunks() []Vector {
+	return []Vector{
+		{"chunk 0x", chunked + "0x1\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk +", chunked + "+1\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk of 17 digits", chunked + "10000000000000001\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk and a blank", chunked + "1 \r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk with bare LF", chunked + "1\nx\r\n0\r\n\r\n", "400"},
+		{"extension with bare LF", chunked + "1;a\nx\r\n0\r\n\r\n", "400"},
+		{"extension with bare CR", chunked + "1;a\rb\r\nx\r\n0\r\n\r\n", "400"},
+		{"chunk without its end", chunked + "1\r\nxy0\r\n\r\n", "400"},
+		{"last line without CR", chunked + "0\r\n\n", "400"},
+	}
+}
+
+func invalidHeaders() []Vector {
 	return []Vector{
 		{"length and chunks", post + "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "400"},
 		{"chunks and length", post + "Transfer-Encoding: chunked\r\nContent-Length: 5\r\n\r\n0\r\n\r\n", "400"},
@@ -64,15 +81,6 @@ func invalidVectors() []Vector {
 		{"HTTP/0.9", "GET /v\r\n\r\n", "400"},
 		{"CONNECT", "CONNECT a:443 HTTP/1.1\r\nHost: a\r\n\r\n", "405"},
 		{"expects more", post + "Expect: more\r\n\r\n", "417"},
-		{"chunk 0x", chunked + "0x1\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk +", chunked + "+1\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk of 17 digits", chunked + "10000000000000001\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk and a blank", chunked + "1 \r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk with bare LF", chunked + "1\nx\r\n0\r\n\r\n", "400"},
-		{"extension with bare LF", chunked + "1;a\nx\r\n0\r\n\r\n", "400"},
-		{"extension with bare CR", chunked + "1;a\rb\r\nx\r\n0\r\n\r\n", "400"},
-		{"chunk without its end", chunked + "1\r\nxy0\r\n\r\n", "400"},
-		{"last line without CR", chunked + "0\r\n\n", "400"},
 		{"200 fields", post + strings.Repeat("X: a\r\n", 200) + "\r\n", "431"},
 		{"field of 70 KB", post + "X: " + strings.Repeat("a", 70000) + "\r\n\r\n", "431"},
 		{"lower-case method", "get / HTTP/1.1\r\nHost: a\r\n\r\n", "400"},
