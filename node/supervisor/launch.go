@@ -193,7 +193,7 @@ func checkDirAccess(user *rights.User, spec Spec) error {
 		return err
 	})
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("user %s may not enter the app's folder %s; give the app another one by cwd, or open that to the user",
+		return fmt.Errorf("user %s may not enter the app's folder %s; set cwd to another folder, or give the user access",
 			cmp.Or(spec.Account.User, spec.Account.Project.Name), spec.Dir)
 	}
 	return nil // starting the process reports any other error

@@ -122,7 +122,7 @@ type portHolder struct {
 const anotherApp = "another app"
 
 func identifyPortHolder(port int) (holder, hint string) {
-	const suffix = ", and the app is served by itself"
+	const suffix = ", and the app gets the port automatically"
 	pid := findListenerPID(uint16(port))
 	switch {
 	case pid == 0:

@@ -255,7 +255,7 @@ func (e inspectedEvent) applyTo(t *transition) {
 	case t.main.hasID(e.id):
 		problem := e.problem
 		if !e.lacksPort {
-			problem = fmt.Sprintf("not ready after %s, and left to go on: %s", roundDuration(took), problem)
+			problem = fmt.Sprintf("not ready after %s, and left running: %s", roundDuration(took), problem)
 		}
 		if !t.status.Late {
 			t.addActions(logWarn("worker is slow to start", "worker", e.id, "reason", problem))

@@ -20,7 +20,7 @@ const (
 	responseHeadroom   = headerSize + maxDelayedResponse
 )
 
-var errFrame = errors.New("not a frame of a line")
+var errFrame = errors.New("invalid frame on a peer stream")
 
 func putHeader(b []byte, kind byte, n int) {
 	b[0], b[1], b[2], b[3] = kind, byte(n>>16), byte(n>>8), byte(n)

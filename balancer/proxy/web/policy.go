@@ -67,7 +67,7 @@ func (c *client) checkPolicy(r *http1.Request, rt *routeResult) (refusal *http1.
 			return nil
 		}
 	}
-	return &http1.StatusError{Status: 403, Reason: "this site serves only those who have a certificate for it"}
+	return &http1.StatusError{Status: 403, Reason: "this site requires a valid client certificate"}
 }
 
 // applyRateLimit counts a request against l, which may be nil. If the limit is exceeded, it sets rt.reply and returns true.
@@ -80,7 +80,7 @@ func (s *shard) applyRateLimit(l *RateLimit, rt *routeResult) bool {
 	stats.evicted.Add(int64(evicted))
 	if wait > 0 {
 		stats.limited.Add(1)
-		rt.reply = &localReply{status: 429, text: "this site takes fewer requests of one client", retryAfter: wait}
+		rt.reply = &localReply{status: 429, text: "this site's rate limit is exceeded", retryAfter: wait}
 	}
 	return wait > 0
 }

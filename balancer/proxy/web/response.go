@@ -77,7 +77,8 @@ func (x *exchange) handleInterim(up *upstream, resp *http1.Response) bool {
 			return up.exch == x
 		}
 		x.state = stateSent
-		if up.sock.Write(x.rawReq[x.bodyStart:]) != nil { // keep reading: the peer may have declined before the reset
+		// If the write fails, only stop sending. The peer may have declined the request before it closed; that response must be read.
+		if up.sock.Write(x.rawReq[x.bodyStart:]) != nil {
 			x.req.flow, up.noReuse = stopped, true
 		}
 		if x.req.flow == stalled {
@@ -87,7 +88,7 @@ func (x *exchange) handleInterim(up *upstream, resp *http1.Response) bool {
 		return up.exch == x
 	}
 	if x.progress.interims++; x.progress.interims > max1xxResponses {
-		x.fail(&http1.StatusError{Status: 502, Reason: "the worker has too much to say before its answer"})
+		x.fail(&http1.StatusError{Status: 502, Reason: "the worker sent too many 1xx responses"})
 		return false
 	}
 	// Many HTTP/1.1 clients mistake 103 Early Hints for the final response, and browsers use them only with HTTP/2 (RFC 8297, 3).

@@ -241,7 +241,7 @@ func (c *client) checkAccess(r *http1.Request, rt *routeResult) {
 	case !rules.Access.isAllowed(rt.client.Addr()):
 		rt.reply = &localReply{status: 403, text: textAddressDenied}
 	case rules.authConflict && getHeader(&r.Message, "authorization") != nil:
-		rt.reply = &localReply{status: 400, text: "the path may mean locations with different passwords; write it as the site does"}
+		rt.reply = &localReply{status: 400, text: "the path could match locations with different passwords; use its exact spelling"}
 	case rules.Auth != nil:
 		c.checkPassword(rules.Auth, r, rt)
 	}

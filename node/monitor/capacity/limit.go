@@ -9,8 +9,9 @@ import (
 // nodeBottleneckShare is the share of a full server's cores at which the meshnode process (usage.Node) is the bottleneck: LimitEntry.
 const nodeBottleneckShare = 0.5
 
-// findBottleneck returns what limits a cluster that has enough cores, and the app or server concerned. It averages steps samples, in which
-// Spread, Doubtful and Fixed are the workers' cores. A WaitingApp is slowed by another service; a BusyApp has all its workers saturated.
+// findBottleneck returns what limits a cluster that has enough cores, and the app or server concerned. It averages steps samples.
+// The workers' CPU usage, in cores, is the sum of Spread (a new server would share it), Doubtful (it might not) and Fixed (cannot move).
+// A WaitingApp is slowed by another service; a BusyApp has all its workers saturated.
 func findBottleneck(servers []Server, steps int) (limit, subject string) {
 	found := make(map[string]string)
 	for _, s := range slices.Backward(servers) { // backward, so that the first server by name wins

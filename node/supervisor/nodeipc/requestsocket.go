@@ -21,7 +21,7 @@ const listenTimeoutSeconds = 5
 func NewRequestSocket() (nodeEnd *net.UnixConn, workerEnd *os.File, err error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("make the socket for a program's questions: %w", err)
+		return nil, nil, fmt.Errorf("create the socket for a program's listen requests: %w", err)
 	}
 	workerEnd = os.NewFile(uintptr(fds[1]), "desk")
 	err = unix.SetsockoptTimeval(fds[1], unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: listenTimeoutSeconds})
@@ -30,7 +30,7 @@ func NewRequestSocket() (nodeEnd *net.UnixConn, workerEnd *os.File, err error) {
 	}
 	if err != nil {
 		workerEnd.Close()
-		return nil, nil, fmt.Errorf("make the socket for a program's questions: %w", err)
+		return nil, nil, fmt.Errorf("create the socket for a program's listen requests: %w", err)
 	}
 	return nodeEnd, workerEnd, nil
 }

@@ -111,5 +111,5 @@ func listLostConditions(prev, later api.AssetRelease) []string {
 	return lost
 }
 
-// meetsConditions reports whether r has all guards and folders of other.
-func meetsConditions(r, other api.AssetRelease) bool { return len(listLostConditions(other, r)) == 0 }
+// hasGuardsAndFoldersOf reports whether r has every guard (access restriction) and public folder that other has.
+func hasGuardsAndFoldersOf(r, other api.AssetRelease) bool { return len(listLostConditions(other, r)) == 0 }

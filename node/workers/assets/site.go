@@ -53,7 +53,8 @@ func (s *site) buildTable(now time.Time) (t *table, dropped int) {
 	var budget releaseBudget
 	loads, loading := make(map[string]*loadState), false
 	for _, r := range dropOutdated(s.ledger.Releases, s.retention, now) {
-		if !meetsConditions(s.ledger.Releases[0], r) { // still serving, but an access rule or public folder was removed since
+		// r is still serving, but the current release has removed one of its guards or public folders: list r without its files.
+		if !hasGuardsAndFoldersOf(s.ledger.Releases[0], r) {
 			t.addRelease(r, &loadState{})
 			kept = append(kept, r)
 			continue
@@ -84,10 +85,11 @@ func (s *site) buildTable(now time.Time) (t *table, dropped int) {
 	return t, dropped
 }
 
-// listOutlasting returns the manifests of later releases that cannot be dropped before r.
+// listOutlasting returns the manifests of later releases that cannot be dropped before r: r has all their guards and public folders, so
+// removing one of those drops r too.
 func listOutlasting(r api.AssetRelease, later []api.AssetRelease, loads map[string]*loadState) (all []*manifest) {
 	for _, other := range later {
-		if l := loads[releaseKey(other)]; l != nil && l.manifest != nil && meetsConditions(r, other) {
+		if l := loads[releaseKey(other)]; l != nil && l.manifest != nil && hasGuardsAndFoldersOf(r, other) {
 			all = append(all, l.manifest)
 		}
 	}

@@ -53,7 +53,7 @@ func (d *ChunkDecoder) Decode(dst, b []byte) (data, rest []byte, done bool, err 
 			continue
 		}
 		if !d.parseFramingByte(b[0]) {
-			return dst, b, false, badRequest("a chunk that is none")
+			return dst, b, false, badRequest("invalid chunked encoding")
 		}
 		b = b[1:]
 	}
@@ -120,7 +120,7 @@ func (d *ChunkDecoder) readTrailers(b []byte) ([]byte, *StatusError) {
 		b = b[i+1:]
 		switch n := len(d.trailers); {
 		case n > maxTrailerBytes && !d.LargeTrailers, n > MaxInternal:
-			return b, badRequest("too much behind the last chunk")
+			return b, badRequest("the trailers are too long")
 		case n == 0 || d.trailers[n-1] != '\n':
 			return b, nil
 		case n-d.lineStart < 2 || d.trailers[n-2] != '\r':

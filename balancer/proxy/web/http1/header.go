@@ -228,7 +228,7 @@ func (m *Message) parseFraming(isResponse, bodiless bool) *StatusError {
 				n, ok = parseRepeatedLength(f.Value)
 			}
 			if !ok || hasLength && (!isResponse || n != m.Size) {
-				return badRequest("the length of the body is not clear")
+				return badRequest("invalid or repeated Content-Length header")
 			}
 			hasLength, m.Size = true, n
 		case Is(f.Name, "transfer-encoding"):
@@ -255,7 +255,7 @@ func (m *Message) parseFraming(isResponse, bodiless bool) *StatusError {
 	}
 	switch {
 	case hasLength && chunked && !bodiless:
-		return badRequest("a body with a length and in chunks")
+		return badRequest("both Content-Length and Transfer-Encoding are set")
 	case chunked:
 		m.Body = Chunked
 	case hasLength:

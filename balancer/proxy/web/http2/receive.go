@@ -173,7 +173,7 @@ func (c *Conn) onContinuation(f frame) {
 	c.in.headers.payload = append(c.in.headers.payload, f.payload...)
 	switch whole := c.in.headers; {
 	case len(whole.payload) > 2*c.maxHeaderSize(): // a moderately oversized block still gets a 431
-		c.failWithGoAway(codeEnhanceYourCalm, "header block of twice the largest size")
+		c.failWithGoAway(codeEnhanceYourCalm, "header block larger than twice the limit")
 	case f.flags&flagEndHeaders != 0:
 		c.in.headers = frame{}
 		c.onHeaderBlock(whole)

@@ -14,7 +14,7 @@ import (
 	"meshnode/balancer/proxy/web/http1"
 )
 
-var errPartialHeaders = errors.New("a head must be written in one piece")
+var errPartialHeaders = errors.New("the headers must be written in one piece")
 
 type outbound struct {
 	phase        phase
