@@ -31,7 +31,8 @@ func TestSlowFirstStart(t *testing.T) {
 			b.start(newSpec(b), StartFirst)
 			line(t, f, "begun")
 			st := b.untilWithin(slowStartLimit, "a word on it", func(s Status) bool { return s.Late })
-			if st.State != StateStarting || !strings.HasPrefix(st.Error, "not ready after ") || !strings.Contains(st.Error, "left running") {
+			if st.State != StateStarting || !strings.HasPrefix(st.Error, "not ready after ") ||
+				!strings.Contains(st.Error, "left running") {
 				t.Errorf("status %+v", st)
 			}
 			send(t, st.PID, syscall.SIGUSR2)

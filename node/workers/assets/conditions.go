@@ -111,5 +111,7 @@ func listLostConditions(prev, later api.AssetRelease) []string {
 	return lost
 }
 
-// hasGuardsAndFoldersOf reports whether r has every guard (access restriction) and public folder that other has.
-func hasGuardsAndFoldersOf(r, other api.AssetRelease) bool { return len(listLostConditions(other, r)) == 0 }
+// hasGuardsAndFolders reports whether r has every guard (access restriction) and public folder that other has.
+func hasGuardsAndFolders(r, other api.AssetRelease) bool {
+	return len(listLostConditions(other, r)) == 0
+}

@@ -157,7 +157,7 @@ func dropOutdated(releases []api.AssetRelease, retention time.Duration, now time
 		case hasRelease(serving, r):
 		case isServing(r):
 			serving = append(serving, r)
-		case now.Before(r.Ended.Add(retention)) && hasGuardsAndFoldersOf(releases[0], r): // releases[0] is the current release
+		case now.Before(r.Ended.Add(retention)) && hasGuardsAndFolders(releases[0], r): // releases[0] is the current release
 			previous = append(previous, r)
 		}
 	}

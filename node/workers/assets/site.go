@@ -54,7 +54,7 @@ func (s *site) buildTable(now time.Time) (t *table, dropped int) {
 	loads, loading := make(map[string]*loadState), false
 	for _, r := range dropOutdated(s.ledger.Releases, s.retention, now) {
 		// r is still serving, but the current release has removed one of its guards or public folders: list r without its files.
-		if !hasGuardsAndFoldersOf(s.ledger.Releases[0], r) {
+		if !hasGuardsAndFolders(s.ledger.Releases[0], r) {
 			t.addRelease(r, &loadState{})
 			kept = append(kept, r)
 			continue
@@ -89,7 +89,7 @@ func (s *site) buildTable(now time.Time) (t *table, dropped int) {
 // removing one of those drops r too.
 func listOutlasting(r api.AssetRelease, later []api.AssetRelease, loads map[string]*loadState) (all []*manifest) {
 	for _, other := range later {
-		if l := loads[releaseKey(other)]; l != nil && l.manifest != nil && hasGuardsAndFoldersOf(r, other) {
+		if l := loads[releaseKey(other)]; l != nil && l.manifest != nil && hasGuardsAndFolders(r, other) {
 			all = append(all, l.manifest)
 		}
 	}
