@@ -14,7 +14,7 @@ const udpProbePrefix = "meshmark"
 
 const maxPendingProbes = maxMembers
 
-var errTooManyProbes = errors.New("too many marks are waited for")
+var errTooManyProbes = errors.New("too many pending UDP probes")
 
 // UDPProber tests one-way UDP reachability between servers. A probe ("mark" in error messages) is an unacknowledged datagram with an ID
 // that both sides know. It uses the gossip sockets, so it gets through wherever gossip does.

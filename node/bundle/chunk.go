@@ -33,7 +33,7 @@ func (n Name) MarshalText() ([]byte, error) { return []byte(n.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (n *Name) UnmarshalText(text []byte) error {
 	if hex.DecodedLen(len(text)) != len(n) {
-		return errors.New("this is no name of a chunk")
+		return errors.New("invalid chunk ID")
 	}
 	_, err := hex.Decode(n[:], text)
 	return err
@@ -94,7 +94,7 @@ func (c *Codec) Unpack(p Packed) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("chunk %s: %w", p.Name, err)
 	case len(data) > MaxChunk || NameOf(data) != p.Name:
-		return nil, fmt.Errorf("chunk %s holds something else", p.Name)
+		return nil, fmt.Errorf("chunk %s does not match its hash", p.Name)
 	}
 	return data, nil
 }
@@ -113,7 +113,7 @@ func ParseFrames(b []byte) ([]Packed, error) {
 	var out []Packed
 	for len(b) > 0 {
 		if len(b) < frameHeaderSize {
-			return nil, errors.New("the chunks end in the middle of a name")
+			return nil, errors.New("the chunk stream ends inside a chunk ID")
 		}
 		p := Packed{Name: Name(b[:len(Name{})])}
 		n := binary.BigEndian.Uint32(b[len(Name{}):])

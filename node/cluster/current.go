@@ -29,11 +29,11 @@ func (v *View) AwaitCurrent(ctx context.Context) {
 			return
 		case <-timer.C:
 			if v.State().ID != "" && v.Store.IsLogFailing() {
-				v.Logger.Warn("the disk takes no changes; going on with the configuration of before", "index", v.State().Index)
+				v.Logger.Warn("cannot write to the disk; using the last known configuration", "index", v.State().Index)
 				return
 			}
 			if v.State().ID != "" && !v.Store.Status().Quorum {
-				v.Logger.Warn("no leader is known; going on with the configuration of before", "index", v.State().Index)
+				v.Logger.Warn("no leader is known; using the last known configuration", "index", v.State().Index)
 				return
 			}
 			timer.Reset(time.Second) // still catching up, or not in a cluster yet

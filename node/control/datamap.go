@@ -32,12 +32,12 @@ func (c *appController) syncDataMap(ctx context.Context) {
 		start := time.Now()
 		changes := listDataChanges(state.Data, c.cluster.Node, c.opts.Workers.Files.WrittenPaths(), c.cluster.PermanentNames())
 		pause = max(dataMapInterval, min(200*time.Since(start), 10*time.Minute)) // limits scanning to 0.5% of a core
-		if len(changes) == 0 || !c.canRecordProjects(c.view.gather(ctx, api.Brief())) {
+		if len(changes) == 0 || !c.allSupportProjectRecords(c.view.gather(ctx, api.Brief())) {
 			continue
 		}
 		for _, change := range changes {
 			if _, err := c.cluster.Propose(ctx, fsm.Command{Hold: &change}); err != nil {
-				c.log.Debug("the place of shared files is not recorded yet", "err", err)
+				c.log.Debug("cannot record yet which shared files this server holds", "err", err)
 			}
 		}
 	}

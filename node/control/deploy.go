@@ -66,7 +66,7 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 	checkedBundles, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
 	for _, app := range apps {
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
-			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.canRecordProjects(reports)}
+			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.allSupportProjectRecords(reports)}
 		if w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checkedBundles); err == nil {
 			w.App, err = c.dropUnsupported(w.App, reports)
 		}

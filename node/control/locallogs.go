@@ -17,7 +17,7 @@ func (c *output) handleLocalLogs(ctx context.Context, q api.LogQuery, emit func(
 	if q.Grep != "" {
 		re, err := regexp.Compile(q.Grep)
 		if err != nil {
-			return api.Errorf(api.CodeInvalid, "", "the pattern is no regular expression: %v", err)
+			return api.Errorf(api.CodeInvalid, "", "the pattern is not a valid regular expression: %v", err)
 		}
 		query.Grep = re
 	}

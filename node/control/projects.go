@@ -24,7 +24,7 @@ func (c *appController) handleProjects(ctx context.Context, _ api.Request, _ api
 	}
 	state := c.cluster.State()
 	out := c.listProjects(ctx, state)
-	out.Data, out.Recording = api.CurrentData(state.Data, reports, c.cluster.PermanentNames()), c.canRecordProjects(reports)
+	out.Data, out.Recording = api.CurrentData(state.Data, reports, c.cluster.PermanentNames()), c.allSupportProjectRecords(reports)
 	for _, report := range reports {
 		out.Folders = append(out.Folders, report.Member.SharedFolders...)
 	}
@@ -51,9 +51,9 @@ func (c *appController) listProjects(ctx context.Context, state *spec.Cluster) a
 	})
 }
 
-// canRecordProjects reports whether every server's log format (Frames) covers project sources and data. These entries are written without a
-// user's request, so a server that is down counts too: an outdated one would halt at the first entry.
-func (c base) canRecordProjects(reports map[string]api.LocalStatus) bool {
+// allSupportProjectRecords reports whether every server's log format (Frames) covers project sources and data. These entries are
+// written without a user's request, so a server that is down counts too: an outdated one would halt at the first entry.
+func (c base) allSupportProjectRecords(reports map[string]api.LocalStatus) bool {
 	if state := c.cluster.State(); len(state.Sources)+len(state.Data) > 0 {
 		return true
 	}
@@ -98,7 +98,7 @@ func guessProject(in api.DeployRequest, state *spec.Cluster, reports map[string]
 
 // recordSource stores a project's source (the repository or folder that identifies it), if the source has changed.
 func (c base) recordSource(ctx context.Context, project string, source *spec.Source, reports map[string]api.LocalStatus) error {
-	if source == nil || project == "" || !c.canRecordProjects(reports) {
+	if source == nil || project == "" || !c.allSupportProjectRecords(reports) {
 		return nil
 	}
 	if recorded, known := c.cluster.State().Sources[project]; known && recorded.Equal(*source) {

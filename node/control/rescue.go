@@ -79,7 +79,7 @@ func (c *recoveryController) handleRecover(ctx context.Context, _ api.Request, q
 	if err := store.AskRecovery(c.opts.Folder.Path("raft"), r); err != nil {
 		return api.Recovery{}, fmt.Errorf("nothing was changed: %w", err)
 	}
-	c.log.Warn("giving up the servers that a majority was lost with, as was asked for", "count", len(r.Lost))
+	c.log.Warn("recovering from a lost majority: removing the lost servers as requested", "count", len(r.Lost))
 	// The /proc link to this binary stays valid for as long as this process runs.
 	if err := c.opts.Keeper.Upgrade(fmt.Sprintf("/proc/%d/exe", os.Getpid())); err != nil {
 		return api.Recovery{}, errors.Join(refuse("nothing was changed, try again", "cannot start anew: %v", err),
@@ -114,7 +114,7 @@ func (c *recoveryController) watchRecovery(ctx context.Context) {
 			}
 		}
 		if err := store.CancelRecovery(c.opts.Folder.Path("raft")); err != nil {
-			c.log.Error("the recovery is not taken back, and would be carried out at the next start", "err", err)
+			c.log.Error("cannot cancel the recovery; it will run at the next start", "err", err)
 		}
 	}
 }

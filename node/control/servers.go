@@ -48,7 +48,7 @@ func (c *overview) handleSetSettings(ctx context.Context, _ api.Request, in api.
 		return api.Change{}, err
 	}
 	// Newer settings need the same Raft log format as project records.
-	if key := fsm.FindNewSetting(in.Values); key != "" && !c.canRecordProjects(c.gather(ctx, api.Brief())) {
+	if key := fsm.FindNewSetting(in.Values); key != "" && !c.allSupportProjectRecords(c.gather(ctx, api.Brief())) {
 		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade and start all servers first",
 			"a server is down, or runs an older version of meshnode, which lacks %s", key)
 	}

@@ -120,6 +120,6 @@ func (l *learner) removeAddr(ctx context.Context, change addrChange) {
 	}
 	if _, err := l.cluster.Propose(ctx, fsm.Command{Learn: &fsm.Learn{App: change.app, Gone: []string{change.addr}}}); err != nil &&
 		ctx.Err() == nil {
-		l.log.Debug("an address that nobody listens on stays in the configuration", "app", change.app, "addr", change.addr, "err", err)
+		l.log.Debug("cannot remove an unused address from the configuration", "app", change.app, "addr", change.addr, "err", err)
 	}
 }

@@ -103,7 +103,7 @@ type Plane struct {
 func Open(opts Options) (*Plane, error) {
 	kept, err := opts.Keeper.Kept()
 	if err != nil {
-		return nil, fmt.Errorf("take over from the former run: %w", err)
+		return nil, fmt.Errorf("take over from the previous node process: %w", err)
 	}
 	runDir := filepath.Join(opts.Folder, "run")
 	// Remove the lock files of previous node processes that were killed.

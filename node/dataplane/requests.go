@@ -175,7 +175,7 @@ func (h *httpProxy) ServePeer(stream net.Conn) {
 // upstreamDialer implements web.Dialer: it opens the HTTP engine's connections to workers and peers.
 type upstreamDialer struct{ *httpProxy }
 
-var errNotListening = errors.New("the worker listens on nothing")
+var errNotListening = errors.New("the worker has no listening address")
 
 // DialWorker connects to a live local worker. If the worker later closes without a response, d.silent checks whether it expects TLS.
 func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedicated bool) (web.WorkerConn, error) {

@@ -36,7 +36,7 @@ func (e *inactiveEntry) saveRecord(s *slot) {
 		err = e.keeper.Hold(e.key, raw)
 	}
 	if err != nil {
-		s.log.Warn("the node's next process may start the program again", "err", err)
+		s.log.Warn("cannot save state; the program may run again after a node restart", "err", err)
 	}
 }
 

@@ -148,7 +148,7 @@ func measureCPUWait(marker string) (longest time.Duration) {
 func (m *monitor) checkMemory(p *workerProcess, now time.Time) string {
 	if limit := p.spec.Restart.MaxMemory; limit > 0 && m.ticks%memoryTicks == 0 {
 		if grace := p.slot.memory.Sample(p.ID, now.Sub(p.started), p.process.MeasureMemory(), limit); grace > 0 {
-			m.sup.log.Warn("a worker is larger than it may be soon after its start; its successor may stay longer", "worker", p.ID, "dur",
+			m.sup.log.Warn("a worker exceeds its memory limit soon after starting; delaying the next restart", "worker", p.ID, "dur",
 				grace)
 		}
 	}

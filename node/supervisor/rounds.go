@@ -44,7 +44,7 @@ func (m *monitor) beginRounds(now time.Time) {
 		m.saved = monitorRecord{maps.Clone(m.schedule.Due), rounds}
 		raw, err := json.Marshal(m.saved)
 		if err = cmp.Or(err, m.sup.records.Hold(monitorRecordKey, raw)); err != nil {
-			m.sup.log.Warn("the node's next process may miss a time of the clock", "err", err)
+			m.sup.log.Warn("cannot save state; a node restart may skip a scheduled run", "err", err)
 		}
 	}
 }

@@ -112,7 +112,7 @@ func (w *Workers) recordRuns(ctx context.Context) {
 		if startedAt := s.StartedAt.Unix(); app.Ran.Release != s.Release || app.Ran.Time < startedAt {
 			if _, err := w.cluster.Propose(ctx,
 				fsm.Command{Ran: &fsm.RecordRun{App: s.App, Ran: spec.Ran{Release: s.Release, Time: startedAt}}}); err != nil {
-				w.log.Debug("a run is not noted yet", "app", s.App, "err", err)
+				w.log.Debug("cannot record a job run yet", "app", s.App, "err", err)
 				return
 			}
 		}

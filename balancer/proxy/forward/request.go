@@ -15,7 +15,7 @@ const ResponseTimeout = 250 * time.Millisecond
 // Errors that end a request. ErrRefused and ErrCongested do not mean that the peer is unhealthy.
 var (
 	ErrRefused    = errors.New("the peer refused the connection")
-	ErrCongested  = errors.New("too many connections are on their way to the peer")
+	ErrCongested  = errors.New("too many pending connections to the peer")
 	errNoResponse = errors.New("the peer does not answer")
 	errBroken     = errors.New("the stream broke before an answer")
 )

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrWithdrawn is returned by Carry if the peer has withdrawn the connection.
-var ErrWithdrawn = errors.New("the other node has given the connection up")
+var ErrWithdrawn = errors.New("the peer aborted the connection")
 
 // PeerStream is one end of a persistent stream (or "line") between two nodes. It carries one client connection at a time, so connections
 // need no dial, handshake or accept. Between connections the nodes exchange a request and a response as control messages, then each passes

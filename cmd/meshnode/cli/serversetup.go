@@ -41,7 +41,7 @@ func (f *serverFlags) setUpThisServer(ctx context.Context, c *console) error {
 func runAgent(ctx context.Context, c *console, args []string) error {
 	out, ok := c.out.(io.WriteCloser)
 	if !ok || len(args) != 2 {
-		return usagef("%s is only for meshnode server", setup.AgentCommand)
+		return usagef("%s is an internal command that \"meshnode server\" runs over SSH", setup.AgentCommand)
 	}
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // finish the current change even if the client disconnects
 	m := c.describeMachine()

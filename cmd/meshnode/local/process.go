@@ -18,13 +18,13 @@ import (
 func PeerPID(conn net.Conn) (pid int, err error) {
 	raw, err := conn.(*net.UnixConn).SyscallConn()
 	if err != nil {
-		return 0, fmt.Errorf("ask who listens: %w", err)
+		return 0, fmt.Errorf("identify the control socket's process: %w", err)
 	}
 	var peer *unix.Ucred
 	var sockErr error
 	err = raw.Control(func(fd uintptr) { peer, sockErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
 	if err := errors.Join(err, sockErr); err != nil {
-		return 0, fmt.Errorf("ask who listens: %w", err)
+		return 0, fmt.Errorf("identify the control socket's process: %w", err)
 	}
 	return int(peer.Pid), nil
 }

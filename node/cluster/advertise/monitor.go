@@ -97,7 +97,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 	wg.Go(func() {
 		if err := watchHost(ctx, m.refreshHost); err != nil {
-			m.cfg.Logger.Warn("changes of this server's addresses are not followed; restart the node after one", "err", err)
+			m.cfg.Logger.Warn("cannot watch this server's addresses; restart the node if they change", "err", err)
 		}
 	})
 	var timer <-chan time.Time

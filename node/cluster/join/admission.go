@@ -76,7 +76,7 @@ func (d *AdmissionDesk) listAllAdmissions(ctx context.Context, r api.Request, _ 
 	var out []api.Admission
 	for _, resp := range cluster.FanOut(ctx, d.cluster, d.cluster.LivePeers(), local, remote) {
 		if resp.Err != nil {
-			d.log.Debug("a member did not say which servers wait there", "peer", resp.Node, "err", resp.Err)
+			d.log.Debug("cannot list the servers awaiting admission at a member", "peer", resp.Node, "err", resp.Err)
 		}
 		out = append(out, resp.Value...)
 	}
@@ -150,7 +150,7 @@ func (d *AdmissionDesk) admitByCode(ctx context.Context, _ api.Request, in api.A
 	}
 	d.codeLimiter.Wrong(time.Now())
 	d.incrCounter(metricWrongCodes)
-	d.log.Warn("a code was typed that no server shows", "count", len(responses))
+	d.log.Warn("the admission code matches no waiting server", "count", len(responses))
 	msg := "no server that waits shows the code " + code.String()
 	if len(unreachable) > 0 {
 		msg += " (no answer from " + strings.Join(unreachable, ", ") + ")"

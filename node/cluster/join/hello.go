@@ -130,7 +130,7 @@ func (j *Joiner) verifyCaller(ctx context.Context, from api.Hello) error {
 		return nil
 	}
 	j.incrCounter(metricFalseNames)
-	j.log.Warn("a peer claims to be another", "peer", peer.Certificate, "what", from.Node)
+	j.log.Warn("a peer claims another server's identity", "peer", peer.Certificate, "what", from.Node)
 	return api.Errorf(api.CodeInvalid, "", "the stream is from %s (%s), not from %s (%s)", peer.Certificate, peer.Serial,
 		from.Node, from.ID)
 }

@@ -34,10 +34,10 @@ func (j *Joiner) handleKeyStep(_ context.Context, _ api.Request, s api.KeyStep) 
 	}
 	err := j.Keys.step(s)
 	if err != nil {
-		j.log.Warn("a step to a new cluster key was not made", "what", s.Step, "err", err)
+		j.log.Warn("a cluster key rotation step failed", "what", s.Step, "err", err)
 		return api.None{}, err
 	}
-	j.log.Info("a step to a new cluster key", "what", s.Step)
+	j.log.Info("cluster key rotation step", "what", s.Step)
 	return api.None{}, nil
 }
 

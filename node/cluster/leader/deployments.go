@@ -67,7 +67,7 @@ func (d deployer) tryCommit(ctx context.Context, cmd fsm.Proceed) bool {
 	case err == nil && cmd.Action == fsm.Fail:
 		d.leader.log.Error("an app of a deployment has failed", "app", cmd.App, "node", cmd.Failure.Node, "reason", cmd.Failure.Why)
 	case err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrConflict):
-		d.leader.log.Warn("cannot take the deployment on, trying again", "app", cmd.App, "err", err)
+		d.leader.log.Warn("cannot advance the deployment, trying again", "app", cmd.App, "err", err)
 	}
 	return err == nil
 }

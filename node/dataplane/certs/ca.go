@@ -68,7 +68,7 @@ func (t *Terminator) MaskSetting(ctx context.Context, key, value string) (string
 		return "", err
 	}
 	if _, err := t.vault.putSecret(ctx, eabSecret, value[i+1:], fsm.Any); err != nil {
-		return "", fmt.Errorf("the MAC key is not kept: %w", err)
+		return "", fmt.Errorf("save the MAC key: %w", err)
 	}
 	return value[:i+1] + spec.Masked, nil
 }

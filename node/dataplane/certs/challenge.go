@@ -21,7 +21,7 @@ const (
 )
 
 // ErrChallenge means that the connection was a CA's TLS-ALPN-01 challenge. It has been handled and carries no further data.
-var ErrChallenge = errors.New("a CA was answered")
+var ErrChallenge = errors.New("the connection was an ACME challenge")
 
 // Challenge returns the response to a pending HTTP-01 challenge, whichever server placed the order. Send it as text/plain with status 200.
 // ok is false for any other request.

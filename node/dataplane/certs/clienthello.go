@@ -14,9 +14,9 @@ const MaxClientHello = 16 << 10
 
 var (
 	// ErrIncompleteHello means that more bytes of the ClientHello are needed.
-	ErrIncompleteHello = errors.New("the greeting is not there as a whole")
+	ErrIncompleteHello = errors.New("incomplete TLS ClientHello")
 	// ErrNotTLS means that the data is not a TLS handshake.
-	ErrNotTLS = errors.New("this is no TLS")
+	ErrNotTLS = errors.New("not a TLS handshake")
 	// errHelloParsed aborts the handshake once the name is known.
 	errHelloParsed = errors.New("read")
 )

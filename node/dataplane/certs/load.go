@@ -50,7 +50,7 @@ func (t *Terminator) Load() {
 			err = t.setTicketKeys(keys)
 		}
 		if err != nil {
-			t.log.Warn("clients of other servers cannot resume here", "err", err)
+			t.log.Warn("cannot resume TLS sessions from other servers", "err", err)
 		}
 	}
 	certs, changed := t.readCerts(c)

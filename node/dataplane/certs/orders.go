@@ -177,7 +177,7 @@ func (m *orderManager) pruneSecrets(ctx context.Context, wanted map[string]uint6
 	}
 	for _, name := range obsolete {
 		if err := m.storage.Delete(ctx, name); err != nil && ctx.Err() == nil {
-			m.term.log.Warn("a certificate that nobody asks for is still kept", "what", name, "err", err)
+			m.term.log.Warn("cannot delete an unused certificate", "what", name, "err", err)
 		}
 	}
 }

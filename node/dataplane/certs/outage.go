@@ -37,7 +37,7 @@ func (m *orderManager) recordOutage(ctx context.Context, hosts []*hostState, cau
 		m.outage.fails++
 	}
 	text := formatRetry(describeError(cause), m.outage.next)
-	m.term.log.Warn("the CA gives no certificates; those that there are stay in use", "err", text)
+	m.term.log.Warn("the CA is not issuing certificates; existing ones stay in use", "err", text)
 	for _, h := range hosts {
 		if !h.next.After(time.Now()) { // the host got no result in this round
 			h.inOutage = true

@@ -111,7 +111,7 @@ func (m *orderManager) saveRetryState(ctx context.Context, h *hostState) {
 			err = nil
 		}
 		if err != nil && ctx.Err() == nil {
-			m.term.log.Warn("the next leader does not hear how an order went", "what", h.host, "err", err)
+			m.term.log.Warn("cannot save the certificate retry state", "what", h.host, "err", err)
 		}
 	}
 	reason := ""

@@ -38,7 +38,7 @@ func (t *Terminator) saveFailure(ctx context.Context, host, reason string) {
 		_, err = t.vault.deleteSecret(ctx, name, fsm.Any)
 	}
 	if err != nil && ctx.Err() == nil {
-		t.log.Warn("other servers do not hear how an order went", "what", host, "err", err)
+		t.log.Warn("cannot share the certificate order status with other servers", "what", host, "err", err)
 	}
 }
 

@@ -60,7 +60,7 @@ func (t *Terminator) manageTicketKeys(ctx context.Context, s *store.Store) {
 		if c := s.State(); needsTicketKeys(c) {
 			var err error
 			if wait, err = t.rotateTicketKeys(ctx, c.Secrets[ticketsSecret]); err != nil && ctx.Err() == nil {
-				t.log.Warn("clients resume with the old keys of session tickets for now", "err", err)
+				t.log.Warn("cannot rotate the TLS session ticket keys yet", "err", err)
 			}
 		}
 		if !sleepOrChange(ctx, changes, wait) {

@@ -103,7 +103,7 @@ func (r *Recorder) Run(ctx context.Context) {
 		sent := r.replicateEvents(ctx) // before saving, because the local disk may be the problem
 		err := r.saveToFile()
 		if err != nil && retry == nil {
-			r.log.Warn("events are not written", "err", err)
+			r.log.Warn("cannot write events", "err", err)
 		}
 		if retry = nil; !sent || err != nil {
 			retry = time.After(retryDelay)

@@ -42,7 +42,7 @@ func (gc *collector) collectGarbage(c *spec.Cluster) {
 	assetBundles, chunks := gc.listAssets()
 	freed, err := gc.chunks.Collect(append(bundles, assetBundles...), chunks...)
 	if err != nil {
-		gc.log.Warn("files that nobody needs are not removed", "err", err)
+		gc.log.Warn("cannot remove unused release files", "err", err)
 	} else if freed > 0 {
 		gc.log.Info("the files of former releases are removed")
 	}

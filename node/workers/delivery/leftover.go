@@ -64,7 +64,7 @@ func (l *leftoverStore) setAsideFunc(folder string) func(sharedFile string) erro
 }
 
 func (l *leftoverStore) recordSuperseded(path string) {
-	l.delivery.log.Warn("a shared path had two versions, and the one that gave way is kept", "path", path)
+	l.delivery.log.Warn("a shared path had two versions; keeping a copy of the replaced one", "path", path)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.superseded = slices.DeleteFunc(l.superseded, isGone); len(l.superseded) < maxPathWarnings {

@@ -222,7 +222,7 @@ func (gc *collector) makeRoom(dir string, bytes int64) error {
 	}
 	assetBundles, chunks := gc.listAssets()
 	if err := gc.chunks.Discard(dropped, append(kept, assetBundles...), chunks...); err != nil {
-		gc.log.Warn("the chunks of former releases are not removed", "err", err)
+		gc.log.Warn("cannot remove the chunks of previous releases", "err", err)
 	}
 	return checkDiskSpace(dir, bytes)
 }

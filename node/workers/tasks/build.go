@@ -80,7 +80,7 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 		defer cancel()
 		out, err := b.run(ctx, sources)
 		if cleanupErr := b.ws.cleanUp(errors.Is(err, errDiskFull)); cleanupErr != nil {
-			r.opts.Logger.Warn("the folder of a build is not put away", "err", cleanupErr)
+			r.opts.Logger.Warn("cannot clean up a build folder", "err", cleanupErr)
 		}
 		if err != nil {
 			return out, api.Errorf(api.CodeFailed, "nothing was deployed", "the build on %s has failed: %v", r.opts.Cluster.Node, err).

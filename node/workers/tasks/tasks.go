@@ -72,7 +72,7 @@ func (r *Runner) Run(ctx context.Context) {
 		select {
 		case r.buildLock <- struct{}{}:
 			if err := removeOldWorkspaces(r.opts.Folder, r.opts.Cluster.State(), time.Now()); err != nil {
-				r.opts.Logger.Warn("the folder of a former build is not removed", "err", err)
+				r.opts.Logger.Warn("cannot remove a previous build's folder", "err", err)
 			}
 			<-r.buildLock
 		default:
