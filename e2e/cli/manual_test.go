@@ -47,8 +47,6 @@ var testedElsewhere = map[string]string{
 	"meshnode routes":                                                      "TestFailingRouteIsNamed",
 	"meshnode server upgrade":                                              "TestUpgradeAndConversion",
 
-	"MESHNODE_KEY=mk1-... meshnode server setup -join 10.0.0.1:7946": "TestTutorial",
-
 	"meshnode unstartup":                                           "TestTutorial",
 	"meshnode force-leave <server>":                                "TestServerThatMissesARestartIsReported",
 	"meshnode set address=10.0.0.100":                              "TestAddressFollowsTheLivingServers",

@@ -177,7 +177,7 @@ func stopOne(t *testing.T, n *lab.Node, c *http.Client, url string) {
 		}
 		return err
 	})
-	if r := n.Must("explain", "any"); !strings.Contains(r.Out, "worker 0 here hangs") {
+	if r := n.Must("explain", "any"); !strings.Contains(r.Out, "worker 0 here has hung") {
 		t.Errorf("explain says nothing of it:\n%s", r.Out)
 	}
 	late := startLoad(t, c, url)

@@ -82,7 +82,7 @@ func TestRotationNeedsAllServers(t *testing.T) {
 			t.Errorf("with force: got %+v, %v; want h2-2 left out", out, err)
 		}
 		j.Cluster.SetMembers(map[string]mesh.Member{"h3": {Name: "h3", Status: mesh.Alive}})
-		if _, err := (&keyRotation{joiner: j}).run(t.Context()); err == nil || !strings.Contains(err.Error(), "h3 came") {
+		if _, err := (&keyRotation{joiner: j}).run(t.Context()); err == nil || !strings.Contains(err.Error(), "h3 appeared") {
 			t.Errorf("with a newcomer: got %v", err)
 		}
 	})
