@@ -126,7 +126,7 @@ func (h *httpProxy) handshakeAndServe(accepted proxy.HTTPClient) bool {
 	}
 	c, err := h.opts.TLS.Handshake(ctx, raw.(*net.TCPConn))
 	if err != nil {
-		h.log.Debug("TLS handshake with a client failed", "addr", client, "err", err)
+		h.log.Debug("a client's TLS handshake failed", "addr", client, "err", err)
 		raw.Close()
 		return false
 	}
