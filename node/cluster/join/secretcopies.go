@@ -89,7 +89,10 @@ func (k *Keyring) Reseal(r api.ResealRequest) ([]api.SealedText, error) {
 // CheckStageSecrets rejects an app of a stage (a copy of a project) that has a secret in common with any production app.
 func (k *Keyring) CheckStageSecrets(app spec.App, state *spec.Cluster) error {
 	for other := range state.Apps.Pointers() {
-		if names := k.CommonSecrets(app, *other); len(names) > 0 && !other.IsStaged() {
+		if other.IsStaged() {
+			continue
+		}
+		if names := k.CommonSecrets(app, *other); len(names) > 0 {
 			return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
 				"%s would run with the same %s as %s in production, so nothing was changed", app.Name, strings.Join(names, ", "),
 				other.Name)
