@@ -37,6 +37,7 @@ func (n *Node) runDrain() {
 		n.log.Warn("the cluster loses its majority with this stop: nothing can be changed, and apps with total: 1 on other servers stop, " +
 			"until a voter is back")
 	}
+	n.control.HandOverDatabase()
 	n.addresses.Leave()
 	n.cluster.Draining.Store(true)
 	apps := n.cluster.State().Apps

@@ -48,7 +48,7 @@ var confinedImports = []confined{
 	{[]string{"github.com/gofrs/flock"}, []string{"node/cluster/join", "cmd/meshnode/setup", "e2e/lab/binaries"}, false,
 		"the data folder is locked in one place; set-ups of a server take turns, and so do the builds of tests"},
 	{[]string{"crypto/tls", "crypto/x509", "crypto/ecdsa", "crypto/ed25519", "crypto/hkdf"},
-		[]string{"mesh/mux", "mesh/tlsconn", "node/dataplane/certs", "node/config/certfile", "e2e/bench/front",
+		[]string{"mesh/mux", "mesh/tlsconn", "node/dataplane/certs", "node/config/certfile", "node/databases/replicas", "e2e/bench/front",
 			"e2e/lab", "e2e/suite", "e2e/fixture", "e2e/random"}, true,
 		"one package holds the keys of the cluster, one the certificates of the sites that apps serve, " +
 			"and both leave the connection to a third; the benchmark makes some for HAProxy, and the lab for sites"},
@@ -56,6 +56,7 @@ var confinedImports = []confined{
 		"CAs are asked in one place, and the library could be replaced there"},
 	{[]string{"software.sslmate.com..."}, []string{"node/config/certfile"}, true, "files of certificates are read in one place"},
 	{[]string{"net/http"}, []string{"node/api", "node/telemetry", "node/supervisor", "node/supervisor/serves", "node/dataplane/files",
+		"node/databases/replicas",
 		"node/dataplane/certs", "node/monitor/notify", "node/workers/nodejs", "cmd/meshnode/cli", "cmd/meshnode/dashboard", "e2e/..."},
 		true,
 		"the control API, metrics, health checks, files, CAs, webhooks, downloads and the page; requests of apps are read by " +

@@ -18,6 +18,8 @@ const (
 	DatabaseRestore = "restore"
 	DatabaseMove    = "move"
 	DatabaseDelete  = "delete"
+	ReplicasGet     = "get-replicas"
+	ReplicasSet     = "replicate"
 	BucketSet       = "set-bucket"
 	BucketFetch     = "fetch-snapshot"
 )
@@ -28,13 +30,14 @@ type Database struct {
 	Name    string         `json:"name"`    // of the database and its role
 	App     string         `json:"app"`     // the service that offers it on every server
 	Port    int            `json:"port"`    // on 127.0.0.1 of every server
-	Node    string         `json:"node"`    // the server with its data
+	Node    string         `json:"node"`    // the server with its data, or the last primary
 	State   string         `json:"state"`   // `up`, `down`, `incomplete` until `db create` has finished, or `lost` with its server
 	Bytes   uint64         `json:"bytes"`   // its size, if it is up
 	Backups []DatabaseCopy `json:"backups"` // proven by a trial restore; newest first
 	Former  []DatabaseCopy `json:"former"`  // what restores and moves have replaced
 	// IsForeign is true if its record has come from the snapshot of another cluster, and its data has not yet.
-	IsForeign bool `json:"foreign,omitempty"`
+	IsForeign   bool         `json:"foreign,omitempty"`
+	Replication *Replication `json:"replication,omitempty"` // after `db replicate`
 }
 
 // Values of Database.State.
@@ -107,13 +110,15 @@ type DatabaseRequest struct {
 	Source    *spec.Source `json:"source,omitempty"` // of a project that has not been deployed yet
 	Bucket    string       `json:"bucket,omitempty"` // in place of the cluster's
 	FormerKey string       `json:"former_key,omitempty"`
+	Replicas  ReplicaSet   `json:"replicas,omitzero"` // without members, it deletes the record
 }
 
 // DatabaseResult holds the results of all actions.
 type DatabaseResult struct {
 	Database
-	Password string `json:"password,omitempty"`
-	Target   string `json:"target,omitempty"` // the server that DatabasePrepare has chosen
+	Password string     `json:"password,omitempty"`
+	Target   string     `json:"target,omitempty"` // the server that DatabasePrepare has chosen
+	Replicas ReplicaSet `json:"replicas,omitzero"`
 }
 
 // URL is what the project's apps get.

@@ -161,5 +161,6 @@ type LocalInsights struct {
 	Stopped []string            `json:"stopped,omitempty"` // the servers that it knows to have shut down in order
 	// FirstSeen has the findings by their Key, from the server that watches them.
 	FirstSeen map[string]time.Time `json:"first_seen,omitempty"`
+	Replica   *LocalReplica        `json:"replica,omitempty"`
 	Usage     *LocalUsage          `json:"usage,omitempty"` // nil = an older release, which does not tell
 }

@@ -17,7 +17,7 @@ type Event struct {
 	Node     string   `json:"node"`               // the server that saw it
 	Text     string   `json:"text"`               // what has happened, and why
 	Finding  string   `json:"finding,omitempty"`  // links a finding to its `resolved` event
-	Code     string   `json:"code,omitempty"`     // `replaced` for a worker, `released` or `refused` for a change
+	Code     string   `json:"code,omitempty"`     // `replaced` for a worker, `released` or `refused` for a change, or `failover`
 	Release  uint64   `json:"release,omitempty"`  // with `released`: the release of the last app
 	Nodes    []string `json:"nodes,omitempty"`    // the servers named in its finding
 	Run      *JobRun  `json:"run,omitempty"`      // for a job
@@ -28,11 +28,12 @@ const (
 	EventReplaced = "replaced"
 	EventReleased = "released"
 	EventRefused  = "refused"
+	EventFailover = "failover"
 )
 
 // IsRecurring reports whether events of this kind can be so frequent that an overview shows only each app's latest.
 func (e Event) IsRecurring() bool {
-	return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service"
+	return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service" && e.Code != EventFailover
 }
 
 // Values of Event.Kind for the start and the end of a finding, a problem that the operator should act on.

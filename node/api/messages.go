@@ -23,6 +23,7 @@ type Status struct {
 	Deployments []Deployment `json:"deployments,omitempty"` // those that are under way
 	Capacity    *Capacity    `json:"capacity,omitempty"`    // missing if no server takes workers
 	Node        string       `json:"node,omitempty"`        // the node that answered
+	Replication *Replication `json:"replication,omitempty"` // after `db replicate`
 }
 
 // MemberStatus is one server as seen by the node that answers.

@@ -83,15 +83,20 @@ const (
 func New(o Options) *Control {
 	b := base{opts: o, cluster: o.Joiner.Cluster, plane: o.Plane, sup: o.Plane.Supervisor, keys: o.Joiner.Keys, log: o.Logger}
 	recovery := &recoveryController{wake: make(chan struct{}, 1)}
+	view := &overview{}
 	b.databases = databases.New(databases.Options{Folder: o.Folder.Path("databases"), Cluster: b.cluster, Keys: b.keys,
-		WriteSnapshot: recovery.writeSnapshot, OnChange: o.Insights.Events.Alert, Logger: o.Logger, Metrics: o.Metrics})
+		WriteSnapshot: recovery.writeSnapshot, OnChange: o.Insights.Events.Alert, Record: o.Insights.Events.Record, Gather: view.gather,
+		Logger: o.Logger, Metrics: o.Metrics})
 	recovery.base = b
 	access := newAccessController(b, o.Folder.Path)
-	view := &overview{base: b, self: &localController{base: b, access: access}}
+	view.base, view.self = b, &localController{base: b, access: access}
 	o.Insights.initMonitoring(b, view)
 	return &Control{base: b, view: view, apps: &appController{base: b, view: view}, logs: &output{b}, access: access,
 		recovery: recovery}
 }
+
+// HandOverDatabase moves the primary of a replicated PostgreSQL off this server.
+func (c *Control) HandOverDatabase() { c.databases.HandOver() }
 
 // Close closes the audit log.
 func (c *Control) Close() error { return c.access.Close() }

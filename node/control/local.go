@@ -72,7 +72,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 	if scope.Data {
 		out.Data = c.opts.Workers.Files.WrittenPaths()
 	}
-	out.Addresses, out.OwnData = c.opts.Addresses(), c.listOwnData(scope)
+	out.Addresses, out.OwnData, out.Replica = c.opts.Addresses(), c.listOwnData(scope), c.databases.ReportReplica()
 	if !scope.Brief {
 		out.Exits = slices.DeleteFunc(c.opts.Insights.exits.list(c.cluster.Node, state.Apps),
 			func(exit api.Exit) bool { return !scope.Has(exit.App) })

@@ -113,6 +113,8 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 	out.Warnings = append(out.Warnings, appFindings(all, state, out.Apps)...)
 	out.Warnings = append(out.Warnings, findSplitData(state, all)...)
 	out.Warnings = append(out.Warnings, c.databases.ListFindings(time.Now())...)
+	replication, found := c.databases.DescribeReplication(all)
+	out.Replication, out.Warnings = replication, append(out.Warnings, found...)
 	out.Warnings = append(out.Warnings, clockWarnings(all)...)
 	out.Warnings = append(out.Warnings, c.clusterWarnings(out, all)...)
 	addresses, warnings := address.Summarize(state.FloatingAddresses(), all)

@@ -40,6 +40,7 @@ func (m *Manager) prepare(ctx context.Context, j job) (api.DatabaseResult, error
 	}
 	var target string
 	r, err := update(ctx, m, j.Secret(), func(r *record) (err error) {
+		r.followPrimary(m.findReplicaSet())
 		target, err = m.chooseServer(j, *r)
 		if err == nil && r.Name == "" {
 			*r, err = newRecord(j.DatabaseID, m.listRecords(), m.cluster.State())
@@ -57,17 +58,24 @@ func (m *Manager) prepare(ctx context.Context, j job) (api.DatabaseResult, error
 
 // chooseServer keeps databases together, so that a project depends on as few servers as possible.
 func (m *Manager) chooseServer(j job, r record) (string, error) {
-	candidates := []string{j.Node}
+	candidates, set := []string{j.Node}, m.findReplicaSet()
 	if j.Node == "" {
 		candidates = []string{r.Node}
+		if j.Engine == spec.Postgres {
+			candidates = append(candidates, set.Primary)
+		}
 		for _, other := range m.listRecords() {
 			candidates = append(candidates, other.Node)
 		}
 		candidates = append(append(candidates, m.cluster.Node), m.cluster.PermanentNames()...)
 	}
 	for _, node := range candidates {
-		if m.isMember(node) && m.isUp(node) {
+		node = findPrimary(set, j.Engine, node)
+		switch {
+		case m.isMember(node) && m.isUp(node):
 			return node, nil
+		case j.Engine == spec.Postgres && set.Has(node):
+			return "", api.Errorf(api.CodeUnavailable, "see: meshnode status", "the replicated PostgreSQL has no primary now")
 		}
 	}
 	return "", api.Errorf(api.CodeInvalid, "see: meshnode members", "%q is not a permanent server that is up", j.Node)
@@ -120,6 +128,12 @@ func (m *Manager) createHere(ctx context.Context, _ job, r record) error {
 		return api.Errorf(api.CodeConflict, "if its data is lost: "+api.FormatDatabaseCommand("restore", r.DatabaseID),
 			"%s exists, but does not answer on %s: %v", r.App, m.cluster.Node, err)
 	}
+	if r.Engine == spec.Postgres {
+		err = m.adoptReplicaSet(ctx)
+	}
+	if err != nil {
+		return err
+	}
 	return m.commitServer(ctx, r, m.cluster.Node)
 }
 
@@ -132,7 +146,7 @@ func (m *Manager) commitServer(ctx context.Context, r record, node string) error
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	updated, err := m.updateRecord(ctx, r, func(current *record) error {
-		if current.Node != r.Node {
+		if current.Node != r.Node { // also after a failover, which thaws the source of a move
 			return movedError(*current)
 		}
 		current.Node, current.Cluster = node, m.cluster.State().ID
@@ -157,6 +171,9 @@ func (m *Manager) inspectHere(ctx context.Context, j job) (result api.DatabaseRe
 		return result, fmt.Errorf("the data folder %s is missing", r.Folder())
 	}
 	usage, err := m.open(r).Inspect(ctx)
+	if usage.IsStandby {
+		return result, fmt.Errorf("%s has only a standby of %s", m.cluster.Node, r.App)
+	}
 	result.Bytes = usage.Bytes
 	return result, err
 }
@@ -190,11 +207,18 @@ func (m *Manager) list(ctx context.Context, _ api.Request, _ api.None) ([]api.Da
 	defer cancel()
 	records := m.listRecords()
 	all := make([]api.Database, len(records))
+	var replication *api.Replication
+	if m.findReplicaSet().Name != "" {
+		replication, _ = m.DescribeReplication(m.opts.Gather(ctx, api.Brief()))
+	}
 	var group errgroup.Group
 	group.SetLimit(maxOperations / 4)
 	for i, r := range records {
 		group.Go(func() error {
 			all[i] = m.describe(ctx, r)
+			if r.Engine == spec.Postgres && m.hasServer(r) && replication.Has(r.Node) {
+				all[i].Replication = replication
+			}
 			return nil
 		})
 	}

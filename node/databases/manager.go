@@ -35,6 +35,8 @@ type Options struct {
 	// WriteSnapshot writes the cluster's snapshot with the apps' files, and returns what it lacks.
 	WriteSnapshot func(ctx context.Context, to io.Writer) (missing []string, err error)
 	OnChange      func() // the findings may have changed
+	Record        func(api.Event)
+	Gather        func(context.Context, api.Scope) map[string]api.LocalStatus
 	Logger        hclog.Logger
 	Metrics       *metrics.Metrics
 }
@@ -46,11 +48,14 @@ type Manager struct {
 	operations                *semaphore.Weighted
 	changing, trying, backsUp *semaphore.Weighted // locks
 	findings                  atomic.Pointer[[]api.Warning]
+	replica                   atomic.Pointer[api.LocalReplica]
+	isHanging                 atomic.Bool // its member leaves new connections unanswered
+	started                   time.Time
 }
 
 // New returns an idle Manager.
 func New(opts Options) *Manager {
-	m := &Manager{opts: opts, cluster: opts.Cluster, operations: semaphore.NewWeighted(maxOperations),
+	m := &Manager{opts: opts, cluster: opts.Cluster, started: time.Now(), operations: semaphore.NewWeighted(maxOperations),
 		changing: semaphore.NewWeighted(1), trying: semaphore.NewWeighted(1), backsUp: semaphore.NewWeighted(1)}
 	m.findings.Store(new([]api.Warning))
 	return m
@@ -132,6 +137,7 @@ func (m *Manager) listActions() map[string]action {
 		api.DatabaseURL:  m.withRecord(func(context.Context, job, record) error { return nil }),
 		api.DatabaseDump: m.withRecord(m.dump), api.DatabaseRestore: m.withRecord(m.restore), api.DatabaseDelete: m.withRecord(m.delete),
 		api.DatabaseBackUp: m.backUpOnRequest, api.BucketSet: m.setBucket, api.BucketFetch: m.fetchSnapshot,
+		api.ReplicasGet: m.getReplicaSet, api.ReplicasSet: m.saveReplicaSet,
 	}
 }
 

@@ -32,6 +32,8 @@ func (m *Manager) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { m.backUpNightly(ctx) })
+	wg.Go(func() { m.pollAsMember(ctx, m.checkReplica) })
+	wg.Go(func() { m.pollAsMember(ctx, m.keepPrimaryReachable) })
 	for sleep(ctx, tick.Until(checkInterval)) {
 		var found []api.Warning
 		records := m.listRecords()
@@ -93,6 +95,7 @@ func (m *Manager) repair(ctx context.Context, id spec.DatabaseID) {
 	defer cancel()
 	// A write, so that a commit which is still on its way fails.
 	r, err := update(ctx, m, id.Secret(), func(*record) error { return nil })
+	r.followPrimary(m.findReplicaSet())
 	if err == nil && m.isHere(r) {
 		err = m.syncService(ctx, r)
 	}
@@ -110,7 +113,7 @@ func (m *Manager) checkDatabase(ctx context.Context, r record) (found []api.Warn
 		return nil
 	}
 	about, restore := findings.App(r.App, r.Node), api.FormatDatabaseCommand("restore", r.DatabaseID)
-	if !stat.MayExist(r.SettingsFile()) {
+	if len(m.listServers(r)) == 1 && !stat.MayExist(r.SettingsFile()) {
 		return []api.Warning{findings.DatabaseFolder.New(about, r.Folder(), restore)}
 	}
 	limited, cancel := context.WithTimeout(ctx, inspectTimeout)
@@ -165,7 +168,7 @@ func (m *Manager) ListFindings(now time.Time) (found []api.Warning) {
 		case len(r.Backups) == 0:
 		case !m.isMember(r.Backups[0].Node):
 			found = append(found, findings.BackupDamaged.New(findings.App(r.App, r.Backups[0].Node)))
-		case r.Backups[0].Node == r.Node && len(m.cluster.PermanentNames()) > 1:
+		case slices.Equal(m.listServers(r), []string{r.Backups[0].Node}) && len(m.cluster.PermanentNames()) > 1:
 			found = append(found, findings.BackupBeside.New(about, api.FormatDatabaseCommand("create", r.DatabaseID)))
 		}
 	}

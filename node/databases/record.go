@@ -82,6 +82,7 @@ func (m *Manager) updateRecord(ctx context.Context, r record, edit func(*record)
 		if current.Name != r.Name {
 			return notFoundError(r.DatabaseID)
 		}
+		current.followPrimary(m.findReplicaSet())
 		return edit(current)
 	})
 }
@@ -95,6 +96,7 @@ func (m *Manager) findRecord(id spec.DatabaseID) (record, error) {
 	if err == nil && r.Name == "" {
 		err = notFoundError(id)
 	}
+	r.followPrimary(m.findReplicaSet())
 	return r, err
 }
 
@@ -131,7 +133,7 @@ func (m *Manager) isMember(node string) bool {
 
 // hasServer reports whether a server of this cluster, up or down, has the data.
 func (m *Manager) hasServer(r record) bool {
-	return r.Cluster == m.cluster.State().ID && m.isMember(r.Node)
+	return r.Cluster == m.cluster.State().ID && slices.ContainsFunc(m.listServers(r), m.isMember)
 }
 
 func (m *Manager) isHere(r record) bool { return m.hasServer(r) && r.Node == m.cluster.Node }
@@ -175,11 +177,11 @@ func (r record) listVariables(app spec.App) (variables []string) {
 }
 
 // newService returns the app that offers the database on every server. Its variables serve its check, and "db shell".
-func (r record) newService() spec.App {
+func (r record) newService(servers []string) spec.App {
 	app := spec.App{Name: r.App, Command: []string{spec.Self, spec.Placeholder}, Dir: "/", Workers: 1, Mode: spec.ModePort,
 		Listen: []string{fmt.Sprint("127.0.0.1:", r.Port)}, Env: map[string]string{}}
 	app.Service = spec.Service{Connect: fmt.Sprint("127.0.0.1:", r.InstancePort()), Serves: string(r.Engine) + "-primary"}
-	app.Placement.Nodes = []string{r.Node}
+	app.Placement.Nodes = servers
 	app.Process.SecretEnv = map[string]string{"REDISCLI_AUTH": r.Password}
 	if r.Engine == spec.Postgres {
 		app.Env = map[string]string{"PGHOST": "127.0.0.1", "PGPORT": strconv.Itoa(r.InstancePort()), "PGUSER": r.Name, "PGDATABASE": r.Name}
@@ -191,7 +193,7 @@ func (r record) newService() spec.App {
 
 func (m *Manager) hasService(r record) bool {
 	app := m.cluster.State().Apps.Get(r.App)
-	return app.Env[spec.DatabaseMark] == r.Secret() && slices.Equal(app.Placement.Nodes, []string{r.Node})
+	return app.Env[spec.DatabaseMark] == r.Secret() && slices.Equal(app.Placement.Nodes, m.listServers(r))
 }
 
 // syncService makes the service follow a current record.
@@ -203,7 +205,13 @@ func (m *Manager) syncService(ctx context.Context, r record) error {
 	if exists && old.Env[spec.DatabaseMark] != r.Secret() {
 		return api.Errorf(api.CodeConflict, "give that app another name", "the database needs the name of the app %s", r.App)
 	}
-	app, err := m.opts.Keys.SealSecrets(r.newService(), old)
+	servers := m.listServers(r)
+	// The nodes remember an app's newest timeline, and would refuse another instance with an earlier one.
+	if exists && r.Engine == spec.Postgres && (len(servers) == 1 || !slices.Contains(old.Placement.Nodes, r.Node)) {
+		_, _ = m.cluster.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: r.App, PrevModified: old.Modified}}) // or the next step fails
+		old = spec.App{}
+	}
+	app, err := m.opts.Keys.SealSecrets(r.newService(servers), old)
 	if err == nil {
 		_, err = m.cluster.Propose(ctx, fsm.Command{Put: &fsm.Put{App: app, PrevModified: old.Modified, Time: time.Now().Unix()}})
 	}

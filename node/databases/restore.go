@@ -170,7 +170,7 @@ func nextTime(copies []api.DatabaseCopy) time.Time {
 
 // moveAway commits from the old server, whose lock keeps the database frozen until then.
 func (m *Manager) moveAway(ctx context.Context, j job, r record) error {
-	if !m.isHere(r) || j.Node == r.Node {
+	if !m.isHere(r) || slices.Contains(m.listServers(r), j.Node) {
 		return movedError(r)
 	}
 	defer m.repair(context.WithoutCancel(ctx), r.DatabaseID)
@@ -199,7 +199,7 @@ func (m *Manager) moveAway(ctx context.Context, j job, r record) error {
 }
 
 func (m *Manager) retireHere(ctx context.Context, j job, r record) error {
-	if r.Node == m.cluster.Node {
+	if slices.Contains(m.listServers(r), m.cluster.Node) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Minute)

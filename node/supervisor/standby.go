@@ -30,6 +30,8 @@ type Service struct {
 	Database string `json:"Database"`
 	// OnePrimary allows at most one server's instance to serve.
 	OnePrimary bool `json:"OnePrimary"`
+	// FailsOver is set if a standby is promoted without an operator, so that clients should wait for it.
+	FailsOver bool `json:"FailsOver,omitempty"`
 }
 
 // ServiceHooks connect the serves check to the proxy and the cluster. Each may be nil.
@@ -174,7 +176,7 @@ func (w standbyWatcher) saveState(state serves.State) {
 
 func (w standbyWatcher) buildOptions() serves.Options {
 	p, health := w.worker, w.worker.spec.Health
-	opts := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall,
+	opts := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, FailsOver: health.Service.FailsOver,
 		OnReset: func() { p.sup.o.reportReset(p.Worker) }}
 	opts.OtherServes = func() bool { return p.sup.o.others(p.Worker).Healthy }
 	switch isolated := p.sup.o.Service.Isolated; {

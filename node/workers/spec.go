@@ -100,13 +100,14 @@ func toHealth(app spec.App) supervisor.Health {
 	if len(app.Web.Hosts) > 0 { // many apps reject unknown host names
 		host = strings.Replace(app.Web.Hosts[0], "*", "www", 1)
 	}
-	return supervisor.Health{Service: toService(app.Service), Host: host, Path: h.Path, TCP: h.TCP, GRPC: h.GRPC, GRPCName: h.Service,
+	return supervisor.Health{Service: toService(app), Host: host, Path: h.Path, TCP: h.TCP, GRPC: h.GRPC, GRPCName: h.Service,
 		Header: dataplane.ProxyHeaderVersion(app.Process).OwnHeader(), Interval: spec.Seconds(h.Interval), Timeout: spec.Seconds(h.Timeout),
 		Fall: h.Fall, Rise: h.Rise, Hang: spec.Seconds(h.Hang)}
 }
 
-func toService(s spec.Service) supervisor.Service {
-	out := supervisor.Service{Connect: s.Connect, OnePrimary: s.HasOnePrimary()}
+func toService(app spec.App) supervisor.Service {
+	s := app.Service
+	out := supervisor.Service{Connect: s.Connect, OnePrimary: s.HasOnePrimary(), FailsOver: app.IsReplicated()}
 	switch {
 	case s.IsURLCheck():
 		out.URL = s.Serves

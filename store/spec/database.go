@@ -28,6 +28,8 @@ func (e Engine) Variable() string {
 const (
 	// DatabasePrefix begins the names of the secrets that record databases.
 	DatabasePrefix = "database/"
+	// ReplicasSecret records the servers of "db replicate".
+	ReplicasSecret = "database-replicas"
 	// SettingBackupBucket is given like a setting, but stored as the secret of that name.
 	SettingBackupBucket = "backup_bucket"
 	// DatabaseMark is a variable of the app that offers a database on every server. Its value is the name of the record.
@@ -41,6 +43,9 @@ const (
 	DatabasesFolder      = "/var/lib/meshnode-db"
 	PostgresSocketFolder = "/run/meshnode-postgres"
 	PostgresPort         = 25432
+	PatroniPort          = 25433
+	EtcdPort             = 25434
+	EtcdPeerPort         = 25435
 	PostgresPrograms     = "/usr/lib/postgresql/[1-9][0-9]/bin"
 	RedisProgram         = "/usr/bin/redis-server"
 )
@@ -66,6 +71,9 @@ func ParseDatabaseID(secret string) (DatabaseID, bool) {
 
 // IsDatabase reports whether the app only leads to a database of "meshnode db", which alone changes it.
 func (a App) IsDatabase() bool { return a.Service.Connect != "" && a.Env[DatabaseMark] != "" }
+
+// IsReplicated reports whether the app leads to a database of "db replicate".
+func (a App) IsReplicated() bool { return a.IsDatabase() && len(a.Placement.Nodes) > 1 }
 
 // ReferencePrefix begins the references to the parts of a database's variable, like ${DATABASE_PORT}.
 func ReferencePrefix(variable string) string { return "${" + strings.TrimSuffix(variable, "URL") }

@@ -4,7 +4,7 @@ package feature
 type Level int
 
 // Current is the level of this version. It grows with the first new feature after a release.
-const Current Level = 14
+const Current Level = 15
 
 // Feature is something that not every version can do. Its value is the first level that can.
 type Feature Level
@@ -42,6 +42,8 @@ const (
 	BorrowedPorts    Feature = 14 // the cluster records the ports that sites listen on without owning them
 	Confinement      Feature = 14 // servers tell each other which requests harm others
 	Databases        Feature = 14 // workers get the URLs of their project's databases
+
+	Replicas Feature = 15 // a database follows the primary of its replica set
 )
 
 // Supports reports whether a server of this level has the feature.

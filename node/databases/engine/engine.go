@@ -49,7 +49,7 @@ type Mover interface {
 type Usage struct {
 	Bytes, MaxBytes             uint64
 	Connections, MaxConnections uint64 // of the whole instance
-	IsFrozen                    bool
+	IsFrozen, IsStandby         bool
 }
 
 // ErrNotInstalled means that this server lacks the engine's programs.

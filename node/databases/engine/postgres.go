@@ -97,12 +97,13 @@ func (p postgresDatabase) createAs(ctx context.Context, name string) error {
 
 func (p postgresDatabase) Inspect(ctx context.Context) (Usage, error) {
 	row, err := p.query(ctx, superuser, fmt.Sprintf(`select pg_database_size('%s'), count(*), current_setting('max_connections'),
-		(select rolcanlogin from pg_roles where rolname = '%[1]s') from pg_stat_activity where backend_type = 'client backend'`, p.Name))
+		(select rolcanlogin from pg_roles where rolname = '%[1]s'), pg_is_in_recovery()
+		from pg_stat_activity where backend_type = 'client backend'`, p.Name))
 	if err != nil {
 		return Usage{}, err
 	}
 	return Usage{Bytes: parseCount(string(row[0])), Connections: parseCount(string(row[1])), MaxConnections: parseCount(string(row[2])),
-		IsFrozen: string(row[3]) == "f"}, nil
+		IsFrozen: string(row[3]) == "f", IsStandby: string(row[4]) == "t"}, nil
 }
 
 // parseCount returns 0 for a figure that the engine does not tell.

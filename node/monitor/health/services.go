@@ -76,6 +76,13 @@ func (r *Result) addDatabase(c Cluster, app spec.App, isServed bool) {
 		r.Findings = []api.Warning{findings.DatabaseStopped.New(findings.App(app.Name))}
 		return
 	}
+	if app.IsReplicated() {
+		r.Wanted, r.Absent = len(app.Placement.Nodes), slices.DeleteFunc(slices.Clone(app.Placement.Nodes), c.isUp)
+		if !isServed {
+			r.Findings = []api.Warning{findings.DatabaseNoPrimary.New(findings.App(app.Name, app.Placement.Nodes...))}
+		}
+		return
+	}
 	node := cmp.Or(app.Placement.Nodes...)
 	reason, _ := c.Reports[node].Progress[app.Name].ReadStandby()
 	if !c.isUp(node) {

@@ -40,10 +40,10 @@ type Options struct {
 // Watcher polls the findings (the warnings in the cluster status) and reports changes to the event log and the webhook. It is active only
 // on the first server by name, rather than on the Raft leader, because the loss of quorum must be reported too.
 type Watcher struct {
-	opts     Options
-	webhook  *webhook
-	target   spec.Secret     // encrypted webhook URL at the last poll
-	refusals map[string]bool // IDs of the refused-deploy events at the last poll
+	opts    Options
+	webhook *webhook
+	target  spec.Secret     // encrypted webhook URL at the last poll
+	oneOffs map[string]bool // IDs of the events for sendOneOffs at the last poll
 
 	mu       sync.Mutex // guards all below
 	wasFirst bool       // this server was the active watcher at the last poll
@@ -73,7 +73,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { w.webhook.run(ctx) })
 	w.target = w.opts.Cluster.State().Secrets[spec.NotifySecret]
-	w.sendRefusals("")
+	w.sendOneOffs("")
 	for pause, interval := startupDelay, time.Duration(0); sleepContext(ctx, pause); {
 		select {
 		case <-ctx.Done():
@@ -113,7 +113,7 @@ func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
 		values, _ := w.opts.AppSecrets(w.opts.Cluster.State().Apps.Get(f.App)) // an undecryptable secret never reached a worker
 		status.Warnings[i].What = secrets.Hide(f.What, values)
 	}
-	w.sendRefusals(status.Cluster)
+	w.sendOneOffs(status.Cluster)
 	w.mu.Lock()
 	needsSync := first && (!w.wasFirst || w.findings.hasPendingChange() || w.findings.hasUnreported(status))
 	w.wasFirst = first
@@ -150,18 +150,21 @@ func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
 	return w.findings.hasPendingChange()
 }
 
-// sendRefusals reports the deploys that failed or were rolled back since the last poll. An empty clusterID only marks them as seen.
-func (w *Watcher) sendRefusals(clusterID string) {
+// sendOneOffs reports the refused deploys and the failovers since the last poll. An empty clusterID only marks them as seen.
+func (w *Watcher) sendOneOffs(clusterID string) {
 	seen := make(map[string]bool)
+	kinds := map[string]findings.Kind{api.EventRefused: findings.DeployRefused, api.EventFailover: findings.DatabaseFailover}
 	for _, e := range w.opts.Events.List(api.EventQuery{Lines: api.MaxEvents, Since: time.Now().Add(-4 * idlePollInterval)}) {
-		if e.Code != api.EventRefused {
+		kind, isOneOff := kinds[e.Code]
+		if !isOneOff {
 			continue
 		}
-		if seen[e.ID] = true; !w.refusals[e.ID] && clusterID != "" {
-			w.webhook.enqueue(newOneOffChange(findings.DeployRefused.New(findings.App(e.App), e.Text), clusterID))
+		seen[e.ID] = true
+		if !w.oneOffs[e.ID] && clusterID != "" {
+			w.webhook.enqueue(newOneOffChange(kind.New(findings.App(e.App), e.Text), clusterID))
 		}
 	}
-	w.refusals = seen
+	w.oneOffs = seen
 }
 
 func newOneOffChange(w api.Warning, clusterID string) Change {

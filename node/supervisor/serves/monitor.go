@@ -24,6 +24,8 @@ type Options struct {
 	Interval time.Duration // Interval is the longest time between checks.
 	Timeout  time.Duration
 	Fall     int // Fall is the number of consecutive inconclusive checks after which other instances are preferred.
+	// FailsOver restarts the time on standby when the serving instance is gone, so that clients wait for this one.
+	FailsOver bool
 	// Previous is the worker's state if it served under the previous node process. It then continues without passing a new check.
 	Previous *State
 	// Role returns the details from a built-in check's last response. It may be nil.
@@ -139,6 +141,7 @@ func (m *Monitor) Run(ctx context.Context, opts Options) {
 		}
 		if e.expectsPromotion() {
 			interval = min(interval, promotionInterval)
+			m.expectFailover(opts, e.otherServedAt)
 		}
 		timer.Reset(nextCheckDelay(min(interval, opts.Interval), time.Since(start)))
 		interval = min(interval*5/4, opts.Interval)
@@ -149,6 +152,14 @@ func (m *Monitor) Run(ctx context.Context, opts Options) {
 // the interval remains, so that they do not keep a CPU core busy either.
 func nextCheckDelay(interval, took time.Duration) time.Duration {
 	return max(interval-took, interval/2)
+}
+
+func (m *Monitor) expectFailover(opts Options, since time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if opts.FailsOver {
+		m.since = since
+	}
 }
 
 func (m *Monitor) isServing() bool {

@@ -42,6 +42,22 @@ func TestMonitor(t *testing.T) {
 	}
 }
 
+func TestClientsWaitOnlyForAnAutomaticFailover(t *testing.T) {
+	for _, failsOver := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			m, lost := New(), time.Now().Add(5*time.Minute)
+			ctx, cancel := context.WithDeadline(t.Context(), lost.Add(30*time.Second))
+			defer cancel()
+			m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, FailsOver: failsOver, Report: func(State) {}, OnReset: func() {},
+				OtherServes: func() bool { return time.Now().Before(lost) }, Check: func(context.Context) error { return errors.New("no") }})
+			_, since := m.Standby()
+			if (lost.Sub(since).Abs() <= time.Second) != failsOver {
+				t.Errorf("FailsOver %t: on standby since %s before the loss", failsOver, lost.Sub(since))
+			}
+		})
+	}
+}
+
 // runSteps runs a monitor through the steps and returns what it did. A step is the result of a check, or turns a condition on (+) or off
 // (-).
 func runSteps(ctx context.Context, steps []string) string {

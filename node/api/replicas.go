@@ -1,0 +1,102 @@
+package api
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// ReplicaSet records the servers that share one PostgreSQL. It is the zero value if there are none.
+type ReplicaSet struct {
+	Name     string `json:"name"`     // Patroni's scope
+	Cluster  string `json:"cluster"`  // foreign after the restore of a snapshot
+	Revision int    `json:"revision"` // counts the changes by operators
+	// Members has one entry while "db replicate -undo" runs, and otherwise three.
+	Members   []ReplicaMember `json:"members"`
+	Primary   string          `json:"primary"` // the node that was last seen in that role
+	Timeline  int             `json:"timeline"`
+	Authority string          `json:"authority"` // certificate and key as PEM
+	UsesV2    bool            `json:"uses_v2"`   // of etcd's API
+	// Parameters are the first values of the settings of PostgreSQL that Patroni keeps in etcd.
+	Parameters map[string]string `json:"parameters"`
+}
+
+// ReplicaMember is a server of a ReplicaSet.
+type ReplicaMember struct {
+	Node string     `json:"node"`
+	Name string     `json:"name"` // in Patroni and etcd; a replacement never has the same
+	IP   netip.Addr `json:"ip"`
+}
+
+// Addr returns the address of one of the member's ports.
+func (m ReplicaMember) Addr(port uint16) string { return netip.AddrPortFrom(m.IP, port).String() }
+
+// Find returns the member on a node, or the zero value.
+func (s ReplicaSet) Find(node string) ReplicaMember {
+	for _, m := range s.Members {
+		if m.Node == node {
+			return m
+		}
+	}
+	return ReplicaMember{}
+}
+
+// Has reports whether a node is a member.
+func (s ReplicaSet) Has(node string) bool { return s.Find(node).Name != "" }
+
+// ListNodes returns the members' nodes, sorted.
+func (s ReplicaSet) ListNodes() (nodes []string) {
+	for _, m := range s.Members {
+		nodes = append(nodes, m.Node)
+	}
+	slices.Sort(nodes)
+	return nodes
+}
+
+// LocalReplica is what a node has last seen of its own member.
+type LocalReplica struct {
+	IsPrimary     bool              `json:"primary"`
+	IsSynchronous bool              `json:"synchronous"` // Patroni may promote it
+	Timeline      int               `json:"timeline"`
+	Lags          map[string]uint64 `json:"lags"` // of the standbys that follow it, by ReplicaMember.Name
+	Problem       string            `json:"problem"`
+}
+
+// Replication is the state of the PostgreSQL of `db replicate`.
+type Replication struct {
+	Primary  string    `json:"primary"`  // its server; empty while there is none
+	Survives bool      `json:"survives"` // any one more server may fail
+	Members  []Replica `json:"members"`  // sorted by node
+}
+
+// Replica is one server of a replicated PostgreSQL.
+type Replica struct {
+	Node    string `json:"node"`
+	Role    string `json:"role"`              // `primary`, `standby`, or `down` if it follows no primary
+	Lag     uint64 `json:"lag_bytes"`         // the changes that a standby has yet to apply
+	Problem string `json:"problem,omitempty"` // why it could not help in a failover
+}
+
+// Values of Replica.Role.
+const (
+	ReplicaPrimary = "primary"
+	ReplicaStandby = "standby"
+	ReplicaDown    = "down"
+)
+
+// Has reports whether a node is a member. r may be nil.
+func (r *Replication) Has(node string) bool {
+	return r != nil && slices.ContainsFunc(r.Members, func(m Replica) bool { return m.Node == node })
+}
+
+// DescribeProblems returns the problems of all members but one, which may be "".
+func (r *Replication) DescribeProblems(except string) string {
+	var parts []string
+	for _, m := range r.Members {
+		if m.Problem != "" && m.Node != except {
+			parts = append(parts, fmt.Sprintf("on %s, %s", m.Node, m.Problem))
+		}
+	}
+	return strings.Join(parts, "; ")
+}

@@ -1,0 +1,94 @@
+package databases
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"meshnode/node/api"
+	"meshnode/node/databases/engine"
+	"meshnode/node/databases/replicas"
+	"meshnode/store/tick"
+)
+
+const (
+	replicaInterval = 2 * time.Second
+	// hangTimeout is how long a primary may leave a new connection unanswered.
+	hangTimeout = 12 * time.Second
+)
+
+// pollAsMember calls do while this server is in a replica set, until ctx ends.
+func (m *Manager) pollAsMember(ctx context.Context, do func(context.Context, api.ReplicaSet, *replicas.Client)) {
+	for pause := replicaInterval; sleep(ctx, tick.Until(pause)); {
+		set := m.findReplicaSet()
+		pause = checkInterval
+		if !set.Has(m.cluster.Node) {
+			m.replica.Store(nil)
+			continue
+		}
+		pause = replicaInterval
+		client, err := replicas.NewClient(set, m.cluster.Node)
+		if err == nil {
+			do(ctx, set, client)
+		}
+	}
+}
+
+// ReportReplica returns nil if this server is no member.
+func (m *Manager) ReportReplica() *api.LocalReplica {
+	r := m.replica.Load()
+	if r == nil && m.findReplicaSet().Has(m.cluster.Node) {
+		return &api.LocalReplica{Problem: "the first check is running"}
+	}
+	return r
+}
+
+func (m *Manager) checkReplica(ctx context.Context, set api.ReplicaSet, client *replicas.Client) {
+	self := set.Find(m.cluster.Node)
+	var in replicas.Instance
+	var patroniErr, etcdErr error
+	var wg sync.WaitGroup
+	wg.Go(func() { in, patroniErr = client.Inspect(ctx, self) })
+	wg.Go(func() { etcdErr = client.CheckEtcd(ctx, self) })
+	limited, cancel := context.WithTimeout(ctx, hangTimeout)
+	defer cancel()
+	r, err := engine.InspectReplica(limited)
+	m.isHanging.Store(err != nil && limited.Err() != nil)
+	wg.Wait()
+	r.IsSynchronous = in.IsSynchronous
+	switch {
+	case etcdErr != nil:
+		r.Problem = "etcd is down or has no majority"
+	case patroniErr != nil:
+		r.Problem = "Patroni does not answer"
+	case in.IsPaused:
+		r.Problem = "Patroni is paused"
+	case in.State == replicas.Copying:
+		r.Problem = "the data is being copied"
+	case err != nil:
+		r.Problem = "PostgreSQL does not answer"
+	}
+	before := m.replica.Swap(&r)
+	if before != nil && before.Problem != r.Problem {
+		m.opts.OnChange()
+	}
+	if r.IsPrimary && in.IsPrimary() && r.Timeline >= set.Timeline && (set.Primary != self.Node || r.Timeline > set.Timeline) {
+		m.recordPrimary(limited, set, r.Timeline)
+	}
+}
+
+// recordPrimary is repeated at the next check if it fails.
+func (m *Manager) recordPrimary(ctx context.Context, known api.ReplicaSet, timeline int) {
+	var former string
+	set, err := m.updateReplicaSet(ctx, known, func(set *api.ReplicaSet) {
+		former = set.Primary
+		if timeline >= set.Timeline {
+			set.Primary, set.Timeline = m.cluster.Node, timeline
+		}
+	})
+	if err == nil && former != set.Primary {
+		m.opts.Record(api.Event{Kind: "service", Code: api.EventFailover, Severity: api.SeverityWarning,
+			Text: fmt.Sprintf("the primary of PostgreSQL has changed from %s to %s", former, set.Primary)})
+	}
+}

@@ -1,0 +1,33 @@
+package replicas
+
+import (
+	"fmt"
+	"testing"
+
+	"meshnode/node/api"
+)
+
+func TestSummarize(t *testing.T) {
+	set := api.ReplicaSet{Name: "set", Timeline: 2,
+		Members: []api.ReplicaMember{{Node: "a", Name: "a-1"}, {Node: "b", Name: "b-1"}, {Node: "c", Name: "c-1"}}}
+	primary := &api.LocalReplica{IsPrimary: true, Timeline: 2, Lags: map[string]uint64{"b-1": 7, "c-1": 0}}
+	standby, former := &api.LocalReplica{IsSynchronous: true}, &api.LocalReplica{IsPrimary: true, Timeline: 1}
+	for want, all := range map[string][Size]*api.LocalReplica{
+		"a true 7 ": {primary, standby, standby},
+		"a false 7 on c, the node does not answer":                       {primary, standby, nil},
+		"a false 7 on c, the standby is catching up":                     {primary, standby, {}},
+		"a false 7 on b, no etcd":                                        {primary, {IsSynchronous: true, Problem: "no etcd"}, standby},
+		"c false 7 on a, PostgreSQL follows no primary":                  {former, standby, primary},
+		" false 0 on a, PostgreSQL follows no primary; on b, x; on c, x": {former, {Problem: "x"}, {Problem: "x"}},
+	} {
+		reports := make(map[string]api.LocalStatus)
+		for i, m := range set.Members {
+			reports[m.Node] = api.LocalStatus{LocalInsights: api.LocalInsights{Replica: all[i]}}
+		}
+		r := Summarize(set, reports)
+		got := fmt.Sprintf("%s %t %d %s", r.Primary, r.Survives, r.Members[1].Lag, r.DescribeProblems(""))
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package databases
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"meshnode/node/api"
+	"meshnode/node/api/feature"
+	"meshnode/node/api/findings"
+	"meshnode/node/databases/replicas"
+	"meshnode/store/spec"
+)
+
+// findReplicaSet returns the zero value if this cluster has none.
+func (m *Manager) findReplicaSet() api.ReplicaSet {
+	set, _ := load[api.ReplicaSet](m.cluster.State(), m.opts.Keys, spec.ReplicasSecret) // the databases' records fail in the same way
+	if set.Cluster != m.cluster.State().ID {
+		return api.ReplicaSet{}
+	}
+	return set
+}
+
+// findPrimary returns the server that takes the writes for an engine's instance on node.
+func findPrimary(set api.ReplicaSet, e spec.Engine, node string) string {
+	if e == spec.Postgres && set.Has(node) {
+		return set.Primary
+	}
+	return node
+}
+
+func (r *record) followPrimary(set api.ReplicaSet) {
+	r.Node = findPrimary(set, r.Engine, r.Node)
+	for i := range r.Former {
+		r.Former[i].Node = findPrimary(set, r.Engine, r.Former[i].Node)
+	}
+}
+
+// listServers returns all servers that have the database.
+func (m *Manager) listServers(r record) []string {
+	set := m.findReplicaSet()
+	if r.Engine == spec.Postgres && set.Has(r.Node) {
+		return set.ListNodes()
+	}
+	return []string{r.Node}
+}
+
+func (m *Manager) getReplicaSet(ctx context.Context, _ job) (api.DatabaseResult, error) {
+	err := cmp.Or(m.cluster.CatchUp(ctx), m.cluster.Require(ctx, feature.Replicas, api.CodeOutdated, "replicate a database"))
+	return api.DatabaseResult{Replicas: m.findReplicaSet()}, err
+}
+
+// saveReplicaSet first points all records at the primary, so that none names a server that is no member afterwards.
+func (m *Manager) saveReplicaSet(ctx context.Context, j job) (result api.DatabaseResult, _ error) {
+	next := j.Replicas
+	_, err := m.updateReplicaSet(ctx, next, func(set *api.ReplicaSet) {
+		if set.Name != "" && len(next.Members) > 0 && !next.Has(set.Primary) {
+			set.Primary, set.Timeline = next.Primary, 0
+		}
+	})
+	for _, r := range m.listRecords() {
+		if err == nil && r.Engine == spec.Postgres {
+			_, err = m.updateRecord(ctx, r, func(*record) error { return nil })
+		}
+	}
+	if err != nil {
+		return result, err
+	}
+	result.Replicas, err = m.updateReplicaSet(ctx, next, func(set *api.ReplicaSet) {
+		if set.Name == "" {
+			*set = next
+		}
+		set.Members, set.Revision = next.Members, set.Revision+1
+		if len(set.Members) == 0 {
+			*set = api.ReplicaSet{}
+		}
+	})
+	for _, r := range m.listRecords() {
+		if m.hasServer(r) {
+			_ = m.syncService(ctx, r) // or its server does it
+		}
+	}
+	return result, err
+}
+
+// updateReplicaSet fails if an operator has changed the set since known was read.
+func (m *Manager) updateReplicaSet(ctx context.Context, known api.ReplicaSet, edit func(*api.ReplicaSet)) (api.ReplicaSet, error) {
+	return update(ctx, m, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
+		if set.Cluster != m.cluster.State().ID {
+			*set = api.ReplicaSet{}
+		}
+		isSame := set.Revision == known.Revision && (set.Name == known.Name || set.Name == "")
+		edit(set)
+		if !isSame || set.Name != "" && !set.Has(set.Primary) {
+			return api.Errorf(api.CodeConflict, "repeat the command", "the replicas have changed meanwhile")
+		}
+		return nil
+	})
+}
+
+// adoptReplicaSet takes over the set of a restored snapshot, if its member still runs on this server.
+func (m *Manager) adoptReplicaSet(ctx context.Context) error {
+	set, err := load[api.ReplicaSet](m.cluster.State(), m.opts.Keys, spec.ReplicasSecret)
+	if !set.Has(m.cluster.Node) || set.Cluster == m.cluster.State().ID {
+		return err
+	}
+	client, err := replicas.NewClient(set, m.cluster.Node)
+	if err != nil {
+		return err
+	}
+	in, _ := client.Inspect(ctx, set.Find(m.cluster.Node))
+	if in.State == "" {
+		return nil
+	}
+	_, err = update(ctx, m, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
+		set.Cluster, set.Primary = m.cluster.State().ID, m.cluster.Node // the real primary corrects this
+		return nil
+	})
+	return err
+}
+
+// DescribeReplication returns nil if there is no replica set.
+func (m *Manager) DescribeReplication(reports map[string]api.LocalStatus) (*api.Replication, []api.Warning) {
+	set := m.findReplicaSet()
+	state := replicas.Summarize(set, reports)
+	if state == nil || state.Survives {
+		return state, nil
+	}
+	for i, member := range state.Members {
+		if !slices.Contains(m.cluster.PermanentNames(), member.Node) {
+			state.Members[i].Problem = "the node has left the cluster"
+		}
+	}
+	return state, []api.Warning{findings.DatabaseUnprotected.New(findings.About{}, state.DescribeProblems(""))}
+}
