@@ -36,6 +36,8 @@ func dbVerb() verb {
 			"                 The data that it replaces is kept. latest is the last",
 			"                 backup, and - is standard input.",
 			"restore          with -on-node: move it. If it is down or lost: load the last backup.",
+			"replicate        keep PostgreSQL on three servers, with automatic failover.",
+			"                 Repeat it to repair or replace one of them.",
 			"delete <name>    remove a former database, or a database with its backups",
 			"",
 			"For an app that wants other variables: -env 'DB_PORT=${DATABASE_PORT}'. There are URL, HOST,",
@@ -51,11 +53,13 @@ func dbVerb() verb {
 				d.stage = name
 				return appfile.ValidateStage(name)
 			})
-			fs.StringVar(&d.request.Node, "on-node", "", "`name` with create and restore: the server for the data")
+			fs.StringVar(&d.request.Node, "on-node", "", "`name` the server for the data; with replicate, up to three with commas")
 			fs.IntVar(&d.Connections, "connections", 0, "`n` with create: restart the instance with this limit")
 			fs.StringVar(&d.request.Copy, "backup", "", "`name` with dump: save this backup or former database instead")
 			fs.StringVar(&d.confirmed, "confirm", "", "`name` with delete: the name once more, instead of typing it")
 			fs.BoolVar(&d.yes, "yes", false, "with restore: do not ask for confirmation")
+			fs.BoolVar(&d.opensFirewall, "open-firewall", false, "with replicate: open the needed ports in ufw or firewalld")
+			fs.BoolVar(&d.undoes, "undo", false, "with replicate: return to one server")
 			fs.BoolVar(&d.Force, "force", false, "continue despite a problem whose message suggests -force")
 			return d.dispatch
 		},
@@ -65,8 +69,8 @@ func dbVerb() verb {
 type dbCommand struct {
 	*changeFlags
 	database.Command
-	project, stage, confirmed string
-	yes                       bool
+	project, stage, confirmed  string
+	yes, undoes, opensFirewall bool
 
 	c       *console
 	request api.DatabaseRequest
@@ -78,7 +82,7 @@ type dbCommand struct {
 
 func (d *dbCommand) dispatch(ctx context.Context, c *console, in input) error {
 	actions := map[string]func(context.Context) error{"create": d.create, "list": d.list, "shell": d.openShell, "url": d.printURL,
-		"dump": d.dump, "backup": d.backUp, "restore": d.restore, "delete": d.delete}
+		"dump": d.dump, "backup": d.backUp, "restore": d.restore, "delete": d.delete, "replicate": d.replicate}
 	name, args := cmp.Or(cmp.Or(in.args...), "list"), in.args[min(len(in.args), 1):]
 	err := config.OneOf(name, slices.Sorted(maps.Keys(actions)))
 	if err != nil {
@@ -111,6 +115,10 @@ func (d *dbCommand) checkArguments(action string, args []string) error {
 	switch {
 	case action == "create" && d.request.Engine == "":
 		return usagef("choose postgres or redis; for other databases, see connect in: meshnode help start")
+	case action == "replicate" && d.request.Engine == spec.Redis:
+		return usagef("only PostgreSQL is replicated; keep there what must survive the loss of a server")
+	case action != "replicate" && (d.undoes || d.opensFirewall):
+		return usagef("-undo and -open-firewall are for replicate")
 	case len(args) > 1 || len(args) > 0 && !takesOne:
 		return usagef("%q is one argument too many; a project is named with -project", args[len(args)-1])
 	case len(args) == 1 && d.arg == "", len(d.after) > 0 && action != "shell":
@@ -202,6 +210,9 @@ func (d *dbCommand) openShell(ctx context.Context) error {
 		return err
 	}
 	var request api.ExecRequest
+	if found.Replication != nil {
+		request.Node = cmp.Or(found.Replication.Primary, found.Node)
+	}
 	for _, word := range append(found.ShellCommand(), d.after...) {
 		request.Command = append(request.Command, []byte(word))
 	}

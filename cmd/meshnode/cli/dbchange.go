@@ -145,8 +145,8 @@ func (d *dbCommand) restore(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case what == "" && found.Node == d.request.Node:
-		return d.printResult(ctx, "%s is on %s already", found.App, found.Node)
+	case what == "" && (found.Node == d.request.Node || found.Replication.Has(d.request.Node)):
+		return d.printResult(ctx, "%s is on %s already", found.App, d.request.Node)
 	case what == "" || !hasData || d.yes:
 	case !d.c.typed || !d.c.confirm(fmt.Sprintf("Switch %s to %s? Its apps no longer see what was written since.", found.App, what)):
 		d.c.say("meshnode: nothing was changed; to replace the data of %s with %s, add -yes", found.App, what)

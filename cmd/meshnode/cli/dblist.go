@@ -45,7 +45,11 @@ func formatDatabases(all []api.Database, now time.Time) string {
 		}
 		return layout.HumanBytes(bytes)
 	}
+	replicas := ""
 	for _, d := range all {
+		if d.Replication != nil {
+			replicas = formatReplicas(d.Replication)
+		}
 		proven, offSite := "none", "none"
 		for _, b := range slices.Backward(d.Backups) {
 			proven = layout.HumanDuration(max(now.Sub(b.Time).Seconds(), 0)) + " ago"
@@ -63,16 +67,28 @@ func formatDatabases(all []api.Database, now time.Time) string {
 		hasCopies = hasCopies || len(d.Backups)+len(d.Former) > 0
 	}
 	if !hasCopies {
-		return table.String()
+		return table.String() + replicas
 	}
-	return table.String() + "\n" + copies.String()
+	return table.String() + replicas + "\n" + copies.String()
+}
+
+func formatReplicas(r *api.Replication) string {
+	table := layout.NewTable("NODE", "ROLE", "LAG", "PROBLEM")
+	for _, m := range r.Members {
+		lag := "-"
+		if m.Role == api.ReplicaStandby {
+			lag = layout.HumanBytes(m.Lag)
+		}
+		table.Row(m.Node, m.Role, lag, layout.OrDash(m.Problem))
+	}
+	return "\nPostgreSQL " + judgeReplication(r) + ":\n" + table.String()
 }
 
 // refuseLastCopy keeps a server in the cluster while a working database is on it.
 func refuseLastCopy(ctx context.Context, client *api.Client, node string) error {
 	all, _ := api.Ask(ctx, client, api.OpDatabases, api.None{}) // an older server has none
 	for _, d := range all {
-		if d.Node == node && d.State == api.DatabaseUp {
+		if d.Node == node && d.State == api.DatabaseUp && d.Replication == nil {
 			return api.Errorf(api.CodeConflict, "move it first: "+api.FormatDatabaseCommand("restore", d.DatabaseID)+" -on-node NAME",
 				"nothing was changed: %s has the database %s", node, d.App)
 		}

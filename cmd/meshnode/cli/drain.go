@@ -71,6 +71,9 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 			})
 		})
 	}
+	if err == nil && !undo && !f.detach && !undone {
+		err = servers.AwaitHandOver(ctx, client, node)
+	}
 	switch {
 	case errors.As(err, new(*rollout.GaveUpError)):
 		return fmt.Errorf("%w; the workers on %s end when their connections are done", err, node)
@@ -123,6 +126,11 @@ func listLosses(ctx context.Context, client *api.Client, status api.Status, node
 		losses = []string{fmt.Sprintf("cannot tell which apps and data only %s has: %v", node, err)}
 	}
 	workers, _ := api.Ask(ctx, client, api.OpWorkers, api.WorkersQuery{}) // on error, skip the warning about primaries
+	workers = slices.DeleteFunc(workers, func(w api.WorkerStatus) bool { return apps[w.App].IsReplicated() })
+	err = checkReplicaSpare(status.Replication, node)
+	if err != nil {
+		losses = append(losses, err.Error())
+	}
 	return append(losses, listLostPrimaries(node, workers)...)
 }
 
@@ -163,6 +171,7 @@ func listLostAppsAndData(node string, status api.Status, apps api.Apps, emptyPro
 			paths[app.Bundle.Project] = append(paths[app.Bundle.Project], app.Bundle.SharedPaths...)
 		}
 		switch {
+		case app.IsReplicated():
 		case app.IsDatabase() && m.MayRun(app):
 			losses = append(losses, fmt.Sprintf("the database %s is on %s; meshnode db restore brings it to another server", name, node))
 		case !runs:

@@ -250,6 +250,9 @@ func (f *serverFlags) removeServer(ctx context.Context, c *console, server strin
 			return fmt.Errorf("without %s too few voters are up; bring one back first, or see: meshnode help recover", server)
 		}
 		err = refuseLastCopy(ctx, removal.Client, removal.Node)
+		if err == nil && removal.IsReachable() {
+			err = checkReplicaSpare(removal.Status.Replication, removal.Node)
+		}
 		if err != nil {
 			return err
 		}
@@ -264,6 +267,9 @@ func (f *serverFlags) removeServer(ctx context.Context, c *console, server strin
 			return err
 		} else if removal.Node == "" {
 			return f.printResult(c, left{}, server+" is out of the context; if meshnode members still lists it, remove it by that name")
+		}
+		if removal.Status.Replication.Has(removal.Node) {
+			c.say("PostgreSQL lacks a standby now; to put one on another server: meshnode db replicate")
 		}
 		return f.printResult(c, left{Left: true, Stopped: true}, removal.Node+" is removed")
 	})

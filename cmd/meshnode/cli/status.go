@@ -97,6 +97,9 @@ func statusText(s api.Status, width int) string {
 			}
 		}
 	}
+	if s.Replication != nil {
+		b.WriteString("\n" + layout.WrapAfter("PostgreSQL ", describeReplication(s.Replication), width))
+	}
 	for _, d := range s.Deployments {
 		b.WriteString(strings.Join(layout.Wrap(summarizeDeployment(d), width-2), "\n  ") + "\n")
 	}

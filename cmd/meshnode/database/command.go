@@ -90,6 +90,13 @@ func (c Command) install(ctx context.Context, d api.DatabaseResult, goal setup.I
 	if installers[d.Target] == nil {
 		return c.checkRunning(ctx, d)
 	}
+	if d.Engine == spec.Postgres && status.Replication.Has(d.Target) {
+		stored, err := c.Run(ctx, api.ReplicasGet, api.DatabaseRequest{}, nil, nil)
+		if err != nil {
+			return err
+		}
+		d.Replicas, goal = stored.Replicas, setup.Existing
+	}
 	return installers[d.Target](ctx, setup.Instance{DatabaseResult: d, Goal: goal, Resizes: c.Connections > 0,
 		Connections: cmp.Or(c.Connections, sizeConnections(status))})
 }
@@ -106,8 +113,8 @@ func (c Command) checkRunning(ctx context.Context, d api.DatabaseResult) error {
 		api.ShellQuote(d.Project), "setting up %s on %s needs root", d.Engine, d.Target)
 }
 
-// awaitService returns once the service leads to the database's server.
-func (c Command) awaitService(ctx context.Context, d api.DatabaseResult) error {
+// AwaitService returns once the service leads to the database's server.
+func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 	apps, err := c.Client.Apps(ctx, []string{d.App})
 	if err != nil || apps[d.App].Stopped {
 		return err
@@ -115,7 +122,8 @@ func (c Command) awaitService(ctx context.Context, d api.DatabaseResult) error {
 	limited, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for workers, err := range api.Watch(limited, c.Client, api.OpWorkers, api.WorkersQuery{App: d.App}) {
-		if err == nil && len(workers) == 1 && workers[0].Node == d.Target && workers[0].Status == api.WorkerReady {
+		serves := func(w api.WorkerStatus) bool { return w.Node == d.Target && w.Status == api.WorkerReady }
+		if err == nil && (len(workers) == 1 || apps[d.App].IsReplicated()) && slices.ContainsFunc(workers, serves) {
 			return nil
 		}
 	}
@@ -142,7 +150,7 @@ func (c Command) Create(ctx context.Context, r api.DatabaseRequest) (api.Databas
 	if err != nil {
 		return d, err
 	}
-	return d, c.awaitService(ctx, d)
+	return d, c.AwaitService(ctx, d)
 }
 
 // Restore fills a database from r.Copy or from dump. With neither, it moves the running one. The result has the state from before.
@@ -163,7 +171,7 @@ func (c Command) Restore(ctx context.Context, r api.DatabaseRequest, dump io.Rea
 		_, err = c.Run(ctx, action, r, dump, nil)
 	}
 	if err == nil {
-		err = c.awaitService(ctx, d)
+		err = c.AwaitService(ctx, d)
 	}
 	if err != nil || d.Engine != spec.Redis || d.Target == d.Node {
 		return d, err
@@ -186,7 +194,7 @@ func (c Command) Recover(ctx context.Context, d api.Database, r api.DatabaseRequ
 	// Its server may have survived, with newer data.
 	if c.do(ctx, api.DatabaseCreate, r) == nil {
 		fmt.Fprintf(c.Progress, "%s: %s still has its data\n", d.App, d.Node)
-		return c.awaitService(ctx, api.DatabaseResult{Database: d, Target: d.Node})
+		return c.AwaitService(ctx, api.DatabaseResult{Database: d, Target: d.Node})
 	}
 	i := slices.IndexFunc(d.Backups, func(b api.DatabaseCopy) bool { return b.OffSite != "" })
 	if r.Bucket == "" || i < 0 {

@@ -1,9 +1,12 @@
 package servers
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"meshnode/cmd/meshnode/setup"
+	"meshnode/node/api"
 )
 
 // ListInstallers returns, by node name, a function for each member that sets up a database there.
@@ -16,4 +19,14 @@ func (c *Cluster) ListInstallers() (map[string]func(context.Context, setup.Insta
 		}
 	}
 	return installers, err
+}
+
+// AwaitHandOver returns once a drained server no longer has the primary of a replicated PostgreSQL.
+func AwaitHandOver(ctx context.Context, client *api.Client, node string) error {
+	return awaitStatus(ctx, client, func(status api.Status) error {
+		if status.Replication.Has(node) && cmp.Or(status.Replication.Primary, node) == node {
+			return fmt.Errorf("%s is drained, but no other server has taken over PostgreSQL; see: meshnode db list", node)
+		}
+		return nil
+	})
 }

@@ -211,7 +211,12 @@ func (a *addOperation) checkFirewall(s *server, blocked []netip.Addr) error {
 		return fmt.Errorf("its firewall keeps visitors out; add -open-firewall, or -force, or run there: %s", formatRules(rules))
 	case len(rules.Commands) == 0 || rules.Persistent && a.OpenFirewall:
 		return fmt.Errorf("%s; allow TCP and UDP to that port in your provider's firewall; %s", closed, natHint)
-	case rules.Persistent:
+	}
+	return closedPortError(closed, rules)
+}
+
+func closedPortError(closed string, rules setup.Rules) error {
+	if rules.Persistent {
 		return fmt.Errorf("%s; add -open-firewall, or run there: %s", closed, formatRules(rules))
 	}
 	return fmt.Errorf("%s; unless your provider's firewall is the cause, add this to the saved rules, and run there: %s", closed,

@@ -87,6 +87,11 @@ func (s *server) findNode(status api.Status) string {
 	return ""
 }
 
+// IsReachable reports whether the server still runs with its data.
+func (r *Removal) IsReachable() bool {
+	return slices.ContainsFunc(r.logins, func(s *server) bool { return s.isReachable() && s.HasState })
+}
+
 // CheckDNSRecords returns a warning for each site whose DNS records still point to the server.
 func (r *Removal) CheckDNSRecords(ctx context.Context) (warnings []string) {
 	serverIPs := listAddresses(FindMember(r.Status, r.Node))
@@ -111,6 +116,12 @@ func (r *Removal) Run(ctx context.Context) error {
 		s.report("leaving; open requests may finish")
 		if err := runOnAgent(s, setup.Remove, api.None{}); err != nil {
 			return cmp.Or(ctx.Err(), s.prefixError(err))
+		}
+		if r.Status.Replication.Has(r.Node) {
+			err := runOnAgent(s, setup.SetDataAside, setup.Replica{})
+			if err != nil {
+				return s.prefixError(err)
+			}
 		}
 		s.report("its service is off; shared files and logs stay in " + s.DataDir)
 	}

@@ -54,6 +54,8 @@ func (m Machine) setUpInstance(ctx context.Context, in Instance) error {
 		return err
 	}
 	switch {
+	case in.Engine == spec.Postgres && stat.MayExist(patroniDropIn):
+		return m.useReplica(ctx, in)
 	case stat.MayExist(in.SettingsFile()):
 	case in.Goal == Existing, in.Goal == New && stat.MayExist(in.unitFile()):
 		return fmt.Errorf("the data folder %s is missing; mount its disk, or if that is lost: %s -force", in.Folder(),

@@ -54,13 +54,13 @@ func (m Machine) installEngine(ctx context.Context, engine spec.Engine) error {
 	case major < oldest:
 		return errOtherSystem
 	case engine == spec.Redis:
-		return m.installRedis(ctx)
+		return m.installWithoutUnit(ctx, name, name)
 	}
 	return m.installPostgres(ctx, major)
 }
 
-func (m Machine) installPackage(ctx context.Context, name string) error {
-	return m.runApt(ctx, "install", "-y", "--no-install-recommends", "--no-remove", name)
+func (m Machine) installPackage(ctx context.Context, names ...string) error {
+	return m.runApt(ctx, append([]string{"install", "-y", "--no-install-recommends", "--no-remove"}, names...)...)
 }
 
 // installPostgres names the version, so that an upgrade of the system neither removes it nor adds another.
@@ -76,11 +76,11 @@ func (m Machine) installPostgres(ctx context.Context, major int) error {
 	return os.Remove(setting)
 }
 
-func (m Machine) installRedis(ctx context.Context) error {
-	const name = "redis-server"
+// installWithoutUnit leaves the named unit of the packages off.
+func (m Machine) installWithoutUnit(ctx context.Context, name string, packages ...string) error {
 	err := m.runCommands(ctx, []string{"systemctl", "mask", name})
 	if err == nil {
-		err = m.installPackage(ctx, name)
+		err = m.installPackage(ctx, packages...)
 	}
 	if err != nil {
 		return err

@@ -15,8 +15,24 @@ type Access struct {
 	// Peers need TCP and UDP access to PeerPort.
 	Peers    []netip.Addr `json:"peers"`
 	PeerPort uint16       `json:"peer_port"`
+	// LastPort makes PeerPort the first of a range that needs only TCP.
+	LastPort uint16 `json:"last_port"`
 	// SitePorts must be open to all addresses.
 	SitePorts []string `json:"site_ports"`
+}
+
+func (a Access) formatPorts(separator string) string {
+	if a.LastPort == 0 {
+		return fmt.Sprint(a.PeerPort)
+	}
+	return fmt.Sprint(a.PeerPort, separator, a.LastPort)
+}
+
+func (a Access) listProtocols() []string {
+	if a.LastPort == 0 {
+		return []string{"tcp", "udp"}
+	}
+	return []string{"tcp"}
 }
 
 // Rules holds the firewall commands that grant an Access. It is empty if the server has no firewall.
@@ -65,7 +81,11 @@ func byIPVersion(ip netip.Addr, v4, v6 string) string {
 func planUFW(a Access, status string) Rules {
 	r := Rules{Persistent: true}
 	for _, peer := range a.Peers {
-		r.add("ufw allow from %s to any port %d", peer, a.PeerPort)
+		if a.LastPort == 0 {
+			r.add("ufw allow from %s to any port %d", peer, a.PeerPort)
+		} else {
+			r.add("ufw allow from %s to any port %s proto tcp", peer, a.formatPorts(":"))
+		}
 	}
 	for _, port := range a.SitePorts {
 		if !regexp.MustCompile(`(?m)allow \(incoming\)|^([\d,]*,)?` + regexp.QuoteMeta(port) + `\b.* ALLOW IN`).MatchString(status) {
@@ -79,9 +99,9 @@ func planUFW(a Access, status string) Rules {
 func (m Machine) planFirewalld(ctx context.Context, a Access) Rules {
 	var rules, ports []string
 	for _, peer := range a.Peers {
-		for _, protocol := range []string{"tcp", "udp"} {
-			rules = append(rules, fmt.Sprintf("--add-rich-rule=rule family=%s source address=%s port port=%d protocol=%s accept",
-				byIPVersion(peer, "ipv4", "ipv6"), peer, a.PeerPort, protocol))
+		for _, protocol := range a.listProtocols() {
+			rules = append(rules, fmt.Sprintf("--add-rich-rule=rule family=%s source address=%s port port=%s protocol=%s accept",
+				byIPVersion(peer, "ipv4", "ipv6"), peer, a.formatPorts("-"), protocol))
 		}
 	}
 	zone, _ := m.runCommand(ctx, "firewall-cmd", "--list-all") // on failure, all ports count as closed
@@ -114,10 +134,11 @@ func planNftables(a Access, chains string) (r Rules, err error) {
 			switch c, family := item.Chain, byIPVersion(peer, "ip", "ip6"); {
 			case c.Hook != "input" || c.Type != "filter" || c.Family != "inet" && c.Family != family:
 			case c.Table == "filter" && c.Name == "INPUT" && c.Family == family: // the chain managed by iptables
-				r.Commands = append(r.Commands, planIptables(Access{Peers: []netip.Addr{peer}, PeerPort: a.PeerPort}).Commands...)
+				one := Access{Peers: []netip.Addr{peer}, PeerPort: a.PeerPort, LastPort: a.LastPort}
+				r.Commands = append(r.Commands, planIptables(one).Commands...)
 			default:
-				r.add("nft insert rule %s %s %s %s saddr %s meta l4proto {tcp,udp} th dport %d accept", c.Family, c.Table, c.Name, family,
-					peer, a.PeerPort)
+				r.add("nft insert rule %s %s %s %s saddr %s meta l4proto {%s} th dport %s accept", c.Family, c.Table, c.Name, family,
+					peer, strings.Join(a.listProtocols(), ","), a.formatPorts("-"))
 			}
 		}
 	}
@@ -126,8 +147,9 @@ func planNftables(a Access, chains string) (r Rules, err error) {
 
 func planIptables(a Access) (r Rules) {
 	for _, peer := range a.Peers {
-		for _, protocol := range []string{"tcp", "udp"} {
-			r.add("%s -I INPUT -s %s -p %s --dport %d -j ACCEPT", byIPVersion(peer, "iptables", "ip6tables"), peer, protocol, a.PeerPort)
+		for _, protocol := range a.listProtocols() {
+			r.add("%s -I INPUT -s %s -p %s --dport %s -j ACCEPT", byIPVersion(peer, "iptables", "ip6tables"), peer, protocol,
+				a.formatPorts(":"))
 		}
 	}
 	return r

@@ -98,15 +98,29 @@ func formatSettings(in Instance, memory int, nodeUser string) map[string]string 
 	files[main] = fmt.Sprintf(postgresSettings, spec.PostgresPort, spec.PostgresSocketFolder, min(max(memory/8, 128), 8<<10)) +
 		formatConnections(in)
 	files["pg_hba.conf"] = postgresAccess
-	files["pg_ident.conf"] = fmt.Sprintf("meshnode postgres postgres\nmeshnode root postgres\nmeshnode %q postgres\n", nodeUser)
+	files["pg_ident.conf"] = formatUserMap(nodeUser)
 	return files
+}
+
+func formatUserMap(nodeUser string) string {
+	return fmt.Sprintf("meshnode postgres postgres\nmeshnode root postgres\nmeshnode %q postgres\n", nodeUser)
 }
 
 func formatUnit(in Instance) (string, error) {
 	if in.Engine == spec.Redis {
 		return fmt.Sprintf(instanceUnit, in.Unit(), in.Folder(), in.Engine, spec.RedisProgram+" "+in.SettingsFile()), nil
 	}
-	version, err := os.ReadFile(filepath.Join(in.Folder(), "PG_VERSION"))
-	command := fmt.Sprintf("/usr/lib/postgresql/%s/bin/postgres -D %s", strings.TrimSpace(string(version)), in.Folder())
-	return fmt.Sprintf(instanceUnit, in.Unit(), in.Folder(), in.Engine, command), err
+	version, err := readDataVersion()
+	return formatPostgresUnit(version), err
+}
+
+func readDataVersion() (string, error) {
+	version, err := os.ReadFile(filepath.Join(postgresFolder, "PG_VERSION"))
+	return strings.TrimSpace(string(version)), err
+}
+
+func formatProgramFolder(version string) string { return "/usr/lib/postgresql/" + version + "/bin" }
+
+func formatPostgresUnit(version string) string {
+	return fmt.Sprintf(instanceUnit, postgresUnit, postgresFolder, spec.Postgres, formatProgramFolder(version)+"/postgres -D "+postgresFolder)
 }

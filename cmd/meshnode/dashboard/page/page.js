@@ -41,6 +41,7 @@ function titleOf(f) {
     no_majority: 'The cluster has no majority', app_failed: `${f.app} has failed`, crash_loop: `${f.app} keeps crashing`,
     app_down: `${f.app} is down`, pinned_away: `${f.app} is down`, no_instance_serves: `${f.app} is down`,
     files_missing: `Files of ${f.app} are missing`, replica_failing: `${f.app} lacks a replica`,
+    database_down: `${f.app} is down`, database_unprotected: 'PostgreSQL would not survive one more failure',
     route_failing: `${f.subject} fails`, release_worse: `The new release of ${f.app} fails` };
   return titles[f.code] ?? `${f.app || f.subject || 'The cluster'} needs attention`;
 }
@@ -154,6 +155,13 @@ function releaseRow(r) {
     cells: [String(r.release), r.state, r.since ? clock(r.since) : '-'] };
 }
 
+function drawReplication(r) {
+  const verdict = r.survives ? 'survives the loss of any server' : r.primary ? 'would not survive one more failure' : 'has no primary';
+  return el('div', {}, drawTable(['PostgreSQL', 'Role', 'Lag', '+Problem'], r.members.map((m) => ({ severity: m.problem ? 'warning' : 'good',
+    cells: [m.node, m.role, m.role === 'standby' ? bytes(m.lag_bytes) : '-', m.problem ?? '-'] }))),
+  el('p', { class: 'dim' }, `It ${verdict}.`));
+}
+
 function drawTables({ status, workers = [], routes = [], releases = [], capacity, job }, view) {
   const routeTable = drawTable([`Routes of ${routes[0]?.app}, 30 min`, '+Requests', 'Failed', 'p50', '+p99', 'Total time', '+Gave up'],
     routes.map((r) => routeRow(r, view)));
@@ -163,7 +171,7 @@ function drawTables({ status, workers = [], routes = [], releases = [], capacity
       drawTable(['Releases', 'State', 'Since'], releases.toSorted((a, b) => b.release - a.release).map(releaseRow))];
   }
   return [drawTable(['Apps', 'p50', 'p99', 'Failed', '+Requests/s', 'Workers', '+Memory', '+Release'],
-    status.apps.map((a) => appRow(a, status, view))), routeTable,
+    status.apps.map((a) => appRow(a, status, view))), routeTable, status.replication && drawReplication(status.replication),
   drawTable(['Servers', 'Role', 'CPU', 'Free memory', '+Free disk', '+Connections', '+Version'],
     status.members.map((m) => serverRow(m, status))),
   capacity && el('p', { class: 'dim' }, `Capacity: ${capacity}`)];
@@ -173,7 +181,7 @@ function drawTables({ status, workers = [], routes = [], releases = [], capacity
 function drawEvents(events) {
   const groups = new Map();
   for (const e of events.toReversed()) {
-    const key = ['worker', 'job', 'service'].includes(e.kind) ? `${e.kind} ${e.app}` : e.id;
+    const key = ['worker', 'job', 'service'].includes(e.kind) && e.code !== 'failover' ? `${e.kind} ${e.app}` : e.id;
     groups.set(key, { event: groups.get(key)?.event ?? e, count: (groups.get(key)?.count ?? 0) + 1 });
   }
   return [el('h2', {}, 'Events'), el('ul', {}, [...groups.values()].slice(0, 14).map(({ event, count }) => el('li', {},

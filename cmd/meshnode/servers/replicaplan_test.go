@@ -1,0 +1,37 @@
+package servers
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"meshnode/node/api"
+)
+
+func TestChooseReplicaNodes(t *testing.T) {
+	// The first letter of a name is its zone. The primary is on a2.
+	for _, c := range []struct{ members, up, named, want string }{
+		{"", "a1 a2 a3 a4", "", "[a2 a1 a3]"},
+		{"", "a1 a2 b1 b2 c1", "", "[a2 b1 c1]"},
+		{"", "a1 a2 a3 a4", "a4 a2 a4", "[a2 a4 a1]"},
+		{"a2 a3 a4", "a1 a2 a3 a4 b1", "", "[a2 a3 a4]"},
+		{"a2 a3 a4", "a1 a2 a4", "", "[a2 a4 a1]"},
+		{"", "a1 a2", "", "need three"},
+		{"", "a1 a2 a3", "a9", `"a9" is not`},
+		{"a2 a3 a4", "a1 a3 a4", "", `"a2" is not`},
+		{"", "a1 a2 a3 a4", "a1 a3 a4", "at most two"},
+	} {
+		set := api.ReplicaSet{Primary: "a2"}
+		for node := range strings.FieldsSeq(c.members) {
+			set.Members = append(set.Members, api.ReplicaMember{Node: node, Name: node})
+		}
+		var up []api.MemberStatus
+		for node := range strings.FieldsSeq(c.up) {
+			up = append(up, api.MemberStatus{Node: node, Zone: node[:1]})
+		}
+		got := fmt.Sprint(chooseReplicaNodes(set, up, strings.Fields(c.named)))
+		if !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

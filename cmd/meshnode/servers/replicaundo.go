@@ -1,0 +1,67 @@
+package servers
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"meshnode/cmd/meshnode/setup"
+	"meshnode/node/api"
+)
+
+const undoCommand = "meshnode db replicate -undo"
+
+// Undo returns to a single PostgreSQL, and returns its node. It is "" if there was no replica set.
+func (r *Replicator) Undo() (node string, _ error) {
+	err := r.load()
+	if err != nil {
+		return "", err
+	}
+	if r.set.Name == "" {
+		return "", r.newStep(setup.SetDataAside, r.listFormerMembers()...)()
+	}
+	if len(r.set.Members) > 1 {
+		err = r.keepOneMember(cmp.Or(cmp.Or(r.Named...), r.set.Primary))
+	}
+	node = r.set.Primary
+	if err == nil && r.servers[node] == nil && !r.Force {
+		err = fmt.Errorf("%s has the data, but does not answer; start it, or if it is lost, add -force", node)
+	}
+	if err == nil {
+		err = runInOrder(r.newStep(setup.RunAlone, node), r.newStep(setup.SetDataAside, r.listFormerMembers()...))
+	}
+	if err != nil {
+		return "", err
+	}
+	r.set.Members = nil
+	return node, r.save()
+}
+
+// keepOneMember stops the others before it trusts that node is the primary, because then none can take over.
+func (r *Replicator) keepOneMember(node string) error {
+	others := listExcept(r.set.ListNodes(), node)
+	wasPrimary := r.facts[node].IsPrimary
+	hasData := func(node string) bool {
+		return r.facts[node].Member == r.set.Find(node).Name && r.facts[node].DataVersion != ""
+	}
+	reported := cmp.Or(r.status.Replication, &api.Replication{}).Primary
+	switch {
+	case !r.set.Has(node) || len(r.Named) > 1:
+		return errors.New("name one server of the replicas; see: meshnode db list")
+	case cmp.Or(reported, node) != node || slices.ContainsFunc(others, func(other string) bool { return r.facts[other].IsPrimary }):
+		return fmt.Errorf("another server than %s has the primary; repeat the command without -on-node", node)
+	case !wasPrimary && !r.Force, !wasPrimary && !hasData(node) && slices.ContainsFunc(others, hasData):
+		return errors.New("there is no primary; start its servers, or go on with the data of one that is up, which may lack the last " +
+			"writes: " + undoCommand + " -force -on-node NAME")
+	}
+	err := runInOrder(r.newStep(setup.StopPatroni, others...), func() error { return r.inspect(node) })
+	if err == nil && wasPrimary && !r.facts[node].IsPrimary {
+		err = errors.New("the primary has changed meanwhile; repeat the command")
+	}
+	if err != nil {
+		return errors.Join(err, r.newStep(setup.StartPatroni, others...)())
+	}
+	r.set.Members, r.set.Primary = []api.ReplicaMember{r.set.Find(node)}, node
+	return r.save()
+}

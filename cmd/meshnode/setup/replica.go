@@ -1,0 +1,244 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"meshnode/cmd/meshnode/local"
+	"meshnode/node/api"
+	"meshnode/node/databases/replicas"
+	"meshnode/node/host/stat"
+	"meshnode/store/spec"
+)
+
+// Replica is the request of the calls that change a member of a replica set. Each can be repeated.
+type Replica struct {
+	Set     api.ReplicaSet
+	Node    string
+	Version string // of PostgreSQL
+}
+
+// ReplicaStep is one of those calls.
+type ReplicaStep = Call[Replica, api.None]
+
+// The steps, in the order of a member's life.
+const (
+	InstallPatroni   ReplicaStep = "install Patroni"
+	HoldReplicaPorts ReplicaStep = "hold replica ports"
+	ConfigureReplica ReplicaStep = "configure replica"
+	JoinEtcd         ReplicaStep = "join etcd"
+	StartPatroni     ReplicaStep = "start Patroni"
+	AwaitReplica     ReplicaStep = "await replica"
+	StopPatroni      ReplicaStep = "stop Patroni"
+	RunAlone         ReplicaStep = "run alone"
+	SetDataAside     ReplicaStep = "set data aside"
+)
+
+func (m Machine) registerReplicaSteps(h handlers) {
+	for step, do := range map[ReplicaStep]func(context.Context, Replica) error{InstallPatroni: m.installPatroni,
+		HoldReplicaPorts: m.holdReplicaPorts, ConfigureReplica: m.configureReplica, JoinEtcd: m.joinEtcd, StartPatroni: m.startPatroni,
+		StopPatroni: m.stopPatroni, RunAlone: m.runAlone, SetDataAside: m.setDataAside} {
+		step.registerHandler(h, withLock(m, do))
+	}
+	AwaitReplica.registerHandler(h, m.awaitReplica) // without the lock, because a copy may take hours
+	InspectReplica.registerHandler(h, m.inspectReplica)
+}
+
+func (r Replica) self() api.ReplicaMember { return r.Set.Find(r.Node) }
+
+func (r Replica) listOthers() []api.ReplicaMember {
+	return slices.DeleteFunc(slices.Clone(r.Set.Members), func(m api.ReplicaMember) bool { return m.Node == r.Node })
+}
+
+// isFounding reports whether the set is not recorded yet.
+func (r Replica) isFounding() bool { return r.Set.Revision == 0 }
+
+// ListReplicaPorts returns the TCP ports on which the members must reach each other.
+func ListReplicaPorts() []uint16 {
+	return []uint16{spec.PostgresPort, spec.PatroniPort, spec.EtcdPort, spec.EtcdPeerPort}
+}
+
+// holdReplicaPorts lets the others probe a new member. It leaves 127.0.0.1 to a running PostgreSQL.
+func (m Machine) holdReplicaPorts(ctx context.Context, r Replica) error {
+	listen, _ := replicas.FindLocalAddresses(r.self())
+	addresses := []netip.Addr{listen}
+	if listen.IsUnspecified() {
+		addresses = local.ListAddresses()
+	}
+	m.probeListener.mu.Lock()
+	defer m.probeListener.mu.Unlock()
+	for _, ip := range addresses {
+		for _, port := range ListReplicaPorts() {
+			l, err := listenTCP(ctx, netip.AddrPortFrom(ip, port).String())
+			if err != nil {
+				return errors.New(m.describePortOwner(ctx, fmt.Sprint(port)))
+			}
+			m.probeListener.sockets = append(m.probeListener.sockets, l)
+		}
+	}
+	return nil
+}
+
+var errOtherSet = errors.New("another db replicate has changed this server; repeat the command")
+
+func (m Machine) configureReplica(ctx context.Context, r Replica) error {
+	m.probeListener.close()
+	_, member := readMemberNames()
+	if member != "" && member != r.self().Name {
+		return errOtherSet
+	}
+	listen, dial := replicas.FindLocalAddresses(r.self())
+	err := m.runCommands(ctx, []string{"install", "-d", "-m", "755", spec.DatabasesFolder},
+		[]string{"install", "-d", "-m", "750", "-g", "postgres", replicaFolder}, formatMakeFolder(etcdFolder))
+	if err == nil && member == "" {
+		err = m.writeCertificates(ctx, r, dial)
+	}
+	if err != nil {
+		return err
+	}
+	err = cmp.Or(writeSetting(etcdFile, formatEtcdSettings(r, listen)), writeSetting(etcdUnitFile, etcdUnitText),
+		writeSetting(patroniFile, formatPatroniSettings(r, listen, cmp.Or(m.readProperty(ctx, "User"), "root"))))
+	if err != nil || !r.isFounding() && !hasEtcdData() {
+		return err
+	}
+	return m.runCommands(ctx, []string{"systemctl", "enable", "--now", etcdUnit})
+}
+
+func formatMakeFolder(path string) []string {
+	return []string{"install", "-d", "-m", "700", "-o", "postgres", "-g", "postgres", path}
+}
+
+func hasEtcdData() bool { return stat.MayExist(etcdFolder + "/member/wal") }
+
+func (m Machine) writeCertificates(ctx context.Context, r Replica, dial netip.Addr) error {
+	identity, root, err := replicas.IssueCertificate(r.Set.Authority, r.self().IP, dial)
+	if err == nil {
+		err = cmp.Or(writeSetting(rootFile, root), writeSetting(identityFile, identity), os.Chmod(identityFile, 0o640))
+	}
+	if err != nil {
+		return err
+	}
+	return m.runCommands(ctx, []string{"chgrp", "postgres", identityFile})
+}
+
+func retryFor(limit time.Duration, try func() error) error {
+	for end := time.Now().Add(limit); ; time.Sleep(500 * time.Millisecond) {
+		err := try()
+		if err == nil || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+// joinEtcd gives a new or broken member a new seat. A seat whose data is lost must not vote again.
+func (m Machine) joinEtcd(ctx context.Context, r Replica) error {
+	const timeout = 30 * time.Second
+	client, err := replicas.NewClient(r.Set, r.Node)
+	check := func() error { return client.CheckEtcd(ctx, r.self()) }
+	if err == nil && !r.isFounding() && (!hasEtcdData() || retryFor(timeout, check) != nil) {
+		err = retryFor(timeout, func() error { return client.AdmitToEtcd(ctx, r.listOthers()) })
+		if err == nil {
+			err = m.runCommands(ctx, []string{"systemctl", "enable", etcdUnit}, []string{"systemctl", "stop", etcdUnit},
+				[]string{"rm", "-rf", etcdFolder + "/member"}, []string{"systemctl", "start", etcdUnit})
+		}
+	}
+	if err == nil {
+		err = retryFor(timeout, check)
+	}
+	if err != nil {
+		return fmt.Errorf("etcd has not started (%w); see there: journalctl -u %s", err, etcdUnit)
+	}
+	return nil
+}
+
+func newPostgresInstance() (in Instance) {
+	in.Engine = spec.Postgres
+	return in
+}
+
+func (m Machine) startPatroni(ctx context.Context, r Replica) (err error) {
+	_, member := readMemberNames()
+	switch unitFile := newPostgresInstance().unitFile(); {
+	case member != r.self().Name:
+		return errOtherSet
+	case !stat.MayExist(unitFile):
+		err = writeSetting(unitFile, formatPostgresUnit(r.Version))
+	case !stat.MayExist(patroniDropIn): // with the drop-in's signal, PostgreSQL would wait for its clients
+		m.Report("restarting PostgreSQL under Patroni")
+		err = m.runCommands(ctx, []string{"systemctl", "stop", postgresUnit})
+	}
+	if err == nil {
+		err = cmp.Or(os.MkdirAll(filepath.Dir(patroniDropIn), 0o755), writeSetting(patroniDropIn, formatPatroniDropIn(r.self())))
+	}
+	return cmp.Or(err, m.runCommands(ctx, formatMakeFolder(postgresFolder), []string{"systemctl", "enable", postgresUnit},
+		[]string{"systemctl", "reload-or-restart", postgresUnit}))
+}
+
+// awaitReplica returns once the member is the primary or a synchronous standby. One that makes no progress is copied again, once.
+func (m Machine) awaitReplica(ctx context.Context, r Replica) (none api.None, _ error) {
+	client, err := replicas.NewClient(r.Set, r.Node)
+	if err != nil {
+		return none, err
+	}
+	const patience = time.Minute
+	var position uint64
+	progressed, reported, mayCopy := time.Now(), time.Now(), true
+	for ; ; time.Sleep(time.Second) {
+		in, _ := client.Inspect(ctx, r.self())
+		now := in.WAL.Replayed
+		if in.State == replicas.Copying {
+			size, _ := m.runCommand(ctx, "du", "-sm", postgresFolder)
+			_, _ = fmt.Sscan(size, &now)
+		}
+		switch {
+		case in.State == replicas.Running && (in.IsPrimary() || in.IsSynchronous):
+			return none, nil
+		case now > position:
+			position, progressed = now, time.Now()
+		case time.Since(progressed) < patience:
+		case mayCopy && client.CopyAgain(ctx) == nil:
+			m.Report("the standby does not catch up, so it is copied again")
+			position, progressed, mayCopy = 0, time.Now(), false
+		default:
+			return none, fmt.Errorf("PostgreSQL is not ready yet; see there: journalctl -u %s; then repeat the command", postgresUnit)
+		}
+		if in.State == replicas.Copying && time.Since(reported) > 10*time.Second {
+			reported = time.Now()
+			m.Report(fmt.Sprintf("copying the data: %d MiB so far", now))
+		}
+	}
+}
+
+// useReplica is SetUpDatabase on a primary, whose data only Patroni manages.
+func (m Machine) useReplica(ctx context.Context, in Instance) error {
+	const leastConnections = 25 // Patroni ignores a lower limit
+	r := Replica{Set: in.Replicas, Node: in.Target}
+	if !r.Set.Has(r.Node) {
+		return errors.New("it still has a former replica; to move that aside: meshnode db replicate")
+	}
+	client, err := replicas.NewClient(r.Set, r.Node)
+	if err != nil || !in.Resizes {
+		return err
+	}
+	err = client.SetConnections(ctx, max(in.Connections, leastConnections))
+	for _, member := range append(r.listOthers(), r.self()) { // a standby's limit must not be below the primary's
+		unchanged := retryFor(10*time.Second, func() error {
+			state, _ := client.Inspect(ctx, member)
+			if !state.NeedsRestart {
+				return errors.New("it needs no restart")
+			}
+			return nil
+		})
+		if err == nil && unchanged == nil {
+			err = client.Restart(ctx, member)
+		}
+	}
+	return err
+}

@@ -1,0 +1,71 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"time"
+
+	"meshnode/node/host/stat"
+)
+
+func (m Machine) stopPatroni(ctx context.Context, _ Replica) error {
+	if !stat.MayExist(patroniDropIn) {
+		return nil
+	}
+	return m.runCommands(ctx, []string{"systemctl", "disable", "--now", postgresUnit})
+}
+
+// removePatroni removes the drop-in last, which marks the work as unfinished until then.
+func (m Machine) removePatroni(ctx context.Context) (err error) {
+	if stat.MayExist(etcdUnitFile) {
+		err = m.runCommands(ctx, []string{"systemctl", "disable", "--now", etcdUnit})
+	}
+	if err != nil {
+		return err
+	}
+	return m.runCommands(ctx, []string{"rm", "-rf", etcdUnitFile, replicaFolder, patroniDropIn}, []string{"systemctl", "daemon-reload"})
+}
+
+// runAlone returns to the instance of "db create", with this member's data.
+func (m Machine) runAlone(ctx context.Context, r Replica) error {
+	const ownSettings = postgresFolder + "/postgresql.base.conf" // where Patroni has moved them
+	in := newPostgresInstance()
+	err := m.stopPatroni(ctx, r)
+	if err == nil && stat.MayExist(ownSettings) {
+		err = m.keepConnectionLimit(ctx, ownSettings)
+		err = cmp.Or(err, m.runCommands(ctx, []string{"sed", "-i", "/^hostssl /d", postgresFolder + "/pg_hba.conf"},
+			[]string{"rm", "-f", postgresFolder + "/standby.signal", postgresFolder + "/patroni.dynamic.json", ownSettings + ".backup"},
+			[]string{"mv", "-T", ownSettings, in.SettingsFile()}))
+	}
+	if err == nil {
+		err = m.removePatroni(ctx)
+	}
+	if err != nil || !stat.MayExist(in.SettingsFile()) {
+		return err
+	}
+	return m.startInstance(ctx, in)
+}
+
+func (m Machine) keepConnectionLimit(ctx context.Context, file string) error {
+	line, _ := m.runCommand(ctx, "grep", "^max_connections ", newPostgresInstance().SettingsFile()) // or the earlier limit applies
+	return appendSetting(file, line+"\n")
+}
+
+// setDataAside leaves the server without PostgreSQL.
+func (m Machine) setDataAside(ctx context.Context, _ Replica) (err error) {
+	unitFile := newPostgresInstance().unitFile()
+	if stat.MayExist(unitFile) {
+		err = m.runCommands(ctx, []string{"systemctl", "disable", "--now", postgresUnit}, []string{"rm", unitFile})
+	}
+	files, _ := os.ReadDir(postgresFolder)
+	if err == nil && len(files) > 0 {
+		aside := postgresFolder + time.Now().UTC().Format("-until-2006-01-02T150405")
+		m.Report("its copy of PostgreSQL is no longer used; to free the space, delete " + aside)
+		err = os.Rename(postgresFolder, aside)
+	}
+	if err != nil {
+		return err
+	}
+	return m.removePatroni(ctx)
+}
