@@ -119,7 +119,8 @@ func TestManualCommands(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if name := filepath.Base(page); slices.Contains(suite.ServicePages, name) || isTutorial(name) || name == "databases.md" {
+		if name := filepath.Base(page); slices.Contains(suite.ServicePages, name) || isTutorial(name) || name == "databases.md" ||
+			name == "replicas.md" {
 			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples, TestTutorial and TestDatabasesPage run these
 		}
 		for _, c := range manualCommands(string(text)) {

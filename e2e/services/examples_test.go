@@ -23,16 +23,21 @@ type example struct {
 	run      func(*testing.T, *debianLab)
 }
 
+// ownSetups is a page like those of the manual, relative to its folder.
+const ownSetups = "../e2e/services/testdata/setups.md"
+
 var examplePages = map[string][]example{
 	"services.md": {
 		{[]string{"PostgreSQL as an app", "Redis as an app", "Backups"}, 6, "redis-server", databasesAsApps},
 		{[]string{"A database under systemd"}, 3, "redis-server systemd", externalDatabases},
-		{[]string{"PostgreSQL with a replica"}, 3, "redis-server systemd", postgresFailover},
-		{[]string{"Add a replica to a single PostgreSQL"}, 3, "redis-server systemd", convertSinglePostgres},
 		{[]string{"Patroni"}, 3, "patroni python3-etcd etcd-server curl", patroniSwitchover},
 		{[]string{"Redis with a replica"}, 3, "redis-server", redisFailover},
 		{[]string{"Redis with Sentinel"}, 3, "redis-server", sentinelFailover},
 		{[]string{"MariaDB with a replica"}, 3, "mariadb-server", mariaDBFailover},
+	},
+	ownSetups: {
+		{[]string{"PostgreSQL with a replica"}, 3, "redis-server systemd", postgresFailover},
+		{[]string{"Add a replica to a single PostgreSQL"}, 3, "redis-server systemd", convertSinglePostgres},
 	},
 	"backup.md": {
 		{[]string{"Every night, off-site", "A snapshot in a file", "Bring a lost cluster back"}, 3, "curl", restoreLostCluster},
@@ -44,7 +49,7 @@ var examplePages = map[string][]example{
 
 // Every code block of these pages belongs to an example. The examples themselves run in make test-services.
 func TestServiceExamples(t *testing.T) {
-	for _, page := range suite.ServicePages {
+	for _, page := range append([]string{ownSetups}, suite.ServicePages...) {
 		sections := codeBlocks(t, page)
 		for _, e := range examplePages[page] {
 			var blocks []string

@@ -3,6 +3,7 @@ package tutorial
 import (
 	"bufio"
 	"cmp"
+	"flag"
 	"fmt"
 	"io"
 	"net/netip"
@@ -48,6 +49,8 @@ const (
 	diskWithNode = "tutorial-debian-node"
 )
 
+var debianRelease = flag.String("debian", "", "the release of the servers, instead of bookworm")
+
 func newWorld(t *testing.T, disk string) *world {
 	t.Helper()
 	lab.NeedNode(t)
@@ -61,8 +64,9 @@ func newWorld(t *testing.T, disk string) *world {
 	}
 	w := &world{t: t, lab: l, dir: t.TempDir(), repoRoot: top, ca: l.AddHost()}
 	bin := fixture.Mkdir(t, filepath.Join(top, "bin"))
-	w.disk = filepath.Join(bin, disk)
-	fixture.RunShell(t, ".", "sh testdata/debian.sh "+filepath.Join(bin, emptyDisk)+" "+w.disk)
+	release := *debianRelease
+	w.disk = filepath.Join(bin, disk+release)
+	fixture.RunShell(t, ".", "DEBIAN_RELEASE="+release+" sh testdata/debian.sh "+filepath.Join(bin, emptyDisk+release)+" "+w.disk)
 	laptop := l.AddHost()
 	l.AddPublicNetwork()
 	nameserver.Start(t, l, l.ClientIP(), w.answerDNS)
