@@ -32,7 +32,7 @@ func write(ctx context.Context, o options, what string, begun time.Time, results
 	text := aboutRun(ctx, o, begun, results)
 	switch i {
 	case 0:
-		text += scenarioTable(results) + brokenTable(results) + timingTable(results) + costTable(results) + failureList(results)
+		text += scenarioTable(results) + brokenTable(results) + timingTable(results) + costTable(results)
 	case 1:
 		text += proxyTables(results)
 	case 2:

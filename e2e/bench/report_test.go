@@ -13,8 +13,7 @@ import (
 
 func lost(who string, round, failed int) result {
 	return result{Job: job{Kind: "scenario", Name: "reload", Mode: keepAlive, Contender: who}, Round: round,
-		Load: &load.Report{Sent: 6000, Failed: failed, Classes: map[string]int{load.ReusedEOF: failed},
-			Failures: []load.Failure{{At: 0.1, Class: load.ReusedEOF, PID: 7, Error: "EOF"}}}, Figures: map[string]float64{"exit": 0}}
+		Load: &load.Report{Sent: 6000, Failed: failed, Classes: map[string]int{load.ReusedEOF: failed}}, Figures: map[string]float64{"exit": 0}}
 }
 
 // A run replaces its own part of the file and leaves the others alone.
@@ -38,7 +37,7 @@ func TestResultsKeepOtherParts(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := string(raw)
-	for _, want := range []string{"16 of 6000, 21 of 6000 | reused_eof 21", "0 of 6000, 3 of 6000", "| 1000 reloads | 21.0 | 1.05 |", "reload, keep-alive, round 2: 3 of 6000"} {
+	for _, want := range []string{"16 of 6000, 21 of 6000 | reused_eof 21", "0 of 6000, 3 of 6000", "| 1000 reloads | 21.0 | 1.05 |"} {
 		if strings.Count(text, want) != 1 {
 			t.Errorf("%q is not there once:\n%s", want, text)
 		}
