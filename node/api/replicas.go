@@ -58,6 +58,7 @@ func (s ReplicaSet) ListNodes() (nodes []string) {
 type LocalReplica struct {
 	IsPrimary     bool              `json:"primary"`
 	IsSynchronous bool              `json:"synchronous"` // Patroni may promote it
+	IsStalled     bool              `json:"stalled"`     // its commits wait for a standby that is not connected
 	Timeline      int               `json:"timeline"`
 	Lags          map[string]uint64 `json:"lags"` // of the standbys that follow it, by ReplicaMember.Name
 	Problem       string            `json:"problem"`
@@ -88,6 +89,11 @@ const (
 // Has reports whether a node is a member. r may be nil.
 func (r *Replication) Has(node string) bool {
 	return r != nil && slices.ContainsFunc(r.Members, func(m Replica) bool { return m.Node == node })
+}
+
+// HasProblem reports whether a node is a member that could not help in a failover. r may be nil.
+func (r *Replication) HasProblem(node string) bool {
+	return r != nil && slices.ContainsFunc(r.Members, func(m Replica) bool { return m.Node == node && m.Problem != "" })
 }
 
 // DescribeProblems returns the problems of all members but one, which may be "".

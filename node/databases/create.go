@@ -112,6 +112,14 @@ func newRecord(id spec.DatabaseID, others []record, state *spec.Cluster) (r reco
 	return record{}, api.Errorf(api.CodeConflict, "delete one: meshnode db list", "a cluster has at most %d databases", maxDatabases)
 }
 
+// create first looks for surviving replicas of a record that has come from a snapshot, since they have newer data than any backup.
+func (m *Manager) create(ctx context.Context, j job, r record) error {
+	if r.Engine == spec.Postgres && m.adoptReplicaSet(ctx, j, r.Node) {
+		r.followPrimary(m.findReplicaSet())
+	}
+	return m.runAt(ctx, r.Node, api.DatabaseCreate, j)
+}
+
 // createHere makes an empty database only for a record that never had data.
 func (m *Manager) createHere(ctx context.Context, _ job, r record) error {
 	if r.Node != m.cluster.Node {
@@ -127,12 +135,6 @@ func (m *Manager) createHere(ctx context.Context, _ job, r record) error {
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "if its data is lost: "+api.FormatDatabaseCommand("restore", r.DatabaseID),
 			"%s exists, but does not answer on %s: %v", r.App, m.cluster.Node, err)
-	}
-	if r.Engine == spec.Postgres {
-		err = m.adoptReplicaSet(ctx)
-	}
-	if err != nil {
-		return err
 	}
 	return m.commitServer(ctx, r, m.cluster.Node)
 }

@@ -50,7 +50,9 @@ type Manager struct {
 	findings                  atomic.Pointer[[]api.Warning]
 	replica                   atomic.Pointer[api.LocalReplica]
 	isHanging                 atomic.Bool // its member leaves new connections unanswered
-	started                   time.Time
+	// stalledChecks counts the checks in a row with api.LocalReplica.IsStalled. Only checkReplica uses it.
+	stalledChecks int
+	started       time.Time
 }
 
 // New returns an idle Manager.
@@ -89,6 +91,7 @@ const (
 	actionPrune   = "prune"
 	actionLoad    = "load"
 	actionRetire  = "retire"
+	actionAdopt   = "adopt"
 )
 
 // withRecord adapts an action on an existing database. Without a majority it gets the last known record, so that dumps still work.
@@ -133,7 +136,7 @@ func (m *Manager) listActions() map[string]action {
 		return m.withRecord(func(ctx context.Context, j job, r record) error { return m.runAt(ctx, r.Node, name, j) })
 	}
 	return map[string]action{
-		api.DatabasePrepare: m.prepare, api.DatabaseCreate: atDatabase(api.DatabaseCreate), api.DatabaseMove: atDatabase(api.DatabaseMove),
+		api.DatabasePrepare: m.prepare, api.DatabaseCreate: m.withRecord(m.create), api.DatabaseMove: atDatabase(api.DatabaseMove),
 		api.DatabaseURL:  m.withRecord(func(context.Context, job, record) error { return nil }),
 		api.DatabaseDump: m.withRecord(m.dump), api.DatabaseRestore: m.withRecord(m.restore), api.DatabaseDelete: m.withRecord(m.delete),
 		api.DatabaseBackUp: m.backUpOnRequest, api.BucketSet: m.setBucket, api.BucketFetch: m.fetchSnapshot,
@@ -147,6 +150,7 @@ func (m *Manager) listLocalActions() map[string]action {
 		api.DatabaseMove: m.withLock(m.moveAway), api.DatabaseDelete: m.withLock(m.dropHere), actionLoad: m.withLock(m.loadHere),
 		actionRetire: m.withLock(m.retireHere), api.DatabaseDump: m.withRecord(m.dumpHere), actionStore: m.withRecord(m.storeBackup),
 		actionRead: m.withRecord(m.readBackup), actionPrune: m.withRecord(m.pruneBackup), actionInspect: m.inspectHere,
+		actionAdopt: m.adoptHere,
 	}
 }
 

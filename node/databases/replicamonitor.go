@@ -16,6 +16,8 @@ const (
 	replicaInterval = 2 * time.Second
 	// hangTimeout is how long a primary may leave a new connection unanswered.
 	hangTimeout = 12 * time.Second
+	// stallChecks in a row give Patroni several rounds to release a standby that is gone.
+	stallChecks = 5
 )
 
 // pollAsMember calls do while this server is in a replica set, until ctx ends.
@@ -54,7 +56,11 @@ func (m *Manager) checkReplica(ctx context.Context, set api.ReplicaSet, client *
 	limited, cancel := context.WithTimeout(ctx, hangTimeout)
 	defer cancel()
 	r, err := engine.InspectReplica(limited)
-	m.isHanging.Store(err != nil && limited.Err() != nil)
+	m.stalledChecks++
+	if !r.IsStalled {
+		m.stalledChecks = 0
+	}
+	m.isHanging.Store(err != nil && limited.Err() != nil || m.stalledChecks >= stallChecks)
 	wg.Wait()
 	r.IsSynchronous = in.IsSynchronous
 	switch {
@@ -68,6 +74,8 @@ func (m *Manager) checkReplica(ctx context.Context, set api.ReplicaSet, client *
 		r.Problem = "the data is being copied"
 	case err != nil:
 		r.Problem = "PostgreSQL does not answer"
+	case m.stalledChecks >= stallChecks:
+		r.Problem = "commits wait for a standby that is gone"
 	}
 	before := m.replica.Swap(&r)
 	if before != nil && before.Problem != r.Problem {

@@ -98,25 +98,37 @@ func (m *Manager) updateReplicaSet(ctx context.Context, known api.ReplicaSet, ed
 	})
 }
 
-// adoptReplicaSet takes over the set of a restored snapshot, if its member still runs on this server.
-func (m *Manager) adoptReplicaSet(ctx context.Context) error {
-	set, err := load[api.ReplicaSet](m.cluster.State(), m.opts.Keys, spec.ReplicasSecret)
-	if !set.Has(m.cluster.Node) || set.Cluster == m.cluster.State().ID {
+// adoptReplicaSet takes over the set of a restored snapshot, if node was a member and any member still runs.
+func (m *Manager) adoptReplicaSet(ctx context.Context, j job, node string) bool {
+	set, _ := load[api.ReplicaSet](m.cluster.State(), m.opts.Keys, spec.ReplicasSecret) // the database's record has just been read
+	if !set.Has(node) || set.Cluster == m.cluster.State().ID {
+		return false
+	}
+	for _, member := range set.ListNodes() {
+		if m.isUp(member) && m.runAt(ctx, member, actionAdopt, j) == nil {
+			return m.cluster.CatchUp(ctx) == nil
+		}
+	}
+	return false
+}
+
+// adoptHere fails unless the recorded member runs on this server, which may only have the same name.
+func (m *Manager) adoptHere(ctx context.Context, _ job) (none api.DatabaseResult, _ error) {
+	_, err := update(ctx, m, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
+		client, err := replicas.NewClient(*set, m.cluster.Node)
+		if err != nil {
+			return err
+		}
+		_, err = client.Inspect(ctx, set.Find(m.cluster.Node))
+		set.Cluster, set.Primary = m.cluster.State().ID, m.cluster.Node // until a primary reports
+		for _, member := range set.Members {
+			if err == nil && m.isUp(member.Node) && client.RunsPrimary(ctx, member) {
+				set.Primary = member.Node
+			}
+		}
 		return err
-	}
-	client, err := replicas.NewClient(set, m.cluster.Node)
-	if err != nil {
-		return err
-	}
-	in, _ := client.Inspect(ctx, set.Find(m.cluster.Node))
-	if in.State == "" {
-		return nil
-	}
-	_, err = update(ctx, m, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
-		set.Cluster, set.Primary = m.cluster.State().ID, m.cluster.Node // the real primary corrects this
-		return nil
 	})
-	return err
+	return none, err
 }
 
 // DescribeReplication returns nil if there is no replica set.

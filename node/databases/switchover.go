@@ -41,12 +41,18 @@ func (m *Manager) HandOver() {
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
 	m.switchOver(ctx, set, client, m.cluster.Node, true)
+	// Patroni lets go of a standby without a pause in commits only once it has recorded that standby as synchronous.
+	for m.cluster.CountAlive() > 1 {
+		in, err := client.Inspect(ctx, set.Find(m.cluster.Node))
+		if err != nil || in.IsSynchronous || in.IsPrimary() || !sleep(ctx, time.Second/2) {
+			return
+		}
+	}
 }
 
 // switchOver does nothing unless from has the primary. A drained server gets it only if that is urgent, and no other can.
 func (m *Manager) switchOver(ctx context.Context, set api.ReplicaSet, client *replicas.Client, from string, isUrgent bool) {
-	in, err := client.Inspect(ctx, set.Find(from))
-	if err != nil || !in.IsPrimary() || in.State != replicas.Running {
+	if !client.RunsPrimary(ctx, set.Find(from)) {
 		return
 	}
 	candidates := slices.DeleteFunc(set.ListNodes(), m.cluster.State().IsDrained)
@@ -59,7 +65,7 @@ func (m *Manager) switchOver(ctx context.Context, set api.ReplicaSet, client *re
 		}
 		standby, _ := client.Inspect(ctx, set.Find(to))
 		if standby.IsSynchronous {
-			err = client.SwitchOver(ctx, set.Find(from), set.Find(to))
+			err := client.SwitchOver(ctx, set.Find(from), set.Find(to))
 			m.opts.Logger.Info("asked Patroni for a switchover", "from", from, "to", to, "err", err)
 			return
 		}

@@ -132,7 +132,10 @@ func TestPlainFrames(t *testing.T) {
 	all = append(all, framed{10, checked}, framed{10, single}, framed{11, unkept}, framed{12, once})
 	unconfined := putOf("web", 0)
 	unconfined.Put.App.Balance.NoConfine = true
-	all = append(all, framed{14, unconfined})
+	replicated := putOf("web", 0)
+	replicated.Put.App.Service.Connect, replicated.Put.App.Env = "127.0.0.1:25432", map[string]string{spec.DatabaseMark: "database/a"}
+	replicated.Put.App.Placement.Nodes = []string{"a", "b", "c"}
+	all = append(all, framed{14, unconfined}, framed{15, replicated})
 	all = append(all, framed{sixthVersion, deployed}, framed{7, typed}, framed{7, ruled},
 		framed{7, moved}, framed{8, closed})
 	for _, f := range all {

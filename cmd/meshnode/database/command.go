@@ -122,8 +122,11 @@ func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 	limited, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for workers, err := range api.Watch(limited, c.Client, api.OpWorkers, api.WorkersQuery{App: d.App}) {
-		serves := func(w api.WorkerStatus) bool { return w.Node == d.Target && w.Status == api.WorkerReady }
-		if err == nil && (len(workers) == 1 || apps[d.App].IsReplicated()) && slices.ContainsFunc(workers, serves) {
+		isReplicated := apps[d.App].IsReplicated()
+		serves := func(w api.WorkerStatus) bool {
+			return w.Status == api.WorkerReady && (w.Node == d.Target || isReplicated)
+		}
+		if err == nil && (len(workers) == 1 || isReplicated) && slices.ContainsFunc(workers, serves) {
 			return nil
 		}
 	}
@@ -193,7 +196,7 @@ func (c Command) Recover(ctx context.Context, d api.Database, r api.DatabaseRequ
 	r.DatabaseID = d.DatabaseID
 	// Its server may have survived, with newer data.
 	if c.do(ctx, api.DatabaseCreate, r) == nil {
-		fmt.Fprintf(c.Progress, "%s: %s still has its data\n", d.App, d.Node)
+		fmt.Fprintf(c.Progress, "%s: a server still has its data\n", d.App)
 		return c.AwaitService(ctx, api.DatabaseResult{Database: d, Target: d.Node})
 	}
 	i := slices.IndexFunc(d.Backups, func(b api.DatabaseCopy) bool { return b.OffSite != "" })

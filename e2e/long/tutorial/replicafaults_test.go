@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"meshnode/store/spec"
 )
 
 var firstFault = flag.Int("first-fault", 0, "skip this many faults of TestReplicasSurviveFaults")
@@ -67,6 +69,7 @@ func TestReplicasSurviveFaults(t *testing.T) {
 	w, l := newLedgerShop(t)
 	w.must("meshnode db replicate")
 	faults, random := w.listReplicaFaults(), rand.New(rand.NewPCG(103, 1))
+	w.killRejoiningStandby(l)
 	order, primary := random.Perm(len(faults)), w.awaitProtected()
 	l.resetGaps()
 	for i := range count {
@@ -93,6 +96,25 @@ func TestReplicasSurviveFaults(t *testing.T) {
 		l.awaitWrites(0)
 		l.resetGaps()
 	}
+}
+
+// killRejoiningStandby hits the moment at which PostgreSQL waits for a standby that Patroni has not yet recorded.
+func (w *world) killRejoiningStandby(l *ledger) {
+	primary := w.awaitProtected()
+	standby := primary%servers + 1
+	awaitNames := func(test string) string {
+		return fmt.Sprintf(`ssh root@web-%d "timeout 90 sh -c 'until psql -XAt -U postgres -h %s -p %d -c \"show synchronous_standby_names\" |
+			%s; do sleep 0.05; done'"`, primary, spec.PostgresSocketFolder, spec.PostgresPort, test)
+	}
+	w.runOn(standby, "systemctl stop meshnode-postgres")
+	w.must(awaitNames("grep -qv ,"))
+	l.resetGaps()
+	w.runOn(standby, "systemctl start meshnode-postgres")
+	w.must(awaitNames("grep -q ,") + " && kill -9 " + w.systemd[standby-1])
+	w.awaitFor(time.Minute, "! kill -0 "+w.systemd[standby-1])
+	l.expectRecovery("a standby dies while it rejoins", standby, failoverLimit)
+	w.restorePower(standby)
+	l.awaitWrites(0)
 }
 
 func TestLedgerFindsAsynchronousLosses(t *testing.T) {

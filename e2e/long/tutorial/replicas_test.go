@@ -110,7 +110,7 @@ func (w *world) expectOnlyMembersAdmitted() {
 			.on("error", error => { console.log(error.code); process.exit(1) })' `
 	for _, port := range []string{"25433", "25434", "25435"} {
 		w.must("ssh root@web-2 sh <<'END'\n" + get + port + " /var/lib/meshnode-db/replica/member.pem\nEND")
-		w.expectRefusal("meshnode exec shop -node web-2 -- " + get + port)
+		w.expectRefusal("meshnode exec shop -node web-2 -- "+get+port, "ERR_SSL_")
 	}
 	w.expectRefusal("meshnode exec shop cat /var/lib/meshnode-db/replica/member.pem", "Permission denied")
 	w.expectRefusal("meshnode exec shop -node web-2 -- psql -w -h 10.0.0.1 -p 25432 -U postgres", "requires a valid client certificate")
@@ -146,7 +146,7 @@ func TestReplicaIsReplaced(t *testing.T) {
 	w.awaitFor(failoverLimit, fmt.Sprintf("curl -fm 2 web-%d", other))
 	w.restorePower(primary)
 	w.awaitProtected()
-	w.runOn(4, "! "+patronictl+"list | grep web-1")
+	w.runOn(4, patronictl+"list >/tmp/members && grep web-4 /tmp/members && ! grep web-1 /tmp/members")
 	l.expectRecovery("the next fault", 1, 2*time.Minute) // includes the time without power
 
 	w.runOn(primary, "systemctl stop meshnode-postgres meshnode-etcd; cd /var/lib/meshnode-db; rm -r replica/etcd postgres/global")

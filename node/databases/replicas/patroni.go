@@ -36,6 +36,12 @@ func (c *Client) Inspect(ctx context.Context, m api.ReplicaMember) (in Instance,
 	return in, err
 }
 
+// RunsPrimary reports whether a member answers as the running primary.
+func (c *Client) RunsPrimary(ctx context.Context, m api.ReplicaMember) bool {
+	in, _ := c.Inspect(ctx, m)
+	return in.State == Running && in.IsPrimary()
+}
+
 // SwitchOver waits for the change. Patroni refuses unless from is the primary, and to is a synchronous standby.
 func (c *Client) SwitchOver(ctx context.Context, from, to api.ReplicaMember) error {
 	body := map[string]string{"leader": from.Name, "candidate": to.Name}
