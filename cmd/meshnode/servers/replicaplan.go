@@ -16,8 +16,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// chooseReplicaNodes keeps the members that are up, and prefers other zones for new ones.
-func chooseReplicaNodes(set api.ReplicaSet, usable []api.MemberStatus, named []string) ([]string, error) {
+// chooseReplicaNodes keeps the members that are up, the healthy ones first, and prefers other zones for new ones.
+func chooseReplicaNodes(set api.ReplicaSet, state *api.Replication, usable []api.MemberStatus, named []string) ([]string, error) {
 	zones := make(map[string]string)
 	for _, m := range usable {
 		zones[m.Node] = m.Zone
@@ -34,6 +34,8 @@ func chooseReplicaNodes(set api.ReplicaSet, usable []api.MemberStatus, named []s
 	}
 	rank := func(node string) int {
 		switch {
+		case set.Has(node) && !state.HasProblem(node):
+			return -1
 		case set.Has(node):
 			return 0
 		case !slices.ContainsFunc(chosen, func(other string) bool { return zones[other] == zones[node] }):
@@ -84,6 +86,16 @@ func (r *Replicator) planMembers(nodes []string) (members []api.ReplicaMember, f
 		return nil, nil, fmt.Errorf("PostgreSQL does not run as the primary on %s; see: meshnode status", r.set.Primary)
 	}
 	return members, fresh, checkUnused(r.Databases, r.set.Primary, fresh)
+}
+
+// checkRemovable refuses to take a running member away while another is broken, because etcd could lose its majority.
+func checkRemovable(status api.Status, node string) error {
+	state := status.Replication
+	if !state.Has(node) || FindMember(status, node).Status != "alive" || state.DescribeProblems(node) == "" {
+		return nil
+	}
+	return fmt.Errorf("PostgreSQL cannot do without %s, because %s; repair that first, without -on-node: meshnode db replicate", node,
+		state.DescribeProblems(node))
 }
 
 // checkUnused refuses a standby whose own PostgreSQL has data, since a server has only one.

@@ -9,13 +9,15 @@ import (
 )
 
 func TestChooseReplicaNodes(t *testing.T) {
-	// The first letter of a name is its zone. The primary is on a2.
+	// The first letter of a name is its zone. The primary is on a2, and a3 has a problem.
+	state := &api.Replication{Members: []api.Replica{{Node: "a3", Problem: "etcd is down"}}}
 	for _, c := range []struct{ members, up, named, want string }{
 		{"", "a1 a2 a3 a4", "", "[a2 a1 a3]"},
 		{"", "a1 a2 b1 b2 c1", "", "[a2 b1 c1]"},
 		{"", "a1 a2 a3 a4", "a4 a2 a4", "[a2 a4 a1]"},
-		{"a2 a3 a4", "a1 a2 a3 a4 b1", "", "[a2 a3 a4]"},
+		{"a2 a3 a4", "a1 a2 a3 a4 b1", "", "[a2 a4 a3]"},
 		{"a2 a3 a4", "a1 a2 a4", "", "[a2 a4 a1]"},
+		{"a2 a3 a4", "a1 a2 a3 a4", "a1", "[a1 a2 a4]"},
 		{"", "a1 a2", "", "need three"},
 		{"", "a1 a2 a3", "a9", `"a9" is not`},
 		{"a2 a3 a4", "a1 a3 a4", "", `"a2" is not`},
@@ -29,9 +31,17 @@ func TestChooseReplicaNodes(t *testing.T) {
 		for node := range strings.FieldsSeq(c.up) {
 			up = append(up, api.MemberStatus{Node: node, Zone: node[:1]})
 		}
-		got := fmt.Sprint(chooseReplicaNodes(set, up, strings.Fields(c.named)))
+		got := fmt.Sprint(chooseReplicaNodes(set, state, up, strings.Fields(c.named)))
 		if !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
 		}
+	}
+}
+
+func TestWorkingMemberStaysWhileAnotherIsBroken(t *testing.T) {
+	status := api.Status{Members: []api.MemberStatus{{Node: "broken", Status: "alive"}, {Node: "working", Status: "alive"}},
+		Replication: &api.Replication{Members: []api.Replica{{Node: "broken", Problem: "etcd is down"}, {Node: "working"}}}}
+	if checkRemovable(status, "working") == nil || checkRemovable(status, "broken") != nil {
+		t.Error("want only the broken member to be removable")
 	}
 }

@@ -113,13 +113,13 @@ func (r *Replicator) Replicate(ctx context.Context, first string) error {
 			return fmt.Errorf("the context has no working login for %s; give one: meshnode server add LOGIN", node)
 		}
 	}
-	nodes, err := chooseReplicaNodes(r.set, usable, r.Named)
+	nodes, err := chooseReplicaNodes(r.set, r.status.Replication, usable, r.Named)
 	if err != nil {
 		return err
 	}
 	members, fresh, err := r.planMembers(nodes)
 	if err == nil && len(fresh) > 0 {
-		err = r.addMembers(members, fresh)
+		err = r.addMembers(ctx, members, fresh)
 	}
 	if err != nil {
 		return err
@@ -128,8 +128,12 @@ func (r *Replicator) Replicate(ctx context.Context, first string) error {
 }
 
 // addMembers changes nothing about the running database.
-func (r *Replicator) addMembers(members []api.ReplicaMember, fresh []string) error {
+func (r *Replicator) addMembers(ctx context.Context, members []api.ReplicaMember, fresh []string) error {
 	for _, node := range listExcept(r.set.ListNodes(), api.ReplicaSet{Members: members}.ListNodes()...) {
+		err := checkRemovable(r.status, node)
+		if err != nil {
+			return err
+		}
 		r.Cluster.opts.Printf("%s replaces %s", fresh[0], node)
 	}
 	r.set.Members = members
@@ -138,8 +142,9 @@ func (r *Replicator) addMembers(members []api.ReplicaMember, fresh []string) err
 		return r.forNodes(standbys, func(node string, _ *server) error { return r.checkStandby(node) })
 	}
 	checkPorts := func() error { return r.checkPorts(fresh) }
+	checkUnchanged := func() error { return r.checkUnchanged(ctx, fresh) }
 	err := runInOrder(r.newStep(setup.InstallPatroni, fresh...), func() error { return r.inspect(fresh...) }, checkStandbys, r.backUp,
-		r.checkUnchanged, r.newStep(setup.SetDataAside, standbys...))
+		checkUnchanged, r.newStep(setup.SetDataAside, standbys...))
 	switch {
 	case err != nil:
 		return err
@@ -152,12 +157,15 @@ func (r *Replicator) addMembers(members []api.ReplicaMember, fresh []string) err
 }
 
 // checkUnchanged follows the slow steps, during which another command or a failover may have outdated the plan.
-func (r *Replicator) checkUnchanged() error {
+func (r *Replicator) checkUnchanged(ctx context.Context, fresh []string) error {
 	now, err := r.Run(api.ReplicasGet, api.DatabaseRequest{})
 	if err == nil && (now.Replicas.Revision != r.set.Revision || cmp.Or(now.Replicas.Primary, r.set.Primary) != r.set.Primary) {
 		return errors.New("the replicas have changed meanwhile; repeat the command")
 	}
-	return err
+	if err == nil {
+		r.Databases, err = api.Ask(ctx, r.client, api.OpDatabases, api.None{})
+	}
+	return cmp.Or(err, checkUnused(r.Databases, r.set.Primary, fresh))
 }
 
 func (r *Replicator) backUp() (err error) {

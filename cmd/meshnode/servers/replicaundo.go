@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"meshnode/cmd/meshnode/setup"
@@ -19,7 +20,7 @@ func (r *Replicator) Undo() (node string, _ error) {
 		return "", err
 	}
 	if r.set.Name == "" {
-		return "", r.newStep(setup.SetDataAside, r.listFormerMembers()...)()
+		return r.undoUnrecorded()
 	}
 	if len(r.set.Members) > 1 {
 		err = r.keepOneMember(cmp.Or(cmp.Or(r.Named...), r.set.Primary))
@@ -36,6 +37,29 @@ func (r *Replicator) Undo() (node string, _ error) {
 	}
 	r.set.Members = nil
 	return node, r.save()
+}
+
+// undoUnrecorded clears away the members of a set that the cluster does not know, as after the restore of an older snapshot. A member with
+// a project's database goes on alone.
+func (r *Replicator) undoUnrecorded() (kept string, _ error) {
+	unused := r.listFormerMembers()
+	var used []string
+	for _, node := range slices.Sorted(maps.Keys(r.facts)) {
+		f, isUsed := r.facts[node], !slices.Contains(unused, node)
+		switch {
+		case !f.UsesPatroni:
+		case f.IsPrimary && !isUsed && !r.Force:
+			return "", fmt.Errorf("%s runs a primary that this cluster does not know, and may have the newest data; "+
+				"to stop it and move its data aside, add -force", node)
+		case !f.IsPrimary && isUsed && !r.Force:
+			return "", fmt.Errorf("%s has a project's database only as a standby, which may lack the last writes; "+
+				"to go on with it, add -force", node)
+		case isUsed:
+			used = append(used, node)
+		}
+	}
+	return cmp.Or(used...), runInOrder(r.newStep(setup.StopPatroni, unused...), r.newStep(setup.RunAlone, used...),
+		r.newStep(setup.SetDataAside, unused...))
 }
 
 // keepOneMember stops the others before it trusts that node is the primary, because then none can take over.

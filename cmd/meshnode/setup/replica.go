@@ -203,7 +203,7 @@ func (m Machine) awaitReplica(ctx context.Context, r Replica) (none api.None, _ 
 		case now > position:
 			position, progressed = now, time.Now()
 		case time.Since(progressed) < patience:
-		case mayCopy && client.CopyAgain(ctx) == nil:
+		case mayCopy && hasRunningPrimary(ctx, client, r.listOthers()) && client.CopyAgain(ctx) == nil:
 			m.Report("the standby does not catch up, so it is copied again")
 			position, progressed, mayCopy = 0, time.Now(), false
 		default:
@@ -214,6 +214,11 @@ func (m Machine) awaitReplica(ctx context.Context, r Replica) (none api.None, _ 
 			m.Report(fmt.Sprintf("copying the data: %d MiB so far", now))
 		}
 	}
+}
+
+// hasRunningPrimary must precede a new copy. Patroni deletes the standby's data first, and asks only whether a member holds the leader key.
+func hasRunningPrimary(ctx context.Context, client *replicas.Client, members []api.ReplicaMember) bool {
+	return slices.ContainsFunc(members, func(m api.ReplicaMember) bool { return client.RunsPrimary(ctx, m) })
 }
 
 // useReplica is SetUpDatabase on a primary, whose data only Patroni manages.
