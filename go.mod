@@ -55,7 +55,11 @@ require (
 	software.sslmate.com/src/go-pkcs12 v0.8.0
 )
 
-require golang.org/x/text v0.42.0
+require (
+	github.com/jsimonetti/rtnetlink/v2 v2.3.0
+	github.com/prometheus/procfs v0.22.0
+	golang.org/x/text v0.42.0
+)
 
 require (
 	filippo.io/edwards25519 v1.2.0 // indirect
@@ -88,7 +92,6 @@ require (
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/philhofer/fwd v1.2.0 // indirect
 	github.com/prometheus/common v0.72.0 // indirect
-	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/rs/xid v1.6.0 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/tinylib/msgp v1.6.4 // indirect

@@ -2,21 +2,16 @@ package proxy
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
 	"meshnode/balancer"
 	"meshnode/balancer/proxy/sockdiag"
 )
 
-// Recover claims a worker for every client connection that its process, or one that it started, holds on the app's addresses: a former run
-// of the node gave them to it. Without it they would not count, and a drain would not wait for them. reports is set where the process itself
-// tells what it has: then only those that it started are looked at.
+// Recover claims a worker for every client connection on the app's addresses among its sockets, which are given by inode: a former run
+// of the node gave them to it. Without it they would not count, and a drain would not wait for them.
 // closed are ports of the app that may have no listener any more.
-func (s *Server) Recover(app, worker string, pid int, reports bool, closed ...uint16) error {
+func (s *Server) Recover(app, worker string, sockets []uint32, closed ...uint16) error {
 	ports := make(map[uint16]bool)
 	for _, port := range closed {
 		ports[port] = true
@@ -30,7 +25,9 @@ func (s *Server) Recover(app, worker string, pid int, reports bool, closed ...ui
 		ports[s.o.PeerPort] = true
 	}
 	held := make(map[uint32]bool)
-	socketsOf(pid, held, reports)
+	for _, inode := range sockets {
+		held[inode] = true
+	}
 	if len(ports) == 0 || len(held) == 0 {
 		return nil
 	}
@@ -56,36 +53,4 @@ func (s *Server) Recover(app, worker string, pid int, reports bool, closed ...ui
 	// Those that ended while the list was made have to be found missing.
 	s.tracker.Resync()
 	return nil
-}
-
-// socketsOf adds the inodes of the sockets that a process and its descendants hold; below leaves its own out.
-func socketsOf(pid int, into map[uint32]bool, below bool) {
-	dir := filepath.Join("/proc", strconv.Itoa(pid))
-	var fds []os.DirEntry
-	if !below {
-		fds, _ = os.ReadDir(filepath.Join(dir, "fd")) // one that has ended has none
-	}
-	for _, fd := range fds {
-		target, err := os.Readlink(filepath.Join(dir, "fd", fd.Name()))
-		if err != nil {
-			continue
-		}
-		if text, ok := strings.CutPrefix(target, "socket:["); ok {
-			if inode, err := strconv.ParseUint(strings.TrimSuffix(text, "]"), 10, 32); err == nil {
-				into[uint32(inode)] = true
-			}
-		}
-	}
-	lists, _ := filepath.Glob(filepath.Join(dir, "task", "[0-9]*", "children"))
-	for _, list := range lists {
-		raw, err := os.ReadFile(list)
-		if err != nil {
-			continue
-		}
-		for _, f := range strings.Fields(string(raw)) {
-			if child, err := strconv.Atoi(f); err == nil {
-				socketsOf(child, into, false)
-			}
-		}
-	}
 }

@@ -44,6 +44,8 @@ var modules = map[string]string{
 	"golang.org/x/time":                     "a limit on bytes per second",
 	"github.com/prometheus/client_golang":   "/metrics in the form that everybody scrapes",
 	"github.com/prometheus/client_model":    "gives series that go-metrics names their standard names",
+	"github.com/prometheus/procfs":          "what /proc says of processes; the Prometheus client links it anyway",
+	"github.com/jsimonetti/rtnetlink/v2":    "the kernel's messages about addresses and routes",
 	"github.com/netresearch/go-cron":        "patterns of times, over the changes of the clock",
 	"go.etcd.io/bbolt":                      "looks at raft's log before it is opened for writing",
 	"go.uber.org/goleak":                    "tests: no goroutine left behind",

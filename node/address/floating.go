@@ -38,34 +38,35 @@ func errConfiguredByOther() fixableError {
 }
 
 // findLink returns the interface with the most specific network that contains the address, and updates f from the kernel's address list.
-func (f *floatingIP) findLink(k *kernel, all []ifaceAddr) (link, error) {
-	var network ifaceAddr
+func (f *floatingIP) findLink(k *kernel, all []InterfaceAddress) (link, error) {
+	var network InterfaceAddress
 	holderIndex := 0
 	f.present, f.listedFirst = false, false
 	for _, a := range all {
-		f.listedFirst = f.listedFirst || a.index == holderIndex && f.IP.Is4() && a.prefix.Addr().Is4() && !a.floating && !a.secondary
+		mayBeSource := a.Prefix.Addr().Is4() && !a.IsFloating && a.Flags&unix.IFA_F_SECONDARY == 0
+		f.listedFirst = f.listedFirst || a.Index == holderIndex && f.IP.Is4() && mayBeSource
 		switch {
-		case a.prefix.Addr() == f.IP && !a.floating:
+		case a.Prefix.Addr() == f.IP && !a.IsFloating:
 			return link{}, errConfiguredByOther()
-		case a.prefix.Addr() == f.IP:
-			holderIndex = a.index
-		case a.prefix.Contains(f.IP) && a.prefix.Bits() > network.prefix.Bits():
+		case a.Prefix.Addr() == f.IP:
+			holderIndex = a.Index
+		case a.Prefix.Contains(f.IP) && a.Prefix.Bits() > network.Prefix.Bits():
 			network = a
 		}
 	}
-	f.offSubnet = network.index == 0
-	if network.index == 0 && f.election.role == owner {
-		network.index = f.link.index // a restarting network manager briefly removes the server's own address
+	f.offSubnet = network.Index == 0
+	if network.Index == 0 && f.election.role == owner {
+		network.Index = f.link.index // a restarting network manager briefly removes the server's own address
 	}
-	if network.index == 0 && f.Interface == "" {
+	if network.Index == 0 && f.Interface == "" {
 		return link{}, fixableError{"no interface is in its network",
 			fmt.Sprintf("choose an address in the servers' network, or name the interface: %s@eth0", f.IP)}
 	}
-	if spec.IsReservedAddress(f.IP, network.prefix) {
-		return link{}, fixableError{fmt.Sprintf("it is the network or broadcast address of %s", network.prefix.Masked()),
+	if spec.IsReservedAddress(f.IP, network.Prefix) {
+		return link{}, fixableError{fmt.Sprintf("it is the network or broadcast address of %s", network.Prefix.Masked()),
 			"choose another address"}
 	}
-	l, err := k.lookupLink(network.index, f.Interface)
+	l, err := k.lookupLink(network.Index, f.Interface)
 	switch {
 	case errors.Is(err, unix.ENODEV):
 		return l, fixableError{"the interface does not exist", "compare the setting address with: ip link"}
@@ -77,7 +78,7 @@ func (f *floatingIP) findLink(k *kernel, all []ifaceAddr) (link, error) {
 	return l, err
 }
 
-func (f *floatingIP) ensureSocket(l link, all []ifaceAddr, tag clusterTag) error {
+func (f *floatingIP) ensureSocket(l link, all []InterfaceAddress, tag clusterTag) error {
 	if f.socket == nil || f.link.index != l.index || f.link.mac != l.mac {
 		f.leaveElection()
 		s, err := openSocket(l.index, codec{ip: f.IP, self: l.mac})
@@ -88,8 +89,8 @@ func (f *floatingIP) ensureSocket(l link, all []ifaceAddr, tag clusterTag) error
 	}
 	f.link, f.socket.tag = l, tag
 	for _, a := range all { // the kernel lists the link-local address last
-		if a.index == l.index && a.prefix.Addr().Is6() && !a.floating {
-			f.socket.source = a.prefix.Addr()
+		if a.Index == l.index && a.Prefix.Addr().Is6() && !a.IsFloating {
+			f.socket.source = a.Prefix.Addr()
 		}
 	}
 	if f.IP.Is6() && !f.socket.source.IsValid() {

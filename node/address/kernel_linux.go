@@ -8,20 +8,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/jsimonetti/rtnetlink/v2"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
 
-// kernel reads and changes this server's addresses through rtnetlink(7). Byte offsets refer to struct ifaddrmsg (1: prefix length, 2:
-// flags, 4: index) and struct ifinfomsg (2: type, 4: index, 8: flags). Attributes are padded to a multiple of 4 bytes.
+// kernel reads and changes this server's addresses through rtnetlink(7).
 type kernel struct{ conn *netlink.Conn }
-
-type ifaceAddr struct {
-	prefix    netip.Prefix
-	index     int  // interface index
-	floating  bool // added by a node process; moves between servers
-	secondary bool // IPv4: listed behind all primary addresses, and never chosen as a source
-}
 
 type link struct {
 	index     int
@@ -33,10 +26,8 @@ type link struct {
 
 // IsFloating reports whether this server currently holds ip as a floating address. It needs no configuration or privileges.
 func IsFloating(ip netip.Addr) bool {
-	var k kernel
-	defer k.close()
-	all, err := k.listAddresses()
-	return err == nil && slices.ContainsFunc(all, func(a ifaceAddr) bool { return a.floating && a.prefix.Addr() == ip })
+	all, _ := ListInterfaceAddresses()
+	return slices.ContainsFunc(all, func(a InterfaceAddress) bool { return a.IsFloating && a.Prefix.Addr() == ip })
 }
 
 func (k *kernel) ensureOpen() (err error) {
@@ -70,6 +61,7 @@ func newRequest(t netlink.HeaderType, flags netlink.HeaderFlags, data ...[]byte)
 	return netlink.Message{Header: netlink.Header{Type: t, Flags: netlink.Request | flags}, Data: slices.Concat(data...)}
 }
 
+// encodeAttr is for the attributes that the library cannot write. They are padded to a multiple of 4 bytes.
 func encodeAttr(t uint16, data []byte) []byte {
 	b := binary.NativeEndian.AppendUint16(nil, uint16(unix.SizeofRtAttr+len(data)))
 	return slices.Concat(binary.NativeEndian.AppendUint16(b, t), data, make([]byte, -len(data)&3))
@@ -84,38 +76,7 @@ func newAttrDecoder(m netlink.Message, headerSize int) (*netlink.AttributeDecode
 	return netlink.NewAttributeDecoder(m.Data[headerSize:])
 }
 
-// listAddresses returns all interface addresses. A deprecated host address with a short lifetime is recognized as floating.
-func (k *kernel) listAddresses() ([]ifaceAddr, error) {
-	replies, err := k.roundTrip(newRequest(unix.RTM_GETADDR, netlink.Dump, make([]byte, unix.SizeofIfAddrmsg)))
-	if err != nil {
-		return nil, fmt.Errorf("list the addresses: %w", err)
-	}
-	var out []ifaceAddr
-	for _, m := range replies {
-		d, err := newAttrDecoder(m, unix.SizeofIfAddrmsg)
-		if err != nil {
-			return nil, fmt.Errorf("list the addresses: %w", err)
-		}
-		var ip netip.Addr
-		var ttl unix.IfaCacheinfo
-		for d.Next() {
-			switch {
-			case d.Type() == unix.IFA_LOCAL, d.Type() == unix.IFA_ADDRESS && !ip.IsValid():
-				ip, _ = netip.AddrFromSlice(d.Bytes())
-			case d.Type() == unix.IFA_CACHEINFO:
-				if _, err := binary.Decode(d.Bytes(), binary.NativeEndian, &ttl); err != nil {
-					return nil, fmt.Errorf("read the lifetime of %s: %w", ip, err)
-				}
-			}
-		}
-		prefix := netip.PrefixFrom(ip, int(m.Data[1]))
-		out = append(out, ifaceAddr{prefix: prefix, index: int(binary.NativeEndian.Uint32(m.Data[4:])),
-			secondary: m.Data[2]&unix.IFA_F_SECONDARY != 0,
-			floating:  prefix.IsSingleIP() && ttl.Prefered == 0 && ttl.Valid <= uint32(upgradeLifetime/time.Second)})
-	}
-	return out, nil
-}
-
+// lookupLink reads a struct ifinfomsg (2: type, 4: index, 8: flags) itself, because the library fails when a kernel adds a counter.
 func (k *kernel) lookupLink(index int, name string) (link, error) {
 	query := make([]byte, unix.SizeofIfInfomsg)
 	if name == "" {
@@ -151,9 +112,11 @@ func (k *kernel) lookupLink(index int, name string) (link, error) {
 	return l, nil
 }
 
-func encodeHostAddress(ip netip.Addr, index int) []byte {
-	return slices.Concat([]byte{ipFamily(ip), byte(ip.BitLen()), 0, unix.RT_SCOPE_UNIVERSE}, encodeUint32(index),
-		encodeAttr(unix.IFA_LOCAL, ip.AsSlice()), encodeAttr(unix.IFA_ADDRESS, ip.AsSlice()))
+func encodeHostAddress(ip netip.Addr, index int, flags uint32) []byte {
+	m := rtnetlink.AddressMessage{Family: ipFamily(ip), PrefixLength: uint8(ip.BitLen()), Index: uint32(index),
+		Attributes: &rtnetlink.AddressAttributes{Local: ip.AsSlice(), Address: ip.AsSlice(), Flags: flags}}
+	data, _ := m.MarshalBinary() // it fails only for an invalid address, and the kernel refuses an empty request
+	return data
 }
 
 // renewAddresses adds the addresses or extends their lifetime in a single write. It returns one result per address.
@@ -163,14 +126,13 @@ func (k *kernel) renewAddresses(all []*floatingIP, ttl time.Duration) []error {
 	}
 	var requests []netlink.Message
 	for _, f := range all {
-		flags := unix.IFA_F_NOPREFIXROUTE
+		flags := uint32(unix.IFA_F_NOPREFIXROUTE)
 		if f.IP.Is6() {
 			flags |= unix.IFA_F_NODAD // the election has already checked for duplicates
 		}
 		preferred, valid, timestamps := encodeUint32(0), encodeUint32(int(ttl/time.Second)), make([]byte, 8)
 		requests = append(requests, newRequest(unix.RTM_NEWADDR, netlink.Create|netlink.Replace|netlink.Acknowledge,
-			encodeHostAddress(f.IP, f.link.index), encodeAttr(unix.IFA_FLAGS, encodeUint32(flags)),
-			encodeAttr(unix.IFA_CACHEINFO, slices.Concat(preferred, valid, timestamps))))
+			encodeHostAddress(f.IP, f.link.index, flags), encodeAttr(unix.IFA_CACHEINFO, slices.Concat(preferred, valid, timestamps))))
 	}
 	err := k.ensureOpen()
 	if err == nil {
@@ -190,7 +152,7 @@ func (k *kernel) renewAddresses(all []*floatingIP, ttl time.Duration) []error {
 }
 
 func (k *kernel) removeAddress(ip netip.Addr, index int) error {
-	_, err := k.roundTrip(newRequest(unix.RTM_DELADDR, netlink.Acknowledge, encodeHostAddress(ip, index)))
+	_, err := k.roundTrip(newRequest(unix.RTM_DELADDR, netlink.Acknowledge, encodeHostAddress(ip, index, 0)))
 	if errors.Is(err, unix.EADDRNOTAVAIL) || errors.Is(err, unix.ENODEV) {
 		return nil
 	}

@@ -136,7 +136,8 @@ func TestReportNamesTheHolder(t *testing.T) {
 }
 
 func TestLocateRefusesUnusableAddresses(t *testing.T) {
-	all := []ifaceAddr{{prefix: netip.MustParsePrefix("192.0.2.5/24"), index: 1}, {prefix: netip.MustParsePrefix("192.0.0.5/16"), index: 2}}
+	all := []InterfaceAddress{{Prefix: netip.MustParsePrefix("192.0.2.5/24"), Index: 1},
+		{Prefix: netip.MustParsePrefix("192.0.0.5/16"), Index: 2}}
 	for ip, want := range map[string]string{"192.0.2.5": "another program", "198.51.100.1": "no interface",
 		"192.0.2.255": "broadcast address of 192.0.2.0/24"} {
 		f := floatingIP{FloatingAddress: spec.FloatingAddress{IP: netip.MustParseAddr(ip)}, present: true}

@@ -3,9 +3,9 @@ package address
 import (
 	"errors"
 	"net/netip"
-	"slices"
 	"time"
 
+	"github.com/jsimonetti/rtnetlink/v2"
 	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
@@ -23,15 +23,19 @@ func ipFamily(ip netip.Addr) byte {
 // renewRoute adds the route to the network of an address that this server holds. The kernel removes an IPv4 route
 // together with its source address. An IPv6 route needs a lifetime, which a repeated request extends.
 func (k *kernel) renewRoute(address netip.Prefix, index int, ttl time.Duration) error {
-	ip := address.Addr()
-	expiry := encodeAttr(unix.RTA_PREFSRC, ip.AsSlice())
+	ip, seconds := address.Addr(), uint32(ttl/time.Second)
+	route := rtnetlink.RouteMessage{Family: ipFamily(ip), DstLength: uint8(address.Bits()), Table: unix.RT_TABLE_MAIN,
+		Protocol: unix.RTPROT_STATIC, Scope: unix.RT_SCOPE_LINK, Type: unix.RTN_UNICAST,
+		Attributes: rtnetlink.RouteAttributes{Dst: address.Masked().Addr().AsSlice(), OutIface: uint32(index), Priority: routeMetric}}
 	if ip.Is6() {
-		expiry = encodeAttr(unix.RTA_EXPIRES, encodeUint32(int(ttl/time.Second)))
+		route.Attributes.Expires = &seconds
+	} else {
+		route.Attributes.Src = ip.AsSlice()
 	}
-	header := []byte{ipFamily(ip), byte(address.Bits()), 0, 0, unix.RT_TABLE_MAIN, unix.RTPROT_STATIC, unix.RT_SCOPE_LINK, unix.RTN_UNICAST}
-	_, err := k.roundTrip(newRequest(unix.RTM_NEWROUTE, netlink.Create|netlink.Append|netlink.Acknowledge, header, encodeUint32(0),
-		encodeAttr(unix.RTA_DST, address.Masked().Addr().AsSlice()), encodeAttr(unix.RTA_OIF, encodeUint32(index)),
-		encodeAttr(unix.RTA_PRIORITY, encodeUint32(routeMetric)), expiry))
+	data, err := route.MarshalBinary()
+	if err == nil {
+		_, err = k.roundTrip(newRequest(unix.RTM_NEWROUTE, netlink.Create|netlink.Append|netlink.Acknowledge, data))
+	}
 	if errors.Is(err, unix.EEXIST) {
 		return nil
 	}
@@ -42,21 +46,16 @@ func (k *kernel) renewRoute(address netip.Prefix, index int, ttl time.Duration) 
 func (k *kernel) hasReturnRoute(ip netip.Addr, index int) bool {
 	neighbour := ip.AsSlice()
 	neighbour[len(neighbour)-1] ^= 1
-	header := slices.Concat([]byte{ipFamily(ip), byte(ip.BitLen()), byte(ip.BitLen())}, make([]byte, unix.SizeofRtMsg-3))
-	replies, err := k.roundTrip(newRequest(unix.RTM_GETROUTE, 0, header, encodeAttr(unix.RTA_DST, neighbour),
-		encodeAttr(unix.RTA_SRC, ip.AsSlice())))
-	if err != nil || len(replies) == 0 {
-		return false
-	}
-	d, err := newAttrDecoder(replies[0], unix.SizeofRtMsg)
+	route := rtnetlink.RouteMessage{Family: ipFamily(ip), DstLength: uint8(ip.BitLen()), SrcLength: uint8(ip.BitLen()),
+		Attributes: rtnetlink.RouteAttributes{Dst: neighbour}}
+	query, err := route.MarshalBinary()
 	if err != nil {
 		return false
 	}
-	for d.Next() {
-		if d.Type() == unix.RTA_OIF && int(d.Uint32()) == index {
-			return true
-		}
+	replies, err := k.roundTrip(newRequest(unix.RTM_GETROUTE, 0, query, encodeAttr(unix.RTA_SRC, ip.AsSlice())))
+	if err != nil || len(replies) == 0 || route.UnmarshalBinary(replies[0].Data) != nil {
+		return false
 	}
-	const typeOffset = 7
-	return replies[0].Data[typeOffset] == unix.RTN_LOCAL // the neighbour is also a floating address, so the check is inconclusive
+	// With a local route, the neighbour is also a floating address, so the check is inconclusive.
+	return int(route.Attributes.OutIface) == index || route.Type == unix.RTN_LOCAL
 }

@@ -15,7 +15,7 @@ func (m *Manager) checkEligible() error {
 }
 
 func (m *Manager) refreshInterfaces(now time.Time) {
-	var all []ifaceAddr
+	var all []InterfaceAddress
 	serverErr := m.checkEligible()
 	if serverErr == nil {
 		all, serverErr = m.kernel.listAddresses()

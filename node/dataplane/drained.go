@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"meshnode/node/dataplane/carried"
+	"meshnode/node/host/procfs"
 	"meshnode/node/supervisor"
 )
 
@@ -37,7 +38,7 @@ const drainLook = 20 * time.Millisecond
 
 // countConnections makes Drained wait for the connections of an adopted worker. Its own report may come after Drained has looked.
 func (p *Plane) countConnections(w supervisor.Worker, ports []uint16) {
-	if err := p.Proxy.Recover(w.App, w.ID, w.PID, false, ports...); err != nil {
+	if err := p.Proxy.Recover(w.App, w.ID, procfs.ListSocketInodes(procfs.ListTree(w.PID)...), ports...); err != nil {
 		p.log.Warn("a draining worker may end before its connections", "worker", w.ID, "err", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"meshnode/balancer"
 	"meshnode/balancer/proxy"
+	"meshnode/node/host/procfs"
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/nodeipc"
 	"meshnode/store/spec"
@@ -66,7 +67,11 @@ func (r *routes) Route(w supervisor.Worker) {
 	r.shared.restoreLinks(w) // it may have been out for a moment only
 	r.Proxy.Workers.Set(w.ID, newProxyWorker(w))
 	if w.Adopted && w.Channel != nil {
-		if err := r.Proxy.Recover(w.App, w.ID, w.PID, w.Reports); err != nil {
+		pids := procfs.ListTree(w.PID)
+		if w.Reports { // the worker itself tells which connections it has
+			pids = pids[1:]
+		}
+		if err := r.Proxy.Recover(w.App, w.ID, procfs.ListSocketInodes(pids...)); err != nil {
 			r.log.Warn("connections that a worker has are not counted", "worker", w.ID, "err", err)
 		}
 	}

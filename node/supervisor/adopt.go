@@ -136,16 +136,12 @@ const clockTick = 10 * time.Millisecond
 // startOf is when a process was started, as time that has passed since: the clock by which a former run noted it may have been set.
 // The kernel leaves parts of a tick away, and a job that was started for a time of its clock must not seem to be older than that time: it would run once more.
 func startOf(pid int, noted time.Time) time.Time {
-	f := procfs.Stat(pid)
+	stat := procfs.Stat(pid)
 	var up unix.Timespec
-	if len(f) < 20 || unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
+	if stat.PID == 0 || unix.ClockGettime(unix.CLOCK_BOOTTIME, &up) != nil {
 		return noted
 	}
-	at, err := strconv.ParseInt(f[19], 10, 64)
-	if err != nil {
-		return noted
-	}
-	return time.Now().Add(time.Duration(at+1)*clockTick - time.Duration(up.Nano()))
+	return time.Now().Add(time.Duration(stat.Starttime+1)*clockTick - time.Duration(up.Nano()))
 }
 
 // adoptLogs goes on with the pipes of a worker's output.

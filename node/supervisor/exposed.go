@@ -25,7 +25,7 @@ func (s PortScan) Find(app string, match func(port uint16, private bool) bool) u
 			continue
 		}
 		open := maps.Clone(s.wildcards())
-		maps.DeleteFunc(open, func(_ string, port uint16) bool { return !match(port, int(port) == p.spec.Port) })
+		maps.DeleteFunc(open, func(_ uint32, port uint16) bool { return !match(port, int(port) == p.spec.Port) })
 		if ports := open.HeldBy(p.PID); len(ports) > 0 {
 			return ports[0]
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"meshnode/node/supervisor/process"
+	"meshnode/node/host/procfs"
 )
 
 // send sends a signal to a worker.
@@ -72,7 +72,7 @@ func TestMemoryOfATree(t *testing.T) {
 	st := b.ready(1)
 	b.eventually("memory", func() bool {
 		b.sup.poke() // asked again at once
-		return process.TreeMemory(st.PID) > 150<<20
+		return procfs.TreeMemory(st.PID) > 150<<20
 	})
 }
 

@@ -1,12 +1,11 @@
 package supervisor
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -123,7 +122,7 @@ const anotherApp = "another app"
 
 func identifyPortHolder(port int) (holder, hint string) {
 	const suffix = ", and the app gets the port automatically"
-	pid := findListenerPID(uint16(port))
+	pid := procfs.FindListener(uint16(port))
 	switch {
 	case pid == 0:
 		return "another program of this server", "stop that program" + suffix
@@ -149,44 +148,10 @@ func mentionsAddrInUse(lines []string) bool {
 	})
 }
 
-// findListenerPID returns a process that listens on port (TCP state 0A), or 0. Other users' processes cannot be inspected.
-func findListenerPID(port uint16) int {
-	inodes := make(map[string]bool)
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		raw, err := os.ReadFile(table)
-		if err != nil {
-			continue // tcp6 is missing without IPv6
-		}
-		for line := range strings.Lines(string(raw)) {
-			fields := strings.Fields(line)
-			if len(fields) < 10 || fields[3] != "0A" {
-				continue
-			}
-			if a, ok := procfs.Address(fields[1]); ok && a.Port() == port {
-				inodes["socket:["+fields[9]+"]"] = true
-			}
-		}
-	}
-	if len(inodes) == 0 {
-		return 0
-	}
-	// Check the node first: its workers hold duplicates of its sockets, and the operator must not be told to stop them.
-	own, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", os.Getpid()))
-	all, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	for _, fd := range append(own, all...) {
-		if inodes[procfs.Link(fd)] {
-			pid, _ := strconv.Atoi(strings.Split(fd, "/")[2])
-			return pid
-		}
-	}
-	return 0
-}
-
 const maxCommandBytes = 80
 
 func readCommandLine(pid int) string {
-	raw, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline")) // empty if the process has exited
-	text := strings.TrimSpace(strings.ReplaceAll(string(raw), "\x00", " "))
+	text := strings.TrimSpace(strings.Join(procfs.ReadCommandLine(pid), " "))
 	if text == "" {
 		return "another program"
 	}
@@ -199,19 +164,9 @@ func findPM2Name(pid int, command string) (string, bool) {
 	if strings.HasPrefix(command, title) {
 		return "all", true
 	}
-	fields := procfs.Stat(pid)
-	if len(fields) < 2 {
+	if !strings.HasPrefix(readCommandLine(procfs.Stat(pid).PPID), title) {
 		return "", false
 	}
-	parent, err := strconv.Atoi(fields[1])
-	if err != nil || !strings.HasPrefix(readCommandLine(parent), title) {
-		return "", false
-	}
-	env, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "environ")) // unreadable for other users
-	for entry := range strings.SplitSeq(string(env), "\x00") {
-		if name, ok := strings.CutPrefix(entry, "name="); ok && name != "" {
-			return name, true
-		}
-	}
-	return "all", true
+	name, _ := procfs.ReadVariable(pid, "name") // unreadable for other users
+	return cmp.Or(name, "all"), true
 }

@@ -3,7 +3,7 @@ package workers
 import (
 	"slices"
 
-	"meshnode/node/supervisor/process"
+	"meshnode/node/host/procfs"
 
 	"meshnode/node/host/cgroup"
 	"meshnode/node/reconcile"
@@ -25,7 +25,7 @@ func (b *memoryBudget) fitWaveToMemory(w reconcile.Want, slots []supervisor.Stat
 	if !b.measured {
 		b.measured, b.free = true, cgroup.FreeMemory("/")/4*3 // leave a quarter for serving requests
 	}
-	return b.reserveWorkers(w.Wave, process.TreeMemory(slots[i].PID))
+	return b.reserveWorkers(w.Wave, procfs.TreeMemory(slots[i].PID))
 }
 
 // reserveWorkers reserves size bytes for each worker that fits and returns their number. One worker is always allowed.

@@ -3,12 +3,10 @@ package advertise
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -21,15 +19,9 @@ import (
 
 // ReadHost asks the kernel for this server's addresses, through rtnetlink(7).
 func ReadHost() (Host, error) {
-	conn, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
+	all, err := address.ListInterfaceAddresses()
 	if err != nil {
-		return nil, fmt.Errorf("open a netlink socket: %w", err)
-	}
-	defer conn.Close()
-	header := netlink.Header{Type: unix.RTM_GETADDR, Flags: netlink.Request | netlink.Dump}
-	replies, err := conn.Execute(netlink.Message{Header: header, Data: make([]byte, unix.SizeofIfAddrmsg)})
-	if err != nil {
-		return nil, fmt.Errorf("list the addresses: %w", err)
+		return nil, err
 	}
 	links, err := net.Interfaces()
 	if err != nil {
@@ -37,48 +29,16 @@ func ReadHost() (Host, error) {
 	}
 	uplink := readDefaultInterface()
 	var host Host
-	for _, m := range replies {
-		a, ok := parseAddrMessage(m)
-		i := slices.IndexFunc(links, func(l net.Interface) bool { return l.Index == a.index })
-		if !ok || i < 0 || a.flags&unix.IFA_F_TENTATIVE != 0 || a.mayBeFloating() && address.IsFloating(a.prefix.Addr()) {
+	for _, a := range all {
+		i := slices.IndexFunc(links, func(l net.Interface) bool { return l.Index == a.Index })
+		if !a.Prefix.Addr().IsGlobalUnicast() || i < 0 || a.Flags&unix.IFA_F_TENTATIVE != 0 || a.IsFloating {
 			continue
 		}
-		temporary := a.prefix.Addr().Is6() && a.flags&unix.IFA_F_TEMPORARY != 0 // for IPv4 this bit means "secondary"
-		host = append(host, Address{Prefix: a.prefix, Interface: links[i].Name, Down: links[i].Flags&net.FlagUp == 0,
-			Default: links[i].Name == uplink, Expiring: temporary || a.flags&unix.IFA_F_DEPRECATED != 0})
+		temporary := a.Prefix.Addr().Is6() && a.Flags&unix.IFA_F_TEMPORARY != 0 // for IPv4 this bit means "secondary"
+		host = append(host, Address{Prefix: a.Prefix, Interface: links[i].Name, Down: links[i].Flags&net.FlagUp == 0,
+			Default: links[i].Name == uplink, Expiring: temporary || a.Flags&unix.IFA_F_DEPRECATED != 0})
 	}
 	return host, nil
-}
-
-type addrMessage struct {
-	prefix netip.Prefix
-	index  int
-	flags  byte
-}
-
-// mayBeFloating reports whether a looks like a floating address, which moves between servers: a host address with a limited lifetime.
-func (a addrMessage) mayBeFloating() bool {
-	return a.prefix.IsSingleIP() && a.flags&unix.IFA_F_PERMANENT == 0
-}
-
-// parseAddrMessage reads a struct ifaddrmsg and its attributes. It reports false for an address that no other server could use.
-func parseAddrMessage(m netlink.Message) (addrMessage, bool) {
-	if len(m.Data) < unix.SizeofIfAddrmsg {
-		return addrMessage{}, false
-	}
-	d, err := netlink.NewAttributeDecoder(m.Data[unix.SizeofIfAddrmsg:])
-	if err != nil {
-		return addrMessage{}, false
-	}
-	var ip netip.Addr
-	for d.Next() {
-		// On a point-to-point link, IFA_ADDRESS is the other end.
-		if d.Type() == unix.IFA_LOCAL || d.Type() == unix.IFA_ADDRESS && !ip.IsValid() {
-			ip, _ = netip.AddrFromSlice(d.Bytes())
-		}
-	}
-	a := addrMessage{prefix: netip.PrefixFrom(ip, int(m.Data[1])), flags: m.Data[2], index: int(binary.NativeEndian.Uint32(m.Data[4:]))}
-	return a, ip.IsGlobalUnicast()
 }
 
 // maxRouteBytes bounds the search for the default route: a router's table has a million lines.
@@ -123,6 +83,6 @@ func watchHost(ctx context.Context, onChange func()) error {
 
 // isRelevantChange filters out the constant renewals of floating addresses and the link-local addresses of containers.
 func isRelevantChange(m netlink.Message) bool {
-	a, ok := parseAddrMessage(m)
-	return ok && (m.Header.Type == unix.RTM_DELADDR || !a.mayBeFloating() || a.flags&unix.IFA_F_DEPRECATED == 0)
+	a, err := address.ParseInterfaceAddress(m)
+	return err == nil && a.Prefix.Addr().IsGlobalUnicast() && (m.Header.Type == unix.RTM_DELADDR || !a.IsFloating)
 }

@@ -1,7 +1,6 @@
 package procfs
 
 import (
-	"strconv"
 	"time"
 )
 
@@ -20,7 +19,6 @@ type ancestry struct{ parent, group int }
 
 // CPUTimes returns the CPU time of each root's process tree, including exited children. Unrelated processes are read only once.
 func (m *CPUMeter) CPUTimes(roots []int) map[int]time.Duration {
-	const parent, group, firstTime, lastTime = 1, 2, 11, 14 // indexes into Stat: ppid, pgrp, and utime to cstime
 	times := make(map[int]time.Duration, len(roots))
 	for _, pid := range roots {
 		times[pid] = 0
@@ -32,24 +30,17 @@ func (m *CPUMeter) CPUTimes(roots []int) map[int]time.Duration {
 	for _, pid := range processIDs() {
 		a, known := m.parents[pid]
 		if !known {
-			if stat := Stat(pid); len(stat) > group {
-				a.parent, _ = strconv.Atoi(stat[parent])
-				a.group, _ = strconv.Atoi(stat[group])
-			}
+			stat := Stat(pid)
+			a = ancestry{stat.PPID, stat.PGRP}
 		}
 		seen[pid] = a
 	}
 	m.parents = seen
 	for pid := range seen {
 		root := m.findRoot(pid, times)
-		if root == 0 {
-			continue
-		}
-		if stat := Stat(pid); len(stat) > lastTime {
-			for _, field := range stat[firstTime : lastTime+1] {
-				ticks, _ := strconv.ParseInt(field, 10, 64)
-				times[root] += time.Duration(ticks) * clockTick
-			}
+		if root != 0 {
+			stat := Stat(pid)
+			times[root] += time.Duration(int(stat.UTime+stat.STime)+stat.CUTime+stat.CSTime) * clockTick
 		}
 	}
 	return times

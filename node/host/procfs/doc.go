@@ -3,5 +3,5 @@
 //
 // Concurrency: the package-level functions are stateless and safe for concurrent use.
 //
-// Read listening.go, sockets.go, wildcard.go, orphans.go, usage.go, family.go, then delay.go.
+// Read process.go, listening.go, sockets.go, wildcard.go, orphans.go, usage.go, then family.go.
 package procfs

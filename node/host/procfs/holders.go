@@ -1,7 +1,6 @@
 package procfs
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 	"sync"
@@ -45,16 +44,11 @@ func (h *SocketHolders) Find(uid int, inode uint32) int {
 // with an empty environment, and Chromium overwrites its own.
 func FindInheritedVariable(pid int, name string) string {
 	for pid > 1 {
-		_, after, found := bytes.Cut(appendEnviron([]byte{0}, pid), []byte("\x00"+name+"="))
+		value, found := ReadVariable(pid, name)
 		if found {
-			value, _, _ := bytes.Cut(after, []byte{0})
-			return string(value)
+			return value
 		}
-		fields := Stat(pid)
-		if len(fields) < 2 {
-			break
-		}
-		pid, _ = strconv.Atoi(fields[1])
+		pid = Stat(pid).PPID
 	}
 	return ""
 }

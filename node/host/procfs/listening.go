@@ -2,17 +2,18 @@ package procfs
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // Listening lists the TCP addresses on which the given processes listen by themselves, sorted. Of a worker in mode cluster that is what
@@ -20,36 +21,30 @@ import (
 // them counts once. Processes that are gone, and those of other users, are passed over. It reads /proc and takes some 10 us a process
 // and socket.
 func Listening(pids []int) ([]netip.AddrPort, error) {
-	sockets := make(map[string]bool) // inodes of what the processes have open
-	var spaces []string              // one process of each network namespace
-	seen := make(map[string]bool)
+	held := make(map[uint32]bool)
+	namespaces := make(map[string]int) // one process of each network namespace
 	for _, pid := range pids {
-		dir := "/proc/" + strconv.Itoa(pid)
-		fds, err := os.ReadDir(dir + "/fd")
-		if skip, err := passOver(err); skip || err != nil {
-			if err != nil {
-				return nil, err
-			}
-			continue
+		inodes, err := readSocketInodes(pid)
+		if err != nil {
+			return nil, err
 		}
-		for _, fd := range fds {
-			if inode, ok := strings.CutPrefix(Link(filepath.Join(dir, "fd", fd.Name())), "socket:["); ok {
-				sockets[strings.TrimSuffix(inode, "]")] = true
-			}
+		for _, inode := range inodes {
+			held[inode] = true
 		}
-		if ns := Link(dir + "/ns/net"); !seen[ns] {
-			seen[ns] = true
-			spaces = append(spaces, dir)
+		if len(inodes) > 0 {
+			namespaces[Link(fmt.Sprintf("/proc/%d/ns/net", pid))] = pid
 		}
 	}
 	var out []netip.AddrPort
-	for _, dir := range spaces {
-		for _, table := range []string{"/net/tcp", "/net/tcp6"} {
-			found, err := listeners(dir+table, sockets)
-			if err != nil {
-				return nil, err
+	for _, pid := range namespaces {
+		all, err := readListeners(fmt.Sprintf("/proc/%d/net", pid))
+		if err != nil {
+			return nil, err
+		}
+		for inode, addr := range all {
+			if held[inode] {
+				out = append(out, addr)
 			}
-			out = append(out, found...)
 		}
 	}
 	slices.SortFunc(out, netip.AddrPort.Compare)
@@ -76,39 +71,66 @@ func Link(path string) string {
 	return to
 }
 
-// listeners returns the listening sockets of a kernel table that are among those wanted.
-func listeners(path string, want map[string]bool) ([]netip.AddrPort, error) {
-	raw, err := os.ReadFile(path)
-	if skip, err := passOver(err); skip || err != nil {
-		return nil, err // without IPv6 there is no second table
+// readListeners returns the addresses of a network namespace's TCP listeners, by inode. Unlike the library, it does not read the
+// connections, of which there may be a million.
+func readListeners(folder string) (map[uint32]netip.AddrPort, error) {
+	found := make(map[uint32]netip.AddrPort)
+	err := errors.Join(readListenerTable(folder+"/tcp", found), readListenerTable(folder+"/tcp6", found))
+	return found, err
+}
+
+func readListenerTable(path string, found map[uint32]netip.AddrPort) error {
+	const address, state, inode, listening = 1, 3, 9, "0A"
+	file, err := os.Open(path)
+	if err != nil {
+		_, err = passOver(err) // without IPv6 there is no second table
+		return err
 	}
-	var out []netip.AddrPort
-	for s := bufio.NewScanner(bytes.NewReader(raw)); s.Scan(); {
-		f := strings.Fields(s.Text())
-		// sl local_address rem_address st ... inode is the tenth; 0A is the state of a listener.
-		if len(f) < 10 || f[3] != "0A" || !want[f[9]] {
-			continue
+	defer file.Close()
+	lines := bufio.NewScanner(file)
+	for lines.Scan(); lines.Scan(); { // the first line is the header
+		fields := strings.Fields(lines.Text())
+		if len(fields) <= inode || fields[state] != listening {
+			break // the kernel lists listeners first
 		}
-		if a, ok := Address(f[1]); ok {
-			out = append(out, a)
+		number, _ := strconv.ParseUint(fields[inode], 10, 32)
+		found[uint32(number)], _ = Address(fields[address])
+	}
+	return nil
+}
+
+// listListenersOn returns the inodes of the TCP listeners on a port.
+func listListenersOn(folder string, port uint16) map[uint32]netip.AddrPort {
+	all, _ := readListeners(folder) // the callers treat a listener that cannot be seen as absent
+	maps.DeleteFunc(all, func(_ uint32, addr netip.AddrPort) bool { return addr.Port() != port })
+	return all
+}
+
+// FindListener returns a process that listens on a TCP port, or 0. It prefers this one, whose workers hold duplicates of its sockets.
+func FindListener(port uint16) int {
+	listeners := listListenersOn("/proc/net", port)
+	if len(listeners) == 0 {
+		return 0
+	}
+	for _, pid := range append([]int{os.Getpid()}, processIDs()...) {
+		if slices.ContainsFunc(ListSocketInodes(pid), func(inode uint32) bool { return listeners[inode].IsValid() }) {
+			return pid
 		}
 	}
-	return out, nil
+	return 0
 }
 
 // TakesDatagrams reports whether a socket for datagrams is bound to the port, on whichever address.
 func TakesDatagrams(port uint16) bool {
-	for _, table := range []string{"/proc/net/udp", "/proc/net/udp6"} {
-		raw, err := os.ReadFile(table)
-		if err != nil {
-			continue // without IPv6 there is no second one
-		}
-		for s := bufio.NewScanner(bytes.NewReader(raw)); s.Scan(); {
-			if f := strings.Fields(s.Text()); len(f) > 1 {
-				if a, ok := Address(f[1]); ok && a.Port() == port {
-					return true
-				}
-			}
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return false
+	}
+	v4, _ := proc.NetUDP()
+	v6, _ := proc.NetUDP6() // missing without IPv6
+	for _, socket := range append(v4, v6...) {
+		if socket.LocalPort == uint64(port) {
+			return true
 		}
 	}
 	return false

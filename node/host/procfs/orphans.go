@@ -72,22 +72,6 @@ func Marked(mark []byte, spare []string) []int {
 	return out
 }
 
-// processIDs lists all processes. A glob for a file of each would also list every process's folder.
-func processIDs() (pids []int) {
-	proc, err := os.Open("/proc")
-	if err != nil {
-		return nil
-	}
-	defer proc.Close()
-	names, _ := proc.Readdirnames(-1) // after an error it returns the names so far
-	for _, name := range names {
-		if pid, err := strconv.Atoi(name); err == nil {
-			pids = append(pids, pid)
-		}
-	}
-	return pids
-}
-
 // appendEnviron appends the environment of a process. It appends nothing if the process has ended or belongs to another user.
 func appendEnviron(b []byte, pid int) []byte {
 	return AppendFile(b, "/proc/"+strconv.Itoa(pid)+"/environ")
@@ -95,7 +79,6 @@ func appendEnviron(b []byte, pid int) []byte {
 
 // RunOf is the mark of a process, empty if it has none.
 func RunOf(pid int) string {
-	_, after, _ := bytes.Cut(appendEnviron([]byte{0}, pid), []byte("\x00"+RunVariable+"="))
-	run, _, _ := bytes.Cut(after, []byte{0})
-	return string(run)
+	run, _ := ReadVariable(pid, RunVariable)
+	return run
 }

@@ -1,15 +1,16 @@
 package procfs
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -20,22 +21,9 @@ var ErrNoSocket = errors.New("no process of the worker listens at its port")
 // process has them as before. It takes the right to trace the process: root has it, and a node that runs its workers as its own user, unless the kernel is
 // told otherwise (kernel.yama.ptrace_scope). Errors: syscall.EPERM and the like, wrapped.
 func Sockets(leader int, port uint16) ([]int, error) {
-	wanted := make(map[string]bool)
-	for _, table := range []string{"tcp", "tcp6"} {
-		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", leader, table))
-		if err != nil {
-			continue // without IPv6 there is no second table
-		}
-		for s := bufio.NewScanner(bytes.NewReader(raw)); s.Scan(); {
-			if f := strings.Fields(s.Text()); len(f) >= 10 && f[3] == "0A" {
-				if a, ok := Address(f[1]); ok && a.Port() == port {
-					wanted["socket:["+f[9]+"]"] = true
-				}
-			}
-		}
-	}
+	wanted := listListenersOn(fmt.Sprintf("/proc/%d/net", leader), port)
 	fds, err := borrow(leader, wanted)
-	for _, pid := range groupOf(leader) {
+	for _, pid := range ListGroups([]int{leader})[leader][1:] {
 		if err != nil || len(wanted) == 0 {
 			break
 		}
@@ -53,7 +41,7 @@ func Sockets(leader int, port uint16) ([]int, error) {
 }
 
 // borrow duplicates those of a process's descriptors that are wanted, and takes them off the list. A process that is gone has none.
-func borrow(pid int, wanted map[string]bool) ([]int, error) {
+func borrow(pid int, wanted map[uint32]netip.AddrPort) ([]int, error) {
 	dir := filepath.Join("/proc", strconv.Itoa(pid), "fd")
 	open, err := os.ReadDir(dir)
 	if skip, err := passOver(err); skip || err != nil || len(wanted) == 0 {
@@ -67,9 +55,9 @@ func borrow(pid int, wanted map[string]bool) ([]int, error) {
 	}()
 	var out []int
 	for _, d := range open {
-		link := Link(filepath.Join(dir, d.Name()))
+		inode := parseSocketLink(Link(filepath.Join(dir, d.Name())))
 		n, err := strconv.Atoi(d.Name())
-		if err != nil || !wanted[link] {
+		if err != nil || !wanted[inode].IsValid() {
 			continue
 		}
 		if process < 0 {
@@ -81,51 +69,40 @@ func borrow(pid int, wanted map[string]bool) ([]int, error) {
 		if err != nil {
 			return out, fmt.Errorf("take a socket of worker %d: %w", pid, err)
 		}
-		delete(wanted, link)
+		delete(wanted, inode)
 		out = append(out, fd)
 	}
 	return out, nil
 }
 
-// groupOf lists the other processes of a group.
-func groupOf(leader int) []int {
-	var out []int
-	for _, pid := range processIDs() {
-		if pid == leader {
-			continue
-		}
-		if f := Stat(pid); len(f) > 2 && f[2] == strconv.Itoa(leader) {
-			out = append(out, pid)
-		}
+// parseSocketLink returns the inode in the target of a descriptor, or 0 if that is no socket.
+func parseSocketLink(target string) uint32 {
+	number, isSocket := strings.CutPrefix(target, "socket:[")
+	if !isSocket {
+		return 0
 	}
-	return out
+	inode, _ := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 32)
+	return uint32(inode)
 }
 
-// Stat is what the kernel says of a process behind its name: state, parent, group, and so on. It is empty where the process is gone.
-func Stat(pid int) []string {
-	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	i := bytes.LastIndexByte(raw, ')') // a name may have anything in it
-	if i < 0 {
-		return nil
+func readSocketInodes(pid int) (inodes []uint32, _ error) {
+	var targets []string
+	p, err := procfs.NewProc(pid)
+	if err == nil {
+		targets, err = p.FileDescriptorTargets()
 	}
-	return strings.Fields(string(raw[i+1:]))
+	for _, target := range targets {
+		inodes = append(inodes, parseSocketLink(target))
+	}
+	_, err = passOver(err)
+	return slices.DeleteFunc(inodes, func(inode uint32) bool { return inode == 0 }), err
 }
 
-// exiting is the flag of a process that has begun to end (PF_EXITING), which it does before its connections are closed.
-const exiting = 0x4
-
-// Ending reports whether a process has ended, or has begun to.
-func Ending(pid int) bool {
-	f := Stat(pid)
-	if len(f) < 7 || f[0] == "Z" || f[0] == "X" {
-		return true
+// ListSocketInodes returns the inode numbers of the open sockets of processes.
+func ListSocketInodes(pids ...int) (all []uint32) {
+	for _, pid := range pids {
+		inodes, _ := readSocketInodes(pid) // empty if the process has exited
+		all = append(all, inodes...)
 	}
-	flags, err := strconv.ParseUint(f[6], 10, 64)
-	return err == nil && flags&exiting != 0
-}
-
-// Stopped reports whether a process is stopped, by a signal or a debugger.
-func Stopped(pid int) bool {
-	f := Stat(pid)
-	return len(f) > 0 && (f[0] == "T" || f[0] == "t")
+	return all
 }

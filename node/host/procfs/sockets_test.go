@@ -2,7 +2,6 @@ package procfs
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 	"os"
@@ -54,9 +53,13 @@ func TestSocketsOfAGroup(t *testing.T) {
 	if addrs, err := Listening([]int{-1, leader, member}); err != nil || !slices.Equal(addrs, []netip.AddrPort{addr}) {
 		t.Errorf("got addresses %v, %v, want %v", addrs, err, addr)
 	}
-	w := Wildcards{"socket:[0]": 1, fmt.Sprintf("socket:[%d]", want.Ino): 80}
+	w := Wildcards{1: 1, uint32(want.Ino): 80}
 	if ports := w.HeldBy(member); !slices.Equal(ports, []uint16{80}) || len(w.HeldBy(stranger)) > 0 {
 		t.Errorf("got ports %v and %v, want 80 and none", ports, w.HeldBy(stranger))
+	}
+	tree := ListTree(os.Getpid())
+	if FindListener(addr.Port()) != os.Getpid() || tree[0] != os.Getpid() || !slices.Contains(tree, member) {
+		t.Errorf("got the listener %d and the tree %v, want this process first", FindListener(addr.Port()), tree)
 	}
 	if _, err := Sockets(stranger, addr.Port()); !errors.Is(err, ErrNoSocket) {
 		t.Errorf("another group: got %v, want ErrNoSocket", err)
@@ -102,8 +105,8 @@ func TestWildcardsAreListenersOnAllAddresses(t *testing.T) {
 	if err := os.WriteFile(table, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	w := make(Wildcards)
-	if w.readTable(table); len(w) != 1 || w["socket:[12]"] != 80 {
+	w := readWildcards(filepath.Dir(table))
+	if len(w) != 1 || w[12] != 80 {
 		t.Errorf("got %v, want socket 12 on port 80", w)
 	}
 }

@@ -6,47 +6,51 @@ import (
 	"strconv"
 	"strings"
 	"time"
-)
 
-// ListGroups returns the PIDs in each leader's process group. A process that leads no group maps to just itself.
-func ListGroups(leaders []int) map[int][]int {
-	out := make(map[int][]int, len(leaders))
-	for _, pid := range leaders {
-		out[pid] = []int{pid}
-	}
-	for _, pid := range processIDs() {
-		if stat := Stat(pid); len(stat) > 2 {
-			if group, _ := strconv.Atoi(stat[2]); out[group] != nil && out[pid] == nil {
-				out[group] = append(out[group], pid)
-			}
-		}
-	}
-	return out
-}
+	"github.com/prometheus/procfs"
+)
 
 // Scheduling is how long a thread has run, and how long it has waited for a CPU.
 type Scheduling struct{ Ran, Waited time.Duration }
 
 // ReadScheduling stores the times of a process's threads in byThread, keyed by thread ID.
 func ReadScheduling(pid int, byThread map[string]Scheduling) {
-	threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid)) // empty if the process has exited
+	threads, _ := procfs.AllThreads(pid) // empty if the process has exited
 	for _, thread := range threads {
-		var s Scheduling
-		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%s/schedstat", pid, thread.Name()))
-		if _, err := fmt.Sscan(string(text), &s.Ran, &s.Waited); err == nil {
-			byThread[thread.Name()] = s
+		s, err := thread.Schedstat()
+		if err == nil {
+			byThread[strconv.Itoa(thread.PID)] = Scheduling{time.Duration(s.RunningNanoseconds), time.Duration(s.WaitingNanoseconds)}
 		}
 	}
 }
 
-// ListSocketInodes returns the inode numbers of a process's open sockets.
-func ListSocketInodes(pid int) (inodes []uint32) {
-	fds, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid)) // empty if the process has exited
-	for _, fd := range fds {
-		if number, ok := strings.CutPrefix(Link(fmt.Sprintf("/proc/%d/fd/%s", pid, fd.Name())), "socket:["); ok {
-			inode, _ := strconv.ParseUint(strings.TrimSuffix(number, "]"), 10, 32)
-			inodes = append(inodes, uint32(inode))
-		}
+// RunQueueDelay returns the total time that a process's main thread (the event loop in Node.js) has waited for a CPU core. It returns 0 if
+// the kernel does not track this or the process is gone.
+func RunQueueDelay(pid int) time.Duration {
+	return time.Duration(readProcess(pid, procfs.Proc.Schedstat).WaitingNanoseconds)
+}
+
+// TreeMemory returns the resident memory of a process and all its descendants, in bytes.
+func TreeMemory(pid int) (sum uint64) {
+	for _, member := range ListTree(pid) {
+		sum += readProcess(member, procfs.Proc.Statm).ResidentBytes()
 	}
-	return inodes
+	return sum
+}
+
+// PrivateMemory returns a process's resident memory in bytes, excluding file-backed pages.
+func PrivateMemory(pid int) uint64 {
+	memory := readProcess(pid, procfs.Proc.Statm)
+	return memory.ResidentBytes() - min(memory.SHRBytes(), memory.ResidentBytes())
+}
+
+// ProportionalMemory is like PrivateMemory, but divides each page among the processes that share it. A call takes milliseconds.
+func ProportionalMemory(pid int) uint64 {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+	var kibibytes uint64
+	_, rest, _ := strings.Cut(string(text), "\nPss_Anon:")
+	if _, err := fmt.Sscan(rest, &kibibytes); err != nil { // an older kernel, or a process that hides its pages
+		return PrivateMemory(pid)
+	}
+	return kibibytes << 10
 }

@@ -1,7 +1,6 @@
 package procfs
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,34 +9,21 @@ import (
 	"strings"
 )
 
-// Wildcards holds the ports of TCP sockets that listen on all addresses, keyed by their link target in /proc/PID/fd ("socket:[inode]").
-type Wildcards map[string]uint16
+// Wildcards holds the ports of TCP sockets that listen on all addresses, by inode.
+type Wildcards map[uint32]uint16
 
 // ReadWildcards lists the sockets of this network namespace. Its cost does not grow with the number of connections.
-func ReadWildcards() Wildcards {
-	w := make(Wildcards)
-	w.readTable("/proc/net/tcp")
-	w.readTable("/proc/net/tcp6")
-	return w
-}
+func ReadWildcards() Wildcards { return readWildcards("/proc/net") }
 
-func (w Wildcards) readTable(table string) {
-	file, err := os.Open(table)
-	if err != nil {
-		return // without IPv6 there is no second table
-	}
-	defer file.Close()
-	lines := bufio.NewScanner(file)
-	lines.Scan() // skip the header
-	for lines.Scan() {
-		f := strings.Fields(lines.Text())
-		if len(f) < 10 || f[3] != "0A" {
-			return // the kernel lists listeners (state 0A) first
-		}
-		if a, ok := Address(f[1]); ok && a.Addr().IsUnspecified() {
-			w["socket:["+f[9]+"]"] = a.Port()
+func readWildcards(folder string) Wildcards {
+	w := make(Wildcards)
+	all, _ := readListeners(folder) // the next scan tries again
+	for inode, addr := range all {
+		if addr.Addr().IsUnspecified() {
+			w[inode] = addr.Port()
 		}
 	}
+	return w
 }
 
 // Search limits for HeldBy. Programs open their listeners at startup, so these have low descriptor numbers.
@@ -61,7 +47,7 @@ func (w Wildcards) HeldBy(pid int) (ports []uint16) {
 		fds, _ := dir.Readdirnames(maxDescriptors)
 		dir.Close()
 		for _, fd := range fds {
-			if port, ok := w[Link(filepath.Join(dir.Name(), fd))]; ok {
+			if port, ok := w[parseSocketLink(Link(filepath.Join(dir.Name(), fd)))]; ok {
 				ports = append(ports, port)
 			}
 		}

@@ -1,16 +1,15 @@
 package keeper
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/node/host/procfs"
 )
 
 // children are the processes that were forked here and are not reaped: an ended one stays on the kernel's table, and with it its number and
@@ -120,21 +119,9 @@ func adopt(on bool) {
 // zombies returns the children of this process that have ended and were not reaped.
 func zombies() map[int]bool {
 	out := make(map[int]bool)
-	lists, _ := filepath.Glob("/proc/self/task/[0-9]*/children") // a child is listed under the thread that has it
-	for _, list := range lists {
-		raw, err := os.ReadFile(list)
-		if err != nil {
-			continue // the thread has ended
-		}
-		for _, f := range bytes.Fields(raw) {
-			stat, err := os.ReadFile(fmt.Sprintf("/proc/%s/stat", f))
-			// The name, in brackets, may hold anything; the state comes after it.
-			if i := bytes.LastIndexByte(stat, ')'); err != nil || i < 0 || !bytes.HasPrefix(stat[i:], []byte(") Z")) {
-				continue
-			}
-			if pid, err := strconv.Atoi(string(f)); err == nil {
-				out[pid] = true
-			}
+	for _, pid := range procfs.ListChildren(os.Getpid()) {
+		if procfs.Stat(pid).State == "Z" {
+			out[pid] = true
 		}
 	}
 	return out

@@ -109,4 +109,4 @@ func (g *Group) Signal(signal unix.Signal) error {
 }
 
 // MeasureMemory implements Process.
-func (g *Group) MeasureMemory() uint64 { return TreeMemory(g.PID) }
+func (g *Group) MeasureMemory() uint64 { return procfs.TreeMemory(g.PID) }

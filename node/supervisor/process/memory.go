@@ -11,28 +11,6 @@ import (
 	"meshnode/node/host/cgroup"
 )
 
-// TreeMemory returns the resident memory of a process and all its descendants, in bytes.
-func TreeMemory(pid int) uint64 {
-	dir := filepath.Join("/proc", strconv.Itoa(pid))
-	raw, err := os.ReadFile(filepath.Join(dir, "statm"))
-	f := strings.Fields(string(raw))
-	if err != nil || len(f) < 2 {
-		return 0
-	}
-	pages, _ := strconv.ParseUint(f[1], 10, 64)
-	sum := pages * uint64(os.Getpagesize())
-	lists, _ := filepath.Glob(filepath.Join(dir, "task", "[0-9]*", "children"))
-	for _, list := range lists {
-		raw, _ := os.ReadFile(list) // the thread may have exited
-		for _, child := range strings.Fields(string(raw)) {
-			if n, err := strconv.Atoi(child); err == nil {
-				sum += TreeMemory(n)
-			}
-		}
-	}
-	return sum
-}
-
 // OOMCounter detects recent out-of-memory kills. The kernel does not name the victim; it only counts kills per cgroup and per server.
 type OOMCounter struct {
 	mu      sync.Mutex

@@ -34,7 +34,8 @@ func TestRunWaitsForTheChildrenThatItKills(t *testing.T) {
 	if files, _ := os.ReadDir("/proc/" + strconv.Itoa(pid) + "/fd"); len(files) > 0 {
 		t.Errorf("the child still has %d open files", len(files))
 	}
-	if stat := procfs.Stat(pid); len(stat) > 0 && (stat[0] != "Z" && stat[0] != "X" || stat[17] != "1" && stat[17] != "0") {
-		t.Errorf("the child has not ended: state %s, %s threads", stat[0], stat[17])
+	stat := procfs.Stat(pid)
+	if stat.PID != 0 && (stat.State != "Z" && stat.State != "X" || stat.NumThreads > 1) {
+		t.Errorf("the child has not ended: state %s, %d threads", stat.State, stat.NumThreads)
 	}
 }
