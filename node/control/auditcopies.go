@@ -5,8 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"meshnode/mesh"
@@ -16,8 +16,6 @@ import (
 
 const (
 	auditCopiesFile = "audit-copies.log"
-	// auditReplicas is how many live servers store copies of all audit entries. PickDutyServers picks by name, permanent servers first.
-	auditReplicas = 3
 	// auditCopyTimeout limits how long a change waits for replication. A replica fetches missed entries when it returns.
 	auditCopyTimeout = 500 * time.Millisecond
 )
@@ -26,11 +24,7 @@ const (
 func (c *accessController) replicateEntry(e api.AuditEntry) {
 	ctx, cancel := context.WithTimeout(context.Background(), auditCopyTimeout)
 	defer cancel()
-	others, _ := c.cluster.PickDutyServers(auditReplicas)
-	cluster.FanOut(ctx, c.cluster, others, func(context.Context) (api.None, error) { return api.None{}, nil },
-		func(ctx context.Context, peer *api.Client) (api.None, error) {
-			return api.Ask(ctx, peer, api.OpCopyAudit, e)
-		})
+	cluster.SendToLogReplicas(ctx, c.cluster, api.OpCopyAudit, e)
 }
 
 func (c *accessController) handleAuditCopy(_ context.Context, _ api.Request, e api.AuditEntry) (api.None, error) {
@@ -66,39 +60,31 @@ func lastEntries(all []api.AuditEntry, count int) []api.AuditEntry {
 
 // syncCopies runs until ctx ends. While this node is a replica, it fetches each peer's entries once, and again after the peer rejoins.
 func (c *accessController) syncCopies(ctx context.Context) {
-	fetched := make(map[string]time.Time) // each peer's Member.Since at the last fetch
-	for retry := (<-chan time.Time)(nil); ; {
-		select {
-		case <-c.membersChanged:
-		case <-retry:
-		case <-ctx.Done():
-			return
+	var turn sync.Mutex // two fetches at a time would both store an entry that both peers have
+	fetchOnce := func(ctx context.Context, peer *api.Client, fetches uint64) (uint64, error) {
+		if fetches > 0 {
+			return fetches, nil
 		}
-		retry = nil
-		if _, isReplica := c.cluster.PickDutyServers(auditReplicas); !isReplica {
-			clear(fetched)
-			continue
-		}
-		maps.DeleteFunc(fetched, func(name string, _ time.Time) bool { return !c.cluster.Members()[name].Status.Up() })
-		for _, m := range c.cluster.LivePeers() {
-			if since, done := fetched[m.Name]; done && since.Equal(m.Since) {
-				continue
-			}
-			if err := c.fetchCopies(ctx, m); err == nil || api.CodeOf(err) == api.CodeNotFound {
-				fetched[m.Name] = m.Since
-			} else {
-				retry = time.After(5 * time.Second) // gossip can announce a peer before its API is up
-			}
-		}
+		turn.Lock()
+		defer turn.Unlock()
+		return 1, c.fetchCopies(ctx, peer)
 	}
+	c.copier.Run(ctx, func(ctx context.Context) bool {
+		var peers []mesh.Member
+		_, isReplica := c.cluster.PickLogReplicas()
+		if isReplica {
+			peers = c.cluster.LivePeers()
+		}
+		return c.copier.CopyWith(ctx, peers, fetchOnce)
+	})
 }
 
 // fetchCopies stores a peer's entries that are missing here, except rejected requests. pastTime is the timeout for log queries.
-func (c *accessController) fetchCopies(ctx context.Context, from mesh.Member) error {
+func (c *accessController) fetchCopies(ctx context.Context, peer *api.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, pastTime)
 	defer cancel()
 	q := api.AuditQuery{Lines: api.MaxAuditEntries, Copies: true}
-	remote, err := api.Ask(ctx, c.cluster.Client(from), api.OpLocalAudit, q)
+	remote, err := api.Ask(ctx, peer, api.OpLocalAudit, q)
 	if err != nil || len(remote.Entries) == 0 {
 		return err
 	}
@@ -119,8 +105,5 @@ func (c *accessController) fetchCopies(ctx context.Context, from mesh.Member) er
 // MembersChanged signals that a server has joined or left. It does not block.
 func (c *Control) MembersChanged() {
 	c.opts.Insights.Events.MembersChanged()
-	select {
-	case c.access.membersChanged <- struct{}{}:
-	default:
-	}
+	c.access.copier.Wake()
 }

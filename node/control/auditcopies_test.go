@@ -25,7 +25,7 @@ func TestKeeperFetchesEachEntryOnce(t *testing.T) {
 	c := newAccessController(b, func(name string) string { return filepath.Join(dir, name) })
 	defer c.Close()
 	for range 2 {
-		must(t, c.fetchCopies(t.Context(), b.cluster.Members()["h1"]))
+		must(t, c.fetchCopies(t.Context(), b.cluster.Client(b.cluster.Members()["h1"])))
 	}
 	got, err := c.readCopies(api.AuditQuery{})
 	must(t, err)

@@ -19,14 +19,14 @@ type accessController struct {
 	base
 	audit *audit.Log
 	// refused logs forbidden requests separately, so that they cannot push accepted changes out of the audit log.
-	refused        *audit.Log
-	copies         *audit.Log // entries replicated from other servers
-	membersChanged chan struct{}
+	refused *audit.Log
+	copies  *audit.Log // entries replicated from other servers
+	copier  *cluster.Copier
 }
 
 func newAccessController(b base, dataPath func(name string) string) *accessController {
 	return &accessController{base: b, audit: audit.New(dataPath(auditFile)), refused: audit.New(dataPath(refusedFile)),
-		copies: audit.New(dataPath(auditCopiesFile)), membersChanged: make(chan struct{}, 1)}
+		copies: audit.New(dataPath(auditCopiesFile)), copier: cluster.NewCopier(b.cluster)}
 }
 
 func (c *accessController) Close() error {

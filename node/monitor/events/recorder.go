@@ -20,11 +20,9 @@ import (
 const FileName = "events.log"
 
 const (
-	// replicaCount servers, the replicas, store all events. PickDutyServers chooses running servers by name, permanent ones first.
-	replicaCount = 3
 	// batchSize keeps a request below the body size limit even if every character is escaped.
-	batchSize              = 200
-	batchDelay, retryDelay = 200 * time.Millisecond, 5 * time.Second
+	batchSize  = 200
+	batchDelay = 200 * time.Millisecond
 )
 
 // Recorder records this server's events and copies them to the replicas.
@@ -32,22 +30,14 @@ type Recorder struct {
 	*Log
 	cluster      *cluster.View
 	log          hclog.Logger
-	wake         chan struct{}
+	copier       *cluster.Copier
 	alerts       chan struct{}
 	alertPending atomic.Bool // notify the replicas even if there is no new event
-
-	sent map[string]replicaProgress // by replica ID; used only by Run
-}
-
-type replicaProgress struct {
-	upSince time.Time // when this changes, all events are sent again
-	seq     uint64    // last event sent
 }
 
 // NewRecorder returns a Recorder with the events loaded from path.
 func NewRecorder(path string, view *cluster.View, log hclog.Logger) *Recorder {
-	return &Recorder{Log: OpenLog(path), cluster: view, log: log, wake: make(chan struct{}, 1), alerts: make(chan struct{}, 1),
-		sent: make(map[string]replicaProgress)}
+	return &Recorder{Log: OpenLog(path), cluster: view, log: log, copier: cluster.NewCopier(view), alerts: make(chan struct{}, 1)}
 }
 
 func trySignal(c chan struct{}) {
@@ -60,7 +50,7 @@ func trySignal(c chan struct{}) {
 // Record adds an event without blocking. An event seen by several servers needs the same ID on each; otherwise ID may be empty.
 func (r *Recorder) Record(e api.Event) {
 	if e = r.stampEvent(e); e.Text != "" && r.Add(e) {
-		trySignal(r.wake)
+		r.copier.Wake()
 		r.alertIfNotable(e)
 	}
 }
@@ -79,7 +69,7 @@ func (r *Recorder) alertIfNotable(e api.Event) {
 // Alert notifies this server and the replicas that the status warnings may have changed. It does not block.
 func (r *Recorder) Alert() {
 	r.alertPending.Store(true)
-	trySignal(r.wake)
+	r.copier.Wake()
 	trySignal(r.alerts)
 }
 
@@ -87,32 +77,27 @@ func (r *Recorder) Alert() {
 func (r *Recorder) Alerts() <-chan struct{} { return r.alerts }
 
 // MembersChanged triggers copying the events to any new replicas. It does not block.
-func (r *Recorder) MembersChanged() { trySignal(r.wake) }
+func (r *Recorder) MembersChanged() { r.copier.Wake() }
 
 // Run saves and replicates events, and records configuration changes, until ctx is done.
 func (r *Recorder) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { r.recordConfigChanges(ctx) })
-	for retry := (<-chan time.Time)(nil); ctx.Err() == nil; {
-		select {
-		case <-ctx.Done():
-		case <-retry:
-		case <-r.wake:
-		}
-		sent := r.replicateEvents(ctx) // before saving, because the local disk may be the problem
+	var saveErr error
+	r.copier.Run(ctx, func(ctx context.Context) bool {
+		isSent := r.replicateEvents(ctx) // before saving, because the local disk may be the problem
 		err := r.saveToFile()
-		if err != nil && retry == nil {
+		if err != nil && saveErr == nil {
 			r.log.Warn("cannot write events", "err", err)
 		}
-		if retry = nil; !sent || err != nil {
-			retry = time.After(retryDelay)
-		}
+		saveErr = err
 		select {
 		case <-ctx.Done():
 		case <-time.After(batchDelay):
 		}
-	}
+		return isSent && err == nil
+	})
 }
 
 // Close saves the events recorded since Run returned.
@@ -122,7 +107,7 @@ func (r *Recorder) recordConfigChanges(ctx context.Context) {
 	r.cluster.AwaitCurrent(ctx) // skip changes made while this server was down
 	var before *spec.Cluster
 	for after := range r.cluster.Store.Watch(ctx) {
-		if _, isReplica := r.cluster.PickDutyServers(replicaCount); isReplica && before != nil && before.ID != "" {
+		if _, isReplica := r.cluster.PickLogReplicas(); isReplica && before != nil && before.ID != "" {
 			for _, e := range DescribeChange(before, after) {
 				r.Record(e)
 			}
@@ -133,39 +118,24 @@ func (r *Recorder) recordConfigChanges(ctx context.Context) {
 
 // replicateEvents sends each replica its unsent events and reports whether all succeeded. An empty batch stands for an Alert.
 func (r *Recorder) replicateEvents(ctx context.Context) (ok bool) {
-	replicas, _ := r.cluster.PickDutyServers(replicaCount)
-	next, alert := make([]replicaProgress, len(replicas)), r.alertPending.Swap(false)
-	var wg sync.WaitGroup
-	var failed atomic.Bool
-	for i, m := range replicas {
-		if next[i] = r.sent[m.ID]; !next[i].upSince.Equal(m.Since) {
-			next[i] = replicaProgress{upSince: m.Since}
+	replicas, _ := r.cluster.PickLogReplicas()
+	alert := r.alertPending.Swap(false)
+	return r.copier.CopyWith(ctx, replicas, func(ctx context.Context, peer *api.Client, seq uint64) (uint64, error) {
+		events, last := r.listAfter(seq)
+		batches := slices.Collect(slices.Chunk(events, batchSize))
+		if alert {
+			batches = append(batches, nil)
 		}
-		wg.Go(func() {
-			events, last := r.listAfter(next[i].seq)
-			batches := slices.Collect(slices.Chunk(events, batchSize))
-			if alert {
-				batches = append(batches, nil)
+		for _, batch := range batches {
+			ctx, cancel := context.WithTimeout(ctx, 2*cluster.PeerTimeout)
+			_, err := api.Ask(ctx, peer, api.OpCopyEvents, api.EventBatch{Events: batch})
+			cancel()
+			if err != nil {
+				return seq, err
 			}
-			for _, batch := range batches {
-				ctx, cancel := context.WithTimeout(ctx, 2*cluster.PeerTimeout)
-				_, err := api.Ask(ctx, r.cluster.Client(m), api.OpCopyEvents, api.EventBatch{Events: batch})
-				if cancel(); api.IsUnknownRoute(err) { // an older peer gets the events after its upgrade
-					return
-				} else if err != nil {
-					failed.Store(true)
-					return
-				}
-			}
-			next[i].seq = last
-		})
-	}
-	wg.Wait()
-	clear(r.sent)
-	for i, m := range replicas {
-		r.sent[m.ID] = next[i]
-	}
-	return !failed.Load()
+		}
+		return last, nil
+	})
 }
 
 // Routes returns the API routes for operators.
@@ -182,7 +152,7 @@ func (r *Recorder) handleBatch(_ context.Context, _ api.Request, in api.EventBat
 	}
 	for _, e := range in.Events {
 		if r.Add(e) {
-			trySignal(r.wake)
+			r.copier.Wake()
 			r.alertIfNotable(e)
 		}
 	}
@@ -197,7 +167,7 @@ func (r *Recorder) handleList(_ context.Context, _ api.Request, q api.EventQuery
 func (r *Recorder) Gather(ctx context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	replicas, _ := r.cluster.PickDutyServers(replicaCount)
+	replicas, _ := r.cluster.PickLogReplicas()
 	var all []api.Event
 	for _, a := range cluster.FanOut(ctx, r.cluster, replicas, func(context.Context) ([]api.Event, error) { return r.List(q), nil },
 		func(ctx context.Context, peer *api.Client) ([]api.Event, error) {
@@ -207,7 +177,7 @@ func (r *Recorder) Gather(ctx context.Context, _ api.Request, q api.EventQuery) 
 	}
 	for _, e := range all { // keep events once shown, in case their server fails before replicating them
 		if r.Add(e) {
-			trySignal(r.wake)
+			r.copier.Wake()
 		}
 	}
 	return applyLimit(q, all), nil

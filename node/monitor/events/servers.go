@@ -19,12 +19,7 @@ func (r *Recorder) RecordStop(ctx context.Context) {
 	r.Add(e)
 	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
 	defer cancel()
-	replicas, _ := r.cluster.PickDutyServers(replicaCount)
-	// A replica that misses the event gets it after this node's next start.
-	cluster.FanOut(ctx, r.cluster, replicas, func(context.Context) (api.None, error) { return api.None{}, nil },
-		func(ctx context.Context, peer *api.Client) (api.None, error) {
-			return api.Ask(ctx, peer, api.OpCopyEvents, api.EventBatch{Events: []api.Event{e}})
-		})
+	cluster.SendToLogReplicas(ctx, r.cluster, api.OpCopyEvents, api.EventBatch{Events: []api.Event{e}})
 }
 
 // RecordMembers records status changes of peers.
