@@ -120,4 +120,5 @@ func TestHistoryOutlastsRestartAndUpgrade(t *testing.T) {
 	n.Restart()
 	n.Voters(time.Minute, 1, 1)
 	awaitRequest()
+	suite.AwaitOutput(t, n, `"route": "GET /"`, "routes", "-json")
 }

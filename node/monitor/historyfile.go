@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"meshnode/balancer/stats"
 	"meshnode/node/monitor/history"
 	"meshnode/store/wholefile"
 )
@@ -18,10 +20,11 @@ const (
 )
 
 type savedApp struct {
-	Cluster string        `json:"cluster"`
-	Name    string        `json:"app"`
-	Created uint64        `json:"created"` // distinguishes the app from a deleted one of the same name
-	History history.Saved `json:"history"`
+	Cluster string         `json:"cluster"`
+	Name    string         `json:"app"`
+	Created uint64         `json:"created"` // distinguishes the app from a deleted one of the same name
+	History history.Saved  `json:"history"`
+	Routes  []stats.Window `json:"routes,omitempty"`
 }
 
 // loadHistory reads one savedApp per line. It skips unreadable data, because statistics are not worth failing startup for.
@@ -34,6 +37,7 @@ func (m *Monitor) loadHistory() {
 		var saved savedApp
 		if json.Unmarshal(line, &saved) == nil && saved.Cluster == state.ID && state.Apps.Get(saved.Name).Created == saved.Created {
 			m.history.Restore(saved.Name, saved.History)
+			m.earlierRoutes[saved.Created] = saved.Routes
 		}
 	}
 }
@@ -53,9 +57,14 @@ func (m *Monitor) saveHistoryLoop(ctx context.Context) {
 func (m *Monitor) saveHistory() error {
 	var text bytes.Buffer
 	state, encoder := m.opts.Cluster.State(), json.NewEncoder(&text)
+	counters := m.opts.Plane.Counters.List(state)
 	for app := range state.Apps.Pointers() {
+		routes := m.listEarlierRoutes(app.Created)
+		if counters[app.Name] != nil {
+			routes = append(routes, counters[app.Name].Routes.ListWindows(time.Now())...)
+		}
 		m.mu.Lock()
-		saved := savedApp{state.ID, app.Name, app.Created, m.history.Save(app.Name)}
+		saved := savedApp{state.ID, app.Name, app.Created, m.history.Save(app.Name), routes}
 		m.mu.Unlock()
 		if err := encoder.Encode(saved); err != nil {
 			return err
@@ -65,4 +74,17 @@ func (m *Monitor) saveHistory() error {
 		return nil
 	}
 	return wholefile.Write(filepath.Join(m.opts.Folder, historyFile), text.Bytes(), 0o600)
+}
+
+// listEarlierRoutes returns what former runs of the node have counted for an app's routes, as far as that is still recent.
+func (m *Monitor) listEarlierRoutes(created uint64) []stats.Window {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	recent := slices.DeleteFunc(slices.Clone(m.earlierRoutes[created]), func(w stats.Window) bool {
+		return time.Since(w.End) > stats.RouteSpan
+	})
+	if len(recent) == 0 {
+		delete(m.earlierRoutes, created)
+	}
+	return recent
 }

@@ -50,13 +50,15 @@ type Monitor struct {
 	inspector *inspector
 	meter     *usageMeter
 
-	mu         sync.Mutex // guards all below
-	history    *history.History
-	apps       map[string]*appState
-	counters   map[string]*stats.Counter
-	steps      int    // recorded since the start
-	diagnosing int    // diagnoses in progress
-	unrecorded uint64 // requests left out of the history
+	mu       sync.Mutex // guards all below
+	history  *history.History
+	apps     map[string]*appState
+	counters map[string]*stats.Counter
+	// earlierRoutes has what former runs of the node have counted, by App.Created.
+	earlierRoutes map[uint64][]stats.Window
+	steps         int    // recorded since the start
+	diagnosing    int    // diagnoses in progress
+	unrecorded    uint64 // requests left out of the history
 }
 
 type appState struct {
@@ -81,7 +83,7 @@ type appState struct {
 // New returns a Monitor. Call Run to start it.
 func New(opts Options) *Monitor {
 	return &Monitor{opts: opts, inspector: newInspector(opts), meter: newUsageMeter(opts), history: history.New(time.Now()),
-		apps: make(map[string]*appState)}
+		apps: make(map[string]*appState), earlierRoutes: make(map[uint64][]stats.Window)}
 }
 
 // Run records a step every five seconds until ctx is done.
@@ -124,7 +126,9 @@ func (m *Monitor) recordStep() map[string]slowness.Verdict {
 	counters := m.opts.Plane.Counters.List(state)
 	pids := make(map[string][]int)
 	for _, s := range m.opts.Plane.Supervisor.Status() {
-		memory[s.App] += m.opts.Sampler.Process(s.PID).Memory
+		if state.Apps.Get(s.App).Service.Connect == "" { // or the process only stands in for the program
+			memory[s.App] += m.opts.Sampler.Process(s.PID).Memory
+		}
 		pids[s.App] = append(pids[s.App], s.PID)
 	}
 	m.mu.Lock()

@@ -42,6 +42,14 @@ func (m *Monitor) readRoutes(_ context.Context, _ api.Request, q api.RouteNames)
 			out[app] = counter.Routes.Report(names)
 		}
 	}
+	for app, names := range q {
+		if len(names) > 0 { // findings ask by name, and judge only what happens now
+			continue
+		}
+		for _, w := range m.listEarlierRoutes(m.opts.Cluster.State().Apps.Get(app).Created) {
+			out[app] = append(out[app], stats.Route{Name: w.Route, HalfHour: w.Counts, Failures: w.Failures})
+		}
+	}
 	return out, nil
 }
 
