@@ -78,7 +78,7 @@ func SortFindings(all []Warning) {
 	// Within a severity, apps that are down come first, then root causes. A later position in this list sorts earlier; others rank -1.
 	causeRank := func(w Warning) int {
 		return slices.Index([]string{FindingSlow, FindingConfined, FindingServer, FindingMajority,
-			"pinned_away", "files_missing", "no_instance_serves", "app_down", "server_shut_out"}, w.Code)
+			"pinned_away", "files_missing", "no_instance_serves", "app_down", "database_down", "server_shut_out"}, w.Code)
 	}
 	slices.SortStableFunc(all, func(a, b Warning) int {
 		return cmp.Or(cmp.Compare(SeverityRank(a.Severity), SeverityRank(b.Severity)), cmp.Compare(causeRank(b), causeRank(a)),

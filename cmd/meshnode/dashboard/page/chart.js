@@ -13,15 +13,35 @@ function plot(points, span, series, height, label) {
     series.map(area));
 }
 
+// groupEvents joins the events whose marks would overlap. place returns a time's position in percent of the width.
+function groupEvents(events, place) {
+  const room = (100 * 48) / (document.getElementById('charts').clientWidth || 800);
+  const groups = [];
+  for (const e of events.toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time))) {
+    const x = Math.min(place(Date.parse(e.time)), 100 - room / 2);
+    if (groups.at(-1)?.x - x < room) groups.at(-1).events.push(e);
+    else groups.push({ x, events: [e] });
+  }
+  return groups;
+}
+
+// drawMark shows a group's newest release, and its worst problem. The tooltip has all events.
+function drawMark({ x, events }) {
+  const release = events.find((e) => e.code === 'released');
+  const [severity] = events.filter((e) => e.code !== 'released').map(severityOf).toSorted((a, b) => rank(a) - rank(b));
+  const showsShape = !release || severity === 'critical' || severity === 'warning';
+  return svg('text', { x: `${x}%`, y: 14, 'text-anchor': 'middle' },
+    svg('title', {}, events.map((e) => `${clock(e.time, true)} ${e.text}`).join('\n')),
+    release && svg('tspan', { class: 'released' }, `↑${release.release}`), showsShape && svg('tspan', { class: severity }, shapes[severity]));
+}
+
 // timeAxis has the events below the time at which they have happened.
 function timeAxis(points, span, events) {
   const { step, slots } = spans[span];
   const end = (points.length ? Date.parse(points.at(-1).time) : Date.now()) + step;
   const place = (time) => Math.min(100 - (100 * (end - time)) / (step * slots), 99.3);
-  const marks = events.filter((e) => place(Date.parse(e.time)) > 0 && e.kind !== 'job' &&
-    (e.kind !== 'deploy' || e.code || e.severity)).map((e) =>
-    svg('text', { x: `${place(Date.parse(e.time))}%`, y: 14, 'text-anchor': 'middle', class: e.code === 'released' ? 'released' : severityOf(e) },
-      svg('title', {}, `${clock(e.time, true)} ${e.text}`), e.code === 'released' ? `↑${e.release}` : shapes[severityOf(e)]));
+  const shown = events.filter((e) => place(Date.parse(e.time)) > 0 && e.kind !== 'job' && (e.kind !== 'deploy' || e.code || e.severity));
+  const marks = groupEvents(shown, place).map(drawMark);
   const every = { '5m': 60e3, '1h': 900e3, '24h': 216e5, '7d': 1728e5 }[span];
   const labels = [];
   for (let time = Math.floor(end / every) * every; place(time) > 5; time -= every) {

@@ -37,7 +37,7 @@ function trafficFigures(r) {
 }
 
 function titleOf(f) {
-  const titles = { slow: `${f.app} is slow`, failing: `${f.app} fails`, server_failed: `${f.subject} has failed`,
+  const titles = { slow: `${f.app} is slow`, failing: `${f.app} fails`, server_failed: f.what,
     no_majority: 'The cluster has no majority', app_failed: `${f.app} has failed`, crash_loop: `${f.app} keeps crashing`,
     app_down: `${f.app} is down`, pinned_away: `${f.app} is down`, no_instance_serves: `${f.app} is down`,
     files_missing: `Files of ${f.app} are missing`, replica_failing: `${f.app} lacks a replica`,
@@ -53,7 +53,8 @@ function drawHeadline({ status, routes = [] }, view, first) {
   const own = view.app && causes && el('p', { class: 'dim' }, `Error responses of meshnode's own since its start: ${causes}`);
   if (first) {
     const route = routes.find((r) => r.app === first.app && r.route === first.routes?.[0] && r.failures.length > 0);
-    return [el('h1', {}, mark(first.severity ?? 'warning'), titleOf(first)), el('p', { class: 'finding' }, first.what),
+    return [el('h1', {}, mark(first.severity ?? 'warning'), titleOf(first)),
+      titleOf(first) !== first.what && el('p', { class: 'finding' }, first.what),
       el('p', { class: 'dim' }, [about(first), first.remedy].filter(Boolean).join('; ')),
       first.code !== 'route_failing' && trafficFigures(app?.requests), own,
       route && el('p', {}, el('a', { href: failureLink(route, route.failures[0], view) }, 'See what the worker has printed')),
@@ -94,7 +95,7 @@ function appRow(a, status, view) {
   const workers = a.stopped ? 'stopped' : a.ready === 0 && a.ended > 0 ? 'has run' : `${a.ready}/${a.workers}`;
   return { severity: a.stopped ? 'note' : worst(status.warnings.filter((f) => f.app === a.app)),
     cells: [el('a', { href: link({ ...view, app: a.app }) }, a.app), r ? latency(r.p50_seconds) : '-', r ? latency(r.p99_seconds) : '-',
-      r ? String(r.failed) : '-', r ? rate(r.per_second) : '-', workers, bytes(a.memory_bytes ?? 0), String(a.release)] };
+      r ? String(r.failed) : '-', r ? rate(r.per_second) : '-', workers, a.memory_bytes ? bytes(a.memory_bytes) : '-', String(a.release)] };
 }
 
 function serverRow(m, status) {
@@ -107,8 +108,9 @@ function serverRow(m, status) {
 }
 
 function workerRow(w) {
-  return { severity: { ready: 'good', failed: 'critical', backoff: 'warning' }[w.status] ?? 'note',
-    cells: [`${w.worker} on ${w.node}`, w.status, percent(w.cpu_percent / 100), bytes(w.memory_bytes), String(w.connections),
+  return { severity: { ready: 'good', failed: 'critical', backoff: 'warning' }[w.status] ?? (w.problem ? 'warning' : 'note'),
+    cells: [`${w.worker} on ${w.node}`, w.problem || w.status,
+      ...(w.memory_bytes ? [percent(w.cpu_percent / 100), bytes(w.memory_bytes)] : ['-', '-']), String(w.connections),
       String(w.restarts), String(w.release)] };
 }
 
