@@ -71,8 +71,9 @@ func TestReplicasDuringPlannedWork(t *testing.T) {
 
 	primary := w.awaitProtected()
 	w.must("timeline() { sql 'select left(pg_walfile_name(pg_current_wal_lsn()), 8)'; }; before=$(timeline)")
-	w.must(`meshnode deploy -build-on server -build 'for i in 1 2 3 4; do timeout 30 sh -c "while :; do :; done" & done
-		dd if=/dev/zero of=big bs=1M count=2000 conv=fsync; rm big; wait'`)
+	w.show(`(mkdir ~/busy && cd ~/busy && npm init -y && echo 'setInterval(() => {}, 1000)' >index.js &&
+		meshnode deploy -total 1 -build-on server -build 'for i in 1 2 3 4; do timeout 30 sh -c "while :; do :; done" & done
+		dd if=/dev/zero of=big bs=1M count=2000 conv=fsync; rm big; wait')`, "2000.0 records out")
 	w.show("cp ~/meshnode-linux ~/next && echo >>~/next && mv ~/next ~/.local/bin/meshnode && meshnode server upgrade")
 	w.must("[ $before = $(timeline) ]")
 	l.expectRecovery("a build and an upgrade", 0, handOverLimit)
