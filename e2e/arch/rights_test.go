@@ -41,7 +41,6 @@ var fileCallExceptions = map[string]string{
 	"node/workers/delivery/virtualenv.go": "a new folder that its user does not have yet",
 	"node/supervisor/descriptors.go":      "the folder of sockets in the data folder, and a pipe",
 	"node/supervisor/health.go":           "an address",
-	"node/supervisor/portconflict.go":     "/proc",
 	"node/supervisor/notify.go":           "a name without a file",
 	"node/logs/book.go":                   "stored logs in the data folder",
 	"node/logs/accesslog.go":              "stored logs in the data folder",

@@ -32,7 +32,7 @@ type Caller struct {
 	Via         string `json:"via"`                   // one of the above; empty = a way that nobody has described, which gets nothing
 	UID         int    `json:"uid"`                   // number of the user at the socket, as the kernel says; -1 = there is none
 	User        string `json:"user,omitempty"`        // name of that user, where the server has one
-	Login       string `json:"login,omitempty"`       // the login user behind sudo, if different
+	Login       string `json:"login,omitempty"`       // the login user behind sudo, or else the user@machine that a client by SSH names
 	PID         int    `json:"pid,omitempty"`         // process at the socket
 	Certificate string `json:"certificate,omitempty"` // name in the certificate
 	Role        string `json:"role,omitempty"`        // role in that certificate
@@ -76,7 +76,7 @@ func (c Caller) Named() Caller {
 	number := strconv.Itoa(c.UID)
 	c.User = userName(number)
 	if text, err := os.ReadFile(fmt.Sprintf("/proc/%d/loginuid", c.PID)); err == nil {
-		c.Login = loginOf(string(text), number)
+		c.Login = cmp.Or(loginOf(string(text), number), c.Login)
 	}
 	return c
 }

@@ -44,10 +44,13 @@ func (c Capacity) String() string {
 	if c.LoadWithoutLargest != nil {
 		text += fmt.Sprintf("without %s that would be %.0f %%; ", c.Largest, 100**c.LoadWithoutLargest)
 	}
-	if c.Wanted == 1 {
-		text += "1 server wanted"
-	} else {
-		text += fmt.Sprintf("%d servers wanted", c.Wanted)
+	switch missing := c.Wanted - c.Servers; {
+	case missing <= 0:
+		text += "no more servers needed"
+	case missing == 1:
+		text += "1 more server needed"
+	default:
+		text += fmt.Sprintf("%d more servers needed", missing)
 	}
 	switch c.Limit {
 	case LimitNone:

@@ -22,6 +22,8 @@ const maxAnswer = 64 << 20 // a full cluster's workers fit many times over
 type Client struct {
 	// Remote says that this program runs on another machine than the node. The node cannot tell that of a caller who comes by SSH.
 	Remote bool
+	// Operator, like alice@laptop, tells apart the people who share an account on the server.
+	Operator string
 	// Remedies, if set, rewrites the commands that a server recommends to those that work on this machine.
 	Remedies *strings.Replacer
 
@@ -151,6 +153,9 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte, aft
 func (c *Client) do(request *http.Request, via *http.Client) (*http.Response, error) {
 	ctx, method, path := request.Context(), request.Method, request.URL.Path
 	attemptFrom(ctx).setHeader(request.Header)
+	if c.Operator != "" {
+		request.Header.Set(operatorHeader, url.PathEscape(c.Operator))
+	}
 	response, err := via.Do(request)
 	if err != nil {
 		var wrapped *url.Error

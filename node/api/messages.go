@@ -109,7 +109,7 @@ type WorkerStatus struct {
 	Release     uint64  `json:"release"`
 	Restarts    uint64  `json:"restarts"`
 	CPU         float64 `json:"cpu_percent"`  // 100 = one core
-	Memory      uint64  `json:"memory_bytes"` // resident memory
+	Memory      uint64  `json:"memory_bytes"` // resident memory; 0 for an app with `connect`, whose program runs elsewhere
 	Load        float64 `json:"load"`         // busy share of its event loop, or of one core, in the last second; 0 to 1
 	Connections int     `json:"connections"`
 	Uptime      float64 `json:"uptime_seconds"`
@@ -204,6 +204,7 @@ type NodeProgress struct {
 	Note    string `json:"note,omitempty"`    // how the last of these ended, and whether it is started again
 	Standby string `json:"standby,omitempty"` // why a worker there is on standby
 
+	IsJob        bool              `json:"job,omitempty"`           // its workers run on a schedule, and end
 	StandbyCause spec.StandbyCause `json:"standby_cause,omitempty"` // the same as one word
 	AwaitsData   bool              `json:"awaits_data,omitempty"`   // it does not start, because files that it has written are missing
 }

@@ -52,7 +52,8 @@ type Refusal struct {
 	Kept    uint64   `json:"kept"` // release that serves instead
 	Node    string   `json:"node"` // where it failed; empty when an operator took it back
 	Reason  string   `json:"reason"`
-	Tail    []string `json:"tail"` // last output of the worker that failed
+	Tail    []string `json:"tail"`          // last output of the worker that failed
+	IsJob   bool     `json:"job,omitempty"` // what failed is a run of a job
 }
 
 // Answers are how workers have answered requests.

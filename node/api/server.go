@@ -160,6 +160,7 @@ func (s *Server) guarded(route Route) http.HandlerFunc {
 			serve(w, r, route, nil)
 			return
 		}
+		r = withOperatorName(r)
 		rec := s.begin(route, r)
 		if rec != nil {
 			r = r.WithContext(context.WithValue(r.Context(), recordKey{}, rec))

@@ -15,13 +15,13 @@ func TestCapacityText(t *testing.T) {
 		LimitNone: "", LimitCPU: " (limit: cpu)", LimitWorkers: " (limit: the workers of x)", LimitEntry: " (limit: entry on x)",
 		LimitMemory: " (limit: memory on x)", LimitWaiting: " (limit: x is waiting for another service)",
 	} {
-		c := Capacity{Used: 0.99, Cores: 4, Wanted: 1, Limit: limit, LimitedBy: "x"}
-		if want = "0.99 of 4 cores in use; 1 server wanted" + want; c.String() != want {
+		c := Capacity{Used: 0.99, Cores: 4, Wanted: 5, Servers: 3, Limit: limit, LimitedBy: "x"}
+		if want = "0.99 of 4 cores in use; 2 more servers needed" + want; c.String() != want {
 			t.Errorf("got %q, want %q", c, want)
 		}
 	}
 	c := Capacity{Used: 0.996, Cores: 2.5, Wanted: 2, Servers: 3, Limit: LimitNone, Largest: "h", LoadWithoutLargest: new(0.75)}
-	if want := "1 of 2.5 cores in use; without h that would be 75 %; 2 servers wanted"; c.String() != want {
+	if want := "1 of 2.5 cores in use; without h that would be 75 %; no more servers needed"; c.String() != want {
 		t.Errorf("got %q, want %q", c, want)
 	}
 }

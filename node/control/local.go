@@ -11,6 +11,7 @@ import (
 	"meshnode/node/api/findings"
 	"meshnode/node/cluster/advertise"
 	"meshnode/node/dataplane"
+	"meshnode/node/host/load"
 	"meshnode/node/logs"
 	"meshnode/node/supervisor"
 	"meshnode/node/text/foldername"
@@ -120,7 +121,10 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 		}
 	}
 	if s.Runs() {
-		u := c.opts.Sampler.Process(s.PID)
+		var u load.Usage
+		if c.cluster.State().Apps.Get(s.App).Service.Connect == "" { // or the process only stands in for the program
+			u = c.opts.Sampler.Process(s.PID)
+		}
 		w.CPU, w.Memory, w.Uptime = u.CPU, u.Memory, time.Since(s.StartedAt).Seconds()
 		w.Load = min(u.CPU/100, 1)
 		if s.Busy.Known {

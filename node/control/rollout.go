@@ -34,7 +34,8 @@ func describeRefusal(p spec.Past, kept uint64) *api.Refusal {
 	if p.Refused == "" {
 		return nil
 	}
-	return &api.Refusal{Release: p.App.Release, Kept: kept, Node: p.Node, Reason: p.Refused, Tail: slices.Concat([]string{}, p.Tail)}
+	return &api.Refusal{Release: p.App.Release, Kept: kept, Node: p.Node, Reason: p.Refused, Tail: slices.Concat([]string{}, p.Tail),
+		IsJob: p.App.Job() && p.Node != ""}
 }
 
 func rolloutInProgressError(app spec.App) error {

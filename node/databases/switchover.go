@@ -66,7 +66,7 @@ func (m *Manager) switchOver(ctx context.Context, set api.ReplicaSet, client *re
 		standby, _ := client.Inspect(ctx, set.Find(to))
 		if standby.IsSynchronous {
 			err := client.SwitchOver(ctx, set.Find(from), set.Find(to))
-			m.opts.Logger.Info("asked Patroni for a switchover", "from", from, "to", to, "err", err)
+			m.opts.Logger.Info("asked Patroni for a switchover", "node", from, "peer", to, "err", err)
 			return
 		}
 	}

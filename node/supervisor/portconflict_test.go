@@ -6,7 +6,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
 	"time"
+
+	"meshnode/node/host/procfs"
 
 	"meshnode/node/supervisor/nodeipc"
 )
@@ -62,7 +65,7 @@ func TestWhoHoldsAPort(t *testing.T) {
 	}
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
-	if pid := findListenerPID(uint16(port)); pid != os.Getpid() {
+	if pid := procfs.FindListener(uint16(port)); pid != os.Getpid() {
 		t.Errorf("port %d is held by %d, not by %d", port, pid, os.Getpid())
 	}
 	if holder, remedy := identifyPortHolder(port); holder != "another app" || remedy != "see: meshnode status" {

@@ -78,7 +78,7 @@ func (c renewCommand) applyTo(t *transition) {
 		return
 	}
 	t.addActions(metricAction{metricRenewals})
-	t.status.Restarts++
+	t.countRestart()
 	t.stopThenStart(t.spec, c.newRetireAction())
 }
 

@@ -83,8 +83,15 @@ func (t *transition) setInactive(state State) {
 }
 
 func (t *transition) restartMain() {
-	t.status.Restarts++
+	t.countRestart()
 	t.startMain(t.spec)
+}
+
+// countRestart leaves out the runs of a job, which are no sign of trouble.
+func (t *transition) countRestart() {
+	if !t.spec.Restart.Off || t.spec.Restart.Cron == "" {
+		t.status.Restarts++
+	}
 }
 
 func (t *transition) restartWithoutBackoff(reason string) {
@@ -203,7 +210,7 @@ func (e routedEvent) applyTo(t *transition) {
 	w.phase = workerServing
 	st, renewed := &t.status, t.renewal
 	if renewed != nil {
-		st.Restarts++
+		t.countRestart()
 		t.addActions(metricAction{metricRenewals})
 	}
 	t.addActions(promoteAction{e.id}, logInfo("worker is ready", "release", w.spec.Release))

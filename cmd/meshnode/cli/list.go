@@ -156,14 +156,7 @@ func workersBox(workers []api.WorkerStatus, colour bool, width int) string {
 	}
 	b := layout.NewBox(colour, head...)
 	for _, w := range workers {
-		pid, load, cpu, memory, uptime := "-", "-", "-", "-", "-"
-		if w.PID != 0 {
-			pid, load, cpu = strconv.Itoa(w.PID), layout.HumanShare(w.Load), fmt.Sprintf("%.0f%%", w.CPU)
-			memory = layout.HumanBytes(w.Memory)
-		}
-		if w.Runs() {
-			uptime = layout.HumanDuration(w.Uptime)
-		}
+		pid, load, cpu, memory, uptime := formatUsage(w)
 		cells := []string{strconv.FormatUint(w.ID, 10), w.App, layout.OrDash(w.Namespace), w.Worker, w.Node, layout.OrDash(w.Mode), pid,
 			uptime, fmt.Sprint(w.Restarts), cmp.Or(w.Problem, w.Status), load, cpu, memory,
 			fmt.Sprint(w.Connections)}
@@ -183,16 +176,24 @@ func workersTable(workers []api.WorkerStatus) string {
 	t := layout.NewTable("APP", ">WORKER", "NODE", ">PID", "STATUS", "MODE", ">RELEASE", ">RESTARTS", ">LOAD", ">CPU", ">MEMORY",
 		">CONNS", ">UPTIME")
 	for _, w := range workers {
-		pid, load, cpu, memory, uptime := "-", "-", "-", "-", "-"
-		if w.PID != 0 {
-			pid, load, cpu = strconv.Itoa(w.PID), layout.HumanShare(w.Load), fmt.Sprintf("%.0f%%", w.CPU)
-			memory = layout.HumanBytes(w.Memory)
-		}
-		if w.Runs() {
-			uptime = layout.HumanDuration(w.Uptime)
-		}
+		pid, load, cpu, memory, uptime := formatUsage(w)
 		t.Row(w.App, w.Worker, w.Node, pid, cmp.Or(w.Problem, w.Status), layout.OrDash(w.Mode), fmt.Sprint(w.Release),
 			fmt.Sprint(w.Restarts), load, cpu, memory, fmt.Sprint(w.Connections), uptime)
 	}
 	return t.String()
+}
+
+// formatUsage has a dash for each figure that is not measured.
+func formatUsage(w api.WorkerStatus) (pid, load, cpu, memory, uptime string) {
+	pid, load, cpu, memory, uptime = "-", "-", "-", "-", "-"
+	if w.PID != 0 {
+		pid = strconv.Itoa(w.PID)
+	}
+	if w.Memory > 0 {
+		load, cpu, memory = layout.HumanShare(w.Load), fmt.Sprintf("%.0f%%", w.CPU), layout.HumanBytes(w.Memory)
+	}
+	if w.Runs() {
+		uptime = layout.HumanDuration(w.Uptime)
+	}
+	return pid, load, cpu, memory, uptime
 }

@@ -55,14 +55,11 @@ func runningFirstIf(overflows bool, items []api.DeploymentItem) []api.Deployment
 
 // formatItemStart returns the line that announces an app. A step is an app that runs once during a deploy, like a migration.
 func formatItemStart(item api.DeploymentItem) string {
-	const waiting = "running as a step; later apps wait until it ends"
 	switch {
 	case item.WaitsFor != nil:
 		return "is a step, and has not begun"
-	case item.Step && item.Release == 1:
-		return waiting + " (if it should keep running, remove autorestart: false)"
 	case item.Step:
-		return waiting
+		return "running as a step; later apps wait until it ends"
 	case item.Idle:
 		return fmt.Sprintf("the step gets release %d, and does not run", item.Release)
 	}

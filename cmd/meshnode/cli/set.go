@@ -97,7 +97,7 @@ func parseSettings(args []string) (map[string]string, error) {
 	return values, nil
 }
 
-// set changes what is given, and shows all settings.
+// set changes and shows the given settings, or shows all.
 func (t *target) set(ctx context.Context, c *console, client *api.Client, values map[string]string) (err error) {
 	if values[spec.SettingNotify] != "" { // an older server would refuse it, and write the URL into its audit log
 		if _, err := api.Ask(ctx, client, api.OpEvents, api.EventQuery{}); api.IsUnknownRoute(err) {
@@ -107,6 +107,7 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 			return err
 		}
 	}
+	shown := slices.Sorted(maps.Keys(values))
 	err = setBucket(ctx, c, client, values)
 	if err != nil {
 		return err
@@ -127,8 +128,11 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 	if t.json {
 		return c.printJSON(status.Settings)
 	}
+	if len(shown) == 0 {
+		shown = slices.Sorted(maps.Keys(status.Settings))
+	}
 	var b strings.Builder
-	for _, key := range slices.Sorted(maps.Keys(status.Settings)) {
+	for _, key := range shown {
 		fmt.Fprintf(&b, "%s=%s\n", key, status.Settings[key])
 	}
 	switch values[spec.SettingIsolation] {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -156,6 +157,7 @@ func (nc *namedContext) newClient(c *console) (client *api.Client, err error) {
 		c.places.tunnel = connect.NewTunnel(opts)
 	}
 	client = api.NewClient(c.places.tunnel.Dial)
+	client.Operator = c.nameOperator()
 	if nc.UsesSSH() && nc.name != "" {
 		client.Remedies = servers.NewRemedies()
 	}
@@ -163,6 +165,15 @@ func (nc *namedContext) newClient(c *console) (client *api.Client, err error) {
 		client.BeforeChange(sync.OnceFunc(func() { c.say("context %s: %s", nc.name, strings.Join(nc.ListCurrent(), ", ")) }))
 	}
 	return client, nil
+}
+
+// nameOperator prefers the person who has started a CI job to the runner's account.
+func (c *console) nameOperator() string {
+	host, _ := os.Hostname()
+	host, _, _ = strings.Cut(host, ".")
+	user := cmp.Or(c.variable("GITHUB_ACTOR"), c.variable("GITLAB_USER_LOGIN"), c.variable("USER"), c.variable("LOGNAME"),
+		fmt.Sprint("uid ", os.Getuid()))
+	return user + "@" + host
 }
 
 func (nc *namedContext) checkCertificate() error {

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -34,14 +35,19 @@ func (g *grid) Row(cells ...string) {
 // Rows returns the rows, without the header.
 func (g *grid) Rows() [][]string { return g.rows }
 
-func (g *grid) columnWidths() []int {
+func (g *grid) columnWidths() []int { return g.measureColumns(math.MaxInt) }
+
+// measureColumns ignores the cells that are wider than limit.
+func (g *grid) measureColumns(limit int) []int {
 	var out []int
 	for _, line := range append([][]string{g.header}, g.rows...) {
 		for i, cell := range line {
 			if i == len(out) {
 				out = append(out, 0)
 			}
-			out[i] = max(out[i], Columns(cell))
+			if Columns(cell) <= limit {
+				out[i] = max(out[i], Columns(cell))
+			}
 		}
 	}
 	return out

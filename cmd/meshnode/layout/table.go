@@ -33,13 +33,16 @@ func (t *Table) Wrapped(width int) *Table {
 
 const between = "  "
 
+// maxPaddedCell is the widest cell that other rows make room for. A wider one pushes only the rest of its own row aside.
+const maxPaddedCell = 60
+
 // String returns the table with a line end behind every line, or "" without a line.
 func (t *Table) String() string {
 	if len(t.rows) == 0 {
 		return ""
 	}
 	var b strings.Builder
-	width := t.columnWidths()
+	width := t.measureColumns(maxPaddedCell)
 	if t.header != nil {
 		b.WriteString(t.layout(t.header, width))
 	}
@@ -52,7 +55,7 @@ func (t *Table) String() string {
 func (t *Table) layout(line []string, width []int) string {
 	var b strings.Builder
 	for i, cell := range line {
-		pad := strings.Repeat(" ", width[i]-Columns(cell))
+		pad := strings.Repeat(" ", max(width[i]-Columns(cell), 0))
 		if i > 0 {
 			b.WriteString(between)
 		}

@@ -1,6 +1,9 @@
 package layout
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestTextsForPeople(t *testing.T) {
 	for _, tt := range [][2]string{
@@ -28,5 +31,16 @@ func TestTableFitsTheScreen(t *testing.T) {
 		if got := table.Fit(width, "zone").String(); got != want {
 			t.Errorf("width %d: got %q, want %q", width, got, want)
 		}
+	}
+}
+
+func TestOneLongCellDoesNotWidenOtherRows(t *testing.T) {
+	long := strings.Repeat("x", 500)
+	table := NewTable("what", "outcome")
+	table.Row(long, "ok")
+	table.Row("reload", "ok")
+	want := "what    outcome\n" + long + "  ok\nreload  ok\n"
+	if table.String() != want {
+		t.Errorf("got %q, want %q", table.String(), want)
 	}
 }

@@ -69,6 +69,8 @@ func findClosedPorts(d api.Description, nodes []api.NodeProgress) (reasons []str
 func describeAccess(d api.Description) string {
 	addrs := d.App.Addresses()
 	switch {
+	case len(addrs) == 0 && d.App.Job():
+		return ""
 	// Sites are reached through the shared HTTP ports.
 	case (len(addrs) == 0 || d.App.Web.OwnPortClosed) && d.App.Web.IsSite():
 		return ""

@@ -81,7 +81,8 @@ func (r *Runner) resolveOutcome(ctx context.Context, d api.Deployment, name stri
 	case watchErr != nil && item.WaitsFor != nil:
 		return o, fmt.Errorf("%s: %w, and it has not begun: %s", name, watchErr, item.WaitsFor.Describe(name))
 	case watchErr != nil && item.Step && state == spec.Running:
-		return o, fmt.Errorf("%w; to end its run: meshnode stop %s", wrapWaitError(name, watchErr), api.ShellQuote(name))
+		return o, fmt.Errorf("%w; to end its run: meshnode stop %s; if it should keep running, remove autorestart: false",
+			wrapWaitError(name, watchErr), api.ShellQuote(name))
 	case watchErr != nil:
 		return o, wrapWaitError(name, watchErr)
 	case !state.IsFinal() && d.State == api.DeploymentHeld:

@@ -96,6 +96,9 @@ func outcomeFromRefusal(o Outcome, failing []string) (Outcome, error) {
 		reason = o.Refused.Node + ": " + reason
 	}
 	text := fmt.Sprintf("%s: release %d is refused, release %d goes on everywhere (%s)", o.App, o.Refused.Release, o.Refused.Kept, reason)
+	if o.Refused.IsJob {
+		text = fmt.Sprintf("%s: its run has failed (%s), so it keeps release %d", o.App, reason, o.Refused.Kept)
+	}
 	if len(failing) > 0 {
 		text = fmt.Sprintf("%s: release %d is refused (%s), and release %d does not start again (%s); it is tried until it does, "+
 			"look with: meshnode describe %s",
@@ -119,7 +122,9 @@ func describeFinishedWorkers(o Outcome, ready, want, ended int, note string) str
 func describeRunning(o Outcome) string {
 	ready, want, nodes, ended, waiting, note := 0, 0, 0, 0, 0, ""
 	for _, n := range o.Nodes {
-		ready += n.Ready
+		if !n.StandbyCause.IsFailure() {
+			ready += n.Ready
+		}
 		want += n.Want
 		waiting += n.Waits
 		if ended += n.Ended; n.Ended > 0 {
@@ -134,6 +139,9 @@ func describeRunning(o Outcome) string {
 	}
 	if waiting > 0 && waiting == ended && ready == 0 {
 		return fmt.Sprintf("%s: release %d is ready; it runs %s", o.App, o.Release, note)
+	}
+	if ready > 0 && o.Nodes[0].IsJob {
+		return fmt.Sprintf("%s: release %d is running now; for its output: meshnode logs %s", o.App, o.Release, api.ShellQuote(o.App))
 	}
 	if ended > 0 {
 		return describeFinishedWorkers(o, ready, want, ended, note)

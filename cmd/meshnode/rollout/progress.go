@@ -17,7 +17,9 @@ func (w *watcher) reportNodeChanges(p api.Progress) {
 			continue
 		}
 		line := DescribeProgress(n)
-		if p.Refused != nil {
+		if p.Refused != nil && n.IsJob { // a job that returns to its previous release does not run again
+			continue
+		} else if p.Refused != nil {
 			line = fmt.Sprintf("release %d, %s", p.Refused.Kept, line)
 		}
 		if key := n.Node + "\n" + line; w.shown[key] == "" {
@@ -47,6 +49,8 @@ func DescribeProgress(n api.NodeProgress) string {
 		return "done, it runs " + n.Note
 	case n.State == api.StateDone && n.Ended > 0 && n.Ready == 0:
 		return "done, it has run: " + n.Note
+	case n.IsJob && n.Want > 0 && n.Error == "":
+		return "running"
 	case n.State == api.StateDone:
 		return "done, " + ready
 	case n.Want == 0:

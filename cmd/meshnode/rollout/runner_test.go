@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -140,5 +141,19 @@ func TestPortOfAnotherSiteIsNoFailure(t *testing.T) {
 	d.App.Web.Hosts = []string{"shop.test"}
 	if why, _ := findClosedPorts(d, nodes); len(why) != 0 {
 		t.Errorf("a site: got %q", why)
+	}
+}
+
+func TestJobsAreNotDescribedAsServers(t *testing.T) {
+	running := api.NodeProgress{Node: "a", Want: 1, Ready: 1, State: api.StateDone, IsJob: true}
+	_, failure := outcomeFromNodes(Outcome{App: "backup", Refused: &api.Refusal{Release: 3, Kept: 2, Node: "a", Reason: "exit 1", IsJob: true}})
+	var job api.Description
+	job.App.Restart.Off, job.App.Restart.Cron = true, "0 3 * * *"
+	got := []string{DescribeProgress(running), Outcome{App: "backup", Release: 2, Nodes: []api.NodeProgress{running}}.Text(),
+		fmt.Sprint(failure), describeAccess(job)}
+	want := []string{"running", "backup: release 2 is running now; for its output: meshnode logs backup",
+		"backup: its run has failed (a: exit 1), so it keeps release 2", ""}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -180,6 +180,13 @@ func FormatWorkers(a api.AppStatus) string {
 	return fmt.Sprintf("%d/%d", a.Ready, a.Workers)
 }
 
+func formatMemory(bytes uint64) string {
+	if bytes == 0 {
+		return "-" // not measured
+	}
+	return layout.HumanBytes(bytes)
+}
+
 // FormatSeconds formats a latency given in seconds.
 func FormatSeconds(seconds float64) string {
 	return api.FormatLatency(time.Duration(seconds * float64(time.Second)))
@@ -203,7 +210,7 @@ func (v *View) listRows() (header []string, rows []tableRow) {
 		for _, a := range v.Status.Apps {
 			rows = append(rows, tableRow{v.worstSeverity(func(w api.Warning) bool { return w.App == a.App }),
 				slices.Concat([]string{a.App}, FormatTraffic(a.Requests),
-					[]string{FormatWorkers(a), layout.HumanBytes(a.Memory), fmt.Sprint(a.Release)})})
+					[]string{FormatWorkers(a), formatMemory(a.Memory), fmt.Sprint(a.Release)})})
 		}
 	} else {
 		header = []string{"SERVER", "STATUS", "ROLE", ">CPU", ">FREE MEMORY", ">FREE DISK", ">CONNS"}

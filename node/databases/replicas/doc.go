@@ -1,4 +1,6 @@
 // Package replicas talks to the Patroni and etcd of "meshnode db replicate", and judges their state. It never promotes an instance.
 //
-// A Client is safe for concurrent use.
+// Concurrency: a Client is safe for concurrent use.
+//
+// Read summary.go, client.go, then patroni.go and etcd.go.
 package replicas

@@ -70,7 +70,7 @@ func TestEstimate(t *testing.T) {
 }
 
 func TestFigureInWords(t *testing.T) {
-	const want = "7.9 of 12 cores in use; without web-1 that would be 99 %; 4 servers wanted (limit: cpu)"
+	const want = "7.9 of 12 cores in use; without web-1 that would be 99 %; 1 more server needed (limit: cpu)"
 	if got := Estimate(fleet(3, api.UsageStep{Spread: 2.5, Node: 0.14}), 0.6).String(); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

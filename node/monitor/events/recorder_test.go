@@ -1,8 +1,10 @@
 package events
 
 import (
+	"context"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,7 +27,20 @@ func wasSignalled(c <-chan struct{}) bool {
 	}
 }
 
-func TestOnlyNewTroubleIsNews(t *testing.T) {
+// wasWoken needs the virtual clock of synctest.
+func wasWoken(r *Recorder) (woken bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	r.copier.Run(ctx, func(context.Context) bool {
+		woken = true
+		return true
+	})
+	return woken
+}
+
+func TestOnlyNewTroubleIsNews(t *testing.T) { synctest.Test(t, checkOnlyNewTroubleIsNews) }
+
+func checkOnlyNewTroubleIsNews(t *testing.T) {
 	origin, replica := newTestRecorder(t), newTestRecorder(t)
 	for _, c := range []struct {
 		event      api.Event
@@ -43,12 +58,12 @@ func TestOnlyNewTroubleIsNews(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, r := range []*Recorder{origin, replica} {
-			if wake, news := wasSignalled(r.wake), wasSignalled(r.Alerts()); wake != c.wake || news != c.news {
+			if wake, news := wasWoken(r), wasSignalled(r.Alerts()); wake != c.wake || news != c.news {
 				t.Errorf("%+v: got wake %v, news %v", c, wake, news)
 			}
 		}
 	}
-	if origin.Alert(); !origin.alertPending.Load() || !wasSignalled(origin.wake) || !wasSignalled(origin.Alerts()) {
+	if origin.Alert(); !origin.alertPending.Load() || !wasWoken(origin) || !wasSignalled(origin.Alerts()) {
 		t.Error("an alert does not reach the watcher and the keepers")
 	}
 	if _, err := replica.handleBatch(t.Context(), api.Request{}, api.EventBatch{}); err != nil || !wasSignalled(replica.Alerts()) {
