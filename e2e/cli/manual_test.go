@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,6 +43,8 @@ var testedElsewhere = map[string]string{
 	"ssh root@web-3 meshnode isolate":                                      "TestUpgradeAndConversion",
 	"meshnode drain -yes web-2 && meshnode drain -yes web-3":               "TestUpgradeAndConversion",
 	"meshnode drain -undo web-2 && meshnode drain -undo web-3":             "TestUpgradeAndConversion",
+	"meshnode db create postgres":                                          "TestTutorial",
+	"meshnode db replicate":                                                "TestTutorial",
 	"meshnode routes":                                                      "TestFailingRouteIsNamed",
 	"meshnode server upgrade":                                              "TestUpgradeAndConversion",
 
@@ -105,37 +106,54 @@ func manualCommands(page string) (out []string) {
 	return out
 }
 
-// Every command in the manual works as written, on a server that runs two apps.
-func TestManualCommands(t *testing.T) {
-	lab.Beside(t)
-	lab.NeedNode(t)
+// manualTask is the commands under one heading of a page, in their order.
+type manualTask struct {
+	page     string
+	commands []string
+}
+
+var manualHeading = regexp.MustCompile(`(?m)^##+ `)
+
+// readManualTasks leaves out the commands that other tests run, and checks that those tests exist.
+func readManualTasks(t *testing.T) (tasks []manualTask) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := make(map[string]string) // command -> page
+	seen := make(map[string]bool)
 	for _, page := range append(pages, "../../README.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if name := filepath.Base(page); slices.Contains(suite.ServicePages, name) || isTutorial(name) || name == "databases.md" ||
-			name == "replicas.md" {
-			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples, TestTutorial and TestDatabasesPage run these
+		name := filepath.Base(page)
+		if slices.Contains(suite.ServicePages, name) || isTutorial(name) || name == "databases.md" || name == "replicas.md" {
+			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples and the suite tutorial follow these pages
 		}
-		for _, c := range manualCommands(string(text)) {
-			if filepath.Base(page) != deployPage || testedElsewhere[c] != "" { // TestDeployPageCommands runs the others
-				commands[c] = page
+		for _, section := range manualHeading.Split(string(text), -1) {
+			commands := slices.DeleteFunc(manualCommands(section), func(c string) bool {
+				seen[c] = true
+				return testedElsewhere[c] != "" || name == deployPage // TestDeployPageCommands follows that page
+			})
+			if len(commands) > 0 {
+				tasks = append(tasks, manualTask{page, commands})
 			}
 		}
 	}
 	tests := readTestSources(t)
 	for c, name := range testedElsewhere {
-		if commands[c] == "" || !strings.Contains(tests, "func "+name+"(") {
+		if !seen[c] || !strings.Contains(tests, "func "+name+"(") {
 			t.Errorf("%q is not in the manual any more, or there is no %s", c, name)
 		}
-		delete(commands, c)
 	}
+	return tasks
+}
+
+// The commands of each task work as written and in their order. A task begins on a server that runs two apps.
+func TestManualCommands(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	tasks := readManualTasks(t)
 	l := lab.New(t, 1)
 	n := l.Cluster()[0]
 	dir, bin := t.TempDir(), t.TempDir()
@@ -182,24 +200,32 @@ func TestManualCommands(t *testing.T) {
 		sh.Env = append(os.Environ(), "MESHNODE_DATA_DIR="+n.Dir, "PATH="+bin+":"+os.Getenv("PATH"))
 		return sh.CombinedOutput()
 	}
-	fresh := false
-	for _, c := range slices.Sorted(maps.Keys(commands)) {
-		if !fresh {
-			if out, err := run("meshnode start -n api -i 1 api.js && meshnode start -i 1 server.js"); err != nil {
+	const noApps, twoApps = "no apps", "two apps"
+	state := noApps
+	for _, task := range tasks {
+		script, wanted := strings.Join(task.commands, "\n"), twoApps
+		if strings.Contains(script, "meshnode start") {
+			wanted = noApps
+		}
+		if state != wanted {
+			n.Run("delete", "all")
+		}
+		if state != wanted && wanted == twoApps {
+			out, err := run("meshnode start -n api -i 1 -settle 0 api.js && meshnode start -i 1 -settle 0 server.js")
+			if err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
 		}
-		fresh = !manualChanges.MatchString(c)
-		if strings.Contains(c, "meshnode start") {
-			n.Must("delete", "all")
+		for _, c := range task.commands {
+			out, err := run(adapt.Replace(placeholders.Replace(c)))
+			t.Logf("%s\n%s", c, out)
+			if err != nil {
+				t.Errorf("%s: %s: %v\n%s", task.page, c, err, out)
+			}
 		}
-		out, err := run(adapt.Replace(placeholders.Replace(c)))
-		t.Logf("%s\n%s", c, out)
-		if err != nil {
-			t.Errorf("%s: %s: %v\n%s", commands[c], c, err, out)
-		}
-		if !fresh {
-			n.Run("delete", "all")
+		state = wanted
+		if manualChanges.MatchString(script) {
+			state = "changed"
 		}
 	}
 }

@@ -28,7 +28,7 @@ require('http').createServer((q, s) => {
 // project's source, and restores them.
 func restoreLostCluster(t *testing.T, d *debianLab) {
 	steps, offSite := d.blocks, t.TempDir()
-	d.blocks = codeBlocks(t, "services.md")["PostgreSQL as an app"]
+	d.blocks = codeBlocks(t, ownSetups)["PostgreSQL as an app"]
 	initialize := d.blocks[0]
 	d.follow(3)
 	lab.SelfSigned(t, offSite, "shop.test")

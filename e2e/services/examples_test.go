@@ -28,14 +28,14 @@ const ownSetups = "../e2e/services/testdata/setups.md"
 
 var examplePages = map[string][]example{
 	"services.md": {
-		{[]string{"PostgreSQL as an app", "Redis as an app", "Backups"}, 6, "redis-server", databasesAsApps},
 		{[]string{"A database under systemd"}, 3, "redis-server systemd", externalDatabases},
-		{[]string{"Patroni"}, 3, "patroni python3-etcd etcd-server curl", patroniSwitchover},
 		{[]string{"Redis with a replica"}, 3, "redis-server", redisFailover},
 		{[]string{"Redis with Sentinel"}, 3, "redis-server", sentinelFailover},
 		{[]string{"MariaDB with a replica"}, 3, "mariadb-server", mariaDBFailover},
 	},
 	ownSetups: {
+		{[]string{"PostgreSQL as an app", "Redis as an app", "Backups"}, 6, "redis-server", databasesAsApps},
+		{[]string{"Patroni"}, 3, "patroni python3-etcd etcd-server curl", patroniSwitchover},
 		{[]string{"PostgreSQL with a replica"}, 3, "redis-server systemd", postgresFailover},
 		{[]string{"Add a replica to a single PostgreSQL"}, 3, "redis-server systemd", convertSinglePostgres},
 	},

@@ -40,8 +40,7 @@ func readBlocks(t *testing.T, page string) (blocks []block) {
 
 func TestTutorial(t *testing.T) {
 	w := newWorld(t, emptyDisk)
-	blocks := append(readBlocks(t, "../../../docs/tutorial.md"), readBlocks(t, "../../../docs/tutorial-recovery.md")...)
-	for _, b := range blocks {
+	for _, b := range readBlocks(t, "../../../docs/tutorial.md") {
 		switch {
 		case strings.Contains(b.before, "At your DNS provider"):
 			// Wait for two failed orders, so that no scheduled retry is imminent.
@@ -52,7 +51,6 @@ func TestTutorial(t *testing.T) {
 		case strings.Contains(b.before, "All three servers are gone"):
 			w.expectOnlyPublicPorts()
 			w.followReadme()
-			w.expectOnlyPublicPorts()
 			w.replaceServers()
 		}
 		w.follow(b)
@@ -68,6 +66,8 @@ func (w *world) followReadme() {
 	w.await(`mkdir ~/readme; cd ~/readme; echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js; npm init -y`)
 	blocks := readBlocks(w.t, "../../../README.md")
 	w.follow(blocks[0])
+	w.expectOnlyPublicPorts()
+	w.follow(block{code: "meshnode db replicate", output: "PostgreSQL survives the loss of any server..."})
 	for command := range strings.Lines(blocks[1].code) {
 		switch command, _, _ = strings.Cut(command, "  "); command {
 		case "make test": // CI runs it
