@@ -42,9 +42,10 @@ func (m *Manager) HandOver() {
 	defer cancel()
 	m.switchOver(ctx, set, client, m.cluster.Node, true)
 	// Patroni lets go of a standby without a pause in commits only once it has recorded that standby as synchronous.
-	for m.cluster.CountAlive() > 1 {
+	runsPrimary := func(member api.ReplicaMember) bool { return m.isUp(member.Node) && client.RunsPrimary(ctx, member) }
+	for slices.ContainsFunc(set.Members, runsPrimary) {
 		in, err := client.Inspect(ctx, set.Find(m.cluster.Node))
-		if err != nil || in.IsSynchronous || in.IsPrimary() || !sleep(ctx, time.Second/2) {
+		if err != nil || in.IsSynchronous || in.IsPrimary() || in.State == replicas.Copying || !sleep(ctx, time.Second/2) {
 			return
 		}
 	}

@@ -130,6 +130,9 @@ func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 			return nil
 		}
 	}
+	if ctx.Err() == nil && apps[d.App].IsReplicated() {
+		return fmt.Errorf("%s has no primary; start its other servers, or if they are lost: meshnode db replicate -undo -force", d.App)
+	}
 	return cmp.Or(ctx.Err(), fmt.Errorf("%s is set up, but apps do not reach it; see: meshnode status", d.App))
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
 )
 
@@ -43,5 +44,21 @@ func TestWorkingMemberStaysWhileAnotherIsBroken(t *testing.T) {
 		Replication: &api.Replication{Members: []api.Replica{{Node: "broken", Problem: "etcd is down"}, {Node: "working"}}}}
 	if checkRemovable(status, "working") == nil || checkRemovable(status, "broken") != nil {
 		t.Error("want only the broken member to be removable")
+	}
+}
+
+func TestUndoWithoutARecordNamesEveryRisk(t *testing.T) {
+	standby := setup.ReplicaFacts{UsesPatroni: true, DataVersion: "15"}
+	primary := setup.ReplicaFacts{UsesPatroni: true, DataVersion: "15", IsPrimary: true}
+	facts := map[string]setup.ReplicaFacts{"a": standby, "b": primary, "c": {}}
+	for unused, want := range map[string]string{
+		"a":   "[b] []",
+		"b":   "[a] [a would go on, but is no primary and may lack the last writes b runs the primary, whose data would be moved aside]",
+		"a b": "[] [the data on a would be moved aside b runs the primary, whose data would be moved aside]",
+	} {
+		got := fmt.Sprint(planUnrecorded(facts, strings.Fields(unused)))
+		if got != want {
+			t.Errorf("without %s: got %s, want %s", unused, got, want)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
@@ -39,27 +40,34 @@ func (r *Replicator) Undo() (node string, _ error) {
 	return node, r.save()
 }
 
-// undoUnrecorded clears away the members of a set that the cluster does not know, as after the restore of an older snapshot. A member with
-// a project's database goes on alone.
-func (r *Replicator) undoUnrecorded() (kept string, _ error) {
-	unused := r.listFormerMembers()
-	var used []string
-	for _, node := range slices.Sorted(maps.Keys(r.facts)) {
-		f, isUsed := r.facts[node], !slices.Contains(unused, node)
-		switch {
-		case !f.UsesPatroni:
-		case f.IsPrimary && !isUsed && !r.Force:
-			return "", fmt.Errorf("%s runs a primary that this cluster does not know, and may have the newest data; "+
-				"to stop it and move its data aside, add -force", node)
-		case !f.IsPrimary && isUsed && !r.Force:
-			return "", fmt.Errorf("%s has a project's database only as a standby, which may lack the last writes; "+
-				"to go on with it, add -force", node)
-		case isUsed:
-			used = append(used, node)
+// undoUnrecorded clears away the members of a set that the cluster does not know, as after the restore of an older snapshot. A member that
+// is named, or has a project's database, goes on alone.
+func (r *Replicator) undoUnrecorded() (node string, _ error) {
+	unused := listExcept(r.listFormerMembers(), r.Named...)
+	kept, risks := planUnrecorded(r.facts, unused)
+	if len(risks) > 0 && !r.Force {
+		return "", fmt.Errorf("this cluster has no record of these replicas: %s; choose the server to keep with -on-node NAME, "+
+			"or add -force", strings.Join(risks, "; "))
+	}
+	return cmp.Or(kept...), runInOrder(r.newStep(setup.StopPatroni, unused...), r.newStep(setup.RunAlone, kept...),
+		r.newStep(setup.SetDataAside, unused...))
+}
+
+// planUnrecorded returns the members that stay, and each way in which writes could be left behind.
+func planUnrecorded(facts map[string]setup.ReplicaFacts, unused []string) (kept, risks []string) {
+	nodes := slices.Sorted(maps.Keys(facts))
+	kept = slices.DeleteFunc(listExcept(nodes, unused...), func(node string) bool { return !facts[node].UsesPatroni })
+	for _, node := range nodes {
+		switch f, isUnused := facts[node], slices.Contains(unused, node); {
+		case isUnused && f.IsPrimary:
+			risks = append(risks, node+" runs the primary, whose data would be moved aside")
+		case isUnused && len(kept) == 0 && f.DataVersion != "":
+			risks = append(risks, "the data on "+node+" would be moved aside")
+		case slices.Contains(kept, node) && !f.IsPrimary:
+			risks = append(risks, node+" would go on, but is no primary and may lack the last writes")
 		}
 	}
-	return cmp.Or(used...), runInOrder(r.newStep(setup.StopPatroni, unused...), r.newStep(setup.RunAlone, used...),
-		r.newStep(setup.SetDataAside, unused...))
+	return kept, risks
 }
 
 // keepOneMember stops the others before it trusts that node is the primary, because then none can take over.
