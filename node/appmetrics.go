@@ -13,7 +13,10 @@ func (n *Node) collectAppMetrics() map[string]telemetry.AppStats {
 	}
 	for _, s := range n.plane.Supervisor.Status() {
 		appStats := all[s.App]
-		if appStats.Memory += n.sampler.Process(s.PID).Memory; s.State == supervisor.StateReady {
+		if n.cluster.State().Apps.Get(s.App).Service.Connect == "" { // or the process only stands in for the program
+			appStats.Memory += n.sampler.Process(s.PID).Memory
+		}
+		if s.State == supervisor.StateReady {
 			appStats.Workers++
 		}
 		all[s.App] = appStats

@@ -53,7 +53,7 @@ type Refusal struct {
 	Node    string   `json:"node"` // where it failed; empty when an operator took it back
 	Reason  string   `json:"reason"`
 	Tail    []string `json:"tail"`          // last output of the worker that failed
-	IsJob   bool     `json:"job,omitempty"` // what failed is a run of a job
+	IsJob   bool     `json:"job,omitempty"` // the app is a job
 }
 
 // Answers are how workers have answered requests.

@@ -35,7 +35,7 @@ func describeRefusal(p spec.Past, kept uint64) *api.Refusal {
 		return nil
 	}
 	return &api.Refusal{Release: p.App.Release, Kept: kept, Node: p.Node, Reason: p.Refused, Tail: slices.Concat([]string{}, p.Tail),
-		IsJob: p.App.Job() && p.Node != ""}
+		IsJob: p.App.IsJobWithoutClients() && p.Node != ""}
 }
 
 func rolloutInProgressError(app spec.App) error {

@@ -357,7 +357,7 @@ func (c *overview) progressIn(state *spec.Cluster, all map[string]api.LocalStatu
 		if files, ok := l.Deliveries[app]; ok && (release == 0 || release == a.Release) {
 			p.Files = &files
 		}
-		p.IsJob = a.Job()
+		p.IsJob = a.IsJobWithoutClients()
 		out.Nodes = append(out.Nodes, p)
 	}
 	out.Held = rolling && a.Rollout.Held() && done == len(a.Rollout.Nodes)

@@ -81,9 +81,9 @@ func TestSettingsReachTheSupervisor(t *testing.T) {
 		{toLogPolicy(spec.Logs{Off: true, Out: "o", Err: "e", Both: "b", Exact: true, DateFormat: "d"}),
 			logs.Policy{Disabled: true, Custom: logs.Custom{Out: "o", Err: "e", Combined: "b", Exact: true, Dates: "d"}}},
 		{toLogPolicy(spec.Logs{Merge: true, JSON: true}), logs.Policy{Merge: true, Custom: logs.Custom{JSON: true}}},
-		{toService(spec.App{Service: spec.Service{Serves: "./check", Connect: "a:1", OnePrimary: true}}),
+		{toService(spec.App{Care: spec.Care{Service: spec.Service{Serves: "./check", Connect: "a:1", OnePrimary: true}}}),
 			supervisor.Service{Command: "./check", Connect: "a:1", OnePrimary: true}},
-		{toService(spec.App{Service: spec.Service{Serves: "http://a.test/"}}), supervisor.Service{URL: "http://a.test/"}},
+		{toService(spec.App{Care: spec.Care{Service: spec.Service{Serves: "http://a.test/"}}}), supervisor.Service{URL: "http://a.test/"}},
 	} {
 		if d := cmp.Diff(pair[1], pair[0]); d != "" {
 			t.Errorf("(-want +got):\n%s", d)

@@ -58,6 +58,9 @@ func (a App) MayClaimStep(node string) bool {
 	return a.IsStepDue(node) && (!busy || a.Step.State == Done)
 }
 
+// IsJobWithoutClients tells a job from a server that is restarted on a schedule.
+func (a App) IsJobWithoutClients() bool { return a.Job() && len(a.Addresses()) == 0 && !a.Web.IsHTTP() }
+
 // LooksLikeStep reports whether the app is configured like a program that runs once and serves no clients.
 func (a App) LooksLikeStep() bool {
 	return a.Restart.Off && !a.Job() && !a.Stopped && len(a.Listen) == 0 && !a.Web.IsHTTP()

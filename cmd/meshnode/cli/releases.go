@@ -57,7 +57,7 @@ func releasesText(list []api.Release) string {
 	b.WriteString(t.String())
 	for _, r := range list {
 		if r.Refusal != nil && r.Refusal.IsJob {
-			fmt.Fprintf(&b, "the run of release %d has failed: %s\n", r.Release, r.Refusal.Reason)
+			fmt.Fprintf(&b, "release %d has failed: %s\n", r.Release, r.Refusal.Reason)
 		} else if r.Refusal != nil {
 			fmt.Fprintf(&b, "release %d was %s: %s\n", r.Release, releaseState(r), r.Refusal.Reason)
 		}
@@ -68,7 +68,7 @@ func releasesText(list []api.Release) string {
 func releaseState(r api.Release) string {
 	switch {
 	case r.Refusal != nil && r.Refusal.IsJob:
-		return "run failed on " + r.Refusal.Node
+		return "failed on " + r.Refusal.Node
 	case r.Refusal != nil && r.Refusal.Node != "":
 		return "refused on " + r.Refusal.Node
 	case r.Rollout != nil:

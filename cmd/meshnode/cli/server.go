@@ -165,7 +165,7 @@ func (f *serverFlags) withCluster(ctx context.Context, c *console, logins []stri
 func (c *console) openServers(ctx context.Context, name string, addresses []string) (*servers.Cluster, error) {
 	const passwordVar = config.EnvPrefix + "SUDO_PASSWORD="
 	return servers.Open(ctx, servers.Options{Contexts: c.places.contexts, Context: name, Executable: c.boot.program,
-		Version: c.version, Notices: c.errs, Printf: c.say,
+		Version: c.version, Notices: c.errs, Printf: c.say, Operator: c.nameOperator(),
 		Environ:     slices.DeleteFunc(slices.Clone(c.environ), func(v string) bool { return strings.HasPrefix(v, passwordVar) }),
 		AskPassword: func(login string, attempt int) (string, error) { return c.askSudoPassword(ctx, login, attempt) }}, addresses)
 }

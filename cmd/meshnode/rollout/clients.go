@@ -69,7 +69,7 @@ func findClosedPorts(d api.Description, nodes []api.NodeProgress) (reasons []str
 func describeAccess(d api.Description) string {
 	addrs := d.App.Addresses()
 	switch {
-	case len(addrs) == 0 && d.App.Job():
+	case d.App.IsJobWithoutClients():
 		return ""
 	// Sites are reached through the shared HTTP ports.
 	case (len(addrs) == 0 || d.App.Web.OwnPortClosed) && d.App.Web.IsSite():

@@ -97,7 +97,7 @@ func outcomeFromRefusal(o Outcome, failing []string) (Outcome, error) {
 	}
 	text := fmt.Sprintf("%s: release %d is refused, release %d goes on everywhere (%s)", o.App, o.Refused.Release, o.Refused.Kept, reason)
 	if o.Refused.IsJob {
-		text = fmt.Sprintf("%s: its run has failed (%s), so it keeps release %d", o.App, reason, o.Refused.Kept)
+		text = fmt.Sprintf("%s: the job has failed (%s), so it keeps release %d", o.App, reason, o.Refused.Kept)
 	}
 	if len(failing) > 0 {
 		text = fmt.Sprintf("%s: release %d is refused (%s), and release %d does not start again (%s); it is tried until it does, "+

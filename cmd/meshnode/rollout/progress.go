@@ -49,8 +49,10 @@ func DescribeProgress(n api.NodeProgress) string {
 		return "done, it runs " + n.Note
 	case n.State == api.StateDone && n.Ended > 0 && n.Ready == 0:
 		return "done, it has run: " + n.Note
-	case n.IsJob && n.Want > 0 && n.Error == "":
+	case n.IsJob && n.Ready > 0:
 		return "running"
+	case n.IsJob && n.Want > 0 && n.Error == "":
+		return "waiting for its run to end"
 	case n.State == api.StateDone:
 		return "done, " + ready
 	case n.Want == 0:

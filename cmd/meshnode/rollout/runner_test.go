@@ -152,7 +152,7 @@ func TestJobsAreNotDescribedAsServers(t *testing.T) {
 	got := []string{DescribeProgress(running), Outcome{App: "backup", Release: 2, Nodes: []api.NodeProgress{running}}.Text(),
 		fmt.Sprint(failure), describeAccess(job)}
 	want := []string{"running", "backup: release 2 is running now; for its output: meshnode logs backup",
-		"backup: its run has failed (a: exit 1), so it keeps release 2", ""}
+		"backup: the job has failed (a: exit 1), so it keeps release 2", ""}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -24,6 +24,7 @@ type Options struct {
 	Context             string // name of the cluster's saved address list; need not exist yet
 	Executable, Version string
 	Environ             []string
+	Operator            string    // see api.Client
 	Notices             io.Writer // receives ssh's stderr during a slow login
 	Printf              func(format string, args ...any)
 	// AskPassword prompts for a login's sudo password. attempt starts at 0.
@@ -46,6 +47,7 @@ type server struct {
 	err       error  // why the login or the agent failed
 	login     *connect.Login
 	account   account
+	operator  string
 	report    func(msg string)
 
 	setup.Facts
@@ -62,7 +64,7 @@ func Open(ctx context.Context, opts Options, named []string) (*Cluster, error) {
 		return nil, fmt.Errorf("the context %s uses a certificate, and this needs SSH; name another with -context", opts.Context)
 	}
 	for _, addr := range slices.Concat(c.savedContext.Addresses, named) {
-		s := &server{addr: addr, inArgs: slices.Contains(named, addr), savedNode: c.savedContext.Nodes[addr]}
+		s := &server{addr: addr, inArgs: slices.Contains(named, addr), savedNode: c.savedContext.Nodes[addr], operator: opts.Operator}
 		if s.ssh, err = connect.ParseSSHAddress(addr); err != nil {
 			return nil, err
 		}
@@ -198,7 +200,7 @@ func runOnAgent[In any](s *server, call setup.Call[In, api.None], in In) error {
 
 // newClient returns an API client for the server's node. Its connections close with the SSH session.
 func (s *server) newClient() *api.Client {
-	return api.NewClient(func(context.Context) (net.Conn, error) {
+	client := api.NewClient(func(context.Context) (net.Conn, error) {
 		stream, err := s.login.OpenStream()
 		if err != nil {
 			return nil, errDisconnected
@@ -209,6 +211,8 @@ func (s *server) newClient() *api.Client {
 		}
 		return stream, nil
 	})
+	client.Operator = s.operator
+	return client
 }
 
 func (s *server) refreshStatus(ctx context.Context) (err error) {

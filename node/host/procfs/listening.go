@@ -2,6 +2,7 @@ package procfs
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -22,7 +23,7 @@ import (
 // and socket.
 func Listening(pids []int) ([]netip.AddrPort, error) {
 	held := make(map[uint32]bool)
-	namespaces := make(map[string]int) // one process of each network namespace
+	namespaces := make(map[string]int) // the first process of each network namespace, since children end sooner
 	for _, pid := range pids {
 		inodes, err := readSocketInodes(pid)
 		if err != nil {
@@ -32,7 +33,8 @@ func Listening(pids []int) ([]netip.AddrPort, error) {
 			held[inode] = true
 		}
 		if len(inodes) > 0 {
-			namespaces[Link(fmt.Sprintf("/proc/%d/ns/net", pid))] = pid
+			namespace := Link(fmt.Sprintf("/proc/%d/ns/net", pid))
+			namespaces[namespace] = cmp.Or(namespaces[namespace], pid)
 		}
 	}
 	var out []netip.AddrPort

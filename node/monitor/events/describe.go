@@ -112,8 +112,8 @@ func describeApp(old spec.App, after *spec.Cluster, name string) api.Event {
 	case refused.Refused != "" && (old.Release == app.Newest || old.Newest != app.Newest):
 		e.Text = fmt.Sprintf("release %d of %s was refused%s: %s", app.Newest, name, strings.TrimSuffix(" on "+refused.Node, " on "),
 			refused.Refused)
-		if app.Job() && refused.Node != "" {
-			e.Text = fmt.Sprintf("%s keeps release %d, because its run has failed on %s: %s", name, app.Release, refused.Node, refused.Refused)
+		if app.IsJobWithoutClients() && refused.Node != "" {
+			e.Text = fmt.Sprintf("%s has failed on %s, and keeps release %d: %s", name, refused.Node, app.Release, refused.Refused)
 		}
 		if e.Severity = api.SeverityWarning; !api.IsCancelled(refused.Refused) {
 			e.Code = api.EventRefused
