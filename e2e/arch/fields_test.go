@@ -3,7 +3,8 @@ package arch
 // usualFields describe fields whose comment in the source says nothing that their name does not: by type and key, else by key.
 var usualFields = map[string]string{
 	"node": "name of the server", "app": "name of the app", "worker": "number of the worker", "release": "number of the release", "namespace": "group that the app belongs to",
-	"time": "when it happened", "since": "when it began", "created": "when it was made", "expires": "when it expires", "restarts": "how often workers were started again, apart from jobs",
+	"time": "when it happened", "since": "when it began", "created": "when it was made", "expires": "when it expires",
+	"restarts":       "how often workers were started again, apart from jobs",
 	"uptime_seconds": "time since the start", "policy": "how connections are spread", "index": "number of the configuration's last change", "bytes": "size of the files",
 	"reason": "why, in one line", "why": "why, in one line", "error": "why it failed; empty if it did not", "id": "identity of the server", "file": "path of the file", "deny": "addresses and networks that are refused",
 	"request_headers": "changes to request headers, like `headers`", "connections": "connections that are open now", "cluster": "identity of the cluster", "addr": "address and port",

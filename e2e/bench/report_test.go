@@ -13,7 +13,8 @@ import (
 
 func lost(who string, round, failed int) result {
 	return result{Job: job{Kind: "scenario", Name: "reload", Mode: keepAlive, Contender: who}, Round: round,
-		Load: &load.Report{Sent: 6000, Failed: failed, Classes: map[string]int{load.ReusedEOF: failed}}, Figures: map[string]float64{"exit": 0}}
+		Load:    &load.Report{Sent: 6000, Failed: failed, Classes: map[string]int{load.ReusedEOF: failed}},
+		Figures: map[string]float64{"exit": 0}}
 }
 
 // A run replaces its own part of the file and leaves the others alone.

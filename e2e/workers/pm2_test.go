@@ -379,7 +379,9 @@ var differences = []difference{
 	{regexp.MustCompile(`: environment (HOME|USER|LOGNAME)$`), "`HOME`, `USER` and `LOGNAME` belong to the `uid`"},
 	{regexp.MustCompile(`: environment (MESHNODE_\w+|NOTIFY_SOCKET)$`), "meshnode sets `MESHNODE_APP`, `MESHNODE_NODE`, `MESHNODE_WORKER`, `MESHNODE_RUN` and `NOTIFY_SOCKET`"},
 	{regexp.MustCompile(`: environment NODE_OPTIONS$`), "through `NODE_OPTIONS`"},
-	{regexp.MustCompile(`^(cron backup|next next|program none|shell shell|python ml)-0: (speaks to its parent|environment NODE_CHANNEL_\w+)$`), "`process.send` works with"},
+	{regexp.MustCompile(`^(cron backup|next next|program none|shell shell|python ml)-0: ` +
+		`(speaks to its parent|environment NODE_CHANNEL_\w+)$`),
+		"`process.send` works with"},
 	{regexp.MustCompile(`^input fed-0: standard input has ended$`), "in cluster mode too, where PM2's is at its end"},
 	{regexp.MustCompile(`^nest nest-0: arguments of node$`), "which `process.execArgv` shows"},
 	{regexp.MustCompile(`^logs files-0: split-\d+\.log$`), "with the worker's number, not its id, if each worker has its own file"},

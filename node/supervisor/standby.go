@@ -176,8 +176,8 @@ func (w standbyWatcher) saveState(state serves.State) {
 
 func (w standbyWatcher) buildOptions() serves.Options {
 	p, health := w.worker, w.worker.spec.Health
-	opts := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall, FailsOver: health.Service.FailsOver,
-		OnReset: func() { p.sup.o.reportReset(p.Worker) }}
+	opts := serves.Options{Interval: servesInterval(health), Timeout: health.Timeout, Fall: health.Fall,
+		FailsOver: health.Service.FailsOver, OnReset: func() { p.sup.o.reportReset(p.Worker) }}
 	opts.OtherServes = func() bool { return p.sup.o.others(p.Worker).Healthy }
 	switch isolated := p.sup.o.Service.Isolated; {
 	case isolated == nil:

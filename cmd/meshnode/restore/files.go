@@ -152,8 +152,9 @@ func uploadReleaseChunks(ctx context.Context, client *api.Client, snap *Snapshot
 func missingRecords(current, snap *spec.Cluster) api.RestoredRecords {
 	out := api.RestoredRecords{Secrets: maps.Clone(snap.Secrets), Operators: maps.Clone(snap.Operators)}
 	maps.DeleteFunc(out.Secrets, func(name string, _ spec.Secret) bool {
+		isDatabase := strings.HasPrefix(name, spec.DatabasePrefix) || name == spec.ReplicasSecret
 		durable := strings.HasPrefix(name, spec.ImportedPrefix) || strings.HasPrefix(name, "acme/certificates/") || name == "acme/eab" ||
-			name == spec.NotifySecret || (strings.HasPrefix(name, spec.DatabasePrefix) || name == spec.ReplicasSecret) && current.ID != snap.ID ||
+			name == spec.NotifySecret || isDatabase && current.ID != snap.ID ||
 			strings.HasPrefix(name, "acme/acme/") && strings.Contains(name, "/users/")
 		return !durable || current.Secrets[name].Text != ""
 	})

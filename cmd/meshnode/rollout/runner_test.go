@@ -146,7 +146,8 @@ func TestPortOfAnotherSiteIsNoFailure(t *testing.T) {
 
 func TestJobsAreNotDescribedAsServers(t *testing.T) {
 	running := api.NodeProgress{Node: "a", Want: 1, Ready: 1, State: api.StateDone, IsJob: true}
-	_, failure := outcomeFromNodes(Outcome{App: "backup", Refused: &api.Refusal{Release: 3, Kept: 2, Node: "a", Reason: "exit 1", IsJob: true}})
+	refusal := api.Refusal{Release: 3, Kept: 2, Node: "a", Reason: "exit 1", IsJob: true}
+	_, failure := outcomeFromNodes(Outcome{App: "backup", Refused: &refusal})
 	var job api.Description
 	job.App.Restart.Off, job.App.Restart.Cron = true, "0 3 * * *"
 	got := []string{DescribeProgress(running), Outcome{App: "backup", Release: 2, Nodes: []api.NodeProgress{running}}.Text(),

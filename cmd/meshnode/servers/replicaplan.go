@@ -25,7 +25,8 @@ func chooseReplicaNodes(set api.ReplicaSet, state *api.Replication, usable []api
 	spare := slices.Sorted(maps.Keys(zones))
 	for _, node := range append([]string{set.Primary}, named...) {
 		if !slices.Contains(spare, node) {
-			return nil, fmt.Errorf("%q is not a permanent server that is up and has an SSH login in the context; see: meshnode status", node)
+			return nil, fmt.Errorf("%q is not a permanent server that is up and has an SSH login in the context; see: meshnode status",
+				node)
 		}
 	}
 	chosen := slices.Compact(slices.Sorted(slices.Values(append([]string{set.Primary}, named...))))

@@ -122,5 +122,6 @@ func readDataVersion() (string, error) {
 func formatProgramFolder(version string) string { return "/usr/lib/postgresql/" + version + "/bin" }
 
 func formatPostgresUnit(version string) string {
-	return fmt.Sprintf(instanceUnit, postgresUnit, postgresFolder, spec.Postgres, formatProgramFolder(version)+"/postgres -D "+postgresFolder)
+	command := formatProgramFolder(version) + "/postgres -D " + postgresFolder
+	return fmt.Sprintf(instanceUnit, postgresUnit, postgresFolder, spec.Postgres, command)
 }

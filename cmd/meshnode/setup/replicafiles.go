@@ -71,7 +71,7 @@ TimeoutStopSec=2min
 type settings = map[string]any
 
 func formatYAML(s settings) string {
-	text, _ := json.MarshalIndent(s, "", "  ") // it has only texts, numbers and lists
+	text, _ := json.MarshalIndent(s, "", "  ") //nolint:errchkjson // it has only texts, numbers and lists
 	return string(text) + "\n"
 }
 
@@ -141,7 +141,8 @@ func formatPatroniSettings(r Replica, listen netip.Addr, nodeUser string) string
 	login := settings{"username": "postgres", "sslmode": "verify-ca", "sslrootcert": rootFile, "sslcert": identityFile,
 		"sslkey": identityFile}
 	s := settings{"scope": r.Set.Name, "name": r.self().Name, "watchdog": settings{"mode": "off"},
-		"log": settings{"format": "%(levelname)s: %(message)s", "traceback_level": "DEBUG", "loggers": settings{"patroni.__main__": "WARNING"}},
+		"log": settings{"format": "%(levelname)s: %(message)s", "traceback_level": "DEBUG",
+			"loggers": settings{"patroni.__main__": "WARNING"}},
 		store: settings{"hosts": endpoints, "protocol": "https", "cacert": rootFile, "cert": identityFile, "key": identityFile},
 		"ctl": settings{"cacert": rootFile, "certfile": identityFile, "keyfile": identityFile},
 		"restapi": settings{"listen": netip.AddrPortFrom(listen, spec.PatroniPort), "connect_address": r.self().Addr(spec.PatroniPort),

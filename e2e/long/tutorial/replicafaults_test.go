@@ -36,9 +36,9 @@ func (w *world) newSplit(name string, peers int, hooks ...string) replicaFault {
 		host, rules := w.lab.Host(server), "add table ip split"
 		for _, hook := range hooks {
 			rules += fmt.Sprintf("; add chain ip split %s { type filter hook %[1]s priority 0; }", hook)
+			peerField := map[string]string{"input": "saddr", "output": "daddr"}[hook]
 			for i := range peers {
-				rules += fmt.Sprintf("; add rule ip split %s ip %s %s drop", hook, map[string]string{"input": "saddr", "output": "daddr"}[hook],
-					w.lab.Host((server+i)%servers+1).IP)
+				rules += fmt.Sprintf("; add rule ip split %s ip %s %s drop", hook, peerField, w.lab.Host((server+i)%servers+1).IP)
 			}
 		}
 		host.Shell("nft '%s'", rules)
@@ -103,7 +103,8 @@ func (w *world) killRejoiningStandby(l *ledger) {
 	primary := w.awaitProtected()
 	standby := primary%servers + 1
 	awaitNames := func(test string) string {
-		return fmt.Sprintf(`ssh root@web-%d "timeout 90 sh -c 'until psql -XAt -U postgres -h %s -p %d -c \"show synchronous_standby_names\" |
+		return fmt.Sprintf(`ssh root@web-%d "timeout 90 sh -c 'until psql -XAt -U postgres -h %s -p %d \
+			-c \"show synchronous_standby_names\" |
 			%s; do sleep 0.05; done'"`, primary, spec.PostgresSocketFolder, spec.PostgresPort, test)
 	}
 	w.runOn(standby, "systemctl stop meshnode-postgres")

@@ -48,8 +48,9 @@ func TestClientsWaitOnlyForAnAutomaticFailover(t *testing.T) {
 			m, lost := New(), time.Now().Add(5*time.Minute)
 			ctx, cancel := context.WithDeadline(t.Context(), lost.Add(30*time.Second))
 			defer cancel()
-			m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, FailsOver: failsOver, Report: func(State) {}, OnReset: func() {},
-				OtherServes: func() bool { return time.Now().Before(lost) }, Check: func(context.Context) error { return errors.New("no") }})
+			m.Run(ctx, Options{Interval: time.Second, Timeout: time.Second, FailsOver: failsOver, Report: func(State) {},
+				OnReset: func() {}, OtherServes: func() bool { return time.Now().Before(lost) },
+				Check: func(context.Context) error { return errors.New("no") }})
 			_, since := m.Standby()
 			if (lost.Sub(since).Abs() <= time.Second) != failsOver {
 				t.Errorf("FailsOver %t: on standby since %s before the loss", failsOver, lost.Sub(since))
