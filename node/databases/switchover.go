@@ -40,21 +40,23 @@ func (m *Manager) HandOver() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
-	m.switchOver(ctx, set, client, m.cluster.Node, true)
+	hasMoved := m.switchOver(ctx, set, client, m.cluster.Node, true)
+	runsElsewhere := func(other api.ReplicaMember) bool {
+		return other.Node != m.cluster.Node && m.isUp(other.Node) && client.RunsPrimary(ctx, other)
+	}
 	// Patroni lets go of a standby without a pause in commits only once it has recorded that standby as synchronous.
-	runsPrimary := func(member api.ReplicaMember) bool { return m.isUp(member.Node) && client.RunsPrimary(ctx, member) }
-	for slices.ContainsFunc(set.Members, runsPrimary) {
+	for hasMoved || slices.ContainsFunc(set.Members, runsElsewhere) {
 		in, err := client.Inspect(ctx, set.Find(m.cluster.Node))
-		if err != nil || in.IsSynchronous || in.IsPrimary() || in.State == replicas.Copying || !sleep(ctx, time.Second/2) {
+		if err != nil && !hasMoved || in.IsSynchronous || in.State == replicas.Copying || !sleep(ctx, time.Second/2) {
 			return
 		}
 	}
 }
 
 // switchOver does nothing unless from has the primary. A drained server gets it only if that is urgent, and no other can.
-func (m *Manager) switchOver(ctx context.Context, set api.ReplicaSet, client *replicas.Client, from string, isUrgent bool) {
+func (m *Manager) switchOver(ctx context.Context, set api.ReplicaSet, client *replicas.Client, from string, isUrgent bool) (hasMoved bool) {
 	if !client.RunsPrimary(ctx, set.Find(from)) {
-		return
+		return false
 	}
 	candidates := slices.DeleteFunc(set.ListNodes(), m.cluster.State().IsDrained)
 	if isUrgent {
@@ -68,7 +70,8 @@ func (m *Manager) switchOver(ctx context.Context, set api.ReplicaSet, client *re
 		if standby.IsSynchronous {
 			err := client.SwitchOver(ctx, set.Find(from), set.Find(to))
 			m.opts.Logger.Info("asked Patroni for a switchover", "node", from, "peer", to, "err", err)
-			return
+			return err == nil
 		}
 	}
+	return false
 }

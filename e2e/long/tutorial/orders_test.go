@@ -120,6 +120,7 @@ func (l *ledger) expectRecovery(what string, except int, limit time.Duration) {
 	l.w.t.Logf("%s %s: no write for %s", time.Now().Format(time.TimeOnly), what, gap)
 	if gap > limit {
 		l.w.t.Errorf("that is more than %s", limit)
+		l.w.logJournals()
 	}
 	if l.countLost() > 0 {
 		l.w.t.FailNow()

@@ -19,14 +19,18 @@ func newLedgerShop(t *testing.T) (*world, *ledger) {
 	w := newShop(t)
 	t.Cleanup(func() {
 		if t.Failed() {
-			out, _ := w.run(`command meshnode status; for i in 1 2 3 4; do
-				timeout 10 ssh root@web-$i journalctl -n 600 -u meshnode -u meshnode-postgres | cut -c 8-250; done`)
-			t.Log(out)
+			w.logJournals()
 		}
 	})
 	fixture.WriteFile(t, w.dir+"/home/shop/server.js", ledgerApp)
 	w.must(`meshnode db create postgres -on-node web-1 && sql 'create table orders (id bigint)' && meshnode deploy -i 1 -path /`)
 	return w, w.startLedger()
+}
+
+func (w *world) logJournals() {
+	out, _ := w.run(`command meshnode status; for i in 1 2 3 4; do
+		timeout 10 ssh root@web-$i journalctl -n 600 -u meshnode -u meshnode-postgres | cut -c 8-250; done`)
+	w.t.Log(out)
 }
 
 // awaitProtected returns the number of the primary's server, once each node has had time to notice a problem and has none.
