@@ -121,8 +121,9 @@ func (s *Server) begin(route Route, r *http.Request) *draft {
 	}
 	rec := &draft{entry: AuditEntry{Time: time.Now().UTC(), Caller: CallerOf(r.Context()).Named(), Route: route.pattern,
 		What: route.action}}
-	if part, open := strings.CutPrefix(route.action, "{"); open {
-		rec.entry.What = clip(r.PathValue(strings.TrimSuffix(part, "}")))
+	before, part, isOpen := strings.Cut(route.action, "{")
+	if isOpen {
+		rec.entry.What = before + clip(r.PathValue(strings.TrimSuffix(part, "}")))
 	}
 	rec.about(cmp.Or(r.PathValue("app"), r.PathValue("project")))
 	if word, ok := strings.CutPrefix(route.action, ifRefused); ok {

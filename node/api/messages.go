@@ -85,6 +85,7 @@ type AppStatus struct {
 	Stopped     bool     `json:"stopped"`               // the operator stopped it
 	Environment string   `json:"environment,omitempty"` // the selected environment: production for env_production
 	Rollout     *Rollout `json:"rollout,omitempty"`     // nil = all nodes have the release
+	RunFailed   bool     `json:"run_failed,omitempty"`  // it is a job, and its last run has failed
 	Membership
 	Usage
 }

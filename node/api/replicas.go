@@ -56,6 +56,7 @@ func (s ReplicaSet) ListNodes() (nodes []string) {
 
 // LocalReplica is what a node has last seen of its own member.
 type LocalReplica struct {
+	IsRunning     bool              `json:"running"` // PostgreSQL answers
 	IsPrimary     bool              `json:"primary"`
 	IsSynchronous bool              `json:"synchronous"` // Patroni may promote it
 	IsStalled     bool              `json:"stalled"`     // its commits wait for a standby that is not connected
@@ -74,7 +75,7 @@ type Replication struct {
 // Replica is one server of a replicated PostgreSQL.
 type Replica struct {
 	Node    string `json:"node"`
-	Role    string `json:"role"`              // `primary`, `standby`, or `down` if it follows no primary
+	Role    string `json:"role"`              // `primary`, `standby`, `waiting` for a primary to follow, or `down`
 	Lag     uint64 `json:"lag_bytes"`         // the changes that a standby has yet to apply
 	Problem string `json:"problem,omitempty"` // why it could not help in a failover
 }
@@ -83,6 +84,7 @@ type Replica struct {
 const (
 	ReplicaPrimary = "primary"
 	ReplicaStandby = "standby"
+	ReplicaWaiting = "waiting"
 	ReplicaDown    = "down"
 )
 

@@ -67,6 +67,9 @@ func compared(before []spec.Past, app spec.App) (changed []string, same uint64) 
 			return changed, p.App.Release
 		}
 	}
+	if first && len(before) > 0 { // all were refused
+		changed = differences(before[len(before)-1].App, app)
+	}
 	return changed, 0
 }
 

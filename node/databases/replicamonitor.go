@@ -62,7 +62,7 @@ func (m *Manager) checkReplica(ctx context.Context, set api.ReplicaSet, client *
 	}
 	m.isHanging.Store(err != nil && limited.Err() != nil || m.stalledChecks >= stallChecks)
 	wg.Wait()
-	r.IsSynchronous = in.IsSynchronous
+	r.IsRunning, r.IsSynchronous = err == nil, in.IsSynchronous
 	switch {
 	case etcdErr != nil:
 		r.Problem = "etcd is down or has no majority"

@@ -54,10 +54,10 @@ func (s *Supervisor) HasZero(app string) bool {
 func (s *Supervisor) AllowZero(app string, isAllowed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	reason := "it takes over the instance number 0"
+	reason := "the app needs a worker with NODE_APP_INSTANCE=0"
 	delete(s.lacksZero, app)
 	if !isAllowed {
-		s.lacksZero[app], reason = true, "it gives up the instance number 0"
+		s.lacksZero[app], reason = true, "another server has the worker with NODE_APP_INSTANCE=0"
 	}
 	first := s.slots[app][0]
 	if first == nil || first.snapshot().Replacing != 0 {

@@ -248,7 +248,8 @@ const (
 // normalDrain checks a key that is none of SettingKeys.
 func normalDrain(key, value string) (string, error) {
 	if !strings.HasPrefix(key, DrainPrefix) || len(value) > 256 {
-		return "", fmt.Errorf("there is no setting %q; there are %s", key, strings.Join(append(SettingKeys(), SettingNotify), ", "))
+		known := append(SettingKeys(), SettingNotify, SettingBackupBucket)
+		return "", fmt.Errorf("there is no setting %q; there are %s", key, strings.Join(known, ", "))
 	}
 	return value, nil
 }

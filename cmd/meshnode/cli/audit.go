@@ -45,7 +45,7 @@ func auditVerb() verb {
 					if len(a.Entries) == 0 {
 						return c.print("nothing was changed")
 					}
-					return c.printText(auditText(a.Entries))
+					return c.printText(auditText(a.Entries, c.width))
 				})
 			}
 		},
@@ -81,7 +81,7 @@ func runAudited(ctx context.Context, c *console, verb string, act action, in inp
 	return err
 }
 
-func auditText(entries []api.AuditEntry) string {
+func auditText(entries []api.AuditEntry, width int) string {
 	t := layout.NewTable("WHEN", "AT", "WHO", "FROM", "WHAT", "OUTCOME")
 	for _, e := range entries {
 		what := strings.TrimSpace(e.What + " " + e.App)
@@ -97,7 +97,7 @@ func auditText(entries []api.AuditEntry) string {
 		}
 		t.Row(e.Time.UTC().Format(time.DateTime+" UTC"), e.Node, whoText(e.Caller), fromText(e.Caller), what, outcome)
 	}
-	return t.String()
+	return t.Fit(width, "FROM", "AT").String()
 }
 
 // whoText names a caller.

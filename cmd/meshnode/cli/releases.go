@@ -37,14 +37,14 @@ func releasesVerb() verb {
 					case t.json:
 						return c.printJSON(list)
 					}
-					return c.printText(releasesText(list))
+					return c.printText(releasesText(list, c.width))
 				})
 			}
 		},
 	}
 }
 
-func releasesText(list []api.Release) string {
+func releasesText(list []api.Release, width int) string {
 	t := layout.NewTable(">RELEASE", "SINCE", "STATE", "CHANGED", "DEPLOYED", "COMMAND")
 	for i, r := range list {
 		since := "-"
@@ -54,7 +54,7 @@ func releasesText(list []api.Release) string {
 		t.Row(fmt.Sprint(r.Release), since, releaseState(r), changedText(r, i == len(list)-1), deployedBy(r), commandText(r.Command))
 	}
 	var b strings.Builder
-	b.WriteString(t.String())
+	b.WriteString(t.Fit(width, "COMMAND").String())
 	for _, r := range list {
 		if r.Refusal != nil && r.Refusal.IsJob {
 			fmt.Fprintf(&b, "release %d has failed: %s\n", r.Release, r.Refusal.Reason)

@@ -17,7 +17,7 @@ func (w *watcher) reportNodeChanges(p api.Progress) {
 			continue
 		}
 		line := DescribeProgress(n)
-		if p.Refused != nil && n.IsJob { // a job that returns to its previous release does not run again
+		if n.IsJob && (p.Refused != nil || n.Want == 0) { // nothing runs there
 			continue
 		} else if p.Refused != nil {
 			line = fmt.Sprintf("release %d, %s", p.Refused.Kept, line)

@@ -172,7 +172,7 @@ func FormatWorkers(a api.AppStatus) string {
 	switch {
 	case a.Stopped:
 		return "stopped"
-	case a.Step == string(spec.Failed):
+	case a.Step == string(spec.Failed), a.RunFailed:
 		return "failed"
 	case a.Ended > 0 && a.Ready == 0 && a.Ended >= a.Workers:
 		return "has run"

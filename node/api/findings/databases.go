@@ -17,7 +17,8 @@ var (
 		"let old keys and finished jobs expire, or raise maxmemory in {folder}/redis.conf on {nodes} and run: systemctl restart {unit}"}
 
 	DatabaseNoPrimary = Kind{"database_down", critical, "the database {app} is down: none of {nodes} serves as its primary",
-		"a failover takes up to 45 s, and needs two of these servers; if two are lost: meshnode db replicate -undo -force -on-node NAME"}
+		"a failover takes up to 45 s, and needs two of these servers; " +
+			"if two are lost for good: meshnode db replicate -undo -force -on-node NAME"}
 	DatabaseUnprotected = Kind{"database_unprotected", warning, "PostgreSQL would not survive one more failure: {why}",
 		"a member that returns catches up by itself; to repair or replace one: meshnode db replicate"}
 	DatabaseFailover = Kind{"database_failover", warning, "{event}", "see: meshnode db list"}

@@ -30,8 +30,10 @@ func Summarize(set api.ReplicaSet, reports map[string]api.LocalStatus) *api.Repl
 		switch {
 		case node == out.Primary:
 			m.Role = api.ReplicaPrimary
+		case !follows && r.IsRunning:
+			m.Role, m.Problem = api.ReplicaWaiting, cmp.Or(m.Problem, "PostgreSQL follows no primary")
 		case !follows:
-			m.Role, m.Problem = api.ReplicaDown, cmp.Or(m.Problem, "PostgreSQL follows no primary")
+			m.Role, m.Problem = api.ReplicaDown, cmp.Or(m.Problem, "PostgreSQL does not answer")
 		case !r.IsSynchronous:
 			m.Problem = cmp.Or(m.Problem, "the standby is catching up")
 		}

@@ -11,7 +11,7 @@ func TestSummarize(t *testing.T) {
 	set := api.ReplicaSet{Name: "set", Timeline: 2,
 		Members: []api.ReplicaMember{{Node: "a", Name: "a-1"}, {Node: "b", Name: "b-1"}, {Node: "c", Name: "c-1"}}}
 	primary := &api.LocalReplica{IsPrimary: true, Timeline: 2, Lags: map[string]uint64{"b-1": 7, "c-1": 0}}
-	standby, former := &api.LocalReplica{IsSynchronous: true}, &api.LocalReplica{IsPrimary: true, Timeline: 1}
+	standby, former := &api.LocalReplica{IsSynchronous: true}, &api.LocalReplica{IsRunning: true, IsPrimary: true, Timeline: 1}
 	for want, all := range map[string][Size]*api.LocalReplica{
 		"a true 7 ": {primary, standby, standby},
 		"a false 7 on c, the node does not answer":                       {primary, standby, nil},
@@ -29,5 +29,14 @@ func TestSummarize(t *testing.T) {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestRunningStandbyIsNotDownDuringAFailover(t *testing.T) {
+	set := api.ReplicaSet{Name: "set", Members: []api.ReplicaMember{{Node: "a", Name: "a-1"}, {Node: "b", Name: "b-1"}}}
+	running := api.LocalStatus{LocalInsights: api.LocalInsights{Replica: &api.LocalReplica{IsRunning: true}}}
+	got := Summarize(set, map[string]api.LocalStatus{"b": running}).Members
+	if got[0].Role != api.ReplicaDown || got[1].Role != api.ReplicaWaiting {
+		t.Errorf("got %+v, want a down and b waiting", got)
 	}
 }

@@ -27,6 +27,9 @@ function show(id, ...children) {
 }
 
 const worst = (findings) => findings.find((f) => f.severity !== 'note')?.severity ?? (findings.some((f) => !f.severity) ? 'warning' : 'good');
+const isReplicated = (name, status) => status.replication && status.apps.some((a) => a.app === name && a.database && a.workers > 1);
+const findingsOf = (name, status) =>
+  status.warnings.filter((f) => f.app === name || (f.code === 'database_unprotected' && isReplicated(name, status)));
 const about = (f) => [f.since && `since ${clock(f.since)}`, f.requests && plural(f.requests, 'request')].filter(Boolean).join(', ');
 const figures = (pairs) => el('dl', {}, pairs.map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, value))));
 
@@ -92,8 +95,8 @@ function drawTable(head, rows) {
 
 function appRow(a, status, view) {
   const r = a.requests?.total > 0 && a.requests;
-  const workers = a.stopped ? 'stopped' : a.ready === 0 && a.ended > 0 ? 'has run' : `${a.ready}/${a.workers}`;
-  return { severity: a.stopped ? 'note' : worst(status.warnings.filter((f) => f.app === a.app)),
+  const workers = a.stopped ? 'stopped' : a.run_failed ? 'failed' : a.ready === 0 && a.ended > 0 ? 'has run' : `${a.ready}/${a.workers}`;
+  return { severity: a.stopped ? 'note' : worst(findingsOf(a.app, status)),
     cells: [el('a', { href: link({ ...view, app: a.app }) }, a.app), r ? latency(r.p50_seconds) : '-', r ? latency(r.p99_seconds) : '-',
       r ? String(r.failed) : '-', r ? rate(r.per_second) : '-', workers, a.memory_bytes ? bytes(a.memory_bytes) : '-', String(a.release)] };
 }
@@ -154,21 +157,20 @@ function drawJob(job, view) {
 
 function releaseRow(r) {
   return { severity: r.state === 'serving' ? 'good' : 'note',
-    cells: [String(r.release), r.state, r.since ? clock(r.since) : '-'] };
+    cells: [String(r.release), r.refusal?.job ? 'failed' : r.state, r.since ? clock(r.since) : '-'] };
 }
 
 function drawReplication(r) {
   const verdict = r.survives ? 'survives the loss of any server' : r.primary ? 'would not survive one more failure' : 'has no primary';
-  return el('div', {}, drawTable(['PostgreSQL', 'Role', 'Lag', '+Problem'], r.members.map((m) => ({ severity: m.problem ? 'warning' : 'good',
-    cells: [m.node, m.role, m.role === 'standby' ? bytes(m.lag_bytes) : '-', m.problem ?? '-'] }))),
-  el('p', { class: 'dim' }, `It ${verdict}.`));
+  return drawTable([`PostgreSQL ${verdict}`, 'Role', 'Lag', '+Problem'], r.members.map((m) => ({ severity: m.problem ? 'warning' : 'good',
+    cells: [m.node, m.role, m.role === 'standby' ? bytes(m.lag_bytes) : '-', m.problem ?? '-'] })));
 }
 
 function drawTables({ status, workers = [], routes = [], releases = [], capacity, job }, view) {
   const routeTable = drawTable([`Routes of ${routes[0]?.app}, 30 min`, '+Requests', 'Failed', 'p50', '+p99', 'Total time', '+Gave up'],
     routes.map((r) => routeRow(r, view)));
   if (view.app) {
-    return [job && drawJob(job, view), routeTable,
+    return [job && drawJob(job, view), routeTable, isReplicated(view.app, status) && drawReplication(status.replication),
       drawTable(['Workers', 'Status', 'CPU', 'Memory', '+Connections', '+Restarts', '+Release'], workers.map(workerRow)),
       drawTable(['Releases', 'State', 'Since'], releases.toSorted((a, b) => b.release - a.release).map(releaseRow))];
   }
@@ -193,7 +195,7 @@ function drawEvents(events) {
 
 function draw(data, view) {
   const { status } = data;
-  const findings = status.warnings.filter((f) => !view.app || f.app === view.app);
+  const findings = view.app ? findingsOf(view.app, status) : status.warnings;
   const first = findings.find((f) => f.severity !== 'note');
   const name = data.name || 'meshnode';
   document.title = `${first ? `${shapes[first.severity ?? 'warning']} ${titleOf(first)}` : view.app || 'All is well'} · ${name}`;
