@@ -86,8 +86,9 @@ func (m *Manager) Decide() bool {
 		_ = os.Remove(filepath.Join(m.opts.Folder, markerFile)) // there is usually none
 		return false
 	}
-	for _, path := range globPaths(m.opts.Folder, tempFolder+"/*") {
-		if IsManaged(filepath.Base(path)) { // other entries belong to apps that used the data folder as their home
+	// The users' folders themselves stay, because a full disk would not let them be made again.
+	for _, path := range globPaths(m.opts.Folder, tempFolder+"/*/*") {
+		if IsManaged(filepath.Base(filepath.Dir(path))) { // other entries belong to apps that used the data folder as their home
 			_ = os.RemoveAll(path) // leftovers only waste space
 		}
 	}
