@@ -58,15 +58,19 @@ test: ## the short tests; needs no root and installs nothing
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
 
+# These only compute, while the tests of packages often wait. They end before the suites, which need the whole machine.
+BESIDE ?= test-slow
+
 test-all: ## make test, test-race, test-slow and test-suites; as root, and installs what they need
 	@status=0; mkdir -p bin; left="$$(.ci/setup)" || status=1; \
-	for target in test test-race test-slow test-suites; do \
-	  .ci/stage $$target make --no-print-directory $$target ARGS=$$([ $$target != test ] || echo -shuffle=on) || \
-	    { status=1; failed="$$failed $$target"; }; \
-	done; \
+	run() { .ci/stage $$1 make --no-print-directory "$$@" || { status=1; failed="$$failed $$1"; }; }; \
+	.ci/beside $(BESIDE) >bin/beside.log 2>&1 & beside=$$!; \
+	run test ARGS=-shuffle=on; run test-race; \
+	wait $$beside || { status=1; failed="$$failed beside"; }; cat bin/beside.log; \
+	run test-suites; \
 	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	for target in $$failed; do echo "$$target failed:"; \
-	  grep -E -A2 '^ *(--- FAIL|FAIL.|panic:|WARNING: DATA RACE)' bin/$$target.log | grep -Ev '^(ok|===|--$$)' | cut -c1-200 | head -n 12; done; \
+	  grep -E -A2 '^ *(--- FAIL|FAIL.|panic:|WARNING: DATA RACE|make.*Error)' bin/$$target.log | grep -Ev '^(ok|===|--$$)' | cut -c1-200 | head -n 12; done; \
 	exit $$status
 
 # These have no goroutines for the race detector to watch, and their simulations would take minutes with it.

@@ -18,6 +18,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/suite"
 	"meshnode/node/api"
 )
 
@@ -348,6 +349,9 @@ func TestFormerScripts(t *testing.T) {
 	lab.NeedNode(t)
 	for _, commit := range fixture.Releases() {
 		t.Run(commit[:7], func(t *testing.T) {
+			if !suite.Full() && commit != fixture.FirstRelease && commit != fixture.LastRelease() {
+				t.Skip("make test-compat runs the scripts of the releases in between")
+			}
 			raw, err := os.ReadFile(filepath.Join("testdata", commit[:7], "habits.json"))
 			if err != nil {
 				t.Fatal(err)
