@@ -74,7 +74,7 @@ test-all: ## make test, test-race, test-slow and test-suites; as root, and insta
 	exit $$status
 
 # These have no goroutines for the race detector to watch, and their simulations would take minutes with it.
-SIMULATIONS := ./balancer/sim ./node/cluster/deployment ./node/monitor/slowness ./e2e/tenants
+SIMULATIONS := ./balancer/sim ./balancer/sim/traffic ./node/cluster/deployment ./node/monitor/slowness ./e2e/tenants
 
 # A package without goroutines, locks and slow tests has had all its tests in make test, and so have e2e/smoke and e2e/arch.
 CONCURRENT = $(filter-out $(SIMULATIONS) ./e2e/smoke ./e2e/arch,$(filter $(TESTED), \
