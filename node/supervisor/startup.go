@@ -105,7 +105,7 @@ func (s *startup) awaitEventLoop(dead <-chan struct{}) {
 	}
 }
 
-// minStartLimit overrides a shorter listen_timeout for apps known to listen. Many PM2 templates set 3 s, but PM2 kills no worker for it.
+// minStartLimit overrides a shorter listen_timeout. Many PM2 templates set 3 s, but PM2 kills no worker for it.
 const minStartLimit = 10 * time.Second
 
 // startTimes records each app's longest time to listen. Later workers get three times as long, to allow for a busy server.
@@ -145,8 +145,8 @@ func (t *startTimes) findStartLimit(spec Spec) time.Duration {
 	t.mu.Unlock()
 	switch {
 	case took > 0 || !spec.Undecided:
-	case spec.Times.Listen >= Quiet: // after Quiet, a worker is ready without listening, unless its event loop is busy
-		return max(spec.Times.Listen, spec.quiet()) + time.Second
+	case spec.Times.Listen >= Quiet || spec.WaitReady: // after Quiet, a worker is ready without listening, unless its event loop is busy
+		return max(max(spec.Times.Listen, spec.quiet())+time.Second, minStartLimit)
 	default:
 		return spec.Times.Listen
 	}

@@ -159,9 +159,24 @@ func TestPatience(t *testing.T) {
 	if got := r.findListenWait(Spec{App: "quick"}); got != Quiet {
 		t.Errorf("one of a quick app that never listens is ready after %s", got)
 	}
-	for listen, want := range map[time.Duration]time.Duration{time.Second: time.Second, Quiet: Quiet + time.Second} {
-		if got := r.findStartLimit(Spec{App: "new", Times: Times{Listen: listen}, Guess: Guess{Undecided: true}}); got != want {
-			t.Errorf("an app that nobody knows, with %s: %s, want %s", listen, got, want)
+}
+
+// The first start of an app from a PM2 template must not fail where a later one would be given more time.
+func TestStartLimitOfAnAppNotKnownToListen(t *testing.T) {
+	var times startTimes
+	for _, c := range []struct {
+		listen, want time.Duration
+		waitReady    bool
+	}{
+		{listen: time.Second, want: time.Second},
+		{listen: time.Second, waitReady: true, want: minStartLimit},
+		{listen: Quiet, want: minStartLimit},
+		{listen: time.Minute, want: time.Minute + time.Second},
+	} {
+		spec := Spec{App: "new", WaitReady: c.waitReady, Times: Times{Listen: c.listen}, Guess: Guess{Undecided: true}}
+		got := times.findStartLimit(spec)
+		if got != c.want {
+			t.Errorf("listen_timeout %s, wait_ready %t: %s, want %s", c.listen, c.waitReady, got, c.want)
 		}
 	}
 }
