@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http/httptest"
 	"net/url"
+	"strings"
 	"testing"
 )
 
@@ -11,6 +12,9 @@ func TestOperatorNameOnlyLabelsCallersAtTheSocket(t *testing.T) {
 	for _, c := range []struct{ via, name, want string }{
 		{ViaSocket, "zoë@laptop", "zoë@laptop"},
 		{ViaSocket, "admin", ""},
+		{ViaSocket, strings.Repeat("ë", 64) + "@laptop", strings.Repeat("ë", 64) + "@laptop"},
+		{ViaSocket, strings.Repeat("a", 65) + "@laptop", ""},
+		{ViaSocket, "alice@" + strings.Repeat("a", 65), ""},
 		{ViaSocket, "a\x1b[2J@laptop", ""},
 		{ViaRemote, "alice@laptop", ""},
 	} {
