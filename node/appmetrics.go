@@ -13,7 +13,7 @@ func (n *Node) collectAppMetrics() map[string]telemetry.AppStats {
 	}
 	for _, s := range n.plane.Supervisor.Status() {
 		appStats := all[s.App]
-		if n.cluster.State().Apps.Get(s.App).Service.Connect == "" { // or the process only stands in for the program
+		if !n.cluster.State().Apps.Get(s.App).HasPlaceholder() {
 			appStats.Memory += n.sampler.Process(s.PID).Memory
 		}
 		if s.State == supervisor.StateReady {

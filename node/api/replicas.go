@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -107,4 +108,13 @@ func (r *Replication) DescribeProblems(except string) string {
 		}
 	}
 	return strings.Join(parts, "; ")
+}
+
+// CheckSpare returns an error if PostgreSQL cannot do without a server that is still part of it. r may be nil.
+func (r *Replication) CheckSpare(node string) error {
+	if !r.Has(node) || len(r.Members) > 1 && r.DescribeProblems(node) == "" {
+		return nil
+	}
+	return fmt.Errorf("PostgreSQL cannot do without %s, because %s; repair that first, with no further flags: meshnode db replicate",
+		node, cmp.Or(r.DescribeProblems(node), "it has no standby"))
 }

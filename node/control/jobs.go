@@ -52,6 +52,11 @@ func mergeRuns(app string, reports map[string]api.LocalStatus) []api.JobRun {
 	return slices.CompactFunc(runs, func(a, b api.JobRun) bool { return compare(a, b) == 0 })
 }
 
+func hasLastRunFailed(app string, reports map[string]api.LocalStatus) bool {
+	runs := mergeRuns(app, reports)
+	return len(runs) > 0 && runs[0].Outcome == api.RunFailed
+}
+
 func describeJob(app spec.App, reports map[string]api.LocalStatus, now time.Time) *api.JobStatus {
 	if !app.Job() {
 		return nil
@@ -110,7 +115,7 @@ func findJobProblems(app spec.App, reports map[string]api.LocalStatus, now time.
 		case r.Outcome == api.RunSkipped:
 			out = append(out, findings.JobSkipped.New(about, r.End.Format(runTimeLayout), r.Reason))
 		// Report a failed run only if the server reports no error for the app itself, and the app serves no clients.
-		case r.Outcome == api.RunFailed && reports[r.Node].Progress[app.Name].Error == "" && len(app.Addresses()) == 0 && !app.Web.IsSite():
+		case r.Outcome == api.RunFailed && reports[r.Node].Progress[app.Name].Error == "" && app.IsJobWithoutClients():
 			out = append(out, findings.AppFailed.New(about, "its run of "+r.Start.Format(runTimeLayout)+" "+r.Reason))
 		}
 		seen[[2]string{slot, r.Outcome}] = true

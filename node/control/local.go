@@ -122,7 +122,7 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 	}
 	if s.Runs() {
 		var u load.Usage
-		if c.cluster.State().Apps.Get(s.App).Service.Connect == "" { // or the process only stands in for the program
+		if !c.cluster.State().Apps.Get(s.App).HasPlaceholder() {
 			u = c.opts.Sampler.Process(s.PID)
 		}
 		w.CPU, w.Memory, w.Uptime = u.CPU, u.Memory, time.Since(s.StartedAt).Seconds()

@@ -182,8 +182,7 @@ func (c *overview) appStatus(name string, facts health.Cluster, workers []api.Wo
 	result := health.Assess(facts, app, workers)
 	s.Workers, s.Ready = result.Wanted, result.Ready
 	if app.IsJobWithoutClients() && s.Ready == 0 {
-		runs := mergeRuns(name, all)
-		s.RunFailed = len(runs) > 0 && runs[0].Outcome == api.RunFailed
+		s.RunFailed = hasLastRunFailed(name, all)
 	}
 	return s, result.Findings
 }

@@ -126,7 +126,7 @@ func (m *Monitor) recordStep() map[string]slowness.Verdict {
 	counters := m.opts.Plane.Counters.List(state)
 	pids := make(map[string][]int)
 	for _, s := range m.opts.Plane.Supervisor.Status() {
-		if state.Apps.Get(s.App).Service.Connect == "" { // or the process only stands in for the program
+		if !state.Apps.Get(s.App).HasPlaceholder() {
 			memory[s.App] += m.opts.Sampler.Process(s.PID).Memory
 		}
 		pids[s.App] = append(pids[s.App], s.PID)

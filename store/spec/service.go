@@ -56,6 +56,9 @@ func (s Service) IsURLCheck() bool {
 	return found && !strings.ContainsAny(scheme, " \t=")
 }
 
+// HasPlaceholder reports whether the app's worker only stands in for an external program, so its CPU and memory say nothing.
+func (a App) HasPlaceholder() bool { return a.Service.Connect != "" }
+
 // Occupies reports whether the external program at Connect already binds the address listen. localIPs are its server's other IPs.
 func (s Service) Occupies(listen string, localIPs ...string) bool {
 	host, port, err := net.SplitHostPort(s.Connect)

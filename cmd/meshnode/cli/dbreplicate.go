@@ -128,11 +128,3 @@ func judgeReplication(r *api.Replication) string {
 	return "would not survive one more failure"
 }
 
-// checkReplicaSpare returns an error if PostgreSQL cannot do without a server that is still part of it.
-func checkReplicaSpare(r *api.Replication, node string) error {
-	if !r.Has(node) || len(r.Members) > 1 && r.DescribeProblems(node) == "" {
-		return nil
-	}
-	return fmt.Errorf("PostgreSQL cannot do without %s, because %s; repair that first: meshnode db replicate", node,
-		cmp.Or(r.DescribeProblems(node), "it has no standby"))
-}

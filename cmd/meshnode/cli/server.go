@@ -251,7 +251,7 @@ func (f *serverFlags) removeServer(ctx context.Context, c *console, server strin
 		}
 		err = refuseLastCopy(ctx, removal.Client, removal.Node)
 		if err == nil && removal.IsReachable() {
-			err = checkReplicaSpare(removal.Status.Replication, removal.Node)
+			err = removal.Status.Replication.CheckSpare(removal.Node)
 		}
 		if err != nil {
 			return err

@@ -91,12 +91,10 @@ func (r *Replicator) planMembers(nodes []string) (members []api.ReplicaMember, f
 
 // checkRemovable refuses to take a running member away while another is broken, because etcd could lose its majority.
 func checkRemovable(status api.Status, node string) error {
-	state := status.Replication
-	if !state.Has(node) || FindMember(status, node).Status != "alive" || state.DescribeProblems(node) == "" {
+	if FindMember(status, node).Status != "alive" {
 		return nil
 	}
-	return fmt.Errorf("PostgreSQL cannot do without %s, because %s; repair that first, without -on-node: meshnode db replicate", node,
-		state.DescribeProblems(node))
+	return status.Replication.CheckSpare(node)
 }
 
 // checkUnused refuses a standby whose own PostgreSQL has data, since a server has only one.
