@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/cluster/join"
 	"meshnode/node/config"
@@ -39,6 +40,7 @@ func (n *Node) handOver(ctx context.Context) error {
 	_ = n.cluster.Store.TransferLeadership() // one that does not lead has none
 	n.life.cancel()
 	n.plane.Supervisor.HandOver()
+	n.drainPeerPort()
 	for i := len(n.life.closers) - 1; i >= 0; i-- {
 		c := n.life.closers[i]
 		if c.name == partData || c.name == partWorkers || c.name == partShared { // the one carries what is left, the others go over
@@ -65,6 +67,16 @@ func (n *Node) handOver(ctx context.Context) error {
 		n.log.Warn("connections that crossed the former binary were cut", "count", n.plane.Proxy.Crossing())
 	}
 	return nil
+}
+
+// peerPortDrainLimit bounds the wait for unfinished handshakes, during which this server's new clients wait too.
+const peerPortDrainLimit = time.Second
+
+// drainPeerPort takes the streams that peers have just opened. Each may carry a request that its sender must not repeat, such as a POST.
+func (n *Node) drainPeerPort() {
+	ctx, cancel := context.WithTimeout(context.Background(), peerPortDrainLimit)
+	defer cancel()
+	n.cluster.Mux.Drain(ctx, mux.Forward)
 }
 
 func endSessions(servers []*api.Server) {

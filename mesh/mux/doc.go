@@ -26,5 +26,5 @@
 // (the secure handshake), secure.go (a secure stream), unacked.go (bytes that the peer has not acknowledged), certificate.go (authority and leaf),
 // preamble.go (the insecure handshake and its codec), signed.go (forwards in plain text between nodes that hold the key), stranger.go (TLS for servers that
 // have no key yet), operator.go (operators with a certificate of their own), seal.go (values that only the key opens), rotate.go (another key in
-// place of the first), admission.go (the bound on handshakes), metrics.go.
+// place of the first), admission.go (the bound on handshakes), drain.go (closing without loss), metrics.go.
 package mux

@@ -14,13 +14,15 @@ type listener struct {
 	protocol Protocol
 	queue    chan net.Conn
 	done     chan struct{}
+	complete chan struct{} // closed by Drain: the listener closes once its queue is empty
 
 	mu     sync.Mutex // orders put against Close: nothing is queued after it
 	reason error      // why it is closed; nil while open
 }
 
 func newListener(m *Mux, p Protocol) *listener {
-	return &listener{mux: m, protocol: p, queue: make(chan net.Conn, queueLength), done: make(chan struct{})}
+	return &listener{mux: m, protocol: p, queue: make(chan net.Conn, queueLength), done: make(chan struct{}),
+		complete: make(chan struct{})}
 }
 
 // put queues a stream and reports whether it was taken; it never blocks. The reason is one of the metric's.
@@ -50,6 +52,8 @@ func (l *listener) Accept() (net.Conn, error) {
 		return c, nil
 	case <-l.done:
 		return nil, l.closed()
+	case <-l.complete:
+		return l.acceptRemaining()
 	}
 }
 

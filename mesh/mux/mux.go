@@ -246,7 +246,7 @@ func (m *Mux) Close() error {
 	for _, l := range open {
 		_ = l.Close()
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, net.ErrClosed) { // Drain has closed it
 		return fmt.Errorf("close the peer port: %w", err)
 	}
 	return nil
