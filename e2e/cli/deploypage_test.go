@@ -9,6 +9,7 @@ import (
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
 )
 
 // deployPage is the manual page whose commands need the example project shown on it.
@@ -22,7 +23,7 @@ func TestDeployPageCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := lab.New(t, 1)
+	l := lab.New(t, 2) // a canary needs two servers
 	p := project.New(t, l, l.Cluster()[0])
 	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(page)[1]
 	p.Write("meshnode.yaml", strings.ReplaceAll(string(file), "[shop.example.com]", "[shop.test], tls: off"))
@@ -33,9 +34,9 @@ func TestDeployPageCommands(t *testing.T) {
 	for i := range 4 { // the page rolls back to release 3
 		p.Release(strconv.Itoa(i), 0, "-settle", "0")
 	}
-	for _, line := range manualCommands(string(page)) {
-		if testedElsewhere[line] != "" {
-			continue
+	for i, line := range suite.ListCommands(string(page)) {
+		if strings.HasPrefix(line, "meshnode deploy") {
+			p.Write("changed.txt", strconv.Itoa(i))
 		}
 		cmd := p.N.Command("sh", "-c", strings.NewReplacer("web-4", "h1", "meshnode ", lab.Binary(t)+" ").Replace(line))
 		cmd.Dir, cmd.Env = p.Dir, append(os.Environ(), "MESHNODE_DATA_DIR="+p.N.Dir, "STRIPE_KEY=key")

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -18,93 +17,84 @@ import (
 	"meshnode/e2e/suite"
 )
 
-// testedElsewhere maps the manual's commands that need more than one server with two apps to the tests that run them.
-var testedElsewhere = map[string]string{
-	"meshnode run server.js":                                               "TestRunPutsItsAppOnce",
-	"MESHNODE_KEY=mk1-... meshnode -join 10.0.0.1:7946":                    "TestFourthServerServes",
-	"MESHNODE_TOKEN=mt1-... meshnode -join 10.0.0.1:7946":                  "TestServersWithoutTheKey",
-	"meshnode -join 10.0.0.1:7946":                                         "TestServersWithoutTheKey",
-	"meshnode admit ABCD-EFGH-JKLM":                                        "TestServersWithoutTheKey",
-	"meshnode -no-workers -join 10.0.0.1:7946":                             "TestSmallThirdServer",
-	"meshnode status -addr web-1:7946 -cert alice.pem":                     "TestWhoMayDoWhat",
-	"meshnode context add prod web-1 web-2 -cert ci.pem":                   "TestContextFromElsewhere",
-	"meshnode context add prod ssh://root@web-1 ssh://root@web-2":          "TestSSHIsEnough",
-	"printenv CERTIFICATE | meshnode context add prod web-1 web-2 -cert -": "TestContextFromElsewhere",
-	"meshnode dashboard":                                                   "TestDashboardWantsItsKey",
-	"meshnode set notify=https://hooks.slack.com/services/T000/B000/XXXX":  "TestEventsOfANight",
-	"meshnode context use test":                                            "TestContextFromElsewhere",
-	"meshnode startup -- -join 10.0.0.1:7946":                              "TestTutorial",
-	"meshnode set isolation=on":                                            "TestUpgradeAndConversion",
-	"meshnode server add root@web-1 root@web-2 root@web-3":                 "TestInterruptedAdd",
-	"meshnode server add root@web-4":                                       "TestAddAndRemove",
-	"meshnode server remove web-3":                                         "TestAddAndRemove",
-	"ssh root@web-1 meshnode isolate":                                      "TestUpgradeAndConversion",
-	"ssh root@web-2 meshnode isolate":                                      "TestUpgradeAndConversion",
-	"ssh root@web-3 meshnode isolate":                                      "TestUpgradeAndConversion",
-	"meshnode drain -yes web-2 && meshnode drain -yes web-3":               "TestUpgradeAndConversion",
-	"meshnode drain -undo web-2 && meshnode drain -undo web-3":             "TestUpgradeAndConversion",
-	"meshnode db create postgres":                                          "TestTutorial",
-	"meshnode db replicate":                                                "TestTutorial",
-	"meshnode routes":                                                      "TestFailingRouteIsNamed",
-	"meshnode server upgrade":                                              "TestUpgradeAndConversion",
+// testedElsewhere lists the manual's commands that need more than one server with two apps, by the test that runs them.
+var testedElsewhere = map[string][]string{
+	"TestServersPage": {
+		"meshnode unstartup",
+		"meshnode server add root@web-1 root@web-2 root@web-3",
+		"meshnode server add root@web-4",
+		"MESHNODE_KEY=mk1-... meshnode -join 10.0.0.1:7946",
+		"MESHNODE_TOKEN=mt1-... meshnode -join 10.0.0.1:7946",
+		"meshnode -join 10.0.0.1:7946",
+		"meshnode admit ABCD-EFGH-JKLM",
+		"MESHNODE_KEY=mk1-... meshnode server setup -join 10.0.0.1:7946",
+		"meshnode server upgrade",
+		"meshnode drain web-2",
+		"meshnode drain -undo web-2",
+		"meshnode server remove web-3",
+		"meshnode leave",
+		"meshnode server remove web-1",
+		"meshnode force-leave <server>",
+		"meshnode recover",
+		"meshnode recover -lost web-1,web-3",
+		"meshnode -join web-2",
+	},
+	"TestTaskPages": {
+		"meshnode deploy -host shop.example.com",
+		"meshnode deploy apps/api",
+		"meshnode dashboard",
+		"meshnode routes",
+		"meshnode set notify=https://hooks.slack.com/services/T000/B000/XXXX",
+		"meshnode set address=10.0.0.100",
+		"meshnode set acme_dns=/etc/meshnode/txt",
+		"MESHNODE_KEY=mk1-... meshnode -join 10.0.0.1:7946 -temporary",
+		"meshnode deploy -n scale ...",
+		"meshnode status -addr web-1:7946 -cert alice.pem",
+		"meshnode context add prod ssh://root@web-1 ssh://root@web-2",
+		"meshnode context use test",
+		"meshnode context add prod web-1 web-2 -cert ci.pem",
+		"printenv CERTIFICATE | meshnode context add prod web-1 web-2 -cert -",
+		"meshnode deploy",
+		"meshnode change shop -secret-env STRIPE_KEY",
+		"meshnode change shop -secret-env NAME-",
+		"meshnode data restore shop backup.snap",
+		"meshnode data forget shop",
+	},
+	"TestUpgradeAndConversion": {
+		"meshnode set isolation=on",
+		"ssh root@web-1 meshnode isolate",
+		"ssh root@web-2 meshnode isolate",
+		"ssh root@web-3 meshnode isolate",
+		"meshnode drain -yes web-2 && meshnode drain -yes web-3",
+		"meshnode drain -undo web-2 && meshnode drain -undo web-3",
+	},
+	"TestTutorial": {"meshnode db create postgres", "meshnode db replicate", "meshnode startup -- -join 10.0.0.1:7946"},
 
-	"meshnode server remove web-1":                                 "TestLostServerIsReplaced",
-	"meshnode data restore shop backup.snap":                       "TestLostFilesAreMissedUntilTheyAreRestored",
-	"meshnode data forget shop":                                    "TestOnlyAnAppMayEmptyItsFolder",
-	"meshnode unstartup":                                           "TestTutorial",
-	"meshnode force-leave <server>":                                "TestServerThatMissesARestartIsReported",
-	"meshnode set address=10.0.0.100":                              "TestAddressFollowsTheLivingServers",
-	"meshnode set acme_dns=/etc/meshnode/txt":                      "TestWildcardCertificate",
-	"meshnode deploy":                                              "TestDeploy",
-	"meshnode deploy -canary 10%":                                  "TestCanary",
-	"meshnode promote shop":                                        "TestCanary",
-	"meshnode split <project>":                                     "TestMergedProjectsAreSplit",
-	"meshnode deploy -host shop.example.com":                       "TestKinds",
-	"meshnode deploy apps/api":                                     "TestUnbuiltProjects",
-	"meshnode set node_mirror=https://mirror.example.com/node":     "TestReleaseGetsTheNodeThatItAsksFor",
-	"meshnode kill":                                                "TestCallsThatTheKernelLacks",
-	"meshnode leave":                                               "TestLogsDescribeLeave",
-	"meshnode leave <server>":                                      "TestServersLeaveByName",
-	"MESHNODE_KEY=mk1-... meshnode -join 10.0.0.1:7946 -temporary": "TestTemporaryServersGoAtOnce",
-	`meshnode deploy -n scale -total 1 -env MAX=5 \`:               "TestJobFollowsTheLoad",
-	"meshnode recover":                                             "TestMajorityLostForGood",
-	"meshnode recover -lost web-1,web-3":                           "TestMajorityLostForGood",
-	"meshnode -join web-2":                                         "TestMajorityLostForGood",
-	"meshnode drain web-2":                                         "TestDrainAndLeave",
-	"meshnode drain -undo web-2":                                   "TestDrainAndLeave",
-	"meshnode change shop -secret-env STRIPE_KEY":                  "TestTutorial",
-	"meshnode change shop -secret-env NAME-":                       "TestSecretsOutlastAShellWithoutThem",
+	"TestRunPutsItsAppOnce":               {"meshnode run server.js"},
+	"TestSmallThirdServer":                {"meshnode -no-workers -join 10.0.0.1:7946"},
+	"TestMergedProjectsAreSplit":          {"meshnode split <project>"},
+	"TestReleaseGetsTheNodeThatItAsksFor": {"meshnode set node_mirror=https://mirror.example.com/node"},
+	"TestCallsThatTheKernelLacks":         {"meshnode kill"},
+	"TestServersLeaveByName":              {"meshnode leave <server>"},
+}
+
+// findEntry returns the entry of testedElsewhere for a command, or "". An entry that ends with " ..." leaves out further flags.
+func findEntry(command string) string {
+	for _, entries := range testedElsewhere {
+		for _, entry := range entries {
+			start, isShortened := strings.CutSuffix(entry, " ...")
+			if command == entry || isShortened && strings.HasPrefix(command, start) {
+				return entry
+			}
+		}
+	}
+	return ""
 }
 
 var (
-	manualSpan    = regexp.MustCompile("`((?:[A-Z_]+=\\S+ )*meshnode [^`]+)`")
 	manualChanges = regexp.MustCompile(`meshnode (start|stop|delete|scale|change|rollback|serve)`)
 	codeBlock     = regexp.MustCompile("(?s)```.*?```")
-	manualNotes   = regexp.MustCompile(`\s+#.*|\s{3,}.*`)
 )
-
-// manualCommands returns the command lines on a page, except the server setup block, which TestTutorial runs.
-func manualCommands(page string) (out []string) {
-	kind, lastProse := "", ""
-	for line := range strings.SplitSeq(page, "\n") {
-		fence, isFence := strings.CutPrefix(line, "```")
-		switch {
-		case isFence && kind == "":
-			kind = fence + " "
-		case isFence:
-			kind = ""
-		case kind == "":
-			for _, m := range manualSpan.FindAllStringSubmatch(line, -1) {
-				out = append(out, m[1])
-			}
-			lastProse = cmp.Or(line, lastProse)
-		case strings.HasPrefix(lastProse, "As root on every server"), strings.HasPrefix(line, "#"):
-		case kind == "sh " || strings.HasPrefix(line, "meshnode "):
-			out = append(out, manualNotes.ReplaceAllString(line, ""))
-		}
-	}
-	return out
-}
 
 // manualTask is the commands under one heading of a page, in their order.
 type manualTask struct {
@@ -131,9 +121,10 @@ func readManualTasks(t *testing.T) (tasks []manualTask) {
 			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples and the suite tutorial follow these pages
 		}
 		for _, section := range manualHeading.Split(string(text), -1) {
-			commands := slices.DeleteFunc(manualCommands(section), func(c string) bool {
-				seen[c] = true
-				return testedElsewhere[c] != "" || name == deployPage // TestDeployPageCommands follows that page
+			commands := slices.DeleteFunc(suite.ListCommands(section), func(c string) bool {
+				entry := findEntry(c)
+				seen[entry] = true
+				return entry != "" || name == deployPage // TestDeployPageCommands follows that page
 			})
 			if len(commands) > 0 {
 				tasks = append(tasks, manualTask{page, commands})
@@ -141,9 +132,11 @@ func readManualTasks(t *testing.T) (tasks []manualTask) {
 		}
 	}
 	tests := readTestSources(t)
-	for c, name := range testedElsewhere {
-		if !seen[c] || !strings.Contains(tests, "func "+name+"(") {
-			t.Errorf("%q is not in the manual any more, or there is no %s", c, name)
+	for name, entries := range testedElsewhere {
+		for _, entry := range entries {
+			if !seen[entry] || !strings.Contains(tests, "func "+name+"(") {
+				t.Errorf("%q is not in the manual any more, or there is no %s", entry, name)
+			}
 		}
 	}
 	return tasks

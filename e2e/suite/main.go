@@ -63,6 +63,3 @@ func MainLong(m *testing.M, takes time.Duration) int {
 }
 
 func testFlag(name string) string { return flag.Lookup("test." + name).Value.String() }
-
-// ServicePages are the manual pages whose examples the services suite runs. The cli suite covers the other pages.
-var ServicePages = []string{"backup.md", "scaling.md", "services.md"}
