@@ -31,7 +31,7 @@ print(r.http_version, r.text, len(c.get("/big").content))`
 
 // Each client is a subtest, so that a missing one skips only its own cases.
 func TestHTTP2Clients(t *testing.T) {
-	s := suite.NewTLSSite(t, lab.New(t, 2), "browser.js", "-max-body", "64M", "-protocol", "http", "-access-log", "-no-own-port=false")
+	s := suite.NewTLSSite(t, lab.New(t, 2), "browser.js", "-max-body", "64M", "-protocol", "http", "-access-log", "-port", "3000")
 	fixture.RunShell(t, s.Dir, "truncate -s 20M medium && truncate -s 70M large")
 	const curl = `curl -skS --noproxy '*' -w ' %{http_version} %{http_code}' `
 	for _, c := range []struct{ client, line, want string }{
