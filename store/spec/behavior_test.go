@@ -110,7 +110,7 @@ func TestSitesAndTheirFiles(t *testing.T) {
 		equal(t, p, LooksLikeFile(p), want)
 	}
 	equal(t, "tail", Tail(append(numbered("%d", 11), " ")), numbered("%d", 11)[1:])
-	equal(t, "long line", Tail([]string{"x" + strings.Repeat("ü", 200)}), []string{"x" + strings.Repeat("ü", 127)})
+	equal(t, "long line", Tail([]string{"x" + strings.Repeat("ü", 200)}), []string{"x" + strings.Repeat("ü", 126) + "..."})
 }
 
 func TestSnapshotLeavesOutOpenDeployments(t *testing.T) {

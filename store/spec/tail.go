@@ -13,5 +13,12 @@ func Tail(lines []string) []string {
 	return out[max(0, len(out)-MaxTailLines):]
 }
 
-// Clip truncates s to at most limit bytes of valid UTF-8.
-func Clip(s string, limit int) string { return strings.ToValidUTF8(s[:min(len(s), limit)], "") }
+// Clip truncates s to at most limit bytes of valid UTF-8. An ellipsis shows that the text goes on.
+func Clip(s string, limit int) string {
+	const ellipsis = "..."
+	if len(s) <= limit {
+		return strings.ToValidUTF8(s, "")
+	}
+	kept := max(limit-len(ellipsis), 0)
+	return strings.ToValidUTF8(s[:kept], "") + ellipsis[:limit-kept]
+}
