@@ -49,7 +49,7 @@ func TestFreshServers(t *testing.T) {
 		limit                   time.Duration
 	}{
 		{"express", "/", "server.js", expressProject, 5 * time.Second},
-		{"next", "/api/who", "pages/index.js", nextProject, 20 * time.Second},
+		{"next", "/api/who", ".next/server/pages/api/who.js", nextProject, 20 * time.Second}, // a changed source would need a build
 	} {
 		t.Run(p.name, func(t *testing.T) {
 			dir := p.make(t)

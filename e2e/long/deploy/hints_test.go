@@ -31,7 +31,11 @@ Promise.all(Array.from({ length: max }, () => pool.connect())).then(() => requir
 	t.Run("LevelDB", func(t *testing.T) {
 		app := installApp(t, n, "keys", "level@10", map[string]string{
 			"server.js": `new (require('level').Level)('db').open().then(() => require('http').createServer().listen(3002))`})
-		app.Deploy(0, findRemedy(t, app.Deploy(1, "-i", "2"), "open this database; add: ")...)
+		oneWorker := findRemedy(t, app.Deploy(1, "-i", "2"), "open this database; add: ")
+		// On each server, one worker has opened a database of its own.
+		gather := findRemedy(t, app.Deploy(2, oneWorker...), "bring them together: meshnode ")
+		n.Must(gather[0], gather[1:]...)
+		app.Deploy(0, oneWorker...)
 	})
 	t.Run("envsafe", func(t *testing.T) {
 		app := installApp(t, n, "settings", "envsafe@2", map[string]string{
