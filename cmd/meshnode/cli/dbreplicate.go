@@ -127,4 +127,3 @@ func judgeReplication(r *api.Replication) string {
 	}
 	return "would not survive one more failure"
 }
-
