@@ -29,6 +29,7 @@ func state(t *testing.T, nodes []*lab.Node) string {
 	t.Helper()
 	var all []any
 	for _, n := range nodes {
+		lab.Eventually(t, 10*time.Second, func() error { return checkReportsCurrent(n) })
 		s, err := n.Status()
 		if err != nil {
 			t.Fatal(err)
@@ -273,4 +274,18 @@ func warningOf(s api.Status) string {
 		return ""
 	}
 	return s.Warnings[0].What
+}
+
+// checkReportsCurrent fails while a server knows only an outdated report of a live member.
+func checkReportsCurrent(n *lab.Node) error {
+	s, err := n.Status()
+	if err != nil {
+		return err
+	}
+	for _, m := range s.Members {
+		if m.Status == "alive" && m.AppliedIndex < s.Index {
+			return fmt.Errorf("%s sees %s at index %d of %d", n.Name, m.Node, m.AppliedIndex, s.Index)
+		}
+	}
+	return nil
 }
