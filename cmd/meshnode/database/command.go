@@ -115,22 +115,24 @@ func (c Command) checkRunning(ctx context.Context, d api.DatabaseResult) error {
 
 // AwaitService returns once the service leads to the database's server.
 func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
-	apps, err := c.Client.Apps(ctx, []string{d.App})
-	if err != nil || apps[d.App].Stopped {
-		return err
-	}
 	limited, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
+	var service spec.App
 	for workers, err := range api.Watch(limited, c.Client, api.OpWorkers, api.WorkersQuery{App: d.App}) {
-		isReplicated := apps[d.App].IsReplicated()
-		serves := func(w api.WorkerStatus) bool {
-			return w.Status == api.WorkerReady && (w.Node == d.Target || isReplicated)
+		// Another server may have changed the service so recently that this one does not know yet.
+		apps, appsErr := c.Client.Apps(limited, []string{d.App})
+		if appsErr != nil {
+			continue
 		}
-		if err == nil && (len(workers) == 1 || isReplicated) && slices.ContainsFunc(workers, serves) {
+		service = apps[d.App]
+		serves := func(w api.WorkerStatus) bool {
+			return w.Status == api.WorkerReady && (w.Node == d.Target || service.IsReplicated())
+		}
+		if service.Stopped || err == nil && (len(workers) == 1 || service.IsReplicated()) && slices.ContainsFunc(workers, serves) {
 			return nil
 		}
 	}
-	if ctx.Err() == nil && apps[d.App].IsReplicated() {
+	if ctx.Err() == nil && service.IsReplicated() {
 		return fmt.Errorf("%s has no primary; start its other servers, or if they are lost: meshnode db replicate -undo -force", d.App)
 	}
 	return cmp.Or(ctx.Err(), fmt.Errorf("%s is set up, but apps do not reach it; see: meshnode status", d.App))
