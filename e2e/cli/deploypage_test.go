@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/manual"
 	"meshnode/e2e/project"
-	"meshnode/e2e/suite"
 )
 
 // deployPage is the manual page whose commands need the example project shown on it.
@@ -34,7 +34,7 @@ func TestDeployPageCommands(t *testing.T) {
 	for i := range 4 { // the page rolls back to release 3
 		p.Release(strconv.Itoa(i), 0, "-settle", "0")
 	}
-	for i, line := range suite.ListCommands(string(page)) {
+	for i, line := range manual.ListCommands(string(page)) {
 		if strings.HasPrefix(line, "meshnode deploy") {
 			p.Write("changed.txt", strconv.Itoa(i))
 		}

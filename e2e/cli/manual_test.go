@@ -14,7 +14,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/manual"
 )
 
 // testedElsewhere lists the manual's commands that need more than one server with two apps, by the test that runs them.
@@ -117,11 +117,11 @@ func readManualTasks(t *testing.T) (tasks []manualTask) {
 			t.Fatal(err)
 		}
 		name := filepath.Base(page)
-		if slices.Contains(suite.ServicePages, name) || isTutorial(name) || name == "databases.md" || name == "replicas.md" {
+		if slices.Contains(manual.ServicePages, name) || isTutorial(name) || name == "databases.md" || name == "replicas.md" {
 			text = codeBlock.ReplaceAll(text, nil) // TestServiceExamples and the suite tutorial follow these pages
 		}
 		for _, section := range manualHeading.Split(string(text), -1) {
-			commands := slices.DeleteFunc(suite.ListCommands(section), func(c string) bool {
+			commands := slices.DeleteFunc(manual.ListCommands(section), func(c string) bool {
 				entry := findEntry(c)
 				seen[entry] = true
 				return entry != "" || name == deployPage // TestDeployPageCommands follows that page

@@ -16,7 +16,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/manual"
 )
 
 // isTutorial reports whether the tutorial suite covers the page.
@@ -78,7 +78,7 @@ func readAppFiles(t *testing.T) map[string]string {
 	}
 	files, fenced := make(map[string]string), regexp.MustCompile("(?s)```(?:yaml|js)\n(.*?)```")
 	for _, page := range append(pages, "../../README.md") {
-		if name := filepath.Base(page); slices.Contains(suite.ServicePages, name) || isTutorial(name) || name == deployPage {
+		if name := filepath.Base(page); slices.Contains(manual.ServicePages, name) || isTutorial(name) || name == deployPage {
 			continue
 		}
 		text, err := os.ReadFile(page)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/manual"
 	"meshnode/e2e/suite"
 )
 
@@ -49,7 +50,7 @@ var examplePages = map[string][]example{
 
 // Every code block of these pages belongs to an example. The examples themselves run in make test-services.
 func TestServiceExamples(t *testing.T) {
-	for _, page := range append([]string{ownSetups}, suite.ServicePages...) {
+	for _, page := range append([]string{ownSetups}, manual.ServicePages...) {
 		sections := codeBlocks(t, page)
 		for _, e := range examplePages[page] {
 			var blocks []string

@@ -9,7 +9,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/storage"
-	"meshnode/e2e/suite"
+	"meshnode/e2e/manual"
 )
 
 // readerSteps says what the reader does for each command that begins with a key, where typing it on the laptop is not all.
@@ -24,7 +24,7 @@ func (w *world) followPage(page string, steps readerSteps) {
 		w.t.Fatal(err)
 	}
 	var used []string
-	for _, command := range suite.ListCommands(string(text)) {
+	for _, command := range manual.ListCommands(string(text)) {
 		key, step := "", func(command string) { w.show(command) }
 		for prefix, candidate := range steps {
 			if strings.HasPrefix(command, prefix) && len(prefix) > len(key) {
