@@ -82,17 +82,20 @@ func TestReplicasDuringPlannedWork(t *testing.T) {
 	w.must("[ $before = $(timeline) ]")
 	l.expectRecovery("a build and an upgrade", 0, handOverLimit)
 
-	w.onEachServer("systemctl stop meshnode-etcd")
-	w.must("sleep 35") // longer than the leader key lasts
-	w.show("meshnode status && meshnode db replicate && [ $before = $(timeline) ]", "etcd is down")
-	l.expectRecovery("no etcd", 0, handOverLimit)
-
 	for _, role := range []string{"the primary", "a standby"} {
 		w.must("kill -RTMIN+5 " + w.systemd[primary-1]) // systemctl reboot
 		w.restorePower(primary)
 		w.awaitProtected()
 		l.expectRecovery("a reboot of "+role, primary, handOverLimit)
 	}
+
+	// After the reboots, because Patroni needs some 20 s to recover from this, and a switchover would wait for that.
+	w.must("before=$(timeline)")
+	w.onEachServer("systemctl stop meshnode-etcd")
+	w.must("sleep 35") // longer than the leader key lasts
+	w.show("meshnode status && meshnode db replicate && [ $before = $(timeline) ]", "etcd is down")
+	l.expectRecovery("no etcd", 0, handOverLimit)
+
 	for _, step := range []func(int){w.cutPower, w.restorePower} {
 		for server := 1; server <= servers; server++ {
 			step(server)
