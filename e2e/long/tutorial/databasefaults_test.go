@@ -10,6 +10,12 @@ import (
 	"meshnode/e2e/lab/storage"
 )
 
+// startWebhook listens on port 9000 of web-3, and keeps what it gets for awaitAlarm.
+func (w *world) startWebhook() {
+	w.runOn(3, `systemd-run -p StandardOutput=append:/tmp/alarms node -e \
+		"http.createServer((q, s) => q.on('end', () => s.end()).pipe(process.stdout)).listen(9000)"`)
+}
+
 func (w *world) awaitAlarm(text string) {
 	w.t.Helper()
 	start := time.Now()
@@ -24,8 +30,7 @@ func TestDatabaseFaultsReachTheWebhook(t *testing.T) {
 	w.must(w.scriptOn("web-1", "mkdir /disk "+data+"; mount -t tmpfs -o size=700m none /disk; mount --bind /disk "+data))
 	w.onEachServer("mkdir " + backups + "; mount -t tmpfs -o size=400m none " + backups +
 		"; mount --make-rshared /; systemctl restart meshnode")
-	w.must(w.scriptOn("web-3", `systemd-run -p StandardOutput=append:/tmp/alarms node -e \
-		"http.createServer((q, s) => q.on('end', () => s.end()).pipe(process.stdout)).listen(9000)"`))
+	w.startWebhook()
 	w.await("meshnode set notify=http://10.0.0.3:9000/ backup_bucket=" + s3.URL)
 	w.openShop("")
 	w.must("meshnode db backup && ssh root@web-2 '! cat /dev/zero >" + backups + "/full'")

@@ -77,8 +77,7 @@ func (w *world) followFrameworksPage() {
 }
 
 func (w *world) followMonitoringPage() {
-	w.runOn(3, `systemd-run -p StandardOutput=append:/tmp/alarms node -e \
-		"http.createServer((q, s) => q.on('end', () => s.end()).pipe(process.stdout)).listen(9000)"`)
+	w.startWebhook()
 	w.await("curl -fd ready web-3:9000")
 	w.followPage("monitoring.md", readerSteps{
 		"meshnode dashboard": func(command string) {

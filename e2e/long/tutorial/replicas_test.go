@@ -133,8 +133,7 @@ func TestReplicaIsReplaced(t *testing.T) {
 		w.show("(exec meshnode db replicate) & until " + moment + " || ! kill -0 $!; do sleep 0.2; done >/dev/null 2>&1; kill -9 $!")
 	}
 	w.show("meshnode db replicate", "survives")
-	w.runOn(3, `systemd-run -p StandardOutput=append:/tmp/alarms node -e \
-		"http.createServer((q, s) => q.on('end', () => s.end()).pipe(process.stdout)).listen(9000)"`)
+	w.startWebhook()
 	w.await("meshnode set notify=http://10.0.0.3:9000/")
 	l.expectRecovery("interrupted commands", 0, failoverLimit)
 
