@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net"
-	"sync"
 	"sync/atomic"
 	"testing"
 
 	"meshnode/node/api"
+	"meshnode/node/api/apitest"
 )
 
 func newTestDraft(t *testing.T) (*draft, *bytes.Buffer) {
@@ -23,23 +22,8 @@ func newTestDraft(t *testing.T) (*draft, *bytes.Buffer) {
 // connectTo gives a draft a node that has these routes.
 func connectTo(t *testing.T, d *draft, routes ...api.Route) {
 	t.Helper()
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	access := api.Access{Caller: func(net.Conn) api.Caller { return api.Caller{Via: api.ViaSocket} }}
-	server := api.NewServer(api.Options{Routes: routes, Access: access})
-	var serving sync.WaitGroup
-	serving.Go(func() { _ = server.Serve(listener) }) // the client reports a failure
-	d.Client = api.NewClient(func(ctx context.Context) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", listener.Addr().String())
-	})
+	d.Client = apitest.StartNode(t, routes...)
 	d.caller = d.Caller
-	t.Cleanup(func() {
-		d.Client.Close()
-		server.Close()
-		serving.Wait()
-	})
 }
 
 // always responds with the values in turn, and then with the last one.
