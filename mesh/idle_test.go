@@ -1,6 +1,7 @@
 package mesh_test
 
 import (
+	"context"
 	"net"
 	"slices"
 	"sync"
@@ -192,19 +193,11 @@ func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 		peers, _ := w.idleCluster(others)
 		for i, getsApp := range []bool{true, false} {
 			p := w.start(node(others+i), nil)
-			countLinks := func() (up int) {
-				for _, l := range p.Loads() {
-					if l.Link {
-						up++
-					}
-				}
-				return up
-			}
 			p.SetResting(true)
 			p.SetHasApps(false)
 			w.join(p, peers[0])
 			time.Sleep(2 * time.Second)
-			if up := countLinks(); up == 0 || up == maxLinks {
+			if up := p.countLinks(); up == 0 || up == maxLinks {
 				t.Errorf("%d links after 2 s, want some of %d", up, maxLinks)
 			}
 			limit := 20 * time.Second
@@ -213,9 +206,52 @@ func TestNodeWithoutAppsOpensManyLinksInTurn(t *testing.T) {
 				limit = 50 * time.Millisecond
 			}
 			time.Sleep(limit)
-			if up := countLinks(); up != maxLinks {
+			if up := p.countLinks(); up != maxLinks {
 				t.Errorf("with an app: %v; %d links after %v, want %d", getsApp, up, limit, maxLinks)
 			}
 		}
 	})
+}
+
+// Members arrive one by one during a join, so a large cluster looks small at first. Here a slow second seed keeps the join open.
+func TestClusterIsNotTakenForSmallDuringAJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const others = 4
+		w := newWorld(t, meshtest.Options{Delay: time.Millisecond})
+		peers, _ := w.idleCluster(others)
+		slowSeed, answer := peers[1].host.Addr(), make(chan struct{})
+		p := w.start(node(others), func(o *mesh.Options) {
+			dial := o.DialGossip
+			o.DialGossip = func(ctx context.Context, addr string) (net.Conn, error) {
+				if addr == slowSeed {
+					<-answer
+				}
+				return dial(ctx, addr)
+			}
+		})
+		p.SetResting(true)
+		p.SetHasApps(false)
+		var join sync.WaitGroup
+		join.Go(func() {
+			if _, err := p.Join(t.Context(), []string{peers[0].host.Addr(), slowSeed}); err != nil {
+				t.Error(err)
+			}
+		})
+		time.Sleep(100 * time.Millisecond) // of the bubble's clock: enough for any link to open, and too short for a second turn
+		if p.countLinks() != 1 {
+			t.Errorf("%d links during the join, want 1", p.countLinks())
+		}
+		close(answer)
+		join.Wait()
+		w.eventually(20*time.Millisecond, "a small cluster has all links after the join", func() bool { return p.countLinks() == others })
+	})
+}
+
+func (p *peer) countLinks() (up int) {
+	for _, l := range p.Loads() {
+		if l.Link {
+			up++
+		}
+	}
+	return up
 }

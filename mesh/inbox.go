@@ -31,6 +31,7 @@ type notes struct {
 	conflicts map[string]conflict
 	loads     map[string]received
 	leaves    map[string]origin
+	joins     int // that are running; counted here, so that the keeper learns of a join's end together with its last member
 }
 
 func newNotes() notes {
@@ -72,7 +73,16 @@ func (b *inbox) take() notes {
 	defer b.mu.Unlock()
 	taken := b.notes
 	b.notes = newNotes()
+	b.notes.joins = taken.joins
 	return taken
+}
+
+// addJoins changes the count of running joins.
+func (b *inbox) addJoins(delta int) {
+	b.leave(func(n *notes) bool {
+		n.joins += delta
+		return true
+	})
 }
 
 // put sets m[key] unless that would make m larger than limit.

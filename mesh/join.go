@@ -39,6 +39,8 @@ func (m *Mesh) Join(ctx context.Context, addrs []string) (int, error) {
 	// The goroutines outlive a Join whose context ends: an exchange under way cannot be cut short. Close waits for them.
 	m.wait.Go(func() {
 		defer m.life.RUnlock()
+		m.keeper.inbox.addJoins(1)
+		defer m.keeper.inbox.addJoins(-1)
 		var all sync.WaitGroup
 		for _, addr := range targets {
 			places <- struct{}{}

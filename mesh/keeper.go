@@ -46,6 +46,7 @@ type keeper struct {
 	links        map[string]*link
 	events       chan linkEvent
 	loadsChanged bool
+	isJoining    bool // the roster may hold only a part of the cluster
 	due          struct {
 		gossip, reconnect, flush, link time.Time
 		last                           gossipedLoad
@@ -109,6 +110,7 @@ func (k *keeper) run(ctx context.Context) {
 // read takes in what memberlist's callbacks left.
 func (k *keeper) read(n notes) {
 	now := time.Now()
+	k.isJoining = n.joins > 0
 	for _, c := range n.changes {
 		if k.roster.apply(c, now) {
 			if l := k.links[c.member.Name]; l != nil {

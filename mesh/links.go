@@ -20,8 +20,9 @@ func (k *keeper) tend(ctx context.Context, now time.Time) {
 			k.unlink(l)
 		}
 	}
+	mayBeLarge := k.isJoining || len(peers) >= fullMesh
 	for name := range wanted {
-		if k.links[name] != nil || len(peers) >= fullMesh && !k.takeLinkTurn(now) {
+		if k.links[name] != nil || mayBeLarge && !k.takeLinkTurn(now) {
 			continue
 		}
 		e := k.roster.entries[name]
