@@ -80,6 +80,7 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 	a.woken, info.attempt, info.Tried = false, a, a.Tried
 	switch {
 	case a.Queued && !a.gated:
+		p.queue.detectConnectionOverload(&p.set, now)
 		a.Deadline = later(a.Deadline, p.queue.movingDeadline(&p.set, a.ArrivedAt, now))
 	case a.isInLine(): // waiting for a busy worker does not count against ReadyTimeout
 		a.Deadline = now.Add(ReadyTimeout)

@@ -222,11 +222,10 @@ func (q *queue) stands(set *Settings, service time.Duration, now time.Time) bool
 		float64(q.line.n) > q.placedIn(limit, now)
 }
 
-// movingDeadline lets a client wait beyond the default QueueTimeout while the line moves, so that a burst is served whole. The rule
-// for a line that stands keeps that from lasting.
+// movingDeadline lets a client wait beyond the default QueueTimeout while the line moves, so that a burst is served whole.
 func (q *queue) movingDeadline(set *Settings, came, now time.Time) time.Time {
 	step := set.QueueTimeout / standShare
-	if set.BurstTimeout <= set.QueueTimeout || now.Sub(q.moved) >= step || now.Sub(came) >= set.BurstTimeout {
+	if q.backlog.isOverload || set.BurstTimeout <= set.QueueTimeout || now.Sub(q.moved) >= step || now.Sub(came) >= set.BurstTimeout {
 		return time.Time{}
 	}
 	return now.Add(step)
