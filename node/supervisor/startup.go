@@ -143,12 +143,8 @@ func (t *startTimes) findStartLimit(spec Spec) time.Duration {
 	t.mu.Lock()
 	took := t.longest[spec.App]
 	t.mu.Unlock()
-	switch {
-	case took > 0 || !spec.Undecided:
-	case spec.Times.Listen >= Quiet || spec.WaitReady: // after Quiet, a worker is ready without listening, unless its event loop is busy
+	if took == 0 && spec.Undecided { // after Quiet, a worker is ready without listening, unless its event loop is busy
 		return max(max(spec.Times.Listen, spec.quiet())+time.Second, minStartLimit)
-	default:
-		return spec.Times.Listen
 	}
 	return max(spec.Times.Listen, minStartLimit, 3*took)
 }

@@ -14,7 +14,7 @@ func TestSlowFirstStart(t *testing.T) {
 	for name, newSpec := range map[string]func(b *bench) Spec{
 		"Node.js": func(b *bench) Spec {
 			s := b.node(1, `process.on('SIGUSR2', () => require('http').createServer().listen(3000)); setInterval(() => {}, 1000); console.log('begun')`)
-			s.Undecided, s.Times.Listen = true, 50*time.Millisecond
+			s.Serves, s.Times.Listen = true, 50*time.Millisecond
 			return s
 		},
 		"another program": func(b *bench) Spec {
@@ -168,7 +168,7 @@ func TestStartLimitOfAnAppNotKnownToListen(t *testing.T) {
 		listen, want time.Duration
 		waitReady    bool
 	}{
-		{listen: time.Second, want: time.Second},
+		{listen: time.Second, want: minStartLimit},
 		{listen: time.Second, waitReady: true, want: minStartLimit},
 		{listen: Quiet, want: minStartLimit},
 		{listen: time.Minute, want: time.Minute + time.Second},
