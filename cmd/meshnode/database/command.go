@@ -118,9 +118,13 @@ func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 	limited, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var service spec.App
+	var readErr error
 	for workers, err := range api.Watch(limited, c.Client, api.OpWorkers, api.WorkersQuery{App: d.App}) {
 		// Another server may have changed the service so recently that this one does not know yet.
 		apps, appsErr := c.Client.Apps(limited, []string{d.App})
+		if limited.Err() == nil {
+			readErr = appsErr
+		}
 		if appsErr != nil {
 			continue
 		}
@@ -131,6 +135,9 @@ func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 		if service.Stopped || err == nil && (len(workers) == 1 || service.IsReplicated()) && slices.ContainsFunc(workers, serves) {
 			return nil
 		}
+	}
+	if ctx.Err() == nil && readErr != nil {
+		return fmt.Errorf("%s is set up, but its state cannot be read: %w", d.App, readErr)
 	}
 	if ctx.Err() == nil && service.IsReplicated() {
 		return fmt.Errorf("%s has no primary; start its other servers, or if they are lost: meshnode db replicate -undo -force", d.App)
