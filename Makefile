@@ -70,7 +70,8 @@ test-all: ## make test, test-race, test-slow and test-suites; as root, and insta
 	run test-suites; \
 	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	for target in $$failed; do echo "$$target failed:"; \
-	  grep -E -A2 '^ *(--- FAIL|FAIL.|panic:|WARNING: DATA RACE|make.*Error)' bin/$$target.log | grep -Ev '^(ok|===|--$$)' | cut -c1-200 | head -n 12; done; \
+	  grep -E -A2 '^ *(--- FAIL|FAIL.|panic:|WARNING: DATA RACE|make.*Error)' bin/$$target.log | grep -Ev '^(ok|===|--$$)' | cut -c1-200 | head -n 12; \
+	  .ci/failures bin/$$target.log | head -n 12; done; \
 	exit $$status
 
 # These have no goroutines for the race detector to watch, and their simulations would take minutes with it.
