@@ -1,7 +1,6 @@
 package tutorial
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -13,9 +12,7 @@ import (
 func TestLostServerIsReplaced(t *testing.T) {
 	w := newWorld(t, diskWithNode)
 	w.useProgram(lab.Binary(t))
-	spare := w.lab.AddHost()
-	w.bootDisk(spare, "web-4", servers)
-	w.must(fmt.Sprintf(`printf 'Host web-4\nHostName %s\n' >>/etc/ssh/ssh_config`, spare.IP))
+	w.bootDisk(w.addHost("web-4"), "web-4", servers)
 	w.must(addAll + ` && mkdir ~/front ~/shop && cd ~/front &&
 		echo "require('http').createServer((q, r) => r.end(process.env.MESHNODE_NODE)).listen(3000)" >server.js &&
 		meshnode deploy -n front -i 1 -path / server.js && cd ~/shop &&

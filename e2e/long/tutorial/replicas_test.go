@@ -137,9 +137,7 @@ func TestReplicaIsReplaced(t *testing.T) {
 	w.await("meshnode set notify=http://10.0.0.3:9000/")
 	l.expectRecovery("interrupted commands", 0, failoverLimit)
 
-	spare := w.lab.AddHost()
-	w.bootDisk(spare, "web-4", servers)
-	w.must(fmt.Sprintf(`printf 'Host web-4\nHostName %s\n' >>/etc/ssh/ssh_config`, spare.IP))
+	w.bootDisk(w.addHost("web-4"), "web-4", servers)
 	w.cutPower(1)
 	l.expectRecovery("a dead primary", 1, failoverLimit)
 	w.awaitAlarm("database_failover")
@@ -176,4 +174,24 @@ func TestReplicaIsReplaced(t *testing.T) {
 	if l.countLost() > 0 {
 		t.Fail()
 	}
+}
+
+// No choice of servers may take away the primary, or a standby that the database cannot do without.
+func TestReplicaGuards(t *testing.T) {
+	w, l := newLedgerShop(t)
+	w.bootDisk(w.addHost("web-4"), "web-4", servers)
+	w.await("ssh root@web-4 true")
+	w.show("meshnode server add root@web-4 && meshnode db replicate -on-node web-2,web-3", "survives")
+	w.expectRefusal("meshnode db replicate -on-node web-2,web-3,web-4", "at most two servers beside the primary on web-1")
+	w.expectRefusal("meshnode db replicate -on-node web-9", "not a permanent server")
+	w.expectRefusal("meshnode db replicate -undo -force -on-node web-2", "another server than web-2 has the primary")
+	w.expectRefusal("meshnode db replicate -undo -force -on-node web-4", "name one server of the replicas")
+
+	w.runOn(3, "systemctl stop meshnode-postgres meshnode-etcd")
+	w.await("command meshnode status | grep 'meshnode db replicate$'")
+	w.expectRefusal("meshnode db replicate -on-node web-3,web-4", "cannot do without web-2")
+	w.expectRefusal("meshnode server remove -yes web-2", "cannot do without web-2")
+	w.show("meshnode db replicate", "survives")
+	w.show("meshnode db replicate -on-node web-3,web-4", "web-4 replaces web-2", "survives")
+	l.expectRecovery("refused commands, and the move of a standby", 0, failoverLimit)
 }

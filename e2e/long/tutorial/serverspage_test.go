@@ -16,11 +16,7 @@ type machine struct {
 }
 
 // bootSpare boots an empty server on a new host, and installs the program without setting it up.
-func (w *world) bootSpare(name string) machine {
-	host := w.lab.AddHost()
-	w.must(fmt.Sprintf(`printf 'Host %s\nHostName %s\n' >>/etc/ssh/ssh_config`, name, host.IP))
-	return w.bootEmpty(host, name)
-}
+func (w *world) bootSpare(name string) machine { return w.bootEmpty(w.addHost(name), name) }
 
 func (w *world) bootEmpty(host *lab.Host, name string) machine {
 	w.bootDisk(host, name, len(w.systemd))

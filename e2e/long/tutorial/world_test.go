@@ -108,6 +108,13 @@ func (w *world) answerDNS(q dnsmessage.Question) (records []dnsmessage.ResourceB
 
 func (w *world) useTestCA() { w.await("meshnode set acme_ca=https://" + w.ca.Name + ":14000/dir") }
 
+// addHost adds a host that the laptop's SSH knows by name.
+func (w *world) addHost(name string) *lab.Host {
+	host := w.lab.AddHost()
+	w.must(fmt.Sprintf(`printf 'Host %s\nHostName %s\n' >>/etc/ssh/ssh_config`, name, host.IP))
+	return host
+}
+
 func (w *world) bootServer(i int) { w.bootDisk(w.lab.Host(i), fmt.Sprint("web-", i), len(w.systemd)) }
 
 // bootDisk boots a server from the disk with that number, which is empty at its first boot.
