@@ -161,6 +161,9 @@ func (p *Picker) waitForCapacity(a *Attempt, now time.Time) Step {
 	q := &p.queue
 	if !a.isInLine() || a.queue.key != p.view.key {
 		a.gated = p.view.gated || p.view.key.targets.isFixed()
+		if !a.gated {
+			q.countArrival(now) // also if a target has returned it, because it was counted as placed
+		}
 		if a.isEvicted || !a.Queued && !p.admits(a, now) {
 			p.countLost(&q.became.Refused, &p.totals.refused, now)
 			return Step{Err: ErrQueueFull}

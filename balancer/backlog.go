@@ -16,11 +16,6 @@ type backlog struct {
 	growthStart time.Time
 	newestFirst bool
 	shedding    bool
-
-	// For connections, which stay in order. The peak moves in steps, so it cannot tell when the growth has stopped.
-	highest    int
-	highestAt  time.Time
-	isOverload bool
 }
 
 // growBacklog counts a newly queued request. It detects overload only if requests wait for busy workers (gated) rather than for a
@@ -30,11 +25,7 @@ func (p *Picker) growBacklog(q *queue, now time.Time) {
 	if q.line.n == 1 {
 		q.begun, *b = now, backlog{}
 	}
-	b.size++
-	if b.size > b.highest {
-		b.highest, b.highestAt = b.size, now
-	}
-	if b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a draining burst may exceed its peak by chance
+	if b.size++; b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a draining burst may exceed its peak by chance
 		return
 	}
 	// A new peak after a pause starts a new burst. The pause scales with the queue's age, since growing by an eighth takes ever longer.
@@ -46,20 +37,6 @@ func (p *Picker) growBacklog(q *queue, now time.Time) {
 	if b.newestFirst || oldest.gated && growth >= maxBurstTime && now.Sub(oldest.ArrivedAt) >= p.set.shedTimeout() &&
 		b.size > burstPerWorker*p.countReadyWorkers(q)*p.set.concurrency() {
 		b.newestFirst, b.shedding = true, growth >= p.set.QueueTimeout
-	}
-}
-
-// detectConnectionOverload ends the longer wait of a burst if the line still grows when its oldest connection has waited for QueueTimeout.
-// Behind a configured limit the workers may have time to spare, so there the line must also have stood. The verdict holds until the line is
-// empty, or what the overload leaves behind would count as a burst, and keep new clients out.
-func (q *queue) detectConnectionOverload(settings *Settings, now time.Time) {
-	b := &q.backlog
-	isGrowing := b.peakAt.Sub(b.growthStart) >= settings.QueueTimeout && now.Sub(b.highestAt) < maxBurstTime/2
-	if !isGrowing || q.line.n == 0 || now.Sub(q.line.first.ArrivedAt) < settings.QueueTimeout {
-		return
-	}
-	if q.isOverloaded(settings, now) || now.Sub(q.begun) >= standTimes*settings.QueueTimeout {
-		b.isOverload = true
 	}
 }
 

@@ -15,6 +15,7 @@ type queue struct {
 	apart     lane // clients that wait for a ready worker, or for their own; a change wakes them all
 
 	backlog backlog
+	demand  connectionDemand
 	begun   time.Time // since when the line is not empty
 	lately  float64   // placedIn, as of moved
 	moved   time.Time // when the last one was placed
@@ -225,7 +226,7 @@ func (q *queue) stands(set *Settings, service time.Duration, now time.Time) bool
 // movingDeadline lets a client wait beyond the default QueueTimeout while the line moves, so that a burst is served whole.
 func (q *queue) movingDeadline(set *Settings, came, now time.Time) time.Time {
 	step := set.QueueTimeout / standShare
-	if q.backlog.isOverload || set.BurstTimeout <= set.QueueTimeout || now.Sub(q.moved) >= step || now.Sub(came) >= set.BurstTimeout {
+	if q.demand.isOverload || set.BurstTimeout <= set.QueueTimeout || now.Sub(q.moved) >= step || now.Sub(came) >= set.BurstTimeout {
 		return time.Time{}
 	}
 	return now.Add(step)
@@ -234,6 +235,7 @@ func (q *queue) movingDeadline(set *Settings, came, now time.Time) time.Time {
 // notePlaced notes that a client of the line has a target.
 func (q *queue) notePlaced(limit time.Duration, now time.Time) {
 	q.backlog.size--
+	q.demand.placed++
 	q.lately, q.moved = q.placedIn(limit, now)+1, now
 }
 

@@ -99,3 +99,32 @@ func TestBurstAfterAnOverloadIsServedWhole(t *testing.T) {
 		t.Errorf("%d were refused", l.refused)
 	}
 }
+
+func TestChanceArrivalsAfterABurstAreNoOverload(t *testing.T) {
+	for _, maxConnections := range []int{0, 1} {
+		l := newConnectionLoad(t, maxConnections)
+		l.run(2, 8*time.Second)
+		l.run(1, 5*time.Second)
+		l.run(3, 100*ms)
+		l.run(0, time.Minute)
+		if l.refused > 0 {
+			t.Errorf("max_connections %d: %d were refused", maxConnections, l.refused)
+		}
+	}
+}
+
+func TestOverloadLeavesNoLongQueue(t *testing.T) {
+	for name, c := range map[string]struct{ burst, multiple int }{"after a burst": {200, 3}, "so heavy that the line empties": {0, 15}} {
+		for _, maxConnections := range []int{0, 1} {
+			for _, duration := range []time.Duration{22 * time.Second, 30 * time.Second} {
+				l := newConnectionLoad(t, maxConnections)
+				l.run(c.burst, 100*ms)
+				l.run(c.multiple, duration)
+				l.run(0, DefaultQueueTimeout)
+				if len(l.waiters) > 0 {
+					t.Errorf("%s, max_connections %d, for %v: %d still wait", name, maxConnections, duration, len(l.waiters))
+				}
+			}
+		}
+	}
+}
