@@ -12,6 +12,9 @@ import (
 // ServeForwards accepts streams from peers until ln or the server is closed. Their connections are never forwarded again.
 func (s *Server) ServeForwards(ln net.Listener) error { return s.transport.peers.Serve(ln) }
 
+// HasNewStreams reports whether a peer has just opened a stream that no other counter includes yet.
+func (s *Server) HasNewStreams() bool { return s.transport.peers.HasNewStreams() }
+
 // placeIncoming finds a local worker for a connection forwarded by a peer, without blocking. It refuses the connection if no worker is
 // found in time (ingressPatience, the deadline in c.way), or if the node is at its limit of relayed connections (takeRoom).
 func (s *Server) placeIncoming(in *forward.Incoming) {

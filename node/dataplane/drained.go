@@ -120,7 +120,8 @@ func (m *Marks) Carried(ctx context.Context) error {
 	defer look.Stop()
 	defer m.plane.requests.closeLogsAndPages()
 	defer m.keep(nil)
-	for m.plane.Proxy.Crossing() > 0 || m.plane.requests.peerStreams.Load() > 0 {
+	// New streams come first, because they move on to the other two counts.
+	for m.plane.Proxy.HasNewStreams() || m.plane.Proxy.Crossing() > 0 || m.plane.requests.peerStreams.Load() > 0 {
 		m.handleResetRequests()
 		m.keep(m.plane.Balancer.Held())
 		select {

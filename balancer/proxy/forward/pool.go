@@ -42,6 +42,9 @@ type Pool struct {
 	draining bool // new requests are left to the next node process
 	closed   bool
 	epoch    int // streams of an earlier epoch use outdated encryption and are not reused
+
+	newStreams int // accepted, and not yet passed on
+	lastAccept time.Time
 }
 
 // peer holds the outbound streams to one server.

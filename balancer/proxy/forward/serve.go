@@ -64,11 +64,39 @@ func (p *Pool) Serve(ln net.Listener) error {
 		case p.handshakes <- struct{}{}:
 		case <-p.opts.Closing:
 		}
-		if !p.opts.Start(func() { p.readHandshake(c, 0) }) {
+		release := p.trackNewStream()
+		serve := func() {
+			defer release()
+			p.readHandshake(c, 0)
+		}
+		if !p.opts.Start(serve) {
+			release()
 			c.Close()
 			return net.ErrClosed
 		}
 	}
+}
+
+func (p *Pool) trackNewStream() (release func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.newStreams++
+	p.lastAccept = time.Now()
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.newStreams--
+	}
+}
+
+// newStreamGrace covers a retransmitted preamble. A stream that is silent for longer is a spare one.
+const newStreamGrace = time.Second
+
+// HasNewStreams reports whether a stream was just accepted and is not served yet. Its peer may already have sent a request on it.
+func (p *Pool) HasNewStreams() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.newStreams > 0 && time.Since(p.lastAccept) < newStreamGrace
 }
 
 // readHandshake dispatches on a stream's preamble: ErrLine announces a reusable stream, ErrRequests forwarded HTTP requests, and no error a
