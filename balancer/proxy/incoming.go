@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"net"
 	"time"
 
@@ -20,7 +21,7 @@ func (s *Server) HasNewStreams() bool { return s.transport.peers.HasNewStreams()
 func (s *Server) placeIncoming(in *forward.Incoming) {
 	now := time.Now()
 	c := &conn{s: s, app: in.App, key: in.Key, fd: -1, in: in,
-		way:   balancer.Attempt{ArrivedAt: now, Deadline: now.Add(ingressPatience), Forwarded: true},
+		way:   balancer.Attempt{ArrivedAt: now, Deadline: now.Add(cmp.Or(s.o.ingressPatience, ingressPatience)), Forwarded: true},
 		scope: localOnly, origin: origin{client: in.Client, local: in.Local}}
 	s.stats.accepted.Add(1)
 	if c.picker = s.o.Balancer.Lookup(c.app); c.picker == nil {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -83,18 +84,15 @@ func TestLostAttemptReadsNothing(t *testing.T) {
 // A worker with a PROXY header is dialed by a goroutine. The end of that dial must let the next connection in.
 func TestBurstToADialedWorkerIsNotRefused(t *testing.T) {
 	b := newBench(t)
-	entry, remote := b.node("door", Options{Reuses: func(string) bool { return true }}), b.node("far", Options{})
+	entry := b.node("door", Options{Reuses: func(string) bool { return true }})
+	// No deadline refuses a connection on a slow machine, and no timer makes up for a wake-up that is missing.
+	remote := b.node("far", Options{ingressPatience: time.Hour, minRetryDelay: time.Hour})
 	w := b.listening("w1", func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })
 	w.header = 1
 	remote.workers(w)
 	entry.hears("far")
-	// A burst is rightly refused if this process gets no CPU for ingressPatience, so a refusal starts the series anew.
-	const series, maxBursts = 3, 15
-	for clean, bursts := 0, 0; clean < series; bursts++ { // the later bursts find idle streams, and arrive all at once
-		before, refused := remote.srv.Stats().ForwardedIn, remote.srv.Stats().Refused
-		if bursts == maxBursts {
-			t.Fatalf("%d connections were refused", refused)
-		}
+	for range 3 { // the later bursts find idle streams, and arrive all at once
+		before := remote.srv.Stats().ForwardedIn
 		clients := make([]*net.TCPConn, 100)
 		for i := range clients {
 			clients[i] = entry.connect()
@@ -104,9 +102,9 @@ func TestBurstToADialedWorkerIsNotRefused(t *testing.T) {
 			c.Close()
 		}
 		remote.idle()
-		clean++
-		if remote.srv.Stats().Refused > refused {
-			clean = 0
-		}
+	}
+	refused := remote.srv.Stats().Refused
+	if refused > 0 {
+		t.Errorf("%d connections were refused", refused)
 	}
 }

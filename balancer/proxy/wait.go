@@ -34,10 +34,11 @@ func (c *conn) claimTarget() (r balancer.PickResult, claimed bool, out placement
 func (c *conn) claimTargetLocked() (r balancer.PickResult, claimed bool, out placement) {
 	w, step := &c.wait, c.picker.Next(&c.way, c, c.pickInfo())
 	if step.ShouldWait() && !c.s.isClosing() && (w.waiting || c.s.transport.waiting.add(c, &c.s.wg)) {
+		delay := max(time.Until(step.Until), c.s.o.minRetryDelay)
 		if w.waiting = true; w.timer == nil {
-			w.timer = time.AfterFunc(time.Until(step.Until), c.wakeUp)
+			w.timer = time.AfterFunc(delay, c.wakeUp)
 		} else {
-			w.timer.Reset(time.Until(step.Until))
+			w.timer.Reset(delay)
 		}
 		if c.in != nil || errors.Is(step.Err, balancer.ErrFull) { // forwarded by a peer, or in a bounded queue: keep accepting
 			w.endPause(false)
