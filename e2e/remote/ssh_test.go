@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/cmd/meshnode/connect"
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
@@ -50,6 +51,22 @@ func (m *laptop) useSSH(nodes []*lab.Node) {
 	m.expect(line, 0, ", by SSH; in use")
 }
 
+// postponeSecondLogin has the next command wait for its first login, however slow the machine is. The client starts a second one when the
+// first takes much longer than the last login, whose time it keeps in the context.
+func (m *laptop) postponeSecondLogin() {
+	m.T.Helper()
+	store := connect.ContextStore{Folder: m.expect(`printf %s "$HOME/.config/meshnode"`, 0)}
+	saved, err := store.LoadContext("prod")
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	saved.LoginSeconds = int(time.Hour.Seconds())
+	err = store.SaveContext("prod", saved)
+	if err != nil {
+		m.T.Fatal(err)
+	}
+}
+
 func TestSSHIsEnough(t *testing.T) {
 	lab.Beside(t)
 	l := lab.New(t, 3)
@@ -77,9 +94,8 @@ func TestSSHIsEnough(t *testing.T) {
 		}
 	}
 	runWorkflow("1")
-	lab.Eventually(t, time.Minute, func() error { // an unusually slow login gets a second one beside it
-		return m.command(`rm $KEYS/logins; meshnode list && [ $(wc -l <$KEYS/logins) = 1 ]`).Run()
-	})
+	m.postponeSecondLogin()
+	m.expect(`rm $KEYS/logins; meshnode list && echo "logins: $(wc -l <$KEYS/logins)"`, 0, "logins: 1\n")
 	m.expect("meshnode audit | grep 'exec shop node=h. program=node'", 0, "root (uid 0)")
 	m.expect("meshnode exec -addr "+nodes[2].IP+" shop printenv MESHNODE_NODE", 0, "h3")
 	m.expect("head -c 20000000 /dev/urandom >../big; meshnode exec shop -node h2 -- cat <../big | cmp - ../big", 0)
