@@ -62,7 +62,7 @@ func TestSetupOfTests(t *testing.T) {
 		os.Remove(aptLog)
 		dir := fakeTools(t, map[string]string{"id": "echo " + c.user, "apt-get": `echo "$@" >>` + aptLog, "dirname": "", "env": "",
 			"true": "", "make": ""})
-		setup := exec.Command("/bin/sh", "../../.ci/setup")
+		setup := exec.Command("/bin/sh", linkSetupIntoEmptyClone(t))
 		setup.Env = []string{"PATH=" + dir}
 		out, err := setup.Output()
 		if setup.ProcessState.ExitCode() != 1 {

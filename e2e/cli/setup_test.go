@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 )
 
@@ -19,10 +20,12 @@ func TestSetupFailsWithoutItsDownloads(t *testing.T) {
 		{name: "npm fails", failing: "npm", want: "npm cannot fetch"},
 		{name: "no npm", absent: "npm", want: "there is no npm"},
 		{name: "no node", absent: "node", want: "install Node.js"},
+		{name: "no disk", failing: "debootstrap", want: "tests on servers with systemd"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			scripts := map[string]string{"id": "echo 0", "dirname": ""}
-			for name := range strings.FieldsSeq("strace ip nft ps make gcc zsh fish python3 nginx go node npm touch") {
+			for name := range strings.FieldsSeq("strace ip nft ps make gcc zsh fish python3 nginx go node npm touch " +
+				"gunicorn uvicorn puma php debootstrap mkfs.ext4 haproxy pg_ctlcluster promtool") {
 				scripts[name] = "exit 0"
 			}
 			if c.failing != "" {
@@ -47,11 +50,12 @@ func TestSetupFailsWithoutItsDownloads(t *testing.T) {
 func linkSetupIntoEmptyClone(t *testing.T) string {
 	t.Helper()
 	clone := t.TempDir()
-	for _, folder := range []string{".ci", "e2e/apps", "e2e/bench"} {
+	for _, folder := range []string{".ci", "e2e/apps", "e2e/bench", "e2e/machines"} {
 		if err := os.MkdirAll(filepath.Join(clone, folder), 0o750); err != nil {
 			t.Fatal(err)
 		}
 	}
+	fixture.WriteExecutable(t, filepath.Join(clone, "e2e/machines/make-disk.sh"), []byte("#!/bin/sh\ndebootstrap --version\n"), 0o755)
 	script, err := filepath.Abs("../../.ci/setup")
 	if err != nil {
 		t.Fatal(err)
