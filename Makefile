@@ -50,9 +50,11 @@ SLOWEST := ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./node/dataplane/c
 slowestFirst = $(filter $(1),$(SLOWEST)) $(filter-out $(SLOWEST),$(1))
 
 # A go command for each package, because "go test -exec" would switch the cache of results off. What they share is built first.
+# LOGS names a folder that gets the verbose output of each package.
 test: ## the short tests; needs no root and installs nothing
 	@$(GO) mod download && $(PLAIN) build -trimpath ./...
-	@mkdir -p bin; { echo $(call slowestFirst,$(TESTED)) | CGO_ENABLED=0 xargs -n 1 -P 4 "$(ISOLATE)" $(GO) test -trimpath -vet=off -short $(ARGS); \
+	@mkdir -p bin; { echo $(call slowestFirst,$(TESTED)) | CGO_ENABLED=0 xargs -n 1 -P 4 \
+	  $(if $(LOGS),.ci/keep-log "$(LOGS)") "$(ISOLATE)" $(GO) test -trimpath -vet=off -short $(ARGS); \
 	echo $$? >bin/$@.status; } 2>&1 | tee bin/$@.log; status=$$(cat bin/$@.status); \
 	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
@@ -65,7 +67,7 @@ test-all: ## make test, test-race, test-slow and test-suites; as root, and insta
 	@status=0; mkdir -p bin; left="$$(.ci/setup)" || status=1; \
 	run() { .ci/stage $$1 make --no-print-directory "$$@" || { status=1; failed="$$failed $$1"; }; }; \
 	.ci/beside $(BESIDE) >bin/beside.log 2>&1 & beside=$$!; \
-	run test ARGS=-shuffle=on; run test-race; \
+	rm -rf bin/test-logs; run test ARGS=-shuffle=on LOGS=bin/test-logs; run test-race; \
 	wait $$beside || { status=1; failed="$$failed beside"; }; cat bin/beside.log; \
 	run test-suites; \
 	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
