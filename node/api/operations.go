@@ -115,6 +115,7 @@ var (
 var (
 	OpStatus            = Operation[None, Status]{"GET /v1/status", RoleViewer, ""}
 	OpDoctor            = Operation[None, Diagnosis]{"GET /v1/doctor", RoleViewer, ""}
+	OpTryUser           = Operation[None, Check]{"GET /v1/doctor/user", RoleViewer, ""}
 	OpUpgradeStatus     = Operation[None, Upgrade]{"GET /v1/upgrade", RoleViewer, ""}
 	OpWhoAmI            = Operation[None, Caller]{"GET /v1/whoami", RoleViewer, ""}
 	OpAudit             = Operation[AuditQuery, Audit]{"GET /v1/audit", RoleViewer, ""}

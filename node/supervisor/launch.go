@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"meshnode/node/host/privilege"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/supervisor/nodeipc"
@@ -195,6 +196,9 @@ func checkDirAccess(user *rights.User, spec Spec) error {
 		_, err := os.Stat(spec.Dir + "/.")
 		return err
 	})
+	if errors.Is(err, privilege.ErrUserChange) {
+		return err
+	}
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("user %s may not enter the app's folder %s; set cwd to another folder, or give the user access",
 			cmp.Or(spec.Account.User, spec.Account.Project.Name), spec.Dir)

@@ -201,7 +201,8 @@ func (c *console) updateService(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if needsRestart {
+	dataDir, _ := c.boot.serviceFiles().ReadPaths()
+	if needsRestart || systemd.LacksUserChange(dataDir) {
 		return c.print("%s", systemd.RestartNote)
 	}
 	return c.print("the unit is up to date")

@@ -48,6 +48,12 @@ func (c *Cluster) Add(ctx context.Context, opts AddOptions) (api.Status, error) 
 			return api.Status{}, cmp.Or(ctx.Err(), err)
 		}
 	}
+	for _, s := range a.members {
+		err := s.ensureAppsCanStart(ctx)
+		if err != nil {
+			return api.Status{}, cmp.Or(ctx.Err(), s.prefixError(err))
+		}
+	}
 	for _, s := range c.filterServers(func(s *server) bool { return s.inArgs }) {
 		if err := a.startServer(ctx, s); err != nil {
 			return api.Status{}, cmp.Or(ctx.Err(), s.prefixError(err))
@@ -198,6 +204,10 @@ func (a *addOperation) startServer(ctx context.Context, s *server) error {
 		return fmt.Errorf("it has the data of another cluster with the same key; stop meshnode there, and move %s away", s.DataDir)
 	}
 	if err := cmp.Or(a.addToContext(s), s.grantSocket()); err != nil {
+		return err
+	}
+	err := s.checkUserChange(ctx) // first, or the wait for its workers would hide the cause
+	if err != nil {
 		return err
 	}
 	if err := cmp.Or(AwaitServing(ctx, s.newClient(), a.lastStatus), s.refreshStatus(ctx)); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
 )
 
@@ -67,6 +68,32 @@ func checkServing(before, current api.Status) error {
 // AwaitServing waits until client's server has joined and its apps have recovered, compared with the earlier status before.
 func AwaitServing(ctx context.Context, client *api.Client, before api.Status) error {
 	return awaitStatus(ctx, client, func(current api.Status) error { return checkServing(before, current) })
+}
+
+// ensureAppsCanStart repairs a member's service if that is needed, and has its node prove the result.
+func (s *server) ensureAppsCanStart(ctx context.Context) error {
+	err := runOnAgent(s, setup.RepairService, api.None{})
+	if err != nil {
+		return err
+	}
+	return s.checkUserChange(ctx)
+}
+
+// checkUserChange has the server's node start a process as a project's user.
+func (s *server) checkUserChange(ctx context.Context) error {
+	client := s.newClient()
+	defer client.Close()
+	check, err := api.Ask(ctx, client, api.OpTryUser, api.None{})
+	if api.CodeOf(err) == api.CodeNotFound { // a node of an older version
+		return nil
+	}
+	if err != nil {
+		return connect.UnwrapDialError(err)
+	}
+	if check.State == api.CheckFinding {
+		return errors.New(check.What + "; " + check.Remedy)
+	}
+	return nil
 }
 
 func awaitStatus(ctx context.Context, client *api.Client, check func(api.Status) error) (lastErr error) {

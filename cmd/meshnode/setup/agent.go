@@ -35,6 +35,7 @@ const (
 	GrantSocket    Call[int, bool]                  = "grant socket"
 	Upgrade        Call[api.None, api.None]         = "upgrade"
 	UpdateService  Call[api.None, api.None]         = "update service"
+	RepairService  Call[api.None, api.None]         = "repair service"
 	Remove         Call[api.None, api.None]         = "remove"
 	ForgetCluster  Call[api.None, api.None]         = "forget cluster"
 	SetUpDatabase  Call[Instance, api.None]         = "set up database"
@@ -118,6 +119,7 @@ func (m Machine) newHandlers() handlers {
 	StartService.registerHandler(h, withLock(m, m.startService))
 	Upgrade.registerHandler(h, withLock(m, m.upgradeNode))
 	UpdateService.registerHandler(h, withLock(m, m.updateService))
+	RepairService.registerHandler(h, withLock(m, m.repairService))
 	ForgetCluster.registerHandler(h, withLock(m, m.forgetCluster))
 	Remove.registerHandler(h, withLock(m, m.removeFromCluster))
 	m.registerReplicaSteps(h)

@@ -37,8 +37,11 @@ type Files struct {
 func (f Files) Update() (needsRestart bool, err error) {
 	unitChanged, unitErr := editFile(filepath.Join(f.UnitDir, UnitName), updateUnit)
 	isolationChanged, isolationErr := editFile(filepath.Join(f.UnitDir, IsolationFile), updateIsolation)
+	// Only a node for which LacksUserChange is true gains from a restart after this edit.
+	_, userErr := editFile(filepath.Join(f.UnitDir, IsolationFile), updateUser)
 	// The rule is written without needrestart too, which may be installed later.
-	err = cmp.Or(unitErr, isolationErr, f.writeMounts(), writeFile(filepath.Join(f.NeedrestartDir, needrestartFile), needrestartRule))
+	err = cmp.Or(unitErr, isolationErr, userErr, f.writeMounts(),
+		writeFile(filepath.Join(f.NeedrestartDir, needrestartFile), needrestartRule))
 	if err != nil {
 		return false, fmt.Errorf("update the service: %w", err)
 	}
@@ -74,6 +77,10 @@ func updateIsolation(text string) string {
 		return text
 	}
 	return strings.Replace(text, "\n"+fileCapabilities, "\n"+fileCapabilities+ebpfCapabilities, 1)
+}
+
+func updateUser(text string) string {
+	return strings.Replace(text, "\nUser=root\nGroup=root\n", "\n"+rootUser, 1)
 }
 
 // WriteIsolation makes the service isolate projects from its next start.

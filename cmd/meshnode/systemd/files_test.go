@@ -43,6 +43,23 @@ func TestUpdateKeepsEdits(t *testing.T) {
 	}
 }
 
+func TestUpdateRemovesTheNameOfRoot(t *testing.T) {
+	files := Files{UnitDir: t.TempDir(), NeedrestartDir: t.TempDir()}
+	path := filepath.Join(files.UnitDir, IsolationFile)
+	err := writeFile(path, strings.Replace(IsolationDropIn, rootUser, "User=root\nGroup=root\n", 1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	needsRestart, err := files.Update()
+	if err != nil || needsRestart {
+		t.Fatalf("needs a restart: %v; %v", needsRestart, err)
+	}
+	got, err := os.ReadFile(path)
+	if string(got) != IsolationDropIn {
+		t.Errorf("%v\n%s", err, got)
+	}
+}
+
 func TestUpdateCreatesNeitherUnitNorIsolation(t *testing.T) {
 	files := Files{UnitDir: t.TempDir(), NeedrestartDir: t.TempDir()}
 	if _, err := files.Update(); err != nil {

@@ -6,9 +6,7 @@ const IsolationFile = UnitName + ".d/isolation.conf"
 // IsolationDropIn is a systemd drop-in. It must work with every version of the unit that "meshnode startup" or a package has installed.
 const IsolationDropIn = `# Written by meshnode isolate: the node runs as root, to start each project as a user of its own.
 [Service]
-User=root
-Group=root
-Environment=MESHNODE_ISOLATE=true
+` + rootUser + `Environment=MESHNODE_ISOLATE=true
 # systemd would give the projects' files to root.
 StateDirectory=
 AmbientCapabilities=
@@ -28,6 +26,15 @@ TasksMax=infinity
 # It blocks openat2, with which the node opens the files of projects.
 RestrictSUIDSGID=no
 ` + restrictions
+
+// rootUser names no user. Since version 255, systemd takes CAP_SETUID from a service that has User= and a filter of system calls
+// (keep_seccomp_privileges in its exec-invoke.c). With NoNewPrivileges, even root does not get it back.
+const rootUser = `# Empty means root. With User=root, systemd 255 and newer would not let the node change to a project's user.
+User=
+Group=
+Environment=HOME=/root
+Environment=SHELL=/bin/bash
+`
 
 const fileCapabilities = "CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_LEASE CAP_AUDIT_WRITE\n"
 

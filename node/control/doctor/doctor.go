@@ -54,7 +54,7 @@ func New(o Options) *Doctor {
 // Routes returns the API routes for operators.
 func (d *Doctor) Routes() []api.Route {
 	return []api.Route{api.OpDoctor.Handle(d.handleDiagnose), api.OpPreflight.Handle(d.handlePreflight),
-		api.OpCheckData.Handle(d.handleData)}
+		api.OpCheckData.Handle(d.handleData), api.OpTryUser.Handle(d.handleTryUser)}
 }
 
 // PeerRoutes returns the API routes for peers.

@@ -2,12 +2,15 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"syscall"
 
 	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
+	"meshnode/node/host/isolation"
+	"meshnode/node/host/privilege"
 	"meshnode/node/host/rights"
 	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
@@ -38,6 +41,30 @@ func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice
 		return append(checks, failed(subject, "", advice[0].What, "run as root on each, one at a time: meshnode isolate")), nil
 	}
 	return checks, advice
+}
+
+func (d *Doctor) handleTryUser(ctx context.Context, _ api.Request, _ api.None) (api.Check, error) {
+	return d.checkUserChange(ctx), nil
+}
+
+// checkUserChange starts a process as a project's user. Only that shows what the service manager and security modules allow.
+func (d *Doctor) checkUserChange(ctx context.Context) api.Check {
+	const subject = "users"
+	node := d.opts.Joiner.Cluster.Node
+	if !d.opts.Files.Isolation().IsOn() {
+		return passed(subject, node, "the node on "+node+" starts apps as its own user")
+	}
+	err := isolation.TryUser(ctx)
+	switch {
+	case errors.Is(err, tool.ErrEvaluation), ctx.Err() != nil:
+		return inconclusive(subject, node, "a process of a project's user on "+node+" has not ended in time")
+	case errors.Is(err, privilege.ErrUserChange):
+		return failed(subject, node, "no app starts on "+node+": "+privilege.ErrUserChange.Error(), privilege.UserChangeRemedy)
+	case err != nil:
+		return failed(subject, node, "the node on "+node+" cannot start a process as a project's user: "+err.Error(),
+			"look there for a restriction of the service: systemctl cat meshnode; journalctl -e")
+	}
+	return passed(subject, node, "the node on "+node+" starts processes as a project's user")
 }
 
 // queryNodeJSVersion runs path without the node's own variables (Foreign). With isolation it drops root: an app may have replaced path.

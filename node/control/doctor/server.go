@@ -30,7 +30,7 @@ const (
 
 func (d *Doctor) checkLocalServer(ctx context.Context) []api.Check {
 	node := d.opts.Joiner.Cluster.Node
-	out := []api.Check{checkKernel(node, d.opts.Settings), checkOpenFileLimit(node)}
+	out := []api.Check{checkKernel(node, d.opts.Settings), checkOpenFileLimit(node), d.checkUserChange(ctx)}
 	t := time.NewTimer(diskTimeout)
 	defer t.Stop()
 	select {

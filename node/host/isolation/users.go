@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"meshnode/node/host/tool"
@@ -131,6 +132,21 @@ func runAccountTool(command []string) error {
 		return err
 	}
 	return fmt.Errorf("this server has no %s; install its package passwd or shadow", command[0])
+}
+
+// TryUser starts a shell with an ID such as projects get. It makes no account, so it changes nothing on the server.
+func TryUser(ctx context.Context) error {
+	const nobodyID, timeout = 65534, 2 * time.Second
+	id, err := strconv.ParseUint(findFreeID(projectUserPrefix), 10, 32)
+	if err != nil {
+		id = nobodyID
+	}
+	result, err := tool.Evaluate(ctx, tool.Evaluation{Command: []string{"/bin/sh", "-c", ":"}, Dir: "/", Env: []string{},
+		User: &syscall.Credential{Uid: uint32(id), Gid: uint32(id)}, Time: timeout, Size: 4 << 10})
+	if err == nil && result.Code != 0 {
+		return fmt.Errorf("/bin/sh ends with exit code %d", result.Code)
+	}
+	return err
 }
 
 // AddProjectUsers makes the accounts of the projects that have files in a data folder, before any of them runs.

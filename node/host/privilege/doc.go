@@ -3,5 +3,5 @@
 //
 // Concurrency: all functions are safe for concurrent use.
 //
-// Read network.go; client.go is the stub for client-only builds.
+// Read network.go, then users.go; client.go is the stub for client-only builds.
 package privilege

@@ -38,6 +38,7 @@ func CheckNetwork() error {
 }
 
 // Withhold calls start. Programs started on the calling goroutine inherit no network or eBPF capabilities, unless they run as root.
+// It explains a failed change of user.
 func Withhold(start func() error) error {
 	runtime.LockOSThread() // capabilities belong to a thread
 	defer runtime.UnlockOSThread()
@@ -46,7 +47,7 @@ func Withhold(start func() error) error {
 		return err
 	}
 	if before[0].Inheritable&networkMask == 0 && before[1].Inheritable&ebpfMask == 0 {
-		return start()
+		return ExplainDenial(start())
 	}
 	var ambient []uintptr
 	for _, c := range []uintptr{unix.CAP_NET_ADMIN, unix.CAP_NET_RAW, unix.CAP_BPF, unix.CAP_PERFMON} {
@@ -68,5 +69,5 @@ func Withhold(start func() error) error {
 			_ = unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_RAISE, c, 0, 0)
 		}
 	}()
-	return start()
+	return ExplainDenial(start())
 }

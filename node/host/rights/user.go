@@ -12,6 +12,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/node/host/privilege"
 )
 
 // User is an identity for file access checks. A nil *User is the node's own user.
@@ -77,7 +79,7 @@ func (u *User) Do(f func() error) error {
 	}
 	defer u.restoreIdentity(groups)
 	if err := u.assumeIdentity(groups); err != nil {
-		return err
+		return privilege.ExplainDenial(err)
 	}
 	return f()
 }

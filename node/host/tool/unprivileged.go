@@ -8,6 +8,8 @@ import (
 	"runtime"
 
 	"golang.org/x/sys/unix"
+
+	"meshnode/node/host/privilege"
 )
 
 // EvaluateUnprivileged runs an app's command and captures its output, like Evaluate, but without the node's ambient capabilities. If the
@@ -34,7 +36,7 @@ func WithoutPrivileges(otherUser bool, run func() error) (err error) {
 			err = fmt.Errorf("drop privileges: %w", err)
 			return
 		}
-		err = run()
+		err = privilege.ExplainDenial(run())
 	}()
 	<-done
 	return err
