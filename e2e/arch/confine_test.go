@@ -52,7 +52,7 @@ var confinedImports = []confined{
 		"the data folder is locked in one place; set-ups of a server take turns, and so do the builds of tests"},
 	{[]string{"crypto/tls", "crypto/x509", "crypto/ecdsa", "crypto/ed25519", "crypto/hkdf"},
 		[]string{"mesh/mux", "mesh/tlsconn", "node/dataplane/certs", "node/config/certfile", "node/databases/replicas", "e2e/bench/front",
-			"e2e/lab", "e2e/suite", "e2e/fixture", "e2e/random"}, true,
+			"e2e/lab", "e2e/suite", "e2e/fixture", "e2e/random", "e2e/machines"}, true,
 		"one package holds the keys of the cluster, one the certificates of the sites that apps serve, " +
 			"and both leave the connection to a third; the benchmark makes some for HAProxy, and the lab for sites"},
 	{[]string{"github.com/caddyserver/certmagic...", "github.com/mholt/acmez..."}, []string{"node/dataplane/certs"}, false,

@@ -1,4 +1,4 @@
-package tutorial
+package machines
 
 import (
 	"context"
@@ -12,17 +12,20 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// ledgerApp stores the number in the path. A sequence would hide a loss, because a new primary gives the lost numbers out again.
-const ledgerApp = `const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL, maxUses: 60 })
+// FailoverLimit is how long writes may fail after the loss of the primary.
+const FailoverLimit = 45 * time.Second
+
+// LedgerApp stores the number in the path. A sequence would hide a loss, because a new primary gives the lost numbers out again.
+const LedgerApp = `const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL, maxUses: 60 })
 pool.on('error', () => {})
 require('http').createServer((q, r) => {
   pool.query('insert into orders values ($1)', [Number(q.url.slice(1)) || 0])
     .then(() => r.end(), error => r.writeHead(500).end(error.message))
 }).listen(3000)`
 
-// ledger sends numbered orders to each server, and remembers the confirmed ones.
-type ledger struct {
-	w *world
+// Ledger sends numbered orders to each server, and remembers the confirmed ones.
+type Ledger struct {
+	w *World
 
 	mu        sync.Mutex // guards the fields below
 	confirmed []int64
@@ -31,20 +34,23 @@ type ledger struct {
 	failures  int
 }
 
-func (w *world) startLedger() *ledger {
-	l := &ledger{w: w, last: map[int]time.Time{}}
-	l.resetGaps()
+// StartLedger begins to send orders, until the test ends.
+func (w *World) StartLedger() *Ledger {
+	l := &Ledger{w: w, last: map[int]time.Time{}}
+	l.ResetGaps()
 	var clients sync.WaitGroup
 	var number atomic.Int64
-	w.t.Cleanup(clients.Wait)
-	for server := 1; server <= servers; server++ {
+	w.T.Cleanup(clients.Wait)
+	for server := 1; server <= Servers; server++ {
 		// The patient client also hears a confirmation that comes after a fault.
 		for _, timeout := range []time.Duration{2 * time.Second, 2 * time.Minute} {
-			client := &http.Client{Transport: w.visitorTransport(), Timeout: timeout}
+			transport := w.VisitorTransport()
+			transport.TLSClientConfig.ServerName = Domain
+			client := &http.Client{Transport: transport, Timeout: timeout}
 			clients.Go(func() {
 				defer client.CloseIdleConnections()
-				for pace := time.Tick(100 * time.Millisecond); w.t.Context().Err() == nil; <-pace {
-					l.sendOrder(w.t.Context(), client, server, number.Add(1))
+				for pace := time.Tick(100 * time.Millisecond); w.T.Context().Err() == nil; <-pace {
+					l.sendOrder(w.T.Context(), client, server, number.Add(1))
 				}
 			})
 		}
@@ -52,8 +58,11 @@ func (w *world) startLedger() *ledger {
 	return l
 }
 
-func (l *ledger) sendOrder(ctx context.Context, client *http.Client, server int, number int64) {
-	request, _ := http.NewRequestWithContext(ctx, http.MethodPost, l.w.lab.Host(server).URL(80, fmt.Sprint("/", number)), nil)
+func (l *Ledger) sendOrder(ctx context.Context, client *http.Client, server int, number int64) {
+	request, _ := http.NewRequestWithContext(ctx, http.MethodPost, l.w.Lab.Host(server).URL(80, fmt.Sprint("/", number)), nil)
+	if l.w.HasRecords.Load() {
+		request.URL.Scheme, request.URL.Host, request.Host = "https", l.w.Lab.Host(server).IP, Domain
+	}
 	response, err := client.Do(request)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -65,20 +74,21 @@ func (l *ledger) sendOrder(ctx context.Context, client *http.Client, server int,
 	l.longest[server], l.last[server] = max(l.longest[server], time.Since(l.last[server])), time.Now()
 }
 
-func (l *ledger) resetGaps() {
+// ResetGaps begins a new measurement.
+func (l *Ledger) ResetGaps() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.longest, l.failures = map[int]time.Duration{}, 0
-	for server := 1; server <= servers; server++ {
+	for server := 1; server <= Servers; server++ {
 		l.last[server] = time.Now()
 	}
 }
 
-// awaitWrites waits for a new confirmation through each server but one. It returns their longest gap since resetGaps.
-func (l *ledger) awaitWrites(except int) (gap time.Duration) {
-	l.w.t.Helper()
+// AwaitWrites waits for a new confirmation through each server but one. It returns their longest gap since ResetGaps.
+func (l *Ledger) AwaitWrites(except int) (gap time.Duration) {
+	l.w.T.Helper()
 	start := time.Now()
-	lab.Eventually(l.w.t, 2*time.Minute, func() error {
+	lab.Eventually(l.w.T, 2*time.Minute, func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for server, last := range l.last {
@@ -95,13 +105,14 @@ func (l *ledger) awaitWrites(except int) (gap time.Duration) {
 	return gap.Round(100 * time.Millisecond)
 }
 
-func (l *ledger) countLost() (lost int) {
+// CountLost returns how many confirmed orders the database lacks.
+func (l *Ledger) CountLost() (lost int) {
 	l.mu.Lock()
 	confirmed, failures := l.confirmed, l.failures
 	l.mu.Unlock()
-	l.w.await("sql 'table orders' >~/orders")
+	l.w.Await("sql 'table orders' >~/orders")
 	stored := make(map[string]bool)
-	for number := range strings.FieldsSeq(l.w.must("tr '\\n' ' ' <~/orders")) {
+	for number := range strings.FieldsSeq(l.w.Must("tr '\\n' ' ' <~/orders")) {
 		stored[number] = true
 	}
 	for _, number := range confirmed {
@@ -109,21 +120,30 @@ func (l *ledger) countLost() (lost int) {
 			lost++
 		}
 	}
-	l.w.t.Logf("%d of %d confirmed orders are lost; %d have failed in this step", lost, len(confirmed), failures)
+	l.w.T.Logf("%d of %d confirmed orders are lost; %d have failed in this step", lost, len(confirmed), failures)
 	return lost
 }
 
-// expectRecovery checks the time since resetGaps.
-func (l *ledger) expectRecovery(what string, except int, limit time.Duration) {
-	l.w.t.Helper()
-	gap := l.awaitWrites(except)
-	l.w.t.Logf("%s %s: no write for %s", time.Now().Format(time.TimeOnly), what, gap)
+// ExpectRecovery checks the time since ResetGaps.
+func (l *Ledger) ExpectRecovery(what string, except int, limit time.Duration) {
+	l.w.T.Helper()
+	gap := l.AwaitWrites(except)
+	l.w.T.Logf("%s %s: no write for %s", time.Now().Format(time.TimeOnly), what, gap)
 	if gap > limit {
-		l.w.t.Errorf("that is more than %s", limit)
-		l.w.logJournals()
+		l.w.T.Errorf("that is more than %s", limit)
+		l.w.LogJournals()
 	}
-	if l.countLost() > 0 {
-		l.w.t.FailNow()
+	if l.CountLost() > 0 {
+		l.w.T.FailNow()
 	}
-	l.resetGaps()
+	l.ResetGaps()
+}
+
+// AwaitProtected returns the number of the primary's server, once each node has had time to notice a problem and has none.
+func (w *World) AwaitProtected() (primary int) {
+	w.T.Helper()
+	const check = "command meshnode status | grep 'survives the loss' | grep -oP '\\d(?= primary)' >~/primary"
+	w.AwaitFor(3*time.Minute, "sleep 1 && "+check+" && sleep 3 && "+check)
+	_, _ = fmt.Sscan(w.Must("cat ~/primary"), &primary)
+	return primary
 }

@@ -92,9 +92,10 @@ func buildAll(ctx context.Context, suites []string) (string, error) {
 	})
 	builds.Go(func() error {
 		buildLastRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.LastRelease()) }
+		buildSourcesRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.SourcesRelease) }
 		buildProjectsRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.ProjectsRelease) }
 		for _, build := range []func(string) (string, error){
-			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram, buildLastRelease, buildProjectsRelease,
+			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram, buildLastRelease, buildSourcesRelease, buildProjectsRelease,
 		} {
 			if _, err := build("."); err != nil && !errors.Is(err, binaries.ErrNoHistory) {
 				return err

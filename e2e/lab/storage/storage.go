@@ -2,7 +2,11 @@ package storage
 
 import (
 	"fmt"
+	"io/fs"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -53,9 +57,44 @@ func (s *Server) stop() { _, _ = s.cmd.Process.Kill(), s.cmd.Wait() }
 
 func (s *Server) awaitPut(object string) {
 	lab.Eventually(s.t, 2*time.Minute, func() error {
-		return s.host.Command("curl", "-fsS", "--noproxy", "*", "-X", "PUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", s.login,
-			"-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "http://"+s.host.IP+":8333/your-bucket"+object).Run()
+		return s.newRequest(object, "-X", "PUT").Run()
 	})
+}
+
+func (s *Server) newRequest(object string, flags ...string) *exec.Cmd {
+	return s.host.Command("curl", append(flags, "-fsS", "--noproxy", "*", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", s.login,
+		"-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", "http://"+s.host.IP+":8333/your-bucket"+object)...)
+}
+
+func (s *Server) send(object string, flags ...string) []byte {
+	s.t.Helper()
+	out, err := s.newRequest(object, flags...).CombinedOutput()
+	if err != nil {
+		s.t.Fatalf("%s: %v: %s", object, err, out)
+	}
+	return out
+}
+
+// Download returns a folder with a file for each of the bucket's first 1,000 objects.
+func (s *Server) Download() string {
+	dir := s.t.TempDir()
+	for _, key := range regexp.MustCompile(`<Key>(.*?)</Key>`).FindAllSubmatch(s.send(""), -1) {
+		s.send("/"+string(key[1]), "--create-dirs", "-o", filepath.Join(dir, string(key[1])))
+	}
+	return dir
+}
+
+// Upload puts each file of a folder into the bucket.
+func (s *Server) Upload(dir string) {
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			s.send("/"+name, "-T", filepath.Join(dir, name))
+		}
+		return err
+	})
+	if err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // RevokeKey makes the server accept only a new URL.

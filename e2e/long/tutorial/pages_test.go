@@ -18,14 +18,14 @@ type readerSteps map[string]func(command string)
 
 // followPage runs every command of a page once, in the page's order.
 func (w *world) followPage(page string, steps readerSteps) {
-	w.t.Helper()
+	w.T.Helper()
 	text, err := os.ReadFile("../../../docs/" + page)
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	var used []string
 	for _, command := range manual.ListCommands(string(text)) {
-		key, step := "", func(command string) { w.show(command) }
+		key, step := "", func(command string) { w.Show(command) }
 		for prefix, candidate := range steps {
 			if strings.HasPrefix(command, prefix) && len(prefix) > len(key) {
 				key, step = prefix, candidate
@@ -36,7 +36,7 @@ func (w *world) followPage(page string, steps readerSteps) {
 	}
 	for key := range steps {
 		if !slices.Contains(used, key) {
-			w.t.Errorf("%s has no command that begins with %q", page, key)
+			w.T.Errorf("%s has no command that begins with %q", page, key)
 		}
 	}
 }
@@ -44,21 +44,21 @@ func (w *world) followPage(page string, steps readerSteps) {
 // within returns a step that runs a shell script with the command in place of "%s", and checks its output.
 func (w *world) within(script string, patterns ...string) func(command string) {
 	return func(command string) {
-		w.t.Helper()
-		w.show(strings.Replace(script, "%s", command, 1), patterns...)
+		w.T.Helper()
+		w.Show(strings.Replace(script, "%s", command, 1), patterns...)
 	}
 }
 
 // The pages for a running cluster, one after the other on the same shop.
 func TestTaskPages(t *testing.T) {
 	w := newShop(t)
-	w.must("meshnode db create postgres -on-node web-1 && sql 'create table orders (id serial primary key)'")
-	w.useTestCA()
-	w.hasRecords.Store(true)
+	w.Must("meshnode db create postgres -on-node web-1 && sql 'create table orders (id serial primary key)'")
+	w.UseTestCA()
+	w.HasRecords.Store(true)
 	w.followFrameworksPage()
 	w.followMonitoringPage()
 	w.followPage("address.md", readerSteps{"meshnode status": func(command string) {
-		w.await(command + " | grep 10.0.0.100 && curl -fkH 'Host: " + domain + "' http://10.0.0.100/")
+		w.Await(command + " | grep 10.0.0.100 && curl -fkH 'Host: " + domain + "' http://10.0.0.100/")
 	}})
 	w.followCertificatesPage()
 	w.followCapacityPage()
@@ -73,37 +73,37 @@ func (w *world) followFrameworksPage() {
 			cd apps/api && npm init -y && echo "require('http').createServer((q, r) => r.end('the api')).listen(3001)" >index.js &&
 			cd ~/mono && %s && curl -f web-2:3001)`, "the api$"),
 	})
-	w.await("curl -f https://" + domain + "/order")
+	w.Await("curl -f https://" + domain + "/order")
 }
 
 func (w *world) followMonitoringPage() {
 	w.startWebhook()
-	w.await("curl -fd ready web-3:9000")
+	w.Await("curl -fd ready web-3:9000")
 	w.followPage("monitoring.md", readerSteps{
 		"meshnode dashboard": func(command string) {
-			w.must("(exec " + command + " >~/dashboard.log 2>&1) & dashboard=$!")
-			w.await(`curl -fL -b /dev/null "$(grep -om 1 'http://[^ ]*' ~/dashboard.log)" | grep -i '<html'`)
-			w.must("kill $dashboard")
+			w.Must("(exec " + command + " >~/dashboard.log 2>&1) & dashboard=$!")
+			w.Await(`curl -fL -b /dev/null "$(grep -om 1 'http://[^ ]*' ~/dashboard.log)" | grep -i '<html'`)
+			w.Must("kill $dashboard")
 		},
-		"meshnode routes": func(command string) { w.await(command + " | grep 'GET /order'") },
+		"meshnode routes": func(command string) { w.Await(command + " | grep 'GET /order'") },
 		"meshnode set notify=https": func(command string) {
-			w.show(strings.Replace(command, "https://hooks.slack.com", "http://10.0.0.3:9000", 1))
+			w.Show(strings.Replace(command, "https://hooks.slack.com", "http://10.0.0.3:9000", 1))
 			w.awaitAlarm(`"text"`)
 		},
 	})
 }
 
 func (w *world) followCertificatesPage() {
-	lab.SelfSigned(w.t, w.dir, "own.example.com")
+	lab.SelfSigned(w.T, w.Dir, "own.example.com")
 	w.followPage("certificates.md", readerSteps{
-		"meshnode reload <app>": func(command string) { w.show(strings.Replace(command, "<app>", "shop", 1)) },
-		"meshnode cert import": w.within("(cd "+w.dir+" && mv cert.pem fullchain.pem && mv key.pem privkey.pem && %s)",
+		"meshnode reload <app>": func(command string) { w.Show(strings.Replace(command, "<app>", "shop", 1)) },
+		"meshnode cert import": w.within("(cd "+w.Dir+" && mv cert.pem fullchain.pem && mv key.pem privkey.pem && %s)",
 			"own.example.com"),
 		"meshnode set acme_ca": func(command string) {
-			w.show(strings.Replace(command, "ca.internal/acme/acme/directory", w.ca.Name+":14000/dir", 1))
+			w.Show(strings.Replace(command, "ca.internal/acme/acme/directory", w.CA.Name+":14000/dir", 1))
 		},
 	})
-	w.must("meshnode set acme_eab= acme_dns= && curl -f https://" + domain)
+	w.Must("meshnode set acme_eab= acme_dns= && curl -f https://" + domain)
 }
 
 // followCapacityPage has no provider, so its job never needs a server. The suite capacity tests the job itself.
@@ -113,8 +113,8 @@ func (w *world) followCapacityPage() {
 		"MESHNODE_KEY=": func(command string) {
 			w.startForeground("web-4", command)
 			w.awaitServing("web-4")
-			w.must("ssh root@web-4 systemctl stop foreground")
-			w.await("! meshnode members | grep 'web-4 .*alive'")
+			w.Must("ssh root@web-4 systemctl stop foreground")
+			w.Await("! meshnode members | grep 'web-4 .*alive'")
 		},
 		"meshnode deploy -n scale": w.within(`(cp -r ~/meshnode/deploy/examples/cloud ~/cloud && cd ~/cloud &&
 			cp ~/meshnode/deploy/examples/cloud-init.yaml . && export CLUSTER_KEY=$(cat ~/.config/meshnode/prod.key) HCLOUD_TOKEN=token &&
@@ -125,7 +125,7 @@ func (w *world) followCapacityPage() {
 func (w *world) followAccessPage() {
 	const onServer = "ssh root@web-1 %s && scp 'root@web-1:*.pem' ~/shop"
 	// forget makes the laptop another machine, which has no context.
-	w.must(`forget() { for name in prod test; do meshnode context delete $name || true; done; }
+	w.Must(`forget() { for name in prod test; do meshnode context delete $name || true; done; }
 		export STRIPE_KEY=key; meshnode change shop -secret-env NAME=value`)
 	w.followPage("access.md", readerSteps{
 		"meshnode operator create":  w.within(onServer),
@@ -144,25 +144,25 @@ func (w *world) followAccessPage() {
 }
 
 func (w *world) followBackupPage() {
-	s3 := storage.Start(w.t, w.lab)
-	fixture.WriteFile(w.t, w.dir+"/home/shop/meshnode.yaml", backedUpShop)
-	w.must(`rm *.pem && meshnode delete api && touch migrate.js && meshnode deploy &&
+	s3 := storage.Start(w.T, w.Lab)
+	fixture.WriteFile(w.T, w.Dir+"/home/shop/meshnode.yaml", backedUpShop)
+	w.Must(`rm *.pem && meshnode delete api && touch migrate.js && meshnode deploy &&
 		meshnode exec shop -- sh -c 'echo a picture >uploads/photo' && orders=$(sql 'select count(*) from orders')`)
 	w.followPage("backup.md", readerSteps{
-		"meshnode set backup_bucket": func(command string) { w.show(s3.Adapt(command)) },
+		"meshnode set backup_bucket": func(command string) { w.Show(s3.Adapt(command)) },
 		"meshnode snapshot restore": func(command string) {
-			w.replaceServers()
-			w.show("meshnode context delete prod && meshnode server add root@web-1 && " + s3.Adapt(command))
-			w.must("[ $orders = $(sql 'select count(*) from orders') ]")
+			w.ReplaceServers()
+			w.Show("meshnode context delete prod && meshnode server add root@web-1 && " + s3.Adapt(command))
+			w.Must("[ $orders = $(sql 'select count(*) from orders') ]")
 		},
 		"meshnode data restore": func(command string) {
 			w.loseUploads()
-			w.show(command+" && meshnode exec shop cat uploads/photo", "^a picture$")
+			w.Show(command+" && meshnode exec shop cat uploads/photo", "^a picture$")
 		},
 		"meshnode data forget": func(command string) {
 			w.loseUploads()
-			w.show(command)
-			w.await("meshnode exec shop ls uploads && ! meshnode status | grep 'data restore'")
+			w.Show(command)
+			w.Await("meshnode exec shop ls uploads && ! meshnode status | grep 'data restore'")
 		},
 	})
 }
@@ -173,7 +173,7 @@ const backedUpShop = `apps:
 `
 
 func (w *world) loseUploads() {
-	w.await(`meshnode snapshot save -shared -force ~/probe.snap && tr -d ' \n\t' <~/probe.snap | grep -aq '"web-1":."uploads"'`)
-	w.runOn(1, "systemctl stop meshnode; rm -r /var/lib/meshnode/shared; systemctl start meshnode")
-	w.await("command meshnode status | grep 'meshnode data restore'")
+	w.Await(`meshnode snapshot save -shared -force ~/probe.snap && tr -d ' \n\t' <~/probe.snap | grep -aq '"web-1":."uploads"'`)
+	w.RunOn(1, "systemctl stop meshnode; rm -r /var/lib/meshnode/shared; systemctl start meshnode")
+	w.Await("command meshnode status | grep 'meshnode data restore'")
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"meshnode/e2e/lab"
+	"meshnode/e2e/machines"
 )
 
 // machine is what a test needs to destroy a server, and to boot an empty one in its place.
@@ -16,22 +17,22 @@ type machine struct {
 }
 
 // bootSpare boots an empty server on a new host, and installs the program without setting it up.
-func (w *world) bootSpare(name string) machine { return w.bootEmpty(w.addHost(name), name) }
+func (w *world) bootSpare(name string) machine { return w.bootEmpty(w.AddHost(name), name) }
 
 func (w *world) bootEmpty(host *lab.Host, name string) machine {
-	w.bootDisk(host, name, len(w.systemd))
-	w.await("scp ~/.local/bin/meshnode root@" + name + ":/usr/local/bin/meshnode")
-	return machine{host, w.systemd[len(w.systemd)-1]}
+	w.BootDisk(host, name, len(w.Systemd))
+	w.Await("scp ~/.local/bin/meshnode root@" + name + ":/usr/local/bin/meshnode")
+	return machine{host, w.Systemd[len(w.Systemd)-1]}
 }
 
 // startForeground runs a command of the manual that does not return. A unit stands in for the reader's terminal.
 func (w *world) startForeground(server, command string) {
 	command = strings.NewReplacer("mk1-...", "$(cat ~/.config/meshnode/prod.key)", "mt1-...", "$token").Replace(command)
-	w.show(`ssh root@` + server + ` "systemd-run --collect -u foreground -p KillMode=mixed -E HOME=/root env ` + command + `"`)
+	w.Show(`ssh root@` + server + ` "systemd-run --collect -u foreground -p KillMode=mixed -E HOME=/root env ` + command + `"`)
 }
 
 func (w *world) awaitServing(server string) {
-	w.awaitFor(2*time.Minute, "meshnode list | grep 'shop .*"+server+" .*ready'")
+	w.AwaitFor(2*time.Minute, "meshnode list | grep 'shop .*"+server+" .*ready'")
 }
 
 // serversReader follows the page about servers. The cluster is web-1 to web-3, and the page adds web-4 and web-5.
@@ -42,17 +43,17 @@ type serversReader struct {
 }
 
 func TestServersPage(t *testing.T) {
-	r := &serversReader{world: newWorld(t, diskWithNode), machines: make(map[string]machine)}
-	r.useProgram(lab.Binary(t))
+	r := &serversReader{world: newWorld(t, machines.DiskWithNode), machines: make(map[string]machine)}
+	r.UseProgram(lab.Binary(t))
 	for i := 1; i <= servers; i++ {
-		r.machines[fmt.Sprint("web-", i)] = machine{r.lab.Host(i), r.systemd[i-1]}
+		r.machines[fmt.Sprint("web-", i)] = machine{r.Lab.Host(i), r.Systemd[i-1]}
 	}
 	for _, name := range []string{"web-4", "web-5"} {
 		r.machines[name] = r.bootSpare(name)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
-			out, _ := r.run("meshnode status; ssh root@web-5 journalctl -n 50 -u foreground -u meshnode")
+			out, _ := r.Run("meshnode status; ssh root@web-5 journalctl -n 50 -u foreground -u meshnode")
 			t.Log(out)
 		}
 	})
@@ -70,7 +71,7 @@ func TestServersPage(t *testing.T) {
 		"meshnode admit":                      r.admit,
 		"meshnode keygen":                     r.within("%s", "^mk1-"),
 		"MESHNODE_KEY=mk1-... meshnode server setup": func(command string) {
-			r.show(`ssh root@web-5 "` + strings.Replace(command, "mk1-...", "$(cat ~/.config/meshnode/prod.key)", 1) + `"`)
+			r.Show(`ssh root@web-5 "` + strings.Replace(command, "mk1-...", "$(cat ~/.config/meshnode/prod.key)", 1) + `"`)
 			r.awaitServing("web-5")
 		},
 
@@ -78,7 +79,7 @@ func TestServersPage(t *testing.T) {
 			"%s root@web-5", "web-5: upgrading"),
 		"meshnode drain web-2": r.within("%s && curl -f web-2 && ! meshnode list | grep 'web-2 .*ready'"),
 		"meshnode drain -undo": func(command string) {
-			r.show(command)
+			r.Show(command)
 			r.awaitServing("web-2")
 		},
 		"meshnode server remove web-3": r.within("%s -yes && ! meshnode members | grep 'web-3 .*alive'"),
@@ -94,7 +95,7 @@ func TestServersPage(t *testing.T) {
 // startJoining makes web-5 a new server each time, with its own name and an empty data folder.
 func (r *serversReader) startJoining(command string) {
 	r.joins++
-	r.must(fmt.Sprintf("ssh root@web-5 hostname joiner-%d", r.joins))
+	r.Must(fmt.Sprintf("ssh root@web-5 hostname joiner-%d", r.joins))
 	r.startForeground("web-5", command)
 }
 
@@ -104,28 +105,28 @@ func (r *serversReader) joinAndLeave(command string) {
 }
 
 func (r *serversReader) admit(command string) {
-	r.await("code=$(ssh root@web-5 journalctl -u foreground | grep -oE '[A-Z0-9]{4}-[A-Z0-9]{4}-[A-Z0-9]{4}' | tail -n 1 | grep .)")
-	r.await(strings.Replace(command, "ABCD-EFGH-JKLM", "$code", 1))
+	r.Await("code=$(ssh root@web-5 journalctl -u foreground | grep -oE '[A-Z0-9]{4}-[A-Z0-9]{4}-[A-Z0-9]{4}' | tail -n 1 | grep .)")
+	r.Await(strings.Replace(command, "ABCD-EFGH-JKLM", "$code", 1))
 	r.leaveOnceServing()
 }
 
 func (r *serversReader) leaveOnceServing() {
 	r.awaitServing(fmt.Sprint("joiner-", r.joins))
-	r.must("ssh root@web-5 'meshnode leave && hostname web-5'")
-	r.await("! ssh root@web-5 systemctl is-active foreground")
-	r.must("ssh root@web-5 rm -rf /var/lib/meshnode")
+	r.Must("ssh root@web-5 'meshnode leave && hostname web-5'")
+	r.Await("! ssh root@web-5 systemctl is-active foreground")
+	r.Must("ssh root@web-5 rm -rf /var/lib/meshnode")
 }
 
 func (r *serversReader) leaveWithoutSSH(command string) {
-	r.show("ssh root@web-4 'systemctl disable meshnode && " + command + " && systemctl stop meshnode'")
-	r.await("! meshnode members | grep 'web-4 .*alive'")
+	r.Show("ssh root@web-4 'systemctl disable meshnode && " + command + " && systemctl stop meshnode'")
+	r.Await("! meshnode members | grep 'web-4 .*alive'")
 	r.destroy("web-4")
 	r.replace("web-4")
 }
 
 func (r *serversReader) destroy(name string) {
-	r.must("kill -9 " + r.machines[name].systemd)
-	r.await("! kill -0 " + r.machines[name].systemd)
+	r.Must("kill -9 " + r.machines[name].systemd)
+	r.Await("! kill -0 " + r.machines[name].systemd)
 }
 
 func (r *serversReader) replace(name string) {
@@ -134,19 +135,19 @@ func (r *serversReader) replace(name string) {
 
 // awaitFailure asks web-2, which lives through the whole page.
 func (r *serversReader) awaitFailure(name string) {
-	r.await("ssh root@web-2 meshnode members | grep '" + name + " .*failed'")
+	r.Await("ssh root@web-2 meshnode members | grep '" + name + " .*failed'")
 }
 
 func (r *serversReader) awaitVoters(count int) {
-	r.awaitFor(2*time.Minute, fmt.Sprintf("[ $(ssh root@web-2 meshnode members | grep -cE 'alive +(leader|voter)') = %d ]", count))
+	r.AwaitFor(2*time.Minute, fmt.Sprintf("[ $(ssh root@web-2 meshnode members | grep -cE 'alive +(leader|voter)') = %d ]", count))
 }
 
 func (r *serversReader) removeFailedServer(command string) {
 	r.awaitVoters(3)
 	r.destroy("web-1")
 	r.awaitFailure("web-1")
-	r.await("meshnode status | grep 'quorum yes'")
-	r.show(command + " -yes")
+	r.Await("meshnode status | grep 'quorum yes'")
+	r.Show(command + " -yes")
 }
 
 // forceLeave also brings the cluster back to web-1, web-2 and web-3, which the last section names.
@@ -154,12 +155,12 @@ func (r *serversReader) forceLeave(command string) {
 	r.awaitVoters(3)
 	r.destroy("web-5")
 	r.awaitFailure("web-5")
-	r.await("meshnode status | grep 'quorum yes'")
-	r.show("ssh root@web-2 " + strings.Replace(command, "<server>", "web-5", 1))
+	r.Await("meshnode status | grep 'quorum yes'")
+	r.Show("ssh root@web-2 " + strings.Replace(command, "<server>", "web-5", 1))
 	r.destroy("web-3")
 	r.replace("web-1")
 	r.replace("web-3")
-	r.show("meshnode server add root@web-1 root@web-3 && meshnode server remove -yes web-4")
+	r.Show("meshnode server add root@web-1 root@web-3 && meshnode server remove -yes web-4")
 }
 
 func (r *serversReader) loseMajority(command string) {
@@ -168,13 +169,13 @@ func (r *serversReader) loseMajority(command string) {
 	r.destroy("web-3")
 	r.awaitFailure("web-1")
 	r.awaitFailure("web-3")
-	r.await("ssh root@web-2 " + command + " 2>&1 | grep -e '-lost web-1,web-3'")
+	r.Await("ssh root@web-2 " + command + " 2>&1 | grep -e '-lost web-1,web-3'")
 }
 
 func (r *serversReader) joinAfterRecovery(command string) {
 	r.replace("web-5")
-	r.must("ssh root@web-5 'echo 10.0.0.2 web-2 >>/etc/hosts'")
+	r.Must("ssh root@web-5 'echo 10.0.0.2 web-2 >>/etc/hosts'")
 	r.startForeground("web-5", "MESHNODE_KEY=mk1-... "+command)
 	r.awaitServing("web-5")
-	r.show("meshnode change shop -env AFTER=recovery")
+	r.Show("meshnode change shop -env AFTER=recovery")
 }

@@ -1,12 +1,11 @@
 package tutorial
 
 import (
-	"path/filepath"
 	"regexp"
 	"testing"
 
-	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/machines"
 )
 
 // releaseWithoutEBPF is the last version whose unit does not let the node load eBPF programs.
@@ -31,32 +30,27 @@ apt-get install -y --reinstall nodejs
 needrestart -r a -l 2>&1 | grep -A5 deferred | grep meshnode.service
 [ "$(systemctl show -p MainPID meshnode)" = "$before" ]`
 
-func (w *world) scriptOn(server, script string) string {
-	script = "export DEBIAN_FRONTEND=noninteractive; {\n" + script + "\n} </dev/null"
-	return "ssh root@" + server + " bash -ex <" + fixture.WriteFile(w.t, filepath.Join(w.dir, "script"), script)
-}
-
 func TestInstalledService(t *testing.T) {
-	w := newWorld(t, diskWithNode)
-	w.useProgram(lab.Release(t, releaseWithoutEBPF))
-	w.must(`meshnode server add root@web-1 && mkdir ~/shop && cd ~/shop &&
+	w := newWorld(t, machines.DiskWithNode)
+	w.UseProgram(lab.Release(t, releaseWithoutEBPF))
+	w.Must(`meshnode server add root@web-1 && mkdir ~/shop && cd ~/shop &&
 		echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js && meshnode deploy -i 1`)
-	w.expectRefusal(w.scriptOn("web-1", servesDirectly))
+	w.ExpectRefusal(w.ScriptOn("web-1", servesDirectly))
 
-	w.useProgram(lab.Binary(t))
-	out := w.must("meshnode server upgrade")
+	w.UseProgram(lab.Binary(t))
+	out := w.Must("meshnode server upgrade")
 	remedy := regexp.MustCompile(`web-1: the unit is updated.*: (.*)`).FindStringSubmatch(out)
 	if remedy == nil {
 		t.Fatalf("the upgrade does not say when the unit takes effect:\n%s", out)
 	}
-	w.must(w.scriptOn("web-1", remedy[1]))
-	w.must("meshnode server add root@web-2")
+	w.Must(w.ScriptOn("web-1", remedy[1]))
+	w.Must("meshnode server add root@web-2")
 
 	for _, server := range []string{"web-1", "web-2"} {
-		w.await(w.scriptOn(server, servesDirectly))
-		w.must(w.scriptOn(server, `[ $(grep -cE '^Cap(Inh|Prm|Eff|Amb):\s0+$' /proc/$(pgrep -u mn-shop node)/status) = 4 ]`))
-		w.must(w.scriptOn(server, updateNodeJS))
-		w.must(w.scriptOn(server, slowDisk))
-		w.await(w.scriptOn(server, servesDirectly))
+		w.Await(w.ScriptOn(server, servesDirectly))
+		w.Must(w.ScriptOn(server, `[ $(grep -cE '^Cap(Inh|Prm|Eff|Amb):\s0+$' /proc/$(pgrep -u mn-shop node)/status) = 4 ]`))
+		w.Must(w.ScriptOn(server, updateNodeJS))
+		w.Must(w.ScriptOn(server, slowDisk))
+		w.Await(w.ScriptOn(server, servesDirectly))
 	}
 }
