@@ -29,18 +29,20 @@ func TestReadme(t *testing.T) {
 			w.Must("sql 'create table orders (id bigint)'")
 		}
 	}
-	const order, listOrders = "curl -f https://" + machines.Domain, `sql "select string_agg(id::text, ',' order by id) from orders"`
+	const order = "curl -f https://" + machines.Domain
+	const listOrders = `sql "select string_agg(id::text, ',' order by id) from orders where id < 0"` // the ledger's are above 0
 	w.Await(order + "/-1") // the certificate may still be on its way
 	w.Must("meshnode db backup && " + order + "/-2")
 	w.Show(listOrders, "^-2,-1$")
 	w.Show("meshnode db restore -yes latest && "+order+"/-3 && "+listOrders, "^-3,-1$")
 
-	w.Show("meshnode db replicate", "survives the loss of any server")
 	ledger := w.StartLedger()
+	w.Show("meshnode db replicate", "survives the loss of any server")
 	primary := w.AwaitProtected()
 	ledger.ExpectRecovery("db replicate", 0, machines.FailoverLimit)
 	w.CutPower(primary)
 	ledger.ExpectRecovery("a power cut of the primary", primary, machines.FailoverLimit)
+	w.Show(listOrders, "^-3,-1$")
 }
 
 // The unit of DatabasesRelease has User=root, with which systemd 255 and newer do not let the node change to another user.
@@ -75,7 +77,7 @@ func TestUnitThatNamesRootIsRepaired(t *testing.T) {
 
 	w.RunOn(3, `printf '[Service]\nUser=root\n' >`+folder+"override.conf"+restart)
 	w.AwaitFor(2*time.Minute, "meshnode members | grep -c alive | grep -x 3")
-	w.ExpectRefusal("meshnode server add root@web-3", "no app starts on web-3", "take User= out")
-	w.RunOn(3, "sed -i /^User=/d "+folder+"override.conf"+restart)
+	w.ExpectRefusal("meshnode server add root@web-3", "no app starts on web-3", "change User=root to an empty User=")
+	w.RunOn(3, "sed -i s/User=root/User=/ "+folder+"override.conf"+restart)
 	w.Await(serves)
 }

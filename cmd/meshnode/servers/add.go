@@ -49,9 +49,12 @@ func (c *Cluster) Add(ctx context.Context, opts AddOptions) (api.Status, error) 
 		}
 	}
 	for _, s := range a.members {
-		err := s.ensureAppsCanStart(ctx)
-		if err != nil {
+		err := s.ensureAppsCanStart(ctx, a.Force)
+		if err != nil && s.inArgs {
 			return api.Status{}, cmp.Or(ctx.Err(), s.prefixError(err))
+		}
+		if err != nil { // the new server may be its replacement
+			s.report("warning: " + err.Error())
 		}
 	}
 	for _, s := range c.filterServers(func(s *server) bool { return s.inArgs }) {

@@ -70,13 +70,25 @@ func AwaitServing(ctx context.Context, client *api.Client, before api.Status) er
 	return awaitStatus(ctx, client, func(current api.Status) error { return checkServing(before, current) })
 }
 
-// ensureAppsCanStart repairs a member's service if that is needed, and has its node prove the result.
-func (s *server) ensureAppsCanStart(ctx context.Context) error {
-	err := runOnAgent(s, setup.RepairService, api.None{})
+// ensureAppsCanStart repairs a member's service if that is needed, and has its node prove the result. The repair is a restart, so it
+// waits for a cluster that can bear one, unless force is set.
+func (s *server) ensureAppsCanStart(ctx context.Context, force bool) error {
+	err := s.refreshStatus(ctx)
+	if err != nil || !s.memberStatus().Isolates {
+		return err
+	}
+	unsafe := CheckSafeToRestart(s.Status)
+	if unsafe == nil || force {
+		unsafe, err = nil, runOnAgent(s, setup.RepairService, api.None{})
+	}
 	if err != nil {
 		return err
 	}
-	return s.checkUserChange(ctx)
+	err = s.checkUserChange(ctx)
+	if err != nil {
+		return errors.Join(err, unsafe)
+	}
+	return nil
 }
 
 // checkUserChange has the server's node start a process as a project's user.
@@ -90,8 +102,8 @@ func (s *server) checkUserChange(ctx context.Context) error {
 	if err != nil {
 		return connect.UnwrapDialError(err)
 	}
-	if check.State == api.CheckFinding {
-		return errors.New(check.What + "; " + check.Remedy)
+	if check.State != api.CheckWell {
+		return errors.New(check.What + "; " + cmp.Or(check.Remedy, "repeat the command"))
 	}
 	return nil
 }

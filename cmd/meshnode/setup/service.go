@@ -161,7 +161,7 @@ func (m Machine) updateService(ctx context.Context, _ api.None) error {
 // repairService restarts a node that cannot change to its projects' users, if the updated unit gives it that right. Such a node has no
 // workers to lose. A server without that fault keeps its files, because its node may be of another version.
 func (m Machine) repairService(ctx context.Context, _ api.None) error {
-	if !systemd.LacksUserChange(m.DataDir) {
+	if !systemd.LacksUserChange(m.DataDir) || !strings.Contains(m.readProperty(ctx, "CapabilityBoundingSet"), "cap_setuid") {
 		return nil
 	}
 	_, err := m.Service.Update()

@@ -83,6 +83,9 @@ func updateUser(text string) string {
 	return strings.Replace(text, "\nUser=root\nGroup=root\n", "\n"+rootUser, 1)
 }
 
+// IsIsolationCurrent reports whether a drop-in gives a node that can change its user all that IsolationDropIn does.
+func IsIsolationCurrent(text string) bool { return updateUser(text) == IsolationDropIn }
+
 // WriteIsolation makes the service isolate projects from its next start.
 func (f Files) WriteIsolation() error {
 	return writeFile(filepath.Join(f.UnitDir, IsolationFile), IsolationDropIn)

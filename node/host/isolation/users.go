@@ -136,7 +136,7 @@ func runAccountTool(command []string) error {
 
 // TryUser starts a shell with an ID such as projects get. It makes no account, so it changes nothing on the server.
 func TryUser(ctx context.Context) error {
-	const nobodyID, timeout = 65534, 2 * time.Second
+	const nobodyID, timeout = 65534, 3 * time.Second
 	id, err := strconv.ParseUint(findFreeID(projectUserPrefix), 10, 32)
 	if err != nil {
 		id = nobodyID
