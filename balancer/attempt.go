@@ -46,6 +46,22 @@ type Attempt struct {
 
 func (a *Attempt) isInLine() bool { return a.queue != nil && a.lane == &a.queue.line }
 
+// pickSummary is what a pick has found out that decides where and how long its client waits.
+type pickSummary struct {
+	now       time.Time
+	set       *Settings
+	key       queueKey
+	median    time.Duration // service time
+	isGated   bool          // the client waits for busy workers, not for a configured limit
+	isCrowded bool          // the accept queues of the workers here are too long
+	isFatal   bool          // the request may end its worker
+}
+
+func (p *Picker) summarizePick(v *view) pickSummary {
+	return pickSummary{now: v.info.Now, set: &p.set, key: v.key, median: v.median,
+		isGated: v.gated || v.key.targets.isFixed(), isCrowded: v.over, isFatal: v.info.class.Harm.IsFatal()}
+}
+
 // Client is the owner of an Attempt. Next calls it on the caller's goroutine.
 type Client interface {
 	// WakeFunc returns a callback, run on any goroutine when Next is worth retrying. It must not block or call the picker.
@@ -78,23 +94,17 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	a.woken, info.attempt, info.Tried = false, a, a.Tried
-	switch {
-	case a.Queued && !a.gated:
-		p.queue.detectConnectionOverload(&p.set, now)
-		a.Deadline = later(a.Deadline, p.queue.movingDeadline(&p.set, a.ArrivedAt, now))
-	case a.isInLine(): // waiting for a busy worker does not count against ReadyTimeout
-		a.Deadline = now.Add(ReadyTimeout)
-	}
+	p.queue.policy.extendDeadline(&p.queue.line, a, &p.set, now)
 	claim, err := p.pick(&info)
 	// A target that refused the client may have capacity again. Try it last, because it could rank best and fail every time.
 	if err != nil && len(a.Tried) > 0 && a.isInLine() && (!a.gated || now.Sub(a.queuedAt) >= retryInterval) {
 		a.Tried, info.Tried = nil, nil
 		claim, err = p.pick(&info)
 	}
+	pick := p.summarizePick(&p.view)
 	if err == nil {
 		if a.isInLine() {
-			// Record that the queue is moving, along with the expected wait given overload and the median service time.
-			a.queue.notePlaced(p.set.waitInLine(p.view.over, p.view.median), now)
+			a.queue.policy.notePlaced(&pick)
 		}
 		p.dequeue(a)
 		return Step{Claim: claim}
@@ -103,12 +113,12 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 		p.queues.noteWait(now)
 		p.tracker.NoteWait(info.Subject, now.Sub(a.ArrivedAt), func() int { return p.countReadyWorkers(&p.queue) }, now)
 	}
-	step := p.planWait(a, err, starting, now)
+	step := p.planWait(a, &pick, err, starting)
 	switch {
 	case !step.ShouldWait():
 		p.dequeue(a)
-		step.IsFinal = p.view.key.targets.isFixed()
-		if p.view.key.targets.confined != "" {
+		step.IsFinal = pick.key.targets.isFixed()
+		if pick.key.targets.confined != "" {
 			step.Err = ErrConfined
 		}
 	case a.wake == nil:
@@ -120,29 +130,29 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 // planWait refuses an attempt that found no target, or queues it in one of three lanes: line for local clients waiting for capacity,
 // forwarded for clients of peers, and apart for clients waiting for a ready or sticky worker. lookIn gives the polling interval. ErrFull
 // means that all targets are at capacity, and ErrBusy that the workers have yet to accept earlier connections.
-func (p *Picker) planWait(a *Attempt, err error, starting bool, now time.Time) Step {
-	full, busy := errors.Is(err, ErrFull), errors.Is(err, ErrBusy)
+func (p *Picker) planWait(a *Attempt, pick *pickSummary, err error, starting bool) Step {
+	now, full, busy := pick.now, errors.Is(err, ErrFull), errors.Is(err, ErrBusy)
 	if a.waitStart.IsZero() {
 		a.waitStart = now
 	}
 	switch q := &p.queue; {
 	case errors.Is(err, ErrConfined):
 		return Step{Err: err}
-	case full && p.view.key.targets.isFixed():
-		return p.waitForCapacity(a, now)
-	case a.Forwarded && full && p.view.gated:
+	case full && pick.key.targets.isFixed():
+		return p.waitForCapacity(a, pick)
+	case a.Forwarded && full && pick.isGated:
 		a.gated = true
 		p.enqueueByKey(a, true)
 		// Return a fresh request sooner, since another server may have capacity.
 		hold := min(max(a.waitStart.Sub(a.ArrivedAt), MaxPeerWait/5), MaxPeerWait)
-		return waitUntil(a.waitStart.Add(hold), p.lookIn(a, now), err, now)
+		return waitUntil(a.waitStart.Add(hold), lookIn(a, pick), err, now)
 	case a.Forwarded && !busy:
 		return Step{Err: err}
 	case a.Forwarded && !p.set.tied(): // if clients are tied to workers by hash, one must not block the others
 		p.enqueueByKey(a, true)
-		return waitUntil(a.Deadline, p.lookIn(a, now), err, now)
+		return waitUntil(a.Deadline, lookIn(a, pick), err, now)
 	case full, busy && a.isInLine():
-		return p.waitForCapacity(a, now)
+		return p.waitForCapacity(a, pick)
 	case !busy && len(a.Tried) > 0:
 		// All targets refused. Retry by timer only, or two refused clients would wake each other forever by releasing their claims.
 		a.Tried = nil
@@ -157,33 +167,21 @@ func (p *Picker) planWait(a *Attempt, err error, starting bool, now time.Time) S
 }
 
 // waitForCapacity puts a in its line if there is room. Refusals and timeouts are counted per app (q.became) and per node.
-func (p *Picker) waitForCapacity(a *Attempt, now time.Time) Step {
-	q := &p.queue
-	if !a.isInLine() || a.queue.key != p.view.key {
-		a.gated = p.view.gated || p.view.key.targets.isFixed()
-		if !a.gated {
-			q.countArrival(now) // also if a target has returned it, because it was counted as placed
-		}
-		if a.isEvicted || !a.Queued && !p.admits(a, now) {
-			p.countLost(&q.became.Refused, &p.totals.refused, now)
+func (p *Picker) waitForCapacity(a *Attempt, pick *pickSummary) Step {
+	if !a.isInLine() || a.queue.key != pick.key {
+		a.gated = pick.isGated
+		q := p.findQueue(pick.key)
+		if !q.policy.admit(&q.line, a, pick) || a.isEvicted || !a.Queued && !p.findPlace(pick.key) {
+			p.countLost(&p.queue.became.Refused, &p.totals.refused, pick)
 			return Step{Err: ErrQueueFull}
 		}
-		if !a.Queued && !a.gated {
-			a.Deadline = now.Add(p.set.QueueTimeout)
-		}
-		a.Queued, a.queuedAt = true, now
-		p.growBacklog(p.enqueueByKey(a, false), now)
+		q = p.enqueueByKey(a, false)
+		q.policy.noteJoined(&q.line, a, pick, func() int { return p.countReadyWorkers(q) })
+		a.Queued, a.queuedAt = true, pick.now
 	}
-	deadline := a.Deadline
-	if a.gated {
-		deadline = a.ArrivedAt.Add(a.queue.backlog.maxWait(&p.set))
-	}
-	if p.view.info.class.Harm.IsFatal() { // those that wait would go on ending workers after the trouble
-		deadline = a.ArrivedAt.Add(min(ReadyTimeout, a.queue.backlog.maxWait(&p.set)))
-	}
-	step := waitUntil(deadline, p.lookIn(a, now), ErrFull, now)
+	step := waitUntil(a.queue.policy.findDeadline(a, pick), lookIn(a, pick), ErrFull, pick.now)
 	if !step.ShouldWait() {
-		p.countLost(&q.became.TimedOut, &p.totals.timedOut, now)
+		p.countLost(&p.queue.became.TimedOut, &p.totals.timedOut, pick)
 	}
 	return step
 }

@@ -18,45 +18,34 @@ type backlog struct {
 	shedding    bool
 }
 
-// growBacklog counts a newly queued request. It detects overload only if requests wait for busy workers (gated) rather than for a
-// configured limit. q.begun is when the queue became non-empty, and p.set holds the app's settings.
-func (p *Picker) growBacklog(q *queue, now time.Time) {
-	b := &q.backlog
-	if q.line.n == 1 {
-		q.begun, *b = now, backlog{}
-	}
-	if b.size++; b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a draining burst may exceed its peak by chance
+// grow counts a newly queued request. It detects overload only if requests wait for busy workers (gated) rather than for a configured
+// limit. age is how long the line has not been empty.
+func (b *backlog) grow(oldest *Attempt, age time.Duration, pick *pickSummary, countWorkers func() int) {
+	now := pick.now
+	b.size++
+	if b.size <= b.peak || !b.newestFirst && b.size <= b.peak+b.peak/8 { // a draining burst may exceed its peak by chance
 		return
 	}
 	// A new peak after a pause starts a new burst. The pause scales with the queue's age, since growing by an eighth takes ever longer.
-	if now.Sub(b.peakAt) > max(maxBurstTime/2, now.Sub(q.begun)/4) {
+	if now.Sub(b.peakAt) > max(maxBurstTime/2, age/4) {
 		b.growthStart = now
 	}
 	b.peak, b.peakAt = b.size, now
-	oldest, growth := q.line.first, now.Sub(b.growthStart)
-	if b.newestFirst || oldest.gated && growth >= maxBurstTime && now.Sub(oldest.ArrivedAt) >= p.set.shedTimeout() &&
-		b.size > burstPerWorker*p.countReadyWorkers(q)*p.set.concurrency() {
-		b.newestFirst, b.shedding = true, growth >= p.set.QueueTimeout
+	growth := now.Sub(b.growthStart)
+	if b.newestFirst || oldest.gated && growth >= maxBurstTime && now.Sub(oldest.ArrivedAt) >= pick.set.shedTimeout() &&
+		b.size > burstPerWorker*countWorkers()*pick.set.concurrency() {
+		b.newestFirst, b.shedding = true, growth >= pick.set.QueueTimeout
 	}
 }
 
 // endOverload restores FIFO order once the queue is empty or the backlog has stopped growing.
 func (q *queue) endOverload(now time.Time) {
-	if b := &q.backlog; b.newestFirst && (q.line.n == 0 || now.Sub(b.peakAt) >= maxBurstTime) {
+	b := &q.policy.backlog
+	if b.newestFirst && (q.line.n == 0 || now.Sub(b.peakAt) >= maxBurstTime) {
 		b.newestFirst, b.shedding = false, false
 		q.wakeNext()
 	}
 }
-
-func (b *backlog) maxWait(settings *Settings) time.Duration {
-	if b.shedding {
-		return settings.shedTimeout()
-	}
-	return settings.BurstTimeout
-}
-
-// shedTimeout is how long a request may wait under sustained overload.
-func (s *Settings) shedTimeout() time.Duration { return max(s.QueueTimeout/10, time.Millisecond) }
 
 // countReadyWorkers counts the ready workers that serve a queue, on this node (ledger.order) and on peers.
 func (p *Picker) countReadyWorkers(q *queue) int {

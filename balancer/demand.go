@@ -28,23 +28,23 @@ func (d *connectionDemand) advanceWindow(now time.Time) {
 
 // countArrival counts a connection that found no room. An overload lasts until the line is empty, or what it leaves behind would count as
 // a burst, and keep new clients out.
-func (q *queue) countArrival(now time.Time) {
-	d := &q.demand
+func (d *connectionDemand) countArrival(line *lane, now time.Time) {
 	d.advanceWindow(now)
 	d.arrived++
-	if q.line.n == 0 && d.excessTime == 0 {
+	if line.n == 0 && d.excessTime == 0 {
 		d.isOverload = false
 	}
 }
 
-// detectConnectionOverload looks for an excess that still lasts when the oldest connection has waited for QueueTimeout.
-func (q *queue) detectConnectionOverload(settings *Settings, now time.Time) {
-	q.demand.advanceWindow(now)
+// detectOverload looks for an excess that still lasts when the oldest connection has waited for QueueTimeout.
+func (d *connectionDemand) detectOverload(line *lane, settings *Settings, now time.Time) bool {
+	d.advanceWindow(now)
 	longestBurst := settings.QueueTimeout
 	if settings.MaxConnections > 0 { // the workers may have time to spare, and only wait for a node that lacks CPU time
 		longestBurst *= standTimes
 	}
-	if q.demand.excessTime >= longestBurst && q.line.n > 0 && now.Sub(q.line.first.ArrivedAt) >= settings.QueueTimeout {
-		q.demand.isOverload = true
+	if d.excessTime >= longestBurst && line.n > 0 && now.Sub(line.first.ArrivedAt) >= settings.QueueTimeout {
+		d.isOverload = true
 	}
+	return d.isOverload
 }

@@ -100,7 +100,7 @@ func (p *Picker) SetComing(worker string, n, waits int, now time.Time) {
 		return
 	}
 	if p.ledger.detectOverload(w, waits) {
-		p.queue.crowded = now
+		p.queue.policy.crowdedAt = now
 	}
 	turnover := p.ledger.turnover(now)
 	if service := p.ledger.service.measured(now); n > directFew && service > 0 { // so many are not all seen

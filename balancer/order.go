@@ -83,7 +83,7 @@ func (q *queue) countAhead(a *Attempt) int {
 		return q.line.n
 	case a == q.nextInLine(), a.lane != &q.line && q.isBeforeLine(a):
 		return 0
-	case a.lane != &q.line || q.backlog.newestFirst || q.line.n > exactUpTo:
+	case a.lane != &q.line || q.policy.backlog.newestFirst || q.line.n > exactUpTo:
 		return q.line.n
 	}
 	ahead := 0

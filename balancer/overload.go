@@ -42,19 +42,23 @@ func (l *ledger) detectOverload(w *workerState, length int) bool {
 	return true
 }
 
-// isOverloaded reports whether workers must stop accepting directly. It is false with a connection limit or with clients tied to workers by
-// hash. q.crowded is when overload was last seen, and is refreshed while clients wait in q.line.
-func (q *queue) isOverloaded(settings *Settings, now time.Time) bool {
+// isCrowded reports whether workers must stop accepting directly. It is false with a connection limit or with clients tied to workers by
+// hash. It lasts while clients wait in the line.
+func (qp *queuePolicy) isCrowded(line *lane, settings *Settings, now time.Time) bool {
 	switch {
-	case q.crowded.IsZero() || settings.MaxConnections > 0 || settings.tied():
+	case qp.crowdedAt.IsZero() || settings.MaxConnections > 0 || settings.tied():
 		return false
-	case q.line.n > 0:
-		q.crowded = now
-	case now.Sub(q.crowded) >= overloadGrace:
-		q.crowded = time.Time{}
+	case line.n > 0:
+		qp.crowdedAt = now
+	case now.Sub(qp.crowdedAt) >= overloadGrace:
+		qp.crowdedAt = time.Time{}
 		return false
 	}
 	return true
+}
+
+func (q *queue) isOverloaded(settings *Settings, now time.Time) bool {
+	return q.policy.isCrowded(&q.line, settings, now)
 }
 
 // blockedError selects where a connection waits while no worker accepts: in the app's queue under overload (ErrFull), otherwise at the

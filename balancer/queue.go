@@ -14,13 +14,8 @@ type queue struct {
 	forwarded lane // clients of peers that wait for a worker here
 	apart     lane // clients that wait for a ready worker, or for their own; a change wakes them all
 
-	backlog backlog
-	demand  connectionDemand
-	begun   time.Time // since when the line is not empty
-	lately  float64   // placedIn, as of moved
-	moved   time.Time // when the last one was placed
-	crowded time.Time // when the workers were last overloaded; zero = long ago
-	became  Waits     // without the clients that wait now
+	policy queuePolicy
+	became Waits // without the clients that wait now
 }
 
 // lane is a list of attempts in the order of their ArrivedAt.
@@ -98,17 +93,12 @@ func (p *Picker) dequeue(a *Attempt) {
 }
 
 // nextInLine is the attempt that gets the next free place, or nil.
-func (q *queue) nextInLine() *Attempt {
-	if q.backlog.newestFirst {
-		return q.line.last
-	}
-	return q.line.first
-}
+func (q *queue) nextInLine() *Attempt { return q.policy.findNext(&q.line) }
 
 // isBeforeLine reports whether an attempt outside the line comes before all that are in it.
 func (q *queue) isBeforeLine(a *Attempt) bool {
 	next := q.nextInLine()
-	return next == nil || a.ArrivedAt.Before(next.ArrivedAt) != q.backlog.newestFirst
+	return next == nil || a.ArrivedAt.Before(next.ArrivedAt) != q.policy.backlog.newestFirst
 }
 
 // wakeNext lets the next client of this server and the next of a peer look for room, in their order.
@@ -142,25 +132,22 @@ const (
 )
 
 // lookIn is when an attempt in an ordered lane looks by itself. Time alone can bring room, so the next one does so often.
-func (p *Picker) lookIn(a *Attempt, now time.Time) time.Duration {
+func lookIn(a *Attempt, pick *pickSummary) time.Duration {
 	switch q := a.queue; {
 	case a == q.forwarded.first, a == q.nextInLine() && a.gated:
 		return MaxPeerWait / 2
 	case a == q.nextInLine():
-		return min(max(p.peers.median(p.ledger.service.measured(now))/refusedSteps, lookMin), lookMax)
+		return min(max(pick.median/refusedSteps, lookMin), lookMax)
 	case a.gated:
-		return p.set.shedTimeout() // an overload may have begun
+		return pick.set.shedTimeout() // an overload may have begun
 	}
 	return math.MaxInt64
 }
 
-// admits reports whether the line takes another attempt.
-func (p *Picker) admits(a *Attempt, now time.Time) bool {
+// findPlace reports whether another client may wait on this server, if need be in the place of a heavier user.
+func (p *Picker) findPlace(key queueKey) bool {
 	waiting, _ := p.countWaiting()
-	if waiting >= p.set.Queue && !p.makeRoom(p.view.key) {
-		return false
-	}
-	return a.gated || !p.queue.stands(&p.set, p.peers.median(p.ledger.service.measured(now)), now)
+	return waiting < p.set.Queue || p.makeRoom(key)
 }
 
 // Waits are what became of connections that found no room (counts).
@@ -181,13 +168,13 @@ func (w *Waits) lost(now time.Time) {
 	w.Last = now
 }
 
-func (p *Picker) countLost(ofApp *uint64, ofAll *atomic.Uint64, now time.Time) {
-	if p.view.key.targets.confined != "" { // more workers would not help
+func (p *Picker) countLost(ofApp *uint64, ofAll *atomic.Uint64, pick *pickSummary) {
+	if pick.key.targets.confined != "" { // more workers would not help
 		return
 	}
 	*ofApp++
 	ofAll.Add(1)
-	p.queue.became.lost(now)
+	p.queue.became.lost(pick.now)
 }
 
 // Waits tells how many connections wait, and what became of others.
@@ -197,49 +184,4 @@ func (p *Picker) Waits() Waits {
 	out := p.queue.became
 	out.Waiting, _ = p.countWaiting()
 	return out
-}
-
-// A rush may wait for as long as the settings say. A queue that does not empty is another matter: more come than are served, and however long they wait, as many
-// are refused in the end. So it is kept short then (as CoDel does, RFC 8289): who is served is served soon, and all is well a moment after the rush.
-const (
-	standAfter    = 2 * time.Second // a queue that has not been empty for so long stands,
-	standTimes    = 3               // and for so many times QueueTimeout: a rush, or neighbours that want the processor, may last longer than anybody waits
-	standShare    = 5               // who joins it must expect to wait no longer than this part of QueueTimeout,
-	standServices = 10              // or so many service times, whichever is longer
-)
-
-// waitInLine is how long who joins a queue that stands may expect to wait. Where workers are overloaded, most of what is taken for service is waiting.
-func (s *Settings) waitInLine(overloaded bool, service time.Duration) time.Duration {
-	if limit := max(s.QueueTimeout/standShare, time.Millisecond); overloaded || limit > standServices*service {
-		return limit
-	}
-	return standServices * service
-}
-
-// stands reports whether the queue stands, and who joins it would wait for longer than waitInLine allows: more wait than were placed in that time.
-func (q *queue) stands(set *Settings, service time.Duration, now time.Time) bool {
-	limit := set.waitInLine(q.isOverloaded(set, now), service)
-	return q.line.n > 0 && now.Sub(q.begun) >= max(standAfter, standTimes*set.QueueTimeout, limit) &&
-		float64(q.line.n) > q.placedIn(limit, now)
-}
-
-// movingDeadline lets a client wait beyond the default QueueTimeout while the line moves, so that a burst is served whole.
-func (q *queue) movingDeadline(set *Settings, came, now time.Time) time.Time {
-	step := set.QueueTimeout / standShare
-	if q.demand.isOverload || set.BurstTimeout <= set.QueueTimeout || now.Sub(q.moved) >= step || now.Sub(came) >= set.BurstTimeout {
-		return time.Time{}
-	}
-	return now.Add(step)
-}
-
-// notePlaced notes that a client of the line has a target.
-func (q *queue) notePlaced(limit time.Duration, now time.Time) {
-	q.backlog.size--
-	q.demand.placed++
-	q.lately, q.moved = q.placedIn(limit, now)+1, now
-}
-
-// placedIn is how many of those who waited were placed within the limit, fading.
-func (q *queue) placedIn(limit time.Duration, now time.Time) float64 {
-	return q.lately * math.Exp(-float64(now.Sub(q.moved))/float64(limit))
 }

@@ -36,6 +36,6 @@ func (c *LocalReportCache) Read(p *Picker, now time.Time) (r Report, accepted fl
 	c.report, accepted = p.localReport(now), p.acceptedWork()
 	// Settled: the smoothed load (usual) has decayed, no short connection is open (young, held) or queued, and overload (crowded) is over.
 	c.settled = accepted == 0 && c.report.Outstanding == 0 && c.report.Service == 0 && p.usual < idleThreshold &&
-		p.ledger.young.n+p.ledger.held.n+p.queue.line.n+len(p.queues.all) == 0 && p.queue.crowded.IsZero() && !p.hasReserved()
+		p.ledger.young.n+p.ledger.held.n+p.queue.line.n+len(p.queues.all) == 0 && p.queue.policy.crowdedAt.IsZero() && !p.hasReserved()
 	return c.report, accepted
 }
