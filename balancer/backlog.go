@@ -58,3 +58,16 @@ func (p *Picker) countReadyWorkers(q *queue) int {
 	}
 	return n
 }
+
+// isBehind reports whether a loop is saturated while many requests wait for the app, here or on peers. Its gate then lets more work in. No
+// other worker would serve that work sooner, and the loop would otherwise idle for a round trip after each request.
+func (p *Picker) isBehind(loop *loopMeter) bool {
+	if loop.active <= saturation*(loop.active+loop.idle) {
+		return false
+	}
+	waiting := p.queue.line.n
+	for peer := range p.peers.serving {
+		waiting += peer.report.Outstanding // a report does not tell queued requests from open ones
+	}
+	return waiting > burstPerWorker*p.countReadyWorkers(&p.queue)
+}

@@ -42,6 +42,8 @@ type loopMeter struct {
 	cost   time.Duration // loop time per request; 0 if the worker sends no receipts
 	budget time.Duration // adaptive limit on pending work
 
+	isBehind bool // see Picker.isBehind
+
 	// Sums that decay with the time constant loopDecay:
 	active, idle float64
 	work         float64 // active time while serving requests
@@ -61,6 +63,7 @@ func (p *Picker) SetLoop(worker string, t LoopTimes) {
 		if w.gate.loop.addSample(t, w.open > w.long) && w.gate.dropLostMarks() {
 			p.wakeNext()
 		}
+		w.gate.loop.isBehind = p.isBehind(&w.gate.loop)
 	}
 }
 
@@ -106,10 +109,10 @@ func (m *loopMeter) addSample(t LoopTimes, hasWork bool) bool {
 }
 
 // maxPending returns how much work may be pending at the loop. Cheap requests get a higher limit: queueing one costs about as much as
-// serving it, and a briefly descheduled loop is not blocked.
+// serving it, and a briefly descheduled loop is not blocked. So does a loop that is behind.
 func (m *loopMeter) maxPending() time.Duration {
 	const cheap, cheapBudget = initialCost / 2, 5 * minBudget
-	if m.cost < cheap {
+	if m.cost < cheap || m.isBehind {
 		return max(m.budget, cheapBudget)
 	}
 	return m.budget

@@ -51,6 +51,26 @@ func TestScenariosMeetTheirGoals(t *testing.T) {
 	}
 }
 
+// These shapes tell the growth of the backlog from simpler detectors. One that compares arrivals with placements misses the slight
+// overload, or takes the bursts for one.
+func TestSlightOverloadIsToldFromABurst(t *testing.T) {
+	for name, c := range map[string]struct {
+		rate   func(time.Duration) float64
+		length time.Duration
+		good   float64 // at least
+	}{
+		"110 % load":           {flatRate(330), 40 * time.Second, 0.87},
+		"200 % load for 1.5 s": {surgeRate(200, 600, 4000*ms, 5500*ms), 12 * time.Second, 0.9999},
+	} {
+		s, _ := Find("overload")
+		s.rate = c.rate
+		got := summarize(Run{Length: c.length}, func(run Run) (*Result, int) { return RunMeshnode(s, run) })
+		if got.good < c.good {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
 func TestUnusualRuns(t *testing.T) {
 	const usual, long = 12 * time.Second, 40 * time.Second
 	for _, c := range []struct {
@@ -62,7 +82,9 @@ func TestUnusualRuns(t *testing.T) {
 		{"onebad", Run{Length: usual, NoRetries: true, AllServers: true}, 0.99, 0},
 		{"route500", Run{Length: usual, NoRetries: true, AllServers: true}, 0.9999, 0},
 		{"overload", Run{Length: long}, 0.63, 0.3},
-		{"render", Run{Length: long, AllServers: true}, 0.52, 0.3},
+		{"overload", Run{Length: usual, Lag: ms}, 0.62, 0.25}, // a worker must not idle while its next request travels
+		{"overload", Run{Length: usual, Lag: ms, AllServers: true}, 0.62, 0.25},
+		{"render", Run{Length: long, AllServers: true}, 0.56, 0.3},
 		{"longpoll", Run{Length: usual, Lag: 3 * ms}, 0.9999, 0},
 		{"database", Run{Length: usual, Lag: 10 * ms}, 0.9999, 0},
 	} {
