@@ -80,3 +80,98 @@ func TestNoViewOfTheHeadersHasOurs(t *testing.T) {
 		}
 	}
 }
+
+// askInTurn sends one request of each client on a shared connection, and returns the last response.
+func askInTurn(t *testing.T, script string, clients ...string) string {
+	t.Helper()
+	w := startNode(t, script)
+	key := await(t, "listen call", w.key)
+	await(t, "listening", w.rec.listening)
+	c, fd := w.dial()
+	outcome := w.passWith(key, fd, Note{Requests: true})
+	if outcome != Accepted {
+		t.Fatalf("outcome %d", outcome)
+	}
+	r := bufio.NewReader(c)
+	var body []byte
+	for i, client := range clients {
+		fmt.Fprintf(c, "GET /%d HTTP/1.1\r\nMeshnode-Client: %s\r\nHost: a\r\n\r\n", i, client)
+		resp, err := http.ReadResponse(r, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err = io.ReadAll(resp.Body)
+		err = errors.Join(err, resp.Body.Close())
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return string(body)
+}
+
+func TestRequestKeepsItsClientAfterTheResponse(t *testing.T) {
+	const first = "198.51.100.7:1\r\nX-Forwarded-Proto: https"
+	got := askInTurn(t, `
+		const all = [];
+		const describe = (s) => [s.remoteAddress, s.remotePort, s.remoteFamily, s.encrypted].join(' ');
+		require('http').createServer((q, r) => {
+			all.push(q);
+			r.end(all.map((q) => [...new Set([q.socket, q.connection, q.client].map(describe))]).join('|'));
+		}).listen(3000, '0.0.0.0');
+	`, first, first, "[2001:db8::1]:2", "203.0.113.9:3")
+	const want = "198.51.100.7 1 IPv4 true|198.51.100.7 1 IPv4 true|2001:db8::1 2 IPv6 |203.0.113.9 3 IPv4 "
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// Libraries for a graceful shutdown keep a map of sockets, and look req.socket up in it when the response has finished.
+func TestListenersOfAResponseSeeTheRealSocket(t *testing.T) {
+	for name, respond := range map[string]string{
+		"ended at once": `r.end('x')`,
+		// As with a piped file: the client has the whole response, and the next request comes before end is called.
+		"ended late": `r.setHeader('content-length', 1); r.write('x'); late = r`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := askInTurn(t, `
+				const seen = [];
+				let real, late, closed;
+				require('http').createServer(async (q, r) => {
+					const note = () => seen.push(q.socket.remoteAddress + ' ' + (q.socket === real));
+					if (q.url === '/0') {
+						closed = new Promise((done) => r.on('finish', note).on('close', note).on('close', done));
+						`+respond+`;
+						return;
+					}
+					if (late) late.end();
+					await closed;
+					note();
+					r.end(seen.join('|'));
+				}).on('connection', (s) => { real = s; }).listen(3000, '0.0.0.0');
+			`, "198.51.100.7:1", "203.0.113.9:2")
+			const want = "198.51.100.7 true|198.51.100.7 true|203.0.113.9 true"
+			if got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+func TestSocketOfAnEarlierRequestStillWorks(t *testing.T) {
+	got := askInTurn(t, `
+		let first;
+		require('http').createServer((q, r) => {
+			first = first || q;
+			const old = first.socket;
+			let heard = false;
+			old.mark = q.url;
+			old.setNoDelay(true).once('ping', () => { heard = true; });
+			q.socket.emit('ping');
+			r.end([old instanceof require('net').Socket, old === first.connection, old.writable, old.bytesRead === q.socket.bytesRead,
+				heard, q.socket.mark].join(' '));
+		}).listen(3000, '0.0.0.0');
+	`, "198.51.100.7:1", "203.0.113.9:2")
+	if got != "true true true true true /1" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -3,7 +3,7 @@
 // client, and the app sees that client's address, as if the connection was the client's own.
 const rawName = 'Meshnode-Client';
 const name = rawName.toLowerCase();
-const shared = Symbol('meshnode'); // on a handle: the client of its last request
+const shared = Symbol('meshnode'); // on a handle: its last request, and that request's client
 const askReceipt = ' receipt'; // follows the client's address
 const receipt = 'HTTP/1.1 102 Processing\r\nMeshnode-Receipt: 1\r\n\r\n';
 const { setImmediate } = globalThis; // an app's tests may put another one in its place
@@ -44,6 +44,46 @@ function giveReceipts() {
   }
 }
 
+// SocketView is the Proxy handler that shows a socket with the client of an earlier request. Node's getters of remoteAddress, remotePort
+// and remoteFamily read _peername.
+class SocketView {
+  constructor({ _peername, encrypted }) {
+    this.peer = _peername;
+    this.encrypted = encrypted;
+  }
+
+  get(socket, key, view) {
+    if (key === '_peername') return this.peer;
+    return key === 'encrypted' ? this.encrypted : Reflect.get(socket, key, view);
+  }
+}
+
+// lendSocket gives the listeners of a response that ends late the real socket, with their own client. Apps use it as the key of a map.
+function lendSocket(response, request, socket) {
+  const { emit } = response;
+  const view = request.socket;
+  response.emit = function emitWithSocket(...args) {
+    if (request.socket !== view) return emit.apply(this, args);
+    const { _peername, encrypted } = socket;
+    Object.assign(socket, { _peername: view._peername, encrypted: view.encrypted });
+    request.socket = socket;
+    try {
+      return emit.apply(this, args);
+    } finally {
+      request.socket = view;
+      Object.assign(socket, { _peername, encrypted });
+    }
+  };
+}
+
+// keepClient lets a request keep its client when the next request takes the socket. Until then it has the real socket, which apps compare.
+function keepClient(request, socket) {
+  if (request.socket !== socket) return; // the app has put something else there
+  request.socket = request.client = new Proxy(socket, new SocketView(socket));
+  // A response with a Content-Length is complete for meshnode before the app calls end, as with a piped file.
+  if (socket._httpMessage) lendSocket(socket._httpMessage, request, socket);
+}
+
 function onStart({ request, socket }) {
   const handle = socket._handle;
   const last = handle ? handle[shared] : undefined;
@@ -54,15 +94,17 @@ function onStart({ request, socket }) {
     if (owed.push({ socket, written: socket.bytesWritten }) === 1) setImmediate(giveReceipts);
   }
   removeHeader(request);
+  if (last.request !== null) keepClient(last.request, socket);
+  last.request = request;
   // Frameworks ask the socket whether the client speaks TLS, unless they trust the address that it has as a proxy's.
   socket.encrypted = request.headers['x-forwarded-proto'] === 'https' || undefined;
-  if (client === last) return;
-  handle[shared] = client;
+  if (client === last.client) return;
+  last.client = client;
   socket._peername = parseClient(client);
 }
 
 function share(handle) {
-  handle[shared] = '';
+  handle[shared] = { request: null, client: '' };
   if (listening) return;
   listening = true;
   require('diagnostics_channel').channel('http.server.request.start').subscribe(onStart);
