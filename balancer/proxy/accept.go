@@ -35,6 +35,7 @@ type HTTPClient struct {
 	Local       netip.AddrPort // the address that the client connected to, if already known
 	OnFirstLoop bool           // the caller runs on the relay's first event loop
 	OnClose     func()         // must be called once the socket is closed
+	OnMoved     func(fd int)   // must be called when the socket gets another descriptor, or it cannot be evicted
 }
 
 // WorkerConn is a connection from the RequestHandler to a local worker.
@@ -71,7 +72,7 @@ func (c *conn) serveHTTP(l *listener, onLoop bool) {
 		nonblock.SetOption(c.fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1) // no keep-alive: the handler detects dead clients itself
 	}
 	c.s.o.Requests.Serve(HTTPClient{App: c.app, Key: c.key, FD: c.fd, Client: c.client, Local: c.local, OnFirstLoop: onLoop,
-		OnClose: c.end})
+		OnClose: c.end, OnMoved: c.share.noteDescriptor})
 }
 
 // acceptHTTP checks a new connection against the app's limits (enter) and serves it. onLoop means that the caller runs on the relay's first
@@ -204,7 +205,7 @@ func (l *listener) Ready() (more bool) {
 		if errors.Is(err, unix.EAGAIN) {
 			return false
 		}
-		// A client that got one of the last free descriptors takes the slow path below and is refused.
+		// A client that got one of the last free descriptors takes the slow path below, which makes room or refuses it.
 		if err == nil && !l.s.shortages.last(fd) && !l.needsRouting(fd, client) {
 			isHTTP := l.isHTTP()
 			if deferAccept := isHTTP || l.options.clientFirst.isExpected(); deferAccept != l.options.deferAccept {

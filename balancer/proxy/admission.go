@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -12,6 +13,7 @@ import (
 
 	"meshnode/balancer"
 	"meshnode/balancer/proxy/nonblock"
+	"meshnode/balancer/shares"
 )
 
 // origin is where a connection came from, and what was counted of it at the gate.
@@ -34,7 +36,7 @@ func (o *origin) remote() netip.AddrPort {
 const (
 	headerLimit = 5 * time.Second // how long a client may take to send its PROXY protocol header
 	// headersAwaited bounds the connections of one node whose header is awaited, and those that came late and have no target yet
-	// (count). Further ones wait in the backlog.
+	// (count). Further ones evict an incomplete header, or wait in the backlog.
 	headersAwaited = 1024
 )
 
@@ -103,18 +105,22 @@ func (c *conn) admit(set *Gate) bool {
 }
 
 // await goes on with a connection whose header is not all there, in a goroutine of its own. Where too many are awaited it waits, which stops the
-// listener.
+// listener, unless one of them can be evicted.
 func (l *listener) await(c *conn, set *Gate) {
 	s := l.s
-	select {
-	case s.awaited <- struct{}{}:
-	case <-s.closing:
+	if !s.takeHeaderToken(c.client.Addr()) {
 		c.refuse(ErrClosed)
 		return
 	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var share shares.Entry // whoever evicts it gets the token
+	s.headerShares.Add(&share, c.client.Addr(), cancel)
 	if !s.start(func() {
-		defer func() { <-s.awaited }()
-		h, err := s.awaitHeader(c)
+		defer cancel()
+		h, err := s.awaitHeader(ctx, c)
+		if s.headerShares.Remove(&share) {
+			defer func() { <-s.awaited }()
+		}
 		if c.introduced(h, err, set) {
 			if c.way.Deadline = time.Now().Add(balancer.ReadyTimeout); l.isHTTP() {
 				c.serveHTTP(l, false)
@@ -123,7 +129,9 @@ func (l *listener) await(c *conn, set *Gate) {
 			s.place(c)
 		}
 	}) {
-		<-s.awaited
+		if s.headerShares.Remove(&share) {
+			<-s.awaited
+		}
 		c.refuse(ErrClosed)
 	}
 }
@@ -150,7 +158,7 @@ func (s *Server) release(c net.Conn) {
 }
 
 // awaitHeader waits for c's header. The socket is in Go's poller meanwhile, as another descriptor.
-func (s *Server) awaitHeader(c *conn) (header, error) {
+func (s *Server) awaitHeader(ctx context.Context, c *conn) (header, error) {
 	f := os.NewFile(uintptr(c.fd), "client")
 	nc, err := net.FileConn(f) // duplicates
 	c.fd = -1
@@ -164,6 +172,7 @@ func (s *Server) awaitHeader(c *conn) (header, error) {
 	}
 	defer s.release(nc)
 	_ = nc.SetReadDeadline(time.Now().Add(headerLimit))
+	defer context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Now()) })()
 	raw, err := nc.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return header{}, err

@@ -93,7 +93,7 @@ func TestHTTPClientHoldsItsSlotsUntilItIsOver(t *testing.T) {
 	unix.Close(got.FD)
 	got.OnClose()
 	awaitSlots(0, 0)
-	got.FD, got.OnClose, got.OnFirstLoop = 0, nil, false
+	got.FD, got.OnClose, got.OnMoved, got.OnFirstLoop = 0, nil, nil, false
 	want := HTTPClient{App: app, Key: key, Client: addrOf("127.0.0.8:1000"), Local: addrOf("127.0.0.9:443")}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

@@ -156,7 +156,7 @@ func (l *listener) accept() {
 // took serves a connection that was accepted, or follows the error in its place; false means that accepting is over.
 func (l *listener) took(fd int, client netip.AddrPort, err error) bool {
 	switch {
-	case err == nil && l.s.shortages.last(fd):
+	case err == nil && l.s.shortages.last(fd) && !l.s.evictForDescriptor(client.Addr()):
 		reset(fd)
 		l.scarce()
 	case err == nil:

@@ -28,7 +28,7 @@ func (s *Sockets) Track(fd int) {
 	if s.cookies == nil {
 		s.cookies = make(map[int]uint64)
 	}
-	s.cookies[fd] = socketCookie(fd)
+	s.cookies[fd] = nonblock.SocketCookie(fd)
 	if s.paused {
 		dropIncoming(fd)
 	}
@@ -41,7 +41,7 @@ func (s *Sockets) pauseAll() (ok bool) {
 	defer s.mu.Unlock()
 	s.paused, ok = true, true
 	for fd, cookie := range s.cookies {
-		ok = withSocket(fd, cookie, dropIncoming) && ok
+		ok = nonblock.WithSocket(fd, cookie, dropIncoming) && ok
 	}
 	return ok
 }
@@ -68,7 +68,7 @@ func (s *Sockets) Reset() bool {
 	s.cookies, s.rejecting = nil, true
 	s.mu.Unlock()
 	for fd, cookie := range cookies {
-		if !withSocket(fd, cookie, nonblock.Disconnect) {
+		if !nonblock.WithSocket(fd, cookie, nonblock.Disconnect) {
 			s.keepForNextReset(fd, cookie)
 		}
 	}
@@ -91,33 +91,8 @@ func (s *Sockets) resumeAll() {
 		s.resumePending = false
 		detach := func(fd int) { _ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_DETACH_FILTER, 0) }
 		for fd, cookie := range s.cookies {
-			s.resumePending = !withSocket(fd, cookie, detach) || s.resumePending
+			s.resumePending = !nonblock.WithSocket(fd, cookie, detach) || s.resumePending
 		}
 	}
 	s.rejecting, s.paused = false, false
-}
-
-// withSocket calls f with fd if it is still the socket with that cookie. It returns false if the process is out of descriptors.
-func withSocket(fd int, cookie uint64, f func(fd int)) bool {
-	if cookie == 0 || socketCookie(fd) != cookie {
-		return true
-	}
-	// The owner may close fd and reuse the number at any time, so work on a duplicate.
-	dup, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
-	if err != nil {
-		return false
-	}
-	defer unix.Close(dup)
-	if socketCookie(dup) == cookie {
-		f(dup)
-	}
-	return true
-}
-
-func socketCookie(fd int) uint64 {
-	cookie, err := unix.GetsockoptUint64(fd, unix.SOL_SOCKET, unix.SO_COOKIE)
-	if err != nil {
-		return 0
-	}
-	return cookie
 }
