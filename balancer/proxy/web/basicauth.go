@@ -2,6 +2,7 @@ package web
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
@@ -12,6 +13,7 @@ import (
 	"sync"
 
 	"meshnode/balancer/proxy/web/http1"
+	"meshnode/balancer/shares"
 )
 
 const (
@@ -23,10 +25,11 @@ const (
 
 // BasicAuth enforces HTTP Basic authentication (RFC 7617). Password hashing is slow, so it runs in the background and results are cached.
 type BasicAuth struct {
-	challenge string
-	users     map[string]string // password hashes by user name
-	verify    func(hash, password string) bool
-	sem       chan struct{} // limits the concurrent password checks
+	challenge   string
+	users       map[string]string // password hashes by user name
+	verify      func(hash, password string) bool
+	sem         chan struct{} // limits the concurrent password checks
+	checkShares shares.Table  // which clients have started the pending checks
 
 	mu       sync.Mutex                           // guards all below
 	accepted map[string][sha256.Size]byte         // password digests by user name
@@ -35,8 +38,23 @@ type BasicAuth struct {
 }
 
 type passwordCheck struct {
-	client    netip.Addr
-	callbacks []func(valid bool)
+	share     shares.Entry
+	callbacks []func(checkResult)
+}
+
+type checkResult uint8
+
+const (
+	passwordWrong checkResult = iota
+	passwordRight
+	checkDropped // too many checks are pending
+)
+
+func toCheckResult(valid bool) checkResult {
+	if valid {
+		return passwordRight
+	}
+	return passwordWrong
 }
 
 // NewBasicAuth returns a BasicAuth for a non-empty map of users to password hashes. Browsers prompt once per realm. verify may be slow.
@@ -108,41 +126,46 @@ func (l *login) cacheKey() [sha256.Size]byte {
 }
 
 // startCheck verifies a password and passes the result to callback, which must not block. It returns false if too many checks are pending.
-func (a *BasicAuth) startCheck(l *login, client netip.Addr, e *Engine, callback func(valid bool)) bool {
+func (a *BasicAuth) startCheck(l *login, client netip.Addr, e *Engine, callback func(checkResult)) bool {
 	key, user, password := l.cacheKey(), string(l.user), string(l.password)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if valid, cached := a.cachedResultLocked(l); cached { // another request's check finished in the meantime
-		callback(valid)
+		callback(toCheckResult(valid))
 		return true
 	}
 	if c := a.pending[key]; c != nil {
 		c.callbacks = append(c.callbacks, callback)
 		return true
 	}
-	fromClient := 0
-	for _, c := range a.pending {
-		if c.client == client {
-			fromClient++
-		}
-	}
-	if fromClient >= maxChecksPerAddr || len(a.pending) >= maxPendingChecks {
+	if a.checkShares.CountEntries(client) >= maxChecksPerAddr {
 		return false
 	}
-	a.pending[key] = &passwordCheck{client, []func(bool){callback}}
-	if !e.tryGo(func() { a.runCheck(key, user, password, e.done) }) {
+	c := &passwordCheck{callbacks: []func(checkResult){callback}}
+	ctx, cancel := context.WithCancel(context.Background())
+	if !a.checkShares.Admit(&c.share, client, maxPendingChecks, cancel) {
+		return false
+	}
+	a.pending[key] = c
+	if !e.tryGo(func() {
+		defer cancel()
+		select {
+		case a.sem <- struct{}{}:
+			a.finishCheck(key, a.runCheck(key, user, password))
+		case <-ctx.Done():
+			a.finishCheck(key, checkDropped)
+		case <-e.done: // no callbacks needed: the connections are closing too
+		}
+	}) {
 		delete(a.pending, key)
+		a.checkShares.Remove(&c.share)
 		return false
 	}
 	return true
 }
 
-func (a *BasicAuth) runCheck(key [sha256.Size]byte, user, password string, done <-chan struct{}) {
-	select {
-	case a.sem <- struct{}{}:
-	case <-done: // no callbacks needed: the connections are closing too
-		return
-	}
+// runCheck verifies a password and caches the result. It releases the caller's token of a.sem.
+func (a *BasicAuth) runCheck(key [sha256.Size]byte, user, password string) checkResult {
 	hash, known := a.users[user]
 	if !known { // check an arbitrary hash so that timing does not reveal which users exist
 		for _, hash = range a.users {
@@ -152,38 +175,53 @@ func (a *BasicAuth) runCheck(key [sha256.Size]byte, user, password string, done 
 	valid := a.verify(hash, password) && known
 	<-a.sem
 	a.mu.Lock()
-	c := a.pending[key]
-	delete(a.pending, key)
+	defer a.mu.Unlock()
 	if valid {
 		a.accepted[user] = sha256.Sum256([]byte(password))
-	} else {
-		if len(a.rejected) >= maxCachedFailures {
-			clear(a.rejected)
-		}
-		a.rejected[key] = true
+		return passwordRight
 	}
+	if len(a.rejected) >= maxCachedFailures {
+		clear(a.rejected)
+	}
+	a.rejected[key] = true
+	return passwordWrong
+}
+
+func (a *BasicAuth) finishCheck(key [sha256.Size]byte, result checkResult) {
+	a.mu.Lock()
+	c := a.pending[key]
+	delete(a.pending, key)
+	a.checkShares.Remove(&c.share)
 	a.mu.Unlock()
 	for _, callback := range c.callbacks {
-		callback(valid)
+		callback(result)
 	}
 }
 
 // authenticateAndServe resumes the request after a background password check, unless it has ended meanwhile (x.gen has changed).
 func (a *BasicAuth) authenticateAndServe(x *exchange, file Presence, path []byte) {
 	c, gen := x.client, x.gen
-	if !a.startCheck(&c.shard.scratch.login, x.info.client.Addr(), c.shard.engine, func(valid bool) {
+	if !a.startCheck(&c.shard.scratch.login, x.info.client.Addr(), c.shard.engine, func(result checkResult) {
 		c.shard.loop.Run(func() {
 			if x.gen != gen {
 				return
 			}
-			if valid {
+			switch result {
+			case passwordRight:
 				x.serveFileOrDispatch(file, path)
-			} else {
+			case passwordWrong:
 				x.fail(&http1.StatusError{Status: 401, Reason: textWrongPassword})
+			case checkDropped:
+				x.refuseUnchecked()
 			}
 			c.wake()
 		})
 	}) {
-		x.fail(&http1.StatusError{Status: 503, Reason: textPasswordQueue})
+		x.refuseUnchecked()
 	}
+}
+
+func (x *exchange) refuseUnchecked() {
+	x.client.shard.engine.stats.droppedChecks.Add(1)
+	x.fail(&http1.StatusError{Status: 503, Reason: textPasswordQueue})
 }

@@ -2,19 +2,22 @@ package web
 
 import (
 	"bytes"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 
 	"github.com/klauspost/compress/gzip"
 
 	"meshnode/balancer/proxy/web/http1"
+	"meshnode/balancer/shares"
 )
 
 // compressor gzips a response body into HTTP chunks, flushing after each part so that streams are not delayed.
 type compressor struct {
-	gz   *gzip.Writer
-	out  bytes.Buffer
-	sent int64 // bytes of the compressed body
+	gz    *gzip.Writer
+	out   bytes.Buffer
+	sent  int64 // bytes of the compressed body
+	share shares.Entry
 }
 
 const (
@@ -23,14 +26,18 @@ const (
 )
 
 type compressorPool struct {
-	idle  sync.Pool
-	inUse atomic.Int64
+	idle    sync.Pool
+	inUse   atomic.Int64
+	denied  atomic.Int64
+	holders shares.Table
 }
 
-// get returns a compressor, or nil if maxCompressors are in use.
-func (p *compressorPool) get() *compressor {
-	if p.inUse.Add(1) > maxCompressors {
+// get returns a compressor, or nil if maxCompressors are in use. A response cannot give its compressor up, so nothing is evicted.
+// Instead, a client gets one only while it holds fewer than are free.
+func (p *compressorPool) get(client netip.Addr) *compressor {
+	if p.inUse.Add(1)+int64(p.holders.CountEntries(client)) > maxCompressors {
 		p.inUse.Add(-1)
+		p.denied.Add(1)
 		return nil
 	}
 	c, ok := p.idle.Get().(*compressor)
@@ -38,6 +45,7 @@ func (p *compressorPool) get() *compressor {
 		w, _ := gzip.NewWriterLevel(nil, gzip.BestSpeed) // fails only for an invalid level
 		c = &compressor{gz: w}
 	}
+	p.holders.Add(&c.share, client, nil)
 	c.sent = 0
 	c.gz.Reset(&c.out)
 	return c
@@ -47,6 +55,7 @@ func (p *compressorPool) put(c *compressor) {
 	if c.out.Cap() > readBufSize {
 		c.out = bytes.Buffer{}
 	}
+	p.holders.Remove(&c.share)
 	p.inUse.Add(-1)
 	p.idle.Put(c)
 }
@@ -68,7 +77,8 @@ func (x *exchange) maybeCompress(resp *http1.Response) {
 	case size >= 0 && size < minCompressSize || !isCompressible(resp):
 	default:
 		if !x.info.isHEAD {
-			if x.resp.compressor = x.client.shard.engine.compressors.get(); x.resp.compressor == nil {
+			x.resp.compressor = x.client.shard.engine.compressors.get(x.info.client.Addr())
+			if x.resp.compressor == nil {
 				return
 			}
 		}

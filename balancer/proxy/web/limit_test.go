@@ -39,8 +39,8 @@ func TestCompressorsAreBounded(t *testing.T) {
 	var pool compressorPool
 	pool.inUse.Store(maxCompressors - 1)
 	for range 2 {
-		q := pool.get()
-		if q == nil || q.sent != 0 || pool.get() != nil {
+		q := pool.get(netip.Addr{})
+		if q == nil || q.sent != 0 || pool.get(netip.IPv4Unspecified()) != nil {
 			t.Fatal("want exactly one more compressor, which has sent nothing")
 		}
 		q.compressChunk([]byte("text"), true)

@@ -201,7 +201,7 @@ func TestGuardDoesNotRepeatAFinishedCheck(t *testing.T) {
 		results := make(chan bool, 1)
 		for range 2 {
 			l := &login{user: []byte("ann"), password: []byte(password)}
-			if !g.startCheck(l, netip.MustParseAddr("10.0.0.1"), s.e, func(right bool) { results <- right }) {
+			if !g.startCheck(l, netip.MustParseAddr("10.0.0.1"), s.e, func(result checkResult) { results <- result == passwordRight }) {
 				t.Fatalf("the check of %q was refused", password)
 			}
 			if got := <-results; got != want {
@@ -246,7 +246,7 @@ func TestGuardIsBounded(t *testing.T) {
 	s := newSite(t, "a")
 	end := make(chan struct{})
 	g := NewBasicAuth("x", map[string]string{"ann": "secret"}, func(string, string) bool { <-end; return false })
-	onResult := func(bool) {}
+	onResult := func(checkResult) {}
 	startCheck := func(client string, i int) bool {
 		var l login
 		return l.parseHeader([]byte(strings.TrimPrefix(basicAuth(fmt.Sprint("ann:", client, i)), "Authorization: "))) &&

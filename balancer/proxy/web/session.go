@@ -9,6 +9,7 @@ import (
 	"meshnode/balancer/proxy/nonblock"
 	"meshnode/balancer/proxy/relay"
 	"meshnode/balancer/proxy/web/http2"
+	"meshnode/balancer/shares"
 )
 
 // socket carries HTTP/1.1 text to and from a client or a worker. It is a relay.Socket or an http2.Stream.
@@ -56,13 +57,38 @@ func (c *client) connOwner() *client {
 
 func (sess *session) acceptStream(stream *http2.Stream) relay.Handler {
 	s := sess.owner.shard
-	if limit := s.engine.opts.MaxStreams; limit > 0 && s.engine.stats.streams.Load() >= int64(limit) {
+	c := &client{conn: sess.owner.conn, shard: s, sock: stream, session: sess, index: len(s.clients), waitStart: s.now()}
+	if !c.takeStreamShare() {
 		return nil
 	}
-	c := &client{conn: sess.owner.conn, shard: s, sock: stream, session: sess, index: len(s.clients), waitStart: s.now()}
 	s.clients = append(s.clients, c)
 	s.engine.stats.streams.Add(1)
 	return c
+}
+
+// takeStreamShare applies the limit on the streams of all clients.
+func (c *client) takeStreamShare() bool {
+	e := c.shard.engine
+	if e.opts.MaxStreams == 0 {
+		return true
+	}
+	c.share = new(shares.Entry)
+	return e.streamShares.Admit(c.share, c.conn.Client.Addr(), e.opts.MaxStreams, c.evictStream)
+}
+
+func (c *client) releaseStreamShare() {
+	if c.share != nil {
+		c.shard.engine.streamShares.Remove(c.share)
+	}
+}
+
+// evictStream may be called on any event loop.
+func (c *client) evictStream() {
+	c.shard.loop.Run(func() {
+		if c.state != clientClosed {
+			c.sock.Close(true)
+		}
+	})
 }
 
 // handleReady processes one read from the connection and reports whether there may be more work.
