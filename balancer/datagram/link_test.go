@@ -285,3 +285,18 @@ func TestAnswersOfAWorkerKeepASessionAlive(t *testing.T) {
 		t.Error("the worker's datagram does not count as use")
 	}
 }
+
+func TestOneClientCannotHoldAllSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newPipeNode(t, Options{Sessions: 3})
+		oldest := n.session(1)
+		if n.session(2) == nil || n.session(3) == nil || n.session(4) != nil {
+			t.Fatal("want three sessions for one client")
+		}
+		other := &session{table: n.table, flow: flow{number: 5}, answer: func([]byte) {}}
+		if !n.begin(other, socketID{app, key}, netip.MustParseAddrPort("198.51.100.77:1"), true) || n.table.get(oldest.flow) != nil {
+			t.Fatal("want another client to get the place of the oldest session")
+		}
+		n.expect(t, 0, Stats{Open: 3, NoSession: 1, Evicted: 1})
+	})
+}

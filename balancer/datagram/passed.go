@@ -83,6 +83,7 @@ func (s *Server) resume(k *socket) {
 		x.s, x.claim, x.way = s, s.o.Picker(p.App).Claim(p.Worker, time.Now()), u
 		u.s, u.x, u.over = s, x, make(chan struct{})
 		s.stats.open.Add(1)
+		s.shares.Add(&x.share, p.Client.Addr(), x.evict)
 		x.use()
 		k.table.put(x) // it is new, and not closed
 		s.wg.Go(u.read)

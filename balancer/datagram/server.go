@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/balancer"
+	"meshnode/balancer/shares"
 )
 
 // Bounds.
@@ -59,6 +60,7 @@ type Server struct {
 	moments
 	heirs
 	buffers sync.Pool
+	shares  shares.Table // which clients hold the sessions
 
 	mu      sync.Mutex // guards all below
 	sockets map[socketID]*socket
@@ -102,6 +104,7 @@ type Stats struct {
 	NoRoom    uint64 // NoRoom is the number that were dropped because a stream or a socket took no more.
 	NoSession uint64 // NoSession is the number that were dropped because there may be no more sessions.
 	Failed    uint64 // Failed is the number of sessions that ended because their worker or peer did not take or answer them.
+	Evicted   uint64 // Evicted is the number of sessions that ended to make room for another client.
 }
 
 // New returns a Server with no sockets.
@@ -129,7 +132,8 @@ func New(o Options) *Server {
 func (s *Server) Stats() Stats {
 	c := &s.stats
 	return Stats{Open: int(c.open.Load()), In: c.in.Load(), Answered: c.answered.Load(), Forwarded: c.forwarded.Load(), FromPeers: c.fromPeers.Load(),
-		NoTarget: c.noTarget.Load(), NoRoom: c.noRoom.Load(), NoSession: c.noSession.Load(), Failed: c.failed.Load()}
+		NoTarget: c.noTarget.Load(), NoRoom: c.noRoom.Load(), NoSession: c.noSession.Load(), Failed: c.failed.Load(),
+		Evicted: s.shares.Stats().Evicted}
 }
 
 // ErrClosed is returned after Close.

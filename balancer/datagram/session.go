@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"meshnode/balancer"
+	"meshnode/balancer/shares"
 )
 
 // way is where a session's datagrams go.
@@ -37,6 +38,7 @@ type session struct {
 	used   atomic.Int64 // when it was last
 	over   sync.Once
 	back   sync.Once
+	share  shares.Entry
 }
 
 func (x *session) use() { x.used.Store(x.s.elapsed()) }
@@ -50,6 +52,7 @@ func (x *session) done(d balancer.DoneInfo) {
 			x.s.stats.failed.Add(1)
 		}
 		x.s.stats.open.Add(-1)
+		x.s.shares.Remove(&x.share)
 		x.claim.Done(d)
 	})
 }
@@ -64,6 +67,13 @@ func (x *session) fail(d balancer.DoneInfo) {
 	x.table.drop(x)
 	x.done(d)
 	x.end()
+}
+
+// evict ends a session to make room for another client. One that is not in its table has no way yet, or is ending anyway.
+func (x *session) evict() {
+	if x.table.get(x.flow) == x {
+		x.fail(balancer.DoneInfo{Now: time.Now()})
+	}
 }
 
 // table holds the sessions of one socket or stream.
@@ -142,7 +152,7 @@ func (t *table) close() {
 
 // begin makes a session for the first datagram of a flow, if somebody can serve it. hop says that it may go to a peer.
 func (s *Server) begin(x *session, id socketID, client netip.AddrPort, hop bool) bool {
-	if s.stats.open.Load() >= int64(s.o.Sessions) {
+	if s.stats.open.Load() >= int64(s.o.Sessions) && !s.shares.CanEvictFor(client.Addr()) {
 		s.stats.noSession.Add(1)
 		if s.mayWarn() {
 			s.log.Warn("no more sessions of datagrams", "app", id.app, "count", s.o.Sessions)
@@ -166,8 +176,11 @@ func (s *Server) begin(x *session, id socketID, client netip.AddrPort, hop bool)
 	if claim.Target.Kind == balancer.KindWorker { // a peer has it when it is heard: see link.take
 		claim.Taken()
 	}
-	s.stats.open.Add(1)
+	if s.stats.open.Add(1) > int64(s.o.Sessions) { // only now: a client that nobody serves must not end another's session
+		s.shares.EvictFor(client.Addr())
+	}
 	x.s, x.claim = s, claim
+	s.shares.Add(&x.share, client.Addr(), x.evict)
 	x.use()
 	if err := s.lead(x, id, client); err != nil {
 		s.stats.noTarget.Add(1)
