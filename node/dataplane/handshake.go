@@ -16,6 +16,7 @@ import (
 	"meshnode/balancer/proxy"
 	"meshnode/balancer/proxy/relay"
 	"meshnode/balancer/proxy/web"
+	"meshnode/balancer/shares"
 	"meshnode/store/spec"
 )
 
@@ -32,7 +33,9 @@ type TLS struct {
 
 const (
 	handshakeTimeout = 10 * time.Second
-	maxHandshakes    = 1024 // concurrent; further clients are refused
+	maxHandshakes    = 1024 // concurrent
+	// staleHandshakeAge is several round trips of a slow network. In a full table, an older handshake yields to any newcomer.
+	staleHandshakeAge = time.Second
 
 	maxClientHelloBytes = 16 << 10
 )
@@ -44,9 +47,9 @@ type tlsConn interface {
 
 // handshakeGroup limits and tracks the TLS handshakes in progress.
 type handshakeGroup struct {
-	ctx       context.Context
-	cancel    context.CancelFunc
-	semaphore chan struct{}
+	ctx    context.Context
+	cancel context.CancelFunc
+	shares shares.Table
 	// unclassified counts the clients that may still turn out to be for a passthrough app, which terminates TLS itself.
 	unclassified atomic.Int64
 
@@ -57,7 +60,7 @@ type handshakeGroup struct {
 
 func (g *handshakeGroup) init() {
 	g.ctx, g.cancel = context.WithCancel(context.Background())
-	g.semaphore = make(chan struct{}, maxHandshakes)
+	g.shares.StaleAfter = staleHandshakeAge
 }
 
 func (g *handshakeGroup) cancelAndWait() {
@@ -79,21 +82,23 @@ func (g *handshakeGroup) awaitClassified() {
 	}
 }
 
-// tryGo runs f in a goroutine. It returns false if the group is full or closed.
-func (g *handshakeGroup) tryGo(f func()) bool {
+// tryGo runs f in a goroutine. Its context ends at the timeout or by an eviction. It returns false if the group is full or closed.
+func (g *handshakeGroup) tryGo(client netip.Addr, f func(context.Context)) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
 		return false
 	}
-	select {
-	case g.semaphore <- struct{}{}:
-	default:
+	ctx, cancel := context.WithTimeout(g.ctx, handshakeTimeout)
+	var share shares.Entry
+	if !g.shares.Admit(&share, client, maxHandshakes, cancel) {
+		cancel()
 		return false
 	}
 	g.wg.Go(func() {
-		defer func() { <-g.semaphore }()
-		f()
+		defer cancel()
+		defer g.shares.Remove(&share)
+		f(ctx)
 	})
 	return true
 }
@@ -101,8 +106,8 @@ func (g *handshakeGroup) tryGo(f func()) bool {
 // serveTLS handles an HTTPS client in the background. accepted.Over must be called once the client's socket is closed.
 func (h *httpProxy) serveTLS(accepted proxy.HTTPClient) {
 	h.handshakes.unclassified.Add(1)
-	if !h.handshakes.tryGo(func() {
-		if !h.handshakeAndServe(accepted) {
+	if !h.handshakes.tryGo(accepted.Client.Addr(), func(ctx context.Context) {
+		if !h.handshakeAndServe(ctx, accepted) {
 			accepted.OnClose()
 		}
 	}) {
@@ -113,13 +118,14 @@ func (h *httpProxy) serveTLS(accepted proxy.HTTPClient) {
 }
 
 // handshakeAndServe hands a client to a passthrough app or, after the handshake, to the HTTP engine. It reports success.
-func (h *httpProxy) handshakeAndServe(accepted proxy.HTTPClient) bool {
+func (h *httpProxy) handshakeAndServe(ctx context.Context, accepted proxy.HTTPClient) bool {
 	client, release := accepted.Client, accepted.OnClose
 	f := os.NewFile(uintptr(accepted.FD), "client")
 	raw, err := net.FileConn(f) // duplicates the descriptor
+	if err == nil {
+		reportDescriptor(raw.(*net.TCPConn), accepted.OnMoved)
+	}
 	f.Close()
-	ctx, cancel := context.WithTimeout(h.handshakes.ctx, handshakeTimeout)
-	defer cancel()
 	passed := err == nil && len(*h.sites.passthrough.Load()) > 0 && h.tryPassthrough(ctx, raw.(*net.TCPConn), client, release)
 	if h.handshakes.unclassified.Add(-1); passed || err != nil {
 		return passed
@@ -138,8 +144,16 @@ func (h *httpProxy) handshakeAndServe(accepted proxy.HTTPClient) bool {
 		c.Close()
 		return false
 	}
+	accepted.OnMoved(incoming.Side.FD)
 	h.engine.Serve(incoming)
 	return true
+}
+
+func reportDescriptor(c *net.TCPConn, onMoved func(fd int)) {
+	sys, err := c.SyscallConn()
+	if err == nil {
+		_ = sys.Control(func(fd uintptr) { onMoved(int(fd)) }) // fails only for a closed connection
+	}
 }
 
 // tryPassthrough hands the unread connection to the app that terminates TLS itself for the requested host, if there is such an app.
@@ -172,9 +186,7 @@ func (h *httpProxy) peekServerName(ctx context.Context, raw *net.TCPConn) (host 
 	if err != nil {
 		return ""
 	}
-	deadline, _ := ctx.Deadline()
-	_ = raw.SetReadDeadline(deadline)
-	defer func() { _ = raw.SetReadDeadline(time.Time{}) }()
+	defer context.AfterFunc(ctx, func() { _ = raw.SetReadDeadline(time.Now()) })()
 	hello := make([]byte, maxClientHelloBytes)
 	_ = sys.Read(func(fd uintptr) (done bool) { // the handshake will hit the same error
 		n, _, err := unix.Recvfrom(int(fd), hello, unix.MSG_PEEK|unix.MSG_DONTWAIT)

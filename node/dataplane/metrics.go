@@ -13,7 +13,12 @@ var metricLearnedDropped = []string{"node", "learned_dropped"}
 // Counts returns the data plane's metrics, read on demand. A target is a worker or peer, a claim reserves one for a connection, and a
 // suspect is a target that fails unusually often.
 func (p *Plane) Counts() []telemetry.Count {
-	return slices.Concat(p.shortageCounts(), p.requests.httpCounts(), p.admissionCounts(), p.datagramCounts(), []telemetry.Count{
+	return slices.Concat(p.shortageCounts(), p.requests.httpCounts(), p.admissionCounts(), p.datagramCounts(), p.connectionCounts(),
+		p.sharedTableCounts())
+}
+
+func (p *Plane) connectionCounts() []telemetry.Count {
+	return []telemetry.Count{
 		telemetry.Total("connections_accepted_total", "Connections accepted from clients and peers.",
 			func() float64 { return float64(p.Proxy.Stats().Accepted) }),
 		telemetry.Gauge("connections_open", "Connections open now.", func() float64 { return float64(p.Proxy.Stats().Open) }),
@@ -58,7 +63,31 @@ func (p *Plane) Counts() []telemetry.Count {
 		}),
 		telemetry.Total("claims_taken_total", "Claims made on targets.", func() float64 { return float64(p.Balancer.Counts().Taken) }),
 		telemetry.Total("claims_returned_total", "Claims given back.", func() float64 { return float64(p.Balancer.Counts().Returned) }),
-	})
+	}
+}
+
+// sharedTableCounts tell how often a table that all visitors share was full.
+func (p *Plane) sharedTableCounts() []telemetry.Count {
+	return []telemetry.Count{
+		telemetry.Gauge("tls_handshakes", "TLS handshakes of clients in progress.",
+			func() float64 { return float64(p.requests.handshakes.shares.Stats().Held) }),
+		telemetry.Total("tls_handshakes_evicted_total", "Unfinished TLS handshakes ended to make room for another.",
+			func() float64 { return float64(p.requests.handshakes.shares.Stats().Evicted) }),
+		telemetry.Total("tls_handshakes_refused_total", "Clients disconnected at the limit on TLS handshakes.",
+			func() float64 { return float64(p.requests.handshakes.shares.Stats().Refused) }),
+		telemetry.Total("connections_evicted_total", "Connections reset to make room for a client that holds far fewer.",
+			func() float64 { return float64(p.Proxy.Evictions().Connections) }),
+		telemetry.Total("proxy_headers_evicted_total", "Connections with an incomplete PROXY protocol header reset to make room.",
+			func() float64 { return float64(p.Proxy.Evictions().Headers) }),
+		telemetry.Total("http2_streams_evicted_total", "HTTP/2 streams reset to make room for a client that holds far fewer.",
+			func() float64 { return float64(p.requests.engine.Stats().EvictedStreams) }),
+		telemetry.Total("http_password_checks_dropped_total", "Requests refused because too many passwords waited for their check.",
+			func() float64 { return float64(p.requests.engine.Stats().DroppedChecks) }),
+		telemetry.Total("http_uncompressed_total", "Responses sent uncompressed because no compressor was free for their client.",
+			func() float64 { return float64(p.requests.engine.Stats().Uncompressed) }),
+		telemetry.Total("datagram_sessions_evicted_total", "Sessions ended to make room for a client that holds far fewer.",
+			func() float64 { return float64(p.Datagrams.Stats().Evicted) }),
+	}
 }
 
 // admissionCounts uses GateStats(""), which sums the counts of all apps.

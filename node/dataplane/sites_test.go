@@ -220,18 +220,18 @@ func TestHandshakesAreBounded(t *testing.T) {
 		g.init()
 		finish := make(chan struct{})
 		for i := range maxHandshakes + 1 {
-			check(t, "started", g.tryGo(func() { <-finish }), i < maxHandshakes)
+			check(t, "started", g.tryGo(netip.Addr{}, func(context.Context) { <-finish }), i < maxHandshakes)
 		}
 		close(finish)
 		synctest.Wait()
-		check(t, "started once there is room", g.tryGo(func() { <-g.ctx.Done() }), true)
+		check(t, "started once there is room", g.tryGo(netip.Addr{}, func(context.Context) { <-g.ctx.Done() }), true)
 		begun := time.Now()
 		g.awaitClassified()
 		g.unclassified.Add(1)
 		g.awaitClassified()
 		check(t, "wait for a silent client", time.Since(begun), time.Second)
 		g.cancelAndWait()
-		check(t, "started after the end", g.tryGo(func() {}), false)
+		check(t, "started after the end", g.tryGo(netip.Addr{}, func(context.Context) {}), false)
 	})
 }
 
@@ -281,7 +281,7 @@ func testFailedHandshakeGivesBackItsPlace(t *testing.T, p *testPlane) {
 		fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 		must(t, err)
 		closed := 0
-		p.requests.Serve(proxy.HTTPClient{Key: keyHTTPS, FD: fd, OnClose: func() { closed++ }})
+		p.requests.Serve(proxy.HTTPClient{Key: keyHTTPS, FD: fd, OnClose: func() { closed++ }, OnMoved: func(int) {}})
 		p.requests.handshakes.cancelAndWait() // waits for the handshake, and refuses the next client
 		check(t, fmt.Sprint("ends and unsorted, refused ", refused), [2]int{closed, int(p.requests.handshakes.unclassified.Load())},
 			[2]int{1, 0})
