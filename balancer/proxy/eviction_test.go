@@ -88,22 +88,24 @@ func TestEvictionFollowsAMovedSocket(t *testing.T) {
 func TestIncompleteHeadersDoNotStopTheListener(t *testing.T) {
 	const header = "PROXY TCP4 127.0.0.8 127.0.0.9 1000 443\r\n"
 	for _, visitor := range []string{"127.0.0.3", "127.0.0.2"} {
-		b := newBench(t)
-		n := b.node("a", Options{headersAwaited: 3})
-		n.workers(b.listening("w", echo))
-		n.srv.SetGates(map[string]Gate{app: {Proxied: map[string]bool{key: true}}})
-		var held []*net.TCPConn
-		for i := range 3 {
-			held = append(held, n.sendFrom("127.0.0.2", header[:10]))
-			n.await("the header is awaited", func() bool { return n.srv.Crossing() == i+1 })
-		}
-		late := n.sendFrom(visitor, header[:10])
-		isReset(t, held[0])
-		got := ask(t, late, header[10:]+"0") + ask(t, held[1], header[10:]+"1") + ask(t, held[2], header[10:]+"2")
-		if got != "012" || n.srv.Evictions() != (Evictions{Headers: 1}) {
-			t.Errorf("%s: got %q and %+v", visitor, got, n.srv.Evictions())
-		}
-		n.await("all places are free", func() bool { return n.srv.Crossing() == 0 })
+		t.Run(visitor, func(t *testing.T) {
+			b := newBench(t)
+			n := b.node("a", Options{headersAwaited: 3})
+			n.workers(b.listening("w", echo))
+			n.srv.SetGates(map[string]Gate{app: {Proxied: map[string]bool{key: true}}})
+			var held []*net.TCPConn
+			for i := range 3 {
+				held = append(held, n.sendFrom("127.0.0.2", header[:10]))
+				n.await("the header is awaited", func() bool { return n.srv.Crossing() == i+1 })
+			}
+			late := n.sendFrom(visitor, header[:10])
+			isReset(t, held[0])
+			got := ask(t, late, header[10:]+"0") + ask(t, held[1], header[10:]+"1") + ask(t, held[2], header[10:]+"2")
+			if got != "012" || n.srv.Evictions() != (Evictions{Headers: 1}) {
+				t.Errorf("got %q and %+v", got, n.srv.Evictions())
+			}
+			n.await("all places are free", func() bool { return n.srv.Crossing() == 0 })
+		})
 	}
 }
 
