@@ -2,6 +2,7 @@ package faults
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -39,6 +41,7 @@ type ear struct {
 // ask is one honest request on a connection of its own.
 type ask struct {
 	network, addr, request string
+	tls                    *tls.Config // nil for plain text
 }
 
 func (a ask) once(l *lab.Lab) error {
@@ -51,6 +54,9 @@ func (a ask) once(l *lab.Lab) error {
 	}
 	defer c.Close()
 	_ = c.SetDeadline(begun.Add(5 * time.Second))
+	if a.tls != nil {
+		c = tls.Client(c, a.tls)
+	}
 	if _, err := io.WriteString(c, a.request); err != nil {
 		return err
 	}
@@ -223,14 +229,16 @@ func TestHalfOpenClients(t *testing.T) {
 	const health = "GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
 	const status = "GET /v1/status HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
 	sock := filepath.Join(n.Dir, "meshnode.sock")
-	direct, relayed := ask{"tcp", n.IP + ":3000", get}, ask{"tcp", door.IP + ":3000", get}
+	direct, relayed := ask{"tcp", n.IP + ":3000", get, nil}, ask{"tcp", door.IP + ":3000", get, nil}
+	secure := startSecureSite(t, l, n)
 	var worst siegeResult
 	for _, e := range []ear{
 		{"an app's port", n, "tcp", n.IP + ":3000", 10000, direct, true},
 		{"an app's port, relayed", door, "tcp", door.IP + ":3000", 7000, relayed, true}, // two descriptors each, of 20,000
 		{"the peer port", n, "tcp", n.IP + ":7946", 10000, relayed, false},
-		{"-http", n, "tcp", n.IP + ":7947", 10000, ask{"tcp", n.IP + ":7947", health}, false},
-		{"the control socket", n, "unix", sock, 10000, ask{"unix", sock, status}, false},
+		{"-http", n, "tcp", n.IP + ":7947", 10000, ask{"tcp", n.IP + ":7947", health, nil}, false},
+		{"the control socket", n, "unix", sock, 10000, ask{"unix", sock, status, nil}, false},
+		{"port 443", n, "tcp", secure.addr, 10000, secure, false},
 	} {
 		t.Run(e.name, func(t *testing.T) {
 			r := siege(t, l, e, hosts)
@@ -241,6 +249,23 @@ func TestHalfOpenClients(t *testing.T) {
 	}
 	suite.Measured(t, 60, "p99 %.0f ms at the slowest listener (quiet %.0f ms); up to %.0f ms while they arrive",
 		worst.besieged.Seconds()*1e3, worst.quiet.Seconds()*1e3, worst.arriving.Seconds()*1e3)
+}
+
+// startSecureSite starts a site with HTTPS, and returns a request for it.
+func startSecureSite(t *testing.T, l *lab.Lab, n *lab.Node) ask {
+	t.Helper()
+	dir := t.TempDir()
+	config := &tls.Config{RootCAs: lab.SelfSigned(t, dir, "shop.test"), ServerName: "shop.test"}
+	n.Must("cert", "import", filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
+	script := filepath.Join(lab.AppDir(t), "shop.js") // on a port of its own, so that the workers of port 3000 still accept directly
+	err := os.WriteFile(script, []byte("require('http').createServer((q, r) => r.end('shop')).listen(3001)"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Must("start", "-n", "shop", "-i", "1", "-host", "shop.test", "-tls", "manual", script)
+	secure := ask{"tcp", n.IP + ":443", "GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n", config}
+	lab.Eventually(t, 20*time.Second, func() error { return secure.once(l) })
+	return secure
 }
 
 // siegeResult has the times of honest requests: the p99 before and after the half-open clients arrive, and the longest meanwhile.
@@ -271,7 +296,7 @@ func manyAddresses(t *testing.T, l *lab.Lab) []netip.Addr {
 // awaitRelayQueues returns when the half-open clients that go to a peer have their streams. How long that takes depends on the machine's
 // speed. A client without a whole HTTP head waits behind them, and Node.js answers it at once with 400. Of twenty, each server gets some.
 func awaitRelayQueues(t *testing.T, l *lab.Lab, e ear) {
-	last := ask{e.network, e.addr, "no request\n"}
+	last := ask{e.network, e.addr, "no request\n", nil}
 	lab.Eventually(t, 30*time.Second, func() error {
 		_, failed := last.times(l, 200*time.Millisecond)
 		return errors.Join(failed...)

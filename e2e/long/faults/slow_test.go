@@ -33,7 +33,7 @@ func TestSlowClients(t *testing.T) {
 	}{{n, ":3000", "at the worker", who}, {door, ":3000", "forwarded", who},
 		{n, ":80", "at a site", "a head may take 10 s, and a body 60 s without a byte"}} {
 		at := v.at
-		honest := ask{"tcp", at.IP + v.port, "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"}
+		honest := ask{"tcp", at.IP + v.port, "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", nil}
 		var quiet, slow []time.Duration
 		var failed []error
 		most := 0
