@@ -109,16 +109,17 @@ func (p *Picker) Next(a *Attempt, client Client, info PickInfo) Step {
 		p.dequeue(a)
 		return Step{Claim: claim}
 	}
+	step := p.planWait(a, &pick, err, starting)
 	if info.Subject != nil && errors.Is(err, ErrFull) {
 		p.queues.noteWait(now)
-		p.tracker.NoteWait(info.Subject, now.Sub(a.ArrivedAt), func() int { return p.countReadyWorkers(&p.queue) }, now)
+		p.tracker.NoteWait(info.Subject, now.Sub(a.ArrivedAt), !step.ShouldWait() && a.Queued,
+			func() int { return p.countReadyWorkers(&p.queue) }, now)
 	}
-	step := p.planWait(a, &pick, err, starting)
 	switch {
 	case !step.ShouldWait():
 		p.dequeue(a)
 		step.IsFinal = pick.key.targets.isFixed()
-		if pick.key.targets.confined != "" {
+		if pick.key.targets.confined != "" && (step.IsFinal || !a.Forwarded) {
 			step.Err = ErrConfined
 		}
 	case a.wake == nil:

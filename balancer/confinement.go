@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"time"
 
 	"meshnode/balancer/confine"
 )
@@ -17,10 +16,6 @@ func (p *Picker) classifyRequest(info *PickInfo) {
 	if p.tracker.Check(info.Now) {
 		p.updateReserved()
 	}
-	if info.Belongs != nil || info.ByAddress {
-		p.stickyAt = info.Now
-	}
-	p.tracker.SetSessions(p.set.waits() || !p.stickyAt.IsZero() && info.Now.Sub(p.stickyAt) < time.Minute)
 	info.Subject.IsStable = p.set.Trial.Nodes != "" && (info.Side == StableSide || info.LocalOnly && !p.set.Trial.Here)
 	info.class = p.tracker.Classify(info.Subject)
 	a, meter := info.attempt, p.queues.findMeter(info.Now)
@@ -52,7 +47,7 @@ func newServer(name string, r Report) confine.Server {
 	return confine.Server{Name: name, Ready: r.Ready}
 }
 
-// planConfinement returns the servers that take confined requests, and the number of all workers.
+// planConfinement returns the servers that take fatal requests, and the number of all workers.
 func (p *Picker) planConfinement(v *view) (servers []confine.Server, total int) {
 	if v.releaseRank(nil) == 0 {
 		servers = append(servers, newServer(p.self, Report{Ready: p.ledger.able(), Hung: p.ledger.hung()}))
@@ -62,14 +57,14 @@ func (p *Picker) planConfinement(v *view) (servers []confine.Server, total int) 
 			servers = append(servers, newServer(peer.name, peer.report))
 		}
 	}
-	total = p.tracker.Plan(v.info.class.Harm, servers)
+	total = p.tracker.Plan(servers)
 	return slices.DeleteFunc(servers, func(s confine.Server) bool { return s.Share == 0 }), total
 }
 
-// placeConfined sends a confined request to one of the planned servers, where it waits for one of the planned workers.
+// placeConfined sends a fatal request to one of the planned servers, where it waits for one of the planned workers.
 func (p *Picker) placeConfined(v *view) (*workerState, *peerApp, error) {
 	info, a := &v.info, v.info.attempt
-	v.look.Why, v.key.targets = WhyConfined, targetSet{confined: info.class.Key}
+	v.look.Why, v.key.targets = WhyConfined, targetSet{confined: info.class.Key, isFatal: true}
 	v.gated, v.suspects = p.set.hasWorkerGates(), false
 	if info.class.SparesCanary && !info.LocalOnly {
 		v.meant = StableSide
@@ -82,7 +77,7 @@ func (p *Picker) placeConfined(v *view) (*workerState, *peerApp, error) {
 	if p.tracker.IsPaused(info.Subject, total, info.Now) {
 		return nil, nil, ErrConfined
 	}
-	v.isApart = confine.ShouldReserve(info.class.Harm, total)
+	v.isApart = total > 1
 	chosen, share, sum := "", 0, 0
 	for _, s := range servers {
 		if s.Name == p.self {
@@ -122,11 +117,10 @@ func (p *Picker) findConfinedWorker(v *view, share int) (*workerState, error) {
 				continue
 			}
 			w.reserved = w.reserved || v.isApart
-			if v.isFull(w) || !p.tracker.HasRoom(info.Subject, w.ID, v.isApart, info.Now) {
+			if v.isFull(w) || v.isAtLimit(w) {
 				continue
 			}
-			if v.isApart && info.class.Harm != confine.Slows && info.attempt != nil &&
-				p.tracker.HasBystanders(w.ID, info.Now.Sub(info.attempt.ArrivedAt), info.Now) {
+			if v.isApart && info.attempt != nil && p.tracker.HasBystanders(w.ID, info.Now.Sub(info.attempt.ArrivedAt), info.Now) {
 				return nil, ErrFull
 			}
 			return w, nil
@@ -140,18 +134,18 @@ func (v *view) isFull(w *workerState) bool {
 	return v.set.MaxConnections > 0 && w.load() >= v.set.MaxConnections || v.gated && w.isGateClosed(v.set, v.info.Now)
 }
 
-// isKeptForLight reports whether a request leaves a worker to light ones. A heavy request leaves the last worker here that has no heavy
-// one, for as long as it will take itself. A route that begins to pile up briefly leaves the first half.
+// isKeptForLight reports whether a heavy request leaves a worker to light ones. It leaves the last worker here that has no heavy request,
+// for as long as it will take itself.
 func (v *view) isKeptForLight(w *workerState, l *ledger) bool {
-	const pilingWait = 100 * time.Millisecond
-	waited := v.info.Now.Sub(v.info.attempt.ArrivedAt)
-	if v.info.class.IsPilingUp {
-		return waited < pilingWait && slices.Index(l.order, w) < len(l.order)/2
-	}
-	if waited >= v.info.class.Cost {
+	if v.info.Now.Sub(v.info.attempt.ArrivedAt) >= v.info.class.Cost {
 		return false
 	}
 	return l.heavy > 0 && !slices.ContainsFunc(l.order, func(other *workerState) bool {
 		return other != w && other.heavy == 0 && !other.avoided()
 	})
+}
+
+// isAtLimit reports whether a worker has all the confined requests that it bears.
+func (v *view) isAtLimit(w *workerState) bool {
+	return v.info.class.Harm != "" && !v.tracker.HasRoom(v.info.Subject, w.ID, v.info.Now)
 }

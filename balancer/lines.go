@@ -33,10 +33,14 @@ type targetSet struct {
 	confined string       // the key under which it is confined
 	side     Side
 	isHeavy  bool
+	isFatal  bool // only the planned workers may get it
 }
 
+// yields reports whether a target may have no room for the request, and still have some for ordinary ones.
+func (s targetSet) yields() bool { return s.isHeavy || s.confined != "" }
+
 // isFixed reports whether no other server could serve the request. It then waits here, even if a peer has forwarded it.
-func (s targetSet) isFixed() bool { return s.home != nil || s.confined != "" }
+func (s targetSet) isFixed() bool { return s.home != nil || s.isFatal }
 
 // contentionTime is how long after the last wait the demand of clients and routes is measured.
 const contentionTime = 2 * time.Second

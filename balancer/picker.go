@@ -39,12 +39,11 @@ type Picker struct {
 
 	hashed      Settings // set with PolicyHash, for PickInfo.ByAddress
 	hasSessions bool
-	stickyAt    time.Time // when a request last asked for its own worker
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {
 	p := &Picker{self: self, tracker: confine.NewTracker(self, t.signalHarm), links: l, totals: t, ledger: newLedger(), peers: newPeerSet()}
-	p.view.scratch = scratch{selfHash: hashName(self), turns: &p.turns}
+	p.view.scratch = scratch{selfHash: hashName(self), turns: &p.turns, tracker: p.tracker}
 	p.Configure(DefaultSettings())
 	return p
 }
@@ -171,9 +170,9 @@ func (v *view) begin(p *Picker, info *PickInfo, look *Decision) {
 	v.here, v.rank, v.meant, v.key = nil, 0, AnySide, queueKey{}
 	v.rand, v.info.Repeatable = info.Rand, info.Repeatable && !p.set.NoRetry
 	v.chooseSide()
-	v.gated = info.Request && !info.Ungated && info.class.Harm == "" && p.set.hasGates()
+	v.gated = info.Request && !info.Ungated && !info.class.Harm.IsFatal() && p.set.hasGates()
 	if v.gated && info.attempt != nil {
-		v.key = queueKey{targetSet{side: v.meant, isHeavy: info.class.IsHeavy || info.class.IsPilingUp}, info.attempt.priority}
+		v.key = queueKey{targetSet{side: v.meant, isHeavy: info.class.IsHeavy, confined: info.class.Key}, info.attempt.priority}
 	}
 	v.isSticky = p.set.tied()
 	v.suspects, v.picks = info.Request && p.canAvoidSuspects(!info.LocalOnly) && p.set.findsSuspects(), p.picks

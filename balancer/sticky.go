@@ -5,28 +5,30 @@ import (
 	"time"
 )
 
-// chooseTarget tries the client's own worker, then the workers for confined requests, and then any. A request that would end its own
-// worker does not go there, because that has the sessions of other clients too.
+// chooseTarget tries the client's own worker, and then any. A request that would end its worker goes only to the workers for such
+// requests, because its own has the sessions of other clients too.
 func (p *Picker) chooseTarget(info *PickInfo, look *Decision) (w *workerState, peer *peerApp, err error) {
 	v, harm := &p.view, info.class.Harm
-	if info.Belongs != nil && !harm.IsFatal() {
+	if harm.IsFatal() {
+		v.begin(p, info, look)
+		return p.placeConfined(v)
+	}
+	if info.Belongs != nil {
 		v.begin(p, info, look)
 		v.gated, v.isSticky, v.key = false, true, queueKey{}
 		w, peer, err = v.findStickyTarget(&p.ledger)
 	}
 	switch {
 	case w != nil || peer != nil || err != nil:
-	case harm.IsFatal(), harm != "" && !p.tracker.HasSessions():
-		v.begin(p, info, look)
-		return p.placeConfined(v)
 	case harm != "" && info.attempt.findHome() != nil: // it must not change queues at each look
 		v.begin(p, info, look)
-		w = info.attempt.findHome()
+		w, v.gated = info.attempt.findHome(), false
 	default:
 		w, peer, err = p.decide(info, look)
 	}
-	// With sticky clients every worker has sessions, so none can be reserved, and each takes a few confined requests.
-	if (v.isSticky || harm != "") && err == nil && peer == nil && info.Request && info.attempt != nil && p.set.hasWorkerGates() {
+	// A confined request that cannot wait for any worker, as under another policy, waits for the chosen one.
+	if (v.isSticky || harm != "" && !v.gated) && err == nil && peer == nil && info.Request && info.attempt != nil &&
+		p.set.hasWorkerGates() {
 		err = p.checkHome(v, w)
 	}
 	return w, peer, err
@@ -48,7 +50,7 @@ func (a *Attempt) findHome() *workerState {
 func (p *Picker) checkHome(v *view, w *workerState) error {
 	info := &v.info
 	v.gated, v.key = true, queueKey{targetSet{home: w, confined: info.class.Key}, info.attempt.priority}
-	if v.isFull(w) || p.mustQueue(v, w) || info.class.Harm != "" && !p.tracker.HasRoom(info.Subject, w.ID, false, info.Now) {
+	if v.isFull(w) || p.mustQueue(v, w) || v.isAtLimit(w) {
 		v.look.Why = WhyFull
 		return ErrFull
 	}

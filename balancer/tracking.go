@@ -17,18 +17,30 @@ func (r PickResult) RecordLoss(now time.Time) {
 	r.picker.finishRequest(r.claim, confine.Lost, now)
 }
 
+// RecordBodyEnd records that the worker has got the rest of the request's body.
+func (r PickResult) RecordBodyEnd(now time.Time) {
+	if r.claim == nil {
+		return
+	}
+	r.picker.mu.Lock()
+	defer r.picker.mu.Unlock()
+	if r.claim.subject != nil {
+		r.picker.tracker.EndUpload(r.claim.subject, r.claim.worker.ID, now)
+	}
+}
+
 func (p *Picker) startRequest(c *claim) {
 	v := &p.view
 	c.flags.confined, c.flags.heavy, c.client = v.info.class.Harm != "", v.info.class.IsHeavy, fairness.HashClient(v.info.Client)
 	if p.queues.meter != nil {
 		p.queues.meter.AddServed(v.info.class.Cost)
 	}
-	c.flags.yields = v.key.targets.isHeavy
+	c.flags.yields = v.key.targets.yields()
 	if c.worker == nil || v.info.Subject == nil {
 		return
 	}
 	c.subject = v.info.Subject
-	p.tracker.Start(c.subject, c.worker.ID, v.isApart, v.info.Now)
+	p.tracker.Start(c.subject, c.worker.ID, v.info.Now)
 	if c.flags.heavy {
 		c.worker.heavy++
 		p.ledger.heavy++
@@ -59,26 +71,19 @@ func (p *Picker) NotePulse(worker string, now time.Time) {
 func (p *Picker) NoteCrash(worker, reason string, now time.Time) (wasServing bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.tracker.NoteCrash(worker, reason, now) || !p.tracker.HasSeenRequests() && !p.used.isIdle(now, time.Second)
+	servers := 1 + len(p.peers.near) + len(p.peers.far)
+	return p.tracker.NoteCrash(worker, reason, servers, now) || !p.tracker.HasSeenRequests() && !p.used.isIdle(now, time.Second)
 }
 
 // ReportHarm returns what the peers should know about harmful requests. slots names this node's workers, whether they run or not.
 func (p *Picker) ReportHarm(slots []string, now time.Time) confine.Report {
-	const unknownLoad = 1.0 / 3
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	load := 0.0
 	for _, w := range p.ledger.order {
 		p.tracker.AddSlot(w.slot())
-		loop := &w.gate.loop
-		if loop.active+loop.idle == 0 {
-			load += unknownLoad
-		} else if !w.reserved {
-			load += loop.active / (loop.active + loop.idle)
-		}
 	}
 	p.tracker.SetSlots(slots, now)
-	return p.tracker.MakeReport(load, now)
+	return p.tracker.MakeReport(now)
 }
 
 // MergeHarm takes in the result of a peer's ReportHarm.
@@ -91,9 +96,8 @@ func (p *Picker) MergeHarm(peer string, report confine.Report, now time.Time) {
 // Confinement describes requests that are proven to harm others.
 type Confinement struct {
 	confine.Record
-	Servers  []confine.Server // that serve them
-	Workers  int              // of the app, on all servers
-	IsSticky bool             // clients stay with their workers, unless the harm is fatal
+	Servers []confine.Server // that serve them, if the harm is fatal
+	Workers int              // of the app, on all servers
 }
 
 // ListConfined returns what is confined, sorted by key.
@@ -102,8 +106,8 @@ func (p *Picker) ListConfined(now time.Time) (out []Confinement) {
 	defer p.mu.Unlock()
 	for _, record := range p.tracker.ListRecords(now) {
 		if record.IsProven() {
-			servers, total := p.planConfinement(&view{info: PickInfo{class: confine.Class{Harm: record.Harm}}})
-			out = append(out, Confinement{record, servers, total, p.tracker.HasSessions()})
+			servers, total := p.planConfinement(&view{})
+			out = append(out, Confinement{record, servers, total})
 		}
 	}
 	return out

@@ -3,6 +3,8 @@ package balancer
 import (
 	"slices"
 	"time"
+
+	"meshnode/balancer/confine"
 )
 
 // view is all that a decision looks at: this node's workers, the peers that could take the connection, and what is known of all of them. A
@@ -40,6 +42,7 @@ type signs struct {
 
 // scratch is what policies keep from one pick to the next, and what makes drawing cheap.
 type scratch struct {
+	tracker  *confine.Tracker
 	selfHash uint64
 	rand     uint64
 	turns    *turns
@@ -97,7 +100,7 @@ func (v *view) state(p *peerApp, last bool) State {
 		return StateTried
 	case !v.links.usable(p.name, v.info.Now, last):
 		return StateEjected
-	case v.gated && p.isGateClosed(v.info.Now), v.key.targets.isHeavy && v.info.Now.Before(p.gate.noHeavyUntil):
+	case v.gated && p.isGateClosed(v.info.Now), v.key.targets.yields() && v.info.Now.Before(p.gate.noHeavyUntil):
 		return StateFull
 	}
 	return StateFree

@@ -134,7 +134,7 @@ func (l *ledger) best(v *view, order policy) (out local) {
 		switch {
 		case slices.Contains(v.info.Tried, w.ID):
 			continue
-		case v.isFull(w), v.key.targets.isHeavy && v.isKeptForLight(w, l),
+		case v.isFull(w), v.gated && v.isAtLimit(w), v.key.targets.isHeavy && v.isKeptForLight(w, l),
 			w.reserved && v.info.LocalOnly && v.gated && v.peers.accepts():
 			out.limited = true
 			v.noteFull(max(v.rankOfWorker(w), v.releaseRank(nil)))

@@ -9,8 +9,8 @@ const (
 	maxDemands     = 16
 	// Fewer requests a second are often chance, unless they have to wait for long.
 	minFlood, floodWait = 10, 3 * time.Second
-	// maxTerm ends a confinement for a trial, because a load that overfills the reserved workers may be harmless on all.
-	maxTerm = 2 * time.Minute
+	// longWait shows that more confined requests come than fit. Shorter waits happen by chance, and renew no verdict.
+	longWait = 3 * time.Second
 )
 
 // NoteArrival counts a request of this server's own clients. Call it once, after Classify.
@@ -18,27 +18,76 @@ func (t *Tracker) NoteArrival(r *Request, now time.Time) {
 	r.route.arrivalsNow++
 	if r.verdict != nil && r.verdict.Harm == Occupies {
 		r.route.floodKey, r.route.floodedAt = r.verdict.Key, now
+	} else if t.isCostly(r) {
+		r.route.client.addVote(r.findClientKey())
+		r.route.host.addVote(r.listKeys()[scopeSection])
 	}
 }
 
+func (t *Tracker) isCostly(r *Request) bool {
+	return r.isHeavy || t.settings.Concurrency > 0 && r.route.usual >= slowTime && t.routes.hasQuickTraffic() && !t.routes.isMain(r.route)
+}
+
+// majority finds the key of more than two thirds of the recent requests.
+type majority struct {
+	key  string
+	lead int
+}
+
+func (m *majority) addVote(key string) {
+	const maxLead = 16
+	switch {
+	case key == m.key:
+		m.lead = min(m.lead+1, maxLead)
+	case m.lead > 2:
+		m.lead -= 2
+	default:
+		m.key, m.lead = key, 1
+	}
+}
+
+func (m *majority) exists() bool { return m.lead > 3 }
+
+// findClientKey avoids the client's whole section where it can, because the demand of other routes would count there too.
+func (r *Request) findClientKey() string {
+	if r.listKeys()[scopePath] == "" && !r.route.isSection {
+		return r.listKeys()[scopeOwnPath]
+	}
+	return r.listKeys()[scopeClient]
+}
+
+// findFloodKey returns the narrowest key that has most of the route's requests, or "" if this request is not among those.
+func (r *Request) findFloodKey() string {
+	keys, route := r.listKeys(), r.route
+	switch {
+	case route.client.exists() && route.client.key == r.findClientKey():
+		return route.client.key
+	case route.client.exists(), route.host.exists() && route.host.key != keys[scopeSection]:
+		return ""
+	case route.isSection:
+		return keys[scopeSection]
+	case route.host.exists():
+		return keys[scopeRoute]
+	}
+	return keys[scopeAllHosts]
+}
+
 // NoteWait records that a request has found no free worker for so long. workers counts the ready ones of all servers.
-func (t *Tracker) NoteWait(r *Request, waited time.Duration, workers func() int, now time.Time) {
+func (t *Tracker) NoteWait(r *Request, waited time.Duration, isRefused bool, workers func() int, now time.Time) {
 	route := r.route
 	switch {
 	case waited < slowTime || t.settings.Off:
-	case r.verdict != nil:
+	case r.verdict != nil && (isRefused || waited >= longWait):
 		t.renewVerdict(r, workers, now)
-	case r.isHeavy, t.settings.Concurrency > 0 && route.usual >= slowTime && t.routes.hasQuickTraffic() && !t.routes.isMain(route):
-		route.floodKey, route.floodedAt = r.listKeys()[scopeRoute], now
-		if route.isSection {
-			route.floodKey = r.listKeys()[scopeSection]
-		}
+	case r.verdict != nil:
+	case t.isCostly(r) && r.findFloodKey() != "":
+		route.floodKey, route.floodedAt = r.findFloodKey(), now
 		if now.Sub(t.servers[t.self].at) >= demandInterval {
 			t.onChange()
 		}
 		requests, slots := t.sumDemand(route.floodKey, 3*demandInterval, now)
 		if (requests >= minFlood || waited >= floodWait) && requests*route.cost.Seconds() > float64(max(slots, workers())) {
-			t.confineLoad(route.floodKey, Occupies, max(t.settings.Concurrency/2, 1), now)
+			t.confineLoad(Record{Key: route.floodKey, Harm: Occupies, Limit: max(t.settings.Concurrency-1, 1)}, now)
 		}
 	}
 }
@@ -48,12 +97,13 @@ func (t *Tracker) renewVerdict(r *Request, workers func() int, now time.Time) {
 	if rec.Harm.IsFatal() || now.Sub(rec.changedAt) < loadTerm/3 {
 		return
 	}
-	isHarmful := now.Sub(rec.confinedAt) < maxTerm && r.route.usual < middleMemory // longer ones are rather polls than queries
+	isHarmful := r.route.usual < middleMemory // longer ones are rather polls than queries
 	if rec.Harm == Occupies {
 		requests, slots := t.sumDemand(rec.Key, 2*ReportInterval, now)
-		isHarmful = requests*r.route.cost.Seconds() > 0.8*float64(max(slots, workers()))
+		isHarmful = requests*r.route.cost.Seconds() > float64(max(slots, workers()))
 	}
 	if isHarmful {
+		rec.HasLasted = true
 		t.publish(rec, loadTerm, now)
 	}
 }

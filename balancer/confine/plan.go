@@ -2,7 +2,6 @@ package confine
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 )
@@ -47,22 +46,18 @@ func (t *Tracker) SetSlots(names []string, now time.Time) {
 	slices.Sort(t.slots)
 }
 
-// Plan sets the Share of each server, and returns the number of all their workers. It counts slots, and not the workers that run, or the
+// Plan gives fatal requests a third of the workers, and returns the number of all. It counts slots, and not the workers that run, or the
 // requests would move on to new victims after each crash. A server that sends no reports gets no share, because it cannot keep others away.
-func (t *Tracker) Plan(harm Harm, servers []Server) (total int) {
+func (t *Tracker) Plan(servers []Server) (total int) {
 	slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(b.Name, a.Name) })
-	load := 0.0
 	for i, s := range servers {
 		report := t.servers[s.Name]
 		if s.Name == t.self {
 			report.slots = len(t.slots)
 		}
-		servers[i].Share, total, load = report.slots, total+cmp.Or(report.slots, s.Ready), load+report.load
+		servers[i].Share, total = report.slots, total+cmp.Or(report.slots, s.Ready)
 	}
 	left := total / 3
-	if harm == Occupies { // the others keep twice what they use
-		left = max(total-max(int(math.Ceil(2*load)), 1), total/6)
-	}
 	unassigned := left
 	for _, s := range servers {
 		if unassigned <= 0 { // workers that were lost before the verdict count against the third
@@ -81,9 +76,6 @@ func (t *Tracker) Plan(harm Harm, servers []Server) (total int) {
 // ListSlots returns the slots of this server that make up a share. They are the last, because the first worker often has further jobs.
 func (t *Tracker) ListSlots(share int) []string { return t.slots[max(len(t.slots)-share, 0):] }
 
-// ShouldReserve reports whether an app with so many workers can spare some for a harm.
-func ShouldReserve(harm Harm, workers int) bool { return workers > 2 || workers == 2 && harm != Slows }
-
 // Reserve keeps other requests away from a slot for a while.
 func (t *Tracker) Reserve(slot string, now time.Time) { t.keptFor[slot] = now.Add(reserveTime) }
 
@@ -91,14 +83,10 @@ func (t *Tracker) Reserve(slot string, now time.Time) { t.keptFor[slot] = now.Ad
 func (t *Tracker) IsReserved(slot, workerID string) bool {
 	_, isKept := t.keptFor[slot]
 	w := t.workers[workerID]
-	if isKept || w == nil || len(w.confined) == 0 || len(t.records) == 0 {
-		return isKept
-	}
-	rec := w.confined[0].verdict
-	return rec.Confined && (w.apart > 0 || rec.Harm == Slows && w.isJammed && !t.hasSessions)
+	return isKept || w != nil && slices.ContainsFunc(w.confined, func(r *Request) bool { return r.verdict.Harm.IsFatal() })
 }
 
-// IsPaused reports whether a confined request must be refused. It would cost the app its only worker again, or have a release refused for
+// IsPaused reports whether a fatal request must be refused. It would cost the app its only worker again, or have a release refused for
 // a fault that is not new.
 func (t *Tracker) IsPaused(r *Request, workers int, now time.Time) bool {
 	const settleTime = 2 * time.Second // in which the leader completes the deploy
@@ -112,22 +100,25 @@ func (t *Tracker) IsPaused(r *Request, workers int, now time.Time) bool {
 	if rec.Harm == Blocks {
 		pause = blockPause
 	}
-	return rec.Harm.IsFatal() && rec.IsProven() && now.Sub(rec.changedAt) < pause && t.routes.quick >= minSamples &&
-		!rec.worksMostly()
+	return now.Sub(rec.changedAt) < pause && t.routes.quick >= minSamples && !rec.worksMostly()
 }
 
-// HasRoom reports whether a worker may take another confined request. isApart says whether it is reserved for them.
-func (t *Tracker) HasRoom(r *Request, workerID string, isApart bool, now time.Time) bool {
+// HasRoom reports whether a worker may take another confined request.
+func (t *Tracker) HasRoom(r *Request, workerID string, now time.Time) bool {
 	w, rec := t.findWorker(workerID), r.verdict
-	w.holds = slices.DeleteFunc(w.holds, func(until time.Time) bool { return !now.Before(until) })
-	limit := rec.Limit
-	if isApart && (rec.Harm == Slows || !w.hasPulse) {
-		limit = 2*rec.Limit + rec.window.extra
-	}
 	if rec.Harm.IsFatal() {
 		return !now.Before(rec.resumesAt)
 	}
-	return len(w.confined)+len(w.holds) < limit
+	if w.countConfined(now) < rec.Limit {
+		return true
+	}
+	// Requests that have had twice their time to compute are waiting for something else, and the event loop would idle.
+	return rec.Harm == Occupies && w.hasPulse && len(w.confined) > 0 && now.Sub(w.confined[len(w.confined)-1].startedAt) > 2*r.route.cost
+}
+
+func (w *worker) countConfined(now time.Time) int {
+	w.holds = slices.DeleteFunc(w.holds, func(until time.Time) bool { return !now.Before(until) })
+	return len(w.confined) + len(w.holds)
 }
 
 // HasBystanders reports whether a worker has other requests that will probably end soon, and that a request should still wait for.
@@ -140,49 +131,11 @@ func (t *Tracker) HasBystanders(workerID string, waited time.Duration, now time.
 	return false
 }
 
-// freePlace may keep the place of a request for as long again. A worker goes on with a request whose client has left, and a worker that
-// serves others too needs half of its time for them.
-func (t *Tracker) freePlace(r *Request, end End, now time.Time) {
-	w, rec, took := r.worker, r.verdict, now.Sub(r.startedAt)
+// freePlace keeps the place of a request whose client has left for as long again, because the worker goes on with it.
+func (w *worker) freePlace(r *Request, end End, now time.Time) {
+	took := now.Sub(r.startedAt)
 	w.confined = slices.DeleteFunc(w.confined, func(other *Request) bool { return other == r })
-	switch {
-	case rec.Harm.IsFatal() || r.startedAt.Before(rec.confinedAt):
-	case end == Abandoned && rec.Harm == Slows:
+	if end == Abandoned && r.verdict.Harm == Slows {
 		w.holds = append(w.holds, now.Add(min(max(took, r.route.usual-took), middleMemory)))
-	case end == Answered && r.isHeavy && !r.isApart:
-		w.holds = append(w.holds, now.Add(min(took, middleMemory)))
-	case end == Answered && rec.Harm == Slows && r.isApart:
-		rec.window.addSample(r.startedAt, now)
 	}
-}
-
-// window lets reserved workers take more requests for as long as these do not delay each other. So a route that was blamed wrongly soon
-// stops waiting, and is released.
-type window struct {
-	extra     int
-	changedAt time.Time
-	samples   int // of requests that began since then
-	sum       time.Duration
-	base      time.Duration // mean time without extra requests
-}
-
-func (w *window) addSample(startedAt, now time.Time) {
-	const roundSize = 12
-	if startedAt.Before(w.changedAt) {
-		return
-	}
-	w.samples, w.sum = w.samples+1, w.sum+now.Sub(startedAt)
-	if w.samples < roundSize+2*w.extra {
-		return
-	}
-	mean := w.sum / time.Duration(w.samples)
-	if w.extra == 0 {
-		w.base = mean
-	}
-	if mean < w.base+w.base/4 {
-		w.extra = min(2*w.extra+2, maxInspected)
-	} else {
-		w.extra /= 4
-	}
-	w.changedAt, w.samples, w.sum = now, 0, 0
 }

@@ -33,27 +33,31 @@ const (
 
 // Record is the evidence against one key. Of two records for a key, the higher version counts.
 type Record struct {
-	Key          string `json:"key"`
-	Version      uint64 `json:"version"`
-	Harm         Harm   `json:"harm"`
-	Strikes      int    `json:"strikes"` // incidents
-	Confined     bool   `json:"confined"`
-	IsGuess      bool   `json:"guess"`
-	Limit        int    `json:"limit"`       // how many such requests a worker bears beside others
-	IsOnlyCanary bool   `json:"only_canary"` // the stable release has had no incident
+	Key       string `json:"key"`
+	Version   uint64 `json:"version"`
+	Harm      Harm   `json:"harm"`
+	Confined  bool   `json:"confined"`
+	Limit     int    `json:"limit"`  // how many such requests a worker bears beside others
+	HasLasted bool   `json:"lasted"` // the harm was more than a peak or a pause
 
-	// Where the last incident was, and how the worker ended.
+	Strikes      int     `json:"strikes"`     // incidents
+	Surprise     float64 `json:"surprise"`    // how unlikely they are by chance, as a logarithm
+	IsOnlyCanary bool    `json:"only_canary"` // the stable release has had no incident
+	// Where the last incident was, how the worker ended, and the result of findSender.
 	Node   string `json:"node"`
 	Worker string `json:"worker"`
 	Detail string `json:"detail"`
+	Sender uint32 `json:"sender"`
+
+	Trial Trial `json:"trial"`
 
 	// Servers send ages, because their clocks differ.
 	Age  time.Duration `json:"age"`
 	Term time.Duration `json:"term"`
 }
 
-// IsProven reports whether the key is confined on more than a guess.
-func (r *Record) IsProven() bool { return r.Confined && !r.IsGuess }
+// IsProven reports whether the key is confined, and the user should be told.
+func (r *Record) IsProven() bool { return r.Confined && r.HasLasted }
 
 func (r *Record) isNewerThan(other *Record) bool {
 	return cmp.Or(cmp.Compare(r.Version, other.Version), r.Strikes-other.Strikes, cmp.Compare(r.Node, other.Node)) > 0
@@ -61,10 +65,11 @@ func (r *Record) isNewerThan(other *Record) bool {
 
 type record struct {
 	Record
-	changedAt, confinedAt time.Time
-	answers               int // on this server, since changedAt
-	allAnswers            int // since the first strike
-	window                window
+	changedAt  time.Time
+	answers    int       // on this server, since changedAt
+	allAnswers int       // since the first strike
+	limitedAt  time.Time // when it got its present limit
+	struckAt   time.Time // since when it has strikes
 
 	awaitsRollout bool // it was proven before the rollout began
 	resumesAt     time.Time
@@ -76,7 +81,6 @@ func (r *record) worksMostly() bool { return r.allAnswers > 2*r.Strikes }
 type Report struct {
 	Release uint64   `json:"release"`
 	Slots   int      `json:"slots"` // its workers, whether they run or not
-	Load    float64  `json:"load"`  // how many workers the requests that are not confined keep busy
 	Records []Record `json:"records"`
 	// Demand is the requests a second of its own clients, for the costly routes that have to wait.
 	Demand map[string]float64 `json:"demand"`
@@ -87,7 +91,6 @@ func (r Report) IsEmpty() bool { return len(r.Records)+len(r.Demand) == 0 }
 
 type serverReport struct {
 	slots  int
-	load   float64
 	demand map[string]float64
 	at     time.Time
 }
@@ -95,11 +98,11 @@ type serverReport struct {
 func (t *Tracker) findVerdict(r *Request) (found *record) {
 	for s, key := range r.listKeys() {
 		rec := t.records[key]
-		if rec == nil || !rec.Confined || r.isExempt(s) ||
-			rec.IsGuess && rec.Strikes < 2 && t.hasSessions || rec.IsOnlyCanary && r.IsStable {
+		if rec == nil || !rec.Confined || r.isExempt(s) || rec.IsOnlyCanary && r.IsStable ||
+			rec.Harm == Occupies && r.route.works() && !t.isCostly(r) {
 			continue
 		}
-		if found == nil || found.IsGuess || rec.IsProven() && rec.Harm.IsFatal() { // the widest, so that the narrower ones expire
+		if found == nil || rec.Harm.IsFatal() { // the widest, so that the narrower ones expire
 			found = rec
 		}
 	}
@@ -113,7 +116,7 @@ func (t *Tracker) findOrAddRecord(key string) *record {
 	}
 	if len(t.records) >= maxRecords {
 		t.droppedRecords++
-		spare := slices.DeleteFunc(slices.Collect(maps.Values(t.records)), (*record).IsProven)
+		spare := slices.DeleteFunc(slices.Collect(maps.Values(t.records)), func(rec *record) bool { return rec.Confined })
 		if len(spare) == 0 {
 			return nil
 		}
@@ -133,7 +136,7 @@ func (t *Tracker) publish(rec *record, term time.Duration, now time.Time) {
 
 // clearRecord keeps the record for a while, or another server's older version would bring the blame back.
 func (t *Tracker) clearRecord(rec *record, now time.Time) {
-	rec.Record, rec.allAnswers = Record{Key: rec.Key, Version: rec.Version}, 0
+	*rec = record{Record: Record{Key: rec.Key, Version: rec.Version}}
 	t.publish(rec, clearedTerm, now)
 }
 
@@ -160,11 +163,11 @@ func (t *Tracker) ListRecords(now time.Time) (records []Record) {
 }
 
 // MakeReport returns what the other servers need to know.
-func (t *Tracker) MakeReport(load float64, now time.Time) Report {
+func (t *Tracker) MakeReport(now time.Time) Report {
 	demand := t.listDemand(now)
-	t.servers[t.self] = serverReport{len(t.slots), load, demand, now}
+	t.servers[t.self] = serverReport{len(t.slots), demand, now}
 	records := slices.DeleteFunc(t.ListRecords(now), func(r Record) bool { return !r.Confined && r.Age > 2*ReportInterval })
-	return Report{Release: t.settings.Release, Slots: len(t.slots), Load: load, Records: records, Demand: demand}
+	return Report{Release: t.settings.Release, Slots: len(t.slots), Records: records, Demand: demand}
 }
 
 // MergeReport takes in another server's report.
@@ -172,7 +175,7 @@ func (t *Tracker) MergeReport(server string, report Report, now time.Time) {
 	if report.Release != t.settings.Release {
 		return
 	}
-	t.servers[server] = serverReport{report.Slots, report.Load, report.Demand, now}
+	t.servers[server] = serverReport{report.Slots, report.Demand, now}
 	for _, theirs := range report.Records {
 		if theirs.Term-theirs.Age < time.Second { // it may have expired here, and must not travel back and forth
 			continue
@@ -182,9 +185,12 @@ func (t *Tracker) MergeReport(server string, report Report, now time.Time) {
 			continue
 		}
 		isNew := theirs.Confined && !ours.Confined
+		if isNew || theirs.Limit != ours.Limit {
+			ours.limitedAt = now
+		}
 		ours.Record, ours.changedAt, ours.answers = theirs, now.Add(-theirs.Age), 0
+		ours.struckAt = cmp.Or(ours.struckAt, ours.changedAt)
 		if isNew {
-			ours.confinedAt, ours.window = now, window{}
 			t.markOpenRequests()
 			t.onChange() // the others need this server's slots for their plan
 		}

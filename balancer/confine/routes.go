@@ -24,6 +24,7 @@ type route struct {
 	id        uint32
 	isSection bool // it stands for the routes of a section that were seen only once
 	open      int
+	isVictim  bool // in a trial, which compares it with what was usual before
 
 	samples    int
 	usual      time.Duration // until the response begins
@@ -34,12 +35,19 @@ type route struct {
 	startsNow, arrivalsNow float64
 	starts, quick          float64
 
-	harmlessOpen float64   // mean number of open requests while no route was late
-	slowSince    time.Time // start of its oldest request, while none is quick
-	lastOnTime   time.Time // start of the newest request that was answered in the usual time
+	bearable     map[*route]peak // the most requests of each route that one of its own has overtaken
+	unwellAt     time.Time       // start of a request that was late with no crowd ahead of it
+	harmlessOpen float64         // mean number of open requests while there were no victims
+	slowSince    time.Time       // start of its oldest request, while none is quick
+	lastOnTime   time.Time       // start of the newest request that was answered in the usual time
 
-	floodKey  string // under which its demand is reported
-	floodedAt time.Time
+	floodKey     string // under which its demand is reported
+	floodedAt    time.Time
+	client, host majority
+}
+
+func newRoute(id uint32, isSection bool) *route {
+	return &route{id: id, isSection: isSection, bearable: make(map[*route]peak)}
 }
 
 func (r *route) lateTime() time.Duration { return 4*r.usual + 100*time.Millisecond }
@@ -55,7 +63,9 @@ func (r *route) addSample(startedAt time.Time, took, cost time.Duration, isHeavy
 	}
 	r.samples++
 	weight := 1 / float64(min(r.samples, costSamples))
-	r.usual += time.Duration(float64(took-r.usual) / float64(min(r.samples, usualSamples)))
+	if !r.isVictim {
+		r.usual += time.Duration(float64(took-r.usual) / float64(min(r.samples, usualSamples)))
+	}
 	r.cost += time.Duration(weight * float64(cost-r.cost))
 	r.heavyShare *= 1 - weight
 	if isHeavy {
@@ -84,7 +94,7 @@ func (t *routeTable) findRoute(r *Request) *route {
 		return found
 	}
 	if t.byName == nil {
-		t.byName, t.seen, t.rest = make(map[string]*route), new([1024]uint32), route{isSection: true}
+		t.byName, t.seen, t.rest = make(map[string]*route), new([1024]uint32), *newRoute(0, true)
 		t.byName[""] = &t.rest
 	}
 	id := crc32.ChecksumIEEE(name)
@@ -101,7 +111,7 @@ func (t *routeTable) findRoute(r *Request) *route {
 		t.overflow++
 		found = &t.rest
 	default:
-		found = &route{id: id, isSection: isFirstSight}
+		found = newRoute(id, isFirstSight)
 		t.byName[string(name)] = found
 	}
 	return found
@@ -119,7 +129,7 @@ func fadeFactor(elapsed, memory time.Duration) float64 {
 
 func (t *routeTable) fade(elapsed time.Duration, isCalm bool) {
 	short, middle, long := fadeFactor(elapsed, shortMemory), fadeFactor(elapsed, middleMemory), fadeFactor(elapsed, longMemory)
-	calm := fadeFactor(elapsed, gatherTime)
+	calm := fadeFactor(elapsed, 3*shortMemory)
 	t.quick, t.quickNow = long*t.quick, middle*t.quickNow
 	for _, r := range t.byName {
 		r.startsNow, r.starts, r.quick = short*r.startsNow, long*r.starts, long*r.quick

@@ -2,46 +2,42 @@ package confine
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
 const (
-	minLate  = 3 // late requests that are no chance
-	minCrowd = 3 // requests on one worker that can exhaust something
-	// gatherTime is how long a route that begins to pile up is kept off half of the workers, which then stay quick until the verdict.
-	gatherTime = 3 * time.Second
+	minCrowd   = 3  // requests on one worker that can exhaust something
+	minVictims = 3  // late requests in a row that are no chance
+	maxTried   = 16 // of those, in one check
 )
 
 // checkSlowdown looks for requests that hold what others wait for inside a worker, such as its database connections. It reports whether
-// any requests are late.
-func (t *Tracker) checkSlowdown(now time.Time) bool {
-	var late []*Request
+// there are victims.
+func (t *Tracker) checkSlowdown(now time.Time) (hasVictims bool) {
 	for _, w := range t.order {
-		found := w.listLate(now)
-		if w.apart == 0 {
-			late = append(late, found...)
-		}
-		if len(w.confined) == 0 {
-			continue
-		}
-		rec := w.confined[0].verdict
-		w.isJammed = len(found) > 0 && len(w.confined) >= min(minCrowd, rec.Limit+1)
-		isLimitTooHigh := len(found) >= minLate && w.apart == 0 && len(w.confined) <= rec.Limit &&
-			w.confined[0].startedAt.After(rec.confinedAt)
-		if rec.Harm == Slows && rec.Limit > 1 && isLimitTooHigh && now.Sub(rec.changedAt) > time.Second {
-			rec.Limit /= 2
-			t.publish(rec, loadTerm, now)
+		t.measureOvertaking(w, now)
+	}
+	for _, w := range t.order {
+		victims := w.listVictims(now)
+		for len(victims) > 0 {
+			route := victims[0].route
+			isOther := func(r *Request) bool { return r.route != route }
+			row := slices.DeleteFunc(slices.Clone(victims), isOther)
+			victims = slices.DeleteFunc(victims, func(r *Request) bool { return !isOther(r) })
+			if len(row) >= minVictims {
+				hasVictims = true
+				t.judgeTrials(row[:min(len(row), maxTried)], now)
+				t.blameCrowd(row, now)
+			}
 		}
 	}
-	if len(late) < minLate {
-		return false
-	}
-	t.blameCrowd(late, now)
-	return true
+	return hasVictims
 }
 
-// listLate returns the requests that take much longer than their routes usually do, and marks the routes that are slow.
-func (w *worker) listLate(now time.Time) (late []*Request) {
+// listVictims returns the requests that take much longer than their routes usually do, the oldest first. One that a later request of its
+// route has overtaken in time belongs to the latency tail. It also marks the routes that are slow.
+func (w *worker) listVictims(now time.Time) (late []*Request) {
 	for r := range w.listOpen {
 		waited := now.Sub(r.startedAt)
 		if w.hasPulse { // only the time counts in which the event loop ran
@@ -50,10 +46,11 @@ func (w *worker) listLate(now time.Time) (late []*Request) {
 		if waited >= slowTime && r.route.slowSince.IsZero() {
 			r.route.slowSince = now.Add(-waited)
 		}
-		if r.route.quick >= minSamples && waited >= r.route.lateTime() && r.verdict == nil && !r.IsPoll {
+		if r.route.quick >= minSamples && waited >= r.route.lateTime() && r.verdict == nil && !r.IsPoll && !w.wasOnTimeSince(r) {
 			late = append(late, r)
 		}
 	}
+	slices.Reverse(late)
 	return late
 }
 
@@ -70,37 +67,36 @@ func (r *route) mayHaveDelayed(victim *route) bool {
 	return wasSlowFirst || isFlooded
 }
 
-// blameCrowd begins with the oldest victims, because they have the fewest other victims ahead of them.
-func (t *Tracker) blameCrowd(late []*Request, now time.Time) {
-	const maxVictims, maxLimit = 16, 4
-	slices.SortFunc(late, func(a, b *Request) int { return a.startedAt.Compare(b.startedAt) })
-	var tried []*Request
-	for _, victim := range late {
-		isAlike := func(r *Request) bool {
-			return r.worker == victim.worker && r.route == victim.route && (r.client == victim.client || len(tried) >= maxVictims/2)
+// blameCrowd begins a trial if more requests of one kind were ahead of the first victims than their route is known to bear. If not, the
+// route is late for another reason, and what piles up later is an effect.
+func (t *Tracker) blameCrowd(row []*Request, now time.Time) {
+	route := row[0].route
+	if route.quick < 4*minSamples || route.unwellAt.After(route.lastOnTime) { // it was not well before
+		return
+	}
+	isExplained := false
+	for i, victim := range row[:min(len(row), maxTried)] {
+		crowd := findCrowd(victim, now)
+		isExplained = isExplained || len(crowd) > 0 || victim.besideLately > 0
+		if !isExplained && i+1 == minVictims {
+			route.unwellAt = victim.startedAt
+			return
 		}
-		if len(tried) == maxVictims || slices.ContainsFunc(tried, isAlike) {
-			continue
-		}
-		tried = append(tried, victim)
-		crowd := findCrowd(victim)
 		key := t.findCommonKey(crowd, victim)
-		if key == "" {
-			continue
-		}
-		others := slices.DeleteFunc(slices.Clone(late), func(r *Request) bool { return r.isNamedBy(key) })
-		if float64(len(others)) >= max(minLate, victim.route.startsNow/20) { // every busy route has a few late requests
-			t.confineLoad(key, Slows, min(len(crowd)/2, maxLimit), now)
+		if key != "" && len(row)-i >= minVictims {
+			trial := t.startTrial(victim, crowd[0].route, now)
+			t.confineLoad(Record{Key: key, Harm: Slows, Limit: trial.SafeLimit, Trial: trial}, now)
 			return
 		}
 	}
 }
 
 // findCrowd returns the requests that may have delayed a victim, if they are most of what has piled up ahead of it.
-func findCrowd(victim *Request) (crowd []*Request) {
+func findCrowd(victim *Request, now time.Time) (crowd []*Request) {
+	counts := victim.worker.countAhead(victim.startedAt)
 	ahead := 0
 	for r := range victim.worker.listOpen {
-		if !r.startedAt.Before(victim.startedAt) || !r.route.isPilingUp() || r.IsPoll {
+		if !r.startedAt.Before(victim.startedAt) || r.IsPoll || counts[r.route] <= victim.route.findBearable(r.route, now) {
 			continue
 		}
 		// Behind confined requests, any route piles up. A second culprit is one that was never quick.
@@ -121,28 +117,33 @@ func findCrowd(victim *Request) (crowd []*Request) {
 
 // keepLargestSection lets two culprits be found one after the other.
 func keepLargestSection(crowd []*Request) []*Request {
+	findSection := func(r *Request) string { return strings.TrimSuffix(r.listKeys()[scopeSection], r.formatHost()) }
 	counts, largest := make(map[string]int), ""
 	for _, r := range crowd {
-		section := r.listKeys()[scopeSection]
+		section := findSection(r)
 		counts[section]++
 		if counts[section] > counts[largest] {
 			largest = section
 		}
 	}
-	return slices.DeleteFunc(crowd, func(r *Request) bool { return r.listKeys()[scopeSection] != largest })
+	return slices.DeleteFunc(crowd, func(r *Request) bool { return findSection(r) != largest })
 }
 
 // findCommonKey returns the narrowest key that most of the crowd has and the victim has not, or "".
 func (t *Tracker) findCommonKey(crowd []*Request, victim *Request) string {
-	for s := scopeClient; s < scopes; s++ {
-		counts := make(map[string]int)
+	for _, s := range []scope{scopeOwnPath, scopeClient, scopeRoute, scopeSection, scopeAllHosts} {
+		groups := make(map[string][]*Request)
 		for _, r := range crowd {
-			if s == scopeClient && r.client == victim.client || s > scopeClient && (r.route == victim.route || t.routes.isMain(r.route)) {
+			key := r.listKeys()[s]
+			if key == "" || key == victim.listKeys()[s] && (s != scopeSection || r.route == victim.route) ||
+				s > scopeClient && t.routes.isMain(r.route) {
 				continue
 			}
-			key := r.listKeys()[s]
-			counts[key]++
-			if key != "" && counts[key] >= minCrowd && (4*counts[key] >= 3*len(crowd) || s == scopeRoute && 3*counts[key] > len(crowd)) {
+			group := append(groups[key], r)
+			groups[key] = group
+			isMost := 4*len(group) >= 3*len(crowd) || s == scopeRoute && 3*len(group) > len(crowd)
+			hasSeveral := slices.ContainsFunc(group, func(other *Request) bool { return other.findSender(s) != r.findSender(s) })
+			if len(group) >= minCrowd && isMost && (hasSeveral || r.findSender(s) == 0) {
 				return key
 			}
 		}
@@ -150,13 +151,14 @@ func (t *Tracker) findCommonKey(crowd []*Request, victim *Request) string {
 	return ""
 }
 
-func (t *Tracker) confineLoad(key string, harm Harm, limit int, now time.Time) {
-	rec := t.findOrAddRecord(key)
-	if rec == nil || rec.Confined {
+// confineLoad leaves a key alone that was cleared a moment ago, or a trial that has failed would begin again at once.
+func (t *Tracker) confineLoad(verdict Record, now time.Time) {
+	rec := t.findOrAddRecord(verdict.Key)
+	if rec == nil || rec.Confined || rec.Term == clearedTerm {
 		return
 	}
-	*rec = record{Record: Record{Key: key, Version: rec.Version, Harm: harm, Confined: true, Limit: limit, Node: t.self},
-		confinedAt: now}
+	verdict.Version, verdict.Confined, verdict.Node = rec.Version, true, t.self
+	*rec = record{Record: verdict, limitedAt: now}
 	t.publish(rec, loadTerm, now)
 	t.markOpenRequests()
 }

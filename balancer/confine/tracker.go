@@ -26,8 +26,8 @@ type Tracker struct {
 	keptFor map[string]time.Time // until when a slot is reserved
 
 	readyAt               map[string]time.Time // when a slot last had a ready worker; zero if since the last SetSlots
-	hasSessions           bool
 	checkedAt, awakeSince time.Time
+	crashes               float64 // that no verdict explains; fades with longMemory
 	droppedRecords        uint64
 }
 
@@ -44,17 +44,23 @@ type Settings struct {
 type worker struct {
 	id     string
 	newest *Request // of the open requests
-	apart  int      // open requests for which it is reserved
+	served int
 
-	confined []*Request
-	isJammed bool        // other requests wait behind those
-	holds    []time.Time // places of confined requests that stay taken until then
+	confined     []*Request
+	mostConfined peak        // in the last moments
+	holds        []time.Time // places of confined requests that stay taken until then
+
+	answers map[*route]*answer
 
 	hasPulse  bool
+	firstSign time.Time
 	lastSign  time.Time     // that its event loop runs
 	silence   time.Duration // ended by a report at lastSign, and not yet charged to a request
 	resumedAt time.Time     // end of the last long silence
 	silentFor int           // checks in a row that found it blocked
+	blamed    []*record     // for that, at blamedAt
+	accused   *record       // is convicted if the loop stays blocked
+	blamedAt  time.Time
 
 	lost    []*Request // closed without a response, up to lostAt
 	lostAt  time.Time
@@ -68,28 +74,22 @@ func NewTracker(self string, onChange func()) *Tracker {
 		servers: make(map[string]serverReport), keptFor: make(map[string]time.Time), readyAt: make(map[string]time.Time)}
 }
 
-// Configure applies the settings. What was proven against a release is only a guess for the next.
+// Configure applies the settings. What was proven against a release needs one more incident in the next.
 func (t *Tracker) Configure(s Settings) {
 	isNewRelease := s.Release != t.settings.Release
 	for key, rec := range t.records {
-		isFatal := rec.IsProven() && rec.Harm.IsFatal()
+		isFatal := rec.Confined && rec.Harm.IsFatal()
 		switch {
 		case s.Off, isNewRelease && !isFatal, rec.IsOnlyCanary && s.Canary == "" && !isNewRelease:
 			delete(t.records, key)
 		case isNewRelease:
-			rec.IsGuess, rec.IsOnlyCanary, rec.answers = true, false, 0
+			rec.Confined, rec.IsOnlyCanary, rec.answers, rec.Sender = false, false, 0, 0
 		case isFatal && s.IsReplacing && !t.settings.IsReplacing:
 			rec.awaitsRollout, rec.resumesAt = true, time.Time{}
 		}
 	}
 	t.settings = s
 }
-
-// SetSessions says whether clients are tied to their workers. Then only a proven fatal harm is worth moving them.
-func (t *Tracker) SetSessions(has bool) { t.hasSessions = has }
-
-// HasSessions returns the value of SetSessions.
-func (t *Tracker) HasSessions() bool { return t.hasSessions }
 
 // Class is what is known of a request before it runs.
 type Class struct {
@@ -99,7 +99,6 @@ type Class struct {
 	Cost         time.Duration // for which it is expected to keep a worker from others
 	IsHeavy      bool          // it blocks an event loop for long, while quick requests come too
 	SparesCanary bool          // it ends workers of the stable release too
-	IsPilingUp   bool          // its route has just begun to do so, and should stay off half of the workers
 }
 
 // Classify must be called before each attempt to place a request.
@@ -116,9 +115,6 @@ func (t *Tracker) Classify(r *Request) Class {
 	if r.verdict != nil {
 		c.Harm, c.Key = r.verdict.Harm, r.verdict.Key
 		c.SparesCanary = t.settings.Canary != "" && c.Harm.IsFatal() && !r.verdict.IsOnlyCanary
-	} else if r.route.open > 0 && (r.route.samples == 0 || !r.route.slowSince.IsZero()) && !r.isHeavy && !r.IsPoll && !t.settings.Off {
-		isRecent := r.route.slowSince.IsZero() || t.checkedAt.Sub(r.route.slowSince) < gatherTime
-		c.IsPilingUp = isRecent && r.route.isPilingUp() && t.routes.hasQuickTraffic() && !t.routes.isMain(r.route)
 	}
 	return c
 }
@@ -126,34 +122,36 @@ func (t *Tracker) Classify(r *Request) Class {
 func (t *Tracker) findWorker(id string) *worker {
 	w := t.workers[id]
 	if w == nil {
-		w = &worker{id: id}
+		w = &worker{id: id, answers: make(map[*route]*answer)}
 		t.workers[id], t.order = w, append(t.order, w)
 	}
 	return w
 }
 
 // Start records that a local worker has got the request. Finish must follow.
-func (t *Tracker) Start(r *Request, workerID string, isApart bool, now time.Time) {
+func (t *Tracker) Start(r *Request, workerID string, now time.Time) {
 	w := t.findWorker(workerID)
+	if w.served == 0 {
+		w.firstSign = now
+	}
+	w.served++
 	if w.newest == nil {
 		w.lastSign, w.silence = now, 0
 	} else {
 		w.newest.next = r
 	}
-	r.worker, r.startedAt, r.isApart, r.loopTime, r.hasBlocked = w, now, isApart, 0, false
+	r.worker, r.startedAt, r.loopTime, r.hasBlocked = w, now, 0, false
+	beside := w.countConfined(now)
+	if beside >= w.mostConfined.n || now.Sub(w.mostConfined.at) > 2*slowTime {
+		w.mostConfined = peak{beside, now}
+	}
+	r.besideLately = w.mostConfined.n
 	r.prev, r.next, w.newest = w.newest, nil, r
-	w.countRequest(r, 1)
+	r.route.open++
 	r.route.starts++
 	r.route.startsNow++
 	if r.verdict != nil {
 		w.confined = append(w.confined, r)
-	}
-}
-
-func (w *worker) countRequest(r *Request, n int) {
-	r.route.open += n
-	if r.isApart {
-		w.apart += n
 	}
 }
 
@@ -194,6 +192,7 @@ func (t *Tracker) endSilence(w *worker, now time.Time) time.Duration {
 		w.resumedAt = now
 	}
 	w.lastSign, w.silentFor = now, 0
+	t.pardonPause(w, now)
 	return silence
 }
 
@@ -205,6 +204,7 @@ const (
 	Answered  End = iota // the response has begun, whatever its status
 	Lost                 // the worker has closed the connection
 	Abandoned            // the client or the node has given up
+	paused               // its body is slow in coming
 )
 
 // Finish records the end of a request. Only the first call after Start counts.
@@ -215,13 +215,13 @@ func (t *Tracker) Finish(r *Request, end End, now time.Time) {
 	}
 	if end == Answered {
 		t.recordAnswer(r, now)
-	} else if end == Lost {
+	} else if end == Lost && !r.IsUploading {
 		w.keepLost(r, now)
 	}
 	if r.verdict != nil {
-		t.freePlace(r, end, now)
+		w.freePlace(r, end, now)
 	}
-	w.countRequest(r, -1)
+	r.route.open--
 	if r.prev != nil {
 		r.prev.next = r.next
 	}
@@ -238,6 +238,12 @@ func (t *Tracker) recordAnswer(r *Request, now time.Time) {
 	w, took, cost := r.worker, now.Sub(r.startedAt), r.loopTime
 	if !w.hasPulse && t.settings.Concurrency > 0 {
 		cost = took / time.Duration(t.settings.Concurrency)
+	}
+	if r.verdict == nil && r.route.quick >= 1 {
+		w.noteAnswer(r, took < r.route.lateTime())
+	}
+	if r.verdict == nil && r.route.isVictim {
+		t.raiseLimits(r.route, r.countConfinedAhead(), now)
 	}
 	r.route.addSample(r.startedAt, took, cost, r.loopTime >= heavyTime)
 	if took < slowTime && r.loopTime < heavyTime && r.verdict == nil {
@@ -262,14 +268,35 @@ func (t *Tracker) Check(now time.Time) bool {
 	if elapsed > restTime {
 		t.awakeSince = now
 	}
-	t.checkedAt = now
+	t.checkedAt, t.crashes = now, t.crashes*fadeFactor(elapsed, longMemory)
 	t.DropExpired(now)
 	t.dropEndedWorkers(now)
 	for _, w := range t.order {
+		t.pauseUploads(w, now)
 		t.checkBlocked(w, now)
 	}
+	t.markVictims()
 	t.routes.fade(elapsed, !t.checkSlowdown(now))
 	return true
+}
+
+// pauseUploads stops following the requests whose bodies are slow, or one client could hold all places of a confined route.
+func (t *Tracker) pauseUploads(w *worker, now time.Time) {
+	for r, n := w.newest, 0; r != nil && n < maxInspected; n++ {
+		older := r.prev
+		if r.IsUploading && now.Sub(r.startedAt) >= 2*checkInterval {
+			t.Finish(r, paused, now)
+		}
+		r = older
+	}
+}
+
+// EndUpload records that the worker has the whole body of a request that it has yet to answer.
+func (t *Tracker) EndUpload(r *Request, workerID string, now time.Time) {
+	r.IsUploading = false
+	if r.worker == nil {
+		t.Start(r, workerID, now)
+	}
 }
 
 func (t *Tracker) dropEndedWorkers(now time.Time) {

@@ -12,6 +12,7 @@ type testServer struct {
 	*Tracker
 	now      time.Time
 	requests int
+	host     string
 }
 
 func newTestServer(name string) *testServer {
@@ -26,16 +27,17 @@ func (s *testServer) send(line string) *Request {
 	s.now, s.requests = s.now.Add(10*time.Millisecond), s.requests+1
 	r := &Request{}
 	r.Reset([]byte(line), netip.AddrFrom4([4]byte{10, 0, byte(s.requests >> 8), byte(s.requests)}))
+	r.SetHost([]byte(s.host))
 	s.Check(s.now)
 	s.Classify(r)
-	s.Start(r, fmt.Sprint(s.requests), false, s.now)
+	s.Start(r, fmt.Sprint(s.requests), s.now)
 	return r
 }
 
 func (s *testServer) crash(r *Request, end End) {
 	id := r.worker.id
 	s.Finish(r, end, s.now)
-	s.NoteCrash(id, "", s.now)
+	s.NoteCrash(id, "", 1, s.now)
 }
 
 func (s *testServer) expectProven(t *testing.T, want string) {
@@ -62,11 +64,54 @@ func TestNarrowestCommonKeyIsConfined(t *testing.T) {
 	} {
 		for _, end := range []End{Lost, Answered} {
 			s := newTestServer("a")
+			s.Check(s.now)
+			w := s.findWorker("other") // it has served a large site for long, so no leak ends the workers
+			w.served, w.lastSign, s.routes.quick = 100_000, s.now, 100_000
 			for _, line := range lines {
 				s.crash(s.send(line), end)
 			}
 			s.expectProven(t, want)
 		}
+	}
+}
+
+func TestOneClientConvictsOnlyItself(t *testing.T) {
+	s := newTestServer("a")
+	for i := range 6 {
+		s.requests = 98
+		s.crash(s.send(fmt.Sprint("GET /a/", 10+i)), Lost)
+	}
+	s.expectProven(t, "GET /a/* from 10.0.0.99")
+}
+
+func TestOneTenantConvictsOnlyItself(t *testing.T) {
+	for want, hosts := range map[string][]string{
+		"GET /a at one.test": {"one.test", "ONE.test:8443", "one.test.", "one.test"},
+		"GET /a":             {"one.test", "two.test", "three.test"},
+	} {
+		s := newTestServer("a")
+		for _, s.host = range hosts {
+			s.crash(s.send("GET /a"), Lost)
+		}
+		s.expectProven(t, want)
+	}
+}
+
+func TestUploadIsBlamedOnlyOnceItsBodyHasCome(t *testing.T) {
+	for want, hasEnded := range map[string]bool{"POST /a": true, "": false} {
+		s := newTestServer("a")
+		for range 4 {
+			r := s.send("POST /a")
+			id := r.worker.id
+			r.IsUploading, s.now = true, s.now.Add(time.Second)
+			s.Check(s.now)
+			if hasEnded {
+				s.EndUpload(r, id, s.now)
+			}
+			s.Finish(r, Lost, s.now)
+			s.NoteCrash(id, "", 1, s.now)
+		}
+		s.expectProven(t, want)
 	}
 }
 
@@ -82,16 +127,16 @@ func TestServersAddUpTheirEvidenceAndReleaseTogether(t *testing.T) {
 	a, b := newTestServer("a"), newTestServer("b")
 	b.now, b.requests = b.now.Add(-time.Hour), 1000
 	a.crash(a.send("GET /a"), Lost)
-	b.MergeReport("a", a.MakeReport(0, a.now), b.now)
+	b.MergeReport("a", a.MakeReport(a.now), b.now)
 	b.crash(b.send("GET /a"), Lost)
-	stale := b.MakeReport(0, b.now)
+	stale := b.MakeReport(b.now)
 	a.MergeReport("b", stale, a.now)
 	a.expectProven(t, "GET /a")
 	for range 200 {
 		a.Finish(a.send("GET /a"), Answered, a.now)
 	}
 	a.MergeReport("b", stale, a.now)
-	b.MergeReport("a", a.MakeReport(0, a.now), b.now)
+	b.MergeReport("a", a.MakeReport(a.now), b.now)
 	a.expectProven(t, "")
 	b.expectProven(t, "")
 }
@@ -115,7 +160,7 @@ func TestPlanStaysWhileItsWorkersAreDownAndSkipsOlderServers(t *testing.T) {
 	s := newTestServer("a")
 	s.MergeReport("b", Report{Slots: 2}, s.now)
 	servers := []Server{{Name: "a", Ready: 2}, {Name: "b"}, {Name: "old", Ready: 2}}
-	total := s.Plan(Crashes, servers)
+	total := s.Plan(servers)
 	if fmt.Sprint(total, servers) != "6 [{old 2 0} {b 0 2} {a 2 0}]" {
 		t.Error(total, servers)
 	}
@@ -123,7 +168,7 @@ func TestPlanStaysWhileItsWorkersAreDownAndSkipsOlderServers(t *testing.T) {
 
 func TestOneIncidentDoesNotMakeALoadFatal(t *testing.T) {
 	s := newTestServer("a")
-	s.confineLoad("GET /a", Slows, 2, s.now)
+	s.confineLoad(Record{Key: "GET /a", Harm: Slows, Limit: 2}, s.now)
 	for _, want := range []Harm{Slows, Crashes} {
 		s.crash(s.send("GET /a"), Lost)
 		got := s.Classify(s.send("GET /a")).Harm
@@ -189,7 +234,7 @@ func BenchmarkRequest(b *testing.B) {
 		r.Reset(line, netip.IPv6Loopback())
 		s.Check(s.now)
 		s.Classify(r)
-		s.Start(r, "shop/0#1", false, s.now)
+		s.Start(r, "shop/0#1", s.now)
 		s.Finish(r, Answered, s.now)
 	}
 }

@@ -1,7 +1,8 @@
 'use strict';
 // The app of the scenarios in balancer/sim/traffic. /?block=5&wait=50&then=9 holds the event loop for 5 ms, waits 50 ms as for a database,
 // and holds it for 9 ms more. With call=HOST:PORT it asks its own site in place of the wait. /broken always fails.
-// query=10 holds one of five database connections, and throw is an uncaught exception.
+// query=10 holds one of five database connections, and throw is an uncaught exception. upload waits for the body first.
+// stream=5000 keeps the response open for so long.
 // It blocks without computing, so six workers behave as on six cores. The file FAULT_FILE holds "SERVER FAULT".
 const cluster = require('cluster');
 const fs = require('fs');
@@ -38,6 +39,8 @@ function runQuery(ms, then) {
 
 function serve(request, response) {
   const { pathname, searchParams: query } = new URL(request.url, 'http://app');
+  if (query.has('upload') && !request.complete) return request.on('end', () => serve(request, response)).resume();
+  if (query.has('stream')) return response.writeHead(200).write(server, () => setTimeout(() => response.end(), query.get('stream')));
   const end = (status = 200) => {
     block(Number(query.get('then')));
     if (query.has('throw')) throw new Error('a bug in one route');
@@ -52,7 +55,7 @@ function serve(request, response) {
       .on('error', () => end(502));
   }
   if (query.has('head')) return setTimeout(() => response.end(server), wait);
-  if (query.get('query') > 0) return runQuery(Number(query.get('query')), end);
+  if (query.get('query') > 0) return runQuery(Number(query.get('query')), () => (wait ? setTimeout(end, wait) : end()));
   return wait ? setTimeout(end, wait) : end();
 }
 

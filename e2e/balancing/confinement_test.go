@@ -3,6 +3,7 @@ package balancing
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -45,10 +46,19 @@ func countRestarts(t *testing.T, n *lab.Node) map[string]uint64 {
 func TestCrashingRouteIsConfinedNamedAndReleased(t *testing.T) {
 	lab.Beside(t)
 	l, nodes := suite.StartSites(t, "-path", "/", lab.App(t, "traffic.js"))
-	c, sent := l.Client(false), 0
+	var clients []*http.Client // the requests of one alone would convict only that one
+	for i := range 3 {
+		from := fmt.Sprint("198.51.100.", i+1)
+		l.AddClientIP(from)
+		clients = append(clients, &http.Client{Transport: &http.Transport{
+			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+				return l.DialAs(ctx, from, nodes[i].Host, "80")
+			}}})
+	}
+	sent := 0
 	send := func(path string) (int, string) {
 		sent++
-		res, body, err := get(t.Context(), c, nodes[sent%3].URL(80, fmt.Sprint(path, "&n=", sent)))
+		res, body, err := get(t.Context(), clients[sent%3], nodes[sent%3].URL(80, fmt.Sprint(path, "&n=", sent)))
 		if err != nil {
 			t.Fatal(err)
 		}

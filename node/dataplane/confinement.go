@@ -43,7 +43,7 @@ func (p *Plane) shareHarm(ctx context.Context) {
 		}
 		repeat = time.After(confine.ReportInterval)
 		for _, peer := range peers {
-			if p.cluster.PeerSupports(peer.Name, feature.Confinement) {
+			if p.cluster.PeerSupports(peer.Name, feature.ConfinementTrials) {
 				sends.Go(func() { p.sendHarm(ctx, p.cluster.Client(peer), reports) })
 			}
 		}
@@ -94,6 +94,9 @@ func (p *Plane) sendHarm(ctx context.Context, peer *api.Client, reports api.Harm
 func (p *Plane) PeerRoutes() []api.Route { return []api.Route{api.OpShareHarm.Handle(p.mergeHarm)} }
 
 func (p *Plane) mergeHarm(_ context.Context, _ api.Request, reports api.HarmReports) (api.None, error) {
+	if !p.cluster.PeerSupports(reports.Node, feature.ConfinementTrials) { // its verdicts are not proven
+		return api.None{}, nil
+	}
 	for app, raw := range reports.Apps {
 		var report confine.Report
 		err := json.Unmarshal(raw, &report)
@@ -152,7 +155,7 @@ func describeConfinement(c balancer.Confinement) string {
 	switch {
 	case c.Harm.IsFatal() && c.Workers <= 1:
 		return "such requests are refused for a while after each incident"
-	case !c.Harm.IsFatal() && c.IsSticky || !confine.ShouldReserve(c.Harm, c.Workers):
+	case !c.Harm.IsFatal():
 		return fmt.Sprintf("a worker gets only %d of them at a time", c.Limit)
 	}
 	var names []string

@@ -44,6 +44,7 @@ func (x *exchange) pickTarget() balancer.Step {
 		x.subject.Reset(line, x.info.client.Addr())
 		x.subject.IsPoll = x.info.session.isPolling
 	}
+	x.subject.IsUploading = !x.req.done
 	info := balancer.PickInfo{Now: now, Rand: randUint64(), Client: x.info.client.Addr(), LocalOnly: fromPeer, Request: true,
 		Repeatable: x.info.readOnly && !x.hiddenClaim.HideFailure, Ungated: fromPeer && !x.info.queue.mayReturn,
 		ByAddress: x.info.session.byAddress, Subject: x.subject}

@@ -66,6 +66,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 			x.rec.line = rt.startLogLine(x.rec.line[:0], r)
 		}
 	}
+	x.subject.SetHost(r.Host)
 	x.info.session.unwrapRequest(r, fromPeer)
 	r.KeepUnderscores = grpc || fromPeer // the site's request_headers may have added names with underscores
 	x.req.reset(&r.Message, r.Body, true)

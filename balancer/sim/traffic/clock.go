@@ -13,26 +13,30 @@ import (
 type Run struct {
 	Length     time.Duration
 	Seed       uint64
-	AllServers bool          // clients connect to all servers, not only the first
-	NoRetries  bool          // requests cannot be retried, like POSTs
-	Workers    int           // fewer than all; 0 for all
+	AllServers bool // clients connect to all servers, not only the first
+	NoRetries  bool // requests cannot be retried, like POSTs
+	Workers    int  // in all; 0 for Workers on each server
+	NoConfine  bool
 	Lag        time.Duration // mean extra delay per message, as on a CPU-starved machine
 }
 
 // sim is a discrete-event simulation with a virtual clock.
 type sim struct {
 	Run
-	scenario Scenario
-	now      time.Duration
-	events   eventHeap
-	lastSeq  int
-	rng      *rand.Rand
-	workers  []*worker
-	requests []Request
-	results  Results
-	isSticky bool
-	homes    [Clients + 1]*worker // as in the cookie of each client
-	pending  int                  // requests that have not ended
+	scenario  Scenario
+	now       time.Duration
+	events    eventHeap
+	lastSeq   int
+	rng       *rand.Rand
+	workers   []*worker
+	perServer int // workers
+	requests  []Request
+	succeeded []bool // by the index in requests
+	results   Results
+	leakAfter int // requests after which a worker runs out of memory; 0 for never
+	isSticky  bool
+	homes     [Clients + 1]*worker // as in the cookie of each client
+	pending   int                  // requests that have not ended
 	// send passes a request to the balancer under test, which calls c.done once unless the client has given up.
 	send func(c *call)
 	// These may be nil.
@@ -73,6 +77,7 @@ func newSim(scenario Scenario, run Run) *sim {
 	if scenario.rate != nil {
 		s.requests = scenario.Requests(run.Length, run.Seed)
 	}
+	s.perServer = max(Workers, (run.Workers+Servers-1)/Servers)
 	for i := range cmp.Or(run.Workers, Servers*Workers) {
 		s.workers = append(s.workers, newWorker(s, i))
 	}
@@ -102,7 +107,8 @@ func (s *sim) sendAfter(d time.Duration, do func()) { s.runAfter(d+randExp(s.Lag
 func (s *sim) wallTime() time.Time { return time.Unix(1000, 0).Add(s.now) }
 
 func (s *sim) runRequests() *Results {
-	for _, request := range s.requests {
+	s.succeeded = make([]bool, len(s.requests))
+	for i, request := range s.requests {
 		if !s.AllServers {
 			request.Ingress = 0
 		}
@@ -111,12 +117,13 @@ func (s *sim) runRequests() *Results {
 			if !c.ended {
 				c.ended = true
 				s.pending--
+				s.succeeded[i] = status == 200
 				s.results[request.Group].Add(request, status, server, s.now)
 			}
 		}
 		s.pending++
 		s.runAfter(request.At, func() {
-			s.runAfter(cmp.Or(s.scenario.Timeout, request.Group.Patience()-request.Wait)+request.Wait, func() { c.done(0, 0) })
+			s.runAfter(cmp.Or(s.scenario.Timeout, request.Group.Patience()-request.Wait)+request.Wait+request.Upload, func() { c.done(0, 0) })
 			s.send(c)
 		})
 	}

@@ -24,15 +24,18 @@ func (r *Results) addRun(other *Results) {
 	}
 }
 
-func TestIncidentsMeetTheirGoals(t *testing.T) {
-	runs := uint64(seeds)
+func countRuns() uint64 {
 	if testing.Short() {
-		runs = 1
+		return 1
 	}
+	return seeds
+}
+
+func TestIncidentsMeetTheirGoals(t *testing.T) {
 	for _, in := range Incidents() {
 		t.Run(in.Name, func(t *testing.T) {
 			var ours, haproxy Results
-			for seed := range runs {
+			for seed := range countRuns() {
 				run := Run{Length: 30 * time.Second, Seed: seed, AllServers: seed < 2}
 				c := newCluster(newIncidentSim(in, run))
 				ours.addRun(c.runRequests())
@@ -134,6 +137,31 @@ func TestVariantsOfIncidents(t *testing.T) {
 	}
 }
 
+func TestIncidentsWithALatencyTail(t *testing.T) {
+	for _, in := range Incidents() {
+		if in.Goal.SuccessRate == 0 {
+			continue
+		}
+		t.Run(in.Name, func(t *testing.T) {
+			var results Results
+			for seed := range countRuns() {
+				s := newIncidentSim(in, Run{Length: 30 * time.Second, Seed: seed, AllServers: true})
+				for i := range s.requests {
+					if s.requests[i].Group != Trouble && s.rng.IntN(10) == 0 {
+						s.requests[i].Wait = time.Second
+					}
+				}
+				results.addRun(newCluster(s).runRequests())
+			}
+			good := results[During].SuccessRate()
+			t.Logf("good %.3f", good)
+			if good < 0.98 || in.IsHarmless && results[Trouble].SuccessRate() < 1 {
+				t.Errorf("good %.3f, and %.3f of the trouble", good, results[Trouble].SuccessRate())
+			}
+		})
+	}
+}
+
 func TestRecoveredRouteIsReleased(t *testing.T) {
 	const recoversAt = Margin + 10*time.Second
 	for _, name := range []string{"crash", "pool", "search"} {
@@ -150,6 +178,26 @@ func TestRecoveredRouteIsReleased(t *testing.T) {
 		last := c.confined[in.Confines]
 		if last < recoversAt || last > recoversAt+20*time.Second {
 			t.Errorf("%s recovers at %v, and is confined until %v", name, recoversAt, last)
+		}
+	}
+}
+
+func TestLeaksAndTimersConvictNoRoute(t *testing.T) {
+	for seed := range 6 * countRuns() {
+		site := GenerateSite(seed)
+		s := newSim(Scenario{Timeout: SitePatience}, Run{Seed: seed, Workers: site.Workers, AllServers: true})
+		s.requests = site.Requests
+		isLeak := seed%2 == 0
+		if isLeak {
+			s.leakAfter = 200
+		}
+		for i := 0; !isLeak && i < site.Workers; i++ {
+			s.runEvery(drawTime(s.rng, 8*time.Second, 16*time.Second), func() { s.workers[i].exit(true) })
+		}
+		c := newCluster(s)
+		c.runRequests()
+		if c.blamesCrash {
+			t.Errorf("site %d (%s) confines %s", seed, site.Name, c.listConfined())
 		}
 	}
 }

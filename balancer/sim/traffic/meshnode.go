@@ -22,6 +22,7 @@ type cluster struct {
 	balancers   []*balancer.Balancer
 	pickers     []*balancer.Picker
 	maxSuspects int
+	blamesCrash bool
 	confined    map[string]time.Duration // when each key was last reported as confined
 }
 
@@ -42,7 +43,7 @@ func newCluster(s *sim) *cluster {
 		}
 		c.balancers, c.pickers = append(c.balancers, b), append(c.pickers, b.Picker("app"))
 		settings := balancer.DefaultSettings()
-		settings.Homes = s.isSticky
+		settings.Homes, settings.NoConfine = s.isSticky, s.NoConfine
 		c.pickers[i].Configure(settings)
 		c.runEvery(confine.ReportInterval, func() { c.reportHarm(i) })
 	}
@@ -116,6 +117,7 @@ func (c *cluster) reportHarm(server int) {
 	}
 	for _, found := range c.pickers[server].ListConfined(c.wallTime()) {
 		c.confined[found.Key] = c.now
+		c.blamesCrash = c.blamesCrash || found.Harm == confine.Crashes
 	}
 }
 
@@ -142,6 +144,9 @@ type exchange struct {
 }
 
 func (x *exchange) clientAddr() netip.Addr {
+	if x.call.SharesAddress {
+		return netip.AddrFrom4([4]byte{10, 1, 0, 9})
+	}
 	return netip.AddrFrom4([4]byte{10, 0, byte(x.call.Client), 9})
 }
 
@@ -151,7 +156,9 @@ func (x *exchange) isHome(t balancer.Target) bool {
 
 func (x *exchange) start(arrivedAt time.Time) {
 	method, path := x.call.Line()
+	x.subject.SetHost([]byte(x.call.Host))
 	x.subject.Reset([]byte(method+" "+path), x.clientAddr())
+	x.subject.IsUploading = x.call.Upload > 0
 	x.attempt.ArrivedAt, x.attempt.Deadline = arrivedAt, x.c.wallTime().Add(balancer.ReadyTimeout)
 	x.pickTarget()
 }
@@ -215,7 +222,15 @@ func (x *exchange) sendToWorker(r balancer.PickResult) {
 	if !r.IsConfined {
 		x.c.homes[x.call.Client] = w
 	}
-	w.addTask(t)
+	if x.call.Upload == 0 {
+		w.addTask(t)
+		return
+	}
+	r.RecordReceipt(x.c.wallTime(), false)
+	x.c.runAfter(x.call.Upload, func() {
+		r.RecordBodyEnd(x.c.wallTime())
+		w.addTask(t)
+	})
 }
 
 // forwardToPeer continues the request on the picked peer. Peers are named "N.test", where N is the server's index.
@@ -248,7 +263,11 @@ func (x *exchange) handleResponse(r balancer.PickResult, status, server int) {
 		outcome = balancer.Failed
 	}
 	r.RecordResponse(now, outcome)
-	r.Done(balancer.DoneInfo{Now: now})
+	if x.call.Stream > 0 {
+		x.c.runAfter(x.call.Stream, func() { r.Done(balancer.DoneInfo{Now: x.c.wallTime()}) })
+	} else {
+		r.Done(balancer.DoneInfo{Now: now})
+	}
 	switch {
 	case outcome == balancer.Failed && x.failedProbe != nil:
 		x.failedProbe.ResetCooldown()

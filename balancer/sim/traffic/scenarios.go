@@ -1,7 +1,9 @@
 package traffic
 
 import (
+	"fmt"
 	"math/rand/v2"
+	"net/url"
 	"time"
 )
 
@@ -31,6 +33,11 @@ type Request struct {
 	Throws bool          // it ends the process in place of the response
 	Client int           // 1 to Clients; 0 if all requests come from one address
 	Group  Group
+
+	Host          string
+	SharesAddress bool          // it comes through an office or a proxy
+	Upload        time.Duration // for which its body is still coming after the worker has got it
+	Stream        time.Duration // for which its response stays open after it has begun
 }
 
 // Line returns the request's method and path.
@@ -48,6 +55,28 @@ func (r Request) Line() (method, path string) {
 		return "GET", "/poll"
 	}
 	return "GET", "/light"
+}
+
+// FormatURL returns the path and query with which e2e/apps/traffic.js does the request's work. entry is the address of its own site.
+func (r Request) FormatURL(entry string) string {
+	_, path := r.Line()
+	query := url.Values{}
+	for name, d := range map[string]time.Duration{"block": r.Block, "wait": r.Wait, "then": r.BlockAfter, "query": r.Query} {
+		query.Set(name, fmt.Sprintf("%.1f", d.Seconds()*1000))
+	}
+	if r.CallsSelf {
+		query.Set("call", entry)
+	}
+	if r.Throws {
+		query.Set("throw", "")
+	}
+	if r.Upload > 0 {
+		query.Set("upload", "")
+	}
+	if r.Stream > 0 {
+		query.Set("stream", fmt.Sprint(r.Stream.Milliseconds()))
+	}
+	return path + "?" + query.Encode()
 }
 
 // Fault is a failure mode of the faulty server.

@@ -30,6 +30,7 @@ type worker struct {
 	open     []*task
 	queries  int // that hold or await a connection
 	awaiting []func()
+	served   int
 	isDead   bool
 }
 
@@ -41,8 +42,8 @@ type task struct {
 }
 
 func newWorker(s *sim, i int) *worker {
-	w := &worker{sim: s, id: strconv.Itoa(i) + "#" + strconv.Itoa(s.lastSeq), slot: strconv.Itoa(i), server: i / Workers,
-		index: i % Workers, reportedAt: s.now}
+	w := &worker{sim: s, id: strconv.Itoa(i) + "#" + strconv.Itoa(s.lastSeq), slot: strconv.Itoa(i), server: i / s.perServer,
+		index: i % s.perServer, reportedAt: s.now}
 	w.setInterval(reportInterval, func() time.Duration {
 		if w.reportedAt = s.now; s.onReport != nil {
 			s.onReport(w, balancer.LoopTimes{Active: w.active, Idle: s.now - w.active})
@@ -133,7 +134,8 @@ func (w *worker) runSteps(steps []func() time.Duration, then func()) {
 // runHandler starts a request, which computes (Block), awaits I/O (Wait) and computes again. It returns how long the loop is blocked.
 func (w *worker) runHandler(t *task) time.Duration {
 	end := func(took time.Duration, status int) time.Duration {
-		if t.Throws {
+		w.served++
+		if t.Throws || w.served == w.sim.leakAfter {
 			w.exit(true)
 			return 0
 		}
@@ -155,7 +157,8 @@ func (w *worker) runHandler(t *task) time.Duration {
 	case t.Block == Forever:
 		w.sim.runAfter(hangTime, func() { w.exit(false) })
 	case t.Query > 0:
-		w.sim.runAfter(block, func() { w.runQuery(t.Query+wait, func() time.Duration { return end(t.BlockAfter, 200) }) })
+		respond := func() time.Duration { return end(t.BlockAfter, 200) }
+		w.sim.runAfter(block, func() { w.runQuery(t.Query, w.delayStep(wait, respond)) })
 	case t.CallsSelf:
 		inner := &call{Request: Request{Block: 2 * ms, Ingress: t.Ingress}, done: func(status, _ int) {
 			w.setTimeout(peerHop, func() time.Duration { return end(0, status) })
@@ -167,6 +170,17 @@ func (w *worker) runHandler(t *task) time.Duration {
 		return end(block, 200)
 	}
 	return block
+}
+
+// delayStep returns a step that lets another one follow after a wait that holds nothing.
+func (w *worker) delayStep(wait time.Duration, step func() time.Duration) func() time.Duration {
+	if wait == 0 {
+		return step
+	}
+	return func() time.Duration {
+		w.setTimeout(wait, step)
+		return 0
+	}
 }
 
 func (w *worker) runQuery(took time.Duration, then func() time.Duration) {
@@ -192,7 +206,7 @@ func (w *worker) runQuery(took time.Duration, then func() time.Duration) {
 const statusLost = 502
 
 func (w *worker) exit(hasCrashed bool) {
-	s, i := w.sim, w.server*Workers+w.index
+	s, i := w.sim, w.server*w.sim.perServer+w.index
 	w.isDead = true
 	for _, t := range w.open {
 		s.sendAfter(workerHop, func() { t.respond(statusLost) })

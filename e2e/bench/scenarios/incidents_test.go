@@ -47,7 +47,7 @@ func sendIncident(l *lab.Lab, in traffic.Incident, port int, entries ...*lab.Hos
 		time.Sleep(time.Until(begun.Add(r.At))) // keep the schedule, however slow the responses are
 		all.Go(func() {
 			method, _ := r.Line()
-			status, _ := fetch(c, method, entry.URL(port, pathOf(r, "")), time.Until(begun.Add(r.At+r.Group.Patience())))
+			status, _ := fetch(c, method, entry.URL(port, r.FormatURL("")), time.Until(begun.Add(r.At+r.Group.Patience())))
 			mu.Lock()
 			defer mu.Unlock()
 			results[r.Group].Add(r, status, 0, time.Since(begun))

@@ -3,7 +3,6 @@ package scenarios
 import (
 	"flag"
 	"fmt"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -115,21 +114,6 @@ func start(b *testing.B, h *lab.Host, args ...string) {
 	})
 }
 
-func pathOf(r traffic.Request, entry string) string {
-	_, path := r.Line()
-	query := url.Values{}
-	for name, d := range map[string]time.Duration{"block": r.Block, "wait": r.Wait, "then": r.BlockAfter, "query": r.Query} {
-		query.Set(name, fmt.Sprintf("%.1f", d.Seconds()*1000))
-	}
-	if r.CallsSelf {
-		query.Set("call", entry)
-	}
-	if r.Throws {
-		query.Set("throw", "")
-	}
-	return path + "?" + query.Encode()
-}
-
 // measure spreads a scenario's requests over the given entry addresses.
 func (s *testbed) measure(b *testing.B, scenario traffic.Scenario, entries ...string) *traffic.Result {
 	s.write(b, "fault", faultyName+" "+string(scenario.Fault))
@@ -141,7 +125,7 @@ func (s *testbed) measure(b *testing.B, scenario traffic.Scenario, entries ...st
 	defer c.CloseIdleConnections()
 	return send(c, scenario.Requests(*length, 1), scenario.Timeout, func(r traffic.Request) string {
 		entry := entries[r.Ingress%len(entries)]
-		return "http://" + entry + pathOf(r, entry)
+		return "http://" + entry + r.FormatURL(entry)
 	})
 }
 

@@ -4,7 +4,7 @@ package feature
 type Level int
 
 // Current is the level of this version. It grows with the first new feature after a release.
-const Current Level = 15
+const Current Level = 16
 
 // Feature is something that not every version can do. Its value is the first level that can.
 type Feature Level
@@ -40,10 +40,11 @@ const (
 	OneInstanceZero  Feature = 14 // the leader grants the instance number 0 to one server
 	FirstWorker      Feature = 14 // the first worker of a new app starts alone, and the leader looks at it
 	BorrowedPorts    Feature = 14 // the cluster records the ports that sites listen on without owning them
-	Confinement      Feature = 14 // servers tell each other which requests harm others
 	Databases        Feature = 14 // workers get the URLs of their project's databases
 
 	Replicas Feature = 15 // a database follows the primary of its replica set
+
+	ConfinementTrials Feature = 16 // servers tell each other which requests harm others, by host and only with proof
 )
 
 // Supports reports whether a server of this level has the feature.
