@@ -2,9 +2,11 @@ package balancer
 
 import (
 	"errors"
+	"net/netip"
 	"time"
 
 	"meshnode/balancer/fairness"
+	"meshnode/balancer/shares"
 )
 
 // Limits on how long a client waits for a target (a local worker or a peer).
@@ -38,6 +40,7 @@ type Attempt struct {
 	queue      *queue    // that has the lane
 	prev, next *Attempt
 
+	place     shares.Entry // in queueSet.connections
 	priority  fairness.Priority
 	isCounted bool // the tracker knows of its arrival
 	isMetered bool // it has its priority
@@ -50,6 +53,7 @@ func (a *Attempt) isInLine() bool { return a.queue != nil && a.lane == &a.queue.
 type pickSummary struct {
 	now       time.Time
 	set       *Settings
+	client    netip.Addr
 	key       queueKey
 	median    time.Duration // service time
 	isGated   bool          // the client waits for busy workers, not for a configured limit
@@ -58,7 +62,7 @@ type pickSummary struct {
 }
 
 func (p *Picker) summarizePick(v *view) pickSummary {
-	return pickSummary{now: v.info.Now, set: &p.set, key: v.key, median: v.median,
+	return pickSummary{now: v.info.Now, set: &p.set, client: v.info.Client, key: v.key, median: v.median,
 		isGated: v.gated || v.key.targets.isFixed(), isCrowded: v.over, isFatal: v.info.class.Harm.IsFatal()}
 }
 
@@ -172,13 +176,16 @@ func (p *Picker) waitForCapacity(a *Attempt, pick *pickSummary) Step {
 	if !a.isInLine() || a.queue.key != pick.key {
 		a.gated = pick.isGated
 		q := p.findQueue(pick.key)
-		if !q.policy.admit(&q.line, a, pick) || a.isEvicted || !a.Queued && !p.findPlace(pick.key) {
+		if !q.policy.admit(&q.line, a, pick) || a.isEvicted || !a.Queued && !p.findPlace(pick) {
 			p.countLost(&p.queue.became.Refused, &p.totals.refused, pick)
 			return Step{Err: ErrQueueFull}
 		}
 		q = p.enqueueByKey(a, false)
 		q.policy.noteJoined(&q.line, a, pick, func() int { return p.countReadyWorkers(q) })
 		a.Queued, a.queuedAt = true, pick.now
+		if !a.gated {
+			p.queues.connections.Add(&a.place, pick.client, func() { p.evictAttempt(a) })
+		}
 	}
 	step := waitUntil(a.queue.policy.findDeadline(a, pick), lookIn(a, pick), ErrFull, pick.now)
 	if !step.ShouldWait() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"meshnode/balancer/fairness"
+	"meshnode/balancer/shares"
 )
 
 // Requests that can use the same targets, and have the same priority, share a queue. In a single queue, a request that waits for one
@@ -47,11 +48,12 @@ const contentionTime = 2 * time.Second
 
 // queueSet holds the queues beside Picker.queue.
 type queueSet struct {
-	all      []*queue
-	empty    queue      // stands in for one that does not exist
-	heads    []*Attempt // scratch space
-	meter    *fairness.Meter
-	waitedAt time.Time
+	all         []*queue
+	empty       queue      // stands in for one that does not exist
+	heads       []*Attempt // scratch space
+	meter       *fairness.Meter
+	waitedAt    time.Time
+	connections shares.Table // that wait in a line; the meter knows only requests
 }
 
 func (p *Picker) listQueues(yield func(*queue) bool) {
@@ -165,10 +167,14 @@ func (p *Picker) makeRoom(key queueKey) bool {
 	if victim == nil {
 		return false
 	}
-	victim.isEvicted = true
-	p.dequeue(victim)
-	victim.wakeOnce()
+	p.evictAttempt(victim)
 	return true
+}
+
+func (p *Picker) evictAttempt(a *Attempt) {
+	a.isEvicted = true
+	p.dequeue(a)
+	a.wakeOnce()
 }
 
 // findMeter returns nil while no request waits, so that an app with room pays nothing for fairness.

@@ -84,6 +84,7 @@ func (p *Picker) dequeue(a *Attempt) {
 	}
 	if l.remove(a); l == &q.line {
 		p.totals.waiting.Add(-1)
+		p.queues.connections.Remove(&a.place)
 	}
 	if l != &p.queue.apart {
 		p.dropIfEmpty(q)
@@ -145,9 +146,9 @@ func lookIn(a *Attempt, pick *pickSummary) time.Duration {
 }
 
 // findPlace reports whether another client may wait on this server, if need be in the place of a heavier user.
-func (p *Picker) findPlace(key queueKey) bool {
+func (p *Picker) findPlace(pick *pickSummary) bool {
 	waiting, _ := p.countWaiting()
-	return waiting < p.set.Queue || p.makeRoom(key)
+	return waiting < p.set.Queue || p.makeRoom(pick.key) || p.queues.connections.EvictFor(pick.client)
 }
 
 // Waits are what became of connections that found no room (counts).

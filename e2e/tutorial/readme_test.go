@@ -31,7 +31,7 @@ func TestReadme(t *testing.T) {
 	}
 	const order = "curl -f https://" + machines.Domain
 	const listOrders = `sql "select string_agg(id::text, ',' order by id) from orders where id < 0"` // the ledger's are above 0
-	w.Await(order + "/-1") // the certificate may still be on its way
+	w.Await(order + "/-1")                                                                           // the certificate may still be on its way
 	w.Must("meshnode db backup && " + order + "/-2")
 	w.Show(listOrders, "^-2,-1$")
 	w.Show("meshnode db restore -yes latest && "+order+"/-3 && "+listOrders, "^-3,-1$")
