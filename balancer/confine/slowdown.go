@@ -131,19 +131,24 @@ func keepLargestSection(crowd []*Request) []*Request {
 
 // findCommonKey returns the narrowest key that most of the crowd has and the victim has not, or "".
 func (t *Tracker) findCommonKey(crowd []*Request, victim *Request) string {
+	type group struct {
+		size       int
+		sender     uint32
+		hasSeveral bool // senders, or needs only one
+	}
 	for _, s := range []scope{scopeOwnPath, scopeClient, scopeRoute, scopeSection, scopeAllHosts} {
-		groups := make(map[string][]*Request)
+		groups := make(map[string]group)
 		for _, r := range crowd {
 			key := r.listKeys()[s]
 			if key == "" || key == victim.listKeys()[s] && (s != scopeSection || r.route == victim.route) ||
 				s > scopeClient && t.routes.isMain(r.route) {
 				continue
 			}
-			group := append(groups[key], r)
-			groups[key] = group
-			isMost := 4*len(group) >= 3*len(crowd) || s == scopeRoute && 3*len(group) > len(crowd)
-			hasSeveral := slices.ContainsFunc(group, func(other *Request) bool { return other.findSender(s) != r.findSender(s) })
-			if len(group) >= minCrowd && isMost && (hasSeveral || r.findSender(s) == 0) {
+			g, sender := groups[key], r.findSender(s)
+			g = group{g.size + 1, sender, g.hasSeveral || sender == 0 || g.size > 0 && sender != g.sender}
+			groups[key] = g
+			isMost := 4*g.size >= 3*len(crowd) || s == scopeRoute && 3*g.size > len(crowd)
+			if g.size >= minCrowd && isMost && g.hasSeveral {
 				return key
 			}
 		}

@@ -23,6 +23,9 @@ func (s *Server) Evictions() Evictions {
 	return Evictions{Connections: s.relayShares.Stats().Evicted, Headers: s.headerShares.Stats().Evicted}
 }
 
+// SetProxies names the trusted proxies of all apps. Their connections are never evicted, nor are those of local programs to a database.
+func (s *Server) SetProxies(networks []netip.Prefix) { s.relayShares.SetProxies(networks) }
+
 // relayShare is a connection's entry in Server.relayShares. Whoever evicts the entry gets the connection's relay token.
 type relayShare struct {
 	entry   shares.Entry

@@ -8,6 +8,15 @@ type holder struct {
 	count          int
 	oldest, newest *Entry
 	rank           int // index in the ranking
+	isExempt       bool
+}
+
+// weigh returns the number of entries that count against a client. h is nil if it has none.
+func (h *holder) weigh() int {
+	if h == nil || h.isExempt {
+		return 0
+	}
+	return h.count
 }
 
 // ranking is a heap whose first holder has most entries, and among equals the oldest one. A flood makes a full table look for a victim
@@ -18,7 +27,7 @@ func (r *ranking) Len() int { return len(*r) }
 
 func (r *ranking) Less(i, j int) bool {
 	a, b := (*r)[i], (*r)[j]
-	return a.count > b.count || a.count == b.count && a.oldest.order < b.oldest.order
+	return a.weigh() > b.weigh() || a.weigh() == b.weigh() && a.oldest.order < b.oldest.order
 }
 
 func (r *ranking) Swap(i, j int) {

@@ -3,6 +3,7 @@ package shares
 import (
 	"container/heap"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,13 +12,14 @@ import (
 
 // Table records which client holds each entry of a bounded table. The zero value is ready for use.
 type Table struct {
-	// StaleAfter is the age from which the largest holder's oldest entry yields to anyone, also to its own client; 0 = never.
+	// StaleAfter is the age from which an entry yields to anyone, also to its own client; 0 = never.
 	// It suits entries that normally end soon. Younger ones stay, or in an overload each would be evicted before it completes.
 	StaleAfter time.Duration
 
 	mu      sync.Mutex // guards all below, and the entries
 	clients map[netip.Addr]*holder
 	ranking ranking
+	exempt  []netip.Prefix
 	added   uint64
 	stats   Stats
 }
@@ -118,16 +120,47 @@ func (t *Table) countLocked(client netip.Addr) int {
 	return h.count
 }
 
-// findVictim asks for twice what the newcomer would hold, so that clients of a similar size do not end each other's work in turn.
+// findVictim asks for twice what the newcomer would hold, so that clients of a similar size do not end each other's work in turn. A client
+// with a few entries in a large table is an ordinary visitor, and loses none that is fresh.
 func (t *Table) findVictim(client netip.Addr) *Entry {
+	const few, maxScanned = 32, 64
 	if len(t.ranking) == 0 {
 		return nil
 	}
-	largest := t.ranking[0]
-	if largest.count >= 2*(t.countLocked(client)+1) || t.StaleAfter > 0 && time.Since(largest.oldest.addedAt) >= t.StaleAfter {
+	largest, own := t.ranking[0], t.clients[client].weigh()
+	if largest.weigh() >= max(2*(own+1), min(t.stats.Held/few, few)) {
 		return largest.oldest
 	}
+	for i := 0; t.StaleAfter > 0 && i < min(len(t.ranking), maxScanned); i++ {
+		if time.Since(t.ranking[i].oldest.addedAt) >= t.StaleAfter {
+			return t.ranking[i].oldest
+		}
+	}
 	return nil
+}
+
+// SetProxies names the networks that stand for many visitors. From now on these, and the programs on this server, lose no entry.
+func (t *Table) SetProxies(networks []netip.Prefix) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.exempt = append(slices.Clip(networks), netip.MustParsePrefix("127.0.0.1/32"), netip.MustParsePrefix("::1/128"))
+	for _, h := range t.ranking {
+		h.isExempt = t.isExemptLocked(h.client)
+	}
+	heap.Init(&t.ranking)
+}
+
+// IsExempt reports whether SetProxies has named a client.
+func (t *Table) IsExempt(client netip.Addr) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.isExemptLocked(fairness.GroupClient(client))
+}
+
+func (t *Table) isExemptLocked(client netip.Addr) bool {
+	return slices.ContainsFunc(t.exempt, func(network netip.Prefix) bool {
+		return network.Contains(client) || network.IsValid() && fairness.GroupClient(network.Addr()) == client
+	})
 }
 
 func (t *Table) takeVictim(client netip.Addr) (evict func()) {
@@ -159,7 +192,7 @@ func (t *Table) link(e *Entry, client netip.Addr, evict func()) {
 	if t.clients == nil {
 		t.clients = make(map[netip.Addr]*holder)
 	}
-	e.holder = &holder{client: client, count: 1, oldest: e, newest: e}
+	e.holder = &holder{client: client, count: 1, oldest: e, newest: e, isExempt: t.isExemptLocked(client)}
 	t.clients[client] = e.holder
 	heap.Push(&t.ranking, e.holder)
 }

@@ -122,3 +122,31 @@ func BenchmarkAddAndRemove(b *testing.B) {
 		table.Add(e, netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), nil)
 	}
 }
+
+func TestProxiesAndLocalProgramsLoseNoEntry(t *testing.T) {
+	for _, client := range []string{"127.0.0.1", "::1", "10.0.0.7", "2001:db8::7"} {
+		table := testTable{limit: 20}
+		table.admit(client, 12)
+		table.SetProxies([]netip.Prefix{netip.MustParsePrefix("10.0.0.0/24"), netip.MustParsePrefix("2001:db8::7/128")})
+		table.admit("192.0.2.1", 8)
+		admitted := table.admit("192.0.2.2", 1) + table.admit(client, 1)
+		if admitted != 2 || !slices.Equal(table.evicted, []int{12, 13}) {
+			t.Errorf("beside %s: %d admitted, and %v evicted", client, admitted, table.evicted)
+		}
+	}
+}
+
+func TestStaleEntryYieldsBeforeAVisitorsFreshOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := testTable{Table: Table{StaleAfter: time.Second}, limit: 206}
+		for i := range 200 {
+			table.admit(fmt.Sprint("10.0.0.", i), 1)
+		}
+		time.Sleep(time.Second)
+		table.admit("192.0.2.1", 5)
+		table.admit("192.0.2.2", 2)
+		if len(table.evicted) != 1 || table.evicted[0] >= 200 {
+			t.Errorf("evicted %v", table.evicted)
+		}
+	})
+}

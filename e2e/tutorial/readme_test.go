@@ -30,8 +30,9 @@ func TestReadme(t *testing.T) {
 		}
 	}
 	const order = "curl -f https://" + machines.Domain
-	const listOrders = `sql "select string_agg(id::text, ',' order by id) from orders where id < 0"` // the ledger's are above 0
-	w.Await(order + "/-1")                                                                           // the certificate may still be on its way
+	// The ledger's numbers are above 0.
+	const listOrders = `sql "select string_agg(id::text, ',' order by id) from orders where id < 0"`
+	w.Await(order + "/-1") // the certificate may still be on its way
 	w.Must("meshnode db backup && " + order + "/-2")
 	w.Show(listOrders, "^-2,-1$")
 	w.Show("meshnode db restore -yes latest && "+order+"/-3 && "+listOrders, "^-3,-1$")
@@ -68,7 +69,8 @@ func TestUnitThatNamesRootIsRepaired(t *testing.T) {
 	w.Show("meshnode doctor -v", "the node on web-2 starts processes as a project's user")
 	w.RunOn(1, `[ $(grep -cE '^Cap(Inh|Prm|Eff|Amb):\s0+$' /proc/$(pgrep -u mn-shop node)/status) = 4 ]`)
 
-	w.RunOn(2, `sed -i '/^# Empty means root/d; /^Environment=[HS]/d; s/^User=$/&root/; s/^Group=$/&root/' `+folder+"isolation.conf"+restart)
+	w.RunOn(2, `sed -i '/^# Empty means root/d; /^Environment=[HS]/d; s/^User=$/&root/; s/^Group=$/&root/' `+
+		folder+"isolation.conf"+restart)
 	w.Await("! meshnode doctor >~/said && grep 'no app starts on web-2: the node " + cause + "' ~/said")
 	w.Await("meshnode describe shop | grep '" + cause + "'")
 	w.ExpectRefusal("meshnode exec shop -node web-2 true", cause)

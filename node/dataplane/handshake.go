@@ -34,8 +34,8 @@ type TLS struct {
 const (
 	handshakeTimeout = 10 * time.Second
 	maxHandshakes    = 1024 // concurrent
-	// staleHandshakeAge is several round trips of a slow network. In a full table, an older handshake yields to any newcomer.
-	staleHandshakeAge = time.Second
+	// staleHandshakeAge is more than a slow network and a busy CPU need. In a full table, an older handshake yields to any newcomer.
+	staleHandshakeAge = 3 * time.Second
 
 	maxClientHelloBytes = 16 << 10
 )

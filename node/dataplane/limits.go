@@ -58,6 +58,15 @@ func (b base) sharedGate(c *spec.Cluster) proxy.Gate {
 	return g
 }
 
+func listProxies(c *spec.Cluster) (networks []netip.Prefix) {
+	for _, app := range c.Apps.All() {
+		trusted, _ := app.Clients.Networks() // already validated
+		networks = append(networks, trusted...)
+	}
+	slices.SortFunc(networks, netip.Prefix.Compare)
+	return slices.Compact(networks)
+}
+
 // Clients returns an app's counts of open and refused connections on this server.
 func (p *Plane) Clients(app string) api.ClientCounts {
 	st := p.Proxy.GateStats(app)

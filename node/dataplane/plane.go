@@ -198,6 +198,7 @@ func (p *Plane) watchApps(ctx context.Context) {
 		}
 		limits := make(map[string]proxy.Gate, c.Apps.Len()+1)
 		limits[""] = p.sharedGate(c)
+		p.Proxy.SetProxies(listProxies(c))
 		for name, app := range c.Apps.All() {
 			p.Balancer.Picker(name).Configure(balanceOf(app, p.cluster.Node))
 			gate := p.appGate(app)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"meshnode/balancer"
+	"meshnode/balancer/confine"
 	"meshnode/balancer/proxy/web/http1"
 )
 
@@ -53,7 +54,7 @@ func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 	want := requestInfo{client: netip.MustParseAddrPort("127.0.0.8:1"), local: netip.MustParseAddrPort("127.0.0.9:2"), port: 81}
 	want.sticky.cookie = strings.Repeat("c", cookieSize)
 	for state, body := range map[exchangeState]string{stateBodyHeld: "", stateSent: "body"} {
-		x := &exchange{client: clientOn(s, &Incoming{}), site: site, rawReq: []byte(head + "body"), bodyStart: len(head),
+		x := &exchange{subject: &confine.Request{}, client: clientOn(s, &Incoming{}), site: site, rawReq: []byte(head + "body"), bodyStart: len(head),
 			state: state, info: want}
 		sent := (&upstream{target: target{Target: balancer.Target{Kind: balancer.KindPeer}}}).addInternalHeaders(x)
 		var r http1.Request
@@ -61,7 +62,7 @@ func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 		if refusal := r.Parse(sent[:n]); refusal != nil || string(sent[n:]) != body {
 			t.Fatalf("got %q and %v, want the body %q", sent, refusal, body)
 		}
-		onPeer := &exchange{client: clientOn(s, &Incoming{Peer: "a"}), site: site}
+		onPeer := &exchange{subject: &confine.Request{}, client: clientOn(s, &Incoming{Peer: "a"}), site: site}
 		m, refusal := onPeer.client.routeRequest(&r)
 		if refusal != nil {
 			t.Fatal(refusal)

@@ -123,7 +123,8 @@ func (s *sim) runRequests() *Results {
 		}
 		s.pending++
 		s.runAfter(request.At, func() {
-			s.runAfter(cmp.Or(s.scenario.Timeout, request.Group.Patience()-request.Wait)+request.Wait+request.Upload, func() { c.done(0, 0) })
+			patience := cmp.Or(s.scenario.Timeout, request.Group.Patience()-request.Wait)
+			s.runAfter(patience+request.Wait+request.Upload, func() { c.done(0, 0) })
 			s.send(c)
 		})
 	}

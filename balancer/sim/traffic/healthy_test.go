@@ -37,7 +37,8 @@ func compareSite(t *testing.T, site Site, run Run) string {
 		}
 	}
 	if lost > 0 {
-		t.Errorf("site %d (%s) loses %d requests that it serves without confinement, when it loses %d", run.Seed, site.Name, lost, lostAnyway)
+		t.Errorf("site %d (%s) loses %d requests that it serves without confinement, when it loses %d",
+			run.Seed, site.Name, lost, lostAnyway)
 	}
 	return with.listConfined()
 }

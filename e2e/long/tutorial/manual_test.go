@@ -26,7 +26,8 @@ func (w *world) changeDatabasePassword() {
 	w.Follow(machines.Block{Code: asSuperuser(statements[0][1]), Output: "CREATE ROLE"})
 	w.Follow(machines.Block{Code: `ssh root@web-1 "psql -Atq postgres://shop2:second` + own[0] + ` -c 'create table later ()' -c '\dt later'"`,
 		Output: "public|later|table|" + own[1]}) // the first user must own the table, or a third could not access it
-	w.Follow(machines.Block{Code: "DATABASE_URL=postgres://shop2:second" + own[0] + " meshnode change shop -secret-env DATABASE_URL"})
+	w.Follow(machines.Block{Code: "DATABASE_URL=postgres://shop2:second" + own[0] +
+		" meshnode change shop -secret-env DATABASE_URL"})
 	w.Follow(machines.Block{Code: asSuperuser(statements[1][1]), Output: "ALTER ROLE"})
 	// New workers have no connection from before the first user was locked.
 	w.Follow(machines.Block{Code: "meshnode reload shop\ncurl https://shop.example.com/", Output: "We sell Coffee and Tea"})
@@ -57,5 +58,6 @@ func (w *world) switchServiceOnAndOff() {
 		ssh root@web-3 'install -D -m 600 /dev/stdin /etc/meshnode/meshnode.env'`)
 	w.Follow(machines.Block{Code: "ssh root@web-3 'meshnode startup -- -join 10.0.0.1:7946 && systemctl enable --now meshnode'"})
 	w.Await("meshnode members | grep 'web-3 .* alive'")
-	w.Follow(machines.Block{Code: "ssh root@web-3 'meshnode unstartup && ! pgrep -x meshnode'", Output: "meshnode.service is stopped and removed"})
+	w.Follow(machines.Block{Code: "ssh root@web-3 'meshnode unstartup && ! pgrep -x meshnode'",
+		Output: "meshnode.service is stopped and removed"})
 }

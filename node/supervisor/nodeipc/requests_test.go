@@ -125,6 +125,20 @@ func TestRequestKeepsItsClientAfterTheResponse(t *testing.T) {
 	}
 }
 
+func TestRequestKeepsAClientOfTheAppsOwn(t *testing.T) {
+	got := askInTurn(t, `
+		let first;
+		require('http').createServer((q, r) => {
+			q.client = 'database';
+			first ??= q;
+			r.end(String(first.client));
+		}).listen(3000, '0.0.0.0');
+	`, "198.51.100.7:1", "203.0.113.9:3")
+	if got != "database" {
+		t.Errorf("req.client has become %q", got)
+	}
+}
+
 // Libraries for a graceful shutdown keep a map of sockets, and look req.socket up in it when the response has finished.
 func TestListenersOfAResponseSeeTheRealSocket(t *testing.T) {
 	for name, respond := range map[string]string{

@@ -79,7 +79,8 @@ function lendSocket(response, request, socket) {
 // keepClient lets a request keep its client when the next request takes the socket. Until then it has the real socket, which apps compare.
 function keepClient(request, socket) {
   if (request.socket !== socket) return; // the app has put something else there
-  request.socket = request.client = new Proxy(socket, new SocketView(socket));
+  request.socket = new Proxy(socket, new SocketView(socket));
+  if (request.client === socket) request.client = request.socket; // apps also keep a database client under that name
   // A response with a Content-Length is complete for meshnode before the app calls end, as with a piped file.
   if (socket._httpMessage) lendSocket(socket._httpMessage, request, socket);
 }
