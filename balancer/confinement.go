@@ -26,6 +26,9 @@ func (p *Picker) classifyRequest(info *PickInfo) {
 	if a != nil && !a.isMetered && meter != nil {
 		a.isMetered, a.priority = true, meter.AddRequest(info.Client, info.class.Route, info.class.Cost, info.Now)
 	}
+	if a != nil && info.class.Harm == confine.Slows { // they keep their order, or those of a peak would wait behind all later ones
+		a.priority = 0
+	}
 }
 
 func (w *workerState) slot() string { return cmp.Or(w.Name, w.ID) }

@@ -16,6 +16,9 @@ const (
 // NoteArrival counts a request of this server's own clients. Call it once, after Classify.
 func (t *Tracker) NoteArrival(r *Request, now time.Time) {
 	r.route.arrivalsNow++
+	if r.verdict != nil && r.verdict.Harm == Slows {
+		r.verdict.load.addArrival(now)
+	}
 	if r.verdict != nil && r.verdict.Harm == Occupies {
 		r.route.floodKey, r.route.floodedAt = r.verdict.Key, now
 	} else if t.isCostly(r) {
@@ -75,9 +78,12 @@ func (r *Request) findFloodKey() string {
 // NoteWait records that a request has found no free worker for so long. workers counts the ready ones of all servers.
 func (t *Tracker) NoteWait(r *Request, waited time.Duration, isRefused bool, workers func() int, now time.Time) {
 	route := r.route
+	if r.verdict != nil && r.verdict.Harm == Slows {
+		r.verdict.load.fits = t.wouldFit(r.verdict, workers, now)
+	}
 	switch {
 	case waited < slowTime || t.settings.Off:
-	case r.verdict != nil && (isRefused || waited >= longWait):
+	case r.verdict != nil && !r.verdict.load.fits && (isRefused || waited >= longWait):
 		t.renewVerdict(r, workers, now)
 	case r.verdict != nil:
 	case t.isCostly(r) && r.findFloodKey() != "":
@@ -124,6 +130,11 @@ func (t *Tracker) listDemand(now time.Time) map[string]float64 {
 	for _, r := range t.routes.byName {
 		if r.floodKey != "" && now.Sub(r.floodedAt) < ReportInterval && len(demand) < maxDemands {
 			demand[r.floodKey] += fade * r.arrivalsNow
+		}
+	}
+	for key, rec := range t.records {
+		if rec.Confined && rec.Harm == Slows {
+			demand[key] = rec.load.measureRate(now)
 		}
 	}
 	return demand

@@ -182,7 +182,7 @@ func (t *Tracker) addStrike(rec *record, in incident, now time.Time) {
 	if rec.Confined {
 		term = rec.Term
 	}
-	if !rec.Confined || rec.Harm.IsFatal() { // one incident does not make a load fatal
+	if !rec.Confined { // one incident does not change a verdict
 		rec.Harm = in.harm
 	}
 	t.publish(rec, term, now)

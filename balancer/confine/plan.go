@@ -109,7 +109,8 @@ func (t *Tracker) HasRoom(r *Request, workerID string, now time.Time) bool {
 	if rec.Harm.IsFatal() {
 		return !now.Before(rec.resumesAt)
 	}
-	if w.countConfined(now) < rec.Limit {
+	taken := w.countConfined(now)
+	if taken < rec.Limit || rec.load.fits && taken <= rec.Trial.SafeLimit {
 		return true
 	}
 	// Requests that have had twice their time to compute are waiting for something else, and the event loop would idle.
@@ -135,6 +136,9 @@ func (t *Tracker) HasBystanders(workerID string, waited time.Duration, now time.
 func (w *worker) freePlace(r *Request, end End, now time.Time) {
 	took := now.Sub(r.startedAt)
 	w.confined = slices.DeleteFunc(w.confined, func(other *Request) bool { return other == r })
+	if end == Answered {
+		r.verdict.load.addSample(r.startedAt, now)
+	}
 	if end == Abandoned && r.verdict.Harm == Slows {
 		w.holds = append(w.holds, now.Add(min(max(took, r.route.usual-took), middleMemory)))
 	}

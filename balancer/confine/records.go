@@ -70,6 +70,7 @@ type record struct {
 	allAnswers int       // since the first strike
 	limitedAt  time.Time // when it got its present limit
 	struckAt   time.Time // since when it has strikes
+	load       load
 
 	awaitsRollout bool // it was proven before the rollout began
 	resumesAt     time.Time
@@ -191,6 +192,7 @@ func (t *Tracker) MergeReport(server string, report Report, now time.Time) {
 		ours.Record, ours.changedAt, ours.answers = theirs, now.Add(-theirs.Age), 0
 		ours.struckAt = cmp.Or(ours.struckAt, ours.changedAt)
 		if isNew {
+			ours.load = load{since: now}
 			t.markOpenRequests()
 			t.onChange() // the others need this server's slots for their plan
 		}

@@ -163,7 +163,7 @@ func (t *Tracker) confineLoad(verdict Record, now time.Time) {
 		return
 	}
 	verdict.Version, verdict.Confined, verdict.Node = rec.Version, true, t.self
-	*rec = record{Record: verdict, limitedAt: now}
+	*rec = record{Record: verdict, limitedAt: now, load: load{since: now}}
 	t.publish(rec, loadTerm, now)
 	t.markOpenRequests()
 }

@@ -156,7 +156,7 @@ func describeConfinement(c balancer.Confinement) string {
 	case c.Harm.IsFatal() && c.Workers <= 1:
 		return "such requests are refused for a while after each incident"
 	case !c.Harm.IsFatal():
-		return fmt.Sprintf("a worker gets only %d of them at a time", c.Limit)
+		return fmt.Sprintf("it is confined to %d at a time on each worker", c.Limit)
 	}
 	var names []string
 	share := 0

@@ -2,8 +2,10 @@ package traffic
 
 import (
 	"flag"
+	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 )
 
 var (
@@ -62,6 +64,34 @@ func TestSuspiciousSitesLoseNothing(t *testing.T) {
 		c := runSite(site, Run{AllServers: true})
 		if slices.Contains(c.succeeded, false) || c.listConfined() != "" {
 			t.Errorf("%s loses requests, or has a finding: %q", site.Name, c.listConfined())
+		}
+	}
+}
+
+// A limit that leaves one connection to the victims would make the route's 85 % an overload.
+func TestBusyPoolIsNotLimitedBelowItsDemand(t *testing.T) {
+	const length, peakAt = 2 * time.Minute, 12 * time.Second
+	for seed := range 2 * countRuns() {
+		r := rand.New(rand.NewPCG(seed, 5))
+		var requests []Request
+		add := func(request Request, gap, from, to time.Duration) {
+			for request.At = from; request.At < to; request.At += randExp(gap, r) {
+				request.Client = 1 + r.IntN(visitors)
+				request.Ingress = request.Client % Servers
+				requests = append(requests, withID(request)(r))
+			}
+		}
+		report, gap := Request{Path: "/report/", Query: 2 * time.Second}, 2*time.Second*100/(85*Servers*Workers*poolSize)
+		add(Request{Path: "/page/", Query: 5 * ms}, 50*ms, 0, length)
+		add(report, gap, 8*time.Second, length)
+		if seed%2 == 1 {
+			add(report, gap, peakAt, peakAt+3*time.Second)
+		}
+		s := newSim(Scenario{Timeout: 10 * time.Second}, Run{Seed: seed, AllServers: true}) // without confinement, some take over 5 s
+		s.requests = requests
+		newCluster(s).runRequests()
+		if slices.Contains(s.succeeded, false) {
+			t.Errorf("seed %d loses requests", seed)
 		}
 	}
 }

@@ -22,7 +22,7 @@ type cluster struct {
 	balancers   []*balancer.Balancer
 	pickers     []*balancer.Picker
 	maxSuspects int
-	blamesCrash bool
+	blamesCrash bool                     // as the first reason to confine a key
 	confined    map[string]time.Duration // when each key was last reported as confined
 }
 
@@ -116,8 +116,8 @@ func (c *cluster) reportHarm(server int) {
 		}
 	}
 	for _, found := range c.pickers[server].ListConfined(c.wallTime()) {
+		c.blamesCrash = c.blamesCrash || c.confined[found.Key] == 0 && found.Harm == confine.Crashes
 		c.confined[found.Key] = c.now
-		c.blamesCrash = c.blamesCrash || found.Harm == confine.Crashes
 	}
 }
 
