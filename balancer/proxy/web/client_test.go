@@ -54,8 +54,8 @@ func TestPeerLearnsWhatTheFirstServerKnows(t *testing.T) {
 	want := requestInfo{client: netip.MustParseAddrPort("127.0.0.8:1"), local: netip.MustParseAddrPort("127.0.0.9:2"), port: 81}
 	want.sticky.cookie = strings.Repeat("c", cookieSize)
 	for state, body := range map[exchangeState]string{stateBodyHeld: "", stateSent: "body"} {
-		x := &exchange{subject: &confine.Request{}, client: clientOn(s, &Incoming{}), site: site, rawReq: []byte(head + "body"), bodyStart: len(head),
-			state: state, info: want}
+		x := &exchange{subject: &confine.Request{}, client: clientOn(s, &Incoming{}), site: site, rawReq: []byte(head + "body"),
+			bodyStart: len(head), state: state, info: want}
 		sent := (&upstream{target: target{Target: balancer.Target{Kind: balancer.KindPeer}}}).addInternalHeaders(x)
 		var r http1.Request
 		n, _, _ := http1.FindHeaderEnd(sent, 0, http1.MaxHeaderBytes)

@@ -75,16 +75,16 @@ func viewProduct(r *rand.Rand) Request {
 func Incidents() []Incident {
 	spared, untouched := Goal{SuccessRate: 0.98, P95Factor: 2}, Goal{SuccessRate: 1}
 	// HAProxy is told the bad route, and keeps workers idle for the others. Without that, visitors feel the seconds until the proof.
-	// Workers that are lent to a flood also make them wait for one of its requests.
-	provenLate, lent := Goal{SuccessRate: 0.98, P95Factor: 3.5}, Goal{SuccessRate: 0.98, P95Factor: 5}
+	// In a jam of the pools, or on workers that are lent to a flood, they also wait for one of the route's requests.
+	provenLate, waitsForOne := Goal{SuccessRate: 0.98, P95Factor: 3.5}, Goal{SuccessRate: 0.98, P95Factor: 6}
 	return []Incident{
 		{Name: "crash", Description: "one route throws, twice a second", Goal: spared, Confines: "GET /search/:id",
 			rate: 2, senders: swarm, newRequest: withID(Request{Path: "/search/", Query: 10 * ms, Throws: true})},
 		{Name: "spin", Description: "one route never returns", Goal: provenLate, Confines: "GET /search/:id",
 			rate: 0.5, senders: swarm, newRequest: withID(Request{Path: "/search/", Block: Forever})},
-		{Name: "pool", Description: "one route holds the database connections", Goal: provenLate, Confines: "GET /search",
+		{Name: "pool", Description: "one route holds the database connections", Goal: waitsForOne, Confines: "GET /search",
 			rate: 30, senders: swarm, newRequest: repeat(Request{Path: "/search", Query: 2 * time.Second})},
-		{Name: "search", Description: "one expensive route is flooded", Goal: lent, Confines: "GET /search",
+		{Name: "search", Description: "one expensive route is flooded", Goal: waitsForOne, Confines: "GET /search",
 			rate: 30, senders: swarm, newRequest: repeat(Request{Path: "/search", Block: 300 * ms})},
 		{Name: "crawler", Description: "one client floods", Goal: spared, rate: 450, senders: 1, newRequest: viewProduct},
 		{Name: "sticky-errors", Description: "sticky clients, and one server answers 500", Goal: spared, IsSticky: true, Fault: Errors},

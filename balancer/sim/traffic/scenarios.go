@@ -3,7 +3,6 @@ package traffic
 import (
 	"fmt"
 	"math/rand/v2"
-	"net/url"
 	"time"
 )
 
@@ -60,23 +59,21 @@ func (r Request) Line() (method, path string) {
 // FormatURL returns the path and query with which e2e/apps/traffic.js does the request's work. entry is the address of its own site.
 func (r Request) FormatURL(entry string) string {
 	_, path := r.Line()
-	query := url.Values{}
-	for name, d := range map[string]time.Duration{"block": r.Block, "wait": r.Wait, "then": r.BlockAfter, "query": r.Query} {
-		query.Set(name, fmt.Sprintf("%.1f", d.Seconds()*1000))
-	}
+	toMs := func(d time.Duration) float64 { return d.Seconds() * 1000 }
+	url := fmt.Sprintf("%s?block=%.1f&query=%.1f&then=%.1f&wait=%.1f", path, toMs(r.Block), toMs(r.Query), toMs(r.BlockAfter), toMs(r.Wait))
 	if r.CallsSelf {
-		query.Set("call", entry)
+		url += "&call=" + entry
 	}
 	if r.Throws {
-		query.Set("throw", "")
+		url += "&throw"
 	}
 	if r.Upload > 0 {
-		query.Set("upload", "")
+		url += "&upload"
 	}
 	if r.Stream > 0 {
-		query.Set("stream", fmt.Sprint(r.Stream.Milliseconds()))
+		url += fmt.Sprint("&stream=", r.Stream.Milliseconds())
 	}
-	return path + "?" + query.Encode()
+	return url
 }
 
 // Fault is a failure mode of the faulty server.

@@ -24,7 +24,8 @@ func (w *world) changeDatabasePassword() {
 		return `echo "` + statement + `" | ssh root@web-1 psql -U postgres -h /run/meshnode-postgres -p 25432 -v ON_ERROR_STOP=1`
 	}
 	w.Follow(machines.Block{Code: asSuperuser(statements[0][1]), Output: "CREATE ROLE"})
-	w.Follow(machines.Block{Code: `ssh root@web-1 "psql -Atq postgres://shop2:second` + own[0] + ` -c 'create table later ()' -c '\dt later'"`,
+	w.Follow(machines.Block{Code: `ssh root@web-1 "psql -Atq postgres://shop2:second` + own[0] +
+		` -c 'create table later ()' -c '\dt later'"`,
 		Output: "public|later|table|" + own[1]}) // the first user must own the table, or a third could not access it
 	w.Follow(machines.Block{Code: "DATABASE_URL=postgres://shop2:second" + own[0] +
 		" meshnode change shop -secret-env DATABASE_URL"})
