@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	siteCount = flag.Int("sites", 25, "how many healthy sites to generate")
+	siteCount = flag.Int("sites", 30, "how many healthy sites to generate; a fifth of that with -short")
 	firstSite = flag.Int("first-site", 0, "the seed of the first one")
 )
 
@@ -46,16 +46,19 @@ func compareSite(t *testing.T, site Site, run Run) string {
 }
 
 func TestHealthySitesLoseNothing(t *testing.T) {
-	findings := 0
-	for seed := uint64(*firstSite); seed < uint64(*firstSite+*siteCount); seed++ {
+	findings, count := 0, *siteCount
+	if testing.Short() {
+		count /= 5
+	}
+	for seed := uint64(*firstSite); seed < uint64(*firstSite+count); seed++ {
 		confined := compareSite(t, GenerateSite(seed), Run{Seed: seed, AllServers: seed%4 > 0})
 		if confined != "" {
 			findings++
 			t.Logf("site %d has a finding: %s", seed, confined)
 		}
 	}
-	if 100*findings > *siteCount {
-		t.Errorf("%d of %d sites have a finding, which is more than 1 %%", findings, *siteCount)
+	if 100*findings > count {
+		t.Errorf("%d of %d sites have a finding, which is more than 1 %%", findings, count)
 	}
 }
 
