@@ -173,7 +173,7 @@ func (t *Tracker) measureShare(r *Request, rec *record, s scope) float64 {
 func (t *Tracker) addStrike(rec *record, in incident, now time.Time) {
 	rec.IsOnlyCanary = t.runsCanary(t.self) && (rec.IsOnlyCanary || rec.Strikes == 0 && !rec.Confined)
 	rec.Node, rec.Worker, rec.Detail = t.self, in.worker.id, in.detail
-	rec.Strikes++
+	rec.Strikes, rec.IsFormer = rec.Strikes+1, false
 	rec.struckAt = cmp.Or(rec.struckAt, now)
 	if in.harm == Blocks {
 		in.worker.blamed, in.worker.blamedAt = append(in.worker.blamed, rec), now
@@ -203,6 +203,7 @@ func (t *Tracker) countAnswer(r *Request, now time.Time) {
 		switch {
 		case r.hasBlocked && rec.Harm == Blocks && r.route.heavyShare > 0.5, // it is heavy, and not endless
 			rec.answers >= enough && (!rec.Confined || quiet >= middleMemory),
+			rec.IsFormer && rec.answers > 1, // a single answer may be followed by the crash
 			rec.answers >= plenty, rec.answers >= few && quiet >= longMemory:
 			t.clearRecord(rec, now)
 		}

@@ -100,7 +100,7 @@ func (t *Tracker) IsPaused(r *Request, workers int, now time.Time) bool {
 	if rec.Harm == Blocks {
 		pause = blockPause
 	}
-	return now.Sub(rec.changedAt) < pause && t.routes.quick >= minSamples && !rec.worksMostly()
+	return !rec.IsFormer && now.Sub(rec.changedAt) < pause && t.routes.quick >= minSamples && !rec.worksMostly()
 }
 
 // HasRoom reports whether a worker may take another confined request.

@@ -43,6 +43,7 @@ type Record struct {
 	Strikes      int     `json:"strikes"`     // incidents
 	Surprise     float64 `json:"surprise"`    // how unlikely they are by chance, as a logarithm
 	IsOnlyCanary bool    `json:"only_canary"` // the stable release has had no incident
+	IsFormer     bool    `json:"former"`      // only the previous release has had incidents
 	// Where the last incident was, how the worker ended, and the result of findSender.
 	Node   string `json:"node"`
 	Worker string `json:"worker"`
@@ -57,7 +58,7 @@ type Record struct {
 }
 
 // IsProven reports whether the key is confined, and the user should be told.
-func (r *Record) IsProven() bool { return r.Confined && r.HasLasted }
+func (r *Record) IsProven() bool { return r.Confined && r.HasLasted && !r.IsFormer }
 
 func (r *Record) isNewerThan(other *Record) bool {
 	return cmp.Or(cmp.Compare(r.Version, other.Version), r.Strikes-other.Strikes, cmp.Compare(r.Node, other.Node)) > 0

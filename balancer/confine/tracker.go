@@ -74,16 +74,16 @@ func NewTracker(self string, onChange func()) *Tracker {
 		servers: make(map[string]serverReport), keptFor: make(map[string]time.Time), readyAt: make(map[string]time.Time)}
 }
 
-// Configure applies the settings. What was proven against a release needs one more incident in the next.
+// Configure applies the settings. What was proven against a release holds for the next until that has responded twice.
 func (t *Tracker) Configure(s Settings) {
 	isNewRelease := s.Release != t.settings.Release
 	for key, rec := range t.records {
-		isFatal := rec.Confined && rec.Harm.IsFatal()
+		isFatal := rec.Confined && rec.Harm.IsFatal() && !rec.IsFormer
 		switch {
 		case s.Off, isNewRelease && !isFatal, rec.IsOnlyCanary && s.Canary == "" && !isNewRelease:
 			delete(t.records, key)
 		case isNewRelease:
-			rec.Confined, rec.IsOnlyCanary, rec.answers, rec.Sender = false, false, 0, 0
+			rec.IsFormer, rec.IsOnlyCanary, rec.answers = true, false, 0
 		case isFatal && s.IsReplacing && !t.settings.IsReplacing:
 			rec.awaitsRollout, rec.resumesAt = true, time.Time{}
 		}
