@@ -10,13 +10,14 @@ import (
 // gossipProtocol is the version of what this package adds to gossip (metadata, user messages); nodes that do not share one do not join.
 const gossipProtocol = 1
 
-// The gossip profile. It finds a dead node in 1.5 to 3 s up to 100 nodes; memberlist's LAN profile takes 7 to 10 s. Many probes and many
-// confirmations (suspicionMult less two) instead of few: how soon somebody probes a dead node is what the slowest cases waited for.
-// A suspicion that nobody confirms is this node's own trouble, more often than not, and has suspicionMax times as long.
+// The gossip profile. It finds a dead node in 2 to 4 s up to 100 nodes; memberlist's LAN profile takes 7 to 10 s.
 const (
-	probeInterval  = 250 * time.Millisecond
-	probeTimeout   = 150 * time.Millisecond
-	suspicionMult  = 5
+	// probeInterval is also how long an answer may take, so it covers the longest supported round trip.
+	probeInterval = 350 * time.Millisecond
+	probeTimeout  = 150 * time.Millisecond // then other members are asked to probe too
+	// A suspicion lasts suspicionMult probe intervals, and longer beyond ten members. If memberlist can expect suspicionMult-2 other
+	// members to confirm it, it lasts up to suspicionMax times as long until they have. Two or three members always get the short time.
+	suspicionMult  = 4
 	suspicionMax   = 5
 	gossipInterval = 100 * time.Millisecond
 	// retransmitMult is twice memberlist's. The short suspicions leave a refutation no second chance: a node that misses it declares a

@@ -13,6 +13,7 @@ import (
 const (
 	frameEdits  = 2 // edits follow
 	frameCommit = 3 // a full record without apps follows
+	frameEcho   = 4 // the response to cmdEcho; nothing follows
 )
 
 // Edit types, in the first byte, followed by a uint16 argument. Indexes refer to the previous record's apps, sorted by name.

@@ -26,8 +26,8 @@ const (
 	pushGap = 10 * time.Millisecond
 	// feedWriteLimit is how long a peer may not take a record before its stream is closed.
 	feedWriteLimit = 2 * time.Second
-	// maxFeeds bounds the load streams of peers open at once.
-	maxFeeds = 256
+	// maxFeeds bounds the load streams of peers open at once. Every member follows the only server of an app.
+	maxFeeds = 2 * maxMembers
 	// helloVersion is the version of the load stream.
 	helloVersion = 1
 )
@@ -156,7 +156,8 @@ func (f *feeds) push(ctx context.Context, c net.Conn) {
 	var heard sync.WaitGroup
 	said := make(chan pace, 1)
 	wantsDeltas := make(chan struct{}, 1)
-	heard.Go(func() { hear(c, said, wantsDeltas) })
+	wantsEcho := make(chan struct{}, 1)
+	heard.Go(func() { hear(c, said, wantsDeltas, wantsEcho) })
 	defer heard.Wait()
 	defer func() { _ = c.Close() }()
 	beat := f.follow(nil, paceFull)
@@ -183,6 +184,8 @@ func (f *feeds) push(ctx context.Context, c net.Conn) {
 		case <-due:
 		case <-wantsDeltas:
 			deltas = true
+		case <-wantsEcho:
+			frames = appendFrame(frames, []byte{frameEcho})
 		case wanted := <-said:
 			beat = f.follow(beat, wanted)
 		case <-ctx.Done():
@@ -208,13 +211,16 @@ func (f *feeds) follow(was *beat, wanted pace) *beat {
 }
 
 // hear passes on how closely a peer wants to follow, until its stream ends.
-func hear(c net.Conn, said chan pace, wantsDeltas chan<- struct{}) {
+func hear(c net.Conn, said chan pace, wantsDeltas, wantsEcho chan<- struct{}) {
 	var words [64]byte
 	for {
 		n, err := c.Read(words[:])
 		if wantsDeltas != nil && bytes.IndexByte(words[:n], cmdDeltas) >= 0 {
 			wantsDeltas <- struct{}{}
 			wantsDeltas = nil
+		}
+		if bytes.IndexByte(words[:n], cmdEcho) >= 0 && len(wantsEcho) == 0 {
+			wantsEcho <- struct{}{}
 		}
 		if i := bytes.LastIndexAny(words[:n], string([]byte{cmdFull, cmdSlow, cmdRare})); i >= 0 {
 			select {

@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -29,6 +30,8 @@ type callbacks struct {
 	link      func(peer string, up bool)
 	reachable func(peer string, is bool)
 	conflict  func(existing, other Member)
+	distance  func(peer string, roundTrip time.Duration)
+	unfollow  func(peer string)
 }
 
 // keeper is the one goroutine that owns the roster, the links and the records, and calls the callbacks.
@@ -39,8 +42,15 @@ type keeper struct {
 	dialLoad Dialer
 	call     callbacks
 	watchers *watchers
-	own      atomic.Pointer[Load] // written by Report
-	width    atomic.Int32         // of the aperture; written by Widen
+	own      atomic.Pointer[Load]       // written by Report
+	width    atomic.Int32               // of the aperture; written by Widen
+	groups   atomic.Pointer[[][]string] // written by SetGroups
+	farthest atomic.Int64               // see Mesh.Farthest
+
+	sampleSize int
+	aperture   aperture
+	apertureOf apertureInput
+	peerCount  int // when the aperture was chosen
 
 	roster       *roster
 	links        map[string]*link
@@ -59,7 +69,8 @@ type keeper struct {
 func newKeeper(m *Mesh, box *inbox, o Options) *keeper {
 	return &keeper{
 		mesh: m, facts: m.facts, inbox: box, dialLoad: o.DialLoad,
-		call: callbacks{o.OnLoad, o.OnLink, o.OnReachable, o.OnConflict}, watchers: newWatchers(),
+		call:     callbacks{o.OnLoad, o.OnLink, o.OnReachable, o.OnConflict, o.OnDistance, o.OnUnfollow},
+		watchers: newWatchers(), sampleSize: cmp.Or(o.SampleSize, DefaultSampleSize),
 		roster: newRoster(o.Self.Name), links: make(map[string]*link), events: make(chan linkEvent, linkEvents),
 	}
 }

@@ -37,6 +37,8 @@ type linkEvent struct {
 	load *Load
 	from int64     // when the process that sent the record started
 	at   time.Time // when the record arrived
+
+	distance time.Duration // if set, the event says nothing else
 }
 
 // link follows one peer's load stream and dials it again when it ends.
@@ -47,7 +49,16 @@ type link struct {
 	meter      *meter
 	log        hclog.Logger
 	cancel     context.CancelFunc
-	pace       *watchable[pace]
+	pace       *watchable[pace] // of this node
+	isCrowded  watchable[bool]  // the peer has too many readers for the full pace
+}
+
+// limitPace returns the pace to ask of the peer.
+func limitPace(wanted pace, isCrowded bool) pace {
+	if isCrowded {
+		return max(wanted, paceSlow)
+	}
+	return wanted
 }
 
 // run dials and follows until ctx ends.
@@ -81,7 +92,7 @@ func (l *link) once(ctx context.Context) bool {
 // follow passes records to the keeper until the stream ends, falls silent for too long, or ctx ends. It closes c and waits for its reader.
 func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 	ctx, cancel := context.WithCancel(parent)
-	p := &pulse{link: l, done: ctx.Done(), silence: time.NewTimer(firstRecord)}
+	p := &pulse{link: l, done: ctx.Done(), silence: time.NewTimer(firstRecord), echoes: make(chan time.Time, 1)}
 	defer p.silence.Stop()
 	ended := make(chan struct{})
 	go func() {
@@ -97,34 +108,60 @@ func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 			l.tell(linkEvent{link: l}, parent.Done())
 		}
 	}()
-	say(c, cmdDeltas)
-	wanted, changed := l.pace.get()
-	if wanted != paceFull {
-		p.setPace(c, wanted)
-	}
+	p.steer(c, ended)
+	return alive
+}
+
+// steer sends the reader's commands and watches for silence, until the stream should end.
+func (p *pulse) steer(c net.Conn, ended <-chan struct{}) {
+	l := p.link
+	p.meter.start(time.Now())
+	say(c, cmdDeltas, cmdEcho)
+	wanted, paceChanged := l.pace.get()
+	isCrowded, crowdChanged := l.isCrowded.get()
+	nextMeasure := scheduleMeasure(wanted, isCrowded)
 	for {
+		p.setPace(c, limitPace(wanted, isCrowded))
 		select {
-		case <-ended:
-			return alive
-		case <-changed:
-			wanted, changed = l.pace.get()
-			p.setPace(c, wanted)
-		case <-p.silence.C:
-			switch p.silent() {
-			case silenceBegins:
-				say(c, cmdProbe)
-			case silenceLasts:
-				if !confirmed(c) {
-					l.tell(linkEvent{link: l, cut: true}, ctx.Done())
-				}
-			case silenceEnds:
-				l.log.Debug("a load stream is silent", "peer", l.peer)
-				return alive
+		case <-paceChanged:
+			wanted, paceChanged = l.pace.get()
+			nextMeasure = scheduleMeasure(wanted, isCrowded)
+			if wanted == paceFull {
+				p.askForEcho(c)
 			}
-		case <-ctx.Done():
-			return alive
+		case <-crowdChanged:
+			isCrowded, crowdChanged = l.isCrowded.get()
+		case <-nextMeasure:
+			nextMeasure = scheduleMeasure(wanted, isCrowded)
+			p.askForEcho(c)
+		case at := <-p.echoes:
+			p.handleEcho(c, at)
+		case <-p.silence.C:
+			if !p.handleSilence(c) {
+				return
+			}
+		case <-ended:
+			return
+		case <-p.done:
+			return
 		}
 	}
+}
+
+// handleSilence reports whether the stream is still worth waiting for.
+func (p *pulse) handleSilence(c net.Conn) bool {
+	switch p.silent() {
+	case silenceBegins:
+		say(c, cmdProbe)
+	case silenceLasts:
+		if !confirmed(c) {
+			p.link.tell(linkEvent{link: p.link, cut: true}, p.done)
+		}
+	case silenceEnds:
+		p.link.log.Debug("a load stream is silent", "peer", p.link.peer)
+		return false
+	}
+	return true
 }
 
 // pulse is the state of one stream. Records go to the keeper from the goroutine that reads them: there are twenty a second from each peer, and
@@ -133,6 +170,8 @@ type pulse struct {
 	link    *link
 	done    <-chan struct{}
 	silence *time.Timer // fires when the stream has been silent for too long
+	echoes  chan time.Time
+	meter   distanceMeter // belongs to steer
 
 	mu    sync.Mutex // held while the keeper is told, so that it hears of ups and downs in their order
 	alive bool       // a record has come
@@ -145,7 +184,10 @@ type pulse struct {
 
 // setPace tells the peer how closely it is followed. Its response takes a round trip, which may be longer than linkDead.
 func (p *pulse) setPace(c net.Conn, wanted pace) {
-	next := max(linkCut, wanted.recordTimeout())
+	if wanted == p.pace { // only this goroutine writes it
+		return
+	}
+	next := max(linkCut, wanted.recordTimeout()) + p.meter.distance
 	p.mu.Lock()
 	p.pace = wanted
 	if p.up {
@@ -192,7 +234,7 @@ func (p *pulse) silent() silence {
 	case p.up:
 		p.up = false
 		p.link.tell(linkEvent{link: p.link}, p.done)
-		p.silence.Reset(linkCut - linkDead)
+		p.silence.Reset(linkCut - linkDead + p.meter.distance)
 		return silenceBegins
 	case p.alive && !p.long:
 		p.long = true
@@ -253,6 +295,12 @@ func (p *pulse) read(c net.Conn) error {
 		payload, err := readFrame(r, buf)
 		if err != nil {
 			return err
+		}
+		if payload[0] == frameEcho {
+			if len(p.echoes) == 0 {
+				p.echoes <- time.Now()
+			}
+			continue
 		}
 		l, complete, err := records.readFrame(payload)
 		if err != nil {

@@ -10,30 +10,50 @@ const linkEvents = 256
 
 // tend opens load streams to the peers of the aperture and drops those to others.
 func (k *keeper) tend(ctx context.Context, now time.Time) {
-	wanted := make(map[string]bool)
+	in := apertureInput{size: k.sampleSize, width: int(k.width.Load()), groups: k.groups.Load()}
 	peers := k.roster.peers(k.facts.cluster())
-	for _, name := range aperture(k.facts.self.Name, peers, int(k.width.Load())) {
-		wanted[name] = true
+	if k.roster.changed || in != k.apertureOf || len(peers) != k.peerCount {
+		k.aperture, k.apertureOf, k.peerCount = chooseAperture(k.facts.self.Name, peers, in), in, len(peers)
 	}
 	for name, l := range k.links {
-		if e := k.roster.entries[name]; !wanted[name] || e.member.Addr != l.addr {
+		isCrowded, isWanted := k.aperture[name]
+		if !isWanted || k.roster.entries[name].member.Addr != l.addr {
 			k.unlink(l)
+			continue
 		}
+		l.isCrowded.set(isCrowded)
 	}
-	mayBeLarge := k.isJoining || len(peers) >= fullMesh
-	for name := range wanted {
+	k.announceUnfollowed()
+	mayBeLarge := k.isJoining || len(peers) > DefaultSampleSize
+	for name, isCrowded := range k.aperture {
 		if k.links[name] != nil || mayBeLarge && !k.takeLinkTurn(now) {
 			continue
 		}
 		e := k.roster.entries[name]
-		e.linked, e.streaming, e.downSince = true, false, now
+		e.linked, e.wasLinked, e.streaming, e.downSince = true, true, false, now
 		linkCtx, cancel := context.WithCancel(ctx)
 		l := &link{
 			peer: name, addr: e.member.Addr, dial: k.dialLoad, events: k.events, meter: k.mesh.meter, log: k.mesh.log, cancel: cancel,
 			pace: &k.mesh.pace,
 		}
+		l.isCrowded.set(isCrowded)
 		k.links[name] = l
 		k.wait.Go(func() { l.run(linkCtx) })
+	}
+}
+
+// announceUnfollowed tells OnUnfollow of the live peers that have left the aperture, so that their silence is not held against them.
+func (k *keeper) announceUnfollowed() {
+	for name, e := range k.roster.entries {
+		_, isWanted := k.aperture[name]
+		if !e.wasLinked || isWanted || !e.alive {
+			continue
+		}
+		e.wasLinked = false
+		k.announce(e)
+		if k.call.unfollow != nil {
+			k.call.unfollow(name)
+		}
 	}
 }
 
@@ -65,6 +85,10 @@ func (k *keeper) unlink(l *link) {
 // hear takes in what a link said.
 func (k *keeper) hear(e linkEvent, now time.Time) {
 	if k.links[e.link.peer] != e.link {
+		return
+	}
+	if e.distance > 0 {
+		k.recordDistance(e.link, e.distance)
 		return
 	}
 	peer := k.roster.entries[e.link.peer]

@@ -58,6 +58,8 @@ type Member struct {
 	Tags map[string]string
 	// Cores is the number of cores it uses for workers.
 	Cores int
+	// NoWorkers says that it was started to run no workers. Older versions do not tell.
+	NoWorkers bool
 	// Level says what its version can do. The mesh only carries the number; package feature interprets it.
 	Level int
 	// StartedAt is when its process started, by its own clock, to the millisecond.

@@ -41,10 +41,16 @@ type Options struct {
 	// drains or is no longer alive is down too. It must not block; it may be nil.
 	OnLink func(peer string, up bool)
 	// OnReachable is told false, after OnLink, when a peer's load stream has been silent for 500 ms and its kernel has not confirmed
-	// what was sent to it: its host is gone, or the way is cut in one direction or both. What is open to it or from it will not get on.
+	// what was sent to it: its host is gone, or the way is cut in one direction or both. What is open to it or from it stands still.
 	// A process that is stopped is not told of. It is told true, before OnLink, when the stream begins to deliver, also if the peer
 	// drains. It must not block; it may be nil.
 	OnReachable func(peer string, reachable bool)
+	// OnDistance is told the round trip to a followed peer, whenever it has been measured. It must not block; it may be nil.
+	OnDistance func(peer string, roundTrip time.Duration)
+	// OnUnfollow is told, after OnLink, that a live peer has left the aperture. It must not block; it may be nil.
+	OnUnfollow func(peer string)
+	// SampleSize is how many peers of each group this node follows; 0 means DefaultSampleSize.
+	SampleSize int
 	RestHooks
 	// OnConflict is told that other claims the name of existing, one of which may be this node. It must not block; it may be nil.
 	OnConflict func(existing, other Member)
@@ -174,7 +180,7 @@ func (o *Options) check() (advertised, error) {
 	}
 	// The cluster may become known later: what we say of ourselves must fit with the longest ID.
 	longest := o.Self
-	longest.Cluster = longestCluster
+	longest.Cluster, longest.NoWorkers = longestCluster, false // real IDs are so much shorter that they leave room for that flag
 	if _, err := encodeMetadata(longest); err != nil {
 		errs = append(errs, err)
 	}

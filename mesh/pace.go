@@ -16,6 +16,7 @@ const (
 
 	cmdDeltas = 3 // the reader understands deltas; this holds for the rest of the stream
 	cmdRare   = 4 // like cmdSlow, and the reader leaves failure detection to gossip
+	cmdEcho   = 5 // send frameEcho at once
 )
 
 // pace is how often a reader wants records in which only the load figures changed.

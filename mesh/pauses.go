@@ -79,7 +79,7 @@ func (p *pauser) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 func (p *pauser) GetBroadcasts(overhead, limit int) [][]byte {
 	if limit == p.maxPayload && p.mesh.queue.NumQueued() <= placeholders {
 		interval := p.intervalIfSmall(idleGossipInterval)
-		if p.mesh.isAlert() { // recent traffic: if this node refuted a suspicion late, peers would reset its connections
+		if p.mesh.isAlert() { // recent traffic: if this node refuted a suspicion late, peers would take it for dead
 			interval = probeInterval
 		}
 		p.pauseIfIdle("gossip", interval)

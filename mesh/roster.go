@@ -23,12 +23,15 @@ type entry struct {
 	member    Member
 	alive     bool      // by gossip
 	linked    bool      // we keep a load stream to it
+	wasLinked bool      // since OnUnfollow was told last
 	streaming bool      // that stream is alive
 	downSince time.Time // when the stream was lost or first wanted
 	up        bool      // what OnLink was told last
 	load      *PeerLoad // nil before the first record
 	partial   bool      // load came by gossip, without some of its apps
 	from      int64     // when the process that sent load started, Unix milliseconds
+
+	distance time.Duration // the last measured round trip
 }
 
 // notice is somebody's word that it leaves.

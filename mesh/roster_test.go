@@ -10,14 +10,14 @@ import (
 )
 
 func TestApertureIsFullMeshUpTo17(t *testing.T) {
-	for n := range fullMesh {
+	for n := range DefaultSampleSize + 1 {
 		peers := names(n)
-		if got := aperture("self", peers, 0); len(got) != n {
+		if got := samplePeers("self", peers, DefaultSampleSize); len(got) != n {
 			t.Errorf("%d peers: %d links", n, len(got))
 		}
 	}
 	for _, n := range []int{17, 40, 300} {
-		if got := aperture("self", names(n), 0); len(got) != apertureSize || !slices.IsSorted(got) {
+		if got := samplePeers("self", names(n), DefaultSampleSize); len(got) != DefaultSampleSize || !slices.IsSorted(got) {
 			t.Errorf("%d peers: %v", n, got)
 		}
 	}
@@ -26,11 +26,11 @@ func TestApertureIsFullMeshUpTo17(t *testing.T) {
 // One peer more or less changes one place at most.
 func TestApertureIsStable(t *testing.T) {
 	peers := names(100)
-	before := aperture("self", peers, 0)
+	before := samplePeers("self", peers, DefaultSampleSize)
 	for i := range peers {
 		without := slices.Delete(slices.Clone(peers), i, i+1)
 		gone := 0
-		for _, name := range aperture("self", without, 0) {
+		for _, name := range samplePeers("self", without, DefaultSampleSize) {
 			if !slices.Contains(before, name) {
 				gone++
 			}
@@ -44,7 +44,7 @@ func TestApertureIsStable(t *testing.T) {
 // A wider aperture holds the narrow one, and ends at all peers.
 func TestApertureWidens(t *testing.T) {
 	peers := names(100)
-	narrow, wide := aperture("self", peers, 0), aperture("self", peers, 40)
+	narrow, wide := samplePeers("self", peers, DefaultSampleSize), samplePeers("self", peers, 40)
 	if len(wide) != 40 {
 		t.Errorf("40 wanted: %d links", len(wide))
 	}
@@ -53,7 +53,7 @@ func TestApertureWidens(t *testing.T) {
 			t.Errorf("%s is in the narrow aperture and not in the wide one", name)
 		}
 	}
-	if got := aperture("self", peers, 1000); len(got) != 100 {
+	if got := samplePeers("self", peers, 1000); len(got) != 100 {
 		t.Errorf("1000 wanted of 100: %d links", len(got))
 	}
 }
@@ -63,7 +63,7 @@ func TestApertureIsEven(t *testing.T) {
 	all := names(100)
 	chosen := make(map[string]int)
 	for i, self := range all {
-		for _, name := range aperture(self, slices.Delete(slices.Clone(all), i, i+1), 0) {
+		for _, name := range samplePeers(self, slices.Delete(slices.Clone(all), i, i+1), DefaultSampleSize) {
 			chosen[name]++
 		}
 	}

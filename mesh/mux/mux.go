@@ -77,6 +77,7 @@ type Mux struct {
 	log       hclog.Logger
 	meter     meter
 	admission *admission
+	ports     sparePorts
 
 	ctx    context.Context // ends with Close: every handshake hangs on it
 	cancel context.CancelFunc
@@ -187,9 +188,7 @@ func (m *Mux) Dial(ctx context.Context, p Protocol, addr string) (net.Conn, erro
 
 // dial opens a TCP connection and has greet run the dialing side of the handshake.
 func (m *Mux) dial(ctx context.Context, p Protocol, addr string, greet func(context.Context, *net.TCPConn) (net.Conn, error)) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: keepAlive()}
-	d.SetMultipathTCP(false)
-	raw, err := d.DialContext(ctx, "tcp", addr)
+	raw, err := m.ports.dialTCP(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s of %s: %w", p, addr, err)
 	}

@@ -1,0 +1,104 @@
+package mesh
+
+import (
+	"net"
+	"time"
+)
+
+// A reader measures the round trip to a peer by echoes on its load stream. Older versions ignore the request.
+const (
+	// measureInterval is how often a node that has clients measures. A resting node does not.
+	measureInterval = 2 * time.Second
+	// slowMeasureInterval is the same for a peer with many readers.
+	slowMeasureInterval = 10 * time.Second
+	// maxEchoes is how many slow echoes in a row make a distance grow. Fewer may have met a process that was waiting for the CPU.
+	maxEchoes = 4
+)
+
+// distanceMeter finds the round trip of one stream.
+type distanceMeter struct {
+	distance time.Duration // 0 until the first echo
+	askedAt  time.Time     // zero unless an echo is due
+	echoes   int           // in this measurement
+	shortest time.Duration // of these
+}
+
+// start reports whether the caller should ask for an echo.
+func (m *distanceMeter) start(now time.Time) bool {
+	if !m.askedAt.IsZero() {
+		return false
+	}
+	m.askedAt = now
+	return true
+}
+
+// addEcho reports whether the measurement is complete. If not, the caller starts another echo.
+func (m *distanceMeter) addEcho(now time.Time) (isComplete bool) {
+	if m.askedAt.IsZero() {
+		return true
+	}
+	took := max(now.Sub(m.askedAt), time.Microsecond)
+	if m.echoes == 0 || took < m.shortest {
+		m.shortest = took
+	}
+	m.askedAt = time.Time{}
+	m.echoes++
+	if m.distance == 0 { // a first guess, which the next echo confirms or lowers
+		m.distance = took
+		return false
+	}
+	if m.shortest > m.distance+m.distance/4+time.Millisecond && m.echoes < maxEchoes {
+		return false
+	}
+	m.distance, m.echoes = m.shortest, 0
+	return true
+}
+
+// scheduleMeasure returns nil for a node that rests. All links measure at the same moment, so that they share a wake-up.
+func scheduleMeasure(own pace, isCrowded bool) <-chan time.Time {
+	switch {
+	case own != paceFull:
+		return nil
+	case isCrowded:
+		return time.After(slowMeasureInterval) // not aligned, or all its readers would ask at once
+	}
+	return time.After(untilTick(measureInterval))
+}
+
+// askForEcho leaves a silent stream alone: an unacknowledged byte there means that the path is cut.
+func (p *pulse) askForEcho(c net.Conn) {
+	p.mu.Lock()
+	isSilent := p.alive && !p.up
+	p.mu.Unlock()
+	if !isSilent && p.meter.start(time.Now()) {
+		say(c, cmdEcho)
+	}
+}
+
+func (p *pulse) handleEcho(c net.Conn, at time.Time) {
+	before := p.meter.distance
+	if !p.meter.addEcho(at) {
+		p.askForEcho(c)
+	}
+	if p.meter.distance != before {
+		p.link.tell(linkEvent{link: p.link, distance: p.meter.distance}, p.done)
+	}
+}
+
+// Farthest returns the longest round trip to a peer that this node follows.
+func (m *Mesh) Farthest() time.Duration { return time.Duration(m.keeper.farthest.Load()) }
+
+func (k *keeper) recordDistance(l *link, distance time.Duration) {
+	k.roster.entries[l.peer].distance = distance
+	farthest := distance
+	for name := range k.links {
+		e := k.roster.entries[name]
+		if e != nil {
+			farthest = max(farthest, e.distance)
+		}
+	}
+	k.farthest.Store(int64(farthest))
+	if k.call.distance != nil {
+		k.call.distance(l.peer, distance)
+	}
+}
