@@ -24,11 +24,12 @@ const (
 // Attempt tracks the search for a target for one connection or request. The caller sets ArrivedAt and Deadline, then calls Picker.Next
 // until it gets a target or is refused. A caller that gives up earlier must call Picker.Leave.
 type Attempt struct {
-	ArrivedAt time.Time // when the client reached the cluster; orders the queue
-	Deadline  time.Time // when to stop waiting; extended while queued behind a configured limit
-	Tried     []string  // IDs of the targets that refused the client
-	Forwarded bool      // sent by a peer, which has other targets to try
-	Queued    bool      // was queued before, so it may re-enter even a full queue
+	ArrivedAt time.Time     // when the client reached the cluster; orders the queue
+	Deadline  time.Time     // when to stop waiting; extended while queued behind a configured limit
+	Tried     []string      // IDs of the targets that refused the client
+	Forwarded bool          // sent by a peer, which has other targets to try
+	Queued    bool          // was queued before, so it may re-enter even a full queue
+	ExtraHold time.Duration // as the forwarding peer asks; see PickResult.ExtraHold
 
 	// The picker's lock guards the rest.
 	wake       func()
@@ -149,7 +150,7 @@ func (p *Picker) planWait(a *Attempt, pick *pickSummary, err error, starting boo
 		a.gated = true
 		p.enqueueByKey(a, true)
 		// Return a fresh request sooner, since another server may have capacity.
-		hold := min(max(a.waitStart.Sub(a.ArrivedAt), MaxPeerWait/5), MaxPeerWait)
+		hold := min(max(a.waitStart.Sub(a.ArrivedAt), MaxPeerWait/5), MaxPeerWait) + a.ExtraHold
 		return waitUntil(a.waitStart.Add(hold), lookIn(a, pick), err, now)
 	case a.Forwarded && !busy:
 		return Step{Err: err}

@@ -62,7 +62,7 @@ func (p *Picker) countReadyWorkers(q *queue) int {
 // isBehind reports whether a loop is saturated while many requests wait for the app, here or on peers. Its gate then lets more work in. No
 // other worker would serve that work sooner, and the loop would otherwise idle for a round trip after each request.
 func (p *Picker) isBehind(loop *loopMeter) bool {
-	if loop.active <= saturation*(loop.active+loop.idle) {
+	if !loop.isSaturated() {
 		return false
 	}
 	waiting := p.queue.line.n

@@ -18,7 +18,8 @@ type Balancer struct {
 
 // New returns the Balancer of the node with that name.
 func New(self string) *Balancer {
-	return &Balancer{self: self, links: newLinks(), totals: &totals{harmChanged: make(chan struct{}, 1)}, pickers: make(map[string]*Picker)}
+	t := &totals{harmChanged: make(chan struct{}, 1), targetMissed: make(chan struct{}, 1)}
+	return &Balancer{self: self, links: newLinks(), totals: t, pickers: make(map[string]*Picker)}
 }
 
 // Picker returns the app's picker, made at the first call.
@@ -104,17 +105,17 @@ func (b *Balancer) Ejected(now time.Time) []Ejection { return b.links.out(now) }
 
 // Forget drops a peer that has left the cluster.
 func (b *Balancer) Forget(peer string) {
-	b.links.forget(peer)
+	b.links.forgetNode(peer)
+	b.Unfollow(peer)
+}
+
+// Unfollow drops the reports of a peer whose load this node no longer follows. It can still be reached as one of an app's Hosts.
+func (b *Balancer) Unfollow(peer string) {
+	b.links.forgetLink(peer)
 	for _, p := range b.all() {
 		p.Forget(peer)
 	}
 }
-
-// Hop returns the smoothed time that a forward takes until the peer's first answer.
-func (b *Balancer) Hop() time.Duration { return b.links.hop() }
-
-// ObserveHop takes in how long a forward took until the peer's answer.
-func (b *Balancer) ObserveHop(d time.Duration) { b.links.observe(d) }
 
 // Counts returns the totals over all apps since the start, those that were dropped included.
 func (b *Balancer) Counts() Counts { return b.totals.load() }
@@ -158,7 +159,7 @@ type totals struct {
 	refused, timedOut          atomic.Uint64
 	waiting                    atomic.Int64
 	placing                    activity
-	harmChanged                chan struct{}
+	harmChanged, targetMissed  chan struct{}
 	direct                     sync.Map // the pickers with workers that may hold connections which they accepted by themselves
 }
 

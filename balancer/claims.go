@@ -22,6 +22,7 @@ type claim struct {
 	peer       *peerApp
 	answers    uint64        // how often the peer had answered when it was asked (count)
 	work       time.Duration // that its mark stands for
+	extraHold  time.Duration // see PickResult.ExtraHold
 	epoch      int32         // of its mark
 	client     uint32        // a hash of its address
 	outcome    Outcome
@@ -99,6 +100,7 @@ type ledger struct {
 	since   time.Time // when the node began to serve, zero while it does not
 	fresh   bool      // it is not yet noted since when some workers serve
 	service service
+	delays  delayMeter
 	usual   time.Duration // service of the peers, 0 = not known
 	direct  directSum
 }
@@ -155,6 +157,10 @@ func (l *ledger) release(c *claim, d DoneInfo) {
 	if !c.flags.long {
 		l.listOf(c).remove(c)
 	}
+	isSample := !d.Refused && !d.Failed && c.outcome != Failed && !c.flags.confined && !c.flags.heavy
+	if isSample {
+		l.noteDelay(c, d.Now)
+	}
 	if c.worker == nil {
 		c.peer.flow.open--
 		if !c.flags.long {
@@ -174,7 +180,7 @@ func (l *ledger) release(c *claim, d DoneInfo) {
 		l.short--
 	}
 	l.forget(w)
-	if !d.Refused && !d.Failed && c.outcome != Failed && !c.flags.confined && !c.flags.heavy {
+	if isSample {
 		whole := d.Now.Sub(c.since)
 		took := l.measure(w, 1, whole)
 		l.service.observe(d.Now, took, min(took, d.Now.Sub(later(c.since, w.ended))), c.flags.alone)

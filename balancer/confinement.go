@@ -55,11 +55,7 @@ func (p *Picker) planConfinement(v *view) (servers []confine.Server, total int) 
 	if v.releaseRank(nil) == 0 {
 		servers = append(servers, newServer(p.self, Report{Ready: p.ledger.able(), Hung: p.ledger.hung()}))
 	}
-	for _, peer := range p.peers.byName {
-		if peer.heard && v.releaseRank(peer) == 0 && !slices.Contains(v.info.Tried, peer.name) {
-			servers = append(servers, newServer(peer.name, peer.report))
-		}
-	}
+	servers = append(servers, p.listConfineServers(v)...)
 	total = p.tracker.Plan(servers)
 	return slices.DeleteFunc(servers, func(s confine.Server) bool { return s.Share == 0 }), total
 }
@@ -102,7 +98,7 @@ func (p *Picker) placeConfined(v *view) (*workerState, *peerApp, error) {
 		return w, nil, err
 	}
 	v.gated = false
-	return nil, p.peers.byName[chosen], nil
+	return nil, p.peers.findPeer(chosen), nil
 }
 
 // findConfinedWorker takes the first worker that has room, so that few requests reserve few workers.

@@ -53,13 +53,14 @@ const (
 	WhyTrial                      // WhyTrial: a release on trial has its share of the connections.
 	WhySuspect                    // WhySuspect: the other choice fails more requests than the others.
 	WhyConfined                   // WhyConfined: requests like it harm others.
+	WhyNear                       // WhyNear: the other servers are distant, and the workers here have time.
 )
 
 // String returns the reason in a few words that are the same for ever.
 func (r Reason) String() string {
 	return [...]string{"nobody", "idle here", "only here", "only there", "cheaper here", "cheaper there", "soft limit", "forwarded", "turn", "fewest",
 		"chance", "address", "full", "wait for faster", "behind others", "blocked", "hung here", "hung there", "cookie",
-		"trial", "suspect", "confined"}[r]
+		"trial", "suspect", "confined", "near"}[r]
 }
 
 // Candidate is a node as a decision saw it.
@@ -74,6 +75,8 @@ type Candidate struct {
 	Score   float64       // Score is what a policy other than PolicyLeastLoad compares: the least has the connection.
 	Age     time.Duration // Age of its report
 	Ejected time.Duration // Ejected is for how long from now.
+
+	Distance time.Duration // Distance is the round trip to a peer; 0 = not known.
 }
 
 // Decision is how one connection was placed, or would be.
@@ -156,7 +159,7 @@ func (v *view) figures(p *peerApp, l Load, c time.Duration, s State) Candidate {
 		s = StateSuspect
 	}
 	out := Candidate{Node: p.name, State: s, Far: v.links.facts().far(p.node), Load: l, Free: -1, Cost: c,
-		Age: v.links.reportAge(p, v.info.Now)}
+		Age: v.links.reportAge(p, v.info.Now), Distance: p.distance}
 	if limit := v.set.MaxConnections; limit > 0 {
 		out.Free = p.free(limit, v.info.Now, v.median)
 	}

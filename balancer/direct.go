@@ -148,7 +148,7 @@ const (
 func (p *Picker) Room(now time.Time) int { return p.room(now, &p.peers) }
 
 // RoomAtHome is Room for connections that only workers here may serve.
-func (p *Picker) RoomAtHome(now time.Time) int { return p.room(now, &peerSet{}) }
+func (p *Picker) RoomAtHome(now time.Time) int { return p.room(now, &peerSet{hop: minHop}) }
 
 func (p *Picker) room(now time.Time, peers *peerSet) int {
 	p.mu.Lock()

@@ -40,7 +40,7 @@ func (p *Picker) Explain(info PickInfo, n int) Explanation {
 func (v *view) complete(look *Decision) {
 	compared := len(look.Considered)
 	for _, p := range v.peers.byName {
-		if slices.ContainsFunc(look.Considered[1:compared], func(c Candidate) bool { return c.Node == p.name }) {
+		if !p.isFollowed || slices.ContainsFunc(look.Considered[1:compared], func(c Candidate) bool { return c.Node == p.name }) {
 			continue
 		}
 		c := Candidate{Node: p.name, State: StateIdle, Far: v.links.facts().far(p.node), Free: -1, Age: v.links.reportAge(p, v.info.Now)}
@@ -52,6 +52,9 @@ func (v *view) complete(look *Decision) {
 			}
 		}
 		look.add(c)
+	}
+	for i := 1; i < len(look.Considered); i++ { // a picker is not told of small changes
+		look.Considered[i].Distance = v.links.of(look.Considered[i].Node).distance
 	}
 	rest := look.Considered[compared:]
 	slices.SortFunc(rest, func(a, b Candidate) int { return cmp.Compare(a.Node, b.Node) })

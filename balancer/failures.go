@@ -98,6 +98,9 @@ func (p *Picker) forEachTarget(withPeers bool, yield func(f *failureStats, worke
 		for peer := range p.peers.serving {
 			yield(&peer.failures, peer.report.Ready)
 		}
+		for _, peer := range p.peers.standIns {
+			yield(&peer.failures, peer.report.Ready)
+		}
 	}
 }
 
@@ -158,6 +161,7 @@ func (r PickResult) RecordResponse(now time.Time, o Outcome) {
 	}
 	if c.releaseMark(now); c.peer != nil {
 		c.peer.gate.reopen() // the peer has a free worker again, so stop holding requests back
+		c.peer.countResponse(now)
 	}
 	p.finishRequest(c, confine.Answered, now)
 	p.wakeNext()
@@ -215,8 +219,10 @@ func (p *Picker) clearSuspect(f *failureStats) {
 	for _, w := range p.ledger.workers {
 		p.mayHaveSuspects = p.mayHaveSuspects || w.failures.suspect
 	}
-	for _, peer := range p.peers.byName {
-		p.mayHaveSuspects = p.mayHaveSuspects || peer.failures.suspect
+	for _, peers := range []map[string]*peerApp{p.peers.byName, p.peers.standIns} {
+		for _, peer := range peers {
+			p.mayHaveSuspects = p.mayHaveSuspects || peer.failures.suspect
+		}
 	}
 }
 

@@ -108,6 +108,8 @@ func (m *loopMeter) addSample(t LoopTimes, hasWork bool) bool {
 	return true
 }
 
+func (m *loopMeter) isSaturated() bool { return m.active > saturation*(m.active+m.idle) }
+
 // maxPending returns how much work may be pending at the loop. Cheap requests get a higher limit: queueing one costs about as much as
 // serving it, and a briefly descheduled loop is not blocked. So does a loop that is behind.
 func (m *loopMeter) maxPending() time.Duration {
@@ -190,16 +192,22 @@ type peerGate struct {
 	congestedAt  time.Time
 	closedUntil  time.Time
 	noHeavyUntil time.Time // it has returned a heavy request, and may still have room for light ones
+
+	responses   float64 // of a peer with a long round trip, decaying with rateMemory
+	respondedAt time.Time
 }
 
 func (g *peerGate) isCongested(now time.Time) bool { return now.Sub(g.congestedAt) < congestionPeriod }
 
 func (p *peerApp) isGateClosed(now time.Time) bool {
 	g := &p.gate
-	return g.isCongested(now) && (g.marks >= p.report.Ready+g.extra || now.Before(g.closedUntil))
+	return g.isCongested(now) && (g.marks >= p.report.Ready+g.extra+p.countInFlight(now) || now.Before(g.closedUntil))
 }
 
 func (v *view) passPeerGate(c *claim) {
+	if c.peer.distance >= distantHop {
+		c.extraHold = c.peer.distance
+	}
 	if g := &c.peer.gate; v.gated && !c.flags.yields && g.isCongested(v.info.Now) {
 		c.flags.marked = true
 		g.marks++

@@ -57,7 +57,13 @@ func (leastLoad) peer(v *view) *peerApp {
 		return nil
 	}
 	best, least := v.cheapest()
+	if best != nil {
+		v.look.Hop = best.hop
+	}
 	switch {
+	case best == nil && v.here != nil && len(v.peers.distant) > 0 && v.hasTimeNear(nil):
+		v.look.Why = WhyNear
+		return nil
 	case best == nil:
 		v.look.Why = WhyOnlyHere
 		return nil
@@ -72,7 +78,7 @@ func (leastLoad) peer(v *view) *peerApp {
 	return nil
 }
 
-// forwards tells whether a peer that costs so much is better than this node, and why.
+// forwards tells whether a peer that costs so much, its hop included, is better than this node, and why.
 func (v *view) forwards(p *peerApp, c time.Duration) (bool, Reason) {
 	switch r := v.rankOf(p); {
 	case v.rank > r && v.rank == rankHung:
@@ -81,7 +87,7 @@ func (v *view) forwards(p *peerApp, c time.Duration) (bool, Reason) {
 		return v.rank > r, WhyTrial
 	case max(v.rank, r) == rankSuspect && v.rank != r:
 		return v.rank > r, WhySuspect
-	case v.rank > r, v.rank == r && c+v.hop+v.times(v.set.Margin)+v.doubt() < v.cost(v.self):
+	case v.rank > r, v.rank == r && c+v.times(v.set.Margin)+v.doubt() < v.cost(v.self):
 		return true, WhyCheaperThere
 	case r == rankHung && v.rank < r:
 		return false, WhyHungThere
@@ -96,10 +102,10 @@ func (leastLoad) stays(v *view) bool {
 		return true
 	}
 	for p := range v.others {
-		c := v.cost(v.load(p))
-		if v.links.facts().far(p.node) {
-			c += v.times(v.set.ZoneMargin)
+		if p.isDistant() && v.hasTimeNear(nil) {
+			continue
 		}
+		c := v.cost(v.load(p)) + p.hop + v.findZoneMargin(p)
 		if forward, _ := v.forwards(p, c); forward {
 			return false
 		}
@@ -127,20 +133,32 @@ func (v *view) serveHere() bool {
 	return v.here != nil && v.here.load() == 0 && v.rank == 0 && v.whole && smoothService(v.self.Service, v.median) <= v.median
 }
 
-// cheapest draws peers and returns the one with the least cost, crossing zones included; nil when nobody can be asked.
+// cheapest draws peers and returns the one with the least cost, its hop and crossing zones included; nil when nobody can be asked.
 func (v *view) cheapest() (best *peerApp, least time.Duration) {
 	lowest := rank(0)
 	try := func(p *peerApp, extra time.Duration) {
-		c := v.consider(p) + extra
+		if p.isDistant() && v.hasTimeNear(best) {
+			return
+		}
+		c := v.consider(p)
+		if p.isDistant() && v.here == nil {
+			c = v.findDistantCost(p)
+		}
+		c += p.hop + extra
 		if r := v.rankOf(p); best == nil || r < lowest || r == lowest && c < least {
 			best, least, lowest = p, c, r
 		}
 	}
-	for _, p := range v.draw(v.peers.near) {
+	for _, p := range v.drawCandidates(v.peers.near) {
 		try(p, 0)
 	}
-	for _, p := range v.draw(v.peers.far) {
+	for _, p := range v.drawCandidates(v.peers.far) {
 		try(p, v.times(v.set.ZoneMargin))
+	}
+	if len(v.peers.distant) > 0 && !v.hasTimeNear(best) {
+		for _, p := range v.drawCandidates(v.peers.distant) {
+			try(p, v.findZoneMargin(p))
+		}
 	}
 	if best == nil {
 		for p := range v.rest {
@@ -157,12 +175,19 @@ func (v *view) cheapest() (best *peerApp, least time.Duration) {
 	return best, least
 }
 
+func (v *view) findZoneMargin(p *peerApp) time.Duration {
+	if v.links.facts().far(p.node) {
+		return v.times(v.set.ZoneMargin)
+	}
+	return 0
+}
+
 // fastest returns the cheapest of all peers that are no more than the band slower than most; nil when there is none. It is asked for where the
 // one that was drawn is slow.
 func (v *view) fastest() (best *peerApp) {
 	least := time.Duration(0)
 	for p := range v.others {
-		if smoothService(p.report.Service, v.median) > v.median || v.rankOf(p) >= rankSuspect {
+		if p.isDistant() || smoothService(p.report.Service, v.median) > v.median || v.rankOf(p) >= rankSuspect {
 			continue
 		}
 		if c := v.cost(v.load(p)); best == nil || c < least {

@@ -260,22 +260,6 @@ func TestMedianService(t *testing.T) {
 	}
 }
 
-func TestHop(t *testing.T) {
-	b := New("self")
-	for range 100 {
-		b.ObserveHop(0)
-	}
-	if got := b.links.hop(); got > hopMin+hopMin/4 {
-		t.Errorf("hop %v after many of 0", got)
-	}
-	for range 1000 {
-		b.ObserveHop(time.Hour)
-	}
-	if got := b.links.hop(); got > hopMax || got < hopMax/2 {
-		t.Errorf("hop %v after many of an hour", got)
-	}
-}
-
 // A worker that serves several at once tells how long that takes as long as one of its places is free.
 func TestServiceOfWorkersThatServeSeveral(t *testing.T) {
 	r := newRig(t, Worker{ID: "w"})

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Bounds of the back-off after a peer could not be reached, and of the measured hop.
+// Bounds of the back-off after a peer could not be reached.
 const (
 	ejectFirst = time.Second
 	ejectMax   = 30 * time.Second
@@ -16,24 +16,20 @@ const (
 	ejectShare = 0.5
 	// trialEvery is the least time between two connections sent to a peer that is ejected, or was and has not answered since.
 	trialEvery = 500 * time.Millisecond
-	hopSeed    = time.Millisecond
-	hopMin     = time.Millisecond
-	hopMax     = 20 * time.Millisecond
-	// A forward is measured with the peer's wait in it, but the hop is to be the price of the way alone (the wait is in the peer's load): the
-	// average falls fast and rises slowly, so it stays near the low end. It also forgets a stall that kept all from forwarding.
-	hopFall = 1.0 / 8
-	hopRise = 1.0 / 64
 )
 
 // link is what is known about the way to one peer.
 type link struct {
 	up        bool
-	shutUntil time.Time // nothing is sent there before
-	tried     time.Time // when the last connection was sent there that it did not answer
-	failures  int       // in a row, each of which led to an ejection
-	trial     bool      // one connection is on its way to see whether the peer answers again
-	answers   uint64    // how often it has answered (count)
-	recordAt  time.Time // when its last load record came
+	wasUp     bool          // since this node began to follow the peer
+	distance  time.Duration // the round trip; 0 = not known
+	announced time.Duration // the distance that the pickers have
+	shutUntil time.Time     // nothing is sent there before
+	tried     time.Time     // when the last connection was sent there that it did not answer
+	failures  int           // in a row, each of which led to an ejection
+	trial     bool          // one connection is on its way to see whether the peer answers again
+	answers   uint64        // how often it has answered (count)
+	recordAt  time.Time     // when its last load record came
 }
 
 // shut tells that the peer is ejected at now.
@@ -41,7 +37,6 @@ func (k *link) shut(now time.Time) bool { return k.failures > 0 && now.Before(k.
 
 // links is shared by the pickers of all apps: a peer that cannot be reached for one cannot be reached for any. Its lock is the innermost.
 type links struct {
-	hopTime          atomic.Int64 // nanoseconds
 	ejections, spare atomic.Uint64
 
 	mu    sync.Mutex
@@ -51,29 +46,31 @@ type links struct {
 }
 
 func newLinks() *links {
-	l := &links{peers: make(map[string]*link), nodes: make(map[string]Node)}
-	l.hopTime.Store(int64(hopSeed))
-	return l
+	return &links{peers: make(map[string]*link), nodes: make(map[string]Node)}
 }
 
 // set reports whether that is new, and whether the peer has come back.
 func (l *links) set(peer string, up bool) (changed, back bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	k := l.peers[peer]
-	if k == nil {
-		if !up {
-			return false, false
-		}
-		k = &link{}
-		l.peers[peer] = k
+	if l.peers[peer] == nil && !up {
+		return false, false
 	}
+	k := l.findOrAdd(peer)
 	if back = up && !k.up; back {
-		*k = link{answers: k.answers}
+		*k = link{wasUp: true, distance: k.distance, announced: k.announced, answers: k.answers}
 	}
 	changed = k.up != up || back
 	k.up = up
 	return changed, back
+}
+
+// findOrAdd returns the link to a peer. The caller holds l.mu.
+func (l *links) findOrAdd(peer string) *link {
+	if l.peers[peer] == nil {
+		l.peers[peer] = &link{}
+	}
+	return l.peers[peer]
 }
 
 // setNode notes the facts of a peer, or of this node where peer is empty; false means that they are known already.
@@ -99,12 +96,23 @@ func (l *links) facts() Node {
 	return *self
 }
 
-// of returns the facts of a peer, and whether it is heard: the last word of a dead peer must not steer.
-func (l *links) of(peer string) (n Node, heard bool) {
+// linkFacts is what a picker keeps of a link, so that a pick need not ask.
+type linkFacts struct {
+	node       Node
+	heard      bool // its link is up: the last word of a dead peer must not steer
+	isFollowed bool // its link is or was up
+	distance   time.Duration
+}
+
+// of returns the facts of a peer.
+func (l *links) of(peer string) linkFacts {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	k := l.peers[peer]
-	return l.nodes[peer], k != nil && k.up
+	if k == nil {
+		return linkFacts{node: l.nodes[peer]}
+	}
+	return linkFacts{node: l.nodes[peer], heard: k.up, isFollowed: k.wasUp, distance: k.distance}
 }
 
 // usable tells whether connections may be sent to the peer now. Where there is nobody else (last), an ejected one is asked too, one
@@ -114,9 +122,7 @@ func (l *links) usable(peer string, now time.Time, last bool) bool {
 	defer l.mu.Unlock()
 	k := l.peers[peer]
 	switch {
-	case k == nil:
-		return false
-	case k.failures == 0:
+	case k == nil, k.failures == 0:
 		return true
 	case last:
 		return now.Sub(k.tried) >= trialEvery
@@ -128,11 +134,8 @@ func (l *links) usable(peer string, now time.Time, last bool) bool {
 func (l *links) sent(peer string, now time.Time) (answers uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	k := l.peers[peer]
-	switch {
-	case k == nil:
-		return 0
-	case k.failures == 0:
+	k := l.findOrAdd(peer)
+	if k.failures == 0 {
 		return k.answers
 	}
 	k.tried = now
@@ -157,7 +160,7 @@ func (l *links) answered(peer string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if k := l.peers[peer]; k != nil {
-		*k = link{up: k.up, answers: k.answers + 1, recordAt: k.recordAt}
+		k.shutUntil, k.tried, k.failures, k.trial, k.answers = time.Time{}, time.Time{}, 0, false, k.answers+1
 	}
 }
 
@@ -190,10 +193,15 @@ func (l *links) eject(peer string, answers uint64, now time.Time) {
 	l.ejections.Add(1)
 }
 
-func (l *links) forget(peer string) {
+func (l *links) forgetLink(peer string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.peers, peer)
+}
+
+func (l *links) forgetNode(peer string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	delete(l.nodes, peer)
 }
 
@@ -210,23 +218,10 @@ func (l *links) out(now time.Time) []Ejection {
 	defer l.mu.Unlock()
 	var all []Ejection
 	for name, k := range l.peers {
-		if k.up && k.shut(now) {
+		if (k.up || !k.wasUp) && k.shut(now) {
 			all = append(all, Ejection{Peer: name, Until: k.shutUntil, Failures: k.failures})
 		}
 	}
 	slices.SortFunc(all, func(a, b Ejection) int { return cmp.Compare(a.Peer, b.Peer) })
 	return all
 }
-
-// observe takes one measured hop into the average. Two at the same time may lose one of them, which is no loss.
-func (l *links) observe(d time.Duration) {
-	old := l.hop()
-	diff := min(max(d, hopMin), hopMax) - old
-	alpha := hopRise
-	if diff < 0 {
-		alpha = hopFall
-	}
-	l.hopTime.Store(int64(old + time.Duration(alpha*float64(diff))))
-}
-
-func (l *links) hop() time.Duration { return time.Duration(l.hopTime.Load()) }

@@ -25,6 +25,9 @@ func (p *Picker) enforceOrder(v *view, peer *peerApp) (*peerApp, error) {
 	case v.info.LocalOnly, p.set.MaxConnections == 0 && !v.over && !v.gated:
 		return peer, nil
 	}
+	if peer != nil && peer.isDistant() && v.full && v.set.leastLoad() {
+		return v.weighDistance(q, peer)
+	}
 	ahead, serviceTime := q.countAhead(a), v.self.Service
 	if peer != nil {
 		serviceTime = peer.report.Service

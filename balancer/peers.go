@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -11,10 +12,11 @@ const reportAlpha = 1.0 / 16
 
 // peerApp is what is known of one app on one peer: its last report and what this node has open there.
 type peerApp struct {
-	name       string
-	hash       uint64
-	node       Node
-	heard      bool // its link is up
+	name string
+	hash uint64
+	linkFacts
+	hop        time.Duration // what a forward costs beyond one to the nearest server of the app
+	isStandIn  bool          // the peer is not followed, and its report is what the configuration says
 	report     Report
 	receivedAt time.Time // local receipt: no clock synchronisation needed
 	others     float64   // of the report's Outstanding, those that are not ours
@@ -45,7 +47,7 @@ func (p *peerApp) update(r Report, at time.Time, clusterMean float64) {
 	if r.Outstanding+r.Long < r.Ready { // a worker is idle
 		p.gate.closedUntil = time.Time{}
 	}
-	p.others = max(float64(r.Outstanding-p.flow.own), 0)
+	p.others = max(float64(r.Outstanding)-p.countArrived(r.Service), 0)
 	perWorker := p.others / float64(r.Ready)
 	if p.since.IsZero() {
 		p.mean, p.since = clusterMean, at
@@ -59,7 +61,7 @@ func (p *peerApp) update(r Report, at time.Time, clusterMean float64) {
 func (p *peerApp) estimate(now time.Time, median time.Duration) float64 {
 	mean := float64(p.report.Ready) * p.mean
 	age := max(now.Sub(p.receivedAt), 0)
-	return float64(p.flow.own) + mean + (p.others-mean)*math.Exp(-float64(age)/float64(max(median, time.Microsecond)))
+	return p.countArrived(cmp.Or(p.report.Service, median)) + mean + (p.others-mean)*math.Exp(-float64(age)/float64(max(median, time.Microsecond)))
 }
 
 // roomDoubt is how much less than one place counts as one: a report fades, and a peer that is nearly full on average has often room. It
@@ -106,15 +108,25 @@ const serviceBand = 1.5
 type peerSet struct {
 	byName    map[string]*peerApp
 	near, far []*peerApp      // that serve the app and are heard, by name; far ones are in another zone
-	mute      []*peerApp      // that serve the app and are not heard
-	services  []time.Duration // measured by near and far ones, sorted
+	distant   []*peerApp      // like those, but much farther away than the nearest server of the app
+	mute      []*peerApp      // that serve the app and have fallen silent
+	services  []time.Duration // measured by those that are heard, sorted
+	hop       time.Duration   // the largest of near and far ones
+
+	hasLocalWorkers bool
+
+	hosts    *Hosts              // nil while all peers are followed
+	standIns map[string]*peerApp // for the hosts that were needed by name, and are not followed
 }
 
-func newPeerSet() peerSet { return peerSet{byName: make(map[string]*peerApp)} }
+func newPeerSet() peerSet { return peerSet{byName: make(map[string]*peerApp), hop: minHop} }
+
+// count returns how many peers serve the app and are heard.
+func (s *peerSet) count() int { return len(s.near) + len(s.far) + len(s.distant) }
 
 // serving yields the peers that serve the app and are heard.
 func (s *peerSet) serving(yield func(*peerApp) bool) {
-	for _, list := range [...][]*peerApp{s.near, s.far} {
+	for _, list := range [...][]*peerApp{s.near, s.far, s.distant} {
 		for _, p := range list {
 			if !yield(p) {
 				return
@@ -125,14 +137,17 @@ func (s *peerSet) serving(yield func(*peerApp) bool) {
 
 // arrange fills the slices anew: a peer came or went, began or ceased to serve or to be heard.
 func (s *peerSet) arrange(self Node) {
-	s.near, s.far, s.mute, s.services = s.near[:0], s.far[:0], s.mute[:0], s.services[:0]
+	s.near, s.far, s.distant, s.mute, s.services = s.near[:0], s.far[:0], s.distant[:0], s.mute[:0], s.services[:0]
+	s.updateHops()
 	for _, p := range s.byName {
 		switch {
-		case p.report.Ready == 0:
+		case p.report.Ready == 0, !p.isFollowed:
 			continue
 		case !p.heard:
 			s.mute = append(s.mute, p)
 			continue
+		case p.isDistant():
+			s.distant = append(s.distant, p)
 		case self.far(p.node):
 			s.far = append(s.far, p)
 		default:
@@ -142,7 +157,7 @@ func (s *peerSet) arrange(self Node) {
 			s.services = append(s.services, p.report.Service)
 		}
 	}
-	for _, list := range [][]*peerApp{s.near, s.far, s.mute} { // the choice never hangs on the order of a map
+	for _, list := range [][]*peerApp{s.near, s.far, s.distant, s.mute} { // the choice never hangs on the order of a map
 		slices.SortFunc(list, func(a, b *peerApp) int {
 			if a.name < b.name {
 				return -1
@@ -231,5 +246,5 @@ func (s *peerSet) mean(own float64, serves bool) float64 {
 // accepts reports whether a peer that is heard has a worker that is not avoided.
 func (s *peerSet) accepts() bool {
 	accepts := func(o *peerApp) bool { return !o.report.Hung }
-	return slices.ContainsFunc(s.near, accepts) || slices.ContainsFunc(s.far, accepts)
+	return slices.ContainsFunc(s.near, accepts) || slices.ContainsFunc(s.far, accepts) || slices.ContainsFunc(s.distant, accepts)
 }

@@ -39,6 +39,7 @@ type Picker struct {
 
 	hashed      Settings // set with PolicyHash, for PickInfo.ByAddress
 	hasSessions bool
+	missedAt    time.Time // when a client last found no worker here or on a followed peer
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {
@@ -98,6 +99,7 @@ func (p *Picker) pick(info *PickInfo) (PickResult, error) {
 	look := p.record.open()
 	w, peer, err := p.chooseTarget(info, look)
 	if err != nil {
+		p.noteMiss(info)
 		if info.attempt == nil || !info.attempt.HasWaited() { // a client that waits asks again and again
 			p.record.keep()
 		}
@@ -164,9 +166,9 @@ func (v *view) begin(p *Picker, info *PickInfo, look *Decision) {
 	l.usual = p.peers.usual()
 	ramp := p.set.ramp(l.since, info.Now)
 	// Field by field, because copying a whole view shows in the cost of a request.
-	v.info, v.set, v.links, v.peers, v.look = *info, &p.set, p.links, &p.peers, look
+	v.info, v.set, v.links, v.peers, v.ledger, v.look = *info, &p.set, p.links, &p.peers, l, look
 	v.signs = signs{whole: ramp == 1, over: !info.LocalOnly && p.queue.isOverloaded(&p.set, info.Now)}
-	v.median, v.hop, v.door = p.peers.median(service), p.links.hop(), l.door
+	v.median, v.hop, v.door = p.peers.median(service), p.peers.hop, l.door
 	v.here, v.rank, v.meant, v.key = nil, 0, AnySide, queueKey{}
 	v.rand, v.info.Repeatable = info.Rand, info.Repeatable && !p.set.NoRetry
 	v.chooseSide()
@@ -179,7 +181,7 @@ func (v *view) begin(p *Picker, info *PickInfo, look *Decision) {
 	v.self = Load{Workers: float64(l.able()) * p.links.facts().weight() * ramp, Open: float64(l.allShort()), Long: float64(l.allLong()), Service: service}
 	look.At, look.Client, look.Policy = info.Now, info.Client, p.set.Policy
 	look.Median, look.Hop, look.Margin, look.ZoneMargin = v.median, v.hop, v.times(p.set.Margin), v.times(p.set.ZoneMargin)
-	look.Waiting, look.Peers = p.queue.line.n, len(p.peers.near)+len(p.peers.far)
+	look.Waiting, look.Peers = p.queue.line.n, p.peers.count()
 }
 
 // own is this node as a candidate.
@@ -279,6 +281,10 @@ func (p *Picker) SetWorkers(workers []Worker) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.ledger.setReady(workers)
+	if p.peers.hasLocalWorkers != (len(workers) > 0) {
+		p.peers.hasLocalWorkers = len(workers) > 0
+		p.peers.arrange(p.links.facts())
+	}
 	for _, w := range p.ledger.order {
 		p.tracker.AddSlot(w.slot())
 	}
@@ -312,7 +318,7 @@ func (p *Picker) facts(peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if s := p.peers.byName[peer]; s != nil {
-		s.node, s.heard = p.links.of(peer)
+		s.linkFacts = p.links.of(peer)
 	} else if peer != "" {
 		return
 	}
@@ -323,6 +329,7 @@ func (p *Picker) facts(peer string) {
 func (p *Picker) Forget(peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	delete(p.peers.standIns, peer)
 	if p.peers.byName[peer] != nil {
 		delete(p.peers.byName, peer)
 		p.peers.arrange(p.links.facts())
@@ -370,13 +377,21 @@ func (p *Picker) Accepted() float64 {
 }
 
 func (p *Picker) acceptedWork() float64 {
+	hosts := p.peers.hosts
+	if hosts != nil && !hosts.isSampled { // a wider sample would find no more workers
+		return 0
+	}
 	work := p.ledger.allShort()
 	if p.ledger.young.n+p.ledger.held.n > 0 { // else no claim is short, and an idle app is spared the walk
 		for _, r := range p.peers.byName {
 			work += max(r.flow.own, 0)
 		}
 	}
-	return float64(work) / float64(max(len(p.ledger.order), 1))
+	workers := len(p.ledger.order)
+	if workers == 0 && hosts != nil {
+		workers = hosts.list[0].Workers
+	}
+	return float64(work) / float64(max(workers, 1))
 }
 
 // Open returns the number of connections open on one worker, those that it accepted by itself included (count).
@@ -393,5 +408,5 @@ func (p *Picker) Open(worker string) int {
 func (p *Picker) Elsewhere() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.peers.near)+len(p.peers.far) > 0
+	return p.peers.count() > 0
 }

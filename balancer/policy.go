@@ -33,29 +33,45 @@ func policyOf(name string) policy {
 	return leastLoad{}
 }
 
-// least returns the node with the least score: of those with the lowest rank. nil = this node, or nobody at all.
-func least(v *view, why Reason, score func(p *peerApp, workers float64) float64) *peerApp {
-	var best *peerApp
-	least, found, lowest := math.Inf(1), false, rank(0)
-	try := func(p *peerApp, workers float64, r rank) float64 {
-		c := score(p, workers)
-		if !found || r < lowest || r == lowest && c < least {
-			best, least, found, lowest = p, c, true, r
-		}
-		return c
+// contest keeps the node with the least score, of those with the lowest rank.
+type contest struct {
+	best    *peerApp // nil = this node, or nobody at all
+	score   float64
+	rank    rank
+	isFound bool
+}
+
+func (c *contest) add(p *peerApp, score float64, r rank) {
+	if !c.isFound || r < c.rank || r == c.rank && score < c.score {
+		*c = contest{p, score, r, true}
 	}
+}
+
+// least returns the winner among this node and the followed peers.
+func least(v *view, why Reason, score func(p *peerApp, workers float64) float64) *peerApp {
+	return v.announceWinner(v.runContest(score), why)
+}
+
+func (v *view) runContest(score func(p *peerApp, workers float64) float64) (c contest) {
 	if v.here != nil {
-		v.look.Considered[0].Score = try(nil, v.self.Workers, v.rank)
+		v.look.Considered[0].Score = score(nil, v.self.Workers)
+		c.add(nil, v.look.Considered[0].Score, v.rank)
 	}
 	for p := range v.others {
 		l := v.load(p)
-		v.weigh(p, l, try(p, l.Workers, v.rankOf(p)))
+		s := score(p, l.Workers)
+		c.add(p, s, v.rankOf(p))
+		v.weigh(p, l, s)
 	}
+	return c
+}
+
+func (v *view) announceWinner(c contest, why Reason) *peerApp {
 	v.look.Why = why
-	if best != nil {
-		v.include(best, least)
+	if c.best != nil {
+		v.include(c.best, c.score)
 	}
-	return best
+	return c.best
 }
 
 // roundRobin goes round all workers of the cluster: next is the node whose turn comes first when its turns are spaced by one over its
@@ -134,13 +150,24 @@ type byAddress struct{}
 
 func (byAddress) peer(v *view) *peerApp {
 	client := v.client()
-	return least(v, WhyAddress, func(p *peerApp, workers float64) float64 {
-		name := v.selfHash
-		if p != nil {
-			name = p.hash
+	score := func(name uint64, workers float64) float64 { return -math.Log(unit(mix(client^name))) / workers }
+	c := v.runContest(func(p *peerApp, workers float64) float64 {
+		if p == nil {
+			return score(v.selfHash, workers)
 		}
-		return -math.Log(unit(mix(client^name))) / workers
+		return score(p.hash, workers)
 	})
+	for _, host := range v.peers.hosts.all() { // all nodes must compare the same servers, whichever they follow
+		s := score(host.hash, float64(host.Workers)*Node{Weight: host.Weight}.weight())
+		if c.isFound && c.rank == 0 && s >= c.score {
+			continue
+		}
+		p := v.findStandIn(host)
+		if p != nil && v.usable(p) {
+			c.add(p, s, v.rankOf(p))
+		}
+	}
+	return v.announceWinner(c, WhyAddress)
 }
 
 func (byAddress) before(v *view, a, b *workerState) bool {

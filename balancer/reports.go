@@ -15,8 +15,7 @@ func (p *Picker) SetReport(peer string, r Report, now time.Time) (settled bool) 
 	state := p.peers.byName[peer]
 	if state == nil {
 		state = &peerApp{name: peer, hash: hashName(peer)}
-		// The peer's zone and weight, and whether its link is up.
-		state.node, state.heard = p.links.of(peer)
+		state.linkFacts = p.links.of(peer)
 		p.peers.byName[peer] = state
 	}
 	if r.Coming {
@@ -63,6 +62,9 @@ func (p *peerApp) isSettled() bool {
 
 // reportAge returns the time since the peer's last report, including skipped repeats.
 func (l *links) reportAge(p *peerApp, now time.Time) time.Duration {
+	if p.isStandIn {
+		return 0
+	}
 	age := now.Sub(p.receivedAt)
 	if !p.isSettled() {
 		return age

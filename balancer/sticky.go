@@ -77,29 +77,42 @@ func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 	if info.LocalOnly {
 		return nil, nil, nil
 	}
-	// Early: this node has just started and may not know all peers. Peers are near (same zone), far, or mute (link down).
-	mayReturn := info.Early
-	for _, list := range [][]*peerApp{v.peers.near, v.peers.far} {
-		for _, peer := range list {
-			if !info.Belongs(Target{KindPeer, peer.name}) || slices.Contains(info.Tried, peer.name) {
-				continue
-			}
-			if peer.report.Hung && (len(l.order) > 0 && !l.hung() || v.peers.accepts()) || v.shouldAvoid(&peer.failures) {
-				continue
-			}
-			if v.links.usable(peer.name, info.Now, false) {
-				decision.Why = WhyCookie
-				return nil, peer, nil
-			}
-			mayReturn = true
-		}
+	mayReturn := info.Early // this node has just started, and may not know all peers
+	peer := v.findStickyPeer()
+	switch {
+	case peer == nil:
+	case !peer.heard:
+		mayReturn = true
+	case slices.Contains(info.Tried, peer.name), v.shouldAvoid(&peer.failures):
+	case peer.report.Hung && (len(l.order) > 0 && !l.hung() || v.peers.accepts()):
+	case v.links.usable(peer.name, info.Now, false):
+		decision.Why = WhyCookie
+		return nil, peer, nil
+	default:
+		mayReturn = true
 	}
-	mayReturn = mayReturn || slices.ContainsFunc(v.peers.mute, func(p *peerApp) bool { return info.Belongs(Target{KindPeer, p.name}) })
 	if info.Patient && mayReturn {
 		decision.Why = WhyBlocked
 		return nil, nil, ErrBusy
 	}
 	return nil, nil, nil
+}
+
+// findStickyPeer returns the peer that holds a client's session, be it heard, silent or not followed, or nil.
+func (v *view) findStickyPeer() *peerApp {
+	for _, list := range [...][]*peerApp{v.peers.near, v.peers.far, v.peers.distant, v.peers.mute} {
+		for _, peer := range list {
+			if v.info.Belongs(Target{KindPeer, peer.name}) {
+				return peer
+			}
+		}
+	}
+	for _, host := range v.peers.hosts.all() {
+		if v.info.Belongs(Target{KindPeer, host.Name}) {
+			return v.findStandIn(host)
+		}
+	}
+	return nil
 }
 
 // ExpectSessions records that workers of the app hold sessions, so that their clients wait for a busy one as with Settings.Homes.

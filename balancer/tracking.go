@@ -71,7 +71,7 @@ func (p *Picker) NotePulse(worker string, now time.Time) {
 func (p *Picker) NoteCrash(worker, reason string, now time.Time) (wasServing bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	servers := 1 + len(p.peers.near) + len(p.peers.far)
+	servers := 1 + max(p.peers.count(), p.peers.hosts.count())
 	return p.tracker.NoteCrash(worker, reason, servers, now) || !p.tracker.HasSeenRequests() && !p.used.isIdle(now, time.Second)
 }
 
@@ -106,7 +106,7 @@ func (p *Picker) ListConfined(now time.Time) (out []Confinement) {
 	defer p.mu.Unlock()
 	for _, record := range p.tracker.ListRecords(now) {
 		if record.IsProven() {
-			servers, total := p.planConfinement(&view{})
+			servers, total := p.planConfinement(&view{peers: &p.peers})
 			out = append(out, Confinement{record, servers, total})
 		}
 	}

@@ -19,6 +19,7 @@ type view struct {
 	rank   rank         // that one's
 	median time.Duration
 	hop    time.Duration
+	ledger *ledger
 	meant  Side // which release the connection is for
 	door   int  // open connections that came in here and are served here
 	look   *Decision
@@ -168,14 +169,13 @@ func (v *view) draw(list []*peerApp) []*peerApp {
 // others yields all usable peers; when there is none and nobody here either, those that are the last resort.
 func (v *view) others(yield func(*peerApp) bool) {
 	found := false
-	for _, list := range [][]*peerApp{v.peers.near, v.peers.far} {
-		for _, p := range list {
-			if !v.usable(p) {
-				continue
-			}
-			if found = true; !yield(p) {
-				return
-			}
+	for p := range v.peers.serving {
+		if !v.usable(p) {
+			continue
+		}
+		found = true
+		if !yield(p) {
+			return
 		}
 	}
 	if !found {
@@ -187,7 +187,7 @@ func (v *view) others(yield func(*peerApp) bool) {
 // is more likely that this node was held up than that every peer died within the same moment; else those that are ejected. Their answer
 // tells.
 func (v *view) rest(yield func(*peerApp) bool) {
-	if v.here != nil && len(v.peers.near)+len(v.peers.far) > 0 {
+	if v.here != nil && !v.alone() {
 		return
 	}
 	for _, p := range v.peers.mute {
@@ -198,11 +198,9 @@ func (v *view) rest(yield func(*peerApp) bool) {
 	if v.here != nil || v.full {
 		return
 	}
-	for _, list := range [][]*peerApp{v.peers.near, v.peers.far} {
-		for _, p := range list {
-			if v.state(p, true) == StateFree && !yield(p) {
-				return
-			}
+	for p := range v.peers.serving {
+		if v.state(p, true) == StateFree && !yield(p) {
+			return
 		}
 	}
 }
@@ -246,7 +244,7 @@ func (v *view) include(p *peerApp, score float64) {
 }
 
 // alone tells that there is no peer that could serve.
-func (v *view) alone() bool { return len(v.peers.near)+len(v.peers.far) == 0 }
+func (v *view) alone() bool { return v.peers.count() == 0 }
 
 // settle takes in what there is here.
 func (v *view) settle(here local) {

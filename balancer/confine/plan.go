@@ -19,6 +19,7 @@ const (
 type Server struct {
 	Name  string
 	Ready int // workers that serve all requests at this moment
+	Slots int // as configured; they count while the server sends this one no reports
 	Share int // set by Plan: how many of its workers take the confined requests
 }
 
@@ -47,13 +48,16 @@ func (t *Tracker) SetSlots(names []string, now time.Time) {
 }
 
 // Plan gives fatal requests a third of the workers, and returns the number of all. It counts slots, and not the workers that run, or the
-// requests would move on to new victims after each crash. A server that sends no reports gets no share, because it cannot keep others away.
+// requests would move on to new victims after each crash. A server without known slots gets no share, because it cannot keep others away.
 func (t *Tracker) Plan(servers []Server) (total int) {
 	slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(b.Name, a.Name) })
 	for i, s := range servers {
-		report := t.servers[s.Name]
-		if s.Name == t.self {
+		report, hasReported := t.servers[s.Name]
+		switch {
+		case s.Name == t.self:
 			report.slots = len(t.slots)
+		case !hasReported:
+			report.slots = s.Slots
 		}
 		servers[i].Share, total = report.slots, total+cmp.Or(report.slots, s.Ready)
 	}

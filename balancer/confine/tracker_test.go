@@ -161,7 +161,7 @@ func TestPlanStaysWhileItsWorkersAreDownAndSkipsOlderServers(t *testing.T) {
 	s.MergeReport("b", Report{Slots: 2}, s.now)
 	servers := []Server{{Name: "a", Ready: 2}, {Name: "b"}, {Name: "old", Ready: 2}}
 	total := s.Plan(servers)
-	if fmt.Sprint(total, servers) != "6 [{old 2 0} {b 0 2} {a 2 0}]" {
+	if fmt.Sprint(total, servers) != "6 [{old 2 0 0} {b 0 0 2} {a 2 0 0}]" {
 		t.Error(total, servers)
 	}
 }

@@ -117,11 +117,12 @@ func (l *link) take(kind byte, number uint32, payload []byte) error {
 
 // fail ends the link and all of its sessions, which begin anew elsewhere with their next datagrams.
 func (l *link) fail(err error) {
+	isPeerFault := err != nil && !balancer.IsLocalShortage(err)
 	l.once.Do(func() {
 		l.s.mu.Lock()
 		if l.s.links[l.node] == l {
 			delete(l.s.links, l.node)
-			if err != nil {
+			if isPeerFault {
 				l.s.failed[l.node] = time.Now()
 			}
 		}
@@ -139,7 +140,7 @@ func (l *link) fail(err error) {
 			l.s.log.Warn("datagrams for a peer go elsewhere", "peer", l.node, "count", len(gone), "err", err)
 		}
 		for _, x := range gone {
-			x.fail(balancer.DoneInfo{Now: time.Now(), Failed: err != nil})
+			x.fail(balancer.DoneInfo{Now: time.Now(), Failed: isPeerFault})
 		}
 	})
 }

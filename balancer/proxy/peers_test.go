@@ -20,7 +20,7 @@ func (fakeClient) Preamble() handshake.Preamble { return handshake.Preamble{App:
 func (fakeClient) FirstWords([]byte) []byte     { return nil }
 func (fakeClient) HasRequest() bool             { return false }
 func (fakeClient) Slow(bool)                    {}
-func (fakeClient) Heard(bool, time.Duration)    {}
+func (fakeClient) Heard()                       {}
 func (fakeClient) Answers() bool                { return false }
 
 // Ended reports the outcome, and closes the stream if the peer has accepted.

@@ -75,22 +75,22 @@ func TestPeerIsNotBlamedForOurShortages(t *testing.T) {
 	}
 }
 
-func TestAttemptTellsOfItsClientAndMeasuresTheHop(t *testing.T) {
+func TestAttemptTellsOfItsClientAndEarnsHedges(t *testing.T) {
 	s := &Server{o: Options{Balancer: balancer.New("a")}}
 	want := handshake.Preamble{App: app, Key: key, Client: addrOf("127.0.0.8:1"), Local: addrOf("127.0.0.9:2")}
 	a := &attempt{c: &conn{s: s, app: app, key: key, origin: origin{client: want.Client, local: want.Local}}}
 	if got := a.Preamble(); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	before := s.o.Balancer.Hop()
 	for range hedgeShare - 1 {
-		a.Heard(false, time.Second)
+		a.Heard()
 	}
-	if s.o.Balancer.Hop() != before || s.stats.mayHedge() {
-		t.Error("answers of workers count as hops, or earn a hedge too soon")
+	if s.stats.mayHedge() {
+		t.Error("answers earn a hedge too soon")
 	}
-	if a.Heard(true, time.Second); s.o.Balancer.Hop() <= before || !s.stats.mayHedge() || s.stats.mayHedge() {
-		t.Error("want a longer hop and exactly one hedge")
+	a.Heard()
+	if !s.stats.mayHedge() || s.stats.mayHedge() {
+		t.Error("want exactly one hedge")
 	}
 }
 

@@ -166,5 +166,15 @@ func (c *conn) wants(err error) {
 	c.s.limitedLog.warn(c.s.log, "this server lacks something for a connection", "app", c.app, "reason", c.lacks)
 }
 
+// NoteDialError counts a dial of the HTTP engine that has failed for lack of this server's descriptors or ports.
+func (s *Server) NoteDialError(err error) {
+	switch {
+	case outOfDescriptors(err):
+		s.shortages.note(Descriptors)
+	case errors.Is(err, unix.EADDRNOTAVAIL):
+		s.shortages.note(Ports)
+	}
+}
+
 // errPorts is why a connection is refused that could not be passed on.
 var errPorts = errors.New("this server has no port left to dial from: widen net.ipv4.ip_local_port_range")

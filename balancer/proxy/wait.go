@@ -71,7 +71,8 @@ func (c *conn) WakeFunc() func() { return c.wakeUp }
 
 // IsWorkerComing implements balancer.Client. It reports whether a worker of the app is expected soon.
 func (c *conn) IsWorkerComing() bool {
-	return c.s.o.Coming != nil && c.s.o.Coming(c.app) || c.s.o.Balancer.Coming(c.app, time.Now())
+	return c.s.o.Coming != nil && c.s.o.Coming(c.app) || c.s.o.Stalled != nil && c.s.o.Stalled(c.app) ||
+		c.s.o.Balancer.Coming(c.app, time.Now())
 }
 
 // wakeUp schedules retryPlacement. It is safe to call from any goroutine at any time.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -32,6 +33,7 @@ type Cell struct {
 // Size is what a cluster consists of.
 type Size struct {
 	Nodes, Workers int  // Nodes, and Workers on each (counts)
+	Hosts          int  // Hosts are the first nodes, which alone have workers (count, 0 = all)
 	Slots          int  // Slots of a worker: connections that it serves at once, the others wait (count, 0 = 1)
 	Pool           bool // Pool: what waits on a node is served by whichever worker is free first, as the policy study has it; else by its own.
 	Share          bool // Share: workers serve all connections at once, each the slower (processor sharing)
@@ -86,7 +88,7 @@ func (c *Cell) mean() float64 {
 
 // rate is the arrivals per nanosecond.
 func (c *Cell) rate() float64 {
-	nodes := float64(c.Nodes-c.Slow) + float64(c.Slow)/max(c.Factor, 1)
+	nodes := float64(c.hosts()-c.Slow) + float64(c.Slow)/max(c.Factor, 1)
 	return c.Load * nodes * float64(c.Workers*max(c.Slots, 1)) / c.mean()
 }
 
@@ -100,6 +102,8 @@ func (c *Cell) door(r *rand.Rand) int {
 	}
 	return r.IntN(c.Nodes)
 }
+
+func (c *Cell) hosts() int { return cmp.Or(c.Hosts, c.Nodes) }
 
 func (c *Cell) hop() time.Duration {
 	if c.Hop > 0 {

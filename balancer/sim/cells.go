@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"time"
 
 	"meshnode/balancer"
@@ -80,6 +81,22 @@ func Large(arrivals int) []Bound {
 	busy.Name, busy.Load = "1,000 nodes of 8, 90 %", 0.9
 	hot.Name, hot.Load, hot.Hot, hot.HotShare = "1,000 nodes of 8, 70 %, half of it at 50", 0.7, 50, 0.5
 	return []Bound{{Cell: busy, P99: 1.10, Forwarded: 0.35, Fano: fanoMost}, {Cell: hot, P99: 1.06, Forwarded: 0.60, Fano: fanoMost}}
+}
+
+// slowReports is the time between the reports of a node that many others follow.
+const slowReports = 500 * time.Millisecond
+
+// Placed are cells in which clients arrive at all of 1,000 nodes, and only some of them run the app.
+func Placed(arrivals int) (all []Bound) {
+	for _, hosts := range []int{1, 3, 30, 1000} {
+		c := Cell{Name: fmt.Sprintf("an app on %d of 1,000 nodes, 8 workers each, 70 %%", hosts), Load: 0.7, Age: slowReports,
+			Size: Size{Nodes: 1000, Hosts: hosts, Workers: 8, Pool: true}, Aperture: true, Arrivals: arrivals}
+		if hosts == c.Nodes {
+			c.Age = Reports
+		}
+		all = append(all, Bound{Cell: c, P99: 1.15})
+	}
+	return all
 }
 
 // Real are cells as real workers have them that take one connection at a time from a line of their own: nothing is bound to whichever is free first.

@@ -16,6 +16,7 @@ type mesh struct {
 	s     *world
 	epoch time.Time
 	nodes []*node
+	hosts *balancer.Hosts // nil unless only some nodes have workers
 }
 
 // node is a node of the mesh.
@@ -38,7 +39,7 @@ func meshWorld(c Cell, seed uint64) (Figures, *world) {
 	}
 	s := newWorld(&c, seed)
 	m := &mesh{s: s, epoch: time.Unix(1000, 0)}
-	s.place = m
+	s.place, m.hosts = m, listHosts(&c)
 	for i := range c.Nodes {
 		m.nodes = append(m.nodes, m.newNode(i))
 	}
@@ -56,6 +57,17 @@ func meshWorld(c Cell, seed uint64) (Figures, *world) {
 	return out, s
 }
 
+func listHosts(c *Cell) *balancer.Hosts {
+	if c.Hosts == 0 {
+		return nil
+	}
+	var list []balancer.Host
+	for i := range c.Hosts {
+		list = append(list, balancer.Host{Name: name(i), Workers: c.Workers})
+	}
+	return balancer.NewHosts(list, sampleSize)
+}
+
 func (m *mesh) newNode(i int) *node {
 	n := &node{bal: balancer.New(name(i)), ids: make(map[string]int)}
 	n.picker = n.bal.Picker(app)
@@ -66,7 +78,10 @@ func (m *mesh) newNode(i int) *node {
 		n.ids[id] = (i*m.s.cell.Workers + w) / m.s.cell.pooled()
 		ws = append(ws, balancer.Worker{ID: id})
 	}
-	n.picker.SetWorkers(ws)
+	if i < m.s.cell.hosts() {
+		n.picker.SetWorkers(ws)
+	}
+	n.picker.SetHosts(m.hosts)
 	n.streams = newStreams()
 	return n
 }
@@ -151,7 +166,6 @@ func (m *mesh) reach(e event) {
 		return
 	}
 	m.s.figures.forwarded++
-	m.nodes[c.door].bal.ObserveHop(m.s.cell.hop())
 	c.claims.out.Taken()
 	in.Taken()
 	c.claims.in = in

@@ -9,9 +9,8 @@ import (
 
 // Bounds of the aperture, as in package mesh.
 const (
-	fullMesh     = 17
-	apertureSize = 16
-	narrowing    = 0.98 // what remains of a width after one report
+	sampleSize = 16
+	narrowing  = 0.98 // what remains of a width after one report
 )
 
 // streams says whom a node hears.
@@ -29,15 +28,12 @@ func newStreams() streams { return streams{heard: make(map[int]bool), by: make(m
 func (m *mesh) widen(i int, work float64) {
 	n := m.nodes[i]
 	n.wide = max(work, n.wide*narrowing)
-	k := m.s.cell.Nodes - 1
-	if m.s.cell.Aperture && m.s.cell.Nodes > fullMesh {
-		k = min(k, int(math.Ceil(apertureSize*max(1, n.wide))))
-	}
-	if k == n.hears {
-		return
-	}
 	if n.ranked == nil {
 		n.ranked = m.rank(i)
+	}
+	k := len(n.ranked)
+	if m.s.cell.Aperture {
+		k = min(k, int(math.Ceil(sampleSize*max(1, n.wide))))
 	}
 	for _, p := range n.ranked[min(k, n.hears):max(k, n.hears)] {
 		if k > n.hears {
@@ -46,7 +42,7 @@ func (m *mesh) widen(i int, work float64) {
 			delete(m.nodes[p].by, i)
 			delete(n.heard, p)
 			n.bal.SetLink(name(p), false)
-			n.bal.Forget(name(p))
+			n.bal.Unfollow(name(p))
 		}
 	}
 	n.hears = k
@@ -62,9 +58,9 @@ func (m *mesh) link(i, p int, up bool) {
 	}
 }
 
-// rank orders a node's peers by rendezvous hashing.
+// rank orders the peers that have workers by rendezvous hashing.
 func (m *mesh) rank(i int) []int {
-	weight := make([]uint64, m.s.cell.Nodes)
+	weight := make([]uint64, m.s.cell.hosts())
 	var out []int
 	for p := range weight {
 		x := (uint64(i)<<32 | uint64(p)) + 0x9e3779b97f4a7c15

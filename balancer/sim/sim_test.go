@@ -34,6 +34,25 @@ func TestStudy(t *testing.T) {
 	}
 }
 
+func TestAppsOnSomeOfAThousandNodes(t *testing.T) {
+	for _, b := range Placed(40000)[:3] {
+		r := Measure(b, 1)
+		t.Log(r.Line())
+		if len(r.Broken()) > 0 || r.Mesh.Lost > 0 {
+			t.Errorf("%s: %v, %d lost", b.Name, r.Broken(), r.Mesh.Lost)
+		}
+	}
+}
+
+// Nodes that all take the peer with the best report reach 17 times the oracle's p99 here.
+func TestManyDoorsDoNotHerdOnThreeServers(t *testing.T) {
+	b := Placed(40000)[1]
+	b.Load, b.P99, b.Fano = 0.85, 1.5, fanoMost
+	for _, broken := range Measure(b, 1).Broken() {
+		t.Error(broken)
+	}
+}
+
 // TestSeeded runs the same seed twice.
 func TestSeeded(t *testing.T) {
 	c := Study(5000)[0].Cell
@@ -67,6 +86,7 @@ func TestWhole(t *testing.T) {
 		cells []Bound
 	}{
 		{"The cells of the policy study", Study(1000000)}, {"Beyond them: 1,000 nodes", Large(3000000)}, {"Workers with lines of their own", Real(1000000)},
+		{"Apps on some of 1,000 nodes", Placed(600000)},
 		{"One slow server, heavy requests", Skewed(600000)}, {"A node falls silent", Faulty(200000)},
 	} {
 		fmt.Fprintf(&b, "\n## %s\n\n%s", part.name, Header)
@@ -88,7 +108,8 @@ func TestWhole(t *testing.T) {
 const head = `# What the policy does in simulation
 
 Written by ` + "`make sim`" + `, seed 1. Each node runs the real package balancer. The rest is simulated: work of 10 ms on average
-(exponential unless stated), a hop of 0.5 ms, and reports to subscribed peers every 50 ms. Measured service times include waiting. A cell is
+(exponential unless stated), a hop of 0.5 ms, and reports to subscribed peers every 50 ms, or every 500 ms from the few nodes of an
+app that all others follow. Measured service times include waiting. A cell is
 a scenario ("4 nodes of 2, 70 %": two workers each, 70 % load), a door is a node where clients arrive, and a line is a queue. The oracle
 picks the cluster's shortest wait, with perfect knowledge and no hop. Round robin and least connections are meshnode's policies; their
 columns show p99 over the default policy's p99, and may miss the study's figure by a tenth. Dispersion is the variance of a node's arrivals

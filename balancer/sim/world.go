@@ -51,7 +51,7 @@ type placer interface {
 
 func newWorld(c *Cell, seed uint64) *world {
 	s := &world{cell: c, load: rand.New(rand.NewPCG(seed, 1)), rnd: rand.New(rand.NewPCG(seed, 2)), dead: -1}
-	s.workers = make([]worker, c.Nodes*c.Workers/c.pooled())
+	s.workers = make([]worker, c.hosts()*c.Workers/c.pooled())
 	for i := range s.workers {
 		s.workers[i] = worker{node: i * c.pooled() / c.Workers, slots: max(c.Slots, 1) * c.pooled(), share: c.Share}
 	}
@@ -136,7 +136,7 @@ func (s *world) lose(c *conn) {
 func (s *world) speed(node int) float64 {
 	c := s.cell
 	f := 1.0
-	if node >= c.Nodes-c.Slow && !c.SlowFirst || node < c.Slow && c.SlowFirst {
+	if node >= c.hosts()-c.Slow && !c.SlowFirst || node < c.Slow && c.SlowFirst {
 		f = c.Factor
 	}
 	if node == c.Nodes-1 && s.cold > 0 {

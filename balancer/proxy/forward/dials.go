@@ -192,7 +192,7 @@ func (p *Pool) recheckAfter(to *peer, d time.Duration) {
 // dial uses the permission that wait gave. It returns the pool's epoch with the connection.
 func (p *Pool) dial(node string) (c net.Conn, epoch int, err error) {
 	begun := time.Now()
-	ctx, cancel := context.WithTimeout(context.Background(), ResponseTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), ResponseTimeout+p.findTravelTime(node))
 	defer cancel()
 	if c, err = p.opts.Dial(ctx, node); err != nil {
 		err = fmt.Errorf("dial %s: %w", node, err)

@@ -29,7 +29,7 @@ func (s *oldStream) sendRequest(req *Request) bool {
 			break
 		}
 		if status, err = handshake.Check(s.Conn, 0, buf); err == nil {
-			req.recordResponse(status, true)
+			req.recordResponse(status)
 		}
 	}
 	if err != nil || status != handshake.Accepted || !req.deliverResult(s, nil) {

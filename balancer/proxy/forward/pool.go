@@ -21,13 +21,14 @@ const (
 type Options struct {
 	Relay          *relay.Engine
 	Dial           func(ctx context.Context, node string) (net.Conn, error)
-	CanReuse       func(node string) bool       // false for nodes that run meshnode's first release
-	TakesEarlyData func(node string) bool       // the node accepts a client's first bytes with the request
-	PeerOf         func(stream net.Conn) string // the node that opened a stream; "" if unknown
-	Place          func(*Incoming)              // receives each connection that a peer offers
-	ServeRequests  func(stream net.Conn)        // receives each stream on which a peer forwards HTTP requests
-	Start          func(f func()) bool          // runs f in a goroutine; false if the owner is closed
-	Closing        <-chan struct{}              // closed to end all waits
+	TravelTime     func(node string) time.Duration // is added to the time limits; may be nil
+	CanReuse       func(node string) bool          // false for nodes that run meshnode's first release
+	TakesEarlyData func(node string) bool          // the node accepts a client's first bytes with the request
+	PeerOf         func(stream net.Conn) string    // the node that opened a stream; "" if unknown
+	Place          func(*Incoming)                 // receives each connection that a peer offers
+	ServeRequests  func(stream net.Conn)           // receives each stream on which a peer forwards HTTP requests
+	Start          func(f func()) bool             // runs f in a goroutine; false if the owner is closed
+	Closing        <-chan struct{}                 // closed to end all waits
 	Logger         hclog.Logger
 }
 

@@ -9,7 +9,7 @@ import (
 	"meshnode/balancer/proxy/handshake"
 )
 
-// ResponseTimeout is how long a peer may take to respond to a dial or a request.
+// ResponseTimeout is how long a peer may take to respond to a dial or a request, apart from the time for the way.
 const ResponseTimeout = 250 * time.Millisecond
 
 // Errors that end a request. ErrRefused and ErrCongested do not mean that the peer is unhealthy.
@@ -34,8 +34,8 @@ type Client interface {
 	Preamble() handshake.Preamble
 	// Slow is called when the peer takes longer than usual. unsent means that the request is still waiting for a stream.
 	Slow(unsent bool)
-	// Heard is called on the peer's first response. bare means that the request carried no client data.
-	Heard(bare bool, took time.Duration)
+	// Heard is called on the peer's first response.
+	Heard()
 	// Answers reports whether the peer has responded to other requests since it was picked.
 	Answers() bool
 	// Ended is called once, with the stream on which the peer accepted the connection, or with an error.
@@ -59,6 +59,7 @@ type Request struct {
 	peer        string
 	maxDeadline time.Time // limit for extensions of deadline
 	slowAfter   time.Duration
+	timeout     time.Duration
 	client      Client
 
 	mu        sync.Mutex // guards all below
@@ -71,9 +72,18 @@ type Request struct {
 	timer     *time.Timer
 }
 
-// NewRequest prepares a request to a peer, which counts as slow after slowAfter.
+// NewRequest prepares a request to a peer, which counts as slow after slowAfter and the time for the way.
 func (p *Pool) NewRequest(peer string, d Deadline, slowAfter time.Duration, c Client) *Request {
-	return &Request{pool: p, peer: peer, deadline: d.Until, maxDeadline: d.Limit, slowAfter: slowAfter, client: c}
+	travel := p.findTravelTime(peer)
+	return &Request{pool: p, peer: peer, deadline: d.Until, maxDeadline: d.Limit, slowAfter: slowAfter + travel,
+		timeout: ResponseTimeout + travel, client: c}
+}
+
+func (p *Pool) findTravelTime(peer string) time.Duration {
+	if p.opts.TravelTime == nil {
+		return 0
+	}
+	return p.opts.TravelTime(peer)
 }
 
 // SendOnIdle sends the request on an idle stream without blocking. It returns false if no stream is idle.
@@ -151,12 +161,12 @@ func (r *Request) checkTimeout() {
 		r.timerOff = true
 	case state == stateWaiting || state == stateDialing:
 		slow = true
-		r.timer.Reset(ResponseTimeout)
+		r.timer.Reset(r.timeout)
 	case state == stateSent:
 		slow, r.state = true, stateOverdue
-		r.timer.Reset(time.Until(r.sentAt.Add(ResponseTimeout)))
+		r.timer.Reset(time.Until(r.sentAt.Add(r.timeout)))
 	case state == stateOverdue && left > 0 && r.client.Answers(): // the peer is only short of CPU; a retry would add load
-		r.timer.Reset(ResponseTimeout)
+		r.timer.Reset(r.timeout)
 	default:
 		expired = state == stateOverdue || state == stateQueued && left <= 0
 	}
@@ -169,16 +179,16 @@ func (r *Request) checkTimeout() {
 }
 
 // recordResponse records a response from the peer. A queued connection may wait until the client's deadline.
-func (r *Request) recordResponse(status byte, bare bool) {
+func (r *Request) recordResponse(status byte) {
 	r.mu.Lock()
-	first, sent := !r.responded, r.sentAt
+	first := !r.responded
 	if r.responded = true; status == handshake.Queued && r.state < stateQueued {
 		r.state = stateQueued
 		r.timer.Reset(time.Until(r.deadline))
 	}
 	r.mu.Unlock()
 	if first {
-		r.client.Heard(bare, time.Since(sent))
+		r.client.Heard()
 	}
 }
 

@@ -28,11 +28,11 @@ func (l *timeline) record(event ...any) {
 	l.events = append(l.events, fmt.Sprint(time.Since(l.begun), event))
 }
 
-func (l *timeline) Slow(unasked bool)                   { l.record("slow", unasked) }
-func (l *timeline) Heard(bare bool, took time.Duration) { l.record("heard", bare, took) }
-func (l *timeline) Answers() bool                       { return l.responsive }
-func (l *timeline) cancelRequest(*Request) bool         { l.record("cancel"); return true }
-func (l *timeline) Ended(_ Stream, err error)           { l.record("ended", errors.Is(err, ErrRefused)) }
+func (l *timeline) Slow(unasked bool)           { l.record("slow", unasked) }
+func (l *timeline) Heard()                      { l.record("heard") }
+func (l *timeline) Answers() bool               { return l.responsive }
+func (l *timeline) cancelRequest(*Request) bool { l.record("cancel"); return true }
+func (l *timeline) Ended(_ Stream, err error)   { l.record("ended", errors.Is(err, ErrRefused)) }
 
 func TestRequestTimeLimits(t *testing.T) {
 	const ms = time.Millisecond
@@ -51,9 +51,9 @@ func TestRequestTimeLimits(t *testing.T) {
 		"queued at the peer": {func(q *Request, l *timeline) {
 			q.setStateUnlessEnded(stateSent, l)
 			time.Sleep(5 * ms)
-			q.recordResponse(handshake.Queued, true)
-			q.recordResponse(handshake.Queued, false)
-		}, []string{"5ms [heard true 5ms]", "1s [cancel]", "1s [ended true]"}},
+			q.recordResponse(handshake.Queued)
+			q.recordResponse(handshake.Queued)
+		}, []string{"5ms [heard]", "1s [cancel]", "1s [ended true]"}},
 		"asked after a long wait": {func(q *Request, l *timeline) {
 			q.setStateUnlessEnded(stateWaiting, nil)
 			time.Sleep(500 * ms)

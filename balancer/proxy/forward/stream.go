@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	maxFirstBytes  = 2 << 10         // client bytes sent along with a request
-	rttSampleEvery = 16              // every nth request carries no client bytes and measures the round trip
-	cancelTimeout  = 5 * time.Second // for the response to a cancelled request
+	maxFirstBytes = 2 << 10         // client bytes sent along with a request
+	cancelTimeout = 5 * time.Second // for the response to a cancelled request
 )
 
 // Stream leads to a peer that has accepted a connection.
@@ -79,7 +78,7 @@ func (s *stream) sendRequest(req *Request) bool {
 		s.pool.putStream(s)
 		return true
 	}
-	if s.earlyData && s.seq%rttSampleEvery != 0 {
+	if s.earlyData {
 		first = req.client.FirstWords(make([]byte, maxFirstBytes))
 	}
 	s.pending, s.sent = req, len(first)
@@ -123,7 +122,7 @@ func (s *stream) cancelRequest(req *Request) bool {
 // OnMessage implements relay.StreamHandler. Each message is a response from the peer.
 func (s *stream) OnMessage(msg []byte) (pause bool) {
 	s.mu.Lock()
-	req, noClientData, cancelled := s.pending, s.sent == 0, s.withdrawn
+	req, cancelled := s.pending, s.withdrawn
 	status, err := handshake.Check(s.signer, s.seq, msg)
 	final := err == nil && (status == handshake.Accepted || status == handshake.Refused)
 	if final {
@@ -134,7 +133,7 @@ func (s *stream) OnMessage(msg []byte) (pause bool) {
 		s.wire.Close()
 		return false
 	}
-	if req.recordResponse(status, noClientData); status == handshake.Refused {
+	if req.recordResponse(status); status == handshake.Refused {
 		s.pool.putStream(s)
 		req.deliverResult(nil, ErrRefused)
 	}

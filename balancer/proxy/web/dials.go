@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	peerDialTimeout = 250 * time.Millisecond
+	peerDialTimeout = 250 * time.Millisecond // apart from the time for the way
 	// maxDials limits concurrent dials per target. A page may trigger hundreds of requests at once. With a TLS handshake for each, none
 	// would finish within peerDialTimeout, and a healthy peer would count as failed.
 	maxDials = 16
@@ -29,12 +29,12 @@ type waitingRequest struct {
 }
 
 func (x *exchange) dialPeerAsync(t target) {
-	c, gen := x.client, x.gen
+	c, gen, timeout := x.client, x.gen, peerDialTimeout+x.claim.TravelTime()
 	if !c.shard.acquireDial(t, x) {
 		return
 	}
 	if c.shard.engine.tryGo(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), peerDialTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		side, err := c.shard.engine.opts.Dialer.DialPeer(ctx, t.ID)
 		if !c.shard.loop.Run(func() { x.finishDial(t, c, gen, side, err) }) && err == nil {
@@ -64,9 +64,16 @@ func (x *exchange) finishDial(t target, c *client, gen int, side relay.Side, err
 	}
 	if err != nil {
 		c.shard.engine.log.Debug("a peer cannot be reached", "peer", t.ID, "err", err)
-		x.retryRequest(balancer.DoneInfo{Now: time.Now(), Failed: true}, true)
+		isShortage := balancer.IsLocalShortage(err)
+		x.retryRequest(balancer.DoneInfo{Now: time.Now(), Failed: !isShortage, Refused: isShortage}, isShortage || !x.awaitsOwnServer())
 	}
 	c.wake()
+}
+
+// awaitsOwnServer reports whether a request whose peer cannot be reached should wait for it. A failed dial is the only sign that a peer
+// which this node does not follow is restarting, and its workers keep the client's session meanwhile.
+func (x *exchange) awaitsOwnServer() bool {
+	return x.hasOwnWorker() && !x.claim.IsFollowed() && x.tries < maxTries-2
 }
 
 // acquireDial reports whether x may dial immediately; otherwise it queues x.
@@ -93,7 +100,7 @@ func (s *shard) releaseDial(t target, err error) {
 		q.waiting = nil
 		for _, w := range waiting {
 			if c := w.exch.client; w.exch.gen == w.gen {
-				w.exch.retryRequest(balancer.DoneInfo{Now: time.Now(), Refused: true}, true)
+				w.exch.retryRequest(balancer.DoneInfo{Now: time.Now(), Refused: true}, !w.exch.awaitsOwnServer())
 				c.wake()
 			}
 		}

@@ -33,12 +33,17 @@ type dispatchState struct {
 
 func (d *dispatchState) canReuseConn(r requestInfo) bool { return r.upgrade == nil && !d.needsNewConn }
 
+func (x *exchange) hasOwnWorker() bool {
+	return x.info.sticky.cookie != "" || x.info.session.owner != ""
+}
+
 // pickTarget asks the balancer for a target. A forwarded request that its peer cannot take back goes even to a busy worker (Ungated).
 func (x *exchange) pickTarget() balancer.Step {
 	now, fromPeer := time.Now(), x.client.conn.Peer != ""
 	if x.attempt.ArrivedAt.IsZero() {
 		x.attempt.ArrivedAt, x.attempt.Deadline, x.attempt.Forwarded =
 			now.Add(-x.info.queue.waited), now.Add(balancer.ReadyTimeout), fromPeer
+		x.attempt.ExtraHold = x.info.queue.extraHold
 		// The line that workers get is the same on every server, even if the site strips a prefix.
 		line := x.rawReq[:max(bytes.IndexByte(x.rawReq, '\r')-len(" HTTP/1.1"), 0)]
 		x.subject.Reset(line, x.info.client.Addr())
@@ -48,7 +53,7 @@ func (x *exchange) pickTarget() balancer.Step {
 	info := balancer.PickInfo{Now: now, Rand: randUint64(), Client: x.info.client.Addr(), LocalOnly: fromPeer, Request: true,
 		Repeatable: x.info.readOnly && !x.hiddenClaim.HideFailure, Ungated: fromPeer && !x.info.queue.mayReturn,
 		ByAddress: x.info.session.byAddress, Subject: x.subject}
-	if x.info.sticky.cookie != "" || x.info.session.owner != "" {
+	if x.hasOwnWorker() {
 		info.Belongs = x.matchesCookie
 		// Briefly wait for the cookie's server if it is unresponsive (Patient), or not yet known because this node just started (Early).
 		info.Patient, info.Early = now.Sub(x.attempt.ArrivedAt) < stickyTimeout, now.Sub(x.client.shard.engine.started) < stickyTimeout

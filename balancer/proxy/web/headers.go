@@ -21,6 +21,7 @@ const (
 	headerNoFiles    = "Meshnode-No-Files" // bypass static files
 	headerLocal      = "Meshnode-Local"    // address the client connected to
 	headerQueue      = "Meshnode-Queue"    // time queued so far; allows a busy peer to return the request
+	headerHold       = "Meshnode-Hold"     // how much longer a distant peer keeps the request before it returns it
 	headerReceipt    = "Meshnode-Receipt"  // in a 1xx response: the target has started on the request
 	headerFor        = "X-Forwarded-For"
 	headerProto      = "X-Forwarded-Proto" // http or https

@@ -23,6 +23,7 @@ type queueInfo struct {
 	wantsReceipt bool
 	receiptSent  bool
 	waited       time.Duration
+	extraHold    time.Duration // from headerHold
 }
 
 func parseQueueInfo(value []byte) queueInfo {
@@ -34,6 +35,15 @@ func parseQueueInfo(value []byte) queueInfo {
 	return queueInfo{mayReturn: err == nil, wantsReceipt: wantsReceipt, waited: time.Duration(us) * time.Microsecond}
 }
 
+// parseHold reads microseconds, or returns 0.
+func parseHold(value []byte) time.Duration {
+	if len(value) == 0 {
+		return 0
+	}
+	us, _ := strconv.ParseUint(string(value), 10, 40)
+	return min(time.Duration(us)*time.Microsecond, balancer.MaxDistance)
+}
+
 // appendQueueInfo adds headerQueue if the balancer allows the peer to return the request when its workers are busy (Gated).
 func (x *exchange) appendQueueInfo(b []byte) []byte {
 	if !x.claim.Gated || x.claim.Target.Kind != balancer.KindPeer { // during an upgrade, requests for workers also use a peer stream
@@ -42,6 +52,9 @@ func (x *exchange) appendQueueInfo(b []byte) []byte {
 	b = strconv.AppendInt(append(b, "\r\n"+headerQueue+": "...), time.Since(x.attempt.ArrivedAt).Microseconds(), 10)
 	if x.claim.WantsReceipt {
 		b = append(b, receiptSuffix...)
+	}
+	if x.claim.ExtraHold() > 0 {
+		b = strconv.AppendInt(append(b, "\r\n"+headerHold+": "...), x.claim.ExtraHold().Microseconds(), 10)
 	}
 	return b
 }

@@ -42,6 +42,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 		bodyHeld: fromPeer && getHeader(&r.Message, headerBodyHeld) != nil, port: rt.port, rules: c.rulesFor(rt.site), sources: rt.sources}
 	if fromPeer {
 		x.info.queue = parseQueueInfo(getHeader(&r.Message, headerQueue))
+		x.info.queue.extraHold = parseHold(getHeader(&r.Message, headerHold))
 		x.rec.label.set(r, getHeader(&r.Message, "x-request-id"))
 	} else {
 		x.rec.label.set(r, rt.id)

@@ -18,6 +18,8 @@ type Run struct {
 	Workers    int  // in all; 0 for Workers on each server
 	NoConfine  bool
 	Lag        time.Duration // mean extra delay per message, as on a CPU-starved machine
+	// Distances are the round trips from the first server. The others are as far from each other as the farther one is from it.
+	Distances [Servers]time.Duration
 }
 
 // sim is a discrete-event simulation with a virtual clock.
@@ -103,6 +105,8 @@ const (
 )
 
 func (s *sim) sendAfter(d time.Duration, do func()) { s.runAfter(d+randExp(s.Lag, s.rng), do) }
+
+func (s *sim) findDistance(a, b int) time.Duration { return max(s.Distances[a], s.Distances[b]) }
 
 func (s *sim) wallTime() time.Time { return time.Unix(1000, 0).Add(s.now) }
 

@@ -40,6 +40,7 @@ func newCluster(s *sim) *cluster {
 		b := balancer.New(nameServer(i))
 		for peer := range Servers {
 			b.SetLink(nameServer(peer), peer != i)
+			b.SetDistance(nameServer(peer), s.findDistance(i, peer))
 		}
 		c.balancers, c.pickers = append(c.balancers, b), append(c.pickers, b.Picker("app"))
 		settings := balancer.DefaultSettings()
@@ -88,8 +89,13 @@ func (c *cluster) exchangeReports() {
 		p.SetWorkers(responsive)
 		report := p.Local(c.wallTime())
 		for t, peer := range c.pickers {
-			if t != i {
-				peer.SetReport(nameServer(i), report, c.wallTime())
+			deliver := func() { peer.SetReport(nameServer(i), report, c.wallTime()) }
+			switch distance := c.findDistance(i, t); {
+			case t == i:
+			case distance == 0:
+				deliver()
+			default:
+				c.runAfter(distance/2, deliver)
 			}
 		}
 		suspects += len(p.Suspects(c.wallTime()))
@@ -236,12 +242,13 @@ func (x *exchange) sendToWorker(r balancer.PickResult) {
 // forwardToPeer continues the request on the picked peer. Peers are named "N.test", where N is the server's index.
 func (x *exchange) forwardToPeer(r balancer.PickResult) {
 	r.Taken()
-	c := x.c
-	remote := &exchange{c: c, call: x.call, server: int(r.Target.ID[0] - '0'), wantsReceipt: r.WantsReceipt, isUngated: !r.Gated,
-		attempt: balancer.Attempt{Forwarded: true},
-		receipt: func(waited bool) { c.sendAfter(peerHop, func() { r.RecordReceipt(c.wallTime(), waited) }) },
-		reply:   func(status, server int) { c.sendAfter(peerHop, func() { x.handleResponse(r, status, server) }) }}
-	c.sendAfter(peerHop, func() { remote.start(x.attempt.ArrivedAt) })
+	c, peer := x.c, int(r.Target.ID[0]-'0')
+	hop := max(peerHop, c.findDistance(x.server, peer)/2)
+	remote := &exchange{c: c, call: x.call, server: peer, wantsReceipt: r.WantsReceipt, isUngated: !r.Gated,
+		attempt: balancer.Attempt{Forwarded: true, ExtraHold: r.ExtraHold()},
+		receipt: func(waited bool) { c.sendAfter(hop, func() { r.RecordReceipt(c.wallTime(), waited) }) },
+		reply:   func(status, server int) { c.sendAfter(hop, func() { x.handleResponse(r, status, server) }) }}
+	c.sendAfter(hop, func() { remote.start(x.attempt.ArrivedAt.Add(hop - peerHop)) }) // the header has the time waited, not the way
 }
 
 func (x *exchange) handleResponse(r balancer.PickResult, status, server int) {
