@@ -22,7 +22,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 	opts := mesh.Options{Packets: packets, Logger: n.log, Metrics: n.tele.Metrics,
 		Self: mesh.Member{Name: n.s.Node, ID: n.cluster.ID, Addr: n.joiner.Addr, Cluster: n.cluster.State().ID, Version: n.o.Version,
 			Zone: n.s.Zone, Weight: n.s.Weight,
-			Tags: n.s.Tags, Cores: n.cores, StartedAt: n.joiner.Started, Level: int(feature.Current)},
+			Tags: n.s.Tags, Cores: n.cores, NoWorkers: n.s.NoWorkers, StartedAt: n.joiner.Started, Level: int(feature.Current)},
 		GossipListener: n.cluster.Mux.Listen(mux.Gossip), LoadListener: n.cluster.Mux.Listen(mux.Load),
 		DialGossip: func(ctx context.Context, addr string) (net.Conn, error) {
 			return n.cluster.Mux.Dial(ctx, mux.Gossip, addr)
@@ -31,6 +31,7 @@ func (n *Node) openGossip(ctx context.Context) error {
 			return n.cluster.Mux.Dial(ctx, mux.Load, addr)
 		},
 		OnLoad: n.onLoad, OnLink: n.onLink, OnReachable: n.onReachable,
+		OnDistance: n.plane.Balancer.SetDistance, OnUnfollow: n.plane.Loads.Unfollow, SampleSize: n.s.SampleSize,
 		RestHooks: mesh.RestHooks{OnFollowed: n.reportSoon, OnPause: n.tele.DiscountGossipPause}, OnConflict: n.onConflict}
 	opts.Key, opts.AlsoKey = n.joiner.Keys.Gossip()
 	m, err := mesh.Open(opts)
@@ -81,6 +82,7 @@ func (n *Node) refreshMembers() {
 	n.insights.Events.RecordMembers(n.cluster.Members(), current)
 	failed := hasNewPermanentFailure(n.cluster.Members(), current)
 	n.cluster.SetMembers(current)
+	n.plane.UpdateHosts()
 	if failed && n.control.IsNeededForMajority() {
 		n.log.Warn("the cluster loses its majority if this server stops; see: meshnode status")
 	}
@@ -101,7 +103,7 @@ func hasNewPermanentFailure(before, current map[string]mesh.Member) bool {
 	return false
 }
 
-// handleMemberChange logs a member's status change and resets the connections relayed to or from a failed member. It acts only once per
+// handleMemberChange logs a member's status change and pauses the connections relayed to or from a failed member. It acts only once per
 // change: after a partition heals, the peer may forward connections to us just before we see it as alive.
 func (n *Node) handleMemberChange(m mesh.Member) {
 	old, known := n.cluster.Members()[m.Name]
@@ -109,12 +111,16 @@ func (n *Node) handleMemberChange(m mesh.Member) {
 	case m.Name == n.s.Node || known && old.Status == m.Status && old.ID == m.ID:
 	case m.Status == mesh.Failed:
 		n.log.Warn("member failed", "peer", m.Name, "addr", m.Addr)
-		n.plane.Pauses.PeerLost(m.Name)
+		n.plane.Pauses.PeerLost(m.Name, false)
 	case m.Status == mesh.Left:
 		n.log.Info("member left", "peer", m.Name, "addr", m.Addr)
 	case hasJoined(m, old, known):
 		n.log.Info("member joined", "peer", m.Name, "addr", m.Addr)
-		n.plane.Pauses.PeerReturned(m.Name)
+		if known && !old.StartedAt.Equal(m.StartedAt) {
+			n.plane.Pauses.PeerRestarted(m.Name)
+		} else {
+			n.plane.Pauses.PeerReturned(m.Name)
+		}
 		if known && old.Status == mesh.Failed && old.Addr != m.Addr { // outbound connections still use the old address
 			n.plane.Pauses.ResetOutbound(m.Name)
 		}
@@ -134,14 +140,14 @@ func (n *Node) onLink(peer string, up bool) {
 	}
 }
 
-// onReachable has Pauses reset the connections relayed to or from an unreachable peer. Sessions of services (databases) pause first.
+// onReachable starts and ends the wait of the connections relayed to or from an unreachable peer.
 func (n *Node) onReachable(peer string, reachable bool) {
 	if reachable { // must precede onLink, or a returning service instance could be mistaken for its replacement
 		n.plane.Pauses.PeerReturned(peer)
 		return
 	}
-	n.log.Warn("nothing gets through to a peer, or back; what was relayed between the two is reset, except for services", "peer", peer)
-	n.plane.Pauses.PeerLost(peer)
+	n.log.Warn("nothing gets through to a peer, or back; open connections between the two wait for it", "peer", peer)
+	n.plane.Pauses.PeerLost(peer, true)
 }
 
 func (n *Node) onConflict(existing, other mesh.Member) {

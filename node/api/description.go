@@ -144,6 +144,8 @@ type LocalStatus struct {
 	Traffic map[string]LocalTraffic `json:"traffic,omitempty"` // by app
 	// Observed has the apps whose only worker the leader wants to see. It is filled if Data is asked for.
 	Observed map[string]Observation `json:"observed,omitempty"`
+	// Unreachable are the apps with clients of which the server reaches no worker.
+	Unreachable []string `json:"unreachable,omitempty"`
 	LocalInsights
 }
 

@@ -90,7 +90,8 @@ type Candidate struct {
 	Expected float64 `json:"expected_seconds"` // expected wait, service and hop, which least_load compares
 	Score    float64 `json:"score"`            // what the other policies compare; the lowest wins
 	Age      float64 `json:"report_age_seconds"`
-	Ejected  float64 `json:"ejected_seconds,omitempty"` // remaining time of its ejection
+	Ejected  float64 `json:"ejected_seconds,omitempty"`  // remaining time of its ejection
+	Distance float64 `json:"distance_seconds,omitempty"` // measured round trip to another server
 }
 
 func (ExplainQuery) from(r Request) (ExplainQuery, error) {

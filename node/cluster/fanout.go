@@ -11,8 +11,18 @@ import (
 	"meshnode/node/api"
 )
 
-// PeerTimeout limits the wait for each peer's response, so that a dead peer cannot stall a cluster-wide request.
-const PeerTimeout = time.Second
+// StallTimeout is how long a silent server keeps its open connections and its workers. Hosts pause their machines for seconds during
+// maintenance.
+const StallTimeout = 10 * time.Second
+
+// PeerTimeout limits the wait for each peer's response, so that a dead peer cannot stall a cluster-wide request. It allows for the
+// handshakes and the request to the farthest peer.
+func (v *View) PeerTimeout() time.Duration {
+	if v.Members() == nil || v.Gossip == nil { // gossip has not started
+		return time.Second
+	}
+	return time.Second + 3*v.Gossip.Farthest()
+}
 
 // Response is one server's result in a FanOut.
 type Response[T any] struct {

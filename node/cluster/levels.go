@@ -119,7 +119,7 @@ func (v *View) listPeerLevels() (peers []peerLevel) {
 
 // fetchPeerLevels narrows the ranges of listPeerLevels by asking the chosen peers for their log format.
 func (v *View) fetchPeerLevels(ctx context.Context, shouldAsk func(peerLevel) bool) []peerLevel {
-	ctx, cancel := context.WithTimeout(ctx, PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, v.PeerTimeout())
 	defer cancel()
 	peers := v.listPeerLevels()
 	var wg sync.WaitGroup

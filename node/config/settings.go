@@ -44,6 +44,7 @@ type Settings struct {
 	Zone       string            // failure zone of this server; empty = none
 	Weight     float64           // share of connections of each worker here beside those of other servers; 0 = 1
 	Cores      int               // cores to use; 0 = all usable ones
+	SampleSize int               // servers of each app whose load is followed; 0 = the default
 	HTTP       string            // host:port of metrics and health; empty = off
 	LogLevel   string            // trace, debug, info, warn or error
 	LogJSON    bool              // log as JSON lines

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/cluster"
 	"meshnode/node/monitor/capacity"
 	"meshnode/node/monitor/history"
 )
@@ -37,7 +36,7 @@ func (c *Control) Capacity() *api.Capacity {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if time.Since(cache.updated) >= history.Step {
-		ctx, cancel := context.WithTimeout(context.Background(), cluster.PeerTimeout/2)
+		ctx, cancel := context.WithTimeout(context.Background(), c.cluster.PeerTimeout()/2)
 		defer cancel()
 		cache.value, cache.updated = c.view.estimateCapacity(c.view.gather(ctx, api.Only())), time.Now()
 	}

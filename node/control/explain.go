@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"meshnode/node/api"
-	"meshnode/node/cluster"
 )
 
 func (c *overview) handleExplain(ctx context.Context, r api.Request, q api.ExplainQuery) (api.Explanation, error) {
@@ -18,7 +17,7 @@ func (c *overview) handleExplain(ctx context.Context, r api.Request, q api.Expla
 	if !ok {
 		return api.Explanation{}, api.Errorf(api.CodeNotFound, "see: meshnode members", "there is no node %q", q.Node)
 	}
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cluster.PeerTimeout())
 	defer cancel()
 	q.Node = ""
 	return api.Ask(ctx, c.cluster.Client(m), api.OpLocalExplain, q, q.App)

@@ -81,7 +81,7 @@ func resourceWarnings(node string, free *api.Free) (out []api.Warning) {
 }
 
 func appFindings(all map[string]api.LocalStatus, state *spec.Cluster, apps []api.AppStatus) []api.Warning {
-	out := slices.Concat(mergeFindings(all), failedApps(all, state), crashWarnings(all, state))
+	out := slices.Concat(mergeFindings(all), failedApps(all, state), crashWarnings(all, state), findUnreachableApps(all))
 	monitor.ExplainHungWorkers(out, all)
 	for _, app := range apps {
 		out = append(out, findJobProblems(state.Apps.Get(app.App), all, time.Now())...)

@@ -80,7 +80,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
 		out.Member.IPs, out.Runs = listOwnIPs(), c.listRuns(scope, byApp)
 		out.Member.Free = measureFreeResources(c.opts.Folder.Dir)
-		out.Warnings = c.collectWarnings(out, scope)
+		out.Warnings, out.Unreachable = c.collectWarnings(out, scope), c.plane.ListUnreachable(scope)
 		out.Traffic, out.FirstSeen = c.opts.Insights.Monitor.Traffic(scope), c.opts.Insights.Watcher.FirstSeen()
 		out.Usage, out.Stopped = c.opts.Insights.Monitor.Usage(), c.opts.Insights.Events.ListStopped()
 	}

@@ -7,7 +7,6 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/api/feature"
-	"meshnode/node/cluster"
 	"meshnode/node/cluster/deployment"
 	"meshnode/node/text/foldername"
 	"meshnode/store/fsm"
@@ -49,7 +48,7 @@ func (c *appController) handleProjects(ctx context.Context, _ api.Request, _ api
 
 // listProjects reads each project's origin (repository or folder) from the root, or metadata, of its packed release files.
 func (c *appController) listProjects(ctx context.Context, state *spec.Cluster) api.Projects {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout) // total for all lookups on peers
+	ctx, cancel := context.WithTimeout(ctx, c.cluster.PeerTimeout()) // total for all lookups on peers
 	defer cancel()
 	origins := make(map[string]string)
 	return api.ListProjects(state, func(b spec.Bundle) string {

@@ -41,7 +41,7 @@ func (c *overview) routes() []api.Route {
 func (c *overview) gather(ctx context.Context, scope api.Scope) map[string]api.LocalStatus {
 	out := make(map[string]api.LocalStatus)
 	defer c.opts.Insights.Monitor.AddRoutes(ctx, out)
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cluster.PeerTimeout())
 	defer cancel()
 	said := make(map[string]time.Time) // when they said it, by the clock of this server
 	for _, a := range cluster.FanOut(ctx, c.cluster, c.cluster.LivePeers(), func(context.Context) (api.LocalStatus, error) {

@@ -4,16 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"meshnode/balancer"
 	"meshnode/balancer/confine"
+	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/api/feature"
 	"meshnode/node/api/findings"
-	"meshnode/node/cluster"
 	"meshnode/node/supervisor"
 )
 
@@ -23,7 +24,8 @@ func (p *Plane) noteCrash(e supervisor.Exit) bool {
 	return picker != nil && picker.NoteCrash(e.ID, e.Reason, time.Now())
 }
 
-// shareHarm tells the peers about harmful requests: when something changes, and regularly for as long as something is confined.
+// shareHarm tells a sample of the peers about harmful requests: when something changes, and regularly for as long as something is confined.
+// They pass it on, so that no server's work grows with the cluster.
 func (p *Plane) shareHarm(ctx context.Context) {
 	const pausePerPeer = 10 * time.Millisecond
 	var sends sync.WaitGroup
@@ -36,22 +38,35 @@ func (p *Plane) shareHarm(ctx context.Context) {
 		case <-p.Balancer.HarmChanged():
 		case <-repeat:
 		}
-		reports, peers := p.collectHarm(), p.cluster.LivePeers()
+		reports, peers := p.collectHarm(), p.chooseHarmReaders()
 		if len(reports.Apps) == 0 {
 			repeat = nil
 			continue
 		}
 		repeat = time.After(confine.ReportInterval)
 		for _, peer := range peers {
-			if p.cluster.PeerSupports(peer.Name, feature.ConfinementTrials) {
-				sends.Go(func() { p.sendHarm(ctx, p.cluster.Client(peer), reports) })
-			}
+			sends.Go(func() { p.sendHarm(ctx, p.cluster.Client(peer), reports) })
 		}
 		select { // with the timeout, this limits the calls in flight
 		case <-ctx.Done():
 		case <-time.After(time.Duration(len(peers)+1) * pausePerPeer):
 		}
 	}
+}
+
+func (p *Plane) chooseHarmReaders() []mesh.Member {
+	peers := slices.DeleteFunc(p.cluster.LivePeers(), func(m mesh.Member) bool {
+		return !p.cluster.PeerSupports(m.Name, feature.ConfinementTrials)
+	})
+	if len(peers) == 0 {
+		return nil
+	}
+	var names []string
+	for _, peer := range peers {
+		names = append(names, peer.Name)
+	}
+	sample := p.cluster.Gossip.SampleOf(names)
+	return slices.DeleteFunc(peers, func(m mesh.Member) bool { return !slices.Contains(sample, m.Name) })
 }
 
 func (p *Plane) collectHarm() api.HarmReports {
@@ -82,7 +97,7 @@ func (p *Plane) collectHarm() api.HarmReports {
 }
 
 func (p *Plane) sendHarm(ctx context.Context, peer *api.Client, reports api.HarmReports) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.cluster.PeerTimeout())
 	defer cancel()
 	_, err := api.Ask(ctx, peer, api.OpShareHarm, reports)
 	if err != nil {

@@ -37,6 +37,7 @@ func (p *Plane) decision(d balancer.Decision) api.Decision {
 	for _, c := range d.Considered {
 		x := api.Candidate{Node: c.Node, Here: c.Node == "", Compared: c.Drawn || c.Node == "", State: c.State.String(), OtherZ: c.Far, Workers: c.Load.Workers,
 			Open: c.Load.Open, Long: c.Load.Long, Free: c.Free, Service: c.Load.Service.Seconds(), Expected: c.Cost.Seconds(), Score: c.Score, Age: c.Age.Seconds(), Ejected: c.Ejected.Seconds()}
+		x.Distance = c.Distance.Seconds()
 		if x.Here {
 			x.Node = p.cluster.Node
 		}
@@ -54,6 +55,8 @@ func reasonOf(d balancer.Decision) string {
 		return "a worker here is idle, and this node is no slower than most"
 	case balancer.WhyOnlyHere:
 		return "no other node could take it"
+	case balancer.WhyNear:
+		return "the other servers are distant, and the workers here have time"
 	case balancer.WhyOnlyThere:
 		return "no worker here could take it"
 	case balancer.WhyCheaperHere:
@@ -79,7 +82,7 @@ func reasonOf(d balancer.Decision) string {
 	case balancer.WhyFull:
 		return "every worker is busy or has max_connections; it waits here until one has room"
 	case balancer.WhyFaster:
-		return "only a slow node has room, and waiting for a faster one takes less time; it waits here"
+		return "only a slow or distant server has room, and waiting for another takes less time; it waits here"
 	case balancer.WhyLine:
 		return fmt.Sprintf("%d wait already; it waits behind them", d.Waiting)
 	case balancer.WhySuspect:

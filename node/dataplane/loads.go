@@ -161,5 +161,13 @@ func (s *Loads) Forget(peer string) {
 	delete(s.peerReports, peer)
 }
 
+// Unfollow drops the reports of a live peer whose load this server no longer follows.
+func (s *Loads) Unfollow(peer string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.plane.Balancer.Unfollow(peer)
+	delete(s.peerReports, peer)
+}
+
 // ClearDraining forgets that a peer was about to stop.
 func (s *Loads) ClearDraining(peer string) { s.plane.routes.part(peer, false, 0, time.Now()) }

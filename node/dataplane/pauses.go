@@ -2,13 +2,20 @@ package dataplane
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
 	"meshnode/balancer/proxy/relay"
+	"meshnode/mesh/mux"
+	"meshnode/node/cluster"
 )
 
 const (
+	// lastCallTime is the end of cluster.StallTimeout, in which the peer is dialed. Gossip may need seconds to notice that it is back.
+	lastCallTime = time.Second
+	// rejoinTime is how long a peer that is back may take until its workers are known again.
+	rejoinTime = 3 * time.Second
 	// pauseTimeout is how long a service's sessions wait for an unreachable peer.
 	pauseTimeout = 30 * time.Second
 	// poolPauseTimeout is the wait before sessions fail over within a pool: a service that already had other healthy instances.
@@ -16,60 +23,87 @@ const (
 	failoverPollInterval = 50 * time.Millisecond
 )
 
-// Pauses resets the connections relayed to or from an unreachable peer. Sessions of services, such as databases, are paused first: a
-// transaction cannot move, and would survive a short outage on a direct connection.
+// Pauses lets the connections to and from a silent peer wait, as they would on a direct path, and resets them if it stays away. Sessions of
+// services, such as databases, wait longer, unless another instance can take over.
 type Pauses struct {
 	plane *Plane
 	wake  chan struct{}
 
-	mu    sync.Mutex // guards peers
-	peers map[string]pausedPeer
+	mu      sync.Mutex // guards peers, their fields, and awaited
+	peers   map[string]*pausedPeer
+	awaited map[string]time.Time // by peer: until when new clients that have no other server wait for it
 }
 
 type pausedPeer struct {
 	since      time.Time
 	services   map[string]bool      // immutable, because the relay's event loops read it
 	failoverAt map[string]time.Time // by service: earliest reset if another instance is available
+
+	isUnreachable bool // its kernel was silent too
+	wasCalled     bool
+	isReset       bool // only sessions of services still wait
 }
 
-// PeerLost pauses the service sessions of a peer and resets its other connections.
-func (p *Pauses) PeerLost(peer string) {
+// PeerLost sends a silent peer's safe requests elsewhere, and starts the wait of its other connections.
+func (p *Pauses) PeerLost(peer string, isUnreachable bool) {
+	p.plane.Proxy.DropStreams(peer)
+	p.plane.requests.engine.AvoidPeer(peer)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	paused, known := p.peers[peer]
-	if !known {
-		paused = pausedPeer{time.Now(), make(map[string]bool), make(map[string]time.Time)}
-		for name, app := range p.plane.cluster.State().Apps.All() {
-			if !app.IsService() {
-				continue
-			}
-			paused.services[name], paused.failoverAt[name] = true, paused.since
-			// A service with a single primary or a built-in database check is not a pool: it fails over as soon as it can.
-			if !app.Service.OnePrimary && !app.Service.IsBuiltIn() && p.plane.hasHealthyInstance(name) {
-				paused.failoverAt[name] = paused.since.Add(poolPauseTimeout)
-			}
-		}
+	paused := p.peers[peer]
+	if paused == nil {
+		paused = p.startPause(time.Now())
+		maps.DeleteFunc(p.awaited, func(_ string, until time.Time) bool { return paused.since.After(until) })
+		p.peers[peer], p.awaited[peer] = paused, paused.since.Add(cluster.StallTimeout)
 	}
-	p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return !paused.services[tag.App] })
-	if len(paused.services) > 0 {
-		p.peers[peer] = paused
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
+	paused.isUnreachable = paused.isUnreachable || isUnreachable
+	select {
+	case p.wake <- struct{}{}:
+	default:
 	}
 }
 
-// PeerReturned cancels the pending reset of a peer's paused sessions.
+func (p *Pauses) startPause(now time.Time) *pausedPeer {
+	paused := &pausedPeer{since: now, services: make(map[string]bool), failoverAt: make(map[string]time.Time)}
+	for name, app := range p.plane.cluster.State().Apps.All() {
+		if !app.IsService() {
+			continue
+		}
+		paused.services[name], paused.failoverAt[name] = true, now
+		// A service with a single primary or a built-in database check is not a pool: it fails over as soon as it can.
+		if !app.Service.OnePrimary && !app.Service.IsBuiltIn() && p.plane.hasHealthyInstance(name) {
+			paused.failoverAt[name] = now.Add(poolPauseTimeout)
+		}
+	}
+	return paused
+}
+
+// PeerReturned cancels the pending reset of a peer's connections.
 func (p *Pauses) PeerReturned(peer string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.peers, peer)
+	if p.peers[peer] != nil {
+		delete(p.peers, peer)
+		p.awaited[peer] = time.Now().Add(rejoinTime)
+	}
+}
+
+// PeerRestarted is PeerReturned for a peer with a new process. If its kernel was silent too, the machine has booted and its connections
+// are gone. Otherwise this may be an upgrade, in which the old process still carries them.
+func (p *Pauses) PeerRestarted(peer string) {
+	p.mu.Lock()
+	hasBooted := p.peers[peer] != nil && p.peers[peer].isUnreachable
+	p.mu.Unlock()
+	if hasBooted {
+		p.ResetOutbound(peer)
+	}
+	p.PeerReturned(peer)
 }
 
 // ResetOutbound resets the connections that lead to a peer.
 func (p *Pauses) ResetOutbound(peer string) {
 	p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return tag.Outbound })
+	p.plane.requests.engine.ResetPeer(peer)
 }
 
 // ResetAll resets the connections to and from all peers.
@@ -79,7 +113,23 @@ func (p *Pauses) ResetAll() {
 	}
 }
 
+// mayReturn reports whether a server of the app has just fallen silent, so that clients without another one should wait for it.
+func (p *Pauses) mayReturn(name string) bool {
+	state, members := p.plane.cluster.State(), p.plane.cluster.Members()
+	app, exists := state.Apps.Lookup(name)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for peer, until := range p.awaited {
+		if exists && time.Now().Before(until) && countExpectedWorkers(state, &app, members[peer]) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 func (p *Pauses) run(ctx context.Context) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
 	var poll <-chan time.Time
 	for {
 		select {
@@ -88,21 +138,46 @@ func (p *Pauses) run(ctx context.Context) {
 		case <-p.wake:
 		case <-poll:
 		}
-		if poll = nil; p.expirePauses(time.Now()) {
+		toCall, isAnyPaused := p.expirePauses(time.Now())
+		for _, peer := range toCall {
+			calls.Go(func() { p.callPeer(ctx, peer) })
+		}
+		poll = nil
+		if isAnyPaused {
 			poll = time.After(failoverPollInterval)
 		}
 	}
 }
 
-// expirePauses resets the sessions that have timed out or can fail over. It reports whether any peer is still paused.
-func (p *Pauses) expirePauses(now time.Time) bool {
+// callPeer ends the pause of a peer that completes a handshake.
+func (p *Pauses) callPeer(ctx context.Context, peer string) {
+	ctx, cancel := context.WithTimeout(ctx, lastCallTime)
+	defer cancel()
+	conn, err := p.plane.cluster.Mux.Dial(ctx, mux.Load, p.plane.cluster.Members()[peer].Addr)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	if mux.NameOf(conn) == peer {
+		p.PeerReturned(peer)
+	}
+}
+
+// expirePauses resets the connections that have timed out or can fail over. It returns the peers that are due for their last call.
+func (p *Pauses) expirePauses(now time.Time) (toCall []string, isAnyPaused bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for peer, paused := range p.peers {
-		if now.Sub(paused.since) > pauseTimeout {
-			p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return paused.services[tag.App] })
+		switch waited := now.Sub(paused.since); {
+		case waited > pauseTimeout, waited > cluster.StallTimeout && len(paused.services) == 0:
+			p.plane.Proxy.CutPeer(peer, func(relay.Tag) bool { return true })
 			delete(p.peers, peer)
 			continue
+		case waited > cluster.StallTimeout && !paused.isReset:
+			paused.isReset = true
+			p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return !paused.services[tag.App] })
+		case waited > cluster.StallTimeout-lastCallTime && !paused.wasCalled:
+			paused.wasCalled, toCall = true, append(toCall, peer)
 		}
 		for app, earliest := range paused.failoverAt {
 			if !now.Before(earliest) && p.plane.hasHealthyInstance(app) {
@@ -111,7 +186,7 @@ func (p *Pauses) expirePauses(now time.Time) bool {
 			}
 		}
 	}
-	return len(p.peers) > 0
+	return toCall, len(p.peers) > 0
 }
 
 // hasHealthyInstance reports whether any worker of the app accepts connections, here or on a peer. Relief("") excludes no worker.

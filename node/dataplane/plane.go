@@ -94,8 +94,9 @@ type Plane struct {
 	routes     *routes
 	requests   *httpProxy
 	learner    *learner
-	Loads      Loads           // load reports exchanged with peers
-	Pauses     Pauses          // sessions waiting for unreachable peers
+	Loads      Loads  // load reports exchanged with peers
+	Pauses     Pauses // connections waiting for silent peers
+	hosts      hostTracker
 	kept       [2]*keptSockets // held by the keeper: [0] proxy listeners, [1] sockets shared by workers
 	inherited  bool            // the previous process left sockets or workers
 
@@ -135,7 +136,9 @@ func Open(opts Options) (*Plane, error) {
 		return nil, err
 	}
 	p.Loads.plane = p
-	p.Pauses = Pauses{plane: p, wake: make(chan struct{}, 1), peers: make(map[string]pausedPeer)}
+	p.Pauses = Pauses{plane: p, wake: make(chan struct{}, 1), peers: make(map[string]*pausedPeer),
+		awaited: make(map[string]time.Time)}
+	p.hosts = hostTracker{plane: p, changed: make(chan struct{}, 1)}
 	p.requests = &httpProxy{}
 	p.inherited = len(kept) > 0
 	p.openEngines(kept, relayEngine)
@@ -167,7 +170,7 @@ func (p *Plane) openEngines(kept []keeper.Kept, relayEngine *relay.Engine) {
 	p.Balancer.SetNode("", balancer.Node{Zone: s.Zone, Weight: s.Weight})
 	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, DialPeer: p.dialForward, Reuses: p.canReuseStreams,
 		Eager: newEarlyDataCheck(p.cluster), PeerOf: mux.NameOf, PeerPort: p.cluster.Mux.Addr().Port(), Keep: p.kept[0],
-		Direct: s.Direct, Coming: func(app string) bool { return p.Supervisor.Coming(app) }, Runs: func(app string) bool {
+		Direct: s.Direct, Coming: func(app string) bool { return p.Supervisor.Coming(app) }, Stalled: p.Pauses.mayReturn, Runs: func(app string) bool {
 			return p.Supervisor.Runs(app)
 		}, Relay: relayEngine, Requests: p.requests, Callers: p.callers,
 		Logger: p.log})
@@ -184,7 +187,7 @@ func (p *Plane) Run(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	for _, task := range []func(context.Context){p.watchApps, p.watchSettings, p.maintainListeners, p.learner.run, p.Pauses.run,
-		p.shareHarm} {
+		p.shareHarm, p.hosts.run} {
 		wg.Go(func() { task(ctx) })
 	}
 	wg.Wait()
@@ -253,6 +256,7 @@ func (p *Plane) PruneApps(alive func(app string) bool) {
 	if p.routes.tidy(alive) {
 		p.Loads.invalidatePickers() // the app may already have been recreated, with a new picker
 		p.lastConfig.Store(nil)
+		p.UpdateHosts()
 	}
 }
 

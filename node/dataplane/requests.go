@@ -257,6 +257,7 @@ func (d upstreamDialer) DialPeer(ctx context.Context, node string) (relay.Side, 
 	}
 	stream, err := d.plane.dialForward(ctx, node)
 	if err != nil {
+		d.Proxy.NoteDialError(err)
 		return relay.Side{}, err
 	}
 	if _, err = stream.Write(handshake.Requests()); err == nil {
@@ -269,9 +270,9 @@ func (d upstreamDialer) DialPeer(ctx context.Context, node string) (relay.Side, 
 	return relay.Side{}, err
 }
 
-// ExpectsWorker reports whether a worker of the app is starting, here or on a peer.
+// ExpectsWorker reports whether a worker of the app is starting, here or on a peer, or is on a peer that may only have stalled.
 func (d upstreamDialer) ExpectsWorker(app string) bool {
-	return d.plane.Supervisor.Coming(app) || d.plane.Balancer.Coming(app, time.Now())
+	return d.plane.Supervisor.Coming(app) || d.plane.Balancer.Coming(app, time.Now()) || d.plane.Pauses.mayReturn(app)
 }
 
 func (h *httpProxy) portWarnings() []api.Warning {

@@ -269,7 +269,7 @@ func (a *appState) checkFailures(steps []stats.Requests, stopped bool) {
 func (m *Monitor) diagnoseApp(ctx context.Context, name string, v slowness.Verdict) {
 	var evidence []api.Evidence
 	if v.NeedsEvidence() {
-		ctx, cancel := context.WithTimeout(ctx, inspectDuration+2*cluster.PeerTimeout)
+		ctx, cancel := context.WithTimeout(ctx, inspectDuration+2*m.opts.Cluster.PeerTimeout())
 		defer cancel()
 		request := api.InspectRequest{App: name, MaxWait: v.Longest * 3 / 2}
 		for _, a := range cluster.FanOut(ctx, m.opts.Cluster, m.chooseServers(m.opts.Cluster.State().Apps.Get(name)),
@@ -364,7 +364,7 @@ func (m *Monitor) readHistory(_ context.Context, _ api.Request, q api.HistoryQue
 }
 
 func (m *Monitor) gatherHistory(ctx context.Context, r api.Request, q api.HistoryQuery) ([]api.Point, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.opts.Cluster.PeerTimeout())
 	defer cancel()
 	var servers [][]api.LocalStep
 	for _, a := range cluster.FanOut(ctx, m.opts.Cluster, m.opts.Cluster.LivePeers(),

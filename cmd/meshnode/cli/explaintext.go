@@ -75,7 +75,7 @@ func explanationText(e api.Explanation) string {
 
 // consideredTable is the figures of all nodes; the one that has the connection is marked.
 func consideredTable(d api.Decision, by compared) string {
-	t := layout.NewTable("NODE", "STATE", ">WORKERS", ">OPEN", ">LONG", ">FREE", ">SERVICE", by.column, ">AGE")
+	t := layout.NewTable("NODE", "STATE", ">WORKERS", ">OPEN", ">LONG", ">FREE", ">SERVICE", by.column, ">AGE", ">DISTANCE")
 	for _, c := range d.Considered {
 		free, figure, state := "-", "-", stateText(c)
 		if c.Here && d.Kind == api.PlacedHere || d.Kind == api.PlacedThere && c.Node == d.Target {
@@ -88,10 +88,11 @@ func consideredTable(d api.Decision, by compared) string {
 			figure = by.figure(c)
 		}
 		if c.Workers == 0 {
-			t.Row(nodeText(c), state, "0", "-", "-", "-", "-", "-", ageText(c))
+			t.Row(nodeText(c), state, "0", "-", "-", "-", "-", "-", ageText(c), measuredText(c.Distance))
 			continue
 		}
-		t.Row(nodeText(c), state, decimal(c.Workers), decimal(c.Open), decimal(c.Long), free, measuredText(c.Service), figure, ageText(c))
+		t.Row(nodeText(c), state, decimal(c.Workers), decimal(c.Open), decimal(c.Long), free, measuredText(c.Service), figure, ageText(c),
+			measuredText(c.Distance))
 	}
 	return t.String()
 }

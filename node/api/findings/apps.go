@@ -50,6 +50,8 @@ var (
 	AppDown = Kind{"app_down", critical, "{app} runs nowhere: {why}",
 		"start its server again; or bring its data to another one, and then: meshnode change {app} -on-node NAME"}
 	AppMoving      = AppDown.newVariant("", "it moves to another server within seconds, if a majority is up")
+	AppUnreachable = Kind{"app_unreachable", critical, "{app} cannot be reached from {servers}, although it runs on {hosts}",
+		"let the servers reach each other's peer port, by TCP and UDP; to see what one of them knows: meshnode explain {app} -node NAME"}
 	ReplicaFailing = Kind{"replica_failing", warning, "{app} has no working replica on {nodes}: {why}",
 		"see the program's log there, and start it; copy a replica that cannot catch up anew"}
 	ReplicaAbsent = ReplicaFailing.newVariant("",

@@ -67,7 +67,7 @@ func (d *AdmissionDesk) toAdmission(w admit.Waiting) api.Admission {
 }
 
 func (d *AdmissionDesk) listAllAdmissions(ctx context.Context, r api.Request, _ api.None) ([]api.Admission, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.cluster.PeerTimeout())
 	defer cancel()
 	local := func(ctx context.Context) ([]api.Admission, error) { return d.listLocalAdmissions(ctx, r, api.None{}) }
 	remote := func(ctx context.Context, c *api.Client) ([]api.Admission, error) {

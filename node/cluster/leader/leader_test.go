@@ -13,7 +13,6 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
-	"meshnode/node/reconcile"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -98,10 +97,10 @@ func TestWorkersOfAnAbsentServer(t *testing.T) {
 		stays  time.Duration
 		want   string
 	}{
-		{"several", spec.Placement{Total: 2}, mesh.Failed, reconcile.Absence, "h1: 2"},
+		{"several", spec.Placement{Total: 2}, mesh.Failed, cluster.StallTimeout, "h1: 2"},
 		{"one", spec.Placement{Total: 1}, mesh.Failed, failoverDelay, "h1: 1"},
 		{"pinned", spec.Placement{Total: 1, Pinned: true}, mesh.Left, time.Minute, "h2: 1"},
-		{"bound to a zone", spec.Placement{Total: 2, Zone: "b"}, mesh.Failed, reconcile.Absence, "on no server"},
+		{"bound to a zone", spec.Placement{Total: 2, Zone: "b"}, mesh.Failed, cluster.StallTimeout, "on no server"},
 		{"after a goodbye", spec.Placement{Total: 1}, mesh.Left, 0, "h1: 1"},
 	} {
 		withLeader(t, func(f *fixture) {

@@ -170,7 +170,7 @@ func (p *placer) isStoppedEverywhere(app spec.App, reports map[string]api.LocalS
 }
 
 // canMoveFrom reports whether the app's workers on node may be reassigned: for a singleton, once the node's lease (its time-limited
-// permission to run singletons) has expired, which revokes it; otherwise once the node has been down for reconcile.Absence.
+// permission to run singletons) has expired, which revokes it; otherwise once the node has been down for cluster.StallTimeout.
 func (p *placer) canMoveFrom(app spec.App, node string) bool {
 	m, known := p.leader.cluster.Members()[node]
 	switch {
@@ -181,7 +181,7 @@ func (p *placer) canMoveFrom(app spec.App, node string) bool {
 	case app.Placement.IsMovableSingle():
 		return p.leader.leases.revokeIfExpired(node)
 	}
-	return !known || !m.Status.Up() && time.Since(m.Since) > reconcile.Absence
+	return !known || !m.Status.Up() && time.Since(m.Since) > cluster.StallTimeout
 }
 
 // candidateHosts returns the servers that can take workers of the app, plus unavailable servers whose workers cannot move yet.

@@ -33,7 +33,7 @@ func (d *Doctor) checkData(ctx context.Context, apps []string) (out []api.Check)
 	if len(apps) == 0 || len(c.LivePeers()) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, diskTimeout+cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout+d.opts.Joiner.Cluster.PeerTimeout())
 	defer cancel()
 	for _, w := range d.opts.Control.FindSplitData(ctx) {
 		if slices.Contains(apps, w.App) {

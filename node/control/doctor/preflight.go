@@ -13,7 +13,7 @@ import (
 // handlePreflight checks whether an app could start, and returns one result (api.Look) per server, except unresponsive and outdated ones.
 func (d *Doctor) handlePreflight(ctx context.Context, _ api.Request, in api.LookRequest) ([]api.Look, error) {
 	c := d.opts.Joiner.Cluster
-	ctx, cancel := context.WithTimeout(ctx, versionTimeout+cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, versionTimeout+c.PeerTimeout())
 	defer cancel()
 	var out []api.Look
 	for _, resp := range cluster.FanOut(ctx, c, c.LivePeers(), func(ctx context.Context) (api.Look, error) {

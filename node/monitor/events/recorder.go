@@ -127,7 +127,7 @@ func (r *Recorder) replicateEvents(ctx context.Context) (ok bool) {
 			batches = append(batches, nil)
 		}
 		for _, batch := range batches {
-			ctx, cancel := context.WithTimeout(ctx, 2*cluster.PeerTimeout)
+			ctx, cancel := context.WithTimeout(ctx, 2*r.cluster.PeerTimeout())
 			_, err := api.Ask(ctx, peer, api.OpCopyEvents, api.EventBatch{Events: batch})
 			cancel()
 			if err != nil {
@@ -165,7 +165,7 @@ func (r *Recorder) handleList(_ context.Context, _ api.Request, q api.EventQuery
 
 // Gather returns the matching events from this server and the replicas.
 func (r *Recorder) Gather(ctx context.Context, _ api.Request, q api.EventQuery) ([]api.Event, error) {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.cluster.PeerTimeout())
 	defer cancel()
 	replicas, _ := r.cluster.PickLogReplicas()
 	var all []api.Event

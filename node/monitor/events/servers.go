@@ -17,7 +17,7 @@ func (r *Recorder) RecordStop(ctx context.Context) {
 	self := r.cluster.Node
 	e := r.stampEvent(api.Event{ID: stopID(r.cluster.Members()[self]), Kind: "server", Text: "the node of " + self + " is stopping"})
 	r.Add(e)
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.cluster.PeerTimeout())
 	defer cancel()
 	cluster.SendToLogReplicas(ctx, r.cluster, api.OpCopyEvents, api.EventBatch{Events: []api.Event{e}})
 }

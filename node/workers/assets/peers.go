@@ -72,7 +72,7 @@ func choosePeers(others []mesh.Member) []mesh.Member {
 }
 
 func (mgr *Manager) collectLedgers(ctx context.Context, peers []mesh.Member, app string) []cluster.Response[api.AssetLedgers] {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, mgr.opts.Cluster.PeerTimeout())
 	defer cancel()
 	local := func(context.Context) (api.AssetLedgers, error) { return api.AssetLedgers{}, errors.ErrUnsupported }
 	return cluster.FanOut(ctx, mgr.opts.Cluster, peers, local, func(ctx context.Context, c *api.Client) (api.AssetLedgers, error) {

@@ -13,7 +13,6 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/bundle"
-	"meshnode/node/cluster"
 	"meshnode/store/spec"
 )
 
@@ -171,7 +170,7 @@ func (d *Delivery) FetchRoot(ctx context.Context, b spec.Bundle) bundle.Root {
 	root, err := d.chunks.Root(name)
 	var missing *bundle.MissingError
 	if errors.As(err, &missing) {
-		ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+		ctx, cancel := context.WithTimeout(ctx, d.opts.Cluster.PeerTimeout())
 		defer cancel()
 		if d.fetchChunks(ctx, missing.Names, nil) == nil {
 			root, _ = d.chunks.Root(name)
@@ -183,7 +182,7 @@ func (d *Delivery) FetchRoot(ctx context.Context, b spec.Bundle) bundle.Root {
 // missingOnPeer returns the chunks among names that peer m lacks. If a request fails, its chunks count as missing.
 func (d *Delivery) missingOnPeer(ctx context.Context, m mesh.Member, names []bundle.Name) (out []bundle.Name) {
 	for batch := range slices.Chunk(names, maxRequestNames) {
-		reqCtx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+		reqCtx, cancel := context.WithTimeout(ctx, d.opts.Cluster.PeerTimeout())
 		resp, err := api.Ask(reqCtx, d.opts.Cluster.Client(m), api.OpLocalMissingChunks, api.ChunkNames{Names: formatNames(batch)})
 		cancel()
 		missing, parseErr := parseNames(resp)

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"meshnode/node/bundle"
-	"meshnode/node/cluster"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -125,7 +124,7 @@ func (d *Delivery) HasFile(ctx context.Context, b spec.Bundle, path string) bool
 	if err != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.opts.Cluster.PeerTimeout())
 	defer cancel()
 	_, index, _ := ChunkReader{d}.Open(ctx, name)
 	return slices.ContainsFunc(index.Files, func(file bundle.File) bool { return file.Path == path })

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/cluster"
 	"meshnode/node/text/versions"
 	"meshnode/node/workers/nodejs"
 	"meshnode/store/spec"
@@ -87,7 +86,7 @@ func (r *Runner) askAppForNode(ctx context.Context, app string) string {
 
 // checkSamePlatform keeps the default from tying a release to a CPU that some servers lack.
 func (r *Runner) checkSamePlatform(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, cluster.PeerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.opts.Cluster.PeerTimeout())
 	defer cancel()
 	for _, offer := range r.collectOffers(ctx, api.BuildRequest{}) {
 		if offer.Platform != "" && offer.Platform != localPlatform {

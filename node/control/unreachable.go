@@ -1,0 +1,47 @@
+package control
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/node/api/findings"
+)
+
+// settleSeconds is how long a node and a worker must have run before the one should know of the other.
+const settleSeconds = 5
+
+// findUnreachableApps names the servers that reach no worker of an app, although other servers have ready ones.
+func findUnreachableApps(all map[string]api.LocalStatus) (out []api.Warning) {
+	hosts, cutOff := make(map[string][]string), make(map[string][]string) // by app
+	for _, node := range slices.Sorted(maps.Keys(all)) {
+		report := all[node]
+		if report.Member.Uptime < settleSeconds {
+			continue
+		}
+		for _, app := range report.Unreachable {
+			cutOff[app] = append(cutOff[app], node)
+		}
+		for _, w := range report.Workers {
+			isServing := w.Status == api.WorkerReady && w.Uptime >= settleSeconds && !slices.Contains(report.Unreachable, w.App)
+			if isServing && !slices.Contains(hosts[w.App], node) {
+				hosts[w.App] = append(hosts[w.App], node)
+			}
+		}
+	}
+	for _, app := range slices.Sorted(maps.Keys(cutOff)) {
+		if len(hosts[app]) > 0 {
+			out = append(out, findings.AppUnreachable.New(findings.App(app, cutOff[app]...), listSome(cutOff[app]), listSome(hosts[app])))
+		}
+	}
+	return out
+}
+
+func listSome(names []string) string {
+	const most = 3
+	if len(names) > most {
+		return strings.Join(names[:most], ", ") + " and others"
+	}
+	return strings.Join(names, ", ")
+}
