@@ -14,7 +14,7 @@ const (
 	standServices = 10              // or this many service times, whichever is longer
 )
 
-// queuePolicy decides who joins a queue's line (admit), how long each waits (findDeadline) and who is next (findNext).
+// queuePolicy decides which clients join a queue's line (admit), how long each waits (findDeadline) and their order (findNext).
 //
 // Under overload, gated requests are served newest first and the old ones expire. All other clients, here called connections, keep their
 // order and new ones are refused. An app with a site and a port has both kinds in one line.

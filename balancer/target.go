@@ -3,8 +3,6 @@ package balancer
 import (
 	"errors"
 	"net/netip"
-	"slices"
-	"syscall"
 	"time"
 
 	"meshnode/balancer/confine"
@@ -137,12 +135,6 @@ type Report struct {
 	Outstanding int           // Outstanding is the number of short connections claimed there (count).
 	Long        int           // Long is the number of long-lived connections there (count).
 	Service     time.Duration // Service is the smoothed time a short connection takes there; 0 = not known.
-}
-
-// IsLocalShortage reports whether a dial has failed for lack of this server's descriptors, memory or ports. That is not the peer's failure.
-func IsLocalShortage(err error) bool {
-	shortages := []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EADDRNOTAVAIL}
-	return slices.ContainsFunc(shortages, func(shortage error) bool { return errors.Is(err, shortage) })
 }
 
 // ErrNoTarget is returned when no worker and no peer can serve the app at this moment.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"meshnode/balancer"
+	"meshnode/balancer/proxy/nonblock"
 )
 
 // dialLimit is how long a peer may take to answer the opening of a stream.
@@ -117,7 +118,7 @@ func (l *link) take(kind byte, number uint32, payload []byte) error {
 
 // fail ends the link and all of its sessions, which begin anew elsewhere with their next datagrams.
 func (l *link) fail(err error) {
-	isPeerFault := err != nil && !balancer.IsLocalShortage(err)
+	isPeerFault := err != nil && !nonblock.IsLocalShortage(err)
 	l.once.Do(func() {
 		l.s.mu.Lock()
 		if l.s.links[l.node] == l {

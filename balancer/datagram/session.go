@@ -176,7 +176,7 @@ func (s *Server) begin(x *session, id socketID, client netip.AddrPort, hop bool)
 	if claim.Target.Kind == balancer.KindWorker { // a peer has it when it is heard: see link.take
 		claim.Taken()
 	}
-	if s.stats.open.Add(1) > int64(s.o.Sessions) { // only now: a client that nobody serves must not end another's session
+	if s.stats.open.Add(1) > int64(s.o.Sessions) { // only now: a client without a target must not end another's session
 		s.shares.EvictFor(client.Addr())
 	}
 	x.s, x.claim = s, claim

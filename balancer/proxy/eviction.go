@@ -47,7 +47,7 @@ func (c *conn) evictForRelay() bool {
 }
 
 // areRelaysContested reports a recent eviction. A connection that cannot evict then must not wait for a relay, because its listener
-// would accept nobody meanwhile.
+// would accept no other client meanwhile.
 func (s *Server) areRelaysContested() bool {
 	at := s.relayEvictedAt.Load()
 	return at != nil && time.Since(*at) < shortageMemory

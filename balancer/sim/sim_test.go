@@ -46,7 +46,7 @@ func TestAppsOnSomeOfAThousandNodes(t *testing.T) {
 
 // Nodes that all take the peer with the best report reach 17 times the oracle's p99 here.
 func TestManyDoorsDoNotHerdOnThreeServers(t *testing.T) {
-	b := Placed(40000)[1]
+	b := Placed(200000)[1]
 	b.Load, b.P99, b.Fano = 0.85, 1.5, fanoMost
 	for _, broken := range Measure(b, 1).Broken() {
 		t.Error(broken)

@@ -37,7 +37,7 @@ func options() []option {
 		{name: "zone", usage: "`name` failure zone of this server", set: text(func(s *Settings) *string { return &s.Zone })},
 		{name: "weight", usage: "`n` relative share of connections for each worker of this server (default 1)", set: setWeight},
 		{name: "cores", usage: "`n` how many CPU cores to use (default all usable ones)", set: setCores},
-		{name: "sample-size", usage: "`n` of how many of each app's servers this one follows the load (default 16)", set: setSampleSize},
+		{name: "sample-size", usage: "`n` follow the load of this many servers of each app (default 16)", set: setSampleSize},
 		{name: "http", usage: "`addr` address of /metrics and health, or off (default 127.0.0.1:7947)", set: text(func(s *Settings) *string { return &s.HTTP })},
 		{name: "app-bind", usage: "`ip` IP address for app ports that do not specify one (default all)",
 			set: text(func(s *Settings) *string { return &s.AppBind })},

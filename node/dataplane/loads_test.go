@@ -66,14 +66,24 @@ func testLoadsAreReportedAndHeard(t *testing.T, p *testPlane) {
 
 func testSessionsOfServicesWaitForALostPeer(t *testing.T, p *testPlane) {
 	p.put(spec.App{Name: "web"})
-	p.Pauses.PeerLost("h2")
-	check(t, "waits without a service", p.Pauses.expirePauses(time.Now()), false)
+	isWaiting := func(now time.Time) bool {
+		_, isAnyPaused := p.Pauses.expirePauses(now)
+		return isAnyPaused
+	}
+	p.Pauses.PeerLost("h2", true)
+	since := p.Pauses.peers["h2"].since
+	toCall, _ := p.Pauses.expirePauses(since.Add(8 * time.Second))
+	check(t, "called after 8 s", len(toCall), 0)
+	toCall, _ = p.Pauses.expirePauses(since.Add(9500 * time.Millisecond))
+	check(t, "called in the last second", toCall, []string{"h2"})
+	check(t, "waits for 10 s without a service", isWaiting(since.Add(10*time.Second)), true)
+	check(t, "waits longer without a service", isWaiting(since.Add(10*time.Second+1)), false)
 	p.put(spec.App{Name: "pool", Listen: []string{":6379"}})
 	p.put(spec.App{Name: "single", Listen: []string{":5432"}})
 	p.routes.Route(supervisor.Worker{ID: "pool/0#1", App: "pool"})
-	p.Pauses.PeerLost("h2")
+	p.Pauses.PeerLost("h2", true)
 	paused := p.Pauses.peers["h2"]
-	p.Pauses.PeerLost("h2")
+	p.Pauses.PeerLost("h2", true)
 	check(t, "beginning after a second loss", p.Pauses.peers["h2"].since, paused.since)
 	check(t, "services", paused.services, map[string]bool{"pool": true, "single": true})
 	check(t, "wake-ups", len(p.Pauses.wake), 1)
@@ -86,11 +96,11 @@ func testSessionsOfServicesWaitForALostPeer(t *testing.T, p *testPlane) {
 	check(t, "waiting once one has a successor", waiting(0), 1)
 	check(t, "waiting just before the pool's limit", waiting(5*time.Second-1), 1)
 	check(t, "waiting at the pool's limit", waiting(5*time.Second), 0)
-	check(t, "waits at the limit", p.Pauses.expirePauses(paused.since.Add(30*time.Second)), true)
-	check(t, "waits after the limit", p.Pauses.expirePauses(paused.since.Add(30*time.Second+1)), false)
-	p.Pauses.PeerLost("h2")
+	check(t, "waits at the limit", isWaiting(paused.since.Add(30*time.Second)), true)
+	check(t, "waits after the limit", isWaiting(paused.since.Add(30*time.Second+1)), false)
+	p.Pauses.PeerLost("h2", true)
 	p.Pauses.PeerReturned("h2")
-	check(t, "waits after the return", p.Pauses.expirePauses(time.Now()), false)
+	check(t, "waits after the return", isWaiting(time.Now()), false)
 }
 
 func testMarkedWorkerIsNotDrained(t *testing.T, p *testPlane) {

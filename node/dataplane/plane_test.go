@@ -122,7 +122,7 @@ func newTestPlane(t *testing.T, view *cluster.View) *testPlane {
 	p.Datagrams = datagram.New(datagram.Options{Picker: p.Balancer.Picker, Keep: forgetful{}, Logger: log, Floating: p.floatingIPs,
 		Worker: func(worker, key string) (netip.AddrPort, bool) { return p.routes.datagramsAt(worker, key) }})
 	p.Loads.plane = p
-	p.Pauses = Pauses{plane: p, wake: make(chan struct{}, 1), peers: make(map[string]pausedPeer)}
+	p.Pauses = Pauses{plane: p, wake: make(chan struct{}, 1), peers: make(map[string]*pausedPeer), awaited: make(map[string]time.Time)}
 	p.learner = newLearner(p.base)
 	p.routes = newRoutes(p.base, p.learner, forgetful{})
 	p.requests.startEngine(p, engine)

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer"
+	"meshnode/balancer/proxy/nonblock"
 	"meshnode/balancer/proxy/relay"
 )
 
@@ -64,7 +65,7 @@ func (x *exchange) finishDial(t target, c *client, gen int, side relay.Side, err
 	}
 	if err != nil {
 		c.shard.engine.log.Debug("a peer cannot be reached", "peer", t.ID, "err", err)
-		isShortage := balancer.IsLocalShortage(err)
+		isShortage := nonblock.IsLocalShortage(err)
 		x.retryRequest(balancer.DoneInfo{Now: time.Now(), Failed: !isShortage, Refused: isShortage}, isShortage || !x.awaitsOwnServer())
 	}
 	c.wake()

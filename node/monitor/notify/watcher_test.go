@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/mesh"
+	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
@@ -31,7 +32,7 @@ func newTestWatcher(t *testing.T, present func() bool) *Watcher {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = st.Close() })
-	view := &cluster.View{Node: "b", ID: "b-1", Store: st}
+	view := &cluster.View{Node: "b", ID: "b-1", Store: st, Mux: &mux.Mux{}}
 	return New(Options{Cluster: view, Events: events.NewRecorder(filepath.Join(t.TempDir(), events.FileName), view, hclog.NewNullLogger()),
 		AppSecrets: func(spec.App) ([]string, error) { return []string{"KEY=hunter2"}, nil },
 		ClusterStatus: func(context.Context) api.Status {
