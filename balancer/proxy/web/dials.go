@@ -16,6 +16,8 @@ const (
 	// maxDials limits concurrent dials per target. A page may trigger hundreds of requests at once. With a TLS handshake for each, none
 	// would finish within peerDialTimeout, and a healthy peer would count as failed.
 	maxDials = 16
+	// redialInterval is the pause between the dials of a request that waits for its own server.
+	redialInterval = 25 * time.Millisecond
 )
 
 // dialQueue holds the requests that wait for a stream (a connection to a peer). The limits on client connections bound its length.
@@ -66,15 +68,22 @@ func (x *exchange) finishDial(t target, c *client, gen int, side relay.Side, err
 	if err != nil {
 		c.shard.engine.log.Debug("a peer cannot be reached", "peer", t.ID, "err", err)
 		isShortage := nonblock.IsLocalShortage(err)
-		x.retryRequest(balancer.DoneInfo{Now: time.Now(), Failed: !isShortage, Refused: isShortage}, isShortage || !x.awaitsOwnServer())
+		x.retryAfterDial(balancer.DoneInfo{Now: time.Now(), Failed: !isShortage, Refused: isShortage}, err)
 	}
 	c.wake()
 }
 
-// awaitsOwnServer reports whether a request whose peer cannot be reached should wait for it. A failed dial is the only sign that a peer
-// which this node does not follow is restarting, and its workers keep the client's session meanwhile.
-func (x *exchange) awaitsOwnServer() bool {
-	return x.hasOwnWorker() && !x.claim.IsFollowed() && x.tries < maxTries-2
+// retryAfterDial sends a request elsewhere whose dial has failed, unless it should wait for the worker that has its session. In an upgrade
+// the peer port is closed for a moment, to other servers and to the old process. A peer that is not followed gives no other sign of that.
+func (x *exchange) retryAfterDial(done balancer.DoneInfo, err error) {
+	if !x.hasOwnWorker() || nonblock.IsLocalShortage(err) || done.Now.Sub(x.attempt.ArrivedAt) >= stickyTimeout {
+		x.retryRequest(done, true)
+		return
+	}
+	x.state, x.req.flow = stateDispatching, min(x.req.flow, stalled)
+	x.releaseClaim(done)
+	x.queued = true
+	x.scheduleDispatch(redialInterval)
 }
 
 // acquireDial reports whether x may dial immediately; otherwise it queues x.
@@ -101,7 +110,7 @@ func (s *shard) releaseDial(t target, err error) {
 		q.waiting = nil
 		for _, w := range waiting {
 			if c := w.exch.client; w.exch.gen == w.gen {
-				w.exch.retryRequest(balancer.DoneInfo{Now: time.Now(), Refused: true}, !w.exch.awaitsOwnServer())
+				w.exch.retryAfterDial(balancer.DoneInfo{Now: time.Now(), Refused: true}, err)
 				c.wake()
 			}
 		}
