@@ -8,8 +8,8 @@ import (
 	"meshnode/e2e/lab"
 )
 
-// The cable of a server is pulled while it serves what another passed on to it: the client hears of it when the members agree that the server
-// is dead, and does not wait for an answer that cannot come. What others serve goes on.
+// The cable of a server is pulled while it serves what another passed on to it: the client hears of it when the 10 s are over
+// that a stall may last, and does not wait for an answer that cannot come. What others serve goes on.
 func TestPulledCable(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -41,7 +41,7 @@ func TestPulledCable(t *testing.T) {
 	}
 	took := time.Since(begun)
 	t.Logf("the client of a server whose cable was pulled heard of it after %.1f s", took.Seconds())
-	if took > 10*time.Second {
+	if took < 10*time.Second || took > 14*time.Second { // the client itself gives up after 15 s
 		t.Errorf("it waited %v", took)
 	}
 	if err := by["h2"].wait(); err != nil {

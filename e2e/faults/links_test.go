@@ -82,11 +82,11 @@ func slowLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.St
 }
 
 // cutKnown is by when after a cut all that was relayed over it has been reset: a kernel repeats ten records to one that no longer confirms them
-// before the stream is silent, and half a second later it counts as cut.
-const cutKnown = 1500 * time.Millisecond
+// before the stream is silent, half a second later it counts as cut, and then its connections wait for 10 s.
+const cutKnown = 11500 * time.Millisecond
 
-// The link is cut and mended: what was sent over it before that is known is lost at most. Connections that lead there are reset then, also those
-// on which nothing is sent at the time: each client sends every 2.5 s. A third server notices nothing.
+// The link is cut and mended: only connections that lead over it lose requests. They are reset if the cut lasts, also those on which
+// nothing is sent at the time: each client sends every 2.5 s. A third server notices nothing.
 func cutLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.Stream, cut func(r wire.Rule)) {
 	where := traffic.Owners(t, nodes[0])
 	traffic.Under(t, l, streams, func() {

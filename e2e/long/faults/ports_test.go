@@ -93,7 +93,10 @@ func TestPortsRunOut(t *testing.T) {
 	suite.Ready(t, with, 4, 20*time.Second)
 	rush(t, l, door, 5000)
 	for _, n := range []*lab.Node{with, door} {
-		if out, err := n.Command("sysctl", "-w", "net.ipv4.ip_local_port_range=40000 40200").CombinedOutput(); err != nil {
+		// A dial takes a spare port outside of the range, unless that is reserved.
+		out, err := n.Command("sysctl", "-w", "net.ipv4.ip_local_port_range=40000 40200",
+			"net.ipv4.ip_local_reserved_ports=1024-39999,40201-65535").CombinedOutput()
+		if err != nil {
 			t.Skipf("sysctl: %v: %s", err, out)
 		}
 	}
