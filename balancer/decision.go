@@ -153,7 +153,9 @@ func (r *record) last(n int) []Decision {
 
 // figures is what is known of a peer.
 func (v *view) figures(p *peerApp, l Load, c time.Duration, s State) Candidate {
-	if s == StateFree && p.report.Hung {
+	if s == StateFree && !p.heard {
+		s = StateSilent
+	} else if s == StateFree && p.report.Hung {
 		s = StateHung
 	} else if s == StateFree && v.shouldAvoid(&p.failures) {
 		s = StateSuspect

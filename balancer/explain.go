@@ -47,9 +47,6 @@ func (v *view) complete(look *Decision) {
 		if p.report.Ready > 0 {
 			l := v.load(p)
 			c = v.figures(p, l, v.cost(l), v.state(p, false))
-			if !p.heard && c.State == StateFree {
-				c.State = StateSilent
-			}
 		}
 		look.add(c)
 	}

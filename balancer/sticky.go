@@ -81,7 +81,7 @@ func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 	peer := v.findStickyPeer()
 	switch {
 	case peer == nil:
-	case !peer.heard:
+	case !peer.heard, peer.report.IsUpgrading:
 		mayReturn = true
 	case slices.Contains(info.Tried, peer.name), v.shouldAvoid(&peer.failures):
 	case peer.report.Hung && (len(l.order) > 0 && !l.hung() || v.peers.accepts()):
@@ -98,13 +98,18 @@ func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 	return nil, nil, nil
 }
 
-// findStickyPeer returns the peer that holds a client's session, be it heard, silent or not followed, or nil.
+// findStickyPeer returns the peer that holds a client's session, be it heard, silent, upgrading or not followed, or nil.
 func (v *view) findStickyPeer() *peerApp {
 	for _, list := range [...][]*peerApp{v.peers.near, v.peers.far, v.peers.distant, v.peers.mute} {
 		for _, peer := range list {
 			if v.info.Belongs(Target{KindPeer, peer.name}) {
 				return peer
 			}
+		}
+	}
+	for _, peer := range v.peers.byName {
+		if peer.report.IsUpgrading && v.info.Belongs(Target{KindPeer, peer.name}) {
+			return peer
 		}
 	}
 	for _, host := range v.peers.hosts.all() {

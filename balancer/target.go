@@ -85,11 +85,6 @@ func (r PickResult) Ended(now time.Time) {
 	}
 }
 
-// IsFollowed reports whether this node would notice by itself that the target is down or restarting.
-func (r PickResult) IsFollowed() bool {
-	return r.claim == nil || r.claim.peer == nil || !r.claim.peer.isStandIn
-}
-
 // Answers tells that the target is a peer which has answered others since it was claimed, or since the last call.
 func (r PickResult) Answers() bool {
 	if r.claim == nil || r.claim.peer == nil {
@@ -132,6 +127,7 @@ type Report struct {
 	Ready       int           // Ready is the number of workers that serve the app; those that accept nothing do not, unless that are all (count).
 	Hung        bool          // Hung: all of them accept nothing at this moment.
 	Coming      bool          // Coming: none serves, and one is being started or replaced.
+	IsUpgrading bool          // IsUpgrading: its workers run on, and serve again when the next process of its node has started.
 	Outstanding int           // Outstanding is the number of short connections claimed there (count).
 	Long        int           // Long is the number of long-lived connections there (count).
 	Service     time.Duration // Service is the smoothed time a short connection takes there; 0 = not known.

@@ -89,7 +89,7 @@ func (n *Node) report() (accepted float64) {
 		Connections: uint32(st.Open) + uint32(n.plane.Balancer.Direct()), Busy: float32(n.sampler.Busy()), Draining: n.departs.Load()}
 	l.Apps, accepted = n.plane.Loads.Local(now)
 	if n.handsOver.Load() { // its peer port is about to close
-		l.Apps = nil
+		l.Apps, l.Draining = nil, true
 	}
 	n.cluster.Gossip.Report(l)
 	return accepted

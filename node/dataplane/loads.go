@@ -34,6 +34,8 @@ type Loads struct {
 type peerReport struct {
 	name string // shares memory with the name in later records, which makes comparing them fast
 	last balancer.PeerReportCache
+
+	hasWorkers bool // by the last record before an upgrade
 }
 
 type namedPicker struct {
@@ -114,8 +116,9 @@ func (s *Loads) Reported() []mesh.AppLoad {
 func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
 	// If the peer is about to stop, part makes local workers ask forwarded clients to reconnect.
 	s.plane.routes.part(peer, l.Draining, l.ForwardedOut, time.Now())
-	entries := l.Apps
-	if l.Draining { // only its services, such as databases, keep running; marking them Hung makes them a last resort
+	entries, isUpgrading := l.Apps, l.Draining && len(l.Apps) == 0 // a peer that stops lists its apps while they drain
+	// Only a draining peer's services, such as databases, keep running. Marking them Hung makes them a last resort.
+	if l.Draining {
 		apps := s.plane.cluster.State().Apps
 		isGone := func(a mesh.AppLoad) bool { return a.Ready == 0 || !apps.Get(a.App).IsService() }
 		entries = slices.DeleteFunc(slices.Clone(entries), isGone)
@@ -132,7 +135,9 @@ func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
 		s.peerReports[peer] = last
 	}
 	if !s.plane.Balancer.MarkPeerSeen(peer, at) {
-		clear(last)
+		for i := range last {
+			last[i].last = balancer.PeerReportCache{}
+		}
 	}
 	for i, app := range list {
 		found := len(entries) > 0 && last[i].name != "" && entries[0].App == last[i].name
@@ -149,6 +154,8 @@ func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
 			r = balancer.Report{Ready: int(a.Ready), Hung: a.Hung, Coming: a.Coming,
 				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service}
 		}
+		last[i].hasWorkers = r.Ready > 0 || isUpgrading && last[i].hasWorkers
+		r.IsUpgrading = isUpgrading && last[i].hasWorkers
 		last[i].last.Set(app.picker, peer, r, at)
 	}
 }

@@ -78,7 +78,7 @@ func consideredTable(d api.Decision, by compared) string {
 	t := layout.NewTable("NODE", "STATE", ">WORKERS", ">OPEN", ">LONG", ">FREE", ">SERVICE", by.column, ">AGE", ">DISTANCE")
 	for _, c := range d.Considered {
 		free, figure, state := "-", "-", stateText(c)
-		if c.Here && d.Kind == api.PlacedHere || d.Kind == api.PlacedThere && c.Node == d.Target {
+		if c.Here && d.Kind == api.PlacedHere || d.Kind == api.PlacedThere && c.Node == d.Target && c.State != "silent" {
 			state = "chosen"
 		}
 		if c.Free >= 0 {
