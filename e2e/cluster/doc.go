@@ -1,2 +1,2 @@
-// Package cluster tests how servers join, vote and leave.
+// Package cluster tests how servers join, vote and leave, and that they may be far apart.
 package cluster

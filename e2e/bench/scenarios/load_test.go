@@ -42,6 +42,12 @@ func fetch(c *http.Client, method, url string, limit time.Duration) (status int,
 // send sends each request on schedule, without waiting for earlier ones. Latency counts from the scheduled time.
 func send(c *http.Client, requests []traffic.Request, timeout time.Duration, urlOf func(traffic.Request) string) *traffic.Result {
 	result := &traffic.Result{Length: requests[len(requests)-1].At}
+	sendInto(result, c, requests, timeout, urlOf)
+	return result
+}
+
+func sendInto(result *traffic.Result, c *http.Client, requests []traffic.Request, timeout time.Duration,
+	urlOf func(traffic.Request) string) {
 	var mu sync.Mutex // guards result
 	var all sync.WaitGroup
 	begun := time.Now()
@@ -59,7 +65,6 @@ func send(c *http.Client, requests []traffic.Request, timeout time.Duration, url
 		})
 	}
 	all.Wait()
-	return result
 }
 
 // newClient returns a keep-alive client with a large connection pool.
