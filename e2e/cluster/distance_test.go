@@ -34,13 +34,19 @@ func moveAway(l *lab.Lab, far *lab.Host, roundTrip time.Duration, others ...*lab
 func TestOnlyWorkerIsFarAway(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	for _, roundTrip := range []time.Duration{140 * time.Millisecond, 300 * time.Millisecond} {
-		for when, isLate := range map[string]bool{"from the start": false, "later": true} {
-			t.Run(fmt.Sprint(roundTrip, " ", when), func(t *testing.T) {
-				t.Parallel()
-				serveFromAfar(t, roundTrip, isLate)
-			})
-		}
+	type distance struct {
+		roundTrip time.Duration
+		isLate    bool // it appears after the cluster has formed
+	}
+	cases := map[string]distance{"300 ms": {300 * time.Millisecond, false}, "140 ms later": {140 * time.Millisecond, true}}
+	if suite.Full() {
+		cases["140 ms"], cases["300 ms later"] = distance{140 * time.Millisecond, false}, distance{300 * time.Millisecond, true}
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			serveFromAfar(t, c.roundTrip, c.isLate)
+		})
 	}
 }
 
@@ -227,6 +233,9 @@ func TestFarServerGetsNothingWhileNearWorkersOnlyWait(t *testing.T) {
 }
 
 func TestOldAndNewServersReachEachOthersOnlyWorker(t *testing.T) {
+	if !suite.Full() {
+		t.Skip("takes half a minute: make test-cluster")
+	}
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 4)

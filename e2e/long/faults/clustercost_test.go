@@ -118,7 +118,8 @@ func gauge(t *testing.T, l *lab.Lab, n *lab.Node, name string) float64 {
 	defer res.Body.Close()
 	for lines := bufio.NewScanner(res.Body); lines.Scan(); {
 		var v float64
-		if _, err := fmt.Sscanf(lines.Text(), name+" %g", &v); err == nil {
+		_, err := fmt.Sscanf(lines.Text(), name+" %g", &v)
+		if err == nil {
 			return v
 		}
 	}
