@@ -32,7 +32,7 @@ type waitingRequest struct {
 }
 
 func (x *exchange) dialPeerAsync(t target) {
-	c, gen, timeout := x.client, x.gen, peerDialTimeout+x.claim.TravelTime()
+	c, gen, timeout := x.client, x.gen, x.findDialTimeout(t)
 	if !c.shard.acquireDial(t, x) {
 		return
 	}
@@ -47,6 +47,14 @@ func (x *exchange) dialPeerAsync(t target) {
 		return
 	}
 	x.fail(refuseNoneFree())
+}
+
+// findDialTimeout allows for the longest distance if no other target could take the request: the path may have grown since it was measured.
+func (x *exchange) findDialTimeout(t target) time.Duration {
+	if x.site.Picker.HasOtherTarget(t.ID) {
+		return peerDialTimeout + x.claim.TravelTime()
+	}
+	return peerDialTimeout + max(x.claim.TravelTime(), 3*balancer.MaxDistance)
 }
 
 // finishDial handles the dial result on the event loop. If the request has ended meanwhile, the stream goes to the idle pool.

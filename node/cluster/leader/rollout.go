@@ -40,7 +40,7 @@ func (l *Leader) keepRollouts(ctx context.Context, s *store.Store) {
 	for {
 		var again <-chan time.Time
 		if r.round(ctx) {
-			again = time.After(rolloutEvery)
+			again = time.After(r.findInterval())
 		}
 		select {
 		case <-changes:
@@ -50,6 +50,17 @@ func (l *Leader) keepRollouts(ctx context.Context, s *store.Store) {
 			return
 		}
 	}
+}
+
+// findInterval is longer in a large cluster while only canaries stand, which may last for days: each round asks every server.
+func (r roller) findInterval() time.Duration {
+	c := r.store.State()
+	for _, name := range r.open.Filter(c, func(_ *spec.Cluster, app spec.App) bool { return app.Rollout.Open() }) {
+		if !c.Apps.Get(name).Rollout.Held() {
+			return rolloutEvery
+		}
+	}
+	return max(rolloutEvery, time.Duration(len(r.l.cluster.Members()))*20*time.Millisecond)
 }
 
 // round takes every open rollout one step on, and reports whether there are any.
