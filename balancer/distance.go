@@ -67,7 +67,7 @@ func (l *links) findTravelTime(peer string) time.Duration {
 	switch {
 	case k == nil:
 		return 0
-	case !k.wasUp, k.up && k.failures > 0:
+	case !k.wasUp, k.up && (k.failures > 0 || k.hasMissed && k.distance == 0): // an older version cannot be measured
 		return dialRoundTrips * max(k.distance, MaxDistance)
 	}
 	return dialRoundTrips * k.distance
@@ -82,7 +82,7 @@ func (s *peerSet) updateHops() {
 		nearest = 0
 	}
 	for _, p := range s.byName {
-		if p.heard && p.report.Ready > 0 {
+		if p.heard && p.report.Ready > 0 && p.distance > 0 {
 			nearest = min(nearest, p.distance)
 		}
 	}

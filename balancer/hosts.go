@@ -12,6 +12,12 @@ import (
 // In a large cluster a node follows the load of only a sample of an app's servers. A client that belongs to one of the others, by its
 // cookie, session or address, must still get there. So a picker also knows the servers that the configuration gives workers of its app.
 
+// A host may have no ready worker, as while it starts. A client's few retries must not all go to such hosts.
+const (
+	maxGuesses = 2               // refusals after which a client goes to a followed server
+	emptyTime  = 2 * time.Second // for which a host that has refused is left out of the hash
+)
+
 // Host is a peer that should run an app.
 type Host struct {
 	Name       string
@@ -28,13 +34,13 @@ type Hosts struct {
 	isSampled bool   // there are more than this node follows
 }
 
-// NewHosts takes ownership of the list.
-func NewHosts(list []Host, sampleSize int) *Hosts {
+// NewHosts takes ownership of the list. isSampled tells that this node follows only some of the app's servers.
+func NewHosts(list []Host, isSampled bool) *Hosts {
 	slices.SortFunc(list, func(a, b Host) int { return cmp.Compare(a.Name, b.Name) })
 	for i := range list {
 		list[i].hash = hashName(list[i].Name)
 	}
-	return &Hosts{list: list, isSampled: len(list) > sampleSize}
+	return &Hosts{list: list, isSampled: isSampled && len(list) > 0}
 }
 
 func (h *Hosts) all() []Host {

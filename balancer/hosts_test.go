@@ -16,7 +16,7 @@ func newSampledRig(t *testing.T, followed ...int) *rig {
 	for i := range 40 {
 		hosts = append(hosts, Host{Name: node(i), Workers: 1, CanConfine: true})
 	}
-	r.p.SetHosts(NewHosts(hosts, len(followed)))
+	r.p.SetHosts(NewHosts(hosts, true))
 	for _, i := range followed {
 		r.peer(node(i))
 	}
@@ -36,7 +36,7 @@ func TestStickyClientReachesAServerThatIsNotFollowed(t *testing.T) {
 	}
 	first.Done(DoneInfo{Now: r.n, Failed: true})
 	r.refused(info, ErrBusy) // it may be restarting
-	r.n = r.n.Add(ejectFirst)
+	r.n = r.n.Add(trialEvery)
 	r.must(info, node(30)).Done(DoneInfo{Now: r.n})
 
 	r.b.SetLink(node(1), false)
@@ -65,6 +65,31 @@ func TestHashChoosesTheSameServerWhicheverAreFollowed(t *testing.T) {
 	if len(chosen) != 40 {
 		t.Errorf("%d of 40 servers have clients", len(chosen))
 	}
+}
+
+func TestHashFindsAWorkerWhileMostHostsHaveNone(t *testing.T) {
+	r := newSampledRig(t, 0)
+	for i := range 200 {
+		info := PickInfo{ByAddress: true, Client: netip.AddrFrom4([4]byte{10, 0, 0, byte(i)})}
+		claim, _ := r.pick(info)
+		for claim.Target.ID != node(0) && len(info.Tried) <= maxGuesses {
+			claim.Done(DoneInfo{Now: r.n, Refused: true})
+			info.Tried = append(info.Tried, claim.Target.ID)
+			claim, _ = r.pick(info)
+		}
+		if claim.Target.ID != node(0) || i > 100 && len(info.Tried) > 0 {
+			t.Fatalf("client %d has tried %v, and gets %q", i, info.Tried, claim.Target.ID)
+		}
+	}
+}
+
+func TestDialThatWasNeverSentLeavesAnEjection(t *testing.T) {
+	r := newRig(t)
+	r.peer("b")
+	first, second := r.must(PickInfo{}, "b"), r.must(PickInfo{}, "b")
+	first.Done(DoneInfo{Now: r.n, Failed: true})
+	second.Done(DoneInfo{Now: r.n, Refused: true, IsUnsent: true})
+	r.refused(PickInfo{}, ErrNoTarget)
 }
 
 func TestConfinementIsPlannedAlikeWhicheverAreFollowed(t *testing.T) {

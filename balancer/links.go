@@ -27,6 +27,7 @@ type link struct {
 	shutUntil time.Time     // nothing is sent there before
 	tried     time.Time     // when the last connection was sent there that it did not answer
 	failures  int           // in a row, each of which led to an ejection
+	hasMissed bool          // a time limit, since its link came up
 	trial     bool          // one connection is on its way to see whether the peer answers again
 	answers   uint64        // how often it has answered (count)
 	recordAt  time.Time     // when its last load record came
@@ -188,7 +189,7 @@ func (l *links) eject(peer string, answers uint64, now time.Time) {
 		return
 	}
 	d := min(ejectFirst<<min(k.failures, 10), ejectMax)
-	k.failures++
+	k.failures, k.hasMissed = k.failures+1, true
 	k.trial, k.tried, k.shutUntil = false, now, now.Add(d)
 	l.ejections.Add(1)
 }

@@ -24,6 +24,7 @@ type peerApp struct {
 	since      time.Time // when it began to serve, zero while it does not
 	coming     time.Time // when it last said that a worker is on its way
 	fullUntil  time.Time // it has refused connections, and is not asked before
+	emptyUntil time.Time // it is a stand-in that has refused
 	turn       float64   // for PolicyRoundRobin
 	flow       flow
 	gate       peerGate

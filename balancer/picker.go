@@ -259,7 +259,11 @@ func (p *Picker) release(c *claim, d DoneInfo) {
 		p.wakeWaitersLocked()
 		return
 	}
+	if c.peer != nil && c.peer.isStandIn && d.Refused && !d.Busy && !d.IsUnsent {
+		c.peer.emptyUntil = d.Now.Add(emptyTime)
+	}
 	switch {
+	case d.IsUnsent:
 	case c.peer != nil && d.Busy && c.flags.yields:
 		c.peer.gate.noHeavyUntil = d.Now.Add(MaxPeerWait)
 	case c.peer != nil && d.Busy:

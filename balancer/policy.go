@@ -157,13 +157,17 @@ func (byAddress) peer(v *view) *peerApp {
 		}
 		return score(p.hash, workers)
 	})
-	for _, host := range v.peers.hosts.all() { // all nodes must compare the same servers, whichever they follow
+	hosts := v.peers.hosts.all() // all nodes must compare the same servers, whichever they follow
+	if len(v.info.Tried) >= maxGuesses {
+		hosts = nil
+	}
+	for _, host := range hosts {
 		s := score(host.hash, float64(host.Workers)*Node{Weight: host.Weight}.weight())
 		if c.isFound && c.rank == 0 && s >= c.score {
 			continue
 		}
 		p := v.findStandIn(host)
-		if p != nil && v.usable(p) {
+		if p != nil && !v.info.Now.Before(p.emptyUntil) && v.usable(p) {
 			c.add(p, s, v.rankOf(p))
 		}
 	}

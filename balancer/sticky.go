@@ -85,7 +85,7 @@ func (v *view) findStickyTarget(l *ledger) (*workerState, *peerApp, error) {
 		mayReturn = true
 	case slices.Contains(info.Tried, peer.name), v.shouldAvoid(&peer.failures):
 	case peer.report.Hung && (len(l.order) > 0 && !l.hung() || v.peers.accepts()):
-	case v.links.usable(peer.name, info.Now, false):
+	case v.links.usable(peer.name, info.Now, peer.isStandIn): // no link tells when a stand-in is back
 		decision.Why = WhyCookie
 		return nil, peer, nil
 	default:

@@ -106,10 +106,11 @@ func (r PickResult) Done(d DoneInfo) {
 
 // DoneInfo says how a claim ended.
 type DoneInfo struct {
-	Now     time.Time // Now is the moment of the end, on the same clock as PickInfo.Now.
-	Refused bool      // Refused means that the target never took the connection; its time says nothing about service.
-	Failed  bool      // Failed means that the target could not be reached at all: a peer is ejected at once.
-	Busy    bool      // Busy means that a peer has returned a request because its workers had no room.
+	Now      time.Time // Now is the moment of the end, on the same clock as PickInfo.Now.
+	Refused  bool      // Refused means that the target never took the connection; its time says nothing about service.
+	Failed   bool      // Failed means that the target could not be reached at all: a peer is ejected at once.
+	Busy     bool      // Busy means that a peer has returned a request because its workers had no room.
+	IsUnsent bool      // IsUnsent, beside Refused, means that the peer was never asked, so nothing is learned about it.
 }
 
 // Worker is a local worker that may be chosen. Window is the number of connections that may be offered to it and not yet

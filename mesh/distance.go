@@ -13,14 +13,17 @@ const (
 	slowMeasureInterval = 10 * time.Second
 	// maxEchoes is how many slow echoes in a row make a distance grow. Fewer may have met a process that was waiting for the CPU.
 	maxEchoes = 4
+	// maxEcho bounds a distance, and with it the time limits that follow from it.
+	maxEcho = 500 * time.Millisecond
 )
 
 // distanceMeter finds the round trip of one stream.
 type distanceMeter struct {
-	distance time.Duration // 0 until the first echo
-	askedAt  time.Time     // zero unless an echo is due
-	echoes   int           // in this measurement
-	shortest time.Duration // of these
+	distance  time.Duration // 0 until the first echo
+	confirmed time.Duration // by the last complete measurement
+	askedAt   time.Time     // zero unless an echo is due
+	echoes    int           // in this measurement
+	shortest  time.Duration // of these
 }
 
 // start reports whether the caller should ask for an echo.
@@ -37,20 +40,19 @@ func (m *distanceMeter) addEcho(now time.Time) (isComplete bool) {
 	if m.askedAt.IsZero() {
 		return true
 	}
-	took := max(now.Sub(m.askedAt), time.Microsecond)
+	took := min(max(now.Sub(m.askedAt), time.Microsecond), maxEcho)
 	if m.echoes == 0 || took < m.shortest {
 		m.shortest = took
 	}
 	m.askedAt = time.Time{}
 	m.echoes++
-	if m.distance == 0 { // a first guess, which the next echo confirms or lowers
-		m.distance = took
+	if m.distance == 0 { // a first guess, which further echoes may lower
+		m.distance = m.shortest
+	}
+	if m.shortest > m.confirmed+m.confirmed/4+time.Millisecond && m.echoes < maxEchoes {
 		return false
 	}
-	if m.shortest > m.distance+m.distance/4+time.Millisecond && m.echoes < maxEchoes {
-		return false
-	}
-	m.distance, m.echoes = m.shortest, 0
+	m.distance, m.confirmed, m.echoes = m.shortest, m.shortest, 0
 	return true
 }
 
@@ -76,11 +78,12 @@ func (p *pulse) askForEcho(c net.Conn) {
 }
 
 func (p *pulse) handleEcho(c net.Conn, at time.Time) {
-	before := p.meter.distance
-	if !p.meter.addEcho(at) {
+	isComplete := p.meter.addEcho(at)
+	if !isComplete {
 		p.askForEcho(c)
 	}
-	if p.meter.distance != before {
+	if isComplete || p.link.distance == 0 {
+		p.link.distance = p.meter.distance
 		p.link.tell(linkEvent{link: p.link, distance: p.meter.distance}, p.done)
 	}
 }

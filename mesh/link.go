@@ -51,6 +51,7 @@ type link struct {
 	cancel     context.CancelFunc
 	pace       *watchable[pace] // of this node
 	isCrowded  watchable[bool]  // the peer has too many readers for the full pace
+	distance   time.Duration    // as its last stream has measured it; belongs to run
 }
 
 // limitPace returns the pace to ask of the peer.
@@ -115,6 +116,7 @@ func (l *link) follow(parent context.Context, c net.Conn) (alive bool) {
 // steer sends the reader's commands and watches for silence, until the stream should end.
 func (p *pulse) steer(c net.Conn, ended <-chan struct{}) {
 	l := p.link
+	p.meter = distanceMeter{distance: l.distance, confirmed: l.distance}
 	p.meter.start(time.Now())
 	say(c, cmdDeltas, cmdEcho)
 	wanted, paceChanged := l.pace.get()

@@ -34,7 +34,7 @@ func (k *keeper) tend(ctx context.Context, now time.Time) {
 		linkCtx, cancel := context.WithCancel(ctx)
 		l := &link{
 			peer: name, addr: e.member.Addr, dial: k.dialLoad, events: k.events, meter: k.mesh.meter, log: k.mesh.log, cancel: cancel,
-			pace: &k.mesh.pace,
+			pace: &k.mesh.pace, distance: e.distance,
 		}
 		l.isCrowded.set(isCrowded)
 		k.links[name] = l

@@ -116,11 +116,7 @@ func (n *Node) handleMemberChange(m mesh.Member) {
 		n.log.Info("member left", "peer", m.Name, "addr", m.Addr)
 	case hasJoined(m, old, known):
 		n.log.Info("member joined", "peer", m.Name, "addr", m.Addr)
-		if known && !old.StartedAt.Equal(m.StartedAt) {
-			n.plane.Pauses.PeerRestarted(m.Name)
-		} else {
-			n.plane.Pauses.PeerReturned(m.Name)
-		}
+		n.plane.Pauses.PeerRejoined(m.Name, known && !old.StartedAt.Equal(m.StartedAt))
 		if known && old.Status == mesh.Failed && old.Addr != m.Addr { // outbound connections still use the old address
 			n.plane.Pauses.ResetOutbound(m.Name)
 		}

@@ -65,7 +65,7 @@ func listHosts(c *Cell) *balancer.Hosts {
 	for i := range c.Hosts {
 		list = append(list, balancer.Host{Name: name(i), Workers: c.Workers})
 	}
-	return balancer.NewHosts(list, sampleSize)
+	return balancer.NewHosts(list, len(list) > sampleSize)
 }
 
 func (m *mesh) newNode(i int) *node {

@@ -16,8 +16,12 @@ import (
 	"meshnode/store/spec"
 )
 
-// searchInterval is how long a search follows each batch of an app's servers. A stream to the farthest server takes almost that long.
-const searchInterval = time.Second
+const (
+	// searchInterval is how long a search follows each batch of an app's servers. A stream to the farthest server takes almost that long.
+	searchInterval = time.Second
+	// slowSearchInterval applies after a round over all servers, because the app may be down for good, and each step costs handshakes.
+	slowSearchInterval = 4 * time.Second
+)
 
 // hostTracker works out from the configuration which servers run each app. It has the mesh follow a sample of them, and tells the app's
 // picker of all. It does nothing while the cluster is so small that all members are followed.
@@ -28,6 +32,7 @@ type hostTracker struct {
 	// These belong to run.
 	isActive   bool
 	searchStep int
+	vainSteps  int                 // since the search began
 	searches   map[string][]string // by picker: the servers that a search has found; empty while it goes on
 }
 
@@ -58,11 +63,22 @@ func (t *hostTracker) run(ctx context.Context) {
 		case <-nextStep:
 			nextStep = nil
 			t.searchStep++
+			t.vainSteps++
 		}
-		if t.update() && nextStep == nil {
-			nextStep = time.After(searchInterval)
+		switch isSearching := t.update(); {
+		case !isSearching:
+			t.vainSteps = 0
+		case nextStep == nil:
+			nextStep = time.After(t.findSearchInterval())
 		}
 	}
+}
+
+func (t *hostTracker) findSearchInterval() time.Duration {
+	if t.vainSteps*t.plane.cluster.Gossip.SampleSize() > len(t.plane.cluster.Members()) {
+		return slowSearchInterval
+	}
+	return searchInterval
 }
 
 // hostSet is the result for one app, or for all that run the same number of workers everywhere.
@@ -122,7 +138,7 @@ func (t *hostTracker) findHosts(state *spec.Cluster, app *spec.App, peers []mesh
 			list = append(list, balancer.Host{Name: peer.Name, Workers: workers, Weight: peer.Weight, CanConfine: canConfine})
 		}
 	}
-	set.hosts = balancer.NewHosts(list, t.plane.cluster.Gossip.SampleSize())
+	set.hosts = balancer.NewHosts(list, len(set.names) > t.plane.cluster.Gossip.SampleSize())
 	groups.add(set.names)
 	if isEverywhere {
 		everywhere[app.Workers] = set

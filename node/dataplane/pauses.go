@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// lastCallTime is the end of cluster.StallTimeout, in which the peer is dialed. Gossip may need seconds to notice that it is back.
+	// lastCallTime is the end of cluster.StallTimeout, from which on the peer is dialed. Gossip may need seconds to notice that it is back.
 	lastCallTime = time.Second
 	// rejoinTime is how long a peer that is back may take until its workers are known again.
 	rejoinTime = 3 * time.Second
 	// pauseTimeout is how long a service's sessions wait for an unreachable peer.
 	pauseTimeout = 30 * time.Second
 	// poolPauseTimeout is the wait before sessions fail over within a pool: a service that already had other healthy instances.
-	poolPauseTimeout     = 5 * time.Second
+	poolPauseTimeout     = cluster.StallTimeout
 	failoverPollInterval = 50 * time.Millisecond
 )
 
@@ -40,7 +40,7 @@ type pausedPeer struct {
 	failoverAt map[string]time.Time // by service: earliest reset if another instance is available
 
 	isUnreachable bool // its kernel was silent too
-	wasCalled     bool
+	calledAt      time.Time
 	isReset       bool // only sessions of services still wait
 }
 
@@ -88,13 +88,17 @@ func (p *Pauses) PeerReturned(peer string) {
 	}
 }
 
-// PeerRestarted is PeerReturned for a peer with a new process. If its kernel was silent too, the machine has booted and its connections
-// are gone. Otherwise this may be an upgrade, in which the old process still carries them.
-func (p *Pauses) PeerRestarted(peer string) {
+// PeerRejoined is called when gossip has a peer back. If the peer's kernel was silent too, that proves nothing about our own link to it.
+// But a new process then means that the machine has booted, and its connections are gone. Without that silence it may be an upgrade, in
+// which the old process still carries them.
+func (p *Pauses) PeerRejoined(peer string, isNewProcess bool) {
 	p.mu.Lock()
-	hasBooted := p.peers[peer] != nil && p.peers[peer].isUnreachable
+	wasUnreachable := p.peers[peer] != nil && p.peers[peer].isUnreachable
 	p.mu.Unlock()
-	if hasBooted {
+	if wasUnreachable && !isNewProcess {
+		return
+	}
+	if wasUnreachable {
 		p.ResetOutbound(peer)
 	}
 	p.PeerReturned(peer)
@@ -176,8 +180,8 @@ func (p *Pauses) expirePauses(now time.Time) (toCall []string, isAnyPaused bool)
 		case waited > cluster.StallTimeout && !paused.isReset:
 			paused.isReset = true
 			p.plane.Proxy.CutPeer(peer, func(tag relay.Tag) bool { return !paused.services[tag.App] })
-		case waited > cluster.StallTimeout-lastCallTime && !paused.wasCalled:
-			paused.wasCalled, toCall = true, append(toCall, peer)
+		case waited > cluster.StallTimeout-lastCallTime && now.Sub(paused.calledAt) > 2*lastCallTime:
+			paused.calledAt, toCall = now, append(toCall, peer)
 		}
 		for app, earliest := range paused.failoverAt {
 			if !now.Before(earliest) && p.plane.hasHealthyInstance(app) {

@@ -76,7 +76,7 @@ func (x *exchange) finishDial(t target, c *client, gen int, side relay.Side, err
 	if err != nil {
 		c.shard.engine.log.Debug("a peer cannot be reached", "peer", t.ID, "err", err)
 		isShortage := nonblock.IsLocalShortage(err)
-		x.retryAfterDial(balancer.DoneInfo{Now: time.Now(), Failed: !isShortage, Refused: isShortage}, err)
+		x.retryAfterDial(balancer.DoneInfo{Now: time.Now(), Failed: !isShortage, Refused: isShortage, IsUnsent: isShortage}, err)
 	}
 	c.wake()
 }
@@ -118,7 +118,7 @@ func (s *shard) releaseDial(t target, err error) {
 		q.waiting = nil
 		for _, w := range waiting {
 			if c := w.exch.client; w.exch.gen == w.gen {
-				w.exch.retryAfterDial(balancer.DoneInfo{Now: time.Now(), Refused: true}, err)
+				w.exch.retryAfterDial(balancer.DoneInfo{Now: time.Now(), Refused: true, IsUnsent: true}, err)
 				c.wake()
 			}
 		}
