@@ -18,7 +18,7 @@ type Balancer struct {
 
 // New returns the Balancer of the node with that name.
 func New(self string) *Balancer {
-	t := &totals{harmChanged: make(chan struct{}, 1), targetMissed: make(chan struct{}, 1)}
+	t := &totals{harmChanged: make(chan struct{}, 1), targetMissed: make(chan struct{}, 1), streamsChanged: make(chan struct{}, 1)}
 	return &Balancer{self: self, links: newLinks(), totals: t, pickers: make(map[string]*Picker)}
 }
 
@@ -161,6 +161,10 @@ type totals struct {
 	placing                    activity
 	harmChanged, targetMissed  chan struct{}
 	direct                     sync.Map // the pickers with workers that may hold connections which they accepted by themselves
+
+	streaming                    sync.Map // the pickers with open streams
+	streamsChanged               chan struct{}
+	drainedStreams, movedStreams atomic.Uint64
 }
 
 // load reads returned first, so that it never exceeds taken.

@@ -27,6 +27,7 @@ type claim struct {
 	client     uint32        // a hash of its address
 	outcome    Outcome
 	flags      claimFlags
+	stream     *Stream          // nil unless its response stays open
 	subject    *confine.Request // until its response begins
 	prev, next *claim           // in ledger.young or ledger.held while the claim is short, and in none after that
 }
@@ -94,6 +95,7 @@ type ledger struct {
 	held    claimList
 	short   int // on local workers
 	long    int // on local workers
+	streams int // on local workers; they are part of long
 	door    int // on local workers, of connections that came in here
 	heavy   int // on local workers
 	picks   uint64
@@ -157,7 +159,10 @@ func (l *ledger) release(c *claim, d DoneInfo) {
 	if !c.flags.long {
 		l.listOf(c).remove(c)
 	}
-	isSample := !d.Refused && !d.Failed && c.outcome != Failed && !c.flags.confined && !c.flags.heavy
+	if c.stream != nil {
+		l.releaseStream(c)
+	}
+	isSample := c.stream == nil && !d.Refused && !d.Failed && c.outcome != Failed && !c.flags.confined && !c.flags.heavy
 	if isSample {
 		l.noteDelay(c, d.Now)
 	}
@@ -230,20 +235,28 @@ func (l *ledger) age(now time.Time) {
 	limit := l.longAfter(now)
 	for c := l.young.first; c != nil && now.Sub(c.since) >= limit; {
 		next := c.next
-		l.young.remove(c)
 		if c.flags.pending {
+			l.young.remove(c)
 			c.flags.held = true
 			l.held.push(c)
 		} else {
-			c.flags.long = true
-			if c.worker != nil {
-				c.worker.long++
-				l.short--
-				l.long++
-			} else {
-				c.peer.flow.own--
-			}
+			l.makeLong(c)
 		}
 		c = next
 	}
+}
+
+func (l *ledger) makeLong(c *claim) {
+	if c.flags.long {
+		return
+	}
+	l.listOf(c).remove(c)
+	c.flags.long, c.flags.held = true, false
+	if c.worker == nil {
+		c.peer.flow.own--
+		return
+	}
+	c.worker.long++
+	l.short--
+	l.long++
 }

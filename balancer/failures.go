@@ -163,6 +163,7 @@ func (r PickResult) RecordResponse(now time.Time, o Outcome) {
 		c.peer.gate.reopen() // the peer has a free worker again, so stop holding requests back
 		c.peer.countResponse(now)
 	}
+	c.noteRequestOutput(now)
 	p.finishRequest(c, confine.Answered, now)
 	p.wakeNext()
 	if o == Unknown || c.outcome != Unknown || c.flags.confined {

@@ -60,7 +60,7 @@ func (p *Picker) SetLoop(worker string, t LoopTimes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w := p.ledger.workers[worker]; w != nil {
-		if w.gate.loop.addSample(t, w.open > w.long) && w.gate.dropLostMarks() {
+		if w.gate.loop.addSample(t, w.open > w.long, w.streams.fraction) && w.gate.dropLostMarks() {
 			p.wakeNext()
 		}
 		w.gate.loop.isBehind = p.isBehind(&w.gate.loop)
@@ -78,8 +78,9 @@ func (g *workerGate) dropLostMarks() bool {
 	return true
 }
 
-// addSample updates the estimates and reports whether t was a usable sample.
-func (m *loopMeter) addSample(t LoopTimes, hasWork bool) bool {
+// addSample updates the estimates and reports whether t was a usable sample. forStreams is the part of the work that is not
+// for requests.
+func (m *loopMeter) addSample(t LoopTimes, hasWork bool, forStreams float64) bool {
 	active, idle := t.Active-m.times.Active, t.Idle-m.times.Idle
 	switch {
 	case t == LoopTimes{}:
@@ -92,7 +93,7 @@ func (m *loopMeter) addSample(t LoopTimes, hasWork bool) bool {
 		return false
 	}
 	if m.hadWork { // otherwise the active time was not spent on requests
-		m.work += float64(active)
+		m.work += (1 - forStreams) * float64(active)
 		m.cost = max(time.Duration(m.work/max(m.requests, 1)), time.Microsecond)
 	}
 	m.active, m.idle = m.active+float64(active), m.idle+float64(idle)
@@ -125,6 +126,8 @@ func (w *workerState) isGateClosed(settings *Settings, now time.Time) bool {
 	switch {
 	case m.cost == 0:
 		return settings.Concurrency > 0 && g.marks >= settings.Concurrency
+	case w.streams.share >= busyShare: // its receipts are late because of streams, and one request for each iteration would be too few
+		return false
 	case g.marks > 0 && (g.markedWork+g.unmarkedWork+m.cost > m.maxPending() || now.Sub(g.waitStart) >= m.maxPending()):
 		return true
 	}
@@ -264,6 +267,7 @@ func (r PickResult) RecordReceipt(now time.Time, waited bool) {
 		if c.releaseMark(now); c.peer != nil && !c.flags.yields {
 			c.peer.gate.recordReceipt(waited, now)
 		}
+		c.noteRequestOutput(now)
 		if c.subject != nil {
 			r.picker.tracker.NoteReceipt(c.subject, now)
 		}

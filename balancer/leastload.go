@@ -11,6 +11,7 @@ type Load struct {
 	Workers float64       // Workers that are ready, by weight and slow start (count)
 	Open    float64       // Open short connections (count, estimated for peers)
 	Long    float64       // Long-lived connections (count)
+	Streams float64       // Streams that are not part of Long, because they cost the present client nothing (count)
 	Service time.Duration // Service is the smoothed service time, 0 = not known
 }
 
@@ -115,13 +116,14 @@ func (leastLoad) stays(v *view) bool {
 
 func (leastLoad) before(v *view, a, b *workerState) bool {
 	if v.set.SlowStart > 0 {
-		x := float64(a.load()+1) / v.set.ramp(a.since, v.info.Now)
-		if y := float64(b.load()+1) / v.set.ramp(b.since, v.info.Now); x != y {
+		x := float64(v.weigh(a)+1) / v.set.ramp(a.since, v.info.Now)
+		if y := float64(v.weigh(b)+1) / v.set.ramp(b.since, v.info.Now); x != y {
 			return x < y
 		}
 	}
-	if a.load() != b.load() {
-		return a.load() < b.load()
+	x, y := v.weigh(a), v.weigh(b)
+	if x != y {
+		return x < y
 	}
 	return a.unused(b)
 }
@@ -130,7 +132,7 @@ func (leastLoad) chosen(*view, *peerApp) {}
 
 // serveHere tells that no peer can do better: a local worker is idle, and this node no slower than most.
 func (v *view) serveHere() bool {
-	return v.here != nil && v.here.load() == 0 && v.rank == 0 && v.whole && smoothService(v.self.Service, v.median) <= v.median
+	return v.here != nil && v.weigh(v.here) == 0 && v.rank == 0 && v.whole && smoothService(v.self.Service, v.median) <= v.median
 }
 
 // cheapest draws peers and returns the one with the least cost, its hop and crossing zones included; nil when nobody can be asked.
@@ -165,7 +167,7 @@ func (v *view) cheapest() (best *peerApp, least time.Duration) {
 			try(p, 0)
 		}
 	}
-	if drawn := lowest; drawn >= rankSuspect { // none was drawn that runs the right release and serves well
+	if drawn := lowest; drawn >= rankBusy { // none was drawn that runs the right release and serves well
 		for p := range v.others {
 			if v.rankOf(p) < drawn {
 				try(p, 0)

@@ -39,7 +39,11 @@ type Picker struct {
 
 	hashed      Settings // set with PolicyHash, for PickInfo.ByAddress
 	hasSessions bool
-	missedAt    time.Time // when a client last found no worker here or on a followed peer
+
+	forwardedStreams streamSet
+	hasStreams       bool      // it is among totals.streaming
+	unevenAt         time.Time // when streams last stayed on an overloaded worker because of Settings.MovesStreams
+	missedAt         time.Time // when a client last found no worker here or on a followed peer
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {
@@ -179,6 +183,11 @@ func (v *view) begin(p *Picker, info *PickInfo, look *Decision) {
 	v.isSticky = p.set.tied()
 	v.suspects, v.picks = info.Request && p.canAvoidSuspects(!info.LocalOnly) && p.set.findsSuspects(), p.picks
 	v.self = Load{Workers: float64(l.able()) * p.links.facts().weight() * ramp, Open: float64(l.allShort()), Long: float64(l.allLong()), Service: service}
+	streams := StreamReport{Open: l.streams}
+	if info.IsStream {
+		streams = l.reportStreams(&p.set)
+	}
+	v.self = v.adjustForStreams(v.self, streams, l.able())
 	look.At, look.Client, look.Policy = info.Now, info.Client, p.set.Policy
 	look.Median, look.Hop, look.Margin, look.ZoneMargin = v.median, v.hop, v.times(p.set.Margin), v.times(p.set.ZoneMargin)
 	look.Waiting, look.Peers = p.queue.line.n, p.peers.count()
@@ -360,6 +369,7 @@ func (p *Picker) localReport(now time.Time) Report {
 		p.updateReserved()
 	}
 	r := Report{Ready: p.ledger.able(), Hung: p.ledger.hung(), Outstanding: p.ledger.allShort(), Long: p.ledger.allLong(), Service: p.ledger.service.measured(now)}
+	r.Streams = p.ledger.reportStreams(&p.set)
 	p.usual += reportAlpha * (float64(r.Outstanding)/float64(max(r.Ready, 1)) - p.usual)
 	_, waiting := p.countWaiting()
 	r.Outstanding += waiting - p.queue.line.n

@@ -61,7 +61,7 @@ func (v *view) runContest(score func(p *peerApp, workers float64) float64) (c co
 		l := v.load(p)
 		s := score(p, l.Workers)
 		c.add(p, s, v.rankOf(p))
-		v.weigh(p, l, s)
+		v.noteScore(p, l, s)
 	}
 	return c
 }

@@ -42,6 +42,10 @@ type Settings struct {
 	NoConfine bool
 	// Release is the last one that was rolled out.
 	Release uint64
+	// Newest is the release that a rollout is putting in the place of all others; 0 without such a rollout.
+	Newest uint64
+	// MovesStreams lets the picker end streams of an overloaded worker while others have room.
+	MovesStreams bool
 	// Rolling tells that a rollout is open. It judges a release by its answers, so suspects keep getting the requests that can be repeated.
 	Rolling bool
 	// Held tells that the rollout waits to be promoted.

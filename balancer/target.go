@@ -42,6 +42,8 @@ type PickInfo struct {
 	Side Side
 	// Request is set for an HTTP request, whose answer is reported with PickResult.RecordResponse.
 	Request bool
+	// IsStream tells that the request will probably open a WebSocket or an event stream.
+	IsStream bool
 	// Repeatable tells that the request can be given to another target if this one fails it.
 	Repeatable bool
 	// Ungated has a forwarded request go to a worker however busy it is: the peer would not wait and ask again.
@@ -116,9 +118,10 @@ type DoneInfo struct {
 // Worker is a local worker that may be chosen. Window is the number of connections that may be offered to it and not yet
 // taken (count, 0 = no bound); an offer to a Node worker cannot be revoked, so the window bounds what waits behind a blocked event loop.
 type Worker struct {
-	ID     string
-	Name   string // Name is the same for the process that takes its place; empty = ID.
-	Window int
+	ID      string
+	Name    string // Name is the same for the process that takes its place; empty = ID.
+	Window  int
+	Release uint64
 	// LastResort workers fail a check. They are chosen only where nobody else can be, here or on a peer.
 	LastResort bool
 }
@@ -132,6 +135,7 @@ type Report struct {
 	Outstanding int           // Outstanding is the number of short connections claimed there (count).
 	Long        int           // Long is the number of long-lived connections there (count).
 	Service     time.Duration // Service is the smoothed time a short connection takes there; 0 = not known.
+	Streams     StreamReport
 }
 
 // ErrNoTarget is returned when no worker and no peer can serve the app at this moment.

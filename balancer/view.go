@@ -75,7 +75,8 @@ func (v *view) client() uint64 {
 // load is what is believed of the peer's load now.
 func (v *view) load(p *peerApp) Load {
 	workers := float64(p.report.Ready) * p.node.weight() * v.set.ramp(p.since, v.info.Now)
-	return Load{Workers: workers, Open: p.estimate(v.info.Now, v.median), Long: float64(p.report.Long), Service: p.report.Service}
+	l := Load{Workers: workers, Open: p.estimate(v.info.Now, v.median), Long: float64(p.report.Long), Service: p.report.Service}
+	return v.adjustForStreams(l, p.report.Streams, p.report.Ready)
 }
 
 // rankOf is the rank that all of the peer's workers have at least.
@@ -86,6 +87,8 @@ func (v *view) rankOf(p *peerApp) rank {
 		return rankHung
 	case v.shouldAvoid(&p.failures):
 		return max(rankSuspect, v.releaseRank(p))
+	case v.shouldSparePeer(p):
+		return max(rankBusy, v.releaseRank(p))
 	case limit > 0 && p.estimate(v.info.Now, v.median)+float64(p.report.Long) >= float64(limit*p.report.Ready):
 		return max(rankSoft, v.releaseRank(p))
 	}
@@ -127,6 +130,10 @@ func (v *view) waitsForBetter(peer *peerApp) bool {
 	r := v.rank
 	if peer != nil {
 		r = v.rankOf(peer)
+	}
+	if r == rankBusy { // it does serve, so the wait for a gate to open is short
+		const patience = 200 * time.Millisecond
+		return v.full && v.fullRank < r && v.gated && v.info.attempt != nil && v.info.Now.Sub(v.info.attempt.ArrivedAt) < patience
 	}
 	return v.full && v.fullRank < r && (r == rankSuspect || r >= rankOther && v.gated)
 }
@@ -223,8 +230,8 @@ func (v *view) consider(p *peerApp) time.Duration {
 	return c
 }
 
-// weigh notes that the peer was compared by a policy's score.
-func (v *view) weigh(p *peerApp, l Load, score float64) {
+// noteScore notes that the peer was compared by a policy's score.
+func (v *view) noteScore(p *peerApp, l Load, score float64) {
 	if len(v.look.Considered) == cap(v.look.Considered) {
 		return
 	}
@@ -240,7 +247,7 @@ func (v *view) include(p *peerApp, score float64) {
 		return
 	}
 	v.look.Considered = seen[:len(seen)-1]
-	v.weigh(p, v.load(p), score)
+	v.noteScore(p, v.load(p), score)
 }
 
 // alone tells that there is no peer that could serve.

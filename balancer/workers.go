@@ -26,6 +26,7 @@ type workerState struct {
 
 	gate     workerGate
 	failures failureStats
+	streams  streamSet
 	direct   direct    // what it accepted by itself
 	since    time.Time // when it became ready
 	ended    time.Time // when it last ended a connection
@@ -122,6 +123,9 @@ func (l *ledger) best(v *view, order policy) (out local) {
 		if ra, rb := v.rankOfWorker(a), v.rankOfWorker(b); ra != rb {
 			return ra < rb
 		}
+		if v.info.IsStream {
+			return order.before(v, a, b)
+		}
 		if a.heavy != b.heavy && v.gated {
 			return a.heavy < b.heavy
 		}
@@ -151,7 +155,7 @@ func (l *ledger) best(v *view, order policy) (out local) {
 			free = w
 		}
 	}
-	if free != nil && free != out.best && free.load() <= out.best.load()+1 && v.rankOfWorker(free) <= v.rankOfWorker(out.best) {
+	if free != nil && free != out.best && v.weigh(free) <= v.weigh(out.best)+1 && v.rankOfWorker(free) <= v.rankOfWorker(out.best) {
 		out.best = free
 	}
 	if out.best != nil {
@@ -174,6 +178,7 @@ type rank uint8
 
 const (
 	rankSoft    rank = iota + 1 // it has reached the soft limit
+	rankBusy                    // streams fill its event loop, or a stream would soon have to leave it
 	rankSuspect                 // it fails more requests than the others
 	rankOther                   // it runs another release than the connection is for
 	rankHung                    // it accepts nothing at this moment; it may be slow, so that it is still better than no worker
@@ -188,6 +193,8 @@ func (v *view) rankOfWorker(w *workerState) rank {
 		return rankHung
 	case v.suspects && v.shouldAvoid(&w.failures):
 		return rankSuspect
+	case v.shouldSpare(w):
+		return rankBusy
 	case s.SoftLimit > 0 && w.load() >= s.SoftLimit:
 		return rankSoft
 	}

@@ -47,6 +47,7 @@ func (n *Node) runDrain() {
 	n.plane.StopDirectAccepts()
 	n.plane.StopAccepting(inTier(spec.TierFront))
 	n.depart()
+	n.plane.EndForwardedStreams(inTier(spec.TierFront))
 	if err := n.cluster.Store.TransferLeadership(); err == nil {
 		n.log.Info("leadership handed over")
 	}
@@ -57,6 +58,7 @@ func (n *Node) runDrain() {
 		n.plane.Supervisor.StopApps(inTier(tier))
 		n.report()
 		n.plane.StopAccepting(inTier(tier + 1))
+		n.plane.EndForwardedStreams(inTier(tier + 1))
 	}
 	_ = n.stopWorkers()
 	// The remaining connections were accepted here and are served by peers.

@@ -10,7 +10,7 @@ import (
 var purityRules = []rule{{"purity", checkPurity}}
 
 // purePackages decide and do nothing else: time and entropy are handed in, so that tests drive exactly what serves.
-var purePackages = []string{"balancer", "balancer/confine", "balancer/fairness",
+var purePackages = []string{"balancer", "balancer/confine", "balancer/fairness", "balancer/streams",
 	"balancer/sim", "balancer/sim/traffic", "store/spec", "store/fsm", "node/cluster/deployment"}
 
 // pureFiles are pure in packages that are not.

@@ -2,6 +2,7 @@ package appfile
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"slices"
@@ -82,6 +83,9 @@ func balanceOptions(c *appConfig) []Option {
 		{Keys: "confine", Flags: "no-confine", Usage: "let requests that harm others use every worker",
 			Text: "`false`: let requests that harm others use every worker (default true)",
 			set:  bindNegated(&b.NoConfine)},
+		{Keys: "move_streams", Flags: "move-streams",
+			Usage: "end some WebSockets and event streams of an overloaded worker while others have room (default in new projects)",
+			set:   bindMoveStreams(&b.MoveStreams)},
 		{Keys: "slow_start", Flags: "slow-start", Usage: "`time` ramp up a new worker's traffic over this time (default off)",
 			set: bindSeconds(&b.SlowStart)},
 		{Keys: "draws", Text: "with `least_load`: how many other servers to compare (default 2)", set: bindCount(&b.Draws)},
@@ -366,6 +370,23 @@ func (c *appConfig) site(dir string) (dropped []string, err error) {
 		}
 	}
 	return nil, nil
+}
+
+// bindMoveStreams records true as well as false, because an app that says neither has the default of its project.
+func bindMoveStreams(field *string) setter {
+	parse := func(v value) (string, error) {
+		isOn, err := v.flag()
+		if isOn {
+			return spec.MoveStreamsOn, err
+		}
+		return spec.MoveStreamsOff, err
+	}
+	return setter{key: bindKey(parse, field), flag: func(set *flag.FlagSet, name, usage string) {
+		set.BoolFunc(name, usage, func(arg string) (err error) {
+			*field, err = parse(value{kind: text, word: arg})
+			return err
+		})
+	}}
 }
 
 // bindOwnPort records true as well as false, because a site that says neither follows its cluster.

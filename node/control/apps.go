@@ -92,6 +92,9 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 	if r.Restored != nil && r.Restored.Step == spec.Done && app.Placement.Total == 0 {
 		r.Restored.Step = spec.Skipped // the step's runs are not restored, so every server would run it again
 	}
+	if r.Restored == nil { // a restored app is not new
+		app = c.cluster.State().ApplyStreamDefault(app)
+	}
 	if err == nil {
 		app, err = c.dropUnsupported(ctx, app)
 	}

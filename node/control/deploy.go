@@ -92,7 +92,7 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
 			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.cluster.Supports(ctx, feature.RenamedApps)}
 		if w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checkedBundles); err == nil {
-			w.App, err = c.dropUnsupported(ctx, w.App)
+			w.App, err = c.dropUnsupported(ctx, state.ApplyStreamDefault(w.App))
 		}
 		if err == nil && !w.Switches {
 			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state))

@@ -31,6 +31,10 @@ func balanceOf(app spec.App, node string) balancer.Settings {
 	s.BurstTimeout = orNothing(spec.Seconds(b.QueueTimeout), s.BurstTimeout)
 	s.NoRetry, s.Rolling, s.Held = b.NoRetry, app.Rollout.Open(), app.Rollout.Held()
 	s.NoConfine, s.Release = b.NoConfine, cmp.Or(app.Rollout.Stable, app.Release)
+	s.MovesStreams = app.MovesStreams()
+	if s.Rolling && !s.Held && app.Web.IsHTTP() {
+		s.Newest = app.Release
+	}
 	s.SlowStart = spec.Seconds(b.SlowStart)
 	s.Draws = orNothing(b.Draws, s.Draws)
 	s.Margin = orNothing(b.Margin, s.Margin)

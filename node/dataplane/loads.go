@@ -90,6 +90,7 @@ func (s *Loads) Local(now time.Time) (apps []mesh.AppLoad, accepted float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	apps = s.scratch[:0]
+	var streams []mesh.AppLoad
 	for i, app := range s.currentPickers() {
 		r, work := s.ownReports[i].Read(app.picker, now)
 		accepted = max(accepted, work)
@@ -98,7 +99,11 @@ func (s *Loads) Local(now time.Time) (apps []mesh.AppLoad, accepted float64) {
 			apps = append(apps, mesh.AppLoad{App: app.name, Ready: uint16(r.Ready), Hung: r.Hung, Coming: r.Ready == 0,
 				Outstanding: uint32(r.Outstanding), Long: uint32(r.Long), Service: r.Service})
 		}
+		if r.Ready > 0 && r.Streams.IsKnown {
+			streams = append(streams, encodeStreams(app.name, r.Streams))
+		}
 	}
+	apps = addStreamEntries(apps, streams)
 	if s.scratch = apps; !slices.Equal(apps, s.local) {
 		s.local = slices.Clone(apps)
 	}
@@ -152,7 +157,7 @@ func (s *Loads) ApplyRecord(peer string, l mesh.Load, at time.Time) {
 			a := entries[0]
 			entries, last[i].name = entries[1:], a.App
 			r = balancer.Report{Ready: int(a.Ready), Hung: a.Hung, Coming: a.Coming,
-				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service}
+				Outstanding: int(a.Outstanding), Long: int(a.Long), Service: a.Service, Streams: findStreams(app.name, entries)}
 		}
 		last[i].hasWorkers = r.Ready > 0 || isUpgrading && last[i].hasWorkers
 		r.IsUpgrading = isUpgrading && last[i].hasWorkers

@@ -136,7 +136,8 @@ func (r *routes) publish(app string) {
 	for id, passes := range r.ready[app] {
 		if (!passes || r.listens(app, id)) && !r.isHeldBack(app) {
 			slot, _, _ := strings.Cut(id, "#") // the same for whoever comes after it
-			out = append(out, balancer.Worker{ID: id, Name: slot, Window: window, LastResort: r.takes[id].IsLastResort()})
+			out = append(out, balancer.Worker{ID: id, Name: slot, Window: window, Release: r.takes[id].Release,
+				LastResort: r.takes[id].IsLastResort()})
 		}
 	}
 	r.Balancer.Picker(app).SetWorkers(out)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"meshnode/balancer"
+	"meshnode/node/supervisor"
 )
 
 // idleAfter is how long an app must have no new connection or request to count as idle.
@@ -22,4 +23,13 @@ func (t appTraffic) StickyWait(app string) time.Duration {
 
 func (t appTraffic) IsIdle(app string, wake func()) bool {
 	return t.balancer.WatchAppIdle(app, time.Now(), idleAfter, wake)
+}
+
+// TimeSinceStreamed implements supervisor.Traffic.
+func (t appTraffic) TimeSinceStreamed(w supervisor.Worker) (silence time.Duration, isKnown bool) {
+	picker := t.balancer.Lookup(w.App)
+	if picker == nil {
+		return 0, false
+	}
+	return picker.TimeSinceStreamed(w.ID, time.Now())
 }

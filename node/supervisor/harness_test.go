@@ -101,6 +101,12 @@ func (r *router) now(string) []string {
 func (r *router) Route(w Worker)                     { r.note("route", w) }
 func (r *router) AwaitQueue(context.Context, Worker) {}
 
+func (r *router) StartEndingStreams(Worker, time.Time) {}
+
+func (r *router) EndLateStreams(Worker) time.Duration { return 0 }
+
+func (r *router) TimeSinceStreamed(Worker) (time.Duration, bool) { return 0, false }
+
 func (r *router) Unroute(w Worker) { r.note("unroute", w) }
 func (r *router) Ended(w Worker)   { r.note("ended", w) }
 func (r *router) Drained(ctx context.Context, w Worker) error {

@@ -21,6 +21,21 @@ type Traffic interface {
 	StickyWait(app string) time.Duration
 	// IsIdle reports whether the app has had no client on this node for a while. If so, wake is called when the next one arrives.
 	IsIdle(app string, wake func()) bool
+	// TimeSinceStreamed returns for how long a worker has sent nothing on its WebSockets and event streams, if it ever has.
+	TimeSinceStreamed(w Worker) (silence time.Duration, isKnown bool)
+}
+
+// shortenSilence takes a worker's last message on a stream for a sign of life. An event loop that works through thousands of them needs
+// seconds until its next heartbeat, and is not blocked.
+func (p *workerProcess) shortenSilence(silence time.Duration) time.Duration {
+	if silence < nodeipc.QuietAfter || p.sup.o.Traffic == nil {
+		return silence
+	}
+	sinceStreamed, isKnown := p.sup.o.Traffic.TimeSinceStreamed(p.Worker)
+	if !isKnown {
+		return silence
+	}
+	return min(silence, max(sinceStreamed, time.Millisecond))
 }
 
 // heartbeatChecker unroutes Node.js workers that are quiet: their heartbeat is overdue because the event loop is blocked. Under traffic,
@@ -77,7 +92,7 @@ func (h *heartbeatChecker) checkWorkers() {
 	for _, p := range workers {
 		if p.Channel != nil && p.spec.Health.Hang >= 0 {
 			p.routing.overdue.Store(true) // set first, so that a concurrent heartbeat is not missed
-			waited := p.Channel.Awaited()
+			waited := p.shortenSilence(p.Channel.Awaited())
 			// A heartbeat is overdue after QuietAfter, or after the app's Traffic.StickyWait (returned by o.tie) if that is longer.
 			left := max(nodeipc.QuietAfter, h.sup.o.tie(p.App)) - waited
 			quiet[p] = left <= 0

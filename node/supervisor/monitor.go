@@ -131,7 +131,8 @@ func checkHang(p *workerProcess) policy.Verdict {
 	if p.Channel == nil || p.spec.Health.Hang < 0 || !p.hasListened() && !p.spec.Health.Strict {
 		return policy.Verdict{}
 	}
-	s := policy.HangSample{Silent: min(p.Channel.Silent(), time.Since(p.started)-p.loadRecord().TimeToListen), Limit: p.spec.Health.Hang}
+	silence := p.shortenSilence(p.Channel.Silent())
+	s := policy.HangSample{Silent: min(silence, time.Since(p.started)-p.loadRecord().TimeToListen), Limit: p.spec.Health.Hang}
 	if s.Silent > 0 {
 		s.CPUWait, s.StickyWait = measureCPUWait(p.marker), p.sup.o.tie(p.App)
 	}

@@ -63,11 +63,8 @@ func (s *Supervisor) stopProcess(p *workerProcess, limit time.Duration) {
 
 // drain waits until the worker's connections are done, its process has ended, the deadline has passed or the node must hurry.
 func (s *Supervisor) drain(p *workerProcess) {
-	ctx, cancel := context.WithTimeout(context.Background(), p.spec.Times.Drain)
-	defer cancel()
-	if p.Channel != nil { // after half of the time, connections that are kept and not used are let go too
-		defer time.AfterFunc(p.spec.Times.Drain/2, func() { _ = p.Channel.Drain() }).Stop()
-	}
+	wanted, cancelWanted := context.WithCancel(context.Background())
+	defer cancelWanted()
 	s.wg.Go(func() {
 		select {
 		case <-p.done:
@@ -75,10 +72,16 @@ func (s *Supervisor) drain(p *workerProcess) {
 		case <-s.hurry:
 		case <-s.drained:
 		case <-s.frozen:
-		case <-ctx.Done():
+		case <-wanted.Done():
 		}
-		cancel()
+		cancelWanted()
 	})
+	deadline := time.Now().Add(p.spec.Times.Drain)
+	ctx, cancel := context.WithDeadline(wanted, deadline)
+	defer cancel()
+	if p.Channel != nil { // after half of the time, connections that are kept and not used are let go too
+		defer time.AfterFunc(p.spec.Times.Drain/2, func() { _ = p.Channel.Drain() }).Stop()
+	}
 	// The requests that wait in the node were accepted too, and this may be the app's last worker.
 	queued, cancelQueued := context.WithTimeout(ctx, p.spec.Times.Drain/2)
 	defer cancelQueued()
@@ -86,7 +89,14 @@ func (s *Supervisor) drain(p *workerProcess) {
 	if p.removeFromRouting(); p.Channel != nil {
 		_ = p.Channel.Drain()
 	}
-	if err := s.o.Router.Drained(ctx, p.Worker); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	s.o.Router.StartEndingStreams(p.Worker, deadline)
+	err := s.o.Router.Drained(ctx, p.Worker)
+	if err == nil || !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return
+	}
+	late, cancelLate := context.WithTimeout(wanted, s.o.Router.EndLateStreams(p.Worker))
+	defer cancelLate()
+	if late.Err() != nil || s.o.Router.Drained(late, p.Worker) != nil {
 		s.meter.count(metricDrainExpired, 1)
 	}
 }

@@ -230,6 +230,10 @@ type ExitCause struct {
 type Drainer interface {
 	// AwaitQueue blocks until the requests that now wait in the node for the worker's app have a target, or the context ends.
 	AwaitQueue(ctx context.Context, w Worker)
+	// StartEndingStreams asks the clients of the worker's streams to reconnect before the deadline, unless its app keeps them that long.
+	StartEndingStreams(w Worker, deadline time.Time)
+	// EndLateStreams does so for the streams that were kept, and returns how long that takes; 0 if there are none.
+	EndLateStreams(w Worker) time.Duration
 	// Drained blocks until the worker has no open connection, or the context ends (then it returns the context's error).
 	Drained(ctx context.Context, w Worker) error
 }

@@ -46,7 +46,7 @@ const (
 // version 2 added to version 1 (rollouts, history) is absent there, and an absent field means what it meant before. A frame is written as
 // the lowest version from 2 on that has all that is in it, so that servers of a release before understand it until somebody uses what is new.
 const (
-	version        byte = 15
+	version        byte = 16
 	sourcesVersion byte = 13
 	ninthVersion   byte = 9
 	sixthVersion   byte = 6

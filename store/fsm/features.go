@@ -29,6 +29,7 @@ func unknownKey(key string) func(*spec.App) string {
 // job's last run, and spec.Self is the meshnode binary. A Plain app needs only the base format, plainVersion.
 func Features() []Feature {
 	return []Feature{
+		{Version: 16, UsedBy: func(a *spec.App) bool { return a.Balance.MoveStreams != "" }, Refusal: unknownKey("balance.move_streams")},
 		{Version: 15, UsedBy: (*spec.App).IsReplicated}, // an older server would lead the project to its own standby
 		{Version: 14, UsedBy: func(a *spec.App) bool { return a.Balance.NoConfine }, Refusal: unknownKey("balance.confine")},
 		{Version: 14, UsedBy: func(a *spec.App) bool { return a.Web.OwnPortOpen }, Drop: func(a *spec.App) { a.Web.OwnPortOpen = false }},

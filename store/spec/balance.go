@@ -49,6 +49,9 @@ type Balance struct {
 	NoRetry bool `json:"no_retry,omitempty"`
 	// NoConfine lets requests that harm others use every worker.
 	NoConfine bool `json:"no_confine,omitempty"`
+	// MoveStreams says whether an overloaded worker's WebSockets and event streams are ended while others have room: "on", "off", or
+	// empty for the app's default.
+	MoveStreams string `json:"move_streams,omitempty"`
 	// Draws is how many peers are compared with the node itself (count).
 	Draws int `json:"draws,omitempty"`
 	// Margin is the gain that a peer must offer, and ZoneMargin the extra gain for another zone, in median service times; negative for none.
@@ -70,6 +73,9 @@ func (b Balance) validate() error {
 	}
 	if b.Policy != "" {
 		problems = append(problems, oneOf("balance.policy", b.Policy, PolicyLeastLoad, PolicyRoundRobin, PolicyLeastConnections, PolicyRandom, PolicyHash))
+	}
+	if b.MoveStreams != "" {
+		problems = append(problems, oneOf("balance.move_streams", b.MoveStreams, MoveStreamsOn, MoveStreamsOff))
 	}
 	if b.MaxConnections > 0 && b.SoftLimit > b.MaxConnections {
 		problems = append(problems, fmt.Errorf("balance.soft_limit: %d is more than balance.max_connections, which is %d", b.SoftLimit, b.MaxConnections))

@@ -32,11 +32,12 @@ type Side struct {
 
 // Pair is what is relayed. Its functions are called by a goroutine that must not be held up.
 type Pair struct {
-	A, B Side
-	Peer string // Peer is the node that the pair leads to or came from, if it does, for CutPeer.
-	Tag  Tag
-	Said func()      // Said is called at most once, when all that B sends has come; it may be nil.
-	Over func(Cause) // Over is called once, when the pair has ended and its sockets are closed.
+	A, B   Side
+	Peer   string // Peer is the node that the pair leads to or came from, if it does, for CutPeer.
+	Tag    Tag
+	Filter Filter      // may be nil
+	Said   func()      // Said is called at most once, when all that B sends has come; it may be nil.
+	Over   func(Cause) // Over is called once, when the pair has ended and its sockets are closed.
 }
 
 // Tag tells CutPeer what a connection is for. It is zero for a stream that carries none, and for requests of sites.

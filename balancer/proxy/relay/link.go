@@ -13,13 +13,14 @@ const turnReads = 16
 // link is one pair: flows[i] moves from sides[i] to the other.
 type link struct {
 	seat
-	tag   Tag
-	sides [2]side
-	flows [2]flow
-	tell  func(Cause)
-	said  func() // called at the end of what the second side sends; nil = nobody wants to know, or was told
-	used  int64  // when a byte moved last, on the loop's clock
-	spoke int64  // when one of the second side did
+	tag    Tag
+	filter Filter // may be nil
+	sides  [2]side
+	flows  [2]flow
+	tell   func(Cause)
+	said   func() // called at the end of what the second side sends; nil = nobody wants to know, or was told
+	used   int64  // when a byte moved last, on the loop's clock
+	spoke  int64  // when one of the second side did
 }
 
 // flow is one direction.
@@ -36,7 +37,7 @@ type flow struct {
 }
 
 func newLink(p Pair) *link {
-	k := &link{seat: seat{slot: -1, peer: p.Peer}, tag: p.Tag, tell: p.Over, said: p.Said}
+	k := &link{seat: seat{slot: -1, peer: p.Peer}, tag: p.Tag, filter: p.Filter, tell: p.Over, said: p.Said}
 	k.sides[0] = side{Side: p.A, writable: true}
 	k.sides[1] = side{Side: p.B, writable: true}
 	return k
@@ -45,6 +46,9 @@ func newLink(p Pair) *link {
 // watch implements carried.
 func (k *link) watch(l *Loop) error {
 	k.used = l.now
+	if k.filter != nil {
+		k.filter.Attach(Handle{l, k})
+	}
 	l.lasting.recordNewConn()
 	for i := range k.sides {
 		if err := l.watch(k.sides[i].FD, k.slot, i, k.mark); err != nil {
@@ -162,13 +166,22 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 			}
 			continue
 		}
+		if i == 1 && k.filter != nil {
+			hasInserted, err := k.writeInsert(l)
+			if err != nil {
+				return false, err
+			}
+			if hasInserted {
+				continue
+			}
+		}
 		if !src.readable {
 			return false, nil
 		}
 		if f.bulk {
 			err = k.pour(l, f, src)
 		} else {
-			err = k.copy(l, f, src, dst)
+			err = k.copy(l, i)
 		}
 		switch {
 		case err == nil:
@@ -256,7 +269,8 @@ func again(dst *side, err error) error {
 }
 
 // copy reads once and writes at once.
-func (k *link) copy(l *Loop, f *flow, src, dst *side) error {
+func (k *link) copy(l *Loop, i int) error {
+	f, src, dst := &k.flows[i], &k.sides[i], &k.sides[1-i]
 	at := &l.mem.plain // where the bytes are that are written
 	buf := l.mem.plain[:firstRead]
 	if src.Layer != nil || dst.Layer != nil {
@@ -269,7 +283,13 @@ func (k *link) copy(l *Loop, f *flow, src, dst *side) error {
 	if len(b) == 0 {
 		return err
 	}
-	if src.Layer == nil && dst.Layer == nil {
+	if k.filter != nil {
+		b = k.applyFilter(i, b)
+	}
+	if len(b) == 0 {
+		return err
+	}
+	if src.Layer == nil && dst.Layer == nil && (k.filter == nil || i == 0) { // a filter must see all that the second side sends
 		if f.full = f.full + 1; len(b) < len(buf) {
 			f.full = 0
 		}

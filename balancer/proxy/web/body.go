@@ -15,6 +15,7 @@ type bodyFramer struct {
 	sendTrailers bool
 	skip         func(name []byte) bool // selects trailers to omit; may be nil
 	wrapper      *bodyWrapper           // nil unless the body may hold a new session ID
+	events       *eventScanner          // nil unless the body is an event stream
 	done         bool
 }
 
@@ -50,6 +51,7 @@ func (f *bodyFramer) reframe(b, scratch []byte) (out, rest []byte, refusal *http
 		return out, rest, nil
 	case http1.UntilClose:
 		f.sent += int64(len(b))
+		f.events.scan(b)
 		return f.framePart(b, scratch), nil, nil
 	case http1.Chunked:
 		data, rest, done, refusal := f.chunks.Decode(scratch[:http1.ChunkHeadroom], b)
@@ -58,6 +60,7 @@ func (f *bodyFramer) reframe(b, scratch []byte) (out, rest []byte, refusal *http
 		if refusal != nil {
 			return nil, nil, refusal
 		}
+		f.events.scan(data[http1.ChunkHeadroom:])
 		data = f.wrapper.wrapID(data, http1.ChunkHeadroom)
 		if f.out != http1.Chunked {
 			return data[http1.ChunkHeadroom:], rest, nil

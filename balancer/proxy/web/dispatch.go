@@ -52,7 +52,7 @@ func (x *exchange) pickTarget() balancer.Step {
 	x.subject.IsUploading = !x.req.done
 	info := balancer.PickInfo{Now: now, Rand: randUint64(), Client: x.info.client.Addr(), LocalOnly: fromPeer, Request: true,
 		Repeatable: x.info.readOnly && !x.hiddenClaim.HideFailure, Ungated: fromPeer && !x.info.queue.mayReturn,
-		ByAddress: x.info.session.byAddress, Subject: x.subject}
+		ByAddress: x.info.session.byAddress, Subject: x.subject, IsStream: x.info.isStream}
 	if x.hasOwnWorker() {
 		info.Belongs = x.matchesCookie
 		// Briefly wait for the cookie's server if it is unresponsive (Patient), or not yet known because this node just started (Early).

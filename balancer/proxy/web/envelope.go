@@ -31,6 +31,7 @@ type appSession struct {
 	isHandshake bool   // the response's body names a new Engine.IO session
 	byAddress   bool
 	isPolling   bool
+	isEngineIO  bool
 }
 
 // unwrapRequest restores the app's own IDs in r. A peer that has done so already names the owner in a header.
@@ -81,7 +82,7 @@ func (s *appSession) unwrapQuery(query []byte) (unwrapped []byte) {
 		}
 		unwrapped = append(append(unwrapped, value...), '&')
 	}
-	s.isPolling = isPolling && hasID
+	s.isPolling, s.isEngineIO = isPolling && hasID, version != ""
 	s.isHandshake = version == "4" && isPolling && !hasID
 	// Clients of version 3 use the ID as socket.id, and apps compare that with the server's. So it must stay as it is.
 	s.byAddress = version == "3" && (isPolling || hasID)
@@ -97,7 +98,7 @@ func (x *exchange) wrapResponse(up *upstream, resp *http1.Response) *bodyWrapper
 	session := &x.info.session
 	for i, f := range resp.Headers {
 		switch {
-		case http1.Is(f.Name, "content-type") && bytes.HasPrefix(f.Value, []byte("text/event-stream")):
+		case http1.Is(f.Name, "content-type") && bytes.HasPrefix(f.Value, []byte(eventStreamType)):
 			idStart = endpointEventRE
 		case !http1.Is(f.Name, headerMCP) || len(f.Value) == 0:
 		case string(f.Value) == session.mcpID: // the ID must not change, even if another worker has taken the session over
@@ -137,6 +138,7 @@ type bodyWrapper struct {
 	idStart       *regexp.Regexp // nil once the search is over
 	issueEnvelope func() []byte
 	seen          []byte
+	hasFoundID    bool
 }
 
 // wrapID takes the next part of the body, b[from:], and returns b or a longer copy. A nil wrapper changes nothing.
@@ -153,6 +155,7 @@ func (w *bodyWrapper) wrapID(b []byte, from int) []byte {
 	if match == nil {
 		return b
 	}
+	w.hasFoundID = true
 	at := from + match[1] - sent
 	return slices.Concat(b[:at], w.issueEnvelope(), b[at:])
 }

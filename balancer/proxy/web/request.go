@@ -15,6 +15,7 @@ type requestInfo struct {
 	isHEAD     bool
 	closeAfter bool // close the client connection after the response
 	idempotent bool
+	isStream   bool      // it will probably get a WebSocket or an event stream
 	readOnly   bool      // GET, HEAD or OPTIONS without a body
 	queue      queueInfo // flow control state from a forwarding peer
 	upgrade    []byte    // protocols offered in the Upgrade header, or nil
@@ -69,6 +70,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 	}
 	x.subject.SetHost(r.Host)
 	x.info.session.unwrapRequest(r, fromPeer)
+	x.info.isStream = x.opensStream(r)
 	r.KeepUnderscores = grpc || fromPeer // the site's request_headers may have added names with underscores
 	x.req.reset(&r.Message, r.Body, true)
 	x.info.readOnly = x.req.done && x.info.idempotent && string(r.Method) != "PUT" && string(r.Method) != "DELETE"

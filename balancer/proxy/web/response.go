@@ -193,6 +193,7 @@ func (x *exchange) startResponse(up *upstream, resp *http1.Response, b []byte) b
 	}
 	x.resp.reset(&resp.Message, out, x.info.trailers)
 	x.resp.wrapper = wrapper
+	x.watchEvents(resp)
 	if x.resp.chunks.LargeTrailers = true; !x.req.isGRPC {
 		x.resp.skipTrailers(isCredential)
 	}
@@ -213,6 +214,7 @@ func (x *exchange) startResponse(up *upstream, resp *http1.Response, b []byte) b
 		x.abortResponse()
 		return false
 	}
+	x.pinNewSession()
 	return x.sendHeaders(resp, header, data, rest)
 }
 
@@ -244,6 +246,9 @@ func (x *exchange) sendHeaders(resp *http1.Response, header, data, rest []byte) 
 }
 
 func (x *exchange) forwardBody(b []byte) bool {
+	if x.stream != nil {
+		return x.forwardStream(b)
+	}
 	data, rest, refusal := x.resp.reframeAndCompress(b, x.client.shard.frameBuf)
 	if refusal != nil {
 		x.abortResponse()

@@ -1,0 +1,127 @@
+package balancer
+
+import (
+	"testing"
+	"time"
+)
+
+// streamRig has the worker "w" with open streams, and a peer with an idle worker.
+type streamRig struct {
+	*rig
+	streams []*Stream
+	ended   int
+	loop    LoopTimes
+}
+
+func newStreamRig(t *testing.T, count int, info StreamInfo) *streamRig {
+	r := &streamRig{rig: newRig(t, Worker{ID: "w", Release: 1})}
+	settings := DefaultSettings()
+	settings.MovesStreams = true
+	r.p.Configure(settings)
+	r.peer("peer")
+	info.Now, info.End = r.n, func() { r.ended++ }
+	for range count {
+		claim := r.must(PickInfo{LocalOnly: true}, "w")
+		claim.Taken()
+		r.streams = append(r.streams, claim.BecomeStream(info))
+	}
+	return r
+}
+
+// saturate fills the event loop. In each 100 ms it sends ten messages, which take messageTime each, and responds to one request.
+func (r *streamRig) saturate(d, messageTime time.Duration) {
+	for i, end := 0, r.n.Add(d); r.n.Before(end); {
+		next, request := r.n.Add(activeStreamInterval), r.must(PickInfo{LocalOnly: true, Request: true, Ungated: true}, "w")
+		for range 10 {
+			r.n, i = r.n.Add(messageTime), i+1
+			r.streams[i%len(r.streams)].NoteSent(r.n)
+		}
+		r.n = next
+		request.RecordResponse(r.n, Succeeded)
+		request.Done(DoneInfo{Now: r.n})
+		r.loop.Active += activeStreamInterval
+		r.p.SetLoop("w", r.loop)
+		r.b.TendStreams(r.n, uint64(i))
+	}
+}
+
+func TestIdleStreamsCountOnlyForNewStreams(t *testing.T) {
+	r := newStreamRig(t, 300, StreamInfo{})
+	r.must(PickInfo{Request: true}, "w")
+	r.must(PickInfo{Request: true, IsStream: true}, "peer")
+	if got := r.p.Local(r.n); got.Long != 300 || got.Streams.Open != 300 {
+		t.Errorf("the report is %+v, and older versions need the streams among the long connections", got)
+	}
+}
+
+func TestRequestsIgnoreAPeersIdleStreams(t *testing.T) {
+	r := newRig(t)
+	r.peer("new")
+	r.b.SetLink("old", true)
+	r.p.SetReport("old", Report{Ready: 1, Long: 300, Streams: StreamReport{IsKnown: true, Open: 300, Workers: 1, Weight: 300}}, r.n)
+	got := make(map[string]int)
+	for range 20 {
+		claim, _ := r.pick(PickInfo{})
+		got[claim.Target.ID]++
+	}
+	if got["old"] != 10 {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestStreamsMoveOnlyIfTheyAreTheOverload(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		info        StreamInfo
+		messageTime time.Duration
+		isOff, move bool
+	}{
+		{name: "costly messages", messageTime: 9500 * time.Microsecond, move: true},
+		{name: "cheap messages beside costly requests", messageTime: 100 * time.Microsecond},
+		{name: "sticky clients", info: StreamInfo{IsPinned: true}, messageTime: 9500 * time.Microsecond},
+		{name: "young event streams", info: StreamInfo{IsEvents: true}, messageTime: 9500 * time.Microsecond},
+		{name: "switched off", messageTime: 9500 * time.Microsecond, isOff: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newStreamRig(t, 100, c.info)
+			if c.isOff {
+				r.p.Configure(DefaultSettings())
+			}
+			r.n = r.n.Add(minMoveAge)
+			r.saturate(10*time.Second, c.messageTime)
+			if (r.ended > 0) != c.move || r.ended > 30 || r.p.WantsToMoveStreams(r.n) != c.isOff {
+				t.Errorf("%d of 100 have moved; a finding is wanted: %v", r.ended, r.p.WantsToMoveStreams(r.n))
+			}
+			if c.move {
+				r.must(PickInfo{Request: true}, "peer")
+			}
+		})
+	}
+}
+
+func TestStreamOfARolloutGoesToANewWorker(t *testing.T) {
+	r := newRig(t, Worker{ID: "old", Release: 1})
+	settings := DefaultSettings()
+	settings.Rolling, settings.Newest = true, 2
+	r.p.Configure(settings)
+	for name, workers := range map[string]int{"a": 0, "b": 0, "c": 0, "d": 0, "new": 1} {
+		r.b.SetLink(name, true)
+		streams := StreamReport{IsKnown: true, Open: 500 * workers, Workers: workers, Weight: 500 * workers}
+		r.p.SetReport(name, Report{Ready: 1, Long: streams.Open, Streams: streams}, r.n)
+	}
+	for i := range uint64(20) {
+		r.must(PickInfo{Request: true, IsStream: true, Rand: i}, "new")
+	}
+	r.must(PickInfo{Request: true}, "old")
+}
+
+func TestDrainLetsYoungEventStreamsFinish(t *testing.T) {
+	r := newStreamRig(t, 5, StreamInfo{IsEvents: true})
+	r.p.DrainStreams("w", r.n, r.n.Add(20*time.Second))
+	r.b.TendStreams(r.n.Add(17*time.Second), 0)
+	early := r.ended
+	r.b.TendStreams(r.n.Add(18*time.Second), 0)
+	if early != 0 || r.ended != 5 || r.b.CountEndedStreams().Drained != 5 {
+		t.Errorf("%d have ended early, and %d in all", early, r.ended)
+	}
+}

@@ -1,0 +1,63 @@
+package relay
+
+// Filter follows the bytes of a pair, so that its owner can end it in the way of its protocol. The pair's loop calls it.
+type Filter interface {
+	// Attach is called once, before the other methods.
+	Attach(Handle)
+	// NoteFromA is told of each read from the first side.
+	NoteFromA()
+	// PassFromB returns how many bytes of a read from the second side go on. The others are dropped.
+	PassFromB(b []byte) int
+	// TakeInsert returns a few bytes that the first side gets behind all that has passed, or nil.
+	TakeInsert() []byte
+}
+
+// Handle reaches a pair from any goroutine.
+type Handle struct {
+	loop *Loop
+	link *link
+}
+
+// Wake has the pair's loop ask its filter for an insert.
+func (h Handle) Wake() {
+	h.loop.Run(func() {
+		if h.link.slot >= 0 {
+			h.loop.serve(h.link)
+		}
+	})
+}
+
+// Reset ends the pair, unless it is over.
+func (h Handle) Reset() {
+	h.loop.Run(func() {
+		if h.link.slot >= 0 {
+			h.loop.finish(h.link, Cut)
+		}
+	})
+}
+
+// applyFilter returns what goes on of a read from side i.
+func (k *link) applyFilter(i int, b []byte) []byte {
+	if i == 0 {
+		k.filter.NoteFromA()
+		return b
+	}
+	return b[:k.filter.PassFromB(b)]
+}
+
+// writeInsert reports whether the filter had something to send. Nothing else may be waiting for the first side.
+func (k *link) writeInsert(l *Loop) (bool, error) {
+	insert, dst := k.filter.TakeInsert(), &k.sides[0]
+	if insert == nil {
+		return false, nil
+	}
+	b := append(l.mem.out[:0], insert...)
+	if dst.Layer != nil {
+		var err error
+		b, err = dst.Layer.Seal(l.mem.out[:0], insert)
+		if err != nil {
+			return false, err
+		}
+	}
+	return true, l.write(&k.flows[1], dst, b, &l.mem.out)
+}

@@ -1,0 +1,225 @@
+package balancer
+
+import (
+	"time"
+
+	"meshnode/balancer/streams"
+)
+
+const (
+	// How often streams are looked after, while they carry messages or end, and else.
+	activeStreamInterval, idleStreamInterval = 100 * time.Millisecond, time.Second
+	// minMoveAge keeps a client from being moved again at once.
+	minMoveAge = 5 * time.Second
+	// finishTime is how long an event stream may be a finite answer, which ending it would cut short.
+	finishTime = 30 * time.Second
+	// unevenMemory is how long it is reported that streams should have moved.
+	unevenMemory = time.Minute
+)
+
+// StreamCounts are totals over all apps.
+type StreamCounts struct {
+	Drained uint64 // ended because their worker or this node stops
+	Moved   uint64 // ended because their worker was overloaded
+}
+
+// CountEndedStreams returns the totals since the start.
+func (b *Balancer) CountEndedStreams() StreamCounts {
+	return StreamCounts{Drained: b.totals.drainedStreams.Load(), Moved: b.totals.movedStreams.Load()}
+}
+
+// StreamsChanged receives when TendStreams is due earlier than it has said.
+func (b *Balancer) StreamsChanged() <-chan struct{} { return b.totals.streamsChanged }
+
+func (p *Picker) watchStreams() {
+	if p.hasStreams {
+		return
+	}
+	p.hasStreams = true
+	p.totals.streaming.Store(p, nil)
+	p.totals.signalStreams()
+}
+
+func (t *totals) signalStreams() {
+	select {
+	case t.streamsChanged <- struct{}{}:
+	default:
+	}
+}
+
+// TendStreams measures the streams of all apps, and ends those that are due. It returns when to call it again, or 0 if there are none.
+func (b *Balancer) TendStreams(now time.Time, rand uint64) (next time.Duration) {
+	for p := range b.totals.streaming.Range {
+		if p.(*Picker).tendStreams(now, rand) {
+			next = activeStreamInterval
+		} else if next == 0 {
+			next = idleStreamInterval
+		}
+	}
+	return next
+}
+
+// DrainStreams ends a worker's streams between start and deadline, or with "" those that this node has forwarded. It reports whether any
+// can be ended.
+func (p *Picker) DrainStreams(worker string, start, deadline time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	set := &p.forwardedStreams
+	if worker != "" {
+		w := p.ledger.workers[worker]
+		if w == nil {
+			return false
+		}
+		set = &w.streams
+	}
+	open := set.countEndable()
+	set.drain = streams.NewDrain(open, start, deadline)
+	p.totals.signalStreams()
+	return open > 0
+}
+
+// WantsToMoveStreams reports whether streams have just stayed on an overloaded worker, although others had room.
+func (p *Picker) WantsToMoveStreams(now time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return now.Sub(p.unevenAt) < unevenMemory
+}
+
+func (p *Picker) tendStreams(now time.Time, rand uint64) (isActive bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	mean := p.findMeanUtilization()
+	isActive = p.drainSet(&p.forwardedStreams, mean, now)
+	for _, w := range p.ledger.workers {
+		if w.measureStreams(now) {
+			isActive = true
+			p.noteStreamWork(w, now)
+		}
+		if p.drainSet(&w.streams, mean, now) {
+			isActive = true
+			continue
+		}
+		p.moveStreams(w, streams.Load{Utilization: w.findUtilization(), Share: w.streams.share, Mean: mean}, now, rand)
+	}
+	if p.ledger.streams+p.forwardedStreams.count == 0 {
+		p.hasStreams = false
+		p.totals.streaming.Delete(p)
+	}
+	return isActive
+}
+
+// noteStreamWork keeps the reports of workers and peers coming while streams are all that an app has.
+func (p *Picker) noteStreamWork(w *workerState, now time.Time) {
+	if w.gate.loop.cost == 0 {
+		return
+	}
+	p.used.markActive(now)
+	if w.streams.share >= busyShare/4 {
+		p.totals.placing.markActive(now)
+	}
+	if w.streams.sentAt.Equal(now) { // no request is to blame for the time between two reports of this loop
+		p.tracker.NotePulse(w.ID, now)
+	}
+}
+
+// findMeanUtilization is over the workers that new streams would get, here and on peers. It is 1 if there are none.
+func (p *Picker) findMeanUtilization() float64 {
+	sum, workers := 0.0, 0
+	for _, w := range p.ledger.order {
+		if !w.isOutdated(&p.set) {
+			sum, workers = sum+w.findUtilization(), workers+1
+		}
+	}
+	for peer := range p.peers.serving {
+		r := &peer.report
+		switch {
+		case r.Hung || peer.failures.suspect:
+		case r.Streams.IsKnown:
+			sum, workers = sum+r.Streams.Utilization*float64(r.Streams.Workers), workers+r.Streams.Workers
+		case r.Long < r.Ready: // otherwise it may be an older version, whose streams are not known
+			workers += r.Ready
+		}
+	}
+	if workers == 0 {
+		return 1
+	}
+	return sum / float64(workers)
+}
+
+func (s *streamSet) countEndable() (n int) {
+	for _, stream := range s.open {
+		if stream.info.End != nil {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *Stream) mayFinish(now time.Time) bool {
+	return s.info.IsEvents && now.Sub(s.info.Now) < finishTime
+}
+
+func (s *Stream) end() {
+	s.unlist()
+	s.info.End()
+}
+
+// drainSet reports whether the set is being drained.
+func (p *Picker) drainSet(set *streamSet, utilization float64, now time.Time) bool {
+	if set.drain == nil || len(set.open) == 0 {
+		return false
+	}
+	due, isEnding := set.drain.CountDue(set.countEndable(), utilization, now), set.drain.IsEnding(now)
+	for i := len(set.open) - 1; i >= 0 && due > 0; i-- {
+		s := set.open[i]
+		if s.info.End != nil && (isEnding || !s.mayFinish(now)) {
+			s.end()
+			p.totals.drainedStreams.Add(1)
+			due--
+		}
+	}
+	return true
+}
+
+func (s *Stream) countRate(now time.Time) float64 {
+	return float64(s.messages.Load()) / max(now.Sub(s.info.Now).Seconds(), 1)
+}
+
+func (s *Stream) isMovable(now time.Time) bool {
+	return s.info.End != nil && !s.info.IsPinned && !s.isPinned.Load() && now.Sub(s.info.Now) >= minMoveAge && !s.mayFinish(now)
+}
+
+// moveStreams ends some streams of an overloaded worker. They are chosen by chance among those that carry messages.
+func (p *Picker) moveStreams(w *workerState, load streams.Load, now time.Time, rand uint64) {
+	set := &w.streams
+	if !p.set.leastLoad() || p.set.Rolling { // a rollout moves them anyway, and a canary's clients stay with their release
+		return
+	}
+	part, left := set.mover.Step(load, now)
+	if left == 0 {
+		set.credit = 0
+		return
+	}
+	var total float64
+	var movable []*Stream
+	for _, s := range set.open {
+		total += s.countRate(now)
+		if s.isMovable(now) && s.messages.Load() > 0 {
+			movable = append(movable, s)
+		}
+	}
+	if !p.set.MovesStreams && len(movable) > 0 {
+		p.unevenAt = now
+		return
+	}
+	set.credit += part * total
+	for i := 0; i < len(movable) && set.credit > 0; i++ {
+		s := movable[(below(rand, len(movable))+i)%len(movable)]
+		rate := s.countRate(now)
+		if rate <= set.credit+(left-part)*total {
+			s.end()
+			p.totals.movedStreams.Add(1)
+			set.credit -= rate
+		}
+	}
+}
