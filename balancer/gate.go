@@ -93,7 +93,7 @@ func (m *loopMeter) addSample(t LoopTimes, hasWork bool, forStreams float64) boo
 		return false
 	}
 	if m.hadWork { // otherwise the active time was not spent on requests
-		m.work += (1 - forStreams) * float64(active)
+		m.work += max(1-forStreams, minRequestShare) * float64(active)
 		m.cost = max(time.Duration(m.work/max(m.requests, 1)), time.Microsecond)
 	}
 	m.active, m.idle = m.active+float64(active), m.idle+float64(idle)
@@ -126,7 +126,7 @@ func (w *workerState) isGateClosed(settings *Settings, now time.Time) bool {
 	switch {
 	case m.cost == 0:
 		return settings.Concurrency > 0 && g.marks >= settings.Concurrency
-	case w.streams.share >= busyShare: // its receipts are late because of streams, and one request for each iteration would be too few
+	case w.streams.share >= busyShare && w.open-w.long < maxBesideStreams: // streams delay its receipts, whatever the requests do
 		return false
 	case g.marks > 0 && (g.markedWork+g.unmarkedWork+m.cost > m.maxPending() || now.Sub(g.waitStart) >= m.maxPending()):
 		return true

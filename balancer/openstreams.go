@@ -14,6 +14,10 @@ const (
 	loopWeight = 4000
 	// busyShare is the share of a loop from which its streams leave no time for other clients.
 	busyShare = 0.8
+	// maxBesideStreams is how many requests such a worker gets without a receipt.
+	maxBesideStreams = 16
+	// minRequestShare is the least part of a loop's work that is put down to its requests. It bounds the harm of a wrong estimate.
+	minRequestShare = 0.25
 	// streamMemory is over how long messages are counted.
 	streamMemory = loopDecay
 )
@@ -171,7 +175,7 @@ func (w *workerState) measureStreams(now time.Time) (isActive bool) {
 	case 4*s.sentRate >= s.takenRate:
 		s.fraction = s.streamWork / max(s.streamWork+s.requestWork, 1)
 	default: // it answers few messages, so only their number is known
-		s.fraction = s.takenRate / (s.takenRate + w.gate.loop.requests)
+		s.fraction = min(s.takenRate/(s.takenRate+w.gate.loop.requests), 1-minRequestShare)
 	}
 	s.share = s.fraction * w.findUtilization()
 	return isActive
@@ -192,7 +196,26 @@ func (v *view) weigh(w *workerState) int {
 	if v.info.IsStream {
 		return w.load() + w.streams.weigh()
 	}
+	if w.mayBeBlockedByStream() {
+		return w.load() - w.streams.count + 1
+	}
 	return w.load() - w.streams.count
+}
+
+// mayBeBlockedByStream reports whether the worker may serve one client at a time, as gunicorn's do by default.
+func (w *workerState) mayBeBlockedByStream() bool {
+	return w.streams.count == 1 && w.gate.loop.cost == 0
+}
+
+// countIdleStreams returns how many local streams cost a request nothing.
+func (l *ledger) countIdleStreams() int {
+	idle := l.streams
+	for i := 0; idle > 0 && i < len(l.order); i++ {
+		if l.order[i].mayBeBlockedByStream() {
+			idle--
+		}
+	}
+	return idle
 }
 
 // shouldSpare reports whether the present client is better off with another worker.
@@ -209,7 +232,7 @@ func (v *view) shouldSparePeer(p *peerApp) bool {
 type StreamReport struct {
 	IsKnown bool
 	IsBusy  bool // streams fill the event loops of all its ready workers
-	Open    int  // they are part of Report.Long
+	Open    int  // those that cost a request nothing; they are part of Report.Long
 
 	// These are of the workers that a rollout is not about to replace:
 	Workers     int
@@ -221,7 +244,7 @@ func (l *ledger) reportStreams(set *Settings) StreamReport {
 	if l.streams == 0 && set.Newest == 0 {
 		return StreamReport{}
 	}
-	r := StreamReport{IsKnown: true, IsBusy: len(l.order) > 0, Open: l.streams}
+	r := StreamReport{IsKnown: true, IsBusy: len(l.order) > 0, Open: l.countIdleStreams()}
 	for _, w := range l.order {
 		r.IsBusy = r.IsBusy && w.streams.share >= busyShare
 		if !w.isOutdated(set) {

@@ -125,3 +125,8 @@ func TestDrainLetsYoungEventStreamsFinish(t *testing.T) {
 		t.Errorf("%d have ended early, and %d in all", early, r.ended)
 	}
 }
+
+func TestOnlyStreamOfAWorkerWithoutEventLoopCounts(t *testing.T) {
+	r := newStreamRig(t, 1, StreamInfo{IsEvents: true})
+	r.must(PickInfo{Request: true}, "peer")
+}

@@ -183,7 +183,7 @@ func (v *view) begin(p *Picker, info *PickInfo, look *Decision) {
 	v.isSticky = p.set.tied()
 	v.suspects, v.picks = info.Request && p.canAvoidSuspects(!info.LocalOnly) && p.set.findsSuspects(), p.picks
 	v.self = Load{Workers: float64(l.able()) * p.links.facts().weight() * ramp, Open: float64(l.allShort()), Long: float64(l.allLong()), Service: service}
-	streams := StreamReport{Open: l.streams}
+	streams := StreamReport{Open: l.countIdleStreams()}
 	if info.IsStream {
 		streams = l.reportStreams(&p.set)
 	}

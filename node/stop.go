@@ -47,18 +47,18 @@ func (n *Node) runDrain() {
 	n.plane.StopDirectAccepts()
 	n.plane.StopAccepting(inTier(spec.TierFront))
 	n.depart()
-	n.plane.EndForwardedStreams(inTier(spec.TierFront))
 	if err := n.cluster.Store.TransferLeadership(); err == nil {
 		n.log.Info("leadership handed over")
 	}
 	start := time.Now()
+	n.plane.EndForwardedStreams(inTier(spec.TierFront), start)
 	// Stop tier by tier (public apps, internal apps, databases): workers use the later tiers even in their shutdown handlers. Peers get a
 	// new load report after each tier.
 	for tier := spec.TierFront; tier < spec.TierData; tier++ {
 		n.plane.Supervisor.StopApps(inTier(tier))
 		n.report()
 		n.plane.StopAccepting(inTier(tier + 1))
-		n.plane.EndForwardedStreams(inTier(tier + 1))
+		n.plane.EndForwardedStreams(inTier(tier+1), start)
 	}
 	_ = n.stopWorkers()
 	// The remaining connections were accepted here and are served by peers.

@@ -56,8 +56,9 @@ func TestOverloadEndsWithFewMoves(t *testing.T) {
 		offered []float64
 		most    float64
 	}{
-		"two servers are added": {[]float64{1.1, 1.1, 1.1, 1.1, 0, 0, 0, 0}, 0.3},
-		"a server returns":      {[]float64{1.1, 1.1, 1.1, 1.1, 0, 0}, 0.3},
+		// From 1.1 down to the resting level, 0.32 must move.
+		"two servers are added": {[]float64{1.1, 1.1, 1.1, 1.1, 0, 0, 0, 0}, 0.4},
+		"a server returns":      {[]float64{1.1, 1.1, 1.1, 1.1, 0, 0}, 0.4},
 		"one worker is unlucky": {[]float64{1.05, 0.6, 0.6, 0.6}, 0.1},
 	} {
 		moved, backlog := simulateMoves(c.offered...)

@@ -150,7 +150,7 @@ func unknownKeyError(key string, known []Option) error {
 	if near := config.Nearest(toSnakeCase(key), names); near != "" {
 		return fmt.Errorf("there is no such key; did you mean %s?", near)
 	}
-	if len(known) > 12 {
+	if len(known) > 13 {
 		return fmt.Errorf("there is no such key")
 	}
 	return fmt.Errorf("there is no such key; use one of %s", strings.Join(names, ", "))

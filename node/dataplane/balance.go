@@ -32,7 +32,7 @@ func balanceOf(app spec.App, node string) balancer.Settings {
 	s.NoRetry, s.Rolling, s.Held = b.NoRetry, app.Rollout.Open(), app.Rollout.Held()
 	s.NoConfine, s.Release = b.NoConfine, cmp.Or(app.Rollout.Stable, app.Release)
 	s.MovesStreams = app.MovesStreams()
-	if s.Rolling && !s.Held && app.Web.IsHTTP() {
+	if s.Rolling && !app.Rollout.HasCanary() && app.Web.IsHTTP() {
 		s.Newest = app.Release
 	}
 	s.SlowStart = spec.Seconds(b.SlowStart)

@@ -40,17 +40,13 @@ func (p *Plane) tendStreams(ctx context.Context) {
 	}
 }
 
-func keepsStreams(app spec.App) bool {
-	return app.Timeouts.Drain > 0 && app.Timeouts.Drain != spec.DefaultDrainSeconds
-}
-
 // StartEndingStreams implements supervisor.Drainer.
 func (r *routes) StartEndingStreams(w supervisor.Worker, deadline time.Time) {
 	app, start := r.cluster.State().Apps.Get(w.App), time.Now()
 	switch {
-	case keepsStreams(app) && r.cluster.Draining.Load() && deadline.Sub(start) > maxStopHold:
+	case app.KeepsStreams() && r.cluster.Draining.Load() && deadline.Sub(start) > maxStopHold:
 		start, deadline = start.Add(maxStopHold), start.Add(supervisor.DrainLimit)
-	case keepsStreams(app):
+	case app.KeepsStreams():
 		return
 	case app.Alone():
 		deadline = start.Add(aloneSpread)
@@ -65,14 +61,15 @@ func (r *routes) EndLateStreams(w supervisor.Worker) time.Duration {
 	if app.Alone() {
 		spread = min(spread, aloneSpread)
 	}
-	if !keepsStreams(app) || !r.Balancer.Picker(w.App).DrainStreams(w.ID, now, now.Add(spread)) {
+	if !app.KeepsStreams() || !r.Balancer.Picker(w.App).DrainStreams(w.ID, now, now.Add(spread)) {
 		return 0
 	}
 	return spread
 }
 
-// EndForwardedStreams begins to end the streams of the matching apps that this node has passed to peers, because it stops.
-func (p *Plane) EndForwardedStreams(match func(app string) bool) {
+// EndForwardedStreams begins to end the streams of the matching apps that this node has passed to peers, because it has been
+// stopping since stopStart.
+func (p *Plane) EndForwardedStreams(match func(app string) bool, stopStart time.Time) {
 	now := time.Now()
 	for name, app := range p.cluster.State().Apps.All() {
 		picker := p.Balancer.Lookup(name)
@@ -80,11 +77,12 @@ func (p *Plane) EndForwardedStreams(match func(app string) bool) {
 			continue
 		}
 		limit := min(spec.Seconds(app.WithDefaults().Timeouts.Drain), supervisor.DrainLimit)
-		start := now
-		if keepsStreams(app) {
-			start = now.Add(limit - min(limit/4, lateSpread))
+		start, deadline := now, stopStart.Add(limit)
+		lateStart := deadline.Add(-min(limit/4, lateSpread))
+		if app.KeepsStreams() && lateStart.After(now) {
+			start = lateStart
 		}
-		picker.DrainStreams("", start, now.Add(limit))
+		picker.DrainStreams("", start, deadline)
 	}
 }
 

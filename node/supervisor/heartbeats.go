@@ -28,7 +28,8 @@ type Traffic interface {
 // shortenSilence takes a worker's last message on a stream for a sign of life. An event loop that works through thousands of them needs
 // seconds until its next heartbeat, and is not blocked.
 func (p *workerProcess) shortenSilence(silence time.Duration) time.Duration {
-	if silence < nodeipc.QuietAfter || p.sup.o.Traffic == nil {
+	const maxHangLimits = 3 // an endless loop can send messages too
+	if silence < nodeipc.QuietAfter || silence > maxHangLimits*p.spec.Health.Hang || p.sup.o.Traffic == nil {
 		return silence
 	}
 	sinceStreamed, isKnown := p.sup.o.Traffic.TimeSinceStreamed(p.Worker)

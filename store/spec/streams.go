@@ -33,3 +33,10 @@ func (c *Cluster) ApplyStreamDefault(a App) App {
 	saved.Flags = append(saved.Flags, movesStreamsEntry)
 	return a.WithSaved(saved)
 }
+
+// KeepsStreams reports whether the app has set its own drain time, for which its streams then stay open.
+func (a App) KeepsStreams() bool {
+	drain := a.Timeouts.Drain
+	a.Timeouts.Drain = 0
+	return drain > 0 && drain != DefaultDrainSeconds && drain != a.WithDefaults().Timeouts.Drain
+}

@@ -15,7 +15,7 @@ type openStream struct {
 	record   *balancer.Stream
 	socket   *webSocket // nil for an event stream
 	wantsEnd bool
-	endedAt  time.Duration // when that was asked for
+	closedAt time.Duration // when the WebSocket's client got the close frame; 0 before
 }
 
 // opensStream reports whether a request will probably get a stream. Engine.IO's handshake decides on which worker its WebSocket will be.
@@ -53,6 +53,10 @@ func (x *exchange) watchEvents(resp *http1.Response) {
 		!bytes.HasPrefix(getHeader(&resp.Message, "content-type"), []byte(eventStreamType)) {
 		return
 	}
+	// The next such request would look like any other, so this one must go on counting against it.
+	if !x.info.readOnly && !x.info.isStream {
+		return
+	}
 	info := balancer.StreamInfo{Now: time.Now(), IsEvents: true, IsPinned: x.isPinned()}
 	if x.info.readOnly && getHeader(&resp.Message, "content-encoding") == nil {
 		info.End = x.newEndFunc()
@@ -68,7 +72,7 @@ func (x *exchange) newEndFunc() func() {
 			if x.gen != gen || x.stream == nil {
 				return
 			}
-			x.stream.wantsEnd, x.stream.endedAt = true, c.shard.now()
+			x.stream.wantsEnd = true
 			if x.stream.socket != nil {
 				x.stream.socket.wantsEnd.Store(true)
 			}
@@ -108,7 +112,11 @@ func (x *exchange) tryEndStream() bool {
 		return true
 	case s.socket != nil:
 		frame := s.socket.TakeInsert()
-		return frame == nil || x.sendToClient(frame, nil)
+		if frame == nil {
+			return true
+		}
+		s.closedAt = x.client.shard.now()
+		return x.sendToClient(frame, nil)
 	case !x.resp.events.isBetweenEvents():
 		return true
 	}
@@ -122,7 +130,7 @@ func (x *exchange) tryEndStream() bool {
 }
 
 func (s *openStream) isOverdue(now time.Duration) bool {
-	return s != nil && s.wantsEnd && now-s.endedAt >= closeTimeout
+	return s != nil && s.closedAt > 0 && now-s.closedAt >= closeTimeout
 }
 
 // eventScanner tells whether an event stream is between two events. An empty line ends one, and a line ends with CR, LF or both.

@@ -12,8 +12,8 @@ import (
 // closeFrame has the code 1012, Service Restart (IANA's registry of WebSocket close codes). Clients such as graphql-ws reconnect on it.
 const closeFrame = "\x88\x02\x03\xf4"
 
-// closeTimeout is how long a stream may take to end after it was asked to. An overloaded worker needs seconds to answer the client.
-const closeTimeout = 10 * time.Second
+// closeTimeout is how long a WebSocket may stay open after the close frame. An overloaded worker needs seconds to read the client's answer.
+const closeTimeout = 30 * time.Second
 
 // frameScanner finds the gaps between the messages that a worker sends on a WebSocket (RFC 6455, 5.2 and 5.4).
 type frameScanner struct {
@@ -101,7 +101,6 @@ func (w *webSocket) end() {
 	h := w.handle.Load()
 	if h != nil {
 		h.Wake()
-		time.AfterFunc(closeTimeout, h.Reset)
 	}
 }
 
@@ -127,5 +126,9 @@ func (w *webSocket) TakeInsert() []byte {
 		return nil
 	}
 	w.isMuted = true
+	h := w.handle.Load()
+	if h != nil {
+		time.AfterFunc(closeTimeout, h.Reset)
+	}
 	return []byte(closeFrame)
 }

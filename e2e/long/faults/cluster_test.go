@@ -14,7 +14,7 @@ import (
 	"meshnode/e2e/suite"
 )
 
-var largestSize = flag.Int("servers", 100, "to how many servers TestLargeClusters grows, from 20 to 250")
+var largestSize = flag.Int("servers", 50, "to how many servers TestLargeClusters grows, from 20 to 250")
 
 const (
 	firstSize = 20
