@@ -105,6 +105,7 @@ func (n *Node) openLoops(ctx context.Context) error {
 		endLease()
 	}
 	n.life.wg.Go(func() { n.workers.Run(ctx, leased) })
+	n.life.wg.Go(func() { n.plane.TendStreams(leased) })
 	if n.o.App != nil {
 		n.life.wg.Go(func() { n.putApp(ctx, *n.o.App) })
 	}

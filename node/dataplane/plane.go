@@ -187,7 +187,7 @@ func (p *Plane) Run(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	for _, task := range []func(context.Context){p.watchApps, p.watchSettings, p.maintainListeners, p.learner.run, p.Pauses.run,
-		p.shareHarm, p.hosts.run, p.tendStreams} {
+		p.shareHarm, p.hosts.run} {
 		wg.Go(func() { task(ctx) })
 	}
 	wg.Wait()

@@ -24,7 +24,8 @@ const (
 	maxStopHold = supervisor.DrainLimit - lateSpread
 )
 
-func (p *Plane) tendStreams(ctx context.Context) {
+// TendStreams measures and ends streams until ctx is done, which must be after the node has drained.
+func (p *Plane) TendStreams(ctx context.Context) {
 	for {
 		var due <-chan time.Time
 		next := p.Balancer.TendStreams(time.Now(), rand.Uint64())
