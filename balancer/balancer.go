@@ -165,6 +165,7 @@ type totals struct {
 	streaming                    sync.Map // the pickers with open streams
 	streamsChanged               chan struct{}
 	drainedStreams, movedStreams atomic.Uint64
+	heldReads                    atomic.Uint64
 }
 
 // load reads returned first, so that it never exceeds taken.

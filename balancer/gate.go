@@ -59,12 +59,18 @@ type loopMeter struct {
 func (p *Picker) SetLoop(worker string, t LoopTimes) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if w := p.ledger.workers[worker]; w != nil {
-		if w.gate.loop.addSample(t, w.open > w.long, w.streams.fraction) && w.gate.dropLostMarks() {
+	w := p.ledger.workers[worker]
+	if w == nil {
+		return
+	}
+	before := w.gate.loop.times
+	if w.gate.loop.addSample(t, w.open > w.long, w.streams.fraction) {
+		p.paceStreams(w, before)
+		if w.gate.dropLostMarks() {
 			p.wakeNext()
 		}
-		w.gate.loop.isBehind = p.isBehind(&w.gate.loop)
 	}
+	w.gate.loop.isBehind = p.isBehind(&w.gate.loop)
 }
 
 // dropLostMarks is called after each loop report and reports whether it dropped the marks. Reports prove that the loop is running, so a

@@ -8,7 +8,7 @@ import (
 	"meshnode/balancer/streams"
 )
 
-// This file counts streams, and streamends.go ends them. streams/DESIGN.md has the why.
+// This file counts streams, streampacing.go holds their messages back, and streamends.go ends them. streams/DESIGN.md has the why.
 const (
 	// loopWeight is how many idle streams weigh as much as streams that fill an event loop.
 	loopWeight = 4000
@@ -39,6 +39,7 @@ type Stream struct {
 	index    int // in set.open; -1 once it is ending or over
 	messages atomic.Uint64
 	isPinned atomic.Bool
+	turn     turnState
 }
 
 // Pin sets StreamInfo.IsPinned afterwards. It needs no lock.
@@ -76,6 +77,8 @@ type streamSet struct {
 	sent, received atomic.Uint64 // by the worker
 	outputAt       atomic.Int64  // of its last message or response, in Unix nanoseconds
 	streamTime     atomic.Int64  // before its messages, since the last measurement
+
+	reads readGate
 
 	open  []*Stream
 	count int // with those that are ending

@@ -121,7 +121,7 @@ func TestDrainLetsYoungEventStreamsFinish(t *testing.T) {
 	r.b.TendStreams(r.n.Add(17*time.Second), 0)
 	early := r.ended
 	r.b.TendStreams(r.n.Add(18*time.Second), 0)
-	if early != 0 || r.ended != 5 || r.b.CountEndedStreams().Drained != 5 {
+	if early != 0 || r.ended != 5 || r.b.CountStreams().Drained != 5 {
 		t.Errorf("%d have ended early, and %d in all", early, r.ended)
 	}
 }
@@ -129,4 +129,37 @@ func TestDrainLetsYoungEventStreamsFinish(t *testing.T) {
 func TestOnlyStreamOfAWorkerWithoutEventLoopCounts(t *testing.T) {
 	r := newStreamRig(t, 1, StreamInfo{IsEvents: true})
 	r.must(PickInfo{Request: true}, "peer")
+}
+
+func TestOverloadedWorkerGetsMessagesInTurns(t *testing.T) {
+	r := newStreamRig(t, 100, StreamInfo{IsPinned: true})
+	r.saturate(3*time.Second, 9500*time.Microsecond)
+	report := func(active time.Duration) {
+		r.loop.Active += active
+		r.p.SetLoop("w", r.loop)
+	}
+	for _, s := range r.streams {
+		s.NoteReceived()
+	}
+	report(time.Second) // for 100 messages, so 20 fill a turn
+	passed, woken := 0, 0
+	for _, s := range r.streams {
+		mayRead, _ := s.TakeTurn(r.n, func() { woken++ })
+		if mayRead {
+			passed++
+		}
+	}
+	report(200 * time.Millisecond)
+	hasTurn, _ := r.streams[20].TakeTurn(r.n, nil)
+	isLastEarly, wait := r.streams[99].TakeTurn(r.n, nil)
+	isLastFree, _ := r.streams[99].TakeTurn(r.n.Add(wait), nil)
+	if passed != 20 || woken != 20 || !hasTurn || isLastEarly || !isLastFree {
+		t.Errorf("%d pass at once, %d next; the first has its turn: %v; the last: %v, and after %v: %v",
+			passed, woken, hasTurn, isLastEarly, wait, isLastFree)
+	}
+	r.p.Configure(DefaultSettings())
+	report(200 * time.Millisecond)
+	if woken != 80 || r.streams[0].IsPaced() {
+		t.Errorf("with move_streams off, %d of 80 are woken", woken)
+	}
 }

@@ -21,11 +21,12 @@ const (
 type StreamCounts struct {
 	Drained uint64 // ended because their worker or this node stops
 	Moved   uint64 // ended because their worker was overloaded
+	Held    uint64 // times that a client's messages have waited for such a worker
 }
 
-// CountEndedStreams returns the totals since the start.
-func (b *Balancer) CountEndedStreams() StreamCounts {
-	return StreamCounts{Drained: b.totals.drainedStreams.Load(), Moved: b.totals.movedStreams.Load()}
+// CountStreams returns the totals since the start.
+func (b *Balancer) CountStreams() StreamCounts {
+	return StreamCounts{Drained: b.totals.drainedStreams.Load(), Moved: b.totals.movedStreams.Load(), Held: b.totals.heldReads.Load()}
 }
 
 // StreamsChanged receives when TendStreams is due earlier than it has said.

@@ -4,6 +4,8 @@ package relay
 type Filter interface {
 	// Attach is called once, before the other methods.
 	Attach(Handle)
+	// MayReadA is asked before each read from the first side. After a refusal, the filter calls Handle.Wake.
+	MayReadA() bool
 	// NoteFromA is told of each read from the first side.
 	NoteFromA()
 	// PassFromB returns how many bytes of a read from the second side go on. The others are dropped.
@@ -18,7 +20,7 @@ type Handle struct {
 	link *link
 }
 
-// Wake has the pair's loop ask its filter for an insert.
+// Wake has the pair's loop ask its filter again.
 func (h Handle) Wake() {
 	h.loop.Run(func() {
 		if h.link.slot >= 0 {

@@ -175,7 +175,7 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 				continue
 			}
 		}
-		if !src.readable {
+		if !src.readable || i == 0 && k.filter != nil && !k.filter.MayReadA() {
 			return false, nil
 		}
 		if f.bulk {

@@ -81,6 +81,21 @@ func (x *exchange) newEndFunc() func() {
 	}
 }
 
+// isWaitingForTurn is webSocket.MayReadA for a WebSocket on an HTTP/2 stream.
+func (x *exchange) isWaitingForTurn() bool {
+	if x.stream == nil || x.stream.socket == nil || !x.stream.socket.stream.IsPaced() || !x.client.sock.Readable() {
+		return false
+	}
+	c, gen := x.client, x.gen
+	return !x.stream.socket.takeTurn(func() {
+		c.shard.loop.Run(func() {
+			if x.gen == gen {
+				c.wake()
+			}
+		})
+	})
+}
+
 // forwardStream is forwardBody for a stream.
 func (x *exchange) forwardStream(b []byte) bool {
 	if x.stream.socket != nil {

@@ -81,7 +81,8 @@ func (s *frameScanner) startPayload() {
 type webSocket struct {
 	stream  *balancer.Stream
 	frames  frameScanner
-	isMuted bool // the client has the close frame
+	isMuted bool        // the client has the close frame
+	hold    *time.Timer // ends the wait for a turn; nil before the first
 
 	wantsEnd atomic.Bool
 	handle   atomic.Pointer[relay.Handle] // nil on an HTTP/2 stream
@@ -102,6 +103,24 @@ func (w *webSocket) end() {
 	if h != nil {
 		h.Wake()
 	}
+}
+
+// MayReadA implements relay.Filter.
+func (w *webSocket) MayReadA() bool {
+	return !w.stream.IsPaced() || w.takeTurn(w.handle.Load().Wake)
+}
+
+// takeTurn reports whether the client's next messages may go to its overloaded worker. If not, wake is called when to ask again.
+func (w *webSocket) takeTurn(wake func()) bool {
+	mayRead, retryAfter := w.stream.TakeTurn(time.Now(), wake)
+	switch {
+	case mayRead:
+	case w.hold == nil:
+		w.hold = time.AfterFunc(retryAfter, wake)
+	default:
+		w.hold.Reset(retryAfter)
+	}
+	return mayRead
 }
 
 // NoteFromA implements relay.Filter.

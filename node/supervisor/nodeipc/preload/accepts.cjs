@@ -9,6 +9,8 @@ const often = 50; // ms between two reports while something changes
 const soonest = 5; // ms, the same, where connections take as long, or it is not known yet whether they do,
 const few = 8; // and are no more than these in the longer period: one makes no difference among many
 const rarely = 2; // of these, while nothing does
+const monotonic = process.hrtime;
+const toMilliseconds = ([s, ns]) => s * 1e3 + ns / 1e6;
 const utilisation = () => {
   try {
     return require('perf_hooks').performance.eventLoopUtilization();
@@ -21,6 +23,7 @@ class Reporter {
     this.send = send;
     this.quiet = 0;
     this.said = '';
+    this.toldAt = null;
     this.sending = false;
     this.timer = null; // while it rests
     this.ended = false;
@@ -54,13 +57,16 @@ class Reporter {
     if (this.sending) return; // meshnode does not read; it does not matter what it misses
     const now = accepts.figures();
     const changed = now.open + ' ' + now.all;
-    if (changed === this.said && ++this.quiet < rarely) return;
+    // After a long iteration the node waits for this report before it passes more messages on.
+    const isLate = this.toldAt !== null && toMilliseconds(monotonic(this.toldAt)) >= rarely * often;
+    if (changed === this.said && ++this.quiet < rarely && !isLate) return;
     this.said = changed;
     this.tell(now);
   }
 
   tell({ all, ...figures } = accepts.figures(), pong = undefined) {
     this.quiet = 0;
+    this.toldAt = monotonic();
     this.sending = true;
     const { active, idle } = utilisation();
     this.send({ ...ours, ...pong, act: 'load', load: { ...figures, active, idle }, requests: counter.take() }, () => { this.sending = false; });
