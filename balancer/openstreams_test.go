@@ -141,7 +141,7 @@ func TestOverloadedWorkerGetsMessagesInTurns(t *testing.T) {
 	for _, s := range r.streams {
 		s.NoteReceived()
 	}
-	report(time.Second) // for 100 messages, so 20 fill a turn
+	report(750 * time.Millisecond) // for 100 messages, so 20 fill a turn
 	passed, woken := 0, 0
 	for _, s := range r.streams {
 		mayRead, _ := s.TakeTurn(r.n, func() { woken++ })
@@ -149,7 +149,7 @@ func TestOverloadedWorkerGetsMessagesInTurns(t *testing.T) {
 			passed++
 		}
 	}
-	report(200 * time.Millisecond)
+	report(150 * time.Millisecond)
 	hasTurn, _ := r.streams[20].TakeTurn(r.n, nil)
 	isLastEarly, wait := r.streams[99].TakeTurn(r.n, nil)
 	isLastFree, _ := r.streams[99].TakeTurn(r.n.Add(wait), nil)
@@ -158,7 +158,7 @@ func TestOverloadedWorkerGetsMessagesInTurns(t *testing.T) {
 			passed, woken, hasTurn, isLastEarly, wait, isLastFree)
 	}
 	r.p.Configure(DefaultSettings())
-	report(200 * time.Millisecond)
+	report(150 * time.Millisecond)
 	if woken != 80 || r.streams[0].IsPaced() {
 		t.Errorf("with move_streams off, %d of 80 are woken", woken)
 	}

@@ -4,15 +4,15 @@ import "time"
 
 const (
 	// Pacing begins when an event loop has worked for slowTurn between two reports, mostly on at least minReads messages.
-	slowTurn      = 400 * time.Millisecond
+	slowTurn      = 225 * time.Millisecond
 	minPacedShare = 0.6
 	minReads      = 8
 	// targetTurn is the work that a paced loop gets at a time. A request waits for one or two of them.
-	targetTurn = 200 * time.Millisecond
+	targetTurn = 150 * time.Millisecond
 	// calmTurns is after how many short turns in a row, with nothing held, pacing ends.
 	calmTurns = 10
 	// After maxMisses turns that pacing has not helped, it is given up for failedRest.
-	maxMisses  = 4
+	maxMisses  = 5
 	failedRest = time.Minute
 )
 
@@ -44,17 +44,20 @@ func (p *Pacer) Step(t Turn, now time.Time) int {
 }
 
 func (p *Pacer) adjustWindow(t Turn, now time.Time) {
-	const forgiven = 0.1 // of a miss, for each good turn
-	if t.Held > 0 || t.Active > targetTurn {
-		change := min(max(float64(targetTurn)/float64(max(t.Active, 1)), 0.5), 8)
-		p.window, p.calm = max(p.window*(1+change)/2, 1), 0
-	} else {
+	const forgiven, leastGrowth = 0.5, 1.02 // for each good turn
+	fit := min(max(float64(targetTurn)/float64(max(t.Active, 1)), 0.5), 8)
+	switch {
+	case t.Active >= slowTurn:
+		p.window, p.calm = max(p.window*fit, 1), 0
+	case t.Held > 0:
+		p.window, p.calm = p.window*max((1+fit)/2, leastGrowth), 0
+	default:
 		p.calm++
 	}
 	// Either the messages are not what makes the turns long, or holding them leaves the worker without work.
 	if t.Active >= slowTurn || t.Held > 0 && t.Idle > t.Active/4 {
 		p.misses++
-	} else {
+	} else if t.Active <= targetTurn+targetTurn/8 {
 		p.misses = max(p.misses-forgiven, 0)
 	}
 	switch {

@@ -42,7 +42,7 @@ func (l pacedLoop) run(length time.Duration) (longestTurn, longestHold time.Dura
 func TestOverloadedLoopKeepsShortTurnsAndNeverIdles(t *testing.T) {
 	for _, load := range []float64{1.1, 1.5, 3} {
 		longestTurn, _, idleShare := pacedLoop{rate: 200 * load, messageTime: 5 * time.Millisecond}.run(30 * time.Second)
-		if longestTurn > slowTurn+step || idleShare > 0.01 {
+		if longestTurn > 2*slowTurn || idleShare > 0.01 {
 			t.Errorf("at %.1f times its capacity, a turn takes %v, and it idles for %.2f of the time", load, longestTurn, idleShare)
 		}
 	}
@@ -50,9 +50,11 @@ func TestOverloadedLoopKeepsShortTurnsAndNeverIdles(t *testing.T) {
 
 func TestPacingEndsIfMessagesAreNotTheCause(t *testing.T) {
 	for name, work := range map[string]func(int) time.Duration{
-		"a slow tick":          func(int) time.Duration { return 450 * time.Millisecond },
-		"a block now and then": func(turn int) time.Duration { return time.Duration(turn%3/2) * time.Second },
-		"one long block":       func(turn int) time.Duration { return time.Duration(max(1-max(turn-9, 9-turn), 0)) * time.Second },
+		"a slow tick":           func(int) time.Duration { return 450 * time.Millisecond },
+		"a tick of 300 ms":      func(int) time.Duration { return 300 * time.Millisecond },
+		"a tick near the limit": func(turn int) time.Duration { return time.Duration(180+70*(turn%2)) * time.Millisecond },
+		"a block now and then":  func(turn int) time.Duration { return time.Duration(turn%3/2) * time.Second },
+		"one long block":        func(turn int) time.Duration { return time.Duration(max(1-max(turn-9, 9-turn), 0)) * time.Second },
 	} {
 		_, longestHold, _ := pacedLoop{rate: 1000, messageTime: 10 * time.Microsecond, otherWork: work}.run(50 * time.Second)
 		if longestHold > 2*time.Second {

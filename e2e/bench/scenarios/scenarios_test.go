@@ -102,7 +102,7 @@ func (s *testbed) write(b *testing.B, name, text string) string {
 }
 
 // start runs a program on a host until the benchmark ends.
-func start(b *testing.B, h *lab.Host, args ...string) {
+func start(b *testing.B, h *lab.Host, args ...string) *exec.Cmd {
 	c := h.Command(args[0], args[1:]...)
 	c.Stderr, c.SysProcAttr = os.Stderr, &syscall.SysProcAttr{Setpgid: true}
 	if err := c.Start(); err != nil {
@@ -112,6 +112,7 @@ func start(b *testing.B, h *lab.Host, args ...string) {
 		_ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL)
 		_ = c.Wait() // it was killed
 	})
+	return c
 }
 
 // measure spreads a scenario's requests over the given entry addresses.

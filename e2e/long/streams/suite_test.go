@@ -1,0 +1,11 @@
+package streams
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"meshnode/e2e/suite"
+)
+
+func TestMain(m *testing.M) { os.Exit(suite.MainLong(m, 5*time.Minute)) }

@@ -1,0 +1,2 @@
+// Package streams tests how WebSockets and event streams are placed, ended and moved.
+package streams
