@@ -84,7 +84,7 @@ func balanceOptions(c *appConfig) []Option {
 			Text: "`false`: let requests that harm others use every worker (default true)",
 			set:  bindNegated(&b.NoConfine)},
 		{Keys: "move_streams", Flags: "move-streams",
-			Usage: "end some WebSockets and event streams of an overloaded worker while others have room (default in new projects)",
+			Usage: "relieve a worker that its WebSockets or event streams overload: some reconnect elsewhere (default in new projects)",
 			set:   bindMoveStreams(&b.MoveStreams)},
 		{Keys: "slow_start", Flags: "slow-start", Usage: "`time` ramp up a new worker's traffic over this time (default off)",
 			set: bindSeconds(&b.SlowStart)},
