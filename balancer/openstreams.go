@@ -30,6 +30,8 @@ type StreamInfo struct {
 	End      func()
 	IsPinned bool // its client would come back to the same worker, or lose its session
 	IsEvents bool // it may soon finish by itself
+	// IsAnnounced means that the request has asked for an event stream, as EventSource does, which reconnects.
+	IsAnnounced bool
 }
 
 // Stream is the picker's record of an open WebSocket or event stream.
@@ -121,6 +123,9 @@ func (r PickResult) BecomeStream(info StreamInfo) *Stream {
 		p.ledger.makeLong(c)
 		p.ledger.streams++
 	}
+	if set.count == 0 {
+		set.measuredAt, set.meanOpen = info.Now, 0
+	}
 	c.stream, s.index = s, len(set.open)
 	set.open, set.count = append(set.open, s), set.count+1
 	p.watchStreams()
@@ -184,10 +189,29 @@ func (w *workerState) measureStreams(now time.Time) (isActive bool) {
 	return isActive
 }
 
-// weigh returns the streams' weight beyond their number.
-func (s *streamSet) weigh() int {
+// weigh returns the streams' weight, in idle ones. Those that are too new to be measured have the usual weight.
+func (s *streamSet) weigh(usual int) int {
 	const step = 1.0 / 64 // a loop's noise below that would only make reports differ
-	return int(loopWeight * math.Floor(s.share/step) * step * min(float64(len(s.open))/max(s.meanOpen, 1), 2))
+	open := float64(len(s.open))
+	measured := loopWeight * math.Floor(s.share/step) * step * min(open/max(s.meanOpen, 1), 1)
+	return s.count + int(measured) + int(math.Round(max(open-s.meanOpen, 0)))*(usual-1)
+}
+
+// findUsualWeight returns the mean weight of the app's streams, here and on peers. A burst of new ones would otherwise all go to the worker
+// that was least busy before them.
+func (p *Picker) findUsualWeight() int {
+	weight, count := 0, 0.0
+	for _, w := range p.ledger.order {
+		measured := min(w.streams.meanOpen, float64(w.streams.count))
+		weight, count = weight+w.streams.weigh(1)-w.streams.count+int(measured), count+measured
+	}
+	for peer := range p.peers.serving {
+		r := &peer.report.Streams
+		if r.Workers > 0 {
+			weight, count = weight+r.Weight, count+float64(r.Open)
+		}
+	}
+	return max(int(float64(weight)/max(count, 1)), 1)
 }
 
 func (w *workerState) isOutdated(set *Settings) bool {
@@ -197,7 +221,7 @@ func (w *workerState) isOutdated(set *Settings) bool {
 // weigh returns the load by which least_load compares workers for the present client.
 func (v *view) weigh(w *workerState) int {
 	if v.info.IsStream {
-		return w.load() + w.streams.weigh()
+		return (w.load()-w.streams.count)*v.usualWeight + w.streams.weigh(v.usualWeight)
 	}
 	if w.mayBeBlockedByStream() {
 		return w.load() - w.streams.count + 1
@@ -243,15 +267,17 @@ type StreamReport struct {
 	Utilization float64
 }
 
-func (l *ledger) reportStreams(set *Settings) StreamReport {
+func (p *Picker) reportStreams() StreamReport {
+	l, set := &p.ledger, &p.set
 	if l.streams == 0 && set.Newest == 0 {
 		return StreamReport{}
 	}
+	usual := p.findUsualWeight()
 	r := StreamReport{IsKnown: true, IsBusy: len(l.order) > 0, Open: l.countIdleStreams()}
 	for _, w := range l.order {
 		r.IsBusy = r.IsBusy && w.streams.share >= busyShare
 		if !w.isOutdated(set) {
-			r.Workers, r.Weight = r.Workers+1, r.Weight+w.streams.count+w.streams.weigh()
+			r.Workers, r.Weight = r.Workers+1, r.Weight+w.streams.weigh(usual)
 			r.Utilization += w.findUtilization()
 		}
 	}
@@ -269,7 +295,7 @@ func (v *view) adjustForStreams(l Load, r StreamReport, ready int) Load {
 	case r.Workers == 0:
 		l.Long, l.Streams = l.Long+l.Streams, 0
 	default: // as if all its workers were like those that get the stream
-		l.Long, l.Streams = l.Long+float64(r.Weight)*float64(ready)/float64(r.Workers), 0
+		l.Long, l.Streams = l.Long+float64(r.Weight)/float64(v.usualWeight)*float64(ready)/float64(r.Workers), 0
 	}
 	return l
 }

@@ -163,3 +163,35 @@ func TestOverloadedWorkerGetsMessagesInTurns(t *testing.T) {
 		t.Errorf("with move_streams off, %d of 80 are woken", woken)
 	}
 }
+
+func TestBurstOfStreamsIsSpreadBeforeItIsMeasured(t *testing.T) {
+	r := newRig(t, Worker{ID: "w"})
+	r.b.SetLink("busy", true)
+	r.p.SetReport("busy", Report{Ready: 1, Long: 1, Streams: StreamReport{IsKnown: true, Open: 1, Workers: 1, Weight: 600}}, r.n)
+	got := make(map[string]int)
+	for range 8 {
+		claim, _ := r.pick(PickInfo{IsStream: true})
+		got[claim.Target.ID]++
+		if claim.Target.ID == "w" {
+			claim.Taken()
+			claim.BecomeStream(StreamInfo{Now: r.n})
+		}
+	}
+	if got["busy"] < 2 {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestDrainLetsAnswersOnOldEventStreamsFinish(t *testing.T) {
+	r := newStreamRig(t, 3, StreamInfo{IsEvents: true})
+	r.streams[0].Pin()
+	for range 100 {
+		r.streams[1].NoteSent(r.n)
+	}
+	r.n = r.n.Add(time.Minute)
+	r.p.DrainStreams("w", r.n, r.n.Add(20*time.Second))
+	r.b.TendStreams(r.n.Add(17*time.Second), 0)
+	if r.ended != 1 {
+		t.Errorf("%d have ended, want only the idle one", r.ended)
+	}
+}

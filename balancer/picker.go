@@ -185,7 +185,7 @@ func (v *view) begin(p *Picker, info *PickInfo, look *Decision) {
 	v.self = Load{Workers: float64(l.able()) * p.links.facts().weight() * ramp, Open: float64(l.allShort()), Long: float64(l.allLong()), Service: service}
 	streams := StreamReport{Open: l.countIdleStreams()}
 	if info.IsStream {
-		streams = l.reportStreams(&p.set)
+		streams, v.usualWeight = p.reportStreams(), p.findUsualWeight()
 	}
 	v.self = v.adjustForStreams(v.self, streams, l.able())
 	look.At, look.Client, look.Policy = info.Now, info.Client, p.set.Policy
@@ -369,7 +369,7 @@ func (p *Picker) localReport(now time.Time) Report {
 		p.updateReserved()
 	}
 	r := Report{Ready: p.ledger.able(), Hung: p.ledger.hung(), Outstanding: p.ledger.allShort(), Long: p.ledger.allLong(), Service: p.ledger.service.measured(now)}
-	r.Streams = p.ledger.reportStreams(&p.set)
+	r.Streams = p.reportStreams()
 	p.usual += reportAlpha * (float64(r.Outstanding)/float64(max(r.Ready, 1)) - p.usual)
 	_, waiting := p.countWaiting()
 	r.Outstanding += waiting - p.queue.line.n

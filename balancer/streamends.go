@@ -156,8 +156,10 @@ func (s *streamSet) countEndable() (n int) {
 	return n
 }
 
+// mayFinish reports whether an event stream may be carrying an answer: it is young, belongs to a session of MCP, or is read by a client
+// that would take its end for the last word.
 func (s *Stream) mayFinish(now time.Time) bool {
-	return s.info.IsEvents && now.Sub(s.info.Now) < finishTime
+	return s.info.IsEvents && (now.Sub(s.info.Now) < finishTime || s.isPinned.Load() || !s.info.IsAnnounced && s.countRate(now) >= 1)
 }
 
 func (s *Stream) end() {

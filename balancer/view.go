@@ -26,6 +26,8 @@ type view struct {
 	key    queueKey // where the client waits if it gets no target
 	signs
 	scratch
+
+	usualWeight int // of the app's streams, in idle ones; set only for a stream
 }
 
 // signs are what is to be heeded at this moment.

@@ -28,7 +28,7 @@ const server = http.createServer((request, response) => {
   else response.end(identity);
 });
 
-new WebSocketServer({ server }).on('connection', (socket) => {
+new WebSocketServer({ server, perMessageDeflate: true }).on('connection', (socket) => {
   block(LOGIN_MS);
   socket.on('error', () => {}).on('message', () => {
     if (COUNT_FILE) fs.appendFileSync(COUNT_FILE, 'x');

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -177,4 +178,34 @@ func TestStreamsThroughAnOldServer(t *testing.T) {
 	if got.Abrupt > 0 || got.MostReconnects != 1 {
 		t.Error(got)
 	}
+}
+
+// burstClient sends 100 messages at once, which ws compresses. Its server queues them, and takes 5 s for them.
+const burstClient = `const socket = new (require('ws'))(process.argv[1]);
+socket.on('open', () => { for (let i = 0; i < 100; i++) socket.send('x'.repeat(2000)); }).on('close', (code) => console.log(code));`
+
+func TestWorkerGetsThroughItsQueueOfMessagesBeforeItStops(t *testing.T) {
+	lab.Beside(t)
+	s, countFile := newCluster(t, 1), newCountFile(t)
+	s.startApp(t, 1, "-i", "1", "-env", "COUNT_FILE="+countFile, "-env", "MESSAGE_MS=50")
+	awaitCount := func(want int) {
+		lab.Eventually(t, patience/2, func() error {
+			counted, err := os.ReadFile(countFile)
+			return errors.Join(err, suite.AtLeast(len(counted), want))
+		})
+	}
+	var said strings.Builder
+	client := s.AddHost().Command("node", "-e", burstClient, "ws://"+s.nodes[0].IP)
+	client.Dir, client.Stdout = filepath.Dir(lab.App(t, "live.js")), &said
+	err := client.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitCount(1)
+	s.nodes[0].Must("reload", "shop")
+	err = client.Wait()
+	if err != nil || said.String() != "1012\n" {
+		t.Errorf("the client says %q: %v", said.String(), err)
+	}
+	awaitCount(100)
 }

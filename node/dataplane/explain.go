@@ -76,7 +76,7 @@ func reasonOf(d balancer.Decision) string {
 	case balancer.WhyAddress:
 		return "the client's address hashes to it"
 	case balancer.WhyCookie:
-		return "the client has the cookie of a worker there"
+		return "the client has a cookie or a session of a worker there"
 	case balancer.WhyTrial:
 		return "connections are split between a canary and the previous release, and this one belongs to the other release"
 	case balancer.WhyFull:

@@ -10,6 +10,9 @@ type Filter interface {
 	NoteFromA()
 	// PassFromB returns how many bytes of a read from the second side go on. The others are dropped.
 	PassFromB(b []byte) int
+	// IsClosing reports whether the first side has had the insert, and the second side has yet to answer it. Until then, the second side is
+	// not told of the first side's end.
+	IsClosing() bool
 	// TakeInsert returns a few bytes that the first side gets behind all that has passed, or nil.
 	TakeInsert() []byte
 }
@@ -62,4 +65,25 @@ func (k *link) writeInsert(l *Loop) (bool, error) {
 		}
 	}
 	return true, l.write(&k.flows[1], dst, b, &l.mem.out)
+}
+
+// shouldHoldEnd reports whether the second side must not see the first side's end yet.
+func (k *link) shouldHoldEnd() bool {
+	return k.filter != nil && !k.flows[1].ended && k.filter.IsClosing()
+}
+
+// holdEnd lets the first side go, which has ended and gets nothing more anyway.
+func (k *link) holdEnd(l *Loop) error {
+	f, client := &k.flows[1], &k.sides[0]
+	k.isEndHeld = true
+	if len(f.left) == 0 && client.Layer != nil && !f.said {
+		err := k.conclude(l, f, client) // its first call only has the layer say so
+		if err != nil {
+			return err
+		}
+	}
+	if len(f.left) > 0 {
+		return nil
+	}
+	return client.shut()
 }

@@ -13,14 +13,15 @@ const turnReads = 16
 // link is one pair: flows[i] moves from sides[i] to the other.
 type link struct {
 	seat
-	tag    Tag
-	filter Filter // may be nil
-	sides  [2]side
-	flows  [2]flow
-	tell   func(Cause)
-	said   func() // called at the end of what the second side sends; nil = nobody wants to know, or was told
-	used   int64  // when a byte moved last, on the loop's clock
-	spoke  int64  // when one of the second side did
+	tag       Tag
+	filter    Filter // may be nil
+	isEndHeld bool   // see shouldHoldEnd
+	sides     [2]side
+	flows     [2]flow
+	tell      func(Cause)
+	said      func() // called at the end of what the second side sends; nil = nobody wants to know, or was told
+	used      int64  // when a byte moved last, on the loop's clock
+	spoke     int64  // when one of the second side did
 }
 
 // flow is one direction.
@@ -125,6 +126,9 @@ func (k *link) move(l *Loop) (more bool, err error) {
 		}
 		more = more || m
 	}
+	if k.isEndHeld && !k.shouldHoldEnd() {
+		k.isEndHeld, more = false, true
+	}
 	return more, nil
 }
 
@@ -159,6 +163,9 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 				return false, errFailed
 			}
 			return false, nil
+		}
+		if f.ended && i == 0 && k.shouldHoldEnd() {
+			return false, k.holdEnd(l)
 		}
 		if f.ended {
 			if err := k.conclude(l, f, dst); err != nil {

@@ -57,7 +57,7 @@ func (x *exchange) watchEvents(resp *http1.Response) {
 	if !x.info.readOnly && !x.info.isStream {
 		return
 	}
-	info := balancer.StreamInfo{Now: time.Now(), IsEvents: true, IsPinned: x.isPinned()}
+	info := balancer.StreamInfo{Now: time.Now(), IsEvents: true, IsAnnounced: x.info.isStream, IsPinned: x.isPinned()}
 	if x.info.readOnly && getHeader(&resp.Message, "content-encoding") == nil {
 		info.End = x.newEndFunc()
 	}
@@ -94,6 +94,13 @@ func (x *exchange) isWaitingForTurn() bool {
 			}
 		})
 	})
+}
+
+// passTunnelEnd tells the worker that the client has ended, unless the worker has yet to reach the client's close frame.
+func (x *exchange) passTunnelEnd() {
+	if x.stream == nil || !x.stream.socket.IsClosing() {
+		_ = x.up.tcpSocket().CloseWrite() // any error recurs on the next read
+	}
 }
 
 // forwardStream is forwardBody for a stream.

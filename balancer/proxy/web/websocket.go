@@ -130,6 +130,7 @@ func (w *webSocket) NoteFromA() { w.stream.NoteReceived() }
 func (w *webSocket) PassFromB(b []byte) int {
 	w.stream.NoteSent(time.Now())
 	if w.isMuted {
+		w.frames.scan(b, false)
 		return 0
 	}
 	n := w.frames.scan(b, w.wantsEnd.Load())
@@ -138,6 +139,10 @@ func (w *webSocket) PassFromB(b []byte) int {
 	}
 	return n
 }
+
+// IsClosing implements relay.Filter. A library may close its socket when the client's ends, although it still has that client's messages
+// in a queue, as ws has with compression. Its own close frame shows that it has got through them.
+func (w *webSocket) IsClosing() bool { return w.isMuted && !w.frames.hasClosed }
 
 // TakeInsert implements relay.Filter.
 func (w *webSocket) TakeInsert() []byte {
