@@ -130,7 +130,8 @@ func TestOptionsPersist(t *testing.T) {
 			other := do(verb + "-n shop -env X=1 server.js")
 			delete(other.Env, "X")
 			expectSame(verb+sample+", then without", first, other)
-			if verb == "deploy " && len(strings.Fields(sample)) < 3 {
+			// -move-streams=false is a third value beside the project's default.
+			if verb == "deploy " && len(strings.Fields(sample)) < 3 && name != "move-streams" {
 				expectSame(sample+", then "+reset, plain, do("deploy -n shop -env X- "+reset+" server.js"))
 			}
 		}

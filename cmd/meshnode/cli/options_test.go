@@ -42,7 +42,7 @@ const optionLines = `
 -cron @daily -no-autorestart|-cron @daily -no-autorestart -i 1|-cron @daily -no-autorestart -mode port|-cron @daily -no-autorestart binary
 -watch|-watch=false|-ignore-watch tmp -watch|-ignore-watch '
 -watch-delay 4|-watch-delay 4s|-watch-delay 0|-watch-delay 0s|-watch-delay x
--no-retry|-no-confine|-no-autostart|-no-autorestart|-no-autorestart=x
+-no-retry|-no-confine|-move-streams|-move-streams=false|-no-autostart|-no-autorestart|-no-autorestart=x
 -source-map-support|-source-map-support -node-args --x|-source-map-support=false|-source-map-support -interpreter prog|-source-map-support binary
 -stop-exit-codes 0,42|-stop-exit-codes ,7|-stop-exit-codes -1|-stop-exit-codes x
 -max-restarts 3|-max-restarts 0|-max-restarts 1.0

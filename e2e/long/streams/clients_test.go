@@ -1,4 +1,3 @@
-// Package streams tests that real clients of WebSockets and event streams come back by themselves.
 package streams
 
 import (

@@ -1,0 +1,2 @@
+// Package streams tests that real clients of WebSockets and event streams come back by themselves.
+package streams
