@@ -12,7 +12,8 @@
 // may have: wait in the queue), ErrQueueFull (no more may wait).
 //
 // Read target.go and settings.go (the nouns), then picker.go (claim and release), claims.go and workers.go (what is known of this node), service.go (how
-// long a connection takes), direct.go (connections that workers accept by themselves), peers.go (what peers say, and how it ages), links.go (which peers
+// long a connection takes), direct.go (connections that workers accept by themselves), report.go (what it tells peers),
+// peers.go (what peers say, and how it ages), links.go (which peers
 // can be reached), view.go (what a decision looks at), policy.go and leastload.go (the decision), distance.go (distant peers),
 // hosts.go and herding.go (large clusters), openstreams.go, streampacing.go and streamends.go (WebSockets and event streams),
 // sticky.go (sticky clients), trial.go

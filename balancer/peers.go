@@ -62,7 +62,8 @@ func (p *peerApp) update(r Report, at time.Time, clusterMean float64) {
 func (p *peerApp) estimate(now time.Time, median time.Duration) float64 {
 	mean := float64(p.report.Ready) * p.mean
 	age := max(now.Sub(p.receivedAt), 0)
-	return p.countArrived(cmp.Or(p.report.Service, median)) + mean + (p.others-mean)*math.Exp(-float64(age)/float64(max(median, time.Microsecond)))
+	return p.countArrived(cmp.Or(p.report.Service,
+		median)) + mean + (p.others-mean)*math.Exp(-float64(age)/float64(max(median, time.Microsecond)))
 }
 
 // roomDoubt is how much less than one place counts as one: a report fades, and a peer that is nearly full on average has often room. It

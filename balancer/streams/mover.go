@@ -7,7 +7,8 @@ const (
 	overloadedAbove = 0.9
 	minShare        = 0.3
 	confirmTime     = time.Second
-	// A round brings a worker down to the mean of all workers, but no lower than restingLevel. There is room if that mean is at most maxMean.
+	// A round brings a worker down to the mean of all workers, but no lower than restingLevel. There is room if that mean is at most
+	// maxMean.
 	restingLevel = 0.75
 	maxMean      = 0.85
 	// movePace is the part of a worker's messages that moves each second.

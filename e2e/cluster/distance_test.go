@@ -58,7 +58,8 @@ func serveFromAfar(t *testing.T, roundTrip time.Duration, isLate bool) {
 	nodes := l.Cluster()
 	near, far := nodes[0], nodes[2]
 	leader, _ := suite.LeaderOf(t, nodes)
-	near.Must("start", "-n", "web", "-i", "1", "-on-node", far.Name, "-path", "/", "-port", "3000", fixture.Script(t, "site.js", echoingSite))
+	near.Must("start", "-n", "web", "-i", "1", "-on-node", far.Name, "-path", "/", "-port", "3000",
+		fixture.Script(t, "site.js", echoingSite))
 	awaitSite(t, l, nodes)
 	if isLate {
 		moveAway(l, far.Host, roundTrip, l.Host(1), l.Host(2))

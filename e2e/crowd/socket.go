@@ -74,7 +74,9 @@ func (s *Socket) Receive() ([]byte, error) {
 		return nil, err
 	}
 	if header[0] == closeFrame[0] {
-		return nil, CloseError{int(binary.BigEndian.Uint16(append(payload, 0, 0)))}
+		var code [2]byte // 0 if it has none
+		copy(code[:], payload)
+		return nil, CloseError{int(binary.BigEndian.Uint16(code[:]))}
 	}
 	return payload, nil
 }

@@ -77,7 +77,7 @@ func ask(client *http.Client, url string, header http.Header) (a lab.Answer, _ *
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if err != nil || response.StatusCode != http.StatusOK {
-		return a, nil, fmt.Errorf("status %d, %q, %v", response.StatusCode, body, err)
+		return a, nil, fmt.Errorf("status %d, %q, %w", response.StatusCode, body, err)
 	}
 	return a, response, json.Unmarshal(body, &a)
 }
@@ -116,7 +116,7 @@ func (c cluster) awaitService(t *testing.T, addr, host string) {
 			defer conn.Close()
 			got, err := exchangeLine(conn, 10*time.Second)
 			if got != host {
-				return fmt.Errorf("%s reaches %q, want %s: %v", n.Name, got, host, err)
+				return fmt.Errorf("%s reaches %q, want %s: %w", n.Name, got, host, err)
 			}
 			return nil
 		})

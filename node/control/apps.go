@@ -85,22 +85,7 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 	checkedBundles := make(map[string]bool)
 	noFiles := c.lacksRestoredFiles(ctx, r, checkedBundles)
 	r.App.Stopped = r.App.Stopped || noFiles
-	app, err := c.prepareApp(ctx, r.App, c.cluster.State().Apps.Get(r.App.Name), checkedBundles)
-	if err == nil {
-		r.Restored, err = c.compatibleRestored(ctx, r.Restored)
-	}
-	if r.Restored != nil && r.Restored.Step == spec.Done && app.Placement.Total == 0 {
-		r.Restored.Step = spec.Skipped // the step's runs are not restored, so every server would run it again
-	}
-	if r.Restored == nil { // a restored app is not new
-		app = c.cluster.State().ApplyStreamDefault(app)
-	}
-	if err == nil {
-		app, err = c.dropUnsupported(ctx, app)
-	}
-	if err == nil {
-		err = cmp.Or(c.checkPlacement(ctx, app), c.checkNotDrained(app))
-	}
+	app, err := c.prepareStart(ctx, &r, checkedBundles)
 	if err != nil {
 		return api.Change{}, err
 	}
@@ -140,6 +125,28 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 	changed := c.newChange(app.Name, index)
 	changed.Alone, changed.AwaitsFiles, changed.Goal = startsWorkers && !app.Stopped && !put.Serves, noFiles, api.GoalOf(app)
 	return changed, nil
+}
+
+// prepareStart returns the app as it will be stored, and adapts r.Restored to this cluster.
+func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, checkedBundles map[string]bool) (spec.App, error) {
+	app, err := c.prepareApp(ctx, r.App, c.cluster.State().Apps.Get(r.App.Name), checkedBundles)
+	if err != nil {
+		return app, err
+	}
+	r.Restored, err = c.compatibleRestored(ctx, r.Restored)
+	if err != nil {
+		return app, err
+	}
+	if r.Restored == nil { // a restored app is not new
+		app = c.cluster.State().ApplyStreamDefault(app)
+	} else if r.Restored.Step == spec.Done && app.Placement.Total == 0 {
+		r.Restored.Step = spec.Skipped // the step's runs are not restored, so every server would run it again
+	}
+	app, err = c.dropUnsupported(ctx, app)
+	if err != nil {
+		return app, err
+	}
+	return app, cmp.Or(c.checkPlacement(ctx, app), c.checkNotDrained(app))
 }
 
 // prepareApp validates app, encrypts its secrets and hashes its passwords. Unchanged passwords keep their hashes from old.

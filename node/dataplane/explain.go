@@ -36,7 +36,8 @@ func (p *Plane) decision(d balancer.Decision) api.Decision {
 	}
 	for _, c := range d.Considered {
 		x := api.Candidate{Node: c.Node, Here: c.Node == "", Compared: c.Drawn || c.Node == "", State: c.State.String(), OtherZ: c.Far, Workers: c.Load.Workers,
-			Open: c.Load.Open, Long: c.Load.Long + c.Load.Streams, Free: c.Free, Service: c.Load.Service.Seconds(), Expected: c.Cost.Seconds(), Score: c.Score, Age: c.Age.Seconds(), Ejected: c.Ejected.Seconds()}
+			Open: c.Load.Open, Long: c.Load.Long + c.Load.Streams, Free: c.Free, Service: c.Load.Service.Seconds(),
+			Expected: c.Cost.Seconds(), Score: c.Score, Age: c.Age.Seconds(), Ejected: c.Ejected.Seconds()}
 		x.Distance = c.Distance.Seconds()
 		if x.Here {
 			x.Node = p.cluster.Node

@@ -170,7 +170,8 @@ func (p *Plane) openEngines(kept []keeper.Kept, relayEngine *relay.Engine) {
 	p.Balancer.SetNode("", balancer.Node{Zone: s.Zone, Weight: s.Weight})
 	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, DialPeer: p.dialForward, Reuses: p.canReuseStreams,
 		Eager: newEarlyDataCheck(p.cluster), PeerOf: mux.NameOf, PeerPort: p.cluster.Mux.Addr().Port(), Keep: p.kept[0],
-		Direct: s.Direct, Coming: func(app string) bool { return p.Supervisor.Coming(app) }, Stalled: p.Pauses.mayReturn, Runs: func(app string) bool {
+		Direct: s.Direct, Coming: func(app string) bool { return p.Supervisor.Coming(app) }, Stalled: p.Pauses.mayReturn,
+		Runs: func(app string) bool {
 			return p.Supervisor.Runs(app)
 		}, Relay: relayEngine, Requests: p.requests, Callers: p.callers,
 		Logger: p.log})

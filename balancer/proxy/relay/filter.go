@@ -50,8 +50,11 @@ func (k *link) applyFilter(i int, b []byte) []byte {
 	return b[:k.filter.PassFromB(b)]
 }
 
-// writeInsert reports whether the filter had something to send. Nothing else may be waiting for the first side.
-func (k *link) writeInsert(l *Loop) (bool, error) {
+// writeInsert reports whether the filter had something to send in direction i. Nothing else may be waiting there.
+func (k *link) writeInsert(l *Loop, i int) (bool, error) {
+	if i == 0 || k.filter == nil {
+		return false, nil
+	}
 	insert, dst := k.filter.TakeInsert(), &k.sides[0]
 	if insert == nil {
 		return false, nil

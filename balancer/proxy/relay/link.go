@@ -173,14 +173,12 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 			}
 			continue
 		}
-		if i == 1 && k.filter != nil {
-			hasInserted, err := k.writeInsert(l)
-			if err != nil {
-				return false, err
-			}
-			if hasInserted {
-				continue
-			}
+		hasInserted, err := k.writeInsert(l, i)
+		if err != nil {
+			return false, err
+		}
+		if hasInserted {
+			continue
 		}
 		if !src.readable || i == 0 && k.filter != nil && !k.filter.MayReadA() {
 			return false, nil
@@ -203,15 +201,19 @@ func (k *link) pump(l *Loop, i int) (more bool, err error) {
 			if len(f.left) == 0 {
 				l.give(f)
 			}
-			if i == 1 && k.said != nil {
-				k.said()
-				k.said = nil
-			}
+			k.noteEnd(i)
 		default:
 			return false, err
 		}
 	}
 	return true, nil
+}
+
+func (k *link) noteEnd(i int) {
+	if i == 1 && k.said != nil {
+		k.said()
+		k.said = nil
+	}
 }
 
 // flush writes what waits, and notes when a byte moved; clear means that nothing is left.

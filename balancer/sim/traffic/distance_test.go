@@ -29,7 +29,8 @@ func TestDistantServersDoNotSlowASiteWithTime(t *testing.T) {
 		"beside long polls":       {200, mixIn(0.7, Request{Wait: 5 * time.Second, Untimed: true}, always(Request{Wait: 20 * ms}))},
 		"half of the pools taken": {100, always(Request{Query: 50 * ms})},
 	} {
-		alone, far := simulateSite(Run{Workers: Workers}, c.rate, c.newRequest), simulateSite(Run{Distances: farApart}, c.rate, c.newRequest)
+		alone, far := simulateSite(Run{Workers: Workers}, c.rate, c.newRequest),
+			simulateSite(Run{Distances: farApart}, c.rate, c.newRequest)
 		t.Logf("%s: p95 is %v, and %v with the near server alone", name, far.p95, alone.p95)
 		if far.good < 0.9999 || float64(far.p95) > 1.1*float64(alone.p95) {
 			t.Errorf("%s: %+v, and with the near server alone %+v", name, far, alone)

@@ -136,8 +136,9 @@ func (f *fakeNode) explain(_ context.Context, _ api.Request, q api.ExplainQuery)
 	f.note("explain", q.App, q.Node, q.Client, fmt.Sprint(q.Count))
 	at := time.Date(2026, 3, 4, 5, 6, 7, 8_000_000, time.UTC)
 	here := api.Candidate{Node: "web-1", Here: true, Compared: true, State: "free", Workers: 2, Open: 7, Free: -1, Service: 0.0102, Expected: 0.0402}
-	b := api.Candidate{Node: "web-2", Compared: true, State: "free", Workers: 4, Open: 1.63, Long: 2, Free: 5, Service: 0.0098, Expected: 0.01,
-		Age: 0.023, Distance: 0.0004}
+	b := api.Candidate{Node: "web-2", Compared: true, State: "free", Workers: 4, Open: 1.63, Long: 2, Free: 5, Service: 0.0098,
+		Expected: 0.01,
+		Age:      0.023, Distance: 0.0004}
 	e := api.Explanation{App: q.App, Node: "web-1", Policy: "least_load", Direct: 3, Next: api.Decision{Time: at, Kind: api.PlacedThere, Target: "web-2",
 		Reason: "that node is faster, even with the hop (420µs) and the margin (2.5ms)", Median: 0.01, Hop: 0.00042, Margin: 0.0025,
 		ZoneMargin: 0.01, Waiting: 1,

@@ -36,7 +36,8 @@ func BenchmarkDistance(b *testing.B) {
 			half := compareInTurn(l, nearCapacity/2, rounds, alone, all, backup, spill)
 			triple := compareInTurn(l, 3*nearCapacity, 1, all, spill, backup)
 			fmt.Println("\n| load | near server alone | meshnode | HAProxy, `backup` | HAProxy, `first` |")
-			fmt.Printf("| 50 %% | %s | %s | %s | %s |\n", describe(half[alone]), describe(half[all]), describe(half[backup]), describe(half[spill]))
+			fmt.Printf("| 50 %% | %s | %s | %s | %s |\n", describe(half[alone]), describe(half[all]), describe(half[backup]),
+				describe(half[spill]))
 			fmt.Printf("| 300 %% | | %s | %s | %s |\n", describe(triple[all]), describe(triple[backup]), describe(triple[spill]))
 			if half[all].SuccessRate() < 1 || float64(half[all].P95()) > 1.1*float64(half[alone].P95()) {
 				b.Errorf("at 50 %% load: %s, and with the near server alone %s", describe(half[all]), describe(half[alone]))
@@ -87,7 +88,7 @@ func startDistantServers(b *testing.B, farWorkers int) *lab.Lab {
 	lab.Eventually(b, 30*time.Second, func() error {
 		running, err := s.nodes[0].Workers()
 		if err != nil || len(running) != len(workers)+traffic.Workers {
-			return fmt.Errorf("workers: %+v, %v", running, err)
+			return fmt.Errorf("workers: %+v, %w", running, err)
 		}
 		return nil
 	})
@@ -110,7 +111,8 @@ func compareInTurn(l *lab.Lab, rate float64, rounds int, entries ...string) map[
 			requests = append(requests, traffic.Request{At: at, Block: blockTime})
 		}
 		for _, entry := range entries {
-			sendInto(results[entry], c, requests, 5*time.Second, func(r traffic.Request) string { return "http://" + entry + r.FormatURL(entry) })
+			sendInto(results[entry], c, requests, 5*time.Second,
+				func(r traffic.Request) string { return "http://" + entry + r.FormatURL(entry) })
 		}
 	}
 	return results

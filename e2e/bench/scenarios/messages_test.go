@@ -61,9 +61,9 @@ func BenchmarkMessages(b *testing.B) {
 		{"HAProxy", messageBed.startHAProxy},
 	}
 	times, memory := make(map[string][]time.Duration), make(map[string][]int)
-	for range *messageRounds {
+	for round := range *messageRounds {
 		for _, c := range contenders {
-			b.Run(c.name, func(b *testing.B) {
+			b.Run(fmt.Sprint(c.name, "-", round+1), func(b *testing.B) { // a repeated name would put a # into the paths of HAProxy's file
 				m := newMessageBed(b)
 				cost := m.measure(c.start(m))
 				times[c.name], memory[c.name] = append(times[c.name], cost.cpu), append(memory[c.name], cost.memory)
@@ -108,11 +108,14 @@ func (m messageBed) startMeshnode(forwards bool) (lanes []lane) {
 
 func (m messageBed) startNGINX() []lane {
 	return m.startProxies(func(i int) []string {
-		config := fmt.Sprintf(`daemon off; pid %[1]s/nginx%[2]d.pid; error_log /dev/null; worker_processes %[3]d; worker_rlimit_nofile %[4]d;
+		config := fmt.Sprintf(`daemon off; pid %[1]s/nginx%[2]d.pid; error_log /dev/null;
+worker_processes %[3]d; worker_rlimit_nofile %[4]d;
 events { worker_connections %[4]d; }
-http { access_log off; server { listen 443 ssl reuseport; ssl_protocols TLSv1.3; ssl_certificate %[1]s/cert.pem; ssl_certificate_key %[1]s/key.pem;
+http { access_log off; server { listen 443 ssl reuseport; ssl_protocols TLSv1.3;
+  ssl_certificate %[1]s/cert.pem; ssl_certificate_key %[1]s/key.pem;
   location / { proxy_pass http://127.0.0.1:%[5]d; proxy_http_version 1.1; proxy_read_timeout 1h;
-    proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection upgrade; } } }`, m.dir, i, runtime.NumCPU(), 2*front.MaxConns(), workerPort)
+    proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection upgrade; } } }`,
+			m.dir, i, runtime.NumCPU(), 2*front.MaxConns(), workerPort)
 		return []string{"nginx", "-e", "stderr", "-c", m.write(m.b, fmt.Sprint("nginx", i), config)}
 	})
 }
@@ -122,8 +125,10 @@ func (m messageBed) startHAProxy() []lane {
 	if err != nil {
 		m.b.Fatal(err)
 	}
-	config := m.write(m.b, "haproxy.cfg", fmt.Sprintf("global\n maxconn %d\ndefaults\n mode http\n timeout connect 5s\n timeout client 1h\n"+
-		" timeout server 1h\nlisten shop\n bind :443 ssl crt %s/cert.pem\n server worker 127.0.0.1:%d\n", front.MaxConns(), m.dir, workerPort))
+	config := m.write(m.b, "haproxy.cfg",
+		fmt.Sprintf("global\n maxconn %d\ndefaults\n mode http\n timeout connect 5s\n timeout client 1h\n"+
+			" timeout server 1h\nlisten shop\n bind :443 ssl crt %s/cert.pem\n server worker 127.0.0.1:%d\n", front.MaxConns(), m.dir,
+			workerPort))
 	return m.startProxies(func(int) []string { return []string{"haproxy", "-f", config} })
 }
 

@@ -158,7 +158,8 @@ func newProxyCluster(b *testing.B, s socketScenario) *proxyCluster {
 func (c *proxyCluster) addServer() {
 	h := c.lab.Host(2 + len(c.workers)/traffic.Workers)
 	for i := range traffic.Workers {
-		args := append(append([]string{"env"}, c.scenario.listEnv()...), fmt.Sprint("APP_PORT=", workerPort+i), "node", lab.App(c.b, "live.js"))
+		args := append(append([]string{"env"}, c.scenario.listEnv()...), fmt.Sprint("APP_PORT=", workerPort+i), "node",
+			lab.App(c.b, "live.js"))
 		c.workers = append(c.workers, start(c.b, h, args...))
 	}
 }

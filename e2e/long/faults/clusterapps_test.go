@@ -127,7 +127,7 @@ func (a *largeApps) openSession(entry *lab.Node, path string, isWanted func(shop
 	lab.Eventually(a.t, time.Minute, func() error {
 		got, cookies, err := a.ask(http.MethodGet, entry, path, nil)
 		if err != nil || len(cookies) == 0 || !isWanted(got) {
-			return fmt.Errorf("%s gives %+v with the cookies %v: %v", path, got, cookies, err)
+			return fmt.Errorf("%s gives %+v with the cookies %v: %w", path, got, cookies, err)
 		}
 		a.browsers = append(a.browsers, browser{path, cookies, got})
 		return nil
@@ -200,7 +200,7 @@ func (a *largeApps) visit(n *lab.Node, want int) error {
 			isRight = got.PID == b.want.PID
 		}
 		if err != nil || !isRight {
-			errs = append(errs, fmt.Errorf("%s with the session of %+v gives %+v: %v", b.path, b.want.Answer, got, err))
+			errs = append(errs, fmt.Errorf("%s with the session of %+v gives %+v: %w", b.path, b.want.Answer, got, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -222,7 +222,7 @@ func (a *largeApps) ask(method string, n *lab.Node, path string, cookies []*http
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
 	if err != nil || res.StatusCode != http.StatusOK {
-		return got, nil, fmt.Errorf("%s %s: %s %q %v", method, path, res.Status, strings.TrimSpace(string(body)), err)
+		return got, nil, fmt.Errorf("%s %s: %s %q %w", method, path, res.Status, strings.TrimSpace(string(body)), err)
 	}
 	err = json.Unmarshal(body, &got)
 	return got, res.Cookies(), err

@@ -17,6 +17,7 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
+	"meshnode/e2e/lab/installed"
 	"meshnode/e2e/suite"
 )
 
@@ -107,6 +108,10 @@ func TestRealClientsComeBack(t *testing.T) {
 		}
 	}
 	dir := installApp(t)
+	err := installed.OpenTempDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, kind := range []string{"socket.io", "graphql-ws", "chromium"} {
 		t.Run(kind, func(t *testing.T) { moveAndReload(t, dir, kind) })
 	}
@@ -118,10 +123,12 @@ func moveAndReload(t *testing.T, dir, kind string) {
 	n, outside := l.Cluster()[0], l.AddHost()
 	startProgram(t, outside, "redis-server", "--protected-mode", "no", "--save", "")
 	// Five clients need 1.15 workers.
-	n.Must("start", "-n", "live", "-i", "1", "-path", "/", "-env", "TICK_MS=46", "-env", "REDIS_URL=redis://"+outside.IP, filepath.Join(dir, "server.js"))
+	n.Must("start", "-n", "live", "-i", "1", "-path", "/", "-env", "TICK_MS=46", "-env", "REDIS_URL=redis://"+outside.IP,
+		filepath.Join(dir, "server.js"))
 	command := []string{"node", filepath.Join(dir, "clients.js"), kind, n.IP}
 	if kind == "chromium" { // as root it starts only without its sandbox
-		command = []string{"chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--no-proxy-server",
+		command = []string{"chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking",
+			"--no-proxy-server",
 			"--enable-logging=stderr", "--user-data-dir=" + t.TempDir(), n.URL(80, "/")}
 	}
 	clients := startProgram(t, outside, command...)
