@@ -27,17 +27,22 @@ type metadata struct {
 	Started int64             `json:"s"` // Unix milliseconds
 	Level   int               `json:"f,omitempty"`
 
-	NoWorkers bool `json:"x,omitempty"`
+	NoWorkers bool     `json:"x,omitempty"`
+	PublicIPs []string `json:"p,omitempty"`
 }
 
 // encodeMetadata returns m's metadata; it is ErrMetadataTooLarge if that is too long.
 func encodeMetadata(m Member) ([]byte, error) {
 	b, err := json.Marshal(metadata{
 		ID: m.ID, Cluster: m.Cluster, Version: m.Version, Zone: m.Zone, Weight: m.Weight, Tags: m.Tags, Cores: m.Cores, Started: m.StartedAt.UnixMilli(),
-		Level: m.Level, NoWorkers: m.NoWorkers,
+		Level: m.Level, NoWorkers: m.NoWorkers, PublicIPs: m.PublicIPs,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("encode metadata: %w", err)
+	}
+	if len(b) > memberlist.MetaMaxSize && len(m.PublicIPs) > 0 {
+		m.PublicIPs = nil
+		return encodeMetadata(m)
 	}
 	if len(b) > memberlist.MetaMaxSize {
 		return nil, ErrMetadataTooLarge
@@ -57,5 +62,6 @@ func memberOf(n *memberlist.Node) (Member, error) {
 	return Member{
 		Name: n.Name, ID: d.ID, Addr: n.Address(), Cluster: d.Cluster, Version: d.Version, Zone: d.Zone, Weight: d.Weight,
 		Tags: d.Tags, Cores: d.Cores, StartedAt: time.UnixMilli(d.Started), Level: d.Level, NoWorkers: d.NoWorkers,
+		PublicIPs: d.PublicIPs,
 	}, nil
 }

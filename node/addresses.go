@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -52,7 +53,11 @@ func (n *Node) serveAddresses(ctx context.Context) {
 			n.addresses.SetReach(address.Reach{})
 		} else {
 			reach := n.measureReach()
-			reach.Unserved += n.plane.CountClosedPorts()
+			reach.Unserved += n.plane.CountClosedAppPorts() // not part of the verdict: such a port may be at one server's own address
+			reach.IsDrained = n.cluster.State().IsDrained(n.s.Node)
+			if n.visitors.Load().HasLostLink() {
+				reach.Unserved = math.MaxUint8
+			}
 			n.addresses.SetReach(reach)
 			next, changed = time.After(reachInterval), nil
 		}

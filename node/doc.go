@@ -17,6 +17,7 @@
 //
 // Errors: Run returns one error, in words for the operator, with the remedy where there is one.
 //
-// Read node.go (start and stop), store.go and gossip.go (configuration and members), addresses.go (floating addresses), reports.go (load), serve.go (who
+// Read node.go (start and stop), store.go and gossip.go (configuration and members), addresses.go (floating addresses),
+// visitors.go (DNS and health), reports.go (load), serve.go (who
 // is answered where), socket.go (the control socket), upgrade.go (another binary takes over), greeting.go, then metrics.go. DESIGN.md has the why.
 package node

@@ -10,6 +10,7 @@ import (
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
 	"meshnode/node/api/feature"
+	"meshnode/node/visitors"
 )
 
 // openGossip starts membership gossip and load reports. RestHooks fire when a peer subscribes to the reports, and when idle gossip is
@@ -22,7 +23,8 @@ func (n *Node) openGossip(ctx context.Context) error {
 	opts := mesh.Options{Packets: packets, Logger: n.log, Metrics: n.tele.Metrics,
 		Self: mesh.Member{Name: n.s.Node, ID: n.cluster.ID, Addr: n.joiner.Addr, Cluster: n.cluster.State().ID, Version: n.o.Version,
 			Zone: n.s.Zone, Weight: n.s.Weight,
-			Tags: n.s.Tags, Cores: n.cores, NoWorkers: n.s.NoWorkers, StartedAt: n.joiner.Started, Level: int(feature.Current)},
+			Tags: n.s.Tags, Cores: n.cores, NoWorkers: n.s.NoWorkers, StartedAt: n.joiner.Started, Level: int(feature.Current),
+			PublicIPs: visitors.FindPublicIPs(n.s.AppBind)},
 		GossipListener: n.cluster.Mux.Listen(mux.Gossip), LoadListener: n.cluster.Mux.Listen(mux.Load),
 		DialGossip: func(ctx context.Context, addr string) (net.Conn, error) {
 			return n.cluster.Mux.Dial(ctx, mux.Gossip, addr)

@@ -15,6 +15,7 @@ import (
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
+	"meshnode/node/visitors"
 )
 
 func TestPartsCloseInReverseWhateverFails(t *testing.T) {
@@ -78,6 +79,7 @@ func TestNodeIsHealthyUntilItDrains(t *testing.T) {
 		}
 		defer st.Close()
 		n := &Node{cluster: &cluster.View{Store: st}}
+		n.visitors.Store(visitors.New(visitors.Options{Cluster: n.cluster}))
 		for draining, want := range map[bool]string{false: "ok", true: "draining"} {
 			n.cluster.Draining.Store(draining)
 			if ok, got := n.healthy(); ok == draining || got != want {

@@ -49,6 +49,11 @@ func (n *Node) collect() error {
 		telemetry.Gauge("addresses_held", "Floating addresses that this server holds.", func() float64 { return float64(n.addresses.Held()) }),
 		telemetry.Total("address_takeovers_total", "Times that this node took a floating address.", func() float64 { return float64(n.addresses.Takeovers()) }),
 		telemetry.Total("address_packets_dropped_total", "ARP and NDP packets about floating addresses that could not be sent or found no room.", func() float64 { return float64(n.addresses.Dropped()) }),
+		telemetry.Gauge("visitors_wanted", "1 if this server should get visitors, else 0.", n.readVisitorsWanted),
+		telemetry.Total("dns_queries_total", "DNS queries that this server has answered.",
+			func() float64 { return float64(n.visitors.Load().CountQueries().Answered) }),
+		telemetry.Total("dns_queries_limited_total", "DNS queries and connections beyond the limits: dropped, or told to use TCP.",
+			func() float64 { return float64(n.visitors.Load().CountQueries().Limited) }),
 		telemetry.Gauge("load_busy", "Share of this server's cores in use, 0 to 1.", n.sampler.Busy),
 	}) {
 		if err := n.tele.Collect(m); err != nil {
@@ -56,6 +61,14 @@ func (n *Node) collect() error {
 		}
 	}
 	return nil
+}
+
+func (n *Node) readVisitorsWanted() float64 {
+	isWanted, _ := n.healthy()
+	if isWanted {
+		return 1
+	}
+	return 0
 }
 
 func (n *Node) readCapacityFigures() *telemetry.CapacityStats {

@@ -34,6 +34,7 @@ import (
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/telemetry"
+	"meshnode/node/visitors"
 	"meshnode/node/workers"
 	"meshnode/node/workers/assets"
 	"meshnode/node/workers/delivery"
@@ -77,6 +78,7 @@ type Node struct {
 // entrance is what a client meets before the data plane.
 type entrance struct {
 	addresses *address.Manager
+	visitors  atomic.Pointer[visitors.Monitor] // nil at first, when a signal may already come
 	certs     *certs.Terminator
 }
 
@@ -177,9 +179,9 @@ func Run(ctx context.Context, s config.Settings, o RunOptions) error {
 func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	n.addresses = n.newAddressManager()
-	// The whole node keeps running until its floating addresses have moved: clients still arrive here.
+	// The whole node keeps running until it is out of DNS and its floating addresses have moved: clients still arrive here.
 	defer context.AfterFunc(ctx, func() {
-		n.addresses.Leave()
+		n.sendVisitorsAway()
 		cancel()
 	})()
 	n.life.cancel = cancel
@@ -250,7 +252,9 @@ func (n *Node) open(ctx context.Context, after *join.YieldError) error {
 	n.closeLater("events", n.insights.Events.Close)
 	n.insights.Events.Record(api.Event{Kind: "server",
 		Text: fmt.Sprintf("the node of %s has started, version %s", n.s.Node, api.ShortVersion(n.o.Version))})
-	for _, step := range []func(context.Context) error{n.openStore, n.openAddresses, n.openPlane, n.openGossip, n.openPeers, n.openLoops, n.openHTTP, n.openOperators} {
+	n.visitors.Store(n.newVisitorMonitor())
+	for _, step := range []func(context.Context) error{n.openStore, n.openAddresses, n.openPlane, n.openGossip, n.openPeers, n.openLoops,
+		n.openVisitors, n.openHTTP, n.openOperators} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -299,6 +303,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 	}
 	n.control = control.New(control.Options{Settings: n.s, Cores: n.cores, Folder: n.dir, Joiner: n.joiner, Plane: plane,
 		Workers: n.workers, Insights: n.insights, Sampler: n.sampler, CertWarnings: n.certs.Warnings, SplitSetting: n.certs.MaskSetting,
+		Visitors: n.visitors.Load().Describe, DNSWarnings: n.visitors.Load().Warnings,
 		Addresses: n.addresses.Status, Keeper: n.o.Keeper, Drain: n.drain, Shutdown: n.end, Logger: n.log, Metrics: n.tele.Metrics})
 	n.closeLater("audit log", n.control.Close)
 	runner := n.newTaskRunner()

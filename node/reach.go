@@ -15,8 +15,14 @@ const maxUnservedNames = 3
 // cluster, a server counts unserved apps only when it cannot reach a majority.
 const maxLinkedServers = 17
 
-// measureReach finds the apps that this server cannot serve, locally or through a peer. The result decides where floating addresses go.
+// measureReach finds the apps that this server cannot serve, locally or through a peer. The result decides where visitors go.
 func (n *Node) measureReach() address.Reach {
+	reach := n.measureWorkerReach()
+	reach.Unserved += n.plane.CountClosedSitePorts()
+	return reach
+}
+
+func (n *Node) measureWorkerReach() address.Reach {
 	records := [][]mesh.AppLoad{n.plane.Loads.Reported()}
 	members := n.cluster.Members()
 	reachable := 1 // temporary servers do not count towards a majority

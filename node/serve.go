@@ -59,7 +59,7 @@ func (n *Node) operatorRoutes() []api.Route {
 
 func (n *Node) peerRoutes() []api.Route {
 	return slices.Concat(n.control.PeerRoutes(), n.joiner.PeerRoutes(), n.leader.PeerRoutes(), n.workers.Files.PeerRoutes(),
-		n.doctor().PeerRoutes(), n.insights.PeerRoutes(), n.plane.PeerRoutes(), n.life.routes.peers)
+		n.doctor().PeerRoutes(), n.insights.PeerRoutes(), n.plane.PeerRoutes(), n.visitors.Load().PeerRoutes(), n.life.routes.peers)
 }
 
 func (n *Node) doctor() *doctor.Doctor {
@@ -156,15 +156,4 @@ func (n *Node) openHTTP(ctx context.Context) error {
 		}
 	})
 	return nil
-}
-
-// healthy is false while the node drains or belongs to no cluster: a health check then sends new connections elsewhere.
-func (n *Node) healthy() (bool, string) {
-	switch {
-	case n.cluster.Draining.Load():
-		return false, "draining"
-	case n.cluster.State().ID == "":
-		return false, "joining"
-	}
-	return true, "ok"
 }

@@ -13,6 +13,7 @@ import (
 	"meshnode/node/cluster/leader"
 	"meshnode/node/control"
 	"meshnode/node/dataplane"
+	"meshnode/node/visitors"
 	"meshnode/node/workers"
 	"meshnode/node/workers/delivery"
 )
@@ -26,6 +27,7 @@ func TestEveryOperationIsAnswered(t *testing.T) {
 			Folder: &join.Folder{Dir: t.TempDir()}}),
 		workers: &workers.Workers{Files: &delivery.Delivery{}}}
 	defer n.control.Close()
+	n.visitors.Store(&visitors.Monitor{})
 	n.life.routes = newExtraRoutes(nil, nil, nil)
 	var got string
 	for _, routes := range [][]api.Route{n.operatorRoutes(), n.peerRoutes()} {

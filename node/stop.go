@@ -38,7 +38,7 @@ func (n *Node) runDrain() {
 			"until a voter is back")
 	}
 	n.control.HandOverDatabase()
-	n.addresses.Leave()
+	n.sendVisitorsAway()
 	n.cluster.Draining.Store(true)
 	apps := n.cluster.State().Apps
 	inTier := func(tier spec.Tier) func(string) bool {

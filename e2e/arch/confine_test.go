@@ -42,6 +42,7 @@ var confinedImports = []confined{
 		[]string{"balancer/proxy/sockdiag", "node/address", "node/cluster/advertise"}, false,
 		"one package asks the kernel about sockets, two about addresses"},
 	{[]string{"github.com/prometheus/procfs"}, []string{"node/host/procfs"}, false, "other processes are read in one place"},
+	{[]string{"github.com/miekg/dns"}, []string{"node/nameserver", "e2e/..."}, true, "one package answers DNS queries"},
 	{[]string{"github.com/pires..."}, []string{"balancer/proxy"}, false, "connections come in and go out in one place"},
 	{[]string{successor + "...", armonProm, "github.com/prometheus/client_golang...", "github.com/prometheus/client_model...",
 		"github.com/prometheus/common..."}, []string{"node/telemetry", "e2e/cli"}, false,
@@ -52,7 +53,7 @@ var confinedImports = []confined{
 		"the data folder is locked in one place; set-ups of a server take turns, and so do the builds of tests"},
 	{[]string{"crypto/tls", "crypto/x509", "crypto/ecdsa", "crypto/ed25519", "crypto/hkdf"},
 		[]string{"mesh/mux", "mesh/tlsconn", "node/dataplane/certs", "node/config/certfile", "node/databases/replicas", "e2e/bench/front",
-			"e2e/lab", "e2e/suite", "e2e/fixture", "e2e/random", "e2e/machines"}, true,
+			"e2e/lab", "e2e/suite", "e2e/fixture", "e2e/random", "e2e/machines", "e2e/internet"}, true,
 		"one package holds the keys of the cluster, one the certificates of the sites that apps serve, " +
 			"and both leave the connection to a third; the benchmark makes some for HAProxy, and the lab for sites"},
 	{[]string{"github.com/caddyserver/certmagic...", "github.com/mholt/acmez..."}, []string{"node/dataplane/certs"}, false,

@@ -24,18 +24,24 @@ type Reach struct {
 	Names []string
 	// Minority is true if most servers are unreachable and may have promoted another database primary.
 	Minority bool
+	// IsDrained is true during the server's maintenance.
+	IsDrained bool
 }
 
-// penalty packs a Reach for the wire, so it must not change: Unserved in bits 8-15, Impaired in 1-7, Minority in 0. Lower is better.
+// penalty packs a Reach for the wire, so it must not change: Unserved in bits 8-15, Impaired in 1-7, Minority or IsDrained in 0.
+// Lower is better.
 type penalty uint16
 
 func (r Reach) toPenalty() penalty {
 	packed := penalty(min(r.Unserved, math.MaxUint8)<<8 | min(r.Impaired, math.MaxInt8)<<1)
-	if r.Minority {
+	if r.Minority || r.IsDrained {
 		packed++
 	}
 	return packed
 }
+
+// Penalty orders servers by their reach. Lower is better.
+func (r Reach) Penalty() uint16 { return uint16(r.toPenalty()) }
 
 // handover tracks whether the owner of a floating address should yield it to a server with a lower penalty.
 type handover struct {

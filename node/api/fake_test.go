@@ -112,6 +112,7 @@ func (f *fake) peers() []Route {
 		by(f, OpLeadRotation, Rotation{Key: "k"}), by(f, OpKeyState, KeyState{Key: "k"}), by(f, OpStepKey, None{}),
 		by(f, OpProbe, Knocked{}),
 		by(f, OpShareHarm, None{}),
+		by(f, OpVisitorReport, VisitorReport{}),
 		by(f, OpLocalEvents, []Event{}), by(f, OpCopyEvents, None{}), by(f, OpLocalHistory, []LocalStep{}), by(f, OpInspect, Evidence{}),
 		by(f, OpLocalRoutes, map[string][]stats.Route{}),
 		OpLocalBuild.Handle(nil), by(f, OpBuildOffer, BuildOffer{}),

@@ -43,6 +43,7 @@ type MemberStatus struct {
 	Version      string            `json:"version"`
 	Uptime       float64           `json:"uptime_seconds"`
 	Standing
+	Visitors
 }
 
 // MayRun reports whether an app's rules allow it workers on the server.

@@ -177,6 +177,7 @@ var (
 	OpKeyState           = Operation[None, KeyState]{"GET /peer/v1/key", rolePeer, ""}
 	OpStepKey            = Operation[KeyStep, None]{"POST /peer/v1/key", rolePeer, ""}
 	OpClaimPrimary       = Operation[PrimaryClaim, []PrimaryClaim]{"POST /peer/v1/primaries", rolePeer, ""}
+	OpVisitorReport      = Operation[None, VisitorReport]{"GET /peer/v1/visitors", rolePeer, ""}
 	OpEcho               = Operation[Echo, Echo]{"POST /peer/v1/echo", rolePeer, ""}
 	OpProbe              = Operation[Knock, Knocked]{"POST /peer/v1/knock", rolePeer, ""}
 )

@@ -38,6 +38,9 @@ type Options struct {
 	Keeper   *keeper.Client // talks to the parent process, which performs upgrades
 	// CertWarnings reports the sites that lack a certificate.
 	CertWarnings func() []api.Warning
+	// Visitors says whether this server should get visitors, and DNSWarnings reports what keeps servers out of DNS.
+	Visitors    func() api.Visitors
+	DNSWarnings func() []api.Warning
 	// Addresses returns the status of the floating IP addresses.
 	Addresses func() []api.LocalAddress
 	// SplitSetting stores the secret part of a setting separately and returns the public part.

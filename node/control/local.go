@@ -96,7 +96,7 @@ func (c *localController) memberStatus() api.MemberStatus {
 		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.opts.Joiner.Started).Seconds(),
 		Standing: api.Standing{NoWorkers: c.opts.Settings.NoWorkers}}
 	m.Isolates = c.opts.Workers.Files.Isolation().IsOn()
-	m.Temporary = c.cluster.IsTemporary()
+	m.Temporary, m.Visitors = c.cluster.IsTemporary(), c.opts.Visitors()
 	if c.cluster.State().IsDrained(m.Node) {
 		m.NoWorkers, m.Drained = true, true
 	}

@@ -94,7 +94,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 		}
 		s.Node, s.Addr, s.Status, s.Role = name, m.Addr, string(m.Status), roles[m.ID]
 		s.Temporary, s.Stopped = m.IsTemporary(), m.Status == mesh.Failed && hasAnnouncedStop(name, all)
-		s.Trusted = join.Trusted(state, m.ID, s.Trusted)
+		s.Trusted, s.PublicIPs = join.Trusted(state, m.ID, s.Trusted), m.PublicIPs
 		if s.Tags == nil {
 			s.Tags = map[string]string{}
 		}

@@ -52,6 +52,7 @@ func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scop
 	out = append(out, c.refusedWarnings(status, scope)...)
 	out = append(out, c.leaseWarnings(scope)...)
 	out = append(out, c.opts.CertWarnings()...)
+	out = append(out, c.opts.DNSWarnings()...)
 	out = append(out, c.opts.Workers.Files.Warnings()...)
 	out = append(out, c.databases.ListLocalFindings()...)
 	out = append(out, c.drainWarnings()...)

@@ -93,9 +93,12 @@ func (p *Plane) describeListenError(key string, err error) string {
 	return err.Error()
 }
 
-// CountClosedPorts returns how many public ports failed to open here: the shared HTTP(S) ports and the ports of client-facing apps.
-func (p *Plane) CountClosedPorts() int {
-	count, apps := len(p.requests.portWarnings()), p.cluster.State().Apps
+// CountClosedSitePorts returns how many of the shared HTTP(S) ports failed to open here.
+func (p *Plane) CountClosedSitePorts() int { return len(p.requests.portWarnings()) }
+
+// CountClosedAppPorts returns how many own ports of client-facing apps failed to open here.
+func (p *Plane) CountClosedAppPorts() int {
+	count, apps := 0, p.cluster.State().Apps
 	for k := range p.routes.faults() {
 		if app := apps.Get(k.app); !app.Stopped && app.Tier() == spec.TierFront {
 			count++

@@ -89,7 +89,8 @@ func FindNewSetting(settings map[string]string) (key string, format int) {
 	for _, s := range []struct {
 		key    string
 		format int
-	}{{spec.SettingOwnPorts, 14}, {spec.SettingIsolation, 13}, {spec.SettingNodeMirror, 13}, {spec.SettingNotifyFormat, 13}} {
+	}{{spec.SettingDNS, 16}, {spec.SettingOwnPorts, 14}, {spec.SettingIsolation, 13}, {spec.SettingNodeMirror, 13},
+		{spec.SettingNotifyFormat, 13}} {
 		_, has := settings[s.key]
 		if has {
 			return s.key, s.format

@@ -123,6 +123,8 @@ func NormalSetting(key, value string) (string, error) {
 		return normalizeNotifyFormat(value)
 	case SettingAddress:
 		return normalizeFloatingAddresses(value)
+	case SettingDNS:
+		return normalizeDNSName(value)
 	case SettingTargetLoad:
 		return normalTargetLoad(value)
 	case SettingDNSHook:
@@ -225,7 +227,7 @@ func normalEAB(value string) (string, error) {
 
 // SettingKeys lists the keys of all settings, sorted.
 func SettingKeys() []string {
-	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingForward,
+	return []string{SettingCA, SettingDNSHook, SettingEAB, SettingEmail, SettingAddress, SettingDeployRate, SettingDNS, SettingForward,
 		SettingHTTPPort, SettingHTTPSPort, SettingIdle, SettingIsolation, SettingKeepAlive, SettingNodeMirror, SettingNotifyFormat,
 		SettingOwnPorts, SettingTargetLoad}
 }

@@ -39,10 +39,10 @@ async function watchLink(endpoint) {
 const history = new Map(); // by server: since when it is seen down, without a job, and in doubt; else Infinity
 
 // judge tells whether a server serves: true, false, or undefined while that is open.
-function judge({ node, tags, status }, jobs, proven) {
+function judge({ node, tags, status, no_visitors: isUnwanted }, jobs, proven) {
   const now = performance.now();
   const since = history.get(node) ?? { down: -Infinity, jobless: -Infinity, doubt: now };
-  const up = status === 'alive' || status === 'suspect';
+  const up = (status === 'alive' || status === 'suspect') && !isUnwanted;
   const hasJob = jobs.some((job) => job.node === node);
   const sure = !hasJob || proven.some((job) => job.node === node);
   since.down = up ? Infinity : Math.min(since.down, now);

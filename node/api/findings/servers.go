@@ -92,6 +92,16 @@ var (
 		"apps have left {size} MiB in previous releases on {subject}; above {limit} MiB the oldest files are removed",
 		"take what you need from {folder} and empty it; list what is to stay in shared_paths"}
 
+	DNSPortClosed = Kind{"dns", warning, "{subject} cannot answer DNS queries, so it gets no visitors: {why}",
+		"free port 53 there, or let the other program listen on 127.0.0.1 only; the node needs CAP_NET_BIND_SERVICE"}
+	DNSSilent = Kind{"dns", warning, "{subject} does not answer at {address}, port 53, so {nodes} send it no visitors",
+		"check its public link, and open port 53 for UDP and TCP in its firewall (ufw allow 53) and in the provider's"}
+	PlainRecords = Kind{"plain_records", note,
+		"plain address records are the only way to {hosts}: a server that is off keeps its visitors, and their browsers wait for minutes",
+		"{remedy}"}
+	DNSNoAddress = Kind{"dns", warning, "{subject} knows no public IPv4 address of its own, so it gets no visitors",
+		"behind NAT, add MESHNODE_TAG=ipv4=ADDRESS to /etc/meshnode/meshnode.env there, and restart the service; for IPv6 alone, ipv4=off"}
+
 	floatingAddress = Kind{"address", warning, "the address {subject} ",
 		""}
 	AddressCannotMove = floatingAddress.newVariant("cannot move to {servers}: {why}", "{remedy}")

@@ -70,14 +70,18 @@ func (d *Doctor) newProber() prober {
 }
 
 func (d *Doctor) handleDiagnose(ctx context.Context, _ api.Request, _ api.None) (api.Diagnosis, error) {
-	var advice, nodeAdvice []api.Warning
+	var advice, nodeAdvice, dnsAdvice []api.Warning
 	tasks := []func() []api.Check{
 		d.checkAdvertisedAddr,
 		func() (checks []api.Check) {
 			checks, advice = d.checkIsolation(ctx)
 			return checks
 		},
-		func() []api.Check { return d.checkStatus(ctx) },
+		func() (checks []api.Check) {
+			status := d.opts.Control.Status(ctx)
+			checks, dnsAdvice = d.checkWayIn(ctx, status)
+			return append(checks, checkStatus(status)...)
+		},
 		func() []api.Check { return d.checkLocalServer(ctx) },
 		func() []api.Check {
 			nodeAdvice = d.findUnsupportedNodes(ctx)
@@ -96,7 +100,7 @@ func (d *Doctor) handleDiagnose(ctx context.Context, _ api.Request, _ api.None) 
 		})
 	}
 	checks := sortChecks(runConcurrently(tasks))
-	advice = slices.Concat(advice, nodeAdvice, d.adviseOnScaling(), d.opts.Control.AdviseOnOwnPorts())
+	advice = slices.Concat(advice, nodeAdvice, dnsAdvice, d.adviseOnScaling(), d.opts.Control.AdviseOnOwnPorts())
 	return api.Diagnosis{Node: d.opts.Joiner.Cluster.Node, Checks: checks, Advice: advice}, nil
 }
 
@@ -150,8 +154,7 @@ func seedAddrs(seeds []join.Seed) map[string]string {
 	return out
 }
 
-func (d *Doctor) checkStatus(ctx context.Context) []api.Check {
-	status := d.opts.Control.Status(ctx)
+func checkStatus(status api.Status) []api.Check {
 	var out []api.Check
 	for _, w := range status.Warnings {
 		if w.Code == findings.SplitData.Code || w.Code == findings.StrandedData.Code { // checkData has a newer scan

@@ -2,5 +2,5 @@
 //
 // Concurrency: the functions are stateless and block on the network.
 //
-// Read addresses.go, then propagation.go.
+// Read addresses.go, propagation.go, delegation.go, then records.go (those that users are told to add).
 package dns
