@@ -43,13 +43,41 @@ func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, 
 		contextAddrs = namedCtx.Addresses
 	}
 	entryPoints, certPending := servers.FindIngressAddrs(ctx, status, contextAddrs, c.environ), false
-	for _, host := range slices.Sorted(maps.Keys(records)) {
-		if advice := entryPoints.AdviseRecords(host, records[host]); advice != "" {
+	hosts := slices.Sorted(maps.Keys(records))
+	delegation := servers.PlanDelegation(status, hosts[0])
+	entryPoints.Alias = delegation.Name
+	if slices.ContainsFunc(hosts, func(host string) bool { return !entryPoints.LeadsHere(records[host]) }) {
+		adviseDelegation(ctx, c, delegation) // first, because an alias of a missing name takes a live site down
+	}
+	for _, host := range hosts {
+		advice := entryPoints.AdviseRecords(host, records[host])
+		if advice != "" {
 			c.say("%s", advice)
 			certPending = certPending || ordersCertificate[host]
 		}
 	}
 	if certPending {
 		c.say("HTTPS starts automatically once the DNS records are correct; see: meshnode cert list")
+	}
+}
+
+func adviseDelegation(ctx context.Context, c *console, delegation servers.Delegation) {
+	advice := delegation.AdviseOnce(ctx)
+	if advice != "" {
+		c.say("%s", advice)
+	}
+}
+
+// warnOfLostName says so if new settings end the cluster's DNS name.
+func warnOfLostName(ctx context.Context, c *console, client *api.Client, values map[string]string) {
+	value, isChanged := values[spec.SettingDNS]
+	if !isChanged {
+		return
+	}
+	status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // the change itself reports an error
+	name, _ := spec.NormalSetting(spec.SettingDNS, value)       // it was checked
+	old := status.Settings[spec.SettingDNS]
+	if old != "" && old != name {
+		c.say("warning: %s loses its addresses, and so does each site that leads to it; to undo that: meshnode set dns=%[1]s", old)
 	}
 }

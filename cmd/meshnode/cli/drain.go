@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/servers"
@@ -24,6 +25,7 @@ func drainVerb() verb {
 		more: []string{
 			"Open connections may finish, and apps with total move to other servers. Pinned apps stop and",
 			"wait. The server keeps its vote and forwards its clients, even after a restart, until -undo.",
+			"It fails /healthz, gives up its floating addresses, and leaves the cluster's DNS name.",
 		},
 		examples: []string{"meshnode drain web-2", "meshnode drain -undo web-2"},
 		declare: func(fs *flag.FlagSet) action {
@@ -74,6 +76,9 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 	if err == nil && !undo && !f.detach && !undone {
 		err = servers.AwaitHandOver(ctx, client, node)
 	}
+	if err == nil && !undo && !f.detach && !undone {
+		err = awaitDNSExit(ctx, c, client, node)
+	}
 	switch {
 	case errors.As(err, new(*rollout.GaveUpError)):
 		return fmt.Errorf("%w; the workers on %s end when their connections are done", err, node)
@@ -89,6 +94,27 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 		return c.print("%s is being drained", node)
 	}
 	return c.print("%s runs no workers; after the maintenance: meshnode drain -undo %s", node, api.ShellQuote(node))
+}
+
+// awaitDNSExit waits until resolvers have forgotten a drained server. It stays in DNS if no other server can take its visitors.
+func awaitDNSExit(ctx context.Context, c *console, client *api.Client, node string) error {
+	const verdictTime = 3 * time.Second
+	for begun := time.Now(); ; {
+		status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
+		m := servers.FindMember(status, node)
+		if err != nil || !m.InDNS {
+			return err
+		}
+		if m.NoVisitors == "" && time.Since(begun) > verdictTime || time.Since(begun) > 10*verdictTime {
+			c.say("warning: DNS still leads to %s, because no other server can take its visitors; see: meshnode status", node)
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second / 2):
+		}
+	}
 }
 
 func listLostPrimaries(node string, workers []api.WorkerStatus) (losses []string) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/screen"
+	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -17,49 +18,7 @@ import (
 func setVerb() verb {
 	return verb{
 		name: "set", args: "<setting>=<value>...", brief: "change settings of the whole cluster; without any, show them",
-		more: []string{
-			"acme_ca=url         directory URL of the ACME CA that issues the certificates of",
-			"                    sites (default Let's Encrypt, whose terms you agree to).",
-			"acme_dns=program    adds and removes TXT records, for wildcard certificates. The",
-			"                    leader runs: <program> add|remove NAME VALUE.",
-			"acme_eab=id:key     key id and MAC key of your account at the CA, if it asks",
-			"                    for one (external account binding: ZeroSSL, Google). The",
-			"                    MAC key is kept encrypted, and never shown again.",
-			"acme_email=address  your address for mail from the CA (default none).",
-			"address=ip,...      floating addresses: one server holds each, and another takes",
-			"                    it when that server fails. ip@eth1 names the interface.",
-			"backup_bucket=https://key:secret@host/bucket",
-			"                    S3-compatible storage that gets the apps, their files and",
-			"                    their databases each night, encrypted with the cluster key.",
-			"deploy_rate=10      megabytes of deployed files that a server may send to the",
-			"                    others per second; 0 for no limit.",
-			"forward=tls|plain   how connections go from server to server (default tls).",
-			"                    plain is for trusted networks: the servers prove to each",
-			"                    other that they have the cluster key, and the clients' bytes",
-			"                    are neither encrypted nor protected.",
-			"http_port=port      where the sites of all apps are served (default 80).",
-			"https_port=port     where sites are served with TLS (default 443).",
-			"idle_timeout=time   reset a connection after this long without data, like 1h, if",
-			"                    it is forwarded to another server or to a program other",
-			"                    than Node.js (default 0: never).",
-			"isolation=on|off    whether each project runs as a user of its own. A server that",
-			"                    runs apps follows at its next start: meshnode help isolate.",
-			"keepalive_timeout=time",
-			"                    how long clients' connections are kept without a request",
-			"                    (default 75s). It must be longer than that of a load",
-			"                    balancer in front, such as 650s for Google Cloud's 600.",
-			"node_mirror=url     where servers get the Node.js that a project asks for",
-			"                    (default https://nodejs.org/dist); off to disable.",
-			"notify=url          a webhook, such as Slack's or Discord's, that is told when a",
-			"                    finding begins and ends. It is kept encrypted.",
-			"notify_format=name  json, slack, discord, teams, google-chat or ntfy (default by",
-			"                    the URL). Both settings send a test message.",
-			"own_ports=open|closed",
-			"                    whether other machines reach the port that a site's program",
-			"                    listens on, unless the site sets port or own_port.",
-			"target_load=60      load on the servers' CPU cores, in percent, above which status",
-			"                    recommends more servers; 10 to 90.",
-		},
+		more:     describeSettings(),
 		examples: []string{"meshnode set", "meshnode set address=10.0.0.100", "meshnode set forward=plain", "meshnode set idle_timeout=1h forward=tls"},
 		declare: func(fs *flag.FlagSet) action {
 			t := declareTarget(fs)
@@ -71,6 +30,54 @@ func setVerb() verb {
 				return t.with(c, func(client *api.Client) error { return t.set(ctx, c, client, values) })
 			}
 		},
+	}
+}
+
+func describeSettings() []string {
+	return []string{
+		"acme_ca=url         directory URL of the ACME CA that issues the certificates of",
+		"                    sites (default Let's Encrypt, whose terms you agree to).",
+		"acme_dns=program    adds and removes TXT records, for wildcard certificates. The",
+		"                    leader runs: <program> add|remove NAME VALUE.",
+		"acme_eab=id:key     key id and MAC key of your account at the CA, if it asks",
+		"                    for one (external account binding: ZeroSSL, Google). The",
+		"                    MAC key is kept encrypted, and never shown again.",
+		"acme_email=address  your address for mail from the CA (default none).",
+		"address=ip,...      floating addresses: one server holds each, and another takes",
+		"                    it when that server fails. ip@eth1 names the interface.",
+		"backup_bucket=https://key:secret@host/bucket",
+		"                    S3-compatible storage that gets the apps, their files and",
+		"                    their databases each night, encrypted with the cluster key.",
+		"deploy_rate=10      megabytes of deployed files that a server may send to the",
+		"                    others per second; 0 for no limit.",
+		"dns=name            the permanent servers answer DNS for this name, on port 53,",
+		"                    with the servers that should get visitors (default none).",
+		"forward=tls|plain   how connections go from server to server (default tls).",
+		"                    plain is for trusted networks: the servers prove to each",
+		"                    other that they have the cluster key, and the clients' bytes",
+		"                    are neither encrypted nor protected.",
+		"http_port=port      where the sites of all apps are served (default 80).",
+		"https_port=port     where sites are served with TLS (default 443).",
+		"idle_timeout=time   reset a connection after this long without data, like 1h, if",
+		"                    it is forwarded to another server or to a program other",
+		"                    than Node.js (default 0: never).",
+		"isolation=on|off    whether each project runs as a user of its own. A server that",
+		"                    runs apps follows at its next start: meshnode help isolate.",
+		"keepalive_timeout=time",
+		"                    how long clients' connections are kept without a request",
+		"                    (default 75s). It must be longer than that of a load",
+		"                    balancer in front, such as 650s for Google Cloud's 600.",
+		"node_mirror=url     where servers get the Node.js that a project asks for",
+		"                    (default https://nodejs.org/dist); off to disable.",
+		"notify=url          a webhook, such as Slack's or Discord's, that is told when a",
+		"                    finding begins and ends. It is kept encrypted.",
+		"notify_format=name  json, slack, discord, teams, google-chat or ntfy (default by",
+		"                    the URL). Both settings send a test message.",
+		"own_ports=open|closed",
+		"                    whether other machines reach the port that a site's program",
+		"                    listens on, unless the site sets port or own_port.",
+		"target_load=60      load on the servers' CPU cores, in percent, above which status",
+		"                    recommends more servers; 10 to 90.",
 	}
 }
 
@@ -108,6 +115,7 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 		}
 	}
 	shown := slices.Sorted(maps.Keys(values))
+	warnOfLostName(ctx, c, client, values)
 	err = setBucket(ctx, c, client, values)
 	if err != nil {
 		return err
@@ -134,6 +142,9 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 	var b strings.Builder
 	for _, key := range shown {
 		fmt.Fprintf(&b, "%s=%s\n", key, status.Settings[key])
+	}
+	if values[spec.SettingDNS] != "" && status.Settings[spec.SettingDNS] != "" {
+		defer adviseDelegation(ctx, c, servers.PlanDelegation(status, ""))
 	}
 	switch values[spec.SettingIsolation] {
 	case spec.IsolationOn:

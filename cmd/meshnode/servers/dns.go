@@ -50,7 +50,11 @@ func resolveLogin(ctx context.Context, addr string, environ []string) []netip.Ad
 }
 
 // IngressAddrs are the IP addresses at which visitors can reach a cluster.
-type IngressAddrs struct{ all, recommended []netip.Addr }
+type IngressAddrs struct {
+	all, recommended []netip.Addr
+	// Alias is the cluster's own DNS name, to which sites should lead; "" for address records.
+	Alias string
+}
 
 // FindIngressAddrs collects the cluster's floating IPs, its servers' IPs, and the IPs of logins (server addresses saved on the client).
 func FindIngressAddrs(ctx context.Context, status api.Status, logins, environ []string) (ingress IngressAddrs) {
@@ -62,7 +66,8 @@ func FindIngressAddrs(ctx context.Context, status api.Status, logins, environ []
 	}
 	for _, m := range status.Members {
 		if ips := listAddresses(m); m.Status != "left" && len(ips) > 0 {
-			if ingress.all = append(ingress.all, ips...); !m.Temporary {
+			ingress.all = slices.Concat(ingress.all, ips, api.ListPublicAddresses(m.Tags, m.PublicIPs))
+			if !m.Temporary {
 				permanent, peerIPs = append(permanent, ips...), append(peerIPs, ips[len(ips)-1])
 			}
 		}
@@ -89,6 +94,11 @@ func filterPublic(ips []netip.Addr) []netip.Addr {
 	return ips
 }
 
+// LeadsHere reports whether one of a host's addresses is the cluster's.
+func (ingress IngressAddrs) LeadsHere(found []netip.Addr) bool {
+	return slices.ContainsFunc(found, func(ip netip.Addr) bool { return slices.Contains(ingress.all, ip) })
+}
+
 // AdviseRecords describes the DNS changes that point host, which resolves to found, at the cluster. It returns "" if none are needed.
 func (ingress IngressAddrs) AdviseRecords(host string, found []netip.Addr) string {
 	foreign := slices.DeleteFunc(slices.Clone(found), func(ip netip.Addr) bool { return slices.Contains(ingress.all, ip) })
@@ -103,9 +113,19 @@ func (ingress IngressAddrs) AdviseRecords(host string, found []netip.Addr) strin
 		advice = fmt.Sprintf("%s leads to %s; unless that is your CDN or load balancer, replace its DNS records with:", host,
 			joinAddresses(foreign))
 	}
+	if ingress.Alias == host { // the delegation is all that it needs
+		return strings.TrimSuffix(advice, "; add at your DNS provider:")
+	}
 	lines := []string{advice}
+	if ingress.Alias != "" {
+		lines = append(lines, dns.FormatAlias(host, ingress.Alias))
+		if !dns.IsBareDomain(host) {
+			return strings.Join(lines, "\n")
+		}
+		lines = append(lines, "or without those, although a server that is off then keeps its visitors:")
+	}
 	for _, ip := range ingress.recommended {
-		lines = append(lines, fmt.Sprintf("  %s  %s  %s", host, map[bool]string{true: "A", false: "AAAA"}[ip.Is4()], ip))
+		lines = append(lines, dns.FormatAddress(host, ip))
 	}
 	if !slices.ContainsFunc(ingress.recommended, dns.IsPublic) {
 		lines = append(lines, "these addresses are private; for visitors from the internet, use the servers' public ones")

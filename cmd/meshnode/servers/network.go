@@ -14,6 +14,7 @@ import (
 	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
 	"meshnode/node/host/dns"
+	"meshnode/store/spec"
 )
 
 // network maps each server to the address at which the other servers would reach it.
@@ -166,7 +167,7 @@ func (a *addOperation) probeNetwork(n network) (blocked blockedSources, reachesS
 func (a *addOperation) requiredAccess(s *server, blocked []netip.Addr) setup.Access {
 	access := setup.Access{Peers: slices.Clone(blocked), PeerPort: a.network[s].Addr.Port()}
 	if !s.isMember() {
-		access.SitePorts = a.sitePorts()
+		access.SitePorts, access.AnswersDNS = a.sitePorts(), a.lastStatus.Settings[spec.SettingDNS] != ""
 		for _, m := range a.lastStatus.Members {
 			if addr, err := netip.ParseAddrPort(m.Addr); err == nil && len(blocked) > 0 && m.Status != "left" {
 				access.Peers = append(access.Peers, addr.Addr())

@@ -10,6 +10,7 @@ import (
 	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
 	"meshnode/node/host/dns"
+	"meshnode/store/spec"
 )
 
 // Removal is the planned removal of a server.
@@ -98,8 +99,19 @@ func (r *Removal) CheckDNSRecords(ctx context.Context) (warnings []string) {
 	for _, s := range r.logins {
 		serverIPs = slices.Concat(serverIPs, s.Addresses, resolveLogin(ctx, s.addr, r.cluster.opts.Environ))
 	}
+	member, name := FindMember(r.Status, r.Node), r.Status.Settings[spec.SettingDNS]
+	serverIPs = append(serverIPs, api.ListPublicAddresses(member.Tags, member.PublicIPs)...)
+	if name != "" {
+		warnings = checkNameServers(ctx, name, serverIPs)
+	}
 	for host, found := range dns.FindAll(ctx, ListHosts(r.Status.Apps)) {
-		if found = slices.DeleteFunc(found, func(ip netip.Addr) bool { return !slices.Contains(serverIPs, ip) }); len(found) > 0 {
+		found = slices.DeleteFunc(found, func(ip netip.Addr) bool { return !slices.Contains(serverIPs, ip) })
+		switch {
+		case len(found) == 0 || name != "" && dns.IsAliasOf(ctx, host, name):
+		case name != "" && dns.IsBareDomain(host): // a flattened alias looks like plain records
+			warnings = append(warnings, fmt.Sprintf("%s leads to %s; unless it is an ALIAS of %s, delete that DNS record first", host,
+				joinAddresses(found), name))
+		default:
 			warnings = append(warnings, fmt.Sprintf("%s still leads to %s; delete that DNS record first, and wait for its TTL", host,
 				joinAddresses(found)))
 		}

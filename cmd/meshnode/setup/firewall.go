@@ -19,6 +19,8 @@ type Access struct {
 	LastPort uint16 `json:"last_port"`
 	// SitePorts must be open to all addresses.
 	SitePorts []string `json:"site_ports"`
+	// AnswersDNS opens port 53 to all addresses, for UDP and TCP.
+	AnswersDNS bool `json:"answers_dns,omitempty"`
 }
 
 func (a Access) formatPorts(separator string) string {
@@ -92,6 +94,9 @@ func planUFW(a Access, status string) Rules {
 			r.add("ufw allow %s/tcp", port)
 		}
 	}
+	if a.AnswersDNS && !regexp.MustCompile(`(?m)allow \(incoming\)|^53(/udp)? .*ALLOW IN`).MatchString(status) {
+		r.add("ufw allow 53")
+	}
 	return r
 }
 
@@ -110,6 +115,9 @@ func (m Machine) planFirewalld(ctx context.Context, a Access) Rules {
 		if !slices.Contains(open, port+"/tcp") && !slices.Contains(open, services[port]) {
 			ports = append(ports, "--add-port="+port+"/tcp")
 		}
+	}
+	if a.AnswersDNS && !slices.Contains(open, "53/udp") && !slices.Contains(open, "dns") {
+		ports = append(ports, "--add-port=53/udp", "--add-port=53/tcp")
 	}
 	r := Rules{Persistent: true}
 	for _, options := range [][]string{rules, ports} { // firewall-cmd accepts one kind of option per call
