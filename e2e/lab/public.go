@@ -11,11 +11,23 @@ func (l *Lab) AddPublicNetwork() {
 	l.ip("-n", l.sw(), "link", "add", "br1", "address", "02:77:00:00:01:fe", "up", "type", "bridge")
 	l.ip("-n", l.sw(), "addr", "add", PublicIP(clientNumber)+"/24", "dev", "br1")
 	for _, h := range l.hosts {
-		l.ip("-n", h.ns, "link", "add", "eth1", "up", "type", "veth", "peer", "name", h.publicPort(), "netns", l.sw())
-		l.ip("-n", l.sw(), "link", "set", h.publicPort(), "master", "br1", "up")
-		l.ip("-n", h.ns, "addr", "add", PublicIP(h.number)+"/24", "dev", "eth1")
+		h.JoinPublicNetwork()
 	}
 }
+
+// JoinPublicNetwork connects a host that was added after AddPublicNetwork.
+func (h *Host) JoinPublicNetwork() {
+	l := h.lab
+	l.ip("-n", h.ns, "link", "add", "eth1", "up", "type", "veth", "peer", "name", h.publicPort(), "netns", l.sw())
+	l.ip("-n", l.sw(), "link", "set", h.publicPort(), "master", "br1", "up")
+	l.ip("-n", h.ns, "addr", "add", h.PublicIP()+"/24", "dev", "eth1")
+}
+
+// PublicIP returns the host's address in the public network.
+func (h *Host) PublicIP() string { return PublicIP(h.number) }
+
+// PublicClientIP returns the client's address in the public network.
+func (l *Lab) PublicClientIP() string { return PublicIP(clientNumber) }
 
 func (h *Host) publicPort() string { return fmt.Sprintf("q%d", h.number) }
 

@@ -139,7 +139,7 @@ func (w *World) RunOn(server int, script string) {
 func (w *World) OnEachServer(script string) {
 	w.T.Helper()
 	path := fixture.WriteFile(w.T, filepath.Join(w.Dir, "script"), script)
-	w.Must("printf 'web-%s\\n' 1 2 3 | xargs -P 3 -I S sh -c 'ssh root@S bash -e <" + path + "'")
+	w.Must("printf 'web-%s\\n' 1 2 3 | xargs -P 3 -I {} sh -c 'ssh root@{} bash -e <" + path + "'")
 }
 
 // LogJournals logs what is needed to understand a failure.

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/e2e/internet"
 	"meshnode/e2e/lab/nameserver"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -41,6 +42,8 @@ type World struct {
 	CA         *lab.Host
 	HasRecords atomic.Bool // whether Domain resolves to the servers
 
+	laptop   *lab.Host
+	resolver string // the address of the name server that all machines use
 	repoRoot string
 	disk     string // root file system for new servers
 	caCert   string // file with the CA's HTTPS certificate
@@ -73,6 +76,7 @@ func Boot(t *testing.T, disk string) *World {
 	disks := makeDisks(t)
 	w.disk = filepath.Join(disks, disk)
 	laptop := l.AddHost()
+	w.laptop, w.resolver = laptop, l.ClientIP()
 	l.AddPublicNetwork()
 	nameserver.Start(t, l, l.ClientIP(), w.answerDNS)
 	laptop.NameServer(l.ClientIP())
@@ -125,6 +129,18 @@ func (w *World) answerDNS(q dnsmessage.Question) (records []dnsmessage.ResourceB
 	return records
 }
 
+// Delegate adds the records in a text at the DNS provider. From now on, all machines ask a real resolver.
+func (w *World) Delegate(text string) *internet.Internet {
+	world := internet.Start(w.T, w.Lab)
+	world.Provider.Add(text)
+	w.resolver = world.Unbound.Host.PublicIP()
+	w.laptop.NameServer(w.resolver)
+	w.CA.NameServer(w.resolver)
+	w.OnEachServer("echo nameserver " + w.resolver + " >/etc/resolv.conf")
+	w.HasRecords.Store(true)
+	return world
+}
+
 // UseTestCA makes the cluster order its certificates from the lab.
 func (w *World) UseTestCA() { w.Await("meshnode set acme_ca=https://" + w.CA.Name + ":14000/dir") }
 
@@ -142,7 +158,7 @@ func (w *World) BootServer(i int) { w.BootDisk(w.Lab.Host(i), fmt.Sprint("web-",
 func (w *World) BootDisk(host *lab.Host, name string, disk int) {
 	dir := fixture.Mkdir(w.T, filepath.Join(w.Dir, fmt.Sprint("server", disk)))
 	fixture.RunShell(w.T, dir, "install -D -m 600 ../id.pub changes/root/.ssh/authorized_keys; "+
-		"install -D -m 644 "+w.caCert+" changes/etc/ssl/certs/test-ca.pem; echo nameserver "+w.Lab.ClientIP()+" >changes/etc/resolv.conf")
+		"install -D -m 644 "+w.caCert+" changes/etc/ssl/certs/test-ca.pem; echo nameserver "+w.resolver+" >changes/etc/resolv.conf")
 	pid := lab.StartSystemd(w.T, host.Command("unshare", "--pid", "--cgroup", "--ipc", "--uts", "--mount-proc", "--kill-child",
 		"sh", w.repoRoot+"/e2e/machines/boot.sh", w.disk, dir, name))
 	w.Systemd = append(w.Systemd, pid)
@@ -158,9 +174,10 @@ func (w *World) ReplaceServers() {
 	w.Await("ssh root@web-1 true")
 }
 
-// CutPower pulls the cable first, so that the peers see no connection close.
+// CutPower pulls the cables first, so that peers and visitors see no connection close.
 func (w *World) CutPower(server int) {
 	w.Lab.Host(server).Detach()
+	w.Lab.Host(server).DetachPublic()
 	w.Must("kill -9 " + w.Systemd[server-1])
 }
 
@@ -168,6 +185,7 @@ func (w *World) CutPower(server int) {
 func (w *World) RestorePower(server int) {
 	w.AwaitFor(3*time.Minute, "! kill -0 "+w.Systemd[server-1])
 	w.Lab.Host(server).Attach()
+	w.Lab.Host(server).MendPublic()
 	w.BootDisk(w.Lab.Host(server), fmt.Sprint("web-", server), server-1)
 	last := len(w.Systemd) - 1
 	w.Systemd[server-1], w.Systemd = w.Systemd[last], w.Systemd[:last]

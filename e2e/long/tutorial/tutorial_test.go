@@ -10,20 +10,26 @@ import (
 
 func TestTutorial(t *testing.T) {
 	w := newWorld(t, machines.EmptyDisk)
+	var previous machines.Block
 	for _, b := range machines.ReadBlocks(t, "../../../docs/tutorial.md") {
 		switch {
 		case strings.Contains(b.Before, "At your DNS provider"):
 			// Wait for two failed orders, so that no scheduled retry is imminent.
 			w.AwaitFor(3*time.Minute, `[ $(ssh root@web-1 journalctl -u meshnode | grep -c 'no certificate was given') -ge 2 ]`)
-			w.HasRecords.Store(true)
+			w.Delegate(previous.Output)
+		case strings.Contains(b.Before, "switch web-2 off"):
+			w.CutPower(2)
+			time.Sleep(20 * time.Second) // as the page says
 		case strings.Contains(b.Before, "## 2."):
 			w.UseTestCA()
 		case strings.Contains(b.Before, "All three servers are gone"):
+			w.RestorePower(2)
 			w.expectOnlyPublicPorts()
 			w.followReadme()
 			w.ReplaceServers()
 		}
 		w.Follow(b)
+		previous = b
 	}
 	w.changeDatabasePassword()
 	w.addServerByHand()
