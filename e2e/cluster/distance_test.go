@@ -161,7 +161,7 @@ func awaitDistance(t *testing.T, l *lab.Lab, near, far *lab.Node, roundTrip time
 		return fmt.Errorf("%s is not %v away: %+v", far.Name, roundTrip, explanation.Next.Considered)
 	})
 	text := near.Must("explain", "web").Out
-	if !strings.Contains(text, "DISTANCE") {
+	if !strings.Contains(text, "RTT") {
 		t.Errorf("explain shows no distances:\n%s", text)
 	}
 }

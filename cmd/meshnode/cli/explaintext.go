@@ -25,7 +25,7 @@ func comparedBy(policy string) compared {
 	case spec.PolicyRoundRobin:
 		return compared{">TURN", "turn", "TURN: the lowest is next; each connection adds 1/WORKERS to its node's turn", score}
 	case spec.PolicyLeastConnections:
-		return compared{">PER WORKER", "per worker", "PER WORKER: open connections from this node, plus this one; the lowest wins", score}
+		return compared{">EACH", "per worker", "EACH: this node's open connections plus this one, per worker; the lowest wins", score}
 	case spec.PolicyRandom:
 		return compared{">SCORE", "score", "SCORE: random for each connection; the lowest wins", score}
 	case spec.PolicyHash:
@@ -75,7 +75,7 @@ func explanationText(e api.Explanation) string {
 
 // consideredTable is the figures of all nodes; the one that has the connection is marked.
 func consideredTable(d api.Decision, by compared) string {
-	t := layout.NewTable("NODE", "STATE", ">WORKERS", ">OPEN", ">LONG", ">FREE", ">SERVICE", by.column, ">AGE", ">DISTANCE")
+	t := layout.NewTable("NODE", "STATE", ">WORKERS", ">OPEN", ">LONG", ">FREE", ">SERVICE", by.column, ">AGE", ">RTT")
 	for _, c := range d.Considered {
 		free, figure, state := "-", "-", stateText(c)
 		if c.Here && d.Kind == api.PlacedHere || d.Kind == api.PlacedThere && c.Node == d.Target && c.State != "silent" {
