@@ -135,7 +135,7 @@ func (v *view) serveHere() bool {
 	return v.here != nil && v.weigh(v.here) == 0 && v.rank == 0 && v.whole && smoothService(v.self.Service, v.median) <= v.median
 }
 
-// cheapest draws peers and returns the one with the least cost, its hop and crossing zones included; nil when nobody can be asked.
+// cheapest draws peers and returns the one with the least cost, its hop and crossing zones included; nil if no peer is usable.
 func (v *view) cheapest() (best *peerApp, least time.Duration) {
 	lowest := rank(0)
 	try := func(p *peerApp, extra time.Duration) {

@@ -35,7 +35,7 @@ func policyOf(name string) policy {
 
 // contest keeps the node with the least score, of those with the lowest rank.
 type contest struct {
-	best    *peerApp // nil = this node, or nobody at all
+	best    *peerApp // nil = this node, or no node at all
 	score   float64
 	rank    rank
 	isFound bool

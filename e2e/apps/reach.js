@@ -1,5 +1,5 @@
 'use strict';
-// A site on the port LISTEN that says who served a request, after ?ms= milliseconds. The end of the path selects more:
+// A site on the port LISTEN that names the worker that served a request, after ?ms= milliseconds. The end of the path selects more:
 //   /events  an event stream that stays open, with an event every 100 ms
 //   /mcp     begins a session, or answers 404 to the ID of one that another worker has
 // After an upgrade it answers each message with its server's name.

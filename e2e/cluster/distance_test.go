@@ -17,7 +17,7 @@ import (
 	"meshnode/node/api"
 )
 
-// echoingSite says who serves, and sends back what comes over a WebSocket.
+// echoingSite names its worker, and sends back what comes over a WebSocket.
 const echoingSite = `const me = JSON.stringify({ node: process.env.MESHNODE_NODE, pid: process.pid });
 require('http').createServer((req, res) => res.end(me)).on('upgrade', (req, socket) => {
   socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n');

@@ -54,7 +54,7 @@ type Crowd struct {
 	disconnects     []disconnect
 	sent            int
 	isSilent        bool
-	where           map[int]lab.Answer // who has answered each client on its present connection
+	where           map[int]lab.Answer // the worker that has answered each client on its present connection
 }
 
 // Start begins to connect the clients. One that is closed returns after 1 to 2 s.

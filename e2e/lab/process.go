@@ -63,12 +63,18 @@ func children(parent int) []int {
 // CPU is the processor time that the node's own two processes have used.
 func (n *Node) CPU() time.Duration {
 	n.lab.t.Helper()
+	return n.lab.ReadCPU(n.PID(), n.Inner())
+}
+
+// ReadCPU returns the processor time that these processes have used.
+func (l *Lab) ReadCPU(pids ...int) time.Duration {
+	l.t.Helper()
 	var sum time.Duration
-	for _, pid := range []int{n.PID(), n.Inner()} {
+	for _, pid := range pids {
 		// This is the clock of clock_getcpuclockid(3). The times in /proc come in steps of 10 ms.
 		var used unix.Timespec
 		if err := unix.ClockGettime(int32(^pid<<3|2), &used); err != nil || pid == 0 {
-			n.lab.t.Fatalf("read the CPU time of process %d: %v", pid, err)
+			l.t.Fatalf("read the CPU time of process %d: %v", pid, err)
 		}
 		sum += time.Duration(used.Nano()).Round(time.Microsecond)
 	}

@@ -285,7 +285,7 @@ func (r stallRig) checkLongCut(t *testing.T) {
 	}
 }
 
-// With two servers, gossip has nobody to ask about a silent one, and calls it failed at its earliest.
+// With two servers, gossip has no third to ask about a silent one, and calls it failed at its earliest.
 func TestStallOfOneOfTwoServers(t *testing.T) {
 	suite.AloneIfTimed(t)
 	r := newStallRig(t, 2)

@@ -96,14 +96,17 @@ func (m *Monitor) findName() string {
 
 func (m *Monitor) runRound(ctx context.Context) {
 	view, before, name := m.opts.Cluster, m.current.Load(), m.findName()
-	hosts := listHosts(view.Members())
+	var hosts []host
+	if name != "" {
+		hosts = listHosts(view.Members())
+	}
 	m.probePeers(ctx, name, hosts)
 	now, state, f := time.Now(), view.State(), m.gatherFacts()
 	next := &snapshot{isJudged: true, namedAt: before.namedAt, report: api.VisitorReport{Apps: sumVersions(state), Index: state.Index}}
 	next.report.Heard, next.report.Silent = m.listHeard(now)
-	hearsNobody, isUnprobed := len(next.report.Heard) == 0, now.Sub(m.server.LastProbed()) >= silenceTimeout
+	hearsNoPeer, isUnprobed := len(next.report.Heard) == 0, now.Sub(m.server.LastProbed()) >= silenceTimeout
 	var asked []api.VisitorReport
-	if len(m.probed) > 0 && (hearsNobody || isUnprobed) || hearsNobody && f.toScore() > 0 {
+	if len(m.probed) > 0 && (hearsNoPeer || isUnprobed) || hearsNoPeer && f.toScore() > 0 {
 		asked = m.askPeers(ctx, f.toScore())
 	}
 	f.hasLostLink = before.isJudged && isUnprobed && hasLostLink(view.Node, asked)
@@ -139,7 +142,7 @@ func sumVersions(state *spec.Cluster) (sum uint32) {
 func (m *Monitor) gatherFacts() facts {
 	view := m.opts.Cluster
 	f := facts{isStopping: m.isStopping.Load(), isDrained: view.State().IsDrained(view.Node)}
-	if len(view.Members()) < 2 && len(view.PermanentServers()) < 2 { // it has nobody to compare with
+	if len(view.Members()) < 2 && len(view.PermanentServers()) < 2 { // it has no other server to compare with
 		return f
 	}
 	f.penalty = m.opts.MeasureReach().Penalty()

@@ -66,7 +66,7 @@ func TestLostLinkNeedsAWitnessThatHearsOthers(t *testing.T) {
 		want    bool
 	}{
 		"a witness":                    {[]api.VisitorReport{witness}, true},
-		"nobody hears anybody":         {[]api.VisitorReport{{Silent: []string{"b", "self"}}}, false},
+		"no server hears another":      {[]api.VisitorReport{{Silent: []string{"b", "self"}}}, false},
 		"only its own probes are lost": {[]api.VisitorReport{witness, {Heard: []string{"self"}}}, false},
 	} {
 		if hasLostLink("self", c.reports) != c.want {

@@ -49,22 +49,21 @@ func listOwnAddresses() []netip.Addr {
 	return machine.ListGood()
 }
 
-// listHosts returns the permanent servers by name. If none has a public address, the cluster serves a private network.
+// listHosts returns the permanent servers by name, with the addresses that doctor and the advice on records also use.
 func listHosts(members map[string]mesh.Member) (hosts []host) {
+	var status api.Status
 	for name, m := range members {
-		if !m.IsTemporary() && m.Status != mesh.Left {
-			hosts = append(hosts, host{name, m.Status.Up(), api.ListPublicAddresses(m.Tags, m.PublicIPs)})
+		if m.IsTemporary() || m.Status == mesh.Left {
+			continue
 		}
+		hosts = append(hosts, host{name: name, isUp: m.Status.Up()})
+		status.Members = append(status.Members,
+			api.MemberStatus{Node: name, Addr: m.Addr, Tags: m.Tags, Visitors: api.Visitors{PublicIPs: m.PublicIPs}})
 	}
 	slices.SortFunc(hosts, func(a, b host) int { return cmp.Compare(a.name, b.name) })
-	if slices.ContainsFunc(hosts, func(h host) bool { return len(h.addrs) > 0 }) {
-		return hosts
-	}
+	addrs := status.ListNameServers()
 	for i, h := range hosts {
-		addr, err := netip.ParseAddrPort(members[h.name].Addr)
-		if err == nil {
-			hosts[i].addrs = []netip.Addr{addr.Addr()}
-		}
+		hosts[i].addrs = addrs[h.name]
 	}
 	return hosts
 }

@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"meshnode/e2e/bench/contender"
 	"meshnode/e2e/bench/front"
 	"meshnode/e2e/crowd"
@@ -173,9 +171,9 @@ func (m messageBed) measure(lanes []lane) messageCost {
 	memoryBefore := m.readMemory(pids)
 	sockets := m.openSockets(lanes)
 	m.exchangeMessages(sockets, len(sockets)) // a first message allocates buffers
-	count, cpuBefore := int(length.Seconds())**messageRate, m.readCPU(pids)
+	count, cpuBefore := int(length.Seconds())**messageRate, m.lab.ReadCPU(pids...)
 	m.exchangeMessages(sockets, count)
-	return messageCost{(m.readCPU(pids) - cpuBefore) / time.Duration(count), (m.readMemory(pids) - memoryBefore) / len(sockets)}
+	return messageCost{(m.lab.ReadCPU(pids...) - cpuBefore) / time.Duration(count), (m.readMemory(pids) - memoryBefore) / len(sockets)}
 }
 
 func (m messageBed) openSockets(lanes []lane) []*crowd.Socket {
@@ -210,6 +208,7 @@ func (m messageBed) exchangeMessages(sockets []*crowd.Socket, count int) {
 		defer close(sent)
 		begun := time.Now()
 		for i := range count {
+			// Keep the schedule, however slow the answers are.
 			time.Sleep(time.Until(begun.Add(time.Duration(i) * time.Second / time.Duration(*messageRate))))
 			_ = sockets[i%len(sockets)].Send() // an error recurs in Receive
 			sent <- sockets[i%len(sockets)]
@@ -221,18 +220,6 @@ func (m messageBed) exchangeMessages(sockets []*crowd.Socket, count int) {
 			m.b.Fatal(err)
 		}
 	}
-}
-
-func (m messageBed) readCPU(pids []int) (sum time.Duration) {
-	for _, pid := range pids {
-		var used unix.Timespec
-		err := unix.ClockGettime(int32(^pid<<3|2), &used) // the clock of clock_getcpuclockid(3)
-		if err != nil {
-			m.b.Fatal(err)
-		}
-		sum += time.Duration(used.Nano())
-	}
-	return sum
 }
 
 func (m messageBed) readMemory(pids []int) (bytes int) {

@@ -77,11 +77,11 @@ func BenchmarkSockets(b *testing.B) {
 func (s socketScenario) measure(l *lab.Lab, c socketCluster, entries ...string) (all, last crowd.Figures) {
 	clients := crowd.Start(l, crowd.Options{Entries: entries, Clients: s.clients, Arrival: arrivalTime, Every: s.every, Pages: 60})
 	defer clients.Stop()
-	time.Sleep(eventTime)
+	time.Sleep(eventTime) // the scenario's schedule is the same for each contender
 	begun := time.Now()
 	end := begun.Add(*socketsLength)
 	s.event(c)
-	time.Sleep(time.Until(end.Add(crowd.InTime)))
+	time.Sleep(time.Until(end.Add(crowd.InTime))) // the last counted message gets its time
 	all, last = clients.Measure(begun, end), clients.Measure(end.Add(-lastSpan), end)
 	fmt.Printf("\n%s: %s; messages of the last %v: %.1f %%\n", s.name, all, lastSpan, 100*last.Messages)
 	return all, last
@@ -115,7 +115,7 @@ func (c *meshCluster) restartLastServer() {
 	if err != nil {
 		c.b.Fatal(err)
 	}
-	time.Sleep(downTime)
+	time.Sleep(downTime) // the outage is part of the scenario
 	n.Restart()
 }
 
@@ -172,7 +172,7 @@ func (c *proxyCluster) restartLastServer() {
 		_ = worker.Process.Signal(syscall.SIGTERM) // it may have crashed
 	}
 	c.workers = c.workers[:first]
-	time.Sleep(downTime)
+	time.Sleep(downTime) // the outage is part of the scenario
 	c.addServer()
 }
 

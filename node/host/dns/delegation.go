@@ -20,7 +20,7 @@ type NameServer struct {
 	Addrs []netip.Addr
 }
 
-// FindDelegation asks the name servers of the parent zone to whom they delegate name. The result is empty if they do not.
+// FindDelegation asks the name servers of the parent zone to which servers they delegate name. The result is empty if they do not.
 func FindDelegation(ctx context.Context, name string) ([]NameServer, error) {
 	_, parent, _ := strings.Cut(name, ".")
 	err := fmt.Errorf("no name server of %s is known", parent)
