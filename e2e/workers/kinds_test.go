@@ -62,21 +62,20 @@ func TestServersOfEveryKind(t *testing.T) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)
 	}
 	https := func(port int) string { return fmt.Sprintf("https://%s:%d/", n.IP, port) }
-	loads := map[string]*lab.Load{}
-	for kind, of := range map[string]struct {
-		c   *http.Client
-		url string
-	}{
-		"the first port":  {l.Client(true), n.URL(3000, "/")},
-		"the second port": {l.Client(true), n.URL(3001, "/")},
-		"HTTPS":           {client(t, l.DialContext, false, false), https(3443)},
-		"HTTPS, kept":     {client(t, l.DialContext, false, true), https(3443)},
-		"HTTP/2":          {client(t, l.DialContext, true, false), https(3444)},
-		"HTTP/2, kept":    {client(t, l.DialContext, true, true), https(3444)},
-		"a Unix path":     {client(t, unix, false, false), "http://app/"},
-	} {
-		loads[kind] = lab.StartLoad(10, []*http.Client{of.c}, []string{of.url})
+	start := func(c *http.Client, url string) *lab.Load { return lab.StartLoad(10, []*http.Client{c}, []string{url}) }
+	loads := map[string]*lab.Load{
+		"the first port":  start(l.Client(true), n.URL(3000, "/")),
+		"the second port": start(l.Client(true), n.URL(3001, "/")),
+		"HTTPS":           start(client(t, l.DialContext, false, false), https(3443)),
+		"HTTP/2":          start(client(t, l.DialContext, true, false), https(3444)),
+		"a Unix path":     start(client(t, unix, false, false), "http://app/"),
 	}
+	// The kept connections come later: while one worker holds both, new ones rightly go to the other.
+	for _, load := range loads {
+		lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), 60) })
+	}
+	loads["HTTPS, kept"] = start(client(t, l.DialContext, false, true), https(3443))
+	loads["HTTP/2, kept"] = start(client(t, l.DialContext, true, true), https(3444))
 	echo := make(chan error, 1)
 	stop := make(chan struct{})
 	go func() { echo <- datagrams(t, l, n.IP+":3053", stop) }()
@@ -132,7 +131,9 @@ func TestOwnClusterAndNpmStart(t *testing.T) {
 			n := l.Cluster()[0]
 			n.Must("start", append([]string{"-n", "web", "-i", "2"}, args...)...)
 			url := n.URL(3000, "/")
-			reloaded(t, n, "web", map[string]*lab.Load{"new connections": startLoad(t, l.Client(true), url), "kept connections": startLoad(t, l.Client(false), url)})
+			fresh := startLoad(t, l.Client(true), url)
+			lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(fresh.Sent(), 30) })
+			reloaded(t, n, "web", map[string]*lab.Load{"new connections": fresh, "kept connections": startLoad(t, l.Client(false), url)})
 			n.Must("stop", "web")
 		})
 	}
