@@ -271,7 +271,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 	kept := assets.New(assets.Options{Folder: n.dir.Path("assets"), Cluster: n.cluster, Chunks: files.NewChunkReader(),
 		AppVersion: func(app string) uint64 { return n.cluster.State().Apps.Get(app).Modified },
 		Running:    func(app string) []uint64 { return n.plane.Supervisor.Releases(app) }, Logger: n.log.Named("assets")})
-	n.closeLater("shared files", files.Close)
+	n.closeLater("shared files", files.Data.Close)
 	board := primaries.NewBoard(n.cluster)
 	n.closeLater("claims of primaries", board.Close)
 	plane, err := dataplane.Open(dataplane.Options{Settings: n.s, Folder: n.dir.Dir, Cluster: n.cluster, Keeper: n.o.Keeper,
@@ -279,8 +279,8 @@ func (n *Node) openPlane(ctx context.Context) error {
 		IsServiceInUse:   func(ctx context.Context, app string) (bool, bool) { return n.control.IsServiceInUse(ctx, app) },
 		IsListenerUnused: func(ctx context.Context, app, key string) bool { return n.control.IsListenerUnused(ctx, app, key) },
 		CookieKeys:       n.joiner.Keys.CookieKeys,
-		Deployed: dataplane.Deployed{ResolvePaths: files.ResolvePaths, LookupUser: files.PrepareRights, Assets: kept,
-			FindUser: func(app spec.App) (*rights.User, error) { return supervisor.LookupRights(files.AccountOf(app)) }}, Files: files,
+		Deployed: dataplane.Deployed{ResolvePaths: files.ResolvePaths, LookupUser: files.Data.PrepareRights, Assets: kept,
+			FindUser: func(app spec.App) (*rights.User, error) { return supervisor.LookupRights(files.Data.AccountOf(app)) }}, Files: files.Data,
 		Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.SniffServerName, HasCertificate: n.certs.HasCertificate,
 			Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})
@@ -288,7 +288,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 		return err
 	}
 	n.plane = plane
-	files.Isolation().Init(plane.Supervisor.ControlGroups(), len(plane.Supervisor.Status()) > 0)
+	files.Data.Isolation().Init(plane.Supervisor.ControlGroups(), len(plane.Supervisor.Status()) > 0)
 	n.closeLater(partData, plane.Close)
 	n.closeLater("datagrams", plane.Datagrams.Close)
 	n.closeLater(partShared, plane.CloseShared)

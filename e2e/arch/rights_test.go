@@ -10,7 +10,7 @@ var rightsRules = []rule{{"files of other users", checkFileCalls}}
 // untrustedPathPackages are packages that handle paths which the user of an app, or another one, can change. There files are the
 // business of node/host/rights.
 var untrustedPathPackages = []string{"node/dataplane/files", "node/supervisor", "node/logs", "node/supervisor/globs",
-	"node/supervisor/policy", "node/dataplane", "node/workers/delivery", "node/bundle"}
+	"node/supervisor/policy", "node/dataplane", "node/workers/delivery", "node/workers/appdata", "node/bundle"}
 
 // fileCalls open, make, move or change what is at a path.
 var fileCalls = map[string][]string{
@@ -32,12 +32,12 @@ var fileCallExceptions = map[string]string{
 	"node/dataplane/drained.go":           "marks in the data folder",
 	"node/dataplane/unixsockets.go":       "within User.Do",
 	"node/workers/delivery/retire.go":     "folders of releases, whose parents are the node's",
-	"node/workers/delivery/leftover.go":   "a folder of the data folder that no worker may enter",
-	"node/workers/delivery/disks.go":      "a folder of the data folder that no worker may enter",
-	"node/workers/delivery/receipts.go":   "a folder of the data folder that no worker may enter",
-	"node/workers/delivery/usage.go":      "a folder of the data folder that no worker may enter",
-	"node/workers/delivery/sharedpath.go": "the folder that all shared paths are in",
-	"node/workers/delivery/download.go":   "the folder that all releases of a project are in",
+	"node/workers/appdata/leftover.go":    "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/disks.go":       "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/receipts.go":    "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/usage.go":       "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/sharedpath.go":  "the folder that all shared paths are in",
+	"node/workers/appdata/store.go":       "the folder that all releases of a project are in",
 	"node/workers/delivery/virtualenv.go": "a new folder that its user does not have yet",
 	"node/supervisor/descriptors.go":      "the folder of sockets in the data folder, and a pipe",
 	"node/supervisor/health.go":           "an address",

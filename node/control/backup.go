@@ -75,7 +75,7 @@ func (c *recoveryController) addSharedPaths(ctx context.Context, w *backup.Write
 		switch m := members[name]; {
 		case m.IsTemporary(): // skipped: restoring a short-lived server's files would replace another server's
 		case name == c.cluster.Node:
-			started, err = true, c.opts.Workers.Files.AddShared(w)
+			started, err = true, c.opts.Workers.Data.AddShared(w)
 		case m.Status == mesh.Left:
 		case !m.Status.Up():
 			err = errors.New("it is down")
@@ -129,7 +129,7 @@ func (c *recoveryController) listMissingPinnedData(state *spec.Cluster, data spe
 
 func (c *recoveryController) handleLocalBackup(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
 	w := backup.NewWriter(out)
-	if err := c.opts.Workers.Files.AddShared(w); err != nil {
+	if err := c.opts.Workers.Data.AddShared(w); err != nil {
 		return err
 	}
 	return w.Close()
@@ -172,7 +172,7 @@ func (c *recoveryController) handleRestoreShared(ctx context.Context, r api.Requ
 }
 
 func (c *recoveryController) handleLocalRestore(_ context.Context, _ api.Request, in io.Reader, out io.Writer) error {
-	result, err := c.opts.Workers.Files.RestoreShared(in)
+	result, err := c.opts.Workers.Data.RestoreShared(in)
 	if err != nil {
 		return fmt.Errorf("restore the shared paths on %s: %w", c.cluster.Node, err)
 	}

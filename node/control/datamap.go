@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"meshnode/node/api/feature"
-	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -18,7 +18,7 @@ const dataMapInterval = 5 * time.Second
 // each change as a Hold command, and only if all servers are new enough to read that command.
 func (c *appController) syncDataMap(ctx context.Context) {
 	var filterCache spec.Selection
-	mayWrite := func(_ *spec.Cluster, app spec.App) bool { return delivery.MayWriteData(app) }
+	mayWrite := func(_ *spec.Cluster, app spec.App) bool { return appdata.MayWriteData(app) }
 	for pause, anyShared := dataMapInterval, false; ; {
 		select {
 		case <-time.After(pause):
@@ -33,7 +33,7 @@ func (c *appController) syncDataMap(ctx context.Context) {
 		c.recordVanished(ctx)
 		state = c.cluster.State()
 		start := time.Now()
-		written := c.opts.Workers.Files.WrittenPaths()
+		written := c.opts.Workers.Data.WrittenPaths()
 		changes := c.listDataChanges(state.Data, written)
 		// Scans take 0.5% of a core, or up to 5% if split data would otherwise go unreported for a minute.
 		pause = max(dataMapInterval, min(200*time.Since(start), 30*time.Second), min(20*time.Since(start), 10*time.Minute))
@@ -82,9 +82,9 @@ func (c *appController) listDataChanges(recorded spec.DataMap, written map[strin
 		}
 	}
 	for project, servers := range recorded {
-		isMissed := func(path string) bool { return !c.opts.Workers.Files.IsCommon(project, path) }
+		isMissed := func(path string) bool { return !c.opts.Workers.Data.IsCommon(project, path) }
 		for node, paths := range servers {
-			isUnwanted := !slices.Contains(members, node) && !slices.ContainsFunc(delivery.SelectValuable(paths), isMissed)
+			isUnwanted := !slices.Contains(members, node) && !slices.ContainsFunc(appdata.SelectValuable(paths), isMissed)
 			if isUnwanted || node == self && written[project] == nil {
 				changes = append(changes, fsm.SetDataPaths{Project: project, Node: node})
 			}

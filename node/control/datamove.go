@@ -33,14 +33,14 @@ func (c *recoveryController) runDataStep(ctx context.Context, node, step string,
 	case node != c.cluster.Node:
 		err = c.runTransfer(ctx, node, api.OpLocalMoveData, transfer)
 	case step == api.DataMeasure:
-		return files.MeasureData(in.Bundle)
+		return files.Data.MeasureData(in.Bundle)
 	case step == api.DataPrepare:
 		err = files.FetchPacked(ctx, in.Bundle)
 	case step == api.DataClear:
-		return files.ClearData(in.Bundle)
+		return files.Data.ClearData(in.Bundle)
 	case step == api.DataFetch && in.From != node && members[in.From].ID != "":
 		err = c.runTransfer(ctx, in.From, api.OpLocalSendData, api.Transfer{Send: transfer.Send, Read: func(archive io.Reader) (err error) {
-			out, err = files.ReceiveData(in, archive)
+			out, err = files.Data.ReceiveData(in, archive)
 			return err
 		}})
 	default:
@@ -54,5 +54,5 @@ func (c *recoveryController) handleSendData(_ context.Context, _ api.Request, bo
 	if err != nil {
 		return err
 	}
-	return c.opts.Workers.Files.SendData(in.Bundle, out)
+	return c.opts.Workers.Data.SendData(in.Bundle, out)
 }

@@ -61,7 +61,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 			out.Progress[name] = c.releaseProgress(spec.App{Name: name, Stopped: true}, slots)
 		}
 	}
-	sharedFolders := sync.OnceValue(c.opts.Workers.Files.SharedFolders)
+	sharedFolders := sync.OnceValue(c.opts.Workers.Data.SharedFolders)
 	for _, name := range scope.Apps {
 		if !state.Apps.Has(name) && slices.Contains(sharedFolders(), foldername.Of(name)) {
 			out.SharedFolders = append(out.SharedFolders, name)
@@ -71,7 +71,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 		out.Member.SharedFolders = sharedFolders()
 	}
 	if scope.Data {
-		out.Data = c.opts.Workers.Files.WrittenPaths()
+		out.Data = c.opts.Workers.Data.WrittenPaths()
 	}
 	out.Addresses, out.OwnData, out.Replica = c.opts.Addresses(), c.listOwnData(scope), c.databases.ReportReplica()
 	if !scope.Brief {
@@ -95,7 +95,7 @@ func (c *localController) memberStatus() api.MemberStatus {
 		ForwardedOut: st.ForwardedOut,
 		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.opts.Joiner.Started).Seconds(),
 		Standing: api.Standing{NoWorkers: c.opts.Settings.NoWorkers}}
-	m.Isolates = c.opts.Workers.Files.Isolation().IsOn()
+	m.Isolates = c.opts.Workers.Data.Isolation().IsOn()
 	m.Temporary, m.Visitors = c.cluster.IsTemporary(), c.opts.Visitors()
 	if c.cluster.State().IsDrained(m.Node) {
 		m.NoWorkers, m.Drained = true, true

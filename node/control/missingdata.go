@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"meshnode/node/api"
-	"meshnode/node/workers/delivery"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -21,7 +21,7 @@ func (c base) setDataPaths(ctx context.Context, project, key string, paths []str
 // recordVanished moves the files that this server has lost to a record of their own.
 func (c *appController) recordVanished(ctx context.Context) {
 	for project, servers := range c.cluster.State().Data {
-		lost := c.opts.Workers.Files.FindVanished(project)
+		lost := c.opts.Workers.Data.FindVanished(project)
 		if len(lost.Paths) == 0 || c.cluster.CatchUp(ctx) != nil ||
 			!slices.Equal(servers[lost.Node], c.cluster.State().Data[project][lost.Node]) {
 			continue
@@ -45,7 +45,7 @@ func (c *recoveryController) handleForgetData(ctx context.Context, _ api.Request
 	for _, lost := range c.cluster.State().Data.ListMissing(in.Project, c.cluster.PermanentNames()) {
 		if lost.Key() == in.Key() {
 			isResolved := func(path string) bool { return slices.Contains(in.Paths, path) }
-			rest := slices.DeleteFunc(delivery.SelectValuable(lost.Paths), isResolved)
+			rest := slices.DeleteFunc(appdata.SelectValuable(lost.Paths), isResolved)
 			return api.None{}, c.setDataPaths(ctx, in.Project, in.Key(), rest)
 		}
 	}

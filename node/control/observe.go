@@ -54,7 +54,7 @@ func (c *localController) observeWorker(app spec.App, worker supervisor.Status) 
 		seen.WarnsOfSessions = seen.WarnsOfSessions || query.Grep.MatchString(line.Text)
 		return nil
 	})
-	seen.DataFolder = c.opts.Workers.Files.FindEmptyDataFolder(ctx, app)
+	seen.DataFolder = c.opts.Workers.Data.FindEmptyDataFolder(app)
 	return seen
 }
 

@@ -93,5 +93,5 @@ func (c *localController) listOwnData(scope api.Scope) map[string][]string {
 	if scope.Brief && !scope.Data {
 		return nil
 	}
-	return c.opts.Workers.Files.OwnData()
+	return c.opts.Workers.Data.OwnData()
 }

@@ -53,7 +53,7 @@ func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scop
 	out = append(out, c.leaseWarnings(scope)...)
 	out = append(out, c.opts.CertWarnings()...)
 	out = append(out, c.opts.DNSWarnings()...)
-	out = append(out, c.opts.Workers.Files.Warnings()...)
+	out = append(out, c.opts.Workers.Data.Warnings()...)
 	out = append(out, c.databases.ListLocalFindings()...)
 	out = append(out, c.drainWarnings()...)
 	out = append(out, resourceWarnings(c.cluster.Node, status.Member.Free)...)

@@ -78,7 +78,7 @@ func (w *Workers) Do(s reconcile.Step) {
 	}
 	app, _ = c.For(app, w.cluster.Node)
 	// In this order, because the loss of vanished files may be recorded in between.
-	if !app.Bundle.IsZero() && (len(w.Files.FindVanished(app.Bundle.Project).Paths) > 0 || w.FindAwaitedData(app).Node != "") {
+	if !app.Bundle.IsZero() && (len(w.Data.FindVanished(app.Bundle.Project).Paths) > 0 || w.FindAwaitedData(app).Node != "") {
 		return // a change of the record triggers another round
 	}
 	if _, ready := w.Files.ResolveApp(app); !ready {
@@ -103,7 +103,7 @@ func (w *Workers) Do(s reconcile.Step) {
 	if w.isSharedFileInUse(app, s.Slot) {
 		return // the old worker's exit triggers another round
 	}
-	sharesFile, _ := w.Files.NeedsStopFirst(app)
+	sharesFile, _ := w.Data.NeedsStopFirst(app)
 	if isSlotExclusive(c, s, slots) || sharesFile {
 		order = supervisor.StopFirst
 	}
@@ -141,7 +141,7 @@ func (w *Workers) isSharedFileInUse(app spec.App, exceptSlot int) bool {
 	if !held && len(previous) == 0 {
 		return false
 	}
-	_, changesFolder := w.Files.NeedsStopFirst(app)
+	_, changesFolder := w.Data.NeedsStopFirst(app)
 	return changesFolder
 }
 

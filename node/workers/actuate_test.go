@@ -14,6 +14,7 @@ import (
 	"meshnode/node/logs"
 	"meshnode/node/reconcile"
 	"meshnode/node/supervisor"
+	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -113,7 +114,7 @@ func TestNoWorkerWithoutItsSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		calls := 0
-		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(), Files: new(delivery.Delivery),
+		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(), Files: &delivery.Delivery{Data: new(appdata.Store)},
 			Secrets: func(spec.App) ([]string, error) { calls++; return nil, errors.New("sealed") }})
 		w.Do(reconcile.Step{App: "web"})
 		if calls != 1 {

@@ -50,7 +50,7 @@ func setUpJob(t *testing.T) (*Workers, *keeper.Client, spec.App) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = files.Close() })
+	t.Cleanup(func() { _ = files.Data.Close() })
 	w := New(Options{Cluster: view, Plane: plane, Files: files, Logger: log, Cores: 1,
 		Secrets: func(spec.App) ([]string, error) { return nil, nil }})
 	return w, k, view.State().Apps.Get("job")

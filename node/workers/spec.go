@@ -16,13 +16,13 @@ import (
 func (w *Workers) BuildSpec(app spec.App) (supervisor.Spec, error) {
 	resolved, _ := w.Files.ResolveApp(app)
 	secrets, err := w.opts.Secrets(app)
-	s, account := toWorkerSpec(resolved), w.Files.AccountOf(app)
-	s.Account.Project, s.Account.Files, s.Logs.Private = account.Project, account.Files, w.Files.Isolation().IsOn()
+	s, account := toWorkerSpec(resolved), w.Data.AccountOf(app)
+	s.Account.Project, s.Account.Files, s.Logs.Private = account.Project, account.Files, w.Data.Isolation().IsOn()
 	if app.Process.ManagesCluster {
 		s.Env = slices.Insert(s.Env, 0, "MESHNODE_DATA_DIR="+w.opts.Folder)
 	}
 	if !app.Bundle.IsZero() {
-		s.Tools = supervisor.FindToolFolders(w.Files.Files(app).Folder, s.Dir)
+		s.Tools = supervisor.FindToolFolders(w.Data.Files(app).Folder, s.Dir)
 		s.Env = slices.Concat(ReleaseVariables(s.Dir, app.Bundle.Revision), s.Env)
 	}
 	for _, secret := range secrets {

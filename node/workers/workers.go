@@ -13,6 +13,7 @@ import (
 	"meshnode/node/config"
 	"meshnode/node/dataplane"
 	"meshnode/node/reconcile"
+	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/assets"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/spec"
@@ -37,6 +38,7 @@ type Options struct {
 // Workers keeps this server's worker processes in line with the cluster configuration.
 type Workers struct {
 	Files *delivery.Delivery
+	Data  *appdata.Store
 	// Assets serves files of other releases to pages that are still open in browsers.
 	Assets *assets.Manager
 
@@ -60,10 +62,10 @@ func New(opts Options) *Workers {
 	if opts.Cluster.IsTemporary() {
 		steps.markerDir = filepath.Join(opts.Folder, "steps", opts.Cluster.ID)
 	}
-	return &Workers{Files: opts.Files, Assets: opts.Assets, opts: opts, cluster: opts.Cluster, plane: opts.Plane, log: opts.Logger,
-		completed: make(completedRuns),
-		zero:      zeroClaims{wake: make(chan struct{}, 1), byApp: make(map[string]zeroClaim)},
-		steps:     steps}
+	return &Workers{Files: opts.Files, Data: opts.Files.Data, Assets: opts.Assets, opts: opts, cluster: opts.Cluster, plane: opts.Plane,
+		log: opts.Logger, completed: make(completedRuns),
+		zero:  zeroClaims{wake: make(chan struct{}, 1), byApp: make(map[string]zeroClaim)},
+		steps: steps}
 }
 
 // Run reconciles workers until ctx ends. The lease is renewed until leaseCtx ends, because a shutdown may take longer than a lease lasts.

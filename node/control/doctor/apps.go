@@ -33,7 +33,7 @@ type appRequirements struct {
 
 func (d *Doctor) collectRequirements() appRequirements {
 	node, state := d.opts.Joiner.Cluster.Node, d.opts.Joiner.Cluster.State()
-	out := appRequirements{nodeBinaries: make(map[string]string), isolated: d.opts.Files.Isolation().IsOn()}
+	out := appRequirements{nodeBinaries: make(map[string]string), isolated: d.opts.Files.Data.Isolation().IsOn()}
 	for name, configured := range state.Apps.All() {
 		app, _ := state.For(configured, node)
 		if app.Stopped || d.opts.AssignedCount(app) == 0 {

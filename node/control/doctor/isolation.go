@@ -26,7 +26,7 @@ func (d *Doctor) checkIsolation(ctx context.Context) (checks []api.Check, advice
 			unisolated = append(unisolated, name)
 		}
 	}
-	if node := d.opts.Joiner.Cluster.Node; d.opts.Files.Isolation().IsOn() && !rights.HasOpenat2() {
+	if node := d.opts.Joiner.Cluster.Node; d.opts.Files.Data.Isolation().IsOn() && !rights.HasOpenat2() {
 		checks = append(checks, failed(subject, node,
 			"the node on "+node+" cannot use openat2, so a site could serve another project's files",
 			"boot Linux 5.8 or newer, and take RestrictSUIDSGID out of the service"))
@@ -51,7 +51,7 @@ func (d *Doctor) handleTryUser(ctx context.Context, _ api.Request, _ api.None) (
 func (d *Doctor) checkUserChange(ctx context.Context) api.Check {
 	const subject = "users"
 	node := d.opts.Joiner.Cluster.Node
-	if !d.opts.Files.Isolation().IsOn() {
+	if !d.opts.Files.Data.Isolation().IsOn() {
 		return passed(subject, node, "the node on "+node+" starts apps as its own user")
 	}
 	err := isolation.TryUser(ctx)

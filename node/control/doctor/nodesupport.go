@@ -50,7 +50,7 @@ func (d *Doctor) findNodeVersion(ctx context.Context, app spec.App, installed ma
 		return recorded
 	}
 	if installed[program] == "" {
-		result, _ := queryNodeJSVersion(ctx, program, d.opts.Files.Isolation().IsOn()) // checkNodeJS reports errors
+		result, _ := queryNodeJSVersion(ctx, program, d.opts.Files.Data.Isolation().IsOn()) // checkNodeJS reports errors
 		installed[program] = strings.TrimSpace(string(result.Out))
 	}
 	return installed[program]

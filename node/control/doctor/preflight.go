@@ -40,7 +40,7 @@ func (d *Doctor) handleLocalPreflight(ctx context.Context, _ api.Request, in api
 		return out, nil
 	}
 	if nodeipc.IsNode(path) {
-		if result, err := queryNodeJSVersion(ctx, path, d.opts.Files.Isolation().IsOn()); err == nil && result.Code == 0 {
+		if result, err := queryNodeJSVersion(ctx, path, d.opts.Files.Data.Isolation().IsOn()); err == nil && result.Code == 0 {
 			out.NodeJS = strings.TrimSpace(string(result.Out))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/cluster/join"
+	"meshnode/node/workers/appdata"
 	"meshnode/node/workers/delivery"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -37,7 +38,7 @@ func doctorOf(t *testing.T, apps ...spec.App) *Doctor {
 	}
 	view := &cluster.View{Node: "a", Store: st}
 	view.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive, Zone: "eu"}, "b": {Name: "b", Status: mesh.Alive}})
-	return New(Options{Joiner: &join.Joiner{Cluster: view}, Files: new(delivery.Delivery),
+	return New(Options{Joiner: &join.Joiner{Cluster: view}, Files: &delivery.Delivery{Data: new(appdata.Store)},
 		ResolveApp: func(app spec.App) (spec.App, bool) { return app, app.Name != "coming" },
 		AssignedCount: func(app spec.App) int {
 			if app.Name == "elsewhere" {

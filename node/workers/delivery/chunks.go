@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"meshnode/node/bundle"
+	"meshnode/node/workers/appdata"
 )
 
 // ChunkReader reads bundles (the packed files of releases) without unpacking them, fetching missing chunks from peers.
@@ -34,7 +35,7 @@ func (r ChunkReader) Missing(names []bundle.Name) []bundle.Name {
 
 // Fetch downloads chunks from peers. It fails if free disk space is below the reserve.
 func (r ChunkReader) Fetch(ctx context.Context, names []bundle.Name) error {
-	if err := checkDiskSpace(r.delivery.opts.Folder, 0); err != nil {
+	if err := appdata.CheckDiskSpace(r.delivery.opts.Folder, 0); err != nil {
 		return err
 	}
 	return r.delivery.fetchChunks(ctx, names, nil)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"meshnode/node/bundle"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -24,10 +25,10 @@ func (gc *collector) collectGarbage(c *spec.Cluster) {
 	gc.collectMu.Lock()
 	defer gc.collectMu.Unlock()
 	folders, bundles := gc.listNeeded(c)
-	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, releasesFolder, "*", "*"))
+	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, appdata.ReleasesFolder, "*", "*"))
 	for _, path := range all {
 		switch dir := strings.TrimSuffix(path, filepath.Ext(path)); {
-		case path == dir+retiredSuffix:
+		case path == dir+appdata.RetiredSuffix:
 			if !gc.donors[dir] { // no unpack is reusing its files, so a previous node process left it behind
 				gc.removeRetired(c, dir)
 			}
@@ -39,7 +40,7 @@ func (gc *collector) collectGarbage(c *spec.Cluster) {
 		}
 	}
 	gc.removeStaleManifests()
-	gc.leftovers.pruneOldest()
+	gc.Data.PruneLeftovers()
 	if gc.hasLostIndex(c, folders) {
 		return
 	}
@@ -54,13 +55,13 @@ func (gc *collector) collectGarbage(c *spec.Cluster) {
 
 // hasLostIndex reports whether a needed release was unpacked here, but its index is now incomplete. Any chunk may then belong to it.
 func (gc *collector) hasLostIndex(c *spec.Cluster, needed map[string]bool) bool {
-	for name, app := range gc.deployedApps(c) {
+	for name, app := range gc.Data.ListDeployed(c) {
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
 			id, err := bundle.ParseName(past.App.Bundle.Name)
-			if err != nil || !needed[gc.releaseDir(past.App)] {
+			if err != nil || !needed[gc.Data.ReleaseDir(past.App)] {
 				continue
 			}
-			_, notUnpacked := os.Stat(gc.releaseDir(past.App))
+			_, notUnpacked := os.Stat(gc.Data.ReleaseDir(past.App))
 			root, err := gc.chunks.Root(id)
 			if notUnpacked == nil && (err != nil || len(gc.chunks.Missing(root.Index)) > 0) {
 				gc.log.Warn("unused release files are kept, because a release has lost its index; deploy it again", "app", name)
@@ -90,7 +91,7 @@ func (d *Delivery) listNeeded(c *spec.Cluster) (folders map[string]bool, bundles
 		}
 	}
 	var old []spec.Bundle
-	for name, app := range d.deployedApps(c) {
+	for name, app := range d.Data.ListDeployed(c) {
 		inUse := append(d.opts.Running(name), app.Release, app.Rollout.Stable)
 		if last, ok := c.Served(name); ok {
 			inUse = append(inUse, last.App.Release)
@@ -100,7 +101,7 @@ func (d *Delivery) listNeeded(c *spec.Cluster) (folders map[string]bool, bundles
 			switch a := past.App; {
 			case a.Bundle.IsZero():
 			case slices.Contains(inUse, a.Release):
-				folders[d.releaseDir(a)] = true
+				folders[d.Data.ReleaseDir(a)] = true
 				keep(a.Bundle)
 			case past.Refused == "" && numOld < maxKeptReleases:
 				numOld++
@@ -108,7 +109,7 @@ func (d *Delivery) listNeeded(c *spec.Cluster) (folders map[string]bool, bundles
 			}
 		}
 	}
-	d.handovers.addUsedFolders(c, folders)
+	d.Data.AddUsedFolders(c, folders)
 	if d.opts.Sources != nil {
 		bundles = append(bundles, d.opts.Sources()...)
 	}

@@ -12,8 +12,9 @@ import (
 )
 
 func TestLostIndexKeepsTheOtherChunksOfARunningRelease(t *testing.T) {
-	d := openUnwatched(t)
-	app := unpackShop(t, d, nil, "server.js", "x").app
+	d := openDelivery(t)
+	addStore(t, d)
+	app, _ := unpackShop(t, d)
 	name, _ := bundle.ParseName(app.Bundle.Name)
 	root, index, err := d.chunks.Open(name)
 	if err != nil {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,8 +14,7 @@ import (
 	"meshnode/node/bundle"
 	"meshnode/node/cluster"
 	"meshnode/node/host/isolation"
-	"meshnode/node/host/rights"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -43,8 +40,11 @@ type Options struct {
 	Assets func() (bundles, chunks []bundle.Name)
 }
 
-// Delivery manages the deployed files on this server: bundles (packed releases, stored as chunks), release folders and shared paths.
+// Delivery manages the deployed files on this server: bundles (packed releases, stored as chunks) and release folders.
 type Delivery struct {
+	// Data keeps what the apps write.
+	Data *appdata.Store
+
 	opts      Options
 	chunks    *bundle.ChunkStore
 	log       hclog.Logger
@@ -57,24 +57,12 @@ type Delivery struct {
 	inFlight    map[string]*download // the latest download still running for each folder, even if cancelled
 	configIndex uint64               // Raft index of the configuration that downloads reflects
 
-	collector *collector       // removes old releases
-	handovers *handoverManager // moves shared paths (persistent app data) between releases
-	leftovers *leftoverStore   // keeps files that apps wrote into removed releases
-	scans     *scanCache
-	deployed  spec.Selection // cached list of the apps that have bundles
-
-	restoreMu  sync.Mutex
-	chownLocks sync.Map // *sync.Mutex by project
+	collector *collector // removes old releases
 }
 
-// Subfolders of the data folder.
-const (
-	chunksFolder   = "chunks"
-	releasesFolder = "releases"
-	sharedFolder   = "shared"
-)
+const chunksFolder = "chunks" // in the data folder
 
-// Open returns a Delivery that can serve API requests. Downloads begin with Run.
+// Open returns a Delivery that can serve API requests. Downloads begin with Run. Its Data needs Close.
 func Open(opts Options) (*Delivery, error) {
 	codec, err := bundle.NewCodec(max(opts.Cores, 1))
 	if err != nil {
@@ -87,10 +75,8 @@ func Open(opts Options) (*Delivery, error) {
 	d := &Delivery{opts: opts, chunks: chunks, log: opts.Logger.Named("delivery"), limiter: rate.NewLimiter(rate.Inf, minBurstBytes),
 		uploadSem: make(chan struct{}, maxUploads),
 		arrived:   make(chan struct{}, 1), downloads: make(map[string]*download), inFlight: make(map[string]*download)}
-	d.scans = &scanCache{delivery: d, folders: make(map[string]*folderScan)}
-	d.leftovers = &leftoverStore{delivery: d}
-	d.handovers = &handoverManager{delivery: d, usages: make(map[string]*usage), watched: make(map[string]string),
-		running: make(map[string][]supervisor.Files), mirrored: make(map[string]bool)}
+	d.Data = appdata.NewStore(appdata.Options{Folder: opts.Folder, Node: opts.Cluster.Node, Chunks: chunks, Logger: opts.Logger,
+		Isolation: opts.Isolation, AssignedCount: opts.AssignedCount, Config: opts.Config})
 	d.collector = &collector{Delivery: d, donors: make(map[string]bool)}
 	return d, nil
 }
@@ -105,10 +91,7 @@ func (d *Delivery) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
 	work.Go(func() { d.collector.cleanupLoop(ctx) })
-	folders, _ := filepath.Glob(filepath.Join(d.opts.Folder, releasesFolder, "*", "*"))
-	for _, folder := range folders { // loading a project's usage record starts watching its shared files
-		d.handovers.logError(d.handovers.withUsage(folder, func(*usage) error { return nil }))
-	}
+	d.Data.WatchProjects()
 	for changes := d.opts.Cluster.Store.Watch(ctx); ; {
 		select {
 		case c, open := <-changes:
@@ -135,7 +118,7 @@ func (d *Delivery) syncDownloads(ctx context.Context, c *spec.Cluster, work *syn
 		dlCtx, cancel := context.WithCancel(ctx)
 		dl := &download{delivery: d, app: a, dir: dir, packedOnly: packedOnly, cancel: cancel, state: api.Delivery{Bundle: a.Bundle.Name}}
 		dl.state.Ready = !packedOnly && pathExists(dir)
-		if unpacked := d.downloads[d.releaseDir(a)]; packedOnly && unpacked != nil { // a completed download already has every chunk
+		if unpacked := d.downloads[d.Data.ReleaseDir(a)]; packedOnly && unpacked != nil { // a completed download already has every chunk
 			dl.state.Ready = unpacked.state.Ready && unpacked.state.Total > 0
 		}
 		if d.downloads[dir] = dl; !dl.state.Ready {
@@ -144,19 +127,19 @@ func (d *Delivery) syncDownloads(ctx context.Context, c *spec.Cluster, work *syn
 			work.Go(func() { dl.runAfter(dlCtx, prev) })
 		}
 	}
-	for name, app := range d.deployedApps(c) {
+	for name, app := range d.Data.ListDeployed(c) {
 		current, _ := c.For(app, d.opts.Cluster.Node)
 		releases := []spec.App{current, app} // mid-rollout, this server may still run the previous release
 		for _, a := range releases {
 			if !a.Bundle.IsZero() && !a.Stopped && d.opts.AssignedCount(a) > 0 {
-				want(a, d.releaseDir(a), false)
+				want(a, d.Data.ReleaseDir(a), false)
 			}
 		}
 		if last, ok := c.Served(name); ok { // the previous release, for a rollback
 			releases = append(releases, last.App)
 		}
 		for _, a := range releases {
-			if !a.Bundle.IsZero() && !wanted[d.releaseDir(a)] && d.opts.ShouldStore(a) {
+			if !a.Bundle.IsZero() && !wanted[d.Data.ReleaseDir(a)] && d.opts.ShouldStore(a) {
 				want(a, filepath.Join(d.opts.Folder, chunksFolder, a.Bundle.Name), true)
 			}
 		}
@@ -174,17 +157,8 @@ func (d *Delivery) ResolveApp(app spec.App) (_ spec.App, ok bool) {
 	if app.Bundle.IsZero() {
 		return app, true
 	}
-	dir := d.releaseDir(app)
-	return app.MovePaths(spec.InRelease, dir).MovePaths(spec.InShared, d.sharedDir(app)), pathExists(dir)
-}
-
-// Files returns the local location of an app's files, or the zero value if the app has no bundle.
-func (d *Delivery) Files(app spec.App) supervisor.Files {
-	if app.Bundle.IsZero() {
-		return supervisor.Files{}
-	}
-	return supervisor.Files{Folder: d.releaseDir(app), Bundle: app.Bundle.Name, Shared: slices.Clone(app.Bundle.SharedPaths),
-		AppDir: strings.TrimPrefix(strings.TrimPrefix(app.Dir, spec.InRelease), "/")}
+	dir := d.Data.ReleaseDir(app)
+	return app.MovePaths(spec.InRelease, dir).MovePaths(spec.InShared, d.Data.SharedDir(app)), pathExists(dir)
 }
 
 // ResolvePaths replaces the path placeholders in text with the app's local paths.
@@ -192,7 +166,7 @@ func (d *Delivery) ResolvePaths(app spec.App, text string) string {
 	if app.Bundle.IsZero() {
 		return text
 	}
-	return spec.MovePaths(spec.MovePaths(text, spec.InRelease, d.releaseDir(app)), spec.InShared, d.sharedDir(app))
+	return spec.MovePaths(spec.MovePaths(text, spec.InRelease, d.Data.ReleaseDir(app)), spec.InShared, d.Data.SharedDir(app))
 }
 
 // State returns an app's download progress, or nil if there is nothing to download.
@@ -205,14 +179,14 @@ func (d *Delivery) State(app spec.App) *api.Delivery {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	dir := d.releaseDir(app)
+	dir := d.Data.ReleaseDir(app)
 	out := api.Delivery{Bundle: app.Bundle.Name}
 	if dl := d.downloads[dir]; dl != nil {
 		out = dl.state
 	} else { // the download is about to start
 		out.Ready = pathExists(dir)
 	}
-	out.Folder, out.Shared, out.Notes = dir, d.sharedDir(app), d.scans.listNotes(dir)
+	out.Folder, out.Shared, out.Notes = dir, d.Data.SharedDir(app), d.Data.ListNotes(dir)
 	return &out
 }
 
@@ -232,25 +206,4 @@ func (d *Delivery) standbyProgress(app spec.App) *api.Delivery {
 	default:
 		return new(dl.state)
 	}
-}
-
-// SharedFolders returns the names of the non-empty shared folders on this server, one per project.
-func (d *Delivery) SharedFolders() (names []string) {
-	all, _ := filepath.Glob(filepath.Join(d.opts.Folder, sharedFolder, "*"))
-	for _, path := range all {
-		if hasEntries(path) {
-			names = append(names, filepath.Base(path))
-		}
-	}
-	return names
-}
-
-func hasEntries(path string) bool {
-	folder, err := rights.OpenFolder(path, 0)
-	if err != nil {
-		return false
-	}
-	defer folder.Close()
-	names, _ := folder.Names() // a worker could not read it either
-	return len(names) > 0
 }

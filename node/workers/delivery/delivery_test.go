@@ -15,7 +15,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/cluster"
-	"meshnode/node/supervisor"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -29,7 +29,7 @@ func openDelivery(t *testing.T) *Delivery {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = d.Close() })
+	t.Cleanup(func() { _ = d.Data.Close() })
 	return d
 }
 
@@ -98,10 +98,10 @@ func TestNeededReleases(t *testing.T) {
 		t.Errorf("%d folders, bundles %s", len(folders), got)
 	}
 	for _, i := range []uint64{2, 9, 11} {
-		write(t, filepath.Join(d.releaseDir(app(i)), "server.js"), "x")
+		write(t, filepath.Join(d.Data.ReleaseDir(app(i)), "server.js"), "x")
 	}
 	d.collector.collectGarbage(c)
-	if pathExists(d.releaseDir(app(2))) || !pathExists(d.releaseDir(app(9))) || !pathExists(d.releaseDir(app(11))) {
+	if pathExists(d.Data.ReleaseDir(app(2))) || !pathExists(d.Data.ReleaseDir(app(9))) || !pathExists(d.Data.ReleaseDir(app(11))) {
 		t.Error("the folders are not those that are needed")
 	}
 }
@@ -115,19 +115,19 @@ func TestFolders(t *testing.T) {
 	shared.Bundle.SharedPaths = []string{"uploads"}
 	user.Process.User = "www-data"
 	project.Bundle.Project = "../shop"
-	if d.releaseDir(same) != d.releaseDir(base) {
+	if d.Data.ReleaseDir(same) != d.Data.ReleaseDir(base) {
 		t.Error("two releases of the same files do not share them")
 	}
-	seen := map[string]bool{d.releaseDir(base): true}
+	seen := map[string]bool{d.Data.ReleaseDir(base): true}
 	for _, a := range []spec.App{shared, user, project} {
-		dir := d.releaseDir(a)
-		if seen[dir] || !strings.HasPrefix(dir, filepath.Join(d.opts.Folder, releasesFolder)+"/") {
+		dir := d.Data.ReleaseDir(a)
+		if seen[dir] || !strings.HasPrefix(dir, filepath.Join(d.opts.Folder, appdata.ReleasesFolder)+"/") {
 			t.Errorf("%s", dir)
 		}
 		seen[dir] = true
 	}
 	located := d.ResolvePaths(base, "--config=/@release/x.json:/@shared/y /@released")
-	if want := fmt.Sprintf("--config=%s/x.json:%s/y /@released", d.releaseDir(base), d.sharedDir(base)); located != want {
+	if want := fmt.Sprintf("--config=%s/x.json:%s/y /@released", d.Data.ReleaseDir(base), d.Data.SharedDir(base)); located != want {
 		t.Errorf("%s, want %s", located, want)
 	}
 }
@@ -178,18 +178,12 @@ func TestDamagedChunk(t *testing.T) {
 func TestPathsOfADeployedApp(t *testing.T) {
 	d, app := openDelivery(t), deployedApp(spec.Bundle{Name: strings.Repeat("a", 64), Project: "shop"})
 	app.Dir, app.Command = spec.InRelease+"/apps/api", []string{spec.InShared + "/run"}
-	if got, _ := d.ResolveApp(app); got.Command[0] != d.sharedDir(app)+"/run" || d.Files(app).AppDir != "apps/api" {
-		t.Errorf("got the command %q and the files %+v", got.Command, d.Files(app))
+	if got, _ := d.ResolveApp(app); got.Command[0] != d.Data.SharedDir(app)+"/run" || d.Data.Files(app).AppDir != "apps/api" {
+		t.Errorf("got the command %q and the files %+v", got.Command, d.Data.Files(app))
 	}
 	grouped := app.Clone()
-	if grouped.Process.Group = "www"; d.releaseDir(grouped) == d.releaseDir(app) {
+	if grouped.Process.Group = "www"; d.Data.ReleaseDir(grouped) == d.Data.ReleaseDir(app) {
 		t.Error("apps of different groups share a folder")
-	}
-	if got := previousName("old", "api", "api2/db"); got != "api2/db" {
-		t.Errorf("got %q for a path beside the app, want it unchanged", got)
-	}
-	if got := d.handovers.workerFiles(supervisor.Spec{Dir: d.releaseDir(app) + "/apps/api"}); got.AppDir != "apps/api" {
-		t.Errorf("got %+v for a worker in apps/api", got)
 	}
 }
 

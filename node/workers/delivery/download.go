@@ -2,24 +2,17 @@ package delivery
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"runtime"
-	"slices"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/host/tool"
 	"meshnode/node/supervisor"
-	"meshnode/node/text/foldername"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -114,58 +107,23 @@ func (dl *download) fetchAndUnpack(ctx context.Context) error {
 	if err := dl.delivery.collector.makeRoom(dl.dir, root.Bytes); err != nil {
 		return err
 	}
-	owner, group, err := dl.delivery.prepareOwner(dl.app)
+	data := dl.delivery.Data
+	to, err := data.BeforeUnpack(dl.app)
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(dl.dir), traverseOnly); err != nil {
-		return err
-	}
-	prev, err := dl.delivery.handovers.beginUnpacking(dl.app.Name, dl.dir)
-	if err != nil {
-		return err
-	}
-	if prev.Folder != "" {
-		lost := dl.delivery.listLostPaths(prev, dl.app.Bundle.SharedPaths)
-		dl.updateState(func(s *api.Delivery) { s.Lost = lost })
-	}
+	dl.updateState(func(s *api.Delivery) { s.Lost = to.Lost })
 	// Donors are earlier release folders whose unchanged files can be reused.
-	donors, done := dl.delivery.collector.acquireDonors(dl.app.Bundle.Project, prev.Folder)
+	donors, done := dl.delivery.collector.acquireDonors(dl.app.Bundle.Project, to.Previous)
 	defer done()
 	// Leave half of the CPU cores to the workers.
 	return dl.delivery.chunks.Unpack(ctx, name,
-		bundle.Target{Dir: dl.dir, Owner: owner, Group: group, Concurrency: max(dl.delivery.opts.Cores/2, 1),
-			Manifest: dl.delivery.parallelPath(dl.dir, manifestsFolder), Donors: donors,
+		bundle.Target{Dir: dl.dir, Owner: to.Owner, Group: to.Group, Concurrency: max(dl.delivery.opts.Cores/2, 1),
+			Manifest: data.ParallelPath(dl.dir, appdata.ManifestsFolder), Donors: donors,
 			Finish: func(dir string) error {
-				return errors.Join(relocateVenvs(dir, dl.dir), dl.makeSharedFolder(owner, group), dl.linkExisting(dir, owner, group))
+				return errors.Join(relocateVenvs(dir, dl.dir), data.AfterUnpack(dl.app, dir, to))
 			}})
 }
-
-func (dl *download) makeSharedFolder(owner, group int) error {
-	if dl.delivery.opts.Isolation.IsOn() { // already created; its owner marks a pending chown and must not change here
-		return nil
-	}
-	return createSharedDir(dl.delivery.sharedDir(dl.app), owner, group)
-}
-
-// linkExisting symlinks the shared paths (data kept across releases) that already exist, without changing the shared folder. Doing this at
-// worker start could add downtime, as deleting the deployed copies is slow. A path that escapes the project is thus rejected early.
-func (dl *download) linkExisting(dir string, owner, group int) error {
-	for _, name := range dl.app.Bundle.SharedPaths {
-		rel, err := resolveParents(dir, name)
-		if target := filepath.Join(dl.delivery.sharedDir(dl.app), name); err == nil && pathExists(target) {
-			err = errors.Join(makeFolders(dir, filepath.Dir(rel), owner, group),
-				withSharedPath(dir, rel, target, func(s *sharedPath) error { return s.replaceWithLink(func(string) error { return nil }) }))
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// traverseOnly lets workers of other users pass through a folder without listing it.
-const traverseOnly = 0o711
 
 // nodeVersion returns the local Node.js version if known and a native module depends on it, or "". Foreign is the inherited environment.
 func nodeVersion(ctx context.Context, root bundle.Root) string {
@@ -176,43 +134,6 @@ func nodeVersion(ctx context.Context, root bundle.Root) string {
 		return tool.Output(ctx, "", supervisor.Foreign(), "node", "--version")
 	}
 	return ""
-}
-
-// diskReserve is the number of bytes kept free for logs and the configuration.
-const diskReserve = 256 << 20
-
-func checkDiskSpace(dir string, bytes int64) error {
-	var s unix.Statfs_t
-	for unix.Statfs(dir, &s) != nil {
-		if dir = filepath.Dir(dir); dir == "/" {
-			return nil // unknown; a write will report any error
-		}
-	}
-	if free := int64(s.Bavail) * s.Bsize; free < bytes+diskReserve {
-		return fmt.Errorf("%d MB of files do not fit on the disk of %s, which has %d MB free and keeps %d for logs: free some space there",
-			bytes>>20, dir, free>>20, diskReserve>>20)
-	}
-	return nil
-}
-
-const managerSuffix = "-manager"
-
-// releaseDir returns the local folder of an app's release. Apps deployed together with the same user and shared paths use the same one.
-func (d *Delivery) releaseDir(app spec.App) string {
-	name := app.Bundle.Name[:16]
-	if len(app.Bundle.SharedPaths) > 0 || app.Process.User != "" || app.Process.Group != "" {
-		sum := sha256.Sum256(fmt.Appendf(nil, "%q", append(slices.Clone(app.Bundle.SharedPaths), app.Process.User, app.Process.Group)))
-		name += "-" + hex.EncodeToString(sum[:4])
-	}
-	if app.Process.ManagesCluster { // a privileged app gets its own copy, which the project's other apps cannot change
-		name += managerSuffix
-	}
-	return filepath.Join(d.opts.Folder, releasesFolder, foldername.Of(app.Bundle.Project), name)
-}
-
-// sharedDir returns the folder for the project's files that outlast releases.
-func (d *Delivery) sharedDir(app spec.App) string {
-	return filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(app.Bundle.Project))
 }
 
 func pathExists(path string) bool {

@@ -13,6 +13,7 @@ import (
 	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/cluster/clustertest"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -70,15 +71,17 @@ func testOnlyWhatIsToRunIsUnpacked(t *testing.T) {
 		if ok != runs || pathExists(located.Dir+"/app.js") != runs || (len(d.Arrived()) > 0) != runs || len(d.downloads) != tt.downloads {
 			t.Errorf("%+v: prepared %v in %s, %d parcels", tt, ok, located.Dir, len(d.downloads))
 		}
-		if s := d.State(app); (s != nil) != runs || runs && (!s.Ready || s.Folder != d.releaseDir(app) || s.Shared != d.sharedDir(app)) {
+		if s := d.State(app); (s != nil) != runs || runs && (!s.Ready || s.Folder != d.Data.ReleaseDir(app) || s.Shared != d.Data.SharedDir(app)) {
 			t.Errorf("%+v: got state %+v", tt, s)
 		}
-		_, release, held := d.HoldRelease(app)
+		_, release, held := d.Data.HoldRelease(app)
 		if held {
 			release()
 		}
-		if held != runs || len(d.handovers.running) > 0 {
-			t.Errorf("%+v: a command holds it: %v; afterwards: %v", tt, held, d.handovers.running)
+		used := make(map[string]bool)
+		d.Data.AddUsedFolders(&spec.Cluster{}, used)
+		if held != runs || len(used) > 0 {
+			t.Errorf("%+v: a command holds it: %v; afterwards: %v", tt, held, used)
 		}
 		if d.syncDownloads(t.Context(), &spec.Cluster{Index: 2}, &work); len(d.downloads)+len(d.inFlight) > 0 {
 			t.Errorf("%+v: a deleted app is still followed", tt)
@@ -140,14 +143,14 @@ func TestFormerFoldersGoOnceNothingNeedsThem(t *testing.T) {
 			var work sync.WaitGroup
 			d.syncDownloads(t.Context(), d.opts.Config(), &work)
 			work.Wait()
-			folders = append(folders, d.releaseDir(app))
+			folders = append(folders, d.Data.ReleaseDir(app))
 		}
 		if d.collector.removeUnneeded() || !pathExists(folders[0]) {
 			t.Error("while a former worker drains, want its folder to stay, and another look")
 		}
 		running = []uint64{3}
-		if !d.collector.removeUnneeded() || pathExists(folders[0]) || pathExists(folders[0]+retiredSuffix) ||
-			pathExists(d.parallelPath(folders[0], manifestsFolder)) {
+		if !d.collector.removeUnneeded() || pathExists(folders[0]) || pathExists(folders[0]+appdata.RetiredSuffix) ||
+			pathExists(d.Data.ParallelPath(folders[0], appdata.ManifestsFolder)) {
 			t.Error("the oldest folder is not removed")
 		}
 		if !pathExists(folders[1]) || !pathExists(folders[2]) {

@@ -2,27 +2,20 @@ package delivery
 
 import (
 	"context"
-	"iter"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
-	"meshnode/node/api"
 	"meshnode/node/bundle"
 	"meshnode/node/supervisor"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
 // A release folder is retired (renamed for removal) as soon as no worker or rollback needs it. It may then act as a donor: the project's
 // next release takes its unchanged files before the rest is removed.
-
-// retiredSuffix is appended to a retired folder's name, so that no worker starts in an incomplete folder.
-const retiredSuffix = ".old"
-
-// manifestsFolder, in the data folder, has a manifest (a list of the unpacked files) per release folder.
-const manifestsFolder = "ledgers"
 
 // cleanupDelay is the time from a configuration change to the removal of old releases, and the retry interval while one is in use.
 const cleanupDelay = 2 * time.Second
@@ -67,7 +60,7 @@ func (gc *collector) removeUnneeded() (done bool) {
 			done = false
 			continue
 		}
-		if dir := gc.releaseDir(app); gc.tryRetire(dir) {
+		if dir := gc.Data.ReleaseDir(app); gc.tryRetire(dir) {
 			gc.removeRetired(c, dir)
 		}
 	}
@@ -75,7 +68,7 @@ func (gc *collector) removeUnneeded() (done bool) {
 }
 
 func (gc *collector) hasOldWorkers(c *spec.Cluster) bool {
-	for name, app := range gc.deployedApps(c) {
+	for name, app := range gc.Data.ListDeployed(c) {
 		if slices.ContainsFunc(gc.opts.Running(name), func(r uint64) bool { return r != app.Release }) {
 			return true
 		}
@@ -83,21 +76,12 @@ func (gc *collector) hasOldWorkers(c *spec.Cluster) bool {
 	return false
 }
 
-func (d *Delivery) deployedApps(c *spec.Cluster) iter.Seq2[string, spec.App] {
-	return api.Only(d.deployed.Filter(c, hasBundles)...).Select(c)
-}
-
-func hasBundles(c *spec.Cluster, app spec.App) bool {
-	return !app.Bundle.IsZero() ||
-		slices.ContainsFunc(c.History[app.Name], func(past spec.Past) bool { return !past.App.Bundle.IsZero() })
-}
-
 // listUnneeded returns the previous releases whose local folders can be removed, newest first for each app.
 func (gc *collector) listUnneeded(c *spec.Cluster) (out []spec.App) {
 	needed, _ := gc.listNeeded(c)
 	for _, history := range c.History {
 		for _, past := range slices.Backward(history) {
-			if a := past.App; !a.Bundle.IsZero() && !needed[gc.releaseDir(a)] && pathExists(gc.releaseDir(a)) {
+			if a := past.App; !a.Bundle.IsZero() && !needed[gc.Data.ReleaseDir(a)] && pathExists(gc.Data.ReleaseDir(a)) {
 				out = append(out, a)
 			}
 		}
@@ -124,29 +108,29 @@ func (gc *collector) hasDownload(dir string) bool {
 
 // tryRetire retires a folder and reports success. It fails if a rollback has just requested the folder or app data cannot be moved out.
 func (gc *collector) tryRetire(dir string) bool {
-	if gc.handovers.withUsage(dir, func(u *usage) error { return gc.handovers.moveDataOutOf(u, dir) }) != nil {
+	if gc.Data.BeforeRetire(dir) != nil {
 		return false
 	}
 	gc.mu.Lock()
 	defer gc.mu.Unlock()
-	return gc.downloads[dir] == nil && os.Rename(dir, dir+retiredSuffix) == nil
+	return gc.downloads[dir] == nil && os.Rename(dir, dir+appdata.RetiredSuffix) == nil
 }
 
 // removeRetired deletes a retired folder, preserving the files that the app wrote there. The caller holds collectMu.
 func (gc *collector) removeRetired(c *spec.Cluster, dir string) {
-	if err := gc.leftovers.saveWrittenFiles(gc.describeFolder(c, dir)); err != nil {
+	if err := gc.Data.BeforeRemove(gc.describeFolder(c, dir)); err != nil {
 		gc.log.Warn("a former release stays, because a file that an app wrote there cannot be kept", "path", dir, "err", err)
 		return
 	}
-	gc.removeAll(dir + retiredSuffix)
+	gc.removeAll(dir + appdata.RetiredSuffix)
 	gc.removeStaleManifests()
 }
 
 // describeFolder returns the details of a release folder, or only its path if the configuration no longer has the release.
 func (d *Delivery) describeFolder(c *spec.Cluster, dir string) supervisor.Files {
-	for name, app := range d.deployedApps(c) {
+	for name, app := range d.Data.ListDeployed(c) {
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
-			if f := d.Files(past.App); f.Folder == dir {
+			if f := d.Data.Files(past.App); f.Folder == dir {
 				return f
 			}
 		}
@@ -160,17 +144,12 @@ func (gc *collector) removeAll(path string) {
 	}
 }
 
-// parallelPath maps .../PROJECT/NAME to subdir/PROJECT/NAME in the data folder.
-func (d *Delivery) parallelPath(path, subdir string) string {
-	return filepath.Join(d.opts.Folder, subdir, filepath.Base(filepath.Dir(path)), filepath.Base(path))
-}
-
 func (gc *collector) removeStaleManifests() {
-	gc.scans.forgetRemoved()
-	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, manifestsFolder, "*", "*"))
+	gc.Data.AfterRemove()
+	all, _ := filepath.Glob(filepath.Join(gc.opts.Folder, appdata.ManifestsFolder, "*", "*"))
 	for _, manifest := range all {
-		dir := gc.parallelPath(manifest, releasesFolder)
-		if !gc.hasDownload(dir) && !pathExists(dir) && !pathExists(dir+retiredSuffix) {
+		dir := gc.Data.ParallelPath(manifest, appdata.ReleasesFolder)
+		if !gc.hasDownload(dir) && !pathExists(dir) && !pathExists(dir+appdata.RetiredSuffix) {
 			gc.removeAll(manifest)
 		}
 	}
@@ -179,19 +158,19 @@ func (gc *collector) removeStaleManifests() {
 // acquireDonors returns a new release's donors: the running folder, and one retired for this purpose. Call done after unpacking.
 func (gc *collector) acquireDonors(project, running string) (donors []bundle.Donor, done func()) {
 	if running != "" {
-		donors = []bundle.Donor{{Dir: running, Manifest: gc.parallelPath(running, manifestsFolder)}}
+		donors = []bundle.Donor{{Dir: running, Manifest: gc.Data.ParallelPath(running, appdata.ManifestsFolder)}}
 	}
 	gc.collectMu.Lock()
 	defer gc.collectMu.Unlock()
 	c := gc.opts.Cluster.State()
 	unneeded := gc.listUnneeded(c)
 	for _, app := range unneeded {
-		dir := gc.releaseDir(app)
+		dir := gc.Data.ReleaseDir(app)
 		if app.Bundle.Project != project || dir == running || !gc.tryRetire(dir) {
 			continue
 		}
 		gc.donors[dir] = true
-		retired := bundle.Donor{Dir: dir + retiredSuffix, Manifest: gc.parallelPath(dir, manifestsFolder), Disposable: true}
+		retired := bundle.Donor{Dir: dir + appdata.RetiredSuffix, Manifest: gc.Data.ParallelPath(dir, appdata.ManifestsFolder), Disposable: true}
 		return append(donors, retired), func() {
 			gc.collectMu.Lock()
 			defer gc.collectMu.Unlock()
@@ -204,17 +183,17 @@ func (gc *collector) acquireDonors(project, running string) (donors []bundle.Don
 
 // makeRoom checks for free disk space, removing everything unneeded before it gives up.
 func (gc *collector) makeRoom(dir string, bytes int64) error {
-	if checkDiskSpace(dir, bytes) == nil {
+	if appdata.CheckDiskSpace(dir, bytes) == nil {
 		return nil
 	}
 	c := gc.opts.Cluster.State()
 	gc.collectGarbage(c)
-	if checkDiskSpace(dir, bytes) == nil {
+	if appdata.CheckDiskSpace(dir, bytes) == nil {
 		return nil
 	}
 	folders, kept := gc.listNeeded(c)
 	if gc.hasLostIndex(c, folders) {
-		return checkDiskSpace(dir, bytes)
+		return appdata.CheckDiskSpace(dir, bytes)
 	}
 	var dropped []bundle.Name
 	for _, history := range c.History {
@@ -228,13 +207,5 @@ func (gc *collector) makeRoom(dir string, bytes int64) error {
 	if err := gc.chunks.Discard(dropped, append(kept, assetBundles...), chunks...); err != nil {
 		gc.log.Warn("cannot remove the chunks of previous releases", "err", err)
 	}
-	return checkDiskSpace(dir, bytes)
-}
-
-// moveDataOutOf prepares the removal of a release folder. The caller holds mu.
-func (h *handoverManager) moveDataOutOf(u *usage, dir string) error {
-	if slices.Contains(h.listWritable(u), u.findFolder(dir)) {
-		return h.keepAllData(u)
-	}
-	return h.syncToShared(u)
+	return appdata.CheckDiskSpace(dir, bytes)
 }

@@ -133,9 +133,9 @@ func (b *build) prepareEnvironment() error {
 		variables[i] = spec.MovePaths(entry, spec.InRelease, b.ws.project)
 	}
 	app.Process.ManagesCluster = false // install scripts get no cluster access
-	worker := supervisor.Spec{App: app.Name, Env: variables, Account: b.opts.Workers.Files.AccountOf(app)}
+	worker := supervisor.Spec{App: app.Name, Env: variables, Account: b.opts.Workers.Data.AccountOf(app)}
 	worker.Account.FilterEnv = app.Process.FilterEnv
-	if b.user, err = b.opts.Workers.Files.PrepareRights(app); err != nil {
+	if b.user, err = b.opts.Workers.Data.PrepareRights(app); err != nil {
 		return api.Errorf(api.CodeInvalid, "", "%s cannot build: %v", b.opts.Cluster.Node, err)
 	}
 	if b.env, err = supervisor.CommandEnviron(worker, b.opts.Cluster.Node, packageDefaults()...); err != nil {

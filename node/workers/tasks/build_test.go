@@ -31,7 +31,7 @@ func newRunner(t *testing.T) *Runner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = files.Close() })
+	t.Cleanup(func() { _ = files.Data.Close() })
 	counts, err := metrics.New(&metrics.Config{}, &metrics.BlackholeSink{})
 	if err != nil {
 		t.Fatal(err)

@@ -107,7 +107,7 @@ func (r *Runner) runCommand(ctx context.Context, app spec.App, in api.ExecReques
 	defer free()
 	// During a rollout, this server may still run the previous release.
 	app, _ = r.opts.Cluster.State().For(app, r.opts.Cluster.Node)
-	running, release, ok := r.opts.Workers.Files.HoldRelease(app)
+	running, release, ok := r.opts.Workers.Data.HoldRelease(app)
 	if !ok {
 		return 0, api.Errorf(api.CodeUnavailable, "see: meshnode describe "+api.ShellQuote(app.Name),
 			"the files of %s are not ready on %s: no worker has started on them", app.Name,
@@ -127,7 +127,7 @@ func (r *Runner) runCommand(ctx context.Context, app spec.App, in api.ExecReques
 func (r *Runner) prepareCommand(app spec.App, in api.ExecRequest) (p process, err error) {
 	worker, err := r.opts.Workers.BuildSpec(app)
 	if err == nil {
-		err = r.opts.Workers.Files.PrepareAccount(worker.Account)
+		err = r.opts.Workers.Data.PrepareAccount(worker.Account)
 	}
 	if err != nil {
 		return p, err

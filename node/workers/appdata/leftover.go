@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -24,12 +24,15 @@ const leftoverFolder = "left"
 // supersededSuffix marks folders with overwritten versions of shared paths (data kept across releases). Only the operator removes them.
 const supersededSuffix = ".shared"
 
-const leftoverWarnBytes = maxKeptBytes / 5 * 4
+const (
+	maxLeftoverBytes  = 5 << 30
+	leftoverWarnBytes = maxLeftoverBytes / 5 * 4
+)
 
 const maxPathWarnings = 16
 
 type leftoverStore struct {
-	delivery *Delivery
+	store *Store
 
 	mu            sync.Mutex // guards the fields below, which feed the warnings
 	superseded    []string   // paths of recently preserved versions
@@ -43,9 +46,9 @@ func (l *leftoverStore) moveIn(from, folder, rel string) (string, error) {
 }
 
 func (l *leftoverStore) moveInWith(move func(from, to string) error, from, folder, rel string) (string, error) {
-	to := filepath.Join(l.delivery.parallelPath(folder, leftoverFolder), rel)
+	to := filepath.Join(l.store.ParallelPath(folder, leftoverFolder), rel)
 	for n := 2; pathExists(to); n++ {
-		to = filepath.Join(fmt.Sprint(l.delivery.parallelPath(folder, leftoverFolder), "-", n), rel)
+		to = filepath.Join(fmt.Sprint(l.store.ParallelPath(folder, leftoverFolder), "-", n), rel)
 	}
 	parent, err := rights.OpenFolder(filepath.Dir(to), 0o700) // earlier leftovers may contain an app's symlinks
 	if err != nil {
@@ -58,7 +61,7 @@ func (l *leftoverStore) moveInWith(move func(from, to string) error, from, folde
 // setAsideFunc returns a function that preserves a shared file before the version from the release folder replaces it.
 func (l *leftoverStore) setAsideFunc(folder string) func(sharedFile string) error {
 	return func(sharedFile string) error {
-		rel := strings.TrimPrefix(sharedFile, filepath.Dir(l.delivery.parallelPath(folder, sharedFolder))+"/")
+		rel := strings.TrimPrefix(sharedFile, filepath.Dir(l.store.ParallelPath(folder, sharedFolder))+"/")
 		to, err := l.moveIn(sharedFile, folder+supersededSuffix, rel)
 		if err == nil {
 			l.recordSuperseded(to)
@@ -68,7 +71,7 @@ func (l *leftoverStore) setAsideFunc(folder string) func(sharedFile string) erro
 }
 
 func (l *leftoverStore) recordSuperseded(path string) {
-	l.delivery.log.Warn("a shared path had two versions; keeping a copy of the replaced one", "path", path)
+	l.store.log.Warn("a shared path had two versions; keeping a copy of the replaced one", "path", path)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.superseded = slices.DeleteFunc(l.superseded, isGone); len(l.superseded) < maxPathWarnings {
@@ -84,7 +87,7 @@ func (l *leftoverStore) rescueFunc(s *sharedPath, f supervisor.Files, linkPath s
 		if !hasEntry(s.dir, name) {
 			return nil
 		}
-		isWritten := l.delivery.newWrittenFunc(f)
+		isWritten := l.store.newWrittenFunc(f)
 		return walkFiles(s.dir, []string{name}, "", func(found string, mtime time.Time) error {
 			if rel := linkPath + strings.TrimPrefix(found, name); isWritten(rel, mtime) {
 				to, err := l.moveIn(filepath.Join(s.dir.Path(), found), f.Folder+supersededSuffix, rel)
@@ -100,14 +103,14 @@ func (l *leftoverStore) rescueFunc(s *sharedPath, f supervisor.Files, linkPath s
 
 // saveWrittenFiles moves app-written files out of a release folder that is about to be removed.
 func (l *leftoverStore) saveWrittenFiles(f supervisor.Files) error {
-	files, err := l.delivery.listWritten(f, f.Folder+retiredSuffix)
+	files, err := l.store.listWritten(f, f.Folder+RetiredSuffix)
 	for _, rel := range files {
-		_, moveErr := l.moveIn(filepath.Join(f.Folder+retiredSuffix, rel), f.Folder, rel)
+		_, moveErr := l.moveIn(filepath.Join(f.Folder+RetiredSuffix, rel), f.Folder, rel)
 		err = errors.Join(err, moveErr)
 	}
 	if len(files) > 0 {
-		l.delivery.log.Info("files that an app wrote into a former release are kept", "path",
-			l.delivery.parallelPath(f.Folder, leftoverFolder),
+		l.store.log.Info("files that an app wrote into a former release are kept", "path",
+			l.store.ParallelPath(f.Folder, leftoverFolder),
 			"count", len(files))
 	}
 	return err
@@ -118,9 +121,9 @@ func moveSafely(from, to string) error {
 	return withSharedPath(filepath.Dir(from), filepath.Base(from), to, (*sharedPath).moveWithoutLink)
 }
 
-// pruneOldest removes the oldest leftovers beyond maxKeptBytes, but only after a status warning. The newest always stays.
+// pruneOldest removes the oldest leftovers beyond maxLeftoverBytes, but only after a status warning. The newest always stays.
 func (l *leftoverStore) pruneOldest() {
-	dirs, _ := filepath.Glob(filepath.Join(l.delivery.opts.Folder, leftoverFolder, "*", "*"))
+	dirs, _ := filepath.Glob(filepath.Join(l.store.opts.Folder, leftoverFolder, "*", "*"))
 	mtimes := make(map[string]time.Time)
 	for _, dir := range dirs {
 		if info, err := os.Lstat(dir); err == nil {
@@ -137,10 +140,10 @@ func (l *leftoverStore) pruneOldest() {
 		_, size := measureTree(dir)
 		if strings.Contains(filepath.Base(dir), supersededSuffix) {
 			hasSuperseded = hasSuperseded || size > 0
-		} else if !warned || sum == 0 || sum+size <= maxKeptBytes {
+		} else if !warned || sum == 0 || sum+size <= maxLeftoverBytes {
 			sum += size
 		} else {
-			l.delivery.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
+			l.store.log.Warn("old files that apps wrote into former releases are removed", "path", dir)
 			_ = os.RemoveAll(dir) // the next round tries again
 		}
 	}
@@ -162,21 +165,21 @@ func measureTree(dir string) (files int, bytes int64) {
 }
 
 // Warnings reports superseded versions of shared files, and a nearly full leftover folder.
-func (d *Delivery) Warnings() []api.Warning { return d.leftovers.listWarnings() }
+func (d *Store) Warnings() []api.Warning { return d.leftovers.listWarnings() }
 
 func (l *leftoverStore) listWarnings() (out []api.Warning) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, path := range slices.DeleteFunc(slices.Clone(l.superseded), isGone) {
-		out = append(out, findings.SharedConflict.New(findings.Subject(l.delivery.opts.Cluster.Node), path))
+		out = append(out, findings.SharedConflict.New(findings.Subject(l.store.opts.Node), path))
 	}
 	if l.hasSuperseded && len(l.superseded) == 0 {
-		out = append(out, findings.SharedVersions.New(findings.Subject(l.delivery.opts.Cluster.Node),
-			filepath.Join(l.delivery.opts.Folder, leftoverFolder, "*", "*"+supersededSuffix+"*")))
+		out = append(out, findings.SharedVersions.New(findings.Subject(l.store.opts.Node),
+			filepath.Join(l.store.opts.Folder, leftoverFolder, "*", "*"+supersededSuffix+"*")))
 	}
 	if l.bytes > leftoverWarnBytes {
-		out = append(out, findings.LeftoversFull.New(findings.Subject(l.delivery.opts.Cluster.Node), l.bytes>>20, maxKeptBytes>>20,
-			filepath.Join(l.delivery.opts.Folder, leftoverFolder)))
+		out = append(out, findings.LeftoversFull.New(findings.Subject(l.store.opts.Node), l.bytes>>20, maxLeftoverBytes>>20,
+			filepath.Join(l.store.opts.Folder, leftoverFolder)))
 	}
 	return out
 }

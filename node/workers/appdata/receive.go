@@ -1,7 +1,6 @@
-package delivery
+package appdata
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,7 +16,6 @@ import (
 	"meshnode/node/bundle/backup"
 	"meshnode/node/host/rights"
 	"meshnode/node/text/foldername"
-	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -26,25 +24,16 @@ const incomingFolder = "incoming"
 
 const maxListedConflicts = 1000
 
-// FetchPacked downloads a bundle without unpacking it.
-func (d *Delivery) FetchPacked(ctx context.Context, b spec.Bundle) error {
-	name, err := bundle.ParseName(b.Name)
-	if err == nil {
-		_, err = (&download{delivery: d, dir: d.opts.Folder, packedOnly: true}).fetchBundle(ctx, name)
-	}
-	return err
-}
-
 // ReceiveData merges an archive of SendData into this server's data. Of two files that differ, one goes to the leftovers for good.
-func (d *Delivery) ReceiveData(in api.DataMove, archive io.Reader) (out api.DataMoveResult, _ error) {
+func (d *Store) ReceiveData(in api.DataMove, archive io.Reader) (out api.DataMoveResult, _ error) {
 	if !d.restoreMu.TryLock() {
 		return out, api.Errorf(api.CodeConflict, "wait for its end", "another move or restore is under way")
 	}
 	defer d.restoreMu.Unlock()
 	project, staging := foldername.Of(in.Bundle.Project), filepath.Join(d.opts.Folder, incomingFolder)
-	d.collector.removeAll(staging)
-	defer d.collector.removeAll(staging)
-	if err := errors.Join(createFolder(staging, 0o700), checkDiskSpace(staging, in.Bytes)); err != nil {
+	d.removeStaging(staging)
+	defer d.removeStaging(staging)
+	if err := errors.Join(createFolder(staging, 0o700), CheckDiskSpace(staging, in.Bytes)); err != nil {
 		return out, err
 	}
 	arrived, err := backup.Extract(archive, backup.Destination{Dir: staging, MapOwner: d.mapRestoredOwner,
@@ -81,6 +70,13 @@ func (d *Delivery) ReceiveData(in api.DataMove, archive io.Reader) (out api.Data
 	return m.result, errors.Join(err, d.keepImported(project, in.Bundle.Name, arrived.Paths), syncDisk(staging))
 }
 
+func (d *Store) removeStaging(dir string) {
+	err := os.RemoveAll(dir)
+	if err != nil {
+		d.log.Warn("cannot remove the copy of another server's data", "path", dir, "err", err)
+	}
+}
+
 func syncDisk(dir string) error {
 	folder, err := rights.OpenFolder(dir, 0)
 	if err != nil {
@@ -91,7 +87,7 @@ func syncDisk(dir string) error {
 }
 
 type merger struct {
-	delivery *Delivery
+	store    *Store
 	staging  string // has the arrived files of the project, and its name
 	prevails bool
 	loser    string // the server whose versions are set aside
@@ -99,10 +95,10 @@ type merger struct {
 	result   api.DataMoveResult
 }
 
-func (d *Delivery) newMerger(in api.DataMove, staging string, paths []string) *merger {
-	m := &merger{delivery: d, staging: staging, prevails: in.Prevails, loser: in.From, deployed: make(map[string]bundle.PackedFile)}
+func (d *Store) newMerger(in api.DataMove, staging string, paths []string) *merger {
+	m := &merger{store: d, staging: staging, prevails: in.Prevails, loser: in.From, deployed: make(map[string]bundle.PackedFile)}
 	if in.Prevails {
-		m.loser = d.opts.Cluster.Node
+		m.loser = d.opts.Node
 	}
 	m.result.Folder = filepath.Join(d.opts.Folder, leftoverFolder, filepath.Base(staging),
 		foldername.Of(m.loser)+"-"+formatNow()+supersededSuffix)
@@ -114,7 +110,7 @@ func (d *Delivery) newMerger(in api.DataMove, staging string, paths []string) *m
 }
 
 func (m *merger) mergePath(name string) error {
-	root, rel := m.delivery.locateData(filepath.Base(m.staging), name)
+	root, rel := m.store.locateData(filepath.Base(m.staging), name)
 	st, err := rights.Lstat(filepath.Join(m.staging, name))
 	if err == nil {
 		err = errors.Join(createFolder(root, traverseOnly), makeFolders(root, path.Dir(rel), int(st.Uid), int(st.Gid)))
@@ -148,7 +144,7 @@ func (m *merger) mergeEntry(name, to string) error {
 func (m *merger) mergeFolder(name, to string) error {
 	entries, err := rights.Names(filepath.Join(m.staging, name))
 	entries = slices.DeleteFunc(entries, func(entry string) bool { // a journal goes where its database does
-		return appdata.TrimJournal(entry) != entry && isSQLite(filepath.Join(m.staging, name, appdata.TrimJournal(entry)))
+		return TrimJournal(entry) != entry && isSQLite(filepath.Join(m.staging, name, TrimJournal(entry)))
 	})
 	for _, entry := range entries {
 		if err == nil {
@@ -159,7 +155,7 @@ func (m *merger) mergeFolder(name, to string) error {
 }
 
 func (m *merger) setAside(name, version string) error {
-	keptAt, err := m.delivery.leftovers.moveInWith(moveWithJournals, version, m.result.Folder, name)
+	keptAt, err := m.store.leftovers.moveInWith(moveWithJournals, version, m.result.Folder, name)
 	m.result.ConflictCount++
 	if len(m.result.Conflicts) < maxListedConflicts {
 		m.result.Conflicts = append(m.result.Conflicts, api.DataConflict{Path: name, Node: m.loser, KeptAt: keptAt})

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"path/filepath"
@@ -18,9 +18,9 @@ import (
 type writtenFunc func(rel string, mtime time.Time) bool
 
 // newWrittenFunc returns the writtenFunc for a release folder. If the deployed files are no longer known, every file counts as written.
-func (d *Delivery) newWrittenFunc(f supervisor.Files) writtenFunc {
+func (d *Store) newWrittenFunc(f supervisor.Files) writtenFunc {
 	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's manifest of unpacked files suffices
-	deployed, _ := d.chunks.ModTimes(name, d.parallelPath(f.Folder, manifestsFolder))
+	deployed, _ := d.chunks.ModTimes(name, d.ParallelPath(f.Folder, ManifestsFolder))
 	return func(rel string, mtime time.Time) bool {
 		deployedAt, known := deployed[rel]
 		return !known || deployedAt != mtime.UnixMilli()
@@ -28,7 +28,7 @@ func (d *Delivery) newWrittenFunc(f supervisor.Files) writtenFunc {
 }
 
 // listWritten returns the files that the app has written into a release folder, currently located at dir.
-func (d *Delivery) listWritten(f supervisor.Files, dir string) (out []string, err error) {
+func (d *Store) listWritten(f supervisor.Files, dir string) (out []string, err error) {
 	parent, err := rights.OpenFolder(filepath.Dir(dir), 0)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func modTime(s unix.Stat_t) time.Time { return time.Unix(s.Mtim.Unix()) }
 const maxLostPaths = 5
 
 // listLostPaths returns, for a deploy's warning, some of the old release's data that is neither shared with the next nor can be kept.
-func (d *Delivery) listLostPaths(old supervisor.Files, shared []string) []string {
+func (d *Store) listLostPaths(old supervisor.Files, shared []string) []string {
 	old.Shared = slices.Concat(old.Shared, shared)
 	found := d.scans.scan(old)
 	keepable, lost := splitKeepable(found.Paths, old)

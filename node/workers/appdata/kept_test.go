@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"bytes"
@@ -39,7 +39,7 @@ func (r *release) write(files ...string) *release {
 // expectNote checks that the deploy is told text, followed by the path of a file with the other version.
 func (r *release) expectNote(text, otherVersion string) {
 	r.t.Helper()
-	notes := r.d.State(r.app).Notes
+	notes := r.d.ListNotes(r.path(""))
 	_, rest, found := strings.Cut(strings.Join(notes, "\n"), text)
 	if !found {
 		r.t.Fatalf("the notes %q lack %q", notes, text)
@@ -63,8 +63,8 @@ func TestUndeclaredDataOutlastsDeployAndRollback(t *testing.T) {
 	save(t, second.path("db.json"), "2")
 	second.write("key", "k").exit()
 	first.start().expect("public/app.js", "old", "db.json", "2", "orders/2", "early", "key", "k")
-	if len(d.Warnings())+len(d.State(second.app).Notes) > 0 {
-		t.Error(d.Warnings(), d.State(second.app).Notes)
+	if len(d.Warnings())+len(d.ListNotes(second.path(""))) > 0 {
+		t.Error(d.Warnings(), d.ListNotes(second.path("")))
 	}
 }
 

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"encoding/json"
@@ -62,7 +62,7 @@ func (h *handoverManager) loadUsage(folder string) (*usage, error) {
 	u := &usage{Last: make(map[string]supervisor.Files), project: project}
 	text, err := os.ReadFile(h.usageFile(u))
 	if errors.Is(err, fs.ErrNotExist) {
-		h.inferUsage(u, h.delivery.opts.Config())
+		h.inferUsage(u, h.store.opts.Config())
 	} else if err = errors.Join(err, json.Unmarshal(text, u)); err != nil {
 		return nil, fmt.Errorf("read %s: %w", h.usageFile(u), err)
 	}
@@ -87,10 +87,10 @@ func (h *handoverManager) loadUsage(folder string) (*usage, error) {
 // inferUsage reconstructs the usage for folders from older meshnode versions, which kept none and linked shared paths while unpacking. This
 // version always saves the usage before unpacking.
 func (h *handoverManager) inferUsage(u *usage, c *spec.Cluster) {
-	for name, app := range h.delivery.deployedApps(c) {
-		current, _ := c.For(app, h.delivery.opts.Cluster.Node)
+	for name, app := range h.store.ListDeployed(c) {
+		current, _ := c.For(app, h.store.opts.Node)
 		for _, past := range append(slices.Clone(c.History[name]), spec.Past{App: app}) {
-			f := h.delivery.Files(past.App)
+			f := h.store.Files(past.App)
 			if filepath.Base(filepath.Dir(f.Folder)) != u.project || !pathExists(f.Folder) {
 				continue
 			}
@@ -98,14 +98,14 @@ func (h *handoverManager) inferUsage(u *usage, c *spec.Cluster) {
 				u.Folders = append(u.Folders, f)
 			}
 			if past.Refused == "" && past.App.Release <= current.Release {
-				u.Last[name] = h.delivery.Files(past.App) // a separate copy: f.Shared is later modified in place
+				u.Last[name] = h.store.Files(past.App) // a separate copy: f.Shared is later modified in place
 			}
 		}
 	}
 }
 
 func (h *handoverManager) usageFile(u *usage) string {
-	return filepath.Join(h.delivery.opts.Folder, usageFolder, u.project)
+	return filepath.Join(h.store.opts.Folder, usageFolder, u.project)
 }
 
 func (h *handoverManager) saveUsage(u *usage) error {
@@ -167,5 +167,5 @@ func (h *handoverManager) addUsedFolders(c *spec.Cluster, folders map[string]boo
 
 // withProject is withUsage by the name of the project's folder.
 func (h *handoverManager) withProject(project string, fn func(*usage) error) error {
-	return h.withUsage(filepath.Join(h.delivery.opts.Folder, releasesFolder, project, "any"), fn)
+	return h.withUsage(filepath.Join(h.store.opts.Folder, ReleasesFolder, project, "any"), fn)
 }

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -9,7 +9,7 @@ import (
 )
 
 func TestEmptyMountPointIsNoticed(t *testing.T) {
-	d, paths := openDelivery(t), []string{"data", "uploads"}
+	d, paths := openStore(t), []string{"data", "uploads"}
 	uploads := filepath.Join(d.opts.Folder, sharedFolder, "shop", "uploads")
 	// /proc stands for another disk: it is always another file system, and a mount would need root.
 	if err := errors.Join(os.MkdirAll(filepath.Dir(uploads), 0o700), os.Symlink("/proc", uploads)); err != nil {

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -22,7 +22,7 @@ import (
 // path's home in the project's shared folder, and each release has a symlink to it. An app that saves by renaming replaces the link, so the
 // new file must be moved home. DESIGN.md has the rules.
 type handoverManager struct {
-	delivery *Delivery
+	store *Store
 
 	mu       sync.Mutex                    // guards the fields below; held while shared paths are moved
 	usages   map[string]*usage             // each project's record of the release folders it has run in
@@ -34,7 +34,7 @@ type handoverManager struct {
 }
 
 // BeforeStart ensures that a worker about to start finds the app's latest data at each shared path.
-func (d *Delivery) BeforeStart(worker supervisor.Spec) error {
+func (d *Store) BeforeStart(worker supervisor.Spec) error {
 	if err := d.PrepareAccount(worker.Account); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (d *Delivery) BeforeStart(worker supervisor.Spec) error {
 }
 
 // Adopted registers a worker inherited from the previous node process.
-func (d *Delivery) Adopted(worker supervisor.Spec) {
+func (d *Store) Adopted(worker supervisor.Spec) {
 	d.handovers.mu.Lock()
 	defer d.handovers.mu.Unlock()
 	if f := d.handovers.workerFiles(worker); f.Folder != "" {
@@ -70,7 +70,7 @@ func (d *Delivery) Adopted(worker supervisor.Spec) {
 
 // workerFiles falls back on the working directory for workers started by an older meshnode version.
 func (h *handoverManager) workerFiles(worker supervisor.Spec) supervisor.Files {
-	releases := filepath.Join(h.delivery.opts.Folder, releasesFolder)
+	releases := filepath.Join(h.store.opts.Folder, ReleasesFolder)
 	rest, inReleases := strings.CutPrefix(worker.Dir+"/", releases+"/")
 	if parts := strings.SplitN(rest, "/", 3); worker.Account.Files.Folder == "" && inReleases && len(parts) == 3 {
 		return supervisor.Files{Folder: filepath.Join(releases, parts[0], parts[1]), AppDir: strings.TrimSuffix(parts[2], "/")}
@@ -80,7 +80,7 @@ func (h *handoverManager) workerFiles(worker supervisor.Spec) supervisor.Files {
 
 // AfterExit moves files that a worker saved by renaming to their homes. If the worker belonged to a rolled-back release, u.Last (the folder
 // in which each app last ran) reverts to the folder of the remaining workers.
-func (d *Delivery) AfterExit(worker supervisor.Spec) {
+func (d *Store) AfterExit(worker supervisor.Spec) {
 	h, exited := d.handovers, d.handovers.workerFiles(worker)
 	if exited.Folder == "" {
 		return
@@ -106,12 +106,12 @@ func (d *Delivery) AfterExit(worker supervisor.Spec) {
 
 func (h *handoverManager) logError(err error) {
 	if err != nil {
-		h.delivery.log.Error("a shared path stays in the folder of its release", "err", err)
+		h.store.log.Error("a shared path stays in the folder of its release", "err", err)
 	}
 }
 
 func (h *handoverManager) homePath(u *usage, name string) string {
-	return filepath.Join(h.delivery.opts.Folder, sharedFolder, u.project, name)
+	return filepath.Join(h.store.opts.Folder, sharedFolder, u.project, name)
 }
 
 // syncToShared moves the files and folders that replaced links to their homes. In a conflict the older release wins, as it was serving.
@@ -131,7 +131,7 @@ func (h *handoverManager) syncToShared(u *usage) (err error) {
 				continue
 			}
 			err = errors.Join(err, h.followRotation(u, f, name))
-			setAside := h.delivery.leftovers.setAsideFunc(f.Folder)
+			setAside := h.store.leftovers.setAsideFunc(f.Folder)
 			if mode.IsRegular() && !moved[name] { // an ordinary save, so keep just one older version
 				setAside = func(home string) error { return moveSafely(home, home+".older") }
 			}
@@ -234,7 +234,7 @@ func (h *handoverManager) switchFolder(u *usage, worker supervisor.Spec) error {
 // listSourceFolders returns the last release folders of all apps that will share a path. Other apps count because a migration or a new app
 // may start before the app that has the data.
 func (h *handoverManager) listSourceFolders(u *usage, worker supervisor.Spec, name string) (out []*supervisor.Files) {
-	c := h.delivery.opts.Config()
+	c := h.store.opts.Config()
 	apps := slices.DeleteFunc(slices.Sorted(maps.Keys(u.Last)), func(app string) bool {
 		return app == worker.App || !slices.Contains(nextSharedPaths(c, app), name)
 	})
@@ -295,7 +295,7 @@ func (h *handoverManager) relocateHome(u *usage, worker supervisor.Spec, name st
 	if f == nil || rel == "" || !slices.Contains(f.Shared, prev) || slices.Contains(next.Shared, prev) {
 		return nil
 	}
-	setAside := h.delivery.leftovers.setAsideFunc(last.Folder)
+	setAside := h.store.leftovers.setAsideFunc(last.Folder)
 	return editSharedPath(h.homePath(u, ""), rel, h.homePath(u, name), func(s *sharedPath) error { return s.moveToHome(setAside) })
 }
 
@@ -319,7 +319,7 @@ func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name str
 	return editSharedPath(f.Folder, rel, h.homePath(u, name), func(s *sharedPath) (err error) {
 		switch target := s.dir.LinkTarget(s.name); {
 		case hasEntry(s.homeDir, s.homeName):
-			err = s.replaceWithLink(h.delivery.leftovers.rescueFunc(s, f, rel))
+			err = s.replaceWithLink(h.store.leftovers.rescueFunc(s, f, rel))
 		case target != "" && !filepath.IsAbs(target): // a link within the project leads to the same files in each release
 		case !spec.LooksLikeFile(name) && (s.isLinked() || !hasEntry(s.dir, s.name)):
 			err = errors.Join(s.homeDir.Mkdir(s.homeName, 0o755, owner, group), h.mergeAndLink(u, s, f, rel))
@@ -336,7 +336,7 @@ func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name str
 
 // mergeAndLink moves files that the home lacks into it, and links the path. Conflicting app-written files go to the leftover folder.
 func (h *handoverManager) mergeAndLink(u *usage, s *sharedPath, f supervisor.Files, rel string) error {
-	setAside, rescue := h.delivery.leftovers.setAsideFunc(f.Folder), h.delivery.leftovers.rescueFunc(s, f, rel)
+	setAside, rescue := h.store.leftovers.setAsideFunc(f.Folder), h.store.leftovers.rescueFunc(s, f, rel)
 	if !hasEntry(s.homeDir, s.homeName) && isSQLite(filepath.Join(f.Folder, rel)) && hasWriter(filepath.Join(f.Folder, rel)) {
 		u.MovedInUse = maps.Collect(maps.All(u.MovedInUse))
 		u.MovedInUse[rel] = f.Folder

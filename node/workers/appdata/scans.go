@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"fmt"
@@ -10,7 +10,6 @@ import (
 
 	"meshnode/node/bundle"
 	"meshnode/node/supervisor"
-	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -19,15 +18,15 @@ const maxNotes = 10
 
 // scanCache scans release folders for data, and remembers what it knows of each until the folder is gone.
 type scanCache struct {
-	delivery *Delivery
-	ownData  atomic.Pointer[map[string][]string] // see Delivery.OwnData
+	store   *Store
+	ownData atomic.Pointer[map[string][]string] // see Store.OwnData
 
 	mu      sync.Mutex // guards folders
 	folders map[string]*folderScan
 }
 
 type folderScan struct {
-	baseline  *appdata.Baseline
+	baseline  *Baseline
 	paths     []string
 	scannedAt time.Time
 	notes     []string
@@ -50,27 +49,27 @@ func (c *scanCache) forgetRemoved() {
 }
 
 // loadBaseline returns nil if the release's files are no longer known.
-func (c *scanCache) loadBaseline(f supervisor.Files) (baseline *appdata.Baseline) {
+func (c *scanCache) loadBaseline(f supervisor.Files) (baseline *Baseline) {
 	c.withFolder(f.Folder, func(s *folderScan) { baseline = s.baseline })
 	name, err := bundle.ParseName(f.Bundle)
 	if baseline != nil || err != nil {
 		return baseline
 	}
-	times, err := c.delivery.chunks.ModTimes(name, c.delivery.parallelPath(f.Folder, manifestsFolder))
+	times, err := c.store.chunks.ModTimes(name, c.store.ParallelPath(f.Folder, ManifestsFolder))
 	if err != nil {
 		return nil
 	}
-	baseline = appdata.NewBaseline(times, f.AppDir)
+	baseline = NewBaseline(times, f.AppDir)
 	c.withFolder(f.Folder, func(s *folderScan) { s.baseline = baseline })
 	return baseline
 }
 
-func (c *scanCache) scan(f supervisor.Files) appdata.Result {
+func (c *scanCache) scan(f supervisor.Files) Result {
 	baseline := c.loadBaseline(f)
 	if baseline == nil {
-		return appdata.Result{IsPartial: true}
+		return Result{IsPartial: true}
 	}
-	return appdata.Scan(f.Folder, baseline)
+	return Scan(f.Folder, baseline)
 }
 
 // listRecent returns the data that a folder had a moment ago. A rollout asks many times a second.

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"cmp"
@@ -15,7 +15,6 @@ import (
 	"meshnode/node/bundle/backup"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
-	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -27,11 +26,11 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 	if len(u.Kept) == 0 {
 		return nil
 	}
-	baseline, seeds := cmp.Or(h.delivery.scans.loadBaseline(f), &appdata.Baseline{}), sharedState{seeded: u.Seeded}
+	baseline, seeds := cmp.Or(h.store.scans.loadBaseline(f), &Baseline{}), sharedState{seeded: u.Seeded}
 	for queue := slices.Clone(u.Kept); len(queue) > 0; queue = queue[1:] {
 		name := queue[0]
 		switch {
-		case h.delivery.isOtherUsers(f, name):
+		case h.store.isOtherUsers(f, name):
 		case !baseline.HasPrograms(name) || isInAny(name, f.Shared):
 			links = append(links, name)
 		default:
@@ -40,7 +39,7 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 				links, entries = append(links, name), nil
 			}
 			for _, entry := range entries {
-				isSideFile := appdata.TrimJournal(entry) != entry || strings.HasSuffix(entry, ".older")
+				isSideFile := TrimJournal(entry) != entry || strings.HasSuffix(entry, ".older")
 				if !isSideFile && backup.HasData(h.homePath(u, ""), name+"/"+entry, seeds.isSeeded) {
 					queue = append(queue, name+"/"+entry)
 				}
@@ -51,7 +50,7 @@ func (h *handoverManager) listLinks(u *usage, f supervisor.Files) (links []strin
 }
 
 // isOtherUsers reports whether an app with another user than the folder's has data at the same path.
-func (d *Delivery) isOtherUsers(f supervisor.Files, name string) bool {
+func (d *Store) isOtherUsers(f supervisor.Files, name string) bool {
 	project := filepath.Base(filepath.Dir(f.Folder))
 	home := filepath.Join(d.opts.Folder, sharedFolder, project, name)
 	return pathExists(home) && !haveSameOwner(f.Folder, home) && d.hasSeveralUsers(project)
@@ -75,7 +74,7 @@ func (h *handoverManager) linkKept(u *usage, f *supervisor.Files, name string, i
 		err = makeFolders(f.Folder, filepath.Dir(rel), owner, group)
 	}
 	if rel == "" || errors.Is(err, unix.ENOTDIR) {
-		h.delivery.scans.addNote(f.Folder, "the release has a file in place of the folder of %s, and does not see that data", name)
+		h.store.scans.addNote(f.Folder, "the release has a file in place of the folder of %s, and does not see that data", name)
 		return nil
 	}
 	if err = errors.Join(err, makeFolders(h.homePath(u, ""), filepath.Dir(name), owner, group)); err != nil {
@@ -94,7 +93,7 @@ func (h *handoverManager) linkKept(u *usage, f *supervisor.Files, name string, i
 			err = s.replaceWithLink(func(displaced string) error {
 				late := *s
 				late.name = displaced
-				return errors.Join(h.moveWritten(u, *f, late, name, false), h.delivery.leftovers.rescueFunc(s, *f, rel)(displaced))
+				return errors.Join(h.moveWritten(u, *f, late, name, false), h.store.leftovers.rescueFunc(s, *f, rel)(displaced))
 			})
 		}
 		if err != nil {
@@ -108,7 +107,7 @@ func (h *handoverManager) linkKept(u *usage, f *supervisor.Files, name string, i
 // moveWritten moves the written files at a path into its existing home, unless another worker has written them there too. The home of a
 // new path is from a time when it was declared, and so gives way.
 func (h *handoverManager) moveWritten(u *usage, f supervisor.Files, s sharedPath, name string, isNew bool) error {
-	baseline, seeds := h.delivery.scans.loadBaseline(f), sharedState{seeded: u.Seeded}
+	baseline, seeds := h.store.scans.loadBaseline(f), sharedState{seeded: u.Seeded}
 	st, err := s.dir.Stat(".")
 	if err != nil || baseline == nil || fileType(s.dir, s.name) != fileType(s.homeDir, s.homeName) {
 		return err
@@ -125,12 +124,12 @@ func (h *handoverManager) moveWritten(u *usage, f supervisor.Files, s sharedPath
 		return isInside
 	}
 	return walkFiles(s.dir, []string{s.name}, "", func(found string, mtime time.Time) error {
-		file := appdata.TrimJournal(found)
+		file := TrimJournal(found)
 		rel := name + strings.TrimPrefix(file, s.name)
 		if !baseline.IsWritten(name+strings.TrimPrefix(found, s.name), mtime) || !pathExists(filepath.Join(s.dir.Path(), file)) {
 			return nil
 		}
-		setAside, hasData := h.delivery.leftovers.setAsideFunc(f.Folder), backup.HasData(h.homePath(u, ""), rel, seeds.isSeeded)
+		setAside, hasData := h.store.leftovers.setAsideFunc(f.Folder), backup.HasData(h.homePath(u, ""), rel, seeds.isSeeded)
 		if hasData && (!isNew || u.isDeclared(rel)) || isInOtherDatabase(rel) {
 			return nil
 		} else if !hasData {
@@ -153,14 +152,14 @@ func (h *handoverManager) forgetRemoved(u *usage, f *supervisor.Files, links map
 		if pathExists(filepath.Join(f.Folder, name)) || !u.isUndeclared(name) {
 			continue
 		}
-		if isRefused || appdata.IsInOutput(name) {
+		if isRefused || IsInOutput(name) {
 			f.Shared = slices.DeleteFunc(slices.Clone(f.Shared), func(other string) bool { return other == name }) // it is linked again
 			continue
 		}
 		err = moveToLink(home, f.Folder, links)
 		hasRenamed = hasRenamed || !pathExists(home)
 		if err == nil && pathExists(home) {
-			_, err = h.delivery.leftovers.moveInWith(moveWithJournals, home, f.Folder, name)
+			_, err = h.store.leftovers.moveInWith(moveWithJournals, home, f.Folder, name)
 		}
 		if err != nil {
 			return hasRenamed, err
@@ -185,7 +184,7 @@ func (h *handoverManager) followRotation(u *usage, f supervisor.Files, name stri
 	if h.mirrored[h.homePath(u, name)] || !u.isUndeclared(name) {
 		return nil
 	}
-	return moveToLink(h.homePath(u, name), f.Folder, h.delivery.scans.scan(f).Links)
+	return moveToLink(h.homePath(u, name), f.Folder, h.store.scans.scan(f).Links)
 }
 
 func (h *handoverManager) unlinkEverywhere(u *usage, name string) {

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"crypto/sha256"
@@ -15,7 +15,6 @@ import (
 	"meshnode/node/bundle"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
-	"meshnode/node/workers/appdata"
 )
 
 // A kept path may hold files of the release too. They follow the running release, unless the app has changed them. Callers hold mu.
@@ -28,7 +27,7 @@ type deployedVersion struct {
 	IsData bool `json:"is_data,omitempty"`
 }
 
-func (d *Delivery) selectFiles(bundleName string, paths []string) ([]bundle.PackedFile, error) {
+func (d *Store) selectFiles(bundleName string, paths []string) ([]bundle.PackedFile, error) {
 	name, err := bundle.ParseName(bundleName)
 	if err != nil || len(paths) == 0 {
 		return nil, err
@@ -44,7 +43,7 @@ func (d *Delivery) selectFiles(bundleName string, paths []string) ([]bundle.Pack
 
 // addKept records kept paths, and the files that they began with in a bundle.
 func (h *handoverManager) addKept(u *usage, bundleName string, paths []string) error {
-	files, _ := h.delivery.selectFiles(bundleName, paths) // without the bundle, every file counts as the app's
+	files, _ := h.store.selectFiles(bundleName, paths) // without the bundle, every file counts as the app's
 	if u.Deployed == nil {
 		u.Deployed = make(map[string]deployedVersion)
 	}
@@ -76,7 +75,7 @@ func (h *handoverManager) updateDeployed(u *usage, release supervisor.Files, isS
 		return nil
 	}
 	links := slices.DeleteFunc(slices.Clone(folder.Shared), func(name string) bool { return !u.isUndeclared(name) })
-	files, err := h.delivery.selectFiles(release.Bundle, links)
+	files, err := h.store.selectFiles(release.Bundle, links)
 	st, statErr := rights.Lstat(release.Folder)
 	if err != nil || statErr != nil {
 		return errors.Join(err, statErr)
@@ -94,8 +93,8 @@ func (h *handoverManager) updateDeployed(u *usage, release supervisor.Files, isS
 	}
 	for _, f := range files {
 		switch {
-		case u.isDeclared(f.Path), appdata.TrimJournal(f.Path) != f.Path: // a laptop's journal would damage the database
-		case isStep && appdata.IsCode(f.Path):
+		case u.isDeclared(f.Path), TrimJournal(f.Path) != f.Path: // a laptop's journal would damage the database
+		case isStep && IsCode(f.Path):
 		case f.Mode.IsRegular():
 			err = errors.Join(err, up.updateFile(f))
 		case f.Mode.IsDir():
@@ -126,7 +125,7 @@ func (up fileUpdater) isAsDeployed(rel string, version deployedVersion) bool {
 
 func (up fileUpdater) removeFile(rel string, version deployedVersion) (err error) {
 	if up.isAsDeployed(rel, version) && !slices.Contains(up.u.Kept, rel) {
-		_, err = up.h.delivery.leftovers.moveIn(up.h.homePath(up.u, rel), up.folder, rel)
+		_, err = up.h.store.leftovers.moveIn(up.h.homePath(up.u, rel), up.folder, rel)
 	}
 	if err == nil && !version.IsData {
 		delete(up.u.Deployed, rel)
@@ -135,7 +134,7 @@ func (up fileUpdater) removeFile(rel string, version deployedVersion) (err error
 }
 
 func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
-	d, home := up.h.delivery, up.h.homePath(up.u, f.Path)
+	d, home := up.h.store, up.h.homePath(up.u, f.Path)
 	old, isKnown := up.u.Deployed[f.Path]
 	next := deployedVersion{ID: f.ID(), Sum: old.Sum, IsData: old.IsData}
 	if next.ID != old.ID {
@@ -145,15 +144,15 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 	switch {
 	case err != nil, next.Sum == old.Sum:
 	case hasSum(home, next.Sum): // the operator has copied the app's file into the project
-		next.IsData = !appdata.IsCode(f.Path) && !isInAny(f.Path, up.u.Restored)
+		next.IsData = !IsCode(f.Path) && !isInAny(f.Path, up.u.Restored)
 	case up.isAsDeployed(f.Path, old), !pathExists(home) && !isInDatabaseFolder(up.h.homePath(up.u, ""), f.Path):
 		_, err = up.replaceFile(f, up.folder)
-	case appdata.IsCode(f.Path) && isKnown && !appdata.HoldsUploads(f.Path):
+	case IsCode(f.Path) && isKnown && !HoldsUploads(f.Path):
 		other, err = up.replaceFile(f, up.folder+supersededSuffix)
 		d.scans.addNote(up.folder, "the app and the release have both changed %s: the release's version is used, and the app's is %s",
 			f.Path, other)
 	default:
-		next.IsData, other = isKnown, filepath.Join(d.parallelPath(up.folder, leftoverFolder)+".deployed", f.Path)
+		next.IsData, other = isKnown, filepath.Join(d.ParallelPath(up.folder, leftoverFolder)+".deployed", f.Path)
 		err = errors.Join(createFolder(filepath.Dir(other), 0o700), up.writeFile(f, other))
 		d.scans.addNote(up.folder, "the app and the release have both changed %s: the app's version is used, and the release's is %s",
 			f.Path, other)
@@ -177,11 +176,11 @@ func (up fileUpdater) replaceFile(f bundle.PackedFile, folder string) (previous 
 			return errors.Join(err, s.dir.RemoveAll(s.name))
 		}
 		if s.dir.Exchange(s.name, s.homeDir, s.homeName) == nil {
-			previous, err = up.h.delivery.leftovers.moveIn(temp, folder, f.Path)
+			previous, err = up.h.store.leftovers.moveIn(temp, folder, f.Path)
 			return err
 		}
 		if hasEntry(s.homeDir, s.homeName) { // the file system has no atomic exchange
-			previous, err = up.h.delivery.leftovers.moveIn(home, folder, f.Path)
+			previous, err = up.h.store.leftovers.moveIn(home, folder, f.Path)
 		}
 		if err != nil {
 			return err
@@ -208,16 +207,16 @@ func (up fileUpdater) writeFile(f bundle.PackedFile, name string) error {
 // noteIgnoredCode tells the deploy of code that the next release does not get: what the app has changed in the last one, and what the
 // next one has changed in a declared shared path.
 func (h *handoverManager) noteIgnoredCode(u *usage, last, next supervisor.Files) {
-	d := h.delivery
+	d := h.store
 	found := d.scans.scan(last)
 	for _, rel := range found.ChangedCode {
 		if !isInAny(rel, found.Paths) {
 			d.scans.addNote(next.Folder, "the app has written code, %s: only the release's version is used, and the app's moves to %s",
-				rel, d.parallelPath(last.Folder, leftoverFolder))
+				rel, d.ParallelPath(last.Folder, leftoverFolder))
 		}
 	}
 	files, _ := d.selectFiles(next.Bundle, next.Shared) // best effort
-	files = slices.DeleteFunc(files, func(f bundle.PackedFile) bool { return !f.Mode.IsRegular() || !appdata.IsCode(f.Path) })
+	files = slices.DeleteFunc(files, func(f bundle.PackedFile) bool { return !f.Mode.IsRegular() || !IsCode(f.Path) })
 	for _, f := range files[:min(len(files), maxKeptPaths)] {
 		sum, err := f.Sum()
 		if err == nil && !hasSum(h.homePath(u, f.Path), sum) {
@@ -236,7 +235,7 @@ func isInDatabaseFolder(root, rel string) bool {
 }
 
 func isDatabaseFolder(dir string) bool {
-	return appdata.IsDatabaseFolder(func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil })
+	return IsDatabaseFolder(func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil })
 }
 
 func hasSum(name string, want bundle.Name) bool {

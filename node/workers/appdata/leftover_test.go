@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ func TestLimitOfLeftFilesSparesSharedData(t *testing.T) {
 	}
 	d.AfterExit(r.worker)
 	var files []string
-	for i, size := range []int64{1, maxKeptBytes, 1} { // sparse files, oldest first
+	for i, size := range []int64{1, maxLeftoverBytes, 1} { // sparse files, oldest first
 		file := filepath.Join(d.opts.Folder, leftoverFolder, "shop", string(rune('a'+i)), "log")
 		write(t, file, "")
 		made := time.Now().AddDate(1, 0, i)
@@ -32,7 +32,7 @@ func TestLimitOfLeftFilesSparesSharedData(t *testing.T) {
 		t.Errorf("only the large file should be gone: %v %v %v", pathExists(files[0]), pathExists(files[1]), pathExists(files[2]))
 	}
 	expectSetAside(t, d, "1.jpg", "picture")
-	restarted := &leftoverStore{delivery: d}
+	restarted := &leftoverStore{store: d}
 	if restarted.pruneOldest(); len(restarted.listWarnings()) != 1 {
 		t.Errorf("after a restart the warnings are %v", restarted.listWarnings())
 	}

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -23,13 +23,13 @@ import (
 // release is an unpacked folder, and the worker that runs in it.
 type release struct {
 	t      *testing.T
-	d      *Delivery
+	d      *Store
 	app    spec.App
 	worker supervisor.Spec
 }
 
 // unpackShop unpacks a release of the app shop without starting it. files are pairs of name and contents.
-func unpackShop(t *testing.T, d *Delivery, shared []string, files ...string) *release {
+func unpackShop(t *testing.T, d *Store, shared []string, files ...string) *release {
 	t.Helper()
 	texts := map[string]string{"unique": t.TempDir()}
 	for pair := range slices.Chunk(files, 2) {
@@ -37,10 +37,10 @@ func unpackShop(t *testing.T, d *Delivery, shared []string, files ...string) *re
 	}
 	name := packFiles(t, d, texts)
 	app := deployedApp(spec.Bundle{Name: name.String(), Project: "shop", SharedPaths: shared})
-	dir := d.releaseDir(app)
+	dir := d.ReleaseDir(app)
 	_, err := d.handovers.beginUnpacking(app.Name, dir)
-	target := bundle.Target{Dir: dir, Owner: -1, Concurrency: 1, Manifest: d.parallelPath(dir, manifestsFolder)}
-	if err = errors.Join(err, createSharedDir(d.sharedDir(app), -1, -1), d.chunks.Unpack(t.Context(), name, target)); err != nil {
+	target := bundle.Target{Dir: dir, Owner: -1, Concurrency: 1, Manifest: d.ParallelPath(dir, ManifestsFolder)}
+	if err = errors.Join(err, createSharedDir(d.SharedDir(app), -1, -1), d.chunks.Unpack(t.Context(), name, target)); err != nil {
 		t.Fatal(err)
 	}
 	return &release{t: t, d: d, app: app, worker: supervisor.Spec{App: app.Name, Account: supervisor.Account{Files: d.Files(app)}}}
@@ -61,7 +61,7 @@ func (r *release) asApp(app string) *release {
 }
 
 func (r *release) path(name string) string       { return filepath.Join(r.worker.Account.Files.Folder, name) }
-func (r *release) sharedPath(name string) string { return filepath.Join(r.d.sharedDir(r.app), name) }
+func (r *release) sharedPath(name string) string { return filepath.Join(r.d.SharedDir(r.app), name) }
 
 // save replaces a file by renaming a temporary file over it, as many libraries do.
 func save(t *testing.T, path, text string) {
@@ -82,7 +82,7 @@ func expectText(t *testing.T, want string, paths ...string) {
 }
 
 // expectSetAside checks that exactly one warning names a displaced version of a shared path, and checks its contents.
-func expectSetAside(t *testing.T, d *Delivery, name, want string) {
+func expectSetAside(t *testing.T, d *Store, name, want string) {
 	t.Helper()
 	warnings := d.Warnings()
 	if len(warnings) != 1 {
@@ -92,10 +92,10 @@ func expectSetAside(t *testing.T, d *Delivery, name, want string) {
 	expectText(t, want, filepath.Join(path, name))
 }
 
-// openUnwatched returns a delivery whose file watcher is closed, so shared paths are synced only when workers start and exit.
-func openUnwatched(t *testing.T) *Delivery {
+// openUnwatched returns a store whose file watcher is closed, so shared paths are synced only when workers start and exit.
+func openUnwatched(t *testing.T) *Store {
 	t.Helper()
-	d := openDelivery(t)
+	d := openStore(t)
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -143,7 +143,7 @@ func TestDeletedFileStaysDeleted(t *testing.T) {
 }
 
 func TestHomeFollowsEachSave(t *testing.T) {
-	r := unpackShop(t, openDelivery(t), []string{"db.json"}).start()
+	r := unpackShop(t, openStore(t), []string{"db.json"}).start()
 	watcher, err := fsnotify.NewWatcher()
 	if err == nil {
 		defer watcher.Close()
@@ -175,7 +175,7 @@ func TestTwoVersionsAreBothKept(t *testing.T) {
 }
 
 func TestReplacedFolder(t *testing.T) {
-	d := openDelivery(t)
+	d := openStore(t)
 	first := unpackShop(t, d, []string{"uploads"}).start()
 	write(t, first.path("uploads/1.jpg"), "picture")
 	if err := os.Remove(first.path("uploads")); err != nil {
@@ -187,7 +187,7 @@ func TestReplacedFolder(t *testing.T) {
 }
 
 func TestFirstSharingUnderARunningApp(t *testing.T) {
-	d := openDelivery(t)
+	d := openStore(t)
 	old := unpackShop(t, d, nil).start()
 	write(t, old.path("uploads/1.jpg"), "picture")
 	write(t, old.path("data/app.db"), "pages")
@@ -346,8 +346,8 @@ func TestAppMovesWithinItsProject(t *testing.T) {
 func TestFolderOfAnOlderVersion(t *testing.T) {
 	d := openUnwatched(t)
 	old := deployedApp(spec.Bundle{Name: strings.Repeat("1", 64), Project: "shop", SharedPaths: []string{"db.json"}})
-	write(t, filepath.Join(d.sharedDir(old), "db.json"), "250 ms ago")
-	write(t, filepath.Join(d.releaseDir(old), "db.json"), "now")
+	write(t, filepath.Join(d.SharedDir(old), "db.json"), "250 ms ago")
+	write(t, filepath.Join(d.ReleaseDir(old), "db.json"), "now")
 	d.opts.Config = func() *spec.Cluster { return &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"shop": old})} }
 	expectText(t, "now", unpackShop(t, d, []string{"db.json"}).start().path("db.json"))
 }
@@ -355,7 +355,7 @@ func TestFolderOfAnOlderVersion(t *testing.T) {
 func TestWhichAppsStopFirst(t *testing.T) {
 	for name, want := range map[string]bool{"db.json": true, "later.json": true, "nedb.db": true, "app.db": false, ".env": false,
 		"uploads": false} {
-		d, files := openDelivery(t), []string{"db.json", "{}", "nedb.db", "{}", "app.db", "SQLite format 3\x00", ".env", "A=b"}
+		d, files := openStore(t), []string{"db.json", "{}", "nedb.db", "{}", "app.db", "SQLite format 3\x00", ".env", "A=b"}
 		first := unpackShop(t, d, []string{name}, files...).start()
 		if stopFirst, moves := d.NeedsStopFirst(first.app); stopFirst != want || moves {
 			t.Errorf("a reload with %s: %t, %t", name, stopFirst, moves)
@@ -367,7 +367,7 @@ func TestWhichAppsStopFirst(t *testing.T) {
 }
 
 func TestLinksOfTheAppMoveNothing(t *testing.T) {
-	d, foreign := openDelivery(t), t.TempDir()
+	d, foreign := openStore(t), t.TempDir()
 	write(t, filepath.Join(foreign, "keep"), "not the app's")
 	if err := os.Symlink(foreign, unpackShop(t, d, nil).start().path("cfg")); err != nil {
 		t.Fatal(err)
@@ -397,7 +397,7 @@ func TestFilesOfRootGoToTheNewUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can give files to other users")
 	}
-	d, foreign := openDelivery(t), filepath.Join(t.TempDir(), "own")
+	d, foreign := openStore(t), filepath.Join(t.TempDir(), "own")
 	old := unpackShop(t, d, []string{"data"}, "data/rows", "x", "data/theirs", "x").start()
 	write(t, foreign, "root's")
 	next := unpackShop(t, d, []string{"data"})
@@ -445,36 +445,6 @@ func TestKilledDuringHandOvers(t *testing.T) {
 		d.AfterExit(r.worker)
 		expectText(t, strconv.Itoa(saves), r.path("db.json"), r.sharedPath("db.json"))
 	}
-}
-
-// All files that an app wrote into its release folder are preserved after the app is deleted.
-func TestAllWrittenFilesAreLeft(t *testing.T) {
-	d := openUnwatched(t)
-	r := unpackShop(t, d, []string{"db.json"}, "server.js", "x").start()
-	written := []string{"cache/a.jpg", "logs/3.log"}
-	for _, name := range append(written, "db.json", "uploads/geocache.jpg") {
-		save(t, r.path(name), "data")
-	}
-	left := d.parallelPath(r.path(""), leftoverFolder)
-	write(t, filepath.Join(left, written[0]), "of an earlier use of the folder")
-	d.AfterExit(r.worker)
-	d.collector.collectGarbage(&spec.Cluster{ID: "c"})
-	expectText(t, "data", filepath.Join(left+"-2", written[0]), filepath.Join(left, written[1]), r.sharedPath("db.json"),
-		r.sharedPath("uploads/geocache.jpg"))
-	expectText(t, "of an earlier use of the folder", filepath.Join(left, written[0]))
-	if pathExists(filepath.Join(left, "server.js")) || pathExists(r.path("")) {
-		t.Error("a deployed file is kept")
-	}
-}
-
-func TestFolderStaysUntilItsFilesAreTaken(t *testing.T) {
-	d := openDelivery(t)
-	old := unpackShop(t, d, nil).start() // the server then misses more deploys than the history has
-	write(t, old.path("uploads/1.jpg"), "picture")
-	d.AfterExit(old.worker)
-	next := unpackShop(t, d, []string{"uploads"})
-	d.collector.collectGarbage(&spec.Cluster{ID: "c", Apps: spec.NewApps(map[string]spec.App{"shop": next.app})})
-	expectText(t, "picture", next.start().path("uploads/1.jpg"))
 }
 
 // Rotating a log renames only the link, so the shared folder holds the only copy of the old lines.

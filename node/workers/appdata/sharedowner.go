@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"cmp"
@@ -26,7 +26,7 @@ type chownPlan struct {
 	clusterIsolated bool
 }
 
-func (d *Delivery) planChown(folder string, to isolation.User, paths []string) chownPlan {
+func (d *Store) planChown(folder string, to isolation.User, paths []string) chownPlan {
 	c := chownPlan{dataFolder: d.opts.Folder, dir: filepath.Join(d.opts.Folder, sharedFolder, folder),
 		exemptUIDs: d.listConfiguredUIDs(folder),
 		change:     rights.OwnerChange{From: []uint32{0}, UID: to.UID, GID: to.GID}}
@@ -36,8 +36,8 @@ func (d *Delivery) planChown(folder string, to isolation.User, paths []string) c
 		!slices.Contains(c.exemptUIDs, uint32(uid)) {
 		c.change.From = append(c.change.From, uint32(uid))
 	}
-	for _, app := range d.deployedApps(d.opts.Config()) {
-		if d.sharedDir(app) == c.dir && app.Process.User == "" {
+	for _, app := range d.ListDeployed(d.opts.Config()) {
+		if d.SharedDir(app) == c.dir && app.Process.User == "" {
 			paths = slices.Concat(paths, app.Bundle.SharedPaths)
 		}
 	}

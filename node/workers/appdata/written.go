@@ -1,7 +1,6 @@
-package delivery
+package appdata
 
 import (
-	"context"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
 	"meshnode/node/text/foldername"
-	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -26,7 +24,7 @@ func (h *handoverManager) recordSeeded(u *usage, f supervisor.Files, paths ...st
 		return
 	}
 	name, _ := bundle.ParseName(f.Bundle) // on error, the folder's manifest of unpacked files suffices
-	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, manifestsFolder))
+	deployed, _ := h.store.chunks.ModTimes(name, h.store.ParallelPath(f.Folder, ManifestsFolder))
 	seeded := make(map[string]int64)
 	maps.Copy(seeded, u.Seeded)
 	for rel, mtime := range deployed {
@@ -45,7 +43,7 @@ func (h *handoverManager) forgetDroppedSeeds(u *usage, f supervisor.Files) {
 		return
 	}
 	name, _ := bundle.ParseName(f.Bundle)
-	deployed, _ := h.delivery.chunks.ModTimes(name, h.delivery.parallelPath(f.Folder, manifestsFolder))
+	deployed, _ := h.store.chunks.ModTimes(name, h.store.ParallelPath(f.Folder, ManifestsFolder))
 	u.Seeded = maps.Clone(u.Seeded) // callers of readShared may still hold the old map
 	maps.DeleteFunc(u.Seeded, func(rel string, _ int64) bool { _, has := deployed[rel]; return !has })
 }
@@ -64,7 +62,7 @@ func (s sharedState) isSeeded(rel string, mtime time.Time) bool {
 	return known && deployed == mtime.UnixMilli()
 }
 
-func (d *Delivery) readShared(projectFolder string) (s sharedState) {
+func (d *Store) readShared(projectFolder string) (s sharedState) {
 	h := d.handovers
 	h.logError(h.withProject(projectFolder, func(u *usage) error {
 		s = sharedState{seeded: u.Seeded, last: maps.Clone(u.Last), kept: u.Kept, since: u.Since}
@@ -82,7 +80,7 @@ func (d *Delivery) readShared(projectFolder string) (s sharedState) {
 }
 
 // hasUnsharedData reports whether an app's last release folder has written data at path that has yet to move to the shared folder.
-func (d *Delivery) hasUnsharedData(state sharedState, path string) bool {
+func (d *Store) hasUnsharedData(state sharedState, path string) bool {
 	for _, f := range state.last {
 		if rel, _ := findUnshared(f.Folder, path); rel != "" {
 			isWritten := d.newWrittenFunc(f)
@@ -96,7 +94,7 @@ func (d *Delivery) hasUnsharedData(state sharedState, path string) bool {
 
 // WrittenPaths returns this server's part of a spec.DataMap: the shared paths with files that did not come from a release, and the
 // undeclared data. It never returns nil.
-func (d *Delivery) WrittenPaths() map[string][]string {
+func (d *Store) WrittenPaths() map[string][]string {
 	written, own := make(map[string][]string), make(map[string][]string)
 	for project, declared := range d.listProjects() {
 		paths, data := d.scanProject(project, declared)
@@ -113,14 +111,14 @@ func (d *Delivery) WrittenPaths() map[string][]string {
 }
 
 // scanProject returns a project's part of WrittenPaths and of OwnData.
-func (d *Delivery) scanProject(project string, declared []string) (written, own []string) {
+func (d *Store) scanProject(project string, declared []string) (written, own []string) {
 	folder := foldername.Of(project)
 	state := d.readShared(folder)
-	dir, seeds := filepath.Join(d.opts.Folder, sharedFolder, folder), appdata.NewBaseline(state.seeded, "")
+	dir, seeds := filepath.Join(d.opts.Folder, sharedFolder, folder), NewBaseline(state.seeded, "")
 	written = append(d.listWrittenShared(project, state, declared), d.listFound(project, state, seeds)...)
 	written = written[:min(len(written), spec.MaxShared)]
 	for _, path := range written {
-		if spec.IsFound(path) || !spec.IsEnvFile(path) && appdata.HasData(dir, path, seeds) {
+		if spec.IsFound(path) || !spec.IsEnvFile(path) && HasData(dir, path, seeds) {
 			own = append(own, path)
 		}
 	}
@@ -128,7 +126,7 @@ func (d *Delivery) scanProject(project string, declared []string) (written, own 
 }
 
 // OwnData returns the last result of WrittenPaths, without the shared paths that hold only caches or logs, or are on a network disk.
-func (d *Delivery) OwnData() map[string][]string {
+func (d *Store) OwnData() map[string][]string {
 	own := d.scans.ownData.Load()
 	if own == nil {
 		return nil
@@ -142,9 +140,9 @@ func MayWriteData(app spec.App) bool {
 }
 
 // isStaticProject reports whether a project has apps, and none of their releases has run a program that could write data.
-func (d *Delivery) isStaticProject(folder string) (hasApps bool) {
+func (d *Store) isStaticProject(folder string) (hasApps bool) {
 	c := d.opts.Config()
-	for name, app := range d.deployedApps(c) {
+	for name, app := range d.ListDeployed(c) {
 		if foldername.Of(app.Bundle.Project) != folder {
 			continue
 		}
@@ -157,7 +155,7 @@ func (d *Delivery) isStaticProject(folder string) (hasApps bool) {
 }
 
 // listProjects returns the projects that may have data here, with the shared paths that they declare or are known to have data in.
-func (d *Delivery) listProjects() map[string][]string {
+func (d *Store) listProjects() map[string][]string {
 	c, projects := d.opts.Config(), make(map[string][]string)
 	for _, name := range d.SharedFolders() { // includes deleted projects whose folder name is the project name
 		if name == foldername.Of(name) && spec.ValidateName(name) == nil {
@@ -165,15 +163,15 @@ func (d *Delivery) listProjects() map[string][]string {
 		}
 	}
 	for project, servers := range c.Data {
-		projects[project] = slices.DeleteFunc(slices.Clone(servers[d.opts.Cluster.Node]), spec.IsFound)
+		projects[project] = slices.DeleteFunc(slices.Clone(servers[d.opts.Node]), spec.IsFound)
 	}
-	for _, app := range d.deployedApps(c) {
+	for _, app := range d.ListDeployed(c) {
 		if MayWriteData(app) {
 			projects[app.Bundle.Project] = append(projects[app.Bundle.Project], app.Bundle.SharedPaths...)
 		}
 	}
 	// A project may have been deleted before its data was recorded.
-	names, _ := rights.Names(filepath.Join(d.opts.Folder, releasesFolder))
+	names, _ := rights.Names(filepath.Join(d.opts.Folder, ReleasesFolder))
 	for _, name := range names {
 		_, hasSource := c.Sources[name]
 		if projects[name] == nil && hasSource && len(c.AppsOf(name)) == 0 {
@@ -183,16 +181,16 @@ func (d *Delivery) listProjects() map[string][]string {
 	return projects
 }
 
-func (d *Delivery) listWrittenShared(project string, state sharedState, paths []string) []string {
+func (d *Store) listWrittenShared(project string, state sharedState, paths []string) []string {
 	dir, unmounted := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project)), d.findUnmounted(foldername.Of(project), paths)
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(slices.Concat(paths, state.paths)))), func(path string) bool {
-		isOffline := slices.Contains(unmounted, path) && slices.Contains(d.opts.Config().Data[project][d.opts.Cluster.Node], path)
+		isOffline := slices.Contains(unmounted, path) && slices.Contains(d.opts.Config().Data[project][d.opts.Node], path)
 		return !isOffline && !backup.HasData(dir, path, state.isSeeded) && !d.hasUnsharedData(state, path)
 	})
 }
 
 // listFound returns a project's undeclared data, whether it is kept already or still in a release folder.
-func (d *Delivery) listFound(project string, state sharedState, seeds *appdata.Baseline) (found []string) {
+func (d *Store) listFound(project string, state sharedState, seeds *Baseline) (found []string) {
 	dir := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project))
 	add := func(place, path string) {
 		if len(found) < spec.MaxShared && spec.ValidateShared(path) == nil && (place == spec.FoundInHome || !isDeclared(state.last, path)) {
@@ -203,7 +201,7 @@ func (d *Delivery) listFound(project string, state sharedState, seeds *appdata.B
 		add(spec.FoundInHome, path)
 	}
 	for _, path := range state.kept {
-		if len(found) < spec.MaxShared && appdata.HasData(dir, path, seeds) {
+		if len(found) < spec.MaxShared && HasData(dir, path, seeds) {
 			add(spec.FoundInRelease, path)
 		}
 	}
@@ -216,19 +214,19 @@ func (d *Delivery) listFound(project string, state sharedState, seeds *appdata.B
 	return found
 }
 
-func (d *Delivery) listHomeData(folder string) []string { return d.scanHome(folder).Paths }
+func (d *Store) listHomeData(folder string) []string { return d.scanHome(folder).Paths }
 
-func (d *Delivery) scanHome(folder string) appdata.Result {
+func (d *Store) scanHome(folder string) Result {
 	if d.userHome(folder) == "" {
-		return appdata.Result{}
+		return Result{}
 	}
-	return appdata.Scan(d.userHome(folder), appdata.NewHomeBaseline())
+	return Scan(d.userHome(folder), NewHomeBaseline())
 }
 
 // FindEmptyDataFolder returns a folder that an app has made for its data and not filled yet, as a path of a spec.DataMap, or "".
-func (d *Delivery) FindEmptyDataFolder(ctx context.Context, app spec.App) string {
+func (d *Store) FindEmptyDataFolder(app spec.App) string {
 	folder := d.scans.scan(d.Files(app)).EmptyFolder
-	if folder != "" && !d.HasFile(ctx, app.Bundle, folder) {
+	if folder != "" && !d.isDeployed(app.Bundle, folder) {
 		return spec.FoundInRelease + "/" + folder
 	}
 	folder = d.scanHome(foldername.Of(app.Bundle.Project)).EmptyFolder
@@ -236,4 +234,9 @@ func (d *Delivery) FindEmptyDataFolder(ctx context.Context, app spec.App) string
 		return ""
 	}
 	return spec.FoundInHome + "/" + folder
+}
+
+func (d *Store) isDeployed(b spec.Bundle, rel string) bool {
+	files, _ := d.selectFiles(b.Name, []string{rel}) // in doubt, the app has made it
+	return len(files) > 0
 }

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -15,11 +15,11 @@ import (
 )
 
 // Isolation returns the manager of per-project system users, which may be nil.
-func (d *Delivery) Isolation() *isolation.Manager { return d.opts.Isolation }
+func (d *Store) Isolation() *isolation.Manager { return d.opts.Isolation }
 
 // AccountOf returns an app's system user, which may not exist yet, and the location of its files. Decide reports whether projects get users
 // of their own, and fixes that choice until a restart. An app with a zero Bundle was not deployed and runs in place.
-func (d *Delivery) AccountOf(app spec.App) supervisor.Account {
+func (d *Store) AccountOf(app spec.App) supervisor.Account {
 	a := supervisor.Account{User: app.Process.User, Group: app.Process.Group, Files: d.Files(app)}
 	if !d.opts.Isolation.Decide() || app.Process.ManagesCluster || app.Bundle.IsZero() && a.User != "" {
 		return a
@@ -33,7 +33,7 @@ func (d *Delivery) AccountOf(app spec.App) supervisor.Account {
 }
 
 // PrepareRights creates an app's user if necessary and returns its credentials; nil means the node's own.
-func (d *Delivery) PrepareRights(app spec.App) (*rights.User, error) {
+func (d *Store) PrepareRights(app spec.App) (*rights.User, error) {
 	a := d.AccountOf(app)
 	var err error
 	switch {
@@ -49,7 +49,7 @@ func (d *Delivery) PrepareRights(app spec.App) (*rights.User, error) {
 }
 
 // prepareOwner is like PrepareRights, but returns the IDs for new files; -1 means the node's own.
-func (d *Delivery) prepareOwner(app spec.App) (owner, group int, err error) {
+func (d *Store) prepareOwner(app spec.App) (owner, group int, err error) {
 	user, err := d.PrepareRights(app)
 	if user == nil || err != nil {
 		return -1, -1, err
@@ -58,17 +58,17 @@ func (d *Delivery) prepareOwner(app spec.App) (owner, group int, err error) {
 }
 
 // prepareProject creates a project's user and restricts the project's folders to that user's group.
-func (d *Delivery) prepareProject(folder string) (isolation.User, error) {
+func (d *Store) prepareProject(folder string) (isolation.User, error) {
 	u, err := d.opts.Isolation.PrepareUser(isolation.ProjectUser(folder))
 	if err != nil {
 		return u, err
 	}
 	d.logChownError(isolation.MakeGroupFolder(filepath.Join(d.opts.Folder, sharedFolder, folder), u.GID, 0o770))
-	return u, isolation.MakeGroupFolder(filepath.Join(d.opts.Folder, releasesFolder, folder), u.GID, 0o750)
+	return u, isolation.MakeGroupFolder(filepath.Join(d.opts.Folder, ReleasesFolder, folder), u.GID, 0o750)
 }
 
 // PrepareAccount creates the user of a process that is about to start, and makes it the owner of the release and shared files.
-func (d *Delivery) PrepareAccount(a supervisor.Account) error {
+func (d *Store) PrepareAccount(a supervisor.Account) error {
 	if a.Project.Name == "" {
 		return nil
 	}
@@ -89,14 +89,14 @@ func (d *Delivery) PrepareAccount(a supervisor.Account) error {
 }
 
 // logChownError only warns, so that the app still starts: a network disk may deny root and yet allow the app's user.
-func (d *Delivery) logChownError(err error) {
+func (d *Store) logChownError(err error) {
 	if err != nil {
 		d.log.Warn("shared files keep their owner, so their project may be unable to write them", "err", err)
 	}
 }
 
 // mapRestoredOwner assigns restored files to the project's user, unless an app is, or may later be, configured to run as the saved owner.
-func (d *Delivery) mapRestoredOwner(folder string, saved backup.Owner) (backup.Owner, error) {
+func (d *Store) mapRestoredOwner(folder string, saved backup.Owner) (backup.Owner, error) {
 	if !d.opts.Isolation.Decide() {
 		return saved, nil
 	}
@@ -109,8 +109,8 @@ func (d *Delivery) mapRestoredOwner(folder string, saved backup.Owner) (backup.O
 	return backup.Owner{UID: u.UID, GID: u.GID}, err
 }
 
-func (d *Delivery) hasProject(folder string) bool {
-	for _, app := range d.deployedApps(d.opts.Config()) {
+func (d *Store) hasProject(folder string) bool {
+	for _, app := range d.ListDeployed(d.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder {
 			return true
 		}
@@ -118,8 +118,8 @@ func (d *Delivery) hasProject(folder string) bool {
 	return false
 }
 
-func (d *Delivery) listConfiguredUIDs(folder string) (ids []uint32) {
-	for _, app := range d.deployedApps(d.opts.Config()) {
+func (d *Store) listConfiguredUIDs(folder string) (ids []uint32) {
+	for _, app := range d.ListDeployed(d.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder && app.Process.User != "" {
 			if uid, _, _ := supervisor.LookupOwner(supervisor.Account{User: app.Process.User}); uid > 0 {
 				ids = append(ids, uint32(uid))
@@ -129,9 +129,9 @@ func (d *Delivery) listConfiguredUIDs(folder string) (ids []uint32) {
 	return ids
 }
 
-func (d *Delivery) hasSeveralUsers(folder string) bool {
+func (d *Store) hasSeveralUsers(folder string) bool {
 	users := make(map[string]bool)
-	for _, app := range d.deployedApps(d.opts.Config()) {
+	for _, app := range d.ListDeployed(d.opts.Config()) {
 		if foldername.Of(app.Bundle.Project) == folder && !app.Process.ManagesCluster {
 			users[app.Process.User] = true
 		}
@@ -140,14 +140,14 @@ func (d *Delivery) hasSeveralUsers(folder string) bool {
 }
 
 // userHome returns the home folder of a project's user, or "" if projects share the node's.
-func (d *Delivery) userHome(folder string) string {
+func (d *Store) userHome(folder string) string {
 	if !d.opts.Isolation.IsOn() {
 		return ""
 	}
 	return d.opts.Isolation.Home(isolation.ProjectUser(folder))
 }
 
-func (d *Delivery) prepareUserHome(folder string) (string, error) {
+func (d *Store) prepareUserHome(folder string) (string, error) {
 	if !d.opts.Isolation.Decide() {
 		return "", errors.New("the project has no home folder of its own on this server; first run: meshnode isolate")
 	}

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -11,7 +11,6 @@ import (
 
 	"meshnode/node/supervisor"
 	"meshnode/node/text/foldername"
-	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 	"meshnode/store/wholefile"
 )
@@ -21,39 +20,39 @@ import (
 
 const anyFolder = "any" // the receipt of a project that has no files to lose
 
-func (d *Delivery) locateReceipt(project string) string {
+func (d *Store) locateReceipt(project string) string {
 	return filepath.Join(d.opts.Folder, "receipts", foldername.Of(project))
 }
 
 // identifySharedFolder includes the birth time, because a new folder often gets the inode of a deleted one.
-func (d *Delivery) identifySharedFolder(project string) string {
+func (d *Store) identifySharedFolder(project string) string {
 	var st unix.Statx_t
 	dir := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project))
 	_ = unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_BTIME, &st) // an absent folder gives zeros
 	return fmt.Sprint(st.Ino, st.Btime.Sec, st.Btime.Nsec)
 }
 
-func (d *Delivery) readReceipt(project string) string {
+func (d *Store) readReceipt(project string) string {
 	text, _ := os.ReadFile(d.locateReceipt(project)) // absent on a new disk
 	return string(text)
 }
 
 // SelectValuable omits the paths whose loss needs no operator.
 func SelectValuable(paths []string) []string {
-	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !spec.IsFound(path) && appdata.IsDisposable(path) })
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !spec.IsFound(path) && IsDisposable(path) })
 }
 
 // IsCommon reports whether this server has what any other had at a path: it is on a network disk, or a .env file.
-func (d *Delivery) IsCommon(project, path string) bool {
+func (d *Store) IsCommon(project, path string) bool {
 	home := filepath.Join(d.opts.Folder, sharedFolder, foldername.Of(project), path)
-	return spec.IsEnvFile(path) && pathExists(home) || appdata.IsOnNetworkDisk(home)
+	return spec.IsEnvFile(path) && pathExists(home) || IsOnNetworkDisk(home)
 }
 
 // findVanished returns the recorded paths that are not among the present ones, unless the app has deleted them. It renews the receipt.
-func (d *Delivery) findVanished(project string, present []string) (vanished []string) {
+func (d *Store) findVanished(project string, present []string) (vanished []string) {
 	c, receipt, folder := d.opts.Config(), d.readReceipt(project), d.identifySharedFolder(project)
 	if receipt != folder && receipt != anyFolder && c.UsesFolder(project) {
-		vanished = slices.DeleteFunc(SelectValuable(c.Data[project][d.opts.Cluster.Node]), spec.Bundle{SharedPaths: present}.Overlaps)
+		vanished = slices.DeleteFunc(SelectValuable(c.Data[project][d.opts.Node]), spec.Bundle{SharedPaths: present}.Overlaps)
 	}
 	if len(present) == 0 {
 		folder = anyFolder
@@ -69,8 +68,8 @@ func (d *Delivery) findVanished(project string, present []string) (vanished []st
 }
 
 // FindVanished returns the paths that this server has lost, as long as the cluster still records them under its name.
-func (d *Delivery) FindVanished(project string) spec.MissingData {
-	lost := spec.MissingData{Project: project, Node: d.opts.Cluster.Node, IsEmptied: true}
+func (d *Store) FindVanished(project string) spec.MissingData {
+	lost := spec.MissingData{Project: project, Node: d.opts.Node, IsEmptied: true}
 	if len(d.opts.Config().Data[project][lost.Node]) > 0 && d.readReceipt(project) != d.identifySharedFolder(project) {
 		present, _ := d.scanProject(project, d.listProjects()[project])
 		lost.Paths = d.findVanished(project, present)

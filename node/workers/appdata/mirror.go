@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -33,7 +33,7 @@ func (h *handoverManager) watchShared(u *usage) {
 				h.watched[path], err = f.Folder, h.watcher.Add(filepath.Dir(path))
 			}
 			if err != nil {
-				h.delivery.log.Warn("a shared file cannot be watched; its copy in the shared folder may lag until a worker ends",
+				h.store.log.Warn("a shared file cannot be watched; its copy in the shared folder may lag until a worker ends",
 					"err", err)
 			}
 		}
@@ -87,7 +87,7 @@ func linkIntoHome(s *sharedPath, from *rights.Folder, name, newName string) erro
 }
 
 // Close stops watching shared files.
-func (d *Delivery) Close() (err error) {
+func (d *Store) Close() (err error) {
 	h := d.handovers
 	h.mu.Lock()
 	watcher := h.watcher

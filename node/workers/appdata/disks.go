@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -13,13 +13,13 @@ import (
 )
 
 // disksFile returns the file that lists, one per line, a project's shared paths seen on a different disk than the data folder.
-func (d *Delivery) disksFile(project string) string {
+func (d *Store) disksFile(project string) string {
 	return filepath.Join(d.opts.Folder, "disks", project)
 }
 
 // findUnmounted records which shared paths are on another disk, and returns the recorded ones that no longer are. Without the record,
 // the mount point of a missing disk would look like a folder that the app has emptied.
-func (d *Delivery) findUnmounted(project string, paths []string) (unmounted []string) {
+func (d *Store) findUnmounted(project string, paths []string) (unmounted []string) {
 	var dataStat, st unix.Stat_t
 	if unix.Stat(d.opts.Folder, &dataStat) != nil {
 		return nil

@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -55,7 +55,7 @@ func (h *handoverManager) listWritable(u *usage) (folders []*supervisor.Files) {
 	var idle []*supervisor.Files
 	running := h.listRunning(u)
 	for _, name := range slices.Concat(u.Unscanned, h.listActive(u)) {
-		f := u.findFolder(filepath.Join(h.delivery.opts.Folder, releasesFolder, u.project, name))
+		f := u.findFolder(filepath.Join(h.store.opts.Folder, ReleasesFolder, u.project, name))
 		switch {
 		case f == nil || slices.Contains(folders, f) || slices.Contains(idle, f):
 		case strings.HasSuffix(name, managerSuffix) || isGone(f.Folder):
@@ -120,7 +120,7 @@ func (h *handoverManager) keepLateData(u *usage, starting supervisor.Files) (err
 	running := append(h.listRunning(u), starting)
 	for _, f := range u.Folders {
 		for app, last := range u.Last {
-			if last.Folder != f.Folder || h.delivery.opts.Config().Apps.Get(app).Restart.Off && len(h.running[app]) == 0 {
+			if last.Folder != f.Folder || h.store.opts.Config().Apps.Get(app).Restart.Off && len(h.running[app]) == 0 {
 				continue
 			}
 			if f.Bundle == u.DeployedFrom {
@@ -167,17 +167,17 @@ func (h *handoverManager) keepData(u *usage) (err error) {
 }
 
 func (h *handoverManager) keepDataOf(u *usage, f *supervisor.Files) error {
-	if h.delivery.isStaticProject(u.project) {
+	if h.store.isStaticProject(u.project) {
 		return nil
 	}
-	found := h.delivery.scans.scan(*f)
+	found := h.store.scans.scan(*f)
 	hasRenamed, err := h.forgetRemoved(u, f, found.Links)
 	if hasRenamed {
 		err = errors.Join(err, h.syncToShared(u))
-		found = h.delivery.scans.scan(*f)
+		found = h.store.scans.scan(*f)
 	}
 	paths, _ := splitKeepable(found.Paths, *f)
-	paths = slices.DeleteFunc(paths, func(name string) bool { return h.delivery.isOtherUsers(*f, name) })
+	paths = slices.DeleteFunc(paths, func(name string) bool { return h.store.isOtherUsers(*f, name) })
 	if err != nil || len(paths) == 0 {
 		return err
 	}

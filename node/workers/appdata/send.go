@@ -1,4 +1,4 @@
-package delivery
+package appdata
 
 import (
 	"errors"
@@ -16,7 +16,6 @@ import (
 	"meshnode/node/bundle/backup"
 	"meshnode/node/host/rights"
 	"meshnode/node/text/foldername"
-	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -37,7 +36,7 @@ func (m movableData) listPaths() []string {
 }
 
 // locateData returns the folder and the name in it of a path in a project's archive.
-func (d *Delivery) locateData(project, name string) (root, rel string) {
+func (d *Store) locateData(project, name string) (root, rel string) {
 	rel, isInHome := strings.CutPrefix(name, spec.FoundInHome+"/")
 	if isInHome {
 		return d.userHome(project), rel
@@ -45,7 +44,7 @@ func (d *Delivery) locateData(project, name string) (root, rel string) {
 	return filepath.Join(d.opts.Folder, sharedFolder, project), name
 }
 
-func (d *Delivery) findMovable(b spec.Bundle) (m movableData, _ error) {
+func (d *Store) findMovable(b spec.Bundle) (m movableData, _ error) {
 	project := foldername.Of(b.Project)
 	if err := d.keepForExport(project); err != nil {
 		return m, err
@@ -58,7 +57,7 @@ func (d *Delivery) findMovable(b spec.Bundle) (m movableData, _ error) {
 	found := slices.DeleteFunc(slices.Clone(state.kept), func(name string) bool { return isDeclared(state.last, name) })
 	m = movableData{shared: backup.Tree{Dir: dir, Found: found, OnlyPaths: true}, inHome: d.listHomeData(project), since: state.since}
 	for _, name := range slices.Concat(b.SharedPaths, found) {
-		if backup.HasData(dir, name, state.isSeeded) && !appdata.IsOnNetworkDisk(filepath.Join(dir, name)) {
+		if backup.HasData(dir, name, state.isSeeded) && !IsOnNetworkDisk(filepath.Join(dir, name)) {
 			m.shared.Paths = withPath(m.shared.Paths, name)
 		}
 	}
@@ -66,13 +65,13 @@ func (d *Delivery) findMovable(b spec.Bundle) (m movableData, _ error) {
 }
 
 // checkUnused fails if a process on this server may still write to the data.
-func (d *Delivery) checkUnused(b spec.Bundle, m movableData) error {
+func (d *Store) checkUnused(b spec.Bundle, m movableData) error {
 	hasFound := len(m.inHome) > 0 || slices.ContainsFunc(m.shared.Paths, func(name string) bool { return !isInAny(name, b.SharedPaths) })
 	return d.handovers.withProject(foldername.Of(b.Project), func(u *usage) error {
 		for _, f := range d.handovers.listRunning(u) {
 			if !strings.HasSuffix(f.Folder, managerSuffix) && (hasFound || slices.ContainsFunc(f.Shared, b.Overlaps)) {
 				return api.Errorf(api.CodeConflict, "repeat the command when it has ended", "a process of %s still runs on %s", b.Project,
-					d.opts.Cluster.Node)
+					d.opts.Node)
 			}
 		}
 		return nil
@@ -80,7 +79,7 @@ func (d *Delivery) checkUnused(b spec.Bundle, m movableData) error {
 }
 
 // MeasureData counts the files that SendData would send.
-func (d *Delivery) MeasureData(b spec.Bundle) (api.DataMoveResult, error) {
+func (d *Store) MeasureData(b spec.Bundle) (api.DataMoveResult, error) {
 	m, err := d.findMovable(b)
 	out := api.DataMoveResult{Since: m.since}
 	for _, name := range m.listPaths() {
@@ -97,7 +96,7 @@ func (d *Delivery) MeasureData(b spec.Bundle) (api.DataMoveResult, error) {
 }
 
 // SendData writes an archive of a project's undeclared data, and of the bundle's shared paths. It ends in a checksum only if it is whole.
-func (d *Delivery) SendData(b spec.Bundle, out io.Writer) error {
+func (d *Store) SendData(b spec.Bundle, out io.Writer) error {
 	m, err := d.findMovable(b)
 	if err = errors.Join(err, d.checkUnused(b, m)); err != nil {
 		return err
@@ -117,7 +116,7 @@ func (d *Delivery) SendData(b spec.Bundle, out io.Writer) error {
 }
 
 // ClearData moves the data that SendData has sent to the leftovers, so that no worker starts with an outdated copy.
-func (d *Delivery) ClearData(b spec.Bundle) (api.DataMoveResult, error) {
+func (d *Store) ClearData(b spec.Bundle) (api.DataMoveResult, error) {
 	m, err := d.findMovable(b)
 	if err = errors.Join(err, d.checkUnused(b, m)); err != nil {
 		return api.DataMoveResult{}, err
@@ -138,7 +137,7 @@ func (d *Delivery) ClearData(b spec.Bundle) (api.DataMoveResult, error) {
 }
 
 // clearPath moves a path to the leftovers. Of a folder, an empty one stays, because releases link to it.
-func (d *Delivery) clearPath(from, folder, name string) error {
+func (d *Store) clearPath(from, folder, name string) error {
 	st, err := rights.Lstat(from)
 	wasFolder := isFolder(from)
 	if err != nil {
