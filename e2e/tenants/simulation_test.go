@@ -138,7 +138,11 @@ func (c *simulation) Deploy(f Folder) (string, bool) {
 		app.Name = id.NameOf(app.Name)
 		old := current.Apps[cmp.Or(id.Renamed[app.Name], app.Name)]
 		app.Bundle.Project = cmp.Or(old.Bundle.Project, id.Project)
-		apps[i], _ = appfile.KeepOverrides(app, old)
+		resolved, err := appfile.Resolve(old, appfile.Given{File: &app})
+		if err != nil {
+			return err.Error(), false
+		}
+		apps[i] = resolved.App
 	}
 	return c.apply(rollout.NewPlan(current, apps, rollout.Options{Start: true, Project: id.Project, Source: &id.Source,
 		Renamed: id.Renamed, StopsRenamed: true, LeaveFiles: f.MayLeaveFiles}))

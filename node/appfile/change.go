@@ -53,8 +53,8 @@ func (r *recordingValue) IsBoolFlag() bool {
 	return ok && b.IsBoolFlag()
 }
 
-// ReplayOn returns a copy of the flags that changes app instead of creating a new one. The app's paths must exist on this machine.
-func (f *Flags) ReplayOn(app spec.App) (*Flags, error) {
+// replayOn returns a copy of the flags that changes app instead of creating a new one. The app's paths must exist on this machine.
+func (f *Flags) replayOn(app spec.App) (*Flags, error) {
 	out := NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
 	app = app.Clone()
 	out.Servers, out.instances, out.record.oldApp = f.Servers, "", &app

@@ -54,7 +54,7 @@ func TestOverrideChangesAndMarks(t *testing.T) {
 		{"-i -1", false, "refused"},
 		{"-env=", false, "refused"},
 	} {
-		app, err := parsedFlags(t, NewOverrideFlags, tt.line).ApplyOverrides(runningApp(), nil, tt.besideFile)
+		app, err := parsedFlags(t, NewOverrideFlags, tt.line).applyOverrides(runningApp(), nil, tt.besideFile)
 		got := fmt.Sprint(changedKeys(runningApp(), app), app.Overrides())
 		if err != nil {
 			got = "refused"
@@ -72,7 +72,7 @@ func TestOverridesOutlastTheFile(t *testing.T) {
 	}
 	file := spec.App{Env: map[string]string{"A": "2", "B": "1"}}
 	file.Placement = spec.Placement{Total: 1, Pinned: true}
-	got, hidden := KeepOverrides(file, old)
+	got, hidden := keepOverrides(file, old)
 	if d := spec.Diff(old, got); d != nil || fmt.Sprint(hidden) != "[env.A instances total]" {
 		t.Errorf("got differences %v and hidden keys %v", d, hidden)
 	}
@@ -90,10 +90,10 @@ func TestFlagsThatAreRemembered(t *testing.T) {
 	var old, app spec.App
 	old.Namespace, old.Process.User, old.Process.Group, app.Process.Group = "n", "u", "g", "h"
 	old.Bundle, app.Bundle.SharedPaths = spec.Bundle{Name: "x", Build: "b", SharedPaths: []string{"web/up", "web/db"}}, []string{"db"}
-	if got, want := fmt.Sprint(UnrecordedFlags(old, app, "web")), "[user=u namespace=n build=b shared=up]"; got != want {
+	if got, want := fmt.Sprint(inferFlags(old, app, "web")), "[user=u namespace=n build=b shared=up]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if got := UnrecordedFlags(old.WithStage("qa"), app, "web"); got != nil {
+	if got := inferFlags(old.WithStage("qa"), app, "web"); got != nil {
 		t.Errorf("got %v for an app that remembers its flags", got)
 	}
 }
@@ -107,7 +107,7 @@ func TestChangeForgetsOnlyWhatWasTyped(t *testing.T) {
 		"-root=": "[web.root]", "-client-ca=": "[web.client_ca]", "-assets /b=c": "[web.assets.folders./a]",
 		"-time=false": "[logs.date_format]", "-total=": "[placement.pinned placement.total]",
 	} {
-		f, err := parsedFlags(t, NewFlags, line).ReplayOn(app)
+		f, err := parsedFlags(t, NewFlags, line).replayOn(app)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -39,7 +39,7 @@ func TestChangeKeepsTheRestOfACommand(t *testing.T) {
 		{"", "new", "../old/a.js", nil, "/old [node --trace-gc /old/a.js x] 0"},
 		{"", ".", "new/a.js", nil, "/old [node --trace-gc /new/a.js] 1"},
 	} {
-		f, err := parsedFlags(t, NewFlags, tt.flags).ReplayOn(old)
+		f, err := parsedFlags(t, NewFlags, tt.flags).replayOn(old)
 		if err != nil {
 			t.Fatal(err)
 		}

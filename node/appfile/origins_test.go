@@ -49,7 +49,8 @@ func TestWhichValueWins(t *testing.T) {
 		old.Process.Typed = strings.Fields(c.saved)
 		flags := parsedFlags(t, NewFlags, c.flags)
 		flags.AllowOverrides()
-		app, _, err := Resolve(app, old, Given{Flags: flags})
+		resolved, err := Resolve(old, Given{Flags: flags, File: &app})
+		app = resolved.App
 		app.Bundle.Name = "uploaded"
 		values := map[string]string{}
 		for _, d := range spec.Diff(spec.App{}, app) {

@@ -46,9 +46,9 @@ func isVariable(arg string) bool { return strings.Contains(arg, "=") || strings.
 // IsEmpty reports whether no flag was given.
 func (f *Flags) IsEmpty() bool { return len(f.record.flags) == 0 }
 
-// ApplyOverrides applies the flags to app and marks each changed setting as an override. An empty value, or removing a variable, ends the
+// applyOverrides applies the flags to app and marks each changed setting as an override. An empty value, or removing a variable, ends the
 // override. If withFile is set, only variables and hosts apply, and hosts only if the app has some or was picked by ChooseSite.
-func (f *Flags) ApplyOverrides(app spec.App, environ []string, withFile bool) (spec.App, error) {
+func (f *Flags) applyOverrides(app spec.App, environ []string, withFile bool) (spec.App, error) {
 	out := NewFlags(flag.NewFlagSet("", flag.ContinueOnError))
 	out.app, out.instances, out.environ = app.Clone(), "", environ
 	marks := make(map[string]bool)

@@ -8,7 +8,7 @@ import (
 
 func TestOverriddenMaxIsReported(t *testing.T) {
 	old := spec.App{Name: "shop", Workers: 3}.WithOverride(spec.WorkersOverride, true)
-	if app, hidden := KeepOverrides(spec.App{Name: "shop"}, old); app.Workers != 3 || len(hidden) != 1 {
+	if app, hidden := keepOverrides(spec.App{Name: "shop"}, old); app.Workers != 3 || len(hidden) != 1 {
 		t.Errorf("%d workers, and %q is reported", app.Workers, hidden)
 	}
 }

@@ -4,47 +4,107 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"meshnode/store/spec"
 )
 
-// Given is what a command line says beside an app file.
+// Given is what a command says about an app. With neither File nor Script, its flags change the cluster's version.
 type Given struct {
 	Flags   *Flags // nil if the command has none
 	Environ []string
 
+	File   *spec.App // as the app file has it
+	Script *Script
+
+	// These accompany File:
 	Shared      []string
 	ResetShared bool    // Shared replaces the saved paths
 	Build       *string // nil if none was given
+	// KeepsInferred is asked about the flags that an early version may have used without saving them. It may be nil.
+	KeepsInferred func(old spec.App, flags []string) bool
+	Subdir        string // the app's folder within its workspace
 }
 
-// Resolve returns the app of a file with all its settings. The first of these wins: this command's flags, the overrides of old (the
-// cluster's version), the file, and the flags saved with old. overridden lists the keys whose value in the file has lost to an override.
-func Resolve(app, old spec.App, given Given) (_ spec.App, overridden []string, err error) {
+// Script is a program that is named in place of an app file.
+type Script struct {
+	Dir, Name string
+	Args      []string
+	// Main, for a further line of a Procfile, is the app whose variables and user it gets.
+	Main *spec.App
+}
+
+// Resolved is an app with all its settings.
+type Resolved struct {
+	App        spec.App
+	Overridden []string // keys whose value in the file has lost to an override
+	Warnings   []Warning
+}
+
+// Resolve combines what a command says with old, the cluster's version, which is zero for a new app. The first of these wins: the command's
+// flags, the overrides of old, the file, and the flags saved with old. Without a file, old supplies all that no flag names.
+func Resolve(old spec.App, given Given) (Resolved, error) {
+	switch {
+	case given.File != nil:
+		return resolveFile(old, given)
+	case given.Script != nil:
+		return resolveScript(old, given)
+	}
+	app, err := given.Flags.applyOverrides(old, given.Environ, false)
+	return Resolved{App: app}, err
+}
+
+func resolveFile(old spec.App, given Given) (Resolved, error) {
+	app := *given.File
+	inferred := inferFlags(old, app, given.Subdir)
+	if len(inferred) > 0 && given.KeepsInferred != nil && given.KeepsInferred(old, inferred) {
+		old.Process.Typed = inferred
+	}
 	saved := old.Saved()
 	saved.Flags, saved.ReplacedBy = given.Flags.mergeRemembered(saved.Flags), ""
-	if err := applyRemembered(&app, saved.Flags); err != nil {
-		return app, nil, err
+	err := applyRemembered(&app, saved.Flags)
+	if err != nil {
+		return Resolved{App: app}, err
 	}
 	saved.Shared = slices.DeleteFunc(saved.Shared,
 		func(path string) bool { return given.ResetShared || slices.Contains(given.Shared, path) })
 	saved.Shared = append(saved.Shared, given.Shared...)
 	for _, path := range saved.Shared {
 		if !slices.Contains(app.Bundle.SharedPaths, path) {
-			app.Bundle.SharedPaths = append(app.Bundle.SharedPaths, path)
+			app.Bundle.SharedPaths = append(slices.Clone(app.Bundle.SharedPaths), path)
 		}
 	}
 	if given.Build != nil {
 		saved.Build = *given.Build
 	}
 	app.Bundle.Build = cmp.Or(app.Bundle.Build, saved.Build)
-	app, overridden = KeepOverrides(app.WithSaved(saved), old)
+	var out Resolved
+	out.App, out.Overridden = keepOverrides(app.WithSaved(saved), old)
 	if given.Flags != nil && given.Flags.record.canOverride {
-		app, err = given.Flags.ApplyOverrides(app, given.Environ, true)
+		out.App, err = given.Flags.applyOverrides(out.App, given.Environ, true)
 	}
-	return app, overridden, err
+	return out, err
+}
+
+func resolveScript(old spec.App, given Given) (out Resolved, err error) {
+	flags, script := given.Flags, given.Script
+	if old.Name != "" {
+		flags, err = flags.replayOn(old)
+	}
+	if err != nil {
+		return Resolved{App: old}, err
+	}
+	out.App, out.Warnings, err = flags.App(script.Dir, given.Environ, script.Name, script.Args)
+	if err != nil || script.Main == nil {
+		return out, err
+	}
+	app, main := out.App, script.Main
+	app.Env, app.Process.SecretEnv = maps.Clone(main.Env), maps.Clone(main.Process.SecretEnv)
+	app.Process.User, app.Process.Group = main.Process.User, main.Process.Group
+	out.App, _ = keepOverrides(app, old)
+	return out, nil
 }
 
 // rememberedFlags lists the flags that apply to the apps of an app file and are stored with them for later commands.
@@ -101,9 +161,9 @@ func applyRemembered(app *spec.App, stored []string) error {
 	return err
 }
 
-// KeepOverrides carries the overrides of the running version, old, over to an app read from a file. hidden lists the keys whose value in
+// keepOverrides carries the overrides of the running version, old, over to an app read from a file. hidden lists the keys whose value in
 // the file is overridden. The caller must have compared the secrets already, so that unchanged ones are masked.
-func KeepOverrides(app, old spec.App) (_ spec.App, hidden []string) {
+func keepOverrides(app, old spec.App) (_ spec.App, hidden []string) {
 	for _, key := range old.Overrides() {
 		kept := app.WithSetting(key, old)
 		// For workers, the zero value is an explicit setting: max.
@@ -119,9 +179,9 @@ func KeepOverrides(app, old spec.App) (_ spec.App, hidden []string) {
 	return app, hidden
 }
 
-// UnrecordedFlags infers the flags that may have accompanied the app file if the deployed version, old, has none stored: they are the
+// inferFlags infers the flags that may have accompanied the app file if the deployed version, old, has none stored: they are the
 // options that old has and the file lacks. subdir is the app's folder within its workspace.
-func UnrecordedFlags(old, app spec.App, subdir string) (flags []string) {
+func inferFlags(old, app spec.App, subdir string) (flags []string) {
 	if old.Bundle.IsZero() || len(old.Process.Typed) > 0 { // not deployed from a folder, or its flags are stored (Typed)
 		return nil
 	}

@@ -115,10 +115,11 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 		LeaveFiles: f.leaveFiles, NamesServer: flags.IsSet("on-node")}, api.Apps{}
 	var wanted []spec.App
 	for _, old := range apps {
-		app, err := flags.ApplyOverrides(evidence.Yield(old, flags), c.environ, false)
+		resolved, err := appfile.Resolve(evidence.Yield(old, flags), appfile.Given{Flags: flags, Environ: c.environ})
 		if err != nil {
 			return &usageError{err: err}
 		}
+		app := resolved.App
 		for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 			if project.IsPublic(name) && app.Env[name] != old.Env[name] && !app.Bundle.IsZero() {
 				c.say("warning: %s is built into the pages of %s, so they get the new value only with the next deploy", name, app.Name)

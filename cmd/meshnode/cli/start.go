@@ -164,16 +164,13 @@ func (f *startFlags) over(ctx context.Context, c *console, client *api.Client, a
 	if err := refuseDeployed([]spec.App{app}, have); err != nil {
 		return app, err
 	}
-	flags, err := f.app.ReplayOn(old)
+	script := appfile.Script{Dir: c.dir, Name: in.args[0], Args: in.after}
+	resolved, err := appfile.Resolve(old, appfile.Given{Flags: f.app, Environ: c.environ, Script: &script})
+	c.newCaller(nil).LogWarnings(resolved.Warnings)
 	if err != nil {
 		return app, &usageError{err: err}
 	}
-	app, warnings, err := flags.App(c.dir, c.environ, in.args[0], in.after)
-	c.newCaller(nil).LogWarnings(warnings)
-	if err != nil {
-		return app, &usageError{err: err}
-	}
-	return app, release.MaskUnchangedSecrets(ctx, client, app)
+	return resolved.App, release.MaskUnchangedSecrets(ctx, client, resolved.App)
 }
 
 // known returns the apps that the words name, or nil when the first is none. The node is asked before files are looked

@@ -62,9 +62,9 @@ func (d *draft) readAndIdentify(ctx context.Context) (err error) {
 	folder.guessed = d.file.GuessedNames()
 	d.flags.ChooseSite(folder.apps, len(folder.allNames))
 	for i, app := range folder.apps {
-		withFlags, err := d.flags.ApplyOverrides(app, d.Environ, true)
+		withFlags, err := appfile.Resolve(spec.App{}, appfile.Given{Flags: d.flags, Environ: d.Environ, File: &app})
 		if err == nil { // resolveSettings reports the error
-			folder.apps[i] = withFlags
+			folder.apps[i] = withFlags.App
 		}
 	}
 	d.id, err = identifyProject(ctx, d.Client, d.withProjectFlag(folder))

@@ -57,20 +57,15 @@ func (d *draft) loadFromScript(ctx context.Context) error {
 	return err
 }
 
-func (d *draft) makeApp(recipe kinds.Recipe, old spec.App) (_ spec.App, err error) {
+func (d *draft) makeApp(recipe kinds.Recipe, old spec.App) (spec.App, error) {
 	if old.IsFileServer() && recipe.Kind != "" && recipe.Script != "" { // a static site has become a script
 		old.Mode, old.Web.Root, old.Workers = spec.ModeAuto, "", 0
 		d.setBasePath(&old, "")
 	}
-	flags := d.flags
-	if old.Name != "" {
-		flags, err = d.flags.ReplayOn(old)
-	}
-	if err != nil {
-		return old, err
-	}
-	app, warnings, err := flags.App(d.Dir, d.Environ, recipe.Script, recipe.Args)
-	d.LogWarnings(warnings)
+	script := appfile.Script{Dir: d.Dir, Name: recipe.Script, Args: recipe.Args}
+	resolved, err := appfile.Resolve(old, appfile.Given{Flags: d.flags, Environ: d.Environ, Script: &script})
+	d.LogWarnings(resolved.Warnings)
+	app := resolved.App
 	if !old.IsStaged() { // saved flags apply only to app files, but a stage's app may be selected by -name without -stage
 		app = app.WithSaved(spec.Saved{})
 	}

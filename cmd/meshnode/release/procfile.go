@@ -96,7 +96,7 @@ func (d *draft) addProcfileApps(ctx context.Context,
 		flags.Servers = d.flags.Servers
 		if known {
 			d.folder.Current[name] = old
-			flags, err = flags.ReplayOn(d.folder.Localize(old))
+			old = d.folder.Localize(old)
 		} else {
 			d.Logf("%s runs the line %s of the Procfile", name, process.Name)
 			err = errors.Join(flags.SetDefault("name", name), flags.SetDefault("total", "1"),
@@ -105,16 +105,15 @@ func (d *draft) addProcfileApps(ctx context.Context,
 		if err != nil {
 			return err
 		}
-		app, _, err := flags.App(d.Dir, d.Environ, process.Script, append([]string{}, process.Args...))
+		script := appfile.Script{Dir: d.Dir, Name: process.Script, Args: append([]string{}, process.Args...), Main: &web}
+		resolved, err := appfile.Resolve(old, appfile.Given{Flags: flags, Environ: d.Environ, Script: &script})
 		if err != nil {
 			return loadError{usagef("the line %s of the Procfile: %v", process.Name, err)}
 		}
-		app.Env, app.Process.SecretEnv = maps.Clone(web.Env), maps.Clone(web.Process.SecretEnv)
-		app.Process.User, app.Process.Group = web.Process.User, web.Process.Group
+		app := resolved.App
 		if !known && !process.IsStep() { // steps (run once per deploy) get their paths from ShareWithSteps
 			app.Bundle.SharedPaths = slices.DeleteFunc(slices.Clone(web.Bundle.SharedPaths), d.folder.MayBeSavedByRename)
 		}
-		app, _ = appfile.KeepOverrides(app, old)
 		if process.IsStep() {
 			d.folder.Apps = slices.Insert(d.folder.Apps, 0, app)
 		} else {

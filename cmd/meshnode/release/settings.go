@@ -13,13 +13,12 @@ import (
 
 func (d *draft) resolveSettings(ctx context.Context) error {
 	p := &d.folder
-	for _, app := range p.Apps {
-		d.inferSavedFlags(ctx, app)
-	}
-	given := appfile.Given{Flags: d.flags, Environ: d.Environ, Shared: d.Shared, ResetShared: d.ResetShared, Build: d.Build}
+	given := appfile.Given{Flags: d.flags, Environ: d.Environ, Shared: d.Shared, ResetShared: d.ResetShared, Build: d.Build,
+		Subdir: p.Subdir, KeepsInferred: func(old spec.App, flags []string) bool { return d.keepInferredFlags(ctx, old, flags) }}
 	withHosts := slices.Clone(p.Apps)
 	for i, app := range p.Apps {
-		withHosts[i], _ = appfile.KeepOverrides(app, p.Current[app.Name])
+		resolved, _ := appfile.Resolve(p.Current[app.Name], appfile.Given{File: &app}) // ResolveSettings reports the error
+		withHosts[i] = resolved.App
 	}
 	if !d.flags.ChooseSite(withHosts, len(d.file.header.Names)) && d.flags.IsSet("host") {
 		d.Logf("warning: -host is not used, as it is not clear which app is the site; give that app hosts in %s", p.File)
@@ -31,33 +30,31 @@ func (d *draft) resolveSettings(ctx context.Context) error {
 	return nil
 }
 
-// inferSavedFlags is for apps of early versions of meshnode, which stored neither the flags nor the origin of a deploy.
-func (d *draft) inferSavedFlags(ctx context.Context, app spec.App) {
-	old := d.folder.Current[app.Name]
-	flags := appfile.UnrecordedFlags(old, app, d.folder.Subdir)
-	if len(flags) == 0 {
-		return
-	}
+// keepInferredFlags is for apps of early versions of meshnode, which stored neither the flags nor the origin of a deploy.
+func (d *draft) keepInferredFlags(ctx context.Context, old spec.App, flags []string) bool {
 	desc, _ := api.Ask(ctx, d.Client, api.OpDescribe, api.None{}, old.Name) // in doubt, the flags are kept
-	if desc.From == "" {
-		d.Logf("%s keeps -%s from an earlier deploy; an empty value resets a flag", app.Name, strings.Join(flags, " -"))
-		old.Process.Typed = flags
-		d.folder.Current[app.Name] = old
+	if desc.From != "" {
+		return false
 	}
+	d.Logf("%s keeps -%s from an earlier deploy; an empty value resets a flag", old.Name, strings.Join(flags, " -"))
+	old.Process.Typed = flags
+	d.folder.Current[old.Name] = old
+	return true
 }
 
 // ResolveSettings gives the apps of a file what the flags of this and earlier commands have set.
 func (c Caller) ResolveSettings(ctx context.Context, apps []spec.App, current map[string]spec.App, given appfile.Given) error {
 	for i, app := range apps {
-		resolved, overridden, err := appfile.Resolve(app, current[app.Name], given)
+		given.File = &app
+		resolved, err := appfile.Resolve(current[app.Name], given)
 		if err != nil {
 			return err
 		}
-		if len(overridden) > 0 {
+		if len(resolved.Overridden) > 0 {
 			c.Logf("%s: the app file's %s is overridden by an earlier flag; to use the file's value, see: meshnode help change",
-				app.Name, strings.Join(overridden, ", "))
+				app.Name, strings.Join(resolved.Overridden, ", "))
 		}
-		apps[i] = resolved
+		apps[i] = resolved.App
 	}
 	return c.dropUnknownOwnPort(ctx, apps)
 }
