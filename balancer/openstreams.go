@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -84,6 +85,8 @@ type streamSet struct {
 
 	open  []*Stream
 	count int // with those that are ending
+	// hasSubscribers is set by the first stream that waits for news, as opposed to a long answer.
+	hasSubscribers bool
 	streamMeter
 	drain  *streams.Drain
 	mover  streams.Mover
@@ -122,6 +125,7 @@ func (r PickResult) BecomeStream(info StreamInfo) *Stream {
 	if c.worker != nil {
 		p.ledger.makeLong(c)
 		p.ledger.streams++
+		set.hasSubscribers = set.hasSubscribers || !info.IsEvents || info.IsAnnounced && info.End != nil
 	}
 	if set.count == 0 {
 		set.measuredAt, set.meanOpen = info.Now, 0
@@ -309,4 +313,18 @@ func (p *Picker) TimeSinceStreamed(worker string, now time.Time) (silence time.D
 		return 0, false
 	}
 	return now.Sub(w.streams.sentAt), true
+}
+
+// HasSubscribers reports whether visitors have opened a WebSocket or a lasting event stream on a worker.
+func (p *Picker) HasSubscribers(worker string, now time.Time) bool {
+	const longestAnswer = 45 * time.Second
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := p.ledger.workers[worker]
+	if w == nil {
+		return false
+	}
+	set := &w.streams
+	set.hasSubscribers = set.hasSubscribers || slices.ContainsFunc(set.open, func(s *Stream) bool { return now.Sub(s.info.Now) > longestAnswer })
+	return set.hasSubscribers
 }

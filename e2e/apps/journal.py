@@ -1,4 +1,7 @@
-"""Stores each entry of /write/ID in four places that no setting declares, and lists at /read those that all of them have."""
+"""Stores each entry of /write/ID in four places that no setting declares, and lists at /read those that all of them have.
+
+Without index.json, several processes can run it.
+"""
 import http.server, json, os, sqlite3
 
 VERSION = open("VERSION").read()
@@ -7,7 +10,7 @@ if VERSION == "broken":
 db = sqlite3.connect("journal.db", isolation_level=None, timeout=30)
 db.execute("pragma journal_mode=wal")
 db.execute("create table if not exists entries (id text, folder text)")
-index = json.load(open("index.json"))
+index = json.load(open("index.json")) if os.path.exists("index.json") else None
 
 
 def write(entry):
@@ -16,6 +19,8 @@ def write(entry):
         os.makedirs(name, exist_ok=True)
         open(f"{name}/{entry}", "w").close()
     db.execute("insert into entries values (?, ?)", (entry, folder))
+    if index is None:
+        return "stored"
     index.append(entry)
     with open("index.json.tmp", "w") as file:
         json.dump(index, file)
@@ -25,7 +30,7 @@ def write(entry):
 
 def read():
     rows = {entry for entry, folder in db.execute("select * from entries") if os.path.exists(f"{folder}/{entry}")}
-    return " ".join(["entries", *rows.intersection(index, os.listdir("public/uploads") if rows else [])])
+    return " ".join(["entries", *rows.intersection(rows if index is None else index, os.listdir("public/uploads") if rows else [])])
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

@@ -33,6 +33,7 @@ var fileCallExceptions = map[string]string{
 	"node/dataplane/unixsockets.go":       "within User.Do",
 	"node/workers/delivery/retire.go":     "folders of releases, whose parents are the node's",
 	"node/workers/appdata/leftover.go":    "a folder of the data folder that no worker may enter",
+	"node/workers/appdata/receive.go":     "a folder of the data folder that no worker may enter",
 	"node/workers/appdata/disks.go":       "a folder of the data folder that no worker may enter",
 	"node/workers/appdata/receipts.go":    "a folder of the data folder that no worker may enter",
 	"node/workers/appdata/usage.go":       "a folder of the data folder that no worker may enter",

@@ -4,7 +4,7 @@
 set -eu
 release=${1:-trixie}
 # Raise the number when the disks change.
-dir=${XDG_CACHE_HOME:-$HOME/.cache}/meshnode-tests/disks-1-$release
+dir=${XDG_CACHE_HOME:-$HOME/.cache}/meshnode-tests/disks-2-$release
 mkdir -p "$dir"
 echo "$dir"
 exec >&2 9>"$dir/lock"
@@ -22,11 +22,19 @@ chroot empty sh -ec '
   apt-get update
   apt-get install -y --download-only --no-install-recommends nodejs npm libatomic1 nginx-light ufw firewalld needrestart
   apt-get install -y --download-only postgresql redis-server
-  apt-get install -y --download-only --no-install-recommends patroni python3-etcd etcd-server etcd-client
+  apt-get install -y --download-only --no-install-recommends patroni python3-etcd etcd-server etcd-client pgloader
+  apt-get install -y --download-only --no-install-recommends "?name(^postgresql-.*-pgvector$)" || true # Debian 12 has none
   mkdir /mirror
   mv /var/cache/apt/archives/*.deb /mirror
   cd /mirror
   apt-ftparchive packages . >Packages
+  # /updates has what the security team has released since, if anything.
+  mkdir /updates
+  cd /updates
+  . /etc/os-release
+  echo "deb http://deb.debian.org/debian-security $VERSION_CODENAME-security main" >/etc/apt/sources.list
+  apt-get update
+  apt-get download "?name(^postgresql-[0-9]+$)" "?name(^postgresql-client-[0-9]+$)" "?name(^libpq5$)" || true
   echo "deb [trusted=yes] file:/mirror ./" >/etc/apt/sources.list
   rm -r /var/lib/apt/lists/*
   systemctl mask networking.service console-getty.service e2scrub_reap.service'

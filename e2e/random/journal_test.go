@@ -21,13 +21,18 @@ import (
 
 // TestNoConfirmedWriteIsLost runs operations and faults while a client writes to an app with undeclared files and SQLite rows. Without
 // flags it runs the quick operations once each.
-func TestNoConfirmedWriteIsLost(t *testing.T) {
+func TestNoConfirmedWriteIsLost(t *testing.T) { runJournal(t, 1) }
+
+// The same holds for an app on all cores of one server, which has no file that it replaces.
+func TestNoWriteOfSeveralWorkersIsLost(t *testing.T) { runJournal(t, 2) }
+
+func runJournal(t *testing.T, workers int) {
 	lab.Beside(t)
 	next := *seed
 	if suite.Full() && next == 0 {
 		next = uint64(time.Now().Unix())
 	}
-	j := startJournal(t, rand.New(rand.NewPCG(next, 0)))
+	j := startJournal(t, rand.New(rand.NewPCG(next, 0)), workers)
 	ctx, stop := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
 	defer writer.Wait()
@@ -57,12 +62,13 @@ type journal struct {
 	nodes    []*lab.Node
 	random   *rand.Rand
 	releases int
+	workers  int
 
 	mu        sync.Mutex // guards confirmed
 	confirmed []string
 }
 
-func startJournal(t *testing.T, random *rand.Rand) *journal {
+func startJournal(t *testing.T, random *rand.Rand, workers int) *journal {
 	t.Helper()
 	program, err := os.ReadFile(lab.App(t, "journal.py"))
 	if err != nil {
@@ -71,15 +77,25 @@ func startJournal(t *testing.T, random *rand.Rand) *journal {
 	if _, err := os.Stat("/usr/bin/python3"); err != nil {
 		t.Skip("no /usr/bin/python3: apt-get install python3")
 	}
-	j := &journal{lab: lab.New(t, 3), random: random}
-	j.nodes = j.lab.Cluster()
+	j := &journal{lab: lab.New(t, 3), random: random, workers: workers}
+	j.nodes = j.lab.Cluster("-cores", "2")
 	j.Shop = suite.Shop{T: t, Dir: filepath.Join(t.TempDir(), "journal"), N: j.nodes[0]}
 	j.Write("journal.py", string(program))
+	if workers > 1 {
+		j.placeOn(j.nodes[1].Name)
+		j.deployNext()
+		return j
+	}
 	j.Write("index.json", "[]")
 	j.Write("meshnode.yaml", "apps: [{ name: journal, script: journal.py, interpreter: /usr/bin/python3, total: 1, listen: 8080 }]")
 	j.deployNext()
 	suite.AwaitOutput(t, j.N, `"pinned": true`, "describe", "journal", "-json")
 	return j
+}
+
+func (j *journal) placeOn(server string) {
+	j.Write("meshnode.yaml", "apps: [{ name: journal, script: journal.py, interpreter: /usr/bin/python3, instances: max, listen: 8080, "+
+		"on: { node: "+server+" } }]")
 }
 
 func (j *journal) deployNext() {
@@ -108,9 +124,13 @@ func (j *journal) listOperations() map[string]func() {
 		"snapshot": func() { j.N.Must("snapshot", "save", "-shared", filepath.Join(j.T.TempDir(), "snapshot")) },
 		"move": func() {
 			from, _ := j.findWorker()
-			r := j.N.RunLong(j.Dir, "data", "move", "journal", "-to", j.nodes[(from+1+j.random.IntN(2))%3].Name)
+			to := j.nodes[(from+1+j.random.IntN(2))%3].Name
+			r := j.N.RunLong(j.Dir, "data", "move", "journal", "-to", to)
 			if r.Code != 0 {
 				j.T.Fatal(r.Err)
+			}
+			if j.workers > 1 {
+				j.placeOn(to)
 			}
 		},
 		"kill-worker": func() {
@@ -136,8 +156,8 @@ func (j *journal) listOperations() map[string]func() {
 func (j *journal) findWorker() (node, pid int) {
 	lab.Eventually(j.T, time.Minute, func() error {
 		workers, err := j.N.Workers()
-		if err != nil || len(workers) != 1 || workers[0].PID == 0 {
-			return fmt.Errorf("want one worker: %+v, %w", workers, err)
+		if err != nil || len(workers) != j.workers || workers[0].PID == 0 {
+			return fmt.Errorf("want %d workers: %+v, %w", j.workers, workers, err)
 		}
 		node, pid = slices.IndexFunc(j.nodes, func(n *lab.Node) bool { return n.Name == workers[0].Node }), workers[0].PID
 		return nil

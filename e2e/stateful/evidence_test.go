@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ import (
 
 const loginServer = `const sessions = new Map();
 require('http').createServer((q, r) => {
-  if (q.method !== 'POST') return r.end(sessions.get(q.headers.cookie) || 'nobody');
+  if (q.method !== 'POST') return r.end(sessions.get(q.headers.cookie?.split(';')[0]) || 'nobody');
   const cookie = 'id=' + Math.random();
   sessions.set(cookie, 'ann');
   r.setHeader('Set-Cookie', cookie).end();
@@ -37,7 +38,7 @@ func (s *sample) expectLoginToLast() {
 func TestLoginIsRemembered(t *testing.T) {
 	s := startSampleCluster(t).newSample(t, "shop", loginServer, "express-session")
 	preview := s.deploySite("-dry-run")
-	s.expectText(preview, "workers: one worker for shop (it keeps sessions in memory (express-session))")
+	s.expectText(preview, "workers: one worker for shop (it may keep sessions in memory (a guess from express-session))")
 	s.expectText(preview, "total (chosen by meshnode)")
 	first := s.deploySite()
 	s.expectLoginToLast()
@@ -56,9 +57,12 @@ func TestLoginIsRemembered(t *testing.T) {
 	s.expectText(s.deploy("-dry-run", "-i", "2"), "warning: shop may not work")
 	s.expectText(s.deploy("-dry-run", "-total", "2"), "warning: shop may not work")
 
-	warning := s.runRemedy(first, "to use every core anyway")
+	_, cookie := s.request(1, http.MethodPost, "")
+	s.expectNoAdvice(s.runRemedy(first, "with each visitor on the same worker"))
 	s.awaitWorkers("shop", everyCore)
-	s.runRemedy(warning, "or run one worker")
+	s.expectEverywhere(cookie, "ann")
+	s.run("change shop -i 3")
+	s.expectEverywhere(cookie, "ann")
 	s.expectLoginToLast()
 }
 
@@ -96,7 +100,13 @@ func TestJSONFileStaysWhole(t *testing.T) {
 		s.request(i, http.MethodPost, "")
 	}
 	s.expectEverywhere("", "30")
-	s.runRemedy(s.runRemedy(first, "to use every core anyway"), "or run one worker with all its files")
+	if strings.Contains(first, "meshnode change") {
+		t.Errorf("a command is offered:\n%s", first)
+	}
+	for _, line := range []string{"change notes -i max", "scale notes max", "scale notes +1", "deploy -i 2", "change notes -total 3"} {
+		s.expectRefusal(line, "has its data (db.json)")
+	}
+	s.runRemedy(s.run("change notes -i max -split-data"), "or run one worker with all its files")
 	s.expectEverywhere("", "30")
 }
 
@@ -199,7 +209,8 @@ func TestFirstWorkerGivesEvidence(t *testing.T) {
 	t.Run("written file", func(t *testing.T) {
 		s := c.newSample(t, "notes",
 			"if (!require('fs').existsSync('db.json')) require('fs').writeFileSync('db.json', '[]');"+notesServer)
-		s.expectText(s.deploySite(), "notes gets one worker, because it writes files (db.json)")
+		s.expectText(s.deploySite(), "notes gets one worker, because it writes files (seen: db.json)")
+		s.expectRefusal("change notes -i max -on-node "+s.findServer("notes"), "would overwrite each other's data")
 		s.request(1, http.MethodPost, "")
 		s.run("data move notes -to " + s.nodes[2].Name)
 		s.expectEverywhere("", "1")
@@ -210,7 +221,7 @@ func TestFirstWorkerGivesEvidence(t *testing.T) {
 	t.Run("open database", func(t *testing.T) {
 		s := c.newSample(t, "wiki", fmt.Sprintf("require('fs').openSync(%q, 'a+');", filepath.Join(lab.AppDir(t), "wiki.db"))+counterServer)
 		s.deploySite("-detach")
-		suite.AwaitOutput(t, s.N, "has a database on its disk (wiki.db)", "describe", "wiki")
+		suite.AwaitOutput(t, s.N, "has a database on its disk (seen: SQLite in wiki.db)", "describe", "wiki")
 		s.expectText(s.deploy(), "already runs these files")
 		s.awaitWorkers("wiki", 1)
 	})

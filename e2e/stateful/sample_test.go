@@ -1,6 +1,7 @@
 package stateful
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -86,6 +87,27 @@ func (s *sample) run(line string) string {
 	return r.Err + r.Out
 }
 
+func (s *sample) expectRefusal(line, want string) string {
+	s.T.Helper()
+	r := s.N.RunLong(s.Dir, strings.Fields(line)...)
+	if r.Code == 0 {
+		s.T.Fatalf("%s has succeeded:\n%s%s", line, r.Err, r.Out)
+	}
+	s.expectText(r.Err, want)
+	return r.Err
+}
+
+// findServer returns the server of an app's first worker.
+func (s *sample) findServer(app string) string {
+	s.T.Helper()
+	workers, err := s.N.Workers()
+	i := slices.IndexFunc(workers, func(w api.WorkerStatus) bool { return w.App == app })
+	if err != nil || i < 0 {
+		s.T.Fatalf("%s has no worker: %v", app, err)
+	}
+	return workers[i].Node
+}
+
 // runRemedy runs the command that follows these words in a message.
 func (s *sample) runRemedy(message, words string) string {
 	s.T.Helper()
@@ -125,22 +147,38 @@ func (s *sample) awaitWorkers(app string, want int) {
 // request sends a request through the server with this number, modulo three.
 func (s *sample) request(server int, method, cookie string) (body, newCookie string) {
 	s.T.Helper()
-	req, err := http.NewRequestWithContext(s.T.Context(), method, s.nodes[server%len(s.nodes)].URL(80, "/"), nil)
+	body, newCookie, err := s.send(s.nodes[server%len(s.nodes)], method, "/", cookie)
 	if err != nil {
 		s.T.Fatal(err)
 	}
-	req.Host = s.name + ".test"
-	req.Header.Set("Cookie", cookie)
-	resp, err := s.lab.Client(true).Do(req)
+	return body, newCookie
+}
+
+func (s *sample) send(n *lab.Node, method, path, cookie string) (body, newCookie string, _ error) {
+	req, err := http.NewRequestWithContext(s.T.Context(), method, n.URL(80, path), nil)
 	if err != nil {
-		s.T.Fatal(err)
+		return "", "", err
+	}
+	req.Host = s.name + ".test"
+	if cookie != "" {
+		req.Header.Set("Cookie", cookie)
+	}
+	client := s.lab.Client(true)
+	client.Timeout = time.Minute // visitors wait while the only worker is replaced
+	resp, err := client.Do(req)
+	if err != nil {
+		return "", "", err
 	}
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK {
-		s.T.Fatalf("%s: %s, %v", resp.Status, text, err)
+		return "", "", errors.Join(err, fmt.Errorf("%s: %s", resp.Status, text))
 	}
-	return string(text), resp.Header.Get("Set-Cookie")
+	var pairs []string
+	for _, c := range resp.Cookies() {
+		pairs = append(pairs, c.Name+"="+c.Value)
+	}
+	return string(text), strings.Join(pairs, "; "), nil
 }
 
 func (s *sample) expectEverywhere(cookie, want string) {

@@ -142,19 +142,11 @@ type LocalStatus struct {
 	// Data are the paths of a spec.DataMap, by Bundle.Project; nil if they were not asked for, or the server is older.
 	Data    map[string][]string     `json:"data,omitzero"`
 	Traffic map[string]LocalTraffic `json:"traffic,omitempty"` // by app
-	// Observed has the apps whose only worker the leader wants to see. It is filled if Data is asked for.
+	// Observed has the deployed apps with a worker here. A brief status has only those that the leader wants to see.
 	Observed map[string]Observation `json:"observed,omitempty"`
 	// Unreachable are the apps with clients of which the server reaches no worker.
 	Unreachable []string `json:"unreachable,omitempty"`
 	LocalInsights
-}
-
-// Observation is what a running worker shows of its state.
-type Observation struct {
-	Database        string `json:"database,omitempty"`    // a file that it holds open or has locked
-	DataFolder      string `json:"data_folder,omitempty"` // one that it has made, and not filled yet
-	HasNoPort       bool   `json:"no_port,omitempty"`
-	WarnsOfSessions bool   `json:"warns_of_sessions,omitempty"`
 }
 
 // LocalInsights is what a server has watched over time.

@@ -209,6 +209,9 @@ type NodeProgress struct {
 	IsJob        bool              `json:"job,omitempty"`           // its workers run on a schedule, and end
 	StandbyCause spec.StandbyCause `json:"standby_cause,omitempty"` // the same as one word
 	AwaitsData   bool              `json:"awaits_data,omitempty"`   // it does not start, because files that it has written are missing
+
+	StoppedFor uint64 `json:"stopped_for,omitempty"` // the last release for which a serving worker had to stop first
+	CutFor     uint64 `json:"cut_for,omitempty"`     // the last release for which such a worker still had connections at its drain's end
 }
 
 // LogLine is one line of a worker's output.

@@ -159,6 +159,7 @@ func (c *appController) prepareApp(ctx context.Context, app, old spec.App, check
 	if app.StartsAlone() && old.Name != "" && !old.IsObserved() { // the client read the app before its other workers started
 		app = app.WithObserving(false)
 	}
+	app = app.WithFormerServer(old)
 	if err := app.Validate(); err != nil {
 		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}

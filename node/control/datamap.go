@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"meshnode/node/api/feature"
+	"meshnode/node/evidence"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -53,7 +54,8 @@ func (c *appController) syncDataMap(ctx context.Context) {
 func (c *appController) pinToData(ctx context.Context, state *spec.Cluster, written map[string][]string) {
 	needsPin := func(app spec.App) bool {
 		return app.Placed[c.cluster.Node] > 0 && !app.Placement.Pinned && app.FollowsData() && app.Step.IsZero() && !app.Rollout.Open() &&
-			slices.ContainsFunc(written[app.Bundle.Project], spec.IsFound) && app.OwnsFoundData(state.Apps.All())
+			(slices.ContainsFunc(written[app.Bundle.Project], spec.IsFound) && app.OwnsFoundData(state.Apps.All()) ||
+				evidence.MayWriteFiles(app) && c.hasDataElsewhere(app))
 	}
 	for name, app := range state.Apps.All() {
 		_, isDeploying := state.Deploying(name)

@@ -31,7 +31,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 	allSlots := dataplane.Slots(c.sup, scope)
 	out := api.LocalStatus{Time: time.Now().UTC(), Member: c.memberStatus(), Progress: make(map[string]api.NodeProgress),
 		Clients: make(map[string]api.ClientCounts), Deliveries: make(map[string]api.Delivery), Answers: c.plane.RolloutResponses(),
-		Server: c.raftState(), Observed: c.observeWorkers(scope, allSlots)}
+		Server: c.raftState()}
 	byApp := make(map[string][]supervisor.Status)
 	for _, s := range allSlots {
 		byApp[s.App] = append(byApp[s.App], s)
@@ -73,6 +73,7 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 	if scope.Data {
 		out.Data = c.opts.Workers.Data.WrittenPaths()
 	}
+	out.Observed = c.observeWorkers(scope, allSlots) // after the scan
 	out.Addresses, out.OwnData, out.Replica = c.opts.Addresses(), c.listOwnData(scope), c.databases.ReportReplica()
 	if !scope.Brief {
 		out.Exits = slices.DeleteFunc(c.opts.Insights.exits.list(c.cluster.Node, state.Apps),
@@ -160,6 +161,7 @@ func (c *localController) releaseProgress(app spec.App, slots []supervisor.Statu
 		if p.Standby == "" && s.Busy.Standby != "" {
 			p.SetStandby(s.Busy.Standby, s.Busy.Cause)
 		}
+		p.StoppedFor, p.CutFor = max(p.StoppedFor, s.StoppedFor), max(p.CutFor, s.CutFor)
 	}
 	if reason := c.canaryFailure(app, slots); reason != "" {
 		p.State, p.Error = api.StateFailed, reason

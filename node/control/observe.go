@@ -2,45 +2,68 @@ package control
 
 import (
 	"context"
+	"maps"
 	"regexp"
+	"slices"
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/api/findings"
 	"meshnode/node/evidence"
 	"meshnode/node/host/procfs"
 	prints "meshnode/node/logs"
 	"meshnode/node/supervisor"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
+// observeWorkers reports on the deployed apps. The costly part is only for those whose first worker the leader wants to see.
 func (c *localController) observeWorkers(scope api.Scope, slots []supervisor.Status) map[string]api.Observation {
-	if !scope.Data {
+	if scope.Brief && !scope.Data {
 		return nil
 	}
-	seen := make(map[string]api.Observation)
+	state, all := c.cluster.State(), make(map[string]api.Observation)
 	for _, slot := range slots {
-		app := c.cluster.State().Apps.Get(slot.App)
-		if app.IsObserved() || evidence.ListensLate(app) {
-			seen[slot.App] = c.observeWorker(app, slot)
+		app := state.Apps.Get(slot.App)
+		switch {
+		case scope.Data && (app.IsObserved() || evidence.ListensLate(app)):
+			all[slot.App] = c.inspectWorker(app, slot)
+		case !scope.Brief && evidence.Applies(app) && slot.State == supervisor.StateReady:
+			all[slot.App] = all[slot.App].Add(c.readReport(app, slot))
 		}
 	}
+	for name, seen := range all {
+		app := state.Apps.Get(name)
+		paths := c.opts.Workers.Data.OwnData()[app.Bundle.Project]
+		if seen.DataFolder != "" {
+			paths = append(slices.Clone(paths), seen.DataFolder)
+		}
+		seen.Files = c.opts.Workers.Data.ClassifyData(app, paths)
+		all[name] = seen
+	}
+	return all
+}
+
+// readReport returns what a worker has said of itself, and whether it has had streams.
+func (c *localController) readReport(app spec.App, worker supervisor.Status) (seen api.Observation) {
+	const connectTime, longestWait = 1500 * time.Millisecond, time.Minute
+	picker := c.plane.Balancer.Lookup(app.Name)
+	seen.HasStreams = picker != nil && picker.HasSubscribers(worker.Worker, time.Now())
+	facts, mayReport := c.sup.ReadFacts(app.Name, worker.Slot)
+	if facts.At.Sub(worker.StartedAt) < connectTime { // it may not have reached its broker yet
+		seen.IsEarly = mayReport && time.Since(worker.StartedAt) < longestWait && evidence.AwaitsReport(app.Scaling().Clues)
+		return seen
+	}
+	seen.HasReport, seen.Packages = true, evidence.SelectPackages(facts.Packages)
+	seen.IsCommonJS, seen.TakesWebSockets, seen.HasBroker = facts.IsCommonJS, facts.TakesWebSockets, facts.HasBroker
 	return seen
 }
 
-// observeWorker reports what an app's only worker holds open, listens on and has warned of.
-func (c *localController) observeWorker(app spec.App, worker supervisor.Status) (seen api.Observation) {
+// inspectWorker adds to the report of an app's only worker what it holds open, listens on and has warned of.
+func (c *localController) inspectWorker(app spec.App, worker supervisor.Status) api.Observation {
 	const searchTimeout = 500 * time.Millisecond
-	var pids []int
-	if worker.PID > 0 {
-		pids = procfs.ListGroups([]int{worker.PID})[worker.PID]
-	}
-	for _, pid := range pids {
-		for _, file := range procfs.ListWritableFiles(pid) {
-			if evidence.IsDatabase(file.Path, file.IsLocked) {
-				seen.Database = file.Path
-			}
-		}
-	}
+	seen, pids := c.readReport(app, worker), listProcesses(worker)
+	seen.Database, seen.SharesDatabase = findOpenDatabase(pids)
 	ownPorts, err := procfs.Listening(pids)
 	seen.HasNoPort = err == nil && len(ownPorts)+len(app.Listen)+len(app.Learned) == 0 && !app.Web.IsSite()
 	for _, l := range c.plane.Listeners() { // a port is learned only after a while
@@ -54,8 +77,67 @@ func (c *localController) observeWorker(app spec.App, worker supervisor.Status) 
 		seen.WarnsOfSessions = seen.WarnsOfSessions || query.Grep.MatchString(line.Text)
 		return nil
 	})
-	seen.DataFolder = c.opts.Workers.Data.FindEmptyDataFolder(app)
+	seen.DataFolder, seen.OtherFolder = c.opts.Workers.Data.FindEmptyDataFolder(app), appdata.FindNamedFolder(app)
 	return seen
+}
+
+func listProcesses(worker supervisor.Status) []int {
+	if worker.PID <= 0 {
+		return nil
+	}
+	return procfs.ListGroups([]int{worker.PID})[worker.PID]
+}
+
+// findOpenDatabase prefers a file that no second process could use.
+func findOpenDatabase(pids []int) (name string, isShared bool) {
+	for _, pid := range pids {
+		for _, file := range procfs.ListWritableFiles(pid) {
+			if !evidence.IsDatabase(file.Path, file.IsLocked) {
+				continue
+			}
+			if file.IsExclusive || !appdata.MayBeSQLite(file.Path) {
+				return file.Path, false
+			}
+			name, isShared = file.Path, true
+		}
+	}
+	return name, isShared
+}
+
+// hasDataElsewhere reports whether an app keeps data outside the folders that this server scans.
+func (c *appController) hasDataElsewhere(app spec.App) bool {
+	return appdata.FindNamedFolder(app) != "" || slices.ContainsFunc(c.sup.StatusOf(app.Name), func(worker supervisor.Status) bool {
+		name, _ := findOpenDatabase(procfs.ListTree(worker.PID))
+		return worker.PID > 0 && name != ""
+	})
+}
+
+// reviewScaling reports the apps whose workers contradict how they are scaled.
+func reviewScaling(state *spec.Cluster, reports map[string]api.LocalStatus) (out []api.Warning) {
+	running, projects := make(map[string]evidence.Running), make(map[string][]spec.App)
+	for _, report := range reports {
+		for name, seen := range report.Observed {
+			now := running[name]
+			now.Seen, now.Workers, now.Servers = now.Seen.Add(seen), now.Workers+report.Progress[name].Want, now.Servers+1
+			running[name] = now
+		}
+	}
+	for _, app := range state.Apps.All() {
+		projects[app.ProjectName()] = append(projects[app.ProjectName()], app)
+	}
+	for _, name := range slices.Sorted(maps.Keys(running)) {
+		app, now := state.Apps.Get(name), running[name]
+		now.Data, now.Project = slices.Sorted(maps.Keys(now.Seen.Files)), projects[app.ProjectName()]
+		m, isCertain := evidence.Review(app, now)
+		switch {
+		case m.What == "", app.Rollout.Open():
+		case isCertain:
+			out = append(out, findings.SplitState.New(findings.App(name), m.What, m.JoinAdvice()))
+		default:
+			out = append(out, findings.KeepsState.New(findings.App(name), m.What, m.JoinAdvice()))
+		}
+	}
+	return out
 }
 
 // awaitsConclusion reports whether the leader is about to decide how many workers an app gets.

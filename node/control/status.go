@@ -112,6 +112,7 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 	}
 	out.Warnings = append(out.Warnings, appFindings(all, state, out.Apps)...)
 	out.Warnings = append(out.Warnings, findSplitData(state, all)...)
+	out.Warnings = append(out.Warnings, reviewScaling(state, all)...)
 	out.Warnings = append(out.Warnings, c.databases.ListFindings(time.Now())...)
 	replication, found := c.databases.DescribeReplication(all)
 	out.Replication, out.Warnings = replication, append(out.Warnings, found...)

@@ -16,14 +16,62 @@ func Applies(app spec.App) bool {
 
 // Choose gives an app the settings that its clues call for.
 func Choose(app spec.App) spec.App {
-	spread, deciding := Judge(app.Scaling().Clues)
-	app = applyChoice(Withdraw(app), spread)
+	app = Withdraw(app)
+	spread := chooseSpread(app)
+	_, limiting := Judge(app.Scaling().Clues)
+	app = applyChoice(app, spread, chooseSticky(app, limiting))
 	if spread != spec.OneWorker {
 		return app
 	}
-	app.Placement.Pinned = slices.ContainsFunc(deciding, isOnDisk) || len(app.Bundle.SharedPaths) > 0
+	app.Placement.Pinned = len(app.Bundle.SharedPaths) > 0
 	return appfile.MarkDefault(app, spec.PinnedOverride) // also if false: the app then stays with its data once it has any
 }
+
+// chooseSpread returns the step that an app takes without being told. An app whose records are not in a database server probably holds
+// them in variables, like its sessions.
+func chooseSpread(app spec.App) spec.Spread {
+	clues := app.Scaling().Clues
+	needed, limiting := Judge(clues)
+	hasServer := slices.ContainsFunc(clues, func(c spec.Clue) bool { return c.Kind == networkStore && !isListed(c.Source, objectStores) })
+	takesCookie := app.Web.IsHTTP() && (app.Web.Sticky != spec.StickyNone && app.Balance.Policy == "" || isSticky(app))
+	if needed == spec.OneServer || hasKind(limiting, sessions) && (!hasServer || !takesCookie) {
+		return spec.OneWorker
+	}
+	return needed
+}
+
+// chooseSticky returns the affinity that these clues need, or "". A client that is to be limited could drop a cookie.
+func chooseSticky(app spec.App, limiting []spec.Clue) spec.Sticky {
+	switch {
+	case hasKind(limiting, sessions) && app.Web.IsHTTP():
+		return spec.StickyCookie
+	case slices.ContainsFunc(limiting, func(c spec.Clue) bool { return findRule(c).spread == spec.Affinity }):
+		return spec.StickyAddress
+	}
+	return ""
+}
+
+// HasOutgrownChoice reports whether an app would get more today than meshnode has chosen for it.
+func HasOutgrownChoice(app spec.App) bool {
+	spread := chooseSpread(app)
+	return app.IsLimited() && spread != spec.OneWorker || app.Scaling().Chosen == spec.Affinity && spread == spec.EveryCore
+}
+
+// MayOverlap reports whether the only worker of an app may go on while its successor starts. Its stored order is stop-first all the same,
+// which is what older servers do.
+func MayOverlap(app spec.App) bool {
+	if !app.IsLimited() || !slices.Contains(app.Saved().Defaults, orderKey) {
+		return false
+	}
+	// A disproved timer or bot may only have been loaded late.
+	return !slices.ContainsFunc(app.Scaling().Clues, func(c spec.Clue) bool {
+		r := findRule(c)
+		return r.spread != "" && !r.mayOverlap
+	})
+}
+
+// StopsFirst reports whether an app's old worker must have ended before its successor begins.
+func StopsFirst(app spec.App) bool { return app.Alone() && !MayOverlap(app) }
 
 // Carry gives a version of an app that has no choice the one that old has.
 func Carry(app, old spec.App) spec.App {
@@ -31,10 +79,14 @@ func Carry(app, old spec.App) spec.App {
 	if spread == spec.OneWorker && !old.IsLimited() { // a command has set the total
 		spread = ""
 	}
-	return KeepPin(applyChoice(app, spread), old)
+	sticky := spec.StickyAddress
+	if old.Web.Sticky == spec.StickyCookie && app.Web.IsHTTP() {
+		sticky = spec.StickyCookie
+	}
+	return KeepPin(applyChoice(app, spread, sticky), old)
 }
 
-func applyChoice(app spec.App, spread spec.Spread) spec.App {
+func applyChoice(app spec.App, spread spec.Spread, sticky spec.Sticky) spec.App {
 	switch {
 	case spread == spec.OneWorker:
 		if app.Order != spec.OrderStopFirst {
@@ -43,7 +95,7 @@ func applyChoice(app spec.App, spread spec.Spread) spec.App {
 		app.Placement.Total, app.Order = 1, spec.OrderStopFirst
 		app = appfile.MarkDefault(app, spec.TotalOverride)
 	case spread == spec.Affinity && app.Web.Sticky == "" && app.Balance.Policy == "":
-		app.Web.Sticky = spec.StickyAddress
+		app.Web.Sticky = sticky
 		app = appfile.MarkDefault(app, spec.StickyOverride)
 	case spread == spec.Affinity: // the operator has said how to balance
 		spread = spec.EveryCore

@@ -1,6 +1,7 @@
-// Package evidence decides how far an app can scale, from its packages and from what its first worker does.
+// Package evidence decides how far an app can scale, from its packages and from what its workers do.
 //
 // Concurrency: all functions are pure.
 //
-// Read table.go (the rules), packages.go and worker.go (the two sources of clues), choice.go (from clues to settings) and messages.go.
+// Read table.go (the rules), packages.go and facts.go (guesses and facts), worker.go and choice.go (from clues to settings), review.go
+// (later facts), then messages.go and conflicts.go.
 package evidence

@@ -16,19 +16,28 @@ var update = flag.Bool("update", false, "write the table of docs/scaling.md")
 
 func TestManualHasTheTable(t *testing.T) {
 	const page, begin, end = "../../docs/scaling.md", "<!-- rules -->\n", "<!-- end -->"
-	table := "| the app | evidence, such as | gets | to scale it |\n| --- | --- | --- | --- |\n"
+	table := "| the app | evidence, such as | highest safe step | to go further |\n| --- | --- | --- | --- |\n"
+	addRow := func(r rule, examples string) {
+		remedy := strings.Replace(r.remedy, "pgloader (docs/scaling.md#", "[pgloader](#", 1)
+		table += fmt.Sprintf("| %s | %s | %s | %s |\n", cmp.Or(r.fact, r.guess), examples, DescribeSpread(r.spread), remedy)
+	}
 	for _, r := range listRules() {
 		var examples []string
+		if r.kind == database {
+			sqlite := sqliteRule()
+			sqlite.fact, r.packages = "has a SQLite database", r.packages[:2]
+			addRow(sqlite, "`sqlite3`, `better-sqlite3`, Prisma's provider")
+		}
 		for _, match := range r.packages {
-			example := "`" + strings.Join(strings.Fields(match.anyOf)[:2], "`, `") + "`"
+			names := strings.Fields(match.anyOf)
+			example := "`" + strings.Join(names[:min(len(names), 2)], "`, `") + "`"
 			if match.unless != "" {
-				example += " without `" + strings.Fields(match.unless)[0] + "`"
+				example += " without a store"
 			}
 			examples = append(examples, example)
 		}
 		if r.spread != "" {
-			table += fmt.Sprintf("| %s | %s | %s | %s |\n", r.reason, cmp.Or(strings.Join(examples, "; "), "its first worker"),
-				DescribeSpread(r.spread), r.remedy)
+			addRow(r, cmp.Or(strings.Join(examples, "; "), "its worker"))
 		}
 	}
 	text, err := os.ReadFile(page)
@@ -43,7 +52,7 @@ func TestManualHasTheTable(t *testing.T) {
 }
 
 func TestPackagesDecide(t *testing.T) {
-	const one, all = spec.OneWorker, spec.EveryCore
+	const one, server, all = spec.OneWorker, spec.OneServer, spec.EveryCore
 	var site spec.App
 	site.Web.Hosts = []string{"shop.test"}
 	for _, tt := range []struct {
@@ -52,21 +61,24 @@ func TestPackagesDecide(t *testing.T) {
 	}{
 		{"express next @modelcontextprotocol/sdk cookie-session", "", "", all},
 		{"pg express-session connect-redis socket.io @socket.io/redis-adapter ws", "", "", all},
-		{"express-session pg", "", "", one},
+		{"express-session pg", "", "", spec.Affinity},
+		{"colyseus @colyseus/redis-presence ioredis", "", "", one},
+		{"sql.js", "", "", one},
+		{"mqtt node-cache", "", "", one},
 		{"express-session connect-mongo", "", "", all},
 		{"socket.io redis @socket.io/cluster-adapter", "", "", one},
 		{"ws", "", "", one},
 		{"ws ioredis", "", "", all},
-		{"better-sqlite3 pg", "", "", one},
-		{"better-sqlite3 pg", "DATABASE_URL=file:app.db", "", one},
+		{"better-sqlite3 pg", "", "", server},
+		{"better-sqlite3 pg", "DATABASE_URL=file:app.db", "", server},
 		{"better-sqlite3 pg", "DATABASE_URL=postgres://db/shop", "", all},
 		{"better-sqlite3 pg", "DATABASE_URL=" + spec.Masked, "", all},
 		{"sqlite3 mysql2", "DB_HOST=db", "", all},
-		{"sqlite3", "DATABASE_URL=" + spec.Masked, "", one},
+		{"sqlite3", "DATABASE_URL=" + spec.Masked, "", server},
 		{"lowdb pg", "DATABASE_URL=postgres://db/shop", "", one},
-		{"@prisma/client", "", `provider = "sqlite"`, one},
+		{"@prisma/client", "", `provider = "sqlite"`, server},
 		{"@prisma/client", "", "// provider = \"sqlite\"\n  provider = \"postgresql\"", all},
-		{"multer", "", "", one},
+		{"multer", "", "", server},
 		{"multer @aws-sdk/client-s3", "", "", all},
 		{"node-cron express-rate-limit", "", "", one},
 		{"telegraf", "", "", one},
@@ -119,7 +131,7 @@ func TestKeptFilesCountUntilAStoreComes(t *testing.T) {
 		clues := Update(app, newApp(packages).Scaling().Clues, data)
 		app = Conclude(Carry(newApp().WithScaling(spec.Scaling{Clues: clues}), app), api.Observation{}, data, nil)
 		m := DescribeChoice(app, false)
-		if !app.Placement.Pinned || HasOutgrownChoice(app) != (packages == "pg") || !strings.Contains(m.What+m.Remedy, "db.json") {
+		if !app.Placement.Pinned || HasOutgrownChoice(app) != (packages == "pg") || !strings.Contains(m.What+m.Step, "db.json") {
 			t.Errorf("with %s: %+v, %+v", packages, app.Placement, m)
 		}
 	}
@@ -148,7 +160,7 @@ func TestIgnoredDataFolderIsEvidence(t *testing.T) {
 		ignored, packages string
 		want              spec.Spread
 	}{
-		{"node_modules\r\ndata\r\n", "", spec.OneWorker}, {"/public/uploads/*", "express", spec.OneWorker},
+		{"node_modules\r\ndata\r\n", "", spec.OneWorker}, {"/public/uploads/*", "pg", spec.OneServer},
 		{".data\n# data\ndata/cache", "nuxt", spec.EveryCore}, {"data/", "pg", spec.EveryCore},
 	} {
 		got, _ := Judge(Project{Packages: strings.Fields(tt.packages), GitIgnore: tt.ignored}.ListClues())

@@ -1,7 +1,7 @@
 package evidence
 
 import (
-	"path"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,7 +19,9 @@ type Project struct {
 
 var (
 	prismaProviderRE = regexp.MustCompile(`(?m)^\s*datasource\s+\w+\s*\{(?:[^}]*?\n)?\s*provider\s*=\s*"(\w{1,20})"`)
-	ignoredDataRE    = regexp.MustCompile(`(?m)^/?(data|(?:public/)?uploads?|(?:db|data)\.json)(?:/\**)?\s*$`)
+	ignoredDataRE    = regexp.MustCompile(`(?m)^/?(data|(?:db|data)\.json)(?:/\**)?\s*$`)
+	ignoredUploadsRE = regexp.MustCompile(`(?m)^/?((?:public/)?uploads?)(?:/\**)?\s*$`)
+	brokerNameRE     = regexp.MustCompile(`redis|valkey|^nats$`)
 	databaseURLRE    = regexp.MustCompile(`^(postgres(ql)?|mysql2?|mariadb|mongodb(\+srv)?|mssql|sqlserver|libsql)://`)
 	databaseNameRE   = regexp.MustCompile(`(^|_)(DATABASE|DB|PG|POSTGRES\w*|MYSQL|MARIADB|MONGO\w*)_?(URL|URI|HOST|CONNECTION_STRING)$`)
 )
@@ -28,37 +30,59 @@ var (
 func (p Project) ListClues() (clues []spec.Clue) {
 	for _, r := range listRules() {
 		for _, match := range r.packages {
-			name := p.findPackage(match.anyOf)
-			isCured := p.findPackage(match.unless) != "" || match.anyOf == sqlitePackages && p.usesDatabaseServer()
-			if name != "" && !isCured {
+			name, cure := p.findPackage(match.anyOf), p.findPackage(match.unless)
+			switch {
+			case name == "", isListed(name, sqlitePackages+" "+embeddedSQL) && p.usesDatabaseServer():
+			case cure == "":
 				clues = append(clues, spec.Clue{Kind: r.kind, Source: name})
+			case p.needsBroker(match.unless):
+				clues = append(clues, spec.Clue{Kind: cured, Source: r.kind + " " + name + " " + cure})
+			case r.kind == rooms:
+				clues = append(clues, spec.Clue{Kind: sharedRooms, Source: cure})
 			}
 		}
 	}
-	provider := prismaProviderRE.FindStringSubmatch(p.PrismaSchema)
-	if provider != nil && provider[1] == "sqlite" && !p.usesDatabaseServer() {
-		clues = append(clues, spec.Clue{Kind: database, Source: "Prisma with SQLite"})
+	provider := ""
+	for _, match := range prismaProviderRE.FindAllStringSubmatch(p.PrismaSchema, 1) {
+		provider = match[1]
 	}
-	// Such an app may write nothing until its first request. Beside a database server, data/ is often that of a local container.
-	ignored := ignoredDataRE.FindStringSubmatch(p.GitIgnore)
-	if ignored != nil && !hasKind(clues, networkStore) && p.findPackage(brokers) == "" && provider == nil &&
-		!slices.ContainsFunc(clues, isOnDisk) {
-		clues = append(clues, spec.Clue{Kind: files, Source: ignored[1] + " in .gitignore"})
+	switch {
+	case provider == "sqlite" && !p.usesDatabaseServer():
+		clues = append(clues, spec.Clue{Kind: database, Source: prismaSQLite})
+	case provider == "postgresql", p.hasPostgresURL() && p.findPackage(postgresDrivers) == "":
+		clues = append(clues, spec.Clue{Kind: networkStore, Source: postgreSQL})
+	case provider != "":
+		clues = append(clues, spec.Clue{Kind: networkStore, Source: otherServer})
+	}
+	return p.addIgnoredFolders(clues)
+}
+
+// needsBroker reports whether each of these cures that the project lists works only with a connection to Redis or NATS.
+func (p Project) needsBroker(cures string) bool {
+	return !slices.ContainsFunc(p.Packages, func(name string) bool { return isListed(name, cures) && !brokerNameRE.MatchString(name) })
+}
+
+func (p Project) hasPostgresURL() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(p.Variables)), func(value string) bool {
+		return strings.HasPrefix(value, "postgres://") || strings.HasPrefix(value, "postgresql://")
+	})
+}
+
+// addIgnoredFolders is for an app that writes nothing until its first request. Beside a database server, data/ is often that of a local
+// container.
+func (p Project) addIgnoredFolders(clues []spec.Clue) []spec.Clue {
+	uploaded := ignoredUploadsRE.FindStringSubmatch(p.GitIgnore)
+	if uploaded != nil && p.findPackage(objectStores) == "" && !hasKind(clues, uploads) {
+		clues = append(clues, spec.Clue{Kind: uploads, Source: uploaded[1] + ignoredSuffix})
+	}
+	data := ignoredDataRE.FindStringSubmatch(p.GitIgnore)
+	if data != nil && !hasKind(clues, networkStore) && p.findPackage(brokers) == "" && !slices.ContainsFunc(clues, isOnDisk) {
+		clues = append(clues, spec.Clue{Kind: files, Source: data[1] + ignoredSuffix})
 	}
 	return clues
 }
 
-func (p Project) findPackage(patterns string) string {
-	for pattern := range strings.FieldsSeq(patterns) {
-		for _, name := range p.Packages {
-			matches, _ := path.Match(pattern, name) // the table's patterns are valid
-			if matches {
-				return name
-			}
-		}
-	}
-	return ""
-}
+func (p Project) findPackage(patterns string) string { return findPackage(p.Packages, patterns) }
 
 // usesDatabaseServer is for apps that offer several databases. They fall back on SQLite unless they are given a server.
 func (p Project) usesDatabaseServer() bool {
@@ -82,9 +106,9 @@ func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clu
 		if other.Name == app.Name || !other.Placement.IsSingle() || other.IsLimited() || other.LooksLikeStep() || other.Job() {
 			continue
 		}
-		handled = append(handled, timers, bot)
+		handled = append(handled, timers, bot, subscriber)
 		if len(other.Web.Paths) > 0 {
-			handled = append(handled, rooms, uploads, files)
+			handled = append(handled, rooms, uploads, files, uploadFolder, dataFolder)
 		}
 	}
 	return filter(clues, func(c spec.Clue) bool { return !slices.Contains(handled, c.Kind) })
@@ -92,12 +116,14 @@ func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clu
 
 // Update returns the clues of a new release, given those of its packages and the project's data on the servers.
 func Update(old spec.App, clues []spec.Clue, data []string) []spec.Clue {
-	if !old.IsLimited() { // no worker is watched, so nothing would ever remove a clue
-		return append(clues, filter(old.Scaling().Clues, func(c spec.Clue) bool { return c.Kind == formerFiles })...)
+	if !old.IsLimited() { // the leader looks at no worker, so nothing would ever remove a fact
+		return append(clues, filter(old.Scaling().Clues, func(c spec.Clue) bool { return c.Kind == formerFiles || c.Kind == unused })...)
 	}
 	before := old.Scaling().Clues
 	hasLeftDisk := slices.ContainsFunc(before, func(c spec.Clue) bool { return isOnDisk(c) && !c.IsSeen && !hasKind(clues, c.Kind) })
-	hasNewStore := slices.ContainsFunc(clues, func(c spec.Clue) bool { return c.Kind == networkStore && !slices.Contains(before, c) })
+	hasNewStore := slices.ContainsFunc(clues, func(c spec.Clue) bool {
+		return c.Kind == networkStore && !slices.Contains(before, c) && isListed(c.Source, databaseDrivers+" "+objectStores)
+	})
 	if len(data) > 0 && (hasLeftDisk || hasNewStore || hasKind(before, formerFiles)) {
 		clues = append(clues, spec.Clue{Kind: formerFiles, Source: describeFiles(data)})
 	}

@@ -98,6 +98,10 @@ func (s *Supervisor) drain(p *workerProcess) {
 	defer cancelLate()
 	if late.Err() != nil || s.o.Router.Drained(late, p.Worker) != nil {
 		s.meter.count(metricDrainExpired, 1)
+		status := p.slot.snapshot()
+		if status.Worker == p.ID && status.Replacing != 0 {
+			p.slot.cutFor.Store(status.StoppedFor)
+		}
 	}
 }
 

@@ -26,6 +26,7 @@ type slot struct {
 	rest   inactiveEntry
 
 	memory policy.Memory // the monitor owns it
+	cutFor atomic.Uint64 // see Status.CutFor
 
 	// owned by run
 	state     slotState

@@ -89,6 +89,18 @@ func (r *renewal) newRetireAction() retireAction {
 	return retireAction{reason: r.reason}
 }
 
+// restartForCommand restarts the serving worker, stop-first, before another release starts beside it.
+type restartForCommand struct{ release uint64 }
+
+func (c restartForCommand) applyTo(t *transition) {
+	if t.phase != phaseRunning || t.status.StoppedFor == c.release {
+		return
+	}
+	t.addActions(logInfo("worker is started again, so that its database can move before the next release starts"))
+	t.status.StoppedFor = c.release
+	t.stopThenStart(t.spec, retireAction{})
+}
+
 // reviveCommand starts a worker in an empty slot, unless one was already started after c.since.
 type reviveCommand struct {
 	reason string

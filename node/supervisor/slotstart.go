@@ -35,6 +35,7 @@ func (t *transition) changeRelease(c startCommand) {
 	case t.phase == phaseStarting:
 		t.replaceStartingMain(c.spec)
 	case c.order == StopFirst:
+		t.status.StoppedFor = c.spec.Release
 		t.stopThenStart(c.spec, retireAction{})
 	default:
 		t.startSuccessor(c.spec)
@@ -188,7 +189,7 @@ type exclusiveEvent struct {
 
 func (e exclusiveEvent) applyTo(t *transition) {
 	if t.phase == phaseReplacing {
-		t.renewal = nil
+		t.renewal, t.status.StoppedFor = nil, e.spec.Release
 		t.stopThenStart(e.spec, retireAction{})
 		return
 	}

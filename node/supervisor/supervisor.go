@@ -235,6 +235,7 @@ func statusOf(all []*slot) []Status {
 	out := make([]Status, len(all))
 	for i, sl := range all {
 		out[i] = sl.snapshot()
+		out[i].CutFor = sl.cutFor.Load()
 		p := sl.serving.Load()
 		if p == nil {
 			continue

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"syscall"
 
+	"meshnode/node/supervisor/nodeipc"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -46,5 +48,26 @@ func (s *Supervisor) ResetRestarts(app string) {
 		case <-reset.handled:
 		case <-sl.ended:
 		}
+	}
+}
+
+// ReadFacts returns what the serving worker of a slot has reported. mayReport is false for a program without the preload.
+func (s *Supervisor) ReadFacts(app string, index int) (facts nodeipc.Facts, mayReport bool) {
+	sl := s.findSlot(app, index)
+	if sl == nil {
+		return facts, false
+	}
+	p := sl.serving.Load()
+	if p == nil || p.Channel == nil {
+		return facts, false
+	}
+	return p.Channel.Facts(), p.Channel.Preloaded()
+}
+
+// RestartFor stops the serving worker of a slot and starts it again, to prepare for another release. It does so once for each release.
+func (s *Supervisor) RestartFor(app string, index int, release uint64) {
+	sl := s.findSlot(app, index)
+	if sl != nil {
+		sl.tell(restartForCommand{release})
 	}
 }

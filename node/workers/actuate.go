@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"meshnode/node/evidence"
 	"meshnode/node/reconcile"
 	"meshnode/node/supervisor"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -103,12 +105,23 @@ func (w *Workers) Do(s reconcile.Step) {
 	if w.isSharedFileInUse(app, s.Slot) {
 		return // the old worker's exit triggers another round
 	}
-	sharesFile, _ := w.Data.NeedsStopFirst(app)
-	if isSlotExclusive(c, s, slots) || sharesFile {
+	if isSlotExclusive(c, s, slots) {
 		order = supervisor.StopFirst
 	}
-	// Alone forbids overlapping workers in the slot. Asleep installs the release without running it now.
-	worker.Restart.Alone = worker.Restart.Alone || sharesFile
+	overlap := w.Data.CheckOverlap(app)
+	if order == supervisor.StartFirst && w.restartToMoveData(app, s.Slot, slots, overlap) {
+		return // the restarted worker triggers another round
+	}
+	if overlap.StopsFirst {
+		order = supervisor.StopFirst
+	}
+	worker.Restart.Alone = worker.Restart.Alone || overlap.StopsFirst
+	w.startWorker(c, app, s, worker, order)
+}
+
+// startWorker starts a worker, or installs it without running it if it is a job or a step whose turn has not come.
+func (w *Workers) startWorker(c *spec.Cluster, app spec.App, s reconcile.Step, worker supervisor.Spec, order supervisor.Order) {
+	slots := w.plane.Supervisor.StatusOf(s.App)
 	w.completed.recordSlot(slotID{s.App, s.Slot}, app, slots)
 	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
 		w.startup.completedEarlier(app)
@@ -141,8 +154,26 @@ func (w *Workers) isSharedFileInUse(app spec.App, exceptSlot int) bool {
 	if !held && len(previous) == 0 {
 		return false
 	}
-	_, changesFolder := w.Data.NeedsStopFirst(app)
-	return changesFolder
+	return w.Data.CheckOverlap(app).ChangesFolder
+}
+
+// restartToMoveData restarts the running release once, if that lets the next one start beside it. Clients then wait for a start that is
+// known to work. It reports whether that restart is under way.
+func (w *Workers) restartToMoveData(app spec.App, slot int, slots []supervisor.Status, overlap appdata.Overlap) bool {
+	i := slices.IndexFunc(slots, func(s supervisor.Status) bool { return s.Slot == slot })
+	if i < 0 || slots[i].Release == app.Release || app.Restart.Off {
+		return false
+	}
+	s := slots[i]
+	if s.StoppedFor == app.Release {
+		return s.State == supervisor.StateDraining || s.State == supervisor.StateStopping || s.State == supervisor.StateStarting && !s.Late
+	}
+	if !overlap.AwaitsMove || !overlap.ChangesFolder || s.State != supervisor.StateReady || s.Replacing != 0 {
+		return false
+	}
+	w.Data.RequestMove(app)
+	w.plane.Supervisor.RestartFor(app.Name, slot, app.Release)
+	return true
 }
 
 // isSlotExclusive reports whether the release currently in the slot must stop before its successor starts.
@@ -161,7 +192,7 @@ func hasExclusivePredecessor(c *spec.Cluster, app spec.App, slots []supervisor.S
 
 func isExclusiveRelease(c *spec.Cluster, st supervisor.Status) bool {
 	past, ok := c.Past(st.App, st.Release)
-	return ok && past.App.Alone()
+	return ok && evidence.StopsFirst(past.App)
 }
 
 // replacementOrder decides whether a slot's worker stops before or after its successor starts. A restart stops first only while another
@@ -170,7 +201,7 @@ func replacementOrder(app spec.App, slot int, slots []supervisor.Status) supervi
 	otherReady := slices.ContainsFunc(slots, func(s supervisor.Status) bool {
 		return s.App == app.Name && s.Slot != slot && s.State == supervisor.StateReady
 	})
-	if app.Alone() || app.Order == spec.OrderRestart && otherReady {
+	if evidence.StopsFirst(app) || app.Order == spec.OrderRestart && otherReady {
 		return supervisor.StopFirst
 	}
 	return supervisor.StartFirst

@@ -114,7 +114,8 @@ func TestNoWorkerWithoutItsSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		calls := 0
-		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(), Files: &delivery.Delivery{Data: new(appdata.Store)},
+		w := New(Options{Cluster: &cluster.View{Node: "h1", Store: st}, Logger: hclog.NewNullLogger(),
+			Files: &delivery.Delivery{Data: new(appdata.Store)}, Data: new(appdata.Store),
 			Secrets: func(spec.App) ([]string, error) { calls++; return nil, errors.New("sealed") }})
 		w.Do(reconcile.Step{App: "web"})
 		if calls != 1 {

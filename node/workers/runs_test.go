@@ -51,7 +51,7 @@ func setUpJob(t *testing.T) (*Workers, *keeper.Client, spec.App) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = files.Data.Close() })
-	w := New(Options{Cluster: view, Plane: plane, Files: files, Logger: log, Cores: 1,
+	w := New(Options{Cluster: view, Plane: plane, Files: files, Data: files.Data, Logger: log, Cores: 1,
 		Secrets: func(spec.App) ([]string, error) { return nil, nil }})
 	return w, k, view.State().Apps.Get("job")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"meshnode/node/dataplane"
+	"meshnode/node/evidence"
 	"meshnode/node/logs"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
@@ -45,14 +46,14 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 			Kill:  spec.Seconds(app.Timeouts.Kill)},
 		Account: toAccount(app.Process), Restart: toRestart(app.Restart), Health: toHealth(app), Logs: toLogPolicy(app.Logs)}
 	s.Account.AppID = app.Created
-	if (app.IsLimited() || app.Placement.IsSingle() && app.Web.IsSite() && app.Saved().Defaults != nil) &&
-		app.Timeouts.Drain == spec.DefaultDrainSeconds { // new clients wait while the only worker drains
+	// New clients wait while the only worker drains. Without HTTP, a request cannot be told from a connection that never ends.
+	if app.IsLimited() && !app.Web.IsHTTP() && evidence.StopsFirst(app) && app.Timeouts.Drain == spec.DefaultDrainSeconds {
 		s.Times.Drain = spec.Seconds(spec.DefaultAloneDrainSeconds)
 	}
 	if app.Process.PM2 && !app.WaitReady { // PM2's timeout only bounds a reload's wait, so enforce a minimum
 		s.Times.Listen = max(s.Times.Listen, supervisor.Quiet)
 	}
-	s.Restart.Alone, s.Restart.Settled, s.Health.Strict = app.Order == spec.OrderStopFirst, customDelay, customHangLimit
+	s.Restart.Alone, s.Restart.Settled, s.Health.Strict = evidence.StopsFirst(app), customDelay, customHangLimit
 	// A Node.js app with no configured or Learned (self-opened) port may have no clients, like a queue consumer. It is Undecided: it counts
 	// as ready after running for supervisor.Quiet.
 	site := app.Web.IsSite() || app.Web.IsHTTP()

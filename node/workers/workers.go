@@ -27,6 +27,7 @@ type Options struct {
 	Cluster  *cluster.View
 	Plane    *dataplane.Plane   // owns the listeners and the process supervisor
 	Files    *delivery.Delivery // downloads and unpacks releases
+	Data     *appdata.Store
 	Assets   *assets.Manager
 	Secrets  func(spec.App) ([]string, error)  // returns an app's secret variables as "NAME=value"
 	Renew    func(node string) (uint64, error) // grants a lease locally when this node is the leader
@@ -62,7 +63,7 @@ func New(opts Options) *Workers {
 	if opts.Cluster.IsTemporary() {
 		steps.markerDir = filepath.Join(opts.Folder, "steps", opts.Cluster.ID)
 	}
-	return &Workers{Files: opts.Files, Data: opts.Files.Data, Assets: opts.Assets, opts: opts, cluster: opts.Cluster, plane: opts.Plane,
+	return &Workers{Files: opts.Files, Data: opts.Data, Assets: opts.Assets, opts: opts, cluster: opts.Cluster, plane: opts.Plane,
 		log: opts.Logger, completed: make(completedRuns),
 		zero:  zeroClaims{wake: make(chan struct{}, 1), byApp: make(map[string]zeroClaim)},
 		steps: steps}

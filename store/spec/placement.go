@@ -23,7 +23,7 @@ type Placement struct {
 // MaxNodes is the largest number of Placement.Nodes and of Placement.Tags.
 const MaxNodes = 256
 
-// IsSingle reports whether at most one worker runs at any time: a replacement starts only after the old worker has exited.
+// IsSingle reports whether the app has one worker in the whole cluster.
 func (p Placement) IsSingle() bool { return p.Total == 1 }
 
 // IsMovableSingle reports whether the app has a single worker that moves to another server when its server is lost.

@@ -35,7 +35,7 @@ func (a App) Saved() (s Saved) {
 			s.Stage = value
 		case "replaced-by":
 			s.ReplacedBy = value
-		case "chosen", "clue", "seen", "observing":
+		case "chosen", "clue", "seen", "former", "observing":
 			s.Scaling.decode(name, value)
 		default:
 			s.Flags = append(s.Flags, entry)

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -11,7 +12,8 @@ type Spread string
 // Values of Spread.
 const (
 	EveryCore Spread = "every-core"
-	Affinity  Spread = "affinity" // every core, and each client stays with one worker
+	Affinity  Spread = "affinity"   // every core, and each client stays with one worker
+	OneServer Spread = "one-server" // every core there; only an operator chooses it
 	OneWorker Spread = "one-worker"
 )
 
@@ -28,6 +30,8 @@ type Scaling struct {
 	Clues  []Clue
 	// Observing is true until the leader has looked at a running worker. Meanwhile, that is the app's only worker.
 	Observing bool
+	// Former names the release and the server, like "7@web-1", of the only worker at the time when the app got a sticky cookie.
+	Former string
 }
 
 const observingEntry = "observing=true"
@@ -63,10 +67,41 @@ func (a App) IsLimited() bool {
 	return a.Placement.IsSingle() && a.Scaling().Chosen == OneWorker && !slices.Contains(a.Overrides(), TotalOverride)
 }
 
+// WithFormerServer records where the sessions are, if the change from old gives a running single worker a sticky cookie.
+func (a App) WithFormerServer(old App) App {
+	s := a.Scaling()
+	before := s.Former
+	s.Former = ""
+	switch {
+	case a.Web.Sticky != StickyCookie || !a.SameProcess(old) || old.Stopped:
+	case old.Web.Sticky == StickyCookie:
+		s.Former = old.Scaling().Former
+	case old.Placement.IsSingle():
+		for node := range old.Placed {
+			s.Former = fmt.Sprint(old.Release, "@", node)
+		}
+	}
+	if s.Former == before {
+		return a
+	}
+	return a.WithScaling(s)
+}
+
+// FormerServer returns the server whose first worker has the sessions from before the sticky cookie, or "".
+func (a App) FormerServer() string {
+	node, isCurrent := strings.CutPrefix(a.Scaling().Former, fmt.Sprint(a.Release, "@"))
+	if !isCurrent {
+		return ""
+	}
+	return node
+}
+
 func (s *Scaling) decode(name, value string) {
 	switch name {
 	case "chosen":
 		s.Chosen = Spread(value)
+	case "former":
+		s.Former = value
 	case "observing":
 		s.Observing = true
 	default:
@@ -85,6 +120,9 @@ func (s Scaling) encode() (entries []string) {
 			name = "seen="
 		}
 		entries = append(entries, name+c.Kind+":"+c.Source)
+	}
+	if s.Former != "" {
+		entries = append(entries, "former="+s.Former)
 	}
 	if s.Observing {
 		entries = append(entries, observingEntry)

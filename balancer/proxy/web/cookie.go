@@ -129,6 +129,12 @@ func (s *shard) signSlot(worker string) string {
 	return s.cookieForWorker(s.engine.opts.Secrets()[0], balancer.Target{Kind: balancer.KindWorker, ID: slot})
 }
 
+func (s *shard) signFormerWorker(site *Site) string {
+	key := s.engine.opts.Secrets()[0]
+	return s.macs.get(key, balancer.Target{Kind: balancer.KindPeer, ID: site.FormerServer}) +
+		s.macs.get(key, balancer.Target{Kind: balancer.KindWorker, ID: site.App + "/0"})
+}
+
 type stickiness struct {
 	cookie    string // value sent by the client
 	secure    bool   // the client uses TLS
@@ -139,7 +145,11 @@ type stickiness struct {
 
 func (c *client) stickinessOf(r *http1.Request, rt *routeResult) stickiness {
 	if c.conn.Peer == "" {
-		return stickiness{cookie: findCookie(r, rt.site.derived.cookieName), secure: rt.secure}
+		cookie := findCookie(r, rt.site.derived.cookieName)
+		if cookie == "" && rt.site.FormerServer != "" && getHeader(&r.Message, "cookie") != nil {
+			cookie = c.shard.signFormerWorker(rt.site)
+		}
+		return stickiness{cookie: cookie, secure: rt.secure}
 	}
 	switch forwarded := getHeader(&r.Message, headerCookie); len(forwarded) {
 	case 0: // the forwarding peer runs an older version

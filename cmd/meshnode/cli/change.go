@@ -31,6 +31,7 @@ type changeFlags struct {
 	settle      time.Duration
 	settleGiven bool
 	leaveFiles  bool
+	splitData   bool
 	parallel    int // parallel is how many apps of a file change at a time.
 }
 
@@ -65,6 +66,11 @@ func declareStarting(fs *flag.FlagSet) *changeFlags {
 
 func (f *changeFlags) declareLeaveFiles(fs *flag.FlagSet) {
 	fs.BoolVar(&f.leaveFiles, "leave-files", false, "let an app start even if that leaves behind files it has written")
+	f.declareSplitData(fs)
+}
+
+func (f *changeFlags) declareSplitData(fs *flag.FlagSet) {
+	fs.BoolVar(&f.splitData, "split-data", false, "add workers even if they cannot share the data that the app has written")
 }
 
 // appVerb is a verb that changes each app that its arguments name.

@@ -112,7 +112,7 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 		}
 	}
 	opts, before := rollout.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: rollout.AsOneUnit,
-		LeaveFiles: f.leaveFiles, NamesServer: flags.IsSet("on-node")}, api.Apps{}
+		LeaveFiles: f.leaveFiles, SplitData: f.splitData, NamesServer: flags.IsSet("on-node")}, api.Apps{}
 	var wanted []spec.App
 	for _, old := range apps {
 		resolved, err := appfile.Resolve(evidence.Yield(old, flags), appfile.Given{Flags: flags, Environ: c.environ})
@@ -126,7 +126,6 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 			}
 		}
 		c.newCaller(client).WarnOfEnvChanges(old, app)
-		c.newCaller(client).WarnOfState(ctx, app, old, false)
 		if flags.IsSet("total") && !flags.IsSet("pinned") {
 			app = evidence.KeepPin(app, old)
 		}
@@ -142,6 +141,9 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 	plan, err := c.newCaller(client).MakePlan(ctx, before, wanted, opts)
 	if err != nil {
 		return err
+	}
+	for _, app := range wanted {
+		c.newCaller(client).WarnOfState(ctx, app, before[app.Name], false)
 	}
 	defer c.newCaller(client).ReportLateChoices(ctx, wanted)
 	return f.applyPlan(ctx, c, client, plan, wording{})

@@ -25,7 +25,7 @@ func deployVerb() verb {
 			"a start script, a Procfile, Next.js, Vite and others. The folder is uploaded with node_modules,",
 			"except .git and what .meshnodeignore lists. If packages or the build's output are missing, out",
 			"of date or made for a Mac, a server installs and builds.",
-			"A new app with state, such as sessions or SQLite, gets one worker unless you give -i or -total.",
+			"A new app with state, such as uploads or SQLite, gets one worker unless you give -i or -total.",
 			"",
 			"The apps of a file deploy as one unit, even if you interrupt this command. If one fails, all",
 			"roll back. To undo a deploy later: meshnode rollback.",
@@ -123,7 +123,7 @@ func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error
 	}
 	request := f.request
 	request.Target, request.Args, request.Only = cmp.Or(in.args...), in.after, f.file.Only
-	request.LeaveFiles, request.AllowProductionSecrets = f.leaveFiles, *f.allowProductionSecrets
+	request.LeaveFiles, request.SplitData, request.AllowProductionSecrets = f.leaveFiles, f.splitData, *f.allowProductionSecrets
 	return f.with(c, func(client *api.Client) error {
 		r, err := release.Prepare(ctx, c.newCaller(client), request)
 		if err == nil {
@@ -131,6 +131,9 @@ func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error
 		}
 		if err != nil {
 			return err
+		}
+		if request.DryRun || f.detach {
+			r.ReportGuesses()
 		}
 		if request.DryRun {
 			return f.showDryRun(c, r)

@@ -60,13 +60,10 @@ func (f fileTemplate) listKeys(r kinds.Recipe, clues []spec.Clue) (keys []string
 	var site spec.App // deploy warns if the app gets no host after all
 	site.Web.Protocol = spec.ProtocolHTTP
 	spread, deciding := evidence.Judge(evidence.DropHandled(clues, site, nil))
-	reason, remedy := evidence.Explain(deciding)
-	if spread == spec.OneWorker { // without the key, deploy chooses the same, and tells when the state has moved out
-		return append(keys, f.commentPrefix+" It gets one worker, because "+reason,
-			f.commentPrefix+" instances: "+f.quote("max")+"\tfor every core; first "+remedy)
-	}
-	if spread == spec.Affinity {
-		keys = append(keys, "sticky: "+f.quote(string(spec.StickyAddress))+"\t"+reason)
+	reason, remedy := evidence.Explain(deciding, clues)
+	if spread != spec.EveryCore { // without the key, deploy chooses, and tells when the state has moved out
+		return append(keys, f.commentPrefix+" meshnode chooses its workers, because "+reason,
+			f.commentPrefix+" instances: "+f.quote("max")+"	for every core; first "+remedy)
 	}
 	return append(keys, "instances: "+f.quote("max")+"\tworkers on each server: a number, or max for one per CPU core")
 }

@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"flag"
+	"slices"
 	"strconv"
 	"strings"
 
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
+	"meshnode/node/evidence"
 	"meshnode/store/spec"
 )
 
@@ -18,6 +20,7 @@ func scaleVerb() verb {
 		examples: []string{"meshnode scale api 4", "meshnode scale api +2", "meshnode scale api max"},
 		declare: func(fs *flag.FlagSet) action {
 			f := declareChange(fs)
+			f.declareSplitData(fs)
 			return func(ctx context.Context, c *console, in input) error {
 				args := append(in.args, in.after...)
 				if len(args) != 2 {
@@ -29,8 +32,7 @@ func scaleVerb() verb {
 				}
 				return changeNamed(f, &fileFlags{}, appVerb{
 					prepare: func(ctx context.Context, c *console, client *api.Client, apps []string) error {
-						warnOfStateByScaling(ctx, c, client, apps, workers)
-						return warnOfFilesLeftByScaling(ctx, c, client, apps, workers)
+						return f.checkScaling(ctx, c, client, apps, workers)
 					},
 					Operation: rollout.Operation{AnyRelease: true,
 						Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
@@ -42,39 +44,50 @@ func scaleVerb() verb {
 	}
 }
 
-// warnOfStateByScaling warns of the apps that are to have several workers against the evidence.
-func warnOfStateByScaling(ctx context.Context, c *console, client *api.Client, names []string, workers string) {
-	if workers == "1" || strings.HasPrefix(workers, "-") {
-		return
-	}
-	have, _ := client.Apps(ctx, names) // the change itself reports an unreachable node
-	for _, name := range names {
-		app := have[name]
-		app.Workers, app.Placement.Total = 0, 0 // any number above one gets the same warning
-		c.newCaller(client).WarnOfState(ctx, app, spec.App{}, false)
-	}
-}
-
-// warnOfFilesLeftByScaling names the servers that an app with a total leaves, if it has files there.
-func warnOfFilesLeftByScaling(ctx context.Context, c *console, client *api.Client, names []string, workers string) error {
-	n, _ := strconv.Atoi(workers) // max is no total
-	if n == 0 || strings.HasPrefix(workers, "+") {
-		return nil
-	}
+// checkScaling refuses to split an app's data, and warns if it leaves files behind or gets several workers against the evidence.
+func (f *changeFlags) checkScaling(ctx context.Context, c *console, client *api.Client, names []string, workers string) error {
 	have, err := client.Apps(ctx, names)
+	if err != nil {
+		return err
+	}
 	var apps []spec.App
 	for _, name := range names {
-		if app := have[name]; app.Placement.Total > 0 && !app.Bundle.IsZero() {
-			if app.Placement.Total += n; n > 0 {
-				app.Placement.Total = n
-			}
-			apps = append(apps, app)
+		if !have[name].Bundle.IsZero() {
+			apps = append(apps, predictScaling(have[name], workers))
 		}
 	}
-	if err == nil {
-		_, err = c.newCaller(client).MakePlan(ctx, have, apps, rollout.Options{LeaveFiles: true})
+	isShrinking := strings.HasPrefix(workers, "-") || !slices.ContainsFunc(apps, func(app spec.App) bool {
+		return app.Placement.Total == 0 || app.Placement.Total > have[app.Name].Placement.Total
+	})
+	_, err = c.newCaller(client).MakePlan(ctx, have, apps, rollout.Options{LeaveFiles: isShrinking, SplitData: f.splitData})
+	if err != nil || isShrinking || workers == "1" {
+		return err
 	}
-	return err
+	for _, app := range apps {
+		c.newCaller(client).WarnOfState(ctx, app, spec.App{}, false)
+	}
+	return nil
+}
+
+// predictScaling returns an app as the node will scale it. A relative number of workers on each server is taken for several.
+func predictScaling(app spec.App, workers string) spec.App {
+	n, _ := strconv.Atoi(workers) // 0 for max
+	isRelative := strings.ContainsAny(workers, "+-")
+	switch {
+	case workers == "max" && app.IsLimited():
+		app = evidence.Withdraw(app)
+		app.Workers = 0
+	case workers == "max" && app.Placement.Total > 0: // the node refuses this
+	case app.Placement.Total > 0 && isRelative:
+		app.Placement.Total = max(app.Placement.Total+n, 1)
+	case app.Placement.Total > 0:
+		app.Placement.Total = n
+	case isRelative:
+		app.Workers = 0
+	default:
+		app.Workers = n
+	}
+	return app
 }
 
 // parseScale checks a number of workers and returns its plain form.

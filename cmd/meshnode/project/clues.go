@@ -14,6 +14,8 @@ import (
 
 var dotenvURLRE = regexp.MustCompile(`(?m)^(?:export +)?(\w+) *= *["']?(\w+://)`)
 
+var bundledScriptRE = regexp.MustCompile(`[ /](dist|build|out|bundle|\.output)(/|\.[cm]?js|$)`)
+
 // ReadClues returns the signs of state in the sources of an app, which has the paths of this machine and lies within root.
 func ReadClues(root string, app spec.App) []spec.Clue { return readSources(root, app).ListClues() }
 
@@ -22,6 +24,9 @@ func readSources(root string, app spec.App) evidence.Project {
 	for _, dir := range listPackageFolders(root, app) {
 		m, _ := ReadManifest(dir) // other languages have none
 		p.Packages = slices.AppendSeq(slices.AppendSeq(p.Packages, maps.Keys(m.Deps)), maps.Keys(m.OptionalDeps))
+		if len(m.Deps) == 0 && len(p.Packages) == 0 && bundledScriptRE.MatchString(m.Scripts["start"]+" "+strings.Join(app.Command, " ")) {
+			p.Packages = slices.Collect(maps.Keys(m.DevDeps)) // its build has copied in what it needs
+		}
 		for word := range strings.FieldsSeq(m.Scripts["start"]) { // other development packages serve tests and mocks
 			if m.HasDep(word) {
 				p.Packages = append(p.Packages, word)
@@ -47,16 +52,26 @@ func listPackageFolders(root string, app spec.App) (folders []string) {
 			if len(m.Deps)+len(m.DevDeps) == 0 || strings.Contains(dir, "/node_modules/") {
 				continue
 			}
-			folders = append(folders, dir)
-			for name, version := range m.Deps {
-				if version == "*" || strings.HasPrefix(version, "workspace:") {
-					folders = append(folders, findLinkedPackage(name, dir, root)...)
-				}
-			}
+			folders = addLinkedPackages(folders, dir, root)
 			break
 		}
 	}
 	return slices.Compact(slices.Sorted(slices.Values(folders)))
+}
+
+// addLinkedPackages adds a package's folder, and those of the workspace packages that it uses, directly or not.
+func addLinkedPackages(folders []string, dir, root string) []string {
+	if slices.Contains(folders, dir) {
+		return folders
+	}
+	folders = append(folders, dir)
+	m, _ := ReadManifest(dir)
+	for name := range m.Deps {
+		for _, linked := range findLinkedPackage(name, dir, root) {
+			folders = addLinkedPackages(folders, linked, root)
+		}
+	}
+	return folders
 }
 
 func findLinkedPackage(name string, dirs ...string) []string {

@@ -15,7 +15,7 @@ import (
 
 func (d *draft) planRelease(ctx context.Context, apps []spec.App) (rollout.Plan, error) {
 	o := rollout.Options{Start: true, Grouping: rollout.AsOneUnit, Project: d.id.Project, Canary: d.CanaryServers,
-		Share: d.CanaryPercent, LeaveFiles: d.LeaveFiles}
+		Share: d.CanaryPercent, LeaveFiles: d.LeaveFiles, SplitData: d.SplitData}
 	if d.id.tracksSources {
 		o.Source, o.Renamed, o.StopsRenamed = &d.id.Source, d.id.Renamed, d.id.cluster.Supports(feature.RenamedApps)
 		o.AllowProductionSecrets = d.AllowProductionSecrets
@@ -43,15 +43,11 @@ func (d *draft) planRelease(ctx context.Context, apps []spec.App) (rollout.Plan,
 // MakePlan asks the cluster what a plan needs to know besides the apps, and returns the plan. It refuses one that leaves files behind.
 func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o rollout.Options) (rollout.Plan, error) {
 	current := rollout.Cluster{Apps: have}
-	isPlaced := func(a spec.App) bool { return !a.Placement.IsZero() || len(a.Bundle.SharedPaths) > 0 }
-	if slices.ContainsFunc(apps, isPlaced) {
-		status, err := api.Ask(ctx, c.Client, api.OpStatus, api.None{})
-		if err != nil {
-			return rollout.Plan{}, err
-		}
-		current.Servers = status.Members
+	isPlaced := func(a spec.App) bool {
+		return !a.Placement.IsZero() || len(a.Bundle.SharedPaths) > 0 || !have[a.Name].Placement.IsZero()
 	}
-	if slices.ContainsFunc(apps, func(a spec.App) bool { return isPlaced(a) && !a.Bundle.IsZero() }) {
+	isNew := func(a spec.App) bool { return have[a.Name].Name == "" } // an earlier app of its project may have left data
+	if slices.ContainsFunc(apps, func(a spec.App) bool { return (isPlaced(a) || isNew(a)) && !a.Bundle.IsZero() }) {
 		all, err := api.Ask(ctx, c.Client, api.OpProjects, api.None{})
 		if err != nil && !api.IsUnknownRoute(err) {
 			return rollout.Plan{}, err
@@ -60,6 +56,13 @@ func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o 
 		if !all.Supports(feature.DataLocations) {
 			current.Data = assumePinnedData(current.Data, current.Apps)
 		}
+	}
+	if slices.ContainsFunc(apps, func(a spec.App) bool { return isPlaced(a) || len(current.Data[a.Bundle.Project]) > 0 }) {
+		status, err := api.Ask(ctx, c.Client, api.OpStatus, api.None{})
+		if err != nil {
+			return rollout.Plan{}, err
+		}
+		current.Servers = status.Members
 	}
 	all := maps.Collect(maps.All(have))
 	for _, app := range apps {

@@ -30,7 +30,7 @@ type Request struct {
 
 	CanaryServers, CanaryPercent int
 
-	DryRun, LeaveFiles, AllowProductionSecrets bool
+	DryRun, LeaveFiles, SplitData, AllowProductionSecrets bool
 }
 
 // Decision is one thing that Prepare has chosen, and why.

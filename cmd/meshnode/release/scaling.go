@@ -26,9 +26,9 @@ func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) {
 			clues = evidence.DropHandled(project.ReadClues(d.folder.Root, d.withDatabases(d.folder.Apps[i])), app, given)
 			clues = evidence.Update(old, clues, d.id.cluster.Data.ListFound(app.Bundle.Project))
 		}
-		apps[i] = d.scaleApp(app.WithScaling(spec.Scaling{Clues: clues}), old)
+		apps[i] = d.scaleApp(app.WithScaling(spec.Scaling{Clues: clues}), old).WithFormerServer(old)
 		d.recordScaling(apps[i])
-		d.reportScaling(ctx, apps[i], old)
+		d.WarnOfState(ctx, apps[i], old, d.hasSiblings())
 	}
 }
 
@@ -68,13 +68,13 @@ func (d *draft) isNamed(app spec.App, key string) bool {
 
 func (d *draft) recordScaling(app spec.App) {
 	s := app.Scaling()
-	needed, deciding := evidence.Judge(s.Clues)
+	needed, limiting := evidence.Judge(s.Clues)
 	choice := evidence.DescribeSpread(s.Chosen)
-	reason, _ := evidence.Explain(deciding)
+	reason, _ := evidence.Explain(limiting, nil)
 	switch {
 	case s.Chosen == "":
 		return
-	case needed != s.Chosen:
+	case evidence.HasOutgrownChoice(app), s.Chosen == spec.Affinity && needed != spec.Affinity:
 		reason = "the first deploy chose it"
 	case needed == spec.EveryCore && s.Observing:
 		reason = "its packages show no state; its first worker still may"
@@ -96,9 +96,24 @@ func (r *Release) reportConclusions(ctx context.Context) {
 		if app.Bundle.Name != planned.Bundle.Name { // it waits for a canary
 			continue
 		}
-		d.reportScaling(ctx, app, planned)
-		if evidence.HasOutgrownChoice(app) {
-			d.logMessage("", evidence.DescribeChoice(app, d.hasSiblings()))
+		d.WarnOfState(ctx, app, planned, d.hasSiblings())
+		now, before := evidence.DescribeChoice(app, d.hasSiblings()), d.folder.Current[app.Name]
+		switch {
+		case now.What == "" && planned.Scaling().Chosen == spec.EveryCore:
+			d.Logf("%s", evidence.DescribeBlindSpot(app, d.hasSiblings()))
+		case now.What != evidence.DescribeChoice(before, d.hasSiblings()).What || before.IsObserved() || evidence.HasOutgrownChoice(app):
+			d.logMessage("", now)
+		}
+	}
+}
+
+// ReportGuesses is for a deploy that does not wait for its first workers.
+func (r *Release) ReportGuesses() {
+	d := r.draft
+	for _, app := range r.apps {
+		if app.Scaling().Chosen != d.folder.Current[app.Name].Scaling().Chosen {
+			m := evidence.DescribeChoice(app, d.hasSiblings())
+			d.logMessage("", evidence.Message{What: m.What, Remedy: m.Remedy})
 		}
 	}
 }
@@ -118,13 +133,6 @@ func (d *draft) hasSiblings() bool {
 	return len(d.folder.Apps) > 1 || len(record.Apps) > 1
 }
 
-func (d *draft) reportScaling(ctx context.Context, app, old spec.App) {
-	if app.Scaling().Chosen != old.Scaling().Chosen {
-		d.logMessage("", evidence.DescribeChoice(app, d.hasSiblings()))
-	}
-	d.WarnOfState(ctx, app, old, d.hasSiblings())
-}
-
 // WarnOfState warns if a change scales an app against the evidence. getsSiblings is set if its project is about to have other apps.
 func (c Caller) WarnOfState(ctx context.Context, app, old spec.App, getsSiblings bool) {
 	if evidence.DescribeConflict(app, old, 0, false).What == "" { // saves the request
@@ -138,8 +146,12 @@ func (c Caller) WarnOfState(ctx context.Context, app, old spec.App, getsSiblings
 }
 
 func (c Caller) logMessage(prefix string, m evidence.Message) {
-	if m.What != "" {
-		c.Logf("%s%s", prefix, m.What)
-		c.Logf("%s", m.Remedy)
+	if m.What == "" {
+		return
+	}
+	for _, line := range []string{prefix + m.What, m.Step, m.Remedy, m.Doubt} {
+		if line != "" {
+			c.Logf("%s", line)
+		}
 	}
 }

@@ -23,7 +23,7 @@ func (p Plan) CheckFiles() (notes []string, err error) {
 		if old.Name == "" {
 			old = p.current.Apps[p.Renamed[c.App]]
 		}
-		err = errors.Join(err, p.checkMissing(old, app))
+		err = errors.Join(err, p.checkMissing(old, app), p.checkSplit(old, app))
 		isMoved := c.Action == ActionCreate || !reflect.DeepEqual(old.Placement, app.Placement) ||
 			!slices.Equal(old.Bundle.SharedPaths, app.Bundle.SharedPaths)
 		if len(p.current.Data[app.Bundle.Project]) > 0 && app.OwnsFoundData(after) {

@@ -3,6 +3,7 @@ package rollout
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/layout"
@@ -48,6 +49,9 @@ func (o Outcome) Text() string {
 		return describeHeld(o)
 	case o.Outcome == Unchanged:
 		return o.App + ": unchanged"
+	}
+	if slices.ContainsFunc(o.Nodes, func(n api.NodeProgress) bool { return n.CutFor != 0 && n.CutFor == o.Release }) {
+		return describeRunning(o) + "; the previous worker's last connections were cut, as they outlasted drain_timeout"
 	}
 	return describeRunning(o)
 }
@@ -96,6 +100,10 @@ func outcomeFromRefusal(o Outcome, failing []string) (Outcome, error) {
 		reason = o.Refused.Node + ": " + reason
 	}
 	text := fmt.Sprintf("%s: release %d is refused, release %d goes on everywhere (%s)", o.App, o.Refused.Release, o.Refused.Kept, reason)
+	if slices.ContainsFunc(o.Nodes, func(n api.NodeProgress) bool { return n.StoppedFor >= o.Refused.Release }) {
+		text = fmt.Sprintf("%s: release %d is refused (%s); release %d had to stop for it, and runs again", o.App, o.Refused.Release, reason,
+			o.Refused.Kept)
+	}
 	if o.Refused.IsJob {
 		text = fmt.Sprintf("%s: the job has failed (%s), so it keeps release %d", o.App, reason, o.Refused.Kept)
 	}

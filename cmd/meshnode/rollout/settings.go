@@ -7,6 +7,7 @@ import (
 
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/node/appfile"
+	"meshnode/node/evidence"
 	"meshnode/store/spec"
 )
 
@@ -28,7 +29,7 @@ func ListSettings(app spec.App, differences []Difference, definedBy string) (set
 		}
 		unescape := strings.NewReplacer(`\u0026`, "&", `\u003c`, "<", `\u003e`, ">")
 		s.From, s.To = unescape.Replace(s.From), unescape.Replace(s.To)
-		if s.Key != "" {
+		if s.Key != "" && (s.Key != "rollout.order" || !evidence.MayOverlap(app)) { // that order is stored for older servers
 			settings = append(settings, s)
 		}
 	}

@@ -38,6 +38,7 @@ var (
 		"{remedy}"}
 
 	KeepsState = Kind{"keeps_state", note, "{reason}", "{remedy}"}
+	SplitState = Kind{"split_state", warning, "{reason}", "{remedy}"}
 
 	NoLease = Kind{"no_lease", critical,
 		"{app} does not run on {nodes}: no majority of the servers confirms that it runs nowhere else",

@@ -70,7 +70,7 @@ func (l *Leader) planObservation(ctx context.Context, c *spec.Cluster, app spec.
 			return nil
 		}
 		reports := l.opts.GatherStatus(ctx, withData)
-		if !hasSettled(app, reports[server]) {
+		if !hasSettled(app, reports[server]) || reports[server].Observed[app.Name].IsEarly {
 			return nil
 		}
 		data := api.CurrentData(c.Data, reports, l.cluster.PermanentNames()).ListFound(app.Bundle.Project)

@@ -20,7 +20,7 @@ func (d *Doctor) adviseOnScaling() (advice []api.Warning) {
 		hasSiblings := sizes[app.ProjectName()] > 1
 		m := cmp.Or(evidence.DescribeConflict(app, spec.App{}, c.CountAlive(), hasSiblings), evidence.DescribeChoice(app, hasSiblings))
 		if m.What != "" && !app.Stopped {
-			advice = append(advice, findings.KeepsState.New(findings.App(name), m.What, m.Remedy))
+			advice = append(advice, findings.KeepsState.New(findings.App(name), m.What, m.JoinAdvice()))
 		}
 	}
 	return advice

@@ -9,8 +9,9 @@ import (
 
 // OpenFile is a file that a process holds open for writing.
 type OpenFile struct {
-	Path     string
-	IsLocked bool
+	Path        string
+	IsLocked    bool
+	IsExclusive bool // its lock excludes readers too
 }
 
 // ListWritableFiles returns nothing for a process that has exited. It never touches the files themselves.
@@ -22,7 +23,8 @@ func ListWritableFiles(pid int) (files []OpenFile) {
 		link, err := fd.Info() // the link's mode is the descriptor's
 		if err == nil && filepath.IsAbs(path) && link.Mode()&0o200 != 0 {
 			info, _ := os.ReadFile(dir + "/fdinfo/" + fd.Name())
-			files = append(files, OpenFile{Path: path, IsLocked: bytes.Contains(info, []byte("\nlock:"))})
+			files = append(files, OpenFile{Path: path, IsLocked: bytes.Contains(info, []byte("\nlock:")),
+				IsExclusive: bytes.Contains(info, []byte(" WRITE "))})
 		}
 	}
 	return files

@@ -52,6 +52,7 @@ type fromPreload struct {
 	Load     *Load           `json:"load"`
 	Requests *stats.Requests `json:"requests"` // since the last report
 	Ends     bool            `json:"ends"`     // it takes "end"; see Channel.AllowExit
+	Facts    *Facts          `json:"facts"`    // if the ping has asked for them
 }
 
 // Query is a worker's wish to listen. Address is "" for every address, an IP, a host name or an absolute path; Port is -1 for a
@@ -121,6 +122,7 @@ type plain struct {
 	Ack  *int64          `json:"ack,omitempty"`
 	N    int64           `json:"n,omitempty"`
 	Rest bool            `json:"rest,omitempty"` // of a ping: report once, and stop the timer
+	Look bool            `json:"look,omitempty"` // of a ping: add the Facts
 	Body json.RawMessage `json:"body,omitempty"`
 	Seq  int64           `json:"seq"`
 }

@@ -51,6 +51,7 @@ type pulse struct {
 	load     bool      // the preload reports its load
 	beat     time.Time // when it did so last; zero = never
 	loop     loop
+	facts    Facts
 	resting  bool // it reports only when it is pinged
 }
 
@@ -89,7 +90,8 @@ func (c *Channel) Ping() error {
 		return nil
 	}
 	c.pulse.pings++
-	if err := c.write(plain{Cmd: cmdPreload, Act: "ping", N: c.pulse.pings, Rest: c.pulse.resting}, -1); err != nil {
+	err := c.write(plain{Cmd: cmdPreload, Act: "ping", N: c.pulse.pings, Rest: c.pulse.resting, Look: isLookDue(c.pulse.pings)}, -1)
+	if err != nil {
 		return err
 	}
 	c.pulse.asked = time.Now()
@@ -190,6 +192,9 @@ func (c *Channel) TakesRequests() bool {
 func (c *Channel) heard(m inbound) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if m.Facts != nil {
+		c.pulse.facts, c.pulse.facts.At = *m.Facts, time.Now()
+	}
 	switch m.Act {
 	case "hello":
 		c.pulse.preload, c.pulse.asks = true, m.Version >= versionAsks

@@ -119,7 +119,7 @@ type fileUpdater struct {
 func (up fileUpdater) isAsDeployed(rel string, version deployedVersion) bool {
 	home := up.h.homePath(up.u, rel)
 	wal, noWAL := rights.Lstat(home + "-wal")
-	isChanging := noWAL == nil && (wal.Size > 0 || hasWriter(home)) || pathExists(home+"-journal") && isSQLite(home)
+	isChanging := noWAL == nil && (wal.Size > 0 || hasWriter(home)) || pathExists(home+"-journal") && IsSQLite(home)
 	return !version.IsData && !isChanging && !isInDatabaseFolder(up.h.homePath(up.u, ""), rel) && hasSum(home, version.Sum)
 }
 

@@ -5,17 +5,26 @@ import (
 	"path/filepath"
 	"slices"
 
+	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
 	"meshnode/node/host/rights"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
-// NeedsStopFirst reports whether an old worker must exit before a new one starts, because both would use the same shared file (a file that
-// outlasts releases). changesFolder means that the new worker uses another release folder, so all old workers must exit first.
-func (d *Store) NeedsStopFirst(app spec.App) (stopFirst, changesFolder bool) {
+// Overlap says what an app's files allow when a worker of another release is to start.
+type Overlap struct {
+	StopsFirst bool // both would use the same file
+	// ChangesFolder means that the new worker also uses another release folder, so all old workers must exit first.
+	ChangesFolder bool
+	// AwaitsMove means that the only obstacle is data that cannot move while it is in use. See RequestMove.
+	AwaitsMove bool
+}
+
+// CheckOverlap reports whether an old worker may go on while one of this release starts.
+func (d *Store) CheckOverlap(app spec.App) Overlap {
 	if app.Bundle.IsZero() {
-		return false, false
+		return Overlap{}
 	}
 	var last supervisor.Files
 	var kept, replaced []string
@@ -23,41 +32,69 @@ func (d *Store) NeedsStopFirst(app spec.App) (stopFirst, changesFolder bool) {
 	_ = d.handovers.withUsage(d.ReleaseDir(app), func(u *usage) error { // BeforeStart reports load errors
 		last, replaced = u.Last[app.Name], slices.Clone(u.Replaced)
 		kept = slices.DeleteFunc(d.handovers.listLinks(u, d.Files(app)), u.isDeclared)
-		if f := u.findFolder(d.ReleaseDir(app)); f != nil { // a rolled-back release may have shared more paths in this folder
+		f := u.findFolder(d.ReleaseDir(app))
+		if f != nil { // a rolled-back release may have shared more paths in this folder
 			shared = slices.Concat(shared, f.Shared)
 		}
 		return nil
 	})
-	lastFolder := last.Folder
 	if !app.IsFileServer() {
 		kept = append(kept, d.scans.listRecent(last)...)
 	}
-	// An app with one worker has never shown that it can share a folder: it may lock it, or hold its contents in memory.
-	stopFirst = len(kept) > 0 && d.opts.AssignedCount(app) == 1 && slices.ContainsFunc(kept, func(name string) bool {
-		return !HoldsUploads(name) && !isInAny(name, app.Bundle.SharedPaths)
-	})
-	stopFirst = stopFirst || slices.ContainsFunc(slices.Concat(shared, kept), func(name string) bool {
-		target := filepath.Join(d.SharedDir(app), name)
+	isExclusive, awaitsMove := len(kept) > 0 && d.opts.AssignedCount(app) == 1 && d.hasPrivateData(app, kept), false
+	for _, name := range slices.Concat(shared, kept) {
 		if slices.Contains(kept, name) && !isInAny(name, app.Bundle.SharedPaths) && !slices.Contains(replaced, name) {
-			// Several workers overlap anyway. Only a database that has yet to move, or a move to another disk, needs them gone.
-			rel, _ := findUnshared(lastFolder, name)
-			return lastFolder != "" && rel != "" &&
-				(isSQLite(filepath.Join(lastFolder, rel)) || !areOnSameDisk(lastFolder, d.SharedDir(app)))
+			awaitsMove = awaitsMove || d.needsRest(app, last.Folder, name)
+		} else {
+			isExclusive = isExclusive || d.isExclusiveFile(app, last.Folder, name, slices.Contains(replaced, name))
 		}
-		if rel, mode := findUnshared(lastFolder, name); lastFolder != "" && rel != "" { // only whole folders can move while in use
-			return mode.IsRegular() || pathExists(target)
-		}
-		info, err := os.Stat(target)
-		if err == nil && info.IsDir() || err != nil && !spec.LooksLikeFile(name) {
-			return false
-		}
-		// Env files and SQLite databases (which lock themselves) allow overlap, unless the app has ever replaced their symlink.
-		return slices.Contains(replaced, name) || !spec.IsEnvFile(name) && !isSQLite(target)
-	})
-	return stopFirst, stopFirst && lastFolder != d.ReleaseDir(app)
+	}
+	stopsFirst := isExclusive || awaitsMove
+	return Overlap{StopsFirst: stopsFirst, ChangesFolder: stopsFirst && last.Folder != d.ReleaseDir(app), AwaitsMove: awaitsMove && !isExclusive}
 }
 
-func isSQLite(path string) bool {
+// hasPrivateData is for an app with one worker, which has never shown that it can share a file: it may lock it, or hold it in memory.
+func (d *Store) hasPrivateData(app spec.App, kept []string) bool {
+	kept = slices.DeleteFunc(slices.Clone(kept), func(name string) bool { return isInAny(name, app.Bundle.SharedPaths) })
+	for _, kind := range d.ClassifyData(app, kept) {
+		if kind == api.FileOther {
+			return true
+		}
+	}
+	return false
+}
+
+// needsRest reports whether a kept path can move only while no worker runs. Two processes that know a SQLite file by different paths would
+// miss each other's journal after a crash.
+func (d *Store) needsRest(app spec.App, lastFolder, name string) bool {
+	rel, _ := findUnshared(lastFolder, name)
+	return lastFolder != "" && rel != "" && (IsSQLite(filepath.Join(lastFolder, rel)) || !areOnSameDisk(lastFolder, d.SharedDir(app)))
+}
+
+// isExclusiveFile is for a declared path, or one whose link the app has ever replaced.
+func (d *Store) isExclusiveFile(app spec.App, lastFolder, name string, isReplaced bool) bool {
+	target := filepath.Join(d.SharedDir(app), name)
+	rel, mode := findUnshared(lastFolder, name)
+	if lastFolder != "" && rel != "" { // only whole folders can move while in use
+		return mode.IsRegular() || pathExists(target)
+	}
+	info, err := os.Stat(target)
+	if err == nil && info.IsDir() || err != nil && !spec.LooksLikeFile(name) {
+		return false
+	}
+	return isReplaced || !spec.IsEnvFile(name) && !IsSQLite(target) // SQLite locks itself
+}
+
+// RequestMove has the next worker of an app find its project's data in the shared folder, even if it starts in the same release folder.
+func (d *Store) RequestMove(app spec.App) {
+	d.handovers.logError(d.handovers.withUsage(d.ReleaseDir(app), func(u *usage) error {
+		u.movesFor = app.Name
+		return nil
+	}))
+}
+
+// IsSQLite reports whether a file begins like a SQLite database.
+func IsSQLite(path string) bool {
 	file, err := rights.Open(path)
 	if err != nil {
 		return false

@@ -46,6 +46,10 @@ func (d *Store) BeforeStart(worker supervisor.Spec) error {
 	return h.withUsage(next.Folder, func(u *usage) error {
 		h.logError(h.recreateHomes(u, worker.Account))
 		err := h.syncToShared(u)
+		if u.movesFor == worker.App && len(h.running[worker.App]) == 0 {
+			u.movesFor = ""
+			h.logError(h.keepData(u))
+		}
 		if u.Last[worker.App].Folder == next.Folder && u.findFolder(next.Folder) != nil { // same folder, so the files are already in place
 			h.logError(errors.Join(err, h.keepLateData(u, next)))
 			err = nil
@@ -337,7 +341,7 @@ func (h *handoverManager) linkInNewFolder(u *usage, f supervisor.Files, name str
 // mergeAndLink moves files that the home lacks into it, and links the path. Conflicting app-written files go to the leftover folder.
 func (h *handoverManager) mergeAndLink(u *usage, s *sharedPath, f supervisor.Files, rel string) error {
 	setAside, rescue := h.store.leftovers.setAsideFunc(f.Folder), h.store.leftovers.rescueFunc(s, f, rel)
-	if !hasEntry(s.homeDir, s.homeName) && isSQLite(filepath.Join(f.Folder, rel)) && hasWriter(filepath.Join(f.Folder, rel)) {
+	if !hasEntry(s.homeDir, s.homeName) && IsSQLite(filepath.Join(f.Folder, rel)) && hasWriter(filepath.Join(f.Folder, rel)) {
 		u.MovedInUse = maps.Collect(maps.All(u.MovedInUse))
 		u.MovedInUse[rel] = f.Folder
 	}

@@ -228,7 +228,7 @@ func TestRefusedFirstSharing(t *testing.T) {
 	write(t, unpackShop(t, d, []string{"later.json"}).start().path("later.json"), "[]")
 	save(t, old.start().path("later.json"), "it did not exist at the refusal")
 	unpackShop(t, d, []string{"db.json"}).start()
-	if stopFirst, moves := d.NeedsStopFirst(old.app); !stopFirst || !moves {
+	if !d.CheckOverlap(old.app).ChangesFolder {
 		t.Error("the former release would start beside the refused one")
 	}
 	save(t, old.start().path("db.json"), "tuesday")
@@ -314,7 +314,7 @@ func TestDatabaseThatIsSavedByARenameStopsFirst(t *testing.T) {
 	r := unpackShop(t, d, []string{"app.db"}).start()
 	save(t, r.path("app.db"), "SQLite format 3\x00")
 	d.AfterExit(r.worker)
-	if stopFirst, _ := d.NeedsStopFirst(r.app); !stopFirst {
+	if !d.CheckOverlap(r.app).StopsFirst {
 		t.Error("it would start beside its predecessor")
 	}
 }
@@ -357,11 +357,9 @@ func TestWhichAppsStopFirst(t *testing.T) {
 		"uploads": false} {
 		d, files := openStore(t), []string{"db.json", "{}", "nedb.db", "{}", "app.db", "SQLite format 3\x00", ".env", "A=b"}
 		first := unpackShop(t, d, []string{name}, files...).start()
-		if stopFirst, moves := d.NeedsStopFirst(first.app); stopFirst != want || moves {
-			t.Errorf("a reload with %s: %t, %t", name, stopFirst, moves)
-		}
-		if stopFirst, moves := d.NeedsStopFirst(unpackShop(t, d, []string{name}).app); stopFirst != want || moves != want {
-			t.Errorf("a deploy with %s: %t, %t", name, stopFirst, moves)
+		reload, deploy := d.CheckOverlap(first.app), d.CheckOverlap(unpackShop(t, d, []string{name}).app)
+		if reload != (Overlap{StopsFirst: want}) || deploy != (Overlap{StopsFirst: want, ChangesFolder: want}) {
+			t.Errorf("%s: a reload has %+v, and a deploy %+v", name, reload, deploy)
 		}
 	}
 }

@@ -151,7 +151,7 @@ func TestOneWorkerWithAStoreStopsFirst(t *testing.T) {
 	for name, want := range map[string]bool{"data/db.json": true, "db.json": true, "uploads/a": false, "app.log": false} {
 		d := openUnwatched(t)
 		unpackShop(t, d, nil).start().write(name, "1")
-		got, _ := d.NeedsStopFirst(unpackShop(t, d, nil).app)
+		got := d.CheckOverlap(unpackShop(t, d, nil).app).StopsFirst
 		if got != want {
 			t.Errorf("%s: stop first is %v", name, got)
 		}

@@ -187,7 +187,7 @@ func (l *leftoverStore) listWarnings() (out []api.Warning) {
 // moveWithJournals is moveSafely for a path that may be a SQLite database. That moves last, so it never arrives without its journals.
 func moveWithJournals(from, to string) error {
 	for _, suffix := range journalSuffixes() {
-		if _, err := os.Lstat(from + suffix); err != nil || !isSQLite(from) {
+		if _, err := os.Lstat(from + suffix); err != nil || !IsSQLite(from) {
 			continue
 		}
 		if err := moveSafely(from+suffix, to+suffix); err != nil {

@@ -144,7 +144,7 @@ func (m *merger) mergeEntry(name, to string) error {
 func (m *merger) mergeFolder(name, to string) error {
 	entries, err := rights.Names(filepath.Join(m.staging, name))
 	entries = slices.DeleteFunc(entries, func(entry string) bool { // a journal goes where its database does
-		return TrimJournal(entry) != entry && isSQLite(filepath.Join(m.staging, name, TrimJournal(entry)))
+		return TrimJournal(entry) != entry && IsSQLite(filepath.Join(m.staging, name, TrimJournal(entry)))
 	})
 	for _, entry := range entries {
 		if err == nil {

@@ -43,6 +43,7 @@ type usage struct {
 	Since int64 `json:"since,omitempty"`
 
 	project  string // folder name of the project
+	movesFor string // the app before whose next start all data moves
 	unlinked string // a new release folder to which the kept paths could not be handed over
 }
 

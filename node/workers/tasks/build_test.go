@@ -39,7 +39,7 @@ func newRunner(t *testing.T) *Runner {
 	secrets := func(spec.App) ([]string, error) { return []string{"SECRET=open"}, nil }
 	return New(Options{Folder: dir, Cluster: view, Logger: log, Metrics: counts,
 		OpenSecrets: func(app spec.App, _ bool) ([]string, error) { return secrets(app) },
-		Workers:     workers.New(workers.Options{Cluster: view, Files: files, Secrets: secrets})})
+		Workers:     workers.New(workers.Options{Cluster: view, Files: files, Data: files.Data, Secrets: secrets})})
 }
 
 func TestBuildRequestsStayInTheProject(t *testing.T) {

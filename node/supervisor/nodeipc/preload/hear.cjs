@@ -3,6 +3,7 @@
 const { accepts } = require('./accepts.cjs');
 const { drain, part, came, end } = require('./leave.cjs');
 const counter = require('./count.cjs');
+const facts = require('./facts.cjs');
 const { actAsTCP } = require('./pair.cjs');
 const { share } = require('./requests.cjs');
 const { ours } = require('./words.cjs');
@@ -13,6 +14,7 @@ function hear(message, handle, send, reporter) {
     if (message.act === 'drain' || message.act === 'shut') reporter.draining = true;
     if (!message.rest) reporter.wake();
     const pong = { ...ours, act: 'pong', n: message.n, ends: true, version: 5 };
+    if (message.look) pong.facts = facts.collect();
     if (message.rest) reporter.rest(pong);
     else if (message.act === 'ping') send(pong);
     else if (message.act === 'drain') drain();

@@ -123,4 +123,4 @@ function closing(headers) {
 // came notes a connection that came by another server.
 function came(handle) { forwarded.set(handle, parted); }
 
-module.exports = { drain, part, follow, came, end, hurry };
+module.exports = { drain, part, follow, came, end, hurry, servers };

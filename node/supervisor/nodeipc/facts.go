@@ -1,0 +1,36 @@
+package nodeipc
+
+import (
+	"slices"
+	"time"
+)
+
+// Facts are what a Node.js worker reports about its state.
+type Facts struct {
+	Packages        []string  `json:"packages"` // the loaded CommonJS ones
+	IsCommonJS      bool      `json:"commonjs"` // its main script is
+	TakesWebSockets bool      `json:"websockets"`
+	HasBroker       bool      `json:"broker"` // it has reached Redis or NATS
+	At              time.Time `json:"-"`      // zero without a report
+}
+
+// isLookDue picks the pings, one a second, that ask for facts. Listing the modules of a large app blocks it for a few milliseconds.
+func isLookDue(ping int64) bool {
+	const firstPings, laterEvery = 4, 20
+	return ping <= firstPings || ping%laterEvery == 0
+}
+
+// Facts returns the latest reports of the worker's processes, as one. A launcher's does not count once another process listens.
+func (f *Family) Facts() (sum Facts) {
+	for _, ch := range f.judged() {
+		ch.mu.Lock()
+		facts := ch.pulse.facts
+		ch.mu.Unlock()
+		if facts.At.IsZero() {
+			continue
+		}
+		sum = Facts{Packages: slices.Concat(sum.Packages, facts.Packages), IsCommonJS: facts.IsCommonJS && (sum.IsCommonJS || sum.At.IsZero()),
+			TakesWebSockets: sum.TakesWebSockets || facts.TakesWebSockets, HasBroker: sum.HasBroker || facts.HasBroker, At: facts.At}
+	}
+	return sum
+}

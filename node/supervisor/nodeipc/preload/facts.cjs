@@ -1,0 +1,59 @@
+'use strict';
+// Tells meshnode, when it asks, what shows whether this process can be one of many. Nothing here runs for a request.
+const net = require('net');
+const Module = require('module');
+const { servers } = require('./leave.cjs');
+
+const maxPorts = 64;
+const maxPackages = 4000;
+const brokerPorts = [6379, 6380, 26379, 4222]; // Redis, with TLS, Sentinel; NATS
+const brokerName = /redis|valkey|nats/i;
+const reached = new Set([80, 443]); // ports and paths; the first two say nothing
+
+// The arguments are a port or a path, the options, or an array of those that net.connect has made.
+function findTarget(first) {
+  const options = Array.isArray(first) ? first[0] : first;
+  const target = typeof options === 'object' ? options?.path || options?.port : options;
+  return Number(target) || target;
+}
+
+const { connect } = net.Socket.prototype;
+net.Socket.prototype.connect = function (...args) {
+  const target = findTarget(args[0]);
+  if (reached.size < maxPorts && !reached.has(target)) this.once('connect', () => reached.add(target));
+  return connect.apply(this, args);
+};
+
+// A .env file has been read by now, so the variables name every broker that is not on its usual port.
+function hasBroker() {
+  const named = Object.entries(process.env).filter((pair) => brokerName.test(pair.join('='))).flatMap(([, value]) => value.match(/\d+/g) || []);
+  const isBroker = (to) => (typeof to === 'number' ? brokerPorts.includes(to) || named.includes(String(to)) : brokerName.test(to));
+  return [...reached].slice(2).some(isBroker);
+}
+
+function listPackages() {
+  const names = new Set();
+  for (const file of Object.keys(Module.createRequire(process.execPath).cache)) {
+    const start = file.lastIndexOf('/node_modules/');
+    if (start < 0 || names.size >= maxPackages) continue;
+    const [first, second] = file.slice(start + '/node_modules/'.length).split('/', 2);
+    names.add(first[0] === '@' ? `${first}/${second}` : first);
+  }
+  return [...names];
+}
+
+function collect() {
+  try {
+    const main = process.mainModule?.filename;
+    return {
+      packages: listPackages(),
+      commonjs: main !== undefined && !main.includes('/node_modules/'), // a launcher may import the app
+      websockets: [...servers].some((server) => server.listenerCount('upgrade') > 0),
+      broker: hasBroker(),
+    };
+  } catch {
+    return undefined; // a Node that is not as we know it
+  }
+}
+
+module.exports = { collect };
