@@ -106,6 +106,7 @@ func TestJSONFileStaysWhole(t *testing.T) {
 	for _, line := range []string{"change notes -i max", "scale notes max", "scale notes +1", "deploy -i 2", "change notes -total 3"} {
 		s.expectRefusal(line, "has its data (db.json)")
 	}
+	s.expectRefusal("change notes -i max -on-node "+s.findServer("notes"), "would overwrite each other's data (db.json)")
 	s.runRemedy(s.run("change notes -i max -split-data"), "or run one worker with all its files")
 	s.expectEverywhere("", "30")
 }

@@ -22,7 +22,7 @@ type Observation struct {
 	Database        string `json:"database,omitempty"`        // a file that it holds open or has locked
 	SharesDatabase  bool   `json:"shares_database,omitempty"` // all such files are SQLite, and other processes may open them
 	DataFolder      string `json:"data_folder,omitempty"`     // one that it has made, and not filled yet
-	OtherFolder     string `json:"other_folder,omitempty"`    // one with files, outside its release, that a variable names
+	NamedData       string `json:"named_data,omitempty"`      // files outside its release that a variable names
 	HasNoPort       bool   `json:"no_port,omitempty"`
 	WarnsOfSessions bool   `json:"warns_of_sessions,omitempty"`
 	IsEarly         bool   `json:"early,omitempty"` // a report that matters is yet to come

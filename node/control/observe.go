@@ -77,7 +77,7 @@ func (c *localController) inspectWorker(app spec.App, worker supervisor.Status) 
 		seen.WarnsOfSessions = seen.WarnsOfSessions || query.Grep.MatchString(line.Text)
 		return nil
 	})
-	seen.DataFolder, seen.OtherFolder = c.opts.Workers.Data.FindEmptyDataFolder(app), appdata.FindNamedFolder(app)
+	seen.DataFolder, seen.NamedData = c.opts.Workers.Data.FindEmptyDataFolder(app), appdata.FindNamedData(app)
 	return seen
 }
 
@@ -104,11 +104,16 @@ func findOpenDatabase(pids []int) (name string, isShared bool) {
 	return name, isShared
 }
 
-// hasDataElsewhere reports whether an app keeps data outside the folders that this server scans.
+// hasDataElsewhere reports whether an app keeps data outside the folders that this server scans. The kernel counts a process's writes, but
+// does not say where they went.
 func (c *appController) hasDataElsewhere(app spec.App) bool {
-	return appdata.FindNamedFolder(app) != "" || slices.ContainsFunc(c.sup.StatusOf(app.Name), func(worker supervisor.Status) bool {
-		name, _ := findOpenDatabase(procfs.ListTree(worker.PID))
-		return worker.PID > 0 && name != ""
+	return appdata.FindNamedData(app) != "" || slices.ContainsFunc(c.sup.StatusOf(app.Name), func(worker supervisor.Status) bool {
+		if worker.PID <= 0 {
+			return false
+		}
+		pids := procfs.ListTree(worker.PID)
+		name, _ := findOpenDatabase(pids)
+		return name != "" || slices.ContainsFunc(pids, procfs.HasWrittenToDisk)
 	})
 }
 

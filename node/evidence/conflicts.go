@@ -3,6 +3,7 @@ package evidence
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"meshnode/node/api"
 	"meshnode/store/spec"
@@ -32,11 +33,25 @@ func listConflicts(app spec.App, servers int) []spec.Clue {
 	})
 }
 
-// FindExclusiveData names the files that an app was seen to write, and that a second process would damage, or returns "".
-func FindExclusiveData(app spec.App) string {
+// FindExclusiveData names the files of an app that a second process would damage, or returns "". written names what it has written.
+func FindExclusiveData(app spec.App, written string) (data string) {
 	for _, c := range app.Scaling().Clues {
-		if c.IsSeen && (c.Kind == database || c.Kind == files) && findRule(c).spread == spec.OneWorker {
+		switch {
+		case !isOnDisk(c) || findRule(c).spread != spec.OneWorker:
+		case c.IsSeen && c.Kind != dataFolder:
 			return c.Source
+		default:
+			data = written
+		}
+	}
+	return data
+}
+
+// FindSeenDatabase names a database that the app's worker was seen to use, or returns "".
+func FindSeenDatabase(app spec.App) string {
+	for _, c := range app.Scaling().Clues {
+		if c.IsSeen && c.Kind == database {
+			return strings.TrimPrefix(c.Source, sqlitePrefix)
 		}
 	}
 	return ""
@@ -60,7 +75,7 @@ func describeConflicts(app spec.App, conflicts []spec.Clue, hasSiblings bool) Me
 	switch {
 	case findRule(conflicts[0]).spread == spec.Affinity:
 		other = "keep each client on one worker: " + formatChange(app, hasSiblings, "-sticky "+string(chooseSticky(app, conflicts)))
-	case slices.ContainsFunc(conflicts, isOnDisk):
+	case slices.ContainsFunc(conflicts, isOnDisk) && len(app.Placement.Nodes) != 1:
 		other = "run one worker with all its files: meshnode data move " + api.ShellQuote(app.Name)
 	}
 	return Message{What: fmt.Sprintf("%s may not work with several workers, because %s", app.Name, reason), Remedy: remedy + ", or " + other}

@@ -50,7 +50,7 @@ func Conclude(app spec.App, seen api.Observation, data []string, project []spec.
 	if s.Chosen != "" && app.Placement.Total == 0 {
 		app = Choose(app)
 	}
-	hasData := len(data) > 0 || seen.Database != "" || seen.OtherFolder != ""
+	hasData := len(data) > 0 || seen.Database != "" || seen.NamedData != ""
 	if app.IsLimited() && app.FollowsData() && hasData {
 		app.Placement.Pinned = true
 	}

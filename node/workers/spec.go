@@ -53,7 +53,7 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 	if app.Process.PM2 && !app.WaitReady { // PM2's timeout only bounds a reload's wait, so enforce a minimum
 		s.Times.Listen = max(s.Times.Listen, supervisor.Quiet)
 	}
-	s.Restart.Alone, s.Restart.Settled, s.Health.Strict = evidence.StopsFirst(app), customDelay, customHangLimit
+	s.Restart.Alone, s.Restart.Settled, s.Health.Strict = app.Order == spec.OrderStopFirst, customDelay, customHangLimit
 	// A Node.js app with no configured or Learned (self-opened) port may have no clients, like a queue consumer. It is Undecided: it counts
 	// as ready after running for supervisor.Quiet.
 	site := app.Web.IsSite() || app.Web.IsHTTP()

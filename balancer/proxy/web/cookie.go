@@ -138,6 +138,7 @@ func (s *shard) signFormerWorker(site *Site) string {
 type stickiness struct {
 	cookie    string // value sent by the client
 	secure    bool   // the client uses TLS
+	isAssumed bool   // the client has sent none, and gets this one
 	forwarded bool   // the forwarding peer decides whether and how to set the cookie
 
 	canary *canaryVisit // nil without a canary, and for forwarded requests
@@ -147,7 +148,7 @@ func (c *client) stickinessOf(r *http1.Request, rt *routeResult) stickiness {
 	if c.conn.Peer == "" {
 		cookie := findCookie(r, rt.site.derived.cookieName)
 		if cookie == "" && rt.site.FormerServer != "" && getHeader(&r.Message, "cookie") != nil {
-			cookie = c.shard.signFormerWorker(rt.site)
+			return stickiness{cookie: c.shard.signFormerWorker(rt.site), secure: rt.secure, isAssumed: true}
 		}
 		return stickiness{cookie: cookie, secure: rt.secure}
 	}
@@ -171,8 +172,11 @@ func (x *exchange) extractCookie(up *upstream, resp *http1.Response) (value stri
 		value = string(getHeader(&resp.Message, headerCookie))
 		resp.Headers = slices.DeleteFunc(resp.Headers, func(f http1.Header) bool { return isInternalHeader(f.Name) })
 	}
-	if value == x.info.sticky.cookie || x.claim.IsConfined {
+	switch sent := x.info.sticky; {
+	case x.claim.IsConfined, value == sent.cookie && !sent.isAssumed:
 		return ""
+	case sent.isAssumed: // a peer reports only a value that differs
+		return cmp.Or(value, sent.cookie)
 	}
 	return value
 }

@@ -52,7 +52,7 @@ func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o 
 		if err != nil && !api.IsUnknownRoute(err) {
 			return rollout.Plan{}, err
 		}
-		current.Data, current.Missing = all.Data, all.Missing
+		current.Data, current.Missing, current.Projects = all.Data, all.Missing, all.Projects
 		if !all.Supports(feature.DataLocations) {
 			current.Data = assumePinnedData(current.Data, current.Apps)
 		}

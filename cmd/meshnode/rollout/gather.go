@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/evidence"
 	"meshnode/store/spec"
 )
 
@@ -35,12 +34,11 @@ func SelectDataUsers(app spec.App, project []spec.App, data spec.DataMap) (users
 }
 
 // PlaceWithData returns the app with one worker on a server, as overrides that outlast deploys. If its operator had already limited it to
-// one server, it keeps its number of workers, unless the evidence is against that.
+// one server, it keeps its number of workers.
 func PlaceWithData(app spec.App, node string) spec.App {
 	app = app.Clone().WithOverride(spec.ServersOverride, true)
 	rule := spec.Placement{Total: app.Placement.Total, Pinned: app.Placement.Pinned, Nodes: []string{node}}
-	needed, _ := evidence.Judge(app.Scaling().Clues)
-	if (len(app.Placement.Nodes) != 1 || needed == spec.OneWorker) && !rule.IsSingle() {
+	if len(app.Placement.Nodes) != 1 && !rule.IsSingle() {
 		rule.Total, app = 1, app.WithOverride(spec.TotalOverride, true)
 	}
 	if rule.IsMovableSingle() {

@@ -7,10 +7,11 @@ import (
 
 // Cluster is the cluster state that a plan is based on.
 type Cluster struct {
-	Apps    api.Apps           // must include every existing app that the plan touches
-	Servers []api.MemberStatus // may be empty if no app has a placement
-	Data    spec.DataMap       // which servers hold app data; may be empty if no app has shared paths
-	Missing []spec.MissingData
+	Apps     api.Apps           // must include every existing app that the plan touches
+	Servers  []api.MemberStatus // may be empty if no app has a placement
+	Data     spec.DataMap       // which servers hold app data; may be empty if no app has shared paths
+	Missing  []spec.MissingData
+	Projects []api.Project // may be empty if Data is
 }
 
 // Options controls how a plan is applied.

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -16,41 +17,60 @@ func (p Plan) checkSplit(old, app spec.App) error {
 		return nil
 	}
 	servers := slices.Sorted(maps.Keys(p.predictServers(app)))
-	paths, holders := p.listDataAtStake(old, app)
-	name := api.ShellQuote(app.Name)
-	if len(servers) > 1 && len(holders) > 0 {
+	data, holders := p.findDataAtStake(old, app)
+	lacksData := func(node string) bool { return !slices.Contains(holders, node) }
+	if len(servers) > 1 && len(holders) > 0 && slices.ContainsFunc(servers, lacksData) {
 		return api.Errorf(api.CodeConflict, "keep it on that server: -on-node "+api.ShellQuote(holders[0])+
 			"; or, if it no longer needs those files: -split-data",
 			"nothing was changed: %s would run on %d servers, and only %s has its data (%s)", app.Name, len(servers),
-			strings.Join(holders, ", "), spec.DescribePaths(paths))
+			strings.Join(holders, ", "), data)
 	}
-	exclusive := evidence.FindExclusiveData(old)
+	exclusive := evidence.FindExclusiveData(app, data)
 	hasSeveral := app.Workers != 1 || app.Placement.Total > 1 || len(servers) > 1
-	if exclusive != "" && old.Placement.IsSingle() && hasSeveral && evidence.FindExclusiveData(app) != "" {
-		return api.Errorf(api.CodeConflict, "see: meshnode describe "+name+"; if its processes can share that: -split-data",
+	if exclusive != "" && old.Placement.IsSingle() && hasSeveral {
+		return api.Errorf(api.CodeConflict, "see: meshnode describe "+api.ShellQuote(app.Name)+"; if its processes can share that: -split-data",
 			"nothing was changed: several workers of %s would overwrite each other's data (%s)", app.Name, exclusive)
 	}
 	return nil
 }
 
-// listDataAtStake returns the data of an app that has had one server, and the servers that hold it. A declared path counts only for a
-// pinned app, because others keep logs and caches there.
-func (p Plan) listDataAtStake(old, app spec.App) (paths, holders []string) {
-	isOnlyApp := true
-	for _, other := range p.listAppsAfter() {
-		isOnlyApp = isOnlyApp && (other.Name == app.Name || other.Bundle.Project != app.Bundle.Project || !evidence.Applies(other))
-	}
-	hadOneServer := old.Placement.IsSingle() || len(old.Placement.Nodes) == 1
+// findDataAtStake names the data of an app that has had one server, and the servers that hold it. Declared paths count only with a further
+// sign, because apps also keep logs and caches there.
+func (p Plan) findDataAtStake(old, app spec.App) (data string, holders []string) {
+	isOnlyApp, hadOneServer := p.isOnlyApp(app), old.Placement.IsSingle() || len(old.Placement.Nodes) == 1
+	var paths []string
 	switch {
 	case old.Name == "" && (!isOnlyApp || app.StartsAlone() && app.Scaling().Chosen != ""): // the leader will look at its data
-		return nil, nil
+		return "", nil
 	case old.Name != "" && !hadOneServer:
-		return nil, nil
-	case old.Placement.Pinned || isOnlyApp || app.Web.IsSite():
+		return "", nil
+	case isOnlyApp || app.Web.IsSite() || old.Placement.Pinned && evidence.MayWriteFiles(old):
 		paths = p.current.Data.ListFound(app.Bundle.Project)
 	}
-	if old.Placement.Pinned {
+	if old.Placement.Pinned || evidence.MayWriteFiles(old) {
 		paths = append(paths, slices.DeleteFunc(slices.Clone(old.Bundle.SharedPaths), spec.IsEnvFile)...)
 	}
-	return paths, p.current.Data.ServersOf(spec.Bundle{Project: app.Bundle.Project, SharedPaths: paths})
+	holders = p.current.Data.ServersOf(spec.Bundle{Project: app.Bundle.Project, SharedPaths: paths})
+	if len(holders) > 0 {
+		return spec.DescribePaths(paths), holders
+	}
+	open := evidence.FindSeenDatabase(old) // it may lie outside the folders that servers scan
+	if open == "" || old.Placement.IsSingle() && !old.Placement.Pinned {
+		return "", nil
+	}
+	return open, slices.Compact(slices.Concat(slices.Sorted(maps.Keys(old.Placed)), old.Placement.Nodes))
+}
+
+// isOnlyApp reports whether no other app of the project keeps running, and so could have written its data.
+func (p Plan) isOnlyApp(app spec.App) bool {
+	for _, other := range p.listAppsAfter() {
+		if other.Name != app.Name && other.Bundle.Project == app.Bundle.Project && evidence.Applies(other) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(p.current.Projects, func(project api.Project) bool {
+		return project.Name == cmp.Or(app.Project, p.Project) && slices.ContainsFunc(project.Apps, func(other api.Outline) bool {
+			return other.Name != app.Name && other.Kind == ""
+		})
+	})
 }

@@ -11,7 +11,8 @@ import (
 
 func TestRowsOfSQLiteReachPostgreSQL(t *testing.T) {
 	const countUsers = `const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL })
-require('http').createServer((q, r) => pool.query('insert into "Users" ("fullName") values ($1) returning id', ['Cy'])
+require('http').createServer((q, r) => q.url === '/' ? r.end() :
+  pool.query('insert into "Users" ("fullName") values ($1) returning id', ['Cy'])
   .then(({ rows }) => r.end('id ' + rows[0].id), (error) => r.end(error.message))).listen(3000)`
 	w := machines.Boot(t, machines.DiskWithNode)
 	w.UseProgram(lab.Binary(t))
@@ -33,6 +34,6 @@ insert into Users values (1, 'Ann', '2026-01-02 03:04:05', x'00ff'), (2, 'Böb',
 			}
 		}
 	}
-	w.Show("curl -f web-1", "^id 3$")
+	w.Show("curl -f web-1/new", "^id 3$")
 	w.Show(`sql 'select "fullName", "createdAt"::date, salt from "Users" where id < 3'`, `^Ann\|2026-01-02\|\\x00ff$`, `^Böb`)
 }

@@ -1,6 +1,7 @@
 package appdata
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -42,6 +43,7 @@ func (d *Store) CheckOverlap(app spec.App) Overlap {
 		kept = append(kept, d.scans.listRecent(last)...)
 	}
 	isExclusive, awaitsMove := len(kept) > 0 && d.opts.AssignedCount(app) == 1 && d.hasPrivateData(app, kept), false
+	isExclusive = isExclusive || app.IsLimited() && d.hasOtherPrivateData(app)
 	for _, name := range slices.Concat(shared, kept) {
 		if slices.Contains(kept, name) && !isInAny(name, app.Bundle.SharedPaths) && !slices.Contains(replaced, name) {
 			awaitsMove = awaitsMove || d.needsRest(app, last.Folder, name)
@@ -56,12 +58,20 @@ func (d *Store) CheckOverlap(app spec.App) Overlap {
 // hasPrivateData is for an app with one worker, which has never shown that it can share a file: it may lock it, or hold it in memory.
 func (d *Store) hasPrivateData(app spec.App, kept []string) bool {
 	kept = slices.DeleteFunc(slices.Clone(kept), func(name string) bool { return isInAny(name, app.Bundle.SharedPaths) })
-	for _, kind := range d.ClassifyData(app, kept) {
-		if kind == api.FileOther {
-			return true
+	return slices.Contains(slices.Collect(maps.Values(d.ClassifyData(app, kept))), api.FileOther)
+}
+
+// hasOtherPrivateData looks at declared paths and beyond the release, for an app whose operator has not said that it can run twice.
+func (d *Store) hasOtherPrivateData(app spec.App) bool {
+	paths := slices.DeleteFunc(SelectValuable(app.Bundle.SharedPaths), spec.IsEnvFile)
+	for _, name := range d.OwnData()[app.Bundle.Project] {
+		if spec.Within(name, spec.FoundInHome) {
+			paths = append(paths, name)
 		}
 	}
-	return false
+	named := FindNamedData(app)
+	return named != "" && classifyData(filepath.Dir(named), filepath.Base(named), NewBaseline(nil, "")) == api.FileOther ||
+		slices.Contains(slices.Collect(maps.Values(d.ClassifyData(app, paths))), api.FileOther)
 }
 
 // needsRest reports whether a kept path can move only while no worker runs. Two processes that know a SQLite file by different paths would

@@ -1,8 +1,10 @@
 package appdata
 
 import (
+	"maps"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -13,8 +15,8 @@ import (
 	"meshnode/store/spec"
 )
 
-// maxClassified limits the entries that are read to classify one path. The rest is taken to be like them.
-const maxClassified = 300
+// maxClassified limits the entries that are read to classify one path. A larger one counts as the least shareable kind.
+const maxClassified = 2000
 
 const mediaExtensions = ".jpg .jpeg .png .gif .webp .avif .heic .svg .ico .pdf .mp3 .mp4 .m4a .mov .ogg .wav .webm"
 
@@ -74,6 +76,7 @@ func (c *classifier) addFolder(parent *rights.Folder, rel string) {
 	defer dir.Close()
 	for name, err := range dir.Entries() {
 		if err != nil || c.budget <= 0 {
+			c.found[api.FileOther] = true
 			return
 		}
 		c.addEntry(dir, path.Join(rel, name))
@@ -125,12 +128,17 @@ func (d *Store) classifyKept(dir, name string, state sharedState) api.FileKind {
 	return classifyData(dir, name, NewBaseline(state.seeded, ""))
 }
 
-var folderVariableRE = regexp.MustCompile(`(^|_)(UPLOADS?|MEDIA|STORAGE|DATA|FILES|DB|DATABASE)(_|$)`)
+var dataVariableRE = regexp.MustCompile(`(^|_)(UPLOADS?|MEDIA|STORAGE|DATA|FILES|DB|DATABASE|SQLITE)(_(DIR|PATH|FOLDER|FILE|ROOT|URL|LOCATION))?$`)
 
-// FindNamedFolder returns a folder with files on this server's own disks that one of an app's variables names for its data, or "".
-func FindNamedFolder(app spec.App) string {
-	for name, value := range app.Env {
-		if folderVariableRE.MatchString(name) && path.IsAbs(value) && hasEntries(value) && !IsOnNetworkDisk(value) {
+// FindNamedData returns a file, or a folder with files, on this server's own disks that one of an app's variables names for its data, or "".
+func FindNamedData(app spec.App) string {
+	for _, name := range slices.Sorted(maps.Keys(app.Env)) {
+		value := strings.TrimPrefix(app.Env[name], "file:")
+		if !dataVariableRE.MatchString(name) || !path.IsAbs(value) {
+			continue
+		}
+		st, err := rights.Lstat(value)
+		if err == nil && (st.Mode&unix.S_IFMT == unix.S_IFREG || hasEntries(value)) && !IsOnNetworkDisk(value) {
 			return value
 		}
 	}

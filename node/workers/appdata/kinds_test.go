@@ -47,3 +47,15 @@ func TestLoneDatabaseMovesBeforeTwoReleasesShareIt(t *testing.T) {
 		t.Errorf("after the move: %+v", got)
 	}
 }
+
+func TestChosenWorkerStopsFirstForDeclaredData(t *testing.T) {
+	for name, want := range map[string]bool{"data/state.json": true, "data/1.jpg": false} {
+		d := openUnwatched(t)
+		unpackShop(t, d, []string{"data"}).start().write(name, "1")
+		app := unpackShop(t, d, []string{"data"}).app.WithScaling(spec.Scaling{Chosen: spec.OneWorker})
+		app.Placement.Total = 1
+		if d.CheckOverlap(app).StopsFirst != want {
+			t.Errorf("%s: want stop first to be %t", name, want)
+		}
+	}
+}
