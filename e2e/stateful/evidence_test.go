@@ -63,6 +63,9 @@ func TestLoginIsRemembered(t *testing.T) {
 	s.expectEverywhere(cookie, "ann")
 	s.run("change shop -i 3")
 	s.expectEverywhere(cookie, "ann")
+	s.expectText(s.run("change shop -total 1"), "1 of 1 worker")
+	s.expectText(s.run("change shop -i max"), "6 of 6 workers")
+	s.expectText(s.run("describe shop -json"), `"order": "start-first"`)
 	s.expectLoginToLast()
 }
 

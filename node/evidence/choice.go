@@ -128,6 +128,9 @@ func Withdraw(app spec.App) spec.App {
 // Yield withdraws the choice if the flags of a change name what it has set.
 func Yield(app spec.App, flags *appfile.Flags) spec.App {
 	isNamed := flags.IsSet("i") || flags.IsSet("total")
+	if isNamed && app.Placement.IsSingle() && slices.Contains(app.Overrides(), spec.TotalOverride) {
+		return dropTotal(app, flags.IsSet("total"))
+	}
 	if app.Scaling().Chosen == spec.Affinity {
 		isNamed = flags.IsSet("sticky")
 	}
@@ -137,6 +140,19 @@ func Yield(app spec.App, flags *appfile.Flags) spec.App {
 	if flags.IsSet("pinned") && app.IsLimited() {
 		return Unpin(app)
 	}
+	return app
+}
+
+// dropTotal undoes an earlier -total 1, with the order that it has implied. Beside it, -i would have no effect.
+func dropTotal(app spec.App, getsAnother bool) spec.App {
+	if !app.Process.Fork {
+		app.Order = spec.OrderStartFirst
+	}
+	if getsAnother {
+		return app
+	}
+	app = Withdraw(app.WithOverride(spec.TotalOverride, false).WithOverride(spec.PinnedOverride, false))
+	app.Placement.Total, app.Placement.Pinned = 0, false
 	return app
 }
 

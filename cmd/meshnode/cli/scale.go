@@ -16,7 +16,8 @@ import (
 func scaleVerb() verb {
 	return verb{
 		name: "scale", args: "<app|namespace|/regex/>|all <n>|+<n>|-<n>|max", brief: "set how many workers an app has on each server",
-		more:     []string{"max is one worker per usable CPU core. The next deploy of an app file restores its number."},
+		more: []string{"max is one worker per usable CPU core. The next deploy of an app file restores its number.",
+			"For an app with a total, such as one worker that meshnode has chosen, the number is that total."},
 		examples: []string{"meshnode scale api 4", "meshnode scale api +2", "meshnode scale api max"},
 		declare: func(fs *flag.FlagSet) action {
 			f := declareChange(fs)

@@ -106,7 +106,7 @@ func (p Plan) checkApp(old, app spec.App) (note string, err error) {
 	case len(targets) == 0:
 		return "", api.Errorf(api.CodeConflict, "bring that server back; to go on without the files, name another one and add -leave-files",
 			"%s cannot start: its files (%s) are on %s, which is down or drained", app.Name, paths, strings.Join(abandoned, ", "))
-	case p.LeaveFiles || p.NamesServer || isChosen:
+	case p.LeaveFiles || isChosen:
 		return "warning: " + app.DescribeLeftFiles(abandoned) + "; to fetch them: meshnode data move " + api.ShellQuote(app.Name) +
 			" -to " + api.ShellQuote(slices.Sorted(maps.Keys(targets))[0]), nil
 	}

@@ -27,7 +27,6 @@ type Options struct {
 	Canary, Share int    // limit the release to this many servers, or percent of connections, until promoted
 	LeaveFiles    bool   // allow moving an app away from the files it has written
 	SplitData     bool   // allow servers or workers to have separate copies of an app's data
-	NamesServer   bool   // like LeaveFiles, but only while a server of the cluster still has the files
 
 	// Source is stored with the project, so that later deploys recognize its folder.
 	Source                         *spec.Source

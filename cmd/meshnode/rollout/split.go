@@ -50,7 +50,11 @@ func (p Plan) findDataAtStake(old, app spec.App) (data string, holders []string)
 	if old.Placement.Pinned || evidence.MayWriteFiles(old) {
 		paths = append(paths, slices.DeleteFunc(slices.Clone(old.Bundle.SharedPaths), spec.IsEnvFile)...)
 	}
-	holders = p.current.Data.ServersOf(spec.Bundle{Project: app.Bundle.Project, SharedPaths: paths})
+	findHolders := func(paths ...string) []string {
+		return p.current.Data.ServersOf(spec.Bundle{Project: app.Bundle.Project, SharedPaths: paths})
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return len(findHolders(path)) == 0 })
+	holders = findHolders(paths...)
 	if len(holders) > 0 {
 		return spec.DescribePaths(paths), holders
 	}
