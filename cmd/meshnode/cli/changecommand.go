@@ -112,7 +112,7 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 		}
 	}
 	opts, before := rollout.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: rollout.AsOneUnit,
-		LeaveFiles: f.leaveFiles, SplitData: f.splitData}, api.Apps{}
+		LeaveFiles: f.leaveFiles, SplitData: f.splitData, NamesServer: flags.IsSet("on-node")}, api.Apps{}
 	var wanted []spec.App
 	for _, old := range apps {
 		resolved, err := appfile.Resolve(evidence.Yield(old, flags), appfile.Given{Flags: flags, Environ: c.environ})

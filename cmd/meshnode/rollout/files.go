@@ -106,7 +106,7 @@ func (p Plan) checkApp(old, app spec.App) (note string, err error) {
 	case len(targets) == 0:
 		return "", api.Errorf(api.CodeConflict, "bring that server back; to go on without the files, name another one and add -leave-files",
 			"%s cannot start: its files (%s) are on %s, which is down or drained", app.Name, paths, strings.Join(abandoned, ", "))
-	case p.LeaveFiles || isChosen:
+	case p.LeaveFiles || isChosen || p.NamesServer && !slices.ContainsFunc(abandoned, p.isUp):
 		return "warning: " + app.DescribeLeftFiles(abandoned) + "; to fetch them: meshnode data move " + api.ShellQuote(app.Name) +
 			" -to " + api.ShellQuote(slices.Sorted(maps.Keys(targets))[0]), nil
 	}
@@ -122,6 +122,10 @@ func (p Plan) checkApp(old, app spec.App) (note string, err error) {
 	return "", api.Errorf(api.CodeConflict, remedy+"or go on without them: -leave-files",
 		"nothing was changed: %s would run on %s, and its files (%s) on %s would stay behind", app.Name, to, paths,
 		strings.Join(abandoned, ", "))
+}
+
+func (p Plan) isUp(node string) bool {
+	return slices.ContainsFunc(p.current.Servers, func(m api.MemberStatus) bool { return m.Node == node && m.Status == "alive" })
 }
 
 func describePin(app spec.App, dataNodes []string) string {

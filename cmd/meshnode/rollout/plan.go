@@ -26,6 +26,7 @@ type Options struct {
 	SkipSteps     bool   // update steps (run-once apps, like migrations) without running them
 	Canary, Share int    // limit the release to this many servers, or percent of connections, until promoted
 	LeaveFiles    bool   // allow moving an app away from the files it has written
+	NamesServer   bool   // like LeaveFiles, but only for files on a server that is down
 	SplitData     bool   // allow servers or workers to have separate copies of an app's data
 
 	// Source is stored with the project, so that later deploys recognize its folder.
