@@ -58,18 +58,19 @@ type RunOptions struct {
 
 // Node is one server of the cluster while it runs.
 type Node struct {
-	s       config.Settings
-	o       RunOptions
-	log     hclog.Logger
-	tele    *telemetry.Metrics
-	dir     *join.Folder
-	cores   int
-	joiner  *join.Joiner
-	cluster *cluster.View // the joiner's
-	leader  *leader.Leader
-	plane   *dataplane.Plane
-	workers *workers.Workers
-	control *control.Control
+	s          config.Settings
+	o          RunOptions
+	log        hclog.Logger
+	tele       *telemetry.Metrics
+	dir        *join.Folder
+	cores      int
+	joiner     *join.Joiner
+	cluster    *cluster.View // the joiner's
+	leader     *leader.Leader
+	plane      *dataplane.Plane
+	workers    *workers.Workers
+	control    *control.Control
+	hasControl chan struct{} // closed once control is set
 	entrance
 	reporting
 	life lifecycle
@@ -305,6 +306,7 @@ func (n *Node) openPlane(ctx context.Context) error {
 		Workers: n.workers, Insights: n.insights, Sampler: n.sampler, CertWarnings: n.certs.Warnings, SplitSetting: n.certs.MaskSetting,
 		Visitors: n.visitors.Load().Describe, DNSWarnings: n.visitors.Load().Warnings,
 		Addresses: n.addresses.Status, Keeper: n.o.Keeper, Drain: n.drain, Shutdown: n.end, Logger: n.log, Metrics: n.tele.Metrics})
+	close(n.hasControl)
 	n.closeLater("audit log", n.control.Close)
 	runner := n.newTaskRunner()
 	n.life.wg.Go(func() { runner.Run(ctx) })

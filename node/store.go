@@ -32,6 +32,7 @@ func (n *Node) openStore(context.Context) error {
 		}
 		newClusterID = id
 	}
+	n.hasControl = make(chan struct{})
 	gather := func(ctx context.Context, scope api.Scope) map[string]api.LocalStatus {
 		return n.control.Gather(ctx, scope)
 	}
@@ -47,7 +48,7 @@ func (n *Node) openStore(context.Context) error {
 		},
 		PeerOf: func(c net.Conn) string { peer, _ := mux.PeerOf(c); return peer.ID }, May: n.isRaftPeerAllowed,
 		AddrOf: n.cluster.MemberAddr, Found: newClusterID, FirstSettings: n.initialSettings(),
-		LeaderTasks: slices.Concat(n.leader.Tasks(), n.certs.Tasks()),
+		LeaderTasks: slices.Concat(n.leader.Tasks(), n.certs.Tasks(), []store.LeaderTask{n.runBackups}),
 		Logger:      n.log, Metrics: n.tele.Metrics, OnHeartbeatPause: n.tele.DiscountHeartbeatPause})
 	if err != nil {
 		return explainStoreError(n.dir, err)
@@ -124,3 +125,12 @@ var (
 	_ quorum.Raft  = (*store.Store)(nil)
 	_ net.Listener = (*guardedListener)(nil)
 )
+
+// runBackups waits for the rest of the node, because a server may lead as soon as its store is open.
+func (n *Node) runBackups(ctx context.Context, _ *store.Store) {
+	select {
+	case <-n.hasControl:
+		n.control.RunBackups(ctx)
+	case <-ctx.Done():
+	}
+}

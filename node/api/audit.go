@@ -166,6 +166,24 @@ func (s *Server) finish(rec *draft, value any, err error) {
 	s.access.Record(e)
 }
 
+// recordFailure adds a second entry if an accepted session fails. The first is written at once, because a session may outlast the node.
+func (s *Server) recordFailure(rec *draft, run Session[any]) Session[any] {
+	if rec == nil || rec.entry.Route != OpDatabase.pattern {
+		return run
+	}
+	return func(ctx context.Context, stdio Stdio) (any, error) {
+		out, err := run(ctx, stdio)
+		if err != nil {
+			rec.mu.Lock()
+			rec.entry.Time = time.Now().UTC()
+			rec.mu.Unlock()
+			rec.misread("it has failed") // the error may quote a dump, or the bucket
+			s.finish(rec, nil, err)
+		}
+		return out, err
+	}
+}
+
 // Bounds of the records of refused callers. The first refusal of each kind is recorded at once, and further ones within the pause as one entry with
 // their number.
 const (

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"path"
+	"slices"
 	"time"
 
 	"meshnode/store/spec"
@@ -10,31 +12,37 @@ import (
 
 // Actions of OpDatabase.
 const (
-	DatabasePrepare = "prepare" // records the database if it is new, and chooses a server
-	DatabaseCreate  = "create"
-	DatabaseURL     = "url"
-	DatabaseDump    = "dump"
-	DatabaseBackUp  = "backup"
-	DatabaseRestore = "restore"
-	DatabaseMove    = "move"
-	DatabaseDelete  = "delete"
-	ReplicasGet     = "get-replicas"
-	ReplicasSet     = "replicate"
-	BucketSet       = "set-bucket"
-	BucketFetch     = "fetch-snapshot"
+	DatabasePrepare       = "prepare" // records the database if it is new, and chooses a server
+	DatabaseCreate        = "create"
+	DatabaseURL           = "url"
+	DatabaseDump          = "dump"
+	DatabaseBackUp        = "backup"
+	DatabaseRestore       = "restore"
+	DatabaseMove          = "move"
+	DatabaseDelete        = "delete"
+	DatabaseBackUpProject = "backup-project"
+	DatabaseChoose        = "choose-server" // like DatabasePrepare, but it records nothing
+	DatabaseTry           = "try"
+	DatabaseExtend        = "add-extension"
+	BucketList            = "list-sets"
+	ReplicasGet           = "get-replicas"
+	ReplicasSet           = "replicate"
+	BucketSet             = "set-bucket"
+	BucketFetch           = "fetch-snapshot"
 )
 
 // Database is a project's database.
 type Database struct {
 	spec.DatabaseID
-	Name    string         `json:"name"`    // of the database and its role
-	App     string         `json:"app"`     // the service that offers it on every server
-	Port    int            `json:"port"`    // on 127.0.0.1 of every server
-	Node    string         `json:"node"`    // the server with its data, or the last primary
-	State   string         `json:"state"`   // `up`, `down`, `incomplete` until `db create` has finished, or `lost` with its server
-	Bytes   uint64         `json:"bytes"`   // its size, if it is up
-	Backups []DatabaseCopy `json:"backups"` // proven by a trial restore; newest first
-	Former  []DatabaseCopy `json:"former"`  // what restores and moves have replaced
+	Name     string         `json:"name"`               // of the database and its role
+	App      string         `json:"app"`                // the service that offers it on every server
+	Port     int            `json:"port"`               // on 127.0.0.1 of every server
+	Node     string         `json:"node"`               // the server with its data, or the last primary
+	State    string         `json:"state"`              // `up`, `down`, `incomplete` until `db create` has finished, or `lost` with its server
+	Bytes    uint64         `json:"bytes"`              // its size, if it is up
+	Backups  []DatabaseCopy `json:"backups"`            // proven by a trial restore; newest first
+	Unproven []DatabaseCopy `json:"unproven,omitempty"` // whole dumps without a passed trial; newest first
+	Former   []DatabaseCopy `json:"former"`             // what restores and moves have replaced
 	// IsForeign is true if its record has come from the snapshot of another cluster, and its data has not yet.
 	IsForeign   bool         `json:"foreign,omitempty"`
 	Replication *Replication `json:"replication,omitempty"` // after `db replicate`
@@ -56,7 +64,45 @@ type DatabaseCopy struct {
 	Bytes   uint64    `json:"bytes,omitempty"`
 	SHA256  string    `json:"sha256,omitempty"`
 	OffSite string    `json:"off_site,omitempty"` // its object in the bucket
+	Others  []string  `json:"others,omitempty"`   // further servers that have it
+	IsAway  bool      `json:"away,omitempty"`     // neither a server that is up nor the bucket has it
+	Kind    string    `json:"kind,omitempty"`     // `nightly`, `manual`, or `repair` after a restore, a move or `db create`
+	Number  uint64    `json:"number,omitempty"`   // orders the backups, whatever the clocks say
+	Reason  string    `json:"reason,omitempty"`   // why it is unproven
+	// HeldNights is for how many more nights it stays, because the next one was less than half its size.
+	HeldNights int    `json:"held_nights,omitempty"`
+	ShrunkFrom string `json:"shrunk_from,omitempty"` // the backup before it, if that was more than twice its size
 }
+
+// Values of DatabaseCopy.Kind.
+const (
+	BackupNightly = "nightly"
+	BackupManual  = "manual"
+	BackupRepair  = "repair"
+)
+
+// SetPrefix begins the name of each backup in the bucket.
+const SetPrefix = "meshnode-"
+
+// BackupSet is a backup in the bucket.
+type BackupSet struct {
+	Name       string    `json:"name"`
+	Time       time.Time `json:"time"`
+	IsComplete bool      `json:"complete"`
+}
+
+// ListNodes returns the servers that have a backup.
+func (c DatabaseCopy) ListNodes() []string { return append([]string{c.Node}, c.Others...) }
+
+// ListBackups returns the proven and the unproven backups, newest first.
+func (d Database) ListBackups() []DatabaseCopy {
+	all := slices.Concat(d.Unproven, d.Backups)
+	slices.SortStableFunc(all, func(a, b DatabaseCopy) int { return cmp.Compare(b.Number, a.Number) })
+	return all
+}
+
+// FormatDumpObject returns the name of a database's dump in a backup of the bucket. name is Database.Name.
+func FormatDumpObject(set, name string) string { return set + "/" + name + ".dump.age" }
 
 // Instance names the process that holds the database. A server has one PostgreSQL, and one Redis for each project.
 func (d Database) Instance() string {
@@ -109,6 +155,8 @@ type DatabaseRequest struct {
 	Copy      string       `json:"copy,omitempty"`
 	Source    *spec.Source `json:"source,omitempty"` // of a project that has not been deployed yet
 	Bucket    string       `json:"bucket,omitempty"` // in place of the cluster's
+	Kind      string       `json:"kind,omitempty"`   // of a backup
+	Extension string       `json:"extension,omitempty"`
 	FormerKey string       `json:"former_key,omitempty"`
 	Replicas  ReplicaSet   `json:"replicas,omitzero"` // without members, it deletes the record
 }
@@ -116,9 +164,12 @@ type DatabaseRequest struct {
 // DatabaseResult holds the results of all actions.
 type DatabaseResult struct {
 	Database
-	Password string     `json:"password,omitempty"`
-	Target   string     `json:"target,omitempty"` // the server that DatabasePrepare has chosen
-	Replicas ReplicaSet `json:"replicas,omitzero"`
+	Password string      `json:"password,omitempty"`
+	Target   string      `json:"target,omitempty"` // the server that DatabasePrepare has chosen
+	Replicas ReplicaSet  `json:"replicas,omitzero"`
+	Sets     []BackupSet `json:"sets,omitempty"`
+	// FormerKey is the earlier cluster key that has opened the snapshot of BucketFetch, and that its secrets need too.
+	FormerKey string `json:"former_key,omitempty"`
 }
 
 // URL is what the project's apps get.

@@ -29,11 +29,12 @@ const (
 	EventReleased = "released"
 	EventRefused  = "refused"
 	EventFailover = "failover"
+	EventUpdated  = "updated"
 )
 
 // IsRecurring reports whether events of this kind can be so frequent that an overview shows only each app's latest.
 func (e Event) IsRecurring() bool {
-	return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service" && e.Code != EventFailover
+	return e.Kind == "worker" || e.Kind == "job" || e.Kind == "service" && e.Code != EventFailover && e.Code != EventUpdated
 }
 
 // Values of Event.Kind for the start and the end of a finding, a problem that the operator should act on.

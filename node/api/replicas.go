@@ -59,8 +59,9 @@ func (s ReplicaSet) ListNodes() (nodes []string) {
 type LocalReplica struct {
 	IsRunning     bool              `json:"running"` // PostgreSQL answers
 	IsPrimary     bool              `json:"primary"`
-	IsSynchronous bool              `json:"synchronous"` // Patroni may promote it
-	IsStalled     bool              `json:"stalled"`     // its commits wait for a standby that is not connected
+	IsSynchronous bool              `json:"synchronous"`        // Patroni may promote it
+	IsStalled     bool              `json:"stalled"`            // its commits wait for a standby that is not connected
+	IsOutdated    bool              `json:"outdated,omitempty"` // its program was updated, and it has not restarted yet
 	Timeline      int               `json:"timeline"`
 	Lags          map[string]uint64 `json:"lags"` // of the standbys that follow it, by ReplicaMember.Name
 	Problem       string            `json:"problem"`

@@ -192,7 +192,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, route Route,
 	case err != nil:
 		s.fail(w, r, err)
 	case isSession:
-		s.serveSession(w, r, route, session)
+		s.serveSession(w, r, route, s.recordFailure(rec, session))
 	case value == nil:
 		w.WriteHeader(http.StatusNoContent)
 	case isBlob(value):

@@ -98,6 +98,9 @@ func New(o Options) *Control {
 		recovery: recovery}
 }
 
+// RunBackups takes the nightly backups until ctx ends. Only the leader calls it.
+func (c *Control) RunBackups(ctx context.Context) { c.databases.RunBackups(ctx) }
+
 // HandOverDatabase moves the primary of a replicated PostgreSQL off this server.
 func (c *Control) HandOverDatabase() { c.databases.HandOver() }
 

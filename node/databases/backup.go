@@ -4,193 +4,213 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"meshnode/node/api"
 	"meshnode/node/databases/engine"
+	"meshnode/store/spec"
 )
 
-const (
-	backupTimeout        = 6 * time.Hour
-	keptNewest, keptDays = 3, 7
-	nameFormat           = "2006-01-02T150405Z"
-)
+// This file has what a server does with the backups on its own disk.
 
-// splitExpired keeps the newest few, and the first of each of the last days that have one. So backups that are taken after an accident do
-// not displace those from before it. The newest comes first.
-func splitExpired(backups []api.DatabaseCopy) (kept, expired []api.DatabaseCopy) {
-	day := func(i int) string { return backups[i].Time.UTC().Format(time.DateOnly) }
-	days := 0
-	for i, b := range backups {
-		isFirstOfDay := i == len(backups)-1 || day(i+1) != day(i)
-		if isFirstOfDay {
-			days++
-		}
-		if i < keptNewest || isFirstOfDay && days <= keptDays {
-			kept = append(kept, b)
-		} else {
-			expired = append(expired, b)
-		}
+const nameFormat = "2006-01-02T150405Z"
+
+// withLock adapts an action that writes or tries a backup here.
+func (m *backups) withLock(do func(context.Context, job, record) error) action {
+	return func(ctx context.Context, j job) (api.DatabaseResult, error) {
+		return m.runLocked(ctx, ctx, m.storing, j, do)
 	}
-	return kept, expired
 }
 
-// backUpOnRequest backs up one database. Without a project, it does all that a night does.
-func (m *Manager) backUpOnRequest(ctx context.Context, j job) (api.DatabaseResult, error) {
-	_ = m.cluster.CatchUp(ctx) // the backup fails without a majority
-	if j.Project != "" {
-		return m.withRecord(m.backUp)(ctx, j)
-	}
-	return api.DatabaseResult{}, m.backUpAll(ctx, j, func(time.Time) bool { return true })
+func (m *backups) locateFile(r record, name string) string {
+	return engine.CopyPath(m.opts.Folder, r.Database, name)
 }
 
-// backUpAll takes the backups whose last success isOld, and then the off-site one.
-func (m *Manager) backUpAll(ctx context.Context, j job, isOld func(time.Time) bool) error {
-	err := m.backsUp.Acquire(ctx, 1)
-	if err != nil {
-		return err
-	}
-	defer m.backsUp.Release(1)
-	hasNew := false
-	for _, r := range m.listRecords() {
-		if !r.isIncomplete() && (isOld(r.lastBackup()) || r.Problem != "") {
-			backupErr := m.backUp(ctx, j, r)
-			err, hasNew = errors.Join(err, backupErr), hasNew || backupErr == nil
-		}
-	}
-	site, loadErr := m.loadOffSite()
-	mayBeComplete := !slices.ContainsFunc(m.cluster.PermanentNames(), func(node string) bool { return !m.isUp(node) })
-	if site.URL != "" && (hasNew || site.Problem != "" && mayBeComplete || isOld(site.Uploaded) || site.KeyHash != m.hashKey()) {
-		err = errors.Join(err, m.backUpOffSite(ctx, j, site))
-	}
-	return errors.Join(err, loadErr)
+// runWithRoom cancels do before it fills the disk.
+func (m *backups) runWithRoom(ctx context.Context, do func(context.Context) error) error {
+	return runGuarded(ctx, func() error { return m.checkRoom(m.opts.Folder) }, do)
 }
 
-func (r record) lastBackup() time.Time {
-	if len(r.Backups) == 0 {
-		return r.Created
+// storeBackup lists the dump before its trial, so that nothing discards it afterwards.
+func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
+	if !m.engines.IsInstalled(r.Engine) {
+		return api.Errorf(api.CodeNotFound, "", "%v on %s", engine.ErrNotInstalled, m.self)
 	}
-	return r.Backups[0].Time
-}
-
-// storeOnAnyServer asks one server after the other, because one may be full or have older programs. The database's own comes last.
-func (m *Manager) storeOnAnyServer(ctx context.Context, j job, r record) (err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, backupTimeout, errors.New("it has taken more than six hours"))
-	defer cancel()
-	others := slices.DeleteFunc(m.cluster.PermanentNames(), func(node string) bool { return node == r.Node || !m.isUp(node) })
-	slices.Sort(others)
-	var first error
-	for _, node := range append(others, r.Node) {
-		err = m.runAt(ctx, node, actionStore, newJob(r.DatabaseID, j.Err))
-		switch {
-		case err == nil && first != nil:
-			j.report("warning: the usual server has not taken it: %s", summarize(first))
-			return nil
-		case err == nil:
-			return nil
-		case api.CodeOf(err) != api.CodeNotFound:
-			first = cmp.Or(first, err)
-		}
-	}
-	return cmp.Or(first, err)
-}
-
-func (m *Manager) backUp(ctx context.Context, j job, r record) error {
-	err := m.storeOnAnyServer(ctx, j, r)
-	if err == nil {
-		return m.cluster.CatchUp(ctx)
-	}
-	_, _ = m.updateRecord(ctx, r, func(current *record) error { // otherwise its age is reported
-		current.Problem = summarize(err)
-		return nil
-	})
-	return fmt.Errorf("the backup of %s has failed: %s", r.App, summarize(err))
-}
-
-func (m *Manager) storeBackup(ctx context.Context, j job, r record) error {
-	if !engine.IsInstalled(r.Engine) {
-		return api.Errorf(api.CodeNotFound, "", "%v on %s", engine.ErrNotInstalled, m.cluster.Node)
-	}
-	err := m.trying.Acquire(ctx, 1)
-	if err != nil {
-		return err
-	}
-	defer m.trying.Release(1)
-	r, err = m.fetchRecord(ctx, r.DatabaseID)
-	err = cmp.Or(err, os.MkdirAll(m.opts.Folder, 0o711), os.Chmod(m.opts.Folder, 0o711))
-	if err != nil {
-		return err
-	}
-	backup := api.DatabaseCopy{Time: nextTime(r.Backups), Node: m.cluster.Node}
+	m.removeUnlisted(r)
+	backup := api.DatabaseCopy{Time: nextTime(r.ListBackups(), m.now()), Node: m.self, Kind: cmp.Or(j.Kind, api.BackupNightly)}
 	backup.Name = backup.Time.Format(nameFormat)
-	err = runGuarded(ctx, func() error { return m.checkRoom(m.opts.Folder) },
-		func(ctx context.Context) error { return m.dumpAndTry(ctx, j, r, &backup) })
-	if err != nil {
-		return err
-	}
-	var expired []api.DatabaseCopy
-	_, err = m.updateRecord(ctx, r, func(current *record) error {
-		current.Backups, expired = splitExpired(slices.Insert(current.Backups, 0, backup))
-		current.Problem = ""
-		return nil
-	})
-	if err == nil {
-		j.report("%s: the backup %s is on %s, and has passed a trial restore", r.App, backup.Name, backup.Node)
-		m.pruneBackups(ctx, j, expired)
-	}
-	return err
-}
-
-// untried is the name of a dump until it has passed its trial. One that fails stays until the next, since it is better than none.
-const untried = "untried"
-
-func (m *Manager) dumpAndTry(ctx context.Context, j job, r record, backup *api.DatabaseCopy) error {
-	path, sum, counter := engine.CopyPath(m.opts.Folder, r.Database, untried), sha256.New(), j.newProgress("dumping "+r.App)
-	err := engine.WriteFile(path, func(file io.Writer) error {
-		return m.sourceAt(r.Node, api.DatabaseDump, j)(ctx, io.MultiWriter(file, sum, counter))
+	sum, counter := sha256.New(), j.newProgress("dumping "+r.App)
+	err := m.runWithRoom(ctx, func(ctx context.Context) error {
+		return engine.WriteFile(m.locateFile(r, backup.Name), func(file io.Writer) error {
+			return m.sourceAt(r.Node, api.DatabaseDump, j)(ctx, io.MultiWriter(file, sum, counter))
+		})
 	})
 	if err != nil {
 		return err
 	}
 	backup.Bytes, backup.SHA256 = counter.bytes, fmt.Sprintf("%x", sum.Sum(nil))
-	read := withChecksum(*backup, func(_ context.Context, to io.Writer) error {
-		return engine.ReadFile(path, io.MultiWriter(to, j.newProgress("trying the backup of "+r.App)))
+	r, err = m.updateRecord(ctx, r, func(current *record) error {
+		current.addBackup(backup)
+		return nil
 	})
-	err = engine.Pipe(ctx, read, m.open(r).Try)
-	if ctx.Err() != nil { // the disk may be nearly full
-		return cmp.Or(os.Remove(path), context.Cause(ctx))
-	}
 	if err != nil {
-		return fmt.Errorf("its trial restore on %s: %.400s; the dump stays there as %s", m.cluster.Node, err.Error(), path)
+		return err
 	}
-	return os.Rename(path, engine.CopyPath(m.opts.Folder, r.Database, backup.Name))
+	err = m.proveBackup(ctx, j.withCopy(backup.Name), r)
+	if j.Kind == "" { // an older leader knows no unproven backups
+		return err
+	}
+	return nil
 }
 
-func (m *Manager) readBackup(_ context.Context, j job, r record) error {
-	err := engine.ReadFile(engine.CopyPath(m.opts.Folder, r.Database, j.Copy), j.Out)
-	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%s does not have the backup %s any more; restore another backup, or a file", m.cluster.Node, j.Copy)
+// proveBackup tries a listed backup, records the result, and only then prunes others.
+func (m *backups) proveBackup(ctx context.Context, j job, r record) error {
+	if !m.engines.IsInstalled(r.Engine) {
+		return engine.ErrNotInstalled
 	}
+	sources, err := m.listSources(j, r)
+	if err != nil {
+		return err
+	}
+	failure := m.tryDump(ctx, j, r, readFirst(sources))
+	if failure != nil {
+		failure = fmt.Errorf("its trial restore on %s: %w", m.self, failure)
+	}
+	var expired []api.DatabaseCopy
+	r, err = m.updateRecord(ctx, r, func(current *record) error {
+		current.recordTrial(j.Copy, failure)
+		expired = current.expireBackups(m.now())
+		return nil
+	})
+	if err != nil {
+		return cmp.Or(failure, err)
+	}
+	if failure == nil {
+		backup, _ := findCopy(r.Backups, j.Copy)
+		j.report("%s: the backup %s is on %s, and has passed a trial restore", r.App, backup.Name, backup.Node)
+	}
+	m.pruneBackups(ctx, j, expired)
+	return failure
+}
+
+func (m *backups) tryDump(ctx context.Context, j job, r record, read source) error {
+	return m.runWithRoom(ctx, func(ctx context.Context) error {
+		return engine.Pipe(ctx, read, func(ctx context.Context, dump io.Reader) error {
+			return m.open(r).Try(ctx, j.newLoad(io.TeeReader(dump, j.newProgress("trying the dump of "+r.App)), j.Copy != ""))
+		})
+	})
+}
+
+// tryHere is a restore that changes nothing. The database need not exist.
+func (m *backups) tryHere(ctx context.Context, j job) (none api.DatabaseResult, _ error) {
+	err := m.makeFolder()
+	if err != nil {
+		return none, err
+	}
+	err = m.storing.Acquire(ctx, 1)
+	if err != nil {
+		return none, err
+	}
+	defer m.storing.Release(1)
+	r, err := m.findRecord(j.DatabaseID)
+	if err != nil {
+		r, err = newRecord(j.DatabaseID, nil, &spec.Cluster{}, m.now())
+	}
+	if err != nil {
+		return none, err
+	}
+	sources, err := m.listSources(j, r)
+	if err != nil {
+		return none, err
+	}
+	return none, m.tryDump(ctx, j, r, readFirst(sources))
+}
+
+// copyBackup fetches a backup from another server, unless that would leave this disk nearly full.
+func (m *backups) copyBackup(ctx context.Context, j job, r record) error {
+	backup, _ := findCopy(r.ListBackups(), j.Copy)
+	sources, err := m.listSources(j, r)
+	if err != nil {
+		return err
+	}
+	m.removeUnlisted(r)
+	free, total, err := measureDisk(m.opts.Folder)
+	if err == nil && backup.Bytes > diskReserve/16 && isLowDisk(free-min(backup.Bytes, free), total) {
+		return fmt.Errorf("the disk of %s on %s is too full; free or add space there", m.opts.Folder, m.self)
+	}
+	err = m.runWithRoom(ctx, func(ctx context.Context) error {
+		return engine.WriteFile(m.locateFile(r, backup.Name), func(file io.Writer) error { return readFirst(sources)(ctx, file) })
+	})
+	if err != nil {
+		return err
+	}
+	_, err = m.updateRecord(ctx, r, func(current *record) error {
+		current.editBackups(func(c *api.DatabaseCopy) {
+			if c.Name == backup.Name && !slices.Contains(c.ListNodes(), m.self) {
+				c.Others = append(slices.DeleteFunc(c.Others, func(node string) bool { return !m.isMember(node) }), m.self)
+			}
+		})
+		return nil
+	})
 	return err
 }
 
-func (m *Manager) pruneBackups(ctx context.Context, j job, backups []api.DatabaseCopy) {
-	for _, b := range backups {
-		if m.isMember(b.Node) && m.runAt(ctx, b.Node, actionPrune, j.withCopy(b.Name).withStreams(nil, io.Discard)) != nil {
-			j.report("%s does not answer, and keeps the files of its backups", b.Node)
+// removeUnlisted frees the files that were pruned while this server was down. A newer unlisted one may be the best that is left.
+func (m *backups) removeUnlisted(r record) {
+	all := r.ListBackups()
+	paths, _ := filepath.Glob(m.locateFile(r, "????-??-??T??????Z")) // the pattern is valid
+	for _, path := range paths {
+		name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
+		_, isListed := findCopy(all, name)
+		newer := slices.DeleteFunc(slices.Clone(r.Backups), func(c api.DatabaseCopy) bool { return c.Name <= name })
+		if !isListed && len(selectFirsts(newer, formatDay, keptDays)) == keptDays {
+			_ = os.Remove(path) // tried again with the next backup
 		}
 	}
 }
 
+func (m *backups) hasFile(r record, c api.DatabaseCopy) bool {
+	info, err := os.Stat(m.locateFile(r, c.Name))
+	return err == nil && uint64(info.Size()) == c.Bytes
+}
+
+// listFiles returns, as Backups, those that are on this disk with their size.
+func (m *backups) listFiles(ctx context.Context, j job) (result api.DatabaseResult, _ error) {
+	limited, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	_ = m.config.CatchUp(limited) // without a majority, the last known record will do
+	r, err := m.findRecord(j.DatabaseID)
+	result.Backups = slices.DeleteFunc(r.ListBackups(), func(c api.DatabaseCopy) bool { return !m.hasFile(r, c) })
+	return result, err
+}
+
+func (m *backups) pruneBackups(ctx context.Context, j job, backups []api.DatabaseCopy) {
+	for _, b := range backups {
+		for _, node := range b.ListNodes() {
+			if m.isMember(node) && m.runAt(ctx, node, actionPrune, j.withCopy(b.Name).withStreams(nil, io.Discard)) != nil {
+				j.report("%s does not answer, and keeps the files of its backups", node)
+			}
+		}
+	}
+}
+
+func (m *backups) readBackup(_ context.Context, j job, r record) error {
+	backup, _ := findCopy(r.ListBackups(), j.Copy)
+	if !m.hasFile(r, backup) {
+		return fmt.Errorf("the backup %s is missing or damaged on %s; restore another backup, or a file", j.Copy, m.self)
+	}
+	return engine.ReadFile(m.locateFile(r, j.Copy), j.Out)
+}
+
 // pruneBackup removes one file, or without a name all that the database has here.
-func (m *Manager) pruneBackup(_ context.Context, j job, r record) error {
-	path := engine.CopyPath(m.opts.Folder, r.Database, j.Copy)
+func (m *backups) pruneBackup(_ context.Context, j job, r record) error {
+	path := m.locateFile(r, j.Copy)
 	if j.Copy == "" {
 		path = filepath.Dir(path)
 	}

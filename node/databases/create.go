@@ -1,21 +1,19 @@
 package databases
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
-	"io"
 	mathrand "math/rand/v2"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"meshnode/node/api"
-	"meshnode/node/host/stat"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -27,23 +25,53 @@ const (
 	inspectTimeout       = 5 * time.Second
 )
 
-func (m *Manager) prepare(ctx context.Context, j job) (api.DatabaseResult, error) {
+// lockTimeout outlasts the clean-up after an interrupted command.
+const lockTimeout = time.Minute
+
+// instances creates, restores, moves and watches the databases themselves.
+type instances struct {
+	*records
+	backups    *backups
+	replicator *replicator
+	changing   *semaphore.Weighted // held while a database of this server changes
+	findings   atomic.Pointer[[]api.Warning]
+	disk       diskGuard
+}
+
+// withLock adapts a change of this server's databases.
+func (m *instances) withLock(do func(context.Context, job, record) error) action {
+	return func(ctx context.Context, j job) (api.DatabaseResult, error) {
+		waitCtx, cancel := context.WithTimeout(ctx, lockTimeout)
+		defer cancel()
+		return m.runLocked(ctx, waitCtx, m.changing, j, do)
+	}
+}
+
+// choose returns the server that a database has or would get.
+func (m *instances) choose(_ context.Context, j job) (result api.DatabaseResult, err error) {
+	r, _ := m.findRecord(j.DatabaseID) // it need not exist
+	result.DatabaseID = j.DatabaseID
+	result.Target, err = m.chooseServer(j, r)
+	return result, err
+}
+
+func (m *instances) prepare(ctx context.Context, j job) (api.DatabaseResult, error) {
 	if spec.ValidateName(j.Project) != nil || !slices.Contains(spec.Engines(), j.Engine) {
 		return api.DatabaseResult{}, api.Errorf(api.CodeInvalid, "", "the project %q cannot have a %q database", j.Project, j.Engine)
 	}
-	err := m.requireSupport(ctx)
+	err := m.servers.requireSupport(ctx)
 	if err == nil && j.Source != nil {
-		_, err = m.cluster.Propose(ctx, fsm.Command{Identify: &fsm.SetSource{Project: j.Project, Source: *j.Source}})
+		_, err = m.config.Propose(ctx, fsm.Command{Identify: &fsm.SetSource{Project: j.Project, Source: *j.Source}})
 	}
 	if err != nil {
 		return api.DatabaseResult{}, err
 	}
 	var target string
-	r, err := update(ctx, m, j.Secret(), func(r *record) (err error) {
+	r, err := update(ctx, m.records, j.Secret(), func(r *record) (err error) {
 		r.followPrimary(m.findReplicaSet())
 		target, err = m.chooseServer(j, *r)
 		if err == nil && r.Name == "" {
-			*r, err = newRecord(j.DatabaseID, m.listRecords(), m.cluster.State())
+			*r, err = newRecord(j.DatabaseID, m.listRecords(), m.config.State(), m.now())
 		}
 		if r.isIncomplete() {
 			r.Node = target
@@ -57,7 +85,7 @@ func (m *Manager) prepare(ctx context.Context, j job) (api.DatabaseResult, error
 }
 
 // chooseServer keeps databases together, so that a project depends on as few servers as possible.
-func (m *Manager) chooseServer(j job, r record) (string, error) {
+func (m *instances) chooseServer(j job, r record) (string, error) {
 	candidates, set := []string{j.Node}, m.findReplicaSet()
 	if j.Node == "" {
 		candidates = []string{r.Node}
@@ -67,12 +95,12 @@ func (m *Manager) chooseServer(j job, r record) (string, error) {
 		for _, other := range m.listRecords() {
 			candidates = append(candidates, other.Node)
 		}
-		candidates = append(append(candidates, m.cluster.Node), m.cluster.PermanentNames()...)
+		candidates = append(append(candidates, m.self), m.servers.listNames()...)
 	}
 	for _, node := range candidates {
 		node = findPrimary(set, j.Engine, node)
 		switch {
-		case m.isMember(node) && m.isUp(node):
+		case m.canReach(node):
 			return node, nil
 		case j.Engine == spec.Postgres && set.Has(node):
 			return "", api.Errorf(api.CodeUnavailable, "see: meshnode status", "the replicated PostgreSQL has no primary now")
@@ -83,13 +111,13 @@ func (m *Manager) chooseServer(j job, r record) (string, error) {
 
 var unusualInName = regexp.MustCompile(`[^a-z0-9]+`)
 
-func newRecord(id spec.DatabaseID, others []record, state *spec.Cluster) (r record, _ error) {
+func newRecord(id spec.DatabaseID, others []record, state *spec.Cluster, now time.Time) (r record, _ error) {
 	base := strings.Trim(unusualInName.ReplaceAllString(strings.ToLower(id.Project), "_"), "_")
 	if base < "a" || strings.HasPrefix(base+"_", "pg_") { // SQL's names begin with a letter, and PostgreSQL reserves pg_
 		base = "db_" + base
 	}
 	suffix := strings.ToLower(rand.Text()[:5])
-	r.DatabaseID, r.Name, r.Password, r.Created = id, fmt.Sprintf("%.30s_%s", base, suffix), rand.Text(), time.Now().UTC()
+	r.DatabaseID, r.Name, r.Password, r.Created = id, fmt.Sprintf("%.30s_%s", base, suffix), rand.Text(), now.UTC()
 	r.App = fmt.Sprintf("%.80s-%s", id.Project, id.Engine)
 	if state.Apps.Has(r.App) || slices.ContainsFunc(others, func(o record) bool { return o.App == r.App }) {
 		r.App += "-" + suffix
@@ -113,30 +141,38 @@ func newRecord(id spec.DatabaseID, others []record, state *spec.Cluster) (r reco
 }
 
 // create first looks for surviving replicas of a record that has come from a snapshot, since they have newer data than any backup.
-func (m *Manager) create(ctx context.Context, j job, r record) error {
-	if r.Engine == spec.Postgres && m.adoptReplicaSet(ctx, j, r.Node) {
+func (m *instances) create(ctx context.Context, j job, r record) error {
+	if r.Engine == spec.Postgres && m.replicator.adoptReplicaSet(ctx, j, r.Node) {
 		r.followPrimary(m.findReplicaSet())
 	}
 	return m.runAt(ctx, r.Node, api.DatabaseCreate, j)
 }
 
 // createHere makes an empty database only for a record that never had data.
-func (m *Manager) createHere(ctx context.Context, _ job, r record) error {
-	if r.Node != m.cluster.Node {
+func (m *instances) createHere(ctx context.Context, _ job, r record) error {
+	if r.Node != m.self {
 		return movedError(r)
 	}
 	if r.isIncomplete() {
 		err := m.open(r).Create(ctx)
 		if err != nil {
-			return fmt.Errorf("create the database on %s: %w", m.cluster.Node, err)
+			return fmt.Errorf("create the database on %s: %w", m.self, err)
 		}
 	}
 	_, err := m.open(r).Inspect(ctx)
 	if err != nil {
 		return api.Errorf(api.CodeConflict, "if its data is lost: "+api.FormatDatabaseCommand("restore", r.DatabaseID),
-			"%s exists, but does not answer on %s: %v", r.App, m.cluster.Node, err)
+			"%s exists, but does not answer on %s: %v", r.App, m.self, err)
 	}
-	return m.commitServer(ctx, r, m.cluster.Node)
+	defer m.shareInstance(ctx)
+	return m.commitServer(ctx, r, m.self)
+}
+
+func (m *instances) extendHere(ctx context.Context, j job, r record) error {
+	if !m.isHere(r) {
+		return movedError(r)
+	}
+	return m.open(r).AddExtension(ctx, j.Extension)
 }
 
 func movedError(r record) error {
@@ -144,87 +180,22 @@ func movedError(r record) error {
 }
 
 // commitServer records that a server has the data now, unless another operation has moved the database since r was read.
-func (m *Manager) commitServer(ctx context.Context, r record, node string) error {
+func (m *instances) commitServer(ctx context.Context, r record, node string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	updated, err := m.updateRecord(ctx, r, func(current *record) error {
 		if current.Node != r.Node { // also after a failover, which thaws the source of a move
 			return movedError(*current)
 		}
-		current.Node, current.Cluster = node, m.cluster.State().ID
+		current.Node, current.Cluster = node, m.config.State().ID
 		return nil
 	})
 	if err != nil {
 		return err
 	}
 	err = m.syncService(ctx, updated)
-	if api.CodeOf(err) == api.CodeConflict && m.cluster.CatchUp(ctx) == nil && m.hasService(updated) { // its new server was faster
+	if api.CodeOf(err) == api.CodeConflict && m.config.CatchUp(ctx) == nil && m.hasService(updated) { // its new server was faster
 		return nil
 	}
 	return err
-}
-
-func (m *Manager) inspectHere(ctx context.Context, j job) (result api.DatabaseResult, err error) {
-	r, err := m.findRecord(j.DatabaseID)
-	if err != nil {
-		return result, err
-	}
-	if !stat.MayExist(r.SettingsFile()) { // an instance may go on answering from its memory
-		return result, fmt.Errorf("the data folder %s is missing", r.Folder())
-	}
-	usage, err := m.open(r).Inspect(ctx)
-	if usage.IsStandby {
-		return result, fmt.Errorf("%s has only a standby of %s", m.cluster.Node, r.App)
-	}
-	result.Bytes = usage.Bytes
-	return result, err
-}
-
-func newJob(id spec.DatabaseID, progress io.Writer) job {
-	return job{api.DatabaseRequest{DatabaseID: id}, api.Stdio{Out: io.Discard, Err: progress}}
-}
-
-func (m *Manager) describe(ctx context.Context, r record) api.Database {
-	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
-	defer cancel()
-	d := r.Database
-	d.Backups, d.Former = append([]api.DatabaseCopy{}, d.Backups...), append([]api.DatabaseCopy{}, d.Former...)
-	switch {
-	case r.isIncomplete():
-		d.State = api.DatabaseIncomplete
-	case !m.hasServer(r):
-		d.State, d.IsForeign = api.DatabaseLost, r.Cluster != m.cluster.State().ID
-	default:
-		found, err := m.askAt(ctx, r.Node, actionInspect, newJob(r.DatabaseID, io.Discard))
-		d.State, d.Bytes = api.DatabaseUp, found.Bytes
-		if err != nil {
-			d.State = api.DatabaseDown
-		}
-	}
-	return d
-}
-
-func (m *Manager) list(ctx context.Context, _ api.Request, _ api.None) ([]api.Database, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*inspectTimeout)
-	defer cancel()
-	records := m.listRecords()
-	all := make([]api.Database, len(records))
-	var replication *api.Replication
-	if m.findReplicaSet().Name != "" {
-		replication, _ = m.DescribeReplication(m.opts.Gather(ctx, api.Brief()))
-	}
-	var group errgroup.Group
-	group.SetLimit(maxOperations / 4)
-	for i, r := range records {
-		group.Go(func() error {
-			all[i] = m.describe(ctx, r)
-			if r.Engine == spec.Postgres && m.hasServer(r) && replication.Has(r.Node) {
-				all[i].Replication = replication
-			}
-			return nil
-		})
-	}
-	err := group.Wait()
-	slices.SortFunc(all, func(a, b api.Database) int { return cmp.Compare(a.App, b.App) })
-	return all, err
 }

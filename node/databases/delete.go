@@ -11,7 +11,7 @@ import (
 )
 
 // delete removes the former database j.Copy, or else everything. The record goes last, so that a repeated command finishes the work.
-func (m *Manager) delete(ctx context.Context, j job, r record) error {
+func (m *instances) delete(ctx context.Context, j job, r record) error {
 	j = j.withStreams(nil, j.Out)
 	if j.Copy != "" {
 		return m.deleteFormer(ctx, j, r)
@@ -32,14 +32,14 @@ func (m *Manager) delete(ctx context.Context, j job, r record) error {
 		current.Cluster = "" // from now on, nothing backs it up or brings its service back
 		return nil
 	})
-	if err == nil && m.cluster.State().Apps.Get(r.App).Env[spec.DatabaseMark] == r.Secret() {
-		_, err = m.cluster.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: r.App, PrevModified: fsm.Any}})
+	if err == nil && m.config.State().Apps.Get(r.App).Env[spec.DatabaseMark] == r.Secret() {
+		_, err = m.config.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: r.App, PrevModified: fsm.Any}})
 	}
 	if err != nil {
 		return err
 	}
-	for _, node := range m.cluster.PermanentNames() {
-		m.pruneBackups(ctx, j, []api.DatabaseCopy{{Node: node}})
+	for _, node := range m.servers.listNames() {
+		m.backups.pruneBackups(ctx, j, []api.DatabaseCopy{{Node: node}})
 	}
 	_, err = m.updateRecord(ctx, r, func(current *record) error {
 		*current = record{}
@@ -48,7 +48,7 @@ func (m *Manager) delete(ctx context.Context, j job, r record) error {
 	return err
 }
 
-func (m *Manager) deleteFormer(ctx context.Context, j job, r record) (err error) {
+func (m *instances) deleteFormer(ctx context.Context, j job, r record) (err error) {
 	former, isKnown := findCopy(r.Former, j.Copy)
 	if !isKnown {
 		return api.Errorf(api.CodeNotFound, "see: meshnode db list", "%s has no former database %q", r.App, j.Copy)
@@ -66,12 +66,14 @@ func (m *Manager) deleteFormer(ctx context.Context, j job, r record) (err error)
 	return err
 }
 
-func (m *Manager) dropHere(ctx context.Context, j job, r record) error {
-	if j.Copy == "" && r.Node != m.cluster.Node {
+func (m *instances) dropHere(ctx context.Context, j job, r record) error {
+	if j.Copy == "" && r.Node != m.self {
 		return movedError(r)
 	}
 	if r.Engine == spec.Postgres && !stat.MayExist(r.Folder()) {
-		j.report("warning: %s has no %s; if its disk comes back, the data is still on it", m.cluster.Node, r.Folder())
+		if !r.isIncomplete() {
+			j.report("warning: %s has no %s; if its disk comes back, the data is still on it", m.self, r.Folder())
+		}
 		return nil
 	}
 	return m.open(r).Drop(ctx, j.Copy)

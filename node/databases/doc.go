@@ -1,6 +1,8 @@
 // Package databases creates, backs up, restores and watches the databases of projects.
 //
-// Read in this order: record.go, manager.go, create.go, restore.go, backup.go, offsite.go, monitor.go.
+// Read manager.go, surroundings.go, record.go and service.go. Then one part: for instances create.go, restore.go, monitor.go, shares.go,
+// diskguard.go and updates.go; for backups rounds.go, backup.go, retention.go, offsite.go and backupstate.go; for replicas
+// replicamonitor.go, replicaset.go and switchover.go.
 //
 // Concurrency: a Manager is safe for concurrent use. A server changes one database at a time, and tries one backup at a time.
 package databases

@@ -1,13 +1,9 @@
 package databases
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"os"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/armon/go-metrics"
@@ -15,17 +11,13 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
+	"meshnode/node/databases/bucket"
 	"meshnode/node/databases/engine"
 )
 
-const (
-	maxOperations = 32
-	// lockTimeout outlasts the clean-up after an interrupted command.
-	lockTimeout = time.Minute
-)
+const maxOperations = 32
 
 // Options configures New.
 type Options struct {
@@ -41,127 +33,107 @@ type Options struct {
 	Metrics       *metrics.Metrics
 }
 
-// Manager does this server's work for the cluster's databases.
+// Manager passes requests to the parts that do this server's work for the cluster's databases.
 type Manager struct {
-	opts                      Options
-	cluster                   *cluster.View
-	operations                *semaphore.Weighted
-	changing, trying, backsUp *semaphore.Weighted // locks
-	findings                  atomic.Pointer[[]api.Warning]
-	replica                   atomic.Pointer[api.LocalReplica]
-	isHanging                 atomic.Bool // its member leaves new connections unanswered
-	// stalledChecks counts the checks in a row with api.LocalReplica.IsStalled. Only checkReplica uses it.
-	stalledChecks int
-	started       time.Time
+	records    *records
+	instances  *instances
+	backups    *backups
+	replicator *replicator
+	operations *semaphore.Weighted
+
+	actions, peerActions map[string]action
 }
 
 // New returns an idle Manager.
 func New(opts Options) *Manager {
-	m := &Manager{opts: opts, cluster: opts.Cluster, started: time.Now(), operations: semaphore.NewWeighted(maxOperations),
-		changing: semaphore.NewWeighted(1), trying: semaphore.NewWeighted(1), backsUp: semaphore.NewWeighted(1)}
-	m.findings.Store(new([]api.Warning))
+	servers := &clusterServers{view: opts.Cluster}
+	m := newManager(opts, opts.Cluster.Node, surroundings{config: opts.Cluster, servers: servers, engines: engine.Local{Folder: opts.Folder},
+		now: time.Now, newBucket: func(address string, keys ...string) (objectStore, error) { return bucket.New(address, keys...) }})
+	servers.actions = m.peerActions
 	return m
 }
 
-// job is one call of an action.
-type job struct {
-	api.DatabaseRequest
-	api.Stdio
+func newManager(opts Options, self string, s surroundings) *Manager {
+	r := &records{surroundings: s, opts: opts, self: self}
+	b := &backups{records: r, storing: semaphore.NewWeighted(1), round: semaphore.NewWeighted(1)}
+	rep := &replicator{records: r, cluster: opts.Cluster, started: time.Now()}
+	in := &instances{records: r, backups: b, replicator: rep, changing: semaphore.NewWeighted(1)}
+	in.findings.Store(new([]api.Warning))
+	m := &Manager{records: r, instances: in, backups: b, replicator: rep, operations: semaphore.NewWeighted(maxOperations)}
+	m.actions = map[string]action{
+		api.DatabaseChoose: in.choose, api.DatabasePrepare: in.prepare, api.DatabaseCreate: r.withRecord(in.create),
+		api.DatabaseURL: r.withRecord(func(context.Context, job, record) error { return nil }), api.DatabaseTry: in.tryAtServer,
+		api.DatabaseRestore: r.withRecord(in.restore), api.DatabaseDelete: r.withRecord(in.delete),
+		api.DatabaseMove: r.atDatabase(api.DatabaseMove), api.DatabaseExtend: r.atDatabase(api.DatabaseExtend),
+		api.DatabaseDump: r.withRecord(b.dump), api.DatabaseBackUp: b.backUpOnRequest, api.DatabaseBackUpProject: b.backUpProject,
+		api.BucketSet: b.setBucket, api.BucketFetch: b.fetchSnapshot, api.BucketList: b.listBucket,
+		api.ReplicasGet: rep.getReplicaSet, api.ReplicasSet: rep.saveReplicaSet,
+	}
+	m.peerActions = map[string]action{
+		api.DatabaseCreate: in.withLock(in.createHere), api.DatabaseRestore: in.withLock(in.restoreHere),
+		api.DatabaseMove: in.withLock(in.moveAway), api.DatabaseDelete: in.withLock(in.dropHere), actionLoad: in.withLock(in.loadMoved),
+		actionRetire: in.withLock(in.retireHere), api.DatabaseExtend: in.withLock(in.extendHere), actionInspect: in.inspectHere,
+		api.DatabaseDump: r.withRecord(b.dumpHere), api.DatabaseTry: b.tryHere, actionStore: b.withLock(b.storeBackup),
+		actionCopy: b.withLock(b.copyBackup), actionProve: b.withLock(b.proveBackup), actionRead: r.withRecord(b.readBackup),
+		actionPrune: r.withRecord(b.pruneBackup), actionListFiles: b.listFiles, actionAdopt: rep.adoptHere,
+	}
+	return m
 }
-
-func (j job) report(format string, args ...any) { fmt.Fprintf(j.Err, format+"\n", args...) }
-
-func (j job) withCopy(name string) job {
-	j.Copy = name
-	return j
-}
-
-func (j job) withStreams(in io.Reader, out io.Writer) job {
-	j.In, j.Out = in, out
-	return j
-}
-
-type action func(context.Context, job) (api.DatabaseResult, error)
 
 // Actions that only servers ask of each other.
 const (
-	actionInspect = "inspect"
-	actionStore   = "store"
-	actionRead    = "read"
-	actionPrune   = "prune"
-	actionLoad    = "load"
-	actionRetire  = "retire"
-	actionAdopt   = "adopt"
+	actionInspect   = "inspect"
+	actionStore     = "store"
+	actionCopy      = "copy"
+	actionProve     = "prove"
+	actionRead      = "read"
+	actionPrune     = "prune"
+	actionListFiles = "list-files"
+	actionLoad      = "load"
+	actionRetire    = "retire"
+	actionAdopt     = "adopt"
 )
 
-// withRecord adapts an action on an existing database. Without a majority it gets the last known record, so that dumps still work.
-func (m *Manager) withRecord(do func(context.Context, job, record) error) action {
-	return func(ctx context.Context, j job) (api.DatabaseResult, error) {
-		_ = m.cluster.CatchUp(ctx) // a change fails later
-		r, err := m.findRecord(j.DatabaseID)
-		if err == nil {
-			err = do(ctx, j, r)
-		}
-		return r.DatabaseResult, err
-	}
+// Run watches this server's databases until ctx ends.
+func (m *Manager) Run(ctx context.Context) {
+	m.instances.removeLeftovers(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { m.replicator.pollAsMember(ctx, m.replicator.checkReplica) })
+	wg.Go(func() { m.replicator.pollAsMember(ctx, m.replicator.keepPrimaryReachable) })
+	wg.Go(func() { m.instances.pollPostgres(ctx, m.instances.guardDisk) })
+	wg.Go(func() { m.instances.pollPostgres(ctx, m.instances.restartUpdatedPostgres) })
+	m.instances.watch(ctx)
 }
 
-// withLock is withRecord for a change of this server's instances.
-func (m *Manager) withLock(do func(context.Context, job, record) error) action {
-	return func(ctx context.Context, j job) (api.DatabaseResult, error) {
-		waitCtx, cancel := context.WithTimeout(ctx, lockTimeout)
-		defer cancel()
-		if m.changing.Acquire(waitCtx, 1) != nil {
-			return api.DatabaseResult{}, m.busyError()
-		}
-		defer m.changing.Release(1)
-		r, err := m.fetchRecord(ctx, j.DatabaseID)
-		if err == nil {
-			err = cmp.Or(os.MkdirAll(m.opts.Folder, 0o711), os.Chmod(m.opts.Folder, 0o711))
-		}
-		if err == nil {
-			err = do(ctx, j, r)
-		}
-		return r.DatabaseResult, err
-	}
+// RunBackups takes the nightly backups until ctx ends. Only the leader calls it.
+func (m *Manager) RunBackups(ctx context.Context) { m.backups.runNightly(ctx) }
+
+// ListLocalFindings returns what this server has found on its disks and instances.
+func (m *Manager) ListLocalFindings() []api.Warning { return *m.instances.findings.Load() }
+
+// ListFindings returns what the records show. Every server finds the same.
+func (m *Manager) ListFindings(now time.Time) []api.Warning { return m.backups.listFindings(now) }
+
+// ReportReplica returns nil if this server is no member of a replica set.
+func (m *Manager) ReportReplica() *api.LocalReplica { return m.replicator.report() }
+
+// DescribeReplication returns nil if there is no replica set.
+func (m *Manager) DescribeReplication(reports map[string]api.LocalStatus) (*api.Replication, []api.Warning) {
+	return m.replicator.describe(reports)
 }
 
-func (m *Manager) busyError() error {
-	m.opts.Metrics.IncrCounter(metricRefused, 1)
-	return api.Errorf(api.CodeUnavailable, "try again when it has ended", "%s is busy with another operation on databases", m.cluster.Node)
-}
-
-func (m *Manager) listActions() map[string]action {
-	atDatabase := func(name string) action {
-		return m.withRecord(func(ctx context.Context, j job, r record) error { return m.runAt(ctx, r.Node, name, j) })
-	}
-	return map[string]action{
-		api.DatabasePrepare: m.prepare, api.DatabaseCreate: m.withRecord(m.create), api.DatabaseMove: atDatabase(api.DatabaseMove),
-		api.DatabaseURL:  m.withRecord(func(context.Context, job, record) error { return nil }),
-		api.DatabaseDump: m.withRecord(m.dump), api.DatabaseRestore: m.withRecord(m.restore), api.DatabaseDelete: m.withRecord(m.delete),
-		api.DatabaseBackUp: m.backUpOnRequest, api.BucketSet: m.setBucket, api.BucketFetch: m.fetchSnapshot,
-		api.ReplicasGet: m.getReplicaSet, api.ReplicasSet: m.saveReplicaSet,
-	}
-}
-
-func (m *Manager) listLocalActions() map[string]action {
-	return map[string]action{
-		api.DatabaseCreate: m.withLock(m.createHere), api.DatabaseRestore: m.withLock(m.restoreHere),
-		api.DatabaseMove: m.withLock(m.moveAway), api.DatabaseDelete: m.withLock(m.dropHere), actionLoad: m.withLock(m.loadHere),
-		actionRetire: m.withLock(m.retireHere), api.DatabaseDump: m.withRecord(m.dumpHere), actionStore: m.withRecord(m.storeBackup),
-		actionRead: m.withRecord(m.readBackup), actionPrune: m.withRecord(m.pruneBackup), actionInspect: m.inspectHere,
-		actionAdopt: m.adoptHere,
-	}
-}
+// HandOver moves the primary off this server before its node stops.
+func (m *Manager) HandOver() { m.replicator.handOver() }
 
 // Routes returns the API routes for operators.
 func (m *Manager) Routes() []api.Route {
-	return []api.Route{api.OpDatabases.Handle(m.list),
+	return []api.Route{api.OpDatabases.Handle(m.instances.list),
 		api.OpDatabase.Handle(func(ctx context.Context, r api.Request, in api.DatabaseRequest) (api.Session[api.DatabaseResult], error) {
 			api.Note(ctx, "project", in.Project)
 			api.Note(ctx, "engine", string(in.Engine))
 			api.Note(ctx, "copy", in.Copy)
-			return m.accept(m.listActions()[r.Param("action")], in)
+			return m.accept(m.actions[r.Param("action")], in)
 		})}
 }
 
@@ -169,68 +141,22 @@ func (m *Manager) Routes() []api.Route {
 func (m *Manager) PeerRoute() api.Route {
 	return api.OpLocalDatabase.Handle(
 		func(_ context.Context, r api.Request, in api.DatabaseRequest) (api.Session[api.DatabaseResult], error) {
-			return m.accept(m.listLocalActions()[r.Param("action")], in)
+			return m.accept(m.peerActions[r.Param("action")], in)
 		})
 }
 
 func (m *Manager) accept(do action, in api.DatabaseRequest) (api.Session[api.DatabaseResult], error) {
 	if do == nil {
-		return nil, api.Errorf(api.CodeOutdated, "upgrade it first", "%s does not know this operation on databases", m.cluster.Node)
+		return nil, api.Errorf(api.CodeOutdated, "upgrade it first", "%s does not know this operation on databases", m.records.self)
 	}
-	if m.opts.Keys == nil {
+	if m.records.opts.Keys == nil {
 		return nil, api.Errorf(api.CodeInvalid, "start the servers with a cluster key", "this node runs with -insecure")
 	}
 	return func(ctx context.Context, stdio api.Stdio) (api.DatabaseResult, error) {
 		if !m.operations.TryAcquire(1) {
-			return api.DatabaseResult{}, m.busyError()
+			return api.DatabaseResult{}, m.records.busyError()
 		}
 		defer m.operations.Release(1)
 		return do(ctx, job{in, stdio})
 	}, nil
-}
-
-func (m *Manager) requireSupport(ctx context.Context) error {
-	return m.cluster.Require(ctx, feature.Databases, api.CodeOutdated, "manage databases and backups")
-}
-
-func (m *Manager) isUp(node string) bool {
-	return node == m.cluster.Node || m.cluster.Members()[node].Status.Up()
-}
-
-// askAt runs a local action on a server. It gives up once gossip reports the server down, which is long before its stream would fail.
-func (m *Manager) askAt(ctx context.Context, node, name string, j job) (result api.DatabaseResult, err error) {
-	if node == m.cluster.Node {
-		return m.listLocalActions()[name](ctx, j)
-	}
-	checkUp := func() error {
-		if m.isUp(node) {
-			return nil
-		}
-		return api.Errorf(api.CodeUnavailable, "see: meshnode status", "the server %s is down", node)
-	}
-	err = runGuarded(ctx, checkUp, func(ctx context.Context) (err error) {
-		result, err = api.RunSession(ctx, m.cluster.Client(m.cluster.Members()[node]), api.OpLocalDatabase,
-			api.SessionRequest[api.DatabaseRequest]{Params: []string{name}, Body: j.DatabaseRequest, Stdio: j.Stdio})
-		return err
-	})
-	return result, err
-}
-
-func (m *Manager) runAt(ctx context.Context, node, name string, j job) error {
-	_, err := m.askAt(ctx, node, name, j)
-	return err
-}
-
-func (m *Manager) open(r record) engine.Database { return engine.New(r.DatabaseResult, m.opts.Folder) }
-
-// summarize returns one line of limited length, for a record or a finding.
-func summarize(err error) string {
-	if err == nil {
-		return ""
-	}
-	known, isKnown := errors.AsType[*api.Error](err)
-	if isKnown {
-		return fmt.Sprintf("%.600s", known.Message)
-	}
-	return fmt.Sprintf("%.600s", err)
 }

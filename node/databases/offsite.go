@@ -4,23 +4,22 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/databases/bucket"
 	"meshnode/store/spec"
 )
 
 // A set is the folder meshnode-TIME-CLUSTER with these objects, and a dump of each database.
 const (
-	setPrefix      = "meshnode-"
+	indexObject    = "/index.age"
 	snapshotObject = "/snapshot.age"
 	completeObject = "/complete"
 )
@@ -31,75 +30,119 @@ type offSite struct {
 	Uploaded time.Time `json:"uploaded"` // the last set with a snapshot, or else when the bucket was set
 	KeyHash  string    `json:"key_hash"` // of the cluster key at that time
 	Problem  string    `json:"problem,omitempty"`
+	Keys     []string  `json:"keys,omitempty"` // the cluster keys that have encrypted sets, newest first
 }
 
-func (m *Manager) loadOffSite() (offSite, error) {
-	return load[offSite](m.cluster.State(), m.opts.Keys, spec.SettingBackupBucket)
+func (m *backups) loadOffSite() (offSite, error) {
+	return load[offSite](m.config.State(), m.opts.Keys, spec.SettingBackupBucket)
 }
 
-func (m *Manager) hashKey() string {
+func (m *backups) hashKey() string {
 	return fmt.Sprintf("%x", sha256.Sum256([]byte(m.opts.Keys.Text())))
 }
 
-func (m *Manager) openBucket(j job) (*bucket.Bucket, error) {
+// setIndex is the stored JSON that says what a set has.
+type setIndex struct {
+	Dumps []indexedDump `json:"dumps"`
+	Keys  []string      `json:"keys"` // so that the newest key opens all older sets too
+}
+
+type indexedDump struct {
+	spec.DatabaseID
+	Object   string    `json:"object"`
+	Time     time.Time `json:"time"`
+	Unproven string    `json:"unproven,omitempty"` // the reason
+}
+
+const maxKeys = 50
+
+func mergeKeys(lists ...[]string) (keys []string) {
+	for _, key := range slices.Concat(lists...) {
+		if key != "" && len(keys) < maxKeys && !slices.Contains(keys, key) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+func (m *backups) openBucket(j job, moreKeys ...string) (objectStore, error) {
 	site, err := m.loadOffSite()
 	if err != nil {
 		return nil, err
 	}
-	return bucket.New(cmp.Or(j.Bucket, site.URL), m.opts.Keys.Text(), j.FormerKey)
+	if j.Bucket == "" && site.URL == "" {
+		return nil, api.Errorf(api.CodeNotFound, "set one: meshnode set backup_bucket=URL", "the cluster has no bucket")
+	}
+	return m.newBucket(cmp.Or(j.Bucket, site.URL), mergeKeys([]string{m.opts.Keys.Text(), j.FormerKey}, site.Keys, moreKeys)...)
 }
 
 func writeNothing(context.Context, io.Writer) error { return nil }
 
 // setBucket keeps the previous setting unless the new one works.
-func (m *Manager) setBucket(ctx context.Context, j job) (none api.DatabaseResult, err error) {
+func (m *backups) setBucket(ctx context.Context, j job) (none api.DatabaseResult, err error) {
 	var site offSite
 	if j.Bucket != "" {
-		site = offSite{URL: j.Bucket, Uploaded: time.Now().UTC(), KeyHash: m.hashKey()}
-		err = cmp.Or(m.requireSupport(ctx), m.probeBucket(ctx, j))
+		site = offSite{URL: j.Bucket, Uploaded: m.now().UTC(), KeyHash: m.hashKey()}
+		err = cmp.Or(m.servers.requireSupport(ctx), m.probeBucket(ctx, j))
 	}
 	if err != nil {
 		return none, fmt.Errorf("nothing was changed: %w", err)
 	}
-	_, err = update(ctx, m, spec.SettingBackupBucket, func(current *offSite) error {
+	_, err = update(ctx, m.records, spec.SettingBackupBucket, func(current *offSite) error {
+		site.Keys = mergeKeys([]string{m.opts.Keys.Text()}, current.Keys)
 		*current = site
+		if j.Bucket == "" {
+			*current = offSite{}
+		}
 		return nil
 	})
+	if err != nil || j.Bucket == "" {
+		return none, err
+	}
+	b, err := m.openBucket(j)
+	if err != nil {
+		return none, err
+	}
+	_, err = m.forgetMissingObjects(ctx, b)
 	return none, err
 }
 
-func (m *Manager) probeBucket(ctx context.Context, j job) error {
-	const probe = setPrefix + "probe"
+func (m *backups) probeBucket(ctx context.Context, j job) error {
+	const probe = api.SetPrefix + "probe"
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	b, err := m.openBucket(j)
-	if err == nil {
-		_, err = b.List(ctx, probe)
-	}
 	if err != nil {
 		return err
 	}
-	return cmp.Or(b.Put(ctx, probe, writeNothing), b.Get(ctx, probe, io.Discard), b.Remove(ctx, probe))
-}
-
-func (m *Manager) backUpOffSite(ctx context.Context, j job, site offSite) error {
-	limited, cancel := context.WithTimeoutCause(ctx, backupTimeout, errors.New("it has taken more than six hours"))
-	defer cancel()
-	begun, keyHash := time.Now().UTC(), m.hashKey()
-	b, err := m.openBucket(j)
-	if err != nil || m.cluster.State().Apps.Len() == 0 { // an empty cluster must not make the newest set
+	_, err = b.List(ctx, probe)
+	if err != nil {
 		return err
 	}
-	name := setPrefix + begun.Format(nameFormat) + "-" + m.cluster.State().ID
-	missing, err := m.uploadSet(limited, j, b, name)
+	putErr := b.Put(ctx, probe, 0, writeNothing)
+	_, err = b.Get(ctx, probe, io.Discard)
+	return cmp.Or(putErr, err, b.Remove(ctx, probe))
+}
+
+func (m *backups) backUpOffSite(ctx context.Context, j job, site offSite) error {
+	limited, cancel := context.WithTimeoutCause(ctx, backupTimeout, errBackupTimeout)
+	defer cancel()
+	begun, key, keyHash := m.now().UTC(), m.opts.Keys.Text(), m.hashKey()
+	b, err := m.openBucket(j)
+	if err != nil || m.config.State().Apps.Len() == 0 { // an empty cluster must not make the newest set
+		return err
+	}
+	name := api.SetPrefix + begun.Format(nameFormat) + "-" + m.config.State().ID
+	index := setIndex{Keys: mergeKeys([]string{key}, site.Keys, m.findFormerKeys(limited, b))}
+	missing, err := m.uploadSet(limited, j, b, name, index)
 	isUploaded := err == nil
 	if isUploaded && len(missing) > 0 {
 		err = fmt.Errorf("%s lacks %s", name, strings.Join(missing, "; "))
 	}
 	err = cmp.Or(err, m.pruneSets(limited, b))
-	_, saveErr := update(ctx, m, spec.SettingBackupBucket, func(current *offSite) error {
+	_, saveErr := update(ctx, m.records, spec.SettingBackupBucket, func(current *offSite) error {
 		if current.URL == site.URL {
-			current.Problem = summarize(err)
+			current.Problem, current.Keys = summarize(err), index.Keys
 		}
 		if current.URL == site.URL && isUploaded {
 			current.Uploaded, current.KeyHash = begun, keyHash
@@ -113,18 +156,26 @@ func (m *Manager) backUpOffSite(ctx context.Context, j job, site offSite) error 
 	return saveErr
 }
 
-// uploadSet sends the snapshot after the dumps, so that its records name their objects.
-func (m *Manager) uploadSet(ctx context.Context, j job, b *bucket.Bucket, name string) (missing []string, err error) {
-	for _, r := range m.listRecords() {
-		if r.isIncomplete() {
-			continue
-		}
-		err := m.uploadDump(ctx, j, b, r, name+"/"+r.Name+".dump.age")
+// uploadSet sends the snapshot after the dumps, so that its records name their objects. An outdated dump is better than none, but leaves
+// the set incomplete.
+func (m *backups) uploadSet(ctx context.Context, j job, b objectStore, name string, index setIndex) (missing []string, err error) {
+	for _, r := range slices.DeleteFunc(m.listRecords(), record.isIncomplete) {
+		last, object, isOutdated := r.findLastBackup(), api.FormatDumpObject(name, r.Name), r.isOutdated(m.now())
+		err := m.uploadDump(ctx, j, b, r, object)
 		if err != nil {
 			missing = append(missing, r.App+": "+summarize(err))
+			continue
+		}
+		index.Dumps = append(index.Dumps, indexedDump{r.DatabaseID, object, last.Time, last.Reason})
+		if isOutdated {
+			missing = append(missing, fmt.Sprintf("a new dump of %s, and has the one of %s", r.App, formatDay(last.Time)))
 		}
 	}
-	err = b.Put(ctx, name+snapshotObject, func(ctx context.Context, to io.Writer) error {
+	err = b.Put(ctx, name+indexObject, 0, func(_ context.Context, to io.Writer) error { return json.NewEncoder(to).Encode(index) })
+	if err != nil {
+		return missing, err
+	}
+	err = b.Put(ctx, name+snapshotObject, 0, func(ctx context.Context, to io.Writer) error {
 		gaps, err := m.opts.WriteSnapshot(ctx, io.MultiWriter(to, j.newProgress("uploading the snapshot")))
 		missing = append(missing, gaps...)
 		return err
@@ -132,116 +183,79 @@ func (m *Manager) uploadSet(ctx context.Context, j job, b *bucket.Bucket, name s
 	if err != nil || len(missing) > 0 {
 		return missing, err
 	}
-	return nil, b.Put(ctx, name+completeObject, writeNothing)
+	return nil, b.Put(ctx, name+completeObject, 0, writeNothing)
 }
 
-func (m *Manager) uploadDump(ctx context.Context, j job, b *bucket.Bucket, r record, object string) error {
-	if len(r.Backups) == 0 {
+func (m *backups) uploadDump(ctx context.Context, j job, b objectStore, r record, object string) error {
+	last := r.findLastBackup()
+	if last.Name == "" {
 		return errors.New("it has no backup")
 	}
-	j = newJob(r.DatabaseID, j.Err).withCopy(r.Backups[0].Name)
+	j = newJob(r.DatabaseID, j.Err).withCopy(last.Name)
 	sources, err := m.listSources(j, r)
-	if err == nil {
-		err = b.Put(ctx, object, func(ctx context.Context, to io.Writer) error {
-			return sources[0](ctx, io.MultiWriter(to, j.newProgress("uploading "+r.App)))
+	for _, read := range sources {
+		err = b.Put(ctx, object, last.Bytes, func(ctx context.Context, to io.Writer) error {
+			return read(ctx, io.MultiWriter(to, j.newProgress("uploading "+r.App)))
 		})
+		if err == nil {
+			break
+		}
 	}
 	if err != nil {
 		return err
 	}
 	_, err = m.updateRecord(ctx, r, func(current *record) error {
-		for i, backup := range current.Backups {
-			if backup.Name == j.Copy {
-				current.Backups[i].OffSite = object
+		current.editBackups(func(c *api.DatabaseCopy) {
+			if c.Name == last.Name {
+				c.OffSite = object
 			}
-		}
+		})
 		return nil
 	})
 	return err
 }
 
-// listSets returns the sets, newest first, whose cluster's ID ends with suffix.
-func listSets(objects []string, suffix string) (complete, incomplete []api.DatabaseCopy) {
-	isComplete := make(map[string]bool)
-	for _, object := range objects {
-		isComplete[path.Dir(object)] = isComplete[path.Dir(object)] || strings.HasSuffix(object, completeObject)
-	}
-	for _, name := range slices.Backward(slices.Sorted(maps.Keys(isComplete))) {
-		at, err := time.Parse(setPrefix+nameFormat, name[:max(strings.LastIndex(name, "-"), 0)])
-		switch {
-		case err != nil || !strings.HasSuffix(name, suffix):
-		case isComplete[name]:
-			complete = append(complete, api.DatabaseCopy{Name: name, Time: at})
-		default:
-			incomplete = append(incomplete, api.DatabaseCopy{Name: name, Time: at})
+// forgetMissingObjects corrects the records after a change of the bucket, or in it. It returns the bucket's objects.
+func (m *backups) forgetMissingObjects(ctx context.Context, b objectStore) ([]string, error) {
+	all := m.listRecords() // before the list, which so has all that they name
+	objects, err := b.List(ctx, api.SetPrefix)
+	for _, r := range all {
+		var missing []string
+		r.editBackups(func(c *api.DatabaseCopy) {
+			if c.OffSite != "" && !slices.Contains(objects, c.OffSite) {
+				missing = append(missing, c.OffSite)
+			}
+		})
+		if err != nil || len(missing) == 0 || r.Cluster != m.config.State().ID {
+			continue
 		}
+		_, err = m.updateRecord(ctx, r, func(current *record) error {
+			current.editBackups(func(c *api.DatabaseCopy) {
+				if slices.Contains(missing, c.OffSite) {
+					c.OffSite = ""
+				}
+			})
+			return nil
+		})
 	}
-	return complete, incomplete
+	return objects, err
 }
 
-// listExpiredObjects lets no set displace a more complete one. Markers come first.
-func listExpiredObjects(objects []string, cluster string) (expired []string) {
-	complete, incomplete := listSets(objects, "-"+cluster)
-	kept, old := splitExpired(complete)
-	for _, hasSnapshot := range []bool{true, false} {
-		_, surplus := splitExpired(slices.DeleteFunc(slices.Clone(incomplete), func(set api.DatabaseCopy) bool {
-			return slices.Contains(objects, set.Name+snapshotObject) != hasSnapshot
-		}))
-		old = append(old, surplus...)
-	}
-	for _, set := range incomplete {
-		if len(kept) >= keptDays && set.Time.Before(kept[len(kept)-1].Time) {
-			old = append(old, set)
-		}
-	}
-	for _, object := range objects {
-		_, isOld := findCopy(old, path.Dir(object))
-		if isOld && strings.HasSuffix(object, completeObject) {
-			expired = slices.Insert(expired, 0, object)
-		} else if isOld {
-			expired = append(expired, object)
-		}
-	}
-	return expired
-}
-
-func (m *Manager) pruneSets(ctx context.Context, b *bucket.Bucket) error {
-	objects, err := b.List(ctx, setPrefix)
-	for _, object := range listExpiredObjects(objects, m.cluster.State().ID) {
-		if err == nil {
-			err = b.Remove(ctx, object)
-		}
-	}
-	return err
-}
-
-// fetchSnapshot writes the snapshot of the set j.Copy, or else of the newest complete one, whose name it returns.
-func (m *Manager) fetchSnapshot(ctx context.Context, j job) (result api.DatabaseResult, err error) {
-	b, err := m.openBucket(j)
+// pruneSets spares each set that has a backup which the servers still keep.
+func (m *backups) pruneSets(ctx context.Context, b objectStore) error {
+	objects, err := m.forgetMissingObjects(ctx, b)
 	if err != nil {
-		return result, err
+		return err
 	}
-	objects, err := b.List(ctx, setPrefix)
-	if err != nil {
-		return result, err
+	needed := make(map[string]bool)
+	for _, r := range m.listRecords() {
+		r.editBackups(func(c *api.DatabaseCopy) { needed[path.Dir(c.OffSite)] = true })
 	}
-	complete, incomplete := listSets(objects, "")
-	result.Name = cmp.Or(j.Copy, cmp.Or(complete...).Name)
-	var usable []string
-	for _, set := range slices.Concat(complete, incomplete) {
-		if slices.Contains(objects, set.Name+snapshotObject) {
-			usable = append(usable, set.Name)
+	for _, object := range listExpiredObjects(objects, m.config.State().ID, needed, m.now()) {
+		err = b.Remove(ctx, object)
+		if err != nil {
+			return err
 		}
 	}
-	switch {
-	case len(usable) == 0:
-		return result, api.Errorf(api.CodeNotFound, "give the same folder as in backup_bucket", "the bucket has no backup")
-	case !slices.Contains(usable, result.Name):
-		return result, api.Errorf(api.CodeNotFound, "give -backup one of "+strings.Join(usable, ", "),
-			"the bucket has no complete backup %s", j.Copy)
-	case j.Copy == "" && slices.Max(usable) != result.Name:
-		j.report("warning: a newer backup is incomplete; to take what it has: -backup %s", slices.Max(usable))
-	}
-	j.report("fetching the backup %s", result.Name)
-	return result, b.Get(ctx, result.Name+snapshotObject, io.MultiWriter(j.Out, j.newProgress("fetching")))
+	return nil
 }

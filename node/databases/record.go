@@ -4,15 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"reflect"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"meshnode/node/api"
 	"meshnode/node/cluster/join"
+	"meshnode/node/databases/engine"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -24,6 +22,13 @@ type record struct {
 	Cluster string    `json:"cluster,omitempty"`
 	Created time.Time `json:"created"`
 	Problem string    `json:"problem,omitempty"` // of the last attempt to back it up
+}
+
+// records reads and changes what the cluster stores about its databases. The other parts build on it.
+type records struct {
+	surroundings
+	opts Options
+	self string // this server
 }
 
 // load returns the zero value if there is no such secret.
@@ -42,10 +47,10 @@ func load[T any](state *spec.Cluster, keys *join.Keyring, name string) (value T,
 }
 
 // update edits a secret, and tries again if another server was faster. The zero value stands for none.
-func update[T any](ctx context.Context, m *Manager, name string, edit func(*T) error) (value T, err error) {
+func update[T any](ctx context.Context, m *records, name string, edit func(*T) error) (value T, err error) {
 	for range 10 {
-		err = m.cluster.CatchUp(ctx)
-		state := m.cluster.State()
+		err = m.config.CatchUp(ctx)
+		state := m.config.State()
 		if err == nil {
 			value, err = load[T](state, m.opts.Keys, name)
 		}
@@ -55,7 +60,7 @@ func update[T any](ctx context.Context, m *Manager, name string, edit func(*T) e
 		if err != nil {
 			return value, err
 		}
-		err = m.saveSecret(ctx, fsm.Secret{Name: name, PrevModified: state.Secrets[name].Modified, Time: time.Now().Unix()}, value)
+		err = m.saveSecret(ctx, fsm.Secret{Name: name, PrevModified: state.Secrets[name].Modified, Time: m.now().Unix()}, value)
 		if api.CodeOf(err) != api.CodeConflict {
 			break
 		}
@@ -63,7 +68,7 @@ func update[T any](ctx context.Context, m *Manager, name string, edit func(*T) e
 	return value, err
 }
 
-func (m *Manager) saveSecret(ctx context.Context, secret fsm.Secret, value any) error {
+func (m *records) saveSecret(ctx context.Context, secret fsm.Secret, value any) error {
 	text, err := json.Marshal(value)
 	isGone := reflect.ValueOf(value).IsZero()
 	if err != nil || isGone && secret.PrevModified == 0 {
@@ -72,12 +77,12 @@ func (m *Manager) saveSecret(ctx context.Context, secret fsm.Secret, value any) 
 	if !isGone {
 		secret.Text = m.opts.Keys.SealShared(secret.Name, string(text))
 	}
-	_, err = m.cluster.Propose(ctx, fsm.Command{Secret: &secret})
+	_, err = m.config.Propose(ctx, fsm.Command{Secret: &secret})
 	return err
 }
 
 // updateRecord fails if the database has been deleted since r was read.
-func (m *Manager) updateRecord(ctx context.Context, r record, edit func(*record) error) (record, error) {
+func (m *records) updateRecord(ctx context.Context, r record, edit func(*record) error) (record, error) {
 	return update(ctx, m, r.Secret(), func(current *record) error {
 		if current.Name != r.Name {
 			return notFoundError(r.DatabaseID)
@@ -91,8 +96,8 @@ func notFoundError(id spec.DatabaseID) error {
 	return api.Errorf(api.CodeNotFound, "see: meshnode db list", "the project %s has no %s database", id.Project, id.Engine)
 }
 
-func (m *Manager) findRecord(id spec.DatabaseID) (record, error) {
-	r, err := load[record](m.cluster.State(), m.opts.Keys, id.Secret())
+func (m *records) findRecord(id spec.DatabaseID) (record, error) {
+	r, err := load[record](m.config.State(), m.opts.Keys, id.Secret())
 	if err == nil && r.Name == "" {
 		err = notFoundError(id)
 	}
@@ -101,8 +106,8 @@ func (m *Manager) findRecord(id spec.DatabaseID) (record, error) {
 }
 
 // fetchRecord is findRecord for decisions that must not rest on an outdated record.
-func (m *Manager) fetchRecord(ctx context.Context, id spec.DatabaseID) (record, error) {
-	err := m.cluster.CatchUp(ctx)
+func (m *records) fetchRecord(ctx context.Context, id spec.DatabaseID) (record, error) {
+	err := m.config.CatchUp(ctx)
 	if err != nil {
 		return record{}, err
 	}
@@ -110,8 +115,8 @@ func (m *Manager) fetchRecord(ctx context.Context, id spec.DatabaseID) (record, 
 }
 
 // listRecords skips unreadable records, for which the project's workers refuse to start.
-func (m *Manager) listRecords() (records []record) {
-	for name := range m.cluster.State().Secrets {
+func (m *records) listRecords() (records []record) {
+	for name := range m.config.State().Secrets {
 		id, isRecord := spec.ParseDatabaseID(name)
 		if !isRecord {
 			continue
@@ -127,93 +132,51 @@ func (m *Manager) listRecords() (records []record) {
 
 func (r record) isIncomplete() bool { return r.Cluster == "" }
 
-func (m *Manager) isMember(node string) bool {
-	return slices.Contains(m.cluster.PermanentNames(), node)
+func (m *records) isMember(node string) bool {
+	return slices.Contains(m.servers.listNames(), node)
 }
 
 // hasServer reports whether a server of this cluster, up or down, has the data.
-func (m *Manager) hasServer(r record) bool {
-	return r.Cluster == m.cluster.State().ID && slices.ContainsFunc(m.listServers(r), m.isMember)
+func (m *records) hasServer(r record) bool {
+	return r.Cluster == m.config.State().ID && slices.ContainsFunc(m.listServers(r), m.isMember)
 }
 
-func (m *Manager) isHere(r record) bool { return m.hasServer(r) && r.Node == m.cluster.Node }
+func (m *records) isHere(r record) bool { return m.hasServer(r) && r.Node == m.self }
 
-// ListSecrets returns an app's secret variables as NAME=value, with the URLs of its project's databases unless it has its own.
-func ListSecrets(state *spec.Cluster, keys *join.Keyring, app spec.App) ([]string, error) {
-	variables, err := keys.Secrets(app)
-	if err != nil {
-		return nil, err
+// findReplicaSet returns the zero value if this cluster has none.
+func (m *records) findReplicaSet() api.ReplicaSet {
+	set, _ := load[api.ReplicaSet](m.config.State(), m.opts.Keys, spec.ReplicasSecret) // the databases' records fail in the same way
+	if set.Cluster != m.config.State().ID {
+		return api.ReplicaSet{}
 	}
-	for _, e := range state.ListEngines(app.ProjectName()) {
-		r, err := load[record](state, keys, spec.DatabaseID{Project: app.ProjectName(), Engine: e}.Secret())
-		if err != nil {
-			return nil, err
-		}
-		if !r.isIncomplete() && !app.SetsVariable(e.Variable()) {
-			variables = append(variables, r.listVariables(app)...)
-		}
-	}
-	return variables, nil
+	return set
 }
 
-// listVariables also fills in references like ${DATABASE_PORT}, for apps that want other names.
-func (r record) listVariables(app spec.App) (variables []string) {
-	user, name := r.Name, r.Name
-	if r.Engine == spec.Redis {
-		user, name = "default", "0"
+// findPrimary returns the server that takes the writes for an engine's instance on node.
+func findPrimary(set api.ReplicaSet, e spec.Engine, node string) string {
+	if e == spec.Postgres && set.Has(node) {
+		return set.Primary
 	}
-	of := spec.ReferencePrefix(r.Engine.Variable())
-	parts := strings.NewReplacer(of+"URL}", r.URL(), of+"HOST}", "127.0.0.1", of+"PORT}", strconv.Itoa(r.Port), of+"USER}", user,
-		of+"PASSWORD}", r.Password, of+"NAME}", name)
-	if app.Env[r.Engine.Variable()] == "" {
-		variables = []string{r.Engine.Variable() + "=" + r.URL()}
-	}
-	for _, key := range slices.Sorted(maps.Keys(app.Env)) {
-		if strings.Contains(app.Env[key], of) {
-			variables = append(variables, key+"="+parts.Replace(app.Env[key]))
-		}
-	}
-	return variables
+	return node
 }
 
-// newService returns the app that offers the database on every server. Its variables serve its check, and "db shell".
-func (r record) newService(servers []string) spec.App {
-	app := spec.App{Name: r.App, Command: []string{spec.Self, spec.Placeholder}, Dir: "/", Workers: 1, Mode: spec.ModePort,
-		Listen: []string{fmt.Sprint("127.0.0.1:", r.Port)}, Env: map[string]string{}}
-	app.Service = spec.Service{Connect: fmt.Sprint("127.0.0.1:", r.InstancePort()), Serves: string(r.Engine) + "-primary"}
-	app.Placement.Nodes = servers
-	app.Process.SecretEnv = map[string]string{"REDISCLI_AUTH": r.Password}
-	if r.Engine == spec.Postgres {
-		app.Env = map[string]string{"PGHOST": "127.0.0.1", "PGPORT": strconv.Itoa(r.InstancePort()), "PGUSER": r.Name, "PGDATABASE": r.Name}
-		app.Process.SecretEnv = map[string]string{"PGPASSWORD": r.Password}
+func (r *record) followPrimary(set api.ReplicaSet) {
+	r.Node = findPrimary(set, r.Engine, r.Node)
+	for i := range r.Former {
+		r.Former[i].Node = findPrimary(set, r.Engine, r.Former[i].Node)
 	}
-	app.Env[spec.DatabaseMark], app.Env[spec.DatabaseUnit] = r.Secret(), r.Unit()
-	return app
 }
 
-func (m *Manager) hasService(r record) bool {
-	app := m.cluster.State().Apps.Get(r.App)
-	return app.Env[spec.DatabaseMark] == r.Secret() && slices.Equal(app.Placement.Nodes, m.listServers(r))
+// listServers returns all servers that have the database.
+func (m *records) listServers(r record) []string {
+	set := m.findReplicaSet()
+	if r.Engine == spec.Postgres && set.Has(r.Node) {
+		return set.ListNodes()
+	}
+	return []string{r.Node}
 }
 
-// syncService makes the service follow a current record.
-func (m *Manager) syncService(ctx context.Context, r record) error {
-	old, exists := m.cluster.State().Apps.Lookup(r.App)
-	if m.hasService(r) {
-		return nil
-	}
-	if exists && old.Env[spec.DatabaseMark] != r.Secret() {
-		return api.Errorf(api.CodeConflict, "give that app another name", "the database needs the name of the app %s", r.App)
-	}
-	servers := m.listServers(r)
-	// The nodes remember an app's newest timeline, and would refuse another instance with an earlier one.
-	if exists && r.Engine == spec.Postgres && (len(servers) == 1 || !slices.Contains(old.Placement.Nodes, r.Node)) {
-		_, _ = m.cluster.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: r.App, PrevModified: old.Modified}}) // or the next step fails
-		old = spec.App{}
-	}
-	app, err := m.opts.Keys.SealSecrets(r.newService(servers), old)
-	if err == nil {
-		_, err = m.cluster.Propose(ctx, fsm.Command{Put: &fsm.Put{App: app, PrevModified: old.Modified, Time: time.Now().Unix()}})
-	}
-	return err
-}
+func (m *records) open(r record) engine.Database { return m.engines.Open(r.DatabaseResult) }
+
+// canReach reports whether a server is in the cluster, and up.
+func (m *records) canReach(node string) bool { return m.isMember(node) && m.servers.isUp(node) }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster"
 	"meshnode/node/databases/engine"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/tick"
@@ -20,34 +22,50 @@ const (
 	stallChecks = 5
 )
 
+// replicator keeps the record of the replica set, and watches this server's member.
+type replicator struct {
+	*records
+	cluster      *cluster.View
+	started      time.Time
+	replica      atomic.Pointer[api.LocalReplica]
+	isHanging    atomic.Bool // its member leaves new connections unanswered
+	isRestarting atomic.Bool // after an update
+	// stalledChecks counts the checks in a row with api.LocalReplica.IsStalled. Only checkReplica uses it.
+	stalledChecks int
+}
+
 // pollAsMember calls do while this server is in a replica set, until ctx ends.
-func (m *Manager) pollAsMember(ctx context.Context, do func(context.Context, api.ReplicaSet, *replicas.Client)) {
+func (m *replicator) pollAsMember(ctx context.Context, do func(context.Context, api.ReplicaSet, *replicas.Client)) {
 	for pause := replicaInterval; sleep(ctx, tick.Until(pause)); {
 		set := m.findReplicaSet()
 		pause = checkInterval
-		if !set.Has(m.cluster.Node) {
+		if !set.Has(m.self) {
 			m.replica.Store(nil)
 			continue
 		}
 		pause = replicaInterval
-		client, err := replicas.NewClient(set, m.cluster.Node)
+		client, err := replicas.NewClient(set, m.self)
 		if err == nil {
 			do(ctx, set, client)
 		}
 	}
 }
 
-// ReportReplica returns nil if this server is no member.
-func (m *Manager) ReportReplica() *api.LocalReplica {
+// report returns nil if this server is no member.
+func (m *replicator) report() *api.LocalReplica {
 	r := m.replica.Load()
-	if r == nil && m.findReplicaSet().Has(m.cluster.Node) {
+	if r == nil && m.findReplicaSet().Has(m.self) {
 		return &api.LocalReplica{Problem: "the first check is running"}
+	}
+	if r != nil && m.isRestarting.Load() {
+		r = new(*r)
+		r.IsOutdated = true
 	}
 	return r
 }
 
-func (m *Manager) checkReplica(ctx context.Context, set api.ReplicaSet, client *replicas.Client) {
-	self := set.Find(m.cluster.Node)
+func (m *replicator) checkReplica(ctx context.Context, set api.ReplicaSet, client *replicas.Client) {
+	self := set.Find(m.self)
 	var in replicas.Instance
 	var patroniErr, etcdErr error
 	var wg sync.WaitGroup
@@ -87,12 +105,12 @@ func (m *Manager) checkReplica(ctx context.Context, set api.ReplicaSet, client *
 }
 
 // recordPrimary is repeated at the next check if it fails.
-func (m *Manager) recordPrimary(ctx context.Context, known api.ReplicaSet, timeline int) {
+func (m *replicator) recordPrimary(ctx context.Context, known api.ReplicaSet, timeline int) {
 	var former string
 	set, err := m.updateReplicaSet(ctx, known, func(set *api.ReplicaSet) {
 		former = set.Primary
 		if timeline >= set.Timeline {
-			set.Primary, set.Timeline = m.cluster.Node, timeline
+			set.Primary, set.Timeline = m.self, timeline
 		}
 	})
 	if err == nil && former != set.Primary {

@@ -12,46 +12,13 @@ import (
 	"meshnode/store/spec"
 )
 
-// findReplicaSet returns the zero value if this cluster has none.
-func (m *Manager) findReplicaSet() api.ReplicaSet {
-	set, _ := load[api.ReplicaSet](m.cluster.State(), m.opts.Keys, spec.ReplicasSecret) // the databases' records fail in the same way
-	if set.Cluster != m.cluster.State().ID {
-		return api.ReplicaSet{}
-	}
-	return set
-}
-
-// findPrimary returns the server that takes the writes for an engine's instance on node.
-func findPrimary(set api.ReplicaSet, e spec.Engine, node string) string {
-	if e == spec.Postgres && set.Has(node) {
-		return set.Primary
-	}
-	return node
-}
-
-func (r *record) followPrimary(set api.ReplicaSet) {
-	r.Node = findPrimary(set, r.Engine, r.Node)
-	for i := range r.Former {
-		r.Former[i].Node = findPrimary(set, r.Engine, r.Former[i].Node)
-	}
-}
-
-// listServers returns all servers that have the database.
-func (m *Manager) listServers(r record) []string {
-	set := m.findReplicaSet()
-	if r.Engine == spec.Postgres && set.Has(r.Node) {
-		return set.ListNodes()
-	}
-	return []string{r.Node}
-}
-
-func (m *Manager) getReplicaSet(ctx context.Context, _ job) (api.DatabaseResult, error) {
-	err := cmp.Or(m.cluster.CatchUp(ctx), m.cluster.Require(ctx, feature.Replicas, api.CodeOutdated, "replicate a database"))
+func (m *replicator) getReplicaSet(ctx context.Context, _ job) (api.DatabaseResult, error) {
+	err := cmp.Or(m.config.CatchUp(ctx), m.cluster.Require(ctx, feature.Replicas, api.CodeOutdated, "replicate a database"))
 	return api.DatabaseResult{Replicas: m.findReplicaSet()}, err
 }
 
 // saveReplicaSet first points all records at the primary, so that none names a server that is no member afterwards.
-func (m *Manager) saveReplicaSet(ctx context.Context, j job) (result api.DatabaseResult, _ error) {
+func (m *replicator) saveReplicaSet(ctx context.Context, j job) (result api.DatabaseResult, _ error) {
 	next := j.Replicas
 	_, err := m.updateReplicaSet(ctx, next, func(set *api.ReplicaSet) {
 		if set.Name != "" && len(next.Members) > 0 && !next.Has(set.Primary) {
@@ -84,9 +51,9 @@ func (m *Manager) saveReplicaSet(ctx context.Context, j job) (result api.Databas
 }
 
 // updateReplicaSet fails if an operator has changed the set since known was read.
-func (m *Manager) updateReplicaSet(ctx context.Context, known api.ReplicaSet, edit func(*api.ReplicaSet)) (api.ReplicaSet, error) {
-	return update(ctx, m, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
-		if set.Cluster != m.cluster.State().ID {
+func (m *replicator) updateReplicaSet(ctx context.Context, known api.ReplicaSet, edit func(*api.ReplicaSet)) (api.ReplicaSet, error) {
+	return update(ctx, m.records, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
+		if set.Cluster != m.config.State().ID {
 			*set = api.ReplicaSet{}
 		}
 		isSame := set.Revision == known.Revision && (set.Name == known.Name || set.Name == "")
@@ -99,30 +66,30 @@ func (m *Manager) updateReplicaSet(ctx context.Context, known api.ReplicaSet, ed
 }
 
 // adoptReplicaSet takes over the set of a restored snapshot, if node was a member and any member still runs.
-func (m *Manager) adoptReplicaSet(ctx context.Context, j job, node string) bool {
-	set, _ := load[api.ReplicaSet](m.cluster.State(), m.opts.Keys, spec.ReplicasSecret) // the database's record has just been read
-	if !set.Has(node) || set.Cluster == m.cluster.State().ID {
+func (m *replicator) adoptReplicaSet(ctx context.Context, j job, node string) bool {
+	set, _ := load[api.ReplicaSet](m.config.State(), m.opts.Keys, spec.ReplicasSecret) // the database's record has just been read
+	if !set.Has(node) || set.Cluster == m.config.State().ID {
 		return false
 	}
 	for _, member := range set.ListNodes() {
-		if m.isUp(member) && m.runAt(ctx, member, actionAdopt, j) == nil {
-			return m.cluster.CatchUp(ctx) == nil
+		if m.servers.isUp(member) && m.runAt(ctx, member, actionAdopt, j) == nil {
+			return m.config.CatchUp(ctx) == nil
 		}
 	}
 	return false
 }
 
 // adoptHere fails unless the recorded member runs on this server, which may only have the same name.
-func (m *Manager) adoptHere(ctx context.Context, _ job) (none api.DatabaseResult, _ error) {
-	_, err := update(ctx, m, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
-		client, err := replicas.NewClient(*set, m.cluster.Node)
+func (m *replicator) adoptHere(ctx context.Context, _ job) (none api.DatabaseResult, _ error) {
+	_, err := update(ctx, m.records, spec.ReplicasSecret, func(set *api.ReplicaSet) error {
+		client, err := replicas.NewClient(*set, m.self)
 		if err != nil {
 			return err
 		}
-		_, err = client.Inspect(ctx, set.Find(m.cluster.Node))
-		set.Cluster, set.Primary = m.cluster.State().ID, m.cluster.Node // until a primary reports
+		_, err = client.Inspect(ctx, set.Find(m.self))
+		set.Cluster, set.Primary = m.config.State().ID, m.self // until a primary reports
 		for _, member := range set.Members {
-			if err == nil && m.isUp(member.Node) && client.RunsPrimary(ctx, member) {
+			if err == nil && m.servers.isUp(member.Node) && client.RunsPrimary(ctx, member) {
 				set.Primary = member.Node
 			}
 		}
@@ -131,15 +98,15 @@ func (m *Manager) adoptHere(ctx context.Context, _ job) (none api.DatabaseResult
 	return none, err
 }
 
-// DescribeReplication returns nil if there is no replica set.
-func (m *Manager) DescribeReplication(reports map[string]api.LocalStatus) (*api.Replication, []api.Warning) {
+// describe returns nil if there is no replica set.
+func (m *replicator) describe(reports map[string]api.LocalStatus) (*api.Replication, []api.Warning) {
 	set := m.findReplicaSet()
 	state := replicas.Summarize(set, reports)
 	if state == nil || state.Survives {
 		return state, nil
 	}
 	for i, member := range state.Members {
-		if !slices.Contains(m.cluster.PermanentNames(), member.Node) {
+		if !slices.Contains(m.servers.listNames(), member.Node) {
 			state.Members[i].Problem = "the node has left the cluster"
 		}
 	}

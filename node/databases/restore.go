@@ -3,7 +3,6 @@ package databases
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -17,81 +16,7 @@ import (
 
 const maxFormer = 50
 
-// source writes one dump.
-type source = func(context.Context, io.Writer) error
-
-func findCopy(copies []api.DatabaseCopy, name string) (api.DatabaseCopy, bool) {
-	for _, c := range copies {
-		if c.Name == name {
-			return c, true
-		}
-	}
-	return api.DatabaseCopy{}, false
-}
-
-func (m *Manager) sourceAt(node, action string, j job) source {
-	return func(ctx context.Context, to io.Writer) error {
-		return m.runAt(ctx, node, action, j.withStreams(nil, to))
-	}
-}
-
-func withChecksum(backup api.DatabaseCopy, read source) source {
-	return func(ctx context.Context, to io.Writer) error {
-		sum := sha256.New()
-		err := read(ctx, io.MultiWriter(to, sum))
-		if err == nil && fmt.Sprintf("%x", sum.Sum(nil)) != backup.SHA256 {
-			return fmt.Errorf("the backup %s is damaged; for an earlier one, see: meshnode db list", backup.Name)
-		}
-		return err
-	}
-}
-
-// listSources returns the places that have j.Copy, nearest first.
-func (m *Manager) listSources(j job, r record) (sources []source, _ error) {
-	former, isFormer := findCopy(r.Former, j.Copy)
-	if isFormer {
-		return []source{m.sourceAt(former.Node, api.DatabaseDump, j)}, nil
-	}
-	backup, isBackup := findCopy(r.Backups, j.Copy)
-	if !isBackup {
-		return nil, api.Errorf(api.CodeNotFound, "see: meshnode db list", "%s has no backup %q", r.App, j.Copy)
-	}
-	if m.isUp(backup.Node) {
-		sources = append(sources, withChecksum(backup, m.sourceAt(backup.Node, actionRead, j)))
-	}
-	b, err := m.openBucket(j)
-	if err == nil && backup.OffSite != "" {
-		sources = append(sources, withChecksum(backup, func(ctx context.Context, to io.Writer) error {
-			return b.Get(ctx, backup.OffSite, to)
-		}))
-	}
-	if len(sources) == 0 {
-		return nil, api.Errorf(api.CodeUnavailable, "start that server, or restore another backup or a file",
-			"the backup %s is on %s, which is down", backup.Name, backup.Node)
-	}
-	return sources, nil
-}
-
-func (m *Manager) dump(ctx context.Context, j job, r record) error {
-	to := io.MultiWriter(j.Out, j.newProgress("dumping "+r.App))
-	if j.Copy == "" {
-		return m.sourceAt(r.Node, api.DatabaseDump, j)(ctx, to)
-	}
-	sources, err := m.listSources(j, r)
-	if err != nil {
-		return err
-	}
-	return sources[0](ctx, to)
-}
-
-func (m *Manager) dumpHere(ctx context.Context, j job, r record) error {
-	if j.Copy == "" && !m.isHere(r) { // what is here may be empty, or outdated
-		return api.Errorf(api.CodeConflict, "see: meshnode db list", "%s has no data on %s", r.App, m.cluster.Node)
-	}
-	return m.open(r).Dump(ctx, j.Copy, j.Out)
-}
-
-func (m *Manager) restore(ctx context.Context, j job, r record) error {
+func (m *instances) restore(ctx context.Context, j job, r record) error {
 	err := m.runAt(ctx, j.Node, api.DatabaseRestore, j)
 	if err == nil && m.hasServer(r) && r.Node != j.Node && m.runAt(ctx, r.Node, actionRetire, j.withStreams(nil, j.Out)) != nil {
 		j.report("the previous data stays on %s, in %s", r.Node, r.Folder())
@@ -99,20 +24,31 @@ func (m *Manager) restore(ctx context.Context, j job, r record) error {
 	return err
 }
 
-func (m *Manager) restoreHere(ctx context.Context, j job, r record) error {
+func (m *instances) restoreHere(ctx context.Context, j job, r record) error {
 	err := m.loadHere(ctx, j, r)
 	if err != nil {
 		m.repair(context.WithoutCancel(ctx), r.DatabaseID)
 		return err
 	}
-	return m.commitServer(ctx, r, m.cluster.Node)
+	defer m.shareInstance(ctx)
+	return m.commitServer(ctx, r, m.self)
 }
 
-func (m *Manager) loadHere(ctx context.Context, j job, r record) (err error) {
-	sources := []source{j.copyInput}
-	if j.Copy != "" {
-		sources, err = m.listSources(j, r)
+// loadMoved loads what the database's server sends.
+func (m *instances) loadMoved(ctx context.Context, j job, r record) error {
+	return m.loadFrom(ctx, j, r, []source{j.copyInput}, true)
+}
+
+func (m *instances) loadHere(ctx context.Context, j job, r record) error {
+	sources, err := m.backups.listSources(j, r)
+	if err != nil {
+		return err
 	}
+	return m.loadFrom(ctx, j, r, sources, j.Copy != "")
+}
+
+// loadFrom tries each source of one dump. isOwn means that meshnode has made it of this database.
+func (m *instances) loadFrom(ctx context.Context, j job, r record, sources []source, isOwn bool) (err error) {
 	checkRoom := func() error {
 		if r.Engine == spec.Redis { // for its scratch instance, and the former data
 			return cmp.Or(m.checkRoom(r.Folder()), m.checkRoom(m.opts.Folder))
@@ -128,7 +64,7 @@ func (m *Manager) loadHere(ctx context.Context, j job, r record) (err error) {
 		err = runGuarded(ctx, checkRoom, func(ctx context.Context) error {
 			return engine.Pipe(ctx, read, func(ctx context.Context, dump io.Reader) error {
 				dump = io.TeeReader(dump, j.newProgress("loading "+r.App))
-				return m.open(r).Replace(ctx, dump, nameFormer)
+				return m.open(r).Replace(ctx, j.newLoad(dump, isOwn), nameFormer)
 			})
 		})
 		if err == nil {
@@ -141,27 +77,32 @@ func (m *Manager) loadHere(ctx context.Context, j job, r record) (err error) {
 	return fmt.Errorf("%s keeps its data, because the restore has failed: %w", r.App, err)
 }
 
+// tryAtServer loads a dump into a scratch instance on the server that would get it.
+func (m *instances) tryAtServer(ctx context.Context, j job) (api.DatabaseResult, error) {
+	return m.servers.ask(ctx, j.Node, api.DatabaseTry, j)
+}
+
 // recordFormer comes before the switch, so that no database is ever unlisted.
-func (m *Manager) recordFormer(ctx context.Context, j job, r record) (name string, err error) {
+func (m *instances) recordFormer(ctx context.Context, j job, r record) (name string, err error) {
 	_, err = m.updateRecord(ctx, r, func(current *record) error {
 		if len(current.Former) >= maxFormer {
 			return errors.New("it has too many former databases; delete some: meshnode db list")
 		}
-		at := nextTime(current.Former)
+		at := nextTime(current.Former, m.now())
 		name = r.Name + at.Format("_until_20060102_150405")
-		current.Former = slices.Insert(current.Former, 0, api.DatabaseCopy{Name: name, Time: at, Node: m.cluster.Node})
+		current.Former = slices.Insert(current.Former, 0, api.DatabaseCopy{Name: name, Time: at, Node: m.self})
 		return nil
 	})
 	if err == nil {
-		j.report("the previous data stays on %s; to return to it: %s %s", m.cluster.Node,
+		j.report("the previous data stays on %s; to return to it: %s %s", m.self,
 			api.FormatDatabaseCommand("restore", r.DatabaseID), name)
 	}
 	return name, err
 }
 
 // nextTime returns the present second, or the first later one that names none of the copies.
-func nextTime(copies []api.DatabaseCopy) time.Time {
-	at := time.Now().UTC().Truncate(time.Second)
+func nextTime(copies []api.DatabaseCopy, now time.Time) time.Time {
+	at := now.UTC().Truncate(time.Second)
 	for slices.ContainsFunc(copies, func(c api.DatabaseCopy) bool { return c.Time.Equal(at) }) {
 		at = at.Add(time.Second)
 	}
@@ -169,7 +110,7 @@ func nextTime(copies []api.DatabaseCopy) time.Time {
 }
 
 // moveAway commits from the old server, whose lock keeps the database frozen until then.
-func (m *Manager) moveAway(ctx context.Context, j job, r record) error {
+func (m *instances) moveAway(ctx context.Context, j job, r record) error {
 	if !m.isHere(r) || slices.Contains(m.listServers(r), j.Node) {
 		return movedError(r)
 	}
@@ -198,8 +139,8 @@ func (m *Manager) moveAway(ctx context.Context, j job, r record) error {
 	return m.retireHere(ctx, j, r)
 }
 
-func (m *Manager) retireHere(ctx context.Context, j job, r record) error {
-	if slices.Contains(m.listServers(r), m.cluster.Node) {
+func (m *instances) retireHere(ctx context.Context, j job, r record) error {
+	if slices.Contains(m.listServers(r), m.self) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Minute)

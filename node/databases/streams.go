@@ -58,15 +58,20 @@ func measureDisk(folder string) (free, total uint64, err error) {
 	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize), err
 }
 
-func (m *Manager) checkRoom(folder string) error {
+func (m *records) checkRoom(folder string) error {
 	free, _, err := measureDisk(folder)
 	if err == nil && free < diskReserve {
-		return fmt.Errorf("the disk of %s on %s is too full; free or add space there", folder, m.cluster.Node)
+		return fmt.Errorf("the disk of %s on %s is too full; free or add space there", folder, m.self)
 	}
 	return nil
 }
 
-func formatBytes(n uint64) string { return fmt.Sprintf("%d MiB", n>>20) }
+func formatBytes(n uint64) string {
+	if n < 10<<20 {
+		return fmt.Sprintf("%d KiB", n>>10)
+	}
+	return fmt.Sprintf("%d MiB", n>>20)
+}
 
 // progress counts what is written to it, and reports that every few seconds.
 type progress struct {

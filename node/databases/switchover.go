@@ -16,62 +16,106 @@ const (
 	handOverTimeout = 20 * time.Second
 )
 
-// keepPrimaryReachable asks for a switchover in the cases that Patroni cannot see.
-func (m *Manager) keepPrimaryReachable(ctx context.Context, set api.ReplicaSet, client *replicas.Client) {
-	for _, node := range set.ListNodes() {
-		isSelf := node == m.cluster.Node
-		isAbsent := !m.isUp(node) && time.Since(m.cluster.Members()[node].Since) > absenceTimeout && m.cluster.Store.Status().Quorum &&
-			time.Since(m.started) > absenceTimeout
-		switch {
-		case isAbsent || isSelf && m.isHanging.Load():
-			m.switchOver(ctx, set, client, node, true)
-		case isSelf && m.cluster.State().IsDrained(node):
-			m.switchOver(ctx, set, client, node, false)
-		}
-	}
+// memberFacts is what decides about one member of a replica set.
+type memberFacts struct {
+	node                 string
+	isSelf, isUp         bool
+	isAbsent             bool // for longer than a restart takes, in the view of a majority
+	isHanging, isDrained bool
+	isPrimary, isStandby bool // as its Patroni says; a standby is synchronous
 }
 
-// HandOver moves the primary off this server before its node stops.
-func (m *Manager) HandOver() {
+// switchover is a change of the primary. The zero value is none.
+type switchover struct{ from, to, reason string }
+
+// findReason says why a member must give the primary up, or returns "".
+func (f memberFacts) findReason(isStopping bool) (reason string, isUrgent bool) {
+	switch {
+	case f.isAbsent:
+		return "its node is down", true
+	case f.isSelf && f.isHanging:
+		return "it does not answer", true
+	case f.isSelf && isStopping:
+		return "its node stops", true
+	case f.isSelf && f.isDrained:
+		return "its server is drained", false
+	}
+	return "", false
+}
+
+// decideSwitchover covers the cases that Patroni cannot see. A drained server gets the primary only if that is urgent, and no other can.
+func decideSwitchover(members []memberFacts, isStopping bool) switchover {
+	for _, from := range members {
+		reason, isUrgent := from.findReason(isStopping)
+		if reason == "" || !from.isPrimary {
+			continue
+		}
+		for _, mayBeDrained := range []bool{false, isUrgent} {
+			for _, to := range members {
+				if to.node != from.node && to.isUp && to.isStandby && (!to.isDrained || mayBeDrained) {
+					return switchover{from.node, to.node, reason}
+				}
+			}
+		}
+	}
+	return switchover{}
+}
+
+func (m *replicator) keepPrimaryReachable(ctx context.Context, set api.ReplicaSet, client *replicas.Client) {
+	m.switchOver(ctx, set, client, false)
+}
+
+func (m *replicator) handOver() {
 	set := m.findReplicaSet()
-	client, err := replicas.NewClient(set, m.cluster.Node)
-	if err != nil || !set.Has(m.cluster.Node) {
+	client, err := replicas.NewClient(set, m.self)
+	if err != nil || !set.Has(m.self) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
 	defer cancel()
-	hasMoved := m.switchOver(ctx, set, client, m.cluster.Node, true)
+	hasMoved := m.switchOver(ctx, set, client, true)
 	runsElsewhere := func(other api.ReplicaMember) bool {
-		return other.Node != m.cluster.Node && m.isUp(other.Node) && client.RunsPrimary(ctx, other)
+		return other.Node != m.self && m.servers.isUp(other.Node) && client.RunsPrimary(ctx, other)
 	}
 	// Patroni lets go of a standby without a pause in commits only once it has recorded that standby as synchronous.
 	for hasMoved || slices.ContainsFunc(set.Members, runsElsewhere) {
-		in, err := client.Inspect(ctx, set.Find(m.cluster.Node))
+		in, err := client.Inspect(ctx, set.Find(m.self))
 		if err != nil && !hasMoved || in.IsSynchronous || in.State == replicas.Copying || !sleep(ctx, time.Second/2) {
 			return
 		}
 	}
 }
 
-// switchOver does nothing unless from has the primary. A drained server gets it only if that is urgent, and no other can.
-func (m *Manager) switchOver(ctx context.Context, set api.ReplicaSet, client *replicas.Client, from string, isUrgent bool) (hasMoved bool) {
-	if !client.RunsPrimary(ctx, set.Find(from)) {
+// switchOver asks the members' Patronis only if one of them may have to give the primary up.
+func (m *replicator) switchOver(ctx context.Context, set api.ReplicaSet, client *replicas.Client, isStopping bool) (hasMoved bool) {
+	members, mayBeDue := m.listMemberFacts(set), false
+	for i, f := range members {
+		reason, _ := f.findReason(isStopping)
+		members[i].isPrimary = reason != "" && client.RunsPrimary(ctx, set.Find(f.node))
+		mayBeDue = mayBeDue || members[i].isPrimary
+	}
+	for i, f := range members {
+		if mayBeDue && f.isUp && !f.isPrimary {
+			in, _ := client.Inspect(ctx, set.Find(f.node))
+			members[i].isStandby = in.IsSynchronous
+		}
+	}
+	change := decideSwitchover(members, isStopping)
+	if change.to == "" {
 		return false
 	}
-	candidates := slices.DeleteFunc(set.ListNodes(), m.cluster.State().IsDrained)
-	if isUrgent {
-		candidates = append(candidates, set.ListNodes()...)
+	err := client.SwitchOver(ctx, set.Find(change.from), set.Find(change.to))
+	m.opts.Logger.Info("asked Patroni for a switchover", "node", change.from, "peer", change.to, "reason", change.reason, "err", err)
+	return err == nil
+}
+
+func (m *replicator) listMemberFacts(set api.ReplicaSet) (members []memberFacts) {
+	for _, node := range set.ListNodes() {
+		f := memberFacts{node: node, isSelf: node == m.self, isUp: m.servers.isUp(node), isDrained: m.config.State().IsDrained(node)}
+		f.isHanging = f.isSelf && m.isHanging.Load()
+		f.isAbsent = !f.isUp && time.Since(m.cluster.Members()[node].Since) > absenceTimeout && m.cluster.Store.Status().Quorum &&
+			time.Since(m.started) > absenceTimeout
+		members = append(members, f)
 	}
-	for _, to := range candidates {
-		if to == from || !m.isUp(to) {
-			continue
-		}
-		standby, _ := client.Inspect(ctx, set.Find(to))
-		if standby.IsSynchronous {
-			err := client.SwitchOver(ctx, set.Find(from), set.Find(to))
-			m.opts.Logger.Info("asked Patroni for a switchover", "node", from, "peer", to, "err", err)
-			return err == nil
-		}
-	}
-	return false
+	return members
 }

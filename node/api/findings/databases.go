@@ -5,14 +5,21 @@ var (
 	DatabaseDown = Kind{"database_down", critical, "the database {app} on {nodes} is down: {why}",
 		"start its server, or run there: systemctl start {unit}; if its data is lost: {restore}"}
 	DatabaseLost = Kind{"database_down", critical, "the database {app} is down: its server {server} is not in the cluster",
-		"put its last backup on another server: {restore}"}
+		"if that server still has its disk, add it again: meshnode server add LOGIN; else put the last backup on another server: {restore}"}
 	DatabaseStopped = Kind{"database_stopped", note, "the database {app} is stopped, so no app reaches it", "meshnode start {app}"}
 	DatabaseFolder  = Kind{"database_folder", critical, "the data folder of {app} is missing on {nodes}: {folder}",
 		"mount its disk, and the database starts; if that disk is lost: {restore} -force"}
-	DatabaseDisk = Kind{"database_disk", warning, "the disk of {app} on {nodes} has {free} left; a full disk stops the database",
+	DatabaseDisk = Kind{"database_disk", warning,
+		"the disk of {app} on {nodes} has {free} left, and {largest} uses most; a full disk stops the database",
 		"enlarge it, delete former databases (meshnode db list), or move: {restore} -on-node NAME"}
-	DatabaseConnections = Kind{"database_connections", warning, "{used} of the {limit} connections of {app} are in use",
+	DatabaseReadOnly = Kind{"database_read_only", critical, "{app} takes no writes, because it has filled the disk that it shares on {nodes}",
+		"enlarge that disk, or delete a database (meshnode db list), or tables after: set default_transaction_read_only = off; " +
+			"it writes again once {needed} are free"}
+	DatabaseConnections = Kind{"database_connections", warning,
+		"{used} of the {limit} connections that {app} may have are in use, and {largest} uses most",
 		"make the apps' pools smaller, or restart it with a higher limit: {create} -connections {more}"}
+	DatabaseOutdated = Kind{"database_outdated", warning, "the program of {app} on {nodes} was updated, and the former one still runs",
+		"run there: systemctl restart {unit}"}
 	DatabaseMemory = Kind{"database_memory", warning, "{app} uses {used} of its {limit}, and refuses writes beyond that",
 		"let old keys and finished jobs expire, or raise maxmemory in {folder}/redis.conf on {nodes} and run: systemctl restart {unit}"}
 
@@ -23,15 +30,19 @@ var (
 		"a member that returns catches up by itself; to repair or replace one: meshnode db replicate"}
 	DatabaseFailover = Kind{"database_failover", warning, "{event}", "see: meshnode db list"}
 
-	BackupFailed  = Kind{"backup_failed", warning, "the backup of {app} has failed: {why}", backUpNow}
+	BackupFailed   = Kind{"backup_failed", warning, "the backup of {app} has failed: {why}", backUpNow}
+	BackupUnproven = Kind{"backup_unproven", warning, "the last backup of {app} is kept, but has passed no trial restore: {why}",
+		"correct that, then: meshnode db backup"}
+	BackupShrunk = Kind{"backup_shrunk", warning, "the backup of {app} has shrunk from {before} to {after}",
+		"if data was lost, go back: {restore} {name}; if it was meant: meshnode db backup"}
 	BackupOld     = Kind{"backup_old", warning, "{app} has had no backup since {time}", backUpNow}
 	BackupDamaged = Kind{"backup_damaged", warning, "the last backup of {app} is missing or damaged on {nodes}", backUpNow}
 	BackupBeside  = Kind{"backup_beside", warning, "the last backup of {app} is on the database's own server",
-		"prepare another server for backups: {create}"}
+		"start another server, or free space on one; then: meshnode db backup"}
 	OffSiteFailed = Kind{"off_site_failed", warning, "the off-site backup has failed: {why}",
 		"correct that, or the bucket: meshnode set backup_bucket=URL; then: meshnode db backup"}
 	NoOffSite = Kind{"no_off_site", note, "no backup is off-site, so all data is lost if all servers are",
 		"meshnode set backup_bucket=https://KEY:SECRET@HOST/BUCKET"}
 )
 
-const backUpNow = "earlier backups are kept; to try again now: meshnode db backup"
+const backUpNow = "see what is left: meshnode db list; to try again now: meshnode db backup"

@@ -12,14 +12,15 @@ import (
 	"filippo.io/age"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"meshnode/node/databases/engine"
 )
 
 const (
-	// partSize is the memory that an upload takes. S3 allows 10,000 parts, so a file has at most 156 GiB.
-	partSize   = 16 << 20
-	maxObjects = 100_000
+	// minPartSize is the memory that a small upload takes. S3 allows 10,000 parts, and Scaleway 1,000.
+	minPartSize, maxParts = 16 << 20, 990
+	maxObjects            = 100_000
 	// workFactor is low because the passphrase is a random key, and the default takes 256 MiB.
 	workFactor = 10
 )
@@ -59,8 +60,8 @@ func (b *Bucket) explain(err error) error {
 	return fmt.Errorf("the bucket %s: %w", b.name, err)
 }
 
-// Put stores what write writes.
-func (b *Bucket) Put(ctx context.Context, object string, write func(context.Context, io.Writer) error) error {
+// Put stores what write writes, which is about that many bytes, or any number for 0.
+func (b *Bucket) Put(ctx context.Context, object string, bytes uint64, write func(context.Context, io.Writer) error) error {
 	recipient, err := age.NewScryptRecipient(b.keys[0])
 	if err != nil {
 		return err
@@ -76,35 +77,55 @@ func (b *Bucket) Put(ctx context.Context, object string, write func(context.Cont
 		}
 		return plain.Close()
 	}, func(_ context.Context, from io.Reader) error { // the outer context lets the client abort its upload after write has failed
-		_, err := b.client.PutObject(ctx, b.name, b.prefix+object, from, -1,
-			minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true})
+		// For Google's storage, the client sends one request, and refuses to sum what has no known size.
+		_, err := b.client.PutObject(ctx, b.name, b.prefix+object, from, -1, minio.PutObjectOptions{
+			PartSize: max(bytes/maxParts, minPartSize), SendContentMd5: !s3utils.IsGoogleEndpoint(*b.client.EndpointURL())})
 		return b.explain(err)
 	})
 }
 
-// Get fails at the end if the object is cut off or changed.
-func (b *Bucket) Get(ctx context.Context, object string, to io.Writer) error {
-	var identities []age.Identity
-	for _, key := range b.keys {
+// ErrOtherKey means that none of the keys opens an object.
+var ErrOtherKey = errors.New("give that key with -key-file")
+
+// keyring is an age.Identity that remembers which of its keys has worked.
+type keyring struct {
+	keys []string
+	used string
+}
+
+func (k *keyring) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	for _, key := range k.keys {
 		identity, err := age.NewScryptIdentity(key)
-		if err == nil { // it is not empty
-			identity.SetMaxWorkFactor(workFactor)
-			identities = append(identities, identity)
+		if err != nil { // it is empty
+			continue
+		}
+		identity.SetMaxWorkFactor(workFactor)
+		fileKey, err := identity.Unwrap(stanzas)
+		if !errors.Is(err, age.ErrIncorrectIdentity) {
+			k.used = key
+			return fileKey, err
 		}
 	}
+	return nil, age.ErrIncorrectIdentity
+}
+
+// Get returns the key that has opened the object. It fails at the end if the object is cut off or changed.
+func (b *Bucket) Get(ctx context.Context, object string, to io.Writer) (key string, _ error) {
 	body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+object, minio.GetObjectOptions{})
 	if err != nil {
-		return b.explain(err)
+		return "", b.explain(err)
 	}
 	defer body.Close()
-	plain, err := age.Decrypt(body, identities...)
+	keys := &keyring{keys: b.keys}
+	plain, err := age.Decrypt(body, keys)
 	if errors.As(err, new(*age.NoIdentityMatchError)) {
-		return fmt.Errorf("another cluster key has encrypted %s; give that key with -key-file", object)
+		return "", fmt.Errorf("another cluster key has encrypted %s; %w", object, ErrOtherKey)
 	}
-	if err == nil {
-		_, err = io.Copy(to, plain)
+	if err != nil {
+		return "", b.explain(err)
 	}
-	return b.explain(err)
+	_, err = io.Copy(to, plain)
+	return keys.used, b.explain(err)
 }
 
 // List returns the objects whose names begin with start.

@@ -13,6 +13,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"meshnode/node/api"
+	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
 
@@ -24,16 +25,41 @@ type Database interface {
 	Drop(ctx context.Context, former string) error
 	Dumper
 	Mover
+	Tuner
+}
+
+// Load is a dump that is to be loaded.
+type Load struct {
+	Dump   io.Reader
+	IsOwn  bool // meshnode has made and kept it, so its settings and grants are trusted
+	Report func(note string)
+}
+
+// Tuner changes what a project may use of its instance.
+type Tuner interface {
+	SetLimits(ctx context.Context, limits Limits) error
+	// AddExtension creates an extension that the project's role may not.
+	AddExtension(ctx context.Context, name string) error
+}
+
+// NoLimit is the Limits.ConnectionLimit of a database that may take all.
+const NoLimit = -1
+
+// Limits keep a database from harming the others of its instance.
+type Limits struct {
+	ConnectionLimit int
+	TempMiB         uint64 // for each session; 0 for none
+	IsReadOnly      bool
 }
 
 // Dumper writes and reads dumps.
 type Dumper interface {
 	Dump(ctx context.Context, former string, to io.Writer) error
 	// Try loads a dump into a scratch instance. It needs only the engine's programs.
-	Try(ctx context.Context, dump io.Reader) error
+	Try(ctx context.Context, load Load) error
 	// Replace loads a whole dump, and then switches to it. If there is a current database, it stays under the name that nameFormer gives.
 	// After an error that follows that call, either may be the current one, and it may be frozen.
-	Replace(ctx context.Context, dump io.Reader, nameFormer func() (string, error)) error
+	Replace(ctx context.Context, load Load, nameFormer func() (string, error)) error
 }
 
 // Mover takes a database out of service.
@@ -49,28 +75,46 @@ type Mover interface {
 type Usage struct {
 	Bytes, MaxBytes             uint64
 	Connections, MaxConnections uint64 // of the whole instance
+	OwnConnections              uint64
 	IsFrozen, IsStandby         bool
+	IsOutdated                  bool // its program was updated, and this node cannot restart it
+	PID                         int  // of a Redis
+	Limits
 }
 
 // ErrNotInstalled means that this server lacks the engine's programs.
 var ErrNotInstalled = errors.New("the database's programs are not installed")
 
-// New returns the database. It keeps files in folder, which other users must be able to pass through.
-func New(d api.DatabaseResult, folder string) Database {
-	if d.Engine == spec.Redis {
-		return redisDatabase{DatabaseResult: d, folder: folder}
-	}
-	return postgresDatabase{DatabaseResult: d, folder: folder, socket: spec.PostgresSocketFolder}
+// Engines is what a server has.
+type Engines interface {
+	Open(d api.DatabaseResult) Database
+	// IsInstalled reports whether the server has the engine's programs.
+	IsInstalled(e spec.Engine) bool
+	// HasFolder reports whether the data folder of the database's instance is there.
+	HasFolder(d api.Database) bool
 }
 
-// IsInstalled reports whether this server has the engine's programs.
-func IsInstalled(e spec.Engine) bool {
+// Local is this server. It keeps files in Folder, which other users must be able to pass through.
+type Local struct{ Folder string }
+
+// Open implements Engines.
+func (l Local) Open(d api.DatabaseResult) Database {
+	if d.Engine == spec.Redis {
+		return redisDatabase{DatabaseResult: d, folder: l.Folder}
+	}
+	return postgresDatabase{DatabaseResult: d, folder: l.Folder, socket: spec.PostgresSocketFolder}
+}
+
+// IsInstalled implements Engines.
+func (Local) IsInstalled(e spec.Engine) bool {
 	if e == spec.Redis {
-		_, err := os.Stat(spec.RedisProgram)
-		return err == nil
+		return stat.Exists(spec.RedisProgram)
 	}
 	return findPostgresProgram("initdb") != ""
 }
+
+// HasFolder implements Engines.
+func (Local) HasFolder(d api.Database) bool { return stat.MayExist(d.SettingsFile()) }
 
 // CopyPath returns the file of a backup, or of a former Redis.
 func CopyPath(folder string, d api.Database, name string) string {

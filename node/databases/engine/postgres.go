@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -41,6 +42,9 @@ func (p postgresDatabase) connect(ctx context.Context, user, database string) (*
 		return nil, err
 	}
 	config.Host, config.Port, config.User, config.Password, config.Database = p.socket, spec.PostgresPort, user, p.Password, database
+	// These override what a project has set for its database or its role.
+	config.RuntimeParams["default_transaction_read_only"], config.RuntimeParams["statement_timeout"] = "off", "0"
+	config.RuntimeParams["role"] = "none"
 	config.RuntimeParams["client_connection_check_interval"] = "1s" // a long statement ends with its caller
 	conn, err := pgconn.ConnectConfig(ctx, config)
 	if errors.Is(err, os.ErrNotExist) {
@@ -96,14 +100,56 @@ func (p postgresDatabase) createAs(ctx context.Context, name string) error {
 }
 
 func (p postgresDatabase) Inspect(ctx context.Context) (Usage, error) {
-	row, err := p.query(ctx, superuser, fmt.Sprintf(`select pg_database_size('%s'), count(*), current_setting('max_connections'),
-		(select rolcanlogin from pg_roles where rolname = '%[1]s'), pg_is_in_recovery()
-		from pg_stat_activity where backend_type = 'client backend'`, p.Name))
-	if err != nil {
-		return Usage{}, err
+	row, err := p.query(ctx, superuser, fmt.Sprintf(`select pg_database_size('%s'), clients.total, current_setting('max_connections'),
+		rolcanlogin, pg_is_in_recovery(), clients.own, rolconnlimit, coalesce('%s=on' = any(rolconfig), false),
+		substring(array_to_string(rolconfig, ' ') from 'temp_file_limit=(\d+)MB')
+		from pg_roles, (select count(*) total, count(*) filter (where usename = '%[1]s') own
+			from pg_stat_activity where backend_type = 'client backend') clients
+		where rolname = '%[1]s'`, p.Name, fullDiskMark))
+	if err != nil || row == nil {
+		return Usage{}, cmp.Or(err, errors.New("PostgreSQL does not have the database"))
 	}
-	return Usage{Bytes: parseCount(string(row[0])), Connections: parseCount(string(row[1])), MaxConnections: parseCount(string(row[2])),
-		IsFrozen: string(row[3]) == "f", IsStandby: string(row[4]) == "t"}, nil
+	u := Usage{Bytes: parseCount(string(row[0])), Connections: parseCount(string(row[1])), MaxConnections: parseCount(string(row[2])),
+		IsFrozen: string(row[3]) == "f", IsStandby: string(row[4]) == "t", OwnConnections: parseCount(string(row[5]))}
+	u.ConnectionLimit, _ = strconv.Atoi(string(row[6]))
+	u.IsReadOnly, u.TempMiB, u.IsOutdated = string(row[7]) == "t", parseCount(string(row[8])), p.isOutdated(ctx)
+	return u, nil
+}
+
+// fullDiskMark tells meshnode's read-only setting of a role from the app's own.
+const fullDiskMark = "meshnode.disk_full"
+
+// SetLimits ends the sessions if they have to become read-only, or may write again.
+func (p postgresDatabase) SetLimits(ctx context.Context, limits Limits) error {
+	before, err := p.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	alter := "alter role " + p.Name
+	change := fmt.Sprintf("%s connection limit %d;", alter, limits.ConnectionLimit)
+	if limits.TempMiB > 0 {
+		change += fmt.Sprintf("%s set temp_file_limit = '%dMB';", alter, min(limits.TempMiB, math.MaxInt32>>10))
+	}
+	if limits.IsReadOnly == before.IsReadOnly {
+		return p.run(ctx, change)
+	}
+	for _, name := range []string{"default_transaction_read_only", fullDiskMark} {
+		if limits.IsReadOnly {
+			change += alter + " set " + name + " = 'on';"
+		} else {
+			change += alter + " reset " + name + ";"
+		}
+	}
+	return p.run(ctx, change, "select pg_terminate_backend(pid) from pg_stat_activity where usename = '"+p.Name+"'")
+}
+
+func (p postgresDatabase) AddExtension(ctx context.Context, name string) error {
+	if !spec.IsExtensionName(name) {
+		return fmt.Errorf("%q is not the name of an extension", name)
+	}
+	_, err := p.query(ctx, p.Name, "set search_path = public", `create extension if not exists "`+name+`" cascade`,
+		fmt.Sprintf(grantExtensionTables, p.Name))
+	return err
 }
 
 // parseCount returns 0 for a figure that the engine does not tell.
@@ -112,7 +158,23 @@ func parseCount(text string) uint64 {
 	return n
 }
 
+// roleSettingsMark is a setting of each database that is dumped. It shows that a dump is meshnode's, and carries the settings of the
+// project's role, which pg_dump leaves out.
+const roleSettingsMark = "meshnode.role_settings"
+
+func (p postgresDatabase) markDump(ctx context.Context, database string) error {
+	return p.run(ctx, "set synchronous_commit = local", fmt.Sprintf(`do $$ declare mark text; begin
+		select encode(convert_to(coalesce(json_agg(s), '[]')::text, 'UTF8'), 'hex') into mark from pg_roles, unnest(rolconfig) s
+			where rolname = '%s' and s !~ '^(temp_file_limit|meshnode\.)'
+			and not (s ~ '^default_transaction_read_only' and '%s=on' = any(rolconfig));
+		if not exists (select from pg_db_role_setting, pg_database d
+			where d.oid = setdatabase and datname = '%s' and '%s=' || mark = any(setconfig)) then
+			execute format('alter database %[3]s set %[4]s = %%L', mark);
+		end if; end $$`, p.Name, fullDiskMark, database, roleSettingsMark))
+}
+
 func (p postgresDatabase) Dump(ctx context.Context, former string, to io.Writer) error {
+	_ = p.markDump(ctx, cmp.Or(former, p.Name)) // a full disk must not prevent the dump
 	// The pg_dump of another installed version would write what the other servers cannot read.
 	row, err := p.query(ctx, superuser, "select setting from pg_config where name = 'BINDIR'")
 	if err != nil {
@@ -123,7 +185,7 @@ func (p postgresDatabase) Dump(ctx context.Context, former string, to io.Writer)
 		cmp.Or(former, p.Name)}}.run(ctx)
 }
 
-func (p postgresDatabase) Replace(ctx context.Context, dump io.Reader, nameFormer func() (string, error)) error {
+func (p postgresDatabase) Replace(ctx context.Context, load Load, nameFormer func() (string, error)) error {
 	next := p.Name + "_next"
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
@@ -131,12 +193,10 @@ func (p postgresDatabase) Replace(ctx context.Context, dump io.Reader, nameForme
 		_ = p.Drop(ctx, next) // or the next restore drops it
 	}()
 	err := p.Drop(ctx, next)
-	if err == nil {
-		err = p.load(ctx, next, dump)
+	if err != nil {
+		return err
 	}
-	if err == nil { // without statistics, the first queries would be slow
-		_, err = p.query(ctx, next, "analyze")
-	}
+	err = p.load(ctx, next, load)
 	if err != nil {
 		return err
 	}

@@ -79,6 +79,7 @@ func (r redisDatabase) Inspect(ctx context.Context) (Usage, error) {
 	}
 	return Usage{Bytes: parseCount(info["used_memory"]), MaxBytes: parseCount(info["maxmemory"]),
 		Connections: parseCount(info["connected_clients"]), MaxConnections: parseCount(info["maxclients"]),
+		OwnConnections: parseCount(info["connected_clients"]), PID: int(parseCount(info["process_id"])),
 		IsFrozen: info["role"] == "slave" || info["min_slaves_good_slaves"] != ""}, err
 }
 
@@ -90,8 +91,8 @@ func (r redisDatabase) Dump(ctx context.Context, former string, to io.Writer) er
 		env: []string{"REDISCLI_AUTH=" + r.Password}}.run(ctx)
 }
 
-func (r redisDatabase) Try(ctx context.Context, dump io.Reader) error {
-	return r.serveDump(ctx, dump, func(context.Context, int) error { return nil })
+func (r redisDatabase) Try(ctx context.Context, load Load) error {
+	return r.serveDump(ctx, load.Dump, func(context.Context, int) error { return nil })
 }
 
 // serveDump calls use once a scratch instance has loaded the dump, and verified its checksum.
@@ -131,8 +132,8 @@ func findFreePort(ctx context.Context) (int, error) {
 	return l.Addr().(*net.TCPAddr).Port, l.Close()
 }
 
-func (r redisDatabase) Replace(ctx context.Context, dump io.Reader, nameFormer func() (string, error)) error {
-	return r.serveDump(ctx, dump, func(ctx context.Context, port int) error {
+func (r redisDatabase) Replace(ctx context.Context, load Load, nameFormer func() (string, error)) error {
+	return r.serveDump(ctx, load.Dump, func(ctx context.Context, port int) error {
 		err := r.saveFormer(ctx, nameFormer)
 		if err != nil {
 			return err
@@ -188,8 +189,21 @@ func (r redisDatabase) Thaw(ctx context.Context) error {
 	return r.run(ctx, "REPLICAOF NO ONE", "CONFIG SET min-replicas-to-write 0", "CONFIG REWRITE")
 }
 
-// Retire leaves the instance frozen, until setup removes it.
-func (r redisDatabase) Retire(ctx context.Context, former string) error { return r.saveAs(ctx, former) }
+// Retire leaves the instance as the replica of nothing, until setup removes it. Its service then ends the clients' connections.
+func (r redisDatabase) Retire(ctx context.Context, former string) error {
+	err := r.saveAs(ctx, former)
+	if err != nil {
+		return err
+	}
+	return r.run(ctx, "REPLICAOF 127.0.0.1 1")
+}
+
+// SetLimits does nothing, because each project has an instance of its own.
+func (r redisDatabase) SetLimits(context.Context, Limits) error { return nil }
+
+func (r redisDatabase) AddExtension(context.Context, string) error {
+	return errors.New("only PostgreSQL has extensions")
+}
 
 // Drop leaves the instance to setup, which has the right to remove it.
 func (r redisDatabase) Drop(_ context.Context, former string) error {

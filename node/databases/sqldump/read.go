@@ -12,27 +12,15 @@ import (
 const name = `(?:[\pL\w$]+|"[^"]+")`
 
 var (
-	// Roles, rights and databases belong to the other server. PostgreSQL 17 has added transaction_timeout.
-	foreign = regexp.MustCompile(`^(?:(?:CREATE|ALTER|DROP|COMMENT ON) (?:ROLE|DATABASE|TABLESPACE|SUBSCRIPTION|PUBLICATION) |` +
-		`GRANT |REVOKE |ALTER DEFAULT PRIVILEGES |ALTER .* OWNER TO ` + name + `;$|(?:RE)?SET SESSION AUTHORIZATION|` +
-		`COMMENT ON EXTENSION |(?:CREATE|COMMENT ON) SCHEMA "?public"?[ ;]|SET (?:transaction_timeout|default_tablespace) |` +
-		`\\(?:un)?restrict |\\encoding )`)
+	// These say nothing about the data. PostgreSQL 17 has added transaction_timeout.
+	ignored = regexp.MustCompile(`^(?:(?:CREATE|DROP|COMMENT ON) DATABASE |(?:RE)?SET SESSION AUTHORIZATION|COMMENT ON EXTENSION |` +
+		`(?:CREATE|COMMENT ON) SCHEMA "?public"?[ ;]|SET (?:transaction_timeout|default_tablespace) |\\(?:un)?restrict |\\encoding )`)
 	// With these, the owner could not build an index whose function names no schema, nor a view of a table with forced row security.
 	tooStrict = regexp.MustCompile(`^(?:SET row_security = off|SELECT pg_catalog.set_config\('search_path', '', false\));$`)
 	cleanUp   = regexp.MustCompile(`^(?:DROP |ALTER .* DROP |CREATE OR REPLACE VIEW |SELECT pg_catalog.lo_unlink|UPDATE pg_catalog)`)
 	copyRows  = regexp.MustCompile(`(?is)^COPY .* FROM stdin;$`)
-	extension = regexp.MustCompile(`^CREATE EXTENSION (?:IF NOT EXISTS )?` + name + `(?: WITH SCHEMA ` + name + `)?;$`)
 	heading   = regexp.MustCompile(`^-- PostgreSQL database (?:cluster )?dump( complete)?$`)
 )
-
-// Statement is one thing to run.
-type Statement struct {
-	SQL  string
-	Rows io.Reader // for COPY
-}
-
-// CreatesExtension reports whether the statement does that, and nothing else.
-func (s Statement) CreatesExtension() bool { return extension.MatchString(s.SQL) }
 
 // outline follows the structure of a dump.
 type outline struct {
@@ -43,13 +31,13 @@ type outline struct {
 }
 
 // admit reports whether text shall run.
-func (o *outline) admit(text string) (bool, error) {
+func (o *outline) admit(text string, kind Kind) (bool, error) {
 	switch {
 	case heading.MatchString(text) && strings.HasSuffix(text, "complete"):
 		o.open--
 	case heading.MatchString(text):
 		o.open++
-	case text == "" || strings.HasPrefix(text, "--") || foreign.MatchString(text) || tooStrict.MatchString(text):
+	case text == "" || strings.HasPrefix(text, "--") || ignored.MatchString(text) || tooStrict.MatchString(text):
 	case strings.HasPrefix(text, `\connect `):
 		o.hasChanged = o.hasTables
 	case text[0] == '\\':
@@ -57,6 +45,8 @@ func (o *outline) admit(text string) (bool, error) {
 	case o.hasChanged && strings.HasPrefix(text, "CREATE TABLE "):
 		return false, errors.New("the dump holds several databases; dump one of them with pg_dump")
 	case o.open > 0 && !o.hasObjects && cleanUp.MatchString(text):
+	case kind != Plain:
+		return true, nil
 	default:
 		o.hasContent = true
 		o.hasObjects = o.hasObjects || strings.HasPrefix(text, "CREATE ")
@@ -82,11 +72,11 @@ func Read(dump io.Reader, run func(Statement) error) error {
 		default:
 			return nil
 		}
-		s := Statement{SQL: string(text)}
+		s := Statement{SQL: string(text), Kind: classify(string(text)), PrecedesObjects: !o.hasObjects}
 		if copyRows.MatchString(s.SQL) {
 			s.Rows = &rowReader{in: in}
 		}
-		isWanted, err := o.admit(s.SQL)
+		isWanted, err := o.admit(s.SQL, s.Kind)
 		if isWanted {
 			err = run(s)
 		}

@@ -11,6 +11,9 @@ const head, foot = "--\n-- PostgreSQL database dump\n--\n\\restrict abc\n", "-- 
 
 func collect(dump string) (statements []string, err error) {
 	err = Read(strings.NewReader(dump), func(s Statement) (err error) {
+		if s.Kind != Plain {
+			return nil
+		}
 		var rows []byte
 		if s.Rows != nil {
 			rows, err = io.ReadAll(s.Rows)

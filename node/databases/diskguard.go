@@ -1,0 +1,82 @@
+package databases
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"meshnode/node/databases/engine"
+	"meshnode/node/host/stat"
+)
+
+// PostgreSQL neither runs nor starts on a full disk, and then nothing can be deleted. So a file holds some room back.
+const (
+	// reserveFile has a name that pg_basebackup and pg_rewind skip.
+	reserveFile = "pgsql_tmp.meshnode-reserve"
+	fullDisk    = 32 << 20 // two segments of the WAL
+	// roomFactor is how many reserves must be free before the file is made.
+	roomFactor = 3
+	// growthPeriod is for how long, at least, a database's earlier size is remembered.
+	growthPeriod = 15 * time.Minute
+	leastGrowth  = 16 << 20
+)
+
+func sizeReserve(total uint64) uint64 { return min(max(total/20, 2*fullDisk), diskReserve) }
+
+func hasRoomForReserve(free, total uint64) bool {
+	return total > 0 && free >= roomFactor*sizeReserve(total)
+}
+
+// diskGuard finds the database that has filled a disk.
+type diskGuard struct {
+	wasFull atomic.Bool // and no culprit was looked for since
+
+	mu           sync.Mutex // guards the fields below, and the limits of the databases
+	older, newer map[string]uint64
+	sampled      time.Time
+}
+
+// findCulprit returns, once after the disk was full, the name of the database that has grown most. A single one harms no other.
+func (g *diskGuard) findCulprit(shares []share, now time.Time) (name string) {
+	if len(shares) == 0 { // PostgreSQL is down
+		return ""
+	}
+	if now.Sub(g.sampled).Abs() > growthPeriod {
+		g.older, g.newer, g.sampled = g.newer, make(map[string]uint64), now
+	}
+	wasFull, most := g.wasFull.Swap(false), uint64(leastGrowth)
+	for _, s := range shares {
+		g.newer[s.Name] = cmp.Or(g.newer[s.Name], s.size())
+		growth := s.size() - min(cmp.Or(g.older[s.Name], g.newer[s.Name]), s.size())
+		if wasFull && len(shares) > 1 && growth >= most {
+			name, most = s.Name, growth
+		}
+	}
+	return name
+}
+
+// guardDisk gives the reserve up when the disk is full, and takes it again when there is room.
+func (m *instances) guardDisk(ctx context.Context) {
+	folder := postgresInstance().Folder()
+	free, total, err := measureDisk(folder)
+	switch path := filepath.Join(folder, reserveFile); {
+	case err != nil:
+	case free < fullDisk:
+		m.disk.wasFull.Store(true)
+		if os.Remove(path) == nil {
+			m.opts.Logger.Warn("the disk of PostgreSQL is full, and gets its reserve", "path", folder)
+		}
+	case hasRoomForReserve(free, total) && !stat.MayExist(path):
+		err = engine.ReserveRoom(path, sizeReserve(total))
+	}
+	if err != nil {
+		m.opts.Logger.Debug("cannot reserve room for PostgreSQL", "err", err)
+	}
+	if m.disk.wasFull.Load() {
+		m.shareInstance(ctx)
+	}
+}

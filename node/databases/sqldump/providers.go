@@ -1,0 +1,98 @@
+package sqldump
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Hosted services put objects of their own into a database, and these often need extensions that only they have.
+var (
+	providerExtensionRE = regexp.MustCompile(`^(?:pg_graphql|supabase_vault|pgsodium|pg_net|pgjwt|supautils|wrappers|index_advisor|` +
+		`neon\w*|aws_\w+|rds_tools|aiven_extras|google_\w+|azure\w*|pgaadauth)$`)
+	providerSchemaRE = regexp.MustCompile(`^(?:_heroku|heroku_ext|neon|neon_migration|aiven_extras|aws_commons|aws_s3)$`)
+	supabaseSchemaRE = regexp.MustCompile(`^(?:auth|storage|_?realtime|vault|graphql(?:_public)?|pgsodium(?:_masks)?|extensions|` +
+		`supabase_\w+|net|pgbouncer)$`)
+	supabaseRE     = regexp.MustCompile(`^CREATE SCHEMA "?graphql_public|^CREATE EXTENSION .*supabase_vault|OWNER TO "?supabase_\w+"?;$`)
+	providerRoleRE = regexp.MustCompile(`^(?:anon|authenticated|authenticator|service_role|dashboard_user|supabase_\w+)$`)
+	// providerLoginRE matches the policies for Supabase's own API, whose users never were the app's role.
+	providerLoginRE = regexp.MustCompile(`\bauth"?\."?(?:uid|jwt|role|email)"?\(`)
+
+	qualifiedRE = regexp.MustCompile(`(` + name + `)\.` + name)
+	triggerRE   = regexp.MustCompile(`(?s)^CREATE TRIGGER .* EXECUTE (?:FUNCTION|PROCEDURE) (.*)`)
+	policyRE    = regexp.MustCompile(`^(CREATE POLICY (` + name + `) ON (` + name + `(?:\.` + name + `)?)(?: AS (\w+))?(?: FOR \w+)?)` +
+		`(?: TO (` + name + `(?:, ` + name + `)*))?`)
+)
+
+// ShowsSupabase reports whether only a dump from Supabase has this statement.
+func (s Statement) ShowsSupabase() bool {
+	return s.Rows == nil && supabaseRE.MatchString(s.SQL[:min(len(s.SQL), 300)])
+}
+
+// BelongsToProvider reports whether the statement is about a provider's object. Supabase's schemas have names that any app may use.
+func (s Statement) BelongsToProvider(isSupabase bool) bool {
+	if s.FindExtension() != "" {
+		return providerExtensionRE.MatchString(s.FindExtension())
+	}
+	firstLine, _, _ := strings.Cut(s.SQL, "\n")
+	for _, text := range []string{strings.ReplaceAll(firstLine, "pg_catalog.", ""), findGroup(triggerRE, s.SQL, 1)} {
+		schema := unquote(findGroup(qualifiedRE, text, 1))
+		if providerSchemaRE.MatchString(schema) || isSupabase && supabaseSchemaRE.MatchString(schema) {
+			return true
+		}
+	}
+	return false
+}
+
+// Policy is a statement of the kind CreatePolicy.
+type Policy struct {
+	SQL, Name, Table string
+	roles            []string // empty for all
+	isRestrictive    bool
+}
+
+// ParsePolicy is for a statement of the kind CreatePolicy.
+func (s Statement) ParsePolicy() Policy {
+	match := policyRE.FindStringSubmatch(s.SQL)
+	p := Policy{SQL: s.SQL, Name: match[2], Table: match[3], isRestrictive: match[4] == "RESTRICTIVE"}
+	for role := range strings.SplitSeq(match[5], ", ") {
+		if role != "" && !strings.EqualFold(role, "public") {
+			p.roles = append(p.roles, unquote(role))
+		}
+	}
+	return p
+}
+
+// Describe names the policy.
+func (p Policy) Describe() string {
+	return fmt.Sprintf("the policy %.63s on %.130s for %.130s", p.Name, p.Table, strings.Join(p.roles, ", "))
+}
+
+// AdaptPolicies turns another server's policies into ones for the single role of a project, so that it sees no more than any one role did.
+// guarded are the tables whose policies may have been meant for the app.
+func AdaptPolicies(all []Policy) (kept, leftOut []Policy, guarded []string) {
+	roles, isOpen := make(map[string]bool), make(map[string]bool)
+	for _, p := range all {
+		for _, role := range slices.DeleteFunc(slices.Clone(p.roles), providerRoleRE.MatchString) {
+			roles[role] = true
+		}
+		isOpen[p.Table] = isOpen[p.Table] || len(p.roles) == 0 && !p.isRestrictive
+	}
+	for _, p := range all {
+		hasAppRole := slices.ContainsFunc(p.roles, func(role string) bool { return roles[role] })
+		if (hasAppRole || len(p.roles) == 0) && !providerLoginRE.MatchString(p.SQL) && !slices.Contains(guarded, p.Table) {
+			guarded = append(guarded, p.Table)
+		}
+		switch {
+		case len(p.roles) == 0:
+			kept = append(kept, p)
+		case hasAppRole && (p.isRestrictive || len(roles) == 1 && !isOpen[p.Table]):
+			p.SQL = policyRE.ReplaceAllString(p.SQL, "${1}")
+			kept = append(kept, p)
+		default:
+			leftOut = append(leftOut, p)
+		}
+	}
+	return kept, leftOut, guarded
+}
