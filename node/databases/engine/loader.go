@@ -20,6 +20,7 @@ import (
 const (
 	notSupported          = "0A000"
 	checkViolation        = "23514"
+	undefinedSchema       = "3F000"
 	insufficientPrivilege = "42501"
 	undefinedObject       = "42704"
 	undefinedTable        = "42P01"
@@ -46,11 +47,18 @@ type loader struct {
 	deferredBytes int
 	checks        [][][]byte // rows of volatileChecks, dropped until the end
 	leftOut       []string
-	moreLeftOut   int
+	isLeftOut     map[string]bool
+	lostRows      []string // are listed in full
 }
 
 func (p postgresDatabase) runScript(ctx context.Context, database string, script io.Reader, load Load) error {
 	err := p.createAs(ctx, database)
+	if err != nil {
+		return err
+	}
+	// The limit of an app's session may be too low to build its indexes.
+	alter := "alter role " + p.Name + " in database " + database
+	err = p.run(ctx, alter+" set temp_file_limit = -1")
 	if err != nil {
 		return err
 	}
@@ -59,8 +67,9 @@ func (p postgresDatabase) runScript(ctx context.Context, database string, script
 		return err
 	}
 	defer conn.Close(ctx)
-	l := &loader{postgresDatabase: p, Load: load, database: database, conn: conn}
-	err = l.exec(ctx, "set synchronous_commit = off") // the switch flushes all that came before it
+	l := &loader{postgresDatabase: p, Load: load, database: database, conn: conn, isLeftOut: make(map[string]bool)}
+	err = cmp.Or(p.run(ctx, alter+" reset temp_file_limit"),
+		l.exec(ctx, "set synchronous_commit = off")) // the switch flushes all that came before it
 	if err != nil {
 		return err
 	}
@@ -99,7 +108,12 @@ func (l *loader) take(ctx context.Context, s sqldump.Statement) error {
 	case sqldump.Plain:
 		return l.runPlain(ctx, s)
 	default:
-		l.isMarked = l.isMarked || s.FindSetting().Name == `"`+roleSettingsMark+`"`
+		setting := s.FindSetting()
+		l.isMarked = l.isMarked || setting.Name == `"`+roleSettingsMark+`"`
+		if setting.Name == "search_path" && (setting.Role == "" || setting.Role == l.owner) {
+			// The functions of indexes and materialized views may rely on it. A refusal is listed at the end.
+			_ = l.exec(ctx, "set search_path to "+setting.Value)
+		}
 		l.deferred, l.deferredBytes = append(l.deferred, s), l.deferredBytes+len(s.SQL)
 	}
 	if l.deferredBytes > maxDeferredBytes {
@@ -124,16 +138,24 @@ func (l *loader) runPlain(ctx context.Context, s sqldump.Statement) (err error) 
 		err = l.exec(ctx, s.SQL)
 	}
 	extension := s.FindExtension()
+	if findCode(err) == undefinedSchema && s.FindExtensionSchema() != "" { // providers leave out the schema that they have made for it
+		err = l.exec(ctx, "create schema "+s.FindExtensionSchema())
+		err = cmp.Or(err, l.exec(ctx, s.SQL))
+	}
 	if findCode(err) == insufficientPrivilege && extension != "" {
 		_, err = l.query(ctx, l.database, s.SQL, fmt.Sprintf(grantExtensionTables, l.Name))
 	}
-	losesRows := s.AddsRows() && findCode(err) != undefinedTable
 	switch {
 	case err == nil:
 		return nil
-	case findCode(err) != "" && !l.keepsRoles() && !losesRows && l.conn.TxStatus() == 'I' && s.BelongsToProvider(l.isSupabase):
-		l.leaveOut(s.Describe())
+	case l.isDispensable(s, findCode(err)) && s.AddsRows():
+		if !slices.Contains(l.lostRows, s.Describe()) {
+			l.lostRows = append(l.lostRows, s.Describe())
+		}
 		return s.SkipRows()
+	case l.isDispensable(s, findCode(err)):
+		l.leaveOut(s.Describe())
+		return nil
 	case findCode(err) == notSupported && extension != "":
 		return fmt.Errorf("the dump needs the extension %s, from the package %s; first run: %s -extension %[1]s", extension,
 			spec.FindExtensionPackage(extension, cutMinor(l.conn.ParameterStatus("server_version"))),
@@ -142,27 +164,46 @@ func (l *loader) runPlain(ctx context.Context, s sqldump.Statement) (err error) 
 	return fmt.Errorf("%.80q: %w", s.SQL, err)
 }
 
+// isDispensable reports whether an import goes on without a statement that has failed with this code.
+func (l *loader) isDispensable(s sqldump.Statement, code string) bool {
+	lacksTable := code == undefinedTable || code == undefinedSchema
+	if code == "" || l.keepsRoles() || l.conn.TxStatus() != 'I' || s.AddsRows() && !lacksTable {
+		return false
+	}
+	return s.BelongsToProvider(l.isSupabase) || lacksTable && s.RefersToProviderUsers()
+}
+
 func cutMinor(version string) string {
 	major, _, _ := strings.Cut(version, ".")
 	return major
 }
 
 func (l *loader) leaveOut(what string) {
-	switch {
-	case what == "" || slices.Contains(l.leftOut, what):
-	case len(l.leftOut) < maxListed:
-		l.leftOut = append(l.leftOut, what)
-	default:
-		l.moreLeftOut++
+	if what != "" && !l.isLeftOut[what] {
+		l.leftOut, l.isLeftOut[what] = append(l.leftOut, what), true
+	}
+}
+
+func (l *loader) reportLeftOut() {
+	listed := slices.Concat(l.lostRows, l.leftOut[:min(len(l.leftOut), maxListed)])
+	if len(l.leftOut) > maxListed {
+		listed = append(listed, fmt.Sprint("and ", len(l.leftOut)-maxListed, " more"))
+	}
+	if len(listed) > 0 {
+		l.Report("left out, as they need the old server or its superuser: " + strings.Join(listed, "; "))
 	}
 }
 
 // volatileChecks finds constraints like CHECK (ends > now()), which rows may no longer meet. It returns how to drop and to add each.
-const volatileChecks = `select format('alter table %s drop constraint %I', conrelid::regclass, conname),
-	format('alter table %s add constraint %I %s', conrelid::regclass, conname, pg_get_constraintdef(c.oid)),
-	format('comment on constraint %I on %s is %L', conname, conrelid::regclass, obj_description(c.oid, 'pg_constraint')), conname
-	from pg_constraint c join pg_class t on t.oid = conrelid
-	where contype = 'c' and convalidated and coninhcount = 0 and pg_get_userbyid(relowner) = current_user
+const volatileChecks = `select format('alter %s %s drop constraint %I', o.type, o.identity, conname),
+	format('alter %s %s add constraint %I %s', o.type, o.identity, conname, pg_get_constraintdef(c.oid)),
+	format('comment on constraint %I on %s %s is %L', conname, nullif(o.type, 'table'), o.identity,
+		obj_description(c.oid, 'pg_constraint')), conname
+	from pg_constraint c join (
+		select oid, relowner owner, 'table' type, format('%s.%I', relnamespace::regnamespace, relname) identity from pg_class union all
+		select oid, typowner, 'domain', format('%s.%I', typnamespace::regnamespace, typname) from pg_type
+		) o on o.oid = case o.type when 'table' then conrelid else contypid end
+	where contype = 'c' and convalidated and coninhcount = 0 and pg_get_userbyid(o.owner) = current_user
 	and (conbin::text like '%SQLVALUEFUNCTION%' or exists (
 		select from regexp_matches(conbin::text, 'funcid (\d+)', 'g') m join pg_proc p on p.oid = m[1]::oid where provolatile <> 'i'))`
 
@@ -181,6 +222,8 @@ func (l *loader) restoreChecks(ctx context.Context) error {
 		err := l.exec(ctx, add)
 		if findCode(err) == checkViolation {
 			l.Report(fmt.Sprintf("older rows no longer meet the check %.80q, so it holds only for new ones", name))
+		}
+		if findCode(err) == checkViolation || findCode(err) == notSupported { // a domain within an array cannot be validated
 			err = l.exec(ctx, add+" not valid")
 		}
 		if err != nil {
@@ -200,7 +243,7 @@ func (l *loader) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = l.query(ctx, l.database, "analyze") // without statistics, the first queries would be slow
+	err = l.exec(ctx, "analyze") // without statistics, the first queries would be slow
 	if err != nil {
 		return err
 	}
@@ -216,11 +259,6 @@ func (l *loader) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	if l.moreLeftOut > 0 {
-		l.leftOut = append(l.leftOut, fmt.Sprint("and ", l.moreLeftOut, " more"))
-	}
-	if len(l.leftOut) > 0 {
-		l.Report("left out, as they need the old server or its superuser: " + strings.Join(l.leftOut, "; "))
-	}
+	l.reportLeftOut()
 	return nil
 }

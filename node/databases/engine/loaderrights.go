@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -92,7 +93,8 @@ func (l *loader) applyRoleSettings(ctx context.Context, mark string) error {
 		name, value, _ := strings.Cut(setting, "=")
 		literal, err := l.conn.EscapeString(value)
 		if err == nil && sqldump.IsSettingName(name) {
-			err = l.exec(ctx, fmt.Sprintf(`select set_config('%s', '%s', true); alter role %s set "%[1]s" from current`, name, literal, l.Name))
+			const keep = `select set_config('%s', '%s', true); alter role %s set "%[1]s" from current`
+			err = l.exec(ctx, fmt.Sprintf(keep, name, literal, l.Name))
 		}
 		if err != nil {
 			l.leaveOut(fmt.Sprintf("the role's setting %.60q", name))
@@ -116,7 +118,12 @@ func (l *loader) applyRowSecurity(ctx context.Context) error {
 	exec := func(text string) error { return l.execWithRoles(ctx, l.renameOwner(text), l.exec) }
 	if !l.keepsRoles() {
 		var leftOut []sqldump.Policy
-		policies, leftOut, guarded = sqldump.AdaptPolicies(policies)
+		// Without that schema, a policy's auth.uid() can only be Supabase's.
+		auth := l.conn.ExecParams(ctx, "select 1 from pg_namespace where nspname = 'auth'", nil, nil, nil, nil).Read()
+		if auth.Err != nil {
+			return auth.Err
+		}
+		policies, leftOut, guarded = sqldump.AdaptPolicies(policies, l.isSupabase || len(auth.Rows) == 0)
 		exec = func(text string) error { return l.exec(ctx, text) }
 		for _, policy := range leftOut {
 			l.leaveOut(policy.Describe())
@@ -124,7 +131,9 @@ func (l *loader) applyRowSecurity(ctx context.Context) error {
 	}
 	for _, policy := range policies {
 		err := exec(policy.SQL)
-		if err != nil {
+		if findCode(err) != "" && !l.keepsRoles() && policy.IsDispensable(l.isSupabase, guarded) {
+			l.leaveOut(policy.Describe())
+		} else if err != nil {
 			return fmt.Errorf("%.80q: %w", policy.SQL, err)
 		}
 	}
@@ -134,12 +143,27 @@ func (l *loader) applyRowSecurity(ctx context.Context) error {
 			return fmt.Errorf("%.80q: %w", s.SQL, err)
 		}
 	}
-	return l.forceRowSecurity(ctx, guarded)
+	if l.keepsRoles() {
+		return nil
+	}
+	return cmp.Or(l.forceRowSecurity(ctx, guarded), l.reportOpenTables(ctx))
+}
+
+// reportOpenTables names the tables whose row security has no policy for the app, so that forcing it would hide all rows.
+func (l *loader) reportOpenTables(ctx context.Context) error {
+	result := l.conn.ExecParams(ctx, `select string_agg(format('%s.%I', relnamespace::regnamespace, relname), ', '
+		order by relnamespace <> to_regnamespace('public'), relname) from pg_class
+		where relrowsecurity and not relforcerowsecurity having count(*) > 0`, nil, nil, nil, nil).Read()
+	if len(result.Rows) > 0 {
+		l.Report(fmt.Sprintf("the app owns, and so sees all rows of, these tables with row security: %.300s; to bind it: "+
+			"alter table NAME force row level security", result.Rows[0][0]))
+	}
+	return result.Err
 }
 
 // forceRowSecurity keeps the policies of these tables in effect. The app now owns them, and an owner would see all rows.
 func (l *loader) forceRowSecurity(ctx context.Context, tables []string) error {
-	const isLoose = "select 1 from pg_class where oid = $1::regclass and relrowsecurity and not relforcerowsecurity"
+	const isLoose = "select 1 from pg_class where oid = to_regclass($1) and relrowsecurity and not relforcerowsecurity"
 	var forced []string
 	for _, table := range tables {
 		result := l.conn.ExecParams(ctx, isLoose, [][]byte{[]byte(table)}, nil, nil, nil).Read()

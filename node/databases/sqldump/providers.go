@@ -1,6 +1,7 @@
 package sqldump
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -14,13 +15,15 @@ var (
 	providerSchemaRE = regexp.MustCompile(`^(?:_heroku|heroku_ext|neon|neon_migration|aiven_extras|aws_commons|aws_s3)$`)
 	supabaseSchemaRE = regexp.MustCompile(`^(?:auth|storage|_?realtime|vault|graphql(?:_public)?|pgsodium(?:_masks)?|extensions|` +
 		`supabase_\w+|net|pgbouncer)$`)
-	supabaseRE     = regexp.MustCompile(`^CREATE SCHEMA "?graphql_public|^CREATE EXTENSION .*supabase_vault|OWNER TO "?supabase_\w+"?;$`)
+	supabaseRE = regexp.MustCompile(`^CREATE SCHEMA "?graphql_public|^CREATE EXTENSION .*supabase_vault|OWNER TO "?supabase_\w+"?;$`)
+	// userKeyRE matches a foreign key to Supabase's users, whom a dump of only the app's schemas lacks.
+	userKeyRE      = regexp.MustCompile(`^ALTER TABLE .*\s+ADD CONSTRAINT .* REFERENCES "?auth"?\."?users"?\(`)
 	providerRoleRE = regexp.MustCompile(`^(?:anon|authenticated|authenticator|service_role|dashboard_user|supabase_\w+)$`)
 	// providerLoginRE matches the policies for Supabase's own API, whose users never were the app's role.
 	providerLoginRE = regexp.MustCompile(`\bauth"?\."?(?:uid|jwt|role|email)"?\(`)
 
 	qualifiedRE = regexp.MustCompile(`(` + name + `)\.` + name)
-	triggerRE   = regexp.MustCompile(`(?s)^CREATE TRIGGER .* EXECUTE (?:FUNCTION|PROCEDURE) (.*)`)
+	triggerRE   = regexp.MustCompile(`(?s)^CREATE (?:OR REPLACE )?TRIGGER .* EXECUTE (?:FUNCTION|PROCEDURE) (.*)`)
 	policyRE    = regexp.MustCompile(`^(CREATE POLICY (` + name + `) ON (` + name + `(?:\.` + name + `)?)(?: AS (\w+))?(?: FOR \w+)?)` +
 		`(?: TO (` + name + `(?:, ` + name + `)*))?`)
 )
@@ -36,6 +39,9 @@ func (s Statement) BelongsToProvider(isSupabase bool) bool {
 		return providerExtensionRE.MatchString(s.FindExtension())
 	}
 	firstLine, _, _ := strings.Cut(s.SQL, "\n")
+	if s.AddsRows() { // its values may look like names
+		firstLine = subjectRE.FindString(s.SQL)
+	}
 	for _, text := range []string{strings.ReplaceAll(firstLine, "pg_catalog.", ""), findGroup(triggerRE, s.SQL, 1)} {
 		schema := unquote(findGroup(qualifiedRE, text, 1))
 		if providerSchemaRE.MatchString(schema) || isSupabase && supabaseSchemaRE.MatchString(schema) {
@@ -44,6 +50,9 @@ func (s Statement) BelongsToProvider(isSupabase bool) bool {
 	}
 	return false
 }
+
+// RefersToProviderUsers reports whether the statement adds a foreign key to the table of Supabase's users.
+func (s Statement) RefersToProviderUsers() bool { return userKeyRE.MatchString(s.SQL) }
 
 // Policy is a statement of the kind CreatePolicy.
 type Policy struct {
@@ -66,12 +75,18 @@ func (s Statement) ParsePolicy() Policy {
 
 // Describe names the policy.
 func (p Policy) Describe() string {
-	return fmt.Sprintf("the policy %.63s on %.130s for %.130s", p.Name, p.Table, strings.Join(p.roles, ", "))
+	return fmt.Sprintf("the policy %.65s on %.130s for %.130s", p.Name, p.Table, cmp.Or(strings.Join(p.roles, ", "), "all roles"))
+}
+
+// IsDispensable reports whether the policy needs the provider's objects, and the app would see no more rows without it.
+func (p Policy) IsDispensable(isSupabase bool, guarded []string) bool {
+	needsProvider := providerLoginRE.MatchString(p.SQL) || Statement{SQL: p.SQL}.BelongsToProvider(isSupabase)
+	return needsProvider && (!p.isRestrictive || !slices.Contains(guarded, p.Table))
 }
 
 // AdaptPolicies turns another server's policies into ones for the single role of a project, so that it sees no more than any one role did.
-// guarded are the tables whose policies may have been meant for the app.
-func AdaptPolicies(all []Policy) (kept, leftOut []Policy, guarded []string) {
+// guarded are the tables whose policies may have been meant for the app. Unless isSupabase, a function like auth.uid() is the app's own.
+func AdaptPolicies(all []Policy, isSupabase bool) (kept, leftOut []Policy, guarded []string) {
 	roles, isOpen := make(map[string]bool), make(map[string]bool)
 	for _, p := range all {
 		for _, role := range slices.DeleteFunc(slices.Clone(p.roles), providerRoleRE.MatchString) {
@@ -81,7 +96,8 @@ func AdaptPolicies(all []Policy) (kept, leftOut []Policy, guarded []string) {
 	}
 	for _, p := range all {
 		hasAppRole := slices.ContainsFunc(p.roles, func(role string) bool { return roles[role] })
-		if (hasAppRole || len(p.roles) == 0) && !providerLoginRE.MatchString(p.SQL) && !slices.Contains(guarded, p.Table) {
+		isForProvider := isSupabase && providerLoginRE.MatchString(p.SQL)
+		if (hasAppRole || len(p.roles) == 0 && !isForProvider) && !slices.Contains(guarded, p.Table) {
 			guarded = append(guarded, p.Table)
 		}
 		switch {

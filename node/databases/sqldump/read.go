@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-const name = `(?:[\pL\w$]+|"[^"]+")`
+const name = `(?:[\pL\w$]+|(?:"[^"]*")+)`
 
 var (
 	// These say nothing about the data. PostgreSQL 17 has added transaction_timeout.

@@ -38,8 +38,9 @@ var (
 	foreignRE  = regexp.MustCompile(`^(?:(?:CREATE|ALTER|DROP|COMMENT ON) (?:ROLE|DATABASE|TABLESPACE|SUBSCRIPTION|EVENT TRIGGER)|` +
 		`DROP PUBLICATION|SECURITY LABEL) `)
 	securityRE  = regexp.MustCompile(`^(?:ALTER TABLE [^;]* FORCE ROW LEVEL SECURITY;$|COMMENT ON POLICY )`)
-	extensionRE = regexp.MustCompile(`^CREATE EXTENSION (?:IF NOT EXISTS )?(` + name + `)(?: WITH SCHEMA ` + name + `)?;$`)
-	subjectRE   = regexp.MustCompile(`^(?:[A-Z]+ )+[^\s(;]+`)
+	extensionRE = regexp.MustCompile(`^CREATE EXTENSION (?:IF NOT EXISTS )?(` + name + `)(?: WITH SCHEMA (` + name + `))?;$`)
+	subjectRE   = regexp.MustCompile(`^(?:[A-Z]+ )+(?:"[^"]*"|[^\s(;])+`)
+	addedKeyRE  = regexp.MustCompile(`^ALTER TABLE .*\s+ADD CONSTRAINT (` + name + `) FOREIGN KEY `)
 )
 
 func classify(text string) Kind {
@@ -72,6 +73,9 @@ func unquote(name string) string { return strings.Trim(name, `"`) }
 
 // FindExtension returns the extension that the statement creates, if it does that and nothing else.
 func (s Statement) FindExtension() string { return unquote(findGroup(extensionRE, s.SQL, 1)) }
+
+// FindExtensionSchema returns, as SQL, the schema into which the statement puts an extension, or "".
+func (s Statement) FindExtensionSchema() string { return findGroup(extensionRE, s.SQL, 2) }
 
 // FindDatabaseOwner returns "" unless the statement names the owner of the whole database.
 func (s Statement) FindDatabaseOwner() string {
@@ -119,9 +123,12 @@ func (s Statement) Describe() string {
 		return "the setting " + s.FindSetting().Name
 	case grantee != "":
 		return fmt.Sprintf("the grants to %.63s", grantee)
-	case !strings.HasPrefix(s.SQL, "CREATE ") && s.Rows == nil:
+	case addedKeyRE.MatchString(s.SQL):
+		return fmt.Sprintf("the foreign key %.65s", findGroup(addedKeyRE, s.SQL, 1))
+	case !strings.HasPrefix(s.SQL, "CREATE ") && !s.AddsRows():
 		return ""
 	}
-	subject := strings.NewReplacer("CREATE ", "", "IF NOT EXISTS ", "", "COPY ", "the rows of ").Replace(subjectRE.FindString(s.SQL))
+	subject := strings.NewReplacer("CREATE ", "", "OR REPLACE ", "", "IF NOT EXISTS ", "", "COPY ", "the rows of ",
+		"INSERT INTO ", "the rows of ").Replace(subjectRE.FindString(s.SQL))
 	return fmt.Sprintf("%.100s", subject)
 }
