@@ -34,7 +34,7 @@ func TestLocalDataIsReported(t *testing.T) {
 	if out := n.Must("describe", "shop").Out; strings.Contains(out, "its own files") {
 		t.Errorf("an app on one server is reported:\n%s", out)
 	}
-	deploy("-on-node h1,h2")
+	deploy("-on-node h1,h2 -split-data")
 	const want = "shop runs on 2 servers, but each server sees only its own files: shop.db, uploads (on h1, h2)"
 	suite.AwaitOutput(t, n, want, "describe", "shop")
 	suite.AwaitOutput(t, n, want, "doctor")

@@ -73,7 +73,7 @@ func Boot(t *testing.T, disk string) *World {
 		t.Skip("needs root, and: apt-get install debootstrap")
 	}
 	w := &World{T: t, Lab: l, Dir: t.TempDir(), repoRoot: lab.Path(t, "."), CA: l.AddHost()}
-	disks := makeDisks(t)
+	disks := MakeDisks(t, *Release)
 	w.disk = filepath.Join(disks, disk)
 	laptop := l.AddHost()
 	w.laptop, w.resolver = laptop, l.ClientIP()
@@ -100,11 +100,11 @@ func Boot(t *testing.T, disk string) *World {
 	return w
 }
 
-// makeDisks returns the folder of the disks. Only the first call on a machine needs the network.
-func makeDisks(t *testing.T) string {
+// MakeDisks returns the folder of a release's disks. Only the first call on a machine needs the network.
+func MakeDisks(t *testing.T, release string) string {
 	t.Helper()
 	var log strings.Builder
-	script := exec.Command(lab.Path(t, "e2e/machines/make-disk.sh"), *Release)
+	script := exec.Command(lab.Path(t, "e2e/machines/make-disk.sh"), release)
 	script.Stderr = &log
 	out, err := script.Output()
 	if err != nil {

@@ -160,7 +160,8 @@ func (r *run) deploy(name string, i int, apps []App) (output string, ok bool, er
 	}
 	output, ok = r.cluster.Deploy(now)
 	// A refusal must name the flag that resolves it, or ask for a secret on which the project's apps differ.
-	if !ok && !strings.Contains(output, "-leave-files") && !strings.Contains(output, "-project") && !strings.Contains(output, "TOKEN") {
+	isNamed := func(remedy string) bool { return strings.Contains(output, remedy) }
+	if !ok && !slices.ContainsFunc([]string{"-leave-files", "-split-data", "-project", "TOKEN"}, isNamed) {
 		err = fmt.Errorf("the deploy of %s has failed", now.Owner())
 	}
 	return fmt.Sprintf("%+v\n%s", now, output), ok, err

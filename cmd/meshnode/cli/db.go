@@ -31,13 +31,15 @@ func dbVerb() verb {
 			"shell [-- args]  open psql or redis-cli on its server",
 			"url              print the URL that the apps get",
 			"dump <file>      save its content; - is standard output",
-			"backup           back up all databases now, and off-site if backup_bucket is set",
+			"backup           back up all databases now, or those of -project, and off-site if",
+			"                 backup_bucket is set",
 			"restore <what>   load a file, a backup or a former database, and switch to it.",
 			"                 The data that it replaces is kept. latest is the last",
 			"                 backup, and - is standard input.",
 			"restore          with -on-node: move it. If it is down or lost: load the last backup.",
 			"replicate        keep PostgreSQL on three servers, with automatic failover.",
 			"                 Repeat it to repair or replace one of them.",
+			"upgrade          bring PostgreSQL to the newest major version of its server's system",
 			"delete <name>    remove a former database, or a database with its backups",
 			"",
 			"For an app that wants other variables: -env 'DB_PORT=${DATABASE_PORT}'. There are URL, HOST,",
@@ -56,8 +58,13 @@ func dbVerb() verb {
 			fs.StringVar(&d.request.Node, "on-node", "", "`name` the server for the data; with replicate, up to three with commas")
 			fs.IntVar(&d.Connections, "connections", 0, "`n` with create: restart the instance with this limit")
 			fs.StringVar(&d.request.Copy, "backup", "", "`name` with dump: save this backup or former database instead")
+			fs.StringVar(&d.extension, "extension", "", "`name` with create: install this extension of PostgreSQL, and add it")
+			fs.BoolVar(&d.isDryRun, "dry-run", false, "with restore: only try the dump in a scratch instance")
+			fs.BoolVar(&d.listsOffSite, "off-site", false, "with list: show the backups in the bucket")
+			fs.StringVar(&d.request.Bucket, "bucket", "", "`url` with list, dump and restore: another bucket than backup_bucket")
+			fs.StringVar(&d.keyFile, "key-file", "", "`file` with dump and restore: the cluster key of an older backup in the bucket")
 			fs.StringVar(&d.confirmed, "confirm", "", "`name` with delete: the name once more, instead of typing it")
-			fs.BoolVar(&d.yes, "yes", false, "with restore: do not ask for confirmation")
+			fs.BoolVar(&d.yes, "yes", false, "with restore and upgrade: do not ask for confirmation")
 			fs.BoolVar(&d.opensFirewall, "open-firewall", false, "with replicate: open the needed ports in ufw or firewalld")
 			fs.BoolVar(&d.undoes, "undo", false, "with replicate: return to one server")
 			fs.BoolVar(&d.Force, "force", false, "continue despite a problem whose message suggests -force")
@@ -70,7 +77,9 @@ type dbCommand struct {
 	*changeFlags
 	database.Command
 	project, stage, confirmed  string
+	extension, keyFile         string
 	yes, undoes, opensFirewall bool
+	isDryRun, listsOffSite     bool
 
 	c       *console
 	request api.DatabaseRequest
@@ -82,7 +91,7 @@ type dbCommand struct {
 
 func (d *dbCommand) dispatch(ctx context.Context, c *console, in input) error {
 	actions := map[string]func(context.Context) error{"create": d.create, "list": d.list, "shell": d.openShell, "url": d.printURL,
-		"dump": d.dump, "backup": d.backUp, "restore": d.restore, "delete": d.delete, "replicate": d.replicate}
+		"dump": d.dump, "backup": d.backUp, "restore": d.restore, "delete": d.delete, "replicate": d.replicate, "upgrade": d.upgrade}
 	name, args := cmp.Or(cmp.Or(in.args...), "list"), in.args[min(len(in.args), 1):]
 	err := config.OneOf(name, slices.Sorted(maps.Keys(actions)))
 	if err != nil {
@@ -95,7 +104,11 @@ func (d *dbCommand) dispatch(ctx context.Context, c *console, in input) error {
 		args = args[1:]
 	}
 	d.c, d.arg, d.after = c, cmp.Or(args...), in.after
-	err = d.checkArguments(name, args)
+	err = cmp.Or(d.checkArguments(name, args), d.checkFlags(name))
+	if err != nil {
+		return err
+	}
+	d.request.FormerKey, err = readFormerKey(c, d.keyFile)
 	if err != nil {
 		return err
 	}
@@ -110,19 +123,35 @@ func (d *dbCommand) dispatch(ctx context.Context, c *console, in input) error {
 }
 
 func (d *dbCommand) checkArguments(action string, args []string) error {
-	const fewest, most = 20, 50000
 	takesOne := action == "dump" || action == "restore" || action == "delete"
 	switch {
 	case action == "create" && d.request.Engine == "":
 		return usagef("choose postgres or redis; for other databases, see connect in: meshnode help start")
 	case action == "replicate" && d.request.Engine == spec.Redis:
 		return usagef("only PostgreSQL is replicated; keep there what must survive the loss of a server")
-	case action != "replicate" && (d.undoes || d.opensFirewall):
-		return usagef("-undo and -open-firewall are for replicate")
+	case action == "upgrade" && d.request.Engine == spec.Redis:
+		return usagef("Redis follows its package by itself")
 	case len(args) > 1 || len(args) > 0 && !takesOne:
 		return usagef("%q is one argument too many; a project is named with -project", args[len(args)-1])
 	case len(args) == 1 && d.arg == "", len(d.after) > 0 && action != "shell":
 		return usagef("an argument is empty, or follows --")
+	}
+	return nil
+}
+
+func (d *dbCommand) checkFlags(action string) error {
+	const fewest, most = 20, 50000
+	switch {
+	case action != "replicate" && (d.undoes || d.opensFirewall):
+		return usagef("-undo and -open-firewall are for replicate")
+	case d.isDryRun && (action != "restore" || d.arg == ""):
+		return usagef("-dry-run is for restore, with a file or a backup")
+	case d.listsOffSite && action != "list":
+		return usagef("-off-site is for list")
+	case (d.request.Bucket != "" || d.keyFile != "") && action != "list" && action != "dump" && action != "restore":
+		return usagef("-bucket and -key-file are for list, dump and restore")
+	case d.extension != "" && (action != "create" || d.request.Engine != spec.Postgres || !spec.IsExtensionName(d.extension)):
+		return usagef("-extension is for create postgres, with one name as in CREATE EXTENSION")
 	case d.Connections != 0 && (action != "create" || d.Connections < fewest || d.Connections > most):
 		return usagef("-connections is for create, with a number from %d to %d", fewest, most)
 	case d.request.Copy != "" && action != "dump":

@@ -5,19 +5,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
-	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
-
-const latestBackup = "latest"
 
 func (d *dbCommand) create(ctx context.Context) error {
 	found, err := d.findDatabase(ctx)
@@ -26,10 +21,18 @@ func (d *dbCommand) create(ctx context.Context) error {
 		return err
 	}
 	before, err := d.Create(ctx, d.request)
+	if err == nil && d.extension != "" {
+		err = d.Extend(ctx, before, d.extension)
+	}
 	if err != nil {
 		return err
 	}
-	return d.finish(ctx, before, len(before.Backups) == 0)
+	for _, app := range d.folder.Apps {
+		if !app.Step.IsZero() && before.State == api.DatabaseIncomplete && before.Engine == spec.Postgres && !app.SetsVariable("DATABASE_URL") {
+			d.c.say("the database is empty; if %s is its migration, run: meshnode reload %s", app.Name, api.ShellQuote(app.Name))
+		}
+	}
+	return d.finish(ctx, before, len(before.ListBackups()) == 0)
 }
 
 // checkOwnURL refuses a new variable that would hide the value in the project's .env file from its running apps.
@@ -56,110 +59,74 @@ func (d *dbCommand) finish(ctx context.Context, before api.DatabaseResult, reloa
 			d.c.say("%s is %s too; next: %s", other.App, other.State, api.FormatDatabaseCommand("restore", other.DatabaseID))
 		}
 	}
-	var users []string
 	for _, app := range d.folder.Apps {
 		if app.SetsVariable(variable) {
 			d.c.say("%s keeps its own %s; to switch: meshnode change %s -secret-env %[2]s-", app.Name, variable, api.ShellQuote(app.Name))
-		} else if reloads && !app.Stopped && !app.Restart.Off && !app.IsFileServer() {
-			users = append(users, app.Name)
 		}
 	}
-	aside := *d.c
-	aside.out = d.c.errs // standard output is for the result
-	runner := d.newRunner(ctx, &aside, d.Client, wording{})
-	runner.ApplyEach(ctx, users, rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
-	}})
-	if !runner.Succeeded() {
-		d.c.say("warning: not all apps run with the database yet; if they need their migration: meshnode deploy")
+	if reloads {
+		d.reloadUsers(ctx, d.c, d.Client, d.folder.Apps, before.Engine)
 	}
 	err := d.BackUp(ctx, before.DatabaseID)
 	printErr := d.printResult(ctx, "%s runs on %s; the project %s has it as %s", before.App, before.Target, before.Project, variable)
 	return cmp.Or(err, printErr)
 }
 
-// openDump returns nil if the argument names no file. A dump tells its own engine.
-func (d *dbCommand) openDump() (dump io.Reader, closeFile func() error, err error) {
-	dump, closeFile = d.c.in, func() error { return nil }
-	switch path := d.c.path(d.arg); {
-	case d.arg == "-":
-	case d.arg == "" || d.arg == latestBackup || !stat.MayExist(path):
-		return nil, closeFile, nil
-	default:
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, closeFile, err
+// reloadUsers gives the URL of a new database to the apps that have none of their own.
+func (f *changeFlags) reloadUsers(ctx context.Context, c *console, client *api.Client, apps []spec.App, engine spec.Engine) {
+	var users []string
+	for _, app := range apps {
+		if !app.SetsVariable(engine.Variable()) && !app.Stopped && !app.Restart.Off && !app.IsFileServer() {
+			users = append(users, app.Name)
 		}
-		dump, closeFile = file, file.Close
 	}
-	in := bufio.NewReader(dump)
-	magic, _ := in.Peek(len("REDIS"))
-	if len(magic) == 0 {
-		return nil, closeFile, fmt.Errorf("%s is empty, or no file; give what pg_dump -Fc or redis-cli --rdb writes", d.arg)
+	aside := *c
+	aside.out = c.errs // standard output is for the result
+	runner := f.newRunner(ctx, &aside, client, wording{})
+	runner.ApplyEach(ctx, users, rollout.Operation{Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
+		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{}, name)
+	}})
+	if !runner.Succeeded() {
+		c.say("warning: not all apps run with the database yet; if they need their migration: meshnode deploy")
 	}
-	if string(magic) == "REDIS" || strings.HasSuffix(d.arg, ".rdb.gz") {
-		d.request.Engine = cmp.Or(d.request.Engine, spec.Redis)
-	}
-	d.request.Engine = cmp.Or(d.request.Engine, spec.Postgres)
-	return in, closeFile, nil
 }
 
-func hasCopy(copies []api.DatabaseCopy, name string) bool {
-	return slices.ContainsFunc(copies, func(c api.DatabaseCopy) bool { return c.Name == name })
-}
-
-// chooseCopy returns "" for a move.
-func (d *dbCommand) chooseCopy(found api.Database) (string, error) {
-	switch isNamed := d.arg != "" && d.arg != latestBackup; {
-	case isNamed && hasCopy(slices.Concat(found.Backups, found.Former), d.arg):
-		return d.arg, nil
-	case isNamed:
-		return "", api.Errorf(api.CodeNotFound, "see: meshnode db list", "%q is neither a file nor a backup of the %s database of %s",
-			d.arg, d.request.Engine, d.request.Project)
-	case found.Name == "":
-		return "", d.noDatabaseError()
-	case d.arg == "" && found.State == api.DatabaseUp && d.request.Node == "":
-		return "", usagef("%s is up; name a file, a backup or latest, or move it with -on-node", found.App)
-	case d.arg == "" && found.State == api.DatabaseUp:
-		return "", nil
-	case d.arg == "" && found.State == api.DatabaseDown && d.request.Node != "":
-		return "", usagef("%s does not answer, so it cannot move; to load its last backup there instead, add: latest", found.App)
-	case len(found.Backups) == 0:
-		return "", api.Errorf(api.CodeNotFound, "name a file with a dump", "%s has no backup", found.App)
-	}
-	return found.Backups[0].Name, nil
-}
-
-func (d *dbCommand) restore(ctx context.Context) error {
-	dump, closeFile, err := d.openDump()
-	defer func() { _ = closeFile() }() // it was only read
-	if err != nil {
-		return err
-	}
-	found, err := d.findDatabase(ctx)
-	if err == nil && dump == nil {
-		d.request.Copy, err = d.chooseCopy(found)
-	}
-	err = cmp.Or(err, d.checkOwnURL(ctx, found))
-	what, hasData := cmp.Or(d.request.Copy, d.arg), found.State == api.DatabaseUp || found.State == api.DatabaseDown
+func (d *dbCommand) upgrade(ctx context.Context) error {
+	d.request.Engine = spec.Postgres
+	found, err := d.requireDatabase(ctx)
 	switch {
 	case err != nil:
 		return err
-	case what == "" && (found.Node == d.request.Node || found.Replication.Has(d.request.Node)):
-		return d.printResult(ctx, "%s is on %s already", found.App, d.request.Node)
-	case what == "" || !hasData || d.yes:
-	case !d.c.typed || !d.c.confirm(fmt.Sprintf("Switch %s to %s? Its apps no longer see what was written since.", found.App, what)):
-		d.c.say("meshnode: nothing was changed; to replace the data of %s with %s, add -yes", found.App, what)
+	case found.Replication != nil:
+		return api.Errorf(api.CodeConflict, "first run: meshnode db replicate -undo", "replicas cannot change their major version")
+	case !d.yes && (!d.c.typed || !d.c.confirm(fmt.Sprintf("Stop PostgreSQL on %s while its data is copied?", found.Node))):
+		d.c.say("meshnode: nothing was changed; to stop PostgreSQL on %s while its data is copied, add -yes", found.Node)
 		return quiet{exitRefused}
 	}
-	if d.request.Copy != "" {
-		d.c.say("restoring %s from %s", found.App, what)
-	}
-	before, err := d.Restore(ctx, d.request, dump)
+	err = d.Upgrade(ctx, found.Node, slices.DeleteFunc(d.all, func(one api.Database) bool {
+		return one.Engine != spec.Postgres || one.Node != found.Node || one.State == api.DatabaseIncomplete
+	}))
 	if err != nil {
 		return err
 	}
-	return d.finish(ctx, before, before.State != api.DatabaseUp || len(before.Backups) == 0)
+	return d.printResult(ctx, "PostgreSQL on %s has the newest version of its system", found.Node)
+}
+
+// backUpProject backs up the databases that the flags and arguments name.
+func (d *dbCommand) backUpProject(ctx context.Context) error {
+	id := d.request.DatabaseID
+	if d.project != "" || d.stage != "" {
+		found, err := d.requireDatabase(ctx)
+		if err != nil {
+			return err
+		}
+		id.Project = found.Project
+	}
+	_, err := d.Run(ctx, api.DatabaseBackUpProject, api.DatabaseRequest{DatabaseID: id}, nil, nil)
+	if api.CodeOf(err) == api.CodeOutdated {
+		return d.BackUp(ctx, spec.DatabaseID{})
+	}
+	return err
 }
 
 func (d *dbCommand) backUp(ctx context.Context) error {
@@ -168,7 +135,7 @@ func (d *dbCommand) backUp(ctx context.Context) error {
 		return api.Errorf(api.CodeNotFound, "see: meshnode help db", "there is nothing to back up")
 	}
 	if err == nil {
-		err = d.BackUp(ctx, spec.DatabaseID{})
+		err = d.backUpProject(ctx)
 	}
 	if err != nil {
 		return err

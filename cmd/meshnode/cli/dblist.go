@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"meshnode/cmd/meshnode/layout"
@@ -10,7 +11,31 @@ import (
 	"meshnode/node/appfile"
 )
 
-func (d *dbCommand) list(context.Context) error {
+func (d *dbCommand) listBucket(ctx context.Context) error {
+	result, err := d.Run(ctx, api.BucketList, d.request, nil, nil)
+	switch {
+	case err != nil:
+		return err
+	case d.json:
+		return d.c.printJSON(append([]api.BackupSet{}, result.Sets...))
+	case len(result.Sets) == 0:
+		return d.c.print("the bucket has no backup")
+	}
+	table := layout.NewTable("NAME", "STATE")
+	for _, set := range result.Sets {
+		state := "incomplete"
+		if set.IsComplete {
+			state = "complete"
+		}
+		table.Row(set.Name, state)
+	}
+	return d.c.printText(table.String())
+}
+
+func (d *dbCommand) list(ctx context.Context) error {
+	if d.listsOffSite || d.request.Bucket != "" {
+		return d.listBucket(ctx)
+	}
 	shown := slices.DeleteFunc(d.all, func(one api.Database) bool {
 		return d.project != "" && one.Project != appfile.StagedName(d.project, d.stage) ||
 			d.request.Engine != "" && one.Engine != d.request.Engine
@@ -38,7 +63,7 @@ func (d *dbCommand) printResult(ctx context.Context, format string, args ...any)
 
 func formatDatabases(all []api.Database, now time.Time) string {
 	table := layout.NewTable("DATABASE", "PROJECT", "NODE", "STATE", "SIZE", "PROVEN BACKUP", "OFF-SITE")
-	copies, hasCopies := layout.NewTable("DATABASE", "KIND", "NAME", "NODE", "SIZE"), false
+	copies, hasCopies := layout.NewTable("DATABASE", "KIND", "NAME", "NODE", "SIZE", "ALSO ON"), false
 	size := func(bytes uint64) string {
 		if bytes == 0 {
 			return "-"
@@ -50,26 +75,44 @@ func formatDatabases(all []api.Database, now time.Time) string {
 		if d.Replication != nil {
 			replicas = formatReplicas(d.Replication)
 		}
-		proven, offSite := "none", "none"
-		for _, b := range slices.Backward(d.Backups) {
-			proven = layout.HumanDuration(max(now.Sub(b.Time).Seconds(), 0)) + " ago"
-			if b.OffSite != "" {
-				offSite = proven
-			}
-		}
+		proven := formatAge(d.Backups, now, func(b api.DatabaseCopy) bool { return !b.IsAway })
+		offSite := formatAge(d.ListBackups(), now, func(b api.DatabaseCopy) bool { return b.OffSite != "" })
 		table.Row(d.App, d.Project, d.Node, d.State, size(d.Bytes), proven, offSite)
-		for _, b := range d.Backups {
-			copies.Row(d.App, "backup", b.Name, b.Node, size(b.Bytes))
+		for _, b := range d.ListBackups() {
+			others := slices.Clone(b.Others)
+			if b.OffSite != "" {
+				others = append(others, "bucket")
+			}
+			copies.Row(d.App, describeBackup(b), b.Name, layout.OrDash(b.Node), size(b.Bytes), layout.OrDash(strings.Join(others, ",")))
 		}
 		for _, f := range d.Former {
-			copies.Row(d.App, "former", f.Name, f.Node, "-")
+			copies.Row(d.App, "former", f.Name, f.Node, "-", "-")
 		}
-		hasCopies = hasCopies || len(d.Backups)+len(d.Former) > 0
+		hasCopies = hasCopies || len(d.ListBackups())+len(d.Former) > 0
 	}
 	if !hasCopies {
 		return table.String() + replicas
 	}
 	return table.String() + replicas + "\n" + copies.String()
+}
+
+// formatAge says how old the newest backup is that counts.
+func formatAge(backups []api.DatabaseCopy, now time.Time, counts func(api.DatabaseCopy) bool) string {
+	i := slices.IndexFunc(backups, counts)
+	if i < 0 {
+		return "none"
+	}
+	return layout.HumanDuration(max(now.Sub(backups[i].Time).Seconds(), 0)) + " ago"
+}
+
+func describeBackup(b api.DatabaseCopy) string {
+	switch {
+	case b.IsAway:
+		return "away"
+	case b.Reason != "":
+		return "unproven"
+	}
+	return "backup"
 }
 
 func formatReplicas(r *api.Replication) string {

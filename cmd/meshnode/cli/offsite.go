@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/database"
+	"meshnode/cmd/meshnode/release"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -35,7 +37,7 @@ func (s *snapshotFlags) restoreFrom(ctx context.Context, c *console, client *api
 		return s.restoreSnapshot(ctx, c, client, c.path(source))
 	}
 	s.offSite.Bucket = source
-	s.offSite.FormerKey, err = s.readPreviousKey(c)
+	s.offSite.FormerKey, err = readFormerKey(c, s.formerKey)
 	if err != nil {
 		return err
 	}
@@ -45,8 +47,9 @@ func (s *snapshotFlags) restoreFrom(ctx context.Context, c *console, client *api
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	_, err = s.databases.Run(ctx, api.BucketFetch, s.offSite, nil, file)
+	fetched, err := s.databases.Run(ctx, api.BucketFetch, s.offSite, nil, file)
 	if err == nil {
+		s.offSite.Copy, s.offSite.FormerKey = fetched.Name, cmp.Or(fetched.FormerKey, s.offSite.FormerKey)
 		err = s.restoreSnapshot(ctx, c, client, file.Name())
 	}
 	status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // in doubt, give the advice
@@ -62,17 +65,20 @@ func (s *snapshotFlags) recoverDatabases(ctx context.Context, c *console, saved 
 		return nil
 	}
 	all, err := s.databases.List(ctx)
+	if err != nil {
+		return err
+	}
 	for _, d := range all {
 		var failure error
 		switch was := saved.Apps.Get(d.App); {
 		case d.IsForeign:
 			failure = s.databases.Recover(ctx, d, s.offSite)
-		case !was.IsDatabase():
+		case !was.IsDatabase(), d.State == api.DatabaseIncomplete:
 		case d.State != api.DatabaseUp:
 			failure = errors.New("it is " + d.State + "; see: meshnode help db")
 		case s.offSite.Bucket != "" && !slices.Contains(was.Listen, fmt.Sprint("127.0.0.1:", d.Port)):
-			failure = fmt.Errorf("this cluster has made another of that name; to replace it, run meshnode db delete %s, and restore again",
-				api.ShellQuote(d.App))
+			failure = fmt.Errorf("this cluster has made another of that name; to switch to the saved data, and keep the present: "+
+				"%s -bucket URL %s", api.FormatDatabaseCommand("restore", d.DatabaseID), s.nameDump(was))
 		default:
 			c.say("%s keeps its present data", d.App)
 		}
@@ -80,5 +86,40 @@ func (s *snapshotFlags) recoverDatabases(ctx context.Context, c *console, saved 
 			err = errors.Join(err, fmt.Errorf("the database %s is missing: %s", d.App, failure.Error()))
 		}
 	}
+	for _, was := range saved.Apps.All() {
+		id, isDatabase := spec.ParseDatabaseID(was.Env[spec.DatabaseMark])
+		if !isDatabase || slices.ContainsFunc(all, func(d api.Database) bool { return d.DatabaseID == id && d.State != api.DatabaseIncomplete }) {
+			continue
+		}
+		failure := s.recoverDeleted(ctx, c, id, was)
+		if failure != nil {
+			err = errors.Join(err, fmt.Errorf("the database %s is missing: %s", was.Name, failure.Error()))
+		}
+	}
 	return err
+}
+
+// nameDump returns the object of a database in the fetched backup, from the service that the snapshot has for it.
+func (s *snapshotFlags) nameDump(service spec.App) string {
+	name := cmp.Or(service.Env["PGDATABASE"], strings.TrimPrefix(service.Env[spec.DatabaseUnit], "meshnode-redis-"))
+	return api.FormatDumpObject(s.offSite.Copy, name)
+}
+
+// recoverDeleted makes a database anew, so its apps need the new URL.
+func (s *snapshotFlags) recoverDeleted(ctx context.Context, c *console, id spec.DatabaseID, service spec.App) error {
+	if s.offSite.Bucket == "" {
+		return fmt.Errorf("a snapshot in a file has no dump; load one: %s FILE", api.FormatDatabaseCommand("restore", id))
+	}
+	request, client := s.offSite, s.databases.Client
+	request.DatabaseID, request.Copy = id, s.nameDump(service)
+	err := s.databases.RestoreCopy(ctx, request)
+	if err != nil {
+		return err
+	}
+	project, err := release.FindProject(ctx, c.newCaller(client), id.Project, "")
+	if err != nil {
+		return err
+	}
+	s.reloadUsers(ctx, c, client, project.Apps, id.Engine)
+	return s.databases.BackUp(ctx, id)
 }

@@ -20,7 +20,7 @@ func (s *snapshotFlags) restoreSnapshot(ctx context.Context, c *console, client 
 	}
 	defer snapshot.Close()
 	plan, err := restore.NewPlan(ctx, client, snapshot, restore.Options{Partial: s.partial, Report: c.say,
-		ReadFormerKey: func() (string, error) { return s.readPreviousKey(c) }})
+		ReadFormerKey: func() (string, error) { return s.findFormerKey(c) }})
 	if err != nil {
 		return err
 	}
@@ -58,11 +58,19 @@ func (s *snapshotFlags) restoreSnapshot(ctx context.Context, c *console, client 
 	return err
 }
 
-func (s *snapshotFlags) readPreviousKey(c *console) (string, error) {
-	if s.formerKey == "" {
+// findFormerKey prefers the key that has opened the snapshot in a bucket.
+func (s *snapshotFlags) findFormerKey(c *console) (string, error) {
+	if s.offSite.FormerKey != "" {
+		return s.offSite.FormerKey, nil
+	}
+	return readFormerKey(c, s.formerKey)
+}
+
+func readFormerKey(c *console, file string) (string, error) {
+	if file == "" {
 		return "", nil
 	}
-	text, err := os.ReadFile(c.path(s.formerKey))
+	text, err := os.ReadFile(c.path(file))
 	if err != nil {
 		return "", fmt.Errorf("-key-file: %w", err)
 	}

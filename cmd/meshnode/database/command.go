@@ -7,7 +7,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"meshnode/cmd/meshnode/setup"
@@ -53,66 +52,6 @@ func (c Command) List(ctx context.Context) ([]api.Database, error) {
 	return all, explainOutdated(err)
 }
 
-// sizeConnections allows for three projects with a worker on every core, a pool of ten in each, and twice as many during a deploy.
-func sizeConnections(status api.Status) int {
-	const projects, perWorker, least, most = 3, 2 * 10, 500, 5000
-	cores, workers := 0, 0
-	for _, m := range status.Members {
-		cores += m.Cores
-	}
-	for _, app := range status.Apps {
-		workers += app.Workers
-	}
-	return min(max(perWorker*max(projects*cores, workers), least), most)
-}
-
-// install sets up the instance on d.Target, and the programs for backups on two other servers.
-func (c Command) install(ctx context.Context, d api.DatabaseResult, goal setup.InstanceGoal) error {
-	const backupServers = 2
-	status, statusErr := api.Ask(ctx, c.Client, api.OpStatus, api.None{})
-	installers, err := c.Installers()
-	if cmp.Or(statusErr, err) != nil {
-		return cmp.Or(statusErr, err)
-	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	others := slices.DeleteFunc(slices.Clone(status.Members), func(m api.MemberStatus) bool {
-		return m.Temporary || m.Node == d.Target || installers[m.Node] == nil
-	})
-	for _, m := range others[:min(len(others), backupServers)] {
-		wg.Go(func() {
-			err := installers[m.Node](ctx, setup.Instance{DatabaseResult: api.DatabaseResult{Database: d.Database}})
-			if err != nil {
-				fmt.Fprintf(c.Progress, "warning: %s cannot keep backups: %v\n", m.Node, err)
-			}
-		})
-	}
-	if installers[d.Target] == nil {
-		return c.checkRunning(ctx, d)
-	}
-	if d.Engine == spec.Postgres && status.Replication.Has(d.Target) {
-		stored, err := c.Run(ctx, api.ReplicasGet, api.DatabaseRequest{}, nil, nil)
-		if err != nil {
-			return err
-		}
-		d.Replicas, goal = stored.Replicas, setup.Existing
-	}
-	return installers[d.Target](ctx, setup.Instance{DatabaseResult: d, Goal: goal, Resizes: c.Connections > 0,
-		Connections: cmp.Or(c.Connections, sizeConnections(status))})
-}
-
-// checkRunning lets an operator who is not root use an instance that runs already.
-func (c Command) checkRunning(ctx context.Context, d api.DatabaseResult) error {
-	all, err := c.List(ctx)
-	if err != nil || c.Connections == 0 && slices.ContainsFunc(all, func(other api.Database) bool {
-		return other.State == api.DatabaseUp && other.Node == d.Target && other.Instance() == d.Instance()
-	}) {
-		return err
-	}
-	return api.Errorf(api.CodeForbidden, "use a context with its SSH login, or run this there with sudo and -project "+
-		api.ShellQuote(d.Project), "setting up %s on %s needs root", d.Engine, d.Target)
-}
-
 // AwaitService returns once the service leads to the database's server.
 func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 	limited, cancel := context.WithTimeout(ctx, time.Minute)
@@ -147,7 +86,7 @@ func (c Command) AwaitService(ctx context.Context, d api.DatabaseResult) error {
 
 // Create makes a database, or completes and checks one that exists. The result has the state from before.
 func (c Command) Create(ctx context.Context, r api.DatabaseRequest) (api.DatabaseResult, error) {
-	d, err := c.Run(ctx, api.DatabasePrepare, r, nil, nil)
+	d, err := c.prepare(ctx, r)
 	goal := setup.Existing
 	switch {
 	case err != nil:
@@ -170,7 +109,7 @@ func (c Command) Create(ctx context.Context, r api.DatabaseRequest) (api.Databas
 
 // Restore fills a database from r.Copy or from dump. With neither, it moves the running one. The result has the state from before.
 func (c Command) Restore(ctx context.Context, r api.DatabaseRequest, dump io.Reader) (api.DatabaseResult, error) {
-	d, err := c.Run(ctx, api.DatabasePrepare, r, nil, nil)
+	d, err := c.prepare(ctx, r)
 	action, goal := api.DatabaseRestore, setup.New
 	if r.Copy == "" && dump == nil {
 		action = api.DatabaseMove
@@ -211,14 +150,26 @@ func (c Command) Recover(ctx context.Context, d api.Database, r api.DatabaseRequ
 		fmt.Fprintf(c.Progress, "%s: a server still has its data\n", d.App)
 		return c.AwaitService(ctx, api.DatabaseResult{Database: d, Target: d.Node})
 	}
-	i := slices.IndexFunc(d.Backups, func(b api.DatabaseCopy) bool { return b.OffSite != "" })
-	if r.Bucket == "" || i < 0 {
-		return fmt.Errorf("the snapshot has no dump; load one: %s FILE", api.FormatDatabaseCommand("restore", d.DatabaseID))
+	err := fmt.Errorf("the snapshot has no dump; load one: %s FILE", api.FormatDatabaseCommand("restore", d.DatabaseID))
+	for _, backup := range d.ListBackups() {
+		if r.Bucket == "" || backup.OffSite == "" {
+			continue
+		}
+		r.Copy = backup.Name
+		err = c.RestoreCopy(ctx, r)
+		if err == nil || backup.Reason == "" { // an older one would fail for the same reason
+			break
+		}
+		fmt.Fprintf(c.Progress, "warning: the unproven backup %s does not load: %v\n", backup.Name, err)
 	}
-	r.Copy = d.Backups[i].Name
+	return err
+}
+
+// RestoreCopy is Restore for r.Copy, with a report.
+func (c Command) RestoreCopy(ctx context.Context, r api.DatabaseRequest) error {
 	restored, err := c.Restore(ctx, r, nil)
 	if err == nil {
-		fmt.Fprintf(c.Progress, "%s: runs on %s with the backup %s\n", d.App, restored.Target, r.Copy)
+		fmt.Fprintf(c.Progress, "%s: runs on %s with the backup %s\n", restored.App, restored.Target, r.Copy)
 	}
 	return err
 }

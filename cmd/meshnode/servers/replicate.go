@@ -137,23 +137,38 @@ func (r *Replicator) addMembers(ctx context.Context, members []api.ReplicaMember
 		r.Cluster.opts.Printf("%s replaces %s", fresh[0], node)
 	}
 	r.set.Members = members
-	standbys := listExcept(fresh, r.set.Primary)
-	checkStandbys := func() error {
-		return r.forNodes(standbys, func(node string, _ *server) error { return r.checkStandby(node) })
+	return r.runPlan(ctx, planAdditions(r.set, fresh))
+}
+
+func (r *Replicator) runPlan(ctx context.Context, plan []plannedStep) error {
+	for _, s := range plan {
+		err := r.runStep(ctx, s)
+		if err != nil {
+			return err
+		}
 	}
-	checkPorts := func() error { return r.checkPorts(fresh) }
-	checkUnchanged := func() error { return r.checkUnchanged(ctx, fresh) }
-	err := runInOrder(r.newStep(setup.InstallPatroni, fresh...), func() error { return r.inspect(fresh...) }, checkStandbys, r.backUp,
-		checkUnchanged, r.newStep(setup.SetDataAside, standbys...))
-	switch {
-	case err != nil:
-		return err
-	case r.set.Revision > 0:
-		return runInOrder(checkPorts, r.save)
+	return nil
+}
+
+func (r *Replicator) runStep(ctx context.Context, s plannedStep) error {
+	switch s.step {
+	case stepInspect:
+		return r.inspect(s.nodes...)
+	case stepCheckStandbys:
+		return r.forNodes(s.nodes, func(node string, _ *server) error { return r.checkStandby(node) })
+	case stepBackUp:
+		return r.backUp()
+	case stepCheckUnchanged:
+		return r.checkUnchanged(ctx, s.nodes)
+	case stepCheckPorts:
+		return r.checkPorts(s.nodes)
+	case stepCompleteSet:
+		return r.completeNewSet()
+	case stepSave:
+		return r.save()
+	default:
+		return r.newStep(s.step, s.nodes...)()
 	}
-	// RunAlone removes the etcd of an interrupted attempt.
-	return runInOrder(r.newStep(setup.RunAlone, r.set.Primary), checkPorts, r.completeNewSet, r.newStep(setup.ConfigureReplica, fresh...),
-		r.newStep(setup.JoinEtcd, fresh...), r.save)
 }
 
 // checkUnchanged follows the slow steps, during which another command or a failover may have outdated the plan.
@@ -188,9 +203,7 @@ func (r *Replicator) listFormerMembers() (nodes []string) {
 }
 
 func (r *Replicator) startMembers(ctx context.Context) error {
-	nodes := r.set.ListNodes()
-	err := runInOrder(r.newStep(setup.ConfigureReplica, nodes...), r.newStep(setup.SetDataAside, r.listFormerMembers()...),
-		r.newStep(setup.JoinEtcd, nodes...), r.newStep(setup.StartPatroni, nodes...), r.newStep(setup.AwaitReplica, nodes...))
+	err := r.runPlan(ctx, planStart(r.set, r.listFormerMembers()))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"meshnode/node/api"
 	"meshnode/node/host/stat"
@@ -27,7 +26,9 @@ const (
 	New                              // the same, but it is made if this server never had one
 	Replacement                      // the same, even if its data folder is gone
 	Stopped
-	Removed // with its data
+	Removed  // with its data
+	Extended // the package of Instance.Extension, if this server has PostgreSQL
+	Upgraded // the newest major version of PostgreSQL, with the present data
 )
 
 // Instance is the request of SetUpDatabase.
@@ -36,6 +37,7 @@ type Instance struct {
 	Goal        InstanceGoal
 	Connections int  // the limit of a new instance
 	Resizes     bool // an existing one restarts with that limit
+	Extension   string
 }
 
 func (in Instance) unitFile() string { return "/etc/systemd/system/" + in.Unit() + ".service" }
@@ -46,8 +48,14 @@ func (m Machine) SetUpDatabase(ctx context.Context, in Instance) (api.None, erro
 }
 
 func (m Machine) setUpInstance(ctx context.Context, in Instance) error {
-	if in.Goal >= Stopped {
+	switch in.Goal {
+	case Stopped, Removed:
 		return m.stopInstance(ctx, in)
+	case Extended:
+		return m.installExtension(ctx, in.Extension)
+	case Upgraded:
+		return m.upgradePostgres(ctx)
+	default:
 	}
 	err := m.installEngine(ctx, in.Engine)
 	if err != nil || in.Goal == ProgramsOnly {
@@ -57,6 +65,7 @@ func (m Machine) setUpInstance(ctx context.Context, in Instance) error {
 	case in.Engine == spec.Postgres && stat.MayExist(patroniDropIn):
 		return m.useReplica(ctx, in)
 	case stat.MayExist(in.SettingsFile()):
+		return m.startOrReplace(ctx, in)
 	case in.Goal == Existing, in.Goal == New && stat.MayExist(in.unitFile()):
 		return fmt.Errorf("the data folder %s is missing; mount its disk, or if that is lost: %s -force", in.Folder(),
 			api.FormatDatabaseCommand("restore", in.DatabaseID))
@@ -81,8 +90,7 @@ func (m Machine) initializeFolder(ctx context.Context, in Instance) error {
 	commands := [][]string{{"rm", "-rf", draft}, {"install", "-d", "-m", "755", spec.DatabasesFolder},
 		{"install", "-d", "-m", "700", "-o", user, "-g", user, draft}}
 	if in.Engine == spec.Postgres {
-		commands = append(commands, append([]string{"runuser", "-u", user, "--", filepath.Join(findPostgres(), "initdb"), "--auth=peer",
-			"--data-checksums", "--pgdata", draft}, strings.Fields(spec.PostgresLocale)...))
+		commands = append(commands, formatInitdb(draft))
 	}
 	err := m.runCommands(ctx, commands...)
 	for name, text := range formatSettings(in, readMemorySize(), cmp.Or(m.readProperty(ctx, "User"), "root")) {
@@ -95,6 +103,11 @@ func (m Machine) initializeFolder(ctx context.Context, in Instance) error {
 	}
 	return m.runCommands(ctx, []string{"chown", "-hR", user + ":", draft}, []string{"mv", "-T", draft, in.Folder()},
 		[]string{"sync", spec.DatabasesFolder})
+}
+
+func formatInitdb(folder string) []string {
+	return append([]string{"runuser", "-u", "postgres", "--", filepath.Join(findPostgres(), "initdb"), "--auth=peer", "--data-checksums",
+		"--pgdata", folder}, strings.Fields(spec.PostgresLocale)...)
 }
 
 // writeSetting relies on the data folder, which only the engine's user may enter.
@@ -110,39 +123,6 @@ func appendSetting(path, line string) error {
 	}
 	_, err = file.WriteString("\n" + line)
 	return cmp.Or(err, file.Close())
-}
-
-func (m Machine) startInstance(ctx context.Context, in Instance) error {
-	unit, err := formatUnit(in)
-	if err == nil && !stat.MayExist(in.unitFile()) {
-		err = wholefile.Write(in.unitFile(), []byte(unit), 0o644)
-	}
-	action := "start"
-	if err == nil && in.Resizes {
-		action, err = "restart", appendSetting(in.SettingsFile(), formatConnections(in))
-	}
-	if err == nil {
-		err = m.runCommands(ctx, []string{"systemctl", "enable", in.Unit()}, []string{"systemctl", action, in.Unit()})
-	}
-	if err != nil {
-		return err
-	}
-	for end := time.Now().Add(time.Minute); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		if m.isAccepting(ctx, in) {
-			return nil
-		}
-	}
-	log, _ := m.runCommand(ctx, "journalctl", "--lines=3", "--output=cat", "_SYSTEMD_UNIT="+in.Unit()+".service") // best effort
-	return fmt.Errorf("%s has not started (%s); see there: journalctl -u %[1]s", in.Unit(), joinLastLines(log))
-}
-
-func (m Machine) isAccepting(ctx context.Context, in Instance) bool {
-	if in.Engine == spec.Redis {
-		return isListening(ctx, in.InstancePort())
-	}
-	_, err := m.runCommand(ctx, filepath.Join(findPostgres(), "pg_isready"), "-U", "postgres", "-h", spec.PostgresSocketFolder,
-		"-p", fmt.Sprint(spec.PostgresPort))
-	return err == nil
 }
 
 func (m Machine) stopInstance(ctx context.Context, in Instance) (err error) {

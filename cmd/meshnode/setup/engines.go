@@ -43,20 +43,52 @@ func (m Machine) installEngine(ctx context.Context, engine spec.Engine) error {
 		name, oldest = "redis-server", 7
 	}
 	m.Report("installing " + name)
-	updateErr := m.runApt(ctx, "update") // a single unreachable repository fails it
-	policy, _ := m.runCommand(ctx, "apt-cache", "policy", name)
-	match := candidatePattern.FindStringSubmatch(policy)
-	if match == nil || errors.Is(updateErr, errLocked) {
-		return cmp.Or(updateErr, fmt.Errorf("apt has no package %s; check its sources", name))
-	}
-	major, _ := strconv.Atoi(match[1])
+	major, err := m.findCandidate(ctx, name)
 	switch {
+	case err != nil:
+		return err
 	case major < oldest:
 		return errOtherSystem
 	case engine == spec.Redis:
 		return m.installWithoutUnit(ctx, name, name)
 	}
 	return m.installPostgres(ctx, major)
+}
+
+// findCandidate returns the major version that apt would install.
+func (m Machine) findCandidate(ctx context.Context, name string) (major int, _ error) {
+	updateErr := m.runApt(ctx, "update") // a single unreachable repository fails it
+	policy, _ := m.runCommand(ctx, "apt-cache", "policy", name)
+	match := candidatePattern.FindStringSubmatch(policy)
+	if match == nil || errors.Is(updateErr, errLocked) {
+		return 0, cmp.Or(updateErr, fmt.Errorf("apt has no package %s; check its sources", name))
+	}
+	return strconv.Atoi(match[1])
+}
+
+// installExtension serves the version of the data, and that of the trial restores.
+func (m Machine) installExtension(ctx context.Context, name string) error {
+	if findPostgres() == "" {
+		return nil
+	}
+	version, _ := readDataVersion() // a server with only backups has none
+	newest := filepath.Base(filepath.Dir(findPostgres()))
+	for _, major := range []string{cmp.Or(version, newest), newest} {
+		if stat.Exists("/usr/share/postgresql/" + major + "/extension/" + name + ".control") {
+			continue
+		}
+		packageName := spec.FindExtensionPackage(name, major)
+		_, err := m.findCandidate(ctx, packageName)
+		if err != nil {
+			return fmt.Errorf("the extension %s is not installed: %w, or install the extension by hand", name, err)
+		}
+		m.Report("installing " + packageName)
+		err = m.installPackage(ctx, packageName)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m Machine) installPackage(ctx context.Context, names ...string) error {
@@ -76,21 +108,41 @@ func (m Machine) installPostgres(ctx context.Context, major int) error {
 	return os.Remove(setting)
 }
 
-// installWithoutUnit leaves the named unit of the packages off.
+// installWithoutUnit masks the named unit of the packages for good, because their updates start a disabled one too.
 func (m Machine) installWithoutUnit(ctx context.Context, name string, packages ...string) error {
 	err := m.runCommands(ctx, []string{"systemctl", "mask", name})
-	if err == nil {
-		err = m.installPackage(ctx, packages...)
-	}
 	if err != nil {
 		return err
 	}
-	return m.runCommands(ctx, []string{"systemctl", "unmask", name}, []string{"systemctl", "disable", name})
+	return m.installPackage(ctx, packages...)
+}
+
+// maskStockUnits is for a server on which an earlier release has only disabled them. One that has stored something is the operator's.
+func (m Machine) maskStockUnits(ctx context.Context) error {
+	if !stat.Exists(spec.DatabasesFolder) && !stat.Exists(filepath.Join(m.DataDir, "databases")) {
+		return nil
+	}
+	for unit, folder := range map[string]string{"redis-server": "/var/lib/redis", "etcd": "/var/lib/etcd/default"} {
+		state, _ := m.runCommand(ctx, "systemctl", "show", "--value", "--property=ActiveState,UnitFileState", unit)
+		files, _ := os.ReadDir(folder)
+		if state != "inactive\ndisabled" || len(files) > 0 {
+			continue
+		}
+		err := m.runCommands(ctx, []string{"systemctl", "mask", unit})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func dialLocal(ctx context.Context, port int) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: time.Second}
+	dialer.SetMultipathTCP(false)
+	return dialer.DialContext(ctx, "tcp", fmt.Sprint("127.0.0.1:", port))
 }
 
 func isListening(ctx context.Context, port int) bool {
-	dialer := net.Dialer{Timeout: time.Second}
-	dialer.SetMultipathTCP(false)
-	conn, err := dialer.DialContext(ctx, "tcp", fmt.Sprint("127.0.0.1:", port))
+	conn, err := dialLocal(ctx, port)
 	return err == nil && conn.Close() == nil
 }

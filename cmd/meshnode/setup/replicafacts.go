@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"syscall"
 
 	"meshnode/node/api"
 	"meshnode/node/host/stat"
@@ -84,9 +83,9 @@ func (m Machine) inspectReplica(ctx context.Context, _ api.None) (f ReplicaFacts
 	for _, file := range files {
 		f.Extensions = append(f.Extensions, strings.TrimSuffix(filepath.Base(file), ".control"))
 	}
-	var disk syscall.Statfs_t
-	if syscall.Statfs(spec.DatabasesFolder, &disk) == nil || syscall.Statfs(filepath.Dir(spec.DatabasesFolder), &disk) == nil {
-		f.FreeMiB = disk.Bavail * uint64(disk.Bsize) >> 20
+	f.FreeMiB = measureFreeMiB(filepath.Dir(spec.DatabasesFolder))
+	if stat.Exists(spec.DatabasesFolder) {
+		f.FreeMiB = measureFreeMiB(spec.DatabasesFolder)
 	}
 	return f, nil
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"os"
-	"time"
+	"regexp"
 
 	"meshnode/node/host/stat"
 )
@@ -33,7 +33,7 @@ func (m Machine) runAlone(ctx context.Context, r Replica) error {
 	in := newPostgresInstance()
 	err := m.stopPatroni(ctx, r)
 	if err == nil && stat.MayExist(ownSettings) {
-		err = m.keepConnectionLimit(ctx, ownSettings)
+		err = keepSettings(ownSettings)
 		err = cmp.Or(err, m.runCommands(ctx, []string{"sed", "-i", "/^hostssl /d", postgresFolder + "/pg_hba.conf"},
 			[]string{"rm", "-f", postgresFolder + "/standby.signal", postgresFolder + "/patroni.dynamic.json", ownSettings + ".backup"},
 			[]string{"mv", "-T", ownSettings, in.SettingsFile()}))
@@ -47,9 +47,14 @@ func (m Machine) runAlone(ctx context.Context, r Replica) error {
 	return m.startInstance(ctx, in)
 }
 
-func (m Machine) keepConnectionLimit(ctx context.Context, file string) error {
-	line, _ := m.runCommand(ctx, "grep", "^max_connections ", newPostgresInstance().SettingsFile()) // or the earlier limit applies
-	return appendSetting(file, line+"\n")
+// replicationLineRE matches the lines of Patroni's file that make sense only for a member.
+var replicationLineRE = regexp.MustCompile(`(?m)^(?:#|include|cluster_name|listen_addresses|port |ssl|hba_file|ident_file|unix_socket|` +
+	`primary_|recovery_|restore_command|synchronous_standby_names|(?:max_slot_)?wal_keep_size|wal_(?:sender|receiver|retrieve)_).*\n`)
+
+// keepSettings adds those of "patronictl edit-config" to a file.
+func keepSettings(file string) error {
+	text, _ := os.ReadFile(newPostgresInstance().SettingsFile()) // or the earlier settings apply
+	return appendSetting(file, replicationLineRE.ReplaceAllString(string(text), ""))
 }
 
 // setDataAside leaves the server without PostgreSQL.
@@ -60,7 +65,7 @@ func (m Machine) setDataAside(ctx context.Context, _ Replica) (err error) {
 	}
 	files, _ := os.ReadDir(postgresFolder)
 	if err == nil && len(files) > 0 {
-		aside := postgresFolder + time.Now().UTC().Format("-until-2006-01-02T150405")
+		aside := nameAside(postgresFolder)
 		m.Report("its copy of PostgreSQL is no longer used; to free the space, delete " + aside)
 		err = os.Rename(postgresFolder, aside)
 	}

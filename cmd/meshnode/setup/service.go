@@ -155,7 +155,7 @@ func (m Machine) updateService(ctx context.Context, _ api.None) error {
 	if needsRestart && m.fetchStatus(ctx).Node != "" {
 		m.Report(systemd.RestartNote)
 	}
-	return m.runCommands(ctx, []string{"systemctl", "daemon-reload"})
+	return errors.Join(m.maskStockUnits(ctx), m.runCommands(ctx, []string{"systemctl", "daemon-reload"}))
 }
 
 // repairService restarts a node that cannot change to its projects' users, if the updated unit gives it that right. Such a node has no

@@ -24,6 +24,8 @@ const (
 const needrestartRule = `# Written by meshnode: a restart of the service would stop all apps.
 # After an update of Node.js, run: meshnode reload all
 $nrconf{override_rc}{qr(^meshnode\.service$)} = 0;
+# The node restarts its databases in order, when their packages are updated.
+$nrconf{override_rc}{qr(^meshnode-(postgres|redis|etcd))} = 0;
 `
 
 // Files are the service's files on a server.

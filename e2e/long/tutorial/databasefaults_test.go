@@ -54,7 +54,8 @@ func TestDatabaseFaultsReachTheWebhook(t *testing.T) {
 	w.Show("meshnode status && ssh root@web-2 sha256sum -c /sums && ssh root@web-1 mount --bind /disk " + data)
 	w.Await("curl -f web-3/ && meshnode db shell redis -- get session | grep ann")
 
-	w.Must("meshnode db backup && ssh root@web-2 'for d in " + backups + "/*; do truncate -s -20 $(ls $d/* | tail -n 1); done'")
+	w.Must("meshnode db backup")
+	w.OnEachServer("for f in " + backups + "/*/*.dump; do [ ! -e $f ] || truncate -s -20 $f; done")
 	w.awaitAlarm("backup_damaged")
 	w.Show("curl web-3/order && meshnode db restore -yes latest && curl web-3/", "^1$") // from the bucket
 	w.Must(w.ScriptOn("web-1", `cd /usr/lib/postgresql/*/bin; mv pg_dump whole

@@ -10,16 +10,22 @@ import (
 const TrustHost = "Auth.js refuses logins until it trusts the host; add: -env AUTH_TRUST_HOST=true"
 
 var (
-	refusedRE = regexp.MustCompile(`ECONNREFUSED (?:127\.0\.0\.1|::1):(\d+)`)
-	lockedRE  = regexp.MustCompile(`LEVEL_LOCKED|IO error: .*lock.*LOCK: Resource temporarily unavailable`)
-	poolRE    = regexp.MustCompile(`too many clients already|remaining connection slots are reserved`)
+	refusedRE   = regexp.MustCompile(`ECONNREFUSED (?:127\.0\.0\.1|::1):(\d+)`)
+	lockedRE    = regexp.MustCompile(`LEVEL_LOCKED|IO error: .*lock.*LOCK: Resource temporarily unavailable`)
+	poolRE      = regexp.MustCompile(`too many clients already|remaining connection slots are reserved|too many connections for role`)
+	extensionRE = regexp.MustCompile(`permission denied to create extension \\?"([\w-]+)|extension \\?"([\w-]+)\\?" is not available`)
 )
 
 // Find returns the hint for a failing worker's output, or "".
 func Find(output []string) string {
 	text := strings.Join(output, "\n")
 	refused := refusedRE.FindStringSubmatch(text)
+	extension := extensionRE.FindStringSubmatch(text)
 	switch {
+	case extension != nil:
+		return "to install this extension and add it, run: meshnode db create postgres -extension " + extension[1] + extension[2]
+	case strings.Contains(text, "does not support SSL"):
+		return "for a database of meshnode, this turns TLS on: meshnode db create postgres"
 	case lockedRE.MatchString(text):
 		return "only one process can open this database; add: -total 1"
 	case poolRE.MatchString(text):

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/node/host/stat"
+	"meshnode/store/spec"
+)
+
+const latestBackup = "latest"
+
+// openDump returns nil if the argument names no file. A dump tells its own engine.
+func (d *dbCommand) openDump() (dump io.Reader, closeFile func() error, err error) {
+	dump, closeFile = d.c.in, func() error { return nil }
+	switch path := d.c.path(d.arg); {
+	case d.arg == "-":
+	case d.arg == "" || d.arg == latestBackup || !stat.MayExist(path):
+		return nil, closeFile, nil
+	case stat.Exists(filepath.Join(path, "toc.dat")):
+		return nil, closeFile, fmt.Errorf("%s is a dump in directory format; run: pg_restore -f - %s | meshnode db restore -yes -", d.arg,
+			api.ShellQuote(d.arg))
+	default:
+		file, err := os.Open(path)
+		if err != nil {
+			return nil, closeFile, err
+		}
+		dump, closeFile = file, file.Close
+	}
+	in := bufio.NewReader(dump)
+	magic, _ := in.Peek(len("REDIS"))
+	if len(magic) == 0 {
+		return nil, closeFile, fmt.Errorf("%s is empty, or no file; give what pg_dump -Fc or redis-cli --rdb writes", d.arg)
+	}
+	if string(magic) == "REDIS" || strings.HasSuffix(d.arg, ".rdb.gz") {
+		d.request.Engine = cmp.Or(d.request.Engine, spec.Redis)
+	}
+	d.request.Engine = cmp.Or(d.request.Engine, spec.Postgres)
+	return in, closeFile, nil
+}
+
+func hasCopy(copies []api.DatabaseCopy, name string) bool {
+	return slices.ContainsFunc(copies, func(c api.DatabaseCopy) bool { return c.Name == name })
+}
+
+// chooseCopy returns "" for a move.
+func (d *dbCommand) chooseCopy(found api.Database) (string, error) {
+	switch isNamed := d.arg != "" && d.arg != latestBackup; {
+	case isNamed && (hasCopy(slices.Concat(found.ListBackups(), found.Former), d.arg) || strings.HasPrefix(d.arg, api.SetPrefix)):
+		return d.arg, nil
+	case isNamed:
+		return "", api.Errorf(api.CodeNotFound, "see: meshnode db list", "%q is neither a file nor a backup of the %s database of %s",
+			d.arg, d.request.Engine, d.request.Project)
+	case found.Name == "":
+		return "", d.noDatabaseError()
+	case d.arg == "" && found.State == api.DatabaseUp && d.request.Node == "":
+		return "", usagef("%s is up; name a file, a backup or latest, or move it with -on-node", found.App)
+	case d.arg == "" && found.State == api.DatabaseUp:
+		return "", nil
+	case d.arg == "" && found.State == api.DatabaseDown && d.request.Node != "":
+		return "", usagef("%s does not answer, so it cannot move; to load its last backup there instead, add: latest", found.App)
+	case len(found.ListBackups()) == 0:
+		return "", api.Errorf(api.CodeNotFound, "name a file with a dump", "%s has no backup", found.App)
+	}
+	return found.ListBackups()[0].Name, nil
+}
+
+func (d *dbCommand) restore(ctx context.Context) error {
+	dump, closeFile, err := d.openDump()
+	defer func() { _ = closeFile() }() // it was only read
+	if err != nil {
+		return err
+	}
+	found, err := d.findDatabase(ctx)
+	if err == nil && dump == nil {
+		d.request.Copy, err = d.chooseCopy(found)
+	}
+	if err == nil && d.isDryRun {
+		return d.tryRestore(ctx, dump)
+	}
+	err = cmp.Or(err, d.checkOwnURL(ctx, found))
+	what, hasData := cmp.Or(d.request.Copy, d.arg), found.State == api.DatabaseUp || found.State == api.DatabaseDown
+	switch {
+	case err != nil:
+		return err
+	case what == "" && (found.Node == d.request.Node || found.Replication.Has(d.request.Node)):
+		return d.printResult(ctx, "%s is on %s already", found.App, d.request.Node)
+	case what == "" || !hasData || d.yes:
+	case !d.c.typed || !d.c.confirm(fmt.Sprintf("Switch %s to %s? Its apps no longer see what was written since.", found.App, what)):
+		d.c.say("meshnode: nothing was changed; to replace the data of %s with %s, add -yes", found.App, what)
+		return quiet{exitRefused}
+	}
+	if d.request.Copy != "" {
+		d.c.say("restoring %s from %s", cmp.Or(found.App, d.request.Project), what)
+	}
+	before, err := d.Restore(ctx, d.request, dump)
+	if err != nil && hasCopy(found.Unproven, d.request.Copy) && len(found.Backups) > 0 {
+		d.c.say("that backup is unproven; for the last proven one: %s %s", api.FormatDatabaseCommand("restore", found.DatabaseID),
+			found.Backups[0].Name)
+	}
+	if err != nil {
+		return err
+	}
+	return d.finish(ctx, before, before.State != api.DatabaseUp || len(before.ListBackups()) == 0)
+}
+
+func (d *dbCommand) tryRestore(ctx context.Context, dump io.Reader) error {
+	err := d.Try(ctx, d.request, dump)
+	if err != nil {
+		return err
+	}
+	return d.printResult(ctx, "%s loads; nothing was changed", cmp.Or(d.request.Copy, d.arg))
+}
