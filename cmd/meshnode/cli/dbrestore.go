@@ -117,5 +117,5 @@ func (d *dbCommand) tryRestore(ctx context.Context, dump io.Reader) error {
 	if err != nil {
 		return err
 	}
-	return d.printResult(ctx, "%s loads; nothing was changed", cmp.Or(d.request.Copy, d.arg))
+	return d.printResult(ctx, "the dump loads; nothing was changed")
 }
