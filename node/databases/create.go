@@ -187,6 +187,9 @@ func (m *instances) commitServer(ctx context.Context, r record, node string) err
 		if current.Node != r.Node { // also after a failover, which thaws the source of a move
 			return movedError(*current)
 		}
+		if m.hasServer(*current) && !slices.Contains(m.listServers(*current), node) {
+			current.LeftOn = append(slices.DeleteFunc(current.LeftOn, func(left string) bool { return !m.isMember(left) }), current.Node)
+		}
 		current.Node, current.Cluster = node, m.config.State().ID
 		return nil
 	})

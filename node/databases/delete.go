@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"meshnode/node/api"
-	"meshnode/node/host/stat"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -70,9 +69,9 @@ func (m *instances) dropHere(ctx context.Context, j job, r record) error {
 	if j.Copy == "" && r.Node != m.self {
 		return movedError(r)
 	}
-	if r.Engine == spec.Postgres && !stat.MayExist(r.Folder()) {
+	if r.Engine == spec.Postgres && !m.engines.HasFolder(r.Database) {
 		if !r.isIncomplete() {
-			j.report("warning: %s has no %s; if its disk comes back, the data is still on it", m.self, r.Folder())
+			j.report("warning: %s has no %s; if its disk comes back, the data is still on it", m.self, r.SettingsFile())
 		}
 		return nil
 	}

@@ -76,7 +76,7 @@ func (m *records) atDatabase(name string) action {
 func (m *records) runLocked(ctx, waitCtx context.Context, lock *semaphore.Weighted, j job,
 	do func(context.Context, job, record) error) (api.DatabaseResult, error) {
 	if lock.Acquire(waitCtx, 1) != nil {
-		return api.DatabaseResult{}, m.busyError()
+		return api.DatabaseResult{}, m.explainWait(ctx)
 	}
 	defer lock.Release(1)
 	r, err := m.fetchRecord(ctx, j.DatabaseID)
@@ -92,6 +92,14 @@ func (m *records) runLocked(ctx, waitCtx context.Context, lock *semaphore.Weight
 
 func (m *records) makeFolder() error {
 	return cmp.Or(os.MkdirAll(m.opts.Folder, 0o711), os.Chmod(m.opts.Folder, 0o711))
+}
+
+// explainWait does not count a canceled request as a refused one.
+func (m *records) explainWait(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return m.busyError()
 }
 
 func (m *records) busyError() error {

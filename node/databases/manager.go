@@ -47,8 +47,9 @@ type Manager struct {
 // New returns an idle Manager.
 func New(opts Options) *Manager {
 	servers := &clusterServers{view: opts.Cluster}
-	m := newManager(opts, opts.Cluster.Node, surroundings{config: opts.Cluster, servers: servers, engines: engine.Local{Folder: opts.Folder},
-		now: time.Now, newBucket: func(address string, keys ...string) (objectStore, error) { return bucket.New(address, keys...) }})
+	m := newManager(opts, opts.Cluster.Node, surroundings{config: opts.Cluster, servers: servers, now: time.Now,
+		engines:   engine.Local{Folder: opts.Folder},
+		newBucket: func(address string, keys ...string) (objectStore, error) { return bucket.New(address, keys...) }})
 	servers.actions = m.peerActions
 	return m
 }

@@ -84,6 +84,10 @@ func (m *instances) repair(ctx context.Context, id spec.DatabaseID) {
 
 func (m *instances) checkDatabase(ctx context.Context, r record, shares []share) []api.Warning {
 	if !m.isHere(r) {
+		err := m.retireLeftover(ctx, r)
+		if err != nil {
+			m.opts.Logger.Debug("cannot retire the previous data yet", "app", r.App, "err", err)
+		}
 		return nil
 	}
 	if len(m.listServers(r)) == 1 && !m.engines.HasFolder(r.Database) {

@@ -22,6 +22,8 @@ type record struct {
 	Cluster string    `json:"cluster,omitempty"`
 	Created time.Time `json:"created"`
 	Problem string    `json:"problem,omitempty"` // of the last attempt to back it up
+	// LeftOn names the servers that it has left, and whose data has yet to become a former database.
+	LeftOn []string `json:"left_on,omitempty"`
 }
 
 // records reads and changes what the cluster stores about its databases. The other parts build on it.
@@ -164,6 +166,9 @@ func (r *record) followPrimary(set api.ReplicaSet) {
 	r.Node = findPrimary(set, r.Engine, r.Node)
 	for i := range r.Former {
 		r.Former[i].Node = findPrimary(set, r.Engine, r.Former[i].Node)
+	}
+	for i := range r.LeftOn {
+		r.LeftOn[i] = findPrimary(set, r.Engine, r.LeftOn[i])
 	}
 }
 

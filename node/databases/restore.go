@@ -55,6 +55,12 @@ func (m *instances) loadFrom(ctx context.Context, j job, r record, sources []sou
 		}
 		return m.checkRoom(r.Folder())
 	}
+	if slices.Contains(r.LeftOn, m.self) { // or what is loaded could be retired before the commit
+		err = m.forgetLeftover(ctx, r)
+	}
+	if err != nil {
+		return err
+	}
 	former := ""
 	nameFormer := func() (_ string, err error) {
 		former, err = m.recordFormer(ctx, j, r)
@@ -156,5 +162,40 @@ func (m *instances) retireHere(ctx context.Context, j job, r record) error {
 	if err != nil {
 		return err
 	}
-	return m.open(r).Retire(ctx, name)
+	err = m.open(r).Retire(ctx, name)
+	if err == nil {
+		_ = m.forgetLeftover(ctx, r) // retireLeftover finds no database
+	}
+	return err
+}
+
+// retireLeftover finishes a move or a restore that was interrupted after its commit. It tries once, since each try lists a former database.
+func (m *instances) retireLeftover(ctx context.Context, r record) error {
+	if !slices.Contains(r.LeftOn, m.self) || !m.changing.TryAcquire(1) {
+		return nil
+	}
+	defer m.changing.Release(1)
+	ctx, cancel := context.WithTimeout(ctx, checkInterval)
+	defer cancel()
+	_, err := m.open(r).Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	r, err = m.fetchRecord(ctx, r.DatabaseID)
+	if err != nil || !slices.Contains(r.LeftOn, m.self) || !m.hasServer(r) {
+		return err
+	}
+	err = m.forgetLeftover(ctx, r)
+	if err != nil {
+		return err
+	}
+	return m.retireHere(ctx, newJob(r.DatabaseID, io.Discard), r)
+}
+
+func (m *instances) forgetLeftover(ctx context.Context, r record) error {
+	_, err := m.updateRecord(ctx, r, func(current *record) error {
+		current.LeftOn = slices.DeleteFunc(current.LeftOn, func(node string) bool { return node == m.self })
+		return nil
+	})
+	return err
 }

@@ -57,7 +57,7 @@ func selectLastWeek(all []api.DatabaseCopy, now time.Time) (recent []api.Databas
 	days := make(map[string]bool)
 	for _, c := range all {
 		days[formatDay(c.Time)] = true
-		if len(days) <= keptDays || now.Sub(c.Time).Abs() <= keptDays*24*time.Hour {
+		if len(days) <= keptDays+1 || now.Sub(c.Time).Abs() <= keptDays*24*time.Hour {
 			recent = append(recent, c)
 		}
 	}
@@ -101,12 +101,13 @@ func (r *record) addBackup(c api.DatabaseCopy) {
 		least = leastRedisDump
 	}
 	c.Number, c.Reason = last.Number+1, trialIsOpen
-	if c.Kind != api.BackupRepair && last.Bytes >= least && c.Bytes <= last.Bytes/2 {
+	hasShrunk := last.Bytes >= least && c.Bytes <= last.Bytes/2
+	if hasShrunk && c.Kind != api.BackupRepair { // after a restore, it is no finding
 		c.ShrunkFrom = last.Name
 	}
 	r.editBackups(func(other *api.DatabaseCopy) {
 		switch {
-		case c.ShrunkFrom != "" && (other.Name == last.Name || other.Name == lastProven.Name):
+		case hasShrunk && (other.Name == last.Name || other.Name == lastProven.Name):
 			other.HeldNights = heldNights
 		case c.Kind == api.BackupNightly && other.HeldNights > 0:
 			other.HeldNights--

@@ -105,7 +105,8 @@ func judgeShare(own share, all []share, free, total uint64) (found []api.Warning
 			api.FormatDatabaseCommand("create", own.DatabaseID), 2*own.MaxConnections))
 	}
 	if isNearLimit(own.size(), own.MaxBytes) {
-		found = append(found, findings.DatabaseMemory.New(about, formatBytes(own.size()), formatBytes(own.MaxBytes), own.Folder(), own.Unit()))
+		found = append(found, findings.DatabaseMemory.New(about, formatBytes(own.size()), formatBytes(own.MaxBytes),
+			own.Folder(), own.Unit()))
 	}
 	if own.IsOutdated {
 		found = append(found, findings.DatabaseOutdated.New(about, own.Unit()))
