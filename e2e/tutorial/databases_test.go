@@ -18,10 +18,10 @@ func TestDatabasesOverTime(t *testing.T) {
 		}
 	})
 	w.UseProgram(lab.Binary(t))
+	w.RunOn(1, "mkdir /var/lib/meshnode-db; mount -t tmpfs -o size=500m none /var/lib/meshnode-db")
 	w.Must("meshnode server add root@web-1 root@web-2 root@web-3")
 	w.EnterShop(strings.Replace(machines.LedgerApp, "maxUses: 60", "maxUses: 60, ssl: { rejectUnauthorized: false }", 1))
 	expectTrialChangesNothing(w)
-	w.RunOn(1, "mkdir /var/lib/meshnode-db; mount -t tmpfs -o size=500m none /var/lib/meshnode-db")
 	w.Must("meshnode db create postgres -on-node web-1 && " + machines.OrdersWithTrigger + " && meshnode deploy -total 1 -path /")
 	w.Show("meshnode db list", `backup .* web-2 .* web-3$`)
 
