@@ -43,6 +43,7 @@ func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
 		return api.Errorf(api.CodeNotFound, "", "%v on %s", engine.ErrNotInstalled, m.self)
 	}
 	m.removeUnlisted(r)
+	m.makeRoom(ctx, j, r)
 	backup := api.DatabaseCopy{Time: nextTime(r.ListBackups(), m.now()), Node: m.self, Kind: cmp.Or(j.Kind, api.BackupNightly)}
 	backup.Name = backup.Time.Format(nameFormat)
 	sum, counter := sha256.New(), j.newProgress("dumping "+r.App)
@@ -69,6 +70,22 @@ func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
 	return nil
 }
 
+// makeRoom keeps nights whose trial fails from filling a disk. The newest of them stays.
+func (m *backups) makeRoom(ctx context.Context, j job, r record) {
+	free, total, _ := measureDisk(m.opts.Folder) // the dump reports an unusable folder
+	if !isLowDisk(free, total) || len(r.Unproven) < 2 {
+		return
+	}
+	var expired []api.DatabaseCopy
+	_, err := m.updateRecord(ctx, r, func(current *record) error {
+		expired = current.expireUnproven(m.self)
+		return nil
+	})
+	if err == nil {
+		m.pruneBackups(ctx, j, expired)
+	}
+}
+
 // proveBackup tries a listed backup, records the result, and only then prunes others.
 func (m *backups) proveBackup(ctx context.Context, j job, r record) error {
 	if !m.engines.IsInstalled(r.Engine) {
@@ -82,6 +99,8 @@ func (m *backups) proveBackup(ctx context.Context, j job, r record) error {
 	if failure != nil {
 		failure = fmt.Errorf("its trial restore on %s: %w", m.self, failure)
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute) // a trial that was cut off has failed too
+	defer cancel()
 	var expired []api.DatabaseCopy
 	r, err = m.updateRecord(ctx, r, func(current *record) error {
 		current.recordTrial(j.Copy, failure)
@@ -165,11 +184,16 @@ func (m *backups) copyBackup(ctx context.Context, j job, r record) error {
 func (m *backups) removeUnlisted(r record) {
 	all := r.ListBackups()
 	paths, _ := filepath.Glob(m.locateFile(r, "????-??-??T??????Z")) // the pattern is valid
-	for _, path := range paths {
+	unlisted := 0
+	for _, path := range slices.Backward(paths) {
 		name := strings.TrimSuffix(filepath.Base(path), filepath.Ext(path))
 		_, isListed := findCopy(all, name)
+		if isListed {
+			continue
+		}
+		unlisted++
 		newer := slices.DeleteFunc(slices.Clone(r.Backups), func(c api.DatabaseCopy) bool { return c.Name <= name })
-		if !isListed && len(selectFirsts(newer, formatDay, keptDays)) == keptDays {
+		if unlisted > keptNewest || len(selectFirsts(newer, formatDay, keptDays)) == keptDays {
 			_ = os.Remove(path) // tried again with the next backup
 		}
 	}

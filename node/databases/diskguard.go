@@ -35,20 +35,23 @@ func hasRoomForReserve(free, total uint64) bool {
 type diskGuard struct {
 	wasFull atomic.Bool // and no culprit was looked for since
 
-	mu           sync.Mutex // guards the fields below, and the limits of the databases
-	older, newer map[string]uint64
+	mu           sync.Mutex        // guards the fields below, and the limits of the databases
+	older, newer map[string]uint64 // sizes by database, and the free space under ""
 	sampled      time.Time
 }
 
-// findCulprit returns, once after the disk was full, the name of the database that has grown most. A single one harms no other.
-func (g *diskGuard) findCulprit(shares []share, now time.Time) (name string) {
+// findCulprit returns, once after the disk was full, the name of the database that has grown most. A single one harms no other,
+// and none is to blame unless it has taken a good part of the room. Its WAL may take more than its rows.
+func (g *diskGuard) findCulprit(shares []share, free uint64, now time.Time) (name string) {
 	if len(shares) == 0 { // PostgreSQL is down
 		return ""
 	}
 	if now.Sub(g.sampled).Abs() > growthPeriod {
 		g.older, g.newer, g.sampled = g.newer, make(map[string]uint64), now
 	}
-	wasFull, most := g.wasFull.Swap(false), uint64(leastGrowth)
+	g.newer[""] = cmp.Or(g.newer[""], free)
+	formerFree := cmp.Or(g.older[""], g.newer[""])
+	wasFull, most := g.wasFull.Swap(false), max(leastGrowth, (formerFree-min(free, formerFree))/4)
 	for _, s := range shares {
 		g.newer[s.Name] = cmp.Or(g.newer[s.Name], s.size())
 		growth := s.size() - min(cmp.Or(g.older[s.Name], g.newer[s.Name]), s.size())

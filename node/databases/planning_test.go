@@ -52,13 +52,14 @@ func TestPlanLimitsLeavesConnectionsToTheOthers(t *testing.T) {
 		want   int
 	}{
 		"alone":                      {nil, engine.NoLimit},
-		"beside an idle one":         {[]share{newShare("b", 0, 0)}, 70},
+		"beside an idle one":         {[]share{newShare("b", 0, 0)}, 75},
+		"beside many idle ones":      {slices.Repeat([]share{newShare("b", 0, 0)}, 9), 75},
 		"the other may double":       {[]share{newShare("b", 20, 0)}, 55},
 		"never below an equal share": {[]share{newShare("b", 90, 0)}, 47},
-		"more databases than slots":  {slices.Repeat([]share{newShare("b", 1, 0)}, 150), 1},
+		"never below its use":        {slices.Repeat([]share{newShare("b", 1, 0)}, 150), 10},
 	} {
 		own := newShare("a", 10, 0)
-		got := planLimits(own, append(c.others, own), 0).ConnectionLimit
+		got := planLimits(own, append(c.others, own), 0, 0).ConnectionLimit
 		if got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
@@ -67,11 +68,11 @@ func TestPlanLimitsLeavesConnectionsToTheOthers(t *testing.T) {
 
 func TestPlanLimitsBoundsTemporaryFiles(t *testing.T) {
 	for _, c := range []struct{ before, freeMiB, want uint64 }{
-		{0, 2000, 1000}, {900, 2000, 900}, {400, 2000, 1000}, {1600, 2000, 1000}, {1000, 1, 16}, {900, 0, 900},
+		{0, 2000, 1000}, {900, 2000, 900}, {400, 2000, 1000}, {1600, 2000, 1000}, {1000, 1, 200},
 	} {
 		own := newShare("a", 0, 0)
 		own.TempMiB = c.before
-		got := planLimits(own, []share{own}, c.freeMiB<<20).TempMiB
+		got := planLimits(own, []share{own, newShare("b", 0, 0)}, c.freeMiB<<20, 4000<<20).TempMiB
 		if got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
@@ -89,13 +90,14 @@ func TestFindCulpritNamesWhatHasGrownMost(t *testing.T) {
 		"across two periods":    {[]share{newShare("big", 0, 9000), newShare("small", 0, 500)}, growthPeriod + time.Minute, true, "small"},
 		"the disk was not full": {[]share{newShare("big", 0, 9000), newShare("small", 0, 500)}, time.Minute, false, ""},
 		"none has grown":        {[]share{newShare("big", 0, 8000), newShare("small", 0, 11)}, time.Minute, true, ""},
+		"logs have filled it":   {[]share{newShare("big", 0, 9100), newShare("small", 0, 10)}, time.Minute, true, ""},
 		"alone":                 {[]share{newShare("small", 0, 500)}, time.Minute, true, ""},
 	} {
 		var guard diskGuard
-		guard.findCulprit([]share{newShare("big", 0, 9000), newShare("small", 0, 10)}, firstNight())
+		guard.findCulprit([]share{newShare("big", 0, 9000), newShare("small", 0, 10)}, 1000<<20, firstNight())
 		guard.wasFull.Store(c.wasFull)
 		now := firstNight().Add(c.after)
-		got := []string{guard.findCulprit(nil, now), guard.findCulprit(c.later, now), guard.findCulprit(c.later, now)}
+		got := []string{guard.findCulprit(nil, 0, now), guard.findCulprit(c.later, 0, now), guard.findCulprit(c.later, 0, now)}
 		if !slices.Equal(got, []string{"", c.want, ""}) {
 			t.Errorf("%s: %q while PostgreSQL is down, back, and afterwards; want %q once", name, got, c.want)
 		}

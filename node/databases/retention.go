@@ -85,6 +85,19 @@ func (r *record) expireBackups(now time.Time) (expired []api.DatabaseCopy) {
 	return slices.DeleteFunc(all, func(c api.DatabaseCopy) bool { return !isExpired(c) })
 }
 
+// expireUnproven removes the older nightly backups that a server has and that are unproven, and returns them.
+func (r *record) expireUnproven(node string) (expired []api.DatabaseCopy) {
+	newest := findFirst(r.Unproven).Name
+	r.Unproven = slices.DeleteFunc(r.Unproven, func(c api.DatabaseCopy) bool {
+		isExpired := c.Name != newest && c.Kind != api.BackupManual && c.HeldNights == 0 && slices.Contains(c.ListNodes(), node)
+		if isExpired {
+			expired = append(expired, c)
+		}
+		return isExpired
+	})
+	return expired
+}
+
 // editBackups calls edit for each backup, proven or not.
 func (r *record) editBackups(edit func(*api.DatabaseCopy)) {
 	for _, list := range [][]api.DatabaseCopy{r.Backups, r.Unproven} {

@@ -40,11 +40,11 @@ func (m *instances) shareInstance(ctx context.Context) []share {
 	}
 	shares = slices.DeleteFunc(shares, func(s share) bool { return s.MaxConnections == 0 || s.IsStandby })
 	free, total, _ := measureDisk(postgresInstance().Folder()) // zeros leave the limits on the disk as they are
-	culprit := m.disk.findCulprit(shares, m.now())
+	culprit := m.disk.findCulprit(shares, free, m.now())
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	for i, s := range shares {
-		want := planLimits(s, shares, free)
+		want := planLimits(s, shares, free, total)
 		want.IsReadOnly = s.Name == culprit || s.IsReadOnly && len(shares) > 1 && !hasRoomForReserve(free, total)
 		if want == s.Limits {
 			continue
@@ -60,26 +60,27 @@ func (m *instances) shareInstance(ctx context.Context) []share {
 }
 
 // planLimits lets a database have all connections but those that the others need: as many again as each has, for a deploy, up to an equal
-// share. A single query may put half of the free disk into temporary files.
-func planLimits(own share, all []share, free uint64) engine.Limits {
-	const forOperators, step, leastTemp = 5, 5, 16
-	want := engine.Limits{ConnectionLimit: engine.NoLimit, TempMiB: own.TempMiB}
-	temp := max(free/2>>20, leastTemp)
-	if free > 0 && (own.TempMiB < temp/2 || own.TempMiB > temp+temp/2) { // each change is a write
+// share, and at least a fifth for all of them. A session may put half of the free disk into temporary files. It keeps that limit for life,
+// so a dip of the free space must not make it tiny.
+func planLimits(own share, all []share, free, total uint64) engine.Limits {
+	const forOperators, step = 5, 5
+	if len(all) == 1 {
+		return engine.Limits{ConnectionLimit: engine.NoLimit}
+	}
+	want := engine.Limits{TempMiB: own.TempMiB}
+	temp := max(free/2, total/20) >> 20
+	if temp > 0 && (own.TempMiB < temp/2 || own.TempMiB > temp+temp/2) { // each change is a write
 		want.TempMiB = temp
 	}
-	if len(all) == 1 {
-		return want
-	}
 	usable := int(own.MaxConnections) - forOperators
-	equal, left := usable/len(all), usable
+	equal, needed := usable/len(all), 0
 	for _, other := range all {
 		used := int(other.OwnConnections)
 		if other.Name != own.Name {
-			left -= max(used, min(max(2*used, equal/2), equal))
+			needed += max(used, min(2*used, equal))
 		}
 	}
-	want.ConnectionLimit = max(left/step*step, equal, 1)
+	want.ConnectionLimit = max((usable-max(needed, usable/5))/step*step, equal, int(own.OwnConnections), 1)
 	return want
 }
 

@@ -57,7 +57,7 @@ func describeRepair(in Instance) string {
 		return "to keep all writes before the damage, run there: redis-check-aof --fix " + in.Folder() +
 			"/appendonlydir/appendonly.aof.manifest"
 	}
-	return "first correct what its log names"
+	return "correct that first"
 }
 
 func nameAside(folder string) string {
@@ -89,7 +89,22 @@ func writeUnit(in Instance) error {
 	return wholefile.Write(in.unitFile(), []byte(unit), 0o644)
 }
 
+func checkPostgresPrograms() error {
+	version, _ := readDataVersion() // an unreadable one has no programs either
+	if !stat.Exists(formatProgramFolder(version) + "/postgres") {
+		return fmt.Errorf("%s has not started: %w, because PG_VERSION in its folder asks for the package postgresql-%s, which is "+
+			"not installed", postgresUnit, errKeepsFailing, version)
+	}
+	return nil
+}
+
 func (m Machine) startInstance(ctx context.Context, in Instance) error {
+	if in.Engine == spec.Postgres {
+		err := checkPostgresPrograms()
+		if err != nil {
+			return err
+		}
+	}
 	err := writeUnit(in)
 	action := "start"
 	if err == nil && in.Resizes {

@@ -116,6 +116,11 @@ func (m Machine) draftUpgrade(ctx context.Context, version string) error {
 	if err != nil {
 		return err
 	}
+	stopLeftover := func() { // a killed pg_upgrade leaves its server running
+		_ = m.runCommands(ctx, formatAsPostgres("pg_ctl", "stop", "-D", postgresFolder, "-m", "fast")) // usually there is none
+	}
+	stopLeftover()
+	defer stopLeftover()
 	for _, name := range []string{"postgresql.conf", "postgresql.auto.conf", "pg_hba.conf", "pg_ident.conf", certificateFile} {
 		if err == nil && stat.MayExist(filepath.Join(postgresFolder, name)) {
 			err = m.runCommands(ctx, []string{"cp", "-a", filepath.Join(postgresFolder, name), upgradeDraft})

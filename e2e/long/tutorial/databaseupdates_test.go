@@ -51,6 +51,10 @@ func TestNextMajorVersion(t *testing.T) {
 		-c "select string_agg(name, '' order by name) from names" 2>&1 | tee ~/said; ! grep -i warning ~/said`,
 		"^2$", `^17\.`, "^Asia/Tokyo$", "^on$", "^aéZ$")
 	w.Show("meshnode db upgrade -yes && meshnode db backup && meshnode db restore -yes latest && curl -f web-1/", "is the newest", "^2$")
+
+	w.RunOn(1, "systemctl stop meshnode-postgres; echo 14 >/var/lib/meshnode-db/postgres/PG_VERSION") // as if apt had removed its programs
+	w.ExpectRefusal("meshnode db restore -yes latest", "postgresql-14", "-force latest")
+	w.Show("meshnode db restore -yes -force latest && curl -f web-1/", "is kept as", "^2$")
 }
 
 func TestMissingExtensionIsInstalled(t *testing.T) {

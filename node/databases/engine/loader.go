@@ -28,6 +28,7 @@ const (
 
 const (
 	maxListed        = 30
+	maxNewRoles      = 1000
 	maxDeferredBytes = 64 << 20
 )
 
@@ -45,6 +46,7 @@ type loader struct {
 	// deferred wait for the end, because they would hinder the load or the sessions that finish it.
 	deferred      []sqldump.Statement
 	deferredBytes int
+	newRoles      int
 	checks        [][][]byte // rows of volatileChecks, dropped until the end
 	leftOut       []string
 	isLeftOut     map[string]bool

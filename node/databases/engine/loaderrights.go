@@ -22,10 +22,10 @@ var missingRoleRE = regexp.MustCompile(`^role "(.+)" does not exist$`)
 
 // execWithRoles makes the roles that a statement of meshnode's own dump names, if this instance lacks them. They cannot log in.
 func (l *loader) execWithRoles(ctx context.Context, text string, exec func(context.Context, string) error) error {
-	for {
+	for ; ; l.newRoles++ {
 		err := exec(ctx, text)
 		refusal, _ := errors.AsType[*pgconn.PgError](err)
-		if findCode(err) != undefinedObject || !missingRoleRE.MatchString(refusal.Message) {
+		if l.newRoles == maxNewRoles || findCode(err) != undefinedObject || !missingRoleRE.MatchString(refusal.Message) {
 			return err
 		}
 		role := missingRoleRE.FindStringSubmatch(refusal.Message)[1]
@@ -80,9 +80,19 @@ func (l *loader) applySetting(ctx context.Context, s sqldump.Statement) error {
 	text := fmt.Sprintf("alter %s set %s to %s", target, setting.Name, setting.Value)
 	err := l.exec(ctx, text)
 	if findCode(err) != "" && l.IsOwn && s.PrecedesObjects { // only a superuser can have set it
-		err = l.execWithRoles(ctx, text, func(ctx context.Context, text string) error { return l.run(ctx, text) })
+		err = l.execWithRoles(ctx, text, l.runOneAsSuperuser)
 	}
 	return l.skipRefusal(s, err)
+}
+
+// runOneAsSuperuser uses the extended protocol, which refuses a second statement.
+func (l *loader) runOneAsSuperuser(ctx context.Context, text string) error {
+	conn, err := l.connect(ctx, superuser, superuser)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	return conn.ExecParams(ctx, text, nil, nil, nil, nil).Read().Err
 }
 
 func (l *loader) applyRoleSettings(ctx context.Context, mark string) error {

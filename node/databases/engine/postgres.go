@@ -129,6 +129,8 @@ func (p postgresDatabase) SetLimits(ctx context.Context, limits Limits) error {
 	change := fmt.Sprintf("%s connection limit %d;", alter, limits.ConnectionLimit)
 	if limits.TempMiB > 0 {
 		change += fmt.Sprintf("%s set temp_file_limit = '%dMB';", alter, min(limits.TempMiB, math.MaxInt32>>10))
+	} else if before.TempMiB > 0 {
+		change += alter + " reset temp_file_limit;"
 	}
 	if limits.IsReadOnly == before.IsReadOnly {
 		return p.run(ctx, change)
@@ -174,14 +176,17 @@ func (p postgresDatabase) markDump(ctx context.Context, database string) error {
 }
 
 func (p postgresDatabase) Dump(ctx context.Context, former string, to io.Writer) error {
-	_ = p.markDump(ctx, cmp.Or(former, p.Name)) // a full disk must not prevent the dump
+	if former == "" {
+		_ = p.markDump(ctx, p.Name) // a full disk must not prevent the dump
+	}
 	// The pg_dump of another installed version would write what the other servers cannot read.
 	row, err := p.query(ctx, superuser, "select setting from pg_config where name = 'BINDIR'")
 	if err != nil {
 		return err
 	}
 	return program{out: to, command: []string{filepath.Join(string(row[0]), "pg_dump"), "--format=custom", "--compress=1", "--no-password",
-		"--lock-wait-timeout=5min", "--host", p.socket, "--port", strconv.Itoa(spec.PostgresPort), "--username", superuser,
+		"--encoding=UTF8", "--lock-wait-timeout=5min",
+		"--host", p.socket, "--port", strconv.Itoa(spec.PostgresPort), "--username", superuser,
 		cmp.Or(former, p.Name)}}.run(ctx)
 }
 
@@ -196,6 +201,7 @@ func (p postgresDatabase) Replace(ctx context.Context, load Load, nameFormer fun
 	if err != nil {
 		return err
 	}
+	_ = p.markDump(ctx, p.Name) // if it exists, so that the way back has the role's present settings
 	err = p.load(ctx, next, load)
 	if err != nil {
 		return err
