@@ -52,7 +52,7 @@ select 'select pg_logical_emit_message(true, ''x'', repeat(''x'', 20000000)) is 
 
 func expectStageIsLimited(w *machines.World) {
 	w.Must("meshnode db create postgres -stage test")
-	w.Show(`sql "select count(*) from pg_roles where rolname like 'shop_%' and rolconnlimit between 1 and 400
+	w.Show(`sql "select count(*) from pg_roles where rolname like 'shop_%' and rolconnlimit between 1 and 450
 		and rolconfig::text like '%temp_file_limit%'"`, "^2$")
 	w.ExpectRefusal("echo 'this is no SQL;' | meshnode db restore -stage test -yes -", "keeps its data")
 	w.Show("meshnode audit | grep restore | tail -n 1 | grep -v ' ok *$'", "shop-test")

@@ -51,14 +51,16 @@ func TestPlanLimitsLeavesConnectionsToTheOthers(t *testing.T) {
 		others []share
 		want   int
 	}{
-		"alone":                      {nil, engine.NoLimit},
-		"beside an idle one":         {[]share{newShare("b", 0, 0)}, 75},
-		"beside many idle ones":      {slices.Repeat([]share{newShare("b", 0, 0)}, 9), 75},
-		"the other may double":       {[]share{newShare("b", 20, 0)}, 55},
-		"never below an equal share": {[]share{newShare("b", 90, 0)}, 47},
-		"never below its use":        {slices.Repeat([]share{newShare("b", 1, 0)}, 150), 10},
+		"alone":                         {nil, engine.NoLimit},
+		"beside an idle one":            {[]share{newShare("b", 0, 0)}, 85},
+		"beside many idle ones":         {slices.Repeat([]share{newShare("b", 0, 0)}, 9), 85},
+		"beside one in use":             {[]share{newShare("b", 20, 0)}, 65},
+		"a stage lets the other double": {[]share{newShare("b", 15, 0)}, 55},
+		"never below an equal share":    {[]share{newShare("b", 90, 0)}, 47},
+		"never below its use":           {slices.Repeat([]share{newShare("b", 1, 0)}, 150), 10},
 	} {
 		own := newShare("a", 10, 0)
+		own.isStage = strings.HasPrefix(name, "a stage")
 		got := planLimits(own, append(c.others, own), 0, 0).ConnectionLimit
 		if got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)

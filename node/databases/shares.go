@@ -20,6 +20,7 @@ const minLowDisk, maxLowDisk = 2 * diskReserve, 10 << 30
 type share struct {
 	record
 	engine.Usage
+	isStage bool
 }
 
 func (s share) size() uint64 { return s.Usage.Bytes }
@@ -35,7 +36,7 @@ func (m *instances) shareInstance(ctx context.Context) []share {
 	var shares []share
 	for _, r := range m.listRecords() {
 		if r.Engine == spec.Postgres && m.isHere(r) {
-			shares = append(shares, share{r, m.inspect(ctx, r)})
+			shares = append(shares, share{r, m.inspect(ctx, r), m.config.State().Sources[r.Project].Stage != ""})
 		}
 	}
 	shares = slices.DeleteFunc(shares, func(s share) bool { return s.MaxConnections == 0 || s.IsStandby })
@@ -59,8 +60,8 @@ func (m *instances) shareInstance(ctx context.Context) []share {
 	return shares
 }
 
-// planLimits lets a database have all connections but those that the others need: as many again as each has, for a deploy, up to an equal
-// share, and at least a fifth for all of them. A session may put half of the free disk into temporary files. It keeps that limit for life,
+// planLimits lets a database have all connections but those that the others use, and a few to spare. A stage also leaves each as many
+// again, for a deploy, up to an equal share. A session may put half of the free disk into temporary files. It keeps that limit for life,
 // so a dip of the free space must not make it tiny.
 func planLimits(own share, all []share, free, total uint64) engine.Limits {
 	const forOperators, step = 5, 5
@@ -76,11 +77,15 @@ func planLimits(own share, all []share, free, total uint64) engine.Limits {
 	equal, needed := usable/len(all), 0
 	for _, other := range all {
 		used := int(other.OwnConnections)
-		if other.Name != own.Name {
+		switch {
+		case other.Name == own.Name:
+		case own.isStage:
 			needed += max(used, min(2*used, equal))
+		default:
+			needed += used
 		}
 	}
-	want.ConnectionLimit = max((usable-max(needed, usable/5))/step*step, equal, int(own.OwnConnections), 1)
+	want.ConnectionLimit = max((usable-needed-usable/10)/step*step, equal, int(own.OwnConnections), 1)
 	return want
 }
 

@@ -249,6 +249,12 @@ func (l *loader) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if l.isSupabase && !l.keepsRoles() { // its roles have this setting, which no dump carries
+		err = l.exec(ctx, "alter database "+l.database+` set search_path = "$user", public, extensions`)
+	}
+	if err != nil {
+		return err
+	}
 	for _, s := range l.deferred {
 		switch s.Kind {
 		case sqldump.Grant:

@@ -118,6 +118,7 @@ CREATE FUNCTION auth.uid() RETURNS text RETURN 'a';
 	const mine, binds = " USING (tenant = 'a');\n", "row security now binds the app"
 	for name, c := range map[string]struct{ policies, want, note string }{
 		"for all roles":               {"CREATE POLICY p ON public.notes" + mine, "a", binds},
+		"for all to read":             {"CREATE POLICY p ON public.notes FOR SELECT USING (true);\n", "abc", "with row security"},
 		"for one role":                {"CREATE POLICY p ON public.notes TO web" + mine, "a", binds},
 		"with a quoted name":          {`CREATE POLICY "the ""own"" rows" ON public.notes` + mine, "a", binds},
 		"with the app's own auth.uid": {"CREATE POLICY p ON public.notes USING (tenant = auth.uid());\n", "a", binds},

@@ -110,5 +110,16 @@ func AdaptPolicies(all []Policy, isSupabase bool) (kept, leftOut []Policy, guard
 			leftOut = append(leftOut, p)
 		}
 	}
-	return kept, leftOut, guarded
+	return kept, leftOut, slices.DeleteFunc(guarded, func(table string) bool { return isReadByAll(table, all) })
+}
+
+// isReadByAll reports whether the policies of a table hide no row. Forcing them would only stop the app's writes.
+func isReadByAll(table string, all []Policy) (isOpen bool) {
+	for _, p := range all {
+		if p.Table == table && p.isRestrictive {
+			return false
+		}
+		isOpen = isOpen || p.Table == table && len(p.roles) == 0 && strings.HasSuffix(p.SQL, " FOR SELECT USING (true);")
+	}
+	return isOpen
 }

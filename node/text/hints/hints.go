@@ -29,7 +29,8 @@ func Find(output []string) string {
 	case lockedRE.MatchString(text):
 		return "only one process can open this database; add: -total 1"
 	case poolRE.MatchString(text):
-		return "each worker has its own pool; lower the pool's max, until all pools together fit PostgreSQL's max_connections"
+		return "each worker has its own pool; lower the pool's max, until all pools together fit PostgreSQL's max_connections, " +
+			"with room for its other projects"
 	case strings.Contains(text, "UntrustedHost"):
 		return TrustHost
 	case refused != nil:
