@@ -81,7 +81,7 @@ var printed = map[string]string{
 	"operator.go":   "`operator create`: api.Operator; `operator list`: list of api.Operator; `operator revoke`: object with `operator` and `index`",
 	"orders.go":     "`flush`, `reloadLogs`, `signal`, `reset`: list of api.OrderAnswer",
 	"pid.go":        "`pid`: list of api.WorkerStatus",
-	"plan.go":       "`plan`, `deploy -dry-run`: list of rollout.Change",
+	"plan.go":       "`plan`, `deploy -dry-run`: list of planning.Change",
 	"recover.go":    "`recover`: api.Recovery",
 	"releases.go":   "`releases`: list of api.Release",
 	"restore.go":    "", // as printer.go
@@ -113,7 +113,8 @@ func (tree *sourceTree) shapes() *shapes {
 	s := &shapes{structs: map[string]*ast.StructType{}, said: map[string]string{}, plain: map[string]string{}, words: map[string]string{}}
 	for _, f := range tree.sources {
 		if f.test ||
-			!slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/rollout", "cmd/meshnode/restore"},
+			!slices.Contains([]string{"node/api", "store/spec", "cmd/meshnode/cli", "cmd/meshnode/planning", "cmd/meshnode/rollout",
+				"cmd/meshnode/restore"},
 				f.dir) {
 			continue
 		}
@@ -146,7 +147,7 @@ func (tree *sourceTree) shapes() *shapes {
 }
 
 var (
-	typeName = regexp.MustCompile(`\b(api|cli|rollout|spec)\.\w+`)
+	typeName = regexp.MustCompile(`\b(api|cli|planning|rollout|spec)\.\w+`)
 	typeSaid = regexp.MustCompile(`^\w+ (is |are )?|: the shape scripts read[^.]*`)
 	exported = regexp.MustCompile(`\b[A-Z]\w+\b`)
 )

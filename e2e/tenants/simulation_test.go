@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"meshnode/cmd/meshnode/identity"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/project"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
@@ -82,7 +82,7 @@ func (c *simulation) projects() api.Projects {
 	return all
 }
 
-func (c *simulation) view() (v rollout.Cluster) {
+func (c *simulation) view() (v planning.Cluster) {
 	v.Apps, v.Data = api.Apps{}, c.state().Data
 	for name, app := range c.state().Apps.All() {
 		v.Apps[name] = app.Masked()
@@ -144,12 +144,12 @@ func (c *simulation) Deploy(f Folder) (string, bool) {
 		}
 		apps[i] = resolved.App
 	}
-	return c.apply(rollout.NewPlan(current, apps, rollout.Options{Start: true, Project: id.Project, Source: &id.Source,
+	return c.apply(planning.NewPlan(current, apps, planning.Options{Start: true, Project: id.Project, Source: &id.Source,
 		Renamed: id.Renamed, StopsRenamed: true, LeaveFiles: f.MayLeaveFiles}))
 }
 
 // apply executes a plan as the CLI and the node would.
-func (c *simulation) apply(plan rollout.Plan) (string, bool) {
+func (c *simulation) apply(plan planning.Plan) (string, bool) {
 	notes, refusal := plan.CheckFiles()
 	in := plan.Request()
 	owner := deployment.Owner{Project: in.Project}
@@ -250,12 +250,12 @@ func (c *simulation) change(name string, flags []string) (string, bool) {
 			apps[i].Process.SecretEnv = map[string]string{"TOKEN": value}
 		}
 	}
-	return c.apply(rollout.NewPlan(c.view(), apps, rollout.Options{Project: name, SkipSteps: true, LeaveFiles: true}))
+	return c.apply(planning.NewPlan(c.view(), apps, planning.Options{Project: name, SkipSteps: true, LeaveFiles: true}))
 }
 
 func (c *simulation) restore() string {
 	saved := c.snapshot.Settled()
-	notes := rollout.RestoreWarnings(c.view(), slices.Collect(maps.Values(maps.Collect(saved.Apps.All()))))
+	notes := planning.RestoreWarnings(c.view(), slices.Collect(maps.Values(maps.Collect(saved.Apps.All()))))
 	for name, app := range c.state().Apps.All() {
 		if saved.Apps.Get(name).Bundle.Project != app.Bundle.Project {
 			c.commit(fsm.Command{Delete: &fsm.Delete{Name: name}})

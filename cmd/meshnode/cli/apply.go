@@ -6,6 +6,7 @@ import (
 	"flag"
 	"strings"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/release"
 	"meshnode/cmd/meshnode/rollout"
@@ -32,7 +33,7 @@ func applyVerb() verb {
 				if err != nil {
 					return err
 				}
-				return f.applyFile(ctx, c, file, word, rollout.Options{})
+				return f.applyFile(ctx, c, file, word, planning.Options{})
 			}
 		},
 	}
@@ -52,12 +53,12 @@ func renew(fs *flag.FlagSet, order spec.Order) action {
 		if len(args) != 1 || !isFile(args[0]) {
 			return changeNamed(f, file, v)(ctx, c, in)
 		}
-		return f.applyFile(ctx, c, file, args[0], rollout.Options{Renew: true, Order: order, AllowProductionSecrets: *allow})
+		return f.applyFile(ctx, c, file, args[0], planning.Options{Renew: true, Order: order, AllowProductionSecrets: *allow})
 	})
 }
 
 // applyFile makes the apps of a file what it says.
-func (f *changeFlags) applyFile(ctx context.Context, c *console, file *fileFlags, word string, o rollout.Options) error {
+func (f *changeFlags) applyFile(ctx context.Context, c *console, file *fileFlags, word string, o planning.Options) error {
 	return f.with(c, func(client *api.Client) error {
 		apps, err := file.Load(ctx, c.newCaller(client), word)
 		if err != nil {
@@ -79,7 +80,7 @@ type fileApps struct {
 }
 
 // planInPlace returns the plan for such apps, and prints its warnings.
-func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps, o rollout.Options) (rollout.Plan, error) {
+func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps, o planning.Options) (planning.Plan, error) {
 	have, err := release.FetchCurrent(ctx, client, f.apps)
 	if err == nil {
 		err = errors.Join(refuseDeployed(f.apps, have), project.CheckInPlaceClashes(f.apps, have, f.guessed),
@@ -89,7 +90,7 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 		err = warnOfApps(ctx, c, client, f.apps, appOrigin{fromFile: true})
 	}
 	if err != nil {
-		return rollout.Plan{}, err
+		return planning.Plan{}, err
 	}
 	for _, app := range f.apps {
 		c.newCaller(client).PreserveSecrets(have[app.Name], app)
@@ -103,7 +104,7 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 }
 
 // showAndApply prints what changes, and carries it out. remedy says what to do with an app that has not changed.
-func (f *changeFlags) showAndApply(ctx context.Context, c *console, client *api.Client, plan rollout.Plan, remedy string) error {
+func (f *changeFlags) showAndApply(ctx context.Context, c *console, client *api.Client, plan planning.Plan, remedy string) error {
 	if text := plan.Summary(); text != "" {
 		c.say("%s", strings.TrimSuffix(text, "\n"))
 	}

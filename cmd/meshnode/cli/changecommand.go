@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/project"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/evidence"
@@ -111,7 +111,7 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 			return usagef("-%s is for one app; choose one of %s with -only", name, strings.Join(spec.NamesOf(apps), ", "))
 		}
 	}
-	opts, before := rollout.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: rollout.AsOneUnit,
+	opts, before := planning.Options{Project: apps[0].ProjectName(), SkipSteps: true, Grouping: planning.AsOneUnit,
 		LeaveFiles: f.leaveFiles, SplitData: f.splitData, NamesServer: flags.IsSet("on-node")}, api.Apps{}
 	var wanted []spec.App
 	for _, old := range apps {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
@@ -91,7 +92,7 @@ func (m *dataMover) loadProject(ctx context.Context, name string) error {
 	m.status, statusErr = api.Ask(ctx, m.client, api.OpStatus, api.None{})
 	m.projects, err = api.Ask(ctx, m.client, api.OpProjects, api.None{})
 	project, appsErr := fetchProjectApps(ctx, m.client, m.app.ProjectName(), "")
-	m.users, m.bundle = rollout.SelectDataUsers(m.app, project, m.projects.Data)
+	m.users, m.bundle = planning.SelectDataUsers(m.app, project, m.projects.Data)
 	return cmp.Or(statusErr, err, appsErr)
 }
 
@@ -150,7 +151,7 @@ func (m *dataMover) measureData(ctx context.Context) (sizes map[string]api.DataM
 			return nil, nil, fmt.Errorf("%s: %w", s.Node, err)
 		}
 	}
-	holders = rollout.RankHolders(m.app, sizes, time.Now())
+	holders = planning.RankHolders(m.app, sizes, time.Now())
 	first := slices.Index(holders, m.prefer)
 	if first < 0 && m.prefer != "" {
 		return nil, nil, usagef("-prefer: %s has no data of %s; see: meshnode data list %[2]s", m.prefer, m.app.Name)
@@ -192,7 +193,7 @@ func (m *dataMover) moveData(ctx context.Context) error {
 	r := m.newRunner(ctx, m.c, m.client, wording{})
 	isElsewhere := func(node string) bool { return node != m.to }
 	isMisplaced := func(a spec.App) bool {
-		return !reflect.DeepEqual(a.Placement, rollout.PlaceWithData(a, m.to).Placement)
+		return !reflect.DeepEqual(a.Placement, planning.PlaceWithData(a, m.to).Placement)
 	}
 	if !slices.ContainsFunc(holders, isElsewhere) && !slices.ContainsFunc(m.users, isMisplaced) {
 		m.c.say("%s and its data are on %s already", m.app.Name, m.to)
@@ -239,7 +240,7 @@ func (m *dataMover) switchServer(ctx context.Context, r *rollout.Runner) (holder
 	}
 	// The apps are placed while they are stopped. A start that fails then cannot send them back to an outdated copy.
 	place := func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-		return rollout.Put(ctx, client, current[name], api.StartRequest{App: rollout.PlaceWithData(current[name], m.to), Replace: true})
+		return planning.Put(ctx, client, current[name], api.StartRequest{App: planning.PlaceWithData(current[name], m.to), Replace: true})
 	}
 	if !m.applyQuietly(ctx, spec.NamesOf(m.users), place) {
 		return nil, errors.New("the data is copied, but not all apps have followed it; repeat the command")

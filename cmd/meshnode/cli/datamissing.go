@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -72,7 +73,7 @@ func (m *dataMover) resolveRecord(ctx context.Context, lost spec.MissingData, us
 			return app.Placed[node] > 0 || slices.Contains(app.Placement.Nodes, node)
 		})
 		if err == nil && !isHere && !hasOwnData {
-			_, err = rollout.Put(ctx, m.client, app, api.StartRequest{App: rollout.PlaceWithData(app, m.to), Replace: true})
+			_, err = planning.Put(ctx, m.client, app, api.StartRequest{App: planning.PlaceWithData(app, m.to), Replace: true})
 		}
 	}
 	if err == nil {
@@ -102,7 +103,7 @@ func (m *dataMover) awaitApps(ctx context.Context, names []string, hasNewFiles b
 		if err != nil {
 			return api.Change{}, err
 		}
-		return rollout.Put(ctx, client, current[name], api.StartRequest{App: current[name], Replace: true})
+		return planning.Put(ctx, client, current[name], api.StartRequest{App: current[name], Replace: true})
 	}
 	r := m.newRunner(ctx, m.c, m.client, wording{})
 	r.ApplyEach(ctx, slices.Compact(slices.Sorted(slices.Values(names))), rollout.Operation{Send: send})

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/release"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -175,5 +176,5 @@ func (f *deployFlags) showDryRun(c *console, r *release.Release) error {
 	if f.json {
 		return f.printPlan(c, r.Plan)
 	}
-	return c.printText(rollout.DescribeWithOrigins(r.Plan.Changes, r.HasFile))
+	return c.printText(planning.DescribeWithOrigins(r.Plan.Changes, r.HasFile))
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/release"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/screen"
@@ -258,7 +259,7 @@ func findDefinition(app spec.App, projects api.Projects) string {
 // settingsTable shows the settings that differ from their defaults.
 func settingsTable(a spec.App, definedBy string) string {
 	t, isEmpty := layout.NewTable("SETTING", "ORIGIN", "VALUE"), true
-	for _, s := range rollout.ListSettings(a, rollout.Diff(spec.App{}.WithDefaults(), a), definedBy) {
+	for _, s := range planning.ListSettings(a, planning.Diff(spec.App{}.WithDefaults(), a), definedBy) {
 		if s.Key == "script" || s.Key == "cwd" { // they have rows of their own
 			continue
 		}

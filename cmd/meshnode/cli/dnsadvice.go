@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
 	"meshnode/node/host/dns"
@@ -14,8 +14,8 @@ import (
 )
 
 // adviseDNS prints missing DNS records, only for hosts that are new or lack a certificate, to avoid repeats for sites behind a CDN.
-func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) {
-	if !slices.ContainsFunc(plan.Changes, func(change rollout.Change) bool {
+func (t *target) adviseDNS(ctx context.Context, c *console, client *api.Client, plan planning.Plan) {
+	if !slices.ContainsFunc(plan.Changes, func(change planning.Change) bool {
 		return slices.ContainsFunc(change.Want.Web.Hosts, dns.IsDomain)
 	}) {
 		return

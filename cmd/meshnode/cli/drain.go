@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
@@ -206,7 +207,7 @@ func listLostAppsAndData(node string, status api.Status, apps api.Apps, emptyPro
 			losses = append(losses, fmt.Sprintf("the step %s is running on %s, and would be interrupted", name, node))
 		case app.Placement.Pinned:
 			losses = append(losses, fmt.Sprintf("%s is pinned to %s, where its data is, and does not move to another server", name, node))
-		case !app.Stopped && !slices.ContainsFunc(rollout.FindHosts(status.Members, app), isOther):
+		case !app.Stopped && !slices.ContainsFunc(planning.FindHosts(status.Members, app), isOther):
 			losses = append(losses, fmt.Sprintf("%s stops, because no other server may run it", name))
 		}
 	}

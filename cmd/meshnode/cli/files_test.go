@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/cmd/meshnode/local"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/config"
@@ -199,8 +200,8 @@ func TestPlan(t *testing.T) {
 		t.Errorf("%d %s", code, term.errs)
 	}
 	term.run(t, "plan eco.json -json -only api")
-	var got []rollout.Change
-	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Action != rollout.ActionChange ||
+	var got []planning.Change
+	if err := json.Unmarshal(term.out.Bytes(), &got); err != nil || len(got) != 1 || got[0].Action != planning.ActionChange ||
 		!got[0].Renewed {
 		t.Errorf("%v %+v", err, got)
 	}

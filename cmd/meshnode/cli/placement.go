@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 	"meshnode/node/evidence"
 	"meshnode/node/reconcile"
@@ -38,7 +38,7 @@ func warnOfDuplicateJobs(ctx context.Context, c *console, client *api.Client, ap
 }
 
 func countJobWorkers(status api.Status, job spec.App) (workers, servers int) {
-	hosts := rollout.FindHosts(status.Members, job)
+	hosts := planning.FindHosts(status.Members, job)
 	for _, m := range status.Members {
 		if slices.ContainsFunc(hosts, func(h reconcile.Host) bool { return h.Name == m.Node }) {
 			workers += cmp.Or(job.Workers, m.Cores, 1)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"flag"
 
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 )
 
@@ -28,7 +28,7 @@ func planVerb() verb {
 					if err != nil {
 						return err
 					}
-					plan, err := planInPlace(ctx, c, client, fileApps{apps: apps}, rollout.Options{})
+					plan, err := planInPlace(ctx, c, client, fileApps{apps: apps}, planning.Options{})
 					if err == nil {
 						err = t.printPlan(c, plan)
 					}
@@ -42,9 +42,9 @@ func planVerb() verb {
 	}
 }
 
-func (t *target) printPlan(c *console, plan rollout.Plan) error {
+func (t *target) printPlan(c *console, plan planning.Plan) error {
 	if t.json {
 		return c.printJSON(plan.Changes)
 	}
-	return c.printText(rollout.Describe(plan.Changes))
+	return c.printText(planning.Describe(plan.Changes))
 }

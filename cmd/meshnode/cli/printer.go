@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
@@ -62,7 +63,7 @@ func (f *changeFlags) newRunner(ctx context.Context, c *console, client *api.Cli
 		Wait: f.wait, MinWait: c.poll, Settle: f.settle, SettleGiven: f.settleGiven, Parallel: f.parallel}}
 }
 
-func (f *changeFlags) applyPlan(ctx context.Context, c *console, client *api.Client, plan rollout.Plan, messages wording) error {
+func (f *changeFlags) applyPlan(ctx context.Context, c *console, client *api.Client, plan planning.Plan, messages wording) error {
 	r := f.newRunner(ctx, c, client, messages)
 	r.Apply(ctx, plan)
 	err := f.finishRollout(ctx, c, r)
@@ -89,8 +90,8 @@ func (f *changeFlags) finishRollout(ctx context.Context, c *console, r *rollout.
 	return nil
 }
 
-func printSiteURLs(ctx context.Context, c *console, client *api.Client, plan rollout.Plan) error {
-	if !slices.ContainsFunc(plan.Changes, func(change rollout.Change) bool { return len(change.Want.Web.Hosts) > 0 }) {
+func printSiteURLs(ctx context.Context, c *console, client *api.Client, plan planning.Plan) error {
+	if !slices.ContainsFunc(plan.Changes, func(change planning.Change) bool { return len(change.Want.Web.Hosts) > 0 }) {
 		return nil
 	}
 	status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // on error, the deploy still succeeded

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
@@ -107,7 +108,7 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 		c.say("warning: only the app %s goes back: %v", app, err)
 		return api.Change{}, false, nil
 	case err == nil && d.ID == 0:
-		err = rollout.ErrUnchanged
+		err = planning.ErrUnchanged
 	}
 	return api.Change{App: app, Deployment: d.ID}, !api.IsOutdated(err), err
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/evidence"
@@ -60,7 +61,7 @@ func (f *changeFlags) checkScaling(ctx context.Context, c *console, client *api.
 	isShrinking := strings.HasPrefix(workers, "-") || !slices.ContainsFunc(apps, func(app spec.App) bool {
 		return app.Placement.Total == 0 || app.Placement.Total > have[app.Name].Placement.Total
 	})
-	_, err = c.newCaller(client).MakePlan(ctx, have, apps, rollout.Options{LeaveFiles: isShrinking, SplitData: f.splitData})
+	_, err = c.newCaller(client).MakePlan(ctx, have, apps, planning.Options{LeaveFiles: isShrinking, SplitData: f.splitData})
 	if err != nil || isShrinking || workers == "1" {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/identity"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -148,7 +149,7 @@ func (f *splitFlags) moveApps(ctx context.Context, c *console, r *rollout.Runner
 	}
 	if err == nil {
 		sources := map[string]spec.Source{plan.Stays.Project: plan.Stays.Source}
-		r.Apply(ctx, rollout.NewPlan(rollout.Cluster{Apps: current}, apps, rollout.Options{Start: true, Grouping: rollout.AsOneUnit,
+		r.Apply(ctx, planning.NewPlan(planning.Cluster{Apps: current}, apps, planning.Options{Start: true, Grouping: planning.AsOneUnit,
 			Project: plan.Leaves.Project, Source: &plan.Leaves.Source, Splits: true, SkipSteps: true}))
 		if r.Succeeded() {
 			_, err = api.Ask(ctx, client, api.OpRestoreRecords, api.RestoredRecords{Sources: sources})

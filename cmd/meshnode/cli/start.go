@@ -10,6 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/layout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/release"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -114,7 +115,7 @@ func (f *startFlags) startFile(ctx context.Context, c *console, in input) error 
 			return err
 		}
 		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, guessed: f.file.GuessedNames(), flags: f.app},
-			rollout.Options{Start: true})
+			planning.Options{Start: true})
 		if err != nil {
 			return err
 		}
@@ -263,7 +264,7 @@ func restartStopped(ctx context.Context, client *api.Client, name string) (api.C
 	}
 	app := d.App
 	app.Stopped = false
-	return rollout.Put(ctx, client, d.App, api.StartRequest{App: app, Replace: true})
+	return planning.Put(ctx, client, d.App, api.StartRequest{App: app, Replace: true})
 }
 
 func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Client, in input) error {
@@ -286,6 +287,6 @@ func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Clien
 	if err := warnOfApps(ctx, c, client, apps, appOrigin{}); err != nil {
 		return err
 	}
-	plan := rollout.NewPlan(rollout.Cluster{}, apps, rollout.Options{Replace: f.replace, Grouping: rollout.OneByOne})
+	plan := planning.NewPlan(planning.Cluster{}, apps, planning.Options{Replace: f.replace, Grouping: planning.OneByOne})
 	return f.applyPlan(ctx, c, client, plan, wording{})
 }

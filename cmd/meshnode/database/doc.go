@@ -2,4 +2,6 @@
 // node/databases.
 //
 // Concurrency: a Command runs one operation at a time.
+//
+// Read command.go, then install.go.
 package database

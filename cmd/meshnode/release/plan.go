@@ -7,21 +7,21 @@ import (
 
 	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/kinds"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
-func (d *draft) planRelease(ctx context.Context, apps []spec.App) (rollout.Plan, error) {
-	o := rollout.Options{Start: true, Grouping: rollout.AsOneUnit, Project: d.id.Project, Canary: d.CanaryServers,
+func (d *draft) planRelease(ctx context.Context, apps []spec.App) (planning.Plan, error) {
+	o := planning.Options{Start: true, Grouping: planning.AsOneUnit, Project: d.id.Project, Canary: d.CanaryServers,
 		Share: d.CanaryPercent, LeaveFiles: d.LeaveFiles, SplitData: d.SplitData}
 	if d.id.tracksSources {
 		o.Source, o.Renamed, o.StopsRenamed = &d.id.Source, d.id.Renamed, d.id.cluster.Supports(feature.RenamedApps)
 		o.AllowProductionSecrets = d.AllowProductionSecrets
 	}
 	if len(o.Renamed) > 0 && o.Canary+o.Share > 0 {
-		return rollout.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
+		return planning.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
 	}
 	decision := d.id.Decision
 	if !o.StopsRenamed {
@@ -41,8 +41,8 @@ func (d *draft) planRelease(ctx context.Context, apps []spec.App) (rollout.Plan,
 }
 
 // MakePlan asks the cluster what a plan needs to know besides the apps, and returns the plan. It refuses one that leaves files behind.
-func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o rollout.Options) (rollout.Plan, error) {
-	current := rollout.Cluster{Apps: have}
+func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o planning.Options) (planning.Plan, error) {
+	current := planning.Cluster{Apps: have}
 	isPlaced := func(a spec.App) bool {
 		return !a.Placement.IsZero() || len(a.Bundle.SharedPaths) > 0 || !have[a.Name].Placement.IsZero()
 	}
@@ -50,7 +50,7 @@ func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o 
 	if slices.ContainsFunc(apps, func(a spec.App) bool { return (isPlaced(a) || isNew(a)) && !a.Bundle.IsZero() }) {
 		all, err := api.Ask(ctx, c.Client, api.OpProjects, api.None{})
 		if err != nil && !api.IsUnknownRoute(err) {
-			return rollout.Plan{}, err
+			return planning.Plan{}, err
 		}
 		current.Data, current.Missing, current.Projects = all.Data, all.Missing, all.Projects
 		if !all.Supports(feature.DataLocations) {
@@ -60,7 +60,7 @@ func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o 
 	if slices.ContainsFunc(apps, func(a spec.App) bool { return isPlaced(a) || len(current.Data[a.Bundle.Project]) > 0 }) {
 		status, err := api.Ask(ctx, c.Client, api.OpStatus, api.None{})
 		if err != nil {
-			return rollout.Plan{}, err
+			return planning.Plan{}, err
 		}
 		current.Servers = status.Members
 	}
@@ -73,7 +73,7 @@ func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o 
 			apps[i].Placement.Pinned = true
 		}
 	}
-	plan := rollout.NewPlan(current, apps, o)
+	plan := planning.NewPlan(current, apps, o)
 	notes, err := plan.CheckFiles()
 	for _, note := range notes {
 		c.Logf("%s", note)

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/project"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/store/spec"
@@ -38,7 +38,7 @@ type Decision struct{ Subject, Choice, Reason string }
 
 // Release is uploaded, and ready to be rolled out.
 type Release struct {
-	Plan      rollout.Plan
+	Plan      planning.Plan
 	Decisions []Decision
 	LocalApps []spec.App // with the paths of this machine
 	HasFile   bool       // the apps come from an app file

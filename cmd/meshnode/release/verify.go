@@ -6,8 +6,8 @@ import (
 
 	"meshnode/balancer/stats"
 	"meshnode/cmd/meshnode/kinds"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/project"
-	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 )
 
@@ -23,7 +23,7 @@ func (r *Release) Verify(ctx context.Context) error {
 }
 
 // warnOfFailedRequests warns of routes that failed with the new release, but too rarely for the release to be refused.
-func warnOfFailedRequests(ctx context.Context, c Caller, plan rollout.Plan) {
+func warnOfFailedRequests(ctx context.Context, c Caller, plan planning.Plan) {
 	const maxWarnings = 3
 	for _, change := range plan.Changes {
 		if !change.Want.Web.IsHTTP() || change.Before.SameProcess(change.Want) {

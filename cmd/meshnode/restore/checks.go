@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"meshnode/cmd/meshnode/layout"
-	"meshnode/cmd/meshnode/rollout"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 	"meshnode/node/api/feature"
 	"meshnode/node/text/foldername"
@@ -65,7 +65,7 @@ func (r *Plan) skipUnreadable(unreadable []api.SealedText) (notes []string) {
 			notes = append(notes, t.Name+" is sealed with another cluster key")
 			continue
 		}
-		r.apps = slices.DeleteFunc(r.apps, func(c rollout.Change) bool { return c.App == t.App })
+		r.apps = slices.DeleteFunc(r.apps, func(c planning.Change) bool { return c.App == t.App })
 		notes = append(notes, fmt.Sprintf("%s is left as it is, because its secret %s is sealed with another cluster key", t.App, t.Name))
 	}
 	return notes

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
 	"meshnode/node/text/foldername"
@@ -18,7 +19,7 @@ import (
 
 // Plan is what has to change for the configuration to be that of a snapshot.
 type Plan struct {
-	apps     []rollout.Change
+	apps     []planning.Change
 	want     map[string]spec.App // as they are to be
 	settings map[string]string   // that change; "" = back to the default
 	notes    []string
@@ -38,7 +39,7 @@ type Plan struct {
 // changing are the names of the apps that change: first those that go, and with them their addresses. New ones come in
 // the order in which they were created, so that a database starts before its clients.
 func (r *Plan) changing() (out []string) {
-	for _, action := range []string{rollout.ActionDelete, rollout.ActionChange, rollout.ActionCreate} {
+	for _, action := range []string{planning.ActionDelete, planning.ActionChange, planning.ActionCreate} {
 		first := len(out)
 		for _, p := range r.apps {
 			if p.Action == action {
@@ -62,7 +63,7 @@ func restoring(have, from *spec.Cluster) Plan {
 			continue
 		}
 		if !wanted {
-			r.apps = append(r.apps, rollout.Change{App: name, Action: rollout.ActionDelete})
+			r.apps = append(r.apps, planning.Change{App: name, Action: planning.ActionDelete})
 			continue
 		}
 		if kept.Rollout.Open() {
@@ -73,7 +74,7 @@ func restoring(have, from *spec.Cluster) Plan {
 		app.Standing = spec.Standing{Modified: old.Modified, Learned: old.Learned}
 		app.Order = app.Order.Lasting()
 		r.want[name] = app
-		p := rollout.Compare(old, app)
+		p := planning.Compare(old, app)
 		if !known && !app.Bundle.IsZero() { // its keys would fill the screen
 			p.Differences = nil
 		}
@@ -101,7 +102,7 @@ func (r *Plan) text() string {
 	for _, note := range r.notes {
 		b.WriteString(note + "\n")
 	}
-	b.WriteString(rollout.Describe(r.apps) + formatRecords(r.records))
+	b.WriteString(planning.Describe(r.apps) + formatRecords(r.records))
 	for _, key := range slices.Sorted(maps.Keys(r.settings)) {
 		to := r.settings[key]
 		if to == "" {
@@ -181,8 +182,8 @@ func NewPlan(ctx context.Context, client *api.Client, from *Snapshot, o Options)
 		app.Placed = servers.restoredState(app).Placed
 		saved = append(saved, app)
 	}
-	current := rollout.Cluster{Apps: maps.Collect(have.Apps.All()), Servers: status.Members, Data: projects.Data}
-	r.notes = append(r.notes, rollout.RestoreWarnings(current, saved)...)
+	current := planning.Cluster{Apps: maps.Collect(have.Apps.All()), Servers: status.Members, Data: projects.Data}
+	r.notes = append(r.notes, planning.RestoreWarnings(current, saved)...)
 	r.report("%s", strings.TrimSuffix(fromWhere(have, from.State)+r.text()+servers.formatSummary(from), "\n"))
 	return &r, nil
 }
@@ -238,7 +239,7 @@ func (r *Plan) listOutdated() (names []string) {
 			return p.Project == foldername.Of(app.Bundle.Project) && app.Bundle.Overlaps(p.Name) &&
 				(app.Placement.Total == 0 || c.Before.Placed[p.Node] > 0)
 		}
-		if c.Action == rollout.ActionNone && !app.Stopped && !app.Restart.Off && slices.ContainsFunc(r.arrived, hasArrived) {
+		if c.Action == planning.ActionNone && !app.Stopped && !app.Restart.Off && slices.ContainsFunc(r.arrived, hasArrived) {
 			names = append(names, c.App)
 		}
 	}
@@ -262,7 +263,7 @@ func (r *Plan) sendApp(ctx context.Context, client *api.Client, name string) (ap
 	if _, wanted := r.want[name]; !wanted {
 		return api.Ask(ctx, client, api.OpDelete, api.None{}, name)
 	}
-	old, want := r.apps[slices.IndexFunc(r.apps, func(c rollout.Change) bool { return c.App == name })].Before, r.want[name]
+	old, want := r.apps[slices.IndexFunc(r.apps, func(c planning.Change) bool { return c.App == name })].Before, r.want[name]
 	if err := r.checkFiles(r.saved[name], old.Name != "", r.from, r.servers); err != nil {
 		return api.Change{}, err
 	}
@@ -273,10 +274,10 @@ func (r *Plan) sendApp(ctx context.Context, client *api.Client, name string) (ap
 		old, want.Standing = spec.App{}, spec.Standing{}
 	}
 	request := api.StartRequest{App: want, Replace: old.Name != "", Restored: r.servers.restoredState(r.saved[name])}
-	changed, err := rollout.Put(ctx, client, old, request)
+	changed, err := planning.Put(ctx, client, old, request)
 	if api.IsUnknownField(err, "restored") {
 		request.Restored = nil
-		changed, err = rollout.Put(ctx, client, old, request)
+		changed, err = planning.Put(ctx, client, old, request)
 	}
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)

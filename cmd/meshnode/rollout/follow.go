@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -67,7 +68,7 @@ func (w *watcher) reportDeployment(d api.Deployment) {
 func (r *Runner) resolveOutcome(ctx context.Context, d api.Deployment, name string, watchErr error) (Outcome, error) {
 	i := slices.IndexFunc(d.Apps, func(a api.DeploymentItem) bool { return a.App == name })
 	if i < 0 && watchErr == nil {
-		return r.awaitChange(ctx, name, api.Change{Release: r.before[name].Release}, ErrUnchanged)
+		return r.awaitChange(ctx, name, api.Change{Release: r.before[name].Release}, planning.ErrUnchanged)
 	} else if i < 0 {
 		return Outcome{App: name, Outcome: Unchanged, Release: r.before[name].Release}, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -58,9 +59,6 @@ type Operation struct {
 	IsRollback bool
 }
 
-// ErrUnchanged reports that an app needed no change.
-var ErrUnchanged = errors.New("unchanged")
-
 // Outcomes returns the results so far, and the Observer's error if it stopped the run.
 func (r *Runner) Outcomes() ([]Outcome, error) {
 	return append([]Outcome{}, r.outcomes...), r.observerErr
@@ -72,18 +70,18 @@ func (r *Runner) Succeeded() bool {
 }
 
 // Apply executes a plan.
-func (r *Runner) Apply(ctx context.Context, p Plan) {
+func (r *Runner) Apply(ctx context.Context, p planning.Plan) {
 	r.before = api.Apps{}
 	for _, c := range p.Changes {
 		r.before[c.App] = c.Before
 	}
-	if !p.needsDeployment(r.Detach) || !r.runDeployment(ctx, p) {
-		r.ApplyEach(ctx, p.Names(), Operation{Send: p.sendSingleChange})
+	if !p.NeedsDeployment(r.Detach) || !r.runDeployment(ctx, p) {
+		r.ApplyEach(ctx, p.Names(), Operation{Send: p.SendSingleChange})
 	}
 }
 
 // runDeployment has the leader execute p. It returns false if a server is too old and the caller should send per-app requests.
-func (r *Runner) runDeployment(ctx context.Context, p Plan) bool {
+func (r *Runner) runDeployment(ctx context.Context, p planning.Plan) bool {
 	req := p.Request()
 	req.Parallel, req.Settle = r.Parallel, r.Settle.Seconds()
 	if r.Detach {
@@ -95,23 +93,23 @@ func (r *Runner) runDeployment(ctx context.Context, p Plan) bool {
 	for _, app := range req.Apps {
 		r.setGoal(app.Name, api.GoalOf(app))
 	}
-	parts := splitBySize(req.Apps)
+	parts := planning.SplitBySize(req.Apps)
 	if len(parts) > 1 && req.Project != "" {
 		r.notef("warning: too many apps for one deployment; they are split into %d deployments, which roll back separately", len(parts))
 	}
 	for i, part := range parts {
 		req.Apps = part
-		d, err := sendWithRebase(ctx, r.Client, part, r.before, func() (api.Deployment, error) {
+		d, err := planning.SendWithRebase(ctx, r.Client, part, r.before, func() (api.Deployment, error) {
 			return api.Ask(ctx, r.Client, api.OpDeploy, req)
 		})
-		if api.IsOutdated(err) && i == 0 && p.canApplySeparately() {
+		if api.IsOutdated(err) && i == 0 && p.CanApplySeparately() {
 			r.grace = 0
 			return false
 		} else if err != nil {
 			r.failAll(ctx, spec.NamesOf(part), err)
 			break
 		}
-		if r.followDeployment(ctx, d, spec.NamesOf(part)); !r.Succeeded() && (p.Project != "" || p.hasStep()) || ctx.Err() != nil {
+		if r.followDeployment(ctx, d, spec.NamesOf(part)); !r.Succeeded() && (p.Project != "" || p.HasStep()) || ctx.Err() != nil {
 			break
 		}
 	}
@@ -142,7 +140,7 @@ func (r *Runner) CheckRunning(ctx context.Context, app spec.App) bool {
 	if r.observerErr != nil || ctx.Err() != nil {
 		return false
 	}
-	o, err := r.awaitChange(ctx, app.Name, api.Change{Release: app.Release, Goal: api.GoalStarted}, ErrUnchanged)
+	o, err := r.awaitChange(ctx, app.Name, api.Change{Release: app.Release, Goal: api.GoalStarted}, planning.ErrUnchanged)
 	if err != nil {
 		r.recordOutcome(o, err)
 	}
@@ -182,7 +180,7 @@ func (r *Runner) awaitChange(ctx context.Context, name string, changed api.Chang
 	r.setGoal(name, cmp.Or(changed.Goal, r.goals[name]))
 	o := Outcome{App: name, Outcome: Failed}
 	switch {
-	case errors.Is(err, ErrUnchanged):
+	case errors.Is(err, planning.ErrUnchanged):
 		o.Outcome, o.Release = Unchanged, changed.Release
 		return r.checkUnchanged(ctx, o)
 	case err != nil && ctx.Err() != nil:

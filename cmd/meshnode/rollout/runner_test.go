@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
+	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -88,7 +89,7 @@ func TestPortionsFitIntoOneCommand(t *testing.T) {
 		want []int
 	}{{make([]spec.App, spec.MaxItems+1), []int{spec.MaxItems, 1}}, {slices.Repeat([]spec.App{large}, 5), []int{2, 2, 1}}} {
 		var got []int
-		for _, part := range splitBySize(c.apps) {
+		for _, part := range planning.SplitBySize(c.apps) {
 			got = append(got, len(part))
 		}
 		if !slices.Equal(got, c.want) {

@@ -149,7 +149,7 @@ REVOKE it;
 $$; end $f$;
 create rule twice as on update to "Two Words".notes do also (select 1; select 2);
 create materialized view sizes as select length(body) from "Two Words".notes;
-create extension unaccent; create function plain(text) returns text language sql immutable as 'select unaccent($1)';
+create extension unaccent; create function plain(text) returns text language sql immutable as 'select public.unaccent($1)';
 create table names as select 'é' as name; create index on names (plain(name)); create materialized view everyone as table names;
 alter table names enable row level security, force row level security; create policy visible on names using (true);
 select lo_from_bytea(4242, 'large');

@@ -1,4 +1,4 @@
-package rollout
+package planning
 
 import (
 	"meshnode/node/api"
@@ -141,8 +141,8 @@ func (p Plan) Summary() string {
 	return Describe(shown)
 }
 
-// hasStep reports whether the plan has a step to wait for or record. An app that has opened ports itself (Learned) is not a step.
-func (p Plan) hasStep() bool {
+// HasStep reports whether the plan has a step to wait for or record. An app that has opened ports itself (Learned) is not a step.
+func (p Plan) HasStep() bool {
 	for i, c := range p.Changes {
 		if c.Want.LooksLikeStep() && len(c.Before.Learned) == 0 && p.mayBeStep(i) {
 			return true
@@ -157,12 +157,12 @@ func (p Plan) mayBeStep(i int) bool {
 	return i < len(p.Changes)-1 || !c.Before.Step.IsZero() || i > 0 && c.Want.Placement.Total == 1
 }
 
-// needsDeployment reports whether the leader must execute the plan. A deployment locks its apps, so it is avoided where possible.
-func (p Plan) needsDeployment(detach bool) bool {
-	return p.Grouping == AsOneUnit || p.Grouping == InOrder && (p.hasStep() || !detach && len(p.Changes) > 1)
+// NeedsDeployment reports whether the leader must execute the plan. A deployment locks its apps, so it is avoided where possible.
+func (p Plan) NeedsDeployment(detach bool) bool {
+	return p.Grouping == AsOneUnit || p.Grouping == InOrder && (p.HasStep() || !detach && len(p.Changes) > 1)
 }
 
-// canApplySeparately reports whether per-app requests give the same result, as a fallback for servers too old for deployments.
-func (p Plan) canApplySeparately() bool {
-	return !p.hasStep() && (p.Project == "" || len(p.Changes) == 1 && !p.Changes[0].Want.IsStaged())
+// CanApplySeparately reports whether per-app requests give the same result, as a fallback for servers too old for deployments.
+func (p Plan) CanApplySeparately() bool {
+	return !p.HasStep() && (p.Project == "" || len(p.Changes) == 1 && !p.Changes[0].Want.IsStaged())
 }

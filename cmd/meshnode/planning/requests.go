@@ -1,4 +1,4 @@
-package rollout
+package planning
 
 import (
 	"context"
@@ -8,6 +8,9 @@ import (
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
+
+// ErrUnchanged reports that an app needed no change.
+var ErrUnchanged = errors.New("unchanged")
 
 // Request returns the deployment request for the plan.
 func (p Plan) Request() api.DeployRequest {
@@ -30,7 +33,8 @@ func (p Plan) withOrder(app spec.App) spec.App {
 	return app
 }
 
-func (p Plan) sendSingleChange(ctx context.Context, client *api.Client, name string) (changed api.Change, err error) {
+// SendSingleChange sends the change of one app.
+func (p Plan) SendSingleChange(ctx context.Context, client *api.Client, name string) (changed api.Change, err error) {
 	c := p.Find(name)
 	switch {
 	case c.Action != ActionNone || p.Grouping == AsOneUnit && !c.Before.SameSettings(c.Want):
@@ -54,15 +58,15 @@ func (p Plan) sendSingleChange(ctx context.Context, client *api.Client, name str
 // Put creates or updates one app. old is the version that the request is based on.
 func Put(ctx context.Context, client *api.Client, old spec.App, r api.StartRequest) (api.Change, error) {
 	apps := []spec.App{r.App}
-	return sendWithRebase(ctx, client, apps, api.Apps{old.Name: old}, func() (api.Change, error) {
+	return SendWithRebase(ctx, client, apps, api.Apps{old.Name: old}, func() (api.Change, error) {
 		r.App = apps[0]
 		return api.Ask(ctx, client, api.OpStart, r)
 	})
 }
 
-// sendWithRebase calls send and retries after version conflicts, updating apps in place. Servers update an app's bookkeeping, such as its
+// SendWithRebase calls send and retries after version conflicts, updating apps in place. Servers update an app's bookkeeping, such as its
 // listen addresses, at any time; only a change by another operator is a real conflict.
-func sendWithRebase[T any](ctx context.Context, client *api.Client, apps []spec.App, before api.Apps, send func() (T, error)) (T, error) {
+func SendWithRebase[T any](ctx context.Context, client *api.Client, apps []spec.App, before api.Apps, send func() (T, error)) (T, error) {
 	for {
 		resp, err := send()
 		if api.CodeOf(err) != api.CodeConflict || !rebaseApps(ctx, client, apps, before) {
@@ -88,8 +92,8 @@ func rebaseApps(ctx context.Context, client *api.Client, apps []spec.App, before
 	return changed
 }
 
-// splitBySize divides apps into deployments that each fit into one Raft command.
-func splitBySize(apps []spec.App) (parts [][]spec.App) {
+// SplitBySize divides apps into deployments that each fit into one Raft command.
+func SplitBySize(apps []spec.App) (parts [][]spec.App) {
 	const maxBytes = 320 << 10 // leaves room for encryption and defaults
 	size := 0
 	for _, app := range apps {
