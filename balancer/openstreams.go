@@ -325,6 +325,7 @@ func (p *Picker) HasSubscribers(worker string, now time.Time) bool {
 		return false
 	}
 	set := &w.streams
-	set.hasSubscribers = set.hasSubscribers || slices.ContainsFunc(set.open, func(s *Stream) bool { return now.Sub(s.info.Now) > longestAnswer })
+	set.hasSubscribers = set.hasSubscribers ||
+		slices.ContainsFunc(set.open, func(s *Stream) bool { return now.Sub(s.info.Now) > longestAnswer })
 	return set.hasSubscribers
 }

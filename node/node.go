@@ -281,7 +281,8 @@ func (n *Node) openPlane(ctx context.Context) error {
 		IsListenerUnused: func(ctx context.Context, app, key string) bool { return n.control.IsListenerUnused(ctx, app, key) },
 		CookieKeys:       n.joiner.Keys.CookieKeys,
 		Deployed: dataplane.Deployed{ResolvePaths: files.ResolvePaths, LookupUser: files.Data.PrepareRights, Assets: kept,
-			FindUser: func(app spec.App) (*rights.User, error) { return supervisor.LookupRights(files.Data.AccountOf(app)) }}, Files: files.Data,
+			FindUser: func(app spec.App) (*rights.User, error) { return supervisor.LookupRights(files.Data.AccountOf(app)) }},
+		Files:     files.Data,
 		Primaries: board,
 		TLS: dataplane.TLS{Handshake: n.handshake, ServerName: certs.SniffServerName, HasCertificate: n.certs.HasCertificate,
 			Challenge: n.certs.Challenge}, Logger: n.log, Metrics: n.tele.Metrics})

@@ -38,7 +38,7 @@ type Database struct {
 	App      string         `json:"app"`                // the service that offers it on every server
 	Port     int            `json:"port"`               // on 127.0.0.1 of every server
 	Node     string         `json:"node"`               // the server with its data, or the last primary
-	State    string         `json:"state"`              // `up`, `down`, `incomplete` until `db create` has finished, or `lost` with its server
+	State    string         `json:"state"`              // `up`, `down`, `incomplete` until `db create` ends, or `lost` with its server
 	Bytes    uint64         `json:"bytes"`              // its size, if it is up
 	Backups  []DatabaseCopy `json:"backups"`            // proven by a trial restore; newest first
 	Unproven []DatabaseCopy `json:"unproven,omitempty"` // whole dumps without a passed trial; newest first

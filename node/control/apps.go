@@ -295,7 +295,8 @@ func (c *appController) handleScale(ctx context.Context, r api.Request, in api.S
 		if a.Placement.Total > 0 || total > 0 && in.Workers != "max" {
 			n, err := parseWorkerCount(total, in.Workers)
 			if err == nil && n == 0 {
-				err = api.Errorf(api.CodeInvalid, "give a number, +n or -n, or run: meshnode change "+api.ShellQuote(r.App)+" -total= -i max",
+				err = api.Errorf(api.CodeInvalid,
+					"give a number, +n or -n, or run: meshnode change "+api.ShellQuote(r.App)+" -total= -i max",
 					"%s has %d workers in the whole cluster, so it cannot have one per CPU core", r.App, total)
 			}
 			a.Placement.Total = n

@@ -78,7 +78,8 @@ func describeConflicts(app spec.App, conflicts []spec.Clue, hasSiblings bool) Me
 	case slices.ContainsFunc(conflicts, isOnDisk) && len(app.Placement.Nodes) != 1:
 		other = "run one worker with all its files: meshnode data move " + api.ShellQuote(app.Name)
 	}
-	return Message{What: fmt.Sprintf("%s may not work with several workers, because %s", app.Name, reason), Remedy: remedy + ", or " + other}
+	return Message{What: fmt.Sprintf("%s may not work with several workers, because %s", app.Name, reason),
+		Remedy: remedy + ", or " + other}
 }
 
 // MayWriteFiles reports whether any clue speaks of an app's disk.

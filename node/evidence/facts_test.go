@@ -62,7 +62,8 @@ func TestFirstWorkerDecidesTheStep(t *testing.T) {
 			step = "none"
 		}
 		hasData := len(data) > 0 || tt.seen.Database != ""
-		if step != tt.step || !strings.Contains(fmt.Sprint(m), tt.says) || MayOverlap(app) != tt.overlaps || app.Placement.Pinned != hasData {
+		if step != tt.step || !strings.Contains(fmt.Sprint(m), tt.says) || MayOverlap(app) != tt.overlaps ||
+			app.Placement.Pinned != hasData {
 			t.Errorf("%s with %+v: %+v, %+v, overlaps: %t", tt.packages, tt.seen, m, app.Placement, MayOverlap(app))
 		}
 	}

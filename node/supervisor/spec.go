@@ -283,7 +283,8 @@ type Status struct {
 	Restarts  int       `json:"Restarts"`  // Restarts counts starts after an unexpected end, and replacements that were not asked for.
 	StartedAt time.Time `json:"StartedAt"`
 	Busy      Busy      `json:"Busy"`
-	// StoppedFor is the last release for which the serving worker had to stop first, and CutFor the last for which it still had clients then.
+	// StoppedFor is the last release for which the serving worker had to stop first, and CutFor the last for which it still
+	// had clients then.
 	StoppedFor uint64 `json:"StoppedFor,omitempty"`
 	CutFor     uint64 `json:"-"`
 	Trouble

@@ -28,7 +28,8 @@ func (d *dbCommand) create(ctx context.Context) error {
 		return err
 	}
 	for _, app := range d.folder.Apps {
-		if !app.Step.IsZero() && before.State == api.DatabaseIncomplete && before.Engine == spec.Postgres && !app.SetsVariable("DATABASE_URL") {
+		if !app.Step.IsZero() && before.State == api.DatabaseIncomplete && before.Engine == spec.Postgres &&
+			!app.SetsVariable("DATABASE_URL") {
 			d.c.say("the database is empty; if %s is its migration, run: meshnode reload %s", app.Name, api.ShellQuote(app.Name))
 		}
 	}

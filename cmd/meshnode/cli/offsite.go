@@ -88,7 +88,8 @@ func (s *snapshotFlags) recoverDatabases(ctx context.Context, c *console, saved 
 	}
 	for _, was := range saved.Apps.All() {
 		id, isDatabase := spec.ParseDatabaseID(was.Env[spec.DatabaseMark])
-		if !isDatabase || slices.ContainsFunc(all, func(d api.Database) bool { return d.DatabaseID == id && d.State != api.DatabaseIncomplete }) {
+		if !isDatabase || slices.ContainsFunc(all,
+			func(d api.Database) bool { return d.DatabaseID == id && d.State != api.DatabaseIncomplete }) {
 			continue
 		}
 		failure := s.recoverDeleted(ctx, c, id, was)

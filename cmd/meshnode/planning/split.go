@@ -28,7 +28,8 @@ func (p Plan) checkSplit(old, app spec.App) error {
 	exclusive := evidence.FindExclusiveData(app, data)
 	hasSeveral := app.Workers != 1 || app.Placement.Total > 1 || len(servers) > 1
 	if exclusive != "" && old.Placement.IsSingle() && hasSeveral {
-		return api.Errorf(api.CodeConflict, "see: meshnode describe "+api.ShellQuote(app.Name)+"; if its processes can share that: -split-data",
+		return api.Errorf(api.CodeConflict,
+			"see: meshnode describe "+api.ShellQuote(app.Name)+"; if its processes can share that: -split-data",
 			"nothing was changed: several workers of %s would overwrite each other's data (%s)", app.Name, exclusive)
 	}
 	return nil

@@ -35,7 +35,8 @@ func TestKnownDataIsNotSplit(t *testing.T) {
 		old.Bundle, old.Project = spec.Bundle{Name: "files", Project: "shop", SharedPaths: []string{"data"}}, "shop"
 		app := old.Clone()
 		old.Placement, old.Placed, app.Placement = tt.from, map[string]int{"a": 1}, tt.to
-		current := Cluster{Apps: api.Apps{"shop": old}, Servers: []api.MemberStatus{{Node: "a", Status: "alive"}, {Node: "b", Status: "alive"}},
+		current := Cluster{Apps: api.Apps{"shop": old},
+			Servers:  []api.MemberStatus{{Node: "a", Status: "alive"}, {Node: "b", Status: "alive"}},
 			Projects: []api.Project{{Name: "shop", Apps: []api.Outline{{Name: cmp.Or(tt.sibling, "shop")}}}}}
 		for node := range strings.FieldsSeq(tt.holders) {
 			current.Data = current.Data.With("shop", node, []string{tt.path})

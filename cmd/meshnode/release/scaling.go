@@ -142,7 +142,8 @@ func (c Caller) WarnOfState(ctx context.Context, app, old spec.App, getsSiblings
 	hasSiblings := slices.ContainsFunc(status.Apps, func(a api.AppStatus) bool {
 		return a.App != app.Name && a.Project == app.ProjectName()
 	})
-	c.logMessage("warning: ", evidence.DescribeConflict(app, old, len(planning.FindHosts(status.Members, app)), getsSiblings || hasSiblings))
+	c.logMessage("warning: ",
+		evidence.DescribeConflict(app, old, len(planning.FindHosts(status.Members, app)), getsSiblings || hasSiblings))
 }
 
 func (c Caller) logMessage(prefix string, m evidence.Message) {

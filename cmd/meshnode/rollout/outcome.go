@@ -101,7 +101,8 @@ func outcomeFromRefusal(o Outcome, failing []string) (Outcome, error) {
 	}
 	text := fmt.Sprintf("%s: release %d is refused, release %d goes on everywhere (%s)", o.App, o.Refused.Release, o.Refused.Kept, reason)
 	if slices.ContainsFunc(o.Nodes, func(n api.NodeProgress) bool { return n.StoppedFor >= o.Refused.Release }) {
-		text = fmt.Sprintf("%s: release %d is refused (%s); release %d had to stop for it, and runs again", o.App, o.Refused.Release, reason,
+		text = fmt.Sprintf("%s: release %d is refused (%s); release %d had to stop for it, and runs again", o.App, o.Refused.Release,
+			reason,
 			o.Refused.Kept)
 	}
 	if o.Refused.IsJob {

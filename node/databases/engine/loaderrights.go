@@ -186,7 +186,8 @@ func (l *loader) forceRowSecurity(ctx context.Context, tables []string) error {
 	}
 	if len(forced) > 0 {
 		l.Report(fmt.Sprintf("row security now binds the app, although it owns %.300s: it reads and writes only what their "+
-			"policies allow; for a table whose policies were not meant for it: alter table NAME no force row level security", strings.Join(forced, ", ")))
+			"policies allow; for a table whose policies were not meant for it: alter table NAME no force row level security",
+			strings.Join(forced, ", ")))
 	}
 	return nil
 }

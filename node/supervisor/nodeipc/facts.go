@@ -29,7 +29,8 @@ func (f *Family) Facts() (sum Facts) {
 		if facts.At.IsZero() {
 			continue
 		}
-		sum = Facts{Packages: slices.Concat(sum.Packages, facts.Packages), IsCommonJS: facts.IsCommonJS && (sum.IsCommonJS || sum.At.IsZero()),
+		sum = Facts{Packages: slices.Concat(sum.Packages, facts.Packages),
+			IsCommonJS:      facts.IsCommonJS && (sum.IsCommonJS || sum.At.IsZero()),
 			TakesWebSockets: sum.TakesWebSockets || facts.TakesWebSockets, HasBroker: sum.HasBroker || facts.HasBroker, At: facts.At}
 	}
 	return sum

@@ -52,7 +52,8 @@ func (d *Store) CheckOverlap(app spec.App) Overlap {
 		}
 	}
 	stopsFirst := isExclusive || awaitsMove
-	return Overlap{StopsFirst: stopsFirst, ChangesFolder: stopsFirst && last.Folder != d.ReleaseDir(app), AwaitsMove: awaitsMove && !isExclusive}
+	return Overlap{StopsFirst: stopsFirst, ChangesFolder: stopsFirst && last.Folder != d.ReleaseDir(app),
+		AwaitsMove: awaitsMove && !isExclusive}
 }
 
 // hasPrivateData is for an app with one worker, which has never shown that it can share a file: it may lock it, or hold it in memory.

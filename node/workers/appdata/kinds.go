@@ -128,9 +128,10 @@ func (d *Store) classifyKept(dir, name string, state sharedState) api.FileKind {
 	return classifyData(dir, name, NewBaseline(state.seeded, ""))
 }
 
-var dataVariableRE = regexp.MustCompile(`(^|_)(UPLOADS?|MEDIA|STORAGE|DATA|FILES|DB|DATABASE|SQLITE)(_(DIR|PATH|FOLDER|FILE|ROOT|URL|LOCATION))?$`)
+var dataVariableRE = regexp.MustCompile(`(^|_)(UPLOADS?|MEDIA|STORAGE|DATA|FILES|DB|DATABASE|SQLITE)` +
+	`(_(DIR|PATH|FOLDER|FILE|ROOT|URL|LOCATION))?$`)
 
-// FindNamedData returns a file, or a folder with files, on this server's own disks that one of an app's variables names for its data, or "".
+// FindNamedData returns a file, or a folder with files, on this server's own disks that a variable of an app names for its data, or "".
 func FindNamedData(app spec.App) string {
 	for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 		value := strings.TrimPrefix(app.Env[name], "file:")

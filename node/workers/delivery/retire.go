@@ -170,7 +170,8 @@ func (gc *collector) acquireDonors(project, running string) (donors []bundle.Don
 			continue
 		}
 		gc.donors[dir] = true
-		retired := bundle.Donor{Dir: dir + appdata.RetiredSuffix, Manifest: gc.Data.ParallelPath(dir, appdata.ManifestsFolder), Disposable: true}
+		retired := bundle.Donor{Dir: dir + appdata.RetiredSuffix, Manifest: gc.Data.ParallelPath(dir, appdata.ManifestsFolder),
+			Disposable: true}
 		return append(donors, retired), func() {
 			gc.collectMu.Lock()
 			defer gc.collectMu.Unlock()
