@@ -6,6 +6,7 @@ cd "$2"
 hostname "$3"
 mkdir -p work root
 mount -n -t overlay -o "lowerdir=$1,upperdir=changes,workdir=work" overlay root
+[ ! -e data.img ] || mount -n -o loop,X-mount.mkdir data.img root/var/lib/meshnode-db
 cd root
 echo "$3" >etc/hostname
 cp /etc/hosts etc/hosts

@@ -15,6 +15,9 @@ import (
 // FailoverLimit is how long writes may fail after the loss of the primary.
 const FailoverLimit = 45 * time.Second
 
+// DiskFailoverLimit is the same for a disk that hangs or is full.
+const DiskFailoverLimit = time.Minute
+
 // LedgerApp stores the number in the path. A sequence would hide a loss, because a new primary gives the lost numbers out again.
 const LedgerApp = `const pool = new (require('pg').Pool)({ connectionString: process.env.DATABASE_URL, maxUses: 60 })
 pool.on('error', () => {})

@@ -66,6 +66,17 @@ var (
 // Boot starts the laptop, the CA and three servers with that disk.
 func Boot(t *testing.T, disk string) *World {
 	t.Helper()
+	return boot(t, disk, false)
+}
+
+// BootWithDataDisks is Boot for servers that keep their databases on a disk of 2 GiB, which can hang and fill.
+func BootWithDataDisks(t *testing.T, disk string) *World {
+	t.Helper()
+	return boot(t, disk, true)
+}
+
+func boot(t *testing.T, disk string, hasDataDisks bool) *World {
+	t.Helper()
 	lab.NeedNode(t)
 	l := lab.New(t, Servers)
 	_, err := exec.LookPath("debootstrap")
@@ -84,6 +95,9 @@ func Boot(t *testing.T, disk string) *World {
 	fixture.RunShell(t, w.Dir, "ssh-keygen -q -t ed25519 -N '' -f id; cp -r "+disks+"/npm .")
 	_, w.caCert = suite.StartAuthority(t, w.CA, nil, 90*24*time.Hour)
 	for i := 1; i <= Servers; i++ {
+		if hasDataDisks {
+			fixture.RunShell(t, fixture.Mkdir(t, fmt.Sprint(w.Dir, "/server", i-1)), "truncate -s 2G data.img; mkfs.ext4 -qF -m 0 data.img")
+		}
 		w.BootServer(i)
 	}
 	w.startShell(laptop)

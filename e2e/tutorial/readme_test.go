@@ -1,6 +1,7 @@
 package tutorial
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -11,7 +12,7 @@ import (
 )
 
 func TestReadme(t *testing.T) {
-	w := machines.Boot(t, machines.DiskWithNode)
+	w := machines.BootWithDataDisks(t, machines.DiskWithNode)
 	t.Cleanup(func() {
 		if t.Failed() {
 			w.LogJournals()
@@ -38,12 +39,35 @@ func TestReadme(t *testing.T) {
 	w.Show("meshnode db restore -yes latest && "+order+"/-3 && "+listOrders, "^-3,-1$")
 
 	ledger := w.StartLedger()
-	w.Show("meshnode db replicate", "survives the loss of any server")
+	w.Show("meshnode db replicate", "^PostgreSQL survives the loss of any server", "^shop: without .* plain A records")
 	primary := w.AwaitProtected()
 	ledger.ExpectRecovery("db replicate", 0, machines.FailoverLimit)
+	w.Must("meshnode events >~/events && ! grep 'shop-postgres is down' ~/events")
+	primary = expectHalfFailuresSurvived(w, ledger, primary)
 	w.CutPower(primary)
 	ledger.ExpectRecovery("a power cut of the primary", primary, machines.FailoverLimit)
 	w.Show(listOrders, "^-3,-1$")
+}
+
+// expectHalfFailuresSurvived returns the last primary.
+func expectHalfFailuresSurvived(w *machines.World, ledger *machines.Ledger, primary int) int {
+	open := w.BlockReplicaPorts(primary%machines.Servers+1, (primary+1)%machines.Servers+1)
+	w.Await("meshnode status -json | grep 'port 2543. of web-. does not answer'")
+	open()
+	w.AwaitProtected()
+
+	free := w.FillDisk(primary, 0)
+	w.Await(fmt.Sprintf("meshnode events | grep 'has changed from web-%d'", primary))
+	ledger.ExpectRecovery("a full disk", 0, machines.DiskFailoverLimit)
+	free()
+	primary = w.AwaitProtected()
+
+	thaw := w.FreezeDisk(primary)
+	ledger.ExpectRecovery("a hung disk", 0, machines.DiskFailoverLimit)
+	thaw()
+	primary = w.AwaitProtected()
+	ledger.ExpectRecovery("its return", 0, machines.FailoverLimit)
+	return primary
 }
 
 // The unit of DatabasesRelease has User=root, with which systemd 255 and newer do not let the node change to another user.

@@ -105,9 +105,10 @@ func (d Deployment) filled() Deployment {
 
 // Membership is an app's project and its role there.
 type Membership struct {
-	Project  string   `json:"project,omitempty"`  // the project that it was deployed with
-	URLs     []string `json:"urls,omitempty"`     // the URLs of its site
-	Step     string   `json:"step,omitempty"`     // for a step: `running`, `done`, `failed` or `skipped`
-	Main     bool     `json:"main,omitempty"`     // its name also stands for its project, in `rollback` and `change`
-	Database bool     `json:"database,omitempty"` // it leads to a database of `meshnode db`
+	Project    string   `json:"project,omitempty"`    // the project that it was deployed with
+	URLs       []string `json:"urls,omitempty"`       // the URLs of its site
+	Step       string   `json:"step,omitempty"`       // for a step: `running`, `done`, `failed` or `skipped`
+	Main       bool     `json:"main,omitempty"`       // its name also stands for its project, in `rollback` and `change`
+	Database   bool     `json:"database,omitempty"`   // it leads to a database of `meshnode db`
+	Replicated bool     `json:"replicated,omitempty"` // that database is in the PostgreSQL of `db replicate`
 }

@@ -156,5 +156,7 @@ type LocalInsights struct {
 	// FirstSeen has the findings by their Key, from the server that watches them.
 	FirstSeen map[string]time.Time `json:"first_seen,omitempty"`
 	Replica   *LocalReplica        `json:"replica,omitempty"`
-	Usage     *LocalUsage          `json:"usage,omitempty"` // nil = an older release, which does not tell
+	// Restarting are the units of databases whose planned restart has just begun.
+	Restarting []string    `json:"restarting,omitempty"`
+	Usage      *LocalUsage `json:"usage,omitempty"` // nil = an older release, which does not tell
 }

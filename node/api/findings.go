@@ -16,6 +16,7 @@ type Warning struct {
 	Standby bool   `json:"standby,omitempty"` // all workers of the app are on standby, and get no connections
 	Exposed bool   `json:"exposed,omitempty"` // the app's program opens a service port to the network by itself
 
+	Title    string    `json:"title,omitempty"`    // a few words for a heading
 	Code     string    `json:"code,omitempty"`     // its kind, one of the [codes](monitoring.md#codes)
 	Severity string    `json:"severity,omitempty"` // `critical`, `warning` or `note`
 	Subject  string    `json:"subject,omitempty"`  // the server, host, address, operator or route that it concerns

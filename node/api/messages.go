@@ -20,10 +20,11 @@ type Status struct {
 	Settings  map[string]string `json:"settings"`            // the cluster's settings, defaults included
 	Addresses []AddressStatus   `json:"addresses,omitempty"` // the floating addresses
 
-	Deployments []Deployment `json:"deployments,omitempty"` // those that are under way
-	Capacity    *Capacity    `json:"capacity,omitempty"`    // missing if no server takes workers
-	Node        string       `json:"node,omitempty"`        // the node that answered
-	Replication *Replication `json:"replication,omitempty"` // after `db replicate`
+	Deployments []Deployment  `json:"deployments,omitempty"` // those that are under way
+	Capacity    *Capacity     `json:"capacity,omitempty"`    // missing if no server takes workers
+	Node        string        `json:"node,omitempty"`        // the node that answered
+	Replication *Replication  `json:"replication,omitempty"` // after `db replicate`
+	Projects    []ProjectRisk `json:"projects,omitempty"`    // sorted by project; only with several servers
 }
 
 // MemberStatus is one server as seen by the node that answers.

@@ -65,13 +65,28 @@ type LocalReplica struct {
 	Timeline      int               `json:"timeline"`
 	Lags          map[string]uint64 `json:"lags"` // of the standbys that follow it, by ReplicaMember.Name
 	Problem       string            `json:"problem"`
+	IsFull        bool              `json:"full,omitempty"` // that is its only problem
+	// Blocked has, by node, the first port of another member that it does not reach.
+	Blocked map[string]uint16 `json:"blocked,omitempty"`
 }
 
 // Replication is the state of the PostgreSQL of `db replicate`.
 type Replication struct {
-	Primary  string    `json:"primary"`  // its server; empty while there is none
-	Survives bool      `json:"survives"` // any one more server may fail
-	Members  []Replica `json:"members"`  // sorted by node
+	Primary  string    `json:"primary"`           // its server; empty while there is none
+	Survives bool      `json:"survives"`          // any one more server may fail
+	Members  []Replica `json:"members"`           // sorted by node
+	Verdict  string    `json:"verdict,omitempty"` // continues a sentence about PostgreSQL
+}
+
+// Judge returns the Verdict, which an older server does not send.
+func (r *Replication) Judge() string {
+	switch {
+	case r.Survives:
+		return "survives the loss of any server"
+	case r.Primary == "":
+		return "has no primary"
+	}
+	return "would not survive one more failure"
 }
 
 // Replica is one server of a replicated PostgreSQL.
@@ -80,6 +95,8 @@ type Replica struct {
 	Role    string `json:"role"`              // `primary`, `standby`, `waiting` for a primary to follow, or `down`
 	Lag     uint64 `json:"lag_bytes"`         // the changes that a standby has yet to apply
 	Problem string `json:"problem,omitempty"` // why it could not help in a failover
+	Misses  string `json:"misses,omitempty"`  // the member that it does not reach, if that is its problem
+	IsFull  bool   `json:"full,omitempty"`    // its only problem is a full disk
 }
 
 // Values of Replica.Role.
@@ -97,7 +114,9 @@ func (r *Replication) Has(node string) bool {
 
 // HasProblem reports whether a node is a member that could not help in a failover. r may be nil.
 func (r *Replication) HasProblem(node string) bool {
-	return r != nil && slices.ContainsFunc(r.Members, func(m Replica) bool { return m.Node == node && m.Problem != "" })
+	return r != nil && slices.ContainsFunc(r.Members, func(m Replica) bool {
+		return m.Node == node && m.Problem != "" && (m.Misses == "" || m.Role == ReplicaWaiting) || m.Misses == node
+	})
 }
 
 // DescribeProblems returns the problems of all members but one, which may be "".
@@ -113,7 +132,15 @@ func (r *Replication) DescribeProblems(except string) string {
 
 // CheckSpare returns an error if PostgreSQL cannot do without a server that is still part of it. r may be nil.
 func (r *Replication) CheckSpare(node string) error {
-	if !r.Has(node) || len(r.Members) > 1 && r.DescribeProblems(node) == "" {
+	if !r.Has(node) {
+		return nil
+	}
+	// Disks of one size fill together, and the way out is to replace them one by one.
+	isFull := slices.ContainsFunc(r.Members, func(m Replica) bool { return m.Node == node && m.IsFull })
+	isNeeded := slices.ContainsFunc(r.Members, func(m Replica) bool {
+		return m.Node != node && m.Problem != "" && m.Misses != node && (!isFull || !m.IsFull)
+	})
+	if len(r.Members) > 1 && !isNeeded {
 		return nil
 	}
 	return fmt.Errorf("PostgreSQL cannot do without %s, because %s; repair that first, with no further flags: meshnode db replicate",

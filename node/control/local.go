@@ -74,18 +74,23 @@ func (c *localController) buildStatus(scope api.Scope) api.LocalStatus {
 		out.Data = c.opts.Workers.Data.WrittenPaths()
 	}
 	out.Observed = c.observeWorkers(scope, allSlots) // after the scan
-	out.Addresses, out.OwnData, out.Replica = c.opts.Addresses(), c.listOwnData(scope), c.databases.ReportReplica()
+	out.Addresses, out.OwnData = c.opts.Addresses(), c.listOwnData(scope)
+	out.Replica, out.Restarting = c.databases.ReportReplica(), c.databases.ListRestarting()
 	if !scope.Brief {
-		out.Exits = slices.DeleteFunc(c.opts.Insights.exits.list(c.cluster.Node, state.Apps),
-			func(exit api.Exit) bool { return !scope.Has(exit.App) })
-		out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
-		out.Member.IPs, out.Runs = listOwnIPs(), c.listRuns(scope, byApp)
-		out.Member.Free = measureFreeResources(c.opts.Folder.Dir)
-		out.Warnings, out.Unreachable = c.collectWarnings(out, scope), c.plane.ListUnreachable(scope)
-		out.Traffic, out.FirstSeen = c.opts.Insights.Monitor.Traffic(scope), c.opts.Insights.Watcher.FirstSeen()
-		out.Usage, out.Stopped = c.opts.Insights.Monitor.Usage(), c.opts.Insights.Events.ListStopped()
+		c.addDetails(&out, scope, byApp)
 	}
 	return out
+}
+
+func (c *localController) addDetails(out *api.LocalStatus, scope api.Scope, byApp map[string][]supervisor.Status) {
+	out.Exits = slices.DeleteFunc(c.opts.Insights.exits.list(c.cluster.Node, c.cluster.State().Apps),
+		func(exit api.Exit) bool { return !scope.Has(exit.App) })
+	out.Listeners = slices.DeleteFunc(c.plane.Listeners(), func(l api.Listener) bool { return !scope.Has(l.App) })
+	out.Member.IPs, out.Runs = listOwnIPs(), c.listRuns(scope, byApp)
+	out.Member.Free = measureFreeResources(c.opts.Folder.Dir)
+	out.Warnings, out.Unreachable = c.collectWarnings(*out, scope), c.plane.ListUnreachable(scope)
+	out.Traffic, out.FirstSeen = c.opts.Insights.Monitor.Traffic(scope), c.opts.Insights.Watcher.FirstSeen()
+	out.Usage, out.Stopped = c.opts.Insights.Monitor.Usage(), c.opts.Insights.Events.ListStopped()
 }
 
 func (c *localController) memberStatus() api.MemberStatus {

@@ -76,7 +76,7 @@ func TestAppStatusAddsUpServers(t *testing.T) {
 			"a": {Progress: progress, Workers: []api.WorkerStatus{worker("web", "ready"), worker("other", "ready")}},
 			"b": {Progress: progress, Workers: []api.WorkerStatus{worker("web", api.WorkerStandby), worker("web", "starting")}},
 		}
-		got, _ := f.view.appStatus("web", f.view.gatherFacts(all), workersByApp(all)["web"])
+		got := f.view.appStatus("web", f.view.gatherFacts(all), workersByApp(all)["web"])
 		got.Listen, got.Membership = nil, api.Membership{}
 		equal(t, "status", got, api.AppStatus{App: "web", ID: f.app("web").Created, Namespace: "shop", Release: 1, Stopped: true,
 			Environment: "staging", Workers: 8, Ended: 10, Ready: 2, Restarts: 6, Connections: 30, Usage: api.Usage{Memory: 300}})
@@ -87,7 +87,7 @@ func TestClusterWarnings(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		status := api.Status{Cluster: "c", Members: []api.MemberStatus{{Node: "a", Status: "alive"}, {Node: "h2", Status: "alive"}}}
 		codes := func() (out []string) {
-			for _, w := range f.view.clusterWarnings(status, map[string]api.LocalStatus{"h2": {}}) {
+			for _, w := range judgeServers(f.view.collectFacts(status, map[string]api.LocalStatus{"h2": {}})) {
 				out = append(out, w.Code+"/"+w.Subject)
 			}
 			return out
@@ -133,9 +133,7 @@ func TestPlacementNeedsAFittingServer(t *testing.T) {
 func TestPlaceWarnings(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		assess := func() []api.Warning {
-			_, db := f.view.appStatus("db", f.view.gatherFacts(nil), nil)
-			_, edge := f.view.appStatus("edge", f.view.gatherFacts(nil), nil)
-			return append(db, edge...)
+			return judgeApps(f.view.collectFacts(api.Status{Apps: []api.AppStatus{{App: "db"}, {App: "edge"}}}, nil))
 		}
 		app := newApp("db", "one")
 		app.Placement = spec.Placement{Total: 3, Pinned: true}

@@ -16,6 +16,7 @@ import (
 	"meshnode/node/cluster/join"
 	"meshnode/node/monitor"
 	"meshnode/node/monitor/health"
+	"meshnode/node/workers/appdata"
 	"meshnode/store"
 	"meshnode/store/spec"
 )
@@ -25,6 +26,7 @@ type overview struct {
 	base
 	self    *localController
 	leaving atomic.Bool
+	records recordCache
 }
 
 func (c *overview) routes() []api.Route {
@@ -61,7 +63,12 @@ func (c *overview) gather(ctx context.Context, scope api.Scope) map[string]api.L
 }
 
 func (c *overview) status(ctx context.Context, _ api.Request, _ api.None) (api.Status, error) {
-	return c.seen(c.gather(ctx, api.Scope{})), nil
+	reports := c.gather(ctx, api.Scope{})
+	status := c.seen(reports)
+	status.Projects = health.ListRisks(c.gatherFacts(reports), health.Dependencies{Replication: status.Replication,
+		OnlyBackups: c.databases.ListOnlyBackups(), Entrances: c.records.findEntrances(ctx, c.cluster.State(), status),
+		Voters: newVoterHealth(c.cluster.PermanentServers(), c.cluster.Members()).totalVoters, SelectValuable: appdata.SelectValuable})
+	return status, nil
 }
 
 // configured returns apps as this server's configuration has them. For a single name it adds all apps that answer to it.
@@ -78,6 +85,11 @@ func (c *overview) configured(_ context.Context, _ api.Request, scope api.Scope)
 
 // seen is the whole cluster as this node sees it, with what its members say.
 func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
+	return c.summarize(all, api.Scope{})
+}
+
+// summarize is seen for reports of a scope. Its findings about other apps mean nothing.
+func (c *overview) summarize(all map[string]api.LocalStatus, scope api.Scope) api.Status {
 	st, state := c.cluster.Store.Status(), c.cluster.State()
 	out := api.Status{Cluster: state.ID, Quorum: st.Quorum, Index: state.Index, Members: []api.MemberStatus{}, Apps: []api.AppStatus{}, Warnings: []api.Warning{}}
 	out.Node = c.cluster.Node
@@ -104,22 +116,13 @@ func (c *overview) seen(all map[string]api.LocalStatus) api.Status {
 		out.Members = append(out.Members, s)
 	}
 	slices.SortFunc(out.Members, func(a, b api.MemberStatus) int { return cmp.Compare(a.Node, b.Node) })
-	out.Capacity = c.estimateCapacity(all)
+	out.Capacity, out.Replication = c.estimateCapacity(all), c.databases.DescribeReplication(all)
 	workers, facts := workersByApp(all), c.gatherFacts(all)
-	for name := range state.Apps.Names() {
-		app, found := c.appStatus(name, facts, workers[name])
-		out.Apps, out.Warnings = append(out.Apps, app), append(out.Warnings, found...)
+	for name := range scope.Select(state) {
+		out.Apps = append(out.Apps, c.appStatus(name, facts, workers[name]))
 	}
-	out.Warnings = append(out.Warnings, appFindings(all, state, out.Apps)...)
-	out.Warnings = append(out.Warnings, findSplitData(state, all)...)
-	out.Warnings = append(out.Warnings, reviewScaling(state, all)...)
-	out.Warnings = append(out.Warnings, c.databases.ListFindings(time.Now())...)
-	replication, found := c.databases.DescribeReplication(all)
-	out.Replication, out.Warnings = replication, append(out.Warnings, found...)
-	out.Warnings = append(out.Warnings, clockWarnings(all)...)
-	out.Warnings = append(out.Warnings, c.clusterWarnings(out, all)...)
-	addresses, warnings := address.Summarize(state.FloatingAddresses(), all)
-	out.Addresses, out.Warnings = addresses, rankFindings(append(out.Warnings, warnings...), all, time.Now())
+	out.Addresses, _ = address.Summarize(state.FloatingAddresses(), all)
+	out.Warnings = append(out.Warnings, judgeCluster(c.collectFacts(out, all))...)
 	return out
 }
 
@@ -165,12 +168,13 @@ func workersByApp(all map[string]api.LocalStatus) map[string][]api.WorkerStatus 
 	return out
 }
 
-func (c *overview) appStatus(name string, facts health.Cluster, workers []api.WorkerStatus) (api.AppStatus, []api.Warning) {
+func (c *overview) appStatus(name string, facts health.Cluster, workers []api.WorkerStatus) api.AppStatus {
 	app, all := facts.Config.Apps.Get(name), facts.Reports
 	s := api.AppStatus{App: name, ID: app.Created, Namespace: app.Namespace, Release: app.Release, Stopped: app.Stopped,
 		Environment: app.Process.Environment, Listen: c.cluster.State().ApplyOwnPorts(app).Addresses(), Rollout: describeRollout(app, all)}
 	s.Membership = api.Membership{Project: app.ProjectName(), URLs: c.cluster.State().URLs(app), Step: string(app.Step.State)}
 	s.Main, s.Database = c.cluster.State().Sources[s.Project].MainApp == name, app.IsDatabase()
+	s.Replicated = app.IsReplicated()
 	s.Requests = monitor.Summarize(all, name)
 	for _, l := range all {
 		s.Ended += l.Progress[name].Ended
@@ -185,33 +189,7 @@ func (c *overview) appStatus(name string, facts health.Cluster, workers []api.Wo
 	if app.IsJobWithoutClients() && s.Ready == 0 {
 		s.RunFailed = hasLastRunFailed(name, all)
 	}
-	return s, result.Findings
-}
-
-func (c *overview) clusterWarnings(s api.Status, all map[string]api.LocalStatus) []api.Warning {
-	var out []api.Warning
-	if s.Cluster == "" {
-		return []api.Warning{findings.NoCluster.New(findings.About{})}
-	}
-	if c.cluster.IsShutOut.Load() && !s.Quorum {
-		return []api.Warning{findings.ServerShutOut.New(findings.Subject(c.cluster.Node))}
-	}
-	if !s.Quorum {
-		e := c.cluster.NoQuorumError()
-		out = append(out, findings.NoMajority.New(findings.About{}, e.Message, e.Remedy))
-	} else {
-		out = append(out, newVoterHealth(c.cluster.PermanentServers(), c.cluster.Members()).quorumWarnings()...)
-	}
-	for _, m := range s.Members {
-		_, answers := all[m.Node]
-		member := c.cluster.Members()[m.Node]
-		if gaveUp := c.cluster.IsGivenUp(member.ID); m.Stopped && !gaveUp && time.Since(member.Since) < rebootGracePeriod {
-			out = append(out, findings.ServerStopped.New(findings.Subject(m.Node), m.Addr, rebootGracePeriod.Minutes()))
-		} else if w, ok := memberWarning(m, answers, s.Quorum, gaveUp); ok {
-			out = append(out, w)
-		}
-	}
-	return slices.Concat(out, c.unseenServerWarnings(s.Quorum), findExpiringOperators(c.cluster.State().Operators, time.Now()))
+	return s
 }
 
 // memberWarning says what is wrong with a server as the others see it; ok is false where nothing is.
@@ -268,9 +246,14 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 	if err := c.checkAppExists(app); err != nil {
 		return api.Description{}, err
 	}
-	all := c.gather(ctx, api.Only(app))
-	status, found := c.appStatus(app, c.gatherFacts(all), workersByApp(all)[app])
-	d := api.Description{App: c.cluster.State().Apps.Get(app), Status: status}
+	d, scope := api.Description{App: c.cluster.State().Apps.Get(app)}, api.Only(app)
+	for _, other := range c.cluster.State().AppsOf(d.App.ProjectName()) { // they share its files
+		if other.Name != app {
+			scope.Apps = append(scope.Apps, other.Name)
+		}
+	}
+	all := c.gather(ctx, scope)
+	d.Status = c.appStatus(app, c.gatherFacts(all), workersByApp(all)[app])
 	root := c.opts.Workers.Files.FetchRoot(ctx, d.App.Bundle)
 	d.From, d.Start, d.BuildOn, d.Kind, d.HasOutput = root.From, root.Start, root.BuildOn, root.Kind, root.HasOutput
 	if past, ok := c.cluster.State().Past(app, d.App.Newest); ok && d.App.Newest > d.App.Release {
@@ -301,12 +284,8 @@ func (c *overview) describe(ctx context.Context, r api.Request, _ api.None) (api
 	}
 	d.Job = describeJob(d.App, all, time.Now())
 	d.Advice = c.adviseOnOwnPort(d.App)
-	isSite := d.App.Web.IsSite()
-	d.Warnings = slices.DeleteFunc(appFindings(all, c.cluster.State(), []api.AppStatus{d.Status}), func(w api.Warning) bool {
-		return w.App != app && (w.App != "" || !w.Sites || !isSite)
-	})
 	slices.SortStableFunc(d.Exits, func(a, b api.Exit) int { return b.Time.Compare(a.Time) })
-	d.Exits, d.Warnings = d.Exits[:min(len(d.Exits), exitsKept)], rankFindings(append(d.Warnings, found...), all, time.Now())
+	d.Exits, d.Warnings = d.Exits[:min(len(d.Exits), exitsKept)], selectFindings(c.summarize(all, scope).Warnings, d.App)
 	return d, nil
 }
 

@@ -153,3 +153,15 @@ func judgeSize(r record) []api.Warning {
 	}
 	return nil
 }
+
+func (m *backups) listOnlyCopies() map[string]string {
+	servers := make(map[string]string)
+	for _, r := range m.listRecords() {
+		last := r.findLastBackup()
+		holders := slices.DeleteFunc(last.ListNodes(), func(node string) bool { return !m.isMember(node) })
+		if len(holders) == 1 && last.OffSite == "" {
+			servers[r.App] = holders[0]
+		}
+	}
+	return servers
+}

@@ -3,14 +3,19 @@ package databases
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"meshnode/node/api"
+	"meshnode/node/api/findings"
 	"meshnode/node/databases/engine"
 	"meshnode/node/host/stat"
+	"meshnode/store/spec"
 )
 
 // PostgreSQL neither runs nor starts on a full disk, and then nothing can be deleted. So a file holds some room back.
@@ -82,4 +87,45 @@ func (m *instances) guardDisk(ctx context.Context) {
 	if m.disk.wasFull.Load() {
 		m.shareInstance(ctx)
 	}
+}
+
+// isDiskFull reports whether PostgreSQL's disk has had to give its reserve up, and has little more than that.
+func isDiskFull() bool {
+	folder := postgresInstance().Folder()
+	free, total, err := measureDisk(folder)
+	return err == nil && free < sizeReserve(total)+2*fullDisk && !stat.MayExist(filepath.Join(folder, reserveFile))
+}
+
+// checkStandbysRoom covers the servers that get a copy of all that is written here. One that does not answer is passed over.
+func (m *instances) checkStandbysRoom(ctx context.Context) error {
+	set := m.findReplicaSet()
+	for _, node := range set.ListNodes() {
+		if node == m.self || !set.Has(m.self) {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, time.Second)
+		err := m.runAt(limited, node, actionCheckRoom, newJob(spec.DatabaseID{}, io.Discard))
+		cancel()
+		if api.CodeOf(err) == api.CodeConflict {
+			return errors.New(summarize(err))
+		}
+	}
+	return nil
+}
+
+func (m *instances) checkRoomHere(context.Context, job) (none api.DatabaseResult, _ error) {
+	err := m.checkRoom(postgresInstance().Folder())
+	if err != nil {
+		return none, api.Errorf(api.CodeConflict, "", "%v", err)
+	}
+	return none, nil
+}
+
+// checkMemberDisk is for each member of a replica set, because a standby's disk fills as the primary's does.
+func (m *instances) checkMemberDisk() []api.Warning {
+	free, total, _ := measureDisk(postgresInstance().Folder()) // Patroni's state shows a missing folder
+	if !m.findReplicaSet().Has(m.self) || !isLowDisk(free, total) {
+		return nil
+	}
+	return []api.Warning{findings.ReplicaDisk.New(findings.Subject(m.self), formatBytes(free))}
 }

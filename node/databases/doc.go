@@ -2,7 +2,7 @@
 //
 // Read manager.go, surroundings.go, record.go and service.go. Then one part: for instances create.go, restore.go, monitor.go, shares.go,
 // diskguard.go and updates.go; for backups rounds.go, backup.go, retention.go, offsite.go and backupstate.go; for replicas
-// replicamonitor.go, replicaset.go and switchover.go.
+// replicamonitor.go, replicachecks.go, replicaset.go and switchover.go.
 //
 // Concurrency: a Manager is safe for concurrent use. A server changes one database at a time, and tries one backup at a time.
 package databases

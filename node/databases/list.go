@@ -40,7 +40,7 @@ func (m *instances) list(ctx context.Context, _ api.Request, _ api.None) ([]api.
 	all := make([]api.Database, len(records))
 	var replication *api.Replication
 	if m.findReplicaSet().Name != "" {
-		replication, _ = m.replicator.describe(m.opts.Gather(ctx, api.Brief()))
+		replication = m.replicator.describe(m.opts.Gather(ctx, api.Brief()))
 	}
 	var group errgroup.Group
 	group.SetLimit(maxOperations / 4)
@@ -65,6 +65,9 @@ func (m *instances) inspectHere(ctx context.Context, j job) (result api.Database
 	}
 	if !m.engines.HasFolder(r.Database) { // an instance may go on answering from its memory
 		return result, fmt.Errorf("the data folder %s is missing", r.Folder())
+	}
+	if r.Engine == spec.Postgres && m.replicator.cannotCommit.Load() {
+		return result, fmt.Errorf("PostgreSQL on %s cannot commit", m.self)
 	}
 	usage, err := m.open(r).Inspect(ctx)
 	if usage.IsStandby {

@@ -77,6 +77,7 @@ func newManager(opts Options, self string, s surroundings) *Manager {
 		api.DatabaseDump: r.withRecord(b.dumpHere), api.DatabaseTry: b.tryHere, actionStore: b.withLock(b.storeBackup),
 		actionCopy: b.withLock(b.copyBackup), actionProve: b.withLock(b.proveBackup), actionRead: r.withRecord(b.readBackup),
 		actionPrune: r.withRecord(b.pruneBackup), actionListFiles: b.listFiles, actionAdopt: rep.adoptHere,
+		actionCheckRoom: in.checkRoomHere,
 	}
 	return m
 }
@@ -93,6 +94,7 @@ const (
 	actionLoad      = "load"
 	actionRetire    = "retire"
 	actionAdopt     = "adopt"
+	actionCheckRoom = "check-room"
 )
 
 // Run watches this server's databases until ctx ends.
@@ -102,6 +104,9 @@ func (m *Manager) Run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { m.replicator.pollAsMember(ctx, m.replicator.checkReplica) })
 	wg.Go(func() { m.replicator.pollAsMember(ctx, m.replicator.keepPrimaryReachable) })
+	wg.Go(func() { m.replicator.pollAsMember(ctx, m.replicator.checkCommits) })
+	wg.Go(func() { m.replicator.pollAsMember(ctx, m.replicator.checkPaths) })
+	go m.replicator.pollAsMember(ctx, m.replicator.checkDisk) // a disk that hangs must not hold up the node's stop
 	wg.Go(func() { m.instances.pollPostgres(ctx, m.instances.guardDisk) })
 	wg.Go(func() { m.instances.pollPostgres(ctx, m.instances.restartUpdatedPostgres) })
 	m.instances.watch(ctx)
@@ -120,9 +125,15 @@ func (m *Manager) ListFindings(now time.Time) []api.Warning { return m.backups.l
 func (m *Manager) ReportReplica() *api.LocalReplica { return m.replicator.report() }
 
 // DescribeReplication returns nil if there is no replica set.
-func (m *Manager) DescribeReplication(reports map[string]api.LocalStatus) (*api.Replication, []api.Warning) {
+func (m *Manager) DescribeReplication(reports map[string]api.LocalStatus) *api.Replication {
 	return m.replicator.describe(reports)
 }
+
+// ListOnlyBackups returns, by database, the server without which its last backup would be gone.
+func (m *Manager) ListOnlyBackups() map[string]string { return m.backups.listOnlyCopies() }
+
+// ListRestarting returns the units on this server whose planned restart has just begun.
+func (m *Manager) ListRestarting() []string { return m.records.restarts.listUnits() }
 
 // HandOver moves the primary off this server before its node stops.
 func (m *Manager) HandOver() { m.replicator.handOver() }

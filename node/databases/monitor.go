@@ -19,7 +19,7 @@ const checkInterval = 10 * time.Second
 // watch checks this server's databases and backups until ctx ends.
 func (m *instances) watch(ctx context.Context) {
 	for sleep(ctx, tick.Until(checkInterval)) {
-		var found []api.Warning
+		found := m.checkMemberDisk()
 		shares := m.shareInstance(ctx)
 		for _, r := range m.listRecords() {
 			found = slices.Concat(found, m.checkDatabase(ctx, r, shares), m.backups.checkFile(r))
@@ -110,8 +110,8 @@ func (m *instances) checkDatabase(ctx context.Context, r record, shares []share)
 		m.changing.Release(1)
 	}
 	free, total, err := measureDisk(r.Folder())
-	if err != nil {
-		free = total // the folder's check reports that
+	if err != nil || len(m.listServers(r)) > 1 {
+		free = total // the checks of the folder and of each member's disk report that
 	}
 	return judgeShare(own, append(shares, own), free, total)
 }

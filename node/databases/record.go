@@ -29,8 +29,9 @@ type record struct {
 // records reads and changes what the cluster stores about its databases. The other parts build on it.
 type records struct {
 	surroundings
-	opts Options
-	self string // this server
+	opts     Options
+	self     string // this server
+	restarts restartLog
 }
 
 // load returns the zero value if there is no such secret.

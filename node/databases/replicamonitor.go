@@ -1,6 +1,7 @@
 package databases
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -28,8 +29,13 @@ type replicator struct {
 	cluster      *cluster.View
 	started      time.Time
 	replica      atomic.Pointer[api.LocalReplica]
-	isHanging    atomic.Bool // its member leaves new connections unanswered
-	isRestarting atomic.Bool // after an update
+	isHanging    atomic.Bool                       // its member leaves new connections unanswered
+	isRestarting atomic.Bool                       // after an update
+	cannotCommit atomic.Bool                       // its primary has stopped flushing the WAL
+	writeBegun   atomic.Pointer[time.Time]         // of the disk's check, while that runs
+	blocked      atomic.Pointer[map[string]uint16] // see api.LocalReplica
+	paths        pathChecks                        // only checkPaths uses it
+	stuckSince   time.Time                         // only checkCommits uses it
 	// stalledChecks counts the checks in a row with api.LocalReplica.IsStalled. Only checkReplica uses it.
 	stalledChecks int
 }
@@ -41,6 +47,7 @@ func (m *replicator) pollAsMember(ctx context.Context, do func(context.Context, 
 		pause = checkInterval
 		if !set.Has(m.self) {
 			m.replica.Store(nil)
+			m.cannotCommit.Store(false)
 			continue
 		}
 		pause = replicaInterval
@@ -80,28 +87,45 @@ func (m *replicator) checkReplica(ctx context.Context, set api.ReplicaSet, clien
 	}
 	m.isHanging.Store(err != nil && limited.Err() != nil || m.stalledChecks >= stallChecks)
 	wg.Wait()
-	r.IsRunning, r.IsSynchronous = err == nil, in.IsSynchronous
-	switch {
-	case etcdErr != nil:
-		r.Problem = "etcd is down or has no majority"
-	case patroniErr != nil:
-		r.Problem = "Patroni does not answer"
-	case in.IsPaused:
-		r.Problem = "Patroni is paused"
-	case in.State == replicas.Copying:
-		r.Problem = "the data is being copied"
-	case err != nil:
-		r.Problem = "PostgreSQL does not answer"
-	case m.stalledChecks >= stallChecks:
-		r.Problem = "commits wait for a standby that is gone"
+	r.IsRunning, r.IsSynchronous, r.Blocked = err == nil, in.IsSynchronous, *cmp.Or(m.blocked.Load(), new(map[string]uint16))
+	r.Problem = m.describeProblem(in, etcdErr, patroniErr, err)
+	if isDiskFull() && !m.isDiskHanging() {
+		r.Problem, r.IsFull = "the disk is full", r.Problem == ""
 	}
-	before := m.replica.Swap(&r)
-	if before != nil && before.Problem != r.Problem {
+	before := cmp.Or(m.replica.Load(), &r)
+	if err != nil && in.IsPrimary() && in.State == replicas.Running { // the sessions that are open still work
+		r.IsPrimary, r.Timeline, r.Lags = true, in.Timeline, before.Lags
+	}
+	m.replica.Store(&r)
+	if before.Problem != r.Problem || before.IsSynchronous != r.IsSynchronous || len(before.Blocked) != len(r.Blocked) {
 		m.opts.OnChange()
 	}
 	if r.IsPrimary && in.IsPrimary() && r.Timeline >= set.Timeline && (set.Primary != self.Node || r.Timeline > set.Timeline) {
 		m.recordPrimary(limited, set, r.Timeline)
 	}
+}
+
+// describeProblem names a cause before its effects.
+func (m *replicator) describeProblem(in replicas.Instance, etcdErr, patroniErr, postgresErr error) string {
+	switch {
+	case m.isDiskHanging():
+		return "the disk takes no writes"
+	case etcdErr != nil:
+		return "etcd is down or has no majority"
+	case patroniErr != nil:
+		return "Patroni does not answer"
+	case in.IsPaused:
+		return "Patroni is paused"
+	case in.State == replicas.Copying:
+		return "the data is being copied"
+	case postgresErr != nil:
+		return "PostgreSQL does not answer"
+	case m.cannotCommit.Load():
+		return "PostgreSQL cannot commit"
+	case m.stalledChecks >= stallChecks:
+		return "commits wait for a standby that is gone"
+	}
+	return ""
 }
 
 // recordPrimary is repeated at the next check if it fails.

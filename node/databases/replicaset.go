@@ -7,7 +7,6 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/api/feature"
-	"meshnode/node/api/findings"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/spec"
 )
@@ -99,16 +98,16 @@ func (m *replicator) adoptHere(ctx context.Context, _ job) (none api.DatabaseRes
 }
 
 // describe returns nil if there is no replica set.
-func (m *replicator) describe(reports map[string]api.LocalStatus) (*api.Replication, []api.Warning) {
+func (m *replicator) describe(reports map[string]api.LocalStatus) *api.Replication {
 	set := m.findReplicaSet()
 	state := replicas.Summarize(set, reports)
 	if state == nil || state.Survives {
-		return state, nil
+		return state
 	}
 	for i, member := range state.Members {
 		if !slices.Contains(m.servers.listNames(), member.Node) {
 			state.Members[i].Problem = "the node has left the cluster"
 		}
 	}
-	return state, []api.Warning{findings.DatabaseUnprotected.New(findings.About{}, state.DescribeProblems(""))}
+	return state
 }

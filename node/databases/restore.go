@@ -53,7 +53,7 @@ func (m *instances) loadFrom(ctx context.Context, j job, r record, sources []sou
 		if r.Engine == spec.Redis { // for its scratch instance, and the former data
 			return cmp.Or(m.checkRoom(r.Folder()), m.checkRoom(m.opts.Folder))
 		}
-		return m.checkRoom(r.Folder())
+		return cmp.Or(m.checkRoom(r.Folder()), m.checkStandbysRoom(ctx))
 	}
 	if slices.Contains(r.LeftOn, m.self) { // or what is loaded could be retired before the commit
 		err = m.forgetLeftover(ctx, r)

@@ -1,7 +1,9 @@
 package databases
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,6 +24,7 @@ type memberFacts struct {
 	isSelf, isUp         bool
 	isAbsent             bool // for longer than a restart takes, in the view of a majority
 	isHanging, isDrained bool
+	isFull, hasProblem   bool // its disk; anything that its node reports
 	isPrimary, isStandby bool // as its Patroni says; a standby is synchronous
 }
 
@@ -37,22 +40,26 @@ func (f memberFacts) findReason(isStopping bool) (reason string, isUrgent bool) 
 		return "it does not answer", true
 	case f.isSelf && isStopping:
 		return "its node stops", true
+	case f.isSelf && f.isFull:
+		return "its disk is full", false
 	case f.isSelf && f.isDrained:
 		return "its server is drained", false
 	}
 	return "", false
 }
 
-// decideSwitchover covers the cases that Patroni cannot see. A drained server gets the primary only if that is urgent, and no other can.
+// decideSwitchover covers the cases that Patroni cannot see. A server that is drained or has a problem gets the primary
+// only if that is urgent, and no other can.
 func decideSwitchover(members []memberFacts, isStopping bool) switchover {
 	for _, from := range members {
 		reason, isUrgent := from.findReason(isStopping)
 		if reason == "" || !from.isPrimary {
 			continue
 		}
-		for _, mayBeDrained := range []bool{false, isUrgent} {
+		for _, mayBeUnfit := range []bool{false, isUrgent} {
 			for _, to := range members {
-				if to.node != from.node && to.isUp && to.isStandby && (!to.isDrained || mayBeDrained) {
+				isFit := !to.isDrained && (!to.hasProblem || to.isFull && from.isFull && from.isDrained)
+				if to.node != from.node && to.isUp && to.isStandby && (isFit || mayBeUnfit) {
 					return switchover{from.node, to.node, reason}
 				}
 			}
@@ -94,15 +101,24 @@ func (m *replicator) switchOver(ctx context.Context, set api.ReplicaSet, client 
 		members[i].isPrimary = reason != "" && client.RunsPrimary(ctx, set.Find(f.node))
 		mayBeDue = mayBeDue || members[i].isPrimary
 	}
+	if !mayBeDue {
+		return false
+	}
+	reports := m.opts.Gather(ctx, api.Brief())
 	for i, f := range members {
-		if mayBeDue && f.isUp && !f.isPrimary {
+		if f.isUp && !f.isPrimary {
 			in, _ := client.Inspect(ctx, set.Find(f.node))
 			members[i].isStandby = in.IsSynchronous
+			report := cmp.Or(reports[f.node].Replica, &api.LocalReplica{})
+			members[i].hasProblem, members[i].isFull = report.Problem != "", report.IsFull
 		}
 	}
 	change := decideSwitchover(members, isStopping)
 	if change.to == "" {
 		return false
+	}
+	if change.from == m.self && !m.isHanging.Load() && !m.cannotCommit.Load() && !isDiskFull() {
+		m.restarts.add(postgresInstance().Unit(), fmt.Sprint("timeline ", set.Timeline))
 	}
 	err := client.SwitchOver(ctx, set.Find(change.from), set.Find(change.to))
 	m.opts.Logger.Info("asked Patroni for a switchover", "node", change.from, "peer", change.to, "reason", change.reason, "err", err)
@@ -112,7 +128,7 @@ func (m *replicator) switchOver(ctx context.Context, set api.ReplicaSet, client 
 func (m *replicator) listMemberFacts(set api.ReplicaSet) (members []memberFacts) {
 	for _, node := range set.ListNodes() {
 		f := memberFacts{node: node, isSelf: node == m.self, isUp: m.servers.isUp(node), isDrained: m.config.State().IsDrained(node)}
-		f.isHanging = f.isSelf && m.isHanging.Load()
+		f.isHanging, f.isFull = f.isSelf && (m.isHanging.Load() || m.cannotCommit.Load()), f.isSelf && isDiskFull()
 		f.isAbsent = !f.isUp && time.Since(m.cluster.Members()[node].Since) > absenceTimeout && m.cluster.Store.Status().Quorum &&
 			time.Since(m.started) > absenceTimeout
 		members = append(members, f)

@@ -21,6 +21,7 @@ func (m *instances) restartUpdatedPostgres(ctx context.Context) {
 	if !engine.IsReplaced(ctx, pid) {
 		return
 	}
+	m.restarts.add(postgresInstance().Unit(), fmt.Sprint("process ", pid))
 	set := m.findReplicaSet()
 	var err error
 	if set.Has(m.self) {
@@ -37,6 +38,7 @@ func (m *instances) restartUpdatedRedis(ctx context.Context, s share) {
 		return
 	}
 	defer m.changing.Release(1)
+	m.restarts.add(s.Unit(), fmt.Sprint("process ", s.PID))
 	m.recordRestart(ctx, s.App, engine.Stop(ctx, s.PID))
 }
 

@@ -42,12 +42,14 @@ const (
 const (
 	DatabasesFolder      = "/var/lib/meshnode-db"
 	PostgresSocketFolder = "/run/meshnode-postgres"
-	PostgresPort         = 25432
-	PatroniPort          = 25433
-	EtcdPort             = 25434
-	EtcdPeerPort         = 25435
-	PostgresPrograms     = "/usr/lib/postgresql/[1-9][0-9]/bin"
-	RedisProgram         = "/usr/bin/redis-server"
+	// RestartsFolder has a file for each unit that a command restarts, with the time at which it began.
+	RestartsFolder   = "/run/meshnode-restarts"
+	PostgresPort     = 25432
+	PatroniPort      = 25433
+	EtcdPort         = 25434
+	EtcdPeerPort     = 25435
+	PostgresPrograms = "/usr/lib/postgresql/[1-9][0-9]/bin"
+	RedisProgram     = "/usr/bin/redis-server"
 )
 
 // PostgresLocale holds flags of initdb. Text sorts as in a dictionary, whichever locales the system has.

@@ -124,7 +124,7 @@ func formatReplicas(r *api.Replication) string {
 		}
 		table.Row(m.Node, m.Role, lag, layout.OrDash(m.Problem))
 	}
-	return "\nPostgreSQL " + judgeReplication(r) + ":\n" + table.String()
+	return "\nPostgreSQL " + r.Judge() + ":\n" + table.String()
 }
 
 // refuseLastCopy keeps a server in the cluster while a working database is on it.

@@ -51,7 +51,16 @@ func (d *dbCommand) replicate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return d.printResult(ctx, "PostgreSQL %s", describeReplication(state))
+	lines := []string{"PostgreSQL " + describeReplication(state)}
+	for _, risk := range status.Projects {
+		if slices.ContainsFunc(d.all, func(one api.Database) bool { return one.Project == risk.Project && one.Engine == spec.Postgres }) {
+			lines = append(lines, risk.Verdict)
+		}
+	}
+	if d.json {
+		return d.printResult(ctx, "")
+	}
+	return d.c.printText(strings.Join(lines, "\n") + "\n")
 }
 
 // findInstance returns the server of the PostgreSQL that the command means. The project matters only if there are several.
@@ -115,15 +124,5 @@ func describeReplication(r *api.Replication) string {
 		}
 		parts = append(parts, part)
 	}
-	return judgeReplication(r) + ": " + strings.Join(parts, ", ")
-}
-
-func judgeReplication(r *api.Replication) string {
-	switch {
-	case r.Survives:
-		return "survives the loss of any server"
-	case r.Primary == "":
-		return "has no primary"
-	}
-	return "would not survive one more failure"
+	return r.Judge() + ": " + strings.Join(parts, ", ")
 }

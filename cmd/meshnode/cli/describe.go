@@ -47,7 +47,10 @@ func (t *target) describe(ctx context.Context, c *console, client *api.Client, a
 			return err
 		}
 		if found, err := api.Ask(ctx, client, api.OpCheckData, api.None{}, app); err == nil { // an older release cannot tell
-			d.Warnings = append(d.Warnings, found...)
+			isFromLastScan := func(w api.Warning) bool {
+				return w.Code == api.FindingSplitData || w.Code == api.FindingStrandedData
+			}
+			d.Warnings = append(slices.DeleteFunc(d.Warnings, isFromLastScan), found...)
 		}
 		all = append(all, d)
 	}

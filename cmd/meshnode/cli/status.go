@@ -100,6 +100,12 @@ func statusText(s api.Status, width int) string {
 	if s.Replication != nil {
 		b.WriteString("\n" + layout.WrapAfter("PostgreSQL ", describeReplication(s.Replication), width))
 	}
+	if s.Replication == nil && len(s.Projects) > 0 {
+		b.WriteString("\n")
+	}
+	for _, risk := range s.Projects {
+		b.WriteString(strings.Join(layout.Wrap(risk.Verdict, width-2), "\n  ") + "\n")
+	}
 	for _, d := range s.Deployments {
 		b.WriteString(strings.Join(layout.Wrap(summarizeDeployment(d), width-2), "\n  ") + "\n")
 	}

@@ -78,7 +78,8 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 	// All queries except events involve every server, so larger clusters are polled less often.
 	perServer := func(d time.Duration) time.Duration { return time.Duration(len(s.status.result.Members)) * d }
 	status, err := s.status.get(api.None{}, max(RefreshInterval/2, perServer(45*time.Millisecond)), func() (api.Status, error) {
-		return api.Ask(ctx, s.Client, api.OpStatus, api.None{})
+		status, err := api.Ask(ctx, s.Client, api.OpStatus, api.None{})
+		return completeStatus(status), err
 	})
 	if err != nil {
 		return Snapshot{}, err
@@ -162,4 +163,17 @@ func (s *Source) readFailureLogs(ctx context.Context, app string, f stats.Failur
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.failure.get(fmt.Sprint(app, f), time.Minute, func() ([]api.LogLine, error) { return s.Client.ReadFailureLogs(ctx, app, f) })
+}
+
+// completeStatus adds the words that an older server does not send.
+func completeStatus(status api.Status) api.Status {
+	api.AddTitles(status.Warnings)
+	if status.Replication == nil || status.Replication.Verdict != "" {
+		return status
+	}
+	status.Replication.Verdict = status.Replication.Judge()
+	for i, app := range status.Apps {
+		status.Apps[i].Replicated = app.Database && app.Workers > 1
+	}
+	return status
 }

@@ -108,6 +108,7 @@ func (m Machine) startInstance(ctx context.Context, in Instance) error {
 	err := writeUnit(in)
 	action := "start"
 	if err == nil && in.Resizes {
+		announceRestart(in.Unit())
 		action, err = "restart", appendSetting(in.SettingsFile(), formatConnections(in))
 	}
 	if err == nil {
@@ -200,4 +201,11 @@ func writeOwnCertificate(path string) error {
 		return err
 	}
 	return wholefile.Write(path, []byte(identity), 0o600)
+}
+
+// announceRestart keeps the node from reporting a failure. Without it, the restart works all the same.
+func announceRestart(unit string) {
+	_ = os.MkdirAll(spec.RestartsFolder, 0o755)
+	_ = os.Chmod(spec.RestartsFolder, 0o755)
+	_ = writeSetting(filepath.Join(spec.RestartsFolder, unit), "")
 }

@@ -43,6 +43,7 @@ func (m Machine) upgradePostgres(ctx context.Context) error {
 		return err
 	}
 	m.Report("copying the data for PostgreSQL " + filepath.Base(filepath.Dir(findPostgres())) + "; the databases are down meanwhile")
+	announceRestart(postgresUnit)
 	err = m.draftUpgrade(ctx, version)
 	if err != nil {
 		m.removeUpgradeFolder(ctx)
@@ -170,8 +171,9 @@ func (m Machine) renewIndexes(ctx context.Context) error {
 	}
 	for _, command := range append(commands, formatClient("vacuumdb", "--all", "--analyze-only")) {
 		// A project's own settings must not hinder this.
-		err = m.runCommands(ctx, append([]string{"env", "PGOPTIONS=-c statement_timeout=0 -c default_transaction_read_only=off -c role=none"},
-			command...))
+		err = m.runCommands(ctx,
+			append([]string{"env", "PGOPTIONS=-c statement_timeout=0 -c default_transaction_read_only=off -c role=none"},
+				command...))
 		if err != nil {
 			return err
 		}

@@ -172,6 +172,7 @@ func (m Machine) startPatroni(ctx context.Context, r Replica) (err error) {
 		err = writeSetting(unitFile, formatPostgresUnit(r.Version))
 	case !stat.MayExist(patroniDropIn): // with the drop-in's signal, PostgreSQL would wait for its clients
 		m.Report("restarting PostgreSQL under Patroni")
+		announceRestart(postgresUnit)
 		err = m.runCommands(ctx, []string{"systemctl", "stop", postgresUnit})
 	}
 	if err == nil {
@@ -242,6 +243,7 @@ func (m Machine) useReplica(ctx context.Context, in Instance) error {
 			return nil
 		})
 		if err == nil && unchanged == nil {
+			announceRestart(postgresUnit)
 			err = client.Restart(ctx, member)
 		}
 	}

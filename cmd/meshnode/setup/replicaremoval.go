@@ -31,6 +31,7 @@ func (m Machine) removePatroni(ctx context.Context) (err error) {
 func (m Machine) runAlone(ctx context.Context, r Replica) error {
 	const ownSettings = postgresFolder + "/postgresql.base.conf" // where Patroni has moved them
 	in := newPostgresInstance()
+	announceRestart(postgresUnit)
 	err := m.stopPatroni(ctx, r)
 	if err == nil && stat.MayExist(ownSettings) {
 		err = keepSettings(ownSettings)

@@ -23,9 +23,10 @@ require('http').createServer((q, r) => {
 }).listen(3000)`
 
 // newShop returns three servers, and a shell in the folder of a shop that is not deployed yet.
-func newShop(t *testing.T) *world {
-	w := newWorld(t, machines.DiskWithNode)
-	w.UseProgram(lab.Binary(t))
+func newShop(t *testing.T) *world { return newWorld(t, machines.DiskWithNode).enterShop() }
+
+func (w *world) enterShop() *world {
+	w.UseProgram(lab.Binary(w.T))
 	w.Must(addAll)
 	w.EnterShop(ordersApp)
 	return w

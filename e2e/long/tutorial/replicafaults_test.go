@@ -12,7 +12,10 @@ import (
 	"meshnode/store/spec"
 )
 
-var firstFault = flag.Int("first-fault", 0, "skip this many faults of TestReplicasSurviveFaults")
+var (
+	firstFault = flag.Int("first-fault", 0, "skip this many faults of TestReplicasSurviveFaults")
+	lastFault  = flag.Int("last-fault", 40, "end TestReplicasSurviveFaults after this fault")
+)
 
 type replicaFault struct {
 	name  string
@@ -55,6 +58,9 @@ func (w *world) listReplicaFaults() []replicaFault {
 		}},
 		w.newSplit("split", 2, "input", "output"), w.newSplit("deaf", 2, "input"), w.newSplit("mute", 2, "output"),
 		w.newSplit("split from one peer", 1, "input", "output"), w.newSignalFault("STOP", "the whole server", "'^[^s]'"),
+		{"hung disk", w.FreezeDisk}, {"full disk", func(server int) func() { return w.FillDisk(server, 0) }},
+		{"link to the next cut", func(server int) func() { return w.BlockReplicaPorts(server, server%servers+1) }},
+		{"link between the others cut", func(server int) func() { return w.BlockReplicaPorts(server%servers+1, (server+1)%servers+1) }},
 	}
 	for _, signal := range []string{"KILL", "STOP"} {
 		faults = append(faults, w.newSignalFault(signal, "PostgreSQL", "-x postgres"), w.newSignalFault(signal, "Patroni", "-x patroni"),
@@ -66,14 +72,14 @@ func (w *world) listReplicaFaults() []replicaFault {
 
 // Each kind of fault first hits the primary for longer than its leader key lasts. The rest hit any server, for any time.
 func TestReplicasSurviveFaults(t *testing.T) {
-	const count, longest = 40, 25 * time.Second
-	w, l := newLedgerShop(t)
+	const longest = 25 * time.Second
+	w, l := newShopWithDataDisks(t).openLedger()
 	w.Must("meshnode db replicate")
 	faults, random := w.listReplicaFaults(), rand.New(rand.NewPCG(103, 1))
 	w.killRejoiningStandby(l)
 	order, primary := random.Perm(len(faults)), w.AwaitProtected()
 	l.ResetGaps()
-	for i := range count {
+	for i := range *lastFault {
 		fault, offset, lasts := faults[order[i%len(faults)]], 0, longest
 		if i >= len(faults) {
 			offset, lasts = random.IntN(servers), time.Duration(random.Int64N(int64(longest)))
@@ -88,12 +94,16 @@ func TestReplicasSurviveFaults(t *testing.T) {
 		if !strings.HasPrefix(fault.name, "KILL") {
 			time.Sleep(lasts) // the length of the fault
 		}
-		if i < 2*len(faults) { // the others end in the middle of a failover
+		if i < 3*len(faults)/2 { // the others end in the middle of a failover
 			l.AwaitWrites(server)
 		}
 		end()
 		primary = w.AwaitProtected()
-		l.ExpectRecovery(what, server, failoverLimit)
+		limit := failoverLimit
+		if strings.HasSuffix(fault.name, " disk") {
+			limit = machines.DiskFailoverLimit
+		}
+		l.ExpectRecovery(what, server, limit)
 		l.AwaitWrites(0)
 		l.ResetGaps()
 	}

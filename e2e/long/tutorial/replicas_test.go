@@ -16,8 +16,15 @@ const (
 	patronictl    = "patronictl -c /var/lib/meshnode-db/replica/patroni.yaml "
 )
 
-func newLedgerShop(t *testing.T) (*world, *machines.Ledger) {
-	w := newShop(t)
+func newLedgerShop(t *testing.T) (*world, *machines.Ledger) { return newShop(t).openLedger() }
+
+// newShopWithDataDisks is newShop for faults of disks.
+func newShopWithDataDisks(t *testing.T) *world {
+	return (&world{machines.BootWithDataDisks(t, machines.DiskWithNode)}).enterShop()
+}
+
+func (w *world) openLedger() (*world, *machines.Ledger) {
+	t := w.T
 	t.Cleanup(func() {
 		if t.Failed() {
 			w.LogJournals()

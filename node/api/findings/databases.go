@@ -12,7 +12,8 @@ var (
 	DatabaseDisk = Kind{"database_disk", warning,
 		"the disk of {app} on {nodes} has {free} left, and {largest} uses most; a full disk stops the database",
 		"enlarge it, delete former databases (meshnode db list), or move: {restore} -on-node NAME"}
-	DatabaseReadOnly = Kind{"database_read_only", critical, "{app} takes no writes, because it has filled the disk that it shares on {nodes}",
+	DatabaseReadOnly = Kind{"database_read_only", critical,
+		"{app} takes no writes, because it has filled the disk that it shares on {nodes}",
 		"enlarge that disk, or delete a database (meshnode db list), or tables after: set default_transaction_read_only = off; " +
 			"it writes again once {needed} are free"}
 	DatabaseConnections = Kind{"database_connections", warning,
@@ -28,7 +29,12 @@ var (
 			"if two are lost for good: meshnode db replicate -undo -force -on-node NAME"}
 	DatabaseUnprotected = Kind{"database_unprotected", warning, "PostgreSQL would not survive one more failure: {why}",
 		"a member that returns catches up by itself; to repair or replace one: meshnode db replicate"}
-	DatabaseFailover = Kind{"database_failover", warning, "{event}", "see: meshnode db list"}
+	ReplicasCutOff = DatabaseUnprotected.newVariant("",
+		"open the TCP ports 25432 to 25435 between these servers, in their firewalls and in the provider's")
+	ReplicaDisk = Kind{"database_disk", warning, "the disk of PostgreSQL on {subject} has {free} left; a full disk stops that member",
+		"enlarge it, or delete former databases (meshnode db list); if only the primary lacks room: meshnode drain {subject}"}
+	DatabaseRestarting = Kind{"database_restarting", note, "the database {app} restarts, as planned", "wait a few seconds"}
+	DatabaseFailover   = Kind{"database_failover", warning, "{event}", "see: meshnode db list"}
 
 	BackupFailed   = Kind{"backup_failed", warning, "the backup of {app} has failed: {why}", backUpNow}
 	BackupUnproven = Kind{"backup_unproven", warning, "the last backup of {app} is kept, but has passed no trial restore: {why}",

@@ -112,14 +112,13 @@ func (d *Doctor) findPlainRecords(ctx context.Context, name string, status api.S
 	for app := range d.opts.Joiner.Cluster.State().Apps.Pointers() {
 		hosts = append(hosts, app.Web.Hosts...)
 	}
-	// A flattened alias of a bare domain looks like plain records.
-	hosts = slices.DeleteFunc(hosts, func(host string) bool { return !dns.IsDomain(host) || name != "" && dns.IsBareDomain(host) })
+	hosts = slices.DeleteFunc(hosts, func(host string) bool { return !dns.IsDomain(host) })
 	slices.Sort(hosts)
 	hosts = slices.Compact(hosts)
-	records := dns.FindAll(ctx, hosts[:min(len(hosts), maxCheckedHosts)])
+	records := dns.FindPlainRecords(ctx, hosts[:min(len(hosts), maxCheckedHosts)], name)
 	for _, host := range slices.Sorted(maps.Keys(records)) {
 		leadsToServer := slices.ContainsFunc(records[host], func(addr netip.Addr) bool { return findOwner(own, addr) != "" })
-		if leadsToServer && (name == "" || !dns.IsAliasOf(ctx, host, name)) && ctx.Err() == nil {
+		if leadsToServer {
 			plain = append(plain, host)
 		}
 	}

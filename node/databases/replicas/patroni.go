@@ -17,6 +17,7 @@ type Instance struct {
 	IsPaused      bool   `json:"pause"`
 	NeedsRestart  bool   `json:"pending_restart"`
 	WAL           struct {
+		Received uint64 `json:"received_location"`
 		Replayed uint64 `json:"replayed_location"`
 	} `json:"xlog"`
 }
@@ -40,6 +41,17 @@ func (c *Client) Inspect(ctx context.Context, m api.ReplicaMember) (in Instance,
 func (c *Client) RunsPrimary(ctx context.Context, m api.ReplicaMember) bool {
 	in, _ := c.Inspect(ctx, m)
 	return in.State == Running && in.IsPrimary()
+}
+
+// FindReceived returns how far the best of the other members has received the WAL, or 0.
+func (c *Client) FindReceived(ctx context.Context, members []api.ReplicaMember) (position uint64) {
+	for _, m := range members {
+		if m != c.self {
+			in, _ := c.Inspect(ctx, m)
+			position = max(position, in.WAL.Received)
+		}
+	}
+	return position
 }
 
 // SwitchOver waits for the change. Patroni refuses unless from is the primary, and to is a synchronous standby.

@@ -2,6 +2,8 @@ package replicas
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"meshnode/node/api"
 )
@@ -26,7 +28,7 @@ func Summarize(set api.ReplicaSet, reports map[string]api.LocalStatus) *api.Repl
 	for _, node := range set.ListNodes() {
 		r := cmp.Or(reports[node].Replica, &api.LocalReplica{Problem: "the node does not answer"})
 		lag, follows := primary.Lags[set.Find(node).Name]
-		m := api.Replica{Node: node, Role: api.ReplicaStandby, Lag: lag, Problem: r.Problem}
+		m := api.Replica{Node: node, Role: api.ReplicaStandby, Lag: lag, Problem: r.Problem, IsFull: r.IsFull}
 		switch {
 		case node == out.Primary:
 			m.Role = api.ReplicaPrimary
@@ -39,6 +41,22 @@ func Summarize(set api.ReplicaSet, reports map[string]api.LocalStatus) *api.Repl
 		}
 		out.Members = append(out.Members, m)
 	}
+	addBlockedPaths(&out, reports)
 	out.Survives = len(out.Members) == Size && out.DescribeProblems("") == ""
+	out.Verdict = out.Judge()
 	return &out
+}
+
+// addBlockedPaths blames no member for missing another that has a problem itself.
+func addBlockedPaths(state *api.Replication, reports map[string]api.LocalStatus) {
+	before := api.Replication{Members: slices.Clone(state.Members)}
+	for i, m := range before.Members {
+		for _, other := range before.Members {
+			port := cmp.Or(reports[m.Node].Replica, &api.LocalReplica{}).Blocked[other.Node]
+			if port != 0 && other.Problem == "" && (m.Problem == "" || m.Role != api.ReplicaDown && !m.IsFull) {
+				state.Members[i].Problem, state.Members[i].Misses = fmt.Sprintf("port %d of %s does not answer", port, other.Node),
+					other.Node
+			}
+		}
+	}
 }

@@ -40,3 +40,19 @@ func TestRunningStandbyIsNotDownDuringAFailover(t *testing.T) {
 		t.Errorf("got %+v, want a down and b waiting", got)
 	}
 }
+
+func TestBlockedPathEndsThePromise(t *testing.T) {
+	set := api.ReplicaSet{Name: "set", Members: []api.ReplicaMember{{Node: "a", Name: "a"}, {Node: "b", Name: "b"}, {Node: "c", Name: "c"}}}
+	for problem, want := range map[string]string{"": "on b, port 25435 of c does not answer",
+		"the disk is full": "on c, the disk is full"} {
+		reports := make(map[string]api.LocalStatus)
+		for node, r := range map[string]*api.LocalReplica{"a": {IsPrimary: true, Lags: map[string]uint64{"b": 0, "c": 0}},
+			"b": {IsSynchronous: true, Blocked: map[string]uint16{"c": 25435}}, "c": {IsSynchronous: true, Problem: problem}} {
+			reports[node] = api.LocalStatus{LocalInsights: api.LocalInsights{Replica: r}}
+		}
+		state := Summarize(set, reports)
+		if state.Survives || state.DescribeProblems("") != want || state.CheckSpare("c") != nil || state.CheckSpare("a") == nil {
+			t.Errorf("got %+v, want %q", state, want)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package dns
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
 	"path"
@@ -79,4 +80,15 @@ func FindAll(ctx context.Context, hosts []string) map[string][]netip.Addr {
 	}
 	wg.Wait()
 	return all
+}
+
+// FindPlainRecords is FindAll without the hosts that may lead through the cluster's own name, if it has one.
+func FindPlainRecords(ctx context.Context, hosts []string, clusterName string) map[string][]netip.Addr {
+	// A flattened alias of a bare domain looks like plain records.
+	records := FindAll(ctx,
+		slices.DeleteFunc(slices.Clone(hosts), func(host string) bool { return clusterName != "" && IsBareDomain(host) }))
+	maps.DeleteFunc(records, func(host string, _ []netip.Addr) bool {
+		return clusterName != "" && IsAliasOf(ctx, host, clusterName) || ctx.Err() != nil
+	})
+	return records
 }

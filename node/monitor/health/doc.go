@@ -2,5 +2,5 @@
 //
 // Concurrency: all functions are pure.
 //
-// Read health.go, then services.go and files.go. DESIGN.md has the rules.
+// Read health.go, then services.go, files.go and risks.go. DESIGN.md has the rules.
 package health

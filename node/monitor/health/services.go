@@ -76,6 +76,28 @@ func (r *Result) addDatabase(c Cluster, app spec.App, isServed bool) {
 		r.Findings = []api.Warning{findings.DatabaseStopped.New(findings.App(app.Name))}
 		return
 	}
+	r.addRunningDatabase(c, app, isServed)
+	isPlanned := slices.ContainsFunc(app.Placement.Nodes, func(node string) bool {
+		return slices.Contains(c.Reports[node].Restarting, app.Env[spec.DatabaseUnit])
+	})
+	if isPlanned && len(r.Findings) > 0 {
+		r.Findings = []api.Warning{findings.DatabaseRestarting.New(findings.App(app.Name))}
+	}
+}
+
+// CheckReplication reports a PostgreSQL that could not do without one of its members. state may be nil.
+func CheckReplication(state *api.Replication) []api.Warning {
+	if state == nil || state.Survives {
+		return nil
+	}
+	kind := findings.DatabaseUnprotected
+	if slices.ContainsFunc(state.Members, func(m api.Replica) bool { return m.Misses != "" }) {
+		kind = findings.ReplicasCutOff
+	}
+	return []api.Warning{kind.New(findings.About{}, state.DescribeProblems(""))}
+}
+
+func (r *Result) addRunningDatabase(c Cluster, app spec.App, isServed bool) {
 	if app.IsReplicated() {
 		r.Wanted, r.Absent = len(app.Placement.Nodes), slices.DeleteFunc(slices.Clone(app.Placement.Nodes), c.isUp)
 		if !isServed {

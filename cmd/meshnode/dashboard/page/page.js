@@ -27,7 +27,7 @@ function show(id, ...children) {
 }
 
 const worst = (findings) => findings.find((f) => f.severity !== 'note')?.severity ?? (findings.some((f) => !f.severity) ? 'warning' : 'good');
-const isReplicated = (name, status) => status.replication && status.apps.some((a) => a.app === name && a.database && a.workers > 1);
+const isReplicated = (name, status) => status.replication && status.apps.some((a) => a.app === name && a.replicated);
 const findingsOf = (name, status) =>
   status.warnings.filter((f) => f.app === name || (f.code === 'database_unprotected' && isReplicated(name, status)));
 const about = (f) => [f.since && `since ${clock(f.since)}`, f.requests && plural(f.requests, 'request')].filter(Boolean).join(', ');
@@ -39,16 +39,6 @@ function trafficFigures(r) {
     ['at the client', latency(r.client_seconds)]]);
 }
 
-function titleOf(f) {
-  const titles = { slow: `${f.app} is slow`, failing: `${f.app} fails`, server_failed: f.what,
-    no_majority: 'The cluster has no majority', app_failed: `${f.app} has failed`, crash_loop: `${f.app} keeps crashing`,
-    app_down: `${f.app} is down`, pinned_away: `${f.app} is down`, no_instance_serves: `${f.app} is down`,
-    files_missing: `Files of ${f.app} are missing`, replica_failing: `${f.app} lacks a replica`,
-    database_down: `${f.app} is down`, database_unprotected: 'PostgreSQL would not survive one more failure',
-    route_failing: `${f.subject} fails`, release_worse: `The new release of ${f.app} fails` };
-  return titles[f.code] ?? `${f.app || f.subject || 'The cluster'} needs attention`;
-}
-
 function drawHeadline({ status, routes = [] }, view, first) {
   const app = status.apps.find((a) => a.app === (view.app || first?.app));
   if (view.app && !app) return [el('h1', {}, `There is no app ${view.app}`)];
@@ -56,8 +46,8 @@ function drawHeadline({ status, routes = [] }, view, first) {
   const own = view.app && causes && el('p', { class: 'dim' }, `Error responses of meshnode's own since its start: ${causes}`);
   if (first) {
     const route = routes.find((r) => r.app === first.app && r.route === first.routes?.[0] && r.failures.length > 0);
-    return [el('h1', {}, mark(first.severity ?? 'warning'), titleOf(first)),
-      titleOf(first) !== first.what && el('p', { class: 'finding' }, first.what),
+    return [el('h1', {}, mark(first.severity ?? 'warning'), first.title),
+      first.title !== first.what && el('p', { class: 'finding' }, first.what),
       el('p', { class: 'dim' }, [about(first), first.remedy].filter(Boolean).join('; ')),
       first.code !== 'route_failing' && trafficFigures(app?.requests), own,
       route && el('p', {}, el('a', { href: failureLink(route, route.failures[0], view) }, 'See what the worker has printed')),
@@ -161,8 +151,7 @@ function releaseRow(r) {
 }
 
 function drawReplication(r) {
-  const verdict = r.survives ? 'survives the loss of any server' : r.primary ? 'would not survive one more failure' : 'has no primary';
-  return drawTable([`PostgreSQL ${verdict}`, 'Role', 'Lag', '+Problem'], r.members.map((m) => ({ severity: m.problem ? 'warning' : 'good',
+  return drawTable([`PostgreSQL ${r.verdict}`, 'Role', 'Lag', '+Problem'], r.members.map((m) => ({ severity: m.problem ? 'warning' : 'good',
     cells: [m.node, m.role, m.role === 'standby' ? bytes(m.lag_bytes) : '-', m.problem ?? '-'] })));
 }
 
@@ -178,6 +167,7 @@ function drawTables({ status, workers = [], routes = [], releases = [], capacity
     status.apps.map((a) => appRow(a, status, view))), routeTable, status.replication && drawReplication(status.replication),
   drawTable(['Servers', 'Role', 'CPU', 'Free memory', '+Free disk', '+Connections', '+Version'],
     status.members.map((m) => serverRow(m, status))),
+  ...(status.projects ?? []).map((risk) => el('p', { class: 'dim' }, risk.verdict)),
   capacity && el('p', { class: 'dim' }, `Capacity: ${capacity}`)];
 }
 
@@ -198,7 +188,7 @@ function draw(data, view) {
   const findings = view.app ? findingsOf(view.app, status) : status.warnings;
   const first = findings.find((f) => f.severity !== 'note');
   const name = data.name || 'meshnode';
-  document.title = `${first ? `${shapes[first.severity ?? 'warning']} ${titleOf(first)}` : view.app || 'All is well'} · ${name}`;
+  document.title = `${first ? `${shapes[first.severity ?? 'warning']} ${first.title}` : view.app || 'All is well'} · ${name}`;
   show('header', el('b', {}, view.app ? [el('a', { href: link({ span: view.span }) }, name), ` / ${view.app}`] : name),
     el('span', { class: 'dim' }, `from ${status.node} at ${clock(Date.now(), true)}`));
   show('headline', drawHeadline(data, view, first));

@@ -1,0 +1,145 @@
+package health
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/store/spec"
+)
+
+// Dependencies is what projects need beyond their apps.
+type Dependencies struct {
+	Replication *api.Replication
+	OnlyBackups map[string]string   // by database: the one place that has its last backup, if that is a server
+	Entrances   map[string][]string // by host: the servers to which plain address records lead
+	Voters      int
+	// SelectValuable leaves out the paths whose loss would not be noticed.
+	SelectValuable func(paths []string) []string
+}
+
+// ListRisks says, for each project, what one more server would take with it. With a single server that is no news.
+func ListRisks(c Cluster, d Dependencies) (risks []api.ProjectRisk) {
+	if len(c.Members) < 2 {
+		return nil
+	}
+	projects := make(map[string][]spec.App)
+	for _, app := range c.Config.Apps.All() {
+		project := app.ProjectName()
+		if app.IsDatabase() {
+			id, _ := spec.ParseDatabaseID(app.Env[spec.DatabaseMark])
+			project = id.Project
+		}
+		if project != "" && !app.Stopped && app.Step.IsZero() {
+			projects[project] = append(projects[project], app)
+		}
+	}
+	for _, project := range slices.Sorted(maps.Keys(projects)) {
+		risk := api.ProjectRisk{Project: project, Losses: []api.ServerLoss{}}
+		for _, node := range slices.Sorted(slices.Values(c.Members)) {
+			loss := findLoss(c, d, projects[project], node)
+			if describeLoss(loss) != "" {
+				risk.Losses = append(risk.Losses, loss)
+			}
+		}
+		risk.Verdict = describeRisk(risk)
+		risks = append(risks, risk)
+	}
+	return risks
+}
+
+func findLoss(c Cluster, d Dependencies, apps []spec.App, node string) api.ServerLoss {
+	loss := api.ServerLoss{Node: node}
+	for _, app := range apps {
+		if dependsOn(c, d, app, node) {
+			loss.Down = append(loss.Down, app.Name)
+		}
+		if d.OnlyBackups[app.Name] == node {
+			loss.Backups = append(loss.Backups, app.Name)
+		}
+		if !app.IsFileServer() {
+			loss.Files = append(loss.Files, d.SelectValuable(c.Config.Data[app.Bundle.Project][node])...)
+		}
+		for _, host := range app.Web.Hosts {
+			if slices.Contains(d.Entrances[host], node) {
+				loss.Hosts = append(loss.Hosts, host)
+			}
+		}
+	}
+	loss.Files, loss.Hosts = slices.Compact(slices.Sorted(slices.Values(loss.Files))),
+		slices.Compact(slices.Sorted(slices.Values(loss.Hosts)))
+	return loss
+}
+
+// dependsOn reports whether an app would be down without a server, and not return by itself.
+func dependsOn(c Cluster, d Dependencies, app spec.App, node string) bool {
+	if app.IsReplicated() {
+		return d.Replication.Has(node) && d.Replication.CheckSpare(node) != nil
+	}
+	if app.Service.Serves != "" && !app.IsDatabase() { // meshnode does not know whether a standby would be promoted
+		return slices.Equal(listServing(c, app), []string{node})
+	}
+	hasOther := false
+	for name, server := range c.Up {
+		member := c.Reports[name].Member
+		hasOther = hasOther || name != node && server.MayRun(app) && (!member.NoWorkers || !app.Service.IsZero())
+	}
+	if app.Placement.Total == 0 {
+		return !hasOther && (c.Up[node].Name != "" && c.Up[node].MayRun(app) || slices.Contains(app.Placement.Nodes, node))
+	}
+	for name, count := range app.Placed {
+		if name != node && count > 0 && c.isUp(name) {
+			return false
+		}
+	}
+	down := len(slices.DeleteFunc(slices.Clone(c.Members), func(name string) bool { return name != node && c.isUp(name) }))
+	keepsMajority := 2*down < d.Voters // only a leader moves workers
+	return app.Placed[node] > 0 && (app.Placement.Pinned || !hasOther || !keepsMajority)
+}
+
+func listServing(c Cluster, app spec.App) (nodes []string) {
+	for node, report := range c.Reports {
+		if slices.ContainsFunc(report.Workers, func(w api.WorkerStatus) bool { return w.App == app.Name && w.Status == api.WorkerReady }) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+func describeLoss(loss api.ServerLoss) string {
+	var parts []string
+	for _, app := range loss.Down {
+		parts = append(parts, app+" is down")
+	}
+	if len(loss.Files) > 0 {
+		parts = append(parts, "the files in "+spec.DescribePaths(loss.Files)+" are missing")
+	}
+	for _, database := range loss.Backups {
+		parts = append(parts, "the last backup of "+database+" is missing")
+	}
+	if len(loss.Hosts) > 0 {
+		parts = append(parts, "plain A records still send visitors there")
+	}
+	return strings.Join(parts, ", ")
+}
+
+// describeRisk names the servers together that cost the same.
+func describeRisk(risk api.ProjectRisk) string {
+	if len(risk.Losses) == 0 {
+		return risk.Project + " survives the loss of any server"
+	}
+	var texts []string
+	nodes := make(map[string][]string)
+	for _, loss := range risk.Losses {
+		text := describeLoss(loss)
+		if nodes[text] == nil {
+			texts = append(texts, text)
+		}
+		nodes[text] = append(nodes[text], loss.Node)
+	}
+	for i, text := range texts {
+		texts[i] = "without " + strings.Join(nodes[text], " or ") + ", " + text
+	}
+	return risk.Project + ": " + strings.Join(texts, "; ")
+}
