@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
 	"meshnode/node/cluster/leader"
 	"meshnode/node/control"
@@ -20,7 +21,7 @@ import (
 
 // The node's routes match the table of API operations: none is missing, and operator and peer operations are not mixed up.
 func TestEveryOperationIsAnswered(t *testing.T) {
-	j := &join.Joiner{Admissions: &join.AdmissionDesk{}}
+	j := &join.Joiner{Admissions: &join.AdmissionDesk{}, Cluster: &cluster.View{}}
 	insights := &control.Insights{}
 	n := &Node{joiner: j, leader: leader.New(leader.Options{}), reporting: reporting{insights: insights},
 		control: control.New(control.Options{Insights: insights, Joiner: j, Plane: &dataplane.Plane{},

@@ -28,7 +28,7 @@ func TestRestoreSparesTheStandbys(t *testing.T) {
 func TestBusyPrimaryStays(t *testing.T) {
 	w, l := newLedgerShop(t)
 	w.Must(`meshnode db replicate && meshnode db create postgres -stage test && url=$(meshnode db url -stage test) &&
-		ssh root@web-2 pgbench -qi -s 10 $url && sql 'create table locked ()' && meshnode db dump -stage test ~/dump`)
+		ssh root@web-2 pgbench -qi -s 10 $url && sql 'create table locked ()'`)
 	primary := w.AwaitProtected()
 	w.Must("timeline() { sql 'select left(pg_walfile_name(pg_current_wal_lsn()), 8)'; }; before=$(timeline)")
 	w.Must(`for i in $(seq 8); do timeout 600 sh -c 'while :; do :; done' & done
