@@ -52,6 +52,7 @@ var examplePages = map[string][]example{
 func TestServiceExamples(t *testing.T) {
 	for _, page := range append([]string{ownSetups}, manual.ServicePages...) {
 		sections := codeBlocks(t, page)
+		delete(sections, "2. Move the state out") // it needs servers with systemd, so TestRowsOfSQLiteReachPostgreSQL runs it
 		for _, e := range examplePages[page] {
 			var blocks []string
 			for _, title := range e.sections {
