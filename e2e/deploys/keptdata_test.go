@@ -168,7 +168,10 @@ func TestSingleWorkerStaysWithItsFirstFile(t *testing.T) {
 	first := s.findServer()
 	s.runRemedy(s.Release("2", 2, "-on-node", map[string]string{"h1": "h2", "h2": "h1"}[first]))
 
-	s.N.Must("change", "shop", "-on-node", first)
+	if s.N.Run("change", "shop", "-on-node", first).Code == 0 {
+		t.Fatal("change has moved the app away from its files unasked")
+	}
+	s.N.Must("change", "shop", "-on-node", first, "-leave-files")
 	suite.AwaitOutput(t, s.N, "without the files that it wrote", "status")
 	s.runRemedy(s.N.Run("status"))
 }
