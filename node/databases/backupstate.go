@@ -115,7 +115,7 @@ func (m *backups) listFindings(now time.Time) (found []api.Warning) {
 
 func (m *backups) judgeLastBackup(r record, now time.Time) []api.Warning {
 	about, last := findings.App(r.App), r.findLastBackup()
-	holders := slices.DeleteFunc(last.ListNodes(), func(node string) bool { return !m.isMember(node) })
+	holders := m.listHolders(last)
 	var found api.Warning
 	switch since := cmp.Or(last.Time, r.Created); {
 	case !m.hasServer(r):
@@ -158,10 +158,15 @@ func (m *backups) listOnlyCopies() map[string]string {
 	servers := make(map[string]string)
 	for _, r := range m.listRecords() {
 		last := r.findLastBackup()
-		holders := slices.DeleteFunc(last.ListNodes(), func(node string) bool { return !m.isMember(node) })
+		holders := m.listHolders(last)
 		if len(holders) == 1 && last.OffSite == "" {
 			servers[r.App] = holders[0]
 		}
 	}
 	return servers
+}
+
+// listHolders returns the servers with a backup that are still in the cluster, up or down.
+func (m *backups) listHolders(c api.DatabaseCopy) []string {
+	return slices.DeleteFunc(c.ListNodes(), func(node string) bool { return !m.isMember(node) })
 }

@@ -65,7 +65,7 @@ func (m *backups) takeDueBackups(ctx context.Context) error {
 	err := m.backUpAll(ctx, j, func(r record) bool {
 		last := r.findLastBackup()
 		return r.Problem != "" || isBeforeNight(cmp.Or(last.Time, r.Created), m.now()) ||
-			last.Name != "" && !slices.ContainsFunc(last.ListNodes(), m.isMember)
+			last.Name != "" && len(m.listHolders(last)) == 0
 	})
 	for _, r := range m.listRecords() {
 		for i, c := range r.ListBackups() {
@@ -194,7 +194,7 @@ func (m *backups) storeOnAnyServer(ctx context.Context, j job, r record) (err er
 
 // addSecondCopy does nothing unless exactly one server of the cluster has the backup, and is up.
 func (m *backups) addSecondCopy(ctx context.Context, r record, c api.DatabaseCopy) (err error) {
-	holders := slices.DeleteFunc(c.ListNodes(), func(node string) bool { return !m.isMember(node) })
+	holders := m.listHolders(c)
 	if len(holders) != 1 || !m.servers.isUp(holders[0]) {
 		return nil
 	}

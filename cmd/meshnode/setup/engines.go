@@ -28,6 +28,9 @@ func findPostgres() string {
 	return filepath.Dir(found[len(found)-1])
 }
 
+// findNewestVersion returns the major version of findPostgres, which must have found one.
+func findNewestVersion() string { return filepath.Base(filepath.Dir(findPostgres())) }
+
 var candidatePattern = regexp.MustCompile(`Candidate: (?:\d+:)?(\d+)`)
 
 // installEngine keeps the packages from starting an instance of their own. A package that is installed stays as it is.
@@ -72,7 +75,7 @@ func (m Machine) installExtension(ctx context.Context, name string) error {
 		return nil
 	}
 	version, _ := readDataVersion() // a server with only backups has none
-	newest := filepath.Base(filepath.Dir(findPostgres()))
+	newest := findNewestVersion()
 	for _, major := range []string{cmp.Or(version, newest), newest} {
 		if stat.Exists("/usr/share/postgresql/" + major + "/extension/" + name + ".control") {
 			continue

@@ -42,7 +42,7 @@ func (m Machine) upgradePostgres(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.Report("copying the data for PostgreSQL " + filepath.Base(filepath.Dir(findPostgres())) + "; the databases are down meanwhile")
+	m.Report("copying the data for PostgreSQL " + findNewestVersion() + "; the databases are down meanwhile")
 	announceRestart(postgresUnit)
 	err = m.draftUpgrade(ctx, version)
 	if err != nil {

@@ -65,7 +65,7 @@ func (m Machine) inspectReplica(ctx context.Context, _ api.None) (f ReplicaFacts
 	row, _ := m.runCommand(ctx, "timeout", "10", filepath.Join(findPostgres(), "psql"), "-XAtw", "-U", "postgres",
 		"-h", spec.PostgresSocketFolder, "-p", fmt.Sprint(spec.PostgresPort), "-c", parametersQuery)
 	_ = json.Unmarshal([]byte(row), &f) // it need not run
-	version := cmp.Or(f.DataVersion, filepath.Base(filepath.Dir(findPostgres())))
+	version := cmp.Or(f.DataVersion, findNewestVersion())
 	find := func(pattern string, command ...string) string {
 		out, _ := m.runCommand(ctx, command[0], command[1:]...)
 		match := regexp.MustCompile(pattern).FindStringSubmatch(out)
