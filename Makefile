@@ -5,7 +5,7 @@ TIMEOUT  ?= 30m
 FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
-.PHONY: build build-servers build-macos help install uninstall packages demo test test-all test-race test-slow test-suites test-packages check format lint fuzz fuzz-short sim clean
+.PHONY: build build-servers build-macos help install uninstall packages demo test test-all test-race test-slow test-suites test-long test-packages check format lint fuzz fuzz-short sim clean
 .PHONY: bench bench-traffic bench-proxies bench-restarts bench-logs bench-services
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
@@ -103,8 +103,19 @@ test-suites: ## the suites as in CI; ONLY=PATTERN selects tests by name
 	echo "the longest tests, of $(TIMES):"; head -n 20 "$(TIMES)"; \
 	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
 
-suiteFolders = $(or $(filter %/$(1),$(SUITES) $(LONG)),$(error there is no suite $(1); \
-  run make test, make test-all, or one of: $(addprefix test-,$(sort packages $(notdir $(SUITES) $(LONG))))))
+suiteFolders = $(or $(filter %/$(1),$(LONG) $(SUITES)),$(error there is no suite $(1); \
+  run make test, make test-all, or one of: $(addprefix test-,$(sort long packages $(notdir $(SUITES) $(LONG))))))
+
+# The suites that have a larger size than in CI.
+LARGER = $(sort $(notdir $(LONG) $(patsubst %/,%,$(dir $(shell grep -lE 'suite\.(Full|Span|Times)' $(SUITES:%=%/*_test.go))))))
+TIME ?= 3h
+
+test-long: ## the suites at full size for TIME (3h), the tests with the oldest pass first; as root
+	-@.ci/setup
+	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
+	{ bin/pool -rotate $(TIME) -run '$(or $(value ONLY),.)' $(foreach suite,$(FIRST) $(filter-out $(FIRST),$(LARGER)),$(call suiteFolders,$(suite))) && \
+	  touch bin/$@.passed; } | tee bin/$@.log; \
+	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; exit 1; }
 
 test-%: ## the suite NAME at full size, as root; see docs/development.md
 	@only='$(value ONLY)'; sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' $(addsuffix /*_test.go,$(call suiteFolders,$*)) | \

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// removeLeftovers removes the hosts of test processes that have ended without cleaning up, as after Ctrl-C or a timeout.
-func removeLeftovers() {
+// RemoveLeftovers removes the hosts of test processes that have ended without cleaning up, as after Ctrl-C or a timeout.
+func RemoveLeftovers() {
 	paths, _ := filepath.Glob("/run/netns/mn*") // the pattern is valid
 	for _, path := range paths {
 		h := &Host{ns: filepath.Base(path)}

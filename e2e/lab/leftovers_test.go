@@ -20,13 +20,13 @@ func TestOnlyHostsOfEndedTestsAreRemoved(t *testing.T) {
 	if out, err := exec.CommandContext(t.Context(), "ip", "netns", "add", name).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	removeLeftovers()
+	RemoveLeftovers()
 	if _, err := os.Stat("/run/netns/" + name); err != nil {
 		t.Errorf("the host of a running test is gone: %v", err)
 	}
 	_ = input.Close()
 	_ = owner.Wait()
-	removeLeftovers()
+	RemoveLeftovers()
 	if _, err := os.Stat("/run/netns/" + name); err == nil {
 		t.Error("the host of an ended test is still there")
 	}

@@ -33,7 +33,7 @@ func haveSpaces() bool {
 		}
 		probe.ok = exec.Command("ip", "-n", name, "link", "set", "lo", "up").Run() == nil
 		_ = exec.Command("ip", "netns", "del", name).Run()
-		removeLeftovers()
+		RemoveLeftovers()
 	})
 	return probe.ok
 }

@@ -9,8 +9,10 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -26,6 +28,8 @@ type options struct {
 	size      int
 	timeout   time.Duration
 	timesFile string
+	rotate    time.Duration
+	history   string
 }
 
 func main() {
@@ -34,6 +38,8 @@ func main() {
 	flag.IntVar(&o.size, "size", 0, "tests at a time in the pool (default: two for each core, or one on a busy machine)")
 	flag.DurationVar(&o.timeout, "timeout", 10*time.Minute, "limit for each test")
 	flag.StringVar(&o.timesFile, "times", "bin/times.txt", "file with the time of each test; the former run's times set the order")
+	flag.DurationVar(&o.rotate, "rotate", 0, "run the tests at full size for this long, those with the oldest pass first")
+	flag.StringVar(&o.history, "history", "e2e/long/passes.txt", "file with the last pass of each test, for -rotate")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o, flag.Args())
@@ -67,6 +73,9 @@ func run(ctx context.Context, o options, suites []string) error {
 	if len(tests) == 0 {
 		return fmt.Errorf("no test of the suites matches %q", o.pattern)
 	}
+	if o.rotate > 0 {
+		return rotate(ctx, tests, o)
+	}
 	built := time.Now()
 	r := &report{out: os.Stdout}
 	pooled := runAlone(ctx, tests, o, r)
@@ -77,6 +86,21 @@ func run(ctx context.Context, o options, suites []string) error {
 	return errors.Join(context.Cause(ctx), r.writeTimes(o.timesFile), r.summarize())
 }
 
+func rotate(ctx context.Context, tests []test, o options) error {
+	passes, err := readHistory(o.history)
+	if err != nil {
+		return err
+	}
+	commit, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
+	if err != nil {
+		return fmt.Errorf("a pass is recorded with its commit, so run this in a git clone: %w", err)
+	}
+	r := rotation{limit: o.rotate, commit: strings.TrimSpace(string(commit)), history: passes, report: &report{out: os.Stdout}}
+	// A test that is cut short leaves its servers running.
+	defer lab.RemoveLeftovers()
+	return r.run(ctx, tests)
+}
+
 // buildAll builds the suites and their programs in advance, because tests cannot fetch modules from their namespaces. It returns the
 // folder.
 func buildAll(ctx context.Context, suites []string) (string, error) {
@@ -85,11 +109,7 @@ func buildAll(ctx context.Context, suites []string) (string, error) {
 		return "", err
 	}
 	var builds errgroup.Group
-	builds.Go(func() error {
-		c := exec.CommandContext(ctx, "go", slices.Concat([]string{"test", "-c", "-trimpath", "-vet=off", "-o", dir + "/"}, suites)...)
-		c.Env, c.Stdout, c.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stdout, os.Stderr
-		return c.Run()
-	})
+	builds.Go(func() error { return buildSuites(ctx, dir, suites) })
 	builds.Go(func() error {
 		buildLastRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.LastRelease()) }
 		buildSourcesRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.SourcesRelease) }
@@ -104,6 +124,23 @@ func buildAll(ctx context.Context, suites []string) (string, error) {
 		return nil
 	})
 	return dir, builds.Wait()
+}
+
+func buildSuites(ctx context.Context, dir string, suites []string) error {
+	byFolder := make(map[string][]string)
+	for _, suite := range suites {
+		folder := filepath.Dir(locateBinary(dir, suite))
+		byFolder[folder] = append(byFolder[folder], suite)
+	}
+	for folder, group := range byFolder {
+		c := exec.CommandContext(ctx, "go", slices.Concat([]string{"test", "-c", "-trimpath", "-vet=off", "-o", folder + "/"}, group)...)
+		c.Env, c.Stdout, c.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stdout, os.Stderr
+		err := c.Run()
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // runAlone starts the tests one by one. A test that calls lab.Beside skips at once, and is returned for the pool.

@@ -12,6 +12,12 @@ import (
 	"sync"
 )
 
+const (
+	verdictPassed  = "passed"
+	verdictFailed  = "failed"
+	verdictSkipped = "skipped"
+)
+
 // report prints each result as it comes, and counts them.
 type report struct {
 	mu      sync.Mutex // guards all fields
@@ -29,15 +35,27 @@ func (r *report) add(res result) {
 	switch {
 	case res.endedAs("PASS"):
 		r.passed++
+		res.verdict = verdictPassed
 	case res.endedAs("SKIP"):
 		r.skipped++
+		res.verdict = verdictSkipped
 	default: // also a test that has ended without a verdict
 		verdict, r.failed = "FAIL", append(r.failed, res.String())
+		res.verdict = verdictFailed
 		res.output = fmt.Appendf(res.output, "%v\n", cmp.Or(res.err, errors.New("the test did not run")))
 	}
 	fmt.Fprintf(r.out, "%s%s\t%s\t%.3fs\n", res.output, verdict, res.test, res.wall.Seconds())
 	res.output = nil
 	r.results = append(r.results, res)
+}
+
+// verdicts maps each test that has ended to its verdict.
+func (r *report) verdicts() map[string]string {
+	verdicts := make(map[string]string)
+	for _, res := range r.results {
+		verdicts[res.String()] = res.verdict
+	}
+	return verdicts
 }
 
 // summarize prints the counts. A run in which no test has passed is a failure too.

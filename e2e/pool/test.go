@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -19,7 +20,9 @@ import (
 type test struct {
 	suite, name string
 	binary      string
+	programs    string // the folder of the binaries that all tests share
 	isolate     string // the path of .ci/isolate
+	full        bool   // it runs at its full size, may fetch packages, and records its results
 }
 
 func (t test) String() string { return filepath.Clean(t.suite) + ":" + t.name }
@@ -28,6 +31,7 @@ type result struct {
 	test
 	output    []byte
 	err       error
+	verdict   string        // set by the report
 	wall, cpu time.Duration // cpu includes the child processes that the test waited for
 }
 
@@ -39,7 +43,7 @@ func listTests(ctx context.Context, dir string, suites []string, pattern string)
 	}
 	var tests []test
 	for _, suite := range suites {
-		binary := filepath.Join(dir, filepath.Base(suite)+".test")
+		binary := locateBinary(dir, suite)
 		c := exec.CommandContext(ctx, binary, "-test.list", pattern, "-test.parallel=1")
 		c.Dir, c.Stderr = suite, os.Stderr
 		names, err := c.Output()
@@ -48,18 +52,32 @@ func listTests(ctx context.Context, dir string, suites []string, pattern string)
 		}
 		for name := range strings.FieldsSeq(string(names)) {
 			if !strings.HasPrefix(name, "Benchmark") {
-				tests = append(tests, test{suite, name, binary, isolate})
+				tests = append(tests, test{suite: suite, name: name, binary: binary, programs: dir, isolate: isolate})
 			}
 		}
 	}
 	return tests, nil
 }
 
+// locateBinary returns where a suite's test binary is. A long suite can have the name of a short one, so it has a folder of its own.
+func locateBinary(dir, suite string) string {
+	if isLong(suite) {
+		dir = filepath.Join(dir, "long")
+	}
+	return filepath.Join(dir, filepath.Base(suite)+".test")
+}
+
+func isLong(suite string) bool { return filepath.Base(filepath.Dir(suite)) == "long" }
+
 func (t test) run(ctx context.Context, timeout time.Duration, env ...string) result {
-	c := exec.CommandContext(ctx, t.isolate, t.binary, "-test.v", "-test.paniconexit0", "-test.parallel=2",
-		"-test.timeout="+timeout.String(), "-test.run=^"+t.name+"$")
+	args := []string{t.binary, "-test.v", "-test.paniconexit0", "-test.parallel=2", "-test.timeout=" + timeout.String(),
+		"-test.run=^" + t.name + "$"}
+	if t.full {
+		args = slices.Concat([]string{"-online"}, args, []string{"-long", "-update"})
+	}
+	c := exec.CommandContext(ctx, t.isolate, args...)
 	c.Dir = t.suite
-	c.Env = append(append(c.Environ(), binaries.FolderVariable+"="+filepath.Dir(t.binary)), env...)
+	c.Env = append(append(c.Environ(), binaries.FolderVariable+"="+t.programs), env...)
 	// The kernel shares the CPU between sessions, and each isolated worker has one. In a common session, the nodes and clients of all
 	// tests together would get no more than one busy worker of any test.
 	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -78,6 +96,9 @@ func (t test) run(ctx context.Context, timeout time.Duration, env ...string) res
 func (r result) endedAs(verdict string) bool {
 	return r.err == nil && bytes.Contains(r.output, []byte("--- "+verdict+": "+r.name+" ("))
 }
+
+// hasFailed reports whether the test, or one of its subtests, has printed a failure.
+func (r result) hasFailed() bool { return bytes.Contains(r.output, []byte("--- FAIL: ")) }
 
 func (r result) wantsPool() bool {
 	return r.endedAs("SKIP") && bytes.Contains(r.output, []byte(lab.LeftForPool))

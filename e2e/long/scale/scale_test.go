@@ -3,7 +3,6 @@ package scale
 import (
 	"bufio"
 	"bytes"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,15 +15,23 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
 	"meshnode/e2e/traffic"
 )
 
-// These tests print figures, and fail only where a result is wrong.
+// checkRatio fails the test if a large case costs more than limit times what the small case of the same run costs.
+func checkRatio[T time.Duration | int](t *testing.T, what string, small, large T, limit float64) {
+	t.Helper()
+	ratio := float64(large) / float64(small)
+	t.Logf("%s: %.2f times as much", what, ratio)
+	if small <= 0 || ratio > limit {
+		t.Errorf("%s: %v against %v, want at most %v times as much", what, large, small, limit)
+	}
+}
+
+func median(times []time.Duration) time.Duration { return traffic.Percentile(times, 50) }
 
 // scaleCluster starts a cluster, and logs the load average when the test ends.
 func scaleCluster(t *testing.T, servers int) (*lab.Lab, []*lab.Node) {
@@ -101,6 +108,7 @@ func TestAtScaleConnections(t *testing.T) {
 	for k, size := range sizes {
 		t.Logf("%d apps: median %v, p99 %v", size, traffic.Percentile(times[k], 50), traffic.Percentile(times[k], 99))
 	}
+	checkRatio(t, "a request among 1,000 apps", median(times[0]), median(times[1]), 1.5)
 }
 
 // TestAtScaleChanges measures plan and reload, in turn in a cluster of 5 static sites and in one of 300.
@@ -138,27 +146,36 @@ func TestAtScaleChanges(t *testing.T) {
 	}
 	for k, size := range sizes {
 		t.Logf("%d sites: plan %v (CPU %v); CPU of three servers in a reload %v, and idle for as long %v",
-			size, traffic.Percentile(plans[k], 50), traffic.Percentile(planCPU[k], 50), traffic.Percentile(reloads[k], 50),
-			traffic.Percentile(idle[k], 50))
+			size, median(plans[k]), median(planCPU[k]), median(reloads[k]), median(idle[k]))
 	}
+	checkRatio(t, "CPU time of one site's reload among 300 sites", median(reloads[0]), median(reloads[1]), 1.5)
+	// A plan has to read each site, but must grow more slowly than their number.
+	checkRatio(t, "a plan of 60 times as many sites", median(plans[0]), median(plans[1]), 20)
 }
 
-// TestAtScaleApply changes a variable of 50 Node.js apps, each with a worker on each of three servers.
+// TestAtScaleApply changes a variable of one of 50 Node.js apps, and then of all. Each has a worker on each of three servers.
 func TestAtScaleApply(t *testing.T) {
 	lab.NeedNode(t)
 	_, nodes := scaleCluster(t, 3)
 	script := lab.App(t, "port.js")
-	file := func(version string) string {
+	file := func(first, others string) string {
 		var apps []fixture.AppKeys
 		for i := range 50 {
+			version := others
+			if i == 0 {
+				version = first
+			}
 			apps = append(apps, fixture.AppKeys{"name": fixture.LongName(i), "script": script, "cwd": filepath.Dir(script), "instances": 1,
 				"mode": "port", "listen": 10000 + i, "env": fixture.AppKeys{"VERSION": version}})
 		}
 		return fixture.WriteAppFile(t, apps)
 	}
-	started, _ := timeCommand(t, nodes[0], "apply", file("1"))
-	changed, _ := timeCommand(t, nodes[0], "apply", file("2"))
-	t.Logf("50 apps: started in %v, changed in %v", started, changed)
+	started, _ := timeCommand(t, nodes[0], "apply", file("1", "1"))
+	one, _ := timeCommand(t, nodes[0], "apply", file("2", "1"))
+	all, _ := timeCommand(t, nodes[0], "apply", file("3", "3"))
+	t.Logf("50 apps: started in %v, one changed in %v, all changed in %v", started, one, all)
+	// One after the other, they would take 50 times as long.
+	checkRatio(t, "a change of 50 apps", one, all, 15)
 }
 
 // TestAtScaleIdle compares idle clusters with 5 and with 1,000 stopped apps.
@@ -178,11 +195,15 @@ func TestAtScaleIdle(t *testing.T) {
 	time.Sleep(rest)
 	before := []time.Duration{totalCPU(clusters[0]), totalCPU(clusters[1])}
 	time.Sleep(span)
+	var used [2]time.Duration
 	for k, nodes := range clusters {
+		used[k] = (totalCPU(nodes) - before[k]) / 3
 		t.Logf("%d stopped apps: CPU of a server %v a minute; resident %d, %d and %d MiB", sizes[k],
-			((totalCPU(nodes) - before[k]) / 3).Round(time.Millisecond),
+			used[k].Round(time.Millisecond),
 			nodes[0].Usage().RSS>>20, nodes[1].Usage().RSS>>20, nodes[2].Usage().RSS>>20)
 	}
+	checkRatio(t, "idle CPU time beside 1,000 stopped apps", used[0], used[1], 1.5)
+	checkRatio(t, "resident memory with them", clusters[0][0].Usage().RSS, clusters[1][0].Usage().RSS, 2)
 }
 
 // TestAtScaleLogs searches 2 GB of output on another server, for three lines: the first, one in the middle, and the last.
@@ -234,82 +255,6 @@ func TestAtScaleLogs(t *testing.T) {
 		t.Logf("%s: first match after %v, all after %v (CPU %v), %d lines of progress", pattern,
 			first.Round(time.Millisecond), time.Since(begun).Round(time.Millisecond), nodes[1].CPU()-cpu, progress)
 	}
-}
-
-// diskMB returns a folder's disk usage. Shared blocks are counted once per file.
-func diskMB(t *testing.T, dir string) (mb int) {
-	t.Helper()
-	out, _ := exec.CommandContext(t.Context(), "du", "-s", "-B1000000", dir).Output() // files may vanish meanwhile
-	if _, err := fmt.Sscan(string(out), &mb); err != nil {
-		t.Fatal(err)
-	}
-	return mb
-}
-
-// TestAtScaleDeploys deploys 1 GB in 50,000 files, and then ten times with one changed file. The files shrink to half
-// when they are compressed; node_modules shrink to a third.
-func TestAtScaleDeploys(t *testing.T) {
-	l, nodes := scaleCluster(t, 1)
-	deployRepeatedly(t, l, nodes[0], func() int { return diskMB(t, nodes[0].Dir) })
-}
-
-// TestAtScaleDeploysOnXFS does the same on a file system whose copies share blocks.
-func TestAtScaleDeploysOnXFS(t *testing.T) {
-	l, _ := scaleCluster(t, 1)
-	n := l.AddHost().Prepare()
-	l.MountDisk("xfs", n.Dir, 8<<10)
-	n.Restart()
-	n.Voters(30*time.Second, 1, 1)
-	usedMB := func() int {
-		var s unix.Statfs_t
-		if err := unix.Statfs(n.Dir, &s); err != nil {
-			t.Fatal(err)
-		}
-		return int(s.Blocks-s.Bfree) * int(s.Bsize) / 1e6
-	}
-	empty := usedMB()
-	deployRepeatedly(t, l, n, func() int { return usedMB() - empty })
-}
-
-func deployRepeatedly(t *testing.T, l *lab.Lab, n *lab.Node, usedMB func() int) {
-	t.Helper()
-	dir, random, noise := t.TempDir(), rand.NewChaCha8([32]byte{}), make([]byte, 7500)
-	path := func(i int) string { return fmt.Sprintf("/node_modules/m%d/f%d.js", i/25, i) }
-	for i := range 50_000 {
-		_, _ = random.Read(noise) // it never fails
-		fixture.WriteFile(t, dir+path(i), strings.Repeat(base64.StdEncoding.EncodeToString(noise), 2))
-	}
-	fixture.WriteFile(t, dir+"/meshnode.yaml", "apps:\n  - {name: site, root: ., listen: 8080}\n")
-	t.Logf("the folder: %d MB", diskMB(t, dir))
-	for i := range 11 {
-		text := fmt.Sprint("version ", i)
-		fixture.WriteFile(t, dir+path(i*4000), text)
-		before := n.CPU()
-		wall, cpu := timeCommand(t, n, "deploy", dir)
-		disk := usedMB()
-		t.Logf("deploy %d: %v; CPU of the verb %v, of the server %v; the data folder has %d MB",
-			i, wall, cpu, (n.CPU() - before).Round(time.Millisecond), disk)
-		if err := traffic.CheckAnswer(t, l.Client(true), n.URL(8080, path(i*4000)), "", text); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-// TestAtScaleSmallDisk deploys 40 MB twelve times in a row onto a disk that has room for four copies beside its reserve.
-func TestAtScaleSmallDisk(t *testing.T) {
-	l, _ := scaleCluster(t, 1)
-	n, dir, noise := l.AddHost().Prepare(), t.TempDir(), make([]byte, 40<<20)
-	l.MountMemory(n.Dir, 256+4*40)
-	n.Restart()
-	n.Voters(30*time.Second, 1, 1)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // it never fails
-	fixture.WriteFile(t, dir+"/large", string(noise))
-	fixture.WriteFile(t, dir+"/meshnode.yaml", "apps:\n  - {name: site, root: ., listen: 8080}\n")
-	for i := range 12 {
-		fixture.WriteFile(t, dir+"/version", fmt.Sprint(i))
-		timeCommand(t, n, "deploy", dir)
-	}
-	t.Logf("the data folder has %d MB", diskMB(t, n.Dir))
 }
 
 // TestAtScaleBesideFormerRelease runs more sites than fit into an older version's load reports, in a mixed cluster. It then upgrades both

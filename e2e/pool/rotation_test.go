@@ -1,0 +1,106 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// rotationTrial is a rotation whose tests note their names and flags when they run.
+type rotationTrial struct {
+	t        *testing.T
+	dir      string
+	tests    []test
+	recorded *history
+}
+
+func newRotationTrial(t *testing.T) *rotationTrial {
+	t.Helper()
+	dir := t.TempDir()
+	recorded, err := readHistory(filepath.Join(dir, "passes"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &rotationTrial{t: t, dir: dir, recorded: recorded}
+}
+
+func (r *rotationTrial) add(name, script string, last entry) test {
+	r.t.Helper()
+	added := newTest(r.t, name, `case "$*" in *-long*) echo `+name+" >>"+r.dir+"/ran;; esac; "+script)
+	r.tests = append(r.tests, added)
+	err := r.recorded.save(added, last)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return added
+}
+
+// run starts from the history's file, as a new process does, and reads that file again at the end.
+func (r *rotationTrial) run(limit time.Duration) (ran []string, output string, failure error) {
+	r.t.Helper()
+	r.reread()
+	var out strings.Builder
+	failure = rotation{limit: limit, commit: "abc", history: r.recorded, report: &report{out: &out}}.run(r.t.Context(), r.tests)
+	r.reread()
+	names, err := os.ReadFile(r.dir + "/ran")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return strings.Fields(string(names)), out.String(), failure
+}
+
+func (r *rotationTrial) reread() {
+	r.t.Helper()
+	var err error
+	r.recorded, err = readHistory(r.recorded.path)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func printVerdict(verdict, name string) string {
+	return "echo '--- " + verdict + ": " + name + " (0.00s)'"
+}
+
+func TestRotationBeginsWithTheOldestPass(t *testing.T) {
+	r := newRotationTrial(t)
+	old := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	r.add("Recent", printVerdict("PASS", "Recent"), entry{passed: old.AddDate(0, 1, 0), commit: "b"})
+	failing := r.add("Failing", printVerdict("FAIL", "Failing")+"; exit 1", entry{passed: old, commit: "a"})
+	r.add("TooLong", printVerdict("PASS", "TooLong"), entry{took: 2 * time.Hour})
+	skipped := r.add("Skipped", printVerdict("SKIP", "Skipped"), entry{})
+	fresh := r.add("New", printVerdict("PASS", "New"), entry{})
+	ran, output, err := r.run(time.Hour)
+	if !slices.Equal(ran, []string{"Skipped", "New", "Failing", "Recent"}) || err == nil || !strings.Contains(output, "1 did not fit") {
+		t.Errorf("ran %v, %v:\n%s", ran, err, output)
+	}
+	if r.recorded.find(fresh).commit != "abc" || !r.recorded.find(failing).passed.Equal(old) || !r.recorded.find(skipped).passed.IsZero() {
+		t.Errorf("only a pass may be recorded as one: %v", r.recorded.entries)
+	}
+}
+
+func TestRotationEndsWhenItsTimeIsUp(t *testing.T) {
+	r := newRotationTrial(t)
+	endless := r.add("Endless", "exec sleep 1000", entry{})
+	r.add("Next", printVerdict("PASS", "Next"), entry{})
+	ran, output, _ := r.run(2 * time.Second)
+	last := r.recorded.find(endless)
+	if !slices.Equal(ran, []string{"Endless"}) || strings.Contains(output, "FAIL") || !last.passed.IsZero() || last.took < time.Second {
+		t.Errorf("ran %v, recorded %v:\n%s", ran, last, output)
+	}
+}
+
+func TestDamagedHistoryNamesItsLine(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "passes")
+	err := os.WriteFile(path, []byte(historyHeader+"<<<<<<< HEAD\n"), 0o644)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = readHistory(path)
+	if err == nil || !strings.Contains(err.Error(), path+":2: ") {
+		t.Errorf("got %v", err)
+	}
+}
