@@ -48,19 +48,21 @@ type backlogWatcher struct {
 
 // workerBacklog is what waits for one worker. The goroutine of run owns all but what says otherwise.
 type workerBacklog struct {
-	worker  string
-	target  Worker
-	app     string
-	picker  *balancer.Picker
-	waits   []dialedConn // oldest first
-	moved   time.Time    // when it was last seen to have accepted one
-	since   time.Time    // since when it is hung; zero = it is not. Guarded by the watcher's lock
-	fresh   []dialedConn // dialed since the last look; guarded by the watcher's lock
-	probe   net.Conn     // a connection of ours that waits there, so that it shows when the worker accepts again
-	rescue  *rescue      // under way, nil = none; guarded by the watcher's lock
-	spoken  bool
-	lendsNo bool // what waits there cannot be had
-	gone    bool // its process is; guarded by the watcher's lock
+	worker   string
+	target   Worker
+	app      string
+	picker   *balancer.Picker
+	waits    []dialedConn    // oldest first
+	moved    time.Time       // when it was last seen to have accepted one
+	since    time.Time       // since when it is hung; zero = it is not. Guarded by the watcher's lock
+	fresh    []dialedConn    // dialed since the last look; guarded by the watcher's lock
+	probe    net.Conn        // a connection of ours that waits there, so that it shows when the worker accepts again
+	probedAt time.Time       // when the probe was opened
+	silent   []sockdiag.Path // kept connections whose requests have no response; guarded by the watcher's lock
+	rescue   *rescue         // under way, nil = none; guarded by the watcher's lock
+	spoken   bool
+	lendsNo  bool // what waits there cannot be had
+	gone     bool // its process is; guarded by the watcher's lock
 }
 
 // dialedConn is a connection that was dialed and is not known to be accepted.
@@ -103,6 +105,48 @@ func (o *backlogWatcher) dialed(to Worker, w dialedConn) {
 	if !o.running {
 		o.running = o.s.start(o.run)
 	}
+}
+
+// noteSilence has the next look find out whether the worker has read what was sent on a kept connection.
+func (o *backlogWatcher) noteSilence(line workerBacklog, path sockdiag.Path) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.left || o.kernel == nil {
+		return
+	}
+	l := o.lines[line.worker]
+	if l == nil {
+		l = &line
+		o.lines[l.worker] = l
+	}
+	if len(l.silent) < waitsSeen { // a sample will do, because a worker that has stopped reads none of them
+		l.silent = append(l.silent, path)
+	}
+	if !o.running {
+		o.running = o.s.start(o.run)
+	}
+}
+
+// probeIfUnread opens a probe if the worker has left a request unread. A long poll is silent too, but it has been read.
+func (o *backlogWatcher) probeIfUnread(l *workerBacklog) {
+	o.mu.Lock()
+	silent := l.silent
+	l.silent = nil
+	o.mu.Unlock()
+	if l.probe == nil && len(l.waits) == 0 && slices.ContainsFunc(silent, o.kernel.HasUnreadData) {
+		l.ask()
+	}
+}
+
+// oldestWait returns since when a connection waits to be accepted, or the zero time.
+func (l *workerBacklog) oldestWait() time.Time {
+	switch {
+	case l.probe != nil: // it is opened only while no other waits
+		return l.probedAt
+	case len(l.waits) > 0:
+		return l.waits[0].at
+	}
+	return time.Time{}
 }
 
 func pathOf(c net.Conn) (sockdiag.Path, bool) {
@@ -169,7 +213,7 @@ func (o *backlogWatcher) collect() (out []*workerBacklog, over bool) {
 		case l.gone:
 			l.end()
 			delete(o.lines, id)
-		case len(l.waits) == 0 && l.since.IsZero() && l.rescue == nil:
+		case l.oldestWait().IsZero() && len(l.silent) == 0 && l.since.IsZero() && l.rescue == nil:
 			delete(o.lines, id)
 		default:
 			out = append(out, l)
@@ -201,12 +245,13 @@ func (o *backlogWatcher) look(l *workerBacklog, now time.Time) {
 	if l.check(o.kernel) {
 		l.moved = now
 	}
-	hung := !l.since.IsZero()
+	o.probeIfUnread(l)
+	hung, oldest := !l.since.IsZero(), l.oldestWait()
 	switch {
 	case hung && l.moved.After(l.since):
 		o.wellAgain(l, now)
 		return
-	case !hung && len(l.waits) > 0 && now.Sub(later(l.moved, l.waits[0].at)) >= max(hungAfter, l.picker.Tie()):
+	case !hung && !oldest.IsZero() && now.Sub(later(l.moved, oldest)) >= max(hungAfter, l.picker.Tie()):
 		o.setSince(l, now)
 	case !hung:
 		return

@@ -224,6 +224,40 @@ func TestHungWorkerEnds(t *testing.T) {
 	n.idle()
 }
 
+func TestOnlyAnUnreadRequestShowsAsUnread(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	kernel, err := sockdiag.OpenFates()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kernel.Close()
+	client, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	worker, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer worker.Close()
+	path, _ := pathOf(client)
+	_, err = client.Write([]byte("ab"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, wantUnread := range []bool{true, false} {
+		_, err = worker.Read(make([]byte, 1))
+		if err != nil || kernel.HasUnreadData(path) != wantUnread {
+			t.Errorf("unread is not %v, %v", wantUnread, err)
+		}
+	}
+}
+
 func TestFates(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

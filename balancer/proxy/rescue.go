@@ -206,7 +206,7 @@ func (l *workerBacklog) ask() {
 		_ = c.SetDeadline(time.Now().Add(knockLimit))
 		_, _ = c.Write(h) // there is room
 	}
-	l.probe = c
+	l.probe, l.probedAt = c, time.Now()
 }
 
 func (l *workerBacklog) unask() {

@@ -68,6 +68,11 @@ func TestStoppedProgramBehindRequests(t *testing.T) {
 	n.Must("start", "-n", "any", "-i", "2", "-mode", "port", "-port", "8080", "-protocol", "http", "-cwd", lab.App(t, "."),
 		fixture.GoProgram(t))
 	suite.Ready(t, n, 2, 20*time.Second)
+	// A burst leaves so many idle connections to each worker that no later request needs a new one.
+	_, err := lab.Many(l.Client(true), n.URL(8080, "/?ms=200"), 64, 32)
+	if err != nil {
+		t.Fatal(err)
+	}
 	stopOne(t, n, l.Client(true), n.URL(8080, "/?ms=5"))
 }
 

@@ -212,14 +212,15 @@ func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedic
 		if m := w.Monitor(); m != nil {
 			m.Track(fd)
 		}
-		var moved atomic.Bool
+		conn := web.WorkerConn{Side: relay.Side{FD: fd}, Crashed: crashed, OnNoResponse: onNoResponse, Header: header,
+			Port: int(addr.Port())}
 		if to.Port == 0 {
-			proxy.WorkerConn{App: to.App, Worker: to.Worker, Client: client, Local: local, OnMoved: func() {
-				moved.Store(true)
-			}}.Watch(d.plane.Proxy)
+			var moved atomic.Bool
+			watched := proxy.WorkerConn{App: to.App, Worker: to.Worker, Client: client, Local: local, OnMoved: func() { moved.Store(true) }}
+			watched.Watch(d.plane.Proxy)
+			conn.Moved, conn.OnSilence = moved.Load, func() { watched.ReportSilence(d.plane.Proxy) }
 		}
-		return web.WorkerConn{Side: relay.Side{FD: fd}, Moved: moved.Load, Crashed: crashed, OnNoResponse: onNoResponse,
-			Header: header, Port: int(addr.Port())}, nil
+		return conn, nil
 	}
 	// A Node.js worker receives one end of a socket pair over its IPC channel.
 	key, ok := d.routes.findSiteListener(to)

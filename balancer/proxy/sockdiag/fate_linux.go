@@ -117,5 +117,11 @@ func (f *Fates) Of(p Path) Fate {
 	return Accepted
 }
 
+// HasUnreadData reports whether the worker's end has received bytes that its program has not read.
+func (f *Fates) HasUnreadData(p Path) bool {
+	m := f.describe(p)
+	return len(m) >= diagMessageSize && m[diagStateOffset] == tcpEstablished && binary.NativeEndian.Uint32(m[diagUnreadOffset:]) > 0
+}
+
 // Close ends the asking.
 func (f *Fates) Close() { unix.Close(f.fd) }

@@ -10,9 +10,10 @@ import (
 
 // Offsets in struct inet_diag_msg.
 const (
-	diagStateOffset = 1
-	diagPortOffset  = 4
-	diagInodeOffset = 68
+	diagStateOffset  = 1
+	diagPortOffset   = 4
+	diagUnreadOffset = 56
+	diagInodeOffset  = 68
 )
 
 // Socket is a TCP socket of this network namespace.

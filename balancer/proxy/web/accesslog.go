@@ -24,6 +24,7 @@ type requestRecord struct {
 	returned      bool // returned to the forwarding peer because local workers are busy
 	dropped       bool // a peer's worker closed the connection without responding
 	overdue       bool // already counted as exceeding stats.OverdueTime
+	silent        bool // its wait for a response was reported to WorkerConn.OnSilence
 	counted       bool // already added to the statistics
 
 	grpcStatus string // from the response headers; calls with messages use the trailers instead

@@ -153,3 +153,14 @@ func (x *exchange) countOverdue(now time.Duration) {
 		x.site.derived.counter.CountOverdue()
 	}
 }
+
+// silenceTime is how long a request on a reused connection may have no response before its worker is looked at.
+const silenceTime = 300 * time.Millisecond
+
+func (x *exchange) reportSilence(now time.Duration) {
+	if x.up == nil || x.up.uses == 0 || x.up.dialed.OnSilence == nil || x.rec.silent || now-x.rec.sentAt < silenceTime {
+		return
+	}
+	x.rec.silent = true
+	x.up.dialed.OnSilence()
+}
