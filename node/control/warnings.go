@@ -133,7 +133,17 @@ func (c *localController) portBypassWarnings() []api.Warning {
 	var out []api.Warning
 	all := c.sup.Uncaught()
 	for _, app := range slices.Sorted(maps.Keys(all)) {
-		out = append(out, portBypassWarning(app, c.cluster.Node, all[app]))
+		if all[app].Lacks == "" {
+			out = append(out, portBypassWarning(app, c.cluster.Node, all[app]))
+		}
+	}
+	unsupported := c.sup.ListUnsupportedNodes()
+	for _, app := range slices.Sorted(maps.Keys(unsupported)) {
+		kind := findings.NodeWithoutPreload
+		if unsupported[app].IsModePort {
+			kind = findings.NodeInModePort
+		}
+		out = append(out, kind.New(findings.App(app, c.cluster.Node), unsupported[app].Lacks))
 	}
 	return out
 }

@@ -51,7 +51,11 @@ func (o *Options) environ(node []string, p *workerProcess) []string {
 	if spec.Account.PM2 && spec.Mode == ModeCluster && v.values["disable_source_map_support"] != "true" {
 		v.set("NODE_OPTIONS", strings.TrimSpace(v.values["NODE_OPTIONS"]+" --enable-source-maps"))
 	}
-	if spec.Mode == ModeCluster && o.preloads(p) {
+	movesPort := spec.Uncaught != nil && spec.Uncaught.MovedPort > 0
+	if movesPort {
+		v.set(nodeipc.MovedPortVariable(spec.Uncaught.MovedPort))
+	}
+	if (spec.Mode == ModeCluster || movesPort) && o.preloads(p) {
 		v.set("NODE_OPTIONS", nodeipc.NodeOptions(v.values["NODE_OPTIONS"], o.Preload))
 	}
 	return v.list()

@@ -17,6 +17,7 @@ type startup struct {
 	up          chan struct{} // closed on reaching policy.Up
 
 	askedForPort, hasFixedPort atomic.Bool
+	awaitsModePort             atomic.Bool  // its Node.js is unsupported, and it is being stopped for that
 	checkFailure               atomic.Value // string: the last health check error, until a check passes
 
 	mu    sync.Mutex // guards state

@@ -24,6 +24,9 @@ type Uncaught struct {
 	Seen  bool     `json:"Seen"`  // no worker has met another one yet, and nothing was done.
 	Alone bool     `json:"Alone"` // its workers ignore PORT, so that one can run.
 	Slot  int      `json:"Slot"`  // of that single worker.
+	// Lacks is set if the cause is an unsupported Node.js. The preload then moves the app's listener from MovedPort to PORT.
+	Lacks     string `json:"Lacks,omitempty"`
+	MovedPort int    `json:"MovedPort,omitempty"`
 }
 
 // Wanted returns the addresses that the app's workers bind by themselves, or have tried to bind.
@@ -112,6 +115,9 @@ func (s *Supervisor) alone(spec Spec) (Uncaught, bool) {
 // collided takes in that a worker ended because a port that it binds by itself is taken. It reports whether the slot is to begin again at
 // once, in another way.
 func (s *slot) collided(p *workerProcess) bool {
+	if p.retired == nil && p.startup.awaitsModePort.Load() {
+		return true
+	}
 	said := inUse(p.tail())
 	if p.retired != nil || p.exit.Code() == 0 || len(said) == 0 || p.startup.askedForPort.Load() {
 		return false

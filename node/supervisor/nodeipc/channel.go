@@ -184,6 +184,10 @@ func (c *Channel) dispatch(line []byte) error {
 		if counter, ok := c.handler.(RequestCounter); ok && m.Requests != nil {
 			counter.CountRequests(m.Requests)
 		}
+		watcher, ok := c.handler.(UnsupportedWatcher)
+		if ok && m.Unsupported != nil {
+			watcher.NoteUnsupported(*m.Unsupported)
+		}
 	}
 	return nil
 }

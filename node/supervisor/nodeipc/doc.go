@@ -25,5 +25,6 @@
 // Read channel.go (the channel and its loop), message.go (the messages), offer.go (passing sockets), query.go and requestsocket.go (listen
 // calls), allowexit.go (letting a worker exit), inspect.go (debugger ports), pulse.go (is it hung; messages to the app), family.go (all
 // channels of a worker), listeners.go (which channel listens where), handover.go and estate.go (a successor goes on with one, with all),
-// pair.go and preload.go (what a worker is started with), then preload.cjs, the script on the other side.
+// pair.go and preload.go (what a worker is started with), unsupported.go (a Node.js that the preload cannot serve), then preload.cjs, the
+// script on the other side.
 package nodeipc

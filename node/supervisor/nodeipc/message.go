@@ -47,12 +47,13 @@ type access struct {
 
 // fromPreload is what our own messages hold.
 type fromPreload struct {
-	N        int64           `json:"n"`
-	Version  int             `json:"version"`
-	Load     *Load           `json:"load"`
-	Requests *stats.Requests `json:"requests"` // since the last report
-	Ends     bool            `json:"ends"`     // it takes "end"; see Channel.AllowExit
-	Facts    *Facts          `json:"facts"`    // if the ping has asked for them
+	N           int64           `json:"n"`
+	Version     int             `json:"version"`
+	Load        *Load           `json:"load"`
+	Requests    *stats.Requests `json:"requests"` // since the last report
+	Ends        bool            `json:"ends"`     // it takes "end"; see Channel.AllowExit
+	Unsupported *Unsupported    `json:"unsupported"`
+	Facts       *Facts          `json:"facts"` // if the ping has asked for them
 }
 
 // Query is a worker's wish to listen. Address is "" for every address, an IP, a host name or an absolute path; Port is -1 for a

@@ -44,7 +44,7 @@ function listPackages() {
 
 function collect() {
   try {
-    const main = process.mainModule?.filename;
+    const main = Module.createRequire(process.execPath).main?.filename;
     return {
       packages: listPackages(),
       commonjs: main !== undefined && !main.includes('/node_modules/'), // a launcher may import the app

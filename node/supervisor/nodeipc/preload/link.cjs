@@ -6,11 +6,12 @@ const { setTimeout } = globalThis; // an app's tests may put other clocks in the
 const { Reporter } = require('./accepts.cjs');
 const { hear } = require('./hear.cjs');
 const { follow } = require('./leave.cjs');
-const { ours, ignore, full, bindError } = require('./words.cjs');
+const { findListen2 } = require('./private.cjs');
+const { ours, ignore, full, bindError, readTicketKeys, shareTicketKeys } = require('./words.cjs');
 const { StringDecoder } = require('string_decoder');
 
 const { MESHNODE_IPC } = process.env;
-const listen2 = net.Server.prototype._listen2;
+const listen2 = findListen2();
 let link = null;
 const again = 100; // ms between two tries to reach meshnode anew
 const patience = 30000; // ms until a server that nobody comes back for is given up
@@ -137,7 +138,7 @@ class Link {
   // listen asks for the connections of server. The server gets a handle that looks as Node's own in a cluster worker.
   listen(server, query, failed) {
     this.hold(1);
-    if (server._getServerData) query.data = server._getServerData();
+    query.data = readTicketKeys(server) ?? null;
     const seq = this.cluster({ act: 'queryServer', index: 0, data: null, ...query });
     this.asked.set(seq, {
       failed,
@@ -147,7 +148,7 @@ class Link {
           server.emit('error', bindError(errno, query));
           return;
         }
-        if (data && server._setServerData) server._setServerData(data);
+        shareTicketKeys(server, data);
         server._handle = this.handle(server, key, sockname, query);
         server.once('listening', () => this.cluster({ act: 'listening', key, port: query.port }));
         listen2.call(server, query.address, query.port, query.addressType, query.backlog, undefined, query.flags);

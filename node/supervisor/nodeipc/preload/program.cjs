@@ -9,7 +9,7 @@ const { setInterval, clearInterval } = globalThis; // an app's tests may put oth
 const { accepts } = require('./accepts.cjs');
 const { listen, reporter, send } = require('./channel.cjs');
 const { hurry } = require('./leave.cjs');
-const { ignore, full, bindError } = require('./words.cjs');
+const { ignore, full, bindError, readTicketKeys, shareTicketKeys } = require('./words.cjs');
 
 const servers = new Map(); // by key
 let seq = 0;
@@ -139,7 +139,7 @@ Server.prototype._listen2 = function (...args) {
   const [address, port, addressType, , fd, flags] = args;
   if (this._handle || fd >= 0 || Number.isNaN(desk) || !(port > 0 || port === -1)) return listen2.apply(this, args);
   const question = { address: (port < 0 ? resolve(address) : address) || null, port, addressType, flags };
-  if (this._getServerData) question.data = this._getServerData();
+  question.data = readTicketKeys(this) ?? null;
   const answer = ask(question);
   if (answer === null) return listen2.apply(this, args);
   if (answer.plain) return plain.apply(this, args);
@@ -147,7 +147,7 @@ Server.prototype._listen2 = function (...args) {
     process.nextTick(() => this.emit('error', bindError(answer.errno, question)));
     return undefined;
   }
-  if (answer.data && this._setServerData) this._setServerData(answer.data);
+  shareTicketKeys(this, answer.data);
   this._handle = new Handle(this, answer.key, answer.sockname);
   this.once('listening', () => tell({ act: 'listening', key: answer.key, port }));
   return listen2.apply(this, args);

@@ -16,4 +16,13 @@ function bindError(errno, { address, port }) {
   return Object.assign(new Error(`listen ${code}: ${text && `${text} `}${host}:${port}`), { code, errno, syscall: 'listen', address: host, port });
 }
 
-module.exports = { ours, ignore, full, bindError };
+// The workers of an app share their keys for TLS tickets. The form is that of Node's cluster module, which reads it in other workers.
+function readTicketKeys(server) {
+  return server.getTicketKeys ? { ticketKeys: server.getTicketKeys().toString('hex') } : undefined;
+}
+
+function shareTicketKeys(server, data) {
+  if (data?.ticketKeys && server.setTicketKeys) server.setTicketKeys(Buffer.from(data.ticketKeys, 'hex'));
+}
+
+module.exports = { ours, ignore, full, bindError, readTicketKeys, shareTicketKeys };

@@ -4,6 +4,7 @@
 const { Server } = require('net');
 const { accepts } = require('./accepts.cjs');
 const { listen, reporter } = require('./channel.cjs');
+const { findListen2 } = require('./private.cjs');
 
 // What an app says after it has disconnected is passed over, as by PM2.
 const { send } = process;
@@ -15,7 +16,7 @@ listen((message, handle) => {
   else if (message.errno === 0 && !message.alone && handle.constructor.name === 'TCP') accepts.keys.set(handle, message.key);
 });
 
-const listen2 = Server.prototype._listen2;
+const listen2 = findListen2();
 Server.prototype._listen2 = function (...args) {
   const handle = this._handle;
   const key = handle ? accepts.keys.get(handle) : undefined;
