@@ -56,6 +56,7 @@ var faults = []fault{
 	{"link to no file", "docs/a.md", "[a](b.md)\n", checkLinks, "docs/a.md:1: the link b.md leads to no file"},
 	{"link to no heading", "docs/a.md", "# One\n[a](#two)\n", checkLinks, "docs/a.md:2: the link #two leads to no heading"},
 	{"link to a heading", "docs/a.md", "# `a` and b, c\n[a](a.md#a-and-b-c)\n```\n[a](none)\n```\n", checkLinks, ""},
+	{"unlisted private name", preloadFolder + "/a.cjs", "socket._secret = 1;\n", checkPrivateNames, "private name _secret"},
 	{"long README", "README.md", strings.Repeat("\n", readmeLines+1), checkFirstScreen, "README.md: 120 lines"},
 	{"unusual word", "docs/a.md", "Type a verb.\n", checkManualWords, `"verb" is not`},
 	{"module without a reason", "go.mod", "require example.com/x v1.0.0\n", checkModules, "nothing imports example.com/x"},

@@ -39,7 +39,7 @@ type rule struct {
 
 func rules() []rule {
 	return slices.Concat(importRules, confinementRules, rightsRules, purityRules, cohesionRules,
-		wordRules, logRules, moduleRules, pageRules)
+		wordRules, logRules, moduleRules, pageRules, promiseRules)
 }
 
 func TestRules(t *testing.T) {
@@ -77,7 +77,7 @@ func open(t *testing.T) *sourceTree {
 			}
 			return nil
 		}
-		if !slices.Contains(looked, path.Ext(rel)) && path.Dir(rel) != "." {
+		if !slices.Contains(looked, path.Ext(rel)) && path.Dir(rel) != "." && rel != allowedSkips {
 			return nil
 		}
 		text, err := os.ReadFile(name)

@@ -22,6 +22,7 @@ type options struct {
 	before  string // an earlier build to compare it with; "" = none
 	here    string // the folder of this program's source
 	only    string // names of jobs, separated by commas; "" = all
+	save    bool   // the results of only these jobs replace their part of RESULTS.md
 	rounds  int
 	keep    string // where logs of contenders are kept; "" = nowhere
 	count   int    // restarts, or lines of a log
@@ -51,6 +52,7 @@ func main() {
 	flag.StringVar(&o.before, "before", "", "proxies: the absolute path of an earlier build to compare with")
 	flag.StringVar(&o.here, "here", filepath.Join("e2e", "bench"), "folder of the benchmark")
 	flag.StringVar(&o.only, "only", "", "only the jobs whose name contains one of these, separated by commas; their results are printed, and not kept")
+	flag.BoolVar(&o.save, "save", false, "with -only: keep the results in RESULTS.md, in place of their whole part")
 	flag.IntVar(&o.rounds, "rounds", 2, "how often everything is run")
 	flag.StringVar(&o.keep, "keep", "", "folder where the contenders' own logs are kept")
 	flag.IntVar(&o.count, "count", 0, "restarts: worker restarts (10000); logs: lines of each worker (1000000)")

@@ -26,10 +26,14 @@ func titles() []string {
 	return []string{"Beside PM2", "Beside load balancers", "Many restarts and reloads", "Logs at full speed"}
 }
 
-// write puts the results of a run into RESULTS.md, in place of those of the run before. Results of chosen jobs are only printed.
+// write puts the results of a run into RESULTS.md, in place of those of the run before. Results of chosen jobs are only printed,
+// unless they are to be saved.
 func write(ctx context.Context, o options, what string, begun time.Time, results []result) error {
 	i := max(0, slices.Index([]string{"all", "proxies", "restarts", "logs"}, what))
 	text := aboutRun(ctx, o, begun, results)
+	if o.only != "" {
+		text += fmt.Sprintf("\nOnly these jobs: `ONLY='%s' ARGS=-save`.\n", o.only)
+	}
 	switch i {
 	case 0:
 		text += scenarioTable(results) + brokenTable(results) + timingTable(results) + costTable(results)
@@ -40,7 +44,7 @@ func write(ctx context.Context, o options, what string, begun time.Time, results
 	default:
 		text += logTable(results)
 	}
-	if o.only != "" { // a part of a part does not take its place
+	if o.only != "" && !o.save { // a part of a part does not take its place
 		fmt.Println(text)
 		return nil
 	}

@@ -48,6 +48,20 @@ func TestResultsKeepOtherParts(t *testing.T) {
 	}
 }
 
+func TestChosenJobsAreKeptOnlyOnRequest(t *testing.T) {
+	for _, save := range []bool{false, true} {
+		o := options{here: t.TempDir(), rounds: 1, only: "reload:", save: save}
+		err := write(t.Context(), o, "all", time.Now(), []result{lost(pm2, 0, 9), lost(meshnode, 0, 0)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		raw, _ := os.ReadFile(filepath.Join(o.here, "RESULTS.md")) // it is missing unless it is saved
+		if strings.Contains(string(raw), "ONLY='reload:'") != save {
+			t.Errorf("with save=%v the file has:\n%s", save, raw)
+		}
+	}
+}
+
 func TestEveryJobHasAPair(t *testing.T) {
 	for _, set := range chosen(options{}, append(scenarioJobs(), append(timingJobs(), costJobs()...)...)) {
 		only := slices.Contains([]string{"rollback", "upgrade", "kill -9 of the keeper"}, set[0].Name)

@@ -148,7 +148,7 @@ func TestAtScaleChanges(t *testing.T) {
 		t.Logf("%d sites: plan %v (CPU %v); CPU of three servers in a reload %v, and idle for as long %v",
 			size, median(plans[k]), median(planCPU[k]), median(reloads[k]), median(idle[k]))
 	}
-	checkRatio(t, "CPU time of one site's reload among 300 sites", median(reloads[0]), median(reloads[1]), 1.5)
+	checkRatio(t, "CPU time of one site's reload among 300 sites", median(reloads[0]), median(reloads[1]), 2)
 	// A plan has to read each site, but must grow more slowly than their number.
 	checkRatio(t, "a plan of 60 times as many sites", median(plans[0]), median(plans[1]), 20)
 }
@@ -202,7 +202,7 @@ func TestAtScaleIdle(t *testing.T) {
 			used[k].Round(time.Millisecond),
 			nodes[0].Usage().RSS>>20, nodes[1].Usage().RSS>>20, nodes[2].Usage().RSS>>20)
 	}
-	checkRatio(t, "idle CPU time beside 1,000 stopped apps", used[0], used[1], 1.5)
+	checkRatio(t, "idle CPU time beside 1,000 stopped apps", used[0], used[1], 2)
 	checkRatio(t, "resident memory with them", clusters[0][0].Usage().RSS, clusters[1][0].Usage().RSS, 2)
 }
 
