@@ -107,7 +107,7 @@ suiteFolders = $(or $(filter %/$(1),$(LONG) $(SUITES)),$(error there is no suite
   run make test, make test-all, or one of: $(addprefix test-,$(sort long packages $(notdir $(SUITES) $(LONG))))))
 
 # The suites that have a larger size than in CI.
-LARGER = $(sort $(notdir $(LONG) $(patsubst %/,%,$(dir $(shell grep -lE 'suite\.(Full|Span|Times)' $(SUITES:%=%/*_test.go))))))
+LARGER = $(sort $(notdir $(LONG) $(patsubst %/,%,$(dir $(shell grep -lE 'suite\.(Full|Span|Times)|registry\.Start' $(SUITES:%=%/*_test.go))))))
 TIME ?= 3h
 
 test-long: ## the suites at full size for TIME (3h), the tests with the oldest pass first; as root

@@ -57,17 +57,6 @@ func (wc WorkerConn) Watch(s *Server) {
 		path: sockdiag.Path{Worker: worker.Addr(), Ours: wc.Local}, moved: wc.OnMoved})
 }
 
-// ReportSilence says that a later request on the connection has had no response for a while. If the worker has not even read it, it is
-// probed: an accepted connection cannot show that its worker has stopped since.
-func (wc WorkerConn) ReportSilence(s *Server) {
-	worker, ok := s.Workers.get(wc.Worker).(AddressedWorker)
-	if !ok {
-		return
-	}
-	s.backlogs.noteSilence(workerBacklog{worker: wc.Worker, target: worker, app: wc.App, picker: s.o.Balancer.Picker(wc.App)},
-		sockdiag.Path{Worker: worker.Addr(), Ours: wc.Local})
-}
-
 func (l *listener) isHTTP() bool {
 	return l.s.o.Requests != nil && l.s.o.Requests.Handles(l.app, l.key)
 }

@@ -57,6 +57,7 @@ type workerBacklog struct {
 	since    time.Time       // since when it is hung; zero = it is not. Guarded by the watcher's lock
 	fresh    []dialedConn    // dialed since the last look; guarded by the watcher's lock
 	probe    net.Conn        // a connection of ours that waits there, so that it shows when the worker accepts again
+	unread   sockdiag.Path   // the kept connection that the probe was opened for, if any
 	probedAt time.Time       // when the probe was opened
 	silent   []sockdiag.Path // kept connections whose requests have no response; guarded by the watcher's lock
 	rescue   *rescue         // under way, nil = none; guarded by the watcher's lock
@@ -104,37 +105,6 @@ func (o *backlogWatcher) dialed(to Worker, w dialedConn) {
 	l.fresh = append(l.fresh, w)
 	if !o.running {
 		o.running = o.s.start(o.run)
-	}
-}
-
-// noteSilence has the next look find out whether the worker has read what was sent on a kept connection.
-func (o *backlogWatcher) noteSilence(line workerBacklog, path sockdiag.Path) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.left || o.kernel == nil {
-		return
-	}
-	l := o.lines[line.worker]
-	if l == nil {
-		l = &line
-		o.lines[l.worker] = l
-	}
-	if len(l.silent) < waitsSeen { // a sample will do, because a worker that has stopped reads none of them
-		l.silent = append(l.silent, path)
-	}
-	if !o.running {
-		o.running = o.s.start(o.run)
-	}
-}
-
-// probeIfUnread opens a probe if the worker has left a request unread. A long poll is silent too, but it has been read.
-func (o *backlogWatcher) probeIfUnread(l *workerBacklog) {
-	o.mu.Lock()
-	silent := l.silent
-	l.silent = nil
-	o.mu.Unlock()
-	if l.probe == nil && len(l.waits) == 0 && slices.ContainsFunc(silent, o.kernel.HasUnreadData) {
-		l.ask()
 	}
 }
 
@@ -281,6 +251,11 @@ func (o *backlogWatcher) stays(l *workerBacklog, err error) {
 // check forgets what does not wait any more, and reports whether the worker has accepted something. Connections are accepted in their order, so most
 // often the newest answers for all.
 func (l *workerBacklog) check(kernel *sockdiag.Fates) (moved bool) {
+	// With TCP_DEFER_ACCEPT, a worker that runs does not accept the probe either, because that sends nothing.
+	if l.unread.Worker.IsValid() && !kernel.HasUnreadData(l.unread) {
+		l.unask()
+		moved = true
+	}
 	if l.probe != nil {
 		if p, _ := pathOf(l.probe); kernel.Of(p) != sockdiag.Waits { // gone: only a worker that runs resets it, or one that has ended
 			l.unask()

@@ -21,7 +21,7 @@
 //   - place.go, wait.go: a connection's states until a target takes it
 //   - handoff.go, relay.go, tracked.go: to a local worker
 //   - forward.go, incoming.go: to and from a peer; package forward has the protocol
-//   - backlog.go, rescue.go: workers that are dialed and accept nothing
+//   - backlog.go, silence.go, rescue.go: workers that are dialed and accept nothing
 //   - direct.go, group_linux.go, selector_linux.go, recover_linux.go: workers that accept by themselves
 //   - shortage.go, loglimit.go: missing resources, and how often the log reports them
 package proxy

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/balancer"
+	"meshnode/balancer/proxy/sockdiag"
 )
 
 // What waits for a worker that is hung was seen by nobody, whatever its client has sent already: all of it is in the kernel. So the node accepts it in the
@@ -210,6 +211,7 @@ func (l *workerBacklog) ask() {
 }
 
 func (l *workerBacklog) unask() {
+	l.unread = sockdiag.Path{}
 	if l.probe != nil {
 		l.probe.Close()
 		l.probe = nil

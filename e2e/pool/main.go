@@ -95,7 +95,8 @@ func rotate(ctx context.Context, tests []test, o options) error {
 	if err != nil {
 		return fmt.Errorf("a pass is recorded with its commit, so run this in a git clone: %w", err)
 	}
-	r := rotation{limit: o.rotate, commit: strings.TrimSpace(string(commit)), history: passes, report: &report{out: os.Stdout}}
+	r := rotation{limit: o.rotate, commit: strings.TrimSpace(string(commit)), resultsPage: "e2e/FAULTS.md", history: passes,
+		report: &report{out: os.Stdout}}
 	// A test that is cut short leaves its servers running.
 	defer lab.RemoveLeftovers()
 	return r.run(ctx, tests)

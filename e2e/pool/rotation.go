@@ -6,18 +6,23 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 )
 
+// longestTest is how long any test may take. The longest ones run for an hour.
+const longestTest = 90 * time.Minute
+
 // rotation runs tests at their full size, one by one, until its time is used up.
 type rotation struct {
-	limit   time.Duration
-	commit  string // what a pass is recorded for
-	history *history
-	report  *report
+	limit       time.Duration
+	commit      string // what a pass is recorded for
+	resultsPage string // the page into which tests write their results
+	history     *history
+	report      *report
 }
 
 // run begins with the tests whose last pass is oldest. Among those that have never passed, the order of the suites holds. A test is left
@@ -35,8 +40,7 @@ func (r rotation) run(ctx context.Context, tests []test) error {
 		if r.history.find(t).took > time.Until(deadline) {
 			continue
 		}
-		t.full = true
-		err := r.record(t.run(limited, 0), limited.Err() != nil)
+		err := r.runTest(limited, t)
 		if err != nil {
 			return err
 		}
@@ -45,9 +49,13 @@ func (r rotation) run(ctx context.Context, tests []test) error {
 	return errors.Join(context.Cause(ctx), r.report.summarize())
 }
 
-// record saves the history after each test, so that a run which is interrupted keeps its passes.
-func (r rotation) record(res result, timeIsUp bool) error {
-	last := r.history.find(res.test)
+// runTest saves the history after each test, so that a run which is interrupted keeps its passes.
+func (r rotation) runTest(ctx context.Context, t test) error {
+	results, _ := os.ReadFile(r.resultsPage) // a clone may lack it, and then there is nothing to restore
+	last := r.history.find(t)
+	t.full = true
+	res := t.run(ctx, findTimeout(last))
+	timeIsUp := ctx.Err() != nil
 	switch {
 	case res.endedAs("PASS"):
 		last = entry{passed: time.Now(), commit: r.commit, took: res.wall}
@@ -55,10 +63,21 @@ func (r rotation) record(res result, timeIsUp bool) error {
 	case timeIsUp && !res.hasFailed():
 		// It was cut short, so its time is only known to be longer than this.
 		last.took = max(last.took, res.wall)
+		if len(results) > 0 { // the test has marked its rows as failed until its end
+			return errors.Join(os.WriteFile(r.resultsPage, results, 0o644), r.history.save(t, last))
+		}
 	default:
 		r.report.add(res)
 	}
 	return r.history.save(res.test, last)
+}
+
+// findTimeout makes a test that hangs fail, instead of using up the time of the others.
+func findTimeout(last entry) time.Duration {
+	if last.passed.IsZero() {
+		return longestTest
+	}
+	return min(10*time.Minute+3*last.took, longestTest)
 }
 
 // writeSuiteResults prints a line for each suite. The folders e2e/NAME and e2e/long/NAME are one suite.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"meshnode/e2e/fixture"
 )
 
 // rotationTrial is a rotation whose tests note their names and flags when they run.
@@ -43,7 +45,8 @@ func (r *rotationTrial) run(limit time.Duration) (ran []string, output string, f
 	r.t.Helper()
 	r.reread()
 	var out strings.Builder
-	failure = rotation{limit: limit, commit: "abc", history: r.recorded, report: &report{out: &out}}.run(r.t.Context(), r.tests)
+	run := rotation{limit: limit, commit: "abc", resultsPage: r.dir + "/results", history: r.recorded, report: &report{out: &out}}
+	failure = run.run(r.t.Context(), r.tests)
 	r.reread()
 	names, err := os.ReadFile(r.dir + "/ran")
 	if err != nil {
@@ -84,12 +87,17 @@ func TestRotationBeginsWithTheOldestPass(t *testing.T) {
 
 func TestRotationEndsWhenItsTimeIsUp(t *testing.T) {
 	r := newRotationTrial(t)
-	endless := r.add("Endless", "exec sleep 1000", entry{})
+	page := fixture.WriteFile(t, r.dir+"/results", "0 lost")
+	endless := r.add("Endless", "echo failed >"+page+"; exec sleep 1000", entry{})
 	r.add("Next", printVerdict("PASS", "Next"), entry{})
 	ran, output, _ := r.run(2 * time.Second)
 	last := r.recorded.find(endless)
 	if !slices.Equal(ran, []string{"Endless"}) || strings.Contains(output, "FAIL") || !last.passed.IsZero() || last.took < time.Second {
 		t.Errorf("ran %v, recorded %v:\n%s", ran, last, output)
+	}
+	results, err := os.ReadFile(page)
+	if string(results) != "0 lost" {
+		t.Errorf("the page of results has %q, %v", results, err)
 	}
 }
 

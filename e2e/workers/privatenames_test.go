@@ -27,7 +27,8 @@ const deprecatedListen2 = `const { prototype } = require('net').Server;
 prototype._listen2 = require('util').deprecate(prototype._listen2, 'Server.prototype._listen2 is deprecated.', 'DEP0208');
 `
 
-const slowServer = `require('http').createServer((request, response) => setTimeout(() => response.end(JSON.stringify({
+const slowServer = `if (process.env.METRICS) require('http').createServer().on('error', console.error).listen(9464, 'localhost');
+require('http').createServer((request, response) => setTimeout(() => response.end(JSON.stringify({
   node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid })), 5)).listen(%s);
 `
 
@@ -63,8 +64,9 @@ func TestAppServesWithoutListen2(t *testing.T) {
 		listen, finding string
 		args            []string
 	}{
-		"fixed port": {"8000", inModePort, []string{"npm start"}},
-		"site": {"{ port: process.env.PORT || '3000', host: '0.0.0.0' }", inModePort,
+		"fixed port":                  {"8000", inModePort, []string{"npm start"}},
+		"metrics first": {"8000", inModePort, []string{"-env", "METRICS=1", "npm start"}},
+		"configured port": {"{ port: process.env.PORT || '3000', host: '0.0.0.0' }", inModePort,
 			[]string{"-port", "8000", "-protocol", "http", "npm start"}},
 		"no launcher": {"8000", "lacks _listen2, which meshnode needs, so its workers serve", []string{"server.js"}},
 	} {
@@ -87,14 +89,55 @@ func TestAppServesWithoutListen2(t *testing.T) {
 
 			// The remedy, after the previous Node.js is back.
 			fixture.WriteFile(t, change, "")
-			n.Must("stop", "web")
-			n.Must("start", "web")
+			n.Must("reload", "web")
 			awaitWorkers(t, client, url, 2)
-			status := n.Must("status").Out
-			if strings.Contains(status, "_listen2") {
-				t.Errorf("the finding has stayed:\n%s", status)
-			}
+			lab.Eventually(t, 30*time.Second, func() error {
+				status := n.Must("status").Out
+				if strings.Contains(status, "_listen2") {
+					return fmt.Errorf("the finding has stayed:\n%s", status)
+				}
+				return nil
+			})
 		})
+	}
+}
+
+// The second release listens on another port, and only on the loopback address, as apps behind NGINX do.
+func TestDeployedSiteServesWithoutListen2(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	l := lab.New(t, 1)
+	n := l.Cluster()[0]
+	change := fixture.WriteFiles(t, map[string]string{"change.cjs": withoutListen2}) + "/change.cjs"
+	dir := fixture.WriteFiles(t, map[string]string{"package.json": `{"scripts": {"start": "node server.js"}}`,
+		"meshnode.yaml": "apps: [{name: web, script: npm, args: start, instances: 2, paths: [/], env: {NODE_OPTIONS: --require " + change + "}}]"})
+	for _, listen := range []string{"3000", "3001, '127.0.0.1'"} {
+		// Node.js 20 cannot share a port, so one worker's listen call fails. A Node.js without _listen2 can.
+		fixture.WriteFile(t, dir+"/server.js", "process.on('uncaughtException', console.error); setInterval(() => {}, 1e6);\n"+
+			fmt.Sprintf(slowServer, listen))
+		n.Must("deploy", "-build", "true", dir)
+		awaitWorkers(t, l.Client(true), n.URL(80, "/"), 2)
+		warned(t, n, "web", "so the app runs in mode port")
+	}
+	_, err := lab.Get(l.Client(true), n.URL(3000, "/"))
+	if err == nil {
+		t.Error("the site's own port is open")
+	}
+}
+
+func TestStepRunsOnceWithoutListen2(t *testing.T) {
+	lab.Beside(t)
+	lab.NeedNode(t)
+	n := lab.New(t, 1).Cluster()[0]
+	dir := fixture.WriteFiles(t, map[string]string{"change.cjs": withoutListen2,
+		"step.js":      "console.log('begun'); const s = require('net').createServer().listen(8000, () => s.close(() => console.log('ended')));",
+		"package.json": `{"scripts": {"start": "node step.js"}}`})
+	n.Must("start", "-n", "step", "-total", "1", "-no-autorestart", "-cwd", dir, "-env", "NODE_OPTIONS=--require "+dir+"/change.cjs",
+		"npm start")
+	suite.AwaitOutput(t, n, "ended", "logs", "step")
+	output := n.Must("logs", "step").Out
+	if strings.Count(output, "begun") != 1 {
+		t.Errorf("the step has not run once:\n%s", output)
 	}
 }
 

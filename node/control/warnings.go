@@ -133,9 +133,7 @@ func (c *localController) portBypassWarnings() []api.Warning {
 	var out []api.Warning
 	all := c.sup.Uncaught()
 	for _, app := range slices.Sorted(maps.Keys(all)) {
-		if all[app].Lacks == "" {
-			out = append(out, portBypassWarning(app, c.cluster.Node, all[app]))
-		}
+		out = append(out, portBypassWarning(app, c.cluster.Node, all[app]))
 	}
 	unsupported := c.sup.ListUnsupportedNodes()
 	for _, app := range slices.Sorted(maps.Keys(unsupported)) {

@@ -19,5 +19,5 @@
 //   - a worker: worker.go, launch.go, startup.go, handler.go, health.go, standby.go, routing.go, retire.go and exitpolicy.go
 //   - automatic replacements: monitor.go, rounds.go, heartbeats.go and jobs.go, with the package policy
 //   - upgrades: record.go, inactiveslots.go and adopt.go
-//   - ports that the node does not have: portconflict.go, uncaught.go and exposed.go
+//   - ports that the node does not have: portconflict.go, uncaught.go, unsupported.go and exposed.go
 package supervisor

@@ -53,7 +53,7 @@ func (o *Options) environ(node []string, p *workerProcess) []string {
 	}
 	movesPort := spec.Uncaught != nil && spec.Uncaught.MovedPort > 0
 	if movesPort {
-		v.set(nodeipc.MovedPortVariable(spec.Uncaught.MovedPort))
+		v.setAll(nodeipc.MovedPortEnviron(spec.Uncaught.MovedPort, spec.Site))
 	}
 	if (spec.Mode == ModeCluster || movesPort) && o.preloads(p) {
 		v.set("NODE_OPTIONS", nodeipc.NodeOptions(v.values["NODE_OPTIONS"], o.Preload))

@@ -28,6 +28,8 @@ type slot struct {
 	memory policy.Memory // the monitor owns it
 	cutFor atomic.Uint64 // see Status.CutFor
 
+	portMove atomic.Pointer[portMove] // set if the app's Node.js is unsupported
+
 	// owned by run
 	state     slotState
 	processes map[string]*workerProcess // by ID, until their exit is handled

@@ -97,13 +97,18 @@ func (s *Supervisor) fallBack(spec Spec) Spec {
 	case !spec.asksCluster(): // the operator has said how it is to run
 		s.uncaught.forget(spec.App)
 	case !u.Seen:
-		spec.Mode, spec.Serves, spec.Port, spec.WaitReady = ModePort, !u.Alone, 0, false // its word would come over the channel
-		spec.Uncaught, spec.Undecided = &u, false
-		if u.Alone {
-			spec.Health.Path, spec.Health.TCP, spec.Health.GRPC = "", false, false // the port to ask is unknown
-		}
+		return spec.inModePort(u)
 	}
 	return spec
+}
+
+func (s Spec) inModePort(u Uncaught) Spec {
+	s.Mode, s.Serves, s.Port, s.WaitReady = ModePort, !u.Alone, 0, false // its word would come over the channel
+	s.Uncaught, s.Undecided = &u, false
+	if u.Alone {
+		s.Health.Path, s.Health.TCP, s.Health.GRPC = "", false, false // the port to ask is unknown
+	}
+	return s
 }
 
 // alone reports whether a worker with this spec must not run beside another of its app.

@@ -1,53 +1,78 @@
 package supervisor
 
 import (
-	"cmp"
-	"net"
 	"net/netip"
-	"strconv"
+	"slices"
+	"time"
 
 	"meshnode/node/supervisor/nodeipc"
 )
 
-// maxLacksLength bounds the text that a worker can put into a finding.
-const maxLacksLength = 100
+const (
+	// maxLacksLength bounds the text that a worker can put into a finding.
+	maxLacksLength = 100
+	// publicPortWait is how long a worker that listens on the loopback address has to open a public port, which would be its main one.
+	publicPortWait = 3 * time.Second
+)
 
 // UnsupportedNode describes an app whose Node.js lacks a private name that the preload needs.
 type UnsupportedNode struct {
 	Lacks      string
-	IsModePort bool // otherwise Node's cluster module serves it, without the preload
+	IsModePort bool // otherwise its workers serve without the preload
 }
 
-// NoteUnsupported stops a worker whose listen call cannot be intercepted. Its slot then starts it in mode port.
-func (h ipcHandler) NoteUnsupported(report nodeipc.Unsupported) {
+// portMove is what a slot has learned about one release. Another release may have another port, or another Node.js.
+type portMove struct {
+	release  uint64
+	uncaught Uncaught
+}
+
+// NoteUnsupported finds the main port of a worker whose listen calls cannot be intercepted, and has the worker started again in mode port.
+func (h ipcHandler) NoteUnsupported(report nodeipc.Unsupported) (mayListen bool) {
 	p := h.worker
-	lacks := report.Lacks[:min(len(report.Lacks), maxLacksLength)]
-	if report.IsServed {
-		p.updateRecord(func(r *workerRecord) { r.Lacks = lacks })
+	p.updateRecord(func(r *workerRecord) { r.Lacks = report.Lacks[:min(len(report.Lacks), maxLacksLength)] })
+	ip, err := netip.ParseAddr(report.Address)
+	// A job must not run twice, and a worker that Node's cluster module serves has its main port already.
+	if err != nil || report.IsServed || p.spec.Restart.Off || p.startup.askedForPort.Load() {
+		return true
+	}
+	addr := netip.AddrPortFrom(ip.Unmap(), uint16(report.Port))
+	isKnown := report.Port == p.spec.Port || slices.Contains(p.spec.Clients, clientAddr(addr))
+	if isKnown || !ip.IsLoopback() && p.spec.Port == 0 {
+		p.restartInModePort(addr)
+		return false
+	}
+	p.sup.wg.Go(func() {
+		select {
+		case <-time.After(publicPortWait):
+			p.restartInModePort(addr)
+		case <-p.exited:
+		case <-p.sup.frozen:
+		}
+	})
+	return true
+}
+
+func (p *workerProcess) restartInModePort(main netip.AddrPort) {
+	if p.startup.askedForPort.Load() || p.loadRecord().Retiring || p.startup.awaitsModePort.Swap(true) {
 		return
 	}
-	if lacks == "" || p.startup.awaitsModePort.Swap(true) {
-		return
+	found := Uncaught{Lacks: p.loadRecord().Lacks, MovedPort: int(main.Port()), Slot: p.Slot}
+	if !p.spec.Site && p.spec.Port == 0 { // a site's own port is not open to clients, and a configured one is open already
+		found.Addrs = []string{clientAddr(main)}
 	}
-	found := Uncaught{Lacks: lacks, MovedPort: cmp.Or(p.spec.Port, report.Port), Slot: p.Slot}
-	if !p.spec.Site { // a site's own port is not open to clients
-		found.Addrs = []string{formatListenAddr(report.Host, found.MovedPort)}
-	}
-	p.sup.uncaught.set(p.App, found)
-	p.slot.log.Warn("the app's Node.js is not supported, so it runs in mode port", "what", lacks)
+	p.slot.portMove.Store(&portMove{release: p.spec.Release, uncaught: found})
+	p.slot.log.Warn("the app's Node.js is not supported, so it runs in mode port", "what", found.Lacks)
 	p.sup.wg.Go(func() { p.sup.stopProcess(p, p.spec.Times.Kill) })
 }
 
-// formatListenAddr keeps a port on the loopback address private. A host name other than localhost is taken for a public address.
-func formatListenAddr(host string, port int) string {
-	if host == "localhost" {
-		host = "127.0.0.1"
+// applyPortMove changes a spec to mode port if an earlier worker of its release has asked for that.
+func (s *slot) applyPortMove(spec Spec) Spec {
+	move := s.portMove.Load()
+	if move == nil || move.release != spec.Release || spec.Mode != ModeCluster {
+		return spec
 	}
-	ip, err := netip.ParseAddr(host)
-	if err != nil || ip.IsUnspecified() {
-		host = ""
-	}
-	return net.JoinHostPort(host, strconv.Itoa(port))
+	return spec.inModePort(move.uncaught)
 }
 
 // ListUnsupportedNodes returns the apps here whose serving workers run on such a Node.js.

@@ -102,7 +102,7 @@ var (
 	PortRelayed = portBypassed.newVariant(": it runs in mode port there, and sees clients as 127.0.0.1",
 		"set mode: port, port: {port}; or keep NODE_OPTIONS for its Node.js, and stop and start it")
 	nodeUnsupported = Kind{"node_unsupported", note, "{app} on {nodes}: {why}, which meshnode needs",
-		"upgrade meshnode, or install the previous Node.js; then: meshnode stop {app} && meshnode start {app}"}
+		"upgrade meshnode, or install the previous Node.js; then run: meshnode reload {app}"}
 	NodeInModePort     = nodeUnsupported.newVariant(", so the app runs in mode port, and sees clients as 127.0.0.1", nodeUnsupported.Remedy)
 	NodeWithoutPreload = nodeUnsupported.newVariant(", so its workers serve, but do not report load or hangs", nodeUnsupported.Remedy)
 	ServiceExposed     = Kind{"exposed", note, "{exposure}",

@@ -184,9 +184,8 @@ func (c *Channel) dispatch(line []byte) error {
 		if counter, ok := c.handler.(RequestCounter); ok && m.Requests != nil {
 			counter.CountRequests(m.Requests)
 		}
-		watcher, ok := c.handler.(UnsupportedWatcher)
-		if ok && m.Unsupported != nil {
-			watcher.NoteUnsupported(*m.Unsupported)
+		if m.Unsupported != nil {
+			return c.takeUnsupported(*m.Unsupported)
 		}
 	}
 	return nil

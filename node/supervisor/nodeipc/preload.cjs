@@ -5,12 +5,12 @@
 //  - all of them answer "ping", have their clients leave when they are told so, and see the addresses of clients that came by another
 //    server (hear.cjs, leave.cjs).
 // On a Node.js that lacks one of the private names which these need, only fallback.cjs runs.
-const { MESHNODE_WORKER, MESHNODE_CHANNEL, MESHNODE_IPC, MESHNODE_MOVED_PORT, PORT } = process.env;
+const { MESHNODE_WORKER, MESHNODE_CHANNEL, MESHNODE_IPC, MESHNODE_MOVED_PORT, MESHNODE_OTHER_HOST, PORT } = process.env;
 delete process.env.MESHNODE_CHANNEL; // who is started by this process has no such channel
 
 function loadParts() {
   if (MESHNODE_MOVED_PORT) {
-    require('./preload/fallback.cjs').movePort(Number(MESHNODE_MOVED_PORT), Number(PORT));
+    require('./preload/fallback.cjs').movePort(Number(MESHNODE_MOVED_PORT), Number(PORT), MESHNODE_OTHER_HOST);
     return;
   }
   const isClusterWorker = MESHNODE_CHANNEL === '1' && process.channel !== undefined;

@@ -1,7 +1,8 @@
 'use strict';
 // Runs in place of all other parts on a Node.js that lacks a private name, so it uses only public ones.
+const { lookup } = require('dns');
 const net = require('net');
-const { ours } = require('./words.cjs');
+const { ours, ignore } = require('./words.cjs');
 
 const { listen } = net.Server.prototype;
 
@@ -26,30 +27,36 @@ function interceptListen(handle) {
   };
 }
 
-// reportListen tells meshnode what is missing. A worker of Node's cluster module is served by that module. Any other process does not bind
-// its port, because meshnode starts it again in mode port.
+// report calls back when meshnode has closed the socket, or cannot be reached.
+function report(unsupported, done) {
+  const socket = net.connect(process.env.MESHNODE_IPC);
+  socket.on('error', ignore).once('close', done).resume();
+  socket.write(JSON.stringify({ ...ours, act: 'unsupported', unsupported }) + '\n');
+}
+
+// reportListen tells meshnode what is missing. A worker of Node's cluster module is served by that module. Any other process waits:
+// meshnode either starts it again in mode port, or lets it share the port with the other workers.
 function reportListen(missing, isClusterWorker) {
   const lacks = `Node.js ${process.versions.node} lacks ${missing.join(' and ')}`;
   interceptListen((options, proceed) => {
-    const isServed = isClusterWorker && !options.exclusive;
-    const unsupported = { lacks, host: options.host, port: options.port, isServed };
-    const socket = net.connect(process.env.MESHNODE_IPC);
-    socket.write(JSON.stringify({ ...ours, act: 'unsupported', unsupported }) + '\n');
-    socket.on('error', () => {});
-    if (!isServed) {
-      socket.resume().once('close', () => proceed(options));
+    if (isClusterWorker && !options.exclusive) {
+      report({ lacks, isServed: true }, ignore);
+      proceed(options);
       return;
     }
-    socket.resume().end();
-    proceed(options);
+    lookup(options.host || '::', (error, address) => {
+      if (error) proceed(options); // the app gets the error from its own listen call
+      else report({ lacks, address, port: options.port }, () => proceed({ ...options, reusePort: true }));
+    });
   });
 }
 
-// movePort has the app's main server listen on the worker's own port, even if the app ignores PORT. The workers share any other port.
-function movePort(from, to) {
+// movePort has the app's main server listen on the worker's own port, even if the app ignores PORT. The workers share any other port,
+// on otherHost if that is set.
+function movePort(from, to, otherHost) {
   interceptListen((options, proceed) => {
     if (options.port === from || options.port === to) proceed({ ...options, port: to, host: '127.0.0.1', ipv6Only: false });
-    else proceed({ ...options, reusePort: true });
+    else proceed({ ...options, host: otherHost || options.host, reusePort: true });
   });
 }
 
