@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	historyHeader = "# Written by make test-long. Each line has a test, the time and commit of its last pass at full size, and how long it takes.\n"
+	historyHeader = "# Written by make test-long: each test, the time and commit of its last pass at full size, and how long it takes.\n"
 	never         = "-"
 )
 

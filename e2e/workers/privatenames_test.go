@@ -64,7 +64,7 @@ func TestAppServesWithoutListen2(t *testing.T) {
 		listen, finding string
 		args            []string
 	}{
-		"fixed port":                  {"8000", inModePort, []string{"npm start"}},
+		"fixed port":    {"8000", inModePort, []string{"npm start"}},
 		"metrics first": {"8000", inModePort, []string{"-env", "METRICS=1", "npm start"}},
 		"configured port": {"{ port: process.env.PORT || '3000', host: '0.0.0.0' }", inModePort,
 			[]string{"-port", "8000", "-protocol", "http", "npm start"}},
@@ -110,7 +110,8 @@ func TestDeployedSiteServesWithoutListen2(t *testing.T) {
 	n := l.Cluster()[0]
 	change := fixture.WriteFiles(t, map[string]string{"change.cjs": withoutListen2}) + "/change.cjs"
 	dir := fixture.WriteFiles(t, map[string]string{"package.json": `{"scripts": {"start": "node server.js"}}`,
-		"meshnode.yaml": "apps: [{name: web, script: npm, args: start, instances: 2, paths: [/], env: {NODE_OPTIONS: --require " + change + "}}]"})
+		"meshnode.yaml": "apps: [{name: web, script: npm, args: start, instances: 2, paths: [/], " +
+			"env: {NODE_OPTIONS: --require " + change + "}}]"})
 	for _, listen := range []string{"3000", "3001, '127.0.0.1'"} {
 		// Node.js 20 cannot share a port, so one worker's listen call fails. A Node.js without _listen2 can.
 		fixture.WriteFile(t, dir+"/server.js", "process.on('uncaughtException', console.error); setInterval(() => {}, 1e6);\n"+
@@ -130,7 +131,8 @@ func TestStepRunsOnceWithoutListen2(t *testing.T) {
 	lab.NeedNode(t)
 	n := lab.New(t, 1).Cluster()[0]
 	dir := fixture.WriteFiles(t, map[string]string{"change.cjs": withoutListen2,
-		"step.js":      "console.log('begun'); const s = require('net').createServer().listen(8000, () => s.close(() => console.log('ended')));",
+		"step.js": "console.log('begun'); const s = require('net').createServer();\n" +
+			"s.listen(8000, () => s.close(() => console.log('ended')));",
 		"package.json": `{"scripts": {"start": "node step.js"}}`})
 	n.Must("start", "-n", "step", "-total", "1", "-no-autorestart", "-cwd", dir, "-env", "NODE_OPTIONS=--require "+dir+"/change.cjs",
 		"npm start")
