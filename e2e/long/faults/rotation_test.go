@@ -121,14 +121,12 @@ func forced(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	}
 	settled(t, left, before)
 	down.Restart()
-	lab.Eventually(t, 20*time.Second, func() error { // it serves its own clients, and says why it is alone
-		if _, err := lab.Get(l.Client(true), down.URL(3000, "/")); err != nil {
-			return err
+	lab.Eventually(t, 20*time.Second, func() error { // it cannot tell this from a removal, so it starts no app
+		status, err := down.Status()
+		if err == nil && (len(status.Warnings) == 0 || status.Warnings[0].Code != "server_shut_out") {
+			err = fmt.Errorf("it does not say that it is shut out: %v", status.Warnings)
 		}
-		if out := down.Output(); !strings.Contains(out, "another cluster key") {
-			return errors.New("it does not say that its key is another one")
-		}
-		return nil
+		return err
 	})
 	if s, err := left[0].Status(); err != nil || !s.Quorum {
 		t.Errorf("the others: %+v, %v", s, err)

@@ -24,7 +24,7 @@ func TestSlowClients(t *testing.T) {
 	n := l.Host(1).Start("-join", join)
 	door := l.Host(2).Start("-join", join, "-no-workers")
 	n.Voters(30*time.Second, 2, 1)
-	n.Must("start", "-n", "web", "-i", "2", "-path", "/", lab.App(t, "plain.js"))
+	n.Must("start", "-n", "web", "-i", "2", "-path", "/", "-no-own-port=false", lab.App(t, "plain.js"))
 	suite.Ready(t, n, 2, 20*time.Second)
 	const who = "to end slow requests is the app's to do (Node.js: headersTimeout, requestTimeout)"
 	for _, v := range []struct {
@@ -97,6 +97,9 @@ func crawl(l *lab.Lab, addr string) (count int, end func()) {
 			case <-over:
 				return
 			case <-tick.C:
+			}
+			if len(open) == 0 { // the caller reports that
+				return
 			}
 			if i := k % len(open); i%3 < 2 { // each is written to about every four seconds
 				at := k / len(open) % len(head)
