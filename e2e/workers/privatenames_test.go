@@ -27,7 +27,7 @@ const deprecatedListen2 = `const { prototype } = require('net').Server;
 prototype._listen2 = require('util').deprecate(prototype._listen2, 'Server.prototype._listen2 is deprecated.', 'DEP0208');
 `
 
-const slowServer = `if (process.env.METRICS) require('http').createServer().on('error', console.error).listen(9464, 'localhost');
+const slowServer = `if (process.env.METRICS) require('http').createServer().listen(9464, process.env.METRICS);
 require('http').createServer((request, response) => setTimeout(() => response.end(JSON.stringify({
   node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid })), 5)).listen(%s);
 `
@@ -61,14 +61,15 @@ func TestAppServesWithoutListen2(t *testing.T) {
 	lab.NeedNode(t)
 	const inModePort = "lacks _listen2, which meshnode needs, so the app runs in mode port"
 	for name, c := range map[string]struct {
-		listen, finding string
-		args            []string
+		listen string
+		args   []string
 	}{
-		"fixed port":    {"8000", inModePort, []string{"npm start"}},
-		"metrics first": {"8000", inModePort, []string{"-env", "METRICS=1", "npm start"}},
-		"configured port": {"{ port: process.env.PORT || '3000', host: '0.0.0.0' }", inModePort,
+		"fixed port":           {"8000", []string{"npm start"}},
+		"metrics first":        {"8000", []string{"-env", "METRICS=localhost", "npm start"}},
+		"public metrics first": {"8000", []string{"-env", "METRICS=0.0.0.0", "-env", "PORT=8000", "npm start"}},
+		"configured port": {"{ port: process.env.PORT || '3000', host: '0.0.0.0' }",
 			[]string{"-port", "8000", "-protocol", "http", "npm start"}},
-		"no launcher": {"8000", "lacks _listen2, which meshnode needs, so its workers serve", []string{"server.js"}},
+		"no launcher": {"8000", []string{"server.js"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := lab.New(t, 1)
@@ -76,7 +77,7 @@ func TestAppServesWithoutListen2(t *testing.T) {
 			change := startOnOtherNode(t, n, withoutListen2, c.listen, c.args...)
 			client, url := l.Client(true), n.URL(8000, "/")
 			awaitWorkers(t, client, url, 2)
-			warned(t, n, "web", c.finding)
+			warned(t, n, "web", inModePort)
 
 			before := suite.Pids(t, n)
 			load := startLoad(t, client, url)
@@ -89,7 +90,11 @@ func TestAppServesWithoutListen2(t *testing.T) {
 
 			// The remedy, after the previous Node.js is back.
 			fixture.WriteFile(t, change, "")
-			n.Must("reload", "web")
+			reload := n.Run("reload", "web")
+			if strings.Contains(reload.Err, "address already in use 0.0.0.0:9464") {
+				n.Must("stop", "web")
+				n.Must("start", "web")
+			}
 			awaitWorkers(t, client, url, 2)
 			lab.Eventually(t, 30*time.Second, func() error {
 				status := n.Must("status").Out
@@ -102,7 +107,8 @@ func TestAppServesWithoutListen2(t *testing.T) {
 	}
 }
 
-// The second release listens on another port, and only on the loopback address, as apps behind NGINX do.
+// The first release also has a port for metrics. The second listens on another port,
+// and only on the loopback address, as apps behind NGINX do.
 func TestDeployedSiteServesWithoutListen2(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -112,13 +118,18 @@ func TestDeployedSiteServesWithoutListen2(t *testing.T) {
 	dir := fixture.WriteFiles(t, map[string]string{"package.json": `{"scripts": {"start": "node server.js"}}`,
 		"meshnode.yaml": "apps: [{name: web, script: npm, args: start, instances: 2, paths: [/], " +
 			"env: {NODE_OPTIONS: --require " + change + "}}]"})
-	for _, listen := range []string{"3000", "3001, '127.0.0.1'"} {
-		// Node.js 20 cannot share a port, so one worker's listen call fails. A Node.js without _listen2 can.
-		fixture.WriteFile(t, dir+"/server.js", "process.on('uncaughtException', console.error); setInterval(() => {}, 1e6);\n"+
-			fmt.Sprintf(slowServer, listen))
+	for _, server := range []string{
+		"process.env.METRICS = 'localhost';\n" + fmt.Sprintf(slowServer, "3000"),
+		fmt.Sprintf(slowServer, "3001, '127.0.0.1'"),
+	} {
+		fixture.WriteFile(t, dir+"/server.js", server)
 		n.Must("deploy", "-build", "true", dir)
 		awaitWorkers(t, l.Client(true), n.URL(80, "/"), 2)
 		warned(t, n, "web", "so the app runs in mode port")
+	}
+	events := n.Must("events").Out
+	if strings.Contains(events, "failed") {
+		t.Errorf("the restarts in mode port count as failures:\n%s", events)
 	}
 	_, err := lab.Get(l.Client(true), n.URL(3000, "/"))
 	if err == nil {

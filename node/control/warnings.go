@@ -137,11 +137,7 @@ func (c *localController) portBypassWarnings() []api.Warning {
 	}
 	unsupported := c.sup.ListUnsupportedNodes()
 	for _, app := range slices.Sorted(maps.Keys(unsupported)) {
-		kind := findings.NodeWithoutPreload
-		if unsupported[app].IsModePort {
-			kind = findings.NodeInModePort
-		}
-		out = append(out, kind.New(findings.App(app, c.cluster.Node), unsupported[app].Lacks))
+		out = append(out, findings.NodeUnsupported.New(findings.App(app, c.cluster.Node), unsupported[app]))
 	}
 	return out
 }

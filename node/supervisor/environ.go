@@ -51,9 +51,9 @@ func (o *Options) environ(node []string, p *workerProcess) []string {
 	if spec.Account.PM2 && spec.Mode == ModeCluster && v.values["disable_source_map_support"] != "true" {
 		v.set("NODE_OPTIONS", strings.TrimSpace(v.values["NODE_OPTIONS"]+" --enable-source-maps"))
 	}
-	movesPort := spec.Uncaught != nil && spec.Uncaught.MovedPort > 0
+	movesPort := spec.Uncaught != nil && spec.Uncaught.Lacks != ""
 	if movesPort {
-		v.setAll(nodeipc.MovedPortEnviron(spec.Uncaught.MovedPort, spec.Site))
+		v.setAll(spec.Uncaught.Move.Environ())
 	}
 	if (spec.Mode == ModeCluster || movesPort) && o.preloads(p) {
 		v.set("NODE_OPTIONS", nodeipc.NodeOptions(v.values["NODE_OPTIONS"], o.Preload))

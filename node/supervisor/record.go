@@ -42,7 +42,7 @@ type workerRecord struct {
 	Retiring     bool          `json:"retiring,omitempty"`  // draining or stopping
 	Replacing    uint64        `json:"replacing,omitempty"` // the release that replaces a retiring worker; 0 = none
 	StopSent     bool          `json:"asked,omitempty"`
-	Lacks        string        `json:"lacks,omitempty"` // what its Node.js lacks for the preload, if it serves without that
+	Lacks        string        `json:"lacks,omitempty"` // what its Node.js lacks for the preload
 	TimedOut     bool          `json:"timed_out,omitempty"`
 
 	Denied       []nodeipc.Query `json:"denied,omitempty"`  // listen requests for ports that another program held

@@ -146,7 +146,7 @@ func (s *slot) recordExit(p *workerProcess) exitEvent {
 	if files := s.sup.o.Files; files != nil {
 		files.AfterExit(p.spec)
 	}
-	if s.sup.o.OnExit != nil {
+	if s.sup.o.OnExit != nil && !p.startup.awaitsModePort.Load() { // the restart in mode port is no failure of the app
 		s.sup.o.OnExit(describeExit(p))
 	}
 	e := exitEvent{id: p.ID, reason: p.exit.String(), code: p.exit.Code(), noRestart: p.shouldStayStopped(), finished: p.hasCompleted()}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"meshnode/node/supervisor/nodeipc"
 	"meshnode/node/supervisor/policy"
 )
 
@@ -17,8 +18,9 @@ type startup struct {
 	up          chan struct{} // closed on reaching policy.Up
 
 	askedForPort, hasFixedPort atomic.Bool
-	awaitsModePort             atomic.Bool  // its Node.js is unsupported, and it is being stopped for that
-	checkFailure               atomic.Value // string: the last health check error, until a check passes
+	awaitsModePort             atomic.Bool                         // its Node.js is unsupported, and it is being stopped for that
+	mainListen                 atomic.Pointer[nodeipc.Unsupported] // the likeliest main port so far, on such a Node.js
+	checkFailure               atomic.Value                        // string: the last health check error, until a check passes
 
 	mu    sync.Mutex // guards state
 	state policy.Readiness

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"meshnode/node/host/procfs"
+	"meshnode/node/supervisor/nodeipc"
 )
 
 // A worker in mode cluster that binds its ports past its channel is uncaught: a program that is no Node.js behind npm start, a Node.js
@@ -24,9 +25,9 @@ type Uncaught struct {
 	Seen  bool     `json:"Seen"`  // no worker has met another one yet, and nothing was done.
 	Alone bool     `json:"Alone"` // its workers ignore PORT, so that one can run.
 	Slot  int      `json:"Slot"`  // of that single worker.
-	// Lacks is set if the cause is an unsupported Node.js. The preload then moves the app's listener from MovedPort to PORT.
-	Lacks     string `json:"Lacks,omitempty"`
-	MovedPort int    `json:"MovedPort,omitempty"`
+	// Lacks is set if the cause is an unsupported Node.js. The preload then moves the app's main listener to PORT.
+	Lacks string           `json:"Lacks,omitempty"`
+	Move  nodeipc.PortMove `json:"Move,omitzero"`
 }
 
 // Wanted returns the addresses that the app's workers bind by themselves, or have tried to bind.
@@ -123,6 +124,9 @@ func (s *slot) collided(p *workerProcess) bool {
 	if p.retired == nil && p.startup.awaitsModePort.Load() {
 		return true
 	}
+	if p.findLack() != "" { // its ports are known, so there is nothing to learn from a collision
+		return false
+	}
 	said := inUse(p.tail())
 	if p.retired != nil || p.exit.Code() == 0 || len(said) == 0 || p.startup.askedForPort.Load() {
 		return false
@@ -211,7 +215,7 @@ func clientAddr(a netip.AddrPort) string {
 // see takes in that a worker which has not asked for a port listens by itself, where others can reach it.
 func (p *workerProcess) see() {
 	u, known := p.sup.uncaught.get(p.App)
-	if known && !u.Seen || p.startup.askedForPort.Load() {
+	if known && !u.Seen || p.startup.askedForPort.Load() || p.findLack() != "" {
 		return
 	}
 	addrs := slices.DeleteFunc(p.ownAddrs(), func(a string) bool {

@@ -1,8 +1,8 @@
 package supervisor
 
 import (
+	"cmp"
 	"net/netip"
-	"slices"
 	"time"
 
 	"meshnode/node/supervisor/nodeipc"
@@ -11,15 +11,9 @@ import (
 const (
 	// maxLacksLength bounds the text that a worker can put into a finding.
 	maxLacksLength = 100
-	// publicPortWait is how long a worker that listens on the loopback address has to open a public port, which would be its main one.
-	publicPortWait = 3 * time.Second
+	// mainPortWait is how long a worker that has opened some other port has to open its main one.
+	mainPortWait = 3 * time.Second
 )
-
-// UnsupportedNode describes an app whose Node.js lacks a private name that the preload needs.
-type UnsupportedNode struct {
-	Lacks      string
-	IsModePort bool // otherwise its workers serve without the preload
-}
 
 // portMove is what a slot has learned about one release. Another release may have another port, or another Node.js.
 type portMove struct {
@@ -28,38 +22,54 @@ type portMove struct {
 }
 
 // NoteUnsupported finds the main port of a worker whose listen calls cannot be intercepted, and has the worker started again in mode port.
-func (h ipcHandler) NoteUnsupported(report nodeipc.Unsupported) (mayListen bool) {
+// It ranks ports as the data plane does: the configured one, then a public one, then the first.
+func (h ipcHandler) NoteUnsupported(call nodeipc.Unsupported) nodeipc.ListenVerdict {
 	p := h.worker
-	p.updateRecord(func(r *workerRecord) { r.Lacks = report.Lacks[:min(len(report.Lacks), maxLacksLength)] })
-	ip, err := netip.ParseAddr(report.Address)
-	// A job must not run twice, and a worker that Node's cluster module serves has its main port already.
-	if err != nil || report.IsServed || p.spec.Restart.Off || p.startup.askedForPort.Load() {
-		return true
+	p.updateRecord(func(r *workerRecord) { r.Lacks = call.Lacks[:min(len(call.Lacks), maxLacksLength)] })
+	addr := parseListenAddr(call)
+	// A job must not run twice. If the preload serves the worker, the report is from a helper with another Node.js.
+	if !addr.IsValid() || p.spec.Restart.Off || p.startup.askedForPort.Load() && p.Channel.Preloaded() {
+		return nodeipc.ListenAsAsked
 	}
-	addr := netip.AddrPortFrom(ip.Unmap(), uint16(report.Port))
-	isKnown := report.Port == p.spec.Port || slices.Contains(p.spec.Clients, clientAddr(addr))
-	if isKnown || !ip.IsLoopback() && p.spec.Port == 0 {
-		p.restartInModePort(addr)
-		return false
+	configured, isPublic := cmp.Or(p.spec.Port, call.PortVariable), !addr.Addr().IsLoopback()
+	if call.Port == configured || configured == 0 && isPublic {
+		p.restartInModePort(call)
+		return nodeipc.ListenLater
 	}
-	p.sup.wg.Go(func() {
-		select {
-		case <-time.After(publicPortWait):
-			p.restartInModePort(addr)
-		case <-p.exited:
-		case <-p.sup.frozen:
-		}
-	})
-	return true
+	earlier := p.startup.mainListen.Load()
+	if earlier == nil || isPublic && parseListenAddr(*earlier).Addr().IsLoopback() {
+		p.startup.mainListen.Store(&call)
+	}
+	if earlier == nil {
+		p.sup.wg.Go(p.awaitMainPort)
+	}
+	return nodeipc.ListenShared
 }
 
-func (p *workerProcess) restartInModePort(main netip.AddrPort) {
-	if p.startup.askedForPort.Load() || p.loadRecord().Retiring || p.startup.awaitsModePort.Swap(true) {
+func parseListenAddr(call nodeipc.Unsupported) netip.AddrPort {
+	ip, _ := netip.ParseAddr(call.Address) // the result is then not valid
+	return netip.AddrPortFrom(ip.Unmap(), uint16(call.Port))
+}
+
+func (p *workerProcess) awaitMainPort() {
+	select {
+	case <-time.After(mainPortWait):
+		p.restartInModePort(*p.startup.mainListen.Load())
+	case <-p.exited:
+	case <-p.sup.frozen:
+	}
+}
+
+func (p *workerProcess) restartInModePort(main nodeipc.Unsupported) {
+	if p.loadRecord().Retiring || p.startup.awaitsModePort.Swap(true) {
 		return
 	}
-	found := Uncaught{Lacks: p.loadRecord().Lacks, MovedPort: int(main.Port()), Slot: p.Slot}
-	if !p.spec.Site && p.spec.Port == 0 { // a site's own port is not open to clients, and a configured one is open already
-		found.Addrs = []string{clientAddr(main)}
+	found := Uncaught{Lacks: p.loadRecord().Lacks, Move: nodeipc.PortMove{Port: main.Port, CanSend: main.CanSend}, Slot: p.Slot}
+	switch {
+	case p.spec.Site: // its own ports are closed to other machines
+		found.Move.OtherHost = "127.0.0.1"
+	case p.spec.Port == 0:
+		found.Addrs = []string{clientAddr(parseListenAddr(main))}
 	}
 	p.slot.portMove.Store(&portMove{release: p.spec.Release, uncaught: found})
 	p.slot.log.Warn("the app's Node.js is not supported, so it runs in mode port", "what", found.Lacks)
@@ -75,15 +85,20 @@ func (s *slot) applyPortMove(spec Spec) Spec {
 	return spec.inModePort(move.uncaught)
 }
 
-// ListUnsupportedNodes returns the apps here whose serving workers run on such a Node.js.
-func (s *Supervisor) ListUnsupportedNodes() map[string]UnsupportedNode {
-	apps := make(map[string]UnsupportedNode)
+// findLack returns what the worker's Node.js lacks, or "".
+func (p *workerProcess) findLack() string {
+	if p.spec.Uncaught != nil {
+		return p.spec.Uncaught.Lacks
+	}
+	return p.loadRecord().Lacks
+}
+
+// ListUnsupportedNodes returns the apps that run in mode port here because of their Node.js, each with what that lacks.
+func (s *Supervisor) ListUnsupportedNodes() map[string]string {
+	apps := make(map[string]string)
 	for _, p := range s.listServingWorkers() {
-		switch uncaught := p.spec.Uncaught; {
-		case uncaught != nil && uncaught.Lacks != "":
-			apps[p.App] = UnsupportedNode{Lacks: uncaught.Lacks, IsModePort: true}
-		case p.loadRecord().Lacks != "":
-			apps[p.App] = UnsupportedNode{Lacks: p.loadRecord().Lacks}
+		if p.Mode == ModePort && p.findLack() != "" {
+			apps[p.App] = p.findLack()
 		}
 	}
 	return apps

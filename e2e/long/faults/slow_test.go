@@ -24,7 +24,7 @@ func TestSlowClients(t *testing.T) {
 	n := l.Host(1).Start("-join", join)
 	door := l.Host(2).Start("-join", join, "-no-workers")
 	n.Voters(30*time.Second, 2, 1)
-	n.Must("start", "-n", "web", "-i", "2", "-path", "/", "-no-own-port=false", lab.App(t, "plain.js"))
+	n.Must("start", "-n", "web", "-i", "2", "-path", "/", "-port", "3000", lab.App(t, "plain.js"))
 	suite.Ready(t, n, 2, 20*time.Second)
 	const who = "to end slow requests is the app's to do (Node.js: headersTimeout, requestTimeout)"
 	for _, v := range []struct {

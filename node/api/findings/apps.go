@@ -101,11 +101,10 @@ var (
 		"if clients connect to it, have it listen on the port in PORT, and set mode: port, port: {port}")
 	PortRelayed = portBypassed.newVariant(": it runs in mode port there, and sees clients as 127.0.0.1",
 		"set mode: port, port: {port}; or keep NODE_OPTIONS for its Node.js, and stop and start it")
-	nodeUnsupported = Kind{"node_unsupported", note, "{app} on {nodes}: {why}, which meshnode needs",
-		"upgrade meshnode, or install the previous Node.js; then run: meshnode reload {app}"}
-	NodeInModePort     = nodeUnsupported.newVariant(", so the app runs in mode port, and sees clients as 127.0.0.1", nodeUnsupported.Remedy)
-	NodeWithoutPreload = nodeUnsupported.newVariant(", so its workers serve, but do not report load or hangs", nodeUnsupported.Remedy)
-	ServiceExposed     = Kind{"exposed", note, "{exposure}",
+	NodeUnsupported = Kind{"node_unsupported", note,
+		"{app} on {nodes}: {why}, which meshnode needs, so the app runs in mode port, and sees clients as 127.0.0.1",
+		"upgrade meshnode, or install the previous Node.js; then run: meshnode reload {app}, or stop and start it if a port is in use"}
+	ServiceExposed = Kind{"exposed", note, "{exposure}",
 		"{remedy}"}
 	OwnPortExposed = ServiceExposed.newVariant("", spec.CloseOwnPort)
 	OwnPortTaken   = Kind{"port_bypassed", note, "{app}: own_port opens nothing, because another app owns {address}",

@@ -5,21 +5,20 @@
 //  - all of them answer "ping", have their clients leave when they are told so, and see the addresses of clients that came by another
 //    server (hear.cjs, leave.cjs).
 // On a Node.js that lacks one of the private names which these need, only fallback.cjs runs.
-const { MESHNODE_WORKER, MESHNODE_CHANNEL, MESHNODE_IPC, MESHNODE_MOVED_PORT, MESHNODE_OTHER_HOST, PORT } = process.env;
+const { MESHNODE_WORKER, MESHNODE_CHANNEL, MESHNODE_IPC, MESHNODE_PORT_MOVE, PORT } = process.env;
 delete process.env.MESHNODE_CHANNEL; // who is started by this process has no such channel
 
 function loadParts() {
-  if (MESHNODE_MOVED_PORT) {
-    require('./preload/fallback.cjs').movePort(Number(MESHNODE_MOVED_PORT), Number(PORT), MESHNODE_OTHER_HOST);
+  if (MESHNODE_PORT_MOVE) {
+    require('./preload/fallback.cjs').movePort(JSON.parse(MESHNODE_PORT_MOVE), Number(PORT));
     return;
   }
-  const isClusterWorker = MESHNODE_CHANNEL === '1' && process.channel !== undefined;
   const missing = require('./preload/private.cjs').listMissing();
   if (missing.length > 0) {
-    if (MESHNODE_IPC) require('./preload/fallback.cjs').reportListen(missing, isClusterWorker);
+    if (MESHNODE_IPC) require('./preload/fallback.cjs').reportListen(missing);
     return;
   }
-  if (isClusterWorker) require('./preload/worker.cjs');
+  if (MESHNODE_CHANNEL === '1' && process.channel) require('./preload/worker.cjs');
   if (MESHNODE_IPC) require('./preload/link.cjs');
   if (MESHNODE_CHANNEL === 'program' && process.channel) require('./preload/program.cjs');
 }

@@ -1,41 +1,69 @@
 package nodeipc
 
-import "strconv"
+import "encoding/json"
 
 // Unsupported is the report of a process that wants to listen, on a Node.js that lacks a private name which the preload needs.
 type Unsupported struct {
-	Lacks    string `json:"lacks"`   // such as "Node.js 28.0.0 lacks _listen2"
-	Address  string `json:"address"` // an IP address
-	Port     int    `json:"port"`
-	IsServed bool   `json:"isServed"` // Node's cluster module asks for its connections, so it does not wait
+	Lacks        string `json:"lacks"`   // such as "Node.js 28.0.0 lacks _listen2"
+	Address      string `json:"address"` // an IP address
+	Port         int    `json:"port"`
+	PortVariable int    `json:"portVariable"` // the process's PORT, or 0
+	CanSend      bool   `json:"canSend"`      // it has process.send
 }
+
+// ListenVerdict is what the process does with that listen call.
+type ListenVerdict int
+
+const (
+	// ListenAsAsked has it go on as without meshnode.
+	ListenAsAsked ListenVerdict = iota
+	// ListenShared has it share the port with other workers.
+	ListenShared
+	// ListenLater has it wait until it is stopped.
+	ListenLater
+)
 
 // UnsupportedWatcher is a Handler that takes these reports. It must not block.
 type UnsupportedWatcher interface {
-	// NoteUnsupported reports whether the process may bind the port itself. Otherwise it waits until it is stopped.
-	NoteUnsupported(u Unsupported) (mayListen bool)
+	NoteUnsupported(u Unsupported) ListenVerdict
 }
 
-func (m member) NoteUnsupported(u Unsupported) bool {
+func (m member) NoteUnsupported(u Unsupported) ListenVerdict {
 	watcher, ok := m.f.handler.(UnsupportedWatcher)
-	return !ok || watcher.NoteUnsupported(u)
+	if !ok {
+		return ListenAsAsked
+	}
+	return watcher.NoteUnsupported(u)
 }
 
 // takeUnsupported lets a process listen by ending the channel that it has opened for its report.
 func (c *Channel) takeUnsupported(u Unsupported) error {
 	watcher, ok := c.handler.(UnsupportedWatcher)
-	if !c.bare || ok && !watcher.NoteUnsupported(u) {
+	if !c.bare || !ok {
 		return nil
+	}
+	verdict := watcher.NoteUnsupported(u)
+	if verdict == ListenLater {
+		return nil
+	}
+	if verdict == ListenShared {
+		err := c.send(map[string]string{"cmd": cmdPreload, "act": "share"})
+		if err != nil {
+			return err
+		}
 	}
 	return c.conn.CloseWrite()
 }
 
-// MovedPortEnviron tells the preload of a worker in mode port which of the app's ports is to become the one in PORT. With isPrivate, the
-// app's other ports open only on the loopback address.
-func MovedPortEnviron(port int, isPrivate bool) []string {
-	variables := []string{"MESHNODE_MOVED_PORT=" + strconv.Itoa(port)}
-	if isPrivate {
-		variables = append(variables, "MESHNODE_OTHER_HOST=127.0.0.1")
-	}
-	return variables
+// PortMove tells the preload of a worker in mode port which of the app's ports is to become the one in PORT.
+type PortMove struct {
+	Port      int    `json:"port"`
+	OtherHost string `json:"otherHost,omitempty"` // where the app's other ports open; "" = where it asks
+	CanSend   bool   `json:"canSend,omitempty"`
+}
+
+// Environ returns the variable that the preload reads.
+func (m PortMove) Environ() []string {
+	text, _ := json.Marshal(m) // these fields cannot fail
+	return []string{"MESHNODE_PORT_MOVE=" + string(text)}
 }
