@@ -1,6 +1,6 @@
 package nodeipc
 
-import "encoding/json"
+import "fmt"
 
 // Unsupported is the report of a process that wants to listen, on a Node.js that lacks a private name which the preload needs.
 type Unsupported struct {
@@ -64,6 +64,5 @@ type PortMove struct {
 
 // Environ returns the variable that the preload reads.
 func (m PortMove) Environ() []string {
-	text, _ := json.Marshal(m) // these fields cannot fail
-	return []string{"MESHNODE_PORT_MOVE=" + string(text)}
+	return []string{fmt.Sprintf(`MESHNODE_PORT_MOVE={"port":%d,"otherHost":%q,"canSend":%t}`, m.Port, m.OtherHost, m.CanSend)}
 }
