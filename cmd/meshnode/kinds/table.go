@@ -20,7 +20,7 @@ const kindMainFile = "main file"
 // allKinds lists the kinds in order of precedence.
 func allKinds() []projectKind {
 	return []projectKind{
-		{Procfile, "its line `web`", "that line; `release` as a step before it; [workers](#procfiles) beside it", false, detectProcfile},
+		{Procfile, "its line `web`", "the command of that line, and [those of some other lines](#procfiles)", false, detectProcfile},
 		{"Next.js", "`next`", "`next start`; with `output: 'export'` the files in `out`; in a standalone folder `server.js`", true,
 			detectNext},
 		{"Nuxt", "`nuxt`", "`.output/server/index.mjs`; after `nuxt generate` the files in `.output/public`", true, detectNuxt},
