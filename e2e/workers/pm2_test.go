@@ -382,7 +382,7 @@ var differences = []difference{
 	{regexp.MustCompile(`^(cron backup|next next|program none|shell shell|python ml)-0: ` +
 		`(speaks to its parent|environment NODE_CHANNEL_\w+)$`),
 		"`process.send` works with"},
-	{regexp.MustCompile(`^input fed-0: standard input has ended$`), "in cluster mode too, where PM2's is at its end"},
+	{regexp.MustCompile(`^input fed-0: standard input has ended$`), "in cluster mode too, where a worker of PM2 reads end-of-file"},
 	{regexp.MustCompile(`^nest nest-0: arguments of node$`), "which `process.execArgv` shows"},
 	{regexp.MustCompile(`^logs files-0: split-\d+\.log$`), "with the worker's number, not its id, if each worker has its own file"},
 }
