@@ -91,7 +91,7 @@ func TestAppServesWithoutListen2(t *testing.T) {
 			// The remedy, after the previous Node.js is back.
 			fixture.WriteFile(t, change, "")
 			reload := n.Run("reload", "web")
-			if strings.Contains(reload.Err, "address already in use 0.0.0.0:9464") {
+			if strings.Contains(reload.Err, "address already in use") {
 				n.Must("stop", "web")
 				n.Must("start", "web")
 			}
