@@ -9,6 +9,7 @@ node "$registry" "$1" >port &
 until [ -s port ]; do kill -0 $!; sleep 0.1; done
 npm_config_registry=http://127.0.0.1:$(cat port)
 export HOME="$2" npm_config_registry npm_config_prefix="$2/npm" npm_config_update_notifier=false PATH="$2/npm/bin:$PATH"
+export MESHNODE_DATA_DIR="$2/data" # as root, the node would otherwise leave /var/lib/meshnode on this machine
 npm install -g --no-audit --no-fund meshnode
 meshnode version
 cp "$3" server.js
