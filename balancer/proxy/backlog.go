@@ -89,23 +89,31 @@ func newBacklogWatcher(s *Server) *backlogWatcher {
 func (o *backlogWatcher) dialed(to Worker, w dialedConn) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.left || o.kernel == nil {
-		return
-	}
-	id := w.r.Target.ID
-	l := o.lines[id]
+	l := o.watchWorker(w.r.Target.ID, to, w.c.app, w.c.picker)
 	if l == nil {
-		l = &workerBacklog{worker: id, target: to, app: w.c.app, picker: w.c.picker}
-		o.lines[l.worker] = l
+		return
 	}
 	if len(l.fresh) == waitsKept { // the newest matters: if that is accepted, all are
 		l.fresh = l.fresh[:waitsKept-1]
 	}
 	w.at = time.Now()
 	l.fresh = append(l.fresh, w)
+}
+
+// watchWorker has the next look include a worker, and returns its backlog, or nil if nothing is watched. The caller holds the lock.
+func (o *backlogWatcher) watchWorker(id string, target Worker, app string, picker *balancer.Picker) *workerBacklog {
+	if o.left || o.kernel == nil {
+		return nil
+	}
+	l := o.lines[id]
+	if l == nil {
+		l = &workerBacklog{worker: id, target: target, app: app, picker: picker}
+		o.lines[id] = l
+	}
 	if !o.running {
 		o.running = o.s.start(o.run)
 	}
+	return l
 }
 
 // oldestWait returns since when a connection waits to be accepted, or the zero time.

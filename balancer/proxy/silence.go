@@ -13,27 +13,12 @@ func (wc WorkerConn) ReportSilence(s *Server) {
 	if !ok {
 		return
 	}
-	s.backlogs.noteSilence(workerBacklog{worker: wc.Worker, target: worker, app: wc.App, picker: s.o.Balancer.Picker(wc.App)},
-		sockdiag.Path{Worker: worker.Addr(), Ours: wc.Local})
-}
-
-// noteSilence has the next look find out whether the worker has read what was sent on a kept connection.
-func (o *backlogWatcher) noteSilence(line workerBacklog, path sockdiag.Path) {
+	o, picker := s.backlogs, s.o.Balancer.Picker(wc.App)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.left || o.kernel == nil {
-		return
-	}
-	l := o.lines[line.worker]
-	if l == nil {
-		l = &line
-		o.lines[l.worker] = l
-	}
-	if len(l.silent) < waitsSeen { // a sample will do, because a worker that has stopped reads none of them
-		l.silent = append(l.silent, path)
-	}
-	if !o.running {
-		o.running = o.s.start(o.run)
+	l := o.watchWorker(wc.Worker, worker, wc.App, picker)
+	if l != nil && len(l.silent) < waitsSeen { // a sample will do, because a worker that has stopped reads none of them
+		l.silent = append(l.silent, sockdiag.Path{Worker: worker.Addr(), Ours: wc.Local})
 	}
 }
 
