@@ -93,7 +93,7 @@ func (p *Picker) placeConfined(v *view) (*workerState, *peerApp, error) {
 		v.key = queueKey{}
 		return nil, nil, ErrNoTarget
 	case info.LocalOnly, waitsHere, chosen == p.self:
-		// A peer of an older version, or one that hears other servers, may send the request to a server without a share.
+		// A peer that hears other servers may send the request to a server without a share.
 		w, err := p.findConfinedWorker(v, max(share, 1))
 		return w, nil, err
 	}

@@ -67,7 +67,7 @@ func (l *links) findTravelTime(peer string) time.Duration {
 	switch {
 	case k == nil:
 		return 0
-	case !k.wasUp, k.up && (k.failures > 0 || k.hasMissed && k.distance == 0): // an older version cannot be measured
+	case !k.wasUp, k.up && (k.failures > 0 || k.hasMissed && k.distance == 0): // it has not been measured
 		return dialRoundTrips * max(k.distance, MaxDistance)
 	}
 	return dialRoundTrips * k.distance

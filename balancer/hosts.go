@@ -20,10 +20,9 @@ const (
 
 // Host is a peer that should run an app.
 type Host struct {
-	Name       string
-	Workers    int
-	Weight     float64 // see Node
-	CanConfine bool    // its version keeps harmful requests apart
+	Name    string
+	Workers int
+	Weight  float64 // see Node
 
 	hash uint64
 }
@@ -99,9 +98,7 @@ func (p *Picker) listConfineServers(v *view) (servers []confine.Server) {
 	add := func(peer *peerApp) {
 		server := newServer(peer.name, peer.report)
 		host, _ := p.peers.hosts.find(peer.name)
-		if host.CanConfine {
-			server.Slots = host.Workers
-		}
+		server.Slots = host.Workers
 		servers = append(servers, server)
 	}
 	for _, peer := range p.peers.byName {

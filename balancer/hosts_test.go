@@ -14,7 +14,7 @@ func newSampledRig(t *testing.T, followed ...int) *rig {
 	r := newRig(t)
 	var hosts []Host
 	for i := range 40 {
-		hosts = append(hosts, Host{Name: node(i), Workers: 1, CanConfine: true})
+		hosts = append(hosts, Host{Name: node(i), Workers: 1})
 	}
 	r.p.SetHosts(NewHosts(hosts, true))
 	for _, i := range followed {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A reader measures the round trip to a peer by echoes on its load stream. Older versions ignore the request.
+// A reader measures the round trip to a peer by echoes on its load stream.
 const (
 	// measureInterval is how often a node that has clients measures. A resting node does not.
 	measureInterval = 2 * time.Second

@@ -56,11 +56,11 @@ type Member struct {
 	Weight float64
 	// Tags are the tags it was started with.
 	Tags map[string]string
-	// PublicIPs are the public addresses of its interfaces. Older versions do not tell, nor does one whose tags leave no room.
+	// PublicIPs are the public addresses of its interfaces. They are missing if its tags leave no room.
 	PublicIPs []string
 	// Cores is the number of cores it uses for workers.
 	Cores int
-	// NoWorkers says that it was started to run no workers. Older versions do not tell.
+	// NoWorkers says that it was started to run no workers.
 	NoWorkers bool
 	// Level says what its version can do. The mesh only carries the number; package feature interprets it.
 	Level int

@@ -8,7 +8,7 @@ import (
 )
 
 // One-byte commands that the reader of a load stream (a peer's feed of load records) sends back. The sender obeys the last command it
-// understands and ignores all other bytes, as older versions do.
+// understands and ignores all other bytes.
 const (
 	cmdProbe = 0 // no-op that tests whether data arrives
 	cmdFull  = 1 // send every record; the default on a new stream
@@ -28,7 +28,7 @@ const (
 	paceRare
 )
 
-// commandBytes returns the commands that request p. Older versions ignore cmdRare and fall back to the preceding cmdSlow.
+// commandBytes returns the commands that request p.
 func (p pace) commandBytes() []byte {
 	return [...][]byte{paceFull: {cmdFull}, paceSlow: {cmdSlow}, paceRare: {cmdSlow, cmdRare}}[p]
 }

@@ -299,7 +299,6 @@ func (n *Node) openPlane(ctx context.Context) error {
 	n.workers = workers.New(workers.Options{Settings: n.s, Folder: n.dir.Dir, Cores: n.cores, Cluster: n.cluster, Plane: plane,
 		Files: files, Data: files.Data, Assets: kept, Secrets: n.listSecrets, Renew: n.leader.RenewLease, GrantZero: n.leader.GrantZero,
 		Logger: n.log})
-	n.workers.RecordStartupState(n.o.Keeper)
 	if plane.HasInherited() {
 		n.workers.ResumeStatic()
 	}

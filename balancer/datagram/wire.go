@@ -23,8 +23,7 @@ const (
 
 	frameHead = 1 + 4 + 2
 	maxName   = 255
-	// A longer name of an app stands behind a zero and its length in two bytes. Older nodes never get one: their load
-	// records cannot name such an app.
+	// A longer name of an app stands behind a zero and its length in two bytes.
 	maxLongName = 512
 )
 

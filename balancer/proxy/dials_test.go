@@ -15,7 +15,7 @@ import (
 func TestRushTakesTheLinesThatAreThere(t *testing.T) {
 	b := newBench(t)
 	var dials atomic.Int64
-	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
+	n := b.node("a", Options{DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
 		dials.Add(1)
 		time.Sleep(10 * time.Millisecond) // simulates the handshake
 		return b.dial(ctx, node)
@@ -70,7 +70,7 @@ func TestBurstOutlastsThePatience(t *testing.T) {
 	}
 	const handshake = forward.ResponseTimeout / 2
 	b := newBench(t)
-	n := b.node("a", Options{Reuses: func(string) bool { return true }, DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
+	n := b.node("a", Options{DialPeer: func(ctx context.Context, node string) (net.Conn, error) {
 		time.Sleep(handshake) // a slow handshake is the case under test
 		return b.dial(ctx, node)
 	}})

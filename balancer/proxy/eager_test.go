@@ -45,8 +45,7 @@ func TestFirstWords(t *testing.T) {
 // to a peer whose worker is busy, and on new streams.
 func TestRequestsGoWithTheQuestion(t *testing.T) {
 	b := newBench(t)
-	yes := func(string) bool { return true }
-	n := b.node("a", Options{Reuses: func(string) bool { return true }, Eager: yes})
+	n := b.node("a", Options{})
 	b.node("full", Options{})
 	m := b.node("good", Options{})
 	received := make(chan string, 1000)

@@ -3,7 +3,6 @@ package proxy
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -102,26 +101,10 @@ func TestHedgesAreBounded(t *testing.T) {
 
 // An unsigned response is rejected on a stream that requires signatures.
 func TestForgedAnswerIsAFailure(t *testing.T) {
-	b := newBench(t)
-	m := b.node("b", Options{}) // does not sign
-	m.workers(b.passing("w1", accepts, saying("w1")))
-	b.signs = true
-	c, err := b.dial(t.Context(), "b")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(limit))
-	if _, err := c.Write(handshake.Preamble{App: app, Key: key}.Append(nil)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Write(make([]byte, 64)); err != nil { // stands in for a signature and client data
-		t.Fatal(err)
-	}
-	if a, err := readAnswer(c, 0); !errors.Is(err, handshake.ErrForged) && !errors.Is(err, io.ErrUnexpectedEOF) && err == nil {
+	unsigned := append([]byte{handshake.Accepted}, make([]byte, handshake.MACSize(signingPipe{}))...)
+	if a, err := handshake.Check(signingPipe{}, 0, unsigned); !errors.Is(err, handshake.ErrForged) {
 		t.Errorf("answer %d was taken, %v", a, err)
 	}
-	b.signs = false
 }
 
 // A forward request without a valid signature gets no response.
@@ -130,12 +113,7 @@ func TestUnsignedPreambleIsDropped(t *testing.T) {
 	b.signs = true
 	m := b.node("b", Options{})
 	m.workers(b.passing("w1", accepts, saying("w1")))
-	c, err := b.dial(t.Context(), "b")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(limit))
+	c := b.dialLine("b")
 	if _, err := c.Write(append(handshake.Preamble{App: app, Key: key}.Append(nil), make([]byte, 32)...)); err != nil {
 		t.Fatal(err)
 	}

@@ -100,12 +100,7 @@ func TestForwardWithoutARelayIsRefused(t *testing.T) {
 	n.workers(b.listening("w", echo))
 	n.srv.relays <- struct{}{}
 	for _, name := range []string{app, "unknown"} {
-		peer, err := b.dial(t.Context(), "a")
-		if err != nil {
-			t.Fatal(err)
-		}
-		b.ends = append(b.ends, func() { peer.Close() })
-		_ = peer.SetDeadline(time.Now().Add(time.Minute))
+		peer := b.dialLine("a")
 		got, err := exchange(peer, handshake.Preamble{App: name, Key: key, Client: addrOf("127.0.0.8:1")}, 0)
 		if got != handshake.Refused || err != nil {
 			t.Errorf("%s: got %v, %v, want a refusal", name, got, err)

@@ -61,34 +61,30 @@ func TestQueueTimesOut(t *testing.T) {
 
 // TestFullPeerRefuses lets a peer whose worker is taken refuse what its report did not tell, and who waits go there when it has room.
 func TestFullPeerRefuses(t *testing.T) {
-	for name, lines := range map[string]func(string) bool{"streams": nil, "lines": func(string) bool { return true }} {
-		t.Run(name, func(t *testing.T) {
-			b := newBench(t)
-			there := limited(b, "there", limit)
-			busy := held{there.connect()}
-			busy.open(t)
-			door := b.node("door", Options{Reuses: lines})
-			door.bal.Picker(app).Configure(there.bal.Picker(app).Settings())
-			door.hears("there")
-			c := door.connect()
-			door.waiting(1)
-			if got := door.bal.Ejected(time.Now()); len(got) != 0 {
-				t.Errorf("a full peer is ejected: %+v", got)
-			}
-			asked := door.srv.Stats().Retried
-			door.hears("there") // it is asked from the queue now, and refuses again
-			door.await("a second refusal", func() bool { return door.srv.Stats().Retried > asked })
-			door.waiting(1)
-			busy.Close()
-			door.hears("there")
-			if got := ask(t, c, "y"); got == "" {
-				t.Error("who waited was not served")
-			}
-			c.Close()
-			door.idle()
-			there.idle()
-		})
+	b := newBench(t)
+	there := limited(b, "there", limit)
+	busy := held{there.connect()}
+	busy.open(t)
+	door := b.node("door", Options{})
+	door.bal.Picker(app).Configure(there.bal.Picker(app).Settings())
+	door.hears("there")
+	c := door.connect()
+	door.waiting(1)
+	if got := door.bal.Ejected(time.Now()); len(got) != 0 {
+		t.Errorf("a full peer is ejected: %+v", got)
 	}
+	asked := door.srv.Stats().Retried
+	door.hears("there") // it is asked from the queue now, and refuses again
+	door.await("a second refusal", func() bool { return door.srv.Stats().Retried > asked })
+	door.waiting(1)
+	busy.Close()
+	door.hears("there")
+	if got := ask(t, c, "y"); got == "" {
+		t.Error("who waited was not served")
+	}
+	c.Close()
+	door.idle()
+	there.idle()
 }
 
 func TestCloseWithAQueue(t *testing.T) {

@@ -15,8 +15,7 @@ import (
 // A burst exceeds the workers' windows, and one worker refuses. Each request is in the socket before it is offered, and arrives once.
 func TestBurstOfRequestsToWorkersThatTakeSockets(t *testing.T) {
 	b := newBench(t)
-	yes := func(string) bool { return true }
-	entry, remote := b.node("door", Options{Reuses: yes, Eager: yes}), b.node("far", Options{})
+	entry, remote := b.node("door", Options{}), b.node("far", Options{})
 	echo := func(c net.Conn) { _, _ = io.Copy(c, c) } // the client compares
 	var refused atomic.Int64
 	remote.workers(b.passing("w1", accepts, echo), b.passing("w2", func() Outcome { refused.Add(1); return Refused }, echo))
@@ -84,7 +83,7 @@ func TestLostAttemptReadsNothing(t *testing.T) {
 // A worker with a PROXY header is dialed by a goroutine. The end of that dial must let the next connection in.
 func TestBurstToADialedWorkerIsNotRefused(t *testing.T) {
 	b := newBench(t)
-	entry := b.node("door", Options{Reuses: func(string) bool { return true }})
+	entry := b.node("door", Options{})
 	// No deadline refuses a connection on a slow machine, and no timer makes up for a wake-up that is missing.
 	remote := b.node("far", Options{ingressPatience: time.Hour, minRetryDelay: time.Hour})
 	w := b.listening("w1", func(c net.Conn) { _, _ = io.Copy(io.Discard, c) })

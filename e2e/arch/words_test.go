@@ -85,7 +85,8 @@ func checkVagueNames(tree *sourceTree) []string {
 }
 
 // top is what may lie at the top level.
-var top = strings.Fields("cmd node mesh balancer store deploy docs e2e go.mod go.sum README.md .ci Makefile .git .gitignore .golangci.yml LICENSE")
+var top = strings.Fields("cmd node mesh balancer store deploy docs e2e go.mod go.sum README.md CHANGELOG.md " +
+	".ci Makefile .git .gitignore .golangci.yml LICENSE")
 
 func checkTopLevel(tree *sourceTree) []string {
 	var out []string

@@ -51,9 +51,9 @@ func TestNamesOfMetrics(t *testing.T) {
 		}
 		all := bytes.Count(text, []byte("\n# TYPE "))
 		t.Logf("%s: %d names, %d of them old ones with a successor", n.Name, all, len(successor))
-		for _, old := range []string{"meshnode_raft_rpc_appendEntries", "meshnode_supervisor_starts", "meshnode_store_apply", "meshnode_runtime_total_gc_runs"} {
-			if successor[old] == "" && bytes.Contains(text, []byte("# TYPE "+old+" ")) {
-				t.Errorf("%s has no successor", old)
+		for old := range successor {
+			if old != "meshnode_supervisor_starts" && old != "meshnode_store_apply" {
+				t.Errorf("%s is an alias that the manual does not show", old)
 			}
 		}
 		for _, name := range []string{"meshnode_supervisor_starts", "meshnode_supervisor_starts_total", "meshnode_runtime_gc_pause_seconds"} {

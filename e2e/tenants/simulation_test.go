@@ -77,7 +77,7 @@ func (c *simulation) commit(command fsm.Command) {
 
 func (c *simulation) projects() api.Projects {
 	all := api.ListProjects(c.state(), func(b spec.Bundle) string { return c.origins[b.Name] })
-	all.Data, all.Recording, all.Folders = c.state().Data, true, slices.Collect(maps.Keys(c.state().Data))
+	all.Data, all.Folders = c.state().Data, slices.Collect(maps.Keys(c.state().Data))
 	all.Projects = slices.DeleteFunc(all.Projects, func(p api.Project) bool { return len(p.Apps) == 0 && all.Data[p.Name] == nil })
 	return all
 }
@@ -145,7 +145,7 @@ func (c *simulation) Deploy(f Folder) (string, bool) {
 		apps[i] = resolved.App
 	}
 	return c.apply(planning.NewPlan(current, apps, planning.Options{Start: true, Project: id.Project, Source: &id.Source,
-		Renamed: id.Renamed, StopsRenamed: true, LeaveFiles: f.MayLeaveFiles}))
+		Renamed: id.Renamed, LeaveFiles: f.MayLeaveFiles}))
 }
 
 // apply executes a plan as the CLI and the node would.

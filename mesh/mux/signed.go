@@ -67,8 +67,8 @@ func newNonce() ([]byte, error) {
 }
 
 // DialSigned opens a stream for a forward to a peer in plain text, both sides having proved that they hold the cluster key. What is said on it
-// before it is a client's can be signed (Sign); the client's bytes are neither secret nor protected. It blocks as Dial does. A peer that does not
-// know this is an ErrPeerSecure; without a cluster key it is the same as Dial.
+// before it is a client's can be signed (Sign); the client's bytes are neither secret nor protected. It blocks as Dial does. Without a cluster key
+// it is the same as Dial.
 func (m *Mux) DialSigned(ctx context.Context, addr string) (net.Conn, error) {
 	if m.secure.Load() == nil {
 		return m.Dial(ctx, Forward, addr)
@@ -94,8 +94,6 @@ func (m *Mux) greetSigned(ctx context.Context, c *net.TCPConn) (net.Conn, error)
 	switch {
 	case err != nil:
 		return nil, err
-	case answer.status == statusSecure:
-		return nil, ErrPeerSecure
 	case answer.status != statusOK:
 		return nil, fmt.Errorf("the other side refused with status %d", answer.status)
 	}

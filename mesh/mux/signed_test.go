@@ -2,7 +2,6 @@ package mux
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"net"
@@ -110,29 +109,4 @@ func TestSignedForwardIsNotReplayed(t *testing.T) {
 	if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
 		t.Errorf("a greeting that was heard before was not refused: %v", err)
 	}
-}
-
-// TestSignedForwardToAnOlderPort has a port that refuses what does not come with TLS.
-func TestSignedForwardToAnOlderPort(t *testing.T) {
-	k := newKey(t)
-	a := open(t, &k, "a")
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		c, err := ln.Accept()
-		if err != nil {
-			return
-		}
-		defer c.Close()
-		sendRefusal(context.Background(), c.(*net.TCPConn), statusSecure)
-	}()
-	if _, err := a.DialSigned(t.Context(), ln.Addr().String()); !errors.Is(err, ErrPeerSecure) {
-		t.Errorf("got %v", err)
-	}
-	<-done
 }

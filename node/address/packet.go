@@ -33,7 +33,7 @@ const (
 	kindIsolated                    // heartbeat of an owner that was cut off until a moment ago
 	kindLeaving                     // heartbeat of an owner that wants a successor
 	kindReleased                    // the sender has removed the address
-	// The kinds below carry the sender's penalty, which grows with the apps that it cannot serve. Older versions ignore them.
+	// The kinds below carry the sender's penalty, which grows with the apps that it cannot serve.
 	kindDegraded // follows the heartbeat of an owner that has a penalty
 	kindOffer    // the sender could take the address
 	kindYielding // heartbeat of an owner that wants a successor with a lower penalty

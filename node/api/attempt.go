@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// appsHeader tells the audit log which apps a request concerns when its path and body do not. Older versions ignore it.
+// appsHeader tells the audit log which apps a request concerns when its path and body do not.
 const appsHeader = "Meshnode-Apps"
 
 const reportTimeout = 2 * time.Second
@@ -118,5 +118,5 @@ func (a *Attempt) ReportFailure(ctx context.Context, err error) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	defer client.Close()
-	_, _ = Ask(ctx, client, OpReportRefusal, report) // the response echoes the error; older versions lack the route
+	_, _ = Ask(ctx, client, OpReportRefusal, report) // the response echoes the error
 }

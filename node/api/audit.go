@@ -47,7 +47,7 @@ const MaxAuditEntries = 10_000
 type AuditQuery struct {
 	Lines int       // the newest so many
 	Since time.Time // zero = from the beginning
-	// Copies adds those that a peer keeps for other servers. An older version would show them twice, and does not ask.
+	// Copies adds those that a peer keeps for other servers.
 	Copies bool
 }
 

@@ -110,15 +110,8 @@ type Hello struct {
 	Protocol   int    `json:"protocol"` // version of the peers' routes
 	// Unseen, in an answer, says that the node that answers does not have the one that asked for a living member at its address.
 	Unseen bool `json:"unseen,omitempty"`
-	// Level is sent here because a joining server does not gossip yet. Call Supports.
+	// Level is sent here because a joining server does not gossip yet.
 	Level feature.Level `json:"level,omitempty"`
-	// KnowsTemporary is feature.TemporaryServers, for versions that know no Level.
-	KnowsTemporary bool `json:"knows_temporary,omitempty"`
-}
-
-// Supports reports whether the sender is known to have a feature.
-func (h Hello) Supports(f feature.Feature) bool {
-	return feature.DeriveFromHello(h.Level, h.KnowsTemporary).Supports(f)
 }
 
 // LocalStatus is what one node knows about itself, for the node that puts a cluster's answer together.
@@ -130,7 +123,7 @@ type LocalStatus struct {
 	Listeners  []Listener                    `json:"listeners"`
 	Clients    map[string]ClientCounts       `json:"clients"` // by app
 	Warnings   []Warning                     `json:"warnings"`
-	Server     *ServerState                  `json:"server,omitempty"`     // nil = an older release, which does not tell
+	Server     *ServerState                  `json:"server,omitempty"`
 	Time       time.Time                     `json:"time,omitzero"`        // by the server's own clock; zero = an older release, which does not tell
 	Answers    map[string]map[uint64]Answers `json:"answers,omitempty"`    // by app and release, during a rollout
 	Deliveries map[string]Delivery           `json:"deliveries,omitempty"` // by app; those whose files are deployed
@@ -158,5 +151,5 @@ type LocalInsights struct {
 	Replica   *LocalReplica        `json:"replica,omitempty"`
 	// Restarting are the units of databases whose planned restart has just begun.
 	Restarting []string    `json:"restarting,omitempty"`
-	Usage      *LocalUsage `json:"usage,omitempty"` // nil = an older release, which does not tell
+	Usage      *LocalUsage `json:"usage,omitempty"`
 }

@@ -25,6 +25,6 @@
 // changes), attempt.go (verbs that are refused early), stream.go (log lines), filled.go,
 // session.go, sessionclient.go and frames.go (processes with their streams), tasks.go (exec and builds),
 // client.go, admit.go, keys.go, operators.go, certificates.go, releases.go, rescue.go,
-// oldpeer.go (texts of older servers), routes.go, jobs.go, explain.go and order.go (one subject each), limit.go (bound on connections),
+// outdated.go (servers that are too old), routes.go, jobs.go, explain.go and order.go (one subject each), limit.go (bound on connections),
 // format.go, metrics.go.
 package api

@@ -108,5 +108,11 @@ func IsRefusal(err error) bool {
 // IsFinal reports whether asking again is of no use.
 func IsFinal(err error) bool { return CodeOf(err) != "" && CodeOf(err) != CodeUnavailable }
 
-// IsOutdated reports whether the node, or another server, runs a release that lacks what was asked for.
-func IsOutdated(err error) bool { return CodeOf(err) == CodeOutdated || IsUnknownRoute(err) }
+// ReasonOf returns the Reason of the *Error in err's chain, or "".
+func ReasonOf(err error) string {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return ""
+	}
+	return e.Reason
+}

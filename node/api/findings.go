@@ -62,7 +62,6 @@ const (
 	FindingOverloaded   = "overloaded"
 	FindingMajority     = "no_majority"
 	FindingServer       = "server_failed"
-	FindingOther        = "other"
 )
 
 // SeverityRank returns the sort position of a severity; 0 is the most urgent.
@@ -70,11 +69,10 @@ func SeverityRank(severity string) int {
 	return slices.Index([]string{SeverityCritical, SeverityWarning, SeverityNote, ""}, severity)
 }
 
-// SortFindings prepares findings for display, most urgent first. It fills in the code and severity that older servers omit.
+// SortFindings prepares findings for display, most urgent first.
 func SortFindings(all []Warning) {
 	for i := range all {
-		w := &all[i]
-		w.Code, w.Severity, w.Template = cmp.Or(w.Code, FindingOther), cmp.Or(w.Severity, defaultSeverity(w.Code)), ""
+		all[i].Template = ""
 	}
 	// Within a severity, apps that are down come first, then root causes. A later position in this list sorts earlier; others rank -1.
 	causeRank := func(w Warning) int {
@@ -86,3 +84,6 @@ func SortFindings(all []Warning) {
 			cmp.Compare(b.Requests, a.Requests))
 	})
 }
+
+// IsAboutOwnPort reports whether a finding says that clients can bypass a site's access rules by connecting directly to the app's port.
+func (w Warning) IsAboutOwnPort() bool { return w.Sites && w.Code == "exposed" }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"errors"
 )
 
@@ -11,22 +10,6 @@ type Identity struct {
 	Node    string            `json:"node"`
 	Quorum  bool              `json:"quorum"`
 	Servers map[string]string `json:"servers"` // the peer addresses of the permanent servers, up or down, by name
-}
-
-// Identify also understands a server that lacks OpIdentify.
-func (c *Client) Identify(ctx context.Context) (Identity, error) {
-	id, err := Ask(ctx, c, OpIdentify, None{})
-	if !IsUnknownRoute(err) {
-		return id, err
-	}
-	status, err := Ask(ctx, c, OpStatus, None{})
-	id = Identity{Cluster: status.Cluster, Node: status.Node, Quorum: status.Quorum, Servers: make(map[string]string)}
-	for _, m := range status.Members {
-		if m.Status != "left" && !m.Temporary {
-			id.Servers[m.Node] = m.Addr
-		}
-	}
-	return id, err
 }
 
 // AdaptRemedy applies Client.Remedies to a text.

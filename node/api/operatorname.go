@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// operatorHeader carries Client.Operator. Older versions ignore it.
+// operatorHeader carries Client.Operator.
 const operatorHeader = "Meshnode-Operator"
 
 // operatorName has an @, so a name that a client claims never looks like one that the kernel has confirmed.

@@ -25,15 +25,8 @@ type Projects struct {
 	Data spec.DataMap `json:"data,omitempty"`
 	// Missing lists the paths that a removed or emptied server held.
 	Missing []spec.MissingData `json:"missing,omitempty"`
-	// Level is what all servers are known to have. Call Supports, which also understands servers that do not send it.
+	// Level is what all servers, up or down, are known to have.
 	Level feature.Level `json:"level,omitempty"`
-	// Recording is feature.ProjectSources, for versions that know no Level.
-	Recording bool `json:"recording"`
-}
-
-// Supports reports whether all servers, up or down, are known to have a feature.
-func (p Projects) Supports(f feature.Feature) bool {
-	return feature.DeriveFromProjects(p.Level, p.Recording).Supports(f)
 }
 
 // Project is a group of apps deployed from one folder.
@@ -101,6 +94,21 @@ func OutlineOf(app spec.App) Outline {
 	}
 	o.Program = fmt.Sprintf("%x", sum.Sum(nil)[:8])
 	return o
+}
+
+// SharesAddress reports whether two apps have a site in common, or else a port.
+func (o Outline) SharesAddress(other Outline) bool {
+	own, others := o.Ports, other.Ports
+	if len(o.Sites) > 0 && len(other.Sites) > 0 {
+		own, others = o.Sites, other.Sites
+	}
+	return slices.ContainsFunc(own, func(address string) bool { return slices.Contains(others, address) })
+}
+
+// LooksReplacedBy infers that an app was renamed to other, for apps that were stored before Saved.ReplacedBy recorded that.
+func LooksReplacedBy(app, other spec.App) bool {
+	isFromOtherDeploy := other.ProjectName() == app.ProjectName() && other.Bundle.Name != app.Bundle.Name
+	return isFromOtherDeploy && !other.Stopped && OutlineOf(app).SharesAddress(OutlineOf(other))
 }
 
 // Find returns a project by its name.

@@ -98,3 +98,9 @@ type Delivery struct {
 	// Unfit are modules that were installed for another platform or version of Node.js, and do not run there.
 	Unfit []string `json:"unfit,omitempty"`
 }
+
+// CancelReason is stored for a release that an operator has cancelled, so it must not change.
+const CancelReason = "taken back with meshnode rollback"
+
+// IsCancelled reports whether the stored reason for a refused release is an operator's rollback.
+func IsCancelled(reason string) bool { return reason == CancelReason }

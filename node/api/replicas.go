@@ -78,7 +78,7 @@ type Replication struct {
 	Verdict  string    `json:"verdict,omitempty"` // continues a sentence about PostgreSQL
 }
 
-// Judge returns the Verdict, which an older server does not send.
+// Judge returns the Verdict.
 func (r *Replication) Judge() string {
 	switch {
 	case r.Survives:

@@ -79,7 +79,6 @@ type ServerState struct {
 	LastIndex uint64 `json:"last_index"` // of its log, agreed on or not
 	LastTerm  uint64 `json:"last_term"`
 	Term      uint64 `json:"term"`
-	Frames    int    `json:"frames,omitempty"` // the newest version of the store's frames that it reads; 0 = up to 4
 }
 
 // Diagnosis is what doctor has looked at.

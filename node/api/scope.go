@@ -3,14 +3,13 @@ package api
 import (
 	"context"
 	"iter"
-	"maps"
 	"net/url"
 	"slices"
 
 	"meshnode/store/spec"
 )
 
-// Scope limits a request to some apps, to bound its cost. The zero value means all. Older versions ignore it and return all apps.
+// Scope limits a request to some apps, to bound its cost. The zero value means all.
 type Scope struct {
 	Limited bool     // include only Apps, which may be empty
 	Apps    []string // may name apps that do not exist
@@ -79,30 +78,5 @@ func (a Apps) redactFor(c Caller) Apps {
 
 // Apps returns the named apps that exist. The node responds without contacting its peers.
 func (c *Client) Apps(ctx context.Context, names []string) (Apps, error) {
-	scope := Only(names...)
-	apps, err := Ask(ctx, c, OpApps, scope)
-	if CodeOf(err) == CodeNotFound { // older versions lack this route
-		return c.describeEach(ctx, scope)
-	}
-	maps.DeleteFunc(apps, func(name string, _ spec.App) bool { return !scope.Has(name) })
-	return apps, err
-}
-
-func (c *Client) describeEach(ctx context.Context, scope Scope) (Apps, error) {
-	status, err := Ask(ctx, c, OpStatus, None{})
-	if err != nil {
-		return nil, err
-	}
-	apps := Apps{}
-	for _, a := range status.Apps {
-		if !scope.Has(a.App) {
-			continue
-		}
-		d, err := Ask(ctx, c, OpDescribe, None{}, a.App)
-		if err != nil {
-			return nil, err
-		}
-		apps[a.App] = d.App
-	}
-	return apps, nil
+	return Ask(ctx, c, OpApps, Only(names...))
 }

@@ -90,7 +90,7 @@ func NewServer(o Options) *Server {
 		mux.HandleFunc(r.pattern, s.guarded(r))
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		s.fail(w, r, Errorf(CodeNotFound, sameVersion, "%s %s %s", unknownRouteText, r.Method, r.URL.Path).WithReason(ReasonUnknownRoute))
+		s.fail(w, r, Errorf(CodeNotFound, sameVersion, "there is no route %s %s", r.Method, r.URL.Path).WithReason(ReasonUnknownRoute))
 	})
 	s.http = &http.Server{
 		Handler:           s.counted(mux),

@@ -76,15 +76,12 @@ type BuildOffer struct {
 // BuildRequest asks a server to build a release from uploaded sources. Folders are relative to the project root.
 type BuildRequest struct {
 	// App gives the build its user and variables. Its bundle (the uploaded files) holds the sources.
-	App      spec.App `json:"app"`
-	Installs []string `json:"installs"` // folders with a lock file
-	Builds   []string `json:"builds"`   // folders in which to run App.Bundle.Build, or else package.json's "build" script
-	Ignore   []string `json:"ignore"`   // ignore-file patterns applied to the result
-	Memory   uint64   `json:"memory"`   // bytes; 0 = the server decides
-	// NodeRanges are the version ranges that Node.js must satisfy, most important first.
-	NodeRanges []string `json:"node_ranges,omitempty"`
-	// NodeJS replaces NodeRanges.
-	NodeJS *NodeChoice `json:"nodejs,omitempty"`
+	App      spec.App   `json:"app"`
+	Installs []string   `json:"installs"` // folders with a lock file
+	Builds   []string   `json:"builds"`   // folders in which to run App.Bundle.Build, or else package.json's "build" script
+	Ignore   []string   `json:"ignore"`   // ignore-file patterns applied to the result
+	Memory   uint64     `json:"memory"`   // bytes; 0 = the server decides
+	NodeJS   NodeChoice `json:"nodejs"`
 	// Owner is the app that names the build command, if that is not App. The build gets its variables and secrets too.
 	Owner *spec.App `json:"owner,omitempty"`
 	// Tools are the BuildTools that workers need.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// AddTitles gives each finding a heading. It goes by the code, because a finding may come from an older server.
+// AddTitles gives each finding a heading.
 func AddTitles(all []Warning) {
 	const isDown = "{app} is down"
 	titles := map[string]string{

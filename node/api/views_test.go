@@ -37,8 +37,10 @@ func TestLatencyHasTwoDigits(t *testing.T) {
 }
 
 func TestUrgentFindingsComeFirst(t *testing.T) {
-	all := []Warning{{Code: "drained"}, {}, {Code: FindingFailing, Requests: 5}, {Code: FindingSlow}, {Code: "disk_full"},
-		{Code: "disk_low", Severity: SeverityCritical}, {Code: FindingServer}, {Code: FindingMajority}}
+	all := []Warning{{Code: "drained", Severity: SeverityNote}, {Code: "other", Severity: SeverityWarning},
+		{Code: FindingFailing, Severity: SeverityWarning, Requests: 5}, {Code: FindingSlow, Severity: SeverityWarning},
+		{Code: "disk_full", Severity: SeverityCritical}, {Code: "disk_low", Severity: SeverityCritical},
+		{Code: FindingServer, Severity: SeverityCritical}, {Code: FindingMajority, Severity: SeverityCritical}}
 	SortFindings(all)
 	var got []string
 	for _, w := range all {

@@ -58,7 +58,7 @@ func (s *Server) awaitChange(ctx context.Context, header http.Header, route Rout
 }
 
 // Watch yields an operation's response, and then each change to it, until ctx is done. It yields errors and continues, because a restarting
-// node is soon back. If the node does not support long polling (an older version, for example), Watch polls with backoff.
+// node is soon back. If the node does not support long polling, Watch polls with backoff.
 func Watch[In, Out any](ctx context.Context, c *Client, op Operation[In, Out], in In, params ...string) iter.Seq2[Out, error] {
 	return func(yield func(Out, error) bool) {
 		for etag, delay := "", minRetryDelay; ; {

@@ -85,7 +85,7 @@ func (c *Copier) CopyWith(ctx context.Context, peers []mesh.Member, copyFrom Cop
 			position, err := copyFrom(ctx, c.view.Client(m), next[i].position)
 			if err == nil {
 				next[i].position = position
-			} else if !api.IsUnknownRoute(err) { // an older peer catches up after its upgrade
+			} else {
 				hasFailed.Store(true)
 			}
 		})

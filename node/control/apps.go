@@ -133,18 +133,10 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 	if err != nil {
 		return app, err
 	}
-	r.Restored, err = c.compatibleRestored(ctx, r.Restored)
-	if err != nil {
-		return app, err
-	}
 	if r.Restored == nil { // a restored app is not new
 		app = c.cluster.State().ApplyStreamDefault(app)
 	} else if r.Restored.Step == spec.Done && app.Placement.Total == 0 {
 		r.Restored.Step = spec.Skipped // the step's runs are not restored, so every server would run it again
-	}
-	app, err = c.dropUnsupported(ctx, app)
-	if err != nil {
-		return app, err
 	}
 	return app, cmp.Or(c.checkPlacement(ctx, app), c.checkNotDrained(app))
 }

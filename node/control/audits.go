@@ -63,10 +63,7 @@ func (c *accessController) handleClusterAudit(ctx context.Context, r api.Request
 			return api.Ask(ctx, peer, api.OpLocalAudit, q)
 		}) {
 		out.Entries = append(out.Entries, a.Value.Entries...)
-		switch {
-		case api.CodeOf(a.Err) == api.CodeNotFound:
-			out.Missing = append(out.Missing, api.Missing{Node: a.Node, Why: "it runs an older version"})
-		case a.Err != nil:
+		if a.Err != nil {
 			out.Missing = append(out.Missing, api.Missing{Node: a.Node, Why: a.Err.Error()})
 		}
 	}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +13,6 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/bundle/backup"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -176,7 +176,7 @@ func (c *recoveryController) handleLocalRestore(_ context.Context, _ api.Request
 	if err != nil {
 		return fmt.Errorf("restore the shared paths on %s: %w", c.cluster.Node, err)
 	}
-	return result.Encode(out)
+	return json.NewEncoder(out).Encode(result)
 }
 
 func (c *recoveryController) handleReseal(_ context.Context, _ api.Request, in api.ResealRequest) ([]api.SealedText, error) {
@@ -218,18 +218,4 @@ func (c *recoveryController) handleRestoreRecords(ctx context.Context, _ api.Req
 func (c *appController) lacksRestoredFiles(ctx context.Context, r api.StartRequest, checkedBundles map[string]bool) bool {
 	old, exists := c.cluster.State().Apps.Lookup(r.App.Name)
 	return r.Restored != nil && (!exists || old.Stopped) && api.CodeOf(c.checkBundle(ctx, r.App.Bundle, checkedBundles)) == api.CodeNotFound
-}
-
-// compatibleRestored returns r, or nil if an older server could not read it. It fails if dropping r would repeat a step (a one-time task
-// such as a migration) or separate a pinned app from its data.
-func (c *appController) compatibleRestored(ctx context.Context, r *spec.Restored) (_ *spec.Restored, err error) {
-	if r != nil {
-		err = c.cluster.Require(ctx, feature.RestoredState, api.CodeOutdated, "restore steps and pinned apps")
-	}
-	if api.CodeOf(err) != api.CodeOutdated {
-		return r, err
-	} else if r.Step != "" || len(r.Placed) > 0 {
-		return nil, err
-	}
-	return nil, nil //nolint:nilnil // the app is restored by an ordinary change
 }

@@ -214,11 +214,10 @@ func TestSetChecksItsValues(t *testing.T) {
 		set := func(key, value string) error {
 			return errorOf(f.view.handleSetSettings(t.Context(), api.Request{}, api.SetRequest{Values: map[string]string{key: value}}))
 		}
-		f.setOthers(mesh.Member{Name: "a", Addr: "192.0.2.1:7946", Status: mesh.Failed, Version: "old"},
+		f.setOthers(mesh.Member{Name: "a", Addr: "192.0.2.1:7946", Status: mesh.Failed},
 			mesh.Member{Name: "b", Addr: "192.0.2.2:7946", Status: mesh.Left})
 		wantError(t, set(spec.DrainPrefix+"a", spec.Drained), api.CodeInvalid, "meshnode drain")
 		wantError(t, set(spec.SettingAddress, "192.0.2.1"), api.CodeInvalid, "address of the server a")
-		wantError(t, set(spec.SettingAddress, "192.0.2.9/24@eth1"), api.CodeConflict, "the server a runs an older version")
 		must(t, set(spec.SettingAddress, "192.0.2.2"))
 		equal(t, "address", effectiveSettings(f.cluster.State())[spec.SettingAddress], "192.0.2.2")
 

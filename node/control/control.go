@@ -20,7 +20,6 @@ import (
 	"meshnode/node/supervisor"
 	"meshnode/node/supervisor/keeper"
 	"meshnode/node/workers"
-	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
 
@@ -178,10 +177,10 @@ func (c base) watchConfig(ctx context.Context) <-chan *spec.Cluster {
 	return c.cluster.Store.Watch(ctx)
 }
 
-// raftState returns this server's Raft position and, in Frames, the newest log format version that it can read.
+// raftState returns this server's Raft position.
 func (c base) raftState() *api.ServerState {
 	st := c.cluster.Store.Status()
-	s := &api.ServerState{ID: c.cluster.ID, Leader: st.LeaderID, Quorum: st.Quorum, Frames: fsm.Version}
+	s := &api.ServerState{ID: c.cluster.ID, Leader: st.LeaderID, Quorum: st.Quorum}
 	s.LastIndex, s.LastTerm, s.Term = c.cluster.Store.Last()
 	return s
 }

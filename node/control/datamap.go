@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"meshnode/node/api/feature"
 	"meshnode/node/evidence"
 	"meshnode/node/workers/appdata"
 	"meshnode/store/fsm"
@@ -39,9 +38,6 @@ func (c *appController) syncDataMap(ctx context.Context) {
 		// Scans take 0.5% of a core, or up to 5% if split data would otherwise go unreported for a minute.
 		pause = max(dataMapInterval, min(200*time.Since(start), 30*time.Second), min(20*time.Since(start), 10*time.Minute))
 		c.pinToData(ctx, state, written)
-		if len(changes) == 0 || !c.cluster.Supports(ctx, feature.DataLocations) {
-			continue
-		}
 		for _, change := range changes {
 			if _, err := c.cluster.Propose(ctx, fsm.Command{Hold: &change}); err != nil {
 				c.log.Debug("cannot record yet which shared files this server holds", "err", err)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster/deployment"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -65,7 +64,7 @@ func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.
 	return out, nil
 }
 
-// listLostNodeNotes is mainly for older clients, which send a ready folder without asking for the project's Node.js.
+// listLostNodeNotes says if a release lacks the Node.js that its predecessor had.
 func (c *appController) listLostNodeNotes(ctx context.Context, apps []spec.App, before *spec.Cluster) []string {
 	i := slices.IndexFunc(apps, func(app spec.App) bool {
 		old := before.Apps.Get(app.Name).Bundle
@@ -90,9 +89,9 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 	checkedBundles, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
 	for _, app := range apps {
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
-			Switches: app.Stopped && slices.Contains(replaced, app.Name) && c.cluster.Supports(ctx, feature.RenamedApps)}
+			Switches: app.Stopped && slices.Contains(replaced, app.Name)}
 		if w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checkedBundles); err == nil {
-			w.App, err = c.dropUnsupported(ctx, state.ApplyStreamDefault(w.App))
+			w.App = state.ApplyStreamDefault(w.App)
 		}
 		if err == nil && !w.Switches {
 			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state))
@@ -140,11 +139,8 @@ func checkStageHosts(app spec.App, state *spec.Cluster) error {
 	return nil
 }
 
-// gatherForDeployment fetches the status of apps from all live servers. It fails if a server lacks deployments.
+// gatherForDeployment fetches the status of apps from all live servers.
 func (c *appController) gatherForDeployment(ctx context.Context, apps []spec.App) (map[string]api.LocalStatus, error) {
-	if err := c.cluster.Require(ctx, feature.Deployments, api.CodeOutdated, "change several apps as one unit"); err != nil {
-		return nil, err
-	}
 	scope := api.Brief()
 	for _, app := range apps {
 		scope.Apps = append(scope.Apps, app.Name)

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/node/api/feature"
 	"meshnode/node/api/findings"
 
 	"meshnode/node/api"
@@ -24,8 +23,6 @@ func (c *appController) handleDrain(ctx context.Context, r api.Request, in api.D
 	}
 	if api.Note(ctx, "node", node); in.Undo {
 		api.Note(ctx, "undo", "true")
-	} else if err := c.cluster.Require(ctx, feature.Drain, api.CodeOutdated, "drain a server"); err != nil {
-		return api.Change{}, err
 	} else if m := c.cluster.Members()[node]; m.IsTemporary() {
 		value = m.ID
 	} else {

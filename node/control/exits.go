@@ -86,7 +86,7 @@ func crashWarnings(all map[string]api.LocalStatus, c *spec.Cluster) []api.Warnin
 		l := all[node]
 		for _, x := range l.Exits {
 			app, ago := c.Apps.Get(x.App), l.Time.Sub(x.Time) // both by its own clock
-			if !x.Failed || app.Stopped || app.Job() && l.Runs != nil || x.Release != app.Release || ago > crashSpan {
+			if !x.Failed || app.Stopped || app.Job() || x.Release != app.Release || ago > crashSpan {
 				continue
 			}
 			s := of[x.App]

@@ -18,9 +18,7 @@ import (
 // mergeFindings collects the servers' findings (warnings). Identical findings about an app are merged into one that lists the servers.
 func mergeFindings(reports map[string]api.LocalStatus) (out []api.Warning) {
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
-		for _, w := range reports[node].Warnings {
-			out = append(out, api.CompleteOldFinding(w, node))
-		}
+		out = append(out, reports[node].Warnings...)
 	}
 	return findings.Merge(out)
 }

@@ -6,15 +6,18 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/api/findings"
 )
 
 func TestFindingsAreMergedAndRanked(t *testing.T) {
 	now, all := time.Unix(1_800_000_000, 0).UTC(), make(map[string]api.LocalStatus)
 	for i, node := range []string{"h1", "h10"} {
-		all[node] = api.LocalStatus{Warnings: []api.Warning{{Code: "exposed", App: "db", What: "db is open"},
-			{Code: api.FindingOverloaded, App: "shop", Requests: uint64(i + 1),
-				What: fmt.Sprintf("shop on %s has turned away %d requests", node, i+1)},
-			{What: "of an older server"}, {Code: "disk_full", What: "the disk of " + node + " is full"}},
+		open := findings.Kind{Code: "exposed", Severity: api.SeverityNote, Text: "{app} is open"}
+		busy := findings.Kind{Code: api.FindingOverloaded, Severity: api.SeverityWarning,
+			Text: "{app} on {nodes} has turned away {count} requests"}
+		full := findings.Kind{Code: "disk_full", Severity: api.SeverityCritical, Text: "the disk of {subject} is full"}
+		all[node] = api.LocalStatus{Warnings: []api.Warning{open.New(findings.App("db")), full.New(findings.Subject(node)),
+			busy.New(findings.About{App: "shop", Nodes: []string{node}, Requests: uint64(i + 1)})},
 			LocalInsights: api.LocalInsights{
 				FirstSeen: map[string]time.Time{api.Warning{Code: "disk_full", Subject: "h1"}.Key(): now.Add(-time.Hour)}}}
 	}
@@ -25,7 +28,6 @@ func TestFindingsAreMergedAndRanked(t *testing.T) {
 	if want := `critical 1h0m0s the disk of h1 is full
 critical 0s the disk of h10 is full
 warning 0s shop on h1, h10 has turned away 3 requests
-warning 0s of an older server
 note 0s db is open
 `; got != want {
 		t.Errorf("got:\n%swant:\n%s", got, want)

@@ -80,10 +80,7 @@ func describeJob(app spec.App, reports map[string]api.LocalStatus, now time.Time
 func findDueTime(app spec.App, runs []api.JobRun, reports map[string]api.LocalStatus, now time.Time) time.Time {
 	since := max(app.Since, app.Ran.Time)
 	for _, report := range reports {
-		if report.Runs == nil { // older versions do not record runs
-			return time.Time{}
-		}
-		if !report.Member.Temporary { // before its last start, the node may have run such a version
+		if !report.Member.Temporary { // a run that was due while its server was down is not missed
 			since = max(since, now.Unix()-int64(report.Member.Uptime))
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 )
 
@@ -49,8 +48,6 @@ func (c *overview) handleLeaveMember(ctx context.Context, r api.Request, _ api.N
 			"%s is down", node)
 	case node == c.cluster.Node:
 		return c.handleLocalLeave(ctx, r, api.None{})
-	case !c.cluster.PeerSupports(node, feature.RemoteLeave):
-		return api.None{}, api.Errorf(api.CodeOutdated, "run `meshnode leave` there", "%s runs an older version of meshnode", node)
 	default:
 		ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()

@@ -45,7 +45,7 @@ func TestServerWithoutAVoteMayLeave(t *testing.T) {
 func TestLeaveOfAnotherServer(t *testing.T) {
 	withServer(t, func(t *testing.T, f fixture) {
 		spot := temporaryMember("spot", mesh.Failed)
-		f.setOthers(member("left", mesh.Left), member("down", mesh.Failed), mesh.Member{Name: "old", Status: mesh.Alive, Level: 3}, spot)
+		f.setOthers(member("left", mesh.Left), member("down", mesh.Failed), member("up", mesh.Alive), spot)
 		client := f.serve(f.view.routes())
 		leave := func(node string) error {
 			return errorOf(api.Ask(t.Context(), client, api.OpLeaveMember, api.None{}, node))
@@ -54,7 +54,6 @@ func TestLeaveOfAnotherServer(t *testing.T) {
 		wantError(t, leave("nobody"), api.CodeNotFound, `there is no server "nobody"`)
 		wantError(t, leave("spot"), api.CodeConflict, "the temporary server spot cannot be reached")
 		wantError(t, leave("down"), api.CodeConflict, "down is down")
-		wantError(t, leave("old"), api.CodeOutdated, "old runs an older version")
 		wantError(t, leave("h2"), api.CodeInvalid, "h2 has the only vote")
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
@@ -21,9 +20,6 @@ func (c *overview) setNotifyURL(ctx context.Context, value string) (index uint64
 	case c.keys == nil:
 		return 0, api.Errorf(api.CodeInvalid, "start the servers with a cluster key",
 			"the URL is sealed with that key, and this node runs with -insecure")
-	}
-	if err := c.cluster.Require(ctx, feature.ClusterSecrets, api.CodeConflict, "keep the URL"); err != nil {
-		return 0, err
 	}
 	secret := fsm.Secret{Name: spec.NotifySecret, PrevModified: fsm.Any, Time: time.Now().Unix()}
 	if value != "" {

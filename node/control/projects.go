@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster/deployment"
 	"meshnode/node/text/foldername"
 	"meshnode/store/fsm"
@@ -24,9 +23,8 @@ func (c *appController) handleProjects(ctx context.Context, _ api.Request, _ api
 	}
 	state := c.cluster.State()
 	out := c.listProjects(ctx, state)
-	out.Data, out.Level = api.CurrentData(state.Data, reports, c.cluster.PermanentNames()), c.cluster.FetchLevel(ctx)
+	out.Data, out.Level = api.CurrentData(state.Data, reports, c.cluster.PermanentNames()), c.cluster.Level()
 	out.Missing = state.ListMissingData(c.cluster.PermanentNames())
-	out.Recording = out.Level.Supports(feature.ProjectSources)
 	for _, report := range reports {
 		out.Folders = append(out.Folders, report.Member.SharedFolders...)
 	}
@@ -91,7 +89,7 @@ func guessProject(in api.DeployRequest, state *spec.Cluster, reports map[string]
 
 // recordSource stores a project's source (the repository or folder that identifies it), if the source has changed.
 func (c base) recordSource(ctx context.Context, project string, source *spec.Source) error {
-	if source == nil || project == "" || !c.cluster.Supports(ctx, feature.ProjectSources) {
+	if source == nil || project == "" {
 		return nil
 	}
 	if recorded, known := c.cluster.State().Sources[project]; known && recorded.Equal(*source) {

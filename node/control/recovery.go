@@ -78,7 +78,7 @@ func (c *recoveryController) askServer(ctx context.Context, id, addr string) (*a
 	})
 	defer client.Close()
 	l, err := api.Ask(ctx, client, api.OpLocalStatus, api.Scope{})
-	if err != nil || !itself.Load() {
+	if err != nil || !itself.Load() || l.Server == nil {
 		return nil, false
 	}
 	return l.Server, true
@@ -104,8 +104,6 @@ func judge(self string, servers []asked, names []string) (judgement, error) {
 	alive := 0
 	for _, s := range servers {
 		switch {
-		case s.answers && s.state == nil:
-			return j, refuse("upgrade it first: meshnode upgrade", "%s runs an older version, which does not say what it knows", s.name)
 		case s.answers && s.state.Quorum && s.ID == self:
 			return j, refuse("see: meshnode status", "there is a quorum, with %s as the leader: nothing needs to be recovered", nameIn(servers, s.state.Leader))
 		case s.answers && s.state.Quorum:

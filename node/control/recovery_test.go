@@ -51,8 +51,6 @@ func TestJudge(t *testing.T) {
 			"b has more of the configuration's log than this server: entry 10 of term 2, and here it is 9 of 2; run it on b"},
 		{"a newer term is more", []asked{server("a", true, 19, 2), server("b", true, 10, 3), dead("c"), dead("d"), dead("e")}, "c d e", "run it on b"},
 		{"another votes", []asked{server("a", false, 9, 2), server("b", true, 9, 2), dead("c"), dead("d")}, "c d", "this server has no vote, and b has one; run it on b"},
-		{"an older version", []asked{server("a", true, 9, 2), with(server("b", true, 9, 2), func(a *asked) { a.state = nil }), dead("c"),
-			dead("d"), dead("e")}, "c d e", "b runs an older version"},
 		{"it is no server", []asked{server("b", true, 9, 2), dead("c"), dead("d")}, "c d", "this server is not a member"},
 	} {
 		j, err := judge("a-1", slices.Clone(c.servers), strings.Fields(c.lost))

@@ -31,7 +31,7 @@ func (c *recoveryController) routes() []api.Route {
 		api.OpReseal.Handle(c.handleReseal)}
 }
 
-// handleSnapshot returns the whole configuration except deployments, so that older versions can read it.
+// handleSnapshot returns the whole configuration except deployments.
 func (c *recoveryController) handleSnapshot(ctx context.Context, _ api.Request, _ api.None) (api.Snapshot, error) {
 	state, current, err := c.latestState(ctx)
 	if err != nil {

@@ -12,7 +12,6 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/store"
 	"meshnode/store/fsm"
@@ -55,7 +54,7 @@ func (c *overview) handleForceLeave(ctx context.Context, r api.Request, _ api.No
 	return api.None{}, api.Errorf(api.CodeConflict, "run `meshnode leave` there, or stop it first", "%s is up (%s)", node, m.Status)
 }
 
-// keepOut gives a server's identity up, as recover does. It waits briefly, because an older leader then no longer takes its vote.
+// keepOut gives a server's identity up, as recover does. It first waits briefly for the leader to take its vote.
 func (c *overview) keepOut(ctx context.Context, id string) error {
 	for deadline := time.Now().Add(3 * time.Second); c.cluster.Store.IsServer(id) && time.Now().Before(deadline); {
 		<-time.After(20 * time.Millisecond)
@@ -65,13 +64,8 @@ func (c *overview) keepOut(ctx context.Context, id string) error {
 }
 
 func (c *overview) handleSetSettings(ctx context.Context, _ api.Request, in api.SetRequest) (api.Change, error) {
-	if err := c.checkFloatingAddresses(ctx, in.Values[spec.SettingAddress]); err != nil {
+	if err := c.checkFloatingAddresses(in.Values[spec.SettingAddress]); err != nil {
 		return api.Change{}, err
-	}
-	newKey, format := fsm.FindNewSetting(in.Values)
-	if newKey != "" && !c.cluster.Supports(ctx, feature.ForFormat(format)) {
-		return api.Change{}, api.Errorf(api.CodeOutdated, "upgrade and start all servers first",
-			"a server is down, or runs an older version of meshnode, which lacks %s", newKey)
 	}
 	if err := c.checkIsolation(in.Values[spec.SettingIsolation]); err != nil {
 		return api.Change{}, err
@@ -118,16 +112,10 @@ func (c *overview) checkIsolation(value string) error {
 		"with a new user, apps that were not deployed could lose access to their files: %s", strings.Join(names, ", "))
 }
 
-// checkFloatingAddresses rejects a server's own address, which another server would take over during a reboot. It also rejects a prefix
-// length while a server cannot read it.
-func (c *overview) checkFloatingAddresses(ctx context.Context, value string) error {
+// checkFloatingAddresses rejects a server's own address, which another server would take over during a reboot.
+func (c *overview) checkFloatingAddresses(value string) error {
 	addrs, _ := spec.ParseFloatingAddresses(value) // an invalid value is rejected later, by Propose
 	for _, a := range addrs {
-		if a.Bits > 0 { // an older version would drop all addresses
-			if err := c.cluster.Require(ctx, feature.AddressPrefix, api.CodeConflict, "read a prefix length"); err != nil {
-				return err
-			}
-		}
 		for name, m := range c.cluster.Members() {
 			if addr, err := netip.ParseAddrPort(m.Addr); err == nil && addr.Addr() == a.IP && m.Status != mesh.Left {
 				return api.Errorf(api.CodeInvalid, "choose a free address in the servers' network",

@@ -44,7 +44,7 @@ func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
 	}
 	m.removeUnlisted(r)
 	m.makeRoom(ctx, j, r)
-	backup := api.DatabaseCopy{Time: nextTime(r.ListBackups(), m.now()), Node: m.self, Kind: cmp.Or(j.Kind, api.BackupNightly)}
+	backup := api.DatabaseCopy{Time: nextTime(r.ListBackups(), m.now()), Node: m.self, Kind: j.Kind}
 	backup.Name = backup.Time.Format(nameFormat)
 	sum, counter := sha256.New(), j.newProgress("dumping "+r.App)
 	err := m.runWithRoom(ctx, func(ctx context.Context) error {
@@ -63,10 +63,7 @@ func (m *backups) storeBackup(ctx context.Context, j job, r record) error {
 	if err != nil {
 		return err
 	}
-	err = m.proveBackup(ctx, j.withCopy(backup.Name), r)
-	if j.Kind == "" { // an older leader knows no unproven backups
-		return err
-	}
+	_ = m.proveBackup(ctx, j.withCopy(backup.Name), r) // after a failure, the backup stays listed as unproven
 	return nil
 }
 

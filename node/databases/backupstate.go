@@ -78,8 +78,6 @@ func (m *backups) askForFiles(ctx context.Context, r record) map[string][]api.Da
 			defer mu.Unlock()
 			if err == nil {
 				files[node] = found.Backups
-			} else if api.CodeOf(err) == api.CodeOutdated {
-				files[node] = r.Backups
 			}
 		})
 	}

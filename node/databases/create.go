@@ -59,12 +59,11 @@ func (m *instances) prepare(ctx context.Context, j job) (api.DatabaseResult, err
 	if spec.ValidateName(j.Project) != nil || !slices.Contains(spec.Engines(), j.Engine) {
 		return api.DatabaseResult{}, api.Errorf(api.CodeInvalid, "", "the project %q cannot have a %q database", j.Project, j.Engine)
 	}
-	err := m.servers.requireSupport(ctx)
-	if err == nil && j.Source != nil {
-		_, err = m.config.Propose(ctx, fsm.Command{Identify: &fsm.SetSource{Project: j.Project, Source: *j.Source}})
-	}
-	if err != nil {
-		return api.DatabaseResult{}, err
+	if j.Source != nil {
+		_, err := m.config.Propose(ctx, fsm.Command{Identify: &fsm.SetSource{Project: j.Project, Source: *j.Source}})
+		if err != nil {
+			return api.DatabaseResult{}, err
+		}
 	}
 	var target string
 	r, err := update(ctx, m.records, j.Secret(), func(r *record) (err error) {

@@ -142,10 +142,6 @@ func (c *fakeCluster) isUp(node string) bool {
 	return c.servers[node] != nil && !c.servers[node].isDown
 }
 
-func (c *fakeCluster) requireSupport(ctx context.Context) error {
-	return c.intercept("requireSupport", ctx.Err)
-}
-
 func (c *fakeCluster) ask(ctx context.Context, node, name string, j job) (result api.DatabaseResult, err error) {
 	if !c.isUp(node) {
 		return result, api.Errorf(api.CodeUnavailable, "", "the server %s is down", node)

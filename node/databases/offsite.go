@@ -83,7 +83,7 @@ func (m *backups) setBucket(ctx context.Context, j job) (none api.DatabaseResult
 	var site offSite
 	if j.Bucket != "" {
 		site = offSite{URL: j.Bucket, Uploaded: m.now().UTC(), KeyHash: m.hashKey()}
-		err = cmp.Or(m.servers.requireSupport(ctx), m.probeBucket(ctx, j))
+		err = m.probeBucket(ctx, j)
 	}
 	if err != nil {
 		return none, fmt.Errorf("nothing was changed: %w", err)

@@ -1,18 +1,16 @@
 package databases
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/databases/replicas"
 	"meshnode/store/spec"
 )
 
 func (m *replicator) getReplicaSet(ctx context.Context, _ job) (api.DatabaseResult, error) {
-	err := cmp.Or(m.config.CatchUp(ctx), m.cluster.Require(ctx, feature.Replicas, api.CodeOutdated, "replicate a database"))
+	err := m.config.CatchUp(ctx)
 	return api.DatabaseResult{Replicas: m.findReplicaSet()}, err
 }
 

@@ -169,15 +169,7 @@ func (m *backups) rankServers(r record) []string {
 // storeOnAnyServer asks one server after the other, because one may be full or lack the programs.
 func (m *backups) storeOnAnyServer(ctx context.Context, j job, r record) (err error) {
 	var first error
-	var current, outdated []string // an older server would prune by its own rules
 	for _, node := range m.rankServers(r) {
-		if api.CodeOf(m.runAt(ctx, node, actionListFiles, j)) == api.CodeOutdated {
-			outdated = append(outdated, node)
-		} else {
-			current = append(current, node)
-		}
-	}
-	for _, node := range append(current, outdated...) {
 		err = m.runAt(ctx, node, actionStore, j)
 		switch {
 		case err == nil && first != nil:

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/databases/engine"
 	"meshnode/store/fsm"
@@ -34,7 +33,6 @@ type serverGroup interface {
 	isUp(node string) bool
 	// ask runs an action for peers on a server, which may be this one.
 	ask(ctx context.Context, node, name string, j job) (api.DatabaseResult, error)
-	requireSupport(ctx context.Context) error
 }
 
 // objectStore is a bucket.Bucket.
@@ -54,10 +52,6 @@ func (s *clusterServers) listNames() []string { return s.view.PermanentNames() }
 
 func (s *clusterServers) isUp(node string) bool {
 	return node == s.view.Node || s.view.Members()[node].Status.Up()
-}
-
-func (s *clusterServers) requireSupport(ctx context.Context) error {
-	return s.view.Require(ctx, feature.Databases, api.CodeOutdated, "manage databases and backups")
 }
 
 // ask gives up once gossip reports the server down, which is long before its stream would fail.

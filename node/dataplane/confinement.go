@@ -13,7 +13,6 @@ import (
 	"meshnode/balancer/confine"
 	"meshnode/mesh"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/api/findings"
 	"meshnode/node/supervisor"
 )
@@ -55,9 +54,7 @@ func (p *Plane) shareHarm(ctx context.Context) {
 }
 
 func (p *Plane) chooseHarmReaders() []mesh.Member {
-	peers := slices.DeleteFunc(p.cluster.LivePeers(), func(m mesh.Member) bool {
-		return !p.cluster.PeerSupports(m.Name, feature.ConfinementTrials)
-	})
+	peers := p.cluster.LivePeers()
 	if len(peers) == 0 {
 		return nil
 	}
@@ -109,9 +106,6 @@ func (p *Plane) sendHarm(ctx context.Context, peer *api.Client, reports api.Harm
 func (p *Plane) PeerRoutes() []api.Route { return []api.Route{api.OpShareHarm.Handle(p.mergeHarm)} }
 
 func (p *Plane) mergeHarm(_ context.Context, _ api.Request, reports api.HarmReports) (api.None, error) {
-	if !p.cluster.PeerSupports(reports.Node, feature.ConfinementTrials) { // its verdicts are not proven
-		return api.None{}, nil
-	}
 	for app, raw := range reports.Apps {
 		var report confine.Report
 		err := json.Unmarshal(raw, &report)

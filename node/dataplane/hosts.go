@@ -11,7 +11,6 @@ import (
 	"meshnode/balancer"
 	"meshnode/mesh"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/store/spec"
 )
@@ -134,8 +133,7 @@ func (t *hostTracker) findHosts(state *spec.Cluster, app *spec.App, peers []mesh
 		}
 		set.names = append(set.names, peer.Name)
 		if peer.Status == mesh.Alive { // a suspect is followed, and silent
-			canConfine := feature.Level(peer.Level).Supports(feature.ConfinementTrials)
-			list = append(list, balancer.Host{Name: peer.Name, Workers: workers, Weight: peer.Weight, CanConfine: canConfine})
+			list = append(list, balancer.Host{Name: peer.Name, Workers: workers, Weight: peer.Weight})
 		}
 	}
 	set.hosts = balancer.NewHosts(list, len(set.names) > t.plane.cluster.Gossip.SampleSize())

@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"meshnode/mesh"
-	"meshnode/node/api/feature"
 	"meshnode/store/fsm"
 )
 
@@ -139,10 +137,8 @@ func (l *learner) recordBorrowed(ctx context.Context, change addrChange) {
 	if change.remove {
 		command.Listen, command.Gone = nil, command.Listen
 	}
-	isOlder := func(m mesh.Member) bool { return !l.cluster.PeerSupports(m.Name, feature.BorrowedPorts) } // asks no server
-	if slices.ContainsFunc(l.cluster.LivePeers(), isOlder) || !change.remove && !l.isStillListening(ctx, change) ||
-		slices.Contains(l.cluster.State().Apps.Get(change.app).Borrowed, change.addr) != change.remove ||
-		!l.cluster.Supports(ctx, feature.BorrowedPorts) {
+	isRecorded := slices.Contains(l.cluster.State().Apps.Get(change.app).Borrowed, change.addr)
+	if isRecorded != change.remove || !change.remove && !l.isStillListening(ctx, change) {
 		return
 	}
 	_, err := l.cluster.Propose(ctx, fsm.Command{Learn: &command})

@@ -2,7 +2,6 @@ package dataplane
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -20,7 +19,6 @@ import (
 	"meshnode/balancer/proxy/relay"
 	"meshnode/balancer/stats"
 	"meshnode/mesh/mux"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/config"
 	"meshnode/node/dataplane/carried"
@@ -168,8 +166,8 @@ func (p *Plane) openEngines(kept []keeper.Kept, relayEngine *relay.Engine) {
 	s := p.opts.Settings
 	p.Balancer = balancer.New(p.cluster.Node)
 	p.Balancer.SetNode("", balancer.Node{Zone: s.Zone, Weight: s.Weight})
-	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, DialPeer: p.dialForward, Reuses: p.canReuseStreams,
-		Eager: newEarlyDataCheck(p.cluster), PeerOf: mux.NameOf, PeerPort: p.cluster.Mux.Addr().Port(), Keep: p.kept[0],
+	p.Proxy = proxy.New(proxy.Options{Balancer: p.Balancer, DialPeer: p.dialForward,
+		PeerOf: mux.NameOf, PeerPort: p.cluster.Mux.Addr().Port(), Keep: p.kept[0],
 		Direct: s.Direct, Coming: func(app string) bool { return p.Supervisor.Coming(app) }, Stalled: p.Pauses.mayReturn,
 		Runs: func(app string) bool {
 			return p.Supervisor.Runs(app)
@@ -266,25 +264,13 @@ func (p *Plane) HasApplied(app spec.App) bool {
 	return p.learner.hasRecordedAll(app.Name) && p.requests.sites.index.Load() >= app.Modified
 }
 
-func (p *Plane) canReuseStreams(node string) bool {
-	return p.cluster.PeerSupports(node, feature.ReusedStreams)
-}
-
 func (p *Plane) dialForward(ctx context.Context, node string) (net.Conn, error) {
 	m, ok := p.cluster.Members()[node]
 	if !ok {
 		return nil, fmt.Errorf("%s is no member", node)
 	}
 	if p.cluster.State().Setting(spec.SettingForward) == spec.ForwardPlain {
-		c, err := p.cluster.Mux.DialSigned(ctx, m.Addr)
-		if !errors.Is(err, mux.ErrPeerSecure) {
-			return c, err
-		}
-		p.log.Debug("a peer of an older version takes forwards over TLS only", "peer", node)
+		return p.cluster.Mux.DialSigned(ctx, m.Addr)
 	}
 	return p.cluster.Mux.Dial(ctx, mux.Forward, m.Addr)
-}
-
-func newEarlyDataCheck(v *cluster.View) func(node string) bool {
-	return func(node string) bool { return v.PeerSupports(node, feature.EarlyData) }
 }

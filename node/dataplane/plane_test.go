@@ -208,14 +208,6 @@ func takenPort(t *testing.T) int {
 
 func localAddr(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
-func TestPeerAbilities(t *testing.T) {
-	p := &Plane{base: base{cluster: &cluster.View{}}}
-	p.cluster.SetMembers(map[string]mesh.Member{"0": {}, "3": {Level: 3}, "14": {Level: 14}})
-	for peer, want := range map[string][2]bool{"0": {}, "3": {true, true}, "14": {true, true}, "unknown": {}} {
-		check(t, "reuses and eager of "+peer, [2]bool{p.canReuseStreams(peer), newEarlyDataCheck(p.cluster)(peer)}, want)
-	}
-}
-
 func testTidyDropsOnlyDeadAppsWithoutWorkers(t *testing.T, p *testPlane) {
 	for _, app := range []string{"alive", "dead", "ending"} {
 		w := supervisor.Worker{ID: app + "/0#1", App: app}

@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"meshnode/node/api/feature"
 	"meshnode/node/api/findings"
 
 	"golang.org/x/sys/unix"
@@ -92,13 +91,8 @@ func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
 		MaxStreams:    proxy.RelayLimit()})
 }
 
-// wrapsSessions is false if the app's clients reach their worker anyway, or if an older server would pass a wrapped ID to the app.
+// wrapsSessions is false if the app's clients reach their worker anyway.
 func (p *Plane) wrapsSessions(name string) bool {
-	for node, member := range p.cluster.Members() {
-		if node != p.cluster.Node && member.Status.Up() && !p.cluster.PeerSupports(node, feature.SessionEnvelopes) {
-			return false
-		}
-	}
 	app := p.cluster.State().Apps.Get(name)
 	return !app.Placement.IsSingle() && app.Web.Sticky != spec.StickyAddress
 }
@@ -246,9 +240,6 @@ func (d upstreamDialer) DialWorker(to web.Endpoint, client netip.AddrPort, dedic
 }
 
 func (d upstreamDialer) DialPeer(ctx context.Context, node string) (relay.Side, error) {
-	if !d.cluster.PeerSupports(node, feature.RequestStreams) {
-		return relay.Side{}, fmt.Errorf("%s is of an older version, and takes no requests", node)
-	}
 	if node == d.cluster.Node {
 		select {
 		case <-d.peerPortClosed:

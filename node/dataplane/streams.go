@@ -98,7 +98,7 @@ func (p *Plane) listStreamWarnings(scope api.Scope) (out []api.Warning) {
 	return out
 }
 
-// streamsSuffix names a further entry of the load record, for an app's streams. Older versions take it for an app that they do not know.
+// streamsSuffix names a further entry of the load record, for an app's streams.
 const streamsSuffix = "/ws"
 
 // utilizationUnit is the Service of such an entry at full utilization.

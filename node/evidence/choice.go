@@ -57,8 +57,7 @@ func HasOutgrownChoice(app spec.App) bool {
 	return app.IsLimited() && spread != spec.OneWorker || app.Scaling().Chosen == spec.Affinity && spread == spec.EveryCore
 }
 
-// MayOverlap reports whether the only worker of an app may go on while its successor starts. Its stored order is stop-first all the same,
-// which is what older servers do.
+// MayOverlap reports whether the only worker of an app may go on while its successor starts. Its stored order is stop-first all the same.
 func MayOverlap(app spec.App) bool {
 	if !app.IsLimited() || !slices.Contains(app.Saved().Defaults, orderKey) {
 		return false

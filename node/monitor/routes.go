@@ -53,7 +53,7 @@ func (m *Monitor) readRoutes(_ context.Context, _ api.Request, q api.RouteNames)
 	return out, nil
 }
 
-// fetchRoutes returns route statistics by server and app. They are nil for peers that run an older version or do not respond.
+// fetchRoutes returns route statistics by server and app. They are nil for peers that do not respond.
 func (m *Monitor) fetchRoutes(ctx context.Context, peers []mesh.Member, q api.RouteNames) map[string]map[string][]stats.Route {
 	ctx, cancel := context.WithTimeout(ctx, m.opts.Cluster.PeerTimeout())
 	defer cancel()

@@ -97,23 +97,20 @@ func TestLibrariesArrive(t *testing.T) {
 	successor.EmitKey([]string{"raft", "key", run}, 1) // has no place in Prometheus; it must do no harm
 
 	for name, want := range map[string]series{
-		"meshnode_raft_apply_" + run:          {counter: 2},
-		"meshnode_raft_peers_" + run:          {gauge: 3, labels: []string{"peer_id=s2"}},
-		"meshnode_raft_fsm_pending_" + run:    {gauge: 4},
-		"meshnode_raft_precise_" + run:        {gauge: 9},
-		"meshnode_raft_exact_" + run:          {gauge: 8, labels: []string{"k=v"}},
-		"meshnode_memberlist_gossip_" + run:   {sum: 7, samples: 1, labels: []string{"zone=a"}},
-		"meshnode_memberlist_udp_sent_" + run: {counter: 512, labels: []string{"network=lan"}},
+		"meshnode_raft_apply_" + run + "_total":          {counter: 2},
+		"meshnode_raft_peers_" + run:                     {gauge: 3, labels: []string{"peer_id=s2"}},
+		"meshnode_raft_fsm_pending_" + run:               {gauge: 4},
+		"meshnode_raft_precise_" + run:                   {gauge: 9},
+		"meshnode_raft_exact_" + run:                     {gauge: 8, labels: []string{"k=v"}},
+		"meshnode_memberlist_gossip_" + run:              {sum: 7, samples: 1, labels: []string{"zone=a"}},
+		"meshnode_memberlist_udp_sent_" + run + "_total": {counter: 512, labels: []string{"network=lan"}},
 	} {
 		if got := find(t, m, name); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v, want %+v", name, got, want)
 		}
 	}
-	if s := find(t, m, "meshnode_raft_commitTime_"+run); s.samples != 1 || s.sum < 1000 {
-		t.Errorf("a timing, in milliseconds: %+v", s)
-	}
 	if s := find(t, m, "meshnode_raft_commit_time_"+run+"_seconds"); s.samples != 1 || s.sum < 1 || s.sum > 60 {
-		t.Errorf("the same in seconds: %+v", s)
+		t.Errorf("a timing, in seconds: %+v", s)
 	}
 
 	// Another instance in the same process does not take them away from the first.
@@ -121,7 +118,7 @@ func TestLibrariesArrive(t *testing.T) {
 		t.Fatal(err)
 	}
 	successor.IncrCounter([]string{"raft", "apply", run}, 1)
-	if s := find(t, m, "meshnode_raft_apply_"+run); s.counter != 3 {
+	if s := find(t, m, "meshnode_raft_apply_"+run+"_total"); s.counter != 3 {
 		t.Errorf("after a second call: %+v", s)
 	}
 }
@@ -133,7 +130,7 @@ func TestRaftMetricsArriveWithoutABuildTag(t *testing.T) {
 	compat.IncrCounter([]string{"raft", "apply", run}, 2)
 	compat.MeasureSinceWithLabels([]string{"raft", "heartbeat", run}, time.Now().Add(-time.Second),
 		[]compat.Label{{Name: "peer_id", Value: "s2"}})
-	if s := find(t, m, "meshnode_raft_apply_"+run); s.counter != 2 {
+	if s := find(t, m, "meshnode_raft_apply_"+run+"_total"); s.counter != 2 {
 		t.Errorf("a counter: %+v", s)
 	}
 	s := find(t, m, "meshnode_raft_heartbeat_"+run+"_seconds")
@@ -154,7 +151,7 @@ func TestOwnMetrics(t *testing.T) {
 	}
 }
 
-// Series that go-metrics names come under the names that they should have as well, in the units that those say.
+// Series that go-metrics names come under the names that they should have, in the units that those say.
 func TestStandardNames(t *testing.T) {
 	m := newMetrics(t)
 	zone := []metrics.Label{{Name: "zoneName", Value: "a"}}
@@ -171,7 +168,6 @@ func TestStandardNames(t *testing.T) {
 		"meshnode_store_index":                        {gauge: 7},
 		"meshnode_raft_boltdb_logs_per_batch":         {sum: 4, samples: 1},
 		"meshnode_store_apply_seconds":                {sum: 0.25, samples: 1},
-		"meshnode_mesh_refused":                       {counter: 2, labels: []string{"zoneName=a"}}, // and the old ones are there
 		"meshnode_store_apply":                        {sum: 250, samples: 1},
 	} {
 		if got := find(t, m, name); !reflect.DeepEqual(got, want) {
@@ -183,14 +179,16 @@ func TestStandardNames(t *testing.T) {
 func TestRuntimeIsReadAtEachScrape(t *testing.T) {
 	m := newMetrics(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	before := find(t, m, "meshnode_runtime_total_gc_runs").gauge
+	before := find(t, m, "meshnode_runtime_gc_runs_total").counter
 	runtime.GC()
-	if after := find(t, m, "meshnode_runtime_total_gc_runs").gauge; after != before+1 {
+	if after := find(t, m, "meshnode_runtime_gc_runs_total").counter; after != before+1 {
 		t.Errorf("%v collections, and %v after one more", before, after)
 	}
-	ns, seconds := find(t, m, "meshnode_runtime_total_gc_pause_ns").gauge, find(t, m, "meshnode_runtime_gc_paused_seconds_total").counter
-	if ns == 0 || math.Abs(seconds*1e9-ns) > 1 {
-		t.Errorf("%v ns are %v s", ns, seconds)
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	seconds := find(t, m, "meshnode_runtime_gc_paused_seconds_total").counter
+	if stats.PauseTotalNs == 0 || math.Abs(seconds*1e9/float64(stats.PauseTotalNs)-1) > 1e-6 { // go-metrics has float32
+		t.Errorf("%v ns are %v s", stats.PauseTotalNs, seconds)
 	}
 }
 
@@ -200,7 +198,7 @@ func TestProbePauseIsNoPartOfTheProbe(t *testing.T) {
 	m.DiscountGossipPause("probeNode", 4*time.Second)
 	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 4002, nil)
 	b.AddSampleWithLabels([]string{"timer", "memberlist", "probeNode"}, 3, nil)
-	if got := find(t, m, "meshnode_memberlist_probeNode"); got.sum != 5 || got.samples != 2 {
+	if got := find(t, m, "meshnode_memberlist_probe_node_seconds"); got.sum != 0.005 || got.samples != 2 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -211,7 +209,7 @@ func TestHeartbeatPauseIsNoPartOfTheHeartbeat(t *testing.T) {
 	m.DiscountHeartbeatPause("s3", time.Second)
 	m.DiscountHeartbeatPause("s2", 400*time.Millisecond)
 	b.AddSampleWithLabels([]string{"timer", "raft", "replication", "heartbeat"}, 402, []metrics.Label{{Name: "peer_id", Value: "s2"}})
-	if got := find(t, m, "meshnode_raft_replication_heartbeat"); got.sum != 2 {
+	if got := find(t, m, "meshnode_raft_replication_heartbeat_seconds"); got.sum != 0.002 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -53,23 +53,31 @@ func conversionsByName() map[string]conversion {
 	}
 }
 
-// Gather implements prometheus.Gatherer. go-metrics names lack units and Prometheus suffixes, so such series are exported a second time
-// under a conventional name. The original stays for existing dashboards, marked as deprecated.
+// Gather implements prometheus.Gatherer. go-metrics names lack units and Prometheus suffixes, so such series get a conventional name.
 func (m *Metrics) Gather() ([]*dto.MetricFamily, error) {
 	m.runtime.Lock()
 	m.EmitRuntimeStats()
 	m.runtime.Unlock()
 	all, err := m.Registry.Gather()
 	conversions := conversionsByName()
-	for _, f := range all {
-		if s := m.convertFamily(f, conversions); s != nil {
-			help := fmt.Sprintf("Deprecated: use %s.", s.GetName())
-			f.Help = &help
-			all = append(all, s)
+	for i, f := range all {
+		converted := m.convertFamily(f, conversions)
+		if converted == nil {
+			continue
+		}
+		all[i] = converted
+		if hasAlias(f.GetName()) {
+			f.Help = new(fmt.Sprintf("Deprecated: use %s.", converted.GetName()))
+			all = append(all, f)
 		}
 	}
 	slices.SortFunc(all, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	return all, err
+}
+
+// hasAlias reports whether a metric is also exported under its go-metrics name, because the manual has shown that name.
+func hasAlias(name string) bool {
+	return name == namePrefix+"supervisor_starts" || name == namePrefix+"store_apply"
 }
 
 func (m *Metrics) convertFamily(f *dto.MetricFamily, conversions map[string]conversion) *dto.MetricFamily {

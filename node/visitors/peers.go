@@ -128,7 +128,7 @@ func (m *Monitor) listProbedReports(now time.Time) (reports []api.VisitorReport)
 	return reports
 }
 
-// askPeers asks a few permanent servers on the peer port, and returns the recent reports. An older version gives none.
+// askPeers asks a few permanent servers on the peer port, and returns the recent reports.
 func (m *Monitor) askPeers(ctx context.Context, ownScore uint32) (reports []api.VisitorReport) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()

@@ -123,8 +123,7 @@ func (w *Workers) Do(s reconcile.Step) {
 func (w *Workers) startWorker(c *spec.Cluster, app spec.App, s reconcile.Step, worker supervisor.Spec, order supervisor.Order) {
 	slots := w.plane.Supervisor.StatusOf(s.App)
 	w.completed.recordSlot(slotID{s.App, s.Slot}, app, slots)
-	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
-		w.startup.completedEarlier(app)
+	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app)
 	// A step, such as a migration, runs only after this server has claimed it through Raft.
 	if !app.Step.IsZero() {
 		action := w.steps.chooseAction(app, w.cluster.Node, s.Slot, slots)

@@ -7,5 +7,5 @@
 // Concurrency: Run owns all mutable state; WantedCount and PerServerCount are safe for concurrent use.
 //
 // Read workers.go (worker counts), actuate.go (starts and stops), spec.go (supervisor specs), dirty.go (apps to reconcile), jobs.go,
-// steps.go, memory.go (rollout batch size), startup.go (state after a node restart), static.go (static sites), then lease.go.
+// steps.go, memory.go (rollout batch size), deleted.go (workers of a deleted app), static.go (static sites), then lease.go.
 package workers

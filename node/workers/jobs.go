@@ -99,7 +99,7 @@ func (w *Workers) recordRuns(ctx context.Context) {
 	for _, s := range slots {
 		app := c.Apps.Get(s.App)
 		adopted := HasCompleted(s) && !s.Asleep && !app.Job() && s.Release == app.Release // finished under the previous node process
-		if s.StartedAt.IsZero() && (adopted || w.startup.completedEarlier(app)) {
+		if s.StartedAt.IsZero() && adopted {
 			s.StartedAt = time.Unix(max(app.Since, 1), 0)
 		}
 		// Skip restarting apps, deploy steps, unfinished runs, unused (Spare) slots, and jobs that await their first run.

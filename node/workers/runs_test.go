@@ -5,13 +5,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"meshnode/node/cluster"
-	"meshnode/node/cluster/clustertest"
 	"meshnode/node/dataplane"
 	"meshnode/node/reconcile"
 	"meshnode/node/supervisor"
@@ -29,7 +27,7 @@ func putJob(total int) fsm.Command {
 }
 
 // setUpJob returns a server with a real keeper and the app from putJob.
-func setUpJob(t *testing.T) (*Workers, *keeper.Client, spec.App) {
+func setUpJob(t *testing.T) (*Workers, spec.App) {
 	t.Helper()
 	log := hclog.NewNullLogger()
 	k, run, stop, err := keeper.Local(log)
@@ -53,15 +51,15 @@ func setUpJob(t *testing.T) (*Workers, *keeper.Client, spec.App) {
 	t.Cleanup(func() { _ = files.Data.Close() })
 	w := New(Options{Cluster: view, Plane: plane, Files: files, Data: files.Data, Logger: log, Cores: 1,
 		Secrets: func(spec.App) ([]string, error) { return nil, nil }})
-	return w, k, view.State().Apps.Get("job")
+	return w, view.State().Apps.Get("job")
 }
 
-// setUpFinishedJob is like setUpJob, with one slot that sleeps because the job finished under the previous node process.
+// setUpFinishedJob is like setUpJob, with one slot that sleeps because the job has finished.
 func setUpFinishedJob(t *testing.T) (*Workers, spec.App) {
 	t.Helper()
-	w, _, app := setUpJob(t)
+	w, app := setUpJob(t)
 	w.dirty.apps, w.dirty.config = map[string]bool{}, new(spec.Cluster)
-	w.startup.completed = map[string]releaseID{"job": {app.Created, app.Release}}
+	w.completed[slotID{"job", 0}] = app.Release
 	want, have, _ := w.State()
 	for _, step := range reconcile.Plan(want, have) {
 		w.Do(step)
@@ -76,47 +74,6 @@ func setUpFinishedJob(t *testing.T) (*Workers, spec.App) {
 			t.Fatal("the slot does not sleep")
 		}
 	}
-}
-
-func TestFirstProcessOfANodeHasNoFormerRun(t *testing.T) {
-	w, k, app := setUpJob(t)
-	w.RecordStartupState(k)
-	if w.startup.completedEarlier(app) || w.startup.appIDs["job"] != app.Created {
-		t.Errorf("got %+v, want the identity %d and no ended program", w.startup, app.Created)
-	}
-	if noted, err := k.Holds(recordsExitsKey); err != nil || !noted {
-		t.Errorf("the keeper holds the mark for the next process: got %v, %v; want true", noted, err)
-	}
-}
-
-func TestRunOfTheFormerProcessIsNotedOnce(t *testing.T) {
-	w, _ := setUpFinishedJob(t)
-	synctest.Test(t, func(t *testing.T) {
-		st, err := clustertest.Open(t.Context(), t.TempDir(), "h1-1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer st.Close()
-		if _, err := st.Apply(t.Context(), putJob(1)); err != nil {
-			t.Fatal(err)
-		}
-		w.cluster.Store = st
-		for _, ended := range []bool{false, true} {
-			w.startup.completed = nil
-			var want spec.Ran
-			if app := st.State().Apps.Get("job"); ended {
-				w.startup.completed, want = map[string]releaseID{"job": {app.Created, app.Release}}, spec.Ran{Release: 1, Time: 1000}
-			}
-			w.recordRuns(t.Context())
-			if got := st.State().Apps.Get("job").Ran; got != want {
-				t.Errorf("ended under the former process: %v; got %+v, want %+v", ended, got, want)
-			}
-		}
-		noted := st.State().Index
-		if w.recordRuns(t.Context()); st.State().Index != noted {
-			t.Error("the same run is proposed again")
-		}
-	})
 }
 
 func TestSlotOfAFormerReleaseHoldsASharedFile(t *testing.T) {

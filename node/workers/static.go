@@ -14,7 +14,7 @@ import (
 )
 
 // newStaticServer returns an in-process server for a static site. It returns nil for other apps, and for sites whose settings need a
-// separate process. The configuration still holds a command, which older meshnode versions execute.
+// separate process. The configuration holds a command, by which such an app is recognized.
 func newStaticServer(s supervisor.Spec) supervisor.Embedded {
 	root, spa, ok := parseStaticCommand(s.Command)
 	if !ok || needsProcess(s) {

@@ -51,8 +51,7 @@ type Workers struct {
 	completed  completedRuns // owned by the reconcile loop
 	dirty      dirtySet
 	zero       zeroClaims
-	steps      *stepRunner // starts run-once deploy steps, such as migrations
-	startup    startupState
+	steps      *stepRunner    // starts run-once deploy steps, such as migrations
 	tracked    spec.Selection // apps whose last run the cluster records
 	singletons spec.Selection // apps with one worker in the whole cluster
 }

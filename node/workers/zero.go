@@ -3,13 +3,11 @@ package workers
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/store"
 	"meshnode/store/spec"
 )
@@ -102,9 +100,6 @@ func (w *Workers) requestZero(ctx context.Context, request api.ZeroRequest) (gra
 	leader, isKnown := w.cluster.MemberByID(leaderID)
 	if !isKnown {
 		return nil, store.ErrNoLeader
-	}
-	if !w.cluster.PeerSupports(leader.Name, feature.OneInstanceZero) { // each server has its own 0, as in the leader's version
-		return slices.Sorted(maps.Keys(request.Apps)), nil
 	}
 	return api.Ask(ctx, w.cluster.Client(leader), api.OpClaimZero, request)
 }

@@ -8,9 +8,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"slices"
-
-	"meshnode/store/spec"
 )
 
 // MaxCommandBytes is the largest encoded command, in bytes, header included.
@@ -41,123 +38,12 @@ const (
 	kindHold     byte = 21 // from version 13 on
 )
 
-// version is the newest version of a frame. It must grow with every new field, because an older
-// release that skipped the field would come to another state. Every older version stays readable: logs hold it. What
-// version 2 added to version 1 (rollouts, history) is absent there, and an absent field means what it meant before. A frame is written as
-// the lowest version from 2 on that has all that is in it, so that servers of a release before understand it until somebody uses what is new.
+// version is the version of the frames that are written. It must grow with every new field, because a server that skipped the field would
+// come to another state. Every older version stays readable, because logs hold it: an absent field means what it meant before.
 const (
-	version        byte = 16
-	sourcesVersion byte = 13
-	ninthVersion   byte = 9
-	sixthVersion   byte = 6
-	fifthVersion   byte = 5
-	fourthVersion  byte = 4
-	thirdVersion   byte = 3
-	plainVersion   byte = 2
-	oldestVersion  byte = 1
+	version       byte = 16
+	oldestVersion byte = 1
 )
-
-// versionOf is the lowest version that has all fields of the content.
-func versionOf(content any) byte {
-	switch c := content.(type) {
-	case *Put:
-		if c.Restored != nil {
-			return max(ninthVersion, versionOfApp(c.App))
-		}
-		if c.Hold > 0 {
-			return max(sixthVersion, versionOfApp(c.App))
-		}
-		return versionOfApp(c.App)
-	case *Advance:
-		if c.Promote {
-			return sixthVersion
-		}
-	case *Set:
-		_, format := FindNewSetting(c.Values)
-		return max(thirdVersion, byte(format))
-	case *Learn:
-		if c.Borrowed {
-			return byte(MinVersion(spec.App{Standing: spec.Standing{Borrowed: slices.Concat(c.Listen, c.Gone)}}))
-		}
-		if len(c.Gone) > 0 {
-			return fifthVersion
-		}
-		if len(spec.Streams(c.Listen)) < len(c.Listen) {
-			return thirdVersion
-		}
-	case *Reseal:
-		if c.Secrets {
-			return fifthVersion
-		}
-		return fourthVersion
-	case *Lose, *Trust, *Token, *Operator:
-		return fourthVersion
-	case *Place, *RecordRun, *Secret:
-		return fifthVersion
-	case *Deploy:
-		return versionOfDeployment(c.Deployment)
-	case *Proceed, *Claim:
-		return ninthVersion
-	case *SetSource, *SetDataPaths:
-		return sourcesVersion
-	case *spec.Cluster:
-		return versionOfState(c)
-	}
-	return plainVersion
-}
-
-func versionOfApp(app spec.App) byte { return byte(MinVersion(app)) }
-
-func versionOfDeployment(d spec.Deployment) byte {
-	v := ninthVersion
-	for _, item := range d.Items {
-		if item.Switches {
-			v = max(v, sourcesVersion)
-		}
-		for _, app := range []*spec.App{item.Want, item.Before} {
-			if app != nil {
-				v = max(v, versionOfApp(*app))
-			}
-		}
-	}
-	return v
-}
-
-func versionOfState(c *spec.Cluster) byte {
-	v := plainVersion
-	_, format := FindNewSetting(c.Settings)
-	switch {
-	case len(c.Sources)+len(c.Data) > 0 || format > 0: // a project with Undo.Switches has a source
-		v = max(sourcesVersion, byte(format))
-	case len(c.Projects)+len(c.Deployments) > 0:
-		v = ninthVersion
-	case len(c.Secrets) > 0:
-		v = fifthVersion
-	case len(c.Lost)+len(c.Trusted)+len(c.Tokens)+len(c.Operators) > 0:
-		v = fourthVersion
-	case len(c.Settings) > 0:
-		v = thirdVersion
-	}
-	for _, d := range c.Deployments {
-		v = max(v, versionOfDeployment(d))
-	}
-	features := Features()
-	for _, app := range c.Apps.All() {
-		v = max(v, byte(minVersion(features, &app)))
-	}
-	for _, list := range c.History {
-		for i := range list {
-			v = max(v, byte(minVersion(features, &list[i].App)))
-		}
-	}
-	return v
-}
-
-// Version is the newest version of a frame that this release reads.
-const Version = int(version)
-
-// MinStateVersion returns the lowest format version that can represent the configuration.
-func MinStateVersion(c *spec.Cluster) int { return int(versionOfState(c)) }
 
 // headerBytes is the size of a frame's header: kind, version, length of the body, CRC32C of all the rest.
 const headerBytes = 1 + 1 + 4 + 4
@@ -234,7 +120,7 @@ func encodeFrame(kind byte, content any, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return frameOf(kind, versionOf(content), body, limit)
+	return frameOf(kind, version, body, limit)
 }
 
 func frameOf(kind, version byte, body []byte, limit int) ([]byte, error) {

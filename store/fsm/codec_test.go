@@ -84,91 +84,20 @@ func TestGolden(t *testing.T) {
 		if got, err := Decode([]byte(tt.want)); err != nil || cmp.Diff(tt.c, got) != "" {
 			t.Errorf("version %d: %+v, %v", tt.version, got, err)
 		}
-		if b, err := Encode(tt.c); tt.version != oldestVersion && (err != nil || string(b) != tt.want) {
+		if b, err := Encode(tt.c); err != nil || string(b) != string(frame(tt.want[0], version, tt.want[headerBytes:])) {
 			t.Errorf("got %q, %v, want %q", b, err, tt.want)
 		}
 	}
 }
 
-// TestPlainFrames keeps what servers of the release before must understand as they wrote it.
-func TestPlainFrames(t *testing.T) {
-	plain := putOf("web", 0)
-	type framed struct {
-		want byte
-		c    Command
-	}
-	all := []framed{{plainVersion, plain}}
-	for _, change := range []func(a *spec.App){
-		func(a *spec.App) { a.Balance.MaxConnections = 4 }, func(a *spec.App) { a.Clients.PerClient = 4 },
-		func(a *spec.App) { a.Process.SendProxy = spec.SendProxyV2 }, func(a *spec.App) { a.Health.TCP = true },
-		func(a *spec.App) { a.Listen = []string{":53", ":53/udp"} },
-	} {
-		c := putOf("web", 0)
-		change(&c.Put.App)
-		all = append(all, framed{thirdVersion, c})
-	}
-	for _, change := range []func(a *spec.App){
-		func(a *spec.App) { a.Process.Fork = true }, func(a *spec.App) { a.Process.Environment = "production" }, func(a *spec.App) { a.Name = "Shop Frontend" }, func(a *spec.App) { a.Namespace = "магазин" },
-	} {
-		c := putOf("web", 0)
-		change(&c.Put.App)
-		all = append(all, framed{fifthVersion, c})
-	}
-	deployed := putOf("web", 0)
-	deployed.Put.App.Bundle = spec.Bundle{Name: strings.Repeat("0f", 32), Project: "web"}
-	typed := putOf("web", 0)
-	typed.Put.App.Process.Typed = []string{"user=www-data"}
-	ruled, moved := putOf("web", 0), putOf("web", 0)
-	ruled.Put.App.Web.Locations = map[string]spec.Location{"/admin": {Rules: spec.Rules{Allow: []string{"10.0.0.0/8"}}}}
-	moved.Put.App.Web.Redirects = []spec.Redirect{{From: "/old", To: "/new", Code: 301}}
-	closed := putOf("web", 0)
-	closed.Put.App.Web.OwnPortClosed = true
-	checked, single := putOf("web", 0), putOf("web", 0)
-	checked.Put.App.Service.Serves = "postgres-primary"
-	single.Put.App.Service = spec.Service{Serves: "true", OnePrimary: true}
-	unkept, once := putOf("web", 0), putOf("web", 0)
-	once.Put.App.Balance.NoRetry = true
-	unkept.Put.App.Web.Assets.Keep = -1
-	all = append(all, framed{10, checked}, framed{10, single}, framed{11, unkept}, framed{12, once})
-	unconfined := putOf("web", 0)
-	unconfined.Put.App.Balance.NoConfine = true
-	replicated := putOf("web", 0)
-	replicated.Put.App.Service.Connect, replicated.Put.App.Env = "127.0.0.1:25432", map[string]string{spec.DatabaseMark: "database/a"}
-	replicated.Put.App.Placement.Nodes = []string{"a", "b", "c"}
-	all = append(all, framed{14, unconfined}, framed{15, replicated})
-	all = append(all, framed{sixthVersion, deployed}, framed{7, typed}, framed{7, ruled},
-		framed{7, moved}, framed{8, closed})
-	for _, f := range all {
-		want, c := f.want, f.c
-		b, err := Encode(c)
-		if err != nil || b[1] != want {
-			t.Errorf("version %d, %v, want %d", b[1], err, want)
-		}
-		state := &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": c.Put.App})}
-		if b, err = EncodeState(state); err != nil || b[1] != want {
-			t.Errorf("a state: version %d, %v, want %d", b[1], err, want)
-		}
-		state = &spec.Cluster{Apps: spec.NewApps(map[string]spec.App{"web": plain.Put.App}), History: map[string][]spec.Past{"web": {{App: c.Put.App}}}}
-		if b, err = EncodeState(state); err != nil || b[1] != want {
-			t.Errorf("a state with a history: version %d, %v, want %d", b[1], err, want)
-		}
-	}
-}
-
-// TestSettingsNeedTheThirdFrame has a state say which release can read it.
-func TestSettingsNeedTheThirdFrame(t *testing.T) {
+func TestBytesOfSettings(t *testing.T) {
 	b, err := Encode(Command{Set: &Set{Values: map[string]string{"forward": "plain"}}})
-	if err != nil || string(b[10:]) != `{"values":{"forward":"plain"}}` || b[0] != 7 || b[1] != 3 {
-		t.Errorf("%q, %v", b, err)
-	}
-	b, err = EncodeState(&spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Settings: map[string]string{"forward": "plain"}})
-	if err != nil || b[1] != 3 {
+	if err != nil || string(b[10:]) != `{"values":{"forward":"plain"}}` || b[0] != 7 {
 		t.Errorf("%q, %v", b, err)
 	}
 }
 
-// TestAdmissionsNeedTheNewestFrame is the same for what is kept about who may join.
-func TestAdmissionsNeedTheNewestFrame(t *testing.T) {
+func TestBytesOfAdmissions(t *testing.T) {
 	trusted := map[string]spec.Trusted{"a-1": {Since: 1, By: spec.TrustedByCode}}
 	for want, c := range map[string]Command{
 		`{"add":{"a-1":{"since":1,"by":"code"}}}`:                      {Trust: &Trust{Add: trusted}},
@@ -176,28 +105,11 @@ func TestAdmissionsNeedTheNewestFrame(t *testing.T) {
 		`{"hash":"h","use":true,"for":"a-1","time":1}`:                 {Token: &Token{Hash: "h", Use: true, For: "a-1", Time: 1}},
 	} {
 		b, err := Encode(c)
-		if err != nil || string(b[10:]) != want || b[1] != fourthVersion {
+		if err != nil || string(b[10:]) != want || b[1] != version {
 			t.Errorf("%q, %v", b, err)
 		}
 	}
-	for _, c := range []*spec.Cluster{{Apps: spec.NewApps(map[string]spec.App{}), Trusted: trusted}, {Apps: spec.NewApps(map[string]spec.App{}), Tokens: map[string]spec.Token{"h": {}}}} {
-		if b, err := EncodeState(c); err != nil || b[1] != fourthVersion {
-			t.Errorf("%q, %v", b, err)
-		}
-	}
-}
 
-// TestLearnedFrames is the same for what workers ask for.
-func TestLearnedFrames(t *testing.T) {
-	for addr, want := range map[string]byte{":53": plainVersion, ":53/udp": thirdVersion} {
-		b, err := Encode(Command{Learn: &Learn{App: "web", Listen: []string{addr}}})
-		if err != nil || b[1] != want {
-			t.Errorf("%s: version %d, %v, want %d", addr, b[1], err, want)
-		}
-	}
-	if b, err := Encode(Command{Learn: &Learn{App: "web", Gone: []string{":53"}}}); err != nil || b[1] != fifthVersion {
-		t.Errorf("an address that is gone: version %d, %v", b[1], err)
-	}
 }
 
 func TestDecodeRefuses(t *testing.T) {

@@ -11,7 +11,7 @@
 // but the index. A command that cannot be read (ErrCorrupt, ErrUnsupported) halts the machine: every later command answers with
 // ErrHalted until a good snapshot is restored, because guessing would make this node differ from the others in silence.
 //
-// Reading order: command.go (what can be asked), codec.go and features.go (bytes), machine.go (rules), release.go (rules of releases and
+// Reading order: command.go (what can be asked), codec.go (bytes), machine.go (rules), release.go (rules of releases and
 // their rollout), set.go,
 // place.go, lose.go, trust.go, reseal.go, operator.go, secret.go, state.go (snapshots), encoder.go (encoding only what changed), errors.go.
 package fsm

@@ -20,7 +20,6 @@ type StateEncoder struct {
 type encodedApp struct {
 	source       *spec.App
 	app, history []byte
-	version      byte // lowest storage format version that can represent both
 }
 
 // Encode splices the cached apps into c's JSON. The result is valid until the next call. It fails with ErrTooLarge above MaxStateBytes.
@@ -34,11 +33,10 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	required := versionOfState(&rest)
 	var histories [][]byte
 	apps := make([][]byte, 0, len(e.apps))
 	for _, entry := range e.apps {
-		apps, required = append(apps, entry.app), max(required, entry.version)
+		apps = append(apps, entry.app)
 		if entry.history != nil {
 			histories = append(histories, entry.history)
 		}
@@ -50,7 +48,7 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 		e.frame = appendObject(e.frame, "history", histories)
 	}
 	e.frame = append(e.frame, after...)
-	return fillHeader(kindState, required, e.frame, MaxStateBytes)
+	return fillHeader(kindState, version, e.frame, MaxStateBytes)
 }
 
 // refreshCache walks the cache and c's apps in name order, dropping stale entries and encoding new or changed apps.
@@ -74,14 +72,11 @@ func (e *StateEncoder) refreshCache(c *spec.Cluster) (err error) {
 
 func encodeApp(c *spec.Cluster, app *spec.App) (entry *encodedApp, err error) {
 	name := app.Name
-	entry = &encodedApp{source: app, version: versionOfApp(*app)}
+	entry = &encodedApp{source: app}
 	if entry.app, err = encodeJSONMember(name, app); err != nil {
 		return nil, err
 	}
 	if history, ok := c.History[name]; ok {
-		for _, past := range history {
-			entry.version = max(entry.version, versionOfApp(past.App))
-		}
 		entry.history, err = encodeJSONMember(name, history)
 	}
 	return entry, err

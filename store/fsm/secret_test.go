@@ -72,18 +72,3 @@ func TestSecretsHaveBounds(t *testing.T) {
 		}
 	}
 }
-
-// States and commands with secrets are encoded with the format version that a reader needs for them.
-func TestSecretsNeedTheNewestFrame(t *testing.T) {
-	for _, c := range []Command{{Secret: &Secret{Name: "a", Text: "sealed:a"}}, {Reseal: &Reseal{Secrets: true, Values: map[string]string{"a": "b"}}}} {
-		if b, err := Encode(c); err != nil || b[1] != fifthVersion {
-			t.Errorf("%q, %v", b, err)
-		}
-	}
-	if b, err := Encode(Command{Reseal: &Reseal{App: "web"}}); err != nil || b[1] != fourthVersion {
-		t.Errorf("the secret variables of an app: %q, %v", b, err)
-	}
-	if b, err := EncodeState(&spec.Cluster{Apps: spec.NewApps(map[string]spec.App{}), Secrets: map[string]spec.Secret{"a": {}}}); err != nil || b[1] != fifthVersion {
-		t.Errorf("%q, %v", b, err)
-	}
-}

@@ -8,7 +8,7 @@ import (
 // longDeadAfter is how long a voter without a successor keeps its vote: enough for most reboots.
 const longDeadAfter = time.Minute
 
-// temporaryVoter takes a vote that a recovery or an older leader has given to a temporary server.
+// temporaryVoter takes a vote that a recovery has given to a temporary server.
 func (v *view) temporaryVoter() (Change, bool) {
 	for _, s := range v.Servers {
 		if s.Voter && v.member[s.ID].Temporary && v.safeWithout(s) {

@@ -213,14 +213,6 @@ func (a App) process() []byte {
 	return text
 }
 
-// Plain reports whether a has none of the fields that came with version 3 of the frames in which it is stored.
-func (a App) Plain() bool {
-	return !hasDatagrams(a.Listen) && !hasDatagrams(a.Learned) && a.Balance == Balance{} && a.Clients.IsZero() && a.Process.SendProxy == "" && !a.Health.TCP
-}
-
-// IsPlainName reports whether a name is empty, or has only what the first release allows in one.
-func IsPlainName(name string) bool { return name == "" || named(plainNamePattern, maxPlainName)(name) }
-
 func orDefault[T comparable](v, def T) T {
 	if v == *new(T) {
 		return def

@@ -181,7 +181,7 @@ func (c *Cluster) Settled() *Cluster { return c.stripDeployments(func(app App) A
 
 func (c *Cluster) stripDeployments(strip func(App) App) *Cluster {
 	out, apps := *c, make(map[string]App, c.Apps.Len())
-	out.Sources, out.Data = nil, nil // older CLIs cannot read these; a snapshot stores the sources separately
+	out.Sources, out.Data = nil, nil // a snapshot stores the sources separately
 	out.Projects, out.Deployments, out.History = nil, nil, make(map[string][]Past, len(c.History))
 	for name, app := range c.Apps.All() {
 		if d, open := c.Deploying(name); open && d.IsAtomic() {

@@ -97,7 +97,6 @@ func TestEveryFieldOfAnAppCounts(t *testing.T) {
 		base := App{Care: Care{Bundle: Bundle{Name: "n"}}} // the other fields of a bundle mean nothing without a name
 		a.Bundle.Name += "n"
 		equal(t, path+" keeps the process", base.SameProcess(a), isUnder(path, noProcess))
-		equal(t, path+" is plain", a.Plain(), !isUnder(path, "Balance Clients Process.SendProxy Health.TCP"))
 		if !isUnder(path, "Standing.Step") {
 			var back App
 			text, err := json.Marshal(a)
@@ -110,8 +109,6 @@ func TestEveryFieldOfAnAppCounts(t *testing.T) {
 	a := App{Order: OrderRestart, Process: Process{Typed: []string{"a", "b"}}}
 	equal(t, "a restart, flags in another order",
 		a.SameSettings(App{Order: OrderStartFirst, Process: Process{Typed: []string{"b", "a"}}}), true)
-	equal(t, "listens for datagrams", App{Listen: []string{":53/udp"}}.Plain(), false)
-	equal(t, "has learned datagrams", App{Standing: Standing{Learned: []string{":53/udp"}}}.Plain(), false)
 }
 
 func TestHashCoversAllButTheIndex(t *testing.T) {

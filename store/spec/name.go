@@ -12,7 +12,7 @@ import (
 // MaxNameLength is the maximum length of an app or namespace name, in characters.
 const MaxNameLength = 100
 
-// plainNamePattern matches operator and host names, and the app names that early versions of the storage format allow.
+// plainNamePattern matches operator and host names.
 var plainNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 
 const maxPlainName = 63

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// SettingNotify is the webhook for alerts. It is stored as the secret NotifySecret; older servers would reject it in Cluster.Settings.
+// SettingNotify is the webhook for alerts. It is stored as the secret NotifySecret.
 const (
 	SettingNotify = "notify"
 	NotifySecret  = "notify/url"

@@ -8,7 +8,7 @@ const (
 	MoveStreamsOff = "off"
 )
 
-// movesStreamsEntry in Process.Typed marks an app whose streams move by default. Older versions carry it along.
+// movesStreamsEntry in Process.Typed marks an app whose streams move by default.
 const movesStreamsEntry = "streams=move"
 
 // MovesStreams reports whether the streams of an overloaded worker may be ended.

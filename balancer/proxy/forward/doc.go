@@ -14,5 +14,5 @@
 // Concurrency: any goroutine may call any method. An event loop calls Client and Options.Place, so they must not block.
 //
 // Read request.go (a request and its states), pool.go (idle streams), dials.go (the dial limit), waiters.go (the queue for streams),
-// stream.go (the requesting end), serve.go (the responding end), oldpeer.go (peers that run meshnode's first release).
+// stream.go (the requesting end), serve.go (the responding end).
 package forward

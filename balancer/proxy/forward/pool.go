@@ -19,17 +19,15 @@ const (
 
 // Options configures a Pool.
 type Options struct {
-	Relay          *relay.Engine
-	Dial           func(ctx context.Context, node string) (net.Conn, error)
-	TravelTime     func(node string) time.Duration // is added to the time limits; may be nil
-	CanReuse       func(node string) bool          // false for nodes that run meshnode's first release
-	TakesEarlyData func(node string) bool          // the node accepts a client's first bytes with the request
-	PeerOf         func(stream net.Conn) string    // the node that opened a stream; "" if unknown
-	Place          func(*Incoming)                 // receives each connection that a peer offers
-	ServeRequests  func(stream net.Conn)           // receives each stream on which a peer forwards HTTP requests
-	Start          func(f func()) bool             // runs f in a goroutine; false if the owner is closed
-	Closing        <-chan struct{}                 // closed to end all waits
-	Logger         hclog.Logger
+	Relay         *relay.Engine
+	Dial          func(ctx context.Context, node string) (net.Conn, error)
+	TravelTime    func(node string) time.Duration // is added to the time limits; may be nil
+	PeerOf        func(stream net.Conn) string    // the node that opened a stream; "" if unknown
+	Place         func(*Incoming)                 // receives each connection that a peer offers
+	ServeRequests func(stream net.Conn)           // receives each stream on which a peer forwards HTTP requests
+	Start         func(f func()) bool             // runs f in a goroutine; false if the owner is closed
+	Closing       <-chan struct{}                 // closed to end all waits
+	Logger        hclog.Logger
 }
 
 // Pool holds the streams (reusable connections) to and from peers. Reuse saves each forwarded client a dial and a TLS handshake.
@@ -39,7 +37,7 @@ type Pool struct {
 
 	mu       sync.Mutex // guards all below, and every peer
 	peers    map[string]*peer
-	inbound  map[responder]bool
+	inbound  map[idleCloser]bool
 	draining bool // new requests are left to the next node process
 	closed   bool
 	epoch    int // streams of an earlier epoch use outdated encryption and are not reused
@@ -59,7 +57,7 @@ type peer struct {
 
 // New returns a Pool without streams. Close it before its Relay.
 func New(o Options) *Pool {
-	return &Pool{opts: o, handshakes: make(chan struct{}, maxHandshakes), peers: make(map[string]*peer), inbound: make(map[responder]bool)}
+	return &Pool{opts: o, handshakes: make(chan struct{}, maxHandshakes), peers: make(map[string]*peer), inbound: make(map[idleCloser]bool)}
 }
 
 // ensurePeer returns a peer's entry, creating it if necessary. The caller holds p.mu.

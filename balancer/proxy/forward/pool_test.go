@@ -25,8 +25,7 @@ func loopbackPool(t *testing.T) (*Pool, func(node string) (*stream, net.Conn)) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	always := func(string) bool { return true }
-	p := New(Options{Relay: engine, CanReuse: always, TakesEarlyData: always, PeerOf: func(net.Conn) string { return "" },
+	p := New(Options{Relay: engine, PeerOf: func(net.Conn) string { return "" },
 		Logger: hclog.NewNullLogger(),
 		Dial:   func(context.Context, string) (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }})
 	t.Cleanup(p.Close)
@@ -44,7 +43,7 @@ func loopbackPool(t *testing.T) (*Pool, func(node string) (*stream, net.Conn)) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { far.Close() })
-		return s.(*stream), far
+		return s, far
 	}
 }
 
@@ -110,9 +109,8 @@ func TestFailedGreetingGivesItsTokenBack(t *testing.T) {
 	near, far := net.Pipe()
 	far.Close()
 	p.handshakes <- struct{}{}
-	p.readHandshake(near, 0)
-	old := &oldStream{Conn: near, pool: p}
-	if old.refuseConn(0); len(p.handshakes) != 0 || len(p.inbound) != 0 {
+	p.readHandshake(near)
+	if len(p.handshakes) != 0 || len(p.inbound) != 0 {
 		t.Errorf("%d tokens and %d streams are left", len(p.handshakes), len(p.inbound))
 	}
 }

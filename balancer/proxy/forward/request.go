@@ -67,7 +67,7 @@ type Request struct {
 	deadline  time.Time
 	responded bool // possibly after the request ended
 	timerOff  bool // the timer is suspended while waiting for a stream
-	stream    Stream
+	stream    canceller
 	sentAt    time.Time
 	timer     *time.Timer
 }
@@ -86,6 +86,9 @@ func (p *Pool) findTravelTime(peer string) time.Duration {
 	return p.opts.TravelTime(peer)
 }
 
+// canceller is the stream that a request was sent on.
+type canceller interface{ cancelRequest(*Request) bool }
+
 // SendOnIdle sends the request on an idle stream without blocking. It returns false if no stream is idle.
 func (r *Request) SendOnIdle() bool {
 	for s := r.pool.takeStream(r.peer); s != nil; s = r.pool.takeStream(r.peer) {
@@ -103,7 +106,7 @@ func (r *Request) SendOnNew() {
 		r.mu.Lock()
 		r.deadline = deadline
 		r.mu.Unlock()
-		var s Stream = free
+		s := free
 		if free == nil && err == nil {
 			r.setStateUnlessEnded(stateDialing, nil)
 			s, err = r.pool.openStream(r.peer)
@@ -123,7 +126,7 @@ func (r *Request) Deadline() time.Time {
 	return r.deadline
 }
 
-func (r *Request) setStateUnlessEnded(state requestState, s Stream) bool {
+func (r *Request) setStateUnlessEnded(state requestState, s canceller) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state == stateEnded {

@@ -15,7 +15,6 @@ import (
 // timeline acts as both client and stream, and records each call from a request with its time.
 type timeline struct {
 	Client
-	Stream
 	begun      time.Time
 	responsive bool
 	mu         sync.Mutex

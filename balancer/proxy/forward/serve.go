@@ -17,33 +17,27 @@ const maxHandshakes = 2048
 // Incoming is a connection that a peer asks this server to take.
 type Incoming struct {
 	handshake.Preamble
-	from responder
-	seq  int               // the number of earlier requests on the stream
-	wire *relay.PeerStream // nil if the peer runs meshnode's first release
+	from *inboundStream
+	seq  int // the number of earlier requests on the stream
 }
 
-type responder interface {
-	sendResponse(seq int, status byte) error
-	acceptConn(seq int, worker relay.Endpoint) error
-	refuseConn(seq int)
-	closeIfIdle()
-}
+// idleCloser is an inbound stream, or one that is still in its handshake.
+type idleCloser interface{ closeIfIdle() }
+
+type newStream struct{ net.Conn }
+
+func (s *newStream) closeIfIdle() { s.Close() }
 
 // Queue notifies the peer that the connection is waiting for a busy worker. It returns false if the peer is gone.
 func (in *Incoming) Queue() bool { return in.from.sendResponse(in.seq, handshake.Queued) == nil }
 
 // FirstBytes returns the client data that came with the peer's request: all or part of an HTTP request that is safe to repeat.
-func (in *Incoming) FirstBytes() []byte {
-	if in.wire == nil {
-		return nil
-	}
-	return in.wire.EarlyData()
-}
+func (in *Incoming) FirstBytes() []byte { return in.from.wire.EarlyData() }
 
 // SkipFirstBytes keeps Accept from writing the first n bytes of FirstBytes.
 func (in *Incoming) SkipFirstBytes(n int) {
 	if n > 0 {
-		in.wire.SkipEarlyData(n)
+		in.from.wire.SkipEarlyData(n)
 	}
 }
 
@@ -67,7 +61,7 @@ func (p *Pool) Serve(ln net.Listener) error {
 		release := p.trackNewStream()
 		serve := func() {
 			defer release()
-			p.readHandshake(c, 0)
+			p.readHandshake(c)
 		}
 		if !p.opts.Start(serve) {
 			release()
@@ -99,22 +93,22 @@ func (p *Pool) HasNewStreams() bool {
 	return p.newStreams > 0 && time.Since(p.lastAccept) < newStreamGrace
 }
 
-// readHandshake dispatches on a stream's preamble: ErrLine announces a reusable stream, ErrRequests forwarded HTTP requests, and no error a
-// single connection from an older peer. It releases the caller's p.handshakes token.
-func (p *Pool) readHandshake(c net.Conn, seq int) {
-	old := &oldStream{c, p, p.opts.PeerOf(c)}
-	p.addInbound(old, seq == 0)
+// readHandshake dispatches on a stream's preamble: ErrLine announces forwarded connections, and ErrRequests forwarded HTTP requests. It
+// releases the caller's p.handshakes token.
+func (p *Pool) readHandshake(c net.Conn) {
+	pending := &newStream{c}
+	p.addInbound(pending)
 	_ = c.SetDeadline(time.Now().Add(2 * idleTimeout)) // the peer may keep the stream idle
-	preamble, err := handshake.Read(c, c, seq)
+	_, err := handshake.Read(c, c, 0)
 	_ = c.SetDeadline(time.Time{})
-	p.removeInbound(old)
+	p.removeInbound(pending)
 	<-p.handshakes
 	switch {
 	case errors.Is(err, handshake.ErrLine):
 		s := &inboundStream{signer: c, pool: p}
-		p.addInbound(s, false) // first, because OnClosed unregisters it
-		s.mu.Lock()            // the loop may call s at once
-		s.wire, err = p.moveToLoop(c, old.node, s, nil)
+		p.addInbound(s) // first, because OnClosed unregisters it
+		s.mu.Lock()     // the loop may call s at once
+		s.wire, err = p.moveToLoop(c, p.opts.PeerOf(c), s, nil)
 		s.mu.Unlock()
 		if err != nil {
 			p.removeInbound(s)
@@ -122,24 +116,22 @@ func (p *Pool) readHandshake(c net.Conn, seq int) {
 		s.closeIfDraining()
 	case errors.Is(err, handshake.ErrRequests):
 		p.opts.ServeRequests(c)
-	case err != nil:
+	default:
 		p.opts.Logger.Debug("forward without a valid preamble", "addr", c.RemoteAddr(), "err", err)
 		c.Close()
-	default:
-		p.opts.Place(&Incoming{Preamble: preamble, from: old, seq: seq})
 	}
 }
 
-// addInbound registers a stream so that Drain can close it. A draining pool still serves the first request of a new stream.
-func (p *Pool) addInbound(r responder, isNew bool) {
+// addInbound registers a stream so that Drain can close it.
+func (p *Pool) addInbound(r idleCloser) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.inbound[r] = true; p.closed || p.draining && !isNew {
+	if p.inbound[r] = true; p.closed {
 		r.closeIfIdle()
 	}
 }
 
-func (p *Pool) removeInbound(r responder) {
+func (p *Pool) removeInbound(r idleCloser) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.inbound, r)
@@ -199,7 +191,7 @@ func (s *inboundStream) OnMessage(msg []byte) bool {
 	case prev == inboundRelaying: // a slow worker is still reading the previous connection
 		_ = s.sendResponse(seq, handshake.Refused) // an error ends the stream
 	default:
-		s.pool.opts.Place(&Incoming{Preamble: preamble, from: s, seq: seq, wire: s.wire})
+		s.pool.opts.Place(&Incoming{Preamble: preamble, from: s, seq: seq})
 	}
 	return false
 }

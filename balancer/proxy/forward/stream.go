@@ -21,10 +21,6 @@ type Stream interface {
 	Carry(client relay.Endpoint) error
 	// Close withdraws the accepted connection from the peer.
 	Close() error
-	// sendRequest returns false if the stream is broken and the request may be retried on another stream.
-	sendRequest(req *Request) bool
-	// cancelRequest returns false if the response has already arrived.
-	cancelRequest(req *Request) bool
 }
 
 // stream is the requesting end of a reusable connection to a peer. Each request (handshake.Ask) offers the peer one client connection.
@@ -34,7 +30,6 @@ type stream struct {
 	node      string
 	wire      *relay.PeerStream
 	epoch     int       // Pool.epoch when dialed; outdated after an encryption change
-	earlyData bool      // the peer accepts client bytes with the request
 	idleSince time.Time // guarded by the pool's lock
 
 	mu        sync.Mutex // guards all below
@@ -44,16 +39,13 @@ type stream struct {
 	sent      int  // client bytes sent with the last request
 }
 
-// openStream dials a peer. The preface handshake.Line announces a reusable stream; older peers get a single-use one.
-func (p *Pool) openStream(node string) (Stream, error) {
+// openStream dials a peer. The preface handshake.Line announces forwarded connections.
+func (p *Pool) openStream(node string) (*stream, error) {
 	c, epoch, err := p.dial(node)
 	if err != nil {
 		return nil, err
 	}
-	if !p.opts.CanReuse(node) {
-		return &oldStream{c, p, node}, nil
-	}
-	s := &stream{signer: c, pool: p, node: node, epoch: epoch, earlyData: p.opts.TakesEarlyData(node)}
+	s := &stream{signer: c, pool: p, node: node, epoch: epoch}
 	s.mu.Lock() // the loop may call s at once
 	defer s.mu.Unlock()
 	s.wire, err = p.moveToLoop(c, node, s, handshake.Line())
@@ -70,17 +62,15 @@ func (p *Pool) moveToLoop(c net.Conn, node string, h relay.StreamHandler, prefac
 	return p.opts.Relay.NewPeerStream(side, node, h, preface)
 }
 
+// sendRequest returns false if the stream is broken and the request may be retried on another stream.
 func (s *stream) sendRequest(req *Request) bool {
-	var first []byte
 	s.mu.Lock()
 	if !req.setStateUnlessEnded(stateSent, s) {
 		s.mu.Unlock()
 		s.pool.putStream(s)
 		return true
 	}
-	if s.earlyData {
-		first = req.client.FirstWords(make([]byte, maxFirstBytes))
-	}
+	first := req.client.FirstWords(make([]byte, maxFirstBytes))
 	s.pending, s.sent = req, len(first)
 	msg := handshake.Ask(s.signer, s.seq, req.client.Preamble())
 	s.mu.Unlock()
@@ -99,7 +89,8 @@ func (s *stream) takePending() (req *Request, seq int) {
 	return req, s.seq
 }
 
-// cancelRequest keeps the stream open for a while, because a peer that is short of CPU cannot afford another handshake.
+// cancelRequest returns false if the response has already arrived. It keeps the stream open for a while, because a peer that is short of
+// CPU cannot afford another handshake.
 func (s *stream) cancelRequest(req *Request) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

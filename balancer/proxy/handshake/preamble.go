@@ -26,9 +26,9 @@ var ErrPreamble = errors.New("not a forward's preamble")
 
 // The preamble of a forward, before any byte of the client: magic, version, the client's address (16 bytes, 4 in 6 for IPv4, :: if unknown) and port,
 // in version 2 the same of the address that the client connected to, then the app's name and the listener's key, each behind its length in one byte. All
-// numbers are big-endian. Version 2 is written only where that address is known: older nodes read version 1. Version 3 makes
+// numbers are big-endian. Version 2 is written only where that address is known. Version 3 makes
 // the stream a peer stream: nothing but zeros follows in the place of the address, and then the frames of package relay.
-// A name beyond maxName bytes stands behind a zero and its length in two bytes. Older nodes never get one: their load records cannot name such an app.
+// A name beyond maxName bytes stands behind a zero and its length in two bytes.
 const (
 	preambleMagic   = "MF"
 	preamblePlain   = 1

@@ -57,24 +57,20 @@ func cookieNameFor(r Route) string {
 	return cookieName + "-" + hex.EncodeToString(sum[:4])
 }
 
-// findCookie returns the value of the named cookie, or "". It falls back to cookieName, which older versions set for all apps.
-func findCookie(r *http1.Request, want string) (cookie string) {
+// findCookie returns the value of the named cookie, or "".
+func findCookie(r *http1.Request, want string) string {
 	for _, f := range r.Headers {
 		if !http1.Is(f.Name, "cookie") {
 			continue
 		}
 		for pair := range bytes.SplitSeq(f.Value, []byte{';'}) {
 			name, value, ok := bytes.Cut(bytes.TrimSpace(pair), []byte{'='})
-			switch {
-			case !ok || len(value) != cookieSize:
-			case string(name) == want:
+			if ok && len(value) == cookieSize && string(name) == want {
 				return string(value)
-			case string(name) == cookieName:
-				cookie = string(value)
 			}
 		}
 	}
-	return cookie
+	return ""
 }
 
 // isCacheable reports whether shared caches may serve resp, including any cookie it sets, to other clients.
@@ -153,7 +149,7 @@ func (c *client) stickinessOf(r *http1.Request, rt *routeResult) stickiness {
 		return stickiness{cookie: cookie, secure: rt.secure}
 	}
 	switch forwarded := getHeader(&r.Message, headerCookie); len(forwarded) {
-	case 0: // the forwarding peer runs an older version
+	case 0: // the forwarding peer does not know yet that the site has a cookie
 		return stickiness{cookie: findCookie(r, rt.site.derived.cookieName), secure: string(getHeader(&r.Message, headerProto)) == "https"}
 	case cookieSize:
 		return stickiness{cookie: string(forwarded), forwarded: true}

@@ -123,7 +123,7 @@ func getHeader(h *http1.Message, name string) []byte {
 	return nil
 }
 
-// refusedAfterDrop is the headerRefused value if a worker received the request and closed the connection. Older versions ignore it.
+// refusedAfterDrop is the headerRefused value if a worker received the request and closed the connection.
 const refusedAfterDrop = "dropped"
 
 // refusedBusy is the headerRefused value if the request carried headerQueue and all workers were busy.

@@ -17,7 +17,7 @@ const (
 	receiptWaited = "waited"
 )
 
-// queueInfo is a parsed headerQueue: microseconds waited so far, then an optional receiptSuffix. Older versions neither send nor read it.
+// queueInfo is a parsed headerQueue: microseconds waited so far, then an optional receiptSuffix.
 type queueInfo struct {
 	mayReturn    bool // the sender takes the request back if the workers are busy
 	wantsReceipt bool

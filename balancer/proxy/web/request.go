@@ -83,7 +83,7 @@ func (x *exchange) initFromRequest(r *http1.Request, rt *routeResult) {
 func (c *client) clientDialedAddr(r *http1.Request) netip.AddrPort {
 	switch {
 	case c.conn.Peer != "":
-		local, _ := netip.ParseAddrPort(string(getHeader(&r.Message, headerLocal))) // older versions omit the header
+		local, _ := netip.ParseAddrPort(string(getHeader(&r.Message, headerLocal)))
 		return local
 	case c.conn.Local.IsValid():
 		return c.conn.Local

@@ -17,7 +17,6 @@ import (
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
@@ -129,9 +128,6 @@ func (m *dataMover) checkMove() error {
 				"bring it back, or remove it: "+m.client.AdaptRemedy("meshnode force-leave ")+api.ShellQuote(node),
 				"nothing was changed: %s has data of %s, and is down", node, m.app.Name)
 		}
-	}
-	if !m.projects.Supports(feature.FoundData) {
-		return api.Errorf(api.CodeOutdated, "first run: meshnode server upgrade", "some servers are too old to move data")
 	}
 	if slices.ContainsFunc(m.users, func(a spec.App) bool { return a.Rollout.Open() || a.Step.State == spec.Running }) {
 		return api.Errorf(api.CodeConflict, "wait for its end, promote it or roll it back", "a release of %s is under way", m.app.Name)

@@ -193,7 +193,7 @@ func (t *target) connectDatabases(ctx context.Context, c *console, client *api.C
 }
 
 func (c *console) listLocalInstaller(ctx context.Context, client *api.Client) database.Installers {
-	id, err := client.Identify(ctx)
+	id, err := api.Ask(ctx, client, api.OpIdentify, api.None{})
 	if err != nil || c.boot.user != "root" || release.IsRemote(ctx, client) {
 		return nil
 	}

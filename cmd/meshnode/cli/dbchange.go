@@ -124,9 +124,6 @@ func (d *dbCommand) backUpProject(ctx context.Context) error {
 		id.Project = found.Project
 	}
 	_, err := d.Run(ctx, api.DatabaseBackUpProject, api.DatabaseRequest{DatabaseID: id}, nil, nil)
-	if api.CodeOf(err) == api.CodeOutdated {
-		return d.BackUp(ctx, spec.DatabaseID{})
-	}
 	return err
 }
 

@@ -129,7 +129,7 @@ func formatReplicas(r *api.Replication) string {
 
 // refuseLastCopy keeps a server in the cluster while a working database is on it.
 func refuseLastCopy(ctx context.Context, client *api.Client, node string) error {
-	all, _ := api.Ask(ctx, client, api.OpDatabases, api.None{}) // an older server has none
+	all, _ := api.Ask(ctx, client, api.OpDatabases, api.None{}) // on error, nothing is added
 	for _, d := range all {
 		if d.Node == node && d.State == api.DatabaseUp && d.Replication == nil {
 			return api.Errorf(api.CodeConflict, "move it first: "+api.FormatDatabaseCommand("restore", d.DatabaseID)+" -on-node NAME",

@@ -84,6 +84,9 @@ func TestOptionsPersist(t *testing.T) {
 		app := normalizeApp(f.started[0].App)
 		delete(app.Env, "NODE_ENV") // only a first deploy sets these
 		delete(app.Env, "PORT")
+		app.Process.Typed = slices.DeleteFunc(app.Process.Typed, func(entry string) bool { // these say what meshnode has chosen
+			return strings.HasPrefix(entry, "defaults=") || strings.HasPrefix(entry, "chosen=") || strings.HasPrefix(entry, "observing=")
+		})
 		return app
 	}
 	expectSame := func(line string, want, got spec.App) {

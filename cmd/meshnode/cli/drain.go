@@ -14,7 +14,6 @@ import (
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/cmd/meshnode/servers"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/reconcile"
 	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
@@ -165,7 +164,7 @@ func listLosses(ctx context.Context, client *api.Client, status api.Status, node
 func findEmptyProjects(all api.Projects, status api.Status, node string) (names []string) {
 	m := servers.FindMember(status, node)
 	for _, p := range all.Projects {
-		if all.Supports(feature.DataLocations) && m.Uptime > 0 && !m.Temporary && len(all.Data[p.Name][node]) == 0 {
+		if m.Uptime > 0 && !m.Temporary && len(all.Data[p.Name][node]) == 0 {
 			names = append(names, p.Name)
 		}
 	}

@@ -65,8 +65,6 @@ func (t *target) showEvents(ctx context.Context, c *console, client *api.Client,
 	}
 	events, err := api.Ask(ctx, client, api.OpEvents, q)
 	switch {
-	case api.IsUnknownRoute(err):
-		return api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which keeps no events")
 	case err != nil:
 		return err
 	case len(events) == 0 && q.App != "":

@@ -67,8 +67,6 @@ func execInApp(ctx context.Context, c *console, client *api.Client, appArg strin
 	result, err := api.RunSession(ctx, client, api.OpExec,
 		api.SessionRequest[api.ExecRequest]{Params: []string{app}, Body: request, Stdio: stdio})
 	switch {
-	case api.IsUnknownRoute(err):
-		return api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which has no exec")
 	case ctx.Err() != nil:
 		return quiet{128 + int(syscall.SIGINT)}
 	case err == nil && result.Code != 0:

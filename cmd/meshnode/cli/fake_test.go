@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"os"
@@ -21,6 +22,8 @@ import (
 	"meshnode/cmd/meshnode/connect"
 	"meshnode/cmd/meshnode/local"
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
+	"meshnode/node/bundle/backup"
 	"meshnode/node/config"
 	"meshnode/store/spec"
 )
@@ -93,6 +96,12 @@ func (f *fakeNode) snapshotted(context.Context, api.Request, api.None) (api.Snap
 	return f.snapshot, nil
 }
 
+func (f *fakeNode) backup(_ context.Context, _ api.Request, _ io.Reader, out io.Writer) error {
+	w := backup.NewWriter(out)
+	w.Summary = backup.Summary{Node: f.snapshot.Node, Current: f.snapshot.Current}
+	return errors.Join(w.AddBytes(backup.Configuration, f.snapshot.State), w.Close())
+}
+
 func (f *fakeNode) recover(_ context.Context, _ api.Request, r api.RecoverRequest) (api.Recovery, error) {
 	f.note("recover", strings.Join(r.Lost, ","), fmt.Sprint(r.DryRun))
 	return f.recovery, f.fail
@@ -163,6 +172,29 @@ func (f *fakeNode) describe(_ context.Context, r api.Request, _ api.None) (api.D
 	return d, nil
 }
 
+func (f *fakeNode) appsIn(_ context.Context, _ api.Request, scope api.Scope) (api.Apps, error) {
+	apps := api.Apps{}
+	for name, d := range f.apps {
+		if scope.Has(name) {
+			apps[name] = d.App
+		}
+	}
+	if f.described != nil && len(apps) > 0 {
+		f.described()
+	}
+	return apps, nil
+}
+
+func (f *fakeNode) projects(context.Context, api.Request, api.None) (api.Projects, error) {
+	apps, origins := api.Apps{}, make(map[string]string)
+	for name, d := range f.apps {
+		apps[name], origins[d.App.Bundle.Name] = d.App, d.From
+	}
+	all := api.ListProjects(&spec.Cluster{Apps: spec.NewApps(apps)}, func(b spec.Bundle) string { return origins[b.Name] })
+	all.Level = feature.Current
+	return all, nil
+}
+
 func (f *fakeNode) progressOf(_ context.Context, r api.Request, q api.ProgressQuery) (api.Progress, error) {
 	app, release := r.App, q.Release
 	f.mu.Lock()
@@ -220,17 +252,23 @@ func (f *fakeNode) start(_ context.Context, _ api.Request, r api.StartRequest) (
 	return f.change(r.App.Name, "start", r.App.Name)
 }
 
-// deploy takes the apps of a project, and says that nothing is left to wait for. Apps that run in place meet an older server.
+// deploy starts the apps one by one. Of a project's apps, it says that nothing is left to wait for.
 func (f *fakeNode) deploy(ctx context.Context, req api.Request, r api.DeployRequest) (api.Deployment, error) {
-	if r.Project == "" {
-		return api.Deployment{}, api.Errorf(api.CodeOutdated, "upgrade that server first", "the server web-3 runs an older version")
-	}
+	d := api.Deployment{State: string(spec.Done)}
 	for _, app := range r.Apps {
-		if _, err := f.start(ctx, req, api.StartRequest{App: app, Replace: true}); err != nil {
+		old, exists := f.apps[app.Name]
+		if r.Project == "" && exists && old.App.SameSettings(app) {
+			continue
+		}
+		change, err := f.start(ctx, req, api.StartRequest{App: app, Replace: exists})
+		if err != nil {
 			return api.Deployment{}, err
 		}
+		if r.Project == "" {
+			d.Apps = append(d.Apps, api.DeploymentItem{App: app.Name, State: string(spec.Done), Index: change.Index, Release: change.Release})
+		}
 	}
-	return api.Deployment{State: string(spec.Done)}, nil
+	return d, nil
 }
 
 // keep has an app from now on, as a node shows it.
@@ -356,6 +394,11 @@ func (f *fakeNode) routes() []api.Route {
 		api.OpReleases.Handle(f.releasesOf), api.OpRollback.Handle(f.rollback),
 		api.OpStart.Handle(f.start), api.OpReload.Handle(f.reload), api.OpStop.Handle(f.stop), api.OpDelete.Handle(f.delete),
 		api.OpScale.Handle(f.scale), api.OpMatchSecrets.Handle(f.kept),
+		api.OpApps.Handle(f.appsIn), api.OpProjects.Handle(f.projects), always(api.OpChooseNode, api.NodeChoice{}),
+		always(api.OpTryFiles, api.TrialResult{}), api.OpBackup.Handle(f.backup),
+		api.OpReseal.Handle(func(_ context.Context, _ api.Request, r api.ResealRequest) ([]api.SealedText, error) {
+			return r.Texts, nil
+		}),
 		api.OpPreflight.Handle(f.look), api.OpDeploy.Handle(f.deploy),
 		api.OpMissingChunks.Handle(func(context.Context, api.Request, api.ChunkNames) (api.ChunkNames, error) {
 			return api.ChunkNames{}, nil

@@ -63,7 +63,7 @@ func TestStartFile(t *testing.T) {
 	term, f := cluster(t, none)
 	term.expect(t, "start eco.json -env production", exitDone, "api: release 3 runs, 2 of 2 workers ready on 1 node\n"+
 		"mailer: is saved and stopped; start it with: meshnode start mailer\n",
-		"api: is new\nmailer: is new\napi on a: done, 2 of 2 workers ready\nmailer on a: done, 2 of 2 workers ready\n")
+		"api: is new\nmailer: is new\n")
 	want := apiApp(term)
 	want.Env["A"], want.Process.Environment, want.Standing = "2", "production", spec.Standing{}
 	if d := cmp.Diff(api.StartRequest{App: want}, f.started[0]); d != "" {

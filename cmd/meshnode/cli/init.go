@@ -65,7 +65,7 @@ func initVerb() verb {
 				if err := errors.Join(err, f.Close()); err != nil {
 					return fmt.Errorf("write the app file: %w", err)
 				}
-				recipe, _ := kinds.Detect(c.dir, true) // the error is in unknown
+				recipe, _ := kinds.Detect(c.dir) // the error is in unknown
 				for _, note := range recipe.Notes {
 					c.say("%s", note)
 				}

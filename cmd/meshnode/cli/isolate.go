@@ -72,16 +72,15 @@ func (c *console) isolateServer(ctx context.Context) error {
 	}
 	client := api.NewClient(connect.DialSocket(filepath.Join(dataDir, config.SocketName), ""))
 	defer client.Close()
-	return connect.UnwrapDialError(c.restartIsolated(ctx, client, dataDir))
+	return connect.UnwrapDialError(c.restartIsolated(ctx, client))
 }
 
-func (c *console) restartIsolated(ctx context.Context, client *api.Client, dataDir string) error {
+func (c *console) restartIsolated(ctx context.Context, client *api.Client) error {
 	before, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	switch written, _ := os.ReadFile(filepath.Join(c.boot.folder, systemd.IsolationFile)); {
 	case err != nil:
 		return err
-	case servers.FindMember(before, before.Node).Isolates && systemd.IsIsolationCurrent(string(written)) &&
-		!systemd.LacksUserChange(dataDir):
+	case servers.FindMember(before, before.Node).Isolates && string(written) == systemd.IsolationDropIn:
 		return c.print("%s isolates projects already", before.Node)
 	case before.Settings[spec.SettingIsolation] != spec.IsolationOn:
 		return errors.New("the cluster is not set to isolate projects; upgrade all servers, then run: meshnode set isolation=on")

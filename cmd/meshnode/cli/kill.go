@@ -64,7 +64,7 @@ func (t *target) announceKill(ctx context.Context, c *console) error {
 	if _, err = api.Ask(ctx, client, api.OpKill, api.None{}); api.CodeOf(err) == api.CodeForbidden {
 		return err
 	}
-	return nil // one of an older release knows no such question
+	return nil // a node that does not answer is ended all the same
 }
 
 // nodePID is the process that listens on the node's socket.

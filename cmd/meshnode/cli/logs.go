@@ -157,8 +157,6 @@ func (f *logFlags) print(ctx context.Context, c *console, client *api.Client, qu
 		case line.Kind == api.KindProgress:
 			progress.show(c, line)
 			return nil
-		case !query.Until.IsZero() && line.Time.After(query.Until): // from an older server
-			return nil
 		case f.json:
 			return c.encode(line, "")
 		case line.Kind == api.KindDropped:

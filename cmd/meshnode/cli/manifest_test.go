@@ -41,7 +41,7 @@ func TestLayouts(t *testing.T) {
 		"start":        {files: map[string]string{"package.json": `{"scripts": {"start": "node server.js --x"}}`, "server.js": "x"}, command: "node /@release/server.js --x"},
 		"Windows":      {files: map[string]string{"package.json": "\ufeff" + `{"scripts": {"start": "node server.js"}}`, "server.js": "x"}, command: "node /@release/server.js"},
 		"prestart":     {files: map[string]string{"package.json": `{"scripts": {"prestart": "node migrate.js", "start": "node server.js"}}`, "server.js": "x"}, command: "npm start"},
-		"a tool":       {files: map[string]string{"package.json": `{"scripts": {"start": "next start"}}`}, command: "npm start"},
+		"a tool":       {files: map[string]string{"package.json": `{"scripts": {"start": "remix-serve build"}}`}, command: "npm start"},
 		"a port":       {files: map[string]string{"package.json": `{"scripts": {"start": "next start -p 3000"}}`, "server.js": "x"}, command: "node /@release/server.js"},
 		"standalone":   {files: map[string]string{"package.json": `{"scripts": {"start": "next start"}}`, "server.js": "x", "node_modules/next/package.json": "{}"}, command: "node /@release/server.js"},
 		"built first":  {files: map[string]string{"package.json": `{"scripts": {"start": "node dist/main.js"}}`}, args: []string{"-build", "mkdir dist && echo x > dist/main.js"}, command: "node /@release/dist/main.js"},

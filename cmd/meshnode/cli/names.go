@@ -124,7 +124,7 @@ func findByName(apps []api.AppStatus, word string) (string, error) {
 // askByName is findByName without the list of all apps.
 func askByName(ctx context.Context, client *api.Client, word string) (string, error) {
 	apps, err := api.Ask(ctx, client, api.OpApps, api.Only(word))
-	if err != nil && api.CodeOf(err) != api.CodeNotFound { // an older release has no such route
+	if err != nil {
 		return "", err
 	}
 	var candidates []api.AppStatus
@@ -163,7 +163,7 @@ func oneNamed(ctx context.Context, client *api.Client, word string) (string, err
 
 // fetchSuccessor returns the app that runs for a project, if the app with the project's name was replaced.
 func fetchSuccessor(ctx context.Context, client *api.Client, word string) (string, error) {
-	apps, _ := api.Ask(ctx, client, api.OpApps, api.Only(word)) // an older server has neither the route nor renamed apps
+	apps, _ := api.Ask(ctx, client, api.OpApps, api.Only(word)) // the request that follows reports an error
 	return identity.FetchSuccessor(ctx, client, apps[word])
 }
 

@@ -15,7 +15,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// setBucket has its own operation, so that the bucket's secret reaches neither the audit log nor an older server's.
+// setBucket has its own operation, so that the bucket's secret does not reach the audit log.
 func setBucket(ctx context.Context, c *console, client *api.Client, values map[string]string) error {
 	address, isGiven := values[spec.SettingBackupBucket]
 	delete(values, spec.SettingBackupBucket)

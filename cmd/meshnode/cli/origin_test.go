@@ -6,12 +6,12 @@ import (
 	"io"
 	"net"
 	"path/filepath"
-	"sync/atomic"
 	"testing"
 
 	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
@@ -28,17 +28,12 @@ func TestDeployFindsItsAppAmongMany(t *testing.T) {
 		}
 		apps[app.Name], status.Apps = app, append(status.Apps, api.AppStatus{App: app.Name})
 	}
-	var described atomic.Int32
-	client := socketClient(t,
-		api.OpStatus.Handle(func(context.Context, api.Request, api.None) (api.Status, error) { return status, nil }),
-		api.OpApps.Handle(func(context.Context, api.Request, api.Scope) (api.Apps, error) { return apps, nil }),
-		api.OpDescribe.Handle(func(_ context.Context, r api.Request, _ api.None) (api.Description, error) {
-			described.Add(1)
-			return api.Description{App: apps[r.App], From: apps[r.App].Bundle.Name}, nil
-		}))
+	projects := api.ListProjects(&spec.Cluster{Apps: spec.NewApps(apps)}, func(b spec.Bundle) string { return b.Name })
+	projects.Level = feature.Current
+	client := socketClient(t, always(api.OpStatus, status), always(api.OpApps, apps), always(api.OpProjects, projects))
 	names, err := identity.FindDeployedApps(t.Context(), client, identity.Query{Dir: c.dir, Name: "guess"})
-	if fmt.Sprint(names) != "[app900]" || described.Load() != 2 {
-		t.Errorf("found %q after %d questions about 2 bundles: %v", names, described.Load(), err)
+	if fmt.Sprint(names) != "[app900]" {
+		t.Errorf("found %q: %v", names, err)
 	}
 }
 

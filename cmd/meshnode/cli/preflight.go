@@ -28,7 +28,7 @@ func runPreflight(ctx context.Context, c *console, client *api.Client, apps []sp
 		}
 		results, err := api.Ask(ctx, client, api.OpPreflight, api.LookRequest{App: app})
 		if err != nil {
-			return // older nodes do not support the check
+			return // the start itself reports an error
 		}
 		for _, line := range listPreflightWarnings(app.Name, results, remedy) {
 			c.say("warning: %s", line)

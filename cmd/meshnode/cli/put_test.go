@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
@@ -14,6 +15,7 @@ func TestDeployFlagsArriveInTheRequest(t *testing.T) {
 	reqs := make(requests, 4)
 	routes := []api.Route{capture(reqs, api.OpDeploy, api.Deployment{State: string(spec.Done)}), always(api.OpStatus, api.Status{}),
 		always(api.OpMissingChunks, api.ChunkNames{}), always(api.OpProgress, allReady()), always(api.OpPreflight, nil),
+		always(api.OpProjects, api.Projects{Level: feature.Current}), always(api.OpChooseNode, api.NodeChoice{}),
 		api.OpDescribe.Handle(func(context.Context, api.Request, api.None) (api.Description, error) {
 			return api.Description{}, api.Errorf(api.CodeNotFound, "", "there is no such app")
 		})}

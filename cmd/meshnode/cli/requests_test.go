@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
@@ -166,17 +167,32 @@ func TestExecPassesCommandAndExitCode(t *testing.T) {
 		}))
 	term.expect(t, "exec 5 -node b -- ls -l", 7, "out", "err")
 	reqs.expect(t, "exec 5", request{"mailer", api.ExecRequest{Node: "b", Command: [][]byte{[]byte("ls"), []byte("-l")}}})
-	term = mockTerm(t)
-	term.check(t, "exec web ls", exitRefused, "which has no exec")
-	term.check(t, "events", exitRefused, "which keeps no events")
-	term.check(t, "set notify=https://example.com/hook", exitRefused, "which sends no notifications")
+}
+
+func TestServersThatAreTooOldAreRefused(t *testing.T) {
+	const remedy = "too old for this one; upgrade all servers to 837473bd first"
+	reqs := make(requests, 4)
+	upgrade, lowLevel := capture(reqs, api.OpUpgrade, api.Upgrade{}), always(api.OpProjects, api.Projects{Level: feature.Oldest - 1})
+	term := mockTerm(t, upgrade, lowLevel, always(api.OpStatus, api.Status{}))
+	term.touch(t, "shop/server.js", "bin/node*")
+	term.check(t, "upgrade /new", exitRefused, remedy)
+	term.check(t, "deploy shop", exitRefused, remedy)
+
+	withMember := func(status string) *terminal {
+		return mockTerm(t, upgrade, lowLevel, always(api.OpTryUser, api.Check{}), always(api.OpUpgradeStatus, api.Upgrade{}),
+			always(api.OpStatus, api.Status{Members: []api.MemberStatus{{Status: status}}}))
+	}
+	withMember("alive").check(t, "upgrade /new", exitRefused, "another server runs a version of meshnode that is "+remedy)
+	reqs.expect(t, "refused upgrades")
+	withMember("failed").check(t, "upgrade /new", exitDone, "takes over") // its level may only be unknown
 }
 
 func TestUpgradeReportsItsEnd(t *testing.T) {
 	reqs := make(requests, 4)
 	begun := api.Upgrade{Version: "v2", Running: true}
 	term := mockTerm(t, capture(reqs, api.OpUpgrade, begun), always(api.OpUpgradeStatus, begun, api.Upgrade{Version: "v2", Path: "/bin/m"},
-		api.Upgrade{Version: "v1", Error: "it crashed"}))
+		api.Upgrade{Version: "v1", Error: "it crashed"}), always(api.OpTryUser, api.Check{}), always(api.OpStatus, api.Status{}),
+		always(api.OpProjects, api.Projects{Level: feature.Oldest}))
 	const takesOver = "v2 is able to run here, and takes over\n"
 	term.expect(t, "upgrade new", exitDone, "the node runs v2 from /bin/m\n", takesOver)
 	reqs.expect(t, "upgrade new", request{In: api.UpgradeRequest{Path: term.dir + "/new"}})

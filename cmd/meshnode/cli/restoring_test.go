@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"maps"
@@ -76,13 +77,14 @@ func (tc restoreCase) snapshot(t *testing.T) []byte {
 // serveRestore starts a fake node that also accepts files and certificates. Servers in the zone "full" have no disk space.
 func serveRestore(t *testing.T, term *terminal, f *fakeNode) {
 	t.Helper()
-	files := api.OpRestoreShared.Handle(func(_ context.Context, r api.Request, in io.Reader, _ io.Writer) error {
+	files := api.OpRestoreShared.Handle(func(_ context.Context, r api.Request, in io.Reader, out io.Writer) error {
 		if slices.ContainsFunc(f.status.Members, func(m api.MemberStatus) bool { return m.Node == r.Param("node") && m.Zone == "full" }) {
 			return api.Errorf(api.CodeFailed, "", "no space left on device")
 		}
 		f.note("files to", r.Param("node"))
 		_, err := io.Copy(io.Discard, in)
-		return err
+		restored := backup.Path{Project: "shop", Name: "data", State: backup.Restored}
+		return errors.Join(err, json.NewEncoder(out).Encode(backup.Result{Paths: []backup.Path{restored}}))
 	})
 	records := api.OpRestoreRecords.Handle(func(_ context.Context, _ api.Request, in api.RestoredRecords) (api.None, error) {
 		host := strings.TrimPrefix(slices.Collect(maps.Keys(in.Secrets))[0], spec.ImportedPrefix)

@@ -103,14 +103,10 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 	for _, note := range d.Notes {
 		c.say("warning: %s", note)
 	}
-	switch {
-	case api.IsOutdated(err) && !byFile:
-		c.say("warning: only the app %s goes back: %v", app, err)
-		return api.Change{}, false, nil
-	case err == nil && d.ID == 0:
+	if err == nil && d.ID == 0 {
 		err = planning.ErrUnchanged
 	}
-	return api.Change{App: app, Deployment: d.ID}, !api.IsOutdated(err), err
+	return api.Change{App: app, Deployment: d.ID}, true, err
 }
 
 // sayFormer says what a rollback has brought back. Where releases differ by their files alone that is nothing but new processes.

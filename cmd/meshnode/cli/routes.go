@@ -57,8 +57,6 @@ func (t *target) showRoutes(ctx context.Context, c *console, client *api.Client,
 	}
 	routes, err := api.Ask(ctx, client, api.OpRoutes, api.RoutesQuery{App: app})
 	switch {
-	case api.IsUnknownRoute(err):
-		return api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which counts no routes")
 	case err != nil:
 		return err
 	case len(args) > 1:

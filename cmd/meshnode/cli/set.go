@@ -106,14 +106,6 @@ func parseSettings(args []string) (map[string]string, error) {
 
 // set changes and shows the given settings, or shows all.
 func (t *target) set(ctx context.Context, c *console, client *api.Client, values map[string]string) (err error) {
-	if values[spec.SettingNotify] != "" { // an older server would refuse it, and write the URL into its audit log
-		if _, err := api.Ask(ctx, client, api.OpEvents, api.EventQuery{}); api.IsUnknownRoute(err) {
-			return api.Errorf(api.CodeOutdated, "upgrade it first",
-				"the server runs an older version of meshnode, which sends no notifications")
-		} else if err != nil {
-			return err
-		}
-	}
 	shown := slices.Sorted(maps.Keys(values))
 	warnOfLostName(ctx, c, client, values)
 	err = setBucket(ctx, c, client, values)
@@ -163,7 +155,6 @@ func (t *target) set(ctx context.Context, c *console, client *api.Client, values
 func sendTestMessage(ctx context.Context, c *console, client *api.Client) error {
 	got, err := api.Ask(ctx, client, api.OpTestNotify, api.None{})
 	switch body := strings.TrimSuffix(": "+got.Body, ": "); {
-	case api.IsUnknownRoute(err):
 	case err != nil:
 		return err
 	case got.Error != "":

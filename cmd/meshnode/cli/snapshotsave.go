@@ -14,7 +14,6 @@ import (
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/node/host/stat"
-	"meshnode/store/fsm"
 	"meshnode/store/spec"
 )
 
@@ -88,7 +87,7 @@ func replaceSnapshot(path string, write func(io.Writer) error, isComplete func()
 	return path, os.Rename(partial, path)
 }
 
-// downloadSnapshot streams the node's snapshot to dst and validates it. An older node sends only the configuration.
+// downloadSnapshot streams the node's snapshot to dst and validates it.
 func (s *snapshotFlags) downloadSnapshot(ctx context.Context, client *api.Client, dst io.Writer) (content restore.Content, err error) {
 	t := api.Transfer{Read: func(src io.Reader) (err error) {
 		if content, err = restore.ScanSnapshot(io.TeeReader(src, dst)); err == nil {
@@ -102,21 +101,7 @@ func (s *snapshotFlags) downloadSnapshot(ctx context.Context, client *api.Client
 	if s.shared {
 		t.Query = "shared"
 	}
-	if err = client.Transfer(ctx, api.OpBackup, t); !api.IsOutdated(err) {
-		return content, err
-	} else if s.shared {
-		return content,
-			api.Errorf(api.CodeOutdated, "upgrade it first", "the server runs an older version of meshnode, which saves no files")
-	}
-	snap, err := api.Ask(ctx, client, api.OpSnapshot, api.None{})
-	if err != nil {
-		return content, err
-	}
-	if content.State, err = fsm.ReadSnapshot(snap.State); err != nil {
-		return content, fmt.Errorf("cannot read the node's snapshot: %w", err)
-	}
-	content.Node, content.Current = snap.Node, snap.Current
-	_, err = dst.Write(snap.State)
+	err = client.Transfer(ctx, api.OpBackup, t)
 	return content, err
 }
 

@@ -20,7 +20,6 @@ import (
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/bundle/backup"
 	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
@@ -60,9 +59,7 @@ type splitFlags struct {
 
 func (f *splitFlags) splitProject(ctx context.Context, c *console, client *api.Client, name string, chosen []string) error {
 	all, err := api.Ask(ctx, client, api.OpProjects, api.None{})
-	if api.IsUnknownRoute(err) || err == nil && !all.Supports(feature.ProjectSplit) {
-		return api.Errorf(api.CodeOutdated, "upgrade and start all servers first", "a server is down, or runs an older version of meshnode")
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	p, _ := all.Find(name)

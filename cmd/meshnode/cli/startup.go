@@ -69,7 +69,7 @@ func startupVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			var u systemd.Unit
 			var show, update bool
-			fs.BoolVar(&update, "update", false, "bring the installed unit up to date; keeps your edits")
+			fs.BoolVar(&update, "update", false, "renew the files that go with the unit; keeps your edits")
 			fs.BoolVar(&show, "print", false, "print the unit and change nothing")
 			fs.StringVar(&u.User, "user", "", "`user` user to run the node as (default: you)")
 			fs.StringVar(&u.User, "u", "", appfile.AliasUsage+"user")
@@ -171,7 +171,7 @@ func (c *console) install(ctx context.Context, u systemd.Unit) error {
 		}
 		c.say("%s is written", path)
 	}
-	if _, err := c.boot.serviceFiles().Update(); err != nil {
+	if err := c.boot.serviceFiles().Update(); err != nil {
 		return err
 	}
 	for _, call := range [][]string{{"daemon-reload"}, {"enable", systemd.UnitName}, {"start", "--no-block", systemd.UnitName}} {
@@ -194,16 +194,12 @@ func (c *console) updateService(ctx context.Context) error {
 	if c.boot.user != "root" {
 		return c.mayBoot("startup", "-update")
 	}
-	needsRestart, err := c.boot.serviceFiles().Update()
+	err := c.boot.serviceFiles().Update()
 	if err == nil && c.boot.systemd {
 		err = c.boot.systemctl(ctx, "daemon-reload")
 	}
 	if err != nil {
 		return err
-	}
-	dataDir, _ := c.boot.serviceFiles().ReadPaths()
-	if needsRestart || systemd.LacksUserChange(dataDir) {
-		return c.print("%s", systemd.RestartNote)
 	}
 	return c.print("the unit is up to date")
 }

@@ -45,6 +45,9 @@ func upgradeVerb() verb {
 }
 
 func upgrade(ctx context.Context, c *console, client *api.Client, path string, asJSON bool) error {
+	if err := client.CheckClusterVersion(ctx); api.CodeOf(err) == api.CodeOutdated { // other errors must not block a repair
+		return err
+	}
 	begun, err := api.Ask(ctx, client, api.OpUpgrade, api.UpgradeRequest{Path: path})
 	if err != nil {
 		return err

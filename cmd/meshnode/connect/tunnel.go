@@ -102,7 +102,7 @@ func (o TunnelOptions) openLink(ctx context.Context, l *link, running *sync.Wait
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, 2*perServerTimeout)
 	defer cancel()
-	l.identity, err = client.Identify(ctx)
+	l.identity, err = api.Ask(ctx, client, api.OpIdentify, api.None{})
 	if api.CodeOf(err) == api.CodeForbidden { // the command gets the same refusal, with its exit code and audit entry
 		l.identity.Cluster, err = o.Context.Cluster, nil
 	}
@@ -160,7 +160,7 @@ func explainMissingRelay(err error) error {
 	switch loginErr, ok := errors.AsType[*loginError](err); {
 	case !ok:
 	case strings.Contains(loginErr.stderr, `there is no verb "`+RelayCommand):
-		return errors.New("it runs an older version of meshnode, which cannot be reached by SSH; run: meshnode server upgrade")
+		return api.TooOldError("it")
 	case loginErr.code == exitNotFound && !strings.Contains(loginErr.stderr, "meshnode: this user"):
 		return errors.New("meshnode is not in the PATH of a command run by SSH; install it: meshnode server add")
 	}

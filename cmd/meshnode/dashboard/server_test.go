@@ -103,10 +103,10 @@ func TestDataOfAnApp(t *testing.T) {
 	}
 }
 
-func TestOlderServerStillHasAStatus(t *testing.T) {
+func TestStatusIsShownIfAnotherRequestFails(t *testing.T) {
 	got, err := newTestSource(t, statusRoute()).Take(t.Context(), api.HistoryQuery{})
-	if err != nil || !strings.HasPrefix(got.PartialError, "a runs an older version") {
-		t.Errorf("got %q, %v; want a note on the version", got.PartialError, err)
+	if err != nil || !strings.HasPrefix(got.PartialError, "there is no route") {
+		t.Errorf("got %q, %v; want the error", got.PartialError, err)
 	}
 }
 

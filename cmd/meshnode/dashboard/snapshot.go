@@ -78,8 +78,7 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 	// All queries except events involve every server, so larger clusters are polled less often.
 	perServer := func(d time.Duration) time.Duration { return time.Duration(len(s.status.result.Members)) * d }
 	status, err := s.status.get(api.None{}, max(RefreshInterval/2, perServer(45*time.Millisecond)), func() (api.Status, error) {
-		status, err := api.Ask(ctx, s.Client, api.OpStatus, api.None{})
-		return completeStatus(status), err
+		return api.Ask(ctx, s.Client, api.OpStatus, api.None{})
 	})
 	if err != nil {
 		return Snapshot{}, err
@@ -89,9 +88,7 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 		out.Capacity = status.Capacity.String()
 	}
 	recordError := func(err error) {
-		if api.IsUnknownRoute(err) {
-			out.PartialError = status.Node + " runs an older version of meshnode, which keeps no history"
-		} else if err != nil {
+		if err != nil {
 			out.PartialError = err.Error()
 		}
 	}
@@ -117,7 +114,7 @@ func (s *Source) Take(ctx context.Context, q api.HistoryQuery) (Snapshot, error)
 	}
 	if app := cmp.Or(q.App, chooseSite(status)); app != "" {
 		routes, _ := s.routes.get(app, max(RefreshInterval, perServer(600*time.Millisecond)), func() ([]api.SiteRoute, error) {
-			return api.Ask(ctx, s.Client, api.OpRoutes, api.RoutesQuery{App: app}) // older servers lack this operation
+			return api.Ask(ctx, s.Client, api.OpRoutes, api.RoutesQuery{App: app})
 		})
 		out.Routes = ChooseRoutes(routes, maxRoutes)
 	}
@@ -163,17 +160,4 @@ func (s *Source) readFailureLogs(ctx context.Context, app string, f stats.Failur
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.failure.get(fmt.Sprint(app, f), time.Minute, func() ([]api.LogLine, error) { return s.Client.ReadFailureLogs(ctx, app, f) })
-}
-
-// completeStatus adds the words that an older server does not send.
-func completeStatus(status api.Status) api.Status {
-	api.AddTitles(status.Warnings)
-	if status.Replication == nil || status.Replication.Verdict != "" {
-		return status
-	}
-	status.Replication.Verdict = status.Replication.Judge()
-	for i, app := range status.Apps {
-		status.Apps[i].Replicated = app.Database && app.Workers > 1
-	}
-	return status
 }

@@ -29,16 +29,8 @@ type Command struct {
 
 // Run runs one action of the node. Either stream may be nil.
 func (c Command) Run(ctx context.Context, action string, r api.DatabaseRequest, in io.Reader, out io.Writer) (api.DatabaseResult, error) {
-	result, err := api.RunSession(ctx, c.Client, api.OpDatabase, api.SessionRequest[api.DatabaseRequest]{Params: []string{action}, Body: r,
+	return api.RunSession(ctx, c.Client, api.OpDatabase, api.SessionRequest[api.DatabaseRequest]{Params: []string{action}, Body: r,
 		Stdio: api.Stdio{In: in, Out: cmp.Or(out, io.Discard), Err: c.Progress}})
-	return result, explainOutdated(err)
-}
-
-func explainOutdated(err error) error {
-	if api.IsUnknownRoute(err) {
-		return api.Errorf(api.CodeOutdated, "run: meshnode server upgrade", "the server runs an older version, which manages no databases")
-	}
-	return err
 }
 
 func (c Command) do(ctx context.Context, action string, r api.DatabaseRequest) error {
@@ -48,8 +40,7 @@ func (c Command) do(ctx context.Context, action string, r api.DatabaseRequest) e
 
 // List returns all databases.
 func (c Command) List(ctx context.Context) ([]api.Database, error) {
-	all, err := api.Ask(ctx, c.Client, api.OpDatabases, api.None{})
-	return all, explainOutdated(err)
+	return api.Ask(ctx, c.Client, api.OpDatabases, api.None{})
 }
 
 // AwaitService returns once the service leads to the database's server.

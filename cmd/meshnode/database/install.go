@@ -92,9 +92,6 @@ func (c Command) prepare(ctx context.Context, r api.DatabaseRequest) (none api.D
 
 func (c Command) checkRights(ctx context.Context, r api.DatabaseRequest) error {
 	d, err := c.Run(ctx, api.DatabaseChoose, r, nil, nil)
-	if api.CodeOf(err) == api.CodeOutdated {
-		return nil
-	}
 	if err != nil {
 		return err
 	}

@@ -3,13 +3,13 @@ package identity
 import (
 	"cmp"
 	"context"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
@@ -22,39 +22,13 @@ func ReadSource(dir, file, stage string) spec.Source {
 	return spec.Source{Origins: spec.Origins{}.With(project.Origin(dir), dir), Package: m.Name, File: file, Stage: stage}
 }
 
-// FetchProjects returns the cluster's projects. If the server is too old to list them, supported is false and the list is rebuilt from the
-// apps; origins are then fetched only for projects that match one of names.
-func FetchProjects(ctx context.Context, client *api.Client, names []string) (all api.Projects, supported bool, err error) {
-	if all, err = api.Ask(ctx, client, api.OpProjects, api.None{}); !api.IsUnknownRoute(err) {
-		return all, true, err
+// FetchProjects returns the cluster's projects. It refuses a server that is too old, which would misread a deploy.
+func FetchProjects(ctx context.Context, client *api.Client) (api.Projects, error) {
+	all, err := api.Ask(ctx, client, api.OpProjects, api.None{})
+	if api.CodeOf(err) == api.CodeNotFound || err == nil && all.Level < feature.Oldest {
+		err = cmp.Or(client.CheckVersion(ctx), err)
 	}
-	status, err := api.Ask(ctx, client, api.OpStatus, api.None{})
-	if err != nil {
-		return all, false, err
-	}
-	var matching, appNames []string
-	for _, a := range status.Apps {
-		if slices.ContainsFunc(names, func(name string) bool { return spec.MatchesName(a.Project, a.App, name) }) {
-			matching = append(matching, a.Project)
-		}
-		appNames = append(appNames, a.App)
-	}
-	apps, err := client.Apps(ctx, appNames)
-	originByBundle := make(map[string]string)
-	for _, name := range slices.Sorted(maps.Keys(apps)) {
-		app := apps[name]
-		if _, known := originByBundle[app.Bundle.Name]; err == nil && !known && !app.Bundle.IsZero() &&
-			(slices.Contains(matching, app.ProjectName()) || slices.Contains(names, name)) {
-			var d api.Description
-			d, err = api.Ask(ctx, client, api.OpDescribe, api.None{}, name)
-			originByBundle[app.Bundle.Name] = d.From
-		}
-	}
-	all = api.ListProjects(&spec.Cluster{Apps: spec.NewApps(apps)}, func(b spec.Bundle) string { return originByBundle[b.Name] })
-	for _, m := range status.Members {
-		all.Folders = append(all.Folders, m.SharedFolders...)
-	}
-	return all, false, err
+	return all, err
 }
 
 func fetchAllApps(ctx context.Context, client *api.Client) (api.Apps, error) {
@@ -87,7 +61,7 @@ func FindDeployedApps(ctx context.Context, client *api.Client, q Query) (names [
 	if apps[q.Name].Name != "" && q.Project == "" {
 		return []string{q.Name}, nil
 	}
-	all, _, err := FetchProjects(ctx, client, slices.Collect(maps.Keys(apps)))
+	all, err := FetchProjects(ctx, client)
 	origin := project.Origin(q.Dir)
 	isScript := func(word string) bool { return q.Script == "" || strings.HasSuffix(word, "/"+filepath.Clean(q.Script)) }
 	var byHost, byFolder []string // clones of one repository may be several projects
@@ -102,7 +76,7 @@ func FindDeployedApps(ctx context.Context, client *api.Client, q Query) (names [
 			}
 			name := spec.ShortName(p.Name, a.Name)
 			names = append(names, name)
-			if ShareAddress(a, api.Outline{Sites: q.Hosts}) {
+			if a.SharesAddress(api.Outline{Sites: q.Hosts}) {
 				byHost = append(byHost, name)
 			}
 			if folder.Overlaps(p.Source.Origins) {

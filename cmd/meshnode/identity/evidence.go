@@ -59,12 +59,6 @@ func (c Claim) hasApp(p api.Project, a api.Outline) bool {
 	return slices.Contains(c.AllNames, a.Name) || slices.Contains(c.AllNames, spec.ShortName(p.Name, a.Name))
 }
 
-// ShareAddress reports whether two apps have a site or a port in common.
-func ShareAddress(a, b api.Outline) bool {
-	same, _ := compareAddresses([]api.Outline{a}, []api.Outline{b})
-	return same
-}
-
 // compareAddresses reports whether two sets of apps share a site or port (same), or have comparable but disjoint ones (other).
 func compareAddresses(local, remote []api.Outline) (same, other bool) {
 	var a, b api.Outline
@@ -74,15 +68,11 @@ func compareAddresses(local, remote []api.Outline) (same, other bool) {
 	for _, app := range remote {
 		b.Sites, b.Ports, b.HostsByFlag = append(b.Sites, app.Sites...), append(b.Ports, app.Ports...), b.HostsByFlag || app.HostsByFlag
 	}
-	overlap := func(x, y []string) bool {
-		return slices.ContainsFunc(x, func(s string) bool { return slices.Contains(y, s) })
-	}
+	same = a.SharesAddress(b)
 	switch {
 	case len(a.Sites) > 0 && len(b.Sites) > 0:
-		same = overlap(a.Sites, b.Sites)
 		return same, !same && (a.HostsByFlag || !b.HostsByFlag)
 	case len(a.Ports) > 0 && len(b.Ports) > 0:
-		same = overlap(a.Ports, b.Ports)
 		return same, !same && len(a.Sites)+len(b.Sites) == 0
 	}
 	return false, false
@@ -202,7 +192,7 @@ func (c Claim) findRenamed(p api.Project) map[string]api.Outline {
 		return nil
 	}
 	replaces := func(app, old api.Outline) bool {
-		same := ShareAddress(app, old)
+		same := app.SharesAddress(old)
 		implicitAddr := old.HostsByFlag || slices.Equal(old.Ports, []string{":" + project.DefaultPort})
 		hasAddress := len(app.Sites)+len(app.Ports) > 0 || len(old.Sites)+len(old.Ports) > 0 && !implicitAddr
 		isNew := !slices.ContainsFunc(p.Apps, func(a api.Outline) bool { // a rolled-back rename leaves its app stopped

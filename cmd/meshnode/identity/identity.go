@@ -10,7 +10,6 @@ import (
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/appfile"
 	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
@@ -254,9 +253,8 @@ func (c Claim) chooseName(all api.Projects) (string, error) {
 	for _, name := range c.orderedNames() { // older versions kept no record of a deleted project, only its data folder
 		switch {
 		case !c.isNameFree(name, all) || !slices.Contains(all.Folders, foldername.Of(name)):
-		// Adopt the folder if the name fits, if there is no package or repository name, or if servers keep no records.
-		case slices.Contains(bases, name) || bases[1]+bases[2] == "" || c.Source.File == spec.NoFile ||
-			!all.Supports(feature.ProjectSources):
+		// Adopt the folder if the name fits, or if there is no package or repository name.
+		case slices.Contains(bases, name) || bases[1]+bases[2] == "" || c.Source.File == spec.NoFile:
 			return name, nil
 		default:
 			return "", api.Errorf(api.CodeConflict, fmt.Sprintf("if they are this project's: -project %s; if not: -project %s",
@@ -269,7 +267,7 @@ func (c Claim) chooseName(all api.Projects) (string, error) {
 		names = slices.Insert(bases, 0, c.Source.MainApp)
 	}
 	isUnused := func(name string) bool {
-		return c.isNameFree(name, all) && !(all.Supports(feature.ProjectSources) && slices.Contains(all.Folders, foldername.Of(name)))
+		return c.isNameFree(name, all) && !slices.Contains(all.Folders, foldername.Of(name))
 	}
 	for n := 2; ; n++ {
 		if i := slices.IndexFunc(names, isUnused); i >= 0 {

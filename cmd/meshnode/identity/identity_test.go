@@ -79,7 +79,7 @@ func TestWhichProjectAFolderIs(t *testing.T) {
 }
 
 func TestFolderThatAnOlderVersionHasLeft(t *testing.T) {
-	all := api.Projects{Folders: []string{"web"}, Recording: true}
+	all := api.Projects{Folders: []string{"web"}}
 	if id, err := Identify(claimOf("/src/site", "", "web"), all); err != nil || id.Project != "web" {
 		t.Errorf("a folder that says nothing of itself: got %q, %v", id.Project, err)
 	}
@@ -138,7 +138,7 @@ func TestFoldersThatLookAlike(t *testing.T) {
 }
 
 func TestPackageNameDoesNotClaimALeftFolder(t *testing.T) {
-	id, err := Identify(claimOf("git.test/team/blog", "@team/api", "web"), api.Projects{Folders: []string{"api"}, Recording: true})
+	id, err := Identify(claimOf("git.test/team/blog", "@team/api", "web"), api.Projects{Folders: []string{"api"}})
 	if err != nil || id.Project != "blog" {
 		t.Errorf("got %q, %v; want blog", id.Project, err)
 	}

@@ -23,9 +23,8 @@ func FindSuccessor(app spec.App, all api.Apps) string {
 	if last.Name != app.Name {
 		return last.Name
 	}
-	for _, other := range all { // an older version kept no record
-		isFromOtherDeploy := other.ProjectName() == app.ProjectName() && other.Bundle.Name != app.Bundle.Name
-		if isFromOtherDeploy && !other.Stopped && ShareAddress(api.OutlineOf(app), api.OutlineOf(other)) {
+	for _, other := range all {
+		if api.LooksReplacedBy(app, other) {
 			return other.Name
 		}
 	}

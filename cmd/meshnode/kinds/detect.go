@@ -43,9 +43,8 @@ var ErrNoKind = errors.New("name its script, or a static site's folder with -roo
 type projectDir struct {
 	dir string
 	project.Manifest
-	start      string    // command of the start script, with an alias resolved
-	procfile   []Process // with unresolved commands
-	canRunBins bool      // the servers can run executables from the release's node_modules
+	start    string    // command of the start script, with an alias resolved
+	procfile []Process // with unresolved commands
 }
 
 func (d projectDir) hasFile(name string) bool {
@@ -53,13 +52,13 @@ func (d projectDir) hasFile(name string) bool {
 	return name != "" && err == nil && info.Mode().IsRegular()
 }
 
-// Detect returns the recipe of the first matching kind. canRunBins is false for older servers, which need node or npm to start anything.
-func Detect(dir string, canRunBins bool) (Recipe, error) {
+// Detect returns the recipe of the first matching kind.
+func Detect(dir string) (Recipe, error) {
 	m, err := project.ReadManifest(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Recipe{}, err
 	}
-	d := projectDir{dir: dir, Manifest: m, start: resolveScript(m.Scripts, "start"), canRunBins: canRunBins}
+	d := projectDir{dir: dir, Manifest: m, start: resolveScript(m.Scripts, "start")}
 	var warnings []string
 	d.procfile, warnings = parseProcfile(project.ReadText(dir, "Procfile"))
 	for _, kind := range allKinds() {
@@ -82,12 +81,12 @@ func Detect(dir string, canRunBins bool) (Recipe, error) {
 
 // FindApp returns dir, unless dir is a workspace root with nothing to run. Then it returns the folder of the only app, or of "web".
 func FindApp(dir string) (string, error) {
-	if _, err := Detect(dir, true); !errors.Is(err, ErrNoKind) || !project.IsWorkspace(dir) {
+	if _, err := Detect(dir); !errors.Is(err, ErrNoKind) || !project.IsWorkspace(dir) {
 		return dir, nil //nolint:nilerr // the caller gets it from Detect
 	}
 	var apps, names []string
 	for _, pkg := range project.ListPackages(dir) {
-		if r, err := Detect(pkg, true); !errors.Is(err, ErrNoKind) && r.Kind != kindMainFile { // libraries have a main file too
+		if r, err := Detect(pkg); !errors.Is(err, ErrNoKind) && r.Kind != kindMainFile { // libraries have a main file too
 			apps, names = append(apps, pkg), append(names, strings.TrimPrefix(pkg, dir+"/"))
 		}
 	}

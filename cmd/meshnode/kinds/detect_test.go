@@ -92,7 +92,7 @@ func TestEachRow(t *testing.T) {
 		{pkg("a", ""), nil, "add a start script"},
 		{`"name": `, nil, "package.json: invalid character"},
 	} {
-		r, err := Detect(writeFolder(t, c.manifest, c.files...), true)
+		r, err := Detect(writeFolder(t, c.manifest, c.files...))
 		runs := r.CommandLine()
 		if r.Root != "" {
 			runs = r.Root + "/" + map[bool]string{true: "spa"}[r.SPA]

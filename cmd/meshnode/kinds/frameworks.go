@@ -36,8 +36,6 @@ func detectNext(d projectDir) (Recipe, error) {
 		r = d.recipeForScript("start")
 	case project.UsesPlugAndPlay(d.dir):
 		r = Recipe{Script: "yarn", Args: []string{"next", "start"}}
-	case !d.canRunBins:
-		r = Recipe{Script: "npx", Args: []string{"next", "start"}}
 	default:
 		r = Recipe{Script: "next", Args: []string{"start"}} // not .next/standalone/server.js, which lacks static assets
 	}

@@ -14,7 +14,7 @@ func TestProcfileInAnyEncoding(t *testing.T) {
 		plain := strings.ReplaceAll(text, "\n", end)
 		wide := strings.Join(strings.Split(plain, ""), "\x00")
 		for _, file := range []string{plain, "\ufeff" + plain, "\xff\xfe" + wide + "\x00", "\xfe\xff\x00" + wide, wide + "\x00"} {
-			r, err := Detect(writeFolder(t, "", "Procfile", file), true)
+			r, err := Detect(writeFolder(t, "", "Procfile", file))
 			got := fmt.Sprint(r.Script, " ", r.Others, r.Notes)
 			if err != nil || got != want {
 				t.Errorf("%q: got %s, %v", file, got, err)
@@ -71,7 +71,7 @@ func TestSettingsOfFrameworks(t *testing.T) {
 		{"react-scripts", ".env", "BUILD_PATH=./www", "www"},
 		{"hono", "bun.lockb", "", "bun"},
 	} {
-		r, err := Detect(writeFolder(t, pkg(c[0], ""), c[1], c[2], "index.html", "", "index.ts", ""), true)
+		r, err := Detect(writeFolder(t, pkg(c[0], ""), c[1], c[2], "index.html", "", "index.ts", ""))
 		got := strings.TrimSpace(r.Script + r.Root + " " + r.Base + r.Fallback)
 		if err != nil || got != c[3] {
 			t.Errorf("%q: got %s, %v", c, got, err)

@@ -31,7 +31,7 @@ func (r Recipe) AddVariables(app, old spec.App) spec.App {
 
 // DetectForAppFile is Detect with the checks that a deploy makes of a guess. Deploys trust what an app file says.
 func DetectForAppFile(dir string) (Recipe, error) {
-	r, err := Detect(dir, true)
+	r, err := Detect(dir)
 	if err = cmp.Or(err, r.CheckMainLine()); err != nil {
 		return Recipe{Notes: r.Notes, Others: r.Others}, err
 	} else if r.Root == "" {

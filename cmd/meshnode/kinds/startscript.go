@@ -82,7 +82,7 @@ func (d projectDir) recipeWithoutShell(line string) (_ Recipe, ok bool) {
 		return Recipe{Script: program, Args: words[1:], NeedsPort: true}, true
 	}
 	return Recipe{Script: words[0], Args: words[1:]},
-		d.canRunBins && slices.Contains([]string{"next", "tsx", "ts-node"}, words[0]) && !project.UsesPlugAndPlay(d.dir)
+		slices.Contains([]string{"next", "tsx", "ts-node"}, words[0]) && !project.UsesPlugAndPlay(d.dir)
 }
 
 func detectMainFile(d projectDir) (Recipe, error) {

@@ -10,7 +10,9 @@ import (
 	"os/signal"
 	"strconv"
 	"syscall"
+	"time"
 
+	"meshnode/cmd/meshnode/connect"
 	"meshnode/node"
 	"meshnode/node/api"
 	"meshnode/node/cluster/advertise"
@@ -47,6 +49,11 @@ func RunNode(ctx context.Context, s config.Settings, o NodeOptions) error {
 	if err := node.CheckSettings(s); err != nil { // before the node that serves makes way for this one
 		return err
 	}
+	if keeper.IsSuccessor(os.Environ()) {
+		if err := checkPredecessor(ctx, s); err != nil {
+			return err
+		}
+	}
 	client, err := keeper.Connect(os.Environ())
 	if err != nil {
 		return fmt.Errorf("reach the node's keeper: %w", err)
@@ -62,6 +69,19 @@ func RunNode(ctx context.Context, s config.Settings, o NodeOptions) error {
 		return err
 	}
 	return node.Run(ctx, s, run)
+}
+
+// checkPredecessor refuses to take over from a node that is too old. A node that does not answer may be replaced, as that may repair it.
+func checkPredecessor(ctx context.Context, s config.Settings) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	client := api.NewClient(connect.DialSocket(s.Socket(), ""))
+	defer client.Close()
+	err := client.CheckVersion(ctx)
+	if api.CodeOf(err) == api.CodeOutdated {
+		return err
+	}
+	return nil
 }
 
 // appToPut is the app of the command line, unless it was put on the cluster before.

@@ -33,8 +33,6 @@ type Options struct {
 	Source                         *spec.Source
 	Renamed                        map[string]string // new app name -> previous name
 	Splits, AllowProductionSecrets bool              // move the apps to a new project; let a staging copy use production's secrets
-	// StopsRenamed stops the apps that Renamed replaces. It needs servers that record projects.
-	StopsRenamed bool
 }
 
 // Grouping selects whether a plan is sent as one deployment, which the cluster leader executes, or as a request per app.
@@ -75,7 +73,7 @@ func NewPlan(current Cluster, desired []spec.App, opts Options) Plan {
 // first, because they hold a port or must not run twice (Alone). Lasting drops a one-time replacement order.
 func (p Plan) withPredecessor(c Change) []Change {
 	old := p.current.Apps[p.Renamed[c.App]]
-	if !p.StopsRenamed || old.Name == "" || old.Stopped {
+	if old.Name == "" || old.Stopped {
 		return []Change{c}
 	}
 	stopped := old.Clone().WithSuccessor(c.App)
@@ -160,9 +158,4 @@ func (p Plan) mayBeStep(i int) bool {
 // NeedsDeployment reports whether the leader must execute the plan. A deployment locks its apps, so it is avoided where possible.
 func (p Plan) NeedsDeployment(detach bool) bool {
 	return p.Grouping == AsOneUnit || p.Grouping == InOrder && (p.HasStep() || !detach && len(p.Changes) > 1)
-}
-
-// CanApplySeparately reports whether per-app requests give the same result, as a fallback for servers too old for deployments.
-func (p Plan) CanApplySeparately() bool {
-	return !p.HasStep() && (p.Project == "" || len(p.Changes) == 1 && !p.Changes[0].Want.IsStaged())
 }

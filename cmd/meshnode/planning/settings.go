@@ -29,7 +29,7 @@ func ListSettings(app spec.App, differences []Difference, definedBy string) (set
 		}
 		unescape := strings.NewReplacer(`\u0026`, "&", `\u003c`, "<", `\u003e`, ">")
 		s.From, s.To = unescape.Replace(s.From), unescape.Replace(s.To)
-		if s.Key != "" && (s.Key != "rollout.order" || !evidence.MayOverlap(app)) { // that order is stored for older servers
+		if s.Key != "" && (s.Key != "rollout.order" || !evidence.MayOverlap(app)) { // that stored order does not apply
 			settings = append(settings, s)
 		}
 	}

@@ -144,7 +144,7 @@ func (f *AppFile) ListSelectors(ctx context.Context, c Caller, file string) ([]s
 		return nil, err
 	}
 	folder := namesOnly.describeFile(filepath.Dir(c.absPath(file)), file, apps)
-	all, _, err := identity.FetchProjects(ctx, c.Client, folder.allNames)
+	all, err := identity.FetchProjects(ctx, c.Client)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func reportKeptAssets(ctx context.Context, c Caller, p project.Project, apps []s
 	var printed []string
 	for _, app := range apps[:min(len(apps), maxAssetReports)] {
 		report, err := api.Ask(ctx, c.Client, api.OpAssets, api.None{}, app.Name)
-		if err != nil || report.Bundle != app.Bundle.Name { // older servers keep no assets; the deploy still succeeded
+		if err != nil || report.Bundle != app.Bundle.Name { // the deploy still succeeded
 			continue
 		}
 		for _, line := range describeAssets(app, report, p.Current[app.Name].Bundle.Name != app.Bundle.Name) {

@@ -12,7 +12,6 @@ import (
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
@@ -96,9 +95,6 @@ func (d *draft) listEngines() []spec.Engine {
 
 // checkDatabases names the command for a database that the project lacks, and says if an app would not use one that it has.
 func (d *draft) checkDatabases() {
-	if !d.id.cluster.Supports(feature.Databases) {
-		return
-	}
 	for _, e := range spec.Engines() {
 		if slices.Contains(d.listEngines(), e) {
 			d.useDatabase(e)

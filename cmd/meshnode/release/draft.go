@@ -10,7 +10,6 @@ import (
 
 	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
-	"meshnode/node/api/feature"
 	"meshnode/node/appfile"
 	"meshnode/store/spec"
 )
@@ -108,11 +107,9 @@ func (d *draft) load(ctx context.Context) error {
 	given := slices.Clone(d.folder.Apps)
 	d.addDefaultVariables()
 	for i, app := range d.folder.Apps {
-		if d.id.cluster.Supports(feature.ProjectSources) {
-			d.folder.Apps[i] = d.Options.RecordDefaults(app, given[i], d.folder.Current[app.Name], d.file.keys[app.Name])
-			for _, name := range d.impliedVariables {
-				d.folder.Apps[i] = appfile.MarkDefault(d.folder.Apps[i], "env."+name)
-			}
+		d.folder.Apps[i] = d.Options.RecordDefaults(app, given[i], d.folder.Current[app.Name], d.file.keys[app.Name])
+		for _, name := range d.impliedVariables {
+			d.folder.Apps[i] = appfile.MarkDefault(d.folder.Apps[i], "env."+name)
 		}
 	}
 	d.decisions = slices.Insert(d.decisions, 0, Decision{"project", d.id.Project, d.id.Reason})
@@ -134,7 +131,7 @@ func (d *draft) addDefaultVariables() {
 		d.shareNodeEnv()
 	}
 	record, _ := d.id.cluster.Find(d.id.Project)
-	if d.isNewProject() || record.Recorded || !d.id.cluster.Supports(feature.ProjectSources) {
+	if d.isNewProject() || record.Recorded {
 		return
 	}
 	for _, app := range d.folder.Apps {

@@ -136,7 +136,7 @@ func (d *draft) resolveFolders() {
 
 // addPredecessors lets each renamed app inherit the settings stored under its previous name.
 func (d *draft) addPredecessors(ctx context.Context) error {
-	if len(d.id.Renamed) == 0 || !d.id.tracksSources {
+	if len(d.id.Renamed) == 0 {
 		d.id.Renamed = nil
 		return nil
 	}

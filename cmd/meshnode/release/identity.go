@@ -16,10 +16,9 @@ import (
 // folderProject records which project in the cluster a local folder belongs to.
 type folderProject struct {
 	identity.Decision
-	original      identity.Decision // for a stage (a copy of a project): the project it copies
-	originalErr   error             // why original is unknown
-	cluster       api.Projects      // all projects in the cluster
-	tracksSources bool              // the server is new enough to track project sources and renamed apps
+	original    identity.Decision // for a stage (a copy of a project): the project it copies
+	originalErr error             // why original is unknown
+	cluster     api.Projects      // all projects in the cluster
 }
 
 // folderApps holds a folder's apps under their local names, which may differ from their names in the cluster.
@@ -34,7 +33,7 @@ type folderApps struct {
 
 func identifyProject(ctx context.Context, client *api.Client, f folderApps) (id folderProject, err error) {
 	plain, staged := f.newClaim(""), f.newClaim(f.source.Stage)
-	if id.cluster, id.tracksSources, err = identity.FetchProjects(ctx, client, slices.Concat(plain.AllNames, staged.AllNames)); err != nil {
+	if id.cluster, err = identity.FetchProjects(ctx, client); err != nil {
 		return id, err
 	}
 	if f.source.Stage != "" {
@@ -141,7 +140,7 @@ func (id folderProject) warnOfSharedHosts(c Caller, apps []spec.App) {
 		for _, p := range id.cluster.Projects {
 			for _, other := range p.Apps {
 				if p.Name != id.Project && other.Name != app.Name && !other.Stopped && len(own.Sites) > 0 &&
-					identity.ShareAddress(own, other) {
+					own.SharesAddress(other) {
 					c.Logf("warning: %s has the same host and may keep its requests; to hand them to %s: meshnode stop %s",
 						other.Name, app.Name,
 						QuoteFullName(p.Name, other.Name))

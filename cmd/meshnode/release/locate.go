@@ -27,8 +27,6 @@ type source struct {
 
 	stdin  bytes.Buffer // what has been read of an app file on standard input
 	server *api.Builder // cached by fetchBuilderInfo
-	// serverChoosesNode means that the server which answers has feature.NodeChoice, whatever the others have.
-	serverChoosesNode bool
 }
 
 func locate(ctx context.Context, c Caller, request Request) (*source, error) {

@@ -9,26 +9,18 @@ import (
 	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/store/spec"
 )
 
 func (d *draft) planRelease(ctx context.Context, apps []spec.App) (planning.Plan, error) {
 	o := planning.Options{Start: true, Grouping: planning.AsOneUnit, Project: d.id.Project, Canary: d.CanaryServers,
-		Share: d.CanaryPercent, LeaveFiles: d.LeaveFiles, SplitData: d.SplitData}
-	if d.id.tracksSources {
-		o.Source, o.Renamed, o.StopsRenamed = &d.id.Source, d.id.Renamed, d.id.cluster.Supports(feature.RenamedApps)
-		o.AllowProductionSecrets = d.AllowProductionSecrets
-	}
+		Share: d.CanaryPercent, LeaveFiles: d.LeaveFiles, SplitData: d.SplitData, Source: &d.id.Source, Renamed: d.id.Renamed,
+		AllowProductionSecrets: d.AllowProductionSecrets}
 	if len(o.Renamed) > 0 && o.Canary+o.Share > 0 {
 		return planning.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
 	}
-	decision := d.id.Decision
-	if !o.StopsRenamed {
-		decision.Renamed = nil
-	}
 	if (d.folder.File != "" || d.folder.Kind == kinds.Procfile) && d.Only == "" {
-		for _, name := range identity.ListOrphanedApps(decision, d.id.cluster) {
+		for _, name := range identity.ListOrphanedApps(d.id.Decision, d.id.cluster) {
 			d.Logf("warning: %s is no longer in the file, and keeps its previous files; to remove it: meshnode delete %s", name,
 				api.ShellQuote(name))
 		}
@@ -49,13 +41,10 @@ func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o 
 	isNew := func(a spec.App) bool { return have[a.Name].Name == "" } // an earlier app of its project may have left data
 	if slices.ContainsFunc(apps, func(a spec.App) bool { return (isPlaced(a) || isNew(a)) && !a.Bundle.IsZero() }) {
 		all, err := api.Ask(ctx, c.Client, api.OpProjects, api.None{})
-		if err != nil && !api.IsUnknownRoute(err) {
+		if err != nil {
 			return planning.Plan{}, err
 		}
 		current.Data, current.Missing, current.Projects = all.Data, all.Missing, all.Projects
-		if !all.Supports(feature.DataLocations) {
-			current.Data = assumePinnedData(current.Data, current.Apps)
-		}
 	}
 	if slices.ContainsFunc(apps, func(a spec.App) bool { return isPlaced(a) || len(current.Data[a.Bundle.Project]) > 0 }) {
 		status, err := api.Ask(ctx, c.Client, api.OpStatus, api.None{})
@@ -79,16 +68,4 @@ func (c Caller) MakePlan(ctx context.Context, have api.Apps, apps []spec.App, o 
 		c.Logf("%s", note)
 	}
 	return plan, err
-}
-
-// assumePinnedData is for a cluster with older servers, which do not say where files are: a pinned app has some on its server.
-func assumePinnedData(data spec.DataMap, apps api.Apps) spec.DataMap {
-	for _, app := range apps {
-		for node := range app.Placed {
-			if app.Placement.Pinned {
-				data = data.With(app.Bundle.Project, node, slices.Concat(data[app.Bundle.Project][node], app.Bundle.SharedPaths))
-			}
-		}
-	}
-	return data
 }

@@ -18,7 +18,7 @@ import (
 
 // listProcessSuffixes returns the suffixes, like "-worker", that a Procfile's other processes add to the main app's name.
 func listProcessSuffixes(dir string) (suffixes []string) {
-	r, _ := kinds.Detect(dir, true) // on error there are none
+	r, _ := kinds.Detect(dir) // on error there are none
 	for _, process := range r.Others {
 		suffixes = append(suffixes, "-"+process.Name)
 	}

@@ -12,7 +12,6 @@ import (
 	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
 )
@@ -44,7 +43,7 @@ func (d *draft) chooseScript(m project.Manifest, old spec.App, desc api.Descript
 
 // detectRecipe lets an existing app stay what it is, where the sources allow more than one answer.
 func (d *draft) detectRecipe(old spec.App) (kinds.Recipe, error) {
-	r, err := kinds.Detect(d.Dir, d.id.cluster.Supports(feature.ReleasePrograms))
+	r, err := kinds.Detect(d.Dir)
 	if err == nil && r.Line != "" {
 		r, err = d.chooseMainLine(r, old)
 	}
@@ -82,12 +81,7 @@ func (d *draft) chooseRecipe(old spec.App) (kinds.Recipe, error) {
 	if r.PortPerWorker && old.Name == "" {
 		err = errors.Join(err, d.flags.SetDefault("mode", string(spec.ModePort)))
 	}
-	if d.id.tracksSources { // an older server would not report the kind to the next deploy
-		d.folder.Kind, d.folder.TracksStart = r.Kind, true
-	} else if m, _ := project.ReadManifest(d.Dir); r.Script != "" {
-		script, _ := m.StartCommand(d.Dir, true)
-		d.folder.TracksStart = script == r.Script
-	}
+	d.folder.Kind, d.folder.TracksStart = r.Kind, true
 	if old.Name == "" && r.IsFramework {
 		d.Logf("detected %s: %s", r.Kind, cmp.Or(strings.TrimSpace(r.CommandLine()), "serving the files in "+r.Root))
 	}

@@ -88,9 +88,9 @@ type builder struct {
 	choice BuildChoice
 	plan   project.ServerBuild
 	// What the release needs besides the project's files: Node.js version ranges, tools, and the build's output.
-	nodeRanges, tools, outputs []string
-	node                       api.NodeChoice
-	modulesFor                 string // the Node.js version that the uploaded native modules need, if any
+	tools, outputs []string
+	node           api.NodeChoice
+	modulesFor     string // the Node.js version that the uploaded native modules need, if any
 }
 
 // loadAndBuild returns the project's apps, after any build on this machine.

@@ -3,14 +3,12 @@ package release
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/bundle"
 	"meshnode/node/host/tool"
 	"meshnode/node/text/versions"
@@ -58,36 +56,13 @@ func (d *draft) findNodeModel() string {
 }
 
 // chooseNode asks which Node.js the release gets. modulesFor is the version that uploaded native modules are tied to, or "".
-// Older servers choose during the build, so the result for them is the ranges to send.
-func (d *draft) chooseNode(ctx context.Context, modulesFor string) (choice api.NodeChoice, ranges []string, err error) {
+func (d *draft) chooseNode(ctx context.Context, modulesFor string) (api.NodeChoice, error) {
 	if !d.folder.NeedsNode() {
-		return choice, nil, nil
+		return api.NodeChoice{}, nil
 	}
-	ranges, _ = d.folder.ListNodeRanges()
-	if d.id.cluster.Supports(feature.ReleasePrograms) { // a project keeps its version also while some server's level is unknown
-		isNew := d.isNewProject() && d.id.cluster.Supports(feature.NodeChoice)
-		choice, err = api.Ask(ctx, d.Client, api.OpChooseNode,
-			api.NodeQuery{App: d.findNodeModel(), IsNew: isNew, Ranges: ranges, ModulesFor: modulesFor})
-		d.serverChoosesNode = !api.IsUnknownRoute(err)
-		if d.serverChoosesNode {
-			return choice, nil, err
-		}
-	}
-	server, _ := d.fetchBuilderInfo(ctx) // the oldest servers do not answer
-	if server.Node == "" || slices.Contains(ranges, versions.System) || versions.Satisfies(server.NodeJS, ranges...) {
-		return choice, nil, nil
-	}
-	numbers := slices.DeleteFunc(slices.Clone(ranges), versions.IsAlias)
-	if !d.id.cluster.Supports(feature.ReleasePrograms) || versions.Satisfies(server.NodeJS, numbers...) {
-		choice.Note = fmt.Sprintf("warning: the project asks for Node.js %s, and runs on the servers' %s; "+
-			"it is fetched once all servers are upgraded", strings.Join(ranges, " and "), server.NodeJS)
-		return choice, nil, nil
-	}
-	local := d.localNodeVersion(ctx)
-	if !d.folder.OnServer && versions.Satisfies(local, numbers...) { // native modules may need this major version
-		numbers = append(numbers, versions.Major(local))
-	}
-	return choice, numbers, nil
+	ranges, _ := d.folder.ListNodeRanges()
+	query := api.NodeQuery{App: d.findNodeModel(), IsNew: d.isNewProject(), Ranges: ranges, ModulesFor: modulesFor}
+	return api.Ask(ctx, d.Client, api.OpChooseNode, query)
 }
 
 // findRuntimes records which Node.js and tools the server must add.
@@ -96,7 +71,7 @@ func (b *builder) findRuntimes(ctx context.Context) (err error) {
 	if p.OnServer {
 		b.modulesFor = ""
 	}
-	b.node, b.nodeRanges, err = b.chooseNode(ctx, b.modulesFor)
+	b.node, err = b.chooseNode(ctx, b.modulesFor)
 	if err != nil {
 		return err
 	}
@@ -106,7 +81,7 @@ func (b *builder) findRuntimes(ctx context.Context) (err error) {
 		return nil
 	}
 	server, _ := b.fetchBuilderInfo(ctx) // the build reports an error, if one runs
-	if server.Tools == nil || !b.id.cluster.Supports(feature.ReleasePrograms) {
+	if server.Tools == nil {
 		return nil
 	}
 	b.tools = slices.DeleteFunc(tools, func(name string) bool { return !p.OnServer && slices.Contains(server.Tools, name) })
@@ -159,23 +134,18 @@ func (d *draft) findForeignModule(ctx context.Context, modules []bundle.NativePa
 		return "", nil
 	}
 	server, err := d.fetchBuilderInfo(ctx)
-	if api.IsUnknownRoute(err) { // an older server cannot build, and warns of the modules itself
-		return "", nil
-	} else if err != nil {
+	if err != nil {
 		return "", err
 	}
 	if p.HasOwnNode() || p.HasExplicitNode() {
 		server.NodeJS = ""
 	}
 	if findTiedVersion(modules) != "" {
-		choice, ranges, err := d.chooseNode(ctx, findTiedVersion(modules))
+		choice, err := d.chooseNode(ctx, findTiedVersion(modules))
 		if err != nil {
 			return "", err
 		}
 		server.NodeJS = cmp.Or(choice.Version, server.NodeJS)
-		if len(ranges) > 0 {
-			server.NodeJS = "the version that the release gets" // a placeholder: an older server only knows it in the build
-		}
 	}
 	if server.NoWorkers { // the servers that run workers may have another architecture
 		modules = slices.DeleteFunc(modules, func(n bundle.NativePackage) bool {

@@ -7,7 +7,6 @@ import (
 	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/evidence"
 	"meshnode/store/spec"
 )
@@ -50,7 +49,7 @@ func (d *draft) scaleApp(app, old spec.App) spec.App {
 		d.PinToSharedFiles(&app, d.isNamed(app, spec.PinnedOverride))
 	}
 	isWatched := isNew && app.Placement.Total == 0 || app.IsLimited() && (old.IsObserved() || !app.SameProcess(old))
-	return app.WithObserving(isWatched && d.id.cluster.Supports(feature.FirstWorker))
+	return app.WithObserving(isWatched)
 }
 
 // hasLastingApp is false for a new project, also if its first deploy got no further than a step.

@@ -12,7 +12,6 @@ import (
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/screen"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/bundle"
 	"meshnode/store/spec"
 )
@@ -21,7 +20,7 @@ func (b *builder) needsServer() bool { return b.hasUnknownResult() || b.node.Ver
 
 // hasUnknownResult reports whether only the server's build can tell if the files change.
 func (b *builder) hasUnknownResult() bool {
-	return b.folder.OnServer || len(b.nodeRanges)+len(b.tools) > 0 || b.node.Version != "" && b.node.Kept != "" && b.node.KeptSources == ""
+	return b.folder.OnServer || len(b.tools) > 0 || b.node.Version != "" && b.node.Kept != "" && b.node.KeptSources == ""
 }
 
 // completeRelease runs the server build, if any, and points the apps at the release's own Node.js and Yarn Plug'n'Play (PnP) loaders.
@@ -74,23 +73,13 @@ func (b *builder) newBuildRequest(apps []spec.App) api.BuildRequest {
 	}
 	for _, app := range []*spec.App{&main, &owner} { // a renamed app's secrets are stored under its previous name
 		app.Name = cmp.Or(b.folder.Current[app.Name].Name, app.Name)
-		if b.id.cluster.Supports(feature.Databases) { // its shared folder may have the name of another project
-			app.Project = b.id.Project
-		}
+		app.Project = b.id.Project // its shared folder may have the name of another project
 	}
 	request := api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.BuildMemory,
-		NodeRanges: b.nodeRanges, Tools: b.tools, Outputs: b.outputs,
+		NodeJS: b.node, Tools: b.tools, Outputs: b.outputs,
 		CheckStage: b.Stage != "" && !b.AllowProductionSecrets && b.folder.OnServer && b.folder.BuildMayUseDatabase(b.command)}
-	isCurrentServer := b.serverChoosesNode || b.id.cluster.Supports(feature.NodeChoice)
-	if isCurrentServer {
-		request.NodeJS = &b.node
-	}
-	switch {
-	case owner.Name == main.Name:
-	case isCurrentServer:
+	if owner.Name != main.Name {
 		request.Owner = &owner
-	case len(owner.Process.SecretEnv) > 0:
-		b.Logf("warning: the build lacks the secret variables of %s until all servers are upgraded", owner.Name)
 	}
 	return request
 }
@@ -100,19 +89,12 @@ func (b *builder) runServerBuild(ctx context.Context, apps []spec.App) (result a
 	output := &lineSanitizer{out: b.Output}
 	request := api.SessionRequest[api.BuildRequest]{Stdio: api.Stdio{Out: output, Err: output}, Body: b.newBuildRequest(apps)}
 	result, err = api.RunSession(ctx, b.Client, api.OpBuild, request)
-	if api.IsUnknownField(err, "check_stage") {
-		request.Body.CheckStage = false // an older server cannot check; the user was already warned of shared secrets
-		result, err = api.RunSession(ctx, b.Client, api.OpBuild, request)
-	}
 	output.flush()
 	if api.CodeOf(err) == api.CodeFailed && len(b.plan.SourceIgnore) > 0 {
 		b.Logf("%s excluded these from the upload: %s", bundle.IgnoreFile,
 			strings.Join(b.plan.SourceIgnore[:min(len(b.plan.SourceIgnore), 10)], ", "))
 	}
 	switch {
-	case api.IsUnknownRoute(err):
-		return result, api.Errorf(api.CodeOutdated, "upgrade it first, or use -build-on here",
-			"the server runs an older version of meshnode, which cannot build")
 	case b.facts.ForeignModules != "" && api.ReasonOf(err) == api.ReasonNoNPM:
 		return result, fmt.Errorf("%w. To send this machine's modules anyway: -build-on here", err)
 	case err != nil && api.CodeOf(err) != api.CodeFailed && api.CodeOf(err) != api.CodeConflict && ctx.Err() == nil:

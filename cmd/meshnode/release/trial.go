@@ -40,17 +40,13 @@ func (b *builder) tryStaticSite(ctx context.Context, apps []spec.App) error {
 	}
 	var result api.TrialResult
 	var err error
-	if !b.DryRun {
+	switch {
+	case !b.DryRun:
 		result, err = api.Ask(ctx, b.Client, api.OpTryFiles, request)
-	}
-	if b.DryRun || api.IsUnknownRoute(err) {
-		if b.folder.OnServer && request.IsBuilt { // neither side can look at the output
-			if !b.DryRun {
-				b.Logf("warning: %s is not tried, because the server is older; upgrade it, or pass -build-on here", app.Name)
-			}
-			b.setBasePath(app, cmp.Or(findBasePath(old.Web), request.Base))
-			return nil
-		}
+	case b.folder.OnServer && request.IsBuilt: // there is no output to look at
+		b.setBasePath(app, cmp.Or(findBasePath(old.Web), request.Base))
+		return nil
+	default:
 		result, err = trial.TryFolder(b.folder.Root, request)
 	}
 	if err == nil {
@@ -67,7 +63,7 @@ func (d *draft) warnOfPrivateFiles(ctx context.Context, app spec.App) {
 	if d.DryRun {
 		return
 	}
-	result, _ := api.Ask(ctx, d.Client, api.OpTryFiles, d.newFilesTrial(app)) // an older server cannot tell
+	result, _ := api.Ask(ctx, d.Client, api.OpTryFiles, d.newFilesTrial(app)) // on error, there is nothing to warn of
 	faults := slices.DeleteFunc(result.Faults, func(f api.TrialFault) bool { return !f.IsPrivateFile() })
 	if len(faults) > 0 {
 		d.Logf("warning: in the public files of %s, %s", app.Name, describeFaults(faults))
@@ -96,10 +92,8 @@ func (d *draft) judgeFiles(ctx context.Context, app spec.App, faults []api.Trial
 	faults = slices.DeleteFunc(faults, func(f api.TrialFault) bool { return isRedirected(app.Web, f) })
 	old, fresh := d.folder.Current[app.Name], slices.Clone(faults)
 	if len(faults) > 0 && old.IsFileServer() {
-		live, err := api.Ask(ctx, d.Client, api.OpTryFiles, d.newFilesTrial(old)) // on error, no fault is known to be old
-		fresh = slices.DeleteFunc(fresh, func(f api.TrialFault) bool {
-			return slices.Contains(live.Faults, f) || api.IsUnknownRoute(err) && !f.IsPrivateFile()
-		})
+		live, _ := api.Ask(ctx, d.Client, api.OpTryFiles, d.newFilesTrial(old)) // on error, no fault is known to be old
+		fresh = slices.DeleteFunc(fresh, func(f api.TrialFault) bool { return slices.Contains(live.Faults, f) })
 	}
 	if len(fresh) > 0 && d.Options.Root() == "" {
 		return fmt.Errorf("%s is not deployed as a static site: %s; to serve the folder as it is: -root %s", app.Name,
@@ -198,7 +192,7 @@ func (d *draft) tryServer(ctx context.Context, apps []spec.App) error {
 		result, err = api.Ask(ctx, d.Client, api.OpTryWorker, api.WorkerTrial{Node: worker.Node, Worker: worker.Worker,
 			Release: worker.Release, Base: d.recipe.Base, Mount: findMount(app.Web)}, app.Name)
 	}
-	if err != nil && !api.IsUnknownRoute(err) {
+	if err != nil {
 		d.Logf("warning: the front page of %s was not tried: %v", app.Name, err)
 	}
 	for i, fault := range result.Faults {

@@ -10,7 +10,6 @@ import (
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/rollout"
-	"meshnode/node/api/feature"
 	"meshnode/node/bundle"
 	"meshnode/node/host/tool"
 	"meshnode/store/spec"
@@ -59,7 +58,7 @@ func (b *builder) sendFiles(ctx context.Context, up *project.Uploader) (_ bundle
 	if p.OnServer {
 		src.Ignore, err = b.planServerBuild(ctx)
 	} else {
-		src.HasOutput = b.facts.expectsOutput() && b.id.cluster.Supports(feature.BuildOutputMark)
+		src.HasOutput = b.facts.expectsOutput()
 		src.Node, src.Ignore = b.localNodeVersion(ctx), p.KeepOnlyServed(b.Shared)
 		src.CheckNative = func(found []bundle.NativePackage) error { return b.checkNativeModules(ctx, found) }
 	}

@@ -9,7 +9,6 @@ import (
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
 )
@@ -37,9 +36,7 @@ func resealSecrets(ctx context.Context, client *api.Client, opts Options, snap *
 	for batch := range slices.Chunk(texts, api.MaxBlob/spec.MaxAppBytes-1) {
 		request.Texts = batch
 		resp, err := api.Ask(ctx, client, api.OpReseal, request)
-		if api.IsUnknownRoute(err) && request.FormerKey == "" { // an older server rejects unreadable secrets later
-			return nil, nil
-		} else if err != nil {
+		if err != nil {
 			return nil, err
 		}
 		for _, t := range resp {
@@ -95,13 +92,12 @@ func checkFolders(snap Content, current api.Projects) error {
 	return nil
 }
 
-// missingSources returns the project origins that the cluster lacks or has differently; none if it cannot store them.
+// missingSources returns the project origins that the cluster lacks or has differently.
 func missingSources(snap Content, current api.Projects) map[string]spec.Source {
 	sources := maps.Clone(snap.Sources)
 	maps.DeleteFunc(sources, func(name string, source spec.Source) bool {
 		p, _ := current.Find(name)
-		return !current.Supports(feature.ProjectSources) || p.Recorded && source.Origins.Overlaps(p.Source.Origins) &&
-			!source.Origins.IsOtherRepository(p.Source.Origins)
+		return p.Recorded && source.Origins.Overlaps(p.Source.Origins) && !source.Origins.IsOtherRepository(p.Source.Origins)
 	})
 	return sources
 }

@@ -3,6 +3,7 @@ package restore
 import (
 	"archive/tar"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -107,17 +108,14 @@ func SendShared(ctx context.Context, client *api.Client, node string, paths []ba
 		_ = writer.CloseWithError(err) // never fails
 		copied <- err
 	}()
-	var resp []byte
+	var result backup.Result
 	err := client.Transfer(ctx, api.OpRestoreShared, api.Transfer{Params: []string{node}, Send: reader,
-		Read: func(body io.Reader) (err error) { resp, err = io.ReadAll(body); return err }})
+		Read: func(body io.Reader) error { return json.NewDecoder(body).Decode(&result) }})
 	reader.Close()
 	if copyErr := <-copied; err == nil || errors.Is(copyErr, backup.ErrDamaged) {
 		err = copyErr
 	}
-	if err != nil {
-		return backup.Result{}, err
-	}
-	return backup.DecodeResult(resp, paths), nil
+	return result, err
 }
 
 func copySharedFolders(snap *Snapshot, node string, projects []string, w *backup.Writer) error {

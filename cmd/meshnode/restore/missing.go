@@ -32,9 +32,6 @@ func (r *Plan) forgetRestored(ctx context.Context, client *api.Client) error {
 		return nil
 	}
 	projects, err := api.Ask(ctx, client, api.OpProjects, api.None{})
-	if api.IsUnknownRoute(err) {
-		return nil
-	}
 	for _, lost := range projects.Missing {
 		back := selectCovered(lost, slices.DeleteFunc(slices.Clone(r.restored), func(p SharedPath) bool { return p.Node != lost.Node }))
 		if err == nil && len(back.Paths) > 0 {

@@ -150,7 +150,7 @@ func NewPlan(ctx context.Context, client *api.Client, from *Snapshot, o Options)
 		return nil, err
 	}
 	projects, err := api.Ask(ctx, client, api.OpProjects, api.None{})
-	if err == nil || api.IsUnknownRoute(err) {
+	if err == nil {
 		servers, err = matchServers(have, from, status.Members)
 	}
 	if err = cmp.Or(err, checkFolders(from.Content, projects)); err != nil {
@@ -275,10 +275,6 @@ func (r *Plan) sendApp(ctx context.Context, client *api.Client, name string) (ap
 	}
 	request := api.StartRequest{App: want, Replace: old.Name != "", Restored: r.servers.restoredState(r.saved[name])}
 	changed, err := planning.Put(ctx, client, old, request)
-	if api.IsUnknownField(err, "restored") {
-		request.Restored = nil
-		changed, err = planning.Put(ctx, client, old, request)
-	}
 	if e, ok := errors.AsType[*api.Error](err); ok {
 		err = api.Errorf(e.Code, e.Remedy, "%s: %s", name, e.Message)
 	}

@@ -75,13 +75,15 @@ func (r *Runner) Apply(ctx context.Context, p planning.Plan) {
 	for _, c := range p.Changes {
 		r.before[c.App] = c.Before
 	}
-	if !p.NeedsDeployment(r.Detach) || !r.runDeployment(ctx, p) {
+	if p.NeedsDeployment(r.Detach) {
+		r.runDeployment(ctx, p)
+	} else {
 		r.ApplyEach(ctx, p.Names(), Operation{Send: p.SendSingleChange})
 	}
 }
 
-// runDeployment has the leader execute p. It returns false if a server is too old and the caller should send per-app requests.
-func (r *Runner) runDeployment(ctx context.Context, p planning.Plan) bool {
+// runDeployment has the leader execute p.
+func (r *Runner) runDeployment(ctx context.Context, p planning.Plan) {
 	req := p.Request()
 	req.Parallel, req.Settle = r.Parallel, r.Settle.Seconds()
 	if r.Detach {
@@ -97,15 +99,12 @@ func (r *Runner) runDeployment(ctx context.Context, p planning.Plan) bool {
 	if len(parts) > 1 && req.Project != "" {
 		r.notef("warning: too many apps for one deployment; they are split into %d deployments, which roll back separately", len(parts))
 	}
-	for i, part := range parts {
+	for _, part := range parts {
 		req.Apps = part
 		d, err := planning.SendWithRebase(ctx, r.Client, part, r.before, func() (api.Deployment, error) {
 			return api.Ask(ctx, r.Client, api.OpDeploy, req)
 		})
-		if api.IsOutdated(err) && i == 0 && p.CanApplySeparately() {
-			r.grace = 0
-			return false
-		} else if err != nil {
+		if err != nil {
 			r.failAll(ctx, spec.NamesOf(part), err)
 			break
 		}
@@ -113,7 +112,6 @@ func (r *Runner) runDeployment(ctx context.Context, p planning.Plan) bool {
 			break
 		}
 	}
-	return true
 }
 
 // ApplyEach applies op to each app in turn. It continues after a failure, so that the operator sees every error.
@@ -164,10 +162,6 @@ func (r *Runner) recordOutcome(o Outcome, err error) {
 
 // failAll records err for all the named apps, but notifies the Observer only once.
 func (r *Runner) failAll(ctx context.Context, names []string, err error) {
-	if api.IsUnknownRoute(err) {
-		err = api.Errorf(api.CodeOutdated, "upgrade it first", "the server that was asked runs an older version of meshnode, "+
-			"which cannot change several apps as one unit")
-	}
 	o, err := r.awaitChange(ctx, names[0], api.Change{}, err)
 	r.recordOutcome(o, err)
 	for _, name := range names[1:] {

@@ -49,7 +49,7 @@ func (c *Cluster) Add(ctx context.Context, opts AddOptions) (api.Status, error) 
 		}
 	}
 	for _, s := range a.members {
-		err := s.ensureAppsCanStart(ctx, a.Force)
+		err := s.checkUserChange(ctx)
 		if err != nil && s.inArgs {
 			return api.Status{}, cmp.Or(ctx.Err(), s.prefixError(err))
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"meshnode/cmd/meshnode/connect"
-	"meshnode/cmd/meshnode/setup"
 	"meshnode/node/api"
 )
 
@@ -70,35 +69,11 @@ func AwaitServing(ctx context.Context, client *api.Client, before api.Status) er
 	return awaitStatus(ctx, client, func(current api.Status) error { return checkServing(before, current) })
 }
 
-// ensureAppsCanStart repairs a member's service if that is needed, and has its node prove the result. The repair is a restart, so it
-// waits for a cluster that can bear one, unless force is set.
-func (s *server) ensureAppsCanStart(ctx context.Context, force bool) error {
-	err := s.refreshStatus(ctx)
-	if err != nil || !s.memberStatus().Isolates {
-		return err
-	}
-	unsafe := CheckSafeToRestart(s.Status)
-	if unsafe == nil || force {
-		unsafe, err = nil, runOnAgent(s, setup.RepairService, api.None{})
-	}
-	if err != nil {
-		return err
-	}
-	err = s.checkUserChange(ctx)
-	if err != nil {
-		return errors.Join(err, unsafe)
-	}
-	return nil
-}
-
 // checkUserChange has the server's node start a process as a project's user.
 func (s *server) checkUserChange(ctx context.Context) error {
 	client := s.newClient()
 	defer client.Close()
 	check, err := api.Ask(ctx, client, api.OpTryUser, api.None{})
-	if api.CodeOf(err) == api.CodeNotFound { // a node of an older version
-		return nil
-	}
 	if err != nil {
 		return connect.UnwrapDialError(err)
 	}

@@ -48,7 +48,7 @@ func (c *Cluster) PlanRemoval(ctx context.Context, name string) (*Removal, error
 		r.logins = c.filterServers(func(s *server) bool { return slices.Contains(r.logins, s) || s.findNode(members[0].Status) == r.Node })
 	}
 	// After a day, or a restart of all servers, only the list of voters knows a dead server.
-	id, _ := members[0].newClient().Identify(ctx)
+	id, _ := api.Ask(ctx, members[0].newClient(), api.OpIdentify, api.None{})
 	for _, s := range append([]*server{{savedNode: name}}, r.logins...) {
 		if r.Node == "" && id.Servers[s.savedNode] != "" {
 			r.Node, r.isUnseen = s.savedNode, true

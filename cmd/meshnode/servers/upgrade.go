@@ -33,7 +33,7 @@ func (c *Cluster) Upgrade(ctx context.Context, force bool) (api.Status, error) {
 			err = runOnAgent(s, setup.UpdateService, api.None{})
 		}
 		if err == nil {
-			err = s.ensureAppsCanStart(ctx, force)
+			err = s.checkUserChange(ctx)
 		}
 		if err != nil {
 			return api.Status{}, cmp.Or(ctx.Err(), fmt.Errorf("%w; no further server was upgraded", s.prefixError(err)))

@@ -22,24 +22,24 @@ type Call[In, Out any] string
 
 // The agent's calls. newHandlers maps them to their implementations.
 const (
-	Inspect        Call[api.None, Facts]            = "inspect"
-	CheckPorts     Call[[]string, []string]         = "check ports"
-	FindSources    Call[[]netip.Addr, []netip.Addr] = "find sources"
-	Listen         Call[Target, api.None]           = "listen"
-	Probe          Call[[]Target, []ProbeResult]    = "probe"
-	Diagnose       Call[Variables, []api.Check]     = "diagnose"
-	PlanRules      Call[Access, Rules]              = "plan rules"
-	OpenFirewall   Call[Access, api.None]           = "open firewall"
-	InstallNodeJS  Call[api.None, api.None]         = "add Node.js"
-	StartService   Call[Variables, api.None]        = "start service"
-	GrantSocket    Call[int, bool]                  = "grant socket"
-	Upgrade        Call[api.None, api.None]         = "upgrade"
-	UpdateService  Call[api.None, api.None]         = "update service"
-	RepairService  Call[api.None, api.None]         = "repair service"
-	Remove         Call[api.None, api.None]         = "remove"
-	ForgetCluster  Call[api.None, api.None]         = "forget cluster"
-	SetUpDatabase  Call[Instance, api.None]         = "set up database"
-	InspectReplica Call[api.None, ReplicaFacts]     = "inspect replica"
+	Inspect       Call[api.None, Facts]            = "inspect"
+	CheckPorts    Call[[]string, []string]         = "check ports"
+	FindSources   Call[[]netip.Addr, []netip.Addr] = "find sources"
+	Listen        Call[Target, api.None]           = "listen"
+	Probe         Call[[]Target, []ProbeResult]    = "probe"
+	Diagnose      Call[Variables, []api.Check]     = "diagnose"
+	PlanRules     Call[Access, Rules]              = "plan rules"
+	OpenFirewall  Call[Access, api.None]           = "open firewall"
+	InstallNodeJS Call[api.None, api.None]         = "add Node.js"
+	StartService  Call[Variables, api.None]        = "start service"
+	GrantSocket   Call[int, bool]                  = "grant socket"
+	Upgrade       Call[api.None, api.None]         = "upgrade"
+	UpdateService Call[api.None, api.None]         = "update service"
+
+	Remove         Call[api.None, api.None]     = "remove"
+	ForgetCluster  Call[api.None, api.None]     = "forget cluster"
+	SetUpDatabase  Call[Instance, api.None]     = "set up database"
+	InspectReplica Call[api.None, ReplicaFacts] = "inspect replica"
 	// DialNode connects the call's stream to the node's socket.
 	DialNode Call[api.None, api.None] = "dial node"
 )
@@ -119,7 +119,6 @@ func (m Machine) newHandlers() handlers {
 	StartService.registerHandler(h, withLock(m, m.startService))
 	Upgrade.registerHandler(h, withLock(m, m.upgradeNode))
 	UpdateService.registerHandler(h, withLock(m, m.updateService))
-	RepairService.registerHandler(h, withLock(m, m.repairService))
 	ForgetCluster.registerHandler(h, withLock(m, m.forgetCluster))
 	Remove.registerHandler(h, withLock(m, m.removeFromCluster))
 	m.registerReplicaSteps(h)

@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"meshnode/cmd/meshnode/systemd"
 	"meshnode/node/api"
 	"meshnode/node/config"
 	"meshnode/node/host/stat"
@@ -148,39 +147,11 @@ func (m Machine) upgradeNode(ctx context.Context, _ api.None) error {
 
 // updateService never restarts the service, which would stop the server's workers.
 func (m Machine) updateService(ctx context.Context, _ api.None) error {
-	needsRestart, err := m.Service.Update()
+	err := m.Service.Update()
 	if err != nil {
 		return err
-	}
-	if needsRestart && m.fetchStatus(ctx).Node != "" {
-		m.Report(systemd.RestartNote)
 	}
 	return errors.Join(m.maskStockUnits(ctx), m.runCommands(ctx, []string{"systemctl", "daemon-reload"}))
-}
-
-// repairService restarts a node that cannot change to its projects' users, if the updated unit gives it that right. Such a node has no
-// workers to lose. A server without that fault keeps its files, because its node may be of another version.
-func (m Machine) repairService(ctx context.Context, _ api.None) error {
-	if !systemd.LacksUserChange(m.DataDir) || !strings.Contains(m.readProperty(ctx, "CapabilityBoundingSet"), "cap_setuid") {
-		return nil
-	}
-	_, err := m.Service.Update()
-	if err != nil {
-		return err
-	}
-	err = m.runCommands(ctx, []string{"systemctl", "daemon-reload"})
-	if err != nil || m.readProperty(ctx, "User") != "" { // the operator has named the user in another file
-		return err
-	}
-	m.Report("restarting the service, because its unit did not let the node start apps")
-	err = m.runCommands(ctx, systemctlArgs("restart", "--no-block"))
-	if err != nil {
-		return err
-	}
-	if !m.awaitStatus(ctx, func(status api.Status) bool { return status.Quorum && !systemd.LacksUserChange(m.DataDir) }) {
-		return errors.New("the service is restarted, and its node is not ready yet; run there: meshnode doctor")
-	}
-	return nil
 }
 
 func hasStayedUp(status api.Status) bool {

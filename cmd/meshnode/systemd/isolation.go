@@ -16,7 +16,11 @@ CapabilityBoundingSet=CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW
 # Starting, watching, limiting and stopping the processes of other users.
 CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_SYS_PTRACE CAP_SYS_NICE CAP_SYS_RESOURCE CAP_KILL
 # Their files, and useradd.
-` + fileCapabilities + ebpfCapabilities + `# Not "full", because useradd writes to /etc.
+CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_LEASE CAP_AUDIT_WRITE
+# The eBPF program that gives connections straight to workers.
+# The kernel's verifier refuses it without CAP_PERFMON.
+CapabilityBoundingSet=CAP_BPF CAP_PERFMON
+# Not "full", because useradd writes to /etc.
 ProtectSystem=yes
 # A project sees only its own processes, and cannot ask systemd for the others.
 ProtectProc=invisible
@@ -34,11 +38,4 @@ User=
 Group=
 Environment=HOME=/root
 Environment=SHELL=/bin/bash
-`
-
-const fileCapabilities = "CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_LEASE CAP_AUDIT_WRITE\n"
-
-const ebpfCapabilities = `# The eBPF program that gives connections straight to workers.
-# The kernel's verifier refuses it without CAP_PERFMON.
-CapabilityBoundingSet=CAP_BPF CAP_PERFMON
 `

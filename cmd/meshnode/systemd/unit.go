@@ -72,7 +72,7 @@ func (u Unit) Text() string {
 	line("# Two descriptors for each connection that crosses this server; the default of 1024 is soon used up.")
 	line("LimitNOFILE=1048576")
 	if u.User != "root" {
-		line(portsComment, addressComment)
+		line("# Ports below 1024 without root. The other two are for floating addresses; workers do not inherit them.")
 		line("AmbientCapabilities=CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW")
 		b.WriteString(confined)
 	}
@@ -81,11 +81,6 @@ func (u Unit) Text() string {
 	line("WantedBy=multi-user.target")
 	return b.String()
 }
-
-const (
-	portsComment   = "# Ports below 1024 without root."
-	addressComment = " The other two are for floating addresses; workers do not inherit them."
-)
 
 func requireMounts(dir string) string {
 	return "# On a disk that is not mounted yet, the node would start empty.\nRequiresMountsFor=" + unitWord(dir) + "\n"

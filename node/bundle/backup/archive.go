@@ -44,7 +44,7 @@ type Summary struct {
 	Current bool     `json:"current"`           // a majority agreed on the configuration
 	Notes   []string `json:"notes,omitempty"`   // warnings
 	Missing []string `json:"missing,omitempty"` // requested items that could not be saved
-	// Sources are the folders that projects were deployed from. They are kept out of the configuration so older versions can read it.
+	// Sources are the folders that projects were deployed from.
 	Sources map[string]spec.Source `json:"sources,omitempty"`
 	// Data records which servers held app-written files, whether or not the snapshot includes the files.
 	Data spec.DataMap `json:"data,omitempty"`
@@ -104,7 +104,7 @@ func (w *Writer) AddBytes(name string, body []byte) error {
 		bytes.NewReader(body))
 }
 
-// DeclarePaths lists the shared paths that follow. It writes them as an early summary entry, which older servers ignore.
+// DeclarePaths lists the shared paths that follow. It writes them as an early summary entry.
 func (w *Writer) DeclarePaths(paths []Path) error {
 	w.Summary.Paths = append([]Path{}, paths...)
 	text, err := json.Marshal(w.Summary)

@@ -38,9 +38,9 @@ func Extract(src io.Reader, to Destination) (Result, error) {
 	if err := readArchive(src, &e.summary, e.extractEntry); err != nil {
 		return Result{}, err
 	}
-	result := Result{Paths: []Path{}, pathsDeclared: e.pathsDeclared}
+	result := Result{Paths: []Path{}}
 	for _, t := range e.targets {
-		if t.commitStaged(); !e.pathsDeclared || t.declared {
+		if t.commitStaged(); t.declared {
 			result.Paths = append(result.Paths, t.Path)
 		}
 	}
@@ -49,13 +49,12 @@ func Extract(src io.Reader, to Destination) (Result, error) {
 
 type extractor struct {
 	Destination
-	root          *rights.Folder
-	owners        ownerCache
-	summary       Summary
-	pathsDeclared bool      // false for older senders, which list no paths
-	declared      []Path    // the shared paths listed by the sender
-	targets       []*target // one per path being restored
-	createdDirs   []string  // parent folders created for the targets
+	root        *rights.Folder
+	owners      ownerCache
+	summary     Summary
+	declared    []Path    // the shared paths listed by the sender
+	targets     []*target // one per path being restored
+	createdDirs []string  // parent folders created for the targets
 }
 
 func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
@@ -64,7 +63,7 @@ func (e *extractor) extractEntry(h *tar.Header, body io.Reader) error {
 		return fmt.Errorf("%s is not a shared file", h.Name)
 	}
 	if e.summary.Paths != nil {
-		e.declared, e.pathsDeclared = e.summary.Paths, true
+		e.declared = e.summary.Paths
 	}
 	if err := e.owners.setLocalIDs(project, h); err != nil {
 		return err

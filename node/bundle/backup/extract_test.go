@@ -78,17 +78,6 @@ func TestPathWithOnlyDeployedFilesIsNotSaved(t *testing.T) {
 	}
 }
 
-func TestOlderCommandGetsTheProjectsThatStay(t *testing.T) {
-	result, err := Extract(bytes.NewReader(snapshotOf(t, makeDir(t, "app.db", "old"))),
-		Destination{Dir: makeDir(t, "shop/app.db", "newer"), SeededFor: noSeeds})
-	var response bytes.Buffer
-	must(t, err, result.Encode(&response))
-	if got := DecodeResult(response.Bytes(), []Path{{Project: "shop", Name: "app.db"}}); response.String() != "shop" ||
-		got.Paths[0].State != Kept {
-		t.Errorf("the answer %q is read as %v", &response, got)
-	}
-}
-
 func TestFilesJoinOthersUnlessANameIsTaken(t *testing.T) {
 	for present, want := range map[string]string{"new": Restored, "old": Kept} {
 		var file bytes.Buffer

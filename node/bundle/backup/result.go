@@ -2,8 +2,6 @@ package backup
 
 import (
 	"archive/tar"
-	"encoding/json"
-	"io"
 	"slices"
 	"strings"
 
@@ -30,7 +28,7 @@ type Path struct {
 	IsFound bool `json:"-"`
 }
 
-// foundComment marks the entry at which undeclared data begins. tar and older versions ignore a comment.
+// foundComment marks the entry at which undeclared data begins. tar ignores a comment.
 const foundComment = "data found by meshnode"
 
 // BeginsFoundData reports whether an entry is a path that a server has found data at, although no app declares it.
@@ -44,35 +42,5 @@ func (p Path) Contains(rel string) bool {
 
 // Result is the outcome of restoring a snapshot's shared folders on one server.
 type Result struct {
-	Paths         []Path `json:"paths"`
-	pathsDeclared bool   // the request listed its paths, as only clients that expect JSON do
-}
-
-// Encode writes the response to a restore request. Older clients get the projects that were not restored, one per line.
-func (r Result) Encode(w io.Writer) error {
-	if r.pathsDeclared {
-		return json.NewEncoder(w).Encode(r)
-	}
-	var kept []string
-	for _, p := range r.Paths {
-		if (p.State == Kept || p.State == Failed) && !slices.Contains(kept, p.Project) {
-			kept = append(kept, p.Project)
-		}
-	}
-	_, err := io.WriteString(w, strings.Join(kept, "\n"))
-	return err
-}
-
-// DecodeResult parses the response to a restore of the requested paths. It also accepts the format of older servers.
-func DecodeResult(response []byte, requested []Path) (r Result) {
-	if json.Unmarshal(response, &r) == nil && r.Paths != nil {
-		return r
-	}
-	for _, p := range requested {
-		if p.State = Restored; slices.Contains(strings.Fields(string(response)), p.Project) {
-			p.State = Kept
-		}
-		r.Paths = append(r.Paths, p)
-	}
-	return r
+	Paths []Path `json:"paths"`
 }

@@ -11,8 +11,6 @@ import (
 	"meshnode/store/spec"
 )
 
-const deploymentsFormat = 9
-
 func deployed(t *testing.T, versions ...int) *simCluster {
 	t.Helper()
 	c := newSimCluster(t, 1)
@@ -174,7 +172,7 @@ func TestCanaryIsNeverIgnored(t *testing.T) {
 	}
 }
 
-// Apps without a project record, which an older CLI deploys one by one, still roll back together.
+// Apps without a project record, as early versions have stored them, still roll back together.
 func TestAppsWithoutARecordAreAProject(t *testing.T) {
 	c := deployed(t)
 	for version := 1; version <= 2; version++ {
@@ -233,7 +231,7 @@ func TestOperatorsDuringADeployment(t *testing.T) {
 	}
 	before := c.state()
 	if snapshot := before.WithoutDeployments(); snapshot.Apps.Get("web").Release != 1 ||
-		fsm.MinVersion(snapshot.Apps.Get("migrate")) >= deploymentsFormat {
+		snapshot.Apps.Get("migrate").Project != "" || !snapshot.Apps.Get("migrate").Step.IsZero() {
 		t.Errorf("a snapshot has %+v", snapshot.Apps)
 	}
 	if err := c.apply(fsm.Command{Delete: &fsm.Delete{Name: "bot"}}); err != nil {
@@ -261,7 +259,7 @@ func TestOpenDeploymentSurvivesASnapshotAndANewKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if restored, err := fsm.DecodeState(raw); err != nil || restored.Hash() != c.state().Hash() || int(raw[1]) != deploymentsFormat {
+	if restored, err := fsm.DecodeState(raw); err != nil || restored.Hash() != c.state().Hash() {
 		t.Fatalf("version %d: %v", raw[1], err)
 	}
 	c.expect(c.finish(id, func() { c.round(0) }), spec.Done, allAt(1))

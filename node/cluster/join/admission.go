@@ -138,7 +138,7 @@ func (d *AdmissionDesk) admitByCode(ctx context.Context, _ api.Request, in api.A
 		switch c := api.CodeOf(resp.Err); {
 		case resp.Err == nil:
 			return resp.Value, nil
-		case c == api.CodeNotFound: // also returned by older versions, which lack the route and have no waiting servers
+		case c == api.CodeNotFound: // no server waits there
 		case c == "":
 			unreachable = append(unreachable, resp.Node)
 		default:

@@ -15,6 +15,7 @@ import (
 
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/config"
@@ -219,7 +220,7 @@ func TestFalseName(t *testing.T) {
 		{Node: "peer", ID: "other-1"}: api.CodeInvalid,
 		{Node: "seed", ID: j.ID}:      api.CodeInvalid,
 	} {
-		from.Protocol = protocol
+		from.Protocol, from.Level = protocol, feature.Current
 		if _, err := api.Ask(t.Context(), c, api.OpHello, from); api.CodeOf(err) != want {
 			t.Errorf("%+v: %v", from, err)
 		}

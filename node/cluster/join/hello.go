@@ -16,7 +16,7 @@ func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello)
 	if err := j.verifyCaller(ctx, from); err != nil {
 		return self, err
 	}
-	if err := checkProtocol(self, from); err != nil {
+	if err := checkVersions(self, from); err != nil {
 		j.log.Warn("refused a server of another version", "peer", from.Node, "addr", from.Addr, "version", from.Version, "reason", err)
 		return self, err
 	}
@@ -49,15 +49,6 @@ func (j *Joiner) handleHello(ctx context.Context, _ api.Request, from api.Hello)
 			}
 		}
 	}
-	// Temporary (short-lived, non-voting) servers must not share a cluster with older versions, which would give them a vote.
-	if mesh.IsTemporary(from.ID) && self.Unseen {
-		if err := j.checkTemporarySupport(ctx); err != nil {
-			return self, err
-		}
-	}
-	if !from.Supports(feature.TemporaryServers) && from.Cluster == "" && j.Cluster.HasTemporary() {
-		return self, olderServerError(from.Node)
-	}
 	if yields(self, from) {
 		j.opts.Shutdown(&YieldError{Cluster: from.Cluster, Addr: from.Addr})
 		return self, nil
@@ -74,7 +65,12 @@ func (j *Joiner) isLiveMember(from api.Hello) bool {
 	return ok && m.ID == from.ID && m.Addr == from.Addr && m.Status.Up()
 }
 
-func checkProtocol(a, b api.Hello) error {
+func checkVersions(a, b api.Hello) error {
+	for _, h := range []api.Hello{a, b} {
+		if h.Level < feature.Oldest {
+			return api.TooOldError(h.Node)
+		}
+	}
 	if a.Protocol == b.Protocol {
 		return nil
 	}

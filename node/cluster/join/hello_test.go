@@ -10,6 +10,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/config"
@@ -38,13 +39,13 @@ func TestGivenUpServersAreTold(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := j.handleHello(t.Context(), api.Request{},
-			api.Hello{Node: "h1", ID: "h1-1", Addr: "h1:7946", Cluster: clustertest.ClusterID, Protocol: protocol})
+			api.Hello{Node: "h1", ID: "h1-1", Addr: "h1:7946", Cluster: clustertest.ClusterID, Protocol: protocol, Level: feature.Current})
 		if api.CodeOf(err) != api.CodeGivenUp ||
 			err.Error() != "this server (h1-1) was removed from the cluster; stop it, empty its data folder and start it again" {
 			t.Errorf("hello of a server that was given up: %v", err)
 		}
 		if h, err := j.handleHello(t.Context(), api.Request{},
-			api.Hello{Node: "h1", ID: "h1-new", Addr: "h1:7946", Protocol: protocol}); err != nil || h.Fresh {
+			api.Hello{Node: "h1", ID: "h1-new", Addr: "h1:7946", Protocol: protocol, Level: feature.Current}); err != nil || h.Fresh {
 			t.Errorf("hello of the new server in its place: %+v, %v", h, err)
 		}
 	})
@@ -64,7 +65,7 @@ func TestGreetedIsTold(t *testing.T) {
 			{Node: "h3", ID: "h3-3", Addr: "new:7946", Cluster: clustertest.ClusterID}: true,
 			{Node: "h4", ID: "h4-4", Addr: "h4:7946"}:                                  true,
 		} {
-			from.Protocol = protocol
+			from.Protocol, from.Level = protocol, feature.Current
 			h, err := j.handleHello(t.Context(), api.Request{}, from)
 			if err != nil || h.Unseen != unseen {
 				t.Errorf("%+v: %+v, %v", from, h, err)

@@ -13,6 +13,7 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/node/cluster/clustertest"
 	"meshnode/node/config"
 	"meshnode/store/fsm"
@@ -68,10 +69,6 @@ func TestRotationResealsAndRevokes(t *testing.T) {
 func TestRotationNeedsAllServers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newKeyedJoiner(t)
-		j.Cluster.SetMembers(map[string]mesh.Member{"h3": {Name: "h3", Version: "old", Status: mesh.Failed}})
-		if _, err := j.rotateKey(t.Context(), api.Request{}, api.RotateRequest{Force: true}); api.CodeOf(err) != api.CodeConflict {
-			t.Errorf("with an older server: got %v, want a conflict", err)
-		}
 		j.Cluster.SetMembers(nil)
 		j.ID = "h9-9" // the store's only server becomes a peer that is down
 		if _, err := j.rotateKey(t.Context(), api.Request{}, api.RotateRequest{}); api.CodeOf(err) != api.CodeConflict {
@@ -116,16 +113,17 @@ func TestGreetingsThatAreRefused(t *testing.T) {
 		j.Cluster.SetMembers(map[string]mesh.Member{"h1": {Name: "h1", ID: "h1-1", Addr: "a", Status: mesh.Alive},
 			"t":    {Name: "t", ID: "t-tmp00000001", Addr: "a", Status: mesh.Alive},
 			"dead": {Name: "dead", ID: "dead-1", Addr: "a", Status: mesh.Failed}})
+		const level = feature.Oldest
 		for from, want := range map[api.Hello]string{
-			{Node: "h1", ID: "h1-2", Addr: "b", KnowsTemporary: true}:         api.CodeConflict,
-			{Node: "h1", ID: "h1-2", Addr: "a", KnowsTemporary: true}:         "",
-			{Node: "dead", ID: "dead-2", Addr: "b", KnowsTemporary: true}:     "",
-			{Node: "h2", ID: "h2-3", Addr: "b", KnowsTemporary: true}:         api.CodeConflict,
-			{Node: "h2", ID: "h2-2", Addr: "b", KnowsTemporary: true}:         api.CodeExpelled,
-			{Node: "t", ID: "t-tmp00000002", Addr: "b", KnowsTemporary: true}: api.CodeUnavailable,
-			{Node: "u", ID: "u-tmp00000002", Addr: "b", KnowsTemporary: true}: api.CodeUnavailable, // the members run an older version
-			{Node: "older", ID: "older-1", Addr: "b"}:                         api.CodeUnavailable,
-			{Node: "newer", ID: "newer-1", Addr: "b", Protocol: 1}:            api.CodeInvalid,
+			{Node: "h1", ID: "h1-2", Addr: "b", Level: level}:                    api.CodeConflict,
+			{Node: "h1", ID: "h1-2", Addr: "a", Level: level}:                    "",
+			{Node: "dead", ID: "dead-2", Addr: "b", Level: level}:                "",
+			{Node: "h2", ID: "h2-3", Addr: "b", Level: level}:                    api.CodeConflict,
+			{Node: "h2", ID: "h2-2", Addr: "b", Level: level}:                    api.CodeExpelled,
+			{Node: "t", ID: "t-tmp00000002", Addr: "b", Level: level}:            api.CodeUnavailable,
+			{Node: "u", ID: "u-tmp00000002", Addr: "b", Level: level}:            "",
+			{Node: "older", ID: "older-1", Addr: "b", Level: level - 1}:          api.CodeOutdated,
+			{Node: "newer", ID: "newer-1", Addr: "b", Level: level, Protocol: 1}: api.CodeInvalid,
 		} {
 			from.Protocol += protocol
 			if _, err := j.handleHello(t.Context(), api.Request{}, from); api.CodeOf(err) != want {

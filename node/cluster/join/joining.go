@@ -31,7 +31,7 @@ const (
 // hello is how this server describes itself to a peer.
 func (j *Joiner) hello() api.Hello {
 	h := api.Hello{Node: j.Cluster.Node, ID: j.ID, Addr: j.Addr, Version: j.opts.Version, Protocol: protocol, Members: 1,
-		Level: feature.Current, KnowsTemporary: true}
+		Level: feature.Current}
 	if j.Cluster.Store == nil {
 		return h
 	}
@@ -238,15 +238,14 @@ func (j *Joiner) joinBy(ctx context.Context, addr string) (member bool, err erro
 		return true, nil
 	}
 	mine := j.hello()
+	if err := checkVersions(h, mine); err != nil {
+		return false, err
+	}
 	switch {
 	case j.Cluster.IsGivenUp(h.ID):
 		return false, fmt.Errorf("%s (%s) was given up, and is about to end", h.Node, h.ID)
-	case h.Protocol != mine.Protocol:
-		return false, checkProtocol(h, mine)
 	case h.Cluster == "":
 		return false, errWaits
-	case j.Cluster.IsTemporary() && !h.Supports(feature.TemporaryServers):
-		return false, olderServerError(h.Node)
 	case (mine.Cluster == "" || mine.Cluster == h.Cluster) && !j.recordHello(h, via, true):
 		return false, errAddressUnstable
 	case mine.Cluster == h.Cluster && j.isMember(h) && !h.Unseen:
@@ -271,7 +270,7 @@ func otherCluster(mine, theirs api.Hello) error {
 // final reports whether trying again cannot help a server that is new.
 func final(err error) bool {
 	return errors.Is(err, mux.ErrWrongKey) || errors.Is(err, mux.ErrPeerInsecure) || errors.Is(err, mux.ErrPeerSecure) ||
-		api.CodeOf(err) == api.CodeConflict || api.CodeOf(err) == api.CodeInvalid
+		api.CodeOf(err) == api.CodeConflict || api.CodeOf(err) == api.CodeInvalid || api.CodeOf(err) == api.CodeOutdated
 }
 
 // Explain adds the remedy to errors of the peer port.

@@ -1,6 +1,7 @@
 package join
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"meshnode/mesh/meshtest"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 )
 
 func TestReminderRepeatsAfterAWhile(t *testing.T) {
@@ -172,12 +174,14 @@ func testHelloResponses(t *testing.T) {
 		{api.Hello{ID: "h1-1", Cluster: "c1", Protocol: protocol + 1}, "of the peer protocol"},
 		{api.Hello{ID: "h1-1", Cluster: "c1", Protocol: protocol, Unseen: true}, "member false"},
 		{api.Hello{ID: "h1-2", Cluster: "c1", Protocol: protocol}, "member false"},
+		{api.Hello{ID: "h1-1", Cluster: "c1", Protocol: protocol, Level: feature.Oldest - 1}, "upgrade all servers to 837473bd"},
 		{api.Hello{ID: "h1-1", Protocol: protocol}, errWaits.Error()},
 		{api.Hello{ID: "h1-1", Cluster: "c2", Protocol: protocol, Fresh: true}, "about to give it up"},
 		{api.Hello{ID: "h1-1", Cluster: "c2", Protocol: protocol, Configured: true}, "giving up the empty cluster for c2"},
 	} {
 		var ended error
 		j.opts.Shutdown, tt.hello.Node = func(why error) { ended = why }, "h1"
+		tt.hello.Level = cmp.Or(tt.hello.Level, feature.Current)
 		responses <- tt.hello
 		member, err := j.joinBy(t.Context(), j.Join[0])
 		if got := fmt.Sprint("member ", member, " ", err, " ", ended); !strings.Contains(got, tt.want) {

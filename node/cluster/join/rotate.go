@@ -12,7 +12,6 @@ import (
 	"meshnode/mesh"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/store"
 	"meshnode/store/fsm"
@@ -72,9 +71,6 @@ func (j *Joiner) leadRotation(ctx context.Context, _ api.Request, in api.RotateR
 		return api.Rotation{}, api.Errorf(api.CodeConflict, "wait for its end", "the cluster key is being replaced already")
 	}
 	defer j.rotateMu.Unlock()
-	if err := j.Cluster.Require(ctx, feature.KeyRotation, api.CodeConflict, "take part in this rotation"); err != nil {
-		return api.Rotation{}, err
-	}
 	r := &keyRotation{joiner: j}
 	if err := r.findParticipants(in.Force); err != nil {
 		return api.Rotation{}, err

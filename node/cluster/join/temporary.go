@@ -1,7 +1,6 @@
 package join
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"os"
@@ -9,8 +8,6 @@ import (
 	"slices"
 
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/config"
 	"meshnode/store"
 )
@@ -35,18 +32,4 @@ func CheckTemporary(s config.Settings) error {
 		return errors.New("-temporary: such a server cannot found a cluster; give -join the address of a permanent server")
 	}
 	return nil
-}
-
-// checkTemporarySupport fails if a member runs an older version that, as leader, would make a temporary server a voter.
-func (j *Joiner) checkTemporarySupport(ctx context.Context) error {
-	node, err := j.Cluster.FindOutdated(ctx, feature.TemporaryServers)
-	if node == "" {
-		return err
-	}
-	return olderServerError(node)
-}
-
-func olderServerError(node string) error {
-	return api.Errorf(api.CodeUnavailable, "", "%s runs an older version of meshnode, which would give a temporary server a vote; "+
-		"upgrade it, or remove it", node)
 }

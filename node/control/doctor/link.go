@@ -58,7 +58,7 @@ func (p prober) checkObservedAddr(ctx context.Context, name, addr string, observ
 
 // explainNAT replaces the failed inbound TCP and UDP checks if the peer sees this server at a translated, unadvertised address.
 func (p prober) explainNAT(checks []api.Check, peer string, local net.Addr, from string) []api.Check {
-	seen, err := netip.ParseAddrPort(from) // older versions leave from empty
+	seen, err := netip.ParseAddrPort(from)
 	hasSeenIP := func(addr string) bool {
 		parsed, _ := netip.ParseAddrPort(addr)
 		return parsed.Addr().Unmap() == seen.Addr().Unmap()

@@ -34,7 +34,7 @@ func (p prober) checkMTU(ctx context.Context, name, addr string) []api.Check {
 	}
 	smallCtx, cancel := context.WithTimeout(ctx, smallEchoTimeout)
 	defer cancel()
-	if err := p.sendEcho(smallCtx, addr, 0); err != nil && api.CodeOf(err) != api.CodeNotFound { // older versions respond "not found"
+	if err := p.sendEcho(smallCtx, addr, 0); err != nil {
 		return nil
 	}
 	host, _, _ := net.SplitHostPort(addr)

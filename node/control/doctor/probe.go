@@ -20,9 +20,9 @@ import (
 const (
 	dnsTimeout      = time.Second
 	dialTimeout     = 2 * time.Second
-	responseTimeout = 5 * time.Second        // includes the peer's dial back
-	udpTimeout      = time.Second            // wait for UDP probes after receiving a request
-	udpInterval     = 50 * time.Millisecond  // also delays the first probe, so an older peer can reject the request first
+	responseTimeout = 5 * time.Second // includes the peer's dial back
+	udpTimeout      = time.Second     // wait for UDP probes after receiving a request
+	udpInterval     = 50 * time.Millisecond
 	minUDPProbes    = 8                      // enough to tolerate occasional packet loss
 	udpGracePeriod  = 300 * time.Millisecond // wait for UDP probes after the peer's response
 )
@@ -76,10 +76,7 @@ func (p prober) probePeer(ctx context.Context, name, addr string) probeResult {
 	// The Knock request asks the peer to dial p.addr, to expect probes with sendID, and to send probes with recvID.
 	resp, err := api.Ask(ctx, client, api.OpProbe, api.Knock{Addr: p.addr, Sent: sendID, Back: recvID})
 	stop()
-	switch {
-	case api.CodeOf(err) == api.CodeNotFound:
-		return probeResult{checks: []api.Check{tcpCheck, p.describeOutdatedPeer(ctx, client, peer.Name)}}
-	case err != nil:
+	if err != nil {
 		return probeResult{checks: []api.Check{tcpCheck, failed("answer", peer.Name,
 			fmt.Sprintf("%s accepts connections from %s but does not respond: %v", formatPeer(peer.Name, addr), p.self.Name, err),
 			"it may be overloaded or hung; run there: meshnode status")}}
@@ -95,18 +92,6 @@ func (p prober) probePeer(ctx context.Context, name, addr string) probeResult {
 	}
 	out.checks = p.explainNAT(out.checks, peer.Name, conn.LocalAddr(), resp.From)
 	return out
-}
-
-func (p prober) describeOutdatedPeer(ctx context.Context, client *api.Client, name string) api.Check {
-	version := "an older version"
-	if status, err := api.Ask(ctx, client, api.OpLocalStatus, api.Scope{}); err == nil && status.Member.Version != "" {
-		version = "release " + status.Member.Version
-	}
-	c := inconclusive("release", name,
-		fmt.Sprintf("%s runs %s, which does not support doctor's checks: UDP between it and %s, "+
-			"the return path and the server itself were not checked", name, version, p.self.Name))
-	c.Remedy = "upgrade it, or type meshnode status there"
-	return c
 }
 
 func (p prober) dialPeer(ctx context.Context, name, addr string) (net.Conn, api.Check) {

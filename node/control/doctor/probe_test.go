@@ -63,10 +63,7 @@ func newKey(t *testing.T) mux.Key {
 
 func TestKnock(t *testing.T) {
 	key := newKey(t)
-	a, older, same, deaf := open(t, "a", key), open(t, "b", key), open(t, "c", key), open(t, "d", key)
-	serve(t, older, api.OpLocalStatus.Handle(func(context.Context, api.Request, api.Scope) (api.LocalStatus, error) {
-		return api.LocalStatus{Member: api.MemberStatus{Version: "v1.0.0"}}, nil
-	}))
+	a, same, deaf := open(t, "a", key), open(t, "c", key), open(t, "d", key)
 	serve(t, same, api.OpProbe.Handle(func(_ context.Context, _ api.Request, k api.Knock) (api.Knocked, error) {
 		return api.Knocked{}, same.udp.Send(k.Addr, k.Back)
 	}))
@@ -76,7 +73,6 @@ func TestKnock(t *testing.T) {
 		known, addr, state, what, remedy string
 	}{
 		"well":         {"c", same.addr, api.CheckWell, "UDP from c arrives at a", ""},
-		"older":        {"b", older.addr, api.CheckUnknown, "b runs release v1.0.0, which does not support", "upgrade it"},
 		"no datagrams": {"d", deaf.addr, api.CheckFinding, "UDP from d (" + deaf.addr + ") does not arrive at a", "over UDP"},
 		"another key":  {"e", other.addr, api.CheckFinding, "a and e (" + other.addr + ") have different cluster keys", "MESHNODE_KEY"},
 		"another one":  {"f", same.addr, api.CheckFinding, "at " + same.addr + " is c, not f", "-advertise"},

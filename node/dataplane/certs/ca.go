@@ -64,7 +64,7 @@ func (t *Terminator) MaskSetting(ctx context.Context, key, value string) (string
 	if i < 0 || value[i+1:] == spec.Masked {
 		return value, nil
 	}
-	if err := t.vault.checkWritable(ctx); err != nil {
+	if err := t.vault.checkWritable(); err != nil {
 		return "", err
 	}
 	if _, err := t.vault.putSecret(ctx, eabSecret, value[i+1:], fsm.Any); err != nil {

@@ -105,7 +105,7 @@ func (m *orderManager) reconcileHosts(ctx context.Context, c *spec.Cluster) time
 	if len(due) == 0 {
 		return min(m.retryOnDNSChange(ctx), time.Until(next))
 	}
-	if err := m.term.vault.checkWritable(ctx); err != nil {
+	if err := m.term.vault.checkWritable(); err != nil {
 		m.term.log.Warn("no certificate is ordered for now", "err", err)
 		return taskRetryDelay
 	}

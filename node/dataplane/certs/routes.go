@@ -59,7 +59,7 @@ func (t *Terminator) importCert(ctx context.Context, _ api.Request, r api.Certif
 	if err != nil {
 		return api.Certificate{}, api.Errorf(api.CodeInvalid, "", "%s", err)
 	}
-	if err := t.vault.checkWritable(ctx); err != nil {
+	if err := t.vault.checkWritable(); err != nil {
 		return api.Certificate{}, err
 	}
 	sc := storedCert{keyPair: p, secretName: spec.ImportedPrefix + p.names[0]}

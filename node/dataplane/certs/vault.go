@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/cluster"
 	"meshnode/node/cluster/join"
 	"meshnode/store/fsm"
@@ -23,12 +22,12 @@ type vault struct {
 }
 
 // checkWritable returns an error for the operator if secrets cannot be stored.
-func (v *vault) checkWritable(ctx context.Context) error {
+func (v *vault) checkWritable() error {
 	if v.keys == nil {
 		return api.Errorf(api.CodeInvalid, "start the servers with a cluster key",
 			"certificates are sealed with the cluster key, and this node runs with -insecure")
 	}
-	return v.cluster.Require(ctx, feature.ClusterSecrets, api.CodeConflict, "keep certificates")
+	return nil
 }
 
 func (v *vault) decryptSecret(name string, s spec.Secret) (string, error) {

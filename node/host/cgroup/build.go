@@ -21,7 +21,6 @@ func (c *Groups) ConfineBuild(pid int, maxMemory uint64) error {
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		return err
 	}
-	_ = write(filepath.Join(dir, "cpu.idle"), "0")    // an older version has set it, and an idle group takes no weight
 	_ = write(filepath.Join(dir, "cpu.weight"), "33") // a quarter, beside the workers' 100
 	_ = write(filepath.Join(dir, "memory.max"), strconv.FormatUint(maxMemory, 10))
 	_ = write(filepath.Join(dir, "memory.oom.group"), "1")

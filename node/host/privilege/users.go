@@ -14,8 +14,7 @@ import (
 var ErrUserChange = errors.New("the node cannot change to another user, because its service lacks CAP_SETUID or CAP_SETGID")
 
 // UserChangeRemedy says what to do about ErrUserChange.
-const UserChangeRemedy = "run: meshnode server upgrade; if that does not help, change User=root to an empty User= in the files that " +
-	"systemctl cat meshnode shows there, and restart the service"
+const UserChangeRemedy = "change User=root to an empty User= in the files that systemctl cat meshnode shows there, and restart the service"
 
 // ExplainDenial replaces the kernel's EPERM with ErrUserChange and its remedy, if this process lacks the capabilities.
 func ExplainDenial(err error) error {

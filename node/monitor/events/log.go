@@ -62,21 +62,37 @@ func OpenLog(path string) *Log {
 	for line := range bytes.Lines(text) {
 		var e api.Event
 		if json.Unmarshal(line, &e) == nil {
-			l.Add(e)
+			l.Add(convertStored(e))
 		}
 	}
 	l.savedSeq, l.dropped = l.lastSeq, 0
 	return l
 }
 
-// Add stores an event and reports whether it is new. Fields that older meshnode versions omit are filled in.
+// convertStored adds the fields that an event lacks if it was stored before they existed.
+func convertStored(e api.Event) api.Event {
+	if e.Code == "" && e.Kind == "worker" && strings.Contains(e.Text, " was replaced: ") {
+		e.Code = api.EventReplaced
+	}
+	if e.Code == "" && e.Kind == "deploy" && e.Severity == api.SeverityWarning && !strings.Contains(e.Text, api.CancelReason) {
+		e.Code = api.EventRefused
+	}
+	rest, isAboutApp := strings.CutPrefix(e.Text, e.App+" on ")
+	if isAboutApp && e.Nodes == nil && api.ParseKey(e.Finding).Code == "app_failed" {
+		nodes, _, _ := strings.Cut(rest, ":")
+		e.Nodes = strings.Split(nodes, ", ")
+	}
+	return e
+}
+
+// Add stores an event and reports whether it is new.
 func (l *Log) Add(e api.Event) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.ID == "" || l.ids[e.ID] {
 		return false
 	}
-	if e = api.CompleteOldEvent(e); len(e.Text) > maxTextBytes {
+	if len(e.Text) > maxTextBytes {
 		e.Text = strings.ToValidUTF8(e.Text[:maxTextBytes], "") + "..."
 	}
 	l.lastSeq++

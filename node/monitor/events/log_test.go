@@ -2,8 +2,10 @@ package events
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -100,5 +102,26 @@ func TestCrashesLeaveTheReasonOfAReplacement(t *testing.T) {
 	}
 	if got := l.List(api.EventQuery{Lines: api.MaxEvents})[0].Text; got != "shop/0 on a was replaced: it uses 210 MiB" {
 		t.Error(got)
+	}
+}
+
+func TestStoredEventsGetTheFieldsThatTheyLack(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "events")
+	stored := `{"id":"1","kind":"worker","app":"x","text":"x/0 was replaced: it hangs"}
+{"id":"2","kind":"deploy","app":"x","severity":"warning","text":"x: release 2 is refused"}
+{"id":"3","kind":"finding","app":"x","finding":"app_failed","text":"x on a, b: it crashes"}
+`
+	if err := os.WriteFile(path, []byte(stored), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := make(map[string]string)
+	for _, entries := range OpenLog(path).groups {
+		for _, e := range entries {
+			got[e.ID] = e.Code + strings.Join(e.Nodes, "+")
+		}
+	}
+	want := map[string]string{"1": api.EventReplaced, "2": api.EventRefused, "3": "a+b"}
+	if !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -20,11 +20,10 @@ func TestStandbyRemedy(t *testing.T) {
 		"/usr/bin/pg_isready -p 5432":   "listens on $PORT",
 		"http://127.0.0.1:8008/primary": "correct serves or connect",
 	} {
-		reason := "db-1: the serves command exited with code 1"
+		cause := spec.StandbyOther
 		if strings.Contains(want, "http://") {
-			reason = "db-1: the serves command exited with code 127: /bin/sh: 1: " + serves + ": not found"
+			cause = spec.StandbyNoCommand
 		}
-		_, cause := api.NodeProgress{Standby: reason}.ReadStandby()
 		if got := chooseStandbyKind(spec.Service{Serves: serves}, cause).Remedy; !strings.Contains(got, want) {
 			t.Errorf("%q: %s", serves, got)
 		}
@@ -32,13 +31,13 @@ func TestStandbyRemedy(t *testing.T) {
 }
 
 func TestReplacedPrimaryWithoutASuccessorIsOneFinding(t *testing.T) {
-	standby := func(reason string) api.LocalStatus {
-		return api.LocalStatus{Progress: map[string]api.NodeProgress{"db": {Standby: reason}}}
+	standby := func(reason string, cause spec.StandbyCause) api.LocalStatus {
+		return api.LocalStatus{Progress: map[string]api.NodeProgress{"db": {Standby: reason, StandbyCause: cause}}}
 	}
 	db := spec.App{Name: "db"}
 	db.Service.Serves = "mariadb-primary"
-	got := checkService(db, map[string]api.LocalStatus{"a": standby("two primaries: " + "clients were given to b"),
-		"b": standby("it is read-only")}, false)
+	got := checkService(db, map[string]api.LocalStatus{"a": standby("two primaries: clients were given to b", spec.StandbyConflict),
+		"b": standby("it is read-only", spec.StandbyOther)}, false)
 	if len(got) != 1 || got[0].Code != "no_instance_serves" || !strings.Contains(got[0].What, "a: clients were given to b") ||
 		!strings.Contains(got[0].Remedy, "meshnode reset db") {
 		t.Errorf("%+v", got)
@@ -64,7 +63,7 @@ func TestStandbyWarningQuotesAFewServersUntilOneServes(t *testing.T) {
 	}
 	expect(false, "no_instance_serves: db: no instance accepts connections (h0: replica; h1: replica; h2: replica)")
 	expect(true, "")
-	all["h1"].Progress["db"] = api.NodeProgress{Standby: "two primaries: h0 is newer"}
+	all["h1"].Progress["db"] = api.NodeProgress{Standby: "two primaries: h0 is newer", StandbyCause: spec.StandbyConflict}
 	expect(true, "two_primaries: db has two primaries, and the one on h1 gets no connections: h0 is newer")
 	all["h1"].Progress["db"] = api.NodeProgress{Standby: "nothing listens", StandbyCause: spec.StandbyDown}
 	expect(true, "replica_failing: db has no working replica on h1: nothing listens")

@@ -128,7 +128,7 @@ func TestWorseFindingIsNoEnd(t *testing.T) {
 			if state != '.' {
 				status.Warnings = []api.Warning{pair[state-'0']}
 				status.Warnings[0].Since = now
-				api.SortFindings(status.Warnings)
+				status.Warnings[0].Severity = []string{api.SeverityWarning, api.SeverityCritical}[state-'0']
 			}
 			for _, c := range findings.applyStatus(status, func(string) bool { return false }, now) {
 				sent = append(sent, c.Event+" "+now.Sub(begun).String())
@@ -226,12 +226,11 @@ func TestRetriesHaveABound(t *testing.T) {
 
 func TestFindingOfAnAppEndsUnlessItsServerIsSilent(t *testing.T) {
 	for _, c := range []struct {
-		status, what string
+		status, node string
 		want         bool
-	}{{"alive", "x on b:", true}, {"left", "x on a:", false}, {"failed", "x on a:", true}, {"failed", "x on ab:", false}} {
+	}{{"alive", "b", true}, {"left", "a", false}, {"failed", "a", true}, {"failed", "ab", false}} {
 		status := api.Status{Members: []api.MemberStatus{{Node: "a", Status: c.status}}}
-		nodes := api.CompleteOldEvent(api.Event{App: "x", Text: c.what, Finding: "app_failed"}).Nodes
-		if got := isSourceSilent(api.Warning{Code: "app_failed", App: "x", Nodes: nodes}, status, nil); got != c.want {
+		if got := isSourceSilent(api.Warning{Code: "app_failed", App: "x", Nodes: []string{c.node}}, status, nil); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}

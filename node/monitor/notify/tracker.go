@@ -104,9 +104,9 @@ func (t tracker) hasUnreported(status api.Status) bool {
 		func(w api.Warning) bool { return isReportable(w) && (t[w.Key()] == nil || !t[w.Key()].reported) })
 }
 
-// isReportable excludes notes, and unclassified warnings from older versions, which may be mere advice.
+// isReportable excludes notes, which are mere advice.
 func isReportable(w api.Warning) bool {
-	return w.Severity != api.SeverityNote && w.Code != api.FindingOther
+	return w.Severity != api.SeverityNote
 }
 
 // isSourceSilent reports whether a finding may be missing only because the server that raised it is not responding (reports no uptime). For

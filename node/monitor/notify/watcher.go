@@ -10,7 +10,6 @@ import (
 
 	"meshnode/mesh"
 	"meshnode/node/api"
-	"meshnode/node/api/feature"
 	"meshnode/node/api/findings"
 	"meshnode/node/cluster"
 	"meshnode/node/monitor/events"
@@ -89,12 +88,12 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// isFirst reports whether no running peer with a Watcher sorts before this server.
+// isFirst reports whether no running peer sorts before this server.
 func (w *Watcher) isFirst() bool {
 	v := w.opts.Cluster
 	self := mesh.Member{Name: v.Node, ID: v.ID}
 	return !slices.ContainsFunc(v.LivePeers(), func(m mesh.Member) bool {
-		return cluster.CompareDutyOrder(m, self) <= 0 && v.PeerSupports(m.Name, feature.Notifications)
+		return cluster.CompareDutyOrder(m, self) <= 0
 	})
 }
 
@@ -109,7 +108,7 @@ func (w *Watcher) pollFindings(ctx context.Context) (pending bool) {
 	if w.target = target; first {
 		status = w.opts.ClusterStatus(ctx)
 	}
-	for i, f := range status.Warnings { // peers of older versions do not redact app secrets
+	for i, f := range status.Warnings { // a finding may quote an app's output
 		values, _ := w.opts.AppSecrets(w.opts.Cluster.State().Apps.Get(f.App)) // an undecryptable secret never reached a worker
 		status.Warnings[i].What = secrets.Hide(f.What, values)
 	}

@@ -87,17 +87,15 @@ func TestOnlyTheFirstServerWatches(t *testing.T) {
 		}
 		poll("alone", 1)
 		w.webhook.lastError.Store(new("refused"))
-		w.opts.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive, Level: 4}})
+		w.opts.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive}})
 		if poll("after a", 0); w.webhook.lastError.Load() != nil {
 			t.Error("a server that sends nothing keeps its failure")
 		}
-		w.opts.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Failed, Level: 4}})
+		w.opts.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Failed}})
 		poll("a has failed", 1)
-		w.opts.Cluster.SetMembers(map[string]mesh.Member{"a": {Name: "a", Status: mesh.Alive, Level: 3}})
-		poll("a is too old to notify", 1)
 		w.opts.Cluster.Draining.Store(true)
 		poll("stopping", 0)
-		if w.opts.Cluster.SetMembers(map[string]mesh.Member{"c": {Name: "c", Status: mesh.Alive, Level: 4}}); !w.isFirst() {
+		if w.opts.Cluster.SetMembers(map[string]mesh.Member{"c": {Name: "c", Status: mesh.Alive}}); !w.isFirst() {
 			t.Error("b is not first beside c")
 		}
 		if !w.isVoter("b") || w.isVoter("c") {

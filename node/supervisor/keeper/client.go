@@ -61,6 +61,9 @@ func valueOf(environ []string, name string) string {
 	return ""
 }
 
+// IsSuccessor reports whether a process with this environment was started beside a node, to take over from it.
+func IsSuccessor(environ []string) bool { return valueOf(environ, standbyVariable) != "" }
+
 // Connect returns the client of the keeper that started this process, which has this environment. A node that was started beside another
 // one blocks until that has let go of everything.
 func Connect(environ []string) (*Client, error) {
@@ -76,7 +79,7 @@ func Connect(environ []string) (*Client, error) {
 		return nil, err
 	}
 	c := newClient(conn)
-	if valueOf(environ, standbyVariable) != "" {
+	if IsSuccessor(environ) {
 		if _, err := c.ask(packet{Kind: kindStandby}, nil); err != nil {
 			return nil, err
 		}

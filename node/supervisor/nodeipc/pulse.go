@@ -19,17 +19,8 @@ const maxText = 8 << 10
 // ErrTooLong is returned for an app message that is too large to be sent.
 var ErrTooLong = errors.New("the message to the worker is too long")
 
-// versionLoad is the first version of the preload that reports its load.
-const versionLoad = 2
-
-// versionEnd is the first version that takes "end".
-const versionEnd = 3
-
-// versionAsks is the first version that takes the client's address from each request; see Note.
-const versionAsks = 4
-
-// versionReceipts is the first version that gives a receipt for a request when it is asked to.
-const versionReceipts = 5
+// preloadVersion is the version of the preload script. A worker that still runs an earlier one is only asked whether it is alive.
+const preloadVersion = 5
 
 // LoopWatcher is a Handler that is told for how long a worker's event loop has worked and waited in its life. Both are 0 unless exactly
 // one process listens, and gives receipts. It must not block.
@@ -42,17 +33,16 @@ type PulseWatcher interface{ NotePulse() }
 
 // pulse is what is known of the worker's event loop; guarded by the channel's lock.
 type pulse struct {
-	preload  bool      // the preload said hello: it answers
-	asks     bool      // and it takes the client's address from each request (Note.Requests)
-	receipts bool      // and it gives receipts
-	pings    int64     // sent so far; a worker is asked again only once it has answered
-	asked    time.Time // when the ping was sent that is not answered yet; zero = none
-	ends     bool      // and it takes "end"
-	load     bool      // the preload reports its load
-	beat     time.Time // when it did so last; zero = never
-	loop     loop
-	facts    Facts
-	resting  bool // it reports only when it is pinged
+	preload bool      // the preload said hello: it answers
+	asks    bool      // and it takes the client's address from each request (Note.Requests), and gives receipts
+	pings   int64     // sent so far; a worker is asked again only once it has answered
+	asked   time.Time // when the ping was sent that is not answered yet; zero = none
+	ends    bool      // and it takes "end"
+	load    bool      // the preload reports its load
+	beat    time.Time // when it did so last; zero = never
+	loop    loop
+	facts   Facts
+	resting bool // it reports only when it is pinged
 }
 
 // loop is how busy an event loop is.
@@ -195,11 +185,11 @@ func (c *Channel) heard(m inbound) {
 	if m.Facts != nil {
 		c.pulse.facts, c.pulse.facts.At = *m.Facts, time.Now()
 	}
+	isCurrent := m.Version >= preloadVersion
 	switch m.Act {
 	case "hello":
-		c.pulse.preload, c.pulse.asks = true, m.Version >= versionAsks
-		c.pulse.receipts = m.Version >= versionReceipts
-		c.pulse.load, c.pulse.ends = m.Version >= versionLoad, m.Version >= versionEnd
+		c.pulse.preload = true
+		c.pulse.asks, c.pulse.load, c.pulse.ends = isCurrent, isCurrent, isCurrent
 	case "load":
 		if m.Load != nil {
 			c.pulse.preload, c.pulse.load, c.pulse.beat = true, true, time.Now()
@@ -207,8 +197,7 @@ func (c *Channel) heard(m inbound) {
 		}
 	}
 	if m.Act == "pong" || m.Act == "load" && m.N != 0 { // a resting worker's report is its pong
-		c.pulse.preload, c.pulse.ends, c.pulse.asks = true, m.Ends, m.Version >= versionAsks
-		c.pulse.receipts = m.Version >= versionReceipts
+		c.pulse.preload, c.pulse.ends, c.pulse.asks = true, m.Ends, isCurrent
 		if m.N == c.pulse.pings {
 			c.pulse.asked = time.Time{}
 		}
@@ -253,7 +242,7 @@ func (f *Family) readLoop() (active, idle time.Duration) {
 	c := all[0]
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.pulse.receipts {
+	if !c.pulse.asks {
 		return 0, 0
 	}
 	return time.Duration(c.pulse.loop.active * float64(time.Millisecond)), time.Duration(c.pulse.loop.idle * float64(time.Millisecond))

@@ -44,7 +44,7 @@ func (mgr *Manager) syncLedger(ctx context.Context, s *site) (err error) {
 	mgr.updateSite(ctx, s, func() {
 		complete := false
 		for _, resp := range responses {
-			if resp.Err == nil || api.IsUnknownRoute(resp.Err) { // an older version has no ledger
+			if resp.Err == nil {
 				responded++
 			}
 			if peer, ok := resp.Value.Apps[s.name]; ok && len(s.ledger.Releases) > 0 {

@@ -55,9 +55,7 @@ func (r *Runner) newBuild(in api.BuildRequest) (*build, error) {
 		}
 	}
 	b := &build{Runner: r, request: in, sources: sources, ws: newWorkspace(r.opts.Folder, in.App.Bundle.Project)}
-	if in.NodeJS != nil {
-		b.node = *in.NodeJS
-	}
+	b.node = in.NodeJS
 	err = b.prepareEnvironment()
 	if err != nil && !b.runsCommands() { // the app's user may exist only on the servers that run it
 		b.request.App.Process.User, b.request.App.Process.Group = "", ""
@@ -197,7 +195,7 @@ func (b *build) reuseResult(ctx context.Context) (result api.BuildResult, reusab
 			result.Name = b.node.KeptIn
 		}
 		return result, err == nil // otherwise the mirror may still have it
-	case b.node.Version == "" && len(b.notes)+len(b.request.NodeRanges) > 0:
+	case b.node.Version == "" && len(b.notes) > 0:
 		return api.BuildResult{Name: from.Name, Files: from.Files, Bytes: from.Bytes}, true
 	}
 	return result, reusable

@@ -54,11 +54,6 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 	}
 	return func(ctx context.Context, stdio api.Stdio) (api.BuildResult, error) {
 		view := r.opts.Cluster
-		if in.NodeJS == nil { // an older client does not ask first
-			choice, _ := r.chooseNode(ctx, api.Request{}, api.NodeQuery{App: in.App.Name, Ranges: in.NodeRanges})
-			in.NodeJS, b.node = &choice, choice
-			fmt.Fprintln(stdio.Out, choice.Note)
-		}
 		if !b.runsCommands() || len(view.LivePeers()) == 0 {
 			return b.serve(ctx, stdio)
 		}

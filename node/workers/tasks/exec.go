@@ -33,10 +33,7 @@ func (r *Runner) acceptExec(ctx context.Context, req api.Request, in api.ExecReq
 	return func(ctx context.Context, stdio api.Stdio) (api.ExecResult, error) {
 		out, err := api.RunSession(ctx, peer, api.OpLocalExec,
 			api.SessionRequest[api.ExecRequest]{Params: []string{app.Name}, Body: in, Stdio: stdio})
-		if api.IsUnknownRoute(err) {
-			return out, api.Errorf(api.CodeOutdated, "upgrade it first",
-				"the server %s runs an older version of meshnode, which has no exec", node)
-		} else if err != nil && api.CodeOf(err) == "" {
+		if err != nil && api.CodeOf(err) == "" {
 			err = fmt.Errorf("%s: %w", node, err)
 		}
 		return out, err

@@ -63,7 +63,7 @@ func TestSlotsFollowAnAppAndNotItsNamesake(t *testing.T) {
 		Secrets: func(spec.App) ([]string, error) { return nil, nil }})
 	w.dirty.apps, w.dirty.config = map[string]bool{}, new(spec.Cluster)
 	app = st.State().Apps.Get("job")
-	w.startup.completed = map[string]releaseID{"job": {app.Created, app.Release}}
+	w.completed[slotID{"job", 0}], w.completed[slotID{"job", 1}] = app.Release, app.Release
 	// applyPlan executes one plan and waits until done returns true for the slots.
 	applyPlan := func(done func([]reconcile.Have) bool) []reconcile.Want {
 		t.Helper()
