@@ -84,7 +84,7 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 	have, err := release.FetchCurrent(ctx, client, f.apps)
 	if err == nil {
 		err = errors.Join(refuseDeployed(f.apps, have), project.CheckInPlaceClashes(f.apps, have, f.guessed),
-			c.newCaller(client).ResolveSettings(ctx, f.apps, have, appfile.Given{Flags: f.flags}))
+			c.newCaller(client).ResolveSettings(f.apps, have, appfile.Given{Flags: f.flags}))
 	}
 	if err == nil {
 		err = warnOfApps(ctx, c, client, f.apps, appOrigin{fromFile: true})

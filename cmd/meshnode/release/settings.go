@@ -23,7 +23,7 @@ func (d *draft) resolveSettings(ctx context.Context) error {
 	if !d.flags.ChooseSite(withHosts, len(d.file.header.Names)) && d.flags.IsSet("host") {
 		d.Logf("warning: -host is not used, as it is not clear which app is the site; give that app hosts in %s", p.File)
 	}
-	if err := d.ResolveSettings(ctx, p.Apps, p.Current, given); err != nil {
+	if err := d.ResolveSettings(p.Apps, p.Current, given); err != nil {
 		return UsageError{err}
 	}
 	warnOfMissingVariables(d.Caller, p.Apps, p.Current)
@@ -43,7 +43,7 @@ func (d *draft) keepInferredFlags(ctx context.Context, old spec.App, flags []str
 }
 
 // ResolveSettings gives the apps of a file what the flags of this and earlier commands have set.
-func (c Caller) ResolveSettings(ctx context.Context, apps []spec.App, current map[string]spec.App, given appfile.Given) error {
+func (c Caller) ResolveSettings(apps []spec.App, current map[string]spec.App, given appfile.Given) error {
 	for i, app := range apps {
 		given.File = &app
 		resolved, err := appfile.Resolve(current[app.Name], given)
@@ -56,19 +56,7 @@ func (c Caller) ResolveSettings(ctx context.Context, apps []spec.App, current ma
 		}
 		apps[i] = resolved.App
 	}
-	return c.dropUnknownOwnPort(ctx, apps)
-}
-
-// dropUnknownOwnPort leaves "own_port: true" out for a server that would refuse the field. Its ports are open anyway.
-func (c Caller) dropUnknownOwnPort(ctx context.Context, apps []spec.App) error {
-	if !slices.ContainsFunc(apps, func(app spec.App) bool { return app.Web.OwnPortOpen }) {
-		return nil
-	}
-	status, err := api.Ask(ctx, c.Client, api.OpStatus, api.None{})
-	for i := range apps {
-		apps[i].Web.OwnPortOpen = apps[i].Web.OwnPortOpen && status.Settings[spec.SettingOwnPorts] != ""
-	}
-	return err
+	return nil
 }
 
 // warnOfMissingVariables warns if a new app lacks variables that flags gave all others. It inherits none: secrets are encrypted per app.
