@@ -32,7 +32,7 @@ func TestBadLinks(t *testing.T) {
 		var out []*traffic.Stream
 		for _, n := range nodes[:3] {
 			out = append(out, &traffic.Stream{Door: n, Rate: 30, Warm: time.Second, Work: load.Work{Mean: 50 * time.Millisecond},
-				Patience: 4 * time.Second, Clients: 38})
+				Patience: linkPatience, Clients: 38})
 		}
 		return out
 	}
@@ -85,13 +85,20 @@ func slowLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.St
 // before the stream is silent, half a second later it counts as cut, and then its connections wait for 10 s.
 const cutKnown = 11500 * time.Millisecond
 
+const (
+	// linkPatience is how long a client waits for a response.
+	linkPatience = 4 * time.Second
+	// shortestCut outlasts the patience of requests that are due after cutKnown. In a shorter cut, the mended link would save them.
+	shortestCut = cutKnown + linkPatience + time.Second
+)
+
 // The link is cut and mended: only connections that lead over it lose requests. They are reset if the cut lasts, also those on which
 // nothing is sent at the time: each client sends every 2.5 s. A third server notices nothing.
 func cutLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.Stream, cut func(r wire.Rule)) {
 	where := traffic.Owners(t, nodes[0])
 	traffic.Under(t, l, streams, func() {
 		cut(wire.Rule{Cut: true})
-		time.Sleep(suite.Span(3*time.Second, 20*time.Second))
+		time.Sleep(suite.Span(shortestCut, 20*time.Second))
 		cut(wire.Rule{})
 		time.Sleep(suite.Span(time.Second, 10*time.Second))
 	})
