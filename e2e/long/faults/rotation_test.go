@@ -6,12 +6,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
+	"meshnode/node/api"
 )
 
 // TestKeyRotationInterrupted kills the leader, which replaces the cluster key, at moments between the steps, with requests at the other servers; the next
@@ -99,6 +101,34 @@ func settled(t *testing.T, nodes []*lab.Node, before string) {
 	}
 }
 
+// checkShutOut is for a server that has missed a rotation. It cannot tell that from its removal, so it must not run apps on its old data.
+func checkShutOut(t *testing.T, l *lab.Lab, n *lab.Node) {
+	t.Helper()
+	const startedBy = 9 // seconds; a server that merely lacks a leader starts its apps after 6 s
+	var status api.Status
+	lab.Eventually(t, 20*time.Second, func() (err error) {
+		status, err = n.Status()
+		if err != nil {
+			return err
+		}
+		self := slices.IndexFunc(status.Members, func(m api.MemberStatus) bool { return m.Node == n.Name })
+		if self < 0 || status.Members[self].Uptime < startedBy {
+			return fmt.Errorf("it has not run for %d s: %+v", startedBy, status.Members)
+		}
+		return nil
+	})
+	if len(status.Warnings) == 0 || status.Warnings[0].Code != "server_shut_out" {
+		t.Errorf("%s does not say first that it is shut out: %v", n.Name, status.Warnings)
+	}
+	if len(status.Apps) != 1 || status.Apps[0].Ready > 0 {
+		t.Errorf("%s must know its app, and run no worker of it: %+v", n.Name, status.Apps)
+	}
+	_, err := lab.Get(l.Client(true), n.URL(3000, "/"))
+	if err == nil {
+		t.Errorf("%s serves the app although it is shut out", n.Name)
+	}
+}
+
 // forced replaces the key past a server that is down, and does with that what its line says.
 func forced(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	t.Helper()
@@ -121,13 +151,13 @@ func forced(t *testing.T, l *lab.Lab, nodes []*lab.Node) {
 	}
 	settled(t, left, before)
 	down.Restart()
-	lab.Eventually(t, 20*time.Second, func() error { // it cannot tell this from a removal, so it starts no app
-		status, err := down.Status()
-		if err == nil && (len(status.Warnings) == 0 || status.Warnings[0].Code != "server_shut_out") {
-			err = fmt.Errorf("it does not say that it is shut out: %v", status.Warnings)
+	checkShutOut(t, l, down)
+	for _, n := range left {
+		_, err := lab.Get(l.Client(true), n.URL(3000, "/"))
+		if err != nil {
+			t.Errorf("%s does not serve beside the server that is shut out: %v", n.Name, err)
 		}
-		return err
-	})
+	}
 	if s, err := left[0].Status(); err != nil || !s.Quorum {
 		t.Errorf("the others: %+v, %v", s, err)
 	}
