@@ -37,14 +37,15 @@ func TestBadLinks(t *testing.T) {
 		return out
 	}
 	t.Run("slow and lossy", func(t *testing.T) { slowLink(t, l, nodes, streams(), where) })
+	// Each fault has a link of its own: servers avoid a link that was bad, and cutting an unused link would show nothing.
 	t.Run("one way", func(t *testing.T) {
-		cutLink(t, l, nodes, streams(), func(r wire.Rule) { l.Cable(l.Host(1), l.Host(2), r) })
+		cutLink(t, l, nodes, streams(), []string{"h3", "", "h1"}, func(r wire.Rule) { l.Cable(l.Host(1), l.Host(3), r) })
 	})
 	if !suite.Full() {
 		return
 	}
 	t.Run("both ways", func(t *testing.T) {
-		cutLink(t, l, nodes, streams(), func(r wire.Rule) { l.Cables(l.Host(1), l.Host(2), r) })
+		cutLink(t, l, nodes, streams(), []string{"", "h3", "h2"}, func(r wire.Rule) { l.Cables(l.Host(2), l.Host(3), r) })
 	})
 }
 
@@ -94,7 +95,8 @@ const (
 
 // The link is cut and mended: only connections that lead over it lose requests. They are reset if the cut lasts, also those on which
 // nothing is sent at the time: each client sends every 2.5 s. A third server notices nothing.
-func cutLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.Stream, cut func(r wire.Rule)) {
+// For each stream, beyond names the server on the other side of the link.
+func cutLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.Stream, beyond []string, cut func(r wire.Rule)) {
 	where := traffic.Owners(t, nodes[0])
 	traffic.Under(t, l, streams, func() {
 		cut(wire.Rule{Cut: true})
@@ -103,7 +105,7 @@ func cutLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.Str
 		time.Sleep(suite.Span(time.Second, 10*time.Second))
 	})
 	traffic.Tell(t, streams, where)
-	for i, other := range []string{"h2", "h1", ""} {
+	for i, other := range beyond {
 		for _, f := range traffic.Unserved(streams[i:i+1], where, other) {
 			t.Error(f)
 		}
