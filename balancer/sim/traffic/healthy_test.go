@@ -45,7 +45,8 @@ func compareSite(t *testing.T, site Site, run Run) string {
 	return with.listConfined()
 }
 
-func TestHealthySitesLoseNothing(t *testing.T) {
+// This guards a sample against regressions. It does not hold for every healthy site: see docs/measurements.md for the first 1,000.
+func TestSampleOfHealthySitesLosesNothing(t *testing.T) {
 	findings, count := 0, *siteCount
 	if testing.Short() {
 		count /= 5

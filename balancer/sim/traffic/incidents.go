@@ -76,15 +76,16 @@ func Incidents() []Incident {
 	spared, untouched := Goal{SuccessRate: 0.98, P95Factor: 2}, Goal{SuccessRate: 1}
 	// HAProxy is told the bad route, and keeps workers idle for the others. Without that, visitors feel the seconds until the proof.
 	// In a jam of the pools, or on workers that are lent to a flood, they also wait for one of the route's requests.
-	provenLate, waitsForOne := Goal{SuccessRate: 0.98, P95Factor: 3.5}, Goal{SuccessRate: 0.98, P95Factor: 6}
+	// So these three miss the factor of 2. Their limits are just above what the simulation gives, which docs/measurements.md states.
+	delayedBy := func(factor float64) Goal { return Goal{SuccessRate: 0.98, P95Factor: factor} }
 	return []Incident{
 		{Name: "crash", Description: "one route throws, twice a second", Goal: spared, Confines: "GET /search/:id",
 			rate: 2, senders: swarm, newRequest: withID(Request{Path: "/search/", Query: 10 * ms, Throws: true})},
-		{Name: "spin", Description: "one route never returns", Goal: provenLate, Confines: "GET /search/:id",
+		{Name: "spin", Description: "one route never returns", Goal: delayedBy(3), Confines: "GET /search/:id",
 			rate: 0.5, senders: swarm, newRequest: withID(Request{Path: "/search/", Block: Forever})},
-		{Name: "pool", Description: "one route holds the database connections", Goal: waitsForOne, Confines: "GET /search",
+		{Name: "pool", Description: "one route holds the database connections", Goal: delayedBy(2.75), Confines: "GET /search",
 			rate: 30, senders: swarm, newRequest: repeat(Request{Path: "/search", Query: 2 * time.Second})},
-		{Name: "search", Description: "one expensive route is flooded", Goal: waitsForOne, Confines: "GET /search",
+		{Name: "search", Description: "one expensive route is flooded", Goal: delayedBy(4.5), Confines: "GET /search",
 			rate: 30, senders: swarm, newRequest: repeat(Request{Path: "/search", Block: 300 * ms})},
 		{Name: "crawler", Description: "one client floods", Goal: spared, rate: 450, senders: 1, newRequest: viewProduct},
 		{Name: "sticky-errors", Description: "sticky clients, and one server answers 500", Goal: spared, IsSticky: true, Fault: Errors},

@@ -35,7 +35,7 @@ func TestIncidentsMeetTheirGoals(t *testing.T) {
 	for _, in := range Incidents() {
 		t.Run(in.Name, func(t *testing.T) {
 			var ours, haproxy Results
-			for seed := range countRuns() {
+			for seed := range uint64(seeds) { // also with -short: the p95 of a single run depends on its first jam
 				run := Run{Length: 30 * time.Second, Seed: seed, AllServers: seed < 2}
 				c := newCluster(newIncidentSim(in, run))
 				ours.addRun(c.runRequests())
@@ -44,6 +44,7 @@ func TestIncidentsMeetTheirGoals(t *testing.T) {
 					t.Errorf("seed %d: confined %q, want %q", seed, c.listConfined(), in.Confines)
 				}
 			}
+			t.Logf("good %.3f, p95 %v; HAProxy's p95 %v", ours[During].SuccessRate(), ours[During].P95(), haproxy[During].P95())
 			missed := in.Check(&ours, &haproxy)
 			if missed != "" {
 				t.Errorf("%s: %.3f good, p95 %v", missed, ours[During].SuccessRate(), ours[During].P95())
