@@ -9,13 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"meshnode/e2e/promises"
 )
 
 const (
-	promisesPage = "docs/guarantees.md"
 	allowedSkips = ".ci/allowed-skips"
-	// fullSizeMark separates a row's tests that run in CI from those that run in rotation.
-	fullSizeMark = "full size:"
 
 	preloadFolder = "node/supervisor/nodeipc/preload"
 	preloadDesign = "node/supervisor/DESIGN.md"
@@ -24,7 +23,6 @@ const (
 var (
 	promiseRules = []rule{{"promises", checkPromises}, {"private names", checkPrivateNames}}
 
-	testName    = regexp.MustCompile("`(Test\\w+)`")
 	privateName = regexp.MustCompile(`(?:\.|\{ )(_[a-z]\w*)`)
 )
 
@@ -32,37 +30,28 @@ var (
 func checkPromises(tree *sourceTree) []string {
 	folders := listTestFolders(tree)
 	var out []string
-	promises := 0
-	for i, line := range strings.Split(tree.files[promisesPage], "\n") {
-		cells := strings.Split(strings.Trim(line, "|"), "|")
-		first := strings.TrimSpace(cells[0])
-		isHeading := first == "promise" || first == "---" || strings.HasPrefix(first, "**") && strings.HasSuffix(line, "| | |")
-		if !strings.HasPrefix(line, "|") || isHeading {
-			continue
-		}
-		promises++
-		for _, problem := range checkPromiseTests(tree, folders, cells[len(cells)-1]) {
-			out = append(out, fmt.Sprintf("%s:%d: %s", promisesPage, i+1, problem))
+	all := promises.Parse(tree.files[promises.Page])
+	for _, promise := range all {
+		for _, problem := range checkPromiseTests(tree, folders, promise) {
+			out = append(out, fmt.Sprintf("%s:%d: %s", promises.Page, promise.Line, problem))
 		}
 	}
-	if promises == 0 {
-		out = append(out, promisesPage+": it has no table of promises")
+	if len(all) == 0 {
+		out = append(out, promises.Page+": it has no table of promises")
 	}
 	return out
 }
 
-func checkPromiseTests(tree *sourceTree, folders map[string][]string, cell string) (problems []string) {
-	forEachChange, _, _ := strings.Cut(cell, fullSizeMark)
-	if !testName.MatchString(forEachChange) {
+func checkPromiseTests(tree *sourceTree, folders map[string][]string, promise promises.Promise) (problems []string) {
+	if len(promise.EachChange) == 0 {
 		problems = append(problems, "the promise has no test in CI")
 	}
-	for _, match := range testName.FindAllStringSubmatch(cell, -1) {
-		name := match[1]
+	for _, name := range slices.Concat(promise.EachChange, promise.FullSize) {
 		switch found := folders[name]; {
 		case len(found) != 1:
 			problems = append(problems, fmt.Sprintf("%s must name one test, and is in %d folders", name, len(found)))
-		case strings.Contains(forEachChange, match[0]) && !runsInCI(tree, found[0], name):
-			problems = append(problems, fmt.Sprintf("%s does not run in CI; name it after %q", name, fullSizeMark))
+		case slices.Contains(promise.EachChange, name) && !runsInCI(tree, found[0], name):
+			problems = append(problems, fmt.Sprintf("%s does not run in CI; name it after %q", name, promises.FullSizeMark))
 		}
 	}
 	return problems
@@ -117,7 +106,7 @@ func TestPromiseWithoutItsTestIsFound(t *testing.T) {
 	} {
 		tree := &sourceTree{set: token.NewFileSet(), files: make(map[string]string)}
 		for name, text := range map[string]string{
-			promisesPage:           "| promise | limits | tests |\n| --- | --- | --- |\n| It works. | | " + tests + " |\n",
+			promises.Page:          "| promise | limits | tests |\n| --- | --- | --- |\n| It works. | | " + tests + " |\n",
 			allowedSkips:           "e2e/a TestSkipped/* needs an hour\n",
 			"e2e/a/a_test.go":      "package a\nfunc TestShort() {}\nfunc TestSkipped() {}\n",
 			"e2e/long/a/a_test.go": "package a\nfunc TestLong() {}\n",

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	historyHeader = "# Written by make test-long: each test, the time and commit of its last pass at full size, and how long it takes.\n"
+	historyHeader = "# By make test-long and test-NAME: each test, the time and commit of its last pass at full size, and its duration.\n"
 	never         = "-"
 )
 

@@ -21,6 +21,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/lab/binaries"
+	"meshnode/e2e/promises"
 )
 
 type options struct {
@@ -30,6 +31,8 @@ type options struct {
 	timesFile string
 	rotate    time.Duration
 	history   string
+	promises  bool
+	record    string
 }
 
 func main() {
@@ -39,7 +42,9 @@ func main() {
 	flag.DurationVar(&o.timeout, "timeout", 10*time.Minute, "limit for each test")
 	flag.StringVar(&o.timesFile, "times", "bin/times.txt", "file with the time of each test; the former run's times set the order")
 	flag.DurationVar(&o.rotate, "rotate", 0, "run the tests at full size for this long, those with the oldest pass first")
-	flag.StringVar(&o.history, "history", "e2e/long/passes.txt", "file with the last pass of each test, for -rotate")
+	flag.StringVar(&o.history, "history", "e2e/long/passes.txt", "file with the last pass of each test, for -rotate and -record")
+	flag.BoolVar(&o.promises, "promises", false, "run the tests that "+promises.Page+" names for every change; each must pass")
+	flag.StringVar(&o.record, "record", "", "run nothing, and record the passes in this output of go test -v -long")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, o, flag.Args())
@@ -52,8 +57,24 @@ func main() {
 }
 
 func run(ctx context.Context, o options, suites []string) error {
+	if o.record != "" {
+		return recordLog(ctx, o)
+	}
 	if len(suites) == 0 {
 		return errors.New("name the folders of the suites, such as ./e2e/sites")
+	}
+	named, err := readPromised(promises.Page)
+	if err != nil {
+		return err
+	}
+	var mustPass []string
+	if o.promises {
+		mustPass = named.eachChange
+		o.pattern = "^(" + strings.Join(mustPass, "|") + ")$"
+		suites, err = selectFolders(suites, mustPass)
+		if err != nil {
+			return err
+		}
 	}
 	if o.size <= 0 {
 		o.size = min(2*runtime.GOMAXPROCS(0), 16)
@@ -74,7 +95,7 @@ func run(ctx context.Context, o options, suites []string) error {
 		return fmt.Errorf("no test of the suites matches %q", o.pattern)
 	}
 	if o.rotate > 0 {
-		return rotate(ctx, tests, o)
+		return rotate(ctx, tests, named, o)
 	}
 	built := time.Now()
 	r := &report{out: os.Stdout}
@@ -83,19 +104,26 @@ func run(ctx context.Context, o options, suites []string) error {
 	runPool(ctx, pooled, o, r)
 	fmt.Printf("built in %.0f s; %d tests alone in %.0f s; %d tests, %d at a time, in %.0f s\n", built.Sub(begun).Seconds(),
 		len(tests)-len(pooled), aloneEnded.Sub(built).Seconds(), len(pooled), o.size, time.Since(aloneEnded).Seconds())
-	return errors.Join(context.Cause(ctx), r.writeTimes(o.timesFile), r.summarize())
+	return errors.Join(context.Cause(ctx), r.writeTimes(o.timesFile), r.summarize(), checkAllPassed(mustPass, r.results))
 }
 
-func rotate(ctx context.Context, tests []test, o options) error {
+func rotate(ctx context.Context, tests []test, named promised, o options) error {
+	tests, err := selectLarger(tests)
+	if err != nil {
+		return err
+	}
+	if len(tests) == 0 {
+		return fmt.Errorf("the tests that match %q only repeat CI; make test-suites runs them", o.pattern)
+	}
 	passes, err := readHistory(o.history)
 	if err != nil {
 		return err
 	}
-	commit, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=8", "HEAD").Output()
+	commit, err := findCommit(ctx)
 	if err != nil {
-		return fmt.Errorf("a pass is recorded with its commit, so run this in a git clone: %w", err)
+		return err
 	}
-	r := rotation{limit: o.rotate, commit: strings.TrimSpace(string(commit)), resultsPage: "e2e/FAULTS.md", history: passes,
+	r := rotation{limit: o.rotate, commit: commit, resultsPage: "e2e/FAULTS.md", promised: named, history: passes,
 		report: &report{out: os.Stdout}}
 	// A test that is cut short leaves its servers running.
 	defer lab.RemoveLeftovers()
@@ -113,10 +141,9 @@ func buildAll(ctx context.Context, suites []string) (string, error) {
 	builds.Go(func() error { return buildSuites(ctx, dir, suites) })
 	builds.Go(func() error {
 		buildLastRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.LastRelease()) }
-		buildSourcesRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.SourcesRelease) }
-		buildProjectsRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.ProjectsRelease) }
+		buildRefusedRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.DatabasesRelease) }
 		for _, build := range []func(string) (string, error){
-			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram, buildLastRelease, buildSourcesRelease, buildProjectsRelease,
+			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram, buildLastRelease, buildRefusedRelease,
 		} {
 			if _, err := build("."); err != nil && !errors.Is(err, binaries.ErrNoHistory) {
 				return err
@@ -149,6 +176,10 @@ func runAlone(ctx context.Context, tests []test, o options, r *report) (pooled [
 	for _, t := range tests {
 		if ctx.Err() != nil {
 			return nil
+		}
+		if t.isPackage {
+			pooled = append(pooled, t)
+			continue
 		}
 		if res := t.run(ctx, o.timeout, lab.AloneVariable+"=1"); res.wantsPool() {
 			pooled = append(pooled, t)

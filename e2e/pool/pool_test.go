@@ -64,6 +64,20 @@ func TestEachTestRunsOnceAndTheLongestOfThePoolFirst(t *testing.T) {
 	}
 }
 
+func TestPromisedTestThatDoesNotRunFails(t *testing.T) {
+	r := &report{out: io.Discard}
+	r.add(newTest(t, "TestPassed", printVerdict("PASS", "TestPassed")).run(t.Context(), time.Minute))
+	r.add(newTest(t, "TestSkipped", printVerdict("SKIP", "TestSkipped")).run(t.Context(), time.Minute))
+	err := checkAllPassed([]string{"TestGone", "TestPassed", "TestSkipped"}, r.results)
+	if err == nil || !strings.HasSuffix(err.Error(), ": TestGone, TestSkipped") {
+		t.Errorf("got %v", err)
+	}
+	err = checkAllPassed([]string{"TestPassed"}, r.results)
+	if err != nil {
+		t.Error(err)
+	}
+}
+
 func TestTestsSeeNoSettingOfTheHost(t *testing.T) {
 	t.Setenv("TZ", "Asia/Tokyo")
 	t.Setenv("MESHNODE_ADDR", "cluster.test")

@@ -21,18 +21,21 @@ type rotation struct {
 	limit       time.Duration
 	commit      string // what a pass is recorded for
 	resultsPage string // the page into which tests write their results
+	promised    promised
 	history     *history
 	report      *report
 }
 
-// run begins with the tests whose last pass is oldest. Among those that have never passed, the order of the suites holds. A test is left
-// out if it took longer the last time than what remains.
+// run begins with the promises that have never passed, and goes on with the tests whose last pass is oldest. Among equals, the order of the
+// suites holds. A test is left out if it took longer the last time than what remains.
 func (r rotation) run(ctx context.Context, tests []test) error {
 	deadline := time.Now().Add(r.limit)
 	limited, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	queue := slices.Clone(tests)
-	slices.SortStableFunc(queue, func(a, b test) int { return r.history.find(a).passed.Compare(r.history.find(b).passed) })
+	slices.SortStableFunc(queue, func(a, b test) int {
+		return cmp.Or(cmp.Compare(r.rankPromise(a), r.rankPromise(b)), r.history.find(a).passed.Compare(r.history.find(b).passed))
+	})
 	for _, t := range queue {
 		if limited.Err() != nil {
 			break
@@ -47,6 +50,18 @@ func (r rotation) run(ctx context.Context, tests []test) error {
 	}
 	writeSuiteResults(r.report.out, tests, r.report.verdicts())
 	return errors.Join(context.Cause(ctx), r.report.summarize())
+}
+
+// rankPromise is lowest for the test of a promise that has passed nowhere, and next for one that has passed only at the size of CI.
+func (r rotation) rankPromise(t test) int {
+	hasPassed := !r.history.find(t).passed.IsZero()
+	switch {
+	case !hasPassed && slices.Contains(r.promised.fullSize, t.name):
+		return 0
+	case !hasPassed && slices.Contains(r.promised.eachChange, t.name):
+		return 1
+	}
+	return 2
 }
 
 // runTest saves the history after each test, so that a run which is interrupted keeps its passes.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ type rotationTrial struct {
 	t        *testing.T
 	dir      string
 	tests    []test
+	promised promised
 	recorded *history
 }
 
@@ -45,7 +47,8 @@ func (r *rotationTrial) run(limit time.Duration) (ran []string, output string, f
 	r.t.Helper()
 	r.reread()
 	var out strings.Builder
-	run := rotation{limit: limit, commit: "abc", resultsPage: r.dir + "/results", history: r.recorded, report: &report{out: &out}}
+	run := rotation{limit: limit, commit: "abc", resultsPage: r.dir + "/results", promised: r.promised, history: r.recorded,
+		report: &report{out: &out}}
 	failure = run.run(r.t.Context(), r.tests)
 	r.reread()
 	names, err := os.ReadFile(r.dir + "/ran")
@@ -82,6 +85,41 @@ func TestRotationBeginsWithTheOldestPass(t *testing.T) {
 	}
 	if r.recorded.find(fresh).commit != "abc" || !r.recorded.find(failing).passed.Equal(old) || !r.recorded.find(skipped).passed.IsZero() {
 		t.Errorf("only a pass may be recorded as one: %v", r.recorded.entries)
+	}
+}
+
+func TestRotationBeginsWithPromisesThatHaveNeverPassed(t *testing.T) {
+	r := newRotationTrial(t)
+	r.promised = promised{eachChange: []string{"Short"}, fullSize: []string{"Shown", "Unshown"}}
+	r.add("Shown", printVerdict("PASS", "Shown"), entry{passed: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), commit: "a"})
+	for _, name := range []string{"Other", "Short", "Unshown"} {
+		r.add(name, printVerdict("PASS", name), entry{})
+	}
+	ran, output, err := r.run(time.Hour)
+	if !slices.Equal(ran, []string{"Unshown", "Short", "Other", "Shown"}) || err != nil {
+		t.Errorf("ran %v, %v:\n%s", ran, err, output)
+	}
+}
+
+func TestOnlyWholePassesOfALogCount(t *testing.T) {
+	tests, times := parsePasses(`--- PASS: TestSerial (3.00s)
+    --- PASS: TestSerial/a (1.00s)
+--- FAIL: TestBroken (1.00s)
+    --- PASS: TestBroken/a (1.00s)
+    --- PASS: TestQuoted (1.00s)
+--- SKIP: TestSkipped (0.00s)
+FAIL	meshnode/e2e/long/a	5.000s
+--- PASS: TestParallel (0.00s)
+    --- PASS: TestParallel/a (2.00s)
+    --- PASS: TestParallel/b (2.50s)
+ok  	meshnode/e2e/a	2.500s
+`)
+	want := map[test]time.Duration{
+		{suite: "e2e/long/a", name: "TestSerial"}: 3 * time.Second,
+		{suite: "e2e/a", name: "TestParallel"}:    4500 * time.Millisecond,
+	}
+	if len(tests) != len(want) || !maps.Equal(times, want) {
+		t.Errorf("got %v with %v", tests, times)
 	}
 }
 

@@ -22,6 +22,7 @@ type test struct {
 	binary      string
 	programs    string // the folder of the binaries that all tests share
 	isolate     string // the path of .ci/isolate
+	isPackage   bool   // its folder is no suite, so it never has the machine to itself, as in make test
 	full        bool   // it runs at its full size, may fetch packages, and records its results
 }
 
@@ -50,22 +51,19 @@ func listTests(ctx context.Context, dir string, suites []string, pattern string)
 		if err != nil {
 			return nil, fmt.Errorf("list the tests of %s: %w", suite, err)
 		}
+		_, err = os.Stat(filepath.Join(suite, "suite_test.go"))
+		isPackage := err != nil
 		for name := range strings.FieldsSeq(string(names)) {
 			if !strings.HasPrefix(name, "Benchmark") {
-				tests = append(tests, test{suite: suite, name: name, binary: binary, programs: dir, isolate: isolate})
+				tests = append(tests, test{suite: suite, name: name, binary: binary, programs: dir, isolate: isolate, isPackage: isPackage})
 			}
 		}
 	}
 	return tests, nil
 }
 
-// locateBinary returns where a suite's test binary is. A long suite can have the name of a short one, so it has a folder of its own.
-func locateBinary(dir, suite string) string {
-	if isLong(suite) {
-		dir = filepath.Join(dir, "long")
-	}
-	return filepath.Join(dir, filepath.Base(suite)+".test")
-}
+// locateBinary returns where a folder's test binary is. Its whole path counts, because e2e/faults and e2e/long/faults have the same name.
+func locateBinary(dir, suite string) string { return filepath.Join(dir, "tests", suite+".test") }
 
 func isLong(suite string) bool { return filepath.Base(filepath.Dir(suite)) == "long" }
 
