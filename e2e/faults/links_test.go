@@ -39,13 +39,13 @@ func TestBadLinks(t *testing.T) {
 	t.Run("slow and lossy", func(t *testing.T) { slowLink(t, l, nodes, streams(), where) })
 	// Each fault has a link of its own: servers avoid a link that was bad, and cutting an unused link would show nothing.
 	t.Run("one way", func(t *testing.T) {
-		cutLink(t, l, nodes, streams(), []string{"h3", "", "h1"}, func(r wire.Rule) { l.Cable(l.Host(1), l.Host(3), r) })
+		cutLink(t, l, nodes, streams(), link{[]string{"h3", "", "h1"}, func(r wire.Rule) { l.Cable(l.Host(1), l.Host(3), r) }})
 	})
 	if !suite.Full() {
 		return
 	}
 	t.Run("both ways", func(t *testing.T) {
-		cutLink(t, l, nodes, streams(), []string{"", "h3", "h2"}, func(r wire.Rule) { l.Cables(l.Host(2), l.Host(3), r) })
+		cutLink(t, l, nodes, streams(), link{[]string{"", "h3", "h2"}, func(r wire.Rule) { l.Cables(l.Host(2), l.Host(3), r) }})
 	})
 }
 
@@ -93,19 +93,24 @@ const (
 	shortestCut = cutKnown + linkPatience + time.Second
 )
 
+// link is the cable between two of the servers.
+type link struct {
+	beyond []string // for each stream, the server at the other end, if the stream enters at one
+	set    func(wire.Rule)
+}
+
 // The link is cut and mended: only connections that lead over it lose requests. They are reset if the cut lasts, also those on which
 // nothing is sent at the time: each client sends every 2.5 s. A third server notices nothing.
-// For each stream, beyond names the server on the other side of the link.
-func cutLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.Stream, beyond []string, cut func(r wire.Rule)) {
+func cutLink(t *testing.T, l *lab.Lab, nodes []*lab.Node, streams []*traffic.Stream, cable link) {
 	where := traffic.Owners(t, nodes[0])
 	traffic.Under(t, l, streams, func() {
-		cut(wire.Rule{Cut: true})
+		cable.set(wire.Rule{Cut: true})
 		time.Sleep(suite.Span(shortestCut, 20*time.Second))
-		cut(wire.Rule{})
+		cable.set(wire.Rule{})
 		time.Sleep(suite.Span(time.Second, 10*time.Second))
 	})
 	traffic.Tell(t, streams, where)
-	for i, other := range beyond {
+	for i, other := range cable.beyond {
 		for _, f := range traffic.Unserved(streams[i:i+1], where, other) {
 			t.Error(f)
 		}
