@@ -5,7 +5,8 @@ TIMEOUT  ?= 30m
 FUZZTIME ?= 30s
 BIN      := bin/meshnode
 
-.PHONY: build build-servers build-macos help install uninstall packages demo test test-all test-race test-slow test-suites test-long test-packages check format lint fuzz fuzz-short sim clean
+.PHONY: build build-servers build-macos help install uninstall packages demo check format lint fuzz fuzz-short sim clean
+.PHONY: test test-all test-plain test-race test-slow test-promises test-suites test-long test-packages
 .PHONY: bench bench-traffic bench-proxies bench-restarts bench-logs bench-services
 
 # What the compiler asks of git becomes the version that the program prints; where git does not answer, there is none to ask for.
@@ -26,7 +27,7 @@ build-macos:
 	for arch in $(MACS); do GOOS=darwin GOARCH=$$arch $(COMPILE) -o $(BIN)-darwin-$$arch ./cmd/meshnode || exit; done
 
 help: ## this list
-	@sed -n 's/^\([a-z%-]*\):.*## /\1\t/p' Makefile | sed 's/%/NAME/' | awk -F '\t' '{ printf "%-12s %s\n", $$1, $$2 }'
+	@sed -n 's/^\([a-z%-]*\):.*## /\1\t/p' Makefile | sed 's/%/NAME/' | awk -F '\t' '{ printf "%-14s %s\n", $$1, $$2 }'
 
 demo: ## three nodes on this machine with a small app, until Ctrl-C
 	@$(GO) build -o bin/demo ./e2e/demo && exec bin/demo
@@ -49,37 +50,49 @@ TESTED = $(call foldersWith,^func (Test|Fuzz)[A-Z]|^func Example)
 SLOWEST := ./node/supervisor ./e2e/smoke ./balancer/proxy/web ./node/dataplane/certs ./balancer/proxy ./mesh ./cmd/meshnode/cli
 slowestFirst = $(filter $(1),$(SLOWEST)) $(filter-out $(SLOWEST),$(1))
 
-# A go command for each package, because "go test -exec" would switch the cache of results off. What they share is built first.
-# LOGS names a folder that gets the verbose output of each package.
-test: ## the short tests; needs no root and installs nothing
-	@$(GO) mod download && $(PLAIN) build -trimpath ./...
+# Tests cannot fetch modules from their namespaces, and what they share is built only once.
+PREPARE = $(GO) mod download && $(PLAIN) build -trimpath ./...
+
+ifdef RACE
+# Each package is in one of test-plain, test-race and test-slow, so no test runs twice.
+test:
+	@$(PREPARE)
+	@status=0; for target in test-plain test-race; do .ci/stage "test: $$target" make --no-print-directory $$target || status=1; done; \
+	exit $$status
+else
+# A go command for each package, because "go test -exec" would switch the cache of results off.
+test: ## the short tests; needs no root and installs nothing. RACE=1 adds the slow ones and the race detector
+	@$(PREPARE)
 	@mkdir -p bin; { echo $(call slowestFirst,$(TESTED)) | CGO_ENABLED=0 xargs -n 1 -P 4 \
-	  $(if $(LOGS),.ci/keep-log "$(LOGS)") "$(ISOLATE)" $(GO) test -trimpath -vet=off -short $(ARGS); \
+	  "$(ISOLATE)" $(GO) test -trimpath -vet=off -short $(ARGS); \
 	echo $$? >bin/$@.status; } 2>&1 | tee bin/$@.log; status=$$(cat bin/$@.status); \
 	echo "skipped: slow tests, the race detector, ACME, and the suites of ./e2e$$(command -v node >/dev/null || \
 	  echo ', and tests of Node.js apps, as there is no node'); make test-all runs them"; \
 	exit $$status
+endif
 
 # These only compute, while the tests of packages often wait. They end before the suites, which need the whole machine.
 BESIDE ?= test-slow
 
-test-all: ## make test, test-race, test-slow and test-suites; as root, and installs what they need
+test-all: ## make test RACE=1, test-slow and test-suites; as root, and installs what they need
 	@status=0; mkdir -p bin; left="$$(.ci/setup)" || status=1; \
 	run() { .ci/stage $$1 make --no-print-directory "$$@" || { status=1; failed="$$failed $$1"; }; }; \
 	.ci/beside $(BESIDE) >bin/beside.log 2>&1 & beside=$$!; \
-	rm -rf bin/test-logs; run test ARGS=-shuffle=on LOGS=bin/test-logs; run test-race; \
+	run test RACE=1; \
 	wait $$beside || { status=1; failed="$$failed beside"; }; cat bin/beside.log; \
 	run test-suites; \
 	if [ -n "$$left" ]; then echo "left out here:"; echo "$$left" | sed 's/^/  /'; fi; \
 	for target in $$failed; do echo "$$target failed:"; \
-	  grep -E -A2 '^ *(--- FAIL|FAIL.|panic:|WARNING: DATA RACE|make.*Error)' bin/$$target.log | grep -Ev '^(ok|===|--$$)' | cut -c1-200 | head -n 12; \
-	  .ci/failures bin/$$target.log | head -n 12; done; \
+	  logs=bin/$$target.log; [ $$target != test ] || logs='bin/test-plain.log bin/test-race.log'; \
+	  grep -hE -A2 '^ *(--- FAIL|FAIL.|panic:|WARNING: DATA RACE|make.*Error)' $$logs | \
+	    grep -Ev '^(ok|===|--$$)' | cut -c1-200 | head -n 12; \
+	  .ci/failures $$logs | head -n 12; done; \
 	exit $$status
 
 # These have no goroutines for the race detector to watch, and their simulations would take minutes with it.
 SIMULATIONS := ./balancer/sim ./balancer/sim/traffic ./node/cluster/deployment ./node/monitor/slowness ./e2e/tenants
 
-# A package without goroutines, locks and slow tests has had all its tests in make test, and so have e2e/smoke and e2e/arch.
+# The race detector has nothing to watch in a package without goroutines and locks, nor in e2e/smoke and e2e/arch.
 CONCURRENT = $(filter-out $(SIMULATIONS) ./e2e/smoke ./e2e/arch,$(filter $(TESTED), \
   $(call foldersWith,^[[:space:]]*go |[.]Go[^A-Za-z]|"sync|synctest|AfterFunc|Parallel|testing[.]Short)))
 
@@ -88,14 +101,19 @@ runPackages = mkdir -p bin; $(1) -trimpath -vet=off -shuffle=on -timeout=$(TIMEO
 	grep -E '^(ok|FAIL)[[:space:]]' bin/$@.log; [ $$status = 0 ] || { .ci/failures bin/$@.log; \
 	grep -E -A40 '^(panic:|WARNING: DATA RACE|\# |goleak)' bin/$@.log; grep -h '^-test.shuffle' bin/$@.log; echo "all output: bin/$@.log"; }; exit $$status
 
+test-plain:
+	@$(call runPackages,$(PLAIN) test -p 4,$(call slowestFirst,$(filter-out $(CONCURRENT) $(SIMULATIONS),$(TESTED))))
+
+# The race detector needs cgo. The tags keep libc out of the look-up of users and names, as in the binary that users get.
 test-race:
-	@$(call runPackages,CGO_ENABLED=1 $(GO) test -race -p 4,$(call slowestFirst,$(CONCURRENT)))
+	@$(call runPackages,CGO_ENABLED=1 $(GO) test -race -tags 'osusergo netgo' -p 4,$(call slowestFirst,$(CONCURRENT)))
 
 test-slow:
 	@$(call runPackages,$(PLAIN) test,$(SIMULATIONS))
 
 # The times are kept outside the clone, where the next run finds them.
 TIMES ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/meshnode-tests/times.txt
+PROMISE_TIMES ?= $(dir $(TIMES))promise-times.txt
 
 test-suites: ## the suites as in CI; ONLY=PATTERN selects tests by name
 	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
@@ -103,19 +121,30 @@ test-suites: ## the suites as in CI; ONLY=PATTERN selects tests by name
 	echo "the longest tests, of $(TIMES):"; head -n 20 "$(TIMES)"; \
 	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
 
-suiteFolders = $(or $(filter %/$(1),$(LONG) $(SUITES)),$(error there is no suite $(1); \
-  run make test, make test-all, or one of: $(addprefix test-,$(sort long packages $(notdir $(SUITES) $(LONG))))))
-
-# The suites that have a larger size than in CI.
-LARGER = $(sort $(notdir $(LONG) $(patsubst %/,%,$(dir $(shell grep -lE 'suite\.(Full|Span|Times)|registry\.Start' $(SUITES:%=%/*_test.go))))))
-TIME ?= 3h
-
-test-long: ## the suites at full size for TIME (3h), the tests with the oldest pass first; as root
+# The pool builds only those of the folders that have such a test.
+test-promises: ## the tests that docs/guarantees.md names for every change; as root
 	-@.ci/setup
 	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
-	{ bin/pool -rotate $(TIME) -run '$(or $(value ONLY),.)' $(foreach suite,$(FIRST) $(filter-out $(FIRST),$(LARGER)),$(call suiteFolders,$(suite))) && \
+	{ bin/pool -promises -times "$(PROMISE_TIMES)" $(ARGS) $(SUITES) $(TESTED) && touch bin/$@.passed; } | tee bin/$@.log; \
+	echo "the longest tests, of $(PROMISE_TIMES):"; head -n 20 "$(PROMISE_TIMES)"; \
+	.ci/check-skips .ci/allowed-skips bin/$@.log && [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; grep '^FAIL.' bin/$@.log; exit 1; }
+
+suiteFolders = $(or $(filter %/$(1),$(LONG) $(SUITES)),$(error there is no suite $(1); \
+  run make test, make test-all, or one of: $(addprefix test-,$(sort long packages promises $(notdir $(SUITES) $(LONG))))))
+
+# The pool leaves out their tests that only repeat CI.
+ROTATED = $(FIRST) $(filter-out $(FIRST),$(sort $(notdir $(LONG) $(SUITES))))
+TIME ?= 3h
+
+test-long: ## the suites at full size for TIME (3h), unproven promises and the oldest passes first; as root
+	-@.ci/setup
+	@$(PLAIN) build -trimpath -o bin/pool ./e2e/pool || exit; rm -f bin/$@.passed; \
+	{ bin/pool -rotate $(TIME) -run '$(or $(value ONLY),.)' $(foreach suite,$(ROTATED),$(call suiteFolders,$(suite))) && \
 	  touch bin/$@.passed; } | tee bin/$@.log; \
 	.ci/skips bin/$@.log; [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; exit 1; }
+
+# ARGS can make a test smaller, and a slash in ONLY selects subtests. Neither run is a pass at full size.
+IS_PARTIAL = $(ARGS)$(findstring /,$(value ONLY))
 
 test-%: ## the suite NAME at full size, as root; see docs/development.md
 	@only='$(value ONLY)'; sed -n 's/^func \(Test[A-Za-z0-9]*\)(t .*/\1/p' $(addsuffix /*_test.go,$(call suiteFolders,$*)) | \
@@ -123,6 +152,7 @@ test-%: ## the suite NAME at full size, as root; see docs/development.md
 	-@.ci/setup
 	@mkdir -p bin; rm -f bin/$@.passed
 	{ $(TEST) -exec "'$(ISOLATE)' -online" -count=1 -timeout=0 -p 1 -v -run '$(value ONLY)' $(call suiteFolders,$*) -long -update $(ARGS) && touch bin/$@.passed; } | tee bin/$@.log
+	@$(if $(IS_PARTIAL),echo "no pass is recorded with ARGS or for subtests",$(PLAIN) run -trimpath ./e2e/pool -record bin/$@.log)
 	@.ci/skips bin/$@.log && [ -e bin/$@.passed ] || { .ci/failures bin/$@.log; exit 1; }
 
 check: format lint ## formatting, vet and the linter
@@ -152,13 +182,16 @@ fuzz: ## every fuzz target in turn, for FUZZTIME each
 # what they import is not compiled once more.
 FUZZCOUNT ?= 10000
 
+FUZZED = $(call foldersWith,^func Fuzz)
+
+# One command builds all, so that it compiles and links on every core.
 fuzz-short:
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
-	for pkg in $$(grep -rl '^func Fuzz' --include='*_test.go' cmd node mesh balancer store | xargs -n1 dirname | sort -u); do \
-	  $(PLAIN) test -c -trimpath -vet=off -gcflags='meshnode/...=-d=libfuzzer' -o "$$dir/fuzz" "./$$pkg"; \
+	$(PLAIN) test -c -trimpath -vet=off -gcflags='meshnode/...=-d=libfuzzer' -o "$$dir/" $(FUZZED); \
+	for pkg in $(FUZZED); do \
 	  for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9]*\)(.*/\1/p' $$pkg/*_test.go); do \
-	    (cd $$pkg && "$$dir/fuzz" -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZCOUNT)x -test.fuzzminimizetime 100x -test.fuzzcachedir "$$dir/$$pkg") \
-	      >"$$dir/said" 2>&1 || { cat "$$dir/said"; exit 1; }; \
+	    (cd $$pkg && "$$dir/$${pkg##*/}.test" -test.run '^$$' -test.fuzz "^$$target\$$" -test.fuzztime $(FUZZCOUNT)x \
+	      -test.fuzzminimizetime 100x -test.fuzzcachedir "$$dir/$$pkg") >"$$dir/said" 2>&1 || { cat "$$dir/said"; exit 1; }; \
 	    if grep 'without coverage' "$$dir/said"; then exit 1; fi; \
 	    echo "$$pkg $$target: $$(grep execs: "$$dir/said" | tail -n 1)"; \
 	  done; \
