@@ -33,17 +33,24 @@ func configured(t *testing.T, n *lab.Node, program string) map[string]any {
 	t.Helper()
 	out := make(map[string]any)
 	for _, question := range []string{"describe several", "describe single", "describe any", "releases several", "env single", "set", "operator list"} {
-		r := n.RunBy(program, append(strings.Fields(question), "-json")...)
-		var v any
-		if err := json.Unmarshal([]byte(r.Out), &v); err != nil {
-			t.Fatalf("%s: exit %d, %v: %s%s", question, r.Code, err, r.Out, r.Err)
-		}
-		if list, ok := v.([]any); ok && strings.HasPrefix(question, "describe") {
-			v = list[0].(map[string]any)["app"] // the rest is how it stands
-		}
-		out[question] = v
+		out[question] = ask(t, n, program, question)
 	}
 	return out
+}
+
+// ask returns what a command prints with -json. Of a description it returns the app's settings: the rest is how the app stands.
+func ask(t *testing.T, n *lab.Node, program, question string) any {
+	t.Helper()
+	r := n.RunBy(program, append(strings.Fields(question), "-json")...)
+	var answer any
+	err := json.Unmarshal([]byte(r.Out), &answer)
+	if err != nil {
+		t.Fatalf("%s: exit %d, %v: %s%s", question, r.Code, err, r.Out, r.Err)
+	}
+	if list, ok := answer.([]any); ok && strings.HasPrefix(question, "describe") {
+		return list[0].(map[string]any)["app"]
+	}
+	return answer
 }
 
 // recordFolders keeps the data folders of three servers of a release, as they lie there once all have ended.

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -18,7 +17,6 @@ import (
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
-	"meshnode/e2e/suite"
 	"meshnode/node/api"
 )
 
@@ -34,7 +32,7 @@ type habit struct {
 type habits struct {
 	Invocations []habit             `json:"invocations"`
 	Flags       map[string][]string `json:"flags"`   // by verb, other names of verbs too
-	Metrics     []string            `json:"metrics"` // names that /metrics shows
+	Metrics     []string            `json:"metrics"` // those of the manual that /metrics shows, with their types
 }
 
 var record = flag.String("record", "", "the commit of a release whose data folders and answers are to be recorded")
@@ -45,6 +43,7 @@ func scriptsOf() []string {
 version -json
 validate -json DIR/every.yaml
 validate -json -env production -only own DIR/every.yaml
+validate -json DIR/meshnode.yaml
 validate DIR/mistake.yaml
 plan -json DIR/ecosystem.config.js
 start -json DIR/ecosystem.config.js
@@ -103,6 +102,52 @@ upgrade DIR/app.js
 force-leave nosuch
 save
 nosuch
+resurrect
+dump
+whoami -json
+keygen -json
+help deploy
+completion bash
+import DIR/Caddyfile
+startup -print
+isolate -print
+unstartup -h
+dashboard -h
+top -h
+run -h
+server remove nosuch
+context list -json
+context use nosuch
+cert import -json DIR/cert.pem DIR/key.pem
+cert list -json
+deploy -json -dry-run
+deploy -json -settle 0 -i 1 -host shop.test -tls manual -shared uploads -secret-env PASSWORD=sesame
+change -json shop -settle 0 -env GREETING=b
+rollback -json shop
+promote shop
+split shop
+exec shop -- touch uploads/photo
+exec shop -- false
+data list -json shop
+db list -json
+routes -json shop
+events -json
+doctor -json
+log -lines 1 shop
+show shop
+ps
+snapshot save -json -shared DIR/shared.snapshot
+snapshot restore -json -yes DIR/shared.snapshot
+init -yaml
+serve -json -n files DIR/public 3300
+rm files
+cert delete -json shop.test
+drain h1
+drain -json -undo h1
+recover -lost nosuch
+leave nosuch
+kill -h
+key rotate -json
 delete -json typed
 delete nosuch
 delete all
@@ -112,28 +157,42 @@ delete all
 // whole are the verbs whose JSON must keep its values: what a file's keys mean.
 var whole = []string{"validate"}
 
-// prepareScripts writes the files that the invocations name.
-func prepareScripts(t *testing.T, dir string) {
+func readTestdata(t *testing.T, name string) []byte {
 	t.Helper()
-	every, err := os.ReadFile(filepath.Join("testdata", "every.yaml"))
+	raw, err := os.ReadFile(filepath.Join("testdata", name))
 	if err != nil {
 		t.Fatal(err)
 	}
+	return raw
+}
+
+// prepareScripts writes the files that the invocations name.
+func prepareScripts(t *testing.T, dir string) {
+	t.Helper()
+	every := string(readTestdata(t, "every.yaml"))
 	app, err := os.ReadFile(lab.App(t, "release.js"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, text := range map[string]string{
-		"every.yaml":   string(every),
-		"mistake.yaml": "apps:\n  - { name: web, script: app.js, instnces: 2 }\n",
-		"app.js":       string(app),
-		"broken.js":    "console.error('no database'); process.exit(3);\n",
-		"api-server":   "#!/bin/sh\nexec sleep 1000\n",
-		"ecosystem.config.js": "module.exports = { apps: [{ name: 'several', script: 'app.js', args: '3000', instances: 1, exec_mode: 'cluster', " +
-			"env: { GREETING: 'hello' }, secret_env: { PASSWORD: 'sesame' } }] };\n",
+		"every.yaml":    every,
+		"meshnode.yaml": every, // under this name, the defaults are not PM2's
+		"mistake.yaml":  "apps:\n  - { name: web, script: app.js, instnces: 2 }\n",
+		"app.js":        string(app),
+		"broken.js":     "console.error('no database'); process.exit(3);\n",
+		"api-server":    "#!/bin/sh\nexec sleep 1000\n",
+		"clients.pem":   string(readTestdata(t, "clients.pem")),
+		"page.html":     "soon",
+		"Caddyfile":     "shop.test {\n\treverse_proxy 127.0.0.1:3000\n}\n",
+		"ecosystem.config.js": "module.exports = { apps: [{ name: 'several', script: 'app.js', args: '3000', instances: 1, " +
+			"exec_mode: 'cluster', env: { GREETING: 'hello' }, secret_env: { PASSWORD: 'sesame' } }] };\n",
 	} {
 		fixture.WriteExecutable(t, filepath.Join(dir, name), []byte(text), 0o755)
 	}
+	fixture.WriteFile(t, filepath.Join(dir, "public/index.html"), "hello")
+	fixture.WriteFile(t, filepath.Join(dir, "shop/package.json"), `{"name": "shop", "scripts": {"start": "node server.js"}}`)
+	fixture.WriteFile(t, filepath.Join(dir, "shop/server.js"), "require('http').createServer((q, s) => s.end()).listen(3400)")
+	lab.SelfSignedFor(t, 365*24*time.Hour, dir, "shop.test")
 }
 
 // do runs an invocation at a node, and returns what came of it.
@@ -143,7 +202,8 @@ func do(t *testing.T, n *lab.Node, program, dir string, args []string) (habit, l
 	for i := range real {
 		real[i] = strings.ReplaceAll(real[i], "DIR", dir)
 	}
-	r := n.RunBy(program, real...)
+	// Contexts are kept in the user's home.
+	r := n.RunIn(filepath.Join(dir, "shop"), "env", append([]string{"HOME=" + dir, "XDG_CONFIG_HOME=", program}, real...)...)
 	out := habit{Args: args, Code: r.Code}
 	if !slices.Contains(args, "-json") && args[0] != "jlist" {
 		return out, r
@@ -234,11 +294,8 @@ func flags(n *lab.Node, program string) map[string][]string {
 		slices.Sort(names)
 		return slices.Compact(names)
 	}
-	help := func(topic ...string) string { // a version without -all shows everything anyway
-		if r := n.RunBy(program, append([]string{"help", "-all"}, topic...)...); r.Code == 0 {
-			return r.Out
-		}
-		return n.RunBy(program, append([]string{"help"}, topic...)...).Out
+	help := func(topic ...string) string {
+		return n.RunBy(program, append([]string{"help", "-all"}, topic...)...).Out
 	}
 	main := help()
 	out[""] = of(main)
@@ -299,23 +356,18 @@ func habitsOf(t *testing.T, program string) habits {
 		t.Logf("%s: exit %d %s", line, h.Code, r.Err)
 		out.Invocations = append(out.Invocations, h)
 	}
-	out.Metrics = metrics(t, n)
+	page := readFormerPage(t, "metrics.md")
+	for _, metric := range metrics(t, n) {
+		if isDocumented(page, strings.Fields(metric)[0]) {
+			out.Metrics = append(out.Metrics, metric)
+		}
+	}
 	return out
 }
 
-// TestRecordRelease keeps the data folders of a release, and writes down what scripts may know of it, from two runs: what one of them lacks depends on
-// something else.
-func TestRecordRelease(t *testing.T) {
-	commit := *record
-	if commit == "" {
-		t.Skip("needs -record with the commit of a release")
-	}
-	lab.NeedNode(t)
-	program, to := lab.Release(t, commit), filepath.Join("testdata", commit[:7])
-	if err := os.MkdirAll(to, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	recordFolders(t, program, to)
+// recordHabits writes down what scripts may know of a release, from two runs: what one of them lacks depends on something else.
+func recordHabits(t *testing.T, program, to string) {
+	t.Helper()
 	both, other := habitsOf(t, program), habitsOf(t, program)
 	for i := range both.Invocations {
 		a, b := &both.Invocations[i], other.Invocations[i]
@@ -325,71 +377,58 @@ func TestRecordRelease(t *testing.T) {
 		maps.DeleteFunc(a.Fields, func(k, v string) bool { return b.Fields[k] != v })
 	}
 	both.Metrics = slices.DeleteFunc(both.Metrics, func(m string) bool { return !slices.Contains(other.Metrics, m) })
-	var text bytes.Buffer
-	e := json.NewEncoder(&text)
-	e.SetIndent("", " ")
-	if err := e.Encode(both); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(to, "habits.json"), text.Bytes(), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	writeJSON(t, filepath.Join(to, "habits.json"), both)
 }
 
-// corrected are results of former releases that were wrong, by invocation and place, and why. What is right now is no break.
-var corrected = map[string]string{
-	"validate -json DIR/every.yaml: [0].process.filter_env[0] was SECRET_* and is *SECRET_*":    "PM2 takes an entry of the list for any part of a name, not for its beginning",
-	"validate -json DIR/every.yaml: [0].process.secret_env.PASSWORD was sesame and is (secret)": "what is printed lands in logs of builds, where secrets have no place",
+func TestRecordRelease(t *testing.T) {
+	commit := *record
+	if commit == "" {
+		t.Skip("needs -record with the commit of a release")
+	}
+	lab.NeedNode(t)
+	program := lab.Release(t, commit)
+	to := fixture.Mkdir(t, filepath.Join("testdata", commit[:7]))
+	t.Run("folders", func(t *testing.T) { recordFolders(t, program, to) })
+	t.Run("shop", func(t *testing.T) { recordShop(t, program, to) })
+	t.Run("habits", func(t *testing.T) { recordHabits(t, program, to) })
 }
 
-// What was written against the command line of a release works with the newest one: verbs, flags, exit codes, the fields of -json, the meaning of an app
-// file's keys, and the names of metrics.
+// What was written by the manual of the last release works with this version: verbs, flags, exit codes, the fields of -json, the meaning
+// of an app file's keys, and the names of metrics.
 func TestFormerScripts(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
-	for _, commit := range fixture.Releases() {
-		t.Run(commit[:7], func(t *testing.T) {
-			if !suite.Full() && commit != fixture.FirstRelease && commit != fixture.LastRelease() {
-				t.Skip("make test-compat runs the scripts of the releases in between")
+	var old habits
+	readJSON(t, filepath.Join("testdata", fixture.LastRelease()[:7], "habits.json"), &old)
+	if len(old.Invocations) == 0 || len(old.Flags) == 0 || len(old.Metrics) == 0 {
+		t.Fatal("the recording is not complete")
+	}
+	n, dir := oneNode(t, lab.Binary(t))
+	now := flags(n, lab.Binary(t))
+	for _, verb := range slices.Sorted(maps.Keys(old.Flags)) {
+		if _, ok := now[verb]; !ok {
+			t.Errorf("there is no verb %s any more", verb)
+		}
+		for _, flag := range old.Flags[verb] {
+			if !slices.Contains(now[verb], flag) {
+				t.Errorf("meshnode %s has no flag %s any more", verb, flag)
 			}
-			raw, err := os.ReadFile(filepath.Join("testdata", commit[:7], "habits.json"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			var old habits
-			if err := json.Unmarshal(raw, &old); err != nil || len(old.Invocations) == 0 {
-				t.Fatalf("%d invocations, %v", len(old.Invocations), err)
-			}
-			n, dir := oneNode(t, lab.Binary(t))
-			now := flags(n, lab.Binary(t))
-			for _, verb := range slices.Sorted(maps.Keys(old.Flags)) {
-				if _, ok := now[verb]; !ok {
-					t.Errorf("there is no verb %s any more", verb)
-				}
-				for _, flag := range old.Flags[verb] {
-					if !slices.Contains(now[verb], flag) {
-						t.Errorf("meshnode %s has no flag %s any more", verb, flag)
-					}
-				}
-			}
-			for _, was := range old.Invocations {
-				if was.Fields[".warnings[]"] != "" {
-					awaitWarning(t, n)
-				}
-				is, r := do(t, n, lab.Binary(t), dir, was.Args)
-				for _, change := range changes(was, is) {
-					if what := strings.Join(was.Args, " ") + ": " + change; corrected[what] == "" {
-						t.Errorf("%s\n%s%s", what, r.Out, r.Err)
-					}
-				}
-			}
-			shown := metrics(t, n)
-			for _, m := range old.Metrics {
-				if !slices.Contains(shown, m) {
-					t.Errorf("there is no metric %s any more", m)
-				}
-			}
-		})
+		}
+	}
+	for _, was := range old.Invocations {
+		if was.Fields[".warnings[]"] != "" {
+			awaitWarning(t, n)
+		}
+		is, r := do(t, n, lab.Binary(t), dir, was.Args)
+		for _, change := range changes(was, is) {
+			t.Errorf("%s: %s\n%s%s", strings.Join(was.Args, " "), change, r.Out, r.Err)
+		}
+	}
+	shown := metrics(t, n)
+	for _, m := range old.Metrics {
+		if !slices.Contains(shown, m) {
+			t.Errorf("there is no metric %s any more", m)
+		}
 	}
 }
 

@@ -1,5 +1,6 @@
-// Package former upgrades a cluster of a previous meshnode release under load. The compat suite uses it for the last release, and the long
-// compat suite for the older ones.
+// Package former sets up what a user of a previous meshnode release has, upgrades it under load, and checks that all is still there.
 //
 // Concurrency: a cluster belongs to the test that made it.
+//
+// Read shop.go (a project with data), whole.go (its checks), then cluster.go (the upgrade).
 package former

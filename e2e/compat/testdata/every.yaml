@@ -1,4 +1,4 @@
-# Every key of an app file of the first release that has a meaning, in the form that PM2's users know.
+# Every key of an app file that the manual of the last release names.
 apps:
   - name: every
     script: app.js
@@ -53,3 +53,55 @@ apps:
     limits: { memory: 1G, cpu: 2, tasks: 100, open_files: 4096, connections: 1000, connections_per_client: 20 }
     log_rotate: { size: 10M, keep: 3, cap: 100M }
     send_proxy: v2
+  - name: rare
+    script: app.js
+    disable_source_map_support: true
+    username: "65534"
+    execute_command: true
+    append_env_to_name: true
+    pid_file: app.pid
+    log_file: both.log
+    log_date_format: YYYY-MM-DD HH:mm
+  - { name: manager, script: app.js, manages_cluster: true, disable_logs: true, rollout: { wave: 25% } }
+  - { name: job, script: app.js, total: 1, autorestart: false, cron: "@daily", timeout: 30m, overlap: replace }
+  - name: site
+    script: ./api-server
+    listen: 8081
+    proxy_protocol: true
+    trusted_proxies: [10.0.0.0/8]
+    hosts: [shop.test]
+    paths: [/api]
+    protocol: http
+    tls: manual
+    own_port: false
+    sticky: cookie
+    max_body: 10M
+    access_log: true
+    rate_limit: 100/m
+    compress: true
+    maintenance_page: page.html
+    response_timeout: 1m
+    client_ca: clients.pem
+    redirects: { /old: /new }
+    headers: { X-Frame-Options: DENY }
+    request_headers: { X-Site: shop }
+    strip_path: true
+    allow: [10.0.0.0/8]
+    deny: [10.1.0.0/16]
+    basic_auth: { ann: secret }
+    error_pages: { "404": page.html }
+    locations: { /api/upload: { max_body: 50M } }
+    balance: { retry: false, confine: false, move_streams: true }
+    assets: { /assets: public }
+    keep_assets: 1h
+  - { name: files, root: public, spa: true, hosts: [files.test] }
+  - name: placed
+    script: ./api-server
+    port: 8082
+    total: 2
+    pinned: true
+    on: { nodes: [h1, h2], zone: a, tag: disk=ssd }
+    health: { type: grpc, service: shop }
+    shared_paths: [uploads]
+    build: npm run build
+  - { name: database, connect: 5433, port: "127.0.0.1:5432", serves: postgres-primary, one_primary: true }
