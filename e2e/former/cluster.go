@@ -23,7 +23,7 @@ type oldCluster struct {
 	t           *testing.T
 	l           *lab.Lab
 	nodes       []*lab.Node
-	commit      string // of the old release
+	shop        *Shop
 	oldBinary   string
 	dir         string            // of the app files
 	token       string            // join token
@@ -36,7 +36,7 @@ var oldApps = []struct {
 	port, workers int
 }{{"several", 3000, 2}, {"single", 3100, 1}, {"typed", 3200, 2}, {"alone", 3300, 1}, {"any", 3400, 1}}
 
-const totalWorkers = 21
+const totalWorkers = 21 + ShopWorkers
 
 // start starts the servers and configures the cluster with the old CLI.
 func (c *oldCluster) start() {
@@ -64,6 +64,7 @@ func (c *oldCluster) start() {
 	}
 	c.token = token.Token
 	c.must(2, "operator", "create", "-ttl", "24h", "-out", filepath.Join(c.dir, "alice.pem"), "alice")
+	c.shop = DeployShop(c.t, c.l, c.nodes, c.oldBinary)
 	suite.Ready(c.t, c.nodes[0], totalWorkers, 30*time.Second)
 }
 
@@ -90,12 +91,16 @@ func (c *oldCluster) must(server int, command string, args ...string) lab.Result
 func (c *oldCluster) configuration(server int) string {
 	c.t.Helper()
 	var out strings.Builder
+	apps := slices.DeleteFunc(ShopApps(), func(app string) bool { return app == "report" }) // ExpectWhole gives it a release
 	for _, app := range oldApps {
+		apps = append(apps, app.name)
+	}
+	for _, app := range apps {
 		var described []struct{ App json.RawMessage }
-		if err := json.Unmarshal([]byte(c.must(server, "describe", app.name, "-json").Out), &described); err != nil || len(described) != 1 {
-			c.t.Fatalf("describe %s: %v", app.name, err)
+		if err := json.Unmarshal([]byte(c.must(server, "describe", app, "-json").Out), &described); err != nil || len(described) != 1 {
+			c.t.Fatalf("describe %s: %v", app, err)
 		}
-		fmt.Fprintf(&out, "%s\n%s", described[0].App, c.must(server, "releases", app.name, "-json").Out)
+		fmt.Fprintf(&out, "%s\n%s", described[0].App, c.must(server, "releases", app, "-json").Out)
 	}
 	for _, q := range [][]string{{"token", "list", "-json"}, {"operator", "list", "-json"}} {
 		out.WriteString(c.must(server, q[0], q[1:]...).Out)
@@ -132,14 +137,16 @@ func (c *oldCluster) startLoad(rate int) *lab.Load {
 }
 
 // UpgradeCluster upgrades a cluster of the given release server by server under load, checks that old and new servers work together, and
-// finally does a cold start. The upgrade must lose no request and keep the workers and the configuration.
+// finally does a cold start and a restore. The upgrade must lose no request, and keep the workers, the configuration and the shop's data.
 func UpgradeCluster(t *testing.T, commit string) {
 	lab.NeedNode(t)
-	c := &oldCluster{t: t, commit: commit, oldBinary: lab.Release(t, commit), dir: t.TempDir()}
+	c := &oldCluster{t: t, oldBinary: lab.Release(t, commit), dir: t.TempDir()}
 	c.l = lab.New(t, 3)
+	c.l.NeedIsolation()
+	key := c.l.Key
 	c.start()
 	before, configuration := suite.Pids(t, c.nodes[0]), c.configuration(0)
-	load := c.startLoad(100)
+	load, shopLoad := c.startLoad(100), c.shop.startLoad(30)
 	for i, n := range c.nodes {
 		// Use the old CLI, which is the one installed before the upgrade.
 		if r := n.RunBy(c.oldBinary, "upgrade", fixture.Another(t, "meshnode-next")); r.Code != 0 {
@@ -149,6 +156,7 @@ func UpgradeCluster(t *testing.T, commit string) {
 		if now := c.configuration(i); now != configuration {
 			t.Errorf("after the upgrade of h%d: the configuration was\n%s\nand is\n%s", i+1, configuration, now)
 		}
+		c.shop.ExpectWhole()
 		if i+1 < len(c.nodes) { // the last server is not upgraded yet
 			c.checkMixedCluster(i)
 		}
@@ -156,7 +164,16 @@ func UpgradeCluster(t *testing.T, commit string) {
 	sent := load.Sent()
 	lab.Eventually(t, 20*time.Second, func() error { return suite.AtLeast(load.Sent(), sent+100) })
 	suite.Lost(t, "upgrade of three servers of "+commit[:7], load)
+	suite.Lost(t, "its shop by HTTPS", shopLoad)
 	c.checkColdStart(configuration)
+	snapshot := filepath.Join(c.dir, "upgraded.snap")
+	c.shop.SaveSnapshot(lab.Binary(t), snapshot)
+	c.checkCredentials()
+	c.shop.ExpectRollback()
+	for _, n := range c.nodes {
+		n.Kill()
+	}
+	RestoreShop(t, snapshot, key, c.shop.Certificate).ExpectWhole()
 }
 
 // checkMixedCluster runs common commands on an upgraded server and on the last, still old one. It deletes the apps it creates.
@@ -182,49 +199,15 @@ func (c *oldCluster) checkMixedCluster(upgraded int) {
 		}
 		lab.Eventually(c.t, 10*time.Second, func() error { return suite.CheckAgreed(n) })
 	}
-	site := func(flags ...string) []string {
-		return slices.Concat([]string{"-n", "guarded", "-host", "site.test", "-tls", "off"}, flags,
-			[]string{lab.App(c.t, "release.js"), "--", "3600"})
-	}
-	if fixture.IsBefore(c.commit, fixture.ProjectsRelease) {
-		c.expectRefusedKey(upgraded, "own_port", site("-no-own-port"))
-		c.expectRefusedKey(upgraded, "built-in checks",
-			[]string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432", "-serves", "redis-primary"})
-	}
-	if fixture.IsBefore(c.commit, fixture.ServicesRelease) {
-		c.expectRefusedKey(upgraded, "serves", []string{"-n", "db", "-connect", "5433", "-port", "127.0.0.1:5432"})
-		c.expectRefusedKey(upgraded, "deny", site("-deny", "all")) // an old server would admit every client
-	}
 	c.checkSite(upgraded)
 	c.checkDeploy(upgraded)
 }
 
-// expectRefusedKey checks that start refuses a key that the old servers do not know.
-func (c *oldCluster) expectRefusedKey(upgraded int, key string, args []string) {
-	c.t.Helper()
-	if r := c.nodes[upgraded].Run("start", args...); r.Code == 0 || !strings.Contains(r.Err, "does not know "+key) {
-		c.t.Errorf("%s, with %d of 3 servers upgraded: exit %d\n%s%s", key, upgraded+1, r.Code, r.Out, r.Err)
-	}
-}
-
-// checkSite starts a site in the mixed cluster. The first release does not support sites.
+// checkSite starts a site in the mixed cluster.
 func (c *oldCluster) checkSite(upgraded int) {
 	c.t.Helper()
-	first := c.commit == fixture.FirstRelease
-	args := []string{"-n", "site", "-host", "site.test", "-tls", "off"}
-	if !first { // these flags would be refused before the site is
-		args = append(args, "-sticky", "cookie", "-total", "1")
-	}
-	r := c.nodes[upgraded].Run("start", append(args, lab.App(c.t, "release.js"), "--", "3600")...)
-	switch {
-	case first:
-		if r.Code == 0 || !strings.Contains(r.Err, "knows no sites") {
-			c.t.Errorf("a site, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
-		}
-		return
-	case r.Code != 0:
-		c.t.Fatalf("a site, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
-	}
+	c.nodes[upgraded].Must("start", "-n", "site", "-host", "site.test", "-tls", "off", "-sticky", "cookie", "-total", "1",
+		lab.App(c.t, "release.js"), "--", "3600")
 	for _, n := range c.nodes {
 		lab.Eventually(c.t, 10*time.Second, func() error {
 			body, err := traffic.AskSite(c.t.Context(), c.l, n.URL(80, "/"), "site.test")
@@ -241,37 +224,27 @@ func (c *oldCluster) checkSite(upgraded int) {
 	c.must(2, "delete", "site")
 }
 
-// checkDeploy deploys to the mixed cluster. The first release does not support deploys.
+// checkDeploy deploys a project through an upgraded server, and its next release through an old one.
 func (c *oldCluster) checkDeploy(upgraded int) {
 	c.t.Helper()
-	project := suite.NewShop(c.t, c.nodes[upgraded])
-	project.Write("server.js", "require('http').createServer((req, res) => res.end('deployed')).listen(3700);")
-	r := c.nodes[upgraded].Run("deploy", project.Dir)
-	switch {
-	case c.commit == fixture.FirstRelease:
-		if r.Code == 0 || !strings.Contains(r.Err, "older version of meshnode, to which nothing can be deployed") {
-			c.t.Errorf("a deploy, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
-		}
-	case r.Code != 0:
-		c.t.Errorf("a deploy, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
-	default:
-		project.Write("mailer.js", "setInterval(() => {}, 1000);")
-		project.Write("meshnode.yaml", "apps: [{ name: shop, script: server.js }, { name: mailer, script: mailer.js }]")
-		r := c.nodes[upgraded].Run("deploy", project.Dir)
-		asExpected := r.Code == 0
-		if fixture.IsBefore(c.commit, fixture.ProjectsRelease) {
-			asExpected = r.Code != 0 && strings.Contains(r.Err, c.nodes[upgraded+1].Name) && strings.Contains(r.Err, "upgrade")
-		}
-		if !asExpected {
-			c.t.Errorf("a deploy of two apps, with %d of 3 servers upgraded: exit %d\n%s%s", upgraded+1, r.Code, r.Out, r.Err)
-		}
-		if r.Code == 0 {
-			c.must(2, "delete", "mailer")
-		}
-		c.must(2, "delete", "shop")
-		for _, n := range c.nodes {
-			suite.Ready(c.t, n, totalWorkers, 20*time.Second)
-		}
+	const server = "require('http').createServer((q, s) => s.end(%q)).listen(3700)"
+	dir := filepath.Join(c.dir, "blog")
+	fixture.WriteFile(c.t, filepath.Join(dir, "mailer.js"), "setInterval(() => {}, 1000)")
+	fixture.WriteFile(c.t, filepath.Join(dir, "meshnode.yaml"),
+		"apps: [{ name: blog, script: server.js, instances: 1 }, { name: mailer, script: mailer.js, instances: 1 }]")
+	fixture.WriteFile(c.t, filepath.Join(dir, "server.js"), fmt.Sprintf(server, "first"))
+	c.nodes[upgraded].Must("deploy", dir)
+	fixture.WriteFile(c.t, filepath.Join(dir, "server.js"), fmt.Sprintf(server, "second"))
+	c.must(2, "deploy", "-settle", "0", dir)
+	for _, n := range c.nodes {
+		lab.Eventually(c.t, 10*time.Second, func() error {
+			return traffic.CheckAnswer(c.t, c.l.Client(true), n.URL(3700, "/"), "", "second")
+		})
+	}
+	c.must(2, "delete", "mailer")
+	c.must(2, "delete", "blog")
+	for _, n := range c.nodes {
+		suite.Ready(c.t, n, totalWorkers, 20*time.Second)
 	}
 }
 
@@ -300,7 +273,7 @@ func (c *oldCluster) checkColdStart(configuration string) {
 			}
 		}
 	}
-	c.checkCredentials()
+	c.shop.ExpectWhole()
 }
 
 // checkCredentials checks that the operator certificate and the join token issued by the old release still work.
