@@ -241,7 +241,7 @@ func TestOldAndNewServersReachEachOthersOnlyWorker(t *testing.T) {
 	lab.NeedNode(t)
 	l := lab.New(t, 4)
 	var nodes []*lab.Node
-	for i, program := range []string{lab.Release(t, fixture.DatabasesRelease), lab.Binary(t)} {
+	for i, program := range []string{lab.Release(t, fixture.LastRelease()), lab.Binary(t)} {
 		for _, h := range []*lab.Host{l.Host(2*i + 1), l.Host(2*i + 2)} {
 			n := h.Prepare("-join", l.Host(1).IP+":7946")
 			n.Program = program

@@ -10,6 +10,7 @@ import (
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
 )
 
 // siteKeys returns the app file entry of a site with a shared uploads folder.
@@ -82,7 +83,7 @@ func TestReplacedAppDoesNotTakeItsSiteBack(t *testing.T) {
 	project.ExpectText(t, second.Release("3", 0, "-settle", "0", "-project", "copy"), "meshnode stop shop/web")
 }
 
-// ProjectsRelease merges two repositories into one project if their steps have the same name. The split command separates them.
+// ProjectsRelease merges two repositories into one project if their steps have the same name, and its data folder keeps them so.
 func TestMergedProjectsAreSplit(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
@@ -102,13 +103,18 @@ func TestMergedProjectsAreSplit(t *testing.T) {
 	expectCode(t, n.RunIn(blog.Dir, old, "deploy", "-settle", "0"), 0)
 	expectSite(blog, "blog.test", "/write", "1")
 	expectSite(blog, "blog.test", "/uploads", "[invoice,photo]")
-	n.Must("upgrade", lab.Binary(t))
+	err := n.Stop(time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.Program = ""
+	n.Restart()
+	suite.Ready(t, n, 2, time.Minute)
 
 	project.ExpectText(t, shop.Release("2", 2), "meshnode split shop")
 	project.ExpectText(t, n.Must("split", "shop"), "blog gets blog", "the step migrate is deleted")
 	expectSite(blog, "blog.test", "/uploads", "[photo]")
 	shop.Release("2", 0)
-	expectCode(t, n.RunIn(blog.Dir, old, "deploy"), 2, "keeps projects apart")
 	blog.Release("3", 0)
 	shop.ExpectRuns("1 2")
 	blog.ExpectRuns("1 3")

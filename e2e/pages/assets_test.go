@@ -244,25 +244,18 @@ func TestSPARefusesAMissingScript(t *testing.T) {
 }
 
 func TestClusterWithAnOlderServer(t *testing.T) {
-	if !suite.Full() {
-		t.Skip("builds a release before the last one: make test-pages")
-	}
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l := lab.New(t, 2)
-	l.RunAsPlainRoot() // the older version cannot join a cluster that isolates projects
 	first := l.Host(1).Start()
 	first.Voters(30*time.Second, 1, 1)
 	older := l.Host(2).Prepare("-join", first.IP)
-	older.Program = lab.Release(t, fixture.ServicesRelease)
+	older.Program = lab.Release(t, fixture.LastRelease())
 	older.Restart()
 	first.Voters(30*time.Second, 2, 1)
 	s := newShopOn(t, l, []*lab.Node{first, older}, rootKeys)
 	s.release("1")
 	s.release("2")
 	s.expectScripts(first, "1", "2")
-	s.expectScripts(older, "2")
-	s.keys = programKeys
-	s.build("3")
-	project.ExpectText(t, s.Deploy(2), "does not know assets and keep_assets")
+	s.expectScripts(older, "1", "2")
 }

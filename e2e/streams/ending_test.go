@@ -157,12 +157,12 @@ func TestDrainTimeoutKeepsStreamsThatLong(t *testing.T) {
 	}
 }
 
-// An old server passes the close frame on, and counts the streams as long connections.
+// An old server passes the close frame on.
 func TestStreamsThroughAnOldServer(t *testing.T) {
 	lab.Beside(t)
 	lab.NeedNode(t)
 	s := &site{Lab: lab.New(t, 2)}
-	for i, program := range []string{lab.Release(t, fixture.DatabasesRelease), lab.Binary(t)} {
+	for i, program := range []string{lab.Release(t, fixture.LastRelease()), lab.Binary(t)} {
 		n := s.Host(i+1).Prepare("-join", s.Host(1).IP+":7946")
 		n.Program = program
 		n.Restart()

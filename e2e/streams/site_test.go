@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"testing"
 	"time"
 
@@ -118,7 +119,7 @@ func checkWarning(n *lab.Node, code string) error {
 	return errors.Join(err, fmt.Errorf("no %s among %+v", code, status.Warnings))
 }
 
-// newClusterWithOldApp returns one server that has been upgraded since it got the app.
+// newClusterWithOldApp returns one server with the data folder of a version in which streams never moved.
 func newClusterWithOldApp(t *testing.T, flags ...string) *site {
 	t.Helper()
 	lab.NeedNode(t)
@@ -126,12 +127,15 @@ func newClusterWithOldApp(t *testing.T, flags ...string) *site {
 	n := l.Host(1).Prepare("-join", l.Host(1).IP+":7946")
 	n.Program = lab.Release(t, fixture.DatabasesRelease)
 	n.Restart()
+	start := slices.Concat([]string{"start", "-n", "shop", "-path", "/"}, flags, []string{lab.App(t, "live.js")})
 	n.Voters(patience, 1, 1)
-	s := &site{l, []*lab.Node{n}}
-	s.startApp(t, 1, flags...)
+	r := n.RunBy(n.Program, start...)
+	if r.Code != 0 {
+		t.Fatalf("the former start: exit %d\n%s%s", r.Code, r.Out, r.Err)
+	}
 	expectStop(t, n)
 	n.Program = lab.Binary(t)
 	n.Restart()
 	suite.Ready(t, n, 1, patience)
-	return s
+	return &site{l, []*lab.Node{n}}
 }

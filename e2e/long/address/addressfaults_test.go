@@ -307,43 +307,29 @@ func longestVacancy(all []lab.Sample) (longest time.Duration) {
 	return longest
 }
 
-// A server whose version predates floating addresses stays in a cluster that has one, and can hold it after an upgrade.
+// The address moves between a server of the last release and one of this version, in both directions.
 func TestAddressBesideAnOlderRelease(t *testing.T) {
 	addressRounds(t)
-	s := suite.NewEmptySegment(t, 2)
-	s.RunAsPlainRoot() // the older version cannot join a cluster that isolates projects
-	ip, first := s.SpareIP(0), s.Host(1).Start("-join", s.Host(1).IP)
-	old := s.Host(2).Prepare("-join", first.IP)
-	old.Program = lab.Release(t, fixture.DeployRelease)
-	old.Restart()
-	first.Voters(time.Minute, 2, 1)
-	first.Must("set", "address="+ip, "acme_dns=/bin/true")
-	first.Must("start", "-n", "web", "-i", "1", "-mode", "port", "-port", "8080", fixture.GoProgram(t))
-	s.AwaitResponse(old.IP)
-	s.AwaitStatus(first, "%s cannot move to h2: the setting is not known there", ip)
-	old.Must("upgrade", lab.Binary(t))
-	first.Voters(time.Minute, 2, 1)
-	first.Kill()
-	s.AwaitStatus(old, "%s on h2", ip)
-	s.AwaitResponse(ip)
-}
-
-// When an impaired owner hands its address to a healthier server, a server whose version predates this feature neither takes the address
-// nor interferes.
-func TestAddressHandOverBesideAnOlderRelease(t *testing.T) {
-	addressRounds(t)
 	s := suite.NewEmptySegment(t, 3)
-	s.RunAsPlainRoot() // the older version cannot join a cluster that isolates projects
-	s.StartPublicShop()
-	ip, database, owner, old := lab.PublicIP(100), s.Nodes[0], s.Nodes[1], s.Nodes[2]
-	if err := old.Stop(time.Minute); err != nil {
-		t.Fatal(err)
+	for i, program := range []string{lab.Release(t, fixture.LastRelease()), lab.Binary(t), lab.Binary(t)} {
+		n := s.Host(i+1).Prepare("-join", s.Host(1).IP)
+		n.Program = program
+		n.Restart()
+		s.Nodes = append(s.Nodes, n)
 	}
-	old.Program = lab.Release(t, fixture.ServicesRelease)
-	old.Restart()
-	s.PlacePublic(ip, owner)
-	owner.Cut()
-	if took := measureOutage(s, ip); took > maxOutage || s.Owner(ip) != database {
-		t.Errorf("served after %s by %s", took, s.Owner(ip).Name)
+	ip, old, upgraded := s.SpareIP(0), s.Nodes[0], s.Nodes[1]
+	upgraded.Voters(time.Minute, 3, 3)
+	upgraded.Must("start", "-n", "web", "-i", "1", "-mode", "port", "-port", "8080", fixture.GoProgram(t))
+	upgraded.Must("set", "address="+ip)
+	upgraded.Must("drain", "h3") // it votes, and takes no address
+	for _, move := range [][2]*lab.Node{{old, upgraded}, {upgraded, old}, {old, upgraded}} {
+		from, to := move[0], move[1]
+		upgraded.Must("drain", from.Name)
+		s.AwaitStatus(upgraded, "%s on %s", ip, to.Name)
+		if owner := s.Owner(ip); owner != to {
+			t.Errorf("%s has the address, want %s", owner.Name, to.Name)
+		}
+		s.AwaitResponse(ip)
+		upgraded.Must("drain", "-undo", from.Name)
 	}
 }

@@ -10,8 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -254,63 +252,5 @@ func TestAtScaleLogs(t *testing.T) {
 		}
 		t.Logf("%s: first match after %v, all after %v (CPU %v), %d lines of progress", pattern,
 			first.Round(time.Millisecond), time.Since(begun).Round(time.Millisecond), nodes[1].CPU()-cpu, progress)
-	}
-}
-
-// TestAtScaleBesideFormerRelease runs more sites than fit into an older version's load reports, in a mixed cluster. It then upgrades both
-// servers under load.
-func TestAtScaleBesideFormerRelease(t *testing.T) {
-	l, _ := scaleCluster(t, 0)
-	l.RunAsPlainRoot() // the older version cannot join a cluster that isolates projects
-	l.AddHost()
-	nodes := l.Cluster()
-	old := l.AddHost().Prepare("-join", nodes[0].IP+":7946")
-	old.Program = lab.Release(t, fixture.DeployRelease)
-	old.Restart()
-	nodes[0].Voters(30*time.Second, 2, 1)
-	nodes = append(nodes, old)
-	apps := fixture.NewStaticSites(t, 72, fixture.AppKeys{"on": fixture.AppKeys{"nodes": "h1"}})
-	for i, app := range apps {
-		app["name"] = fmt.Sprint("s", i)
-	}
-	apps[1]["on"] = fixture.AppKeys{"nodes": "h2"}
-	file := fixture.WriteAppFile(t, apps)
-	timeCommand(t, nodes[0], "apply", "-detach", file)
-	suite.Ready(t, old, len(apps), time.Minute)
-	large := t.TempDir()
-	fixture.WriteFile(t, large+"/large", strings.Repeat("enough for segments\n", 1<<20))
-	fixture.WriteFile(t, large+"/meshnode.yaml", "apps:\n  - {name: large, root: ., listen: 8080}\n")
-	for _, n := range nodes {
-		n.Must("plan", file)
-		n.Must("reload", "s0", "s1")
-		n.Must("logs", "-grep", "anything")
-		fixture.WriteFile(t, large+"/by", n.Name)
-		timeCommand(t, n, "deploy", large)
-		err := traffic.CheckAnswer(t, l.Client(true), old.URL(8080, "/by"), "", n.Name)
-		for i := range apps {
-			err = errors.Join(err, traffic.CheckAnswer(t, l.Client(true), n.URL(80, "/no/file"), fmt.Sprintf("s%d.test", i), "hello"))
-		}
-		if err != nil {
-			t.Error(err)
-		}
-	}
-	var clients sync.WaitGroup
-	var done atomic.Bool
-	defer clients.Wait()
-	defer done.Store(true)
-	for i := range 4 {
-		clients.Go(func() {
-			for c, n := l.Client(i < 2), nodes[i%2]; !done.Load(); time.Sleep(5 * time.Millisecond) {
-				err := errors.Join(traffic.CheckAnswer(t, c, n.URL(80, "/no/file"), "s0.test", "hello"),
-					traffic.CheckAnswer(t, c, n.URL(8080, "/by"), "", "h2"))
-				if err != nil {
-					t.Error(err)
-				}
-			}
-		})
-	}
-	for _, n := range []*lab.Node{old, nodes[0], nodes[0]} {
-		n.Must("upgrade", lab.Binary(t))
-		n.Must("reload", "large")
 	}
 }

@@ -125,7 +125,7 @@ func expectOK(client *http.Client, url string) error {
 
 func TestUpgradeAndConversion(t *testing.T) {
 	w := newWorld(t, machines.DiskWithNode)
-	w.UseProgram(lab.Release(t, preIsolationRelease))
+	w.UseProgram(lab.Release(t, fixture.LastRelease()))
 	w.followOldTutorial("## 8.")
 	w.Must(`mkdir ~/album; cd ~/album; echo "const fs = require('fs'); require('http').createServer((q, r) =>
 		r.end(fs.appendFileSync('uploads/photo', 'x', { mode: 0o600 }))).listen(3001)" >server.js

@@ -22,11 +22,6 @@ func openShopOfRelease(t *testing.T, commit string) (*world, *storage.Server) {
 	s3 := storage.Start(t, w.Lab)
 	w.UseProgram(lab.Release(t, commit))
 	w.Must(addAll)
-	if commit == fixture.DatabasesRelease { // its unit starts no app on Debian 13
-		w.OnEachServer(`sed -i 's/^\(User\|Group\)=root$/\1=/' /etc/systemd/system/meshnode.service.d/isolation.conf
-			systemctl daemon-reload; systemctl restart meshnode`)
-		w.expectOneCluster()
-	}
 	w.EnterShop(ordersApp)
 	w.openShop("-i 1")
 	w.Show("meshnode db replicate && meshnode set backup_bucket=" + s3.URL + " && meshnode db backup")

@@ -1,15 +1,12 @@
 package tutorial
 
 import (
-	"regexp"
 	"testing"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
 	"meshnode/e2e/machines"
 )
-
-// releaseWithoutEBPF is the last version whose unit does not let the node load eBPF programs.
-const releaseWithoutEBPF = "f7b5f413"
 
 // servesDirectly holds a connection open, and succeeds if a worker has accepted it without the node.
 const servesDirectly = `exec 3<>/dev/tcp/127.0.0.1/3000
@@ -32,18 +29,11 @@ needrestart -r a -l 2>&1 | grep -A5 deferred | grep meshnode.service
 
 func TestInstalledService(t *testing.T) {
 	w := newWorld(t, machines.DiskWithNode)
-	w.UseProgram(lab.Release(t, releaseWithoutEBPF))
+	w.UseProgram(lab.Release(t, fixture.LastRelease()))
 	w.Must(`meshnode server add root@web-1 && mkdir ~/shop && cd ~/shop &&
 		echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js && meshnode deploy -i 1`)
-	w.ExpectRefusal(w.ScriptOn("web-1", servesDirectly))
-
 	w.UseProgram(lab.Binary(t))
-	out := w.Must("meshnode server upgrade")
-	remedy := regexp.MustCompile(`web-1: the unit is updated.*: (.*)`).FindStringSubmatch(out)
-	if remedy == nil {
-		t.Fatalf("the upgrade does not say when the unit takes effect:\n%s", out)
-	}
-	w.Must(w.ScriptOn("web-1", remedy[1]))
+	w.Must("meshnode server upgrade")
 	w.Must("meshnode server add root@web-2")
 
 	for _, server := range []string{"web-1", "web-2"} {
