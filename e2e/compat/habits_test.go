@@ -280,7 +280,7 @@ var (
 	flagLine  = regexp.MustCompile(`(?m)^  (-[a-z].*?)(?:  |$)`)
 	flagName  = regexp.MustCompile(`-[a-z][a-z-]*`)
 	verbLine  = regexp.MustCompile(`(?m)^  ([a-zA-Z][a-zA-Z, -]*?)  `)
-	metricRow = regexp.MustCompile(`(?m)^# TYPE (\S+ \S+)$`)
+	metricRow = regexp.MustCompile(`(?m)^(?:# HELP \S+ (.*)\n)?# TYPE (\S+ \S+)$`)
 )
 
 // flags are the flags of the node ("") and of every verb, as help names them.
@@ -316,18 +316,18 @@ func flags(n *lab.Node, program string) map[string][]string {
 
 var otherWords = regexp.MustCompile(`(?m)^Also: (.+)$`)
 
-// metrics are the names and kinds that a node shows.
-func metrics(t *testing.T, n *lab.Node) []string {
+// metrics returns the help texts of what a node shows, by name and kind.
+func metrics(t *testing.T, n *lab.Node) map[string]string {
 	t.Helper()
 	out, err := n.Command("node", "-e", "fetch(process.argv[1]).then(r => r.text()).then(t => process.stdout.write(t))", "http://127.0.0.1:7947/metrics").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	var names []string
+	helps := map[string]string{}
 	for _, row := range metricRow.FindAllStringSubmatch(string(out), -1) {
-		names = append(names, row[1])
+		helps[row[2]] = row[1]
 	}
-	return names
+	return helps
 }
 
 // oneNode is a node of a lab of its own, with the files of the invocations.
@@ -357,11 +357,12 @@ func habitsOf(t *testing.T, program string) habits {
 		out.Invocations = append(out.Invocations, h)
 	}
 	page := readFormerPage(t, "metrics.md")
-	for _, metric := range metrics(t, n) {
-		if isDocumented(page, strings.Fields(metric)[0]) {
+	for metric, help := range metrics(t, n) {
+		if isDocumented(page, strings.Fields(metric)[0], help) {
 			out.Metrics = append(out.Metrics, metric)
 		}
 	}
+	slices.Sort(out.Metrics)
 	return out
 }
 
@@ -426,7 +427,7 @@ func TestFormerScripts(t *testing.T) {
 	}
 	shown := metrics(t, n)
 	for _, m := range old.Metrics {
-		if !slices.Contains(shown, m) {
+		if _, ok := shown[m]; !ok {
 			t.Errorf("there is no metric %s any more", m)
 		}
 	}

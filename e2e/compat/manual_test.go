@@ -116,11 +116,13 @@ func listNodeFlags(page string) map[string]string {
 	return names
 }
 
-// isDocumented reports whether the page names a metric, or a family like meshnode_raft_* that has it.
-func isDocumented(page, metric string) bool {
+// isDocumented reports whether the page names a metric, or a family like meshnode_raft_* that has it. An alias is no
+// member of a family.
+func isDocumented(page, metric, help string) bool {
+	isAlias := strings.Contains(help, "Deprecated")
 	return slices.ContainsFunc(metricName.FindAllStringSubmatch(page, -1), func(match []string) bool {
 		prefix, isFamily := strings.CutSuffix(match[1], "*")
-		return metric == match[1] || isFamily && strings.HasPrefix(metric, prefix)
+		return metric == match[1] || isFamily && !isAlias && strings.HasPrefix(metric, prefix)
 	})
 }
 
