@@ -39,6 +39,7 @@ func (w *world) followOldTutorial(end string) {
 		if b.Code == "meshnode status\n" { // a test binary's short version string leaves room for another column
 			b.Output = "... quorum yes ..."
 		}
+		b.Output = strings.ReplaceAll(b.Output, "look with: systemctl", "see: systemctl") // newer versions follow this page
 		w.Follow(b)
 	}
 }
