@@ -131,8 +131,8 @@ exec shop -- false
 data list -json shop
 db list -json
 routes -json shop
-events -json
-doctor -json
+events
+doctor
 log -lines 1 shop
 show shop
 ps
