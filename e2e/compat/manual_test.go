@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"encoding/json"
 	"maps"
 	"os"
 	"os/exec"
@@ -10,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"go.yaml.in/yaml/v4"
 
 	"meshnode/e2e/fixture"
 	"meshnode/e2e/lab"
@@ -156,37 +153,30 @@ func TestEveryFormerKeyInEverySpelling(t *testing.T) {
 	lab.Beside(t)
 	dir := t.TempDir()
 	prepareScripts(t, dir)
-	var file struct{ Apps []map[string]any }
-	err := yaml.Unmarshal(readTestdata(t, "every.yaml"), &file)
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := string(readTestdata(t, "every.yaml"))
+	want := validate(t, dir, file)
 	rows := readRows(cutTable(readFormerPage(t, "reference.md"), "keys"))
 	tried := 0
 	for _, row := range rows {
 		key := strings.Trim(row[0], "`")
+		before := `(?m)((?:^    |^  - |^  - \{ |^  - \{ [^{\n]*, ))` // a key of an app, in a block or between braces
 		group, name, isNested := strings.Cut(key, ".")
-		if !isNested {
-			group, name = "", key
+		if isNested {
+			before = `(\b` + group + `: \{ (?:[^}]*, )?)`
+		} else {
+			name = key
 		}
-		spellings := append(listQuoted(row[1]), name, toCamelCase(name))
-		app, keys, used := findKey(file.Apps, group, spellings)
-		if app == nil {
+		spellings := slices.Compact(append(listQuoted(row[1]), name, toCamelCase(name)))
+		use := regexp.MustCompile(before + "(?:" + strings.Join(spellings, "|") + "):")
+		if !use.MatchString(file) {
 			t.Errorf("every.yaml lacks %s", key)
-			continue
 		}
-		want := validate(t, dir, app)
-		value := keys[used]
-		delete(keys, used)
-		for _, spelling := range slices.Compact(spellings) {
-			keys[spelling] = value
-			if got := validate(t, dir, app); got != want {
-				t.Errorf("%s as %s gives\n%s\nwant\n%s", key, spelling, got, want)
+		for _, spelling := range spellings {
+			if validate(t, dir, use.ReplaceAllString(file, "${1}"+spelling+":")) != want {
+				t.Errorf("%s means something else when it is spelled %s", key, spelling)
 			}
-			delete(keys, spelling)
 			tried++
 		}
-		keys[used] = value
 	}
 	t.Logf("%d keys in %d spellings", len(rows), tried)
 	if tried == 0 {
@@ -194,39 +184,19 @@ func TestEveryFormerKeyInEverySpelling(t *testing.T) {
 	}
 }
 
-// findKey returns the first app that has one of the spellings, and the object that holds it: the app itself, or its group.
-func findKey(apps []map[string]any, group string, spellings []string) (app, keys map[string]any, used string) {
-	for _, app := range apps {
-		keys := app
-		if group != "" {
-			keys, _ = app[group].(map[string]any)
-		}
-		for _, spelling := range spellings {
-			if _, ok := keys[spelling]; ok {
-				return app, keys, spelling
-			}
-		}
-	}
-	return nil, nil, ""
-}
-
 func toCamelCase(key string) string {
 	return regexp.MustCompile(`_.`).ReplaceAllStringFunc(key, func(s string) string { return strings.ToUpper(s[1:]) })
 }
 
-// validate returns what this version makes of a file with one app.
-func validate(t *testing.T, dir string, app map[string]any) string {
+// validate returns what this version makes of an app file.
+func validate(t *testing.T, dir, text string) string {
 	t.Helper()
-	text, err := json.Marshal(map[string]any{"apps": []any{app}})
-	if err != nil {
-		t.Fatal(err)
-	}
 	var warnings strings.Builder
-	command := exec.Command(lab.Binary(t), "validate", "-json", fixture.WriteFile(t, filepath.Join(dir, "one.json"), string(text)))
+	command := exec.Command(lab.Binary(t), "validate", "-json", fixture.WriteFile(t, filepath.Join(dir, "spelled.yaml"), text))
 	command.Stderr = &warnings
 	out, err := command.Output()
 	if err != nil {
-		t.Errorf("%s: %v\n%s", text, err, &warnings)
+		t.Errorf("validate: %v\n%s", err, &warnings)
 	}
 	return string(out)
 }

@@ -1,8 +1,6 @@
 package former
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -130,36 +128,14 @@ func (s *Shop) makeCertificate() (dir string) {
 	return dir
 }
 
-// siteTransport asks for one site, whichever server the URL names.
-type siteTransport struct {
-	*http.Transport
-}
-
-// RoundTrip implements http.RoundTripper.
-func (t siteTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	r.Host = t.TLSClientConfig.ServerName
-	return t.Transport.RoundTrip(r)
-}
-
-// newClient returns a client of one site, which accepts no certificate but the shop's.
-func (s *Shop) newClient(host string, newConns bool) *http.Client {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(s.Certificate)
-	client := s.Lab.Client(newConns)
-	transport := client.Transport.(*http.Transport)
-	transport.TLSClientConfig = &tls.Config{RootCAs: roots, ServerName: host}
-	client.Transport = siteTransport{transport}
-	return client
-}
-
 // startLoad sends requests to the shop on every server, on new and on keep-alive connections.
 func (s *Shop) startLoad(rate int) *lab.Load {
 	var urls []string
 	for _, n := range s.Nodes {
 		urls = append(urls, "https://"+n.IP+"/")
 	}
-	return lab.StartLoad(rate, []*http.Client{s.newClient("shop.test", true), s.newClient("shop.test", false)}, urls)
+	clients := []*http.Client{s.Lab.SiteClient("shop.test", s.Certificate, true), s.Lab.SiteClient("shop.test", s.Certificate, false)}
+	return lab.StartLoad(rate, clients, urls)
 }
 
 // SaveSnapshot saves the cluster with its apps' data, by the command of program.

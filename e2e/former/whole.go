@@ -112,7 +112,7 @@ func (s *Shop) check(n *lab.Node, host, path, login, pattern string) error {
 	if user, password, ok := strings.Cut(login, ":"); ok {
 		request.SetBasicAuth(user, password)
 	}
-	response, err := s.newClient(host, true).Do(request)
+	response, err := s.Lab.SiteClient(host, s.Certificate, true).Do(request)
 	if err != nil {
 		return fmt.Errorf("%s: %w", host, err)
 	}

@@ -4,11 +4,13 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"math/big"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -52,4 +54,26 @@ func SelfSignedFor(t testing.TB, lifetime time.Duration, dir string, names ...st
 	pool := x509.NewCertPool()
 	pool.AddCert(cert)
 	return pool
+}
+
+// SiteClient is Client for one site, whichever server a URL names. It trusts only the given certificate, in PEM.
+func (l *Lab) SiteClient(host string, certificate []byte, newConns bool) *http.Client {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(certificate)
+	client := l.Client(newConns)
+	transport := client.Transport.(*http.Transport)
+	transport.TLSClientConfig = &tls.Config{RootCAs: roots, ServerName: host}
+	client.Transport = siteTransport{transport}
+	return client
+}
+
+type siteTransport struct {
+	*http.Transport
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t siteTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Host = t.TLSClientConfig.ServerName
+	return t.Transport.RoundTrip(r)
 }
