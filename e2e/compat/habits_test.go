@@ -37,9 +37,8 @@ type habits struct {
 
 var record = flag.String("record", "", "the commit of a release whose data folders and answers are to be recorded")
 
-// scriptsOf are the invocations that are recorded of a release, in their order. DIR is a folder with the files of prepareScripts.
-func scriptsOf() []string {
-	return strings.Split(strings.TrimSpace(`
+// script has the invocations that are recorded of a release, in their order. DIR is a folder with the files of prepareScripts.
+const script = `
 version -json
 validate -json DIR/every.yaml
 validate -json -env production -only own DIR/every.yaml
@@ -151,8 +150,7 @@ key rotate -json
 delete -json typed
 delete nosuch
 delete all
-`), "\n")
-}
+`
 
 // whole are the verbs whose JSON must keep its values: what a file's keys mean.
 var whole = []string{"validate"}
@@ -351,7 +349,7 @@ func habitsOf(t *testing.T, program string) habits {
 	t.Helper()
 	n, dir := oneNode(t, program)
 	out := habits{Flags: flags(n, program)}
-	for _, line := range scriptsOf() {
+	for line := range strings.SplitSeq(strings.TrimSpace(script), "\n") {
 		h, r := do(t, n, program, dir, strings.Fields(line))
 		t.Logf("%s: exit %d %s", line, h.Code, r.Err)
 		out.Invocations = append(out.Invocations, h)
