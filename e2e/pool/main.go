@@ -140,10 +140,12 @@ func buildAll(ctx context.Context, suites []string) (string, error) {
 	var builds errgroup.Group
 	builds.Go(func() error { return buildSuites(ctx, dir, suites) })
 	builds.Go(func() error {
-		buildLastRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.LastRelease()) }
-		buildRefusedRelease := func(root string) (string, error) { return binaries.BuildRelease(root, fixture.DatabasesRelease) }
+		release := func(commit string) func(string) (string, error) {
+			return func(root string) (string, error) { return binaries.BuildRelease(root, commit) }
+		}
 		for _, build := range []func(string) (string, error){
-			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram, buildLastRelease, buildRefusedRelease,
+			binaries.BuildNode, binaries.BuildClient, binaries.BuildProgram,
+			release(fixture.LastRelease()), release(fixture.DatabasesRelease), release(fixture.ProjectsRelease),
 		} {
 			if _, err := build("."); err != nil && !errors.Is(err, binaries.ErrNoHistory) {
 				return err
