@@ -5,7 +5,7 @@ type Level int
 
 const (
 	// Current is the level of this version. It grows with the first new feature after a release.
-	Current Level = 16
+	Current Level = 17
 	// Oldest is the level of OldestVersion. A server below it is refused.
 	Oldest Level = 16
 )
