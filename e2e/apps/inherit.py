@@ -9,7 +9,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self):
         time.sleep(int(parse_qs(urlsplit(self.path).query).get('ms', ['0'])[0]) / 1000)
-        body = json.dumps({'node': os.environ['MESHNODE_NODE'], 'worker': os.environ['NODE_APP_INSTANCE'], 'pid': os.getpid()}).encode()
+        body = json.dumps({'node': os.environ['MESHNODE_NODE'], 'worker': os.environ['MESHNODE_WORKER'].split('/')[1], 'pid': os.getpid()}).encode()
         self.send_response(200)
         self.send_header('Content-Length', str(len(body)))
         self.end_headers()

@@ -43,7 +43,7 @@ async function main() {
       loopback.filter(({ node }) => node === me.node).length,
       datagrams.filter(({ pid }) => pid === me.pid).length,
     ];
-    res.end(JSON.stringify({ ...me, worker: process.env.NODE_APP_INSTANCE, remote: reached.join(' '), version: String(named.address().port) }));
+    res.end(JSON.stringify({ ...me, worker: process.env.MESHNODE_WORKER?.split('/')[1], remote: reached.join(' '), version: String(named.address().port) }));
   }).listen(3000);
 }
 main();

@@ -11,6 +11,6 @@ http
     const url = new URL(req.url, 'http://app');
     if (url.pathname === '/loop') for (;;);
     if (url.pathname === '/eat') kept.push(Buffer.alloc(Number(url.searchParams.get('mb')) << 20, 1));
-    res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid }));
+    res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid }));
   })
   .listen(3000);

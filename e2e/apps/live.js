@@ -7,7 +7,7 @@ const http = require('http');
 const { WebSocketServer } = require('ws');
 
 const { APP_PORT = 3000, MESSAGE_MS = 0, LOGIN_MS = 0, PAGE_MS = 0, START_MS = 0, COUNT_FILE } = process.env;
-const identity = JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid });
+const identity = JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid });
 const cell = new Int32Array(new SharedArrayBuffer(4));
 const block = (ms) => Atomics.wait(cell, 0, 0, Number(ms));
 

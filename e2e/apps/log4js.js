@@ -11,6 +11,6 @@ const log = log4js.getLogger('web');
 require('http')
   .createServer((req, res) => {
     log.info('request', req.url);
-    res.end(JSON.stringify({ worker: process.env.NODE_APP_INSTANCE, pid: process.pid }));
+    res.end(JSON.stringify({ worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid }));
   })
   .listen(3000);

@@ -4,7 +4,7 @@
 // Connections to the path are the kernel's to give, and meshnode does not know of them: the app finishes them itself when it is to stop.
 const fs = require('fs');
 const { KEY, CERT, SOCKET } = process.env;
-const me = () => JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid });
+const me = () => JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid });
 const answer = (req, res) => {
   const ms = Number(new URL(req.url, 'http://app').searchParams.get('ms') || 0);
   if (ms > 0) setTimeout(() => res.end(me()), ms);

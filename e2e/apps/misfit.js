@@ -16,5 +16,5 @@ if (process.env.KIND === 'deaf') {
   start('env', '-i', 'setsid', 'sh', '-c', '/bin/sleep 600 >/dev/null & echo $!');
 }
 require('http')
-  .createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid, pids })))
+  .createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid, pids })))
   .listen(4000);

@@ -7,7 +7,7 @@
 // A request with ?n= is one of the counted load: it is answered with that number and the process, after ?us= microseconds.
 const http = require('http');
 
-const me = () => ({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid, version: process.env.APP_VERSION || '' });
+const me = () => ({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid, version: process.env.APP_VERSION || '' });
 let last = Promise.resolve();
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 

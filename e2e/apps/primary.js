@@ -9,6 +9,6 @@ if (cluster.isPrimary) {
   cluster.on('exit', () => { if (!stopping) start(); });
   process.on('SIGTERM', () => { stopping = true; cluster.disconnect(); });
 } else {
-  const me = () => JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid });
+  const me = () => JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid });
   require('http').createServer((req, res) => res.end(me())).listen(3000);
 }

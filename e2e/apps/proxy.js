@@ -3,7 +3,7 @@
 const http = require('http');
 const proxy = require('http-proxy');
 
-const behind = http.createServer((req, res) => res.end(JSON.stringify({ worker: process.env.NODE_APP_INSTANCE, pid: process.pid })));
+const behind = http.createServer((req, res) => res.end(JSON.stringify({ worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid })));
 behind.listen(0, '127.0.0.1', () => {
   const front = proxy.createProxyServer({ target: `http://127.0.0.1:${behind.address().port}` });
   front.on('proxyRes', (answer, req, res) => res.setHeader('X-Front', process.pid));

@@ -3,7 +3,8 @@
 //   /events  an event stream that stays open, with an event every 100 ms
 //   /mcp     begins a session, or answers 404 to the ID of one that another worker has
 // After an upgrade it answers each message with its server's name.
-const { LISTEN, MESHNODE_NODE: node, NODE_APP_INSTANCE: worker } = process.env;
+const { LISTEN, MESHNODE_NODE: node } = process.env;
+const worker = process.env.MESHNODE_WORKER?.split('/')[1];
 const sessions = new Set();
 
 require('http')

@@ -6,5 +6,5 @@ const http = require('http');
 if (process.env.BREAK_ON && ['all', process.env.MESHNODE_NODE].includes(process.env.BREAK_ON)) {
   throw new Error('the settings are not on ' + process.env.MESHNODE_NODE);
 }
-const body = () => JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid, version: process.env.V || '' });
+const body = () => JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid, version: process.env.V || '' });
 setTimeout(() => http.createServer((req, res) => res.end(body())).listen(3000), Number(process.env.START_MS || 0));

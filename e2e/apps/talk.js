@@ -14,6 +14,6 @@ http
   .createServer((req, res) => {
     const url = new URL(req.url, 'http://app');
     if (url.searchParams.has('kb')) perTick = Number(url.searchParams.get('kb')) / 10;
-    res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid }));
+    res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid }));
   })
   .listen(3000);

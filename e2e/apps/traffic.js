@@ -10,7 +10,7 @@ const http = require('http');
 
 const { FORK, FAULT_FILE, APP_PORT = 3000, START_MS = 0 } = process.env;
 const server = process.env.SERVER || process.env.MESHNODE_NODE;
-const isFirst = (process.env.WORKER || process.env.NODE_APP_INSTANCE) === '0';
+const isFirst = (process.env.WORKER || process.env.MESHNODE_WORKER?.split('/')[1]) === '0';
 const cell = new Int32Array(new SharedArrayBuffer(4));
 const block = (ms) => Atomics.wait(cell, 0, 0, ms);
 let fault = '';

@@ -5,10 +5,10 @@ const fs = require('fs');
 const http = require('http');
 const path = require('path');
 
-const { BREAK_ON, COUNTS, FAILS, MESHNODE_NODE, NODE_APP_INSTANCE, V } = process.env;
+const { BREAK_ON, COUNTS, FAILS, MESHNODE_NODE, MESHNODE_WORKER, V } = process.env;
 if (BREAK_ON === MESHNODE_NODE) throw new Error('the settings are not on ' + MESHNODE_NODE);
 if (V === '1') {
-  const file = path.join(COUNTS, `${MESHNODE_NODE}-${NODE_APP_INSTANCE}`);
+  const file = path.join(COUNTS, `${MESHNODE_NODE}-${MESHNODE_WORKER.split('/')[1]}`);
   fs.appendFileSync(file, '.');
   const starts = fs.statSync(file).size;
   if (starts > 1 && starts <= 1 + Number(FAILS)) throw new Error(`start ${starts} fails`);

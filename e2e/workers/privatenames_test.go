@@ -29,7 +29,7 @@ prototype._listen2 = require('util').deprecate(prototype._listen2, 'Server.proto
 
 const slowServer = `if (process.env.METRICS) require('http').createServer().listen(9464, process.env.METRICS);
 require('http').createServer((request, response) => setTimeout(() => response.end(JSON.stringify({
-  node: process.env.MESHNODE_NODE, worker: process.env.NODE_APP_INSTANCE, pid: process.pid })), 5)).listen(%s);
+  node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER.split('/')[1], pid: process.pid })), 5)).listen(%s);
 `
 
 // startOnOtherNode starts an app whose Node.js first runs the script change, and returns that script's path.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path"
 	"strconv"
 	"time"
 )
@@ -43,5 +44,9 @@ func answer(w http.ResponseWriter, r *http.Request) {
 	ms, _ := strconv.Atoi(q.Get("ms"))
 	time.Sleep(time.Duration(ms) * time.Millisecond)
 	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	_ = json.NewEncoder(w).Encode(map[string]any{"node": os.Getenv("MESHNODE_NODE"), "worker": os.Getenv("NODE_APP_INSTANCE"), "pid": os.Getpid(), "remote": host})
+	err := json.NewEncoder(w).Encode(map[string]any{"node": os.Getenv("MESHNODE_NODE"), "worker": path.Base(os.Getenv("MESHNODE_WORKER")),
+		"pid": os.Getpid(), "remote": host})
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
 }
