@@ -181,7 +181,11 @@ func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	n.addresses = n.newAddressManager()
 	// The whole node keeps running until it is out of DNS and its floating addresses have moved: clients still arrive here.
+	var isOpen atomic.Bool
 	defer context.AfterFunc(ctx, func() {
+		if isOpen.Load() {
+			n.workers.FinishJobs()
+		}
 		n.sendVisitorsAway()
 		cancel()
 	})()
@@ -197,6 +201,7 @@ func (n *Node) run(ctx context.Context, after *join.YieldError) (err error) {
 	case err != nil:
 		return err
 	}
+	isOpen.Store(true)
 	n.greet()
 	if err := n.o.Keeper.Ready(); err != nil {
 		return fmt.Errorf("tell the keeper that the node serves: %w", err)

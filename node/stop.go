@@ -30,6 +30,7 @@ func forwardDrainTimeout(apps spec.Apps) time.Duration {
 func (n *Node) drain() { n.life.drain.Do(n.runDrain) }
 
 func (n *Node) runDrain() {
+	n.workers.FinishJobs() // first, because jobs need the databases, and the lease
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { n.insights.Events.RecordStop(context.Background()) })

@@ -83,7 +83,7 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 }
 
 func TestRestoreRunsNoStepOfEveryServer(t *testing.T) {
-	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, autorestart: false", shopApp)
+	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, instances: 1, autorestart: false", shopApp)
 	file := filepath.Join(t.TempDir(), "backup.snap")
 	p.Release("1", 0, "-settle", "0")
 	p.N.Must("snapshot", "save", file)

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"meshnode/e2e/lab"
 	"meshnode/e2e/suite"
+	"meshnode/store/spec"
 )
 
 // listZeros returns the server of each process with the instance number 0. It also sees servers that are cut off.
@@ -22,7 +24,7 @@ func listZeros(t *testing.T, nodes []*lab.Node) (holders []*lab.Node) {
 		}
 		for _, pid := range pids {
 			environ, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)) // it may have ended
-			if bytes.Contains(environ, []byte("NODE_APP_INSTANCE=0\x00")) {
+			if bytes.Contains(environ, []byte(spec.DefaultInstanceVar+"=0\x00")) {
 				holders = append(holders, n)
 			}
 		}
@@ -69,4 +71,20 @@ func TestOneWorkerHasInstanceZero(t *testing.T) {
 
 	second.Must("drain", second.Name)
 	awaitZero(second)
+}
+
+func TestOnlyReadersAreReplacedForTheNumber(t *testing.T) {
+	p, nodes := newProject(t, 2)
+	first, second := nodes[0], nodes[1]
+	p.Write("timer.js", "console.log('number', process.env."+spec.DefaultInstanceVar+"); require('http').createServer().listen(3001)")
+	first.Must("drain", second.Name) // so the first server gets both numbers
+	first.Must("start", "-n", "plain", "-i", "1", lab.App(t, "plain.js"))
+	first.Must("start", "-n", "timer", "-i", "1", "-cwd", p.Dir, p.Dir+"/timer.js")
+	first.Must("drain", "-undo", second.Name)
+	suite.AwaitOutput(t, second, "number 1", "logs", "-nostream", "timer")
+	first.Must("drain", first.Name)
+	suite.AwaitOutput(t, second, "timer/0 on "+second.Name+" was replaced", "events")
+	if output := second.Output(); strings.Count(output, "worker is being replaced") != 1 {
+		t.Errorf("an app that never reads its number has lost a worker:\n%s", output)
+	}
 }

@@ -132,7 +132,7 @@ func TestDeployThatWasUndoneWhileItSleptFails(t *testing.T) {
 }
 
 func TestFirstDeployWarnsOfWhatItMayMiss(t *testing.T) {
-	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, autorestart: false", shopApp)
+	p, _ := newProject(t, 1, "name: migrate, script: migrate.sh, instances: 1, autorestart: false", shopApp)
 	project.ExpectText(t, p.Release("1-breaks-migrate", 2, "-secret-env", "GREETING=!"), "For a migration, set total: 1")
 	project.ExpectText(t, p.Release("2", 0), "the new app shop lacks GREETING")
 }

@@ -45,7 +45,7 @@ func TestSiteThatAnswers500GoesBack(t *testing.T) {
 	p.Release("{}", 0)
 	load := lab.StartLoad(30, []*http.Client{p.Lab.Client(false)}, []string{p.N.URL(80, "/")})
 	defer load.Stop()
-	project.ExpectText(t, p.Release("2-answers-500", 2), "requests failed, and 0 of")
+	project.ExpectText(t, p.Release("2-answers-500", 2, "-no-trial"), "requests failed, and 0 of")
 	p.ExpectAnswer(80, "/", "{}")
 	p.ExpectAnswer(3001, "/", "{}")
 }

@@ -75,7 +75,8 @@ func TestBadReleaseOnAQuietSite(t *testing.T) {
 	deploy := func(status string) lab.Result {
 		fixture.WriteFile(t, dir+"/server.js",
 			"let n = 0; require('http').createServer((q, r) => r.writeHead("+status+").end()).listen(3000)")
-		return n.RunLong(dir, "deploy", "-n", "shop", "-i", "1", "-host", "shop.test", "-tls", "off", "-settle", "0", "server.js")
+		return n.RunLong(dir, "deploy", "-n", "shop", "-i", "1", "-host", "shop.test", "-tls", "off", "-settle", "0", "-no-trial",
+			"server.js") // so that only the visitors' errors refuse it
 	}
 	project.ExpectText(t, deploy("200"), "release 1 runs")
 	c.awaitSeconds(c.startLoad(80, 3, "/"), 15)

@@ -62,6 +62,9 @@ func (w *world) readStarts(app string) ([]workerStart, error) {
 }
 
 func checkJobOnTime(f feature, all []workerStart) error {
+	if len(all) == 0 {
+		return fmt.Errorf("%s has not run yet", f.name)
+	}
 	if late := time.Since(all[len(all)-1].at) - f.jobInterval; late > drainTimeout {
 		return fmt.Errorf("%s is started every %v, and %v late", f.name, f.jobInterval, late)
 	}

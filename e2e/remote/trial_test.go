@@ -37,7 +37,9 @@ func TestDetectedSitesAreTried(t *testing.T) {
 	m.expect("meshnode describe shop-reset-db", 1)
 	m.expect("! meshnode describe shop | grep /other", 0)
 	m.Write("web.js", serverScript("(r.statusCode = 500, console.error('no table for', q.headers.host))"))
-	m.expect(deployFast, 1, "responds with 500", "no table for shop.test", "meshnode rollback shop")
+	m.expect(deployFast, 2, "responds with 500", "no table for shop.test", "-no-trial")
+	m.expect(deployFast+"-no-trial", 0)
+	m.expect("echo // >>web.js; "+deployFast, 1, "responds with 500", "no table for shop.test", "meshnode rollback shop")
 	m.expect("meshnode rollback shop", 0)
 
 	t.Log("the operator's word")

@@ -143,6 +143,8 @@ type ReloadRequest struct {
 	Order spec.Order `json:"order"` // how workers are replaced; empty = the app's setting
 	// AllowProductionSecrets is as in DeployRequest.
 	AllowProductionSecrets bool `json:"allow_production_secrets,omitempty"`
+	// SkipTrial releases the new workers even if their front page fails.
+	SkipTrial bool `json:"skip_trial,omitempty"`
 }
 
 // ScaleRequest changes the number of workers per node: "4", "+1", "-1" or "max".

@@ -82,6 +82,7 @@ func (d *draft) finish() {
 	if err := d.clients(); err != nil {
 		d.problem(0, "port", err)
 	}
+	d.limitToOneRun()
 	d.deriveSettings(d.app.Dir)
 	dropped, err := d.site(d.app.Dir)
 	if err != nil {
@@ -134,6 +135,15 @@ func (d *draft) countWorkers() (err error) {
 		d.warnOnce(fmt.Sprintf("instances: %s means %d on this server, so every server runs %d", d.instances, d.app.Workers, d.app.Workers))
 	}
 	return err
+}
+
+// limitToOneRun has a job or step of meshnode's own file run once in the cluster, unless the file counts its workers.
+func (d *draft) limitToOneRun() {
+	a := &d.app
+	hasClients := len(a.Listen) > 0 || a.Web.IsSite() || a.Web.IsHTTP() || !a.Service.IsZero()
+	if !d.pm2 && a.Restart.Off && !hasClients && d.instances == "" && a.Placement.Total == 0 {
+		a.Placement.Total = 1
+	}
 }
 
 // clients finds the addresses of clients, and how workers that may listen themselves are replaced.

@@ -116,7 +116,7 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 		}
 		put.Serves = isNew && c.isServing(ctx, app.Name)
 		startsWorkers = isNew || old.Stopped
-		put.NewRelease = old.Stopped && !app.Stopped && app.Job() // a resumed job runs at once, not only on schedule
+		put.NewRelease = old.Stopped && !app.Stopped && app.Job() // the times that it has slept through are not missed
 	}
 	index, err := c.cluster.Propose(ctx, fsm.Command{Put: &put})
 	if err != nil {
@@ -227,6 +227,12 @@ func (c *appController) handleReload(ctx context.Context, r api.Request, in api.
 		return c.renewStep(ctx, step, deployment.Request{RunsSteps: true, AllowProductionSecrets: in.AllowProductionSecrets}, state)
 	}
 	return c.updateApp(ctx, r.App, func(a *spec.App) (bool, error) {
+		if a.Job() {
+			*a = a.WithRequestedRun()
+		}
+		if in.SkipTrial {
+			*a = a.WithoutTrial(*a)
+		}
 		a.Order, a.Stopped = releaseOrder(a.Order, in.Order), false
 		return true, nil
 	})

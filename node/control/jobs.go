@@ -67,6 +67,9 @@ func describeJob(app spec.App, reports map[string]api.LocalStatus, now time.Time
 	if i := slices.IndexFunc(runs, func(r api.JobRun) bool { return r.Outcome == api.RunSucceeded }); i >= 0 {
 		job.LastSuccess = runs[i].End
 	}
+	if app.IsScheduleOff() {
+		return job
+	}
 	if len(runs) > 0 && runs[0].Schedule == app.Restart.Cron && runs[0].Next.After(now) && !app.Stopped {
 		job.Next = runs[0].Next
 	} else if !app.Stopped {
@@ -90,15 +93,31 @@ func findDueTime(app spec.App, runs []api.JobRun, reports map[string]api.LocalSt
 	return cron.FindNext(app.Restart.Cron, time.Unix(since, 0).Add(missedRunGrace).In(now.Location())).UTC()
 }
 
-// findJobProblems reports missed, skipped and failed runs since the last success. Runs are tracked per slot (server and worker number),
-// except that for a job with one worker in the cluster a success on any server counts.
+// findInterruptedRun returns the start of the job's last run if that was stopped or has vanished with its server, or else the zero time.
+func findInterruptedRun(app spec.App, runs []api.JobRun) time.Time {
+	isKnown := slices.ContainsFunc(runs, func(r api.JobRun) bool { return r.Outcome != api.RunSkipped && r.Start.Unix() >= app.Ran.Time })
+	switch {
+	case !app.IsJobWithoutClients():
+	case app.Placement.IsSingle() && app.Ran.IsOpen() && !isKnown:
+		return time.Unix(app.Ran.Time, 0)
+	case len(runs) > 0 && runs[0].Outcome == api.RunStopped:
+		return runs[0].Start
+	}
+	return time.Time{}
+}
+
+// findJobProblems reports missed, interrupted, skipped and failed runs since the last success. Runs are tracked per slot (server and
+// worker number), except that for a job with one worker in the cluster a success on any server counts.
 func findJobProblems(app spec.App, reports map[string]api.LocalStatus, now time.Time) (out []api.Warning) {
 	if !app.Job() || app.Stopped {
 		return nil
 	}
 	runs, seen := mergeRuns(app.Name, reports), make(map[[2]string]bool)
-	if due := findDueTime(app, runs, reports, now); !due.IsZero() && now.Sub(due) > missedRunGrace {
+	if due := findDueTime(app, runs, reports, now); !due.IsZero() && now.Sub(due) > missedRunGrace && !app.IsScheduleOff() {
 		out = append(out, findings.JobMissed.New(findings.App(app.Name), due.Format(runTimeLayout)))
+	}
+	if start := findInterruptedRun(app, runs); !start.IsZero() {
+		out = append(out, findings.JobInterrupted.New(findings.App(app.Name), start.UTC().Format(runTimeLayout)))
 	}
 	for _, r := range runs {
 		slot, about := "", findings.App(app.Name, r.Node)

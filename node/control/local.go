@@ -212,6 +212,9 @@ func (c *localController) canaryFailure(app spec.App, slots []supervisor.Status)
 func slotProgress(app spec.App, slots []supervisor.Status, wantSlots int) api.NodeProgress {
 	p := api.NodeProgress{Release: app.Release, State: api.StateWorking, Want: wantSlots}
 	slotCount, serving := p.Want, 0
+	if app.IsJobWithoutClients() && app.Rollout.Open() { // a run that may finish in a surplus slot does not hold up the release
+		slots = slices.DeleteFunc(slices.Clone(slots), func(s supervisor.Status) bool { return s.Slot >= slotCount })
+	}
 	for _, s := range slots {
 		if s.Asleep && s.Slot < slotCount && (s.Release == app.Release || s.Replacing == app.Release) {
 			serving++
@@ -257,6 +260,9 @@ func describeNextRun(app spec.App, s supervisor.Status) string {
 	}
 	if app.Restart.Cron == "" {
 		return "it has run before on another server"
+	}
+	if app.IsScheduleOff() {
+		return "only on request, because its schedule is off"
 	}
 	when := "on schedule (" + app.Restart.Cron + ")"
 	if s.PID > 0 {

@@ -56,6 +56,10 @@ func (p healthCheck) run(dead <-chan struct{}) {
 			}
 		}
 		p.Checks.awaitServesCheck()
+		if !p.passTrial(dead) {
+			return
+		}
+		p.startup.pageFailure.Store(nil)
 		p.slot.report(p.workerProcess, readyEvent{p.ID})
 	} else if isChecked {
 		p.health.Record(p.check())

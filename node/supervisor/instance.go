@@ -50,7 +50,7 @@ func (s *Supervisor) HasZero(app string) bool {
 }
 
 // AllowZero sets whether the app's first slot has the number 0, as it does by default. A serving worker with the wrong number is
-// replaced, unless it is a job. One that is still starting needs a later call.
+// replaced, unless it is a job or never reads the number. One that is still starting needs a later call.
 func (s *Supervisor) AllowZero(app string, isAllowed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,7 +64,7 @@ func (s *Supervisor) AllowZero(app string, isAllowed bool) {
 		return
 	}
 	p := first.serving.Load()
-	if p == nil || p.spec.Restart.Off || isAllowed == (p.loadRecord().InstanceOffset == 0) {
+	if p == nil || p.spec.Restart.Off || isAllowed == (p.loadRecord().InstanceOffset == 0) || s.closed || !p.mayReadNumber() {
 		return
 	}
 	if first.renumberedID != p.ID || time.Since(first.renumberedAt) >= renumberInterval {

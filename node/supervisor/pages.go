@@ -25,14 +25,18 @@ func (s *Supervisor) NewPageFetcher(ctx context.Context, app, slot string, relea
 	return nil
 }
 
-func (p healthCheck) fetchPage(ctx context.Context, address url.URL, strip string) (status int, location string, page []byte, err error) {
-	defer p.Checks.Port.Store(0)
+func (p healthCheck) requestPage(ctx context.Context, address url.URL, strip string) (*http.Response, error) {
 	header := http.Header{"User-Agent": {"meshnode-trial"}, "Accept": {"text/html,*/*"}, "X-Forwarded-Proto": {address.Scheme},
 		"X-Forwarded-For": {"127.0.0.1"}, "X-Forwarded-Host": {address.Host}}
 	address.Scheme, address.Path = "http", strings.TrimPrefix(address.Path, strip)
 	transport := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxAnswer,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return p.dial(ctx) }}
-	response, err := transport.RoundTrip((&http.Request{URL: &address, Header: header}).WithContext(ctx))
+	return transport.RoundTrip((&http.Request{URL: &address, Header: header}).WithContext(ctx))
+}
+
+func (p healthCheck) fetchPage(ctx context.Context, address url.URL, strip string) (status int, location string, page []byte, err error) {
+	defer p.Checks.Port.Store(0)
+	response, err := p.requestPage(ctx, address, strip)
 	if err != nil {
 		return 0, "", nil, err
 	}

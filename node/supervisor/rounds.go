@@ -25,12 +25,16 @@ type appWatch struct {
 	files *policy.FileWatch // nil if the files cannot be watched
 }
 
+// FilterSchedules sets the function that says whose schedule is off at the moment. It must not block.
+func (s *Supervisor) FilterSchedules(isOff func(app string) bool) { s.isScheduleOff.Store(&isOff) }
+
 // beginRounds applies cron schedules and file watches. Both trigger a round: the replacement of all workers of an app, one at a time.
 // Rounds are saved before they are acted on.
 func (m *monitor) beginRounds(now time.Time) {
 	running, patterns := m.sup.newestSpecsByApp(), make(map[string]string)
+	isOff := m.sup.isScheduleOff.Load()
 	for app, spec := range running {
-		if spec.Restart.Cron != "" {
+		if spec.Restart.Cron != "" && (isOff == nil || !(*isOff)(app)) {
 			patterns[app] = spec.Restart.Cron
 		}
 	}

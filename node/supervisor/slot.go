@@ -28,6 +28,8 @@ type slot struct {
 	memory policy.Memory // the monitor owns it
 	cutFor atomic.Uint64 // see Status.CutFor
 
+	formerPage atomic.Pointer[formerPage] // set from a stop-first replacement until a worker is ready
+
 	portMove atomic.Pointer[portMove] // set if the app's Node.js is unsupported
 
 	// owned by run
@@ -151,6 +153,9 @@ func (s *slot) recordExit(p *workerProcess) exitEvent {
 	}
 	e := exitEvent{id: p.ID, reason: p.exit.String(), code: p.exit.Code(), noRestart: p.shouldStayStopped(), finished: p.hasCompleted()}
 	e.wasServing = p.hasCrashed() && s.sup.o.OnCrash != nil && s.sup.o.OnCrash(describeExit(p))
+	if failure := p.startup.pageFailure.Load(); failure != nil && !p.loadRecord().Ready {
+		e.pageFailure = *failure
+	}
 	if p.loadRecord().TimedOut { // its last lines are not the cause
 		return e
 	}

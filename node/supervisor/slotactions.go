@@ -82,6 +82,7 @@ type promoteAction struct{ id string }
 func (a promoteAction) runIn(s *slot) slotEvent {
 	p := s.processes[a.id]
 	s.lastReady = p
+	s.formerPage.Store(nil)
 	s.serving.Store(p)
 	p.updateRecord(func(r *workerRecord) { r.Ready, r.Restarts = true, s.state.status.Restarts })
 	return nil
@@ -125,7 +126,13 @@ func (a retireAction) runIn(s *slot) slotEvent {
 	s.serving.CompareAndSwap(p, nil)
 	p.updateRecord(func(r *workerRecord) { r.Retiring, r.Replacing = true, s.state.status.Replacing })
 	served := p.loadRecord().Ready // even an unrouted worker may have open connections
-	s.sup.wg.Go(func() { s.sup.retire(s, p, served) })
+	next := s.state.pending
+	s.sup.wg.Go(func() {
+		if served {
+			p.recordFormerPage(next)
+		}
+		s.sup.retire(s, p, served)
+	})
 	return nil
 }
 

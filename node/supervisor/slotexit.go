@@ -17,6 +17,8 @@ type exitEvent struct {
 	wasServing bool     // it crashed while it had a client
 	tail       []string // last lines of output
 
+	pageFailure string // how its front page has failed the trial
+
 	// The fields below are set only for a successor, or a main worker that was not being stopped or replaced.
 	portConflict bool   // its port was taken, so the app restarts in another listening Mode
 	portHint     string // appended to reason
@@ -75,7 +77,8 @@ func (t *transition) handleSuccessorExit(e exitEvent) {
 		}
 		return
 	}
-	problem := e.reason + " before it was ready"
+	e.portHint = "" // the predecessor holds the port
+	problem := e.describeFailedStart()
 	if w.phase != workerStarting {
 		problem = fmt.Sprintf("%s, %s after its start", e.reason, t.now.Sub(w.startedAt).Round(10*time.Millisecond))
 	}
@@ -103,7 +106,7 @@ func (t *transition) handleMainExit(w workerState, e exitEvent) {
 	case e.noRestart:
 		t.leaveStopped(e)
 	case w.phase == workerStarting && !e.finished: // a failed start, however long it took
-		t.scheduleRestart(run{}, e.reason+" before it was ready"+e.portHint, e.tail)
+		t.scheduleRestart(run{}, e.describeFailedStart(), e.tail)
 	default:
 		t.scheduleRestart(run{uptime: t.now.Sub(w.startedAt), well: e.finished, wasServing: e.wasServing}, e.reason+e.portHint, e.tail)
 	}

@@ -54,6 +54,7 @@ type Spec struct {
 	Restart   Restart     `json:"Restart"`
 	Health    Health      `json:"Health"`
 	Logs      logs.Policy `json:"Logs"` // Logs says how the output is kept.
+	Trial     Trial       `json:"Trial,omitzero"`
 	Guess
 }
 

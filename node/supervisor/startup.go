@@ -21,6 +21,7 @@ type startup struct {
 	awaitsModePort             atomic.Bool                         // its Node.js is unsupported, and it is being stopped for that
 	mainListen                 atomic.Pointer[nodeipc.Unsupported] // the likeliest main port so far, on such a Node.js
 	checkFailure               atomic.Value                        // string: the last health check error, until a check passes
+	pageFailure                atomic.Pointer[string]              // how its front page has failed the trial
 
 	mu    sync.Mutex // guards state
 	state policy.Readiness

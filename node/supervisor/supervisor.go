@@ -107,6 +107,8 @@ type Supervisor struct {
 	experience
 	starts atomic.Int64 // processes ever started; numbers them
 
+	isScheduleOff atomic.Pointer[func(app string) bool]
+
 	mu     sync.Mutex // guards the below
 	slots  map[string]map[int]*slot
 	closed bool

@@ -25,6 +25,7 @@ type workerProcess struct {
 	started time.Time
 
 	instanceOffset int // for the environment of a new process; see workerRecord
+	numberUse      numberUse
 
 	process process.Process
 	notify  *notifier // sd_notify socket; nil if the worker runs inside the node

@@ -17,6 +17,10 @@ func (w *Workers) State() (want []reconcile.Want, have []reconcile.Have, ok bool
 	if c.ID == "" || w.cluster.Draining.Load() {
 		return nil, nil, false
 	}
+	select {
+	case w.slotsChanged <- struct{}{}:
+	default:
+	}
 	resync := w.dirty.beginRound(c, w.plane.Supervisor.Status)
 	deleted, memory := false, memoryBudget{}
 	for name := range w.dirty.apps {
@@ -69,8 +73,7 @@ func (w *Workers) listSlots(app string) (have []reconcile.Have) {
 // Do implements reconcile.Actuator. It starts, replaces or stops the worker in one slot (a worker's numbered place in its app).
 func (w *Workers) Do(s reconcile.Step) {
 	if s.Kind == reconcile.Stop {
-		delete(w.completed, slotID{s.App, s.Slot})
-		w.plane.Supervisor.Stop(s.App, s.Slot)
+		w.stopWorker(slotID{s.App, s.Slot})
 		return
 	}
 	c := w.cluster.State()
@@ -123,7 +126,9 @@ func (w *Workers) Do(s reconcile.Step) {
 func (w *Workers) startWorker(c *spec.Cluster, app spec.App, s reconcile.Step, worker supervisor.Spec, order supervisor.Order) {
 	slots := w.plane.Supervisor.StatusOf(s.App)
 	w.completed.recordSlot(slotID{s.App, s.Slot}, app, slots)
-	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app)
+	worker.Trial = planTrial(c, app)
+	worker.Restart.Asleep = shouldSkipRun(c, app, time.Now()) || w.completed.hasCompleted(slotID{s.App, s.Slot}, app) ||
+		s.Kind == reconcile.Start && mayRepeatRun(c, app, w.startedAt, time.Now())
 	// A step, such as a migration, runs only after this server has claimed it through Raft.
 	if !app.Step.IsZero() {
 		action := w.steps.chooseAction(app, w.cluster.Node, s.Slot, slots)

@@ -14,36 +14,63 @@ import (
 // manualRunWindow is how long an operator's start or reload triggers a job. A server that sees it later waits for the schedule.
 const manualRunWindow = 10 * time.Minute
 
+// clockTolerance is how far the clocks of the servers that create a release and that run it may differ.
+const clockTolerance = 5 * time.Second
+
 // shouldSkipRun reports whether a one-shot program must not start now: a scheduled job that is not due, or a program that already ran once
-// for the whole cluster. A job runs immediately when an operator starts or reloads it, but not because of new files or settings, a move to
-// another server, or a server start. app.Ran is the last finished run, and app.Since is when the release was created.
+// for the whole cluster. A job runs immediately when an operator reloads it, but not because of new files or settings, a move to another
+// server, or a server start. app.Ran is the last run, and app.Since is when the release was created.
 func shouldSkipRun(c *spec.Cluster, app spec.App, now time.Time) bool {
 	recorded := tracksRuns(c, app) && app.Ran.Time != 0
-	ranRelease := recorded && app.Ran.Release == app.Release
 	if !app.Job() {
-		return ranRelease && app.Restart.Off
+		return recorded && app.Ran.Release == app.Release && app.Restart.Off
 	}
-	// Catch up on a scheduled run that never finished, for example because its server was lost.
-	if recorded && cron.IsDue(app.Restart.Cron, time.Unix(max(app.Ran.Time, app.Since), 0), now) {
+	if hasMissedRun(c, app, now) {
 		return false
 	}
-	return ranRelease || !isManualRun(c, app) || now.Sub(time.Unix(app.Since, 0)) > manualRunWindow
+	hasRun := recorded && app.Ran.Release >= app.Release // a newer release may have run, and been refused
+	return hasRun || !isManualRun(c, app) || now.Sub(time.Unix(app.Since, 0)) > manualRunWindow
+}
+
+// hasMissedRun reports whether a scheduled run has never begun, for example because its server was down.
+func hasMissedRun(c *spec.Cluster, app spec.App, now time.Time) bool {
+	since := max(app.Ran.Time, app.Since)
+	return tracksRuns(c, app) && !app.IsScheduleOff() && since != 0 && cron.IsDue(app.Restart.Cron, time.Unix(since, 0), now)
+}
+
+// mayRepeatRun reports whether a job that is new on this server may have begun its requested run before, here or elsewhere.
+func mayRepeatRun(c *spec.Cluster, app spec.App, nodeStart, now time.Time) bool {
+	requestedAt := time.Unix(app.Since, 0)
+	switch {
+	case !app.IsJobWithoutClients() || hasMissedRun(c, app, now):
+		return false
+	case tracksRuns(c, app):
+		return app.Ran.IsOpen() && requestedAt.Sub(time.Unix(app.Ran.Time, 0)) < clockTolerance
+	}
+	return nodeStart.Sub(requestedAt) > clockTolerance
 }
 
 // tracksRuns reports whether the cluster records an app's last run. This covers single-worker apps that can move between servers, and
-// deployed migrations pinned to one server. An app with Learned addresses (ports that it has opened itself) is not a migration.
+// jobs and deployed migrations pinned to one server. An app with Learned addresses (ports that it has opened itself) is not a migration.
 func tracksRuns(_ *spec.Cluster, app spec.App) bool {
-	return app.Placement.IsMovableSingle() || app.Placement.IsSingle() && !app.Bundle.IsZero() && app.LooksLikeStep() &&
-		len(app.Learned) == 0
+	isMigration := !app.Bundle.IsZero() && app.LooksLikeStep() && len(app.Learned) == 0
+	return app.Placement.IsMovableSingle() || app.Placement.IsSingle() && (isMigration || app.IsJobWithoutClients())
 }
 
-// isManualRun reports whether a job's release is an operator's request to run it: the first release, or one equal to its predecessor.
+// isManualRun reports whether a job's release is an operator's request to run it, as one equal to its predecessor is. PM2 also runs a job
+// when it is started, and so does a server that is only restarted on a schedule.
 func isManualRun(c *spec.Cluster, app spec.App) bool {
+	runsAtStart := (app.Process.PM2 || !app.IsJobWithoutClients()) && !app.IsScheduleOff()
 	history := c.History[app.Name]
-	if served, ok := c.Served(app.Name); ok { // the last previous release that was not refused
-		return served.App.SameProcess(app)
+	if app.IsRunRequested() || len(history) == 0 {
+		return app.IsRunRequested() || runsAtStart
 	}
-	return len(history) == 0 || history[len(history)-1].App.SameProcess(app)
+	previous, ok := c.Served(app.Name) // the last previous release that was not refused
+	if !ok {
+		previous = history[len(history)-1]
+	}
+	isResumed := previous.App.Stopped && !runsAtStart || previous.App.IsScheduleOff() != app.IsScheduleOff()
+	return previous.App.SameProcess(app) && !isResumed
 }
 
 type slotID struct {
@@ -82,14 +109,15 @@ func (w *Workers) recordRunsLoop(ctx context.Context) {
 		select {
 		case <-time.After(tick.Until(renewInterval)):
 			w.recordRuns(ctx)
+		case <-w.slotsChanged:
+			w.recordRuns(ctx)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// recordRuns commits finished runs to the cluster, so that the app's next server does not repeat them. A skipped (Asleep) migration is
-// included: it has run before, but the run of a refused release may have overwritten its record.
+// recordRuns commits runs to the cluster, so that the app's next server does not repeat them.
 func (w *Workers) recordRuns(ctx context.Context) {
 	c := w.cluster.Store.State()
 	var slots []supervisor.Status
@@ -97,24 +125,42 @@ func (w *Workers) recordRuns(ctx context.Context) {
 		slots = append(slots, w.plane.Supervisor.StatusOf(name)...)
 	}
 	for _, s := range slots {
-		app := c.Apps.Get(s.App)
-		adopted := HasCompleted(s) && !s.Asleep && !app.Job() && s.Release == app.Release // finished under the previous node process
-		if s.StartedAt.IsZero() && adopted {
-			s.StartedAt = time.Unix(max(app.Since, 1), 0)
-		}
-		// Skip restarting apps, deploy steps, unfinished runs, unused (Spare) slots, and jobs that await their first run.
-		if !app.Restart.Off || !app.Step.IsZero() || !s.Done || s.Spare || s.Asleep && app.Job() || s.StartedAt.IsZero() {
+		ran, isNews := findUnrecordedRun(c.Apps.Get(s.App), s)
+		if !isNews {
 			continue
 		}
-		if app.Placement.Pinned && !HasCompleted(s) { // failed; a restart retries it
-			continue
-		}
-		if startedAt := s.StartedAt.Unix(); app.Ran.Release != s.Release || app.Ran.Time < startedAt {
-			if _, err := w.cluster.Propose(ctx,
-				fsm.Command{Ran: &fsm.RecordRun{App: s.App, Ran: spec.Ran{Release: s.Release, Time: startedAt}}}); err != nil {
-				w.log.Debug("cannot record a job run yet", "app", s.App, "err", err)
-				return
-			}
+		_, err := w.cluster.Propose(ctx, fsm.Command{Ran: &fsm.RecordRun{App: s.App, Ran: ran}})
+		if err != nil {
+			w.log.Debug("cannot record a job run yet", "app", s.App, "err", err)
+			return
 		}
 	}
+}
+
+// findUnrecordedRun returns what the cluster has yet to learn of a slot. A job is recorded when it begins, so that an interrupted run is
+// not repeated. A skipped (Asleep) migration is included: it has run before, but a refused release may have overwritten its record.
+func findUnrecordedRun(app spec.App, s supervisor.Status) (ran spec.Ran, isNews bool) {
+	adopted := HasCompleted(s) && !s.Asleep && !app.Job() && s.Release == app.Release // finished under the previous node process
+	if s.StartedAt.IsZero() && adopted {
+		s.StartedAt = time.Unix(max(app.Since, 1), 0)
+	}
+	ran = spec.Ran{Release: s.Release, Time: s.StartedAt.Unix()}
+	switch {
+	case !app.Restart.Off || !app.Step.IsZero() || s.Spare || s.StartedAt.IsZero():
+		return ran, false
+	case app.IsJobWithoutClients() && s.Runs():
+		return spec.Ran{Time: ran.Time}, app.Ran.Time < ran.Time
+	case awaitsEndRecord(app, s):
+		return ran, true
+	case !s.Done || s.Asleep && app.Job(): // unfinished, or awaiting its first run
+		return ran, false
+	case app.Placement.Pinned && !app.Job() && !HasCompleted(s): // failed; a restart retries it
+		return ran, false
+	}
+	return ran, app.Ran.Release != s.Release || app.Ran.Time < ran.Time
+}
+
+// awaitsEndRecord reports whether the run that the cluster takes for open has ended in this slot.
+func awaitsEndRecord(app spec.App, s supervisor.Status) bool {
+	return app.Ran.IsOpen() && s.Done && !s.Runs() && s.StartedAt.Unix() == app.Ran.Time
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
 
@@ -31,13 +32,25 @@ func TestWaits(t *testing.T) {
 	before := func(command string) []spec.Past {
 		return []spec.Past{{App: nightlyJob(command)}}
 	}
+	stopped := before("v2")
+	stopped[0].App.Stopped = true
 	for _, c := range []struct {
 		what    string
 		app     spec.App
 		history []spec.Past
 		want    bool
 	}{
-		{"started for the first time", job(func(*spec.App) {}), nil, false},
+		{"started for the first time", job(func(*spec.App) {}), nil, true},
+		{"started from a PM2 file", job(func(a *spec.App) { a.Process.PM2 = true }), nil, false},
+		{"staged from a PM2 file", job(func(a *spec.App) { a.Process.PM2 = true; *a = a.WithStage("pr") }), nil, true},
+		{"resumed", job(func(*spec.App) {}), stopped, true},
+		{"reloaded while it was stopped", job(func(a *spec.App) { a.Release = 1; *a = a.WithRequestedRun(); a.Release = 2 }),
+			stopped, false},
+		{"back after a failed run", job(ranOnce(3, 11)), before("v2"), true},
+		{"interrupted at three", job(func(a *spec.App) { ranOnce(0, 3)(a); a.Since = at(1) }), nil, true},
+		{"has missed its first time", job(func(a *spec.App) { a.Placement.Total, a.Since = 1, at(1) }), nil, false},
+		{"has missed a time in a stage", job(func(a *spec.App) { a.Placement.Total, a.Since = 1, at(1); *a = a.WithStage("pr") }),
+			nil, true},
 		{"reloaded", job(func(*spec.App) {}), before("v2"), false},
 		{"deployed anew", job(func(*spec.App) {}), before("v1"), true},
 		{"on a server that has just come", job(func(a *spec.App) { a.Since = at(11) }), nil, true},
@@ -69,5 +82,30 @@ func TestMigrationThatRanElsewhereStaysEnded(t *testing.T) {
 	app.Release, app.Ran = 1, spec.Ran{Release: 2, Time: 2}
 	if ended.recordSlot(id, app, nil); !ended.hasCompleted(id, app) {
 		t.Error("the former migration runs again")
+	}
+}
+
+func TestRunIsRecordedWhenItBeginsAndEnds(t *testing.T) {
+	start, app := time.Unix(1000, 0), nightlyJob("v1")
+	app.Release, app.Since, app.Placement.Total = 2, 999, 1
+	slot := supervisor.Status{App: "job", Release: 2, PID: 7, StartedAt: start}
+	app.Ran, _ = findUnrecordedRun(app, slot)
+	if !app.Ran.IsOpen() || !mayRepeatRun(&spec.Cluster{}, app, start, start) {
+		t.Fatalf("another server would repeat the run %+v", app.Ran)
+	}
+	slot.PID, slot.Done = 0, true
+	ran, isNews := findUnrecordedRun(app, slot)
+	if !isNews || ran != (spec.Ran{Release: 2, Time: 1000}) {
+		t.Errorf("its end is recorded as %+v, %t", ran, isNews)
+	}
+}
+
+func TestStopWaitsTenMinutesForAJob(t *testing.T) {
+	stops, start := make(postponedStops), time.Unix(1000, 0)
+	slot := supervisor.Status{App: "job", Worker: "job/0#1", PID: 7}
+	for elapsed, app := time.Duration(0), nightlyJob("v1"); elapsed <= 10*time.Minute; elapsed += resyncInterval {
+		if waits := stops.shouldWait(app, slot, start.Add(elapsed)); waits != (elapsed < 10*time.Minute) {
+			t.Fatalf("after %s, waits is %t", elapsed, waits)
+		}
 	}
 }

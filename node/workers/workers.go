@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -54,6 +56,12 @@ type Workers struct {
 	steps      *stepRunner    // starts run-once deploy steps, such as migrations
 	tracked    spec.Selection // apps whose last run the cluster records
 	singletons spec.Selection // apps with one worker in the whole cluster
+
+	startedAt    time.Time
+	postponed    postponedStops
+	slotsChanged chan struct{} // has the start of a job recorded at once
+	finish       sync.Once
+	isFinishing  atomic.Bool // the server is about to stop
 }
 
 // New returns a Workers without starting any process.
@@ -65,11 +73,12 @@ func New(opts Options) *Workers {
 	return &Workers{Files: opts.Files, Data: opts.Data, Assets: opts.Assets, opts: opts, cluster: opts.Cluster, plane: opts.Plane,
 		log: opts.Logger, completed: make(completedRuns),
 		zero:  zeroClaims{wake: make(chan struct{}, 1), byApp: make(map[string]zeroClaim)},
-		steps: steps}
+		steps: steps, startedAt: time.Now(), postponed: make(postponedStops), slotsChanged: make(chan struct{}, 1)}
 }
 
 // Run reconciles workers until ctx ends. The lease is renewed until leaseCtx ends, because a shutdown may take longer than a lease lasts.
 func (w *Workers) Run(ctx, leaseCtx context.Context) {
+	w.plane.Supervisor.FilterSchedules(w.isScheduleOff)
 	w.loadLease() // before the first round, or running singletons would be restarted
 	var wg sync.WaitGroup
 	defer wg.Wait()

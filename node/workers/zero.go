@@ -29,15 +29,20 @@ type zeroClaim struct {
 	until     time.Duration // the end of the lease on the sinceBoot clock; 0 without one
 }
 
-// hasOneZero leaves out the apps of older versions, and those that a new number would restart for nothing.
+// hasOneZero leaves out the apps that a new number would restart for nothing.
 func hasOneZero(_ *spec.Cluster, app spec.App) bool {
 	_, isOverridden := app.Env[cmp.Or(app.Process.InstanceVar, spec.DefaultInstanceVar)]
-	return app.Saved().Defaults != nil && !isOverridden && app.Step.IsZero() && app.Service.IsZero() && !app.IsFileServer()
+	return !isOverridden && app.Step.IsZero() && app.Service.IsZero() && !app.IsFileServer()
+}
+
+// isOnlyServer reports whether no other server can have a worker 0, so that none has to wait for an election.
+func (w *Workers) isOnlyServer() bool {
+	return len(w.cluster.Store.Servers()) == 1 && len(w.cluster.Members()) <= 1
 }
 
 // isNumberKnown reports whether a worker of the app can start. If not, the leader's answer triggers another round.
 func (w *Workers) isNumberKnown(app spec.App) bool {
-	if !hasOneZero(nil, app) || app.Placement.IsSingle() {
+	if !hasOneZero(nil, app) || app.Placement.IsSingle() || w.isOnlyServer() {
 		w.plane.Supervisor.AllowZero(app.Name, true)
 		return true
 	}
@@ -111,6 +116,8 @@ func (w *Workers) applyZeroGrants(request api.ZeroRequest, granted []string, isA
 		claim := w.zero.byApp[name]
 		switch {
 		case slices.Contains(granted, name):
+			claim.until = requestedAt + api.ZeroLease
+		case w.isOnlyServer():
 			claim.until = requestedAt + api.ZeroLease
 		case isAnswered:
 			claim.until = 0

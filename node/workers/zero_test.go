@@ -6,8 +6,8 @@ import (
 	"meshnode/store/spec"
 )
 
-func TestOlderAppsKeepTheirNumbers(t *testing.T) {
-	if hasOneZero(nil, spec.App{}) || !hasOneZero(nil, spec.App{}.WithSaved(spec.Saved{Defaults: []string{}})) {
-		t.Error("the rule must apply only to apps with a record of their defaults")
+func TestEveryAppHasOneZero(t *testing.T) {
+	if !hasOneZero(nil, spec.App{}) || hasOneZero(nil, spec.App{Env: map[string]string{spec.DefaultInstanceVar: ""}}) {
+		t.Error("the rule must apply to every app that does not set the variable itself")
 	}
 }

@@ -76,9 +76,9 @@ func (p Placement) validate() error {
 	return errors.Join(problems...)
 }
 
-// Ran is the last finished run of a scheduled job.
+// Ran is the last run of a scheduled job.
 type Ran struct {
-	// Release is the release that ran.
+	// Release is the release that ran; 0 until the run has ended.
 	Release uint64 `json:"release"`
 	// Time is when the run began, in seconds of Unix time by the clock of its server.
 	Time int64 `json:"time"`

@@ -65,6 +65,7 @@ func (a App) SameSettings(b App) bool {
 		return false
 	}
 	a.Standing, a.Bundle = b.Standing, b.Bundle
+	a, b = a.withoutReleaseMarks(), b.withoutReleaseMarks()
 	a.Process.Typed, b.Process.Typed = slices.Sorted(slices.Values(a.Process.Typed)), slices.Sorted(slices.Values(b.Process.Typed))
 	return len(Diff(a, b)) == 0
 }

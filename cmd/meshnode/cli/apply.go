@@ -45,7 +45,8 @@ func renew(fs *flag.FlagSet, order spec.Order) action {
 	f, file := declareStarting(fs), declareFile(fs, "env")
 	allow := declareProductionSecrets(fs)
 	v.Send = func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
-		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: order, AllowProductionSecrets: *allow}, name)
+		request := api.ReloadRequest{Order: order, AllowProductionSecrets: *allow, SkipTrial: f.skipTrial}
+		return api.Ask(ctx, client, api.OpReload, request, name)
 	}
 	fs.Bool("update-env", false, "accepted for PM2 compatibility; an app file's variables always apply")
 	return withPM2Flags(fs, func(ctx context.Context, c *console, in input) error {

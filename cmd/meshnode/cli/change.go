@@ -32,6 +32,7 @@ type changeFlags struct {
 	settleGiven bool
 	leaveFiles  bool
 	splitData   bool
+	skipTrial   bool
 	parallel    int // parallel is how many apps of a file change at a time.
 }
 
@@ -47,6 +48,7 @@ func declareChange(fs *flag.FlagSet) *changeFlags {
 // declareStarting adds what concerns verbs that start workers.
 func declareStarting(fs *flag.FlagSet) *changeFlags {
 	f := declareChange(fs)
+	fs.BoolVar(&f.skipTrial, "no-trial", false, "do not ask new workers for the front page; release them even if it fails")
 	fs.Func("settle", "`time` how long an app's first workers must stay up (default 4s, 0 to skip)", func(word string) (err error) {
 		if f.settle, err = time.ParseDuration(word); err != nil || f.settle < 0 {
 			return fmt.Errorf("%q is not a valid time; give one with its unit, like 10s, or 0", word)
@@ -77,7 +79,7 @@ func (f *changeFlags) declareSplitData(fs *flag.FlagSet) {
 type appVerb struct {
 	rollout.Operation
 	wording
-	sparesSteps   bool // a step is changed only if it is named itself
+	sparesSteps   bool // a step or job is changed only if it is named itself
 	takesProject  bool // the name of a project is passed on as it is
 	takesReplaced bool // a project's name may mean the replaced app of that name
 	// prepare is called with the apps before any of them changes; it may be nil.
@@ -149,7 +151,9 @@ func (v appVerb) findApps(ctx context.Context, c *console, client *api.Client, f
 		if successor != "" {
 			c.say("%s stays stopped, because %s has replaced it", name, successor)
 		}
-		return successor != "" || !known[name].Step.IsZero()
+		app := known[name]
+		isJob := app.IsJobWithoutClients() && !app.Process.PM2 || app.IsScheduleOff() // PM2 runs its jobs at "reload all"
+		return successor != "" || !app.Step.IsZero() || isJob
 	}), err
 }
 

@@ -58,6 +58,7 @@ func deployVerb() verb {
 				return spec.ValidateShared(path)
 			})
 			f.declareBuildFlags(fs)
+			f.declareSchedules(fs)
 			f.declareLeaveFiles(fs)
 			f.allowProductionSecrets = declareProductionSecrets(fs)
 			fs.Func("project", "`name` deploy as this project, instead of the one detected from the folder", func(name string) error {
@@ -133,6 +134,7 @@ func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error
 		if err != nil {
 			return err
 		}
+		r.Plan.SkipTrial = f.skipTrial
 		if request.DryRun || f.detach {
 			r.ReportGuesses()
 		}

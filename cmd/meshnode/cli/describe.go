@@ -188,6 +188,8 @@ func specTable(d api.Description) string {
 	state := fmt.Sprintf("%d of %s ready", s.Ready, layout.Plural(s.Workers, "worker"))
 	if a.Stopped {
 		state = "stopped"
+	} else if a.IsScheduleOff() && s.Ready == 0 {
+		state = "a job; its schedule (" + a.Restart.Cron + ") is off; to turn it on, deploy the stage with -schedules"
 	} else if a.Job() && s.Ready == 0 {
 		state = "a job, at " + a.Restart.Cron
 	}

@@ -60,6 +60,7 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 	changed, err := api.Ask(ctx, client, api.OpDrain, api.DrainRequest{Undo: undo}, node)
 	undone := false
 	if err == nil && !undo && !f.detach {
+		f.allowForJobs(ctx, c, client, node)
 		ctx, cancel := f.newRunner(ctx, c, client, wording{}).WithTimeLimit(ctx)
 		defer cancel()
 		err = rollout.WatchUntil(ctx, api.Watch(ctx, client, api.OpWorkers, api.WorkersQuery{}), func(all []api.WorkerStatus) bool {

@@ -97,6 +97,7 @@ func (f *changeFlags) leaveNamed(ctx context.Context, c *console, client *api.Cl
 	if !confirmLeave(ctx, c, client, node, yes) {
 		return quiet{exitRefused}
 	}
+	f.allowForJobs(ctx, c, client, node)
 	before, err := api.Ask(ctx, client, api.OpStatus, api.None{})
 	if err == nil {
 		_, err = api.Ask(ctx, client, api.OpLeaveMember, api.None{}, node)

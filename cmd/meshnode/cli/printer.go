@@ -65,6 +65,7 @@ func (f *changeFlags) newRunner(ctx context.Context, c *console, client *api.Cli
 
 func (f *changeFlags) applyPlan(ctx context.Context, c *console, client *api.Client, plan planning.Plan, messages wording) error {
 	r := f.newRunner(ctx, c, client, messages)
+	plan.SkipTrial = f.skipTrial
 	r.Apply(ctx, plan)
 	err := f.finishRollout(ctx, c, r)
 	if err == nil && plan.Project != "" && !f.json && !f.detach {

@@ -24,6 +24,7 @@ type Options struct {
 	Grouping      Grouping
 	Project       string // empty for apps that run in place, without a deploy
 	SkipSteps     bool   // update steps (run-once apps, like migrations) without running them
+	SkipTrial     bool   // release the apps even if their front page fails
 	Canary, Share int    // limit the release to this many servers, or percent of connections, until promoted
 	LeaveFiles    bool   // allow moving an app away from the files it has written
 	NamesServer   bool   // like LeaveFiles, but only for files on a server that is down

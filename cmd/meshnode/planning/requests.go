@@ -20,9 +20,17 @@ func (p Plan) Request() api.DeployRequest {
 		if c.renew {
 			req.Renew = append(req.Renew, c.App)
 		}
-		req.Apps = append(req.Apps, p.withOrder(c.Want))
+		req.Apps = append(req.Apps, p.withOrder(p.withTrial(c)))
 	}
 	return req
+}
+
+// withTrial returns the wanted app, and exempts its new release from the trial if the plan says so.
+func (p Plan) withTrial(c Change) spec.App {
+	if p.SkipTrial && (c.renew || !c.Before.SameProcess(c.Want)) {
+		return c.Want.WithoutTrial(c.Before)
+	}
+	return c.Want
 }
 
 // withOrder applies the plan's worker replacement order to app. OrderRestart means stop-first for this release only.
@@ -38,7 +46,7 @@ func (p Plan) SendSingleChange(ctx context.Context, client *api.Client, name str
 	c := p.Find(name)
 	switch {
 	case c.Action != ActionNone || p.Grouping == AsOneUnit && !c.Before.SameSettings(c.Want):
-		r := api.StartRequest{App: c.Want, Replace: p.Replace || c.Action != ActionCreate, Canary: p.Canary, Share: p.Share}
+		r := api.StartRequest{App: p.withTrial(c), Replace: p.Replace || c.Action != ActionCreate, Canary: p.Canary, Share: p.Share}
 		if !c.renew {
 			r.App = p.withOrder(r.App)
 		}
@@ -50,7 +58,7 @@ func (p Plan) SendSingleChange(ctx context.Context, client *api.Client, name str
 		return api.Change{App: name, Release: c.Before.Release, Goal: api.GoalOf(c.Before)}, ErrUnchanged
 	}
 	if err == nil && c.renew {
-		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: p.Order}, name)
+		return api.Ask(ctx, client, api.OpReload, api.ReloadRequest{Order: p.Order, SkipTrial: p.SkipTrial}, name)
 	}
 	return changed, err
 }

@@ -30,6 +30,8 @@ type Request struct {
 
 	CanaryServers, CanaryPercent int
 
+	Schedules *bool // whether the jobs of a stage run on their schedules; nil to keep the choice of the last deploy
+
 	DryRun, LeaveFiles, SplitData, AllowProductionSecrets bool
 }
 
@@ -76,6 +78,7 @@ func Prepare(ctx context.Context, c Caller, request Request) (*Release, error) {
 		return nil, err
 	}
 	b.chooseScaling(ctx, apps)
+	b.chooseSchedules(apps)
 	plan, err := b.planRelease(ctx, apps)
 	return &Release{Plan: plan, Decisions: append(b.decisions, b.choice.describe()), LocalApps: b.folder.Apps, HasFile: b.isFile,
 		SkipsBuild: request.DryRun && b.hasUnknownResult(), draft: b.draft, apps: apps}, err

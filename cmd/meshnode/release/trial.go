@@ -199,10 +199,6 @@ func (d *draft) tryServer(ctx context.Context, apps []spec.App) error {
 		isFailure := fault.Status >= 500 || fault.Kind == api.FaultNoResponse && app.Web.IsHTTP()
 		if isFailure && app.Health.Path == "" { // with a health check, the operator has said what counts as working
 			d.showWorkerOutput(ctx, worker)
-			if d.folder.Current[app.Name].Name != "" && app.Saved().Defaults == nil { // an older version made it, and its scripts expect 0
-				d.Logf("warning: %s: %s", app.Name, fault)
-				return nil
-			}
 			remedy := "correct it, and deploy again"
 			if d.folder.Current[app.Name].Name != "" && d.folder.Current[app.Name].Release != worker.Release {
 				remedy = "to go back: meshnode rollback " + api.ShellQuote(app.Name)

@@ -19,6 +19,9 @@ func (r *Release) Verify(ctx context.Context) error {
 	reportKeptAssets(ctx, d.Caller, d.folder, r.apps)
 	warnOfFailedRequests(ctx, d.Caller, r.Plan)
 	d.showHints()
+	if r.Plan.SkipTrial {
+		return nil
+	}
 	return d.tryServer(ctx, r.apps)
 }
 

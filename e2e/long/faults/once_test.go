@@ -18,6 +18,7 @@ func TestHundredTimesOfAJob(t *testing.T) {
 	nodes := l.Cluster()
 	notes := lab.AppDir(t)
 	nodes[0].Must("start", "-n", "nightly", "-total", "1", "-no-autorestart", "-cron", "*/3 * * * * *", "-env", "NOTES="+notes, "-env", "WORK_MS=1000", lab.App(t, "once.js"))
+	lab.Eventually(t, time.Minute, func() error { return suite.AtLeast(len(suite.ReadLifetimes(t, notes)), 1) })
 	type outage struct {
 		node       string
 		from, till int64

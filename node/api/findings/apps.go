@@ -14,6 +14,8 @@ var (
 		"give it a longer interval, or a shorter timeout; to end a run that hangs: meshnode reload {app}"}
 	JobMissed = Kind{"job_missed", warning, "{app} was due at {time}, and has not run",
 		"see: meshnode describe {app}; to run it now: meshnode reload {app}"}
+	JobInterrupted = Kind{"job_interrupted", warning, "{app}: its run of {time} was interrupted, and is not repeated",
+		"see how far it got: meshnode logs {app}; to run it again: meshnode reload {app}"}
 	CrashLoop = Kind{"crash_loop", warning,
 		"{app}: workers failed {times} times within {minutes} minutes, on {nodes}, and were started again; the last {why}",
 		"see: meshnode logs {app}"}

@@ -84,6 +84,7 @@ func composeItem(w DesiredApp, c *spec.Cluster, activity Activity, runsSteps, ma
 		item.Before = &old
 		started := old.Stopped && !want.Stopped
 		item.Renew = w.Renew && !want.Stopped && !want.Job() || started && (want.Job() || runsSteps && want.LooksLikeStep())
+		item.Renew = item.Renew || old.IsScheduleOff() && want.Job() && !want.IsScheduleOff() // its earlier times are not missed
 	}
 	switch {
 	case !exists || old.Stopped:

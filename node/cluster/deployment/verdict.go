@@ -68,9 +68,13 @@ func evaluateItem(d spec.Deployment, item spec.Item, v View, t *Tracker) verdict
 	if crash, ok := findCrashAfterReady(app, reports, complete, t); ok && needsSettling(d, item) {
 		return failVerdict(crash.Node, "its workers fail after they were ready: "+crash.Reason, nil)
 	}
+	limit := readyTimeout
+	if app.IsJobWithoutClients() { // it moves or stops only after its run
+		limit += spec.JobWait
+	}
 	switch {
-	case t.trueFor("app "+app.Name, !complete, v.Now) > readyTimeout:
-		return failVerdict("", fmt.Sprintf("its workers are not ready after %s", readyTimeout), nil)
+	case t.trueFor("app "+app.Name, !complete, v.Now) > limit:
+		return failVerdict("", fmt.Sprintf("its workers are not ready after %s", limit), nil)
 	case !complete:
 		return verdict{}
 	case needsSettling(d, item) && minUptimeSeconds(app, reports) < d.Settle:

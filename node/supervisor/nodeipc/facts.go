@@ -11,6 +11,7 @@ type Facts struct {
 	IsCommonJS      bool      `json:"commonjs"` // its main script is
 	TakesWebSockets bool      `json:"websockets"`
 	HasBroker       bool      `json:"broker"` // it has reached Redis or NATS
+	SpeaksHTTP      bool      `json:"http"`   // all its servers speak plain HTTP/1
 	At              time.Time `json:"-"`      // zero without a report
 }
 
@@ -31,6 +32,7 @@ func (f *Family) Facts() (sum Facts) {
 		}
 		sum = Facts{Packages: slices.Concat(sum.Packages, facts.Packages),
 			IsCommonJS:      facts.IsCommonJS && (sum.IsCommonJS || sum.At.IsZero()),
+			SpeaksHTTP:      facts.SpeaksHTTP && (sum.SpeaksHTTP || sum.At.IsZero()),
 			TakesWebSockets: sum.TakesWebSockets || facts.TakesWebSockets, HasBroker: sum.HasBroker || facts.HasBroker, At: facts.At}
 	}
 	return sum

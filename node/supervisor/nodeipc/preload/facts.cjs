@@ -42,6 +42,8 @@ function listPackages() {
   return [...names];
 }
 
+const isPlainHTTP = (server) => 'httpAllowHalfOpen' in server && !server.setSecureContext && server.listenerCount('request') > 0;
+
 function collect() {
   try {
     const main = Module.createRequire(process.execPath).main?.filename;
@@ -50,6 +52,7 @@ function collect() {
       commonjs: main !== undefined && !main.includes('/node_modules/'), // a launcher may import the app
       websockets: [...servers].some((server) => server.listenerCount('upgrade') > 0),
       broker: hasBroker(),
+      http: servers.size > 0 && [...servers].every(isPlainHTTP),
     };
   } catch {
     return undefined; // a Node that is not as we know it
