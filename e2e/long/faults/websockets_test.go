@@ -81,7 +81,8 @@ func idleWebSockets(t *testing.T, protocol string, dial webSocketDialer) {
 	nodes := l.Cluster()
 	nodes[0].Must("start", "-n", "web", "-i", "2", "-path", "/", "-drain-timeout", "30m", fixture.Script(t, "sockets.js", `
 const http = require('http')
-http.createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHNODE_NODE, worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid })))
+http.createServer((req, res) => res.end(JSON.stringify({ node: process.env.MESHNODE_NODE,
+  worker: process.env.MESHNODE_WORKER?.split('/')[1], pid: process.pid })))
   .on('upgrade', (req, socket) => {
     const accept = require('crypto').createHash('sha1').update(req.headers['sec-websocket-key'] + '258EAFA5-E914-47DA-95CA-C5AB0DC85B11').digest('base64')
     socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ' + accept + '\r\n\r\n')
