@@ -4,5 +4,5 @@
 //
 // Errors: there are none; unrecognized commands are ignored.
 //
-// Read installs.go, scripts.go, then arguments.go.
+// Read installs.go, scripts.go, arguments.go, then commands.go.
 package shellline
