@@ -14,7 +14,7 @@ func (n *Node) collectAppMetrics() map[string]telemetry.AppStats {
 	for _, s := range n.plane.Supervisor.Status() {
 		appStats := all[s.App]
 		if !n.cluster.State().Apps.Get(s.App).HasPlaceholder() {
-			appStats.Memory += n.sampler.Process(s.PID).Memory
+			appStats.Memory += n.sampler.Process(s.ServingPID).Memory
 		}
 		if s.State == supervisor.StateReady {
 			appStats.Workers++

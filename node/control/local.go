@@ -114,7 +114,7 @@ func (c *localController) memberStatus() api.MemberStatus {
 
 // workerStatus converts a slot's status. s.Busy holds a Node.js worker's event loop load, and why a worker gets no connections.
 func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
-	w := api.WorkerStatus{App: s.App, Worker: strconv.Itoa(s.Slot), Node: c.cluster.Node, PID: s.PID, Status: string(s.State),
+	w := api.WorkerStatus{App: s.App, Worker: strconv.Itoa(s.Slot), Node: c.cluster.Node, PID: s.ServingPID, Status: string(s.State),
 		Mode:    string(s.Mode),
 		Release: s.Release, Restarts: uint64(s.Restarts)}
 	if s.Mode == supervisor.ModeCluster && c.cluster.State().Apps.Get(s.App).Process.Fork {
@@ -129,7 +129,7 @@ func (c *localController) workerStatus(s supervisor.Status) api.WorkerStatus {
 	if s.Runs() {
 		var u load.Usage
 		if !c.cluster.State().Apps.Get(s.App).HasPlaceholder() {
-			u = c.opts.Sampler.Process(s.PID)
+			u = c.opts.Sampler.Process(s.ServingPID)
 		}
 		w.CPU, w.Memory, w.Uptime = u.CPU, u.Memory, time.Since(s.StartedAt).Seconds()
 		w.Load = min(u.CPU/100, 1)

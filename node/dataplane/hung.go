@@ -32,8 +32,9 @@ func (p *Plane) hung(app string) []api.HungWorker {
 			if s.Worker != h.Worker || app != "" && s.App != app {
 				continue
 			}
-			x := api.HungWorker{App: s.App, Worker: fmt.Sprint(s.Slot), PID: s.PID, For: h.For.Seconds(), Reason: "it accepts no connection, though some wait"}
-			if procfs.Stopped(s.PID) {
+			x := api.HungWorker{App: s.App, Worker: fmt.Sprint(s.Slot), PID: s.ServingPID, For: h.For.Seconds(),
+				Reason: "it accepts no connection, though some wait"}
+			if procfs.Stopped(s.ServingPID) {
 				x.Reason += ": its process is stopped"
 			}
 			out = append(out, x)

@@ -127,7 +127,7 @@ func (m *Monitor) recordStep() map[string]slowness.Verdict {
 	pids := make(map[string][]int)
 	for _, s := range m.opts.Plane.Supervisor.Status() {
 		if !state.Apps.Get(s.App).HasPlaceholder() {
-			memory[s.App] += m.opts.Sampler.Process(s.PID).Memory
+			memory[s.App] += m.opts.Sampler.Process(s.ServingPID).Memory
 		}
 		pids[s.App] = append(pids[s.App], s.PID)
 	}

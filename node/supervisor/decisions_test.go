@@ -224,7 +224,7 @@ func TestLastWordOfAProcess(t *testing.T) {
 func TestWhatTheSupervisorSaysOfAnApp(t *testing.T) {
 	s := newIdleSupervisor(t)
 	other, a, b := s.add("b"), s.add("a"), s.add("a")
-	a.slot.status.Store(&Status{App: "a", State: StateReady, PID: 11, Release: 2, Replacing: 3})
+	a.slot.status.Store(&Status{App: "a", State: StateReady, PID: 11, ServingPID: 11, Release: 2, Replacing: 3})
 	b.slot.status.Store(&Status{App: "a", Slot: 1, State: StateStopped, Release: 9})
 	b.Release = 1
 	ended := b.slot.alive.track(b)

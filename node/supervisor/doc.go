@@ -17,6 +17,7 @@
 // Read supervisor.go and spec.go, then:
 //   - a slot: slotstate.go, slotevents.go, slotstart.go and slotexit.go (its state machine), slot.go and slotactions.go (what runs it)
 //   - a worker: worker.go, launch.go, startup.go, handler.go, health.go, standby.go, routing.go, retire.go and exitpolicy.go
+//   - the program behind a launcher: servingprocess.go and envfile.go
 //   - automatic replacements: monitor.go, rounds.go, heartbeats.go and jobs.go, with the package policy
 //   - upgrades: record.go, inactiveslots.go and adopt.go
 //   - ports that the node does not have: portconflict.go, uncaught.go, unsupported.go and exposed.go

@@ -37,6 +37,8 @@ func (v *variables) setAll(list []string) {
 func (o *Options) environ(node []string, p *workerProcess) []string {
 	spec, slot := p.spec, strconv.Itoa(p.Slot)
 	v := appVariables(node, spec, p.account, habits(spec, strconv.Itoa(p.Slot+p.instanceOffset)))
+	p.addEnvFile(v)
+	hasOwnOptions := v.values["NODE_OPTIONS"] != "" // as in Node.js, these win over an env file's
 	if spec.Port > 0 {
 		v.set("PORT", strconv.Itoa(spec.Port))
 	}
@@ -57,6 +59,9 @@ func (o *Options) environ(node []string, p *workerProcess) []string {
 	}
 	if (spec.Mode == ModeCluster || movesPort) && o.preloads(p) {
 		v.set("NODE_OPTIONS", nodeipc.NodeOptions(v.values["NODE_OPTIONS"], o.Preload))
+	}
+	if !hasOwnOptions && v.values["NODE_OPTIONS"] != "" {
+		p.keepFileOptions(v)
 	}
 	return v.list()
 }

@@ -120,7 +120,8 @@ func TestStandardInputStaysOpen(t *testing.T) {
 // The channel of Node's own goes to the process that runs the app, and not to one that starts it.
 func TestWhoInheritsTheChannel(t *testing.T) {
 	for command, want := range map[string]bool{"node server.js": true, "/opt/node-22 --import tsx app.ts": true, "node": true, "node --watch app.js": false,
-		"node node_modules/.bin/tsx app.ts": false, "npm start": false, "sh -c node": false, "node -r ./x.js app.js": true} {
+		"node node_modules/.bin/tsx app.ts": false, "npm start": false, "sh -c node": false, "node -r ./x.js app.js": true,
+		"node --run serve": false, "node --env-file .env --run=serve": false, "node app.js --run": true} {
 		if got := inherits(strings.Fields(command)); got != want {
 			t.Errorf("%q: %v, want %v", command, got, want)
 		}

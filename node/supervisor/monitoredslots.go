@@ -68,11 +68,11 @@ func (s *Supervisor) newestSpecsByApp() map[string]*Spec {
 	return out
 }
 
-// PIDs returns the process IDs that Status reports, unordered.
+// PIDs returns each ServingPID that Status reports, unordered.
 func (s *Supervisor) PIDs() (out []int) {
 	for _, sl := range s.monitor.slots.list() {
 		if pid := sl.snapshot().PID; pid > 0 {
-			out = append(out, pid)
+			out = append(out, sl.findServingPID(pid))
 		}
 	}
 	return out

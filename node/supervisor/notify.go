@@ -100,7 +100,7 @@ const (
 
 // quiet is Quiet for what a worker runs.
 func (s Spec) quiet() time.Duration {
-	if len(s.Command) > 0 && isLauncher(s.Command[0]) {
+	if AutoMode(s.Command) == ModeCluster && !inherits(s.Command) {
 		return quietLauncher
 	}
 	return Quiet

@@ -178,9 +178,10 @@ func inherits(command []string) bool {
 	}
 	for i := 1; i < len(command); i++ {
 		switch arg := command[i]; {
-		case arg == "--watch" || strings.HasPrefix(arg, "--watch-path"):
+		case arg == "--watch" || strings.HasPrefix(arg, "--watch-path") || arg == "--run" || strings.HasPrefix(arg, "--run="):
 			return false
-		case slices.Contains([]string{"-r", "--require", "--import", "--loader", "--experimental-loader", "-C", "--conditions"}, arg):
+		case slices.Contains([]string{"-r", "--require", "--import", "--loader", "--experimental-loader", "-C", "--conditions",
+			"--env-file", "--env-file-if-exists"}, arg):
 			i++ // its value
 		case !strings.HasPrefix(arg, "-"):
 			return !isLauncher(arg)
@@ -288,6 +289,8 @@ type Status struct {
 	// had clients then.
 	StoppedFor uint64 `json:"StoppedFor,omitempty"`
 	CutFor     uint64 `json:"-"`
+	// ServingPID is the process that runs the app: PID, or behind a launcher one of its descendants.
+	ServingPID int `json:"-"`
 	Trouble
 }
 

@@ -238,6 +238,7 @@ func statusOf(all []*slot) []Status {
 	for i, sl := range all {
 		out[i] = sl.snapshot()
 		out[i].CutFor = sl.cutFor.Load()
+		out[i].ServingPID = sl.findServingPID(out[i].PID)
 		p := sl.serving.Load()
 		if p == nil {
 			continue

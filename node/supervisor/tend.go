@@ -22,7 +22,7 @@ func (s *Supervisor) Signal(app, name string) error {
 		if app != "" && p.App != app {
 			continue
 		}
-		if err := p.process.Signal(sig); err != nil && !errors.Is(err, syscall.ESRCH) {
+		if err := p.signalApp(sig); err != nil && !errors.Is(err, syscall.ESRCH) {
 			errs = append(errs, fmt.Errorf("send %s to %s: %w", name, p.ID, err))
 		}
 	}

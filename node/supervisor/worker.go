@@ -35,6 +35,8 @@ type workerProcess struct {
 	health  policy.Health
 	hang    policy.Hang
 
+	servingProcess servingProcess
+
 	rec   atomic.Pointer[workerRecord] // state saved for the next node process
 	recMu sync.Mutex                   // serializes updates of rec
 

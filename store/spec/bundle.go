@@ -127,6 +127,9 @@ func LooksLikeFile(p string) bool {
 	return path.Ext(strings.TrimPrefix(path.Base(p), ".")) != "" || IsEnvFile(p)
 }
 
+// EnvFileVariable names a file whose variables a worker gets, unless the app sets them itself.
+const EnvFileVariable = "MESHNODE_ENV_FILE"
+
 // IsEnvFile reports whether p names a .env file, which apps only read.
 func IsEnvFile(p string) bool { return strings.HasPrefix(path.Base(p), ".env") }
 

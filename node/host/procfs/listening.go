@@ -114,7 +114,16 @@ func FindListener(port uint16) int {
 	if len(listeners) == 0 {
 		return 0
 	}
-	for _, pid := range append([]int{os.Getpid()}, processIDs()...) {
+	return findHolder(append([]int{os.Getpid()}, processIDs()...), listeners)
+}
+
+// FindListenerAmong returns the first of these processes that listens on a TCP port, or 0.
+func FindListenerAmong(pids []int, port uint16) int {
+	return findHolder(pids, listListenersOn("/proc/net", port))
+}
+
+func findHolder(pids []int, listeners map[uint32]netip.AddrPort) int {
+	for _, pid := range pids {
 		if slices.ContainsFunc(ListSocketInodes(pid), func(inode uint32) bool { return listeners[inode].IsValid() }) {
 			return pid
 		}

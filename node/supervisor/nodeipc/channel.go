@@ -52,6 +52,7 @@ type Channel struct {
 	conn    *net.UnixConn
 	handler Handler
 	bare    bool // the other end is the preload's, in a process that has no channel of Node's
+	peer    int  // the process at the other end of a bare channel; the Family's lock guards it
 
 	mu      sync.Mutex      // guards all below, and the order of writes
 	held    map[string]bool // keys this worker holds

@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // maxBranches bounds the processes and threads of one worker that have a channel of their own (count). Only those that listen have one.
@@ -163,16 +161,8 @@ func (f *Family) accept() {
 
 // trusted reports whether the other end belongs to our user, the worker's or root.
 func (f *Family) trusted(conn *net.UnixConn) bool {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return false
-	}
-	uid := -1
-	err = raw.Control(func(fd uintptr) {
-		if cred, err := unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED); err == nil {
-			uid = int(cred.Uid)
-		}
-	})
+	peer, err := readPeer(conn)
+	uid := int(peer.Uid)
 	return err == nil && (uid == os.Getuid() || uid == f.user || uid == 0)
 }
 
@@ -182,6 +172,9 @@ func (f *Family) join(ch *Channel) bool {
 	defer f.mu.Unlock()
 	if f.closed || len(f.members) > maxBranches {
 		return false
+	}
+	if peer, err := readPeer(ch.conn); err == nil {
+		ch.peer = int(peer.Pid)
 	}
 	m := member{f, ch}
 	ch.handler, ch.ending = m, m.ending

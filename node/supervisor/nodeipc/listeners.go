@@ -67,3 +67,20 @@ func parseKeyPort(key string) string {
 	}
 	return ""
 }
+
+// FindListener returns the process that listens; of several, the one with the lowest ID. pid is 0 if the started process listens.
+func (f *Family) FindListener() (pid int, listens bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, channels := range f.holder {
+		for _, ch := range channels {
+			if ch == f.root {
+				return 0, true
+			}
+			if ch.peer > 0 && (pid == 0 || ch.peer < pid) {
+				pid = ch.peer
+			}
+		}
+	}
+	return pid, pid > 0
+}

@@ -54,3 +54,17 @@ func Environ(fd, id int) []string {
 func inherits(fd int) []string {
 	return []string{"NODE_CHANNEL_FD=" + strconv.Itoa(fd), "NODE_CHANNEL_SERIALIZATION_MODE=json"}
 }
+
+// readPeer returns the process and the user that have opened the other end.
+func readPeer(conn *net.UnixConn) (peer unix.Ucred, err error) {
+	raw, err := conn.SyscallConn()
+	if err != nil {
+		return peer, err
+	}
+	var found *unix.Ucred
+	controlErr := raw.Control(func(fd uintptr) { found, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	if err := errors.Join(controlErr, err); err != nil {
+		return peer, err
+	}
+	return *found, nil
+}
