@@ -45,6 +45,7 @@ type httpProxy struct {
 	plane      *Plane
 	routes     *routes
 	engine     *web.Engine
+	loops      redirectLoops
 	files      *files.Server
 	perRequest atomic.Pointer[map[string]bool] // by app: whether its own ports are balanced per request
 	handshakes handshakeGroup
@@ -84,7 +85,8 @@ func (h *httpProxy) startEngine(p *Plane, relayEngine *relay.Engine) {
 		}
 	}
 	h.engine = web.New(web.Options{Unrouted: &p.Counters.Unrouted,
-		Node: p.cluster.Node, Relay: relayEngine, Dialer: upstreamDialer{h}, Secrets: p.cookieKeys, TLSPort: h.httpsPort,
+		OnRedirectLoop: func(app string, proxy netip.Addr) { h.loops.record(app, proxy, time.Now()) },
+		Node:           p.cluster.Node, Relay: relayEngine, Dialer: upstreamDialer{h}, Secrets: p.cookieKeys, TLSPort: h.httpsPort,
 		WrapsSessions: p.wrapsSessions,
 		Challenge:     p.opts.TLS.Challenge,
 		Logger:        p.log,

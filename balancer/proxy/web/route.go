@@ -125,6 +125,9 @@ func (c *client) admitRequest(r *http1.Request, rt *routeResult) (refusal *http1
 	}
 	if rt.site.Secure && !rt.secure && c.conn.App == "" {
 		if rt.reply = c.shard.redirectToHTTPS(r); rt.reply != nil {
+			if report := c.shard.engine.opts.OnRedirectLoop; report != nil && claimsHTTPS(r) {
+				report(rt.site.App, c.conn.Client.Addr().Unmap())
+			}
 			return nil
 		}
 	}

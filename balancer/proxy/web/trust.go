@@ -88,6 +88,20 @@ func (o *origin) applyProxyHeaders(r *http1.Request, trusted []netip.Prefix) {
 	}
 }
 
+// claimsHTTPS reports whether a proxy says that its visitor has used HTTPS.
+func claimsHTTPS(r *http1.Request) bool {
+	for _, f := range r.Headers {
+		switch {
+		case http1.Is(f.Name, "x-forwarded-proto"), http1.Is(f.Name, "cloudfront-forwarded-proto"), http1.Is(f.Name, "cf-visitor"),
+			http1.Is(f.Name, "forwarded"):
+			if bytes.Contains(bytes.ToLower(f.Value), []byte("https")) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func isPort(b []byte) bool {
 	return len(b) > 0 && len(b) <= 5 && !bytes.ContainsFunc(b, func(r rune) bool { return r < '0' || r > '9' })
 }

@@ -58,6 +58,10 @@ var (
 	WorkerSpeaksTLS = unreachable.newVariant("it speaks TLS itself",
 		"have the program speak plain HTTP, as behind any proxy; or let it handle TLS with tls: passthrough")
 
+	RedirectLoop = Kind{"redirect_loop", warning,
+		"{app} redirects visitors in a circle: a proxy at {subject} takes their HTTPS, and connects by plain HTTP",
+		"have your CDN connect by HTTPS (at Cloudflare: Full), or list its networks in trusted_proxies (the flag -trusted-proxy)"}
+
 	SitePortClosed = Kind{"port_closed", critical, "{subject} does not serve any site at port {port}: {why}",
 		"move the sites to another port, as in: meshnode set {setting}=8080"}
 	SitePortOfApp = SitePortClosed.newVariant("",
