@@ -25,7 +25,7 @@ func (f *file) selectProfile(v value) (string, error) {
 	}
 	name := peekName(v)
 	if env, ok := f.Cluster.Running[name]; ok {
-		return env, nil
+		return f.continueProfile(env), nil
 	}
 	if slices.Contains(f.profiles, f.Cluster.Stage) {
 		return f.Cluster.Stage, nil
@@ -36,6 +36,14 @@ func (f *file) selectProfile(v value) (string, error) {
 		return found[0], nil
 	}
 	return f.common, nil
+}
+
+// continueProfile returns the profile of an app that runs with env. One without any has missed the --env production of its command.
+func (f *file) continueProfile(env string) string {
+	if env == "" && f.Start.Env == "production" {
+		return f.Start.Env
+	}
+	return env
 }
 
 func appendsProfile(v value) bool {
@@ -59,8 +67,11 @@ func (f *file) findCommonProfile(apps []value) {
 	var envs []string
 	for _, v := range apps {
 		if env, ok := f.Cluster.Running[peekName(v)]; ok {
-			envs = append(envs, env)
+			envs = append(envs, f.continueProfile(env))
 		}
+	}
+	if len(envs) == 0 && f.Env == "" {
+		f.common = f.Start.Env
 	}
 	if slices.Sort(envs); len(slices.Compact(envs)) == 1 {
 		f.common = envs[0]
@@ -101,9 +112,9 @@ func (d *draft) applyProfile() error {
 	if name == "" {
 		return nil
 	}
-	if defined := slices.Contains(d.file.profiles, name); defined || name != NoEnv {
-		d.app.Process.Environment = name
-		if !defined && d.file.Env == "" {
+	if defined := slices.Contains(d.file.profiles, name); defined || name != NoEnv || d.file.Start.Env != "" {
+		d.app.Process.Environment = name // NoEnv too, or the next deploy would follow the start command
+		if !defined && d.file.Env == "" && name != NoEnv && name != d.file.Start.Env {
 			d.warnOnce(fmt.Sprintf("no app has env_%s any more", clip(name)))
 		}
 	}

@@ -34,7 +34,14 @@ type Source struct {
 	Keys func(app string, keys []string)
 	// Header receives what the file says beside its apps; it may be nil.
 	Header *Header
+	Start  StartCommand
 	Cores  int // Cores is what a negative number of instances is taken from; 0 for the cores usable here.
+}
+
+// StartCommand is what the project's own PM2 command says about the file. Env and Only of the Source take precedence.
+type StartCommand struct {
+	Env  string   // Env is for new apps. Of the running ones, only those without any get it, and only if it is production.
+	Only []string // Only are wanted besides the apps that run already.
 }
 
 // Cluster is what of a cluster has a say in how a file is read for it.

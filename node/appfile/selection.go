@@ -1,6 +1,7 @@
 package appfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -23,12 +24,22 @@ func (f *file) selectApps(list []value) ([]indexedApp, error) {
 	for i, v := range list {
 		all[i], names[i] = indexedApp{v, i}, peekName(v)
 	}
-	if len(f.Only) == 0 {
+	only := f.Only
+	var wanted []int
+	if len(only) == 0 {
+		only = f.Start.Only
+		for i, name := range names {
+			_, runs := f.Cluster.Running[name]
+			if _, hasRun := f.Cluster.Clients[name]; runs || hasRun {
+				wanted = append(wanted, i)
+			}
+		}
+	}
+	if len(only) == 0 {
 		return all, nil
 	}
-	var wanted []int
 	var problems []error
-	for _, word := range f.Only {
+	for _, word := range only {
 		found := f.findByName(list, names, word)
 		if len(found) == 0 { // PM2 also accepts space-separated names
 			for part := range strings.FieldsSeq(word) {
@@ -60,7 +71,7 @@ func (f *file) stubApps(list []indexedApp) (out []spec.App) {
 // findByName returns the indexes of the apps called want, with or without the suffix that append_env_to_name adds.
 func (f *file) findByName(list []value, names []string, want string) (out []int) {
 	for i, name := range names {
-		if name == want || appendsProfile(list[i]) && name+"-"+f.Env == want {
+		if name == want || appendsProfile(list[i]) && name+"-"+cmp.Or(f.Env, f.Start.Env) == want {
 			out = append(out, i)
 		}
 	}

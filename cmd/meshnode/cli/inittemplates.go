@@ -72,7 +72,14 @@ func (f fileTemplate) listKeys(r kinds.Recipe, clues []spec.Clue) (keys []string
 func (f fileTemplate) formatVariables(r kinds.Recipe) (text string) {
 	var example spec.App
 	example.Web.Hosts = []string{"app.example.com"}
-	env := r.AddVariables(example, spec.App{}).Env
+	env := maps.Collect(maps.All(r.AddVariables(example, spec.App{}).Env))
+	if r.PM2 != nil {
+		for _, variable := range r.PM2.Variables {
+			name, value, _ := strings.Cut(variable, "=")
+			env[name] = value
+		}
+		delete(env, "NODE_ENV")
+	}
 	for _, name := range slices.Sorted(maps.Keys(env)) {
 		text += ", " + name + ": " + f.quote(env[name])
 	}

@@ -32,6 +32,7 @@ type Recipe struct {
 	PortPerWorker bool      // each worker needs a separate port
 	Others        []Process // Procfile processes other than web
 	Notes         []string
+	PM2           *PM2Start // the command that Script comes from, if any
 }
 
 // CommandLine returns Script and Args joined by spaces.

@@ -97,7 +97,7 @@ func TestEachRow(t *testing.T) {
 		if r.Root != "" {
 			runs = r.Root + "/" + map[bool]string{true: "spa"}[r.SPA]
 		}
-		got := fmt.Sprintf("%s: %s %v %s", r.Kind, runs, r.Others, strings.Join(r.Notes, " "))
+		got := fmt.Sprintf("%s: %s %v %s", r.Kind, runs, describeProcesses(r.Others), strings.Join(r.Notes, " "))
 		if err != nil {
 			got = err.Error()
 		}
@@ -127,4 +127,11 @@ func TestManualHasTheTable(t *testing.T) {
 	if page, err := os.ReadFile("../../../docs/frameworks.md"); !strings.Contains(string(page), Manual()) {
 		t.Errorf("docs/frameworks.md (%v) lacks:\n%s", err, Manual())
 	}
+}
+
+func describeProcesses(all []Process) (described []string) {
+	for _, p := range all {
+		described = append(described, fmt.Sprintf("{%s %s %v %s}", p.Name, p.Script, p.Args, p.Command))
+	}
+	return described
 }

@@ -5,5 +5,6 @@
 //
 // Errors: messages tell the user what to add to the project.
 //
-// Read detect.go, table.go, frameworks.go, angular.go, config.go, devserver.go, startscript.go, procfile.go, then site.go.
+// Read detect.go, table.go, frameworks.go, angular.go, config.go, devserver.go, startscript.go, procfile.go, site.go and
+// variables.go. pm2command.go reads the commands of PM2, and pm2.go says what they mean.
 package kinds

@@ -30,6 +30,7 @@ var (
 func ListHints(dir string, app spec.App) (found []string) {
 	manifest, _ := project.ReadManifest(dir) // without one, there are no hints
 	d := projectDir{dir: dir, Manifest: manifest}
+	found = d.listAddressHints(app)
 	usesAuth := d.HasDep("@auth/express") || nextAuth5RE.MatchString(d.Deps["next-auth"])
 	if usesAuth && app.Variable("AUTH_TRUST_HOST")+app.Variable("AUTH_URL") == "" && d.findSource(sourceNameRE, trustRE) == "" {
 		found = append(found, hints.TrustHost)

@@ -17,7 +17,7 @@ func TestHintsFromSources(t *testing.T) {
 		{next, "app/actions.ts", "revalidateTag('a')", "-total 1"},
 		{next, "node_modules/next/cache.js", "revalidateTag('a')", ""},
 		{`"next-auth": "^5.0.0-beta.25"`, "auth.ts", "", "AUTH_TRUST_HOST"},
-		{`"next-auth": "^4.24.5"`, "auth.ts", "", ""},
+		{`"next-auth": "^4.24.5"`, "auth.ts", "", "NEXTAUTH_URL"},
 		{`"@auth/express": "0.12"`, "auth.ts", "trustHost: true", ""},
 	} {
 		dir := t.TempDir()

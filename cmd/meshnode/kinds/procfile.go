@@ -14,8 +14,13 @@ type Process struct {
 	Name    string
 	Script  string // file, program or shell command
 	Args    []string
-	Command string // as written
+	Command string    // as written
+	PM2     *PM2Start // the command that Script comes from, if any
+
+	isWanted bool // PM2 starts it beside the main app
 }
+
+func (p Process) isWeb() bool { return strings.EqualFold(p.Name, "web") }
 
 // IsStep reports whether p is a step: a process that runs once per deploy, before the others start.
 func (p Process) IsStep() bool { return strings.EqualFold(p.Name, "release") }
@@ -26,7 +31,9 @@ var (
 )
 
 // StartsByItself reports whether p has a usual name. Any other line may be a task that must only run on demand.
-func (p Process) StartsByItself() bool { return p.IsStep() || workerNameRE.MatchString(p.Name) }
+func (p Process) StartsByItself() bool {
+	return p.IsStep() || p.isWanted || workerNameRE.MatchString(p.Name)
+}
 
 // MayBeMain reports whether p can be the main app of an existing project without a web process.
 func (p Process) MayBeMain() bool { return !p.IsStep() && p.Name != "console" }
@@ -59,28 +66,46 @@ func parseProcfile(text string) (lines []Process, warnings []string) {
 	return lines, warnings[:min(len(warnings), maxWarnings)]
 }
 
+// recipeForLine returns what a line of a Procfile runs.
+func (d projectDir) recipeForLine(command string) Recipe {
+	if r, ok := d.recipeForPM2(command); ok {
+		return r
+	}
+	script := strings.TrimPrefix(command, "npm run ")
+	switch r, isDirect := d.recipeWithoutShell(command); {
+	case command == "npm start" && d.start != "":
+		return d.recipeForScript("start")
+	case script != command && d.Scripts[script] != "":
+		return d.recipeForScript(script)
+	case isDirect:
+		return r
+	}
+	return Recipe{Script: command, NeedsPort: !plainWordsRE.MatchString(command) || !appfile.StartsNode(strings.Fields(command))}
+}
+
+func (d projectDir) resolveProcess(line Process) Process {
+	r := d.recipeForLine(line.Command)
+	line.Script, line.Args, line.PM2 = r.Script, r.Args, r.PM2
+	return line
+}
+
 func detectProcfile(d projectDir) (r Recipe, err error) {
 	var others []Process
 	for _, line := range d.procfile {
-		isWeb, command := strings.EqualFold(line.Name, "web"), line.Command
-		recipe, isDirect := d.recipeWithoutShell(command)
-		if script := strings.TrimPrefix(command, "npm run "); command == "npm start" && d.start != "" {
-			recipe = d.recipeForScript("start")
-		} else if script != command && d.Scripts[script] != "" {
-			recipe = d.recipeForScript(script)
-		} else if !isDirect {
-			recipe = Recipe{Script: command, NeedsPort: !plainWordsRE.MatchString(command) || !appfile.StartsNode(strings.Fields(command))}
-		}
-		switch {
-		case isWeb && (command == "npm start" && d.startsDevServer(d.start) || d.hasFile("go.mod")): // detect the web process instead
-		case isWeb:
-			r = recipe
-			r.Notes = d.warnOfDevServer(command)
+		switch command := line.Command; {
+		case !line.isWeb():
+			others = addProcesses(others, d.resolveProcess(line))
+			if line.StartsByItself() {
+				others = addProcesses(others, d.recipeForLine(command).Others...)
+			}
+		case command == "npm start" && d.startsDevServer(d.start) || d.hasFile("go.mod"): // detect the web process instead
 		default:
-			others = append(others, Process{line.Name, recipe.Script, recipe.Args, command})
+			r = d.recipeForLine(command)
+			r.Notes = d.warnOfDevServer(command)
 		}
 	}
-	if r.Script == "" && len(others) > 0 {
+	others = addProcesses(others, r.Others...)
+	if r.Script+r.Root == "" && len(others) > 0 {
 		return d.detectWebProcess(others)
 	}
 	r.Others = others
@@ -93,7 +118,7 @@ func (d projectDir) detectWebProcess(others []Process) (Recipe, error) {
 		r, err := kind.detect(d)
 		isDuplicate := func(p Process) bool { return p.Script == r.Script && slices.Equal(p.Args, r.Args) }
 		if err != nil || r.Script+r.Root != "" {
-			r.Others = slices.DeleteFunc(others, isDuplicate)
+			r.Others = addProcesses(slices.DeleteFunc(others, isDuplicate), r.Others...)
 			return r, err
 		}
 	}
@@ -104,6 +129,6 @@ func (d projectDir) detectWebProcess(others []Process) (Recipe, error) {
 	if i < 0 {
 		return Recipe{}, nil
 	}
-	return Recipe{Line: others[i].Name, Script: others[i].Script, Args: others[i].Args,
+	return Recipe{Line: others[i].Name, Script: others[i].Script, Args: others[i].Args, PM2: others[i].PM2,
 		Others: slices.Concat(others[:i], others[i+1:])}, nil
 }

@@ -15,7 +15,7 @@ func TestProcfileInAnyEncoding(t *testing.T) {
 		wide := strings.Join(strings.Split(plain, ""), "\x00")
 		for _, file := range []string{plain, "\ufeff" + plain, "\xff\xfe" + wide + "\x00", "\xfe\xff\x00" + wide, wide + "\x00"} {
 			r, err := Detect(writeFolder(t, "", "Procfile", file))
-			got := fmt.Sprint(r.Script, " ", r.Others, r.Notes)
+			got := fmt.Sprint(r.Script, " ", describeProcesses(r.Others), r.Notes)
 			if err != nil || got != want {
 				t.Errorf("%q: got %s, %v", file, got, err)
 			}

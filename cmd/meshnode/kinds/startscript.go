@@ -49,6 +49,9 @@ func detectStartScript(d projectDir) (Recipe, error) {
 }
 
 func (d projectDir) recipeForScript(name string) Recipe {
+	if r, ok := d.recipeForPM2("npm run " + name); ok {
+		return r
+	}
 	line := resolveScript(d.Scripts, name)
 	if r, isDirect := d.recipeWithoutShell(line); isDirect && d.Scripts["pre"+name]+d.Scripts["post"+name] == "" {
 		return r

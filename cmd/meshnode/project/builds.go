@@ -15,9 +15,10 @@ import (
 )
 
 // HasBuildScript reports whether the package.json in dir has a build script.
-func HasBuildScript(dir string) bool { return findBuildScript(dir) != "" }
+func HasBuildScript(dir string) bool { return FindBuildScript(dir) != "" }
 
-func findBuildScript(dir string) string {
+// FindBuildScript returns the name of the build script of the package.json in dir, or "".
+func FindBuildScript(dir string) string {
 	m, _ := ReadManifest(dir) // package.json is optional
 	return shellline.BuildScript(m.Scripts, stat.IsRegular(filepath.Join(dir, "Procfile")))
 }
@@ -110,7 +111,7 @@ func (p *Project) BuildMayUseDatabase(command string) bool {
 	if command != "" {
 		return !IsBuildOnly(filepath.Join(p.Root, p.Subdir), command)
 	}
-	return slices.ContainsFunc(p.listBuildFolders(), func(dir string) bool { return scriptMayUseDatabase(dir, findBuildScript(dir)) })
+	return slices.ContainsFunc(p.listBuildFolders(), func(dir string) bool { return scriptMayUseDatabase(dir, FindBuildScript(dir)) })
 }
 
 func scriptMayUseDatabase(dir, name string) bool {

@@ -162,7 +162,7 @@ func (p *Project) BuildCommand(install bool) string {
 		}
 	}
 	for _, dir := range p.listBuildFolders() {
-		add(dir, manager+" run "+findBuildScript(dir))
+		add(dir, manager+" run "+FindBuildScript(dir))
 	}
 	return strings.Join(lines, " && ")
 }

@@ -68,14 +68,14 @@ func (p *Project) CheckOutput(ctx context.Context, build BuildContext) Output {
 func (p *Project) listReadVariables() (variables []string) {
 	dir := filepath.Join(p.Root, p.Subdir)
 	m, _ := ReadManifest(dir)
-	text := m.Scripts["prebuild"] + " " + m.Scripts[findBuildScript(dir)] + " " + m.Scripts["postbuild"]
+	text := m.Scripts["prebuild"] + " " + m.Scripts[FindBuildScript(dir)] + " " + m.Scripts["postbuild"]
 	configs, _ := fs.Glob(os.DirFS(dir), "*.config.*") // the pattern is valid
 	for _, name := range configs {
 		if bundlerConfigRE.MatchString(name) {
 			text += " " + ReadText(dir, name)
 		}
 	}
-	for _, script := range buildProgramRE.FindAllStringSubmatch(m.Scripts[findBuildScript(dir)], -1) {
+	for _, script := range buildProgramRE.FindAllStringSubmatch(m.Scripts[FindBuildScript(dir)], -1) {
 		text += " " + ReadText(dir, script[1])
 	}
 	words := variableNameRE.FindAllString(text, -1)

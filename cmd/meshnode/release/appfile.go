@@ -24,6 +24,7 @@ type AppFile struct {
 	keys    map[string][]string // the keys of each app in the file
 	cluster appfile.Cluster
 	header  appfile.Header
+	start   appfile.StartCommand
 	// aliases maps the apps' names in the cluster to those in the file; nil if they are the same.
 	aliases map[string]string
 }
@@ -97,7 +98,8 @@ func (f *AppFile) Load(ctx context.Context, c Caller, word string) ([]spec.App, 
 	}
 	with := make(map[string][]string)
 	for _, a := range apps {
-		if _, runs := f.cluster.Running[a.Name]; runs || f.cluster.Stage == "" {
+		before, runs := f.cluster.Running[a.Name]
+		if isOfCommand := a.Process.Environment == f.start.Env && before != f.start.Env; !isOfCommand && (runs || f.cluster.Stage == "") {
 			with[a.Process.Environment] = append(with[a.Process.Environment], appfile.StagedName(a.Name, f.cluster.Stage))
 		}
 	}
@@ -111,7 +113,7 @@ func (f *AppFile) Load(ctx context.Context, c Caller, word string) ([]spec.App, 
 // read evaluates an app file, and shows what it warns of.
 func (f *AppFile) read(ctx context.Context, c Caller, word string) ([]spec.App, error) {
 	o := appfile.Source{Path: word, Stdin: c.Stdin, Dir: c.absPath(f.dir), Env: f.Profile, Environ: c.Environ, Output: c.Output,
-		NamesOnly: f.names, Cluster: f.cluster}
+		NamesOnly: f.names, Cluster: f.cluster, Start: f.start}
 	f.keys, o.Header = make(map[string][]string), &f.header
 	o.Keys = func(app string, keys []string) { f.keys[app] = keys }
 	if word != "-" {

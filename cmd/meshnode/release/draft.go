@@ -106,6 +106,7 @@ func (d *draft) load(ctx context.Context) error {
 	d.checkDatabases()
 	given := slices.Clone(d.folder.Apps)
 	d.addDefaultVariables()
+	d.addFrameworkVariables()
 	for i, app := range d.folder.Apps {
 		d.folder.Apps[i] = d.Options.RecordDefaults(app, given[i], d.folder.Current[app.Name], d.file.keys[app.Name])
 		for _, name := range d.impliedVariables {

@@ -29,6 +29,9 @@ func (d *draft) loadFromAppFile(ctx context.Context) (err error) {
 	p.File = d.name
 	d.flags.AllowOverrides()
 	d.file = AppFile{Only: d.Only, deploys: true, cluster: appfile.Cluster{Stage: d.Stage, Unbuilt: d.flags.Servers.Unbuilt}}
+	if err := d.preparePM2File(); err != nil {
+		return err
+	}
 	var trace appfile.Trace
 	if err := d.readAndIdentify(appfile.WithTrace(ctx, &trace)); err != nil {
 		return err
@@ -47,7 +50,12 @@ func (d *draft) loadFromAppFile(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(d.addPredecessors(ctx), d.refuseLostHosts(ctx), d.resolveSettings(ctx))
+	err = d.addPredecessors(ctx)
+	d.keepScriptSettings()
+	err = errors.Join(err, d.refuseLostHosts(ctx), d.resolveSettings(ctx))
+	if err == nil {
+		err = d.completePM2File(ctx)
+	}
 	d.history.fetch(ctx, d.Client, slices.Sorted(slices.Values(spec.NamesOf(slices.Collect(maps.Values(p.Current))))))
 	d.command = d.findBuildCommand(p.Apps)
 	return err
@@ -61,13 +69,14 @@ func (d *draft) readAndIdentify(ctx context.Context) (err error) {
 	folder := d.file.describeFile(filepath.Dir(d.absPath(d.name)), d.name, slices.Clone(d.folder.Apps))
 	folder.guessed = d.file.GuessedNames()
 	d.flags.ChooseSite(folder.apps, len(folder.allNames))
+	folder.allNames = slices.Concat(folder.allNames, d.listProcessNames(folder.apps))
 	for i, app := range folder.apps {
 		withFlags, err := appfile.Resolve(spec.App{}, appfile.Given{Flags: d.flags, Environ: d.Environ, File: &app})
 		if err == nil { // resolveSettings reports the error
 			folder.apps[i] = withFlags.App
 		}
 	}
-	d.id, err = identifyProject(ctx, d.Client, d.withProjectFlag(folder))
+	d.id, err = d.identifyFile(ctx, d.withProjectFlag(folder))
 	aliases, differs := make(map[string]string), false
 	for name, inCluster := range d.id.Names {
 		stored := cmp.Or(d.id.Renamed[inCluster], inCluster)

@@ -42,7 +42,7 @@ func (d *draft) loadFromScript(ctx context.Context) error {
 	if err != nil {
 		return loadError{err}
 	}
-	app, err := d.makeApp(recipe, old)
+	app, err := d.resolveWithPM2(recipe.PM2, d.flags, old, func() (spec.App, error) { return d.makeApp(recipe, old) })
 	if err != nil {
 		return loadError{UsageError{err}}
 	}
@@ -93,6 +93,7 @@ func (d *draft) chooseName(ctx context.Context, m project.Manifest) (string, err
 	guess := project.ScriptName(d.name)
 	if d.name == "" {
 		guess = path.Base(cmp.Or(m.Name, d.Dir))
+		guess = cmp.Or(findPM2Name(d.Dir), guess)
 	}
 	hosts, _ := d.flags.Site()
 	found, err := identity.FindDeployedApps(ctx, d.Client,

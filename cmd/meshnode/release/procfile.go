@@ -50,8 +50,8 @@ func (d *draft) chooseMainLine(r kinds.Recipe, old spec.App) (kinds.Recipe, erro
 	}
 	if i >= 0 {
 		main := r.Others[i]
-		r.Others[i] = kinds.Process{Name: r.Line, Script: r.Script, Args: r.Args}
-		r.Line, r.Script, r.Args = main.Name, main.Script, main.Args
+		r.Others[i] = kinds.Process{Name: r.Line, Script: r.Script, Args: r.Args, PM2: r.PM2}
+		r.Line, r.Script, r.Args, r.PM2 = main.Name, main.Script, main.Args, main.PM2
 	}
 	return r, nil
 }
@@ -75,7 +75,7 @@ func (d *draft) shareNodeEnv() {
 // addProcfileApps adds an app for each further Procfile process. They inherit the main app's variables, secrets and user.
 func (d *draft) addProcfileApps(ctx context.Context,
 	procs []kinds.Process) error {
-	web := d.folder.Apps[0]
+	web := d.findMainApp()
 	for _, process := range procs {
 		name := d.nameProcess(web, process.Name)
 		current, err := FetchCurrent(ctx, d.Client, []spec.App{{Name: name}})
@@ -99,18 +99,20 @@ func (d *draft) addProcfileApps(ctx context.Context,
 			old = d.folder.Localize(old)
 		} else {
 			d.Logf("%s runs the line %s of the Procfile", name, process.Name)
-			err = errors.Join(flags.SetDefault("name", name), flags.SetDefault("total", "1"),
+			err = errors.Join(flags.SetDefault("name", name), flags.SetDefault("total", countWorkers(process)),
 				flags.SetDefault("no-autorestart", strconv.FormatBool(process.IsStep())))
 		}
 		if err != nil {
 			return err
 		}
 		script := appfile.Script{Dir: d.Dir, Name: process.Script, Args: append([]string{}, process.Args...), Main: &web}
-		resolved, err := appfile.Resolve(old, appfile.Given{Flags: flags, Environ: d.Environ, Script: &script})
+		app, err := d.resolveWithPM2(process.PM2, flags, old, func() (spec.App, error) {
+			resolved, err := appfile.Resolve(old, appfile.Given{Flags: flags, Environ: d.Environ, Script: &script})
+			return resolved.App, err
+		})
 		if err != nil {
 			return loadError{usagef("the line %s of the Procfile: %v", process.Name, err)}
 		}
-		app := resolved.App
 		if !known && !process.IsStep() { // steps (run once per deploy) get their paths from ShareWithSteps
 			app.Bundle.SharedPaths = slices.DeleteFunc(slices.Clone(web.Bundle.SharedPaths), d.folder.MayBeSavedByRename)
 		}

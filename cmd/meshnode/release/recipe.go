@@ -22,7 +22,7 @@ func (d *draft) chooseScript(m project.Manifest, old spec.App, desc api.Descript
 	switch {
 	case d.name != "" || d.Args != nil:
 		r, reason = kinds.Recipe{Script: d.name, Args: d.Args}, "the command names it"
-	case !d.flags.HasConnect() && (old.Name == "" || desc.Kind != ""):
+	case !d.flags.HasConnect() && (old.Name == "" || desc.Kind != "" || desc.Start && kinds.FindPM2Script(d.Dir) != nil):
 		r, err = d.chooseRecipe(old)
 		r.Args, reason = append([]string{}, r.Args...), "detected: "+r.Kind
 		d.command, d.mayBeGenerated = d.buildCommandOr(cmp.Or(d.command, r.Build)), project.HasBuildScript(d.Dir)

@@ -94,11 +94,13 @@ func (b *builder) runServerBuild(ctx context.Context, apps []spec.App) (result a
 		b.Logf("%s excluded these from the upload: %s", bundle.IgnoreFile,
 			strings.Join(b.plan.SourceIgnore[:min(len(b.plan.SourceIgnore), 10)], ", "))
 	}
-	switch {
+	switch migration := b.suggestMigration(output.lacksTable); {
 	case b.facts.ForeignModules != "" && api.ReasonOf(err) == api.ReasonNoNPM:
 		return result, fmt.Errorf("%w. To send this machine's modules anyway: -build-on here", err)
 	case err != nil && api.CodeOf(err) != api.CodeFailed && api.CodeOf(err) != api.CodeConflict && ctx.Err() == nil:
 		return result, fmt.Errorf("the build did not finish, so nothing was deployed: %w", err)
+	case api.CodeOf(err) == api.CodeFailed && migration != "" && ctx.Err() == nil:
+		return result, fmt.Errorf("%w. %s", err, migration)
 	case api.CodeOf(err) == api.CodeFailed && b.choice.IsStale && b.folder.OnServer && ctx.Err() == nil:
 		return result, fmt.Errorf("%w. To build on this machine: -build-on here", err)
 	case err != nil:
@@ -130,8 +132,9 @@ func (d *draft) warnOfShellVariables() {
 
 // lineSanitizer forwards a server's output line by line, without terminal control sequences other than colours.
 type lineSanitizer struct {
-	out  io.Writer
-	line []byte
+	out        io.Writer
+	line       []byte
+	lacksTable bool // a line has said that the database lacks a table or column
 }
 
 func (w *lineSanitizer) Write(b []byte) (int, error) {
@@ -149,6 +152,7 @@ func (w *lineSanitizer) Write(b []byte) (int, error) {
 
 func (w *lineSanitizer) flush() {
 	if len(w.line) > 0 {
+		w.lacksTable = w.lacksTable || missingTableRE.Match(w.line)
 		fmt.Fprintln(w.out, "  "+screen.ColouredLine(string(w.line)))
 	}
 	w.line = w.line[:0]
