@@ -39,11 +39,12 @@ func TestPM2CommandStartsAScript(t *testing.T) {
 	m.expectPage(l, "/", "2,b,two")
 	expectWorkers(1)
 
-	m.Write("deploy/process.yml", "apps: [{ name: store, script: server.js, args: three }]")
+	m.Write("deploy/process.yml", "apps: [{ name: api, script: server.js, args: three }]")
 	m.expect("sed -i 's,server.js.*two,deploy/process.yml,' package.json; "+deployFast, 1, "using deploy/process.yml", "add hosts")
-	m.Write("deploy/process.yml", "apps: [{ name: store, script: server.js, args: three, hosts: [shop.test], tls: 'off' }]")
-	m.expect(deployFast, 0)
+	m.Write("deploy/process.yml", "apps: [{ name: api, script: server.js, args: three, hosts: [shop.test], tls: 'off' }]")
+	m.expect(deployFast, 0, "api replaces store")
 	m.expectPage(l, "/", "2,b,three")
+	m.expect(deployFast, 0)
 }
 
 // A file stands for the database. The app also runs behind npm.

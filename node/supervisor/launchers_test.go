@@ -38,7 +38,8 @@ func TestProgramBehindALauncher(t *testing.T) {
 			b := newBench(t)
 			s := b.node(1, app)
 			b.writeFiles(map[string]string{"package.json": `{"scripts": {"start": "node --env-file=app.env app1.js"}}`,
-				"app.env": `NODE_OPTIONS="--require ./instrument.js"`, "instrument.js": "globalThis.instrumented = true; console.log('loaded')"})
+				"app.env":       `NODE_OPTIONS="--require ./instrument.js"`,
+				"instrument.js": "globalThis.instrumented = true; console.log('loaded')"})
 			s.Command, s.Mode, s.Dir, s.Serves = command, AutoMode(command), b.dir, name != "idle"
 			if name == "idle" {
 				s.Mode = ModePort // in mode cluster, it would be ready only after 10 s
@@ -65,7 +66,8 @@ func TestProgramBehindALauncher(t *testing.T) {
 
 func TestEnvFileFillsInVariables(t *testing.T) {
 	b := &bench{t: t, dir: t.TempDir()}
-	b.writeFiles(map[string]string{".env": "# A=0\nA=file\nexport B = 'b # c' # d\r\nC=\"1\n2\"\nD=${A}/x # y\nE=$2b$pa$$\nMESHNODE_KEY=k\n"})
+	const text = "# A=0\nA=file\nexport B = 'b # c' # d\r\nC=\"1\n2\"\nD=${A}/x # y\nE=$2b$pa$$\nMESHNODE_KEY=k\n"
+	b.writeFiles(map[string]string{".env": text})
 	p := &workerProcess{spec: Spec{Dir: b.dir, Env: []string{"A=app", spec.EnvFileVariable + "=.env"}}}
 	got := strings.Join((&Options{}).environ(nil, p), "|")
 	if !strings.Contains(got, "|A=app|") || !strings.Contains(got, "|B=b # c|C=1\n2|D=app/x|E=$2b$pa$$|MESHNODE_APP=") {

@@ -32,14 +32,14 @@ func (d projectDir) recipeForPM2(text string) (r Recipe, ok bool) {
 	for _, start := range line.starts[1:] {
 		other := d.recipeForStart(start, nil)
 		r.Others = append(r.Others, Process{Name: cmp.Or(start.Options["name"], project.ScriptName(start.Target)), Script: other.Script,
-			Args: other.Args, Command: other.CommandLine(), PM2: other.PM2, isWanted: true})
+			Args: other.Args, Command: other.CommandLine(), PM2: other.PM2, IsImplied: true})
 	}
 	return r, true
 }
 
 func newReleaseStep(commands []string) Process {
 	command := strings.Join(commands, " && ")
-	return Process{Name: "release", Script: command, Command: command}
+	return Process{Name: "release", Script: command, Command: command, IsImplied: true}
 }
 
 // addProcesses joins two steps, as a project has one.

@@ -19,6 +19,7 @@ func TestPM2CommandsThatStartAScript(t *testing.T) {
 		"cross-env A=1 PORT=$PORT pm2 start server.js":                         "server.js [] map[] [A=1]",
 		"export A=1; cd api && pm2 start server.js":                            "api/server.js [] map[] [A=1]",
 		"npm i -g pm2 && npm run build && pm2 delete all; pm2 start dist/a.js": "dist/a.js []",
+		"git pull && tsc && pm2 start dist/a.js":                               "dist/a.js []",
 		"pm2 reload shop || pm2 start server.js":                               "server.js []",
 		"pm2 restart server.js || pm2 start server.js -n a":                    "server.js []",
 		"pm2 start npm --name a -- run serve":                                  "npm run serve []",

@@ -35,9 +35,9 @@ type pm2Line struct {
 var (
 	pm2ProgramRE = regexp.MustCompile(`^pm2(-runtime|-docker|-dev)?(@[\w.^~-]+)?$`)
 	runnerRE     = regexp.MustCompile(`^(npx|bunx|npm|pnpm|yarn|exec|dlx|node|sudo|-y|--yes|--no-install)$`)
-	// A deploy installs and builds by itself, and the others only keep a terminal or container busy.
-	needlessRE = regexp.MustCompile(`^((npm|pnpm|yarn|bun) (ci|i|install|add|global|(run )?build)|echo|sleep|true|exit|tail|wait|clear)\b` +
-		`($|[^:-])|^yarn$`)
+	// A deploy brings the files and Node.js, installs and builds. The others only keep a terminal or container busy.
+	needlessRE = regexp.MustCompile(`^((npm|pnpm|yarn|bun) (ci|i|install|add|global|(run )?build)|git|nvm|` +
+		`echo|sleep|true|exit|tail|wait|clear)( |$)|^yarn$`)
 )
 
 // readPM2Line returns no starts if the line starts nothing through PM2.
@@ -60,7 +60,7 @@ func (d projectDir) readPM2Line(text string) (line pm2Line) {
 		case isAlternative && wasLastKept:
 			line.before[len(line.before)-1] += " " + command.Operator + " " + command.String()
 			isLastKept = true
-		case isAlternative || needlessRE.MatchString(rest.String()):
+		case isAlternative || needlessRE.MatchString(rest.String()) || d.isPartOfBuild(rest):
 		case len(line.starts) > 0: // the line's own program, which stays in the foreground
 			own := shared
 			own.Wrapper = strings.TrimSpace(own.Wrapper + " " + command.String())
@@ -73,6 +73,12 @@ func (d projectDir) readPM2Line(text string) (line pm2Line) {
 		}
 	}
 	return line
+}
+
+func (d projectDir) isPartOfBuild(command shellline.Command) bool {
+	return slices.ContainsFunc(shellline.Expand(d.Scripts["build"], d.Scripts), func(built shellline.Command) bool {
+		return slices.Equal(built.Words, command.Words)
+	})
 }
 
 // findPM2 returns the position of PM2's program among the words of a command, or -1.

@@ -17,7 +17,7 @@ type Process struct {
 	Command string    // as written
 	PM2     *PM2Start // the command that Script comes from, if any
 
-	isWanted bool // PM2 starts it beside the main app
+	IsImplied bool // it has no line of its own, but is part of one that runs PM2
 }
 
 func (p Process) isWeb() bool { return strings.EqualFold(p.Name, "web") }
@@ -32,7 +32,7 @@ var (
 
 // StartsByItself reports whether p has a usual name. Any other line may be a task that must only run on demand.
 func (p Process) StartsByItself() bool {
-	return p.IsStep() || p.isWanted || workerNameRE.MatchString(p.Name)
+	return p.IsStep() || p.IsImplied || workerNameRE.MatchString(p.Name)
 }
 
 // MayBeMain reports whether p can be the main app of an existing project without a web process.

@@ -25,8 +25,9 @@ type source struct {
 	isFile        bool
 	isFolderNamed bool // the request names the folder, so no other is deployed
 
-	pm2File      *kinds.PM2File // the command by which the project gives the app file to PM2, if any
-	hasUsualFile bool           // an app file would be used without that command too
+	pm2File       *kinds.PM2File // the command by which the project gives the app file to PM2, if any
+	hasUsualFile  bool           // an app file would be used without that command too
+	scriptProject string         // the project that has run this folder without an app file, if any
 
 	stdin  bytes.Buffer // what has been read of an app file on standard input
 	server *api.Builder // cached by fetchBuilderInfo
@@ -48,7 +49,7 @@ func locate(ctx context.Context, c Caller, request Request) (*source, error) {
 		}
 		s.name = s.caller.FindAppFile()
 	}
-	s.followPM2File()
+	s.followPM2File(ctx)
 	s.isFile = s.name != "" && appfile.Is(s.name)
 	if !s.isFile && s.Only != "" {
 		return nil, usagef("-only needs an app file, like ecosystem.config.js")

@@ -18,7 +18,7 @@ import (
 )
 
 // followPM2File chooses the app file that the project's Procfile or start script gives to PM2. A file of meshnode's own takes precedence.
-func (s *source) followPM2File() {
+func (s *source) followPM2File(ctx context.Context) {
 	file := kinds.FindPM2File(s.caller.Dir)
 	if file == nil || s.Args != nil || !stat.IsRegular(s.caller.absPath(file.Path())) {
 		return
@@ -29,12 +29,41 @@ func (s *source) followPM2File() {
 		return
 	}
 	s.hasUsualFile = s.name != ""
+	if !s.hasUsualFile {
+		previous := s.findScriptProject(ctx)
+		if previous.Name != "" && !s.runsDetectedCommand(ctx, previous) {
+			return
+		}
+		s.scriptProject = previous.Name
+	}
 	s.pm2File = file
 	if !isSame {
 		s.name = file.Path()
 		s.isFolderNamed = true // the file may lie in a folder of its own
 		s.caller.Logf("using %s, which %s gives to PM2", s.name, file.Origin)
 	}
+}
+
+// findScriptProject returns the one project that was deployed from this folder without an app file, or none.
+func (s *source) findScriptProject(ctx context.Context) api.Project {
+	all, _ := identity.FetchProjects(ctx, s.caller.Client) // the next request reports an unreachable node
+	origin := project.Origin(s.caller.Dir)
+	found := slices.DeleteFunc(all.Projects, func(p api.Project) bool {
+		isFromHere := slices.Contains(p.Source.Origins, origin) && cmp.Or(s.Project, p.Name) == p.Name
+		return !isFromHere || p.Source.File != spec.NoFile || p.Source.Stage != "" || len(p.Apps) == 0
+	})
+	if len(found) != 1 {
+		return api.Project{}
+	}
+	return found[0]
+}
+
+// runsDetectedCommand is false if the operator has named the project's script, which later deploys keep.
+func (s *source) runsDetectedCommand(ctx context.Context, p api.Project) bool {
+	return slices.ContainsFunc(p.Apps, func(app api.Outline) bool {
+		desc, _ := api.Ask(ctx, s.caller.Client, api.OpDescribe, api.None{}, app.Name) // in doubt, the script stays
+		return desc.Kind != "" || desc.Start
+	})
 }
 
 // preparePM2File has the app file read as PM2's command would read it.
@@ -59,15 +88,38 @@ func (d *draft) preparePM2File() error {
 // identifyFile also finds the project that was deployed from this folder before PM2's command led to its file.
 func (d *draft) identifyFile(ctx context.Context, folder folderApps) (folderProject, error) {
 	id, err := identifyProject(ctx, d.Client, folder)
-	if d.pm2File == nil || err == nil && !id.IsNew {
+	if d.pm2File == nil {
 		return id, err
 	}
+	if err == nil && !id.IsNew {
+		return id.withScriptAsPredecessor(folder, d.Stage), nil
+	}
 	folder.source = identity.ReadSource(d.Dir, "", d.Stage)
+	if d.scriptProject != "" { // the file's apps may have other names
+		folder.name, folder.byFlag = d.scriptProject, true
+	}
 	ofFolder, folderErr := identifyProject(ctx, d.Client, folder)
 	if folderErr == nil && (!ofFolder.IsNew || ofFolder.original.Project != "" && !ofFolder.original.IsNew) {
-		return ofFolder, nil
+		return ofFolder.withScriptAsPredecessor(folder, d.Stage), nil
 	}
 	return id, err
+}
+
+// withScriptAsPredecessor lets the file's main app replace the app that ran PM2 itself, which was named after the package.
+func (id folderProject) withScriptAsPredecessor(folder folderApps, stage string) folderProject {
+	record, _ := id.cluster.Find(id.Project)
+	main, previous := id.NameOf(appfile.StagedName(project.MainApp(folder.apps), stage)), id.NameOf(record.Source.MainApp)
+	isInFile := slices.ContainsFunc(folder.allNames, func(name string) bool {
+		return id.NameOf(appfile.StagedName(name, stage)) == previous
+	})
+	if record.Source.File == spec.NoFile && len(id.Renamed) == 0 && !isInFile && hasApp(record, previous) && !hasApp(record, main) {
+		id.Renamed = map[string]string{main: previous}
+	}
+	return id
+}
+
+func hasApp(record api.Project, name string) bool {
+	return slices.ContainsFunc(record.Apps, func(app api.Outline) bool { return app.Name == name })
 }
 
 // lookUpVariable returns the values that this deploy's flags and the running app give to variables.
@@ -115,10 +167,9 @@ func (d *draft) listFileProcesses() (processes []kinds.Process) {
 	ranWithout := d.hasUsualFile && d.pm2File.HasProcfile && d.hasLastingApp()
 	for _, process := range d.pm2File.Others {
 		name := d.nameProcess(d.findMainApp(), process.Name)
-		exists := slices.ContainsFunc(record.Apps, func(app api.Outline) bool { return app.Name == name })
 		switch {
 		case slices.Contains(spec.NamesOf(d.folder.Apps), name):
-		case ranWithout && !exists && process.StartsByItself():
+		case ranWithout && !hasApp(record, name) && process.StartsByItself():
 			d.Logf("the line %s of the Procfile has never run here; to run it, add it to %s", process.Name, d.name)
 		default:
 			processes = append(processes, process)

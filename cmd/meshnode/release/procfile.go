@@ -98,7 +98,7 @@ func (d *draft) addProcfileApps(ctx context.Context,
 			d.folder.Current[name] = old
 			old = d.folder.Localize(old)
 		} else {
-			d.Logf("%s runs the line %s of the Procfile", name, process.Name)
+			d.Logf("%s runs %s", name, describeProcess(process))
 			err = errors.Join(flags.SetDefault("name", name), flags.SetDefault("total", countWorkers(process)),
 				flags.SetDefault("no-autorestart", strconv.FormatBool(process.IsStep())))
 		}
@@ -123,4 +123,11 @@ func (d *draft) addProcfileApps(ctx context.Context,
 		}
 	}
 	return nil
+}
+
+func describeProcess(process kinds.Process) string {
+	if process.IsImplied {
+		return process.Command
+	}
+	return "the line " + process.Name + " of the Procfile"
 }
