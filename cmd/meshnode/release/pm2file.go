@@ -191,7 +191,7 @@ func (d *draft) listProcessNames(apps []spec.App) (names []string) {
 	return names
 }
 
-// keepScriptSettings is for a project that ran PM2 itself, as a script. Its variables and hosts came from flags, so they outlast the app file.
+// keepScriptSettings is for a project that ran PM2 as a script. Its variables and hosts came from flags, so they outlast the file.
 func (d *draft) keepScriptSettings() {
 	record, _ := d.id.cluster.Find(d.id.Project)
 	if d.pm2File == nil || record.Source.File != spec.NoFile {
