@@ -33,7 +33,11 @@ func (c *Client) CheckClusterVersion(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if slices.ContainsFunc(status.Members, func(m MemberStatus) bool { return m.Status != "alive" }) {
+	identity, err := Ask(ctx, c, OpIdentify, None{})
+	if err != nil {
+		return err
+	}
+	if !areAllUp(status.Members, identity.Servers) {
 		return nil
 	}
 	projects, err := Ask(ctx, c, OpProjects, None{})
@@ -44,4 +48,14 @@ func (c *Client) CheckClusterVersion(ctx context.Context) error {
 		return TooOldError("another server")
 	}
 	return nil
+}
+
+// areAllUp also looks at the permanent servers, because gossip forgets one that has been down for long.
+func areAllUp(members []MemberStatus, servers map[string]string) bool {
+	for name := range servers {
+		if !slices.ContainsFunc(members, func(m MemberStatus) bool { return m.Node == name }) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(members, func(m MemberStatus) bool { return m.Status != "alive" })
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"iter"
+	"maps"
 	"net/url"
 	"slices"
 
@@ -78,5 +79,8 @@ func (a Apps) redactFor(c Caller) Apps {
 
 // Apps returns the named apps that exist. The node responds without contacting its peers.
 func (c *Client) Apps(ctx context.Context, names []string) (Apps, error) {
-	return Ask(ctx, c, OpApps, Only(names...))
+	scope := Only(names...)
+	apps, err := Ask(ctx, c, OpApps, scope)
+	maps.DeleteFunc(apps, func(name string, _ spec.App) bool { return !scope.Has(name) }) // a long list is widened to all apps
+	return apps, err
 }

@@ -24,11 +24,17 @@ func FindSuccessor(app spec.App, all api.Apps) string {
 		return last.Name
 	}
 	for _, other := range all {
-		if api.LooksReplacedBy(app, other) {
+		if looksReplacedBy(app, other) {
 			return other.Name
 		}
 	}
 	return ""
+}
+
+// looksReplacedBy infers that an app was renamed to other, for apps that were stored before Saved.ReplacedBy recorded that.
+func looksReplacedBy(app, other spec.App) bool {
+	isFromOtherDeploy := other.ProjectName() == app.ProjectName() && other.Bundle.Name != app.Bundle.Name
+	return isFromOtherDeploy && !other.Stopped && api.OutlineOf(app).SharesAddress(api.OutlineOf(other))
 }
 
 // FetchSuccessor returns the successor of an app that has its project's name, or "". That name has two meanings then.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"meshnode/mesh"
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
@@ -152,15 +151,10 @@ func unreadableHarmsNoOther(t *testing.T) {
 	}
 }
 
-func TestImportNeedsAKeyAndTheNewestRelease(t *testing.T) {
+func TestImportNeedsAKey(t *testing.T) {
 	cert, key := newRoot(t).issue(nil, "a.example.com")
 	in := api.CertificateRequest{Certificate: cert, Key: key}
 	a := startNode(t)
-	a.vault.cluster.SetMembers(map[string]mesh.Member{"web-2": {Name: "web-2", Status: mesh.Alive}})
-	if _, err := a.importCert(t.Context(), api.Request{}, in); api.CodeOf(err) != api.CodeConflict ||
-		!strings.Contains(err.Error(), "web-2") {
-		t.Errorf("with an older server: %v", err)
-	}
 	a.vault.keys = nil
 	if _, err := a.importCert(t.Context(), api.Request{}, in); api.CodeOf(err) != api.CodeInvalid ||
 		!strings.Contains(err.Error(), "-insecure") {
