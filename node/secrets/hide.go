@@ -25,8 +25,8 @@ var (
 		`(?i:password|pass|pwd|secret|token|key|sig|signature)"?\s*[=:]\s*(?:"([^"]+)"|'([^']+)'|([^\s;&,]+))`)
 )
 
-// listCredentials returns the parts of a secret that a program may print after parsing it.
-func listCredentials(value string) (parts []string) {
+// listSecretParts returns the parts of a secret that a program may print after parsing it.
+func listSecretParts(value string) (parts []string) {
 	for _, groups := range credential.FindAllStringSubmatch(value, -1) {
 		part := cmp.Or(groups[1:]...)
 		decoded, _ := url.PathUnescape(part) // empty if it is not encoded
@@ -41,7 +41,7 @@ func Hide(text string, variables []string) string {
 	var values, parts []string
 	for _, variable := range variables {
 		_, value, _ := strings.Cut(variable, "=")
-		parts = append(parts, listCredentials(value)...)
+		parts = append(parts, listSecretParts(value)...)
 		for line := range strings.Lines(value) {
 			if line = strings.TrimSpace(line); len(line) >= minSecretLen {
 				values = append(values, line)

@@ -1,0 +1,85 @@
+package secrets
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"meshnode/node/text/plaintext"
+)
+
+// MaxEnvFileBytes limits what is read of a file with variables or settings.
+const MaxEnvFileBytes = 256 << 10
+
+// envLineRE matches a variable as the dotenv package reads it. A quoted value may span lines.
+var envLineRE = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?([\w.-]+)(?:[ \t]*=|:[ \t])[ \t]*` +
+	`("(?:\\"|[^"])*"|'[^']*'|` + "`[^`]*`" + `|[^#\r\n]*)[^\r\n]*`)
+
+// IsEnvFile reports whether a program with this command line may load a file of its release as variables in production.
+func IsEnvFile(name string, command []string) bool {
+	base := path.Base(name)
+	usual := []string{".env", ".env.local", ".env.production", ".env.production.local", ".env.prod", "config.env", "production.env",
+		"prod.env", "app.env", "secrets.env"}
+	isNamed := func(word string) bool { return strings.Contains(word, "env") && strings.HasSuffix(word, base) }
+	return !isInPackage(name) && (slices.Contains(usual, base) || strings.Contains(base, "env") && slices.ContainsFunc(command, isNamed))
+}
+
+// IsStageFile reports whether a file has the variables of one stage, like .env.staging.
+func IsStageFile(name, stage string) bool {
+	return stage != "" && !isInPackage(name) && strings.TrimSuffix(path.Base(name), ".local") == ".env."+stage
+}
+
+// IsSettingsFile reports whether a file of a release may have the URL of a database outside any variable.
+func IsSettingsFile(name string) bool {
+	base, folder := path.Base(name), path.Base(path.Dir(name))
+	stem, ext, _ := strings.Cut(base, ".")
+	isConfig := (folder == "config" || stem == "config") && slices.Contains([]string{"json", "json5", "yaml", "yml", "toml"}, ext) &&
+		slices.Contains([]string{"config", "default", "production", "local", "database"}, stem)
+	return !isInPackage(name) && (isConfig || name == "package.json" || name == "Procfile")
+}
+
+func isInPackage(name string) bool { return strings.Contains("/"+name, "/node_modules/") }
+
+// ParseEnvFile returns the variables of a file. It expands no reference.
+func ParseEnvFile(content []byte) map[string]string {
+	variables := make(map[string]string)
+	for _, match := range envLineRE.FindAllStringSubmatch(string(plaintext.ToUTF8(content)), -1) {
+		value := strings.TrimSpace(match[2])
+		if len(value) >= 2 && strings.ContainsAny(value[:1], "\"'`") && value[0] == value[len(value)-1] {
+			value = value[1 : len(value)-1]
+		}
+		variables[match[1]] = value
+	}
+	return variables
+}
+
+// FindEnvLines returns the text of each variable's line in a file, by name.
+func FindEnvLines(content []byte) map[string]string {
+	lines := make(map[string]string)
+	for _, match := range envLineRE.FindAllStringSubmatch(string(plaintext.ToUTF8(content)), -1) {
+		lines[match[1]] = match[0]
+	}
+	return lines
+}
+
+// ReplaceEnvLines returns a file with the lines of some variables replaced. An empty line removes the variable.
+func ReplaceEnvLines(content []byte, lines map[string]string) []byte {
+	return envLineRE.ReplaceAllFunc(plaintext.ToUTF8(content), func(line []byte) []byte {
+		replacement, isReplaced := lines[string(envLineRE.FindSubmatch(line)[1])]
+		if !isReplaced {
+			return line
+		}
+		return []byte(replacement)
+	})
+}
+
+// ParseEnviron returns the variables of a list of NAME=value. The last value of a name counts.
+func ParseEnviron(environ []string) map[string]string {
+	variables := make(map[string]string, len(environ))
+	for _, entry := range environ {
+		name, value, _ := strings.Cut(entry, "=")
+		variables[name] = value
+	}
+	return variables
+}
