@@ -52,7 +52,7 @@ func listServers(app spec.App, reports map[string]api.LocalStatus) []string {
 }
 
 // checkProjectData names each path once, for a site if there is one. Nobody records which app has written a file, so a path is in order
-// if some app that can see it runs only on its server. A service, such as a database with replicas, copies its data itself.
+// if an app that may own it runs only on its server. A service, such as a database with replicas, copies its data itself.
 func checkProjectData(users []dataUser, data spec.DataMap) (out []api.Warning) {
 	project := users[0].Bundle.Project
 	paths, holders := make([][]string, len(users)), make([][]string, len(users))
@@ -63,7 +63,8 @@ func checkProjectData(users []dataUser, data spec.DataMap) (out []api.Warning) {
 				if !u.Bundle.Overlaps(path) || len(u.servers) == 0 {
 					continue
 				}
-				isInOrder = isInOrder || slices.Equal(u.servers, []string{node}) || !u.Service.IsZero() && !spec.IsFound(path)
+				isInOrder = isInOrder || slices.Equal(u.servers, []string{node}) && mayOwn(u, users, path) ||
+					!u.Service.IsZero() && !spec.IsFound(path)
 				if u.Service.IsZero() && (blamed < 0 || u.Web.IsSite() && !users[blamed].Web.IsSite()) {
 					blamed = i
 				}
@@ -87,6 +88,16 @@ func checkProjectData(users []dataUser, data spec.DataMap) (out []api.Warning) {
 		}
 	}
 	return out
+}
+
+// mayOwn reports whether a path can be taken for that of an app on one server. A job or a queue worker is no reason to believe that of
+// what a site may have written.
+func mayOwn(u dataUser, users []dataUser, path string) bool {
+	isRival := func(other dataUser) bool {
+		return other.Name != u.Name && other.Bundle.Overlaps(path) && other.Service.IsZero() && !other.Job() &&
+			(len(other.servers) > 1 || u.Job() && len(other.servers) > 0 && !slices.Equal(other.servers, u.servers))
+	}
+	return u.Web.IsSite() || !slices.ContainsFunc(users, isRival)
 }
 
 func (c *localController) listOwnData(scope api.Scope) map[string][]string {

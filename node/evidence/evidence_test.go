@@ -146,12 +146,17 @@ func TestLockedScratchFilesAreNoDatabase(t *testing.T) {
 	}
 }
 
-func TestSingleSiblingTakesTimersAndBots(t *testing.T) {
-	app, sibling := newApp("node-cron", "telegraf", "multer"), spec.App{Name: "clock"}
+func TestSingleSiblingExcusesNoTimer(t *testing.T) {
+	app, sibling := newApp("node-cron", "telegraf", "multer"), spec.App{Name: "worker"}
 	sibling.Placement.Total = 1
 	left := DropHandled(app.Scaling().Clues, app, []spec.App{app, sibling})
-	if len(left) != 1 || left[0].Kind != uploads {
-		t.Errorf("left: %v", left)
+	if !hasKind(left, timers) || !hasKind(left, bot) || !hasKind(left, uploads) {
+		t.Errorf("beside a worker: %v", left)
+	}
+	sibling.Web.Paths = []string{"/upload"}
+	left = DropHandled(app.Scaling().Clues, app, []spec.App{app, sibling})
+	if !hasKind(left, timers) || hasKind(left, uploads) {
+		t.Errorf("beside the app of a path: %v", left)
 	}
 }
 

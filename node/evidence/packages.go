@@ -95,8 +95,8 @@ func (p Project) usesDatabaseServer() bool {
 	return false
 }
 
-// DropHandled removes the clues that the operator has dealt with. The apps of a project share their packages and files, so what a
-// single worker beside app can do is taken to be done there.
+// DropHandled removes the clues that the operator has dealt with. A single worker that serves some of the site's paths is taken to
+// have its rooms and files. It excuses no timer or bot: only the app's own worker can show that it has none.
 func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clue {
 	var handled []string
 	if app.Web.IsHTTP() { // the proxy reads the requests, and routes them by their session
@@ -106,7 +106,6 @@ func DropHandled(clues []spec.Clue, app spec.App, project []spec.App) []spec.Clu
 		if other.Name == app.Name || !other.Placement.IsSingle() || other.IsLimited() || other.LooksLikeStep() || other.Job() {
 			continue
 		}
-		handled = append(handled, timers, bot, subscriber)
 		if len(other.Web.Paths) > 0 {
 			handled = append(handled, rooms, uploads, files, uploadFolder, dataFolder)
 		}

@@ -8,7 +8,7 @@ import (
 // Facts are what a Node.js worker reports about its state.
 type Facts struct {
 	Packages        []string  `json:"packages"` // the loaded CommonJS ones
-	IsCommonJS      bool      `json:"commonjs"` // its main script is
+	IsCommonJS      bool      `json:"complete"` // it has loaded no ES module, so Packages is complete
 	TakesWebSockets bool      `json:"websockets"`
 	HasBroker       bool      `json:"broker"` // it has reached Redis or NATS
 	SpeaksHTTP      bool      `json:"http"`   // all its servers speak plain HTTP/1

@@ -44,12 +44,19 @@ function listPackages() {
 
 const isPlainHTTP = (server) => 'httpAllowHalfOpen' in server && !server.setSecureContext && server.listenerCount('request') > 0;
 
+// An imported ES module is in no cache that can be read. Node.js loads the code for such modules at their first use, and lists that.
+function hasImported() {
+  const loaded = process.moduleLoadList;
+  const listsInternals = loaded.some((name) => name.includes('internal/modules/'));
+  return !listsInternals || loaded.some((name) => name.endsWith('/esm/module_job'));
+}
+
 function collect() {
   try {
     const main = Module.createRequire(process.execPath).main?.filename;
     return {
       packages: listPackages(),
-      commonjs: main !== undefined && !main.includes('/node_modules/'), // a launcher may import the app
+      complete: main !== undefined && !main.includes('/node_modules/') && !hasImported(), // a launcher may load the app in its own way
       websockets: [...servers].some((server) => server.listenerCount('upgrade') > 0),
       broker: hasBroker(),
       http: servers.size > 0 && [...servers].every(isPlainHTTP),
