@@ -89,8 +89,8 @@ func TestStreamsMoveOnlyIfTheyAreTheOverload(t *testing.T) {
 			}
 			r.n = r.n.Add(minMoveAge)
 			r.saturate(10*time.Second, c.messageTime)
-			if (r.ended > 0) != c.move || r.ended > 30 || r.p.WantsToMoveStreams(r.n) != c.isOff {
-				t.Errorf("%d of 100 have moved; a finding is wanted: %v", r.ended, r.p.WantsToMoveStreams(r.n))
+			if (r.ended > 0) != c.move || r.ended > 30 {
+				t.Errorf("%d of 100 have moved", r.ended)
 			}
 			if c.move {
 				r.must(PickInfo{Request: true}, "peer")

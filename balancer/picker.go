@@ -41,9 +41,9 @@ type Picker struct {
 	hasSessions bool
 
 	forwardedStreams streamSet
-	hasStreams       bool      // it is among totals.streaming
-	unevenAt         time.Time // when streams last stayed on an overloaded worker because of Settings.MovesStreams
-	missedAt         time.Time // when a client last found no worker here or on a followed peer
+	hasStreams       bool // it is among totals.streaming
+
+	missedAt time.Time // when a client last found no worker here or on a followed peer
 }
 
 func newPicker(self string, l *links, t *totals) *Picker {

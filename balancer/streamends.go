@@ -13,8 +13,6 @@ const (
 	minMoveAge = 5 * time.Second
 	// finishTime is how long an event stream may be a finite answer, which ending it would cut short.
 	finishTime = 30 * time.Second
-	// unevenMemory is how long it is reported that streams should have moved.
-	unevenMemory = time.Minute
 )
 
 // StreamCounts are totals over all apps.
@@ -77,13 +75,6 @@ func (p *Picker) DrainStreams(worker string, start, deadline time.Time) bool {
 	set.drain = streams.NewDrain(open, start, deadline)
 	p.totals.signalStreams()
 	return open > 0
-}
-
-// WantsToMoveStreams reports whether streams have just stayed on an overloaded worker, although others had room.
-func (p *Picker) WantsToMoveStreams(now time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return now.Sub(p.unevenAt) < unevenMemory
 }
 
 func (p *Picker) tendStreams(now time.Time, rand uint64) (isActive bool) {
@@ -212,7 +203,6 @@ func (p *Picker) moveStreams(w *workerState, load streams.Load, now time.Time, r
 		}
 	}
 	if !p.set.MovesStreams && len(movable) > 0 {
-		p.unevenAt = now
 		return
 	}
 	set.credit += part * total

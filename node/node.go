@@ -324,16 +324,7 @@ func (n *Node) newTaskRunner() *tasks.Runner {
 	return tasks.New(tasks.Options{Folder: n.dir.Dir, NoWorkers: n.s.NoWorkers, Cluster: n.cluster, Workers: n.workers,
 		Gather: n.control.Gather, Busy: n.sampler.Busy,
 		Groups: n.plane.Supervisor.ControlGroups(), Logger: n.log.Named("tasks"), Metrics: n.tele.Metrics,
-		OpenSecrets: func(app spec.App, checkStage bool) ([]string, error) {
-			app, err := n.joiner.Keys.SealSecrets(app, n.cluster.State().Apps.Get(app.Name)) // that fills in the stored ones
-			if err == nil && checkStage {
-				err = n.joiner.Keys.CheckStageSecrets(app, n.cluster.State())
-			}
-			if err != nil {
-				return nil, err
-			}
-			return n.listSecrets(app)
-		}})
+		OpenSecrets: n.control.OpenBuildSecrets})
 }
 
 func (n *Node) listSecrets(app spec.App) ([]string, error) {

@@ -36,7 +36,11 @@ func (n *Node) openStore(context.Context) error {
 	gather := func(ctx context.Context, scope api.Scope) map[string]api.LocalStatus {
 		return n.control.Gather(ctx, scope)
 	}
-	n.leader = leader.New(leader.Options{Cluster: n.cluster, GatherStatus: gather, Logger: n.log, Metrics: n.tele.Metrics})
+	tryWorker := func(ctx context.Context, app string, request api.WorkerTrial) (api.TrialResult, error) {
+		return n.control.TryWorker(ctx, app, request)
+	}
+	n.leader = leader.New(leader.Options{Cluster: n.cluster, GatherStatus: gather, TryWorker: tryWorker,
+		Logger: n.log, Metrics: n.tele.Metrics})
 	n.certs = certs.New(certs.Options{Cluster: n.cluster, Keys: n.joiner.Keys, Environ: supervisor.Foreign(), FindAddresses: dns.FindAll,
 		Logger: n.log})
 	raft := &guardedListener{Listener: n.cluster.Mux.Listen(mux.Raft), allow: func(peer mux.Identity) bool {

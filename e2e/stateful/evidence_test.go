@@ -240,3 +240,32 @@ func TestFirstWorkerGivesEvidence(t *testing.T) {
 		s.awaitWorkers("bot", everyCore)
 	})
 }
+
+func TestEvidenceClaimsOnlyWhatWasSeen(t *testing.T) {
+	needPackages(t)
+	c := startSampleCluster(t)
+	t.Run("file of the first request", func(t *testing.T) {
+		s := c.newSample(t, "notes", `require('http').createServer((q, r) => r.end(require('fs').appendFileSync('notes.json', '[]')))
+  .listen(process.env.PORT || 3000);`)
+		s.expectText(s.deploySite(), "notes gets one worker, because it writes files (seen: notes.json)")
+	})
+	t.Run("timer beside a queue worker", func(t *testing.T) {
+		s := c.newSample(t, "shop", "require('cron');"+counterServer, "cron")
+		s.Write("node_modules/cron/index.js", "")
+		s.Write("mailer.js", "setInterval(() => {}, 1000);")
+		s.Write("Procfile", "web: node server.js\nworker: node mailer.js\n")
+		s.expectText(s.deploySite(), "shop gets one worker, because it may run timers")
+		s.awaitWorkers("shop", 1)
+	})
+	t.Run("imported package", func(t *testing.T) {
+		s := c.newSample(t, "bills", "require('express'); import('./app.mjs');"+counterServer, "express", "node-cron")
+		s.Write("app.mjs", "import 'node-cron';")
+		s.Write("node_modules/node-cron/package.json", `{"version": "1.0.0", "type": "module"}`)
+		s.Write("node_modules/node-cron/index.js", "")
+		said := s.deploySite()
+		s.expectText(said, "bills gets one worker")
+		if strings.Contains(said+s.run("status"), "not loaded") {
+			t.Errorf("an imported package is called unused:\n%s", said)
+		}
+	})
+}

@@ -2,7 +2,6 @@ package streams
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -89,19 +88,11 @@ func TestStreamsMoveToANewServer(t *testing.T) {
 	}
 }
 
-// An app that an older version has stored keeps its streams, until the user follows the finding.
-func TestExistingAppIsToldHowToMoveStreams(t *testing.T) {
+func TestStreamsOfAnExistingAppMove(t *testing.T) {
 	lab.Beside(t)
 	s := newClusterWithOldApp(t, "-i", "1", "-env", "MESSAGE_MS=10")
-	begun := time.Now()
 	c := s.startCrowd(t, crowd.Options{Clients: 103, Arrival: 2 * time.Second, Every: time.Second})
 	s.addServer()
-	lab.Eventually(t, patience, func() error { return checkWarning(s.nodes[0], "streams_uneven") })
-	got := c.Measure(begun, time.Now())
-	if got.Reconnects > 0 || !strings.Contains(s.nodes[0].Must("status").Out, "-move-streams") {
-		t.Fatal(got)
-	}
-	s.startApp(t, 2, "-i", "1", "-env", "MESSAGE_MS=10", "-replace", "-move-streams")
 	lab.Eventually(t, patience, func() error {
 		return suite.AtLeast(countClients(c, func(w lab.Answer) bool { return w.Node == "h2" }), 10)
 	})

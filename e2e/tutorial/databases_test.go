@@ -34,6 +34,18 @@ func TestDatabasesOverTime(t *testing.T) {
 		t.Error("the full disk has cost confirmed writes")
 	}
 	expectRedisComesBack(w)
+	expectOwnURLStays(w)
+}
+
+// expectOwnURLStays creates a database for a project that has the URL of another one in its .env.
+func expectOwnURLStays(w *machines.World) {
+	const show = `meshnode exec wiki -- sh -c 'echo "url=$DATABASE_URL"'`
+	w.Must(`mkdir ~/wiki && cd ~/wiki && echo DATABASE_URL=postgres://db.example.com/wiki >.env &&
+		echo "require('http').createServer((q, r) => r.end()).listen(3000)" >server.js &&
+		meshnode deploy -n wiki -path /wiki -total 1 -settle 0 server.js`)
+	w.Show("meshnode db create postgres -on-node web-2", "keep the DATABASE_URL of .env")
+	w.Show("meshnode db list && "+show, "unused", "^url=$")
+	w.Show("meshnode db create postgres -force && "+show, "^url=postgresql://wiki_")
 }
 
 func expectTrialChangesNothing(w *machines.World) {

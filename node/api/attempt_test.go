@@ -11,7 +11,7 @@ import (
 // Every refused operation other than a GET is written to the audit log, whatever the reason.
 func TestEveryRefusedOperationIsRecorded(t *testing.T) {
 	// plan and doctor also send these read-only requests, so a command that fails on one reports the refusal itself.
-	readOnly := []string{OpPreflight.pattern, OpMatchSecrets.pattern}
+	readOnly := []string{OpPreflight.pattern, OpMatchSecrets.pattern, OpMatchProduction.pattern}
 	admin := Caller{Via: ViaSocket}
 	for _, c := range []struct {
 		caller Caller

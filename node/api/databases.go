@@ -15,6 +15,7 @@ const (
 	DatabasePrepare       = "prepare" // records the database if it is new, and chooses a server
 	DatabaseCreate        = "create"
 	DatabaseURL           = "url"
+	DatabaseUse           = "use" // gives the apps a database that a file's URL has kept from them
 	DatabaseDump          = "dump"
 	DatabaseBackUp        = "backup"
 	DatabaseRestore       = "restore"
@@ -43,6 +44,8 @@ type Database struct {
 	Backups  []DatabaseCopy `json:"backups"`            // proven by a trial restore; newest first
 	Unproven []DatabaseCopy `json:"unproven,omitempty"` // whole dumps without a passed trial; newest first
 	Former   []DatabaseCopy `json:"former"`             // what restores and moves have replaced
+	// OwnURLFile is the file from which the apps take another URL. While it is set, they do not get this database.
+	OwnURLFile string `json:"own_url_file,omitempty"`
 	// IsForeign is true if its record has come from the snapshot of another cluster, and its data has not yet.
 	IsForeign   bool         `json:"foreign,omitempty"`
 	Replication *Replication `json:"replication,omitempty"` // after `db replicate`

@@ -18,7 +18,7 @@ type DeployRequest struct {
 	Renamed map[string]string `json:"renamed,omitempty"`
 	// Splits is true to move the apps from their current project into Project, and to use its shared folder (persistent files).
 	Splits bool `json:"splits,omitempty"`
-	// AllowProductionSecrets lets a stage (a copy of the project) run its steps with secrets that production also uses.
+	// AllowProductionSecrets lets a stage (a copy of the project) have credentials of production.
 	AllowProductionSecrets bool `json:"allow_production_secrets,omitempty"`
 	// Apps are the new definitions. Each app's Modified field is the version that it replaces, or 0 for a new app.
 	Apps []spec.App `json:"apps"`

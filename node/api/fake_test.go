@@ -12,6 +12,8 @@ import (
 
 // fake answers every backend method with what a test put into it, and keeps what it was asked.
 type fake struct {
+	apps        Apps
+	identity    Identity
 	status      Status
 	workers     []WorkerStatus
 	description Description
@@ -72,7 +74,7 @@ func (f *fake) operators() []Route {
 		OpExec.Handle(acceptEcho), by(f, OpBuilder, Builder{}), OpBuild.Handle(nil), by(f, OpChooseNode, NodeChoice{}),
 		by(f, OpAssets, AssetReport{}), by(f, OpEvents, []Event{}), by(f, OpHistory, []Point{}),
 		by(f, OpRoutes, []SiteRoute{}), by(f, OpTestNotify, WebhookResponse{}),
-		by(f, OpStatus, f.status), by(f, OpApps, Apps{}), by(f, OpCheckData, []Warning{}), by(f, OpWorkers, f.workers),
+		by(f, OpStatus, f.status), by(f, OpApps, f.apps), by(f, OpCheckData, []Warning{}), by(f, OpWorkers, f.workers),
 		by(f, OpTryFiles, TrialResult{}), by(f, OpTryWorker, TrialResult{}),
 		by(f, OpDescribe, f.description), by(f, OpProgress, f.progress), by(f, OpExplain, Explanation{App: "api"}),
 		by(f, OpReleases, []Release{{Release: 3, State: ReleaseServing}}), OpLogs.Handle(f.logs), by(f, OpStart, changed()),
@@ -80,18 +82,19 @@ func (f *fake) operators() []Route {
 		by(f, OpDeploy, Deployment{}), by(f, OpDeployment, Deployment{}), by(f, OpRollbackProject, Deployment{}),
 		by(f, OpStop, changed()), by(f, OpDelete, changed()), by(f, OpRollback, changed()),
 		by(f, OpSendOrder, []OrderAnswer{{Node: "a", Error: "disk"}}), by(f, OpMatchSecrets, KeptAnswer{[]string{"TOKEN"}}),
-		RefusalRoute(),
+		by(f, OpPurge, changed()), by(f, OpMatchProduction, KeptAnswer{}), RefusalRoute(),
 		by(f, OpPromote, changed()), by(f, OpPreflight, []Look{{Node: "a"}}), by(f, OpMissingChunks, ChunkNames{Names: []string{"00"}}),
 		by(f, OpUploadChunks, None{}),
 		by(f, OpDoctor, Diagnosis{}), by(f, OpTryUser, Check{}),
 		by(f, OpUpgradeStatus, Upgrade{}), by(f, OpWhoAmI, Caller{Via: ViaSocket}), by(f, OpAudit, Audit{}),
 		by(f, OpOperators, nil), by(f, OpSet, changed()), by(f, OpUpgrade, Upgrade{Path: "/x"}), by(f, OpLeave, None{}),
 		by(f, OpCertificates, nil), by(f, OpImportCertificate, Certificate{Name: "a"}), by(f, OpDeleteCertificate, Certificate{Name: "a"}),
-		by(f, OpKill, None{}), by(f, OpForceLeave, None{}), by(f, OpRevokeOperator, Change{Index: 9}), by(f, OpCreateOperator, Operator{Name: "alice", Bundle: "the private key"}),
+		by(f, OpKill, None{}), by(f, OpForceLeave, None{}), by(f, OpRevokeOperator, Change{Index: 9}),
+		by(f, OpCreateOperator, Operator{Name: "alice", Bundle: "the private key"}),
 		by(f, OpAdmissions, nil), by(f, OpAdmit, Admission{Node: "d"}), by(f, OpTokens, nil), by(f, OpCreateToken, NewToken{Token: Token{ID: "1"}, Text: "mt1-x"}),
 		by(f, OpRevokeToken, None{}), by(f, OpRotateKey, Rotation{Key: "k"}), by(f, OpSnapshot, Snapshot{Index: 7, State: []byte{0, 255}}),
 		by(f, OpRecoveryStatus, Recovery{Node: "a", Running: true}), by(f, OpRecover, Recovery{Node: "a", Voters: 3}),
-		OpMoveData.Handle(f.echo), by(f, OpIdentify, Identity{}), by(f, OpForgetData, None{}),
+		OpMoveData.Handle(f.echo), by(f, OpIdentify, f.identity), by(f, OpForgetData, None{}),
 		OpBackup.Handle(f.echo), OpRestoreShared.Handle(f.echo), by(f, OpRestoreRecords, None{}), by(f, OpDrain, changed()),
 		by(f, OpLeaveMember, None{}), by(f, OpProjects, Projects{}), by(f, OpReseal, nil),
 	}

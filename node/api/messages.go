@@ -134,6 +134,8 @@ type Change struct {
 	Deployment uint64 `json:"deployment,omitempty"`
 	// AwaitsFiles is set where a restored app is stopped, because no server has its files.
 	AwaitsFiles bool `json:"awaits_files,omitempty"`
+	// Notes tell the operator what else has happened.
+	Notes []string `json:"notes,omitempty"`
 	// Goal is the app's goal after the change.
 	Goal string `json:"goal,omitempty"`
 }

@@ -66,6 +66,10 @@ var (
 	OpPreflight     = Operation[LookRequest, []Look]{"POST /v1/look", RoleAdmin, ""}
 	// OpMatchSecrets compares values with stored secrets, which an admin could make the app print anyway. POST keeps them out of URLs.
 	OpMatchSecrets = Operation[KeptRequest, KeptAnswer]{"POST /v1/apps/{app}/secrets", RoleAdmin, ""}
+	// OpMatchProduction is for a stage's build on the operator's machine, whose variables no server sees.
+	OpMatchProduction = Operation[ProductionQuery, KeptAnswer]{"POST /v1/production/credentials", RoleAdmin, ""}
+	// OpPurge deletes an app like OpDelete, and also its secrets. The app may be deleted already.
+	OpPurge = Operation[None, Change]{"POST /v1/apps/{app}/purge", RoleAdmin, "delete"}
 	// OpReportRefusal audits a command that failed before it requested its change; see Attempt.
 	OpReportRefusal = Operation[RefusalReport, None]{"POST /v1/refusals", RoleViewer, ifRefused + "change"}
 )

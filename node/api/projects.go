@@ -38,6 +38,8 @@ type Project struct {
 	Apps     []Outline   `json:"apps,omitempty"`
 	// Databases keep the project listed while it has no apps.
 	Databases []spec.Engine `json:"databases,omitempty"`
+	// UnusedDatabases are those that its apps do not get yet; see Database.OwnURLFile.
+	UnusedDatabases []spec.Engine `json:"unused_databases,omitempty"`
 }
 
 // Outline is a summary that identifies an app even after a rename.
@@ -103,12 +105,6 @@ func (o Outline) SharesAddress(other Outline) bool {
 		own, others = o.Sites, other.Sites
 	}
 	return slices.ContainsFunc(own, func(address string) bool { return slices.Contains(others, address) })
-}
-
-// LooksReplacedBy infers that an app was renamed to other, for apps that were stored before Saved.ReplacedBy recorded that.
-func LooksReplacedBy(app, other spec.App) bool {
-	isFromOtherDeploy := other.ProjectName() == app.ProjectName() && other.Bundle.Name != app.Bundle.Name
-	return isFromOtherDeploy && !other.Stopped && OutlineOf(app).SharesAddress(OutlineOf(other))
 }
 
 // Find returns a project by its name.

@@ -35,3 +35,13 @@ func TestAppsHideValues(t *testing.T) {
 		}
 	}
 }
+
+func TestLongListOfAppsGetsNoOthers(t *testing.T) {
+	f := newFake()
+	f.apps = Apps{"shop": {Name: "shop"}, "foreign": {Name: "foreign"}}
+	_, client, _ := serve(t, f, true)
+	apps, err := client.Apps(t.Context(), []string{"shop", strings.Repeat("x", maxScopeQueryBytes)})
+	if err != nil || len(apps) != 1 || apps["shop"].Name != "shop" {
+		t.Errorf("got %v, %v", apps, err)
+	}
+}

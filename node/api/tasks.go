@@ -88,7 +88,7 @@ type BuildRequest struct {
 	Tools []string `json:"tools,omitempty"`
 	// Outputs must exist after the build.
 	Outputs []string `json:"outputs,omitempty"`
-	// CheckStage is set for a copy of a project, such as staging. The build is refused if App shares a secret with production.
+	// CheckStage is set for a copy of a project, such as staging. The build is refused if App has a credential of production.
 	CheckStage bool `json:"check_stage,omitempty"`
 }
 

@@ -84,7 +84,7 @@ func balanceOptions(c *appConfig) []Option {
 			Text: "`false`: let requests that harm others use every worker (default true)",
 			set:  bindNegated(&b.NoConfine)},
 		{Keys: "move_streams", Flags: "move-streams",
-			Usage: "relieve a worker that its WebSockets or event streams overload: some reconnect elsewhere (default in new projects)",
+			Usage: "relieve a worker that its WebSockets or event streams overload: some reconnect elsewhere (default on)",
 			set:   bindMoveStreams(&b.MoveStreams)},
 		{Keys: "slow_start", Flags: "slow-start", Usage: "`time` ramp up a new worker's traffic over this time (default off)",
 			set: bindSeconds(&b.SlowStart)},
@@ -176,10 +176,11 @@ func webOptions(c *appConfig) []Option {
 	kinds := []spec.Sticky{spec.StickyNone, spec.StickyAddress, spec.StickyCookie}
 	lower := strings.ToLower
 	return []Option{
-		{Keys: "hosts", Flags: "host", Usage: "`name` host name to serve, like shop.example.com or *.example.com; repeatable",
+		{Keys: "hosts", Flags: "host", Usage: "`name` host name to serve, like shop.example.com or *.example.com; " +
+			"it is added to those that the app has, and NAME- removes one",
 			Text: "the site's host names, like `shop.example.com` or `*.example.com`: every server serves them, and balances each request",
 			set: setter{key: bindKey(hostsOf, &w.Hosts),
-				flag: bindRepeated(func(word string) ([]string, error) { return eachOf([]string{word}, hostOf) }, &w.Hosts)}},
+				flag: bindRepeated(parseHostFlag, &w.Hosts)}},
 		{Keys: "paths", Flags: "path", Usage: "`path` path prefix to route to the app, like /api; repeatable (default all)",
 			Text: "the app's path prefixes (default all): `/api` and all below it, `/api*` for any suffix, `=/api` for exactly that path; the longest match wins",
 			set: setter{key: bindKey(pathsOf, &w.Paths),

@@ -41,11 +41,23 @@ type Resolved struct {
 	App        spec.App
 	Overridden []string // keys whose value in the file has lost to an override
 	Warnings   []Warning
+	Notes      []string // for the operator
 }
 
 // Resolve combines what a command says with old, the cluster's version, which is zero for a new app. The first of these wins: the command's
 // flags, the overrides of old, the file, and the flags saved with old. Without a file, old supplies all that no flag names.
 func Resolve(old spec.App, given Given) (Resolved, error) {
+	flags, notes, err := given.Flags.withHosts(old)
+	if err != nil {
+		return Resolved{App: old}, err
+	}
+	given.Flags = flags
+	out, err := resolve(old, given)
+	out.Notes = notes
+	return out, err
+}
+
+func resolve(old spec.App, given Given) (Resolved, error) {
 	switch {
 	case given.File != nil:
 		return resolveFile(old, given)
@@ -98,7 +110,7 @@ func resolveScript(old spec.App, given Given) (out Resolved, err error) {
 	}
 	out.App, out.Warnings, err = flags.App(script.Dir, given.Environ, script.Name, script.Args)
 	if err != nil || script.Main == nil {
-		return out, err
+		return out, cmp.Or(err, given.Flags.checkDropped(old, out.App))
 	}
 	app, main := out.App, script.Main
 	app.Env, app.Process.SecretEnv = maps.Clone(main.Env), maps.Clone(main.Process.SecretEnv)

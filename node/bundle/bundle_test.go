@@ -326,7 +326,7 @@ func TestGrowingFile(t *testing.T) {
 	}
 	write(t, dir, "a.log", strings.Repeat("line\n", 2000), 0o644)
 	write(t, dir, "b.log", "line\n", 0o644)
-	c := newConcatReader(t.Context(), f.dir, f.files)
+	c := newConcatReader(t.Context(), f.dir, f.files, nil)
 	defer c.Close()
 	var all bytes.Buffer
 	if _, err := all.ReadFrom(c); err != nil {

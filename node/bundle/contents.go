@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"time"
 
 	"meshnode/node/host/rights"
 )
@@ -32,7 +33,7 @@ type prefetchedFile struct {
 }
 
 // newConcatReader reads files as one stream. Bytes appended since the listing are ignored; if a file shrank, its Size is updated.
-func newConcatReader(ctx context.Context, dir string, files []File) *concatReader {
+func newConcatReader(ctx context.Context, dir string, files []File, edited map[string][]byte) *concatReader {
 	c := &concatReader{ctx: ctx, queue: make(chan chan prefetchedFile, readAhead), files: files}
 	go func() {
 		defer close(c.queue)
@@ -46,10 +47,33 @@ func newConcatReader(ctx context.Context, dir string, files []File) *concatReade
 			case <-ctx.Done():
 				return
 			}
+			if data, isEdited := edited[f.Path]; isEdited {
+				result <- prefetchedFile{index: i, data: data}
+				continue
+			}
 			go func() { result <- prefetchFile(filepath.Join(dir, filepath.FromSlash(f.Path)), i, f.Size) }()
 		}
 	}()
 	return c
+}
+
+// editFiles keeps the edited contents in memory. Those files count as just changed, so that no cache stands in for them.
+func (f *fileList) editFiles(isEdited func(string) bool, edit func(string, []byte) []byte, listedAt time.Time) error {
+	f.edited = make(map[string][]byte)
+	for i, file := range f.files {
+		if !file.Mode.IsRegular() || file.Size > maxPrefetchBytes || !isEdited(file.Path) {
+			continue
+		}
+		read := prefetchFile(filepath.Join(f.dir, filepath.FromSlash(file.Path)), i, file.Size)
+		if read.err != nil {
+			return read.err
+		}
+		content := edit(file.Path, read.data)
+		f.edited[file.Path] = content
+		f.bytes += int64(len(content)) - file.Size
+		f.files[i].Size, f.stamps[i].Changed = int64(len(content)), listedAt.UnixNano()
+	}
+	return nil
 }
 
 func prefetchFile(name string, index int, size int64) prefetchedFile {

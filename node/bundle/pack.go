@@ -38,6 +38,9 @@ type Source struct {
 	Built     Built
 	// SkipSecretScan means that secret files were filtered out earlier, so any that remain are intentional.
 	SkipSecretScan bool
+	// Edit, if non-nil, returns what is packed in place of a small file's content. It gets only the files that IsEdited selects.
+	Edit     func(path string, content []byte) []byte
+	IsEdited func(path string) bool
 	// CheckNative, if non-nil, can reject the folder because of its native code before any chunk is stored.
 	CheckNative func([]NativePackage) error
 	// Store receives batches of chunks and is called concurrently. It may skip chunks that it already has.
@@ -72,6 +75,11 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	}
 	if !s.SkipSecretScan {
 		f.dropSecrets(s.Secrets)
+	}
+	if s.Edit != nil {
+		if err := f.editFiles(s.IsEdited, s.Edit, listedAt); err != nil {
+			return Result{}, err
+		}
 	}
 	if f.bytes == 0 {
 		return Result{}, fmt.Errorf("there are no files in %s", f.dir)

@@ -106,7 +106,7 @@ func (s Source) storeContents(ctx context.Context, f *fileList, listedAt time.Ti
 	for _, seg := range segments {
 		if seg.refs == nil && err == nil {
 			readCtx, cancel := context.WithCancel(ctx)
-			r := newConcatReader(readCtx, f.dir, seg.files)
+			r := newConcatReader(readCtx, f.dir, seg.files, f.edited)
 			seg.refs, err = sp.splitStream(ctx, r)
 			cancel()
 			r.Close()

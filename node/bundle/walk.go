@@ -30,6 +30,7 @@ type fileList struct {
 	files         []File
 	stamps        []fileStamp // inode, size and ctime; parallel to files
 	bytes         int64
+	edited        map[string][]byte // contents that replace those on disk, by path
 	warnings      []string
 	omitted       int      // number of warnings beyond maxWarnings
 	forceIncludes []string // "!" lines of ignore files

@@ -31,7 +31,8 @@ func (c *appController) routes() []api.Route {
 			return c.createOrReplace(ctx, in)
 		}),
 		api.OpReload.Handle(c.handleReload), api.OpScale.Handle(c.handleScale), api.OpStop.Handle(c.handleStop),
-		api.OpDelete.Handle(c.handleDelete), api.OpMatchSecrets.Handle(c.handleUnchangedSecrets),
+		api.OpDelete.Handle(c.handleDelete), api.OpPurge.Handle(c.handlePurge),
+		api.OpMatchSecrets.Handle(c.handleUnchangedSecrets), api.OpMatchProduction.Handle(c.handleMatchProduction),
 		api.OpReleases.Handle(c.releases), api.OpRollback.Handle(c.rollback), api.OpPromote.Handle(c.promote),
 		api.OpDeploy.Handle(c.handleDeploy), api.OpDeployment.Handle(c.handleDeployment).Watchable(c.watchConfig),
 		api.OpRollbackProject.Handle(c.handleProjectRollback), api.OpDrain.Handle(c.handleDrain), api.OpProjects.Handle(c.handleProjects),
@@ -85,6 +86,10 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 	checkedBundles := make(map[string]bool)
 	noFiles := c.lacksRestoredFiles(ctx, r, checkedBundles)
 	r.App.Stopped = r.App.Stopped || noFiles
+	var notes []string
+	if r.Restored == nil {
+		r.App, notes = c.restoreSecrets(ctx, r.App, r.App.ProjectName())
+	}
 	app, err := c.prepareStart(ctx, &r, checkedBundles)
 	if err != nil {
 		return api.Change{}, err
@@ -123,6 +128,7 @@ func (c *appController) createOrReplace(ctx context.Context, r api.StartRequest)
 		return api.Change{}, err
 	}
 	changed := c.newChange(app.Name, index)
+	changed.Notes = notes
 	changed.Alone, changed.AwaitsFiles, changed.Goal = startsWorkers && !app.Stopped && !put.Serves, noFiles, api.GoalOf(app)
 	return changed, nil
 }
@@ -133,12 +139,13 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 	if err != nil {
 		return app, err
 	}
-	if r.Restored == nil { // a restored app is not new
-		app = c.cluster.State().ApplyStreamDefault(app)
-	} else if r.Restored.Step == spec.Done && app.Placement.Total == 0 {
+	if r.Restored != nil && r.Restored.Step == spec.Done && app.Placement.Total == 0 {
 		r.Restored.Step = spec.Skipped // the step's runs are not restored, so every server would run it again
 	}
-	return app, cmp.Or(c.checkPlacement(ctx, app), c.checkNotDrained(app))
+	if r.Restored == nil { // a restore brings back what has run before
+		err = c.checkCredentials(ctx, app, false, false)
+	}
+	return app, cmp.Or(err, c.checkPlacement(ctx, app), c.checkNotDrained(app))
 }
 
 // prepareApp validates app, encrypts its secrets and hashes its passwords. Unchanged passwords keep their hashes from old.
@@ -257,22 +264,6 @@ func (c *appController) handleStop(ctx context.Context, r api.Request, _ api.Non
 
 func managedDatabaseError(app string) error {
 	return api.Errorf(api.CodeConflict, "to move or delete it, see: meshnode help db", "nothing was changed: %s is a database", app)
-}
-
-func (c *appController) handleDelete(ctx context.Context, r api.Request, _ api.None) (api.Change, error) {
-	name := r.App
-	if !c.cluster.State().Apps.Has(name) {
-		return api.Change{}, c.appNotFoundError(name)
-	}
-	if c.cluster.State().Apps.Get(name).IsDatabase() {
-		return api.Change{}, managedDatabaseError(name)
-	}
-	c.preserveSource(ctx, c.cluster.State().Apps.Get(name))
-	index, err := c.cluster.Propose(ctx, fsm.Command{Delete: &fsm.Delete{Name: name, PrevModified: fsm.Any}})
-	if err != nil {
-		return api.Change{}, err
-	}
-	return api.Change{App: name, Index: index, Goal: api.GoalDeleted}, nil
 }
 
 func (c *appController) handleScale(ctx context.Context, r api.Request, in api.ScaleRequest) (api.Change, error) {

@@ -88,7 +88,7 @@ func New(o Options) *Control {
 	view := &overview{}
 	b.databases = databases.New(databases.Options{Folder: o.Folder.Path("databases"), Cluster: b.cluster, Keys: b.keys,
 		WriteSnapshot: recovery.writeSnapshot, OnChange: o.Insights.Events.Alert, Record: o.Insights.Events.Record, Gather: view.gather,
-		Logger: o.Logger, Metrics: o.Metrics})
+		FindOwnURL: b.findOwnURL, Logger: o.Logger, Metrics: o.Metrics})
 	recovery.base = b
 	access := newAccessController(b, o.Folder.Path)
 	view.base, view.self = b, &localController{base: b, access: access}

@@ -36,6 +36,14 @@ func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.
 	if r.Deployment.Hold = c.countCanaryServers(in.Canary, in.Share); r.Deployment.Hold > 0 && c.cluster.CountAlive() < 2 {
 		return api.Deployment{}, noCanaryError(cmp.Or(owner.Project, in.Apps[0].Name))
 	}
+	var restored []string
+	for i, app := range in.Apps {
+		var notes []string
+		if in.Renamed[app.Name] == "" {
+			in.Apps[i], notes = c.restoreSecrets(ctx, app, owner.Project)
+		}
+		restored = append(restored, notes...)
+	}
 	apps, err := deployment.Adopt(in, owner, state, c.keys)
 	if err == nil && slices.ContainsFunc(apps, func(app spec.App) bool { return !app.Bundle.IsZero() }) {
 		err = owner.Check(apps, state, c.listProjects(ctx, state))
@@ -57,7 +65,7 @@ func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.
 		return out, err
 	}
 	d, _ := c.cluster.State().Deployment(out.ID)
-	out.Notes = slices.Concat(separateFolderNotes(apps), untriedStepNotes(d), c.listLostNodeNotes(ctx, apps, state))
+	out.Notes = slices.Concat(restored, separateFolderNotes(apps), untriedStepNotes(d), c.listLostNodeNotes(ctx, apps, state))
 	if err := c.recordSource(ctx, owner.Project, in.Source); err != nil { // not fatal: the uploaded files also name their origin
 		out.Notes = append(out.Notes, fmt.Sprintf("the source of %s is not recorded before its next deploy: %v", owner.Project, err))
 	}
@@ -82,17 +90,15 @@ func (c *appController) listLostNodeNotes(ctx context.Context, apps []spec.App, 
 		apps[i].Name, version)}
 }
 
-// prepareApps validates the apps. Renew forces new workers; Switches marks an app that is only stopped because it was renamed.
+// prepareApps validates the apps. Renew forces new workers; Switches marks an app that is only stopped: it was renamed, or has left its file.
 func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, apps []spec.App, reports map[string]api.LocalStatus) (
 	wanted []deployment.DesiredApp, err error,
 ) {
 	checkedBundles, state, replaced := make(map[string]bool), c.cluster.State(), slices.Collect(maps.Values(in.Renamed))
 	for _, app := range apps {
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
-			Switches: app.Stopped && slices.Contains(replaced, app.Name)}
-		if w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checkedBundles); err == nil {
-			w.App = state.ApplyStreamDefault(w.App)
-		}
+			Switches: app.Stopped && slices.Contains(replaced, app.Name) || app.HasLeftItsFile() && !state.Apps.Get(app.Name).Stopped}
+		w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checkedBundles)
 		if err == nil && !w.Switches {
 			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state))
 		}
@@ -168,8 +174,10 @@ func (c *appController) commitDeploy(ctx context.Context, r deployment.Request, 
 	if err := checkConflicts(ctx, r, d, state); err != nil {
 		return api.Deployment{}, err
 	}
-	if err := c.checkStageSecrets(d, state); err != nil && !r.AllowProductionSecrets {
-		return api.Deployment{}, err
+	if !r.AllowProductionSecrets {
+		if err := c.checkDeploymentCredentials(ctx, d); err != nil {
+			return api.Deployment{}, err
+		}
 	}
 	id, err := c.cluster.Propose(ctx, fsm.Command{Deploy: &fsm.Deploy{Deployment: d}})
 	if err != nil {

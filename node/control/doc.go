@@ -13,8 +13,7 @@
 // Errors: an error that the operator can act on is an *api.Error.
 //
 // Read control.go, then status.go, judge.go, servers.go, explain.go and voterhealth.go (the whole cluster); local.go, warnings.go,
-// refused.go,
-// clocks.go and exits.go (this node); apps.go, releases.go, guards.go, rollout.go, placement.go and gatherall.go (apps); services.go (standby
-// workers); logs.go, heldback.go and locallogs.go (worker logs); audits.go and operators.go (access); rescue.go and recovery.go (quorum
-// loss); upgrade.go and peers.go.
+// refused.go, clocks.go and exits.go (this node); apps.go, delete.go, releases.go, guards.go, rollout.go, placement.go and gatherall.go
+// (apps); stages.go and credentials.go (what a stage may not have); services.go (standby workers); logs.go, heldback.go and locallogs.go
+// (worker logs); audits.go and operators.go (access); rescue.go and recovery.go (quorum loss); upgrade.go and peers.go.
 package control

@@ -7,6 +7,7 @@ import (
 
 	"meshnode/node/api"
 	"meshnode/node/cluster/deployment"
+	"meshnode/node/databases"
 	"meshnode/node/text/foldername"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -34,6 +35,7 @@ func (c *appController) handleProjects(ctx context.Context, _ api.Request, _ api
 	out.Folders = slices.Compact(slices.Sorted(slices.Values(out.Folders)))
 	for i, p := range out.Projects {
 		out.Projects[i].Databases = state.ListEngines(p.Name)
+		out.Projects[i].UnusedDatabases = databases.ListUnused(state, c.keys, p.Name)
 		for j, app := range p.Apps {
 			p.Apps[j].HasState = app.HasState || len(out.Projects[i].Databases) > 0
 		}

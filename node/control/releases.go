@@ -162,7 +162,7 @@ func (c *appController) goBack(ctx context.Context, name string, release uint64)
 	}
 	changed, err := c.updateApp(ctx, name, func(a *spec.App) (bool, error) {
 		*a = deployment.RestoreRelease(past.App, *a)
-		return true, nil
+		return true, c.checkCredentials(ctx, *a, false, true)
 	})
 	if err == nil {
 		c.everywhere(ctx, changed)

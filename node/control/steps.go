@@ -14,16 +14,3 @@ func untriedStepNotes(d spec.Deployment) (notes []string) {
 	}
 	return notes
 }
-
-// checkStageSecrets rejects running a step in a stage (a copy of a project) with a production secret: it could migrate production data.
-func (c *appController) checkStageSecrets(d spec.Deployment, state *spec.Cluster) error {
-	for _, item := range d.Items {
-		if item.Want == nil || item.Role == spec.RoleIdleStep || !item.Want.IsStaged() || !item.Want.LooksLikeStep() {
-			continue
-		}
-		if err := c.keys.CheckStageSecrets(*item.Want, state); err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -42,3 +42,8 @@ func (c *overview) handleLocalTrial(ctx context.Context, r api.Request, request 
 	}
 	return trial.TryServer(ctx, address, request.Mount, fetch), nil
 }
+
+// TryWorker asks a worker on any server for its app's front page.
+func (c *Control) TryWorker(ctx context.Context, app string, request api.WorkerTrial) (api.TrialResult, error) {
+	return c.view.handleTrial(ctx, api.Request{App: app}, request)
+}

@@ -65,12 +65,17 @@ func (m *instances) prepare(ctx context.Context, j job) (api.DatabaseResult, err
 			return api.DatabaseResult{}, err
 		}
 	}
+	ownURLFile, err := m.findOwnURL(ctx, j.DatabaseID)
+	if err != nil {
+		return api.DatabaseResult{}, err
+	}
 	var target string
 	r, err := update(ctx, m.records, j.Secret(), func(r *record) (err error) {
 		r.followPrimary(m.findReplicaSet())
 		target, err = m.chooseServer(j, *r)
 		if err == nil && r.Name == "" {
 			*r, err = newRecord(j.DatabaseID, m.listRecords(), m.config.State(), m.now())
+			r.OwnURLFile = ownURLFile
 		}
 		if r.isIncomplete() {
 			r.Node = target
@@ -81,6 +86,23 @@ func (m *instances) prepare(ctx context.Context, j job) (api.DatabaseResult, err
 		return api.DatabaseResult{}, err
 	}
 	return api.DatabaseResult{Database: m.describe(ctx, r), Password: r.Password, Target: target}, nil
+}
+
+// findOwnURL returns the file with a URL that a new database would hide from its project's apps, or "".
+func (m *instances) findOwnURL(ctx context.Context, id spec.DatabaseID) (string, error) {
+	_, exists := m.config.State().Secrets[id.Secret()]
+	if exists || m.opts.FindOwnURL == nil {
+		return "", nil
+	}
+	return m.opts.FindOwnURL(ctx, id.Project, id.Engine.Variable())
+}
+
+func (m *instances) use(ctx context.Context, _ job, r record) error {
+	_, err := m.updateRecord(ctx, r, func(current *record) error {
+		current.OwnURLFile = ""
+		return nil
+	})
+	return err
 }
 
 // chooseServer keeps databases together, so that a project depends on as few servers as possible.

@@ -26,11 +26,13 @@ type Options struct {
 	Keys    *join.Keyring
 	// WriteSnapshot writes the cluster's snapshot with the apps' files, and returns what it lacks.
 	WriteSnapshot func(ctx context.Context, to io.Writer) (missing []string, err error)
-	OnChange      func() // the findings may have changed
-	Record        func(api.Event)
-	Gather        func(context.Context, api.Scope) map[string]api.LocalStatus
-	Logger        hclog.Logger
-	Metrics       *metrics.Metrics
+	// FindOwnURL returns the file from which an app of a project takes a database's variable, or "".
+	FindOwnURL func(ctx context.Context, project, variable string) (string, error)
+	OnChange   func() // the findings may have changed
+	Record     func(api.Event)
+	Gather     func(context.Context, api.Scope) map[string]api.LocalStatus
+	Logger     hclog.Logger
+	Metrics    *metrics.Metrics
 }
 
 // Manager passes requests to the parts that do this server's work for the cluster's databases.
@@ -67,7 +69,8 @@ func newManager(opts Options, self string, s surroundings) *Manager {
 		api.DatabaseRestore: r.withRecord(in.restore), api.DatabaseDelete: r.withRecord(in.delete),
 		api.DatabaseMove: r.atDatabase(api.DatabaseMove), api.DatabaseExtend: r.atDatabase(api.DatabaseExtend),
 		api.DatabaseDump: r.withRecord(b.dump), api.DatabaseBackUp: b.backUpOnRequest, api.DatabaseBackUpProject: b.backUpProject,
-		api.BucketSet: b.setBucket, api.BucketFetch: b.fetchSnapshot, api.BucketList: b.listBucket,
+		api.DatabaseUse: r.withRecord(in.use),
+		api.BucketSet:   b.setBucket, api.BucketFetch: b.fetchSnapshot, api.BucketList: b.listBucket,
 		api.ReplicasGet: rep.getReplicaSet, api.ReplicasSet: rep.saveReplicaSet,
 	}
 	m.peerActions = map[string]action{

@@ -32,6 +32,14 @@ func ListSecrets(state *spec.Cluster, keys *join.Keyring, app spec.App) ([]strin
 	return variables, nil
 }
 
+// ListUnused returns the engines of a project's databases that wait beside the URL in an env file.
+func ListUnused(state *spec.Cluster, keys *join.Keyring, project string) []spec.Engine {
+	return slices.DeleteFunc(state.ListEngines(project), func(e spec.Engine) bool {
+		r, _ := load[record](state, keys, spec.DatabaseID{Project: project, Engine: e}.Secret()) // status reports an unreadable record
+		return r.OwnURLFile == ""
+	})
+}
+
 // listVariables also fills in references like ${DATABASE_PORT}, for apps that want other names.
 func (r record) listVariables(app spec.App) (variables []string) {
 	user, name := r.Name, r.Name
@@ -41,7 +49,7 @@ func (r record) listVariables(app spec.App) (variables []string) {
 	of := spec.ReferencePrefix(r.Engine.Variable())
 	parts := strings.NewReplacer(of+"URL}", r.URL(), of+"HOST}", "127.0.0.1", of+"PORT}", strconv.Itoa(r.Port), of+"USER}", user,
 		of+"PASSWORD}", r.Password, of+"NAME}", name)
-	if app.Env[r.Engine.Variable()] == "" {
+	if app.Env[r.Engine.Variable()] == "" && r.OwnURLFile == "" {
 		variables = []string{r.Engine.Variable() + "=" + r.URL()}
 	}
 	for _, key := range slices.Sorted(maps.Keys(app.Env)) {

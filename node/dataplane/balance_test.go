@@ -29,6 +29,7 @@ func TestBalanceOf(t *testing.T) {
 		}},
 		"negative is off": {with(spec.Balance{Queue: -1, QueueTimeout: -1, Draws: -1, Margin: -1, ZoneMargin: -1}),
 			func(s *settings) { *s = settings{Policy: s.Policy} }},
+		"streams stay":   {with(spec.Balance{MoveStreams: spec.MoveStreamsOff}), func(*settings) {}},
 		"no retry":       {with(spec.Balance{NoRetry: true}), func(s *settings) { s.NoRetry = true }},
 		"no confine":     {with(spec.Balance{NoConfine: true}), func(s *settings) { s.NoConfine = true }},
 		"concurrency":    {with(spec.Balance{Concurrency: 5}), func(s *settings) { s.Concurrency, s.SoftLimit = 5, 5 }},
@@ -44,6 +45,7 @@ func TestBalanceOf(t *testing.T) {
 	} {
 		want := balancer.DefaultSettings()
 		tc.change(&want)
+		want.MovesStreams = tc.app.Balance.MoveStreams == ""
 		check(t, name, balanceOf(tc.app, "h1"), want)
 	}
 }

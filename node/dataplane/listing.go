@@ -46,7 +46,7 @@ func (p *Plane) Listeners() []api.Listener {
 // Warnings reports hung or failing workers, overloaded apps, ejected peers, resource shortages, failed ports and unreachable workers.
 func (p *Plane) Warnings(scope api.Scope) []api.Warning {
 	return slices.Concat(p.hungWarnings(), p.suspectWarnings(time.Now()), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()),
-		p.listConfinedWarnings(scope), p.listStreamWarnings(scope), p.routes.listShadowedWarnings(),
+		p.listConfinedWarnings(scope), p.routes.listShadowedWarnings(),
 		p.requests.loops.listWarnings(scope.Select(p.cluster.State()), p.cluster.Node, time.Now()),
 		p.shortageWarnings(), p.requests.portWarnings(), upstreamDialer{p.requests}.unreached(scope, time.Now()))
 }

@@ -9,8 +9,6 @@ import (
 
 	"meshnode/balancer"
 	"meshnode/mesh"
-	"meshnode/node/api"
-	"meshnode/node/api/findings"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -85,17 +83,6 @@ func (p *Plane) EndForwardedStreams(match func(app string) bool, stopStart time.
 		}
 		picker.DrainStreams("", start, deadline)
 	}
-}
-
-// listStreamWarnings names the apps whose streams should move, and that have not decided on it.
-func (p *Plane) listStreamWarnings(scope api.Scope) (out []api.Warning) {
-	for name, app := range scope.Select(p.cluster.State()) {
-		picker := p.Balancer.Lookup(name)
-		if picker != nil && app.Balance.MoveStreams == "" && picker.WantsToMoveStreams(time.Now()) {
-			out = append(out, findings.StreamsUneven.New(findings.App(name, p.cluster.Node)))
-		}
-	}
-	return out
 }
 
 // streamsSuffix names a further entry of the load record, for an app's streams.

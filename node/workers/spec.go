@@ -9,6 +9,7 @@ import (
 	"meshnode/node/dataplane"
 	"meshnode/node/evidence"
 	"meshnode/node/logs"
+	"meshnode/node/secrets"
 	"meshnode/node/supervisor"
 	"meshnode/store/spec"
 )
@@ -46,6 +47,9 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 			Kill:  spec.Seconds(app.Timeouts.Kill)},
 		Account: toAccount(app.Process), Restart: toRestart(app.Restart), Health: toHealth(app), Logs: toLogPolicy(app.Logs)}
 	s.Account.AppID = app.Created
+	if app.IsStaged() {
+		s.Account.FilterEnv = slices.Concat(s.Account.FilterEnv, listWithheld(supervisor.Foreign(), app))
+	}
 	// New clients wait while the only worker drains. Without HTTP, a request cannot be told from a connection that never ends.
 	if app.IsLimited() && !app.Web.IsHTTP() && evidence.StopsFirst(app) && app.Timeouts.Drain == spec.DefaultDrainSeconds {
 		s.Times.Drain = spec.Seconds(spec.DefaultAloneDrainSeconds)
@@ -77,6 +81,16 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 		}
 	}
 	return s
+}
+
+// listWithheld returns the credentials in the node's own environment. Production inherits them, so a stage does not.
+func listWithheld(environ []string, staged spec.App) (names []string) {
+	for _, c := range secrets.ListCredentials(secrets.ParseEnviron(environ), nil) {
+		if !slices.Contains(staged.Saved().SharedEnv, c.Name) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }
 
 // toAccount converts the process settings. LeaveTree spares child processes on stop; Header is the PROXY protocol version.

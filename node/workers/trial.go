@@ -23,7 +23,7 @@ func planTrial(c *spec.Cluster, app spec.App) supervisor.Trial {
 	address := url.URL{Scheme: "http", Host: "localhost", Path: "/"}
 	if len(web.Paths) > 0 {
 		path, isExact := strings.CutPrefix(slices.Min(web.Paths), "=")
-		trial.Mount = strings.TrimRight(path, "/*")
+		trial.Mount = web.Mount()
 		address.Path = trial.Mount + "/"
 		if isExact {
 			address.Path = path

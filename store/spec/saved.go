@@ -16,6 +16,9 @@ type Saved struct {
 	Stage      string
 	ReplacedBy string // the app that a deploy has put in this one's place
 	Scaling    Scaling
+	SharedEnv  []string // the variables that a stage may have in common with production
+	File       string   // what has listed the app at its last deploy: an app file, or a Procfile; NoFile for neither
+	IsRemoved  bool     // a deploy has stopped the app, because File no longer lists it
 }
 
 // Saved decodes Process.Typed.
@@ -35,6 +38,12 @@ func (a App) Saved() (s Saved) {
 			s.Stage = value
 		case "replaced-by":
 			s.ReplacedBy = value
+		case "shared-env":
+			s.SharedEnv = append(s.SharedEnv, value)
+		case "file":
+			s.File = value
+		case "removed":
+			s.IsRemoved = true
 		case "chosen", "clue", "seen", "former", "observing":
 			s.Scaling.decode(name, value)
 		default:
@@ -59,6 +68,11 @@ func (a App) WithSaved(s Saved) App {
 	add("shared", s.Shared...)
 	add("build", s.Build)
 	add("replaced-by", s.ReplacedBy)
+	add("shared-env", s.SharedEnv...)
+	add("file", s.File)
+	if s.IsRemoved {
+		add("removed", "true")
+	}
 	if s.Defaults != nil {
 		a.Process.Typed = append(a.Process.Typed, "defaults="+strings.Join(s.Defaults, " "))
 	}
@@ -71,3 +85,6 @@ func (a App) WithSuccessor(name string) App {
 	saved.ReplacedBy = name
 	return a.WithSaved(saved)
 }
+
+// HasLeftItsFile reports whether a deploy has stopped the app, because its app file no longer lists it.
+func (a App) HasLeftItsFile() bool { return a.Stopped && a.Saved().IsRemoved }

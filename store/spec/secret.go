@@ -33,6 +33,9 @@ const (
 // ImportedPrefix begins the names of secrets that are certificates which an operator has imported; behind it stands the first host.
 const ImportedPrefix = "certificate/"
 
+// DeletedPrefix begins the names of secrets that hold the secret variables of a deleted app; behind it stands the app's name.
+const DeletedPrefix = "deleted/"
+
 // Secret is a text that the servers share and nobody else is to read, such as a certificate with its key.
 type Secret struct {
 	// Text is the text, sealed.

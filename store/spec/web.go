@@ -236,3 +236,11 @@ func (w Web) HTTPOnlyKeys() (out []string) {
 
 // IsSite reports whether clients reach the app by a host or a path.
 func (w Web) IsSite() bool { return len(w.Hosts)+len(w.Paths) > 0 }
+
+// Mount returns the URL path that an app is limited to, or "".
+func (w Web) Mount() string {
+	if len(w.Paths) == 0 {
+		return ""
+	}
+	return strings.TrimRight(strings.TrimPrefix(slices.Min(w.Paths), "="), "/*")
+}

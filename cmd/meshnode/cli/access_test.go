@@ -196,7 +196,7 @@ func TestSecretsInFiles(t *testing.T) {
 	if code := term.run(t, "apply -detach"); code != exitDone || f.started[len(f.started)-1].App.Process.SecretEnv["TOKEN"] != "an0ther" {
 		t.Errorf("another value: exit code %d, %s", code, term.errs)
 	}
-	term.expect(t, "env sealed", exitDone, "TOKEN="+spec.Masked+"\n", "")
+	term.expect(t, "env sealed", exitDone, "NODE_ENV=production\nTOKEN="+spec.Masked+"\n", "")
 	for _, line := range []string{"describe sealed", "describe sealed -json"} {
 		if code := term.run(t, line); code != exitDone || strings.Contains(term.out.String(), spec.SealedPrefix) || !strings.Contains(term.out.String(), "TOKEN") {
 			t.Errorf("%s: exit code %d\n%s", line, code, term.out)

@@ -27,7 +27,7 @@ func applyVerb() verb {
 		},
 		examples: []string{"meshnode apply ecosystem.config.js -env production", "meshnode apply meshnode.yaml -only api,mailer"},
 		declare: func(fs *flag.FlagSet) action {
-			f, file := declareStarting(fs), declareFile(fs, "env")
+			f, file := declareStarting(fs), declareFile(fs, "env").declareSwitchEnv(fs)
 			return func(ctx context.Context, c *console, in input) error {
 				word, err := c.oneFile(in)
 				if err != nil {
@@ -42,7 +42,7 @@ func applyVerb() verb {
 // renew is the whole of a verb that replaces workers: those of apps by name, or those of an app file, after making the apps what it says.
 func renew(fs *flag.FlagSet, order spec.Order) action {
 	v := appVerb{sparesSteps: true}
-	f, file := declareStarting(fs), declareFile(fs, "env")
+	f, file := declareStarting(fs), declareFile(fs, "env").declareSwitchEnv(fs)
 	allow := declareProductionSecrets(fs)
 	v.Send = func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 		request := api.ReloadRequest{Order: order, AllowProductionSecrets: *allow, SkipTrial: f.skipTrial}
@@ -65,7 +65,7 @@ func (f *changeFlags) applyFile(ctx context.Context, c *console, file *fileFlags
 		if err != nil {
 			return err
 		}
-		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, guessed: file.GuessedNames()}, o)
+		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, file: file}, o)
 		if err != nil {
 			return err
 		}
@@ -75,16 +75,17 @@ func (f *changeFlags) applyFile(ctx context.Context, c *console, file *fileFlags
 
 // fileApps are the apps of a file that run where their files lie.
 type fileApps struct {
-	apps    []spec.App
-	guessed map[string]bool // those without a name in the file
-	flags   *appfile.Flags  // that stand beside the file; nil if none can
+	apps  []spec.App
+	file  *fileFlags
+	flags *appfile.Flags // that stand beside the file; nil if none can
 }
 
 // planInPlace returns the plan for such apps, and prints its warnings.
 func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps, o planning.Options) (planning.Plan, error) {
 	have, err := release.FetchCurrent(ctx, client, f.apps)
 	if err == nil {
-		err = errors.Join(refuseDeployed(f.apps, have), project.CheckInPlaceClashes(f.apps, have, f.guessed),
+		err = errors.Join(refuseDeployed(f.apps, have), project.CheckInPlaceClashes(f.apps, have, f.file.GuessedNames()),
+			f.file.CheckProfile(f.apps, have),
 			c.newCaller(client).ResolveSettings(f.apps, have, appfile.Given{Flags: f.flags}))
 	}
 	if err == nil {
@@ -93,7 +94,8 @@ func planInPlace(ctx context.Context, c *console, client *api.Client, f fileApps
 	if err != nil {
 		return planning.Plan{}, err
 	}
-	for _, app := range f.apps {
+	for i, app := range f.apps {
+		f.apps[i] = project.WithStartDefaults(app, have[app.Name])
 		c.newCaller(client).PreserveSecrets(have[app.Name], app)
 		if old := have[app.Name]; old.Name != "" && !project.AreNested(old.Dir, app.Dir) &&
 			(spec.Origins{project.Origin(app.Dir)}).IsOtherRepository(spec.Origins{project.Origin(old.Dir)}) {

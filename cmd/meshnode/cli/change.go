@@ -82,6 +82,7 @@ type appVerb struct {
 	sparesSteps   bool // a step or job is changed only if it is named itself
 	takesProject  bool // the name of a project is passed on as it is
 	takesReplaced bool // a project's name may mean the replaced app of that name
+	takesDeleted  bool // a name that no app has is passed on as it is
 	// prepare is called with the apps before any of them changes; it may be nil.
 	prepare func(ctx context.Context, c *console, client *api.Client, apps []string) error
 }
@@ -130,6 +131,9 @@ func (v appVerb) findApps(ctx context.Context, c *console, client *api.Client, f
 		named := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return !slices.Contains(apps, arg) })
 		err = refuseReplaced(ctx, client, named)
 	}
+	if err != nil && v.takesDeleted && len(words) == 1 {
+		return words, nil
+	}
 	if err != nil && v.takesProject && len(words) == 1 {
 		if status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}); len(appsOfProject(status, words[0])) > 0 {
 			return words, nil
@@ -153,7 +157,7 @@ func (v appVerb) findApps(ctx context.Context, c *console, client *api.Client, f
 		}
 		app := known[name]
 		isJob := app.IsJobWithoutClients() && !app.Process.PM2 || app.IsScheduleOff() // PM2 runs its jobs at "reload all"
-		return successor != "" || !app.Step.IsZero() || isJob
+		return successor != "" || app.HasLeftItsFile() || !app.Step.IsZero() || isJob
 	}), err
 }
 

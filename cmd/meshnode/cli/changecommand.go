@@ -10,6 +10,7 @@ import (
 
 	"meshnode/cmd/meshnode/planning"
 	"meshnode/cmd/meshnode/project"
+	"meshnode/cmd/meshnode/release"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
 	"meshnode/node/evidence"
@@ -22,7 +23,7 @@ func changeVerb() verb {
 		more: []string{
 			"You need neither the source nor the other secrets, and no step runs. The new values override",
 			"the app file, also in later deploys. To remove one, use -env NAME- or give the flag an empty",
-			"value; the next deploy then uses the file's value.",
+			"value; the next deploy then uses the file's value. -host adds a host; -host NAME- removes one.",
 		},
 		examples: []string{"meshnode change shop -env LOG_LEVEL=debug", "meshnode change shop -secret-env STRIPE_KEY",
 			"meshnode change shop -only mailer -on-node web-4"},
@@ -30,8 +31,10 @@ func changeVerb() verb {
 			f, flags := declareStarting(fs), appfile.NewOverrideFlags(fs)
 			f.declareLeaveFiles(fs)
 			only := fs.String("only", "", "`apps` only these apps of the project, like api,mailer")
+			var sharedEnv []string
+			declareSharedEnv(fs, &sharedEnv)
 			return func(ctx context.Context, c *console, in input) error {
-				if len(in.args) != 1 || in.after != nil || flags.IsEmpty() {
+				if len(in.args) != 1 || in.after != nil || flags.IsEmpty() && len(sharedEnv) == 0 {
 					return usagef("give one project or app, and what to change: meshnode change shop -env LOG_LEVEL=debug")
 				}
 				return f.with(c, func(client *api.Client) error {
@@ -39,7 +42,7 @@ func changeVerb() verb {
 					if err != nil {
 						return err
 					}
-					return f.applyOverrides(ctx, c, client, apps, flags)
+					return f.applyOverrides(ctx, c, client, apps, flags, sharedEnv)
 				})
 			}
 		},
@@ -102,7 +105,9 @@ func appsOfProject(status api.Status, project string) (names []string) {
 }
 
 // applyOverrides rolls the apps out with the flags set as overrides: settings that outlast later deploys of the app file.
-func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *api.Client, apps []spec.App, flags *appfile.Flags) error {
+func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *api.Client, apps []spec.App, flags *appfile.Flags,
+	sharedEnv []string,
+) error {
 	if len(apps) == 0 {
 		return usagef("there are no apps")
 	}
@@ -119,7 +124,13 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 		if err != nil {
 			return &usageError{err: err}
 		}
+		c.newCaller(client).LogResolved(resolved)
 		app := resolved.App
+		if len(sharedEnv) > 0 {
+			saved := app.Saved()
+			saved.SharedEnv = release.UpdateSharedEnv(saved.SharedEnv, sharedEnv)
+			app = app.WithSaved(saved)
+		}
 		for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 			if project.IsPublic(name) && app.Env[name] != old.Env[name] && !app.Bundle.IsZero() {
 				c.say("warning: %s is built into the pages of %s, so they get the new value only with the next deploy", name, app.Name)

@@ -15,8 +15,7 @@ import (
 )
 
 func (d *dbCommand) create(ctx context.Context) error {
-	found, err := d.findDatabase(ctx)
-	err = cmp.Or(err, d.checkOwnURL(ctx, found))
+	_, err := d.findDatabase(ctx)
 	if err != nil {
 		return err
 	}
@@ -27,6 +26,9 @@ func (d *dbCommand) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if before.OwnURLFile != "" {
+		return d.finishBesideOwnURL(ctx, before, d.Force)
+	}
 	for _, app := range d.folder.Apps {
 		if !app.Step.IsZero() && before.State == api.DatabaseIncomplete && before.Engine == spec.Postgres &&
 			!app.SetsVariable("DATABASE_URL") {
@@ -36,18 +38,20 @@ func (d *dbCommand) create(ctx context.Context) error {
 	return d.finish(ctx, before, len(before.ListBackups()) == 0)
 }
 
-// checkOwnURL refuses a new variable that would hide the value in the project's .env file from its running apps.
-func (d *dbCommand) checkOwnURL(ctx context.Context, found api.Database) error {
-	if found.Name != "" || d.Force {
-		return nil
+// finishBesideOwnURL is finish for apps that take the variable from a file. They go on with that URL, unless switches is set.
+func (d *dbCommand) finishBesideOwnURL(ctx context.Context, before api.DatabaseResult, switches bool) error {
+	if switches {
+		if err := d.Use(ctx, before.DatabaseID); err != nil {
+			return err
+		}
+		return d.finish(ctx, before, true)
 	}
-	variable := d.request.Engine.Variable()
-	app, file := d.folder.FindOwnURL(ctx, d.Client, d.request.Engine)
-	if file == "" {
-		return nil
-	}
-	return api.Errorf(api.CodeConflict, "to switch it to the new database now, add -force; to keep its value, first: meshnode change "+
-		api.ShellQuote(app)+" -secret-env "+variable+"=VALUE", "nothing was changed: %s takes its %s from %s", app, variable, file)
+	d.c.say("to switch them with their data: %s DUMP; to switch them to it as it is: %s -force",
+		api.FormatDatabaseCommand("restore", before.DatabaseID), api.FormatDatabaseCommand("create", before.DatabaseID))
+	err := d.BackUp(ctx, before.DatabaseID)
+	printErr := d.printResult(ctx, "%s runs on %s; the apps of %s keep the %s of %s", before.App, before.Target, before.Project,
+		before.Engine.Variable(), before.OwnURLFile)
+	return cmp.Or(err, printErr)
 }
 
 // finish gives the project's workers the database, and takes a backup.

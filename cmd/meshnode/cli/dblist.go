@@ -77,7 +77,11 @@ func formatDatabases(all []api.Database, now time.Time) string {
 		}
 		proven := formatAge(d.Backups, now, func(b api.DatabaseCopy) bool { return !b.IsAway })
 		offSite := formatAge(d.ListBackups(), now, func(b api.DatabaseCopy) bool { return b.OffSite != "" })
-		table.Row(d.App, d.Project, d.Node, d.State, size(d.Bytes), proven, offSite)
+		state := d.State
+		if d.OwnURLFile != "" {
+			state += ", unused"
+		}
+		table.Row(d.App, d.Project, d.Node, state, size(d.Bytes), proven, offSite)
 		for _, b := range d.ListBackups() {
 			others := slices.Clone(b.Others)
 			if b.OffSite != "" {

@@ -86,7 +86,6 @@ func (d *dbCommand) restore(ctx context.Context) error {
 	if err == nil && d.isDryRun {
 		return d.tryRestore(ctx, dump)
 	}
-	err = cmp.Or(err, d.checkOwnURL(ctx, found))
 	what, hasData := cmp.Or(d.request.Copy, d.arg), found.State == api.DatabaseUp || found.State == api.DatabaseDown
 	switch {
 	case err != nil:
@@ -108,6 +107,9 @@ func (d *dbCommand) restore(ctx context.Context) error {
 	}
 	if err != nil {
 		return err
+	}
+	if before.OwnURLFile != "" { // only a dump that was confirmed above has the apps' data
+		return d.finishBesideOwnURL(ctx, before, dump != nil && (hasData || d.yes || d.Force))
 	}
 	return d.finish(ctx, before, before.State != api.DatabaseUp || len(before.ListBackups()) == 0)
 }

@@ -41,7 +41,7 @@ func deployVerb() verb {
 		groups: deployFlagGroups,
 		declare: func(fs *flag.FlagSet) action {
 			f := &deployFlags{request: release.Request{Options: appfile.NewFlags(fs)}, changeFlags: declareStarting(fs),
-				file: declareFile(fs, "")}
+				file: declareFile(fs, "").declareSwitchEnv(fs)}
 			fs.Func("build", "`command` build command to run in the project's folder", func(command string) error {
 				f.request.Build = &command
 				return nil
@@ -61,6 +61,7 @@ func deployVerb() verb {
 			f.declareSchedules(fs)
 			f.declareLeaveFiles(fs)
 			f.allowProductionSecrets = declareProductionSecrets(fs)
+			declareSharedEnv(fs, &f.request.SharedEnv)
 			fs.Func("project", "`name` deploy as this project, instead of the one detected from the folder", func(name string) error {
 				f.request.Project = name
 				return spec.ValidateProject(name)
@@ -84,7 +85,15 @@ type deployFlags struct {
 }
 
 func declareProductionSecrets(fs *flag.FlagSet) *bool {
-	return fs.Bool("same-secrets", false, "let a stage's step or build run with the same secrets as production")
+	return fs.Bool("same-secrets", false, "let a stage have all of production's secrets and databases, for this command")
+}
+
+func declareSharedEnv(fs *flag.FlagSet, names *[]string) {
+	fs.Func("shared-env", "`names` variables that a stage may have in common with production, like SMTP_URL,MAPS_KEY; NAME- ends that",
+		func(list string) error {
+			*names = append(*names, strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })...)
+			return nil
+		})
 }
 
 func (f *deployFlags) declareBuildFlags(fs *flag.FlagSet) {
@@ -123,8 +132,12 @@ func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error
 	if len(in.args) > 1 {
 		return usagef("%q is one argument too many; give a folder, a script or an app file", in.args[1])
 	}
+	if len(f.request.SharedEnv) > 0 && f.request.Stage == "" {
+		return usagef("-shared-env is for a stage; add -stage, like -stage staging")
+	}
 	request := f.request
 	request.Target, request.Args, request.Only = cmp.Or(in.args...), in.after, f.file.Only
+	request.SwitchEnv = f.file.SwitchEnv
 	request.LeaveFiles, request.SplitData, request.AllowProductionSecrets = f.leaveFiles, f.splitData, *f.allowProductionSecrets
 	return f.with(c, func(client *api.Client) error {
 		r, err := release.Prepare(ctx, c.newCaller(client), request)
@@ -145,6 +158,10 @@ func (f *deployFlags) runDeploy(ctx context.Context, c *console, in input) error
 			done: func(o rollout.Outcome) string {
 				if r.Plan.Find(o.App).Want.Saved().ReplacedBy != "" {
 					return o.App + ": is replaced and stopped; once you need no rollback: meshnode delete " +
+						release.QuoteFullName(r.Plan.Project, o.App)
+				}
+				if r.Plan.Find(o.App).Want.HasLeftItsFile() {
+					return o.App + ": is no longer in the file, and is stopped with its data and secrets; to remove it: meshnode delete " +
 						release.QuoteFullName(r.Plan.Project, o.App)
 				}
 				return o.Text()

@@ -265,7 +265,8 @@ func (f *fakeNode) deploy(ctx context.Context, req api.Request, r api.DeployRequ
 			return api.Deployment{}, err
 		}
 		if r.Project == "" {
-			d.Apps = append(d.Apps, api.DeploymentItem{App: app.Name, State: string(spec.Done), Index: change.Index, Release: change.Release})
+			d.Apps = append(d.Apps, api.DeploymentItem{App: app.Name, State: string(spec.Done), Index: change.Index,
+				Release: change.Release})
 		}
 	}
 	return d, nil

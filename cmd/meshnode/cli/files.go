@@ -10,6 +10,12 @@ import (
 // fileFlags are the flags that say what is taken of an app file.
 type fileFlags struct{ release.AppFile }
 
+// declareSwitchEnv is for the verbs that give apps the variables of a file.
+func (f *fileFlags) declareSwitchEnv(fs *flag.FlagSet) *fileFlags {
+	fs.BoolVar(&f.SwitchEnv, "switch-env", false, "with an app file: let -env replace the environment that the apps run with")
+	return f
+}
+
 // declareFile adds them to fs. env is how the flag for the variables is called; "" where the verb has one of its own.
 func declareFile(fs *flag.FlagSet, env string) *fileFlags {
 	f := &fileFlags{}

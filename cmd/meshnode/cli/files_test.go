@@ -66,6 +66,7 @@ func TestStartFile(t *testing.T) {
 		"api: is new\nmailer: is new\n")
 	want := apiApp(term)
 	want.Env["A"], want.Process.Environment, want.Standing = "2", "production", spec.Standing{}
+	want.Env["NODE_ENV"] = "production"
 	if d := cmp.Diff(api.StartRequest{App: want}, f.started[0]); d != "" {
 		t.Error(d)
 	}
@@ -330,6 +331,7 @@ func TestCareFlags(t *testing.T) {
 	in := func(name string) string { return filepath.Join(term.dir, name) }
 	want := spec.App{
 		Name: "server", Namespace: "shop", Command: []string{"node", "--enable-source-maps", "--inspect", in("server.js")}, Dir: term.dir, Workers: 2, Stopped: true, Mode: spec.ModeAuto, Order: spec.OrderStartFirst,
+		Env:      map[string]string{"NODE_ENV": "production"},
 		Timeouts: spec.Timeouts{Kill: 3, Listen: 60},
 		Process: spec.Process{User: "app", Group: "www", InstanceVar: "SLOT", IncrementVar: "N", FilterEnv: []string{"AWS_*", "KEY"}, StopSignal: "SIGINT",
 			StopMessage: true, LeaveTree: true, Fork: true},

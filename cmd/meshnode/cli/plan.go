@@ -18,6 +18,7 @@ func planVerb() verb {
 		examples: []string{"meshnode plan ecosystem.config.js -env production", "meshnode plan -json"},
 		declare: func(fs *flag.FlagSet) action {
 			t, file := declareTarget(fs), declareFile(fs, "env")
+			file.SwitchEnv = true // a plan changes nothing
 			return func(ctx context.Context, c *console, in input) error {
 				word, err := c.oneFile(in)
 				if err != nil {
@@ -28,7 +29,7 @@ func planVerb() verb {
 					if err != nil {
 						return err
 					}
-					plan, err := planInPlace(ctx, c, client, fileApps{apps: apps}, planning.Options{})
+					plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, file: file}, planning.Options{})
 					if err == nil {
 						err = t.printPlan(c, plan)
 					}

@@ -180,7 +180,7 @@ func TestServersThatAreTooOldAreRefused(t *testing.T) {
 
 	withMember := func(status string) *terminal {
 		return mockTerm(t, upgrade, lowLevel, always(api.OpTryUser, api.Check{}), always(api.OpUpgradeStatus, api.Upgrade{}),
-			always(api.OpStatus, api.Status{Members: []api.MemberStatus{{Status: status}}}))
+			always(api.OpIdentify, api.Identity{}), always(api.OpStatus, api.Status{Members: []api.MemberStatus{{Status: status}}}))
 	}
 	withMember("alive").check(t, "upgrade /new", exitRefused, "another server runs a version of meshnode that is "+remedy)
 	reqs.expect(t, "refused upgrades")
@@ -192,7 +192,7 @@ func TestUpgradeReportsItsEnd(t *testing.T) {
 	begun := api.Upgrade{Version: "v2", Running: true}
 	term := mockTerm(t, capture(reqs, api.OpUpgrade, begun), always(api.OpUpgradeStatus, begun, api.Upgrade{Version: "v2", Path: "/bin/m"},
 		api.Upgrade{Version: "v1", Error: "it crashed"}), always(api.OpTryUser, api.Check{}), always(api.OpStatus, api.Status{}),
-		always(api.OpProjects, api.Projects{Level: feature.Oldest}))
+		always(api.OpIdentify, api.Identity{}), always(api.OpProjects, api.Projects{Level: feature.Oldest}))
 	const takesOver = "v2 is able to run here, and takes over\n"
 	term.expect(t, "upgrade new", exitDone, "the node runs v2 from /bin/m\n", takesOver)
 	reqs.expect(t, "upgrade new", request{In: api.UpgradeRequest{Path: term.dir + "/new"}})

@@ -46,7 +46,8 @@ func TestSnapshotSave(t *testing.T) {
 		t.Errorf("%d %s%s", code, term.out, term.errs)
 	}
 	info, err := os.Stat(path)
-	if b, readErr := os.ReadFile(path); err != nil || readErr != nil || info.Mode().Perm() != 0o600 || !bytes.Contains(b, f.snapshot.State) {
+	b, readErr := os.ReadFile(path)
+	if err != nil || readErr != nil || info.Mode().Perm() != 0o600 || !bytes.Contains(b, f.snapshot.State) {
 		t.Errorf("%v %v %v", info.Mode(), err, readErr)
 	}
 	term.expect(t, "snapshot save b.snap", exitRefused, "", "meshnode: "+path+" already exists; name another, or replace it with -force\n")

@@ -11,6 +11,7 @@ import (
 	"meshnode/cmd/meshnode/identity"
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/planning"
+	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/release"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/api"
@@ -41,7 +42,8 @@ func startVerb() verb {
 		},
 		groups: startFlagGroups,
 		declare: func(fs *flag.FlagSet) action {
-			f := &startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs), file: declareFile(fs, "")}
+			f := &startFlags{app: appfile.NewFlags(fs), changeFlags: declareStarting(fs),
+				file: declareFile(fs, "").declareSwitchEnv(fs)}
 			fs.BoolVar(&f.replace, "replace", false, "replace the app with this name, worker by worker; omitted options keep their values")
 			return withPM2Flags(fs, f.start)
 		},
@@ -114,7 +116,7 @@ func (f *startFlags) startFile(ctx context.Context, c *console, in input) error 
 		if err != nil {
 			return err
 		}
-		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, guessed: f.file.GuessedNames(), flags: f.app},
+		plan, err := planInPlace(ctx, c, client, fileApps{apps: apps, file: f.file, flags: f.app},
 			planning.Options{Start: true})
 		if err != nil {
 			return err
@@ -167,7 +169,7 @@ func (f *startFlags) over(ctx context.Context, c *console, client *api.Client, a
 	}
 	script := appfile.Script{Dir: c.dir, Name: in.args[0], Args: in.after}
 	resolved, err := appfile.Resolve(old, appfile.Given{Flags: f.app, Environ: c.environ, Script: &script})
-	c.newCaller(nil).LogWarnings(resolved.Warnings)
+	c.newCaller(nil).LogResolved(resolved)
 	if err != nil {
 		return app, &usageError{err: err}
 	}
@@ -230,7 +232,9 @@ func (f *startFlags) startKnown(ctx context.Context, c *console, client *api.Cli
 		return err
 	}
 	if in.args[0] == allApps {
-		apps = slices.DeleteFunc(apps, func(name string) bool { return identity.FindSuccessor(have[name], have) != "" })
+		apps = slices.DeleteFunc(apps, func(name string) bool {
+			return identity.FindSuccessor(have[name], have) != "" || have[name].HasLeftItsFile()
+		})
 	}
 	r := f.newRunner(ctx, c, client, wording{})
 	r.ApplyEach(ctx, slices.DeleteFunc(slices.Clone(apps), func(name string) bool { return !have[name].Stopped }),
@@ -273,6 +277,7 @@ func (f *startFlags) startNew(ctx context.Context, c *console, client *api.Clien
 	var apps []spec.App
 	for _, script := range in.args {
 		app, err := f.made(c, script, in.after)
+		app = project.WithStartDefaults(app, spec.App{})
 		if f.replace && (err == nil || changesService(ctx, client, app)) {
 			app, err = f.over(ctx, c, client, app, input{args: []string{script}, after: in.after})
 		}

@@ -66,7 +66,8 @@ func TestStartFlags(t *testing.T) {
 	term.expect(t, line, exitDone, "api: the change is on its way; look with: meshnode describe api\n", "")
 	want := api.StartRequest{Replace: true, App: spec.App{
 		Name: "api", Command: []string{"node", filepath.Join(term.dir, "server.js"), "--verbose", "-n", "x"}, Dir: filepath.Join(term.dir, "sub"),
-		Env: map[string]string{"A": "1", "B": "x=y"}, Workers: 4, Mode: spec.ModePort, Listen: []string{":3000", "10.0.0.1:9000"}, WaitReady: true,
+		Env: map[string]string{"A": "1", "B": "x=y", "NODE_ENV": "production"}, Workers: 4, Mode: spec.ModePort,
+		Listen: []string{":3000", "10.0.0.1:9000"}, WaitReady: true,
 		Timeouts: spec.Timeouts{Listen: 60, Drain: 0.5, Kill: 5}, Order: spec.OrderStopFirst,
 	}}
 	if d := cmp.Diff(want, f.started[0]); d != "" {
@@ -80,6 +81,7 @@ func TestStartFlags(t *testing.T) {
 	term.run(t, "start server.js")
 	want = api.StartRequest{App: spec.App{
 		Name: "server", Command: []string{"node", filepath.Join(term.dir, "server.js")}, Dir: term.dir, Mode: spec.ModeAuto, Order: spec.OrderStartFirst,
+		Env: map[string]string{"NODE_ENV": "production"},
 	}}
 	if d := cmp.Diff(want, f.started[2]); d != "" {
 		t.Error(d)

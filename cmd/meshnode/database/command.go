@@ -183,3 +183,8 @@ func (c Command) Delete(ctx context.Context, d api.Database, former string) erro
 	}
 	return c.do(ctx, api.DatabaseDelete, api.DatabaseRequest{DatabaseID: d.DatabaseID, Copy: former})
 }
+
+// Use gives a database to the apps that have kept the URL of a file. They get it at their next start.
+func (c Command) Use(ctx context.Context, id spec.DatabaseID) error {
+	return c.do(ctx, api.DatabaseUse, api.DatabaseRequest{DatabaseID: id})
+}

@@ -1,6 +1,8 @@
 package planning
 
 import (
+	"slices"
+
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -32,6 +34,7 @@ type Options struct {
 
 	// Source is stored with the project, so that later deploys recognize its folder.
 	Source                         *spec.Source
+	Removed                        []string          // apps to stop, because they have left their file
 	Renamed                        map[string]string // new app name -> previous name
 	Splits, AllowProductionSecrets bool              // move the apps to a new project; let a staging copy use production's secrets
 }
@@ -67,23 +70,42 @@ func NewPlan(current Cluster, desired []spec.App, opts Options) Plan {
 		c.Renewed, c.RunsOn = c.Renewed || c.renew, p.describeServers(want)
 		p.Changes = append(p.Changes, p.withPredecessor(c)...)
 	}
+	for _, name := range opts.Removed {
+		old := current.Apps[name]
+		saved := old.Saved()
+		saved.IsRemoved = true
+		stop := planStop(old, old.Clone().WithSaved(saved))
+		if stopsLast(old) {
+			p.Changes = append(p.Changes, stop)
+		} else {
+			p.Changes = slices.Insert(p.Changes, 0, stop)
+		}
+	}
 	return p
 }
 
-// withPredecessor returns c and, for a renamed app, a change that stops the old app: a site once the new workers are ready, other apps
-// first, because they hold a port or must not run twice (Alone). Lasting drops a one-time replacement order.
+// withPredecessor returns c and, for a renamed app, a change that stops the old app.
 func (p Plan) withPredecessor(c Change) []Change {
 	old := p.current.Apps[p.Renamed[c.App]]
 	if old.Name == "" || old.Stopped {
 		return []Change{c}
 	}
-	stopped := old.Clone().WithSuccessor(c.App)
-	stopped.Stopped, stopped.Order = true, old.Order.Lasting()
-	stop := Compare(old, stopped)
-	if len(old.Web.Hosts) > 0 && len(old.Listen) == 0 && !old.Alone() {
+	stop := planStop(old, old.Clone().WithSuccessor(c.App))
+	if stopsLast(old) {
 		return []Change{c, stop}
 	}
 	return []Change{stop, c}
+}
+
+// planStop returns the change that stops old, and stores it as marked. Lasting drops a one-time replacement order.
+func planStop(old, marked spec.App) Change {
+	marked.Stopped, marked.Order = true, old.Order.Lasting()
+	return Compare(old, marked)
+}
+
+// stopsLast is true for a site, which serves until the new workers are ready. Other apps hold a port, or must not run twice (Alone).
+func stopsLast(old spec.App) bool {
+	return len(old.Web.Hosts) > 0 && len(old.Listen) == 0 && !old.Alone()
 }
 
 // InheritState fills in app's defaults, and copies the runtime state (Standing) and stopped flag from old, which is zero for a new app.

@@ -7,10 +7,11 @@ import (
 	"strings"
 
 	"meshnode/node/appfile"
+	"meshnode/node/secrets"
 	"meshnode/store/spec"
 )
 
-// Defaults for NODE_ENV and PORT in a new project.
+// Defaults for NODE_ENV and PORT.
 const (
 	defaultNodeEnv = "production"
 	DefaultPort    = "3000"
@@ -21,34 +22,53 @@ var (
 	portFallbackRE = regexp.MustCompile(`\bPORT\b[^\n;]{0,12}(\|\||\?|:-)|\bPORT\s*=\s*\d`)
 )
 
-// AddDefaultVariables sets NODE_ENV, and PORT where it may be needed, on the apps of a new project. Each deploy rebuilds the apps from the
-// app file, which lacks these defaults, so they are added again if the deployed version (p.Current) has them.
-func (p *Project) AddDefaultVariables(isNew bool) {
-	isProduction := func(app spec.App) bool { return app.Env["NODE_ENV"] == defaultNodeEnv }
+// AddDefaultVariables sets NODE_ENV, and PORT where it may be needed. Each deploy rebuilds the apps from the app file, which lacks these
+// defaults, so they are added again.
+func (p *Project) AddDefaultVariables() {
 	for i, app := range p.Apps {
 		old, known := p.Current[app.Name]
 		if !UsesFiles(app) || !UsesPackages(app) || known && p.File == "" ||
 			!appfile.StartsNode(app.Command) && ReadText(app.Dir, "package.json") == "" {
 			continue
 		}
-		app.Env = maps.Clone(app.Env)
-		set := func(name, value string) {
-			_, plain := app.Env[name]
-			if _, secret := app.Process.SecretEnv[name]; !plain && !secret {
-				if app.Env == nil {
-					app.Env = make(map[string]string)
-				}
-				app.Env[name] = value
-			}
-		}
-		if isProduction(old) || !known && (isNew || slices.ContainsFunc(slices.Collect(maps.Values(p.Current)), isProduction)) {
-			set("NODE_ENV", defaultNodeEnv)
-		}
+		app = withNodeEnv(app, old)
 		if (old.Env["PORT"] == DefaultPort || !known || len(old.Listen) > 0) && needsPort(app) {
-			set("PORT", DefaultPort)
+			app = withDefaultVariable(app, "PORT", DefaultPort)
 		}
 		p.Apps[i] = app
 	}
+}
+
+// WithStartDefaults returns an app that runs in place with the NODE_ENV that a deploy would give it. old is zero for a new app.
+func WithStartDefaults(app, old spec.App) spec.App {
+	if !appfile.StartsNode(app.Command) {
+		return app
+	}
+	return withNodeEnv(app, old)
+}
+
+// withNodeEnv leaves an app alone that runs without NODE_ENV, because the value may choose its database or its secure cookies.
+func withNodeEnv(app, old spec.App) spec.App {
+	if old.Name != "" && LacksNodeEnv(old) {
+		return app
+	}
+	return withDefaultVariable(app, "NODE_ENV", defaultNodeEnv)
+}
+
+// LacksNodeEnv reports whether an app runs without NODE_ENV.
+func LacksNodeEnv(app spec.App) bool {
+	return app.Env["NODE_ENV"]+app.Process.SecretEnv["NODE_ENV"] == ""
+}
+
+func withDefaultVariable(app spec.App, name, value string) spec.App {
+	_, isPlain := app.Env[name]
+	_, isSecret := app.Process.SecretEnv[name]
+	if isPlain || isSecret {
+		return app
+	}
+	app.Env = maps.Collect(maps.All(app.Env))
+	app.Env[name] = value
+	return app
 }
 
 // needsPort reports whether an app may fail to listen unless PORT is set. An app with its own default port keeps that port.
@@ -65,8 +85,7 @@ func needsPort(app spec.App) bool {
 }
 
 var (
-	publicVariableRE = regexp.MustCompile(`^(VITE|REACT_APP|VUE_APP|GATSBY)_|(^|_)PUBLIC_`)
-	plainBuildRE     = regexp.MustCompile(`^ *(?:(?:npm|pnpm|yarn|bun)(?: ci| i| install)?(?: -\S+)*|` +
+	plainBuildRE = regexp.MustCompile(`^ *(?:(?:npm|pnpm|yarn|bun)(?: ci| i| install)?(?: -\S+)*|` +
 		`(?:npm|pnpm|yarn|bun)(?: run)? (build[\w:-]*)) *$`)
 	usesDatabaseRE = regexp.MustCompile(`(?i)test|mocha|jest|check\b|\bci\b|migrat|seed|\bdb\b`)
 )
@@ -74,7 +93,7 @@ var (
 // IsPublic reports whether bundlers inline a NAME=value variable into client-side code.
 func IsPublic(entry string) bool {
 	name, _, _ := strings.Cut(entry, "=")
-	return publicVariableRE.MatchString(name)
+	return secrets.IsPublic(name)
 }
 
 // IsBuildOnly reports whether command only installs and builds. Others may run tests, which must not reach the production database.

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"path/filepath"
@@ -17,6 +18,8 @@ import (
 type AppFile struct {
 	Profile string // selects the variables of env_<Profile>
 	Only    string // some of its apps, like api,mailer
+	// SwitchEnv lets Profile replace the one that the apps run with.
+	SwitchEnv bool
 
 	names   bool                // only the names of the apps are wanted
 	dir     string              // where relative paths start; empty = the working directory
@@ -108,6 +111,28 @@ func (f *AppFile) Load(ctx context.Context, c Caller, word string) ([]spec.App, 
 		c.Logf("%s: -env %s, as before; to use only the env key: -env %s", strings.Join(with[env], ", "), env, appfile.NoEnv)
 	}
 	return apps, nil
+}
+
+// CheckProfile refuses to give running apps the variables of another environment, which may lead to another database. Apps without an
+// environment may get that of production, and NoEnv names exactly what it does.
+func (f *AppFile) CheckProfile(apps []spec.App, current map[string]spec.App) error {
+	if f.SwitchEnv || f.Profile == "" || f.Profile == appfile.NoEnv {
+		return nil
+	}
+	for _, app := range apps {
+		old := current[app.Name]
+		from, to := old.Process.Environment, app.Process.Environment
+		if old.Name == "" || from == to || from == "" && to == "production" || to == f.cluster.Stage {
+			continue
+		}
+		remedy := "to switch it, add -switch-env"
+		if f.deploys && f.cluster.Stage == "" && to != "production" {
+			remedy = "for a copy beside it: meshnode deploy -stage " + api.ShellQuote(to) + "; " + remedy
+		}
+		return api.Errorf(api.CodeConflict, remedy, "nothing was changed: %s runs with -env %s, and would get the variables of -env %s",
+			app.Name, cmp.Or(from, appfile.NoEnv), to)
+	}
+	return nil
 }
 
 // read evaluates an app file, and shows what it warns of.

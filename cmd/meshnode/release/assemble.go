@@ -2,7 +2,6 @@ package release
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"path"
 	"slices"
@@ -15,7 +14,7 @@ import (
 )
 
 // assembleApps configures the project's apps to run from the bundle (the release's packed files), and prints warnings about them.
-func (d *draft) assembleApps(ctx context.Context, packed spec.Bundle) (apps []spec.App) {
+func (d *draft) assembleApps(packed spec.Bundle) (apps []spec.App) {
 	p := &d.folder
 	stage, needsNoPin := d.Stage, p.ShareWithSteps()
 	for _, app := range p.Apps {
@@ -23,6 +22,7 @@ func (d *draft) assembleApps(ctx context.Context, packed spec.Bundle) (apps []sp
 		old := p.Current[app.Name]
 		packed.Project = cmp.Or(old.Bundle.Project, d.id.Project)
 		next := d.attachBundle(project.InRelease(app, p.Root), packed).WithStage(stage)
+		next = d.recordSource(next)
 		for i, shared := range next.Bundle.SharedPaths {
 			next.Bundle.SharedPaths[i] = path.Join(p.Subdir, shared)
 		}
@@ -40,11 +40,15 @@ func (d *draft) assembleApps(ctx context.Context, packed spec.Bundle) (apps []sp
 		d.WarnOfEnvChanges(old, next)
 		d.PreserveSecrets(old, next)
 		apps = append(apps, next)
-		if stage != "" {
-			warnOfSameValues(ctx, d.Caller, next, d.id.originalAppName(app.Name, stage))
-		}
 	}
 	return apps
+}
+
+// recordSource notes what the next deploy needs to know about this one.
+func (d *draft) recordSource(app spec.App) spec.App {
+	saved := app.Saved()
+	saved.File, saved.IsRemoved, saved.SharedEnv = d.nameFile(), false, d.listSharedEnv()
+	return app.WithSaved(saved)
 }
 
 // attachBundle returns app with the packed files and its shared paths, which are the files and folders that outlast releases.
@@ -81,16 +85,8 @@ func (c Caller) PinToSharedFiles(app *spec.App, optedOut bool) {
 	}
 }
 
-// WarnOfEnvChanges warns if an app gets another -env, or a secret becomes a plain variable.
+// WarnOfEnvChanges warns if a secret becomes a plain variable.
 func (c Caller) WarnOfEnvChanges(old, app spec.App) {
-	switch oldEnv, newEnv := old.Process.Environment, app.Process.Environment; {
-	case old.Name == "" || oldEnv == newEnv:
-	case newEnv == "":
-		c.Logf("warning: %s runs with -env %s, and this replaces it with -env %s", app.Name, oldEnv, appfile.NoEnv)
-	default:
-		c.Logf("warning: %s runs with -env %s, and this replaces it with -env %s; for a copy beside it: meshnode deploy -stage %[3]s",
-			app.Name, cmp.Or(oldEnv, appfile.NoEnv), newEnv)
-	}
 	for _, name := range slices.Sorted(maps.Keys(old.Process.SecretEnv)) {
 		if _, plain := app.Env[name]; plain && app.Process.SecretEnv[name] == "" {
 			c.Logf("warning: %s is no longer a secret in %s; to keep it encrypted, set it with -secret-env", name, app.Name)

@@ -98,13 +98,6 @@ func TestStageIsKeptApartFromItsOriginal(t *testing.T) {
 	if err != nil || app.Name != "web-qa" || len(app.Process.SecretEnv) > 0 || !strings.Contains(said.String(), "of web (KEY)") {
 		t.Errorf("got %+v, %v, and %q", app, err, said)
 	}
-	app.Env = map[string]string{"DB": "db://a", "CACHE": "db://c", "MODE": "x"}
-	connectTo(t, d, always(api.OpApps, api.Apps{"web": original}),
-		always(api.OpMatchSecrets, api.KeptAnswer{Names: []string{"KEY"}}))
-	if warnOfSameValues(t.Context(), d.Caller, app.WithStage("qa"), "web"); !strings.Contains(said.String(),
-		"the same DB, KEY as web;") {
-		t.Errorf("got %q, want a warning about DB and KEY", said)
-	}
 }
 
 func TestLargeUploadReportsEachQuarterOnce(t *testing.T) {

@@ -85,3 +85,11 @@ func UseServerCores(ctx context.Context, client *api.Client, flags *appfile.Flag
 		flags.Servers.Cores = minServerCores(client, status)
 	}
 }
+
+// LogResolved reports what came up while an app's settings were combined.
+func (c Caller) LogResolved(r appfile.Resolved) {
+	c.LogWarnings(r.Warnings)
+	for _, note := range r.Notes {
+		c.Logf("%s", note)
+	}
+}

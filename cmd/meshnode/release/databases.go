@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"context"
 	"flag"
-	"fmt"
-	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
@@ -69,25 +66,6 @@ func identifyFolder(ctx context.Context, c Caller, name, stage string) (FolderPr
 	return FolderProject{}, usagef("this folder is no project; change to your app's folder, or name the project with -project")
 }
 
-// FindOwnURL returns an app that takes the engine's variable from a file, and that file. It looks at the deployed files.
-func (p FolderProject) FindOwnURL(ctx context.Context, client *api.Client, e spec.Engine) (name, file string) {
-	var grep api.ExecRequest
-	for _, word := range append([]string{"grep", "-lsE", "^[^#_]*" + e.Variable() + " *= *[^[:space:]]"}, project.ListDotenvFiles()...) {
-		grep.Command = append(grep.Command, []byte(word))
-	}
-	for _, app := range p.Apps {
-		var found strings.Builder
-		if !app.SetsVariable(e.Variable()) && !app.IsFileServer() { // it fails for an app that has never run, which has no data to lose
-			_, _ = api.RunSession(ctx, client, api.OpExec, api.SessionRequest[api.ExecRequest]{Params: []string{app.Name}, Body: grep,
-				Stdio: api.Stdio{Out: &found, Err: io.Discard}})
-		}
-		if found.Len() > 0 {
-			return app.Name, cmp.Or(strings.Fields(found.String())...)
-		}
-	}
-	return "", ""
-}
-
 func (d *draft) listEngines() []spec.Engine {
 	record, _ := d.id.cluster.Find(d.id.Project)
 	return record.Databases
@@ -118,9 +96,20 @@ func (d *draft) useDatabase(e spec.Engine) {
 		}
 	}
 	file, isRemote := project.FindDotenvURL(d.Dir, e)
-	if isUsed && isRemote {
+	switch {
+	case !isUsed:
+	case d.isUnused(e):
+		d.Logf("the apps do not get the project's %s database yet; to switch them to it: %s -force", e,
+			api.FormatDatabaseCommand("create", spec.DatabaseID{Project: d.id.Project, Engine: e}))
+	case isRemote:
 		d.Logf("warning: the project's database hides the %s in %s; to use that one, give it with -secret-env", variable, file)
 	}
+}
+
+// isUnused reports whether the project's database waits beside the one in an env file.
+func (d *draft) isUnused(e spec.Engine) bool {
+	record, _ := d.id.cluster.Find(d.id.Project)
+	return slices.Contains(record.UnusedDatabases, e)
 }
 
 func (d *draft) suggestDatabase(e spec.Engine) {
@@ -145,30 +134,13 @@ func (d *draft) suggestDatabase(e spec.Engine) {
 	}
 }
 
-// refuseProductionURL is for a stage that is deployed from a shell with the output of "db url".
-func (d *draft) refuseProductionURL(ctx context.Context) error {
-	original, _ := d.id.cluster.Find(d.id.original.Project)
-	if len(original.Databases) == 0 || d.AllowProductionSecrets {
-		return nil
-	}
-	all, err := api.Ask(ctx, d.Client, api.OpDatabases, api.None{})
-	for _, app := range d.folder.Apps {
-		values := fmt.Sprint(app.Env, app.Process.SecretEnv)
-		for _, database := range all {
-			if database.Project == original.Name && strings.Contains(values, fmt.Sprint("@127.0.0.1:", database.Port)) {
-				return api.Errorf(api.CodeConflict, "unset that variable; if you mean it: -same-secrets",
-					"nothing was changed: %s would get the URL of %s", app.Name, database.App)
-			}
-		}
-	}
-	return err
-}
-
 // withDatabases returns a copy of a local app that has the variables which its workers will get.
 func (d *draft) withDatabases(app spec.App) spec.App {
 	app.Env = maps.Collect(maps.All(app.Env))
 	for _, e := range d.listEngines() {
-		app.Env[e.Variable()] = cmp.Or(app.Env[e.Variable()], string(e)+"://")
+		if !d.isUnused(e) {
+			app.Env[e.Variable()] = cmp.Or(app.Env[e.Variable()], string(e)+"://")
+		}
 	}
 	return app
 }

@@ -2,7 +2,6 @@ package release
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -114,7 +113,7 @@ func (d *draft) load(ctx context.Context) error {
 		}
 	}
 	d.decisions = slices.Insert(d.decisions, 0, Decision{"project", d.id.Project, d.id.Reason})
-	return cmp.Or(d.checkRoot(), d.refuseProductionURL(ctx))
+	return d.checkRoot()
 }
 
 func (d *draft) checkRoot() error {
@@ -124,19 +123,14 @@ func (d *draft) checkRoot() error {
 	return nil
 }
 
-// addDefaultVariables gives a new project production defaults. An older one that has no record yet gets a warning if NODE_ENV is unset.
+// addDefaultVariables gives the apps production's defaults, and names an app that keeps running without NODE_ENV.
 func (d *draft) addDefaultVariables() {
-	hasNewMainApp := !d.isFile && d.Stage == "" && d.folder.Current[project.MainApp(d.folder.Apps)].Name == ""
-	d.folder.AddDefaultVariables(d.isNewProject() || hasNewMainApp)
+	d.folder.AddDefaultVariables()
 	if !d.isFile {
 		d.shareNodeEnv()
 	}
-	record, _ := d.id.cluster.Find(d.id.Project)
-	if d.isNewProject() || record.Recorded {
-		return
-	}
 	for _, app := range d.folder.Apps {
-		if appfile.StartsNode(app.Command) && app.Env["NODE_ENV"]+app.Process.SecretEnv["NODE_ENV"] == "" {
+		if appfile.StartsNode(app.Command) && app.Web.IsHTTP() && project.LacksNodeEnv(app) {
 			d.Logf("%s has no NODE_ENV, so Express and others show stack traces to visitors; to set it: -env NODE_ENV=production", app.Name)
 			return
 		}

@@ -28,7 +28,8 @@ func (d *draft) loadFromAppFile(ctx context.Context) (err error) {
 	p := &d.folder
 	p.File = d.name
 	d.flags.AllowOverrides()
-	d.file = AppFile{Only: d.Only, deploys: true, cluster: appfile.Cluster{Stage: d.Stage, Unbuilt: d.flags.Servers.Unbuilt}}
+	d.file = AppFile{Only: d.Only, SwitchEnv: d.SwitchEnv, deploys: true,
+		cluster: appfile.Cluster{Stage: d.Stage, Unbuilt: d.flags.Servers.Unbuilt}}
 	if err := d.preparePM2File(); err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func (d *draft) loadFromAppFile(ctx context.Context) (err error) {
 	}
 	err = d.addPredecessors(ctx)
 	d.keepScriptSettings()
-	err = errors.Join(err, d.refuseLostHosts(ctx), d.resolveSettings(ctx))
+	err = errors.Join(err, d.refuseLostHosts(ctx), d.file.CheckProfile(p.Apps, p.Current), d.resolveSettings(ctx))
 	if err == nil {
 		err = d.completePM2File(ctx)
 	}

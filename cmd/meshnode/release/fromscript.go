@@ -64,7 +64,7 @@ func (d *draft) makeApp(recipe kinds.Recipe, old spec.App) (spec.App, error) {
 	}
 	script := appfile.Script{Dir: d.Dir, Name: recipe.Script, Args: recipe.Args}
 	resolved, err := appfile.Resolve(old, appfile.Given{Flags: d.flags, Environ: d.Environ, Script: &script})
-	d.LogWarnings(resolved.Warnings)
+	d.LogResolved(resolved)
 	app := resolved.App
 	if !old.IsStaged() { // saved flags apply only to app files, but a stage's app may be selected by -name without -stage
 		app = app.WithSaved(spec.Saved{})

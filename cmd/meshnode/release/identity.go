@@ -111,10 +111,6 @@ func (d *draft) useClusterNames(apps []spec.App) {
 	d.file.keys = keys
 }
 
-func (id folderProject) originalAppName(app, stage string) string {
-	return id.original.NameOf(strings.TrimSuffix(spec.ShortName(id.Project, app), "-"+stage))
-}
-
 func (id folderProject) reportNames(c Caller, apps []spec.App, deployed api.Apps) {
 	for _, note := range id.Notes {
 		c.Logf("%s", note)

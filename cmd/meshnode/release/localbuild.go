@@ -25,6 +25,10 @@ func (b *builder) runLocalBuild(ctx context.Context) error {
 	b.Logf("%s", command)
 	dir := b.findBuildFolder()
 	line, env := b.prepareLocalCommand(ctx, dir, command)
+	env, err := b.hideProduction(ctx, dir, env)
+	if err != nil {
+		return err
+	}
 	build, begun := b.describeBuild(b.facts), time.Now()
 	if command != "true" { // it builds nothing, so it says nothing about the output
 		build.Record.Begin()

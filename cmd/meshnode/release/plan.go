@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"meshnode/cmd/meshnode/identity"
-	"meshnode/cmd/meshnode/kinds"
 	"meshnode/cmd/meshnode/planning"
 	"meshnode/node/api"
 	"meshnode/store/spec"
@@ -19,13 +17,11 @@ func (d *draft) planRelease(ctx context.Context, apps []spec.App) (planning.Plan
 	if len(o.Renamed) > 0 && o.Canary+o.Share > 0 {
 		return planning.Plan{}, usagef("a renamed app cannot be a canary; deploy the new name without -canary first")
 	}
-	if (d.folder.File != "" || d.folder.Kind == kinds.Procfile) && d.Only == "" {
-		for _, name := range identity.ListOrphanedApps(d.id.Decision, d.id.cluster) {
-			d.Logf("warning: %s is no longer in the file, and keeps its previous files; to remove it: meshnode delete %s", name,
-				api.ShellQuote(name))
-		}
+	current, err := d.findRemovedApps(ctx)
+	if err != nil {
+		return planning.Plan{}, err
 	}
-	current := api.Apps{}
+	o.Removed = slices.Sorted(maps.Keys(current))
 	for _, old := range d.folder.Current {
 		current[old.Name] = old
 	}

@@ -19,7 +19,9 @@ type Request struct {
 	Options *appfile.Flags // the app's options; Prepare leaves them unchanged
 	Only    string         // some apps of the app file, like api,mailer
 	Stage   string
-	Project string // overrides the folder's identity
+	// SharedEnv changes which variables the stage may have in common with production; see UpdateSharedEnv.
+	SharedEnv []string
+	Project   string // overrides the folder's identity
 
 	Build       *string // the build command; nil if none was given
 	BuildOn     string  // empty to keep the choice of the last deploy
@@ -32,7 +34,7 @@ type Request struct {
 
 	Schedules *bool // whether the jobs of a stage run on their schedules; nil to keep the choice of the last deploy
 
-	DryRun, LeaveFiles, SplitData, AllowProductionSecrets bool
+	DryRun, LeaveFiles, SplitData, SwitchEnv, AllowProductionSecrets bool
 }
 
 // Decision is one thing that Prepare has chosen, and why.
@@ -67,7 +69,7 @@ func Prepare(ctx context.Context, c Caller, request Request) (*Release, error) {
 	if err != nil {
 		return nil, err
 	}
-	apps := b.assembleApps(ctx, packed)
+	apps := b.assembleApps(packed)
 	if err := b.folder.CheckSharedFiles(apps); err != nil {
 		return nil, UsageError{err}
 	}

@@ -11,7 +11,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// chooseScaling lets the evidence decide how the apps of a new project run. Other apps keep what was chosen for them.
+// chooseScaling lets the evidence decide how new apps run. Other apps keep what was chosen for them.
 func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) {
 	given := slices.Clone(apps)
 	for i, app := range given {
@@ -32,7 +32,7 @@ func (d *draft) chooseScaling(ctx context.Context, apps []spec.App) {
 }
 
 func (d *draft) scaleApp(app, old spec.App) spec.App {
-	isNew := old.StartsAlone() || old.Name == "" && !d.hasLastingApp()
+	isNew := old.StartsAlone() || old.Name == ""
 	namesNumber := d.isNamed(app, spec.WorkersOverride) || d.isNamed(app, spec.TotalOverride) || app.Placement.Total > 0
 	switch {
 	case isNew && !namesNumber && app.Placement.IsZero() && !d.inheritsNumber:

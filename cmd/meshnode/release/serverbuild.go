@@ -77,7 +77,7 @@ func (b *builder) newBuildRequest(apps []spec.App) api.BuildRequest {
 	}
 	request := api.BuildRequest{App: main, Installs: b.plan.Installs, Builds: b.plan.Builds, Ignore: b.plan.Ignore, Memory: b.BuildMemory,
 		NodeJS: b.node, Tools: b.tools, Outputs: b.outputs,
-		CheckStage: b.Stage != "" && !b.AllowProductionSecrets && b.folder.OnServer && b.folder.BuildMayUseDatabase(b.command)}
+		CheckStage: b.Stage != "" && !b.AllowProductionSecrets && b.folder.OnServer}
 	if owner.Name != main.Name {
 		request.Owner = &owner
 	}

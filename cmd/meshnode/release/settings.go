@@ -54,6 +54,7 @@ func (c Caller) ResolveSettings(apps []spec.App, current map[string]spec.App, gi
 			c.Logf("%s: the app file's %s is overridden by an earlier flag; to use the file's value, see: meshnode help change",
 				app.Name, strings.Join(resolved.Overridden, ", "))
 		}
+		c.LogResolved(resolved)
 		apps[i] = resolved.App
 	}
 	return nil

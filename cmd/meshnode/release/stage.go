@@ -1,13 +1,18 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"maps"
+	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/project"
 	"meshnode/node/api"
 	"meshnode/node/appfile"
+	"meshnode/node/secrets"
 	"meshnode/store/spec"
 )
 
@@ -54,19 +59,74 @@ func newStagedCopy(c Caller, original spec.App, stage string) (spec.App, error) 
 	return app, err
 }
 
-// warnOfSameValues warns of secrets and URLs that a stage shares with its original, because its migrations could hit the same database.
-func warnOfSameValues(ctx context.Context, c Caller, app spec.App, original string) {
-	originals, _ := c.Client.Apps(ctx, []string{original}) // on error, skip the comparison; OpMatchSecrets names the equal secrets
-	equalSecrets, _ := api.Ask(ctx, c.Client, api.OpMatchSecrets, api.KeptRequest{Values: app.Process.SecretEnv}, original)
-	same := equalSecrets.Names
-	for variable, value := range app.Env {
-		if strings.Contains(value, "://") && originals[original].Env[variable] == value {
-			same = append(same, variable)
+// listSharedEnv returns the variables that the stage may have in common with production: those of earlier commands, changed by -shared-env.
+func (d *draft) listSharedEnv() []string {
+	var names []string
+	for _, old := range d.folder.Current {
+		names = append(names, old.Saved().SharedEnv...)
+	}
+	return UpdateSharedEnv(names, d.SharedEnv)
+}
+
+// UpdateSharedEnv applies the arguments of -shared-env to a list: NAME adds, and NAME- removes.
+func UpdateSharedEnv(names, args []string) []string {
+	names = slices.Clone(names)
+	for _, arg := range args {
+		name, isRemoval := strings.CutSuffix(arg, "-")
+		names = slices.DeleteFunc(names, func(other string) bool { return other == name })
+		if !isRemoval {
+			names = append(names, name)
 		}
 	}
-	slices.Sort(same)
-	if len(same) > 0 {
-		c.Logf("warning: %s has the same %s as %s; set a separate value with -secret-env or, if it is not secret, in env_%s or with -env",
-			app.Name, strings.Join(same, ", "), original, app.Stage())
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (d *draft) isEnvFile(name string) bool {
+	return slices.ContainsFunc(d.folder.Apps, func(app spec.App) bool { return secrets.IsEnvFile(name, app.Command) })
+}
+
+// editEnvFile keeps a file's credentials out of a stage that has its own: as a variable, from a database, or in .env.STAGE beside it.
+func (d *draft) editEnvFile(name string, content []byte) []byte {
+	stageFile := project.ReadText(filepath.Join(d.folder.Root, path.Dir(name)), ".env."+d.Stage)
+	lines := secrets.FindEnvLines([]byte(stageFile))
+	for _, c := range secrets.ListCredentials(secrets.ParseEnvFile(content), nil) {
+		hasOwn := func(app spec.App) bool {
+			return cmp.Or(d.withDatabases(app).Env[c.Name], app.Process.SecretEnv[c.Name]) != ""
+		}
+		if slices.ContainsFunc(d.folder.Apps, hasOwn) {
+			lines[c.Name] = ""
+		}
 	}
+	return secrets.ReplaceEnvLines(content, lines)
+}
+
+// hideProduction empties production's credentials for a stage's build on this machine. An empty variable also hides the one in a file.
+func (d *draft) hideProduction(ctx context.Context, dir string, environ []string) ([]string, error) {
+	if d.Stage == "" || d.AllowProductionSecrets {
+		return environ, nil
+	}
+	variables := make(map[string]string)
+	for _, name := range slices.Backward(project.ListDotenvFiles()) {
+		maps.Copy(variables, secrets.ParseEnvFile([]byte(project.ReadText(dir, name))))
+	}
+	own := secrets.ParseEnvFile([]byte(project.ReadText(dir, ".env."+d.Stage)))
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		environ = slices.Insert(environ, 0, name+"="+own[name])
+	}
+	maps.Copy(variables, secrets.ParseEnviron(environ))
+	query := api.ProductionQuery{Original: strings.TrimSuffix(d.id.Project, "-"+d.Stage), Credentials: secrets.ListCredentials(variables, nil)}
+	common, err := api.Ask(ctx, d.Client, api.OpMatchProduction, query)
+	if err != nil {
+		return nil, err
+	}
+	names := slices.DeleteFunc(common.Names, func(name string) bool { return slices.Contains(d.listSharedEnv(), name) })
+	for _, name := range names {
+		environ = append(environ, name+"=")
+	}
+	if len(names) > 0 {
+		d.Logf("the stage's build does not get production's %s; to share that: -shared-env %s", strings.Join(names, ", "),
+			strings.Join(names, ","))
+	}
+	return environ, nil
 }

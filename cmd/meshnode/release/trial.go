@@ -72,19 +72,11 @@ func (d *draft) warnOfPrivateFiles(ctx context.Context, app spec.App) {
 
 func (d *draft) newFilesTrial(app spec.App) api.FilesTrial {
 	root := path.Join(".", strings.TrimPrefix(app.Command[len(app.Command)-1], spec.InRelease))
-	request := api.FilesTrial{Bundle: app.Bundle.Name, Root: root, IsBuilt: project.HasBuildScript(d.Dir), Mount: findMount(app.Web)}
+	request := api.FilesTrial{Bundle: app.Bundle.Name, Root: root, IsBuilt: project.HasBuildScript(d.Dir), Mount: app.Web.Mount()}
 	if slices.Contains(app.Command, "-spa") {
 		request.Fallback = app.Env[kinds.FallbackVariable]
 	}
 	return request
-}
-
-// findMount returns the URL path that an app is limited to, or "".
-func findMount(web spec.Web) string {
-	if len(web.Paths) == 0 {
-		return ""
-	}
-	return strings.TrimRight(strings.TrimPrefix(slices.Min(web.Paths), "="), "/*")
 }
 
 // judgeFiles refuses new faults. One that is live already gets a warning, because a refusal would not repair it.
@@ -159,7 +151,7 @@ func (d *draft) setBasePath(app *spec.App, base string) {
 	web.Locations[base] = spec.Location{Rules: spec.Rules{StripPath: true}}
 	for _, wanted := range listBaseRedirects(base) {
 		isTaken := slices.ContainsFunc(web.Redirects, func(r spec.Redirect) bool { return r.From == wanted.From })
-		if !isTaken && strings.HasPrefix(wanted.From, findMount(*web)) {
+		if !isTaken && strings.HasPrefix(wanted.From, web.Mount()) {
 			web.Redirects = append(web.Redirects, wanted)
 		}
 	}
@@ -190,7 +182,7 @@ func (d *draft) tryServer(ctx context.Context, apps []spec.App) error {
 	if len(workers) > 0 {
 		worker = slices.MaxFunc(workers, func(a, b api.WorkerStatus) int { return cmp.Compare(a.Release, b.Release) })
 		result, err = api.Ask(ctx, d.Client, api.OpTryWorker, api.WorkerTrial{Node: worker.Node, Worker: worker.Worker,
-			Release: worker.Release, Base: d.recipe.Base, Mount: findMount(app.Web)}, app.Name)
+			Release: worker.Release, Base: d.recipe.Base, Mount: app.Web.Mount()}, app.Name)
 	}
 	if err != nil {
 		d.Logf("warning: the front page of %s was not tried: %v", app.Name, err)

@@ -66,6 +66,9 @@ func (b *builder) sendFiles(ctx context.Context, up *project.Uploader) (_ bundle
 		return bundle.Result{}, err
 	}
 	src.Dir, src.From, src.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Subdir)), project.ChunkCache(b.cacheFolder(), p.Root)
+	if b.Stage != "" {
+		src.IsEdited, src.Edit = b.isEnvFile, b.editEnvFile
+	}
 	src.Progress = (&packProgress{logf: b.Logf, name: filepath.Base(p.Root)}).reportProgress
 	return bundle.Pack(ctx, src)
 }

@@ -152,7 +152,7 @@ func missingRecords(current, snap *spec.Cluster) api.RestoredRecords {
 	maps.DeleteFunc(out.Secrets, func(name string, _ spec.Secret) bool {
 		isDatabase := strings.HasPrefix(name, spec.DatabasePrefix) || name == spec.ReplicasSecret
 		durable := strings.HasPrefix(name, spec.ImportedPrefix) || strings.HasPrefix(name, "acme/certificates/") || name == "acme/eab" ||
-			name == spec.NotifySecret || isDatabase && current.ID != snap.ID ||
+			name == spec.NotifySecret || strings.HasPrefix(name, spec.DeletedPrefix) || isDatabase && current.ID != snap.ID ||
 			strings.HasPrefix(name, "acme/acme/") && strings.Contains(name, "/users/")
 		return !durable || current.Secrets[name].Text != ""
 	})

@@ -186,6 +186,9 @@ func (r *Runner) awaitChange(ctx context.Context, name string, changed api.Chang
 	case err != nil:
 		return o, err
 	}
+	for _, note := range changed.Notes {
+		r.notef("%s", note)
+	}
 	o.Index, o.Release = changed.Index, changed.Release
 	if r.Detach {
 		o.Outcome = Pending

@@ -71,9 +71,8 @@ func TestDatabasesPage(t *testing.T) {
 		"keeps its own DATABASE_URL", "^mine$")
 	w.Show("meshnode change shop -secret-env DATABASE_URL- && meshnode key rotate && meshnode exec shop printenv DATABASE_URL", "^postgres")
 	const withProduction = "meshnode deploy -stage staging -secret-env DATABASE_URL=$(meshnode db url)"
-	w.ExpectRefusal(withProduction, "would get the URL of shop-postgres")
-	w.Must("echo REDIS_URL=redis://cache.example.com >.env && " + withProduction + " -same-secrets")
-	w.ExpectRefusal("meshnode db create redis -project shop-staging", "takes its REDIS_URL from .env")
+	w.ExpectRefusal(withProduction, "would get production's DATABASE_URL")
+	w.Must(withProduction + " -same-secrets")
 	w.ExpectRefusal("meshnode delete shop-postgres", "is a database")
 	w.ExpectRefusal("meshnode change shop-postgres -on-node web-1", "is a database")
 	w.ExpectRefusal("meshnode server remove -yes web-2", "move it first")

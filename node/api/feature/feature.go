@@ -17,5 +17,8 @@ const OldestVersion = "837473bd"
 // as a number, and delete it when Oldest has reached that number.
 type Feature Level
 
+// UnusedDatabases means that workers do not get the URL of a database that waits beside the one in their env file.
+const UnusedDatabases Feature = 17
+
 // Supports reports whether a server of this level has the feature.
 func (l Level) Supports(f Feature) bool { return l >= Level(f) }

@@ -21,9 +21,6 @@ var (
 		"see: meshnode logs {app}"}
 	WorkerHung = Kind{"worker_hung", warning, "{app}/{worker} on {nodes} hangs for {time}: {why}",
 		"connections go to other workers, if any; if it does not recover, see: meshnode logs {app}"}
-	StreamsUneven = Kind{"streams_uneven", warning,
-		"{app}: open streams overload its workers on {nodes}, while other workers have room",
-		"let some clients move: set balance.move_streams: true in its app file, or add -move-streams to deploy or start -replace"}
 	SecretUnreadable = Kind{"secret_unreadable", critical, "{app}: no worker can be started on {nodes}: {why}",
 		"give the value again: meshnode start or apply; the servers must have one cluster key"}
 	LogsLost = Kind{"logs_lost", warning,

@@ -15,7 +15,7 @@ type Request struct {
 	Apps       []DesiredApp
 	// RunsSteps enables steps (run-once apps, like migrations). It is false for rollbacks and settings changes.
 	RunsSteps bool
-	// AllowProductionSecrets lets the steps of a stage (a copy of a project) use the same secrets as production.
+	// AllowProductionSecrets lets a stage (a copy of a project) have credentials of production.
 	AllowProductionSecrets bool
 }
 

@@ -43,7 +43,7 @@ func Adopt(in api.DeployRequest, o Owner, c *spec.Cluster, secrets SecretStore) 
 				app.Bundle.Project = o.sharedFolderName(predecessor)
 			}
 		}
-		if in.Source != nil { // older CLI versions do not verify that this is the app's project
+		if in.Source != nil { // only a deploy of files has verified that this is the app's project
 			app = secrets.Inherit(app, old, predecessor, siblings)
 		}
 		apps = append(apps, app)

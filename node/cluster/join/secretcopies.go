@@ -1,9 +1,7 @@
 package join
 
 import (
-	"maps"
 	"slices"
-	"strings"
 
 	"meshnode/mesh/mux"
 	"meshnode/node/api"
@@ -41,24 +39,6 @@ func (k *Keyring) secretValues(name string, apps ...spec.App) (values []string) 
 	return values
 }
 
-// minUniqueSecretLen is the minimum length at which equal values under different names count as the same secret.
-const minUniqueSecretLen = 12
-
-// CommonSecrets returns the sorted names of app's secrets whose value is also a secret of other.
-func (k *Keyring) CommonSecrets(app, other spec.App) (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(app.Process.SecretEnv)) {
-		for _, value := range k.secretValues(name, app) {
-			isCommon := func(key string) bool {
-				return (key == name || len(value) >= minUniqueSecretLen) && slices.Contains(k.secretValues(key, other), value)
-			}
-			if value != "" && slices.ContainsFunc(slices.Collect(maps.Keys(other.Process.SecretEnv)), isCommon) {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
-}
-
 // Reseal re-encrypts a snapshot's secrets with the current key. A secret that no key can decrypt is returned empty.
 func (k *Keyring) Reseal(r api.ResealRequest) ([]api.SealedText, error) {
 	var oldKey mux.Key
@@ -84,19 +64,4 @@ func (k *Keyring) Reseal(r api.ResealRequest) ([]api.SealedText, error) {
 		}
 	}
 	return out, nil
-}
-
-// CheckStageSecrets rejects an app of a stage (a copy of a project) that has a secret in common with any production app.
-func (k *Keyring) CheckStageSecrets(app spec.App, state *spec.Cluster) error {
-	for other := range state.Apps.Pointers() {
-		if other.IsStaged() {
-			continue
-		}
-		if names := k.CommonSecrets(app, *other); len(names) > 0 {
-			return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env, or allow it with -same-secrets",
-				"%s would run with the same %s as %s in production, so nothing was changed", app.Name, strings.Join(names, ", "),
-				other.Name)
-		}
-	}
-	return nil
 }

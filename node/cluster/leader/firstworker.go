@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -16,18 +17,23 @@ import (
 // minObservedSeconds is how long a worker runs before it is judged. It matters only if the deployment has not waited longer.
 const minObservedSeconds = 1
 
+// triedReleases has the release of each observed app whose front page was requested.
+type triedReleases map[string]uint64
+
 // watchFirstWorkers gives each new app one worker, and decides from what that worker does how many more it gets.
 func (l *Leader) watchFirstWorkers(ctx context.Context, s *store.Store) {
 	var observed spec.Selection
+	tried := make(triedReleases)
 	for changes := s.Watch(ctx); ctx.Err() == nil; {
 		var poll <-chan time.Time
+		maps.DeleteFunc(tried, func(name string, _ uint64) bool { return !s.State().Apps.Get(name).IsObserved() })
 		for _, name := range observed.Filter(s.State(), needsObservation) {
 			poll = time.After(placementInterval)
 			c := s.State()
 			if l.cluster.Members() == nil || l.cluster.Draining.Load() || !needsObservation(c, c.Apps.Get(name)) {
 				continue
 			}
-			command := l.planObservation(ctx, c, c.Apps.Get(name))
+			command := l.planObservation(ctx, c, c.Apps.Get(name), tried)
 			if command == nil {
 				continue
 			}
@@ -48,7 +54,7 @@ func needsObservation(_ *spec.Cluster, app spec.App) bool {
 }
 
 // planObservation returns nil while there is nothing to do.
-func (l *Leader) planObservation(ctx context.Context, c *spec.Cluster, app spec.App) *fsm.Command {
+func (l *Leader) planObservation(ctx context.Context, c *spec.Cluster, app spec.App, tried triedReleases) *fsm.Command {
 	server, withData := l.findLiveServer(c, app), api.Scope{Limited: true, Apps: []string{app.Name}, Brief: true, Data: true}
 	if server == "" && app.StartsAlone() {
 		var reports []*api.LocalStatus
@@ -66,8 +72,13 @@ func (l *Leader) planObservation(ctx context.Context, c *spec.Cluster, app spec.
 	}
 	next := app.WithObserving(false) // without a worker to look at, the packages have decided
 	if server != "" {
-		if !hasSettled(app, l.opts.GatherStatus(ctx, api.Brief(app.Name))[server]) {
+		report := l.opts.GatherStatus(ctx, api.Brief(app.Name))[server]
+		if !hasSettled(app, report) {
 			return nil
+		}
+		if app.IsObserved() && tried[app.Name] != app.Release {
+			tried[app.Name] = app.Release
+			l.requestFrontPage(ctx, app, report)
 		}
 		reports := l.opts.GatherStatus(ctx, withData)
 		if !hasSettled(app, reports[server]) || reports[server].Observed[app.Name].IsEarly {
@@ -82,6 +93,24 @@ func (l *Leader) planObservation(ctx context.Context, c *spec.Cluster, app spec.
 		next = evidence.Conclude(app, reports[server].Observed[app.Name], data, c.AppsOf(app.ProjectName()))
 	}
 	return &fsm.Command{Put: &fsm.Put{App: next, PrevModified: app.Modified, Time: time.Now().Unix()}}
+}
+
+// requestFrontPage lets a site create the files that it opens only for a request, before those are counted.
+func (l *Leader) requestFrontPage(ctx context.Context, app spec.App, report api.LocalStatus) {
+	if !app.Web.IsHTTP() || app.UsesGRPC() || app.IsFileServer() || app.SkipsTrial() {
+		return
+	}
+	for _, w := range report.Workers {
+		if w.App != app.Name || w.Status != api.WorkerReady {
+			continue
+		}
+		request := api.WorkerTrial{Node: w.Node, Worker: w.Worker, Release: w.Release, Mount: app.Web.Mount()}
+		_, err := l.opts.TryWorker(ctx, app.Name, request)
+		if err != nil {
+			l.log.Debug("a new app is judged without a request", "app", app.Name, "err", err)
+		}
+		return
+	}
 }
 
 // findLiveServer returns the server of the app's worker, or "" if it has none that can run it.

@@ -17,8 +17,10 @@ type Options struct {
 	Cluster *cluster.View
 	// GatherStatus returns the status of every responding server, by name. It is called only after gossip has started.
 	GatherStatus func(ctx context.Context, scope api.Scope) map[string]api.LocalStatus
-	Logger       hclog.Logger
-	Metrics      *metrics.Metrics
+	// TryWorker asks a worker of an app for its front page.
+	TryWorker func(ctx context.Context, app string, request api.WorkerTrial) (api.TrialResult, error)
+	Logger    hclog.Logger
+	Metrics   *metrics.Metrics
 }
 
 // Leader runs the Raft leader's tasks. They rely only on the configuration and the servers' reports, so the next leader can resume them.

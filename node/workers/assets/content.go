@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"maps"
 	"slices"
 
 	"meshnode/node/bundle"
@@ -146,4 +147,35 @@ func (b *bundleReader) readSmallFile(ctx context.Context, name string) ([]byte, 
 		return io.ReadAll(io.NewSectionReader(&contentReader{refs: b.refs, read: b.chunks.Read}, extent.offset, extent.size))
 	}
 	return nil, nil
+}
+
+// newFileReader returns a function that reads up to limit bytes of a file, and fetches the chunks that this server lacks.
+func (b *bundleReader) newFileReader(ctx context.Context) func(name string, limit int64) ([]byte, error) {
+	extents, content := maps.Collect(b.regularFiles()), &contentReader{refs: b.refs, read: b.chunks.Read}
+	return func(name string, limit int64) ([]byte, error) {
+		start := span{extents[name].offset, min(extents[name].size, limit)}
+		if err := cmp.Or(ctx.Err(), fetchMissing(ctx, b.chunks, b.refs.findOverlapping(start))); err != nil {
+			return nil, err
+		}
+		return io.ReadAll(io.NewSectionReader(content, start.offset, start.size))
+	}
+}
+
+// ReadFiles returns up to limit bytes of each wanted file of a bundle, by path.
+func ReadFiles(ctx context.Context, chunks Chunks, name string, limit int64, isWanted func(path string) bool) (map[string][]byte, error) {
+	b, err := newBundleReader(ctx, chunks, name)
+	if err != nil {
+		return nil, err
+	}
+	files, read := make(map[string][]byte), b.newFileReader(ctx)
+	for path := range b.regularFiles() {
+		if !isWanted(path) {
+			continue
+		}
+		files[path], err = read(path, limit)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return files, nil
 }

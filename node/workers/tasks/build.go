@@ -44,7 +44,7 @@ type build struct {
 	notes   []string // warnings for the operator
 }
 
-func (r *Runner) newBuild(in api.BuildRequest) (*build, error) {
+func (r *Runner) newBuild(ctx context.Context, in api.BuildRequest) (*build, error) {
 	sources, err := bundle.ParseName(in.App.Bundle.Name)
 	if err = errors.Join(err, spec.ValidateName(in.App.Bundle.Project)); err != nil {
 		return nil, api.Errorf(api.CodeInvalid, "", "the build names no project with its sources: %v", err)
@@ -56,10 +56,10 @@ func (r *Runner) newBuild(in api.BuildRequest) (*build, error) {
 	}
 	b := &build{Runner: r, request: in, sources: sources, ws: newWorkspace(r.opts.Folder, in.App.Bundle.Project)}
 	b.node = in.NodeJS
-	err = b.prepareEnvironment()
+	err = b.prepareEnvironment(ctx)
 	if err != nil && !b.runsCommands() { // the app's user may exist only on the servers that run it
 		b.request.App.Process.User, b.request.App.Process.Group = "", ""
-		err = b.prepareEnvironment()
+		err = b.prepareEnvironment(ctx)
 	}
 	return b, err
 }
@@ -107,11 +107,11 @@ func (b *build) acquireScratchFolder(context.Context) (done func(), err error) {
 	return b.tryAcquire(b.commandSem, "commands")
 }
 
-func (b *build) listVariables(app *spec.App) ([]string, error) {
+func (b *build) listVariables(ctx context.Context, app *spec.App) ([]string, error) {
 	if app == nil {
 		return nil, nil
 	}
-	variables, err := b.opts.OpenSecrets(*app, b.request.CheckStage)
+	variables, err := b.opts.OpenSecrets(ctx, *app, b.request.CheckStage)
 	for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 		variables = slices.Insert(variables, 0, name+"="+app.Env[name])
 	}
@@ -119,10 +119,10 @@ func (b *build) listVariables(app *spec.App) ([]string, error) {
 }
 
 // prepareEnvironment gives the build the app's user and variables, and a home of its own for caches.
-func (b *build) prepareEnvironment() error {
+func (b *build) prepareEnvironment(ctx context.Context) error {
 	app := b.request.App
-	variables, err := b.listVariables(&app)
-	ofOwner, ownerErr := b.listVariables(b.request.Owner)
+	variables, err := b.listVariables(ctx, &app)
+	ofOwner, ownerErr := b.listVariables(ctx, b.request.Owner)
 	if err := cmp.Or(err, ownerErr); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func newRunner(t *testing.T) *Runner {
 	}
 	secrets := func(spec.App) ([]string, error) { return []string{"SECRET=open"}, nil }
 	return New(Options{Folder: dir, Cluster: view, Logger: log, Metrics: counts,
-		OpenSecrets: func(app spec.App, _ bool) ([]string, error) { return secrets(app) },
+		OpenSecrets: func(_ context.Context, app spec.App, _ bool) ([]string, error) { return secrets(app) },
 		Workers:     workers.New(workers.Options{Cluster: view, Files: files, Data: files.Data, Secrets: secrets})})
 }
 
@@ -100,7 +100,7 @@ func TestWhatMakesAnotherBuild(t *testing.T) {
 func TestBuildEnvironment(t *testing.T) {
 	b := &build{Runner: newRunner(t), ws: newWorkspace(t.TempDir(), "shop")}
 	b.request.App = spec.App{Name: "web", Command: []string{"/opt/n/node"}, Env: map[string]string{"A": "/@release/a", "SECRET": "plain"}}
-	if err := b.prepareEnvironment(); err != nil {
+	if err := b.prepareEnvironment(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"A": b.ws.project + "/a", "SECRET": "open", "HOME": b.ws.home, "PATH": "/opt/n",

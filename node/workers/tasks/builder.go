@@ -47,8 +47,8 @@ func (r *Runner) describeBuilder(ctx context.Context, _ api.Request, _ api.None)
 }
 
 // acceptBuild runs a build on this server, or passes it on to a better one.
-func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
-	b, err := r.newBuild(in)
+func (r *Runner) acceptBuild(ctx context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
+	b, err := r.newBuild(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -78,8 +78,8 @@ func (r *Runner) acceptBuild(_ context.Context, _ api.Request, in api.BuildReque
 	}, nil
 }
 
-func (r *Runner) acceptLocalBuild(_ context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
-	b, err := r.newBuild(in)
+func (r *Runner) acceptLocalBuild(ctx context.Context, _ api.Request, in api.BuildRequest) (api.Session[api.BuildResult], error) {
+	b, err := r.newBuild(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +108,7 @@ func (r *Runner) makeOffer(ctx context.Context, _ api.Request, in api.BuildReque
 	if in.App.Bundle.IsZero() {
 		return offer, nil
 	}
-	b, err := r.newBuild(in)
+	b, err := r.newBuild(ctx, in)
 	if err != nil {
 		return offer, err
 	}

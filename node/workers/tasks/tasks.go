@@ -30,8 +30,8 @@ type Options struct {
 	Busy      func() float64 // the share of this server's cores that is in use
 	// Gather returns the status of each reachable server.
 	Gather func(context.Context, api.Scope) map[string]api.LocalStatus
-	// OpenSecrets returns an app's secret variables as "NAME=value". checkStage rejects secrets that production also uses.
-	OpenSecrets func(app spec.App, checkStage bool) ([]string, error)
+	// OpenSecrets returns an app's secret variables as "NAME=value". checkStage rejects the credentials of production.
+	OpenSecrets func(ctx context.Context, app spec.App, checkStage bool) ([]string, error)
 	Logger      hclog.Logger
 	Metrics     *metrics.Metrics
 }

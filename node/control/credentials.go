@@ -1,0 +1,91 @@
+package control
+
+import (
+	"context"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/node/api/feature"
+	"meshnode/node/databases"
+	"meshnode/node/secrets"
+	"meshnode/node/workers/assets"
+	"meshnode/store/spec"
+)
+
+// readSettingsFiles returns the files of an app's release that may give it variables or the URL of a database, by path.
+func (c base) readSettingsFiles(ctx context.Context, app spec.App) (map[string][]byte, error) {
+	if app.Bundle.IsZero() {
+		return map[string][]byte{}, nil
+	}
+	isWanted := func(name string) bool {
+		return secrets.IsEnvFile(name, app.Command) || secrets.IsStageFile(name, app.Stage()) || secrets.IsSettingsFile(name)
+	}
+	files, err := assets.ReadFiles(ctx, c.opts.Workers.Files.NewChunkReader(), app.Bundle.Name, secrets.MaxEnvFileBytes, isWanted)
+	if err != nil {
+		return nil, api.Errorf(api.CodeUnavailable, "see: meshnode status; then try again", "the files of %s cannot be read: %v", app.Name,
+			err)
+	}
+	return files, nil
+}
+
+// listVariables returns an app's own variables with those of its databases, and the names of the secret ones.
+func (c base) listVariables(app spec.App) (variables map[string]string, secret []string) {
+	variables = maps.Collect(maps.All(app.Env))
+	opened, _ := databases.ListSecrets(c.cluster.State(), c.keys, app) // a secret that does not open reaches no process
+	maps.Copy(variables, secrets.ParseEnviron(opened))
+	return variables, slices.Collect(maps.Keys(app.Process.SecretEnv))
+}
+
+// listOwnCredentials leaves out the app's files.
+func (c base) listOwnCredentials(app spec.App) []api.Credential {
+	return append(secrets.ListCredentials(c.listVariables(app)), secrets.ListRemoteURLs("args", strings.Join(app.Command, " "))...)
+}
+
+// listCredentials returns the credentials that an app's processes get. A variable of the app hides the one in a file.
+func (c base) listCredentials(ctx context.Context, app spec.App) ([]api.Credential, error) {
+	files, err := c.readSettingsFiles(ctx, app)
+	if err != nil {
+		return nil, err
+	}
+	found := c.listOwnCredentials(app)
+	own, _ := c.listVariables(app)
+	for name, content := range files {
+		if secrets.IsSettingsFile(name) {
+			found = append(found, secrets.ListRemoteURLs(name, string(content))...)
+			continue
+		}
+		variables := mergeEnvFiles(files, name)
+		maps.Copy(variables, own)
+		found = append(found, secrets.ListCredentials(variables, nil)...)
+	}
+	return found, nil
+}
+
+// mergeEnvFiles returns the variables of a file, completed by the .env beside it, which may have the other parts of an address.
+func mergeEnvFiles(files map[string][]byte, name string) map[string]string {
+	variables := secrets.ParseEnvFile(files[path.Join(path.Dir(name), ".env")])
+	maps.Copy(variables, secrets.ParseEnvFile(files[name]))
+	return variables
+}
+
+// findOwnURL returns the file from which some app of a project takes a database's variable, or "".
+func (c base) findOwnURL(ctx context.Context, project, variable string) (string, error) {
+	for _, app := range c.cluster.State().AppsOf(project) {
+		if app.SetsVariable(variable) || app.IsFileServer() {
+			continue
+		}
+		files, err := c.readSettingsFiles(ctx, app)
+		if err != nil {
+			return "", err
+		}
+		for _, name := range slices.Sorted(maps.Keys(files)) {
+			if !secrets.IsSettingsFile(name) && secrets.ParseEnvFile(files[name])[variable] != "" {
+				return name, c.cluster.Require(feature.UnusedDatabases, "leave the apps with the "+variable+" of "+name)
+			}
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,150 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"meshnode/node/api"
+	"meshnode/node/databases"
+	"meshnode/node/secrets"
+	"meshnode/store/spec"
+)
+
+// isCopyOf reports whether an app belongs to a stage of a project.
+func isCopyOf(app spec.App, project string) bool {
+	return app.IsStaged() && findOriginal(app) == project
+}
+
+func findOriginal(staged spec.App) string {
+	return strings.TrimSuffix(staged.ProjectName(), "-"+staged.Stage())
+}
+
+// listProductionCredentials returns those of all apps and databases outside stages. Only the original project's files are read.
+func (c base) listProductionCredentials(ctx context.Context, original string) ([]api.Credential, error) {
+	found := c.listOwnCredentials(spec.App{Standing: spec.Standing{Project: original}}) // its databases may have no app yet
+	for _, app := range c.cluster.State().Apps.All() {
+		switch {
+		case app.IsStaged(), app.IsDatabase():
+		case app.ProjectName() != original:
+			found = append(found, c.listOwnCredentials(app)...)
+		default:
+			more, err := c.listCredentials(ctx, app)
+			if err != nil {
+				return nil, err
+			}
+			found = append(found, more...)
+		}
+	}
+	return found, nil
+}
+
+func (c *appController) handleMatchProduction(ctx context.Context, _ api.Request, in api.ProductionQuery) (api.KeptAnswer, error) {
+	production, err := c.listProductionCredentials(ctx, in.Original)
+	return api.KeptAnswer{Names: secrets.FindCommon(in.Credentials, production)}, err
+}
+
+// findUnshared returns the names under which a stage's app gets some of the credentials, unless the operator has shared them.
+func (c base) findUnshared(ctx context.Context, staged spec.App, production []api.Credential) ([]string, error) {
+	own, err := c.listCredentials(ctx, staged)
+	names := secrets.FindCommon(own, production)
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(staged.Saved().SharedEnv, name) }), err
+}
+
+// checkStage refuses an app of a stage that would get a credential of production. The credentials that tolerated has already pass, so
+// that an operator can replace them one by one.
+func (c base) checkStage(ctx context.Context, app, tolerated spec.App) error {
+	production, err := c.listProductionCredentials(ctx, findOriginal(app))
+	if err != nil {
+		return err
+	}
+	names, err := c.findUnshared(ctx, app, production)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	known, err := c.findUnshared(ctx, tolerated, production)
+	names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(known, name) })
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env "+api.ShellQuote(names[0]+"=VALUE")+
+		", or share it with -shared-env "+api.ShellQuote(strings.Join(names, ",")),
+		"nothing was changed: %s would get production's %s", app.Name, strings.Join(names, ", "))
+}
+
+// checkProduction refuses to give production a credential that one of its stages has, as when the stage was deployed first.
+func (c base) checkProduction(ctx context.Context, app spec.App) error {
+	var stages []spec.App
+	for _, other := range c.cluster.State().Apps.All() {
+		if isCopyOf(other, app.ProjectName()) && !other.Stopped {
+			stages = append(stages, other)
+		}
+	}
+	if len(stages) == 0 {
+		return nil
+	}
+	present, err := c.listProductionCredentials(ctx, app.ProjectName())
+	if err != nil {
+		return nil //nolint:nilerr // the lost files of one release must not block the next
+	}
+	added, err := c.listCredentials(ctx, app)
+	if err != nil {
+		return err
+	}
+	added = slices.DeleteFunc(added, func(one api.Credential) bool { return len(secrets.FindCommon([]api.Credential{one}, present)) > 0 })
+	for _, staged := range stages {
+		names, _ := c.findUnshared(ctx, staged, added) // nor must the lost files of a stage
+		if len(names) > 0 {
+			change := "meshnode change " + api.ShellQuote(staged.ProjectName())
+			return api.Errorf(api.CodeConflict, "first give the stage its own: "+change+" -secret-env "+api.ShellQuote(names[0]+"=VALUE")+
+				"; or share it: "+change+" -shared-env "+api.ShellQuote(strings.Join(names, ",")),
+				"nothing was changed: %s would get the %s of the stage's %s", app.Name, strings.Join(names, ", "), staged.Name)
+		}
+	}
+	return nil
+}
+
+// checkCredentials keeps stages and production apart when an app changes. runs is true if the change runs the app as a step.
+func (c base) checkCredentials(ctx context.Context, app spec.App, runs, isRollback bool) error {
+	old := c.cluster.State().Apps.Get(app.Name)
+	switch {
+	case app.Stopped, app.IsFileServer(), isRollback && !app.IsStaged():
+		return nil
+	case !app.IsStaged():
+		return c.checkProduction(ctx, app)
+	case runs, old.Bundle.Name != app.Bundle.Name && !isRollback:
+		return c.checkStage(ctx, app, spec.App{})
+	}
+	return c.checkStage(ctx, app, old)
+}
+
+// checkDeploymentCredentials applies checkCredentials to each app that a deployment changes.
+func (c base) checkDeploymentCredentials(ctx context.Context, d spec.Deployment) error {
+	for _, item := range d.Items {
+		if item.Want == nil {
+			continue
+		}
+		app := *item.Want
+		app.Project = cmp.Or(d.Project, c.cluster.State().Apps.Get(app.Name).Project)
+		if err := c.checkCredentials(ctx, app, item.Role.RunsStep(), d.Rollback); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// OpenBuildSecrets returns the secret variables for the build of an app, as NAME=value.
+func (c *Control) OpenBuildSecrets(ctx context.Context, app spec.App, checksStage bool) ([]string, error) {
+	app, _ = c.restoreSecrets(ctx, app, app.ProjectName())
+	app, err := c.keys.SealSecrets(app, c.cluster.State().Apps.Get(app.Name)) // that fills in the stored ones
+	if err != nil {
+		return nil, err
+	}
+	if checksStage {
+		if err := c.checkStage(ctx, app, spec.App{}); err != nil {
+			return nil, err
+		}
+	}
+	return databases.ListSecrets(c.cluster.State(), c.keys, app)
+}
