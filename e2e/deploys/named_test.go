@@ -35,7 +35,7 @@ func TestSecondHostKeepsTheFirst(t *testing.T) {
 func TestEnvironmentIsNotSwitchedUnasked(t *testing.T) {
 	p, _ := newProject(t, 1, shopApp+", env_production: { GREETING: live }, env_staging: { GREETING: test }")
 	p.Release("1", 0, "-env", "production", "-settle", "0")
-	project.ExpectText(t, p.Release("2", 1, "-env", "staging"), "runs with -env production", "deploy -stage staging", "-switch-env")
+	project.ExpectText(t, p.Release("2", 2, "-env", "staging"), "runs with -env production", "deploy -stage staging", "-switch-env")
 	p.ExpectAnswer(3000, "/", "1live")
 	p.Release("2", 0, "-env", "staging", "-switch-env")
 	p.ExpectAnswer(3000, "/", "2test")

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"meshnode/e2e/fixture"
 	"meshnode/e2e/project"
 )
 
@@ -28,9 +29,9 @@ func TestStageGetsNothingOfProduction(t *testing.T) {
 			recordURL(p)
 			giveURL(p)
 			p.Release("1", 0, "-settle", "0")
-			project.ExpectText(t, p.Release("2", 1, "-stage", "qa"), "would get production's DATABASE_URL", "-secret-env", "-shared-env")
+			project.ExpectText(t, p.Release("2", 2, "-stage", "qa"), "would get production's DATABASE_URL", "-secret-env", "-shared-env")
 			otherSpelling := strings.Replace(liveURL, ".com", ".com:5432", 1) + "?sslmode=require"
-			project.ExpectText(t, p.Release("2", 1, "-stage", "qa", "-secret-env", "DATABASE_URL="+otherSpelling), "production's DATABASE_URL")
+			project.ExpectText(t, p.Release("2", 2, "-stage", "qa", "-secret-env", "DATABASE_URL="+otherSpelling), "production's DATABASE_URL")
 			p.ExpectRuns("shop")
 
 			p.Release("2", 0, "-stage", "qa", "-settle", "0", "-secret-env", "DATABASE_URL="+stagingURL)
@@ -39,7 +40,7 @@ func TestStageGetsNothingOfProduction(t *testing.T) {
 
 			p.Release("4", 0, "-stage", "demo", "-settle", "0", "-shared-env", "DATABASE_URL")
 			p.Release("5", 0, "-stage", "demo", "-settle", "0")
-			p.Release("6", 1, "-stage", "demo", "-shared-env", "DATABASE_URL-")
+			p.Release("6", 2, "-stage", "demo", "-shared-env", "DATABASE_URL-")
 			p.ExpectRuns("shop staging staging shop shop")
 		})
 	}
@@ -64,9 +65,25 @@ func TestLaterChangesKeepAStageApart(t *testing.T) {
 	project.ExpectText(t, p.N.Run("change", "shop", "-env", "OTHER="+stagingURL), "would get the DATABASE_URL of the stage's shop-qa")
 	p.N.Must("change", "shop-qa", "-shared-env", "OTHER", "-env", "OTHER="+liveURL)
 
+	t.Log("a stopped stage")
+	p.N.Must("stop", "shop-qa")
+	p.N.Must("change", "shop-qa", "-env", "THIRD="+liveURL)
+	project.ExpectText(t, p.N.Run("start", "shop-qa"), "would get production's THIRD")
+	project.ExpectText(t, p.N.Run("reload", "shop-qa"), "would get production's THIRD")
+	p.N.Must("change", "shop-qa", "-env", "THIRD-")
+
 	t.Log("a build on this machine")
-	p.Write(".env", "DATABASE_URL="+liveURL+"\n")
+	p.Write("prisma/.env", "DATABASE_URL="+liveURL+"\n")
 	build := `echo "build:${DATABASE_URL-unset}" >>` + p.Notes + "/runs"
-	p.Release("2", 0, "-stage", "qa", "-settle", "0", "-build-on", "local", "-build", build)
+	p.Release("2", 0, "-stage", "qa", "-settle", "0", "-build-on", "here", "-build", build)
 	p.ExpectRuns("build:")
+}
+
+func TestStageOfAProjectWithAnotherName(t *testing.T) {
+	p, _ := newProject(t, 1)
+	fixture.RunShell(t, p.Dir, "rm meshnode.yaml")
+	p.Write("package.json", `{"name": "web", "scripts": {"start": "node server.js"}}`)
+	p.Write(".env", "DATABASE_URL="+liveURL+"\n")
+	p.Release("1", 0, "-project", "shop", "-host", "shop.test", "-tls", "off", "-settle", "0")
+	project.ExpectText(t, p.Release("2", 2, "-stage", "qa"), "would get production's DATABASE_URL")
 }

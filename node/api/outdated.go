@@ -59,3 +59,12 @@ func areAllUp(members []MemberStatus, servers map[string]string) bool {
 	}
 	return !slices.ContainsFunc(members, func(m MemberStatus) bool { return m.Status != "alive" })
 }
+
+// CheckStageRules refuses a node that would let a command reach production's database, or lose secrets, unasked.
+func (c *Client) CheckStageRules(ctx context.Context) error {
+	_, err := Ask(ctx, c, OpMatchProduction, ProductionQuery{})
+	if CodeOf(err) == CodeNotFound {
+		return Errorf(CodeOutdated, "upgrade it first: meshnode server upgrade", "the server's meshnode is too old for this command")
+	}
+	return nil // the command itself reports other errors
+}

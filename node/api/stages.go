@@ -5,6 +5,7 @@ type Credential struct {
 	Name     string `json:"name"` // of the variable or file that has it
 	Digest   string `json:"digest"`
 	IsUnique bool   `json:"unique,omitempty"` // an equal digest under another name is no coincidence
+	IsGuess  bool   `json:"guess,omitempty"`  // only the name of a plain variable says that it is one
 }
 
 // ProductionQuery asks which of some credentials production has.

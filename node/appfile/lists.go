@@ -112,3 +112,8 @@ func (f *Flags) withHosts(old spec.App) (_ *Flags, notes []string, err error) {
 	}
 	return &complete, notes, nil
 }
+
+// IsOnly reports whether this flag was given, and no other.
+func (f *Flags) IsOnly(name string) bool {
+	return f.IsSet(name) && !slices.ContainsFunc(f.record.flags, func(t rawFlag) bool { return t.name != name })
+}

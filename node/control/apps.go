@@ -240,7 +240,11 @@ func (c *appController) handleReload(ctx context.Context, r api.Request, in api.
 		if in.SkipTrial {
 			*a = a.WithoutTrial(*a)
 		}
+		startsWork := a.IsStaged() && (a.Stopped || a.Job())
 		a.Order, a.Stopped = releaseOrder(a.Order, in.Order), false
+		if startsWork && !in.AllowProductionSecrets {
+			return true, c.checkStage(ctx, *a, spec.App{})
+		}
 		return true, nil
 	})
 }

@@ -172,6 +172,9 @@ func (c base) restoreSecrets(ctx context.Context, app spec.App, project string) 
 		return app, nil
 	}
 	app = app.Clone()
+	if project != "" { // its other apps may have newer values
+		app = c.keys.Inherit(app, spec.App{}, spec.App{}, c.cluster.State().AppsOf(project))
+	}
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(kept.Secrets)) {
 		_, isPlain := app.Env[name]

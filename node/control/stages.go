@@ -18,15 +18,20 @@ func isCopyOf(app spec.App, project string) bool {
 }
 
 func findOriginal(staged spec.App) string {
-	return strings.TrimSuffix(staged.ProjectName(), "-"+staged.Stage())
+	return cmp.Or(staged.Saved().Original, strings.TrimSuffix(staged.ProjectName(), "-"+staged.Stage()))
 }
 
-// listProductionCredentials returns those of all apps and databases outside stages. Only the original project's files are read.
+// listProductionCredentials returns those of all apps and databases outside stages. It reads only the original project's files, or
+// those of all projects if the original is unknown.
 func (c base) listProductionCredentials(ctx context.Context, original string) ([]api.Credential, error) {
 	found := c.listOwnCredentials(spec.App{Standing: spec.Standing{Project: original}}) // its databases may have no app yet
+	isKnown := len(c.cluster.State().AppsOf(original)) > 0
 	for _, app := range c.cluster.State().Apps.All() {
 		switch {
 		case app.IsStaged(), app.IsDatabase():
+		case !isKnown:
+			more, _ := c.listCredentials(ctx, app) // the lost files of some project must not block this one
+			found = slices.Concat(found, more, c.listOwnCredentials(app))
 		case app.ProjectName() != original:
 			found = append(found, c.listOwnCredentials(app)...)
 		default:
@@ -41,6 +46,9 @@ func (c base) listProductionCredentials(ctx context.Context, original string) ([
 }
 
 func (c *appController) handleMatchProduction(ctx context.Context, _ api.Request, in api.ProductionQuery) (api.KeptAnswer, error) {
+	if len(in.Credentials) == 0 {
+		return api.KeptAnswer{}, nil
+	}
 	production, err := c.listProductionCredentials(ctx, in.Original)
 	return api.KeptAnswer{Names: secrets.FindCommon(in.Credentials, production)}, err
 }
@@ -92,7 +100,9 @@ func (c base) checkProduction(ctx context.Context, app spec.App) error {
 	if err != nil {
 		return err
 	}
-	added = slices.DeleteFunc(added, func(one api.Credential) bool { return len(secrets.FindCommon([]api.Credential{one}, present)) > 0 })
+	added = slices.DeleteFunc(added, func(one api.Credential) bool { // a guess never blocks production, only the stage's next deploy
+		return one.IsGuess || len(secrets.FindCommon([]api.Credential{one}, present)) > 0
+	})
 	for _, staged := range stages {
 		names, _ := c.findUnshared(ctx, staged, added) // nor must the lost files of a stage
 		if len(names) > 0 {
@@ -113,7 +123,7 @@ func (c base) checkCredentials(ctx context.Context, app spec.App, runs, isRollba
 		return nil
 	case !app.IsStaged():
 		return c.checkProduction(ctx, app)
-	case runs, old.Bundle.Name != app.Bundle.Name && !isRollback:
+	case runs, old.Stopped, old.Bundle.Name != app.Bundle.Name && !isRollback:
 		return c.checkStage(ctx, app, spec.App{})
 	}
 	return c.checkStage(ctx, app, old)

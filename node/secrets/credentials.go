@@ -22,7 +22,7 @@ var (
 	publicNameRE = regexp.MustCompile(`^(VITE|REACT_APP|VUE_APP|GATSBY)_|(^|_)PUBLIC_`)
 	// secretNameRE matches JWT_SECRET and SECRET_KEY_BASE, and settingNameRE then excuses TOKEN_TTL and KEY_PREFIX.
 	secretNameRE  = regexp.MustCompile(`PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|APIKEY|CREDENTIAL|(^|_)(PASS|KEYS?|SALT)(_|$)|_PWD$`)
-	settingNameRE = regexp.MustCompile(`PUBLISHABLE|SITE_KEY|EXPIR|` +
+	settingNameRE = regexp.MustCompile(`PUBLISHABLE|(SITE|PARTITION|SORT|PRIMARY|CACHE|ROUTING)_KEY|EXPIR|` +
 		`_(TTL|AGE|TIME|LIFETIME|DURATION|LENGTH|ROUNDS|NAME|HEADER|PREFIX|TYPE|ALGORITHM|ISSUER|AUDIENCE|URL|URI|ENDPOINT)$`)
 	storeNameRE = regexp.MustCompile(`(^|_)(` + storeNames + `)(_|$)|WEBHOOK`)
 	storeHostRE = regexp.MustCompile(`^((?:.*_)?(?:` + storeNames + `)_?)HOST(NAME)?$`)
@@ -34,6 +34,9 @@ var (
 // minUniqueLen is the length from which two equal values are one credential, whatever their names.
 const minUniqueLen = 12
 
+// These begin the identity of a database.
+const storePrefix, filePrefix = "store at ", "file at "
+
 // IsPublic reports whether bundlers put a variable of this name into the code that visitors get.
 func IsPublic(name string) bool { return publicNameRE.MatchString(name) }
 
@@ -42,7 +45,9 @@ func IsPublic(name string) bool { return publicNameRE.MatchString(name) }
 func ListCredentials(variables map[string]string, secret []string) (found []api.Credential) {
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
 		for _, text := range listIdentities(name, variables, slices.Contains(secret, name)) {
-			found = append(found, newCredential(name, text))
+			c := newCredential(name, text)
+			c.IsGuess = !slices.Contains(secret, name) && !strings.HasPrefix(text, storePrefix) && !strings.HasPrefix(text, filePrefix)
+			found = append(found, c)
 		}
 	}
 	return found
@@ -81,8 +86,10 @@ func newCredential(name, text string) api.Credential {
 // listIdentities returns texts that are equal for two variables which open the same thing, however those are written.
 func listIdentities(name string, variables map[string]string, isSecret bool) []string {
 	value, upper := strings.TrimSpace(variables[name]), strings.ToUpper(name)
-	isReference := strings.Contains(value, "${") // each copy of a project fills in its own values
-	if isReference && !isSecret || value == spec.Masked || settingValueRE.MatchString(value) || IsPublic(upper) {
+	isReference := strings.Contains(value, "${")                  // each copy of a project fills in its own values
+	isPublic := IsPublic(upper) && !storeURLRE.MatchString(value) // DATABASE_PUBLIC_URL is the address for clients from outside
+	isNumber := strings.Trim(value, "0123456789") == "" && !strings.Contains(upper, "PASS")
+	if (isReference || isPublic || isNumber) && !isSecret || value == spec.Masked || settingValueRE.MatchString(value) {
 		return nil
 	}
 	if group := storeHostRE.FindStringSubmatch(upper); group != nil {
@@ -93,7 +100,7 @@ func listIdentities(name string, variables map[string]string, isSecret bool) []s
 		if !path.IsAbs(file) { // each copy of a project has its own folder
 			return nil
 		}
-		return []string{"file at " + path.Clean(file)}
+		return []string{filePrefix + path.Clean(file)}
 	}
 	u, err := url.Parse(strings.TrimPrefix(value, "jdbc:"))
 	isURL := err == nil && u.Host != ""
@@ -144,7 +151,7 @@ func identifyStore(host, port, name string) string {
 	if name == "0" { // the default of Redis
 		name = ""
 	}
-	return "store at " + normalizeHost(host) + ":" + port + "/" + name + "?"
+	return storePrefix + normalizeHost(host) + ":" + port + "/" + name + "?"
 }
 
 func normalizeHost(host string) string {

@@ -17,11 +17,13 @@ func TestCommonCredentialsAreFound(t *testing.T) {
 		{"DATABASE_URL=file:/srv/shop.db", "DB_PATH=/srv/shop.db", "DB_PATH"},
 		{"STRIPE_KEY=sk_live_0123456789", "PAYMENT_TOKEN=sk_live_0123456789", "PAYMENT_TOKEN"},
 		{"DB_PASSWORD=short1", "DB_PASSWORD=short1", "DB_PASSWORD"},
+		{"DATABASE_PUBLIC_URL=postgres://db.example.com/a", "DATABASE_PUBLIC_URL=postgres://db.example.com/a", "DATABASE_PUBLIC_URL"},
 
 		{"DATABASE_URL=postgres://a@db.example.com/shop", "DATABASE_URL=postgres://a@db.example.com/staging", ""},
 		{"DATABASE_URL=postgres://a@db.example.com/shop", "DATABASE_URL=postgres://a@db.example.com/shop?schema=staging", ""},
 		{"REDIS_URL=redis://localhost", "REDIS_URL=redis://localhost/1", ""},
 		{"DATABASE_URL=file:./shop.db", "DATABASE_URL=file:./shop.db", ""},
+		{"MAX_TOKENS=128000 PARTITION_KEY=tenant", "MAX_TOKENS=128000 PARTITION_KEY=tenant", ""},
 		{"DB=${DATABASE_URL}", "DB=${DATABASE_URL}", ""},
 		{"DB_PASSWORD=short1", "API_KEY=short1", ""},
 		{"TOKEN_TTL=seven-days KEY_PREFIX=shop-cache-x", "TOKEN_TTL=seven-days KEY_PREFIX=shop-cache-x", ""},

@@ -25,24 +25,26 @@ func shouldSkipRun(c *spec.Cluster, app spec.App, now time.Time) bool {
 	if !app.Job() {
 		return recorded && app.Ran.Release == app.Release && app.Restart.Off
 	}
-	if hasMissedRun(c, app, now) {
+	if hasMissedRun(app, now) {
 		return false
 	}
 	hasRun := recorded && app.Ran.Release >= app.Release // a newer release may have run, and been refused
 	return hasRun || !isManualRun(c, app) || now.Sub(time.Unix(app.Since, 0)) > manualRunWindow
 }
 
-// hasMissedRun reports whether a scheduled run has never begun, for example because its server was down.
-func hasMissedRun(c *spec.Cluster, app spec.App, now time.Time) bool {
+// hasMissedRun reports whether a scheduled run has never begun, for example because its server was down. For a pinned job, stored
+// records cannot show that: they may be from before its runs were recorded.
+func hasMissedRun(app spec.App, now time.Time) bool {
 	since := max(app.Ran.Time, app.Since)
-	return tracksRuns(c, app) && !app.IsScheduleOff() && since != 0 && cron.IsDue(app.Restart.Cron, time.Unix(since, 0), now)
+	return app.Placement.IsMovableSingle() && !app.IsScheduleOff() && since != 0 &&
+		cron.IsDue(app.Restart.Cron, time.Unix(since, 0), now)
 }
 
 // mayRepeatRun reports whether a job that is new on this server may have begun its requested run before, here or elsewhere.
 func mayRepeatRun(c *spec.Cluster, app spec.App, nodeStart, now time.Time) bool {
 	requestedAt := time.Unix(app.Since, 0)
 	switch {
-	case !app.IsJobWithoutClients() || hasMissedRun(c, app, now):
+	case !app.IsJobWithoutClients() || hasMissedRun(app, now):
 		return false
 	case tracksRuns(c, app):
 		return app.Ran.IsOpen() && requestedAt.Sub(time.Unix(app.Ran.Time, 0)) < clockTolerance

@@ -47,9 +47,7 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 			Kill:  spec.Seconds(app.Timeouts.Kill)},
 		Account: toAccount(app.Process), Restart: toRestart(app.Restart), Health: toHealth(app), Logs: toLogPolicy(app.Logs)}
 	s.Account.AppID = app.Created
-	if app.IsStaged() {
-		s.Account.FilterEnv = slices.Concat(s.Account.FilterEnv, listWithheld(supervisor.Foreign(), app))
-	}
+	s.Account.FilterEnv = ListWithheld(app)
 	// New clients wait while the only worker drains. Without HTTP, a request cannot be told from a connection that never ends.
 	if app.IsLimited() && !app.Web.IsHTTP() && evidence.StopsFirst(app) && app.Timeouts.Drain == spec.DefaultDrainSeconds {
 		s.Times.Drain = spec.Seconds(spec.DefaultAloneDrainSeconds)
@@ -83,10 +81,14 @@ func toWorkerSpec(app spec.App) supervisor.Spec {
 	return s
 }
 
-// listWithheld returns the credentials in the node's own environment. Production inherits them, so a stage does not.
-func listWithheld(environ []string, staged spec.App) (names []string) {
-	for _, c := range secrets.ListCredentials(secrets.ParseEnviron(environ), nil) {
-		if !slices.Contains(staged.Saved().SharedEnv, c.Name) {
+// ListWithheld returns the node's variables that an app's processes do not inherit. Production gets its credentials, so a stage does not.
+func ListWithheld(app spec.App) []string {
+	names := slices.Clone(app.Process.FilterEnv)
+	if !app.IsStaged() {
+		return names
+	}
+	for _, c := range secrets.ListCredentials(secrets.ParseEnviron(supervisor.Foreign()), nil) {
+		if !slices.Contains(app.Saved().SharedEnv, c.Name) {
 			names = append(names, c.Name)
 		}
 	}

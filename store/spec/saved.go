@@ -16,8 +16,9 @@ type Saved struct {
 	Stage      string
 	ReplacedBy string // the app that a deploy has put in this one's place
 	Scaling    Scaling
+	Original   string   // the project that a stage copies
 	SharedEnv  []string // the variables that a stage may have in common with production
-	File       string   // what has listed the app at its last deploy: an app file, or a Procfile; NoFile for neither
+	File       string   // what has listed the app at its last deploy: an app file or Procfile with its origin; NoFile for neither
 	IsRemoved  bool     // a deploy has stopped the app, because File no longer lists it
 }
 
@@ -38,6 +39,8 @@ func (a App) Saved() (s Saved) {
 			s.Stage = value
 		case "replaced-by":
 			s.ReplacedBy = value
+		case "original":
+			s.Original = value
 		case "shared-env":
 			s.SharedEnv = append(s.SharedEnv, value)
 		case "file":
@@ -68,6 +71,7 @@ func (a App) WithSaved(s Saved) App {
 	add("shared", s.Shared...)
 	add("build", s.Build)
 	add("replaced-by", s.ReplacedBy)
+	add("original", s.Original)
 	add("shared-env", s.SharedEnv...)
 	add("file", s.File)
 	if s.IsRemoved {

@@ -111,6 +111,10 @@ func (f *changeFlags) applyOverrides(ctx context.Context, c *console, client *ap
 	if len(apps) == 0 {
 		return usagef("there are no apps")
 	}
+	sites := slices.DeleteFunc(slices.Clone(apps), func(app spec.App) bool { return len(app.Web.Hosts) == 0 || app.Stopped })
+	if flags.IsOnly("host") && len(sharedEnv) == 0 && len(sites) == 1 {
+		apps = sites
+	}
 	for _, name := range []string{"i", "total", "pinned", "host", "sticky"} {
 		if flags.IsSet(name) && len(apps) > 1 {
 			return usagef("-%s is for one app; choose one of %s with -only", name, strings.Join(spec.NamesOf(apps), ", "))

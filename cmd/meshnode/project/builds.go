@@ -118,3 +118,12 @@ func scriptMayUseDatabase(dir, name string) bool {
 	m, _ := ReadManifest(dir)
 	return usesDatabaseRE.MatchString(m.Scripts["pre"+name] + " " + m.Scripts[name] + " " + m.Scripts["post"+name])
 }
+
+// ListSettingsFolders returns the folders from which a build may read env files.
+func (p *Project) ListSettingsFolders() (dirs []string) {
+	for _, dir := range slices.Concat([]string{p.InstallRoot()}, p.listAppFolders(), p.listBuildFolders()) {
+		dirs = append(dirs, dir, filepath.Join(dir, "prisma"))
+	}
+	slices.Sort(dirs)
+	return slices.Compact(dirs)
+}

@@ -48,6 +48,7 @@ func (d *draft) assembleApps(packed spec.Bundle) (apps []spec.App) {
 func (d *draft) recordSource(app spec.App) spec.App {
 	saved := app.Saved()
 	saved.File, saved.IsRemoved, saved.SharedEnv = d.nameFile(), false, d.listSharedEnv()
+	saved.Original = d.id.original.Project
 	return app.WithSaved(saved)
 }
 

@@ -2,6 +2,7 @@ package release
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,6 +114,9 @@ func (d *draft) load(ctx context.Context) error {
 		}
 	}
 	d.decisions = slices.Insert(d.decisions, 0, Decision{"project", d.id.Project, d.id.Reason})
+	if d.Stage != "" {
+		return cmp.Or(d.checkRoot(), d.Client.CheckStageRules(ctx))
+	}
 	return d.checkRoot()
 }
 

@@ -15,13 +15,14 @@ import (
 // usualFile stands for meshnode.yaml and ecosystem.config.js, one of which may replace the other.
 const usualFile = "app-file"
 
-// nameFile returns the spec.Saved.File of this deploy's apps.
+// nameFile returns the spec.Saved.File of this deploy's apps. Several folders may deploy into one project, each with a file of the same name.
 func (d *draft) nameFile() string {
+	origin := "@" + digest(cmp.Or(d.id.Source.Origins...))
 	switch {
 	case d.isFile:
-		return cmp.Or(d.id.Source.File, usualFile)
+		return cmp.Or(d.id.Source.File, usualFile) + origin
 	case d.folder.Kind == kinds.Procfile:
-		return kinds.Procfile
+		return kinds.Procfile + origin
 	}
 	return spec.NoFile
 }

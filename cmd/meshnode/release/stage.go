@@ -106,16 +106,22 @@ func (d *draft) hideProduction(ctx context.Context, dir string, environ []string
 	if d.Stage == "" || d.AllowProductionSecrets {
 		return environ, nil
 	}
-	variables := make(map[string]string)
-	for _, name := range slices.Backward(project.ListDotenvFiles()) {
-		maps.Copy(variables, secrets.ParseEnvFile([]byte(project.ReadText(dir, name))))
+	dirs := append([]string{dir}, d.folder.ListSettingsFolders()...)
+	for _, folder := range dirs {
+		own := secrets.ParseEnvFile([]byte(project.ReadText(folder, ".env."+d.Stage)))
+		for _, name := range slices.Sorted(maps.Keys(own)) {
+			environ = slices.Insert(environ, 0, name+"="+own[name])
+		}
 	}
-	own := secrets.ParseEnvFile([]byte(project.ReadText(dir, ".env."+d.Stage)))
-	for _, name := range slices.Sorted(maps.Keys(own)) {
-		environ = slices.Insert(environ, 0, name+"="+own[name])
+	query := api.ProductionQuery{Original: d.id.original.Project}
+	for _, folder := range dirs {
+		variables := make(map[string]string)
+		for _, name := range slices.Backward(project.ListDotenvFiles()) {
+			maps.Copy(variables, secrets.ParseEnvFile([]byte(project.ReadText(folder, name))))
+		}
+		maps.Copy(variables, secrets.ParseEnviron(environ))
+		query.Credentials = append(query.Credentials, secrets.ListCredentials(variables, nil)...)
 	}
-	maps.Copy(variables, secrets.ParseEnviron(environ))
-	query := api.ProductionQuery{Original: strings.TrimSuffix(d.id.Project, "-"+d.Stage), Credentials: secrets.ListCredentials(variables, nil)}
 	common, err := api.Ask(ctx, d.Client, api.OpMatchProduction, query)
 	if err != nil {
 		return nil, err

@@ -132,7 +132,7 @@ func (b *build) prepareEnvironment(ctx context.Context) error {
 	}
 	app.Process.ManagesCluster = false // install scripts get no cluster access
 	worker := supervisor.Spec{App: app.Name, Env: variables, Account: b.opts.Workers.Data.AccountOf(app)}
-	worker.Account.FilterEnv = app.Process.FilterEnv
+	worker.Account.FilterEnv = workers.ListWithheld(app)
 	if b.user, err = b.opts.Workers.Data.PrepareRights(app); err != nil {
 		return api.Errorf(api.CodeInvalid, "", "%s cannot build: %v", b.opts.Cluster.Node, err)
 	}
