@@ -47,7 +47,8 @@ func (r DeployRequest) note(audit *draft) {
 // ProjectRollbackRequest restores all apps of a project to their state before its last deployment.
 type ProjectRollbackRequest struct {
 	// Force goes further back: past a deployment that already rolled itself back, or past changes that only affected settings.
-	Force bool `json:"force,omitempty"`
+	Force      bool `json:"force,omitempty"`
+	OldSecrets bool `json:"old_secrets,omitempty"` // as in RollbackRequest
 }
 
 // Deployment is a change of several apps that the leader carries out.

@@ -82,7 +82,7 @@ func (f *fake) operators() []Route {
 		by(f, OpDeploy, Deployment{}), by(f, OpDeployment, Deployment{}), by(f, OpRollbackProject, Deployment{}),
 		by(f, OpStop, changed()), by(f, OpDelete, changed()), by(f, OpRollback, changed()),
 		by(f, OpSendOrder, []OrderAnswer{{Node: "a", Error: "disk"}}), by(f, OpMatchSecrets, KeptAnswer{[]string{"TOKEN"}}),
-		by(f, OpPurge, changed()), by(f, OpMatchProduction, KeptAnswer{}), RefusalRoute(),
+		by(f, OpPurge, changed()), by(f, OpFindFiles, nil), by(f, OpMatchProduction, KeptAnswer{}), RefusalRoute(),
 		by(f, OpPromote, changed()), by(f, OpPreflight, []Look{{Node: "a"}}), by(f, OpMissingChunks, ChunkNames{Names: []string{"00"}}),
 		by(f, OpUploadChunks, None{}),
 		by(f, OpDoctor, Diagnosis{}), by(f, OpTryUser, Check{}),

@@ -88,6 +88,7 @@ var (
 
 // Endpoints that try a detected site for a deploy.
 var (
+	OpFindFiles      = Operation[FilesQuery, []string]{"POST /v1/files", RoleAdmin, ifRefused + "deploy"}
 	OpTryFiles       = Operation[FilesTrial, TrialResult]{"POST /v1/trials", RoleAdmin, ifRefused + "deploy"}
 	OpTryWorker      = Operation[WorkerTrial, TrialResult]{"POST /v1/apps/{app}/trial", RoleAdmin, ifRefused + "deploy"}
 	OpLocalTryWorker = Operation[WorkerTrial, TrialResult]{"POST /peer/v1/apps/{app}/trial", rolePeer, ""}

@@ -155,6 +155,8 @@ type ScaleRequest struct {
 // RollbackRequest restores an earlier release. 0 means the last release that served before the current one.
 type RollbackRequest struct {
 	Release uint64 `json:"release"`
+	// OldSecrets also restores that release's secrets, passwords and address rules.
+	OldSecrets bool `json:"old_secrets,omitempty"`
 }
 
 // KeptRequest checks which secret variables would keep their values, to detect changes that have no effect.

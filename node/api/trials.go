@@ -74,3 +74,9 @@ func (f TrialFault) String() string {
 	}
 	return fmt.Sprintf(cmp.Or(texts[f.Kind], "%q does not work"), f.Path)
 }
+
+// FilesQuery asks which of some files a bundle has.
+type FilesQuery struct {
+	Bundle string   `json:"bundle"`
+	Paths  []string `json:"paths"`
+}

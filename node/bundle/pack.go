@@ -38,6 +38,11 @@ type Source struct {
 	Built     Built
 	// SkipSecretScan means that secret files were filtered out earlier, so any that remain are intentional.
 	SkipSecretScan bool
+	// IsLocal, if non-nil, selects files that stay on this machine. CheckLocal gets their paths, before any chunk is stored.
+	IsLocal    func(path string) bool
+	CheckLocal func(paths []string) error
+	// IsPrivate, if non-nil, selects small files that are returned instead of packed.
+	IsPrivate func(path string) bool
 	// Edit, if non-nil, returns what is packed in place of a small file's content. It gets only the files that IsEdited selects.
 	Edit     func(path string, content []byte) []byte
 	IsEdited func(path string) bool
@@ -55,12 +60,11 @@ type Source struct {
 
 // Result describes a packed bundle.
 type Result struct {
-	Name  Name // name of the root chunk
-	Files int
-	Bytes int64
-	Notes []string // warnings for the operator
-	// EnvFiles are the first few files named .env or .env.* outside node_modules.
-	EnvFiles []string
+	Name    Name // name of the root chunk
+	Files   int
+	Bytes   int64
+	Notes   []string          // warnings for the operator
+	Private map[string][]byte // the files that Source.IsPrivate has selected, by path
 	// NodePaths are the paths of Node.js executables installed as npm packages.
 	NodePaths      []string
 	YarnPnPLoaders []string
@@ -73,13 +77,9 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if !s.SkipSecretScan {
-		f.dropSecrets(s.Secrets)
-	}
-	if s.Edit != nil {
-		if err := f.editFiles(s.IsEdited, s.Edit, listedAt); err != nil {
-			return Result{}, err
-		}
+	private, err := s.selectFiles(f, listedAt)
+	if err != nil {
+		return Result{}, err
 	}
 	if f.bytes == 0 {
 		return Result{}, fmt.Errorf("there are no files in %s", f.dir)
@@ -102,7 +102,7 @@ func Pack(ctx context.Context, s Source) (Result, error) {
 	}
 	index.Files = f.files
 	name, err := s.storeIndexAndRoot(ctx, root, index)
-	return Result{Name: name, Files: root.Files, Bytes: root.Bytes, Notes: f.allWarnings(), EnvFiles: f.envFiles(),
+	return Result{Name: name, Files: root.Files, Bytes: root.Bytes, Notes: f.allWarnings(), Private: private,
 		NodePaths:      f.nodePaths(),
 		YarnPnPLoaders: f.findPnPLoaders()}, err
 }

@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -45,26 +44,13 @@ func (f *fileList) findSecrets(knownSecrets []string) map[string]string {
 
 // dropSecrets removes known and detected secret files from the list, unless the ignore file includes them with a "!" line.
 func (f *fileList) dropSecrets(knownSecrets []string) {
-	secrets, kept := f.findSecrets(knownSecrets), 0
-	for i, file := range f.files {
-		if len(secrets) > 0 && secrets[filepath.Join(f.dir, file.Path)] != "" && !slices.Contains(f.forceIncludes, "!"+file.Path) {
-			f.bytes -= file.Size
-			f.warnings = append(f.warnings, file.Path+" is not uploaded: "+secrets[filepath.Join(f.dir, file.Path)]+
-				" with the line !"+file.Path+" in "+IgnoreFile)
-			continue
+	secrets := f.findSecrets(knownSecrets)
+	f.dropFiles(func(file File) bool {
+		if len(secrets) == 0 || secrets[filepath.Join(f.dir, file.Path)] == "" || slices.Contains(f.forceIncludes, "!"+file.Path) {
+			return false
 		}
-		f.files[kept], f.stamps[kept] = file, f.stamps[i]
-		kept++
-	}
-	f.files, f.stamps = f.files[:kept], f.stamps[:kept]
-}
-
-func (f *fileList) envFiles() (paths []string) {
-	for _, file := range f.files {
-		isEnv := strings.HasPrefix(path.Base(file.Path)+".", ".env.") && !strings.Contains("/"+file.Path, "/node_modules/")
-		if isEnv && file.Mode.IsRegular() && len(paths) < maxWarnings {
-			paths = append(paths, file.Path)
-		}
-	}
-	return paths
+		f.warnings = append(f.warnings, file.Path+" is not uploaded: "+secrets[filepath.Join(f.dir, file.Path)]+
+			" with the line !"+file.Path+" in "+IgnoreFile)
+		return true
+	})
 }

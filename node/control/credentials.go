@@ -28,6 +28,13 @@ func (c base) readSettingsFiles(ctx context.Context, app spec.App) (map[string][
 		return nil, api.Errorf(api.CodeUnavailable, "see: meshnode status; then try again", "the files of %s cannot be read: %v", app.Name,
 			err)
 	}
+	opened, _ := c.keys.Secrets(app) // a secret that does not open reaches no process
+	_, secretFiles := secrets.SplitFiles(opened)
+	for name, content := range secretFiles {
+		if isWanted(name) {
+			files[name] = []byte(content)
+		}
+	}
 	return files, nil
 }
 
@@ -35,8 +42,9 @@ func (c base) readSettingsFiles(ctx context.Context, app spec.App) (map[string][
 func (c base) listVariables(app spec.App) (variables map[string]string, secret []string) {
 	variables = maps.Collect(maps.All(app.Env))
 	opened, _ := databases.ListSecrets(c.cluster.State(), c.keys, app) // a secret that does not open reaches no process
+	opened, _ = secrets.SplitFiles(opened)
 	maps.Copy(variables, secrets.ParseEnviron(opened))
-	return variables, slices.Collect(maps.Keys(app.Process.SecretEnv))
+	return variables, app.SecretVariables()
 }
 
 // listOwnCredentials leaves out the app's files.
@@ -88,4 +96,23 @@ func (c base) findOwnURL(ctx context.Context, project, variable string) (string,
 		}
 	}
 	return "", nil
+}
+
+// newMask returns the mask for the present and the former secrets of an app.
+func (c base) newMask(name string) *secrets.Mask {
+	state := c.cluster.State()
+	versions := []spec.App{state.Apps.Get(name)}
+	for _, past := range state.History[name] {
+		versions = append(versions, past.App)
+	}
+	var hidden []string
+	for _, app := range versions {
+		opened, _ := databases.ListSecrets(state, c.keys, app) // a secret that does not open has reached no process
+		var plain []string
+		for variable, value := range app.Env {
+			plain = append(plain, variable+"="+value)
+		}
+		hidden = append(hidden, secrets.ListHidden(plain, opened)...)
+	}
+	return secrets.NewMask(hidden)
 }

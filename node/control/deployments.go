@@ -139,6 +139,19 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 		return api.Deployment{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(apps[0].Name), "%v", err)
 	}
 	var notes []string
+	if !in.OldSecrets {
+		notes, err = c.keepProjectSecurity(wanted, state)
+	}
+	if err != nil {
+		return api.Deployment{}, err
+	}
+	return c.commitRollback(ctx, name, wanted, notes, state, reports)
+}
+
+// commitRollback starts the deployment that restores a project's apps, and adds to the notes what else the operator should know.
+func (c *appController) commitRollback(ctx context.Context, name string, wanted []deployment.DesiredApp, notes []string,
+	state *spec.Cluster, reports map[string]api.LocalStatus,
+) (api.Deployment, error) {
 	if deployment.KeepsFiles(wanted, state) {
 		notes = append(notes, "this undoes a change of settings, and the files stay; for the previous files: meshnode rollback -force "+
 			api.ShellQuote(name))

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"sync"
 	"time"
 
 	"meshnode/node/api"
 	prints "meshnode/node/logs"
+	"meshnode/node/secrets"
 )
 
 // handleLocalLogs streams the output of this node's workers. In follow mode, a KindNow line separates past lines from live ones.
@@ -21,10 +23,28 @@ func (c *output) handleLocalLogs(ctx context.Context, q api.LogQuery, emit func(
 		}
 		query.Grep = re
 	}
+	emit = c.maskLines(emit)
 	if q.Progress {
 		query.Progress = c.newSearchReporter(q, emit)
 	}
 	return c.sup.Logs().Read(ctx, query, func(l prints.Line) error { return emit(c.toLogLine(l)) })
+}
+
+// maskLines hides what the logs' writers could not: values that became secrets later, and those in the URLs of an access log.
+func (c *output) maskLines(emit func(api.LogLine) error) func(api.LogLine) error {
+	var mu sync.Mutex // guards masks
+	masks := make(map[string]*secrets.Mask)
+	return func(line api.LogLine) error {
+		mu.Lock()
+		mask, isKnown := masks[line.App]
+		if !isKnown {
+			mask = c.newMask(line.App)
+			masks[line.App] = mask
+		}
+		mu.Unlock()
+		line.Text = string(mask.Apply([]byte(line.Text)))
+		return emit(line)
+	}
 }
 
 const maxPreviews = 5

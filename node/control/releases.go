@@ -104,9 +104,9 @@ func keysOf(all []spec.Difference) (out []string) {
 func (c *appController) rollback(ctx context.Context, r api.Request, in api.RollbackRequest) (api.Change, error) {
 	c.catchUpIfBlocked(ctx, r.App)
 	before := c.cluster.State().Apps.Get(r.App)
-	change, err := c.goBack(ctx, r.App, in.Release)
+	change, err := c.goBack(ctx, r.App, in)
 	if api.CodeOf(err) == api.CodeConflict && !c.cluster.State().Apps.Get(r.App).Rollout.Open() {
-		change, err = c.goBack(ctx, r.App, in.Release)
+		change, err = c.goBack(ctx, r.App, in)
 	}
 	if err == nil {
 		change.Guards = changedGuards(before, c.cluster.State().Apps.Get(r.App))
@@ -115,8 +115,8 @@ func (c *appController) rollback(ctx context.Context, r api.Request, in api.Roll
 	return change, err
 }
 
-func (c *appController) goBack(ctx context.Context, name string, release uint64) (api.Change, error) {
-	state := c.cluster.State()
+func (c *appController) goBack(ctx context.Context, name string, in api.RollbackRequest) (api.Change, error) {
+	state, release := c.cluster.State(), in.Release
 	app, ok := state.Apps.Lookup(name)
 	open, locked := state.Deploying(name)
 	switch {
@@ -156,18 +156,37 @@ func (c *appController) goBack(ctx context.Context, name string, release uint64)
 			return api.Change{}, err
 		}
 	}
-	if !app.Step.IsZero() {
-		return c.renewStep(ctx, deployment.RestoreRelease(past.App, app), deployment.Request{Deployment: spec.Deployment{Rollback: true}},
-			state)
+	return c.restoreRelease(ctx, past.App, in.OldSecrets)
+}
+
+// restoreRelease makes an app's past release its next one.
+func (c *appController) restoreRelease(ctx context.Context, past spec.App, withOldSecrets bool) (api.Change, error) {
+	var kept []string
+	restore := func(current spec.App) (app spec.App, err error) {
+		app = deployment.RestoreRelease(past, current)
+		if !withOldSecrets {
+			app, kept, err = c.keepSecurity(app, current)
+		}
+		return app, err
 	}
-	changed, err := c.updateApp(ctx, name, func(a *spec.App) (bool, error) {
-		*a = deployment.RestoreRelease(past.App, *a)
-		return true, c.checkCredentials(ctx, *a, false, true)
+	state := c.cluster.State()
+	if current := state.Apps.Get(past.Name); !current.Step.IsZero() {
+		step, err := restore(current)
+		if err != nil {
+			return api.Change{}, err
+		}
+		return c.renewStep(ctx, step, deployment.Request{Deployment: spec.Deployment{Rollback: true}}, state)
+	}
+	changed, err := c.updateApp(ctx, past.Name, func(a *spec.App) (_ bool, err error) {
+		*a, err = restore(*a)
+		return true, cmp.Or(err, c.checkCredentials(ctx, *a, false, true))
 	})
-	if err == nil {
-		c.everywhere(ctx, changed)
+	if err != nil {
+		return changed, err
 	}
-	return changed, err
+	c.everywhere(ctx, changed)
+	changed.Notes = describeKept(past.Name, kept)
+	return changed, nil
 }
 
 // renewStep gives a step a new release by a deployment. After an ordinary change it would be a program that runs at every start.

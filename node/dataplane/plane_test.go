@@ -90,6 +90,7 @@ func TestPlane(t *testing.T) {
 		"LoadsAreReportedAndHeard":            testLoadsAreReportedAndHeard,
 		"SessionsOfServicesWaitForALostPeer":  testSessionsOfServicesWaitForALostPeer,
 		"MarkedWorkerIsNotDrained":            testMarkedWorkerIsNotDrained,
+		"NoLocationOpensAPathUnasked":         testNoLocationOpensAPathUnasked,
 		"SiteServesByItsRules":                testSiteServesByItsRules,
 		"SiteCarriesTheAppsSettings":          testSiteCarriesTheAppsSettings,
 		"SitePortsOpenWithTheirGate":          testSitePortsOpenWithTheirGate,

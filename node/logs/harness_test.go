@@ -48,7 +48,7 @@ func attach(t *testing.T, s *Slot) *process {
 	if p.r[1], p.err, err = Pipe(); err != nil {
 		t.Fatal(err)
 	}
-	p.run = s.Attach(p.r[0], p.r[1], [2][]byte{})
+	p.run = s.Attach(p.r[0], p.r[1], [2][]byte{}, nil)
 	return p
 }
 

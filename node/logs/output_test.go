@@ -104,7 +104,7 @@ func TestHandover(t *testing.T) {
 	}
 	s = b.Slot("app", 0, Policy{})
 	defer s.Close()
-	p.run = s.Attach(p.r[0], p.r[1], left)
+	p.run = s.Attach(p.r[0], p.r[1], left, nil)
 	p.end()
 	if got := stored(t, b, Query{Lines: 9}); !slices.Equal(got, []string{"0 out one", "0 out two", "0 out three"}) {
 		t.Errorf("%q", got)

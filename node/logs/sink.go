@@ -1,6 +1,10 @@
 package logs
 
-import "time"
+import (
+	"time"
+
+	"meshnode/node/secrets"
+)
 
 // timeFormat begins every stored line: UTC, fixed width, so that text order is time order.
 const timeFormat = "2006-01-02T15:04:05.000000Z"
@@ -19,6 +23,7 @@ type sink struct {
 type tailed struct {
 	*sink
 	tail *tail
+	mask *secrets.Mask
 }
 
 // pen is a gulp being written.
@@ -93,6 +98,7 @@ func (s tailed) take(sp *splitter) {
 	s.open(&p)
 	defer p.close()
 	for ; ok; line, ok = sp.next() {
+		line = s.mask.Apply(line)
 		p.put(line)
 		s.tail.add(line)
 	}
@@ -100,6 +106,7 @@ func (s tailed) take(sp *splitter) {
 
 // one stores one line.
 func (s tailed) one(line []byte) {
+	line = s.mask.Apply(line)
 	s.sink.one(line)
 	s.tail.add(line)
 }

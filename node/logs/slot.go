@@ -1,6 +1,7 @@
 package logs
 
 import (
+	"meshnode/node/secrets"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -42,8 +43,8 @@ func (s *Slot) SetPolicy(p Policy) {
 }
 
 // Attach reads a process's pipes from now on; leftover are the beginnings of lines that Detach has given. The run owns both files, until
-// Detach.
-func (s *Slot) Attach(out, err *os.File, leftover [2][]byte) *Run {
+// Detach. mask may be nil.
+func (s *Slot) Attach(out, err *os.File, leftover [2][]byte, mask *secrets.Mask) *Run {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := &Run{slot: s, quit: make(chan struct{}), expire: make(chan struct{})}
@@ -53,7 +54,7 @@ func (s *Slot) Attach(out, err *os.File, leftover [2][]byte) *Run {
 		to := s.sink([]string{StreamOut, StreamErr}[i])
 		held = append(held, to.files...)
 		r.tails[i] = &tail{}
-		r.readers[i] = newReader(s.book.poll, f, tailed{to, r.tails[i]}, leftover[i])
+		r.readers[i] = newReader(s.book.poll, f, tailed{to, r.tails[i], mask}, leftover[i])
 		readers.Go(func() { r.readers[i].run(r.quit, r.expire) })
 	}
 	r.wg.Go(func() {

@@ -1,11 +1,15 @@
 package secrets
 
 import (
+	"io"
+	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	"meshnode/node/host/rights"
 	"meshnode/node/text/plaintext"
 )
 
@@ -19,10 +23,14 @@ var envLineRE = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?([\w.-]+)(?:[ \t
 // IsEnvFile reports whether a program with this command line may load a file of its release as variables in production.
 func IsEnvFile(name string, command []string) bool {
 	base := path.Base(name)
-	usual := []string{".env", ".env.local", ".env.production", ".env.production.local", ".env.prod", "config.env", "production.env",
-		"prod.env", "app.env", "secrets.env"}
 	isNamed := func(word string) bool { return strings.Contains(word, "env") && strings.HasSuffix(word, base) }
-	return !isInPackage(name) && (slices.Contains(usual, base) || strings.Contains(base, "env") && slices.ContainsFunc(command, isNamed))
+	isLoaded := slices.Contains(listUsualEnvFiles(), base) || strings.Contains(base, "env") && slices.ContainsFunc(command, isNamed)
+	return isLoaded && !isInPackage(name)
+}
+
+func listUsualEnvFiles() []string {
+	return []string{".env", ".env.local", ".env.production", ".env.production.local", ".env.prod", "config.env", "production.env",
+		"prod.env", "app.env", "secrets.env"}
 }
 
 // IsStageFile reports whether a file has the variables of one stage, like .env.staging.
@@ -82,4 +90,31 @@ func ParseEnviron(environ []string) map[string]string {
 		variables[name] = value
 	}
 	return variables
+}
+
+// ReadEnvFiles returns the variables of the usual env files in a folder, as NAME=value.
+func ReadEnvFiles(dir string) (variables []string) {
+	for _, name := range listUsualEnvFiles() {
+		file, err := rights.Open(filepath.Join(dir, name))
+		if err != nil {
+			continue // most of them do not exist
+		}
+		content, _ := io.ReadAll(io.LimitReader(file, MaxEnvFileBytes)) // what cannot be read has reached no program either
+		_ = file.Close()
+		for name, value := range ParseEnvFile(content) {
+			variables = append(variables, name+"="+value)
+		}
+	}
+	return variables
+}
+
+// AddMissingLines returns a file with the lines of former added whose variables it lacks.
+func AddMissingLines(content, former string) string {
+	present, lines := ParseEnvFile([]byte(content)), FindEnvLines([]byte(former))
+	for _, name := range slices.Sorted(maps.Keys(lines)) {
+		if _, isSet := present[name]; !isSet {
+			content = strings.TrimSuffix(content, "\n") + "\n" + lines[name] + "\n"
+		}
+	}
+	return content
 }

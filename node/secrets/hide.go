@@ -39,6 +39,10 @@ func listSecretParts(value string) (parts []string) {
 // since text may quote a truncated log line.
 func Hide(text string, variables []string) string {
 	var values, parts []string
+	variables, files := SplitFiles(variables)
+	for name, content := range files {
+		parts = append(parts, ListHidden(nil, []string{spec.SecretFilePrefix + name + "=" + content})...)
+	}
 	for _, variable := range variables {
 		_, value, _ := strings.Cut(variable, "=")
 		parts = append(parts, listSecretParts(value)...)

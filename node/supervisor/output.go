@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"meshnode/node/logs"
+	"meshnode/node/secrets"
 )
 
 // outputGrace is how long the output of an ended worker is waited for: one that left a process behind which nothing can end, another
@@ -14,7 +15,8 @@ const outputGrace = time.Second
 // openLogs keeps what the process writes, over our ends of its pipes.
 func (p *workerProcess) openLogs(out, errs *os.File, leftover [2][]byte) {
 	p.slot.logs.SetPolicy(p.spec.Logs)
-	p.output = p.slot.logs.Attach(out, errs, leftover)
+	plain := append(secrets.ReadEnvFiles(p.spec.Dir), p.spec.Env...)
+	p.output = p.slot.logs.Attach(out, errs, leftover, secrets.NewMask(secrets.ListHidden(plain, p.spec.Secrets)))
 }
 
 // finish waits until everything is stored that the process wrote.

@@ -42,8 +42,10 @@ type Spec struct {
 	Command []string `json:"Command"` // argv; a bare program name is looked up in PATH.
 	Dir     string   `json:"Dir"`     // the absolute working directory.
 	Env     []string `json:"Env"`     // Env holds "KEY=value", laid over the node's own environment.
-	Tools   []string `json:"Tools"`   // folders that come first in PATH.
-	Site    bool     `json:"Site"`    // it is deployed for a host or a path, so only a fixed port counts as listening.
+	// Secrets are the app's opened secrets: those variables of Env that no log may show, and its secret files.
+	Secrets []string `json:"Secrets,omitempty"`
+	Tools   []string `json:"Tools"` // folders that come first in PATH.
+	Site    bool     `json:"Site"`  // it is deployed for a host or a path, so only a fixed port counts as listening.
 	Mode    Mode     `json:"Mode"`
 	Port    int      `json:"Port"` // the value of PORT in mode cluster; 0 leaves it unset.
 	// Serves: set when clients are known to reach the app, in mode cluster by its host: the worker must listen.

@@ -17,7 +17,7 @@ import (
 // BuildSpec returns the supervisor spec for an app, with local paths and secret values filled in.
 func (w *Workers) BuildSpec(app spec.App) (supervisor.Spec, error) {
 	resolved, _ := w.Files.ResolveApp(app)
-	secrets, err := w.opts.Secrets(app)
+	opened, err := w.opts.Secrets(app)
 	s, account := toWorkerSpec(resolved), w.Data.AccountOf(app)
 	s.Account.Project, s.Account.Files, s.Logs.Private = account.Project, account.Files, w.Data.Isolation().IsOn()
 	if app.Process.ManagesCluster {
@@ -27,7 +27,12 @@ func (w *Workers) BuildSpec(app spec.App) (supervisor.Spec, error) {
 		s.Tools = supervisor.FindToolFolders(w.Data.Files(app).Folder, s.Dir)
 		s.Env = slices.Concat(ReleaseVariables(s.Dir, app.Bundle.Revision), s.Env)
 	}
-	for _, secret := range secrets {
+	variables, _ := secrets.SplitFiles(opened)
+	s.Secrets = opened
+	if app.IsFileServer() { // only its build reads the secret files
+		s.Secrets = variables
+	}
+	for _, secret := range variables {
 		s.Env = append(s.Env, w.Files.ResolvePaths(app, secret))
 	}
 	return s, err

@@ -33,6 +33,17 @@ const (
 // ImportedPrefix begins the names of secrets that are certificates which an operator has imported; behind it stands the first host.
 const ImportedPrefix = "certificate/"
 
+// SecretFilePrefix begins the names in Process.SecretEnv that stand for an env file; behind it stands its path in the release.
+const SecretFilePrefix = "file:"
+
+// IsSecretFile reports whether a name in Process.SecretEnv stands for a file.
+func IsSecretFile(name string) bool { return strings.HasPrefix(name, SecretFilePrefix) }
+
+// SecretVariables returns the sorted names in Process.SecretEnv that are variables.
+func (a App) SecretVariables() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.Process.SecretEnv)), IsSecretFile)
+}
+
 // DeletedPrefix begins the names of secrets that hold the secret variables of a deleted app; behind it stands the app's name.
 const DeletedPrefix = "deleted/"
 

@@ -129,12 +129,18 @@ func (l locator) restrictByPath(s *Site, prefix string, path []byte, withPages b
 
 // restrictByLocation returns s plus the restrictions that loc, or a name pattern within it, imposes on the path.
 func (s *Site) restrictByLocation(loc *Site, p *pathForms, withPages bool) *Site {
+	isMatched := false
 	for _, byGlob := range loc.derived.globRoutes {
-		if p.mayMatchGlobs(byGlob.globs) || withPages && p.pageMatchesGlobs(byGlob.globs) {
-			if s = s.mergeRestrictions(byGlob.site); p.alwaysMatchesGlobs(byGlob.globs) {
-				return s
-			}
+		if isMatched && !byGlob.hasOwnGuard {
+			break
 		}
+		if p.mayMatchGlobs(byGlob.globs) || withPages && p.pageMatchesGlobs(byGlob.globs) {
+			s = s.mergeRestrictions(byGlob.site)
+			isMatched = isMatched || p.alwaysMatchesGlobs(byGlob.globs)
+		}
+	}
+	if isMatched {
+		return s
 	}
 	return s.mergeRestrictions(loc)
 }

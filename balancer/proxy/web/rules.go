@@ -39,6 +39,8 @@ type Location struct {
 	Path  string // Path is a path prefix, or a list of file and directory name patterns.
 	Site  *Site
 	Named []Location // Named are nested locations that match by name pattern.
+	// HasOwnGuard marks a name pattern whose restrictions also apply where an earlier pattern matches. Such patterns come first.
+	HasOwnGuard bool
 }
 
 // HeaderEdit sets, adds or removes one header.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"meshnode/node/api"
+	"meshnode/store/spec"
 )
 
 func envVerb() verb {
@@ -36,6 +37,7 @@ func envVerb() verb {
 					env := map[string]string{}
 					maps.Copy(env, d.App.Env)
 					maps.Copy(env, d.App.Process.SecretEnv)
+					maps.DeleteFunc(env, func(name, _ string) bool { return spec.IsSecretFile(name) })
 					if t.json {
 						return c.printJSON(env)
 					}

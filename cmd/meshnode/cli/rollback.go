@@ -19,6 +19,7 @@ func rollbackVerb() verb {
 			"For a project, all apps return to their state before its last deploy, and no step runs. With a",
 			"release number, or the name of another app of the project, only that app rolls back. The old",
 			"release returns under a new number, on all servers at once.",
+			"Secrets, passwords and address rules keep their current values, unless the files stay the same.",
 			"During a rollout, rollback cancels it. After a refused release it changes nothing.",
 			"Deployed files come back with their release. For an app that runs in place, put the old files",
 			"back first.",
@@ -27,6 +28,7 @@ func rollbackVerb() verb {
 		declare: func(fs *flag.FlagSet) action {
 			f := declareChange(fs)
 			force := fs.Bool("force", false, "roll back further: past a deploy that was rolled back automatically, or past setting changes")
+			oldSecrets := fs.Bool("old-secrets", false, "also restore the former secrets, passwords and address rules")
 			return func(ctx context.Context, c *console, in input) error {
 				args := append(in.args, in.after...)
 				if len(args) < 1 || len(args) > 2 {
@@ -48,11 +50,13 @@ func rollbackVerb() verb {
 					Operation: rollout.Operation{IsRollback: true,
 						Send: func(ctx context.Context, client *api.Client, name string) (api.Change, error) {
 							if release == 0 {
-								if changed, whole, err := rollBackProject(ctx, c, client, name, projectChoice{args[0], *force}); whole {
+								how := projectChoice{args[0], *force, *oldSecrets}
+								if changed, whole, err := rollBackProject(ctx, c, client, name, how); whole {
 									return changed, err
 								}
 							}
-							changed, err := api.Ask(ctx, client, api.OpRollback, api.RollbackRequest{Release: release}, name)
+							request := api.RollbackRequest{Release: release, OldSecrets: *oldSecrets}
+							changed, err := api.Ask(ctx, client, api.OpRollback, request, name)
 							if err == nil && changed.Deployment == 0 {
 								sayFormer(ctx, c, client, changed)
 							}
@@ -67,8 +71,8 @@ func rollbackVerb() verb {
 
 // projectChoice is what the command line says about a project's rollback.
 type projectChoice struct {
-	word  string
-	force bool
+	word              string
+	force, oldSecrets bool
 }
 
 // rollBackProject takes back the project of that name, or that of an app in a file. whole is false if a single app is meant.
@@ -99,7 +103,7 @@ func rollBackProject(ctx context.Context, c *console, client *api.Client, name s
 		}
 		return api.Change{}, false, nil
 	}
-	d, err := api.Ask(ctx, client, api.OpRollbackProject, api.ProjectRollbackRequest{Force: how.force}, name)
+	d, err := api.Ask(ctx, client, api.OpRollbackProject, api.ProjectRollbackRequest{Force: how.force, OldSecrets: how.oldSecrets}, name)
 	for _, note := range d.Notes {
 		c.say("warning: %s", note)
 	}
@@ -126,10 +130,9 @@ func sayFormer(ctx context.Context, c *console, client *api.Client, changed api.
 	}
 }
 
-// warnOfGuards says that a rollback has brought back the passwords and address rules of its release, which may open a site.
+// warnOfGuards says that a rollback has brought back passwords, secrets or address rules of its release, which may open a site.
 func warnOfGuards(c *console, changed api.Change) {
 	if changed.Guards != "" {
-		c.say("warning: %s has the passwords, secrets and address rules of the previous release again: the rollback %s; "+
-			"to keep the newer ones, set them again now", changed.App, changed.Guards)
+		c.say("warning: for %s the rollback %s; to keep the newer settings, set them again now", changed.App, changed.Guards)
 	}
 }

@@ -279,7 +279,9 @@ func (t *routeTable) newApp(host string, to *backend, routes []*route) app {
 		if r.path == base.path {
 			continue
 		}
-		keys := t.checkAppWideKeys(r, base.rules).diffFrom(base.rules)
+		enclosing := findEnclosing(r, &base, routes)
+		t.noteOpenPath(r, enclosing)
+		keys := t.checkAppWideKeys(r, base.rules).toLocation(base.rules, enclosing.rules)
 		// An empty location is still needed if the route would otherwise get the settings of an enclosing location.
 		if parent := t.parentRoute(host, r.path); len(keys) > 0 || parent != nil && parent.backend == to && parent.path != base.path &&
 			len(parent.rules.diffFrom(base.rules)) > 0 || len(baseOnly.respHeaders)+len(baseOnly.reqHeaders) > 0 {

@@ -199,7 +199,8 @@ func (srv *nginxServer) addLocation(l location, to *backend, r rules, parent sco
 		srv.routes = append(srv.routes, route{path: l.path, backend: to, rules: r, source: l.source, inexact: l.inexact})
 		return
 	}
-	keys := r.diffFrom(srv.buildRules(parent))
+	outer := srv.buildRules(parent)
+	keys := r.toLocation(outer, outer)
 	if l.inexact != "" && r.hasGuards() { // widen the access rules rather than admit a denied client
 		if l.names == "" {
 			srv.routes = append(srv.routes, route{path: l.path, backend: to, rules: r, source: l.source})

@@ -201,13 +201,8 @@ func exactDirPattern(dir string) string {
 
 // mustUpload reports whether folder holds the initial contents of a shared path, or a "!" line in the ignore file includes it.
 func (p *Project) mustUpload(folder string, shared []string) bool {
-	for _, app := range p.Apps {
-		shared = slices.Concat(shared, app.Bundle.SharedPaths)
-	}
-	for _, name := range shared {
-		if name = path.Join(p.Subdir, name); spec.Within(name, folder) || spec.Within(folder, name) {
-			return true
-		}
+	if p.isShared(folder, shared) {
+		return true
 	}
 	return slices.ContainsFunc(p.readIgnoreLines(), func(line string) bool {
 		wanted, ok := strings.CutPrefix(line, "!")
@@ -215,12 +210,28 @@ func (p *Project) mustUpload(folder string, shared []string) bool {
 	})
 }
 
-// listIgnoredFolders returns the folders that match a gitignore rule and contain no tracked file.
-func listIgnoredFolders(ctx context.Context, dir string, environ []string) (folders []string) {
+// isShared reports whether a path overlaps a shared path, whose first contents come with the release.
+func (p *Project) isShared(name string, shared []string) bool {
+	for _, app := range p.Apps {
+		shared = slices.Concat(shared, app.Bundle.SharedPaths)
+	}
+	return slices.ContainsFunc(shared, func(other string) bool {
+		other = path.Join(p.Subdir, other)
+		return spec.Within(other, name) || spec.Within(name, other)
+	})
+}
+
+// listIgnored returns the untracked files and folders that match a gitignore rule. A folder ends with a slash.
+func listIgnored(ctx context.Context, dir string, environ []string) []string {
 	git := func(input []byte, args ...string) []byte { return runGit(ctx, dir, environ, input, args...) }
 	// ls-files also lists folders that merely contain only ignored files, such as config/.env; check-ignore filters them out.
 	found := git(git(nil, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"), "check-ignore", "-z", "--stdin")
-	for name := range strings.SplitSeq(string(found), "\x00") {
+	return strings.FieldsFunc(string(found), func(r rune) bool { return r == 0 })
+}
+
+// listIgnoredFolders returns the folders that match a gitignore rule and contain no tracked file.
+func listIgnoredFolders(ctx context.Context, dir string, environ []string) (folders []string) {
+	for _, name := range listIgnored(ctx, dir, environ) {
 		folder, ok := strings.CutSuffix(name, "/")
 		if ok && folder != "." && !slices.Contains([]string{"node_modules", ".next", ".nuxt", ".output", ".svelte-kit"},
 			path.Base(folder)) {

@@ -59,7 +59,7 @@ func (h *BuildHistory) fetch(ctx context.Context, client *api.Client, apps []str
 func (h *BuildHistory) inherit(app spec.App, desc api.Description) {
 	h.HadOutput = h.HadOutput || desc.HasOutput
 	if h.BuildOn == "" {
-		h.BuildOn, h.HasSecrets = desc.BuildOn, h.HasSecrets || len(app.Process.SecretEnv) > 0
+		h.BuildOn, h.HasSecrets = desc.BuildOn, h.HasSecrets || len(app.SecretVariables()) > 0
 	}
 }
 

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"meshnode/cmd/meshnode/project"
 	"meshnode/node/bundle"
 	"meshnode/node/host/tool"
+	"meshnode/node/secrets"
 	"meshnode/node/text/shellline"
 )
 
@@ -33,7 +35,7 @@ func (b *builder) runLocalBuild(ctx context.Context) error {
 	if command != "true" { // it builds nothing, so it says nothing about the output
 		build.Record.Begin()
 	}
-	code, err := tool.Run(ctx, []string{"sh", "-c", line}, dir, env, b.Output)
+	code, err := b.runMasked(ctx, line, dir, env)
 	switch {
 	case err != nil:
 	case code != 0:
@@ -50,6 +52,24 @@ func (b *builder) runLocalBuild(ctx context.Context) error {
 		return fmt.Errorf("build: %w", err)
 	}
 	return nil
+}
+
+// runMasked keeps the apps' secrets out of a build's output, which CI may show to anybody.
+func (b *builder) runMasked(ctx context.Context, line, dir string, env []string) (code int, err error) {
+	var given []string
+	for _, app := range b.folder.Apps {
+		for name, value := range app.Process.SecretEnv {
+			given = append(given, name+"="+value)
+		}
+	}
+	command := []string{"sh", "-c", line}
+	mask := secrets.NewMask(secrets.ListHidden(secrets.ReadEnvFiles(dir), given))
+	if mask == nil { // the build keeps the terminal, and so its colours
+		return tool.Run(ctx, command, dir, env, b.Output)
+	}
+	out := mask.NewWriter(b.Output)
+	code, err = tool.Run(ctx, command, dir, env, out)
+	return code, cmp.Or(err, out.Flush())
 }
 
 // findBuildFolder returns where the build runs. An app file's command runs in the folder that is deployed, which is only known once the

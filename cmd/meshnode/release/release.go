@@ -70,6 +70,9 @@ func Prepare(ctx context.Context, c Caller, request Request) (*Release, error) {
 		return nil, err
 	}
 	apps := b.assembleApps(packed)
+	if err := b.addSecretFiles(ctx, apps); err != nil {
+		return nil, err
+	}
 	if err := b.folder.CheckSharedFiles(apps); err != nil {
 		return nil, UsageError{err}
 	}
@@ -95,7 +98,9 @@ type builder struct {
 	// What the release needs besides the project's files: Node.js version ranges, tools, and the build's output.
 	tools, outputs []string
 	node           api.NodeChoice
-	modulesFor     string // the Node.js version that the uploaded native modules need, if any
+	localFiles     []string          // the first few that stay on this machine
+	secretFiles    map[string]string // env files, as entries of spec.Process.SecretEnv
+	modulesFor     string            // the Node.js version that the uploaded native modules need, if any
 }
 
 // loadAndBuild returns the project's apps, after any build on this machine.

@@ -129,7 +129,7 @@ func MaskUnchangedSecrets(ctx context.Context, client *api.Client, app spec.App)
 
 // PreserveSecrets replaces an empty secret, as CI passes undefined ones, with spec.Masked ("keep the stored value"). It warns of lost ones.
 func (c Caller) PreserveSecrets(old, app spec.App) {
-	for _, name := range slices.Sorted(maps.Keys(old.Process.SecretEnv)) {
+	for _, name := range old.SecretVariables() {
 		_, plain := app.Env[name]
 		switch value, listed := app.Process.SecretEnv[name]; {
 		case listed && value == "":

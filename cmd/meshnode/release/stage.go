@@ -51,7 +51,7 @@ func newStagedCopy(c Caller, original spec.App, stage string) (spec.App, error) 
 	if len(original.Secrets()) > len(original.Process.SecretEnv) {
 		return app, usagef("the passwords of %s cannot be copied; describe it in an app file: meshnode init -yaml", original.Name)
 	}
-	if names := slices.Sorted(maps.Keys(app.Process.SecretEnv)); len(names) > 0 {
+	if names := app.SecretVariables(); len(names) > 0 {
 		c.Logf("%s does not get the secrets of %s (%s); set separate ones with -secret-env", app.Name, original.Name,
 			strings.Join(names, ", "))
 	}

@@ -11,7 +11,6 @@ import (
 	"meshnode/cmd/meshnode/project"
 	"meshnode/cmd/meshnode/rollout"
 	"meshnode/node/bundle"
-	"meshnode/node/host/tool"
 	"meshnode/store/spec"
 )
 
@@ -43,7 +42,9 @@ func (b *builder) upload(ctx context.Context) (spec.Bundle, error) {
 	for _, note := range result.Notes {
 		b.Logf("warning: %s", note)
 	}
-	warnOfEnvFiles(ctx, b.Caller, p.Root, result.EnvFiles)
+	if err := b.keepPrivateFiles(result.Private); err != nil {
+		return spec.Bundle{}, err
+	}
 	b.Logf("%s: %s, %s; %s %s", filepath.Base(p.Root), layout.Plural(result.Files, "file"), layout.HumanBytes(uint64(result.Bytes)),
 		layout.HumanBytes(up.Sent.Load()), map[bool]string{false: "uploaded", true: "to upload"}[b.DryRun])
 	p.NodeBinaries, p.PnPLoaders = result.NodePaths, result.YarnPnPLoaders
@@ -66,6 +67,7 @@ func (b *builder) sendFiles(ctx context.Context, up *project.Uploader) (_ bundle
 		return bundle.Result{}, err
 	}
 	src.Dir, src.From, src.Cache = p.Root, project.Origin(filepath.Join(p.Root, p.Subdir)), project.ChunkCache(b.cacheFolder(), p.Root)
+	b.withholdUntracked(ctx, &src)
 	if b.Stage != "" {
 		src.IsEdited, src.Edit = b.isEnvFile, b.editEnvFile
 	}
@@ -102,16 +104,6 @@ func (b *builder) planServerBuild(ctx context.Context) ([]string, error) {
 			"a line such as !%s in %s sends one", strings.Join(ignored[:min(len(ignored), 10)], ", "), ignored[0], bundle.IgnoreFile)
 	}
 	return lines, nil
-}
-
-// warnOfEnvFiles warns of deployed .env files that git ignores, since they usually hold a developer's local settings.
-func warnOfEnvFiles(ctx context.Context, c Caller, root string, files []string) {
-	for _, file := range files {
-		if tool.Output(ctx, root, c.Environ, "git", "check-ignore", "--", "./"+file) != "" {
-			c.Logf("warning: %s goes to every server, although git ignores it; if it is only for this machine, list it in .meshnodeignore",
-				file)
-		}
-	}
 }
 
 type packProgress struct {

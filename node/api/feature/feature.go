@@ -20,5 +20,8 @@ type Feature Level
 // UnusedDatabases means that workers do not get the URL of a database that waits beside the one in their env file.
 const UnusedDatabases Feature = 17
 
+// SecretFiles means that servers write the env files among an app's secrets into its release, and answer api.OpFindFiles.
+const SecretFiles Feature = 17
+
 // Supports reports whether a server of this level has the feature.
 func (l Level) Supports(f Feature) bool { return l >= Level(f) }

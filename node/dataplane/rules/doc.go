@@ -3,5 +3,5 @@
 //
 // Concurrency: all functions are pure.
 //
-// Read parts.go (splitting a site into parts), then rules.go (building the engine's rules).
+// Read parts.go (splitting a site into parts), guards.go (what a part inherits), then rules.go (building the engine's rules).
 package rules

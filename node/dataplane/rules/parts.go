@@ -12,11 +12,13 @@ import (
 
 // Part is a subset of a site's requests with its own settings, like an NGINX location.
 type Part struct {
-	Path         string   // path prefix; empty matches all requests
-	Web          spec.Web // effective settings
-	Strip        string   // prefix removed before workers see the path, if any
-	Port         int      // worker port; 0 means the default
-	OwnRateLimit bool     // requests are counted separately from the site's
+	Path  string   // path prefix; empty matches all requests
+	Web   spec.Web // effective settings
+	Strip string   // prefix removed before workers see the path, if any
+	Port  int      // worker port; 0 means the default
+	// AuthOrigin and LimitOrigin name the locations whose password and rate limit apply; empty for the site's.
+	AuthOrigin, LimitOrigin string
+	HasOwnGuard             bool // a part that matches by name sets a guard, so no other such part takes its place
 }
 
 // Parts returns the parts of a site that match by path. See also NamedParts.
@@ -36,6 +38,9 @@ func Parts(w spec.Web) (out []Part) {
 		}
 		if enclosing := web.EnclosingPrefix(path, locations); enclosing != "" {
 			p.applyLocation(enclosing, w.Locations[enclosing])
+		}
+		for _, location := range listEnclosing(path, locations) {
+			p.applyGuards(location, w.Locations[location])
 		}
 		out = append(out, p)
 	}
@@ -58,7 +63,7 @@ func NamedParts(w spec.Web, parent Part) (out []Part) {
 		return strings.Contains(pattern, "/")
 	})
 	priority := func(pattern string) int {
-		if l := w.Locations[pattern]; len(l.Allow)+len(l.Deny)+len(l.Users) > 0 {
+		if setsGuard(w.Locations[pattern]) {
 			return 0
 		}
 		return 1
@@ -67,6 +72,8 @@ func NamedParts(w spec.Web, parent Part) (out []Part) {
 	for _, pattern := range patterns {
 		p := parent
 		p.applyLocation(pattern, w.Locations[pattern])
+		p.applyGuards(parent.Path+" "+pattern, w.Locations[pattern])
+		p.HasOwnGuard = setsGuard(w.Locations[pattern])
 		p.Path, p.Strip, p.Port = parent.Path+" "+pattern, parent.Strip, cmp.Or(p.Port, parent.Port)
 		out = append(out, p)
 	}
@@ -77,24 +84,12 @@ func literalPrefix(pattern string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(pattern, "="), "*")
 }
 
-// applyLocation overrides the part's settings with a location's. l.Off names the inherited settings to disable.
+// applyLocation overrides the part's settings, other than its guards, with a location's. l.Off names the inherited settings to disable.
 func (p *Part) applyLocation(path string, l spec.Location) {
 	off := func(key string) bool { return slices.Contains(l.Off, key) }
 	w, r := &p.Web, &p.Web.Rules
 	r.Headers = mergeHeaders(r.Headers, l.Headers, off("headers"))
 	r.RequestHeaders = mergeHeaders(r.RequestHeaders, l.RequestHeaders, off("request_headers"))
-	if len(l.Allow)+len(l.Deny) > 0 {
-		r.Allow, r.Deny = l.Allow, l.Deny
-	}
-	if off("allow") {
-		r.Allow = nil
-	}
-	if off("deny") {
-		r.Deny = nil
-	}
-	if len(l.Users) > 0 || off("basic_auth") {
-		r.Users = l.Users
-	}
 	pages := make(map[string]string)
 	if !off("error_pages") {
 		maps.Copy(pages, r.ErrorPages)
@@ -106,14 +101,8 @@ func (p *Part) applyLocation(path string, l spec.Location) {
 	} else if off("strip_path") {
 		p.Strip = ""
 	}
-	if l.MaxBody > 0 || off("max_body") {
-		w.MaxBody = l.MaxBody
-	}
 	if l.ResponseTimeout != 0 {
 		w.ResponseTimeout = l.ResponseTimeout
-	}
-	if l.RateLimit != (spec.Rate{}) || off("rate_limit") {
-		w.RateLimit, p.OwnRateLimit = l.RateLimit, true
 	}
 	p.Port = l.Port
 }

@@ -10,7 +10,7 @@ import (
 
 func TestNamedPutsGuardsFirstAndInheritsItsPart(t *testing.T) {
 	site := spec.Web{Locations: map[string]spec.Location{
-		"/path": {}, "*.a": {Port: 2, MaxBody: 5, Rules: spec.Rules{StripPath: true}},
+		"/path": {}, "*.a": {Port: 2, Rules: spec.Rules{StripPath: true}}, "*.e": {MaxBody: 5},
 		"*.b": {Rules: spec.Rules{Allow: []string{"all"}}}, "*.c": {Rules: spec.Rules{Deny: []string{"all"}}},
 		"*.d": {Rules: spec.Rules{Users: map[string]string{"ann": "x"}}},
 	}}
@@ -18,7 +18,8 @@ func TestNamedPutsGuardsFirstAndInheritsItsPart(t *testing.T) {
 	for _, p := range NamedParts(site, Part{Path: "/p", Strip: "/s", Port: 1, Web: spec.Web{MaxBody: 9}}) {
 		got = append(got, fmt.Sprint(p.Path, " ", p.Strip, " ", p.Port, p.Web.MaxBody))
 	}
-	if want := []string{"/p *.b /s 1 9", "/p *.c /s 1 9", "/p *.d /s 1 9", "/p *.a /s 2 5"}; !slices.Equal(got, want) {
+	want := []string{"/p *.b /s 1 9", "/p *.c /s 1 9", "/p *.d /s 1 9", "/p *.e /s 1 5", "/p *.a /s 2 9"}
+	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

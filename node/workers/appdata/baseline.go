@@ -74,7 +74,7 @@ func (b *Baseline) IsWritten(rel string, mtime time.Time) bool {
 		return mtime.After(b.since)
 	}
 	deployed, known := b.times[rel]
-	return !known || deployed != mtime.UnixMilli()
+	return (!known || deployed != mtime.UnixMilli()) && !isSecretFile(mtime)
 }
 
 func (b *Baseline) isExact() bool { return b.since.IsZero() }

@@ -57,6 +57,9 @@ func (d *Store) BeforeStart(worker supervisor.Spec) error {
 			err = h.switchFolderWithData(u, worker)
 		}
 		if err == nil {
+			err = placeSecretFiles(worker)
+		}
+		if err == nil {
 			h.running[worker.App] = append(h.running[worker.App], next)
 		}
 		return err

@@ -23,7 +23,7 @@ func (d *Store) newWrittenFunc(f supervisor.Files) writtenFunc {
 	deployed, _ := d.chunks.ModTimes(name, d.ParallelPath(f.Folder, ManifestsFolder))
 	return func(rel string, mtime time.Time) bool {
 		deployedAt, known := deployed[rel]
-		return !known || deployedAt != mtime.UnixMilli()
+		return (!known || deployedAt != mtime.UnixMilli()) && !isSecretFile(mtime)
 	}
 }
 

@@ -56,7 +56,7 @@ func listLiftedGuards(w spec.Web) []string {
 			continue
 		}
 		for _, key := range setDifference([]string{"allow", "deny", "basic_auth"}, own) {
-			if liftsGuard(w, location, key) {
+			if liftsGuard(l, key) {
 				all = append(all, key+" "+location)
 			}
 		}
@@ -65,22 +65,9 @@ func listLiftedGuards(w spec.Web) []string {
 	return all
 }
 
-// liftsGuard reports whether a location (per-URL settings, as in NGINX) may remove a guard. Path locations inherit only from the site. File
-// name locations inherit from the enclosing location; one with access rules overrides other file name locations that sort after it.
-func liftsGuard(w spec.Web, location, key string) bool {
-	l := w.Locations[location]
-	replaces := slices.Contains(l.Off, key) || key != "basic_auth" && len(l.Allow)+len(l.Deny) > 0
-	if isPath(location) && slices.Contains(listGuards(w.Rules), key) {
-		return replaces
-	}
-	for other, o := range w.Locations {
-		shadows := isPath(other) && isPath(location) && coversPath(other, location) ||
-			!isPath(other) && !isPath(location) && location < other && len(l.Allow)+len(l.Deny)+len(l.Users) > 0
-		if shadows && slices.Contains(listGuards(o.Rules), key) {
-			return true
-		}
-	}
-	return replaces && !isPath(location)
+// liftsGuard reports whether a location may remove a guard that it inherits. An allow of its own replaces the address rules.
+func liftsGuard(l spec.Location, key string) bool {
+	return slices.Contains(l.Off, key) || key != "basic_auth" && len(l.Allow) > 0
 }
 
 // isPath reports whether a location matches by path rather than by file name.

@@ -34,7 +34,7 @@ func (mgr *Manager) Routes() []api.Route {
 			return report, api.Errorf(api.CodeFailed, "try again", "the files of %s cannot be read: %v", r.App, err)
 		}
 		return report, nil
-	}), api.OpTryFiles.Handle(mgr.handleTrial)}
+	}), api.OpTryFiles.Handle(mgr.handleTrial), api.OpFindFiles.Handle(mgr.handleFindFiles)}
 }
 
 func makeReport(ctx context.Context, chunks Chunks, c *spec.Cluster, app spec.App) (api.AssetReport, error) {

@@ -2,6 +2,8 @@ package assets
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"meshnode/node/api"
 	"meshnode/node/bundle/trial"
@@ -13,4 +15,13 @@ func (mgr *Manager) handleTrial(ctx context.Context, _ api.Request, request api.
 		return api.TrialResult{}, api.Errorf(api.CodeFailed, "deploy again", "the site's files cannot be read: %v", err)
 	}
 	return trial.TryFiles(request, b.index.Files, b.newFileReader(ctx))
+}
+
+func (mgr *Manager) handleFindFiles(ctx context.Context, _ api.Request, query api.FilesQuery) ([]string, error) {
+	b, err := newBundleReader(ctx, mgr.opts.Chunks(), query.Bundle)
+	if err != nil {
+		return nil, api.Errorf(api.CodeFailed, "deploy again", "the release's files cannot be read: %v", err)
+	}
+	files := maps.Collect(b.regularFiles())
+	return slices.DeleteFunc(query.Paths, func(name string) bool { _, exists := files[name]; return !exists }), nil
 }

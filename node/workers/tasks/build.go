@@ -22,9 +22,11 @@ import (
 	"meshnode/node/bundle"
 	"meshnode/node/host/procfs"
 	"meshnode/node/host/rights"
+	"meshnode/node/secrets"
 	"meshnode/node/supervisor"
 	"meshnode/node/text/shellline"
 	"meshnode/node/workers"
+	"meshnode/node/workers/appdata"
 	"meshnode/store/spec"
 )
 
@@ -42,6 +44,7 @@ type build struct {
 	sources bundle.Name
 	node    api.NodeChoice
 	notes   []string // warnings for the operator
+	secrets []string // opened: variables and files
 }
 
 func (r *Runner) newBuild(ctx context.Context, in api.BuildRequest) (*build, error) {
@@ -111,7 +114,9 @@ func (b *build) listVariables(ctx context.Context, app *spec.App) ([]string, err
 	if app == nil {
 		return nil, nil
 	}
-	variables, err := b.opts.OpenSecrets(ctx, *app, b.request.CheckStage)
+	opened, err := b.opts.OpenSecrets(ctx, *app, b.request.CheckStage)
+	b.secrets = append(b.secrets, opened...)
+	variables, _ := secrets.SplitFiles(opened)
 	for _, name := range slices.Sorted(maps.Keys(app.Env)) {
 		variables = slices.Insert(variables, 0, name+"="+app.Env[name])
 	}
@@ -215,7 +220,8 @@ func (b *build) run(ctx context.Context) (api.BuildResult, error) {
 		return last, nil
 	}
 	key := b.cacheKey()
-	if err := b.installAndBuild(ctx); err != nil {
+	secretFiles, err := b.buildWithSecrets(ctx)
+	if err != nil {
 		return api.BuildResult{}, err
 	}
 	ignore := append([]string{"!*"}, b.request.Ignore...)  // the client has chosen the files, perhaps against the default rules
@@ -226,7 +232,7 @@ func (b *build) run(ctx context.Context) (api.BuildResult, error) {
 		Kind: root.Kind, HasOutput: root.HasOutput,
 		Built:   b.describeResult(),
 		BuildOn: root.BuildOn, Ignore: ignore, SkipSecretScan: true, Cache: b.ws.chunkCache,
-		Node: b.systemNodeVersion(ctx)})
+		Node: b.systemNodeVersion(ctx), IsPrivate: func(name string) bool { return slices.Contains(secretFiles, name) }})
 	if err != nil {
 		return api.BuildResult{}, err
 	}
@@ -234,6 +240,21 @@ func (b *build) run(ctx context.Context) (api.BuildResult, error) {
 	b.ws.state.Result = api.BuildResult{Name: packed.Name.String(), Files: packed.Files, Bytes: packed.Bytes,
 		Notes: packed.Notes, Nodes: packed.NodePaths, Loaders: packed.YarnPnPLoaders}
 	return b.ws.state.Result, b.ws.saveState()
+}
+
+// buildWithSecrets gives the build its secret files, whose paths it returns, and keeps all secrets out of its output.
+func (b *build) buildWithSecrets(ctx context.Context) ([]string, error) {
+	_, files := secrets.SplitFiles(b.secrets)
+	maps.DeleteFunc(files, func(name, _ string) bool { return pathExists(filepath.Join(b.ws.project, name)) }) // the sources have it
+	err := appdata.WriteSecretFiles(b.ws.project, files)
+	if err != nil {
+		return nil, err
+	}
+	plain := append(secrets.ReadEnvFiles(b.ws.project), b.env...)
+	out := secrets.NewMask(secrets.ListHidden(plain, b.secrets)).NewWriter(b.stdio.Out)
+	b.stdio = api.Stdio{Out: out, Err: out}
+	err = b.installAndBuild(ctx)
+	return slices.Collect(maps.Keys(files)), cmp.Or(err, out.Flush())
 }
 
 func (b *build) installAndBuild(ctx context.Context) error {
@@ -270,8 +291,12 @@ var outputPathRE = regexp.MustCompile(`(^|/)(dist|build|out|_site)(/|$)`)
 // cacheKey hashes all inputs of a build. A repeated deploy must produce the same release, or it would run migrations again.
 func (b *build) cacheKey() string {
 	r := b.request
+	var files []string
+	if _, contents := secrets.SplitFiles(b.secrets); b.runsCommands() && contents != nil {
+		files = []string{fmt.Sprint(contents)}
+	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", [][]string{{r.App.Bundle.Name, r.App.Bundle.Build, r.App.Process.User, r.App.Process.Group,
-		b.nodeFingerprint()}, r.Tools, r.Outputs, nil /* keeps the keys of older versions valid */, r.Installs, r.Builds, r.Ignore,
+		b.nodeFingerprint()}, r.Tools, r.Outputs, files, r.Installs, r.Builds, r.Ignore,
 		slices.DeleteFunc(slices.Clone(b.env), isVolatileVar)}))
 	return hex.EncodeToString(sum[:])
 }

@@ -1,0 +1,188 @@
+package control
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"meshnode/node/cluster/deployment"
+	"meshnode/node/dataplane/rules"
+	"meshnode/node/secrets"
+	"meshnode/store/spec"
+)
+
+// A rollback takes back code, not security: the older values may have been replaced because they had leaked.
+
+// keepSecurity returns the app of a rollback with the credentials and guards of current, and the names of what it has kept.
+// With the same files, the rollback undoes a change of settings, and so restores all of them.
+func (c base) keepSecurity(restored, current spec.App) (_ spec.App, kept []string, err error) {
+	if restored.Bundle.Name == current.Bundle.Name {
+		return restored, nil, nil
+	}
+	app, kept, err := c.keepCredentials(restored.Clone(), current)
+	if err != nil {
+		return restored, nil, err
+	}
+	if current.Web.IsHTTP() && app.Web.IsHTTP() {
+		app.Web = keepGuards(app.Web, current.Clone().Web)
+	}
+	before, after := guardFingerprints(restored), guardFingerprints(app)
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		if before[name] != after[name] {
+			kept = append(kept, name)
+		}
+	}
+	return app, kept, nil
+}
+
+// keepCredentials gives app the secrets of current, and its plain variables that are credentials. Those that only app has stay.
+func (c base) keepCredentials(app, current spec.App) (_ spec.App, kept []string, err error) {
+	opened, err := c.keys.Secrets(current)
+	if err != nil {
+		return app, nil, nil //nolint:nilerr // the rollback may be what repairs a secret that does not open
+	}
+	source := spec.App{Env: current.Env, Process: spec.Process{SecretEnv: secrets.ParseEnviron(opened)}}
+	former, _ := c.keys.Secrets(app) // one that does not open is replaced
+	values := secrets.ParseEnviron(former)
+	maps.Copy(values, app.Env)
+	names := slices.Collect(maps.Keys(source.Process.SecretEnv))
+	for _, credential := range secrets.ListCredentials(current.Env, nil) {
+		names = append(names, credential.Name)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		old, hadIt := values[name]
+		value, isSecret := source.Process.SecretEnv[name]
+		if !isSecret {
+			value = source.Env[name]
+		}
+		if spec.IsSecretFile(name) {
+			source.Process.SecretEnv[name] = secrets.AddMissingLines(value, old)
+		}
+		if hadIt && old == value || !hadIt && !isSecret || name == spec.BasicAuthPassword && !app.IsFileServer() {
+			continue
+		}
+		key := spec.VariableOverride + name
+		app = app.WithSetting(key, source).WithOverride(key, slices.Contains(current.Overrides(), key))
+		kept = append(kept, name)
+	}
+	if current.NeedsPassword() && app.IsFileServer() {
+		app = app.WithSetting(spec.VariableOverride+spec.BasicAuthUser, source).WithSetting(spec.VariableOverride+spec.BasicAuth, source)
+	}
+	app, err = c.keys.SealSecrets(app, spec.App{})
+	return app, kept, err
+}
+
+// keepGuards returns past with the passwords and address rules of current. Where current says nothing about a path, the old guard
+// returns with the old code that it protects.
+func keepGuards(past, current spec.Web) spec.Web {
+	places := listPlaces(current)
+	merged := listPlaces(past)
+	for path, old := range merged {
+		old.Off = slices.DeleteFunc(slices.Clone(old.Off), func(key string) bool { return isAccessKey(key) && mentions(places, path, key) })
+		if mentions(places, path, "basic_auth") {
+			old.Users = nil
+		}
+		isShut := len(old.Allow) == 0 && slices.Contains(old.Deny, spec.AllClients) && len(places[path].Allow) == 0
+		if mentions(places, path, "allow") {
+			old.Allow = nil
+		}
+		if !isShut && len(old.Allow) == 0 {
+			old.Deny = nil
+		}
+		merged[path] = old
+	}
+	for path, now := range places {
+		lifted := slices.DeleteFunc(slices.Clone(now.Off), func(key string) bool { return !isAccessKey(key) })
+		if len(now.Users)+len(now.Allow)+len(now.Deny)+len(lifted) == 0 {
+			continue
+		}
+		place, exists := merged[path]
+		if !exists { // a new location would take the requests from the settings of the old one around it
+			place = copySettings(merged, path)
+		}
+		if len(now.Users) > 0 {
+			place.Users = now.Users
+		}
+		if len(now.Allow) > 0 {
+			place.Allow = now.Allow
+		}
+		place.Deny = slices.Compact(slices.Concat(place.Deny, now.Deny))
+		place.Off = slices.Compact(slices.Sorted(slices.Values(slices.Concat(place.Off, lifted))))
+		merged[path] = place
+	}
+	past.Rules = merged[wholeSite].Rules
+	delete(merged, wholeSite)
+	if len(merged) > 0 {
+		past.Locations = merged
+	}
+	if current.ClientCA != "" && past.TLS != spec.TLSOff {
+		past.ClientCA = current.ClientCA
+	}
+	return past
+}
+
+// wholeSite is the key of the site's own rules in the result of listPlaces.
+const wholeSite = ""
+
+func listPlaces(w spec.Web) map[string]spec.Location {
+	places := map[string]spec.Location{wholeSite: {Rules: w.Rules}}
+	maps.Copy(places, w.Locations)
+	return places
+}
+
+func isAccessKey(key string) bool { return key == "basic_auth" || key == "allow" || key == "deny" }
+
+func isAround(outer, path string) bool {
+	return outer == path || outer == wholeSite || strings.Contains(outer, "/") && strings.Contains(path, "/") && rules.Covers(outer, path)
+}
+
+// mentions reports whether a place at or around path sets or lifts a key.
+func mentions(places map[string]spec.Location, path, key string) bool {
+	for outer, l := range places {
+		sizes := map[string]int{"basic_auth": len(l.Users), "allow": len(l.Allow), "deny": len(l.Deny)}
+		if isAround(outer, path) && (sizes[key] > 0 || slices.Contains(l.Off, key)) {
+			return true
+		}
+	}
+	return false
+}
+
+// copySettings returns a location for path with the headers and the port of the nearest location around it.
+func copySettings(places map[string]spec.Location, path string) spec.Location {
+	nearest := wholeSite
+	for outer := range places {
+		if isAround(outer, path) && len(outer) > len(nearest) {
+			nearest = outer
+		}
+	}
+	if nearest == wholeSite {
+		return spec.Location{}
+	}
+	l := places[nearest]
+	return spec.Location{Port: l.Port, ResponseTimeout: l.ResponseTimeout,
+		Rules: spec.Rules{Headers: l.Headers, RequestHeaders: l.RequestHeaders, ErrorPages: l.ErrorPages}}
+}
+
+// keepProjectSecurity applies keepSecurity to each app of a project's rollback. An app that returns after a rename takes its successor's.
+func (c base) keepProjectSecurity(wanted []deployment.DesiredApp, state *spec.Cluster) (notes []string, err error) {
+	for i, w := range wanted {
+		current := state.Apps.Get(w.App.Name)
+		if successor, exists := state.Apps.Lookup(current.Saved().ReplacedBy); exists && !w.App.Stopped {
+			current = successor
+		}
+		var kept []string
+		wanted[i].App, kept, err = c.keepSecurity(w.App, current)
+		if err != nil {
+			return nil, err
+		}
+		notes = append(notes, describeKept(w.App.Name, kept)...)
+	}
+	return notes, nil
+}
+
+func describeKept(app string, kept []string) []string {
+	if len(kept) == 0 {
+		return nil
+	}
+	return []string{app + " keeps its current " + strings.Join(kept, ", ") + "; a rollback with -old-secrets restores the former values"}
+}

@@ -1,0 +1,77 @@
+package secrets
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"meshnode/store/spec"
+)
+
+var (
+	localHostRE = regexp.MustCompile(`^(localhost|127\.0\.0\.1|0\.0\.0\.0)$`)
+	// keyLikeRE matches a long word. Hosts, addresses, paths and URLs have other characters or forms, and stay readable.
+	keyLikeRE = regexp.MustCompile(`^[\w+=-][\w+/=-]{15,}$`)
+)
+
+// ListHidden returns the texts that no log may show. plain and secret are lists of NAME=value, and secret may hold files.
+// Of the plain variables, only passwords, tokens and keys count.
+func ListHidden(plain, secret []string) (texts []string) {
+	variables, files := SplitFiles(secret)
+	for name, value := range ParseEnviron(variables) {
+		texts = append(texts, listForms(name, value, true)...)
+	}
+	for _, content := range files {
+		for name, value := range ParseEnvFile([]byte(content)) {
+			texts = append(texts, listForms(name, value, keyLikeRE.MatchString(value) && strings.ContainsAny(value, "0123456789"))...)
+		}
+	}
+	for _, entry := range plain {
+		name, value, _ := strings.Cut(entry, "=")
+		texts = append(texts, listForms(name, value, false)...)
+	}
+	return slices.DeleteFunc(texts, func(text string) bool {
+		return len(text) < minSecretLen || settingValueRE.MatchString(text) || localHostRE.MatchString(text) ||
+			strings.HasPrefix(text, "-----") || strings.Contains(spec.Masked, text)
+	})
+}
+
+// listForms returns a variable's secret parts, each as programs are likely to print it.
+func listForms(name, value string, isSecret bool) (forms []string) {
+	upper := strings.ToUpper(name)
+	parts := listURLSecrets(value)
+	isNamed := secretNameRE.MatchString(upper) && !settingNameRE.MatchString(upper) && !IsPublic(upper) && !strings.HasPrefix(value, "/")
+	if isSecret || isNamed {
+		parts = append(listSecretParts(value), strings.FieldsFunc(strings.ReplaceAll(value, `\n`, "\n"), isLineEnd)...)
+	}
+	for _, part := range parts {
+		part = strings.TrimSpace(part)
+		quoted := strconv.Quote(part)
+		forms = append(forms, part, quoted[1:len(quoted)-1])
+		if !strings.Contains(part, "://") {
+			forms = append(forms, url.QueryEscape(part))
+		}
+	}
+	return forms
+}
+
+func isLineEnd(r rune) bool { return r == '\n' || r == '\r' }
+
+// SplitFiles separates the files among an app's opened secrets from its variables. The files' contents are by path.
+func SplitFiles(opened []string) (variables []string, files map[string]string) {
+	for _, entry := range opened {
+		file, isFile := strings.CutPrefix(entry, spec.SecretFilePrefix)
+		if !isFile {
+			variables = append(variables, entry)
+			continue
+		}
+		if files == nil {
+			files = make(map[string]string)
+		}
+		name, content, _ := strings.Cut(file, "=")
+		files[name] = content
+	}
+	return variables, files
+}

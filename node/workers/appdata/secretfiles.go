@@ -1,0 +1,90 @@
+package appdata
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"meshnode/node/host/rights"
+	"meshnode/node/secrets"
+	"meshnode/node/supervisor"
+)
+
+// secretFileSeconds is the modification time of each secret file. It tells them from the app's data, until the app changes one.
+const secretFileSeconds = 946684801
+
+func isSecretFile(mtime time.Time) bool { return mtime.Equal(time.Unix(secretFileSeconds, 0)) }
+
+// placeSecretFiles gives a worker's release exactly the secret files of its app.
+func placeSecretFiles(worker supervisor.Spec) error {
+	_, files := secrets.SplitFiles(worker.Secrets)
+	folder := worker.Account.Files.Folder
+	for _, dir := range []string{folder, worker.Dir} {
+		names, _ := rights.Names(dir) // the start reports a missing folder
+		for _, name := range names {
+			path := filepath.Join(dir, name)
+			rel, _ := filepath.Rel(folder, path)
+			if _, isWanted := files[rel]; isWanted || !strings.Contains(name, "env") || !isOurs(rights.Lstat(path)) {
+				continue
+			}
+			if err := rights.Remove(path); err != nil {
+				return err
+			}
+		}
+	}
+	return WriteSecretFiles(folder, files)
+}
+
+func isOurs(st unix.Stat_t, err error) bool {
+	return err == nil && st.Mode&unix.S_IFMT == unix.S_IFREG && isSecretFile(time.Unix(st.Mtim.Unix()))
+}
+
+// WriteSecretFiles writes files into a folder, for its owner alone. It replaces no file that the release has, or that the app has changed.
+func WriteSecretFiles(folder string, files map[string]string) error {
+	for name, content := range files {
+		if !filepath.IsLocal(name) {
+			return fmt.Errorf("the secret file %q is outside the release", name)
+		}
+		err := writeSecretFile(folder, name, content)
+		if err != nil {
+			return fmt.Errorf("write the secret file %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func writeSecretFile(folder, name, content string) error {
+	owner, err := rights.Lstat(folder)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(folder, name)
+	st, err := rights.Lstat(path)
+	if !errors.Is(err, fs.ErrNotExist) && !isOurs(st, err) {
+		return err
+	}
+	err = makeFolders(folder, filepath.Dir(name), int(owner.Uid), int(owner.Gid))
+	if err != nil {
+		return err
+	}
+	temporary := path + ".tmp"   // a running worker may read the file at any time
+	_ = rights.Remove(temporary) // a crash may have left one
+	file, err := rights.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(content)
+	stamp := unix.Timeval{Sec: secretFileSeconds}
+	err = errors.Join(err, file.Chown(int(owner.Uid), int(owner.Gid)), unix.Futimes(int(file.Fd()), []unix.Timeval{stamp, stamp}))
+	err = errors.Join(err, file.Close())
+	if err != nil {
+		return err
+	}
+	return rights.Rename(temporary, path)
+}
