@@ -70,6 +70,8 @@ var testedElsewhere = map[string][]string{
 	},
 	"TestTutorial": {"meshnode db create postgres", "meshnode db replicate", "meshnode startup -- -join 10.0.0.1:7946"},
 
+	"TestSnapshotIsCompleteAndShowsNothing": {"meshnode snapshot decrypt backup.snap ..."},
+
 	"TestRunPutsItsAppOnce":               {"meshnode run server.js"},
 	"TestSmallThirdServer":                {"meshnode -no-workers -join 10.0.0.1:7946"},
 	"TestMergedProjectsAreSplit":          {"meshnode split <project>"},

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -63,8 +64,9 @@ func TestSnapshotBringsAProjectBack(t *testing.T) {
 	old[0].Kill()
 
 	p.N = newServers(l, 3, 4)[1]
-	altered := strings.Replace(string(snapshot), "uploads/photo", "uploads/phono", 1)
-	for _, damaged := range []string{string(snapshot[:len(snapshot)-2048]), altered} {
+	altered := slices.Clone(snapshot)
+	altered[len(altered)/2] ^= 1
+	for _, damaged := range []string{string(snapshot[:len(snapshot)-2048]), string(altered)} {
 		r := p.N.Run("snapshot", "restore", "-yes", fixture.WriteFile(t, file, damaged))
 		if r.Code != 1 || !strings.Contains(r.Err, "damaged or cut short") || strings.Contains(p.N.Must("status").Out, "shop") {
 			t.Errorf("a damaged file: exit %d\n%s", r.Code, r.Err)

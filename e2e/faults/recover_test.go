@@ -67,7 +67,7 @@ func TestMajorityLostForGood(t *testing.T) {
 	t.Logf("three voters %.1f s after two new servers were started", left.Voters(30*time.Second, 3, 3).Seconds())
 	left.Must("scale", "web", "1")
 	left.Must("start", "-n", "extra", "-i", "1", "-mode", "port", "-detach", "/bin/sleep", "--", "1000")
-	r := left.Must("snapshot", "restore", "-yes", backup)
+	r := left.Must("snapshot", "restore", "-yes", "-delete-others", backup)
 	if !strings.Contains(r.Err, "extra: is deleted\nweb: changes, and its workers stay\n  workers  1 -> 2\nsetting idle_timeout: becomes its default\n") {
 		t.Errorf("restore: %s%s", r.Out, r.Err)
 	}

@@ -121,7 +121,7 @@ func (j *journal) listOperations() map[string]func() {
 			j.deployNext()
 		},
 		"reload":   func() { j.N.Must("reload", "journal") },
-		"snapshot": func() { j.N.Must("snapshot", "save", "-shared", filepath.Join(j.T.TempDir(), "snapshot")) },
+		"snapshot": func() { j.N.Must("snapshot", "save", filepath.Join(j.T.TempDir(), "snapshot")) },
 		"move": func() {
 			from, _ := j.findWorker()
 			to := j.nodes[(from+1+j.random.IntN(2))%3].Name

@@ -72,7 +72,7 @@ func emptyServer(w *world, target string, _ *lab.Node) error {
 	hasFile := len(folders) > 0 && slices.Contains(w.want.serving(), "shipped")
 	file := filepath.Join(cmp.Or(folders...), "order")
 	if hasFile {
-		err := cmp.Or(os.WriteFile(file, []byte("1"), 0o644), w.runCLI(via, "snapshot", "save", "-shared", "-force", snapshot))
+		err := cmp.Or(os.WriteFile(file, []byte("1"), 0o644), w.runCLI(via, "snapshot", "save", "-force", snapshot))
 		if err != nil {
 			return err
 		}

@@ -105,7 +105,7 @@ func (c *tenantCluster) Deploy(f tenants.Folder) (string, bool) {
 
 func (c *tenantCluster) Run(words ...string) (string, bool) {
 	if words[0] == "snapshot" {
-		words = append(words, "-yes", filepath.Join(c.dir, "snapshot"))
+		words = append(words, "-yes", "-partial", "-delete-others", filepath.Join(c.dir, "snapshot"))
 	} else if words[0] == "change" {
 		words = append(words, "-settle", "0")
 	}

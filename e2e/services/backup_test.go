@@ -46,7 +46,7 @@ func restoreLostCluster(t *testing.T, d *debianLab) {
 		d.blocks = append(d.blocks, s3.Adapt(step))
 	}
 	d.follow(2)
-	d.sh(1, "tar -xf backup.snap shared/h1/shop; test -d shared/h1/shop")
+	d.sh(1, "meshnode snapshot decrypt backup.snap | tar -xf - shared/h1/shop; test -d shared/h1/shop")
 	d.sh(1, "pg_dump -h 127.0.0.1 -U postgres -Fc -f "+offSite+"/shop.dump shop")
 
 	for i, n := range d.nodes {

@@ -43,7 +43,7 @@ func TestCertificatesAreShared(t *testing.T) {
 	nodes[2].Restart()
 	nodes[0].Voters(30*time.Second, 3, 3)
 	awaitCertificate(t, nodes[2], "shop.example.com")
-	nodes[0].Must("snapshot", "save", filepath.Join(dir, "kept.snapshot"))
+	nodes[0].Must("snapshot", "save", "-plain", filepath.Join(dir, "kept.snapshot"))
 	for _, n := range nodes {
 		checkNoFileContains(t, n.Dir, secret)
 		if strings.Contains(n.Output(), secret) {

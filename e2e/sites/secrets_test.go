@@ -172,7 +172,7 @@ func TestSiteKeepsItsPasswords(t *testing.T) {
 	if status, _ := getPage(t, l, n.URL(8081, "/"), "www.test", "wrong"); status != http.StatusUnauthorized {
 		t.Errorf("with a wrong password: %d", status)
 	}
-	n.Must("snapshot", "save", filepath.Join(n.Dir, "saved.snap"))
+	n.Must("snapshot", "save", "-plain", "-partial", filepath.Join(n.Dir, "saved.snap"))
 	checkNoPlainValue(t, n)
 }
 

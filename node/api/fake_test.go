@@ -97,6 +97,7 @@ func (f *fake) operators() []Route {
 		OpMoveData.Handle(f.echo), by(f, OpIdentify, f.identity), by(f, OpForgetData, None{}),
 		OpBackup.Handle(f.echo), OpRestoreShared.Handle(f.echo), by(f, OpRestoreRecords, None{}), by(f, OpDrain, changed()),
 		by(f, OpLeaveMember, None{}), by(f, OpProjects, Projects{}), by(f, OpReseal, nil),
+		by(f, OpSealSnapshotKey, SealedSnapshotKey{}), by(f, OpOpenSnapshotKey, SnapshotKey{}),
 	}
 }
 

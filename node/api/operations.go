@@ -155,6 +155,12 @@ var (
 	OpRecover           = Operation[RecoverRequest, Recovery]{"POST /v1/recover", roleServer, "recover"}
 )
 
+// Endpoints with which a client encrypts and opens a snapshot without having the cluster key.
+var (
+	OpSealSnapshotKey = Operation[SnapshotKey, SealedSnapshotKey]{"POST /v1/snapshot/seal", RoleAdmin, ifRefused + "snapshot save"}
+	OpOpenSnapshotKey = Operation[SealedSnapshotKey, SnapshotKey]{"POST /v1/snapshot/open", RoleAdmin, ""}
+)
+
 // Peer endpoints. Unknown fields are ignored, because a newer node may send more during a cluster upgrade. Only the leader handles OpApply,
 // OpForget and OpRenewLease; other nodes return CodeNotLeader. After an error that is not an *Error, the outcome is unknown. OpForget
 // removes a server, OpStepKey runs one phase of a key rotation, and OpProbe tests connectivity in both directions (Knock, Knocked).

@@ -18,6 +18,18 @@ type Snapshot struct {
 	State   []byte `json:"state"`   // with length and checksum, as it stands on disk
 }
 
+// SnapshotKey is the random key of one encrypted snapshot.
+type SnapshotKey struct {
+	Key []byte `json:"key"` // in an answer, empty if the cluster key does not open it
+}
+
+// SealedSnapshotKey is a SnapshotKey under the cluster key, as a stanza in the header of age.
+type SealedSnapshotKey struct {
+	Type string   `json:"type"`
+	Args []string `json:"args"`
+	Body []byte   `json:"body"`
+}
+
 // RestoredRecords are parts of a snapshot that belong to no app.
 type RestoredRecords struct {
 	Secrets   map[string]spec.Secret   `json:"secrets,omitempty"`

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"filippo.io/age"
+
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/bundle/backup"
@@ -181,6 +183,29 @@ func (c *recoveryController) handleLocalRestore(_ context.Context, _ api.Request
 
 func (c *recoveryController) handleReseal(_ context.Context, _ api.Request, in api.ResealRequest) ([]api.SealedText, error) {
 	return c.keys.Reseal(in)
+}
+
+func (c *recoveryController) handleSealSnapshotKey(_ context.Context, _ api.Request, in api.SnapshotKey) (api.SealedSnapshotKey, error) {
+	if c.keys == nil {
+		return api.SealedSnapshotKey{}, api.Errorf(api.CodeInvalid, "add -plain",
+			"this node runs with -insecure, and has no cluster key to encrypt a snapshot")
+	}
+	keys := backup.Keyring{Keys: []string{c.keys.Text()}}
+	stanzas, err := keys.Wrap(in.Key)
+	if err != nil {
+		return api.SealedSnapshotKey{}, err
+	}
+	return api.SealedSnapshotKey(*stanzas[0]), nil
+}
+
+func (c *recoveryController) handleOpenSnapshotKey(_ context.Context, _ api.Request, in api.SealedSnapshotKey) (api.SnapshotKey, error) {
+	if c.keys == nil {
+		return api.SnapshotKey{}, nil
+	}
+	keys := backup.Keyring{Keys: []string{c.keys.Text()}}
+	stanza := age.Stanza(in)
+	key, _ := keys.Unwrap([]*age.Stanza{&stanza}) // empty for another cluster key
+	return api.SnapshotKey{Key: key}, nil
 }
 
 func (c *recoveryController) handleRestoreRecords(ctx context.Context, _ api.Request, in api.RestoredRecords) (api.None, error) {

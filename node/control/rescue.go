@@ -28,7 +28,8 @@ func (c *recoveryController) routes() []api.Route {
 		api.OpRecoveryStatus.Handle(c.handleRecoveryStatus),
 		api.OpBackup.Handle(c.handleBackup), api.OpRestoreShared.Handle(c.handleRestoreShared), api.OpMoveData.Handle(c.handleMoveData),
 		api.OpRestoreRecords.Handle(c.handleRestoreRecords), api.OpForgetData.Handle(c.handleForgetData),
-		api.OpReseal.Handle(c.handleReseal)}
+		api.OpReseal.Handle(c.handleReseal), api.OpSealSnapshotKey.Handle(c.handleSealSnapshotKey),
+		api.OpOpenSnapshotKey.Handle(c.handleOpenSnapshotKey)}
 }
 
 // handleSnapshot returns the whole configuration except deployments.

@@ -114,6 +114,10 @@ func (m *backups) fetchSnapshot(ctx context.Context, j job) (result api.Database
 		return result, err
 	}
 	complete, incomplete := listSets(objects, "", m.now())
+	rivals := listRivals(complete, incomplete, m.now())
+	if j.Copy == "" && len(rivals) > 1 {
+		return result, rivalsError(rivals, m.config.State().ID)
+	}
 	result.Name = cmp.Or(j.Copy, findFirst(complete).Name)
 	var usable []string
 	for _, set := range slices.Concat(complete, incomplete) {

@@ -38,6 +38,7 @@ func dataVerb() verb {
 			m := &dataMover{changeFlags: declareChange(fs)}
 			fs.StringVar(&m.to, "to", "", "`server` where the data goes (default the server that has or had most of it)")
 			fs.StringVar(&m.prefer, "prefer", "", "`server` with move: whose version of a file is used (default the same)")
+			fs.StringVar(&m.keyFile, "key-file", "", "`file` with restore: the cluster key the snapshot was saved with, if different")
 			return func(ctx context.Context, c *console, in input) error {
 				counts := map[string]int{"list": 2, "move": 2, "forget": 2, "restore": 3}
 				if len(in.args) == 0 || in.after != nil || len(in.args) != counts[in.args[0]] {
@@ -67,6 +68,7 @@ func dataVerb() verb {
 type dataMover struct {
 	*changeFlags
 	to, prefer string
+	keyFile    string
 	c          *console
 	client     *api.Client
 

@@ -23,12 +23,16 @@ func (m *dataMover) resolveMissing(ctx context.Context, files []string) (err err
 	missing := m.listMissing()
 	if len(missing) == 0 {
 		return api.Errorf(api.CodeConflict, m.client.AdaptRemedy("if their server is down for good, first run: meshnode force-leave NAME")+
-			"; to take single files from a snapshot: tar -xf FILE shared",
+			"; to take single files from a snapshot: meshnode snapshot decrypt FILE | tar -xf - shared",
 			"no files of %s count as missing", m.app.Name)
 	}
 	var snap *restore.Snapshot
 	if len(files) > 0 {
-		snap, err = restore.OpenSnapshot(m.c.path(files[0]))
+		key, err := readFormerKey(m.c, m.keyFile)
+		if err != nil {
+			return err
+		}
+		snap, err = openSnapshot(ctx, m.client, m.c.path(files[0]), key)
 		if err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ func dbVerb() verb {
 			"dump <file>      save its content; - is standard output",
 			"backup           back up all databases now, or those of -project, and off-site if",
 			"                 backup_bucket is set",
-			"restore <what>   load a file, a backup or a former database, and switch to it.",
+			"restore <what>   load a dump, a snapshot, a backup or a former database, and switch to it.",
 			"                 The data that it replaces is kept. latest is the last",
 			"                 backup, and - is standard input.",
 			"restore          with -on-node: move it. If it is down or lost: load the last backup.",
@@ -62,7 +62,7 @@ func dbVerb() verb {
 			fs.BoolVar(&d.isDryRun, "dry-run", false, "with restore: only try the dump in a scratch instance")
 			fs.BoolVar(&d.listsOffSite, "off-site", false, "with list: show the backups in the bucket")
 			fs.StringVar(&d.request.Bucket, "bucket", "", "`url` with list, dump and restore: another bucket than backup_bucket")
-			fs.StringVar(&d.keyFile, "key-file", "", "`file` with dump and restore: the cluster key of an older backup in the bucket")
+			fs.StringVar(&d.keyFile, "key-file", "", "`file` with dump and restore: the cluster key of an older backup or snapshot")
 			fs.StringVar(&d.confirmed, "confirm", "", "`name` with delete: the name once more, instead of typing it")
 			fs.BoolVar(&d.yes, "yes", false, "with restore and upgrade: do not ask for confirmation")
 			fs.BoolVar(&d.opensFirewall, "open-firewall", false, "with replicate: open the needed ports in ufw or firewalld")

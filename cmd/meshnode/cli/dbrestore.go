@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/node/host/stat"
 	"meshnode/store/spec"
@@ -19,12 +20,20 @@ import (
 const latestBackup = "latest"
 
 // openDump returns nil if the argument names no file. A dump tells its own engine.
-func (d *dbCommand) openDump() (dump io.Reader, closeFile func() error, err error) {
+func (d *dbCommand) openDump(ctx context.Context) (dump io.Reader, closeFile func() error, err error) {
 	dump, closeFile = d.c.in, func() error { return nil }
-	switch path := d.c.path(d.arg); {
+	path := d.c.path(d.arg)
+	switch isSnapshot, _ := restore.Identify(path); {
 	case d.arg == "-":
 	case d.arg == "" || d.arg == latestBackup || !stat.MayExist(path):
 		return nil, closeFile, nil
+	case isSnapshot:
+		snapshot, err := openSnapshot(ctx, d.Client, path, d.request.FormerKey)
+		if err != nil {
+			return nil, closeFile, err
+		}
+		dump, err = d.findSavedDump(ctx, snapshot)
+		return dump, snapshot.Close, err
 	case stat.Exists(filepath.Join(path, "toc.dat")):
 		return nil, closeFile, fmt.Errorf("%s is a dump in directory format; run: pg_restore -f - %s | meshnode db restore -yes -", d.arg,
 			api.ShellQuote(d.arg))
@@ -45,6 +54,20 @@ func (d *dbCommand) openDump() (dump io.Reader, closeFile func() error, err erro
 	}
 	d.request.Engine = cmp.Or(d.request.Engine, spec.Postgres)
 	return in, closeFile, nil
+}
+
+// findSavedDump returns a snapshot's dump of the project's database.
+func (d *dbCommand) findSavedDump(ctx context.Context, snapshot *restore.Snapshot) (io.Reader, error) {
+	_, err := d.findDatabase(ctx)
+	if err != nil {
+		return nil, err
+	}
+	dump := snapshot.OpenDump(d.request.DatabaseID)
+	if dump == nil {
+		return nil, api.Errorf(api.CodeNotFound, "see: meshnode snapshot inspect "+snapshot.Arguments,
+			"%s has no dump of the %s database of %s", d.arg, d.request.Engine, d.request.Project)
+	}
+	return dump, nil
 }
 
 func hasCopy(copies []api.DatabaseCopy, name string) bool {
@@ -74,7 +97,7 @@ func (d *dbCommand) chooseCopy(found api.Database) (string, error) {
 }
 
 func (d *dbCommand) restore(ctx context.Context) error {
-	dump, closeFile, err := d.openDump()
+	dump, closeFile, err := d.openDump(ctx)
 	defer func() { _ = closeFile() }() // it was only read
 	if err != nil {
 		return err

@@ -222,7 +222,7 @@ func listLostAppsAndData(node string, status api.Status, apps api.Apps, emptyPro
 			if m.Temporary {
 				loss += "; it is temporary, so no snapshot has a copy"
 			} else if m.Status == "alive" {
-				loss += "; meshnode snapshot save -shared keeps a copy"
+				loss += "; meshnode snapshot save keeps a copy"
 			}
 			loss += suggestDataMove(status, project, m)
 			losses = append(losses, loss)

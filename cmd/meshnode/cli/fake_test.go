@@ -396,7 +396,8 @@ func (f *fakeNode) routes() []api.Route {
 		api.OpStart.Handle(f.start), api.OpReload.Handle(f.reload), api.OpStop.Handle(f.stop), api.OpDelete.Handle(f.delete),
 		api.OpScale.Handle(f.scale), api.OpMatchSecrets.Handle(f.kept),
 		api.OpApps.Handle(f.appsIn), api.OpProjects.Handle(f.projects), always(api.OpChooseNode, api.NodeChoice{}),
-		always(api.OpTryFiles, api.TrialResult{}), api.OpBackup.Handle(f.backup),
+		always(api.OpTryFiles, api.TrialResult{}), api.OpBackup.Handle(f.backup), always(api.OpDatabases, nil),
+		sealingRoute(), openingRoute(),
 		api.OpReseal.Handle(func(_ context.Context, _ api.Request, r api.ResealRequest) ([]api.SealedText, error) {
 			return r.Texts, nil
 		}),

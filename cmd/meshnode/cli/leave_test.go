@@ -96,7 +96,7 @@ func TestWhatOnlyOneServerHas(t *testing.T) {
 		{spec.Care{Placement: single}, map[string]int{"a": 1},
 			"web is pinned to a, where its data is, and does not move to another server"},
 		{spec.Care{Bundle: spec.Bundle{Project: "shop", SharedPaths: []string{"up", "db", "up"}}}, nil,
-			"only a has what shop has written there to db, up; meshnode snapshot save -shared keeps a copy; " +
+			"only a has what shop has written there to db, up; meshnode snapshot save keeps a copy; " +
 				"to take it along: meshnode data move shop -to b"},
 	} {
 		app := spec.App{Care: c.care, Standing: spec.Standing{Placed: c.placed}}

@@ -5,12 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io"
 	"slices"
 	"strings"
 
 	"meshnode/cmd/meshnode/database"
 	"meshnode/cmd/meshnode/release"
+	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/store/spec"
 )
@@ -30,37 +31,24 @@ func setBucket(ctx context.Context, c *console, client *api.Client, values map[s
 	return err
 }
 
-// restoreFrom restores a file, or the snapshot and the databases in a bucket.
-func (s *snapshotFlags) restoreFrom(ctx context.Context, c *console, client *api.Client, source string) (err error) {
-	defer s.connectDatabases(ctx, c, client, &s.databases)()
-	if !strings.Contains(source, "://") {
-		return s.restoreSnapshot(ctx, c, client, c.path(source))
+// resumeOffSite prefers the URL of the command line, since the saved one may have a key that was revoked after the disaster.
+func (s *snapshotFlags) resumeOffSite(ctx context.Context, plan *restore.Plan) (err error) {
+	switch {
+	case !plan.ResumesOffSite():
+	case s.offSite.Bucket != "":
+		_, err = s.databases.Run(ctx, api.BucketSet, api.DatabaseRequest{Bucket: s.offSite.Bucket}, nil, nil)
+	default:
+		err = plan.RestoreBucket(ctx, s.databases.Client)
 	}
-	s.offSite.Bucket = source
-	s.offSite.FormerKey, err = readFormerKey(c, s.formerKey)
 	if err != nil {
-		return err
+		return fmt.Errorf("the off-site backups are missing; unless this is a rehearsal, run: meshnode set backup_bucket=URL (%s)", err.Error())
 	}
-	file, err := os.CreateTemp("", "meshnode-*.snap")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(file.Name())
-	defer file.Close()
-	fetched, err := s.databases.Run(ctx, api.BucketFetch, s.offSite, nil, file)
-	if err == nil {
-		s.offSite.Copy, s.offSite.FormerKey = fetched.Name, cmp.Or(fetched.FormerKey, s.offSite.FormerKey)
-		err = s.restoreSnapshot(ctx, c, client, file.Name())
-	}
-	status, _ := api.Ask(ctx, client, api.OpStatus, api.None{}) // in doubt, give the advice
-	if err == nil && status.Settings[spec.SettingBackupBucket] == "" {
-		c.say("unless this is a rehearsal, resume the off-site backups: meshnode set backup_bucket=URL")
-	}
-	return err
+	return nil
 }
 
 // recoverDatabases brings back the lost databases whose records a snapshot has brought, now or in an interrupted restore.
-func (s *snapshotFlags) recoverDatabases(ctx context.Context, c *console, saved *spec.Cluster) (err error) {
+func (s *snapshotFlags) recoverDatabases(ctx context.Context, c *console, snapshot *restore.Snapshot) (err error) {
+	saved := snapshot.State
 	if !saved.HasDatabases() {
 		return nil
 	}
@@ -70,15 +58,22 @@ func (s *snapshotFlags) recoverDatabases(ctx context.Context, c *console, saved 
 	}
 	for _, d := range all {
 		var failure error
+		dump := snapshot.OpenDump(d.DatabaseID)
 		switch was := saved.Apps.Get(d.App); {
 		case d.IsForeign:
-			failure = s.databases.Recover(ctx, d, s.offSite)
+			failure = s.databases.Recover(ctx, d, s.offSite, dump)
 		case !was.IsDatabase(), d.State == api.DatabaseIncomplete:
+		case d.State != api.DatabaseUp && dump != nil:
+			failure = fmt.Errorf("it is %s; to load the saved data: %s %s", d.State, api.FormatDatabaseCommand("restore", d.DatabaseID),
+				snapshot.Arguments)
 		case d.State != api.DatabaseUp:
 			failure = errors.New("it is " + d.State + "; see: meshnode help db")
 		case s.offSite.Bucket != "" && !slices.Contains(was.Listen, fmt.Sprint("127.0.0.1:", d.Port)):
 			failure = fmt.Errorf("this cluster has made another of that name; to switch to the saved data, and keep the present: "+
 				"%s -bucket URL %s", api.FormatDatabaseCommand("restore", d.DatabaseID), s.nameDump(was))
+		case dump != nil:
+			c.say("%s keeps its present data; to switch to the saved: %s %s", d.App, api.FormatDatabaseCommand("restore", d.DatabaseID),
+				snapshot.Arguments)
 		default:
 			c.say("%s keeps its present data", d.App)
 		}
@@ -92,7 +87,7 @@ func (s *snapshotFlags) recoverDatabases(ctx context.Context, c *console, saved 
 			func(d api.Database) bool { return d.DatabaseID == id && d.State != api.DatabaseIncomplete }) {
 			continue
 		}
-		failure := s.recoverDeleted(ctx, c, id, was)
+		failure := s.recoverDeleted(ctx, c, id, was, snapshot.OpenDump(id))
 		if failure != nil {
 			err = errors.Join(err, fmt.Errorf("the database %s is missing: %s", was.Name, failure.Error()))
 		}
@@ -107,13 +102,17 @@ func (s *snapshotFlags) nameDump(service spec.App) string {
 }
 
 // recoverDeleted makes a database anew, so its apps need the new URL.
-func (s *snapshotFlags) recoverDeleted(ctx context.Context, c *console, id spec.DatabaseID, service spec.App) error {
-	if s.offSite.Bucket == "" {
-		return fmt.Errorf("a snapshot in a file has no dump; load one: %s FILE", api.FormatDatabaseCommand("restore", id))
-	}
+func (s *snapshotFlags) recoverDeleted(ctx context.Context, c *console, id spec.DatabaseID, service spec.App, dump io.Reader) (err error) {
 	request, client := s.offSite, s.databases.Client
 	request.DatabaseID, request.Copy = id, s.nameDump(service)
-	err := s.databases.RestoreCopy(ctx, request)
+	switch {
+	case dump != nil:
+		_, err = s.databases.Restore(ctx, api.DatabaseRequest{DatabaseID: id}, dump)
+	case request.Bucket != "":
+		err = s.databases.RestoreCopy(ctx, request)
+	default:
+		err = fmt.Errorf("the snapshot has no dump; load one: %s FILE", api.FormatDatabaseCommand("restore", id))
+	}
 	if err != nil {
 		return err
 	}

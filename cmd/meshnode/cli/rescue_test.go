@@ -47,7 +47,7 @@ func TestSnapshotSave(t *testing.T) {
 	}
 	info, err := os.Stat(path)
 	b, readErr := os.ReadFile(path)
-	if err != nil || readErr != nil || info.Mode().Perm() != 0o600 || !bytes.Contains(b, f.snapshot.State) {
+	if err != nil || readErr != nil || info.Mode().Perm() != 0o600 || bytes.Contains(b, []byte("tell-nobody")) {
 		t.Errorf("%v %v %v", info.Mode(), err, readErr)
 	}
 	term.expect(t, "snapshot save b.snap", exitRefused, "", "meshnode: "+path+" already exists; name another, or replace it with -force\n")
@@ -64,7 +64,7 @@ func TestSnapshotSave(t *testing.T) {
 		t.Errorf("%v, %v: something is left behind", files, err)
 	}
 	term.expect(t, "snapshot keep b.snap", exitFailed, "",
-		"meshnode: \"keep\": choose save, inspect or restore, and name a file\nsee: meshnode help snapshot\n")
+		"meshnode: \"keep\": choose save, inspect, decrypt or restore, and name a file\nsee: meshnode help snapshot\n")
 }
 
 func TestSnapshotInspect(t *testing.T) {
@@ -130,12 +130,16 @@ func TestSnapshotRestore(t *testing.T) {
 		"setting idle_timeout: becomes its default",
 		"",
 	}, "\n")
-	term.expect(t, "snapshot restore b.snap", exitRefused, "", plan+"Apply these changes? [y/N] \nmeshnode: nothing was changed\n")
+	term.expect(t, "snapshot restore -delete-others b.snap", exitRefused, "", plan+"Apply these changes? [y/N] \nmeshnode: nothing was changed\n")
 	if len(f.asked) > 0 {
 		t.Fatalf("asked %q", f.asked)
 	}
-	term.in = strings.NewReader("y\n")
-	if code := term.run(t, "snapshot restore b.snap"); code != exitDone ||
+	term.check(t, "snapshot restore -yes b.snap", exitDone, "other: is not in the snapshot, and stays")
+	if want := []string{"set", "start web", "start job"}; !slices.Equal(f.asked, want) {
+		t.Errorf("without -delete-others: asked %q, want %q", f.asked, want)
+	}
+	f.asked, f.started, term.in = nil, nil, strings.NewReader("y\n")
+	if code := term.run(t, "snapshot restore -delete-others b.snap"); code != exitDone ||
 		!strings.Contains(term.out.String(), "other: deleted\n") ||
 		!strings.Contains(term.out.String(), "job: is saved and stopped\n") {
 		t.Errorf("%d %s%s", code, term.out, term.errs)

@@ -13,25 +13,30 @@ import (
 	"meshnode/node/text/plaintext"
 )
 
-func (s *snapshotFlags) restoreSnapshot(ctx context.Context, c *console, client *api.Client, path string) error {
-	snapshot, err := restore.OpenSnapshot(path)
+// restoreFrom restores a file, or a backup in a bucket.
+func (s *snapshotFlags) restoreFrom(ctx context.Context, c *console, client *api.Client, source string) error {
+	defer s.connectDatabases(ctx, c, client, &s.databases)()
+	snapshot, err := s.openSource(ctx, c, client, source)
 	if err != nil {
 		return err
 	}
 	defer snapshot.Close()
-	plan, err := restore.NewPlan(ctx, client, snapshot, restore.Options{Partial: s.partial, Report: c.say,
-		ReadFormerKey: func() (string, error) { return s.findFormerKey(c) }})
+	if s.keyFile != "" {
+		snapshot.Arguments += " -key-file " + api.ShellQuote(s.keyFile)
+	}
+	plan, err := restore.NewPlan(ctx, client, snapshot, restore.Options{FormerKey: s.offSite.FormerKey, Partial: s.partial,
+		DeletesOthers: s.deletesOthers, IsRehearsal: s.isRehearsal, Report: c.say})
 	if err != nil {
 		return err
 	}
-	var databaseErr error
+	var backupErr error
 	if plan.IsEmpty() {
-		databaseErr = s.recoverDatabases(ctx, c, snapshot.State)
+		backupErr = s.recoverDatabases(ctx, c, snapshot)
 	}
 	switch _, isComplete := plan.Gaps(); {
 	case plan.IsEmpty() && s.json:
 		err = c.printJSON([]rollout.Outcome{})
-	case plan.IsEmpty() && isComplete && databaseErr == nil:
+	case plan.IsEmpty() && isComplete && backupErr == nil:
 		err = c.print("the cluster already matches the snapshot")
 	case plan.IsEmpty():
 	case !s.yes && !c.confirm("Apply these changes?"):
@@ -39,9 +44,10 @@ func (s *snapshotFlags) restoreSnapshot(ctx context.Context, c *console, client 
 		return quiet{exitRefused}
 	default:
 		if err = plan.RestoreData(ctx, client); err == nil {
-			databaseErr = s.recoverDatabases(ctx, c, snapshot.State)
+			backupErr = s.recoverDatabases(ctx, c, snapshot)
 			runner := s.newRunner(ctx, c, client, wording{done: plan.DescribeOutcome})
 			plan.RestoreApps(ctx, runner)
+			backupErr = errors.Join(backupErr, s.resumeOffSite(ctx, plan))
 			err = s.finishRollout(ctx, c, runner)
 		}
 	}
@@ -49,21 +55,13 @@ func (s *snapshotFlags) restoreSnapshot(ctx context.Context, c *console, client 
 	for _, gap := range missing {
 		c.say("%s: %s", restore.ItemMissing, gap)
 	}
-	if databaseErr != nil {
-		c.say("%v", databaseErr)
+	if backupErr != nil {
+		c.say("%v", backupErr)
 	}
-	if err == nil && (!isComplete || databaseErr != nil) {
+	if err == nil && (!isComplete || backupErr != nil) {
 		return errors.New("the restore is not complete; the lines above say what is missing")
 	}
 	return err
-}
-
-// findFormerKey prefers the key that has opened the snapshot in a bucket.
-func (s *snapshotFlags) findFormerKey(c *console) (string, error) {
-	if s.offSite.FormerKey != "" {
-		return s.offSite.FormerKey, nil
-	}
-	return readFormerKey(c, s.formerKey)
 }
 
 func readFormerKey(c *console, file string) (string, error) {

@@ -162,3 +162,25 @@ func TestRestoreGoesOnAfterAGap(t *testing.T) {
 		t.Run(name, tc.run)
 	}
 }
+
+func TestRestoreResumesOffSiteBackupsLast(t *testing.T) {
+	for _, tc := range []struct{ cluster, flags, calls string }{
+		{"c2", "", "start job, start web, certificate backup_bucket"},
+		{"c2", "-rehearsal ", "start job, start web"},
+		{"c1", "", "start job, start web"}, // somebody has turned them off
+	} {
+		saved := kept("c1")
+		saved.Settings, saved.Secrets = nil, map[string]spec.Secret{spec.SettingBackupBucket: {Text: "sealed:a"}}
+		f, term := &fakeNode{}, offline(t)
+		f.snapshot = api.Snapshot{Current: true, State: frameOf(t, spec.Cluster{ID: tc.cluster, Index: 1})}
+		serveRestore(t, term, f)
+		err := os.WriteFile(term.path("b.snap"), frameOf(t, saved), 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		code := term.run(t, "snapshot restore -yes "+tc.flags+"b.snap")
+		if calls := strings.Join(f.asked, ", "); code != exitDone || calls != tc.calls {
+			t.Errorf("%+v: exit %d after %q\n%s", tc, code, calls, term.errs)
+		}
+	}
+}

@@ -14,59 +14,73 @@ import (
 	"meshnode/cmd/meshnode/layout"
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
+	"meshnode/node/bundle/backup"
 )
 
 func snapshotVerb() verb {
 	return verb{
-		name: "snapshot", args: "save|inspect|restore <file>", brief: "back up the cluster to one file, or inspect or restore a backup",
+		name: "snapshot", args: "save|inspect|decrypt|restore <file>", brief: "back up the cluster to one file, or inspect or restore a backup",
 		more: []string{
-			"save writes apps, settings, encrypted secrets, certificates, operators and the files of the",
-			"running releases; - is standard output. Plain variables are readable in it.",
-			"inspect needs no node, and shows no variables. It reads configuration.bin of a data folder too.",
+			"save writes apps with their data, databases, settings, secrets, certificates and operators,",
+			"encrypted with the cluster key; - is standard output.",
+			"inspect shows no variables. It reads configuration.bin of a data folder too.",
+			"decrypt writes the snapshot to standard output as a tar archive, to take single files from it.",
 			"restore shows what would change, asks, and then resets apps and settings to those in the file.",
-			"Apps that are not in it are deleted; shared files are never replaced. Secrets need the",
-			"cluster key they were saved with. The servers and the rules for joining do not change.",
-			"In place of a file, restore takes the URL of backup_bucket, and brings the databases back too.",
+			"Other apps stay, and so do existing files and databases, the servers and the rules for joining.",
+			"In place of a file, all but save take the URL of backup_bucket.",
 		},
-		examples: []string{"meshnode snapshot save -shared backup.snap", "meshnode snapshot inspect backup.snap",
-			"meshnode snapshot restore backup.snap"},
+		examples: []string{"meshnode snapshot save backup.snap", "meshnode snapshot inspect backup.snap",
+			"meshnode snapshot decrypt backup.snap | tar -tf -", "meshnode snapshot restore backup.snap"},
 		declare: func(fs *flag.FlagSet) action {
-			s := snapshotFlags{changeFlags: declareChange(fs)}
+			s := &snapshotFlags{changeFlags: declareChange(fs)}
 			fs.BoolVar(&s.force, "force", false, "with save: replace an existing file, if the new one is complete")
-			fs.BoolVar(&s.shared, "shared", false, "with save: include the apps' data and shared_paths from all servers")
+			fs.Bool("shared", false, "with save: no effect, since the apps' data is always included")
+			fs.BoolVar(&s.isPlain, "plain", false, "with save: do not encrypt the file")
 			fs.BoolVar(&s.yes, "yes", false, "with restore: do not ask for confirmation")
-			fs.StringVar(&s.formerKey, "key-file", "", "`file` with restore: the cluster key the snapshot was saved with, if different")
-			fs.StringVar(&s.offSite.Copy, "backup", "", "`name` with restore from a bucket: this backup, instead of the newest")
-			fs.BoolVar(&s.partial, "partial", false, "with restore: skip items whose secrets need another cluster key")
-			return func(ctx context.Context, c *console, in input) error {
-				args := append(in.args, in.after...)
-				if len(args) != 2 {
-					return usagef("choose save, inspect or restore, and name a file")
-				}
-				path := c.path(args[1])
-				switch args[0] {
-				case "save":
-					if args[1] == "-" {
-						path = ""
-					}
-					return s.with(c, func(client *api.Client) error { return s.saveSnapshot(ctx, c, client, path) })
-				case "inspect":
-					return s.inspect(c, path)
-				case "restore":
-					return s.with(c, func(client *api.Client) error { return s.restoreFrom(ctx, c, client, args[1]) })
-				}
-				return usagef("%q: choose save, inspect or restore, and name a file", args[0])
-			}
+			fs.BoolVar(&s.deletesOthers, "delete-others", false, "with restore: delete the apps that are not in the snapshot")
+			fs.BoolVar(&s.isRehearsal, "rehearsal", false, "with restore: do not go on with the off-site backups")
+			fs.StringVar(&s.keyFile, "key-file", "", "`file` the cluster key the snapshot was saved with, if different")
+			fs.StringVar(&s.offSite.Copy, "backup", "", "`name` with a bucket: this backup, instead of the newest")
+			fs.BoolVar(&s.partial, "partial", false,
+				"with save: leave out app data and databases; with restore: skip secrets that no key opens")
+			return s.dispatch
 		},
 	}
 }
 
 type snapshotFlags struct {
 	*changeFlags
-	force, yes, shared, partial bool
-	formerKey                   string // the file with the key that has sealed a snapshot
-	databases                   database.Command
-	offSite                     api.DatabaseRequest
+	force, yes, isPlain, partial bool
+	deletesOthers, isRehearsal   bool
+	keyFile                      string
+	databases                    database.Command
+	offSite                      api.DatabaseRequest // its FormerKey is for files too
+}
+
+func (s *snapshotFlags) dispatch(ctx context.Context, c *console, in input) (err error) {
+	args := slices.Concat(in.args, in.after)
+	if len(args) != 2 {
+		return usagef("choose save, inspect, decrypt or restore, and name a file")
+	}
+	s.offSite.FormerKey, err = readFormerKey(c, s.keyFile)
+	if err != nil {
+		return err
+	}
+	switch args[0] {
+	case "save":
+		path := c.path(args[1])
+		if args[1] == "-" {
+			path = ""
+		}
+		return s.with(c, func(client *api.Client) error { return s.saveSnapshot(ctx, c, client, path) })
+	case "inspect":
+		return s.inspect(ctx, c, args[1])
+	case "decrypt":
+		return s.decrypt(ctx, c, args[1])
+	case "restore":
+		return s.with(c, func(client *api.Client) error { return s.restoreFrom(ctx, c, client, args[1]) })
+	}
+	return usagef("%q: choose save, inspect, decrypt or restore, and name a file", args[0])
 }
 
 // inspected is the result of snapshot inspect -json.
@@ -81,7 +95,8 @@ type inspected struct {
 	// ReleaseBytes is the size of the releases' files, compressed.
 	ReleaseBytes int64                  `json:"release_bytes"`
 	Shared       []restore.SharedFolder `json:"shared"`
-	Missing      []string               `json:"missing"` // what could not be saved
+	Dumps        []backup.Dump          `json:"databases"` // a bucket has them beside the snapshot
+	Missing      []string               `json:"missing"`   // what could not be saved
 }
 
 type inspectedApp struct {
@@ -94,13 +109,17 @@ type inspectedApp struct {
 	Former  int       `json:"former"` // releases in its history (count)
 }
 
-func (s *snapshotFlags) inspect(c *console, path string) error {
-	from, err := restore.OpenSnapshot(path)
+func (s *snapshotFlags) inspect(ctx context.Context, c *console, source string) error {
+	from, err := s.openToRead(ctx, c, source)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
 	state, info := from.State, from.Info
+	path := from.Name()
+	if isBucketURL(source) {
+		path = s.offSite.Copy
+	}
 	out := inspected{File: path, Written: info.ModTime().UTC().Truncate(time.Second), Cluster: state.ID, Index: state.Index, Settings: state.Settings,
 		Lost: state.Lost, Apps: []inspectedApp{}}
 	for name, app := range state.Apps.All() {
@@ -115,6 +134,7 @@ func (s *snapshotFlags) inspect(c *console, path string) error {
 	}
 	out.Lost, out.Missing = append([]string{}, out.Lost...), append([]string{}, from.Missing...)
 	out.ReleaseBytes, out.Shared = from.ReleaseBytes, append([]restore.SharedFolder{}, from.Shared...)
+	out.Dumps = append([]backup.Dump{}, from.Dumps...)
 	if s.json {
 		return c.printJSON(out)
 	}
@@ -139,6 +159,9 @@ func inspectedText(s inspected) string {
 	for _, f := range s.Shared {
 		head.Row("shared", fmt.Sprintf("%s of %s: %s, %s", f.Project, f.Node, layout.Plural(f.Files, "file"),
 			layout.HumanBytes(uint64(f.Bytes))))
+	}
+	for _, dump := range s.Dumps {
+		head.Row("database", dump.App+": "+layout.HumanBytes(uint64(dump.Bytes)))
 	}
 	for _, gap := range s.Missing {
 		head.Row("lacks", gap)

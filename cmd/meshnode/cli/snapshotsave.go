@@ -14,7 +14,6 @@ import (
 	"meshnode/cmd/meshnode/restore"
 	"meshnode/node/api"
 	"meshnode/node/host/stat"
-	"meshnode/store/spec"
 )
 
 // saveResult is the result of snapshot save -json.
@@ -25,7 +24,7 @@ type saveResult struct {
 	Current bool                   `json:"current"`           // confirmed by a majority; false = the latest state that this server knows
 	Bytes   int                    `json:"bytes"`             // size of the file
 	Missing []string               `json:"missing,omitempty"` // what could not be saved
-	Items   []restore.SnapshotItem `json:"items"`             // each app, secret and shared path
+	Items   []restore.SnapshotItem `json:"items"`             // each app, secret, shared path and database
 }
 
 type countingWriter struct {
@@ -43,9 +42,11 @@ func (w *countingWriter) Write(b []byte) (int, error) {
 func (s *snapshotFlags) saveSnapshot(ctx context.Context, c *console, client *api.Client, path string) (err error) {
 	var content restore.Content
 	var out countingWriter
+	saving := restore.Saving{Client: client, Progress: progressWriter{c}, IsPlain: s.isPlain, WithoutAppData: s.partial,
+		WithoutDatabases: s.partial}
 	write := func(dst io.Writer) (err error) {
 		out.dst = dst
-		content, err = s.downloadSnapshot(ctx, client, &out)
+		content, err = saving.Save(ctx, &out)
 		return err
 	}
 	switch {
@@ -56,6 +57,10 @@ func (s *snapshotFlags) saveSnapshot(ctx context.Context, c *console, client *ap
 	case stat.MayExist(path) && !s.force: // fail before downloading
 		return fileExistsError(path)
 	case stat.MayExist(path):
+		err = s.checkReplacement(ctx, client, path)
+		if err != nil {
+			return err
+		}
 		path, err = replaceSnapshot(path, write, func() bool { return len(content.Missing) == 0 })
 	default:
 		err = writeSnapshot(path, s.force, write)
@@ -87,22 +92,25 @@ func replaceSnapshot(path string, write func(io.Writer) error, isComplete func()
 	return path, os.Rename(partial, path)
 }
 
-// downloadSnapshot streams the node's snapshot to dst and validates it.
-func (s *snapshotFlags) downloadSnapshot(ctx context.Context, client *api.Client, dst io.Writer) (content restore.Content, err error) {
-	t := api.Transfer{Read: func(src io.Reader) (err error) {
-		if content, err = restore.ScanSnapshot(io.TeeReader(src, dst)); err == nil {
-			_, err = io.Copy(dst, src)
-		}
-		if err != nil {
-			return fmt.Errorf("nothing is saved: %w", err)
-		}
-		return nil
-	}}
-	if s.shared {
-		t.Query = "shared"
+// checkReplacement keeps -force, which scripts pass each time, from putting a lesser snapshot in the place of a backup.
+func (s *snapshotFlags) checkReplacement(ctx context.Context, client *api.Client, path string) error {
+	const remedy = "name another file, or delete that one first"
+	isSnapshot, isEncrypted := restore.Identify(path)
+	if s.isPlain && isEncrypted {
+		return api.Errorf(api.CodeConflict, remedy, "%s is encrypted, so a snapshot with -plain does not replace it", path)
 	}
-	err = client.Transfer(ctx, api.OpBackup, t)
-	return content, err
+	if !s.partial || !isSnapshot {
+		return nil
+	}
+	existing, err := openSnapshot(ctx, client, path, s.offSite.FormerKey)
+	if err != nil {
+		return api.Errorf(api.CodeConflict, remedy, "%s cannot be read and may have data, so -partial does not replace it", path)
+	}
+	defer existing.Close()
+	if existing.HasData() {
+		return api.Errorf(api.CodeConflict, remedy, "%s has the data of apps, so a snapshot with -partial does not replace it", path)
+	}
+	return nil
 }
 
 func (s *snapshotFlags) warnOfGaps(c *console, content restore.Content) {
@@ -115,22 +123,11 @@ func (s *snapshotFlags) warnOfGaps(c *console, content restore.Content) {
 	for _, p := range content.Paths {
 		c.say("%s: %s on %s, %s", restore.ItemSaved, p, p.Node, layout.Plural(p.Files, "file"))
 	}
+	for _, dump := range content.Dumps {
+		c.say("%s: the database %s, %s", restore.ItemSaved, dump.App, layout.HumanBytes(uint64(dump.Bytes)))
+	}
 	for _, gap := range content.Missing {
 		c.say("meshnode: the snapshot lacks %s", gap)
-	}
-	if content.State.HasDatabases() {
-		c.say("the content of databases is not in the snapshot; save it with: meshnode db dump FILE")
-	}
-	for name, app := range content.State.Apps.All() {
-		if len(app.Bundle.SharedPaths) > 0 && !s.shared {
-			c.say("the shared paths of apps such as %s are not in the snapshot; -shared adds them", name)
-			return
-		}
-		found := content.Data.ListFound(app.Bundle.Project)
-		if len(found) > 0 && !s.shared {
-			c.say("the data of apps such as %s (%s) is not in the snapshot; -shared adds it", name, spec.DescribePaths(found))
-			return
-		}
 	}
 }
 
@@ -144,6 +141,9 @@ func describeSnapshotFiles(content restore.Content) (text string) {
 	}
 	if files > 0 {
 		text += ", " + layout.Plural(files, "shared file")
+	}
+	if len(content.Dumps) > 0 {
+		text += ", " + layout.Plural(len(content.Dumps), "database")
 	}
 	return text
 }

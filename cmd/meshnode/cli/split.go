@@ -228,7 +228,7 @@ func saveTempSnapshot(ctx context.Context, client *api.Client) (*restore.Snapsho
 	defer os.RemoveAll(dir) // the open file stays readable
 	name := filepath.Join(dir, "snapshot")
 	if err := writeSnapshot(name, false, func(to io.Writer) error {
-		content, err := (&snapshotFlags{shared: true}).downloadSnapshot(ctx, client, to)
+		content, err := restore.Saving{Client: client, IsPlain: true, WithoutDatabases: true}.Save(ctx, to)
 		if err == nil && len(content.Missing) > 0 {
 			err = fmt.Errorf("the shared files cannot be copied without %s", content.Missing[0])
 		}
@@ -236,7 +236,7 @@ func saveTempSnapshot(ctx context.Context, client *api.Client) (*restore.Snapsho
 	}); err != nil {
 		return nil, err
 	}
-	return restore.OpenSnapshot(name)
+	return openSnapshot(ctx, nil, name)
 }
 
 // firstDeployTime returns when the oldest of the apps was created, or zero if any app's first release is no longer kept.

@@ -152,6 +152,21 @@ func (s ContextStore) LoadKey(name string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
+// ListKeys returns all cluster keys that can be read here, also the previous ones.
+func (s ContextStore) ListKeys() (keys []string) {
+	entries, _ := os.ReadDir(s.Folder) // a server has no such folder
+	for _, entry := range entries {
+		if !strings.HasSuffix(entry.Name(), ".key") && !strings.Contains(entry.Name(), ".key.until-") {
+			continue
+		}
+		text, err := os.ReadFile(filepath.Join(s.Folder, entry.Name()))
+		if err == nil {
+			keys = append(keys, strings.TrimSpace(string(text)))
+		}
+	}
+	return keys
+}
+
 // SaveKey stores a context's cluster key and reports whether it changed. The previous key is kept in a dated file, for older backups.
 func (s ContextStore) SaveKey(name, key string) (isNew bool, err error) {
 	previous, err := s.LoadKey(name)

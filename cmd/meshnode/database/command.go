@@ -133,13 +133,17 @@ func (c Command) BackUp(ctx context.Context, id spec.DatabaseID) error {
 	return c.do(ctx, api.DatabaseBackUp, api.DatabaseRequest{DatabaseID: id})
 }
 
-// Recover brings back a database whose record has come from a snapshot of another cluster. r names the bucket, if there is one.
-func (c Command) Recover(ctx context.Context, d api.Database, r api.DatabaseRequest) error {
+// Recover brings back a database whose record has come from a snapshot of another cluster. It loads dump, or if that is nil,
+// a backup from the bucket that r names.
+func (c Command) Recover(ctx context.Context, d api.Database, r api.DatabaseRequest, dump io.Reader) error {
 	r.DatabaseID = d.DatabaseID
 	// Its server may have survived, with newer data.
 	if c.do(ctx, api.DatabaseCreate, r) == nil {
 		fmt.Fprintf(c.Progress, "%s: a server still has its data\n", d.App)
 		return c.AwaitService(ctx, api.DatabaseResult{Database: d, Target: d.Node})
+	}
+	if dump != nil {
+		return c.RestoreDump(ctx, d.DatabaseID, dump)
 	}
 	err := fmt.Errorf("the snapshot has no dump; load one: %s FILE", api.FormatDatabaseCommand("restore", d.DatabaseID))
 	for _, backup := range d.ListBackups() {
@@ -154,6 +158,20 @@ func (c Command) Recover(ctx context.Context, d api.Database, r api.DatabaseRequ
 		fmt.Fprintf(c.Progress, "warning: the unproven backup %s does not load: %v\n", backup.Name, err)
 	}
 	return err
+}
+
+// RestoreDump is Restore for a snapshot's dump, with a report.
+func (c Command) RestoreDump(ctx context.Context, id spec.DatabaseID, dump io.Reader) error {
+	restored, err := c.Restore(ctx, api.DatabaseRequest{DatabaseID: id}, dump)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(c.Progress, "%s: runs on %s with the snapshot's data\n", restored.App, restored.Target)
+	err = c.BackUp(ctx, id) // no server has one yet
+	if err != nil {
+		fmt.Fprintf(c.Progress, "warning: %v\n", err) // the data is back, and status reports this until a backup succeeds
+	}
+	return nil
 }
 
 // RestoreCopy is Restore for r.Copy, with a report.

@@ -17,10 +17,7 @@ import (
 func resealSecrets(ctx context.Context, client *api.Client, opts Options, snap *spec.Cluster, records api.RestoredRecords) (
 	unreadable []api.SealedText, err error,
 ) {
-	var request api.ResealRequest
-	if request.FormerKey, err = opts.ReadFormerKey(); err != nil {
-		return nil, err
-	}
+	request := api.ResealRequest{FormerKey: opts.FormerKey}
 	var texts []api.SealedText
 	for name, app := range snap.Apps.All() {
 		// For, given no server, returns the app's stable release if a rollout was in progress.

@@ -1,6 +1,8 @@
-// Package restore makes a cluster match a snapshot (a backup file). All checks precede the first change. It has no flag or terminal code.
+// Package restore saves a snapshot (a backup file), and makes a cluster match one. All checks precede the first change. It has no flag or
+// terminal code.
 //
 // Concurrency: a Plan belongs to one goroutine.
 //
-// Read snapshot.go and items.go (the file), restoring.go (the plan), checks.go, servers.go (which server gets which data), files.go.
+// Read snapshot.go and items.go (the file), saving.go, encryption.go, restoring.go (the plan), checks.go, servers.go (which server gets
+// which data), files.go.
 package restore

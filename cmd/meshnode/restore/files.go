@@ -52,13 +52,13 @@ func (r *Plan) restoreShared(ctx context.Context, client *api.Client, snap *Snap
 				}
 			}
 			for _, p := range result.Paths {
-				r.recordPathResult(SharedPath{Path: p, Node: node}, mapping.target[node], snap.Name())
+				r.recordPathResult(SharedPath{Path: p, Node: node}, mapping.target[node], snap.Arguments)
 			}
 		}
 	}
 }
 
-func (r *Plan) recordPathResult(p SharedPath, server, file string) {
+func (r *Plan) recordPathResult(p SharedPath, server, source string) {
 	if p.State == backup.Restored || p.State == backup.Present {
 		r.restored = append(r.restored, p)
 	}
@@ -70,8 +70,8 @@ func (r *Plan) recordPathResult(p SharedPath, server, file string) {
 		r.report("%s on %s has the files of the snapshot already", p, server)
 	case backup.Kept:
 		r.missing = append(r.missing, fmt.Sprintf("%s on %s has other files, which stay as they are; to get those of the snapshot: "+
-			"tar -xf %s %s",
-			p, server, api.ShellQuote(file), api.ShellQuote(backup.SharedName(p.Node, p.Project)+"/"+p.Name)))
+			"meshnode snapshot decrypt %s | tar -xf - %s",
+			p, server, source, api.ShellQuote(backup.SharedName(p.Node, p.Project)+"/"+p.Name)))
 	default:
 		r.skipped, r.missing = append(r.skipped, p.Node), append(r.missing, fmt.Sprintf("%s on %s: %s", p, server, p.Reason))
 	}
@@ -150,9 +150,10 @@ func uploadReleaseChunks(ctx context.Context, client *api.Client, snap *Snapshot
 func missingRecords(current, snap *spec.Cluster) api.RestoredRecords {
 	out := api.RestoredRecords{Secrets: maps.Clone(snap.Secrets), Operators: maps.Clone(snap.Operators)}
 	maps.DeleteFunc(out.Secrets, func(name string, _ spec.Secret) bool {
-		isDatabase := strings.HasPrefix(name, spec.DatabasePrefix) || name == spec.ReplicasSecret
+		// In its own cluster, these are missing because somebody has deleted them.
+		isInherited := strings.HasPrefix(name, spec.DatabasePrefix) || name == spec.ReplicasSecret || name == spec.SettingBackupBucket
 		durable := strings.HasPrefix(name, spec.ImportedPrefix) || strings.HasPrefix(name, "acme/certificates/") || name == "acme/eab" ||
-			name == spec.NotifySecret || strings.HasPrefix(name, spec.DeletedPrefix) || isDatabase && current.ID != snap.ID ||
+			name == spec.NotifySecret || strings.HasPrefix(name, spec.DeletedPrefix) || isInherited && current.ID != snap.ID ||
 			strings.HasPrefix(name, "acme/acme/") && strings.Contains(name, "/users/")
 		return !durable || current.Secrets[name].Text != ""
 	})

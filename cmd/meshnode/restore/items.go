@@ -20,7 +20,7 @@ const (
 
 // SnapshotItem is one item that was saved in a snapshot or is missing from it.
 type SnapshotItem struct {
-	Kind  string `json:"kind"` // `app`, `secret`, `shared`, or `other` for something that a server reported missing
+	Kind  string `json:"kind"` // `app`, `secret`, `shared`, `database`, or `other` for something that is missing
 	Name  string `json:"name"`
 	Node  string `json:"node,omitempty"` // the server that holds the shared path
 	State string `json:"state"`          // `saved` or `missing`
@@ -83,6 +83,9 @@ func (content Content) ListItems() []SnapshotItem {
 	for _, p := range content.Paths {
 		items = append(items, SnapshotItem{Kind: "shared", Name: p.String(), Node: p.Node, State: ItemSaved})
 	}
+	for _, dump := range content.Dumps {
+		items = append(items, SnapshotItem{Kind: "database", Name: dump.App, State: ItemSaved})
+	}
 	for _, missing := range content.Missing {
 		items = append(items, SnapshotItem{Kind: "other", Name: missing, State: ItemMissing})
 	}
@@ -104,7 +107,7 @@ func (content Content) listUnsaved(current spec.DataMap) (notes []string) {
 				overlaps := func(p backup.Path) bool { return p.Project == foldername.Of(project) && b.Overlaps(p.Name) }
 				if (isFound || slices.ContainsFunc(listSharedRoots(content.State), overlaps)) && len(current.ServersOf(b)) == 0 &&
 					!slices.ContainsFunc(content.Paths, func(p SharedPath) bool { return overlaps(p.Path) }) {
-					notes = append(notes, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; snapshot save -shared includes it", project,
+					notes = append(notes, fmt.Sprintf("the snapshot lacks shared/%s/%s of %s; it was saved without the apps' data", project,
 						name, node))
 				}
 			}

@@ -78,7 +78,7 @@ func (r Recovery) Send(ctx context.Context, lost spec.MissingData, to string) (b
 	s, folder, plan := r.Snapshot, foldername.Of(lost.Project), Plan{report: r.Report}
 	nodes := s.listCopies(lost, r.Projects)
 	if len(nodes) == 0 {
-		return back, fmt.Errorf("%s lacks %s; name a snapshot that was saved with -shared before that", s.Name(), lost)
+		return back, fmt.Errorf("%s lacks %s; name a snapshot that was saved before that, and not with -partial", s.Name(), lost)
 	}
 	for _, node := range nodes {
 		var paths []backup.Path
@@ -95,7 +95,7 @@ func (r Recovery) Send(ctx context.Context, lost spec.MissingData, to string) (b
 			return back, err
 		}
 		for _, p := range result.Paths {
-			plan.recordPathResult(SharedPath{Path: p, Node: node}, to, s.Name())
+			plan.recordPathResult(SharedPath{Path: p, Node: node}, to, s.Arguments)
 		}
 		if node == nodes[0] { // the others' files only add to these
 			back = selectCovered(lost, plan.restored)

@@ -24,6 +24,7 @@ type Plan struct {
 	settings map[string]string   // that change; "" = back to the default
 	notes    []string
 	records  api.RestoredRecords
+	bucket   spec.Secret         // the saved setting backup_bucket, if this cluster takes it over
 	saved    map[string]spec.App // as the snapshot has them
 	skipped  []string            // servers of the snapshot whose files did not arrive
 	arrived  []SharedPath        // the shared paths that were restored
@@ -110,6 +111,9 @@ func (r *Plan) text() string {
 		}
 		fmt.Fprintf(&b, "setting %s: becomes %s\n", key, to)
 	}
+	if r.ResumesOffSite() {
+		b.WriteString("the off-site backups go on from this cluster, beside the earlier ones; -rehearsal leaves them off\n")
+	}
 	return b.String()
 }
 
@@ -132,9 +136,10 @@ func presentState(ctx context.Context, client *api.Client) (*spec.Cluster, error
 
 // Options are the user's choices for a restore.
 type Options struct {
-	// ReadFormerKey returns the cluster key that sealed the snapshot, or "" if it is the current one.
-	ReadFormerKey func() (string, error)
+	FormerKey     string                           // the cluster key that sealed the snapshot, or "" if it is the current one
 	Partial       bool                             // skip whatever has secrets that no key opens
+	DeletesOthers bool                             // delete the apps that the snapshot does not have
+	IsRehearsal   bool                             // do not take over the off-site backups
 	Report        func(format string, args ...any) // prints one line of progress
 }
 
@@ -157,6 +162,9 @@ func NewPlan(ctx context.Context, client *api.Client, from *Snapshot, o Options)
 		return nil, err
 	}
 	records := missingRecords(have, from.State)
+	if o.IsRehearsal {
+		delete(records.Secrets, spec.SettingBackupBucket)
+	}
 	closed, err := resealSecrets(ctx, client, o, from.State, records)
 	if err == nil && len(closed) > 0 && !o.Partial {
 		err = unreadableSecretsError(closed)
@@ -173,23 +181,67 @@ func NewPlan(ctx context.Context, client *api.Client, from *Snapshot, o Options)
 	r.from, r.servers, r.report, r.awaitsFiles = from, servers, o.Report, make(map[string]bool)
 	r.records, r.records.Sources = records, missingSources(from.Content, projects)
 	r.missing = slices.Concat(gaps, r.skipUnreadable(closed), from.listUnsaved(projects.Data))
+	if !o.DeletesOthers {
+		r.keepOthers()
+	}
+	r.bucket = r.records.Secrets[spec.SettingBackupBucket]
+	delete(r.records.Secrets, spec.SettingBackupBucket) // it comes last, or a backup could catch half a restore
 	for _, gap := range r.missing {
 		r.notes = append(r.notes, "warning: "+gap)
 	}
-	var saved []spec.App
-	for _, name := range slices.Sorted(maps.Keys(r.saved)) {
-		app := r.saved[name]
-		app.Placed = servers.restoredState(app).Placed
-		saved = append(saved, app)
-	}
 	current := planning.Cluster{Apps: maps.Collect(have.Apps.All()), Servers: status.Members, Data: projects.Data}
-	r.notes = append(r.notes, planning.RestoreWarnings(current, saved)...)
+	r.notes = append(r.notes, planning.RestoreWarnings(current, r.listPlaced())...)
 	r.report("%s", strings.TrimSuffix(fromWhere(have, from.State)+r.text()+servers.formatSummary(from), "\n"))
 	return &r, nil
 }
 
+// listPlaced returns the snapshot's apps on the servers that get them.
+func (r *Plan) listPlaced() (apps []spec.App) {
+	for _, name := range slices.Sorted(maps.Keys(r.saved)) {
+		app := r.saved[name]
+		app.Placed = r.servers.restoredState(app).Placed
+		apps = append(apps, app)
+	}
+	return apps
+}
+
+// belongsToOtherProject reports whether an app has to be deleted to make room for its namesake.
+func belongsToOtherProject(old, want spec.App) bool {
+	return !old.Bundle.IsZero() && !want.Bundle.IsZero() && old.Bundle.Project != want.Bundle.Project
+}
+
+// keepOthers drops each change that would delete an app.
+func (r *Plan) keepOthers() {
+	var changes []planning.Change
+	for _, c := range r.apps {
+		switch {
+		case c.Action == planning.ActionDelete:
+			r.notes = append(r.notes, c.App+": is not in the snapshot, and stays; -delete-others deletes it")
+		case belongsToOtherProject(c.Before, r.want[c.App]):
+			r.missing = append(r.missing, fmt.Sprintf("the app %s, whose name an app of the project %s has now; -delete-others replaces it",
+				c.App, c.Before.Bundle.Project))
+		default:
+			changes = append(changes, c)
+		}
+	}
+	r.apps = changes
+}
+
+// ResumesOffSite reports whether the cluster is to go on with the off-site backups of the snapshot's cluster.
+func (r *Plan) ResumesOffSite() bool { return r.bucket.Text != "" }
+
+// RestoreBucket gives the cluster the bucket that the snapshot names.
+func (r *Plan) RestoreBucket(ctx context.Context, client *api.Client) error {
+	records := api.RestoredRecords{Secrets: map[string]spec.Secret{spec.SettingBackupBucket: r.bucket}}
+	_, err := api.Ask(ctx, client, api.OpRestoreRecords, records)
+	return err
+}
+
 // IsEmpty reports whether the cluster already matches the snapshot.
 func (r *Plan) IsEmpty() bool {
+	if r.ResumesOffSite() {
+		return false
+	}
 	return len(r.changing())+len(r.settings)+len(r.records.Secrets)+len(r.records.Operators)+len(r.from.Shared) == 0
 }
 
@@ -267,7 +319,7 @@ func (r *Plan) sendApp(ctx context.Context, client *api.Client, name string) (ap
 	if err := r.checkFiles(r.saved[name], old.Name != "", r.from, r.servers); err != nil {
 		return api.Change{}, err
 	}
-	if !old.Bundle.IsZero() && !want.Bundle.IsZero() && old.Bundle.Project != want.Bundle.Project { // another project has its name
+	if belongsToOtherProject(old, want) {
 		if _, err := api.Ask(ctx, client, api.OpDelete, api.None{}, name); err != nil {
 			return api.Change{}, err
 		}

@@ -39,3 +39,18 @@ func TestRestoringARollout(t *testing.T) {
 		t.Errorf("%+v\n%s", r.want["web"], r.text())
 	}
 }
+
+func TestRestoringKeepsANamesakeOfAnotherProject(t *testing.T) {
+	inProject := func(project string) *spec.Cluster {
+		c := newCluster()
+		web := c.Apps.Get("web")
+		web.Bundle = spec.Bundle{Project: project, Name: strings.Repeat("a", 64)}
+		c.Apps = c.Apps.With("web", web)
+		return &c
+	}
+	r := restoring(inProject("blog"), inProject("shop"))
+	r.keepOthers()
+	if len(r.changing()) > 0 || len(r.missing) != 1 {
+		t.Errorf("it changes %q, and lacks %q", r.changing(), r.missing)
+	}
+}

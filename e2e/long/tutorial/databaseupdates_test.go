@@ -69,7 +69,7 @@ func TestDeletedDatabaseReturnsFromTheBucket(t *testing.T) {
 	w := newShop(t)
 	s3 := storage.Start(t, w.Lab)
 	w.openShop("-i 1")
-	w.Show("meshnode set backup_bucket="+s3.URL+" && meshnode db backup && meshnode snapshot save ~/file.snap && "+
+	w.Show("meshnode set backup_bucket="+s3.URL+" && meshnode db backup && meshnode snapshot save -partial ~/file.snap && "+
 		"set=$(meshnode db list -off-site | grep -om 1 'meshnode-2[^ ]*') && meshnode db list -off-site", " complete$")
 	w.Must("meshnode db delete shop-postgres -confirm shop-postgres && meshnode db delete shop-redis -confirm shop-redis")
 	w.ExpectRefusal("meshnode snapshot restore -yes ~/file.snap", "shop-postgres is missing", "shop-redis is missing")

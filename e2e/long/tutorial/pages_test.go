@@ -153,8 +153,9 @@ func (w *world) followBackupPage() {
 		"meshnode snapshot restore": func(command string) {
 			w.ReplaceServers()
 			w.Show("meshnode context delete prod && meshnode server add root@web-1 && " + s3.Adapt(command))
-			w.Must("[ $orders = $(sql 'select count(*) from orders') ]")
+			w.Must("[ $orders = $(sql 'select count(*) from orders') ] && meshnode set | grep backup_bucket")
 		},
+		"meshnode snapshot decrypt": func(command string) { w.Show(command+" && cat shared/web-1/shop/uploads/photo", "^a picture$") },
 		"meshnode data restore": func(command string) {
 			w.loseUploads()
 			w.Show(command+" && meshnode exec shop cat uploads/photo", "^a picture$")
@@ -173,7 +174,7 @@ const backedUpShop = `apps:
 `
 
 func (w *world) loseUploads() {
-	w.Await(`meshnode snapshot save -shared -force ~/probe.snap && tr -d ' \n\t' <~/probe.snap | grep -aq '"web-1":."uploads"'`)
+	w.Await(`meshnode snapshot save -plain -force ~/probe.snap && tr -d ' \n\t' <~/probe.snap | grep -aq '"web-1":."uploads"'`)
 	w.RunOn(1, "systemctl stop meshnode; rm -r /var/lib/meshnode/shared; systemctl start meshnode")
 	w.Await("command meshnode status | grep 'meshnode data restore'")
 }

@@ -20,7 +20,8 @@ func TestLostServerIsReplaced(t *testing.T) {
 		echo "require('http').createServer((q, r) => r.end(require('fs').readdirSync('uploads') + '')).listen(3000)" >server.js &&
 		meshnode deploy -n shop -total 1 -on-node web-1 -path /shop -shared uploads server.js && cd &&
 		meshnode exec shop -- sh -c 'echo 1 >uploads/photo'`)
-	w.Await(`meshnode snapshot save -shared -force backup.snap && tr -d ' \n\t' <backup.snap | grep -aq '"web-1":."uploads"'`)
+	w.Await(`meshnode snapshot save -force backup.snap && meshnode snapshot decrypt backup.snap | tr -d ' \n\t' |
+		grep -ac '"web-1":."uploads"'`)
 	stop := w.visit("http://"+w.Lab.Host(2).IP+"/", "http://"+w.Lab.Host(3).IP+"/")
 	w.Lab.Host(1).Cut()
 	w.Must("kill -9 " + w.Systemd[0])

@@ -48,6 +48,8 @@ type Summary struct {
 	Sources map[string]spec.Source `json:"sources,omitempty"`
 	// Data records which servers held app-written files, whether or not the snapshot includes the files.
 	Data spec.DataMap `json:"data,omitempty"`
+	// Dumps lists the databases in a file. A bucket has them beside the snapshot.
+	Dumps []Dump `json:"dumps,omitempty"`
 	// Paths lists the shared paths (app data that outlasts releases) in a stream sent to a server during a restore.
 	Paths []Path `json:"paths,omitzero"`
 }
@@ -146,7 +148,7 @@ func hashHeader(sum hash.Hash, h *tar.Header) {
 		h.ModTime.Unix(), h.Size)
 }
 
-// Read calls visit for the configuration, each shared file and each chunk entry. Errors from visit are returned unchanged.
+// Read calls visit for the configuration, each shared file, and each piece of chunks or dumps. Errors from visit are returned unchanged.
 func Read(src io.Reader, visit func(h *tar.Header, body io.Reader) error) (summary Summary, err error) {
 	err = readArchive(src, &summary, visit)
 	return summary, err

@@ -5,5 +5,5 @@
 // Errors: Read returns ErrDamaged for a truncated or altered stream; entries visited up to that point must not be used.
 //
 // Read archive.go (the format; DESIGN.md has the rationale), tree.go (saving a shared folder), sqlite.go (saving a live database), then
-// extract.go and target.go (restoring), result.go, and data.go (detecting app data).
+// extract.go and target.go (restoring), result.go, data.go (detecting app data), dumps.go and encryption.go.
 package backup

@@ -14,6 +14,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
+	"meshnode/node/bundle/backup"
 	"meshnode/node/databases/engine"
 )
 
@@ -21,8 +22,6 @@ const (
 	// minPartSize is the memory that a small upload takes. S3 allows 10,000 parts, and Scaleway 1,000.
 	minPartSize, maxParts = 16 << 20, 990
 	maxObjects            = 100_000
-	// workFactor is low because the passphrase is a random key, and the default takes 256 MiB.
-	workFactor = 10
 )
 
 // Bucket is a folder in a bucket.
@@ -62,13 +61,8 @@ func (b *Bucket) explain(err error) error {
 
 // Put stores what write writes, which is about that many bytes, or any number for 0.
 func (b *Bucket) Put(ctx context.Context, object string, bytes uint64, write func(context.Context, io.Writer) error) error {
-	recipient, err := age.NewScryptRecipient(b.keys[0])
-	if err != nil {
-		return err
-	}
-	recipient.SetWorkFactor(workFactor)
 	return engine.Pipe(ctx, func(ctx context.Context, to io.Writer) error {
-		plain, err := age.Encrypt(to, recipient)
+		plain, err := age.Encrypt(to, &backup.Keyring{Keys: b.keys})
 		if err == nil {
 			err = write(ctx, plain)
 		}
@@ -87,28 +81,6 @@ func (b *Bucket) Put(ctx context.Context, object string, bytes uint64, write fun
 // ErrOtherKey means that none of the keys opens an object.
 var ErrOtherKey = errors.New("give that key with -key-file")
 
-// keyring is an age.Identity that remembers which of its keys has worked.
-type keyring struct {
-	keys []string
-	used string
-}
-
-func (k *keyring) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
-	for _, key := range k.keys {
-		identity, err := age.NewScryptIdentity(key)
-		if err != nil { // it is empty
-			continue
-		}
-		identity.SetMaxWorkFactor(workFactor)
-		fileKey, err := identity.Unwrap(stanzas)
-		if !errors.Is(err, age.ErrIncorrectIdentity) {
-			k.used = key
-			return fileKey, err
-		}
-	}
-	return nil, age.ErrIncorrectIdentity
-}
-
 // Get returns the key that has opened the object. It fails at the end if the object is cut off or changed.
 func (b *Bucket) Get(ctx context.Context, object string, to io.Writer) (key string, _ error) {
 	body, _, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+object, minio.GetObjectOptions{})
@@ -116,7 +88,7 @@ func (b *Bucket) Get(ctx context.Context, object string, to io.Writer) (key stri
 		return "", b.explain(err)
 	}
 	defer body.Close()
-	keys := &keyring{keys: b.keys}
+	keys := &backup.Keyring{Keys: b.keys}
 	plain, err := age.Decrypt(body, keys)
 	if errors.As(err, new(*age.NoIdentityMatchError)) {
 		return "", fmt.Errorf("another cluster key has encrypted %s; %w", object, ErrOtherKey)
@@ -125,7 +97,7 @@ func (b *Bucket) Get(ctx context.Context, object string, to io.Writer) (key stri
 		return "", b.explain(err)
 	}
 	_, err = io.Copy(to, plain)
-	return keys.used, b.explain(err)
+	return keys.Used, b.explain(err)
 }
 
 // List returns the objects whose names begin with start.
