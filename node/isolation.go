@@ -11,11 +11,13 @@ import (
 )
 
 // initialSettings returns the settings for a cluster that this server founds. -isolate is the set-up of "server add" and the packages.
+// Without it, each deploy decides on its project's user, and apps that run in place keep the node's.
 func (n *Node) initialSettings() map[string]string {
-	if !n.s.Isolate {
-		return nil
+	settings := map[string]string{spec.SettingOwnPorts: spec.OwnPortsClosed}
+	if n.s.Isolate {
+		settings[spec.SettingIsolation] = spec.IsolationOn
 	}
-	return map[string]string{spec.SettingIsolation: spec.IsolationOn, spec.SettingOwnPorts: spec.OwnPortsClosed}
+	return settings
 }
 
 // takeDataFolder makes root the owner of the data folder if -isolate is set. Earlier runs may have been unprivileged.
@@ -36,5 +38,5 @@ func (n *Node) newIsolationManager() *isolation.Manager {
 	return isolation.New(isolation.Options{Folder: n.dir.Dir, Logger: n.log, IsWanted: func() bool {
 		setting := n.cluster.State().Setting(spec.SettingIsolation)
 		return setting == spec.IsolationOn || setting == "" && n.s.Isolate
-	}})
+	}, IsForbidden: func() bool { return n.cluster.State().Setting(spec.SettingIsolation) == spec.IsolationOff }})
 }

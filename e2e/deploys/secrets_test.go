@@ -25,7 +25,7 @@ func TestSecretsOutlastAShellWithoutThem(t *testing.T) {
 		wantOut, wantBody string
 	}{
 		{"['GREETING']", "", 2, "has no secret variable GREETING", ""},
-		{"['GREETING']", "GREETING=a", 0, ".env goes to every server, although git ignores it", "1a"},
+		{"['GREETING']", "GREETING=a", 0, "", "1a"},
 		{"['GREETING']", "", 0, "", "1a"},
 		{"{ GREETING: process.env.GREETING }", "", 0, "", "1a"},
 		{"{ GREETING: process.env.GREETING }", "GREETING=", 0, "keeps its stored value", "1a"},

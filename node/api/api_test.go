@@ -62,7 +62,7 @@ func TestOperatorRoutes(t *testing.T) {
 			func() (any, error) { return Ask(ctx, client, OpScale, ScaleRequest{Workers: "+1"}, "api") }},
 		{question{OpReleases.pattern, "api", "", None{}}, []Release{{Release: 3, State: ReleaseServing}},
 			func() (any, error) { return Ask(ctx, client, OpReleases, None{}, "api") }},
-		{question{OpRollback.pattern, "api", "", RollbackRequest{2}}, changed(),
+		{question{OpRollback.pattern, "api", "", RollbackRequest{Release: 2}}, changed(),
 			func() (any, error) { return Ask(ctx, client, OpRollback, RollbackRequest{Release: 2}, "api") }},
 		{question{OpSendOrder.pattern, "", "", Order{What: OrderFlush, App: "api"}}, []OrderAnswer{{Node: "a", Error: "disk"}},
 			func() (any, error) {

@@ -113,3 +113,18 @@ type Membership struct {
 	Database   bool     `json:"database,omitempty"`   // it leads to a database of `meshnode db`
 	Replicated bool     `json:"replicated,omitempty"` // that database is in the PostgreSQL of `db replicate`
 }
+
+// ObstacleQuery asks a server what a project would lose there with its own user and closed ports.
+type ObstacleQuery struct {
+	Project   string   `json:"project"` // the name of its folders; empty if its user is settled
+	RootApps  []string `json:"root_apps"`
+	Programs  []string `json:"programs"` // that the next release starts
+	OpenSites []string `json:"open_sites"`
+}
+
+// Obstacles answers an ObstacleQuery.
+type Obstacles struct {
+	IsAffected bool              `json:"is_affected"` // the project's record decides on its user there
+	Loss       string            `json:"loss"`
+	Clients    map[string]string `json:"clients"` // an outside client, by site
+}

@@ -15,7 +15,7 @@ import (
 func overrideKeys() map[string]string {
 	return map[string]string{
 		"env": spec.VariableOverride, "secret-env": spec.VariableOverride, "host": spec.HostsOverride, "i": spec.WorkersOverride,
-		"total": spec.TotalOverride, "pinned": spec.PinnedOverride, "sticky": spec.StickyOverride,
+		"total": spec.TotalOverride, "pinned": spec.PinnedOverride, "sticky": spec.StickyOverride, "caller": spec.CallersOverride,
 		"on-node": spec.ServersOverride, "on-zone": spec.ServersOverride, "on-tag": spec.ServersOverride,
 	}
 }

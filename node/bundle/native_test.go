@@ -43,7 +43,7 @@ func TestListOfAFolder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, want := fmt.Sprint(f.bytes, f.envFiles(), f.nodePaths()), "8 [.env a/.env.local] [a/"+ProjectNodePath+" "+ProjectNodePath+
+	if got, want := fmt.Sprint(f.bytes, f.nodePaths()), "8 [a/"+ProjectNodePath+" "+ProjectNodePath+
 		"]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

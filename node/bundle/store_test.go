@@ -68,8 +68,8 @@ func TestPackFollowsItsSource(t *testing.T) {
 		r, err := Pack(t.Context(), s)
 		root, rootErr := d.Root(r.Name)
 		must(t, err, rootErr)
-		got := fmt.Sprint(r.Files, r.Bytes, progress, len(r.Notes), r.EnvFiles, r.NodePaths, []any{root.Start, root.From, root.BuildOn})
-		if want += " [.env] [" + ProjectNodePath + "] [true repo server]"; got != want {
+		got := fmt.Sprint(r.Files, r.Bytes, progress, len(r.Notes), r.NodePaths, []any{root.Start, root.From, root.BuildOn})
+		if want += " [" + ProjectNodePath + "] [true repo server]"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"meshnode/node/api"
+	"meshnode/node/api/feature"
 	"meshnode/node/cluster/deployment"
 	"meshnode/node/dataplane/passwords"
 	"meshnode/node/evidence"
@@ -142,8 +143,13 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 	if r.Restored != nil && r.Restored.Step == spec.Done && app.Placement.Total == 0 {
 		r.Restored.Step = spec.Skipped // the step's runs are not restored, so every server would run it again
 	}
+	state := c.cluster.State()
+	old, exists := state.Apps.Lookup(app.Name)
+	if r.Restored == nil || exists {
+		app = state.InheritProtection(app, old)
+	}
 	if r.Restored == nil { // a restore brings back what has run before
-		err = c.checkCredentials(ctx, app, false, false)
+		err = cmp.Or(checkTrustedProxies(app, old), c.checkCredentials(ctx, app, false, false))
 	}
 	return app, cmp.Or(err, c.checkPlacement(ctx, app), c.checkNotDrained(app))
 }
@@ -159,6 +165,11 @@ func (c *appController) prepareApp(ctx context.Context, app, old spec.App, check
 		app = app.WithObserving(false)
 	}
 	app = app.WithFormerServer(old)
+	if len(app.Web.Callers) > 0 {
+		if err := c.cluster.Require(feature.Protection, "read the key callers"); err != nil {
+			return app, err
+		}
+	}
 	if err := app.Validate(); err != nil {
 		return app, api.Errorf(api.CodeInvalid, "", "%s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}

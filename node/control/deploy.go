@@ -65,7 +65,8 @@ func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.
 		return out, err
 	}
 	d, _ := c.cluster.State().Deployment(out.ID)
-	out.Notes = slices.Concat(restored, separateFolderNotes(apps), untriedStepNotes(d), c.listLostNodeNotes(ctx, apps, state))
+	out.Notes = slices.Concat(restored, separateFolderNotes(apps), untriedStepNotes(d), c.listLostNodeNotes(ctx, apps, state),
+		listConversionNotes(r.Apps, state))
 	if err := c.recordSource(ctx, owner.Project, in.Source); err != nil { // not fatal: the uploaded files also name their origin
 		out.Notes = append(out.Notes, fmt.Sprintf("the source of %s is not recorded before its next deploy: %v", owner.Project, err))
 	}
@@ -98,9 +99,11 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 	for _, app := range apps {
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
 			Switches: app.Stopped && slices.Contains(replaced, app.Name) || app.HasLeftItsFile() && !state.Apps.Get(app.Name).Stopped}
-		w.App, err = c.prepareApp(ctx, app, state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name)), checkedBundles)
+		old := state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name))
+		w.App, err = c.prepareApp(ctx, state.InheritProtection(app, old), old, checkedBundles)
 		if err == nil && !w.Switches {
-			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state))
+			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state),
+				checkTrustedProxies(w.App, old))
 		}
 		if err != nil && (in.Project != "" || api.CodeOf(err) != api.CodeInvalid) {
 			return nil, err
@@ -108,6 +111,9 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 			w.App, w.SkipReason = app, spec.Clip(err.Error(), spec.MaxWhyBytes)
 		}
 		wanted = append(wanted, w)
+	}
+	if in.Source != nil { // a deploy of files, and not a change of some setting
+		c.convertProject(ctx, wanted, in.Renamed, state)
 	}
 	return wanted, nil
 }

@@ -14,7 +14,7 @@
 //
 // Read control.go, then status.go, judge.go, servers.go, explain.go and voterhealth.go (the whole cluster); local.go, warnings.go,
 // refused.go, clocks.go and exits.go (this node); apps.go, delete.go, releases.go, guards.go, rollout.go, placement.go and gatherall.go
-// (apps); keepsecurity.go (what a rollback leaves);
+// (apps); keepsecurity.go (what a rollback leaves); conversion.go (users and ports of older projects);
 // stages.go and credentials.go (what a stage may not have); services.go (standby workers); logs.go, heldback.go and locallogs.go
 // (worker logs); audits.go and operators.go (access); rescue.go and recovery.go (quorum loss); upgrade.go and peers.go.
 package control

@@ -25,6 +25,7 @@ func (c base) keepSecurity(restored, current spec.App) (_ spec.App, kept []strin
 	}
 	if current.Web.IsHTTP() && app.Web.IsHTTP() {
 		app.Web = keepGuards(app.Web, current.Clone().Web)
+		app = app.WithOverride(spec.CallersOverride, slices.Contains(current.Overrides(), spec.CallersOverride))
 	}
 	before, after := guardFingerprints(restored), guardFingerprints(app)
 	for _, name := range slices.Sorted(maps.Keys(after)) {
@@ -115,6 +116,7 @@ func keepGuards(past, current spec.Web) spec.Web {
 	if len(merged) > 0 {
 		past.Locations = merged
 	}
+	past.Callers = current.Callers
 	if current.ClientCA != "" && past.TLS != spec.TLSOff {
 		past.ClientCA = current.ClientCA
 	}

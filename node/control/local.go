@@ -101,7 +101,7 @@ func (c *localController) memberStatus() api.MemberStatus {
 		ForwardedOut: st.ForwardedOut,
 		AppliedIndex: c.cluster.State().Index, Version: c.cluster.Version, Uptime: time.Since(c.opts.Joiner.Started).Seconds(),
 		Standing: api.Standing{NoWorkers: c.opts.Settings.NoWorkers}}
-	m.Isolates = c.opts.Workers.Data.Isolation().IsOn()
+	m.Isolates = c.opts.Workers.Data.IsolatesAll()
 	m.Temporary, m.Visitors = c.cluster.IsTemporary(), c.opts.Visitors()
 	if c.cluster.State().IsDrained(m.Node) {
 		m.NoWorkers, m.Drained = true, true

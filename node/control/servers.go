@@ -13,6 +13,7 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
+	"meshnode/node/workers/appdata"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -100,7 +101,7 @@ func (c *overview) checkIsolation(value string) error {
 	}
 	var names []string
 	for name, app := range c.cluster.State().Apps.All() {
-		if app.Bundle.IsZero() && !app.Stopped && app.Process.User == "" && !app.Process.ManagesCluster && app.Service.Connect == "" {
+		if app.Bundle.IsZero() && appdata.RunsAsNode(app) {
 			names = append(names, name)
 		}
 	}

@@ -39,6 +39,9 @@ func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scop
 	out = append(out, c.unreadableSecretWarnings(scope)...)
 	out = append(out, c.exposureWarnings(scope)...)
 	out = append(out, c.portBypassWarnings()...)
+	for _, app := range scope.Select(c.cluster.State()) {
+		out = append(out, listUnconverted(c.cluster.State(), app)...)
+	}
 	for _, w := range c.plane.Warnings(scope) {
 		if w.Code == api.FindingConfined { // it quotes a path, and the app's output
 			app := c.cluster.State().Apps.Get(w.App)

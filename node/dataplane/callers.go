@@ -30,13 +30,18 @@ type callerRouter struct {
 	findUser func(spec.App) (*rights.User, error)
 	ports    sync.Map // *sharedPort by number
 	holders  procfs.SocketHolders
+	refusals refusedCallers
 
 	isAdopting atomic.Bool // the guests of the previous process are not all known yet
 	adoption   sync.WaitGroup
 }
 
 // sharedPort holds the listeners of a port, those in use first.
-type sharedPort struct{ owners, guests []listener }
+type sharedPort struct {
+	owners, guests []listener
+	closed         map[string]*closedPort // by app; only of the sites that refuse some app
+	isUndecided    bool                   // the next deploy closes the port, unless it has outside clients
+}
 
 func (c *callerRouter) findPort(port int) *sharedPort {
 	found, _ := c.ports.Load(port)
@@ -58,8 +63,15 @@ func (r *routes) publishGuests(s portState, plan []decision) {
 	for _, all := range [][]listener{next.owners, next.guests} {
 		slices.SortFunc(all, func(a, b listener) int { return compareBools(b.isPreferredTo(&a, 0), a.isPreferredTo(&b, 0)) })
 	}
-	hadGuests := r.callers.hasGuests(s.port)
+	next.closed = findClosedPorts(s.config, next.owners)
+	next.isUndecided = slices.ContainsFunc(next.owners, func(l listener) bool { return s.config.HasUndecidedPort(s.config.Apps.Get(l.app)) })
+	hadGuests, previous := r.callers.hasGuests(s.port), r.callers.findPort(s.port)
 	r.callers.ports.Store(s.port, &next)
+	for app := range next.closed {
+		if previous == nil || previous.closed[app] == nil {
+			r.Proxy.Listeners.Steer(app)
+		}
+	}
 	if len(next.owners)+len(next.guests) == 0 {
 		r.callers.ports.Delete(s.port)
 	}
@@ -78,7 +90,17 @@ func (c *callerRouter) hasGuests(port int) bool {
 
 // IsShared reports whether a socket's local callers may belong to another app.
 func (c *callerRouter) IsShared(app string, port uint16) bool {
-	return app != "" && (app == loopbackApp || c.isAdopting.Load() || c.hasGuests(int(port)))
+	if app == "" {
+		return false
+	}
+	shared := c.findPort(int(port))
+	return app == loopbackApp || c.isAdopting.Load() || shared != nil && (len(shared.guests) > 0 || shared.closed[app] != nil)
+}
+
+// WatchesClients reports whether the port's clients decide if the next deploy closes it.
+func (c *callerRouter) WatchesClients(_ string, port uint16) bool {
+	shared := c.findPort(int(port))
+	return shared != nil && shared.isUndecided
 }
 
 // RouteCaller returns the listener for a connection that has arrived at the given one. The app is empty if it must be refused.
@@ -91,27 +113,39 @@ func (c *callerRouter) RouteCaller(app, key string, caller, local netip.AddrPort
 	if app == loopbackApp {
 		owner = findListener(shared.owners, func(l listener) bool { return l.isLocal })
 	}
-	if len(shared.guests) > 0 {
-		owner = c.findOwnSite(shared, owner, sockdiag.Path{Worker: caller, Ours: local})
+	closed := shared.closed[owner.app]
+	if len(shared.guests) == 0 && closed == nil {
+		return owner.app, owner.key
 	}
-	return owner.app, owner.key
+	path := sockdiag.Path{Worker: caller, Ours: local}
+	socket, isKnown := sockdiag.FindOwner(path)
+	if !isKnown {
+		return owner.app, owner.key
+	}
+	to := owner
+	if len(shared.guests) > 0 {
+		to = c.findOwnSite(shared, owner, socket, path)
+	}
+	if to == owner && closed != nil && !c.admits(closed, socket, path) {
+		return "", ""
+	}
+	return to.app, to.key
 }
 
-func (c *callerRouter) findOwnSite(shared *sharedPort, owner listenKey, path sockdiag.Path) listenKey {
-	socket, isKnown := sockdiag.FindOwner(path)
+func (c *callerRouter) findOwnSite(shared *sharedPort, owner listenKey, socket sockdiag.Owner, path sockdiag.Path) listenKey {
 	// A site's calls wait for a response. A caller that has gone may have left a message for an app that is no site.
 	ifGone := owner
 	if c.config().Apps.Get(owner.app).Web.IsSite() {
 		ifGone = listenKey{}
 	}
-	if isKnown && socket.Inode == 0 {
+	if socket.Inode == 0 {
 		return ifGone
 	}
 	hasUser := func(l listener) bool {
 		return slices.Contains(l.users, socket.UID) || len(l.users) == 0 && c.runsAs(l.app, socket.UID)
 	}
 	guest := findListener(shared.guests, hasUser)
-	if !isKnown || guest.app == "" {
+	if guest.app == "" {
 		return owner
 	}
 	apps, all := c.config().Apps, slices.Concat(shared.owners, shared.guests)

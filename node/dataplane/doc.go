@@ -9,7 +9,7 @@
 //
 // Read plane.go first, then:
 //   - workers: routes.go, target.go, traffic.go, drained.go, service.go
-//   - listeners: listener.go, listenplan.go, listeners.go, learned.go, callers.go, and DESIGN.md
+//   - listeners: listener.go, listenplan.go, listeners.go, learned.go, callers.go, closedports.go, and DESIGN.md
 //   - sockets held by workers: sockets.go, unixsockets.go, datagrams.go
 //   - state that outlives the process: kept.go, sessions.go
 //   - HTTP: requests.go, sites.go, handshake.go, counters.go

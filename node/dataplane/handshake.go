@@ -27,6 +27,8 @@ type TLS struct {
 	// ServerName extracts the SNI host from a client's first bytes. complete is false if more bytes are needed.
 	ServerName     func(hello []byte) (host string, complete bool)
 	HasCertificate func(host string) bool
+	// CanCertify reports whether the cluster's certificate authority issues certificates for such a name.
+	CanCertify func(c *spec.Cluster, host string) bool
 	// Challenge returns the response to a certificate authority's HTTP challenge.
 	Challenge func(host, path string) (response string, ok bool)
 }

@@ -47,6 +47,7 @@ func (p *Plane) Listeners() []api.Listener {
 func (p *Plane) Warnings(scope api.Scope) []api.Warning {
 	return slices.Concat(p.hungWarnings(), p.suspectWarnings(time.Now()), p.crowdWarnings(time.Now()), p.ejectionWarnings(time.Now()),
 		p.listConfinedWarnings(scope), p.routes.listShadowedWarnings(),
+		p.callers.refusals.listWarnings(p.cluster.State(), p.cluster.Node, time.Now()),
 		p.requests.loops.listWarnings(scope.Select(p.cluster.State()), p.cluster.Node, time.Now()),
 		p.shortageWarnings(), p.requests.portWarnings(), upstreamDialer{p.requests}.unreached(scope, time.Now()))
 }

@@ -54,7 +54,7 @@ func TestHotPathAllocatesNothing(t *testing.T) {
 	s := b.Slot("app", 0, Policy{})
 	defer s.Close()
 	s.mu.Lock()
-	to := tailed{s.sink(StreamOut), &tail{}}
+	to := tailed{s.sink(StreamOut), &tail{}, nil}
 	s.mu.Unlock()
 	defer func() {
 		for _, f := range to.files {

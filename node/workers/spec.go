@@ -19,7 +19,7 @@ func (w *Workers) BuildSpec(app spec.App) (supervisor.Spec, error) {
 	resolved, _ := w.Files.ResolveApp(app)
 	opened, err := w.opts.Secrets(app)
 	s, account := toWorkerSpec(resolved), w.Data.AccountOf(app)
-	s.Account.Project, s.Account.Files, s.Logs.Private = account.Project, account.Files, w.Data.Isolation().IsOn()
+	s.Account.Project, s.Account.Files, s.Logs.Private = account.Project, account.Files, w.Data.Isolates(app)
 	if app.Process.ManagesCluster {
 		s.Env = slices.Insert(s.Env, 0, "MESHNODE_DATA_DIR="+w.opts.Folder)
 	}

@@ -38,12 +38,22 @@ const (
 	kindHold     byte = 21 // from version 13 on
 )
 
-// version is the version of the frames that are written. It must grow with every new field, because a server that skipped the field would
-// come to another state. Every older version stays readable, because logs hold it: an absent field means what it meant before.
+// version is the newest version of frames. It must grow with every new field, because a server that skipped the field would come to
+// another state. Every older version stays readable, because logs hold it: an absent field means what it meant before.
 const (
-	version       byte = 16
+	version       byte = 17
 	oldestVersion byte = 1
+	// releasedVersion is written wherever it suffices, so that servers of the last release keep working beside this one.
+	releasedVersion byte = 16
 )
+
+// chooseVersion returns the version of a frame. Only a field's name can have this form, since strings escape their quotes.
+func chooseVersion(body []byte) byte {
+	if bytes.Contains(body, []byte(`"own_port_callers":[`)) {
+		return version
+	}
+	return releasedVersion
+}
 
 // headerBytes is the size of a frame's header: kind, version, length of the body, CRC32C of all the rest.
 const headerBytes = 1 + 1 + 4 + 4
@@ -120,7 +130,7 @@ func encodeFrame(kind byte, content any, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	return frameOf(kind, version, body, limit)
+	return frameOf(kind, chooseVersion(body), body, limit)
 }
 
 func frameOf(kind, version byte, body []byte, limit int) ([]byte, error) {

@@ -48,7 +48,7 @@ func (e *StateEncoder) Encode(c *spec.Cluster) ([]byte, error) {
 		e.frame = appendObject(e.frame, "history", histories)
 	}
 	e.frame = append(e.frame, after...)
-	return fillHeader(kindState, version, e.frame, MaxStateBytes)
+	return fillHeader(kindState, chooseVersion(e.frame), e.frame, MaxStateBytes)
 }
 
 // refreshCache walks the cache and c's apps in name order, dropping stale entries and encoding new or changed apps.

@@ -16,6 +16,7 @@ const (
 	PinnedOverride   = "pinned"
 	ServersOverride  = "on"
 	StickyOverride   = "sticky"
+	CallersOverride  = "callers"
 )
 
 // Overrides returns the keys of the app's overrides.
@@ -37,6 +38,8 @@ func (a App) WithSetting(key string, from App) App {
 	switch key {
 	case HostsOverride:
 		a.Web.Hosts = from.Web.Hosts
+	case CallersOverride:
+		a.Web.Callers = from.Web.Callers
 	case StickyOverride:
 		a.Web.Sticky = from.Web.Sticky
 	case WorkersOverride:

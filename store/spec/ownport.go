@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// SettingOwnPorts says whether other machines reach the own ports of sites that do not decide it themselves. Without it, they do.
+// SettingOwnPorts says whether other machines reach the own ports of sites that do not decide it themselves.
+// Without it, each site's Protection says that.
 const SettingOwnPorts = "own_ports"
 
 // Values of SettingOwnPorts.
@@ -26,8 +27,14 @@ func (a App) followsOwnPorts() bool {
 
 // WithOwnPorts returns the app as it runs under a value of SettingOwnPorts. The result must not be stored.
 func (a App) WithOwnPorts(setting string) App {
-	a.Web.OwnPortClosed = a.Web.OwnPortClosed || setting == OwnPortsClosed && a.followsOwnPorts()
+	isClosed := setting == OwnPortsClosed || setting == "" && slices.Contains(a.Process.Typed, closedEntry)
+	a.Web.OwnPortClosed = a.Web.OwnPortClosed || isClosed && a.followsOwnPorts()
 	return a
+}
+
+// HasUndecidedPort reports whether a site's own port is open only because it was before the default changed.
+func (c *Cluster) HasUndecidedPort(a App) bool {
+	return c.Settings[SettingOwnPorts] == "" && a.followsOwnPorts() && !c.ApplyOwnPorts(a).Web.OwnPortClosed
 }
 
 // ApplyOwnPorts is App.WithOwnPorts for this cluster.

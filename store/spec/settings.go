@@ -37,7 +37,8 @@ const (
 	SettingTargetLoad = "target_load"
 	// SettingNodeMirror is where builds of Node.js come from, or NoMirror.
 	SettingNodeMirror = "node_mirror"
-	// SettingIsolation says whether each project runs as a user of its own. Without it, only servers with -isolate do that.
+	// SettingIsolation says whether each project runs as a user of its own. Without it, servers with -isolate do that for
+	// all projects, and others that are root for those whose Protection says so.
 	SettingIsolation = "isolation"
 )
 
@@ -79,7 +80,7 @@ const MaxKeepAlive = 24 * time.Hour
 func defaults() map[string]string {
 	return map[string]string{SettingForward: ForwardTLS, SettingIdle: "0", SettingKeepAlive: "75s", SettingHTTPPort: "80",
 		SettingHTTPSPort: "443", SettingCA: defaultCA, SettingEmail: "", SettingEAB: "", SettingDeployRate: "10",
-		SettingOwnPorts: OwnPortsOpen, SettingTargetLoad: "60", SettingNodeMirror: "https://nodejs.org/dist"}
+		SettingTargetLoad: "60", SettingNodeMirror: "https://nodejs.org/dist"}
 }
 
 // NormalSetting checks a setting and returns the value as it is kept: "" for the default.

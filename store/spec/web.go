@@ -77,6 +77,8 @@ type Web struct {
 	OwnPortClosed bool `json:"own_port_closed,omitempty"`
 	// OwnPortOpen keeps those ports open on a cluster whose setting own_ports is closed.
 	OwnPortOpen bool `json:"own_port_open,omitempty"`
+	// Callers are the other projects that may connect to the site's closed port.
+	Callers []string `json:"own_port_callers,omitempty"`
 	// Assets are the files that open pages can still load after a deploy.
 	Assets Assets `json:"assets,omitzero"`
 	Edge
@@ -86,7 +88,7 @@ type Web struct {
 func (w Web) IsZero() bool {
 	return w.Protocol == "" && len(w.Hosts) == 0 && len(w.Paths) == 0 && w.TLS == "" && w.Sticky == "" && w.Root == "" && w.MaxBody == 0 &&
 		!w.HasRules() && w.Edge == Edge{} &&
-		!w.OwnPortClosed && !w.OwnPortOpen && w.Assets.IsZero()
+		!w.OwnPortClosed && !w.OwnPortOpen && len(w.Callers) == 0 && w.Assets.IsZero()
 }
 
 // HasRules reports whether there are Rules, Locations or Redirects, or Paths that use "=" or "*".
@@ -124,6 +126,7 @@ func Wildcard(host string) string {
 
 func (w Web) clone() Web {
 	w.Hosts, w.Paths, w.Redirects = slices.Clone(w.Hosts), slices.Clone(w.Paths), slices.Clone(w.Redirects)
+	w.Callers = slices.Clone(w.Callers)
 	w.Rules, w.Locations, w.Assets.Folders = w.Rules.clone(), maps.Clone(w.Locations), maps.Clone(w.Assets.Folders)
 	for p, l := range w.Locations {
 		w.Locations[p] = l.clone()
@@ -174,6 +177,7 @@ func (w Web) validate() error {
 		oneOf("web.tls", w.TLS, "", TLSAuto, TLSManual, TLSOff, TLSPassthrough),
 		oneOf("web.sticky", w.Sticky, "", StickyNone, StickyAddress, StickyCookie),
 		validateRange("web.max_body", float64(w.MaxBody), MaxBody),
+		validateList("web.callers", w.Callers),
 	}
 	if len(w.Hosts) > MaxHosts || len(w.Paths) > MaxHosts {
 		return errors.Join(append(problems, fmt.Errorf("web.hosts, web.paths: at most %d of each are allowed", MaxHosts))...)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 	"strconv"
+	"time"
 
 	"meshnode/balancer/proxy/web/http1"
 )
@@ -105,6 +106,11 @@ func isChallenge(path []byte) bool {
 	})
 }
 
+const (
+	textNoCertificate = "this site is waiting for its HTTPS certificate"
+	certificateWait   = 10 * time.Second
+)
+
 // admitRequest applies limits, redirects and access checks. To stop the request, it returns a refusal or sets rt.reply.
 func (c *client) admitRequest(r *http1.Request, rt *routeResult) (refusal *http1.StatusError) {
 	rt.applyProxyHeaders(r, rt.site.Trusted)
@@ -128,6 +134,10 @@ func (c *client) admitRequest(r *http1.Request, rt *routeResult) (refusal *http1
 			if report := c.shard.engine.opts.OnRedirectLoop; report != nil && claimsHTTPS(r) {
 				report(rt.site.App, c.conn.Client.Addr().Unmap())
 			}
+			return nil
+		}
+		if awaits := rt.site.AwaitsCertificate; awaits != nil && awaits(string(normalizeHost(nil, r.Host))) && !isChallenge(r.Target) {
+			rt.reply = &localReply{status: 503, text: textNoCertificate, retryAfter: certificateWait}
 			return nil
 		}
 	}

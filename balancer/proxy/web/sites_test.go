@@ -116,7 +116,7 @@ func (at topology) site(t *testing.T, routes ...Route) *site {
 func copyParts(parts []Location) (out []Location) {
 	for _, p := range parts {
 		site := *p.Site
-		out = append(out, Location{p.Path, &site, copyParts(p.Named)})
+		out = append(out, Location{p.Path, &site, copyParts(p.Named), p.HasOwnGuard})
 	}
 	return out
 }

@@ -19,7 +19,7 @@ import (
 
 func changeVerb() verb {
 	return verb{
-		name: "change", args: "<project|app>", brief: "change variables, secrets, hosts or placement, without the source",
+		name: "change", args: "<project|app>", brief: "change variables, secrets, hosts, callers or placement without the source",
 		more: []string{
 			"You need neither the source nor the other secrets, and no step runs. The new values override",
 			"the app file, also in later deploys. To remove one, use -env NAME- or give the flag an empty",

@@ -75,7 +75,8 @@ func describeSettings() []string {
 		"                    the URL). Both settings send a test message.",
 		"own_ports=open|closed",
 		"                    whether other machines reach the port that a site's program",
-		"                    listens on, unless the site sets port or own_port.",
+		"                    listens on, unless the site sets port or own_port. If it is",
+		"                    not set, each deploy closes the ports that none uses.",
 		"target_load=60      load on the servers' CPU cores, in percent, above which status",
 		"                    recommends more servers; 10 to 90.",
 	}

@@ -87,7 +87,9 @@ func (a *addOperation) findClusterAndKey() (err error) {
 		if err := forEach(a.members, a.checkNotNewer); err != nil && len(a.newServers) > 0 {
 			return err
 		}
-		if a.lastStatus.Settings[spec.SettingIsolation] != spec.IsolationOn && len(a.newServers) > 0 && !a.Force {
+		isIsolated := a.lastStatus.Settings[spec.SettingIsolation] == spec.IsolationOn ||
+			!slices.ContainsFunc(a.lastStatus.Members, func(m api.MemberStatus) bool { return m.Status == "alive" && !m.Isolates })
+		if !isIsolated && len(a.newServers) > 0 && !a.Force {
 			return errors.New("this cluster does not isolate projects, so apps would have other rights on a new server; " +
 				"convert it first: meshnode help isolate (or go on with -force)")
 		}

@@ -23,5 +23,8 @@ const UnusedDatabases Feature = 17
 // SecretFiles means that servers write the env files among an app's secrets into its release, and answer api.OpFindFiles.
 const SecretFiles Feature = 17
 
+// Protection means that servers keep other projects from closed ports, read Web.Callers, and answer api.OpLocalObstacles.
+const Protection Feature = 17
+
 // Supports reports whether a server of this level has the feature.
 func (l Level) Supports(f Feature) bool { return l >= Level(f) }

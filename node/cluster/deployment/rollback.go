@@ -145,7 +145,7 @@ func RestoreRelease(past, cur spec.App) spec.App {
 	for _, key := range keptOverrides {
 		app = app.WithOverride(key, slices.Contains(cur.Overrides(), key))
 	}
-	return app
+	return app.WithProtection(cur.Protection())
 }
 
 // WarnOfStrandedFiles warns about replaced apps that a rollback would start with their old placement, away from their files' servers.

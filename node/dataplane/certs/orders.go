@@ -187,18 +187,22 @@ func (m *orderManager) pruneSecrets(ctx context.Context, wanted map[string]uint6
 func managedHosts(c *spec.Cluster) map[string]uint64 {
 	found := make(map[string]uint64)
 	hasHook := c.Setting(spec.SettingDNSHook) != ""
-	public := c.Setting(spec.SettingCA) == certmagic.LetsEncryptProductionCA
 	for app := range c.Apps.Pointers() {
 		if !app.Web.IsHTTP() || app.Web.TLS != "" && app.Web.TLS != spec.TLSAuto {
 			continue
 		}
 		for _, host := range app.Web.Hosts {
-			if (hasHook || !strings.HasPrefix(host, "*.")) && (!public || isPublicName(host)) {
+			if (hasHook || !strings.HasPrefix(host, "*.")) && CanCertify(c, host) {
 				found[host] += app.Release
 			}
 		}
 	}
 	return found
+}
+
+// CanCertify reports whether the cluster's CA can issue for host.
+func CanCertify(c *spec.Cluster, host string) bool {
+	return c.Setting(spec.SettingCA) != certmagic.LetsEncryptProductionCA || isPublicName(host)
 }
 
 // isPublicName reports whether a public CA can issue for host. Orders for private or reserved (RFC 2606) names would count as failures.

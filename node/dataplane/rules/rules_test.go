@@ -28,9 +28,9 @@ func TestParts(t *testing.T) {
 	api := site
 	api.ResponseTimeout = -1
 	want := map[string]Part{
-		"/":               {Web: open, OwnRateLimit: true},
-		"/shop":           {Web: open, OwnRateLimit: true, Strip: "/shop"},
-		"/shop/old":       {Web: open, OwnRateLimit: true, Strip: "/shop/old"},
+		"/":               {Web: open, LimitOrigin: "/a"},
+		"/shop":           {Web: open, LimitOrigin: "/a", Strip: "/shop"},
+		"/shop/old":       {Web: open, LimitOrigin: "/a", Strip: "/shop/old"},
 		"/shop/admin":     {Web: admin, Strip: "/shop"},
 		"/shop/admin/api": {Web: api, Strip: "/shop/admin/api", Port: 8081},
 		"/raw":            {Web: site},

@@ -3,10 +3,8 @@ package isolation
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
-	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -63,8 +61,8 @@ func ChownDataFolder(dir string) error {
 	return nil
 }
 
-// restrictDataFolder removes the permissions of other users, including on the files of projects that no longer run here.
-func restrictDataFolder(dir string) error {
+// restrictNodeFiles lets other users reach only the folders of projects.
+func restrictNodeFiles(dir string) error {
 	var errs []error
 	for _, path := range globPaths(dir, "*") {
 		if holdsProjectFiles(filepath.Base(path)) {
@@ -75,6 +73,12 @@ func restrictDataFolder(dir string) error {
 			errs = append(errs, DenyOthers(path))
 		}
 	}
+	return errors.Join(errs...)
+}
+
+// restrictDataFolder removes the permissions of other users, including on the files of projects that no longer run here.
+func restrictDataFolder(dir string) error {
+	errs := []error{restrictNodeFiles(dir)}
 	for _, path := range globPaths(dir, "releases/*", "builds/*", "shared/*") {
 		if err := DenyOthers(path); !errors.Is(err, fs.ErrPermission) { // a network disk may refuse root
 			errs = append(errs, err)
@@ -82,12 +86,7 @@ func restrictDataFolder(dir string) error {
 	}
 	// If isolation was on earlier, apps may have written files as root since. Resetting the owner forces a new recursive chown.
 	for _, path := range globPaths(dir, "releases/*/*", "shared/*") {
-		var st unix.Stat_t
-		if unix.Stat(path, &st) == nil {
-			if owner, err := user.LookupId(fmt.Sprint(st.Uid)); err == nil && IsManaged(owner.Username) {
-				errs = append(errs, os.Chown(path, 0, -1))
-			}
-		}
+		errs = append(errs, ResetOwner(path))
 	}
 	return errors.Join(errs...)
 }

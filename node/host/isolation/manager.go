@@ -26,7 +26,9 @@ type Options struct {
 	Folder string // the data folder
 	// IsWanted reports whether the current settings enable isolation.
 	IsWanted func() bool
-	Logger   hclog.Logger
+	// IsForbidden reports whether they rule out even the isolation of single projects.
+	IsForbidden func() bool
+	Logger      hclog.Logger
 }
 
 // Manager decides whether this server runs each project as its own user, and creates the users. A nil *Manager means no isolation.
@@ -37,7 +39,10 @@ type Manager struct {
 	isDecided, isOn bool
 	groups          *cgroup.Groups
 
-	prepareMu sync.Mutex // serializes PrepareUser
+	prepareMu sync.Mutex // serializes PrepareUser, and guards isClosed
+	isClosed  bool       // closeNodeFiles has run
+
+	findObstacle func() error
 }
 
 // New returns a manager that has not decided yet. It returns nil for a node that is not root.
@@ -45,7 +50,7 @@ func New(opts Options) *Manager {
 	if os.Geteuid() != 0 {
 		return nil
 	}
-	return &Manager{opts: opts}
+	return &Manager{opts: opts, findObstacle: sync.OnceValue(func() error { return checkServer(opts.Folder) })}
 }
 
 // Init is called once the supervisor has started. hasAdopted means that workers of the previous node process are still running; isolation
@@ -118,7 +123,11 @@ func (m *Manager) TempDir(name string) string { return filepath.Join(m.opts.Fold
 func (m *Manager) PrepareUser(name string) (User, error) {
 	m.prepareMu.Lock()
 	defer m.prepareMu.Unlock()
-	if err := m.restrictOnce(); err != nil {
+	restrict := m.restrictOnce
+	if !m.IsOn() {
+		restrict = m.closeNodeFiles
+	}
+	if err := restrict(); err != nil {
 		return User{}, fmt.Errorf("close the data folder to projects: %w", err)
 	}
 	u, err := findOrAddUser(name, m.Home(name))

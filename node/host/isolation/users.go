@@ -117,21 +117,28 @@ func isIDMapped(uidMap string, id uint64) bool {
 	return false
 }
 
-// runAccountTool ignores the node's PATH, which may lack sbin or include a user's folder.
-func runAccountTool(command []string) error {
+// findAccountTool ignores the node's PATH, which may lack sbin or include a user's folder.
+func findAccountTool(name string) string {
 	for _, dir := range []string{"/usr/sbin", "/sbin", "/usr/bin"} {
-		path := filepath.Join(dir, command[0])
-		if _, err := os.Stat(path); err != nil {
-			continue
+		path := filepath.Join(dir, name)
+		if _, err := os.Stat(path); err == nil {
+			return path
 		}
-		result, err := tool.Evaluate(context.Background(), tool.Evaluation{Command: append([]string{path}, command[1:]...),
-			Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, Time: 30 * time.Second, Size: 64 << 10})
-		if err == nil && result.Code != 0 {
-			err = fmt.Errorf("%s (exit code %d)", strings.Join(strings.Fields(string(result.Err)), " "), result.Code)
-		}
-		return err
 	}
-	return fmt.Errorf("this server has no %s; install its package passwd or shadow", command[0])
+	return ""
+}
+
+func runAccountTool(command []string) error {
+	path := findAccountTool(command[0])
+	if path == "" {
+		return fmt.Errorf("this server has no %s; install its package passwd or shadow", command[0])
+	}
+	result, err := tool.Evaluate(context.Background(), tool.Evaluation{Command: append([]string{path}, command[1:]...),
+		Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}, Time: 30 * time.Second, Size: 64 << 10})
+	if err == nil && result.Code != 0 {
+		err = fmt.Errorf("%s (exit code %d)", strings.Join(strings.Fields(string(result.Err)), " "), result.Code)
+	}
+	return err
 }
 
 // TryUser starts a shell with an ID such as projects get. It makes no account, so it changes nothing on the server.

@@ -17,11 +17,35 @@ import (
 // Isolation returns the manager of per-project system users, which may be nil.
 func (d *Store) Isolation() *isolation.Manager { return d.opts.Isolation }
 
-// AccountOf returns an app's system user, which may not exist yet, and the location of its files. Decide reports whether projects get users
-// of their own, and fixes that choice until a restart. An app with a zero Bundle was not deployed and runs in place.
+// Isolates reports whether an app's project has a user of its own here.
+func (d *Store) Isolates(app spec.App) bool {
+	return d.opts.Isolation.IsOn() || app.HasOwnUser() && d.opts.Isolation.CanIsolateSingly()
+}
+
+// IsolatesAll reports whether no app runs here as the node's user without having asked for that.
+func (d *Store) IsolatesAll() bool {
+	if !d.opts.Isolation.CanIsolateSingly() {
+		return d.opts.Isolation.IsOn()
+	}
+	for app := range d.opts.Config().Apps.Pointers() {
+		if !app.HasOwnUser() && RunsAsNode(*app) {
+			return false
+		}
+	}
+	return true
+}
+
+// RunsAsNode reports whether isolation changes an app's user.
+func RunsAsNode(app spec.App) bool {
+	return !app.Stopped && app.Process.User == "" && !app.Process.ManagesCluster && app.Service.Connect == ""
+}
+
+// AccountOf returns an app's system user, which may not exist yet, and the location of its files. It fixes until a restart whether all
+// projects get users of their own. An app with a zero Bundle was not deployed and runs in place.
 func (d *Store) AccountOf(app spec.App) supervisor.Account {
 	a := supervisor.Account{User: app.Process.User, Group: app.Process.Group, Files: d.Files(app)}
-	if !d.opts.Isolation.Decide() || app.Process.ManagesCluster || app.Bundle.IsZero() && a.User != "" {
+	isIsolated := d.opts.Isolation.Decide() || d.Isolates(app)
+	if !isIsolated || app.Process.ManagesCluster || app.Bundle.IsZero() && a.User != "" {
 		return a
 	}
 	name := isolation.AppUser(app.Name)
@@ -37,7 +61,7 @@ func (d *Store) PrepareRights(app spec.App) (*rights.User, error) {
 	a := d.AccountOf(app)
 	var err error
 	switch {
-	case !app.Bundle.IsZero() && d.opts.Isolation.IsOn():
+	case !app.Bundle.IsZero() && d.Isolates(app):
 		_, err = d.prepareProject(foldername.Of(app.Bundle.Project))
 	case a.Project.Name != "":
 		_, err = d.opts.Isolation.PrepareUser(a.Project.Name)
@@ -139,16 +163,34 @@ func (d *Store) hasSeveralUsers(folder string) bool {
 	return len(users) > 1
 }
 
+// isolatesProject is true for a project without apps too, since it will get its own user.
+func (d *Store) isolatesProject(folder string) bool {
+	if !d.opts.Isolation.CanIsolateSingly() {
+		return d.opts.Isolation.IsOn()
+	}
+	for _, app := range d.ListDeployed(d.opts.Config()) {
+		if foldername.Of(app.Bundle.Project) == folder && app.HasOwnUser() {
+			return true
+		}
+	}
+	return !d.hasProject(folder)
+}
+
+// WithBuildUser returns an app that is not deployed yet with the user that its project has, or gets as a new one.
+func (d *Store) WithBuildUser(app spec.App) spec.App {
+	return app.WithProtection(spec.Protection{HasOwnUser: d.isolatesProject(foldername.Of(app.Bundle.Project))})
+}
+
 // userHome returns the home folder of a project's user, or "" if projects share the node's.
 func (d *Store) userHome(folder string) string {
-	if !d.opts.Isolation.IsOn() {
+	if !d.isolatesProject(folder) {
 		return ""
 	}
 	return d.opts.Isolation.Home(isolation.ProjectUser(folder))
 }
 
 func (d *Store) prepareUserHome(folder string) (string, error) {
-	if !d.opts.Isolation.Decide() {
+	if !d.opts.Isolation.Decide() && !d.isolatesProject(folder) {
 		return "", errors.New("the project has no home folder of its own on this server; first run: meshnode isolate")
 	}
 	_, err := d.prepareProject(folder)

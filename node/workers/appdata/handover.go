@@ -92,6 +92,7 @@ func (d *Store) AfterExit(worker supervisor.Spec) {
 	if exited.Folder == "" {
 		return
 	}
+	defer d.passOnRootFiles(worker) // after its last files have moved
 	h.logError(h.withUsage(exited.Folder, func(u *usage) error {
 		runs, inSameFolder := h.running[worker.App], func(f supervisor.Files) bool { return f.Folder == exited.Folder }
 		if i := slices.IndexFunc(runs, inSameFolder); i >= 0 {

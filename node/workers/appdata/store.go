@@ -90,7 +90,7 @@ func (d *Store) BeforeUnpack(app spec.App) (out Unpacking, err error) {
 
 // AfterUnpack links an app's shared paths in dir, which is about to become its release folder.
 func (d *Store) AfterUnpack(app spec.App, dir string, u Unpacking) (err error) {
-	if !d.opts.Isolation.IsOn() { // otherwise it exists, and its owner marks a pending chown
+	if !d.Isolates(app) { // otherwise it exists, and its owner marks a pending chown
 		err = createSharedDir(d.SharedDir(app), u.Owner, u.Group)
 	}
 	return errors.Join(err, d.linkExisting(app, dir, u.Owner, u.Group))

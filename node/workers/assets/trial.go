@@ -18,7 +18,7 @@ func (mgr *Manager) handleTrial(ctx context.Context, _ api.Request, request api.
 }
 
 func (mgr *Manager) handleFindFiles(ctx context.Context, _ api.Request, query api.FilesQuery) ([]string, error) {
-	b, err := newBundleReader(ctx, mgr.opts.Chunks(), query.Bundle)
+	b, err := newBundleReader(ctx, mgr.opts.Chunks, query.Bundle)
 	if err != nil {
 		return nil, api.Errorf(api.CodeFailed, "deploy again", "the release's files cannot be read: %v", err)
 	}

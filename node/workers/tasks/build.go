@@ -136,6 +136,7 @@ func (b *build) prepareEnvironment(ctx context.Context) error {
 		variables[i] = spec.MovePaths(entry, spec.InRelease, b.ws.project)
 	}
 	app.Process.ManagesCluster = false // install scripts get no cluster access
+	app = b.opts.Workers.Data.WithBuildUser(app)
 	worker := supervisor.Spec{App: app.Name, Env: variables, Account: b.opts.Workers.Data.AccountOf(app)}
 	worker.Account.FilterEnv = workers.ListWithheld(app)
 	if b.user, err = b.opts.Workers.Data.PrepareRights(app); err != nil {

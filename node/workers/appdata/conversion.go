@@ -1,0 +1,89 @@
+package appdata
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"meshnode/node/host/isolation"
+	"meshnode/node/host/procfs"
+	"meshnode/node/supervisor"
+	"meshnode/node/text/foldername"
+	"meshnode/store/spec"
+)
+
+// RootApp is an app that runs as root so far.
+type RootApp struct {
+	App     spec.App
+	Secrets []string // opened
+	PIDs    []int    // of its workers here
+	IsBuilt bool     // a server installs its packages
+}
+
+// FindLoss says what a project would lose on this server with a user of its own, or returns "". programs are what its next release starts.
+func (d *Store) FindLoss(project string, apps []RootApp, programs []string) string {
+	if err := d.opts.Isolation.FindObstacle(); err != nil {
+		return err.Error()
+	}
+	folder := foldername.Of(project)
+	name := isolation.ProjectUser(folder)
+	u, err := d.opts.Isolation.EnsureUser(name)
+	if err != nil {
+		return "its user cannot be made: " + err.Error()
+	}
+	shared := filepath.Join(d.opts.Folder, sharedFolder, folder)
+	needs := isolation.Needs{Own: []string{shared, filepath.Join(d.opts.Folder, ReleasesFolder, folder), d.opts.Isolation.Home(name)}}
+	for _, program := range programs {
+		if path, err := exec.LookPath(program); err == nil && filepath.IsAbs(path) {
+			needs.AddPath(path)
+		}
+	}
+	for _, app := range apps {
+		d.addNeeds(&needs, app, d.opts.Isolation.Home(name))
+	}
+	return needs.FindLoss(name, u)
+}
+
+func (d *Store) addNeeds(needs *isolation.Needs, root RootApp, home string) {
+	app := root.App
+	settings, _ := json.Marshal([]any{app.Env, app.Logs, app.Web.Root, app.Web.MaintenancePage, app.Web.AllErrorPages()}) // it cannot fail
+	needs.AddText(string(settings) + "\n" + strings.Join(root.Secrets, "\n"))
+	if !app.IsFileServer() {
+		needs.AddScript(strings.Join(app.Command, " "))
+		needs.AddSources(d.ReleaseDir(app), app.Command)
+	}
+	for _, name := range app.Bundle.SharedPaths {
+		if target, err := filepath.EvalSymlinks(filepath.Join(d.SharedDir(app), name)); err == nil {
+			needs.AddPath(target)
+		}
+	}
+	for _, worker := range root.PIDs {
+		for _, pid := range procfs.ListTree(worker) {
+			for _, file := range procfs.ListWritableFiles(pid) {
+				if pathExists(file.Path) { // not deleted, and no pipe or memory
+					needs.AddPath(file.Path)
+				}
+			}
+		}
+	}
+	registry := filepath.Join(os.Getenv("HOME"), ".npmrc")
+	if root.IsBuilt && pathExists(registry) && !pathExists(filepath.Join(home, ".npmrc")) {
+		needs.AddPath(registry)
+	}
+}
+
+// passOnRootFiles follows the exit of a worker. While a project changes its user, or goes back, root's workers run beside the new ones, and
+// write files that those could not change.
+func (d *Store) passOnRootFiles(worker supervisor.Spec) {
+	app := d.opts.Config().Apps.Get(worker.App)
+	wasIsolated := worker.Account.Project.Name != ""
+	if !d.opts.Isolation.IsolatesSingly() || app.Bundle.IsZero() || app.Process.ManagesCluster || wasIsolated && d.Isolates(app) {
+		return
+	}
+	d.logChownError(isolation.ResetOwner(d.SharedDir(app)))
+	if d.Isolates(app) && pathExists(d.ReleaseDir(app)) {
+		d.logChownError(d.PrepareAccount(d.AccountOf(app)))
+	}
+}
