@@ -15,7 +15,7 @@ var sharedWithClient = []string{"node/api", "node/bundle/...", "node/config/..."
 	"node/host/cgroup", "node/host/privilege", "node/host/dns", "mesh/admit", "mesh/mux", "mesh/tlsconn",
 	"node/api/feature", "node/evidence", "node/databases/replicas", "store/spec", "store/fsm", "store/wholefile", "balancer/stats"}
 
-const maxClientModules = 25
+const maxClientModules = 27
 
 // listDependencies returns the module of each package that the command imports for a system.
 func listDependencies(t *testing.T, system, tags string) map[string]string {

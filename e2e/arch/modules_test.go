@@ -55,7 +55,7 @@ var modules = map[string]string{
 	"github.com/hashicorp/yamux":            "many connections through one ssh",
 	"github.com/minio/minio-go/v7":          "S3, with the habits of its many providers",
 	"github.com/miekg/dns":                  "DNS messages, for the cluster's own name; memberlist links it anyway",
-	"filippo.io/age":                        "encrypts off-site backups as a stream, in a format that a common tool opens",
+	"filippo.io/age":                        "encrypts snapshots and off-site backups as a stream, in a format that a common tool opens",
 	"golang.org/x/text":                     "reads a dump in UTF-16 as a stream",
 	"golang.org/x/sys":                      "system calls that syscall lacks",
 }

@@ -13,7 +13,7 @@ import (
 	"meshnode/e2e/lab/installed"
 )
 
-// RunAsPlainRoot starts the lab's nodes as root does by hand: with all capabilities, and with apps that run as root. Without it, nodes
+// RunAsPlainRoot starts the lab's nodes as root does by hand: with all capabilities, and without -isolate. Without it, nodes
 // run as they are installed. Call it before the first start, and say why.
 func (l *Lab) RunAsPlainRoot() { l.isPlainRoot = true }
 
@@ -52,12 +52,16 @@ func (n *Node) serviceCommand(program string, args []string) (_ *exec.Cmd, err e
 	if n.cmd == nil && !n.IsPlainRoot {
 		n.unit, err = l.readUnit(program)
 	}
-	if n.unit == "" {
+	if n.unit == "" && !(l.isPlainRoot && l.Spaces()) {
 		line := slices.Concat(n.Launcher, []string{program}, args)
 		return n.Command(line[0], line[1:]...), err
 	}
 	err = cmp.Or(installed.OpenTempDir(l.dir), installed.OpenTempDir(filepath.Dir(Binary(l.t))))
-	line := slices.Concat(n.Launcher, installed.Confine(n.unit), []string{program}, args)
+	var confine []string
+	if n.unit != "" {
+		confine = installed.Confine(n.unit)
+	}
+	line := slices.Concat(n.Launcher, confine, []string{program}, args)
 	accounts := installed.WithOwnAccounts(filepath.Join(l.dir, "etc-"+n.Name), Path(l.t, "e2e"), Path(l.t, "deploy"))
 	line = append(accounts, n.Command(line[0], line[1:]...).Args...)
 	return exec.Command(line[0], line[1:]...), err

@@ -105,7 +105,8 @@ func features() []feature {
 				"own_port":  false, "limits": map[string]any{"open_files": 4096, "connections": 500, "connections_per_client": 500}},
 			env: map[string]string{"AT": "3003"}},
 		{name: "proxied", workers: 1, endpoints: []endpoint{{port: 8087, kind: proxyProto}},
-			settings: map[string]any{"mode": "port", "listen": 8087, "proxy_protocol": true, "on": map[string]any{"tag": serverTag}}},
+			settings: map[string]any{"mode": "port", "listen": 8087, "proxy_protocol": true, "trusted_proxies": []string{"0.0.0.0/0"},
+				"on": map[string]any{"tag": serverTag}}},
 		{name: "pages", workers: 1, endpoints: []endpoint{{port: 80, host: "pages.test", path: "/hello.txt", kind: staticFile}},
 			settings: map[string]any{"script": nil, "root": "./pages", "spa": true, "hosts": []string{"pages.test"}, "tls": "off"}},
 	}

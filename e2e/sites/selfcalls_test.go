@@ -74,6 +74,9 @@ func TestSitesThatShareAPortReachThemselves(t *testing.T) {
 				l.RunAsPlainRoot() // callers are then told apart by their processes
 			}
 			n, shop := l.Cluster()[0], writeSelfCaller(t, "shop")
+			if setUp == "one user" {
+				n.Must("set", "isolation=off")
+			}
 			deployFolder(t, n, shop)
 			deployFolder(t, n, writeSelfCaller(t, "blog"))
 			deployFolder(t, n, shop, "-stage", "next")

@@ -159,7 +159,7 @@ var (
 // Endpoints with which a client encrypts and opens a snapshot without having the cluster key.
 var (
 	OpSealSnapshotKey = Operation[SnapshotKey, SealedSnapshotKey]{"POST /v1/snapshot/seal", RoleAdmin, ifRefused + "snapshot save"}
-	OpOpenSnapshotKey = Operation[SealedSnapshotKey, SnapshotKey]{"POST /v1/snapshot/open", RoleAdmin, ""}
+	OpOpenSnapshotKey = Operation[SealedSnapshotKey, SnapshotKey]{"POST /v1/snapshot/open", RoleAdmin, ifRefused + "snapshot restore"}
 )
 
 // Peer endpoints. Unknown fields are ignored, because a newer node may send more during a cluster upgrade. Only the leader handles OpApply,

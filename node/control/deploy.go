@@ -66,7 +66,7 @@ func (c *appController) handleDeploy(ctx context.Context, _ api.Request, in api.
 	}
 	d, _ := c.cluster.State().Deployment(out.ID)
 	out.Notes = slices.Concat(restored, separateFolderNotes(apps), untriedStepNotes(d), c.listLostNodeNotes(ctx, apps, state),
-		listConversionNotes(r.Apps, state))
+		deployment.ListConversionNotes(r.Apps, state))
 	if err := c.recordSource(ctx, owner.Project, in.Source); err != nil { // not fatal: the uploaded files also name their origin
 		out.Notes = append(out.Notes, fmt.Sprintf("the source of %s is not recorded before its next deploy: %v", owner.Project, err))
 	}

@@ -13,7 +13,6 @@ import (
 	"meshnode/mesh"
 	"meshnode/node/api"
 	"meshnode/node/cluster"
-	"meshnode/node/workers/appdata"
 	"meshnode/store"
 	"meshnode/store/fsm"
 	"meshnode/store/spec"
@@ -101,7 +100,7 @@ func (c *overview) checkIsolation(value string) error {
 	}
 	var names []string
 	for name, app := range c.cluster.State().Apps.All() {
-		if app.Bundle.IsZero() && appdata.RunsAsNode(app) {
+		if app.Bundle.IsZero() && app.RunsAsNode() {
 			names = append(names, name)
 		}
 	}

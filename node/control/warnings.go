@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/api"
+	"meshnode/node/cluster/deployment"
 	"meshnode/node/dataplane"
 	"meshnode/node/supervisor"
 	"meshnode/store/fsm"
@@ -40,7 +41,7 @@ func (c *localController) collectWarnings(status api.LocalStatus, scope api.Scop
 	out = append(out, c.exposureWarnings(scope)...)
 	out = append(out, c.portBypassWarnings()...)
 	for _, app := range scope.Select(c.cluster.State()) {
-		out = append(out, listUnconverted(c.cluster.State(), app)...)
+		out = append(out, deployment.ListUnconverted(c.cluster.State(), app)...)
 	}
 	for _, w := range c.plane.Warnings(scope) {
 		if w.Code == api.FindingConfined { // it quotes a path, and the app's output

@@ -235,7 +235,7 @@ func TestVariablesOfTheApp(t *testing.T) {
 	t.Setenv("PLAINER", "4")
 	b := newBench(t)
 	s := b.spec(1, "env ready wait")
-	s.Env = append(s.Env, "METRICS=9100", "SECRET_B=the app's own")
+	s.Env = append(s.Env, "METRICS=9100", "SECRET_B=own")
 	s.Account = Account{InstanceVar: "SLOT", IncrementVar: "METRICS", FilterEnv: []string{"SECRET_*", "PLAIN"}}
 	s.Account.Limits.OpenFiles = 123
 	s.Command[2] = "echo files=$(ulimit -n)\n" + s.Command[2]
@@ -244,7 +244,7 @@ func TestVariablesOfTheApp(t *testing.T) {
 	b.sup.Stop("app", 2)
 	b.stopped()
 	out := strings.Split(b.lines(), "\n")
-	for _, want := range []string{"SLOT=2", "METRICS=9102", "SECRET_B=the app's own", "PLAINER=4", "files=123"} {
+	for _, want := range []string{"SLOT=2", "METRICS=9102", "SECRET_B=own", "PLAINER=4", "files=123"} {
 		if !slices.Contains(out, want) {
 			t.Errorf("no %s", want)
 		}

@@ -84,7 +84,7 @@ func TestGolden(t *testing.T) {
 		if got, err := Decode([]byte(tt.want)); err != nil || cmp.Diff(tt.c, got) != "" {
 			t.Errorf("version %d: %+v, %v", tt.version, got, err)
 		}
-		if b, err := Encode(tt.c); err != nil || string(b) != string(frame(tt.want[0], version, tt.want[headerBytes:])) {
+		if b, err := Encode(tt.c); err != nil || string(b) != string(frame(tt.want[0], releasedVersion, tt.want[headerBytes:])) {
 			t.Errorf("got %q, %v, want %q", b, err, tt.want)
 		}
 	}
@@ -105,7 +105,7 @@ func TestBytesOfAdmissions(t *testing.T) {
 		`{"hash":"h","use":true,"for":"a-1","time":1}`:                 {Token: &Token{Hash: "h", Use: true, For: "a-1", Time: 1}},
 	} {
 		b, err := Encode(c)
-		if err != nil || string(b[10:]) != want || b[1] != version {
+		if err != nil || string(b[10:]) != want || b[1] != releasedVersion {
 			t.Errorf("%q, %v", b, err)
 		}
 	}
@@ -246,4 +246,15 @@ func FuzzBody(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestOnlyANewFieldNeedsTheNewVersion(t *testing.T) {
+	app := spec.App{Name: "shop", Command: []string{`"own_port_callers":[`}, Dir: "/", Env: map[string]string{"own_port_callers": "["}}
+	for _, want := range []byte{releasedVersion, version} {
+		frame, err := Encode(Command{Put: &Put{App: app.WithDefaults()}})
+		if err != nil || frame[1] != want {
+			t.Fatalf("with the callers %q: %v, %q", app.Web.Callers, err, frame)
+		}
+		app.Web.Callers = []string{"blog"}
+	}
 }

@@ -22,7 +22,7 @@ func TestLose(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 	b, err := EncodeState(c)
-	if err != nil || b[1] != version {
+	if err != nil || b[1] != releasedVersion {
 		t.Fatalf("version %d, %v", b[1], err)
 	}
 	if again, err := DecodeState(b); err != nil || again.Hash() != c.Hash() {

@@ -26,7 +26,7 @@ func TestOperators(t *testing.T) {
 			t.Fatal(err)
 		}
 		b, err := Encode(c)
-		if err != nil || b[1] != version {
+		if err != nil || b[1] != releasedVersion {
 			t.Fatalf("version %d, %v", b[1], err)
 		}
 		index++
@@ -71,7 +71,7 @@ func TestOperators(t *testing.T) {
 		t.Errorf("another of the same name: %v", err)
 	}
 	b, err := EncodeState(m.State())
-	if err != nil || b[1] != version {
+	if err != nil || b[1] != releasedVersion {
 		t.Fatalf("version %d, %v", b[1], err)
 	}
 	back, err := DecodeState(b)
@@ -112,14 +112,14 @@ func TestSecretVariablesAreSealed(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, err := Encode(c)
-	if err != nil || b[1] != version {
+	if err != nil || b[1] != releasedVersion {
 		t.Errorf("version %d, %v", b[1], err)
 	}
 	m := New(nil)
 	if r := m.Apply(1, b); r.Err != nil || r.App.Process.SecretEnv["TOKEN"] != spec.SealedPrefix+"v1:x" {
 		t.Errorf("%+v", r)
 	}
-	if b, err := EncodeState(m.State()); err != nil || b[1] != version {
+	if b, err := EncodeState(m.State()); err != nil || b[1] != releasedVersion {
 		t.Errorf("a state: version %d, %v", b[1], err)
 	}
 }

@@ -116,7 +116,7 @@ func TestHashCoversAllButTheIndex(t *testing.T) {
 }
 
 func TestKeysThatNeedRequests(t *testing.T) {
-	const without = "Protocol TLS Sticky OwnPortClosed OwnPortOpen Assets.Keep"
+	const without = "Protocol TLS Sticky OwnPortClosed OwnPortOpen Callers Assets.Keep"
 	eachField(func(path string, w Web) {
 		equal(t, path+" needs requests", len(w.HTTPOnlyKeys()) == 1, !isUnder(path, without))
 		equal(t, path+" is a rule", w.HasRules(), isUnder(path, "Rules Locations Redirects"))

@@ -73,6 +73,11 @@ func (a App) isNew() bool { return slices.Contains(a.Process.Typed, newEntry) }
 // HasOwnUser is Protection.HasOwnUser.
 func (a App) HasOwnUser() bool { return slices.Contains(a.Process.Typed, ownUserEntry) }
 
+// RunsAsNode reports whether isolation decides on the app's user.
+func (a App) RunsAsNode() bool {
+	return !a.Stopped && a.Process.User == "" && !a.Process.ManagesCluster && a.Service.Connect == ""
+}
+
 // InheritProtection returns the app with the record of old, its stored version. If there is none, the app is like those of its project.
 func (c *Cluster) InheritProtection(app, old App) App {
 	p := old.Protection()

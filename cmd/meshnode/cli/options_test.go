@@ -73,6 +73,7 @@ const optionLines = `
 -serves true -mode port -port 80|-serves true -port 80|-connect 5433 -port 80
 -one-primary -serves true -mode port -port 80 -total 1|-one-primary -port 80|-serves redis-primary -mode port -port 80 -i 2
 -no-own-port -host a.b|-no-own-port
+-caller blog -caller wiki -host a.b
 -assets /assets/=dist/assets -assets /=out -host a.b|-assets /a=b|-assets dist -host a.b|-assets a=b -host a.b|-assets /a= -host a.b
 -assets /a=b -assets /a/=c -host a.b|-assets /a/../b=c -host a.b
 -keep-assets 7d|-keep-assets 0|-keep-assets 91d|-keep-assets long|-keep-assets 7|-keep-assets off

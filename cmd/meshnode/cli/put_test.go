@@ -18,7 +18,7 @@ func TestDeployFlagsArriveInTheRequest(t *testing.T) {
 		always(api.OpProjects, api.Projects{Level: feature.Current}), always(api.OpChooseNode, api.NodeChoice{}),
 		api.OpDescribe.Handle(func(context.Context, api.Request, api.None) (api.Description, error) {
 			return api.Description{}, api.Errorf(api.CodeNotFound, "", "there is no such app")
-		})}
+		}), always(api.OpMatchProduction, api.KeptAnswer{})}
 	term := mockTerm(t, routes...)
 	term.touch(t, "shop/server.js", "bin/node*")
 	if err := os.WriteFile(term.dir+"/shop/server.js", []byte("// a server\n"), 0o600); err != nil {

@@ -64,7 +64,7 @@ func TestNginxNamesHeadersAndLimits(t *testing.T) {
 		{`server_name ~^(?<n>.+)\.b\.test$;`, "*.b.test", ""},
 		{"ssl_certificate /c.pem; ssl_certificate_key /k.pem;", "tls: manual", "/c.pem /k.pem"},
 		{"listen 8443 ssl;", "", whyPort},
-		{"listen 80 proxy_protocol;", "", "any client can send a PROXY header"},
+		{"listen 80 proxy_protocol;", "", "any client could send a PROXY header"},
 		{"expires max;", "max-age=315360000", ""},
 		{"expires -1;", "no-cache", ""},
 		{"expires 2h; add_header Cache-Control public;", "max-age=7200, public", ""},

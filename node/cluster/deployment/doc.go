@@ -4,5 +4,6 @@
 //
 // Concurrency: all functions are pure. A Tracker belongs to one goroutine.
 //
-// Read compose.go (building the record), plan.go (ordering), verdict.go and step.go (evaluating an app), then rollback.go.
+// Read compose.go (building the record), plan.go (ordering), verdict.go and step.go (evaluating an app), then rollback.go
+// and conversion.go (users and ports of older projects).
 package deployment

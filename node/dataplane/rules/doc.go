@@ -4,4 +4,5 @@
 // Concurrency: all functions are pure.
 //
 // Read parts.go (splitting a site into parts), guards.go (what a part inherits), then rules.go (building the engine's rules).
+// rollback.go has the guards that a rollback keeps.
 package rules

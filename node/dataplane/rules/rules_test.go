@@ -8,7 +8,7 @@ import (
 	"meshnode/store/spec"
 )
 
-// A location overrides the site's settings key by key, and the longest matching location wins.
+// A location overrides the site's settings key by key. The longest matching location wins, but inherits the guards around it.
 func TestParts(t *testing.T) {
 	site := spec.Web{Paths: []string{"/shop", "/shop/old"}, MaxBody: 10, Edge: spec.Edge{RateLimit: spec.Rate{Requests: 1, Seconds: 1}}, Rules: spec.Rules{StripPath: true, Headers: []string{"A: site"}, Allow: []string{"10.0.0.0/8"},
 		Deny: []string{"10.0.0.1"}, Users: map[string]string{"ann": "x"}, ErrorPages: map[string]string{"404": "/a", "5xx": "/b"}},
@@ -24,18 +24,20 @@ func TestParts(t *testing.T) {
 		p.Web.Locations, p.Web.Paths = nil, nil
 	}
 	open := spec.Web{Rules: spec.Rules{StripPath: true, ErrorPages: map[string]string{}}}
-	admin := spec.Web{MaxBody: 50, Edge: site.Edge, Rules: spec.Rules{StripPath: true, Headers: []string{"A: site", "A: admin"}, Deny: []string{"all"}, Users: site.Rules.Users, ErrorPages: map[string]string{"404": "/c", "5xx": "/b"}}}
-	api := site
-	api.ResponseTimeout = -1
+	admin := spec.Web{MaxBody: 50, Rules: spec.Rules{StripPath: true, Headers: []string{"A: site", "A: admin"}, Deny: []string{"all"}, ErrorPages: map[string]string{"404": "/c", "5xx": "/b"}}}
+	raw := spec.Web{Rules: spec.Rules{StripPath: true, Headers: site.Rules.Headers, ErrorPages: site.Rules.ErrorPages}}
+	api := raw
+	api.ResponseTimeout, api.MaxBody, api.Rules.Deny = -1, 50, []string{"all"}
 	want := map[string]Part{
-		"/":               {Web: open, LimitOrigin: "/a"},
-		"/shop":           {Web: open, LimitOrigin: "/a", Strip: "/shop"},
-		"/shop/old":       {Web: open, LimitOrigin: "/a", Strip: "/shop/old"},
+		"/":               {Web: open},
+		"/shop":           {Web: open, Strip: "/shop"},
+		"/shop/old":       {Web: open, Strip: "/shop/old"},
 		"/shop/admin":     {Web: admin, Strip: "/shop"},
 		"/shop/admin/api": {Web: api, Strip: "/shop/admin/api", Port: 8081},
-		"/raw":            {Web: site},
+		"/raw":            {Web: raw},
 	}
 	for path, w := range want {
+		w.AuthOrigin, w.LimitOrigin = "/", "/"
 		w.Path, w.Web.Paths, w.Web.Locations = path, site.Paths, site.Locations
 		if diff := cmp.Diff(w, got[path]); diff != "" {
 			t.Errorf("%s: (-want +got)\n%s", path, diff)

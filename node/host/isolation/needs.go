@@ -1,7 +1,6 @@
 package isolation
 
 import (
-	"cmp"
 	"io"
 	"io/fs"
 	"maps"
@@ -41,6 +40,7 @@ var (
 // Needs collects what a project that runs as root seems to use outside its own folders.
 type Needs struct {
 	Own     []string // folders that the project's user will get
+	Home    string   // the home folder that the project has had
 	paths   map[string]bool
 	command string
 }
@@ -61,7 +61,7 @@ func (n *Needs) AddText(text string) {
 		n.AddPath(match[1])
 	}
 	for _, match := range homePathRE.FindAllStringSubmatch(text, -1) {
-		path := filepath.Join(cmp.Or(os.Getenv("HOME"), "/root"), match[1])
+		path := filepath.Join(n.Home, match[1])
 		if _, err := os.Lstat(path); err == nil {
 			n.AddPath(path)
 		}

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
 	"meshnode/node/host/rights"
+	"meshnode/node/host/tool"
 )
 
 // A root node that does not isolate everything still isolates each project whose deploy has found that harmless.
@@ -39,8 +39,7 @@ func checkServer(folder string) error {
 		return errors.New("the node cannot add users, as /etc is read-only")
 	}
 	program, _ := os.Executable()
-	node, _ := exec.LookPath("node")
-	for _, path := range []string{folder, program, node} {
+	for _, path := range []string{folder, program, tool.Find("node")} {
 		if dir := FindClosedParent(path); dir != "" {
 			return fmt.Errorf("%s closes %s to other users", dir, path)
 		}

@@ -45,3 +45,12 @@ func Output(ctx context.Context, dir string, env []string, command ...string) st
 	}
 	return strings.TrimSpace(string(result.Out))
 }
+
+// Find returns the path of a program in PATH, or "".
+func Find(name string) string {
+	path, err := exec.LookPath(name)
+	if err != nil {
+		return ""
+	}
+	return path
+}

@@ -28,16 +28,11 @@ func (d *Store) IsolatesAll() bool {
 		return d.opts.Isolation.IsOn()
 	}
 	for app := range d.opts.Config().Apps.Pointers() {
-		if !app.HasOwnUser() && RunsAsNode(*app) {
+		if !app.HasOwnUser() && app.RunsAsNode() {
 			return false
 		}
 	}
 	return true
-}
-
-// RunsAsNode reports whether isolation changes an app's user.
-func RunsAsNode(app spec.App) bool {
-	return !app.Stopped && app.Process.User == "" && !app.Process.ManagesCluster && app.Service.Connect == ""
 }
 
 // AccountOf returns an app's system user, which may not exist yet, and the location of its files. It fixes until a restart whether all

@@ -1,14 +1,15 @@
 package appdata
 
 import (
+	"cmp"
 	"encoding/json"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"meshnode/node/host/isolation"
 	"meshnode/node/host/procfs"
+	"meshnode/node/host/tool"
+	"meshnode/node/secrets"
 	"meshnode/node/supervisor"
 	"meshnode/node/text/foldername"
 	"meshnode/store/spec"
@@ -35,8 +36,9 @@ func (d *Store) FindLoss(project string, apps []RootApp, programs []string) stri
 	}
 	shared := filepath.Join(d.opts.Folder, sharedFolder, folder)
 	needs := isolation.Needs{Own: []string{shared, filepath.Join(d.opts.Folder, ReleasesFolder, folder), d.opts.Isolation.Home(name)}}
+	needs.Home = cmp.Or(secrets.ParseEnviron(supervisor.Foreign())["HOME"], "/root")
 	for _, program := range programs {
-		if path, err := exec.LookPath(program); err == nil && filepath.IsAbs(path) {
+		if path := tool.Find(program); filepath.IsAbs(path) {
 			needs.AddPath(path)
 		}
 	}
@@ -68,7 +70,7 @@ func (d *Store) addNeeds(needs *isolation.Needs, root RootApp, home string) {
 			}
 		}
 	}
-	registry := filepath.Join(os.Getenv("HOME"), ".npmrc")
+	registry := filepath.Join(needs.Home, ".npmrc")
 	if root.IsBuilt && pathExists(registry) && !pathExists(filepath.Join(home, ".npmrc")) {
 		needs.AddPath(registry)
 	}

@@ -10,5 +10,5 @@
 //
 // Read names.go, baseline.go and scan.go; store.go and layout.go; for shared paths handover.go, usage.go, sharedpath.go, exclusive.go and
 // mirror.go; for undeclared data kept.go, keptlinks.go, deployedfiles.go and written.go; for other servers snapshot.go, send.go and
-// receive.go; then lost.go, leftover.go and accounts.go.
+// receive.go; then lost.go, leftover.go and accounts.go, conversion.go, secretfiles.go.
 package appdata

@@ -14,25 +14,28 @@ import (
 	"meshnode/store/spec"
 )
 
-func TestNodeChangesOnlyWhenAsked(t *testing.T) {
+func TestNodeChangesItsMajorVersionOnlyWhenAsked(t *testing.T) {
 	index := nodejs.Index{{Version: "v27.0.0"}, {Version: "v26.2.0", LTS: "Lithium"}, {Version: "v24.9.0", LTS: "Krypton"},
 		{Version: "v20.9.0", LTS: "Iron"}}
 	for _, tt := range []struct {
 		asks, kept, resolved, modules, want, note string
 		isNew, offline                            bool
 	}{
-		{isNew: true, want: "v26.2.0", note: "keeps it"},
-		{isNew: true, asks: ">=18", want: "v26.2.0", note: "keeps it"},
-		{isNew: true, modules: "v24.1.0", want: "v24.9.0", note: "keeps it"},
-		{isNew: true, modules: "v20.5.0", want: "v20.9.0", note: "keeps it"},
+		{isNew: true, want: "v26.2.0", note: "keeps that major"},
+		{isNew: true, asks: ">=18", want: "v26.2.0", note: "keeps that major"},
+		{isNew: true, modules: "v24.1.0", want: "v24.9.0", note: "keeps that major"},
+		{isNew: true, modules: "v20.5.0", want: "v20.9.0", note: "keeps that major"},
 		{isNew: true, asks: "20"},
 		{isNew: true, offline: true, note: "runs on the servers' Node.js v20.1.0"},
 		{}, {asks: ">=18"}, {kept: "v24.1.0", asks: "system"},
-		{kept: "v24.1.0", want: "v24.1.0"},
-		{kept: "v24.1.0", asks: ">=18", modules: "v26.0.0", want: "v24.1.0"},
-		{kept: "v24.1.0", asks: "lts/*", resolved: "lts/*", want: "v24.1.0"},
+		{kept: "v24.1.0", want: "v24.9.0", note: "in place of v24.1.0"},
+		{kept: "v24.1.0", offline: true, want: "v24.1.0"},
+		{kept: "v24.1.0", asks: "24.1", want: "v24.1.0"},
+		{kept: "v24.10.0", want: "v24.10.0"},
+		{kept: "v24.1.0", asks: ">=18", modules: "v26.0.0", want: "v24.9.0", note: "in place of"},
+		{kept: "v24.1.0", asks: "lts/*", resolved: "lts/*", want: "v24.9.0", note: "in place of"},
 		{kept: "v24.1.0", asks: "lts/*", want: "v26.2.0", note: "so the release gets"},
-		{kept: "v24.1.0", asks: "99", want: "v24.1.0", note: "no such version"},
+		{kept: "v24.1.0", asks: "99", want: "v24.9.0", note: "no such version"},
 		{asks: ">=22 20", want: "v26.2.0", note: "also asks for another"},
 		{asks: ">=18 24", offline: true, want: "v24.9.0", note: "so the release gets"},
 		{asks: ">=18 22", offline: true, note: "warning: the project asks for Node.js 22"},

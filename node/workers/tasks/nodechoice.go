@@ -59,6 +59,8 @@ func (r *Runner) chooseNode(ctx context.Context, _ api.Request, in api.NodeQuery
 		if err == nil {
 			err = r.checkSamePlatform(ctx)
 		}
+	case facts.kept != "":
+		index, err = mirror.FetchIndex(ctx, patienceForDefault)
 	}
 	choice := facts.choose(index, err)
 	choice.Kept, choice.KeptIn, choice.KeptSources = facts.kept, app.Bundle.Name, root.Built.Sources
@@ -123,13 +125,17 @@ func (f nodeFacts) choose(index nodejs.Index, indexErr error) (choice api.NodeCh
 	best := cmp.Or(index.FindBest(append(slices.Clip(met), versions.Major(f.ModulesFor))...), index.FindBest(met...))
 	// A project that names the servers' major version needs no download.
 	takesDefault := f.isNew && indexErr == nil && best != "" && (len(met) == 0 || versions.Major(best) != versions.Major(current))
+	// Security fixes come only for the newest version of each major one.
+	update := index.FindBest(append(slices.Clip(met), versions.Major(f.kept), ">"+f.kept)...)
 	choice.Version = f.kept
 	switch {
 	case !versions.Satisfies(current, met...):
 		choice.Version, choice.Asked = best, strings.Join(f.Ranges, " and ")
 		choice.Note = fmt.Sprintf("the project asks for Node.js %s, so the release gets %s", choice.Asked, best)
 	case takesDefault:
-		choice.Version, choice.Note = best, fmt.Sprintf("the project gets Node.js %s, and keeps it until .nvmrc names another", best)
+		choice.Version, choice.Note = best, fmt.Sprintf("the project gets Node.js %s, and keeps that major version until .nvmrc names another", best)
+	case f.kept != "" && update != "" && indexErr == nil:
+		choice.Version, choice.Note = update, fmt.Sprintf("the release gets Node.js %s in place of %s; an exact version in .nvmrc stays", update, f.kept)
 	case f.isNew && indexErr != nil:
 		choice.Note = fmt.Sprintf("the project runs on %s, because no other can be downloaded: %v", describeNode("", "Node.js "+f.system),
 			indexErr)

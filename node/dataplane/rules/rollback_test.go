@@ -1,4 +1,4 @@
-package control
+package rules
 
 import (
 	"strings"
@@ -44,7 +44,7 @@ func TestRollbackKeepsTheCurrentGuards(t *testing.T) {
 		"the office has moved":      {"/m:allow=10.1.0.0/16", "site:allow=10.2.0.0/16", "site:allow=10.2.0.0/16 /m"},
 		"the blocked clients":       {"site:deny=10.0.0.1", "site:deny=10.0.0.2", "site:deny=10.0.0.2"},
 	} {
-		got := keepGuards(parseGuards(c.past), parseGuards(c.current))
+		got := KeepGuards(parseGuards(c.past), parseGuards(c.current))
 		if d := cmp.Diff(parseGuards(c.want), got, cmpopts.EquateEmpty()); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}
