@@ -15,6 +15,7 @@ import (
 	"meshnode/e2e/lab/storage"
 	"meshnode/e2e/manual"
 	"meshnode/e2e/project"
+	"meshnode/e2e/suite"
 )
 
 func readFile(t *testing.T, path string) []byte {
@@ -91,6 +92,9 @@ func readBucket(t *testing.T, s3 *storage.Server) map[string]string {
 }
 
 func TestOffSiteBackupsGoOnAfterARestore(t *testing.T) {
+	if !suite.Full() {
+		t.Skip("needs weed of SeaweedFS: make test-deploys")
+	}
 	lab.Beside(t)
 	lab.NeedNode(t)
 	l, file := lab.New(t, 3), filepath.Join(t.TempDir(), "backup.snap")

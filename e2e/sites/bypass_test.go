@@ -20,7 +20,7 @@ func newGuardedShop(t *testing.T, keys string) *project.Project {
 	return project.New(t, l, l.Cluster()[0], "name: shop, script: server.js, instances: 1, rollout: { watch: 0 }, "+keys)
 }
 
-func expectStatus(p *project.Project, host, path, password string, want int) {
+func expectGuarded(p *project.Project, host, path, password string, want int) {
 	p.T.Helper()
 	status, body := getPage(p.T, p.Lab, p.N.URL(80, path), host, password)
 	if status != want {
@@ -33,18 +33,18 @@ func TestLocationsKeepTheGuardsAroundThem(t *testing.T) {
       /admin: { basic_auth: { ann: sesame } }, /admin/upload: { max_body: 50M }, /admin/health: { basic_auth: false },
       /office: { allow: [192.168.0.0/16] }, /office/login: { deny: [192.168.0.7] } }`)
 	p.Release("1", 0, "-settle", "0")
-	expectStatus(p, "shop.test", "/admin/upload", "", http.StatusUnauthorized)
-	expectStatus(p, "shop.test", "/admin/upload", "sesame", http.StatusOK)
-	expectStatus(p, "shop.test", "/admin/health", "", http.StatusOK)
-	expectStatus(p, "shop.test", "/office/login", "", http.StatusForbidden)
+	expectGuarded(p, "shop.test", "/admin/upload", "", http.StatusUnauthorized)
+	expectGuarded(p, "shop.test", "/admin/upload", "sesame", http.StatusOK)
+	expectGuarded(p, "shop.test", "/admin/health", "", http.StatusOK)
+	expectGuarded(p, "shop.test", "/office/login", "", http.StatusForbidden)
 }
 
 func TestNewSiteWaitsForItsCertificate(t *testing.T) {
 	p := newGuardedShop(t, "hosts: [shop.example.com], basic_auth: { ann: sesame }")
 	p.N.Must("set", "acme_ca=https://127.0.0.1:1/directory")
 	p.Release("1", 0, "-settle", "0")
-	expectStatus(p, "shop.example.com", "/", "", http.StatusServiceUnavailable)
-	expectStatus(p, "shop.example.com", "/", "sesame", http.StatusServiceUnavailable)
+	expectGuarded(p, "shop.example.com", "/", "", http.StatusServiceUnavailable)
+	expectGuarded(p, "shop.example.com", "/", "sesame", http.StatusServiceUnavailable)
 
 	t.Log("behind a proxy that ends TLS")
 	p.Apps("name: shop, script: server.js, instances: 1, hosts: [shop.example.com], trusted_proxies: [127.0.0.1]")
@@ -60,7 +60,7 @@ func TestNewSiteWaitsForItsCertificate(t *testing.T) {
 	project.ExpectText(t, p.Release("2", 1), "could claim any address", "trusted_proxies")
 	p.Apps("name: shop, script: server.js, instances: 1, hosts: [shop.example.com], tls: off")
 	p.Release("1", 0, "-settle", "0")
-	expectStatus(p, "shop.example.com", "/", "", http.StatusOK)
+	expectGuarded(p, "shop.example.com", "/", "", http.StatusOK)
 }
 
 const linkPreview = `require('http').createServer((q, r) => fetch('http://127.0.0.1:' + q.url.slice(1), { headers: { connection: 'close' } })
@@ -116,7 +116,7 @@ func TestRollbackKeepsSecurity(t *testing.T) {
 		if status, body := getPage(t, p.Lab, p.N.URL(80, "/admin"), "shop.test", valid); body != page {
 			t.Errorf("with the password %s: %d %q, want %q", valid, status, body, page)
 		}
-		expectStatus(p, "shop.test", "/admin", invalid, http.StatusUnauthorized)
+		expectGuarded(p, "shop.test", "/admin", invalid, http.StatusUnauthorized)
 	}
 	p.Release("1", 0, "-settle", "0")
 	p.Apps(app + site("fresh", "GREETING: -fresh"))
