@@ -50,7 +50,11 @@ func (ls *ListenerSet) FindOutsider(app string) (client netip.Addr, hasUnseen bo
 }
 
 func (l *listener) needsRouting(fd int, client netip.AddrPort) bool {
-	return l.isShared() && (client.Addr().IsLoopback() || client.Addr().Unmap() == nonblock.LocalAddr(fd).Addr().Unmap())
+	if !l.isShared() {
+		return false
+	}
+	// A caller may choose any address of the server as its source.
+	return client.Addr().IsLoopback() || l.bound.Addr().IsLoopback() || client.Addr().Unmap() == nonblock.LocalAddr(fd).Addr().Unmap()
 }
 
 // routeCaller returns the listener that serves a connection, or nil after refusing it.

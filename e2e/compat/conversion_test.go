@@ -22,6 +22,7 @@ require('http').createServer((q, r) => {
     const asked = fetch('http://127.0.0.1:' + q.url.slice(6), { headers: { connection: 'close' } });
     return asked.then((answer) => answer.text()).then((text) => r.end(text), () => r.end('refused'));
   }
+  if (q.url === '/env') return r.end(fs.readFileSync('.env'));
   fs.appendFileSync(%q, 'x');
   r.end(require('os').userInfo().username);
 }).listen(%d);`
@@ -35,7 +36,7 @@ type rootProjects struct {
 }
 
 func (p rootProjects) add(program, name, file string, port int) {
-	p.folders[name] = fixture.WriteFiles(p.t, map[string]string{"server.js": fmt.Sprintf(rootSite, file, port),
+	p.folders[name] = fixture.WriteFiles(p.t, map[string]string{"server.js": fmt.Sprintf(rootSite, file, port), ".env": "KEY=leaked\nOLD=1\n",
 		"meshnode.yaml": fmt.Sprintf("apps: [{name: %[1]s, script: server.js, total: 1, hosts: [%[1]s.example.com], shared_paths: [uploads], "+
 			"rollout: {watch: 100ms}}]", name)})
 	p.deploy(program, name)
@@ -84,6 +85,7 @@ func TestOldProjectsConvertAtTheirDeploy(t *testing.T) {
 	n.Must("upgrade", now)
 	p.expect("shop", 80, "/", "root") // still by plain HTTP
 	p.expect("files", 3001, "/", "root")
+	fixture.WriteFile(t, filepath.Join(p.folders["shop"], ".env"), "KEY=fresh\n")
 	project.ExpectText(t, p.deploy(now, "shop"), "own user in place of root", "closed to other machines")
 	p.expect("shop", 80, "/", "mn-shop")
 	p.expect("shop", 3000, "/", "")
@@ -92,6 +94,7 @@ func TestOldProjectsConvertAtTheirDeploy(t *testing.T) {
 		t.Errorf("the converted project reads the node's files: %+v", r)
 	}
 	n.Must("rollback", "shop")
+	p.expect("shop", 80, "/env", "KEY=fresh\nOLD=1\n")
 	p.expect("shop", 80, "/", "mn-shop")
 	p.expect("shop", 3000, "/", "")
 

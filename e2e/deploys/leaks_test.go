@@ -96,6 +96,9 @@ func TestMarkersAreNowhere(t *testing.T) {
 		return nil
 	})
 	readAsViewer(t, n, viewer, shown)
+	if guessed := n.Run("logs", "-access", "-grep", "key="+marker, "shop").Out; strings.Contains(guessed, "key=") {
+		t.Errorf("a search confirms a guess: %s", guessed)
+	}
 	project.ExpectText(t, lab.Result{Out: shown["logs shop on h1"]}, "on port 3000")
 	n.Kill()
 	restored := newServers(l, 2, 2)[0]

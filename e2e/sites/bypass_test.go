@@ -89,6 +89,9 @@ func TestClosedPortRefusesOtherProjects(t *testing.T) {
 			}
 			expectPreview("3000", "refused")
 			expectPreview("5000", "rates")
+			if r := n.Run("exec", "blog", "--", "curl", "-s", "--interface", n.IP, "127.0.0.1:3000"); r.Out != "" {
+				t.Errorf("from the server's own address, the blog gets %q", r.Out)
+			}
 			expectSelfCalls(t, l, n, "shop.test", "shop")
 			awaitPortOwner(t, n, "shop.")
 

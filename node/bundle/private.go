@@ -81,14 +81,17 @@ func (s Source) selectFiles(f *fileList, listedAt time.Time) (private map[string
 	if s.IsLocal != nil {
 		err = s.CheckLocal(f.dropLocal(s.IsLocal))
 	}
-	if err == nil && s.IsPrivate != nil {
+	if err != nil {
+		return nil, err
+	}
+	if !s.SkipSecretScan { // first, since not even a secret file may give the cluster key to an app
+		f.dropSecrets(s.Secrets)
+	}
+	if s.IsPrivate != nil {
 		private, err = f.takePrivate(s.IsPrivate)
 	}
 	if err != nil {
 		return nil, err
-	}
-	if !s.SkipSecretScan {
-		f.dropSecrets(s.Secrets)
 	}
 	if s.Edit != nil {
 		err = f.editFiles(s.IsEdited, s.Edit, listedAt)

@@ -138,10 +138,7 @@ func (c *appController) handleProjectRollback(ctx context.Context, req api.Reque
 	if err != nil {
 		return api.Deployment{}, api.Errorf(api.CodeInvalid, "see: meshnode releases "+api.ShellQuote(apps[0].Name), "%v", err)
 	}
-	var notes []string
-	if !in.OldSecrets {
-		notes, err = c.keepProjectSecurity(wanted, state)
-	}
+	notes, err := c.keepProjectSecurity(ctx, wanted, state, in.OldSecrets)
 	if err != nil {
 		return api.Deployment{}, err
 	}

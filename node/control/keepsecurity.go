@@ -1,13 +1,16 @@
 package control
 
 import (
+	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
 	"meshnode/node/cluster/deployment"
 	"meshnode/node/dataplane/rules"
 	"meshnode/node/secrets"
+	"meshnode/node/workers/assets"
 	"meshnode/store/spec"
 )
 
@@ -15,9 +18,13 @@ import (
 
 // keepSecurity returns the app of a rollback with the credentials and guards of current, and the names of what it has kept.
 // With the same files, the rollback undoes a change of settings, and so restores all of them.
-func (c base) keepSecurity(restored, current spec.App) (_ spec.App, kept []string, err error) {
+func (c base) keepSecurity(ctx context.Context, restored, current spec.App, withOldSecrets bool) (_ spec.App, kept []string, err error) {
 	if restored.Bundle.Name == current.Bundle.Name {
 		return restored, nil, nil
+	}
+	restored, err = c.adoptBundledFiles(ctx, restored, current)
+	if err != nil || withOldSecrets {
+		return restored, nil, err
 	}
 	app, kept, err := c.keepCredentials(restored.Clone(), current)
 	if err != nil {
@@ -34,6 +41,49 @@ func (c base) keepSecurity(restored, current spec.App) (_ spec.App, kept []strin
 		}
 	}
 	return app, kept, nil
+}
+
+// adoptBundledFiles makes secrets of the env files that an older release has among its files, if they are secrets now.
+func (c base) adoptBundledFiles(ctx context.Context, restored, current spec.App) (spec.App, error) {
+	isWanted := func(name string) bool {
+		key := spec.SecretFilePrefix + name
+		return current.Process.SecretEnv[key] != "" && restored.Process.SecretEnv[key] == ""
+	}
+	if len(current.SecretVariables()) == len(current.Process.SecretEnv) || restored.Bundle.IsZero() {
+		return restored, nil
+	}
+	files, err := assets.ReadFiles(ctx, c.opts.Workers.Files.NewChunkReader(), restored.Bundle.Name, secrets.MaxEnvFileBytes, isWanted)
+	if err != nil || len(files) == 0 {
+		return restored, err
+	}
+	restored = restored.Clone()
+	if restored.Process.SecretEnv == nil {
+		restored.Process.SecretEnv = make(map[string]string)
+	}
+	for name, content := range files {
+		restored.Process.SecretEnv[spec.SecretFilePrefix+name] = string(content)
+	}
+	return c.keys.SealSecrets(restored, spec.App{})
+}
+
+// loginPartRE matches the rest of a login whose password or host is a credential. Its group is what their names have in common.
+var loginPartRE = regexp.MustCompile(`^(PG|[A-Z0-9]+_).*(USER(NAME)?|LOGIN|NAME|DATABASE|DB|HOST|PORT|S?ID)$`)
+
+// keepLogins completes the kept credentials with their users and ports, because halves of two logins open nothing.
+func keepLogins(app, current spec.App, kept []string) (spec.App, []string) {
+	for _, name := range slices.Sorted(maps.Keys(current.Env)) {
+		match := loginPartRE.FindStringSubmatch(name)
+		old, hadIt := app.Env[name]
+		if match == nil || !hadIt || old == current.Env[name] {
+			continue
+		}
+		if slices.ContainsFunc(kept, func(credential string) bool { return strings.HasPrefix(credential, match[1]) }) {
+			key := spec.VariableOverride + name
+			app = app.WithSetting(key, current).WithOverride(key, slices.Contains(current.Overrides(), key))
+			kept = append(kept, name)
+		}
+	}
+	return app, kept
 }
 
 // keepCredentials gives app the secrets of current, and its plain variables that are credentials. Those that only app has stay.
@@ -66,6 +116,7 @@ func (c base) keepCredentials(app, current spec.App) (_ spec.App, kept []string,
 		app = app.WithSetting(key, source).WithOverride(key, slices.Contains(current.Overrides(), key))
 		kept = append(kept, name)
 	}
+	app, kept = keepLogins(app, current, kept)
 	if current.NeedsPassword() && app.IsFileServer() {
 		app = app.WithSetting(spec.VariableOverride+spec.BasicAuthUser, source).WithSetting(spec.VariableOverride+spec.BasicAuth, source)
 	}
@@ -74,14 +125,16 @@ func (c base) keepCredentials(app, current spec.App) (_ spec.App, kept []string,
 }
 
 // keepProjectSecurity applies keepSecurity to each app of a project's rollback. An app that returns after a rename takes its successor's.
-func (c base) keepProjectSecurity(wanted []deployment.DesiredApp, state *spec.Cluster) (notes []string, err error) {
+func (c base) keepProjectSecurity(ctx context.Context, wanted []deployment.DesiredApp, state *spec.Cluster, withOldSecrets bool) (
+	notes []string, err error,
+) {
 	for i, w := range wanted {
 		current := state.Apps.Get(w.App.Name)
 		if successor, exists := state.Apps.Lookup(current.Saved().ReplacedBy); exists && !w.App.Stopped {
 			current = successor
 		}
 		var kept []string
-		wanted[i].App, kept, err = c.keepSecurity(w.App, current)
+		wanted[i].App, kept, err = c.keepSecurity(ctx, w.App, current, withOldSecrets)
 		if err != nil {
 			return nil, err
 		}

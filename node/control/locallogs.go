@@ -23,27 +23,32 @@ func (c *output) handleLocalLogs(ctx context.Context, q api.LogQuery, emit func(
 		}
 		query.Grep = re
 	}
-	emit = c.maskLines(emit)
+	mask := c.newLogMask()
+	query.HasSecret = func(l prints.Line) bool { return mask(l.App, l.Text) != l.Text }
+	send := emit
+	emit = func(line api.LogLine) error {
+		line.Text = mask(line.App, line.Text)
+		return send(line)
+	}
 	if q.Progress {
 		query.Progress = c.newSearchReporter(q, emit)
 	}
 	return c.sup.Logs().Read(ctx, query, func(l prints.Line) error { return emit(c.toLogLine(l)) })
 }
 
-// maskLines hides what the logs' writers could not: values that became secrets later, and those in the URLs of an access log.
-func (c *output) maskLines(emit func(api.LogLine) error) func(api.LogLine) error {
+// newLogMask hides what the logs' writers could not: values that became secrets later, and those in the URLs of an access log.
+func (c *output) newLogMask() func(app, text string) string {
 	var mu sync.Mutex // guards masks
 	masks := make(map[string]*secrets.Mask)
-	return func(line api.LogLine) error {
+	return func(app, text string) string {
 		mu.Lock()
-		mask, isKnown := masks[line.App]
+		mask, isKnown := masks[app]
 		if !isKnown {
-			mask = c.newMask(line.App)
-			masks[line.App] = mask
+			mask = c.newMask(app)
+			masks[app] = mask
 		}
 		mu.Unlock()
-		line.Text = string(mask.Apply([]byte(line.Text)))
-		return emit(line)
+		return string(mask.Apply([]byte(text)))
 	}
 }
 

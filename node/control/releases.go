@@ -163,10 +163,7 @@ func (c *appController) goBack(ctx context.Context, name string, in api.Rollback
 func (c *appController) restoreRelease(ctx context.Context, past spec.App, withOldSecrets bool) (api.Change, error) {
 	var kept []string
 	restore := func(current spec.App) (app spec.App, err error) {
-		app = deployment.RestoreRelease(past, current)
-		if !withOldSecrets {
-			app, kept, err = c.keepSecurity(app, current)
-		}
+		app, kept, err = c.keepSecurity(ctx, deployment.RestoreRelease(past, current), current, withOldSecrets)
 		return app, err
 	}
 	state := c.cluster.State()

@@ -11,7 +11,7 @@ type contextLines map[*source]struct {
 func (c contextLines) selectLines(s *source, q Query) (shown []Line) {
 	state := c[s]
 	switch {
-	case q.picks(s.head.Text):
+	case q.picks(s.head):
 		shown, state.newer, state.remaining = append(state.newer, s.head), nil, q.Around
 	case state.remaining > 0:
 		shown, state.remaining = []Line{s.head}, state.remaining-1

@@ -26,6 +26,8 @@ type Query struct {
 	Around       int            // Around is how many lines of its stream come before and after each match of the past.
 	Grep         *regexp.Regexp // Grep picks lines by their text; nil = all.
 	Follow       bool           // Follow goes on with new lines until the context ends.
+	// HasSecret selects the lines that Grep never picks, or a reader could guess a secret letter by letter. It may be nil.
+	HasSecret func(Line) bool
 	// Progress is called now and then while the past is searched; its error ends the search. It may be nil.
 	Progress func(Progress) error
 }
@@ -34,9 +36,12 @@ func (q Query) wants(app, worker, stream string) bool {
 	return (len(q.Apps) == 0 || slices.Contains(q.Apps, app)) && (q.Worker == "" || q.Worker == worker) && q.wantsStream(stream)
 }
 
-func (q Query) picks(text string) bool {
-	return q.Grep == nil || q.Grep.MatchString(text) ||
-		strings.Contains(text, colourStart) && q.Grep.Match(appendUncoloured(nil, []byte(text)))
+func (q Query) picks(l Line) bool {
+	if q.Grep == nil {
+		return true
+	}
+	isMatch := q.Grep.MatchString(l.Text) || strings.Contains(l.Text, colourStart) && q.Grep.Match(appendUncoloured(nil, []byte(l.Text)))
+	return isMatch && (q.HasSecret == nil || !q.HasSecret(l))
 }
 
 // Read calls emit for each line of the past in time order and, if they are wanted, for new ones as they come; between the two
@@ -72,7 +77,7 @@ func (b *Book) Read(ctx context.Context, q Query, emit func(Line) error) error {
 			return nil
 		}
 		for _, l := range lines {
-			if l.Dropped == 0 && !q.picks(l.Text) {
+			if l.Dropped == 0 && !q.picks(l) {
 				continue
 			}
 			if err := emit(l); err != nil {

@@ -2,6 +2,7 @@ package project
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -82,6 +83,9 @@ func (u Untracked) IsEnvFile(name string) bool {
 	return isEnvFile
 }
 
+// ListEnvFiles returns the paths for which IsEnvFile is true.
+func (u Untracked) ListEnvFiles() []string { return slices.Sorted(maps.Keys(u.envs)) }
+
 // IsLocal reports whether a file is only for this machine: an env file for development, or ignored data. In doubt it is build output.
 func (u Untracked) IsLocal(name string) bool {
 	if isNeeded, isEnvFile := u.envs[name]; isEnvFile {
@@ -91,7 +95,8 @@ func (u Untracked) IsLocal(name string) bool {
 	if !u.ignored[entry] {
 		return false
 	}
-	isData := uploadFolderRE.MatchString(entry) || databaseFileRE.MatchString(entry)
+	isCode := codeFileRE.MatchString(name) && (entry == name || outputFolderRE.MatchString(name)) // a module may be called uploads
+	isData := uploadFolderRE.MatchString(entry) && !isCode || databaseFileRE.MatchString(entry)
 	if !isData && !outputFolderRE.MatchString(name) {
 		isData = databaseFileRE.MatchString(name) || localFileRE.MatchString(entry) ||
 			dataFolderRE.MatchString(entry) && !codeFileRE.MatchString(name)

@@ -24,10 +24,14 @@ const (
 
 // withholdUntracked makes a laptop's upload equal that of a fresh clone: local files stay, and env files become secrets.
 func (b *builder) withholdUntracked(ctx context.Context, src *bundle.Source) {
+	untracked := b.folder.ListUntracked(ctx, b.Environ, b.Shared, b.Stage)
 	if !b.id.cluster.Level.Supports(feature.SecretFiles) {
+		if files := untracked.ListEnvFiles(); len(files) > 0 {
+			b.Logf("warning: until all servers are upgraded, %s and ignored data are uploaded as ordinary files, unless %s lists them",
+				strings.Join(files, ", "), bundle.IgnoreFile)
+		}
 		return
 	}
-	untracked := b.folder.ListUntracked(ctx, b.Environ, b.Shared, b.Stage)
 	src.IsLocal, src.IsPrivate = untracked.IsLocal, untracked.IsEnvFile
 	src.CheckLocal = func(paths []string) error {
 		b.localFiles = nameEntries(untracked, paths)
@@ -49,7 +53,11 @@ func (b *builder) refuseLostFiles(ctx context.Context, untracked project.Untrack
 	if len(paths) == 0 || old.Bundle.IsZero() || old.Release == 0 {
 		return nil
 	}
-	running, _ := api.Ask(ctx, b.Client, api.OpFindFiles, api.FilesQuery{Bundle: old.Bundle.Name, Paths: paths}) // lost files are not used
+	running, err := api.Ask(ctx, b.Client, api.OpFindFiles, api.FilesQuery{Bundle: old.Bundle.Name, Paths: paths})
+	if err != nil { // the answer in the ignore file also gets past a release whose files are lost
+		b.Logf("warning: %v", err)
+		running = slices.Clone(paths)
+	}
 	for _, name := range paths {
 		if old.Process.SecretEnv[spec.SecretFilePrefix+name] != "" {
 			running = append(running, name)

@@ -16,6 +16,11 @@ func Convert(wanted []DesiredApp, renamed map[string]string, state *spec.Cluster
 			found.Loss = cmp.Or(found.Loss, "its previous release has failed with its own user")
 		}
 	}
+	for _, w := range wanted {
+		if old := state.Apps.Get(w.App.Name); old.Process.User != "" && !old.Stopped && !old.Bundle.IsZero() && !old.HasOwnUser() {
+			found.Loss = cmp.Or(found.Loss, "the workers of "+old.Name+" run as "+old.Process.User+", and would lose their files meanwhile")
+		}
+	}
 	for i, w := range wanted {
 		p := w.App.Protection()
 		if query.Project != "" && found.IsAffected && !w.App.Bundle.IsZero() {

@@ -2,7 +2,6 @@ package deployment
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"meshnode/node/evidence"
@@ -136,7 +135,7 @@ func RestoreRelease(past, cur spec.App) spec.App {
 	if slices.Contains(cur.Overrides(), spec.StickyOverride) && app.Web.IsHTTP() == cur.Web.IsHTTP() {
 		app, keptOverrides = app.WithSetting(spec.StickyOverride, cur), append(keptOverrides, spec.StickyOverride)
 	}
-	for _, name := range slices.Sorted(maps.Keys(cur.Process.SecretEnv)) {
+	for _, name := range cur.SecretVariables() {
 		_, secret := past.Process.SecretEnv[name]
 		if _, plain := past.Env[name]; !plain && !secret && name != spec.BasicAuthPassword {
 			app, keptOverrides = app.WithSetting(spec.VariableOverride+name, cur), append(keptOverrides, spec.VariableOverride+name)

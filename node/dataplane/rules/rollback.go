@@ -12,17 +12,17 @@ import (
 // returns with the old code that it protects.
 func KeepGuards(past, current spec.Web) spec.Web {
 	places := listPlaces(current)
-	merged := listPlaces(past)
+	merged, former := listPlaces(past), listPlaces(past)
 	for path, old := range merged {
 		old.Off = slices.DeleteFunc(slices.Clone(old.Off), func(key string) bool { return isAccessKey(key) && mentions(places, path, key) })
-		if mentions(places, path, "basic_auth") {
+		if isReplaced(former, places, path, "basic_auth") {
 			old.Users = nil
 		}
 		isShut := len(old.Allow) == 0 && slices.Contains(old.Deny, spec.AllClients) && len(places[path].Allow) == 0
-		if mentions(places, path, "allow") {
+		if isReplaced(former, places, path, "allow") {
 			old.Allow = nil
 		}
-		if !isShut && len(old.Allow) == 0 {
+		if _, isStillThere := places[path]; isStillThere && !isShut && len(old.Allow) == 0 {
 			old.Deny = nil
 		}
 		merged[path] = old
@@ -73,15 +73,44 @@ func isAround(outer, path string) bool {
 	return outer == path || outer == wholeSite || strings.Contains(outer, "/") && strings.Contains(path, "/") && Covers(outer, path)
 }
 
+// formatGuard returns a text that is equal for equal values of a key, and empty if the place does not set it.
+func formatGuard(l spec.Location, key string) string {
+	values := map[string][]string{"allow": l.Allow, "deny": l.Deny}[key]
+	if key == "basic_auth" {
+		for _, user := range slices.Sorted(maps.Keys(l.Users)) {
+			values = append(values, user+":"+l.Users[user])
+		}
+	}
+	return strings.Join(values, " ")
+}
+
 // mentions reports whether a place at or around path sets or lifts a key.
 func mentions(places map[string]spec.Location, path, key string) bool {
 	for outer, l := range places {
-		sizes := map[string]int{"basic_auth": len(l.Users), "allow": len(l.Allow), "deny": len(l.Deny)}
-		if isAround(outer, path) && (sizes[key] > 0 || slices.Contains(l.Off, key)) {
+		if isAround(outer, path) && (formatGuard(l, key) != "" || slices.Contains(l.Off, key)) {
 			return true
 		}
 	}
 	return false
+}
+
+// isReplaced reports whether an old guard has a successor: at its own path, or a new value around it that no location in between lifts.
+func isReplaced(past, current map[string]spec.Location, path, key string) bool {
+	if formatGuard(current[path], key) != "" || slices.Contains(current[path].Off, key) {
+		return true
+	}
+	hasNewValue := false
+	for outer, l := range current {
+		if !isAround(outer, path) {
+			continue
+		}
+		if slices.Contains(l.Off, key) {
+			return false
+		}
+		value := formatGuard(l, key)
+		hasNewValue = hasNewValue || value != "" && value != formatGuard(past[outer], key)
+	}
+	return hasNewValue
 }
 
 // copySettings returns a location for path with the headers and the port of the nearest location around it.

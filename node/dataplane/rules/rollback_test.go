@@ -42,7 +42,11 @@ func TestRollbackKeepsTheCurrentGuards(t *testing.T) {
 		"a guard has moved outward": {"/admin/x:password=leaked", "/admin:password=fresh", "/admin:password=fresh /admin/x"},
 		"an open path was closed":   {"site:password=a /x:off=basic_auth", "site:password=a", "site:password=a /x"},
 		"the office has moved":      {"/m:allow=10.1.0.0/16", "site:allow=10.2.0.0/16", "site:allow=10.2.0.0/16 /m"},
-		"the blocked clients":       {"site:deny=10.0.0.1", "site:deny=10.0.0.2", "site:deny=10.0.0.2"},
+		"below an open path": {"site:password=a /api:off=basic_auth /api/x:password=b", "site:password=c /api:off=basic_auth",
+			"site:password=c /api:off=basic_auth /api/x:password=b"},
+		"below a wider rule":     {"site:allow=10.0.0.0/8 /m:allow=10.1.0.0/16", "site:allow=10.0.0.0/8", "site:allow=10.0.0.0/8 /m:allow=10.1.0.0/16"},
+		"a block went with code": {"/m:deny=10.0.0.1", "", "/m:deny=10.0.0.1"},
+		"the blocked clients":    {"site:deny=10.0.0.1", "site:deny=10.0.0.2", "site:deny=10.0.0.2"},
 	} {
 		got := KeepGuards(parseGuards(c.past), parseGuards(c.current))
 		if d := cmp.Diff(parseGuards(c.want), got, cmpopts.EquateEmpty()); d != "" {

@@ -89,7 +89,7 @@ func (d *Store) prepareProject(folder string) (isolation.User, error) {
 // PrepareAccount creates the user of a process that is about to start, and makes it the owner of the release and shared files.
 func (d *Store) PrepareAccount(a supervisor.Account) error {
 	if a.Project.Name == "" {
-		return nil
+		return d.reopenProject(a)
 	}
 	if a.Files.Folder == "" {
 		_, err := d.opts.Isolation.PrepareUser(a.Project.Name)

@@ -89,3 +89,17 @@ func (d *Store) passOnRootFiles(worker supervisor.Spec) {
 		d.logChownError(d.PrepareAccount(d.AccountOf(app)))
 	}
 }
+
+// reopenProject lets an app with a user of its choice into the folders of a project that a build or a refused deploy has closed.
+func (d *Store) reopenProject(a supervisor.Account) error {
+	if a.User == "" || a.Files.Folder == "" || !d.opts.Isolation.IsolatesSingly() {
+		return nil
+	}
+	releases := filepath.Dir(a.Files.Folder)
+	folder := filepath.Base(releases)
+	if d.isolatesProject(folder) {
+		return nil
+	}
+	d.logChownError(isolation.MakeTraversable(filepath.Join(d.opts.Folder, sharedFolder, folder)))
+	return isolation.MakeTraversable(releases)
+}

@@ -57,7 +57,7 @@ func (d *Store) BeforeStart(worker supervisor.Spec) error {
 			err = h.switchFolderWithData(u, worker)
 		}
 		if err == nil {
-			err = placeSecretFiles(worker)
+			err = d.placeSecretFiles(worker)
 		}
 		if err == nil {
 			h.running[worker.App] = append(h.running[worker.App], next)

@@ -22,7 +22,10 @@ const secretFileSeconds = 946684801
 func isSecretFile(mtime time.Time) bool { return mtime.Equal(time.Unix(secretFileSeconds, 0)) }
 
 // placeSecretFiles gives a worker's release exactly the secret files of its app.
-func placeSecretFiles(worker supervisor.Spec) error {
+func (d *Store) placeSecretFiles(worker supervisor.Spec) error {
+	if worker.Command[0] == supervisor.Self { // a file server reads none, and may share its folder with an app that does
+		return nil
+	}
 	_, files := secrets.SplitFiles(worker.Secrets)
 	folder := worker.Account.Files.Folder
 	for _, dir := range []string{folder, worker.Dir} {
@@ -38,7 +41,25 @@ func placeSecretFiles(worker supervisor.Spec) error {
 			}
 		}
 	}
+	for name := range files {
+		if err := d.removeDeployedFile(worker.Account.Files, name); err != nil {
+			return err
+		}
+	}
 	return WriteSecretFiles(folder, files)
+}
+
+// removeDeployedFile lets a secret replace the file of that name in an older release, to which a rollback has returned.
+func (d *Store) removeDeployedFile(release supervisor.Files, name string) error {
+	path := filepath.Join(release.Folder, name)
+	st, err := rights.Lstat(path)
+	if err != nil || st.Mode&unix.S_IFMT != unix.S_IFREG || isOurs(st, nil) {
+		return nil //nolint:nilerr // usually there is no such file
+	}
+	if d.newWrittenFunc(release)(name, time.Unix(st.Mtim.Unix())) {
+		return nil
+	}
+	return rights.Remove(path)
 }
 
 func isOurs(st unix.Stat_t, err error) bool {
