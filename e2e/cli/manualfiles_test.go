@@ -49,7 +49,7 @@ var appFileEffects = map[string][]exchange{
 	"Log requests":                       {{"", "/cart", "200 OK"}, {"logs -access -raw api", "", `/cart.*"worker_seconds"`}},
 	"Behind another proxy":               {{"", "/", `"x-real-ip":"198.51.100.7"`}},
 	"gRPC":                               {{"", "orders.example.com/", "orders over HTTP/2"}},
-	"Secret variables":                   {{"logs -raw mailer", "", "smtp://shop:secret@mail.example.com"}},
+	"Secret variables":                   {{"logs -raw mailer", "", "SMTP://SHOP:SECRET@MAIL.EXAMPLE.COM"}},
 }
 
 const manualServer = `const { basename } = require('path'), { createServer } = require('http');
@@ -61,7 +61,7 @@ createServer((q, r) => q.url === '/hang-up' ? q.socket.destroy() :
 var manualProject = map[string]string{
 	"server.js": manualServer, "api.js": manualServer, "public/logo.txt": "the logo", "dist/index.html": "the home page",
 	"down.html": "back soon", "missing.html": "missing",
-	"mailer.js": "console.log(process.env.SMTP_URL); setInterval(() => {}, 1000)",
+	"mailer.js": "console.log(process.env.SMTP_URL.toUpperCase()); setInterval(() => {}, 1000)",
 	"orders.js": `require('http2').createServer().on('stream', (stream, headers) => {
 		if (!headers[':path'].endsWith('Health/Check')) return stream.respond(), stream.end('orders over HTTP/2');
 		stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true });

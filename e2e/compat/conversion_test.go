@@ -71,7 +71,7 @@ func TestOldProjectsConvertAtTheirDeploy(t *testing.T) {
 	l.RunAsPlainRoot() // such a cluster was neither closed nor isolated
 	old, now := lab.Release(t, fixture.OldestPeer), lab.Binary(t)
 	n := l.Host(1).Prepare()
-	n.Program = old
+	n.Program, n.AddsUsers = old, true
 	n.Restart()
 	n.Voters(30*time.Second, 1, 1)
 	if r := n.RunBy(old, "set", "acme_ca=https://127.0.0.1:1/directory"); r.Code != 0 {

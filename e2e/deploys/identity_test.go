@@ -141,9 +141,9 @@ func TestLastStepIsAStepAndHungStepIsNamed(t *testing.T) {
 func TestStageRunsNoStepWithASecretOfProduction(t *testing.T) {
 	p, _ := newProject(t, 1, project.Migration+", secret_env: { DB: 'postgres://db/shop' }", siteKeys("shop", "shop.test", ""))
 	p.Release("1", 0, "-settle", "0")
-	project.ExpectText(t, p.Release("2", 2, "-stage", "pr-7"), "the same DB as migrate", "-same-secrets")
+	project.ExpectText(t, p.Release("2", 2, "-stage", "pr-7"), "would get production's DB", "-shared-env DB")
 	p.ExpectRuns("1")
 	p.Release("3", 0, "-stage", "pr-7", "-same-secrets", "-settle", "0")
-	expectCode(t, p.N.Run("reload", "migrate-pr-7"), 2, "-same-secrets")
+	expectCode(t, p.N.Run("reload", "migrate-pr-7"), 2, "-shared-env DB")
 	p.ExpectRuns("1 3")
 }

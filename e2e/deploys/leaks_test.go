@@ -35,6 +35,22 @@ func TestLaptopDeploysWhatACloneWould(t *testing.T) {
 	project.ExpectText(t, p.Release("2", 0, "-settle", "0"), "keep the stored one")
 	awaitInApp(t, p.N, "shop", listFiles, "KEY=live dist/app.js")
 
+	t.Log("a colleague has an env file of their own")
+	certificate := filepath.Join(t.TempDir(), "bob.pem")
+	p.N.Must("operator", "create", "bob", "-role", "admin", "-out", certificate)
+	p.Write(".env", "KEY=bob")
+	asBob := func() string {
+		deploy := p.N.Command(lab.Binary(t), "deploy", "-settle", "0", "-addr", p.N.IP+":7946", "-cert", certificate, p.Dir)
+		deploy.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir()}
+		out, _ := deploy.CombinedOutput() // the text says what has happened
+		return string(out)
+	}
+	project.ExpectText(t, lab.Result{Out: asBob()}, "your .env differs", "-switch-env")
+	p.Write(".meshnodeignore", "/.env")
+	project.ExpectText(t, lab.Result{Out: asBob()}, "keep the stored one", "unchanged")
+	awaitInApp(t, p.N, "shop", listFiles, "KEY=live dist/app.js")
+	fixture.RunShell(t, p.Dir, "rm .env")
+
 	t.Log("the running release has a local file")
 	p.Write(".meshnodeignore", "!/.env.local")
 	p.Release("3", 0, "-settle", "0")
@@ -80,6 +96,7 @@ func TestMarkersAreNowhere(t *testing.T) {
 		_ = n.Command("curl", "-s", "-H", "Host: shop.test", "127.0.0.1"+path).Run() // the responses are errors
 	}
 	suite.AwaitOutput(t, n, "Error: (secret)", "logs", "shop")
+	suite.Ready(t, n, 2, time.Minute)
 	shown["refused deploy"] = p.Release("broken", 2).Err
 	const failingBuild = `echo "leak: $API_KEY $STORE_URL"; cat .env; exit 1`
 	for _, place := range []string{"server", "here"} {

@@ -144,7 +144,7 @@ func TestRollbackNamesThePasswordThatItRemoves(t *testing.T) {
 	p.Release("2", 0)
 	p.Apps(site+", basic_auth: { ann: secret }", mailerApp)
 	p.Deploy(0)
-	project.ExpectText(t, p.N.Must("rollback", "shop"), "removes basic_auth")
+	project.ExpectText(t, p.N.Must("rollback", "-old-secrets", "shop"), "removes basic_auth")
 }
 
 func TestFailedMigrationStaysFailedAfterARestart(t *testing.T) {

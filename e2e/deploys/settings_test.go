@@ -52,7 +52,7 @@ func TestStagingBesideProduction(t *testing.T) {
 		"env: { DB: 'postgres://db/shop' }, env_production: { GREETING: ' live' }, env_staging: { GREETING: ' trial' }")
 	p.N.Must("set", "own_ports=open")
 	p.Release("1", 0, "-env", "production")
-	project.ExpectText(t, p.Release("2", 0, "-stage", "staging"), "shop-staging: http://staging.shop.test", "has the same DB as shop")
+	project.ExpectText(t, p.Release("2", 0, "-stage", "staging", "-shared-env", "DB"), "shop-staging: http://staging.shop.test")
 	expectSite(p, "staging.shop.test", "/write", "2 trial")
 	expectSite(p, "shop.test", "/uploads", "[]")
 	p.N.Must("stop", "shop")
@@ -62,7 +62,7 @@ func TestStagingBesideProduction(t *testing.T) {
 	p.Release("4", 0, "-stage", "staging")
 	expectSite(p, "try.test", "/", "4 trial")
 	expectSite(p, "shop.test", "/", "1 live")
-	project.ExpectText(t, p.Deploy(0, "-env", "staging"), "shop runs with -env production, and this replaces it with -env staging")
+	project.ExpectText(t, p.Deploy(2, "-env", "staging"), "-switch-env")
 }
 
 func TestTwoSitesListenOnOnePort(t *testing.T) {
@@ -113,7 +113,7 @@ func TestDeployNamesWhatItLeavesBehind(t *testing.T) {
 	p, _ := newProject(t, 1, site, mailerApp)
 	p.Release("1", 0, "-settle", "0", "-secret-env", "GREETING=!")
 	p.Apps(site)
-	project.ExpectText(t, p.Release("2", 0), "mailer is no longer in the file", "meshnode delete mailer")
+	project.ExpectText(t, p.Release("2", 0), "mailer: is no longer in the file", "meshnode delete shop/mailer")
 	project.ExpectText(t, p.Deploy(2, "-stage", "qa", "-host", "shop.test"), "shop has the host shop.test")
 	project.ExpectText(t, p.N.Must("change", "shop", "-env", "GREETING=?"), "GREETING is no longer a secret")
 }

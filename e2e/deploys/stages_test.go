@@ -87,3 +87,12 @@ func TestStageOfAProjectWithAnotherName(t *testing.T) {
 	p.Release("1", 0, "-project", "shop", "-host", "shop.test", "-tls", "off", "-settle", "0")
 	project.ExpectText(t, p.Release("2", 2, "-stage", "qa"), "would get production's DATABASE_URL")
 }
+
+func TestStageFollowsTheHostOfAFlag(t *testing.T) {
+	p, _ := newProject(t, 1, "name: shop, script: server.js, instances: 1, rollout: { watch: 0 }")
+	p.Release("1", 0, "-settle", "0", "-host", "shop.test")
+	for _, version := range []string{"2", "3"} {
+		p.Release(version, 0, "-settle", "0", "-stage", "qa")
+		expectSite(p, "qa.shop.test", "/", version)
+	}
+}

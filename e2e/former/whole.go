@@ -33,7 +33,7 @@ func (s *Shop) ExpectWhole() {
 // ExpectRollback returns the shop to its first release, whose files and secret must still be there. The data stays.
 func (s *Shop) ExpectRollback() {
 	s.T.Helper()
-	s.Nodes[1].Must("rollback", "shop")
+	s.Nodes[1].Must("rollback", "-old-secrets", "shop")
 	s.awaitServing()
 	s.expectProduction("1")
 }

@@ -52,7 +52,7 @@ func (n *Node) serviceCommand(program string, args []string) (_ *exec.Cmd, err e
 	if n.cmd == nil && !n.IsPlainRoot {
 		n.unit, err = l.readUnit(program)
 	}
-	if n.unit == "" && !(l.isPlainRoot && l.Spaces()) {
+	if n.unit == "" && !n.AddsUsers {
 		line := slices.Concat(n.Launcher, []string{program}, args)
 		return n.Command(line[0], line[1:]...), err
 	}

@@ -30,8 +30,10 @@ type Node struct {
 	Launcher []string
 	// IsPlainRoot is Lab.RunAsPlainRoot for this node alone.
 	IsPlainRoot bool
-	args        []string
-	unit        string // the drop-in that confines the node; empty for none
+	// AddsUsers gives such a node an /etc of its own, as an installed one has.
+	AddsUsers bool
+	args      []string
+	unit      string // the drop-in that confines the node; empty for none
 
 	mu   sync.Mutex
 	cmd  *exec.Cmd

@@ -23,7 +23,7 @@ func (m *laptop) writeMacProject() {
 	m.Write("package.json", `{"name": "shop", "dependencies": {"lib": "file:lib-1.0.0.tgz"},
 		"scripts": {"start": "node dist/server.js", "build": "sh build.sh"}}`)
 	m.Write("build.sh", `mkdir -p dist .next/cache; echo run >>.next/cache/runs; cp src/* dist
-		echo "by $(id -un) with $TOKEN, policy $(cut -d' ' -f41 /proc/self/stat), run $(wc -l <.next/cache/runs)"`)
+		echo "by $(id -un) with $(echo $TOKEN | tr t T), policy $(cut -d' ' -f41 /proc/self/stat), run $(wc -l <.next/cache/runs)"`)
 	m.Write("src/server.js", "require('http').createServer((q, r) => r.end(require('lib').version + ' ' + "+
 		"require('fs').readdirSync('dist'))).listen(3000)")
 	m.Write("src/old.js", "")
@@ -52,11 +52,11 @@ func TestServerBuildsWhatDoesNotFit(t *testing.T) {
 	m.writeMacProject()
 	m.expect("TOKEN=t0ken meshnode deploy -settle 0 -i 1 -on-node h2 -user nobody -secret-env TOKEN -build 'npm run build'", 0,
 		"@lib was installed for darwin", "so a server installs and builds", "are not uploaded: dist;", "npm ci",
-		"by nobody with t0ken, policy 3, run 1")
+		"by nobody with T0ken, policy 3, run 1")
 	m.expectAnswer(l, nodes[1], "installed old.js,server.js")
 	m.expect("meshnode exec shop cat config/.env", 0, "A=1")
 
-	out := m.expect("mv src/old.js src/new.js; meshnode deploy -settle 0", 0, "the packages are unchanged", "with t0ken, policy 3, run 2")
+	out := m.expect("mv src/old.js src/new.js; meshnode deploy -settle 0", 0, "the packages are unchanged", "with T0ken, policy 3, run 2")
 	if m.expectAnswer(l, nodes[1], "installed new.js,server.js"); strings.Contains(out, "npm ci") {
 		t.Errorf("it has installed again:\n%s", out)
 	}

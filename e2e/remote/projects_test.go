@@ -94,9 +94,9 @@ func TestBuildThatMigratesGetsNoSecretUnasked(t *testing.T) {
 	const deploy = "DB=postgres://db/shop " + deployFast + "-secret-env DB "
 	m.expect(commitAll+"npm run build; "+deploy+"-i 1 -host shop.test -tls off", 0)
 	m.expect("rm -r dist; "+deploy, 1, "-build-on server")
-	m.expect(deploy+"-build-on server -stage preview", 2, "the same DB", "-same-secrets")
+	m.expect(deploy+"-build-on server -stage preview", 2, "production's DB", "-shared-env DB")
 	m.expect(deploy+"-build-on server -stage preview -same-secrets", 0)
-	m.expect("sed -i 's/\"build\"/\"heroku-postbuild\"/' package.json; "+deployFast+"-stage preview", 2, "the same DB") // the stored value
+	m.expect("sed -i 's/\"build\"/\"heroku-postbuild\"/' package.json; "+deployFast+"-stage preview", 2, "production's DB") // the stored value
 }
 
 func TestStaticSiteHasOnlyItsOutput(t *testing.T) {
@@ -116,19 +116,19 @@ func TestStaticSiteHasOnlyItsOutput(t *testing.T) {
 
 func TestProcfileAndProgramsOfPackages(t *testing.T) {
 	m, l, _ := newClone(t, 1, `"dependencies": {"migrate": "file:migrate-1.0.0.tgz"}, "scripts": {"start": "false"}`)
-	m.addPackage("migrate", "console.log('migrated with', process.env.TOKEN)")
+	m.addPackage("migrate", "console.log('migrated with', process.env.TOKEN.toUpperCase())")
 	m.Write("web.js", serverScript("'web'"))
-	m.Write("worker.js", "console.log('working with', process.env.TOKEN); setInterval(() => {}, 1e3)")
+	m.Write("worker.js", "console.log('working with', process.env.TOKEN.toUpperCase()); setInterval(() => {}, 1e3)")
 	m.Write("Procfile", "release: migrate up\nweb: node web.js\n")
 	const first = "TOKEN=t0ken " + deployFast + "-i 1 -host shop.test -tls off -secret-env TOKEN -shared uploads"
 	m.expect("sed -i 's/migrate up/node -e fails/' Procfile; ! "+first, 0, "fails is not defined")
 	m.expect("sed -i 's/node -e fails/migrate up/' Procfile; "+first, 0, "shop-release: release 2 has run")
 	m.expectPage(l, "/", "web")
 	m.expect("echo 'worker: node worker.js' >>Procfile; "+deployFast, 0, "shop-worker")
-	m.expect("meshnode logs -nostream shop-release shop-worker", 0, "migrated with t0ken", "working with t0ken")
+	m.expect("meshnode logs -nostream shop-release shop-worker", 0, "migrated with T0KEN", "working with T0KEN")
 	m.expect("meshnode describe shop-worker", 0, "uploads")
 	m.expect("meshnode init -yaml; meshnode validate", 0, "3 apps: shop-release, shop, shop-worker")
-	m.expect("rm meshnode.yaml; sed -i /worker/d Procfile; "+deployFast, 0, "meshnode delete shop-worker")
+	m.expect("rm meshnode.yaml; sed -i /worker/d Procfile; "+deployFast, 0, "meshnode delete shop/shop-worker")
 }
 
 func TestReleaseGetsTheNodeThatItAsksFor(t *testing.T) {

@@ -28,7 +28,7 @@ func makeNodeBuilds(t *testing.T, versions ...string) map[string]string {
 	return builds
 }
 
-func TestProjectKeepsItsFirstNode(t *testing.T) {
+func TestProjectKeepsItsMajorNode(t *testing.T) {
 	m, l, nodes := newClone(t, 1, `"scripts": {"//": ["a", "comment"], "start": "node server.js"}`)
 	m.Write("server.js", serverScript("process.env.RUNTIME"))
 	registry.StartMirror(t, l, nodes[0], makeNodeBuilds(t, "v18.1.0"))
@@ -38,14 +38,15 @@ func TestProjectKeepsItsFirstNode(t *testing.T) {
 	builds := makeNodeBuilds(t, "v18.2.0", "v89.0.0", "v90.0.0")
 	fixture.RunShell(t, builds["v89.0.0"], `sed -i '1a echo no libatomic.so.1 >&2; exit 127' bin/node`)
 	registry.StartMirror(t, l, nodes[0], builds)
+	m.expect(deployFast, 0, "gets Node.js v18.2.0 in place of v18.1.0")
 	m.expect(deployFast, 0, "shop: unchanged")
 	m.expect(deployFast+"-dry-run", 0, "shop: unchanged")
 	if out := m.expect("echo >>server.js; "+deployFast+"-dry-run", 0); strings.Contains(out, "unchanged") {
 		t.Errorf("a dry run misses the change:\n%s", out)
 	}
 	fixture.RunShell(t, nodes[0].Dir, "rm -r builds/.nodejs") // now only the release has that version
-	m.expect("echo 89 >.nvmrc; "+deployFast, 0, "runs on v18.1.0: it does not start on h1 (no libatomic.so.1)")
-	m.expectPage(l, "/", "v18.1.0")
+	m.expect("echo 89 >.nvmrc; "+deployFast, 0, "runs on v18.2.0: it does not start on h1 (no libatomic.so.1)")
+	m.expectPage(l, "/", "v18.2.0")
 	m.expect(deployFast, 0, "shop: unchanged")
 	m.expect("echo 'lts/*' >.nvmrc; "+deployFast, 0, "so the release gets v90.0.0")
 	registry.StartMirror(t, l, nodes[0], makeNodeBuilds(t, "v91.0.0"))

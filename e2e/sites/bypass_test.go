@@ -57,7 +57,7 @@ func TestNewSiteWaitsForItsCertificate(t *testing.T) {
 	}
 
 	p.Apps("name: shop, script: server.js, instances: 1, hosts: [shop.example.com], tls: off, proxy_protocol: true")
-	project.ExpectText(t, p.Release("2", 1), "could claim any address", "trusted_proxies")
+	project.ExpectText(t, p.Release("2", 2), "could claim any address", "trusted_proxies")
 	p.Apps("name: shop, script: server.js, instances: 1, hosts: [shop.example.com], tls: off")
 	p.Release("1", 0, "-settle", "0")
 	expectGuarded(p, "shop.example.com", "/", "", http.StatusOK)
@@ -135,6 +135,12 @@ func TestRollbackKeepsSecurity(t *testing.T) {
 	p.N.Must("change", "shop", "-secret-env", "GREETING=-typo")
 	p.N.Must("rollback", "shop")
 	expect("1-fresh", "fresh", "leaked")
+
+	t.Log("a deploy of the same files is no change")
+	p.Apps(app + site("fourth", "GREETING: -fourth"))
+	p.Release("1", 0, "-settle", "0")
+	p.N.Must("rollback", "shop")
+	expect("1-fourth", "fourth", "fresh")
 
 	p.N.Must("rollback", "-old-secrets", "shop", "1")
 	expect("1-leaked", "leaked", "fresh")

@@ -185,7 +185,7 @@ func TestRollbackNamesRemovedPassword(t *testing.T) {
 	s.SetVersion("2")
 	s.Deploy(0, "-settle", "0")
 	s.Deploy(0, "-settle", "0", "-basic-auth", "ann:secret")
-	if r := n.Must("rollback", "shop"); !strings.Contains(r.Err, "removes basic_auth") {
+	if r := n.Must("rollback", "-old-secrets", "shop"); !strings.Contains(r.Err, "removes basic_auth") {
 		t.Errorf("rollback says:\n%s", r.Err)
 	}
 	if out := n.Must("audit", "-n", "1").Out; !strings.Contains(out, "guards=removes basic_auth") {

@@ -377,6 +377,7 @@ var differences = []difference{
 		`_pm2_version)$`), "of PM2's, `name`, `pm_id` and `NODE_APP_INSTANCE`"},
 	{regexp.MustCompile(`: environment (PWD|OLDPWD|_|SHLVL)$`), "of your shell do not reach the workers"},
 	{regexp.MustCompile(`: environment (HOME|USER|LOGNAME)$`), "`HOME`, `USER` and `LOGNAME` belong to the `uid`"},
+	{regexp.MustCompile(`: environment NODE_ENV$`), "A Node.js app gets `NODE_ENV=production`"},
 	{regexp.MustCompile(`: environment (MESHNODE_\w+|NOTIFY_SOCKET)$`), "meshnode sets `MESHNODE_APP`, `MESHNODE_NODE`, `MESHNODE_WORKER`, `MESHNODE_RUN` and `NOTIFY_SOCKET`"},
 	{regexp.MustCompile(`: environment NODE_OPTIONS$`), "through `NODE_OPTIONS`"},
 	{regexp.MustCompile(`^(cron backup|next next|program none|shell shell|python ml)-0: ` +

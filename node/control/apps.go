@@ -146,7 +146,7 @@ func (c *appController) prepareStart(ctx context.Context, r *api.StartRequest, c
 	state := c.cluster.State()
 	old, exists := state.Apps.Lookup(app.Name)
 	if r.Restored == nil || exists {
-		app = state.InheritProtection(app, old)
+		app = state.InheritProtection(app, old).WithDeployMark(false)
 	}
 	if r.Restored == nil { // a restore brings back what has run before
 		err = cmp.Or(checkTrustedProxies(app, old), c.checkCredentials(ctx, app, false, false))

@@ -100,7 +100,7 @@ func (c *appController) prepareApps(ctx context.Context, in api.DeployRequest, a
 		w := deployment.DesiredApp{Renew: slices.Contains(in.Renew, app.Name),
 			Switches: app.Stopped && slices.Contains(replaced, app.Name) || app.HasLeftItsFile() && !state.Apps.Get(app.Name).Stopped}
 		old := state.Apps.Get(cmp.Or(in.Renamed[app.Name], app.Name))
-		w.App, err = c.prepareApp(ctx, state.InheritProtection(app, old), old, checkedBundles)
+		w.App, err = c.prepareApp(ctx, state.InheritProtection(app, old).WithDeployMark(in.Source != nil), old, checkedBundles)
 		if err == nil && !w.Switches {
 			err = cmp.Or(c.checkPlacementWith(w.App, reports), c.checkNotDrained(w.App), checkStageHosts(w.App, state),
 				checkTrustedProxies(w.App, old))

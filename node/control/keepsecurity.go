@@ -17,9 +17,9 @@ import (
 // A rollback takes back code, not security: the older values may have been replaced because they had leaked.
 
 // keepSecurity returns the app of a rollback with the credentials and guards of current, and the names of what it has kept.
-// With the same files, the rollback undoes a change of settings, and so restores all of them.
+// The undoing of a change of settings restores all of them.
 func (c base) keepSecurity(ctx context.Context, restored, current spec.App, withOldSecrets bool) (_ spec.App, kept []string, err error) {
-	if restored.Bundle.Name == current.Bundle.Name {
+	if restored.Bundle.Name == current.Bundle.Name && !current.HasDeployMark() {
 		return restored, nil, nil
 	}
 	restored, err = c.adoptBundledFiles(ctx, restored, current)

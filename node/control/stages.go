@@ -76,7 +76,7 @@ func (c base) checkStage(ctx context.Context, app, tolerated spec.App) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	return api.Errorf(api.CodeConflict, "give the stage its own with -secret-env "+api.ShellQuote(names[0]+"=VALUE")+
+	return api.Errorf(api.CodeConflict, "give the stage its own, with another password too: -secret-env "+api.ShellQuote(names[0])+
 		", or share it with -shared-env "+api.ShellQuote(strings.Join(names, ",")),
 		"nothing was changed: %s would get production's %s", app.Name, strings.Join(names, ", "))
 }

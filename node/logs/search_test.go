@@ -25,7 +25,7 @@ func FuzzFilter(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, pattern, line string) {
 		re, err := regexp.Compile(pattern)
-		if err == nil && (Query{Grep: re}).picks(line) && !newFilter(re).mayMatch([]byte(line)) {
+		if err == nil && (Query{Grep: re}).picks(Line{Text: line}) && !newFilter(re).mayMatch([]byte(line)) {
 			t.Errorf("%q hides %q", pattern, line)
 		}
 	})
@@ -59,7 +59,7 @@ func TestSearchFindsEachMatchOnce(t *testing.T) {
 	// The text needs more than one pass, has a line longer than one read, and lacks the final newline.
 	text := numbered(0, 45_000) + strings.Repeat("y", 2*plainStep) + "777 \n\n777 "
 	for _, q := range []Query{{}, {Grep: regexp.MustCompile("777 ")}} {
-		want := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return !q.picks(line) })
+		want := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return !q.picks(Line{Text: line}) })
 		slices.Reverse(want)
 		for _, gz := range []bool{false, true} {
 			t.Run(fmt.Sprint(q.Grep, gz), func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestSearchFindsEachMatchOnce(t *testing.T) {
 					t.Error("a rare pattern needs a second pass")
 				}
 				for ; ok; line, ok, err = b.prev(s) {
-					if q.picks(string(line)) {
+					if q.picks(Line{Text: string(line)}) {
 						got = append(got, string(line))
 					}
 				}
@@ -106,8 +106,8 @@ func TestSearchSeesThroughColours(t *testing.T) {
 	for pattern, want := range map[string]bool{"POST /posts 201": true, "(?i)^post.* 201 5 ms$": true, `\x1b\[38`: true, "posts 404": false} {
 		q := Query{Grep: regexp.MustCompile(pattern)}
 		found := string(newFilter(q.Grep).appendMatches(nil, []byte("other\x1b[\n"+line+"\n\x1b")))
-		if (found == line+"\n") != want || q.picks(line) != want {
-			t.Errorf("%s: found %q, picked: %v", pattern, found, q.picks(line))
+		if (found == line+"\n") != want || q.picks(Line{Text: line}) != want {
+			t.Errorf("%s: found %q, picked: %v", pattern, found, q.picks(Line{Text: line}))
 		}
 	}
 }

@@ -11,7 +11,8 @@ import (
 )
 
 var (
-	localHostRE = regexp.MustCompile(`^(localhost|127\.0\.0\.1|0\.0\.0\.0)$`)
+	localHostRE   = regexp.MustCompile(`^(localhost|127\.0\.0\.1|0\.0\.0\.0)$`)
+	placeholderRE = regexp.MustCompile(`^(password|secret|postgres|mysql|redis|admin|example|guest)$`)
 	// keyLikeRE matches a long word. Hosts, addresses, paths and URLs have other characters or forms, and stay readable.
 	keyLikeRE = regexp.MustCompile(`^[\w+=-][\w+/=-]{15,}$`)
 )
@@ -41,13 +42,17 @@ func ListHidden(plain, secret []string) (texts []string) {
 // listForms returns a variable's secret parts, each as programs are likely to print it.
 func listForms(name, value string, isSecret bool) (forms []string) {
 	upper := strings.ToUpper(name)
-	parts := listURLSecrets(value)
+	parts := listURLTokens(value)
 	isNamed := secretNameRE.MatchString(upper) && !settingNameRE.MatchString(upper) && !IsPublic(upper) && !strings.HasPrefix(value, "/")
 	if isSecret || isNamed {
-		parts = append(listSecretParts(value), strings.FieldsFunc(strings.ReplaceAll(value, `\n`, "\n"), isLineEnd)...)
+		parts = append(parts, strings.FieldsFunc(strings.ReplaceAll(value, `\n`, "\n"), isLineEnd)...)
 	}
 	for _, part := range parts {
 		part = strings.TrimSpace(part)
+		if placeholderRE.MatchString(part) { // as a word it is all over the logs
+			forms = append(forms, ":"+part+"@")
+			continue
+		}
 		quoted := strconv.Quote(part)
 		forms = append(forms, part, quoted[1:len(quoted)-1])
 		if !strings.Contains(part, "://") {
@@ -55,6 +60,21 @@ func listForms(name, value string, isSecret bool) (forms []string) {
 		}
 	}
 	return forms
+}
+
+// listURLTokens adds to a value's passwords the long random words of a URL's path, such as a webhook has.
+func listURLTokens(value string) []string {
+	parts := listSecretParts(value)
+	u, err := url.Parse(value)
+	if err != nil || u.Host == "" {
+		return parts
+	}
+	for word := range strings.SplitSeq(u.Path, "/") {
+		if keyLikeRE.MatchString(word) && word != strings.ToLower(word) && strings.ContainsAny(word, "0123456789") {
+			parts = append(parts, word)
+		}
+	}
+	return parts
 }
 
 func isLineEnd(r rune) bool { return r == '\n' || r == '\r' }

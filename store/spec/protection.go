@@ -19,6 +19,21 @@ const (
 	clientPrefix     = protectionPrefix + "client="
 )
 
+// deployedEntry marks an app whose last change was a deploy of its folder.
+const deployedEntry = "deployed=true"
+
+// WithDeployMark records whether a change is a deploy of the app's folder, or only one of settings.
+func (a App) WithDeployMark(isDeploy bool) App {
+	a = a.withoutEntry(deployedEntry)
+	if isDeploy {
+		a.Process.Typed = append(a.Process.Typed, deployedEntry)
+	}
+	return a
+}
+
+// HasDeployMark reports what WithDeployMark has recorded.
+func (a App) HasDeployMark() bool { return slices.Contains(a.Process.Typed, deployedEntry) }
+
 // UnknownClient in Protection.OutsideClient stands for clients whose addresses no node has seen.
 const UnknownClient = "unknown"
 

@@ -55,7 +55,9 @@ func (a App) isReleaseMarked(prefix string) bool {
 }
 
 // withoutReleaseMarks removes the entries that are no settings.
-func (a App) withoutReleaseMarks() App { return a.withoutEntry(untriedPrefix).withoutEntry(runPrefix) }
+func (a App) withoutReleaseMarks() App {
+	return a.withoutEntry(untriedPrefix).withoutEntry(runPrefix).withoutEntry(deployedEntry)
+}
 
 func (a App) withoutEntry(prefix string) App {
 	a.Process.Typed = slices.DeleteFunc(slices.Clone(a.Process.Typed), func(entry string) bool { return strings.HasPrefix(entry, prefix) })

@@ -70,7 +70,8 @@ func (f *changeFlags) drainServer(ctx context.Context, c *console, client *api.C
 			})
 			return undone || !slices.ContainsFunc(all, func(w api.WorkerStatus) bool {
 				isDatabase := func(a api.AppStatus) bool { return a.App == w.App && a.Database }
-				return w.Node == node && !slices.ContainsFunc(status.Apps, isDatabase)
+				isStopped := func(a api.AppStatus) bool { return a.App == w.App && a.Stopped && w.PID == 0 } // it keeps its place
+				return w.Node == node && !slices.ContainsFunc(status.Apps, isDatabase) && !slices.ContainsFunc(status.Apps, isStopped)
 			})
 		})
 	}

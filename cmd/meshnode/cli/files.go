@@ -12,7 +12,7 @@ type fileFlags struct{ release.AppFile }
 
 // declareSwitchEnv is for the verbs that give apps the variables of a file.
 func (f *fileFlags) declareSwitchEnv(fs *flag.FlagSet) *fileFlags {
-	fs.BoolVar(&f.SwitchEnv, "switch-env", false, "with an app file: let -env replace the environment that the apps run with")
+	fs.BoolVar(&f.SwitchEnv, "switch-env", false, "let -env, or your .env file, replace the environment that the apps run with")
 	return f
 }
 

@@ -19,7 +19,7 @@ func rollbackVerb() verb {
 			"For a project, all apps return to their state before its last deploy, and no step runs. With a",
 			"release number, or the name of another app of the project, only that app rolls back. The old",
 			"release returns under a new number, on all servers at once.",
-			"Secrets, passwords and address rules keep their current values, unless the files stay the same.",
+			"Secrets, passwords and address rules keep their current values, except after a change command.",
 			"During a rollout, rollback cancels it. After a refused release it changes nothing.",
 			"Deployed files come back with their release. For an app that runs in place, put the old files",
 			"back first.",

@@ -13,6 +13,7 @@ import (
 	"meshnode/node/api/feature"
 	"meshnode/node/bundle"
 	"meshnode/node/host/stat"
+	"meshnode/node/secrets"
 	"meshnode/store/spec"
 )
 
@@ -32,6 +33,7 @@ func (b *builder) withholdUntracked(ctx context.Context, src *bundle.Source) {
 		}
 		return
 	}
+	b.untracked = untracked
 	src.IsLocal, src.IsPrivate = untracked.IsLocal, untracked.IsEnvFile
 	src.CheckLocal = func(paths []string) error {
 		b.localFiles = nameEntries(untracked, paths)
@@ -92,9 +94,10 @@ func (b *builder) keepPrivateFiles(private map[string][]byte) error {
 	for _, old := range b.folder.Current {
 		for key := range old.Process.SecretEnv {
 			name, isFile := strings.CutPrefix(key, spec.SecretFilePrefix)
-			if isFile && b.secretFiles[key] == "" && !stat.MayExist(filepath.Join(b.folder.Root, name)) { // as in CI
+			isLeftOut := b.untracked.IsEnvFile(name) && !b.untracked.IsLocal(name) // by the ignore file
+			if isFile && b.secretFiles[key] == "" && (isLeftOut || !stat.MayExist(filepath.Join(b.folder.Root, name))) {
 				b.secretFiles[key] = spec.Masked
-				b.Logf("this folder has no %s, so the apps keep the stored one; to remove that: meshnode change %s -secret-env %s", name,
+				b.Logf("this deploy has no %s, so the apps keep the stored one; to remove that: meshnode change %s -secret-env %s", name,
 					api.ShellQuote(b.id.Project), api.ShellQuote(key+"-"))
 			}
 		}
@@ -124,7 +127,31 @@ func (b *builder) addSecretFiles(ctx context.Context, apps []spec.App) error {
 			if err := MaskUnchangedSecrets(ctx, b.Client, apps[i]); err != nil {
 				return err
 			}
+			if err := b.checkReplacedFiles(ctx, apps[i], stored); err != nil {
+				return err
+			}
 		}
+	}
+	return nil
+}
+
+// checkReplacedFiles keeps a colleague's own env file from taking the place of production's. What CI writes is meant.
+func (b *builder) checkReplacedFiles(ctx context.Context, app, stored spec.App) error {
+	for _, key := range slices.Sorted(maps.Keys(b.secretFiles)) {
+		if stored.Process.SecretEnv[key] == "" || app.Process.SecretEnv[key] == spec.Masked {
+			continue
+		}
+		name := strings.TrimPrefix(key, spec.SecretFilePrefix)
+		caller, err := api.Ask(ctx, b.Client, api.OpWhoAmI, api.None{})
+		if err != nil {
+			return err
+		}
+		isMeant := b.SwitchEnv || b.DryRun || secrets.ParseEnviron(b.Environ)["CI"] != ""
+		if !isMeant && caller.Name() != stored.Bundle.By {
+			return api.Errorf(api.CodeConflict, fmt.Sprintf("to replace it, add -switch-env; to keep it, add the line /%s to %s", name,
+				bundle.IgnoreFile), "nothing was changed: your %s differs from the one that %s has deployed", name, stored.Bundle.By)
+		}
+		b.Logf("%s gets this folder's %s in place of the stored one", app.Name, name)
 	}
 	return nil
 }

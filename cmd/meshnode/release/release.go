@@ -98,6 +98,7 @@ type builder struct {
 	// What the release needs besides the project's files: Node.js version ranges, tools, and the build's output.
 	tools, outputs []string
 	node           api.NodeChoice
+	untracked      project.Untracked
 	localFiles     []string          // the first few that stay on this machine
 	secretFiles    map[string]string // env files, as entries of spec.Process.SecretEnv
 	modulesFor     string            // the Node.js version that the uploaded native modules need, if any

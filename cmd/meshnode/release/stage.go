@@ -26,6 +26,9 @@ func (d *draft) stageApps(ctx context.Context, apps []spec.App) error {
 	for _, app := range apps {
 		names = append(names, d.id.original.NameOf(app.Name))
 	}
+	for _, app := range apps {
+		names = append(names, appfile.StagedName(app.Name, stage))
+	}
 	originals, err := d.Client.Apps(ctx, names)
 	if err != nil {
 		return err
@@ -35,6 +38,11 @@ func (d *draft) stageApps(ctx context.Context, apps []spec.App) error {
 		original := originals[names[i]]
 		if original.IsStaged() { // the app file already put the stage in the name
 			original = spec.App{}
+		}
+		staged, exists := originals[appfile.StagedName(app.Name, stage)]
+		hasOwnWay := d.flags.IsSet("host") || exists && len(staged.Web.Hosts) == 0
+		if len(app.Web.Hosts) == 0 && !hasOwnWay { // production has got its hosts by a flag
+			app.Web.Hosts = original.Web.Hosts
 		}
 		if apps[i], err = appfile.CopyForStage(app, original, stage); err != nil {
 			return UsageError{err}

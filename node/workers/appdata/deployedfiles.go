@@ -147,6 +147,8 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 		next.IsData = !IsCode(f.Path) && !isInAny(f.Path, up.u.Restored)
 	case up.isAsDeployed(f.Path, old), !pathExists(home) && !isInDatabaseFolder(up.h.homePath(up.u, ""), f.Path):
 		_, err = up.replaceFile(f, up.folder)
+	case !isKnown && isEmptyFile(home): // the app has made it for lack of this one
+		_, err = up.replaceFile(f, up.folder)
 	case IsCode(f.Path) && isKnown && !HoldsUploads(f.Path):
 		other, err = up.replaceFile(f, up.folder+supersededSuffix)
 		d.scans.addNote(up.folder, "the app and the release have both changed %s: the release's version is used, and the app's is %s",
@@ -161,6 +163,11 @@ func (up fileUpdater) updateFile(f bundle.PackedFile) (err error) {
 		up.u.Deployed[f.Path] = next
 	}
 	return err
+}
+
+func isEmptyFile(path string) bool {
+	st, err := rights.Lstat(path)
+	return err == nil && st.Mode&unix.S_IFMT == unix.S_IFREG && st.Size == 0 && !pathExists(path+"-wal")
 }
 
 // replaceFile puts a release's file into its home in one step. The previous one goes to the leftovers of folder, as a worker may have

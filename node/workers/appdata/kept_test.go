@@ -84,6 +84,13 @@ func TestDeployedFilesBesideDataFollowTheRelease(t *testing.T) {
 	first.expect("data/prices", "1", "data/both", "app", "data/gone", "1", "data/new/a", "")
 }
 
+func TestEmptyFileYieldsToOneThatAReleaseAdds(t *testing.T) {
+	d := openUnwatched(t)
+	first := unpackShop(t, d, nil, "server.js", "1").start().write("db/data", "", "db/orders", "app")
+	first.exit()
+	unpackShop(t, d, nil, "server.js", "1", "db/data", "tables", "db/orders", "laptop").start().expect("db/data", "tables", "db/orders", "app")
+}
+
 func TestDataCopiedIntoTheProjectOutlastsARollback(t *testing.T) {
 	d := openUnwatched(t)
 	first := unpackShop(t, d, nil, "data/db.json", "seed").start().write("data/db.json", "orders", "data/photo", "p")

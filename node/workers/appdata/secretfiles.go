@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ func isSecretFile(mtime time.Time) bool { return mtime.Equal(time.Unix(secretFil
 
 // placeSecretFiles gives a worker's release exactly the secret files of its app.
 func (d *Store) placeSecretFiles(worker supervisor.Spec) error {
-	if worker.Command[0] == supervisor.Self { // a file server reads none, and may share its folder with an app that does
+	if slices.Index(worker.Command, supervisor.Self) == 0 { // a file server reads none, and may share its folder with an app that does
 		return nil
 	}
 	_, files := secrets.SplitFiles(worker.Secrets)
